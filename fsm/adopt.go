@@ -38,7 +38,8 @@ func (c Adopt) apply(s *State) Result {
 	if err != nil {
 		return Result{Err: err}
 	}
-	switch old := s.find(c.Stream); {
+	old := s.find(c.Stream)
+	switch {
 	case c.Stream.tooLong():
 		return Result{Err: ErrTooLong}
 	case old == nil:
@@ -59,9 +60,11 @@ func (s *State) AdoptCommands(stream Stream, o Origin, version uint8) []Command 
 	r := s.find(stream)
 	accepts := s.Accepts(o.ID, o.Incarnation)
 	placed := r != nil && s.findOrigin(r.origin.id).State != Down
+	published := placed && r.publishing
+	copied := placed && len(r.origin.copies) > 0
 	place := Place{Stream: stream, Origin: o.ID, Incarnation: o.Incarnation, Holder: FoundHolder, Publish: true}
 	switch {
-	case o.State == Down, stream.tooLong(), placed && (r.publishing || len(r.origin.copies) > 0):
+	case o.State == Down, stream.tooLong(), published, copied:
 		return nil
 	case placed && r.origin.id == o.ID, !placed && accepts:
 		return []Command{place}

@@ -49,7 +49,8 @@ func AppendBatchHead(b []byte, version uint8, at time.Time, count int) []byte {
 // in the commands share one copy of b.
 func DecodeBatch(b []byte) (at time.Time, commands []Command, err error) {
 	r := reader{text: string(b)}
-	switch version := r.octet(); {
+	version := r.octet()
+	switch {
 	case r.err != nil:
 		return time.Time{}, nil, fmt.Errorf("batch: %w", r.err)
 	case version > BatchVersion:

@@ -74,7 +74,9 @@ func (c AddCopy) apply(s *State) Result {
 	if state == Live && !moves {
 		return Result{Placement: s.placement(r)}
 	}
-	if (!moves && (c.Replaces != "" || !r.publishing)) || s.findOrigin(r.origin.id).State == Down {
+	adds := c.Replaces == "" && r.publishing
+	valid := moves || adds
+	if !valid || s.findOrigin(r.origin.id).State == Down {
 		return Result{Err: ErrStale}
 	}
 	if _, err := s.usable(c.To, c.Incarnation); err != nil && state == Absent {
@@ -122,7 +124,10 @@ type DropCopy struct {
 
 func (c DropCopy) apply(s *State) Result {
 	r, ok := s.fenced(c.Stream, c.Generation)
-	if !ok || len(r.origin.copies) == 0 || (c.Failure == "" && r.origin.copies.of(c.Origin) != Leaving) {
+	if !ok || len(r.origin.copies) == 0 {
+		return Result{}
+	}
+	if c.Failure == "" && r.origin.copies.of(c.Origin) != Leaving {
 		return Result{}
 	}
 	return s.setRoles(r, r.roles().without(c.Origin), cmp.Or(c.Failure, "moved"))
@@ -139,7 +144,14 @@ func (r *record) unfed(now int64) bool {
 
 func (c Copy) overdue(now int64) bool {
 	age := now - millisOf(c.Since)
-	return (c.State == Joining && age >= JoinTimeout.Milliseconds()) || (c.State == Leaving && age >= LeaveTimeout.Milliseconds())
+	switch c.State {
+	case Joining:
+		return age >= JoinTimeout.Milliseconds()
+	case Leaving:
+		return age >= LeaveTimeout.Milliseconds()
+	default:
+		return false
+	}
 }
 
 // expireCopies drops the overdue copies. Without a publisher it completes a move and drops them all.

@@ -24,7 +24,8 @@ type Expire struct {
 }
 
 func (c Expire) apply(s *State) Result {
-	switch r, ok := s.fenced(c.Stream, c.Generation); {
+	r, ok := s.fenced(c.Stream, c.Generation)
+	switch {
 	case !ok:
 		return Result{}
 	case r.idleSince == 0 || s.now < r.expiresAt():

@@ -10,7 +10,8 @@ func (s *State) ImportCommands(other *State) (commands []Command, conflicts int)
 	var settings []Command // last, because a draining origin refuses streams
 	for _, o := range other.Origins() {
 		mine, known := s.Origin(o.ID)
-		if known && (mine.Incarnation == o.Incarnation || !o.UpSince.After(mine.UpSince)) {
+		newer := mine.Incarnation != o.Incarnation && o.UpSince.After(mine.UpSince)
+		if known && !newer {
 			continue
 		}
 		commands = append(commands, PutOrigin{o})
@@ -116,5 +117,8 @@ func (o *Origin) settings(now, then *Origin) (commands []Command) {
 
 // samePinnedWeight reports whether both have the same pinned weight, or neither has one.
 func (o *Origin) samePinnedWeight(other *Origin) bool {
-	return o.WeightPinned == other.WeightPinned && (!o.WeightPinned || o.Weight == other.Weight)
+	if o.WeightPinned && other.WeightPinned {
+		return o.Weight == other.Weight
+	}
+	return o.WeightPinned == other.WeightPinned
 }

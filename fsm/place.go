@@ -52,7 +52,8 @@ func (s *State) newRecord(stream Stream, o *originEntry) *record {
 
 // running returns an origin if that incarnation of it is not down.
 func (s *State) running(id OriginID, inc Incarnation) (*originEntry, error) {
-	switch o := s.findOrigin(id); {
+	o := s.findOrigin(id)
+	switch {
 	case o == nil:
 		return nil, ErrUnknownOrigin
 	case o.Incarnation != inc:
@@ -66,7 +67,8 @@ func (s *State) running(id OriginID, inc Incarnation) (*originEntry, error) {
 
 // usable returns an origin if that incarnation of it can take another stream.
 func (s *State) usable(id OriginID, inc Incarnation) (*originEntry, error) {
-	switch o, err := s.running(id, inc); {
+	o, err := s.running(id, inc)
+	switch {
 	case err != nil:
 		return nil, err
 	case o.State == Draining:
@@ -102,7 +104,10 @@ func (c Unpublish) apply(s *State) Result {
 		return Result{}
 	}
 	if r.publishing {
-		r = s.update(r, func(r *record) { r.publishing, r.origin = false, r.origin.with(r.origin.copies, s.now) })
+		r = s.update(r, func(r *record) {
+			r.publishing = false
+			r.origin = r.origin.with(r.origin.copies, s.now)
+		})
 		s.emit(r.change(Unpublished, ""))
 	}
 	return Result{Placement: s.placement(r)}

@@ -153,7 +153,9 @@ func (p Policy) best(s *State, q *Query, pool string, visit func(*originEntry, f
 		if why == eligible {
 			own = p.score(o, q)
 			// Rendezvous hashing breaks ties, so that equal origins share the names.
-			if ownRank := mix(names ^ o.hash); best == nil || own < score || (own == score && ownRank > rank) {
+			ownRank := mix(names ^ o.hash)
+			winsTie := own == score && ownRank > rank
+			if best == nil || own < score || winsTie {
 				best = o
 				score = own
 				rank = ownRank
@@ -269,7 +271,11 @@ var ErrRule = errors.New("a rule matches vhost/app/name, with * for any run of c
 
 // Validate reports whether the rule can match anything and names a pool or a number of copies.
 func (r Rule) Validate() error {
-	if vhost, app, name, ok := r.parts(); !ok || vhost == "" || app == "" || name == "" || (r.Pool == "" && (r.Copies == 0 || r.Backup != "")) {
+	vhost, app, name, ok := r.parts()
+	complete := ok && vhost != "" && app != "" && name != ""
+	onlyCopies := r.Copies != 0 && r.Backup == ""
+	hasEffect := r.Pool != "" || onlyCopies
+	if !complete || !hasEffect {
 		return fmt.Errorf("%w: %q -> %q", ErrRule, r.Match, r.Pool)
 	}
 	if r.Copies < 0 || r.Copies > MaxCopies {
@@ -292,12 +298,17 @@ func (r Rule) matches(stream Stream) bool {
 		return false
 	}
 	extension, named := strings.CutPrefix(name, stream.Name)
-	return globDecoded(name, stream.Name) || (named && (extension == ".flv" || extension == ".mp4"))
+	media := extension == ".flv" || extension == ".mp4"
+	withExtension := named && media
+	return withExtension || globDecoded(name, stream.Name)
 }
 
 func globDecoded(pattern, text string) bool {
+	if glob(pattern, text) {
+		return true
+	}
 	decoded, err := url.PathUnescape(text)
-	return glob(pattern, text) || (err == nil && decoded != text && glob(pattern, decoded))
+	return err == nil && decoded != text && glob(pattern, decoded)
 }
 
 // glob matches text against a pattern in which * stands for any run.

@@ -34,7 +34,8 @@ func (set roles) start(id OriginID, now time.Time) {
 	if replaced < 0 {
 		return
 	}
-	set[replaced].State, set[replaced].Since = Leaving, now
+	set[replaced].State = Leaving
+	set[replaced].Since = now
 	if replaced == 0 {
 		set[0], set[i] = set[i], set[0]
 	}

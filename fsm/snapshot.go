@@ -153,10 +153,11 @@ func restore(from io.Reader) (*State, error) {
 			return nil, err
 		}
 		r := &reader{text: payload}
+		beforePlacements := previous == blockHead || previous == blockOrigins
 		switch {
 		case kind == blockHead && previous == 0:
 			s.readHead(r)
-		case kind == blockOrigins && (previous == blockHead || previous == blockOrigins):
+		case kind == blockOrigins && beforePlacements:
 			s.readOrigins(r)
 		case kind == blockPlacements && previous != 0:
 			for r.text != "" {

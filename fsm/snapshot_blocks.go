@@ -127,7 +127,8 @@ func (br *blockReader) next() (kind byte, payload string, err error) {
 
 func (br *blockReader) expectEOF() error {
 	var b [1]byte
-	switch _, err := io.ReadFull(br.r, b[:]); {
+	_, err := io.ReadFull(br.r, b[:])
+	switch {
 	case err == nil:
 		return fmt.Errorf("%w: bytes after the end", ErrCorrupt)
 	case errors.Is(err, io.EOF):

@@ -130,7 +130,9 @@ func (e Endpoints) First() (p Protocol) {
 
 // covers reports whether e serves every protocol that other serves.
 func (e Endpoints) covers(other Endpoints) bool {
-	return slices.EqualFunc(e.Lists(), other.Lists(), func(mine, theirs []string) bool { return len(mine) > 0 || len(theirs) == 0 })
+	return slices.EqualFunc(e.Lists(), other.Lists(), func(mine, theirs []string) bool {
+		return len(mine) > 0 || len(theirs) == 0
+	})
 }
 
 // OriginState says what an origin may be used for.

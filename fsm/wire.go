@@ -99,7 +99,9 @@ func (r *reader) uvarint() uint64 {
 	var v uint64
 	for i := range min(len(r.text), binary.MaxVarintLen64) {
 		c := r.text[i]
-		if (i == binary.MaxVarintLen64-1 && c > 1) || (i > 0 && c == 0) {
+		overflows := i == binary.MaxVarintLen64-1 && c > 1
+		padded := i > 0 && c == 0
+		if overflows || padded {
 			break
 		}
 		v |= uint64(c&0x7f) << (7 * i)

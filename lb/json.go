@@ -29,7 +29,8 @@ func decodedSize(text []byte) int64 {
 	var objects, arrays, commas, fields int64
 	inString := false
 	for i := 0; i < len(text); i++ {
-		switch c := text[i]; {
+		c := text[i]
+		switch {
 		case c == '\\':
 			i++ // an escaped quote does not end the string
 		case c == '"':

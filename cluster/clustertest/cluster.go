@@ -244,7 +244,10 @@ func (c *Cluster) ElectFreshest() {
 	var best *Peer
 	for _, p := range c.Peers() {
 		for _, s := range p.Node.Servers() {
-			if s.ID == p.ID && s.Voter && (best == nil || p.Node.Status().Last > best.Node.Status().Last) {
+			if s.ID != p.ID || !s.Voter {
+				continue
+			}
+			if best == nil || p.Node.Status().Last > best.Node.Status().Last {
 				best = p
 			}
 		}
@@ -274,12 +277,12 @@ func (c *Cluster) Partition(side ...*Peer) {
 
 // Cut holds back what one peer sends to another.
 func (c *Cluster) Cut(from, to *Peer) {
-	c.net.update(func() { c.net.cut[link{from.ID, to.ID}] = true })
+	c.net.update(func() { c.net.cut[direction{from.ID, to.ID}] = true })
 }
 
 // Reset makes a firewall refuse connections from one peer to another, which then looks dead.
 func (c *Cluster) Reset(from, to *Peer) {
-	c.net.update(func() { c.net.reset[link{from.ID, to.ID}] = true })
+	c.net.update(func() { c.net.reset[direction{from.ID, to.ID}] = true })
 }
 
 // Mute closes and refuses a peer's raft connections. RPCs still pass.

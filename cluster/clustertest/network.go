@@ -11,17 +11,17 @@ import (
 type network struct {
 	mu      sync.Mutex       // guards all below
 	hosts   map[string]*host // the latest process of each peer
-	cut     map[link]bool
-	reset   map[link]bool // a firewall refuses connections, so the target looks dead
-	changed chan struct{} // closed and replaced by update
+	cut     map[direction]bool
+	reset   map[direction]bool // a firewall refuses connections, so the target looks dead
+	changed chan struct{}      // closed and replaced by update
 }
 
-// link is one direction between two peers.
-type link struct{ from, to string }
+// direction is one way of the link between two peers.
+type direction struct{ from, to string }
 
 func newNetwork() *network {
 	return &network{
-		hosts: make(map[string]*host), cut: make(map[link]bool), reset: make(map[link]bool),
+		hosts: make(map[string]*host), cut: make(map[direction]bool), reset: make(map[direction]bool),
 		changed: make(chan struct{}),
 	}
 }
@@ -63,10 +63,11 @@ func (n *network) heal() {
 // route returns the host that answers a dial, or that the dial is refused. On a cut link it
 // returns neither. The caller holds n.mu.
 func (n *network) route(from, to string) (target *host, refused bool) {
-	switch h := n.hosts[to]; {
-	case n.reset[link{from, to}]:
+	h := n.hosts[to]
+	switch {
+	case n.reset[direction{from, to}]:
 		return nil, true
-	case n.cut[link{from, to}] || n.cut[link{to, from}]:
+	case n.cut[direction{from, to}] || n.cut[direction{to, from}]:
 		return nil, false
 	case h == nil || h.life.Err() != nil:
 		return nil, true
@@ -88,18 +89,18 @@ func (n *network) reach(ctx context.Context, from, to string) (target *host, err
 func (n *network) pipe(from, to string) (client, server net.Conn) {
 	client, clientWire := net.Pipe()
 	server, serverWire := net.Pipe()
-	go n.carry(link{from, to}, clientWire, serverWire)
-	go n.carry(link{to, from}, serverWire, clientWire)
+	go n.carry(direction{from, to}, clientWire, serverWire)
+	go n.carry(direction{to, from}, serverWire, clientWire)
 	return client, server
 }
 
 // carry copies one direction of a connection, and its end, while the link is not cut.
-func (n *network) carry(l link, src, dst net.Conn) {
+func (n *network) carry(d direction, src, dst net.Conn) {
 	defer dst.Close()
 	buf := make([]byte, 16<<10)
 	for {
 		size, err := src.Read(buf)
-		_ = n.await(context.Background(), func() bool { return !n.cut[l] }) // Cluster.close heals
+		_ = n.await(context.Background(), func() bool { return !n.cut[d] }) // Cluster.close heals
 		if err != nil {
 			return
 		}

@@ -56,7 +56,7 @@ func (n *Node) Ask(ctx context.Context, question []byte) ([]byte, error) {
 	return n.asker.ask(ctx, question)
 }
 
-// Majority asks all voters, which answer with Config.Witness, and returns nil as soon as a majority
+// Majority asks all voters, which answer with Config.Poll, and returns nil as soon as a majority
 // says yes. Otherwise it returns ErrNoMajority. ctx should have a deadline.
 func (n *Node) Majority(ctx context.Context, question []byte) error {
 	return n.poller.poll(ctx, question)
@@ -70,7 +70,7 @@ func (n *Node) Position(ctx context.Context, id string) (Position, error) {
 // TransferLeadership makes the given voter the leader, or the most up-to-date one if id is empty.
 // Any peer may call it. ErrNotFresh means that the voter lags or does not answer.
 func (n *Node) TransferLeadership(ctx context.Context, id string) error {
-	return n.transferer.transfer(ctx, id)
+	return n.leaderTransfer.transfer(ctx, id)
 }
 
 // RestoreSnapshot replaces the cluster's state, except its identity, with a backup. Any peer may

@@ -34,8 +34,8 @@ type Config struct {
 	Observer Observer
 	// Answer handles [Node.Ask] on the leader, after it has applied all committed entries.
 	Answer func(ctx context.Context, from string, question []byte) ([]byte, error)
-	// Witness handles [Node.Majority] on each voter. The default answers no.
-	Witness func(ctx context.Context, from string, question []byte) bool
+	// Poll handles [Node.Majority] on each voter. The default answers no.
+	Poll func(ctx context.Context, from string, question []byte) bool
 	// OnLeadership is called from one goroutine when [Leadership] changes. It may skip values.
 	OnLeadership func(Leadership)
 	// NameOf returns the name of a peer for messages, or "".

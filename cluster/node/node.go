@@ -30,15 +30,15 @@ type Node struct {
 	futures   *pendingFutures
 	clock     *entryClock
 
-	proposer   *proposer
-	reader     *reader
-	asker      *asker
-	poller     *poller
-	positions  *positions
-	transferer *transferer
-	restorer   *restorer
-	failover   *failover
-	tree       *treeFollower
+	proposer       *proposer
+	reader         *reader
+	asker          *asker
+	poller         *poller
+	positions      *positions
+	leaderTransfer *leaderTransfer
+	restorer       *restorer
+	failover       *failover
+	tree           *treeFollower
 
 	closing  chan struct{} // closed when Close begins
 	down     chan struct{} // closed after the call of raft.Shutdown
@@ -68,7 +68,7 @@ func (n *Node) stepDownIfHalted(ctx context.Context) {
 	if _, halted := n.machine.position(); halted == nil || n.raft.State() != raft.Leader {
 		return
 	}
-	err := n.transferer.transferAsLeader(ctx, "")
+	err := n.leaderTransfer.transferAsLeader(ctx, "")
 	if err != nil && ctx.Err() == nil {
 		n.log.WarnContext(ctx, "halted leader cannot step down", "err", err)
 	}
@@ -133,7 +133,7 @@ func (n *Node) close() error {
 
 // Shutdown transfers leadership if this peer leads, then closes the node. The peer stays a member.
 func (n *Node) Shutdown(ctx context.Context) error {
-	err := n.transferer.transferAsLeader(ctx, "")
+	err := n.leaderTransfer.transferAsLeader(ctx, "")
 	if err != nil && !errors.Is(err, ErrNotLeader) && len(votersOf(n.raft)) > 1 {
 		n.log.InfoContext(ctx, "leadership not handed over", "err", err)
 	}

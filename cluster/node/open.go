@@ -93,9 +93,9 @@ func (n *Node) assemble() {
 		self: c.ID, handler: c.Answer,
 		raft: n.raft, rpc: c.RPC, logs: n.logs, machine: n.machine, leaders: n.leaders, available: n.available,
 	}
-	n.poller = &poller{self: c.ID, handler: c.Witness, raft: n.raft, rpc: c.RPC}
+	n.poller = &poller{self: c.ID, handler: c.Poll, raft: n.raft, rpc: c.RPC}
 	n.positions = &positions{self: c.ID, raft: n.raft, rpc: c.RPC, machine: n.machine, available: n.available}
-	n.transferer = &transferer{
+	n.leaderTransfer = &leaderTransfer{
 		self: c.ID, scale: c.scale, nameOf: c.name, log: n.log,
 		raft: n.raft, rpc: c.RPC, leaders: n.leaders, positions: n.positions, available: n.available, futures: n.futures,
 	}
@@ -126,10 +126,10 @@ func (n *Node) registerHandlers() {
 	rpc.Handle(kindAsk, n.asker.handleAsk)
 	rpc.Handle(kindReadIndex, n.reader.handleReadIndex)
 	rpc.Handle(kindConfirm, n.reader.handleConfirm)
-	rpc.Handle(kindTransfer, n.transferer.handleTransfer)
+	rpc.Handle(kindTransfer, n.leaderTransfer.handleTransfer)
 	rpc.Handle(kindPosition, n.positions.handlePosition)
 	rpc.Handle(kindEndorse, n.failover.handleEndorse)
-	rpc.Handle(kindWitness, n.poller.handleWitness)
+	rpc.Handle(kindPoll, n.poller.handlePoll)
 	rpc.Handle(kindRestore, n.restorer.handleRestore)
 	rpc.Handle(kindBackup, n.restorer.handleBackup)
 	rpc.Handle(kindSuspend, replicas.handleSuspend)

@@ -43,7 +43,8 @@ func (ps *positions) of(ctx context.Context, id string) (Position, error) {
 
 func (ps *positions) own() Position {
 	applied, halted := ps.machine.position()
-	return Position{Term: ps.raft.CurrentTerm(), Last: ps.raft.LastIndex(), Applied: applied, Healthy: halted == nil && !ps.available.fenced.Load()}
+	healthy := halted == nil && !ps.available.fenced.Load()
+	return Position{Term: ps.raft.CurrentTerm(), Last: ps.raft.LastIndex(), Applied: applied, Healthy: healthy}
 }
 
 func (ps *positions) handlePosition(context.Context, string, []byte) ([]byte, error) {

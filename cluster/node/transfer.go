@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// transferer hands the leadership to another voter.
-type transferer struct {
+// leaderTransfer hands the leadership to another voter.
+type leaderTransfer struct {
 	self   string
 	scale  func(time.Duration) time.Duration
 	nameOf func(id string) string
@@ -31,7 +31,7 @@ type transferer struct {
 }
 
 // transfer implements [Node.TransferLeadership].
-func (t *transferer) transfer(ctx context.Context, id string) error {
+func (t *leaderTransfer) transfer(ctx context.Context, id string) error {
 	if err := t.available.check(); err != nil && !errors.Is(err, ErrHalted) {
 		return err
 	}
@@ -54,7 +54,7 @@ func (t *transferer) transfer(ctx context.Context, id string) error {
 // opTransfer starts a transfer request. The target's id and an unused string follow.
 const opTransfer = 5
 
-func (t *transferer) handleTransfer(ctx context.Context, from string, request []byte) ([]byte, error) {
+func (t *leaderTransfer) handleTransfer(ctx context.Context, from string, request []byte) ([]byte, error) {
 	d := &decoder{rest: request}
 	op := d.octet()
 	id := d.text()
@@ -96,7 +96,7 @@ func (t *transfers) fail(id string) {
 }
 
 // transferAsLeader returns once this peer has stepped down.
-func (t *transferer) transferAsLeader(ctx context.Context, id string) error {
+func (t *leaderTransfer) transferAsLeader(ctx context.Context, id string) error {
 	if t.raft.State() != raft.Leader || t.available.fenced.Load() {
 		return ErrNotLeader
 	}
@@ -121,7 +121,7 @@ func (t *transferer) transferAsLeader(ctx context.Context, id string) error {
 
 // transferTarget returns the eligible voter with the longest log. A non-empty id restricts the
 // choice.
-func (t *transferer) transferTarget(ctx context.Context, id string) (Server, error) {
+func (t *leaderTransfer) transferTarget(ctx context.Context, id string) (Server, error) {
 	ctx, cancel := context.WithTimeout(ctx, t.scale(positionTimeout))
 	defer cancel()
 	type answer struct {

@@ -35,7 +35,8 @@ func (t *retryingTransport) AppendEntries(
 		return nil
 	}
 	err := t.Transport.AppendEntries(id, addr, req, resp)
-	for (err != nil || failedToStore(req, resp)) && t.replicatesTo(id, req.Term) {
+	failed := func() bool { return err != nil || failedToStore(req, resp) }
+	for failed() && t.replicatesTo(id, req.Term) {
 		time.Sleep(t.heartbeatInterval())
 		err = t.Transport.AppendEntries(id, addr, req, resp)
 	}

@@ -19,19 +19,19 @@ type poller struct {
 func (p *poller) poll(ctx context.Context, question []byte) error {
 	return majority(ctx, p.raft, func(ctx context.Context, id string) bool {
 		if id == p.self {
-			return p.witness(ctx, id, question)
+			return p.answer(ctx, id, question)
 		}
-		return askYes(ctx, p.rpc, id, kindWitness, question)
+		return askYes(ctx, p.rpc, id, kindPoll, question)
 	})
 }
 
-// witness needs no consensus, so a fenced or halted peer answers too.
-func (p *poller) witness(ctx context.Context, from string, question []byte) bool {
+// answer needs no consensus, so a fenced or halted peer answers too.
+func (p *poller) answer(ctx context.Context, from string, question []byte) bool {
 	return p.handler != nil && p.handler(ctx, from, question)
 }
 
-func (p *poller) handleWitness(ctx context.Context, from string, question []byte) ([]byte, error) {
-	return yesOrNo(p.witness(ctx, from, question)), nil
+func (p *poller) handlePoll(ctx context.Context, from string, question []byte) ([]byte, error) {
+	return yesOrNo(p.answer(ctx, from, question)), nil
 }
 
 func votersOf(r Consensus) []Server {

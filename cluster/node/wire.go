@@ -16,7 +16,7 @@ const (
 	kindTransfer  byte = 5  // to the leader: Node.TransferLeadership
 	kindPosition  byte = 6  // to any peer: Node.Position
 	kindEndorse   byte = 7  // to each voter: fast failover
-	kindWitness   byte = 8  // to each voter: Node.Majority
+	kindPoll      byte = 8  // to each voter: Node.Majority
 	kindRestore   byte = 9  // to the leader: Node.RestoreSnapshot
 	kindBackup    byte = 10 // from the leader: fetch a part of a backup
 	// 11 is reserved. Older leaders send it as a commit notice and ignore the refusal.

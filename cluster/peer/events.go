@@ -32,7 +32,7 @@ func sleepAligned(ctx context.Context) bool {
 }
 
 // eventLog logs each change of the members, the majority and the disk once, and its end. It
-// compares states, so every peer logs the same events, however it learnt of them.
+// compares states, so every peer logs the same events, however it learned of them.
 type eventLog struct {
 	self      string
 	config    Config
@@ -83,7 +83,8 @@ func (l *eventLog) checkDisk(ctx context.Context, self gossip.Member) {
 	switch {
 	case err != nil:
 		if l.refused.IsZero() {
-			l.log(ctx, slog.LevelError, "disk-failed", diskFault(err)+": this peer takes no part in decisions, media goes on", "err", err, "do", l.condition.diskRemedy())
+			l.log(ctx, slog.LevelError, "disk-failed", diskFault(err)+": this peer takes no part in decisions, media goes on",
+				"err", err, "do", l.condition.diskRemedy())
 		}
 		l.refused = time.Now()
 	case !l.refused.IsZero() && time.Since(l.refused) > diskSettling:
@@ -147,25 +148,25 @@ func (l *eventLog) checkMember(ctx context.Context, s node.Server, voters census
 		return // its removal follows
 	}
 	l.members[s.ID] = now
-	say := func(level slog.Level, event, format string) {
+	report := func(level slog.Level, event, format string) {
 		l.log(ctx, level, event, fmt.Sprintf(format, now.name, voters), "peer", now.name)
 	}
 	switch {
 	case now.failed && !was.failed:
-		say(slog.LevelWarn, "peer-failed", "%s failed; %s left")
+		report(slog.LevelWarn, "peer-failed", "%s failed; %s left")
 	case was.failed && !now.failed:
-		say(slog.LevelInfo, "peer-alive", "%s is back; %s alive")
+		report(slog.LevelInfo, "peer-alive", "%s is back; %s alive")
 	case now.diskFailed && !was.diskFailed:
-		say(slog.LevelWarn, "peer-disk-failed", "%s cannot write to its disk; %s left")
+		report(slog.LevelWarn, "peer-disk-failed", "%s cannot write to its disk; %s left")
 	case was.diskFailed && !now.diskFailed:
-		say(slog.LevelInfo, "peer-disk-ok", "%s writes to its disk again; %s alive")
+		report(slog.LevelInfo, "peer-disk-ok", "%s writes to its disk again; %s alive")
 	case l.joined.IsZero(): // the members that this peer finds are no news
 	case now.met && !was.met && now.listed.After(l.joined):
-		say(slog.LevelInfo, "peer-joined", "%s joined as a "+now.role()+"; %s alive")
+		report(slog.LevelInfo, "peer-joined", "%s joined as a "+now.role()+"; %s alive")
 	case was.met && now.epoch > was.epoch:
-		say(slog.LevelInfo, "peer-restarted", "%s restarted; %s alive")
+		report(slog.LevelInfo, "peer-restarted", "%s restarted; %s alive")
 	case known && now.voter != was.voter:
-		say(slog.LevelInfo, "peer-role", "%s is a "+now.role()+" now; %s alive")
+		report(slog.LevelInfo, "peer-role", "%s is a "+now.role()+" now; %s alive")
 	}
 }
 
@@ -176,10 +177,12 @@ func (l *eventLog) checkMajority(ctx context.Context) {
 	lost := leaderless || errors.Is(why, errNoWriters)
 	switch {
 	case why == nil && !l.outage.IsZero():
-		l.log(ctx, slog.LevelInfo, "majority-restored", "majority restored: new streams are accepted", "after", time.Since(l.outage).Round(time.Second))
+		l.log(ctx, slog.LevelInfo, "majority-restored", "majority restored: new streams are accepted",
+			"after", time.Since(l.outage).Round(time.Second))
 		l.outage = time.Time{}
 	case lost && l.outage.IsZero() && l.condition.isMember():
 		l.outage = since
-		l.log(ctx, slog.LevelError, "majority-lost", "majority lost: new streams are refused", "do", "srsx doctor names the missing voters; placed streams continue")
+		l.log(ctx, slog.LevelError, "majority-lost", "majority lost: new streams are refused",
+			"do", "srsx doctor names the missing voters; placed streams continue")
 	}
 }

@@ -114,7 +114,8 @@ func (p *Peer) openRing() (*keyring.Ring, error) {
 func (p *Peer) openDisk(stalled chan bool) (*store.Store, error) {
 	return store.Open(p.config.Dir.Path("raft"), store.Options{
 		OnStall: func(s store.Stall) {
-			p.log.Error("disk stalled: this peer takes no part in decisions, media goes on", "event", "disk-failed", "doing", s.Operation, "for", s.Duration)
+			p.log.Error("disk stalled: this peer takes no part in decisions, media goes on",
+				"event", "disk-failed", "doing", s.Operation, "for", s.Duration)
 			replaceIn(stalled, true)
 		},
 		OnRecover: func(s store.Stall) {
@@ -204,7 +205,7 @@ func (p *Peer) openNode(ctx context.Context, stalled <-chan bool) (err error) {
 		ID: p.id, RecoveryDir: p.config.Dir.Path("."),
 		Logs: p.disk, Stable: p.disk, Snapshots: p.disk.Snapshots(), Transport: transport, RPC: nodeCalls{p.calls},
 		Observer: &observer{next: p.config.Observer, founded: p.founded},
-		Answer:   p.config.Answer, Witness: p.config.Witness, OnLeadership: p.onLeadership,
+		Answer:   p.config.Answer, Poll: p.config.Poll, OnLeadership: p.onLeadership,
 		CommonVersion: p.versions.batchVersion, Stalled: stalled,
 		Fence: stream.SetFenced, Processes: processes{p.port},
 		Multiplier: p.config.Multiplier, NameOf: p.members.nameOf, Alive: p.members.isAlive, Log: p.log,

@@ -52,7 +52,7 @@ type Config struct {
 	Multiplier int // of raft's timeouts
 	Observer   node.Observer
 	Answer     func(ctx context.Context, from string, question []byte) ([]byte, error)
-	Witness    func(ctx context.Context, from string, question []byte) bool
+	Poll       func(ctx context.Context, from string, question []byte) bool
 	// OnLeadership reports leader changes; see node.Config.
 	OnLeadership func(node.Leadership)
 	// Vitals returns this peer's statistics for Members.

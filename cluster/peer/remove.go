@@ -105,7 +105,8 @@ func (rm *remover) remove(ctx context.Context, r removal) error {
 }
 
 func (rm *remover) removeOnce(ctx context.Context, r removal) error {
-	switch leader := rm.node.Status().Leader; leader {
+	leader := rm.node.Status().Leader
+	switch leader {
 	case "":
 		return rm.askVotersToRemove(ctx, r)
 	case rm.self:

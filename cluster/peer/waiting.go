@@ -87,5 +87,6 @@ func (f *founder) outdated() string {
 	if inUse == math.MaxUint16 || inUse <= f.config.maxVersion {
 		return ""
 	}
-	return fmt.Sprintf("this release reads commands up to version %d, and the cluster uses %d: it needs a newer release", f.config.maxVersion, inUse)
+	return fmt.Sprintf("this release reads commands up to version %d, and the cluster uses %d: it needs a newer release",
+		f.config.maxVersion, inUse)
 }

@@ -33,7 +33,7 @@ type kind string
 
 const (
 	kindAsk     kind = "ask"     // to the leader
-	kindWitness kind = "witness" // to all peers; a non-empty body means yes
+	kindPoll    kind = "witness" // to all peers; a non-empty body means yes
 	kindMedia   kind = "media"   // to the media servers of a peer
 	kindAnswer  kind = "answer"
 	kindRefusal kind = "refusal" // a reply whose body is an error text
@@ -114,7 +114,7 @@ func (n *Node) Majority(ctx context.Context, question []byte) error {
 		if p.ID == n.config.ID {
 			return p.ID, n.config.Handler.HandlePoll(ctx, p.ID, question)
 		}
-		answer, _ := n.call(ctx, p.ID, kindWitness, question) // a failure counts as no
+		answer, _ := n.call(ctx, p.ID, kindPoll, question) // a failure counts as no
 		return p.ID, len(answer) > 0
 	}) {
 		if yes {
@@ -225,7 +225,7 @@ func (n *Node) answer(ctx context.Context, m message) {
 	case kindAsk:
 		n.catchUp(ctx, m.Applied)
 		reply.Body, err = n.config.Handler.HandleRequest(ctx, m.From, m.Body)
-	case kindWitness:
+	case kindPoll:
 		if n.config.Handler.HandlePoll(ctx, m.From, m.Body) {
 			reply.Body = []byte("yes")
 		}

@@ -69,10 +69,11 @@ func ParseURL(text string) (Server, error) {
 	if err != nil {
 		return Server{}, errURL
 	}
+	hasMasterOrDB := master != "" || o.DB != 0
 	switch {
 	case cluster != "" && cluster != "true":
 		return Server{}, errors.New("cluster is not true")
-	case cluster != "" && (master != "" || o.DB != 0):
+	case cluster != "" && hasMasterOrDB:
 		return Server{}, errors.New("a Redis Cluster has neither a master's name nor databases")
 	case len(more) > 0 && master == "" && cluster == "":
 		return Server{}, errors.New("several addresses need master=NAME or cluster=true")
@@ -120,10 +121,11 @@ func (l *Log) checkAccess(ctx context.Context) error {
 	defer cancel()
 	_, err := l.append(ctx, position{}, 0, nil)
 	var reply redis.Error
+	refused := errors.As(err, &reply) && !isTemporary(reply)
 	switch {
 	case err == nil:
 		return nil
-	case (errors.As(err, &reply) && !isTemporary(reply)) || errors.Is(err, errForeign):
+	case refused || errors.Is(err, errForeign):
 		return fmt.Errorf("redis at %s refuses: %w", l.config.Server, err)
 	default:
 		l.config.Log.WarnContext(ctx, "Redis is out of reach: new streams wait for it", "server", l.config.Server.String(), "err", err)

@@ -129,7 +129,7 @@ func (l *Log) nextBatch(ctx context.Context, ticker <-chan time.Time) (batch []*
 		select {
 		case p := <-l.proposals:
 			batch = append(batch, p)
-			count = count + len(p.commands)
+			count += len(p.commands)
 		default:
 			return batch
 		}

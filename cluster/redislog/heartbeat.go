@@ -60,11 +60,17 @@ func (n *Node) heartbeatLoop(ctx context.Context) {
 		if err == nil {
 			renewed = began
 		}
-		if duplicate := errors.Is(err, errDuplicateID); n.duplicate.Swap(duplicate) != duplicate && duplicate {
+		duplicate := errors.Is(err, errDuplicateID)
+		wasDuplicate := n.duplicate.Swap(duplicate)
+		if duplicate && !wasDuplicate {
 			n.config.Log.WarnContext(ctx, "not among the peers yet", "err", err)
 		}
-		holdsLease := (leader == n.config.ID && err == nil) || (leads && err != nil && time.Since(renewed) < lease)
-		if holdsLease != leads && (leads || n.Barrier(ctx) == nil) { // catch up before leading
+		granted := leader == n.config.ID && err == nil
+		unexpired := leads && err != nil && time.Since(renewed) < lease
+		holdsLease := granted || unexpired
+		stepsDown := leads && !holdsLease
+		takesOver := !leads && holdsLease && n.Barrier(ctx) == nil // catch up before leading
+		if stepsDown || takesOver {
 			leads = holdsLease
 			n.config.Log.InfoContext(ctx, "leadership changed", "leads", leads)
 			n.config.Handler.SetLeader(leads)

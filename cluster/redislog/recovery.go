@@ -223,7 +223,8 @@ func (l *Log) claims(before, now *fsm.State) []fsm.Command {
 		for _, stream := range before.HeldBy(self) {
 			mine, _ := before.Placement(stream)
 			theirs, placed := now.Placement(stream)
-			if !placed || (theirs.Origin == mine.Origin && theirs.Incarnation == mine.Incarnation) {
+			sameOrigin := theirs.Origin == mine.Origin && theirs.Incarnation == mine.Incarnation
+			if !placed || sameOrigin {
 				continue
 			}
 			l.conflicts.Add(1)

@@ -95,7 +95,8 @@ func (f *inspector) run() error {
 	}
 	for _, name := range []string{"logs", "conf"} {
 		err := f.bucket(buckets[name].value, func(e element) error {
-			if e.flags != 0 || (name == "logs" && len(e.key) != 8) {
+			badIndex := name == "logs" && len(e.key) != 8
+			if e.flags != 0 || badIndex {
 				return fmt.Errorf("invalid element %q", e.key)
 			}
 			return nil
@@ -189,7 +190,8 @@ func (f *inspector) meta(number, offset uint64) ([]byte, error) {
 type span struct{ from, below []byte }
 
 func (s span) contains(key []byte) bool {
-	return bytes.Compare(key, s.from) >= 0 && (s.below == nil || bytes.Compare(key, s.below) < 0)
+	beforeEnd := s.below == nil || bytes.Compare(key, s.below) < 0
+	return bytes.Compare(key, s.from) >= 0 && beforeEnd
 }
 
 // bucket inspects the tree behind the value of a bucket.
@@ -198,7 +200,8 @@ func (f *inspector) bucket(value []byte, visit func(element) error) error {
 		return errors.New("truncated header")
 	}
 	root := binary.NativeEndian.Uint64(value)
-	switch sequence := binary.NativeEndian.Uint64(value[8:]); {
+	sequence := binary.NativeEndian.Uint64(value[8:])
+	switch {
 	case sequence != 0:
 		return fmt.Errorf("unexpected sequence %d", sequence)
 	case root != 0 && len(value) != bucketHeader:

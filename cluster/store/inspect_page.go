@@ -34,7 +34,8 @@ type element struct {
 // values without gaps, so a corrupt count, position or size does not fit its neighbours.
 func (h header) elements(page []byte, within span) (all []element, used uint64, err error) {
 	used = pageHeader + uint64(h.count)*elementSize
-	if used > uint64(len(page)) || (h.flags == branchPage && h.count == 0) {
+	emptyBranch := h.flags == branchPage && h.count == 0
+	if used > uint64(len(page)) || emptyBranch {
 		return nil, 0, fmt.Errorf("invalid count of %d elements", h.count)
 	}
 	all = make([]element, h.count)
@@ -61,7 +62,8 @@ func (h header) elements(page []byte, within span) (all []element, used uint64, 
 		}
 		e.key = page[used:][:keySize]
 		e.value = page[used+keySize:][:valueSize]
-		if !within.contains(e.key) || (i > 0 && bytes.Compare(e.key, all[i-1].key) <= 0) {
+		unsorted := i > 0 && bytes.Compare(e.key, all[i-1].key) <= 0
+		if !within.contains(e.key) || unsorted {
 			return nil, 0, fmt.Errorf("key %x is out of order", e.key)
 		}
 		used += keySize + valueSize

@@ -64,7 +64,8 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 // the peer crashed after raft installed a snapshot and before it deleted the old entries.
 func (s *Store) closeGap(from, to uint64) error {
 	first, last, err := s.bounds()
-	if err != nil || last == 0 || (from <= last+1 && to+1 >= first) {
+	adjoins := from <= last+1 && to+1 >= first
+	if err != nil || last == 0 || adjoins {
 		return err
 	}
 	if to < first {

@@ -99,7 +99,7 @@ func joinWrites(content []byte) ([]byte, error) {
 			data = append(data, sector[sectorHead:end]...)
 			if flags&sectorFinal != 0 {
 				complete = len(data)
-				next = next + 1
+				next++
 			}
 		}
 	}

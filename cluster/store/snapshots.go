@@ -193,12 +193,13 @@ func snapshotIndex(name string) (uint64, bool) {
 // Otherwise raft would panic on the missing entries or silently lose them.
 func (s snapshotScan) checkLog(first, last uint64, path string) error {
 	reachesBack := last > 0 && first <= s.usable+1
+	coversNewest := reachesBack && last >= s.newest
 	switch {
 	case last > 0 && !reachesBack:
 		return damaged(path, errors.Join(append([]error{
 			fmt.Errorf("it begins with entry %d, but the newest snapshot that can be used ends with %d", first, s.usable),
 		}, s.faults...)...))
-	case s.newest > s.usable && (!reachesBack || last < s.newest):
+	case s.newest > s.usable && !coversNewest:
 		return damaged(path, errors.Join(append([]error{
 			fmt.Errorf("it ends with entry %d, but a damaged snapshot ended with %d", last, s.newest),
 		}, s.faults...)...))

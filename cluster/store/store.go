@@ -109,8 +109,9 @@ func (s *Store) open(dir string, o Options) (err error) {
 func (s *Store) openLog(found snapshotScan, lockTimeout time.Duration) error {
 	_, err := os.Stat(s.path)
 	_, walErr := os.Stat(filepath.Join(filepath.Dir(s.path), walFile))
+	wasUsed := found.any() || walErr == nil
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && (found.any() || walErr == nil):
+	case errors.Is(err, fs.ErrNotExist) && wasUsed:
 		return damaged(s.path, errors.New("the log is missing from a directory that was in use"))
 	case errors.Is(err, fs.ErrNotExist):
 		err = createLog(s.path, lockTimeout)

@@ -33,7 +33,9 @@ func inheritedSessionHolds(t *testing.T, b subject) {
 		t.Errorf("placement is %+v; want that of the first session, %+v", now, first.Placement)
 	}
 	b.Release(elsewhere)
-	waittest.Eventually(t, "no holder is left", func() bool { return status().Sessions == 0 && !status().Publishing && len(status().Holders) == 0 })
+	waittest.Eventually(t, "no holder is left", func() bool {
+		return status().Sessions == 0 && !status().Publishing && len(status().Holders) == 0
+	})
 }
 
 func firstPlacementWins(t *testing.T, b subject) {

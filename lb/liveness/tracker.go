@@ -189,7 +189,8 @@ func (t *Tracker) Run(ctx context.Context) {
 		for _, task := range t.due(time.Now()) {
 			probes.Go(func() {
 				t.probe(ctx, task)
-				if task.early || (task.contested && task.origin.State != lb.Down) {
+				contested := task.contested && task.origin.State != lb.Down
+				if task.early || contested {
 					time.AfterFunc(suspectPause, t.wake) // for the reports that have arrived since
 				}
 			})
@@ -212,7 +213,8 @@ func (t *Tracker) due(now time.Time) []probeTask {
 	defer t.mu.Unlock()
 	var list []probeTask
 	for _, w := range t.watched {
-		switch reason := w.due(now, t.config.TTL); {
+		reason := w.due(now, t.config.TTL)
+		switch {
 		case w.probing:
 		case reason != "":
 			list = append(list, probeTask{origin: w.origin, reason: reason, contested: w.down || w.suspect != ""})
@@ -269,8 +271,9 @@ func (t *Tracker) evaluate(ctx context.Context, task probeTask) error {
 		return t.config.Poll(ctx, task.origin)
 	}
 	err := t.config.Probe.Check(ctx, task.origin)
+	suspected := task.contested || task.early
 	switch {
-	case (task.contested || task.early) && task.origin.State != lb.Down && errors.Is(err, lb.ErrNothingToProbe):
+	case suspected && task.origin.State != lb.Down && errors.Is(err, lb.ErrNothingToProbe):
 		return ErrInconclusive // only missing heartbeats can take it down
 	case err == nil, t.config.Poll == nil, errors.Is(err, lb.ErrNothingToProbe):
 		return err

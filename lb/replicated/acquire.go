@@ -76,14 +76,23 @@ func (b *Balancer) acquirePlaced(w lb.Want, l *lb.Lease) error {
 		b.removeSession(l)
 		return errNotPlaced
 	}
-	held := slices.Contains(l.Placement.Holders, b.config.Holder) || (w.Indirect && len(l.Placement.Holders) > 0)
-	if !held || (w.Publish && !l.Placement.Publishing) {
+	p := &l.Placement
+	heldByOthers := w.Indirect && len(p.Holders) > 0
+	held := heldByOthers || slices.Contains(p.Holders, b.config.Holder)
+	startsPublishing := w.Publish && !p.Publishing
+	if !held || startsPublishing {
 		b.reconciler.mark(w.Stream)
 	}
-	if l.Origin.Evacuating || (w.Publish && (len(l.Placement.Copies) > 0 || l.Placement.Found() || b.policy.Load().Copies(w.Stream) > 1)) {
+	publisherNeedsMover := w.Publish && b.concernsMover(p)
+	if l.Origin.Evacuating || publisherNeedsMover {
 		b.mover.mark(w.Stream)
 	}
 	return nil
+}
+
+// concernsMover reports whether the mover has work once a placement has a publisher at this peer.
+func (b *Balancer) concernsMover(p *lb.Placement) bool {
+	return len(p.Copies) > 0 || p.Found() || b.policy.Load().Copies(p.Stream) > 1
 }
 
 // needsHoldFirst reports whether a session must wait until the leader has recorded its hold. A placement

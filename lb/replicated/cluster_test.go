@@ -41,7 +41,7 @@ func startCluster(t *testing.T, n int, tune ...func(id string, c *replicated.Con
 		b := replicated.New(config)
 		c.Observer = b
 		c.Answer = b.HandleRequest
-		c.Witness = b.HandlePoll
+		c.Poll = b.HandlePoll
 		c.OnLeadership = func(l node.Leadership) { b.SetLeader(l.Established) }
 		r.mu.Lock()
 		defer r.mu.Unlock()

@@ -50,7 +50,9 @@ func (e *codedError) Error() string { return e.Text }
 func (e *codedError) Unwrap() error { return e.cause }
 
 func (e *codedError) Is(target error) bool {
-	return slices.ContainsFunc(errorKinds, func(kind errorKind) bool { return kind.code == e.Code && errors.Is(kind.err, target) })
+	return slices.ContainsFunc(errorKinds, func(kind errorKind) bool {
+		return kind.code == e.Code && errors.Is(kind.err, target)
+	})
 }
 
 // translate makes an error of the state machine match its lb error too.

@@ -43,7 +43,9 @@ func (f *formerHolders) add(stream lb.Stream, peer string, now time.Time) {
 		if len(f.older) > 0 && f.rotated.After(f.since) {
 			f.since = f.rotated
 		}
-		f.recent, f.older, f.rotated = make(map[uint64][]formerHolder), f.recent, now
+		f.older = f.recent
+		f.recent = make(map[uint64][]formerHolder)
+		f.rotated = now
 	}
 	key := maphash.Comparable(f.seed, stream)
 	others := slices.DeleteFunc(f.recent[key], func(h formerHolder) bool { return h.peer == peer })

@@ -175,7 +175,9 @@ func (b *Balancer) HandleRequest(ctx context.Context, _ string, request []byte) 
 	if len(request) == 0 {
 		return nil, errMalformed
 	}
-	switch kind, body := request[0], request[1:]; kind {
+	kind := request[0]
+	body := request[1:]
+	switch kind {
 	case requestPlace:
 		return l.handlePlace(ctx, body)
 	case requestExplain:

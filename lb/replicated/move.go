@@ -55,7 +55,9 @@ func (b *Balancer) moveCommand(s lb.Stream, to lb.OriginID) fsm.Command {
 		return fsm.DropCopy{Stream: s, Generation: p.Generation, Origin: p.Copies[i].Origin, Failure: "move canceled"}
 	}
 	local := b.sessionsOn(s)
-	if (!p.Publishing && local.publishers == 0) || (local.publishers > 0 && local.feeders == 0) || p.Origin == to || from.State == lb.Down || b.CanMove() != nil {
+	unpublished := !p.Publishing && local.publishers == 0
+	unmovable := local.publishers > 0 && local.feeders == 0
+	if unpublished || unmovable || p.Origin == to || from.State == lb.Down || b.CanMove() != nil {
 		return fsm.Move{Stream: s, To: to, Incarnation: target.Incarnation}
 	}
 	return fsm.AddCopy{Stream: s, Generation: p.Generation, To: to, Incarnation: target.Incarnation, Replaces: p.Origin}

@@ -107,20 +107,23 @@ func (b *Balancer) planMove(pass *movePass, s lb.Stream) (settled bool) {
 	if local.backoff != nil {
 		need.Avoid = local.backoff.avoid
 	}
-	switch contested := !slices.Equal(p.Holders, []lb.Holder{b.config.Holder}) && time.Since(local.since) < contestTime; {
+	evacuates := from.ID != ""
+	needsOrigin := !evacuates || len(live) == 1
+	contested := !slices.Equal(p.Holders, []lb.Holder{b.config.Holder}) && time.Since(local.since) < contestTime
+	switch {
 	case local.publishers == 0:
 		return !fixed
-	case contested && (!need.Movable || p.Found()):
+	case contested && !need.Movable, contested && p.Found():
 	case p.Found(): // the origin has accepted our publisher, so the found stream has ended
 		pass.commands = append(pass.commands, fsm.Release{Stream: s, Generation: p.Generation, Holder: fsm.FoundHolder})
 	case !need.Movable && len(p.Copies) > 0:
 		pass.commands = append(pass.commands, b.withoutFeeder(&p))
-	case from.ID == "" && (len(live) == wanted || !need.Movable):
+	case !evacuates && len(live) == wanted, !evacuates && !need.Movable:
 		return true
 	case isJoining(&p), local.backoff != nil && time.Now().Before(local.backoff.until):
-	case from.ID == "" && len(live) > wanted:
+	case !evacuates && len(live) > wanted:
 		pass.commands = append(pass.commands, fsm.AddCopy{Stream: s, Generation: p.Generation, To: p.Origin, Replaces: live[len(live)-1]})
-	case (from.ID == "" || len(live) == 1) && !pass.hasSpare(&p):
+	case needsOrigin && !pass.hasSpare(&p):
 		return !fixed // until an origin comes up
 	default:
 		need.Live = len(live)

@@ -68,7 +68,8 @@ type originCount struct{ up, total int }
 
 // describe returns what happened between two states of an origin, or "". was is zero for a new one.
 func (l *originLog) describe(was, o lb.Origin) (kind lb.EventKind, what string) {
-	switch same := was.ID != "" && was.State == o.State; {
+	same := was.ID != "" && was.State == o.State
+	switch {
 	case same && was.Incarnation == o.Incarnation:
 		return kind, ""
 	case o.State == lb.Down:

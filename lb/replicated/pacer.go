@@ -81,7 +81,8 @@ func (l *leader) handleMoves(ctx context.Context, r moveRequest) (index uint64) 
 	l.node.View(func(s *fsm.State) {
 		for _, need := range r.Needs {
 			// Publishers that must reconnect are not paced, so that they are told first.
-			if (need.Movable && l.pacer.limiter.TokensAt(now) < 1) || !l.isDue(s, need, now) {
+			overRate := need.Movable && l.pacer.limiter.TokensAt(now) < 1
+			if overRate || !l.isDue(s, need, now) {
 				continue
 			}
 			if c, ok := l.commandFor(s, need); ok {
@@ -101,11 +102,18 @@ func (l *leader) handleMoves(ctx context.Context, r moveRequest) (index uint64) 
 func (l *leader) isDue(s *fsm.State, need moveNeed, now time.Time) bool {
 	p, _ := s.Placement(need.Stream)
 	primary, _ := s.Origin(p.Origin)
-	if p.Generation != need.Generation || !p.Publishing || primary.State == lb.Down || isJoining(&p) || len(liveOrigins(&p)) != need.Live {
+	current := p.Generation == need.Generation && len(liveOrigins(&p)) == need.Live
+	if !current || !p.Publishing || primary.State == lb.Down || isJoining(&p) {
 		return false
 	}
+	if need.Replaces == "" {
+		return true
+	}
 	from, _ := s.Origin(need.Replaces)
-	return need.Replaces == "" || (from.Evacuating && p.StateOn(from.ID) == lb.Live && (!from.HasDeadline() || !l.pacer.mustWait(p.Generation, now)))
+	if !from.Evacuating || p.StateOn(from.ID) != lb.Live {
+		return false
+	}
+	return !from.HasDeadline() || !l.pacer.mustWait(p.Generation, now)
 }
 
 // commandFor returns false if no origin can take the stream. It then stays where it is.
@@ -114,7 +122,9 @@ func (l *leader) commandFor(s *fsm.State, need moveNeed) (fsm.Command, bool) {
 	if !need.Movable {
 		return fsm.Move{Stream: need.Stream, To: to.Origin, Incarnation: to.Incarnation}, err == nil
 	}
-	return fsm.AddCopy{Stream: need.Stream, Generation: need.Generation, To: to.Origin, Incarnation: to.Incarnation, Replaces: need.Replaces}, err == nil
+	return fsm.AddCopy{
+		Stream: need.Stream, Generation: need.Generation, To: to.Origin, Incarnation: to.Incarnation, Replaces: need.Replaces,
+	}, err == nil
 }
 
 // moveUnpublished returns the commands for the streams on evacuating origins that no mover asks for.

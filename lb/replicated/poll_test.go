@@ -271,7 +271,7 @@ func TestConcurrentPollsAreCoalesced(t *testing.T) {
 	})
 }
 
-func TestWitnessValidatesRequest(t *testing.T) {
+func TestHandlePollValidatesRequest(t *testing.T) {
 	withProbes(t, 3, func(w *probeFixture) {
 		w.setUnreachable(1)
 		for request, want := range map[string]bool{
@@ -283,7 +283,7 @@ func TestWitnessValidatesRequest(t *testing.T) {
 			``:           false,
 		} {
 			if got := w.peers[1].HandlePoll(w.Context(), "", []byte(request)); got != want {
-				w.Errorf("Witness(%s) = %t; want %t", request, got, want)
+				w.Errorf("HandlePoll(%s) = %t; want %t", request, got, want)
 			}
 		}
 		ended, cancel := context.WithCancel(w.Context())

@@ -57,7 +57,8 @@ func (a *publisherAudit) due(s *fsm.State, now time.Time, expired []fsm.Command)
 	defer a.mu.Unlock()
 	maps.DeleteFunc(a.heard, func(h fsm.Holder, _ time.Time) bool { return !s.Holds(h) })
 	for _, h := range s.Holders() {
-		switch heard, known := a.heard[h]; {
+		heard, known := a.heard[h]
+		switch {
 		case slices.Contains(expired, fsm.Command(fsm.PeerGone{Holder: h})), !heard.IsZero() && now.Sub(heard) > doubtAfter:
 			a.doubtLocked(s, h, now)
 		case !known:

@@ -125,7 +125,11 @@ func (b *Balancer) checkChange(s *fsm.State, result *fsm.Result, change fsm.Chan
 	if held && !inUse && b.reconciler.isPinned(change.Stream) {
 		return
 	}
-	if (held && !inUse) || (!held && local.needHold(&p)) || (inUse && p.Generation != local.generation) || (local.publishers > 0 && !p.Publishing) {
+	unusedHold := held && !inUse
+	missingHold := !held && local.needHold(&p)
+	otherGeneration := inUse && p.Generation != local.generation
+	missingPublisher := local.publishers > 0 && !p.Publishing
+	if unusedHold || missingHold || otherGeneration || missingPublisher {
 		b.reconciler.mark(change.Stream)
 	}
 }
@@ -198,6 +202,9 @@ func (b *Balancer) corrections(s lb.Stream, unpublished uint64) (commands []fsm.
 	inUse := local.count > 0
 	publishing := local.publishers > 0
 	held := slices.Contains(p.Holders, self)
+	missingHold := !held && local.needHold(&p)
+	missingPublisher := publishing && !p.Publishing
+	unclaimed := len(p.Holders) == 0 || missingPublisher
 	if !inUse {
 		b.reconciler.unblock(s)
 	}
@@ -210,7 +217,7 @@ func (b *Balancer) corrections(s lb.Stream, unpublished uint64) (commands []fsm.
 		// origin before its heartbeat arrived.
 		o := b.reclaimOrigin(s, local.origin)
 		commands = append(commands, fsm.Place{Stream: s, Origin: o.ID, Incarnation: o.Incarnation, Holder: self, Publish: publishing})
-	case inUse && p.Generation < local.generation && (len(p.Holders) == 0 || (publishing && !p.Publishing)):
+	case inUse && p.Generation < local.generation && unclaimed:
 		// A restored backup has the stream on a previous origin. Hold it only
 		// after the move, which fails while our origin drains.
 		o := b.reclaimOrigin(s, local.origin)
@@ -220,7 +227,7 @@ func (b *Balancer) corrections(s lb.Stream, unpublished uint64) (commands []fsm.
 		if held && !b.reconciler.isPinned(s) {
 			commands = append(commands, fsm.Release{Stream: s, Generation: p.Generation, Holder: self})
 		}
-	case (!held && local.needHold(&p)) || (publishing && !p.Publishing):
+	case missingHold || missingPublisher:
 		// Without an origin, Place cannot recreate a placement that has just ended.
 		commands = append(commands, fsm.Place{Stream: s, Holder: self, Publish: publishing})
 	}

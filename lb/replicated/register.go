@@ -62,10 +62,10 @@ func (b *Balancer) registerAtLeader(ctx context.Context, node Node, r lb.Registr
 
 // sameRegistration compares the fields that a heartbeat can change.
 func sameRegistration(known, sent lb.Origin) bool {
+	sameWeight := known.WeightPinned || known.Weight == sent.Weight
 	return known.Incarnation == sent.Incarnation && known.DeviceID == sent.DeviceID && known.IP == sent.IP &&
 		known.MaxStreams == sent.MaxStreams && known.Static == sent.Static && slices.Equal(known.Labels, sent.Labels) &&
-		(known.WeightPinned || known.Weight == sent.Weight) &&
-		slices.EqualFunc(known.Endpoints.Lists(), sent.Endpoints.Lists(), slices.Equal[[]string])
+		sameWeight && slices.EqualFunc(known.Endpoints.Lists(), sent.Endpoints.Lists(), slices.Equal[[]string])
 }
 
 func (l *leader) handleRegister(ctx context.Context, r lb.Registration) (reply registerReply) {

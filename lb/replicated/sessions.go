@@ -45,7 +45,10 @@ func (s *sessions) add(l *lb.Lease, n int) {
 
 // needHold reports whether this peer must be a holder of a placement.
 func (s *sessions) needHold(p *lb.Placement) bool {
-	return s.count > s.indirect || (s.count > 0 && len(p.Holders) == 0)
+	if len(p.Holders) == 0 {
+		return s.count > 0
+	}
+	return s.count > s.indirect
 }
 
 // belongTo reports whether the sessions use a placement. Its primary may have changed.
@@ -91,7 +94,8 @@ func (r *replica) addSession(w lb.Want, l *lb.Lease) error {
 	l.Publish = w.Publish
 	l.Movable = w.Movable
 	l.Indirect = w.Indirect
-	switch s := r.countLocked(l); {
+	s := r.countLocked(l)
+	switch {
 	case w.Publish && s.publishers == 1:
 		s.protocol = w.Protocol
 		s.since = time.Now()

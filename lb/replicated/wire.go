@@ -86,7 +86,8 @@ func readWants(b []byte) (holder fsm.Holder, wants []lb.Want, err error) {
 			return holder, nil, errMalformed
 		}
 		holder = place.Holder
-		wants[i].Stream, wants[i].Publish = place.Stream, place.Publish
+		wants[i].Stream = place.Stream
+		wants[i].Publish = place.Publish
 	}
 	return holder, wants, nil
 }

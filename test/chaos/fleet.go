@@ -325,7 +325,8 @@ func (f *Fleet) voters(tb testing.TB) []int {
 			voters = voters[:0]
 			leads := -1
 			for _, i := range present {
-				switch m := members[f.peer(i).Node]; {
+				m := members[f.peer(i).Node]
+				switch {
 				case m.Leader:
 					leads = i
 				case m.Role == "voter":

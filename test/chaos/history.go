@@ -76,7 +76,8 @@ const followTime = 100 * time.Millisecond
 // isFollowed reports whether a player may still be following a move when a forget takes effect. It
 // acquires the stream as a new player does, so it then places the stream again.
 func isFollowed(moved, forgotten exchange, all []exchange) bool {
-	return moved.displaces() && forgotten.displaces() && moved.in.at <= forgotten.out.at && forgotten.in.at <= moved.afterFollow() &&
+	concurrent := moved.in.at <= forgotten.out.at && forgotten.in.at <= moved.afterFollow()
+	return moved.displaces() && forgotten.displaces() && concurrent &&
 		slices.ContainsFunc(all, func(e exchange) bool { return e.in.action == play && e.in.at <= moved.out.at })
 }
 
@@ -84,7 +85,9 @@ func (e exchange) afterFollow() time.Duration { return min(e.out.at, never-follo
 
 // displaces reports whether e may have ended or moved a placement.
 func (e exchange) displaces() bool {
-	return (e.in.action == forget || e.in.action == move) && (e.out.found || e.out.at == never)
+	changes := e.in.action == forget || e.in.action == move
+	mayHaveWorked := e.out.found || e.out.at == never
+	return changes && mayHaveWorked
 }
 
 func (e exchange) overlaps(other exchange) bool {

@@ -65,8 +65,10 @@ type pastPlacement struct {
 }
 
 func equal(a, b any) bool {
-	s, t := a.(state), b.(state) //nolint:errcheck // the model fixes the types
-	return s.now == t.now && s.epochFloor == t.epochFloor && s.touched == t.touched && s.lapsed == t.lapsed && slices.Equal(s.past, t.past)
+	s, _ := a.(state)
+	t, _ := b.(state)
+	samePlacements := s.now == t.now && slices.Equal(s.past, t.past)
+	return samePlacements && s.epochFloor == t.epochFloor && s.touched == t.touched && s.lapsed == t.lapsed
 }
 
 // placementModel specifies that a stream has one placement at a time, which only client operations
@@ -109,7 +111,8 @@ func describe(q invocation, a outcome) string {
 
 // step returns the possible states after q ends with a, or none if a is illegal.
 func step(s state, q invocation, a outcome, origins []string) []state {
-	if s.lapsed || (a.at != never && s.now.origin != "" && a.at-s.touched > fsm.ReleaseAfter-time.Second) {
+	mayHaveExpired := a.at != never && s.now.origin != "" && a.at-s.touched > fsm.ReleaseAfter-time.Second
+	if s.lapsed || mayHaveExpired {
 		return []state{{lapsed: true}}
 	}
 	if a.at == never {
@@ -140,6 +143,7 @@ func step(s state, q invocation, a outcome, origins []string) []state {
 
 // stepUnknown returns the possible states if the unanswered q takes effect.
 func stepUnknown(s state, q invocation, origins []string) []state {
+	displaces := q.action == move || q.action == forget
 	switch {
 	case q.action == play && s.now.origin == "":
 		var next []state
@@ -147,7 +151,7 @@ func stepUnknown(s state, q invocation, origins []string) []state {
 			next = append(next, s.replace(placement{origin: o}, q.at, never))
 		}
 		return next
-	case (q.action == move || q.action == forget) && s.now.origin != "" && s.now.origin != q.to:
+	case displaces && s.now.origin != "" && s.now.origin != q.to:
 		return []state{s.replace(placement{origin: q.to}, q.at, never)}
 	default:
 		return nil
@@ -195,6 +199,7 @@ func (s state) observe(p placement) []state {
 // hadSince reports whether p is a past placement that may have lasted until since.
 func (s state) hadSince(p placement, since time.Duration) bool {
 	return slices.ContainsFunc(s.past, func(f pastPlacement) bool {
-		return f.until >= since && f.origin == p.origin && (f.epoch == p.epoch || f.epoch == 0 || p.epoch == 0)
+		sameEpoch := f.epoch == p.epoch || f.epoch == 0 || p.epoch == 0
+		return f.until >= since && f.origin == p.origin && sameEpoch
 	})
 }

@@ -72,11 +72,11 @@ func ResetFollower() Nemesis {
 		voters := f.voters(tb)
 		leader := voters[0]
 		barred := voters[1]
-		witness := voters[2]
+		third := voters[2]
 		f.hosts[barred].Reset(tb, f.hosts[leader])
 		return func() {
 			var now string
-			f.expect(waitTimeout, "the witness knows a leader", func() bool { now = f.leaderBy(witness); return now != "" })
+			f.expect(waitTimeout, "a third voter knows a leader", func() bool { now = f.leaderBy(third); return now != "" })
 			if now != f.peer(leader).Node {
 				f.violated("%s was deposed by a firewall: %q leads", f.peer(leader).Node, now)
 			}

@@ -94,7 +94,7 @@ func (f *fleet) start(p *fleetPeer, multiplier int) {
 	logs := &countingLog{InmemCommitTrackingStore: raft.NewInmemCommitTrackingStore()}
 	opened, err := node.Open(f.t.Context(), node.Config{
 		ID: p.id, Logs: logs, Stable: logs, Snapshots: raft.NewInmemSnapshotStore(), Transport: p.fleetHost, RPC: p.fleetHost, Processes: p.fleetHost,
-		Observer: b, Answer: b.HandleRequest, Witness: b.HandlePoll, OnLeadership: func(l node.Leadership) { b.SetLeader(l.Established) },
+		Observer: b, Answer: b.HandleRequest, Poll: b.HandlePoll, OnLeadership: func(l node.Leadership) { b.SetLeader(l.Established) },
 		Multiplier: multiplier, Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {

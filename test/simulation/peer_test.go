@@ -84,7 +84,7 @@ func (p *peer) start() {
 			return w.group.join(r.host, c, m, l, s, sn)
 		},
 		Observer: &observer{checker: w.checker, peer: p.id, Balancer: r.balancer},
-		Answer:   r.balancer.HandleRequest, Witness: r.balancer.HandlePoll,
+		Answer:   r.balancer.HandleRequest, Poll: r.balancer.HandlePoll,
 		OnLeadership: func(l node.Leadership) { r.balancer.SetLeader(l.Established) },
 	})
 	if err != nil {

@@ -100,7 +100,8 @@ func NewMachine(self Peer, saved State) *Machine {
 // Observe updates the view. Call it at least once a second.
 func (m *Machine) Observe(now time.Time, view View) Effects {
 	m.view = view
-	switch p := m.state.Promise; {
+	p := m.state.Promise
+	switch {
 	case m.found:
 	case p == nil:
 		m.propose(now)

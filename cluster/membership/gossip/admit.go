@@ -68,7 +68,9 @@ func (r *roster) holderLocked(m Member) (Member, bool) {
 		return Member{}, false
 	}
 	for _, k := range r.known {
-		yields := (k.State == Failed && m.Cluster == "") || (k.Cluster == "" && m.Cluster != "")
+		replaced := k.State == Failed && m.Cluster == ""
+		outranked := k.Cluster == "" && m.Cluster != ""
+		yields := replaced || outranked
 		if k.Name == m.Name && k.State != Left && !k.foreign && !yields {
 			return k.Member, true
 		}

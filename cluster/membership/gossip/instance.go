@@ -75,7 +75,8 @@ func (g *Gossip) SetEncryption(ctx context.Context, e Encryption) error {
 	g.lifecycle.Lock()
 	defer g.lifecycle.Unlock()
 	old := g.list.Load()
-	if g.closed || (old.encryption == e && !old.retired.Load()) {
+	unchanged := old.encryption == e && !old.retired.Load()
+	if g.closed || unchanged {
 		return nil
 	}
 	old.retired.Store(true)

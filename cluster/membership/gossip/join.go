@@ -76,7 +76,8 @@ func (g *Gossip) rejoinLoop(ctx context.Context) {
 		}
 		pause := jittered(g.cfg.Rejoin)
 		_, contested := g.Namesake() // the name is free as soon as its holder has failed
-		switch settling, moved := g.roster.churn(); {
+		settling, moved := g.roster.churn()
+		switch {
 		case settling:
 			pause = min(pause, jittered(settlePause))
 		case moved, contested:

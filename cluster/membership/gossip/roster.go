@@ -263,7 +263,10 @@ func (r *roster) prune(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.known, func(_ string, k *record) bool {
-		old := !k.live && ((k.State == Failed && now.Sub(k.Since) > failedTTL) || (k.State == Left && now.Sub(k.Since) > leftTTL))
+		longFailed := k.State == Failed && now.Sub(k.Since) > failedTTL
+		longLeft := k.State == Left && now.Sub(k.Since) > leftTTL
+		expired := longFailed || longLeft
+		old := expired && !k.live
 		if old {
 			r.unsaved.Store(true)
 		}
@@ -271,6 +274,7 @@ func (r *roster) prune(now time.Time) {
 	})
 	maps.DeleteFunc(r.departed, func(id string, d departure) bool {
 		k, ok := r.known[id]
-		return now.Sub(d.at) > failedTTL && (!ok || !k.live)
+		gone := !ok || !k.live
+		return now.Sub(d.at) > failedTTL && gone
 	})
 }

@@ -35,7 +35,9 @@ func (g *Gossip) rejoinTargets(seeds []netip.AddrPort) []netip.AddrPort {
 func (g *Gossip) joinMissing(ctx context.Context, targets []netip.AddrPort) (reached int, err error) {
 	var batch []netip.AddrPort
 	live := g.live()
-	if settling, moved := g.roster.churn(); len(live) > 0 && (settling || moved) {
+	settling, moved := g.roster.churn()
+	churning := settling || moved
+	if churning && len(live) > 0 {
 		batch = append(batch, live[rand.IntN(len(live))].Gossip)
 	}
 	for ; ; batch, live = nil, g.live() {
@@ -51,7 +53,7 @@ func (g *Gossip) joinMissing(ctx context.Context, targets []netip.AddrPort) (rea
 			return reached, err
 		}
 		answered, failures := g.joinAll(ctx, batch)
-		reached = reached + answered
+		reached += answered
 		err = errors.Join(err, failures)
 	}
 }

@@ -49,9 +49,10 @@ func (e *NeededError) Error() string { return e.Reason }
 // MayLeave returns a [*NeededError] if the peer must stay. A dead peer may always go.
 func MayLeave(s Situation, id raft.ServerID) error {
 	p := newPlanner(s)
+	dead := !p.peers[id].Alive && !p.healthy(id)
 	for _, v := range p.voters {
 		switch {
-		case v.ID != id || (!p.peers[id].Alive && !p.healthy(id)):
+		case v.ID != id || dead:
 		case len(p.voters) == 1:
 			return &NeededError{"it is the only voter, and no replica votes in its place"}
 		case !p.majorityWithout(id):
@@ -167,7 +168,8 @@ func (p *planner) removeAbsent() *Step {
 		if s.ID == p.Self || p.Health[s.ID].Absent < removeAfter {
 			continue
 		}
-		if s.Suffrage == raft.Voter && (len(p.voters) <= minVoters || !p.majorityWithout(s.ID)) {
+		needed := len(p.voters) <= minVoters || !p.majorityWithout(s.ID)
+		if s.Suffrage == raft.Voter && needed {
 			p.note(s.ID, fmt.Sprintf("%s is long absent but stays, because there are only %d voters; if it will not return: srsx force-leave %s",
 				p.name(s.ID), len(p.voters), p.name(s.ID)))
 			continue

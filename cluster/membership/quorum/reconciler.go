@@ -70,7 +70,8 @@ func (r *Reconciler) Run(ctx context.Context) {
 	ticks := time.NewTicker(reconcileInterval)
 	defer ticks.Stop()
 	for ctx.Err() == nil {
-		switch changed, err := r.reconcile(ctx); {
+		changed, err := r.reconcile(ctx)
+		switch {
 		case err != nil && ctx.Err() == nil:
 			r.cfg.Log.WarnContext(ctx, "membership is not up to date", "err", err)
 		case changed:

@@ -96,12 +96,15 @@ func (s Situation) isServer(id raft.ServerID) bool {
 }
 
 func (s Situation) isVoter(id raft.ServerID) bool {
-	return slices.ContainsFunc(s.Config.Servers, func(server raft.Server) bool { return server.ID == id && server.Suffrage == raft.Voter })
+	return slices.ContainsFunc(s.Config.Servers, func(server raft.Server) bool {
+		return server.ID == id && server.Suffrage == raft.Voter
+	})
 }
 
 // changesReplica reports whether a step adds or removes a server that does not vote.
 func (s Situation) changesReplica(step *Step) bool {
-	return step.Do == Add || (step.Do == Remove && !s.isVoter(step.ID))
+	removesReplica := step.Do == Remove && !s.isVoter(step.ID)
+	return step.Do == Add || removesReplica
 }
 
 // planner is a Situation with indexes.

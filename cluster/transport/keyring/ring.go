@@ -175,7 +175,10 @@ func (r *Ring) List() []Fingerprint {
 // Has reports whether a key is in the ring. An empty ring has only None.
 func (r *Ring) Has(name Fingerprint) bool {
 	list := r.List()
-	return slices.Contains(list, name) || (len(list) == 0 && name == None)
+	if len(list) == 0 {
+		return name == None
+	}
+	return slices.Contains(list, name)
 }
 
 // Derived is a subkey for one purpose.

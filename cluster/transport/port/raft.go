@@ -84,10 +84,10 @@ func (s *RaftStream) Dial(address raft.ServerAddress, timeout time.Duration) (ne
 }
 
 func (s *RaftStream) dialSelf(timeout time.Duration) (net.Conn, error) {
-	near, far := net.Pipe()
+	client, server := net.Pipe()
 	select {
-	case s.accepted <- far:
-		return selfConn{near, context.AfterFunc(s.open, func() { _ = far.Close() })}, nil
+	case s.accepted <- server:
+		return selfConn{client, context.AfterFunc(s.open, func() { _ = server.Close() })}, nil
 	case <-s.open.Done():
 		return nil, net.ErrClosed
 	case <-time.After(timeout):

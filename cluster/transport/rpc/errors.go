@@ -17,7 +17,7 @@ var (
 var (
 	errClosed    = errors.New("exchange is closed")
 	errUnused    = errors.New("connection was not used")
-	errLinkEnded = errors.New("connection ended")
+	errConnEnded = errors.New("connection ended")
 )
 
 // Code identifies an error on the wire.
@@ -53,7 +53,8 @@ func (e *CallError) Error() string {
 
 // Is reports whether the code says that nothing was executed.
 func (e *CallError) Is(target error) bool {
-	return target == ErrNotExecuted && (e.Code == CodeUnknownKind || e.Code == CodeBusy)
+	refused := e.Code == CodeUnknownKind || e.Code == CodeBusy
+	return target == ErrNotExecuted && refused
 }
 
 func asCallError(err error) *CallError {
@@ -63,7 +64,7 @@ func asCallError(err error) *CallError {
 	return &CallError{Code: CodeFailed, Text: err.Error()}
 }
 
-func endedBy(cause error) error { return fmt.Errorf("%w: %w", errLinkEnded, cause) }
+func endedBy(cause error) error { return fmt.Errorf("%w: %w", errConnEnded, cause) }
 
 func notExecuted(cause error) error { return fmt.Errorf("%w: %w", ErrNotExecuted, cause) }
 

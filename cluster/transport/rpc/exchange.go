@@ -31,7 +31,7 @@ type Exchange struct {
 
 	life  context.Context //nolint:containedctx // dials are shared, so only Close cancels them
 	stop  context.CancelCauseFunc
-	work  sync.WaitGroup // links
+	work  sync.WaitGroup // conns
 	dials singleflight.Group
 
 	mu     sync.Mutex
@@ -47,8 +47,8 @@ func New(p *port.Port, config Config) *Exchange {
 	}
 	x.life, x.stop = context.WithCancelCause(context.Background())
 	p.Handle(port.KindRPC, func(ctx context.Context, c *port.Conn) {
-		if l := x.register(c); l != nil {
-			x.run(ctx, l)
+		if m := x.register(c); m != nil {
+			x.run(ctx, m)
 		}
 	})
 	return x
@@ -76,27 +76,27 @@ func (x *Exchange) call(ctx context.Context, to port.Target, r request) ([]byte,
 		return nil, notExecuted(fmt.Errorf("it has %d bytes; at most %d can be sent", len(r.payload), MaxPayload))
 	}
 	for first := true; ; first = false {
-		l, err := x.link(ctx, to)
+		m, err := x.connTo(ctx, to)
 		if err != nil {
 			return nil, notExecuted(err)
 		}
-		reply, err := l.call(ctx, r)
-		if first && errors.Is(err, errLinkEnded) && errors.Is(err, ErrNotExecuted) {
-			continue // the pool skips the broken link
+		reply, err := m.call(ctx, r)
+		if first && errors.Is(err, errConnEnded) && errors.Is(err, ErrNotExecuted) {
+			continue // the pool skips the broken connection
 		}
 		return reply, err
 	}
 }
 
-// Close ends every link and waits for the handlers.
+// Close ends every connection and waits for the handlers.
 func (x *Exchange) Close() error {
 	x.port.Handle(port.KindRPC, nil)
 	x.stop(errClosed)
 	x.mu.Lock()
 	x.closed = true
 	for _, peer := range x.peers {
-		for _, l := range peer.links {
-			l.end(errClosed)
+		for _, m := range peer.conns {
+			m.end(errClosed)
 		}
 	}
 	x.mu.Unlock()

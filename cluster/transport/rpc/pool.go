@@ -10,61 +10,61 @@ import (
 	"srsx/cluster/transport/port"
 )
 
-// remote holds the links to one peer, newest last. Calls use the newest, because the others may
+// remote holds the connections to one peer, newest last. Calls use the newest, because the others may
 // date from before a restart or partition.
 type remote struct {
-	links    []*link
+	conns    []*muxConn
 	handling atomic.Int64 // cost of its requests in flight
 }
 
-// link returns a link to a peer. Concurrent callers share one dial.
-func (x *Exchange) link(ctx context.Context, to port.Target) (*link, error) {
+// connTo returns a connection to a peer. Concurrent callers share one dial.
+func (x *Exchange) connTo(ctx context.Context, to port.Target) (*muxConn, error) {
 	if to.ID == "" {
 		return nil, errors.New("target has no node id")
 	}
-	if l := x.find(to.ID); l != nil {
-		return l, nil
+	if m := x.find(to.ID); m != nil {
+		return m, nil
 	}
 	select {
 	case result := <-x.dials.DoChan(to.ID, func() (any, error) { return x.dial(to) }):
-		l, _ := result.Val.(*link)
-		return l, result.Err
+		m, _ := result.Val.(*muxConn)
+		return m, result.Err
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
 }
 
-func (x *Exchange) find(id string) *link {
+func (x *Exchange) find(id string) *muxConn {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if peer := x.peers[id]; peer != nil {
-		for _, l := range slices.Backward(peer.links) {
-			if l.alive() {
-				return l
+		for _, m := range slices.Backward(peer.conns) {
+			if m.alive() {
+				return m
 			}
 		}
 	}
 	return nil
 }
 
-func (x *Exchange) dial(to port.Target) (*link, error) {
-	if l := x.find(to.ID); l != nil { // another dial has just finished
-		return l, nil
+func (x *Exchange) dial(to port.Target) (*muxConn, error) {
+	if m := x.find(to.ID); m != nil { // another dial has just finished
+		return m, nil
 	}
 	conn, err := x.port.Dial(x.life, port.KindRPC, to)
 	if err != nil {
 		return nil, err
 	}
-	l := x.register(conn)
-	if l == nil {
+	m := x.register(conn)
+	if m == nil {
 		return nil, errClosed
 	}
-	go x.run(x.life, l)
-	return l, nil
+	go x.run(x.life, m)
+	return m, nil
 }
 
 // register adds a connection to the pool. After Close, it closes the connection and returns nil.
-func (x *Exchange) register(conn *port.Conn) *link {
+func (x *Exchange) register(conn *port.Conn) *muxConn {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.closed {
@@ -77,33 +77,33 @@ func (x *Exchange) register(conn *port.Conn) *link {
 		peer = &remote{}
 		x.peers[id] = peer
 	}
-	l := newLink(conn, conn.Peer(), &peer.handling)
-	peer.links = append(peer.links, l)
+	m := newMuxConn(conn, conn.Peer(), &peer.handling)
+	peer.conns = append(peer.conns, m)
 	x.work.Add(1)
-	return l
+	return m
 }
 
-// run serves a registered link and then removes it from the pool.
-func (x *Exchange) run(ctx context.Context, l *link) {
+// run serves a registered connection and then removes it from the pool.
+func (x *Exchange) run(ctx context.Context, m *muxConn) {
 	defer x.work.Done()
-	err := l.run(ctx, x.handler)
-	x.unregister(l)
+	err := m.run(ctx, x.handler)
+	x.unregister(m)
 	level := x.log.DebugContext
 	if errors.Is(err, errProtocol) {
 		level = x.log.WarnContext
 	}
 	if !errors.Is(err, net.ErrClosed) && !errors.Is(err, errClosed) {
-		level(ctx, "rpc connection ended", "peer", l.peer.Name, "addr", l.peer.Addr, "err", err)
+		level(ctx, "rpc connection ended", "peer", m.peer.Name, "addr", m.peer.Addr, "err", err)
 	}
 }
 
-func (x *Exchange) unregister(l *link) {
+func (x *Exchange) unregister(m *muxConn) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	peer := x.peers[l.peer.ID]
-	peer.links = slices.DeleteFunc(peer.links, func(other *link) bool { return other == l })
-	if len(peer.links) == 0 {
-		delete(x.peers, l.peer.ID)
+	peer := x.peers[m.peer.ID]
+	peer.conns = slices.DeleteFunc(peer.conns, func(other *muxConn) bool { return other == m })
+	if len(peer.conns) == 0 {
+		delete(x.peers, m.peer.ID)
 	}
 }
 

@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 )
 
-// load is one link's share of a peer's requests in flight.
+// load is one connection's share of a peer's requests in flight.
 type load struct {
-	ofLink atomic.Int64
+	ofConn atomic.Int64
 	ofPeer *atomic.Int64
 }
 
@@ -18,39 +18,39 @@ func (l *load) take(cost int64) bool {
 		l.ofPeer.Add(-cost)
 		return false
 	}
-	l.ofLink.Add(cost)
+	l.ofConn.Add(cost)
 	return true
 }
 
 func (l *load) drop(cost int64) {
-	l.ofLink.Add(-cost)
+	l.ofConn.Add(-cost)
 	l.ofPeer.Add(-cost)
 }
 
-// clear releases the share of a link that has ended.
-func (l *load) clear() { l.drop(l.ofLink.Load()) }
+// clear releases the share of a connection that has ended.
+func (l *load) clear() { l.drop(l.ofConn.Load()) }
 
 // serve starts a handler. The request counts until its reply is written, which bounds the memory
 // for a peer that does not read.
-func (l *link) serve(ctx context.Context, id uint32, r request, handle Handler) error {
+func (m *muxConn) serve(ctx context.Context, id uint32, r request, handle Handler) error {
 	if handle == nil {
-		l.refuse(id, CodeUnknownKind)
+		m.refuse(id, CodeUnknownKind)
 		return nil
 	}
 	weight := cost(r.payload)
-	if !l.load.take(weight) {
-		l.refuse(id, CodeBusy)
+	if !m.load.take(weight) {
+		m.refuse(id, CodeBusy)
 		return nil
 	}
 	ctx, cancel := r.withTimeout(ctx)
-	if !l.trackHandler(id, cancel) {
+	if !m.trackHandler(id, cancel) {
 		cancel()
 		return fmt.Errorf("%w: id %d is in use", errProtocol, id)
 	}
-	l.work.Go(func() {
+	m.work.Go(func() {
 		defer cancel()
-		reply, err := handle(ctx, l.peer, r.payload)
-		l.reply(id, reply, err, weight)
+		reply, err := handle(ctx, m.peer, r.payload)
+		m.reply(id, reply, err, weight)
 	})
 	return nil
 }
@@ -62,26 +62,26 @@ func (r request) withTimeout(ctx context.Context) (context.Context, context.Canc
 	return context.WithCancel(ctx)
 }
 
-func (l *link) trackHandler(id uint32, cancel context.CancelFunc) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.serving[id] != nil {
+func (m *muxConn) trackHandler(id uint32, cancel context.CancelFunc) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.serving[id] != nil {
 		return false
 	}
-	l.serving[id] = cancel
+	m.serving[id] = cancel
 	return true
 }
 
-func (l *link) cancelHandler(id uint32) {
-	l.mu.Lock()
-	cancel := l.serving[id]
-	l.mu.Unlock()
+func (m *muxConn) cancelHandler(id uint32) {
+	m.mu.Lock()
+	cancel := m.serving[id]
+	m.mu.Unlock()
 	if cancel != nil {
 		cancel()
 	}
 }
 
-func (l *link) reply(id uint32, reply []byte, err error, weight int64) {
+func (m *muxConn) reply(id uint32, reply []byte, err error, weight int64) {
 	if err == nil && len(reply) > MaxPayload {
 		err = fmt.Errorf("reply has %d bytes; at most %d can be sent", len(reply), MaxPayload)
 	}
@@ -90,14 +90,14 @@ func (l *link) reply(id uint32, reply []byte, err error, weight int64) {
 		o.typ = typeFailure
 		o.payload = asCallError(err).body()
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	delete(l.serving, id)
-	l.push(o)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.serving, id)
+	m.push(o)
 }
 
-func (l *link) refuse(id uint32, code Code) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.push(outgoing{id: id, typ: typeFailure, payload: (&CallError{Code: code}).body()})
+func (m *muxConn) refuse(id uint32, code Code) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.push(outgoing{id: id, typ: typeFailure, payload: (&CallError{Code: code}).body()})
 }

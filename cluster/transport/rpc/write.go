@@ -5,35 +5,35 @@ import (
 	"time"
 )
 
-// write sends queued frames until the link ends. Frames that arrive during one write are batched
+// write sends queued frames until the connection ends. Frames that arrive during one write are batched
 // into the next.
-func (l *link) write() error {
+func (m *muxConn) write() error {
 	ticker := time.NewTicker(keepaliveInterval)
 	defer ticker.Stop()
 	var out batch
 	for idle := false; ; {
 		select {
-		case <-l.done:
+		case <-m.done:
 			return nil
 		case <-ticker.C:
-			if l.unused() {
+			if m.unused() {
 				return errUnused
 			}
 			if idle {
-				l.sendKeepalive()
+				m.sendKeepalive()
 			}
 			idle = true
-		case <-l.wake:
+		case <-m.wake:
 		}
 		// Let runnable goroutines join this write. It doubles the throughput at 64 callers.
 		runtime.Gosched()
-		for l.take(&out); len(out.bytes) > 0; l.take(&out) {
+		for m.take(&out); len(out.bytes) > 0; m.take(&out) {
 			idle = false
-			if sent, err := l.send(out.bytes); err != nil {
-				l.markUnsent(out.requests, sent)
+			if sent, err := m.send(out.bytes); err != nil {
+				m.markUnsent(out.requests, sent)
 				return err
 			}
-			l.load.drop(out.weight)
+			m.load.drop(out.weight)
 		}
 	}
 }
@@ -52,17 +52,17 @@ type batchedCall struct {
 }
 
 // take moves frames from the queue into a batch, at least one if there are any.
-func (l *link) take(b *batch) {
+func (m *muxConn) take(b *batch) {
 	if cap(b.bytes) > maxBuffer {
 		b.bytes = nil
 	}
 	b.bytes = b.bytes[:0]
 	b.requests = b.requests[:0]
 	b.weight = 0
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	taken := 0
-	for _, o := range l.queue {
+	for _, o := range m.queue {
 		if len(b.bytes) > 0 && len(b.bytes)+len(o.payload) > maxBatch {
 			break
 		}
@@ -70,7 +70,7 @@ func (l *link) take(b *batch) {
 		if o.call != nil && o.call.abandoned {
 			continue
 		}
-		// Copy now: a caller that gives up may reuse its payload once l.mu is released.
+		// Copy now: a caller that gives up may reuse its payload once m.mu is released.
 		b.bytes = appendFrame(b.bytes, o.id, o.typ, o.head, o.payload)
 		if o.call != nil {
 			o.call.sent = true
@@ -78,21 +78,21 @@ func (l *link) take(b *batch) {
 		}
 		b.weight += o.weight
 	}
-	clear(l.queue[:taken])
-	l.queue = l.queue[taken:]
-	if len(l.queue) == 0 {
-		l.queue = nil
+	clear(m.queue[:taken])
+	m.queue = m.queue[taken:]
+	if len(m.queue) == 0 {
+		m.queue = nil
 	}
 }
 
 // send returns how many bytes the connection accepted. Each chunk has its own write timeout.
-func (l *link) send(b []byte) (int, error) {
+func (m *muxConn) send(b []byte) (int, error) {
 	sent := 0
 	for sent < len(b) {
-		if err := l.conn.SetWriteDeadline(time.Now().Add(idleTimeout)); err != nil {
+		if err := m.conn.SetWriteDeadline(time.Now().Add(idleTimeout)); err != nil {
 			return sent, err
 		}
-		n, err := l.conn.Write(b[sent:min(len(b), sent+maxBatch)])
+		n, err := m.conn.Write(b[sent:min(len(b), sent+maxBatch)])
 		sent += n
 		if err != nil {
 			return sent, err
@@ -102,9 +102,9 @@ func (l *link) send(b []byte) (int, error) {
 }
 
 // markUnsent marks the requests that were not written completely. The peer cannot execute them.
-func (l *link) markUnsent(requests []batchedCall, sent int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (m *muxConn) markUnsent(requests []batchedCall, sent int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	for _, r := range requests {
 		if r.end > sent {
 			r.call.sent = false
@@ -113,14 +113,14 @@ func (l *link) markUnsent(requests []batchedCall, sent int) {
 }
 
 // unused reports whether neither side has had a call open for unusedTimeout.
-func (l *link) unused() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return len(l.calls) == 0 && len(l.serving) == 0 && time.Since(l.used) >= unusedTimeout
+func (m *muxConn) unused() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return len(m.calls) == 0 && len(m.serving) == 0 && time.Since(m.used) >= unusedTimeout
 }
 
-func (l *link) sendKeepalive() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.push(outgoing{typ: typeKeepalive})
+func (m *muxConn) sendKeepalive() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.push(outgoing{typ: typeKeepalive})
 }

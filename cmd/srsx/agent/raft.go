@@ -31,7 +31,7 @@ func (a *agent) openRaft(ctx context.Context) error {
 		SystemAddr: a.systemAddress(), MediaPorts: a.mediaPorts(), MediaHosts: a.mediaHosts(),
 		Join: c.Join, RetryJoin: c.RetryJoin, Expect: c.BootstrapExpect, NonVoter: c.NonVoter,
 		Key: c.Encrypt, Certificates: c.ClusterCertificates(), Multiplier: c.RaftMultiplier,
-		Observer: b, Answer: b.HandleRequest, Witness: b.HandlePoll, OnLeadership: func(l node.Leadership) { b.SetLeader(l.Established) },
+		Observer: b, Answer: b.HandleRequest, Poll: b.HandlePoll, OnLeadership: func(l node.Leadership) { b.SetLeader(l.Established) },
 		Vitals: a.vitals, Media: a.answerPeer, StartReady: a.startsReady(), OnClosedPort: a.tellSeed, Log: a.log,
 	})
 	if err != nil {

@@ -24,7 +24,7 @@ const (
 
 	keepaliveInterval = time.Second
 	idleTimeout       = 4 * keepaliveInterval
-	// unusedTimeout closes a link without calls. One question to all peers opens a link to each, and
+	// unusedTimeout closes a connection without calls. One question to all peers opens a connection to each, and
 	// their keepalives would grow with the square of the cluster. It is no common polling interval, so
 	// that a request rarely crosses the close.
 	unusedTimeout = 97 * time.Second
@@ -32,9 +32,9 @@ const (
 
 func cost(payload []byte) int64 { return max(int64(len(payload)), minCost) }
 
-// link is one connection to a peer, with one reader and one writer goroutine. Callers and handlers
-// queue frames for the writer.
-type link struct {
+// muxConn multiplexes the calls on one connection to a peer. It has one reader and one writer
+// goroutine. Callers and handlers queue frames for the writer.
+type muxConn struct {
 	conn net.Conn
 	peer port.Peer
 
@@ -65,8 +65,8 @@ type outgoing struct {
 // call is an outgoing request.
 type call struct {
 	answer    chan answer // capacity 1
-	sent      bool        // may have reached the peer; guarded by link.mu
-	abandoned bool        // guarded by link.mu
+	sent      bool        // may have reached the peer; guarded by muxConn.mu
+	abandoned bool        // guarded by muxConn.mu
 }
 
 type answer struct {
@@ -74,8 +74,8 @@ type answer struct {
 	err   error
 }
 
-func newLink(conn net.Conn, peer port.Peer, ofPeer *atomic.Int64) *link {
-	return &link{
+func newMuxConn(conn net.Conn, peer port.Peer, ofPeer *atomic.Int64) *muxConn {
+	return &muxConn{
 		conn: conn, peer: peer,
 		load:    load{ofPeer: ofPeer},
 		open:    semaphore.NewWeighted(maxOpen),
@@ -87,65 +87,65 @@ func newLink(conn net.Conn, peer port.Peer, ofPeer *atomic.Int64) *link {
 	}
 }
 
-// run serves the link until it ends, waits for its handlers and returns the cause.
-func (l *link) run(ctx context.Context, handler func(kind byte) Handler) error {
+// run serves the connection until it ends, waits for its handlers and returns the cause.
+func (m *muxConn) run(ctx context.Context, handler func(kind byte) Handler) error {
 	ctx, cancel := context.WithCancel(ctx)
-	defer l.load.clear()
-	defer l.work.Wait()
+	defer m.load.clear()
+	defer m.work.Wait()
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { l.end(context.Cause(ctx)) })()
-	l.work.Go(func() { l.end(l.write()) })
-	l.end(l.read(ctx, handler))
-	return l.cause()
+	defer context.AfterFunc(ctx, func() { m.end(context.Cause(ctx)) })()
+	m.work.Go(func() { m.end(m.write()) })
+	m.end(m.read(ctx, handler))
+	return m.cause()
 }
 
-// end closes the link and fails all calls. The first cause wins.
-func (l *link) end(cause error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.ended != nil {
+// end closes the connection and fails all calls. The first cause wins.
+func (m *muxConn) end(cause error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.ended != nil {
 		return
 	}
-	l.ended = cause
-	close(l.done)
-	_ = l.conn.Close()
-	for id, c := range l.calls {
+	m.ended = cause
+	close(m.done)
+	_ = m.conn.Close()
+	for id, c := range m.calls {
 		failed := endedBy(cause)
 		if c.sent {
 			failed = unknownOutcome(failed)
 		} else {
 			failed = notExecuted(failed)
 		}
-		l.finish(id, answer{err: failed})
+		m.finish(id, answer{err: failed})
 	}
 }
 
-func (l *link) cause() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.ended
+func (m *muxConn) cause() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.ended
 }
 
-// alive does not take l.mu, which end holds while it closes the connection.
-func (l *link) alive() bool {
+// alive does not take m.mu, which end holds while it closes the connection.
+func (m *muxConn) alive() bool {
 	select {
-	case <-l.done:
+	case <-m.done:
 		return false
 	default:
 		return true
 	}
 }
 
-func (l *link) call(ctx context.Context, r request) ([]byte, error) {
-	if err := l.open.Acquire(ctx, cost(r.payload)); err != nil {
+func (m *muxConn) call(ctx context.Context, r request) ([]byte, error) {
+	if err := m.open.Acquire(ctx, cost(r.payload)); err != nil {
 		return nil, notExecuted(context.Cause(ctx))
 	}
-	defer l.open.Release(cost(r.payload))
+	defer m.open.Release(cost(r.payload))
 	if deadline, ok := ctx.Deadline(); ok {
 		r.timeout = max(time.Until(deadline), time.Millisecond)
 	}
 	c := &call{answer: make(chan answer, 1)}
-	id, err := l.enqueue(c, r)
+	id, err := m.enqueue(c, r)
 	if err != nil {
 		return nil, notExecuted(err)
 	}
@@ -153,66 +153,66 @@ func (l *link) call(ctx context.Context, r request) ([]byte, error) {
 	case a := <-c.answer:
 		return a.reply, a.err
 	case <-ctx.Done():
-		return l.abandon(ctx, id, c)
+		return m.abandon(ctx, id, c)
 	}
 }
 
-func (l *link) enqueue(c *call, r request) (uint32, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.ended != nil {
-		return 0, endedBy(l.ended)
+func (m *muxConn) enqueue(c *call, r request) (uint32, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.ended != nil {
+		return 0, endedBy(m.ended)
 	}
-	for l.lastID++; l.calls[l.lastID] != nil; l.lastID++ { // after a wrap-around, skip ids in use
+	for m.lastID++; m.calls[m.lastID] != nil; m.lastID++ { // after a wrap-around, skip ids in use
 	}
-	l.calls[l.lastID] = c
-	l.push(outgoing{id: l.lastID, typ: typeRequest, head: r.head(), payload: r.payload, call: c})
-	return l.lastID, nil
+	m.calls[m.lastID] = c
+	m.push(outgoing{id: m.lastID, typ: typeRequest, head: r.head(), payload: r.payload, call: c})
+	return m.lastID, nil
 }
 
 // abandon cancels a call, unless its reply has just arrived.
-func (l *link) abandon(ctx context.Context, id uint32, c *call) ([]byte, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (m *muxConn) abandon(ctx context.Context, id uint32, c *call) ([]byte, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	select {
 	case a := <-c.answer:
 		return a.reply, a.err
 	default:
 	}
-	delete(l.calls, id)
+	delete(m.calls, id)
 	c.abandoned = true
 	if !c.sent {
 		return nil, notExecuted(context.Cause(ctx))
 	}
-	l.push(outgoing{id: id, typ: typeCancel})
+	m.push(outgoing{id: id, typ: typeCancel})
 	return nil, unknownOutcome(context.Cause(ctx))
 }
 
-// finish completes a call that is still open. The caller holds l.mu.
-func (l *link) finish(id uint32, a answer) {
-	if c := l.calls[id]; c != nil {
-		delete(l.calls, id)
-		l.used = time.Now()
+// finish completes a call that is still open. The caller holds m.mu.
+func (m *muxConn) finish(id uint32, a answer) {
+	if c := m.calls[id]; c != nil {
+		delete(m.calls, id)
+		m.used = time.Now()
 		c.answer <- a
 	}
 }
 
-// push queues a frame. The caller holds l.mu.
-func (l *link) push(o outgoing) {
+// push queues a frame. The caller holds m.mu.
+func (m *muxConn) push(o outgoing) {
 	if o.typ != typeKeepalive {
-		l.used = time.Now()
+		m.used = time.Now()
 	}
-	l.queue = append(l.queue, o)
+	m.queue = append(m.queue, o)
 	select {
-	case l.wake <- struct{}{}:
+	case m.wake <- struct{}{}:
 	default:
 	}
 }
 
 // read dispatches frames until an error or timeout. It never waits for a handler or the writer, so
 // keepalives and cancellations always get through.
-func (l *link) read(ctx context.Context, handler func(kind byte) Handler) error {
-	r := bufio.NewReaderSize(idleReader{l.conn}, readStep)
+func (m *muxConn) read(ctx context.Context, handler func(kind byte) Handler) error {
+	r := bufio.NewReaderSize(idleReader{m.conn}, readStep)
 	for {
 		f, err := readFrame(r)
 		if err != nil {
@@ -223,18 +223,18 @@ func (l *link) read(ctx context.Context, handler func(kind byte) Handler) error 
 			var req request
 			req, err = parseRequest(f.body)
 			if err == nil {
-				err = l.serve(ctx, f.id, req, handler(req.kind))
+				err = m.serve(ctx, f.id, req, handler(req.kind))
 			}
 		case typeReply:
-			l.deliver(f.id, answer{reply: f.body})
+			m.deliver(f.id, answer{reply: f.body})
 		case typeFailure:
 			var failure *CallError
 			failure, err = parseFailure(f.body)
 			if err == nil {
-				l.deliver(f.id, answer{err: failure})
+				m.deliver(f.id, answer{err: failure})
 			}
 		case typeCancel:
-			l.cancelHandler(f.id)
+			m.cancelHandler(f.id)
 		}
 		if err != nil {
 			return err
@@ -242,10 +242,10 @@ func (l *link) read(ctx context.Context, handler func(kind byte) Handler) error 
 	}
 }
 
-func (l *link) deliver(id uint32, a answer) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.finish(id, a)
+func (m *muxConn) deliver(id uint32, a answer) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.finish(id, a)
 }
 
 // idleReader fails a read after idleTimeout without data.

@@ -23,7 +23,7 @@ type witnesses struct {
 
 func (w *witnesses) tune(p *clustertest.Peer, c *node.Config) {
 	id := p.ID
-	c.Witness = func(_ context.Context, from string, question []byte) bool {
+	c.Poll = func(_ context.Context, from string, question []byte) bool {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.got[id] = append(w.got[id], string(question)+" from "+from)
@@ -82,7 +82,7 @@ func TestMajorityIsThatOfTheVoters(t *testing.T) {
 	})
 }
 
-func TestPeerWithoutWitnessSaysNo(t *testing.T) {
+func TestPeerWithoutPollHandlerSaysNo(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t, clustertest.Config{Voters: 1})

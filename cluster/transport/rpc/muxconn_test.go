@@ -45,20 +45,20 @@ func (s *stub) Close() error {
 	return nil
 }
 
-// runLink runs a link over a connection until the test ends.
-func runLink(t *testing.T, conn net.Conn, handle Handler) *link {
+// runMuxConn runs a connection over a connection until the test ends.
+func runMuxConn(t *testing.T, conn net.Conn, handle Handler) *muxConn {
 	t.Helper()
-	l := newLink(conn, port.Peer{Name: "far"}, new(atomic.Int64))
+	m := newMuxConn(conn, port.Peer{Name: "far"}, new(atomic.Int64))
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_ = l.run(context.Background(), func(byte) Handler { return handle })
+		_ = m.run(context.Background(), func(byte) Handler { return handle })
 	}()
 	t.Cleanup(func() {
-		l.end(errClosed)
+		m.end(errClosed)
 		<-ended
 	})
-	return l
+	return m
 }
 
 // requests returns the payloads of the whole request frames in a stream.
@@ -79,7 +79,7 @@ func TestQueuedRequestsShareOneWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var writes [][]string
 		release := make(chan struct{})
-		l := runLink(t, newStub(func(b []byte) (int, error) {
+		m := runMuxConn(t, newStub(func(b []byte) (int, error) {
 			writes = append(writes, requests(b))
 			<-release
 			return len(b), nil
@@ -87,7 +87,7 @@ func TestQueuedRequestsShareOneWrite(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var callers sync.WaitGroup
 		ask := func(payload string) {
-			callers.Go(func() { _, _ = l.call(ctx, request{payload: []byte(payload)}) })
+			callers.Go(func() { _, _ = m.call(ctx, request{payload: []byte(payload)}) })
 			synctest.Wait()
 		}
 		ask("first")
@@ -108,7 +108,7 @@ func TestABatchIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var sizes []int
 		release := make(chan struct{})
-		l := runLink(t, newStub(func(b []byte) (int, error) {
+		m := runMuxConn(t, newStub(func(b []byte) (int, error) {
 			sizes = append(sizes, len(b))
 			<-release
 			return len(b), nil
@@ -116,7 +116,7 @@ func TestABatchIsBounded(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var callers sync.WaitGroup
 		for range 21 {
-			callers.Go(func() { _, _ = l.call(ctx, request{payload: make([]byte, 100<<10)}) })
+			callers.Go(func() { _, _ = m.call(ctx, request{payload: make([]byte, 100<<10)}) })
 			synctest.Wait()
 		}
 		close(release)
@@ -135,7 +135,7 @@ func TestPartialWriteReportsUnsentRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		blocked := true
 		release := make(chan struct{})
-		l := runLink(t, newStub(func(b []byte) (int, error) {
+		m := runMuxConn(t, newStub(func(b []byte) (int, error) {
 			if blocked {
 				blocked = false
 				<-release
@@ -148,7 +148,7 @@ func TestPartialWriteReportsUnsentRequests(t *testing.T) {
 		var callers sync.WaitGroup
 		for _, name := range []string{"before", "one", "two", "three"} {
 			callers.Go(func() {
-				_, err := l.call(t.Context(), request{payload: []byte(name)})
+				_, err := m.call(t.Context(), request{payload: []byte(name)})
 				mu.Lock()
 				defer mu.Unlock()
 				outcomes[name] = err
@@ -171,7 +171,7 @@ func TestAbandonedRequestIsNeverSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var sent []string
 		release := make(chan struct{})
-		l := runLink(t, newStub(func(b []byte) (int, error) {
+		m := runMuxConn(t, newStub(func(b []byte) (int, error) {
 			sent = append(sent, requests(b)...)
 			<-release
 			return len(b), nil
@@ -180,11 +180,11 @@ func TestAbandonedRequestIsNeverSent(t *testing.T) {
 		rest, end := context.WithCancel(t.Context())
 		var callers sync.WaitGroup
 		var err error
-		callers.Go(func() { _, _ = l.call(rest, request{payload: []byte("first")}) })
+		callers.Go(func() { _, _ = m.call(rest, request{payload: []byte("first")}) })
 		synctest.Wait()
-		callers.Go(func() { _, err = l.call(ctx, request{payload: []byte("abandoned")}) })
+		callers.Go(func() { _, err = m.call(ctx, request{payload: []byte("abandoned")}) })
 		synctest.Wait()
-		callers.Go(func() { _, _ = l.call(rest, request{payload: []byte("last")}) })
+		callers.Go(func() { _, _ = m.call(rest, request{payload: []byte("last")}) })
 		synctest.Wait()
 		cancel()
 		synctest.Wait()
@@ -201,15 +201,15 @@ func TestAbandonedRequestIsNeverSent(t *testing.T) {
 	})
 }
 
-func TestLinkStaysOpenUntilItIsUnused(t *testing.T) {
+func TestConnectionStaysOpenUntilItIsUnused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		slowEcho := func(_ context.Context, _ port.Peer, payload []byte) ([]byte, error) {
 			time.Sleep(2 * unusedTimeout)
 			return payload, nil
 		}
-		a := runLink(t, near, nil)
-		b := runLink(t, far, slowEcho)
+		a := runMuxConn(t, near, nil)
+		b := runMuxConn(t, far, slowEcho)
 		for range 3 {
 			time.Sleep(time.Minute)
 			if got, err := a.call(t.Context(), request{payload: []byte("x")}); err != nil || string(got) != "x" {
@@ -218,7 +218,7 @@ func TestLinkStaysOpenUntilItIsUnused(t *testing.T) {
 		}
 		time.Sleep(unusedTimeout + 2*keepaliveInterval)
 		if a.alive() || b.alive() {
-			t.Error("the unused link is still open")
+			t.Error("the unused connection is still open")
 		}
 	})
 }
@@ -228,17 +228,17 @@ func TestDeadPeerIsDetectedAfterTheIdleTimeout(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				near, far := net.Pipe()
-				l := runLink(t, near, nil)
+				m := runMuxConn(t, near, nil)
 				if !blocked {
 					go func() { _, _ = io.Copy(io.Discard, far) }()
 				}
 				began := time.Now()
-				_, err := l.call(t.Context(), request{payload: []byte("x")})
+				_, err := m.call(t.Context(), request{payload: []byte("x")})
 				if took := time.Since(began); took != 4*time.Second {
 					t.Errorf("found after %v; want 4s", took)
 				}
-				if !errors.Is(err, errLinkEnded) || !errors.Is(err, os.ErrDeadlineExceeded) {
-					t.Errorf("call = %v; want the link ended by its deadline", err)
+				if !errors.Is(err, errConnEnded) || !errors.Is(err, os.ErrDeadlineExceeded) {
+					t.Errorf("call = %v; want the connection ended by its deadline", err)
 				}
 				_ = far.Close()
 			})
@@ -251,11 +251,11 @@ func TestPeerThatDoesNotReadIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		var running atomic.Int64
-		l := runLink(t, near, func(context.Context, port.Peer, []byte) ([]byte, error) {
+		m := runMuxConn(t, near, func(context.Context, port.Peer, []byte) ([]byte, error) {
 			running.Add(1)
 			return make([]byte, 1000), nil
 		})
-		for id := uint32(1); l.alive(); id++ {
+		for id := uint32(1); m.alive(); id++ {
 			frame := appendFrame(nil, id, typeRequest, request{}.head(), nil)
 			if _, err := far.Write(frame); err != nil {
 				break
@@ -268,17 +268,17 @@ func TestPeerThatDoesNotReadIsDisconnected(t *testing.T) {
 		if got := running.Load(); got > maxOpen/minCost {
 			t.Errorf("%d requests were taken; want at most %d", got, maxOpen/minCost)
 		}
-		if l.load.ofPeer.Load() < 0 {
-			t.Errorf("load = %d; want none below zero", l.load.ofPeer.Load())
+		if m.load.ofPeer.Load() < 0 {
+			t.Errorf("load = %d; want none below zero", m.load.ofPeer.Load())
 		}
 	})
 }
 
-// exchangeFrames sends frames to a link and returns the replies.
-func exchangeFrames(t *testing.T, handle Handler, frames ...[]byte) (answers []frame, l *link) {
+// exchangeFrames sends frames to a connection and returns the replies.
+func exchangeFrames(t *testing.T, handle Handler, frames ...[]byte) (answers []frame, m *muxConn) {
 	t.Helper()
 	near, far := net.Pipe()
-	l = runLink(t, near, handle)
+	m = runMuxConn(t, near, handle)
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
@@ -300,7 +300,7 @@ func exchangeFrames(t *testing.T, handle Handler, frames ...[]byte) (answers []f
 	synctest.Wait()
 	_ = far.Close()
 	<-read
-	return answers, l
+	return answers, m
 }
 
 func TestTooManyOpenRequestsAreRefusedUnexecuted(t *testing.T) {
@@ -320,7 +320,7 @@ func TestTooManyOpenRequestsAreRefusedUnexecuted(t *testing.T) {
 				for id := range uint32(c.fit + 3) {
 					frames = append(frames, appendFrame(nil, id, typeRequest, request{}.head(), payload))
 				}
-				answers, l := exchangeFrames(t, block, frames...)
+				answers, m := exchangeFrames(t, block, frames...)
 				if got := running.Load(); got != int64(c.fit) {
 					t.Errorf("%d requests run; want %d", got, c.fit)
 				}
@@ -332,10 +332,10 @@ func TestTooManyOpenRequestsAreRefusedUnexecuted(t *testing.T) {
 						t.Errorf("answer = %v, %v; want busy", e, err)
 					}
 				}
-				l.end(errClosed)
-				l.work.Wait()
+				m.end(errClosed)
+				m.work.Wait()
 				synctest.Wait()
-				if got := l.load.ofPeer.Load(); got != 0 {
+				if got := m.load.ofPeer.Load(); got != 0 {
 					t.Errorf("load after the end = %d; want 0", got)
 				}
 			})
@@ -343,7 +343,7 @@ func TestTooManyOpenRequestsAreRefusedUnexecuted(t *testing.T) {
 	}
 }
 
-func TestGarbageEndsTheLink(t *testing.T) {
+func TestGarbageEndsTheConnection(t *testing.T) {
 	good := appendFrame(nil, 1, typeRequest, request{}.head(), []byte("x"))
 	for name, garbage := range map[string][]byte{
 		"text":           []byte("GET / HTTP/1.1\r\n\r\n"),
@@ -362,9 +362,9 @@ func TestGarbageEndsTheLink(t *testing.T) {
 					<-ctx.Done()
 					return nil, ctx.Err()
 				}
-				_, l := exchangeFrames(t, block, good, garbage)
-				if err := l.cause(); !errors.Is(err, errProtocol) {
-					t.Errorf("link ended by %v; want errProtocol", err)
+				_, m := exchangeFrames(t, block, good, garbage)
+				if err := m.cause(); !errors.Is(err, errProtocol) {
+					t.Errorf("connection ended by %v; want errProtocol", err)
 				}
 			})
 		})
@@ -385,7 +385,7 @@ func TestRepliesWithUnknownIDsAreIgnored(t *testing.T) {
 	})
 }
 
-// The pool still has a link that breaks as soon as something is written: the
+// The pool still has a connection that breaks as soon as something is written: the
 // call goes over another one, and only once.
 func TestBrokenIdleConnectionCostsOneFreshDial(t *testing.T) {
 	open := func(name string) (*port.Port, *Exchange) {
@@ -414,9 +414,9 @@ func TestBrokenIdleConnectionCostsOneFreshDial(t *testing.T) {
 		return []byte("done"), nil
 	})
 	target := port.Target{ID: to.NodeID(), Addr: to.Addr().String()}
-	broken := runLink(t, newStub(func([]byte) (int, error) { return 0, errors.New("broken pipe") }), nil)
+	broken := runMuxConn(t, newStub(func([]byte) (int, error) { return 0, errors.New("broken pipe") }), nil)
 	a.mu.Lock()
-	a.peers[target.ID] = &remote{links: []*link{broken}}
+	a.peers[target.ID] = &remote{conns: []*muxConn{broken}}
 	a.mu.Unlock()
 
 	reply, err := a.Call(t.Context(), target, 1, []byte("x"))
@@ -424,6 +424,6 @@ func TestBrokenIdleConnectionCostsOneFreshDial(t *testing.T) {
 		t.Errorf("Call = %q, %v after %d runs; want done after one", reply, err, runs.Load())
 	}
 	if broken.alive() {
-		t.Error("the broken link was not used at all")
+		t.Error("the broken connection was not used at all")
 	}
 }
