@@ -3,6 +3,7 @@ package rtmp_test
 import (
 	"bytes"
 	"context"
+	"net"
 	"errors"
 	"fmt"
 	"strings"
@@ -125,8 +126,25 @@ func TestOriginsHookIsAskedOnce(t *testing.T) {
 
 func TestSilentUpstreamShowsThatItIsAlive(t *testing.T) {
 	t.Parallel()
-	near := start(t, origintest.Script{}, asEdge(t))
-	far := startPeer(t, nil, proxytest.StaticOrigin("near", near.addr, ""))
+	t.Run("an edge", func(t *testing.T) {
+		t.Parallel()
+		requireSignsOfLife(t, start(t, origintest.Script{}, asEdge(t)).addr)
+	})
+	t.Run("a proxy whose origin answers nothing", func(t *testing.T) {
+		t.Parallel()
+		origin := record(t, func(conn net.Conn, _ string) {
+			s := newSession()
+			s.status("NetStream.Play.Start")
+			_, _ = conn.Write(s.Bytes())
+			<-t.Context().Done()
+		})
+		requireSignsOfLife(t, startPeer(t, nil, origin.origin()).addr)
+	})
+}
+
+func requireSignsOfLife(t *testing.T, upstream string) {
+	t.Helper()
+	far := startPeer(t, nil, proxytest.StaticOrigin("near", upstream, ""))
 	stream := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()

@@ -207,3 +207,86 @@ func TestEndIsWithheldDuringThePublisherGrace(t *testing.T) {
 		t.Errorf("after an unpublish the player got %s", code)
 	}
 }
+
+// Without a proxy these clients would only wait.
+func TestClientsOutlastAStallOfTheOnlyOrigin(t *testing.T) {
+	t.Parallel()
+	s := newShow(t, variant{}, routing.Config{CheckInterval: 100 * time.Millisecond, PlaceTimeout: 500 * time.Millisecond})
+	own, other := s.placed()
+	s.origins[other].Kill()
+	s.origins[own].Hang()
+	waittest.Eventually(t, "the origin is down", func() bool {
+		status, _ := s.Balancer.Origin(own)
+		return status.State == lb.Down
+	})
+	s.player.Await(3 * time.Second) // several searches for another origin fail
+	s.origins[own].Resume()
+	s.runUntil("the stream is placed again", func() bool {
+		p, origin, _ := s.Balancer.Lookup(showStream)
+		return p.Publishing && origin.State != lb.Down
+	})
+	s.requireQuietEncoder()
+	if publishes, plays := s.origins[own].Seen("publish"), s.origins[own].Seen("play"); len(publishes) != 1 || len(plays) != 1 {
+		t.Errorf("the origin saw %d publishes and %d plays; want the first connections alone", len(publishes), len(plays))
+	}
+}
+
+func TestSoundDoesNotWaitForAKeyFrameAfterACrash(t *testing.T) {
+	t.Parallel()
+	s := newShow(t, variant{}, routing.Config{})
+	own, other := s.placed()
+	s.origins[own].Kill()
+	waittest.Eventually(t, "both clients are at the next origin", func() bool {
+		return s.origins[other].Publishing("live/s") && len(s.origins[other].Seen("play")) == 1
+	})
+	sound := []byte{0xaf, 1, 'h', 'i'}
+	done := make(chan struct{})
+	defer close(done)
+	go func() { // until the origin has the player in its list
+		for tick := time.Tick(20 * time.Millisecond); ; <-tick {
+			select {
+			case <-done:
+				return
+			default:
+				_ = s.encoder.Send(s.message(wire.TypeAudio, sound)) // the player's read fails too
+			}
+		}
+	}()
+	if m, err := s.player.ReadMessage(); err != nil || !bytes.Equal(m.Body, sound) {
+		t.Errorf("the player got %v, %v; want the sound", m, err)
+	}
+}
+
+// MediaMTX accepts play, and closes the connection if the stream has no publisher yet.
+func TestPlayerAsksAnOriginAgainThatClosesEarlyPlayers(t *testing.T) {
+	t.Parallel()
+	const closes = 6 // more than the refusals that are final
+	var plays atomic.Int32
+	next := record(t, func(conn net.Conn, _ string) {
+		s := newSession()
+		s.status("NetStream.Play.Start")
+		if plays.Add(1) > closes {
+			s.media(0, 0, 6, wire.TypeVideo, []byte{0x17, 1, 'n', 'e', 'x', 't'})
+		} else {
+			defer conn.Close()
+		}
+		_, _ = conn.Write(s.Bytes())
+	})
+	first := origintest.Start(t, origintest.Config{})
+	p := &peer{Fixture: proxytest.New(t, routing.Config{PlaceTimeout: testTimeout, PublisherGrace: time.Hour}, proxytest.StaticOrigin("a", first.RTMP(), ""))}
+	p.addr = p.Serve(t, listen.Config{Name: "rtmp"}, rtmp.NewServer(rtmp.Config{Opener: p.Router}).Serve)
+	player := p.startStream(t, "play", "s")
+	if err := p.Balancer.Register(t.Context(), lb.Registration{Origin: next.origin()}); err != nil {
+		t.Fatal(err)
+	}
+	first.Kill()
+	for {
+		m, err := player.ReadMessage()
+		if err != nil {
+			t.Fatalf("the player was cut after %d plays: %v", plays.Load(), err)
+		}
+		if bytes.HasSuffix(m.Body, []byte("next")) {
+			return
+		}
+	}
+}

@@ -40,7 +40,7 @@ type show struct {
 // variant is a kind of client.
 type variant struct {
 	tls        bool
-	spareIDs   uint32 // streams created and not used, which rules out pass-through
+	spareIDs   uint32 // streams created and not used, so that the IDs differ at the origin
 	firstStamp uint32
 	audioOnly  bool
 }

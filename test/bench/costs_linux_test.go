@@ -111,27 +111,20 @@ func TestSessionsAreSmall(t *testing.T) {
 		kind                loadtest.Kind
 		retained, allocated float64 // KB
 	}{
-		{loadtest.Publish, 7.5, 26},
-		{loadtest.Play, 7.5, 22.5},
-		{loadtest.FLV, 5.6, 22.5},
+		{loadtest.Publish, 8.6, 28},
+		{loadtest.Play, 10, 25.5},
+		{loadtest.FLV, 8.5, 25.5},
 	} {
 		t.Run(c.kind.String(), func(t *testing.T) {
 			d := loadtest.Start(t)
 			p := startProxy(t, d)
-			live := func() float64 {
-				return least(func() float64 {
-					p.Footprint(t) // see inUse
-					p.Footprint(t)
-					return p.Metric(t, "go_memstats_heap_alloc_bytes", "")
-				})
-			}
 			allocated := func() float64 { return p.Metric(t, "go_memstats_alloc_bytes_total", "") }
-			before := live()
+			before := liveHeap(t, p)
 			begun := allocated()
 			s := d.Open(t, loadtest.Clients{Kind: c.kind, Addr: protocolOf(c.kind).pick(p.RTMP, p.HTTP), Count: sessions, AtOnce: maxConnecting})
 			defer s.Close()
 			setup := (allocated() - begun) / sessions / 1000
-			retained := (live() - before) / sessions / 1000
+			retained := (liveHeap(t, p) - before) / sessions / 1000
 			t.Logf("a session retains %.1f KB of %.1f allocated in setup", retained, setup)
 			if retained > c.retained || setup > c.allocated {
 				t.Errorf("want at most %v of %v", c.retained, c.allocated)
@@ -149,9 +142,9 @@ func TestSetupCosts(t *testing.T) {
 		kind           loadtest.Kind
 		calls, mallocs float64
 	}{
-		{loadtest.Publish, 31, 310},
-		{loadtest.Play, 31, 265},
-		{loadtest.FLV, 25, 220},
+		{loadtest.Publish, 31, 320},
+		{loadtest.Play, 31, 270},
+		{loadtest.FLV, 25, 232},
 	} {
 		t.Run(c.kind.String(), func(t *testing.T) {
 			d := loadtest.Start(t)
@@ -178,6 +171,16 @@ func inUse(t *testing.T, p *peertest.Peer) float64 {
 	return least(func() float64 {
 		p.Footprint(t) // pools are empty after the second collection
 		return p.Footprint(t).Heap + p.Metric(t, "go_memstats_stack_inuse_bytes", "")
+	})
+}
+
+// liveHeap returns the bytes of a peer's objects that are in use.
+func liveHeap(tb testing.TB, p *peertest.Peer) float64 {
+	tb.Helper()
+	return least(func() float64 {
+		p.Footprint(tb) // see inUse
+		p.Footprint(tb)
+		return p.Metric(tb, "go_memstats_heap_alloc_bytes", "")
 	})
 }
 

@@ -28,7 +28,7 @@ func (m *Machine) next() *upstream {
 // reviewInput makes the player's upstreams match its targets.
 func (m *Machine) reviewInput(targets proxy.Targets) {
 	current := m.current()
-	if current == nil || len(m.recoveries) > 0 || current.probation != nil {
+	if current == nil || len(m.recoveries) > 0 || current.stall != nil {
 		return
 	}
 	if targets.Role(current.origin.ID) == proxy.Gone {
@@ -88,9 +88,10 @@ func (m *Machine) unpublished(u *upstream, cause error) {
 	}
 }
 
-// awaitPublisher bounds a player's wait for media. The first cause counts.
+// awaitPublisher bounds a player's wait for media. The first cause counts. While there is a fallback,
+// its limit applies instead.
 func (m *Machine) awaitPublisher(cause error) {
-	if m.awaiting {
+	if m.awaiting || m.fallback != nil {
 		return
 	}
 	m.outage = cause

@@ -10,7 +10,7 @@
 // The router's targets say which origins a session should use. For a player they are ranked
 // inputs: it plays the first that is not leaving (input.go). For a publisher they are outputs: it
 // feeds all of them (outputs.go). A failed upstream is replaced in the same way for both
-// (recovery.go).
+// (recovery.go), and one that only stalls is kept until there is a better one (stall.go).
 package failover
 
 import (
@@ -60,14 +60,15 @@ type upstream struct {
 	openedAt  time.Time
 	leavingAt time.Time
 
-	probation     *probation // nil unless its origin has just come back from a stall
-	replacesStall bool       // the upstream before it stalled at the same, healthy origin
+	stall         *stall // nil unless it is the fallback or on probation
+	replacesStall bool   // the upstream before it stalled at the same, healthy origin
 }
 
 // Machine holds the upstreams of one session. It is not safe for concurrent use.
 type Machine struct {
 	config     Config
 	upstreams  []*upstream // oldest first
+	fallback   *upstream   // not among them; may be nil
 	recoveries []*recovery
 	lastID     ID
 	failures   int // attempts in a row, for the backoff
@@ -108,6 +109,9 @@ func (m *Machine) Handle(now time.Time, event Event) []Action {
 	case KeyFrame:
 		m.with(e.ID, m.keyFrame)
 	case Ended:
+		if m.fallback != nil && m.fallback.id == e.ID {
+			m.dropFallback()
+		}
 		m.with(e.ID, func(u *upstream) { m.lose(u, e.Err) })
 	case Stalled:
 		m.with(e.ID, func(u *upstream) { m.doubt(u, e.Err) })
@@ -132,9 +136,12 @@ func (m *Machine) Deadline() (deadline time.Time) {
 	}
 	for _, u := range m.upstreams {
 		consider(u.due)
-		if u.probation != nil {
-			consider(u.probation.ends)
+		if u.stall != nil {
+			consider(u.stall.ends)
 		}
+	}
+	if m.fallback != nil {
+		consider(m.fallback.stall.ends)
 	}
 	for _, r := range m.recoveries {
 		consider(r.due)
@@ -147,16 +154,20 @@ func (m *Machine) Deadline() (deadline time.Time) {
 func (m *Machine) WatchesMedia() bool {
 	return slices.ContainsFunc(m.upstreams, func(u *upstream) bool {
 		unproven := !m.config.Publish && u.phase == active && !u.proven
-		return unproven || u.probation != nil || !u.leavingAt.IsZero()
+		return unproven || u.stall != nil || !u.leavingAt.IsZero()
 	})
 }
 
 // Settled reports whether every upstream carries the stream, and none is missing.
 func (m *Machine) Settled() bool {
-	return len(m.recoveries) == 0 && !slices.ContainsFunc(m.upstreams, func(u *upstream) bool { return u.phase != active })
+	isChanging := m.fallback != nil || len(m.recoveries) > 0
+	return !isChanging && m.find(func(u *upstream) bool { return u.phase != active }) == nil
 }
 
 func (m *Machine) review(e Review) {
+	if m.fallback != nil && !m.now.Before(m.fallback.stall.ends) {
+		m.dropFallback()
+	}
 	if m.config.Publish {
 		m.reviewOutputs(e.Targets)
 	} else {
@@ -178,12 +189,15 @@ func (m *Machine) advance(u *upstream) {
 	isDue := !u.due.IsZero() && !m.now.Before(u.due)
 	switch {
 	case u.phase == waiting && isDue:
+		if m.fallback != nil && m.fallback.origin.ID == u.origin.ID { // the origin has restarted
+			m.dropFallback()
+		}
 		u.phase = opening
 		u.due = time.Time{}
 		m.do(Open{u.id, u.origin})
 	case u.phase == preparing && (isDue || !m.hasActiveBesides(u)):
 		m.activate(u)
-	case u.probation != nil && !m.now.Before(u.probation.ends):
+	case u.stall != nil && !m.now.Before(u.stall.ends):
 		m.endProbation(u)
 	}
 }
@@ -216,6 +230,7 @@ func (m *Machine) activate(u *upstream) {
 	u.phase = active
 	u.due = time.Time{}
 	m.do(Switch{u.id})
+	m.dropFallback()
 	if m.config.Publish {
 		m.failures = 0
 	} else if old := m.current(); old != u {
@@ -232,8 +247,8 @@ func (m *Machine) confirmJoin(u *upstream) {
 }
 
 func (m *Machine) flowing(u *upstream) {
-	if u.probation != nil {
-		u.probation.passed = true
+	if u.stall != nil {
+		u.stall.passed = true
 	}
 	if !m.config.Publish && u.phase == active && !u.proven {
 		u.proven = true
@@ -244,10 +259,6 @@ func (m *Machine) flowing(u *upstream) {
 // lose closes an upstream that has failed, and decides what replaces it.
 func (m *Machine) lose(u *upstream, cause error) {
 	m.close(u)
-	if r := m.recoveryOf(u.id); r != nil { // it was kept during a stall
-		r.dueAt(m.now)
-		return
-	}
 	if m.config.Publish {
 		m.loseOutput(u, cause)
 	} else {
@@ -271,8 +282,12 @@ func (m *Machine) backoff() time.Duration {
 	return min(delay, maxBackoff)
 }
 
-func (m *Machine) close(u *upstream) {
+func (m *Machine) remove(u *upstream) {
 	m.upstreams = slices.DeleteFunc(m.upstreams, func(other *upstream) bool { return other == u })
+}
+
+func (m *Machine) close(u *upstream) {
+	m.remove(u)
 	if u.phase != waiting {
 		m.do(Close{u.id})
 	}
@@ -282,6 +297,10 @@ func (m *Machine) end(err error) {
 	for len(m.upstreams) > 0 {
 		m.close(m.upstreams[0])
 	}
+	if m.fallback != nil {
+		m.do(Close{m.fallback.id})
+	}
+	m.fallback = nil
 	m.recoveries = nil
 	m.endOutage()
 	m.ended = true

@@ -250,10 +250,15 @@ func TestStalledOriginIsKeptUntilThereIsABetterOne(t *testing.T) {
 		s.recovered(1, "a").wait(time.Second).want("Close 1, Open 2 a") // its connection has not survived
 
 		s = stall()
-		s.recovered(1, "b")
-		if s.done[0] != "Close 1" || !slices.Contains(s.done, "Open 2 b") {
+		s.recovered(1, "b").want("Open 2 b")
+		s.send(failover.Opened{ID: 2})
+		if !strings.HasPrefix(strings.Join(s.done, ", "), "Switch 2, Close 1") {
 			t.Errorf("publish %v: %v; want a change to b", publish, s.done)
 		}
+
+		s = stall() // b is dead, and not yet declared down
+		s.recovered(1, "b").send(failover.Ended{ID: 2, Err: proxy.ErrUnreachable}).want("Open 2 b, Close 2, Recover b")
+		s.recovered(2, "a").send(failover.Flowing{ID: 1}).wantRest()
 
 		s = stall()
 		s.wait(stallLimit).send(failover.Recovered{ID: 1, Err: errReset}).want("Close 1, End origin lost: reset")

@@ -22,11 +22,11 @@ const (
 // reviewOutputs makes the publisher's upstreams match its targets.
 func (m *Machine) reviewOutputs(targets proxy.Targets) {
 	for _, u := range slices.Clone(m.upstreams) {
-		if !m.ended && m.recoveryOf(u.id) == nil && u.probation == nil {
+		if !m.ended && u.stall == nil {
 			m.reviewOutput(u, targets.Role(u.origin.ID))
 		}
 	}
-	if m.ended || len(m.recoveries) > 0 || len(m.actions) > 0 {
+	if m.ended || m.fallback != nil || len(m.recoveries) > 0 || len(m.actions) > 0 {
 		return // an origin may have dismissed the publisher
 	}
 	for _, t := range targets {

@@ -7,17 +7,9 @@ import (
 	"srsx/lb"
 )
 
-const (
-	// maxRefusals is how often a healthy origin may refuse a player that has come from another. SRS
-	// does so while it clears away a stream that has ended.
-	maxRefusals = 4
-	// stallRetry is the time between two searches for an origin, while a stalled one is kept.
-	stallRetry = time.Second
-	// probationTime is how long a kept upstream has to pass media once its origin is healthy.
-	probationTime = time.Second
-	// stallMemory is how soon a second stall at a healthy origin must come to end a publisher.
-	stallMemory = time.Minute
-)
+// maxRefusals is how often a healthy origin may refuse a player that has come from another. SRS does
+// so while it clears away a stream that has ended.
+const maxRefusals = 4
 
 // NoOriginError ends a session for which the router has found no origin.
 type NoOriginError struct {
@@ -34,8 +26,7 @@ type recovery struct {
 	id     ID
 	from   lb.Origin
 	cause  error
-	proven bool // the upstream had brought media
-	began  time.Time
+	proven bool      // the upstream had brought media
 	due    time.Time // zero while the router is asked
 }
 
@@ -44,13 +35,6 @@ func (r *recovery) dueAt(at time.Time) {
 	if !r.due.IsZero() {
 		r.due = at
 	}
-}
-
-// probation is the time in which an upstream shows that it has survived its origin's stall.
-type probation struct {
-	cause  error
-	ends   time.Time
-	passed bool
 }
 
 func (m *Machine) recoveryOf(id ID) *recovery {
@@ -62,7 +46,7 @@ func (m *Machine) recoveryOf(id ID) *recovery {
 
 // recover plans to ask the router after a delay.
 func (m *Machine) recover(u *upstream, cause error, delay time.Duration) {
-	r := &recovery{id: u.id, from: u.origin, cause: cause, proven: u.proven, began: m.now, due: m.now.Add(delay)}
+	r := &recovery{id: u.id, from: u.origin, cause: cause, proven: u.proven, due: m.now.Add(delay)}
 	m.recoveries = append(m.recoveries, r)
 }
 
@@ -75,51 +59,38 @@ func (m *Machine) startRecoveries() {
 	}
 }
 
-// doubt handles an upstream that is still connected, although it has stalled or its origin is gone.
-// It is kept until there is a better one: without a proxy, the client would wait for that origin.
-func (m *Machine) doubt(u *upstream, cause error) {
-	hasBetter := m.hasActiveBesides(u) || (!m.config.Publish && m.next() != nil)
-	switch {
-	case m.recoveryOf(u.id) != nil, u.probation != nil:
-	case u.phase != active, hasBetter, m.config.StallLimit == 0:
-		m.lose(u, cause)
-	default:
-		m.recover(u, cause, 0)
-	}
-}
-
 func (m *Machine) recovered(e Recovered) {
 	r := m.recoveryOf(e.ID)
 	if r == nil {
 		return
 	}
-	kept := m.byID(e.ID)
 	foundNone := e.Err != nil && !e.Dismissed
-	if foundNone && kept != nil && m.now.Sub(r.began) < m.config.StallLimit {
+	if foundNone && m.fallback != nil {
 		r.due = m.now.Add(stallRetry)
 		return
 	}
 	m.recoveries = slices.DeleteFunc(m.recoveries, func(other *recovery) bool { return other == r })
-	sameOrigin := e.Origin.ID == r.from.ID
-	sameProcess := sameOrigin && e.Origin.Incarnation == r.from.Incarnation
 	switch {
 	case foundNone:
 		m.end(NoOriginError{r.cause, e.Err})
 	case e.Dismissed:
 		m.dismissed(r)
-	case kept != nil && sameProcess:
-		kept.probation = &probation{cause: r.cause, ends: m.now.Add(probationTime)}
+	case m.fallback != nil && isSameProcess(m.fallback.origin, e.Origin):
+		m.restoreFallback()
 	default:
-		m.with(e.ID, m.close)
 		m.resume(r, e.Origin)
 	}
 }
 
+func isSameProcess(a, b lb.Origin) bool { return a.ID == b.ID && a.Incarnation == b.Incarnation }
+
 // resume goes on at the origin that the router has found.
 func (m *Machine) resume(r *recovery, origin lb.Origin) {
-	if u := m.at(origin.ID); u != nil && u.phase != waiting {
+	u := m.at(origin.ID)
+	if u != nil && u.phase != waiting {
 		return // a publisher's copy
-	} else if u != nil {
+	}
+	if u != nil {
 		m.close(u)
 	}
 	// A player that returns to its origin waits for the publisher, so it need not hurry.
@@ -142,21 +113,6 @@ func (m *Machine) dismissed(r *recovery) {
 		m.end(r.cause)
 		return
 	}
-	m.with(r.id, m.close)
 	m.add(r.from, m.backoff())
 	m.awaitPublisher(r.cause)
-}
-
-// endProbation replaces an upstream that has passed no media, although its origin is healthy.
-func (m *Machine) endProbation(u *upstream) {
-	p := u.probation
-	u.probation = nil
-	switch {
-	case p.passed:
-	case m.config.Publish && u.replacesStall && m.now.Sub(u.openedAt) < stallMemory:
-		m.end(p.cause) // this origin accepts the stream but never reads it
-	default:
-		m.close(u)
-		m.add(u.origin, 0).replacesStall = true
-	}
 }

@@ -1,0 +1,80 @@
+package failover
+
+import "time"
+
+// An upstream may stall and recover: a slow disk, or a virtual machine that is being moved. Without
+// a proxy its client would only wait. So a session's last working upstream becomes its fallback, and
+// stays connected until another origin has accepted the session.
+
+const (
+	// stallRetry is the time between two searches for an origin, while there is a fallback.
+	stallRetry = time.Second
+	// probationTime is how long a fallback has to pass media once its origin is healthy again.
+	probationTime = time.Second
+	// stallMemory is how soon a second stall at a healthy origin must come to end a publisher.
+	stallMemory = time.Minute
+)
+
+// stall is why an upstream is the fallback, or is on probation after that.
+type stall struct {
+	cause  error
+	ends   time.Time
+	passed bool // media has passed during the probation
+}
+
+// doubt handles an upstream that is still connected, although it has stalled or its origin is gone.
+func (m *Machine) doubt(u *upstream, cause error) {
+	hasBetter := m.hasActiveBesides(u) || (!m.config.Publish && m.next() != nil)
+	switch {
+	case u.stall != nil:
+	case u.phase != active, hasBetter, m.config.StallLimit == 0:
+		m.lose(u, cause)
+	default:
+		m.remove(u)
+		u.stall = &stall{cause: cause, ends: m.now.Add(m.config.StallLimit)}
+		u.leavingAt = time.Time{}
+		u.due = time.Time{}
+		m.fallback = u
+		m.recover(u, cause, 0)
+	}
+}
+
+// dropFallback closes the fallback, if there is one. A player now waits for its publisher.
+func (m *Machine) dropFallback() {
+	u := m.fallback
+	if u == nil {
+		return
+	}
+	m.fallback = nil
+	m.do(Close{u.id})
+	for _, r := range m.recoveries {
+		r.dueAt(m.now)
+	}
+	if !m.config.Publish && len(m.recoveries) == 0 {
+		m.awaitPublisher(u.stall.cause)
+	}
+}
+
+// restoreFallback goes on with the fallback, because its origin is healthy again. Its connection
+// may not have survived, so it is on probation.
+func (m *Machine) restoreFallback() {
+	u := m.fallback
+	m.fallback = nil
+	m.failures = 0
+	u.stall = &stall{cause: u.stall.cause, ends: m.now.Add(probationTime)}
+	m.upstreams = append([]*upstream{u}, m.upstreams...)
+}
+
+// endProbation replaces an upstream that has passed no media, although its origin is healthy.
+func (m *Machine) endProbation(u *upstream) {
+	s := u.stall
+	u.stall = nil
+	switch {
+	case s.passed:
+	case m.config.Publish && u.replacesStall && m.now.Sub(u.openedAt) < stallMemory:
+		m.end(s.cause) // this origin accepts the stream but never reads it
+	default:
+		m.close(u)
+		m.add(u.origin, 0).replacesStall = true
+	}
+}
