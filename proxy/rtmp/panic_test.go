@@ -49,37 +49,27 @@ func TestPanicEndsOneCommandPhase(t *testing.T) {
 }
 
 func TestPanicEndsOneRelayedSession(t *testing.T) {
-	for name, test := range map[string]struct {
-		method  string
-		bridged bool
-	}{
-		"pass-through":       {"Count", false},
-		"bridge":             {"Count", true},
-		"bridge's goroutine": {"Targets", true},
-	} {
+	for name, method := range map[string]string{"on the loop": "Count", "in the follower": "Targets"} {
 		t.Run(name, func(t *testing.T) {
 			recorded := proxytest.ExpectPanics(t)
 			p, faulty, requireNeighbour := startFaulty(t, nil)
 			c := p.dialWire(t)
 			send(t, c, connectCommand(), command("createStream", 2, 0))
-			if test.bridged { // the chunks of a client with two streams cannot pass through
-				send(t, c, command("createStream", 3, 0))
-			}
 			send(t, c, command("publish", 4, 1, proxytest.Victim))
 			requireStatuses(t, c, "Publish.Start")
 			frame := &wire.Message{Type: wire.TypeVideo, CSID: wire.CSIDVideo, StreamID: 1, Body: []byte{0x17, 1, 0, 0, 0}}
 			_ = c.Send(frame)
 			faulty.AwaitWatch(t)
 
-			faulty.PanicIn(test.method)
+			faulty.PanicIn(method)
 			_ = c.Send(frame)
-			if test.method == "Targets" {
+			if method == "Targets" {
 				faulty.Notify(t)
 			}
 			requireClosed(t, c)
 			p.RequireVictimEnded(t, 1)
 			requireNeighbour()
-			recorded.RequireOne(t, "faultySession."+test.method)
+			recorded.RequireOne(t, "faultySession."+method)
 		})
 	}
 }

@@ -3,6 +3,7 @@ package bench
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -24,6 +25,7 @@ type movableShows struct {
 	peer     *peertest.Peer
 	origins  [2]*origintest.Origin
 	encoders []*mediatest.Client
+	players []*mediatest.Client
 	frames   uint32       // sent by each encoder
 	played   atomic.Int64 // frames, by all players
 }
@@ -57,6 +59,7 @@ func (s *movableShows) open(tb testing.TB, streams int) {
 	for i := range streams {
 		s.encoders = append(s.encoders, dial((*mediatest.Client).Publish, strconv.Itoa(i)))
 		player := dial((*mediatest.Client).Play, strconv.Itoa(i))
+		s.players = append(s.players, player)
 		go func() {
 			for tag, err := player.NextTag(); err == nil; tag, err = player.NextTag() {
 				if len(tag.Data) == movedFrame {
@@ -112,21 +115,17 @@ func (s *movableShows) moveAll(tb testing.TB) {
 }
 
 // BenchmarkMoved compares 200 RTMP sessions that have changed origins with 200 of another commit
-// that have not. It also reports the memory that a session retains.
+// that have not.
 func BenchmarkMoved(b *testing.B) {
 	const streams = 100
 	for _, moves := range []bool{false, true} {
 		b.Run("moved="+strconv.FormatBool(moves), func(b *testing.B) {
 			compareBuilds(b, func(binary string) func() float64 {
 				s := startMovableShows(b, binary)
-				before := liveHeap(b, s.peer)
 				s.open(b, streams)
 				s.stream(b)
-				if binary == peertest.Binary() {
-					if moves {
-						s.moveAll(b)
-					}
-					b.ReportMetric((liveHeap(b, s.peer)-before)/(2*streams)/1000, "KB/session")
+				if moves && binary == peertest.Binary() {
+					s.moveAll(b)
 				}
 				return func() float64 {
 					before := cpuTime(b, s.peer.PID())
@@ -141,11 +140,15 @@ func BenchmarkMoved(b *testing.B) {
 func TestMovedSessionsAreSmall(t *testing.T) {
 	const streams, limit = 40, 16 // KB
 	s := startMovableShows(t, peertest.Binary())
-	before := liveHeap(t, s.peer)
 	s.open(t, streams)
 	s.stream(t)
 	s.moveAll(t)
-	retained := (liveHeap(t, s.peer) - before) / (2 * streams) / 1000
+	withAll := liveHeap(t, s.peer)
+	for _, c := range slices.Concat(s.encoders[1:], s.players[1:]) { // one stream keeps what all share, such as the loop
+		c.Close()
+	}
+	waittest.Eventually(t, "one stream is left", func() bool { return s.peer.Metric(t, "srsx_sessions", "") == 2 })
+	retained := (withAll - liveHeap(t, s.peer)) / (2 * (streams - 1)) / 1000
 	t.Logf("a session retains %.1f KB after a move", retained)
 	if retained > limit {
 		t.Errorf("want at most %d", limit)
