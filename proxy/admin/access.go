@@ -1,10 +1,10 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
-	"maps"
 	"mime"
 	"net"
 	"net/http"
@@ -12,9 +12,9 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"sync"
 
 	"srsx/lb"
+	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/listen"
 )
@@ -50,9 +50,6 @@ const (
 // thisHost names a local caller without a token in the audit log.
 const thisHost = "this host"
 
-// snapshotPath needs the role Write even for GET, because a snapshot contains secrets.
-const snapshotPath = "/api/v1/snapshot"
-
 // admit authorizes a request and returns the caller's name. It refuses cross-site requests and DNS
 // rebinding.
 func (a Access) admit(r *http.Request) (by string, err error) {
@@ -61,11 +58,13 @@ func (a Access) admit(r *http.Request) (by string, err error) {
 		return by, err
 	}
 	if !a.sameOrigin(r) {
-		return by, refuse(http.StatusForbidden, "request comes from a page of another site")
+		return by, jsonapi.Refuse(http.StatusForbidden, "request comes from a page of another site")
 	}
 	if r.Method == http.MethodPut || r.Method == http.MethodPost {
-		if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || (kind != "application/json" && kind != snapshotType) {
-			return by, refuse(http.StatusUnsupportedMediaType, "Content-Type must be application/json")
+		kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
+		isKnownType := kind == "application/json" || kind == snapshotType
+		if err != nil || !isKnownType {
+			return by, jsonapi.Refuse(http.StatusUnsupportedMediaType, "Content-Type must be application/json")
 		}
 	}
 	return by, nil
@@ -77,19 +76,20 @@ func (a Access) authenticate(r *http.Request) (by string, err error) {
 	if secret == "" {
 		switch {
 		case !fromThisHost(r):
-			return "", refuse(http.StatusUnauthorized, "a token is needed from another host (Authorization: Bearer)")
+			return "", jsonapi.Refuse(http.StatusUnauthorized, "a token is needed from another host (Authorization: Bearer)")
 		case !a.knownHost(r.Host):
-			return "", refuse(http.StatusForbidden, "Host is not a name of this peer")
+			return "", jsonapi.Refuse(http.StatusForbidden, "Host is not a name of this peer")
 		default:
 			return thisHost, nil
 		}
 	}
 	token, ok := a.find(secret, addrOf(r))
+	needsWrite := isWrite(r) || r.URL.Path == snapshotPath
 	switch {
 	case !ok || token.Role == Register:
-		return "", refuse(http.StatusUnauthorized, "wrong token")
-	case token.Role == Read && (isWrite(r) || r.URL.Path == snapshotPath):
-		return token.Name, refuse(http.StatusForbidden, "token "+token.Name+" is for reading")
+		return "", jsonapi.Refuse(http.StatusUnauthorized, "wrong token")
+	case token.Role == Read && needsWrite:
+		return token.Name, jsonapi.Refuse(http.StatusForbidden, "token "+token.Name+" is for reading")
 	default:
 		return token.Name, nil
 	}
@@ -101,7 +101,8 @@ func isWrite(r *http.Request) bool { return r.Method != http.MethodGet && r.Meth
 func (a Access) find(secret string, caller netip.Addr) (found Token, ok bool) {
 	all := append([]Token{{Name: "token", Role: Write, Secret: a.Token}, {Name: "register-token", Role: Register, Secret: a.RegisterToken}}, a.Tokens...)
 	for _, token := range all { // no early exit, so that the time is constant
-		if secretsEqual(secret, token.Secret) && (len(token.From) == 0 || token.From.Contains(caller)) && !ok {
+		allowsCaller := len(token.From) == 0 || token.From.Contains(caller)
+		if secretsEqual(secret, token.Secret) && allowsCaller && !ok {
 			found = token
 			ok = true
 		}
@@ -118,9 +119,9 @@ func (a Access) registration(r *http.Request) (by string, hasToken bool, err err
 	}
 	if !a.RegistrationIsOpen() {
 		if strings.HasPrefix(r.URL.Path, hooksPath) {
-			return "", false, refuse(http.StatusUnauthorized, "a hook needs the register token in its path: "+hooksPath+"/TOKEN")
+			return "", false, jsonapi.Refuse(http.StatusUnauthorized, "a hook needs the register token in its path: "+hooksPath+"/TOKEN")
 		}
-		return "", false, refuse(http.StatusUnauthorized, "registration needs the token in its path: /api/v1/srs/register/TOKEN, or in Authorization: Bearer")
+		return "", false, jsonapi.Refuse(http.StatusUnauthorized, "registration needs the token in its path: /api/v1/srs/register/TOKEN, or in Authorization: Bearer")
 	}
 	return "anybody", false, nil
 }
@@ -155,7 +156,8 @@ func fromThisHost(r *http.Request) bool { return comesFrom(r, netip.Addr.IsLoopb
 // request that a proxy forwards never does, whatever its headers claim.
 func comesFrom(r *http.Request, matches func(netip.Addr) bool) bool {
 	peer, known := r.Context().Value(peerKey{}).(netip.Addr)
-	return !identify.IsForwarded(r) && matches(addrOf(r)) && (!known || matches(peer))
+	connectionMatches := !known || matches(peer)
+	return !identify.IsForwarded(r) && matches(addrOf(r)) && connectionMatches
 }
 
 // peerKey is where [withPeer] keeps the address that connected.
@@ -188,29 +190,37 @@ func (a Access) sameOrigin(r *http.Request) bool {
 
 func addrOf(r *http.Request) netip.Addr { return identify.PeerOf(r).Addr() }
 
-// callers remembers each origin's source address, which differs from its IP behind NAT.
-type callers struct {
-	mu      sync.Mutex
-	known   map[lb.OriginID]netip.Addr // guarded by mu
-	pruneAt int                        // guarded by mu; the size at which removed origins are dropped
+// OriginAuth holds user:password for origins whose API wants Basic authentication.
+type OriginAuth struct {
+	Default string            // callers of SRS's API may use it too, as they do at SRS
+	ByID    map[string]string // by server id or device id
 }
 
-func (c *callers) of(id lb.OriginID) netip.Addr {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.known[id]
+func (a OriginAuth) of(o lb.Origin) string {
+	return cmp.Or(a.ByID[string(o.ID)], a.ByID[o.DeviceID], a.Default)
 }
 
-func (c *callers) remember(id lb.OriginID, addr netip.Addr, known func(lb.OriginID) bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.known == nil {
-		c.known = make(map[lb.OriginID]netip.Addr)
-		c.pruneAt = 64
+// credentialsFor returns user:password for an origin: the configured ones, or else the caller's.
+// A token of this peer never goes to an origin.
+func (a Access) credentialsFor(o lb.Origin, r *http.Request) string {
+	auth := a.Origins.of(o)
+	user, password, given := r.BasicAuth()
+	_, isToken := a.find(password, addrOf(r))
+	if auth == "" && given && !isToken && fromThisHost(r) {
+		return user + ":" + password
 	}
-	if len(c.known) >= c.pruneAt {
-		maps.DeleteFunc(c.known, func(id lb.OriginID, _ netip.Addr) bool { return !known(id) })
-		c.pruneAt = max(c.pruneAt, 2*len(c.known))
+	return auth
+}
+
+// authenticateBasic also accepts the origins' user and password, and a token as any user's password.
+func (a Access) authenticateBasic(r *http.Request) (by string, err error) {
+	user, password, _ := r.BasicAuth()
+	if password != "" && secretsEqual(user+":"+password, a.Origins.Default) {
+		return "origin-api-auth", nil
 	}
-	c.known[id] = addr
+	if _, isToken := a.find(password, addrOf(r)); isToken {
+		r = r.Clone(r.Context())
+		r.Header.Set("Authorization", "Bearer "+password)
+	}
+	return a.authenticate(r)
 }

@@ -5,11 +5,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
-	"strconv"
 	"testing"
 	"time"
-
-	"srsx/lb"
 )
 
 // A remote load balancer may claim loopback in its PROXY header.
@@ -25,7 +22,7 @@ func TestClaimedLoopbackIsTrustedOnlyFromLoopback(t *testing.T) {
 }
 
 func TestRegistrationRatesAreLimitedInABoundedTable(t *testing.T) {
-	rates := newServer(Config{}).rates
+	rates := newRates()
 	addr := netip.MustParseAddr("2001:db8::")
 	first := rates.Of(addr)
 	now := time.Now()
@@ -37,18 +34,5 @@ func TestRegistrationRatesAreLimitedInABoundedTable(t *testing.T) {
 	}
 	if rates.Of(addr) == first {
 		t.Errorf("the table holds more than %d addresses", maxTracked)
-	}
-}
-
-func TestOnlyCallersOfKnownOriginsAreRemembered(t *testing.T) {
-	var c callers
-	addr := netip.MustParseAddr("192.0.2.1")
-	known := func(id lb.OriginID) bool { return id == "stays" }
-	c.remember("stays", addr, known)
-	for i := range 10_000 {
-		c.remember(lb.OriginID(strconv.Itoa(i)), addr, known)
-	}
-	if n := len(c.known); n > 1000 || c.of("stays") != addr {
-		t.Errorf("%d callers are remembered; want those of origins that are known", n)
 	}
 }

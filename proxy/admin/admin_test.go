@@ -19,6 +19,7 @@ import (
 	"srsx/lb/local"
 	"srsx/proxy/admin"
 	"srsx/proxy/origin/health"
+	"srsx/proxy/origin/registration"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/routing"
 	"srsx/test/proxytest"
@@ -55,7 +56,7 @@ func startWith(t *testing.T, probe liveness.Prober, change func(*admin.Config)) 
 		Members: func() []admin.Member {
 			return []admin.Member{{Name: "p", State: "alive", Role: "leader", Leader: true}}
 		},
-		Origins: admin.OriginRules{Allow: allow, Own: []netip.AddrPort{netip.MustParseAddrPort("0.0.0.0:11935")}},
+		Origins: registration.Rules{Allow: allow, Own: []netip.AddrPort{netip.MustParseAddrPort("0.0.0.0:11935")}},
 	}
 	if change != nil {
 		change(&config)

@@ -16,34 +16,44 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/expfmt"
 
 	"srsx/lb"
+	"srsx/proxy/admin/jsonapi"
 )
+
+// debugAPI writes the debug bundle.
+type debugAPI struct {
+	balancer   lb.Balancer
+	state      sharedState
+	gatherer   prometheus.Gatherer
+	calls      map[string]jsonapi.Action // their responses go into the bundle, by file name
+	debugFiles func() map[string][]byte
+}
 
 const maxProfile = time.Minute
 
-// debug sends a .tar.gz of diagnostics without secrets. ?seconds is the length of the CPU profile.
-func (s *Server) debug(w http.ResponseWriter, r *http.Request) {
-	seconds, err := intParam(r, "seconds", 5)
+// serve sends a .tar.gz of diagnostics without secrets. ?seconds is the length of the CPU profile.
+func (a *debugAPI) serve(w http.ResponseWriter, r *http.Request) {
+	seconds, err := jsonapi.IntParam(r, "seconds", 5)
 	duration := time.Duration(seconds) * time.Second
 	if err != nil || duration > maxProfile {
-		reply(w, nil, badField("seconds", "is not a number up to 60"))
+		jsonapi.Reply(w, nil, jsonapi.BadField("seconds", "is not a number up to 60"))
 		return
 	}
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(2 * maxProfile))
 	ctx := r.Context()
-	files := map[string][]byte{
-		"members.json":    captureJSON(s.members(r)),
-		"origins.json":    captureJSON(s.listOrigins(r)),
-		"placements.json": captureJSON(s.summary(), nil),
-		"doctor.json":     captureJSON(s.examine(r)),
-		"metrics.txt":     capture(s.writeMetrics),
-		"cpu.pprof":       capture(func(w io.Writer) error { return profileCPU(ctx, w, duration) }),
-		"heap.pprof":      capture(func(w io.Writer) error { return pprof.Lookup("heap").WriteTo(w, 0) }),
-		"goroutines.txt":  capture(func(w io.Writer) error { return pprof.Lookup("goroutine").WriteTo(w, 1) }),
+	files := make(map[string][]byte)
+	for name, call := range a.calls {
+		files[name] = captureJSON(call(r))
 	}
-	maps.Copy(files, s.config.DebugFiles()) // last, so that the log covers the time of the profile
+	files["placements.json"] = captureJSON(a.summary(), nil)
+	files["metrics.txt"] = capture(a.writeMetrics)
+	files["cpu.pprof"] = capture(func(w io.Writer) error { return profileCPU(ctx, w, duration) })
+	files["heap.pprof"] = capture(func(w io.Writer) error { return pprof.Lookup("heap").WriteTo(w, 0) })
+	files["goroutines.txt"] = capture(func(w io.Writer) error { return pprof.Lookup("goroutine").WriteTo(w, 1) })
+	maps.Copy(files, a.debugFiles()) // last, so that the log covers the time of the profile
 	w.Header().Set("Content-Type", "application/gzip")
 	if writeArchive(w, files) != nil {
 		panic(http.ErrAbortHandler) // the client must see that the file is truncated
@@ -65,8 +75,8 @@ func writeArchive(w io.Writer, files map[string][]byte) error {
 	return errors.Join(archive.Close(), zip.Close())
 }
 
-func (s *Server) writeMetrics(w io.Writer) error {
-	families, err := s.config.Gatherer.Gather()
+func (a *debugAPI) writeMetrics(w io.Writer) error {
+	families, err := a.gatherer.Gather()
 	for _, family := range families {
 		if _, writeErr := expfmt.MetricFamilyToText(w, family); writeErr != nil {
 			return writeErr
@@ -76,7 +86,7 @@ func (s *Server) writeMetrics(w io.Writer) error {
 }
 
 // summary counts placements by origin. It omits stream names, which may be personal data.
-func (s *Server) summary() object {
+func (a *debugAPI) summary() object {
 	type counts struct {
 		Streams    int `json:"streams"`
 		Publishing int `json:"publishing"`
@@ -84,7 +94,7 @@ func (s *Server) summary() object {
 	}
 	by := make(map[lb.OriginID]counts)
 	total := 0
-	for p := range s.config.Balancer.Placements() {
+	for p := range a.balancer.Placements() {
 		c := by[p.Origin]
 		total++
 		c.Streams++
@@ -94,7 +104,7 @@ func (s *Server) summary() object {
 		}
 		by[p.Origin] = c
 	}
-	return withData(s.withFreshness(object{"total": total, "by_origin": by}))
+	return jsonapi.WithData(a.state.withFreshness(object{"total": total, "by_origin": by}))
 }
 
 func profileCPU(ctx context.Context, w io.Writer, duration time.Duration) error {

@@ -12,43 +12,51 @@ import (
 	"srsx/lb"
 )
 
-// Run records events until ctx ends. It polls local state for changes of the leader and the peers.
-func (s *Server) Run(ctx context.Context) error {
-	ticker := lb.NewAlignedTicker(500 * time.Millisecond)
+// eventsAPI records the events of streams, origins and peers, and streams them to clients.
+type eventsAPI struct {
+	balancer lb.Balancer
+	leader   func() string
+	states   func() map[string]string
+	names    *originNames
+	views    *views
+	timeline timeline
+}
+
+// record records events until ctx ends. It polls local state for changes of the leader and the peers.
+func (a *eventsAPI) record(ctx context.Context) {
+	ticker := lb.NewAlignedTicker(pollInterval)
 	defer ticker.Stop()
-	events, cancel := s.config.Balancer.Events()
+	events, cancel := a.balancer.Events()
 	defer func() { cancel() }()
-	s.rememberNames()
+	a.names.remember()
 	var leader string
-	var peers map[string]string // nil before the first poll
+	var states map[string]string // nil before the first poll
 	for {
 		select {
 		case <-ctx.Done():
-			return nil
+			return
 		case e, ok := <-events:
 			if ok {
-				s.timeline.add(s.viewLiveEvent(e))
+				a.timeline.add(a.views.liveEvent(e))
 				continue
 			}
 			events = nil // we were too slow, or the balancer is closing
 		case <-ticker.C:
-			s.config.Sessions.Sample(time.Now())
-			_, _ = s.undecidedFor()
 			oldLeader := leader
-			oldPeers := peers
-			leader = s.config.Leader()
-			peers = s.config.States()
+			oldStates := states
+			leader = a.leader()
+			states = a.states()
 			if leader != oldLeader {
-				s.timeline.add(leaderEvent(leader))
+				a.timeline.add(leaderEvent(leader))
 			}
-			if oldPeers != nil {
-				s.timeline.add(peerEvents(oldPeers, peers)...)
+			if oldStates != nil {
+				a.timeline.add(peerEvents(oldStates, states)...)
 			}
 			if events == nil {
 				cancel()
-				events, cancel = s.config.Balancer.Events()
-				s.rememberNames()
-				s.timeline.dropAll() // the subscribers have missed events too
+				events, cancel = a.balancer.Events()
+				a.names.remember()
+				a.timeline.dropAll() // the subscribers have missed events too
 			}
 		}
 	}
@@ -76,22 +84,22 @@ func leaderEvent(name string) eventView {
 	return eventView{At: time.Now(), Kind: "leader", Peer: name}
 }
 
-// CloseEventStreams ends all event streams for a hot restart. Their clients reconnect to the new process.
-func (s *Server) CloseEventStreams() {
-	s.timeline.closed.Store(true)
-	s.timeline.dropAll()
+// closeStreams ends all event streams for a hot restart. Their clients reconnect to the new process.
+func (a *eventsAPI) closeStreams() {
+	a.timeline.closed.Store(true)
+	a.timeline.dropAll()
 }
 
-// serveEvents sends server-sent events until the client leaves. ?recent adds past events first. A slow
+// serve sends server-sent events until the client leaves. ?recent adds past events first. A slow
 // client is disconnected, since it must read the state again anyway.
-func (s *Server) serveEvents(w http.ResponseWriter, r *http.Request) {
+func (a *eventsAPI) serve(w http.ResponseWriter, r *http.Request) {
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Time{})
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(http.StatusOK)
-	recent, live := s.timeline.subscribe()
-	defer s.timeline.unsubscribe(live)
+	recent, live := a.timeline.subscribe()
+	defer a.timeline.unsubscribe(live)
 	var text []byte
 	if r.URL.Query().Has("recent") {
 		text = appendEvents(nil, recent...)
@@ -102,7 +110,8 @@ func (s *Server) serveEvents(w http.ResponseWriter, r *http.Request) {
 	defer beat.Stop()
 	for {
 		_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))
-		if _, err := w.Write(text); err != nil || control.Flush() != nil {
+		_, err := w.Write(text)
+		if err != nil || control.Flush() != nil {
 			return
 		}
 		select {

@@ -10,7 +10,19 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/admin/jsonapi"
+	"srsx/proxy/admin/peers"
 )
+
+// explainAPI says why a stream is on its origin, or where it would go.
+type explainAPI struct {
+	balancer lb.Balancer
+	router   Router
+	limits   lb.Limits
+	peers    *peers.Group
+	names    *originNames
+	views    *views
+}
 
 // leaderTimeout is how long a dry run waits for the leader before it uses the local state.
 const leaderTimeout = 2 * time.Second
@@ -22,47 +34,47 @@ type candidateView struct {
 }
 
 // explain takes this peer's view: it skips ejected origins.
-func (s *Server) explain(r *http.Request) (object, error) {
+func (a *explainAPI) explain(r *http.Request) (object, error) {
 	protocols := map[string]lb.Protocol{"rtmp": lb.RTMP, "http": lb.HTTP, "api": lb.API, "srt": lb.SRT, "rtc": lb.RTC}
 	protocol, ok := protocols[cmp.Or(r.URL.Query().Get("protocol"), "rtmp")]
 	if !ok {
-		return nil, badField("protocol", "is none of rtmp, http, api, srt, rtc")
+		return nil, jsonapi.BadField("protocol", "is none of rtmp, http, api, srt, rtc")
 	}
-	want := lb.Want{Stream: streamOf(r), Protocol: protocol, Avoid: s.config.Sessions.Ejected()}
+	want := lb.Want{Stream: streamOf(r), Protocol: protocol, Avoid: a.router.Ejected()}
 	ctx, cancel := context.WithTimeout(r.Context(), leaderTimeout)
 	defer cancel()
-	e, err := s.config.Balancer.Explain(ctx, want)
+	e, err := a.balancer.Explain(ctx, want)
 	if err != nil {
 		return nil, fmt.Errorf("explain %s: %w", want.Stream.Short(), err)
 	}
 	candidates := make([]candidateView, len(e.Candidates))
 	for i, c := range e.Candidates {
-		candidates[i] = candidateView{c, s.nameOf(c.Origin)}
+		candidates[i] = candidateView{c, a.names.of(c.Origin)}
 	}
-	why, do := s.why(e, want)
+	why, do := a.why(e, want)
 	if e.Placed != nil {
-		why += s.whyCopies(*e.Placed)
+		why += a.views.whyCopies(*e.Placed)
 	}
 	body := object{
 		"stream": want.Stream.String(), "display": want.Stream.Short(), "protocol": protocol.String(), "rule": e.Rule, "pool": e.Pool,
 		"candidates": candidates, "placed": nil, "summary": want.Stream.Short() + " " + why + ".", "do": do,
 	}
 	if p := e.Placed; p != nil {
-		body["placed"] = s.viewPlacement(*p, s.nameOf, s.usageOf(r.Context(), peerQuery{Stream: want.Stream.String()}))
+		body["placed"] = a.views.placement(*p, a.names.of, a.peers.UsageOf(r.Context(), want.Stream))
 	}
-	return withData(body), nil
+	return jsonapi.WithData(body), nil
 }
 
 // why returns the rest of a sentence about the stream, and the next step if a session would fail.
-func (s *Server) why(e lb.Explanation, want lb.Want) (why, do string) {
+func (a *explainAPI) why(e lb.Explanation, want lb.Want) (why, do string) {
 	if e.Placed == nil {
-		return s.whyNext(e, want.Protocol)
+		return a.whyNext(e, want.Protocol)
 	}
-	o, _ := s.config.Balancer.Origin(e.Placed.Origin)
-	on := "is on " + s.nameOf(e.Placed.Origin)
+	o, _ := a.balancer.Origin(e.Placed.Origin)
+	on := "is on " + a.names.of(e.Placed.Origin)
 	switch {
 	case o.State == lb.Down:
-		why, do = s.whyNext(e, want.Protocol)
+		why, do = a.whyNext(e, want.Protocol)
 		return on + ", which is down; it " + why, do
 	case len(o.Endpoints.Of(want.Protocol)) == 0:
 		return on + ", which does not serve " + want.Protocol.String(), enableProtocol(want.Protocol) + ", or use srsx placement move"
@@ -75,14 +87,14 @@ func (s *Server) why(e lb.Explanation, want lb.Want) (why, do string) {
 	case o.State == lb.Draining:
 		return on + ", which is draining and keeps it until its sessions end", ""
 	default:
-		return on + " because " + s.whyPlaced(e, o.Origin), ""
+		return on + " because " + a.whyPlaced(e, o.Origin), ""
 	}
 }
 
 // whyPlaced reads the cause from the stream's history, which may no longer have it. The scores
 // of that time are not stored.
-func (s *Server) whyPlaced(e lb.Explanation, o lb.Origin) string {
-	history := s.config.Balancer.History(e.Stream)
+func (a *explainAPI) whyPlaced(e lb.Explanation, o lb.Origin) string {
+	history := a.balancer.History(e.Stream)
 	var cause lb.Event
 	if i := slices.IndexFunc(history, func(past lb.Event) bool { return past.Generation == e.Placed.Generation }); i >= 0 {
 		cause = history[i]
@@ -98,11 +110,11 @@ func (s *Server) whyPlaced(e lb.Explanation, o lb.Origin) string {
 	}
 	switch {
 	case cause.Kind == lb.StreamPromoted && !isPlannedMove(cause):
-		return "that origin took over from " + s.nameOf(cause.From) + " (" + cause.Reason + ")"
+		return "that origin took over from " + a.names.of(cause.From) + " (" + cause.Reason + ")"
 	case cause.Kind == lb.StreamMoved, isPlannedMove(cause):
-		return "an operator moved it there from " + s.nameOf(cause.From)
+		return "an operator moved it there from " + a.names.of(cause.From)
 	case cause.Kind == lb.StreamReplaced:
-		return choice + " when " + s.nameOf(cause.From) + " went down"
+		return choice + " when " + a.names.of(cause.From) + " went down"
 	case len(e.Candidates) == 1:
 		return "that is the only origin"
 	case cause.Kind == lb.StreamPlaced:
@@ -113,21 +125,21 @@ func (s *Server) whyPlaced(e lb.Explanation, o lb.Origin) string {
 }
 
 // whyNext describes what a new placement would do.
-func (s *Server) whyNext(e lb.Explanation, protocol lb.Protocol) (why, do string) {
-	if err := s.config.Sessions.Decisive(); err != nil {
+func (a *explainAPI) whyNext(e lb.Explanation, protocol lb.Protocol) (why, do string) {
+	if err := a.router.Decisive(); err != nil {
 		why, do = causeOf(err)
 		return "cannot be placed: " + why, cmp.Or(do, "srsx doctor")
 	}
-	if key := s.reachedLimit(e.Stream); key != "" && e.Placed == nil {
+	if key := a.reachedLimit(e.Stream); key != "" && e.Placed == nil {
 		return "cannot be placed: the limit of placements is reached", "raise " + key + " in the configuration file"
 	}
 	eligible := slices.DeleteFunc(slices.Clone(e.Candidates), func(c lb.Candidate) bool { return c.Reason != "" })
 	chosen := slices.IndexFunc(eligible, func(c lb.Candidate) bool { return c.Chosen })
 	if chosen < 0 {
-		why, do = s.whyNoOrigin(e, protocol)
+		why, do = a.whyNoOrigin(e, protocol)
 		return "cannot be placed: " + why, do
 	}
-	why = "would go to " + s.nameOf(eligible[chosen].Origin)
+	why = "would go to " + a.names.of(eligible[chosen].Origin)
 	if len(eligible) == 1 {
 		return why + ", the only origin" + inPool(e.Pool) + " that can take it", ""
 	}
@@ -136,17 +148,17 @@ func (s *Server) whyNext(e lb.Explanation, protocol lb.Protocol) (why, do string
 
 // reachedLimit returns the setting that allows no further placement, or "". It assumes that the
 // leader has the same limits as this peer.
-func (s *Server) reachedLimit(stream lb.Stream) string {
+func (a *explainAPI) reachedLimit(stream lb.Stream) string {
 	count := func(prefix string) int {
-		_, total := s.config.Balancer.List(lb.ListQuery{Prefix: prefix})
+		_, total := a.balancer.List(lb.ListQuery{Prefix: prefix})
 		return total
 	}
 	vhost := url.PathEscape(stream.VHost) + "/"
 	inVHost := count(vhost) - count(lb.DefaultVHost+"/"+vhost) // the prefix also matches an app of that name
-	switch limits := s.config.Limits; {
-	case limits.Placements > 0 && count("") >= limits.Placements:
+	switch {
+	case a.limits.Placements > 0 && count("") >= a.limits.Placements:
 		return "limits.placements"
-	case limits.PlacementsPerVHost > 0 && inVHost >= limits.PlacementsPerVHost:
+	case a.limits.PlacementsPerVHost > 0 && inVHost >= a.limits.PlacementsPerVHost:
 		return "limits.placements_per_vhost"
 	default:
 		return ""
@@ -154,8 +166,8 @@ func (s *Server) reachedLimit(stream lb.Stream) string {
 }
 
 // whyNoOrigin names the first requirement that no origin meets.
-func (s *Server) whyNoOrigin(e lb.Explanation, protocol lb.Protocol) (why, do string) {
-	left := s.config.Balancer.Origins()
+func (a *explainAPI) whyNoOrigin(e lb.Explanation, protocol lb.Protocol) (why, do string) {
+	left := a.balancer.Origins()
 	none := func(meets func(lb.OriginStatus) bool) bool {
 		left = slices.DeleteFunc(left, func(o lb.OriginStatus) bool { return !meets(o) })
 		return len(left) == 0
@@ -171,7 +183,7 @@ func (s *Server) whyNoOrigin(e lb.Explanation, protocol lb.Protocol) (why, do st
 	}
 	var causes []string
 	for _, o := range left {
-		cause, remedy := s.obstacleOf(o)
+		cause, remedy := obstacleOf(o, a.names)
 		causes = append(causes, o.Name()+" "+cmp.Or(cause, notReached))
 		do = cmp.Or(do, remedy)
 	}

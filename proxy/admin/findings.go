@@ -2,16 +2,30 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
 	"srsx/lb"
 	"srsx/proxy/admin/doctor"
+	"srsx/proxy/admin/jsonapi"
+	"srsx/proxy/admin/peers"
+	"srsx/proxy/origin/discovery"
 )
+
+// doctorAPI serves the findings of srsx doctor.
+type doctorAPI struct {
+	diagnose       func(ctx context.Context) []doctor.Finding
+	balancer       lb.Balancer
+	router         Router
+	peers          *peers.Group
+	names          *originNames
+	heartbeatBlock func() string
+}
 
 const (
 	noOrigin   = "no origin is registered"
@@ -19,9 +33,9 @@ const (
 )
 
 // examine adds the findings about placement and origins to those of the agent.
-func (s *Server) examine(r *http.Request) (object, error) {
-	findings := s.config.Diagnose(r.Context())
-	err := s.config.Balancer.Decisive()
+func (a *doctorAPI) examine(r *http.Request) (object, error) {
+	findings := a.diagnose(r.Context())
+	err := a.balancer.Decisive()
 	if err != nil {
 		cause, do := causeOf(err)
 		for i, f := range findings {
@@ -33,18 +47,18 @@ func (s *Server) examine(r *http.Request) (object, error) {
 			Check: "new streams", Level: doctor.Bad, What: cause, Do: cmp.Or(do, "srsx members shows missing peers; placed streams continue"),
 		})
 	}
-	origins := s.config.Balancer.Origins()
+	origins := a.balancer.Origins()
 	if err == nil || len(origins) > 0 { // a peer outside its cluster may not know the origins
-		findings = append(findings, s.originFindings(origins)...)
+		findings = append(findings, a.originFindings(origins)...)
 	}
 	if err == nil {
-		findings = append(findings, s.moveFindings(origins)...)
+		findings = append(findings, a.moveFindings(origins)...)
 	}
-	body := object{"findings": append(findings, s.peerFindings(r.Context())...)}
+	body := object{"findings": append(findings, a.peerFindings(r.Context())...)}
 	if err == nil && len(origins) == 0 {
-		body["heartbeat"] = s.HeartbeatBlock()
+		body["heartbeat"] = a.heartbeatBlock()
 	}
-	return withData(body), nil
+	return jsonapi.WithData(body), nil
 }
 
 // causeOf splits an error of Decisive into its cause and, if it has one, its remedy.
@@ -57,20 +71,20 @@ func causeOf(err error) (cause, do string) {
 }
 
 // originFindings only warns about missing origins: scripts run doctor before the first one starts.
-func (s *Server) originFindings(origins []lb.OriginStatus) (findings []doctor.Finding) {
+func (a *doctorAPI) originFindings(origins []lb.OriginStatus) (findings []doctor.Finding) {
 	if len(origins) == 0 {
-		oneLine := strings.Join(strings.Fields(s.HeartbeatBlock()), " ")
+		oneLine := strings.Join(strings.Fields(a.heartbeatBlock()), " ")
 		return []doctor.Finding{{Check: "origins", Level: doctor.Warn, What: noOrigin, Do: "add to srs.conf: " + oneLine}}
 	}
-	ejected := s.config.Sessions.Ejected()
+	ejected := a.router.Ejected()
 	for _, o := range origins {
 		f := doctor.Finding{Check: "origin " + string(o.ID), Level: doctor.Warn}
-		f.What, f.Do = s.obstacleOf(o)
+		f.What, f.Do = obstacleOf(o, a.names)
 		if slices.Contains(ejected, o.ID) {
 			f.Level = doctor.Bad
 			if o.State != lb.Down {
 				f.What = notReached
-				f.Do = "look for a firewall between the two; srsx origin inspect " + s.argumentFor(o.Origin) + " shows its ports"
+				f.Do = "look for a firewall between the two; srsx origin inspect " + a.names.argumentFor(o.Origin) + " shows its ports"
 			}
 		}
 		if f.What != "" {
@@ -87,15 +101,43 @@ func (s *Server) originFindings(origins []lb.OriginStatus) (findings []doctor.Fi
 	return append(findings, all)
 }
 
+// moveFindings reports what keeps streams from moving.
+func (a *doctorAPI) moveFindings(origins []lb.OriginStatus) (findings []doctor.Finding) {
+	for _, o := range origins {
+		if o.State == lb.Draining && o.Evacuating && o.Streams > 0 {
+			findings = append(findings, doctor.Finding{
+				Check: "drain", Level: doctor.Warn, What: fmt.Sprintf("%s is not empty yet; streams left: %d", o.Name(), o.Streams),
+				Do: "srsx plan drain " + a.names.argumentFor(o.Origin) + " shows which of them cannot move",
+			})
+		}
+	}
+	if err := a.balancer.CanMove(); errors.Is(err, lb.ErrOlderPeers) {
+		findings = append(findings, doctor.Finding{
+			Check: "moves", Level: doctor.Warn, What: err.Error() + ": a drain moves no stream, and rules make no copies", Do: "upgrade all peers",
+		})
+	}
+	return findings
+}
+
+// peerFindings are only warnings: an unauthenticated caller must not make doctor fail.
+func (a *doctorAPI) peerFindings(ctx context.Context) []doctor.Finding {
+	problems := a.peers.Problems(ctx)
+	findings := problems.Findings
+	for _, r := range problems.Refused {
+		findings = append(findings, doctor.Finding{Check: "registration", Level: doctor.Warn, What: r.String(), Do: r.Remedy})
+	}
+	return findings
+}
+
 // obstacleOf returns why an origin takes no new stream, and the remedy. Both are empty if it does.
-func (s *Server) obstacleOf(o lb.OriginStatus) (cause, do string) {
+func obstacleOf(o lb.OriginStatus, names *originNames) (cause, do string) {
 	switch {
 	case o.State == lb.Down:
-		return "is down", "start it at " + o.IP + ", or if it is gone for good: srsx origin remove " + s.argumentFor(o.Origin)
+		return "is down", "start it at " + o.IP + ", or if it is gone for good: srsx origin remove " + names.argumentFor(o.Origin)
 	case o.State == lb.Draining:
-		return "is draining", "srsx origin ready " + s.argumentFor(o.Origin)
+		return "is draining", "srsx origin ready " + names.argumentFor(o.Origin)
 	case o.Weight == 0:
-		return "has weight 0", fmt.Sprintf("srsx origin weight %s %d", s.argumentFor(o.Origin), lb.DefaultWeight)
+		return "has weight 0", fmt.Sprintf("srsx origin weight %s %d", names.argumentFor(o.Origin), lb.DefaultWeight)
 	case o.MaxStreams > 0 && o.Streams >= int(o.MaxStreams):
 		return "is full", "add an origin, or raise max_streams in the configuration file"
 	default:
@@ -103,36 +145,25 @@ func (s *Server) obstacleOf(o lb.OriginStatus) (cause, do string) {
 	}
 }
 
-var shellWord = regexp.MustCompile(`^[\pL\pN][\pL\pN_.:-]*$`)
-
-// argumentFor names exactly this origin in a command that an operator may paste into a shell.
-func (s *Server) argumentFor(o lb.Origin) string {
-	name := o.Name()
-	if id, _ := s.resolveOrigin(name); id != o.ID {
-		name = string(o.ID)
+// discoveryFindings reports what hides an origin's own streams. Only the leader has any.
+func discoveryFindings(statuses map[lb.OriginID]discovery.Status, names *originNames) (findings []doctor.Finding) {
+	for _, id := range slices.Sorted(maps.Keys(statuses)) {
+		warn := func(what, do string) {
+			findings = append(findings, doctor.Finding{Check: "found streams", Level: doctor.Warn, What: names.of(id) + " " + what, Do: do})
+		}
+		err := statuses[id].Err
+		switch {
+		case errors.Is(err, discovery.ErrUnauthorized):
+			warn("does not list its own streams: "+err.Error(), "set -origin-api-auth")
+		case errors.Is(err, discovery.ErrTooLarge):
+			warn("does not list its own streams: "+err.Error(), "check what answers at its API address")
+		case errors.Is(err, lb.ErrLimit):
+			warn("has streams of its own beyond the limit of placements", "raise limits.placements in the configuration file")
+		}
+		if shadowed := statuses[id].Shadowed; len(shadowed) > 0 {
+			warn("also has a publisher of "+firstFew(shortNames(shadowed))+", which players get from another origin",
+				"unless it is meant as a standby, stop or rename one of the two")
+		}
 	}
-	if shellWord.MatchString(name) {
-		return name
-	}
-	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
-}
-
-// HeartbeatBlock returns the section of srs.conf that registers an origin at this peer. It never
-// contains a token.
-func (s *Server) HeartbeatBlock() string {
-	url := s.config.URL + registerPath
-	note := ""
-	if !s.rules.Load().RegistrationIsOpen() {
-		url = url + "/TOKEN"
-		note = "# Replace TOKEN with the register token.\n"
-	}
-	return `heartbeat {
-    enabled   on;
-    interval  9;
-    url       ` + url + `;
-    device_id origin-1;
-    ports     on;
-    summaries on;
-}
-` + note
+	return findings
 }

@@ -2,32 +2,52 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"errors"
+	"log/slog"
 	"net/http"
+	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/admin/jsonapi"
 )
 
-func (s *Server) livez(r *http.Request) (object, error) {
-	s.noteJoin(r)
+// healthAPI answers the checks of load balancers and orchestrators.
+type healthAPI struct {
+	decisive   func() error
+	joined     func() error // may be nil
+	readyGrace time.Duration
+	inCluster  bool
+	log        *slog.Logger
+
+	draining                 atomic.Int32 // calls of drain that are not undone
+	undecidedSince           atomic.Int64 // Unix ns; 0 while streams can be placed
+	lastCheck, previousCheck atomic.Int64 // Unix ns of the last two calls of /readyz
+	joinLogged               atomic.Int64 // Unix ns; see noteJoin
+}
+
+func (a *healthAPI) livez(r *http.Request) (object, error) {
+	a.noteJoin(r)
 	return nil, nil
 }
 
-func (s *Server) readyz(*http.Request) (object, error) {
-	if s.draining.Load() > 0 {
-		return nil, refuse(http.StatusServiceUnavailable, "peer is draining")
+func (a *healthAPI) readyz(*http.Request) (object, error) {
+	if a.draining.Load() > 0 {
+		return nil, jsonapi.Refuse(http.StatusServiceUnavailable, "peer is draining")
 	}
-	s.previousCheck.Store(s.lastCheck.Swap(time.Now().UnixNano()))
-	if s.config.Joined != nil {
-		if err := s.config.Joined(); err != nil {
+	a.previousCheck.Store(a.lastCheck.Swap(time.Now().UnixNano()))
+	if a.joined != nil {
+		if err := a.joined(); err != nil {
 			return nil, notReady(err)
 		}
 	}
-	lasted, err := s.undecidedFor()
-	grace := s.config.ReadyGrace
-	if err == nil || (!errors.Is(err, lb.ErrClosed) && (grace == 0 || lasted < grace)) {
-		return object{"ready": true}, nil // an election is not an outage
+	lasted, err := a.undecidedFor()
+	withinGrace := a.readyGrace == 0 || lasted < a.readyGrace
+	mayBeElection := withinGrace && !errors.Is(err, lb.ErrClosed)
+	if err == nil || mayBeElection {
+		return object{"ready": true}, nil
 	}
 	return nil, notReady(err)
 }
@@ -39,30 +59,64 @@ func notReady(cause error) error {
 	if errors.As(cause, &known) {
 		text += "; " + known.Remedy()
 	}
-	return refuse(http.StatusServiceUnavailable, text)
+	return jsonapi.Refuse(http.StatusServiceUnavailable, text)
 }
 
 // undecidedFor returns for how long no new stream could be placed, and why. [Server.Run] calls
 // it too, so that the time counts from the outage and not from the first health check.
-func (s *Server) undecidedFor() (time.Duration, error) {
-	err := s.config.Sessions.Decisive()
+func (a *healthAPI) undecidedFor() (time.Duration, error) {
+	err := a.decisive()
 	if err == nil {
-		s.undecidedSince.Store(0)
+		a.undecidedSince.Store(0)
 		return 0, nil
 	}
 	now := time.Now().UnixNano()
-	s.undecidedSince.CompareAndSwap(0, now)
-	return time.Duration(now - cmp.Or(s.undecidedSince.Load(), now)), err
+	a.undecidedSince.CompareAndSwap(0, now)
+	return time.Duration(now - cmp.Or(a.undecidedSince.Load(), now)), err
 }
 
-// IsHealthChecked reports whether a load balancer seems to poll /readyz: twice in the last two minutes.
-func (s *Server) IsHealthChecked() bool {
+// isChecked reports whether a load balancer seems to poll /readyz: twice in the last two minutes.
+func (a *healthAPI) isChecked() bool {
 	const often = time.Minute
-	return time.Since(time.Unix(0, s.previousCheck.Load())) < 2*often
+	return time.Since(time.Unix(0, a.previousCheck.Load())) < 2*often
 }
 
-// Drain makes /readyz fail until undo is called.
-func (s *Server) Drain() (undo func()) {
-	s.draining.Add(1)
-	return func() { s.draining.Add(-1) }
+// drain makes /readyz fail until undo is called.
+func (a *healthAPI) drain() (undo func()) {
+	a.draining.Add(1)
+	return func() { a.draining.Add(-1) }
+}
+
+// joinHeader on GET /livez names a peer that found this one's gossip port closed.
+const joinHeader = "Srsx-Join"
+
+// AnnounceJoin tells the peer with the system API at addr, if there is one, that node wants to join
+// it. It takes at most a second.
+func AnnounceJoin(ctx context.Context, addr netip.AddrPort, node string) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr.String()+"/livez", http.NoBody)
+	if err != nil {
+		return
+	}
+	request.Header.Set(joinHeader, node)
+	if response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request); err == nil {
+		_ = response.Body.Close()
+	}
+}
+
+// noteJoin logs which flag this peer lacks to be joined. Any host can cause the line, so it is
+// short and rare.
+func (a *healthAPI) noteJoin(r *http.Request) {
+	const interval, maxName = 10 * time.Minute, 128
+	name := r.Header.Get(joinHeader)
+	last := a.joinLogged.Load()
+	loggedRecently := time.Since(time.Unix(0, last)) < interval
+	if name == "" || len(name) > maxName || a.inCluster || loggedRecently {
+		return
+	}
+	if a.joinLogged.CompareAndSwap(last, time.Now().UnixNano()) {
+		a.log.WarnContext(r.Context(), "a peer wants to join, but this one runs without a cluster: start it with -bootstrap-expect 1",
+			"event", "join-refused", "peer", name, "addr", r.RemoteAddr)
+	}
 }

@@ -4,36 +4,51 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"srsx/lb"
+	"srsx/proxy/admin/jsonapi"
 )
 
-// resolveOrigin returns the id of the origin with this id or, failing that, this device id. It
+// originNames converts between the ids of origins and their names.
+type originNames struct {
+	balancer lb.Balancer
+	last     *lru.Cache[lb.OriginID, string] // also of removed origins
+}
+
+func newOriginNames(balancer lb.Balancer) *originNames {
+	last, _ := lru.New[lb.OriginID, string](maxTracked) // fails only for a size below 1
+	return &originNames{balancer, last}
+}
+
+// resolve returns the id of the origin with this id or, failing that, this device id. It
 // refuses a device id that several origins share. An unknown name is returned as it is, because
 // the leader may know more origins than this peer.
-func (s *Server) resolveOrigin(name string) (lb.OriginID, error) {
+func (n *originNames) resolve(name string) (lb.OriginID, error) {
 	id := lb.OriginID(name)
-	if name == "" || s.knows(id) {
+	if _, known := n.balancer.Origin(id); known || name == "" {
 		return id, nil
 	}
 	var matches []string
-	for _, o := range s.config.Balancer.Origins() {
+	for _, o := range n.balancer.Origins() {
 		if o.DeviceID == name {
 			id = o.ID
 			matches = append(matches, fmt.Sprintf("%s (%s, %s)", o.ID, o.IP, o.State))
 		}
 	}
 	if len(matches) > 1 {
-		return "", refuse(http.StatusConflict, fmt.Sprintf("%d origins are named %q; use an id: %s", len(matches), name, firstFew(matches)))
+		return "", jsonapi.Refuse(http.StatusConflict, fmt.Sprintf("%d origins are named %q; use an id: %s", len(matches), name, firstFew(matches)))
 	}
 	return id, nil
 }
 
 // onOrigin calls do with the origin that the path names.
-func (s *Server) onOrigin(do func(*http.Request, lb.OriginID) (object, error)) action {
+func (n *originNames) onOrigin(do func(*http.Request, lb.OriginID) (object, error)) jsonapi.Action {
 	return func(r *http.Request) (object, error) {
-		id, err := s.resolveOrigin(r.PathValue("id"))
+		id, err := n.resolve(r.PathValue("id"))
 		if err != nil {
 			return nil, err
 		}
@@ -41,29 +56,29 @@ func (s *Server) onOrigin(do func(*http.Request, lb.OriginID) (object, error)) a
 	}
 }
 
-// nameOf returns an origin's name. A removed origin keeps its last known name, for events.
-func (s *Server) nameOf(id lb.OriginID) string {
-	if o, ok := s.config.Balancer.Origin(id); ok {
-		s.lastNames.Add(id, o.Name())
+// of returns an origin's name. A removed origin keeps its last known name, for events.
+func (n *originNames) of(id lb.OriginID) string {
+	if o, ok := n.balancer.Origin(id); ok {
+		n.last.Add(id, o.Name())
 		return o.Name()
 	}
-	name, _ := s.lastNames.Get(id)
+	name, _ := n.last.Get(id)
 	return cmp.Or(name, string(id))
 }
 
-// rememberNames covers the origins that came from a snapshot, without an event.
-func (s *Server) rememberNames() {
-	for _, o := range s.config.Balancer.Origins() {
-		s.lastNames.Add(o.ID, o.Name())
+// remember covers the origins that came from a snapshot, without an event.
+func (n *originNames) remember() {
+	for _, o := range n.balancer.Origins() {
+		n.last.Add(o.ID, o.Name())
 	}
 }
 
-// cachedNames returns nameOf with a cache, for the rows of one response.
-func (s *Server) cachedNames() func(lb.OriginID) string {
+// cached returns the method of with a cache, for the rows of one response.
+func (n *originNames) cached() func(lb.OriginID) string {
 	names := make(map[lb.OriginID]string)
 	return func(id lb.OriginID) string {
 		if _, ok := names[id]; !ok {
-			names[id] = s.nameOf(id)
+			names[id] = n.of(id)
 		}
 		return names[id]
 	}
@@ -84,4 +99,26 @@ func firstFew(items []string) string {
 		return strings.Join(items, ", ")
 	}
 	return fmt.Sprintf("%s and %d more", strings.Join(items[:few], ", "), len(items)-few)
+}
+
+var shellWord = regexp.MustCompile(`^[\pL\pN][\pL\pN_.:-]*$`)
+
+// argumentFor names exactly this origin in a command that an operator may paste into a shell.
+func (n *originNames) argumentFor(o lb.Origin) string {
+	name := o.Name()
+	if id, _ := n.resolve(name); id != o.ID {
+		name = string(o.ID)
+	}
+	if shellWord.MatchString(name) {
+		return name
+	}
+	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
+}
+
+func shortNames(streams []lb.Stream) []string {
+	names := make([]string, len(streams))
+	for i, s := range streams {
+		names[i] = s.Short()
+	}
+	return names
 }

@@ -8,7 +8,18 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/admin/jsonapi"
+	"srsx/proxy/origin/discovery"
 )
+
+// originsAPI lists and changes origins.
+type originsAPI struct {
+	balancer lb.Balancer
+	state    sharedState
+	drains   *drainsAPI
+	finder   *discovery.Finder
+	probe    func(context.Context, lb.Origin) error
+}
 
 // originView is an origin as the API shows it. Times are RFC 3339.
 type originView struct {
@@ -54,19 +65,19 @@ func viewOrigin(o lb.OriginStatus) originView {
 const syncTimeout = 500 * time.Millisecond
 
 // syncHeartbeats precedes a reply with last_seen and load. Without a leader, the reply has the last known.
-func (s *Server) syncHeartbeats(ctx context.Context) {
+func (a *originsAPI) syncHeartbeats(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
-	_ = s.config.Balancer.SyncHeartbeats(ctx) // a read needs no leader
+	_ = a.balancer.SyncHeartbeats(ctx) // a read needs no leader
 }
 
-func (s *Server) listOrigins(r *http.Request) (object, error) {
-	part, err := pageOf(r, math.MaxInt32)
+func (a *originsAPI) list(r *http.Request) (object, error) {
+	part, err := jsonapi.PageOf(r, math.MaxInt32)
 	if err != nil {
 		return nil, err
 	}
-	s.syncHeartbeats(r.Context())
-	all := s.config.Balancer.Origins()
+	a.syncHeartbeats(r.Context())
+	all := a.balancer.Origins()
 	views := make([]originView, 0, len(all))
 	alive := 0
 	for _, o := range all {
@@ -75,92 +86,85 @@ func (s *Server) listOrigins(r *http.Request) (object, error) {
 			alive++
 		}
 	}
-	return withData(s.withFreshness(object{"total": len(all), "alive": alive, "origins": cut(views, part)})), nil
+	return jsonapi.WithData(a.state.withFreshness(object{"total": len(all), "alive": alive, "origins": jsonapi.Cut(views, part)})), nil
 }
 
-func (s *Server) getOrigin(r *http.Request, id lb.OriginID) (object, error) {
-	s.syncHeartbeats(r.Context())
-	o, ok := s.config.Balancer.Origin(id)
+func (a *originsAPI) get(r *http.Request, id lb.OriginID) (object, error) {
+	a.syncHeartbeats(r.Context())
+	o, ok := a.balancer.Origin(id)
 	if !ok {
 		return nil, fmt.Errorf("origin %q: %w", r.PathValue("id"), lb.ErrNotFound)
 	}
 	view := viewOrigin(o)
-	view.Found = len(s.foundOn(o))
-	view.Freshness = s.freshness()
-	return withData(view), nil
+	view.Found = len(foundOn(a.balancer, o))
+	view.Freshness = a.state.freshness()
+	return jsonapi.WithData(view), nil
 }
 
 // MaxWeight is the highest weight of an origin.
 const MaxWeight = 10000
 
-// changeOrigin serves drain, ready and weight.
-func (s *Server) changeOrigin(r *http.Request, id lb.OriginID) (object, error) {
+// change serves drain, ready and weight.
+func (a *originsAPI) change(r *http.Request, id lb.OriginID) (object, error) {
 	var err error
 	switch r.PathValue("verb") {
 	case "drain":
-		err = s.drain(r, id)
+		err = a.drains.start(r, id)
 	case "ready":
-		err = decode(r, &struct{}{})
+		err = jsonapi.Decode(r, &struct{}{})
 		if err == nil {
-			err = s.config.Balancer.Ready(r.Context(), id)
+			err = a.balancer.Ready(r.Context(), id)
 		}
 	case "weight":
-		err = s.setWeight(r, id)
+		err = a.setWeight(r, id)
 	default:
-		return nil, refuse(http.StatusNotFound, "no such path: want drain, ready or weight")
+		return nil, jsonapi.Refuse(http.StatusNotFound, "no such path: want drain, ready or weight")
 	}
-	return nil, wrap(err, "origin %q", r.PathValue("id"))
+	return nil, jsonapi.Wrap(err, "origin %q", r.PathValue("id"))
 }
 
-func (s *Server) setWeight(r *http.Request, id lb.OriginID) error {
+func (a *originsAPI) setWeight(r *http.Request, id lb.OriginID) error {
 	var body struct {
 		Weight *uint32 `json:"weight"`
 	}
-	if err := decode(r, &body); err != nil {
+	if err := jsonapi.Decode(r, &body); err != nil {
 		return err
 	}
 	if body.Weight == nil || *body.Weight > MaxWeight {
-		return badField("weight", fmt.Sprintf("is not a number from 0 to %d", MaxWeight))
+		return jsonapi.BadField("weight", fmt.Sprintf("is not a number from 0 to %d", MaxWeight))
 	}
-	auditDetail(r, "weight", *body.Weight)
-	return s.config.Balancer.SetWeight(r.Context(), id, *body.Weight)
+	jsonapi.AuditDetail(r, "weight", *body.Weight)
+	return a.balancer.SetWeight(r.Context(), id, *body.Weight)
 }
 
-// drain moves the origin's streams away, unless it is to keep them. The remaining sessions end after
-// the given duration, if there is one.
-func (s *Server) drain(r *http.Request, id lb.OriginID) error {
-	var body struct {
-		Deadline string `json:"deadline"`
-		Keep     bool   `json:"keep"`
-	}
-	if err := decode(r, &body); err != nil {
-		return err
-	}
-	auditDetail(r, "deadline", body.Deadline)
-	var deadline time.Time
-	if body.Deadline != "" {
-		d, err := time.ParseDuration(body.Deadline)
-		if err != nil || d < 0 {
-			return badField("deadline", "is not a duration such as 10m")
-		}
-		deadline = time.Now().Add(d)
-	}
-	if body.Keep {
-		auditDetail(r, "keep", true)
-		return s.config.Balancer.Drain(r.Context(), id, deadline)
-	}
-	if err := s.config.Balancer.Evacuate(r.Context(), id, deadline); err != nil {
-		return err
-	}
-	s.warnOfOlderPeers(r, "the origin keeps its streams")
-	o, _ := s.config.Balancer.Origin(id)
-	if found := s.foundOn(o); len(found) > 0 {
-		warn(r, "streams that came without srsx cannot move: "+firstFew(shortNames(found)))
-	}
-	return nil
+func (a *originsAPI) remove(r *http.Request, id lb.OriginID) (object, error) {
+	err := a.balancer.Remove(r.Context(), id)
+	return nil, jsonapi.Wrap(err, "origin %q", r.PathValue("id"))
 }
 
-func (s *Server) removeOrigin(r *http.Request, id lb.OriginID) (object, error) {
-	err := s.config.Balancer.Remove(r.Context(), id)
-	return nil, wrap(err, "origin %q", r.PathValue("id"))
+// checkTimeout bounds the calls to an origin.
+const checkTimeout = 2 * time.Second
+
+// check asks the origin itself, since the state may be a heartbeat or a poll behind.
+func (a *originsAPI) check(r *http.Request, id lb.OriginID) (object, error) {
+	o, ok := a.balancer.Origin(id)
+	if !ok {
+		return nil, fmt.Errorf("origin %q: %w", r.PathValue("id"), lb.ErrNotFound)
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), checkTimeout)
+	defer cancel()
+	listing, _ := a.finder.List(ctx, o.Origin) // the probe covers an API that does not answer
+	err := a.probe(ctx, o.Origin)
+	isSameServer := !o.Static && listing.Server == o.Incarnation.Server
+	isOtherRun := listing.Service != "" && listing.Service != o.Incarnation.Service
+	var problem string
+	switch {
+	case err != nil:
+		problem = "does not answer: " + err.Error()
+	case o.State == lb.Down:
+		problem = "is still marked down"
+	case isSameServer && isOtherRun:
+		problem = "has restarted and not registered yet"
+	}
+	return jsonapi.WithData(object{"problem": problem, "published": shortNames(listing.Streams())}), nil
 }

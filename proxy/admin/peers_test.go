@@ -14,6 +14,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/peers"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
 )
@@ -29,7 +30,7 @@ func twoPeers(t *testing.T) (p api, byPeer map[string]proxy.Session) {
 		c.Sessions = routers["p"]
 		c.AskPeers = func(_ context.Context, question []byte, _ ...lb.Stream) iter.Seq2[string, []byte] {
 			return func(yield func(string, []byte) bool) {
-				_ = yield("r", nil) && yield("q", admin.AnswerPeer("q", routers["q"], question))
+				_ = yield("r", nil) && yield("q", (&peers.Group{Node: "q", Table: routers["q"]}).Answer(question))
 			}
 		}
 	})

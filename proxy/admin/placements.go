@@ -7,54 +7,36 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/admin/jsonapi"
+	"srsx/proxy/admin/peers"
 )
 
-// placementView is a placement as the API shows it.
-type placementView struct {
-	Stream     string      `json:"stream"`
-	Display    string      `json:"display"`
-	VHost      string      `json:"vhost"`
-	App        string      `json:"app"`
-	Name       string      `json:"name"`
-	Origin     lb.OriginID `json:"origin"`
-	OriginName string      `json:"origin_name"`
-	Epoch      uint64      `json:"epoch"`
-	PlacedAt   time.Time   `json:"placed_at"`
-	Publishing bool        `json:"publishing"`
-	Sessions   int         `json:"sessions"`
-	Source     string      `json:"source"`
-	Copies     []copyView  `json:"copies,omitempty"`
-	CannotMove string      `json:"cannot_move,omitempty"`
-	Freshness  *Freshness  `json:"freshness,omitempty"` // omitted in lists
+// placementsAPI lists, moves and forgets the placements of streams.
+type placementsAPI struct {
+	balancer lb.Balancer
+	state    sharedState
+	peers    *peers.Group
+	names    *originNames
+	views    *views
 }
 
-func (s *Server) viewPlacement(p lb.Placement, nameOf func(lb.OriginID) string, uses map[string]usage) placementView {
-	name := p.Stream.String()
-	return placementView{
-		Stream: name, Display: p.Stream.Short(), VHost: p.Stream.VHost, App: p.Stream.App, Name: p.Stream.Name,
-		Origin: p.Origin, OriginName: nameOf(p.Origin), Epoch: p.Generation, PlacedAt: p.PlacedAt, Publishing: p.Publishing,
-		Sessions: uses[name].Sessions, Source: sourceOf(p), Copies: viewCopies(p, nameOf), CannotMove: s.cannotMove(p, uses[name]),
-	}
-}
-
-func (s *Server) listPlacements(r *http.Request) (object, error) {
-	part, err := pageOf(r, math.MaxInt32)
+func (a *placementsAPI) list(r *http.Request) (object, error) {
+	part, err := jsonapi.PageOf(r, math.MaxInt32)
 	if err != nil {
 		return nil, err
 	}
-	origin, err := s.resolveOrigin(r.URL.Query().Get("origin"))
+	origin, err := a.names.resolve(r.URL.Query().Get("origin"))
 	if err != nil {
 		return nil, err
 	}
 	prefix := lb.EscapePrefix(r.URL.Query().Get("prefix")) // the form that all releases match
-	listed, total := s.config.Balancer.List(lb.ListQuery{Prefix: prefix, Origin: origin, Start: part.start, Count: part.count})
-	views := s.viewPlacements(r.Context(), prefix, listed)
-	return withData(s.withFreshness(object{"total": total, "placements": views})), nil
+	listed, total := a.balancer.List(lb.ListQuery{Prefix: prefix, Origin: origin, Start: part.Start, Count: part.Count})
+	views := a.viewPlacements(r.Context(), prefix, listed)
+	return jsonapi.WithData(a.state.withFreshness(object{"total": total, "placements": views})), nil
 }
 
-// viewPlacements adds the session counts. For a short list, peers look up each stream. For a long
-// one they scan their sessions for the prefix, as older releases always do.
-func (s *Server) viewPlacements(ctx context.Context, prefix string, listed []lb.Placement) []placementView {
+// viewPlacements adds the session counts.
+func (a *placementsAPI) viewPlacements(ctx context.Context, prefix string, listed []lb.Placement) []placementView {
 	views := make([]placementView, len(listed))
 	streams := make([]lb.Stream, len(listed))
 	if len(listed) == 0 {
@@ -63,10 +45,10 @@ func (s *Server) viewPlacements(ctx context.Context, prefix string, listed []lb.
 	for i, p := range listed {
 		streams[i] = p.Stream
 	}
-	uses := s.usageOf(ctx, peerQuery{Prefix: prefix, Streams: namesForQuery(streams)})
-	nameOf := s.cachedNames()
+	uses := a.peers.Usage(ctx, prefix, streams)
+	nameOf := a.names.cached()
 	for i, p := range listed {
-		views[i] = s.viewPlacement(p, nameOf, uses)
+		views[i] = a.views.placement(p, nameOf, uses[p.Stream.String()])
 	}
 	return views
 }
@@ -76,72 +58,67 @@ func streamOf(r *http.Request) lb.Stream {
 	return lb.Stream{VHost: r.PathValue("vhost"), App: r.PathValue("app"), Name: r.PathValue("name")}
 }
 
-func (s *Server) getPlacement(r *http.Request) (object, error) {
-	uses := s.usageOf(r.Context(), peerQuery{Stream: streamOf(r).String()})
-	p, _, ok := s.config.Balancer.Lookup(streamOf(r))
+func (a *placementsAPI) get(r *http.Request) (object, error) {
+	usage := a.peers.UsageOf(r.Context(), streamOf(r))
+	p, _, ok := a.balancer.Lookup(streamOf(r))
 	if !ok {
-		return nil, wrap(lb.ErrNotFound, "placement of %s", streamOf(r).Short())
+		return nil, jsonapi.Wrap(lb.ErrNotFound, "placement of %s", streamOf(r).Short())
 	}
-	view := s.viewPlacement(p, s.nameOf, uses)
-	view.Freshness = s.freshness()
-	return withData(view), nil
+	view := a.views.placement(p, a.names.of, usage)
+	view.Freshness = a.state.freshness()
+	return jsonapi.WithData(view), nil
 }
 
-func (s *Server) history(r *http.Request) (object, error) {
+func (a *placementsAPI) history(r *http.Request) (object, error) {
 	views := []eventView{}
-	for _, e := range s.config.Balancer.History(streamOf(r)) {
-		views = append(views, s.viewEvent(e))
+	for _, e := range a.balancer.History(streamOf(r)) {
+		views = append(views, a.views.event(e))
 	}
-	return withData(object{"stream": streamOf(r).String(), "events": views}), nil
+	return jsonapi.WithData(object{"stream": streamOf(r).String(), "events": views}), nil
 }
 
-func (s *Server) forget(r *http.Request) (object, error) {
-	err := s.config.Balancer.Forget(r.Context(), streamOf(r))
-	return nil, wrap(err, "placement of %s", streamOf(r).Short())
+func (a *placementsAPI) forget(r *http.Request) (object, error) {
+	err := a.balancer.Forget(r.Context(), streamOf(r))
+	return nil, jsonapi.Wrap(err, "placement of %s", streamOf(r).Short())
 }
 
-func (s *Server) move(r *http.Request) (object, error) {
+func (a *placementsAPI) move(r *http.Request) (object, error) {
 	var body struct {
 		Origin string `json:"origin"`
 	}
-	if err := decode(r, &body); err != nil {
+	if err := jsonapi.Decode(r, &body); err != nil {
 		return nil, err
 	}
 	if body.Origin == "" {
-		return nil, badField("origin", "is missing")
+		return nil, jsonapi.BadField("origin", "is missing")
 	}
-	auditDetail(r, "origin", body.Origin)
-	to, err := s.resolveOrigin(body.Origin)
+	jsonapi.AuditDetail(r, "origin", body.Origin)
+	to, err := a.names.resolve(body.Origin)
 	if err == nil {
-		err = s.moveTo(r, to)
+		err = a.moveTo(r, to)
 	}
-	return nil, wrap(err, "move %s", streamOf(r).Short())
+	return nil, jsonapi.Wrap(err, "move %s", streamOf(r).Short())
 }
 
 // moveTimeout is how long a request waits for the next key frame. It is below the client's timeout.
 const moveTimeout = 12 * time.Second
 
 // moveTo moves the stream of the path, and warns unless it has arrived with all its clients.
-func (s *Server) moveTo(r *http.Request, to lb.OriginID) error {
+func (a *placementsAPI) moveTo(r *http.Request, to lb.OriginID) error {
 	stream := streamOf(r)
-	before, _, _ := s.config.Balancer.Lookup(stream)
-	obstacle := s.cannotMove(before, s.usageOf(r.Context(), peerQuery{Stream: stream.String()})[stream.String()])
+	before, _, _ := a.balancer.Lookup(stream)
+	obstacle := a.views.cannotMove(before, a.peers.UsageOf(r.Context(), stream))
 	ctx, cancel := context.WithTimeout(r.Context(), moveTimeout)
 	defer cancel()
-	if err := s.config.Balancer.Move(ctx, stream, to); err != nil || before.Origin == to {
+	err := a.balancer.Move(ctx, stream, to)
+	if err != nil || before.Origin == to {
 		return err
 	}
 	if obstacle != "" {
-		warn(r, obstacle)
+		jsonapi.Warn(r, obstacle)
 	}
-	if p, _, _ := s.config.Balancer.Lookup(stream); p.StateOn(to) == lb.Joining {
-		warn(r, "the move is still under way; srsx placement get shows it")
+	if p, _, _ := a.balancer.Lookup(stream); p.StateOn(to) == lb.Joining {
+		jsonapi.Warn(r, "the move is still under way; srsx placement get shows it")
 	}
 	return nil
-}
-
-// cut returns one page of a list.
-func cut[T any](all []T, p page) []T {
-	all = all[min(p.start, len(all)):]
-	return all[:min(p.count, len(all))]
 }

@@ -12,6 +12,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/peers"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
 )
@@ -89,7 +90,7 @@ func TestPageCostsOnlyWhatItReturns(t *testing.T) {
 		// An older peer ignores the list of streams and counts by the prefix.
 		c.AskPeers = func(_ context.Context, query []byte, _ ...lb.Stream) iter.Seq2[string, []byte] {
 			query = bytes.Replace(query, []byte(`"streams"`), []byte(`"unknown"`), 1)
-			return maps.All(map[string][]byte{"old": admin.AnswerPeer("old", table.Router, query)})
+			return maps.All(map[string][]byte{"old": (&peers.Group{Node: "old", Table: table.Router}).Answer(query)})
 		}
 	})
 	a.register(heartbeat("v", "1", "10.0.0.5", "1935"), "10.0.0.5")

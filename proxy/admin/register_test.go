@@ -16,6 +16,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin"
+	"srsx/proxy/origin/registration"
 )
 
 const registerPath = "/api/v1/srs/register"
@@ -64,14 +65,14 @@ func TestEveryFormOfAnEndpointIsUnderstood(t *testing.T) {
 		"[::ffff:10.0.0.7]:1935":  "[::ffff:10.0.0.7]:1935",
 		"tcp://media.example:935": "media.example:935",
 	} {
-		r, err := admin.OriginRules{}.Registration(admin.Heartbeat{
+		r, err := registration.Rules{}.Registration(registration.Heartbeat{
 			IP: "10.0.0.5", Server: "v", Service: "s", PID: "1", RTMP: []string{form}, SRT: []string{"udp://0.0.0.0:8000"},
 		})
 		if err != nil || r.Origin.Endpoints.RTMP[0] != want || r.Origin.Endpoints.SRT[0] != "udp://10.0.0.5:8000" {
 			t.Errorf("%s = %v, %v; want %s", form, r.Origin.Endpoints, err, want)
 		}
 	}
-	r, err := admin.OriginRules{}.Registration(admin.Heartbeat{
+	r, err := registration.Rules{}.Registration(registration.Heartbeat{
 		IP: "fd00::9", Server: "v", Service: "s", PID: "1", RTMP: []string{"1935"}, RTC: []string{"8000", "tcp://[::]:8000"},
 	})
 	if want := "[fd00::9]:1935 udp://[fd00::9]:8000 tcp://[fd00::9]:8000"; err != nil ||
@@ -154,7 +155,7 @@ func TestOriginAddressRules(t *testing.T) {
 	a := start(t, func(c *admin.Config) {
 		c.Origins.Own = append(c.Origins.Own, netip.MustParseAddrPort("[::]:18080"), netip.MustParseAddrPort("127.0.0.1:12025"))
 		c.Origins.OwnNames = []string{"peer1", "10.9.9.9"}
-		c.Origins.Overrides = map[string]admin.Override{"named": {Address: "media.internal"}, "loop": {Address: "Peer1."}, "local": {Address: "localhost"}}
+		c.Origins.Overrides = map[string]registration.Override{"named": {Address: "media.internal"}, "loop": {Address: "Peer1."}, "local": {Address: "localhost"}}
 	})
 	for _, test := range []struct {
 		name, server, ip, rtmp, want string // empty want: accepted
@@ -211,7 +212,7 @@ func (a api) removeAll(t *testing.T) {
 
 func TestAddressOverrideReplacesTheInnerAddress(t *testing.T) {
 	a := start(t, func(c *admin.Config) {
-		c.Origins.Overrides = map[string]admin.Override{"d": {Address: "192.168.1.7"}} // by device id
+		c.Origins.Overrides = map[string]registration.Override{"d": {Address: "192.168.1.7"}} // by device id
 	})
 	status, text := a.register(heartbeat("v", "1", "172.17.0.2", "172.17.0.2:1935"), "203.0.113.9")
 	o, _ := a.balancer.Origin("v")
@@ -251,11 +252,11 @@ func TestAnOriginBehindNATComesBackAfterAWhile(t *testing.T) {
 	const natAddr, ip = "203.0.113.5", "10.0.0.5"
 	synctest.Test(t, func(t *testing.T) {
 		a := start(t, nil)
-		var beat admin.Heartbeat
+		var beat registration.Heartbeat
 		if err := json.Unmarshal([]byte(heartbeat("v", "1", ip, "1935")), &beat); err != nil {
 			t.Fatal(err)
 		}
-		before, err := admin.OriginRules{}.Registration(beat)
+		before, err := registration.Rules{}.Registration(beat)
 		if err == nil {
 			err = a.balancer.Register(t.Context(), before)
 		}
@@ -333,7 +334,7 @@ func TestHeartbeatsAtOtherPeersCount(t *testing.T) {
 
 func TestAStaticOriginIsNotTakenOver(t *testing.T) {
 	a := start(t, nil)
-	r, err := admin.OriginRules{}.Static(admin.Heartbeat{Server: "v", Service: "static", PID: "0", RTMP: []string{"10.0.0.5:1935"}})
+	r, err := registration.Rules{}.Static(registration.Heartbeat{Server: "v", Service: "static", PID: "0", RTMP: []string{"10.0.0.5:1935"}})
 	if err != nil || r.Origin.IP != "10.0.0.5" {
 		t.Fatalf("Static = %+v, %v; want the IP of its endpoint", r, err)
 	}
@@ -346,12 +347,12 @@ func TestAStaticOriginIsNotTakenOver(t *testing.T) {
 }
 
 func TestAStaticOriginNeedsAnAddressWhereAnEndpointHasNone(t *testing.T) {
-	b := admin.Heartbeat{Server: "v", RTMP: []string{"media:1935"}, HTTP: []string{"8080"}}
-	if _, err := (admin.OriginRules{}).Static(b); err == nil || !strings.Contains(err.Error(), "field http has no host") {
+	b := registration.Heartbeat{Server: "v", RTMP: []string{"media:1935"}, HTTP: []string{"8080"}}
+	if _, err := (registration.Rules{}).Static(b); err == nil || !strings.Contains(err.Error(), "field http has no host") {
 		t.Errorf("Static = %v; want an error that names the endpoint", err)
 	}
 	b.IP = "10.0.0.5"
-	if r, err := (admin.OriginRules{}).Static(b); err != nil || r.Origin.Endpoints.HTTP[0] != "10.0.0.5:8080" || r.Origin.Endpoints.RTMP[0] != "media:1935" {
+	if r, err := (registration.Rules{}).Static(b); err != nil || r.Origin.Endpoints.HTTP[0] != "10.0.0.5:8080" || r.Origin.Endpoints.RTMP[0] != "media:1935" {
 		t.Errorf("Static = %+v, %v", r.Origin.Endpoints, err)
 	}
 }
@@ -391,11 +392,11 @@ func FuzzRegistration(f *testing.F) {
 	f.Add(heartbeat("v", "1", "10.0.0.5", "tcp://:1935"))
 	f.Add(`{"ip":"::1","server":"v","service":"s","pid":1,"rtmp":["[::1]:1935"],"summaries":{"cpu_percent":0.5}}`)
 	f.Fuzz(func(t *testing.T, body string) {
-		var beat admin.Heartbeat
+		var beat registration.Heartbeat
 		if json.Unmarshal([]byte(body), &beat) != nil {
 			return
 		}
-		r, err := admin.OriginRules{}.Registration(beat)
+		r, err := registration.Rules{}.Registration(beat)
 		if err == nil && (r.Origin.ID == "" || len(r.Origin.Endpoints.RTMP) == 0) {
 			t.Fatalf("taken without an id or RTMP: %+v", r)
 		}
@@ -429,8 +430,8 @@ func TestTCPAndUDPPortsOfOneNumberDiffer(t *testing.T) {
 	own := []netip.AddrPort{netip.MustParseAddrPort(endpoint[0])}
 	overTCP := lb.Origin{Endpoints: lb.Endpoints{RTMP: endpoint}}
 	overUDP := lb.Origin{Endpoints: lb.Endpoints{SRT: endpoint}}
-	tcp := admin.OriginRules{Own: own}
-	udp := admin.OriginRules{OwnUDP: own}
+	tcp := registration.Rules{Own: own}
+	udp := registration.Rules{OwnUDP: own}
 	if tcp.CheckNotSelf(overTCP) == nil || udp.CheckNotSelf(overUDP) == nil {
 		t.Error("the peer's own port is accepted as an origin")
 	}

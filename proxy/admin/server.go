@@ -1,196 +1,192 @@
 package admin
 
 import (
-	"cmp"
 	"context"
-	"io"
-	"iter"
 	"log/slog"
+	"net"
 	"net/http"
-	"sync/atomic"
+	"path"
+	"strings"
+	"sync"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/time/rate"
-
 	"srsx/lb"
-	"srsx/proxy/admin/doctor"
+	"srsx/proxy/admin/jsonapi"
+	"srsx/proxy/admin/peers"
+	"srsx/proxy/admin/srsapi"
 	"srsx/proxy/origin/discovery"
-	"srsx/proxy/session/ratelimit"
-	"srsx/proxy/session/sessions"
+	"srsx/proxy/transport/listen"
 )
 
-// Sessions is the part of the router that the API uses.
-type Sessions interface {
-	Sessions() []sessions.Info
-	Oldest(of lb.Stream, limit int) (oldest []sessions.Info, total int)
-	All() []*sessions.Entry
-	OfStream(s lb.Stream) []*sessions.Entry
-	Traffic() []sessions.StreamTraffic
-	Sample(now time.Time)
-	Rates() []sessions.Rate
-	Kick(id uint64) bool
-	EvictSilent(s lb.Stream, newcomer sessions.Credentials) time.Duration
-	Ejected() []lb.OriginID
-	// Decisive returns nil while new streams can be placed.
-	Decisive() error
-}
+// pollInterval is the time between two looks at local state that sends no events.
+const pollInterval = 500 * time.Millisecond
 
-// Shared is the state that peers share, by Raft or Redis.
-type Shared interface {
-	// SaveSnapshot writes the state. RestoreSnapshot replaces it on all peers. Learn merges in the
-	// missing entries from another cluster's snapshot.
-	SaveSnapshot(ctx context.Context, w io.Writer) error
-	RestoreSnapshot(ctx context.Context, r io.Reader) error
-	Learn(ctx context.Context, r io.Reader) (Learnt, error)
-
-	// Freshness describes this peer's copy of the state. Barrier waits, with a timeout, until the
-	// copy has all acknowledged changes.
-	Freshness() Freshness
-	Barrier(ctx context.Context) error
-}
-
-// Cluster manages a Raft cluster.
-type Cluster interface {
-	// Join contacts peers at their gossip addresses.
-	Join(ctx context.Context, addrs ...string) error
-	// Leave removes this peer permanently, then stops its process.
-	Leave(ctx context.Context) error
-	// ForceLeave removes another peer permanently.
-	ForceLeave(ctx context.Context, name string) error
-
-	// Servers lists the Raft members. RemoveServer and TransferLeadership take a name or an id.
-	// With an empty name, TransferLeadership picks the best voter.
-	Servers() []RaftServer
-	RemoveServer(ctx context.Context, name string) error
-	TransferLeadership(ctx context.Context, name string) error
-
-	// The keyring methods act on every reachable peer.
-	Keys(ctx context.Context) ([]KeyStatus, error)
-	InstallKey(ctx context.Context, key string) error
-	UseKey(ctx context.Context, fingerprint string) error
-	RemoveKey(ctx context.Context, fingerprint string) error
-}
-
-// AskPeers sends a query to [AnswerPeer] of all other peers, since each knows only its own
-// sessions. With streams, it may skip the peers that do not hold them. It yields the peers' names and
-// answers. The answer is nil after a timeout.
-type AskPeers func(ctx context.Context, question []byte, about ...lb.Stream) iter.Seq2[string, []byte]
-
-// Config configures a [Server]. Zero values mean the defaults.
-type Config struct {
-	Balancer lb.Balancer     // required
-	Sessions Sessions        // required
-	Members  func() []Member // required
-	Pulls    func() []Pull   // default: none
-	Leader   func() string   // the leader's name, or ""; required
-	// States returns each peer's state by name, from local knowledge; default: none.
-	States   func() map[string]string
-	Node     string              // this peer's name
-	URL      string              // at which origins reach this API, such as http://10.0.0.1:12025
-	AskPeers AskPeers            // nil: this peer is alone
-	Shared   Shared              // nil: this peer is alone
-	Cluster  Cluster             // nil: no Raft cluster
-	Gatherer prometheus.Gatherer // behind /metrics; required
-	Console  http.Handler        // nil: no web console
-	Access   Access
-	Origins  OriginRules
-	Limits   lb.Limits // only to explain refusals
-	// OriginTTL is the heartbeat timeout after which an origin may be replaced; default 30 s.
-	OriginTTL time.Duration
-	Version   string
-	Log       *slog.Logger // default: none
-
-	// Diagnose runs the doctor's checks. DebugFiles returns more files for the debug bundle, by name and
-	// without secrets. Both are required.
-	Diagnose   func(ctx context.Context) []doctor.Finding
-	DebugFiles func() map[string][]byte
-
-	Role   string              // edge and both list their own viewers in SRS's API
-	Sign   Signer              // required
-	Redact func(string) string // removes clients' credentials from a URL; default: none
-
-	// VHostOf maps a host to its configured vhost; default: there are none.
-	VHostOf func(host string) string
-	// Probe returns an error if an origin does not answer.
-	Probe func(context.Context, lb.Origin) error
-
-	// ReadyGrace is how long placing may be impossible before /readyz fails; 0: forever.
-	ReadyGrace time.Duration
-	// Joined returns why this peer is not a member of its group, which fails /readyz at once; may be nil.
-	Joined func() error
-}
-
-// Server serves the system API.
+// Server serves the system API. It only connects the parts that do the work, and routes.go says which
+// part serves which path.
 type Server struct {
-	config   Config
-	mux      http.ServeMux
-	started  time.Time
-	rules    atomic.Pointer[Access]
-	auditLog *slog.Logger  // ignores the log level
-	logLimit *rate.Limiter // for refused requests
-	timeline timeline
+	config Config
+	mux    http.ServeMux
+	srs    *srsapi.API
 
-	lastNames *lru.Cache[lb.OriginID, string] // see nameOf
-
-	rates   *ratelimit.Buckets // of registrations, since each may cost a probe
-	callers callers
-	refused *lru.Cache[refusalKey, RefusedRegistration]
-	warned  *lru.Cache[string, time.Time] // when a warning about heartbeats was last logged
-
-	finder    *discovery.Finder
-	hookRates *ratelimit.Buckets                  // apart from rates, so that hooks cannot crowd out heartbeats
-	serverIDs *lru.Cache[refusalKey, lb.OriginID] // static origins, by their hooks' address and server id
-
-	originClient http.Client                        // uses no proxy and follows no redirect
-	timedOut     *lru.Cache[lb.OriginID, time.Time] // when an origin's API last did
-
-	draining                 atomic.Int32 // calls of Drain that are not undone
-	undecidedSince           atomic.Int64 // Unix ns; 0 while streams can be placed
-	lastCheck, previousCheck atomic.Int64 // Unix ns of the last two calls of /readyz
-	joinLogged               atomic.Int64 // Unix ns; see noteJoin
+	guard    *guard
+	peers    *peers.Group
+	names    *originNames
+	views    *views
+	finder   *discovery.Finder
+	register *registerAPI
+	health   *healthAPI
+	events   *eventsAPI
 }
 
-const (
-	registerRate  = 100              // a second from one address
-	registerBurst = 10 * time.Second // a host may run many origins
-	maxTracked    = 4096             // entries of each table of addresses or origins
-	maxRefused    = 100
-)
-
-func newServer(config Config) *Server {
-	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
-	if config.Pulls == nil {
-		config.Pulls = func() []Pull { return nil }
-	}
-	if config.OriginTTL <= 0 {
-		config.OriginTTL = 30 * time.Second
-	}
-	if config.States == nil {
-		config.States = func() map[string]string { return nil }
-	}
-	s := &Server{
-		config:   config,
-		started:  time.Now(),
-		auditLog: slog.New(anyLevel{config.Log.Handler()}),
-		logLimit: rate.NewLimiter(1, 20),
-		rates:    ratelimit.NewBuckets(registerRate, registerBurst, maxTracked),
-		originClient: http.Client{
-			Transport:     &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxOriginHeader},
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		},
-	}
-	s.refused, _ = lru.New[refusalKey, RefusedRegistration](maxRefused) // fails only for a size below 1
-	s.warned, _ = lru.New[string, time.Time](maxRefused)
-	s.timedOut, _ = lru.New[lb.OriginID, time.Time](maxTracked)
-	s.lastNames, _ = lru.New[lb.OriginID, string](maxTracked)
-	s.serverIDs, _ = lru.New[refusalKey, lb.OriginID](maxTracked)
-	s.finder = s.newFinder()
-	s.hookRates = ratelimit.NewBuckets(registerRate, registerBurst, maxTracked)
-	s.SetAccess(config.Access)
+// NewServer returns a server, which needs [Server.Run].
+func NewServer(config Config) *Server {
+	c := config.withDefaults()
+	s := &Server{config: c}
+	s.guard = newGuard(c.Access, c.Balancer.Origins, c.Log)
+	s.peers = &peers.Group{Node: c.Node, Table: c.Sessions, Transport: c.AskPeers, OwnProblems: s.ownProblems}
+	s.names = newOriginNames(c.Balancer)
+	s.views = &views{c.Balancer, s.names}
+	s.finder = discovery.New(discovery.Config{
+		Balancer: c.Balancer, VHostOf: c.VHostOf, Relayed: s.peers.Relayed,
+		Credentials: func(o lb.Origin) string { return s.guard.rules.Load().Origins.of(o) },
+	})
+	s.register = newRegisterAPI(c, s.guard, s.peers)
+	s.health = &healthAPI{decisive: c.Sessions.Decisive, joined: c.Joined, readyGrace: c.ReadyGrace, inCluster: c.Cluster != nil, log: c.Log}
+	s.events = &eventsAPI{balancer: c.Balancer, leader: c.Leader, states: c.States, names: s.names, views: s.views}
+	s.srs = srsapi.New(srsapi.Config{
+		Origins: c.Balancer.Origins, Sessions: c.Sessions, Role: c.Role, Version: c.Version,
+		CheckAddr: s.checkAddr, Guard: s.guard.srsHandler, Redact: c.Redact, StreamBeforeToken: s.finder.StreamBeforeToken,
+		Credentials: func(o lb.Origin, r *http.Request) string { return s.guard.rules.Load().credentialsFor(o, r) },
+	})
+	s.routes()
 	return s
 }
 
+func (s *Server) ownProblems() peers.Problems {
+	return peers.Problems{Refused: s.register.refusals.Recent(), Findings: discoveryFindings(s.finder.Statuses(), s.names)}
+}
+
+// Run records events, traffic and outages until ctx ends.
+func (s *Server) Run(ctx context.Context) error {
+	var recording sync.WaitGroup
+	defer recording.Wait()
+	recording.Go(func() { s.events.record(ctx) })
+	ticker := lb.NewAlignedTicker(pollInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-ticker.C:
+			s.config.Sessions.Sample(time.Now())
+			_, _ = s.health.undecidedFor()
+		}
+	}
+}
+
+// Discover finds the origins' own streams until ctx ends. It returns at once on an edge outside a
+// cluster, whose origins are peers.
+func (s *Server) Discover(ctx context.Context) {
+	if s.config.Role != "edge" || s.config.Shared != nil {
+		s.finder.Run(ctx)
+	}
+}
+
+// Serve serves until ln is closed or ctx ends, as [listen.ServeHTTP] does.
+func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
+	server := &http.Server{
+		Handler:           s,
+		ReadHeaderTimeout: 10 * time.Second,
+		ReadTimeout:       15 * time.Second,
+		IdleTimeout:       60 * time.Second,
+		MaxHeaderBytes:    64 << 10,
+		ConnContext:       withPeer,
+		ErrorLog:          slog.NewLogLogger(s.config.Log.Handler(), slog.LevelDebug),
+	}
+	return listen.ServeHTTP(ctx, ln, server)
+}
+
+// ServeHTTP serves one request. Unknown paths and methods get a JSON error too.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	if !s.checkAddr(w, r) {
+		return
+	}
+	escaped := r.URL.EscapedPath()
+	_, pattern := s.mux.Handler(r)
+	isConsole := escaped == "/" || strings.HasPrefix(escaped+"/", "/console/")
+	switch {
+	case isConsole && s.config.Console != nil:
+		s.config.Console.ServeHTTP(w, r)
+	case path.Clean(escaped) != escaped: // the mux would redirect
+		jsonapi.Reply(w, nil, jsonapi.Refuse(http.StatusNotFound, "no such path"))
+	case pattern != "":
+		s.mux.ServeHTTP(w, r)
+	default:
+		allowed := s.methods(r)
+		if len(allowed) == 0 {
+			jsonapi.Reply(w, nil, jsonapi.Refuse(http.StatusNotFound, "no such path"))
+			return
+		}
+		w.Header().Set("Allow", strings.Join(allowed, ", "))
+		jsonapi.Reply(w, nil, jsonapi.Refuse(http.StatusMethodNotAllowed, "no such method here: "+strings.Join(allowed, ", ")))
+	}
+}
+
+// methods lists the methods that the request's path supports.
+func (s *Server) methods(r *http.Request) (allowed []string) {
+	probe := r.Clone(r.Context())
+	for _, probe.Method = range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete} {
+		if _, pattern := s.mux.Handler(probe); pattern != "" {
+			allowed = append(allowed, probe.Method)
+		}
+	}
+	return allowed
+}
+
+// checkAddr enforces Access.From. If it returns false, it has sent the refusal.
+func (s *Server) checkAddr(w http.ResponseWriter, r *http.Request) bool {
+	err := s.guard.checkAddr(r)
+	if err == nil {
+		return true
+	}
+	s.register.reportBlocked(r, err)
+	jsonapi.Reply(w, nil, err)
+	return false
+}
+
+// SRS returns the handler of SRS's own HTTP API and web console.
+func (s *Server) SRS() http.Handler { return s.srs }
+
+// Versions serves /api/v1/versions in SRS's format.
+func (s *Server) Versions() http.Handler { return srsapi.Versions(s.config.Version) }
+
+// Peers returns the part that asks the other peers and answers them.
+func (s *Server) Peers() *peers.Group { return s.peers }
+
 // SetAccess replaces the access rules.
-func (s *Server) SetAccess(a Access) { s.rules.Store(&a) }
+func (s *Server) SetAccess(a Access) { s.guard.rules.Store(&a) }
+
+// Admits reports whether the access rules of the API would allow a request.
+func (s *Server) Admits(r *http.Request) bool {
+	rules := s.guard.rules.Load()
+	_, err := rules.admit(r)
+	return err == nil && rules.allowsAddr(r)
+}
+
+// HeartbeatBlock returns the section of srs.conf that registers an origin at this peer.
+func (s *Server) HeartbeatBlock() string { return s.register.heartbeatBlock() }
+
+// Refused returns the refused registrations of all peers that answer.
+func (s *Server) Refused(ctx context.Context) []RefusedRegistration {
+	return s.peers.Problems(ctx).Refused
+}
+
+// IsHealthChecked reports whether a load balancer seems to poll /readyz.
+func (s *Server) IsHealthChecked() bool { return s.health.isChecked() }
+
+// Drain makes /readyz fail until undo is called.
+func (s *Server) Drain() (undo func()) { return s.health.drain() }
+
+// CloseEventStreams ends all event streams for a hot restart.
+func (s *Server) CloseEventStreams() { s.events.closeStreams() }

@@ -11,35 +11,47 @@ import (
 	"strings"
 
 	"srsx/lb"
+	"srsx/proxy/admin/jsonapi"
+	"srsx/proxy/admin/peers"
 	"srsx/proxy/session/sessions"
 )
 
+// sessionsAPI lists and ends the sessions of all peers, and sums their traffic.
+type sessionsAPI struct {
+	peers *peers.Group
+	names *originNames
+	pulls func() []Pull
+}
+
 // trafficView is the rate of one stream at all peers.
 type trafficView struct {
-	streamTraffic
+	peers.StreamTraffic
 
 	Display string   `json:"display"`
 	Peers   []string `json:"peers"` // with sessions of the stream
 }
 
 // traffic returns the current rates by peer and by stream.
-func (s *Server) traffic(r *http.Request) (object, error) {
-	part, err := pageOf(r, math.MaxInt32)
+func (a *sessionsAPI) traffic(r *http.Request) (object, error) {
+	part, err := jsonapi.PageOf(r, math.MaxInt32)
 	if err != nil {
 		return nil, err
 	}
 	const margin = 1000 // a stream of the page may rank lower at some peers
-	answers, silent := s.askPeers(r.Context(), peerQuery{Ask: "traffic", Limit: part.start + part.count + margin})
+	answers, silent := a.peers.Ask(r.Context(), peers.Question{Kind: peers.Traffic, Limit: part.Start + part.Count + margin})
 	byStream := make(map[string]trafficView)
-	peers := make([]object, 0, len(answers))
+	byPeer := make([]object, 0, len(answers))
 	unlisted := 0
-	for _, a := range answers {
-		unlisted += a.Unlisted
-		peers = append(peers, object{"name": a.Peer, "sessions": a.Sessions, "in": a.In, "out": a.Out})
-		for _, t := range a.Traffic {
+	for _, answer := range answers {
+		unlisted += answer.Unlisted
+		byPeer = append(byPeer, object{"name": answer.Peer, "sessions": answer.Sessions, "in": answer.In, "out": answer.Out})
+		for _, t := range answer.Traffic {
 			sum := byStream[t.Stream]
-			sum.streamTraffic = streamTraffic{t.Stream, sum.Sessions + t.Sessions, sum.In + t.In, sum.Out + t.Out}
-			sum.Peers = append(sum.Peers, a.Peer)
+			sum.Stream = t.Stream
+			sum.Sessions += t.Sessions
+			sum.In += t.In
+			sum.Out += t.Out
+			sum.Peers = append(sum.Peers, answer.Peer)
 			byStream[t.Stream] = sum
 		}
 	}
@@ -47,33 +59,33 @@ func (s *Server) traffic(r *http.Request) (object, error) {
 	slices.SortFunc(streams, func(a, b trafficView) int {
 		return cmp.Or(cmp.Compare(b.In+b.Out, a.In+a.Out), cmp.Compare(a.Stream, b.Stream))
 	})
-	streams = cut(streams, part)
+	streams = jsonapi.Cut(streams, part)
 	unlisted += len(byStream) - len(streams)
 	for i := range streams {
 		streams[i].Display = displayOf(streams[i].Stream)
 	}
-	return withData(object{"peers": peers, "streams": streams, "silent": silent, "unlisted": unlisted}), nil
+	return jsonapi.WithData(object{"peers": byPeer, "streams": streams, "silent": silent, "unlisted": unlisted}), nil
 }
 
 // trafficHistory sums the recent rates of all peers. It aligns them at the newest, since peers
 // start at different times.
-func (s *Server) trafficHistory(r *http.Request) (object, error) {
-	answers, silent := s.askPeers(r.Context(), peerQuery{Ask: "rates"})
-	longest := slices.MaxFunc(answers, func(a, b peerAnswer) int { return len(a.Rates) - len(b.Rates) })
+func (a *sessionsAPI) trafficHistory(r *http.Request) (object, error) {
+	answers, silent := a.peers.Ask(r.Context(), peers.Question{Kind: peers.Rates})
+	longest := slices.MaxFunc(answers, func(a, b peers.Answer) int { return len(a.Rates) - len(b.Rates) })
 	rates := make([]sessions.Rate, len(longest.Rates))
-	for _, a := range answers {
-		newest := rates[len(rates)-len(a.Rates):]
-		for i, rate := range a.Rates {
+	for _, answer := range answers {
+		newest := rates[len(rates)-len(answer.Rates):]
+		for i, rate := range answer.Rates {
 			newest[i].In += rate.In
 			newest[i].Out += rate.Out
 		}
 	}
-	return withData(object{"step": sessions.HistoryStep.Seconds(), "rates": rates, "silent": silent}), nil
+	return jsonapi.WithData(object{"step": sessions.HistoryStep.Seconds(), "rates": rates, "silent": silent}), nil
 }
 
-// listSessions lists the sessions of all peers, optionally filtered by ?stream=.
-func (s *Server) listSessions(r *http.Request) (object, error) {
-	part, err := pageOf(r, math.MaxInt32)
+// list lists the sessions of all peers, optionally filtered by ?stream=.
+func (a *sessionsAPI) list(r *http.Request) (object, error) {
+	part, err := jsonapi.PageOf(r, math.MaxInt32)
 	if err != nil {
 		return nil, err
 	}
@@ -81,37 +93,38 @@ func (s *Server) listSessions(r *http.Request) (object, error) {
 	if wanted != "" {
 		stream, err := lb.ParseStream(wanted)
 		if err != nil {
-			return nil, badField("stream", err.Error())
+			return nil, jsonapi.BadField("stream", err.Error())
 		}
 		wanted = stream.String()
 	}
-	answers, silent := s.askPeers(r.Context(), peerQuery{Ask: "sessions", Stream: wanted, Limit: max(part.start+part.count, 1)})
+	answers, silent := a.peers.Ask(r.Context(), peers.Question{Kind: peers.Sessions, Stream: wanted, Limit: max(part.Start+part.Count, 1)})
 	total := 0
-	views := []sessionView{}
-	for _, a := range answers {
-		total += a.Sessions
-		for _, view := range a.Listed {
-			view.Peer = a.Peer
+	views := []peers.Session{}
+	for _, answer := range answers {
+		total += answer.Sessions
+		for _, view := range answer.Listed {
+			view.Peer = answer.Peer
 			views = append(views, view)
 		}
 	}
-	views = cut(views, part)
-	nameOf := s.cachedNames()
+	views = jsonapi.Cut(views, part)
+	nameOf := a.names.cached()
 	for i, view := range views {
-		views[i].Display, views[i].OriginName = displayOf(view.Stream), nameOf(view.Origin)
+		views[i].Display = displayOf(view.Stream)
+		views[i].OriginName = nameOf(view.Origin)
 	}
-	return withData(object{"total": total, "sessions": views, "silent": silent}), nil
+	return jsonapi.WithData(object{"total": total, "sessions": views, "silent": silent}), nil
 }
 
 // kick ends a session at any peer, or only at ?peer=.
-func (s *Server) kick(r *http.Request) (object, error) {
+func (a *sessionsAPI) kick(r *http.Request) (object, error) {
 	text := r.PathValue("id")
 	peer := r.URL.Query().Get("peer")
-	auditDetail(r, "peer", peer)
+	jsonapi.AuditDetail(r, "peer", peer)
 	silent := ""
 	if id, err := strconv.ParseUint(text, 10, 64); err == nil {
-		answers, others := s.askPeers(r.Context(), peerQuery{Ask: "kick", Peer: peer, ID: id})
-		if slices.ContainsFunc(answers, func(a peerAnswer) bool { return a.Kicked }) {
+		answers, others := a.peers.Ask(r.Context(), peers.Question{Kind: peers.Kick, Peer: peer, ID: id})
+		if slices.ContainsFunc(answers, func(a peers.Answer) bool { return a.Kicked }) {
 			return nil, nil
 		}
 		if len(others) > 0 { // one of them may have it
@@ -128,16 +141,16 @@ type pullView struct {
 	FromName string `json:"from_name"`
 }
 
-func (s *Server) pulls(r *http.Request) (object, error) {
-	part, err := pageOf(r, math.MaxInt32)
+func (a *sessionsAPI) listPulls(r *http.Request) (object, error) {
+	part, err := jsonapi.PageOf(r, math.MaxInt32)
 	if err != nil {
 		return nil, err
 	}
-	pulls := s.config.Pulls()
+	pulls := a.pulls()
 	views := []pullView{}
-	nameOf := s.cachedNames()
-	for _, p := range cut(pulls, part) {
+	nameOf := a.names.cached()
+	for _, p := range jsonapi.Cut(pulls, part) {
 		views = append(views, pullView{p, displayOf(p.Stream), nameOf(p.From)})
 	}
-	return withData(object{"total": len(pulls), "streams": views}), nil
+	return jsonapi.WithData(object{"total": len(pulls), "streams": views}), nil
 }

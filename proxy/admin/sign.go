@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/session/identify"
 )
 
@@ -35,25 +36,26 @@ type Address struct {
 // the request arrived.
 type Signer func(r SignRequest, stream lb.Stream, until time.Time, called string) (Signed, error)
 
-func (s *Server) sign(r *http.Request) (object, error) {
+// serve answers POST /api/v1/sign.
+func (sign Signer) serve(r *http.Request) (object, error) {
 	request := SignRequest{For: "1h"}
-	if err := decode(r, &request); err != nil {
+	if err := jsonapi.Decode(r, &request); err != nil {
 		return nil, err
 	}
 	stream, err := lb.ParseStream(request.Stream)
 	if err != nil {
-		return nil, badField("stream", "is not app/name or vhost/app/name")
+		return nil, jsonapi.BadField("stream", "is not app/name or vhost/app/name")
 	}
 	valid, err := time.ParseDuration(request.For)
 	if err != nil || valid < time.Second {
-		return nil, badField("for", "is not a duration of at least a second, such as 90s or 48h")
+		return nil, jsonapi.BadField("for", "is not a duration of at least a second, such as 90s or 48h")
 	}
 	if strings.Contains(request.Host, "/") || identify.BareHost(request.Host) != request.Host {
-		return nil, badField("host", "is not a name or an IP address without scheme and port")
+		return nil, jsonapi.BadField("host", "is not a name or an IP address without scheme and port")
 	}
-	auditDetail(r, "stream", stream.Short())
-	auditDetail(r, "publish", request.Publish)
-	auditDetail(r, "for", request.For)
-	signed, err := s.config.Sign(request, stream, time.Now().Add(valid).Round(time.Second), identify.BareHost(r.Host))
-	return withData(signed), err
+	jsonapi.AuditDetail(r, "stream", stream.Short())
+	jsonapi.AuditDetail(r, "publish", request.Publish)
+	jsonapi.AuditDetail(r, "for", request.For)
+	signed, err := sign(request, stream, time.Now().Add(valid).Round(time.Second), identify.BareHost(r.Host))
+	return jsonapi.WithData(signed), err
 }

@@ -4,57 +4,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
-
-	"srsx/lb"
 )
-
-// eventView is an event as the API shows it.
-type eventView struct {
-	At     time.Time   `json:"at"`
-	Kind   string      `json:"kind"`
-	Stream string      `json:"stream,omitempty"`
-	Origin lb.OriginID `json:"origin,omitempty"`
-	From   lb.OriginID `json:"from,omitempty"`
-	Peer   string      `json:"peer,omitempty"` // for leader and peer events
-	Epoch  uint64      `json:"epoch,omitempty"`
-	Reason string      `json:"reason,omitempty"`
-
-	Display    string `json:"display,omitempty"`
-	OriginName string `json:"origin_name,omitempty"`
-	FromName   string `json:"from_name,omitempty"`
-
-	// The stream's state when the event was sent; not in a history.
-	Source string     `json:"source,omitempty"`
-	Copies []copyView `json:"copies,omitempty"`
-}
-
-// viewLiveEvent adds the state that a subscriber cannot derive from events.
-func (s *Server) viewLiveEvent(e lb.Event) eventView {
-	v := s.viewEvent(e)
-	p, _, _ := s.config.Balancer.Lookup(e.Stream)
-	v.Source = sourceOf(p)
-	v.Copies = viewCopies(p, s.nameOf)
-	return v
-}
-
-func (s *Server) viewEvent(e lb.Event) eventView {
-	v := eventView{At: e.At, Kind: string(e.Kind), Origin: e.Origin, From: e.From, Epoch: e.Generation, Reason: e.Reason}
-	v.OriginName = s.nameOf(e.Origin)
-	v.FromName = s.nameOf(e.From)
-	if !e.Stream.IsZero() {
-		v.Stream = e.Stream.String()
-		v.Display = e.Stream.Short()
-	}
-	if isPlannedMove(e) { // scripts know one kind for it
-		v.Kind = string(lb.StreamMoved)
-		v.Reason = "by operator"
-	}
-	if p, _, _ := s.config.Balancer.Lookup(e.Stream); e.Kind == lb.StreamMoved && p.Found() && p.Generation == e.Generation {
-		v.Reason = "found at the origin" // the command that older peers can read has no reason of its own
-	}
-	return v
-}
 
 const (
 	maxRecent  = 200  // events of streams, and as many others

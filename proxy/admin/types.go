@@ -5,13 +5,12 @@
 package admin
 
 import (
-	"cmp"
 	"encoding/json"
-	"fmt"
-	"net/netip"
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/admin/jsonapi"
+	"srsx/proxy/origin/registration"
 )
 
 // Member is one peer of the cluster.
@@ -88,19 +87,6 @@ func (f *Freshness) UnmarshalJSON(text []byte) error {
 }
 
 // RefusedRegistration is the last refusal of an origin that has not registered since.
-type RefusedRegistration struct {
-	Peer     string     `json:"peer"` // the peer that refused
-	DeviceID string     `json:"device_id"`
-	Server   string     `json:"server"`
-	IP       string     `json:"ip"`     // as given in the heartbeat
-	Client   netip.Addr `json:"client"` // the heartbeat's source address
-	Reason   string     `json:"reason"`
-	Remedy   string     `json:"remedy"` // names the setting that would allow it
-	At       time.Time  `json:"at"`
-}
+type RefusedRegistration = registration.Refusal
 
-// String says what was refused and why.
-func (r RefusedRegistration) String() string {
-	return fmt.Sprintf("%s refused the registration of %s at %s: %s",
-		r.Peer, cmp.Or(r.DeviceID, r.Server, "an origin"), cmp.Or(r.IP, r.Client.String()), r.Reason)
-}
+type object = jsonapi.Object

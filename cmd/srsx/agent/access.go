@@ -13,9 +13,10 @@ func (a *agent) newGuard() *access.Guard {
 	const purpose = "access of pulls"
 	var peers access.Peers
 	if a.group != nil {
+		visits := a.asker(topicAccess, 0)
 		peers = access.Peers{
 			Key: signingKey(a.group, purpose, deriveKey(a.localKey, purpose)),
-			Ask: a.group.AskEach, AskOne: a.group.AskOne, Keepers: a.group.VisitKeepers,
+			Ask: visits.all, AskOne: visits.one, Keepers: a.group.VisitKeepers,
 		}
 	}
 	guard := access.New(a.config.ClientAccess, peers)
@@ -23,12 +24,12 @@ func (a *agent) newGuard() *access.Guard {
 	return guard
 }
 
-func (a *agent) publishedElsewhere(ctx context.Context, stream lb.Stream, before time.Time) bool {
-	return a.group != nil && a.admin.HasPublisher(ctx, stream, before)
+func (a *agent) publishedElsewhere(ctx context.Context, stream lb.Stream) sessions.Publishers {
+	return a.admin.Peers().Publishers(ctx, stream)
 }
 
 func (a *agent) evictElsewhere(ctx context.Context, stream lb.Stream, newcomer sessions.Credentials) time.Duration {
-	return a.admin.EvictSilent(ctx, stream, newcomer)
+	return a.admin.Peers().EvictSilent(ctx, stream, newcomer)
 }
 
 // guardsPublishing reports whether a publisher needs this peer's permission.

@@ -76,7 +76,7 @@ type agent struct {
 	board        edge.Monitor
 	http         *httpstream.Server // nil if off
 	webrtc       *webrtc.Server     // nil if off
-	peerHandlers atomic.Pointer[[]func(request []byte) []byte]
+	peerHandlers atomic.Pointer[peerHandlers]
 
 	openRegistration atomic.Bool // origins register without a token
 

@@ -20,24 +20,38 @@ type asker struct {
 	group interface {
 		AskEach(ctx context.Context, request []byte) iter.Seq2[string, []byte]
 		AskSome(ctx context.Context, ids []string, request []byte) iter.Seq2[string, []byte]
+		AskOne(ctx context.Context, id string, request []byte) []byte
 		size() int
 	}
+	topic   topic
 	holders func(within time.Duration, streams ...lb.Stream) (peers []string, complete bool)
 	// memory is how long a peer may still have an answer after it has held a stream.
 	memory time.Duration
 }
 
-func (a *agent) asker(memory time.Duration) asker { return asker{a.group, a.group.holders, memory} }
+func (a *agent) asker(t topic, memory time.Duration) asker {
+	return asker{a.group, t, a.group.holders, memory}
+}
 
 // each yields the answers by peer name; nil: the call failed. In a large group, a question about
 // streams goes only to their holders. Otherwise the calls would grow with streams times peers.
 func (a asker) each(ctx context.Context, question []byte, about ...lb.Stream) iter.Seq2[string, []byte] {
 	if len(about) > 0 && a.group.size() > maxBroadcast {
 		if peers, complete := a.holders(a.memory, about...); complete {
-			return a.group.AskSome(ctx, peers, question)
+			return a.group.AskSome(ctx, peers, a.topic.seal(question))
 		}
 	}
-	return a.group.AskEach(ctx, question)
+	return a.all(ctx, question)
+}
+
+// all is each for a question that every peer must get.
+func (a asker) all(ctx context.Context, question []byte) iter.Seq2[string, []byte] {
+	return a.group.AskEach(ctx, a.topic.seal(question))
+}
+
+// one returns the answer of the peer with a node ID; nil: the call failed.
+func (a asker) one(ctx context.Context, id string, question []byte) []byte {
+	return a.group.AskOne(ctx, id, a.topic.seal(question))
 }
 
 // first returns the first answer of each that is not empty, or nil.

@@ -24,6 +24,8 @@ func (echoGroup) AskSome(_ context.Context, ids []string, _ []byte) iter.Seq2[st
 	return maps.All(map[string][]byte{"silent": nil, "peer": []byte(strings.Join(ids, " "))})
 }
 
+func (echoGroup) AskOne(_ context.Context, id string, _ []byte) []byte { return []byte(id) }
+
 func TestQuestionGoesToTheHoldersOnlyInALargeGroup(t *testing.T) {
 	cam := []lb.Stream{{Name: "cam"}}
 	for name, c := range map[string]struct {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/admin"
+	"srsx/proxy/origin/registration"
 	"srsx/proxy/session/identify"
 )
 
@@ -77,8 +77,8 @@ func (a *agent) applyStatic(ctx context.Context, list []lb.Registration) error {
 }
 
 // originRules returns the rules for registration. The listeners must be open.
-func (a *agent) originRules() admin.OriginRules {
-	rules := admin.OriginRules{
+func (a *agent) originRules() registration.Rules {
+	rules := registration.Rules{
 		Allow: a.config.OriginAllow, Overrides: a.config.Overrides(), OwnNames: []string{a.node, a.address},
 	}
 	if name, err := os.Hostname(); err == nil {

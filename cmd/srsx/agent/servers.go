@@ -7,7 +7,6 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/admin"
 	"srsx/proxy/edge"
 	"srsx/proxy/http/hls"
 	"srsx/proxy/http/hls/continuity"
@@ -101,7 +100,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		cfg.Challenges = a.acme.Challenges()
 	}
 	if a.group != nil && c.Role != "edge" { // an edge uses its upstream's HLS sequence numbers
-		cfg.AskPeers = a.asker(continuity.Memory).each
+		cfg.AskPeers = a.asker(topicHLS, continuity.Memory).each
 	}
 	cfg.Edges = map[string]*edge.Edge{".flv": flvEdge, ".ts": a.startEdge(ctx, lb.HTTP, "ts", httpstream.NewSource(cfg))}
 	a.http = httpstream.NewServer(cfg) //nolint:contextcheck // the server runs until it is closed
@@ -152,8 +151,8 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 		PathsOf: a.config.WHIPPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery, Guarded: a.guardsAny,
 	}
 	if a.group != nil {
-		cfg.Ask = a.asker(sessionMemory).first
-		cfg.AskOne = a.group.AskOne
+		cfg.Ask = a.asker(topicWebRTC, sessionMemory).first
+		cfg.AskOne = a.asker(topicWebRTC, sessionMemory).one
 	}
 	if a.config.Role != "proxy" {
 		cfg.Edge, err = webrtc.NewEdge(a.upstreamOpener())
@@ -171,31 +170,5 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 		}
 		return nil
 	})
-	return nil
-}
-
-func (a *agent) setPeerHandlers() {
-	handlers := []func([]byte) []byte{
-		a.admin.AnswerRefused, a.guard.Answer,
-		func(request []byte) []byte { return admin.AnswerPeer(a.node, a.router, request) },
-	}
-	if a.http != nil {
-		handlers = append(handlers, a.http.HLS.Playlists().Answer)
-	}
-	if a.webrtc != nil {
-		handlers = append(handlers, a.webrtc.Answer)
-	}
-	a.peerHandlers.Store(&handlers)
-}
-
-// answerPeer passes another peer's request to the server that understands it.
-func (a *agent) answerPeer(request []byte) []byte {
-	if handlers := a.peerHandlers.Load(); handlers != nil {
-		for _, handle := range *handlers {
-			if response := handle(request); response != nil {
-				return response
-			}
-		}
-	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin"
+	"srsx/proxy/origin/registration"
 	"srsx/proxy/webrtc"
 )
 
@@ -42,10 +43,10 @@ func (o Origin) isStatic() bool {
 }
 
 // Overrides returns the configured values that replace those of a heartbeat, by id.
-func (c *Config) Overrides() map[string]admin.Override {
-	overrides := make(map[string]admin.Override)
+func (c *Config) Overrides() map[string]registration.Override {
+	overrides := make(map[string]registration.Override)
 	for _, o := range c.Origins {
-		overrides[o.ID] = admin.Override{Address: o.Address, Weight: o.Weight, MaxStreams: o.MaxStreams, Labels: o.Labels}
+		overrides[o.ID] = registration.Override{Address: o.Address, Weight: o.Weight, MaxStreams: o.MaxStreams, Labels: o.Labels}
 	}
 	return overrides
 }

@@ -8,17 +8,17 @@ import (
 	"strings"
 
 	"srsx/lb"
-	"srsx/proxy/admin"
+	"srsx/proxy/origin/registration"
 )
 
 // resolveStaticOrigins collects the origins that send no heartbeat.
 func (c *Config) resolveStaticOrigins() error {
-	rules := admin.OriginRules{Overrides: c.Overrides()}
+	rules := registration.Rules{Overrides: c.Overrides()}
 	for i, o := range c.Origins {
 		if !o.isStatic() {
 			continue
 		}
-		err := c.addStatic(rules, admin.Heartbeat{
+		err := c.addStatic(rules, registration.Heartbeat{
 			IP: o.Address, Server: o.ID, Service: "static", PID: "0", DeviceID: o.ID,
 			RTMP: o.RTMP, HTTP: o.HTTP, API: o.API, SRT: o.SRT, RTC: o.RTC,
 		})
@@ -27,7 +27,7 @@ func (c *Config) resolveStaticOrigins() error {
 		}
 	}
 	for _, host := range c.Upstream { // to an edge, an upstream peer is an origin
-		err := c.addStatic(rules, admin.Heartbeat{
+		err := c.addStatic(rules, registration.Heartbeat{
 			IP: host, Server: host, Service: "upstream", PID: "0",
 			RTMP: []string{"11935"}, HTTP: []string{"18080"}, API: []string{"11985"}, SRT: []string{"20080"}, RTC: []string{"18000"},
 		})
@@ -43,7 +43,7 @@ func (c *Config) resolveStaticOrigins() error {
 	return nil
 }
 
-func (c *Config) addStatic(rules admin.OriginRules, heartbeat admin.Heartbeat) error {
+func (c *Config) addStatic(rules registration.Rules, heartbeat registration.Heartbeat) error {
 	r, err := rules.Static(heartbeat)
 	if err != nil {
 		return err
@@ -61,7 +61,7 @@ func (c *Config) addStatic(rules admin.OriginRules, heartbeat admin.Heartbeat) e
 
 // defaultBackend has the defaults of SRS's Go proxy. With its RTMP endpoint set, it may be any RTMP
 // server and gets only the endpoints that are set: a probe of an API that it lacks would mark it down.
-func (c *Config) defaultBackend() admin.Heartbeat {
+func (c *Config) defaultBackend() registration.Heartbeat {
 	endpoint := func(text, atSRS string) []string {
 		if c.BackendRTMP == "" {
 			text = cmp.Or(text, atSRS)
@@ -75,7 +75,7 @@ func (c *Config) defaultBackend() admin.Heartbeat {
 	if slices.Contains([]string{"", "*", "0.0.0.0", "::"}, host) {
 		host = "127.0.0.1"
 	}
-	return admin.Heartbeat{
+	return registration.Heartbeat{
 		IP: cmp.Or(unbracket(c.BackendIP), host), Server: defaultBackendID, Service: "static", PID: "0",
 		RTMP: endpoint(c.BackendRTMP, "1935"), HTTP: endpoint(c.BackendHTTP, ""), API: endpoint(c.BackendAPI, "1985"),
 		SRT: endpoint(c.BackendSRT, "10080"), RTC: endpoint(c.BackendRTC, "8000"),
@@ -85,7 +85,7 @@ func (c *Config) defaultBackend() admin.Heartbeat {
 // CheckStaticOrigins finds the static origins that registration would refuse: more than the limit
 // allows, or one that is this peer. ownNames are the peer's host names.
 func (c *Config) CheckStaticOrigins(ownNames ...string) error {
-	rules := admin.OriginRules{OwnNames: ownNames}
+	rules := registration.Rules{OwnNames: ownNames}
 	for _, s := range c.Sockets() {
 		if s.Network == "udp" {
 			rules.OwnUDP = append(rules.OwnUDP, s.Addr)

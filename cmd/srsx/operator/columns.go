@@ -71,7 +71,8 @@ func relative(since time.Duration) string {
 		format = "in %d%s"
 	}
 	const day = 24 * time.Hour
-	switch d := since.Abs(); {
+	d := since.Abs()
+	switch {
 	case d < 2*time.Minute:
 		return fmt.Sprintf(format, d/time.Second, "s")
 	case d < 2*time.Hour:

@@ -61,7 +61,8 @@ func parseLine(app *cli.App, words []string) partialLine {
 	args := 0
 	for _, word := range words[:len(words)-1] {
 		name, value, _ := strings.Cut(strings.TrimLeft(word, "-"), "=")
-		switch isFlag := strings.HasPrefix(word, "-"); {
+		isFlag := strings.HasPrefix(word, "-")
+		switch {
 		case l.wanted != "":
 			l.flags[l.wanted[1:]], l.wanted = word, ""
 		case isFlag && command.TakesValue(l.command.Flags, word):
@@ -75,7 +76,8 @@ func parseLine(app *cli.App, words []string) partialLine {
 		}
 	}
 	name, value, assigns := strings.Cut(l.typed, "=")
-	switch usage := strings.Fields(l.command.ArgsUsage); {
+	usage := strings.Fields(l.command.ArgsUsage)
+	switch {
 	case l.wanted != "":
 	case strings.HasPrefix(name, "-") && assigns:
 		l.wanted = "-" + strings.TrimLeft(name, "-")

@@ -60,7 +60,8 @@ func preflight(ctx context.Context, c *config.Config) []doctor.Finding {
 		if addr != "" && flag != "srt" {
 			findings = append(findings, doctor.Free(ctx, flag, addr))
 		}
-		if addr != "" && (flag == "srt" || flag == "rtc" || flag == "gossip") {
+		usesUDP := flag == "srt" || flag == "rtc" || flag == "gossip"
+		if addr != "" && usesUDP {
 			findings = append(findings, doctor.FreeUDP(ctx, flag, addr))
 		}
 	}

@@ -38,7 +38,9 @@ func (b builder) migrateCommand() *cli.Command {
 func migrate(ctx context.Context, c call) error {
 	from := c.String("from")
 	to := c.String("to")
-	if (from != "redis" || to != "raft") && (from != "raft" || to != "redis") {
+	toRaft := from == "redis" && to == "raft"
+	toRedis := from == "raft" && to == "redis"
+	if !toRaft && !toRedis {
 		return command.UsageErrorf("migrate needs -from redis -to raft, or -from raft -to redis")
 	}
 	if _, err := (raftSide{c.api}).state(ctx); err != nil {

@@ -168,7 +168,8 @@ func move(ctx context.Context, c call, path string) error {
 	}
 	effect := c.Command.Usage
 	if c.isInteractive() {
-		switch l, _ := c.fetch(ctx, path, ""); { // the move reports errors
+		l, _ := c.fetch(ctx, path, "") // the move reports errors
+		switch {
 		case l.data["cannot_move"] != nil:
 			effect = l.data.text("cannot_move")
 		case l.data != nil && l.data["source"] == nil:

@@ -80,7 +80,8 @@ func (c call) printShort(all []column, rows []row) {
 	}
 	columns, dropped := fit(columns, command.Width(c.App.Writer))
 	t := newTable(c.process.Stdout)
-	t.Style().Box.PaddingLeft, t.Style().Box.PaddingRight = "", gap
+	t.Style().Box.PaddingLeft = ""
+	t.Style().Box.PaddingRight = gap
 	t.SuppressTrailingSpaces()
 	t.AppendHeader(cellsOf(columns, func(col column) any { return col.header }))
 	for _, r := range rows {

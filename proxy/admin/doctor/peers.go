@@ -165,7 +165,7 @@ func timeAt(ctx context.Context, addr string) (theirs, ours time.Time, err error
 	defer cancel()
 	client := http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
-		TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
+		TLSClientConfig:   &tls.Config{InsecureSkipVerify: true}, // no secret is sent, and only the time is read
 	}}
 	err = errors.New("its system API is not reached from here")
 	for _, scheme := range []string{"http", "https"} { // it may accept only one

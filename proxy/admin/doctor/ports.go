@@ -32,7 +32,8 @@ func tryDial(ctx context.Context, addr string, timeout time.Duration) error {
 // dialAddr replaces a wildcard host with the loopback address. A host may lack the name localhost.
 func dialAddr(addr string) string {
 	host, port, err := net.SplitHostPort(addr)
-	if ip := net.ParseIP(host); err == nil && (host == "" || (ip != nil && ip.IsUnspecified())) {
+	isWildcard := host == "" || net.ParseIP(host).IsUnspecified()
+	if err == nil && isWildcard {
 		return net.JoinHostPort(hostnet.Loopback().String(), port)
 	}
 	return addr

@@ -66,7 +66,8 @@ func (f *Finder) List(ctx context.Context, o lb.Origin) (Listing, error) {
 }
 
 func (f *Finder) list(ctx context.Context, o lb.Origin, keepAlive bool) (Listing, error) {
-	if len(o.Endpoints.API) == 0 || (o.Static && o.Incarnation.Service == "upstream") { // a peer of -upstream
+	isUpstreamPeer := o.Static && o.Incarnation.Service == "upstream"
+	if len(o.Endpoints.API) == 0 || isUpstreamPeer {
 		return Listing{}, errNoList
 	}
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
@@ -84,7 +85,8 @@ func (f *Finder) list(ctx context.Context, o lb.Origin, keepAlive bool) (Listing
 		return Listing{}, fmt.Errorf("list streams: %w", errors.Unwrap(err)) // without the URL
 	}
 	defer response.Body.Close()
-	switch status := response.StatusCode; {
+	status := response.StatusCode
+	switch {
 	case status == http.StatusOK:
 		return f.decode(ctx, response.Body)
 	case status == http.StatusUnauthorized && !strings.Contains(response.Header.Get("WWW-Authenticate"), `"srsx"`):

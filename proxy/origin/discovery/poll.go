@@ -48,7 +48,9 @@ func (f *Finder) compare(ctx context.Context, o lb.Origin, w *watch) (d differen
 		}
 		w.listings++
 	}
-	if _, known := f.config.Balancer.Origin(lb.OriginID(listing.Server)); known && listing.Server != string(o.ID) && !o.Static {
+	_, known := f.config.Balancer.Origin(lb.OriginID(listing.Server))
+	isOtherOrigin := known && listing.Server != string(o.ID)
+	if isOtherOrigin && !o.Static {
 		listing = Listing{} // a successor with another server id has this origin's ports
 	}
 	ours, found := f.publishedOn(o.ID)
@@ -78,7 +80,8 @@ func (f *Finder) publishedOn(id lb.OriginID) (ours, found []lb.Stream) {
 // unplaced returns the publishers that the state does not have on an origin, by whether their name is free.
 func (f *Finder) unplaced(id lb.OriginID, publishers []publisher) (free []publisher, shadowed []lb.Stream) {
 	for _, pub := range publishers {
-		switch p, o, _ := f.config.Balancer.Lookup(pub.stream); {
+		p, o, _ := f.config.Balancer.Lookup(pub.stream)
+		switch {
 		case !p.Publishing || o.State == lb.Down:
 			free = append(free, pub)
 		case p.StateOn(id) == lb.Absent:
@@ -106,7 +109,8 @@ func (w *watch) foreign(all []publisher, ours []lb.Stream) (foreign []publisher)
 	w.own = make(map[publisher]sighting, len(before))
 	for _, pub := range all {
 		seen, known := before[pub]
-		switch isOurs := claimed[srsKey(pub.stream)]; {
+		isOurs := claimed[srsKey(pub.stream)]
+		switch {
 		case isOurs && known:
 			w.own[pub] = sighting{seen.first, now}
 		case isOurs:

@@ -15,6 +15,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/session/routing"
+	"srsx/proxy/session/sessions"
 )
 
 // leaveRecorder records how many sessions are open when Left is called.
@@ -119,9 +120,9 @@ func (b published) Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool) {
 
 func TestRefusedPublisherEndsNoStream(t *testing.T) {
 	ended := make(endings, 1)
-	elsewhere := false
+	var elsewhere sessions.Publishers
 	r := routing.New(published{newFake(liveOrigin("a"))}, routing.Config{
-		Admission: ended, PublishedElsewhere: func(context.Context, lb.Stream, time.Time) bool { return elsewhere },
+		Admission: ended, PublishedElsewhere: func(context.Context, lb.Stream) sessions.Publishers { return elsewhere },
 	})
 	publish := func() proxy.Session {
 		req := request()
@@ -144,7 +145,7 @@ func TestRefusedPublisherEndsNoStream(t *testing.T) {
 	expect("a second publisher", second, nil, false)
 	expect("the first publisher", first, nil, true)
 	expect("a publisher that the origin refuses", third, proxy.ErrRefused, false)
-	elsewhere = true
+	elsewhere.Add(time.Now().Add(-time.Minute))
 	expect("a second publisher at another peer", publish(), nil, false)
 }
 

@@ -26,9 +26,9 @@ type Config struct {
 	Admission proxy.Admission       // default: all clients are allowed
 	Access    *access.Guard         // checks clients before Admission; default: no rules
 	Limits    ratelimit.Limits
-	// PublishedElsewhere reports whether another peer has a publisher of the stream that started
-	// before a time. It must have a timeout. nil: this peer is alone.
-	PublishedElsewhere func(ctx context.Context, stream lb.Stream, before time.Time) bool
+	// PublishedElsewhere asks the other peers for their publishers of a stream. It must have a timeout.
+	// nil: this peer is alone.
+	PublishedElsewhere func(ctx context.Context, stream lb.Stream) sessions.Publishers
 	// EvictElsewhere is sessions.Table.EvictSilent at the other peers. nil: this peer is alone.
 	EvictElsewhere func(ctx context.Context, stream lb.Stream, credentials sessions.Credentials) time.Duration
 

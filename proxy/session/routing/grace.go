@@ -3,7 +3,6 @@ package routing
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -107,26 +106,34 @@ func (s *session) lostPublisher(ctx context.Context) bool {
 	// The publisher's session may end a moment after its upstream, and its mirror later still.
 	for _, delay := range []time.Duration{publisherPoll, 6 * publisherPoll} {
 		sleep(ctx, delay)
-		if p, _, _ := s.connector.Balancer().Lookup(s.Request.Stream); !p.Publishing || p.Found() || ctx.Err() != nil {
+		p, _, _ := s.connector.Balancer().Lookup(s.Request.Stream)
+		if !p.Publishing || p.Found() || ctx.Err() != nil {
 			return false
 		}
-		if !s.router.hasPublisher(ctx, s.Request.Stream, before) {
-			return true
+		has, _ := s.router.hasPublisher(ctx, s.Request.Stream, before)
+		if !has {
+			return true // also if a peer is silent, which may have been the publisher's
 		}
 	}
 	return false
 }
 
-// hasPublisher reports whether any peer has a publisher that started before a time. The players of
-// a stream share one request to the peers.
-func (r *Router) hasPublisher(ctx context.Context, stream lb.Stream, before time.Time) bool {
-	found, _, _ := r.graces.lookups.Do(stream.String(), func() (any, error) {
-		isEarlier := func(e *sessions.Entry) bool { return e.Request.Publish && e.Started.Before(before) }
-		return slices.ContainsFunc(r.OfStream(stream), isEarlier) ||
-			(r.config.PublishedElsewhere != nil && r.config.PublishedElsewhere(context.WithoutCancel(ctx), stream, before)), nil
+// hasPublisher reports whether any peer has a publisher that started before a time. If it finds none,
+// known is false unless all peers have answered.
+func (r *Router) hasPublisher(ctx context.Context, stream lb.Stream, before time.Time) (has, known bool) {
+	if sessions.PublishersAmong(r.OfStream(stream)).StartedBefore(before) {
+		return true, true
+	}
+	if r.config.PublishedElsewhere == nil {
+		return false, true
+	}
+	// The players of a stream share one question. It does not depend on the time, so its answer fits all.
+	answer, _, _ := r.graces.lookups.Do(stream.String(), func() (any, error) {
+		return r.config.PublishedElsewhere(context.WithoutCancel(ctx), stream), nil
 	})
-	has, _ := found.(bool)
-	return has
+	elsewhere, _ := answer.(sessions.Publishers)
+	has = elsewhere.StartedBefore(before)
+	return has, has || !elsewhere.Incomplete
 }
 
 func (s *session) AwaitPublisher(ended func()) (stop func()) {
@@ -164,6 +171,14 @@ func (s *session) expectsMedia(ctx context.Context, waited time.Duration) bool {
 	s.mu.Lock()
 	failingOver := s.outage != nil && !s.outage.unpublished && time.Since(s.outage.deadline) < grace
 	s.mu.Unlock()
+	if failingOver {
+		return true
+	}
 	// If the encoder has returned at another peer, the end of the grace clears the mark for a moment.
-	return failingOver || s.router.hasPublisher(ctx, s.Request.Stream, time.Now())
+	// A publisher that starts while the peers are asked counts too.
+	has, known := s.router.hasPublisher(ctx, s.Request.Stream, time.Now().Add(timeout))
+	if !known {
+		return waited < grace+timeout
+	}
+	return has
 }

@@ -27,7 +27,7 @@ func (r *Router) notifyEnd(s *session, cause error) {
 		r.leave(s, true)
 	case s.contested && r.config.PublishedElsewhere != nil:
 		go func() { // End must not block; at shutdown the hooks wait for this
-			r.leave(s, r.config.PublishedElsewhere(context.WithoutCancel(s.ctx), s.Request.Stream, s.Started))
+			r.leave(s, r.config.PublishedElsewhere(context.WithoutCancel(s.ctx), s.Request.Stream).StartedBefore(s.Started))
 		}()
 	default:
 		r.leave(s, false)

@@ -34,8 +34,8 @@ func (t *Table) Sample(now time.Time) {
 	}
 	var in, out int64
 	for _, sum := range t.totals() {
-		in = in + sum.in
-		out = out + sum.out
+		in += sum.in
+		out += sum.out
 	}
 	if !h.at.IsZero() {
 		seconds := now.Sub(h.at).Seconds()

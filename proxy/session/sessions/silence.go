@@ -45,7 +45,11 @@ func (t *Table) EvictSilent(stream lb.Stream, newcomer Credentials) (longest tim
 			continue
 		}
 		silence := e.Silence(time.Now())
-		if silence >= MaxSilence || (e.Request.Protocol == lb.SRT && silence >= maxSRTSilence) {
+		limit := MaxSilence
+		if e.Request.Protocol == lb.SRT {
+			limit = maxSRTSilence
+		}
+		if silence >= limit {
 			e.end(proxy.ErrReplaced)
 		}
 		longest = max(longest, silence, 1)

@@ -68,7 +68,8 @@ func (t *Table) Add(e *Entry) error {
 	if t.byStream[stream] == nil {
 		t.byStream[stream] = make(map[uint64]*Entry)
 	}
-	t.byID[e.ID], t.byStream[stream][e.ID] = e, e
+	t.byID[e.ID] = e
+	t.byStream[stream][e.ID] = e
 	t.byAge.Set(e)
 	return nil
 }

@@ -1,4 +1,4 @@
-package admin
+package registration
 
 import (
 	"cmp"
@@ -15,8 +15,8 @@ import (
 	"srsx/proxy/transport/hostnet"
 )
 
-// OriginRules restrict and complete the registrations of origins.
-type OriginRules struct {
+// Rules restrict and complete the registrations of origins.
+type Rules struct {
 	Allow     identify.Networks   // allowed origin addresses
 	Own       []netip.AddrPort    // this peer's TCP listeners
 	OwnUDP    []netip.AddrPort    // and its UDP ports
@@ -33,7 +33,7 @@ type Override struct {
 }
 
 // Registration validates and converts a heartbeat. Errors name the field.
-func (o OriginRules) Registration(b Heartbeat) (lb.Registration, error) {
+func (o Rules) Registration(b Heartbeat) (lb.Registration, error) {
 	for _, field := range []struct{ name, value string }{
 		{"ip", b.IP}, {"server", b.Server}, {"service", b.Service}, {"pid", string(b.PID)},
 	} {
@@ -48,7 +48,7 @@ func (o OriginRules) Registration(b Heartbeat) (lb.Registration, error) {
 }
 
 // Static converts a configured origin. It needs no IP if every endpoint has a host.
-func (o OriginRules) Static(b Heartbeat) (lb.Registration, error) {
+func (o Rules) Static(b Heartbeat) (lb.Registration, error) {
 	if len(b.RTMP) == 0 {
 		return lb.Registration{}, badField("rtmp", "is missing: an origin without RTMP is not served")
 	}
@@ -64,7 +64,7 @@ func (o OriginRules) Static(b Heartbeat) (lb.Registration, error) {
 	return r, nil
 }
 
-func (o OriginRules) overrideOf(b Heartbeat) Override {
+func (o Rules) overrideOf(b Heartbeat) Override {
 	if over, ok := o.Overrides[b.Server]; ok {
 		return over
 	}
@@ -72,11 +72,12 @@ func (o OriginRules) overrideOf(b Heartbeat) Override {
 }
 
 // complete builds the registration of an origin at host.
-func (o OriginRules) complete(b Heartbeat, host string) (lb.Registration, error) {
+func (o Rules) complete(b Heartbeat, host string) (lb.Registration, error) {
 	for _, field := range []struct{ name, value string }{
 		{"ip", b.IP}, {"server", b.Server}, {"service", b.Service}, {"pid", string(b.PID)}, {"device_id", b.DeviceID},
 	} {
-		if len(field.value) > maxField || strings.ContainsFunc(field.value, func(r rune) bool { return r < ' ' || r == 0x7f }) {
+		hasControl := strings.ContainsFunc(field.value, func(r rune) bool { return r < ' ' || r == 0x7f })
+		if len(field.value) > maxField || hasControl {
 			return lb.Registration{}, badField(field.name, "is too long or holds control characters")
 		}
 	}
@@ -115,17 +116,11 @@ func (o OriginRules) complete(b Heartbeat, host string) (lb.Registration, error)
 	return lb.Registration{Origin: origin, Load: b.Summaries.load}, nil
 }
 
-// registrant is the sender of a registration.
-type registrant struct {
-	addr  netip.Addr
-	local bool // it runs on this host
-}
-
 const setAddress = "set its address under origins in the configuration file"
 
 // admit checks an origin's addresses. Every peer will connect to them, so they could be used for
 // server-side request forgery. own is the origin's configured address, or "".
-func (o OriginRules) admit(origin lb.Origin, caller registrant, own string) error {
+func (o Rules) admit(origin lb.Origin, caller Caller, own string) error {
 	if err := o.admitHost("ip", origin.IP, caller, own); err != nil {
 		return err
 	}
@@ -137,32 +132,33 @@ func (o OriginRules) admit(origin lb.Origin, caller registrant, own string) erro
 			return err
 		}
 	}
-	return withRemedy(o.CheckNotSelf(origin), "give the origin other ports than this peer has")
+	return WithRemedy(o.CheckNotSelf(origin), "give the origin other ports than this peer has")
 }
 
-func (o OriginRules) admitHost(field, host string, caller registrant, own string) error {
+func (o Rules) admitHost(field, host string, caller Caller, own string) error {
 	if own != "" && host == own {
 		return nil
 	}
 	addr, err := netip.ParseAddr(host)
 	if err != nil {
-		return withRemedy(badField(field, "is not an IP address; a name needs an entry in the configuration"), setAddress)
+		return WithRemedy(badField(field, "is not an IP address; a name needs an entry in the configuration"), setAddress)
 	}
 	zone := addr.Zone()
 	addr = addr.Unmap()
+	isBroadcast := addr == netip.AddrFrom4([4]byte{255, 255, 255, 255})
 	switch {
-	case addr.IsUnspecified(), addr.IsMulticast(), addr.IsLinkLocalUnicast(), zone != "", addr == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
-		return withRemedy(refuse(http.StatusForbidden, "field "+field+" is not a valid origin address"), setAddress)
-	case addr == caller.addr, o.Allow.Contains(addr), caller.local && hostnet.Has(addr):
+	case addr.IsUnspecified(), addr.IsMulticast(), addr.IsLinkLocalUnicast(), zone != "", isBroadcast:
+		return WithRemedy(refuse(http.StatusForbidden, "field "+field+" is not a valid origin address"), setAddress)
+	case addr == caller.Addr, o.Allow.Contains(addr), caller.Local && hostnet.Has(addr):
 		return nil
 	default:
-		return withRemedy(refuse(http.StatusForbidden, "field "+field+" is neither the caller's address nor in -origin-allow"),
+		return WithRemedy(refuse(http.StatusForbidden, "field "+field+" is neither the caller's address nor in -origin-allow"),
 			"add "+addr.String()+" to -origin-allow")
 	}
 }
 
 // CheckNotSelf returns an error if an endpoint is one of this peer's listeners.
-func (o OriginRules) CheckNotSelf(origin lb.Origin) error {
+func (o Rules) CheckNotSelf(origin lb.Origin) error {
 	for _, e := range endpointsOf(origin) {
 		listeners := o.Own
 		if e.field == lb.SRT.String() || e.field == lb.RTC.String() {
@@ -192,18 +188,21 @@ func endpointsOf(origin lb.Origin) (all []hostPort) {
 }
 
 // isOwn reports whether host and port lead to one of this peer's listeners.
-func (o OriginRules) isOwn(listeners []netip.AddrPort, host, port string) bool {
+func (o Rules) isOwn(listeners []netip.AddrPort, host, port string) bool {
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil {
 		return false
 	}
 	addr, err := netip.ParseAddr(host)
+	isIP := err == nil
 	addr = addr.Unmap().WithZone("")
 	for _, own := range listeners {
 		if uint64(own.Port()) != n {
 			continue
 		}
-		if o.isOwnName(host) || (err == nil && (own.Addr().Unmap() == addr || (own.Addr().IsUnspecified() && hostnet.Has(addr)))) {
+		isBound := isIP && own.Addr().Unmap() == addr
+		isUnderWildcard := isIP && own.Addr().IsUnspecified() && hostnet.Has(addr)
+		if o.isOwnName(host) || isBound || isUnderWildcard {
 			return true
 		}
 	}
@@ -211,26 +210,9 @@ func (o OriginRules) isOwn(listeners []netip.AddrPort, host, port string) bool {
 }
 
 // isOwnName reports whether host names this peer. It does not use DNS, whose answer could change.
-func (o OriginRules) isOwnName(host string) bool {
+func (o Rules) isOwnName(host string) bool {
 	host = strings.ToLower(strings.TrimSuffix(host, "."))
 	return host == "localhost" || strings.HasSuffix(host, ".localhost") || slices.ContainsFunc(o.OwnNames, func(name string) bool {
 		return strings.EqualFold(strings.TrimSuffix(name, "."), host)
 	})
-}
-
-// remedyError adds advice for the operator to an error.
-type remedyError struct {
-	error
-
-	remedy string
-}
-
-func (e remedyError) Unwrap() error { return e.error }
-
-// withRemedy returns nil for nil.
-func withRemedy(err error, remedy string) error {
-	if err == nil {
-		return nil
-	}
-	return remedyError{err, remedy}
 }

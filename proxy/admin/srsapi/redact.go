@@ -1,32 +1,39 @@
-package admin
+package srsapi
 
 import (
+	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/origin/discovery"
 )
 
+// redactor keeps clients' credentials out of responses.
+type redactor struct {
+	redactURL         func(string) string // may be nil
+	streamBeforeToken func(url string) (stream lb.Stream, isSplit bool)
+}
+
 // redact removes clients' credentials from the URLs in a JSON value.
-func (s *Server) redact(value any) {
+func (r *redactor) redact(value any) {
 	switch value := value.(type) {
 	case []any:
 		for _, entry := range value {
-			s.redact(entry)
+			r.redact(entry)
 		}
 	case object:
-		s.redactSplitName(value)
+		r.redactSplitName(value)
 		for name, field := range value {
 			if text, ok := field.(string); ok {
-				value[name] = s.redactField(name, text)
+				value[name] = r.redactField(name, text)
 			}
-			s.redact(field)
+			r.redact(field)
 		}
 	}
 }
 
 // redactSplitName gives a stream or client its real name where SRS has taken the end of a token for it.
-func (s *Server) redactSplitName(entry object) {
+func (r *redactor) redactSplitName(entry object) {
 	url, _ := entry["url"].(string)
-	stream, isSplit := s.finder.StreamBeforeToken(url)
+	stream, isSplit := r.streamBeforeToken(url)
 	if !isSplit {
 		return
 	}
@@ -39,13 +46,13 @@ func (s *Server) redactSplitName(entry object) {
 
 // redactField cuts the query off a name, where SRS leaves it by mistake. A tcUrl keeps its parameters,
 // as at SRS, except for the credentials of access rules.
-func (s *Server) redactField(name, text string) string {
+func (r *redactor) redactField(name, text string) string {
 	switch name {
 	case "app", "name", "stream", "url":
 		text = discovery.WithoutQuery(text)
 	}
-	if s.config.Redact == nil {
+	if r.redactURL == nil {
 		return text
 	}
-	return s.config.Redact(text)
+	return r.redactURL(text)
 }

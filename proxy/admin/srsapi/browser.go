@@ -1,4 +1,4 @@
-package admin
+package srsapi
 
 import (
 	"bytes"
@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"srsx/proxy"
+	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/transport/cors"
 )
 
 // apiCORS repeats the CORS headers that an origin sends to a page. Anonymous clients cause its
 // requests, so it caches the answers and limits their rate.
 type apiCORS struct {
-	server   *Server
+	origins  *originClient
 	policies *cors.Cache[corsQuestion, http.Header]
 }
 
@@ -26,9 +27,9 @@ type corsQuestion struct {
 	hops string // a question that returns through a loop of edges must not wait for itself
 }
 
-func newAPICORS(s *Server) *apiCORS {
+func newAPICORS(origins *originClient) *apiCORS {
 	config := cors.Config{Size: 256, TTL: 10 * time.Second, Rate: 10, Burst: 20}
-	return &apiCORS{server: s, policies: cors.NewCache[corsQuestion, http.Header](config)}
+	return &apiCORS{origins: origins, policies: cors.NewCache[corsQuestion, http.Header](config)}
 }
 
 func (c *apiCORS) add(w http.ResponseWriter, r *http.Request) {
@@ -49,22 +50,22 @@ func (c *apiCORS) add(w http.ResponseWriter, r *http.Request) {
 	}
 	shared := r.WithContext(context.WithoutCancel(r.Context())) // other requests wait for the answer
 	policy := c.policies.GetAnonymous(question, func() (http.Header, bool) {
-		response, err := c.server.fetchAny(shared, method, versionsPath)
+		response, err := c.origins.fetchAny(shared, method, versionsPath)
 		maps.DeleteFunc(response.header, func(name string, _ []string) bool { return !cors.IsHeader(name) })
 		return response.header, err == nil
 	})
 	maps.Copy(w.Header(), policy)
 }
 
-// serveSRSConsole relays a file of the web console that comes with SRS.
-func (s *Server) serveSRSConsole(w http.ResponseWriter, r *http.Request) {
+// serveConsole relays a file of the web console that comes with SRS.
+func (a *API) serveConsole(w http.ResponseWriter, r *http.Request) {
 	if !consoleFile.MatchString(r.URL.Path) { // the origin must not read it as a path of its API
-		reply(w, nil, refuse(http.StatusNotFound, "no such path"))
+		jsonapi.Reply(w, nil, jsonapi.Refuse(http.StatusNotFound, "no such path"))
 		return
 	}
-	response, err := s.fetchAny(r, http.MethodGet, r.URL.Path)
+	response, err := a.origins.fetchAny(r, http.MethodGet, r.URL.Path)
 	if err != nil {
-		reply(w, nil, err)
+		jsonapi.Reply(w, nil, err)
 		return
 	}
 	w.Header().Set("Content-Type", response.header.Get("Content-Type"))
@@ -77,16 +78,18 @@ var (
 	callbackName = regexp.MustCompile(`^[\w.-]{1,256}$`) // the characters that SRS allows
 )
 
-func callbackOf(r *http.Request) string { return r.URL.Query().Get("callback") }
+// Callback returns the name of the function that a JSONP request wants called, or "".
+func Callback(r *http.Request) string { return r.URL.Query().Get("callback") }
 
 // withJSONP implements SRS's ?callback=NAME, and &method=DELETE with it.
 func withJSONP(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch callback := callbackOf(r); {
+		callback := Callback(r)
+		switch {
 		case callback == "":
 			next.ServeHTTP(w, r)
 		case !callbackName.MatchString(callback):
-			reply(w, nil, badField("callback", "is not the name of a function"))
+			jsonapi.Reply(w, nil, jsonapi.BadField("callback", "is not the name of a function"))
 		default:
 			if r.URL.Query().Get("method") == http.MethodDelete {
 				r = r.Clone(r.Context())
@@ -115,7 +118,8 @@ func (w *jsonpWriter) Write(b []byte) (int, error) { return w.body.Write(b) }
 func (w *jsonpWriter) send(callback string) {
 	h := w.Header()
 	body := w.body.Bytes()
-	if h.Get("Content-Type") == "application/json" && w.status != http.StatusUnauthorized && w.status != http.StatusForbidden {
+	isAdmitted := w.status != http.StatusUnauthorized && w.status != http.StatusForbidden
+	if h.Get("Content-Type") == "application/json" && isAdmitted {
 		w.status = http.StatusOK
 		body = fmt.Appendf(nil, "%s(%s)", callback, bytes.TrimSpace(body))
 		h.Set("Content-Type", "text/javascript")

@@ -1,4 +1,4 @@
-package admin
+package srsapi
 
 import (
 	"context"
@@ -10,21 +10,46 @@ import (
 	"sync"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/admin/jsonapi"
 )
 
 const (
-	originTimeout   = 2 * time.Second
-	maxOriginAnswer = 32 << 20 // bytes of a body
-	maxOriginHeader = 16 << 10 // bytes; apiCORS stores headers
+	originTimeout     = 2 * time.Second
+	maxOriginAnswer   = 32 << 20 // bytes of a body
+	maxVersionsAnswer = 64 << 10 // bytes of a body that anonymous clients cause
+	maxTimedOut       = 4096     // origins
+	maxOriginHeader   = 16 << 10 // bytes; apiCORS stores headers
 	// timeoutBackoff is how long an origin is skipped after a timeout, so that only one request
 	// waits.
 	timeoutBackoff = 10 * time.Second
 )
 
-// srsAnswer is one origin's response.
-type srsAnswer struct {
+// originClient calls the APIs of the origins.
+type originClient struct {
+	origins     func() []lb.OriginStatus
+	credentials func(lb.Origin, *http.Request) string
+	redactor    *redactor
+	http        http.Client                        // uses no proxy and follows no redirect
+	timedOut    *lru.Cache[lb.OriginID, time.Time] // when an origin's API last did
+}
+
+func newOriginClient(origins func() []lb.OriginStatus, credentials func(lb.Origin, *http.Request) string, redactor *redactor) *originClient {
+	timedOut, _ := lru.New[lb.OriginID, time.Time](maxTimedOut) // fails only for a size below 1
+	return &originClient{
+		origins: origins, credentials: credentials, redactor: redactor, timedOut: timedOut,
+		http: http.Client{
+			Transport:     &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxOriginHeader},
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		},
+	}
+}
+
+// originAnswer is one origin's response.
+type originAnswer struct {
 	origin lb.OriginID
 	body   object
 	err    error
@@ -36,23 +61,24 @@ var (
 	errAnswerTooLarge = errors.New("sent an answer that is too large")
 )
 
-// askOrigins sends a request to all origins concurrently. The answers are ordered by origin id.
-func (s *Server) askOrigins(r *http.Request, method, path string) []srsAnswer {
-	origins := s.config.Balancer.Origins()
-	answers := make([]srsAnswer, len(origins))
+// askAll sends a request to all origins concurrently. The answers are ordered by origin id.
+func (c *originClient) askAll(r *http.Request, method, path string) []originAnswer {
+	origins := c.origins()
+	answers := make([]originAnswer, len(origins))
 	var wg sync.WaitGroup
 	for i, o := range origins {
-		answers[i] = (srsAnswer{origin: o.ID, err: s.whyNotAsk(o)})
+		answers[i] = originAnswer{origin: o.ID, err: c.whyNotAsk(o)}
 		if answers[i].err == nil {
-			wg.Go(func() { answers[i].body, answers[i].err = s.askOrigin(r, o.Origin, method, path) })
+			wg.Go(func() { answers[i].body, answers[i].err = c.ask(r, o.Origin, method, path) })
 		}
 	}
 	wg.Wait()
 	return answers
 }
 
-func (s *Server) whyNotAsk(o lb.OriginStatus) error {
-	switch timedOut, _ := s.timedOut.Get(o.ID); {
+func (c *originClient) whyNotAsk(o lb.OriginStatus) error {
+	timedOut, _ := c.timedOut.Get(o.ID)
+	switch {
 	case o.State == lb.Down:
 		return errors.New("is down")
 	case len(o.Endpoints.API) == 0:
@@ -64,17 +90,20 @@ func (s *Server) whyNotAsk(o lb.OriginStatus) error {
 	}
 }
 
-// askOrigin returns an origin's response, which must be JSON with code 0.
-func (s *Server) askOrigin(r *http.Request, origin lb.Origin, method, path string) (object, error) {
-	response, err := s.fetch(r, origin, method, path)
+// ask returns an origin's response, which must be JSON with code 0.
+func (c *originClient) ask(r *http.Request, origin lb.Origin, method, path string) (object, error) {
+	response, err := c.fetch(r, origin, method, path)
 	if err != nil {
 		return nil, err
 	}
-	body, err := s.decodeResponse(response)
-	if code, ok := body["code"].(float64); err == nil && (!ok || code != 0 || response.status != http.StatusOK) {
+	body, err := c.decode(response)
+	if err != nil {
+		return nil, err
+	}
+	if body["code"] != 0.0 || response.status != http.StatusOK {
 		return nil, fmt.Errorf("answered %d with code %v", response.status, body["code"])
 	}
-	return body, err
+	return body, nil
 }
 
 // originResponse is a complete response of an origin's API.
@@ -85,7 +114,7 @@ type originResponse struct {
 	body   []byte
 }
 
-func (s *Server) decodeResponse(response originResponse) (body object, err error) {
+func (c *originClient) decode(response originResponse) (body object, err error) {
 	if response.status == http.StatusUnauthorized {
 		return nil, errors.New("answered 401: give its user and password in -origin-api-auth")
 	}
@@ -96,37 +125,37 @@ func (s *Server) decodeResponse(response originResponse) (body object, err error
 	if err != nil || body == nil {
 		return nil, fmt.Errorf("answered %d without JSON", response.status)
 	}
-	s.redact(body)
+	c.redactor.redact(body)
 	return body, nil
 }
 
 // fetchAny returns the response of the first origin that can be reached.
-func (s *Server) fetchAny(r *http.Request, method, path string) (originResponse, error) {
-	for _, o := range s.config.Balancer.Origins() {
-		if s.whyNotAsk(o) != nil {
+func (c *originClient) fetchAny(r *http.Request, method, path string) (originResponse, error) {
+	for _, o := range c.origins() {
+		if c.whyNotAsk(o) != nil {
 			continue
 		}
-		if response, err := s.fetch(r, o.Origin, method, path); err == nil {
+		if response, err := c.fetch(r, o.Origin, method, path); err == nil {
 			return response, nil
 		}
 	}
-	return originResponse{}, refuse(http.StatusNotFound, "only an origin has this path, and no origin's API is in reach")
+	return originResponse{}, jsonapi.Refuse(http.StatusNotFound, "only an origin has this path, and no origin's API is in reach")
 }
 
 // fetch sends a request to an origin on behalf of the caller of r.
-func (s *Server) fetch(r *http.Request, origin lb.Origin, method, path string) (got originResponse, err error) {
+func (c *originClient) fetch(r *http.Request, origin lb.Origin, method, path string) (got originResponse, err error) {
 	ctx, cancel := context.WithTimeout(r.Context(), originTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, "http://"+origin.Endpoints.API[0]+path, http.NoBody)
 	if err != nil {
 		return got, errOutOfReach
 	}
-	request.Header = s.originHeader(r, origin, path)
+	request.Header = c.originHeader(r, origin, path)
 	limit := maxOriginAnswer
 	if path == versionsPath { // anonymous clients cause these requests
-		limit = maxBody
+		limit = maxVersionsAnswer
 	}
-	response, err := s.originClient.Do(request)
+	response, err := c.http.Do(request)
 	if err == nil {
 		defer response.Body.Close()
 		got = originResponse{origin: origin.ID, status: response.StatusCode, header: response.Header}
@@ -138,16 +167,16 @@ func (s *Server) fetch(r *http.Request, origin lb.Origin, method, path string) (
 	case err == nil:
 		return got, nil
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		s.timedOut.Add(origin.ID, time.Now())
+		c.timedOut.Add(origin.ID, time.Now())
 		return got, errOriginTimeout
 	default:
 		return got, errOutOfReach
 	}
 }
 
-func (s *Server) originHeader(r *http.Request, origin lb.Origin, path string) http.Header {
+func (c *originClient) originHeader(r *http.Request, origin lb.Origin, path string) http.Header {
 	header := http.Header{proxy.HopHeader: {proxy.AppendHop(r.Header.Get(proxy.HopHeader), "api")}}
-	if auth := s.rules.Load().credentialsFor(origin, r); auth != "" {
+	if auth := c.credentials(origin, r); auth != "" {
 		header.Set("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(auth)))
 	}
 	const maxValue = 1024 // bytes; an origin may repeat them, and apiCORS stores its answer
@@ -160,7 +189,7 @@ func (s *Server) originHeader(r *http.Request, origin lb.Origin, path string) ht
 }
 
 // failedOrigins lists the origins that failed.
-func failedOrigins(answers []srsAnswer) []object {
+func failedOrigins(answers []originAnswer) []object {
 	list := []object{}
 	for _, a := range answers {
 		if a.err != nil {

@@ -1,4 +1,4 @@
-package admin
+package jsonapi
 
 import (
 	"bytes"
@@ -12,34 +12,35 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/xrash/smetrics"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
 
-// decode reads a JSON body, in UTF-8 or with a byte order mark, into a struct. A key that the struct
+const maxBody = 64 << 10 // bytes: SRS sends one or two kilobytes
+
+// Decode reads a JSON body, in UTF-8 or with a byte order mark, into a struct. A key that the struct
 // lacks is no error, because scripts and newer origins send such keys. It becomes a warning in the
 // answer and in the audit log.
-func decode(r *http.Request, into any) error {
+func Decode(r *http.Request, into any) error {
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
-		return refuse(http.StatusUnsupportedMediaType, "Content-Type must be application/json")
+		return Refuse(http.StatusUnsupportedMediaType, "Content-Type must be application/json")
 	}
 	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
 	if len(body) > maxBody {
-		return refuse(http.StatusRequestEntityTooLarge, "body is larger than 64 KB")
+		return Refuse(http.StatusRequestEntityTooLarge, "body is larger than 64 KB")
 	}
 	if err == nil {
 		body, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), body)
 	}
 	if err != nil {
-		return refuse(http.StatusBadRequest, "body cannot be read")
+		return Refuse(http.StatusBadRequest, "body cannot be read")
 	}
 	if warnings := ignoredKeys(r, body, jsonKeys(into)); len(warnings) > 0 {
 		*warningsOf(r) = warnings
-		if written, ok := r.Context().Value(auditKey{}).(*auditWriter); ok {
-			written.warnings = warnings
+		if recorder, ok := r.Context().Value(recorderKey{}).(*Recorder); ok {
+			recorder.Warnings = warnings
 		}
 	}
 	err = json.Unmarshal(body, into)
@@ -56,13 +57,13 @@ func badBody(body []byte, err error) error {
 		if wrong.Value == "array" || wrong.Value == "object" {
 			article = "an"
 		}
-		return badField(wrong.Field, fmt.Sprintf("is %s %.40s; want %s", article, wrong.Value, jsonName(wrong.Type.Kind())))
+		return BadField(wrong.Field, fmt.Sprintf("is %s %.40s; want %s", article, wrong.Value, jsonName(wrong.Type.Kind())))
 	}
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok && syntax.Offset > 0 {
 		line := 1 + bytes.Count(body[:syntax.Offset-1], []byte("\n"))
-		return refuse(http.StatusBadRequest, fmt.Sprintf("body: line %d: %v; want JSON in UTF-8", line, err))
+		return Refuse(http.StatusBadRequest, fmt.Sprintf("body: line %d: %v; want JSON in UTF-8", line, err))
 	}
-	return refuse(http.StatusBadRequest, "body: want a JSON object, such as {}")
+	return Refuse(http.StatusBadRequest, "body: want a JSON object, such as {}")
 }
 
 // jsonName returns the JSON term for a kind.
@@ -97,7 +98,7 @@ const maxUnknownKeys = 8
 // ignoredKeys describes the unknown keys of a body, and the known keys that were put in the query.
 func ignoredKeys(r *http.Request, body []byte, known []string) (warnings []string) {
 	var sent map[string]json.RawMessage
-	_ = json.Unmarshal(body, &sent) // decode reports a malformed body
+	_ = json.Unmarshal(body, &sent) // Decode reports a malformed body
 	unknown := slices.DeleteFunc(slices.Sorted(maps.Keys(sent)), func(key string) bool {
 		return slices.ContainsFunc(known, func(k string) bool { return strings.EqualFold(k, key) })
 	})
@@ -127,25 +128,4 @@ func unknownKey(key string, known []string) string {
 		text += fmt.Sprintf(" (did you mean %q?)", known[i])
 	}
 	return text + "; allowed: " + strings.Join(known, ", ")
-}
-
-// warningsKey is the context key of the warnings for an action's answer.
-type warningsKey struct{}
-
-// warningsOf returns the warnings of a request. Outside an action they are discarded.
-func warningsOf(r *http.Request) *[]string {
-	if warnings, ok := r.Context().Value(warningsKey{}).(*[]string); ok {
-		return warnings
-	}
-	return new([]string)
-}
-
-// logHeartbeatWarnings logs each warning once an hour, because heartbeats repeat.
-func (s *Server) logHeartbeatWarnings(r *http.Request, beat Heartbeat) {
-	for _, warning := range *warningsOf(r) {
-		if last, _ := s.warned.Get(warning); time.Since(last) > time.Hour && s.logLimit.Allow() {
-			s.warned.Add(warning, time.Now())
-			s.config.Log.WarnContext(r.Context(), "heartbeat has an unknown key", "origin", refusalKeyOf(r, beat).name, "warning", warning)
-		}
-	}
 }

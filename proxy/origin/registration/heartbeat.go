@@ -1,4 +1,4 @@
-package admin
+package registration
 
 import (
 	"cmp"
@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -29,6 +28,19 @@ type Heartbeat struct {
 	SRT       []string       `json:"srt"`
 	RTC       []string       `json:"rtc"`
 	Summaries loadReport     `json:"summaries"`
+}
+
+// Name returns the device id or else the server id, in a form that is safe to log.
+func (b Heartbeat) Name() string { return Printable(cmp.Or(b.DeviceID, b.Server)) }
+
+// Printable makes text from an unknown caller short, and safe for a terminal.
+func Printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return unicode.ReplacementChar
+	}, strings.Clone(text[:min(len(text), maxField)]))
 }
 
 // stringOrNumber is a string that some scripts send as a number.
@@ -73,26 +85,6 @@ func (s *loadReport) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// refusalKey identifies an origin, also across a restart that changes its server id.
-type refusalKey struct {
-	client netip.Addr
-	name   string
-}
-
-func refusalKeyOf(r *http.Request, beat Heartbeat) refusalKey {
-	return refusalKey{addrOf(r), printable(cmp.Or(beat.DeviceID, beat.Server))}
-}
-
-// printable makes text from an unknown caller short, and safe for a terminal.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return unicode.ReplacementChar
-	}, strings.Clone(text[:min(len(text), maxField)]))
-}
-
 const (
 	maxField     = 256 // bytes of an identity
 	maxEndpoints = 32  // of one protocol
@@ -121,7 +113,9 @@ func parseEndpoint(text, ip, host, scheme string) (string, error) {
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 		return "", fmt.Errorf("has no port: %q", text)
 	}
-	if addr, err := netip.ParseAddr(name); name == "" || name == "*" || name == ip || (err == nil && addr.IsUnspecified()) {
+	addr, _ := netip.ParseAddr(name)
+	isWildcard := name == "" || name == "*" || addr.IsUnspecified()
+	if isWildcard || name == ip {
 		name = host
 	}
 	if name == "" {

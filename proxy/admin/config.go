@@ -1,0 +1,129 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"srsx/lb"
+	"srsx/proxy/admin/doctor"
+	"srsx/proxy/admin/peers"
+	"srsx/proxy/origin/registration"
+	"srsx/proxy/session/identify"
+)
+
+// Sessions is the part of the router that the API uses.
+type Sessions interface {
+	peers.Table
+	Router
+	Sample(now time.Time)
+}
+
+// Router is this peer's own view of the origins.
+type Router interface {
+	Ejected() []lb.OriginID
+	// Decisive returns nil while new streams can be placed.
+	Decisive() error
+}
+
+// Shared is the state that peers share, by Raft or Redis.
+type Shared interface {
+	// SaveSnapshot writes the state. RestoreSnapshot replaces it on all peers. Learn merges in the
+	// missing entries from another cluster's snapshot.
+	SaveSnapshot(ctx context.Context, w io.Writer) error
+	RestoreSnapshot(ctx context.Context, r io.Reader) error
+	Learn(ctx context.Context, r io.Reader) (Learnt, error)
+
+	// Freshness describes this peer's copy of the state. Barrier waits, with a timeout, until the
+	// copy has all acknowledged changes.
+	Freshness() Freshness
+	Barrier(ctx context.Context) error
+}
+
+// Cluster manages a Raft cluster.
+type Cluster interface {
+	// Join contacts peers at their gossip addresses.
+	Join(ctx context.Context, addrs ...string) error
+	// Leave removes this peer permanently, then stops its process.
+	Leave(ctx context.Context) error
+	// ForceLeave removes another peer permanently.
+	ForceLeave(ctx context.Context, name string) error
+
+	// Servers lists the Raft members. RemoveServer and TransferLeadership take a name or an id.
+	// With an empty name, TransferLeadership picks the best voter.
+	Servers() []RaftServer
+	RemoveServer(ctx context.Context, name string) error
+	TransferLeadership(ctx context.Context, name string) error
+
+	// The keyring methods act on every reachable peer.
+	Keys(ctx context.Context) ([]KeyStatus, error)
+	InstallKey(ctx context.Context, key string) error
+	UseKey(ctx context.Context, fingerprint string) error
+	RemoveKey(ctx context.Context, fingerprint string) error
+}
+
+// Config configures a [Server]. Zero values mean the defaults.
+type Config struct {
+	Balancer lb.Balancer     // required
+	Sessions Sessions        // required
+	Members  func() []Member // required
+	Pulls    func() []Pull   // default: none
+	Leader   func() string   // the leader's name, or ""; required
+	// States returns each peer's state by name, from local knowledge; default: none.
+	States   func() map[string]string
+	Node     string              // this peer's name
+	URL      string              // at which origins reach this API, such as http://10.0.0.1:12025
+	AskPeers peers.Transport     // nil: this peer is alone
+	Shared   Shared              // nil: this peer is alone
+	Cluster  Cluster             // nil: no Raft cluster
+	Gatherer prometheus.Gatherer // behind /metrics; required
+	Console  http.Handler        // nil: no web console
+	Access   Access
+	Origins  registration.Rules
+	Limits   lb.Limits // only to explain refusals
+	// OriginTTL is the heartbeat timeout after which an origin may be replaced; default 30 s.
+	OriginTTL time.Duration
+	Version   string
+	Log       *slog.Logger // default: none
+
+	// Diagnose runs the doctor's checks. DebugFiles returns more files for the debug bundle, by name and
+	// without secrets. Both are required.
+	Diagnose   func(ctx context.Context) []doctor.Finding
+	DebugFiles func() map[string][]byte
+
+	Role   string              // edge and both list their own viewers in SRS's API
+	Sign   Signer              // required
+	Redact func(string) string // removes clients' credentials from a URL; default: none
+
+	// VHostOf maps a host to its configured vhost; default: there are none.
+	VHostOf func(host string) string
+	// Probe returns an error if an origin does not answer.
+	Probe func(context.Context, lb.Origin) error
+
+	// ReadyGrace is how long placing may be impossible before /readyz fails; 0: forever.
+	ReadyGrace time.Duration
+	// Joined returns why this peer is not a member of its group, which fails /readyz at once; may be nil.
+	Joined func() error
+}
+
+func (c Config) withDefaults() Config {
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
+	if c.Pulls == nil {
+		c.Pulls = func() []Pull { return nil }
+	}
+	if c.OriginTTL <= 0 {
+		c.OriginTTL = 30 * time.Second
+	}
+	if c.States == nil {
+		c.States = func() map[string]string { return nil }
+	}
+	if c.VHostOf == nil {
+		c.VHostOf = identify.VHosts{}.Of
+	}
+	return c
+}

@@ -1,0 +1,94 @@
+package peers_test
+
+import (
+	"context"
+	"encoding/json"
+	"iter"
+	"maps"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/admin/peers"
+	"srsx/proxy/session/sessions"
+)
+
+var cam = lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}
+
+// groupWith returns a peer with sessions of cam.
+func groupWith(t *testing.T, entries ...*sessions.Entry) *peers.Group {
+	t.Helper()
+	table := sessions.NewTable(prometheus.NewRegistry())
+	for _, e := range entries {
+		e.ID = table.NewID()
+		e.Request.Stream = cam
+		if err := table.Add(e); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return &peers.Group{Table: table}
+}
+
+// asking returns a peer whose only other peer replies with answer.
+func asking(answer func(question []byte) []byte) *peers.Group {
+	return &peers.Group{Transport: func(_ context.Context, question []byte, _ ...lb.Stream) iter.Seq2[string, []byte] {
+		return maps.All(map[string][]byte{"other": answer(question)})
+	}}
+}
+
+func TestPeerTellsOnlyTheAgeOfItsOldestPublisher(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		started := time.Now().Add(-time.Minute)
+		other := groupWith(t,
+			&sessions.Entry{Started: started.Add(-time.Hour)},
+			&sessions.Entry{Started: started, Request: proxy.Request{Publish: true}},
+			&sessions.Entry{Started: started.Add(time.Second), Request: proxy.Request{Publish: true}})
+		var sent []byte
+		found := asking(func(question []byte) []byte {
+			sent = other.Answer(question)
+			return sent
+		}).Publishers(t.Context(), cam)
+		if !found.Oldest.Equal(started) || found.Incomplete {
+			t.Errorf("found %+v; want the publisher of %s", found, started)
+		}
+		if want := `{"sessions":0,"in":0,"out":0,"publisher":{"present":true,"age":60000000000}}`; string(sent) != want {
+			t.Errorf("the answer is %s; want %s, without sessions and times", sent, want)
+		}
+	})
+}
+
+func TestSilenceIsNotTakenForNoPublisher(t *testing.T) {
+	found := asking(func([]byte) []byte { return nil }).Publishers(t.Context(), cam)
+	if found.Any() || !found.Incomplete {
+		t.Errorf("a silent peer gives %+v; want it incomplete", found)
+	}
+	found = asking(groupWith(t, &sessions.Entry{Started: time.Now()}).Answer).Publishers(t.Context(), cam)
+	if found.Any() || found.Incomplete {
+		t.Errorf("a peer with a player gives %+v; want surely none", found)
+	}
+}
+
+func TestOlderReleasesAreAskedAndAnswered(t *testing.T) {
+	older := func(question []byte) []byte {
+		var q struct{ Ask, Stream string }
+		if json.Unmarshal(question, &q) != nil || q.Ask != "sessions" || q.Stream != cam.String() {
+			return []byte(`{"sessions":0,"in":0,"out":0}`)
+		}
+		return []byte(`{"sessions":2,"listed":[{"started":"2020-01-01T00:00:00Z"},{"publish":true,"started":"2021-01-01T00:00:00Z"}]}`)
+	}
+	found := asking(older).Publishers(t.Context(), cam)
+	if found.Oldest.Year() != 2021 || found.Incomplete {
+		t.Errorf("an older peer gives %+v; want its publisher", found)
+	}
+
+	newer := groupWith(t, &sessions.Entry{Started: time.Now(), Request: proxy.Request{Publish: true}})
+	answer := newer.Answer([]byte(`{"ask":"sessions","stream":"__defaultVhost__/live/cam"}`))
+	var read struct{ Listed []struct{ Publish bool } }
+	if json.Unmarshal(answer, &read) != nil || len(read.Listed) != 1 || !read.Listed[0].Publish {
+		t.Errorf("an older peer gets %s; want the list with the publisher", answer)
+	}
+}

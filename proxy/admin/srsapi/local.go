@@ -1,0 +1,116 @@
+package srsapi
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/session/sessions"
+)
+
+// localSessions describes this peer's sessions in SRS's format, because origins do not see the viewers
+// of an edge. Numbers are float64, as in the origins' decoded lists. Rates are averages since a session
+// started.
+type localSessions struct {
+	table    Sessions
+	redactor *redactor
+}
+
+func isPull(e *sessions.Entry) bool { return e.Request.Kind == "pull" }
+
+// list returns some of this peer's sessions, the oldest first.
+func (l *localSessions) list(keep func(*sessions.Entry) bool) []*sessions.Entry {
+	list := slices.DeleteFunc(l.table.All(), func(e *sessions.Entry) bool { return !keep(e) })
+	slices.SortFunc(list, func(a, b *sessions.Entry) int { return cmp.Or(a.Started.Compare(b.Started), cmp.Compare(a.ID, b.ID)) })
+	return list
+}
+
+func (l *localSessions) clients(keep func(*sessions.Entry) bool) []object {
+	list := []object{}
+	for _, e := range l.list(keep) {
+		r := e.Request
+		client := trafficOf(e)
+		maps.Copy(client, object{
+			"id": strconv.FormatUint(e.ID, 10), "vhost": srsID(r.Stream.VHost), "stream": srsID(r.Stream.String()),
+			"ip": r.Client.Addr().String(), "pageUrl": r.Page, "swfUrl": "", "tcUrl": r.TcURLOrDefault(),
+			"url": proxy.StreamURL(r.Stream), "name": r.Stream.Name, "type": clientType(r), "publish": r.Publish,
+			"alive": float64(time.Since(e.Started).Milliseconds()) / 1000,
+		})
+		l.redactor.redact(client)
+		list = append(list, client)
+	}
+	return list
+}
+
+func srsID(name string) string { return fmt.Sprintf("vid-%.6x", sha256.Sum256([]byte(name))) }
+
+func clientType(r proxy.Request) string {
+	switch r.Kind {
+	case "whip", "whep":
+		return "rtc-" + r.Direction()
+	case "ts", "mp3", "aac":
+		return "flv-play"
+	case "rtmp":
+		if r.Publish {
+			return "fmle-publish"
+		}
+	}
+	return r.Kind + "-" + r.Direction()
+}
+
+func trafficOf(e *sessions.Entry) object {
+	info := e.Info()
+	kbps := func(n int64) float64 { return float64(8 * n / max(time.Since(e.Started), time.Second).Milliseconds()) }
+	return object{
+		"recv_bytes": float64(info.BytesIn), "send_bytes": float64(info.BytesOut),
+		"kbps": object{"recv_30s": kbps(info.BytesIn), "send_30s": kbps(info.BytesOut)},
+	}
+}
+
+// streams sums up this peer's sessions.
+func (l *localSessions) streams() (vhosts, streams []object) {
+	vhosts = []object{}
+	streams = []object{}
+	byName := make(map[string]object)
+	byStream := make(map[lb.Stream]object)
+	for _, e := range l.list(func(*sessions.Entry) bool { return true }) {
+		key := e.Request.Stream
+		if byName[key.VHost] == nil {
+			byName[key.VHost] = object{"id": srsID(key.VHost), "name": key.VHost, "enabled": true, "clients": 0.0, "hls": object{"enabled": false}}
+			vhosts = append(vhosts, byName[key.VHost])
+		}
+		if byStream[key] == nil {
+			byStream[key] = l.newStreamEntry(e.Request)
+			streams = append(streams, byStream[key])
+			addUp(byName[key.VHost], object{"streams": 1.0}, 1)
+		}
+		for _, sum := range []object{byName[key.VHost], byStream[key]} {
+			addUp(sum, trafficOf(e), 1)
+			if !isPull(e) {
+				addUp(sum, object{"clients": 1.0}, 1)
+			}
+		}
+		publish, _ := byStream[key]["publish"].(object)
+		isFirstPull := isPull(e) && publish["cid"] == nil
+		if e.Request.Publish || isFirstPull {
+			byStream[key]["publish"] = object{"active": true, "cid": strconv.FormatUint(e.ID, 10)}
+		}
+	}
+	return vhosts, streams
+}
+
+func (l *localSessions) newStreamEntry(r proxy.Request) object {
+	entry := object{
+		"id": srsID(r.Stream.String()), "name": r.Stream.Name, "vhost": srsID(r.Stream.VHost), "app": r.Stream.App,
+		"tcUrl": r.TcURLOrDefault(), "url": proxy.StreamURL(r.Stream), "live_ms": time.Now().UnixMilli(),
+		"clients": 0.0, "frames": 0.0, "publish": object{"active": false}, "video": nil, "audio": nil,
+	}
+	l.redactor.redact(entry)
+	return entry
+}

@@ -1,0 +1,82 @@
+package admin
+
+import (
+	"log/slog"
+	"net/http"
+	"time"
+
+	"srsx/proxy/admin/jsonapi"
+)
+
+const (
+	// snapshotPath needs the role Write even for GET, because a snapshot contains secrets.
+	snapshotPath    = "/api/v1/snapshot"
+	snapshotType    = "application/octet-stream"
+	snapshotTimeout = 10 * time.Minute // allows for a slow link
+)
+
+// sharedState says how current this peer's copy of the state is, and transfers snapshots of it.
+type sharedState struct {
+	shared Shared // nil: this peer is alone
+	log    *slog.Logger
+}
+
+// freshness returns nil for a single peer, whose state is always current.
+func (s sharedState) freshness() *Freshness {
+	if s.shared == nil {
+		return nil
+	}
+	f := s.shared.Freshness()
+	return &f
+}
+
+func (s sharedState) withFreshness(body object) object {
+	if f := s.freshness(); f != nil {
+		body["freshness"] = f
+	}
+	return body
+}
+
+// orConsistent runs a read barrier before do if the request has ?consistent.
+func (s sharedState) orConsistent(do jsonapi.Action) jsonapi.Action {
+	return func(r *http.Request) (object, error) {
+		if s.shared != nil && r.URL.Query().Has("consistent") {
+			if err := s.shared.Barrier(r.Context()); err != nil {
+				return nil, err
+			}
+		}
+		return do(r)
+	}
+}
+
+// transfer prepares the transfer of a snapshot, which may take long.
+func (s sharedState) transfer(handle http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if s.shared == nil {
+			jsonapi.Reply(w, nil, errAlone)
+			return
+		}
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(snapshotTimeout))
+		handle(w, r)
+	}
+}
+
+func (s sharedState) saveSnapshot(w http.ResponseWriter, r *http.Request) {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(snapshotTimeout))
+	w.Header().Set("Content-Type", snapshotType)
+	if err := s.shared.SaveSnapshot(r.Context(), w); err != nil {
+		s.log.WarnContext(r.Context(), "snapshot download failed", "client", r.RemoteAddr, "err", err)
+		panic(http.ErrAbortHandler) // the client must see that the file is truncated
+	}
+}
+
+func (s sharedState) restoreSnapshot(w http.ResponseWriter, r *http.Request) {
+	err := s.shared.RestoreSnapshot(r.Context(), r.Body)
+	s.log.WarnContext(r.Context(), "state restored by API", "client", r.RemoteAddr, "err", err)
+	jsonapi.Reply(w, nil, err)
+}
+
+func (s sharedState) learn(w http.ResponseWriter, r *http.Request) {
+	learnt, err := s.shared.Learn(r.Context(), r.Body)
+	jsonapi.Reply(w, jsonapi.WithData(learnt), err)
+}

@@ -1,0 +1,177 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/admin/peers"
+)
+
+// views describes placements and events as the API shows them.
+type views struct {
+	balancer lb.Balancer
+	names    *originNames
+}
+
+// placementView is a placement as the API shows it.
+type placementView struct {
+	Stream     string      `json:"stream"`
+	Display    string      `json:"display"`
+	VHost      string      `json:"vhost"`
+	App        string      `json:"app"`
+	Name       string      `json:"name"`
+	Origin     lb.OriginID `json:"origin"`
+	OriginName string      `json:"origin_name"`
+	Epoch      uint64      `json:"epoch"`
+	PlacedAt   time.Time   `json:"placed_at"`
+	Publishing bool        `json:"publishing"`
+	Sessions   int         `json:"sessions"`
+	Source     string      `json:"source"`
+	Copies     []copyView  `json:"copies,omitempty"`
+	CannotMove string      `json:"cannot_move,omitempty"`
+	Freshness  *Freshness  `json:"freshness,omitempty"` // omitted in lists
+}
+
+func (v *views) placement(p lb.Placement, nameOf func(lb.OriginID) string, u peers.Usage) placementView {
+	return placementView{
+		Stream: p.Stream.String(), Display: p.Stream.Short(), VHost: p.Stream.VHost, App: p.Stream.App, Name: p.Stream.Name,
+		Origin: p.Origin, OriginName: nameOf(p.Origin), Epoch: p.Generation, PlacedAt: p.PlacedAt, Publishing: p.Publishing,
+		Sessions: u.Sessions, Source: sourceOf(p), Copies: viewCopies(p, nameOf), CannotMove: v.cannotMove(p, u),
+	}
+}
+
+// copyView is a further origin of a placement.
+type copyView struct {
+	Origin     lb.OriginID `json:"origin"`
+	OriginName string      `json:"origin_name"`
+	State      string      `json:"state"`
+	Replaces   lb.OriginID `json:"replaces,omitempty"` // during a move
+	Since      time.Time   `json:"since"`
+}
+
+func viewCopies(p lb.Placement, nameOf func(lb.OriginID) string) (list []copyView) {
+	for _, c := range p.Copies {
+		list = append(list, copyView{c.Origin, nameOf(c.Origin), c.State.String(), c.Replaces, c.Since})
+	}
+	return list
+}
+
+// isPlannedMove reports whether a stream has reached its new origin in a move or a drain.
+func isPlannedMove(e lb.Event) bool { return e.Kind == lb.StreamPromoted && e.Reason == "moved" }
+
+// sourceOf says where a stream came from: srsx, origin, or "" without a publisher.
+func sourceOf(p lb.Placement) string {
+	switch {
+	case p.Found():
+		return "origin"
+	case p.Publishing:
+		return "srsx"
+	default:
+		return ""
+	}
+}
+
+// cannotMove says what keeps a stream from moving with all its clients, or "".
+func (v *views) cannotMove(p lb.Placement, u peers.Usage) string {
+	switch {
+	case p.Found():
+		return "it came to its origin without srsx"
+	case u.Sessions > 0 && errors.Is(v.balancer.CanMove(), lb.ErrOlderPeers):
+		return "its clients must reconnect while a peer runs an older release"
+	case u.FixedPublisher != "":
+		return "its " + u.FixedPublisher + " publisher must reconnect"
+	case u.FixedPlayers > 0:
+		return fmt.Sprintf("%d of its players must reconnect", u.FixedPlayers)
+	default:
+		return ""
+	}
+}
+
+// lastFailure describes the failure of a stream's latest move or copy, or returns "".
+func (v *views) lastFailure(p lb.Placement) (failure string) {
+	var joining lb.OriginID
+	for _, e := range v.balancer.History(p.Stream) {
+		switch {
+		case e.Generation != p.Generation:
+		case e.Kind == lb.CopyJoining:
+			joining = e.Origin
+		case e.Kind == lb.CopyDropped && e.Origin == joining:
+			failure = v.names.of(e.Origin) + " did not take it: " + e.Reason
+		case e.Kind == lb.CopyLive, e.Kind == lb.StreamPromoted, e.Kind == lb.StreamPublished:
+			joining = ""
+			failure = ""
+		}
+	}
+	return failure
+}
+
+// whyCopies continues an explanation with the further origins of a stream.
+func (v *views) whyCopies(p lb.Placement) (text string) {
+	for _, c := range p.Copies {
+		name := v.names.of(c.Origin)
+		switch {
+		case c.State == lb.Leaving:
+			text += "; its players are leaving " + name
+		case c.State == lb.Live:
+			text += "; " + name + " has a copy"
+		case c.Replaces != "":
+			text += "; it moves to " + name + " at its next key frame"
+		default:
+			text += "; a copy is starting on " + name
+		}
+	}
+	if failure := v.lastFailure(p); failure != "" {
+		text += "; " + failure
+	}
+	return text
+}
+
+// eventView is an event as the API shows it.
+type eventView struct {
+	At     time.Time   `json:"at"`
+	Kind   string      `json:"kind"`
+	Stream string      `json:"stream,omitempty"`
+	Origin lb.OriginID `json:"origin,omitempty"`
+	From   lb.OriginID `json:"from,omitempty"`
+	Peer   string      `json:"peer,omitempty"` // for leader and peer events
+	Epoch  uint64      `json:"epoch,omitempty"`
+	Reason string      `json:"reason,omitempty"`
+
+	Display    string `json:"display,omitempty"`
+	OriginName string `json:"origin_name,omitempty"`
+	FromName   string `json:"from_name,omitempty"`
+
+	// The stream's state when the event was sent; not in a history.
+	Source string     `json:"source,omitempty"`
+	Copies []copyView `json:"copies,omitempty"`
+}
+
+// liveEvent adds the state that a subscriber cannot derive from events.
+func (v *views) liveEvent(e lb.Event) eventView {
+	view := v.event(e)
+	p, _, _ := v.balancer.Lookup(e.Stream)
+	view.Source = sourceOf(p)
+	view.Copies = viewCopies(p, v.names.of)
+	return view
+}
+
+func (v *views) event(e lb.Event) eventView {
+	view := eventView{At: e.At, Kind: string(e.Kind), Origin: e.Origin, From: e.From, Epoch: e.Generation, Reason: e.Reason}
+	view.OriginName = v.names.of(e.Origin)
+	view.FromName = v.names.of(e.From)
+	if !e.Stream.IsZero() {
+		view.Stream = e.Stream.String()
+		view.Display = e.Stream.Short()
+	}
+	if isPlannedMove(e) { // scripts know one kind for it
+		view.Kind = string(lb.StreamMoved)
+		view.Reason = "by operator"
+	}
+	p, _, _ := v.balancer.Lookup(e.Stream)
+	if e.Kind == lb.StreamMoved && p.Found() && p.Generation == e.Generation {
+		view.Reason = "found at the origin" // the command that older peers can read has no reason of its own
+	}
+	return view
+}

@@ -1,0 +1,109 @@
+// Package registration decides which origins may join the pool. A [Registrar] checks each [Heartbeat]
+// against the [Rules] and passes it to the balancer. [Refusals] keeps the reasons of those that fail,
+// and [Senders] finds the origin that a hook comes from. Package admin serves them over HTTP.
+package registration
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"reflect"
+	"time"
+
+	"srsx/lb"
+)
+
+// timeout is short, because SRS's timer loop blocks until the response arrives.
+const timeout = time.Second
+
+// Caller is the sender of a heartbeat or a hook.
+type Caller struct {
+	Addr     netip.Addr
+	Local    bool // it runs on this host
+	HasToken bool // it has shown a token that allows registration
+}
+
+// Registrar takes the heartbeats of origins. It is safe for concurrent use.
+type Registrar struct {
+	balancer lb.Balancer
+	rules    Rules
+	ttl      time.Duration
+	started  time.Time
+	callers  callers
+}
+
+// NewRegistrar returns a registrar. An origin that has sent no heartbeat for ttl may be replaced.
+func NewRegistrar(balancer lb.Balancer, rules Rules, ttl time.Duration) *Registrar {
+	return &Registrar{balancer: balancer, rules: rules, ttl: ttl, started: time.Now()}
+}
+
+// Register checks a heartbeat and passes it to the balancer. changed is false for a heartbeat that
+// repeats what is registered.
+func (r *Registrar) Register(ctx context.Context, beat Heartbeat, from Caller) (origin lb.Origin, changed bool, err error) {
+	registration, err := r.rules.Registration(beat)
+	if err != nil {
+		return lb.Origin{}, false, err
+	}
+	origin = registration.Origin
+	err = r.rules.admit(origin, from, r.rules.overrideOf(beat).Address)
+	if err != nil {
+		return lb.Origin{}, false, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	unchanged, err := r.mayChange(origin, from.Addr)
+	isOwner := err == nil || from.HasToken
+	if !isOwner && !r.isBack(ctx, origin) {
+		return lb.Origin{}, false, err
+	}
+	err = r.balancer.Register(ctx, registration)
+	if err != nil {
+		return lb.Origin{}, false, fmt.Errorf("register %s: %w", beat.Server, err)
+	}
+	if !unchanged && isOwner {
+		r.callers.remember(origin.ID, from.Addr, r.knows)
+	}
+	return origin, !unchanged, nil
+}
+
+// mayChange stops a caller from changing the incarnation or endpoints of a live origin, unless it
+// calls from the origin's IP or from the address that registered the origin.
+func (r *Registrar) mayChange(claimed lb.Origin, caller netip.Addr) (unchanged bool, err error) {
+	known, ok := r.balancer.Origin(claimed.ID)
+	switch {
+	case !ok:
+		return false, nil
+	case known.Static:
+		return false, fmt.Errorf("%w: %s is a static origin of the configuration", lb.ErrDuplicateOrigin, claimed.ID)
+	case known.Incarnation == claimed.Incarnation && sameAddresses(known.Origin, claimed):
+		return true, nil
+	case known.State == lb.Down, known.IP == caller.String(), r.callers.of(claimed.ID) == caller:
+		return false, nil
+	default:
+		return false, fmt.Errorf("%w: %s is registered from another address", lb.ErrDuplicateOrigin, claimed.ID)
+	}
+}
+
+// isBack reports whether an origin that was silent for its TTL has returned at the same endpoints.
+// Behind NAT it could not register otherwise: only one process knew its source address, and its new
+// incarnation answers the probes for the old one. An impostor gains no stream by this.
+func (r *Registrar) isBack(ctx context.Context, claimed lb.Origin) bool {
+	if r.balancer.SyncHeartbeats(ctx) != nil { // other peers may have had later heartbeats
+		return false
+	}
+	known, ok := r.balancer.Origin(claimed.ID)
+	lastSeen := known.LastSeen
+	if lastSeen.Before(r.started) { // the previous process may have had later heartbeats
+		lastSeen = r.started
+	}
+	return ok && !known.Static && sameAddresses(known.Origin, claimed) && time.Since(lastSeen) > r.ttl
+}
+
+func (r *Registrar) knows(id lb.OriginID) bool {
+	_, ok := r.balancer.Origin(id)
+	return ok
+}
+
+func sameAddresses(a, b lb.Origin) bool {
+	return a.IP == b.IP && reflect.DeepEqual(a.Endpoints, b.Endpoints)
+}
