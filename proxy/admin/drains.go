@@ -2,7 +2,6 @@ package admin
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"net/http"
 	"time"
@@ -12,7 +11,7 @@ import (
 	"srsx/proxy/admin/peers"
 )
 
-// drainsAPI plans and starts the drains of origins.
+// drainsAPI plans and starts the drains of origins, and reports the clients that they cut.
 type drainsAPI struct {
 	balancer lb.Balancer
 	peers    *peers.Group
@@ -20,33 +19,76 @@ type drainsAPI struct {
 	views    *views
 }
 
+// The state has no mark for a drain that moves only movable streams, and needs none: a stream with a
+// client that cannot move stays until the deadline, so that drain has a deadline that never comes.
+// Peers of older releases then do the same.
+const (
+	century       = 100 * 365 * 24 * time.Hour // the API shows no later deadline
+	neverDeadline = 2 * century
+)
+
+// movesOnlyMovable reports whether an origin has such a drain.
+func movesOnlyMovable(o lb.Origin) bool {
+	return o.Evacuating && o.HasDeadline() && time.Until(o.DrainUntil) >= century
+}
+
+// drainRequest is the body of a drain.
+type drainRequest struct {
+	Deadline    string `json:"deadline"`
+	Keep        bool   `json:"keep"`
+	OnlyMovable bool   `json:"only_movable"`
+}
+
+// until returns when the remaining sessions end, or zero.
+func (d drainRequest) until() (time.Time, error) {
+	switch {
+	case d.OnlyMovable && d.Keep:
+		return time.Time{}, jsonapi.BadField("only_movable", "contradicts keep, which moves nothing")
+	case d.OnlyMovable && d.Deadline != "":
+		return time.Time{}, jsonapi.BadField("only_movable", "contradicts deadline, which ends the streams that stay")
+	case d.OnlyMovable:
+		return time.Now().Add(neverDeadline), nil
+	case d.Deadline == "":
+		return time.Time{}, nil
+	}
+	left, err := time.ParseDuration(d.Deadline)
+	if err != nil || left < 0 {
+		return time.Time{}, jsonapi.BadField("deadline", "is not a duration such as 10m")
+	}
+	return time.Now().Add(left), nil
+}
+
 // start moves the origin's streams away, unless it is to keep them. The remaining sessions end after
 // the given duration, if there is one.
 func (a *drainsAPI) start(r *http.Request, id lb.OriginID) error {
-	var body struct {
-		Deadline string `json:"deadline"`
-		Keep     bool   `json:"keep"`
-	}
+	var body drainRequest
 	if err := jsonapi.Decode(r, &body); err != nil {
 		return err
 	}
 	jsonapi.AuditDetail(r, "deadline", body.Deadline)
-	var deadline time.Time
-	if body.Deadline != "" {
-		d, err := time.ParseDuration(body.Deadline)
-		if err != nil || d < 0 {
-			return jsonapi.BadField("deadline", "is not a duration such as 10m")
-		}
-		deadline = time.Now().Add(d)
+	until, err := body.until()
+	if err != nil {
+		return err
 	}
 	if body.Keep {
 		jsonapi.AuditDetail(r, "keep", true)
-		return a.balancer.Drain(r.Context(), id, deadline)
+		return a.balancer.Drain(r.Context(), id, until)
 	}
-	if err := a.balancer.Evacuate(r.Context(), id, deadline); err != nil {
+	if body.OnlyMovable {
+		jsonapi.AuditDetail(r, "only_movable", true)
+	}
+	var fixed peers.Clients
+	if until.IsZero() && a.balancer.CanMove() == nil { // before the drain ends their sessions
+		fixed, _ = a.peers.FixedClients(r.Context(), id, nil, 1)
+	}
+	err = a.balancer.Evacuate(r.Context(), id, until)
+	if err != nil {
 		return err
 	}
 	warnOfOlderPeers(r, a.balancer, "the origin keeps its streams")
+	if fixed.Total > 0 {
+		jsonapi.Warn(r, fmt.Sprintf("clients that cannot move, and are cut when their stream moves: %d", fixed.Total))
+	}
 	o, _ := a.balancer.Origin(id)
 	if found := foundOn(a.balancer, o); len(found) > 0 {
 		jsonapi.Warn(r, "streams that came without srsx cannot move: "+firstFew(shortNames(found)))
@@ -54,56 +96,32 @@ func (a *drainsAPI) start(r *http.Request, id lb.OriginID) error {
 	return nil
 }
 
-// maxPlan bounds the streams in a drain plan, because planning blocks other decisions.
-const maxPlan = 10000
+// maxListedClients bounds the clients in a response.
+const maxListedClients = 1000
 
-// plan says where the streams of an origin would go, and changes nothing.
-func (a *drainsAPI) plan(r *http.Request, id lb.OriginID) (object, error) {
-	count, err := jsonapi.IntParam(r, "count", maxPlan)
-	if err != nil {
-		return nil, err
+// cuts lists the clients that have lost an origin, at all peers.
+func (a *drainsAPI) cuts(r *http.Request, id lb.OriginID) (object, error) {
+	within, err := time.ParseDuration(cmp.Or(r.URL.Query().Get("within"), "1h"))
+	if err != nil || within < 0 {
+		return nil, jsonapi.BadField("within", "is not a duration such as 10m")
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), leaderTimeout)
-	defer cancel()
-	shifts, err := a.balancer.PlanDrain(ctx, id, min(count, maxPlan))
-	if err != nil {
-		return nil, fmt.Errorf("origin %q: %w", id, err)
+	cut, silent := a.peers.CutClients(r.Context(), id, within, maxListedClients)
+	if _, known := a.balancer.Origin(id); !known && cut.Total == 0 {
+		return nil, fmt.Errorf("origin %q: %w", r.PathValue("id"), lb.ErrNotFound)
 	}
-	warnOfOlderPeers(r, a.balancer, "a drain moves no stream")
-	streams, takers := a.viewShifts(r.Context(), shifts)
-	unplaceable := takers[""]
-	delete(takers, "")
-	o, _ := a.balancer.Origin(id)
-	return jsonapi.WithData(object{
-		"origin": id, "origin_name": o.Name(), "total": o.Streams, "takers": takers, "homeless": unplaceable, "streams": streams,
-	}), nil
+	body := a.viewClients(cut, silent)
+	body["pending"] = cut.Pending
+	return jsonapi.WithData(body), nil
 }
 
-// viewShifts also counts the streams by destination.
-func (a *drainsAPI) viewShifts(ctx context.Context, shifts []lb.Shift) (views []object, takers map[lb.OriginID]int) {
-	const maxHistories = 100 // each one reads the whole journal
-	streams := make([]lb.Stream, len(shifts))
-	for i, shift := range shifts {
-		streams[i] = shift.Stream
-	}
-	uses := a.peers.Usage(ctx, "", streams)
+func (a *drainsAPI) viewClients(clients peers.Clients, silent []string) object {
 	nameOf := a.names.cached()
-	views = make([]object, len(shifts))
-	takers = make(map[lb.OriginID]int)
-	for i, shift := range shifts {
-		p, _, _ := a.balancer.Lookup(shift.Stream)
-		if p.Found() {
-			shift.To = ""
-			shift.Reason = ""
-		}
-		reason := cmp.Or(shift.Reason, a.views.cannotMove(p, uses[shift.Stream.String()]))
-		if reason == "" && i < maxHistories {
-			reason = a.views.lastFailure(p)
-		}
-		views[i] = object{"stream": shift.Stream.String(), "display": shift.Stream.Short(), "to": shift.To, "to_name": nameOf(shift.To), "reason": reason}
-		takers[shift.To]++
+	for i := range clients.Listed {
+		client := &clients.Listed[i]
+		client.Display = displayOf(client.Stream)
+		client.OriginName = nameOf(client.Origin)
 	}
-	return views, takers
+	return object{"total": clients.Total, "clients": clients.Listed, "silent": silent}
 }
 
 // warnOfOlderPeers adds what a request does instead while streams cannot move.

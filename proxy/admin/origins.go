@@ -23,27 +23,28 @@ type originsAPI struct {
 
 // originView is an origin as the API shows it. Times are RFC 3339.
 type originView struct {
-	Name       string       `json:"name"`
-	ID         lb.OriginID  `json:"id"`
-	DeviceID   string       `json:"device_id"`
-	IP         string       `json:"ip"`
-	Server     string       `json:"server"`
-	Service    string       `json:"service"`
-	PID        string       `json:"pid"`
-	State      string       `json:"state"`
-	Weight     uint32       `json:"weight"`
-	MaxStreams uint32       `json:"max_streams,omitempty"`
-	Labels     []string     `json:"labels,omitempty"`
-	Static     bool         `json:"static"`
-	Streams    int          `json:"streams"`
-	Endpoints  lb.Endpoints `json:"endpoints"`
-	LastSeen   *time.Time   `json:"last_seen"` // null: no heartbeats
-	UpSince    time.Time    `json:"up_since"`
-	DrainUntil *time.Time   `json:"drain_until,omitempty"`
-	Moving     bool         `json:"moving"`          // its drain moves the streams away
-	Found      int          `json:"found,omitempty"` // streams that came without srsx; omitted in lists
-	Load       *lb.Load     `json:"load,omitempty"`
-	Freshness  *Freshness   `json:"freshness,omitempty"` // omitted in lists
+	Name        string       `json:"name"`
+	ID          lb.OriginID  `json:"id"`
+	DeviceID    string       `json:"device_id"`
+	IP          string       `json:"ip"`
+	Server      string       `json:"server"`
+	Service     string       `json:"service"`
+	PID         string       `json:"pid"`
+	State       string       `json:"state"`
+	Weight      uint32       `json:"weight"`
+	MaxStreams  uint32       `json:"max_streams,omitempty"`
+	Labels      []string     `json:"labels,omitempty"`
+	Static      bool         `json:"static"`
+	Streams     int          `json:"streams"`
+	Endpoints   lb.Endpoints `json:"endpoints"`
+	LastSeen    *time.Time   `json:"last_seen"` // null: no heartbeats
+	UpSince     time.Time    `json:"up_since"`
+	DrainUntil  *time.Time   `json:"drain_until,omitempty"`
+	Moving      bool         `json:"moving"`          // its drain moves the streams away
+	OnlyMovable bool         `json:"only_movable"`    // but only those whose clients can all follow
+	Found       int          `json:"found,omitempty"` // streams that came without srsx; omitted in lists
+	Load        *lb.Load     `json:"load,omitempty"`
+	Freshness   *Freshness   `json:"freshness,omitempty"` // omitted in lists
 }
 
 func viewOrigin(o lb.OriginStatus) originView {
@@ -51,11 +52,12 @@ func viewOrigin(o lb.OriginStatus) originView {
 		Name: o.Name(), ID: o.ID, DeviceID: o.DeviceID, IP: o.IP, Server: o.Incarnation.Server, Service: o.Incarnation.Service,
 		PID: o.Incarnation.PID, State: o.State.String(), Weight: o.Weight, MaxStreams: o.MaxStreams, Labels: o.Labels,
 		Static: o.Static, Streams: o.Streams, Endpoints: o.Endpoints, UpSince: o.UpSince, Load: o.Load, Moving: o.Evacuating,
+		OnlyMovable: movesOnlyMovable(o.Origin),
 	}
 	if !o.LastSeen.IsZero() {
 		v.LastSeen = &o.LastSeen
 	}
-	if !o.DrainUntil.IsZero() && time.Until(o.DrainUntil) < 100*365*24*time.Hour { // later: no deadline
+	if !o.DrainUntil.IsZero() && time.Until(o.DrainUntil) < century { // later: no deadline
 		v.DrainUntil = &o.DrainUntil
 	}
 	return v

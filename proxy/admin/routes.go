@@ -44,6 +44,7 @@ func (s *Server) routes() {
 	s.mux.Handle("GET /api/v1/origins", guarded(state.orConsistent(origins.list)))
 	s.mux.Handle("GET /api/v1/origins/{id}", guarded(state.orConsistent(onOrigin(origins.get))))
 	s.mux.Handle("GET /api/v1/origins/{id}/plan", guarded(onOrigin(drains.plan)))
+	s.mux.Handle("GET /api/v1/origins/{id}/cuts", guarded(onOrigin(drains.cuts)))
 	s.mux.Handle("GET /api/v1/origins/{id}/check", guarded(onOrigin(origins.check)))
 	s.mux.Handle("PUT /api/v1/origins/{id}/{verb}", guarded(onOrigin(origins.change)))
 	s.mux.Handle("DELETE /api/v1/origins/{id}", guarded(onOrigin(origins.remove)))

@@ -17,10 +17,12 @@ func (b builder) drainCommand() *cli.Command {
 	drain := b.command("drain ID", "take no new streams, and move the others to other origins", drainOrigin,
 		&cli.DurationFlag{Name: "deadline", Usage: "time until the remaining sessions are ended, such as 10m", DefaultText: "never"},
 		&cli.BoolFlag{Name: "keep", Usage: "move nothing: streams stay until they end, or until the deadline"},
-		&cli.BoolFlag{Name: "wait", Usage: "wait until no stream is left, and show progress"},
+		&cli.BoolFlag{Name: "only-movable", Usage: "leave a stream in place while it has a client that cannot move"},
+		&cli.BoolFlag{Name: "wait", Usage: "wait until no stream is left; show progress and the clients that were cut"},
 		&cli.BoolFlag{Name: "skip-found", Usage: "do not wait for streams that came to the origin without srsx"}, timeoutFlag(), yesFlag())
 	drain.Description = "RTMP and HTTP clients stay connected. Clients that cannot move, such as\n" +
 		"WebRTC, must reconnect: at once, or at the deadline if there is one.\n" +
+		"srsx plan drain names them, and -only-movable spares them.\n" +
 		"A stream stays if no other origin can take it, or if it came without srsx."
 	return drain
 }
@@ -52,29 +54,59 @@ func drainOrigin(ctx context.Context, c call) error {
 		body["keep"] = true
 		effect = "take no new streams; end the others at the deadline"
 	}
+	if c.Bool("only-movable") {
+		body["only_movable"] = true
+		if err := c.checkOnlyMovable(ctx); err != nil {
+			return err
+		}
+	}
 	if c.IsSet("deadline") {
 		body["deadline"] = c.Duration("deadline").String()
 		if err := c.confirmEffect(ctx, effect, "-deadline", body.text("deadline")); err != nil {
 			return err
 		}
 	}
+	started := time.Now()
 	if err := c.send(ctx, "PUT", c.originPath()+"/drain", body); err != nil {
 		return err
 	}
 	var origin drainState
-	if c.api.Get(ctx, c.originPath(), &origin) == nil && origin.Moving == nil && !c.Bool("keep") {
+	err := c.api.Get(ctx, c.originPath(), &origin)
+	if err == nil && origin.Moving == nil && !c.Bool("keep") {
 		c.note("srsx: warning: the peer runs an older release: the origin keeps its streams")
 	}
 	if !c.Bool("wait") {
 		return nil
 	}
-	progress := drainProgress{call: c, left: -1, told: make(map[string]string)}
-	return c.await(ctx, progress.step) // the drain continues if this command exits
+	progress := drainProgress{call: c, started: started, left: -1, told: make(map[string]bool)}
+	err = c.await(ctx, progress.step) // the drain continues if this command exits
+	if err != nil {
+		progress.printUnfinished(ctx)
+		return err
+	}
+	progress.printFinished(ctx)
+	return nil
 }
+
+// checkOnlyMovable refuses -only-movable where it would not spare the clients.
+func (c call) checkOnlyMovable(ctx context.Context) error {
+	if c.Bool("keep") || c.IsSet("deadline") {
+		return command.UsageErrorf("-only-movable goes with neither -keep nor -deadline")
+	}
+	var origin drainState
+	if err := c.api.Get(ctx, c.originPath(), &origin); err != nil {
+		return err
+	}
+	if origin.OnlyMovable == nil {
+		return errors.New("the peer runs an older release, which does not support -only-movable")
+	}
+	return nil
+}
+
+const pollInterval = 250 * time.Millisecond
 
 // await calls step until nothing is pending, for up to -timeout.
 func (c call) await(ctx context.Context, step func(context.Context) (pending string, err error)) error {
-	const pollInterval = 250 * time.Millisecond
 	timeout := c.Duration("timeout")
 	for started := time.Now(); ; {
 		pending, err := step(ctx)
@@ -97,6 +129,7 @@ type drainState struct {
 	State          string
 	Streams, Found int
 	Moving         *bool      // nil from an older peer
+	OnlyMovable    *bool      `json:"only_movable"` // nil from an older peer
 	DrainUntil     *time.Time `json:"drain_until"`
 }
 
@@ -104,82 +137,6 @@ type drainState struct {
 type originCheck struct {
 	Problem   string
 	Published []string
-}
-
-// drainProgress prints each change of the number of streams, and why some stay.
-type drainProgress struct {
-	call
-
-	left      int
-	explainAt time.Time
-	told      map[string]string // reasons by stream
-}
-
-func (p *drainProgress) step(ctx context.Context) (pending string, err error) {
-	var origin drainState
-	err = p.api.Get(ctx, p.originPath(), &origin)
-	if err != nil {
-		return "", err
-	}
-	if origin.State == "up" {
-		return "", errors.New("the drain was cancelled: the origin takes new streams again")
-	}
-	moving := origin.Moving != nil && *origin.Moving
-	left := origin.Streams - origin.Found
-	var check originCheck
-	// No deadline ends a found stream, so it counts only until then.
-	if overdue := p.IsSet("deadline") && origin.DrainUntil == nil; moving && !overdue && !p.Bool("skip-found") {
-		left = origin.Streams
-		if left == 0 {
-			err = p.api.Get(ctx, p.originPath()+"/check", &check)
-			if err != nil {
-				return "", err
-			}
-			left = len(check.Published)
-		}
-	}
-	p.print(left, origin.DrainUntil)
-	if left == 0 {
-		return "", nil
-	}
-	if moving && time.Now().After(p.explainAt) {
-		p.explain(ctx, check.Published)
-	}
-	return "still has " + plural(left, "stream") + "; the drain continues", nil
-}
-
-// stallTime without progress makes -wait ask for the reasons.
-const stallTime = 2 * time.Second
-
-func (p *drainProgress) print(left int, until *time.Time) {
-	if left == p.left {
-		return
-	}
-	line := plural(left, "stream") + " left"
-	if until != nil && left > 0 {
-		line += ", ended at " + until.Local().Format(time.TimeOnly)
-	}
-	_ = command.Print(p.Context, line+"\n", row{"streams": left, "drain_until": until})
-	p.left = left
-	p.explainAt = time.Now().Add(stallTime)
-}
-
-// explain gives each reason once. unplaced are streams that only the origin lists.
-func (p *drainProgress) explain(ctx context.Context, unplaced []string) {
-	p.explainAt = time.Now().Add(stallTime)
-	tell := func(stream, reason string) {
-		if reason != "" && p.told[stream] != reason {
-			p.told[stream] = reason
-			p.note("%s stays: %s", stream, reason)
-		}
-	}
-	plan, _ := p.fetch(ctx, p.originPath()+"/plan?count=20", "streams") // the next step reports errors
-	for _, r := range plan.rows {
-		tell(r.text("display"), r.text("reason"))
-	}
-	for _, stream := range unplaced {
-		tell(stream, "the origin still lists a publisher")
-	}
 }
 
 func readyOrigin(ctx context.Context, c call) error {

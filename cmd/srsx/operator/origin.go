@@ -57,7 +57,7 @@ func inspectOrigin(ctx context.Context, c call) error {
 		}}
 	}
 	short := append(originColumns(), field("service"), field("pid"), timeAgo("up", "up_since"), yesNo("static"), field("max_streams"),
-		yesNo("moving"), field("found"),
+		yesNo("moving"), yesNo("only_movable"), field("found"),
 		within("labels", "", "labels"), within("cpu %", "load", "CPUPercent"), within("connections", "load", "Connections"))
 	for p := lb.RTMP; p <= lb.RTC; p++ {
 		short = append(short, within(p.String(), "endpoints", p.String()))
@@ -111,7 +111,7 @@ func setWeight(ctx context.Context, c call) error {
 
 func (b builder) planCommand() *cli.Command {
 	return &cli.Command{Name: "plan", Usage: "preview a change", Subcommands: []*cli.Command{
-		b.command("drain ID", "show where the streams of an origin would go", planDrain),
+		b.command("drain ID", "show where an origin's streams would go, and who cannot move", planDrain),
 	}}
 }
 
@@ -125,6 +125,8 @@ func planDrain(ctx context.Context, c call) error {
 		Unplaced int            `json:"homeless"`
 		ByOrigin map[string]int `json:"takers"`
 		Streams  []row
+		Fixed    clientList `json:"cannot_move"`
+		Caveat   string
 	}
 	answer, err := c.api.Call(ctx, "GET", path, nil)
 	if err != nil {
@@ -149,6 +151,10 @@ func planDrain(ctx context.Context, c call) error {
 	_ = c.printLine(strings.TrimSuffix(plural(plan.Total, "stream")+": "+strings.Join(shares, ", "), ": "))
 	if len(plan.Streams) > 0 {
 		c.printTable(layout{[]string{"stream", "to", "reason"}, []column{streamName(), names.column("to"), field("reason")}}, plan.Streams)
+	}
+	c.noteClients("cannot move", plan.Fixed)
+	if plan.Caveat != "" {
+		c.note("note: %s", plan.Caveat)
 	}
 	return nil
 }

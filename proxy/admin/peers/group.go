@@ -26,6 +26,7 @@ type Table interface {
 	OfStream(s lb.Stream) []*sessions.Entry
 	Traffic() []sessions.StreamTraffic
 	Rates() []sessions.Rate
+	Cuts(from lb.OriginID, within time.Duration) (cuts []sessions.Cut, pending int)
 	Kick(id uint64) bool
 	EvictSilent(s lb.Stream, newcomer sessions.Credentials) time.Duration
 }
@@ -108,6 +109,10 @@ func (g *Group) answer(q Question) (a Answer) {
 		if streamErr == nil {
 			a.Silence = g.Table.EvictSilent(stream, q.Credentials)
 		}
+	case fixed:
+		a.Clients = ownFixed(g.Table, q)
+	case cuts:
+		a.Clients = ownCuts(g.Table, q)
 	case problems:
 		if g.OwnProblems != nil {
 			a.Problems = g.OwnProblems()

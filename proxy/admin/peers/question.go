@@ -26,12 +26,15 @@ const (
 	relayed  Kind = "relayed"  // see Group.Relayed
 	evict    Kind = "evict"    // see Group.EvictSilent
 	problems Kind = "refused"  // see Group.Problems
+	fixed    Kind = "fixed"    // see Group.FixedClients
+	cuts     Kind = "cuts"     // see Group.CutClients
 )
 
 // These limits keep an answer at about 5 MB.
 const (
 	maxStreams  = 50_000
 	maxSessions = 20_000
+	maxClients  = 10_000
 )
 
 // Question is the one message that a [Group] sends. Its JSON keys are part of the cluster protocol.
@@ -48,6 +51,10 @@ type Question struct {
 	// OnlyPublisher narrows Sessions to [Answer.Publisher]. It is no kind of its own, so that older
 	// releases still answer, with their list.
 	OnlyPublisher bool `json:"only_publisher,omitempty"`
+
+	Origin lb.OriginID   `json:"origin,omitempty"` // fixed, cuts
+	Moves  Moves         `json:"moves,omitempty"`  // fixed
+	Within time.Duration `json:"within,omitempty"` // cuts
 }
 
 func (q Question) limitUpTo(most int) int { return min(cmp.Or(max(q.Limit, 0), most), most) }
@@ -101,6 +108,7 @@ type Answer struct {
 	Fixed  map[string]Usage `json:"fixed,omitempty"`  // the streams of Counts that have fixed sessions
 
 	Publisher *Publisher `json:"publisher,omitempty"` // nil from an older release
+	Clients   *Clients   `json:"clients,omitempty"`   // nil from an older release
 
 	Problems
 }

@@ -183,6 +183,7 @@ func (r *Router) finish(s *session, err error) {
 		"reason", proxy.ReasonText(err),
 	)
 	endTrace(s.ctx, info, s.Origin().Name(), err)
+	r.NoteEnd(&s.Entry, err)
 	r.notifyEnd(s, err)
 	r.Remove(&s.Entry)
 }

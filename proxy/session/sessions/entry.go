@@ -38,6 +38,7 @@ type Entry struct {
 	mu    sync.Mutex // guards the fields below
 	lease lb.Lease
 	held  bool
+	left  *departure // the last one; may be nil
 
 	heardBytes int64         // see Silence
 	heardAt    time.Duration // since Started
@@ -73,6 +74,7 @@ func (e *Entry) Lease() (lease lb.Lease, held bool) {
 func (e *Entry) SetLease(lease lb.Lease, held bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	e.noteDeparture(lease.Origin.ID)
 	e.lease = lease
 	e.held = held
 }
@@ -81,6 +83,7 @@ func (e *Entry) SetLease(lease lb.Lease, held bool) {
 func (e *Entry) SetOrigin(o lb.Origin) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	e.noteDeparture(o.ID)
 	e.lease.Origin = o
 	e.lease.Created = false
 }

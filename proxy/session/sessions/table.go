@@ -31,6 +31,7 @@ type Table struct {
 	closed  atomic.Bool
 	meter   meter
 	history history
+	cuts    cutLog
 
 	mu       sync.Mutex // guards the fields below
 	byID     map[uint64]*Entry

@@ -1,0 +1,168 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"srsx/cmd/srsx/command"
+	"srsx/proxy/admin"
+)
+
+// drainProgress prints each change of the number of streams, why some stay, and at the end the
+// clients that were cut.
+type drainProgress struct {
+	call
+
+	started   time.Time
+	left      int
+	until     *time.Time // the deadline
+	explainAt time.Time
+	told      map[string]bool // the lines of explain
+}
+
+func (p *drainProgress) step(ctx context.Context) (pending string, err error) {
+	var origin drainState
+	err = p.api.Get(ctx, p.originPath(), &origin)
+	if err != nil {
+		return "", err
+	}
+	if origin.State == "up" {
+		return "", errors.New("the drain was cancelled: the origin takes new streams again")
+	}
+	moving := origin.Moving != nil && *origin.Moving
+	left := origin.Streams - origin.Found
+	var check originCheck
+	// No deadline ends a found stream, so it counts only until then.
+	overdue := p.IsSet("deadline") && origin.DrainUntil == nil
+	if moving && !overdue && !p.Bool("skip-found") {
+		left = origin.Streams
+		if left == 0 {
+			err = p.api.Get(ctx, p.originPath()+"/check", &check)
+			if err != nil {
+				return "", err
+			}
+			left = len(check.Published)
+		}
+	}
+	p.until = origin.DrainUntil
+	if left == 0 {
+		return "", nil
+	}
+	if left != p.left {
+		p.left = left
+		p.explainAt = time.Now().Add(stallTime)
+		p.print(nil)
+	}
+	if moving && time.Now().After(p.explainAt) {
+		p.explain(ctx, check.Published)
+	}
+	return "still has " + plural(left, "stream") + "; the drain continues", nil
+}
+
+// stallTime without progress makes -wait ask for the reasons.
+const stallTime = 2 * time.Second
+
+// print prints the number of streams. cut is nil before the end, and from an older peer.
+func (p *drainProgress) print(cut *clientList) {
+	line := plural(p.left, "stream") + " left"
+	if p.until != nil && p.left > 0 {
+		line += ", ended at " + p.until.Local().Format(time.TimeOnly)
+	}
+	data := row{"streams": p.left, "drain_until": p.until}
+	if cut != nil {
+		data["cut"] = cut
+	}
+	_ = command.Print(p.Context, line+"\n", data)
+}
+
+// explain gives each reason once. unplaced are streams that only the origin lists.
+func (p *drainProgress) explain(ctx context.Context, unplaced []string) {
+	p.explainAt = time.Now().Add(stallTime)
+	var lines []string
+	plan, _ := p.fetch(ctx, p.originPath()+"/plan?count=20", "streams") // the next step reports errors
+	for _, r := range plan.rows {
+		switch {
+		case r["moving"] == true:
+			lines = append(lines, r.text("display")+" is moving: "+r.text("reason"))
+		case r.text("reason") != "":
+			lines = append(lines, r.text("display")+" stays: "+r.text("reason"))
+		}
+	}
+	for _, stream := range unplaced {
+		lines = append(lines, stream+" stays: the origin still lists a publisher")
+	}
+	for _, line := range lines {
+		if !p.told[line] {
+			p.told[line] = true
+			p.note("%s", line)
+		}
+	}
+}
+
+// settleTime is how long an empty origin's last clients get to arrive at their next origin, or to be cut.
+const settleTime = 5 * time.Second
+
+// printFinished names the clients that were cut. The count of streams stays the last line.
+func (p *drainProgress) printFinished(ctx context.Context) {
+	cut := p.awaitCuts(ctx)
+	p.noteCuts(cut)
+	if cut != nil && cut.Pending > 0 {
+		p.note("without media from another origin so far: %s", plural(cut.Pending, "client"))
+	}
+	p.left = 0
+	p.print(cut)
+}
+
+// printUnfinished names the clients that were cut before -wait failed.
+func (p *drainProgress) printUnfinished(ctx context.Context) {
+	cut, err := p.fetchCuts(ctx)
+	if err != nil || cut.Total == 0 {
+		return // the caller reports the first error
+	}
+	p.noteCuts(cut)
+	if p.wantsJSON() && p.left >= 0 {
+		p.print(cut)
+	}
+}
+
+// awaitCuts returns nil after an error, which is only a warning, since the drain has succeeded.
+func (p *drainProgress) awaitCuts(ctx context.Context) *clientList {
+	giveUp := time.Now().Add(settleTime)
+	for {
+		cut, err := p.fetchCuts(ctx)
+		if refused, ok := errors.AsType[*admin.CallError](err); ok && refused.Status == http.StatusMethodNotAllowed {
+			err = errors.New("the peer runs an older release")
+		}
+		if err != nil {
+			p.note("srsx: warning: it is not known whether clients were cut: %v", err)
+			return nil
+		}
+		if cut.Pending == 0 || time.Now().After(giveUp) {
+			return cut
+		}
+		select {
+		case <-ctx.Done():
+			return cut
+		case <-time.After(pollInterval):
+		}
+	}
+}
+
+func (p *drainProgress) fetchCuts(ctx context.Context) (*clientList, error) {
+	within := time.Since(p.started).Milliseconds() + requestTime.Milliseconds()
+	var cut clientList
+	err := p.api.Get(ctx, fmt.Sprintf("%s/cuts?within=%dms", p.originPath(), within), &cut)
+	return &cut, err
+}
+
+// requestTime allows for the way of a request to the farthest peer, which counts back from its arrival.
+const requestTime = 500 * time.Millisecond
+
+func (p *drainProgress) noteCuts(cut *clientList) {
+	if cut != nil {
+		p.noteClients("cut", *cut)
+	}
+}

@@ -1,0 +1,136 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy/admin/jsonapi"
+	"srsx/proxy/admin/peers"
+)
+
+// maxPlan bounds the streams in a drain plan, because planning blocks other decisions.
+const maxPlan = 10000
+
+// planCaveat is what no plan can know.
+const planCaveat = "an origin that checks hooks or tokens checks each client again when it moves; " +
+	"whether it refuses one, such as a player whose token has expired, cannot be known ahead"
+
+// shiftView is one stream of a drain plan.
+type shiftView struct {
+	Stream  string      `json:"stream"`
+	Display string      `json:"display"`
+	To      lb.OriginID `json:"to"` // empty: it stays
+	ToName  string      `json:"to_name"`
+	Moving  bool        `json:"moving"` // its move is under way
+	Reason  string      `json:"reason"`
+}
+
+// plan says where the streams of an origin would go, and which clients would not follow. It changes nothing.
+func (a *drainsAPI) plan(r *http.Request, id lb.OriginID) (object, error) {
+	count, err := jsonapi.IntParam(r, "count", maxPlan)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), leaderTimeout)
+	defer cancel()
+	shifts, err := a.balancer.PlanDrain(ctx, id, min(count, maxPlan))
+	if err != nil {
+		return nil, fmt.Errorf("origin %q: %w", id, err)
+	}
+	warnOfOlderPeers(r, a.balancer, "a drain moves no stream")
+	streams := a.viewShifts(r.Context(), id, shifts)
+	takers := make(map[lb.OriginID]int)
+	for _, s := range streams {
+		takers[s.To]++
+	}
+	unplaceable := takers[""]
+	delete(takers, "")
+	o, _ := a.balancer.Origin(id)
+	body := object{
+		"origin": id, "origin_name": o.Name(), "total": o.Streams, "takers": takers, "homeless": unplaceable, "streams": streams,
+		"cannot_move": a.viewClients(a.fixedClients(r.Context(), id, streams)),
+	}
+	if len(takers) > 0 {
+		body["caveat"] = planCaveat
+	}
+	return jsonapi.WithData(body), nil
+}
+
+func (a *drainsAPI) viewShifts(ctx context.Context, from lb.OriginID, shifts []lb.Shift) []shiftView {
+	const maxHistories = 100 // each one reads the whole journal
+	streams := make([]lb.Stream, len(shifts))
+	for i, shift := range shifts {
+		streams[i] = shift.Stream
+	}
+	uses := a.peers.Usage(ctx, "", streams)
+	nameOf := a.names.cached()
+	list := make([]shiftView, len(shifts))
+	for i, shift := range shifts {
+		view := shiftView{Stream: shift.Stream.String(), Display: shift.Stream.Short()}
+		p, _, _ := a.balancer.Lookup(shift.Stream)
+		obstacle := a.views.cannotMove(p, uses[view.Stream])
+		failure := ""
+		if i < maxHistories {
+			failure = a.views.lastFailure(p)
+		}
+		to, progress := moveUnderWay(p, from, nameOf)
+		switch {
+		case p.Found():
+			view.Reason = obstacle
+		case to != "": // the balancer has planned a further move, as if this one were over
+			view.To = to
+			view.Moving = true
+			view.Reason = joinReasons(progress, failure)
+		default:
+			view.To = shift.To
+			view.Reason = cmp.Or(shift.Reason, joinReasons(failure, obstacle))
+		}
+		view.ToName = nameOf(view.To)
+		list[i] = view
+	}
+	return list
+}
+
+// joinReasons joins two reasons, of which each may be empty.
+func joinReasons(first, second string) string { return strings.Trim(first+"; "+second, "; ") }
+
+// moveUnderWay returns where a stream is going from an origin, and how far it is. to is empty without a move.
+func moveUnderWay(p lb.Placement, from lb.OriginID, nameOf func(lb.OriginID) string) (to lb.OriginID, progress string) {
+	if state := p.StateOn(from); state == lb.Leaving || state == lb.Absent { // absent: the move has just ended
+		return p.Origin, "it has reached " + nameOf(p.Origin) + ", and its players are changing over"
+	}
+	for _, c := range p.Copies {
+		if c.State == lb.Joining && c.Replaces == from {
+			return c.Origin, "it goes to " + nameOf(c.Origin) + " at its next key frame"
+		}
+	}
+	return "", ""
+}
+
+// fixedClients returns the clients that cannot follow those of the streams that have an origin to go to.
+func (a *drainsAPI) fixedClients(ctx context.Context, from lb.OriginID, streams []shiftView) (fixed peers.Clients, silent []string) {
+	moves := make(peers.Moves)
+	for _, s := range streams {
+		if next, known := a.balancer.Origin(s.To); known {
+			moves[s.Stream] = unservedBy(next.Origin)
+		}
+	}
+	if len(moves) == 0 {
+		return peers.Clients{Listed: []peers.Client{}}, []string{}
+	}
+	return a.peers.FixedClients(ctx, from, moves, maxListedClients)
+}
+
+// unservedBy lists the protocols of players that an origin lacks.
+func unservedBy(o lb.Origin) (protocols []string) {
+	for _, protocol := range []lb.Protocol{lb.RTMP, lb.HTTP, lb.SRT, lb.RTC} {
+		if len(o.Endpoints.Of(protocol)) == 0 {
+			protocols = append(protocols, protocol.String())
+		}
+	}
+	return protocols
+}

@@ -1,0 +1,97 @@
+package peers
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/session/sessions"
+)
+
+// Client is a session that a drain cuts or has cut, with the reason.
+type Client struct {
+	Session
+
+	Reason string `json:"reason"`
+}
+
+// Clients is a list of them, which may be shorter than its total.
+type Clients struct {
+	Total   int      `json:"total"`
+	Listed  []Client `json:"listed,omitempty"`
+	Pending int      `json:"pending,omitempty"` // see [sessions.Table.Cuts]
+}
+
+func (c *Clients) add(session sessions.Info, reason string, limit int) {
+	c.Total++
+	if len(c.Listed) < limit {
+		c.Listed = append(c.Listed, Client{viewSession(session), reason})
+	}
+}
+
+// Moves names the streams that would move. Each has the protocols that its next origin does not serve.
+type Moves map[string][]string
+
+// FixedClients lists up to limit clients of an origin that cannot follow the moves. Without moves, it
+// looks at all streams. silent names the peers that did not answer or run an older release.
+func (g *Group) FixedClients(ctx context.Context, origin lb.OriginID, moves Moves, limit int) (all Clients, silent []string) {
+	return g.clients(ctx, Question{Kind: fixed, Origin: origin, Moves: moves, Limit: limit})
+}
+
+// CutClients is FixedClients for the clients that have lost an origin within some time.
+func (g *Group) CutClients(ctx context.Context, origin lb.OriginID, within time.Duration, limit int) (all Clients, silent []string) {
+	return g.clients(ctx, Question{Kind: cuts, Origin: origin, Within: within, Limit: limit})
+}
+
+func (g *Group) clients(ctx context.Context, q Question) (all Clients, silent []string) {
+	answers, silent := g.Ask(ctx, q)
+	all.Listed = []Client{}
+	for _, a := range answers {
+		if a.Clients == nil {
+			silent = append(silent, a.Peer)
+			continue
+		}
+		all.Total += a.Clients.Total
+		all.Pending += a.Clients.Pending
+		for _, client := range a.Clients.Listed {
+			client.Peer = a.Peer
+			all.Listed = append(all.Listed, client)
+		}
+	}
+	all.Listed = all.Listed[:min(len(all.Listed), q.limitUpTo(maxClients))]
+	slices.Sort(silent)
+	return all, silent
+}
+
+func ownFixed(table Table, q Question) *Clients {
+	entries := table.All()
+	slices.SortFunc(entries, func(a, b *sessions.Entry) int { return cmp.Compare(a.ID, b.ID) })
+	own := &Clients{}
+	for _, e := range entries {
+		lease, held := e.Lease()
+		if !held || lease.Origin.ID != q.Origin {
+			continue
+		}
+		unserved, moves := q.Moves[e.Request.Stream.String()]
+		protocol := e.Request.Protocol.String()
+		switch {
+		case q.Moves != nil && !moves:
+		case !lease.Movable:
+			own.add(e.Info(), "its connection cannot change origins", q.limitUpTo(maxClients))
+		case !e.Request.Publish && slices.Contains(unserved, protocol): // a publisher gets an origin that serves it
+			own.add(e.Info(), "the next origin does not serve "+protocol, q.limitUpTo(maxClients))
+		}
+	}
+	return own
+}
+
+func ownCuts(table Table, q Question) *Clients {
+	ended, pending := table.Cuts(q.Origin, q.Within)
+	own := &Clients{Pending: pending}
+	for _, cut := range ended {
+		own.add(cut.Info, cut.Reason, q.limitUpTo(maxClients))
+	}
+	return own
+}

@@ -1,0 +1,129 @@
+package sessions
+
+import (
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+)
+
+const (
+	maxCuts = 10_000
+	// departureMemory is how long a change of origins counts as the reason for a session's end. A paused
+	// player may go without media for much longer.
+	departureMemory = time.Minute
+)
+
+// departure is a change of origins of a session that has had media.
+type departure struct {
+	from  lb.OriginID
+	at    time.Time
+	bytes int64 // of the session at that time
+}
+
+// noteDeparture precedes a change of the lease. The caller holds e.mu. A session that tries several
+// origins has still left the one that gave it media.
+func (e *Entry) noteDeparture(next lb.OriginID) {
+	if next == e.lease.Origin.ID || e.Bytes() == 0 || e.isBetweenOrigins() {
+		return
+	}
+	e.left = &departure{from: e.lease.Origin.ID, at: time.Now(), bytes: e.Bytes()}
+}
+
+// isBetweenOrigins reports whether the session has left an origin and has had no media since. The
+// caller holds e.mu.
+func (e *Entry) isBetweenOrigins() bool {
+	return e.left != nil && e.left.bytes == e.Bytes() && time.Since(e.left.at) < departureMemory
+}
+
+// lastSource returns the origin of the session's last media, and whether the session has left it.
+func (e *Entry) lastSource() (origin lb.OriginID, hasLeft bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.isBetweenOrigins() {
+		return e.left.from, true
+	}
+	return e.lease.Origin.ID, false
+}
+
+// polls reports whether the client asks for each piece of media. Its session outlasts it, so a lack of
+// media says nothing about the origin.
+func (e *Entry) polls() bool { return e.Request.Kind == "hls" }
+
+// Cut is a session that ended because it lost its origin. Info.Origin is that origin.
+type Cut struct {
+	Info
+
+	Reason string
+	ended  time.Time
+}
+
+// cutLog keeps the latest cuts, so that a drain can report them.
+type cutLog struct {
+	mu   sync.Mutex
+	cuts []Cut // guarded by mu; oldest first
+}
+
+// NoteEnd records the end of a session if it is a [Cut]. Call it before Remove.
+func (t *Table) NoteEnd(e *Entry, cause error) {
+	from, reason := e.whyCut(cause)
+	if reason == "" {
+		return
+	}
+	cut := Cut{Info: e.Info(), Reason: reason, ended: time.Now()}
+	cut.Origin = from
+	l := &t.cuts
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.cuts = append(l.cuts, cut)
+	l.cuts = l.cuts[max(len(l.cuts)-maxCuts, 0):]
+}
+
+// whyCut returns the origin that the session has lost. reason is empty if it ended for another cause.
+func (e *Entry) whyCut(cause error) (from lb.OriginID, reason string) {
+	from, hasLeft := e.lastSource()
+	next := e.Origin().Name()
+	// SRS refuses a client by closing its connection, so the cause seldom names a refusal.
+	noMedia := "no media at the next origin, " + next + ", which may have refused it"
+	isNormalEnd := cause == nil || errors.Is(cause, io.EOF)
+	switch {
+	case errors.Is(cause, proxy.ErrKicked), errors.Is(cause, proxy.ErrShutdown), errors.Is(cause, proxy.ErrForgotten):
+		return from, ""
+	case errors.Is(cause, proxy.ErrMoved):
+		return from, "it cannot follow its stream to another origin"
+	case errors.Is(cause, proxy.ErrDrained):
+		return from, "the deadline of the drain has passed"
+	case hasLeft && errors.Is(cause, proxy.ErrRefused):
+		return from, "the next origin, " + next + ", refused it"
+	case hasLeft && !isNormalEnd:
+		return from, noMedia + " (" + proxy.ReasonText(cause) + ")"
+	case hasLeft && !e.polls():
+		return from, noMedia
+	case errors.Is(cause, proxy.ErrOriginLost):
+		return from, proxy.ReasonText(cause)
+	default:
+		return from, ""
+	}
+}
+
+// Cuts returns the sessions that have lost an origin within some time, oldest first. pending counts the
+// open sessions that may still be cut, because their last media came from that origin.
+func (t *Table) Cuts(from lb.OriginID, within time.Duration) (cuts []Cut, pending int) {
+	for _, e := range t.All() { // first, so that a session that ends meanwhile is in one of the results
+		source, _ := e.lastSource()
+		if source == from && e.Bytes() > 0 && !e.polls() {
+			pending++
+		}
+	}
+	t.cuts.mu.Lock()
+	defer t.cuts.mu.Unlock()
+	for _, cut := range t.cuts.cuts {
+		if cut.Origin == from && time.Since(cut.ended) <= within {
+			cuts = append(cuts, cut)
+		}
+	}
+	return cuts, pending
+}
