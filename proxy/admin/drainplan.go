@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"srsx/lb"
@@ -15,9 +16,9 @@ import (
 // maxPlan bounds the streams in a drain plan, because planning blocks other decisions.
 const maxPlan = 10000
 
-// planCaveat is what no plan can know.
-const planCaveat = "an origin that checks hooks or tokens checks each client again when it moves; " +
-	"whether it refuses one, such as a player whose token has expired, cannot be known ahead"
+// planCaveat is what no plan can know. It concerns only players, because a refused publisher stays where it is.
+const planCaveat = "an origin that checks hooks or tokens checks each player again when it moves; " +
+	"whether it refuses and cuts one, as for an expired token, cannot be known ahead"
 
 // shiftView is one stream of a drain plan.
 type shiftView struct {
@@ -27,6 +28,8 @@ type shiftView struct {
 	ToName  string      `json:"to_name"`
 	Moving  bool        `json:"moving"` // its move is under way
 	Reason  string      `json:"reason"`
+
+	hasPlayers bool
 }
 
 // plan says where the streams of an origin would go, and which clients would not follow. It changes nothing.
@@ -54,7 +57,7 @@ func (a *drainsAPI) plan(r *http.Request, id lb.OriginID) (object, error) {
 		"origin": id, "origin_name": o.Name(), "total": o.Streams, "takers": takers, "homeless": unplaceable, "streams": streams,
 		"cannot_move": a.viewClients(a.fixedClients(r.Context(), id, streams)),
 	}
-	if len(takers) > 0 {
+	if slices.ContainsFunc(streams, func(s shiftView) bool { return s.To != "" && s.hasPlayers }) {
 		body["caveat"] = planCaveat
 	}
 	return jsonapi.WithData(body), nil
@@ -73,6 +76,11 @@ func (a *drainsAPI) viewShifts(ctx context.Context, from lb.OriginID, shifts []l
 		view := shiftView{Stream: shift.Stream.String(), Display: shift.Stream.Short()}
 		p, _, _ := a.balancer.Lookup(shift.Stream)
 		obstacle := a.views.cannotMove(p, uses[view.Stream])
+		players := uses[view.Stream].Sessions
+		if p.Publishing {
+			players--
+		}
+		view.hasPlayers = players > 0
 		failure := ""
 		if i < maxHistories {
 			failure = a.views.lastFailure(p)

@@ -73,7 +73,7 @@ func (n *originNames) remember() {
 	}
 }
 
-// cached returns the method of with a cache, for the rows of one response.
+// cached returns a function that looks up each name once, for the rows of one response.
 func (n *originNames) cached() func(lb.OriginID) string {
 	names := make(map[lb.OriginID]string)
 	return func(id lb.OriginID) string {

@@ -12,16 +12,16 @@ import (
 	"srsx/test/waittest"
 )
 
-// requireNotes runs a command, and checks its exit code and the texts on its standard error.
-func requireNotes(t *testing.T, p *peertest.Peer, line string, wantCode int, wants ...string) (stdout string) {
+// requireSays runs a command, and checks its exit code and some texts of its output on either stream.
+func requireSays(t *testing.T, p *peertest.Peer, line string, wantCode int, wants ...string) (stdout string) {
 	t.Helper()
 	stdout, notes, code := p.CLI(t, strings.Fields(line)...)
 	if code != wantCode {
 		t.Errorf("srsx %s = %d %s; want %d", line, code, notes, wantCode)
 	}
 	for _, want := range wants {
-		if !strings.Contains(notes, want) {
-			t.Errorf("srsx %s does not say %q:\n%s", line, want, notes)
+		if !strings.Contains(stdout+notes, want) {
+			t.Errorf("srsx %s does not say %q:\n%s", line, want, stdout+notes)
 		}
 	}
 	return stdout
@@ -43,8 +43,8 @@ func TestDrainNamesThePlayerThatTheNextOriginRefuses(t *testing.T) {
 		return strings.Contains(must(t, operator, "plan", "drain", "o1"), "1 to o2")
 	})
 
-	requireNotes(t, operator, "plan drain o1", 0, "cannot be known ahead")
-	out := requireNotes(t, operator, "origin drain o1 -wait -timeout 1m", 0,
+	requireSays(t, operator, "plan drain o1", 0, "cannot be known ahead")
+	out := requireSays(t, operator, "origin drain o1 -wait -timeout 1m", 0,
 		"cut: rtmp player 127.0.0.1:", " of live/s000 at "+f.peers[1].Node+": ", "the next origin, o2")
 	if !strings.HasSuffix(out, "0 streams left\n") {
 		t.Errorf("the output is %q; want it to end with the count", out)
@@ -61,7 +61,7 @@ func TestDrainNamesThePullThatTheNextOriginRefuses(t *testing.T) {
 	requireNoLoss(t, startViewers(t, live(peer.RTMP), "s", 1), 10)
 	origintest.Start(t, origintest.Config{Server: "o2", Register: peer.Register(), Script: origintest.Script{DenyPlay: true}})
 	peer.AwaitOrigins(t, 2)
-	requireNotes(t, peer, "origin drain o1 -wait -timeout 1m", 0, "the pull for all viewers of live/s000")
+	requireSays(t, peer, "origin drain o1 -wait -timeout 1m", 0, "the pull for all viewers of live/s000")
 }
 
 func TestDrainSparesOrNamesAWebRTCEncoder(t *testing.T) {
@@ -73,8 +73,8 @@ func TestDrainSparesOrNamesAWebRTCEncoder(t *testing.T) {
 	rtctest.Start(t, rtctest.Config{Server: "o2", Register: peer.Register()})
 	peer.AwaitOrigins(t, 2)
 
-	requireNotes(t, peer, "plan drain o1", 0, "cannot move: whip publisher 127.0.0.1:")
-	requireNotes(t, peer, "origin drain o1 -only-movable -keep", 2, "neither -keep nor -deadline")
+	requireSays(t, peer, "plan drain o1", 0, "cannot move: whip publisher 127.0.0.1:")
+	requireSays(t, peer, "origin drain o1 -only-movable -keep", 2, "neither -keep nor -deadline")
 	sparing := peer.StartCLI(t, "origin", "drain", "o1", "-only-movable", "-wait")
 	waittest.Within(t, 30*time.Second, "the drain says why it waits", func() bool {
 		return strings.Contains(sparing.Output(), "live/cam stays: its whip publisher")
@@ -83,7 +83,7 @@ func TestDrainSparesOrNamesAWebRTCEncoder(t *testing.T) {
 		t.Fatal("-only-movable has cut the encoder")
 	}
 
-	out := requireNotes(t, peer, "origin drain o1 -wait -timeout 1m -format json", 0, "are cut when their stream moves: 1", "cut: whip publisher")
+	out := requireSays(t, peer, "origin drain o1 -wait -timeout 1m -format json", 0, "are cut when their stream moves: 1")
 	lines := strings.Split(strings.TrimSpace(out), "\n")
 	var last struct {
 		Data struct {

@@ -1,5 +1,7 @@
 package operator
 
+import "fmt"
+
 // clientList is the API's list of the clients that a drain would cut, or has cut.
 type clientList struct {
 	Total   int      `json:"total"`
@@ -8,19 +10,20 @@ type clientList struct {
 	Silent  []string `json:"silent"`
 }
 
-// noteClients prints one line for each of the first clients, after a label.
-func (c call) noteClients(label string, list clientList) {
+// lines describes the first clients, each after a label, and what the list lacks.
+func (l *clientList) lines(label string) (lines []string) {
 	const maxLines = 20
-	shown := list.Clients[:min(len(list.Clients), maxLines)]
+	shown := l.Clients[:min(len(l.Clients), maxLines)]
 	for _, client := range shown {
-		c.note("%s: %s: %s", label, describeClient(client), client.text("reason"))
+		lines = append(lines, label+": "+describeClient(client)+": "+client.text("reason"))
 	}
-	if more := list.Total - len(shown); more > 0 {
-		c.note("%s: %d more; see -format json", label, more)
+	if more := l.Total - len(shown); more > 0 {
+		lines = append(lines, fmt.Sprintf("%s: %d more; see -format json", label, more))
 	}
-	for _, peer := range list.Silent {
-		c.note("the clients of %s are not known: it did not answer, or runs an older release", peer)
+	for _, peer := range l.Silent {
+		lines = append(lines, "the clients of "+peer+" are not known: it did not answer, or runs an older release")
 	}
+	return lines
 }
 
 func describeClient(client row) string {

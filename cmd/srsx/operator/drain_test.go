@@ -2,6 +2,7 @@ package operator_test
 
 import (
 	"encoding/json"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -74,6 +75,26 @@ func TestDrainWithKeepOrADeadlineDoesNotWaitForFoundStreams(t *testing.T) {
 	expect(t, p, "origin drain o1 -keep -wait -timeout 1m", 0, "0 streams left")
 	expect(t, p, "origin inspect o1", 0, `"moving": false`)
 	expect(t, p, "origin drain o1 -deadline 1ms -wait -timeout 1m", 0, "0 streams left")
+}
+
+func TestDrainThatIsInterruptedStillNamesTheClientsThatWereCut(t *testing.T) {
+	t.Parallel()
+	p := agenttest.Start(t, agenttest.Options{})
+	first := p.StartOrigin(t, origintest.Config{Server: "o1", ListStreams: true})
+	p.Publish(t, "cam")
+	agenttest.RequireFrames(t, p.Play(t, "cam"), "cam")
+	publishAt(t, first, "own") // it never leaves
+	p.StartOrigin(t, origintest.Config{Server: "o2", Script: origintest.Script{DenyPlay: true}})
+	waiting := p.RunBackground("origin", "drain", "o1", "-wait")
+	waittest.Within(t, time.Minute, "the player is cut", func() bool {
+		var cut struct{ Total int }
+		p.Get(t, "/api/v1/origins/o1/cuts", &cut)
+		return cut.Total == 1
+	})
+	waiting.Signals <- os.Interrupt
+	if code := <-waiting.Done; code != 1 || !waiting.Printed("cut: rtmp player")() {
+		t.Errorf("exit %d, %q; want 1 and the player", code, waiting.Stdout)
+	}
 }
 
 func TestReadyWaitsForTheNewRun(t *testing.T) {

@@ -107,22 +107,21 @@ const settleTime = 5 * time.Second
 
 // printFinished names the clients that were cut. The count of streams stays the last line.
 func (p *drainProgress) printFinished(ctx context.Context) {
-	cut := p.awaitCuts(ctx)
-	p.noteCuts(cut)
-	if cut != nil && cut.Pending > 0 {
-		p.note("without media from another origin so far: %s", plural(cut.Pending, "client"))
-	}
 	p.left = 0
+	cut := p.awaitCuts(ctx)
+	p.printCuts(cut)
 	p.print(cut)
 }
 
-// printUnfinished names the clients that were cut before -wait failed.
+// printUnfinished names the clients that were cut before -wait failed or was interrupted.
 func (p *drainProgress) printUnfinished(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
+	defer cancel()
 	cut, err := p.fetchCuts(ctx)
 	if err != nil || cut.Total == 0 {
 		return // the caller reports the first error
 	}
-	p.noteCuts(cut)
+	p.printCuts(cut)
 	if p.wantsJSON() && p.left >= 0 {
 		p.print(cut)
 	}
@@ -161,8 +160,15 @@ func (p *drainProgress) fetchCuts(ctx context.Context) (*clientList, error) {
 // requestTime allows for the way of a request to the farthest peer, which counts back from its arrival.
 const requestTime = 500 * time.Millisecond
 
-func (p *drainProgress) noteCuts(cut *clientList) {
-	if cut != nil {
-		p.noteClients("cut", *cut)
+// printCuts prints the text form. In JSON the cuts are part of the last line.
+func (p *drainProgress) printCuts(cut *clientList) {
+	if cut == nil || p.wantsJSON() {
+		return
+	}
+	for _, line := range cut.lines("cut") {
+		_ = p.printLine(line)
+	}
+	if cut.Pending > 0 && p.left == 0 {
+		_ = p.printLine("without media from another origin so far: " + plural(cut.Pending, "client"))
 	}
 }

@@ -152,7 +152,9 @@ func planDrain(ctx context.Context, c call) error {
 	if len(plan.Streams) > 0 {
 		c.printTable(layout{[]string{"stream", "to", "reason"}, []column{streamName(), names.column("to"), field("reason")}}, plan.Streams)
 	}
-	c.noteClients("cannot move", plan.Fixed)
+	for _, line := range plan.Fixed.lines("cannot move") {
+		c.note("%s", line)
+	}
 	if plan.Caveat != "" {
 		c.note("note: %s", plan.Caveat)
 	}

@@ -143,8 +143,8 @@ func (a *API) edgeEntries(r *http.Request, name string) []object {
 	}
 	upstream, _ := a.originEntries(r, name, allEntries) // only for what the edge does not parse
 	own := indexBy(streams, "url")
-	for url, from := range indexBy(upstream, "url") {
-		if stream := own[url]; stream != nil {
+	for streamURL, from := range indexBy(upstream, "url") {
+		if stream := own[streamURL]; stream != nil {
 			copyFields(stream, from, "video", "audio", "frames", "origin")
 		}
 	}
@@ -190,15 +190,15 @@ func (a *API) replacePulls(clients []object) []object {
 	}
 	ages := make(map[string][]float64)
 	for _, pull := range a.local.list(isPull) {
-		url := proxy.StreamURL(pull.Request.Stream)
-		ages[url] = append(ages[url], time.Since(pull.Started).Seconds())
+		streamURL := proxy.StreamURL(pull.Request.Stream)
+		ages[streamURL] = append(ages[streamURL], time.Since(pull.Started).Seconds())
 	}
 	return append(slices.DeleteFunc(clients, func(client object) bool {
-		url := fmt.Sprint(client["url"])
+		streamURL := fmt.Sprint(client["url"])
 		alive, _ := client["alive"].(float64)
-		at := slices.IndexFunc(ages[url], func(age float64) bool { return client["publish"] == false && math.Abs(age-alive) < tolerance })
+		at := slices.IndexFunc(ages[streamURL], func(age float64) bool { return client["publish"] == false && math.Abs(age-alive) < tolerance })
 		if at >= 0 {
-			ages[url] = slices.Delete(ages[url], at, at+1)
+			ages[streamURL] = slices.Delete(ages[streamURL], at, at+1)
 		}
 		return at >= 0
 	}), viewers...)

@@ -33,7 +33,10 @@ func NewSenders(registrar *Registrar, finder *discovery.Finder) *Senders {
 // for origins at its own address.
 func (s *Senders) SpeaksFor(ctx context.Context, from Caller, id lb.OriginID) bool {
 	o, ok := s.registrar.balancer.Origin(id)
-	return ok && (from.HasToken || s.isCaller(ctx, from, o.Origin))
+	if !ok {
+		return false
+	}
+	return from.HasToken || s.isCaller(ctx, from, o.Origin)
 }
 
 // WithServerID returns the origin with one of SRS's server ids. A static origin has another id, so it

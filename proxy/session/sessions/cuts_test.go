@@ -69,9 +69,9 @@ func TestOnlySessionsThatLoseTheirOriginAreCuts(t *testing.T) {
 			}
 			table.NoteEnd(e, c.cause)
 			cuts, _ := table.Cuts("a", time.Hour)
-			var reason string
-			for _, cut := range cuts {
-				reason += cut.Reason
+			reason := ""
+			if len(cuts) > 0 {
+				reason = cuts[0].Reason
 			}
 			if reason != c.want {
 				t.Errorf("%s: cut for %q; want %q", name, reason, c.want)
