@@ -27,7 +27,7 @@ func (a *agent) newAdmin() *admin.Server {
 		States:  func() map[string]string { return map[string]string{} },
 	}
 	if g := a.group; g != nil {
-		cfg.AskPeers = a.asker(topicSessions, sessionMemory).each
+		cfg.AskPeers = a.asker(topicAdmin, sessionMemory).each
 		cfg.Leader = g.leader
 		cfg.States = g.states
 		cfg.Shared = stateAPI{g}

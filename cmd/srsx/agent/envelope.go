@@ -10,10 +10,10 @@ import (
 type topic string
 
 const (
-	topicSessions topic = "sessions"
-	topicAccess   topic = "access"
-	topicHLS      topic = "hls"
-	topicWebRTC   topic = "webrtc"
+	topicAdmin  topic = "admin"
+	topicAccess topic = "access"
+	topicHLS    topic = "hls"
+	topicWebRTC topic = "webrtc"
 )
 
 // envelope is the part that all questions between peers share. Each question is a JSON object, and the
@@ -58,7 +58,7 @@ func (handlers peerHandlers) answer(question []byte) []byte {
 }
 
 func (a *agent) setPeerHandlers() {
-	handlers := peerHandlers{{topicSessions, a.admin.Peers().Answer}, {topicAccess, a.guard.Answer}}
+	handlers := peerHandlers{{topicAdmin, a.admin.Peers().Answer}, {topicAccess, a.guard.Answer}}
 	if a.http != nil {
 		handlers = append(handlers, peerHandler{topicHLS, a.http.HLS.Playlists().Answer})
 	}

@@ -7,12 +7,12 @@ import (
 
 func TestQuestionReachesOnlyTheServerOfItsTopic(t *testing.T) {
 	handlers := peerHandlers{
-		{topicSessions, func([]byte) []byte { return nil }},
+		{topicAdmin, func([]byte) []byte { return nil }},
 		{topicHLS, func([]byte) []byte { return []byte("hls") }},
 		{topicWebRTC, func([]byte) []byte { return []byte("webrtc") }},
 	}
 	question := []byte(`{"find":"x"}`)
-	for to, want := range map[topic]string{topicWebRTC: "webrtc", topicHLS: "hls", topicSessions: "", "newer": ""} {
+	for to, want := range map[topic]string{topicWebRTC: "webrtc", topicHLS: "hls", topicAdmin: "", "newer": ""} {
 		if got := string(handlers.answer(to.seal(question))); got != want {
 			t.Errorf("a question for %s was answered by %q; want %q", to, got, want)
 		}
