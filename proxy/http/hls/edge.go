@@ -13,6 +13,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/http/hls/cache"
+	"srsx/proxy/media/m3u8"
 	"srsx/proxy/transport/http1"
 )
 
@@ -89,9 +90,9 @@ func (r *request) lookUp() lookup {
 	at := r.reload
 	found := r.latestPlaylist(at)
 	switch {
-	case found.err != nil, !found.media.mustWait(at):
+	case found.err != nil, !mustWait(found.media, at):
 		return found
-	case found.media.isTooFarAhead(at):
+	case isTooFarAhead(found.media, at):
 		return lookup{item: found.item, err: errTooFarAhead}
 	}
 	found.item.Release()
@@ -104,11 +105,11 @@ func (r *request) lookUp() lookup {
 
 // latestPlaylist returns a fresh playlist. For a blocking reload a recent one is enough: if it
 // has the position already, the viewer lags and will reload at once.
-func (r *request) latestPlaylist(at *position) lookup {
+func (r *request) latestPlaylist(at *m3u8.Position) lookup {
 	if at != nil {
 		if item, ok := r.server.cache.Find(r.resource.key); ok {
 			e, _ := item.Wait(r.Context()) // it is complete
-			if e.isRecent() && !e.media.isTooFarAhead(at) {
+			if e.isRecent() && !isTooFarAhead(e.media, at) {
 				return lookup{entry: e, item: item, hit: true}
 			}
 			item.Release()
@@ -184,7 +185,7 @@ func (r *request) bypassCache(w *http1.Writer) error {
 }
 
 func (r *request) sendPlaylist(w *http1.Writer, found lookup) error {
-	r.server.viewers.setTarget(r.session, found.media.target)
+	r.server.viewers.setTarget(r.session, found.media.Target)
 	if found.templates != nil {
 		return r.sendPersonal(w, found)
 	}
@@ -223,7 +224,7 @@ func (r *request) sendPersonal(w *http1.Writer, found lookup) error {
 	for _, t := range found.templates {
 		with = new(*t.with).after(with)
 		with.viewer.query = r.URL.RawQuery
-		if found.media.target == 0 {
+		if found.media.Target == 0 {
 			with.viewerQuery = r.resource.viewerQuery
 		}
 		in.Reset(io.LimitReader(body, t.size))

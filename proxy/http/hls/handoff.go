@@ -87,7 +87,7 @@ func (s *Server) startHandoff(of source, from lb.Origin) {
 		if before == nil {
 			return
 		}
-		h.extend(ctx, before.text)
+		h.extend(ctx, []byte(before.text[:len(before.text)-len(before.Trailer)]))
 		saving.Go(func() { h.saveRecent(ctx, before) })
 		h.finish(ctx, before)
 	}()
@@ -95,33 +95,34 @@ func (s *Server) startHandoff(of source, from lb.Origin) {
 
 func (h *handoff) saveRecent(ctx context.Context, l *listing) {
 	defer panics.Recover(nil)
-	for _, s := range slices.Backward(l.segments[max(len(l.segments)-segmentsBehind, 0):]) {
+	for _, s := range slices.Backward(l.Segments[max(len(l.Segments)-segmentsBehind, 0):]) {
 		// The other half is for last segments, which no player has fetched yet.
-		h.server.saved.put(h.download(ctx, s.uri, maxSaved/2))
+		h.server.saved.put(h.download(ctx, s.URI, maxSaved/2))
 	}
 }
 
 // finish lists the part of the next segment that the next origin lacks.
 func (h *handoff) finish(ctx context.Context, before *listing) {
 	after := before
-	for !after.next.after(before.next) {
+	for !after.Next.After(before.Next) {
 		time.Sleep(handoffPoll)
 		after = h.list(ctx)
-		if after == nil || time.Since(h.began) > 2*before.target {
+		if after == nil || time.Since(h.began) > 2*before.Target {
 			return
 		}
 	}
-	added := after.segments[min(max(before.next.segment-after.first, 0), len(after.segments)-1):]
+	added := after.Segments[min(max(before.Next.Segment-after.First, 0), len(after.Segments)-1):]
 	last := added[0]
 	needed := handoffPoll/2 - time.Since(h.began)
 	for _, s := range added {
-		needed += s.duration
+		needed += s.Duration()
 	}
-	file := h.download(ctx, last.uri, maxSaved)
-	file.body, last.duration = cutNear(file.body, last.duration, needed)
+	file := h.download(ctx, last.URI, maxSaved)
+	body, duration := cutNear(file.body, last.Duration(), needed)
+	file.body = body
 	h.server.saved.put(file)
-	if last.duration > 0 {
-		h.extend(ctx, after.endWith(last))
+	if duration > 0 {
+		h.extend(ctx, after.endWith(last.Sequence, duration))
 	}
 }
 
@@ -164,7 +165,7 @@ func (h *handoff) list(ctx context.Context) *listing {
 	if err != nil {
 		return nil
 	}
-	return parseListing(text)
+	return parseListing(string(text))
 }
 
 // download fetches a segment if all viewers may have it and it fits within limit. Otherwise the

@@ -1,59 +1,41 @@
 package hls
 
 import (
-	"bytes"
-	"fmt"
-	"strings"
 	"time"
 
+	"srsx/proxy/media/m3u8"
 	"srsx/proxy/media/splice"
 )
 
-// listing is a media playlist that a [handoff] can shorten.
+// listing is a media playlist that a [handoff] can shorten. It has at least one segment.
 type listing struct {
-	mediaInfo
+	m3u8.Media
 
-	text     []byte          // up to the last URI
-	segments []listedSegment // at least one
-}
-
-type listedSegment struct {
-	uri                   string
-	duration              time.Duration
-	tagStart, tagEnd, end int // offsets of its EXTINF line, and after its URI
+	text string
 }
 
 // parseListing returns nil for a playlist with no segment or too many, and for one with byte ranges
 // or parts. Players of parts have nearly all of the open segment.
-func parseListing(text []byte) *listing {
-	const maxSegments = 100_000 // a day of one-second segments fits
-	l := &listing{mediaInfo: parseMedia(text)}
-	var s listedSegment
-	for raw := range bytes.Lines(text) {
-		s.end += len(raw)
-		line := strings.TrimSpace(string(raw))
-		switch tag, value, _ := strings.Cut(line, ":"); {
-		case tag == "#EXT-X-PART", tag == "#EXT-X-BYTERANGE", len(l.segments) > maxSegments:
-			return nil
-		case tag == "#EXTINF":
-			s.duration = parseDecimal(value)
-			s.tagStart = s.end - len(raw)
-			s.tagEnd = s.end
-		case line != "" && line[0] != '#':
-			s.uri = line
-			l.segments = append(l.segments, s)
-			l.text = text[:s.end]
-		}
-	}
-	if l.target == 0 || l.segments == nil {
+func parseListing(text string) *listing {
+	m := m3u8.Parse(text)
+	if m.Target == 0 || len(m.Segments) == 0 || m.HasParts || m.HasRanges {
 		return nil
 	}
-	return l
+	return &listing{Media: m, text: text}
 }
 
-// endWith returns the playlist up to a segment, whose duration may have changed.
-func (l *listing) endWith(s listedSegment) []byte {
-	return fmt.Appendf(nil, "%s#EXTINF:%.3f,\n%s", l.text[:s.tagStart], s.duration.Seconds(), l.text[s.tagEnd:s.end])
+// endWith returns the playlist up to a segment, which gets a duration.
+func (l *listing) endWith(sequence int, duration time.Duration) []byte {
+	i := sequence - l.Segments[0].Sequence
+	start := 0
+	if i > 0 {
+		start = l.Segments[i-1].End
+	}
+	last := l.Segments[i]
+	if duration != last.Duration() {
+		last.SetDuration(duration)
+	}
+	return []byte(l.text[:start] + last.Tags + last.URI + "\n")
 }
 
 // cutNear returns the start of a segment, up to the key frame that is nearest to a time. Unless it

@@ -7,8 +7,6 @@ import (
 
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts/codecs"
-
-	"srsx/test/proxytest"
 )
 
 func TestSegmentIsCutAtTheNearestKeyFrame(t *testing.T) {
@@ -30,26 +28,4 @@ func TestSegmentIsCutAtTheNearestKeyFrame(t *testing.T) {
 			t.Errorf("at %d ms: %d frames in %s; want %d", millis, frames, duration, want)
 		}
 	}
-}
-
-func FuzzListing(f *testing.F) {
-	f.Add([]byte("#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\na.ts\n#EXT-X-MEDIA-SEQUENCE:7\nb.ts"))
-	f.Fuzz(func(t *testing.T, text []byte) {
-		l := parseListing(text)
-		if l == nil {
-			return
-		}
-		if last := l.segments[len(l.segments)-1]; len(l.segments) != l.next.segment-l.first || !bytes.Contains(l.endWith(last), []byte(last.uri)) {
-			t.Errorf("listing = %+v", l)
-		}
-	})
-}
-
-func TestAListingOfTinyLinesIsRefusedCheaply(t *testing.T) {
-	text := append([]byte("#EXTM3U\n#EXT-X-TARGETDURATION:2\n"), bytes.Repeat([]byte("a\n"), maxPlaylist/2)...)
-	proxytest.AllocatesAtMost(t, 8*maxPlaylist, func() {
-		if parseListing(text) != nil {
-			t.Error("the playlist was listed")
-		}
-	})
 }

@@ -72,8 +72,8 @@ func (s *Server) renumberQuery(r continuity.Request, via *session, query string)
 	}
 	params, _ := url.ParseQuery(query) // other parameters may be malformed
 	query = without(query, directivePrefix)
-	if at := reloadPosition(params); known && at != nil && at.segment >= offset {
-		at.segment -= offset
+	if at := reloadPosition(params); known && at != nil && at.Segment >= offset {
+		at.Segment -= offset
 		return withReload(query, at)
 	}
 	return query

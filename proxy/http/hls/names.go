@@ -1,10 +1,8 @@
 package hls
 
 import (
-	"bytes"
 	"path"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -65,9 +63,9 @@ func seriesOf(file string) series {
 func (s series) scope() string { return s.stem + "/" + s.ext + "/" + strconv.FormatBool(s.numbered) }
 
 // contains is a cheaper form of s == seriesOf(file).
-func (s series) contains(file []byte) bool {
-	rest, hasStem := bytes.CutPrefix(file, []byte(s.stem))
-	number, hasExt := bytes.CutSuffix(rest, []byte(s.ext))
-	return hasStem && hasExt && s.numbered == (len(number) > 0) &&
-		!slices.ContainsFunc(number, func(c byte) bool { return c < '0' || c > '9' })
+func (s series) contains(file string) bool {
+	rest, hasStem := strings.CutPrefix(file, s.stem)
+	number, hasExt := strings.CutSuffix(rest, s.ext)
+	isNumber := !strings.ContainsFunc(number, func(c rune) bool { return c < '0' || c > '9' })
+	return hasStem && hasExt && isNumber && s.numbered == (number != "")
 }

@@ -15,6 +15,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/media/m3u8"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/http1"
 )
@@ -151,7 +152,7 @@ func (p *playlistProxy) relayBody(w *http1.Writer, response *http1.Response) err
 	defer p.server.readers.Put(in)
 	in.Reset(body)
 	w.Header = response.AppendHeader(w.Header)
-	if start, _ := in.Peek(len(byteOrderMark + magic)); !isM3U(start) { // such as a DASH manifest
+	if start, _ := in.Peek(m3u8.MagicSize); !m3u8.IsPlaylist(start) { // such as a DASH manifest
 		w.Length = response.Length
 		return w.Copy(in)
 	}
@@ -211,7 +212,7 @@ func (p *playlistProxy) write(w *http1.Writer, text []byte) error {
 	if p.tracked.Context != "" && !p.retried && contextQuery(text, p.URL.Path) != "" {
 		return errNewContext // a player rejects a master in place of a media playlist
 	}
-	if !isMaster(text) {
+	if !m3u8.IsMaster(text) {
 		p.session.sources.add(p.tracked, p.out)
 	}
 	if sections := p.server.playlists.Continue(p.Context(), p.tracked, p.origin.ID, p.fingerprint, text); sections != nil {

@@ -20,6 +20,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/http/hls/cache"
 	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/media/m3u8"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/http1"
 )
@@ -52,7 +53,7 @@ type entry struct {
 	templates   []template   // if set, the body or location is rewritten for each viewer
 
 	// Playlists only.
-	media      mediaInfo
+	media      m3u8.Summary
 	run        string // see hint
 	query      string // that upstream answered
 	fullSize   int64  // bytes of the full playlist; a delta update may follow in the body

@@ -12,6 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/media/m3u8"
 	"srsx/proxy/transport/http1"
 )
 
@@ -19,8 +20,8 @@ import (
 type playlistPull struct {
 	resource // a copy, whose queries may change
 
-	previous *entry    // the version before; zero if there is none
-	reload   *position // nil: fetch the latest version
+	previous *entry         // the version before; zero if there is none
+	reload   *m3u8.Position // nil: fetch the latest version
 	tracked  continuity.Request
 
 	// Results.
@@ -30,7 +31,7 @@ type playlistPull struct {
 }
 
 // fillPlaylist fetches the latest playlist, or the first one that has the position of reload.
-func (r *resource) fillPlaylist(ctx context.Context, item *cacheItem, previous *entry, reload *position) error {
+func (r *resource) fillPlaylist(ctx context.Context, item *cacheItem, previous *entry, reload *m3u8.Position) error {
 	p := playlistPull{resource: *r, previous: cmp.Or(previous, &entry{}), reload: reload}
 	if p.previous.status == http.StatusOK { // keep the token and the context that work
 		p.query = previous.query
@@ -87,7 +88,7 @@ func (p *playlistPull) run(ctx context.Context) error {
 		return nil
 	}
 	pull.sources.add(p.tracked, p.originRequest(pull, p.query))
-	s.pulls.setTarget(pull, parseMedia(text).target)
+	s.pulls.setTarget(pull, m3u8.Parse(string(text)).Target)
 	p.sections = s.playlists.Continue(ctx, p.tracked, origin.ID, fingerprint, text)
 	if p.sections == nil {
 		p.sections = []continuity.Section{{Text: text, Origin: fingerprint}}
@@ -139,11 +140,12 @@ func (p *playlistPull) store(item *cacheItem) (err error) {
 	last := p.sections[len(p.sections)-1]
 	e.status = http.StatusOK
 	e.query = p.query
-	e.media = parseMedia(text)
+	media := m3u8.Parse(string(text))
+	e.media = media.Summary
 	e.run = runOf(p.previous, e.media)
-	e.preloadKey = p.preloadKey(last)
+	e.preloadKey = p.preloadKey(media.NextPart, last.Run)
 	e.header.Del("Content-Md5", "Digest", "Etag", "Last-Modified")
-	e.header.Add("Cache-Control", maxAge(e.media.ttl()))
+	e.header.Add("Cache-Control", maxAge(playlistTTL(e.media)))
 	text, err = p.addHints(text)
 	if err != nil {
 		return err
@@ -151,12 +153,15 @@ func (p *playlistPull) store(item *cacheItem) (err error) {
 	e.fullSize = int64(len(text))
 	if e.templates == nil {
 		compressed := compressLong(text)
-		text = append(append(text, e.media.delta(text)...), compressed...)
+		if media.SkipUntil > 0 {
+			text = append(text, m3u8.Delta(string(text))...)
+		}
+		text = append(text, compressed...)
 		e.gzipSize = int64(len(compressed))
 	}
 
 	defer item.Rename(p.key) // the result of a blocking reload is the latest version for all
-	err = item.Begin(e, int64(len(text)), e.media.ttl())
+	err = item.Begin(e, int64(len(text)), playlistTTL(e.media))
 	if err == nil {
 		_, err = item.Write(text)
 	}
@@ -166,17 +171,17 @@ func (p *playlistPull) store(item *cacheItem) (err error) {
 // addHints rewrites the text of all sections. If the result depends on the viewer, it sets the entry's
 // templates instead.
 func (p *playlistPull) addHints(text []byte) (hinted []byte, err error) {
-	if !isM3U(text) {
+	if !m3u8.IsPlaylist(text) {
 		return text, nil
 	}
 	var with *rewriter
-	isPersonal := isMaster(text) || needsURL(text)
+	isPersonal := m3u8.IsMaster(text) || needsURL(text)
 	for _, section := range p.sections {
 		with = p.newRewriter(section, p.origin.Endpoints.HTTP, p.entry.run).after(with)
 		if isPersonal {
 			hinted = text
 			p.entry.templates = append(p.entry.templates, template{with, int64(len(section.Text))})
-		} else if hinted, err = with.appendAll(hinted, section.Text); err != nil {
+		} else if hinted, err = with.appendAll(hinted, string(section.Text)); err != nil {
 			return nil, err
 		}
 	}
@@ -196,16 +201,12 @@ func compressLong(text []byte) []byte {
 }
 
 // preloadKey returns the cache key of the part that the playlist announces, or "".
-func (p *playlistPull) preloadKey(last continuity.Section) string {
-	_, tag, ok := bytes.Cut(last.Text, []byte("\n#EXT-X-PRELOAD-HINT:TYPE=PART,"))
-	tag, _, _ = bytes.Cut(tag, []byte("\n"))
-	_, uri, _ := bytes.Cut(tag, []byte(`URI="`))
-	uri, _, _ = bytes.Cut(uri, []byte(`"`))
-	u, err := p.file.Parse(string(uri))
-	if !ok || err != nil || p.entry.media.target == 0 {
+func (p *playlistPull) preloadKey(uri string, run int) string {
+	u, err := p.file.Parse(uri)
+	if uri == "" || err != nil || p.entry.media.Target == 0 {
 		return ""
 	}
-	return p.cacheKey(p.entry.run, u, withRun(u.RawQuery, last.Run))
+	return p.cacheKey(p.entry.run, u, withRun(u.RawQuery, run))
 }
 
 // permanentRun is the run of the names in a master playlist.
@@ -213,17 +214,18 @@ const permanentRun = "0"
 
 // runOf names the run of a playlist. A restarted stream reuses its names for other media. So a
 // new run starts when the sequence goes back, or could have done so unseen.
-func runOf(previous *entry, now mediaInfo) string {
-	switch last := previous.media; {
-	case now.target == 0:
+func runOf(previous *entry, now m3u8.Summary) string {
+	last := previous.media
+	isSameRecording := last.Ended && last == now
+	wentBack := now.First < last.First || last.Next.After(now.Next)
+	switch {
+	case now.Target == 0:
 		return permanentRun
-	case last.ended && last == now: // a recording
-		return previous.run
-	case last.target > 0 && previous.isRecent() && now.first >= last.first && !last.next.after(now.next):
+	case isSameRecording, last.Target > 0 && previous.isRecent() && !wentBack:
 		return previous.run
 	default:
 		return strconv.FormatInt(time.Now().UnixMilli(), 36)
 	}
 }
 
-func (e *entry) isRecent() bool { return time.Since(e.created) < 3*e.media.target }
+func (e *entry) isRecent() bool { return time.Since(e.created) < 3*e.media.Target }

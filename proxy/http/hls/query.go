@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"srsx/proxy"
+	"srsx/proxy/media/m3u8"
 )
 
 // Query parameters.
@@ -66,26 +67,26 @@ func withRun(query string, run int) string {
 }
 
 // reloadPosition returns the position that a blocking reload waits for, or nil.
-func reloadPosition(params url.Values) *position {
+func reloadPosition(params url.Values) *m3u8.Position {
 	segment, err := strconv.ParseUint(params.Get(paramSegment), 10, 31)
 	if err != nil {
 		return nil
 	}
 	part, err := strconv.ParseUint(params.Get(paramPart), 10, 16)
 	if err != nil {
-		return &position{segment: int(segment), part: wholeSegment}
+		return &m3u8.Position{Segment: int(segment), Part: m3u8.WholeSegment}
 	}
-	return &position{segment: int(segment), part: int(part)}
+	return &m3u8.Position{Segment: int(segment), Part: int(part)}
 }
 
 // withReload adds the directives of a blocking reload, unless at is nil.
-func withReload(query string, at *position) string {
+func withReload(query string, at *m3u8.Position) string {
 	if at == nil {
 		return query
 	}
-	query = joinQuery(query, paramSegment+"="+strconv.Itoa(at.segment))
-	if at.part != wholeSegment {
-		query = joinQuery(query, paramPart+"="+strconv.Itoa(at.part))
+	query = joinQuery(query, paramSegment+"="+strconv.Itoa(at.Segment))
+	if at.Part != m3u8.WholeSegment {
+		query = joinQuery(query, paramPart+"="+strconv.Itoa(at.Part))
 	}
 	return query
 }

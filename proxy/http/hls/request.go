@@ -8,6 +8,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/media/m3u8"
 	"srsx/proxy/transport/http1"
 )
 
@@ -20,7 +21,7 @@ type request struct {
 	server *Server
 	key    HintKey
 	params url.Values
-	reload *position // of a blocking reload, else nil
+	reload *m3u8.Position // of a blocking reload, else nil
 
 	// Set by identify.
 	isPlaylist bool

@@ -29,7 +29,7 @@ func (r *request) Reuse(target []byte) bool {
 // takeNextInSeries accepts a target that differs only in the digits of the segment's number.
 func (r *request) takeNextInSeries(target []byte) bool {
 	size := len(r.URL.Path)
-	if len(target) != len(r.RequestURI) || !r.series.contains(target[:size]) || string(target[size:]) != r.RequestURI[size:] {
+	if len(target) != len(r.RequestURI) || !r.series.contains(string(target[:size])) || string(target[size:]) != r.RequestURI[size:] {
 		return false
 	}
 	uri := string(target)

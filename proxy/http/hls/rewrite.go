@@ -2,16 +2,15 @@ package hls
 
 import (
 	"bufio"
-	"bytes"
 	"errors"
 	"io"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/media/m3u8"
 	"srsx/proxy/transport/http1"
 )
 
@@ -74,11 +73,12 @@ func (r *rewriter) after(previous *rewriter) *rewriter {
 
 // write sends rewritten lines one by one: hints make a hostile playlist many times longer.
 func (r *rewriter) write(w *http1.Writer, text []byte) error {
-	for line := range bytes.Lines(text) {
-		if len(line) > maxLine {
+	for line := range m3u8.Lines(string(text)) {
+		if len(line.Raw) > maxLine {
 			return errPlaylistTooLong
 		}
-		if _, err := w.Write(r.line(w.AvailableBuffer(), line)); err != nil {
+		_, err := w.Write(r.appendLine(w.AvailableBuffer(), line))
+		if err != nil {
 			return err
 		}
 	}
@@ -106,100 +106,71 @@ func (r *rewriter) stream(w *http1.Writer, in *bufio.Reader) error {
 }
 
 // appendAll appends rewritten lines, up to a limit.
-func (r *rewriter) appendAll(to, text []byte) ([]byte, error) {
-	for line := range bytes.Lines(text) {
-		if len(line) > maxLine || len(to) > 4*maxPlaylist {
+func (r *rewriter) appendAll(to []byte, text string) ([]byte, error) {
+	for line := range m3u8.Lines(text) {
+		if len(line.Raw) > maxLine || len(to) > 4*maxPlaylist {
 			return nil, errPlaylistTooLong
 		}
-		to = r.line(to, line)
+		to = r.appendLine(to, line)
 	}
 	return to, nil
 }
 
-// line appends one line and keeps its line ending.
-func (r *rewriter) line(to, line []byte) []byte {
-	end := len(line)
-	for end > 0 && (line[end-1] == '\n' || line[end-1] == '\r') {
-		end--
-	}
-	text := line[:end]
+// appendLine appends one line and keeps the white space around it.
+func (r *rewriter) appendLine(to []byte, line m3u8.Line) []byte {
+	to = append(to, line.Raw[:line.Start]...)
 	switch {
-	case end > 0 && text[0] == '#':
-		if bytes.HasPrefix(text, []byte("#EXT-X-")) {
-			return append(r.tag(to, text), line[end:]...)
-		}
-		return append(to, line...)
-	case len(bytes.TrimSpace(text)) == 0:
-		return append(to, line...)
-	default:
-		to = r.uri(to, text)
+	case line.IsURI():
+		to = r.appendURI(to, line.Text)
 		r.sequence++
 		if r.sequence == longPlaylist {
 			r.lastSeries = series{}
 		}
-		return append(to, line[end:]...)
+	case line.Tag == defineTag:
+		to = append(to, r.define(line)...)
+	case strings.HasPrefix(line.Tag, "#EXT-X-"):
+		r.note(line)
+		to = r.appendTag(to, line)
+	default:
+		to = append(to, line.Text...)
 	}
+	return append(to, line.Raw[line.Start+len(line.Text):]...)
 }
 
 // maxRewrittenTag bounds a tag with its hints, in bytes. Variables can make each of thousands of URIs in
 // one tag as long as a line. The URIs beyond it get no hint.
 const maxRewrittenTag = 16 * maxLine
 
-// tag appends a tag with hints in its attributes (RFC 8216 section 4.2). An unclosed quote ends the
-// list.
-func (r *rewriter) tag(to, tag []byte) []byte {
-	colon := bytes.IndexByte(tag, ':') + 1
-	if string(tag[:colon]) == defineTag {
-		return append(to, r.define(tag)...)
-	}
-	r.note(tag[:colon], tag[colon:])
-	isReport := string(tag[:colon]) == "#EXT-X-RENDITION-REPORT:"
-	if bytes.IndexByte(tag, '"') < 0 {
-		return append(to, tag...)
-	}
+// appendTag appends a tag with hints in its attributes.
+func (r *rewriter) appendTag(to []byte, line m3u8.Line) []byte {
 	limit := len(to) + maxRewrittenTag
-	to = append(to, tag[:colon]...)
-	for tag = tag[colon:]; colon > 0 && len(tag) > 0 && len(to) < limit; {
-		value := bytes.IndexAny(tag, "=,") + 1
-		if value == 0 {
-			break
+	to = append(to, line.Text[:len(line.Text)-len(line.Value)]...)
+	copied := 0 // bytes of the attribute list
+	for a := range m3u8.Attributes(line.Value) {
+		if !a.Quoted || !isURI(a.Name) || len(to) >= limit {
+			continue
 		}
-		name := bytes.TrimSpace(tag[:value-1])
-		quoted := tag[value-1] == '=' && value < len(tag) && tag[value] == '"'
-		to = append(to, tag[:value]...)
-		tag = tag[value:]
-		if !quoted {
-			continue // an unquoted value ends at the comma, as an empty name
+		to = append(to, line.Value[copied:a.Start]...)
+		if line.Tag == "#EXT-X-RENDITION-REPORT" {
+			to = append(to, r.reported(a.Value)...)
+		} else {
+			to = r.appendURI(to, a.Value)
 		}
-		length := bytes.IndexByte(tag[1:], '"')
-		if length < 0 {
-			break
-		}
-		to = append(to, '"')
-		switch text := tag[1 : 1+length]; {
-		case !isURI(string(name)):
-			to = append(to, text...)
-		case isReport:
-			to = append(to, r.reported(string(text))...)
-		default:
-			to = r.uri(to, text)
-		}
-		to = append(to, '"')
-		tag = tag[length+2:]
+		copied = a.Start + len(a.Value)
 	}
-	return append(to, tag...)
+	return append(to, line.Value[copied:]...)
 }
 
 // note reads a tag that applies to the whole playlist.
-func (r *rewriter) note(tag, value []byte) {
-	switch string(tag) {
-	case "#EXT-X-TARGETDURATION:":
-		r.target = parseSeconds(value)
-	case "#EXT-X-MEDIA-SEQUENCE:":
+func (r *rewriter) note(line m3u8.Line) {
+	switch line.Tag {
+	case "#EXT-X-TARGETDURATION":
+		r.target = m3u8.TargetDuration(line.Value)
+	case "#EXT-X-MEDIA-SEQUENCE":
 		if r.long {
-			r.sequence, _ = strconv.Atoi(string(bytes.TrimSpace(value)))
+			r.sequence = m3u8.Number(line.Value)
 		}
-	case "#EXT-X-SERVER-CONTROL:":
+	case "#EXT-X-SERVER-CONTROL":
 		r.long = false // a delta update is short, and must have the same URIs
 	}
 }
@@ -207,12 +178,4 @@ func (r *rewriter) note(tag, value []byte) {
 // isURI covers URI itself and the attributes of EXT-X-DATERANGE and EXT-X-CONTENT-STEERING.
 func isURI(name string) bool {
 	return name == "URI" || strings.HasSuffix(name, "-URI") || name == "X-ASSET-LIST"
-}
-
-func parseSeconds(text []byte) time.Duration {
-	n, err := strconv.ParseUint(string(bytes.TrimSpace(text)), 10, 16)
-	if err != nil {
-		return 0
-	}
-	return time.Duration(n) * time.Second
 }

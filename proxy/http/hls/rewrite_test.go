@@ -12,6 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/media/m3u8"
 )
 
 func testRewriter() *rewriter {
@@ -23,8 +24,8 @@ func testRewriter() *rewriter {
 
 // apply rewrites a playlist without limits.
 func (r *rewriter) apply(b []byte) (out []byte) {
-	for line := range bytes.Lines(b) {
-		out = r.line(out, line)
+	for line := range m3u8.Lines(string(b)) {
+		out = r.appendLine(out, line)
 	}
 	return out
 }
@@ -75,6 +76,8 @@ func TestOnlyURIsOfTheOriginAreChanged(t *testing.T) {
 		"ftp://10.0.0.1:8080/a.ts":                       "ftp://10.0.0.1:8080/a.ts",
 		"?a=b":                                           "?a=b",
 		"..":                                             "..?srsx=HINT.",
+		" a.ts\t":                                        " a.ts?srsx=HINT.live\t",
+		"\ufeff#EXTM3U":                                  "\ufeff#EXTM3U",
 		"# a.ts":                                         "# a.ts",
 		"":                                               "",
 		"a\x00b.ts":                                      "a\x00b.ts",
@@ -117,8 +120,8 @@ func FuzzPlaylist(f *testing.F) {
 	f.Add([]byte("seg-1.ts?a=b&c"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r := testRewriter()
-		r.uri(nil, []byte("seg-0.ts"))
-		if got, want := string(r.uri(nil, b)), r.resolve(string(b)); got != want {
+		r.appendURI(nil, "seg-0.ts")
+		if got, want := string(r.appendURI(nil, string(b))), r.resolve(string(b)); got != want {
 			t.Fatalf("%q became %q; resolved it is %q", b, got, want)
 		}
 		out := testRewriter().apply(b)
@@ -147,41 +150,10 @@ func BenchmarkPlaylist(b *testing.B) {
 		r := testRewriter()
 		r.sign = key.signer(hint{origin: proxy.Fingerprint{}, stream: stream})
 		var err error
-		out, err = r.appendAll(out[:0], in.Bytes())
+		out, err = r.appendAll(out[:0], in.String())
 		if err != nil {
 			b.Fatal(err)
 		}
-	}
-}
-
-func FuzzDelta(f *testing.F) {
-	f.Add([]byte("#EXTM3U\n#EXT-X-VERSION:6\n#EXT-X-SERVER-CONTROL:CAN-BLOCK-RELOAD=YES,CAN-SKIP-UNTIL=2.0\n#EXT-X-TARGETDURATION:1\n#EXT-X-MEDIA-SEQUENCE:7\n" +
-		"#EXTINF:1,\na.ts\n#EXT-X-DATERANGE:ID=\"x\"\n#EXTINF:1,\nb.ts\n#EXTINF:1,\nc.ts\n#EXTINF:1,\nd.ts\n#EXT-X-PART:DURATION=0.2,URI=\"p\"\n"))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		m := parseMedia(b)
-		delta := m.delta(b)
-		if delta == nil {
-			return
-		}
-		if !bytes.Contains(delta, []byte("#EXT-X-SKIP:SKIPPED-SEGMENTS=")) {
-			t.Fatalf("delta of %q does not say what it leaves out: %q", b, delta)
-		}
-		if rest := parseMedia(delta); rest.target != m.target || rest.ended != m.ended {
-			t.Fatalf("delta of %q says otherwise: %q", b, delta)
-		}
-	})
-}
-
-func TestDeltaSkipsOldSegments(t *testing.T) {
-	const head = "#EXTM3U\n#EXT-X-VERSION:6\n#EXT-X-TARGETDURATION:1\n#EXT-X-SERVER-CONTROL:CAN-SKIP-UNTIL=2\n#EXT-X-MEDIA-SEQUENCE:7\n"
-	in := []byte(head + "#EXT-X-MAP:URI=\"i\"\n#EXTINF:1,\na\n#EXT-X-DATERANGE:ID=\"x\"\n#EXTINF:1,\nb\n#EXTINF:1,\nc\n#EXTINF:1,\nd\n#EXT-X-PART:URI=\"p\"\n")
-	want := strings.Replace(head, "VERSION:6", "VERSION:9", 1) + "#EXT-X-DATERANGE:ID=\"x\"\n#EXT-X-SKIP:SKIPPED-SEGMENTS=2\n#EXTINF:1,\nc\n#EXTINF:1,\nd\n#EXT-X-PART:URI=\"p\"\n"
-	m := parseMedia(in)
-	if got := string(m.delta(in)); got != want {
-		t.Errorf("delta = %q; want %q", got, want)
-	}
-	if m.first != 7 || m.next != (position{segment: 11, part: 1}) {
-		t.Errorf("media = %+v; want segments 7 to 10, and a part", m)
 	}
 }
 
@@ -189,7 +161,7 @@ func TestVariablesDoNotMultiplyATag(t *testing.T) {
 	r := testRewriter()
 	r.sign = func(string) string { return "h" }
 	text := `#EXT-X-DEFINE:NAME="v",VALUE="a?` + strings.Repeat("x", maxLine/2) + "\"\n#EXT-X-MAP:" + strings.Repeat(`URI="{$v}",`, 5000) + "\n"
-	out, err := r.appendAll(nil, []byte(text))
+	out, err := r.appendAll(nil, text)
 	if err != nil || len(out) > 2<<20 {
 		t.Errorf("%d bytes became %d: %v", len(text), len(out), err)
 	}

@@ -1,28 +1,27 @@
 package hls
 
 import (
-	"bytes"
 	"net/url"
 	"path"
 	"regexp"
-	"slices"
 	"strings"
 
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/http1"
 )
 
-// uri appends a URI, with the hint if it leads to the origin. Most are plain file names of one
+// appendURI appends a URI, with the hint if it leads to the origin. Most are plain file names of one
 // series, which need no resolving and share their hint.
-func (r *rewriter) uri(to, text []byte) []byte {
-	name, query, hasQuery := bytes.Cut(text, []byte("?"))
-	sameSeries := len(name) > 0 && r.lastSeries.contains(name)
-	if r.seal != nil || (!sameSeries && (!plainName.Match(name) || kindOf(string(name)) == playlistFile)) || (hasQuery && !isPlainQuery(query)) {
-		return append(to, r.resolve(string(text))...)
+func (r *rewriter) appendURI(to []byte, text string) []byte {
+	name, query, hasQuery := strings.Cut(text, "?")
+	sameSeries := name != "" && r.lastSeries.contains(name)
+	isPlainSegment := sameSeries || isPlainSegmentName(name)
+	if r.seal != nil || !isPlainSegment || !isPlainQuery(query) {
+		return append(to, r.resolve(text)...)
 	}
 	if !sameSeries {
-		r.lastSeries = seriesOf(string(name))
-		r.lastParams = r.signedParams(link{file: path.Join(path.Dir(r.base.Path), string(name))})
+		r.lastSeries = seriesOf(name)
+		r.lastParams = r.signedParams(link{file: path.Join(path.Dir(r.base.Path), name)})
 	}
 	delimiter := byte('?')
 	if hasQuery {
@@ -34,9 +33,13 @@ func (r *rewriter) uri(to, text []byte) []byte {
 // plainName matches a file name that needs no escaping and is not only dots.
 var plainName = regexp.MustCompile(`^\.*[\w-][\w.-]*$`)
 
-func isPlainQuery(query []byte) bool {
-	isSpecial := func(c byte) bool { return c <= ' ' || c >= 0x7f || c == '#' }
-	return !slices.ContainsFunc(query, isSpecial) && !bytes.Contains(query, []byte(paramHint+"="))
+func isPlainSegmentName(name string) bool {
+	return plainName.MatchString(name) && kindOf(name) != playlistFile
+}
+
+func isPlainQuery(query string) bool {
+	isSpecial := func(c rune) bool { return c <= ' ' || c >= 0x7f || c == '#' }
+	return !strings.ContainsFunc(query, isSpecial) && !strings.Contains(query, paramHint+"=")
 }
 
 // link is a URI that leads to the origin.

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 
+	"srsx/proxy/media/m3u8"
 	"srsx/proxy/session/identify"
 )
 
@@ -14,15 +15,14 @@ import (
 const variablePrefix = paramHint + "=."
 
 const (
-	defineTag    = "#EXT-X-DEFINE:"
+	defineTag    = "#EXT-X-DEFINE"
 	maxVariables = 256
 	maxExports   = 1 << 10 // bytes
 )
 
 var (
 	reference = regexp.MustCompile(`\{\$[\w-]+\}`)
-	definedBy = regexp.MustCompile(`[:,]\s*(NAME|IMPORT|QUERYPARAM)="([\w-]+)"`)
-	definedAs = regexp.MustCompile(`[:,]\s*VALUE="([^"]*)"`)
+	validName = regexp.MustCompile(`^[\w-]+$`)
 )
 
 // variables are those of EXT-X-DEFINE (rfc8216bis sections 4.3 and 4.4.2.3), for one requester of a
@@ -40,11 +40,34 @@ type variable struct {
 
 // needsURL reports whether a playlist has variables that depend on its URL.
 func needsURL(text []byte) bool {
-	return bytes.Contains(text, []byte(defineTag)) && (bytes.Contains(text, []byte(`IMPORT="`)) || bytes.Contains(text, []byte(`QUERYPARAM="`)))
+	if !bytes.Contains(text, []byte(defineTag)) {
+		return false
+	}
+	for line := range m3u8.Lines(string(text)) {
+		if line.Tag != defineTag {
+			continue
+		}
+		kind, _ := definitionOf(line)
+		if kind == "IMPORT" || kind == "QUERYPARAM" {
+			return true
+		}
+	}
+	return false
+}
+
+// definitionOf returns the kind of an EXT-X-DEFINE and the name of its variable, or "".
+func definitionOf(tag m3u8.Line) (kind, name string) {
+	for a := range m3u8.Attributes(tag.Value) {
+		isKind := a.Name == "NAME" || a.Name == "IMPORT" || a.Name == "QUERYPARAM"
+		if isKind && a.Quoted && validName.MatchString(a.Value) {
+			return a.Name, a.Value
+		}
+	}
+	return "", ""
 }
 
 // define reads a tag of one kind: NAME, IMPORT or QUERYPARAM. It reports whether there is a value.
-func (v *variables) define(kind, name string, tag []byte) bool {
+func (v *variables) define(kind, name string, tag m3u8.Line) bool {
 	value, found := v.valueOf(kind, name, tag)
 	breaksLine := strings.ContainsFunc(value, func(c rune) bool { return c < ' ' || c == '"' })
 	if !found || breaksLine || len(v.known) >= maxVariables {
@@ -54,15 +77,16 @@ func (v *variables) define(kind, name string, tag []byte) bool {
 		v.known = make(map[string]variable)
 	}
 	v.known["{$"+name+"}"] = variable{value: strings.ReplaceAll(value, " ", "%20"), chosen: kind != "NAME"}
-	if param := variablePrefix + name + "." + strings.ReplaceAll(url.QueryEscape(value), "+", "%20"); len(v.exports)+len(param) < maxExports {
+	param := variablePrefix + name + "." + strings.ReplaceAll(url.QueryEscape(value), "+", "%20")
+	if len(v.exports)+len(param) < maxExports {
 		v.exports = joinQuery(v.exports, param)
 	}
 	return true
 }
 
-func (v *variables) valueOf(kind, name string, tag []byte) (value string, found bool) {
-	if match := definedAs.FindSubmatch(tag); kind == "NAME" && match != nil {
-		return string(match[1]), true
+func (v *variables) valueOf(kind, name string, tag m3u8.Line) (value string, found bool) {
+	if kind == "NAME" {
+		return tag.Attribute("VALUE")
 	}
 	prefix := name + "="
 	if kind != "QUERYPARAM" {
@@ -70,7 +94,7 @@ func (v *variables) valueOf(kind, name string, tag []byte) (value string, found 
 	}
 	for param := range strings.SplitSeq(v.query, "&") {
 		value, found = strings.CutPrefix(param, prefix)
-		if found && kind != "NAME" {
+		if found {
 			return identify.Unescape(value), true
 		}
 	}
@@ -97,19 +121,17 @@ func (v *variables) expand(text string) (expanded string, chosen bool) {
 
 // define reads an EXT-X-DEFINE and returns the tag for the viewer. A player stops if its URL lacks a
 // QUERYPARAM. At an edge that parameter may be sealed, and so are the queries that use it.
-func (r *rewriter) define(tag []byte) []byte {
-	match := definedBy.FindSubmatch(tag)
-	if match == nil {
-		return tag
+func (r *rewriter) define(tag m3u8.Line) string {
+	kind, name := definitionOf(tag)
+	if kind == "" {
+		return tag.Text
 	}
-	kind := string(match[1])
-	name := string(match[2])
 	atViewer := r.viewer.define(kind, name, tag)
 	atUpstream := r.upstream.define(kind, name, tag)
 	if kind == "QUERYPARAM" && atUpstream && !atViewer {
-		return []byte(defineTag + `NAME="` + name + `",VALUE=""`)
+		return defineTag + `:NAME="` + name + `",VALUE=""`
 	}
-	return tag
+	return tag.Text
 }
 
 // withoutVariables removes the variables from an edge's query, unless upstream is a peer.

@@ -7,7 +7,6 @@
 package continuity
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"iter"
@@ -20,6 +19,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/media/m3u8"
 )
 
 // Config configures a [Tracker].
@@ -97,8 +97,8 @@ func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, o
 	fresh := &view{text: string(text)}
 	fresh.window = parse(fresh.text, origin)
 	if fresh.window == nil {
-		if p != nil && bytes.Contains(text, []byte("#EXT-X-TARGETDURATION")) && !bytes.Contains(text, []byte("#EXTINF")) {
-			return t.Missing(ctx, r, origin) // the origin has no segment yet
+		if p != nil && hasNoSegmentYet(fresh.text) {
+			return t.Missing(ctx, r, origin)
 		}
 		return nil
 	}
@@ -117,6 +117,11 @@ func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, o
 		return w.render(r.Context)
 	}
 	return nil
+}
+
+func hasNoSegmentYet(text string) bool {
+	m := m3u8.Parse(text)
+	return m.Target > 0 && m.Next.Segment == m.First+m.Skipped
 }
 
 // isUnchanged spares most requests the parsing.

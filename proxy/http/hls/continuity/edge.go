@@ -1,7 +1,6 @@
 package continuity
 
 import (
-	"strings"
 	"time"
 )
 
@@ -37,8 +36,7 @@ func (w *window) firstAfter(edge time.Time) int {
 
 func durationOf(segments []segment) (sum time.Duration) {
 	for i := range segments {
-		d, _ := time.ParseDuration(strings.TrimSpace(attribute(segments[i].Tags, "#EXTINF:")) + "s") // invalid: 0
-		sum += d
+		sum += segments[i].Duration()
 	}
 	return sum
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"srsx/proxy"
+	"srsx/proxy/media/m3u8"
 )
 
 // Section is a range of lines in a playlist whose URIs lead to one origin.
@@ -89,14 +90,13 @@ func (s segment) append(text []byte) []byte {
 // appendTags copies lines, without one tag and those that render writes itself. Rendition
 // reports go too: they have the origin's numbers.
 func appendTags(text []byte, lines, except string) []byte {
-	for line := range strings.Lines(lines) {
-		line = strings.TrimSpace(line)
-		switch tag, _, _ := strings.Cut(line, ":"); tag {
+	for line := range m3u8.Lines(lines) {
+		switch line.Tag {
 		case "", except, "#EXTM3U", "#EXT-X-VERSION", "#EXT-X-TARGETDURATION", "#EXT-X-MEDIA-SEQUENCE",
 			"#EXT-X-DISCONTINUITY-SEQUENCE", "#EXT-X-BYTERANGE", "#EXT-X-SKIP", "#EXT-X-RENDITION-REPORT":
 		default:
-			if !isHeadTag(tag) {
-				text = append(append(text, line...), '\n')
+			if !m3u8.IsHeadTag(line.Tag) {
+				text = append(append(text, line.Text...), '\n')
 			}
 		}
 	}
