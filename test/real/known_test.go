@@ -67,14 +67,6 @@ func knownFailures() []knownFailure {
 			return (s.clip == "slide" || s.clip == "loop") && s.moves() && f.in(lost, repeated, pause, drift)
 		},
 	}, {
-		id:      "hls-srt-encoder",
-		name:    "With an SRT encoder, a move repeats sound and damages pictures in HLS.",
-		origin:  "srs",
-		example: simple("plain", srt, event{action: move}),
-		covers: func(s *show, f fault) bool {
-			return s.encoder == srt && s.moves() && f.by(hls) && f.in(lost, repeated)
-		},
-	}, {
 		id:      "no-marked-key-frames",
 		name:    "SRS: with an SRT encoder and an open GOP or intra refresh, a change of origins stops the picture for 10 s, and for good in HLS.",
 		origin:  "srs",
@@ -83,23 +75,6 @@ func knownFailures() []knownFailure {
 			noIDR := s.clip == "open-gop" || s.clip == "intra-refresh"
 			changes := s.moves() || s.crashes() || f.losesEncoder()
 			return s.is(realorigin.SRS) && s.encoder == srt && noIDR && changes && !f.by(srt) && !f.in(cuts)
-		},
-	}, {
-		id:      "hls-sound-only",
-		name:    "A move of a stream without a picture loses or repeats part of an HLS segment.",
-		origin:  "nginx",
-		example: simple("sound-only", rtmp, event{action: move}),
-		covers: func(s *show, f fault) bool {
-			return s.clip == "sound-only" && s.moves() && f.by(hls) && f.in(lost, repeated)
-		},
-	}, {
-		id:      "nginx-hls-sound",
-		name:    "nginx-rtmp: a move loses up to 0.3 s of sound in HLS.",
-		origin:  "nginx",
-		example: simple("plain", rtmp, event{action: move}),
-		covers: func(s *show, f fault) bool {
-			small := f.got <= f.limit+0.3*float64(s.count(drain, move))
-			return s.is(realorigin.Nginx) && s.moves() && f.by(hls) && f.in(lost) && small
 		},
 	}, {
 		id:      "encoders-peer-stops",
@@ -113,14 +88,6 @@ func knownFailures() []knownFailure {
 		origin:  "srs",
 		example: simple("plain", webRTC, slices.Repeat([]event{{after: 8 * time.Second, action: killOrigin}}, 3)...),
 		covers:  func(s *show, f fault) bool { return s.encoder == webRTC && s.crashes() && f.in(cuts) },
-	}, {
-		id:      "hot-restart-playlist",
-		name:    "A hot restart during a change of origins answers 404 for the playlist.",
-		origin:  "nginx",
-		example: simple("plain", rtmp, event{action: killOrigin}, event{after: 500 * time.Millisecond, action: hotRestart, peer: encodersPeer}),
-		covers: func(s *show, f fault) bool {
-			return s.has(hotRestart) && (s.moves() || s.crashes()) && f.by(hls) && f.in(cuts)
-		},
 	}, {
 		id:      "only-origin-hangs",
 		name:    "Clients are cut when the only origin hangs, although they would survive without srsx.",

@@ -74,7 +74,9 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 	}
 	state := handover.State{Epoch: a.inherited.Epoch, Snapshot: snapshot.Bytes(), Sessions: a.router.Running(), Visits: a.guard.Save()}
 	if a.http != nil {
-		state.Playlists = a.http.HLS.Playlists().Save()
+		saved := a.http.HLS.Save()
+		state.Playlists = saved.Playlists
+		state.Segments = saved.Segments
 	}
 	if err := next.HandOver(ctx, state); err != nil {
 		return fmt.Errorf("the new process failed after it had taken over: %w", err)

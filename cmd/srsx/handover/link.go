@@ -30,7 +30,8 @@ type State struct {
 	Epoch     uint64            `json:"epoch,omitempty"` // under which the peer holds its placements
 	Snapshot  []byte            `json:"state,omitempty"` // of the balancer, for -lb memory
 	Sessions  []routing.Running `json:"sessions,omitempty"`
-	Playlists []byte            `json:"playlists,omitempty"` // HLS sequence numbers
+	Playlists []byte            `json:"playlists,omitempty"` // HLS sequence numbers and last playlists
+	Segments  []byte            `json:"segments,omitempty"`  // HLS segments from around a move
 	Visits    []byte            `json:"visits,omitempty"`    // clients that may reconnect with an expired address
 }
 

@@ -196,7 +196,6 @@ func (r *request) grantFor(stream lb.Stream, kind grantKind) grant {
 
 // authorize asks the rules and hooks, once per session.
 func (r *request) authorize(play proxy.Request) error {
-	r.needsGrant = true
 	ask := r.server.config.Authorize
 	if ask == nil {
 		return nil

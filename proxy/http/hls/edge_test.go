@@ -339,7 +339,7 @@ func TestBlockingReloadsAreCoalesced(t *testing.T) {
 	}
 }
 
-// A reused handler must give the same response as a new one.
+// The requests of one connection do not affect each other.
 func TestRepeatedRequestsHaveTheSameAnswer(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("0123456789", 30_000)

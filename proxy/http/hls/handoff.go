@@ -1,195 +1,190 @@
 package hls
 
 import (
+	"bytes"
 	"context"
-	"io"
-	"maps"
-	"net/http"
-	"net/url"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"srsx/lb"
 	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/http/hls/seam"
 	"srsx/proxy/panics"
-	"srsx/proxy/transport/http1"
 )
 
 const (
-	maxSources  = 8 // renditions of one session
 	handoffPoll = 200 * time.Millisecond
-	maxHandoff  = 20 * time.Second
+	minHandoff  = 20 * time.Second // for the next origin's first segment; see patience
 	// A player stays about three segments behind the end (RFC 8216 section 6.3.3).
 	segmentsBehind = 3
 )
 
-// source says how a session has fetched a media playlist.
-type source struct {
-	tracked continuity.Request
-	url     url.URL
-	host    string
-	header  http.Header // read only
-}
-
-// sourceSet holds a session's sources. It is safe for concurrent use.
-type sourceSet struct {
-	mu   sync.Mutex
-	list []source // guarded by mu
-}
-
-func (s *sourceSet) add(tracked continuity.Request, out *http1.OriginRequest) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.list = slices.DeleteFunc(s.list, func(old source) bool { return old.tracked.Playlist == tracked.Playlist })
-	if len(s.list) < maxSources {
-		s.list = append(s.list, source{tracked, *out.URL, out.Host, out.Header})
-	}
-}
-
-func (s *sourceSet) all() []source {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Clone(s.list)
-}
-
-// handoff ends a playlist at the origin that its stream leaves in a planned move.
+// handoff takes a playlist from one origin to the next in a planned move.
 //
-// The next origin has just started, at a key frame within the segment that the old one is writing.
-// The handoff waits for that segment, cuts it at that frame and lists it last. It also saves the
-// segments that players have yet to fetch, because the old origin may be restarted at once.
+// Both origins get the stream for a while. The handoff reads their playlists and segments until it
+// finds a key frame in both (package seam). The old origin's part ends before that frame, and the
+// next one's starts with it. Until then the tracker serves the last playlist.
+//
+// The handoff also saves the segments that players have yet to fetch. The old origin may be restarted
+// at once, and MediaMTX drops its segments when the publisher leaves.
 type handoff struct {
 	source
 
-	server *Server
-	from   lb.Origin
-	run    int // see [continuity.Section]
-	began  time.Time
+	server    *Server
+	departure *continuity.Departure
+	old       *recording
+	listed    int // segments of old that the tracker has
 }
 
-// startHandoff starts the handoff of a playlist, unless another session has done so.
-func (s *Server) startHandoff(of source, from lb.Origin) {
-	run, done := s.playlists.Leave(of.tracked, fingerprintOf(from))
-	if done == nil {
+// startHandoff starts the handoff of a playlist when its stream moves, unless another session has
+// done so.
+func (s *Server) startHandoff(of source, from lb.Origin) { s.runHandoff(of, from, 0) }
+
+// catchUp starts the handoff of a move that no session has seen begin, as after a hot restart. The
+// old origin's newest segment may reach beyond the seam by now.
+func (s *Server) catchUp(of source) {
+	placement, _, _ := s.config.Finder.Lookup(of.tracked.Stream)
+	for _, c := range placement.Copies {
+		from, known := s.config.Finder.Origin(c.Origin)
+		if known && c.State == lb.Leaving {
+			s.runHandoff(of, from.Origin, 1)
+		}
+	}
+}
+
+// runHandoff starts a handoff that lists the old origin's segments at once, except the newest withheld.
+func (s *Server) runHandoff(of source, from lb.Origin, withheld int) {
+	departure := s.playlists.Leave(of.tracked, fingerprintOf(from))
+	if departure == nil {
 		return
 	}
-	h := handoff{source: of, server: s, from: from, run: run, began: time.Now()}
-	h.url.RawQuery = without(h.url.RawQuery, directivePrefix)
+	of.url.RawQuery = without(of.url.RawQuery, directivePrefix)
+	h := &handoff{source: of, server: s, departure: departure}
+	h.old = &recording{reader: originReader{source: of, server: s, origin: from, timeout: s.config.Client.Timeout, run: departure.Run}}
 	go func() {
 		defer panics.Recover(nil) // the playlist continues as after a failover
-		ctx, cancel := context.WithTimeout(s.ctx, maxHandoff)
+		ctx, cancel := context.WithCancel(s.ctx)
 		defer cancel()
-		var saving sync.WaitGroup
-		defer saving.Wait()
-		defer done()
-		before := h.list(ctx)
-		if before == nil {
+		var tasks sync.WaitGroup
+		defer tasks.Wait()
+		defer departure.End()
+		l, _ := h.old.reader.list(ctx)
+		if l == nil {
 			return
 		}
-		h.extend(ctx, []byte(before.text[:len(before.text)-len(before.Trailer)]))
-		saving.Go(func() { h.saveRecent(ctx, before) })
-		h.finish(ctx, before)
+		defer h.old.close()
+		h.begin(ctx, l, withheld)
+		tasks.Go(func() { h.old.reader.saveRecent(ctx, l, h.old.first) })
+		h.follow(ctx)
 	}()
 }
 
-func (h *handoff) saveRecent(ctx context.Context, l *listing) {
-	defer panics.Recover(nil)
-	for _, s := range slices.Backward(l.Segments[max(len(l.Segments)-segmentsBehind, 0):]) {
-		// The other half is for last segments, which no player has fetched yet.
-		h.server.saved.put(h.download(ctx, s.URI, maxSaved/2))
+// begin lists the segments that end before the move, and records the old origin from the last of them on.
+func (h *handoff) begin(ctx context.Context, l *listing, withheld int) {
+	last := max(l.Next.Segment-withheld, h.departure.Next) - 1
+	last = min(max(last, l.Segments[0].Sequence), l.Next.Segment-1)
+	h.old.add(ctx, l, last)
+	age := time.Since(h.departure.Edge)
+	for _, s := range l.Segments {
+		if s.Sequence >= h.departure.Next {
+			age -= s.Duration()
+		}
 	}
+	h.old.end = time.Now().Add(-max(age, 0))
+	h.list(ctx, h.old.segments()[:1])
 }
 
-// finish lists the part of the next segment that the next origin lacks.
-func (h *handoff) finish(ctx context.Context, before *listing) {
-	after := before
-	for !after.Next.After(before.Next) {
-		time.Sleep(handoffPoll)
-		after = h.list(ctx)
-		if after == nil || time.Since(h.began) > 2*before.Target {
+// follow joins the old origin to the stream's primary, which may change again meanwhile.
+func (h *handoff) follow(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, h.patience())
+	defer cancel()
+	for {
+		_, primary, placed := h.server.config.Finder.Lookup(h.tracked.Stream)
+		if !placed || primary.ID == h.old.reader.origin.ID {
+			h.departure.Cancel()
+			return
+		}
+		if h.join(ctx, primary) {
 			return
 		}
 	}
-	added := after.Segments[min(max(before.Next.Segment-after.First, 0), len(after.Segments)-1):]
-	last := added[0]
-	needed := handoffPoll/2 - time.Since(h.began)
-	for _, s := range added {
-		needed += s.Duration()
-	}
-	file := h.download(ctx, last.URI, maxSaved)
-	body, duration := cutNear(file.body, last.Duration(), needed)
-	file.body = body
-	h.server.saved.put(file)
-	if duration > 0 {
-		h.extend(ctx, after.endWith(last.Sequence, duration))
+}
+
+// patience is shorter than the time for which the tracker serves the last playlist.
+func (h *handoff) patience() time.Duration {
+	const startup = 5 * time.Second // an origin may probe the stream first
+	return max(minHandoff, 2*h.old.listing.Target+startup)
+}
+
+// join reads both origins until it has the seam. It reports false if to stops being the primary.
+func (h *handoff) join(ctx context.Context, to lb.Origin) (done bool) {
+	next := &recording{reader: originReader{source: h.source, server: h.server, origin: to, timeout: firstPlaylistTimeout, run: h.departure.Run + 1}}
+	defer next.close()
+	polling, stop := context.WithCancel(ctx)
+	defer stop()
+	oldChanges := h.old.reader.watch(polling, h.old.listing)
+	nextChanges := next.reader.watch(polling, nil)
+	check := time.NewTicker(handoffPoll)
+	defer check.Stop()
+	silence := h.old.listing.Target + time.Second
+	stopped := time.NewTimer(silence)
+	defer stopped.Stop()
+
+	oldHasStopped := false
+	for {
+		select {
+		case change := <-oldChanges:
+			h.old.update(ctx, change, 0)
+			oldHasStopped = change.listing == nil
+			stopped.Reset(silence)
+		case <-stopped.C:
+			oldHasStopped = true
+		case change := <-nextChanges:
+			next.update(ctx, change, time.Since(h.old.endOf(h.listed)))
+		case <-check.C:
+			if placement, _, _ := h.server.config.Finder.Lookup(h.tracked.Stream); placement.Origin != to.ID {
+				return false
+			}
+			continue
+		case <-ctx.Done():
+		}
+
+		old := h.old.segments()
+		found := seam.Find(old, h.listed, next.segments())
+		isLastChance := oldHasStopped && len(found.Next) > 0
+		if found.Final || isLastChance || ctx.Err() != nil {
+			h.finish(ctx, next, found)
+			return true
+		}
+		h.list(ctx, old[:found.Settled])
 	}
 }
 
-func (h *handoff) extend(ctx context.Context, text []byte) {
+// finish saves the segments on both sides of the seam, and tells the tracker of them.
+func (h *handoff) finish(ctx context.Context, next *recording, found seam.Seam) {
+	h.list(ctx, found.Old)
+	if len(next.files) == 0 {
+		return
+	}
+	arrival := continuity.Arrival{Origin: fingerprintOf(next.reader.origin), Sequence: next.first + found.Skipped}
+	if len(found.Next) > 0 && !bytes.Equal(found.Next[0].Body, next.files[found.Skipped].body) {
+		next.save(found.Skipped, found.Next[0].Body)
+		arrival.Duration = found.Next[0].Duration
+	}
+	h.departure.Arrive(arrival)
+}
+
+// list saves the first segments of the old origin's recording, and gives them to the tracker.
+func (h *handoff) list(ctx context.Context, segments []seam.Segment) {
+	if len(segments) <= h.listed {
+		return
+	}
+	for i := h.listed; i < len(segments); i++ {
+		h.old.save(i, segments[i].Body)
+	}
+	h.listed = len(segments)
+	text := h.old.listing.endWith(h.old.first+h.listed-1, segments[h.listed-1].Duration)
 	r := h.tracked
 	r.Sent = time.Now()
-	h.server.playlists.Extend(ctx, r, fingerprintOf(h.from), text)
-}
-
-// get returns the origin's response if that is 200, else nil. The caller must close it.
-func (h *handoff) get(ctx context.Context, file url.URL, omit ...string) *http1.Response {
-	header := h.header.Clone()
-	maps.DeleteFunc(header, func(name string, _ []string) bool {
-		return strings.HasPrefix(name, "If-") || slices.Contains(omit, name)
-	})
-	client := h.server.config.Client
-	out := &http1.OriginRequest{Request: http.Request{URL: &file, Host: h.host, Header: header}, Timeout: client.Timeout, Origin: h.from.ID}
-	if ctx.Err() != nil || len(h.from.Endpoints.HTTP) == 0 {
-		return nil
-	}
-	response, err := client.Do(ctx, nil, h.from.Endpoints.HTTP[0], out)
-	if err != nil {
-		return nil
-	}
-	if response.Status != http.StatusOK {
-		response.Close()
-		return nil
-	}
-	return response
-}
-
-// list returns the origin's playlist, or nil.
-func (h *handoff) list(ctx context.Context) *listing {
-	response := h.get(ctx, h.url)
-	if response == nil {
-		return nil
-	}
-	defer response.Close()
-	text, err := readPlaylist(response)
-	if err != nil {
-		return nil
-	}
-	return parseListing(string(text))
-}
-
-// download fetches a segment if all viewers may have it and it fits within limit. Otherwise the
-// result has no body. Pass it to [savedSegments.put].
-func (h *handoff) download(ctx context.Context, uri string, limit int64) (file savedSegment) {
-	u, err := (&url.URL{Path: h.url.Path, RawPath: h.url.RawPath}).Parse(uri)
-	if err != nil || u.Host != "" || u.Scheme != "" {
-		return file
-	}
-	response := h.get(ctx, *u, "Authorization", "Cookie")
-	if response == nil {
-		return file
-	}
-	defer response.Close()
-	if response.Length <= 0 || slices.ContainsFunc(response.Header, forbidsSharing) || !h.server.saved.reserve(response.Length, limit) {
-		return file
-	}
-	file = savedSegment{
-		key:  h.server.savedKey(fingerprintOf(h.from), h.host, u.Path, withRun(u.RawQuery, h.run)),
-		body: make([]byte, response.Length), size: response.Length, contentType: response.Header.Get("Content-Type"),
-	}
-	_, err = io.ReadFull(response, file.body)
-	if err != nil {
-		file.body = nil
-	}
-	return file
+	h.server.playlists.Extend(ctx, r, fingerprintOf(h.old.reader.origin), text)
 }

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"srsx/proxy/media/m3u8"
-	"srsx/proxy/media/splice"
 )
 
 // listing is a media playlist that a [handoff] can shorten. It has at least one segment.
@@ -24,9 +23,13 @@ func parseListing(text string) *listing {
 	return &listing{Media: m, text: text}
 }
 
-// endWith returns the playlist up to a segment, which gets a duration.
+// endWith returns the playlist up to a segment, which gets a duration. It returns nil if that
+// segment is not listed.
 func (l *listing) endWith(sequence int, duration time.Duration) []byte {
 	i := sequence - l.Segments[0].Sequence
+	if i < 0 || i >= len(l.Segments) {
+		return nil
+	}
 	start := 0
 	if i > 0 {
 		start = l.Segments[i-1].End
@@ -38,30 +41,24 @@ func (l *listing) endWith(sequence int, duration time.Duration) []byte {
 	return []byte(l.text[:start] + last.Tags + last.URI + "\n")
 }
 
-// cutNear returns the start of a segment, up to the key frame that is nearest to a time. Unless it
-// is MPEG-TS with video, the result is all or nothing.
-func cutNear(segment []byte, duration, want time.Duration) ([]byte, time.Duration) {
-	size := len(segment)
-	first := int64(-1)
-	splitter := splice.NewTSSplitter()
-	consider := func(offset int, at time.Duration) {
-		if (at - want).Abs() < (duration - want).Abs() {
-			size = offset
-			duration = at
+// startOfLast returns the number of the first segment that ends within the last period. It does not
+// go back to an earlier publisher's.
+func (l *listing) startOfLast(period time.Duration) int {
+	i := len(l.Segments) - 1
+	for i > 0 && !l.Segments[i].Marked {
+		period -= l.Segments[i].Duration()
+		if period < 0 {
+			break
 		}
+		i--
 	}
-	consider(0, 0)
-	for offset := 0; ; {
-		m, n, err := splitter.Split(segment[offset:])
-		if err != nil || n == 0 {
-			return segment[:size], duration
-		}
-		if kind, _ := splice.Classify(m); kind == splice.KeyFrame {
-			if first < 0 {
-				first = int64(m.Timestamp)
-			}
-			consider(offset, time.Duration(int64(m.Timestamp)-first)*time.Millisecond)
-		}
-		offset += n
+	return l.Segments[i].Sequence
+}
+
+// next returns the number after the last segment, or 0 for a nil listing.
+func (l *listing) next() int {
+	if l == nil {
+		return 0
 	}
+	return l.Next.Segment
 }

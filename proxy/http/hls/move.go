@@ -54,11 +54,26 @@ func (s *Server) fallbackForStatus(ctx context.Context, r continuity.Request, or
 	switch status {
 	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		return s.playlists.Failed(ctx, r)
-	case http.StatusNotFound, http.StatusBadRequest: // 400: a blocking reload that is far ahead
+	case http.StatusNotFound, http.StatusInternalServerError:
+		// MediaMTX drops the playlist with its publisher, and answers 500 to requests that were waiting.
+		placement, _, _ := s.config.Finder.Lookup(r.Stream)
+		r.Published = placement.Publishing
+		return s.playlists.Missing(ctx, r, origin)
+	case http.StatusBadRequest: // a blocking reload that is far ahead
 		return s.playlists.Missing(ctx, r, origin)
 	default:
 		return nil
 	}
+}
+
+// firstPlaylistTimeout bounds the wait for an origin that has not written a playlist yet. MediaMTX holds
+// such a request until its first segment is complete, which may take longer than a player waits.
+const firstPlaylistTimeout = time.Second
+
+// hasFallback reports whether the last playlist can stand in for one that a session's origin has yet
+// to write.
+func (s *Server) hasFallback(r continuity.Request, via *session) bool {
+	return s.playlists.Awaits(r, via.fingerprintOf(new(via.Origin())))
 }
 
 // renumberQuery translates delivery directives into the sequence numbers of a session's origin.

@@ -26,11 +26,9 @@ func (r *request) proxySegment(w *http1.Writer) error {
 		r.sendSaved(w, file)
 		return nil
 	}
-	if r.out == nil {
-		r.out = r.server.config.Client.Forward(r.Request, OriginQuery(r.URL.RawQuery))
-	}
-	r.session.allowBlocking(r.out)
-	response, origin, err := r.server.fetch(r.Context(), r.session, r.hint, r.out)
+	out := r.server.config.Client.Forward(r.Request, OriginQuery(r.URL.RawQuery))
+	r.session.allowBlocking(out)
+	response, origin, err := r.server.fetch(r.Context(), r.session, r.hint, out)
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -36,8 +35,7 @@ var (
 	errNewContext = errors.New("origin answers a context with a master playlist")
 )
 
-// playlistProxy serves a playlist from the stream's current origin. It keeps the request to the
-// origin and the signed hints from one reload to the next.
+// playlistProxy serves a playlist from the stream's current origin.
 type playlistProxy struct {
 	*request
 
@@ -45,10 +43,10 @@ type playlistProxy struct {
 	tracked continuity.Request
 	retried bool // after errNewContext
 
-	// Of the origin that answered last.
+	// Of the last request to an origin.
+	source      source
 	origin      lb.Origin
 	fingerprint proxy.Fingerprint
-	rewriter    *rewriter
 }
 
 func newPlaylistProxy(r *request) *playlistProxy {
@@ -64,8 +62,6 @@ func newPlaylistProxy(r *request) *playlistProxy {
 }
 
 func (p *playlistProxy) serve(w *http1.Writer) error {
-	p.tracked.Sent = time.Now()
-	p.retried = false
 	err := p.admit(w)
 	if err == nil {
 		err = p.relay(w)
@@ -84,12 +80,16 @@ func (p *playlistProxy) serve(w *http1.Writer) error {
 
 func (p *playlistProxy) relay(w *http1.Writer) error {
 	s := p.server
-	response, origin, err := s.fetch(p.Context(), p.session, hint{}, p.originRequest())
+	out := p.originRequest()
+	p.source = newSource(p.tracked, out)
+	s.catchUp(p.source)
+	response, origin, err := s.fetch(p.Context(), p.session, hint{}, out)
 	if err != nil {
 		return err
 	}
 	defer response.Close()
-	p.setOrigin(origin)
+	p.origin = origin
+	p.fingerprint = p.session.fingerprintOf(&origin)
 	s.config.CORS.Learn(p.Request, p.stream, response)
 	if sections := s.fallbackForStatus(p.Context(), p.tracked, p.fingerprint, response.Status); sections != nil {
 		return p.writeFallback(w, sections)
@@ -112,23 +112,16 @@ func (p *playlistProxy) relay(w *http1.Writer) error {
 
 func (p *playlistProxy) originRequest() *http1.OriginRequest {
 	query := p.server.renumberQuery(p.tracked, p.session, p.query)
-	if p.out == nil || p.out.URL.RawQuery != query {
-		p.out = p.server.config.Client.Forward(p.Request, query)
-		p.out.Header.Del("Range") // hints move the bytes
-		p.out.Header.Del("If-Range")
-		if p.params.Has(paramSegment) {
-			p.session.allowBlocking(p.out)
-		}
+	out := p.server.config.Client.Forward(p.Request, query)
+	out.Header.Del("Range") // hints move the bytes
+	out.Header.Del("If-Range")
+	switch {
+	case p.server.hasFallback(p.tracked, p.session):
+		out.Timeout = firstPlaylistTimeout
+	case p.params.Has(paramSegment):
+		p.session.allowBlocking(out)
 	}
-	return p.out
-}
-
-func (p *playlistProxy) setOrigin(o lb.Origin) {
-	if o.ID != p.origin.ID || o.Incarnation != p.origin.Incarnation || !slices.Equal(o.Endpoints.HTTP, p.origin.Endpoints.HTTP) {
-		p.origin = o
-		p.fingerprint = fingerprintOf(o)
-		p.rewriter = p.newRewriter(continuity.Section{Origin: p.fingerprint}, o)
-	}
+	return out
 }
 
 // newRewriter returns a proxy's rewriter for a response of an origin.
@@ -181,7 +174,7 @@ func (p *playlistProxy) relayLong(w *http1.Writer, in *bufio.Reader, size int64)
 	}
 	text, err := readPlaylist(in)
 	if errors.Is(err, errPlaylistTooLong) {
-		return cmp.Or(p.rewriter.write(w, text), err) // it breaks off as a streamed one does
+		return cmp.Or(p.writeUnchanged(w, text), err) // it breaks off as a streamed one does
 	}
 	if err != nil {
 		return err
@@ -200,11 +193,14 @@ func readPlaylist(body io.Reader) ([]byte, error) {
 // writeStreamed sends a playlist of at most size bytes. Its start shows whether it is long.
 func (p *playlistProxy) writeStreamed(w *http1.Writer, in *bufio.Reader, size int64) error {
 	start, _ := in.Peek(in.Size())
-	p.rewriter.begin(int64(bytes.Count(start, []byte(segmentTag)))*size > longPlaylist*int64(len(start)))
-	if err := p.rewriter.stream(w, in); err != nil {
+	with := p.newRewriter(continuity.Section{Origin: p.fingerprint}, p.origin)
+	with.long = int64(bytes.Count(start, []byte(segmentTag)))*size > longPlaylist*int64(len(start))
+	err := with.stream(w, in)
+	if err != nil {
 		return err
 	}
-	return p.writeLines(w, p.rewriter, nil)
+	p.noteTarget(with)
+	return nil
 }
 
 // write sends the origin's playlist, renumbered if the stream has moved.
@@ -213,14 +209,18 @@ func (p *playlistProxy) write(w *http1.Writer, text []byte) error {
 		return errNewContext // a player rejects a master in place of a media playlist
 	}
 	if !m3u8.IsMaster(text) {
-		p.session.sources.add(p.tracked, p.out)
+		p.session.sources.add(p.source)
 	}
 	if sections := p.server.playlists.Continue(p.Context(), p.tracked, p.origin.ID, p.fingerprint, text); sections != nil {
 		w.Header.Del("Etag", "Last-Modified")
 		return p.writeSections(w, sections)
 	}
-	p.rewriter.begin(isLong(text))
-	return p.writeLines(w, p.rewriter, text)
+	return p.writeUnchanged(w, text)
+}
+
+// writeUnchanged sends the origin's playlist with its own numbers.
+func (p *playlistProxy) writeUnchanged(w *http1.Writer, text []byte) error {
+	return p.writeSections(w, []continuity.Section{{Text: text, Origin: p.fingerprint}})
 }
 
 func (p *playlistProxy) writeFallback(w *http1.Writer, sections []continuity.Section) error {
@@ -234,19 +234,20 @@ func (p *playlistProxy) writeSections(w *http1.Writer, sections []continuity.Sec
 	var with *rewriter
 	for _, section := range sections {
 		with = p.newRewriter(section, p.origin).after(with)
-		if err := p.writeLines(w, with, section.Text); err != nil {
+		err := with.write(w, section.Text)
+		if err != nil {
 			return err
 		}
+		p.noteTarget(with)
 	}
 	return nil
 }
 
-func (p *playlistProxy) writeLines(w *http1.Writer, with *rewriter, text []byte) error {
-	err := with.write(w, text)
+// noteTarget gives the session the target duration that a rewriter has read.
+func (p *playlistProxy) noteTarget(with *rewriter) {
 	if p.session != nil && with.target > 0 { // a fallback may have no session
 		p.server.viewers.setTarget(p.session, with.target)
 	}
-	return err
 }
 
 // rewrittenHeader adapts an origin's header to a playlist with hints.

@@ -102,7 +102,9 @@ func newResource(r *request) *resource {
 		res.query = cmp.Or(r.server.config.UpstreamQuery, res.viewerQuery)
 		res.guess = !r.isPlaylist
 	}
-	res.query = without(res.query, paramRun+"=") // the hint of an upstream peer stays
+	if !hasHint(res.query) { // an upstream peer needs the run to find a saved segment
+		res.query = without(res.query, paramRun+"=")
+	}
 	res.fill = res.fillSegment
 	if r.isPlaylist {
 		res.hint.fresh = false // a playlist comes from the stream's current origin
@@ -158,21 +160,23 @@ func (r *resource) enterPull(ctx context.Context) (*session, error) {
 	})
 }
 
+// originRequest allows for the time that upstream may hold a blocking reload or an announced part.
 func (r *resource) originRequest(pull *session, query string) *http1.OriginRequest {
-	return r.server.config.Client.Pull(lb.Stream{VHost: r.vhost}, r.file, proxy.PullQuery(pull, withoutVariables(query)), r.hops)
+	out := r.server.config.Client.Pull(lb.Stream{VHost: r.vhost}, r.file, proxy.PullQuery(pull, withoutVariables(query)), r.hops)
+	if r.hint.run != "" || strings.Contains(query, paramSegment+"=") {
+		pull.allowBlocking(out)
+	}
+	return out
 }
 
-// fetch requests the file from an offset on.
-func (r *resource) fetch(ctx context.Context, pull *session, query string, offset int64) (*http1.Response, lb.Origin, error) {
+// fetchSegment requests the file from an offset on.
+func (r *resource) fetchSegment(ctx context.Context, pull *session, offset int64) (*http1.Response, lb.Origin, error) {
 	if r.guess && pull.wrongGuesses.Tokens() < 1 {
 		return nil, lb.Origin{}, errTooManyGuesses
 	}
-	out := r.originRequest(pull, query)
+	out := r.originRequest(pull, r.query)
 	if offset > 0 {
 		out.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
-	}
-	if r.hint.run != "" || strings.Contains(query, paramSegment+"=") {
-		pull.allowBlocking(out)
 	}
 	response, origin, err := r.server.fetch(ctx, pull, r.hint, out)
 	if err == nil && response.Status >= http.StatusBadRequest && r.guess {
@@ -217,7 +221,7 @@ func (r *resource) fillSegment(ctx context.Context, item *cacheItem, _ *entry) e
 	}
 	defer r.server.pulls.leave(pull)
 	defer item.Rename(r.key) // a viewer's own fetch serves all from now on
-	response, origin, err := r.fetch(ctx, pull, r.query, 0)
+	response, origin, err := r.fetchSegment(ctx, pull, 0)
 	if err != nil {
 		return err
 	}
@@ -262,7 +266,7 @@ func (r *resource) download(ctx context.Context, pull *session, to io.Writer, re
 		}
 		offset += n
 		var err error
-		response, _, err = r.fetch(ctx, pull, r.query, offset)
+		response, _, err = r.fetchSegment(ctx, pull, offset)
 		if err != nil {
 			return errors.Join(copyErr, err)
 		}

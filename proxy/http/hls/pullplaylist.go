@@ -68,6 +68,7 @@ func (p *playlistPull) run(ctx context.Context) error {
 	}
 	defer s.pulls.leave(pull)
 	p.tracked.Sent = time.Now()
+	s.catchUp(newSource(p.tracked, p.originRequest(pull, p.query)))
 	text, origin, err := p.followContext(ctx, pull)
 	if err != nil {
 		if ctx.Err() == nil && !s.outlasts(pull, err) { // ctx ends when all viewers have left
@@ -87,7 +88,7 @@ func (p *playlistPull) run(ctx context.Context) error {
 		}
 		return nil
 	}
-	pull.sources.add(p.tracked, p.originRequest(pull, p.query))
+	pull.sources.add(newSource(p.tracked, p.originRequest(pull, p.query)))
 	s.pulls.setTarget(pull, m3u8.Parse(string(text)).Target)
 	p.sections = s.playlists.Continue(ctx, p.tracked, origin.ID, fingerprint, text)
 	if p.sections == nil {
@@ -113,7 +114,11 @@ func (p *playlistPull) followContext(ctx context.Context, pull *session) ([]byte
 // read makes one request and sets p.entry.
 func (p *playlistPull) read(ctx context.Context, pull *session) (text []byte, origin lb.Origin, err error) {
 	query := p.server.renumberQuery(p.tracked, pull, withReload(p.query, p.reload))
-	response, origin, err := p.fetch(ctx, pull, query, 0)
+	out := p.originRequest(pull, query)
+	if p.server.hasFallback(p.tracked, pull) {
+		out.Timeout = firstPlaylistTimeout
+	}
+	response, origin, err := p.server.fetch(ctx, pull, p.hint, out)
 	if err != nil {
 		return nil, origin, err
 	}

@@ -13,8 +13,7 @@ import (
 )
 
 // request is a viewer's request for a playlist or a segment. "Segment" stands for any file that
-// a playlist lists, also keys and parts. It implements [http1.Handler], and a connection may
-// use it again for the player's next request (reuse.go).
+// a playlist lists, also keys and parts. It implements [http1.Handler].
 type request struct {
 	*http1.Request
 
@@ -29,14 +28,8 @@ type request struct {
 	hint       hint
 	stream     lb.Stream
 
-	resource *resource            // at an edge
-	playlist *playlistProxy       // at a proxy, for a playlist
-	out      *http1.OriginRequest // at a proxy, once it has been sent
-
-	session    *session // from admit to the end of Serve
-	authorized *session // the last session in which it passed checkAccess
-	needsGrant bool     // the session alone does not allow it
-	series     series   // see coveredSeries
+	resource *resource // at an edge
+	session  *session  // from admit to the end of Serve
 }
 
 func (s *Server) newRequest(from *http1.Request) *request {
@@ -56,8 +49,6 @@ func (s *Server) Route(from *http1.Request) http1.Handler {
 		return http1.Refuse(err)
 	case s.cache != nil:
 		r.resource = newResource(r)
-	case r.isPlaylist:
-		r.playlist = newPlaylistProxy(r)
 	}
 	return r
 }
@@ -73,8 +64,8 @@ func (r *request) Serve(w *http1.Writer) {
 	switch {
 	case r.resource != nil:
 		err = r.serveFromCache(w)
-	case r.playlist != nil:
-		err = r.playlist.serve(w)
+	case r.isPlaylist:
+		err = newPlaylistProxy(r).serve(w)
 	default:
 		err = r.proxySegment(w)
 	}
@@ -94,7 +85,9 @@ func (r *request) fail(w *http1.Writer, err error) {
 		w.RefuseAndLog(err)
 		return
 	}
-	if (r.Context().Err() == nil && !r.server.outlasts(r.session, err)) || errors.Is(err, proxy.ErrSlow) {
+	isDropped := r.Context().Err() != nil
+	keepsSession := isDropped || r.server.outlasts(r.session, err)
+	if !keepsSession || errors.Is(err, proxy.ErrSlow) {
 		r.server.viewers.end(r.session, err)
 	}
 	w.Refuse(err)
@@ -125,14 +118,10 @@ func (r *request) admit(w *http1.Writer) error {
 	if isGranted {
 		viewer.grants.add(r.grantFor(r.stream, byName))
 	}
-	if viewer != r.authorized {
-		err = r.checkAccess()
-		if err != nil {
-			r.leave() // the session stays: other viewers may share it
-			return err
-		}
-		r.authorized = viewer
-		r.prepareReuse()
+	err = r.checkAccess()
+	if err != nil {
+		r.leave() // the session stays: other viewers may share it
+		return err
 	}
 	w.Session = viewer.Session
 	return nil

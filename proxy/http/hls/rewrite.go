@@ -50,18 +50,6 @@ func (s *Server) newRewriter(section continuity.Section, playlist string, hosts 
 	return &rewriter{base: &url.URL{Path: playlist}, hosts: slices.Concat(hosts, origin.Endpoints.HTTP), run: section.Run, long: isLong(section.Text)}
 }
 
-// begin prepares the rewriter for the first line of a playlist.
-func (r *rewriter) begin(long bool) { //nolint:revive // the bool is state, not a mode
-	wasLong := r.long
-	r.long = long
-	r.sequence = 0
-	if wasLong || r.long || r.viewer.known != nil {
-		r.lastSeries = series{}
-	}
-	r.viewer = variables{query: r.viewer.query}
-	r.upstream = variables{query: r.upstream.query}
-}
-
 // after makes r continue the playlist of the previous section, whose rewriter may be nil.
 func (r *rewriter) after(previous *rewriter) *rewriter {
 	if previous != nil {

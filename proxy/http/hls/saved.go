@@ -3,7 +3,11 @@ package hls
 import (
 	"bytes"
 	"cmp"
+	"errors"
+	"io"
+	"maps"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,8 +22,8 @@ const (
 	savedTTL = time.Minute // SRS's default hls_window
 )
 
-// savedSegments holds the last segments of origins that streams have left. It is safe for
-// concurrent use.
+// savedSegments holds the last segments of origins that streams have left, and those that were cut
+// at a seam. It is safe for concurrent use.
 type savedSegments struct {
 	used atomic.Int64 // bytes, with downloads in progress
 
@@ -71,10 +75,47 @@ func (s *savedSegments) reserve(size, limit int64) bool {
 	return true
 }
 
+func (s *savedSegments) release(size int64) { s.used.Add(-size) }
+
+// read returns a body and the bytes that are reserved for it, or nothing if it exceeds limit or breaks
+// off. MediaMTX announces no length.
+func (s *savedSegments) read(response *http1.Response, limit int64) (body []byte, size int64) {
+	const unsizedStep = 256 << 10
+	step := min(response.Length, limit) + 1 // the last read must find the end
+	if response.Length < 0 {
+		step = unsizedStep
+	}
+	for s.reserve(step, limit) {
+		size += step
+		body = append(make([]byte, 0, size), body...)
+		n, err := readUntilFull(response, body[len(body):size])
+		body = body[:len(body)+n]
+		if errors.Is(err, io.EOF) {
+			return body, size
+		}
+		if err != nil {
+			break
+		}
+		step = size
+	}
+	s.release(size)
+	return nil, 0
+}
+
+// readUntilFull is [io.ReadFull] that keeps the end of a body apart from one that breaks off.
+func readUntilFull(from io.Reader, into []byte) (n int, err error) {
+	for n < len(into) && err == nil {
+		var more int
+		more, err = from.Read(into[n:])
+		n += more
+	}
+	return n, err
+}
+
 // put stores a segment, or frees its memory if it has no body.
 func (s *savedSegments) put(file savedSegment) {
 	if len(file.body) == 0 {
-		s.used.Add(-file.size)
+		s.release(file.size)
 		return
 	}
 	s.mu.Lock()
@@ -82,6 +123,12 @@ func (s *savedSegments) put(file savedSegment) {
 	s.used.Add(-s.byKey[file.key].size)
 	file.expires = time.Now().Add(savedTTL)
 	s.byKey[file.key] = file
+}
+
+func (s *savedSegments) newestFirst() []savedSegment {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.SortedFunc(maps.Values(s.byKey), func(a, b savedSegment) int { return b.expires.Compare(a.expires) })
 }
 
 func (s *savedSegments) sweep(now time.Time) {

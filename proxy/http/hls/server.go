@@ -9,7 +9,8 @@
 //  4. A playlist is renumbered if its stream has moved (move.go), and gets hints (rewrite.go).
 //
 // An edge without rules and hooks does step 2 after the lookup, so that a missing file costs no session.
-// Sessions follow their stream to other origins (follow.go, handoff.go).
+// Sessions follow their stream to other origins (follow.go). In a planned move, a handoff joins the
+// segments of both origins (handoff.go).
 package hls
 
 import (
@@ -19,7 +20,6 @@ import (
 	"sync"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/semaphore"
 
@@ -38,15 +38,14 @@ type Finder interface {
 	Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool)
 }
 
-// Config configures a [Server]. Opener, Finder, Client, CORS, IsStatic and HintKey are required.
+// Config configures a [Server]. Opener, Finder, Client, CORS and HintKey are required.
 type Config struct {
-	Opener   proxy.Opener
-	Finder   Finder
-	VHosts   identify.VHosts
-	Client   *http1.Client
-	CORS     *http1.CORS
-	IsStatic func(path string) bool // such a file wins over a segment
-	HintKey  func() HintKey         // may change when the peer joins its cluster
+	Opener  proxy.Opener
+	Finder  Finder
+	VHosts  identify.VHosts
+	Client  *http1.Client
+	CORS    *http1.CORS
+	HintKey func() HintKey // may change when the peer joins its cluster
 	// Authorize decides on requests beyond what their session was admitted for; nil allows them.
 	Authorize func(context.Context, proxy.Request) error
 	Rules     Rules // may be nil
@@ -67,9 +66,8 @@ type Config struct {
 type Server struct {
 	config    Config
 	viewers   *sessionTable
-	pulls     *sessionTable                        // fill the cache, one for each stream
-	cache     *cache.Cache[*entry]                 // nil at a proxy
-	targets   *lru.Cache[targetKey, *sharedTarget] // nil at a proxy
+	pulls     *sessionTable        // fill the cache, one for each stream
+	cache     *cache.Cache[*entry] // nil at a proxy
 	playlists *continuity.Tracker
 	origins   proxy.OriginIndex
 	saved     savedSegments
@@ -110,7 +108,6 @@ func NewServer(config Config) *Server {
 	s.playlists = continuity.New(continuity.Config{Hold: hold, IsUp: s.isUp, AskPeers: config.AskPeers})
 	if config.Cache > 0 {
 		s.cache = cache.New[*entry](cache.Config{Size: config.Cache, Dir: config.CacheDir})
-		s.targets, _ = lru.New[targetKey, *sharedTarget](maxTargets) // fails only without a size
 		config.Metrics.cache.Store(s.cache)
 	}
 	return s

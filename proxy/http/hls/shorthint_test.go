@@ -29,17 +29,15 @@ func TestShortHintCoversOneSeriesUntilItExpires(t *testing.T) {
 }
 
 func TestURIsStayWhenAPlaylistBecomesLong(t *testing.T) {
-	r := testRewriter()
-	r.shorten = func(link) string { return "SHORT" }
 	rewrite := func(segments int) string {
 		text := bytes.Repeat([]byte("#EXTINF:1,\ns-1.ts\n"), segments)
-		r.begin(isLong(text))
+		r := testRewriter()
+		r.shorten = func(link) string { return "SHORT" }
+		r.long = isLong(text)
 		return string(r.apply(text))
 	}
 	before := rewrite(longPlaylist)
-	for range 2 {
-		if after := rewrite(longPlaylist + 1); after != before+"#EXTINF:1,\ns-1.ts?srsx=SHORT\n" {
-			t.Errorf("%d hints are short; want the last", strings.Count(after, "SHORT"))
-		}
+	if after := rewrite(longPlaylist + 1); after != before+"#EXTINF:1,\ns-1.ts?srsx=SHORT\n" {
+		t.Errorf("%d hints are short; want the last", strings.Count(after, "SHORT"))
 	}
 }

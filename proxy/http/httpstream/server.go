@@ -82,7 +82,7 @@ func NewServer(c Config) *Server {
 		Engine: c.Engine, Edges: c.Edges, WriteTimeout: c.WriteTimeout,
 	}
 	s.HLS = hls.NewServer(hls.Config{
-		Opener: c.Opener, Finder: c.Finder, VHosts: c.VHosts, Client: s.client, CORS: s.cors, IsStatic: s.isFile,
+		Opener: c.Opener, Finder: c.Finder, VHosts: c.VHosts, Client: s.client, CORS: s.cors,
 		HintKey: c.HintKey, Authorize: c.Authorize, Rules: c.Rules, Guarded: c.Guarded, AskPeers: c.AskPeers, HoldTime: c.HoldTime,
 		Cache: c.Cache, CacheDir: c.CacheDir, Upstream: c.Upstream, UpstreamQuery: c.UpstreamQuery, Metrics: c.Metrics,
 	})

@@ -64,7 +64,7 @@ type Client struct {
 }
 
 // OriginRequest is a request to an origin. It can be sent again once its response is closed.
-// After the first time, change it only by Timeout, Origin and SetPath.
+// After the first time, change it only by Timeout and Origin.
 type OriginRequest struct {
 	http.Request
 
@@ -145,17 +145,6 @@ func (r *OriginRequest) Encoded() string { return string(r.wire) }
 
 // Repeat returns a GET request from [OriginRequest.Encoded], for [Client.Stream] at any origin.
 func Repeat(encoded string) *OriginRequest { return &OriginRequest{wire: []byte(encoded)} }
-
-// SetPath changes the path to one that needs no escaping.
-func (r *OriginRequest) SetPath(path string) {
-	r.URL.Path = path
-	r.URL.RawPath = ""
-	r.URL.Opaque = ""
-	if r.wire != nil {
-		start := bytes.IndexByte(r.wire, ' ') + 1
-		r.wire = slices.Replace(r.wire, start, start+bytes.IndexAny(r.wire[start:], "? "), []byte(path)...)
-	}
-}
 
 // ErrDial wraps the errors of [Client.Do] that come from connecting.
 var ErrDial = errors.New("connect to origin")

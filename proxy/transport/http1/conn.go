@@ -48,8 +48,7 @@ type clientConn struct {
 
 	in       []byte // read and not yet served
 	scanned  int    // bytes of in that are complete lines
-	routes   []*route
-	unread   bool // the client may still be sending a refused request
+	unread   bool   // the client may still be sending a refused request
 	hijacker func(conn net.Conn, done func())
 
 	mu    sync.Mutex // guards the rest; the serving goroutine reads without it
@@ -174,11 +173,10 @@ func (c *clientConn) received(n int) bool {
 			return false
 		case r == nil:
 			return c.setState(stateReading)
-		case !c.setState(stateServing), !c.respond(r.request, r.handler):
+		case !c.setState(stateServing), !c.respond(r, c.server.Route(r)):
 			return false
 		}
 		c.setState(stateIdle)
-		c.remember(r)
 	}
 	return c.state != stateIdle || !c.server.draining.Load()
 }

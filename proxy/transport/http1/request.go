@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
 
 	"srsx/proxy"
 	"srsx/proxy/session/identify"
@@ -32,29 +31,8 @@ type Request struct {
 // AcceptsGzip reports whether the client takes gzip without reservation.
 func (r *Request) AcceptsGzip() bool { return hasToken(r.Header.Get("Accept-Encoding"), "gzip") }
 
-// route is a parsed request with its handler.
-type route struct {
-	request        *Request
-	handler        Handler
-	prefix, suffix string    // the head before and after the target
-	expires        time.Time // zero: not remembered yet
-}
-
-// Bounds of the routes that a connection remembers.
-const (
-	maxRoutes    = 4           // playlists and segments, of video and audio
-	maxRouteHead = 2 << 10     // bytes
-	routeTTL     = time.Minute // a static file may take the place of a stream
-)
-
 // nextRequest takes a request from the input buffer. It returns nil while that is incomplete.
-func (c *clientConn) nextRequest() (*route, error) {
-	for _, r := range c.routes {
-		if rest, ok := r.match(c.in); ok {
-			c.consume(len(c.in) - len(rest))
-			return r, nil
-		}
-	}
+func (c *clientConn) nextRequest() (*Request, error) {
 	head, err := c.scanHead()
 	if head == "" {
 		return nil, err
@@ -63,37 +41,9 @@ func (c *clientConn) nextRequest() (*route, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.consume(len(head))
-	start := len(request.Method) + 1
-	return &route{
-		request: request, handler: c.server.Route(request),
-		prefix: head[:start], suffix: head[start+len(request.RequestURI):],
-	}, nil
-}
-
-func (c *clientConn) consume(n int) {
-	c.in = slices.Delete(c.in, 0, n)
+	c.in = slices.Delete(c.in, 0, len(head))
 	c.scanned = 0
-}
-
-// match reports whether the route's handler takes the request that the input starts with.
-func (r *route) match(in []byte) (rest []byte, ok bool) {
-	in, ok = bytes.CutPrefix(in, []byte(r.prefix))
-	end := bytes.IndexByte(in, ' ')
-	if !ok || end < 0 {
-		return nil, false
-	}
-	rest, ok = bytes.CutPrefix(in[end:], []byte(r.suffix))
-	return rest, ok && time.Until(r.expires) > 0 && r.handler.Reuse(in[:end])
-}
-
-// remember stores a new route if its handler would run again.
-func (c *clientConn) remember(r *route) {
-	target := r.request.RequestURI
-	if r.expires.IsZero() && len(target)+len(r.suffix) <= maxRouteHead && r.handler.Reuse([]byte(target)) {
-		r.expires = time.Now().Add(routeTTL)
-		c.routes = slices.Insert(c.routes[:min(len(c.routes), maxRoutes-1)], 0, r)
-	}
+	return request, nil
 }
 
 // scanHead returns the head that the input starts with, or "" while it is incomplete. It

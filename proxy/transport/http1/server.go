@@ -25,20 +25,13 @@ import (
 type Handler interface {
 	// Serve writes the response. It must not keep w.
 	Serve(w *Writer)
-	// Reuse offers the handler a later request of its connection, which differs at most in its
-	// target. If it accepts, Serve runs again without parsing and routing. The target is not
-	// validated, and must be copied to be stored.
-	Reuse(target []byte) bool
 }
 
-// HandlerFunc is a [Handler] that runs once.
+// HandlerFunc is a function that is a [Handler].
 type HandlerFunc func(w *Writer)
 
 // Serve implements [Handler].
 func (f HandlerFunc) Serve(w *Writer) { f(w) }
-
-// Reuse implements [Handler].
-func (HandlerFunc) Reuse([]byte) bool { return false }
 
 // Refuse returns a handler that logs an error and sends it.
 func Refuse(err error) Handler { return HandlerFunc(func(w *Writer) { w.RefuseAndLog(err) }) }

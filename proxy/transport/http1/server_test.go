@@ -85,34 +85,24 @@ func readBody(conn io.Reader) (string, error) {
 	return string(body), err
 }
 
-// counter responds with the number of its runs, and takes the targets /a and /b.
-type counter struct{ runs int }
-
-func (c *counter) Serve(w *Writer) {
-	c.runs++
-	_, _ = fmt.Fprint(w, c.runs)
-}
-
-func (*counter) Reuse(target []byte) bool { return string(target) == "/a" || string(target) == "/b" }
-
-func TestHandlerIsReusedOnlyForTheSameHeader(t *testing.T) {
+func TestEachRequestOfAConnectionIsRouted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		conn := serve(t.Context(), t, func(*Request) Handler { return &counter{} }).dial("")
+		routed := 0
+		conn := serve(t.Context(), t, func(r *Request) Handler {
+			routed++
+			return HandlerFunc(func(w *Writer) { _, _ = fmt.Fprint(w, routed, r.URL.Path) })
+		}).dial("")
 		expect := func(request, want string) {
 			t.Helper()
 			send(conn, request)
 			if got, err := readBody(conn); got != want {
-				t.Errorf("%q: run %s, %v; want %s", request, got, err, want)
+				t.Errorf("%q: answer %s, %v; want %s", request, got, err, want)
 			}
 		}
-		expect(get("/a"), "1")
-		expect(get("/c"), "1")
-		expect(get("/b")+get("/a")[:20], "2")
-		expect(get("/a")[20:], "3")
-		expect("GET /a HTTP/1.1\r\nHost: h\r\nRange: bytes=0-1\r\n\r\n", "1")
-		expect("PUT /a HTTP/1.1\r\nHost: h\r\n\r\n", "1")
-		time.Sleep(routeTTL)
-		expect(get("/a"), "1")
+		expect(get("/a"), "1/a")
+		expect(get("/a"), "2/a")
+		expect(get("/b")+get("/a")[:20], "3/b")
+		expect(get("/a")[20:], "4/a")
 	})
 }
 

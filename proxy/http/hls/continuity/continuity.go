@@ -45,6 +45,8 @@ type Request struct {
 	Context  string    // the viewer's hls_ctx, if the origin is SRS
 	Self     string    // the requested URI, ready for one more parameter
 	Sent     time.Time // when the origin was asked, or a little earlier
+	// Published is true while the stream has a publisher, or waits for a lost one. Only Missing reads it.
+	Published bool
 }
 
 // Tracker follows the live playlists that are played. It is safe for concurrent use.
@@ -63,11 +65,12 @@ type playlist struct {
 
 	mu sync.Mutex // guards the rest
 	numbering
-	began, seen time.Time // of the run, and of its last playlist
-	asked       time.Time // when the peers last answered
-	edge        time.Time // when the newest segment ended; zero: unknown
-	leftRuns    int       // number of the last run that Leave was called for, plus one
-	leaving     bool
+	began, seen time.Time     // of the run, and of its last playlist
+	asked       time.Time     // when the peers last answered
+	edge        time.Time     // when the newest segment ended; zero: unknown
+	leftRuns    int           // number of the last run that Leave was called for, plus one
+	leaving     chan struct{} // closed when the departure ends; nil: there is none
+	arrival     Arrival       // of the next run
 	views       map[string]*view
 	used        time.Time // guarded by Tracker.mu: the last request
 }
@@ -80,6 +83,7 @@ type view struct {
 	seen, advanced time.Time         // when it last arrived, and last had a new segment
 	failed         bool              // an origin has failed since
 	failedAt       proxy.Fingerprint // the last that did
+	dropped        bool              // its own origin has had no playlist since, while the stream was published
 }
 
 // New returns an empty tracker.
@@ -108,10 +112,15 @@ func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, o
 	if p == nil {
 		return nil
 	}
+	if last := p.awaitDeparture(ctx, r); last != nil {
+		return last.render(r.Context)
+	}
 	fresh.Context = r.Context != ""
 	t.consult(ctx, p, r, func() bool {
 		v := p.views[r.Audience]
-		return time.Since(p.seen) > fresh.targets(3) || (v != nil && v.next() < p.Start) || p.hasMoved(fresh) || p.hasRestarted(r, fresh)
+		isStale := time.Since(p.seen) > fresh.targets(3)
+		isOfFormerRun := v != nil && v.next() < p.Start
+		return isStale || isOfFormerRun || p.hasMoved(fresh) || p.hasRestarted(r, fresh)
 	})
 	if w := t.advance(p, r, server, fresh); w != nil {
 		return w.render(r.Context)
@@ -135,6 +144,7 @@ func (p *playlist) isUnchanged(r Request, origin proxy.Fingerprint, text []byte)
 	p.seen = r.Sent
 	v.seen = r.Sent
 	v.failed = false
+	v.dropped = false
 	return true
 }
 
@@ -146,9 +156,18 @@ func (t *Tracker) advance(p *playlist, r Request, server lb.OriginID, fresh *vie
 	origin := fresh.last().Origin
 	before := p.views[r.Audience]
 	if p.hasMoved(fresh) || p.hasRestarted(r, fresh) {
-		if p.isLate(r, origin) || (p.leaving && before != nil) || !p.restart(fresh.window, server, p.edge) {
+		if p.isLate(r, origin) || p.leaving != nil {
 			return before.stored()
 		}
+		first := p.firstOfRun(fresh.window, before.stored(), server)
+		if first >= fresh.next() {
+			return before.stored()
+		}
+		p.restart(origin, first, before.stored())
+		if p.arrival.Origin == origin && p.arrival.Sequence == first {
+			p.FirstDuration = p.arrival.Duration
+		}
+		p.arrival = Arrival{}
 		p.began = now
 		p.edge = now
 	}
@@ -193,7 +212,8 @@ func (v *view) isRelayed() bool { return strings.Contains(v.last().URI, "srsx=")
 func (w *window) targets(n int) time.Duration { return time.Duration(n*w.Target) * time.Second }
 
 func (p *playlist) hasMoved(fresh *view) bool {
-	return p.Next > 0 && fresh.last().Origin != p.Origin && (!p.Relayed || !fresh.isRelayed())
+	isBetweenPeers := p.Relayed && fresh.isRelayed()
+	return p.Next > 0 && fresh.last().Origin != p.Origin && !isBetweenPeers
 }
 
 // isLate reports whether the former origin answers a request from the time of the move. A peer
@@ -211,16 +231,22 @@ func (p *playlist) hasRestarted(r Request, fresh *view) bool {
 	if next <= p.Start {
 		return true
 	}
-	if before == nil || next >= before.next() || r.Sent.Before(before.advanced) {
+	if before == nil || r.Sent.Before(before.advanced) {
 		return false
+	}
+	if next >= before.next() {
+		// MediaMTX starts again at 0 under new names, and may have reached the old number by now.
+		last := before.last()
+		return fresh.first() == 0 && last.Run == p.Run && fresh.renames(last.Sequence-p.Offset, last.name())
 	}
 	const maxLag = 2 // segments
 	lags := before.next()-next <= maxLag && time.Since(before.advanced) < before.targets(3)
-	return !lags || (fresh.first() == 0 && !p.Relayed)
+	isFromZero := fresh.first() == 0 && !p.Relayed
+	return !lags || isFromZero
 }
 
 // Missing returns the last playlist in place of one that an origin does not have yet. It
-// returns nil if the stream was on that origin all along: then it has ended.
+// returns nil if the stream has ended: it was on that origin all along, and is not published.
 func (t *Tracker) Missing(ctx context.Context, r Request, origin proxy.Fingerprint) []Section {
 	p := t.find(r.Playlist)
 	if p == nil && t.config.AskPeers != nil {
@@ -234,17 +260,24 @@ func (t *Tracker) Missing(ctx context.Context, r Request, origin proxy.Fingerpri
 		if v == nil { // names that do not exist must not use up the questions
 			return time.Since(p.asked) > time.Second && t.questions.Tokens() > questionBurst/2
 		}
-		return v.last().Origin != origin && (!v.failed || v.failedAt != origin)
+		hasFailedBefore := v.failed && v.failedAt == origin
+		return v.last().Origin != origin && !hasFailedBefore
 	})
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	v := p.views[r.Audience]
-	if v == nil || (!v.failed && v.last().Origin == origin) {
+	switch {
+	case v == nil:
+		return nil
+	case v.failed || v.last().Origin != origin:
+		v.failed = true
+		v.failedAt = origin
+	case r.Published:
+		v.dropped = true
+	default:
 		return nil
 	}
-	v.failed = true
-	v.failedAt = origin
-	if v.ended() || time.Since(v.seen) > max(t.config.Hold, v.targets(3)) {
+	if !t.holds(v) {
 		return nil
 	}
 	if v.Context && r.Context == "" {
@@ -256,6 +289,30 @@ func (t *Tracker) Missing(ctx context.Context, r Request, origin proxy.Fingerpri
 		return []Section{{Text: withContext([]byte(v.text), r.Context), Origin: last.Origin}}
 	}
 	return v.render(r.Context)
+}
+
+// holds reports whether a playlist may still stand in for a missing one.
+func (t *Tracker) holds(v *view) bool {
+	return !v.ended() && time.Since(v.seen) <= max(t.config.Hold, v.targets(3))
+}
+
+// Awaits reports whether the viewer's last playlist stands in for one that an origin has yet to write.
+func (t *Tracker) Awaits(r Request, origin proxy.Fingerprint) bool {
+	p := t.find(r.Playlist)
+	if p == nil {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	v := p.views[r.Audience]
+	return v != nil && !p.Relayed && t.holds(v) && !p.isWrittenBy(origin, v)
+}
+
+// isWrittenBy reports whether an origin has written the present run, and v since its last failure.
+// v may be nil.
+func (p *playlist) isWrittenBy(origin proxy.Fingerprint, v *view) bool {
+	isInterrupted := v != nil && (v.failed || v.dropped)
+	return (p.Origin == origin || p.Relayed) && !isInterrupted
 }
 
 // Failed returns the last playlist when no origin is reachable, or nil.
@@ -272,6 +329,5 @@ func (t *Tracker) Offset(r Request, origin proxy.Fingerprint) (offset int, renum
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	v := p.views[r.Audience]
-	return p.Offset, p.Run > 0, p.Next == 0 || ((p.Origin == origin || p.Relayed) && (v == nil || !v.failed))
+	return p.Offset, p.Run > 0, p.Next == 0 || p.isWrittenBy(origin, p.views[r.Audience])
 }

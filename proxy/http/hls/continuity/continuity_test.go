@@ -126,14 +126,46 @@ func TestPlaylistGoesOn(t *testing.T) {
 			p.get(a, playlist("t", 7, 10))
 			p.request.Audience = "another"
 			p.get(a, playlist("a", 7, 10))
-			_, done := p.Leave(first, a)
+			departure := p.Leave(first, a)
 			p.require(b, playlist("b", 0, 1), "7 a7 a8 a9")
 			p.Extend(context.Background(), first, a, []byte(playlist("a", 8, 11)))
-			done()
+			departure.End()
 			p.dead = a
 			p.require(b, playlist("b", 0, 1), "9 a9 a10 | b0")
 			p.request.Audience = "token"
 			p.require(b, playlist("b", 0, 1), "11 | b0")
+		},
+		"with the segment that a handoff has found": func(p *peer) {
+			departure := p.Leave(p.request, a)
+			departure.Arrive(continuity.Arrival{Origin: b, Sequence: 1, Duration: time.Second / 2})
+			departure.End()
+			p.require(b, playlist("b", 0, 1), "7 a7 a8 a9")
+			p.require(b, playlist("b", 0, 2), "8 a8 a9 | b1", "#EXTINF:0.500,\nb1.ts")
+			p.require(b, playlist("b", 0, 3), "9 a9 | b1 b2", "#EXTINF:0.500,\nb1.ts\n#EXTINF:2,\n")
+		},
+		"after a handoff, for a new audience": func(p *peer) {
+			time.AfterFunc(time.Minute, p.Leave(p.request, a).End)
+			p.request.Audience = "another"
+			p.require(b, playlist("b", 0, 1), "10 | b0")
+		},
+		"under new names from 0, at the same origin": func(p *peer) { p.require(a, playlist("x", 0, 10), "10 | x9") },
+		"under new names from 0, at a former origin": func(p *peer) {
+			p.require(b, playlist("b", 0, 1), "8 a8 a9 | b0")
+			p.require(proxy.Fingerprint{'c'}, playlist("c", 0, 1), "9 a9 | b0 | c0")
+			p.dead = b
+			p.require(proxy.Fingerprint{'b', 2}, playlist("x", 0, 1), "11 | c0 | x0")
+		},
+		"while the stream is published": func(p *peer) {
+			p.request.Published = true
+			p.require(a, "", "7 a7 a8 a9")
+			p.request.Published = false
+			p.require(a, "", "")
+		},
+		"in the next process, before the next origin has a playlist": func(p *peer) {
+			next := cluster(p.t, 1)[0]
+			next.Load(p.Save())
+			next.require(b, "", "7 a7 a8 a9")
+			next.require(b, playlist("b", 0, 1), "8 a8 a9 | b0")
 		},
 		"to higher numbers": func(p *peer) { p.require(b, playlist("b", 500, 501), "8 a8 a9 | b500") },
 		"from a dead origin": func(p *peer) {

@@ -2,32 +2,92 @@ package continuity
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"maps"
+	"time"
 
 	"srsx/proxy"
 )
 
-// Leave announces a planned move away from an origin, whose run it returns. The next run does not
-// begin until done is called, so that [Tracker.Extend] can complete this one. done is nil if the
-// playlist does not come from that origin, or if Leave was called before.
-func (t *Tracker) Leave(r Request, origin proxy.Fingerprint) (run int, done func()) {
+// Departure is a planned move of a playlist away from an origin. Until it ends, viewers get the last
+// playlist and the next run does not begin, so that [Tracker.Extend] can complete this one.
+type Departure struct {
+	Run  int
+	Next int       // the origin's number of the first segment that no player has seen
+	Edge time.Time // when the segment before it ended, roughly
+
+	playlist *playlist
+}
+
+// Arrival says with which segment the next origin's run starts.
+type Arrival struct {
+	Origin   proxy.Fingerprint
+	Sequence int           // in its own numbers
+	Duration time.Duration // of that segment if it was cut, else 0
+}
+
+// Leave starts a departure, which the caller must end. It returns nil if the playlist does not come
+// from that origin, or has left it before.
+func (t *Tracker) Leave(r Request, origin proxy.Fingerprint) *Departure {
 	p := t.find(r.Playlist)
 	if p == nil {
-		return 0, nil
+		return nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.Origin != origin || p.Relayed || p.leftRuns > p.Run {
-		return 0, nil
+	if p.Origin != origin || p.Relayed || p.leftRuns > p.Run || p.leaving != nil {
+		return nil
 	}
 	p.leftRuns = p.Run + 1
-	p.leaving = true
-	return p.Run, func() {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.leaving = false
+	p.leaving = make(chan struct{})
+	return &Departure{Run: p.Run, Next: p.Next - p.Offset, Edge: cmp.Or(p.edge, time.Now()), playlist: p}
+}
+
+// Arrive sets the start of the next run, unless another peer has begun that.
+func (d *Departure) Arrive(a Arrival) {
+	p := d.playlist
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.Run == d.Run {
+		p.arrival = a
 	}
+}
+
+// Cancel records that the stream stays at its origin, which it may leave later.
+func (d *Departure) Cancel() {
+	p := d.playlist
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.leftRuns = d.Run
+}
+
+// End lets the playlist go on.
+func (d *Departure) End() {
+	p := d.playlist
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	close(p.leaving)
+	p.leaving = nil
+}
+
+// awaitDeparture returns the viewer's last playlist during a departure, and otherwise nil. A viewer
+// that has none waits for the end.
+func (p *playlist) awaitDeparture(ctx context.Context, r Request) *window {
+	p.mu.Lock()
+	leaving := p.leaving
+	last := p.views[r.Audience].stored()
+	p.mu.Unlock()
+	if leaving == nil {
+		return nil
+	}
+	if last == nil {
+		select {
+		case <-leaving:
+		case <-ctx.Done():
+		}
+	}
+	return last
 }
 
 // Extend records a playlist of the origin that is being left. Each audience gets it whose segments
@@ -47,7 +107,8 @@ func (t *Tracker) Extend(ctx context.Context, r Request, origin proxy.Fingerprin
 	p.noteEdge(fresh, r.Sent)
 	p.renumber(fresh)
 	for audience, before := range maps.Clone(p.views) {
-		if fresh.next() > before.next() && (audience == r.Audience || fresh.continues(before.window)) {
+		mayHaveIt := audience == r.Audience || fresh.continues(before.window)
+		if mayHaveIt && fresh.next() > before.next() {
 			w := *fresh
 			w.Context = before.Context
 			p.join(before.window, &w, t.config.IsUp)

@@ -67,7 +67,11 @@ func (t *Tracker) Sweep(now time.Time) {
 				t.store(p, audience, nil)
 			}
 		}
-		if idle := time.Since(p.used); len(p.views) == 0 && (idle > Memory || (p.Run == 0 && idle > sweepInterval)) {
+		lifetime := Memory
+		if p.Run == 0 { // its numbers are the origin's
+			lifetime = sweepInterval
+		}
+		if len(p.views) == 0 && time.Since(p.used) > lifetime {
 			delete(t.playlists, name)
 			t.used.Add(-int64(playlistCost + len(name)))
 		}

@@ -28,6 +28,9 @@ type numbering struct {
 	FirstDiscontinuity int `json:"first_discontinuity"`
 	LastDiscontinuity  int `json:"last_discontinuity"`
 
+	// FirstDuration is that of the run's first segment if a handoff has cut it, else 0.
+	FirstDuration time.Duration `json:"first_duration,omitempty"`
+
 	Former []formerRun `json:"former,omitempty"` // newest first
 }
 
@@ -36,7 +39,8 @@ type numbering struct {
 type formerRun struct {
 	Origin proxy.Fingerprint `json:"origin"`
 	Server lb.OriginID       `json:"server"`
-	Next   int               `json:"next"` // in its own numbers
+	Next   int               `json:"next"`           // in its own numbers
+	Last   string            `json:"last,omitempty"` // name of the segment before Next, if it is known
 }
 
 // isAhead reports whether n knows more than other.
@@ -44,26 +48,42 @@ func (n numbering) isAhead(other numbering) bool {
 	return cmp.Or(n.Run-other.Run, n.Next-other.Next) > 0
 }
 
-// restart begins a run with the segments of w that follow the time edge. It reports false if w has
-// none that is new.
-func (n *numbering) restart(w *window, server lb.OriginID, edge time.Time) bool {
-	const remembered = 8
+// firstOfRun returns the origin's number of the segment with which a new run starts. That is the
+// one that a handoff has found, or else the one that follows the last in time. It may not be listed yet.
+func (p *playlist) firstOfRun(w, before *window, server lb.OriginID) int {
 	origin := w.last().Origin
-	first := w.firstAfter(edge)
-	former := append([]formerRun{{n.Origin, n.Server, n.Next - n.Offset}}, n.Former[:min(len(n.Former), remembered)]...)
+	if a := p.arrival; a.Origin == origin && a.Sequence >= w.first() && a.Sequence <= w.next() {
+		return a.Sequence
+	}
+	first := w.firstAfter(p.edge)
+	if origin == p.Origin {
+		return first
+	}
+	former := p.withPresent(before)
 	at := slices.IndexFunc(former, func(f formerRun) bool { return f.Server == server })
-	if at >= 0 && origin != n.Origin && w.next() >= former[at].Next {
-		first = max(first, w.resumption(former[at].Next))
+	if at < 0 || w.next() < former[at].Next || w.renames(former[at].Next-1, former[at].Last) {
+		return first
 	}
-	if first == w.next() {
-		return false
-	}
+	return max(first, w.resumption(former[at].Next))
+}
+
+// restart begins a run with an origin's segment. before is the last window of the present run, or nil.
+func (n *numbering) restart(origin proxy.Fingerprint, first int, before *window) {
 	*n = numbering{
 		Run: n.Run + 1, Origin: origin, Start: n.Next, Offset: n.Next - first, Next: n.Next,
 		FirstDiscontinuity: n.LastDiscontinuity + 1, LastDiscontinuity: n.LastDiscontinuity + 1,
-		Former: former,
+		Former: n.withPresent(before),
 	}
-	return true
+}
+
+// withPresent returns the former runs after the present one has ended with a window, which may be nil.
+func (n *numbering) withPresent(last *window) []formerRun {
+	const remembered = 8
+	present := formerRun{Origin: n.Origin, Server: n.Server, Next: n.Next - n.Offset}
+	if last != nil && last.next() == n.Next {
+		present.Last = strings.Clone(last.last().name())
+	}
+	return append([]formerRun{present}, n.Former[:min(len(n.Former), remembered)]...)
 }
 
 // resumption returns the first new segment of an origin that was left before the number next. It
@@ -90,13 +110,16 @@ func (n *numbering) renumber(w *window) {
 		if w.first()+n.Offset == n.Start {
 			shift = n.FirstDiscontinuity - w.Segments[0].Discontinuity
 			w.Segments[0].Marked = true
+			if n.FirstDuration > 0 {
+				w.Segments[0].SetDuration(n.FirstDuration)
+			}
 		} else if w.first()+n.Offset >= n.Next && w.Segments[0].Marked {
 			shift++
 		}
 		for i := range w.Segments {
 			s := &w.Segments[i]
-			s.Sequence = s.Sequence + n.Offset
-			s.Discontinuity = s.Discontinuity + shift
+			s.Sequence += n.Offset
+			s.Discontinuity += shift
 			s.Run = n.Run
 		}
 	}
@@ -117,7 +140,8 @@ func (n *numbering) join(before, w *window, isUp func(proxy.Fingerprint) bool) {
 	if before.last().Run != n.Run {
 		w.Length = len(before.Segments)
 	}
-	if before.next() < w.first() || (before.ended() && !w.ended()) {
+	isNewShow := before.ended() && !w.ended()
+	if before.next() < w.first() || isNewShow {
 		return
 	}
 	from := w.first() - w.skipped
@@ -129,9 +153,13 @@ func (n *numbering) join(before, w *window, isUp func(proxy.Fingerprint) bool) {
 	}
 	carried := before.between(from, w.first())
 	for i, s := range slices.Backward(carried) {
-		isLastOfRun := s.Run != n.Run && (i == len(carried)-1 || carried[i+1].Run != s.Run)
-		// An origin that starts again overwrites its files, and no tag ends a map.
-		if isLastOfRun && (s.Origin == n.Origin || !isUp(s.Origin) || (s.has("#EXT-X-MAP") && !w.Segments[0].has("#EXT-X-MAP"))) {
+		isLastOfRun := i == len(carried)-1 || carried[i+1].Run != s.Run
+		if s.Run == n.Run || !isLastOfRun {
+			continue
+		}
+		isOverwritten := s.Origin == n.Origin                                    // that origin has started again
+		needsEndOfMap := s.has("#EXT-X-MAP") && !w.Segments[0].has("#EXT-X-MAP") // no tag says that
+		if isOverwritten || needsEndOfMap || !isUp(s.Origin) {
 			carried = carried[i+1:]
 			break
 		}

@@ -47,7 +47,10 @@ func (t *Tracker) consult(ctx context.Context, p *playlist, r Request, needed fu
 	p.asking.Lock()
 	defer p.asking.Unlock()
 	text, err := json.Marshal(question{r.Playlist, r.Audience})
-	if err != nil || !isDue() || !t.questions.Allow() {
+	if err != nil || !isDue() {
+		return
+	}
+	if !t.questions.Allow() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerTimeout) // other requests wait for it
@@ -69,6 +72,7 @@ func (t *Tracker) adopt(p *playlist, audience string, theirs record) {
 	now := time.Now()
 	if theirs.Numbering.Run > p.Run {
 		p.began = now.Add(-theirs.RunAge)
+		p.arrival = Arrival{}
 	}
 	if theirs.Numbering.isAhead(p.numbering) {
 		p.numbering = theirs.Numbering
@@ -77,7 +81,11 @@ func (t *Tracker) adopt(p *playlist, audience string, theirs record) {
 			p.edge = now.Add(-theirs.EdgeAge)
 		}
 	}
-	if w, own := theirs.Window, p.views[audience]; w != nil && len(w.Segments) > 0 && (own == nil || w.next() > own.next()) {
+	w := theirs.Window
+	if w == nil || len(w.Segments) == 0 {
+		return
+	}
+	if own := p.views[audience]; own == nil || w.next() > own.next() {
 		t.store(p, audience, &view{window: w, seen: now.Add(-theirs.Age), advanced: now.Add(-theirs.Age)})
 	}
 }
@@ -111,29 +119,4 @@ func (p *playlist) record(audience string) record {
 		r.Age = time.Since(v.seen)
 	}
 	return r
-}
-
-// Save returns the numbering of all playlists, for the process that takes over from this one.
-func (t *Tracker) Save() []byte {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	all := make(map[string]record, len(t.playlists))
-	for name, p := range t.playlists {
-		all[name] = p.record("")
-	}
-	saved, _ := json.Marshal(all) // cannot fail
-	return saved
-}
-
-// Load restores the result of Save. It ignores invalid data.
-func (t *Tracker) Load(saved []byte) {
-	var all map[string]record
-	if json.Unmarshal(saved, &all) != nil {
-		return
-	}
-	for name, r := range all {
-		if p := t.add(name); p != nil {
-			t.adopt(p, "", r)
-		}
-	}
 }

@@ -1,6 +1,7 @@
 package continuity
 
 import (
+	"path"
 	"strings"
 	"time"
 
@@ -39,6 +40,18 @@ func (w *window) ended() bool   { return strings.Contains(w.Trailer, "#EXT-X-END
 func (w *window) between(from, to int) []segment {
 	index := func(n int) int { return min(max(n-w.first(), 0), len(w.Segments)) }
 	return w.Segments[min(index(from), index(to)):index(to)]
+}
+
+// renames reports whether the segment with a number is listed under another name.
+func (w *window) renames(sequence int, name string) bool {
+	same := w.between(sequence, sequence+1)
+	return name != "" && len(same) > 0 && same[0].name() != name
+}
+
+// name returns the file's name. Its folder and its query may differ between requests.
+func (s segment) name() string {
+	file, _, _ := strings.Cut(s.URI, "?")
+	return path.Base(file)
 }
 
 // unused is the first number of which no player has seen a segment or a part.

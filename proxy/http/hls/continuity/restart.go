@@ -1,0 +1,62 @@
+package continuity
+
+import (
+	"encoding/json"
+	"time"
+)
+
+// maxSavedViews bounds the last playlists that a hot restart passes on, in bytes by [window.size].
+const maxSavedViews = 32 << 20
+
+// savedPlaylist is a playlist in a hot restart. Earlier releases know only the record.
+type savedPlaylist struct {
+	record
+
+	Views map[string]savedView `json:"views,omitempty"` // by audience
+}
+
+type savedView struct {
+	Window *window       `json:"window"`
+	Age    time.Duration `json:"age"`
+}
+
+// Save returns the numbers and the last playlists, for the process that takes over from this one. It
+// needs those playlists if a stream is changing origins just then.
+func (t *Tracker) Save() []byte {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := make(map[string]savedPlaylist, len(t.playlists))
+	room := maxSavedViews
+	for name, p := range t.playlists {
+		saved := savedPlaylist{record: p.record(""), Views: make(map[string]savedView)}
+		p.mu.Lock()
+		for audience, v := range p.views {
+			if size := v.size(); t.holds(v) && size <= min(room, maxShared) {
+				room -= size
+				saved.Views[audience] = savedView{v.window, time.Since(v.seen)}
+			}
+		}
+		p.mu.Unlock()
+		all[name] = saved
+	}
+	text, _ := json.Marshal(all) // cannot fail
+	return text
+}
+
+// Load restores the result of Save. It ignores invalid data.
+func (t *Tracker) Load(text []byte) {
+	var all map[string]savedPlaylist
+	if json.Unmarshal(text, &all) != nil {
+		return
+	}
+	for name, saved := range all {
+		p := t.add(name)
+		if p == nil {
+			return
+		}
+		t.adopt(p, "", saved.record)
+		for audience, v := range saved.Views {
+			t.adopt(p, audience, record{Window: v.Window, Age: v.Age})
+		}
+	}
+}

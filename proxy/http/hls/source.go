@@ -1,0 +1,46 @@
+package hls
+
+import (
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+
+	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/transport/http1"
+)
+
+const maxSources = 8 // renditions of one session
+
+// source says how a session has fetched a media playlist.
+type source struct {
+	tracked continuity.Request
+	url     url.URL
+	host    string
+	header  http.Header // read only
+}
+
+func newSource(tracked continuity.Request, out *http1.OriginRequest) source {
+	return source{tracked, *out.URL, out.Host, out.Header}
+}
+
+// sourceSet holds a session's sources. It is safe for concurrent use.
+type sourceSet struct {
+	mu   sync.Mutex
+	list []source // guarded by mu
+}
+
+func (s *sourceSet) add(from source) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.list = slices.DeleteFunc(s.list, func(old source) bool { return old.tracked.Playlist == from.tracked.Playlist })
+	if len(s.list) < maxSources {
+		s.list = append(s.list, from)
+	}
+}
+
+func (s *sourceSet) all() []source {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.list)
+}
