@@ -1,6 +1,7 @@
 package seam
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -79,7 +80,7 @@ func startStamp(frames []frame, duration time.Duration) time.Duration {
 	if picture.isKey && picture.stamp+duration < frames[len(frames)-1].stamp+lastFrames {
 		return picture.stamp
 	}
-	return frames[0].stamp
+	return slices.MinFunc(frames, func(a, b frame) int { return cmp.Compare(a.stamp, b.stamp) }).stamp
 }
 
 // appendSoundFrames appends the frames of a PES packet. Only AAC is split.
