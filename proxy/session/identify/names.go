@@ -52,8 +52,12 @@ func splitStream(text string) (app, name string, err error) {
 	if hasControl(text) {
 		return "", "", fmt.Errorf("%w: control byte", proxy.ErrStreamName)
 	}
-	parts := strings.Split(text, "/")
-	parts = slices.DeleteFunc(parts, func(part string) bool { return part == "" || part == instanceApp })
+	parts := make([]string, 0, 4) // on the stack
+	for part := range strings.SplitSeq(text, "/") {
+		if part != "" && part != instanceApp {
+			parts = append(parts, part)
+		}
+	}
 	if len(parts) == 0 {
 		return "", "", fmt.Errorf("%w: empty", proxy.ErrStreamName)
 	}
@@ -101,6 +105,9 @@ func splitQuery(text string) (before, query string) {
 
 // Unescape decodes the valid percent escapes and keeps any other percent sign.
 func Unescape(text string) string {
+	if !strings.Contains(text, "%") {
+		return text
+	}
 	plain, _ := url.PathUnescape(EscapeBarePercent(text)) // all its escapes are valid
 	return plain
 }
@@ -119,8 +126,10 @@ func hasNeedlessEscape(text string) bool {
 
 // BareHost removes port and brackets.
 func BareHost(host string) string {
-	if h, _, err := net.SplitHostPort(host); err == nil {
-		return h
+	if strings.Contains(host, ":") { // the error for a missing port would cost an allocation
+		if h, _, err := net.SplitHostPort(host); err == nil {
+			return h
+		}
 	}
 	return strings.TrimSuffix(strings.TrimPrefix(host, "["), "]")
 }

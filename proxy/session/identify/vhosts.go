@@ -36,6 +36,9 @@ func NewVHosts(names ...string) (VHosts, error) {
 
 // Of returns the vhost that a host, with or without port, belongs to.
 func (v VHosts) Of(host string) string {
+	if len(v.byHost) == 0 {
+		return lb.DefaultVHost
+	}
 	if name, ok := v.byHost[canonicalHost(host)]; ok {
 		return name
 	}
