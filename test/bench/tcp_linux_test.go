@@ -125,9 +125,9 @@ func hlsRows() []tcpRow {
 		}}
 	}
 	return []tcpRow{
-		row("HLS playlists", 16, false, tcpFigure{unit: "us of a core each", of: perAnswer, wanted: []target{{1.2, haproxy}}}),
+		row("HLS playlists", 16, false, tcpFigure{unit: "us of a core each", of: perAnswer, wanted: []target{{3.2, haproxy}}}),
 		row("HLS playlists, cached by srsx", 16, false,
-			tcpFigure{unit: "us of a core each", of: perAnswer, wanted: []target{{0.7, haproxy}}}, "-edge-cache", "64MB"),
+			tcpFigure{unit: "us of a core each", of: perAnswer, wanted: []target{{1.2, nginx}}}, "-edge-cache", "64MB"),
 		row("HLS segments", 8, true, tcpFigure{unit: "s of a core/GB", of: perGigabyte, wanted: []target{{1.2, roleTCPSplice}}}),
 	}
 }

@@ -3,6 +3,7 @@ package http1
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -45,6 +46,9 @@ type clientConn struct {
 	plain  bool               // TCP without TLS, so the socket can be used directly
 	direct bool               // the socket takes plain bytes: it has no TLS, or the kernel encrypts
 	fd     uintptr            // of the socket during readSocket, else 0
+
+	remoteAddr string               // for its requests
+	tlsState   *tls.ConnectionState // nil: no TLS
 
 	in       []byte // read and not yet served
 	scanned  int    // bytes of in that are complete lines

@@ -44,6 +44,21 @@ func (h *Header) Del(names ...string) {
 	*h = slices.DeleteFunc(*h, func(f Field) bool { return slices.Contains(names, f.Name) })
 }
 
+// standard returns the fields as net/http holds them.
+func (h *Header) standard() http.Header {
+	header := make(http.Header, len(*h))
+	values := make([]string, len(*h)) // one allocation for all
+	for i, f := range *h {
+		if earlier := header[f.Name]; earlier != nil {
+			header[f.Name] = append(earlier, f.Value)
+			continue
+		}
+		values[i] = f.Value
+		header[f.Name] = values[i : i+1 : i+1]
+	}
+	return header
+}
+
 var errField = errors.New("malformed header line, or too many")
 
 // parseHead splits a head into its start line and fields, which it appends to h. It refuses
@@ -57,7 +72,7 @@ func parseHead(head string, h Header) (string, Header, error) {
 			return start, h, nil
 		}
 		name, value, ok := strings.Cut(line, ":")
-		if !ok || name == "" || !isAlnumOr(name, "-!#$%&'*+.^_`|~") || hasControl(value) || len(h) == maxFields {
+		if !ok || !isToken(name) || hasControl(value) || len(h) == maxFields {
 			return "", nil, errField
 		}
 		h = append(h, Field{http.CanonicalHeaderKey(name), textproto.TrimString(value)})
@@ -68,6 +83,8 @@ func cutLine(text string) (line, rest string) {
 	line, rest, _ = strings.Cut(text, "\n")
 	return strings.TrimSuffix(line, "\r"), rest
 }
+
+func isToken(text string) bool { return text != "" && isAlnumOr(text, "-!#$%&'*+.^_`|~") }
 
 // isAlnumOr reports whether text has only ASCII letters, digits and the given punctuation.
 func isAlnumOr(text, punctuation string) bool {

@@ -1,11 +1,14 @@
 package http1
 
 import (
-	"bufio"
 	"bytes"
+	"cmp"
+	"context"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"srsx/proxy"
@@ -68,55 +71,100 @@ func (c *clientConn) scanHead() (string, error) {
 }
 
 func (c *clientConn) newRequest(head string) (*Request, error) {
-	r, err := parseRequest(head)
+	r, err := parseRequest(c.ctx, head)
 	if err != nil {
 		return nil, err
 	}
 	// Bodies are never read, so what follows one is no request. HTTP/1.0 can announce a body
-	// in ways that net/http ignores.
+	// in ways that are ignored here.
 	c.unread = r.ContentLength != 0
 	r.Close = r.Close || c.unread || !r.ProtoAtLeast(1, 1)
-	r.Body = http.NoBody
-	r.RemoteAddr = c.RemoteAddr().String()
-	if encrypted, ok := c.Conn.(*tlsconn.Conn); ok {
-		r.TLS = new(encrypted.ConnectionState())
+	if c.remoteAddr == "" { // neither is known before the first request
+		c.remoteAddr = c.RemoteAddr().String()
+		if encrypted, ok := c.Conn.(*tlsconn.Conn); ok {
+			c.tlsState = new(encrypted.ConnectionState())
+		}
 	}
-	return &Request{Request: r.WithContext(c.ctx), Client: c.server.Trusted.ClientOf(r)}, nil
+	r.RemoteAddr = c.remoteAddr
+	r.TLS = c.tlsState
+	return &Request{Request: r, Client: c.server.Trusted.ClientOf(r)}, nil
 }
 
-// parseRequest is [http.ReadRequest] with the checks that it leaves to a server.
-func parseRequest(head string) (*http.Request, error) {
-	_, fields, err := parseHead(head, make(Header, 0, 16))
+// parseRequest reads a head as [http.ReadRequest] does, with the checks that it leaves to a server.
+func parseRequest(ctx context.Context, head string) (*http.Request, error) {
+	line, fields, err := parseHead(head, make(Header, 0, 16))
 	if err != nil {
 		return nil, errMalformed
 	}
-	hasHost := slices.ContainsFunc(fields, func(f Field) bool { return f.Name == "Host" })
-	r, err := readRequest(head)
-	switch {
-	case err != nil && fields.Get("Transfer-Encoding") != "":
-		return nil, errEncoding
-	case err != nil, !hasHost && r.ProtoAtLeast(1, 1), !isAlnumOr(fields.Get("Host"), ".:-[]_!$%&'()*+,;=~"):
+	r := new(http.Request).WithContext(ctx)
+	if !parseRequestLine(r, line) {
 		return nil, errMalformed
-	case r.ProtoMajor != 1:
+	}
+	r.Body = http.NoBody
+	r.Header = fields.standard()
+	hosts := r.Header["Host"]
+	delete(r.Header, "Host")
+	host := fields.Get("Host")
+	lacksHost := len(hosts) == 0 && r.ProtoAtLeast(1, 1)
+	if lacksHost || len(hosts) > 1 || !isAlnumOr(host, ".:-[]_!$%&'()*+,;=~") {
+		return nil, errMalformed
+	}
+	r.Host = cmp.Or(r.URL.Host, host)
+	r.Close = slices.ContainsFunc(r.Header["Connection"], func(list string) bool { return hasToken(list, "close") })
+	r.ContentLength, err = bodyLength(r)
+	if err != nil {
+		return nil, err
+	}
+	if r.ProtoMajor != 1 {
 		return nil, errVersion
 	}
 	return r, nil
 }
 
-// readRequest also accepts a bare percent sign in the path, as SRS does.
-func readRequest(head string) (*http.Request, error) {
-	_, target, _ := strings.Cut(head, " ")
-	target, _, _ = strings.Cut(target, " ")
+// parseRequestLine sets the method, the target and the version. It also accepts a bare percent sign
+// in the path, as SRS does.
+func parseRequestLine(r *http.Request, line string) (ok bool) {
+	r.Method, line, _ = strings.Cut(line, " ")
+	r.RequestURI, r.Proto, _ = strings.Cut(line, " ")
+	r.ProtoMajor, r.ProtoMinor, ok = http.ParseHTTPVersion(r.Proto)
+	if !ok || !isToken(r.Method) {
+		return false
+	}
+	target := r.RequestURI
 	path, _, _ := strings.Cut(target, "?")
 	escaped := identify.EscapeBarePercent(path)
 	isBare := escaped != path && strings.HasPrefix(path, "/")
 	if isBare {
-		head = strings.Replace(head, " "+path, " "+escaped, 1)
+		target = escaped + target[len(path):]
 	}
-	r, err := http.ReadRequest(bufio.NewReaderSize(strings.NewReader(head), len(head)))
-	if err == nil && isBare {
-		r.RequestURI = target
+	var err error
+	r.URL, err = url.ParseRequestURI(target)
+	if err != nil {
+		return false
+	}
+	if isBare {
 		r.URL.RawPath = path
 	}
-	return r, err
+	return true
+}
+
+// bodyLength returns the length that a request announces, or -1 for chunks (RFC 9112 section 6.3).
+func bodyLength(r *http.Request) (int64, error) {
+	encodings := r.Header["Transfer-Encoding"]
+	if len(encodings) > 0 && r.ProtoAtLeast(1, 1) {
+		if len(encodings) > 1 || !strings.EqualFold(encodings[0], "chunked") {
+			return 0, errEncoding
+		}
+		return -1, nil
+	}
+	lengths := r.Header["Content-Length"]
+	if len(lengths) == 0 {
+		return 0, nil
+	}
+	length, err := strconv.ParseUint(lengths[0], 10, 63)
+	differ := slices.ContainsFunc(lengths, func(other string) bool { return other != lengths[0] })
+	if err != nil || differ {
+		return 0, errMalformed
+	}
+	return int64(length), nil
 }

@@ -10,7 +10,7 @@ func TestPathIsForwardedAsWritten(t *testing.T) {
 		"/live/100%.flv?a=%": "/live/100%.flv?a=%", "/%41/%zz%.ts": "/%41/%zz%.ts",
 		"/live/secret.flv#/a.flv": "/live/secret.flv%23/a.flv", // the origin would stop at the #
 	} {
-		r, err := parseRequest("GET " + target + " HTTP/1.1\r\nHost: h\r\n\r\n")
+		r, err := parseRequest(t.Context(), "GET "+target+" HTTP/1.1\r\nHost: h\r\n\r\n")
 		if err != nil || r.RequestURI != target {
 			t.Fatalf("%s: %v, %v", target, r, err)
 		}

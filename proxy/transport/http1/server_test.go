@@ -9,11 +9,14 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"srsx/proxy/session/identify"
 )
 
 // pipeListener accepts in-memory connections, so that tests can use a fake clock.
@@ -192,20 +195,35 @@ func TestContextEndsWhenTheClientLeaves(t *testing.T) {
 	}
 }
 
-// An accepted head ends at the same byte for net/http.
+// An accepted head ends at the same byte for net/http, and means the same.
 func FuzzRequest(f *testing.F) {
 	f.Add(get("/a?b") + "GET")
+	f.Add("GET http://o/a%41 HTTP/1.1\r\nHost: h\r\nA: 1\r\nConnection: x, Close\r\na:\t2 \r\nContent-Length: 1\r\nContent-Length: 1\r\n\r\nx")
 	f.Add("GET / HTTP/1.1\r\nhost:h\r\nA: b\n\r\n c\r\n\r\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		head, _ := (&clientConn{in: []byte(text)}).scanHead()
-		r, err := parseRequest(head)
+		r, err := parseRequest(t.Context(), head)
 		if err != nil {
 			return
 		}
+		path, _, _ := strings.Cut(r.RequestURI, "?")
+		isBare := identify.EscapeBarePercent(path) != path
+		if isBare || r.Method == http.MethodConnect || r.ContentLength < 0 {
+			return // net/http refuses the first, and the server refuses the others
+		}
 		in := bufio.NewReader(strings.NewReader(text))
-		_, err = http.ReadRequest(in)
+		want, err := http.ReadRequest(in)
 		if rest, _ := io.ReadAll(in); err != nil || head+string(rest) != text || !strings.HasPrefix(head, r.Method+" "+r.RequestURI+" ") {
 			t.Fatalf("%q has the head %q; net/http leaves %q, %v", text, head, rest, err)
+		}
+		if r.URL.String() != want.URL.String() || r.Host != want.Host || r.ContentLength != want.ContentLength || (r.ProtoMinor > 0 && r.Close != want.Close) {
+			t.Fatalf("%q is read as %+v; net/http has %+v", text, r, want)
+		}
+		for name, values := range r.Header {
+			isFraming := name == "Content-Length" || name == "Transfer-Encoding" || name == "Connection"
+			if !isFraming && !slices.Equal(values, want.Header[name]) {
+				t.Fatalf("%q has %s: %q; net/http has %q", text, name, values, want.Header[name])
+			}
 		}
 	})
 }
