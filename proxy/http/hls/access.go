@@ -78,7 +78,10 @@ func (r *request) checkVHosts() error {
 	for _, vhost := range r.server.config.VHosts.PossibleVHosts(r.Host, r.URL.RawQuery) {
 		other := r.stream
 		other.VHost = vhost
-		if other == r.stream || (vhost == lb.DefaultVHost && !r.mayMeanDefault(other)) {
+		if other == r.stream {
+			continue
+		}
+		if vhost == lb.DefaultVHost && !r.mayMeanDefault(other) {
 			continue
 		}
 		err := r.authorize(r.playRequest(other))
@@ -127,7 +130,7 @@ func (r *request) playByName() proxy.Request {
 		play.Forms = append(play.Forms, named.Written) // a recording may have just its stream's name
 	}
 	play = identify.Resolve(play, r.server.config.Finder)
-	play.Aliases = append(play.Aliases, r.server.namesakesOf(play.Stream)...)
+	play.Aliases = append(slices.Clip(play.Aliases), r.server.namesakesOf(play.Stream)...)
 	return play
 }
 
@@ -141,7 +144,7 @@ func asFileOf(owner lb.Stream, named identify.Target) proxy.Spelling {
 			spelling.Aliases = append(spelling.Aliases, inVHost)
 		}
 	}
-	spelling.Forms = slices.DeleteFunc(named.Forms, func(form lb.Stream) bool { return form == owner })
+	spelling.Forms = slices.DeleteFunc(slices.Clone(named.Forms), func(form lb.Stream) bool { return form == owner })
 	return spelling
 }
 
@@ -179,7 +182,9 @@ func (s *Server) namesakesOf(stream lb.Stream) (found []lb.Stream) {
 // checkUnsized authorizes a segment without a length: cam-2.ts may be the live stream cam-2.
 func (r *request) checkUnsized() error {
 	named, err := r.named()
-	if err == nil && kindOf(named.Ext) == liveOrSegmentFile && (!r.hinted || r.server.isPlaced(named.Stream)) {
+	mayBeLive := err == nil && kindOf(named.Ext) == liveOrSegmentFile
+	isKnownSegment := r.hinted && !r.server.isPlaced(named.Stream)
+	if mayBeLive && !isKnownSegment {
 		return r.authorize(r.playRequest(named.Stream))
 	}
 	return nil

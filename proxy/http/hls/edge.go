@@ -31,7 +31,8 @@ type lookup struct {
 
 func (r *request) serveFromCache(w *http1.Writer) error {
 	if r.server.config.Guarded() { // a refused viewer causes no fetch, and does not learn what exists
-		if err := r.admit(w); err != nil {
+		err := r.admit(w)
+		if err != nil {
 			return err
 		}
 	}
@@ -50,7 +51,8 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 		w.Refuse(http1.OriginRefusal(found.status))
 		return nil
 	}
-	if err := r.admitToPull(w); err != nil {
+	err := r.admitToPull(w)
+	if err != nil {
 		return err
 	}
 	if found.location != "" {
@@ -58,7 +60,8 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 		return nil
 	}
 	if found.unsized {
-		if err := r.checkUnsized(); err != nil {
+		err = r.checkUnsized()
+		if err != nil {
 			return err
 		}
 	}
@@ -73,7 +76,8 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 
 // admitToPull admits the viewer of a file that exists.
 func (r *request) admitToPull(w *http1.Writer) error {
-	if err := r.admit(w); err != nil {
+	err := r.admit(w)
+	if err != nil {
 		return err
 	}
 	r.server.pulls.countViewer(r.session)
@@ -107,7 +111,8 @@ func (r *request) lookUp() lookup {
 // has the position already, the viewer lags and will reload at once.
 func (r *request) latestPlaylist(at *m3u8.Position) lookup {
 	if at != nil {
-		if item, ok := r.server.cache.Find(r.resource.key); ok {
+		item, ok := r.server.cache.Find(r.resource.key)
+		if ok {
 			e, _ := item.Wait(r.Context()) // it is complete
 			if e.isRecent() && !isTooFarAhead(e.media, at) {
 				return lookup{entry: e, item: item, hit: true}
@@ -165,7 +170,8 @@ func (r *request) mustBypass(found lookup) bool {
 
 // bypassCache relays a segment for this viewer alone.
 func (r *request) bypassCache(w *http1.Writer) error {
-	if err := r.admitToPull(w); err != nil {
+	err := r.admitToPull(w)
+	if err != nil {
 		return err
 	}
 	s := r.server
@@ -228,7 +234,8 @@ func (r *request) sendPersonal(w *http1.Writer, found lookup) error {
 			with.viewerQuery = r.resource.viewerQuery
 		}
 		in.Reset(io.LimitReader(body, t.size))
-		if err := with.stream(w, in); err != nil {
+		err := with.stream(w, in)
+		if err != nil {
 			return err
 		}
 	}
@@ -288,8 +295,11 @@ func sendBody(w *http1.Writer, body *cache.Reader, size int64) error {
 		size -= piece.Size
 		if piece.File != nil {
 			err = w.SendFile(piece.File, piece.Offset, piece.Size)
-		} else if _, err = w.Write(piece.Bytes); err == nil && size > 0 {
-			err = w.Flush()
+		} else {
+			_, err = w.Write(piece.Bytes)
+			if err == nil && size > 0 {
+				err = w.Flush()
+			}
 		}
 		if err != nil {
 			return err

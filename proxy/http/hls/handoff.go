@@ -60,7 +60,7 @@ func (s *Server) runHandoff(of source, from lb.Origin, withheld int) {
 	}
 	of.url.RawQuery = without(of.url.RawQuery, directivePrefix)
 	h := &handoff{source: of, server: s, departure: departure}
-	h.old = &recording{reader: originReader{source: of, server: s, origin: from, timeout: s.config.Client.Timeout, run: departure.Run}}
+	h.old = &recording{reader: originReader{source: of, server: s, origin: from, run: departure.Run}}
 	go func() {
 		defer panics.Recover(nil) // the playlist continues as after a failover
 		ctx, cancel := context.WithCancel(s.ctx)
@@ -68,7 +68,7 @@ func (s *Server) runHandoff(of source, from lb.Origin, withheld int) {
 		var tasks sync.WaitGroup
 		defer tasks.Wait()
 		defer departure.End()
-		l, _ := h.old.reader.list(ctx)
+		l, _ := h.old.reader.list(ctx, s.config.Client.Timeout)
 		if l == nil {
 			return
 		}
@@ -104,7 +104,8 @@ func (h *handoff) follow(ctx context.Context) {
 			h.departure.Cancel()
 			return
 		}
-		if h.join(ctx, primary) {
+		done := h.join(ctx, primary)
+		if done {
 			return
 		}
 	}
@@ -118,7 +119,7 @@ func (h *handoff) patience() time.Duration {
 
 // join reads both origins until it has the seam. It reports false if to stops being the primary.
 func (h *handoff) join(ctx context.Context, to lb.Origin) (done bool) {
-	next := &recording{reader: originReader{source: h.source, server: h.server, origin: to, timeout: firstPlaylistTimeout, run: h.departure.Run + 1}}
+	next := &recording{reader: originReader{source: h.source, server: h.server, origin: to, run: h.departure.Run + 1}}
 	defer next.close()
 	polling, stop := context.WithCancel(ctx)
 	defer stop()

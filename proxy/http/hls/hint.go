@@ -49,7 +49,10 @@ const (
 
 // opens reports whether a proxy's hint needs no proof for a file of its folder.
 func (h hint) opens(file string) bool {
-	return isOwnFile(h.stream, file) || (!h.strict && isNamedAfter(h.stream, file))
+	if isOwnFile(h.stream, file) {
+		return true
+	}
+	return !h.strict && isNamedAfter(h.stream, file)
 }
 
 // HintKey signs hints. All peers of a cluster share it.
@@ -67,7 +70,8 @@ func LoadHintKey(file string) (HintKey, error) {
 	case err != nil:
 		return key, fmt.Errorf("read key of routing hints: %w", err)
 	case len(b) != len(key):
-		return key, fmt.Errorf("key of routing hints in %s is %d bytes long, want %d; remove it to create a new one", file, len(b), len(key))
+		const format = "key of routing hints in %s is %d bytes long, want %d; remove it to create a new one"
+		return key, fmt.Errorf(format, file, len(b), len(key))
 	}
 	copy(key[:], b)
 	return key, nil
@@ -180,7 +184,8 @@ func (k HintKey) verify(encoded, file string, now time.Time) (h hint, ok bool) {
 	text := b[hintHead : len(b)-macSize]
 	mac := b[len(b)-macSize:]
 	scope := file
-	switch id := k.id(); b[0] {
+	id := k.id()
+	switch b[0] {
 	case id:
 		scope = path.Dir(file)
 	case ^id:

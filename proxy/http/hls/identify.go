@@ -68,8 +68,9 @@ func (r *request) identify() error {
 	if err == nil {
 		r.stream, found = s.guessStream(named)
 	}
+	mayBeLive := kind == liveOrSegmentFile && !r.params.Has(paramContext)
 	switch {
-	case kind == liveOrSegmentFile && !r.params.Has(paramContext) && (!found || s.isPlaced(named.Stream)):
+	case mayBeLive && !found, mayBeLive && s.isPlaced(named.Stream):
 		return errNotHLS
 	case !found:
 		return errNoSegment
@@ -77,15 +78,20 @@ func (r *request) identify() error {
 	return nil
 }
 
-// named reads the request's URL as the address of a stream.
+// named reads the request's URL as the address of a stream, once. Do not change the result's slices.
 func (r *request) named() (identify.Target, error) {
-	return r.server.config.VHosts.Identify(identify.HTTP{Host: r.Host, URL: r.URL})
+	if !r.hasTarget {
+		r.target, r.targetErr = r.server.config.VHosts.Identify(identify.HTTP{Host: r.Host, URL: r.URL})
+		r.hasTarget = true
+	}
+	return r.target, r.targetErr
 }
 
 // StreamOf returns the stream that a request is for, be it HLS or live; zero: none.
 func (s *Server) StreamOf(from *http1.Request) lb.Stream {
 	r := s.newRequest(from)
-	if r.identify() == nil || kindOf(r.URL.Path) == unknownFile {
+	err := r.identify()
+	if err == nil || kindOf(r.URL.Path) == unknownFile {
 		return r.stream
 	}
 	named, _ := r.named() // an error leaves zero

@@ -50,7 +50,9 @@ func mayHaveDied(err error) bool {
 }
 
 // fallbackForStatus returns the last playlist if a move can explain an origin's status, else nil.
-func (s *Server) fallbackForStatus(ctx context.Context, r continuity.Request, origin proxy.Fingerprint, status int) []continuity.Section {
+func (s *Server) fallbackForStatus(ctx context.Context, r continuity.Request, origin proxy.Fingerprint,
+	status int,
+) []continuity.Section {
 	switch status {
 	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		return s.playlists.Failed(ctx, r)
@@ -68,7 +70,7 @@ func (s *Server) fallbackForStatus(ctx context.Context, r continuity.Request, or
 
 // firstPlaylistTimeout bounds the wait for an origin that has not written a playlist yet. MediaMTX holds
 // such a request until its first segment is complete, which may take longer than a player waits.
-const firstPlaylistTimeout = time.Second
+const firstPlaylistTimeout = 2 * time.Second
 
 // hasFallback reports whether the last playlist can stand in for one that a session's origin has yet
 // to write.

@@ -26,9 +26,12 @@ func afterName(stream lb.Stream, file string) (rest string, ok bool) {
 // whereas name-7.mp4 may be a recording of the stream name-7.
 func isOwnFile(stream lb.Stream, file string) bool {
 	rest, ok := afterName(stream, file)
-	isRecording := kindOf(file) == liveFile || (strings.EqualFold(path.Ext(file), ".mp4") && !strings.HasSuffix(rest, "init"))
-	isSegment := kindOf(file) != playlistFile && !isRecording
-	return ok && (rest == "" || (isSegment && numberSuffix.MatchString(rest)))
+	if !ok || rest == "" {
+		return ok
+	}
+	isWholeMP4 := strings.EqualFold(path.Ext(file), ".mp4") && !strings.HasSuffix(rest, "init")
+	isRecording := kindOf(file) == liveFile || isWholeMP4
+	return kindOf(file) != playlistFile && !isRecording && numberSuffix.MatchString(rest)
 }
 
 // isInFolder reports whether a path is in the folder app/name.
@@ -39,8 +42,11 @@ func isInFolder(stream lb.Stream, file string) bool {
 // isNamedAfter reports whether a file is probably a stream's, by its name or its folder.
 func isNamedAfter(stream lb.Stream, file string) bool {
 	rest, ok := afterName(stream, file)
+	if !ok {
+		return false
+	}
 	isSegment := kindOf(file) != playlistFile && segmentSuffix.FindString(rest) == rest
-	return ok && (rest == "" || isSegment || strings.LastIndexByte(rest, '/') == 0)
+	return rest == "" || isSegment || strings.LastIndexByte(rest, '/') == 0
 }
 
 // series is the name of consecutive segments without their number.

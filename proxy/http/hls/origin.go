@@ -19,7 +19,8 @@ var errSegmentLost = proxy.Refusal{Status: http.StatusNotFound, Reason: "the ori
 
 // proxySegment relays a segment from the origin that wrote it.
 func (r *request) proxySegment(w *http1.Writer) error {
-	if err := r.admit(w); err != nil {
+	err := r.admit(w)
+	if err != nil {
 		return err
 	}
 	if file, ok := r.server.findSaved(r.hint, r.Host, r.URL.Path, r.URL.RawQuery); ok {
@@ -49,7 +50,8 @@ func (r *request) relaySegment(w *http1.Writer, response *http1.Response) error 
 		return nil
 	}
 	if response.Length < 0 {
-		if err := r.checkUnsized(); err != nil {
+		err := r.checkUnsized()
+		if err != nil {
 			return err
 		}
 	}
@@ -103,7 +105,8 @@ func (s *Server) isOtherWriter(via *session, h hint, origin lb.Origin) bool {
 		known = true
 	}
 	placement, _, _ := s.config.Finder.Lookup(via.key.stream)
-	return known && writer.ID != origin.ID && (placement.Publishing || via.published.Load()) && placement.Origin == origin.ID
+	hasPublisher := placement.Publishing || via.published.Load()
+	return known && writer.ID != origin.ID && hasPublisher && placement.Origin == origin.ID
 }
 
 // originFor returns the origin of a fresh hint while it is up, else that of the session.

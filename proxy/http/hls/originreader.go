@@ -21,10 +21,9 @@ import (
 type originReader struct {
 	source
 
-	server  *Server
-	origin  lb.Origin
-	timeout time.Duration // for its playlist
-	run     int           // in which players get these segments; see [continuity.Section]
+	server *Server
+	origin lb.Origin
+	run    int // in which players get these segments; see [continuity.Section]
 }
 
 // playlistChange is a new state of an origin's playlist.
@@ -40,7 +39,8 @@ func (r *originReader) watch(ctx context.Context, last *listing) <-chan playlist
 	go func() {
 		defer panics.Recover(nil)
 		if last == nil {
-			last, _ = r.list(ctx)
+			const timeout = time.Second // MediaMTX answers when its first segment is complete, which is a change
+			last, _ = r.list(ctx, timeout)
 		}
 		poll := time.NewTicker(handoffPoll)
 		defer poll.Stop()
@@ -50,7 +50,7 @@ func (r *originReader) watch(ctx context.Context, last *listing) <-chan playlist
 			case <-ctx.Done():
 				return
 			}
-			l, err := r.list(ctx)
+			l, err := r.list(ctx, r.server.config.Client.Timeout)
 			if errors.Is(err, http1.ErrTimeout) || l.next() == last.next() {
 				continue
 			}
@@ -65,10 +65,10 @@ func (r *originReader) watch(ctx context.Context, last *listing) <-chan playlist
 }
 
 // list returns the origin's playlist, or nil if it has none that a handoff can use.
-func (r *originReader) list(ctx context.Context) (*listing, error) {
-	text, err := r.readPlaylist(ctx)
+func (r *originReader) list(ctx context.Context, timeout time.Duration) (*listing, error) {
+	text, err := r.readPlaylist(ctx, timeout)
 	if contextQuery(text, r.url.Path) != "" { // see errNewContext
-		text, err = r.readPlaylist(ctx)
+		text, err = r.readPlaylist(ctx, timeout)
 	}
 	if err != nil {
 		return nil, err
@@ -76,8 +76,8 @@ func (r *originReader) list(ctx context.Context) (*listing, error) {
 	return parseListing(string(text)), nil
 }
 
-func (r *originReader) readPlaylist(ctx context.Context) ([]byte, error) {
-	response, err := r.get(ctx, r.url, r.timeout)
+func (r *originReader) readPlaylist(ctx context.Context, timeout time.Duration) ([]byte, error) {
+	response, err := r.get(ctx, r.url, timeout)
 	if err != nil {
 		return nil, err
 	}

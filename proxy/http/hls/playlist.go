@@ -66,16 +66,23 @@ func (p *playlistProxy) serve(w *http1.Writer) error {
 	if err == nil {
 		err = p.relay(w)
 	}
-	if errors.Is(err, errNewContext) && w.Reset() {
+	if errors.Is(err, errNewContext) {
+		w.Reset() // nothing has been sent
 		p.retried = true
 		err = p.relay(w)
 	}
-	if err != nil && w.Reset() {
-		if sections := p.server.fallbackForError(p.Context(), p.tracked, err); sections != nil {
-			return p.writeFallback(w, sections)
-		}
+	if err == nil {
+		return nil
 	}
-	return err
+	isUnsent := w.Reset()
+	if !isUnsent {
+		return err
+	}
+	sections := p.server.fallbackForError(p.Context(), p.tracked, err)
+	if sections == nil {
+		return err
+	}
+	return p.writeFallback(w, sections)
 }
 
 func (p *playlistProxy) relay(w *http1.Writer) error {
@@ -91,7 +98,8 @@ func (p *playlistProxy) relay(w *http1.Writer) error {
 	p.origin = origin
 	p.fingerprint = p.session.fingerprintOf(&origin)
 	s.config.CORS.Learn(p.Request, p.stream, response)
-	if sections := s.fallbackForStatus(p.Context(), p.tracked, p.fingerprint, response.Status); sections != nil {
+	sections := s.fallbackForStatus(p.Context(), p.tracked, p.fingerprint, response.Status)
+	if sections != nil {
 		return p.writeFallback(w, sections)
 	}
 	switch {
@@ -130,7 +138,7 @@ func (r *request) newRewriter(section continuity.Section, from lb.Origin) *rewri
 	with.sign = r.key.signer(hint{origin: section.Origin, stream: r.stream, strict: r.server.config.Guarded()})
 	with.viewer.query = r.URL.RawQuery
 	with.rules = r.server.config.Rules
-	with.shorten = func(l link) string {
+	with.shorten = func(l originURI) string {
 		return r.key.shorten(hint{origin: section.Origin, stream: r.stream}, l.file, time.Now())
 	}
 	return with
@@ -145,12 +153,14 @@ func (p *playlistProxy) relayBody(w *http1.Writer, response *http1.Response) err
 	defer p.server.readers.Put(in)
 	in.Reset(body)
 	w.Header = response.AppendHeader(w.Header)
-	if start, _ := in.Peek(m3u8.MagicSize); !m3u8.IsPlaylist(start) { // such as a DASH manifest
+	start, _ := in.Peek(m3u8.MagicSize)
+	if !m3u8.IsPlaylist(start) { // such as a DASH manifest
 		w.Length = response.Length
 		return w.Copy(in)
 	}
 	w.Header = rewrittenHeader(w.Header)
-	switch text, err := in.Peek(in.Size()); {
+	text, err := in.Peek(in.Size())
+	switch {
 	case errors.Is(err, io.EOF):
 		return p.write(w, text)
 	case err != nil:
@@ -167,7 +177,8 @@ func (p *playlistProxy) relayLong(w *http1.Writer, in *bufio.Reader, size int64)
 		size = maxLongMemory
 	}
 	if _, renumbered, known := s.playlists.Offset(p.tracked, p.fingerprint); known && !renumbered {
-		if !s.longMemory.TryAcquire(size) {
+		acquired := s.longMemory.TryAcquire(size)
+		if !acquired {
 			return p.writeStreamed(w, in, size)
 		}
 		defer s.longMemory.Release(size)
@@ -211,7 +222,8 @@ func (p *playlistProxy) write(w *http1.Writer, text []byte) error {
 	if !m3u8.IsMaster(text) {
 		p.session.sources.add(p.source)
 	}
-	if sections := p.server.playlists.Continue(p.Context(), p.tracked, p.origin.ID, p.fingerprint, text); sections != nil {
+	sections := p.server.playlists.Continue(p.Context(), p.tracked, p.origin.ID, p.fingerprint, text)
+	if sections != nil {
 		w.Header.Del("Etag", "Last-Modified")
 		return p.writeSections(w, sections)
 	}

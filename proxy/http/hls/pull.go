@@ -137,15 +137,15 @@ func (r *resource) newRewriter(section continuity.Section, hosts []string, run s
 	key := r.server.config.HintKey()
 	origin := section.Origin
 	stream := r.stream
-	hintOf := func(l link) hint {
+	hintOf := func(l originURI) hint {
 		h := hint{origin: origin, stream: stream, query: l.query}
 		if !l.chosen {
 			h.run = run
 		}
 		return h
 	}
-	with.seal = func(l link) string { return key.seal(hintOf(l), l.file, time.Now()) }
-	with.shorten = func(l link) string { return key.shorten(hintOf(l), l.file, time.Now()) }
+	with.seal = func(l originURI) string { return key.seal(hintOf(l), l.file, time.Now()) }
+	with.shorten = func(l originURI) string { return key.shorten(hintOf(l), l.file, time.Now()) }
 	with.upstream.query = r.query
 	return with
 }
@@ -289,5 +289,6 @@ func maxAge(ttl time.Duration) string {
 // forbidsSharing reports whether a field keeps a response from shared caches (RFC 9111 section 3).
 func forbidsSharing(f http1.Field) bool {
 	value := strings.ToLower(f.Value)
-	return f.Name == "Cache-Control" && (strings.Contains(value, "private") || strings.Contains(value, "no-store"))
+	forbids := strings.Contains(value, "private") || strings.Contains(value, "no-store")
+	return f.Name == "Cache-Control" && forbids
 }

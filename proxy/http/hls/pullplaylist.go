@@ -186,7 +186,10 @@ func (p *playlistPull) addHints(text []byte) (hinted []byte, err error) {
 		if isPersonal {
 			hinted = text
 			p.entry.templates = append(p.entry.templates, template{with, int64(len(section.Text))})
-		} else if hinted, err = with.appendAll(hinted, string(section.Text)); err != nil {
+			continue
+		}
+		hinted, err = with.appendAll(hinted, string(section.Text))
+		if err != nil {
 			return nil, err
 		}
 	}

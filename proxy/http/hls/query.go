@@ -43,6 +43,9 @@ func resourceQuery(query string) string {
 // without removes parameters by prefix. The others keep their order and spelling, because they
 // may be signed.
 func without(query string, prefixes ...string) string {
+	if !slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.Contains(query, prefix) }) {
+		return query
+	}
 	rest := make([]string, 0, 8)
 	for param := range strings.SplitSeq(query, "&") {
 		if !slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(param, prefix) }) {
@@ -68,6 +71,9 @@ func withRun(query string, run int) string {
 
 // reloadPosition returns the position that a blocking reload waits for, or nil.
 func reloadPosition(params url.Values) *m3u8.Position {
+	if !params.Has(paramSegment) {
+		return nil
+	}
 	segment, err := strconv.ParseUint(params.Get(paramSegment), 10, 31)
 	if err != nil {
 		return nil

@@ -49,7 +49,7 @@ func (r *request) sendRedirect(w *http1.Writer, e *entry) {
 // redirected adds the hint, unless the target is no HLS file or belongs to another published stream.
 // That stream has its own origin and its own viewers.
 func (r *request) redirected(with *rewriter, location string) string {
-	l, ok := with.linkOf(location)
+	l, ok := with.originURIOf(location)
 	if !ok || kindOf(l.file) == unknownFile {
 		return location
 	}

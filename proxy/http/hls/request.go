@@ -9,6 +9,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/media/m3u8"
+	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/http1"
 )
 
@@ -28,6 +29,11 @@ type request struct {
 	hint       hint
 	stream     lb.Stream
 
+	// Set by named.
+	target    identify.Target
+	targetErr error
+	hasTarget bool
+
 	resource *resource // at an edge
 	session  *session  // from admit to the end of Serve
 }
@@ -40,7 +46,8 @@ func (s *Server) newRequest(from *http1.Request) *request {
 func (s *Server) Route(from *http1.Request) http1.Handler {
 	r := s.newRequest(from)
 	r.reload = reloadPosition(r.params)
-	switch err := r.identify(); {
+	err := r.identify()
+	switch {
 	case errors.Is(err, errNotHLS):
 		return nil
 	case errors.Is(err, errNoSegment) && s.config.Guarded():

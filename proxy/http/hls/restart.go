@@ -44,13 +44,16 @@ func (s *Server) Save() State {
 func (s *Server) Load(state State) {
 	s.playlists.Load(state.Playlists)
 	var handed []handedSegment
-	if json.Unmarshal(state.Segments, &handed) != nil {
+	err := json.Unmarshal(state.Segments, &handed)
+	if err != nil {
 		return
 	}
 	for _, f := range handed {
 		size := int64(len(f.Body))
-		if s.saved.reserve(size, maxSaved) {
-			s.saved.put(savedSegment{key: savedKey{f.Origin, f.VHost, f.Path, f.Query}, body: f.Body, size: size, contentType: f.ContentType})
+		key := savedKey{f.Origin, f.VHost, f.Path, f.Query}
+		fits := s.saved.reserve(size, maxSaved)
+		if fits {
+			s.saved.put(savedSegment{key: key, body: f.Body, size: size, contentType: f.ContentType})
 		}
 	}
 }

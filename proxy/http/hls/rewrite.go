@@ -24,8 +24,8 @@ type rewriter struct {
 	// A proxy sets sign, whose hint follows the origin's query. An edge sets seal, whose hint
 	// replaces that query and is followed by viewerQuery.
 	sign        func(file string) string
-	seal        func(link) string
-	shorten     func(link) string // in place of either, in a long playlist
+	seal        func(originURI) string
+	shorten     func(originURI) string // in place of either, in a long playlist
 	viewerQuery string
 	rules       Rules // of a proxy; may be nil
 
@@ -47,7 +47,10 @@ type rewriter struct {
 // newRewriter returns a rewriter without sign and seal. The playlist was fetched from hosts.
 func (s *Server) newRewriter(section continuity.Section, playlist string, hosts []string) *rewriter {
 	origin, _ := s.findOrigin(section.Origin)
-	return &rewriter{base: &url.URL{Path: playlist}, hosts: slices.Concat(hosts, origin.Endpoints.HTTP), run: section.Run, long: isLong(section.Text)}
+	return &rewriter{
+		base: &url.URL{Path: playlist}, hosts: slices.Concat(hosts, origin.Endpoints.HTTP),
+		run: section.Run, long: isLong(section.Text),
+	}
 }
 
 // after makes r continue the playlist of the previous section, whose rewriter may be nil.

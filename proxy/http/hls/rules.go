@@ -22,7 +22,7 @@ func (r *request) checkLink() error {
 }
 
 // credentialsFor returns the viewer's credentials, unless the origin has put them in the link.
-func (r *rewriter) credentialsFor(l link) string {
+func (r *rewriter) credentialsFor(l originURI) string {
 	if r.rules == nil {
 		return ""
 	}

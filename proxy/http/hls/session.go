@@ -149,14 +149,18 @@ func (t *sessionTable) countViewer(viewer *session) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if pull := t.open[sessionKey{stream: viewer.key.stream}]; pull != nil && !viewer.counted.Swap(true) {
-		pull.joined.Add(1)
+	pull := t.open[sessionKey{stream: viewer.key.stream}]
+	if pull == nil || viewer.counted.Load() {
+		return
 	}
+	viewer.counted.Store(true)
+	pull.joined.Add(1)
 }
 
 // end ends a session early. Only the first reason counts.
 func (t *sessionTable) end(s *session, reason error) {
-	if t.remove(s) {
+	removed := t.remove(s)
+	if removed {
 		s.finish(reason)
 	}
 }
@@ -177,7 +181,8 @@ func (t *sessionTable) sweep(now time.Time) {
 	t.mu.Lock()
 	for key, s := range t.open {
 		idle := now.Sub(s.started) - s.lastUsed
-		if s.hasEnded() || (s.requests == 0 && idle > time.Duration(s.hold.Load())) {
+		hasExpired := s.requests == 0 && idle > time.Duration(s.hold.Load())
+		if hasExpired || s.hasEnded() {
 			over = append(over, s)
 			delete(t.open, key)
 		}

@@ -89,6 +89,9 @@ func (k HintKey) verifyShort(encoded, file string, now time.Time) (h hint, ok bo
 // readHint verifies the request's hint, in either form.
 func (r *request) readHint() (hint, bool) {
 	encoded := r.params.Get(paramHint)
+	if encoded == "" {
+		return hint{}, false
+	}
 	now := time.Now()
 	h, ok := r.key.verify(encoded, r.URL.Path, now)
 	if ok {

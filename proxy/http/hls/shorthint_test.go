@@ -32,7 +32,7 @@ func TestURIsStayWhenAPlaylistBecomesLong(t *testing.T) {
 	rewrite := func(segments int) string {
 		text := bytes.Repeat([]byte("#EXTINF:1,\ns-1.ts\n"), segments)
 		r := testRewriter()
-		r.shorten = func(link) string { return "SHORT" }
+		r.shorten = func(originURI) string { return "SHORT" }
 		r.long = isLong(text)
 		return string(r.apply(text))
 	}

@@ -21,7 +21,7 @@ func (r *rewriter) appendURI(to []byte, text string) []byte {
 	}
 	if !sameSeries {
 		r.lastSeries = seriesOf(name)
-		r.lastParams = r.signedParams(link{file: path.Join(path.Dir(r.base.Path), name)})
+		r.lastParams = r.signedParams(originURI{file: path.Join(path.Dir(r.base.Path), name)})
 	}
 	delimiter := byte('?')
 	if hasQuery {
@@ -42,8 +42,8 @@ func isPlainQuery(query string) bool {
 	return !strings.ContainsFunc(query, isSpecial) && !strings.Contains(query, paramHint+"=")
 }
 
-// link is a URI that leads to the origin.
-type link struct {
+// originURI is a URI that leads to the origin.
+type originURI struct {
 	text     string // for the viewer, without host and fragment
 	fragment string // with its #
 	file     string // absolute and decoded
@@ -61,17 +61,21 @@ func parseURI(text string) (*url.URL, error) {
 	return url.Parse(name)
 }
 
-// linkOf reports whether a URI leads to the origin and needs a hint.
-func (r *rewriter) linkOf(text string) (l link, ok bool) {
+// originURIOf reports whether a URI leads to the origin and needs a hint.
+func (r *rewriter) originURIOf(text string) (l originURI, ok bool) {
 	if at := strings.IndexByte(text, '#'); at >= 0 {
-		text, l.fragment = text[:at], text[at:]
+		l.fragment = text[at:]
+		text = text[:at]
 	}
 	written, _, _ := strings.Cut(text, "?")
 	name, chosen := r.viewer.expand(written)
 	query, _ := r.upstream.expand(text[len(written):])
 	u, err := parseURI(name + query)
-	if err != nil || u.Path == "" || strings.HasPrefix(name, "{$") || (r.seal == nil && hasHint(u.RawQuery)) {
+	if err != nil || u.Path == "" || strings.HasPrefix(name, "{$") {
 		return l, false // an unknown variable may name another host
+	}
+	if r.seal == nil && hasHint(u.RawQuery) {
+		return l, false // upstream is a peer
 	}
 	switch {
 	case u.Host != "" && http1.HasHost(u, r.hosts...):
@@ -92,8 +96,9 @@ func (r *rewriter) linkOf(text string) (l link, ok bool) {
 
 // resolve returns a URI with the hint, if it leads to the origin.
 func (r *rewriter) resolve(text string) string {
-	l, ok := r.linkOf(text)
-	switch name, _, hasQuery := strings.Cut(l.text, "?"); {
+	l, ok := r.originURIOf(text)
+	name, _, hasQuery := strings.Cut(l.text, "?")
+	switch {
 	case !ok:
 		return text
 	case r.seal != nil:
@@ -108,7 +113,7 @@ func (r *rewriter) resolve(text string) string {
 // reported returns the URI of a rendition report. Players do not fetch it, but look for a URI of the
 // master that starts with it. So it gets no hint, which may differ from the master's.
 func (r *rewriter) reported(text string) string {
-	l, ok := r.linkOf(text)
+	l, ok := r.originURIOf(text)
 	if !ok {
 		return text
 	}
@@ -118,8 +123,8 @@ func (r *rewriter) reported(text string) string {
 	return l.text
 }
 
-func (r *rewriter) signedParams(l link) string {
-	hint := r.shortHint(link{file: l.file, chosen: l.chosen})
+func (r *rewriter) signedParams(l originURI) string {
+	hint := r.shortHint(originURI{file: l.file, chosen: l.chosen})
 	if hint == "" {
 		hint = r.sign(l.file)
 	}
@@ -133,7 +138,7 @@ func (r *rewriter) signedParams(l link) string {
 	return params
 }
 
-func (r *rewriter) sealedParams(l link) string {
+func (r *rewriter) sealedParams(l originURI) string {
 	own := r.viewerQuery
 	l.query = withRun(l.query, r.run)
 	if kindOf(l.file) == playlistFile {
@@ -148,7 +153,7 @@ func (r *rewriter) sealedParams(l link) string {
 }
 
 // shortHint returns "" unless the link gets a short hint.
-func (r *rewriter) shortHint(l link) string {
+func (r *rewriter) shortHint(l originURI) string {
 	if !r.long || r.sequence < longPlaylist || l.chosen {
 		return ""
 	}

@@ -86,7 +86,7 @@ func (c *Cache[M]) Get(ctx context.Context, key string, fetch Fetch[M]) (item *I
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	old := c.items[key]
-	if old != nil && (old.fetching || time.Until(old.expires) > 0) {
+	if old != nil && old.isCurrent() {
 		old.readers++
 		c.lru.MoveToFront(old.element)
 		return old, true
@@ -115,7 +115,10 @@ func (c *Cache[M]) Find(key string) (item *Item[M], found bool) {
 // fetch adds an item and starts filling it. c.mu is held.
 func (c *Cache[M]) fetch(ctx context.Context, key string, previous M, fetch Fetch[M]) *Item[M] {
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx)) // others may wait for it
-	item := &Item[M]{cache: c, key: key, readers: 1, fetching: true, stop: stop, begun: make(chan struct{}), body: body{dir: c.dir, total: -1}}
+	item := &Item[M]{
+		cache: c, key: key, readers: 1, fetching: true, stop: stop,
+		begun: make(chan struct{}), body: body{dir: c.dir, total: -1},
+	}
 	if c.closed {
 		stop()
 		item.fetching = false

@@ -92,7 +92,8 @@ func (i *Item[M]) end(err error) {
 		i.removeOnExpiry()
 		return
 	}
-	switch broken := i.body.end(err); {
+	broken := i.body.end(err)
+	switch {
 	case broken != nil:
 		c.remove(i) // the next request retries
 	case i.body.length() == 0:
@@ -116,6 +117,9 @@ func (i *Item[M]) removeOnExpiry() {
 // held.
 func (i *Item[M]) isArriving() bool { return i.fetching && !i.body.isComplete() }
 
+// isCurrent reports whether the item is being fetched or has not expired. cache.mu is held.
+func (i *Item[M]) isCurrent() bool { return i.fetching || time.Until(i.expires) > 0 }
+
 func (i *Item[M]) hasBegun() bool {
 	select {
 	case <-i.begun:
@@ -132,14 +136,16 @@ func (i *Item[M]) Rename(key string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	other := c.items[key]
-	if i.element == nil || i == other || (other != nil && other.isArriving()) {
+	isTaken := other != nil && other.isArriving()
+	if i.element == nil || i == other || isTaken {
 		return
 	}
 	if other != nil {
 		c.remove(other)
 	}
 	delete(c.items, i.key)
-	i.key, c.items[key] = key, i
+	i.key = key
+	c.items[key] = i
 }
 
 // Expire makes the next Get fetch the item again.

@@ -112,7 +112,8 @@ func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, o
 	if p == nil {
 		return nil
 	}
-	if last := p.awaitDeparture(ctx, r); last != nil {
+	last := p.awaitDeparture(ctx, r)
+	if last != nil {
 		return last.render(r.Context)
 	}
 	fresh.Context = r.Context != ""
@@ -122,7 +123,8 @@ func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, o
 		isOfFormerRun := v != nil && v.next() < p.Start
 		return isStale || isOfFormerRun || p.hasMoved(fresh) || p.hasRestarted(r, fresh)
 	})
-	if w := t.advance(p, r, server, fresh); w != nil {
+	w := t.advance(p, r, server, fresh)
+	if w != nil {
 		return w.render(r.Context)
 	}
 	return nil
@@ -206,6 +208,8 @@ func (v *view) stored() *window {
 	return v.window
 }
 
+func (v *view) isInterrupted() bool { return v.failed || v.dropped }
+
 // isRelayed reports whether a peer has written the playlist: it has our hints.
 func (v *view) isRelayed() bool { return strings.Contains(v.last().URI, "srsx=") }
 
@@ -282,7 +286,8 @@ func (t *Tracker) Missing(ctx context.Context, r Request, origin proxy.Fingerpri
 	}
 	if v.Context && r.Context == "" {
 		// SRS answers a new viewer with a master that leads to a context, and takes any context.
-		text := "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1,AVERAGE-BANDWIDTH=1\n" + r.Self + "hls_ctx=" + strings.ToLower(rand.Text()[:8]) + "\n"
+		uri := r.Self + "hls_ctx=" + strings.ToLower(rand.Text()[:8])
+		text := "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1,AVERAGE-BANDWIDTH=1\n" + uri + "\n"
 		return []Section{{Text: []byte(text), Origin: origin}}
 	}
 	if last := v.last(); last.Run == 0 && v.skipped == 0 && v.text != "" {
@@ -311,8 +316,10 @@ func (t *Tracker) Awaits(r Request, origin proxy.Fingerprint) bool {
 // isWrittenBy reports whether an origin has written the present run, and v since its last failure.
 // v may be nil.
 func (p *playlist) isWrittenBy(origin proxy.Fingerprint, v *view) bool {
-	isInterrupted := v != nil && (v.failed || v.dropped)
-	return (p.Origin == origin || p.Relayed) && !isInterrupted
+	if p.Origin != origin && !p.Relayed {
+		return false
+	}
+	return v == nil || !v.isInterrupted()
 }
 
 // Failed returns the last playlist when no origin is reachable, or nil.

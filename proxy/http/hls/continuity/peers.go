@@ -50,14 +50,16 @@ func (t *Tracker) consult(ctx context.Context, p *playlist, r Request, needed fu
 	if err != nil || !isDue() {
 		return
 	}
-	if !t.questions.Allow() {
+	allowed := t.questions.Allow()
+	if !allowed {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerTimeout) // other requests wait for it
 	defer cancel()
 	for _, answer := range t.config.AskPeers(ctx, text, r.Stream) {
 		var theirs record
-		if lb.DecodeJSON(answer, &theirs) == nil {
+		err = lb.DecodeJSON(answer, &theirs)
+		if err == nil {
 			t.adopt(p, r.Audience, theirs)
 		}
 	}
@@ -94,7 +96,8 @@ func (t *Tracker) adopt(p *playlist, audience string, theirs record) {
 // and for a playlist that this peer does not fetch from an origin.
 func (t *Tracker) Answer(text []byte) []byte {
 	var q question
-	if t.config.AskPeers == nil || json.Unmarshal(text, &q) != nil {
+	err := json.Unmarshal(text, &q)
+	if err != nil || t.config.AskPeers == nil {
 		return nil
 	}
 	t.mu.Lock()

@@ -67,7 +67,8 @@ const maxContext = 64 // bytes; SRS makes 8
 
 // has reports whether a key or map applies to the segment.
 func (s segment) has(tag string) bool {
-	return strings.Contains(s.Tags, tag) || slices.ContainsFunc(s.Inherited, func(line string) bool { return strings.HasPrefix(line, tag) })
+	isInherited := slices.ContainsFunc(s.Inherited, func(line string) bool { return strings.HasPrefix(line, tag) })
+	return isInherited || strings.Contains(s.Tags, tag)
 }
 
 func (s segment) append(text []byte) []byte {

@@ -46,7 +46,8 @@ func (t *Tracker) Save() []byte {
 // Load restores the result of Save. It ignores invalid data.
 func (t *Tracker) Load(text []byte) {
 	var all map[string]savedPlaylist
-	if json.Unmarshal(text, &all) != nil {
+	err := json.Unmarshal(text, &all)
+	if err != nil {
 		return
 	}
 	for name, saved := range all {

@@ -39,7 +39,8 @@ func readFrames(s Segment, index int) []frame {
 		if err != nil || size == 0 {
 			break
 		}
-		f := frame{segment: index, offset: offset, size: size, startsPacket: true, stamp: time.Duration(m.Timestamp) * time.Millisecond}
+		f := frame{segment: index, offset: offset, size: size, startsPacket: true}
+		f.stamp = time.Duration(m.Timestamp) * time.Millisecond
 		offset += size
 		id, isPES := streamID(m.Data)
 		if !isPES {

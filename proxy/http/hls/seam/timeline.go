@@ -48,7 +48,8 @@ func (t *timeline) locate(want frame, expected time.Duration) (index int, found 
 	nearest = toEnd
 	for i, f := range t.frames {
 		distance := (f.at - expected).Abs()
-		mayCut := i == 0 || f.isKey || (f.isSound && want.isSound)
+		bothAreSound := f.isSound && want.isSound
+		mayCut := i == 0 || f.isKey || bothAreSound
 		if mayCut && distance < nearest {
 			nearest = distance
 			index = i
