@@ -68,7 +68,7 @@ func (p *playlistPull) run(ctx context.Context) error {
 	}
 	defer s.pulls.leave(pull)
 	p.tracked.Sent = time.Now()
-	s.catchUp(newSource(p.tracked, p.originRequest(pull, p.query)))
+	s.catchUp(newSource(p.tracked, p.originRequest(pull, p.query))) //nolint:contextcheck // a handoff outlives the request
 	text, origin, err := p.followContext(ctx, pull)
 	if err != nil {
 		if ctx.Err() == nil && !s.outlasts(pull, err) { // ctx ends when all viewers have left

@@ -39,7 +39,7 @@ func (d *Dechunker) Next(b []byte) (data, rest []byte, err error) {
 			n := min(d.left, int64(len(b)))
 			data = b[:n]
 			b = b[n:]
-			d.left = d.left - n
+			d.left -= n
 			if d.left == 0 {
 				d.state = afterData
 			}

@@ -234,7 +234,7 @@ func TestPeersAgreeOnTheNumbers(t *testing.T) {
 			for step := range 25 {
 				next++
 				if step > 0 && rapid.IntRange(0, 5).Draw(t, "move") == 5 {
-					origin = origin + 1
+					origin++
 					next = 0
 				}
 				text := ""

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -102,7 +103,7 @@ func (p *played) add(t *testing.T, segments []seam.Segment, shift int) {
 			r.OnDataMPEG4Audio(track, func(pts int64, frames [][]byte) error {
 				for i, f := range frames {
 					p.sound = append(p.sound, position(pts)+i)
-					if string(bytes.TrimSpace(f)) != fmt.Sprint(position(pts)+i) {
+					if string(bytes.TrimSpace(f)) != strconv.Itoa(position(pts)+i) {
 						t.Errorf("sound %.4s has the timestamp of %d", f, position(pts)+i)
 					}
 				}
