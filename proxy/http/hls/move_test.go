@@ -26,10 +26,11 @@ import (
 type segmenter struct {
 	*origintest.Origin
 
-	start               int // the first picture
-	segments            atomic.Int64
-	status              atomic.Int64 // of the playlist, in place of 200
-	playlists, lastFile atomic.Int64 // requests so far, and the highest number that was fetched
+	start        int // the first picture
+	segments     atomic.Int64
+	status       atomic.Int64 // of the playlist, in place of 200
+	playlists    atomic.Int64 // requests so far
+	servedFourth atomic.Bool
 }
 
 func startSegmenter(t *testing.T, start int, segments int64) *segmenter {
@@ -72,7 +73,9 @@ func (s *segmenter) writeSegment(t *testing.T, w http.ResponseWriter, number int
 	}
 	_ = http.NewResponseController(w).Flush()
 	_, _ = segment.WriteTo(w)
-	s.lastFile.Store(max(s.lastFile.Load(), int64(number)))
+	if number == 3 {
+		s.servedFourth.Store(true)
+	}
 }
 
 var pictureNumber = regexp.MustCompile(`<\d+>`)
@@ -155,7 +158,7 @@ func (m hlsMove) overlap(t *testing.T) (before, after string) {
 	asked := m.next.playlists.Load()
 	waittest.Eventually(t, "the handoff polls", func() bool { return m.next.playlists.Load() > asked })
 	m.old.segments.Add(1)
-	waittest.Eventually(t, "it has the old origin's segment", func() bool { return m.old.lastFile.Load() == 3 })
+	waittest.Eventually(t, "it has the old origin's segment", m.old.servedFourth.Load)
 	m.next.segments.Add(1)
 	return m.awaitDiscontinuity(t)
 }
