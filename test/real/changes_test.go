@@ -42,6 +42,7 @@ func hardChanges() map[string]map[string]show {
 			"move":            {deployment: onePeer, edge: true, clip: "plain", encoder: rtmp, events: []event{moved}},
 			"crash":           {deployment: onePeer, edge: true, clip: "plain", encoder: rtmp, events: []event{killed}},
 			"srt-move":        simple("plain", srt, moved),
+			"both-roles":      {deployment: onePeer, bothRoles: true, clip: "plain", encoder: srt, events: []event{moved, later(killed)}},
 			"srt-crash":       simple("plain", srt, killed),
 			"encoder-returns": simple("plain", rtmp, event{action: encoderReturns}),
 		},

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"srsx/test/realorigin"
 )
 
 // promisesPage has the only copy of the table.
@@ -71,6 +73,7 @@ func readPromises(t *testing.T) promises {
 // to returns the sum of what a viewer is promised.
 func (p promises) to(v *viewer, s *show) (sum limits) {
 	gop := s.gop()
+	getsNewTS := v.protocol == srt && s.is(realorigin.MediaMTX) && !s.bothRoles
 	isFannedOut := v.place == atEdge || s.bothRoles
 	rows := v.rows
 	if len(rows) == 0 {
@@ -80,8 +83,14 @@ func (p promises) to(v *viewer, s *show) (sum limits) {
 		parts := cell.FindStringSubmatch(p[row][v.protocol])
 		sum.loss += amount(parts[1], gop)
 		sum.pause += amount(parts[2], gop)
-		staysAtEdge := isFannedOut && slices.Contains([]string{moveRow, crashRow, hangRow}, row)
+		changesOrigins := slices.Contains([]string{moveRow, crashRow, hangRow}, row)
+		staysAtEdge := isFannedOut && changesOrigins
 		sum.reconnects = sum.reconnects || (parts[3] != "" && !staysAtEdge)
+		if getsNewTS && changesOrigins {
+			sum.loss += gop
+			sum.pause += gop
+			sum.rewinds++
+		}
 		if parts[4] != "" {
 			sum.rewinds++
 		}

@@ -1,10 +1,8 @@
 package hls
 
 import (
-	"bytes"
 	"path"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -28,9 +26,12 @@ func afterName(stream lb.Stream, file string) (rest string, ok bool) {
 // whereas name-7.mp4 may be a recording of the stream name-7.
 func isOwnFile(stream lb.Stream, file string) bool {
 	rest, ok := afterName(stream, file)
-	isRecording := kindOf(file) == liveFile || (strings.EqualFold(path.Ext(file), ".mp4") && !strings.HasSuffix(rest, "init"))
-	isSegment := kindOf(file) != playlistFile && !isRecording
-	return ok && (rest == "" || (isSegment && numberSuffix.MatchString(rest)))
+	if !ok || rest == "" {
+		return ok
+	}
+	isWholeMP4 := strings.EqualFold(path.Ext(file), ".mp4") && !strings.HasSuffix(rest, "init")
+	isRecording := kindOf(file) == liveFile || isWholeMP4
+	return kindOf(file) != playlistFile && !isRecording && numberSuffix.MatchString(rest)
 }
 
 // isInFolder reports whether a path is in the folder app/name.
@@ -41,8 +42,11 @@ func isInFolder(stream lb.Stream, file string) bool {
 // isNamedAfter reports whether a file is probably a stream's, by its name or its folder.
 func isNamedAfter(stream lb.Stream, file string) bool {
 	rest, ok := afterName(stream, file)
+	if !ok {
+		return false
+	}
 	isSegment := kindOf(file) != playlistFile && segmentSuffix.FindString(rest) == rest
-	return ok && (rest == "" || isSegment || strings.LastIndexByte(rest, '/') == 0)
+	return rest == "" || isSegment || strings.LastIndexByte(rest, '/') == 0
 }
 
 // series is the name of consecutive segments without their number.
@@ -65,9 +69,9 @@ func seriesOf(file string) series {
 func (s series) scope() string { return s.stem + "/" + s.ext + "/" + strconv.FormatBool(s.numbered) }
 
 // contains is a cheaper form of s == seriesOf(file).
-func (s series) contains(file []byte) bool {
-	rest, hasStem := bytes.CutPrefix(file, []byte(s.stem))
-	number, hasExt := bytes.CutSuffix(rest, []byte(s.ext))
-	return hasStem && hasExt && s.numbered == (len(number) > 0) &&
-		!slices.ContainsFunc(number, func(c byte) bool { return c < '0' || c > '9' })
+func (s series) contains(file string) bool {
+	rest, hasStem := strings.CutPrefix(file, s.stem)
+	number, hasExt := strings.CutSuffix(rest, s.ext)
+	isNumber := !strings.ContainsFunc(number, func(c rune) bool { return c < '0' || c > '9' })
+	return hasStem && hasExt && isNumber && s.numbered == (number != "")
 }

@@ -1,13 +1,15 @@
 package http1
 
 import (
-	"bufio"
 	"bytes"
+	"cmp"
+	"context"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"slices"
+	"strconv"
 	"strings"
-	"time"
 
 	"srsx/proxy"
 	"srsx/proxy/session/identify"
@@ -32,29 +34,8 @@ type Request struct {
 // AcceptsGzip reports whether the client takes gzip without reservation.
 func (r *Request) AcceptsGzip() bool { return hasToken(r.Header.Get("Accept-Encoding"), "gzip") }
 
-// route is a parsed request with its handler.
-type route struct {
-	request        *Request
-	handler        Handler
-	prefix, suffix string    // the head before and after the target
-	expires        time.Time // zero: not remembered yet
-}
-
-// Bounds of the routes that a connection remembers.
-const (
-	maxRoutes    = 4           // playlists and segments, of video and audio
-	maxRouteHead = 2 << 10     // bytes
-	routeTTL     = time.Minute // a static file may take the place of a stream
-)
-
 // nextRequest takes a request from the input buffer. It returns nil while that is incomplete.
-func (c *clientConn) nextRequest() (*route, error) {
-	for _, r := range c.routes {
-		if rest, ok := r.match(c.in); ok {
-			c.consume(len(c.in) - len(rest))
-			return r, nil
-		}
-	}
+func (c *clientConn) nextRequest() (*Request, error) {
 	head, err := c.scanHead()
 	if head == "" {
 		return nil, err
@@ -63,37 +44,9 @@ func (c *clientConn) nextRequest() (*route, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.consume(len(head))
-	start := len(request.Method) + 1
-	return &route{
-		request: request, handler: c.server.Route(request),
-		prefix: head[:start], suffix: head[start+len(request.RequestURI):],
-	}, nil
-}
-
-func (c *clientConn) consume(n int) {
-	c.in = slices.Delete(c.in, 0, n)
+	c.in = slices.Delete(c.in, 0, len(head))
 	c.scanned = 0
-}
-
-// match reports whether the route's handler takes the request that the input starts with.
-func (r *route) match(in []byte) (rest []byte, ok bool) {
-	in, ok = bytes.CutPrefix(in, []byte(r.prefix))
-	end := bytes.IndexByte(in, ' ')
-	if !ok || end < 0 {
-		return nil, false
-	}
-	rest, ok = bytes.CutPrefix(in[end:], []byte(r.suffix))
-	return rest, ok && time.Until(r.expires) > 0 && r.handler.Reuse(in[:end])
-}
-
-// remember stores a new route if its handler would run again.
-func (c *clientConn) remember(r *route) {
-	target := r.request.RequestURI
-	if r.expires.IsZero() && len(target)+len(r.suffix) <= maxRouteHead && r.handler.Reuse([]byte(target)) {
-		r.expires = time.Now().Add(routeTTL)
-		c.routes = slices.Insert(c.routes[:min(len(c.routes), maxRoutes-1)], 0, r)
-	}
+	return request, nil
 }
 
 // scanHead returns the head that the input starts with, or "" while it is incomplete. It
@@ -118,55 +71,100 @@ func (c *clientConn) scanHead() (string, error) {
 }
 
 func (c *clientConn) newRequest(head string) (*Request, error) {
-	r, err := parseRequest(head)
+	r, err := parseRequest(c.ctx, head)
 	if err != nil {
 		return nil, err
 	}
 	// Bodies are never read, so what follows one is no request. HTTP/1.0 can announce a body
-	// in ways that net/http ignores.
+	// in ways that are ignored here.
 	c.unread = r.ContentLength != 0
 	r.Close = r.Close || c.unread || !r.ProtoAtLeast(1, 1)
-	r.Body = http.NoBody
-	r.RemoteAddr = c.RemoteAddr().String()
-	if encrypted, ok := c.Conn.(*tlsconn.Conn); ok {
-		r.TLS = new(encrypted.ConnectionState())
+	if c.remoteAddr == "" { // neither is known before the first request
+		c.remoteAddr = c.RemoteAddr().String()
+		if encrypted, ok := c.Conn.(*tlsconn.Conn); ok {
+			c.tlsState = new(encrypted.ConnectionState())
+		}
 	}
-	return &Request{Request: r.WithContext(c.ctx), Client: c.server.Trusted.ClientOf(r)}, nil
+	r.RemoteAddr = c.remoteAddr
+	r.TLS = c.tlsState
+	return &Request{Request: r, Client: c.server.Trusted.ClientOf(r)}, nil
 }
 
-// parseRequest is [http.ReadRequest] with the checks that it leaves to a server.
-func parseRequest(head string) (*http.Request, error) {
-	_, fields, err := parseHead(head, make(Header, 0, 16))
+// parseRequest reads a head as [http.ReadRequest] does, with the checks that it leaves to a server.
+func parseRequest(ctx context.Context, head string) (*http.Request, error) {
+	line, fields, err := parseHead(head, make(Header, 0, 16))
 	if err != nil {
 		return nil, errMalformed
 	}
-	hasHost := slices.ContainsFunc(fields, func(f Field) bool { return f.Name == "Host" })
-	r, err := readRequest(head)
-	switch {
-	case err != nil && fields.Get("Transfer-Encoding") != "":
-		return nil, errEncoding
-	case err != nil, !hasHost && r.ProtoAtLeast(1, 1), !isAlnumOr(fields.Get("Host"), ".:-[]_!$%&'()*+,;=~"):
+	r := new(http.Request).WithContext(ctx)
+	if !parseRequestLine(r, line) {
 		return nil, errMalformed
-	case r.ProtoMajor != 1:
+	}
+	r.Body = http.NoBody
+	r.Header = fields.standard()
+	hosts := r.Header["Host"]
+	delete(r.Header, "Host")
+	host := fields.Get("Host")
+	lacksHost := len(hosts) == 0 && r.ProtoAtLeast(1, 1)
+	if lacksHost || len(hosts) > 1 || !isAlnumOr(host, ".:-[]_!$%&'()*+,;=~") {
+		return nil, errMalformed
+	}
+	r.Host = cmp.Or(r.URL.Host, host)
+	r.Close = slices.ContainsFunc(r.Header["Connection"], func(list string) bool { return hasToken(list, "close") })
+	r.ContentLength, err = bodyLength(r)
+	if err != nil {
+		return nil, err
+	}
+	if r.ProtoMajor != 1 {
 		return nil, errVersion
 	}
 	return r, nil
 }
 
-// readRequest also accepts a bare percent sign in the path, as SRS does.
-func readRequest(head string) (*http.Request, error) {
-	_, target, _ := strings.Cut(head, " ")
-	target, _, _ = strings.Cut(target, " ")
+// parseRequestLine sets the method, the target and the version. It also accepts a bare percent sign
+// in the path, as SRS does.
+func parseRequestLine(r *http.Request, line string) (ok bool) {
+	r.Method, line, _ = strings.Cut(line, " ")
+	r.RequestURI, r.Proto, _ = strings.Cut(line, " ")
+	r.ProtoMajor, r.ProtoMinor, ok = http.ParseHTTPVersion(r.Proto)
+	if !ok || !isToken(r.Method) {
+		return false
+	}
+	target := r.RequestURI
 	path, _, _ := strings.Cut(target, "?")
 	escaped := identify.EscapeBarePercent(path)
 	isBare := escaped != path && strings.HasPrefix(path, "/")
 	if isBare {
-		head = strings.Replace(head, " "+path, " "+escaped, 1)
+		target = escaped + target[len(path):]
 	}
-	r, err := http.ReadRequest(bufio.NewReaderSize(strings.NewReader(head), len(head)))
-	if err == nil && isBare {
-		r.RequestURI = target
+	var err error
+	r.URL, err = url.ParseRequestURI(target)
+	if err != nil {
+		return false
+	}
+	if isBare {
 		r.URL.RawPath = path
 	}
-	return r, err
+	return true
+}
+
+// bodyLength returns the length that a request announces, or -1 for chunks (RFC 9112 section 6.3).
+func bodyLength(r *http.Request) (int64, error) {
+	encodings := r.Header["Transfer-Encoding"]
+	if len(encodings) > 0 && r.ProtoAtLeast(1, 1) {
+		if len(encodings) > 1 || !strings.EqualFold(encodings[0], "chunked") {
+			return 0, errEncoding
+		}
+		return -1, nil
+	}
+	lengths := r.Header["Content-Length"]
+	if len(lengths) == 0 {
+		return 0, nil
+	}
+	length, err := strconv.ParseUint(lengths[0], 10, 63)
+	differ := slices.ContainsFunc(lengths, func(other string) bool { return other != lengths[0] })
+	if err != nil || differ {
+		return 0, errMalformed
+	}
+	return int64(length), nil
 }

@@ -9,11 +9,14 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"srsx/proxy/session/identify"
 )
 
 // pipeListener accepts in-memory connections, so that tests can use a fake clock.
@@ -85,34 +88,24 @@ func readBody(conn io.Reader) (string, error) {
 	return string(body), err
 }
 
-// counter responds with the number of its runs, and takes the targets /a and /b.
-type counter struct{ runs int }
-
-func (c *counter) Serve(w *Writer) {
-	c.runs++
-	_, _ = fmt.Fprint(w, c.runs)
-}
-
-func (*counter) Reuse(target []byte) bool { return string(target) == "/a" || string(target) == "/b" }
-
-func TestHandlerIsReusedOnlyForTheSameHeader(t *testing.T) {
+func TestEachRequestOfAConnectionIsRouted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		conn := serve(t.Context(), t, func(*Request) Handler { return &counter{} }).dial("")
+		routed := 0
+		conn := serve(t.Context(), t, func(r *Request) Handler {
+			routed++
+			return HandlerFunc(func(w *Writer) { _, _ = fmt.Fprint(w, routed, r.URL.Path) })
+		}).dial("")
 		expect := func(request, want string) {
 			t.Helper()
 			send(conn, request)
 			if got, err := readBody(conn); got != want {
-				t.Errorf("%q: run %s, %v; want %s", request, got, err, want)
+				t.Errorf("%q: answer %s, %v; want %s", request, got, err, want)
 			}
 		}
-		expect(get("/a"), "1")
-		expect(get("/c"), "1")
-		expect(get("/b")+get("/a")[:20], "2")
-		expect(get("/a")[20:], "3")
-		expect("GET /a HTTP/1.1\r\nHost: h\r\nRange: bytes=0-1\r\n\r\n", "1")
-		expect("PUT /a HTTP/1.1\r\nHost: h\r\n\r\n", "1")
-		time.Sleep(routeTTL)
-		expect(get("/a"), "1")
+		expect(get("/a"), "1/a")
+		expect(get("/a"), "2/a")
+		expect(get("/b")+get("/a")[:20], "3/b")
+		expect(get("/a")[20:], "4/a")
 	})
 }
 
@@ -202,20 +195,35 @@ func TestContextEndsWhenTheClientLeaves(t *testing.T) {
 	}
 }
 
-// An accepted head ends at the same byte for net/http.
+// An accepted head ends at the same byte for net/http, and means the same.
 func FuzzRequest(f *testing.F) {
 	f.Add(get("/a?b") + "GET")
+	f.Add("GET http://o/a%41 HTTP/1.1\r\nHost: h\r\nA: 1\r\nConnection: x, Close\r\na:\t2 \r\nContent-Length: 1\r\nContent-Length: 1\r\n\r\nx")
 	f.Add("GET / HTTP/1.1\r\nhost:h\r\nA: b\n\r\n c\r\n\r\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		head, _ := (&clientConn{in: []byte(text)}).scanHead()
-		r, err := parseRequest(head)
+		r, err := parseRequest(t.Context(), head)
 		if err != nil {
 			return
 		}
+		path, _, _ := strings.Cut(r.RequestURI, "?")
+		isBare := identify.EscapeBarePercent(path) != path
+		if isBare || r.Method == http.MethodConnect || r.ContentLength < 0 {
+			return // net/http refuses the first, and the server refuses the others
+		}
 		in := bufio.NewReader(strings.NewReader(text))
-		_, err = http.ReadRequest(in)
+		want, err := http.ReadRequest(in)
 		if rest, _ := io.ReadAll(in); err != nil || head+string(rest) != text || !strings.HasPrefix(head, r.Method+" "+r.RequestURI+" ") {
 			t.Fatalf("%q has the head %q; net/http leaves %q, %v", text, head, rest, err)
+		}
+		if r.URL.String() != want.URL.String() || r.Host != want.Host || r.ContentLength != want.ContentLength || (r.ProtoMinor > 0 && r.Close != want.Close) {
+			t.Fatalf("%q is read as %+v; net/http has %+v", text, r, want)
+		}
+		for name, values := range r.Header {
+			isFraming := name == "Content-Length" || name == "Transfer-Encoding" || name == "Connection"
+			if !isFraming && !slices.Equal(values, want.Header[name]) {
+				t.Fatalf("%q has %s: %q; net/http has %q", text, name, values, want.Header[name])
+			}
 		}
 	})
 }

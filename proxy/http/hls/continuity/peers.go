@@ -47,14 +47,19 @@ func (t *Tracker) consult(ctx context.Context, p *playlist, r Request, needed fu
 	p.asking.Lock()
 	defer p.asking.Unlock()
 	text, err := json.Marshal(question{r.Playlist, r.Audience})
-	if err != nil || !isDue() || !t.questions.Allow() {
+	if err != nil || !isDue() {
+		return
+	}
+	allowed := t.questions.Allow()
+	if !allowed {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerTimeout) // other requests wait for it
 	defer cancel()
 	for _, answer := range t.config.AskPeers(ctx, text, r.Stream) {
 		var theirs record
-		if lb.DecodeJSON(answer, &theirs) == nil {
+		err = lb.DecodeJSON(answer, &theirs)
+		if err == nil {
 			t.adopt(p, r.Audience, theirs)
 		}
 	}
@@ -69,6 +74,7 @@ func (t *Tracker) adopt(p *playlist, audience string, theirs record) {
 	now := time.Now()
 	if theirs.Numbering.Run > p.Run {
 		p.began = now.Add(-theirs.RunAge)
+		p.arrival = Arrival{}
 	}
 	if theirs.Numbering.isAhead(p.numbering) {
 		p.numbering = theirs.Numbering
@@ -77,7 +83,11 @@ func (t *Tracker) adopt(p *playlist, audience string, theirs record) {
 			p.edge = now.Add(-theirs.EdgeAge)
 		}
 	}
-	if w, own := theirs.Window, p.views[audience]; w != nil && len(w.Segments) > 0 && (own == nil || w.next() > own.next()) {
+	w := theirs.Window
+	if w == nil || len(w.Segments) == 0 {
+		return
+	}
+	if own := p.views[audience]; own == nil || w.next() > own.next() {
 		t.store(p, audience, &view{window: w, seen: now.Add(-theirs.Age), advanced: now.Add(-theirs.Age)})
 	}
 }
@@ -86,7 +96,8 @@ func (t *Tracker) adopt(p *playlist, audience string, theirs record) {
 // and for a playlist that this peer does not fetch from an origin.
 func (t *Tracker) Answer(text []byte) []byte {
 	var q question
-	if t.config.AskPeers == nil || json.Unmarshal(text, &q) != nil {
+	err := json.Unmarshal(text, &q)
+	if err != nil || t.config.AskPeers == nil {
 		return nil
 	}
 	t.mu.Lock()
@@ -111,29 +122,4 @@ func (p *playlist) record(audience string) record {
 		r.Age = time.Since(v.seen)
 	}
 	return r
-}
-
-// Save returns the numbering of all playlists, for the process that takes over from this one.
-func (t *Tracker) Save() []byte {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	all := make(map[string]record, len(t.playlists))
-	for name, p := range t.playlists {
-		all[name] = p.record("")
-	}
-	saved, _ := json.Marshal(all) // cannot fail
-	return saved
-}
-
-// Load restores the result of Save. It ignores invalid data.
-func (t *Tracker) Load(saved []byte) {
-	var all map[string]record
-	if json.Unmarshal(saved, &all) != nil {
-		return
-	}
-	for name, r := range all {
-		if p := t.add(name); p != nil {
-			t.adopt(p, "", r)
-		}
-	}
 }
