@@ -3,9 +3,9 @@ package rtmp_test
 import (
 	"bytes"
 	"context"
-	"net"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"sync"
 	"testing"

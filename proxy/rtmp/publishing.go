@@ -4,13 +4,10 @@ import (
 	"time"
 
 	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/session/failover"
 )
 
 const (
-	// keyFrameWait bounds the wait for a key frame: some encoders mark only their first.
-	keyFrameWait = 11 * time.Second
-	// maxOverlap gives players a second more than that.
-	maxOverlap = keyFrameWait + time.Second
 	// analysisTime is how much media MediaMTX reads to find the tracks, before it serves players.
 	// Every origin but SRS gets that time.
 	analysisTime = 2 * time.Second
@@ -36,7 +33,8 @@ func (p *publishing) fromClient(m *wire.Message) error {
 	isEntry := p.headers.isEntry(m)
 	sent := false
 	for _, l := range p.legs {
-		if !l.fed && l.state == preparing && (isEntry || time.Since(l.attempt.openedAt) > keyFrameWait) {
+		awaitsKeyFrame := !l.fed && l.state == preparing
+		if awaitsKeyFrame && (isEntry || time.Since(l.attempt.openedAt) > failover.KeyFrameWait) {
 			p.feed(l, m.Timestamp)
 			l.upstream.Ready(l.warmUp())
 		}

@@ -68,7 +68,7 @@ func (x *exchange) run(ctx context.Context) {
 		x.legs = append(x.firstOnly[:0], first)
 		x.client.dropSetupState(&x.start)
 		x.setup = nil
-		config := failover.Config{Publish: x.start.publish, Overlap: maxOverlap, StallLimit: follow.StallLimit}
+		config := failover.Config{Publish: x.start.publish, StallLimit: follow.StallLimit}
 		x.follower = follow.Start(x.session, config, x, &legHandle{x, first})
 		first.upstream = x.follower.First()
 		first.readAhead()

@@ -9,13 +9,14 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/media/splice"
 	"srsx/proxy/session/failover"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/srt/wire"
 )
 
 // A flow is the [follow.Protocol] of its session, and each leg a [follow.Conn]. A leg relays from
-// its handshake on, and payloads are never read, so time alone decides when a leg is ready.
+// its handshake on, so time alone decides when a leg is ready.
 
 // startFollowing lets an established flow change origins.
 func (f *flow) startFollowing() {
@@ -26,7 +27,7 @@ func (f *flow) startFollowing() {
 	if f.closed {
 		return
 	}
-	config := failover.Config{Publish: f.request.Publish, Overlap: f.server.config.Overlap, StallLimit: follow.StallLimit}
+	config := failover.Config{Publish: f.request.Publish, MinOverlap: f.server.config.Overlap, StallLimit: follow.StallLimit}
 	f.follower = follow.Start(f.session, config, f, first)
 	first.upstream = f.follower.First()
 	first.followed = true
@@ -71,6 +72,24 @@ func (*leg) Switch() {}
 
 // Close implements [follow.Conn].
 func (l *leg) Close() { l.close(true, nil) }
+
+// noteKeyFrames tells the follower of a publisher's key frames while an overlap lasts. A stream
+// without pictures can be left anywhere. f.mu is held.
+func (f *flow) noteKeyFrames(payload []byte) {
+	const pictureTimeout = time.Second // no longer than the follower ignores key frames
+	if len(f.legs) < 2 || !f.legs[0].followed || !f.legs[0].upstream.WatchesMedia() {
+		return
+	}
+	hasPicture, hasKeyFrame := splice.PicturesIn(payload)
+	if hasPicture {
+		f.lastPicture = time.Now()
+	}
+	if hasKeyFrame || time.Since(f.lastPicture) > pictureTimeout {
+		for _, l := range f.legs {
+			l.upstream.KeyFrame()
+		}
+	}
+}
 
 // lateRefusalError is how SRS refuses a publisher: it accepts the handshake, and then closes.
 type lateRefusalError struct{ error }

@@ -98,6 +98,7 @@ func (f *flow) noteFromClient(p []byte) []*leg {
 		f.clientClock.note(p)
 	} else if f.request.Publish {
 		f.next = wire.NextSequence(p, f.next)
+		f.noteKeyFrames(p[wire.HeaderSize:])
 	}
 	if f.request.Publish || len(f.legs) == 0 {
 		return f.legs

@@ -59,6 +59,7 @@ type flow struct {
 	meeting                  meeting          // nil unless a player has two legs that are not aligned yet
 	clientClock, originClock clock            // as they are between the client and this peer
 	clientIdle               time.Duration    // since the last packet, in whole ticks
+	lastPicture              time.Time        // see noteKeyFrames
 	closed                   bool
 }
 

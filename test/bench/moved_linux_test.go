@@ -25,7 +25,7 @@ type movableShows struct {
 	peer     *peertest.Peer
 	origins  [2]*origintest.Origin
 	encoders []*mediatest.Client
-	players []*mediatest.Client
+	players  []*mediatest.Client
 	frames   uint32       // sent by each encoder
 	played   atomic.Int64 // frames, by all players
 }

@@ -113,3 +113,19 @@ func writeStamp(b []byte, ticks uint64) {
 	b[3] = byte(ticks >> 7)
 	b[4] = byte(ticks)<<1 | 1
 }
+
+// isRandomAccess reads a packet's random_access_indicator (section 2.4.3.5).
+func isRandomAccess(p []byte) bool { return p[3]&0x20 != 0 && p[4] > 0 && p[5]&0x40 != 0 }
+
+// PicturesIn reports whether a picture starts in some whole packets of MPEG-TS, and whether one of
+// those is marked as a key frame. It needs no tables, so it can start anywhere in a stream.
+func PicturesIn(b []byte) (picture, keyFrame bool) {
+	for ; len(b) >= tsPacket; b = b[tsPacket:] {
+		p := b[:tsPacket]
+		if p[0] == tsSync && startsUnit(p) && isVideoPES(payloadOf(p)) {
+			picture = true
+			keyFrame = keyFrame || isRandomAccess(p)
+		}
+	}
+	return picture, keyFrame
+}

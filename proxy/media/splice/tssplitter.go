@@ -111,7 +111,7 @@ func (t *TSSplitter) startsMessage(p []byte) bool {
 }
 
 func (t *TSSplitter) kindOf(p []byte, pid int) uint8 {
-	randomAccess := p[3]&0x20 != 0 && p[4] > 0 && p[5]&0x40 != 0
+	randomAccess := isRandomAccess(p)
 	isBesideVideo := t.video >= 0 && pid != t.video
 	switch {
 	case t.pmt < 0 || isBesideVideo:

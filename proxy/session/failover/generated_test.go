@@ -46,7 +46,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 		conns: map[failover.ID]*conn{failover.First: {origin("a"), true, false, true}}, lastID: failover.First,
 		recoveries: map[failover.ID]bool{}, history: []string{fmt.Sprint("seed ", seed)},
 	}
-	config := failover.Config{Publish: w.publish, Overlap: overlap}
+	config := failover.Config{Publish: w.publish}
 	if seed%3 > 0 {
 		config.StallLimit = stallLimit
 	}

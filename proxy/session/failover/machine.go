@@ -30,8 +30,8 @@ const (
 type Config struct {
 	// Publish makes the targets outputs. Otherwise they are ranked inputs.
 	Publish bool
-	// Overlap is the longest time for which a publisher feeds an origin that is leaving.
-	Overlap time.Duration
+	// MinOverlap is the least time for which a publisher feeds an origin that is leaving.
+	MinOverlap time.Duration
 	// StallLimit is how long a session keeps the connection to a stalled origin while there is no
 	// other. With 0 it closes the connection at once.
 	StallLimit time.Duration

@@ -43,7 +43,7 @@ type script struct {
 
 func newScript(t *testing.T, publish bool) *script {
 	t.Helper()
-	config := failover.Config{Publish: publish, Overlap: overlap, StallLimit: stallLimit}
+	config := failover.Config{Publish: publish, MinOverlap: 4 * time.Second, StallLimit: stallLimit}
 	return &script{T: t, machine: failover.New(config, origin("a")), now: time.Unix(1000, 0), targets: targets("a"), publish: publish}
 }
 
@@ -208,8 +208,12 @@ func TestPublisherFeedsBothOriginsPastAKeyFrame(t *testing.T) {
 	s.retarget("a b:joining").send(failover.Opened{ID: 2}).want("Open 2 b, Prepare 2")
 	s.send(failover.Ready{ID: 2, After: 2 * time.Second}).wait(2 * time.Second).want("Switch 2, Joined b")
 	s.retarget("b a:leaving").send(failover.KeyFrame{ID: 1}).wait(2 * time.Second).want("") // too early for players
-	s.send(failover.KeyFrame{ID: 1}).wait(time.Second).want("Close 1, Left a")
+	s.wait(5 * time.Second).send(failover.KeyFrame{ID: 1}).wait(time.Second).want("Close 1, Left a")
 	s.wantRest()
+
+	s.retarget("b c").send(failover.Opened{ID: 3}).send(failover.Ready{ID: 3}).done = nil
+	s.retarget("c b:leaving").wait(2 * time.Second).send(failover.KeyFrame{ID: 2}).wait(2*time.Second - 1).want("")
+	s.wait(1).want("Close 2, Left b") // after MinOverlap
 }
 
 func TestOverlapIsBoundedAndCanBeUndone(t *testing.T) {

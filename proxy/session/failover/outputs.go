@@ -8,10 +8,15 @@ import (
 	"srsx/proxy"
 )
 
+// KeyFrameWait bounds the wait for a publisher's key frame: some encoders mark only their first.
+const KeyFrameWait = 11 * time.Second
+
 const (
 	// overlapMargin is the time that players get to connect to the next origin before a key frame,
 	// and again to receive that frame from both origins.
 	overlapMargin = time.Second
+	// maxOverlap ends the overlap of a stream without key frames.
+	maxOverlap = KeyFrameWait + overlapMargin
 	// refusalWait is how long an origin may take to refuse a publisher that it has accepted. Older
 	// versions of SRS accept before they ask their hook.
 	refusalWait = 3 * time.Second
@@ -49,7 +54,7 @@ func (m *Machine) reviewOutput(u *upstream, role proxy.Role) {
 		u.due = time.Time{}
 	case u.leavingAt.IsZero():
 		u.leavingAt = m.now
-		u.due = m.now.Add(m.config.Overlap)
+		u.due = m.now.Add(maxOverlap)
 	case !m.now.Before(u.due) && m.hasActiveBesides(u):
 		m.close(u)
 		m.do(Left{u.origin})
@@ -58,8 +63,9 @@ func (m *Machine) reviewOutput(u *upstream, role proxy.Role) {
 
 // keyFrame ends an overlap soon after a key frame that the players can get from both origins.
 func (m *Machine) keyFrame(u *upstream) {
-	if !u.leavingAt.IsZero() && m.now.Sub(u.leavingAt) > overlapMargin {
-		u.dueBy(m.now.Add(overlapMargin))
+	elapsed := m.now.Sub(u.leavingAt)
+	if !u.leavingAt.IsZero() && elapsed > overlapMargin {
+		u.dueBy(u.leavingAt.Add(max(elapsed+overlapMargin, m.config.MinOverlap)))
 	}
 }
 

@@ -31,6 +31,10 @@ func (u Upstream) KeyFrame() {
 	}
 }
 
+// WatchesMedia reports whether Flowing and KeyFrame matter now, for a protocol that must search for
+// key frames.
+func (u Upstream) WatchesMedia() bool { return u.follower.watchesMedia.Load() }
+
 // Ended reports that the connection has closed.
 func (u Upstream) Ended(err error) { u.follower.send(failover.Ended{ID: u.id, Err: err}) }
 
