@@ -116,7 +116,7 @@ series:
 		if err != nil {
 			t.Fatalf("metric %q: %v", line, err)
 		}
-		sum = sum + v
+		sum += v
 		found = true
 	}
 	if !found {

@@ -30,11 +30,11 @@ type movableShows struct {
 	played   atomic.Int64 // frames, by all players
 }
 
-func startMovableShows(tb testing.TB, binary string) *movableShows {
+func startMovableShows(tb testing.TB, program string) *movableShows {
 	tb.Helper()
 	s := &movableShows{origins: [2]*origintest.Origin{origintest.Start(tb, origintest.Config{}), origintest.Start(tb, origintest.Config{})}}
 	s.peer = peertest.Start(tb, peertest.Options{
-		Binary: binary,
+		Binary: program,
 		Config: fmt.Sprintf("origins: [{id: a, rtmp: [%q]}, {id: b, rtmp: [%q]}]\n", s.origins[0].RTMP(), s.origins[1].RTMP()) +
 			"limits: {session_rate: -1, session_rate_per_client: -1, placement_rate: -1, placement_rate_per_client: -1}\n",
 	})
@@ -120,11 +120,11 @@ func BenchmarkMoved(b *testing.B) {
 	const streams = 100
 	for _, moves := range []bool{false, true} {
 		b.Run("moved="+strconv.FormatBool(moves), func(b *testing.B) {
-			compareBuilds(b, func(binary string) func() float64 {
-				s := startMovableShows(b, binary)
+			compareBuilds(b, func(program string) func() float64 {
+				s := startMovableShows(b, program)
 				s.open(b, streams)
 				s.stream(b)
-				if moves && binary == peertest.Binary() {
+				if moves && program == peertest.Binary() {
 					s.moveAll(b)
 				}
 				return func() float64 {

@@ -141,9 +141,9 @@ func (d *flvDecoder) strip(b []byte) int {
 			continue
 		}
 		n := copy(b[length:], b[at:min(at+d.left, len(b))])
-		length = length + n
-		at = at + n
-		d.left = d.left - n
+		length += n
+		at += n
+		d.left -= n
 	}
 	return length
 }

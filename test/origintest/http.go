@@ -47,7 +47,11 @@ func serve(r *run, ln net.Listener, h http.Handler) {
 
 // media imitates the HTTP server of SRS.
 func (o *Origin) media(w http.ResponseWriter, r *http.Request) {
-	o.saw(Seen{Kind: "http", Remote: r.RemoteAddr, Request: r.Clone(context.WithoutCancel(r.Context()))})
+	kind := "http"
+	if r.URL.Path == "/api/v1/versions" { // a peer's own question, not a viewer's
+		kind = "version"
+	}
+	o.saw(Seen{Kind: kind, Remote: r.RemoteAddr, Request: r.Clone(context.WithoutCancel(r.Context()))})
 	if script := o.behaviour().HTTP; script != nil && script(w, r) {
 		return
 	}

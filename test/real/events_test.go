@@ -99,7 +99,7 @@ func (p *performance) triggerAtOrigin(a action, id string) {
 		p.command("placement", "move", stream, "-to", ids[to])
 	case hangOrigin:
 		row = hangRow
-		if p.show.oneOrigin {
+		if p.oneOrigin {
 			row = onlyHangRow
 		}
 		p.spent[id] = true

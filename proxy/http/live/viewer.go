@@ -93,7 +93,7 @@ func (v *viewer) start(client, origin net.Conn, bodyErr error, done func()) {
 		v.throttle()
 		v.afterOutput(bodyErr)
 	})
-	context.AfterFunc(ctx, func() { v.locked(func() { v.abort(context.Cause(ctx)) }) }) //nolint:contextcheck // the session has its own context
+	context.AfterFunc(ctx, func() { v.locked(func() { v.abort(context.Cause(ctx)) }) })
 }
 
 // afterOutput acts on what the current leg has sent.
@@ -167,6 +167,9 @@ func (v *viewer) finish(reason error, last []byte) {
 	})
 }
 
+// end closes the legs, and ends the session in the background.
+//
+//nolint:contextcheck // the session has its own context
 func (v *viewer) end(reason error, closeClient func()) {
 	v.ended = true
 	if v.current != nil {

@@ -211,3 +211,19 @@ func TestSwitchKeepsTheSoundInThePMT(t *testing.T) {
 		}
 	}
 }
+
+func TestPicturesAreFoundWithoutTables(t *testing.T) {
+	var pictures, keyFrames int
+	for packet := range slices.Chunk(muxTS(t, 0, 25), tsPacket) {
+		picture, keyFrame := PicturesIn(packet)
+		if picture {
+			pictures++
+		}
+		if keyFrame {
+			keyFrames++
+		}
+	}
+	if pictures != 25 || keyFrames != 3 {
+		t.Errorf("%d pictures, %d key frames; want 25 and 3, and no sound among them", pictures, keyFrames)
+	}
+}

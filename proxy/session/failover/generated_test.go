@@ -154,7 +154,7 @@ func (w *world) step() {
 	case 5:
 		w.send(pick[failover.Event](w, failover.Flowing{ID: id}, failover.KeyFrame{ID: id}))
 	case 6, 7:
-		w.send(failover.Ended{ID: id, Err: pick(w, errReset, io.EOF, lb.ErrNotFound, error(proxy.ErrRefused))})
+		w.send(failover.Ended{ID: id, Err: pick(w, errReset, io.EOF, lb.ErrNotFound, proxy.ErrRefused)})
 	case 8:
 		w.send(pick[failover.Event](w, failover.Stalled{ID: id, Err: os.ErrDeadlineExceeded}, failover.Unpublished{ID: id, Err: io.EOF}))
 	case 9, 10:

@@ -151,9 +151,9 @@ func TestPlayerTakesTheBestRankedInput(t *testing.T) {
 func TestPlayerStaysWhileTheNextOriginFails(t *testing.T) {
 	s := newScript(t, false)
 	s.retarget("a:leaving b:joining").want("Open 2 b")
-	for i, backoff := range []time.Duration{100, 200, 400, 500, 500} {
+	for i, backoff := range []int{100, 200, 400, 500, 500} {
 		id := failover.ID(2 + i)
-		s.send(failover.Ended{ID: id, Err: lb.ErrNotFound}).wait(backoff*time.Millisecond - 1).want(fmt.Sprint("Close ", id))
+		s.send(failover.Ended{ID: id, Err: lb.ErrNotFound}).wait(time.Duration(backoff)*time.Millisecond - 1).want(fmt.Sprint("Close ", id))
 		s.wait(1).want(fmt.Sprint("Open ", id+1, " b"))
 	}
 }

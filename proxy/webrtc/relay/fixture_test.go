@@ -82,8 +82,8 @@ func (*fakeSession) Unreachable(context.Context, error) error { panic("no dial")
 func (s *fakeSession) Count(in, out int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.in = s.in + in
-	s.out = s.out + out
+	s.in += in
+	s.out += out
 }
 
 func (s *fakeSession) End(err error) {
