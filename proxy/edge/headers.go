@@ -58,7 +58,8 @@ func (s *stream) observe(m Message, role splice.Kind, tr splice.Track, now time.
 	} else if m.Type != splice.Data {
 		s.observeFrame(m, role)
 	}
-	if s.run.started.IsZero() && (role != splice.Header || m.Type != splice.Data) {
+	startsRun := role != splice.Header || m.Type != splice.Data
+	if s.run.started.IsZero() && startsRun {
 		s.run.started = now
 	}
 }
@@ -66,7 +67,8 @@ func (s *stream) observe(m Message, role splice.Kind, tr splice.Track, now time.
 func (s *stream) observeHeader(h trackHeader, now time.Time) {
 	change := &s.run.change
 	change.afterSilence = change.afterSilence || now.Sub(s.resumedAt) <= restartWindow
-	change.metadata = change.metadata || (h.isMetadata() && !bytes.Equal(s.metadata(), h.message.Data))
+	isNewMetadata := h.isMetadata() && !bytes.Equal(s.metadata(), h.message.Data)
+	change.metadata = change.metadata || isNewMetadata
 	change.codec = change.codec || !h.isMetadata()
 	s.dormant = slices.DeleteFunc(s.dormant, func(old trackHeader) bool { return old.track == h.track })
 	for i := range s.dormant {
@@ -161,7 +163,8 @@ func (p *Publisher) suspend() {
 	s := p.stream
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.publisher != p || (s.group == nil && !s.run.hasFrames()) {
+	isEmpty := s.group == nil && !s.run.hasFrames()
+	if s.publisher != p || isEmpty {
 		return
 	}
 	for i := range s.headers {

@@ -149,7 +149,8 @@ func (p *pull[S]) run(ctx context.Context) error {
 			p.lostAt = lost.since
 			backoff = minBackoff
 		}
-		if p.lostAt.IsZero() || (!p.hasMedia.Load() && time.Since(began) > failoverTimeout) { // a long wait for a publisher
+		waitedForPublisher := !p.hasMedia.Load() && time.Since(began) > failoverTimeout
+		if p.lostAt.IsZero() || waitedForPublisher {
 			p.lostAt = time.Now()
 			backoff = minBackoff
 		}

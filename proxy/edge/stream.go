@@ -73,7 +73,9 @@ func (s *stream) batch(m Message, role splice.Kind, tr splice.Track) {
 	if role == splice.Frame && m.Type == splice.Audio && !s.hasVideo {
 		role = splice.KeyFrame // an audio-only stream can start anywhere
 	}
-	if (role == splice.KeyFrame && m.Type != splice.Audio) || (s.open != nil && (role == splice.Header) != (s.open.kind == splice.Header)) {
+	startsGroup := role == splice.KeyFrame && m.Type != splice.Audio
+	changesKind := s.open != nil && (role == splice.Header) != (s.open.kind == splice.Header)
+	if startsGroup || changesKind {
 		s.seal()
 	}
 	if s.open == nil {
@@ -95,7 +97,8 @@ func (s *stream) isDue(tr splice.Track, now time.Time) bool {
 	if s.hub.merge <= 0 || s.size >= maxBatch {
 		return true
 	}
-	if now.Before(s.due) || (s.hasVideo && !tr.IsVideo()) {
+	awaitsVideo := s.hasVideo && !tr.IsVideo()
+	if now.Before(s.due) || awaitsVideo {
 		return false
 	}
 	// Windows are back to back, regardless of when frames arrive.
@@ -173,8 +176,12 @@ func (b bounds) entry() *segment { return cmp.Or(b.group, b.latest) }
 // inside the cached group never counts as lagging.
 func (b bounds) limitLag(c *cursor) bool {
 	next := c.at.next.Load()
-	if next == nil || (b.latest.end-next.end <= maxLagBytes && b.now.Sub(next.sealedAt) <= maxLag) ||
-		(b.group != nil && c.at.end >= b.group.end) {
+	if next == nil {
+		return true
+	}
+	keepsUp := b.latest.end-next.end <= maxLagBytes && b.now.Sub(next.sealedAt) <= maxLag
+	isInGroup := b.group != nil && c.at.end >= b.group.end
+	if keepsUp || isInGroup {
 		return true
 	}
 	c.at = b.entry()

@@ -44,7 +44,9 @@ func (c *client) restrictPrelude(s start) {
 func (c *client) namesAppOnce() bool {
 	for _, p := range c.connectObject().Props {
 		text, _ := p.Value.(string)
-		if (strings.EqualFold(p.Name, "app") && text != c.app) || (strings.EqualFold(p.Name, "tcUrl") && c.tcURL != "" && text != c.tcURL) {
+		isOtherApp := strings.EqualFold(p.Name, "app") && text != c.app
+		isOtherURL := strings.EqualFold(p.Name, "tcUrl") && c.tcURL != "" && text != c.tcURL
+		if isOtherApp || isOtherURL {
 			return false
 		}
 	}

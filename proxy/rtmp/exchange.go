@@ -192,7 +192,8 @@ func isUnreachable(err error) bool {
 
 // lastStatus returns what tells the client about err, or nil if the origin has done that.
 func (x *exchange) lastStatus(err error) *wire.Message {
-	if x.refusal != "" || (errors.Is(err, errOriginEnded) && x.streamEnded) {
+	knowsEnd := errors.Is(err, errOriginEnded) && x.streamEnded
+	if x.refusal != "" || knowsEnd {
 		return nil
 	}
 	return statusOf(x.start, err)

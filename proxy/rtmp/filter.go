@@ -24,8 +24,9 @@ func (x *exchange) admit(m *wire.Message) (pass bool, err error) {
 	name := wire.CommandName(m)
 	namesStream := isStart(name) || isAnnouncement(name) || name == "play2"
 	command, err := wire.ParseCommand(m)
+	mustParse := namesStream || name == "createStream" || name == "deleteStream"
 	switch {
-	case err != nil && (namesStream || name == "createStream" || name == "deleteStream"):
+	case err != nil && mustParse:
 		return false, err
 	case !namesStream || x.client.isAdmitted(x.start, command):
 		x.recordCommand(rawCommand{command, m})

@@ -79,7 +79,8 @@ func (h *headerCache) isEntry(m *wire.Message) bool {
 	for part := range m.Parts {
 		kind, _ := classify(&part)
 		alone := !h.hasVideo || int32(part.Timestamp-h.lastVideo) > videoTimeout
-		if kind == splice.KeyFrame || (kind == splice.Frame && part.Type == wire.TypeAudio && alone) {
+		isSoundAlone := kind == splice.Frame && part.Type == wire.TypeAudio && alone
+		if kind == splice.KeyFrame || isSoundAlone {
 			return true
 		}
 	}

@@ -154,7 +154,8 @@ func (u *originConn) replay(c *client, origin lb.Origin, s start) error {
 	pending := &connect.Transaction
 	// The reply to connect shows SRS. Other servers pay a round trip for it, so a new client waits
 	// only for an origin with an API.
-	if s.publish && (c.conn == nil || len(origin.Endpoints.API) > 0) {
+	mayWait := c.conn == nil || len(origin.Endpoints.API) > 0
+	if s.publish && mayWait {
 		if err := u.await(pending, nil); err != nil {
 			return fmt.Errorf("connect at origin: %w", err)
 		}

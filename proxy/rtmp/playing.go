@@ -196,7 +196,8 @@ func (x *exchange) KeepWaiting() (keep bool) {
 // announceEnd tells the player that the publisher has not come back. It reports whether the session
 // stays. It does if the player expects no media, or if an origin has announced the end itself.
 func (p *playing) announceEnd() (stays bool) {
-	if !p.waiting || !p.played || p.paused || (p.streamEnded && len(p.notices) == 0) {
+	knowsEnd := p.streamEnded && len(p.notices) == 0
+	if !p.waiting || !p.played || p.paused || knowsEnd {
 		return true
 	}
 	stays = len(p.notices) > 0 && len(p.legs) > 0

@@ -71,7 +71,9 @@ func (s *streamTable) created(transaction float64, origin uint32) (client uint32
 		return 0, false
 	}
 	client, known := s.toClient.find(origin)
-	if now, live := s.toOrigin.find(client); !known || (live && now != origin) {
+	now, live := s.toOrigin.find(client)
+	isReused := live && now != origin
+	if !known || isReused {
 		client = s.free(origin)
 	}
 	if len(s.toClient) >= maxStreams {

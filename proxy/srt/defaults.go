@@ -53,7 +53,8 @@ func (d Defaults) complete(id string) string {
 	if mode != "publish" && d.Guarded != nil && d.Guarded() {
 		mode = "request"
 	}
-	if strings.HasPrefix(id, "#!:") || (mode != "publish" && mode != "request") {
+	lacksMode := mode != "publish" && mode != "request"
+	if strings.HasPrefix(id, "#!:") || lacksMode {
 		return id
 	}
 	path, query, _ := strings.Cut(id, "?")

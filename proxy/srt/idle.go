@@ -49,7 +49,8 @@ func (f *flow) tick(interval time.Duration) {
 			silent = append(silent, l)
 		}
 	}
-	if f.request.Movable && (len(f.legs) == 0 || f.legs[0].idle > 2*keepaliveInterval) {
+	lacksOrigin := len(f.legs) == 0 || f.legs[0].idle > 2*keepaliveInterval
+	if f.request.Movable && lacksOrigin {
 		f.sustain()
 	}
 	f.mu.Unlock()

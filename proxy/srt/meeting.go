@@ -52,7 +52,8 @@ func (l *leg) renumber(p []byte) {
 	}
 	if isData && f.meeting != nil {
 		if shift, met := f.meeting.see(p, l != f.legs[0]); met {
-			f.legs[1].shift, f.meeting = shift, nil
+			f.legs[1].shift = shift
+			f.meeting = nil
 		}
 	}
 }

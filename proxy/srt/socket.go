@@ -85,7 +85,8 @@ func (u *originSocket) add(l *leg) bool {
 	if _, taken := u.legs[l.callerID]; taken || len(u.legs) >= maxShared {
 		return false
 	}
-	u.legs[l.callerID], l.socket = l, u
+	u.legs[l.callerID] = l
+	l.socket = u
 	return true
 }
 

@@ -63,7 +63,8 @@ func (t *table) beginHandshake(f *flow) bool {
 	from := ratelimit.ClientOf(f.caller.addr.Addr())
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.halfOpen >= t.limit || (!f.exempt && t.halfOpenBy[from] >= t.limitPerClient) {
+	clientIsFull := !f.exempt && t.halfOpenBy[from] >= t.limitPerClient
+	if t.halfOpen >= t.limit || clientIsFull {
 		return false
 	}
 	t.halfOpen++

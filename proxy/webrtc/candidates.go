@@ -221,7 +221,9 @@ func (s *Server) discover(ctx context.Context, r *http.Request) []netip.Addr {
 		return append([]netip.Addr{bound}, slices.DeleteFunc(addrs, hostnet.Has)...)
 	}
 	conn, _ := ctx.Value(http.LocalAddrContextKey).(net.Addr)
-	if local := identify.AddrPortOf(conn).Addr(); local.IsGlobalUnicast() || (local.IsLoopback() && client.IsLoopback()) {
+	local := identify.AddrPortOf(conn).Addr()
+	bothAreLoopback := local.IsLoopback() && client.IsLoopback()
+	if local.IsGlobalUnicast() || bothAreLoopback {
 		addrs = append(addrs, local)
 	}
 	addrs = append(addrs, s.candidates.ofThisHost()...)

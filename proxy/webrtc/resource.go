@@ -31,11 +31,12 @@ func (s *Server) serveResource(w http.ResponseWriter, r *http.Request) error {
 	}
 	origin, known := s.origins.Find(res.origin, s.config.Finder, time.Now())
 	patches := r.Method == http.MethodPatch
+	mayBeOffer := func() bool { return bytes.Contains(body, []byte("rtpmap")) && (!res.ownICE || sdp.Check(body) == nil) }
 	switch {
 	case !known && !res.atEdge():
 		s.End(res.id, res.home(target)) // its origin is gone
 		return errNoResource
-	case patches && isAtSRS(target) && bytes.Contains(body, []byte("rtpmap")) && (!res.ownICE || sdp.Check(body) == nil):
+	case patches && isAtSRS(target) && mayBeOffer():
 		return errPatchOffer // SRS would answer it with a new player that we never admitted
 	case patches && res.ownICE:
 		return s.servePatch(w, r, res, target, body)
@@ -58,7 +59,10 @@ func isAtSRS(target string) bool {
 
 // lacksMethod reports whether an origin does not implement a request's method.
 func lacksMethod(resp *response, err error) bool {
-	return errors.Is(err, errHungUp) || (err == nil && (resp.status == http.StatusMethodNotAllowed || resp.status == http.StatusNotImplemented))
+	if err != nil {
+		return errors.Is(err, errHungUp)
+	}
+	return resp.status == http.StatusMethodNotAllowed || resp.status == http.StatusNotImplemented
 }
 
 func (s *Server) forwardResource(w http.ResponseWriter, r *http.Request, res resource, origin lb.Origin, body []byte) error {

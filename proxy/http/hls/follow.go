@@ -54,15 +54,14 @@ func (p onPrimary) Watch(changed func()) {
 
 func (p onPrimary) Targets() proxy.Targets {
 	own := p.Origin()
-	targets := p.Session.Targets()
-	switch {
-	case p.server.isCurrent(p.open), p.open.recovered.Load():
+	if p.server.isCurrent(p.open) || p.open.recovered.Load() {
 		return proxy.Targets{{Origin: own, Role: proxy.Live}}
-	case targets.Role(own.ID) == proxy.Leaving:
-		return targets
-	default:
+	}
+	targets := p.Session.Targets() // second, so that they show the move that has just begun
+	if targets.Role(own.ID) != proxy.Leaving {
 		return nil
 	}
+	return targets
 }
 
 func (p onPrimary) Recover(ctx context.Context, from lb.Origin, cause error) error {
@@ -88,6 +87,8 @@ func (p onPrimary) leave(from lb.Origin) {
 // outlasts reports whether a session goes on after an error. It does if it plays a stream that may
 // be about to change origins.
 func (s *Server) outlasts(open *session, err error) bool {
-	return errors.Is(err, errSegmentLost) ||
-		(isOutage(err) && (!s.isCurrent(open) || open.published.Load()))
+	if errors.Is(err, errSegmentLost) {
+		return true
+	}
+	return isOutage(err) && (!s.isCurrent(open) || open.published.Load())
 }

@@ -229,7 +229,8 @@ func (l *leg) endingAfter(cause error) *ending {
 		return &ending{reason: http1.OriginFailure(cause)}
 	}
 	var last []byte
-	if !out.spliced && (l.chunked || !out.flowing) {
+	mayBeWhole := l.chunked || !out.flowing
+	if !out.spliced && mayBeWhole {
 		last = bytes.Clone(out.framed(l.held())) // such as a PES packet without a length
 	}
 	if out.chunked {

@@ -73,7 +73,8 @@ func (o *output) flush(d *body) (err error) {
 		}
 		read += size
 	}
-	if d.splitter == nil || (err != nil && !o.spliced) { // the player may understand what we do not
+	isUnknownFormat := err != nil && !o.spliced
+	if d.splitter == nil || isUnknownFormat { // the player may understand what we do not
 		kept += copy(held[kept:], held[read:])
 		d.splitter = nil
 		read = len(held)

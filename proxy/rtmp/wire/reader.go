@@ -86,7 +86,8 @@ func (r *Reader) Read() (*Message, error) {
 func (r *Reader) header() (*chunkStream, error) {
 	for want := 1; ; {
 		b, err := r.r.Peek(max(want, min(r.r.Buffered(), maxHeader)))
-		if len(b) < want && (!errors.Is(err, io.EOF) || len(b) == 0 || r.chunks.atEOF) {
+		isFinal := !errors.Is(err, io.EOF) || len(b) == 0 || r.chunks.atEOF
+		if len(b) < want && isFinal {
 			return nil, unexpectedEOF(err, len(b))
 		}
 		r.chunks.atEOF = len(b) < want

@@ -74,11 +74,11 @@ func (f *Follower) opened(id failover.ID, conn Conn) {
 func (f *Follower) close(id failover.ID) {
 	c := f.connection(id)
 	f.conns = slices.DeleteFunc(f.conns, func(other *connection) bool { return other == c })
+	if c.cancel != nil { // first, so that the protocol starts nothing more for it
+		c.cancel()
+	}
 	if c.conn != nil {
 		c.conn.Close()
-	}
-	if c.cancel != nil {
-		c.cancel()
 	}
 }
 

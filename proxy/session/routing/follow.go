@@ -22,13 +22,13 @@ func (s *session) Notify(event lb.Event) {
 	unsettled := len(targets) != 1 || targets.Role(s.Origin().ID) != proxy.Live
 	s.mu.Lock()
 	changed := s.changed
-	tell := unsettled || s.unsettled
+	hasWork := unsettled || s.unsettled
 	s.unsettled = unsettled
 	if event.Kind == lb.StreamUnpublish && s.outage != nil {
 		s.outage.unpublished = true
 	}
 	s.mu.Unlock()
-	if tell && changed != nil {
+	if hasWork && changed != nil {
 		changed()
 	}
 }

@@ -61,7 +61,9 @@ func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) erro
 	s.mu.Lock()
 	s.recovered = time.Now()
 	s.mu.Unlock()
-	if _, failedAt := s.connector.health.Status(&from); first && (!s.isOn(from) || !failedAt.IsZero()) {
+	_, failedAt := s.connector.health.Status(&from)
+	hasMoved := !s.isOn(from) || !failedAt.IsZero()
+	if first && hasMoved {
 		s.record(reason, from)
 	}
 	return nil

@@ -95,7 +95,8 @@ func (r *Response) parse(head string) error {
 	code, _, _ := strings.Cut(strings.TrimLeft(rest, " "), " ")
 	isHTTP11 := version == "HTTP/1.1"
 	r.Status, err = strconv.Atoi(code)
-	if err != nil || len(code) != 3 || r.Status < 0 || (!isHTTP11 && version != "HTTP/1.0") {
+	isOtherVersion := !isHTTP11 && version != "HTTP/1.0"
+	if err != nil || len(code) != 3 || r.Status < 0 || isOtherVersion {
 		return errStatusLine
 	}
 	r.Header = header

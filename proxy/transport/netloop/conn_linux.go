@@ -44,7 +44,8 @@ func (g *Group[S]) Adopt(conns ...net.Conn) (l *Loop[S], adopted []Conn) {
 	}
 	for i, conn := range conns {
 		if encrypted, ok := conn.(*tlsconn.Conn); ok {
-			adopted[i].tls, adopted[i].buffered = encrypted.Release(), true
+			adopted[i].tls = encrypted.Release()
+			adopted[i].buffered = true
 		}
 		tcp, _ := listen.TCPConn(conn)
 		_ = tcp.Close()

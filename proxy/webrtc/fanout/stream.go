@@ -53,7 +53,8 @@ func (s *Stream) Begin(codecs []Codec) {
 	for k := range kinds {
 		s.mu.Lock()
 		first := s.tracks[k][0]
-		first.active, s.tracks[k] = false, []*track{first}
+		first.active = false
+		s.tracks[k] = []*track{first}
 		s.mu.Unlock()
 		first.begin(ofKind(codecs, k))
 	}

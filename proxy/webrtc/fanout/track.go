@@ -169,7 +169,8 @@ func (t *track) advance(index uint64, head *rtp.Header, payload []byte, now time
 		t.stamp = stamp
 		t.lastWrite = now
 	}
-	if t.kind == Video && (t.key == 0 || stamp != t.keyStamp) && startsKeyFrame(t.names[head.PayloadType], payload) {
+	isNewFrame := t.key == 0 || stamp != t.keyStamp
+	if t.kind == Video && isNewFrame && startsKeyFrame(t.names[head.PayloadType], payload) {
 		t.key = index
 		t.keyStamp = stamp
 	}

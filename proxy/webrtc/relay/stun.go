@@ -41,7 +41,9 @@ func (m *stunMessage) parse(b []byte) bool {
 	named := false // a second username is refused: the origin might pick the other one
 	for _, a := range m.Attributes {
 		isName := a.Type == stun.AttrUsername
-		if (isName && (named || a.Length > maxUsername)) || (a.Type == stun.AttrMessageIntegrity && a.Length != sha1.Size) {
+		isBadName := isName && (named || a.Length > maxUsername)
+		isBadDigest := a.Type == stun.AttrMessageIntegrity && a.Length != sha1.Size
+		if isBadName || isBadDigest {
 			return false
 		}
 		named = named || isName
