@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"sync"
 	"time"
@@ -30,6 +31,9 @@ const staleAfter = 2 * time.Second
 // errSilent does not count as losing the stream.
 var errSilent = fmt.Errorf("upstream sends nothing: %w", os.ErrDeadlineExceeded)
 
+// errOtherTracks ends a stream, so that its viewers reconnect; see [splice.VideoFinder].
+var errOtherTracks = fmt.Errorf("upstream has the pictures in another track now: %w", io.EOF)
+
 // hubStream is the [Stream] that publishes successive feeds to the hub.
 type hubStream struct {
 	source     Source
@@ -41,6 +45,7 @@ type hubStream struct {
 	timeline     splice.Timeline
 	silenceLimit time.Duration
 	lastMedia    time.Time // when the last new frame arrived
+	videoPID     int       // that the viewers of MPEG-TS know; 0: none yet
 	confirmed    bool      // a feed has brought media or a sign of life
 }
 

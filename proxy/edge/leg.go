@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,6 +100,11 @@ func (l *leg) close() {
 
 // play publishes a message of the current leg.
 func (l *leg) play(m Message) {
+	pid := splice.VideoPIDOf(m)
+	l.videoPID = cmp.Or(l.videoPID, pid)
+	if pid != 0 && pid != l.videoPID {
+		l.end(errOtherTracks)
+	}
 	if !l.hasMedia {
 		l.hasMedia = true
 		l.stale.Stop()

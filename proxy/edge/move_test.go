@@ -1,6 +1,7 @@
 package edge_test
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"testing"
@@ -9,6 +10,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/media/splice"
+	"srsx/test/mediatest"
 )
 
 var moveToB = proxy.Targets{{Role: proxy.Leaving}, {Origin: lb.Origin{ID: "b"}, Role: proxy.Joining}}
@@ -103,4 +106,29 @@ func TestAnnouncedEndWaitsForThePublisherGrace(t *testing.T) {
 			t.Errorf("Next = %v after %v; want io.EOF after the grace", err, time.Since(began))
 		}
 	})
+}
+
+func TestViewersMustReconnectIfThePicturesChangeTheirPID(t *testing.T) {
+	for nextPID, wantEnd := range map[uint16]bool{256: false, 257: true} {
+		synctest.Test(t, func(t *testing.T) {
+			e, up := startEdge(t)
+			up.spare = "b"
+			up.grace = time.Minute
+			w := watch(t, e)
+			defer w.Close()
+			sendTables := func(videoPID uint16) {
+				tables, _ := splice.NewTSReader(bytes.NewReader(mediatest.TSTables(videoPID))).Next()
+				up.last().messages <- tables
+				synctest.Wait()
+			}
+			up.last().send(0, 10, 0)
+			sendTables(256)
+			up.last().end <- errors.New("reset")
+			synctest.Wait()
+			sendTables(nextPID)
+			if ended := up.endings("") > 0; ended != wantEnd {
+				t.Errorf("PID %d after 256: the pull has ended: %v", nextPID, ended)
+			}
+		})
+	}
 }

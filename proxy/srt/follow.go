@@ -1,6 +1,7 @@
 package srt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,6 +89,26 @@ func (f *flow) noteKeyFrames(payload []byte) {
 		for _, l := range f.legs {
 			l.upstream.KeyFrame()
 		}
+	}
+}
+
+// checkVideoPID ends a player that would not find the pictures of a further origin, so that it
+// reconnects. MediaMTX numbers the tracks of a WebRTC encoder as they arrive. f.mu is held.
+func (l *leg) checkVideoPID(p []byte) {
+	const maxSearched = 4096 // packets: seconds of media, while tables repeat several times a second
+	f := l.flow
+	if l.searched == maxSearched || !f.request.Movable || wire.IsControl(p) {
+		return
+	}
+	l.searched++
+	pid := l.video.Find(p[wire.HeaderSize:])
+	if pid == 0 {
+		return
+	}
+	l.searched = maxSearched
+	f.videoPID = cmp.Or(f.videoPID, pid)
+	if pid != f.videoPID {
+		go f.End(errOtherTracks)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/proxy"
+	"srsx/proxy/media/splice"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/srt/wire"
@@ -37,6 +38,8 @@ type leg struct {
 	err         error         // why it has failed
 	established time.Time
 	upstream    follow.Upstream // set if followed is
+	video       splice.VideoFinder
+	searched    int // packets in which video has looked
 	followed    bool
 }
 
@@ -159,6 +162,7 @@ func (l *leg) accept(p []byte) bool {
 	wire.SetDestination(p, f.caller.id)
 	if !f.request.Publish {
 		l.renumber(p)
+		l.checkVideoPID(p)
 	}
 	if l.followed && (f.request.Publish || !wire.IsControl(p)) { // a publisher's origin only answers
 		l.upstream.Flowing()

@@ -3,6 +3,7 @@ package srt_test
 import (
 	"bytes"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
+	"srsx/test/mediatest"
 	"srsx/test/proxytest"
 	"srsx/test/srttest"
 	"srsx/test/waittest"
@@ -140,12 +142,29 @@ func TestMoveKeepsPlainCallersAndEndsOthers(t *testing.T) {
 	}
 	fixed.requireShutdown()
 	waittest.Eventually(t, "the publisher leaves the old origin", func() bool {
+		m.publisher.send(data(m.publisher.peer, 4999, 'x')) // without pictures, any packet can end the overlap
+		m.next.packet()
 		return bytes.Equal(m.old.packet().p, wire.AppendShutdown(nil, m.publisher.peer))
 	})
 	m.publisher.send(data(m.publisher.peer, 5000, 'x'))
-	if p := m.next.packet().p; wire.Sequence(p) != 5000 {
-		t.Errorf("the next origin got %x", p)
+	waittest.Eventually(t, "the next origin goes on", func() bool { return wire.Sequence(m.next.packet().p) == 5000 })
+}
+
+func TestPlayerMustReconnectIfThePicturesChangeTheirPID(t *testing.T) {
+	t.Parallel()
+	tables := func(to, sequence uint32, videoPID uint16) []byte {
+		return append(data(to, sequence, 0)[:wire.HeaderSize], mediatest.TSTables(videoPID)...)
 	}
+	m := startMoving(t, script{}, 0)
+	m.publisher.send(wire.AppendShutdown(nil, m.publisher.peer))
+	c := m.callPlain(t, 2, "live/cam")
+	m.old.send(tables(c.id, 7000, 256), m.old.conclusion().from)
+	c.awaitPacket(isData)
+	m.old.kill()
+	c.send(wire.Ack(0, c.peer, 7001, 1))
+	h, from := m.next.hello()
+	m.next.send(tables(h.SocketID, h.FirstPacket, 257), from)
+	waittest.Eventually(t, "the session ends for its tracks", func() bool { return strings.Contains(m.Log.String(), "another track") })
 }
 
 // SRS accepts the handshake, asks on_publish, and then closes.

@@ -18,6 +18,7 @@ import (
 var (
 	errOriginEnded  = errors.New("origin ended the connection")
 	errOriginGone   = errors.New("origin's port is closed")
+	errOtherTracks  = errors.New("next origin has the pictures in another track")
 	errClientSilent = errors.New("client is silent")
 	errOriginSilent = errors.New("origin is silent")
 )
@@ -59,6 +60,7 @@ type flow struct {
 	meeting                  meeting          // nil unless a player has two legs that are not aligned yet
 	clientClock, originClock clock            // as they are between the client and this peer
 	clientIdle               time.Duration    // since the last packet, in whole ticks
+	videoPID                 int              // that a player knows; 0: none yet
 	lastPicture              time.Time        // see noteKeyFrames
 	closed                   bool
 }

@@ -155,7 +155,9 @@ func TestStreamOutlivesItsOriginWithItsCommandsAndHeaders(t *testing.T) {
 	first.Kill()
 	defer time.AfterFunc(time.Minute, next.Kill).Stop() // ends the reads below
 
-	isFrame := func(tag mediatest.Tag) bool { return bytes.Equal(tag.Data, key.Data) || bytes.Equal(tag.Data, inter.Data) }
+	isFrame := func(tag mediatest.Tag) bool {
+		return bytes.Equal(tag.Data, key.Data) || bytes.Equal(tag.Data, inter.Data)
+	}
 	for tag := (mediatest.Tag{}); !isFrame(tag); {
 		tag, err = received()
 		if err != nil || bytes.Contains(tag.Data, []byte("stale")) {

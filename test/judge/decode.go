@@ -141,7 +141,14 @@ func (p *probed) track(kind string) (t track, index string, order []int) {
 // decoderDelay is the most frames that a decoder of H.264 or H.265 holds back.
 const decoderDelay = 17
 
-func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+// seconds reads a timestamp. MPEG-TS writes one below zero as one just before its clock wraps.
+func seconds(s float64) time.Duration {
+	const clockWrap = (1 << 33) / 90_000.0
+	if s > clockWrap-1 && s < clockWrap {
+		s -= clockWrap
+	}
+	return time.Duration(s * float64(time.Second))
+}
 
 // checksums reads ffmpeg's format framecrc, and returns size and checksum of each frame by the type
 // of its stream.

@@ -28,11 +28,15 @@ const (
 	ownPeerRow     = "the viewer's own peer ends"
 )
 
+// analysisTime is how long MediaMTX reads a new publisher before it serves viewers.
+const analysisTime = 2 * time.Second
+
 // limits is a cell of the table, or the sum of several.
 type limits struct {
 	loss, pause time.Duration
 	reconnects  bool
 	rewinds     int
+	repeated    time.Duration
 }
 
 // promises holds the text of the cells, by row and protocol.
@@ -94,6 +98,12 @@ func (p promises) to(v *viewer, s *show) (sum limits) {
 			sum.loss += gop
 			sum.pause += gop
 			sum.rewinds++
+			sum.repeated += 100 * time.Millisecond
+		}
+		if s.is(realorigin.MediaMTX) && slices.Contains([]string{crashRow, hangRow, encoderRow, udpEncoderRow}, row) {
+			sum.loss += analysisTime
+			sum.pause += analysisTime
+			sum.reconnects = sum.reconnects || (v.protocol == srt && s.encoder == webRTC)
 		}
 		if parts[4] != "" {
 			sum.rewinds++

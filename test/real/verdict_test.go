@@ -90,7 +90,7 @@ const originTolerance = 2
 func (p *performance) limits(v *viewer) experience {
 	promised := p.promises.to(v, p.show)
 	e := experience{
-		noMedia: 0, repeated: 0, rewinds: float64(promised.rewinds),
+		noMedia: 0, repeated: promised.repeated.Seconds(), rewinds: float64(promised.rewinds),
 		lost: promised.loss.Seconds(), pause: promised.pause.Seconds(),
 		lostCues: promised.loss.Seconds(), // there is one in each second
 	}

@@ -2,6 +2,7 @@ package real
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -172,6 +173,10 @@ func (s *rtcSession) addTrack(codec webrtc.RTPCodecCapability) (*webrtc.TrackLoc
 }
 
 // playWHEP records as MPEG-TS. Each track's timestamps start at 0, so drift cannot be judged.
+// mediaTimeout is how long a WebRTC viewer waits for its first media. SRS never sends any to a viewer
+// whose handshake overlaps the offer of a WebRTC encoder.
+const mediaTimeout = 8 * time.Second
+
 func playWHEP(ctx context.Context, from server, kind clips.Kind, to io.Writer) error {
 	kind.Opus = true
 	writer, err := clips.NewTSWriter(to, kind)
@@ -189,7 +194,10 @@ func playWHEP(ctx context.Context, from server, kind clips.Kind, to io.Writer) e
 		}
 	}
 	var writing sync.Mutex
+	silence := time.AfterFunc(mediaTimeout, func() { s.end(errors.New("no media")) })
+	defer silence.Stop()
 	s.OnTrack(func(track *webrtc.TrackRemote, _ *webrtc.RTPReceiver) {
+		silence.Stop()
 		s.end(receive(track, func(f clips.Frame) error {
 			writing.Lock()
 			defer writing.Unlock()

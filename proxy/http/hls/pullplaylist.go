@@ -166,7 +166,7 @@ func (p *playlistPull) store(item *cacheItem) (err error) {
 	}
 
 	defer item.Rename(p.key) // the result of a blocking reload is the latest version for all
-	err = item.Begin(e, int64(len(text)), playlistTTL(e.media))
+	err = item.Begin(e, int64(len(text)), reloadInterval(e.media))
 	if err == nil {
 		_, err = item.Write(text)
 	}

@@ -48,3 +48,13 @@ func playlistTTL(m m3u8.Summary) time.Duration {
 		return m.Target / 2
 	}
 }
+
+// reloadInterval is how long an edge keeps a playlist itself. With long segments, half a target
+// duration would add seconds to the pause at a change of origins.
+func reloadInterval(m m3u8.Summary) time.Duration {
+	const maxLive = 2 * time.Second
+	if m.Ended {
+		return playlistTTL(m)
+	}
+	return min(playlistTTL(m), maxLive)
+}

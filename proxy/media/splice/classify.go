@@ -117,6 +117,9 @@ func classifyVideo(b []byte) (Kind, Track) {
 		}
 		isPicture := packet == codedFrames || packet == framesX
 		isKey = isKey && isPicture
+		if frameType == 0 {
+			isKey = isIRAP(hevcPicture(b))
+		}
 	case codec == avc && packet == codedFrames:
 		isKey = isKey || hasRecoveryPoint(b[min(avcHeader, len(b)):])
 	case codec == avc, codec == hevc, codec == av1:

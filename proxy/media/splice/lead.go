@@ -73,7 +73,7 @@ func (t *Timeline) beginLead(l *Lead, m Message, role Kind) {
 	l.begun = true
 	l.signed = role != KeyFrame
 	l.oldLatest = t.latest
-	t.meeting = meeting{state: meetingOpen, first: first, stamp: m.Timestamp}
+	t.meeting = meeting{state: meetingOpen, first: first, stamp: m.Timestamp, inBand: hasParameterSets(m)}
 	t.estimateLead(l)
 
 	known, isKnown := t.history.newest(first)

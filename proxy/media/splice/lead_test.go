@@ -1,6 +1,9 @@
 package splice
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 // In each move the next origin gets the show from the key frame at 8 s on.
 func TestMoveFindsTheRightGOP(t *testing.T) {
@@ -136,4 +139,39 @@ func TestAbandonedMoveDoesNotMisleadALaterSwitch(t *testing.T) {
 	next := origin{batch: 1, cache: true}.feed(t, s, 20_500, 25_000)
 	p.switchTo(next, 20_500)
 	p.wantEachOnce(t, next, Video)
+}
+
+// The encoder has changed its resolution in-band, and only the next origin says so in a header.
+func TestHeaderDoesNotFollowTheKeyFrameThatImpliesIt(t *testing.T) {
+	const sps, slice = "\x00\x00\x00\x02\x67s", "\x00\x00\x00\x02\x65k"
+	for key, wantHeader := range map[string]bool{sps + slice: false, slice: true} {
+		keyFrame := Message{Type: Video, Timestamp: 2000, Data: []byte("\x17\x01\x00\x00\x00" + key)}
+		var timeline Timeline
+		var lead Lead
+		timeline.Note(Message{Type: Video, Data: []byte("\x17\x00old")}, 5)
+		timeline.Note(Message{Type: Video, Data: []byte("\x17\x01first")}, 7)
+		timeline.Preview(&lead, Message{Type: Video, Data: []byte("\x17\x00new")})
+		timeline.Preview(&lead, keyFrame)
+		timeline.Note(keyFrame, len(keyFrame.Data))
+		timeline.Switch()
+		passes := slices.ContainsFunc(lead.Take(), func(m Message) bool {
+			_, ok := timeline.Retime(m)
+			return ok
+		})
+		if passes != wantHeader {
+			t.Errorf("key frame %q: the header passes: %v; want %v", key, passes, wantHeader)
+		}
+	}
+}
+
+// MediaMTX leaves the frame type of enhanced RTMP at zero.
+func TestUnmarkedHEVCKeyFramesAreFound(t *testing.T) {
+	const vps, idr, trailing = "\x00\x00\x00\x02\x40\x01", "\x00\x00\x00\x02\x26\x01", "\x00\x00\x00\x02\x02\x01"
+	for tag, want := range map[string]Kind{
+		"\x83hvc1" + vps + idr: KeyFrame, "\x81hvc1\x00\x00\x00" + idr: KeyFrame, "\x83hvc1" + trailing: Frame,
+	} {
+		if got, _ := Classify(Message{Type: Video, Data: []byte(tag)}); got != want {
+			t.Errorf("%q is of kind %d; want %d", tag, got, want)
+		}
+	}
 }

@@ -12,6 +12,7 @@ type meeting struct {
 	at      uint32    // its estimated timestamp on the player's clock
 	expires uint32    // on the player's clock, since a caller may give up the move
 	known   mark      // once it is reached
+	inBand  bool      // that frame has the parameter sets
 }
 
 type meetingState uint8
@@ -41,6 +42,13 @@ func (t *Timeline) meet() {
 		t.meeting.state = meetingReached
 		t.meeting.known = known
 	}
+}
+
+// needsNoVideoHeader reports whether the player has the lead's key frame, with parameter sets in it.
+// A header after that frame would only reset the decoder, which then loses the rest of the GOP.
+// MediaMTX sends a new header to a new player, but not to an old one.
+func (t *Timeline) needsNoVideoHeader() bool {
+	return t.joining && t.meeting.state == meetingReached && t.meeting.inBand
 }
 
 func (t *Timeline) hasMeetingExpired() bool { return int32(t.latest-t.meeting.expires) > 0 }

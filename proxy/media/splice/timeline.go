@@ -217,7 +217,8 @@ func (t *Timeline) retimeHeader(m Message, tr Track) (Message, bool) {
 // first PMT from SRS, which lacks a track until there is a frame of it.
 func (t *Timeline) isRedundant(m Message, tr Track) bool {
 	if !isTS(m) {
-		return t.track(tr).header == checksum(m.Data)
+		isImplied := tr == Track{Type: Video} && t.needsNoVideoHeader()
+		return isImplied || t.track(tr).header == checksum(m.Data)
 	}
 	program := programOf(m)
 	return program != nil && len(program) < len(t.program) && bytes.Contains(t.program, program)
