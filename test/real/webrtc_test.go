@@ -172,11 +172,11 @@ func (s *rtcSession) addTrack(codec webrtc.RTPCodecCapability) (*webrtc.TrackLoc
 	return track, nil
 }
 
-// playWHEP records as MPEG-TS. Each track's timestamps start at 0, so drift cannot be judged.
 // mediaTimeout is how long a WebRTC viewer waits for its first media. SRS never sends any to a viewer
 // whose handshake overlaps the offer of a WebRTC encoder.
 const mediaTimeout = 8 * time.Second
 
+// playWHEP records as MPEG-TS. Each track's timestamps start at 0, so drift cannot be judged.
 func playWHEP(ctx context.Context, from server, kind clips.Kind, to io.Writer) error {
 	kind.Opus = true
 	writer, err := clips.NewTSWriter(to, kind)
