@@ -3,6 +3,7 @@ package bench
 import (
 	"flag"
 	"slices"
+	"strings"
 	"testing"
 
 	"srsx/test/loadtest"
@@ -30,6 +31,8 @@ func BenchmarkAgainst(b *testing.B) {
 		{"play", "proxy", overRTMP, liveRows(loadtest.Play)[1], perGigabyte},
 		{"flv", "proxy", overFLV, liveRows(loadtest.FLV)[1], perGigabyte},
 		{"fan", "edge", overRTMP, fan, perGigabyte},
+		{"tls-play", "proxy", overRTMP, liveRows(loadtest.Play)[1], perGigabyte},
+		{"tls-flv", "proxy", overFLV, liveRows(loadtest.FLV)[1], perGigabyte},
 		{"playlists", "proxy", overHLS, hlsRows()[0], perAnswer},
 		{"segments", "proxy", overHLS, hlsRows()[2], perGigabyte},
 		{"cached-playlists", "edge", fromCache, cachedRows()[0], perAnswer},
@@ -37,9 +40,18 @@ func BenchmarkAgainst(b *testing.B) {
 	} {
 		b.Run(load.name, func(b *testing.B) {
 			d := loadtest.Start(b)
+			site := newTLSSite(b)
+			usesTLS := strings.HasPrefix(load.name, "tls-")
+			flags := []string{"-role", load.role}
+			if usesTLS {
+				flags = append(flags, "-cert", site.file)
+			}
 			compareBuilds(b, func(binary string) func() float64 {
-				peer := startProxyBinary(b, binary, d, "-role", load.role)
+				peer := startProxyBinary(b, binary, d, flags...)
 				relay := &tcpRelay{name: binary, pid: peer.PID(), addr: load.protocol.pick(peer.RTMP, peer.HTTP)}
+				if usesTLS {
+					relay.addr = site.wrap(b, relay.addr)
+				}
 				l := &tcpLane{tcpRelay: relay, traffic: load.row.open(b, d, relay)}
 				return func() float64 {
 					l.measure(b, load.row.load, tcpWindow)

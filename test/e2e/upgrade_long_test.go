@@ -18,7 +18,7 @@ import (
 	"srsx/test/waittest"
 )
 
-// oldFleet is a fleet that starts on the first release, built from the git history.
+// oldFleet is a fleet that starts on an earlier release, built from the git history.
 type oldFleet struct {
 	*fleet
 
@@ -27,9 +27,9 @@ type oldFleet struct {
 }
 
 // startOldFleet runs three peers, or one if the backend is memory.
-func startOldFleet(t *testing.T, backend string) *oldFleet {
+func startOldFleet(t *testing.T, release, backend string) *oldFleet {
 	t.Helper()
-	f := &oldFleet{binary: peertest.BuildCommit(t, peertest.FirstRelease)}
+	f := &oldFleet{binary: peertest.BuildCommit(t, release)}
 	f.fleet = &fleet{begin: func(t *testing.T, o peertest.Options) *peertest.Peer {
 		t.Helper()
 		o.Binary = f.binary
@@ -88,12 +88,22 @@ func (f *oldFleet) requireNewStreams(t *testing.T, prefix string) {
 	}
 }
 
-func TestUpgradeFromFirstReleaseLosesNoFrame(t *testing.T) {
+func TestUpgradeFromEachRelease(t *testing.T) {
+	t.Parallel()
+	for _, release := range peertest.Releases() {
+		t.Run(release+" loses no frame", func(t *testing.T) { upgradeLosesNoFrame(t, release) })
+		t.Run(release+" keeps UDP flows", func(t *testing.T) { upgradeKeepsUDPFlows(t, release) })
+		t.Run(release+" lets either release lead", func(t *testing.T) { eitherReleaseLeads(t, release) })
+		t.Run(release+" opens its data and rolls back", func(t *testing.T) { dataOpensAndRollsBack(t, release) })
+	}
+}
+
+func upgradeLosesNoFrame(t *testing.T, release string) {
 	t.Parallel()
 	heavy(t)
 	for _, backend := range []string{"memory", "raft", "redis"} {
 		t.Run(backend, func(t *testing.T) {
-			f := startOldFleet(t, backend)
+			f := startOldFleet(t, release, backend)
 			register(t, f.fleet, "o1", "o2")
 			var encoders []*encoder
 			var viewers []*viewer
@@ -125,11 +135,11 @@ func TestUpgradeFromFirstReleaseLosesNoFrame(t *testing.T) {
 	}
 }
 
-func TestUpgradeFromFirstReleaseKeepsUDPFlows(t *testing.T) {
+func upgradeKeepsUDPFlows(t *testing.T, release string) {
 	t.Parallel()
 	heavy(t)
 	p := install(t, peertest.Options{
-		Binary: peertest.BuildCommit(t, peertest.FirstRelease),
+		Binary: peertest.BuildCommit(t, release),
 		Config: srtOrigins(srttest.StartOrigin(t, srttest.OriginConfig{})),
 	})
 	rtctest.Start(t, rtctest.Config{Register: p.Register()})
@@ -140,10 +150,10 @@ func TestUpgradeFromFirstReleaseKeepsUDPFlows(t *testing.T) {
 	flows.requireNoLoss(t)
 }
 
-func TestUpgradeFromFirstReleaseLetsEitherReleaseLead(t *testing.T) {
+func eitherReleaseLeads(t *testing.T, release string) {
 	t.Parallel()
 	heavy(t)
-	f := startOldFleet(t, "raft")
+	f := startOldFleet(t, release, "raft")
 	f.installed[0].upgrade(t)
 	f.awaitMembers(t, 3)
 	requireWebRTCAtThreePeers(t, f.fleet)
@@ -166,10 +176,10 @@ func TestUpgradeFromFirstReleaseLetsEitherReleaseLead(t *testing.T) {
 }
 
 // All peers are killed, so the state can only come from the files of the other release.
-func TestUpgradeFromFirstReleaseOpensItsDataAndRollsBack(t *testing.T) {
+func dataOpensAndRollsBack(t *testing.T, release string) {
 	t.Parallel()
 	heavy(t)
-	f := startOldFleet(t, "raft")
+	f := startOldFleet(t, release, "raft")
 	register(t, f.fleet, "o1", "o2")
 	for i, binary := range []string{peertest.Binary(), f.binary} {
 		weight := 7 + i
@@ -194,7 +204,7 @@ func TestUpgradeFromFirstReleaseOpensItsDataAndRollsBack(t *testing.T) {
 func TestStreamOutlivesItsOriginBesideTheFirstRelease(t *testing.T) {
 	t.Parallel()
 	heavy(t)
-	f := startOldFleet(t, "raft")
+	f := startOldFleet(t, peertest.FirstRelease, "raft")
 	p := f.installed[(f.leader(t, 0)+1)%3]
 	p.upgrade(t)
 	f.awaitMembers(t, 3)

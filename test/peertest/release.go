@@ -12,6 +12,9 @@ import (
 // FirstRelease is the oldest commit that a peer can be upgraded from.
 const FirstRelease = "43150e2"
 
+// Releases returns the commits whose formats or protocols differ, oldest first.
+func Releases() []string { return []string{FirstRelease, "8bcdebe"} }
+
 // building keeps parallel tests from building the same commit twice.
 var building sync.Mutex //nolint:gochecknoglobals // shared by all tests of a process
 
