@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"srsx/proxy/media/flv"
 )
 
 // frame is a picture or a frame of sound in a file.
@@ -52,7 +55,7 @@ type probed struct {
 func decode(tb testing.TB, data []byte) media {
 	tb.Helper()
 	file := filepath.Join(tb.TempDir(), "media")
-	if err := os.WriteFile(file, data, 0o600); err != nil {
+	if err := os.WriteFile(file, withoutTimesBelowZero(data), 0o600); err != nil {
 		tb.Fatal(err)
 	}
 	input := []string{"-v", "quiet", "-threads", "1", "-analyzeduration", "30M", "-probesize", "30M", "-i", file}
@@ -90,6 +93,24 @@ func decode(tb testing.TB, data []byte) media {
 		}
 	}
 	return media{picture: picture, sound: sound}
+}
+
+// withoutTimesBelowZero returns a copy of a recording in which no FLV tag is stamped up to 1 s below
+// zero. MediaMTX stamps its first key frame so if the sound began a little later. RTMP's clock wraps
+// (RTMP 1.0, section 4), but ffprobe reads a step of 49 days.
+func withoutTimesBelowZero(data []byte) []byte {
+	data = bytes.Clone(data)
+	var tags flv.Splitter
+	for rest := data; ; {
+		m, size, err := tags.Split(rest)
+		if err != nil || size == 0 {
+			return data
+		}
+		if m.Type != flv.Preamble && m.Timestamp > math.MaxUint32-1000 {
+			flv.SetTime(rest, 0)
+		}
+		rest = rest[size:]
+	}
 }
 
 // run returns a program's output. Damaged media may end it with an error, and what is missing from

@@ -195,6 +195,20 @@ func TestAnnouncedDiscontinuityMayResetTimestamps(t *testing.T) {
 	}
 }
 
+func TestFirstKeyFrameMayBeStampedBelowZero(t *testing.T) {
+	t.Parallel()
+	clip := clips.Make(t, clips.Named("loop"), length)
+	early := edited(clip, during(0, clips.PictureTime, shift(-16*ms), clips.Picture))
+	// MediaMTX sends sound first. A decoder takes its first timestamp as the start.
+	first := slices.IndexFunc(early.Frames, func(f clips.Frame) bool { return f.Track == clips.Sound })
+	sound := early.Frames[first]
+	early.Frames = slices.Insert(slices.Delete(early.Frames, first, first+1), 0, sound)
+	got := judge.New(t, clip).Watch(t, recordingOf(early.FLV()))
+	if !got.Flawless() {
+		t.Error(got)
+	}
+}
+
 func TestTranscodedSoundIsJudgedByItsTimestamps(t *testing.T) {
 	t.Parallel()
 	kind := clips.Plain()
