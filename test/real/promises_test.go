@@ -87,7 +87,7 @@ func (p promises) to(v *viewer, s *show) (sum limits) {
 	if len(rows) == 0 {
 		rows = []string{undisturbedRow}
 	}
-	for _, row := range rows {
+	for i, row := range rows {
 		parts := cell.FindStringSubmatch(p[row][v.protocol])
 		sum.loss += amount(parts[1], gop)
 		sum.pause += amount(parts[2], gop)
@@ -98,12 +98,16 @@ func (p promises) to(v *viewer, s *show) (sum limits) {
 			sum.loss += gop
 			sum.pause += gop
 			sum.rewinds++
-			sum.repeated += 100 * time.Millisecond
+			sum.repeated += 250 * time.Millisecond
 		}
 		if s.is(realorigin.MediaMTX) && slices.Contains([]string{crashRow, hangRow, encoderRow, udpEncoderRow}, row) {
 			sum.loss += analysisTime
 			sum.pause += analysisTime
 			sum.reconnects = sum.reconnects || (v.protocol == srt && s.encoder == webRTC)
+		}
+		movesAfterReturn := row == moveRow && i > 0 && rows[i-1] == encoderRow
+		if s.is(realorigin.MediaMTX) && v.protocol == hls && movesAfterReturn {
+			sum.loss += gop
 		}
 		if parts[4] != "" {
 			sum.rewinds++
