@@ -193,7 +193,7 @@ func (x *exchange) End(err error) {
 
 // end tells the client the reason, closes all connections and ends the session.
 //
-//nolint:contextcheck,nolintlint // the session has its own context
+//nolint:contextcheck // the session has its own context
 func (x *exchange) end(err error) {
 	if x.toClient.closed {
 		return

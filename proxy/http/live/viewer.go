@@ -169,7 +169,7 @@ func (v *viewer) finish(reason error, last []byte) {
 
 // end closes the legs, and ends the session in the background.
 //
-//nolint:contextcheck,nolintlint // the session has its own context
+//nolint:contextcheck // the session has its own context
 func (v *viewer) end(reason error, closeClient func()) {
 	v.ended = true
 	if v.current != nil {

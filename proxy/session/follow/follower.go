@@ -105,7 +105,7 @@ func (f *Follower) send(event failover.Event) { f.post(func() { f.handle(event) 
 
 // post queues a step. It does not block, so a protocol may call it under any lock.
 //
-//nolint:contextcheck,nolintlint // the steps use the session's context, not the caller's
+//nolint:contextcheck // the steps use the session's context, not the caller's
 func (f *Follower) post(step func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -173,7 +173,7 @@ func (f *Follower) answerSettle() {
 
 // handle gives the machine an event, and reports whether that has caused any action.
 //
-//nolint:contextcheck,nolintlint // as for post
+//nolint:contextcheck // as for post
 func (f *Follower) handle(event failover.Event) (acted bool) {
 	if f.stopped {
 		return false

@@ -12,7 +12,7 @@ import (
 // session's origin changes, so that it holds up no drain. ended is called if there is none left.
 // The follower stops with the session.
 //
-//nolint:contextcheck,nolintlint // the session has its own context
+//nolint:contextcheck // the session has its own context
 func Lease(session proxy.Session, config failover.Config, ended func(error)) *Follower {
 	f := Start(session, config, leaseProtocol{ended}, leaseConn{})
 	context.AfterFunc(session.Context(), f.Stop)
