@@ -143,9 +143,16 @@ func startCluster(t *testing.T, change ...func(*Config)) []*testPeer {
 	}
 	for _, p := range peers {
 		waittest.Within(t, slowTimeout, p.config.Name+" knows a, b and c vote", p.votes("a", "b", "c"))
-		waittest.Eventually(t, p.config.Name+" knows the cluster's name", func() bool { return p.members.clusterID() != "" })
+		waittest.Eventually(t, p.config.Name+" knows the cluster's name", p.hasAdoptedClusterID)
 	}
 	return peers
+}
+
+// hasAdoptedClusterID reports whether gossip names the peer's cluster. That comes last, after the port
+// has closed its earlier connections, which fails the calls on them.
+func (r *testPeer) hasAdoptedClusterID() bool {
+	self, _ := r.gossip.Member(r.id)
+	return self.Cluster != ""
 }
 
 // votes returns a condition: these are the voters, as the peer knows.
