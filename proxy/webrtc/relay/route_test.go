@@ -42,14 +42,19 @@ func TestUfragPassesThroughAQuery(t *testing.T) {
 	}
 }
 
+// The nonce has 32 random bits. Among 1,000 ufrags, one pair is equal in one run of 8,600, and two
+// pairs are in one run of 150 million.
 func TestUfragsOfOneRouteDiffer(t *testing.T) {
-	seen := make(map[string]bool)
-	for range 1000 {
+	const count = 1000
+	names := make(map[string]bool)
+	passwords := make(map[string]bool)
+	for range count {
 		name, password := key.Make(testRoute, routeTime)
-		if seen[name] || seen[password] {
-			t.Fatalf("%s, %s is there twice", name, password)
-		}
-		seen[name], seen[password] = true, true
+		names[name] = true
+		passwords[password] = true
+	}
+	if len(names) < count-1 || len(passwords) != len(names) {
+		t.Errorf("%d different ufrags and %d different passwords among %d", len(names), len(passwords), count)
 	}
 }
 
