@@ -48,11 +48,16 @@ func startFleetOf(t *testing.T, n int, like fleet) *fleet {
 		seeds[i] = ports[i].Gossip
 	}
 	f := &like
-	f.flags = append([]string{
-		"-bootstrap-expect", "3", "-retry-join", strings.Join(seeds, ","), "-raft-multiplier", "2",
-	}, f.flags...)
+	f.flags = append([]string{"-retry-join", strings.Join(seeds, ","), "-raft-multiplier", "2"}, f.flags...)
+	joiners := *f
+	f.flags = append([]string{"-bootstrap-expect", "3"}, f.flags...)
+	const maxFounders = 5 // six that expect three can found two clusters (ADR 0010)
 	for i := range n {
-		f.peers = append(f.peers, f.start(t, peertest.Options{Node: fmt.Sprintf("peer%d", i+1), Ports: ports[i], NotReady: true}))
+		group := f
+		if i >= maxFounders {
+			group = &joiners
+		}
+		f.peers = append(f.peers, group.start(t, peertest.Options{Node: fmt.Sprintf("peer%d", i+1), Ports: ports[i], NotReady: true}))
 	}
 	for _, p := range f.peers {
 		p.AwaitReady(t)
