@@ -6,7 +6,7 @@ package fsm
 // The cluster's identity and origins stay as they are, except for weights. Origins
 // that only the backup has are added. All placements become orphans until peers
 // reclaim them. Generations continue above both states. Copies and evacuations are work in
-// progress, so those of live continue and those of the backup end.
+// progress, so those of live continue and those of the backup end. Of each item, the newer write stays.
 func (s *State) MergeLive(live *State) {
 	if c, founded := live.Cluster(); founded {
 		s.cluster = c
@@ -14,6 +14,12 @@ func (s *State) MergeLive(live *State) {
 	s.sequence = max(s.sequence, live.sequence)
 	s.now = max(s.now, live.now)
 	s.version = live.version
+	for item := range live.tables.All() {
+		s.tables.Merge(item)
+	}
+	if s.tables.Len() > 0 {
+		s.version = max(s.version, TablesVersion)
+	}
 	s.dropWorkInProgress()
 	for _, o := range live.origins {
 		s.mergeLiveOrigin(o.Origin)

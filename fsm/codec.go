@@ -10,7 +10,8 @@ import (
 // changes. A new command or field needs a new version, which is written only after every peer can
 // read it. All releases read FirstVersion.
 const (
-	BatchVersion  = CopiesVersion
+	BatchVersion  = TablesVersion
+	TablesVersion = 4 // adds WriteItems and MergeItem
 	CopiesVersion = 3 // adds AddCopy, StartCopy, DropCopy, Evacuate and Adopt
 	RunsVersion   = 2 // adds runs of Place commands
 	FirstVersion  = 1
@@ -18,12 +19,16 @@ const (
 
 // VersionOf returns the oldest batch version that has all of the commands.
 func VersionOf(commands ...Command) uint8 {
+	version := uint8(FirstVersion)
 	for _, c := range commands {
-		if c.kind() >= kindAddCopy {
-			return CopiesVersion
+		switch {
+		case c.kind() >= kindWriteItems:
+			return TablesVersion
+		case c.kind() >= kindAddCopy:
+			version = CopiesVersion
 		}
 	}
-	return FirstVersion
+	return version
 }
 
 // AppendBatch appends the commands of one log entry to b:
@@ -105,6 +110,8 @@ const (
 	kindDropCopy     kind = 20
 	kindEvacuate     kind = 21
 	kindAdopt        kind = 22
+	kindWriteItems   kind = 23
+	kindMergeItem    kind = 24
 )
 
 func readCommand(k kind, r *reader) Command {
@@ -151,6 +158,10 @@ func readCommand(k kind, r *reader) Command {
 		return Evacuate{ID: OriginID(r.string()), Until: r.time()}
 	case kindAdopt:
 		return Adopt{Stream: r.stream(), Origin: OriginID(r.string()), Incarnation: r.incarnation()}
+	case kindWriteItems:
+		return readWriteItems(r)
+	case kindMergeItem:
+		return MergeItem(r.item())
 	default:
 		r.fail("unknown type")
 		return nil

@@ -96,7 +96,7 @@ func logOf(version uint8) [][]Command {
 	}
 	const generation = 28
 	late := named("late")
-	return append(everyLog(), []Command{
+	log := append(everyLog(), []Command{
 		PutOrigin{Origin: origin("o4")},
 		AddCopy{Stream: late, Generation: generation, To: "o2", Incarnation: incarnation("2"), Replaces: "o1"},
 		StartCopy{Stream: late, Generation: generation, Origin: "o2"},
@@ -106,6 +106,15 @@ func logOf(version uint8) [][]Command {
 		Unpublish{Stream: late, Generation: generation},
 		Evacuate{ID: "o2", Until: epoch.Add(time.Hour)},
 		Adopt{Stream: named("found"), Origin: "o2", Incarnation: incarnation("2")},
+	})
+	if version < TablesVersion {
+		return log
+	}
+	return append(log, []Command{
+		&WriteItems{[]ItemWrite{{Item: Item{"keys", "a", "first", 5}}, {Item: Item{"keys", "b", "\x00\xff", 5}}}},
+		&WriteItems{[]ItemWrite{{Item: Item{"keys", "a", "", 6}, Expect: 5}}},
+		&WriteItems{[]ItemWrite{{Item: Item{"keys", "b", "stale", 7}, Expect: 4}}},
+		MergeItem{"config", "current", "hooks: {}", 1 << 41},
 	})
 }
 
@@ -128,7 +137,7 @@ func TestEveryCommandRoundTrips(t *testing.T) {
 			seen[c.kind()] = true
 		}
 	}
-	for k := kindPlace; k <= kindAdopt; k++ {
+	for k := kindPlace; k <= kindMergeItem; k++ {
 		if !seen[k] && k != kindPlaces {
 			t.Errorf("no command of type %d was tried", k)
 		}
@@ -159,7 +168,7 @@ func TestDecodeBatchRefuses(t *testing.T) {
 	}{
 		"nothing":             {nil, ErrCorrupt, "cut off"},
 		"version 0":           {append([]byte{0}, good[1:]...), ErrCorrupt, "version 0"},
-		"newer version":       {append([]byte{BatchVersion + 1}, good[1:]...), ErrVersion, "version 4"},
+		"newer version":       {append([]byte{BatchVersion + 1}, good[1:]...), ErrVersion, "version 5"},
 		"no time":             {[]byte{1}, ErrCorrupt, "not a number"},
 		"time beyond bounds":  {[]byte{1, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x20, 0}, ErrCorrupt, "time is"},
 		"count without items": {[]byte{1, 0, 3}, ErrCorrupt, "count of commands is 3"},

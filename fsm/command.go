@@ -43,6 +43,7 @@ const (
 	CopyLive
 	CopyLeaving
 	CopyDropped
+	ItemChanged // written or deleted
 )
 
 // Change is one effect of a command.
@@ -53,6 +54,7 @@ type Change struct {
 	From       OriginID // previous origin, for Replaced, Moved, Promoted and CopyJoining
 	Generation uint64   // of the placement; for OriginDrained and OriginRemoved, the upper bound of those dropped
 	Reason     string
+	Item       *Item // for ItemChanged
 }
 
 // Apply runs the commands of the log entry at index in order and returns their results. at is the

@@ -2,10 +2,10 @@ package fsm
 
 import "slices"
 
-// ImportCommands returns the commands that import into s what only other has: origins, newer incarnations
-// and held placements. Imported placements are orphans, and are imported again after half of
+// ImportCommands returns the commands that import into s what only other has: origins, newer incarnations,
+// newer items and held placements. Imported placements are orphans, and are imported again after half of
 // OrphanAfter. A stream that is held in s stays on its origin; conflicts counts those that other
-// holds on a different one. All releases read the commands, so they import no copy or evacuation.
+// holds on a different one. They import no copy or evacuation, so all releases read them unless other has items.
 func (s *State) ImportCommands(other *State) (commands []Command, conflicts int) {
 	var settings []Command // last, because a draining origin refuses streams
 	for _, o := range other.Origins() {
@@ -36,7 +36,7 @@ func (s *State) ImportCommands(other *State) (commands []Command, conflicts int)
 			held = append(held, p)
 		}
 	}
-	return slices.Concat(commands, s.importPlacements(held), settings), conflicts
+	return slices.Concat(s.tables.MergeCommands(other.tables), commands, s.importPlacements(held), settings), conflicts
 }
 
 // RecoveryCommands returns the commands that repair s after its log lost entries. before is the state before

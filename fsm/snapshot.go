@@ -11,7 +11,7 @@ import (
 
 // SnapshotVersion is the newest snapshot format; all older ones are still read. It has the number
 // of the batch version that introduced it, so there is no version 2.
-const SnapshotVersion = CopiesVersion
+const SnapshotVersion = TablesVersion
 
 // The block types, in file order.
 const (
@@ -19,6 +19,7 @@ const (
 	blockOrigins    = 'o' // ordered by id
 	blockPlacements = 'p' // ordered by generation
 	blockCopies     = 'c' // ordered by stream; from CopiesVersion on
+	blockItems      = 'i' // from TablesVersion on
 	blockEnd        = 'e' // totals for the reader to verify
 )
 
@@ -34,12 +35,17 @@ type Snapshot struct {
 func (s *State) Snapshot() *Snapshot {
 	snapshot := &Snapshot{view: s.view}
 	snapshot.byStream = s.byStream.Copy()
+	snapshot.tables = s.tables.Copy()
 	return snapshot
 }
 
 // ForVersion returns the snapshot in a format for peers that read batches up to a
-// version. A format before CopiesVersion omits copies and evacuations.
+// version. A format before CopiesVersion omits copies and evacuations. Items are never
+// omitted, because they restrict access.
 func (s *Snapshot) ForVersion(batchVersion uint8) *Snapshot {
+	if batchVersion >= TablesVersion || s.tables.Len() > 0 {
+		return &Snapshot{view: s.view, version: TablesVersion}
+	}
 	if batchVersion < CopiesVersion {
 		return &Snapshot{view: s.view, version: FirstVersion}
 	}
@@ -48,6 +54,9 @@ func (s *Snapshot) ForVersion(batchVersion uint8) *Snapshot {
 
 // oldestFormat lets an older release read a state that uses nothing new.
 func (v *view) oldestFormat() uint8 {
+	if v.tables.Len() > 0 {
+		return TablesVersion
+	}
 	if v.copies > 0 || slices.ContainsFunc(v.origins, func(o *originEntry) bool { return o.Evacuating }) {
 		return CopiesVersion
 	}
@@ -67,6 +76,7 @@ func (v *view) Hash() uint64 {
 //	origins     registration; state, weight pinned; drain until, up since; evacuating (version 3)
 //	placements  see writeRows
 //	copies      see writeCopies (version 3)
+//	items       table, key, value, revision (version 4)
 //	end         origins, placements, index, sequence
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	version := cmp.Or(s.version, s.oldestFormat())
@@ -85,6 +95,9 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	bw.flush(blockPlacements)
 	if version >= CopiesVersion {
 		s.writeCopies(bw)
+	}
+	if version >= TablesVersion {
+		s.writeItems(bw)
 	}
 	for _, n := range s.totals() {
 		bw.payload = binary.AppendUvarint(bw.payload, n)
@@ -141,7 +154,7 @@ func restore(from io.Reader) (*State, error) {
 		return nil, err
 	case version > SnapshotVersion:
 		return nil, fmt.Errorf("version %d: %w", version, ErrVersion)
-	case version != FirstVersion && version != CopiesVersion:
+	case version != FirstVersion && version < CopiesVersion:
 		return nil, fmt.Errorf("%w: version %d", ErrCorrupt, version)
 	}
 	s := NewState()
@@ -167,6 +180,8 @@ func restore(from io.Reader) (*State, error) {
 			for r.text != "" {
 				s.readCopies(r)
 			}
+		case kind == blockItems && version >= TablesVersion && previous != 0:
+			s.readItems(r)
 		case kind == blockEnd && previous != 0:
 			s.checkTotals(r)
 		default:

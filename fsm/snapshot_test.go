@@ -82,7 +82,7 @@ func dueSet(s *State) map[Command]bool {
 }
 
 func TestSnapshotRestores(t *testing.T) {
-	for name, s := range map[string]*State{"empty": NewState(), "of every command": everyState(t), "with copies": stateOf(CopiesVersion)} {
+	for name, s := range map[string]*State{"empty": NewState(), "of every command": everyState(t), "with copies": stateOf(CopiesVersion), "with items": stateOf(TablesVersion)} {
 		t.Run(name, func(t *testing.T) {
 			restored, err := Restore(bytes.NewReader(snapshotOf(t, s)))
 			if err != nil {
@@ -100,6 +100,7 @@ func TestSnapshotRestores(t *testing.T) {
 func TestGoldenSnapshot(t *testing.T) {
 	checkGoldenSnapshot(t, FirstVersion)
 	checkGoldenSnapshot(t, CopiesVersion)
+	checkGoldenSnapshot(t, TablesVersion)
 }
 
 func checkGoldenSnapshot(t *testing.T, version uint8) {

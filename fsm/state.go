@@ -22,7 +22,7 @@ var (
 // MaxPart is the maximum length in bytes of a placed stream's vhost, app and name.
 const MaxPart = 512
 
-// State is the replicated state: origins and placements. It must not be read
+// State is the replicated state: origins, placements and tables. It must not be read
 // during Apply; concurrent readers use a [Snapshot].
 //
 // A command's effect depends only on the state and the command. Anything that
@@ -43,7 +43,7 @@ type State struct {
 // NewState returns an empty state.
 func NewState() *State {
 	return &State{
-		view:       view{byStream: newTree(lessByStream)},
+		view:       view{byStream: newTree(lessByStream), tables: NewTables()},
 		byExpiry:   newTree(lessByExpiry),
 		withCopies: newTree(lessByStream),
 		version:    FirstVersion,

@@ -20,6 +20,7 @@ type view struct {
 	cluster  Cluster
 	origins  []*originEntry // ordered by id; copied on write
 	byStream *btree.BTreeG[*record]
+	tables   Tables
 }
 
 // originEntry is a stored origin. It is immutable, because snapshots share it.

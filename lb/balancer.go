@@ -29,7 +29,7 @@ var (
 	// ErrLimit means that a configured cap is reached.
 	ErrLimit = errors.New("limit reached")
 
-	// ErrOlderPeers means that a member's release cannot read placements with several origins.
+	// ErrOlderPeers means that a member's release cannot read what the change would write to the log.
 	ErrOlderPeers = errors.New("a peer runs an older release")
 
 	// ErrRefused, passed to FeedEnded, means that the origin works but has refused the publisher.
@@ -167,6 +167,8 @@ type Event struct {
 // Balancer finds the origins of each stream. It is safe for concurrent use. Methods with a
 // context may wait for a majority; the others are local.
 type Balancer interface {
+	Store
+
 	// Acquire holds the placement of w.Stream for one session. It creates one if there is none or
 	// its origin is down; the first placement wins on every peer. It waits until ctx ends and then
 	// returns ErrNoOrigin or ErrUndecided. It returns ErrLimit immediately.

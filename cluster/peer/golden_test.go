@@ -73,7 +73,8 @@ func writeGolden(t *testing.T, file string) {
 	for _, name := range []string{"in the snapshot", "released", "moved", "forgotten"} {
 		place(t, p, name)
 	}
-	if _, err := p.Propose(t.Context(), fsm.PutOrigin{Origin: fsm.Origin{ID: "o3"}}, fsm.Evacuate{ID: "o3"}); err != nil {
+	if _, err := p.Propose(t.Context(), fsm.PutOrigin{Origin: fsm.Origin{ID: "o3"}}, fsm.Evacuate{ID: "o3"},
+		fsm.MergeItem{Table: "t", Key: "in the snapshot", Value: "v", Revision: 1}); err != nil {
 		t.Fatal(err)
 	}
 	if err := p.SnapshotNow(t.Context()); err != nil {
@@ -91,6 +92,7 @@ func writeGolden(t *testing.T, file string) {
 		fsm.Move{Stream: stream("moved"), To: "o2", Incarnation: other},
 		fsm.Adopt{Stream: stream("found"), Origin: "o3"},
 		fsm.Forget{Stream: stream("forgotten")},
+		&fsm.WriteItems{Writes: []fsm.ItemWrite{{Item: fsm.Item{Table: "t", Key: "in the log", Value: "v", Revision: 2}}}},
 		fsm.Place{Stream: stream("together"), Origin: "o", Incarnation: first, Holder: holder, Publish: true},
 		fsm.Place{Stream: stream("and elsewhere"), Origin: "o2", Incarnation: other, Holder: holder},
 	); err != nil {
@@ -119,6 +121,9 @@ func (r *testPeer) describe() string {
 		lines = append(lines, fmt.Sprintf("cluster %s secret %x", c.ID, c.Secret))
 		for _, o := range s.Origins() {
 			lines = append(lines, fmt.Sprintf("origin %s of %v at %s weight %d is %s since %v", o.ID, o.Incarnation, o.IP, o.Weight, o.State, o.UpSince))
+		}
+		for item := range s.Tables().All() {
+			lines = append(lines, fmt.Sprintf("item %v", item))
 		}
 		for p := range s.Placements() {
 			lines = append(lines, fmt.Sprintf("placement %s on %s generation %d publishing %t holders %v idle %t",

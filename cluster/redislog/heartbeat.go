@@ -28,7 +28,7 @@ const (
 type presence struct {
 	leader string               // id
 	peers  []Peer               // sorted by name
-	older  map[string]time.Time // when each peer without fsm.BatchVersion was last seen, by id
+	older  map[string]olderPeer // the peers without fsm.BatchVersion, by id
 }
 
 // errDuplicateID also occurs after a crash and restart, until the old lease expires.

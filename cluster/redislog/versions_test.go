@@ -22,6 +22,7 @@ func TestOlderPeerCountsWhileItMayReturn(t *testing.T) {
 		{olderPeerTTL, []Peer{self}, fsm.FirstVersion},
 		{time.Second, []Peer{self}, fsm.BatchVersion},
 		{0, []Peer{self, {ID: "b"}}, fsm.FirstVersion},
+		{0, []Peer{self, {ID: "b", Commands: fsm.CopiesVersion}}, fsm.CopiesVersion},
 		{0, []Peer{self, {ID: "b", Commands: fsm.BatchVersion}}, fsm.BatchVersion},
 	} {
 		now = now.Add(step.after)

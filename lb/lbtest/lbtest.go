@@ -85,6 +85,7 @@ func forEachTest(t *testing.T, run func(*testing.T, contractTest)) {
 		"DeadlineProtectsFixedSessions":       deadlineProtectsFixedSessions,
 		"CopiesSharePlayers":                  copiesSharePlayers,
 		"CopyTakesOverAndIsRepaired":          copyTakesOverAndIsRepaired,
+		"ItemsAreComparedAndSet":              itemsAreComparedAndSet,
 		"FoundStreamsAreHeld":                 foundStreamsAreHeld,
 	} {
 		t.Run(name, func(t *testing.T) {

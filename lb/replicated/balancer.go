@@ -65,6 +65,7 @@ type Balancer struct {
 	mover      *workQueue[lb.Stream, struct{}]
 	feeds      *workQueue[feed, fsm.Command] // the latest report of each feed, until it is in the log
 	heartbeats *heartbeats
+	items      *knownItems
 	former     formerHolders
 	originLog  originLog
 	standalone *standalone // nil in a cluster
@@ -96,6 +97,7 @@ func New(config Config) *Balancer {
 		mover:      newWorkQueue[lb.Stream, struct{}](),
 		feeds:      newWorkQueue[feed, fsm.Command](),
 		heartbeats: newHeartbeats(),
+		items:      newKnownItems(),
 		originLog:  originLog{changed: make(chan struct{}, 1)},
 		leadership: make(chan bool, 1),
 	}
@@ -118,6 +120,7 @@ func (b *Balancer) Run(ctx context.Context, node Node) {
 	loops.Go(func() { b.reportLoop(ctx, node) })
 	loops.Go(func() { b.moveLoop(ctx, node) })
 	loops.Go(func() { b.feedLoop(ctx, node) })
+	loops.Go(func() { b.offerLoop(ctx, node) })
 	if b.config.Log != nil {
 		loops.Go(func() { b.originLogLoop(ctx) })
 	}
@@ -170,6 +173,7 @@ func (b *Balancer) Leads() bool { return b.leader.Load() != nil }
 func (b *Balancer) Applied(s *fsm.State, _ time.Time, results []fsm.Result) {
 	b.noteFormerHolders(s, results) // first, so that a reader finds a holder in one place or the other
 	b.publish(s, results)
+	b.items.applied(results)
 	l := b.leader.Load()
 	for i := range results {
 		for _, change := range results[i].Changes {
@@ -189,6 +193,7 @@ func (b *Balancer) Restored(s *fsm.State) {
 		b.former.skipped(time.Now())
 	}
 	b.publishRestored(s)
+	b.items.restored(s)
 	if l := b.leader.Load(); l != nil {
 		l.reset(s)
 	}

@@ -20,6 +20,7 @@ func (b *Balancer) StartStandalone(node Node) {
 	b.standalone = &standalone{}
 	b.node.Store(&node)
 	node.View(b.publishRestored)
+	node.View(b.items.restored)
 	signal(b.originLog.changed)
 	b.startLeading(b.ctx, node)
 	b.standalone.running.Go(func() { b.Run(b.ctx, node) })
