@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/origin/kind"
+	"srsx/proxy/origin/srs"
 	"srsx/proxy/panics"
 )
 
@@ -25,13 +27,15 @@ const (
 	spareStarts    = 16 // polls in one tick beyond an even share
 )
 
-// Config configures a [Finder]. All fields but Transport are required.
+// Config configures a [Finder]. All fields but Profile and Transport are required.
 type Config struct {
 	Balancer lb.Balancer
 	// VHostOf maps an origin's vhost to the one that placements use.
 	VHostOf func(vhost string) string
-	// Credentials returns user:password for an origin's API, or "".
+	// Credentials returns the [kind.Credentials] of an origin.
 	Credentials func(lb.Origin) string
+	// Profile returns the kind of an origin; default: SRS.
+	Profile func(lb.Origin) kind.Profile
 	// Relayed returns those of the streams that have a publisher at some peer, and the other names
 	// that an origin may give to them.
 	Relayed   func(ctx context.Context, streams []lb.Stream) []lb.Stream
@@ -41,7 +45,6 @@ type Config struct {
 // Finder keeps the placements of found streams up to date. It is safe for concurrent use.
 type Finder struct {
 	config   Config
-	client   http.Client
 	decoding chan struct{} // semaphore
 	hooked   chan struct{} // signals that pending has entries
 
@@ -53,6 +56,7 @@ type Finder struct {
 // watch is the leader's knowledge of one run of an origin.
 type watch struct {
 	upSince time.Time
+	kind    kind.Kind
 	due     time.Time
 	busy    bool
 	status  Status
@@ -74,18 +78,15 @@ func New(config Config) *Finder {
 	if config.Transport == nil {
 		config.Transport = &http.Transport{IdleConnTimeout: 2 * interval, MaxResponseHeaderBytes: 16 << 10, DisableCompression: true}
 	}
-	return &Finder{
-		config: config, decoding: make(chan struct{}, maxDecoding), hooked: make(chan struct{}, 1), pending: make(map[hook]bool),
-		client: http.Client{
-			Transport:     config.Transport,
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		},
+	if config.Profile == nil {
+		config.Profile = func(lb.Origin) kind.Profile { return kind.Profile{Kind: srs.Kind{}} }
 	}
+	return &Finder{config: config, decoding: make(chan struct{}, maxDecoding), hooked: make(chan struct{}, 1), pending: make(map[hook]bool)}
 }
 
 // Run applies hooks, and polls the origins while this peer leads, until ctx ends.
 func (f *Finder) Run(ctx context.Context) {
-	defer f.client.CloseIdleConnections()
+	defer (&http.Client{Transport: f.config.Transport}).CloseIdleConnections()
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	tasks.Go(func() { f.applyHooks(ctx) })
@@ -115,8 +116,13 @@ func (f *Finder) startPolls(ctx context.Context, tasks *sync.WaitGroup) {
 	quota := len(origins)/int(interval/tick) + spareStarts // spreads a large fleet over the interval
 	for _, o := range origins {
 		w := before[o.ID]
+		k := f.config.Profile(o.Origin).Kind
 		if w == nil || !w.upSince.Equal(o.UpSince) {
-			w = &watch{upSince: o.UpSince}
+			w = &watch{upSince: o.UpSince, kind: k}
+		}
+		if w.kind != k && !w.busy { // the last poll asked in the wrong way
+			w.kind = k
+			w.due = time.Time{}
 		}
 		f.watches[o.ID] = w
 		if w.busy || now.Before(w.due) || quota == 0 {

@@ -17,6 +17,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/local"
 	"srsx/proxy/origin/discovery"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/identify"
 )
 
@@ -235,7 +236,7 @@ func TestWhichOriginsAreAsked(t *testing.T) {
 			f.bodies["peer"] = strings.Replace(f.bodies["peer"], "vid-1", "srsx", 1)
 		})
 		f.wantAfter(time.Minute, "")
-		if err := f.finder.Statuses()["locked"].Err; !errors.Is(err, discovery.ErrUnauthorized) {
+		if err := f.finder.Statuses()["locked"].Err; !errors.Is(err, kind.ErrUnauthorized) {
 			f.t.Errorf("locked: %v", err)
 		}
 		f.follows.Store(true)

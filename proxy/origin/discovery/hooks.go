@@ -35,7 +35,7 @@ type hook struct {
 
 // Notify queues a publisher's callback from an origin, or returns why not. It never waits.
 func (f *Finder) Notify(id lb.OriginID, c Callback) error {
-	stream, ok := f.streamOf(c.VHost, c.App, c.Stream)
+	stream, ok := f.streamOfSRS(c.VHost, c.App, c.Stream)
 	if !ok {
 		return errors.New("app and stream name no valid stream")
 	}
@@ -111,8 +111,10 @@ func (f *Finder) withoutOurs(ctx context.Context, id lb.OriginID, streams []lb.S
 		return nil
 	}
 	ours, _ := f.publishedOn(id)
-	claimed := claims(streams, append(f.config.Relayed(ctx, slices.Concat(streams, ours)), ours...))
-	return slices.DeleteFunc(streams, func(s lb.Stream) bool { return claimed[srsKey(s)] })
+	origin, _ := f.config.Balancer.Origin(id)
+	dialect := f.config.Profile(origin.Origin).Dialect
+	claimed := claims(dialect, streams, append(f.config.Relayed(ctx, slices.Concat(streams, ours)), ours...))
+	return slices.DeleteFunc(streams, func(s lb.Stream) bool { return claimed[keyAt(dialect, s)] })
 }
 
 // requeue keeps newer callbacks.

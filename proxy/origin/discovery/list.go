@@ -5,29 +5,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"strings"
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/origin/kind"
 )
 
 const (
-	listPath    = "/api/v1/streams/?start=0&count=1000000" // without a count, SRS lists ten
 	listTimeout = 2 * time.Second
-)
-
-var (
-	// ErrUnauthorized means that an origin's API wants other credentials.
-	ErrUnauthorized = errors.New("its API wants a user and password")
-	// ErrTooLarge means that an origin's list exceeds a limit, so none of it counts.
-	ErrTooLarge = errors.New("its list of streams is too large")
-	errNoList   = errors.New("it has no API that lists streams")
+	maxDecoding = 16 // lists at once
 )
 
 // HasNoList reports whether an error of [Finder.List] will last until a configuration changes.
 func HasNoList(err error) bool {
-	return errors.Is(err, errNoList) || errors.Is(err, ErrUnauthorized) || errors.Is(err, ErrTooLarge)
+	return errors.Is(err, kind.ErrUnsupported) || errors.Is(err, kind.ErrUnauthorized) || errors.Is(err, kind.ErrTooLarge)
 }
 
 // Listing is an origin's answer about its streams.
@@ -67,33 +58,26 @@ func (f *Finder) List(ctx context.Context, o lb.Origin) (Listing, error) {
 
 func (f *Finder) list(ctx context.Context, o lb.Origin, keepAlive bool) (Listing, error) {
 	isUpstreamPeer := o.Static && o.Incarnation.Service == "upstream"
-	if len(o.Endpoints.API) == 0 || isUpstreamPeer {
-		return Listing{}, errNoList
+	if isUpstreamPeer {
+		return Listing{}, kind.ErrUnsupported
 	}
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+o.Endpoints.API[0]+listPath, http.NoBody)
-	if err != nil {
-		return Listing{}, fmt.Errorf("list streams: %w", err)
+	client := kind.Client{
+		Origin: o, Credentials: kind.Credentials(f.config.Credentials(o)), Transport: f.config.Transport, KeepAlive: keepAlive, Decoding: f.decoding,
 	}
-	request.Close = !keepAlive
-	if user, password, ok := strings.Cut(f.config.Credentials(o), ":"); ok {
-		request.SetBasicAuth(user, password)
-	}
-	response, err := f.client.Do(request)
-	if err != nil {
-		return Listing{}, fmt.Errorf("list streams: %w", errors.Unwrap(err)) // without the URL
-	}
-	defer response.Body.Close()
-	status := response.StatusCode
+	var publishers []publisher
+	id, err := f.config.Profile(o).Kind.Streams(ctx, client, func(s kind.Stream) {
+		if stream, ok := f.streamOf(s.VHost, s.Path); ok {
+			publishers = append(publishers, publisher{stream, s.Publisher})
+		}
+	})
 	switch {
-	case status == http.StatusOK:
-		return f.decode(ctx, response.Body)
-	case status == http.StatusUnauthorized && !strings.Contains(response.Header.Get("WWW-Authenticate"), `"srsx"`):
-		return Listing{}, ErrUnauthorized
-	case status >= http.StatusInternalServerError && status != http.StatusNotImplemented:
-		return Listing{}, fmt.Errorf("list streams: status %d", status)
+	case errors.Is(err, kind.ErrUnauthorized):
+		return Listing{}, err
+	case err != nil:
+		return Listing{}, fmt.Errorf("list streams: %w", err)
 	default:
-		return Listing{}, errNoList
+		return Listing{Server: id.Server, Service: id.Service, publishers: publishers}, nil
 	}
 }

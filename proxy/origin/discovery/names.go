@@ -1,62 +1,63 @@
 package discovery
 
 import (
-	"bytes"
-	"encoding/json"
 	"path"
 	"strings"
 
 	"srsx/lb"
+	"srsx/proxy/origin/kind"
+	"srsx/proxy/origin/srs"
 	"srsx/proxy/session/identify"
 )
 
-// Text is a JSON string that keeps bytes which are not UTF-8. SRS writes names as they came.
-type Text string
-
-// UnmarshalJSON takes a string without escapes as it is.
-func (t *Text) UnmarshalJSON(b []byte) error {
-	if len(b) < 2 || b[0] != '"' || bytes.ContainsRune(b, '\\') {
-		return json.Unmarshal(b, (*string)(t))
-	}
-	*t = Text(b[1 : len(b)-1])
-	return nil
-}
+// Text is a name as an origin wrote it.
+type Text = kind.Text
 
 // streamOf returns the key that players of an origin's stream get. ok is false if they cannot name it.
-func (f *Finder) streamOf(vhost, app, name Text) (s lb.Stream, ok bool) {
-	plainApp := WithoutQuery(string(app))
-	plainName := WithoutQuery(string(name))
-	target, err := identify.VHosts{}.Identify(identify.Parts{Path: plainApp + "/" + plainName})
-	target.Stream.VHost = f.config.VHostOf(string(vhost))
-	return target.Stream, err == nil && plainApp != "" && plainName != ""
+func (f *Finder) streamOf(vhost, path string) (s lb.Stream, ok bool) {
+	target, err := identify.VHosts{}.Identify(identify.Parts{Path: path})
+	target.Stream.VHost = f.config.VHostOf(vhost)
+	return target.Stream, err == nil
 }
 
-// srsKey is equal for the names that SRS takes for one stream: it ignores any extension. It is also
-// equal for one of our streams and what [Finder.streamOf] makes of its name.
-func srsKey(s lb.Stream) lb.Stream {
-	s.App = WithoutQuery(s.App)
-	s.Name = withoutExt(WithoutQuery(s.Name))
+// streamOfSRS is streamOf for the names in SRS's hooks and API.
+func (f *Finder) streamOfSRS(vhost, app, name Text) (s lb.Stream, ok bool) {
+	path, ok := srs.PathOf(app, name)
+	if !ok {
+		return lb.Stream{}, false
+	}
+	return f.streamOf(string(vhost), path)
+}
+
+// keyAt is equal for the names that an origin takes for one stream. It is also equal for one of our
+// streams and what [Finder.streamOf] makes of its name.
+func keyAt(d kind.Dialect, s lb.Stream) lb.Stream {
+	s.App = srs.WithoutQuery(s.App)
+	s.Name = srs.WithoutQuery(s.Name)
+	if !d.DottedNames {
+		s.Name = withoutExt(s.Name)
+	}
 	return s
 }
 
 func withoutExt(name string) string { return strings.TrimSuffix(name, path.Ext(name)) }
 
-// claims returns the [srsKey] of each of our streams at an origin with the listed streams. SRS uses
+// claims returns the [keyAt] of each of our streams at an origin with the listed streams. SRS uses
 // its default vhost in place of one that it lacks.
-func claims(listed, ours []lb.Stream) map[lb.Stream]bool {
+func claims(d kind.Dialect, listed, ours []lb.Stream) map[lb.Stream]bool {
 	claimed := make(map[lb.Stream]bool, len(listed))
 	for _, s := range listed {
-		claimed[srsKey(s)] = false
+		claimed[keyAt(d, s)] = false
 	}
 	for _, s := range ours {
-		key := srsKey(s)
+		key := keyAt(d, s)
 		if _, isListed := claimed[key]; !isListed {
 			key.VHost = lb.DefaultVHost
 		}
 		claimed[key] = true
 	}
 	for s := range splitByToken(listed, ours) {
-		claimed[srsKey(s)] = true
+		claimed[keyAt(d, s)] = true
 	}
 	return claimed
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/origin/kind"
 )
 
 // difference is where an origin's list and the placements disagree.
@@ -53,13 +54,14 @@ func (f *Finder) compare(ctx context.Context, o lb.Origin, w *watch) (d differen
 	if isOtherOrigin && !o.Static {
 		listing = Listing{} // a successor with another server id has this origin's ports
 	}
+	dialect := f.config.Profile(o).Dialect
 	ours, found := f.publishedOn(o.ID)
 	listed := setOf(listing.Streams())
 	d.ended = slices.DeleteFunc(found, func(s lb.Stream) bool { return listed[s] })
-	d.started, d.shadowed = f.unplaced(o.ID, w.foreign(listing.publishers, ours))
+	d.started, d.shadowed = f.unplaced(o.ID, w.foreign(dialect, listing.publishers, ours))
 	if len(d.started) > 0 { // the peers know more than the state, but asking them costs more
 		ours = append(ours, f.config.Relayed(ctx, append(streamsOf(d.started), ours...))...)
-		d.started, d.shadowed = f.unplaced(o.ID, w.foreign(listing.publishers, ours))
+		d.started, d.shadowed = f.unplaced(o.ID, w.foreign(dialect, listing.publishers, ours))
 	}
 	return d, nil
 }
@@ -102,14 +104,14 @@ func (s sighting) holds(now time.Time) bool {
 }
 
 // foreign returns the publishers that do not come through a peer, and remembers the others.
-func (w *watch) foreign(all []publisher, ours []lb.Stream) (foreign []publisher) {
+func (w *watch) foreign(d kind.Dialect, all []publisher, ours []lb.Stream) (foreign []publisher) {
 	before := w.own
 	now := time.Now()
-	claimed := claims(streamsOf(all), ours)
+	claimed := claims(d, streamsOf(all), ours)
 	w.own = make(map[publisher]sighting, len(before))
 	for _, pub := range all {
 		seen, known := before[pub]
-		isOurs := claimed[srsKey(pub.stream)]
+		isOurs := claimed[keyAt(d, pub.stream)]
 		switch {
 		case isOurs && known:
 			w.own[pub] = sighting{seen.first, now}

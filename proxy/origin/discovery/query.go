@@ -2,24 +2,10 @@ package discovery
 
 import (
 	"path"
-	"regexp"
 	"strings"
 
 	"srsx/lb"
 )
-
-// queryStart matches where SRS lets a query begin, and a parameter whose question mark is escaped or
-// missing. SRS 7.0.18 takes b&key=K for the name in cam?token=a/b&key=K.
-var queryStart = regexp.MustCompile(`(?i)[?#]|\.\.\.vhost\.\.\.|([&,;]|%3F|%26)[\w.-]+(=|%3D)`)
-
-// WithoutQuery returns an app, a name or a URL from an origin up to its query, which may hold secrets.
-// SRS leaves the query in place when it cannot parse an address, as with letters outside ASCII.
-func WithoutQuery(text string) string {
-	if !strings.ContainsAny(text, "?#.=%") { // spares most names the pattern
-		return text
-	}
-	return queryStart.Split(text, 2)[0]
-}
 
 // splitByToken maps listed streams to ours where a slash in a token has changed the name: SRS lists
 // live/cam?key=a/b as the stream b of the app live/cam. Then our own name is missing from the list.
@@ -50,7 +36,7 @@ func (f *Finder) StreamBeforeToken(url string) (lb.Stream, bool) {
 	}
 	placed := func(text string) (lb.Stream, bool) {
 		app, name := path.Split(text)
-		s, valid := f.streamOf(Text(vhost), Text(app), Text(name))
+		s, valid := f.streamOfSRS(Text(vhost), Text(app), Text(name))
 		_, _, isPlaced := f.config.Balancer.Lookup(s)
 		return s, valid && isPlaced
 	}

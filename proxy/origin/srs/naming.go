@@ -1,29 +1,24 @@
-// Package srs works around faults of SRS that would let one client change what another gets.
 package srs
 
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"io"
 	"net"
-	"net/http"
 	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/session/identify"
 )
 
 const (
 	stepTimeout = time.Second
-	// versionTTL bounds the time until an upgrade of a static origin is seen.
-	versionTTL = 10 * time.Minute
 	// announcementTTL is short, because SRS forgets a stream without clients within seconds. Until
 	// then the first viewer keeps the stream for the others.
 	announcementTTL = time.Second
-	maxRemembered   = 16 << 10 // origins, and streams
+	maxRemembered   = 16 << 10 // streams
 )
 
 // Namer makes SRS name a stream's files correctly.
@@ -33,7 +28,7 @@ const (
 // cam.flv.m3u8 for as long as the stream lasts. So a Namer announces the plain name by RTMP first.
 // That publishes nothing and calls neither on_publish nor on_play.
 type Namer struct {
-	misnames  *memo[process, bool]
+	profiles  kind.Profiles
 	announced *memo[announcement, struct{}]
 }
 
@@ -48,57 +43,27 @@ type announcement struct {
 }
 
 // NewNamer returns a namer. It is safe for concurrent use.
-func NewNamer() *Namer {
-	return &Namer{newMemo[process, bool](versionTTL), newMemo[announcement, struct{}](announcementTTL)}
+func NewNamer(profiles kind.Profiles) *Namer {
+	return &Namer{profiles, newMemo[announcement, struct{}](announcementTTL)}
 }
 
-// BeforeRequest runs before a session sends its request to an origin. It takes at most two seconds.
+// BeforeRequest runs before a session sends its request to an origin. It takes at most three seconds.
 // After a failure the request goes ahead as it would without a proxy.
 func (n *Namer) BeforeRequest(ctx context.Context, o lb.Origin, r proxy.Request) {
 	isLiveBody := r.Protocol == lb.HTTP && r.Movable && r.Kind != "hls"
 	if !isLiveBody || len(o.Endpoints.RTMP) == 0 || len(o.Endpoints.HTTP) == 0 {
 		return
 	}
-	ctx = context.WithoutCancel(ctx) // other viewers wait for the same result
-	p := process{o.ID, o.Incarnation}
-	if !n.misnames.get(p, func() (bool, bool) { return misnames(ctx, o.Endpoints.HTTP[0]) }) {
+	if !n.profiles.Await(ctx, o).MisnamesFiles {
 		return
 	}
+	ctx = context.WithoutCancel(ctx) // other viewers wait for the same result
 	host := r.Stream.VHost
 	if host == lb.DefaultVHost {
 		host = cmp.Or(identify.SRSQuery(r.Query)["vhost"], r.Host, host)
 	}
-	a := announcement{p, host, r.Stream.App, r.Stream.Name}
+	a := announcement{process{o.ID, o.Incarnation}, host, r.Stream.App, r.Stream.Name}
 	n.announced.get(a, func() (struct{}, bool) { return struct{}{}, a.send(ctx, o.Endpoints.RTMP[0]) == nil })
-}
-
-// misnames asks an origin's HTTP port for its version. Any answer but an affected version means no.
-func misnames(ctx context.Context, endpoint string) (affected, answered bool) {
-	const maxAnswer = 4 << 10 // bytes
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+endpoint+"/api/v1/versions", http.NoBody)
-	if err != nil {
-		return false, true
-	}
-	transport := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxAnswer}
-	response, err := transport.RoundTrip(request)
-	if err != nil {
-		return false, false
-	}
-	defer response.Body.Close()
-	var answer struct {
-		Data struct{ Major, Minor, Revision int }
-	}
-	_ = json.NewDecoder(io.LimitReader(response.Body, maxAnswer)).Decode(&answer) // other origins send no JSON
-	switch v := answer.Data; [2]int{v.Major, v.Minor} {
-	case [2]int{6, 0}:
-		return v.Revision >= 155 && v.Revision <= 157, true
-	case [2]int{7, 0}:
-		return v.Revision >= 14 && v.Revision <= 18, true
-	default:
-		return false, true
-	}
 }
 
 // send starts as an encoder does. SRS has created the stream when it answers FCPublish.

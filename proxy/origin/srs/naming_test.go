@@ -11,6 +11,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/detect"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/srs"
 	"srsx/proxy/rtmp/wire"
 )
@@ -64,6 +66,12 @@ func (o *fakeOrigin) commands() []string {
 	return slices.Clone(o.heard)
 }
 
+func newNamer() *srs.Namer {
+	return srs.NewNamer(detect.New(detect.Config{
+		Configured: func(lb.Origin) kind.Kind { return nil }, Credentials: func(lb.Origin) kind.Credentials { return "" },
+	}))
+}
+
 var viewer = proxy.Request{
 	Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}, Host: "tv.example", Protocol: lb.HTTP, Kind: "flv", Movable: true,
 }
@@ -74,7 +82,7 @@ func TestOnlyAffectedVersionsHearTheName(t *testing.T) {
 		{7, 13}: false, {7, 14}: true, {7, 18}: true, {7, 19}: false,
 	} {
 		o := startOrigin(t, version[0], version[1])
-		srs.NewNamer().BeforeRequest(t.Context(), o.Origin, viewer)
+		newNamer().BeforeRequest(t.Context(), o.Origin, viewer)
 		var want []string
 		if affected {
 			want = []string{"connect rtmp://tv.example/live", "releaseStream cam", "FCPublish cam"}
@@ -94,7 +102,7 @@ func TestOnlyLiveBodiesNeedTheName(t *testing.T) {
 	rtmp := viewer
 	rtmp.Protocol = lb.RTMP
 	for _, r := range []proxy.Request{hls, recording, rtmp} {
-		srs.NewNamer().BeforeRequest(t.Context(), o.Origin, r)
+		newNamer().BeforeRequest(t.Context(), o.Origin, r)
 	}
 	if got := o.commands(); len(got) > 0 {
 		t.Errorf("the origin heard %q; want nothing", got)

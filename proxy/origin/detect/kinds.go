@@ -1,0 +1,84 @@
+package detect
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"srsx/proxy/origin/generic"
+	"srsx/proxy/origin/kind"
+	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/origin/peer"
+	"srsx/proxy/origin/srs"
+)
+
+// Kinds returns all kinds, in the order in which they are tried. A peer also answers as SRS does, and
+// the last kind accepts every origin.
+func Kinds() []kind.Kind {
+	return []kind.Kind{peer.Kind{}, srs.Kind{}, mediamtx.Kind{}, generic.Nginx{}, generic.Kind{}}
+}
+
+// Named returns the kind with a name, in any case. It returns nil for "" and "auto".
+func Named(name string) (kind.Kind, error) {
+	names := []string{"auto"}
+	for _, k := range Kinds() {
+		if strings.EqualFold(name, k.Name()) {
+			return k, nil
+		}
+		names = append(names, k.Name())
+	}
+	if name == "" || strings.EqualFold(name, "auto") {
+		return nil, nil //nolint:nilnil // no kind is set
+	}
+	return nil, fmt.Errorf("%q is not one of %s", name, strings.Join(names, ", "))
+}
+
+// Ask asks an origin who it is. configured is its kind, or nil. It fails only if the origin gives no
+// HTTP answer.
+func Ask(ctx context.Context, c kind.Client, configured kind.Kind) (kind.Profile, error) {
+	greeting, err := c.Greet(ctx)
+	if err != nil {
+		return kind.Profile{}, fmt.Errorf("identify origin %s: %w", c.Origin.Name(), err)
+	}
+	candidates := Kinds()
+	if configured != nil {
+		candidates = []kind.Kind{configured}
+	}
+	for _, k := range candidates {
+		if id, ok := k.Identify(ctx, c, greeting); ok {
+			return profileOf(k, id), nil
+		}
+	}
+	return profileOf(configured, kind.Identity{}), nil
+}
+
+func profileOf(k kind.Kind, id kind.Identity) kind.Profile {
+	return kind.Profile{Kind: k, Identity: id, Dialect: k.Dialect(id), Known: true}
+}
+
+// unasked returns the profile of an origin that has not answered.
+func unasked(configured kind.Kind) kind.Profile {
+	if configured != nil {
+		return profileOf(configured, kind.Identity{})
+	}
+	p := profileOf(generic.Kind{}, kind.Identity{})
+	p.Known = false
+	return p
+}
+
+// union returns a dialect with each address that one of two origins takes.
+func union(a, b kind.Dialect) kind.Dialect {
+	all := kind.Dialect{OnePartPaths: a.OnePartPaths || b.OnePartPaths, IsFolderFile: a.IsFolderFile}
+	if all.IsFolderFile == nil {
+		all.IsFolderFile = b.IsFolderFile // only one product has folders
+	}
+	return all
+}
+
+// anyDialect returns what an unknown origin may take.
+func anyDialect() (all kind.Dialect) {
+	for _, k := range Kinds() {
+		all = union(all, k.Dialect(kind.Identity{}))
+	}
+	return all
+}

@@ -1,0 +1,78 @@
+// Package mediamtx is the kind of MediaMTX. Its first API endpoint is the port of WHIP and WHEP, and the
+// second is its Control API.
+package mediamtx
+
+import (
+	"context"
+	"net"
+	"regexp"
+
+	"srsx/lb"
+	"srsx/proxy/origin/kind"
+)
+
+// The standard ports.
+const (
+	rtmpPort    = "1935"
+	webRTCPort  = "8889"
+	controlPort = "9997"
+)
+
+// Kind implements [kind.Kind].
+type Kind struct{}
+
+// Name implements [kind.Kind].
+func (Kind) Name() string { return "mediamtx" }
+
+// Identify implements [kind.Kind]. Only the Control API tells the version.
+func (Kind) Identify(ctx context.Context, c kind.Client, g kind.Greeting) (kind.Identity, bool) {
+	if g.Header.Get("Server") != "mediamtx" {
+		return kind.Identity{}, false
+	}
+	var info struct{ Version string }
+	if endpoint := controlEndpoint(c.Origin.Endpoints); endpoint != "" {
+		_ = c.JSON(ctx, endpoint, "/v3/info", &info) // that API is off by default
+	}
+	return kind.Identity{Version: kind.ParseVersion(info.Version)}, true
+}
+
+// controlEndpoint returns where the Control API should be, or "". An origin with other ports than the
+// standard ones may share its host, so its API is never guessed.
+func controlEndpoint(e lb.Endpoints) string {
+	if len(e.API) > 1 {
+		return e.API[1]
+	}
+	if len(e.RTMP) == 0 {
+		return ""
+	}
+	host, port, _ := net.SplitHostPort(e.RTMP[0])
+	hasStandardPorts := port == rtmpPort && (len(e.API) == 0 || e.API[0] == net.JoinHostPort(host, webRTCPort))
+	switch {
+	case hasStandardPorts:
+		return net.JoinHostPort(host, controlPort)
+	case len(e.API) == 1:
+		return e.API[0] // for an origin without WebRTC
+	default:
+		return ""
+	}
+}
+
+// Dialect implements [kind.Kind].
+func (Kind) Dialect(kind.Identity) kind.Dialect {
+	return kind.Dialect{
+		OnePartPaths: true, DottedNames: true, IsFolderFile: IsFolderFile,
+		WHIP: "/{app}/{stream}/whip", WHEP: "/{app}/{stream}/whep",
+	}
+}
+
+// folderFile matches index.m3u8, video1_stream.m3u8 and 3f9c1d7e5b2a_video1_seg7.mp4. MediaMTX also
+// takes .mp for .mp4.
+var folderFile = regexp.MustCompile(`^(index|(\w+_)?stream)\.m3u8$|^(gap|(\w+_)?(init|seg\d+|part\d+))\.(ts|mp4?)$`)
+
+// IsFolderFile reports whether MediaMTX gives a file of a stream this name.
+func IsFolderFile(name string) bool { return folderFile.MatchString(name) }
+
+// Load implements [kind.Kind]. MediaMTX tells nothing about its process.
+func (Kind) Load(context.Context, kind.Client) (kind.Load, error) {
+	return kind.Load{}, kind.ErrUnsupported
+}

@@ -1,0 +1,48 @@
+// Package peer is the kind of another srsx, which an edge has for its origin.
+package peer
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"srsx/proxy/origin/kind"
+	"srsx/proxy/origin/mediamtx"
+)
+
+// Kind implements [kind.Kind].
+type Kind struct{}
+
+// Name implements [kind.Kind].
+func (Kind) Name() string { return "srsx" }
+
+// Identify implements [kind.Kind]. All peers give the same server id, so the identity has none.
+func (Kind) Identify(_ context.Context, _ kind.Client, g kind.Greeting) (kind.Identity, bool) {
+	var answer struct {
+		Data struct {
+			Name, Version string
+			Features      []string
+		}
+	}
+	_ = json.Unmarshal(g.Body, &answer) // other servers send no JSON
+	return kind.Identity{Version: kind.ParseVersion(answer.Data.Version), Features: answer.Data.Features}, answer.Data.Name == "srsx"
+}
+
+// Dialect implements [kind.Kind]. A peer takes SRS's addresses, and those of its own origins.
+func (Kind) Dialect(id kind.Identity) kind.Dialect {
+	d := kind.Dialect{OnePartPaths: slices.Contains(id.Features, kind.FeatureOnePartPaths)}
+	if slices.Contains(id.Features, kind.FeatureFolders) {
+		d.IsFolderFile = mediamtx.IsFolderFile
+	}
+	return d
+}
+
+// Streams implements [kind.Kind]. A peer finds the streams of its origins itself.
+func (Kind) Streams(context.Context, kind.Client, func(kind.Stream)) (kind.Identity, error) {
+	return kind.Identity{}, kind.ErrUnsupported
+}
+
+// Load implements [kind.Kind]. A peer's summaries are those of its origins.
+func (Kind) Load(context.Context, kind.Client) (kind.Load, error) {
+	return kind.Load{}, kind.ErrUnsupported
+}

@@ -1,0 +1,58 @@
+// Package srs is the kind of SRS, from 4.0 on. It also works around faults of SRS that would let one
+// client change what another gets.
+package srs
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+
+	"srsx/proxy/origin/kind"
+)
+
+// Kind implements [kind.Kind].
+type Kind struct{}
+
+// Name implements [kind.Kind].
+func (Kind) Name() string { return "srs" }
+
+// envelope has the fields of every answer of the API. 4.0 has neither service nor pid.
+type envelope struct {
+	Code                 int
+	Server, Service, PID kind.ID
+}
+
+func (e envelope) identity() kind.Identity {
+	return kind.Identity{Server: string(e.Server), Service: string(e.Service), PID: string(e.PID)}
+}
+
+// Identify implements [kind.Kind]. An API that refuses the credentials still tells its version.
+func (Kind) Identify(_ context.Context, _ kind.Client, g kind.Greeting) (kind.Identity, bool) {
+	var answer struct {
+		envelope
+
+		Data struct{ Major, Minor, Revision int }
+	}
+	_ = json.Unmarshal(g.Body, &answer) // other servers send no JSON
+	id := answer.identity()
+	id.Version = kind.Version{answer.Data.Major, answer.Data.Minor, answer.Data.Revision}
+	if id.Version.IsKnown() {
+		return id, true
+	}
+	version, isSRS := strings.CutPrefix(g.Header.Get("Server"), "SRS/")
+	return kind.Identity{Version: kind.ParseVersion(version)}, isSRS
+}
+
+// Dialect implements [kind.Kind].
+func (Kind) Dialect(id kind.Identity) kind.Dialect {
+	v := id.Version
+	if !v.IsKnown() {
+		return kind.Dialect{}
+	}
+	return kind.Dialect{
+		DottedNames:   v.Has(kind.Version{7, 0, 109}),
+		JSONOnly:      !v.Has(kind.Version{5, 0, 182}, kind.Version{6, 0, 80}),
+		OwnICE:        !v.Has(kind.Version{5, 0, 191}, kind.Version{6, 0, 91}),
+		MisnamesFiles: v.Has(kind.Version{6, 0, 155}, kind.Version{7, 0, 14}) && !v.Has(kind.Version{6, 0, 158}, kind.Version{7, 0, 19}),
+	}
+}
