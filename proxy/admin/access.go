@@ -15,6 +15,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/listen"
 )
@@ -190,17 +191,20 @@ func (a Access) sameOrigin(r *http.Request) bool {
 
 func addrOf(r *http.Request) netip.Addr { return identify.PeerOf(r).Addr() }
 
-// OriginAuth holds user:password for origins whose API wants Basic authentication.
+// OriginAuth holds the [kind.Credentials] for origins whose API wants any.
 type OriginAuth struct {
 	Default string            // callers of SRS's API may use it too, as they do at SRS
 	ByID    map[string]string // by server id or device id
 }
 
+// Of returns the credentials for an origin's API.
+func (a OriginAuth) Of(o lb.Origin) kind.Credentials { return kind.Credentials(a.of(o)) }
+
 func (a OriginAuth) of(o lb.Origin) string {
 	return cmp.Or(a.ByID[string(o.ID)], a.ByID[o.DeviceID], a.Default)
 }
 
-// credentialsFor returns user:password for an origin: the configured ones, or else the caller's.
+// credentialsFor returns the credentials for an origin: the configured ones, or else the caller's.
 // A token of this peer never goes to an origin.
 func (a Access) credentialsFor(o lb.Origin, r *http.Request) string {
 	auth := a.Origins.of(o)
@@ -212,10 +216,12 @@ func (a Access) credentialsFor(o lb.Origin, r *http.Request) string {
 	return auth
 }
 
-// authenticateBasic also accepts the origins' user and password, and a token as any user's password.
+// authenticateBasic also accepts the origins' own credentials, and a token as any user's password.
 func (a Access) authenticateBasic(r *http.Request) (by string, err error) {
 	user, password, _ := r.BasicAuth()
-	if password != "" && secretsEqual(user+":"+password, a.Origins.Default) {
+	hasPassword := password != "" && secretsEqual(user+":"+password, a.Origins.Default)
+	hasToken := secretsEqual(bearer(r), kind.Credentials(a.Origins.Default).Token())
+	if hasPassword || hasToken {
 		return "origin-api-auth", nil
 	}
 	if _, isToken := a.find(password, addrOf(r)); isToken {

@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/origin/discovery"
+	"srsx/proxy/origin/kind"
 )
 
 // doctorAPI serves the findings of srsx doctor.
@@ -153,9 +154,9 @@ func discoveryFindings(statuses map[lb.OriginID]discovery.Status, names *originN
 		}
 		err := statuses[id].Err
 		switch {
-		case errors.Is(err, discovery.ErrUnauthorized):
+		case errors.Is(err, kind.ErrUnauthorized):
 			warn("does not list its own streams: "+err.Error(), "set -origin-api-auth")
-		case errors.Is(err, discovery.ErrTooLarge):
+		case errors.Is(err, kind.ErrTooLarge):
 			warn("does not list its own streams: "+err.Error(), "check what answers at its API address")
 		case errors.Is(err, lb.ErrLimit):
 			warn("has streams of its own beyond the limit of placements", "raise limits.placements in the configuration file")

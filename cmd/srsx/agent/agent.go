@@ -67,6 +67,7 @@ type agent struct {
 	backendOpen atomic.Bool // group may be read; listeners accept before that
 	peerAddrs   peerAddrs
 	router      *routing.Router
+	kinds       *originKinds
 	hooks       *hook.Hooks
 	guard       *access.Guard
 
@@ -161,6 +162,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	a.hooks = hook.New(a.node, a.log, a.registry)
 	a.hooks.Configure(c.Hooks.Config())
 	a.guard = a.newGuard()
+	a.kinds = newOriginKinds(c, a.balancer.Origins)
 	limits := c.Limits.Clients()
 	limits.Exempt = a.isProxyOrPeer
 	a.router = routing.New(a.balancer, routing.Config{
@@ -168,7 +170,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe},
 		Tracer: tracer, Access: a.guard, PublishedElsewhere: a.publishedElsewhere,
 		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(),
-		EvictElsewhere: a.evictElsewhere, BeforeRequest: srs.NewNamer().BeforeRequest,
+		EvictElsewhere: a.evictElsewhere, BeforeRequest: srs.NewNamer(a.kinds).BeforeRequest,
 	})
 	if a.predecessor != nil {
 		a.predecessor.Mirror(a.router, a.inherited.Sessions)
@@ -197,6 +199,7 @@ func (a *agent) serve(ctx context.Context) error {
 	}
 	a.admin = a.newAdmin()
 	a.tasks.Go(func() error { return a.router.Run(ctx) })
+	a.tasks.Go(func() error { return a.kinds.Run(ctx) })
 	a.tasks.Go(func() error { return a.admin.Run(ctx) })
 	a.tasks.Go(func() error { return a.hooks.Run(ctx) })
 	a.tasks.Go(func() error { return a.guard.Run(ctx, a.router.Sessions) })

@@ -27,6 +27,7 @@ func (a *agent) reload(ctx context.Context) {
 	access := next.Access(a.config.Advertise, a.node)
 	a.admin.SetAccess(access)
 	a.openRegistration.Store(access.RegistrationIsOpen())
+	a.kinds.configure(next)
 	a.hooks.Configure(next.Hooks.Config())
 	a.guard.Configure(next.ClientAccess)
 	a.level.Set(next.LogLevel)

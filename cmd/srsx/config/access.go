@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/proxy/admin"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
 )
@@ -148,8 +149,9 @@ func readCredentials(key string, entries []string, minSize int, forbidden string
 
 // checkAPIAuth validates the credentials for the origins' APIs, and loads those that are in files.
 func (c *Config) checkAPIAuth() (err error) {
-	if c.OriginAPIAuth != "" && !strings.Contains(c.OriginAPIAuth, ":") {
-		return errors.New("origin-api-auth: want user:password")
+	err = kind.Credentials(c.OriginAPIAuth).Check()
+	if err != nil {
+		return fmt.Errorf("origin-api-auth: %w", err)
 	}
 	for i := range c.Origins {
 		auth := &c.Origins[i].APIAuth
@@ -157,8 +159,9 @@ func (c *Config) checkAPIAuth() (err error) {
 		if err != nil {
 			return fmt.Errorf("origins[%d]: api_auth: %w", i, err)
 		}
-		if *auth != "" && !strings.Contains(*auth, ":") {
-			return fmt.Errorf("origins[%d]: api_auth: want user:password", i)
+		err = kind.Credentials(*auth).Check()
+		if err != nil {
+			return fmt.Errorf("origins[%d]: api_auth: %w", i, err)
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin"
+	"srsx/proxy/origin/detect"
 	"srsx/proxy/origin/registration"
 	"srsx/proxy/webrtc"
 )
@@ -27,11 +28,13 @@ type Origin struct {
 	Weight     *uint32  `yaml:"weight"`
 	MaxStreams uint32   `yaml:"max_streams"`
 	Labels     []string `yaml:"labels"`
+	// Kind names the product, if the peer cannot or should not detect it.
+	Kind string `yaml:"kind"`
 	// ClientHeader sends the client's address in an F3 header before RTMP.
 	ClientHeader bool `yaml:"client_header"`
 	// SendProxy sends it with the PROXY protocol.
 	SendProxy bool `yaml:"send_proxy"`
-	// APIAuth is user:password for its HTTP API, if it differs from -origin-api-auth.
+	// APIAuth is user:password or "Bearer TOKEN" for its HTTP API, if it differs from -origin-api-auth.
 	APIAuth string `yaml:"api_auth" json:"-"`
 	// WHIP and WHEP are path templates, for an origin whose paths differ from SRS's.
 	WHIP string `yaml:"whip"`
@@ -101,6 +104,9 @@ func (o Origin) check() error {
 	}
 	if err := checkHost(o.Address); err != nil {
 		return fmt.Errorf("address %w", err)
+	}
+	if _, err := detect.Named(o.Kind); err != nil {
+		return fmt.Errorf("kind: %w", err)
 	}
 	return cmp.Or(checkTemplate("whip", o.WHIP), checkTemplate("whep", o.WHEP))
 }

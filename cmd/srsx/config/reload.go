@@ -28,6 +28,7 @@ func (c *Config) fixedValues() map[string]any {
 	for _, o := range c.Origins {
 		if !o.isStatic() {
 			o.APIAuth = ""
+			o.Kind = ""
 			overrides = append(overrides, o)
 			continue
 		}

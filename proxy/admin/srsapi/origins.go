@@ -2,7 +2,6 @@ package srsapi
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +14,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/admin/jsonapi"
+	"srsx/proxy/origin/kind"
 )
 
 const (
@@ -116,7 +116,7 @@ type originResponse struct {
 
 func (c *originClient) decode(response originResponse) (body object, err error) {
 	if response.status == http.StatusUnauthorized {
-		return nil, errors.New("answered 401: give its user and password in -origin-api-auth")
+		return nil, errors.New("answered 401: give its user and password, or its token, in -origin-api-auth")
 	}
 	err = lb.DecodeJSON(response.body, &body)
 	if errors.Is(err, lb.ErrTooLarge) {
@@ -176,9 +176,7 @@ func (c *originClient) fetch(r *http.Request, origin lb.Origin, method, path str
 
 func (c *originClient) originHeader(r *http.Request, origin lb.Origin, path string) http.Header {
 	header := http.Header{proxy.HopHeader: {proxy.AppendHop(r.Header.Get(proxy.HopHeader), "api")}}
-	if auth := c.credentials(origin, r); auth != "" {
-		header.Set("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(auth)))
-	}
+	kind.Credentials(c.credentials(origin, r)).Authorize(header)
 	const maxValue = 1024 // bytes; an origin may repeat them, and apiCORS stores its answer
 	for _, name := range []string{"Origin", "Access-Control-Request-Method", "Access-Control-Request-Headers"} {
 		if value := r.Header.Get(name); path == versionsPath && value != "" && len(value) <= maxValue {

@@ -3,7 +3,7 @@ package srsapi
 import (
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/origin/discovery"
+	"srsx/proxy/origin/srs"
 )
 
 // redactor keeps clients' credentials out of responses.
@@ -49,7 +49,7 @@ func (r *redactor) redactSplitName(entry object) {
 func (r *redactor) redactField(name, text string) string {
 	switch name {
 	case "app", "name", "stream", "url":
-		text = discovery.WithoutQuery(text)
+		text = srs.WithoutQuery(text)
 	}
 	if r.redactURL == nil {
 		return text

@@ -26,7 +26,7 @@ const (
 	// not announce its runs, and a peer's answer changes with its own origins.
 	registeredTTL = 30 * time.Minute
 	staticTTL     = time.Minute
-	peerTTL       = 2 * time.Second
+	peerTTL       = 10 * time.Second
 )
 
 // Config configures a [Detector]. All fields but Transport are required.

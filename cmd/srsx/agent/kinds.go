@@ -1,0 +1,30 @@
+package agent
+
+import (
+	"sync/atomic"
+
+	"srsx/cmd/srsx/config"
+	"srsx/lb"
+	"srsx/proxy/origin/detect"
+	"srsx/proxy/origin/kind"
+)
+
+// originKinds detects the kinds of origins, with the settings of the latest reload.
+type originKinds struct {
+	*detect.Detector
+
+	settings atomic.Pointer[config.OriginSettings]
+}
+
+func newOriginKinds(c *config.Config, origins func() []lb.OriginStatus) *originKinds {
+	k := &originKinds{}
+	k.configure(c)
+	k.Detector = detect.New(detect.Config{
+		Origins:     origins,
+		Configured:  func(o lb.Origin) kind.Kind { return k.settings.Load().KindOf(o) },
+		Credentials: func(o lb.Origin) kind.Credentials { return k.settings.Load().Auth.Of(o) },
+	})
+	return k
+}
+
+func (k *originKinds) configure(c *config.Config) { k.settings.Store(c.OriginSettings()) }
