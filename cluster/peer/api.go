@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"crypto/x509"
 	"iter"
 
 	"srsx/cluster/membership/gossip"
@@ -123,3 +124,11 @@ func (p *Peer) Remove(ctx context.Context, name string) error {
 
 // Left is closed after Leave succeeds.
 func (p *Peer) Left() <-chan struct{} { return p.remover.left }
+
+// Certificates returns the certificates of mutual TLS by the path of their file, or nil.
+func (p *Peer) Certificates() map[string]*x509.Certificate {
+	if p.certs == nil {
+		return nil
+	}
+	return p.certs.InUse()
+}

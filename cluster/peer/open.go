@@ -136,16 +136,15 @@ func replaceIn[T any](c chan T, v T) {
 }
 
 func (p *Peer) openPort(ctx context.Context, clusterID string) (err error) {
-	var certificates *port.Certificates
 	if p.config.Certificates != (port.CertificateFiles{}) {
-		certificates, err = port.LoadCertificates(p.config.Certificates, p.log)
+		p.certs, err = port.LoadCertificates(p.config.Certificates, p.log)
 		if err != nil {
 			return err
 		}
 	}
 	p.port, err = port.Listen(ctx, p.config.Listen, port.Config{
 		NodeID: p.id, NodeName: p.config.Name, ClusterName: p.config.ClusterName, ClusterID: clusterID,
-		Keys: p.ring, Certs: certificates, Resolve: p.members.resolve, Log: p.log,
+		Keys: p.ring, Certs: p.certs, Resolve: p.members.resolve, Log: p.log,
 	})
 	if err != nil {
 		return fmt.Errorf("-cluster: %w", err)

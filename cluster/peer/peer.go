@@ -95,6 +95,7 @@ type Peer struct {
 	id     string
 	ring   *keyring.Ring
 	disk   *store.Store
+	certs  *port.Certificates // nil without mutual TLS
 	port   *port.Port
 	calls  *rpc.Exchange
 	gossip *gossip.Gossip

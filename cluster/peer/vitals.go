@@ -12,7 +12,7 @@ import (
 
 // Vitals are the statistics that a peer reports on request.
 type Vitals struct {
-	Streams  int  // placements in its copy of the state
+	Streams  int  // streams that its sessions use
 	Sessions int  // local media sessions
 	Insecure bool // it has logged security warnings
 }

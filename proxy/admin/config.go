@@ -95,6 +95,8 @@ type Config struct {
 	// without secrets. Both are required.
 	Diagnose   func(ctx context.Context) []doctor.Finding
 	DebugFiles func() map[string][]byte
+	// Expiring names this peer's certificates that need renewal, for the doctor of every peer; default: none.
+	Expiring func() []doctor.Finding
 
 	Role   string              // edge and both list their own viewers in SRS's API
 	Sign   Signer              // required
@@ -115,6 +117,9 @@ func (c Config) withDefaults() Config {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	if c.Pulls == nil {
 		c.Pulls = func() []Pull { return nil }
+	}
+	if c.Expiring == nil {
+		c.Expiring = func() []doctor.Finding { return nil }
 	}
 	if c.OriginTTL <= 0 {
 		c.OriginTTL = 30 * time.Second

@@ -63,7 +63,9 @@ func NewServer(config Config) *Server {
 }
 
 func (s *Server) ownProblems() peers.Problems {
-	return peers.Problems{Refused: s.register.refusals.Recent(), Findings: discoveryFindings(s.finder.Statuses(), s.names)}
+	findings := discoveryFindings(s.finder.Statuses(), s.names)
+	findings = append(findings, s.config.Expiring()...)
+	return peers.Problems{Refused: s.register.refusals.Recent(), Findings: findings}
 }
 
 // Run records events, traffic and outages until ctx ends.
@@ -112,9 +114,13 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !s.checkAddr(w, r) {
 		return
 	}
+	r = withCleanOriginPath(r)
 	escaped := r.URL.EscapedPath()
 	_, pattern := s.mux.Handler(r)
 	isConsole := escaped == "/" || strings.HasPrefix(escaped+"/", "/console/")
+	if pattern == "" {
+		s.register.reportStray(r)
+	}
 	switch {
 	case isConsole && s.config.Console != nil:
 		s.config.Console.ServeHTTP(w, r)

@@ -92,6 +92,7 @@ type Gossip struct {
 
 	rejoinNow chan struct{}
 	joinError atomic.Pointer[string] // of the last round, if it reached no peer
+	seedError atomic.Pointer[string] // of the last attempt of a running Join
 	tried     chan struct{}          // see Tried
 }
 
@@ -171,7 +172,8 @@ func (g *Gossip) Why() string {
 	if reason := g.roster.why(); reason != "" {
 		return reason
 	}
-	if text := g.joinError.Load(); text != nil && len(g.live()) == 0 {
+	text := cmp.Or(g.seedError.Load(), g.joinError.Load())
+	if text != nil && len(g.live()) == 0 {
 		return *text
 	}
 	return ""

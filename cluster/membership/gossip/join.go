@@ -44,15 +44,18 @@ var errClosedPort = errors.New("if srsx runs there, it lacks -bootstrap-expect")
 type refusedError struct{ error }
 
 // Join tries the seeds every second until one answers or ctx ends. The error is one line with the
-// last failure of each seed.
+// last failure of each seed. Until Join returns, [Gossip.Why] has that line.
 func (g *Gossip) Join(ctx context.Context, seeds ...string) error {
+	defer g.seedError.Store(nil)
 	err := async.Retry(ctx, joinPause, func() (bool, error) {
 		addrs, lookupErr := resolve(ctx, g.cfg.lookup, seeds, g.Addr().Port())
 		reached, joinErr := g.joinAll(ctx, addrs)
 		if reached > 0 {
 			return false, nil
 		}
-		return true, cmp.Or(errors.Join(lookupErr, joinErr), errSelf)
+		failure := cmp.Or(errors.Join(lookupErr, joinErr), errSelf)
+		g.seedError.Store(new("no peer answers: " + oneLine(failure)))
+		return true, failure
 	})
 	if err != nil {
 		return fmt.Errorf("join %s: %s", strings.Join(seeds, ","), oneLine(err))

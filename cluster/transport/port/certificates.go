@@ -102,6 +102,25 @@ func (c *Certificates) current() certSet {
 	return c.loaded
 }
 
+// InUse returns this peer's certificate and that of its CA, by the path of their file. Of several
+// certificates of that CA, as during a renewal, the one that lasts longest counts.
+func (c *Certificates) InUse() map[string]*x509.Certificate {
+	used := c.current()
+	byPath := map[string]*x509.Certificate{c.files.Cert: used.own.Leaf}
+	top, err := x509.ParseCertificate(used.own.Certificate[len(used.own.Certificate)-1])
+	if err != nil {
+		return byPath // Check reports it
+	}
+	for _, ca := range used.ca {
+		best := byPath[c.files.CA]
+		lastsLonger := best == nil || ca.NotAfter.After(best.NotAfter)
+		if lastsLonger && top.CheckSignatureFrom(ca) == nil && c.files.CA != c.files.Cert {
+			byPath[c.files.CA] = ca
+		}
+	}
+	return byPath
+}
+
 func poolOf(certs []*x509.Certificate) *x509.CertPool {
 	pool := x509.NewCertPool()
 	for _, cert := range certs {

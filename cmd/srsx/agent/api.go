@@ -8,6 +8,8 @@ import (
 	"net/http/pprof"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"srsx/lb"
 	"srsx/proxy/admin"
 	"srsx/proxy/origin/health"
@@ -15,13 +17,13 @@ import (
 )
 
 func (a *agent) newAdmin() *admin.Server {
-	a.registry.MustRegister(admin.NewCollector(a.balancer), &a.board)
+	a.registry.MustRegister(admin.NewCollector(a.balancer), &a.board, prometheus.CollectorFunc(a.collectExpiry))
 	cfg := admin.Config{
 		Node: a.node, Version: a.process.Version, Log: a.log, Gatherer: a.registry, Console: a.consoleHandler(),
 		Balancer: a.balancer, Sessions: a.router, Members: a.members, Pulls: a.pulls, Diagnose: a.runDoctor, DebugFiles: a.debugFiles,
 		Access: a.config.Access(a.config.Advertise, a.node), Origins: a.originRules(),
 		URL: a.systemURL(), Limits: a.config.Limits.State(), OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,
-		Role: a.config.Role, Sign: a.sign, Redact: a.guard.Redact, Probe: probeOrigin,
+		Role: a.config.Role, Sign: a.sign, Redact: a.guard.Redact, Probe: probeOrigin, Expiring: a.expiryFindings,
 		VHostOf: func(host string) string { return a.vhosts.Of(host) }, // a.vhosts is set later
 		Leader:  func() string { return a.node },
 		States:  func() map[string]string { return map[string]string{} },

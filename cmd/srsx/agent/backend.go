@@ -141,11 +141,9 @@ func (a *agent) closeBackend(ctx context.Context) {
 // vitals returns the figures that this peer reports to the others.
 func (a *agent) vitals() clusterpeer.Vitals {
 	streams := 0
-	for _, o := range a.balancer.Origins() {
-		streams += o.Streams
-	}
 	sessions := 0
 	if a.router != nil {
+		streams = a.router.StreamCount()
 		sessions, _ = a.router.Counts()
 	}
 	return clusterpeer.Vitals{Streams: streams, Sessions: sessions, Insecure: len(a.securityWarnings()) > 0}

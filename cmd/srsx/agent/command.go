@@ -12,7 +12,8 @@ func Command(p command.Process) *cli.Command {
 	file := &cli.StringFlag{Name: "config", Usage: "configuration file (YAML)"}
 	return &cli.Command{
 		Name: "agent", Usage: "run a peer", Description: config.EnvironmentHelp(), CustomHelpTemplate: config.Help(),
-		Flags: append([]cli.Flag{file}, config.Flags(config.Settings[config.Config]())...),
+		Flags:        append([]cli.Flag{file}, config.Flags(config.Settings[config.Config]())...),
+		OnUsageError: command.AdviseOnFlags(consulFlags()),
 		Action: command.WithArgs(func(args *cli.Context) error {
 			source := config.Source{Flags: config.GivenFlags(args), Env: p.Env, File: args.String("config")}
 			c, err := source.Load()
@@ -29,5 +30,19 @@ func Command(p command.Process) *cli.Command {
 			}
 			return command.Print(args, "configuration is valid\n", map[string]any{"valid": true})
 		}),
+	}
+}
+
+// consulFlags returns advice on the flags of "consul agent" that srsx lacks.
+func consulFlags() map[string]string {
+	return map[string]string{
+		"server":      "every peer is a server: form a cluster with -bootstrap-expect 3 -retry-join HOSTS",
+		"bind":        "each listener takes its own address, as in -cluster IP:12026 -gossip IP:12027; -advertise is what other peers dial",
+		"client":      "each listener takes its own address, as in -system-api IP:12025",
+		"ui":          "the console is always on, at the port of -system-api (12025)",
+		"bootstrap":   "-bootstrap-expect 1 founds a cluster alone",
+		"datacenter":  "-cluster-name keeps clusters apart",
+		"config-file": "use -config FILE",
+		"config-dir":  "use -config FILE",
 	}
 }

@@ -36,6 +36,15 @@ func (a *agent) startDev(ctx context.Context) (lb.Registration, error) {
 	}}, nil
 }
 
+// registerDev registers the built-in origin and its clip, which reaches it without this peer.
+func (a *agent) registerDev(ctx context.Context, dev lb.Registration) error {
+	err := a.balancer.Register(ctx, dev)
+	if err != nil {
+		return err
+	}
+	return a.balancer.Adopt(ctx, dev.Origin.ID, lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "demo"})
+}
+
 // printDevHelp prints addresses and commands that work as printed, for the listeners that are on.
 func (a *agent) printDevHelp(w io.Writer) {
 	web := a.localURL("http", "http")
@@ -48,7 +57,11 @@ func (a *agent) printDevHelp(w io.Writer) {
 	}
 	_, _ = fmt.Fprint(w, "\nsrsx is running with a built-in origin and a test clip. Ctrl-C stops it.\n\n")
 	line(web, "  player    "+web+"/")
-	line(system, "  console   "+system+"/")
+	note := ""
+	if !a.config.IsSet("system-api") && isLoopback(a.config.SystemAPI) {
+		note = "   (this host only; see -system-api)"
+	}
+	line(system, "  console   "+system+"/"+note)
 	line(rtmp, "  RTMP      "+rtmp+"/live/demo")
 	line(web, "  HTTP-FLV  "+web+"/live/demo.flv")
 	line(web, "  HLS       "+web+"/live/demo.m3u8")

@@ -24,7 +24,7 @@ func (a *agent) registerStatic(ctx context.Context) error {
 			return err
 		}
 		register = func() error {
-			return errors.Join(a.applyStatic(ctx, a.config.StaticOrigins), a.balancer.Register(ctx, dev))
+			return errors.Join(a.applyStatic(ctx, a.config.StaticOrigins), a.registerDev(ctx, dev))
 		}
 	}
 	if a.group == nil {

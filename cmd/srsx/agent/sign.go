@@ -17,49 +17,112 @@ import (
 // sign makes a stream's signed addresses at this peer's ports. called is the host at which the
 // operator reached the peer.
 func (a *agent) sign(r admin.SignRequest, stream lb.Stream, until time.Time, called string) (admin.Signed, error) {
-	hostOf := func(flag string) string {
-		if bound, ok := hostnet.Bound(a.config.Listeners()[flag]); ok {
-			return cmp.Or(r.Host, a.config.Advertise, bound.String())
-		}
-		return cmp.Or(r.Host, a.config.Advertise, called)
+	site := publicSite{agent: a, host: r.Host, called: called}
+	stream, err := site.streamOf(stream)
+	if err != nil {
+		return admin.Signed{}, err
 	}
-	if stream.VHost == lb.DefaultVHost {
-		stream.VHost = a.vhosts.Of(hostOf("http"))
-	} else if a.vhosts.Of(stream.VHost) != stream.VHost {
-		return admin.Signed{}, fmt.Errorf("vhost %q is not in the section vhosts; write a slash within an app as %%2F", stream.VHost)
-	}
-	stream.Name = identify.TrimMediaExt(stream.Name)
 	query, err := a.guard.Sign(stream, r.Publish, until)
 	if err != nil {
 		return admin.Signed{}, err
 	}
-	if stream.VHost != lb.DefaultVHost {
-		query += "&vhost=" + stream.VHost
+	query = withVHost(query, stream)
+	return admin.Signed{Stream: stream.Short(), Expires: until, Query: query, Addresses: site.addresses(stream, r.Publish, query)}, nil
+}
+
+// publicSite writes the addresses at which clients reach this peer.
+type publicSite struct {
+	agent  *agent
+	host   string // chosen by the operator; may be empty
+	called string // the host at which the operator reached the peer
+}
+
+// streamOf returns the stream that a client gets at this site when it asks for s.
+func (p publicSite) streamOf(s lb.Stream) (lb.Stream, error) {
+	vhosts := p.agent.vhosts
+	if s.VHost == lb.DefaultVHost {
+		s.VHost = vhosts.Of(p.hostOf("http"))
+	} else if vhosts.Of(s.VHost) != s.VHost {
+		return s, fmt.Errorf("vhost %q is not in the section vhosts; write a slash within an app as %%2F", s.VHost)
 	}
-	signed := admin.Signed{Stream: stream.Short(), Expires: until, Query: query}
-	for _, form := range addressForms(stream, r, query) {
-		if slices.Contains(a.config.TLSOnly, form.flag) {
-			form.scheme += "s"
-		}
-		lacksMediaPort := form.flag == "api" && a.config.RTC == ""
-		if port := a.port(form.flag); port != 0 && !lacksMediaPort {
-			address := form.scheme + "://" + hostPort(hostOf(form.flag), port) + form.rest
-			signed.Addresses = append(signed.Addresses, admin.Address{Kind: form.kind, URL: address})
+	s.Name = identify.TrimMediaExt(s.Name)
+	return s, nil
+}
+
+func withVHost(query string, s lb.Stream) string {
+	if s.VHost == lb.DefaultVHost {
+		return query
+	}
+	return query + "&vhost=" + s.VHost
+}
+
+// addresses returns a stream's address for each protocol that is on.
+func (p publicSite) addresses(s lb.Stream, publish bool, query string) (list []admin.Address) { //nolint:revive // a direction
+	for _, form := range addressForms(s, publish, query) {
+		base := p.base(form.flag, form.scheme)
+		if base != "" {
+			list = append(list, admin.Address{Kind: form.kind, URL: base + form.rest})
 		}
 	}
-	return signed, nil
+	return list
+}
+
+// base returns scheme://host:port of a listener, or "" if it is off. With a certificate, HTTP becomes
+// HTTPS, which pages need. RTMP stays plain while it may, because many encoders have no TLS.
+func (p publicSite) base(flag, scheme string) string {
+	c := p.agent.config
+	port := p.agent.port(flag)
+	lacksMediaPort := flag == "api" && c.RTC == ""
+	if port == 0 || lacksMediaPort {
+		return ""
+	}
+	host := p.hostOf(flag)
+	prefersTLS := scheme == "http" && c.HasTLS()
+	if prefersTLS || slices.Contains(c.TLSOnly, flag) {
+		scheme += "s"
+		host = cmp.Or(p.host, p.certifiedName(host))
+	}
+	return scheme + "://" + hostPort(host, port)
+}
+
+func (p publicSite) hostOf(flag string) string {
+	c := p.agent.config
+	bound, isBound := hostnet.Bound(c.Listeners()[flag])
+	if isBound {
+		return cmp.Or(p.host, c.Advertise, bound.String())
+	}
+	return cmp.Or(p.host, c.Advertise, p.called)
+}
+
+// certifiedName returns host if a certificate is valid for it. Otherwise it prefers a name of a
+// certificate, unless that name would select another vhost.
+func (p publicSite) certifiedName(host string) string {
+	var names []string
+	for _, cert := range p.agent.certs.InUse() {
+		if cert.VerifyHostname(host) == nil {
+			return host
+		}
+		names = append(names, cert.DNSNames...)
+	}
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return strings.HasPrefix(name, "*") || p.agent.vhosts.Of(name) != p.agent.vhosts.Of(host)
+	})
+	if len(names) == 0 {
+		return host
+	}
+	return slices.Min(names)
 }
 
 // addressForm is an address without host and port. flag names its listener.
 type addressForm struct{ kind, flag, scheme, rest string }
 
-func addressForms(s lb.Stream, r admin.SignRequest, query string) []addressForm {
+func addressForms(s lb.Stream, publish bool, query string) []addressForm { //nolint:revive // a direction
 	escape := func(text string) string { return (&url.URL{Path: text}).EscapedPath() }
 	path := s.App + "/" + s.Name
 	rtmp := addressForm{"rtmp", "rtmp", "rtmp", "/" + path + "?" + query} // RTMP has no escapes
 	rtc := "/?app=" + escape(s.App) + "&stream=" + escape(s.Name) + "&" + query
 	srt := "?streamid=#!::r=" + path + "," + strings.NewReplacer("&vhost=", ",h=", "&", ",").Replace(query)
-	if r.Publish {
+	if publish {
 		return []addressForm{rtmp, {"whip", "api", "http", "/rtc/v1/whip" + rtc}, {"srt", "srt", "srt", srt + ",m=publish"}}
 	}
 	return []addressForm{

@@ -26,7 +26,6 @@ func (a *agent) openTLS() (err error) {
 	if err != nil {
 		return fmt.Errorf("-cert: %w", err)
 	}
-	a.registry.MustRegister(a.certs)
 	config := a.certs.TLS()
 	a.certs.ShareTickets(config, a.ticketSecret())
 	a.tls = tlsconn.NewServer(tlsconn.Config{TLS: config})

@@ -78,7 +78,9 @@ func NewApp(p Process, commands []*cli.Command) *cli.App {
 
 func setDefaults(commands []*cli.Command) {
 	for _, c := range commands {
-		c.OnUsageError = flagError
+		if c.OnUsageError == nil {
+			c.OnUsageError = flagError
+		}
 		if c.Action == nil {
 			c.Action = groupAction
 		} else {

@@ -24,10 +24,28 @@ func closest(word string, known []string) (best string) {
 	return best
 }
 
+// unknownFlag starts the error of package flag for a name that it does not know.
+const unknownFlag = "flag provided but not defined: -"
+
+// maxListedFlags is the most flags that an error lists in its one line.
+const maxListedFlags = 16
+
+// AdviseOnFlags returns a command's handler of usage errors. It answers the flags that users know
+// from other programs with the advice under their name.
+func AdviseOnFlags(advice map[string]string) cli.OnUsageErrorFunc {
+	return func(c *cli.Context, err error, isSubcommand bool) error {
+		name, unknown := strings.CutPrefix(err.Error(), unknownFlag)
+		if unknown && advice[name] != "" {
+			return UsageErrorf("unknown flag -%s; %s", name, advice[name])
+		}
+		return flagError(c, err, isSubcommand)
+	}
+}
+
 // flagError turns a parse error into a usage error. For an unknown flag it suggests a valid one,
 // or else lists them.
 func flagError(c *cli.Context, err error, _ bool) error {
-	name, unknown := strings.CutPrefix(err.Error(), "flag provided but not defined: -")
+	name, unknown := strings.CutPrefix(err.Error(), unknownFlag)
 	if !unknown {
 		return UsageErrorf("%v", err)
 	}
@@ -45,6 +63,8 @@ func flagError(c *cli.Context, err error, _ bool) error {
 		return UsageErrorf("unknown flag -%s; did you mean -%s?", name, meant)
 	case !slices.Contains(names, "format"): // only a group lacks it
 		return UsageErrorf("unknown flag -%s; flags follow the command, see %s help", name, c.Command.HelpName)
+	case len(names) > maxListedFlags:
+		return UsageErrorf("unknown flag -%s; see %s -h", name, c.Command.HelpName)
 	default:
 		return UsageErrorf("unknown flag -%s; allowed: -%s", name, strings.Join(names, ", -"))
 	}

@@ -20,7 +20,7 @@ func Topics() []Topic {
 	mostUsed := strings.Fields("check dev rtmp http system-api data-dir node bootstrap-expect retry-join encrypt token register-token log-level")
 	starts := [][2]string{
 		{"Most used", ""},
-		{"Listeners and addresses", "rtmp node static"},
+		{"Listeners and addresses", "rtmp srt-default-streamid node static"},
 		{"Access", "origin-allow player-list"},
 		{"Cluster", "lb cluster bootstrap-expect"},
 		{"Edge", "role"},

@@ -57,6 +57,7 @@ func (src Source) Load() (*Config, error) {
 		c.places[name] = value.place
 	}
 	c.useRedisLink(src.Env)
+	c.keepDemoLocal()
 	return c, c.Locate(c.validate())
 }
 

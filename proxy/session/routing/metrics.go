@@ -35,7 +35,7 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 			Buckets: prometheus.ExponentialBuckets(0.0005, 3, 10), // 0.5 ms to 10 s
 		}, []string{"protocol"})
 	}
-	return &metrics{
+	m := &metrics{
 		opened:    counter("srsx_sessions_opened_total", "Media sessions admitted.", "kind", "direction"),
 		ended:     counter("srsx_sessions_ended_total", "Media sessions ended, by reason.", "kind", "direction", "reason"),
 		moved:     counter("srsx_sessions_moved_total", "Media sessions that went on at another origin, by reason.", "kind", "direction", "reason"),
@@ -44,6 +44,24 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 		dialTime:  histogram("srsx_dial_seconds", "Duration of connection attempts to origins, including failed ones."),
 		places:    counter("srsx_placements_acquired_total", "Placements asked of the backend, by result.", "protocol", "result"),
 		placeTime: histogram("srsx_placement_acquire_seconds", "Time that the backend took to answer."),
+	}
+	m.startAtZero()
+	return m
+}
+
+// startAtZero creates the series that alerts use. Prometheus computes a rate from two samples, so it
+// misses the events that create a series.
+func (m *metrics) startAtZero() {
+	for _, protocol := range []lb.Protocol{lb.RTMP, lb.HTTP, lb.SRT, lb.RTC} {
+		m.placeTime.WithLabelValues(protocol.String())
+	}
+	kinds := map[string][]string{"publish": {"rtmp", "srt", "whip"}, "play": {"rtmp", "srt", "whep", "flv", "ts", "hls"}}
+	for _, cause := range []error{proxy.ErrForbidden, proxy.ErrNoDecision, lb.ErrUndecided, lb.ErrNoOrigin, lb.ErrLimit} {
+		for direction, list := range kinds {
+			for _, kind := range list {
+				m.refusals.WithLabelValues(kind, direction, proxy.RefusalOf(cause).Reason)
+			}
+		}
 	}
 }
 

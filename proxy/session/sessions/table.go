@@ -153,6 +153,13 @@ func (t *Table) Counts() (total int, byOrigin map[lb.OriginID]int) {
 	return len(all), byOrigin
 }
 
+// StreamCount returns the number of streams that have an open session.
+func (t *Table) StreamCount() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.byStream)
+}
+
 // Traffic returns each stream's mean rates since the last call, the busiest stream first.
 // The caller must not change the result.
 func (t *Table) Traffic() []StreamTraffic { return t.meter.read(t.All(), time.Now()) }

@@ -4,6 +4,7 @@ package certs
 import (
 	"bytes"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -12,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/crypto/acme"
 )
 
@@ -157,25 +157,19 @@ func (f File) load(before loaded) (fresh loaded, changed bool, err error) {
 	return fresh, before.cert == nil || !bytes.Equal(before.cert.Certificate[0], pair.Certificate[0]), nil
 }
 
-// Describe implements prometheus.Collector.
-func (s *Store) Describe(descs chan<- *prometheus.Desc) { descs <- expiry() }
-
-// Collect implements prometheus.Collector.
-func (s *Store) Collect(metrics chan<- prometheus.Metric) {
-	byPath := make(map[string]*tls.Certificate) // a label that comes twice would fail the whole scrape
+// InUse returns the certificates by the path of their file. It reads changed files first.
+func (s *Store) InUse() map[string]*x509.Certificate {
+	s.Reload()
+	byPath := make(map[string]*x509.Certificate)
 	if s.acme != nil {
-		byPath = s.acme.inUse()
+		for path, cert := range s.acme.inUse() {
+			byPath[path] = cert.Leaf
+		}
 	}
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	for i, l := range s.loaded {
-		byPath[s.files[i].Cert] = l.cert
+		byPath[s.files[i].Cert] = l.cert.Leaf
 	}
-	s.mu.Unlock()
-	for path, cert := range byPath {
-		metrics <- prometheus.MustNewConstMetric(expiry(), prometheus.GaugeValue, float64(cert.Leaf.NotAfter.Unix()), path)
-	}
-}
-
-func expiry() *prometheus.Desc {
-	return prometheus.NewDesc("srsx_certificate_expiry_seconds", "Unix time at which a certificate for clients expires, by file.", []string{"file"}, nil)
+	return byPath
 }

@@ -103,6 +103,7 @@ func TCP(ctx context.Context, addr string, config Config) (net.Listener, error) 
 	if err != nil {
 		return nil, fmt.Errorf("listen %s %s: %w", config.Name, addr, bareError(err))
 	}
+	config.Metrics.acceptErrors.WithLabelValues(config.Name) // an alert's rate needs the zero
 	ln := &listener{Listener: tcp, config: config, limiter: config.limiter(), done: make(chan struct{})}
 	if config.TLS == nil {
 		return ln, nil
