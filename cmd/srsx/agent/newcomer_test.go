@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -129,5 +131,22 @@ func TestCountersOfTheAlertsStartAtZero(t *testing.T) {
 		if value := p.Metric(t, name); value != 0 {
 			t.Errorf("%s = %v; want a series at 0", name, value)
 		}
+	}
+}
+
+func TestSignCommandsOfTheAccessPageFitItsRules(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../../docs/access.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	rules := regexp.MustCompile("(?s)\n## Rules\n.*?```yaml\n(.*?)```").FindSubmatch(page)
+	commands := regexp.MustCompile(`(?m)^    srsx (sign .*)$`).FindAllSubmatch(page, -1)
+	if rules == nil || commands == nil {
+		t.Fatal("the page lacks its rules or its sign commands")
+	}
+	p := agenttest.Start(t, agenttest.Options{Config: string(rules[1])})
+	for _, line := range commands {
+		p.MustRun(t, strings.Fields(string(line[1]))...)
 	}
 }
