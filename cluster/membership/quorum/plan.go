@@ -96,6 +96,8 @@ func (p *planner) demote() *Step {
 			return p.step(Demote, v.ID, fmt.Sprintf("%d voters are enough", limit))
 		case p.lost(v.ID) && len(candidates) > 0:
 			return p.step(Demote, v.ID, "it is away, and "+p.name(candidates[0].ID)+" can vote in its place")
+		case p.lost(v.ID) && staying > usualVoters:
+			return p.step(Demote, v.ID, "it is away, and no peer can vote in its place")
 		case staying%2 == 0 && staying > 2 && !p.mayGrow():
 			return p.step(Demote, v.ID, fmt.Sprintf("%d voters tolerate no more failures than %d", staying, staying-1))
 		}

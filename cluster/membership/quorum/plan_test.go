@@ -16,7 +16,7 @@ const ourCluster = "c1"
 func address(id string) raft.ServerAddress { return raft.ServerAddress(id + ".test:12026") }
 
 // scene builds a situation from one word a server: its id, then V for a voter or
-// R for a replica, and what is special: - away for a moment, x away for two
+// R for a replica, and what is special: - away for a moment, s away for 15 s, x for two
 // minutes, X for four days, n -non-voter, l left, g about to leave, u not steady
 // yet. A word that begins with + is a peer that is not in the configuration. The
 // first word is the leader.
@@ -31,7 +31,7 @@ func scene(words ...string) quorum.Situation {
 		if i == 0 {
 			s.Self = id
 		}
-		gone := has("-") || has("x") || has("X") || has("l")
+		gone := has("-") || has("s") || has("x") || has("X") || has("l")
 		s.Peers = append(s.Peers, quorum.Peer{
 			ID: id, Name: "n" + string(id), Address: address(string(id)), Cluster: ourCluster, Commands: 1,
 			Alive: !gone, Left: has("l"), Leaving: has("g"), NonVoter: has("n"),
@@ -48,6 +48,8 @@ func scene(words ...string) quorum.Situation {
 		switch {
 		case has("u"):
 			st.Stable = time.Second
+		case has("s"):
+			st.Absent = 15 * time.Second
 		case has("x"):
 			st.Absent = 2 * time.Minute
 		case has("X"):
@@ -110,7 +112,13 @@ func TestNextStep(t *testing.T) {
 		{"replica away for days is removed", []string{"aV", "bRX"}, "remove b"},
 		{"voter away for days is removed", []string{"aV", "bV", "cVX"}, "remove c"},
 		{"but a second voter is not", []string{"aV", "bVX"}, "nothing"},
-		{"voter away for days, many vote", []string{"aV", "bV", "cV", "dV", "eVX", "fRu"}, "remove e"},
+		{"voter away for days, many vote", []string{"aV", "bV", "cV", "dV", "eVX", "fRu"}, "demote e"},
+		{"scaled in from seven", []string{"aV", "bV", "cV", "dVs", "eVs", "fRs", "gRs"}, "demote e"},
+		{"and the second absent voter", []string{"aV", "bV", "cV", "dVs", "eRs", "fRs", "gRs"}, "demote d"},
+		{"but none that has just gone", []string{"aV", "bV", "cV", "dV-", "eV-", "fR-", "gR-"}, "nothing"},
+		{"one of five may take its time", []string{"aV", "bV", "cV", "dV", "eVs", "fRs"}, "nothing"},
+		{"but not for ever", []string{"aV", "bV", "cV", "dV", "eVx", "fRx"}, "demote e"},
+		{"three keep their votes", []string{"aV", "bV", "cVx", "dRx", "eRx", "fRx"}, "nothing"},
 		{"four are one too many", []string{"aV", "bV", "cV", "dV", "eR-", "fR-"}, "demote d"},
 		{"four wait for a fifth", []string{"aV", "bV", "cV", "dV", "eRu", "fRu"}, "nothing"},
 	} {

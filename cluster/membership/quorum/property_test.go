@@ -147,6 +147,7 @@ func checkAddresses(t *rapid.T, c raft.Configuration) {
 func checkEnd(t *rapid.T, s quorum.Situation) {
 	staying := 0
 	steady := 0
+	absent := 0
 	all := 0
 	for _, server := range s.Config.Servers {
 		p := peerOf(s, server.ID)
@@ -158,12 +159,18 @@ func checkEnd(t *rapid.T, s quorum.Situation) {
 			continue
 		}
 		all++
+		if server.Suffrage == raft.Voter && st.Absent >= time.Minute {
+			absent++
+		}
 		if server.Suffrage == raft.Voter {
 			staying++
 		}
 		if server.ID == s.Self || server.Suffrage == raft.Voter || (p.Alive && st.Healthy && st.Stable >= 10*time.Second) {
 			steady++
 		}
+	}
+	if absent > 0 && staying > 3 {
+		t.Fatalf("%d of %d voters are long absent in the end: %+v", absent, staying, s.Config.Servers)
 	}
 	limit := 3
 	if all > 5 {

@@ -42,10 +42,12 @@ type Situation struct {
 }
 
 const (
-	stabilization = 2 * time.Second // a replica must be healthy this long before it votes
-	replaceAfter  = time.Minute     // an absent voter is replaced; longer than a restart
-	removeAfter   = 72 * time.Hour  // an absent server is removed
-	minVoters     = 2               // absence alone never leaves fewer
+	stabilization = 2 * time.Second  // a replica must be healthy this long before it votes
+	replaceAfter  = time.Minute      // an absent voter loses its vote; longer than a restart
+	urgentAfter   = 10 * time.Second // the same, if that lets the cluster survive a further failure
+	removeAfter   = 72 * time.Hour   // an absent server is removed
+	minVoters     = 2                // the removal of absent servers never leaves fewer
+	usualVoters   = 3                // the fewest that survive a failure
 )
 
 // maxVoters returns the limit on voters for a number of eligible peers.
@@ -53,7 +55,7 @@ func maxVoters(eligible int) int {
 	if eligible > 5 {
 		return 5
 	}
-	return 3
+	return usualVoters
 }
 
 // InitialVoters returns how many of a new cluster's peers vote. The number is odd.
@@ -130,9 +132,26 @@ func newPlanner(s Situation) *planner {
 
 func (p *planner) healthy(id raft.ServerID) bool { return id == p.Self || p.Health[id].Healthy }
 
-// lost reports whether a voter has been away for longer than a restart takes.
+// lost reports whether a voter has been away for longer than a restart takes. It waits less if the
+// absent voters leave no margin: three of five are a majority only while all three run, but three
+// of three can lose one.
 func (p *planner) lost(id raft.ServerID) bool {
-	return id != p.Self && p.Health[id].Absent >= replaceAfter
+	limit := replaceAfter
+	if len(p.voters) > usualVoters && !p.survivesFailure() {
+		limit = urgentAfter
+	}
+	return id != p.Self && p.Health[id].Absent >= limit
+}
+
+// survivesFailure reports whether a majority remains if a healthy voter fails.
+func (p *planner) survivesFailure() bool {
+	healthy := 0
+	for _, v := range p.voters {
+		if p.healthy(v.ID) {
+			healthy++
+		}
+	}
+	return healthy-1 > len(p.voters)/2
 }
 
 func (p *planner) departing(id raft.ServerID) bool { return p.peers[id].Left || p.peers[id].Leaving }
