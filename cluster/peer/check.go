@@ -11,5 +11,5 @@ import (
 func CheckDir(dir *node.DataDir) error {
 	_, ringErr := keyring.Open(dir.Path("keyring"), keyring.Key{})
 	_, idErr := readClusterID(dir)
-	return cmp.Or(ringErr, idErr, dir.CheckRecovery())
+	return cmp.Or(ringErr, idErr, checkCloneMark(dir), dir.CheckRecovery())
 }

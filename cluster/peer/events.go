@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"srsx/cluster/internal/async"
@@ -21,6 +22,8 @@ const (
 	electionAllowance = 3 * time.Second
 	// meetAllowance is the time that gossip gets to find a member, which it lists as failed until then.
 	meetAllowance = 10 * time.Second
+	// formingAllowance is how long a cluster may have too few voters while its peers start.
+	formingAllowance = 5 * time.Second
 	// diskSettling is how long writes must succeed again. A full disk still accepts some.
 	diskSettling = 3 * time.Second
 )
@@ -44,7 +47,8 @@ type eventLog struct {
 	members map[string]memberState // by id, as last logged
 	joined  time.Time              // when this peer logged that it had joined; zero: not yet
 	outage  time.Time              // start of the logged loss of the majority; zero: none
-	refused time.Time              // when the disk last refused a write; zero: it works
+	fragile fragility
+	refused time.Time // when the disk last refused a write; zero: it works
 }
 
 // memberState is what the log has said about a member.
@@ -67,6 +71,7 @@ func (l *eventLog) run(ctx context.Context) error {
 			l.checkDisk(ctx, self)
 			l.checkMembers(ctx)
 			l.checkMajority(ctx)
+			l.checkFragility(ctx)
 		}
 	}
 	return nil
@@ -185,4 +190,34 @@ func (l *eventLog) checkMajority(ctx context.Context) {
 		l.log(ctx, slog.LevelError, "majority-lost", "majority lost: new streams are refused",
 			"do", "srsx doctor names the missing voters; placed streams continue")
 	}
+}
+
+// fragility is a period in which several peers have too few voters to lose one.
+type fragility struct {
+	since  time.Time // zero: the cluster has enough voters, or is one peer
+	logged bool
+}
+
+// checkFragility warns the operator who has added a second peer and expects it to take over.
+func (l *eventLog) checkFragility(ctx context.Context) {
+	const enoughVoters = 3
+	servers := l.node.Servers()
+	var voters []string
+	for _, s := range servers {
+		if s.Voter {
+			voters = append(voters, cmp.Or(l.roster.nameOf(s.ID), s.Addr))
+		}
+	}
+	if l.joined.IsZero() || len(servers) < 2 || len(voters) >= enoughVoters {
+		l.fragile = fragility{}
+		return
+	}
+	l.fragile.since = cmp.Or(l.fragile.since, time.Now())
+	if l.fragile.logged || time.Since(l.fragile.since) < formingAllowance {
+		return
+	}
+	l.fragile.logged = true
+	slices.Sort(voters)
+	l.log(ctx, slog.LevelWarn, "too-few-voters", "one failure stops new streams: the cluster cannot lose "+strings.Join(voters, " or "),
+		"do", "add a peer, so that three can vote; it needs no clients")
 }

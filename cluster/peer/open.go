@@ -85,6 +85,7 @@ func (p *Peer) assemble() {
 		self: p.id, dir: c.Dir, scale: c.scale, log: p.log, node: p.Node, gossip: p.gossip, calls: p.calls,
 		members: p.members, leading: p.leading, left: make(chan struct{}),
 	}
+	p.clones = &cloneWatch{self: p.id, dir: c.Dir, node: p.Node, gossip: p.gossip, port: p.port, condition: p.condition}
 	p.keys = &keys{self: p.id, log: p.log, ring: p.ring, gossip: p.gossip, calls: p.calls}
 	p.media = &mediaCalls{self: p.id, handler: c.Media, gossip: p.gossip, calls: p.calls}
 	p.events = &eventLog{
@@ -142,10 +143,15 @@ func (p *Peer) openPort(ctx context.Context, clusterID string) (err error) {
 			return err
 		}
 	}
-	p.port, err = port.Listen(ctx, p.config.Listen, port.Config{
+	config := port.Config{
 		NodeID: p.id, NodeName: p.config.Name, ClusterName: p.config.ClusterName, ClusterID: clusterID,
 		Keys: p.ring, Certs: p.certs, Resolve: p.members.resolve, Log: p.log,
-	})
+	}
+	err = checkNotClone(ctx, p.config.Dir, config)
+	if err != nil {
+		return err
+	}
+	p.port, err = port.Listen(ctx, p.config.Listen, config)
 	if err != nil {
 		return fmt.Errorf("-cluster: %w", err)
 	}
@@ -158,6 +164,7 @@ func (p *Peer) openGossip(ctx context.Context, clusterID string) (err error) {
 	if err != nil {
 		return err
 	}
+	saveAddress(p.config.Dir, addr)
 	p.gossip, err = gossip.Open(ctx, gossip.Config{
 		Meta: gossip.Meta{
 			ID: p.id, Name: p.config.Name, Cluster: clusterID, ClusterAddr: addr, SystemAddr: p.config.SystemAddr,

@@ -109,6 +109,7 @@ type Peer struct {
 	condition *condition
 	leading   *leading
 	remover   *remover
+	clones    *cloneWatch
 	keys      *keys
 	media     *mediaCalls
 	events    *eventLog
@@ -119,7 +120,7 @@ func (p *Peer) Serve(ctx context.Context) error {
 	working, ctx := errgroup.WithContext(ctx)
 	for _, part := range []func(context.Context) error{
 		p.port.Serve, p.gossip.Serve, p.founder.joinOrFound, p.followClusterID, p.leading.reconcile,
-		p.founder.explainWaiting, p.condition.awaitJoined, p.events.run,
+		p.founder.explainWaiting, p.condition.awaitJoined, p.events.run, p.clones.run,
 	} {
 		working.Go(func() error { return part(ctx) })
 	}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"srsx/cluster/internal/async"
 )
 
 // Reasons to refuse a peer.
@@ -142,14 +144,20 @@ func (r *roster) mergeWith(others []Member) error {
 func (r *roster) checkIdentity(m Member) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch {
-	case m.ID != r.self.ID || m.Gossip == r.self.Gossip:
-	case m.Epoch < r.self.Epoch:
-		r.staleAddrSeen = time.Now()
-	default:
-		r.refuseLocked(m.ID, fmt.Sprintf("a process at %s runs with the identity of this peer; was its data directory copied?", m.Gossip))
+	if m.ID != r.self.ID || m.Gossip == r.self.Gossip {
+		return
 	}
+	async.TrySend(r.twins, m)
+	if m.Epoch < r.self.Epoch {
+		r.staleAddrSeen = time.Now()
+		return
+	}
+	r.refuseLocked(m.ID, fmt.Sprintf("a process at %s runs with the identity of this peer; was its data directory copied?", m.Gossip))
 }
+
+// Twins reports, to one reader, this peer's id at another address. Gossip cannot tell whether a
+// process still runs there. Reports are dropped while the reader is busy.
+func (g *Gossip) Twins() <-chan Member { return g.roster.twins }
 
 func (r *roster) refuseLocked(id, text string) {
 	r.refusals.Add(id, refusal{text, time.Now()})

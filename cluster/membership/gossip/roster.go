@@ -26,6 +26,7 @@ type roster struct {
 	log        *slog.Logger
 	refusalLog *throttle.Throttle
 	changed    chan struct{} // see Gossip.Changed
+	twins      chan Member   // see Gossip.Twins
 	unsaved    atomic.Bool   // the peers file is out of date
 
 	mu            sync.Mutex // guards the fields below; all maps are by peer id
@@ -51,6 +52,7 @@ func newRoster(self Member, log *slog.Logger) *roster {
 		log:        log,
 		refusalLog: throttle.New(refusalLogInterval),
 		changed:    make(chan struct{}, 1),
+		twins:      make(chan Member, 1),
 		self:       self,
 		known:      make(map[string]*record),
 		departed:   make(map[string]departure),

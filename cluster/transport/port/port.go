@@ -93,6 +93,23 @@ type Port struct {
 
 // Listen opens the port at addr. Register services with Handle and Raft, then call Serve.
 func Listen(ctx context.Context, addr string, config Config) (*Port, error) {
+	p, err := newPort(config)
+	if err != nil {
+		return nil, err
+	}
+	p.config.Keys.OnRemove(func(key keyring.Fingerprint) {
+		p.closeWhere(func(c *Conn) bool { return c.key == key })
+	})
+	p.Handle(KindLiveness, serveLiveness)
+	p.listener, err = (&net.ListenConfig{KeepAliveConfig: keepAlive()}).Listen(ctx, "tcp", addr)
+	if err != nil {
+		return nil, fmt.Errorf("listen cluster %s: %w", addr, bareError(err))
+	}
+	return p, nil
+}
+
+// newPort returns a port that can only dial.
+func newPort(config Config) (*Port, error) {
 	config = config.withDefaults()
 	p := &Port{
 		config:     config,
@@ -108,14 +125,6 @@ func Listen(ctx context.Context, addr string, config Config) (*Port, error) {
 	p.throwaway, err = throwawayCertificate()
 	if err != nil {
 		return nil, fmt.Errorf("certificate of the cluster port: %w", err)
-	}
-	config.Keys.OnRemove(func(key keyring.Fingerprint) {
-		p.closeWhere(func(c *Conn) bool { return c.key == key })
-	})
-	p.Handle(KindLiveness, serveLiveness)
-	p.listener, err = (&net.ListenConfig{KeepAliveConfig: keepAlive()}).Listen(ctx, "tcp", addr)
-	if err != nil {
-		return nil, fmt.Errorf("listen cluster %s: %w", addr, bareError(err))
 	}
 	return p, nil
 }

@@ -38,13 +38,15 @@ func TestQuorumCheck(t *testing.T) {
 		level doctor.Level
 		do    string
 	}{
-		"all there":       {voters("alive", "alive", "alive"), doctor.OK, ""},
-		"one alone":       {voters("alive"), doctor.OK, ""},
-		"one away":        {voters("alive", "failed", "alive"), doctor.Warn, "start b, or srsx force-leave it"},
-		"no majority":     {voters("alive", "failed", "failed"), doctor.Bad, "start b, c"},
-		"two of two":      {voters("alive", "alive"), doctor.Warn, "add a peer"},
-		"no leader":       {leaderless, doctor.Bad, "cluster port"},
-		"majority is bad": {voters("failed", "failed", "alive"), doctor.Bad, "A majority is lost for good"},
+		"all there":        {voters("alive", "alive", "alive"), doctor.OK, ""},
+		"one alone":        {voters("alive"), doctor.OK, ""},
+		"one away":         {voters("alive", "failed", "alive"), doctor.Warn, "start b, or srsx force-leave it"},
+		"no majority":      {voters("alive", "failed", "failed"), doctor.Bad, "start b, c"},
+		"two of two":       {voters("alive", "alive"), doctor.Warn, "add a peer"},
+		"one of two votes": {append(voters("alive"), doctor.Peer{Name: "b", State: "alive"}), doctor.Warn, "stops new streams"},
+		"the other left":   {append(voters("alive"), doctor.Peer{Name: "b", State: "left"}), doctor.OK, ""},
+		"no leader":        {leaderless, doctor.Bad, "cluster port"},
+		"majority is bad":  {voters("failed", "failed", "alive"), doctor.Bad, "A majority is lost for good"},
 	} {
 		f := find(t, doctor.Peers(t.Context(), c.peers), "quorum")
 		if f.Level != c.level || !strings.Contains(f.Do, c.do) || (c.do == "" && f.Do != "") {

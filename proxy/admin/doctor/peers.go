@@ -81,8 +81,12 @@ func checkVersions(peers []Peer) Finding {
 func checkQuorum(peers []Peer) Finding {
 	voters := 0
 	leader := ""
+	members := 0
 	var missing []string
 	for _, p := range peers {
+		if p.State != "left" {
+			members++
+		}
 		if p.Leader {
 			leader = p.Name
 		}
@@ -108,9 +112,9 @@ func checkQuorum(peers []Peer) Finding {
 	case len(missing) > 0:
 		f.Level = Warn
 		f.Do = "start " + strings.Join(missing, ", ") + ", or srsx force-leave it if it is lost for good"
-	case alive == needed && voters > 1:
+	case alive == needed && members > 1:
 		f.Level = Warn
-		f.Do = "add a peer: losing any voter would lose the majority"
+		f.Do = "add a peer, so that three can vote: now one failure of a voter stops new streams"
 	}
 	return f
 }

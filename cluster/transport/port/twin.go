@@ -1,0 +1,54 @@
+package port
+
+import (
+	"context"
+
+	"github.com/google/uuid"
+)
+
+// RunsAt reports whether a process with the node id of config answers at addr. Call it before
+// [Listen], or that process may be this one. It takes at most a second.
+func RunsAt(ctx context.Context, config Config, addr string) bool {
+	conn := dialOwnID(ctx, config, uuid.NewString(), addr)
+	if conn == nil {
+		return false
+	}
+	_ = conn.Close()
+	return true
+}
+
+// HasTwinAt is [RunsAt] for a port that serves. It returns false if addr leads to this port.
+func (p *Port) HasTwinAt(ctx context.Context, addr string) bool {
+	caller := uuid.NewString()
+	conn := dialOwnID(ctx, p.config, caller, addr)
+	if conn == nil {
+		return false
+	}
+	defer conn.Close()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for accepted := range p.conns {
+		if accepted.peer.ID == caller {
+			return false
+		}
+	}
+	return true
+}
+
+// dialOwnID connects to the node of config under another node id, or returns nil. Under its own id
+// the handshake would end before the other side has proved that it belongs to the cluster.
+func dialOwnID(ctx context.Context, config Config, caller, addr string) *Conn {
+	own := config.NodeID
+	config.NodeID = caller
+	config.Log = nil // a stranger at a former address is no news
+	config.HandshakeTimeout = confirmTimeout
+	dialer, err := newPort(config)
+	if err != nil {
+		return nil
+	}
+	conn, err := dialer.Dial(ctx, KindLiveness, Target{ID: own, Addr: addr})
+	if err != nil {
+		return nil
+	}
+	return conn
+}
