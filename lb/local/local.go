@@ -53,12 +53,24 @@ func New(config Config) *Balancer {
 	return &Balancer{b, log}
 }
 
-// SaveState writes the state for the next process. Call it after Close.
+// SaveState writes the state as a backup or, after Close, for the next process.
 func (b *Balancer) SaveState(w io.Writer) error {
 	var snapshot *fsm.Snapshot
 	b.log.View(func(s *fsm.State) { snapshot = s.Snapshot() })
 	_, err := snapshot.WriteTo(w)
 	return err
+}
+
+// Restore replaces the state by a backup, as [fsm.State.MergeLive] describes.
+func (b *Balancer) Restore(backup *fsm.State) error {
+	l := b.log
+	l.mu.Lock()
+	backup.MergeLive(l.state)
+	backup.Apply(max(backup.Index(), l.state.Index())+1, l.state.Now())
+	l.state = backup
+	b.Restored(backup)
+	l.mu.Unlock()
+	return b.SaveItems()
 }
 
 // memoryLog implements replicated.Node for one peer. It stores no entries.

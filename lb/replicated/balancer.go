@@ -66,11 +66,13 @@ type Balancer struct {
 	feeds      *workQueue[feed, fsm.Command] // the latest report of each feed, until it is in the log
 	heartbeats *heartbeats
 	items      *knownItems
+	saver      itemSaver
 	former     formerHolders
 	originLog  originLog
 	standalone *standalone // nil in a cluster
 
 	policy     atomic.Pointer[fsm.Policy]
+	limits     atomic.Pointer[lb.Limits]
 	node       atomic.Pointer[Node]   // set by Run
 	leader     atomic.Pointer[leader] // nil unless this peer leads
 	leadership chan bool              // the latest argument of SetLeader
@@ -103,6 +105,7 @@ func New(config Config) *Balancer {
 	}
 	b.firstTurn = crc32.ChecksumIEEE([]byte(config.Holder.Peer))
 	b.policy.Store(&config.Policy)
+	b.limits.Store(&config.Limits)
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	return b
 }
@@ -121,6 +124,7 @@ func (b *Balancer) Run(ctx context.Context, node Node) {
 	loops.Go(func() { b.moveLoop(ctx, node) })
 	loops.Go(func() { b.feedLoop(ctx, node) })
 	loops.Go(func() { b.offerLoop(ctx, node) })
+	loops.Go(func() { b.saveLoop(ctx) })
 	if b.config.Log != nil {
 		loops.Go(func() { b.originLogLoop(ctx) })
 	}
@@ -134,7 +138,7 @@ func (b *Balancer) Close() error {
 	if b.standalone != nil {
 		b.standalone.running.Wait()
 	}
-	return nil
+	return b.stopSaving()
 }
 
 // SetPolicy replaces the policy that this peer uses while it leads, and for its publishers' copies.
@@ -143,6 +147,9 @@ func (b *Balancer) SetPolicy(p fsm.Policy) {
 	b.mover.markAll()
 	b.wakeWaiters()
 }
+
+// SetLimits replaces the limits that this peer enforces while it leads. What exceeds them stays.
+func (b *Balancer) SetLimits(l lb.Limits) { b.limits.Store(&l) }
 
 func (b *Balancer) runningNode() (Node, error) {
 	if b.ctx.Err() != nil {

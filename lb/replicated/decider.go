@@ -14,7 +14,7 @@ import (
 // latter a burst would all go to one origin, or overshoot a limit.
 type decider struct {
 	policy func() *fsm.Policy
-	limits lb.Limits
+	limits func() *lb.Limits
 
 	mu             sync.Mutex
 	loads          map[lb.OriginID]*lb.Load
@@ -25,7 +25,7 @@ type decider struct {
 	pendingOrigins map[lb.OriginID]bool
 }
 
-func newDecider(policy func() *fsm.Policy, limits lb.Limits) *decider {
+func newDecider(policy func() *fsm.Policy, limits func() *lb.Limits) *decider {
 	d := &decider{
 		policy: policy, limits: limits,
 		loads: make(map[lb.OriginID]*lb.Load), retired: make(map[lb.OriginID]lb.Incarnation),

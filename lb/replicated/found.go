@@ -16,7 +16,7 @@ func (b *Balancer) Adopt(ctx context.Context, id lb.OriginID, streams ...lb.Stre
 		return err
 	}
 	var commands []fsm.Command
-	limits := newDecider(b.policy.Load, b.config.Limits)
+	limits := newDecider(b.policy.Load, b.limits.Load)
 	version := node.CommonVersion()
 	node.View(func(s *fsm.State) {
 		o, known := s.Origin(id)

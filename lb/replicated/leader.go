@@ -68,7 +68,7 @@ func (b *Balancer) leadershipLoop(ctx context.Context, node Node) {
 func (b *Balancer) startLeading(ctx context.Context, node Node) {
 	ctx, cancel := context.WithCancel(ctx)
 	l := &leader{
-		node: node, decider: newDecider(b.policy.Load, b.config.Limits), leases: newLeases(b.config.LeaseTTL),
+		node: node, decider: newDecider(b.policy.Load, b.limits.Load), leases: newLeases(b.config.LeaseTTL),
 		audit: newPublisherAudit(), pacer: newPacer(), ctx: ctx, cancel: cancel,
 	}
 	config := liveness.Config{TTL: b.config.TTL, Probe: b.config.Probe, Poll: l.poll}

@@ -11,12 +11,14 @@ import (
 // from a limit than this, pending streams need not be tracked.
 const maxPending = 1 << 17
 
+func noLimits() *lb.Limits { return &lb.Limits{} }
+
 func nearLimit(limit, placed int) bool { return limit > 0 && limit-placed <= maxPending }
 
 // admitStreamLocked reserves capacity for a new stream, or returns [fsm.ErrFull].
 func (d *decider) admitStreamLocked(s *fsm.State, stream lb.Stream) error {
-	total := d.limits.Placements
-	perVHost := d.limits.PlacementsPerVHost
+	total := d.limits().Placements
+	perVHost := d.limits().PlacementsPerVHost
 	inVHost := s.LenIn(stream.VHost)
 	switch {
 	case !nearLimit(total, s.Len()) && !nearLimit(perVHost, inVHost), d.pendingStreams[stream]:
@@ -46,7 +48,7 @@ func (d *decider) admitOrigin(s *fsm.State, id lb.OriginID) error {
 	if _, known := s.Origin(id); known || d.pendingOrigins[id] {
 		return nil
 	}
-	if limit := d.limits.Origins; limit > 0 && s.OriginCount()+len(d.pendingOrigins) >= limit {
+	if limit := d.limits().Origins; limit > 0 && s.OriginCount()+len(d.pendingOrigins) >= limit {
 		return fmt.Errorf("%w: %d origins", fsm.ErrFull, limit)
 	}
 	d.pendingOrigins[id] = true

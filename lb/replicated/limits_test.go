@@ -19,7 +19,7 @@ type deciderFixture struct {
 // newDeciderFixture registers origins a and b.
 func newDeciderFixture(t *testing.T, limits lb.Limits) *deciderFixture {
 	t.Helper()
-	d := &deciderFixture{newDecider(func() *fsm.Policy { return &fsm.Policy{} }, limits), fsm.NewState()}
+	d := &deciderFixture{newDecider(func() *fsm.Policy { return &fsm.Policy{} }, func() *lb.Limits { return &limits }), fsm.NewState()}
 	for _, id := range []lb.OriginID{"a", "b"} {
 		if err := d.admitOrigin(d.state, id); err != nil {
 			t.Fatal(err)

@@ -98,7 +98,7 @@ func (b *Balancer) Explain(ctx context.Context, w lb.Want) (e lb.Explanation, er
 		return e, err
 	}
 	if call(ctx, node, requestExplain, w, &e) != nil {
-		e = newDecider(b.policy.Load, lb.Limits{}).explain(node, w)
+		e = newDecider(b.policy.Load, noLimits).explain(node, w)
 	}
 	return e, nil
 }
@@ -119,7 +119,7 @@ func (b *Balancer) PlanDrain(ctx context.Context, id lb.OriginID, limit int) (sh
 	}
 	request := planRequest{id, limit}
 	if call(ctx, node, requestPlan, request, &shifts) != nil {
-		shifts = newDecider(b.policy.Load, lb.Limits{}).planDrain(node, request)
+		shifts = newDecider(b.policy.Load, noLimits).planDrain(node, request)
 	}
 	return shifts, nil
 }

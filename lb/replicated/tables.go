@@ -17,14 +17,19 @@ import (
 type knownItems struct {
 	current   atomic.Pointer[fsm.Tables] // a copy of tables for readers
 	mayBeLost chan struct{}              // signals that the state may lack some items
+	mustSave  chan struct{}              // signals that unsaved has grown
 
 	mu       sync.Mutex
 	tables   fsm.Tables
+	unsaved  []fsm.Item
 	watchers map[string]chan struct{} // by table
 }
 
 func newKnownItems() *knownItems {
-	k := &knownItems{tables: fsm.NewTables(), watchers: make(map[string]chan struct{}), mayBeLost: make(chan struct{}, 1)}
+	k := &knownItems{
+		tables: fsm.NewTables(), watchers: make(map[string]chan struct{}),
+		mayBeLost: make(chan struct{}, 1), mustSave: make(chan struct{}, 1),
+	}
 	k.current.Store(new(fsm.NewTables()))
 	return k
 }
@@ -43,12 +48,22 @@ func (k *knownItems) learn(items []fsm.Item) {
 		}
 	}
 	k.current.Store(new(k.tables.Copy()))
+	k.unsaved = append(k.unsaved, newer...)
+	signal(k.mustSave)
 	for _, item := range newer {
 		if watcher, ok := k.watchers[item.Table]; ok {
 			close(watcher)
 			delete(k.watchers, item.Table)
 		}
 	}
+}
+
+func (k *knownItems) takeUnsaved() []fsm.Item {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	unsaved := k.unsaved
+	k.unsaved = nil
+	return unsaved
 }
 
 // applied learns the items that a log entry has written.
@@ -131,7 +146,14 @@ func (b *Balancer) WriteItems(ctx context.Context, writes ...lb.ItemWrite) error
 		item := fsm.Item{Table: w.Table, Key: w.Key, Value: w.Value, Revision: revision}
 		command.Writes = append(command.Writes, fsm.ItemWrite{Item: item, Expect: w.Revision})
 	}
-	return proposeOne(ctx, node, command)
+	err = proposeOne(ctx, node, command)
+	if err != nil || b.standalone == nil {
+		return err
+	}
+	if err := b.SaveItems(); err != nil { // a single peer has no other copy
+		return undecided(fmt.Errorf("the change is in force, but a restart would lose it: %w", err))
+	}
+	return nil
 }
 
 // offerLoop proposes the items that this peer knows and the log lacks, until ctx ends.

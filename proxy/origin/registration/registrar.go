@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/netip"
 	"reflect"
+	"sync/atomic"
 	"time"
 
 	"srsx/lb"
@@ -26,7 +27,7 @@ type Caller struct {
 // Registrar takes the heartbeats of origins. It is safe for concurrent use.
 type Registrar struct {
 	balancer lb.Balancer
-	rules    Rules
+	rules    atomic.Pointer[Rules]
 	ttl      time.Duration
 	started  time.Time
 	callers  callers
@@ -34,18 +35,24 @@ type Registrar struct {
 
 // NewRegistrar returns a registrar. An origin that has sent no heartbeat for ttl may be replaced.
 func NewRegistrar(balancer lb.Balancer, rules Rules, ttl time.Duration) *Registrar {
-	return &Registrar{balancer: balancer, rules: rules, ttl: ttl, started: time.Now()}
+	r := &Registrar{balancer: balancer, ttl: ttl, started: time.Now()}
+	r.SetRules(rules)
+	return r
 }
+
+// SetRules replaces the rules. They reach a registered origin with its next heartbeat.
+func (r *Registrar) SetRules(rules Rules) { r.rules.Store(&rules) }
 
 // Register checks a heartbeat and passes it to the balancer. changed is false for a heartbeat that
 // repeats what is registered.
 func (r *Registrar) Register(ctx context.Context, beat Heartbeat, from Caller) (origin lb.Origin, changed bool, err error) {
-	registration, err := r.rules.Registration(beat)
+	rules := r.rules.Load()
+	registration, err := rules.Registration(beat)
 	if err != nil {
 		return lb.Origin{}, false, err
 	}
 	origin = registration.Origin
-	err = r.rules.admit(origin, from, r.rules.overrideOf(beat).Address)
+	err = rules.admit(origin, from, rules.overrideOf(beat).Address)
 	if err != nil {
 		return lb.Origin{}, false, err
 	}

@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -41,12 +43,15 @@ type caller struct {
 	took            *prometheus.HistogramVec
 }
 
-func newCaller(server string, registerer prometheus.Registerer) caller {
+func newCaller(server string, registerer prometheus.Registerer, checkDial func(network, address string, c syscall.RawConn) error) caller {
 	const maxConns = 256 // to one hook server
 	return caller{
 		server: server, service: strconv.FormatInt(time.Now().UnixNano(), 36),
 		client: http.Client{
-			Transport:     &http.Transport{MaxConnsPerHost: maxConns, MaxIdleConnsPerHost: maxConns / 4, IdleConnTimeout: time.Minute},
+			Transport: &http.Transport{
+				DialContext: (&net.Dialer{Control: checkDial}).DialContext, ForceAttemptHTTP2: true,
+				MaxConnsPerHost: maxConns, MaxIdleConnsPerHost: maxConns / 4, IdleConnTimeout: time.Minute,
+			},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 		took: promauto.With(registerer).NewHistogramVec(prometheus.HistogramOpts{

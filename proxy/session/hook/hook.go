@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -31,6 +32,8 @@ type Config struct {
 	Cache time.Duration
 	// FailOpen admits a client when a hook gives no decision.
 	FailOpen bool
+	// CheckAddr may refuse an address, after a name has been resolved; default: all are allowed.
+	CheckAddr func(netip.Addr) error
 }
 
 // Hooks makes the callbacks. It is safe for concurrent use, and needs [Hooks.Run].
@@ -66,11 +69,11 @@ const (
 // New returns hooks without URLs. server is sent as server_id. registerer may be nil.
 func New(server string, log *slog.Logger, registerer prometheus.Registerer) *Hooks {
 	h := &Hooks{
-		caller:   newCaller(server, registerer),
 		log:      log,
 		logLimit: rate.NewLimiter(1, 10),
 		queue:    make(chan call, maxQueued),
 	}
+	h.caller = newCaller(server, registerer, h.checkDial)
 	h.decisions, _ = lru.New[playKey, decision](maxDecisions) // fails only for a size below 1
 	h.Configure(Config{})
 	return h
@@ -83,6 +86,20 @@ func (h *Hooks) Configure(config Config) {
 	}
 	h.config.Store(&config)
 	h.decisions.Purge()
+	h.client.CloseIdleConnections() // CheckAddr may refuse them now
+}
+
+// checkDial is the Control of a net.Dialer.
+func (h *Hooks) checkDial(_, address string, _ syscall.RawConn) error {
+	check := h.config.Load().CheckAddr
+	if check == nil {
+		return nil
+	}
+	to, err := netip.ParseAddrPort(address)
+	if err != nil {
+		return err
+	}
+	return check(to.Addr())
 }
 
 // Admit implements [proxy.Admission].

@@ -25,7 +25,7 @@ func (v VHosts) addVHosts(t *Target) {
 			t.Unlisted = append(t.Unlisted, canonicalHost(host))
 		}
 	}
-	if len(v.byHost) == 0 {
+	if len(v.current().byHost) == 0 {
 		return
 	}
 	if !t.vhostInDoubt && v.isPlainChoice(t.Host, t.Query) {

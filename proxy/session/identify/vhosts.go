@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"srsx/lb"
 )
@@ -14,32 +15,50 @@ import (
 // VHosts is the set of configured virtual hosts. Any other host belongs to the default vhost, as in
 // SRS. The zero value is empty.
 type VHosts struct {
-	byHost     map[string]string // canonical host to the configured spelling
-	complete   bool              // the origins have no other vhosts
-	placements Placements        // may be nil
+	list       *atomic.Pointer[vhostList] // shared by all copies; nil: empty
+	placements Placements                 // may be nil
 }
+
+// vhostList is immutable.
+type vhostList struct {
+	byHost   map[string]string // canonical host to the configured spelling
+	complete bool              // the origins have no other vhosts
+}
+
+func (v VHosts) current() vhostList {
+	if v.list == nil {
+		return vhostList{}
+	}
+	return *v.list.Load()
+}
+
+// Replace gives v and all its copies the names of next. Both must come from [NewVHosts].
+func (v VHosts) Replace(next VHosts) { v.list.Store(next.list.Load()) }
 
 // NewVHosts builds the set from the configured names. A list that includes the default vhost is
 // complete, so an edge shares one pull among all other hosts.
 func NewVHosts(names ...string) (VHosts, error) {
-	v := VHosts{byHost: make(map[string]string, len(names)), complete: slices.Contains(names, lb.DefaultVHost)}
+	list := &vhostList{byHost: make(map[string]string, len(names)), complete: slices.Contains(names, lb.DefaultVHost)}
 	for _, name := range names {
 		if name == "" || strings.ContainsAny(name, "/?#%@ ") || hasControl(name) {
 			return VHosts{}, fmt.Errorf("vhost %q: not a host name", name)
 		}
 		if name != lb.DefaultVHost {
-			v.byHost[canonicalHost(name)] = name
+			list.byHost[canonicalHost(name)] = name
 		}
 	}
+	v := VHosts{list: new(atomic.Pointer[vhostList])}
+	v.list.Store(list)
 	return v, nil
 }
 
 // Of returns the vhost that a host, with or without port, belongs to.
 func (v VHosts) Of(host string) string {
-	if len(v.byHost) == 0 {
+	byHost := v.current().byHost
+	if len(byHost) == 0 {
 		return lb.DefaultVHost
 	}
-	if name, ok := v.byHost[canonicalHost(host)]; ok {
+	if name, ok := byHost[canonicalHost(host)]; ok {
 		return name
 	}
 	return lb.DefaultVHost
@@ -60,7 +79,7 @@ func (v VHosts) isPublished(s lb.Stream) bool {
 func (v VHosts) upstreamOf(host string) string {
 	vhost := v.Of(host)
 	host = BareHost(host)
-	if vhost != lb.DefaultVHost || v.complete || host == "localhost" || !isHostName(host) || net.ParseIP(host) != nil {
+	if vhost != lb.DefaultVHost || v.current().complete || host == "localhost" || !isHostName(host) || net.ParseIP(host) != nil {
 		return vhost
 	}
 	return host
@@ -81,4 +100,4 @@ func isHostName(text string) bool {
 }
 
 // Listed returns the configured vhosts, without the default one.
-func (v VHosts) Listed() []string { return slices.Collect(maps.Values(v.byHost)) }
+func (v VHosts) Listed() []string { return slices.Collect(maps.Values(v.current().byHost)) }

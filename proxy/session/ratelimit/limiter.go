@@ -7,6 +7,7 @@ import (
 	"context"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -36,26 +37,43 @@ const maxClients = 1 << 16
 
 // Limiter enforces a [Config]. It is safe for concurrent use.
 type Limiter struct {
-	config  Config
-	total   *rate.Limiter
-	clients *Buckets
+	current atomic.Pointer[settings]
 
 	mu       sync.Mutex // guards the fields below
 	open     int
 	byClient map[netip.Addr]int
 }
 
+// settings is a Config with its token buckets.
+type settings struct {
+	Config
+
+	total   *rate.Limiter
+	clients *Buckets
+}
+
 // New returns a limiter.
 func New(c Config) *Limiter {
+	l := &Limiter{byClient: make(map[netip.Addr]int)}
+	l.Configure(c)
+	return l
+}
+
+// Configure replaces the limits. Slots that are taken stay so, even above a new limit. A bucket is
+// refilled only if its rate changes. OpenByAddr and Burst must stay as they are.
+func (l *Limiter) Configure(c Config) {
 	if c.Exempt == nil {
 		c.Exempt = func(netip.Addr) bool { return false }
 	}
-	return &Limiter{
-		config:   c,
-		total:    newBucket(c.Rate.Max, c.Burst),
-		clients:  NewBuckets(c.RatePerClient.Max, c.Burst, maxClients),
-		byClient: make(map[netip.Addr]int),
+	next := &settings{Config: c, total: newBucket(c.Rate.Max, c.Burst), clients: NewBuckets(c.RatePerClient.Max, c.Burst, maxClients)}
+	old := l.current.Load()
+	if old != nil && old.Rate == c.Rate {
+		next.total = old.total
 	}
+	if old != nil && old.RatePerClient == c.RatePerClient {
+		next.clients = old.clients
+	}
+	l.current.Store(next)
 }
 
 // Acquire takes a slot and then calls Wait, so the slots also bound the number of waiting clients.
@@ -72,14 +90,15 @@ func (l *Limiter) Acquire(ctx context.Context, addr netip.Addr) error {
 }
 
 func (l *Limiter) reserve(addr netip.Addr) error {
+	s := l.current.Load()
 	key := l.keyOf(addr)
-	exempt := l.config.Exempt(addr)
+	exempt := s.Exempt(addr)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if limit := l.config.Open; limit.Max >= 0 && l.open >= limit.Max {
+	if limit := s.Open; limit.Max >= 0 && l.open >= limit.Max {
 		return &proxy.LimitError{Limit: limit.Name}
 	}
-	if limit := l.config.OpenPerClient; !exempt && limit.Max >= 0 && l.byClient[key] >= limit.Max {
+	if limit := s.OpenPerClient; !exempt && limit.Max >= 0 && l.byClient[key] >= limit.Max {
 		return &proxy.LimitError{Limit: limit.Name}
 	}
 	l.open++
@@ -104,7 +123,7 @@ func (l *Limiter) add(key netip.Addr, n int) {
 }
 
 func (l *Limiter) keyOf(addr netip.Addr) netip.Addr {
-	if l.config.OpenByAddr {
+	if l.current.Load().OpenByAddr {
 		return addr
 	}
 	return ClientOf(addr).Addr()
@@ -113,12 +132,13 @@ func (l *Limiter) keyOf(addr netip.Addr) netip.Addr {
 // Wait enforces the rates. It waits only if ctx has a deadline. The client's own bucket comes
 // first, so that a flood from one address cannot empty the shared bucket.
 func (l *Limiter) Wait(ctx context.Context, addr netip.Addr) error {
-	limited := l.config.RatePerClient.Max >= 0 && !l.config.Exempt(addr)
-	if limited && !awaitToken(ctx, l.clients.Of(ClientOf(addr).Addr())) {
-		return &proxy.LimitError{Limit: l.config.RatePerClient.Name}
+	s := l.current.Load()
+	limited := s.RatePerClient.Max >= 0 && !s.Exempt(addr)
+	if limited && !awaitToken(ctx, s.clients.Of(ClientOf(addr).Addr())) {
+		return &proxy.LimitError{Limit: s.RatePerClient.Name}
 	}
-	if !awaitToken(ctx, l.total) {
-		return &proxy.LimitError{Limit: l.config.Rate.Name}
+	if !awaitToken(ctx, s.total) {
+		return &proxy.LimitError{Limit: s.Rate.Name}
 	}
 	return nil
 }

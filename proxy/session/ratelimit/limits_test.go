@@ -46,7 +46,7 @@ func TestTablesOfClientsAreBounded(t *testing.T) {
 		}
 		l.Release(addr(n))
 	}
-	for _, b := range []*Buckets{l.clients, placements.clients} {
+	for _, b := range []*Buckets{l.current.Load().clients, placements.current.Load().clients} {
 		if b.cache.Len() != maxClients {
 			t.Errorf("%d clients are remembered; want %d", b.cache.Len(), maxClients)
 		}

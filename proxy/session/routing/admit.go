@@ -18,6 +18,7 @@ type gate struct {
 	sessions, placements *ratelimit.Limiter
 	rules                *access.Guard
 	admission            proxy.Admission // may be nil
+	hold                 Hold
 	balancer             func() lb.Balancer
 }
 
@@ -34,6 +35,11 @@ func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (p permi
 		return p, err
 	}
 	defer panics.Unwind(func(error) { g.sessions.Release(req.Client.Addr()) })
+	err = g.hold.Await(ctx)
+	if err != nil {
+		g.sessions.Release(req.Client.Addr())
+		return p, err
+	}
 	if g.guards(req.Publish) {
 		req = g.addStreamsInUse(req)
 	}
@@ -56,7 +62,7 @@ func (g *gate) leave(id uint64, req proxy.Request, p permit) {
 // guards reports whether rules or hooks check publishers, or else players.
 func (g *gate) guards(publish bool) bool {
 	hooksDecide := g.admission != nil && g.admission.Decides(publish)
-	return hooksDecide || g.rules.HasRules(publish)
+	return hooksDecide || g.rules.HasRules(publish) || g.hold.Held() != nil
 }
 
 // addStreamsInUse adds what the placements say about a request whose own stream is not published.

@@ -26,6 +26,8 @@ type Config struct {
 	Admission proxy.Admission       // default: all clients are allowed
 	Access    *access.Guard         // checks clients before Admission; default: no rules
 	Limits    ratelimit.Limits
+	// Hold makes clients wait while this peer does not know which rules apply; default: it always does.
+	Hold Hold
 	// PublishedElsewhere asks the other peers for their publishers of a stream. It must have a timeout.
 	// nil: this peer is alone.
 	PublishedElsewhere func(ctx context.Context, stream lb.Stream) sessions.Publishers
@@ -50,7 +52,23 @@ type Config struct {
 	Probes map[lb.Protocol]func(ctx context.Context, endpoint string) error
 }
 
+// Hold keeps clients from being checked against rules that may be incomplete.
+type Hold interface {
+	// Held returns why clients must wait, or nil. It must be fast.
+	Held() error
+	// Await returns nil when Held does, or the reason when ctx ends first.
+	Await(ctx context.Context) error
+}
+
+type noHold struct{}
+
+func (noHold) Held() error                 { return nil }
+func (noHold) Await(context.Context) error { return nil }
+
 func (c Config) withDefaults() Config {
+	if c.Hold == nil {
+		c.Hold = noHold{}
+	}
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	if c.Metrics == nil {
 		c.Metrics = prometheus.NewRegistry()

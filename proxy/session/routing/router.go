@@ -14,6 +14,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/origin/health"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/ratelimit"
 	"srsx/proxy/session/sessions"
 )
 
@@ -42,7 +43,7 @@ func New(balancer lb.Balancer, config Config) *Router {
 	r.health = health.NewMonitor(r.checker, func(id lb.OriginID, cause error) { r.Balancer().Suspect(id, cause) })
 	r.gate = gate{
 		sessions: config.Limits.ForSessions(), placements: config.Limits.ForPlacements(),
-		rules: config.Access, admission: config.Admission, balancer: r.Balancer,
+		rules: config.Access, admission: config.Admission, hold: config.Hold, balancer: r.Balancer,
 	}
 	promauto.With(config.Metrics).NewGaugeFunc(
 		prometheus.GaugeOpts{Name: "srsx_ejected_origins", Help: "Origins that get no new stream from this peer."},
@@ -81,6 +82,9 @@ func (r *Router) Authorize(ctx context.Context, req proxy.Request) error {
 	r.gate.leave(id, req, p)
 	return nil
 }
+
+// SetLimits replaces the limits. Open sessions stay.
+func (r *Router) SetLimits(l ratelimit.Limits) { l.Apply(r.gate.sessions, r.gate.placements) }
 
 // Guards reports whether rules or hooks check publishers, or else players.
 func (r *Router) Guards(publish bool) bool { return r.gate.guards(publish) }

@@ -66,9 +66,9 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// limiter names each limit by its label in srsx_connections_rejected_total.
-func (c Config) limiter() *ratelimit.Limiter {
-	return ratelimit.New(ratelimit.Config{
+// limits names each limit by its label in srsx_connections_rejected_total.
+func (c Config) limits() ratelimit.Config {
+	return ratelimit.Config{
 		Open:          ratelimit.Limit[int]{Name: "total", Max: cmp.Or(c.MaxConns, 50_000)},
 		OpenPerClient: ratelimit.Limit[int]{Name: "address", Max: cmp.Or(c.MaxConnsPerAddr, 10_000)},
 		Rate:          ratelimit.Limit[float64]{Name: "rate", Max: cmp.Or(c.ConnRate, 20_000)},
@@ -81,7 +81,17 @@ func (c Config) limiter() *ratelimit.Limiter {
 			}
 			return c.Exempt != nil && c.Exempt(a)
 		},
-	})
+	}
+}
+
+// SetLimits gives a listener from [TCP] the limits of config. Open connections stay.
+func SetLimits(ln net.Listener, config Config) {
+	if s, ok := ln.(*sniffer); ok {
+		ln = s.Listener
+	}
+	if l, ok := ln.(*listener); ok {
+		l.limiter.Configure(config.limits())
+	}
 }
 
 // OpenTCP opens a listening socket that detects dead clients.
@@ -104,7 +114,7 @@ func TCP(ctx context.Context, addr string, config Config) (net.Listener, error) 
 		return nil, fmt.Errorf("listen %s %s: %w", config.Name, addr, bareError(err))
 	}
 	config.Metrics.acceptErrors.WithLabelValues(config.Name) // an alert's rate needs the zero
-	ln := &listener{Listener: tcp, config: config, limiter: config.limiter(), done: make(chan struct{})}
+	ln := &listener{Listener: tcp, config: config, limiter: ratelimit.New(config.limits()), done: make(chan struct{})}
 	if config.TLS == nil {
 		return ln, nil
 	}

@@ -1,0 +1,165 @@
+// Package itemfile keeps the items of the replicated tables on a peer's disk. They restrict access,
+// so they must outlive a single peer's process, a flushed Redis and a cluster that is founded again.
+//
+// The file is a sequence of frames. The first names the cluster, and each later one is a batch of
+// [fsm.MergeItem]. A frame is:
+//
+//	length    4 bytes, little endian, of the payload
+//	checksum  4 bytes: CRC32 of the length
+//	checksum  4 bytes: CRC32 of the payload
+//	payload
+package itemfile
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"os"
+	"slices"
+	"time"
+
+	"srsx/cluster/internal/durable"
+	"srsx/fsm"
+)
+
+const (
+	frameHead     = 12 // bytes
+	itemsPerFrame = 1000
+	// slack is how much the file may grow, in bytes, beyond twice its size at the last rewrite.
+	slack = 1 << 20
+)
+
+var errTorn = errors.New("the last write did not finish")
+
+// Read returns the items at path, and the owner that was given to [NewWriter]. Without a file, both
+// are empty. It ignores a last frame that a crash has cut off. Other damage is an error that
+// matches fsm.ErrCorrupt.
+func Read(path string) (tables fsm.Tables, owner string, err error) {
+	tables = fsm.NewTables()
+	content, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return tables, "", nil
+	}
+	if err == nil {
+		owner, err = decode(content, tables)
+	}
+	if err != nil {
+		return fsm.NewTables(), "", fmt.Errorf("read %s: %w", path, err)
+	}
+	return tables, owner, nil
+}
+
+func decode(content []byte, into fsm.Tables) (owner string, err error) {
+	name, rest, err := cutFrame(content)
+	// The first frames are written atomically, so they are never torn.
+	if err != nil || len(rest) == 0 {
+		return "", fsm.ErrCorrupt
+	}
+	for first := true; len(rest) > 0; first = false {
+		var batch []byte
+		batch, rest, err = cutFrame(rest)
+		if errors.Is(err, errTorn) && !first {
+			break
+		}
+		if err != nil {
+			return "", fsm.ErrCorrupt
+		}
+		_, commands, err := fsm.DecodeBatch(batch)
+		if err != nil {
+			return "", err
+		}
+		for _, c := range commands {
+			item, ok := c.(fsm.MergeItem)
+			if !ok {
+				return "", fsm.ErrCorrupt
+			}
+			into.Merge(fsm.Item(item))
+		}
+	}
+	return string(name), nil
+}
+
+func cutFrame(b []byte) (payload, rest []byte, err error) {
+	// After a power loss, a file may end with zeros where the data did not reach the disk.
+	if len(b) < frameHead || len(bytes.TrimLeft(b, "\x00")) == 0 {
+		return nil, nil, errTorn
+	}
+	if crc32.ChecksumIEEE(b[:4]) != binary.LittleEndian.Uint32(b[4:]) {
+		return nil, nil, fsm.ErrCorrupt
+	}
+	end := frameHead + int64(binary.LittleEndian.Uint32(b))
+	if end > int64(len(b)) {
+		return nil, nil, errTorn
+	}
+	payload = b[frameHead:end]
+	rest = b[end:]
+	switch {
+	case crc32.ChecksumIEEE(payload) == binary.LittleEndian.Uint32(b[8:]):
+		return payload, rest, nil
+	case len(rest) == 0:
+		return nil, nil, errTorn
+	default:
+		return nil, nil, fsm.ErrCorrupt
+	}
+}
+
+func appendFrame(b, payload []byte) []byte {
+	b = binary.LittleEndian.AppendUint32(b, uint32(len(payload)))
+	b = binary.LittleEndian.AppendUint32(b, crc32.ChecksumIEEE(b[len(b)-4:]))
+	b = binary.LittleEndian.AppendUint32(b, crc32.ChecksumIEEE(payload))
+	return append(b, payload...)
+}
+
+func appendItems(b []byte, items []fsm.Item) []byte {
+	for chunk := range slices.Chunk(items, itemsPerFrame) {
+		commands := make([]fsm.Command, len(chunk))
+		for i, item := range chunk {
+			commands[i] = fsm.MergeItem(item)
+		}
+		b = appendFrame(b, fsm.AppendBatch(nil, fsm.TablesVersion, time.Time{}, commands))
+	}
+	return b
+}
+
+// Writer saves items. It is not safe for concurrent use, and keeps no file open.
+type Writer struct {
+	path  string
+	owner string
+	room  int // bytes that may be appended before the next rewrite
+}
+
+// NewWriter returns a writer for the file at path. owner names the cluster that the items belong to.
+func NewWriter(path, owner string) *Writer { return &Writer{path: path, owner: owner} }
+
+// Save makes the changed items durable. It appends them, or replaces the file by all items: the
+// first time, after an error, and when the file has doubled.
+func (w *Writer) Save(changed []fsm.Item, all fsm.Tables) error {
+	frames := appendItems(nil, changed)
+	if len(frames) <= w.room && w.append(frames) == nil {
+		w.room -= len(frames)
+		return nil
+	}
+	w.room = 0
+	content := appendFrame(nil, []byte(w.owner))
+	content = appendItems(content, slices.Collect(all.All()))
+	// A crash can only tear an appended frame. This empty one makes sure that damage to the items
+	// before it is never taken for that.
+	content = appendFrame(content, fsm.AppendBatch(nil, fsm.TablesVersion, time.Time{}, nil))
+	if err := durable.WriteFile(w.path, content); err != nil {
+		return fmt.Errorf("save %s: %w", w.path, err)
+	}
+	w.room = len(content) + slack
+	return nil
+}
+
+func (w *Writer) append(frames []byte) error {
+	file, err := os.OpenFile(w.path, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(frames)
+	return errors.Join(err, file.Sync(), file.Close())
+}
