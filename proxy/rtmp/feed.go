@@ -19,8 +19,9 @@ type feed struct {
 
 	timeout  time.Duration // for the answer to play
 	redirect func(status error) (*originConn, error)
-	probe    *probe        // nil before the start
-	early    *edge.Message // media that arrived before NetStream.Play.Start
+	probe    *probe         // nil before the start
+	queue    []edge.Message // media that was read, from next on
+	next     int
 }
 
 // start waits until an origin accepts play.
@@ -64,8 +65,8 @@ func (f *feed) awaitStart() error {
 		} else if err != nil {
 			return originEOF(err)
 		}
-		if media, ok := MediaOf(m); ok {
-			f.early = &media
+		f.enqueue(m)
+		if len(f.queue) > 0 {
 			break
 		}
 		started, err = playStatus(m)
@@ -100,7 +101,7 @@ func playStatus(m *wire.Message) (started bool, err error) {
 }
 
 func (f *feed) Next() (edge.Message, error) {
-	for f.early == nil {
+	for len(f.queue) == 0 {
 		m, err := f.conn.ReadMessage()
 		if errors.Is(err, io.EOF) {
 			err = errLost
@@ -108,9 +109,10 @@ func (f *feed) Next() (edge.Message, error) {
 		if err != nil {
 			return edge.Message{}, err
 		}
-		if media, ok := MediaOf(m); ok {
+		f.enqueue(m)
+		if len(f.queue) > 0 {
 			f.probe.heard.Store(true)
-			return media, nil
+			break
 		}
 		if isReply(wire.CommandName(m)) && f.probe.pending.Swap(false) {
 			return edge.Message{}, nil
@@ -124,9 +126,32 @@ func (f *feed) Next() (edge.Message, error) {
 			return edge.Message{}, err
 		}
 	}
-	early := *f.early
-	f.early = nil
-	return early, nil
+	return f.dequeue(), nil
+}
+
+// enqueue keeps the media of a message. An aggregate has several messages in it.
+func (f *feed) enqueue(m *wire.Message) {
+	for part := range m.Parts {
+		if media, ok := MediaOf(&part); ok {
+			f.queue = append(f.queue, media)
+		}
+	}
+}
+
+func (f *feed) dequeue() edge.Message {
+	const maxKept = 64 // places that are used again
+	media := f.queue[f.next]
+	f.queue[f.next] = edge.Message{}
+	f.next++
+	if f.next < len(f.queue) {
+		return media
+	}
+	f.next = 0
+	f.queue = f.queue[:0]
+	if cap(f.queue) > maxKept {
+		f.queue = nil
+	}
+	return media
 }
 
 var errLost = errors.New("upstream closed the connection")

@@ -38,6 +38,12 @@ func (s *Source) Open(ctx context.Context, session proxy.Session, ask edge.Reque
 	return f, nil
 }
 
+// allCodecs lists the codecs of enhanced RTMP v2. An edge decodes none, so it takes any. The wildcard
+// says so too, but MediaMTX looks only for the names.
+func allCodecs() wire.StrictArray {
+	return wire.StrictArray{"av01", "vp08", "vp09", "avc1", "hvc1", "vvc1", "ac-3", "ec-3", "Opus", ".mp3", "fLaC", "mp4a", "*"}
+}
+
 // player returns a client without a connection, as if it had just sent play.
 func (s *Source) player(origin lb.Origin, ask edge.Request) (*client, start) {
 	host := ask.Upstream.VHost
@@ -53,7 +59,7 @@ func (s *Source) player(origin lb.Origin, ask edge.Request) (*client, start) {
 		{Name: "audioCodecs", Value: 4071.0},
 		{Name: "videoCodecs", Value: 252.0},
 		{Name: "videoFunction", Value: 1.0},
-		{Name: "fourCcList", Value: wire.StrictArray{"*"}},
+		{Name: "fourCcList", Value: allCodecs()},
 	}}
 	if ask.Page != "" {
 		connect.Set("pageUrl", ask.Page)

@@ -2,11 +2,8 @@ package real
 
 import (
 	"os"
-	"slices"
 	"strings"
 	"testing"
-
-	"srsx/test/realorigin"
 )
 
 // knownFailure is a broken promise that waits for its fix.
@@ -25,20 +22,7 @@ func simple(clip string, encoder protocol, events ...event) show {
 	return show{deployment: onePeer, clip: clip, encoder: encoder, events: events}
 }
 
-func (f fault) by(protocols ...protocol) bool { return slices.Contains(protocols, f.protocol) }
-func (f fault) in(measures ...measure) bool   { return slices.Contains(measures, f.measure) }
-
-func knownFailures() []knownFailure {
-	return []knownFailure{{
-		id:      "mediamtx-hevc-at-edge",
-		name:    "MediaMTX: an edge serves no HEVC by RTMP.",
-		origin:  "mediamtx",
-		example: show{deployment: onePeer, edge: true, clip: "hevc", encoder: rtmp},
-		covers: func(s *show, f fault) bool {
-			return s.is(realorigin.MediaMTX) && s.kind().HEVC && f.place == atEdge && f.by(rtmp) && f.in(noMedia)
-		},
-	}}
-}
+func knownFailures() []knownFailure { return nil }
 
 // knownFailuresOf returns the names of the entries that cover a fault.
 func knownFailuresOf(s *show, f fault) (names []string) {
