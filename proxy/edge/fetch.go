@@ -50,7 +50,7 @@ type hubStream struct {
 }
 
 func (e *Edge) newHubStream(req Request) (*hubStream, error) {
-	publisher, err := e.hub.Publish(fmt.Sprintf("%q %q %q", req.Stream, req.Upstream, req.Variant))
+	publisher, err := e.hub.Publish(fmt.Sprintf("%q %q %q %x", req.Stream, req.Upstream, req.Variant, req.login))
 	if err == nil && req.surplus {
 		publisher.stream.maxGroup = 0 // it has no viewer yet
 	}

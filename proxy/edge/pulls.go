@@ -39,18 +39,19 @@ type Request struct {
 	Client        netip.AddrPort
 	Query         string // parameters, which may hold a token
 	Hops          string // hop mark, for loop detection
-	Authorization string // HTTP header
+	Authorization string // HTTP header; see login.go
 
-	surplus bool // see maxVariants
+	surplus bool   // see maxVariants
+	login   string // a digest; only viewers with the same one share the pull
 }
 
 // pullKey is equal for the viewers that may share a pull.
 type pullKey struct {
 	stream, upstream lb.Stream
-	variant          string
+	variant, login   string
 }
 
-func (a Request) pullKey() pullKey { return pullKey{a.Stream, a.Upstream, a.Variant} }
+func (a Request) pullKey() pullKey { return pullKey{a.Stream, a.Upstream, a.Variant, a.login} }
 
 // written returns the stream with the name that the viewer wrote: an origin may keep an extension.
 func (a Request) written() lb.Stream {
@@ -95,6 +96,7 @@ type Pulls[S Stream] struct {
 	mu       sync.Mutex
 	open     map[pullKey]*pull[S] // guarded by mu
 	variants map[lb.Stream]int    // guarded by mu; open pulls
+	logins   map[lb.Stream]int    // guarded by mu; open pulls with a login
 	refused  map[Request]error    // guarded by mu; see cacheRefusal
 	closed   bool                 // guarded by mu
 	draining bool                 // guarded by mu
@@ -106,6 +108,7 @@ func NewPulls[S Stream](config PullConfig, create func(Request) (S, error)) *Pul
 	p := &Pulls[S]{
 		config: config, create: create,
 		open: make(map[pullKey]*pull[S]), variants: make(map[lb.Stream]int), refused: make(map[Request]error),
+		logins: make(map[lb.Stream]int),
 	}
 	if config.Monitor != nil {
 		config.Monitor.add(p)
@@ -162,12 +165,25 @@ func (p *Pulls[S]) Run(ctx context.Context) error {
 // accepted. enter runs before the wait, so that the viewer cannot miss the end of the stream. Its
 // leave runs when the viewer leaves or Join fails. [proxy.RefusalOf] translates the errors.
 func (p *Pulls[S]) Join(ctx context.Context, req Request, enter func(S) (leave func(), err error)) (*Subscription[S], error) {
-	const tries, maxPage = 3, 1024
+	const maxPage = 1024
 	req.Upstream = cmp.Or(req.Upstream, req.Stream)
 	req.Page, _, _ = strings.Cut(req.Page[:min(len(req.Page), maxPage)], "?") // parameters may hold tokens
-	if p.config.Query != ViewersQuery {
-		req.Query = p.config.Query
+	shared, own := p.splitLogin(req)
+	if own.login == "" {
+		return p.joinAs(ctx, shared, enter)
 	}
+	if !p.needsLogin(req.Stream) {
+		s, err := p.joinAs(ctx, shared, enter)
+		if err == nil || ctx.Err() != nil {
+			return s, err
+		}
+	}
+	return p.joinAs(ctx, own, enter)
+}
+
+// joinAs is Join for the request that goes upstream.
+func (p *Pulls[S]) joinAs(ctx context.Context, req Request, enter func(S) (leave func(), err error)) (*Subscription[S], error) {
+	const tries = 3
 	for try := 1; ; try++ {
 		s, err := p.join(ctx, req, enter)
 		if err != nil {
