@@ -37,6 +37,12 @@ func (s *Server) Serve(w *http1.Writer, r *http1.Request, originQuery string) {
 		w.RefuseAndLog(err)
 		return
 	}
+	if s.Edges[target.Ext] != nil && isWebSocket(r.Request) {
+		refused := refuseBadHandshake(w, r.Request)
+		if refused {
+			return
+		}
+	}
 	request := target.Request()
 	request.Protocol = lb.HTTP
 	request.Kind = strings.TrimPrefix(target.Ext, ".")

@@ -32,11 +32,7 @@ func (s *Server) serveShared(w *http1.Writer, r *http1.Request, session proxy.Se
 		session.End(nil)
 		return nil
 	}
-	out, err := newOutput(w, r, target.Ext)
-	if err != nil {
-		watcher.Close()
-		return err
-	}
+	out := newOutput(w, r, target.Ext)
 	out.WriteTimeout = s.WriteTimeout
 	out.OnSent = func(n int) { session.Count(0, int64(n)) }
 	w.Hijack(func(conn net.Conn, done func()) {
@@ -79,14 +75,14 @@ func contentType(ext string) string {
 }
 
 // newOutput chooses the framing by the request, and the container by the extension.
-func newOutput(w *http1.Writer, r *http1.Request, ext string) (out edge.Output, err error) {
+func newOutput(w *http1.Writer, r *http1.Request, ext string) (out edge.Output) {
 	framing := edge.Unframed
 	switch {
 	case isWebSocket(r.Request):
 		framing = edge.WebSocket
 		out.OnRead = new(frameReader).receive
 		out.Trailer = closeFrame
-		out.Head, err = acceptWebSocket(r.Request)
+		out.Head = acceptWebSocket(r.Request)
 	case r.ProtoAtLeast(1, 1):
 		framing = edge.Chunked
 		out.Head = w.StreamHead(true)
@@ -100,7 +96,7 @@ func newOutput(w *http1.Writer, r *http1.Request, ext string) (out edge.Output, 
 	} else {
 		out.Begin = beginFLV(framing, r.UserAgent())
 	}
-	return out, err
+	return out
 }
 
 // beginFLV returns an [edge.Output.Begin]. A browser gets only the tracks in the FLV header, as from
