@@ -13,6 +13,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/admin/peers"
+	"srsx/proxy/origin/detect"
 	"srsx/proxy/origin/registration"
 	"srsx/proxy/session/identify"
 )
@@ -102,6 +103,8 @@ type Config struct {
 	Sign   Signer              // required
 	Redact func(string) string // removes clients' credentials from a URL; default: none
 
+	// Kinds tells the kind and version of each origin; default: all are unknown.
+	Kinds identify.Dialects
 	// VHostOf maps a host to its configured vhost; default: there are none.
 	VHostOf func(host string) string
 	// Probe returns an error if an origin does not answer.
@@ -126,6 +129,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.States == nil {
 		c.States = func() map[string]string { return nil }
+	}
+	if c.Kinds == nil {
+		c.Kinds = detect.None{}
 	}
 	if c.VHostOf == nil {
 		c.VHostOf = identify.VHosts{}.Of

@@ -10,6 +10,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/origin/discovery"
+	"srsx/proxy/origin/kind"
 )
 
 // originsAPI lists and changes origins.
@@ -18,6 +19,7 @@ type originsAPI struct {
 	state    sharedState
 	drains   *drainsAPI
 	finder   *discovery.Finder
+	profile  func(lb.Origin) kind.Profile
 	probe    func(context.Context, lb.Origin) error
 }
 
@@ -30,6 +32,8 @@ type originView struct {
 	Server      string       `json:"server"`
 	Service     string       `json:"service"`
 	PID         string       `json:"pid"`
+	Kind        string       `json:"kind"`    // empty until the origin has answered
+	Version     string       `json:"version"` // empty if the origin does not tell
 	State       string       `json:"state"`
 	Weight      uint32       `json:"weight"`
 	MaxStreams  uint32       `json:"max_streams,omitempty"`
@@ -47,12 +51,16 @@ type originView struct {
 	Freshness   *Freshness   `json:"freshness,omitempty"` // omitted in lists
 }
 
-func viewOrigin(o lb.OriginStatus) originView {
+func (a *originsAPI) view(o lb.OriginStatus) originView {
 	v := originView{
 		Name: o.Name(), ID: o.ID, DeviceID: o.DeviceID, IP: o.IP, Server: o.Incarnation.Server, Service: o.Incarnation.Service,
 		PID: o.Incarnation.PID, State: o.State.String(), Weight: o.Weight, MaxStreams: o.MaxStreams, Labels: o.Labels,
 		Static: o.Static, Streams: o.Streams, Endpoints: o.Endpoints, UpSince: o.UpSince, Load: o.Load, Moving: o.Evacuating,
 		OnlyMovable: movesOnlyMovable(o.Origin),
+	}
+	if profile := a.profile(o.Origin); profile.Known {
+		v.Kind = profile.Kind.Name()
+		v.Version = profile.Version.String()
 	}
 	if !o.LastSeen.IsZero() {
 		v.LastSeen = &o.LastSeen
@@ -83,7 +91,7 @@ func (a *originsAPI) list(r *http.Request) (object, error) {
 	views := make([]originView, 0, len(all))
 	alive := 0
 	for _, o := range all {
-		views = append(views, viewOrigin(o))
+		views = append(views, a.view(o))
 		if o.State != lb.Down {
 			alive++
 		}
@@ -97,7 +105,7 @@ func (a *originsAPI) get(r *http.Request, id lb.OriginID) (object, error) {
 	if !ok {
 		return nil, fmt.Errorf("origin %q: %w", r.PathValue("id"), lb.ErrNotFound)
 	}
-	view := viewOrigin(o)
+	view := a.view(o)
 	view.Found = len(foundOn(a.balancer, o))
 	view.Freshness = a.state.freshness()
 	return jsonapi.WithData(view), nil

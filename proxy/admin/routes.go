@@ -18,7 +18,7 @@ func (s *Server) routes() {
 		finder:  s.finder, names: s.names, guard: s.guard, log: c.Log, rates: newRates(),
 	}
 	drains := &drainsAPI{c.Balancer, s.peers, s.names, s.views}
-	origins := &originsAPI{c.Balancer, state, drains, s.finder, c.Probe}
+	origins := &originsAPI{c.Balancer, state, drains, s.finder, c.Kinds.Of, c.Probe}
 	placements := &placementsAPI{c.Balancer, state, s.peers, s.names, s.views}
 	explainer := &explainAPI{c.Balancer, c.Sessions, c.Limits, s.peers, s.names, s.views}
 	sessions := &sessionsAPI{s.peers, s.names, c.Pulls}

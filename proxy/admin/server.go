@@ -47,14 +47,14 @@ func NewServer(config Config) *Server {
 	s.names = newOriginNames(c.Balancer)
 	s.views = &views{c.Balancer, s.names}
 	s.finder = discovery.New(discovery.Config{
-		Balancer: c.Balancer, VHostOf: c.VHostOf, Relayed: s.peers.Relayed,
+		Balancer: c.Balancer, VHostOf: c.VHostOf, Relayed: s.peers.Relayed, Profile: c.Kinds.Of,
 		Credentials: func(o lb.Origin) string { return s.guard.rules.Load().Origins.of(o) },
 	})
 	s.register = newRegisterAPI(c, s.guard, s.peers)
 	s.health = &healthAPI{decisive: c.Sessions.Decisive, joined: c.Joined, readyGrace: c.ReadyGrace, inCluster: c.Cluster != nil, log: c.Log}
 	s.events = &eventsAPI{balancer: c.Balancer, leader: c.Leader, states: c.States, names: s.names, views: s.views}
 	s.srs = srsapi.New(srsapi.Config{
-		Origins: c.Balancer.Origins, Sessions: c.Sessions, Role: c.Role, Version: c.Version,
+		Origins: c.Balancer.Origins, Sessions: c.Sessions, Role: c.Role, Version: c.Version, Features: s.features,
 		CheckAddr: s.checkAddr, Guard: s.guard.srsHandler, Redact: c.Redact, StreamBeforeToken: s.finder.StreamBeforeToken,
 		Credentials: func(o lb.Origin, r *http.Request) string { return s.guard.rules.Load().credentialsFor(o, r) },
 	})
@@ -165,7 +165,9 @@ func (s *Server) checkAddr(w http.ResponseWriter, r *http.Request) bool {
 func (s *Server) SRS() http.Handler { return s.srs }
 
 // Versions serves /api/v1/versions in SRS's format.
-func (s *Server) Versions() http.Handler { return srsapi.Versions(s.config.Version) }
+func (s *Server) Versions() http.Handler { return srsapi.Versions(s.config.Version, s.features) }
+
+func (s *Server) features() []string { return s.config.Kinds.Fleet().Features() }
 
 // Peers returns the part that asks the other peers and answers them.
 func (s *Server) Peers() *peers.Group { return s.peers }

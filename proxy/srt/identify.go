@@ -62,7 +62,7 @@ func hidesPublish(text string) bool {
 // otherwise inject stream ID keys through its stream name or parameters.
 func playsOnly(text string, stream lb.Stream) bool {
 	id, err := wire.ParseStreamID(text)
-	isStream := id.Path == stream.App+"/"+stream.Name && cmp.Or(id.Host, lb.DefaultVHost) == stream.VHost
+	isStream := id.Path == identify.PathOf(stream) && cmp.Or(id.Host, lb.DefaultVHost) == stream.VHost
 	return err == nil && !id.Publish && isStream && hasPlainKeys(text)
 }
 

@@ -15,6 +15,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/media/splice"
+	"srsx/proxy/session/identify"
 	"srsx/proxy/srt/wire"
 )
 
@@ -76,7 +77,7 @@ func (s Source) dial(ctx context.Context, origin lb.Origin, ask edge.Request) (*
 
 // streamIDOf builds a play request with the viewer's parameters.
 func (s Source) streamIDOf(ask edge.Request) string {
-	keys := []string{"#!::r=" + ask.Upstream.App + "/" + ask.Upstream.Name, "m=request", hopParameter(ask.Hops, s.NodeID)}
+	keys := []string{"#!::r=" + identify.PathOf(ask.Upstream), "m=request", hopParameter(ask.Hops, s.NodeID)}
 	if ask.Upstream.VHost != lb.DefaultVHost {
 		keys = append(keys, "h="+ask.Upstream.VHost)
 	}

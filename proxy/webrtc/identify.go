@@ -88,7 +88,10 @@ func checkSRSQuery(path, query, own string, c call, admitted ...lb.Stream) error
 	pairs := identify.SRSQuery(query)
 	ownPairs := identify.SRSQuery(own)
 	read, err := identify.VHosts{}.Identify(identify.WHIP{Query: "app=" + pairs["app"] + "&stream=" + pairs["stream"]})
-	isRead := func(s lb.Stream) bool { return s.App == read.Upstream.App && s.Name == read.Upstream.Name }
+	isRead := func(s lb.Stream) bool {
+		s = identify.WithApp(s)
+		return s.App == read.Upstream.App && s.Name == read.Upstream.Name
+	}
 	publishes := path == "/rtc/v1/whip/" && publishesAtSRS(pairs)
 	if err != nil || !slices.ContainsFunc(admitted, isRead) ||
 		publishes != c.publish || pairs["vhost"] != ownPairs["vhost"] || pairs["domain"] != ownPairs["domain"] {
@@ -134,7 +137,8 @@ func join(a, b string) string {
 }
 
 // pathOfSRS escapes nothing, because SRS does not decode a query.
-func pathOfSRS(kind string, stream lb.Stream, query string) (path, withStream string) {
+func pathOfSRS(direction string, stream lb.Stream, query string) (path, withStream string) {
+	stream = identify.WithApp(stream)
 	own := "app=" + stream.App + "&stream=" + stream.Name
-	return "/rtc/v1/" + kind + "/", join(own, query)
+	return "/rtc/v1/" + direction + "/", join(own, query)
 }

@@ -40,7 +40,7 @@ func (s *Server) serveResource(w http.ResponseWriter, r *http.Request) error {
 		return errPatchOffer // SRS would answer it with a new player that we never admitted
 	case patches && res.ownICE:
 		return s.servePatch(w, r, res, target, body)
-	case !res.atEdge():
+	case !res.atEdge() && !isTranslated(target):
 		return s.forwardResource(w, r, res, origin, body)
 	case patches:
 		return serveTrickleOnly(w, body)

@@ -19,26 +19,28 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/webrtc/relay"
 )
 
 var (
-	errBody       = proxy.Refusal{Status: http.StatusBadRequest, Reason: "body not read"}
-	errJSON       = proxy.Refusal{Status: http.StatusBadRequest, Reason: "not a JSON object with streamurl and sdp"}
-	errNoResource = proxy.Refusal{Status: http.StatusNotFound, Reason: "no such resource"}
-	errMethod     = proxy.Refusal{Status: http.StatusMethodNotAllowed, Reason: "method not served here"}
-	errTooLong    = proxy.Refusal{Status: http.StatusRequestEntityTooLarge, Reason: fmt.Sprintf("body of more than %d bytes", maxBody)}
-	errAnswer     = proxy.Refusal{Status: http.StatusBadGateway, Reason: "origin's answer is not usable"}
-	errHungUp     = proxy.Refusal{Status: http.StatusBadGateway, Reason: "origin refused the request by closing the connection: see its log"}
-	errCandidates = proxy.Refusal{Status: http.StatusServiceUnavailable, Retryable: true, Reason: "addresses of this peer are not known"}
-	errTimeout    = proxy.Refusal{Status: http.StatusGatewayTimeout, Retryable: true, Reason: "origin does not answer in time"}
+	errBody        = proxy.Refusal{Status: http.StatusBadRequest, Reason: "body not read"}
+	errJSON        = proxy.Refusal{Status: http.StatusBadRequest, Reason: "not a JSON object with streamurl and sdp"}
+	errNoResource  = proxy.Refusal{Status: http.StatusNotFound, Reason: "no such resource"}
+	errMethod      = proxy.Refusal{Status: http.StatusMethodNotAllowed, Reason: "method not served here"}
+	errTooLong     = proxy.Refusal{Status: http.StatusRequestEntityTooLarge, Reason: fmt.Sprintf("body of more than %d bytes", maxBody)}
+	errAnswer      = proxy.Refusal{Status: http.StatusBadGateway, Reason: "origin's answer is not usable"}
+	errHungUp      = proxy.Refusal{Status: http.StatusBadGateway, Reason: "origin refused the request by closing the connection: see its log"}
+	errRefusedJSON = proxy.Refusal{Status: http.StatusBadGateway, Reason: "origin refused the request: see its log"}
+	errCandidates  = proxy.Refusal{Status: http.StatusServiceUnavailable, Retryable: true, Reason: "addresses of this peer are not known"}
+	errTimeout     = proxy.Refusal{Status: http.StatusGatewayTimeout, Retryable: true, Reason: "origin does not answer in time"}
 )
 
 // Secret signs routes and hints. All peers of a cluster share it.
 type Secret [32]byte
 
-// Paths are an origin's URL templates, with {vhost}, {app} and {stream}. Empty means SRS's paths.
+// Paths are an origin's URL templates, with {vhost}, {app} and {stream}. Empty means those of its kind.
 type Paths struct{ WHIP, WHEP string }
 
 // Config of a [Server]. Zero values mean the defaults.
@@ -60,7 +62,11 @@ type Config struct {
 	Bound      netip.Addr // listen address of the media port; zero: all
 	Port       uint16     // media port, UDP and TCP
 
-	// PathsOf returns an origin's paths. Default: SRS's.
+	// Profiles tells the dialect of an origin. Default: that of SRS.
+	Profiles kind.Profiles
+	// Credentials returns those of an origin's API. A token also ends sessions there. Default: none.
+	Credentials func(lb.Origin) kind.Credentials
+	// PathsOf returns the paths that are configured for an origin. Default: those of its dialect.
 	PathsOf func(lb.Origin) Paths
 	// Ask and AskOne send a message to other peers; see [relay.Config]. AskOne takes their NodeID.
 	Ask    func(ctx context.Context, question []byte, about ...lb.Stream) (answer []byte)
@@ -98,6 +104,9 @@ func NewServer(config Config) *Server {
 	}
 	if config.PathsOf == nil {
 		config.PathsOf = func(lb.Origin) Paths { return Paths{} }
+	}
+	if config.Credentials == nil {
+		config.Credentials = func(lb.Origin) kind.Credentials { return "" }
 	}
 	if config.Guarded == nil {
 		config.Guarded = func() bool { return false }

@@ -10,6 +10,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/webrtc/relay"
@@ -108,8 +109,8 @@ func (s *Server) readOffer(w http.ResponseWriter, r *http.Request, c call) (*off
 
 // answerFromOrigin forwards the offer, and returns the origin's answer with our candidates.
 func (s *Server) answerFromOrigin(w http.ResponseWriter, o *offer, session proxy.Session) error {
-	resp, err := s.sendOffer(o.request, session, s.originBody(o), func(origin lb.Origin) (string, string, error) {
-		return s.originTarget(o, origin)
+	resp, err := s.sendOffer(o.request, session, s.originBody(o), func(origin lb.Origin, d kind.Dialect) (endpoint, error) {
+		return s.originTarget(o, origin, d)
 	})
 	if err != nil {
 		return err
@@ -143,30 +144,27 @@ func (s *Server) originBody(o *offer) []byte {
 
 // originTarget returns an offer's path and query at an origin. SRS lets us choose the ICE
 // credentials for WHIP and WHEP, so it gets a ufrag by which any peer can route the media.
-func (s *Server) originTarget(o *offer, origin lb.Origin) (path, query string, err error) {
+func (s *Server) originTarget(o *offer, origin lb.Origin, d kind.Dialect) (endpoint, error) {
 	// Without the final slash SRS answers 302, which clients follow with GET or not at all.
-	path = strings.TrimSuffix(o.request.URL.Path, "/") + "/"
-	query = withoutReserved(o.request.URL.RawQuery)
+	path := strings.TrimSuffix(o.request.URL.Path, "/") + "/"
+	query := withoutReserved(o.request.URL.RawQuery)
 	stream := o.target.Stream
-	paths := s.config.PathsOf(origin)
-	template := paths.WHEP
-	if o.publish {
-		template = paths.WHIP
-	}
+	direction := relay.SessionKind(o.publish)
+	own := ownPath(d, direction, stream.VHost, o.target.Upstream)
 	switch {
 	case o.jsonAPI:
-		return path, query, nil
-	case template != "":
-		return fill(template, stream.VHost, o.target.Upstream), query, nil
+		return endpoint{path, query}, nil
+	case own != "":
+		return endpoint{own, query}, nil
 	case o.streamPath != "":
-		path, query = pathOfSRS(relay.SessionKind(o.publish), o.target.Upstream, query)
+		path, query = pathOfSRS(direction, o.target.Upstream, query)
 	}
 	key := s.routeKey()
 	ufrag, password := key.Make(relay.Route{
 		Origin: proxy.FingerprintOf(origin.ID, origin.Incarnation).Short(), Stream: relay.HashStream(stream), Publish: o.publish,
 	}, time.Now().Add(sessionTTL))
 	query = join(query, "ice-ufrag="+ufrag+"&ice-pwd="+password)
-	return path, query, checkSRSQuery(path, query, o.target.Query, o.call, append([]lb.Stream{o.target.Upstream}, o.target.Aliases...)...)
+	return endpoint{path, query}, checkSRSQuery(path, query, o.target.Query, o.call, append([]lb.Stream{o.target.Upstream}, o.target.Aliases...)...)
 }
 
 // acceptSDP hands a WHIP or WHEP session to the relay, and rewrites the answer and its Location.

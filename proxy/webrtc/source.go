@@ -22,6 +22,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/panics"
 	"srsx/proxy/webrtc/fanout"
 	"srsx/proxy/webrtc/sdp"
@@ -251,12 +252,12 @@ func (s *Server) offerUpstream(ctx context.Context, session proxy.Session, ask e
 	if r.Host != "" && strings.Contains(own, "://") { // SRS then ignores Host
 		own = join("vhost="+r.Host, own)
 	}
-	resp, err := s.sendOffer(r, session, offer, func(o lb.Origin) (path, query string, err error) {
-		if template := s.config.PathsOf(o).WHEP; template != "" {
-			return fill(template, ask.Stream.VHost, ask.Upstream), own, nil
+	resp, err := s.sendOffer(r, session, offer, func(_ lb.Origin, d kind.Dialect) (endpoint, error) {
+		if path := ownPath(d, "whep", ask.Stream.VHost, ask.Upstream); path != "" {
+			return endpoint{path, own}, nil
 		}
-		path, query = pathOfSRS("whep", ask.Upstream, own)
-		return path, query, checkSRSQuery(path, query, own, call{}, ask.Upstream)
+		path, query := pathOfSRS("whep", ask.Upstream, own)
+		return endpoint{path, query}, checkSRSQuery(path, query, own, call{}, ask.Upstream)
 	})
 	if err != nil {
 		return nil, "", err

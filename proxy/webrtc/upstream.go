@@ -16,6 +16,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/cors"
 	"srsx/proxy/webrtc/relay"
@@ -105,8 +106,11 @@ func (s *Server) exchange(out *http.Request) (*response, error) {
 	return &response{request: out, status: resp.StatusCode, header: resp.Header, body: body}, nil
 }
 
-// targetFunc returns the path and query of a request to an origin.
-type targetFunc func(lb.Origin) (path, query string, err error)
+// endpoint is the path and query of a request to an origin.
+type endpoint struct{ path, query string }
+
+// targetFunc returns where an origin takes an offer.
+type targetFunc func(lb.Origin, kind.Dialect) (endpoint, error)
 
 // sendOffer forwards a request to the session's origin, and fails over if the dial fails.
 func (s *Server) sendOffer(r *http.Request, session proxy.Session, body []byte, target targetFunc) (*response, error) {
@@ -116,11 +120,12 @@ func (s *Server) sendOffer(r *http.Request, session proxy.Session, body []byte, 
 	defer context.AfterFunc(session.Context(), cancel)() //nolint:contextcheck // either context ends the wait for a hung origin
 	for try := 1; ; try++ {
 		origin := session.Origin()
-		path, query, err := target(origin)
+		dialect := s.dialectOf(ctx, origin)
+		to, err := target(origin, dialect)
 		if err != nil {
 			return nil, err
 		}
-		resp, err := s.forward(ctx, r, origin, path, query, body)
+		resp, err := s.forwardOffer(ctx, r, origin, dialect, to, body)
 		if cause := context.Cause(session.Context()); err != nil && cause != nil { //nolint:contextcheck // the session has its own context
 			return nil, cause
 		}
@@ -201,12 +206,19 @@ func (s *Server) endAtOrigin(t relay.Ticket) {
 	if !known || o.State == lb.Down || t.Resource == "" || len(o.Endpoints.API) == 0 || proxy.FingerprintOf(o.ID, o.Incarnation) != t.Incarnation {
 		return
 	}
-	s.deleteResource(resourceAt(o.Origin, t.Resource), "", t.Stream)
+	authorization := ""
+	if token := s.config.Credentials(o.Origin).Token(); token != "" { // SRS 8 has one token for its API and for WebRTC
+		authorization = "Bearer " + token
+	}
+	s.deleteResource(resourceAt(o.Origin, t.Resource), authorization, t.Stream)
 }
 
 func resourceAt(o lb.Origin, target string) string { return "http://" + o.Endpoints.API[0] + target }
 
 func (s *Server) deleteResource(at, authorization string, stream lb.Stream) {
+	if isTranslated(at) {
+		return
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), s.config.AnswerTimeout)
 	defer cancel()
 	out, err := http.NewRequestWithContext(ctx, http.MethodDelete, at, http.NoBody)

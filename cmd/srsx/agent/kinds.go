@@ -22,9 +22,13 @@ func newOriginKinds(c *config.Config, origins func() []lb.OriginStatus) *originK
 	k.Detector = detect.New(detect.Config{
 		Origins:     origins,
 		Configured:  func(o lb.Origin) kind.Kind { return k.settings.Load().KindOf(o) },
-		Credentials: func(o lb.Origin) kind.Credentials { return k.settings.Load().Auth.Of(o) },
+		Credentials: k.credentialsOf,
 	})
 	return k
+}
+
+func (k *originKinds) credentialsOf(o lb.Origin) kind.Credentials {
+	return k.settings.Load().Auth.Of(o)
 }
 
 func (k *originKinds) configure(c *config.Config) { k.settings.Store(c.OriginSettings()) }

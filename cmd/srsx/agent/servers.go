@@ -26,6 +26,7 @@ func (a *agent) startServers(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("vhosts: %w", err)
 	}
+	a.vhosts = a.vhosts.WithDialects(a.kinds)
 	err = a.startWebRTC(ctx)
 	if err != nil {
 		return err
@@ -148,6 +149,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 	cfg := webrtc.Config{
 		Opener: a.router, Finder: a.balancer, Secret: secret, VHosts: a.vhosts, Trusted: a.config.Trusted, NodeID: a.dir.NodeID(),
 		Candidates: a.config.Candidates(), Bound: bound, Port: a.port("rtc"),
+		Profiles: a.kinds, Credentials: a.kinds.credentialsOf,
 		PathsOf: a.config.WHIPPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery, Guarded: a.guardsAny,
 	}
 	if a.group != nil {

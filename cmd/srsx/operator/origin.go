@@ -42,8 +42,9 @@ func originColumns() []column {
 		}
 		return r.text("state")
 	}}
+	product := column{header: "kind", value: func(r row) string { return strings.TrimSpace(r.text("kind") + " " + r.text("version")) }}
 	return []column{
-		{header: "name", value: nameOfOrigin}, state, field("streams"), field("weight"), field("ip"), timeAgo("seen", "last_seen"), field("id"),
+		{header: "name", value: nameOfOrigin}, state, field("streams"), field("weight"), field("ip"), product, timeAgo("seen", "last_seen"), field("id"),
 	}
 }
 

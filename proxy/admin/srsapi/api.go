@@ -30,12 +30,13 @@ type Config struct {
 	Sessions Sessions
 	Role     string // edge and both list their own viewers
 	Version  string
+	Features func() []string // see [Versions]
 
 	// CheckAddr returns false if it has refused a request for its address. Guard enforces the other
 	// access rules.
 	CheckAddr func(http.ResponseWriter, *http.Request) bool
 	Guard     func(http.HandlerFunc) http.Handler
-	// Credentials returns user:password for an origin's API on behalf of a request, or "".
+	// Credentials returns those for an origin's API on behalf of a request, or "".
 	Credentials func(lb.Origin, *http.Request) string
 
 	Redact func(url string) string // removes clients' credentials; default: none
@@ -61,7 +62,7 @@ func New(config Config) *API {
 	origins := newOriginClient(config.Origins, config.Credentials, redactor)
 	a := &API{
 		role: config.Role, sessions: config.Sessions, checkAddr: config.CheckAddr, origins: origins,
-		local: &localSessions{config.Sessions, redactor}, cors: newAPICORS(origins), versions: Versions(config.Version),
+		local: &localSessions{config.Sessions, redactor}, cors: newAPICORS(origins), versions: Versions(config.Version, config.Features),
 	}
 	a.guarded = withJSONP(a.routes(config.Guard))
 	return a

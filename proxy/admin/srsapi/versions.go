@@ -10,12 +10,13 @@ import (
 
 const versionsPath = "/api/v1/versions"
 
-// Versions serves /api/v1/versions in SRS's format.
-func Versions(version string) http.Handler {
+// Versions serves /api/v1/versions in SRS's format. features tells an edge which addresses the origins take.
+func Versions(version string, features func() []string) http.Handler {
 	numbers := versionNumbers(version)
 	return withJSONP(jsonapi.Action(func(*http.Request) (object, error) {
 		return identity(jsonapi.WithData(object{
 			"name": "srsx", "version": version, "major": numbers[0], "minor": numbers[1], "revision": numbers[2],
+			"features": features(),
 		})), nil
 	}))
 }

@@ -66,7 +66,7 @@ func (r *request) isCoveredBySession() bool {
 	if err != nil || r.session == nil {
 		return false
 	}
-	return slices.ContainsFunc(readingsOf(named), func(s lb.Stream) bool {
+	return named.Folder == r.stream || slices.ContainsFunc(readingsOf(named), func(s lb.Stream) bool {
 		file := "/" + s.App + "/" + s.Name + named.Ext
 		return isOwnFile(r.stream, file) || isInFolder(r.stream, file)
 	})
@@ -118,7 +118,7 @@ func (r *request) playByName() proxy.Request {
 	}
 	var play proxy.Request
 	if r.isPlaylist {
-		play = r.playRequest(r.server.streamOfPlaylist(named.Stream))
+		play = r.playRequest(r.server.streamOfPlaylist(named))
 		play.Spelling = named.Spelling
 		if play.Stream != named.Stream {
 			play.Spelling = asFileOf(play.Stream, named)
@@ -158,7 +158,8 @@ func withoutName(streams []lb.Stream, file string) []lb.Stream {
 // number.
 func (s *Server) ownerOfSegment(named identify.Target) lb.Stream {
 	stream, placed := s.guessStream(named)
-	if name := segmentSuffix.ReplaceAllString(stream.Name, ""); !placed && name != "" {
+	isGuess := !placed && named.Folder.IsZero()
+	if name := segmentSuffix.ReplaceAllString(stream.Name, ""); isGuess && name != "" {
 		stream.Name = name
 	}
 	return stream

@@ -115,6 +115,9 @@ func readingsOf(named identify.Target) []lb.Stream {
 
 // guessStream finds the placed stream of a segment by each reading of its path.
 func (s *Server) guessStream(named identify.Target) (lb.Stream, bool) {
+	if !named.Folder.IsZero() {
+		return named.Folder, s.isPlaced(named.Folder)
+	}
 	for _, reading := range readingsOf(named) {
 		if stream, found := s.streamOfSegment(reading); found {
 			return stream, true
@@ -124,7 +127,11 @@ func (s *Server) guessStream(named identify.Target) (lb.Stream, bool) {
 }
 
 // streamOfPlaylist handles origins that give all playlists one name, in a folder for each stream.
-func (s *Server) streamOfPlaylist(named lb.Stream) lb.Stream {
+func (s *Server) streamOfPlaylist(target identify.Target) lb.Stream {
+	if !target.Folder.IsZero() {
+		return target.Folder
+	}
+	named := target.Stream
 	isGeneric := named.Name == "index" || named.Name == "playlist" || named.Name == "master"
 	if folder, ok := folderOf(named); ok && isGeneric && !s.isPlaced(named) {
 		return folder

@@ -40,7 +40,7 @@ type Config struct {
 // Detector keeps the profile of each origin. It is safe for concurrent use.
 type Detector struct {
 	config Config
-	fleet  atomic.Pointer[kind.Dialect]
+	fleet  atomic.Pointer[kind.Fleet]
 
 	mu      sync.Mutex
 	entries map[lb.OriginID]*entry // guarded by mu
@@ -71,7 +71,7 @@ func New(config Config) *Detector {
 		config.Transport = &http.Transport{DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: 16 << 10}
 	}
 	d := &Detector{config: config, entries: make(map[lb.OriginID]*entry)}
-	d.fleet.Store(new(anyDialect()))
+	d.updateFleetLocked()
 	return d
 }
 
@@ -116,9 +116,8 @@ func (d *Detector) Load(ctx context.Context, o lb.Origin) (kind.Load, error) {
 	return profile.Kind.Load(ctx, d.client(o))
 }
 
-// Fleet returns a dialect with each address that some origin takes. While an origin is unknown, or
-// there is none, that is every address. It takes no lock.
-func (d *Detector) Fleet() kind.Dialect { return *d.fleet.Load() }
+// Fleet returns the addresses that the origins take. It takes no lock.
+func (d *Detector) Fleet() kind.Fleet { return *d.fleet.Load() }
 
 func (d *Detector) client(o lb.Origin) kind.Client {
 	return kind.Client{Origin: o, Credentials: d.config.Credentials(o), Transport: d.config.Transport}
@@ -161,16 +160,16 @@ func (d *Detector) scan(ctx context.Context) {
 }
 
 func (d *Detector) updateFleetLocked() {
-	var all kind.Dialect
-	hasUnknown := len(d.entries) == 0
+	fleet := kind.Fleet{Unsettled: len(d.entries) == 0}
 	for _, e := range d.entries {
-		all = union(all, e.profile.Dialect)
-		hasUnknown = hasUnknown || !e.profile.Known
+		fleet.Known = union(fleet.Known, e.profile.Dialect)
+		fleet.Unsettled = fleet.Unsettled || !isSettled(e.profile)
 	}
-	if hasUnknown {
-		all = anyDialect()
+	fleet.Possible = fleet.Known
+	if fleet.Unsettled {
+		fleet.Possible = anyDialect()
 	}
-	d.fleet.Store(&all)
+	d.fleet.Store(&fleet)
 }
 
 // entryLocked returns an origin's entry. A new run keeps the old profile until it has answered. A session
@@ -213,19 +212,21 @@ func (d *Detector) finish(o lb.Origin, e *entry, profile kind.Profile, err error
 		e.backoff = min(e.backoff+tick, maxBackoff)
 		return
 	}
-	wasKnown := e.profile.Known
+	wasSettled := isSettled(e.profile)
 	e.profile = profile
 	e.answered = true
 	e.backoff = 0
 	ttl := ttlOf(o, profile)
 	e.due = time.Now().Add(ttl/2 + rand.N(ttl/2)) //nolint:gosec // it only spreads the peers' questions
-	if !wasKnown {
+	if !wasSettled {
 		d.updateFleetLocked()
 	}
 }
 
 func ttlOf(o lb.Origin, p kind.Profile) time.Duration {
 	switch {
+	case !isSettled(p):
+		return tick
 	case p.Kind == peer.Kind{}:
 		return peerTTL
 	case o.Static:

@@ -3,8 +3,10 @@ package detect
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
+	"srsx/lb"
 	"srsx/proxy/origin/generic"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/mediamtx"
@@ -61,14 +63,26 @@ func unasked(configured kind.Kind) kind.Profile {
 	if configured != nil {
 		return profileOf(configured, kind.Identity{})
 	}
-	p := profileOf(generic.Kind{}, kind.Identity{})
-	p.Known = false
-	return p
+	return kind.Profile{Kind: generic.Kind{}}
 }
+
+// isSettled reports whether all addresses of an origin are known. A peer may still wait for its own origins.
+func isSettled(p kind.Profile) bool {
+	return p.Known && !slices.Contains(p.Features, kind.FeatureUnsettled)
+}
+
+// None stands in for a [Detector] that asks no origin.
+type None struct{}
+
+// Of returns the profile of an origin that has not answered.
+func (None) Of(lb.Origin) kind.Profile { return unasked(nil) }
+
+// Fleet returns a fleet with only SRS's addresses.
+func (None) Fleet() kind.Fleet { return kind.Fleet{} }
 
 // union returns a dialect with each address that one of two origins takes.
 func union(a, b kind.Dialect) kind.Dialect {
-	all := kind.Dialect{OnePartPaths: a.OnePartPaths || b.OnePartPaths, IsFolderFile: a.IsFolderFile}
+	all := kind.Dialect{OnePartPaths: a.OnePartPaths || b.OnePartPaths, EmptyNames: a.EmptyNames || b.EmptyNames, IsFolderFile: a.IsFolderFile}
 	if all.IsFolderFile == nil {
 		all.IsFolderFile = b.IsFolderFile // only one product has folders
 	}

@@ -21,7 +21,7 @@ func (Kind) Identify(context.Context, kind.Client, kind.Greeting) (kind.Identity
 }
 
 // Dialect implements [kind.Kind]. The origin itself decides about an app without a name.
-func (Kind) Dialect(kind.Identity) kind.Dialect { return kind.Dialect{OnePartPaths: true} }
+func (Kind) Dialect(kind.Identity) kind.Dialect { return kind.Dialect{EmptyNames: true} }
 
 // Nginx is nginx with its RTMP module.
 type Nginx struct{ Kind }

@@ -1,9 +1,13 @@
 package kind
 
+import "slices"
+
 // Dialect says how streams are addressed at an origin. The zero value is that of SRS 6.
 type Dialect struct {
 	// OnePartPaths means that "cam" is a path of its own. Otherwise it is live/cam, or no stream.
 	OnePartPaths bool
+	// EmptyNames means that an RTMP app without a name is a stream.
+	EmptyNames bool
 	// DottedNames means that cam.1 and cam.2 are two streams.
 	DottedNames bool
 	// IsFolderFile is set if each stream has a folder with its path, and all files in it are the stream's.
@@ -14,27 +18,42 @@ type Dialect struct {
 	WHIP, WHEP string
 	// JSONOnly means that WebRTC needs SRS's JSON API, so the peer translates WHIP and WHEP.
 	JSONOnly bool
-	// OwnICE means that the origin chooses its ICE credentials, whatever the query says.
-	OwnICE bool
 
 	// MisnamesFiles means that a stream's files get the name of its first request, such as cam.flv.
 	MisnamesFiles bool
 }
 
+// Fleet says which addresses the origins take together. Only the fields about names count.
+type Fleet struct {
+	// Known has the addresses of the origins that have answered. It decides what a request is called.
+	Known Dialect
+	// Possible has every address while the fleet is unsettled. The access rules apply to all of them.
+	Possible Dialect
+	// Unsettled means that there is no origin, or that the kind of one is not known yet.
+	Unsettled bool
+}
+
 // The features that a peer reports about its origins, so that an edge names streams as the peer does.
 const (
 	FeatureOnePartPaths = "one-part-paths"
+	FeatureEmptyNames   = "empty-names"
 	FeatureFolders      = "folders"
+	FeatureUnsettled    = "unsettled"
 )
 
-// Features returns the parts of a dialect that decide which stream an address names.
-func (d Dialect) Features() []string {
+// Features describes the fleet to an edge. It names no product.
+func (f Fleet) Features() []string {
 	features := []string{}
-	if d.OnePartPaths {
-		features = append(features, FeatureOnePartPaths)
+	for feature, has := range map[string]bool{
+		FeatureOnePartPaths: f.Known.OnePartPaths,
+		FeatureEmptyNames:   f.Known.EmptyNames,
+		FeatureFolders:      f.Known.IsFolderFile != nil,
+		FeatureUnsettled:    f.Unsettled,
+	} {
+		if has {
+			features = append(features, feature)
+		}
 	}
-	if d.IsFolderFile != nil {
-		features = append(features, FeatureFolders)
-	}
+	slices.Sort(features)
 	return features
 }

@@ -50,7 +50,7 @@ type Identity struct {
 	Version Version
 	// Server outlives a restart, and Service and PID do not. They are those of SRS's heartbeat.
 	Server, Service, PID string
-	// Features are those of the origins behind a peer; see [Dialect.Features].
+	// Features are those of the origins behind a peer; see [Fleet.Features].
 	Features []string
 }
 

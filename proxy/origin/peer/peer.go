@@ -30,7 +30,10 @@ func (Kind) Identify(_ context.Context, _ kind.Client, g kind.Greeting) (kind.Id
 
 // Dialect implements [kind.Kind]. A peer takes SRS's addresses, and those of its own origins.
 func (Kind) Dialect(id kind.Identity) kind.Dialect {
-	d := kind.Dialect{OnePartPaths: slices.Contains(id.Features, kind.FeatureOnePartPaths)}
+	d := kind.Dialect{
+		OnePartPaths: slices.Contains(id.Features, kind.FeatureOnePartPaths),
+		EmptyNames:   slices.Contains(id.Features, kind.FeatureEmptyNames),
+	}
 	if slices.Contains(id.Features, kind.FeatureFolders) {
 		d.IsFolderFile = mediamtx.IsFolderFile
 	}

@@ -52,7 +52,6 @@ func (Kind) Dialect(id kind.Identity) kind.Dialect {
 	return kind.Dialect{
 		DottedNames:   v.Has(kind.Version{7, 0, 109}),
 		JSONOnly:      !v.Has(kind.Version{5, 0, 182}, kind.Version{6, 0, 80}),
-		OwnICE:        !v.Has(kind.Version{5, 0, 191}, kind.Version{6, 0, 91}),
 		MisnamesFiles: v.Has(kind.Version{6, 0, 155}, kind.Version{7, 0, 14}) && !v.Has(kind.Version{6, 0, 158}, kind.Version{7, 0, 19}),
 	}
 }

@@ -81,7 +81,12 @@ func (a HTTP) readPath(v VHosts, file string) (Target, error) {
 	if ext != ".flv" && !strings.Contains(t.Written.App, "/") {
 		v.addFolder(&t, t.Written.App)
 	}
+	whole := t.Stream
+	v.readFolder(&t)
 	v.cutFolder(&t)
+	if t.Stream != whole {
+		t.Folder = lb.Stream{} // the path starts with a vhost or a mount point
+	}
 	return t, nil
 }
 

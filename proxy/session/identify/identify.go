@@ -66,10 +66,14 @@ func (p Parts) read(v VHosts) (Target, error) {
 		return Target{}, tooLong(maxStreamName)
 	}
 	t := Target{Host: BareHost(p.Host), Query: p.Query}
+	isOnePart := app == ""
 	app = cmp.Or(app, defaultApp)
 	vhost := cmp.Or(queryVHost(p.Query), t.Host)
 	t.Stream = lb.Stream{VHost: v.Of(vhost), App: app, Name: TrimMediaExt(name)}
 	t.Upstream = lb.Stream{VHost: v.upstreamOf(vhost), App: app, Name: name}
+	if isOnePart && v.fleet().Possible.OnePartPaths {
+		t.Upstream.App = ""
+	}
 	t.Written = lb.Stream{VHost: t.Stream.VHost, App: app, Name: name}
 	t.doubt(cmp.Or(checkPath(p.Path), checkHost(p.Host), checkQuery(p.Query)))
 	t.addForms(app, name)
@@ -118,6 +122,10 @@ func (a SRT) read(v VHosts) (Target, error) {
 		return t, err
 	}
 	t.addForms(splitAfterFirst(a.Path))
+	if strings.Contains(a.Path, " ") { // SRS removes spaces by all protocols but this one
+		t.Upstream.App, t.Upstream.Name = path.Split(a.Path)
+		t.Upstream.App = strings.TrimSuffix(t.Upstream.App, "/")
+	}
 	if before, _ := splitQuery(a.Path); before != a.Path { // the key is public, and a token may follow a #
 		public, err := Parts{a.Host, before, a.Query}.read(v)
 		t.Stream = public.Stream

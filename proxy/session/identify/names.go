@@ -23,8 +23,12 @@ type Target struct {
 	// Stream is the key for placements, sessions and hooks.
 	Stream lb.Stream
 	// Upstream is what an edge asks upstream for. Its vhost may be one that only the origin knows,
-	// and its name keeps an extension. Viewers share a pull only if this is equal.
+	// and its name keeps an extension. Its app is empty for a path of one part, if an origin may have such
+	// paths; see [PathOf]. Viewers share a pull only if this is equal.
 	Upstream lb.Stream
+	// Folder is the stream whose folder has the file of an HTTP request, or zero. Such a request is for
+	// that stream, and not for Stream.
+	Folder lb.Stream
 	// Host is the host that the client used, without port or brackets. It may be empty.
 	Host string
 	// Query holds the raw parameters, without the question mark. For RTMP, those of the name come

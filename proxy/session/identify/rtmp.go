@@ -36,7 +36,7 @@ func (a RTMP) read(v VHosts) (Target, error) {
 	}
 	if !hasPath && !strings.Contains(a.Name, "/") {
 		name, _ := splitQuery(a.Name)
-		v.addFolder(&t, name) // a path of one part
+		v.addAppAsPath(&t, name)
 		return t, nil
 	}
 	reading, err := v.readAppAndName(host, other, a.Name)
@@ -57,13 +57,16 @@ func (v VHosts) readAppAndName(host, writtenApp, writtenName string) (Target, er
 	name, nameQuery := splitQuery(writtenName)
 	hasName := strings.Trim(name, "/ ") != ""
 	parent, _, _ := splitStream(app)
-	if parent == "" && !hasName {
-		var found bool
-		appQuery, name, found = cutLast(appQuery, "/") // rtmp://host/app?k=v/name
-		if !found {
-			return Target{}, fmt.Errorf("%w: no name after the app", proxy.ErrStreamName)
-		}
+	lacksName := parent == "" && !hasName
+	isAppOnly := lacksName && !strings.Contains(appQuery, "/")
+	possible := v.fleet().Possible
+	takesAppOnly := possible.OnePartPaths || possible.EmptyNames
+	switch {
+	case isAppOnly && !takesAppOnly:
+		return Target{}, fmt.Errorf("%w: no name after the app", proxy.ErrStreamName)
+	case lacksName && !isAppOnly:
 		var own string
+		appQuery, name, _ = cutLast(appQuery, "/") // rtmp://host/app?k=v/name
 		name, own = splitQuery(name)
 		nameQuery = joinQuery(nameQuery, own)
 	}
@@ -74,6 +77,12 @@ func (v VHosts) readAppAndName(host, writtenApp, writtenName string) (Target, er
 	if strings.HasPrefix(writtenApp[len(app):], "#") || startsFragment(writtenName) {
 		t.doubt(errTcURL)
 	}
+	if isAppOnly {
+		t.Upstream.App = ""
+	}
+	if isAppOnly && possible.EmptyNames { // a rule for app/* guards it
+		t.add(Decoded(lb.Stream{VHost: t.Written.VHost, App: t.Written.Name}))
+	}
 	t.addForms(app, name)
 	if !hasName || strings.Contains(name, "/") { // SRS may then take all after the first slash for the name
 		t.addForms(splitAfterFirst(app + "/" + name))
@@ -83,7 +92,7 @@ func (v VHosts) readAppAndName(host, writtenApp, writtenName string) (Target, er
 	} else {
 		// The name follows the app's parameters. MediaMTX takes it for a part of them, and so does
 		// SRS up to the last slash.
-		v.addFolder(&t, strings.Trim(app, "/"))
+		v.addAppAsPath(&t, strings.Trim(app, "/"))
 		t.addNamesInQuery(app, writtenQuery)
 		t.addNamesInQuery(app, afterParameters(writtenName))
 	}
@@ -156,14 +165,15 @@ func checkTcURL(tcURL string) error {
 	return nil
 }
 
-// StreamURL is the streamurl of SRS's JSON API, such as webrtc://host:1985/live/cam?token=x.
+// StreamURL is the streamurl of SRS's JSON API, such as webrtc://host:1985/live/cam?token=x or /live/cam.
 type StreamURL string
 
 func (a StreamURL) read(v VHosts) (Target, error) {
 	text := strings.ReplaceAll(string(a), dottedVHost, "?vhost=")
 	host, rest := splitTcURL(text)
-	if host == "" {
-		return Target{}, fmt.Errorf("%w: want webrtc://host/app/name", proxy.ErrStreamName)
+	isPath := strings.HasPrefix(text, "/") && !strings.Contains(text, "://")
+	if host == "" && !isPath {
+		return Target{}, fmt.Errorf("%w: want webrtc://host/app/name or /app/name", proxy.ErrStreamName)
 	}
 	written, writtenQuery := splitQuery(rest)
 	path := written
@@ -178,7 +188,12 @@ func (a StreamURL) read(v VHosts) (Target, error) {
 	if err != nil {
 		return t, err
 	}
-	t.doubt(checkTcURL(string(a)))
+	switch {
+	case !isPath:
+		t.doubt(checkTcURL(string(a)))
+	case strings.HasPrefix(text, "//"): // a URL parser takes the first part for a host
+		t.doubt(errTcURL)
+	}
 	if startsFragment(rest) {
 		t.doubt(errTcURL)
 	}

@@ -17,6 +17,7 @@ import (
 type VHosts struct {
 	list       *atomic.Pointer[vhostList] // shared by all copies; nil: empty
 	placements Placements                 // may be nil
+	dialects   Dialects                   // nil: all origins are SRS
 }
 
 // vhostList is immutable.

@@ -1,0 +1,96 @@
+package identify
+
+import (
+	"cmp"
+	"path"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy/origin/kind"
+)
+
+// Some origins have addresses that SRS lacks: a path of one part, and a folder for each stream. The
+// key of the path cam is live/cam, as it is for the SRT stream id cam at SRS.
+
+// Dialects tells which addresses the origins take. Package detect implements it.
+type Dialects interface {
+	Fleet() kind.Fleet
+	Of(o lb.Origin) kind.Profile
+}
+
+// WithDialects returns a copy that also reads the addresses of other origins than SRS.
+func (v VHosts) WithDialects(dialects Dialects) VHosts {
+	v.dialects = dialects
+	return v
+}
+
+func (v VHosts) fleet() kind.Fleet {
+	if v.dialects == nil {
+		return kind.Fleet{}
+	}
+	return v.dialects.Fleet()
+}
+
+// PathOf returns the path of a [Target.Upstream]: app/name, or a path of one part.
+func PathOf(upstream lb.Stream) string {
+	if upstream.App == "" {
+		return upstream.Name
+	}
+	return upstream.App + "/" + upstream.Name
+}
+
+// WithApp returns a [Target.Upstream] as SRS and the access rules name it: with an app, and without spaces.
+func WithApp(upstream lb.Stream) lb.Stream {
+	app, name, err := splitStream(PathOf(upstream))
+	if err != nil {
+		return upstream
+	}
+	return lb.Stream{VHost: upstream.VHost, App: cmp.Or(app, defaultApp), Name: name}
+}
+
+// addAppAsPath adds the stream that an origin finds if it takes an RTMP app for the whole path.
+func (v VHosts) addAppAsPath(t *Target, app string) {
+	if v.fleet().Possible.OnePartPaths && !strings.Contains(app, "/") {
+		t.addForms(defaultApp, app)
+		return
+	}
+	v.addFolder(t, app)
+}
+
+// readFolder finds the stream whose folder has the file of an HTTP target. A stream with the file's
+// own name wins only at an origin without folders: at the others, this path is not its playlist.
+func (v VHosts) readFolder(t *Target) {
+	fleet := v.fleet()
+	if fleet.Possible.IsFolderFile == nil {
+		return
+	}
+	named, isPublished := v.profileOf(t.Stream)
+	if named.Known && named.IsFolderFile == nil {
+		return
+	}
+	file := t.Written.Name + t.Ext
+	app, name := path.Split(t.Written.App)
+	app = cmp.Or(strings.TrimSuffix(app, "/"), defaultApp)
+	owner := lb.Stream{VHost: t.Written.VHost, App: app, Name: TrimMediaExt(name)}
+	profile, _ := v.profileOf(owner)
+	hasFolder := profile.IsFolderFile != nil && !isPublished
+	isOwnFile := fleet.Known.IsFolderFile != nil && fleet.Known.IsFolderFile(file)
+	if hasFolder || isOwnFile {
+		t.Folder = owner
+	}
+	if hasFolder || fleet.Possible.IsFolderFile(file) {
+		t.addForms(app, name)
+	}
+}
+
+// profileOf returns the profile of a published stream's origin.
+func (v VHosts) profileOf(s lb.Stream) (profile kind.Profile, published bool) {
+	if v.placements == nil {
+		return kind.Profile{}, false
+	}
+	placement, origin, _ := v.placements.Lookup(s)
+	if !placement.Publishing {
+		return kind.Profile{}, false
+	}
+	return v.dialects.Of(origin), true
+}
