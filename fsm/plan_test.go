@@ -10,7 +10,7 @@ func TestPlanDrainPredictsPlacements(t *testing.T) {
 	load(s, "a", 20)
 	load(s, "c", 1)
 	before := s.Hash()
-	shifts := Policy{}.PlanDrain(s, "a", 100, Query{})
+	shifts := Policy{}.PlanDrain(s, "a", 100, Query{}, nil)
 	if s.Hash() != before {
 		t.Error("a plan changed the state")
 	}
@@ -36,7 +36,7 @@ func TestPlanDrainPredictsPlacements(t *testing.T) {
 func TestPlanDrainReportsUnplaceableStreams(t *testing.T) {
 	s := stateWith(origin("a"), originWith("b", func(o *Origin) { o.MaxStreams = 1 }))
 	load(s, "a", 3)
-	shifts := Policy{}.PlanDrain(s, "a", 2, Query{})
+	shifts := Policy{}.PlanDrain(s, "a", 2, Query{}, nil)
 	if len(shifts) != 2 || shifts[0] != (Shift{Stream: named("a0"), To: "b"}) {
 		t.Fatalf("plan = %+v; want the oldest two streams, the first on b", shifts)
 	}

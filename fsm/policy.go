@@ -18,6 +18,9 @@ var ErrNoCandidate = errors.New("no origin available")
 type Policy struct {
 	Rules     []Rule        // the first match applies
 	SlowStart time.Duration // an origin's share grows over this time; 0: at once
+	Limits    Limits
+	// RebalanceInterval is the time between two automatic rebalances; 0: there are none.
+	RebalanceInterval time.Duration
 }
 
 // Rule narrows the candidates of matching streams to a pool: the origins that
@@ -33,22 +36,24 @@ type Rule struct {
 const MaxCopies = 8
 
 // Copies returns on how many origins a stream should be published.
-func (p Policy) Copies(stream Stream) int { return max(p.rule(stream).Copies, 1) }
-
-// Load is what an origin reports of itself beyond the streams placed on it.
-type Load struct {
-	CPUPercent float64 // of the machine; 0: not reported
-	Pending    int     // streams assigned to it but not yet applied
-}
+func (p Policy) Copies(stream Stream) int { return max(p.RuleOf(stream).Copies, 1) }
 
 // Query asks where a stream should go.
 type Query struct {
 	Stream   Stream
 	Protocol Protocol
-	Avoid    []OriginID          // unreachable from the requesting peer
-	Load     func(OriginID) Load // may be nil
+	Avoid    []OriginID // unreachable from the requesting peer
 	Now      time.Time
-	scenario *scenario
+
+	// What has been measured. Each may be zero.
+	Load       func(OriginID) Load
+	Scale      Scale
+	Running    func(Stream) (Usage, bool) // of a stream that has sessions already
+	RoundTrips map[OriginID]time.Duration // from the peer that the origin should be near
+
+	usage     Usage // of Stream
+	displaced bool  // Stream has or had another origin
+	scenario  *scenario
 }
 
 // Candidate is the evaluation of one origin.
@@ -56,9 +61,22 @@ type Candidate struct {
 	Origin      OriginID
 	Name        string // see [Origin.Name]
 	Incarnation Incarnation
-	Score       float64 // load per weight; the lowest wins
-	Reason      string  // why it was excluded; empty: it was eligible
+	Reason      string // why it was excluded; empty: it was eligible
 	Chosen      bool
+
+	// Of an eligible origin. The lowest Drawback wins, and among equals the lowest Score.
+	Drawback  Drawback
+	Score     float64 // load per weight
+	Fullness  float64 // see [Gauge.Fullness]
+	Tightest  Resource
+	RoundTrip time.Duration // 0: unknown
+}
+
+func (o *originEntry) candidate(r rating) Candidate {
+	return Candidate{
+		Origin: o.ID, Name: o.Name(), Incarnation: o.Incarnation,
+		Drawback: r.drawback, Score: r.score, Fullness: r.fullness, Tightest: r.tightest, RoundTrip: r.roundTrip,
+	}
 }
 
 // Decision is the evaluation of all origins for one stream.
@@ -92,23 +110,35 @@ func (d Decision) Chosen() (Candidate, error) {
 
 // Choose decides where a new stream goes, or returns an error matching
 // [ErrNoCandidate] with the reasons. It is a pure function: the same state and
-// query give the same choice on every peer. It looks at each origin once and
+// query give the same choice on every peer. It looks at each origin twice and
 // allocates nothing.
 func (p Policy) Choose(s *State, q Query) (Candidate, error) {
-	r := p.rule(q.Stream)
-	o, score := p.best(s, &q, r.Pool, nil)
+	r := p.RuleOf(q.Stream)
+	q.complete(s)
+	o, rated := p.best(s, &q, r.Pool, nil)
 	if o == nil && r.Backup != "" {
-		o, score = p.best(s, &q, r.Backup, nil)
+		o, rated = p.best(s, &q, r.Backup, nil)
 	}
 	if o == nil {
 		return p.Explain(s, q).Chosen()
 	}
-	return Candidate{Origin: o.ID, Name: o.Name(), Incarnation: o.Incarnation, Score: score, Chosen: true}, nil
+	chosen := o.candidate(rated)
+	chosen.Chosen = true
+	return chosen, nil
+}
+
+// complete looks the stream up. One that has sessions but no placement has lost it in a restart of its origin.
+func (q *Query) complete(s *State) {
+	if q.Running != nil {
+		q.usage, q.displaced = q.Running(q.Stream)
+	}
+	q.displaced = q.displaced || s.find(q.Stream) != nil
 }
 
 // Explain decides as Choose does and returns the evaluation of every origin.
 func (p Policy) Explain(s *State, q Query) Decision {
-	r := p.rule(q.Stream)
+	r := p.RuleOf(q.Stream)
+	q.complete(s)
 	d, ok := p.explain(s, &q, r.Pool)
 	if !ok && r.Backup != "" {
 		d, _ = p.explain(s, &q, r.Backup)
@@ -119,10 +149,10 @@ func (p Policy) Explain(s *State, q Query) Decision {
 
 func (p Policy) explain(s *State, q *Query, pool string) (d Decision, ok bool) {
 	d = Decision{Pool: pool, Candidates: make([]Candidate, 0, len(s.origins))}
-	chosen, _ := p.best(s, q, pool, func(o *originEntry, score float64, why exclusion) {
-		d.Candidates = append(d.Candidates, Candidate{
-			Origin: o.ID, Name: o.Name(), Incarnation: o.Incarnation, Score: score, Reason: why.reason(o, q, pool),
-		})
+	chosen, _ := p.best(s, q, pool, func(o *originEntry, r rating, why exclusion) {
+		c := o.candidate(r)
+		c.Reason = why.reason(o, q, pool)
+		d.Candidates = append(d.Candidates, c)
 	})
 	if chosen == nil {
 		return d, false
@@ -132,8 +162,8 @@ func (p Policy) explain(s *State, q *Query, pool string) (d Decision, ok bool) {
 	return d, true
 }
 
-// rule returns the first matching rule, or the zero rule, which allows all origins.
-func (p Policy) rule(stream Stream) Rule {
+// RuleOf returns the first matching rule, or the zero rule, which allows all origins.
+func (p Policy) RuleOf(stream Stream) Rule {
 	for _, r := range p.Rules {
 		if r.matches(stream) {
 			return r
@@ -142,22 +172,23 @@ func (p Policy) rule(stream Stream) Rule {
 	return Rule{}
 }
 
-// best returns the eligible origin with the lowest score, or nil. If visit is not nil, it is called
+// best returns the eligible origin with the best rating, or nil. If visit is not nil, it is called
 // for every origin, ordered by id.
-func (p Policy) best(s *State, q *Query, pool string, visit func(*originEntry, float64, exclusion)) (best *originEntry, score float64) {
+func (p *Policy) best(s *State, q *Query, pool string, visit func(*originEntry, rating, exclusion)) (best *originEntry, rated rating) {
 	names := hashText(hashText(hashText(hashStart, q.Stream.VHost), q.Stream.App), q.Stream.Name)
+	all := p.survey(s, q, pool)
 	var rank uint64
 	for _, o := range s.origins {
-		var own float64
+		var own rating
 		why := o.exclusion(q, pool)
 		if why == eligible {
-			own = p.score(o, q)
+			own = p.rate(o, q, &all)
 			// Rendezvous hashing breaks ties, so that equal origins share the names.
 			ownRank := mix(names ^ o.hash)
-			winsTie := own == score && ownRank > rank
-			if best == nil || own < score || winsTie {
+			winsTie := !rated.beats(&own) && ownRank > rank
+			if best == nil || own.beats(&rated) || winsTie {
 				best = o
-				score = own
+				rated = own
 				rank = ownRank
 			}
 		}
@@ -165,7 +196,7 @@ func (p Policy) best(s *State, q *Query, pool string, visit func(*originEntry, f
 			visit(o, own, why)
 		}
 	}
-	return best, score
+	return best, rated
 }
 
 // exclusion is why an origin may not take a stream.
@@ -220,32 +251,6 @@ func (e exclusion) reason(o *originEntry, q *Query, pool string) string {
 	default:
 		return ""
 	}
-}
-
-// score is the origin's load per weight, including the new stream. Streams count as soon as they
-// are placed, so a burst spreads without waiting for a heartbeat. The reported CPU usage scales the
-// load by up to 2.
-func (p Policy) score(o *originEntry, q *Query) float64 {
-	load := float64(q.scenario.streams(o) + 1)
-	if q.Load != nil {
-		reported := q.Load(o.ID)
-		load += float64(reported.Pending)
-		load *= 1 + min(max(reported.CPUPercent, 0), 100)/100
-	}
-	return load / (float64(o.Weight) * p.ramp(&o.Origin, q.Now))
-}
-
-// ramp is the share of its weight that an origin has reached since it came up.
-func (p Policy) ramp(o *Origin, now time.Time) float64 {
-	const start = 0.1
-	if p.SlowStart <= 0 {
-		return 1
-	}
-	age := now.Sub(o.UpSince)
-	if age >= p.SlowStart {
-		return 1
-	}
-	return max(start, float64(age)/float64(p.SlowStart))
 }
 
 const hashStart = 0xcbf29ce484222325

@@ -90,10 +90,15 @@ type Registration struct {
 
 // Load is what an origin reports in SRS's summaries. Zero means unknown.
 type Load struct {
-	CPUPercent  float64
+	CPUPercent  float64 // 100 is all that its process can use, which for SRS is one core
 	Connections int64
 	SendBytes   int64 // since the origin's start
 	At          time.Time
+
+	HostCPUPercent float64 `json:",omitempty"` // of all cores of its machine
+	// DefaultMaxConnections is the limit of its kind, unless its own configuration sets another.
+	DefaultMaxConnections int64 `json:",omitempty"`
+	Polled                bool  `json:",omitempty"` // the leader has asked for it
 }
 
 // OriginStatus is an origin as this peer sees it.
@@ -102,6 +107,8 @@ type OriginStatus struct {
 	Streams  int       // placed on it, including copies
 	LastSeen time.Time // last heartbeat that reached the cluster; zero: static
 	Load     *Load
+	// RoundTrip is measured from this peer. It is 0 if unknown.
+	RoundTrip time.Duration `json:",omitempty"`
 }
 
 // PlacementStatus is a placement and how many sessions of this peer use it.
@@ -113,9 +120,18 @@ type PlacementStatus struct {
 // Candidate is the evaluation of one origin in an explanation.
 type Candidate struct {
 	Origin OriginID `json:"origin"`
-	Score  float64  `json:"score"`            // load per weight, lowest wins
+	Score  float64  `json:"score"`            // load per weight; the lowest wins among equal drawbacks
 	Reason string   `json:"reason,omitempty"` // why it was excluded; empty: eligible
 	Chosen bool     `json:"chosen"`
+
+	// The drawbacks of an eligible origin, the gravest first; see [fsm.Drawback].
+	Full bool `json:"full,omitempty"`
+	Far  bool `json:"far,omitempty"`
+	Busy bool `json:"busy,omitempty"`
+	// Fullness is the used share of the Tightest resource, which is empty if no limit is known.
+	Fullness    float64 `json:"fullness,omitempty"`
+	Tightest    string  `json:"tightest,omitempty"`
+	RoundTripMS int64   `json:"round_trip_ms,omitempty"` // from the publisher's peer, or else from this one
 }
 
 // Explanation says where a stream is or would be placed, and why.
@@ -125,6 +141,7 @@ type Explanation struct {
 	Pool       string     // label required by the matching rule; empty: all origins
 	Rule       string     // pattern of that rule
 	Candidates []Candidate
+	Rebalanced bool `json:",omitempty"` // a recent rebalance has moved it to its origin
 }
 
 // EventKind says what happened to a stream or an origin.
@@ -168,6 +185,7 @@ type Event struct {
 // context may wait for a majority; the others are local.
 type Balancer interface {
 	Store
+	Loads
 
 	// Acquire holds the placement of w.Stream for one session. It creates one if there is none or
 	// its origin is down; the first placement wins on every peer. It waits until ctx ends and then

@@ -29,6 +29,7 @@ func (b *Balancer) Acquire(ctx context.Context, w lb.Want) (lb.Lease, error) {
 		var retry bool
 		switch {
 		case err == nil:
+			b.measured.noteSession(&l)
 			b.syncStandalone(ctx)
 			return l, nil
 		case errors.Is(err, lb.ErrNoOrigin):
@@ -69,7 +70,7 @@ func (b *Balancer) tryAcquire(ctx context.Context, w lb.Want, l *lb.Lease) error
 }
 
 func (b *Balancer) acquirePlaced(w lb.Want, l *lb.Lease) error {
-	if err := b.addSession(w, l); err != nil {
+	if err := b.addSession(w, l, b.measured.roundTrip); err != nil {
 		return err
 	}
 	if b.needsHoldFirst(l) {

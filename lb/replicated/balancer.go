@@ -67,6 +67,8 @@ type Balancer struct {
 	heartbeats *heartbeats
 	items      *knownItems
 	saver      itemSaver
+	measured   *measurements
+	rests      rests
 	former     formerHolders
 	originLog  originLog
 	standalone *standalone // nil in a cluster
@@ -99,6 +101,7 @@ func New(config Config) *Balancer {
 		mover:      newWorkQueue[lb.Stream, struct{}](),
 		feeds:      newWorkQueue[feed, fsm.Command](),
 		heartbeats: newHeartbeats(),
+		measured:   newMeasurements(),
 		items:      newKnownItems(),
 		originLog:  originLog{changed: make(chan struct{}, 1)},
 		leadership: make(chan bool, 1),
@@ -190,6 +193,8 @@ func (b *Balancer) Applied(s *fsm.State, _ time.Time, results []fsm.Result) {
 			b.originLog.observe(change)
 			b.checkChange(s, &results[i], change)
 			b.checkMove(change)
+			b.measured.observe(change)
+			b.rests.observe(s, change)
 		}
 	}
 }

@@ -2,11 +2,13 @@ package replicated
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/load"
 )
 
 // decider chooses origins and enforces the limits. It adds what the state lacks:
@@ -18,6 +20,7 @@ type decider struct {
 
 	mu             sync.Mutex
 	loads          map[lb.OriginID]*lb.Load
+	ledger         *load.Ledger
 	retired        map[lb.OriginID]lb.Incarnation // the previous incarnation
 	pendingOn      map[lb.OriginID]int            // placements per origin
 	pendingIn      map[string]int                 // pendingStreams per vhost
@@ -27,7 +30,7 @@ type decider struct {
 
 func newDecider(policy func() *fsm.Policy, limits func() *lb.Limits) *decider {
 	d := &decider{
-		policy: policy, limits: limits,
+		policy: policy, limits: limits, ledger: load.NewLedger(),
 		loads: make(map[lb.OriginID]*lb.Load), retired: make(map[lb.OriginID]lb.Incarnation),
 	}
 	d.resetPending()
@@ -55,7 +58,7 @@ func (d *decider) choose(s *fsm.State, w lb.Want, holder fsm.Holder) (fsm.Place,
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	chosen, err := d.policy().Choose(s, d.queryLocked(w))
+	chosen, err := d.policy().Choose(s, d.queryLocked(w, holder.Peer))
 	if err == nil && !placed {
 		err = d.admitStreamLocked(s, w.Stream)
 	}
@@ -64,17 +67,17 @@ func (d *decider) choose(s *fsm.State, w lb.Want, holder fsm.Holder) (fsm.Place,
 	}
 	place.Origin = chosen.Origin
 	place.Incarnation = chosen.Incarnation
-	d.pendingOn[place.Origin]++
+	d.reserveLocked(w.Stream, place.Origin)
 	return place, nil
 }
 
 // chooseNext chooses the target of an AddCopy or Move. Call finish with that command afterwards.
-func (d *decider) chooseNext(s *fsm.State, w lb.Want, replaces lb.OriginID) (fsm.Candidate, error) {
+func (d *decider) chooseNext(s *fsm.State, w lb.Want, replaces lb.OriginID, peer string) (fsm.Candidate, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	chosen, err := d.policy().ChooseNext(s, d.queryLocked(w), replaces)
+	chosen, err := d.policy().ChooseNext(s, d.queryLocked(w, peer), replaces)
 	if err == nil {
-		d.pendingOn[chosen.Origin]++
+		d.reserveLocked(w.Stream, chosen.Origin)
 	}
 	return chosen, err
 }
@@ -86,18 +89,58 @@ func checkProtocol(o *lb.Origin, p lb.Protocol) error {
 	return fmt.Errorf("%w: the stream is on %s, which does not serve %s", lb.ErrNoOrigin, o.ID, p)
 }
 
-// queryLocked returns a query that is valid while d.mu stays held.
-func (d *decider) queryLocked(w lb.Want) fsm.Query {
+// queryLocked returns a query that is valid while d.mu stays held. peer is the one that asks.
+func (d *decider) queryLocked(w lb.Want, peer string) fsm.Query {
 	return fsm.Query{
 		Stream: w.Stream, Protocol: w.Protocol, Avoid: w.Avoid, Now: time.Now(),
-		Load: func(id lb.OriginID) fsm.Load {
-			load := fsm.Load{Pending: d.pendingOn[id]}
-			if reported := d.loads[id]; reported != nil {
-				load.CPUPercent = reported.CPUPercent
-			}
-			return load
-		},
+		Load: d.loadLocked, Scale: d.ledger.Scale(), Running: d.ledger.Running, RoundTrips: d.roundTripsLocked(w, peer),
 	}
+}
+
+// roundTripsLocked keeps a stream near its publisher, also when a player's peer is the first to ask after a failure.
+func (d *decider) roundTripsLocked(w lb.Want, peer string) map[lb.OriginID]time.Duration {
+	if publisher, known := d.ledger.Publisher(w.Stream); known && !w.Publish {
+		peer = publisher
+	}
+	return d.ledger.RoundTrips(peer)
+}
+
+// firstHolder stands in for the peer that asks, when the leader moves a stream by itself.
+func firstHolder(p *lb.Placement) string {
+	if len(p.Holders) == 0 {
+		return ""
+	}
+	return p.Holders[0].Peer
+}
+
+func (d *decider) loadLocked(id lb.OriginID) fsm.Load {
+	known := d.ledger.Of(id)
+	known.Pending = d.pendingOn[id]
+	return known
+}
+
+func (d *decider) reserveLocked(stream lb.Stream, id lb.OriginID) {
+	d.pendingOn[id]++
+	d.ledger.Reserve(stream, id)
+}
+
+func (d *decider) releaseLocked(stream lb.Stream, id lb.OriginID) {
+	decrement(d.pendingOn, id)
+	d.ledger.Release(stream, id)
+}
+
+// sortLargestFirst orders the streams that need another origin; see [fsm.Query.LargestFirst].
+func (d *decider) sortLargestFirst(needs []moveNeed) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	q := d.queryLocked(lb.Want{}, "")
+	slices.SortStableFunc(needs, func(a, b moveNeed) int { return q.LargestFirst(a.Stream, b.Stream) })
+}
+
+func (d *decider) restore(s *fsm.State) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.ledger.Restore(s, time.Now())
 }
 
 // finish records that proposed commands were applied or have failed.
@@ -108,11 +151,11 @@ func (d *decider) finish(commands ...fsm.Command) {
 		switch c := c.(type) {
 		case fsm.Place:
 			d.finishStreamLocked(c.Stream)
-			decrement(d.pendingOn, c.Origin)
+			d.releaseLocked(c.Stream, c.Origin)
 		case fsm.AddCopy:
-			decrement(d.pendingOn, c.To)
+			d.releaseLocked(c.Stream, c.To)
 		case fsm.Move:
-			decrement(d.pendingOn, c.To)
+			d.releaseLocked(c.Stream, c.To)
 		case fsm.PutOrigin:
 			delete(d.pendingOrigins, c.Origin.ID)
 		}
@@ -121,9 +164,10 @@ func (d *decider) finish(commands ...fsm.Command) {
 
 // observe runs with each applied change, so that no stream or origin counts against
 // a limit both as pending and in the state.
-func (d *decider) observe(change fsm.Change) {
+func (d *decider) observe(s *fsm.State, change fsm.Change) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.ledger.Observe(s, change, time.Now())
 	switch change.Kind {
 	case fsm.Placed:
 		d.finishStreamLocked(change.Stream)
@@ -136,11 +180,12 @@ func (d *decider) observe(change fsm.Change) {
 	}
 }
 
-func (d *decider) setLoad(id lb.OriginID, load *lb.Load) {
+func (d *decider) setLoad(id lb.OriginID, reported *lb.Load) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if load != nil {
-		d.loads[id] = load
+	if reported != nil {
+		d.loads[id] = reported
+		d.ledger.RecordOrigin(id, *reported, time.Now())
 	}
 }
 
@@ -162,17 +207,22 @@ func (d *decider) isRetired(o lb.Origin) bool {
 	return d.retired[o.ID] == o.Incarnation
 }
 
-func (d *decider) explain(node Node, w lb.Want) (e lb.Explanation) {
+func (d *decider) explain(node Node, r explainRequest) (e lb.Explanation) {
+	w := r.Want
 	node.View(func(s *fsm.State) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		decision := d.policy().Explain(s, d.queryLocked(w))
+		decision := d.policy().Explain(s, d.queryLocked(w, r.Peer))
 		e = lb.Explanation{Stream: w.Stream, Rule: decision.Rule, Pool: decision.Pool}
 		if p, ok := s.Placement(w.Stream); ok {
 			e.Placed = &p
 		}
 		for _, c := range decision.Candidates {
-			e.Candidates = append(e.Candidates, lb.Candidate{Origin: c.Origin, Score: c.Score, Reason: c.Reason, Chosen: c.Chosen})
+			e.Candidates = append(e.Candidates, lb.Candidate{
+				Origin: c.Origin, Score: c.Score, Reason: c.Reason, Chosen: c.Chosen,
+				Full: c.Drawback&fsm.Full != 0, Far: c.Drawback&fsm.Far != 0, Busy: c.Drawback&fsm.Busy != 0,
+				Fullness: c.Fullness, Tightest: string(c.Tightest), RoundTripMS: c.RoundTrip.Milliseconds(),
+			})
 		}
 	})
 	return e
@@ -182,7 +232,9 @@ func (d *decider) planDrain(node Node, r planRequest) (shifts []lb.Shift) {
 	node.View(func(s *fsm.State) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		shifts = d.policy().PlanDrain(s, r.Origin, r.Limit, d.queryLocked(lb.Want{}))
+		shifts = d.policy().PlanDrain(s, r.Origin, r.Limit, d.queryLocked(lb.Want{}, ""), func(p lb.Placement) map[lb.OriginID]time.Duration {
+			return d.roundTripsLocked(lb.Want{Stream: p.Stream}, firstHolder(&p))
+		})
 	})
 	return shifts
 }

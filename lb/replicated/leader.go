@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/singleflight"
@@ -14,6 +15,7 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/liveness"
+	"srsx/lb/load"
 )
 
 const (
@@ -38,6 +40,10 @@ type leader struct {
 	ctx     context.Context //nolint:containedctx // ends with the term
 	cancel  context.CancelFunc
 	running sync.WaitGroup
+
+	snapshot   func() *fsm.Snapshot // the latest
+	pools      atomic.Pointer[[]lb.Pool]
+	rebalancer *rebalancer
 }
 
 // SetLeader reports a change of leadership. A new leader must have applied all earlier
@@ -69,8 +75,9 @@ func (b *Balancer) startLeading(ctx context.Context, node Node) {
 	ctx, cancel := context.WithCancel(ctx)
 	l := &leader{
 		node: node, decider: newDecider(b.policy.Load, b.limits.Load), leases: newLeases(b.config.LeaseTTL),
-		audit: newPublisherAudit(), pacer: newPacer(), ctx: ctx, cancel: cancel,
+		audit: newPublisherAudit(), pacer: newPacer(), ctx: ctx, cancel: cancel, snapshot: b.snapshot.Load,
 	}
+	l.rebalancer = newRebalancer(l, &b.rests, b.config.Log)
 	config := liveness.Config{TTL: b.config.TTL, Probe: b.config.Probe, Poll: l.poll}
 	interval := expiryInterval
 	if b.standalone != nil { // no voters to poll, and entries are cheap
@@ -85,6 +92,7 @@ func (b *Balancer) startLeading(ctx context.Context, node Node) {
 	})
 	l.running.Go(func() { l.tracker.Run(ctx) })
 	l.running.Go(func() { l.expiryLoop(ctx, interval) })
+	l.running.Go(func() { l.loadLoop(ctx) })
 	b.wakeWaiters()
 }
 
@@ -110,13 +118,14 @@ func (b *Balancer) awaitLeader(ctx context.Context) *leader {
 
 func (l *leader) reset(s *fsm.State) {
 	l.decider.resetPending()
+	l.decider.restore(s)
 	for _, o := range s.Origins() {
 		l.tracker.Watch(o)
 	}
 }
 
 func (l *leader) observe(s *fsm.State, change fsm.Change) {
-	l.decider.observe(change)
+	l.decider.observe(s, change)
 	l.audit.observe(change)
 	if change.Origin == "" || !change.Stream.IsZero() {
 		return
@@ -181,7 +190,7 @@ func (b *Balancer) HandleRequest(ctx context.Context, _ string, request []byte) 
 	case requestPlace:
 		return l.handlePlace(ctx, body)
 	case requestExplain:
-		return serveJSON(body, func(w lb.Want) lb.Explanation { return l.decider.explain(l.node, w) })
+		return serveJSON(body, l.explain)
 	case requestPlan:
 		return serveJSON(body, func(r planRequest) []lb.Shift { return l.decider.planDrain(l.node, r) })
 	case requestRegister:
@@ -192,9 +201,26 @@ func (b *Balancer) HandleRequest(ctx context.Context, _ string, request []byte) 
 		return serveJSON(body, func(r moveRequest) uint64 { return l.handleMoves(ctx, r) })
 	case requestEndings:
 		return json.Marshal(b.Endings())
+	case requestUsage:
+		return serveJSON(body, func(r load.Report) usageReply { return l.handleUsage(ctx, r) })
+	case requestFixed:
+		return serveJSON(body, func(r fixedReport) struct{} { return l.handleFixed(ctx, r) })
+	case requestCapacity:
+		return json.Marshal(l.capacity())
+	case requestRebalance:
+		return serveJSON(body, func(r rebalanceRequest) lb.RebalancePlan { return l.handleRebalance(ctx, r) })
+	case requestProgress:
+		return serveJSON(body, l.rebalancer.handleProgress)
 	default:
 		return nil, fmt.Errorf("%w: kind %d", errMalformed, kind)
 	}
+}
+
+func (l *leader) explain(r explainRequest) lb.Explanation {
+	e := l.decider.explain(l.node, r)
+	last := l.rebalancer.rests.of(r.Stream)
+	e.Rebalanced = e.Placed != nil && last.rebalanced && last.origin == e.Placed.Origin
+	return e
 }
 
 func (l *leader) handlePlace(ctx context.Context, body []byte) ([]byte, error) {

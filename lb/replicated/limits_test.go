@@ -35,7 +35,7 @@ func putOrigin(id lb.OriginID) fsm.PutOrigin {
 
 func (d *deciderFixture) apply(c fsm.Command) {
 	for _, change := range d.state.Apply(d.state.Index()+1, time.Now(), c)[0].Changes {
-		d.observe(change)
+		d.observe(d.state, change)
 	}
 	d.finish(c)
 }

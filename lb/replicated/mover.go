@@ -59,7 +59,7 @@ func (b *Balancer) moveLoop(ctx context.Context, node Node) {
 			streams = b.streamsInUse()
 		}
 		slices.SortFunc(streams, lb.Stream.Compare)
-		pass := movePass{origins: b.snapshot.Load().Origins()}
+		pass := movePass{origins: b.snapshot.Load().Origins(), request: moveRequest{Peer: b.config.Holder.Peer}}
 		for _, s := range streams {
 			if settled := b.planMove(&pass, s); !settled {
 				b.mover.mark(s) // so a failure below is retried

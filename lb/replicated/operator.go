@@ -1,6 +1,7 @@
 package replicated
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"slices"
@@ -31,7 +32,10 @@ func (b *Balancer) Origins() []lb.OriginStatus {
 
 func (b *Balancer) originStatus(o lb.Origin) lb.OriginStatus {
 	last := b.heartbeats.of(o.ID)
-	status := lb.OriginStatus{Origin: o, LastSeen: last.at, Load: last.load}
+	status := lb.OriginStatus{Origin: o, LastSeen: last.at, Load: cmp.Or(last.load, last.polled), RoundTrip: b.measured.roundTrip(&o)}
+	if o.Static { // the leader has only asked it for its load
+		status.LastSeen = time.Time{}
+	}
 	if node := b.node.Load(); node != nil {
 		(*node).View(func(s *fsm.State) { status.Streams = s.StreamsOn(o.ID) })
 	}
@@ -90,6 +94,12 @@ func proposeOne(ctx context.Context, node Node, c fsm.Command) error {
 	return translate(results[0].Err)
 }
 
+type explainRequest struct {
+	lb.Want
+
+	Peer string `json:",omitempty"` // that asks
+}
+
 // Explain implements lb.Balancer. It asks the leader, which knows the loads, and
 // falls back to the local state.
 func (b *Balancer) Explain(ctx context.Context, w lb.Want) (e lb.Explanation, err error) {
@@ -97,8 +107,9 @@ func (b *Balancer) Explain(ctx context.Context, w lb.Want) (e lb.Explanation, er
 	if err != nil {
 		return e, err
 	}
-	if call(ctx, node, requestExplain, w, &e) != nil {
-		e = newDecider(b.policy.Load, noLimits).explain(node, w)
+	request := explainRequest{w, b.config.Holder.Peer}
+	if call(ctx, node, requestExplain, request, &e) != nil {
+		e = newDecider(b.policy.Load, noLimits).explain(node, request)
 	}
 	return e, nil
 }

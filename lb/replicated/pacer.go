@@ -27,6 +27,7 @@ type moveRequest struct {
 	Needs []moveNeed
 	// Fixed lists the generations with sessions that cannot move and may stay until a deadline.
 	Fixed []uint64
+	Peer  string `json:",omitempty"` // that asks
 }
 
 // moveNeed asks for a further origin for a publisher.
@@ -77,6 +78,7 @@ func (p *pacer) mustWait(generation uint64, now time.Time) bool {
 func (l *leader) handleMoves(ctx context.Context, r moveRequest) (index uint64) {
 	now := time.Now()
 	l.pacer.noteFixed(r.Fixed, now)
+	l.decider.sortLargestFirst(r.Needs)
 	var commands []fsm.Command
 	l.node.View(func(s *fsm.State) {
 		for _, need := range r.Needs {
@@ -85,7 +87,7 @@ func (l *leader) handleMoves(ctx context.Context, r moveRequest) (index uint64) 
 			if overRate || !l.isDue(s, need, now) {
 				continue
 			}
-			if c, ok := l.commandFor(s, need); ok {
+			if c, ok := l.commandFor(s, need, r.Peer); ok {
 				l.pacer.limiter.AllowN(now, 1)
 				commands = append(commands, c)
 			}
@@ -117,8 +119,8 @@ func (l *leader) isDue(s *fsm.State, need moveNeed, now time.Time) bool {
 }
 
 // commandFor returns false if no origin can take the stream. It then stays where it is.
-func (l *leader) commandFor(s *fsm.State, need moveNeed) (fsm.Command, bool) {
-	to, err := l.decider.chooseNext(s, need.Want, need.Replaces)
+func (l *leader) commandFor(s *fsm.State, need moveNeed, peer string) (fsm.Command, bool) {
+	to, err := l.decider.chooseNext(s, need.Want, need.Replaces, peer)
 	if !need.Movable {
 		return fsm.Move{Stream: need.Stream, To: to.Origin, Incarnation: to.Incarnation}, err == nil
 	}
@@ -135,7 +137,7 @@ func (l *leader) moveUnpublished(s *fsm.State, now time.Time) (commands []fsm.Co
 				continue
 			}
 			w := lb.Want{Stream: p.Stream, Protocol: o.Endpoints.First(), Movable: true}
-			if c, ok := l.commandFor(s, moveNeed{Want: w, Generation: p.Generation, Replaces: o.ID}); ok {
+			if c, ok := l.commandFor(s, moveNeed{Want: w, Generation: p.Generation, Replaces: o.ID}, firstHolder(&p)); ok {
 				commands = append(commands, c)
 			}
 		}

@@ -28,7 +28,7 @@ func (b *Balancer) Register(ctx context.Context, r lb.Registration) error {
 	if err != nil {
 		return err
 	}
-	if r.Load != nil && math.IsInf(r.Load.CPUPercent, 0) {
+	if r.Load != nil && math.IsInf(math.Abs(r.Load.CPUPercent)+math.Abs(r.Load.HostCPUPercent), 0) {
 		r.Load = nil // JSON cannot encode it, so every report would fail
 	}
 	known, ok := b.snapshot.Load().Origin(r.Origin.ID)

@@ -52,6 +52,8 @@ type heartbeats struct {
 type heartbeat struct {
 	at   time.Time
 	load *lb.Load
+	// polled is what the leader has asked the origin, if its heartbeats have no load. It is not reported back.
+	polled *lb.Load
 }
 
 func newHeartbeats() *heartbeats {
@@ -67,7 +69,7 @@ func (h *heartbeats) record(r lb.Registration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if id := r.Origin.ID; !r.Origin.Static {
-		h.latest[id] = heartbeat{time.Now(), r.Load}
+		h.latest[id] = heartbeat{at: time.Now(), load: r.Load, polled: h.latest[id].polled}
 		h.unreported[id] = true
 	}
 }
@@ -107,8 +109,13 @@ func (h *heartbeats) merge(beats map[lb.OriginID]beat) {
 	h.synced = time.Now()
 	maps.DeleteFunc(h.latest, func(id lb.OriginID, _ heartbeat) bool { return !h.unreported[id] })
 	for id, b := range beats {
-		if !h.unreported[id] {
-			h.latest[id] = heartbeat{time.Now().Add(-b.Ago), b.Load}
+		at := time.Now().Add(-b.Ago)
+		switch {
+		case h.unreported[id]:
+		case b.Load != nil && b.Load.Polled:
+			h.latest[id] = heartbeat{at: at, polled: b.Load}
+		default:
+			h.latest[id] = heartbeat{at: at, load: b.Load}
 		}
 	}
 }
@@ -223,8 +230,11 @@ func (l *leader) handleReport(r report) map[lb.OriginID]beat {
 	}
 	l.node.View(func(s *fsm.State) {
 		for _, o := range s.Origins() {
+			reported := l.decider.load(o.ID)
 			if at := l.tracker.LastBeat(o.ID); !at.IsZero() {
-				beats[o.ID] = beat{time.Since(at), l.decider.load(o.ID)}
+				beats[o.ID] = beat{time.Since(at), reported}
+			} else if o.Static && reported != nil {
+				beats[o.ID] = beat{time.Since(reported.At), reported}
 			}
 		}
 	})

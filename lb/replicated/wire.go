@@ -23,6 +23,12 @@ const (
 	requestPlan     = 5
 	requestEndings  = 6
 	requestMoves    = 7
+
+	requestUsage     = 16
+	requestFixed     = 17
+	requestCapacity  = 18
+	requestRebalance = 19
+	requestProgress  = 20
 )
 
 // errMalformed means that a request or reply cannot be decoded. Released peers

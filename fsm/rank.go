@@ -1,0 +1,131 @@
+package fsm
+
+import "time"
+
+// IsFar reports whether a round trip leaves the site that has the nearest one. The margin covers the
+// zones of a region, and the jitter of long paths. A round trip of 0 is unknown, which is far if another
+// one is known.
+func IsFar(roundTrip, nearest time.Duration) bool {
+	const margin = 10 * time.Millisecond
+	if nearest == 0 {
+		return false
+	}
+	return roundTrip == 0 || roundTrip > nearest+nearest/2+margin
+}
+
+// Nearer returns the shorter of two round trips, of which each may be 0 for unknown.
+func Nearer(a, b time.Duration) time.Duration {
+	if a == 0 || b == 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
+// Drawback is a set of reasons why an eligible origin comes after others, whatever its score. Origins
+// are ranked by its value, so a later reason outweighs all earlier ones.
+type Drawback uint8
+
+// The reasons of a [Drawback].
+const (
+	Busy Drawback = 1 << iota // see [IsBusy]
+	Far                       // see [IsFar]
+	Full                      // see [NearlyFull]
+)
+
+// rating is how an eligible origin compares for one stream.
+type rating struct {
+	score     float64
+	fullness  float64
+	tightest  Resource
+	roundTrip time.Duration
+	drawback  Drawback
+}
+
+func (r *rating) beats(other *rating) bool {
+	if r.drawback != other.drawback {
+		return r.drawback < other.drawback
+	}
+	return r.score < other.score
+}
+
+// rivals sums up the eligible origins, because near and busy are relative to them.
+type rivals struct {
+	fullness float64 // the mean, by weight
+	// The shortest round trips to an origin that has room, and to any.
+	nearestWithRoom, nearest time.Duration
+}
+
+func (p *Policy) survey(s *State, q *Query, pool string) (all rivals) {
+	if q.Load == nil && q.RoundTrips == nil {
+		return all
+	}
+	var weights float64
+	for _, o := range s.origins {
+		if o.exclusion(q, pool) != eligible {
+			continue
+		}
+		g := p.gauge(o, q)
+		fullness, _ := g.Fullness()
+		all.fullness += fullness * float64(o.Weight)
+		weights += float64(o.Weight)
+		roundTrip := q.RoundTrips[o.ID]
+		all.nearest = Nearer(all.nearest, roundTrip)
+		if fullness < NearlyFull {
+			all.nearestWithRoom = Nearer(all.nearestWithRoom, roundTrip)
+		}
+	}
+	all.fullness /= max(weights, 1)
+	return all
+}
+
+func (p *Policy) gauge(o *originEntry, q *Query) Gauge {
+	var load Load
+	if q.Load != nil {
+		load = q.Load(o.ID)
+	}
+	g := p.Gauge(&o.Origin, o.placed.records.Len(), load, q.Scale)
+	if q.scenario != nil {
+		planned := q.scenario.moved[o.ID]
+		g.Shift(planned.streams, planned.usage)
+	}
+	return g
+}
+
+// rate scores an origin by its demand per weight, including the new stream. Streams count as soon as
+// they are placed, so a burst spreads without waiting for a report. The origin's tightest resource or
+// its host's CPU scales the demand by up to 2.
+func (p *Policy) rate(o *originEntry, q *Query, all *rivals) rating {
+	g := p.gauge(o, q)
+	r := rating{roundTrip: q.RoundTrips[o.ID]}
+	r.fullness, r.tightest = g.Fullness()
+	strain := min(max(r.fullness, g.load.HostCPUPercent/100), 1)
+	demand := g.expected() + max(q.Scale.Demand(q.usage), 1)
+	r.score = demand * (1 + strain) / (float64(o.Weight) * p.ramp(&o.Origin, q))
+
+	nearest := all.nearestWithRoom
+	if r.fullness >= NearlyFull {
+		r.drawback |= Full
+		nearest = all.nearest
+	}
+	if IsFar(r.roundTrip, nearest) {
+		r.drawback |= Far
+	}
+	if IsBusy(r.fullness, all.fullness) {
+		r.drawback |= Busy
+	}
+	return r
+}
+
+// ramp is the share of its weight that an origin has reached since it came up. It does not apply to
+// streams that have to leave their origin: holding one origin back would pile them up on the others.
+func (p *Policy) ramp(o *Origin, q *Query) float64 {
+	const start = 0.1
+	if p.SlowStart <= 0 || q.displaced {
+		return 1
+	}
+	age := q.Now.Sub(o.UpSince)
+	if age >= p.SlowStart {
+		return 1
+	}
+	return max(start, float64(age)/float64(p.SlowStart))
+}

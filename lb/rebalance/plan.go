@@ -1,0 +1,179 @@
+// Package rebalance plans the moves that even out a running fleet. It does no I/O and has no clock, so
+// the same fleet gives the same plan. The leader in lb/replicated carries the plan out.
+//
+// Streams that may use the same origins form a group, and each group is planned in four steps:
+//
+//  1. Streams on an origin outside the group, such as one in another region, come back.
+//  2. An origin that runs out of a resource gives streams to those that have more of it.
+//  3. An origin far above the mean gives away its largest streams that fit elsewhere.
+//  4. An origin far below the mean takes the largest streams that others can spare.
+//
+// No stream moves twice in a plan. An origin is treated when it is 12 % off the mean, and then brought
+// within 6 %. So a fleet that has been rebalanced needs a real change before the next move.
+package rebalance
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"srsx/fsm"
+	"srsx/lb"
+	"srsx/lb/load"
+)
+
+// Fleet is what a plan starts from.
+type Fleet struct {
+	Policy  *fsm.Policy
+	Scale   fsm.Scale
+	Origins []load.Origin // ordered by id
+	Streams []Stream
+	// Closed has the origins that must not get a stream.
+	Closed map[lb.OriginID]bool
+	// RoundTrips has those from each publisher's peer to the origins.
+	RoundTrips map[string]map[lb.OriginID]time.Duration
+}
+
+// Stream is a placement with its load.
+type Stream struct {
+	Name       lb.Stream
+	Generation uint64
+	Origins    []lb.OriginID // at least one
+	Usage      fsm.Usage     // on each of them
+	Peer       string        // of the publisher
+	Obstacle   string        // why it must stay; empty: it may move
+}
+
+// origin is an origin that is up, with the moves so far.
+type origin struct {
+	load.Origin
+
+	closed   bool
+	level    float64   // demand per weight
+	fullness float64   // see [fsm.Gauge.Fullness]
+	sizes    []float64 // of all its streams, ascending
+}
+
+// item is a stream on one of its origins.
+type item struct {
+	*Stream
+
+	on   *origin
+	size float64 // see [fsm.Scale.Demand]
+}
+
+type move struct {
+	item
+
+	to     *origin
+	reason string
+}
+
+type planner struct {
+	origins  []*origin
+	moves    []move
+	maxMoves int
+	moved    map[*Stream]bool
+	// trials is how many more exchanges may be tried. It bounds the time for a fleet that cannot be even.
+	trials int
+}
+
+// Plan returns up to maxMoves moves.
+func Plan(f Fleet, maxMoves int) lb.RebalancePlan {
+	p := &planner{maxMoves: maxMoves, moved: make(map[*Stream]bool), trials: 2000}
+	plan := lb.RebalancePlan{Moves: []lb.PlannedMove{}, Origins: []lb.PlannedLoad{}, Staying: make(map[string]int)}
+	for _, known := range f.Origins {
+		if known.State != lb.Up {
+			continue
+		}
+		o := &origin{Origin: known, closed: f.Closed[known.ID]}
+		o.shift(0, fsm.Usage{})
+		p.origins = append(p.origins, o)
+		plan.Origins = append(plan.Origins, lb.PlannedLoad{ID: o.ID, Name: o.Name(), Weight: o.Weight, Streams: o.Streams, Load: round(o.Demand())})
+	}
+	for _, s := range f.Streams {
+		if s.Obstacle != "" {
+			plan.Staying[s.Obstacle]++
+		}
+	}
+	plan.Unmeasured = plan.Staying[load.Unmeasured]
+
+	// Groups may share origins, and one step may make room for another.
+	const maxRounds = 4
+	groups := p.groups(&f)
+	for range maxRounds {
+		before := len(p.moves)
+		for _, g := range groups {
+			g.even()
+		}
+		if len(p.moves) == before {
+			break
+		}
+	}
+
+	for i, o := range p.origins {
+		plan.Origins[i].StreamsAfter = o.Streams
+		plan.Origins[i].LoadAfter = round(o.Demand())
+	}
+	for _, m := range p.moves {
+		plan.Moves = append(plan.Moves, lb.PlannedMove{
+			Stream: m.Name.String(), Generation: m.Generation, From: m.on.ID, To: m.to.ID, Load: round(m.size), Reason: m.reason,
+		})
+	}
+	plan.Truncated = p.isFull()
+	return plan
+}
+
+func (p *planner) isFull() bool { return len(p.moves) >= p.maxMoves }
+
+func (o *origin) shift(streams int, usage fsm.Usage) {
+	o.Shift(streams, usage.Times(float64(streams)))
+	o.level = o.Demand() / o.weight()
+	o.fullness, _ = o.Fullness()
+}
+
+func (o *origin) weight() float64 { return float64(max(o.Weight, 1)) }
+
+func (o *origin) largest() float64 {
+	if len(o.sizes) == 0 {
+		return 0
+	}
+	return o.sizes[len(o.sizes)-1]
+}
+
+// fullnessWith returns how full the origin would be with a further stream.
+func (o *origin) fullnessWith(usage fsm.Usage) float64 {
+	g := o.Gauge
+	g.Shift(1, usage)
+	fullness, _ := g.Fullness()
+	return fullness
+}
+
+// accepts reports whether all clients of another origin could use this one, and it has room by max_streams.
+func (o *origin) accepts(from *origin) bool {
+	atCap := o.MaxStreams > 0 && o.Streams >= int(o.MaxStreams)
+	if o == from || o.closed || atCap {
+		return false
+	}
+	for protocol := lb.RTMP; protocol <= lb.RTC; protocol++ {
+		if len(from.Endpoints.Of(protocol)) > 0 && len(o.Endpoints.Of(protocol)) == 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// transfer moves the load of a stream.
+func transfer(it item, from, to *origin) {
+	from.shift(-1, it.Usage)
+	i, _ := slices.BinarySearch(from.sizes, it.size)
+	from.sizes = slices.Delete(from.sizes, i, i+1)
+	to.shift(1, it.Usage)
+	i, _ = slices.BinarySearch(to.sizes, it.size)
+	to.sizes = slices.Insert(to.sizes, i, it.size)
+}
+
+func byLevel(a, b *origin) int { return cmp.Compare(a.level, b.level) }
+
+func round(x float64) float64 { return math.Round(x*10) / 10 }

@@ -1,0 +1,265 @@
+package replicated
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"srsx/fsm"
+	"srsx/lb"
+	"srsx/lb/load"
+	"srsx/lb/rebalance"
+)
+
+const (
+	// Moves that start in a second, and how many origins add one more. Each move makes all players of a
+	// stream connect again, and nothing is urgent.
+	manualPace, originsPerManualMove       = 4, 4
+	automaticPace, originsPerAutomaticMove = 1, 25
+	// automaticRound bounds an automatic plan, in seconds at its pace, because the audiences keep changing.
+	automaticRound = 60
+	// flightTime bounds the moves under way, in seconds at the pace. A move waits for a key frame.
+	flightTime = 5
+	maxSkips   = 20 // listed in the progress
+)
+
+// Why the rebalancer leaves a stream where it is, besides [load.Ledger.Obstacle].
+const (
+	skipResting  = "it has started or moved recently"
+	skipCanceled = "the rebalance was canceled"
+	skipChanged  = "it has ended or moved since the plan"
+	skipNoRoom   = "the other origin takes no streams any more"
+	skipRefused  = "the other origin did not take it"
+)
+
+// rebalancer carries out one plan after the other during a leader's term. It only starts moves that overlap,
+// as [fsm.AddCopy] makes them, so a move that fails leaves the stream as it was.
+type rebalancer struct {
+	leader *leader
+	rests  *rests
+	log    *slog.Logger
+
+	// step is held while a plan is made or moves are started, so that each sees the effects of the last.
+	step         sync.Mutex
+	termStarted  time.Time
+	lastActivity time.Time
+
+	mu       sync.Mutex // guards the fields below
+	progress lb.Rebalance
+	waiting  []transfer
+	moving   []transfer
+}
+
+// transfer is a planned move.
+type transfer struct {
+	lb.PlannedMove
+
+	stream lb.Stream
+}
+
+func newRebalancer(l *leader, rests *rests, log *slog.Logger) *rebalancer {
+	if log == nil {
+		log = slog.New(slog.DiscardHandler)
+	}
+	return &rebalancer{leader: l, rests: rests, log: log, termStarted: time.Now(), lastActivity: time.Now()}
+}
+
+func (r *rebalancer) startManual(ctx context.Context, maxMoves int) lb.RebalancePlan {
+	r.step.Lock()
+	defer r.step.Unlock()
+	plan := rebalance.Plan(r.leader.fleet(), maxMoves)
+	plan.ID = r.begin(ctx, plan, lb.Rebalance{})
+	return plan
+}
+
+// begin replaces the waiting moves. Those under way go on, and count for the new rebalance.
+func (r *rebalancer) begin(ctx context.Context, plan lb.RebalancePlan, progress lb.Rebalance) (id uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	progress.Started = time.Now()
+	progress.ID = max(uint64(progress.Started.UnixMilli()), r.progress.ID+1)
+	r.progress = progress
+	r.waiting = make([]transfer, len(plan.Moves))
+	for i, m := range plan.Moves {
+		stream, _ := lb.ParseStream(m.Stream) // a name that does not parse is skipped as unknown
+		r.waiting[i] = transfer{m, stream}
+	}
+	if len(plan.Moves) > 0 {
+		r.log.InfoContext(ctx, "rebalance started", "moves", len(plan.Moves), "automatic", progress.Automatic)
+	}
+	return progress.ID
+}
+
+func (r *rebalancer) handleProgress(q progressRequest) lb.Rebalance {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if q.Cancel {
+		for _, t := range r.waiting {
+			r.skipLocked(t, skipCanceled)
+		}
+		r.waiting = nil
+	}
+	progress := r.progress
+	progress.Pending = len(r.waiting) + len(r.moving)
+	progress.Skips = append([]lb.PlannedMove{}, progress.Skips...)
+	return progress
+}
+
+func (r *rebalancer) skipLocked(t transfer, reason string) {
+	r.progress.Skipped++
+	if len(r.progress.Skips) < maxSkips {
+		t.Reason = reason
+		r.progress.Skips = append(r.progress.Skips, t.PlannedMove)
+	}
+}
+
+// tick runs once a second.
+func (r *rebalancer) tick(ctx context.Context) {
+	r.step.Lock()
+	defer r.step.Unlock()
+	if r.handleProgress(progressRequest{}).Pending == 0 {
+		r.planAutomatic(ctx)
+		return
+	}
+	r.lastActivity = time.Now()
+	r.settle()
+	r.startMoves(ctx)
+	if p := r.handleProgress(progressRequest{}); p.Pending == 0 {
+		r.log.InfoContext(ctx, "rebalance ended", "moved", p.Moved, "skipped", p.Skipped, "automatic", p.Automatic)
+	}
+}
+
+// planAutomatic leaves out what has not settled: the reports to a new leader, the audience of a new stream,
+// and an origin in its slow start.
+func (r *rebalancer) planAutomatic(ctx context.Context) {
+	policy := r.leader.decider.policy()
+	isDue := policy.RebalanceInterval > 0 && time.Since(r.lastActivity) >= policy.RebalanceInterval
+	if !isDue || time.Since(r.termStarted) < load.YoungAge || r.leader.node.CommonVersion() < fsm.CopiesVersion {
+		return
+	}
+	r.lastActivity = time.Now()
+	f := r.leader.fleet()
+	for _, o := range f.Origins {
+		if time.Since(o.UpSince) < policy.SlowStart {
+			f.Closed[o.ID] = true
+		}
+	}
+	snapshot := r.leader.snapshot()
+	for i := range f.Streams {
+		s := &f.Streams[i]
+		p, _ := snapshot.Placement(s.Name)
+		if time.Since(p.PlacedAt) < load.YoungAge || time.Since(r.rests.of(s.Name).since) < restTime {
+			s.Obstacle = skipResting
+		}
+	}
+	progress := lb.Rebalance{Automatic: true}
+	plan := rebalance.Plan(f, automaticRound*paceOf(progress, len(f.Origins)))
+	if len(plan.Moves) > 0 {
+		r.begin(ctx, plan, progress)
+	}
+}
+
+func paceOf(r lb.Rebalance, origins int) int {
+	if r.Automatic {
+		return min(automaticPace+origins/originsPerAutomaticMove, movesPerSecond/4)
+	}
+	return min(manualPace+origins/originsPerManualMove, movesPerSecond/2)
+}
+
+// settle counts the moves that have ended.
+func (r *rebalancer) settle() {
+	snapshot := r.leader.snapshot()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.moving = slices.DeleteFunc(r.moving, func(t transfer) bool {
+		p, _ := snapshot.Placement(t.stream)
+		switch {
+		case p.Generation != t.Generation:
+			r.skipLocked(t, skipChanged)
+		case p.StateOn(t.To) == lb.Absent:
+			r.skipLocked(t, skipRefused)
+		case p.StateOn(t.To) == lb.Joining, p.StateOn(t.From) == lb.Leaving:
+			return false
+		default:
+			r.progress.Moved++
+		}
+		return true
+	})
+}
+
+// startMoves checks each move again, because the plan may be minutes old.
+func (r *rebalancer) startMoves(ctx context.Context) {
+	snapshot := r.leader.snapshot()
+	r.mu.Lock()
+	pace := paceOf(r.progress, snapshot.OriginCount())
+	var commands []fsm.Command
+	var started []transfer
+	for len(r.waiting) > 0 && len(commands) < pace && len(r.moving) < flightTime*pace {
+		t := r.waiting[0]
+		r.waiting = r.waiting[1:]
+		to, _ := snapshot.Origin(t.To)
+		if obstacle := r.obstacleTo(t, snapshot); obstacle != "" {
+			r.skipLocked(t, obstacle)
+			continue
+		}
+		commands = append(commands, fsm.AddCopy{Stream: t.stream, Generation: t.Generation, To: t.To, Incarnation: to.Incarnation, Replaces: t.From})
+		started = append(started, t)
+		r.moving = append(r.moving, t)
+	}
+	r.mu.Unlock()
+	if len(commands) == 0 {
+		return
+	}
+	r.propose(ctx, commands)
+	for _, t := range started {
+		r.rests.put(t.stream, rest{since: time.Now(), origin: t.To, rebalanced: true})
+	}
+	r.spareFixed(ctx) // for reports that came during the proposal
+}
+
+func (r *rebalancer) obstacleTo(t transfer, snapshot *fsm.Snapshot) string {
+	p, _ := snapshot.Placement(t.stream)
+	to, known := snapshot.Origin(t.To)
+	switch {
+	case p.Generation != t.Generation, p.StateOn(t.From) != lb.Live, p.StateOn(t.To) != lb.Absent:
+		return skipChanged
+	case !known, to.State != lb.Up, to.Weight == 0:
+		return skipNoRoom
+	}
+	d := r.leader.decider
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.ledger.Obstacle(&p)
+}
+
+// spareFixed cancels the moves that wait for a key frame, if their stream has got a client that they would cut.
+func (r *rebalancer) spareFixed(ctx context.Context) {
+	snapshot := r.leader.snapshot()
+	d := r.leader.decider
+	var commands []fsm.Command
+	r.mu.Lock()
+	d.mu.Lock()
+	r.moving = slices.DeleteFunc(r.moving, func(t transfer) bool {
+		p, _ := snapshot.Placement(t.stream)
+		if p.StateOn(t.To) != lb.Joining || !d.ledger.IsFixed(t.stream) {
+			return false
+		}
+		commands = append(commands, fsm.DropCopy{Stream: t.stream, Generation: t.Generation, Origin: t.To, Failure: load.Fixed})
+		r.skipLocked(t, load.Fixed)
+		return true
+	})
+	d.mu.Unlock()
+	r.mu.Unlock()
+	if len(commands) > 0 {
+		r.propose(ctx, commands)
+	}
+}
+
+// propose needs no results, because settle reads them from the state.
+func (r *rebalancer) propose(ctx context.Context, commands []fsm.Command) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	_, _ = r.leader.node.Propose(ctx, commands...)
+}
