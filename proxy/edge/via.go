@@ -19,6 +19,7 @@ import (
 type Peer struct {
 	Name      string
 	Endpoints lb.Endpoints
+	RoundTrip time.Duration // from this edge; 0: unknown
 }
 
 // endpoints returns the peer's endpoints for a protocol. WebRTC signalling uses the API.
@@ -29,7 +30,7 @@ func (p Peer) endpoints(protocol lb.Protocol) []string {
 	return p.Endpoints.Of(protocol)
 }
 
-// Via is a [proxy.Opener] that routes players through a proxy peer, the same one for each stream.
+// Via is a [proxy.Opener] that routes players through a near proxy peer, the same one for each stream.
 // Without a reachable peer they go straight to the origin, as publishers always do.
 type Via struct {
 	opener proxy.Opener
@@ -68,23 +69,12 @@ const (
 	avoidTime   = 5 * time.Second // after a failed dial
 )
 
-// choose returns a stream's peer, or nil. Rendezvous hashing moves the fewest streams when peers
-// come and go.
+// choose returns a stream's peer in the nearest site, or nil. Rendezvous hashing moves the fewest streams
+// when peers come and go.
 func (v *Via) choose(r proxy.Request) *Peer {
-	v.mu.Lock()
-	defer v.mu.Unlock()
 	var best *Peer
 	var bestScore uint64
-	for _, p := range v.peers() {
-		if until, failed := v.avoid[p.Name]; failed {
-			if time.Now().Before(until) {
-				continue
-			}
-			delete(v.avoid, p.Name)
-		}
-		if len(p.endpoints(r.Protocol)) == 0 {
-			continue
-		}
+	for _, p := range lb.Nearest(v.usable(r.Protocol), func(p Peer) time.Duration { return p.RoundTrip }) {
 		h := fnv.New64a()
 		_, _ = fmt.Fprint(h, r.Stream, " ", p.Name) // never fails
 		if score := mix(h.Sum64()); best == nil || score > bestScore {
@@ -93,6 +83,24 @@ func (v *Via) choose(r proxy.Request) *Peer {
 		}
 	}
 	return best
+}
+
+// usable returns the peers that serve a protocol and have not failed recently.
+func (v *Via) usable(protocol lb.Protocol) (peers []Peer) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, p := range v.peers() {
+		if until, failed := v.avoid[p.Name]; failed {
+			if time.Now().Before(until) {
+				continue
+			}
+			delete(v.avoid, p.Name)
+		}
+		if len(p.endpoints(protocol)) > 0 {
+			peers = append(peers, p)
+		}
+	}
+	return peers
 }
 
 // mix is the finalizer of splitmix64. FNV alone spreads similar names poorly.

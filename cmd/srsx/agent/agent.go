@@ -68,6 +68,7 @@ type agent struct {
 	peerAddrs   peerAddrs
 	router      *routing.Router
 	kinds       *originKinds
+	upstreams   *upstreamPeers // nil unless this is an edge in a cluster
 	hooks       *hook.Hooks
 	guard       *access.Guard
 
@@ -203,6 +204,11 @@ func (a *agent) serve(ctx context.Context) error {
 	a.tasks.Go(func() error { return a.admin.Run(ctx) })
 	a.tasks.Go(func() error { return a.hooks.Run(ctx) })
 	a.tasks.Go(func() error { return a.guard.Run(ctx, a.router.Sessions) })
+	a.goCounted(&running, func() error { return a.measure(exclusive) })
+	if a.pullsViaPeers() {
+		a.upstreams = newUpstreamPeers(a.raft.upstreams)
+		a.goCounted(&running, func() error { return a.upstreams.measure(exclusive) })
+	}
 	if err := a.startServing(ctx); err != nil {
 		return err
 	}

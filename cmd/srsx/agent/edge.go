@@ -44,7 +44,7 @@ func (a *agent) upstreamOpener() proxy.Opener {
 	if !a.pullsViaPeers() {
 		return a.router
 	}
-	return edge.NewVia(a.router, a.raft.upstreams)
+	return edge.NewVia(a.router, a.upstreams.list)
 }
 
 func (a *agent) pullsViaPeers() bool { return a.raft != nil && a.config.Role == "edge" }

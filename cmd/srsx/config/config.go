@@ -67,10 +67,14 @@ type Config struct {
 	PlaceTimeout   time.Duration `flag:"place-timeout" env:"PROXY_PLACE_TIMEOUT" default:"5s" as:"timeout" help:"how long a stream waits for an origin, when it is new or has lost its own"`
 	PublisherGrace time.Duration `flag:"publisher-grace" env:"PROXY_PUBLISHER_GRACE" default:"5s" help:"how long players wait for an encoder that has lost its connection; 0: not at all"`
 	RelayTick      time.Duration `flag:"relay-tick" env:"PROXY_RELAY_TICK" default:"5ms" help:"how long the relay batches media; 0: lowest latency, 20ms: least CPU"`
-	SlowStart      time.Duration `flag:"slow-start" env:"PROXY_SLOW_START" default:"30s" reload:"true" help:"time over which an origin that came up grows to its full weight"`
+	SlowStart      time.Duration `flag:"slow-start" env:"PROXY_SLOW_START" default:"30s" reload:"true" help:"time over which an origin that came up grows to its full share of new streams"`
 	DrainDelay     time.Duration `env:"PROXY_DRAIN_DELAY" default:"5s" help:"time after SIGTERM or srsx leave in which /readyz fails but clients are still accepted, so that load balancers notice; counts towards the grace period"`
 	GraceQuit      time.Duration `env:"PROXY_GRACE_QUIT_TIMEOUT" default:"20s" help:"grace period for open sessions after SIGTERM"`
 	ForceQuit      time.Duration `env:"PROXY_FORCE_QUIT_TIMEOUT" default:"30s" help:"time after SIGTERM at which the process exits, even with open sessions"`
+
+	OriginMaxConnections int           `flag:"origin-max-connections" env:"PROXY_ORIGIN_MAX_CONNECTIONS" default:"0" as:"range 0 100000000" reload:"true" help:"max_connections of the origins, to tell how full they are; 0: 1000 for SRS until it is seen with more, unknown for others"`
+	OriginMaxMbps        int           `flag:"origin-max-mbps" env:"PROXY_ORIGIN_MAX_MBPS" default:"0" as:"range 0 100000000" reload:"true" help:"Mbit/s that an origin can carry, in and out together; 0: unknown"`
+	RebalanceInterval    time.Duration `flag:"rebalance-interval" env:"PROXY_REBALANCE_INTERVAL" default:"0s" reload:"true" help:"how often the leader evens out the origins by itself, such as 1m; 0: never"`
 
 	PlayerList identify.Networks `flag:"player-list" env:"PROXY_PLAYER_LIST" as:"networks" help:"networks to which the player page lists the live streams, besides this host; 0.0.0.0/0,::/0: all"`
 
@@ -147,7 +151,7 @@ func (c *Config) Clustered() bool {
 
 // Policy returns the placement policy.
 func (c *Config) Policy() fsm.Policy {
-	p := fsm.Policy{SlowStart: c.SlowStart}
+	p := fsm.Policy{SlowStart: c.SlowStart, Limits: c.originLimits(), RebalanceInterval: c.RebalanceInterval}
 	for _, r := range c.Rules {
 		p.Rules = append(p.Rules, fsm.Rule(r))
 	}

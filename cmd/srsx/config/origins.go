@@ -28,6 +28,9 @@ type Origin struct {
 	Weight     *uint32  `yaml:"weight"`
 	MaxStreams uint32   `yaml:"max_streams"`
 	Labels     []string `yaml:"labels"`
+	// MaxConnections and MaxMbps override -origin-max-connections and -origin-max-mbps.
+	MaxConnections uint32 `yaml:"max_connections"`
+	MaxMbps        uint32 `yaml:"max_mbps"`
 	// Kind names the product, if the peer cannot or should not detect it.
 	Kind string `yaml:"kind"`
 	// ClientHeader sends the client's address in an F3 header before RTMP.

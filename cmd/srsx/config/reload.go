@@ -29,6 +29,8 @@ func (c *Config) fixedValues() map[string]any {
 		if !o.isStatic() {
 			o.APIAuth = ""
 			o.Kind = ""
+			o.MaxConnections = 0
+			o.MaxMbps = 0
 			overrides = append(overrides, o)
 			continue
 		}

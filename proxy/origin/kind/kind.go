@@ -77,6 +77,10 @@ type Load struct {
 	CPU         float64 // 1 is all that the process can use
 	Connections int64
 	SentBytes   int64 // since its start
+
+	HostCPU float64 // 1 is all cores of its machine
+	// DefaultMaxConnections is the product's limit, unless its configuration sets another.
+	DefaultMaxConnections int64
 }
 
 // Profiles finds the profile of an origin. Package detect implements it.

@@ -13,6 +13,7 @@ import (
 	"unicode"
 
 	"srsx/lb"
+	"srsx/proxy/origin/srs"
 )
 
 // Heartbeat is the body of a registration as SRS sends it.
@@ -59,8 +60,15 @@ func (t *stringOrNumber) UnmarshalJSON(b []byte) error {
 // loadReport is SRS's optional load report. Its format varies by version.
 type loadReport struct{ load *lb.Load }
 
-// UnmarshalJSON takes the fields directly, or below data.self and data.system.
+// UnmarshalJSON takes SRS's summaries. A script may send only the fields of data.system, there or directly.
 func (s *loadReport) UnmarshalJSON(b []byte) error {
+	var summaries srs.Summaries
+	if json.Unmarshal(b, &summaries) == nil {
+		if load, ok := summaries.Load(); ok {
+			s.load = new(load.ForBalancer())
+			return nil
+		}
+	}
 	type fields struct {
 		CPUPercent  *float64 `json:"cpu_percent"`
 		Connections int64    `json:"conn_srs"`

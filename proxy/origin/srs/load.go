@@ -20,15 +20,21 @@ type Summaries struct {
 	} `json:"data"`
 }
 
+// defaultMaxConnections applies to a srs.conf without max_connections, and most of those that come with SRS set it too.
+const defaultMaxConnections = 1000
+
 // Load returns false if the summaries are empty. SRS has one thread, so it is saturated when it uses a
-// whole core, or when its host has none to spare.
+// whole core.
 func (s Summaries) Load() (kind.Load, bool) {
 	own := s.Data.Self.CPU
 	if own == nil {
 		return kind.Load{}, false
 	}
 	system := s.Data.System
-	return kind.Load{CPU: max(*own, system.CPU), Connections: system.Connections, SentBytes: system.SentBytes}, true
+	return kind.Load{
+		CPU: *own, HostCPU: system.CPU, Connections: system.Connections, SentBytes: system.SentBytes,
+		DefaultMaxConnections: defaultMaxConnections,
+	}, true
 }
 
 // Load implements [kind.Kind].

@@ -106,7 +106,7 @@ func (r *route) isSuperseded(p *lb.Placement, l *lb.Lease) bool {
 	return p.Publishing || r.movedFrom == l.Placement.Generation
 }
 
-// pickLive chooses a working live origin other than except. The choice is stable for a session.
+// pickLive chooses a near, working live origin other than except. The choice is stable for a session.
 func (r *route) pickLive(all proxy.Targets, except lb.OriginID) (lb.Origin, bool) {
 	var live []int
 	for i := range all {
@@ -123,6 +123,10 @@ func (r *route) pickLive(all proxy.Targets, except lb.OriginID) (lb.Origin, bool
 	case len(live) == 0:
 		return lb.Origin{}, false
 	case spreads(&r.Request):
+		live = lb.Nearest(live, func(i int) time.Duration {
+			o, _ := r.connector.Balancer().Origin(all[i].Origin.ID)
+			return o.RoundTrip
+		})
 		return all[live[r.ID%uint64(len(live))]].Origin, true
 	default:
 		return all[live[0]].Origin, true

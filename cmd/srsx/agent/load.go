@@ -1,0 +1,28 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"srsx/lb"
+	"srsx/proxy/origin/kind"
+	"srsx/proxy/session/sessions"
+	"srsx/proxy/transport/roundtrip"
+)
+
+// measure gives the balancer this peer's traffic and distances, until ctx ends.
+func (a *agent) measure(ctx context.Context) error {
+	a.balancer.Measure(ctx, lb.Meters{
+		Usage: sessions.NewUsageMeter(a.router.Table).Read, Ejected: a.router.Ejected, RoundTrip: roundtrip.Measure, Load: a.askLoad,
+	})
+	return nil
+}
+
+func (a *agent) askLoad(ctx context.Context, o lb.Origin) (lb.Load, error) {
+	load, err := a.kinds.Load(ctx, o)
+	if errors.Is(err, kind.ErrUnsupported) || errors.Is(err, kind.ErrUnauthorized) {
+		return lb.Load{}, fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
+	}
+	return load.ForBalancer(), err
+}

@@ -1,0 +1,61 @@
+package agent
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/edge"
+	"srsx/proxy/transport/roundtrip"
+)
+
+// upstreamPeers lists the peers that an edge in a cluster can pull from, with their round trips.
+type upstreamPeers struct {
+	alive     func() []edge.Peer
+	distances *lb.Distances
+}
+
+func newUpstreamPeers(alive func() []edge.Peer) *upstreamPeers {
+	return &upstreamPeers{alive: alive, distances: lb.NewDistances(roundtrip.Measure, func() {})}
+}
+
+func (u *upstreamPeers) list() []edge.Peer {
+	peers := u.alive()
+	for i := range peers {
+		peers[i].RoundTrip = u.distances.To(firstTCPEndpoint(peers[i]))
+	}
+	return peers
+}
+
+// measure keeps the round trips up to date until ctx ends.
+func (u *upstreamPeers) measure(ctx context.Context) error {
+	var sampling sync.WaitGroup
+	defer sampling.Wait()
+	ticker := lb.NewAlignedTicker(time.Second)
+	defer ticker.Stop()
+	for {
+		var endpoints []string
+		for _, p := range u.alive() {
+			if endpoint := firstTCPEndpoint(p); endpoint != "" {
+				endpoints = append(endpoints, endpoint)
+			}
+		}
+		u.distances.Track(ctx, &sampling, endpoints)
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-ticker.C:
+		}
+	}
+}
+
+// firstTCPEndpoint prefers the HTTP ports, which log nothing for a connection without a request.
+func firstTCPEndpoint(p edge.Peer) string {
+	all := slices.Concat(p.Endpoints.HTTP, p.Endpoints.API, p.Endpoints.RTMP)
+	if len(all) == 0 {
+		return ""
+	}
+	return all[0]
+}
