@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"net"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -255,6 +256,23 @@ func TestSoundDoesNotWaitForAKeyFrameAfterACrash(t *testing.T) {
 	if m, err := s.player.ReadMessage(); err != nil || !bytes.Equal(m.Body, sound) {
 		t.Errorf("the player got %v, %v; want the sound", m, err)
 	}
+}
+
+// SRS takes the length of a NAL unit of 256 to 511 bytes for a start code, if its first picture has one.
+func TestFirstPictureAtTheNextOriginCannotBeTakenForAnnexB(t *testing.T) {
+	t.Parallel()
+	s := newShow(t, variant{}, routing.Config{})
+	own, other := s.placed()
+	s.origins[own].Kill()
+	waittest.Eventually(t, "the encoder is at the next origin", func() bool { return s.origins[other].Publishing("live/s") })
+	header := []byte{0x17, 1, 0, 0, 0}
+	units := slices.Concat(u32(300), bytes.Repeat([]byte{0x65}, 300))
+	_ = s.encoder.Send(s.message(wire.TypeVideo, slices.Concat(header, units))) // the player's read fails too
+	m, err := s.player.ReadMessage()
+	if want := slices.Concat(header, []byte{0, 0, 0, 2, 9, 0xf0}, units); err != nil || !bytes.Equal(m.Body, want) {
+		t.Fatalf("got %v, %v; want the picture after a delimiter", m, err)
+	}
+	s.step() // later pictures are not changed
 }
 
 // MediaMTX accepts play, and closes the connection if the stream has no publisher yet.

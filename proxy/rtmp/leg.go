@@ -19,6 +19,7 @@ type leg struct {
 	fed            bool // a publisher's media goes to it
 	unpublished    bool // its origin has announced the end, and has sent a player no media since
 	isSRS          bool
+	hasPicture     bool // its origin has got a picture of H.264
 	endpoint
 	ids translator
 
@@ -109,7 +110,21 @@ func (l *leg) read(data []byte) {
 // sendMedia queues a client's audio, video or data.
 func (l *leg) sendMedia(m wire.Message) {
 	m.StreamID = l.ids.streams.atOrigin(m.StreamID)
+	startsInMidStream := l.attempt != nil
+	if startsInMidStream && l.isSRS && !l.hasPicture {
+		l.markFirstPicture(&m)
+	}
 	l.out.Queue(&m)
+}
+
+// markFirstPicture keeps SRS from guessing the wrong format of H.264 from its first picture. The
+// encoder chooses that picture for the first origin only.
+func (l *leg) markFirstPicture(m *wire.Message) {
+	media, _ := viewOf(m)
+	if splice.IsAVCPicture(media) {
+		l.hasPicture = true
+		m.Body = splice.Unambiguous(media)
+	}
 }
 
 // send queues any message of the client.

@@ -36,6 +36,7 @@ func Kinds() []Kind {
 		{Name: "hevc", GOP: gop, HEVC: true},
 		{Name: "cue-points", GOP: gop, Cues: true},
 		{Name: "resized", GOP: gop, resized: true},
+		{Name: "small-slices", GOP: gop, x264: ":slice-max-size=480"}, // their lengths start like a start code
 	}
 }
 

@@ -26,9 +26,12 @@ func signatureOf(m Message, size int, role Kind) signature {
 	if role == KeyFrame {
 		s.class = keyClass
 	}
-	if isTS(m) {
+	switch {
+	case isTS(m):
 		s.sum = sumTS(m.Data)
-	} else {
+	case IsAVCPicture(m):
+		s.sum = sumAVC(m.Data, size)
+	default:
 		s.sum = checksum(m.Data[:min(len(m.Data), HeadSize)]) + uint32(size)
 	}
 	return s

@@ -1,0 +1,56 @@
+package splice
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+)
+
+// avcHeaderSize is the number of bytes before the NAL units of an H.264 picture in FLV.
+const avcHeaderSize = 5
+
+// delimiter is an access unit delimiter with its length (H.264, 7.3.2.4). Decoders skip it.
+var delimiter = []byte{0, 0, 0, 2, 0x09, 0xf0}
+
+// IsAVCPicture reports whether m holds NAL units of H.264 (FLV 10.1, annex E.4.3.1).
+func IsAVCPicture(m Message) bool {
+	const avc = 7
+	return m.Type == Video && len(m.Data) > avcHeaderSize && CodecOf(m) == avc && m.Data[1] == codedFrames
+}
+
+// Unambiguous returns the data of an H.264 picture in a form that cannot be taken for annex B.
+//
+// The length of a NAL unit of 256 to 511 bytes starts like a start code. SRS chooses between the two
+// formats by the first picture of a stream, and closes the connection at the first picture that does
+// not fit. Such a picture gets a delimiter in front. Any other is returned as it is.
+func Unambiguous(m Message) []byte {
+	units := m.Data[avcHeaderSize:]
+	if !bytes.HasPrefix(units, []byte{0, 0, 1}) || !hasLengths(units) {
+		return m.Data
+	}
+	return slices.Concat(m.Data[:avcHeaderSize], delimiter, units)
+}
+
+// hasLengths reports whether b is whole NAL units with lengths of 4 bytes. Some encoders really send
+// annex B.
+func hasLengths(b []byte) bool {
+	const lengthSize = 4
+	for len(b) >= lengthSize {
+		end := lengthSize + uint64(binary.BigEndian.Uint32(b))
+		if end > uint64(len(b)) {
+			return false
+		}
+		b = b[end:]
+	}
+	return len(b) == 0
+}
+
+// sumAVC returns the checksum of an H.264 picture of size bytes. A delimiter does not change it.
+func sumAVC(data []byte, size int) uint32 {
+	units, delimited := bytes.CutPrefix(data[avcHeaderSize:], delimiter)
+	if delimited {
+		size -= len(delimiter)
+	}
+	units = units[:min(len(units), HeadSize-avcHeaderSize-len(delimiter))]
+	return checksum(data[:avcHeaderSize]) + checksum(units) + uint32(size)
+}
