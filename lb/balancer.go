@@ -105,6 +105,7 @@ type Load struct {
 type OriginStatus struct {
 	Origin
 	Streams  int       // placed on it, including copies
+	WhyDown  string    // empty if it is not down, or the reason is not known
 	LastSeen time.Time // last heartbeat that reached the cluster; zero: static
 	Load     *Load
 	// RoundTrip is measured from this peer. It is 0 if unknown.
@@ -203,7 +204,12 @@ type Balancer interface {
 	// the placement, so that the stream can go elsewhere.
 	Abandon(ctx context.Context, l Lease) error
 
-	// Suspect reports a failed dial. The backend probes the origin in the background.
+	// Displace moves the stream of l from l.Origin, which this peer cannot use, to the origin that a new
+	// placement for w would get. The caller must know that no other publisher uses it. It returns
+	// ErrNoOrigin immediately, and ErrConflict if the stream has moved or came without srsx.
+	Displace(ctx context.Context, l Lease, w Want) error
+
+	// Suspect reports a failed dial, or a [SilentPortError]. The backend probes the origin in the background.
 	Suspect(id OriginID, reason error)
 
 	// FeedStarted reports that the publisher of l has sent a key frame to a joining origin. FeedEnded

@@ -45,6 +45,9 @@ type Config struct {
 	Poll Prober
 }
 
+// ReasonHeartbeat is the reason of a transition that no probe has confirmed.
+const ReasonHeartbeat = "heartbeat"
+
 // ErrInconclusive means that an origin keeps its current state.
 var ErrInconclusive = errors.New("peers do not agree whether it is alive")
 
@@ -132,7 +135,7 @@ func (t *Tracker) Beat(id lb.OriginID, at time.Time) {
 	inc := w.origin.Incarnation
 	t.mu.Unlock()
 	if back {
-		t.propose(fsm.SetUp{ID: id, Incarnation: inc, Up: true, Reason: "heartbeat"})
+		t.propose(fsm.SetUp{ID: id, Incarnation: inc, Up: true, Reason: ReasonHeartbeat})
 	}
 }
 

@@ -90,6 +90,9 @@ func New(config Config) *Balancer {
 	if config.LeaseTTL <= 0 {
 		config.LeaseTTL = 30 * time.Second
 	}
+	if config.TTL <= 0 {
+		config.TTL = 30 * time.Second
+	}
 	if config.Probe == nil {
 		config.Probe = liveness.NoProbe
 	}

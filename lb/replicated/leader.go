@@ -30,16 +30,18 @@ var errNotLeader = errors.New("this peer does not lead")
 
 // leader is the state of one term of leadership. None of it is replicated.
 type leader struct {
-	node    Node
-	decider *decider
-	tracker *liveness.Tracker
-	leases  *leases
-	audit   *publisherAudit
-	pacer   *pacer
-	polls   singleflight.Group
-	ctx     context.Context //nolint:containedctx // ends with the term
-	cancel  context.CancelFunc
-	running sync.WaitGroup
+	node        Node
+	decider     *decider
+	tracker     *liveness.Tracker
+	leases      *leases
+	audit       *publisherAudit
+	pacer       *pacer
+	silentPorts *workQueue[lb.OriginID, lb.Protocol] // as peers have reported them
+	janitor     *janitor
+	polls       singleflight.Group
+	ctx         context.Context //nolint:containedctx // ends with the term
+	cancel      context.CancelFunc
+	running     sync.WaitGroup
 
 	snapshot   func() *fsm.Snapshot // the latest
 	pools      atomic.Pointer[[]lb.Pool]
@@ -78,19 +80,22 @@ func (b *Balancer) startLeading(ctx context.Context, node Node) {
 		audit: newPublisherAudit(), pacer: newPacer(), ctx: ctx, cancel: cancel, snapshot: b.snapshot.Load,
 	}
 	l.rebalancer = newRebalancer(l, &b.rests, b.config.Log)
-	config := liveness.Config{TTL: b.config.TTL, Probe: b.config.Probe, Poll: l.poll}
+	l.silentPorts = newWorkQueue[lb.OriginID, lb.Protocol]()
+	l.janitor = &janitor{balancer: b, leader: l}
+	config := liveness.Config{TTL: b.config.TTL, Probe: b.probe, Poll: l.poll}
 	interval := expiryInterval
 	if b.standalone != nil { // no voters to poll, and entries are cheap
 		config.Poll = nil
 		interval = expiryInterval / 2
 	}
-	l.tracker = liveness.New(l.proposeTransition, config)
+	l.tracker = liveness.New(func(c fsm.SetUp) { b.proposeTransition(l, c) }, config)
 	node.View(func(s *fsm.State) { // inside View, so that l misses no entry
 		l.reset(s)
 		l.leases.reset(s, time.Now())
 		b.leader.Store(l)
 	})
 	l.running.Go(func() { l.tracker.Run(ctx) })
+	l.running.Go(func() { b.silentPortLoop(ctx, l) })
 	l.running.Go(func() { l.expiryLoop(ctx, interval) })
 	l.running.Go(func() { l.loadLoop(ctx) })
 	b.wakeWaiters()
@@ -165,6 +170,7 @@ func (l *leader) expiryLoop(ctx context.Context, interval time.Duration) {
 				_, _ = l.node.Propose(ctx, commands...) // retried at the next tick
 				l.decider.finish(commands...)
 			}
+			l.janitor.run(ctx, now)
 		}
 	}
 }
@@ -194,7 +200,7 @@ func (b *Balancer) HandleRequest(ctx context.Context, _ string, request []byte) 
 	case requestPlan:
 		return serveJSON(body, func(r planRequest) []lb.Shift { return l.decider.planDrain(l.node, r) })
 	case requestRegister:
-		return serveJSON(body, func(r lb.Registration) registerReply { return l.handleRegister(ctx, r) })
+		return serveJSON(body, func(r lb.Registration) registerReply { return b.handleRegister(ctx, l, r) })
 	case requestReport:
 		return serveJSON(body, l.handleReport)
 	case requestMoves:

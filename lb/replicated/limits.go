@@ -48,9 +48,19 @@ func (d *decider) admitOrigin(s *fsm.State, id lb.OriginID) error {
 	if _, known := s.Origin(id); known || d.pendingOrigins[id] {
 		return nil
 	}
-	if limit := d.limits().Origins; limit > 0 && s.OriginCount()+len(d.pendingOrigins) >= limit {
+	if limit := d.limits().Origins; limit > 0 && countLimited(s)+len(d.pendingOrigins) >= limit {
 		return fmt.Errorf("%w: %d origins", fsm.ErrFull, limit)
 	}
 	d.pendingOrigins[id] = true
 	return nil
+}
+
+// countLimited counts the origins except the registered ones that are down, which maxDown bounds.
+func countLimited(s *fsm.State) (n int) {
+	for _, o := range s.Origins() {
+		if o.Static || o.State != lb.Down {
+			n++
+		}
+	}
+	return n
 }

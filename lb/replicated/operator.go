@@ -32,7 +32,7 @@ func (b *Balancer) Origins() []lb.OriginStatus {
 
 func (b *Balancer) originStatus(o lb.Origin) lb.OriginStatus {
 	last := b.heartbeats.of(o.ID)
-	status := lb.OriginStatus{Origin: o, LastSeen: last.at, Load: cmp.Or(last.load, last.polled), RoundTrip: b.measured.roundTrip(&o)}
+	status := lb.OriginStatus{Origin: o, WhyDown: b.whyDown(o), LastSeen: last.at, Load: cmp.Or(last.load, last.polled), RoundTrip: b.measured.roundTrip(&o)}
 	if o.Static { // the leader has only asked it for its load
 		status.LastSeen = time.Time{}
 	}

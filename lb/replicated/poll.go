@@ -21,6 +21,8 @@ type probeRequest struct {
 	Incarnation lb.Incarnation
 	Alive       bool   // the claim to confirm
 	Index       uint64 // log index that the voter must have applied
+	// SilentPort, if set, is the claim instead: that port answers nothing. An older release probes as usual.
+	SilentPort *lb.Protocol `json:",omitempty"`
 }
 
 var errSeenDead = errors.New("a majority of the voters does not reach it")
@@ -69,7 +71,10 @@ func (b *Balancer) HandlePoll(ctx context.Context, _ string, request []byte) boo
 	if !known || o.Incarnation != q.Incarnation {
 		return false
 	}
-	err = b.config.Probe.Check(ctx, o)
+	if q.SilentPort != nil {
+		return b.isSilent(ctx, o, *q.SilentPort)
+	}
+	err = liveness.Prober(b.probe).Check(ctx, o)
 	if q.Alive || ctx.Err() != nil { // a canceled probe does not show that it is dead
 		return err == nil
 	}

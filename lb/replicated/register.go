@@ -68,15 +68,15 @@ func sameRegistration(known, sent lb.Origin) bool {
 		sameWeight && slices.EqualFunc(known.Endpoints.Lists(), sent.Endpoints.Lists(), slices.Equal[[]string])
 }
 
-func (l *leader) handleRegister(ctx context.Context, r lb.Registration) (reply registerReply) {
-	if err := l.register(ctx, r); err != nil {
+func (b *Balancer) handleRegister(ctx context.Context, l *leader, r lb.Registration) (reply registerReply) {
+	if err := b.register(ctx, l, r); err != nil {
 		reply.Err = codedError{Code: codeOf(err), Text: err.Error()}
 	}
 	reply.Index = l.index()
 	return reply
 }
 
-func (l *leader) register(ctx context.Context, r lb.Registration) error {
+func (b *Balancer) register(ctx context.Context, l *leader, r lb.Registration) error {
 	var old lb.Origin
 	var known bool
 	l.node.View(func(s *fsm.State) { old, known = s.Origin(r.Origin.ID) })
@@ -87,7 +87,7 @@ func (l *leader) register(ctx context.Context, r lb.Registration) error {
 		}
 	}
 	if !known || !sameRegistration(old, r.Origin) {
-		if err := l.putOrigin(ctx, r.Origin); err != nil {
+		if err := b.putOrigin(ctx, l, r.Origin); err != nil {
 			return err
 		}
 	}
@@ -117,12 +117,32 @@ func (l *leader) checkTakeover(ctx context.Context, old lb.Origin, r lb.Registra
 	return nil
 }
 
-func (l *leader) putOrigin(ctx context.Context, o lb.Origin) (err error) {
-	l.node.View(func(s *fsm.State) { err = l.decider.admitOrigin(s, o.ID) })
+// putOrigin proposes an origin together with the settings that it had, so that no stream is placed
+// there before its drain is back.
+func (b *Balancer) putOrigin(ctx context.Context, l *leader, o lb.Origin) (err error) {
+	var origins []lb.Origin
+	var known bool
+	l.node.View(func(s *fsm.State) {
+		_, known = s.Origin(o.ID)
+		origins = s.Origins()
+		err = l.decider.admitOrigin(s, o.ID)
+	})
 	if err != nil {
 		return err
 	}
-	put := fsm.PutOrigin{Origin: o}
-	defer l.decider.finish(put)
-	return proposeOne(ctx, l.node, put)
+	commands := []fsm.Command{fsm.PutOrigin{Origin: o}}
+	defer l.decider.finish(commands[0])
+	var kept lb.Item
+	if !known {
+		var settings keptSettings
+		settings, kept = formerSettings(origins, b.Tables(), o)
+		commands = append(commands, settings.commands(o.ID)...)
+	}
+	results, err := l.node.Propose(ctx, commands...)
+	if err != nil {
+		return undecided(err)
+	}
+	b.dropKept(ctx, kept)
+	l.suspectNeighbors(origins, o)
+	return translate(results[0].Err)
 }

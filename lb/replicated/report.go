@@ -219,7 +219,7 @@ func (l *leader) handleReport(r report) map[lb.OriginID]beat {
 		l.tracker.Beat(id, time.Now().Add(-b.Ago))
 	}
 	for id, reason := range r.Suspects {
-		l.tracker.Suspect(id, reason)
+		l.suspect(id, reason)
 	}
 	beats := make(map[lb.OriginID]beat)
 	if l.audit.record(r, time.Now()) {

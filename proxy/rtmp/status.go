@@ -16,7 +16,7 @@ var (
 	errRedirectLoop  = badOrigin("origin redirects in a circle")
 	errOriginClosed  = badOrigin("origin closed the connection without a word")
 	errNoStream      = badOrigin("origin refused createStream")
-	errOriginTimeout = badOrigin("origin does not answer")
+	errOriginTimeout = badOrigin(proxy.NoAnswer)
 	errIdle          = proxy.Refusal{Status: http.StatusRequestTimeout, Reason: "publisher sends nothing"}
 	errStreams       = proxy.Refusal{Status: http.StatusBadRequest, Reason: "too many streams on one connection"}
 )

@@ -10,25 +10,29 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"srsx/lb"
 	"srsx/proxy/rtmp/wire"
 )
 
-var errSilentPort = errors.New("it accepts, but answers nothing")
-
 // Checker checks origins. The zero value is ready to use. Each context must have a deadline.
 type Checker struct {
 	// Dial connects to an origin; default: plain TCP.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// ServerID asks an origin's API for its server id, which is "" if it tells none. It fails only if
+	// there is no HTTP answer. Default: identities are not checked.
+	ServerID func(ctx context.Context, o lb.Origin) (string, error)
 }
 
 // Check returns nil if an origin accepts a media connection and responds. Accepting is not enough,
 // since the kernel does that for a hung process too. The HTTP API must answer a request; without an
-// API, RTMP must answer a handshake. It returns [lb.ErrNothingToProbe] if all endpoints are UDP.
+// API, RTMP must answer a handshake. It returns [lb.ErrNothingToProbe] if all endpoints are UDP, and an
+// [lb.OtherOriginError] if the API is not that of the server which has registered.
 func (c Checker) Check(ctx context.Context, o lb.Origin) error {
 	rtmp := firstTCP(o.Endpoints.RTMP)
 	api := firstTCP(o.Endpoints.API)
@@ -48,7 +52,11 @@ func (c Checker) Check(ctx context.Context, o lb.Origin) error {
 	if api == "" {
 		return nil
 	}
-	err = c.checkAPI(ctx, api)
+	if c.ServerID != nil && !o.Static && o.Incarnation.Server != "" {
+		err = c.checkIdentity(ctx, o)
+	} else {
+		err = c.checkAPI(ctx, api)
+	}
 	if err != nil {
 		return fmt.Errorf("probe API: %w", err)
 	}
@@ -81,20 +89,33 @@ func (c Checker) checkRTMP(ctx context.Context, endpoint string) error {
 	}
 	_, err = conn.Read(make([]byte, 1))
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return errSilentPort
+		return lb.ErrSilentPort
 	}
 	return nil
 }
 
+func (c Checker) checkIdentity(ctx context.Context, o lb.Origin) error {
+	server, err := c.ServerID(ctx, o)
+	if err == nil && server != "" && server != o.Incarnation.Server {
+		return lb.OtherOriginError{Server: server}
+	}
+	return err
+}
+
 // checkAPI accepts any HTTP status, since the origin need not be SRS.
 func (c Checker) checkAPI(ctx context.Context, endpoint string) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+endpoint+"/api/v1/versions", http.NoBody)
+	var connected atomic.Bool
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
+	request, err := http.NewRequestWithContext(httptrace.WithClientTrace(ctx, trace), http.MethodGet, "http://"+endpoint+"/api/v1/versions", http.NoBody)
 	if err != nil {
 		return err
 	}
 	transport := &http.Transport{DialContext: c.dial, DisableKeepAlives: true, MaxResponseHeaderBytes: 16 << 10}
 	defer transport.CloseIdleConnections()
 	response, err := transport.RoundTrip(request)
+	if connected.Load() && errors.Is(err, context.DeadlineExceeded) {
+		return lb.ErrSilentPort
+	}
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ package registration
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"reflect"
@@ -16,6 +17,8 @@ import (
 
 // timeout is short, because SRS's timer loop blocks until the response arrives.
 const timeout = time.Second
+
+var errClaimed = errors.New("its id has come from another address")
 
 // Caller is the sender of a heartbeat or a hook.
 type Caller struct {
@@ -61,6 +64,7 @@ func (r *Registrar) Register(ctx context.Context, beat Heartbeat, from Caller) (
 	unchanged, err := r.mayChange(origin, from.Addr)
 	isOwner := err == nil || from.HasToken
 	if !isOwner && !r.isBack(ctx, origin) {
+		r.balancer.Suspect(origin.ID, errClaimed) // if it has moved, its next heartbeat finds the old entry down
 		return lb.Origin{}, false, err
 	}
 	err = r.balancer.Register(ctx, registration)

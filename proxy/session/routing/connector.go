@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"srsx/lb"
@@ -15,10 +16,13 @@ import (
 	"srsx/proxy/session/sessions"
 )
 
-const (
-	dialTimeout  = 3 * time.Second       // leaves time for another origin within the default place timeout
-	failoverPoll = 25 * time.Millisecond // reads only local state
-)
+const failoverPoll = 25 * time.Millisecond // reads only local state
+
+// dialTimeout leaves a client the time for a sweep and another origin, or for the balancer's verdict.
+// By default it is 1.5 s, which includes one retransmission of the SYN (RFC 6298 section 2.1).
+func (c *Config) dialTimeout() time.Duration {
+	return min(max(c.PlaceTimeout*3/10, 500*time.Millisecond), 3*time.Second)
+}
 
 // connector is the router's side towards the origins: it acquires placements, dials and probes.
 type connector struct {
@@ -26,6 +30,8 @@ type connector struct {
 	metrics  *metrics
 	balancer atomic.Pointer[lb.Balancer]
 	ejected  ejections
+	outliers outliers
+	sweeps   sweeps
 	checker  health.Checker
 	health   *health.Monitor
 	moves    moveLog
@@ -51,13 +57,19 @@ func (c *connector) Decisive() error {
 }
 
 // Ejected lists the origins that this peer avoids for at least one protocol.
-func (c *connector) Ejected() []lb.OriginID { return c.ejected.avoid(lb.SRT, lb.RTC) }
+func (c *connector) Ejected() []lb.OriginID {
+	return c.withOutliers(c.ejected.avoid(lb.SRT, lb.RTC))
+}
 
 // acquire gets a lease and avoids ejected origins. It retries each second, in case one is back.
+// Only the first attempt avoids the outliers, since one of them may be the last origin of a pool.
 func (c *connector) acquire(ctx context.Context, req proxy.Request) (lb.Lease, error) {
 	started := time.Now()
 	for {
 		avoid := c.ejected.avoid(req.Protocol)
+		if time.Since(started) < time.Second {
+			avoid = c.withOutliers(avoid)
+		}
 		try := ctx
 		cancel := context.CancelFunc(func() {})
 		if len(avoid) > 0 {
@@ -101,7 +113,7 @@ func (c *connector) dialOrigin(ctx context.Context, origin lb.Origin, protocol l
 	if len(endpoints) == 0 {
 		return nil, fmt.Errorf("dial origin %s: %w: %s", origin.Name(), proxy.ErrNotServed, protocol)
 	}
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.config.dialTimeout())
 	defer cancel()
 	started := time.Now()
 	conn, err := c.config.Dial(ctx, "tcp", endpoints[0])
@@ -113,8 +125,20 @@ func (c *connector) dialOrigin(ctx context.Context, origin lb.Origin, protocol l
 	return conn, nil
 }
 
-// suspect ejects an origin and reports it to the balancer.
-func (c *connector) suspect(origin lb.Origin, protocol lb.Protocol, cause error) {
+// suspect ejects an origin that a session could not use. If the origin may have vanished, it returns
+// the channel of a sweep, and else nil.
+func (c *connector) suspect(origin lb.Origin, protocol lb.Protocol, cause error) (swept <-chan struct{}) {
+	c.eject(origin, protocol, cause)
+	netErr, isNetErr := errors.AsType[net.Error](cause)
+	timedOut := isNetErr && netErr.Timeout()
+	if timedOut || protocol == lb.SRT || errors.Is(cause, syscall.EHOSTUNREACH) {
+		return c.startSweep()
+	}
+	return nil
+}
+
+// eject keeps this peer's new streams off an origin, and reports it to the balancer.
+func (c *connector) eject(origin lb.Origin, protocol lb.Protocol, cause error) {
 	endpoint := ""
 	if protocol == lb.RTC {
 		protocol = lb.API // signalling uses this port, and a probe can connect to it

@@ -24,6 +24,7 @@ func followEvents(ctx context.Context, c *connector, table *sessions.Table) {
 			}
 			if event.Kind == lb.OriginRemoved || event.Kind == lb.OriginUp {
 				c.ejected.forget(event.Origin)
+				c.outliers.forget(event.Origin)
 			}
 			affected := table.OfStream(event.Stream)
 			if event.Stream.IsZero() {

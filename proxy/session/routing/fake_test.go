@@ -221,3 +221,14 @@ func mustDial(t *testing.T, s proxy.Session) {
 }
 
 func (*fakeBalancer) List(lb.ListQuery) (page []lb.Placement, total int) { return nil, 0 }
+
+func (f *fakeBalancer) Origins() (all []lb.OriginStatus) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, o := range f.origins {
+		all = append(all, lb.OriginStatus{Origin: o})
+	}
+	return all
+}
+
+func (*fakeBalancer) Displace(context.Context, lb.Lease, lb.Want) error { return lb.ErrNoOrigin }

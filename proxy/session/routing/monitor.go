@@ -3,6 +3,7 @@ package routing
 import (
 	"cmp"
 	"context"
+	"sync"
 	"time"
 
 	"srsx/lb"
@@ -13,13 +14,17 @@ import (
 func (r *Router) monitor(ctx context.Context) {
 	ticker := lb.NewAlignedTicker(cmp.Or(r.config.CheckInterval, time.Second))
 	defer ticker.Stop()
+	var checks sync.WaitGroup
+	defer checks.Wait()
 	for ctx.Err() == nil {
 		var inUse map[health.Key]lb.Origin
 		select {
 		case <-ctx.Done():
 		case <-ticker.C:
 			if r.config.CheckInterval > 0 {
-				inUse = r.survey()
+				waitedAt := make(map[originPort]bool)
+				inUse = r.survey(waitedAt)
+				r.checkPorts(ctx, waitedAt, &checks)
 			}
 		}
 		r.health.Watch(ctx, inUse)
@@ -28,8 +33,9 @@ func (r *Router) monitor(ctx context.Context) {
 }
 
 // survey returns the origins that sessions are connected to. It also samples the sessions'
-// media, and notifies the sessions of origins that have failed.
-func (r *Router) survey() map[health.Key]lb.Origin {
+// media, and notifies the sessions of origins that have failed. It adds the ports at which sessions
+// wait to waitedAt.
+func (r *Router) survey(waitedAt map[originPort]bool) map[health.Key]lb.Origin {
 	inUse := make(map[health.Key]lb.Origin)
 	failed := make(map[health.Key]bool)
 	now := time.Now()
@@ -51,6 +57,11 @@ func (r *Router) survey() map[health.Key]lb.Origin {
 			s.sampleMedia(now)
 			if r.config.PullsViaPeers && !s.dialled.Load() {
 				continue
+			}
+		}
+		if isOwn && s.waitsForOrigin(now) {
+			if port, ok := portOf(e.Origin().ID, e.Request.Protocol); ok {
+				waitedAt[port] = true
 			}
 		}
 		notify := use(e.Origin())

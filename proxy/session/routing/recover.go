@@ -16,6 +16,9 @@ import (
 // recheckInterval is the time between checks of a failed origin that the balancer considers up.
 const recheckInterval = 200 * time.Millisecond
 
+// verdictTime is how long a running publisher waits for the balancer's probes, which take two seconds.
+func (c *Config) verdictTime() time.Duration { return min(c.PlaceTimeout/2, 2500*time.Millisecond) }
+
 var errBroken = errors.New("its connections broke")
 
 // outage is a run of Recover calls for one origin without media in between.
@@ -121,6 +124,7 @@ func (s *session) relocate(ctx context.Context, from *lb.Origin) error {
 	if lease, held := s.Lease(); held && s.Request.Publish && ctx.Err() == nil {
 		s.connector.Balancer().FeedEnded(lease, from.ID, proxy.ErrOriginLost)
 	}
+	verdictDue := time.Now().Add(s.connector.config.verdictTime())
 	for ctx.Err() == nil {
 		switched := s.switchToCopy(from.ID)
 		mustReport := !switched || s.Request.Publish // see proxy.PlayersFirst
@@ -132,6 +136,11 @@ func (s *session) relocate(ctx context.Context, from *lb.Origin) error {
 		}
 		s.leaseMu.Lock()
 		err := s.endCause() // End has released the lease
+		// By now the balancer would have declared the origin down, unless only this peer has lost it.
+		isCutOff := !time.Now().Before(verdictDue) && s.isOn(*from) && s.connector.isFailing(from)
+		if err == nil && isCutOff {
+			s.displace(ctx)
+		}
 		if err == nil {
 			err = s.reacquire(ctx)
 		}
@@ -139,7 +148,13 @@ func (s *session) relocate(ctx context.Context, from *lb.Origin) error {
 		if err != nil || !s.isOn(*from) {
 			return err
 		}
-		works := s.awaitHealth(ctx, from)
+		wait := ctx
+		stop := context.CancelFunc(func() {})
+		if s.Request.Publish && time.Now().Before(verdictDue) {
+			wait, stop = context.WithDeadline(ctx, verdictDue)
+		}
+		works := s.awaitHealth(wait, from)
+		stop()
 		if works {
 			return nil
 		}

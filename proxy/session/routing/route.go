@@ -78,6 +78,9 @@ func covers(p *lb.Placement, l *lb.Lease) bool {
 
 // isLost needs both the balancer and this peer's own check, so that bookkeeping never cuts media.
 func (r *route) isLost(o *lb.Origin) bool {
+	if r.isShutOut(o) {
+		return true
+	}
 	failing, failedAt := r.connector.health.Status(o)
 	if failedAt.IsZero() {
 		return false
@@ -142,6 +145,9 @@ func (r *route) endIfDisplaced(event lb.Event) {
 	lease, _ := r.Lease()
 	reason := endReason(lease, event)
 	if reason == nil && r.Request.Movable {
+		return
+	}
+	if r.hasDisplaced(&lease) && (reason == nil || errors.Is(reason, proxy.ErrMoved)) {
 		return
 	}
 	p, _, placed := r.connector.Balancer().Lookup(r.Request.Stream)

@@ -31,6 +31,7 @@ type session struct {
 	counted   atomic.Bool // Count has been called
 	leaseMu   sync.Mutex  // held to change the lease: a session may have several connections
 	dialled   atomic.Bool // the session connects to origins itself
+	progress  progress
 
 	// Guarded by route.mu.
 	changed     func()  // see Watch
@@ -54,6 +55,9 @@ func (s *session) noteFirstByte() {
 		return
 	}
 	trace.SpanFromContext(s.ctx).AddEvent("first byte")
+	if port, ok := portOf(s.Origin().ID, s.Request.Protocol); ok {
+		s.connector.outliers.succeeded(port)
+	}
 	reachesOrigin := s.Request.Publish || s.dialled.Load()
 	if reachesOrigin && s.connector.config.CheckInterval > 0 {
 		s.connector.health.StartWatching(context.Background(), new(s.Origin()))
@@ -64,8 +68,10 @@ func (s *session) Dial(ctx context.Context) (net.Conn, error) {
 	ctx, cancel := s.bounded(proxy.Traced(ctx, s))
 	defer cancel()
 	s.dialled.Store(true)
+	s.leaveOutlier(ctx)
 	for {
 		origin := s.Origin()
+		began := time.Now()
 		done := proxy.Step(ctx, "dial")
 		conn, err := s.dial(ctx, origin)
 		done(err)
@@ -75,7 +81,9 @@ func (s *session) Dial(ctx context.Context) (net.Conn, error) {
 		if cause := s.endCause(); cause != nil {
 			return nil, cause
 		}
-		if errors.Is(err, proxy.ErrNotServed) || errors.Is(ctx.Err(), context.Canceled) {
+		// Other origins have used up the client's time, which says nothing about this one.
+		cutShort := errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil && time.Since(began) < s.connector.config.dialTimeout()/3
+		if errors.Is(err, proxy.ErrNotServed) || errors.Is(ctx.Err(), context.Canceled) || cutShort {
 			return nil, err
 		}
 		wait, stop := context.WithTimeout(ctx, redialInterval)
@@ -118,7 +126,12 @@ func (s *session) Unreachable(ctx context.Context, cause error) error {
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
 	failed := s.Origin()
-	err := s.reroute(ctx, ctx, failed, cause)
+	if op, ok := errors.AsType[*net.OpError](cause); !ok || op.Op != "dial" {
+		s.connector.noteFailure(failed, s.Request.Protocol, cause)
+	}
+	wait, stop := context.WithTimeout(ctx, redialInterval)
+	defer stop()
+	err := s.reroute(ctx, wait, failed, cause)
 	if errors.Is(err, errStillUp) { // other sessions use the placement, so wait for the balancer
 		err = s.reroute(ctx, ctx, failed, cause)
 	}
@@ -128,7 +141,7 @@ func (s *session) Unreachable(ctx context.Context, cause error) error {
 // reroute returns nil once the session has an origin other than failed. ctx bounds the whole call,
 // and wait bounds the time for the balancer to declare the origin down.
 func (s *session) reroute(ctx, wait context.Context, failed lb.Origin, cause error) error {
-	s.connector.suspect(failed, s.Request.Protocol, cause)
+	swept := s.connector.suspect(failed, s.Request.Protocol, cause)
 	unreachable := fmt.Errorf("%w: %w", proxy.ErrUnreachable, cause)
 	if s.Bytes() > 0 && !s.Request.Movable {
 		return unreachable
@@ -138,7 +151,7 @@ func (s *session) reroute(ctx, wait context.Context, failed lb.Origin, cause err
 	if !s.isOn(failed) {
 		return nil // another connection of this session has rerouted it
 	}
-	err := s.changeOrigin(ctx, wait, failed.ID)
+	err := s.changeOrigin(ctx, wait, failed.ID, swept)
 	if err != nil {
 		return fmt.Errorf("%w: %w", err, unreachable)
 	}
@@ -150,7 +163,7 @@ func (s *session) reroute(ctx, wait context.Context, failed lb.Origin, cause err
 
 // changeOrigin takes a copy, or else a new placement. The caller holds leaseMu, and must check
 // afterwards which origin the session has.
-func (s *session) changeOrigin(ctx, wait context.Context, failed lb.OriginID) error {
+func (s *session) changeOrigin(ctx, wait context.Context, failed lb.OriginID, swept <-chan struct{}) error {
 	lease, _ := s.Lease()
 	if spreads(&s.Request) {
 		switched := s.switchToCopy(failed)
@@ -159,10 +172,18 @@ func (s *session) changeOrigin(ctx, wait context.Context, failed lb.OriginID) er
 		}
 	}
 	if lease.Created && s.Bytes() == 0 {
+		awaitSweep(ctx, swept)
 		return s.replace(ctx, lease)
 	}
 	failedOver := s.connector.awaitFailover(wait, lease)
 	if failedOver {
+		return s.reacquire(ctx)
+	}
+	if s.Request.Publish {
+		awaitSweep(ctx, swept)
+	}
+	displaced := s.displace(ctx)
+	if displaced {
 		return s.reacquire(ctx)
 	}
 	if ctx.Err() == nil {
@@ -235,6 +256,9 @@ func (s *session) End(err error) {
 		}
 		s.connector.release(&s.Entry)
 		s.leaseMu.Unlock()
+		if held && s.Bytes() == 0 && proxy.IsNoAnswer(err) {
+			s.connector.noteFailure(lease.Origin, s.Request.Protocol, err)
+		}
 		s.router.finish(s, err)
 	})
 }

@@ -1,0 +1,45 @@
+package lb
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// ErrSilentPort, from a probe, means that the kernel has accepted a connection, but the origin has sent
+// nothing on it. SRS 7.0.18 leaves a port like that once it has refused a client at max_connections.
+var ErrSilentPort = errors.New("it accepts, but answers nothing")
+
+// OtherOriginError, from a probe, means that a server with another id answers at an origin's address.
+type OtherOriginError struct{ Server string }
+
+func (e OtherOriginError) Error() string {
+	return fmt.Sprintf("server %.64q answers at its address", e.Server)
+}
+
+// SilentPortError tells [Balancer.Suspect] that one TCP port of an origin answers nothing, although the
+// others may work. Its text travels between peers and is stored in the log: do not change it.
+type SilentPortError struct{ Port Protocol }
+
+func (e SilentPortError) Error() string {
+	return "its " + e.Port.String() + " port accepts connections, but answers nothing"
+}
+
+// SilentPort finds a [SilentPortError] in the text of a reason.
+func SilentPort(reason string) (port Protocol, found bool) {
+	for _, port := range []Protocol{RTMP, HTTP, API} {
+		if strings.HasSuffix(reason, SilentPortError{port}.Error()) {
+			return port, true
+		}
+	}
+	return 0, false
+}
+
+// OnlyPort returns an origin whose probe asks one port of o for an answer, and touches no other.
+func OnlyPort(o Origin, port Protocol) Origin {
+	only := Origin{ID: o.ID, Endpoints: Endpoints{API: o.Endpoints.Of(port)}} // any HTTP port answers as an API does
+	if port == RTMP {
+		only.Endpoints = Endpoints{RTMP: o.Endpoints.RTMP}
+	}
+	return only
+}

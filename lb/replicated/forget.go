@@ -1,0 +1,202 @@
+package replicated
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"srsx/fsm"
+	"srsx/lb"
+)
+
+const (
+	// forgetAfterTTLs is how many times Config.TTL an origin is down before the leader forgets it.
+	forgetAfterTTLs = 20
+	// maxDown bounds the origins that wait for that. They do not count against lb.Limits.
+	maxDown       = 1000
+	forgetEvery   = 2 * time.Second
+	forgetPerPass = 100
+	// keptTable has the keptSettings of forgotten origins, by id.
+	keptTable = "forgotten-origins"
+	keptFor   = 30 * 24 * time.Hour
+)
+
+// keptSettings is what an operator has set for an origin. Its JSON is stored in the log.
+type keptSettings struct {
+	Name       string    `json:"name,omitempty"`    // device id
+	Address    string    `json:"address,omitempty"` // first RTMP endpoint
+	Weight     *uint32   `json:"weight,omitempty"`
+	Drained    bool      `json:"drained,omitempty"`
+	Evacuating bool      `json:"evacuating,omitempty"`
+	Deadline   time.Time `json:"deadline,omitzero"`
+}
+
+func settingsOf(o lb.Origin) keptSettings {
+	k := keptSettings{Name: o.DeviceID, Drained: !o.DrainUntil.IsZero(), Evacuating: o.Evacuating}
+	if len(o.Endpoints.RTMP) > 0 && !o.Static {
+		k.Address = o.Endpoints.RTMP[0]
+	}
+	if o.WeightPinned {
+		k.Weight = &o.Weight
+	}
+	if o.HasDeadline() {
+		k.Deadline = o.DrainUntil
+	}
+	return k
+}
+
+// belongTo reports whether o has the name and the address of the settings' origin, as a container has
+// after a restart without its files. Either alone is not enough: replicas share a name, and pods
+// inherit addresses.
+func (k keptSettings) belongTo(o lb.Origin) bool {
+	return !o.Static && k.Name == o.DeviceID && slices.Contains(o.Endpoints.RTMP, k.Address)
+}
+
+// commands returns what gives the settings to an origin.
+func (k keptSettings) commands(id lb.OriginID) (commands []fsm.Command) {
+	if k.Weight != nil {
+		commands = append(commands, fsm.Weigh{ID: id, Weight: *k.Weight})
+	}
+	switch {
+	case k.Evacuating:
+		commands = append(commands, fsm.Evacuate{ID: id, Until: k.Deadline})
+	case k.Drained:
+		commands = append(commands, fsm.Drain{ID: id, Until: k.Deadline})
+	}
+	return commands
+}
+
+// formerSettings returns the settings of an origin that is not in the state, from the entry of its
+// predecessor or else from keptTable. item is the one that they came from, if any.
+func formerSettings(origins []lb.Origin, tables lb.Tables, o lb.Origin) (settings keptSettings, item lb.Item) {
+	if item, ok := tables.Get(keptTable, string(o.ID)); ok {
+		_ = json.Unmarshal([]byte(item.Value), &settings) // unreadable: no settings
+		return settings, item
+	}
+	predecessors := slices.DeleteFunc(slices.Clone(origins), func(old lb.Origin) bool { return !isSuccessor(old, o) })
+	if len(predecessors) > 0 {
+		latest := slices.MaxFunc(predecessors, func(a, b lb.Origin) int { return a.UpSince.Compare(b.UpSince) })
+		return settingsOf(latest), lb.Item{}
+	}
+	for item := range tables.Scan(keptTable, "") {
+		var kept keptSettings
+		if json.Unmarshal([]byte(item.Value), &kept) == nil && kept.belongTo(o) {
+			return kept, item
+		}
+	}
+	return keptSettings{}, lb.Item{}
+}
+
+func isSuccessor(old, next lb.Origin) bool {
+	return old.ID != next.ID && settingsOf(old).belongTo(next)
+}
+
+// ForgetOrigin is Remove for an origin that may return. It then gets its drain and its weight back.
+// If it has either, ForgetOrigin returns lb.ErrOlderPeers while a member could not store them.
+func (b *Balancer) ForgetOrigin(ctx context.Context, id lb.OriginID) error {
+	o, known := b.snapshot.Load().Origin(id)
+	if !known {
+		return lb.ErrNotFound
+	}
+	write := lb.ItemWrite{Table: keptTable, Key: string(id)}
+	if settings := settingsOf(o); len(settings.commands(id)) > 0 {
+		value, err := json.Marshal(settings)
+		if err != nil {
+			return err
+		}
+		write.Value = string(value)
+	}
+	if old, _ := b.Tables().Get(keptTable, string(id)); old.Value != write.Value {
+		write.Revision = old.Revision
+		if err := b.WriteItems(ctx, write); err != nil {
+			return err
+		}
+	}
+	return b.Remove(ctx, id)
+}
+
+func (b *Balancer) dropKept(ctx context.Context, item lb.Item) {
+	if item.Value != "" {
+		_ = b.WriteItems(ctx, lb.ItemWrite{Table: keptTable, Key: item.Key, Revision: item.Revision}) // it expires otherwise
+	}
+}
+
+// janitor forgets the origins that are gone. Each leader counts their time from its own election.
+type janitor struct {
+	balancer  *Balancer
+	leader    *leader
+	downSince map[lb.OriginID]time.Time
+	next      time.Time // of a pass
+}
+
+// run makes a pass, if one is due. Failed steps are repeated by the next one.
+func (j *janitor) run(ctx context.Context, now time.Time) {
+	if now.Before(j.next) {
+		return
+	}
+	j.next = now.Add(forgetEvery)
+	origins := j.balancer.snapshot.Load().Origins()
+	down := j.observe(origins, now)
+	forgotten := 0
+	for i, o := range down {
+		if forgotten == forgetPerPass {
+			break
+		}
+		overdue := now.Sub(j.downSince[o.ID]) > forgetAfterTTLs*j.balancer.config.TTL
+		tooMany := len(down)-i > maxDown
+		replaced := slices.ContainsFunc(origins, func(next lb.Origin) bool { return next.State != lb.Down && isSuccessor(o, next) })
+		due := overdue || tooMany || replaced
+		if due && j.forget(ctx, o.ID, replaced) == nil {
+			forgotten++
+		}
+	}
+	for item := range j.balancer.Tables().Scan(keptTable, "") {
+		if now.Sub(time.UnixMilli(int64(item.Revision))) > keptFor {
+			j.balancer.dropKept(ctx, item)
+			break
+		}
+	}
+}
+
+// observe returns the registered origins that are down, the longest first.
+func (j *janitor) observe(origins []lb.Origin, now time.Time) (down []lb.Origin) {
+	before := maps.Clone(j.downSince)
+	j.downSince = make(map[lb.OriginID]time.Time)
+	for _, o := range origins {
+		if o.State != lb.Down || o.Static {
+			continue
+		}
+		since, seen := before[o.ID]
+		if !seen {
+			since = now
+		}
+		// An origin that is down for a silent port still sends heartbeats, and would only register again.
+		for _, signOfLife := range []time.Time{o.UpSince, j.leader.tracker.LastBeat(o.ID)} {
+			if signOfLife.After(since) && !signOfLife.After(now) {
+				since = signOfLife
+			}
+		}
+		j.downSince[o.ID] = since
+		down = append(down, o)
+	}
+	slices.SortStableFunc(down, func(a, b lb.Origin) int { return j.downSince[a.ID].Compare(j.downSince[b.ID]) })
+	return down
+}
+
+var errInUse = errors.New("the origin is in use")
+
+// forget removes an origin, unless that would end sessions. A successor has its settings already.
+func (j *janitor) forget(ctx context.Context, id lb.OriginID, hasSuccessor bool) error { //nolint:revive // a fact, not a mode
+	if o, _ := j.balancer.Origin(id); o.State != lb.Down || o.Streams > 0 {
+		return errInUse
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if hasSuccessor {
+		return j.balancer.Remove(ctx, id)
+	}
+	return j.balancer.ForgetOrigin(ctx, id)
+}

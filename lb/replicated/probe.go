@@ -1,0 +1,157 @@
+package replicated
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"srsx/fsm"
+	"srsx/lb"
+	"srsx/lb/liveness"
+)
+
+// syncTimeout is the part of a probe's time that it may wait for the leader's heartbeats.
+const syncTimeout = 500 * time.Millisecond
+
+// probe is the liveness.Prober of the leader and the voters. It adds to Config.Probe what the state
+// knows: which port has failed before, and who else has the origin's address.
+func (b *Balancer) probe(ctx context.Context, o lb.Origin) error {
+	if port, silent := b.downForSilence(o); silent && b.hasSubstitute(o) {
+		if err := b.config.Probe(ctx, lb.OnlyPort(o, port)); err != nil {
+			return err
+		}
+	}
+	err := b.config.Probe(ctx, o)
+	if other, ok := errors.AsType[lb.OtherOriginError](err); ok {
+		// A script may register a server under an id that the server itself does not know.
+		_, registered := b.snapshot.Load().Origin(lb.OriginID(other.Server))
+		if !registered && o.State != lb.Down && b.sendsHeartbeats(ctx, o.ID) {
+			return nil
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return b.checkNotReplaced(ctx, o)
+}
+
+// checkNotReplaced tells identities apart by heartbeats, for servers that do not tell theirs.
+func (b *Balancer) checkNotReplaced(ctx context.Context, o lb.Origin) error {
+	for _, other := range b.snapshot.Load().Origins() {
+		if other.State == lb.Down || !sharesAddress(o, other) {
+			continue
+		}
+		isSilent := o.State == lb.Down || !b.sendsHeartbeats(ctx, o.ID)
+		if isSilent && b.sendsHeartbeats(ctx, other.ID) {
+			return lb.OtherOriginError{Server: string(other.ID)}
+		}
+	}
+	return nil
+}
+
+// sharesAddress reports whether two origins have registered the same RTMP endpoint.
+func sharesAddress(a, b lb.Origin) bool {
+	if a.ID == b.ID || a.Static || b.Static || len(a.Endpoints.RTMP) == 0 {
+		return false
+	}
+	return slices.Contains(b.Endpoints.RTMP, a.Endpoints.RTMP[0])
+}
+
+func (b *Balancer) sendsHeartbeats(ctx context.Context, id lb.OriginID) bool {
+	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
+	defer cancel()
+	_ = b.SyncHeartbeats(ctx) // without a leader, no verdict follows
+	return time.Since(b.heartbeats.of(id).at) <= b.config.TTL
+}
+
+// whyDown returns the reason of an origin's failure. It is "" after a snapshot has skipped that.
+func (b *Balancer) whyDown(o lb.Origin) string {
+	if o.State != lb.Down {
+		return ""
+	}
+	reason, _ := b.originLog.reasons.Load(o.ID)
+	text, _ := reason.(string)
+	return text
+}
+
+// downForSilence returns the port that took an origin down, if it was that alone.
+func (b *Balancer) downForSilence(o lb.Origin) (lb.Protocol, bool) {
+	return lb.SilentPort(b.whyDown(o))
+}
+
+// hasSubstitute reports whether an origin is up that could take each stream of o. Without one, an
+// origin stays in use while any of its ports works.
+func (b *Balancer) hasSubstitute(o lb.Origin) bool {
+	rules := b.policy.Load().Rules
+	return slices.ContainsFunc(b.snapshot.Load().Origins(), func(other lb.Origin) bool {
+		lacksPool := func(r fsm.Rule) bool {
+			isInPool := slices.Contains(other.Labels, r.Pool) || slices.Contains(other.Labels, r.Backup)
+			return slices.Contains(o.Labels, r.Pool) && !isInPool
+		}
+		servesAsMuch := slices.EqualFunc(o.Endpoints.Lists(), other.Endpoints.Lists(), func(own, others []string) bool {
+			return len(own) == 0 || len(others) > 0
+		})
+		takesStreams := other.ID != o.ID && other.State == lb.Up && other.Weight > 0
+		return takesStreams && servesAsMuch && !slices.ContainsFunc(rules, lacksPool)
+	})
+}
+
+// proposeTransition is called by the tracker. Heartbeats say nothing about a silent port, so only a
+// probe ends that failure.
+func (b *Balancer) proposeTransition(l *leader, c fsm.SetUp) {
+	o, _ := b.snapshot.Load().Origin(c.ID)
+	if _, silent := b.downForSilence(o); silent && c.Reason == liveness.ReasonHeartbeat {
+		return
+	}
+	l.proposeTransition(c)
+}
+
+// silentPortLoop checks the silent ports that peers report, until ctx ends. It takes one origin down
+// at a time, so that two cannot each count as the other's substitute.
+func (b *Balancer) silentPortLoop(ctx context.Context, l *leader) {
+	for wait(ctx, b, l.silentPorts.wake) {
+		reports, _ := l.silentPorts.take()
+		for _, o := range b.snapshot.Load().Origins() {
+			port, reported := reports[o.ID]
+			if !reported || o.State == lb.Down || !b.hasSubstitute(o) {
+				continue
+			}
+			if b.confirmSilence(ctx, l, o, port) {
+				l.proposeTransition(fsm.SetUp{ID: o.ID, Incarnation: o.Incarnation, Reason: lb.SilentPortError{Port: port}.Error()})
+			}
+		}
+	}
+}
+
+func (b *Balancer) confirmSilence(ctx context.Context, l *leader, o lb.Origin, port lb.Protocol) bool {
+	if b.standalone != nil {
+		return b.isSilent(ctx, o, port)
+	}
+	request := probeRequest{Origin: o.ID, Incarnation: o.Incarnation, Index: l.index(), SilentPort: &port}
+	return l.askVoters(request) == nil
+}
+
+func (b *Balancer) isSilent(ctx context.Context, o lb.Origin, port lb.Protocol) bool {
+	err := b.config.Probe.Check(ctx, lb.OnlyPort(o, port))
+	return errors.Is(err, lb.ErrSilentPort) && ctx.Err() == nil
+}
+
+// suspect passes a peer's report on to the check that can confirm it.
+func (l *leader) suspect(id lb.OriginID, reason string) {
+	if port, silent := lb.SilentPort(reason); silent {
+		l.silentPorts.put(id, port)
+		return
+	}
+	l.tracker.Suspect(id, reason)
+}
+
+// suspectNeighbors probes the origins that had the address at which o has registered.
+func (l *leader) suspectNeighbors(origins []lb.Origin, o lb.Origin) {
+	for _, other := range origins {
+		if sharesAddress(o, other) {
+			l.tracker.Suspect(other.ID, fmt.Sprintf("%s has registered its address", o.ID))
+		}
+	}
+}
