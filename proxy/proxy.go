@@ -8,6 +8,7 @@ package proxy
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"time"
@@ -24,6 +25,7 @@ var (
 	ErrKicked    = errors.New("session ended by operator")
 	ErrShutdown  = errors.New("peer is shutting down")
 	ErrSlow      = errors.New("client reads too slowly")
+	ErrRevoked   = fmt.Errorf("%w: its stream key was revoked", ErrKicked)
 )
 
 // Request asks to publish or play a stream.
@@ -61,6 +63,8 @@ type Request struct {
 	TcURL string
 	// Bearer is the token of the header "Authorization: Bearer". Never log it.
 	Bearer string
+	// KeyID names the stream key whose secret the protocol has verified and removed from the request.
+	KeyID string
 	// Login is what a publisher shows the origin besides Query, such as a password. Never log it.
 	Login string
 	// Admitted skips [Admission] for Stream: the client has proved that a peer admitted it, or the

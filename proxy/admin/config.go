@@ -105,6 +105,11 @@ type Config struct {
 
 	// Kinds tells the kind and version of each origin; default: all are unknown.
 	Kinds identify.Dialects
+	// SiteAt returns this peer's site for a host that the operator chose, which may be empty, and the
+	// host that was called. Both fields are required for stream keys.
+	SiteAt      func(host, called string) Site
+	ClientRules ClientRules
+
 	// VHostOf maps a host to its configured vhost; default: there are none.
 	VHostOf func(host string) string
 	// Probe returns an error if an origin does not answer.

@@ -19,6 +19,7 @@ import (
 	"srsx/proxy/admin/srsapi"
 	"srsx/proxy/origin/registration"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/streamkey"
 )
 
 // guard enforces the access rules, and writes the audit log.
@@ -87,14 +88,14 @@ func (g *guard) audit(r *http.Request, by string, refused bool, outcome *jsonapi
 	}
 }
 
-// withoutToken removes the register token from a path, for the log.
+// withoutToken removes the register token and stream keys from a path, for the log.
 func withoutToken(urlPath string) string {
 	for _, prefix := range []string{registerPath + "/", hooksPath + "/"} {
 		if strings.HasPrefix(path.Clean(urlPath), prefix) {
 			return prefix + "..."
 		}
 	}
-	return urlPath
+	return streamkey.Hide(urlPath)
 }
 
 // checkAccess reports whether the caller may write.

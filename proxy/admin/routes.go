@@ -7,6 +7,7 @@ import (
 
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/origin/registration"
+	"srsx/proxy/session/streamkey"
 )
 
 // routes gives each path to the part that serves it. docs/api.md has a row for each.
@@ -22,6 +23,7 @@ func (s *Server) routes() {
 	placements := &placementsAPI{c.Balancer, state, s.peers, s.names, s.views}
 	explainer := &explainAPI{c.Balancer, c.Sessions, c.Limits, s.peers, s.names, s.views}
 	sessions := &sessionsAPI{s.peers, s.names, c.Pulls}
+	keys := &keysAPI{streamkey.NewIssuer(c.Balancer), c.SiteAt, c.ClientRules, state, s.peers, c.States}
 	cluster := &clusterAPI{c.Cluster, state, c.Members, c.Leader, c.Sessions.Decisive}
 	doctor := &doctorAPI{c.Diagnose, c.Balancer, c.Sessions, s.peers, s.names, s.register.heartbeatBlock}
 	debugCalls := map[string]jsonapi.Action{"members.json": cluster.listMembers, "origins.json": origins.list, "doctor.json": doctor.examine}
@@ -58,6 +60,12 @@ func (s *Server) routes() {
 	s.mux.Handle("GET /api/v1/sessions", guarded(sessions.list))
 	s.mux.Handle("DELETE /api/v1/sessions/{id}", guarded(sessions.kick))
 	s.mux.Handle("POST /api/v1/sign", guarded(c.Sign.serve))
+	s.mux.Handle("POST /api/v1/preview", guarded(keys.preview))
+	s.mux.Handle("GET /api/v1/keys", guarded(state.orConsistent(keys.list)))
+	s.mux.Handle("POST /api/v1/keys", guarded(keys.create))
+	s.mux.Handle("GET /api/v1/keys/{id}", guarded(keys.get))
+	s.mux.Handle("DELETE /api/v1/keys/{id}", guarded(keys.revoke))
+	s.mux.Handle("POST /api/v1/locks/open", guarded(keys.open))
 	s.mux.Handle("GET /api/v1/pulls", guarded(sessions.listPulls))
 	s.mux.Handle("GET /api/v1/access", guarded(s.guard.checkAccess))
 	s.mux.Handle("GET /api/v1/traffic", guarded(sessions.traffic))

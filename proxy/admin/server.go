@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/admin/srsapi"
 	"srsx/proxy/origin/discovery"
+	"srsx/proxy/session/streamkey"
 	"srsx/proxy/transport/listen"
 )
 
@@ -43,7 +44,7 @@ func NewServer(config Config) *Server {
 	c := config.withDefaults()
 	s := &Server{config: c}
 	s.guard = newGuard(c.Access, c.Balancer.Origins, c.Log)
-	s.peers = &peers.Group{Node: c.Node, Table: c.Sessions, Transport: c.AskPeers, OwnProblems: s.ownProblems}
+	s.peers = &peers.Group{Node: c.Node, Table: c.Sessions, Keys: streamkey.In(c.Balancer), Transport: c.AskPeers, OwnProblems: s.ownProblems}
 	s.names = newOriginNames(c.Balancer)
 	s.views = &views{c.Balancer, s.names}
 	s.finder = discovery.New(discovery.Config{

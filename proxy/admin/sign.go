@@ -50,12 +50,20 @@ func (sign Signer) serve(r *http.Request) (object, error) {
 	if err != nil || valid < time.Second {
 		return nil, jsonapi.BadField("for", "is not a duration of at least a second, such as 90s or 48h")
 	}
-	if strings.Contains(request.Host, "/") || identify.BareHost(request.Host) != request.Host {
-		return nil, jsonapi.BadField("host", "is not a name or an IP address without scheme and port")
+	err = checkHostField(request.Host)
+	if err != nil {
+		return nil, err
 	}
 	jsonapi.AuditDetail(r, "stream", stream.Short())
 	jsonapi.AuditDetail(r, "publish", request.Publish)
 	jsonapi.AuditDetail(r, "for", request.For)
 	signed, err := sign(request, stream, time.Now().Add(valid).Round(time.Second), identify.BareHost(r.Host))
 	return jsonapi.WithData(signed), err
+}
+
+func checkHostField(host string) error {
+	if strings.Contains(host, "/") || identify.BareHost(host) != host {
+		return jsonapi.BadField("host", "is not a name or an IP address without scheme and port")
+	}
+	return nil
 }

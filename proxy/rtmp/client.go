@@ -27,8 +27,9 @@ type client struct {
 	addr       netip.AddrPort // the real client, if a trusted proxy named it
 	acceptedAt time.Time
 
-	tcURL          string // from connect
-	app            string // from connect
+	tcURL          string    // from connect
+	app            string    // from connect
+	key            *shownKey // nil without a stream key
 	connect        wire.Command
 	prelude        []rawCommand // commands to replay at the origin
 	preludeSize    int          // bytes of the prelude
@@ -174,6 +175,7 @@ func (c *client) identify(command wire.Command) (identify.Target, error) {
 }
 
 func (c *client) startSession(ctx context.Context, first rawCommand) error {
+	first = c.takeStreamKey(first)
 	s := start{rawCommand: first, publish: first.command.Name == "publish"}
 	s.forEdge = !s.publish && c.hops() != ""
 	session, err := c.open(ctx, &s)
@@ -214,6 +216,9 @@ func (c *client) open(ctx context.Context, s *start) (proxy.Session, error) {
 	request.TcURL = c.tcURL
 	request.Shared = c.isShared(*s)
 	request.Movable = !request.Shared
+	if c.key != nil {
+		request.KeyID = c.key.id
+	}
 	if s.publish {
 		request.Login = c.login()
 	}

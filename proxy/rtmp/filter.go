@@ -24,6 +24,11 @@ func (x *exchange) admit(m *wire.Message) (pass bool, err error) {
 	name := wire.CommandName(m)
 	namesStream := isStart(name) || isAnnouncement(name) || name == "play2"
 	command, err := wire.ParseCommand(m)
+	if err == nil {
+		public := x.client.key.removeFrom(rawCommand{command, m})
+		command = public.command
+		*m = *public.message
+	}
 	mustParse := namesStream || name == "createStream" || name == "deleteStream"
 	switch {
 	case err != nil && mustParse:

@@ -19,6 +19,7 @@ import (
 	"srsx/proxy/panics"
 	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/streamkey"
 	"srsx/proxy/transport/relay"
 )
 
@@ -26,6 +27,7 @@ import (
 type Config struct {
 	Opener  proxy.Opener      // finds origins; required
 	VHosts  identify.VHosts   // configured virtual hosts
+	Keys    streamkey.Keys    // default: none
 	Trusted identify.Networks // may send a client address in an F3 header
 	NodeID  string            // of this peer, in the hop mark
 	Log     *slog.Logger      // default: none

@@ -3,7 +3,6 @@ package srt
 import (
 	"cmp"
 	"regexp"
-	"slices"
 	"strings"
 
 	"srsx/proxy/session/identify"
@@ -59,20 +58,6 @@ func (d Defaults) complete(id string) string {
 	}
 	path, query, _ := strings.Cut(id, "?")
 	return strings.TrimSuffix("#!::r="+path+",m="+mode+","+query, ",")
-}
-
-// apply returns a caller's completed stream ID, and a copy of its conclusion with that ID.
-func (d Defaults) apply(p []byte) (id string, conclusion []byte, err error) {
-	sent, err := wire.StreamIDOf(p)
-	if err != nil {
-		return "", nil, err
-	}
-	id = d.complete(sent)
-	if id == sent {
-		return id, slices.Clone(p), nil
-	}
-	conclusion, err = wire.WithStreamID(p, id)
-	return id, conclusion, err
 }
 
 // CheckStreamID returns an error unless id names a stream.

@@ -2,6 +2,7 @@ package srt
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -70,9 +71,18 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Path, at time
 	if h.Old() {
 		return nil, errOldVersion
 	}
-	text, conclusion, err := s.config.Defaults.apply(p)
+	sent, err := wire.StreamIDOf(p)
 	if err != nil {
 		return nil, err
+	}
+	text, keyID := takeStreamKey(s.config.Keys, sent)
+	text = s.config.Defaults.complete(text)
+	conclusion := slices.Clone(p)
+	if text != sent {
+		conclusion, err = wire.WithStreamID(p, text)
+		if err != nil {
+			return nil, err
+		}
 	}
 	id, err := identifyCaller(s.config.VHosts, text)
 	if err != nil {
@@ -85,6 +95,7 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Path, at time
 	request := &id.request
 	id.pull.Client = from.Remote
 	request.Client = from.Remote
+	request.KeyID = keyID
 	request.Connected = at
 	request.MaxWait = s.config.HandshakeTimeout
 	// Encryption is end to end, so an edge cannot share an encrypted stream. gosrt lacks

@@ -17,6 +17,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/streamkey"
 	"srsx/proxy/srt/wire"
 	"srsx/proxy/transport/datagram"
 )
@@ -28,6 +29,7 @@ const maxDatagram = 9000
 type Config struct {
 	Opener   proxy.Opener // finds origins; required
 	VHosts   identify.VHosts
+	Keys     streamkey.Keys // default: none
 	Defaults Defaults
 	NodeID   string       // of this peer, in the hop mark
 	Log      *slog.Logger // default: none

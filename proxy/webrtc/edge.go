@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/streamkey"
 	"srsx/proxy/transport/datagram"
 	"srsx/proxy/webrtc/fanout"
 	"srsx/proxy/webrtc/sdp"
@@ -98,10 +99,14 @@ func (o *offer) pullRequest() edge.Request {
 	if hidden := identify.SRSQuery(query); slices.ContainsFunc(own, func(name string) bool { return hidden[name] != "" }) {
 		query = "" // as in a=b;dtls=false, which would break the pull for all viewers
 	}
+	authorization := r.Header.Get("Authorization")
+	if streamkey.Find(authorization) != "" {
+		authorization = "" // one viewer's stream key must not open the stream to all who share the pull
+	}
 	return edge.Request{
 		Stream: o.target.Stream, Upstream: o.target.Upstream, Variant: codecs, Client: o.client,
 		Query: identify.PullQuery(query, o.target.Upstream.VHost),
-		Hops:  r.Header.Get(proxy.HopHeader), Authorization: r.Header.Get("Authorization"),
+		Hops:  r.Header.Get(proxy.HopHeader), Authorization: authorization,
 	}
 }
 

@@ -21,6 +21,7 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/streamkey"
 	"srsx/proxy/webrtc/relay"
 )
 
@@ -49,6 +50,7 @@ type Config struct {
 	Finder  relay.Finder  // required
 	Secret  func() Secret // required; may change when the peer joins its cluster
 	VHosts  identify.VHosts
+	Keys    streamkey.Keys    // default: none
 	Trusted identify.Networks // may set X-Forwarded-For and clientip
 	NodeID  string            // of this peer, in the hop mark
 

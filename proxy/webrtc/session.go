@@ -24,6 +24,7 @@ type offer struct {
 	request    *http.Request
 	client     netip.AddrPort
 	target     identify.Target
+	keyID      string // of its stream key, if it has one
 	sdp        []byte
 	envelope   envelope        // JSON API only
 	candidates []sdp.Candidate // ours, for the answer
@@ -50,8 +51,9 @@ func (s *Server) serveOffer(w http.ResponseWriter, r *http.Request, c call) erro
 	request.Shared = shared
 	request.Page = r.Referer()
 	request.TcURL = o.tcURL()
-	request.Bearer = bearerOf(r)
-	request.Login = r.Header.Get("Authorization")
+	request.KeyID = o.keyID
+	request.Bearer = bearerOf(o.request)
+	request.Login = o.request.Header.Get("Authorization")
 	session, err := s.config.Opener.Open(context.WithoutCancel(r.Context()), request)
 	if err != nil {
 		return err
@@ -99,10 +101,11 @@ func (s *Server) readOffer(w http.ResponseWriter, r *http.Request, c call) (*off
 	if err != nil {
 		return nil, err
 	}
+	o.takeStreamKey(s.config.Keys)
 	if c.jsonAPI {
 		o.target, err = s.config.VHosts.Identify(identify.StreamURL(o.envelope.text("streamurl")))
 	} else {
-		o.target, err = s.targetOf(r, c)
+		o.target, err = s.targetOf(o.request, c)
 	}
 	return o, err
 }
@@ -193,5 +196,6 @@ func (o *offer) ticket(credentials sdp.Credentials, origin lb.Origin) relay.Tick
 	t := relay.NewTicket(credentials, origin, o.publish)
 	t.Stream = o.target.Stream
 	t.Client = o.client
+	t.KeyID = o.keyID
 	return t
 }

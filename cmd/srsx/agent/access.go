@@ -7,10 +7,12 @@ import (
 	"srsx/lb"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/sessions"
+	"srsx/proxy/session/streamkey"
 )
 
 func (a *agent) newGuard() *access.Guard {
 	const purpose = "access of pulls"
+	const previews = "operators' previews"
 	var peers access.Peers
 	if a.group != nil {
 		visits := a.asker(topicAccess, 0)
@@ -19,6 +21,9 @@ func (a *agent) newGuard() *access.Guard {
 			Ask: visits.all, AskOne: visits.one, Keepers: a.group.VisitKeepers,
 		}
 	}
+	peers.StreamKeys = streamkey.In(a.balancer)
+	peers.PreviewKey = signingKey(a.group, previews, deriveKey(a.localKey, previews))
+	peers.PullQuery = a.config.UpstreamQuery
 	guard := access.New(a.config.ClientAccess, peers)
 	guard.Answer(a.inherited.Visits)
 	return guard

@@ -24,6 +24,7 @@ func (a *agent) newAdmin() *admin.Server {
 		Access: a.config.Access(a.config.Advertise, a.node), Origins: a.originRules(),
 		URL: a.systemURL(), Limits: a.config.Limits.State(), OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,
 		Role: a.config.Role, Sign: a.sign, Redact: a.guard.Redact, Probe: probeOrigin, Kinds: a.kinds, Expiring: a.expiryFindings,
+		SiteAt: a.siteAt, ClientRules: a.guard,
 		VHostOf: func(host string) string { return a.vhosts.Of(host) }, // a.vhosts is set later
 		Leader:  func() string { return a.node },
 		States:  func() map[string]string { return map[string]string{} },

@@ -48,6 +48,7 @@ func (a *agent) startRTMP(ctx context.Context, engine *relay.Engine) *edge.Edge 
 	cfg := rtmp.Config{
 		Opener: a.router, VHosts: a.vhosts.With(a.balancer), Trusted: a.config.Trusted, NodeID: a.dir.NodeID(), Log: a.log, Registered: a.originAt,
 		SendClientAddress: a.config.SendsClientHeader, SendProxy: a.config.SendsProxy, Engine: engine, Metrics: rtmp.NewMetrics(a.registry),
+		Keys: a.guard.Keys(),
 	}
 	cfg.Edge = a.startEdge(ctx, lb.RTMP, "flv", rtmp.NewSource(cfg))
 	a.serveTCP(ctx, "rtmp", rtmp.NewServer(cfg).Serve)
@@ -125,6 +126,7 @@ func (a *agent) startSRT(ctx context.Context) {
 	}
 	server := srt.NewServer(a.udp["srt"], srt.Config{
 		Opener: a.router, VHosts: a.vhosts, NodeID: a.dir.NodeID(), Log: a.log, Metrics: srt.NewMetrics(a.registry), Exempt: a.isProxyOrPeer,
+		Keys: a.guard.Keys(),
 		Defaults: srt.Defaults{
 			StreamID: a.config.SRTDefaultStreamID, App: a.config.SRTDefaultApp, Mode: a.config.SRTDefaultMode, Guarded: a.guardsPublishing,
 		},
@@ -148,7 +150,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 	bound, _ := hostnet.Bound(a.config.RTC)
 	cfg := webrtc.Config{
 		Opener: a.router, Finder: a.balancer, Secret: secret, VHosts: a.vhosts, Trusted: a.config.Trusted, NodeID: a.dir.NodeID(),
-		Candidates: a.config.Candidates(), Bound: bound, Port: a.port("rtc"),
+		Candidates: a.config.Candidates(), Bound: bound, Port: a.port("rtc"), Keys: a.guard.Keys(),
 		Profiles: a.kinds, Credentials: a.kinds.credentialsOf,
 		PathsOf: a.config.WHIPPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery, Guarded: a.guardsAny,
 	}

@@ -17,8 +17,8 @@ import (
 // sign makes a stream's signed addresses at this peer's ports. called is the host at which the
 // operator reached the peer.
 func (a *agent) sign(r admin.SignRequest, stream lb.Stream, until time.Time, called string) (admin.Signed, error) {
-	site := publicSite{agent: a, host: r.Host, called: called}
-	stream, err := site.streamOf(stream)
+	site := a.siteAt(r.Host, called)
+	stream, err := site.StreamOf(stream)
 	if err != nil {
 		return admin.Signed{}, err
 	}
@@ -26,19 +26,20 @@ func (a *agent) sign(r admin.SignRequest, stream lb.Stream, until time.Time, cal
 	if err != nil {
 		return admin.Signed{}, err
 	}
-	query = withVHost(query, stream)
-	return admin.Signed{Stream: stream.Short(), Expires: until, Query: query, Addresses: site.addresses(stream, r.Publish, query)}, nil
+	addresses := site.Addresses(stream, r.Publish, query)
+	return admin.Signed{Stream: stream.Short(), Expires: until, Query: withVHost(query, stream), Addresses: addresses}, nil
 }
 
-// publicSite writes the addresses at which clients reach this peer.
+func (a *agent) siteAt(host, called string) admin.Site { return publicSite{a, host, called} }
+
+// publicSite implements admin.Site.
 type publicSite struct {
 	agent  *agent
 	host   string // chosen by the operator; may be empty
 	called string // the host at which the operator reached the peer
 }
 
-// streamOf returns the stream that a client gets at this site when it asks for s.
-func (p publicSite) streamOf(s lb.Stream) (lb.Stream, error) {
+func (p publicSite) StreamOf(s lb.Stream) (lb.Stream, error) {
 	vhosts := p.agent.vhosts
 	if s.VHost == lb.DefaultVHost {
 		s.VHost = vhosts.Of(p.hostOf("http"))
@@ -53,12 +54,20 @@ func withVHost(query string, s lb.Stream) string {
 	if s.VHost == lb.DefaultVHost {
 		return query
 	}
-	return query + "&vhost=" + s.VHost
+	return strings.TrimPrefix(query+"&vhost="+s.VHost, "&")
 }
 
-// addresses returns a stream's address for each protocol that is on.
-func (p publicSite) addresses(s lb.Stream, publish bool, query string) (list []admin.Address) { //nolint:revive // a direction
-	for _, form := range addressForms(s, publish, query) {
+func (p publicSite) Server(s lb.Stream) string {
+	base := p.base("rtmp", "rtmp")
+	if base == "" {
+		return ""
+	}
+	return base + "/" + s.App
+}
+
+func (p publicSite) Addresses(s lb.Stream, publish bool, query string) []admin.Address {
+	list := []admin.Address{}
+	for _, form := range addressForms(s, publish, withVHost(query, s)) {
 		base := p.base(form.flag, form.scheme)
 		if base != "" {
 			list = append(list, admin.Address{Kind: form.kind, URL: base + form.rest})
@@ -119,16 +128,22 @@ type addressForm struct{ kind, flag, scheme, rest string }
 func addressForms(s lb.Stream, publish bool, query string) []addressForm { //nolint:revive // a direction
 	escape := func(text string) string { return (&url.URL{Path: text}).EscapedPath() }
 	path := s.App + "/" + s.Name
-	rtmp := addressForm{"rtmp", "rtmp", "rtmp", "/" + path + "?" + query} // RTMP has no escapes
-	rtc := "/?app=" + escape(s.App) + "&stream=" + escape(s.Name) + "&" + query
-	srt := "?streamid=#!::r=" + path + "," + strings.NewReplacer("&vhost=", ",h=", "&", ",").Replace(query)
+	after := func(separator, parameters string) string {
+		if parameters == "" {
+			return ""
+		}
+		return separator + parameters
+	}
+	rtmp := addressForm{"rtmp", "rtmp", "rtmp", "/" + path + after("?", query)} // RTMP has no escapes
+	rtc := "/?app=" + escape(s.App) + "&stream=" + escape(s.Name) + after("&", query)
+	srt := "?streamid=#!::r=" + path + strings.NewReplacer("&vhost=", ",h=", "&", ",").Replace(after("&", query))
 	if publish {
 		return []addressForm{rtmp, {"whip", "api", "http", "/rtc/v1/whip" + rtc}, {"srt", "srt", "srt", srt + ",m=publish"}}
 	}
 	return []addressForm{
 		rtmp,
-		{"flv", "http", "http", "/" + escape(path) + ".flv?" + query},
-		{"hls", "http", "http", "/" + escape(path) + ".m3u8?" + query},
+		{"flv", "http", "http", "/" + escape(path) + ".flv" + after("?", query)},
+		{"hls", "http", "http", "/" + escape(path) + ".m3u8" + after("?", query)},
 		{"whep", "api", "http", "/rtc/v1/whep" + rtc},
 		{"srt", "srt", "srt", srt + ",m=request"},
 	}

@@ -93,8 +93,8 @@ func (e AccessRule) check() error {
 		}
 	}
 	switch credentials := len(e.Keys) + len(e.Secrets); {
-	case e.Allow != "" && e.Allow != "all" && e.Allow != "none":
-		return fmt.Errorf("allow: %q is neither all nor none", e.Allow)
+	case !slices.Contains([]string{"", "all", "none", "keys"}, e.Allow):
+		return fmt.Errorf("allow: %q is neither all nor none, nor keys for clients with a stream key", e.Allow)
 	case e.Allow != "" && credentials > 0:
 		return errors.New("allow: cannot be used with keys or secrets")
 	case e.Allow == "" && credentials+len(e.From) == 0:
@@ -110,6 +110,7 @@ func (e AccessRule) read() (rule access.Rule, err error) {
 		return rule, err
 	}
 	rule.Deny = e.Allow == "none"
+	rule.NeedsKey = e.Allow == "keys"
 	for _, text := range e.Match {
 		text = strings.TrimPrefix(text, "/")
 		lacksApp := text != "*" && !strings.Contains(text, "/")

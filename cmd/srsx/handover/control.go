@@ -88,7 +88,7 @@ type endRequest struct {
 // reason maps the text back to its error value.
 func (e endRequest) reason() error {
 	for _, known := range []error{
-		proxy.ErrMoved, proxy.ErrForgotten, proxy.ErrDrained, proxy.ErrRemoved, proxy.ErrKicked, proxy.ErrShutdown,
+		proxy.ErrMoved, proxy.ErrForgotten, proxy.ErrDrained, proxy.ErrRemoved, proxy.ErrKicked, proxy.ErrRevoked, proxy.ErrShutdown,
 		proxy.ErrOriginLost, proxy.ErrReplaced,
 	} {
 		if known.Error() == e.Reason {

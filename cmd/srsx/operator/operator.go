@@ -25,7 +25,7 @@ func Commands(p command.Process) []*cli.Command {
 	b := builder{p}
 	return append([]*cli.Command{
 		b.doctorCommand(), b.command("members", "list the peers", list(membersPath, "members", membersLayout())),
-		b.originCommand(), b.placementCommand(), b.sessionCommand(), b.streamCommand(), b.planCommand(), b.signCommand(),
+		b.originCommand(), b.placementCommand(), b.sessionCommand(), b.streamCommand(), b.planCommand(), b.keyCommand(), b.signCommand(),
 		b.monitorCommand(), b.debugCommand(), b.completeCommand(),
 	}, b.clusterCommands()...)
 }

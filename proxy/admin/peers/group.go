@@ -14,6 +14,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/origin/registration"
 	"srsx/proxy/session/sessions"
+	"srsx/proxy/session/streamkey"
 )
 
 // timeout is how long a question waits for the slowest peer.
@@ -39,6 +40,7 @@ type Transport func(ctx context.Context, question []byte, about ...lb.Stream) it
 type Group struct {
 	Node        string // this peer's name
 	Table       Table
+	Keys        streamkey.Keys
 	Transport   Transport       // nil: this peer is alone
 	OwnProblems func() Problems // nil: none
 }
@@ -97,6 +99,8 @@ func (g *Group) answer(q Question) (a Answer) {
 		} else {
 			a.Listed, a.Sessions = ownSessions(g.Table, stream, q.limitUpTo(maxSessions))
 		}
+	case hasKey:
+		a.HasKey = g.Keys.Has(q.KeyChange)
 	case Kick:
 		if q.Peer == "" || q.Peer == g.Node {
 			a.Kicked = g.Table.Kick(q.ID)

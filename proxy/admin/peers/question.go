@@ -11,6 +11,7 @@ import (
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/origin/registration"
 	"srsx/proxy/session/sessions"
+	"srsx/proxy/session/streamkey"
 )
 
 // Kind says what a [Question] asks for, and which of its fields apply. Peers of all releases read it.
@@ -28,6 +29,7 @@ const (
 	problems Kind = "refused"  // see Group.Problems
 	fixed    Kind = "fixed"    // see Group.FixedClients
 	cuts     Kind = "cuts"     // see Group.CutClients
+	hasKey   Kind = "has-key"  // see Group.AwaitKeyChange
 )
 
 // These limits keep an answer at about 5 MB.
@@ -55,6 +57,8 @@ type Question struct {
 	Origin lb.OriginID   `json:"origin,omitempty"` // fixed, cuts
 	Moves  Moves         `json:"moves,omitempty"`  // fixed
 	Within time.Duration `json:"within,omitempty"` // cuts
+
+	KeyChange streamkey.Change `json:"key_change,omitzero"` // has-key
 }
 
 func (q Question) limitUpTo(most int) int { return min(cmp.Or(max(q.Limit, 0), most), most) }
@@ -101,6 +105,7 @@ type Answer struct {
 	Listed   []Session       `json:"listed,omitempty"`
 	Rates    []sessions.Rate `json:"rates,omitempty"`
 	Kicked   bool            `json:"kicked,omitempty"`
+	HasKey   bool            `json:"has_key,omitempty"`
 	Silence  time.Duration   `json:"silence,omitempty"`
 	Relayed  []string        `json:"relayed,omitempty"`
 

@@ -1,16 +1,18 @@
-// Package access decides by configured rules which clients may publish and play: by network, by a
-// key in the URL, or by a signed address that expires. docs/access.md describes them for operators.
+// Package access decides by configured rules and by stream keys which clients may publish and play: by
+// network, by a key, or by a signed address that expires. docs/access.md describes them for operators.
 package access
 
 import (
 	"context"
 	"fmt"
 	"iter"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"srsx/proxy"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/streamkey"
 )
 
 // Config holds the rules. The zero value admits all clients.
@@ -41,8 +43,6 @@ func (p *policy) of(publish bool) *ruleList { //nolint:revive // the bool is a d
 	return p.play
 }
 
-func (p *policy) isEmpty() bool { return len(p.publish.rules)+len(p.play.rules) == 0 }
-
 // Peers connects a guard to the other peers of its cluster. The zero value is for a single peer.
 type Peers struct {
 	Key func() [32]byte // shared by all; signs the pulls of edges
@@ -54,6 +54,11 @@ type Peers struct {
 	Keepers func() []string
 	// AskOne is Ask for one of the keepers. It returns nil after a failure, or when ctx ends.
 	AskOne func(ctx context.Context, id string, message []byte) []byte
+
+	// A single peer has these too. All are optional.
+	StreamKeys streamkey.Keys
+	PreviewKey func() [32]byte // see [Guard.SignPreview]
+	PullQuery  string          // that the operator has set for pulls; it may hold a stream key
 }
 
 // Guard applies the rules. It is safe for concurrent use, and needs [Guard.Run].
@@ -78,20 +83,29 @@ func (g *Guard) Configure(config Config) {
 	g.visits.wake()
 }
 
-// HasRules reports whether publishers, or else players, are checked.
+// HasRules reports whether publishers, or else players, are checked by rules or by stream keys.
 func (g *Guard) HasRules(publish bool) bool {
-	return len(g.policy.Load().of(publish).rules) > 0
+	return len(g.policy.Load().of(publish).rules) > 0 || g.Keys().HasLocks(publish)
 }
 
-// Check returns nil if the rules allow all that the request's [proxy.Spelling] may mean.
-// authenticated means that the client has shown a key or a signature. The error wraps
-// [proxy.ErrForbidden], names the rule, and contains no credential.
+// Keys returns the stream keys.
+func (g *Guard) Keys() streamkey.Keys { return g.peers.StreamKeys }
+
+// Verdict describes an admitted client.
+type Verdict struct {
+	Authenticated bool     // it has shown a key or a signature
+	Operator      bool     // it has an operator's preview, which needs no consent of the hooks
+	KeyIDs        []string // its session must end if one of these stream keys is revoked
+}
+
+// Check returns nil if the rules and stream keys allow all that the request's [proxy.Spelling] may
+// mean. The error wraps [proxy.ErrForbidden], names the rule, and contains no credential.
 //
 // The link of an HLS segment stands for credentials, so only its client's network counts. In a large
 // cluster, an expired address may take a second to check.
-func (g *Guard) Check(r proxy.Request) (authenticated bool, err error) {
+func (g *Guard) Check(r proxy.Request) (Verdict, error) {
 	if r.Admitted && r.Kind != "hls" {
-		return false, nil
+		return Verdict{KeyIDs: g.keysOfAdmitted(r)}, nil
 	}
 	return g.check(r, 0)
 }
@@ -106,10 +120,15 @@ func (g *Guard) CheckLink(r proxy.Request) error {
 
 const linkGrace = 6 * time.Hour
 
-func (g *Guard) check(r proxy.Request, grace time.Duration) (authenticated bool, err error) {
+func (g *Guard) check(r proxy.Request, grace time.Duration) (Verdict, error) {
+	err := g.checkName(r)
+	if err != nil {
+		return Verdict{}, fmt.Errorf("%w: %w", proxy.ErrForbidden, err)
+	}
 	current := g.policy.Load()
-	if current.isEmpty() {
-		return false, nil
+	mayBePreview := strings.Contains(r.Query, "sign=") // it also counts where only hooks decide
+	if g.isOpen() && !mayBePreview {
+		return Verdict{}, nil
 	}
 	c := check{
 		guard:       g,
@@ -121,12 +140,15 @@ func (g *Guard) check(r proxy.Request, grace time.Duration) (authenticated bool,
 	}
 	err = c.run()
 	if err != nil {
-		return false, fmt.Errorf("%w: %w", proxy.ErrForbidden, err)
+		return Verdict{}, fmt.Errorf("%w: %w", proxy.ErrForbidden, err)
 	}
 	if c.usedSignature && current.reconnect > 0 {
 		g.visits.begin(visitOf(r, c.signature), current.reconnect)
 	}
-	return c.authenticated, nil
+	return c.verdict, nil
 }
+
+// isOpen reports whether neither rules nor stream keys guard any stream.
+func (g *Guard) isOpen() bool { return !g.HasRules(true) && !g.HasRules(false) }
 
 func directionOf(publish bool) string { return proxy.Request{Publish: publish}.Direction() }

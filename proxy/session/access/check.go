@@ -9,6 +9,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/streamkey"
 )
 
 // check is one call of [Guard.Check].
@@ -22,10 +23,27 @@ type check struct {
 	grace         time.Duration // after an address has expired
 	passed        *rule         // the last rule that admitted the client for its own stream
 	usedSignature bool
-	authenticated bool
+	verdict       Verdict
+
+	streamKey streamkey.Key // that the client shows, if keyErr is nil
+	keyErr    error
 }
 
 func (c *check) run() error {
+	r := c.request
+	if !r.Publish && !r.MayReverse() && c.provesPull(c.own, c.guard.clusterKeys()) {
+		return nil // an edge of this cluster has checked its viewer by the same rules and keys
+	}
+	c.verdict.Operator = c.isPreview()
+	c.streamKey, c.keyErr = c.findStreamKey()
+	err := c.applyRules()
+	if err != nil {
+		return err
+	}
+	return c.applyLocks()
+}
+
+func (c *check) applyRules() error {
 	r := c.request
 	if r.Unclear != nil {
 		return c.allowEverything()
@@ -33,9 +51,6 @@ func (c *check) run() error {
 	list := c.policy.of(r.Publish)
 	if len(list.rules) == 0 {
 		return nil
-	}
-	if !r.Publish && c.provesPull(c.own, c.guard.clusterKeys()) {
-		return nil // an edge of this cluster has checked its viewer by the same rules
 	}
 	ownRule, err := c.allow(list, c.own)
 	if err != nil {
@@ -91,6 +106,9 @@ func (c *check) ruleFor(list *ruleList, s lb.Stream) *rule {
 
 // allow checks a stream that needs a permission of its own, and returns its rule.
 func (c *check) allow(list *ruleList, s lb.Stream) (*rule, error) {
+	if c.verdict.Operator && s == c.own {
+		return &rule{}, nil
+	}
 	r := c.ruleFor(list, s)
 	if r == nil {
 		return nil, fmt.Errorf("access: no %s rule is for this stream and network", list.direction)
@@ -135,10 +153,11 @@ func (c *check) allowForm(list *ruleList, ownRule *rule, form lb.Stream) error {
 }
 
 // allowEverything checks a request that may mean any stream. The client must pass each rule for its
-// network, and a signature does not count, because it is for one stream.
+// network. A signature or a stream key does not count, because it is for one stream.
 func (c *check) allowEverything() error {
 	r := c.request
 	c.signature = ""
+	c.keyErr = errNoStreamKey
 	for _, publish := range []bool{r.Publish, !r.Publish} {
 		isPossible := publish == r.Publish || r.MayReverse()
 		if isPossible && !c.passesAll(c.policy.of(publish)) {
@@ -172,17 +191,20 @@ func (c *check) passesAll(list *ruleList) bool {
 
 // pass applies one rule. A signature or the proof of a pull must be for the given stream.
 func (c *check) pass(list *ruleList, r *rule, signed lb.Stream) error {
-	if r == c.passed && signed == c.own {
+	if signed == c.own && (r == c.passed || c.verdict.Operator) {
 		return nil
 	}
 	err := c.apply(r, signed, list.direction)
+	if err != nil && !r.Deny {
+		err = c.applyStreamKey(list, r, signed, err)
+	}
 	if err != nil {
 		return fmt.Errorf("access: %s rule %d: %w", list.direction, r.number, err)
 	}
 	if signed == c.own {
 		c.passed = r
 	}
-	c.authenticated = c.authenticated || len(r.Keys)+len(r.Secrets) > 0
+	c.verdict.Authenticated = c.verdict.Authenticated || r.needsCredentials()
 	return nil
 }
 
@@ -190,7 +212,7 @@ func (c *check) apply(r *rule, stream lb.Stream, direction string) error {
 	switch {
 	case r.Deny:
 		return errors.New("allows no client")
-	case len(r.Keys)+len(r.Secrets) == 0, c.hasKey(r):
+	case !r.needsCredentials(), c.hasKey(r):
 		return nil
 	case direction == playing && c.provesPullFor(r, stream):
 		return nil

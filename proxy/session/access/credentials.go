@@ -10,6 +10,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/session/streamkey"
 )
 
 // credentials are what a client presents. Of a repeated parameter, the first counts.
@@ -70,9 +72,10 @@ var credentialPattern = regexp.MustCompile(`(?i)((?:key|sign|` + proxy.PullParam
 
 const redacted = "..."
 
-// Redact removes credentials from a text with URLs. Without rules it changes nothing.
+// Redact removes credentials from a text with URLs. Without rules it removes only stream keys.
 func (g *Guard) Redact(text string) string {
-	if g.policy.Load().isEmpty() || !strings.ContainsAny(text, "=%") {
+	text = streamkey.Hide(text)
+	if !strings.ContainsAny(text, "=%") || g.isOpen() {
 		return text
 	}
 	return credentialPattern.ReplaceAllString(text, "${1}"+redacted)
@@ -81,6 +84,9 @@ func (g *Guard) Redact(text string) string {
 // RedactStream returns the name to log for a refused client. People type cam&key=K for cam?key=K,
 // and put a bare key into an encoder's field "stream key".
 func (g *Guard) RedactStream(s lb.Stream) lb.Stream {
+	if hasSecret(s) {
+		s = identify.Decoded(s) // an escape would hide the secret from Redact
+	}
 	s.App = g.Redact(s.App)
 	s.Name = g.Redact(s.Name)
 	current := g.policy.Load()

@@ -14,6 +14,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/streamkey"
 )
 
 // A pull's proof is EXPIRES-MAC-MAC-..., with one MAC for each key or secret that upstream may know.
@@ -29,12 +30,18 @@ func pullMAC(secret string, expires int64, s lb.Stream) string {
 
 // SignPull adds to a query the proof that this peer may play the stream. A peer of the same cluster
 // accepts it from any network. Another peer accepts it in place of a key or secret that both know.
-// A peer without play rules proves nothing, because it does not check its viewers.
+// A peer without play rules or keys proves nothing, because it does not check its viewers.
+//
+// It removes a viewer's stream key, which must not open the stream to all who share the pull.
 func (g *Guard) SignPull(stream lb.Stream, query string) string {
-	list := g.policy.Load().play
-	if len(list.rules) == 0 {
+	rest, secret := streamkey.Cut(query)
+	if !strings.Contains(g.peers.PullQuery, secret) {
+		query = rest
+	}
+	if !g.HasRules(false) {
 		return query
 	}
+	list := g.policy.Load().play
 	stream = identify.Canonical(stream)
 	rules := list.reachable(stream)
 	for _, sibling := range list.siblings(stream) {

@@ -9,14 +9,16 @@ import (
 	"srsx/proxy/session/identify"
 )
 
-// Rule decides for the streams of Match and the clients of From. Without Keys and Secrets it admits
-// them all. With both, either is enough.
+// Rule decides for the streams of Match and the clients of From. Without Keys, Secrets and
+// NeedsKey it admits them all. Otherwise a key, a signature or a stream key is enough.
 type Rule struct {
 	Match   []Pattern         // empty: all streams
 	From    identify.Networks // empty: all clients
 	Deny    bool              // refuse them all
 	Keys    []string          // valid values of the parameter "key"
 	Secrets []string          // verify signed addresses; the first one signs
+	// NeedsKey admits only clients with a stream key, also to streams that have none.
+	NeedsKey bool
 }
 
 // keyDigest stands for a key in a map. The time of a lookup then reveals nothing about the keys.
@@ -35,7 +37,9 @@ type rule struct {
 func (r *rule) appliesTo(client netip.Addr) bool { return len(r.From) == 0 || r.From.Contains(client) }
 
 // selects reports whether the rule admits only some clients.
-func (r *rule) selects() bool { return len(r.From)+len(r.Keys)+len(r.Secrets) > 0 }
+func (r *rule) selects() bool { return len(r.From) > 0 || r.needsCredentials() }
+
+func (r *rule) needsCredentials() bool { return r.NeedsKey || len(r.Keys)+len(r.Secrets) > 0 }
 
 // ruleList holds the rules of one direction. It is immutable.
 type ruleList struct {
@@ -106,7 +110,7 @@ func (l *ruleList) reachable(s lb.Stream) (found []*rule) {
 	after := 0
 	for len(found) < maxRules {
 		r := l.find(s, func(r *rule) bool {
-			needsOnlyAddress := len(r.From) > 0 && len(r.Keys)+len(r.Secrets) == 0
+			needsOnlyAddress := len(r.From) > 0 && !r.needsCredentials()
 			return r.number > after && !needsOnlyAddress
 		})
 		if r == nil {

@@ -11,6 +11,7 @@ import (
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/session/streamkey"
 )
 
 // gate admits clients by the limits, the access rules and the hooks.
@@ -26,6 +27,7 @@ type gate struct {
 type permit struct {
 	hooked        []lb.Stream // the hooks have admitted these, and hear of the end
 	authenticated bool        // by a key, a signature or a hook
+	keyIDs        []string    // see access.Verdict
 }
 
 // admit checks a client for all that its request may mean. After success the caller must call leave.
@@ -43,18 +45,22 @@ func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (p permi
 	if g.guards(req.Publish) {
 		req = g.addStreamsInUse(req)
 	}
-	hasKey, err := g.rules.Check(req) //nolint:contextcheck // it waits a second at most
-	if err == nil && g.admission != nil {
+	verdict, err := g.rules.Check(req)      //nolint:contextcheck // it waits a second at most
+	req.Query, _ = streamkey.Cut(req.Query) // hooks do not get a secret
+	isOnlyPreview := verdict.Operator && len(req.Aliases) == 0
+	if err == nil && g.admission != nil && !isOnlyPreview {
 		p, err = g.askHooks(ctx, id, req)
 	}
 	if err != nil {
 		g.sessions.Release(req.Client.Addr())
 	}
-	p.authenticated = p.authenticated || hasKey
+	p.authenticated = p.authenticated || verdict.Authenticated
+	p.keyIDs = verdict.KeyIDs
 	return p, err
 }
 
 func (g *gate) leave(id uint64, req proxy.Request, p permit) {
+	req.Query, _ = streamkey.Cut(req.Query)
 	g.notifyHooks(id, req, p.hooked)
 	g.sessions.Release(req.Client.Addr())
 }

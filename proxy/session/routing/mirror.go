@@ -15,6 +15,7 @@ type Running struct {
 	Placement   lb.Placement         // zero if the session holds none
 	Movable     bool                 `json:",omitempty"` // see proxy.Request
 	Credentials sessions.Credentials `json:",omitempty"`
+	KeyIDs      []string             `json:",omitempty"`
 }
 
 // Running returns the open sessions, including mirrors.
@@ -22,7 +23,7 @@ func (r *Router) Running() []Running {
 	all := r.All()
 	running := make([]Running, len(all))
 	for i, e := range all {
-		running[i] = Running{Info: e.Info(), Movable: e.Request.Movable, Credentials: e.Credentials}
+		running[i] = Running{Info: e.Info(), Movable: e.Request.Movable, Credentials: e.Credentials, KeyIDs: e.KeyIDs}
 		if lease, held := e.Lease(); held {
 			running[i].Placement = lease.Placement
 		}
@@ -47,7 +48,7 @@ func (r *Router) Mirror(s Running, forward func(lb.Event)) (*Mirror, error) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	m := &Mirror{
 		route: route{
-			Entry:     sessions.Entry{ID: s.ID, Request: req, Credentials: s.Credentials, Started: s.Started, Cancel: cancel},
+			Entry:     sessions.Entry{ID: s.ID, Request: req, Credentials: s.Credentials, KeyIDs: s.KeyIDs, Started: s.Started, Cancel: cancel},
 			connector: &r.connector,
 		},
 		ctx: ctx, router: r, forward: forward,
@@ -63,6 +64,7 @@ func (r *Router) Mirror(s Running, forward func(lb.Event)) (*Mirror, error) {
 		m.Close()
 		return nil, err
 	}
+	r.endIfRevoked(&m.Entry)
 	return m, nil
 }
 

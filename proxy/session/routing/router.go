@@ -57,6 +57,7 @@ func (r *Router) Run(ctx context.Context) error {
 	defer prober.Wait()
 	prober.Go(func() { r.probeEjected(ctx) })
 	prober.Go(func() { r.monitor(ctx) })
+	prober.Go(func() { r.endRevoked(ctx) })
 	for ctx.Err() == nil {
 		followEvents(ctx, &r.connector, r.Table)
 		// The subscription was lost or the balancer is closing.
@@ -137,6 +138,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	}
 	if err == nil {
 		s.Started = time.Now()
+		s.KeyIDs = s.permit.keyIDs
 		err = r.Add(&s.Entry)
 	}
 	if err != nil {
@@ -145,6 +147,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 		return err
 	}
 	s.endIfMoved()
+	r.endIfRevoked(&s.Entry)
 	return nil
 }
 

@@ -29,6 +29,7 @@ type Entry struct {
 	ID          uint64
 	Request     proxy.Request
 	Credentials Credentials // of a publisher
+	KeyIDs      []string    // the session ends if one of these stream keys is revoked
 	Started     time.Time
 	Cancel      context.CancelCauseFunc // asks the session's owner to end it
 	Owner       Owner

@@ -215,7 +215,7 @@ func (f *flow) request() (proxy.Request, bool) {
 		client = f.paths[0].way.Remote
 	}
 	return proxy.Request{
-		Stream: t.Stream, Protocol: lb.RTC, Kind: t.Kind, Publish: t.Publish, Client: client, Origin: t.Origin,
+		Stream: t.Stream, Protocol: lb.RTC, Kind: t.Kind, Publish: t.Publish, Client: client, Origin: t.Origin, KeyID: t.KeyID,
 		Admitted: true, // it got its password from a peer that admitted it
 	}, !t.Stream.IsZero()
 }

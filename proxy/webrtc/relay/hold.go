@@ -95,6 +95,7 @@ func (f *flow) completeTicket(t Ticket) {
 	f.ticket.Publish = full.Publish
 	f.ticket.Client = full.Client
 	f.ticket.Resource = full.Resource
+	f.ticket.KeyID = full.KeyID
 }
 
 // streamKey is as much of a placement as fits into a ufrag.

@@ -28,6 +28,8 @@ type Ticket struct {
 	Client  netip.AddrPort `json:"client"` // its address during signalling
 	// Resource is the session's path and query at the origin, if it has one.
 	Resource string `json:"resource,omitempty"`
+	// KeyID names the client's stream key, if it has one.
+	KeyID string `json:"key_id,omitempty"`
 }
 
 // NewTicket returns the ticket of a session at an origin, without stream, client and resource.

@@ -1,0 +1,211 @@
+package agent_test
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"testing"
+
+	"srsx/cmd/srsx/command"
+	"srsx/proxy/admin"
+	"srsx/test/agenttest"
+	"srsx/test/mediatest"
+	"srsx/test/origintest"
+	"srsx/test/proxytest"
+	"srsx/test/waittest"
+)
+
+func createKey(t *testing.T, p *agenttest.Peer, args ...string) admin.CreatedKey {
+	t.Helper()
+	var answer struct{ Data admin.CreatedKey }
+	err := json.Unmarshal([]byte(p.MustRun(t, append([]string{"key", "create", "-format", "json"}, args...)...)), &answer)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return answer.Data
+}
+
+// publishAt sends test frames of the name "studio" until the connection ends, which closes the result.
+func publishAt(t *testing.T, p *agenttest.Peer, tcURL, name string) (<-chan struct{}, error) {
+	t.Helper()
+	client, err := mediatest.Dial(t.Context(), mediatest.Target{Addr: p.RTMP, TCURL: tcURL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(client.Close)
+	err = client.Publish(name)
+	if err != nil {
+		return nil, err
+	}
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		_ = client.Send(t.Context(), mediatest.NewPattern("studio"))
+	}()
+	return ended, nil
+}
+
+func isClosed(c <-chan struct{}) func() bool {
+	return func() bool {
+		select {
+		case <-c:
+			return true
+		default:
+			return false
+		}
+	}
+}
+
+func TestStreamKeyStandsForItsStreamAndStaysSecret(t *testing.T) {
+	t.Parallel()
+	calls := &proxytest.Log{}
+	hooks := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(calls, r.Body)
+		_, _ = io.WriteString(w, "0")
+	}))
+	t.Cleanup(hooks.Close)
+	for _, form := range [][2]string{
+		{"live", "KEY"}, {"live/", " KEY "}, {"app?token=t", "KEY"}, {"live", "KEY?token=t"}, {"live", "studio?key=KEY&token=t"}, {"live?key=KEY", "studio"},
+	} {
+		p := agenttest.Start(t, agenttest.Options{
+			Flags: []string{"-log-level", "debug"}, Config: fmt.Sprintf("hooks: {on_publish: [%q], on_unpublish: [%[1]q]}", hooks.URL),
+		})
+		origin := p.StartOrigin(t, origintest.Config{})
+		key := createKey(t, p, "live/studio")
+		tcURL := "rtmp://media.example/" + strings.ReplaceAll(form[0], "KEY", key.Secret)
+		name := strings.ReplaceAll(form[1], "KEY", key.Secret)
+		ended, err := publishAt(t, p, tcURL, name)
+		if err != nil {
+			t.Fatalf("%v: %v", form, err)
+		}
+		agenttest.RequireFrames(t, p.Play(t, "studio"), "studio")
+		atOrigin := fmt.Sprint(origin.Seen("connect"), origin.Seen("publish"))
+		if strings.Contains(fmt.Sprint(form), "token") != strings.Contains(atOrigin, "token=t") {
+			t.Errorf("%v: the origin got %s; want the other parameters", form, atOrigin)
+		}
+		shown := p.MustRun(t, "session", "list") + p.MustRun(t, "key", "list") + p.MustRun(t, "placement", "history", "live/studio")
+
+		p.MustRun(t, "key", "revoke", key.ID)
+		waittest.Eventually(t, "the publisher's end", isClosed(ended))
+		for _, again := range []string{key.Secret, "studio?key=" + key.Secret, "studio", "studio.x", strings.ToUpper(key.Secret), key.Secret[:30]} {
+			if _, err := publishAt(t, p, "rtmp://media.example/live", again); agenttest.RefusalCode(err) != "NetStream.Publish.Rejected" {
+				t.Errorf("%v: publish after the revocation = %v; want a refusal", form, err)
+			}
+		}
+		all := strings.ToLower(shown + atOrigin + calls.String() + p.Log.String())
+		if strings.Contains(all, key.Secret[:24]) || !strings.Contains(calls.String(), `"stream":"studio"`) {
+			t.Errorf("%v: the secret is shown, or the hooks lack the public name:\n%s", form, all)
+		}
+	}
+}
+
+func TestStreamKeyNamesItsVHost(t *testing.T) {
+	t.Parallel()
+	p := agenttest.Start(t, agenttest.Options{Config: "vhosts: [a.example]"})
+	p.StartOrigin(t, origintest.Config{})
+	for stream, host := range map[string]string{"a.example/tv/one": "127.0.0.1:1935", "__defaultVhost__/live/two": "a.example"} {
+		_, err := publishAt(t, p, "rtmp://"+host+"/live", createKey(t, p, stream).Secret)
+		if err != nil || !p.Placements(t)[stream].Publishing {
+			t.Errorf("%s through %s: %v, placements %v", stream, host, err, p.Placements(t))
+		}
+	}
+}
+
+func TestKeyCommands(t *testing.T) {
+	t.Parallel()
+	p := agenttest.Start(t, agenttest.Options{Config: "access: {publish: [{match: banned/*, allow: none}, {allow: keys}]}"})
+	p.StartOrigin(t, origintest.Config{})
+	out := p.MustRun(t, "key", "create", "live/studio", "-for", "30d", "-note", "Studio B")
+	pasted := regexp.MustCompile(`(?s)ID +(\w+).*Server +(\S+)\n +Stream Key +(\S+).*http://\S+/live/studio.m3u8\n`).FindStringSubmatch(out)
+	if pasted == nil {
+		t.Fatalf("key create = %s; want the ID, the fields of OBS and a viewer's address", out)
+	}
+	if _, err := publishAt(t, p, pasted[2], pasted[3]); err != nil {
+		t.Errorf("publish as printed: %v", err)
+	}
+	if _, err := p.TryPublish(t, "other"); err == nil {
+		t.Error("allow: keys admits a stream without keys")
+	}
+	if list := p.MustRun(t, "key", "list", "-format", "short"); !regexp.MustCompile(pasted[1] + ` +live/studio +publish .* in 30d +Studio B`).MatchString(list) {
+		t.Errorf("key list = %s", list)
+	}
+	if _, _, errs := p.Run("key", "create", "banned/cam"); !strings.Contains(errs, "refuse all clients") {
+		t.Errorf("a key that the rules refuse gets the warning %q", errs)
+	}
+	for args, want := range map[string]string{
+		"create studio": "app/name", "create live/*": "plain name", "create live/a?b": "plain name", "create live/studio.hd": "without a dot",
+		"create x.example/live/cam": "vhosts", "create live/cam -note " + strings.Repeat("n", 257): "256 bytes",
+		"revoke 0123": "unknown", "open live/studio": "revoke them first",
+	} {
+		code, _, errs := p.Run(strings.Fields("key " + args)...)
+		agenttest.RequireOneLine(t, args, code, command.ExitFailed, errs, want)
+	}
+}
+
+func TestKeysThroughTheGoClient(t *testing.T) {
+	t.Parallel()
+	p := agenttest.Start(t, agenttest.Options{Config: "tokens: [{name: r, role: read, token: reader}]"})
+	p.StartOrigin(t, origintest.Config{})
+	api := admin.NewClient(p.System, "", nil)
+	var last admin.CreatedKey
+	for _, stream := range []string{"live/c", "live/a", "tv/a", "live/b"} {
+		var err error
+		last, _, err = api.CreateKey(t.Context(), admin.KeyRequest{Stream: stream, For: "30d"})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	reader := admin.NewClient(p.System, "reader", nil)
+	page, total, err := reader.ListKeys(t.Context(), admin.KeyQuery{Prefix: "live/", Start: 1, Count: 1})
+	if err != nil || total != 3 || len(page) != 1 || page[0] != last.StreamKey {
+		t.Errorf("ListKeys = %v of %d, %v; want %v of 3", page, total, err, last.StreamKey)
+	}
+	_, _, err = reader.CreateKey(t.Context(), admin.KeyRequest{Stream: "live/a"})
+	if refused, _ := errors.AsType[*admin.CallError](err); refused == nil || refused.Status != http.StatusForbidden {
+		t.Errorf("CreateKey with a read token = %v; want 403", err)
+	}
+	if status, answer := p.Local().Call(t, "POST", "/api/v1/keys", `{"stream": "live/z", "paly": true}`); status != http.StatusBadRequest {
+		t.Errorf("a mistyped field gets %d %s; want no key", status, answer)
+	}
+	for _, id := range []string{last.Secret, last.ID} { // the second call is a retry
+		if _, err := api.RevokeKey(t.Context(), id); err != nil {
+			t.Errorf("RevokeKey = %v", err)
+		}
+	}
+	if _, err := p.TryPublish(t, "b"); err == nil || strings.Contains(p.Log.String(), last.Secret) {
+		t.Errorf("publish after the last key = %v; want a refusal, and no secret in the log", err)
+	}
+	p.MustRun(t, "key", "open", "live/b")
+	p.Publish(t, "b")
+}
+
+func TestPreviewPlaysOneStreamPastRulesKeysAndHooks(t *testing.T) {
+	t.Parallel()
+	hooks := startHookServer(t)
+	for _, config := range []string{hooks.config(), "access: {play: [{allow: none}]}", "access: {play: [{from: 192.0.2.0/24}]}", "role: proxy"} {
+		p := agenttest.Start(t, agenttest.Options{Config: config})
+		p.StartOrigin(t, origintest.Config{})
+		p.Publish(t, "cam?pass=yes")
+		p.Publish(t, "other?pass=yes")
+		if config == "role: proxy" {
+			createKey(t, p, "live/cam", "-play")
+			createKey(t, p, "live/other", "-play")
+		}
+		_, text := p.Local().Call(t, "POST", "/api/v1/preview", `{"stream": "live/cam"}`)
+		var answer struct{ Data admin.Preview }
+		if err := json.Unmarshal([]byte(text), &answer); err != nil {
+			t.Fatal(err)
+		}
+		query := "?" + answer.Data.Query
+		for path, want := range map[string]int{"/live/cam.flv": 403, "/live/cam.flv" + query: 200, "/live/other.flv" + query: 403} {
+			if got := p.HTTPStatus(t, path); got != want {
+				t.Errorf("%s: %s = %d; want %d", config, path, got, want)
+			}
+		}
+	}
+}

@@ -1,0 +1,120 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"srsx/cmd/srsx/command"
+	"srsx/cmd/srsx/config"
+	"srsx/proxy/admin"
+	"srsx/proxy/session/streamkey"
+)
+
+const keysPath = "/api/v1/keys"
+
+func (b builder) keyCommand() *cli.Command {
+	return &cli.Command{Name: "key", Usage: "create, list and revoke stream keys", Subcommands: []*cli.Command{
+		b.command("create STREAM", "create a key, which the stream then needs, and print it once", createKey,
+			&cli.BoolFlag{Name: "play", Usage: "a key to play instead of to publish"},
+			&cli.StringFlag{Name: "for", Usage: "how long the key admits new clients, such as 12h or 30d", DefaultText: "until revoked"},
+			&cli.StringFlag{Name: "note", Usage: "text to show in the list, such as the user's name"},
+			&cli.StringFlag{Name: "host", Usage: "host name in the addresses (default: the peer's)"}),
+		b.command("list", "list the keys, without their secrets", listKeys,
+			&cli.StringFlag{Name: "stream", Usage: "only keys of this stream"},
+			&cli.StringFlag{Name: "prefix", Usage: "only keys of streams with this prefix"},
+			&cli.BoolFlag{Name: "consistent", Usage: "include every committed change; needs a majority"}, startFlag(), countFlag()),
+		b.destructive("revoke ID", "revoke a key, by its ID or its secret, and end its sessions", revokeKey),
+		b.destructive("open STREAM", "let a stream whose keys are all revoked admit clients without one", openStream,
+			&cli.BoolFlag{Name: "play", Usage: "open it to players instead of publishers"}),
+	}}
+}
+
+func createKey(ctx context.Context, c call) error {
+	request := admin.KeyRequest{Stream: c.Args().First(), Play: c.Bool("play"), Note: c.String("note"), Host: c.String("host")}
+	if c.IsSet("for") {
+		valid, err := config.ParseDuration(c.String("for"))
+		if err != nil || valid < time.Second {
+			return command.UsageErrorf("-for %q is not a duration of at least a second, such as 12h or 30d", c.String("for"))
+		}
+		request.For = valid.String()
+	}
+	if c.wantsJSON() {
+		return c.send(ctx, http.MethodPost, keysPath, request)
+	}
+	key, warnings, err := c.api.CreateKey(ctx, request)
+	if err != nil {
+		return err
+	}
+	for _, line := range describeKey(key) {
+		err = c.printLine(line)
+		if err != nil {
+			return err
+		}
+	}
+	for _, warning := range warnings {
+		c.note("srsx: warning: %s", warning)
+	}
+	return nil
+}
+
+// describeKey returns the lines that a user needs to put a new key to use.
+func describeKey(key admin.CreatedKey) []string {
+	row := func(label, value string) string { return fmt.Sprintf("  %-12s%s", label, value) }
+	expires := "never"
+	if !key.Expires.IsZero() {
+		expires = key.Expires.Format(time.RFC3339)
+	}
+	direction := "publish"
+	if key.Play {
+		direction = "play"
+	}
+	lines := []string{"A key to " + direction + " " + key.Display + ". Copy it now: it is not shown again.", row("ID", key.ID), row("Expires", expires)}
+	if !key.Play && key.Server != "" {
+		lines = append(lines, "", "In OBS, under Settings > Stream, with the service Custom:", row("Server", key.Server))
+	}
+	lines = append(lines, row("Stream Key", key.Secret), "", "To "+direction+" with other programs:")
+	for _, address := range key.Addresses {
+		lines = append(lines, row(strings.ToUpper(address.Kind), address.URL))
+	}
+	if len(key.Public) > 0 {
+		lines = append(lines, "", "Viewers use the public name:")
+	}
+	for _, address := range key.Public {
+		lines = append(lines, row(strings.ToUpper(address.Kind), address.URL))
+	}
+	return lines
+}
+
+func listKeys(ctx context.Context, c call) error {
+	if !c.IsSet("count") {
+		_ = c.Set("count", strconv.Itoa(math.MaxInt32)) // the flag exists
+	}
+	direction := column{header: "to", value: func(r row) string { return map[any]string{true: "play", false: "publish"}[r["play"]] }}
+	return c.printList(ctx, c.withQuery(keysPath, "stream", "prefix", "start", "count", "consistent"), "keys", layout{
+		wide:  []string{"id", "stream", "play", "created", "expires", "note"},
+		short: []column{field("id"), streamName(), direction, optional(timeAgo("created", "created")), timeAgo("expires", "expires"), field("note")},
+	})
+}
+
+func revokeKey(ctx context.Context, c call) error {
+	id := strings.TrimSpace(c.Args().First())
+	if streamkey.IsSecret(id) {
+		id = streamkey.IDOf(id) // so that the secret does not travel
+	}
+	if id == "" {
+		return command.UsageErrorf("key revoke needs ID")
+	}
+	return c.send(ctx, http.MethodDelete, keysPath+"/"+url.PathEscape(id), nil)
+}
+
+func openStream(ctx context.Context, c call) error {
+	return c.send(ctx, http.MethodPost, "/api/v1/locks/open", admin.OpenRequest{Stream: c.Args().First(), Play: c.Bool("play")})
+}

@@ -1,0 +1,286 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"srsx/lb"
+	"srsx/proxy/admin/jsonapi"
+	"srsx/proxy/admin/peers"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/session/streamkey"
+)
+
+// Site writes the addresses at which clients reach this peer.
+type Site interface {
+	// StreamOf returns the stream that a client gets at this site when it asks for s.
+	StreamOf(s lb.Stream) (lb.Stream, error)
+	// Addresses returns a stream's address for each protocol that is on. query may be empty.
+	Addresses(s lb.Stream, publish bool, query string) []Address
+	// Server returns the RTMP URL of a stream's app, or "" if RTMP is off.
+	Server(s lb.Stream) string
+}
+
+// ClientRules is the part of the clients' access rules that the API uses.
+type ClientRules interface {
+	RefusesAll(stream lb.Stream, publish bool) bool
+	SignPreview(stream lb.Stream, until time.Time) string
+}
+
+const (
+	maxNote         = 256 // bytes
+	defaultKeyCount = 1000
+	previewTTL      = time.Hour
+)
+
+// keysAPI serves the stream keys, and the operator's own way past them.
+type keysAPI struct {
+	issuer *streamkey.Issuer
+	siteAt func(host, called string) Site
+	rules  ClientRules
+	state  sharedState
+	peers  *peers.Group
+	states func() map[string]string
+}
+
+func viewKey(k streamkey.Key) StreamKey {
+	return StreamKey{
+		ID: k.ID, Stream: k.Stream.String(), Display: k.Stream.Short(), Play: !k.Publish,
+		Created: k.Created, Expires: k.Expires, Expired: k.IsExpired(), Note: k.Note,
+	}
+}
+
+func (a *keysAPI) create(r *http.Request) (object, error) {
+	var request KeyRequest
+	err := jsonapi.Decode(r, &request)
+	if err != nil {
+		return nil, err
+	}
+	if len(jsonapi.Warnings(r)) > 0 { // a mistyped "play" or "for" would give more than was meant
+		return nil, jsonapi.Refuse(http.StatusBadRequest, "no key was created, because the request has a field that would be ignored")
+	}
+	err = checkHostField(request.Host)
+	if err != nil {
+		return nil, err
+	}
+	site := a.siteAt(request.Host, identify.BareHost(r.Host))
+	want, err := keyOf(request, site)
+	if err != nil {
+		return nil, err
+	}
+	jsonapi.AuditDetail(r, "stream", want.Stream.Short())
+	jsonapi.AuditDetail(r, "publish", want.Publish)
+	key, secret, change, err := a.issuer.Create(r.Context(), want)
+	if err != nil {
+		return nil, err
+	}
+	jsonapi.AuditDetail(r, "key", key.ID)
+	a.awaitPeers(r, change, "the key works there")
+	if a.rules.RefusesAll(key.Stream, key.Publish) {
+		jsonapi.Warn(r, "the access rules refuse all clients of "+key.Stream.Short()+", even with this key; a rule with allow: keys admits it")
+	}
+	created := CreatedKey{
+		StreamKey: viewKey(key), Secret: secret, Server: site.Server(key.Stream), Addresses: site.Addresses(key.Stream, key.Publish, "key="+secret),
+	}
+	if key.Publish {
+		created.Public = site.Addresses(key.Stream, false, "")
+	}
+	return jsonapi.WithData(created), nil
+}
+
+// keyOf checks a request, and returns the key that it asks for.
+func keyOf(request KeyRequest, site Site) (key streamkey.Key, err error) {
+	key.Publish = !request.Play
+	key.Stream, err = keyedStream(request.Stream, site)
+	if err != nil {
+		return key, err
+	}
+	if len(request.Note) > maxNote || strings.ContainsFunc(request.Note, unicode.IsControl) {
+		return key, jsonapi.BadField("note", fmt.Sprintf("is not one line of up to %d bytes", maxNote))
+	}
+	key.Note = streamkey.Hide(request.Note)
+	if request.For != "" {
+		valid, ok := parseValidity(request.For)
+		if !ok {
+			return key, jsonapi.BadField("for", "is not a duration of at least a second, such as 12h or 30d")
+		}
+		key.Expires = time.Now().Add(valid).Round(time.Second).UTC()
+	}
+	return key, nil
+}
+
+// parseValidity reads a duration of Go, or a whole number of days.
+func parseValidity(text string) (valid time.Duration, ok bool) {
+	days, err := strconv.ParseUint(strings.TrimSuffix(text, "d"), 10, 16)
+	if err == nil && strings.HasSuffix(text, "d") {
+		return time.Duration(days) * 24 * time.Hour, days > 0
+	}
+	valid, err = time.ParseDuration(text)
+	return valid, err == nil && valid >= time.Second
+}
+
+// keyedStream returns the canonical stream of a key. The peer writes its name into RTMP and SRT, which
+// have no escapes, so every protocol must read that name back.
+func keyedStream(text string, site Site) (lb.Stream, error) {
+	stream, err := lb.ParseStream(text)
+	if err != nil {
+		return stream, jsonapi.BadField("stream", "is not app/name or vhost/app/name")
+	}
+	stream, err = site.StreamOf(identify.Canonical(stream))
+	if err != nil {
+		return stream, err
+	}
+	path := stream.App + "/" + stream.Name
+	read, err := identify.VHosts{}.Identify(identify.Parts{Path: path})
+	isPlain := err == nil && read.Unclear == nil && read.Stream.App == stream.App && read.Stream.Name == stream.Name
+	if !isPlain || strings.ContainsAny(path, "*,;&=% ") || streamkey.Hide(path) != path {
+		return stream, jsonapi.BadField("stream", "is not the plain name of one stream; use letters, digits, - and _")
+	}
+	return stream, nil
+}
+
+// awaitPeers waits until the other peers have a change, and warns of those that do not.
+func (a *keysAPI) awaitPeers(r *http.Request, change streamkey.Change, effect string) {
+	missing := a.peers.AwaitKeyChange(r.Context(), change)
+	for name, state := range a.states() {
+		if state == "failed" {
+			missing = append(missing, name)
+		}
+	}
+	slices.Sort(missing)
+	if len(missing) > 0 {
+		jsonapi.Warn(r, "not confirmed by "+firstFew(slices.Compact(missing))+": "+effect+" when the peer has caught up")
+	}
+}
+
+func (a *keysAPI) list(r *http.Request) (object, error) {
+	page, err := jsonapi.PageOf(r, defaultKeyCount)
+	if err != nil {
+		return nil, err
+	}
+	query := streamkey.Query{Prefix: r.URL.Query().Get("prefix"), Start: page.Start, Count: page.Count}
+	if text := r.URL.Query().Get("stream"); text != "" {
+		stream, parseErr := lb.ParseStream(text)
+		if parseErr != nil {
+			return nil, jsonapi.BadField("stream", "is not app/name or vhost/app/name")
+		}
+		query.Stream = identify.Canonical(stream)
+	}
+	keys, total, err := a.issuer.List(query)
+	if err != nil {
+		return nil, err
+	}
+	views := make([]StreamKey, len(keys))
+	for i, key := range keys {
+		views[i] = viewKey(key)
+	}
+	return jsonapi.WithData(a.state.withFreshness(object{"total": total, "keys": views})), nil
+}
+
+// find returns the key in a request's path, which may also be its secret: one that has leaked comes
+// without its ID. Another peer may have created the key a moment ago.
+func (a *keysAPI) find(r *http.Request) (id string, key streamkey.Key, err error) {
+	id = r.PathValue("id")
+	if streamkey.IsSecret(id) {
+		id = streamkey.IDOf(id)
+	}
+	key, err = a.issuer.Get(id)
+	if errors.Is(err, streamkey.ErrUnknown) && a.state.shared != nil {
+		err = a.state.shared.Barrier(r.Context())
+		if err == nil {
+			key, err = a.issuer.Get(id)
+		}
+	}
+	if errors.Is(err, streamkey.ErrUnknown) || errors.Is(err, streamkey.ErrRevoked) {
+		err = fmt.Errorf("%w: %w", lb.ErrNotFound, err)
+	}
+	return id, key, err
+}
+
+func (a *keysAPI) get(r *http.Request) (object, error) {
+	_, key, err := a.find(r)
+	return jsonapi.WithData(viewKey(key)), err
+}
+
+func (a *keysAPI) revoke(r *http.Request) (object, error) {
+	id, key, err := a.find(r)
+	switch {
+	case errors.Is(err, streamkey.ErrRevoked): // the call is safe to repeat
+	case err != nil:
+		return nil, err
+	default:
+		jsonapi.AuditDetail(r, "stream", key.Stream.Short())
+	}
+	jsonapi.AuditDetail(r, "key", id)
+	change, err := a.issuer.Revoke(r.Context(), id)
+	if err != nil {
+		return nil, err
+	}
+	a.awaitPeers(r, change, "the key stops working there")
+	return nil, nil
+}
+
+// OpenRequest is the body of POST /api/v1/locks/open.
+type OpenRequest struct {
+	Stream string `json:"stream"`
+	Play   bool   `json:"play,omitempty"` // else for publishers
+}
+
+// open lets the rules alone decide again on a stream whose keys are all revoked.
+func (a *keysAPI) open(r *http.Request) (object, error) {
+	var request OpenRequest
+	err := jsonapi.Decode(r, &request)
+	if err != nil {
+		return nil, err
+	}
+	if len(jsonapi.Warnings(r)) > 0 { // a mistyped "play" would open the stream to publishers
+		return nil, jsonapi.Refuse(http.StatusBadRequest, "nothing was opened, because the request has a field that would be ignored")
+	}
+	stream, err := lb.ParseStream(request.Stream)
+	if err != nil {
+		return nil, jsonapi.BadField("stream", "is not app/name or vhost/app/name")
+	}
+	stream = identify.Canonical(stream)
+	jsonapi.AuditDetail(r, "stream", streamkey.Hide(stream.Short()))
+	jsonapi.AuditDetail(r, "publish", !request.Play)
+	if _, locked := a.issuer.Lock(stream, !request.Play); !locked {
+		jsonapi.Warn(r, "the stream needed no key in this direction")
+	}
+	change, err := a.issuer.Open(r.Context(), stream, !request.Play)
+	if err == nil && change.Revision > 0 {
+		a.awaitPeers(r, change, "the stream opens there")
+	}
+	return nil, err
+}
+
+// PreviewRequest is the body of POST /api/v1/preview.
+type PreviewRequest struct {
+	Stream string `json:"stream"`
+}
+
+// Preview is the response: a query that plays the stream whatever guards it.
+type Preview struct {
+	Query   string    `json:"query"`
+	Expires time.Time `json:"expires"`
+}
+
+func (a *keysAPI) preview(r *http.Request) (object, error) {
+	var request PreviewRequest
+	err := jsonapi.Decode(r, &request)
+	if err != nil {
+		return nil, err
+	}
+	stream, err := lb.ParseStream(request.Stream)
+	if err != nil {
+		return nil, jsonapi.BadField("stream", "is not app/name or vhost/app/name")
+	}
+	jsonapi.AuditDetail(r, "stream", streamkey.Hide(stream.Short()))
+	until := time.Now().Add(previewTTL).Round(time.Second)
+	return jsonapi.WithData(Preview{Query: a.rules.SignPreview(stream, until), Expires: until}), nil
+}

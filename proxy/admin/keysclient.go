@@ -1,0 +1,96 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+)
+
+// keysPath is the path of the stream keys.
+const keysPath = "/api/v1/keys"
+
+// KeyRequest is the body of POST /api/v1/keys.
+type KeyRequest struct {
+	Stream string `json:"stream"`         // app/name or vhost/app/name
+	Play   bool   `json:"play,omitempty"` // else the key is to publish
+	For    string `json:"for,omitempty"`  // a duration such as 12h or 30d; empty: until it is revoked
+	Note   string `json:"note,omitempty"` // one line of up to 256 bytes
+	Host   string `json:"host,omitempty"` // for the addresses; default: the peer's
+}
+
+// StreamKey describes a stream key, without its secret.
+type StreamKey struct {
+	ID      string    `json:"id"`
+	Stream  string    `json:"stream"`
+	Display string    `json:"display"`
+	Play    bool      `json:"play"`
+	Created time.Time `json:"created"`
+	Expires time.Time `json:"expires,omitzero"` // zero: never
+	Expired bool      `json:"expired"`
+	Note    string    `json:"note"`
+}
+
+// CreatedKey is a new stream key. No later call returns its secret.
+type CreatedKey struct {
+	StreamKey
+
+	Secret    string    `json:"secret"`           // the whole of an encoder's field "stream key"
+	Server    string    `json:"server,omitempty"` // for its field "server"; empty if RTMP is off
+	Addresses []Address `json:"addresses"`        // with the secret
+	// Public has the addresses of viewers, without a secret. It is empty for a key to play.
+	Public []Address `json:"public,omitempty"`
+}
+
+// KeyQuery selects a page of stream keys. The zero value selects the first 1000.
+type KeyQuery struct {
+	Stream       string // only the keys of this stream
+	Prefix       string // or of the streams that start with this
+	Start, Count int
+}
+
+// CreateKey creates a stream key. The warnings name peers that do not have it yet, and rules that
+// would refuse its holder.
+func (c *Client) CreateKey(ctx context.Context, request KeyRequest) (key CreatedKey, warnings []string, err error) {
+	warnings, err = c.change(ctx, http.MethodPost, keysPath, request, &key)
+	return key, warnings, err
+}
+
+// ListKeys returns a page of stream keys, ordered by stream, and the number on all pages.
+func (c *Client) ListKeys(ctx context.Context, q KeyQuery) (keys []StreamKey, total int, err error) {
+	query := url.Values{"stream": {q.Stream}, "prefix": {q.Prefix}, "start": {strconv.Itoa(q.Start)}}
+	if q.Count > 0 {
+		query.Set("count", strconv.Itoa(q.Count))
+	}
+	var page struct {
+		Keys  []StreamKey
+		Total int
+	}
+	err = c.Get(ctx, keysPath+"?"+query.Encode(), &page)
+	return page.Keys, page.Total, err
+}
+
+// RevokeKey revokes a stream key and ends its sessions. The warnings name peers that still accept it.
+func (c *Client) RevokeKey(ctx context.Context, id string) (warnings []string, err error) {
+	return c.change(ctx, http.MethodDelete, keysPath+"/"+url.PathEscape(id), nil, nil)
+}
+
+// change sends a write. It decodes the "data" of the response into a value, unless that is nil.
+func (c *Client) change(ctx context.Context, method, path string, body, into any) (warnings []string, err error) {
+	answer, err := c.Call(ctx, method, path, body)
+	if err != nil {
+		return nil, err
+	}
+	response := struct {
+		Data     any
+		Warnings []string
+	}{Data: into}
+	err = json.Unmarshal(answer, &response)
+	if err != nil {
+		return nil, fmt.Errorf("answer of %s: %w", c.base, err)
+	}
+	return response.Warnings, nil
+}

@@ -1,0 +1,165 @@
+package access
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/session/streamkey"
+)
+
+// Stream keys and rules meet twice. A stream key counts as one of the keys of its stream's rule. And
+// a stream that has had a stream key is locked: it needs a key or a signature, whatever its rule says.
+
+var errNoStreamKey = errors.New("the address has no stream key")
+
+func hasSecret(s lb.Stream) bool {
+	s = identify.Decoded(s)
+	return streamkey.Hide(s.App) != s.App || streamkey.Hide(s.Name) != s.Name
+}
+
+// checkName refuses a stream that is named after a secret, since all would then see the secret. A
+// protocol that takes a valid secret for a name has replaced it by now.
+func (g *Guard) checkName(r proxy.Request) error {
+	written := r.AsWritten()
+	if !hasSecret(written) && !hasSecret(r.Stream) {
+		return nil
+	}
+	key, err := g.Keys().Verify(streamkey.Find(written.App + "/" + written.Name))
+	switch {
+	case err != nil:
+		return fmt.Errorf("access: %w", err)
+	case key.Publish != r.Publish:
+		return fmt.Errorf("access: stream key %s is to %s", key.ID, directionOf(key.Publish))
+	default:
+		return fmt.Errorf("access: stream key %s is in the wrong place; use %s?key=KEY", key.ID, key.Stream.Short())
+	}
+}
+
+func (c *check) findStreamKey() (streamkey.Key, error) {
+	r := c.request
+	if r.KeyID != "" {
+		return c.guard.Keys().Get(r.KeyID)
+	}
+	for _, text := range []string{parameter(r.Query, "key"), r.Bearer} {
+		if streamkey.IsSecret(text) {
+			return c.guard.Keys().Verify(text)
+		}
+	}
+	return streamkey.Key{}, errNoStreamKey
+}
+
+// useStreamKey returns nil if the client's stream key is valid for a stream, and ties the session to it.
+func (c *check) useStreamKey(s lb.Stream) error {
+	key := c.streamKey
+	switch {
+	case c.keyErr != nil:
+		return c.keyErr
+	case key.Stream != s || key.Publish != c.request.Publish:
+		return fmt.Errorf("stream key %s is to %s %s", key.ID, directionOf(key.Publish), key.Stream.Short())
+	case time.Since(key.Expires) > c.grace && key.IsExpired():
+		return fmt.Errorf("stream key %s expired %s ago", key.ID, time.Since(key.Expires).Round(time.Second))
+	}
+	c.verdict.Authenticated = true
+	c.verdict.KeyIDs = []string{key.ID}
+	return nil
+}
+
+// applyStreamKey tries the client's stream key on a rule that has refused it. The key counts only for
+// the rule of its own stream: that of john.doe must not pass the rule of john.
+func (c *check) applyStreamKey(list *ruleList, r *rule, s lb.Stream, refusal error) error {
+	if errors.Is(c.keyErr, errNoStreamKey) || c.ruleFor(list, s) != r {
+		return refusal
+	}
+	return c.useStreamKey(s)
+}
+
+// applyLocks checks each locked stream that the request may reach.
+func (c *check) applyLocks() error {
+	r := c.request
+	keys := c.guard.Keys()
+	if r.Unclear != nil {
+		mayReachReverse := r.MayReverse() && keys.HasLocks(!r.Publish)
+		if keys.HasLocks(r.Publish) || mayReachReverse {
+			return r.Unclear
+		}
+		return nil
+	}
+	if !keys.HasLocks(r.Publish) {
+		return nil
+	}
+	ownLock, isLocked := keys.Lock(c.own, r.Publish)
+	if isLocked {
+		err := c.unlockOwn(ownLock)
+		if err != nil {
+			return fmt.Errorf("access: %w", err)
+		}
+	}
+	for _, s := range slices.Concat([]lb.Stream{r.Stream}, r.Aliases, r.Forms) {
+		owner, locked := keys.Lock(identify.Canonical(s), r.Publish)
+		isChecked := isLocked && owner == ownLock
+		if !locked || isChecked {
+			continue
+		}
+		err := c.unlock(owner)
+		if err != nil {
+			return fmt.Errorf("an origin may read the request as another stream: access: %w", err)
+		}
+	}
+	return nil
+}
+
+// unlockOwn is unlock for the stream that the client wrote, for which a link or a preview is enough.
+func (c *check) unlockOwn(owner lb.Stream) error {
+	err := c.unlock(owner)
+	isLinked := c.request.Admitted && !errors.Is(err, streamkey.ErrRevoked)
+	if isLinked || c.verdict.Operator {
+		return nil
+	}
+	return err
+}
+
+// unlock returns nil if the client has a stream key of a stream, or a key or signature of its rule.
+func (c *check) unlock(owner lb.Stream) error {
+	err := c.useStreamKey(owner)
+	if err == nil {
+		return nil
+	}
+	list := c.policy.of(c.request.Publish)
+	r := c.ruleFor(list, owner)
+	if r != nil && r.needsCredentials() && c.apply(r, owner, list.direction) == nil {
+		return nil
+	}
+	return err
+}
+
+// keysOfAdmitted returns the stream keys of WebRTC media that another peer has admitted. If that peer is
+// gone, it cannot say which key a publisher has shown, so any of the stream's keys may be the one.
+func (g *Guard) keysOfAdmitted(r proxy.Request) []string {
+	const maxKeys = 64
+	switch {
+	case r.KeyID != "":
+		return []string{r.KeyID}
+	case r.Publish:
+		return g.Keys().IDsOf(identify.Canonical(r.Stream), true, maxKeys)
+	default:
+		return nil
+	}
+}
+
+// HasRevokedKey reports whether a query has a stream key that was revoked.
+func (g *Guard) HasRevokedKey(query string) bool {
+	secret := streamkey.Find(query)
+	return secret != "" && g.Keys().IsRevoked(streamkey.IDOf(secret))
+}
+
+// RefusesAll reports whether the rules admit no client to a stream, not even one with a stream key.
+func (g *Guard) RefusesAll(stream lb.Stream, publish bool) bool {
+	list := g.policy.Load().of(publish)
+	decisive := list.find(stream, func(r *rule) bool { return !r.Deny || len(r.From) == 0 })
+	return len(list.rules) > 0 && (decisive == nil || decisive.Deny)
+}
