@@ -23,3 +23,15 @@ func (r Request) TcURLOrDefault() string {
 	}
 	return cmp.Or(r.TcURL, scheme+"://"+r.Host+"/"+r.Stream.App)
 }
+
+// ClientType returns the type of a client in the hooks of SRS 8, such as flv-play.
+func (r Request) ClientType() string {
+	switch {
+	case r.Protocol == lb.RTC:
+		return "rtc-" + r.Direction()
+	case r.Protocol == lb.RTMP && r.Publish:
+		return "fmle-publish"
+	default:
+		return r.Kind + "-" + r.Direction()
+	}
+}

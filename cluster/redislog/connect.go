@@ -16,7 +16,19 @@ import (
 )
 
 // Server holds the address and credentials of a Redis.
-type Server struct{ options *redis.UniversalOptions }
+type Server struct {
+	options   *redis.UniversalOptions
+	keyPrefix string // with its colon
+}
+
+// WithKeyPrefix puts a prefix and a colon before all keys and channels, as the proxy of SRS does. An
+// empty prefix changes nothing.
+func (s Server) WithKeyPrefix(prefix string) Server {
+	if prefix != "" {
+		s.keyPrefix = prefix + ":"
+	}
+	return s
+}
 
 // String hides the password from logs and errors.
 func (s Server) String() string {
@@ -28,7 +40,7 @@ func (s Server) String() string {
 
 // At is a single Redis at host:port.
 func At(addr, password string, db int) Server {
-	return Server{&redis.UniversalOptions{Addrs: []string{addr}, Password: password, DB: db}}
+	return Server{options: &redis.UniversalOptions{Addrs: []string{addr}, Password: password, DB: db}}
 }
 
 var errURL = errors.New("is not redis://[user:password@]host[:port][/db]; write special characters in a password as %XX")
@@ -78,7 +90,7 @@ func ParseURL(text string) (Server, error) {
 	case len(more) > 0 && master == "" && cluster == "":
 		return Server{}, errors.New("several addresses need master=NAME or cluster=true")
 	}
-	return Server{&redis.UniversalOptions{
+	return Server{options: &redis.UniversalOptions{
 		Addrs: append([]string{o.Addr}, more...), Username: o.Username, Password: o.Password, DB: o.DB, TLSConfig: o.TLSConfig,
 		MasterName: master, SentinelUsername: sentinelUser, SentinelPassword: sentinelPassword, IsClusterMode: cluster != "",
 	}}, nil

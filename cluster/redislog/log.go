@@ -67,8 +67,8 @@ type Log struct {
 // keys are a fleet's key and channel names. The hash tag puts them on one Redis Cluster node.
 type keys struct{ log, base, peers, leader, news, peer, receipt string }
 
-func keysOf(fleet string) keys {
-	prefix := "srsx:{" + fleet + "}:"
+func keysOf(server Server, fleet string) keys {
+	prefix := server.keyPrefix + "srsx:{" + fleet + "}:"
 	return keys{
 		log: prefix + "log", base: prefix + "base", peers: prefix + "peers", leader: prefix + "leader",
 		news: prefix + "news", peer: prefix + "peer:",
@@ -85,7 +85,7 @@ func OpenLog(ctx context.Context, config LogConfig) (*Log, error) {
 	config.RecoveryWait = cmp.Or(config.RecoveryWait, maxPause+500*time.Millisecond)
 	config.PollInterval = cmp.Or(config.PollInterval, time.Second)
 	l := &Log{
-		config: config, keys: keysOf(config.Fleet),
+		config: config, keys: keysOf(config.Server, config.Fleet),
 		proposals: make(chan *proposal), grown: make(chan struct{}, 1),
 		state: fsm.NewState(), moved: make(chan struct{}),
 	}

@@ -138,7 +138,7 @@ func (a *registerAPI) heartbeatBlock() string {
     interval  9;
     url       ` + url + `;
     device_id origin-1;
-    ports     on;
+    ports     on;  # leave this line out before SRS 5.0.215 and 6.0.156
     summaries on;
 }
 ` + note

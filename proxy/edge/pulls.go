@@ -10,6 +10,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/session/identify"
 )
 
 // Stream is the protocol-specific part of a pull.
@@ -55,10 +56,11 @@ func (a Request) pullKey() pullKey { return pullKey{a.Stream, a.Upstream, a.Vari
 
 // written returns the stream with the name that the viewer wrote: an origin may keep an extension.
 func (a Request) written() lb.Stream {
-	if a.Upstream.Name == a.Stream.Name {
+	named := identify.WithApp(a.Upstream)
+	if named.Name == a.Stream.Name {
 		return a.Stream
 	}
-	return lb.Stream{VHost: a.Stream.VHost, App: a.Upstream.App, Name: a.Upstream.Name}
+	return lb.Stream{VHost: a.Stream.VHost, App: named.App, Name: named.Name}
 }
 
 // maxVariants bounds the pulls of one stream that linger and cache a group of pictures. Clients

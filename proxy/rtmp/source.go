@@ -50,10 +50,11 @@ func (s *Source) player(origin lb.Origin, ask edge.Request) (*client, start) {
 	if host == lb.DefaultVHost && len(origin.Endpoints.RTMP) > 0 {
 		host = origin.Endpoints.RTMP[0]
 	}
+	app, name := appAndName(ask)
 	connect := wire.Object{Props: []wire.Property{
-		{Name: "app", Value: ask.Upstream.App},
+		{Name: "app", Value: app},
 		{Name: "flashVer", Value: "LNX 9,0,124,2"},
-		{Name: "tcUrl", Value: "rtmp://" + host + "/" + ask.Upstream.App},
+		{Name: "tcUrl", Value: "rtmp://" + host + "/" + app},
 		{Name: "fpad", Value: false},
 		{Name: "capabilities", Value: 15.0},
 		{Name: "audioCodecs", Value: 4071.0},
@@ -67,16 +68,24 @@ func (s *Source) player(origin lb.Origin, ask edge.Request) (*client, start) {
 	if ask.Hops != "" {
 		connect.Set(proxy.HopProperty, ask.Hops)
 	}
-	name := ask.Upstream.Name
-	if query := identify.PullQuery(ask.Query, ask.Upstream.VHost); query != "" {
-		name += "?" + identify.WithoutSlashes(query)
-	}
 	create := wire.Command{Name: "createStream", Transaction: 2}
 	play := wire.Command{Name: "play", Transaction: 3, StreamID: 1, Args: []any{name}}
 	player := &client{
-		config: &s.config, addr: ask.Client, maxTransaction: play.Transaction, app: ask.Upstream.App, tcURL: connect.Text("tcUrl"),
+		config: &s.config, addr: ask.Client, maxTransaction: play.Transaction, app: app, tcURL: connect.Text("tcUrl"),
 		connect: wire.Command{Name: "connect", Transaction: 1, Object: connect},
 		prelude: []rawCommand{{create, create.Message(wire.CSIDCommand)}},
 	}
 	return player, start{rawCommand: rawCommand{play, play.Message(wire.CSIDStatus)}, forEdge: true}
+}
+
+// appAndName returns what a pull sends in connect and in play. A path of one part is an app without a name.
+func appAndName(ask edge.Request) (app, name string) {
+	name = ask.Upstream.Name
+	if query := identify.PullQuery(ask.Query, ask.Upstream.VHost); query != "" {
+		name += "?" + identify.WithoutSlashes(query)
+	}
+	if ask.Upstream.App == "" {
+		return name, ""
+	}
+	return ask.Upstream.App, name
 }

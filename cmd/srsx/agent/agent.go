@@ -161,6 +161,7 @@ func (a *agent) run(ctx context.Context) (err error) {
 func (a *agent) openRouter(tracer trace.Tracer) {
 	c := a.config
 	a.hooks = hook.New(a.node, a.log, a.registry)
+	a.hooks.IsPublished = a.isPublished
 	a.hooks.Configure(c.Hooks.Config())
 	a.guard = a.newGuard()
 	a.kinds = newOriginKinds(c, a.balancer.Origins)

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"sync/atomic"
 
 	"srsx/cmd/srsx/config"
@@ -32,3 +33,14 @@ func (k *originKinds) credentialsOf(o lb.Origin) kind.Credentials {
 }
 
 func (k *originKinds) configure(c *config.Config) { k.settings.Store(c.OriginSettings()) }
+
+func (k *originKinds) tcURLPortOf(o lb.Origin) uint16 { return k.settings.Load().TcURLPortOf(o) }
+
+func (a *agent) identifyOrigin(ctx context.Context, o lb.Origin) (kind.Profile, error) {
+	return a.kinds.Identify(ctx, o)
+}
+
+func (a *agent) isPublished(s lb.Stream) bool {
+	placement, _, _ := a.balancer.Lookup(s)
+	return placement.Publishing
+}

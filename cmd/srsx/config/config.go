@@ -56,7 +56,7 @@ type Config struct {
 
 	Token         string `flag:"token" env:"PROXY_TOKEN" as:"secret" reload:"true" help:"bearer token of the system API"`
 	RegisterToken string `flag:"register-token" env:"PROXY_REGISTER_TOKEN" as:"path-secret" reload:"true" help:"token that origins must put in the registration path"`
-	OriginAPIAuth string `flag:"origin-api-auth" env:"PROXY_ORIGIN_API_AUTH" as:"secret" reload:"true" help:"user:password of the origins' HTTP API; also admits callers of SRS's API at -api"`
+	OriginAPIAuth string `flag:"origin-api-auth" env:"PROXY_ORIGIN_API_AUTH" as:"secret" reload:"true" help:"user:password or bearer=TOKEN for the origins' HTTP API; also admits callers of SRS's API at -api"`
 
 	RegisterAuthEnabled bool   `env:"PROXY_HTTP_API_AUTH_ENABLED" reload:"true" help:"on: registration needs a token, as at the proxy of SRS 8"`
 	RegisterAuthType    string `env:"PROXY_HTTP_API_AUTH_TYPE" reload:"true" help:"type of that token; must be bearer"`
@@ -98,11 +98,12 @@ type Config struct {
 	EdgeCacheDir  string        `flag:"edge-cache-dir" env:"PROXY_EDGE_CACHE_DIR" help:"directory for cached HLS segments (default: memory)"`
 	EdgeMerge     time.Duration `flag:"edge-merge" env:"PROXY_EDGE_MERGE" default:"63ms" help:"how long an edge batches media for viewers; 0: lowest latency, 350ms: least CPU"`
 
-	RedisHost     string `flag:"redis-host" env:"PROXY_REDIS_HOST" default:"127.0.0.1" as:"host" help:"Redis host or host:port, for -lb redis"`
-	RedisPort     int    `flag:"redis-port" env:"PROXY_REDIS_PORT" default:"6379" as:"range 1 65535" help:"Redis port"`
-	RedisPassword string `flag:"redis-password" env:"PROXY_REDIS_PASSWORD" as:"secret" help:"Redis password"`
-	RedisDB       int    `flag:"redis-db" env:"PROXY_REDIS_DB" default:"0" as:"range 0 1048576" help:"Redis database"`
-	RedisURL      string `flag:"redis-url" env:"PROXY_REDIS_URL" as:"secret" help:"replaces the other Redis settings: redis://[user:password@]host:port[/db], rediss:// for TLS, ?master=NAME for Sentinel, ?cluster=true for Redis Cluster"`
+	RedisHost      string `flag:"redis-host" env:"PROXY_REDIS_HOST" default:"127.0.0.1" as:"host" help:"Redis host or host:port, for -lb redis"`
+	RedisPort      int    `flag:"redis-port" env:"PROXY_REDIS_PORT" default:"6379" as:"range 1 65535" help:"Redis port"`
+	RedisPassword  string `flag:"redis-password" env:"PROXY_REDIS_PASSWORD" as:"secret" help:"Redis password"`
+	RedisDB        int    `flag:"redis-db" env:"PROXY_REDIS_DB" default:"0" as:"range 0 1048576" help:"Redis database"`
+	RedisKeyPrefix string `flag:"redis-key-prefix" env:"PROXY_REDIS_KEY_PREFIX" help:"put before all Redis keys, with a colon, so that several fleets can share a database"`
+	RedisURL       string `flag:"redis-url" env:"PROXY_REDIS_URL" as:"secret" help:"replaces the other Redis settings: redis://[user:password@]host:port[/db], rediss:// for TLS, ?master=NAME for Sentinel, ?cluster=true for Redis Cluster"`
 
 	Certs       []string `flag:"cert" env:"PROXY_CERT" as:"files" help:"certificate chains (PEM) that enable TLS on -rtmp, -http, -api and -system-api, on the same ports; chosen by SNI"`
 	CertKeys    []string `flag:"cert-key" env:"PROXY_CERT_KEY" as:"files" help:"keys (PEM) for -cert, in the same order (default: in the same files)"`

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -31,13 +32,17 @@ type Origin struct {
 	// MaxConnections and MaxMbps override -origin-max-connections and -origin-max-mbps.
 	MaxConnections uint32 `yaml:"max_connections"`
 	MaxMbps        uint32 `yaml:"max_mbps"`
+	// Ports are those of an SRS whose heartbeat has none.
+	Ports registration.Ports `yaml:"ports"`
+	// TcURLPort replaces the port in an encoder's tcUrl, at which SRS's transcoder dials its own host.
+	TcURLPort uint16 `yaml:"tcurl_port"`
 	// Kind names the product, if the peer cannot or should not detect it.
 	Kind string `yaml:"kind"`
 	// ClientHeader sends the client's address in an F3 header before RTMP.
 	ClientHeader bool `yaml:"client_header"`
 	// SendProxy sends it with the PROXY protocol.
 	SendProxy bool `yaml:"send_proxy"`
-	// APIAuth is user:password or "Bearer TOKEN" for its HTTP API, if it differs from -origin-api-auth.
+	// APIAuth is user:password or bearer=TOKEN for its HTTP API, if it differs from -origin-api-auth.
 	APIAuth string `yaml:"api_auth" json:"-"`
 	// WHIP and WHEP are path templates, for an origin whose paths differ from SRS's.
 	WHIP string `yaml:"whip"`
@@ -52,7 +57,7 @@ func (o Origin) isStatic() bool {
 func (c *Config) Overrides() map[string]registration.Override {
 	overrides := make(map[string]registration.Override)
 	for _, o := range c.Origins {
-		overrides[o.ID] = registration.Override{Address: o.Address, Weight: o.Weight, MaxStreams: o.MaxStreams, Labels: o.Labels}
+		overrides[o.ID] = registration.Override{Address: o.Address, Weight: o.Weight, MaxStreams: o.MaxStreams, Labels: o.Labels, Ports: o.Ports}
 	}
 	return overrides
 }
@@ -107,6 +112,9 @@ func (o Origin) check() error {
 	}
 	if err := checkHost(o.Address); err != nil {
 		return fmt.Errorf("address %w", err)
+	}
+	if o.isStatic() && o.Ports != (registration.Ports{}) {
+		return errors.New("ports: is for an origin that sends heartbeats; remove it, or the lists of endpoints")
 	}
 	if _, err := detect.Named(o.Kind); err != nil {
 		return fmt.Errorf("kind: %w", err)

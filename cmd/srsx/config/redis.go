@@ -28,7 +28,16 @@ func (c *Config) useRedisLink(env Env) {
 	}
 }
 
-func (c *Config) resolveRedis() (err error) {
+func (c *Config) resolveRedis() error {
+	if strings.Contains(c.RedisKeyPrefix, "{}") { // Redis Cluster would then spread the keys over its nodes
+		return errors.New("redis-key-prefix: must not contain {}")
+	}
+	err := c.resolveRedisServer()
+	c.RedisServer = c.RedisServer.WithKeyPrefix(c.RedisKeyPrefix)
+	return err
+}
+
+func (c *Config) resolveRedisServer() (err error) {
 	if c.RedisURL != "" {
 		c.RedisServer, err = redislog.ParseURL(c.RedisURL)
 		if err != nil {

@@ -29,6 +29,7 @@ func (c *Config) fixedValues() map[string]any {
 		if !o.isStatic() {
 			o.APIAuth = ""
 			o.Kind = ""
+			o.TcURLPort = 0
 			o.MaxConnections = 0
 			o.MaxMbps = 0
 			overrides = append(overrides, o)

@@ -17,16 +17,16 @@ import (
 // maxAnswer bounds an answer that is no list, in bytes.
 const maxAnswer = 64 << 10
 
-// Credentials are "user:password" or "Bearer TOKEN" for an origin's API, or empty. Never log them.
+// Credentials are "user:password" or "bearer=TOKEN" for an origin's API, or empty. Never log them.
 type Credentials string
 
 // Token returns the bearer token, or "".
 func (c Credentials) Token() string {
-	scheme, token, _ := strings.Cut(string(c), " ")
-	if !strings.EqualFold(scheme, "Bearer") {
+	token, isBearer := strings.CutPrefix(string(c), "bearer=")
+	if !isBearer {
 		return ""
 	}
-	return strings.TrimSpace(token)
+	return token
 }
 
 // Check returns an error unless the credentials have one of their forms.
@@ -34,7 +34,7 @@ func (c Credentials) Check() error {
 	if c == "" || c.Token() != "" || strings.Contains(string(c), ":") {
 		return nil
 	}
-	return errors.New(`want user:password, or "Bearer TOKEN"`)
+	return errors.New("want user:password or bearer=TOKEN")
 }
 
 // Authorize sets the header Authorization (RFC 7617, RFC 6750), unless the credentials are empty.

@@ -2,6 +2,7 @@ package registration
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"strings"
 
 	"srsx/lb"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/hostnet"
 )
@@ -22,6 +24,8 @@ type Rules struct {
 	OwnUDP    []netip.AddrPort    // and its UDP ports
 	OwnNames  []string            // this peer's names and addresses, besides localhost
 	Overrides map[string]Override // by server id or device id
+	// Identify asks an origin who it is. Without it, a heartbeat must have its ports.
+	Identify func(context.Context, lb.Origin) (kind.Profile, error)
 }
 
 // Override holds configured values that replace or extend an origin's heartbeat.
@@ -30,6 +34,7 @@ type Override struct {
 	Weight     *uint32
 	MaxStreams uint32
 	Labels     []string
+	Ports      Ports
 }
 
 // Registration validates and converts a heartbeat. Errors name the field.

@@ -5,9 +5,19 @@ package srs
 import (
 	"context"
 	"encoding/json"
+	"strconv"
 	"strings"
 
 	"srsx/proxy/origin/kind"
+)
+
+// The standard ports, as in the srs.conf and srt.conf that SRS ships.
+const (
+	RTMPPort = 1935
+	HTTPPort = 8080
+	APIPort  = 1985
+	SRTPort  = 10080
+	RTCPort  = 8000
 )
 
 // Kind implements [kind.Kind].
@@ -27,7 +37,7 @@ func (e envelope) identity() kind.Identity {
 }
 
 // Identify implements [kind.Kind]. An API that refuses the credentials still tells its version.
-func (Kind) Identify(_ context.Context, _ kind.Client, g kind.Greeting) (kind.Identity, bool) {
+func (Kind) Identify(ctx context.Context, c kind.Client, g kind.Greeting) (kind.Identity, bool) {
 	var answer struct {
 		envelope
 
@@ -36,11 +46,27 @@ func (Kind) Identify(_ context.Context, _ kind.Client, g kind.Greeting) (kind.Id
 	_ = json.Unmarshal(g.Body, &answer) // other servers send no JSON
 	id := answer.identity()
 	id.Version = kind.Version{answer.Data.Major, answer.Data.Minor, answer.Data.Revision}
-	if id.Version.IsKnown() {
-		return id, true
+	if !id.Version.IsKnown() {
+		version, isSRS := strings.CutPrefix(g.Header.Get("Server"), "SRS/")
+		return kind.Identity{Version: kind.ParseVersion(version)}, isSRS
 	}
-	version, isSRS := strings.CutPrefix(g.Header.Get("Server"), "SRS/")
-	return kind.Identity{Version: kind.ParseVersion(version)}, isSRS
+	if id.Server != "" && id.Service == "" && len(c.Origin.Endpoints.API) > 0 {
+		id.Service, id.PID = runOf(ctx, c)
+	}
+	return id, true
+}
+
+// runOf tells the runs of an SRS without a service id apart. In a container the pid is always the
+// same, so the start time of the process stands for the service id. SRS knows both only on Linux.
+func runOf(ctx context.Context, c kind.Client) (service, pid string) {
+	var answer struct {
+		Data struct{ PID, StartTime int64 }
+	}
+	err := c.JSON(ctx, c.Origin.Endpoints.API[0], "/api/v1/self_proc_stats", &answer)
+	if err != nil || answer.Data.PID == 0 {
+		return "", ""
+	}
+	return "t" + strconv.FormatInt(answer.Data.StartTime, 10), strconv.FormatInt(answer.Data.PID, 10)
 }
 
 // Dialect implements [kind.Kind].

@@ -25,6 +25,7 @@ type call struct {
 	ServerID  string `json:"server_id"`
 	ServiceID string `json:"service_id"` // changes with each start
 	Action    string `json:"action"`
+	Type      string `json:"type"`
 	ClientID  string `json:"client_id"` // the session id
 	IP        string `json:"ip"`
 	VHost     string `json:"vhost"`
@@ -34,6 +35,7 @@ type call struct {
 	Param     string `json:"param"` // with its question mark
 	StreamURL string `json:"stream_url"`
 	PageURL   string `json:"pageUrl"`
+	Clients   int    `json:"clients,omitempty"` // for a player, which it includes
 }
 
 // caller builds and sends the HTTP requests.
@@ -63,7 +65,7 @@ func newCaller(server string, registerer prometheus.Registerer, checkDial func(n
 
 func (h *caller) callOf(action string, id uint64, r proxy.Request) call {
 	c := call{
-		Action:   action,
+		Action: action, Type: r.ClientType(),
 		ServerID: h.server, ServiceID: h.service, ClientID: strconv.FormatUint(id, 10), IP: r.Client.Addr().String(),
 		VHost: r.Stream.VHost, App: r.Stream.App, Stream: r.Stream.Name, PageURL: r.Page,
 		TcURL: r.TcURLOrDefault(), StreamURL: proxy.StreamURL(r.Stream),

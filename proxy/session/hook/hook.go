@@ -38,7 +38,11 @@ type Config struct {
 
 // Hooks makes the callbacks. It is safe for concurrent use, and needs [Hooks.Run].
 type Hooks struct {
+	// IsPublished reports whether a stream has a publisher at any peer. Set it before use. Optional.
+	IsPublished func(lb.Stream) bool
+
 	caller
+	audience  audience
 	log       *slog.Logger
 	logLimit  *rate.Limiter // for failed calls
 	config    atomic.Pointer[Config]
@@ -114,6 +118,7 @@ func (h *Hooks) Admit(ctx context.Context, id uint64, r proxy.Request) (confirme
 	failsOpen := config.FailOpen && errors.Is(err, proxy.ErrNoDecision)
 	if err == nil || failsOpen {
 		h.active.Add(1)
+		h.audience.add(r, 1)
 		return err == nil && config.decides(r.Publish), nil
 	}
 	return false, err
@@ -135,7 +140,9 @@ func (h *Hooks) mayPlay(ctx context.Context, config *Config, id uint64, r proxy.
 	if cached, _ := h.decisions.Get(key); config.Cache > 0 && time.Now().Before(cached.until) {
 		return cached.err
 	}
-	err := h.askAll(ctx, config, config.OnPlay, h.callOf("on_play", id, r))
+	c := h.callOf("on_play", id, r)
+	c.Clients = h.clientsOf(r.Stream) + 1
+	err := h.askAll(ctx, config, config.OnPlay, c)
 	if config.Cache > 0 && !errors.Is(err, proxy.ErrNoDecision) {
 		h.decisions.Add(key, decision{err, time.Now().Add(config.Cache)})
 	}
@@ -165,6 +172,7 @@ func (h *Hooks) askAll(ctx context.Context, config *Config, urls []string, c cal
 // Left implements [proxy.Admission]. It queues the notification.
 func (h *Hooks) Left(id uint64, r proxy.Request) {
 	defer h.active.Add(-1) // after queueing, so that Run cannot miss the notification
+	defer h.audience.add(r, -1)
 	action := "on_stop"
 	if r.Publish {
 		action = "on_unpublish"
@@ -174,6 +182,9 @@ func (h *Hooks) Left(id uint64, r proxy.Request) {
 		return
 	}
 	c := h.callOf(action, id, r)
+	if !r.Publish {
+		c.Clients = h.clientsOf(r.Stream)
+	}
 	select {
 	case h.queue <- c:
 	default:

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"srsx/lb"
@@ -97,6 +98,16 @@ func splitTcURL(tcURL string) (host, rest string) {
 		host = behind
 	}
 	return host, rest
+}
+
+// WithPort returns a tcUrl with another port, and otherwise as it was written.
+func WithPort(tcURL string, port uint16) string {
+	host, rest := splitTcURL(tcURL)
+	if host == "" {
+		return tcURL
+	}
+	start := tcURL[:len(tcURL)-len(rest)-len(host)]
+	return start + net.JoinHostPort(BareHost(host), strconv.Itoa(int(port))) + rest
 }
 
 // splitQuery splits at the first ? or #, which SRS treats alike.
