@@ -24,7 +24,7 @@ func hardChanges() map[string]map[string]show {
 		"srs": {
 			"loop":           simple("loop", rtmp, moved, later(moved)),
 			"slide":          simple("slide", rtmp, moved, later(moved)),
-			"small-slices":   simple("small-slices", rtmp, moved, later(killed)),
+			"small-slices":   {deployment: onePeer, stockH264: true, clip: "small-slices", encoder: rtmp, events: []event{moved, later(killed)}},
 			"loop-by-ts":     {deployment: onePeer, edge: true, httpTS: true, clip: "loop", encoder: rtmp, events: []event{moved, later(moved)}},
 			"open-gop":       simple("open-gop", srt, moved),
 			"srt-long-gop":   simple("long-gop", srt, moved),

@@ -71,6 +71,9 @@ func (s *show) startOrigin(t *testing.T, id string) *realorigin.Origin {
 	config := map[realorigin.Kind]string{
 		realorigin.SRS: srsConfig, realorigin.MediaMTX: mediaMTXConfig, realorigin.Nginx: nginxConfig,
 	}[s.origin.Kind]
+	if s.stockH264 {
+		config = strings.Replace(config, "try_annexb_first off", "try_annexb_first on", 1)
+	}
 	if s.httpTS {
 		config = strings.NewReplacer("[stream].flv", "[stream].ts", "hls { enabled on", "hls { enabled off").Replace(config)
 	}
