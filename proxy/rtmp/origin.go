@@ -16,6 +16,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/panics"
 	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/listen"
 )
 
@@ -148,6 +149,9 @@ func (u *originConn) replay(c *client, origin lb.Origin, s start) error {
 	object := c.connectObject()
 	object.Props = append(make([]wire.Property, 0, len(object.Props)+1), object.Props...)
 	object.Set(proxy.HopProperty, proxy.AppendHop(c.hops(), c.config.NodeID))
+	if port := c.config.TcURLPort(origin); s.publish && port != 0 && c.tcURL != "" {
+		object.Set("tcUrl", identify.WithPort(c.tcURL, port))
+	}
 	connect.Object = object
 	u.conn.AnnounceClient()
 	u.conn.QueueCommand(connect)

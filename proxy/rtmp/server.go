@@ -41,6 +41,8 @@ type Config struct {
 	SendClientAddress func(origin lb.Origin) bool
 	// SendProxy selects the origins that get a PROXY protocol v2 header. Optional.
 	SendProxy func(origin lb.Origin) bool
+	// TcURLPort returns the port that an origin gets in a publisher's tcUrl. Default: 0, the client's own.
+	TcURLPort func(origin lb.Origin) uint16
 
 	StepTimeout  time.Duration // for each step until publish or play; default 10 s
 	SetupTimeout time.Duration // for all of them; default 30 s
@@ -64,6 +66,9 @@ func NewServer(config Config) *Server {
 	config.SetupTimeout = cmp.Or(config.SetupTimeout, 30*time.Second)
 	config.WriteTimeout = cmp.Or(config.WriteTimeout, 10*time.Second)
 	config.IdleTimeout = cmp.Or(config.IdleTimeout, time.Minute)
+	if config.TcURLPort == nil {
+		config.TcURLPort = func(lb.Origin) uint16 { return 0 }
+	}
 	if config.Registered == nil {
 		config.Registered = func(string) (lb.Origin, bool) { return lb.Origin{}, false }
 	}

@@ -50,6 +50,17 @@ func (r *Registrar) SetRules(rules Rules) { r.rules.Store(&rules) }
 // repeats what is registered.
 func (r *Registrar) Register(ctx context.Context, beat Heartbeat, from Caller) (origin lb.Origin, changed bool, err error) {
 	rules := r.rules.Load()
+	if beat.lacksPorts() && rules.Identify != nil {
+		if known, _ := r.balancer.Origin(lb.OriginID(beat.DeviceID)); known.Static {
+			return known.Origin, false, nil // its entry has the ports
+		}
+		asking, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		beat, err = r.withPorts(asking, rules, beat, from)
+		if err != nil {
+			return lb.Origin{}, false, err
+		}
+	}
 	registration, err := rules.Registration(beat)
 	if err != nil {
 		return lb.Origin{}, false, err

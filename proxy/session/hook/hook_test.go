@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -36,9 +37,16 @@ func newServer(t *testing.T, answer http.HandlerFunc) *server {
 	t.Helper()
 	s := &server{answer: answer}
 	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var body map[string]string
-		if err := json.NewDecoder(r.Body).Decode(&body); err != nil || r.Method != http.MethodPost {
-			t.Errorf("%s with %v; want a POST of strings", r.Method, err)
+		var fields map[string]any
+		if err := json.NewDecoder(r.Body).Decode(&fields); err != nil || r.Method != http.MethodPost {
+			t.Errorf("%s with %v; want a POST of JSON", r.Method, err)
+		}
+		body := make(map[string]string)
+		for name, value := range fields {
+			if _, isText := value.(string); isText == (name == "clients") {
+				t.Errorf("%s is a %T; want clients as a number and all else as strings", name, value)
+			}
+			body[name] = fmt.Sprint(value)
 		}
 		s.mu.Lock()
 		s.received = append(s.received, body)
@@ -107,11 +115,37 @@ func TestCallsHaveSRSFormat(t *testing.T) {
 		want := map[string]string{
 			"server_id": "peer1", "service_id": got["service_id"], "action": action, "client_id": "41", "ip": "192.0.2.7",
 			"vhost": "__defaultVhost__", "app": "live", "tcUrl": "rtmp://cdn.example.com/live", "stream": "cam",
-			"param": "?token=a&b=c", "stream_url": "/live/cam", "pageUrl": "http://example.com/p",
+			"param": "?token=a&b=c", "stream_url": "/live/cam", "pageUrl": "http://example.com/p", "type": "rtmp-play", "clients": "1",
 		}
 		if !reflect.DeepEqual(got, want) || got["service_id"] == "" {
 			t.Errorf("hook is sent %v; want %v", got, want)
 		}
+	}
+}
+
+func TestClientsCountsThePlayersAndThePublisher(t *testing.T) {
+	s := newServer(t, respond(200, "0"))
+	h := open(t, hook.Config{OnPlay: []string{s.URL}, OnPublish: []string{s.URL}})
+	h.IsPublished = func(s lb.Stream) bool { return s.Name == "cam" }
+	admit := func(change func(*proxy.Request)) {
+		t.Helper()
+		if _, err := h.Admit(t.Context(), 1, request(change)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	admit(func(r *proxy.Request) { r.Publish = true })
+	admit(nil)
+	admit(func(r *proxy.Request) { r.Protocol, r.Kind = lb.HTTP, "ts" })
+	h.Left(1, request(nil))
+	admit(func(r *proxy.Request) { r.Protocol, r.Kind = lb.RTC, "whep" })
+	admit(func(r *proxy.Request) { r.Stream.Name = "other" })
+	var got []string
+	for _, call := range append(s.calls("on_publish"), s.calls("on_play")...) {
+		got = append(got, call["type"]+" "+call["clients"])
+	}
+	want := []string{"fmle-publish ", "rtmp-play 2", "ts-play 3", "rtc-play 3", "rtmp-play 1"}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("type and clients = %q; want %q", got, want)
 	}
 }
 
