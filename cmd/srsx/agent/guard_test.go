@@ -40,7 +40,7 @@ func startGuardedPeer(t *testing.T, config string, flags ...string) *guardedPeer
 		w.Header().Set("Set-Cookie", "session="+r.URL.RawQuery)
 		name, isPlaylist := strings.CutSuffix(filepath.Base(r.URL.Path), ".m3u8")
 		switch {
-		case name == "none":
+		case strings.HasPrefix(name, "none"):
 			w.WriteHeader(http.StatusNotFound)
 		case isPlaylist:
 			_, _ = fmt.Fprintf(w, "#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\n%[1]s-1.ts\n#EXTINF:2,\n%[1]s-1767225600-2.ts\n", name)
@@ -97,7 +97,7 @@ func TestRefusedViewerCausesNothingAndLearnsNothing(t *testing.T) {
 			t.Errorf("the origin got %q, and the placements are %v", asked, p.Placements(t))
 		}
 		p.get(t, http.StatusNotFound, "/paid/none.m3u8?key=k")
-		p.get(t, http.StatusNotFound, "/paid/other-1.m4s?key=k")
+		p.get(t, http.StatusNotFound, "/paid/none-1.m4s?key=k")
 	})
 }
 

@@ -89,6 +89,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		Authorize:     a.authorizePlayer,
 		Rules:         a.guard,
 		Guarded:       a.guardsPlaying,
+		Audience:      a.audienceOf,
 	}
 	if c.Static == "" {
 		cfg.Player = a.playerPage()

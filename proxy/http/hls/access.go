@@ -1,6 +1,7 @@
 package hls
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"path"
 	"slices"
@@ -128,6 +129,7 @@ func (r *request) playByName() proxy.Request {
 		play = r.playRequest(r.server.ownerOfSegment(named))
 		play.Spelling = asFileOf(play.Stream, named)
 		play.Forms = append(play.Forms, named.Written) // a recording may have just its stream's name
+		play = r.guardRecording(play, named)
 	}
 	play = identify.Resolve(play, r.server.config.Finder)
 	play.Aliases = append(slices.Clip(play.Aliases), r.server.namesakesOf(play.Stream)...)
@@ -154,14 +156,26 @@ func withoutName(streams []lb.Stream, file string) []lb.Stream {
 	return slices.DeleteFunc(streams, func(s lb.Stream) bool { return identify.Unescape(s.Name) == name })
 }
 
-// ownerOfSegment returns the placed stream that a segment is named after, or else the name without its
-// number.
+// ownerOfSegment returns the stream that a segment or recording is named after: a placed one, or else
+// the name without its number.
 func (s *Server) ownerOfSegment(named identify.Target) lb.Stream {
 	stream, placed := s.guessStream(named)
-	isGuess := !placed && named.Folder.IsZero()
-	if name := segmentSuffix.ReplaceAllString(stream.Name, ""); isGuess && name != "" {
-		stream.Name = name
+	if !named.Folder.IsZero() {
+		return stream
 	}
+	if file := named.Stream.Name + named.Ext; mayBeRecording(file) && (!placed || recordingName.MatchString(file)) {
+		owner, isTold := ownerOfRecording(named)
+		if isTold && owner.Name != stream.Name {
+			return owner
+		}
+	}
+	if placed {
+		return stream
+	}
+	if folder, isNested := folderOf(stream); isNested && dashName.MatchString(stream.Name) {
+		return folder
+	}
+	stream.Name = cmp.Or(segmentSuffix.ReplaceAllString(stream.Name, ""), stream.Name)
 	return stream
 }
 

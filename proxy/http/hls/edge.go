@@ -36,7 +36,15 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 			return err
 		}
 	}
-	found := r.lookUp()
+	if r.isRecording { // it is long, and its query may select a part
+		return r.bypassCache(w)
+	}
+	var found lookup
+	if login := r.Header["Authorization"]; len(login) > 0 {
+		found = r.lookUpWithLogin(login[0])
+	} else {
+		found = r.lookUpVariant()
+	}
 	defer found.item.Release()
 	switch {
 	case r.mustBypass(found):
@@ -44,11 +52,13 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 	case found.err != nil:
 		return found.err
 	case found.status != http.StatusOK && found.location == "":
-		if r.session != nil && r.isPlaylist {
+		if r.session != nil && r.isPlaylist && found.status != http.StatusUnauthorized {
 			r.server.viewers.end(r.session, http1.StatusError(found.status)) // there is no stream to watch
 		}
+		r.endIfMissing(found.status)
 		w.CORS = r.server.config.CORS.Known(r.Request, r.stream)
 		w.Refuse(http1.OriginRefusal(found.status))
+		w.Header = append(w.Header, found.header...)
 		return nil
 	}
 	err := r.admitToPull(w)
@@ -68,6 +78,7 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 	w.Header = append(w.Header, found.header...)
 	w.Header.Add("Age", strconv.Itoa(int(time.Since(found.created)/time.Second)))
 	w.Header.Add("X-Cache", r.server.config.Metrics.count(found))
+	r.restrictCaching(&w.Header)
 	if r.isPlaylist {
 		return r.sendPlaylist(w, found)
 	}
@@ -144,7 +155,8 @@ func (r *request) getShared() lookup {
 	otherRefused := found.err == nil && found.status != http.StatusOK &&
 		found.viewerQuery != res.viewerQuery && r.server.config.UpstreamQuery == ""
 	otherLimited := found.hit && errors.Is(found.err, lb.ErrLimit)
-	if !otherRefused && !otherLimited {
+	otherDenied := res.login != "" && found.hit && found.err == nil && isDenial(found.status)
+	if !otherRefused && !otherLimited && !otherDenied {
 		return found
 	}
 	found.item.Release()
@@ -163,8 +175,11 @@ func (r *request) mustBypass(found lookup) bool {
 		return false
 	case found.err != nil:
 		return errors.Is(found.err, errUncacheable) || errors.Is(found.err, cache.ErrTooLong)
+	case found.status != http.StatusOK, r.Header.Get("Range") == "":
+		return false
 	default: // only upstream can resolve a range of a growing body
-		return found.item.Size() < 0 && r.Header.Get("Range") != ""
+		size := found.item.Size()
+		return size < 0 || r.outgrows(size)
 	}
 }
 
@@ -175,16 +190,23 @@ func (r *request) bypassCache(w *http1.Writer) error {
 		return err
 	}
 	s := r.server
-	pull, err := r.resource.enterPull(r.Context())
+	pull, err := s.enterPull(r.Context(), r.resource.source(), r.Client)
 	if err != nil {
 		return err
 	}
 	defer s.pulls.leave(pull)
-	response, _, err := s.fetch(r.Context(), pull, r.hint, s.config.Client.Forward(r.Request, proxy.PullQuery(pull, r.resource.query)))
+	query := r.resource.query
+	if r.isRecording {
+		query = joinQuery(s.config.UpstreamQuery, r.resource.viewerQuery)
+	}
+	response, _, err := r.resource.send(r.Context(), pull, query, func(query string) *http1.OriginRequest {
+		return s.config.Client.Forward(r.Request, proxy.PullQuery(pull, query))
+	})
 	if err != nil {
 		return err
 	}
 	defer response.Close()
+	s.notePulled(pull, response.Status)
 	s.config.Metrics.bypasses.Inc()
 	response.Header.Set("X-Cache", "BYPASS")
 	return r.relaySegment(w, response)

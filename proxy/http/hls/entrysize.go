@@ -4,7 +4,10 @@ package hls
 // counts them.
 func (e *entry) Size() int {
 	const perField = 32 // bytes
-	size := len(e.viewerQuery) + len(e.location) + len(e.query) + len(e.preloadKey)
+	size := len(e.viewerQuery) + len(e.location) + len(e.query) + len(e.preloadKey) + len(e.selection)
+	for _, name := range e.vary {
+		size += perField + len(name)
+	}
 	for _, field := range e.header {
 		size += perField + len(field.Name) + len(field.Value)
 	}

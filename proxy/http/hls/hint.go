@@ -30,6 +30,8 @@ type hint struct {
 	stream lb.Stream
 	fresh  bool // it has not expired
 	short  bool // see shorthint.go
+	// located means that no playlist has made it: a search has found the file at that origin.
+	located bool
 	// strict is set where viewers need permission. The hint then opens only the files of [isOwnFile]
 	// without a proof. Earlier releases add none for the other files of [isNamedAfter].
 	strict bool

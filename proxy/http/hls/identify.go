@@ -15,6 +15,10 @@ import (
 var (
 	errNotHLS    = errors.New("not an HLS request")
 	errNoSegment = proxy.Refusal{Status: http.StatusNotFound, Reason: "no stream has this segment"}
+
+	errUnknownOwner = proxy.Refusal{
+		Status: http.StatusForbidden, Reason: "ambiguous address: the name of this recording does not tell its stream",
+	}
 )
 
 // fileKind is what a file's extension says about it.

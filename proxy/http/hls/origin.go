@@ -19,7 +19,7 @@ var errSegmentLost = proxy.Refusal{Status: http.StatusNotFound, Reason: "the ori
 
 // proxySegment relays a segment from the origin that wrote it.
 func (r *request) proxySegment(w *http1.Writer) error {
-	err := r.admit(w)
+	err := r.admitAtProxy(w)
 	if err != nil {
 		return err
 	}
@@ -27,9 +27,9 @@ func (r *request) proxySegment(w *http1.Writer) error {
 		r.sendSaved(w, file)
 		return nil
 	}
-	out := r.server.config.Client.Forward(r.Request, OriginQuery(r.URL.RawQuery))
-	r.session.allowBlocking(out)
-	response, origin, err := r.server.fetch(r.Context(), r.session, r.hint, out)
+	out := r.server.config.Client.Forward(r.Request, r.withContext(OriginQuery(r.URL.RawQuery)))
+	r.via.allowBlocking(out)
+	response, origin, err := r.server.fetchAnywhere(r.Context(), r.via, r.hint, out, r.Client.Addr())
 	if err != nil {
 		return err
 	}
@@ -46,6 +46,7 @@ func (r *request) proxySegment(w *http1.Writer) error {
 
 func (r *request) relaySegment(w *http1.Writer, response *http1.Response) error {
 	if response.Status >= http.StatusBadRequest {
+		r.endIfMissing(response.Status)
 		w.RelayError(response)
 		return nil
 	}
@@ -55,7 +56,16 @@ func (r *request) relaySegment(w *http1.Writer, response *http1.Response) error 
 			return err
 		}
 	}
+	r.restrictCaching(&response.Header)
 	return w.Relay(response)
+}
+
+// endIfMissing ends a session that a made-up name has opened, so that it holds no placement.
+func (r *request) endIfMissing(status int) {
+	isNew := r.session != nil && !r.session.served.Load()
+	if isNew && !r.hinted && !r.server.isPublished(r.stream) {
+		r.server.viewers.end(r.session, http1.StatusError(status))
+	}
 }
 
 // isLost reports whether a 404 comes from another origin than the one that wrote the segment.
@@ -96,7 +106,7 @@ func (s *Server) fetch(ctx context.Context, via *session, h hint, out *http1.Ori
 // isOtherWriter reports whether an origin has taken over from the one that a hint names. It uses the
 // same file names for other media.
 func (s *Server) isOtherWriter(via *session, h hint, origin lb.Origin) bool {
-	if !h.fresh {
+	if !h.fresh || h.located {
 		return false
 	}
 	writer, known := s.findOrigin(h.origin)

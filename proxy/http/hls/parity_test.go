@@ -63,7 +63,8 @@ func TestRecordingOfADay(t *testing.T) {
 		}
 		p.RequireBody(t, "/live/"+playtest.LastLine(text), "/live/cam-43199.ts")
 		_, hint, _ := strings.Cut(playtest.LastLine(text), "?")
-		if response, _ := p.Do(t, http.MethodGet, "/live/dam-1.m4s?"+hint); response.StatusCode != http.StatusNotFound {
+		response, _ := p.Do(t, http.MethodGet, "/live/dam-1.m4s?"+hint)
+		if response.StatusCode != http.StatusNotFound && !hasSession(p, "hls", "dam") { // an edge admits a viewer of that stream
 			t.Errorf("another stream's file with that hint: status %d", response.StatusCode)
 		}
 	})

@@ -52,7 +52,7 @@ type playlistProxy struct {
 func newPlaylistProxy(r *request) *playlistProxy {
 	own := resourceQuery(viewerQuery(r.URL.RawQuery))
 	unlisted := r.server.config.VHosts.Unlisted(r.Host, r.URL.RawQuery)
-	tracked := trackedRequest(r.stream, r.URL, unlisted, own, r.Header.Get("Authorization"), r.Header.Get("Cookie"))
+	tracked := trackedRequest(r.source, r.URL, unlisted, own, r.Header.Get("Authorization"), r.Header.Get("Cookie"))
 	tracked.Context = r.params.Get(paramContext)
 	tracked.Self = identify.RawPath(r.URL) + "?"
 	if own != "" {
@@ -62,7 +62,7 @@ func newPlaylistProxy(r *request) *playlistProxy {
 }
 
 func (p *playlistProxy) serve(w *http1.Writer) error {
-	err := p.admit(w)
+	err := p.admitAtProxy(w)
 	if err == nil {
 		err = p.relay(w)
 	}
@@ -90,14 +90,15 @@ func (p *playlistProxy) relay(w *http1.Writer) error {
 	out := p.originRequest()
 	p.source = newSource(p.tracked, out)
 	s.catchUp(p.source)
-	response, origin, err := s.fetch(p.Context(), p.session, hint{}, out)
+	response, origin, err := s.fetchAnywhere(p.Context(), p.via, hint{}, out, p.Client.Addr())
 	if err != nil {
 		return err
 	}
 	defer response.Close()
 	p.origin = origin
-	p.fingerprint = p.session.fingerprintOf(&origin)
+	p.fingerprint = p.via.fingerprintOf(&origin)
 	s.config.CORS.Learn(p.Request, p.stream, response)
+	p.restrictCaching(&response.Header)
 	sections := s.fallbackForStatus(p.Context(), p.tracked, p.fingerprint, response.Status)
 	if sections != nil {
 		return p.writeFallback(w, sections)
@@ -119,15 +120,15 @@ func (p *playlistProxy) relay(w *http1.Writer) error {
 }
 
 func (p *playlistProxy) originRequest() *http1.OriginRequest {
-	query := p.server.renumberQuery(p.tracked, p.session, p.query)
+	query := p.server.renumberQuery(p.tracked, p.via, p.query)
 	out := p.server.config.Client.Forward(p.Request, query)
 	out.Header.Del("Range") // hints move the bytes
 	out.Header.Del("If-Range")
 	switch {
-	case p.server.hasFallback(p.tracked, p.session):
+	case p.server.hasFallback(p.tracked, p.via):
 		out.Timeout = firstPlaylistTimeout
 	case p.params.Has(paramSegment):
-		p.session.allowBlocking(out)
+		p.via.allowBlocking(out)
 	}
 	return out
 }
@@ -220,7 +221,7 @@ func (p *playlistProxy) write(w *http1.Writer, text []byte) error {
 		return errNewContext // a player rejects a master in place of a media playlist
 	}
 	if !m3u8.IsMaster(text) {
-		p.session.sources.add(p.source)
+		p.via.sources.add(p.source)
 	}
 	sections := p.server.playlists.Continue(p.Context(), p.tracked, p.origin.ID, p.fingerprint, text)
 	if sections != nil {
@@ -255,11 +256,14 @@ func (p *playlistProxy) writeSections(w *http1.Writer, sections []continuity.Sec
 	return nil
 }
 
-// noteTarget gives the session the target duration that a rewriter has read.
+// noteTarget gives the sessions the target duration and the hls_ctx that a rewriter has read.
 func (p *playlistProxy) noteTarget(with *rewriter) {
-	if p.session != nil && with.target > 0 { // a fallback may have no session
-		p.server.viewers.setTarget(p.session, with.target)
+	if p.via == nil || with.target == 0 { // a fallback may have no session
+		return
 	}
+	p.server.viewers.setTarget(p.session, with.target)
+	p.server.viewers.setTarget(p.via, with.target)
+	p.session.noteContext(with.context)
 }
 
 // rewrittenHeader adapts an origin's header to a playlist with hints.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"mime"
 	"net/http"
 	"net/netip"
@@ -45,12 +46,14 @@ type cacheItem = cache.Item[*entry]
 type entry struct {
 	stream      lb.Stream
 	status      int          // only 200 has a body
-	header      http1.Header // for viewers
+	header      http1.Header // for viewers; of a refusal, only the fields that tell them what to do
 	created     time.Time    // at the origin
 	unsized     bool         // a segment that came without a length
 	viewerQuery string       // of the viewer that caused the fetch
 	location    string       // of a redirect
 	templates   []template   // if set, the body or location is rewritten for each viewer
+	vary        []string     // see varyOf
+	selection   string       // the values of those fields in the request
 
 	// Playlists only.
 	media      m3u8.Summary
@@ -79,7 +82,12 @@ type resource struct {
 	guess  bool   // a segment without a hint of its own
 	query  string // for upstream
 	key    string // in the cache
-	fill   cache.Fetch[*entry]
+
+	isPlaylist bool
+	entryQuery string      // for upstream, in a request that no playlist has led to
+	header     http.Header // for upstream; read only
+	variant    string      // the end of key, which stands for header
+	login      string      // the Authorization in header; see login.go
 
 	// Of the viewer. Its limits apply if the stream is new here.
 	client      netip.AddrPort
@@ -98,26 +106,40 @@ func newResource(r *request) *resource {
 	if identify.BareHost(r.Host) == res.vhost {
 		res.host = r.Host
 	}
+	res.entryQuery = cmp.Or(r.server.config.UpstreamQuery, res.viewerQuery)
 	if !r.hinted {
-		res.query = cmp.Or(r.server.config.UpstreamQuery, res.viewerQuery)
+		res.query = res.entryQuery
 		res.guess = !r.isPlaylist
 	}
 	if !hasHint(res.query) { // an upstream peer needs the run to find a saved segment
 		res.query = without(res.query, paramRun+"=")
 	}
-	res.fill = res.fillSegment
+	res.isPlaylist = r.isPlaylist
 	if r.isPlaylist {
 		res.hint.fresh = false // a playlist comes from the stream's current origin
-		res.fill = func(ctx context.Context, item *cacheItem, previous *entry) error {
-			return res.fillPlaylist(ctx, item, previous, nil)
-		}
 	}
 	return res
 }
 
+// fill implements [cache.Fetch].
+func (r *resource) fill(ctx context.Context, item *cacheItem, previous *entry) error {
+	if r.isPlaylist {
+		return r.fillPlaylist(ctx, item, previous, nil)
+	}
+	return r.fillSegment(ctx, item)
+}
+
+// source returns the stream to pull. A peer that has listed the file finds its rendition itself.
+func (r *resource) source() lb.Stream {
+	if r.hint.stream.IsZero() || hasHint(r.query) {
+		return r.stream
+	}
+	return r.server.sourceOf(r.stream, r.file)
+}
+
 // cacheKey names a file. query is the one that the origin wrote in its playlist.
 func (r *resource) cacheKey(run string, file *url.URL, query string) string {
-	return strings.Join([]string{r.vhost, run, identify.RawPath(file), resourceQuery(query)}, separator)
+	return strings.Join([]string{r.vhost, run, identify.RawPath(file), resourceQuery(query)}, separator) + r.variant
 }
 
 // upstreamVHost returns the vhost that the origin would see in this request at a proxy.
@@ -140,7 +162,7 @@ func (r *resource) newRewriter(section continuity.Section, hosts []string, run s
 	hintOf := func(l originURI) hint {
 		h := hint{origin: origin, stream: stream, query: l.query}
 		if !l.chosen {
-			h.run = run
+			h.run = run + l.mark
 		}
 		return h
 	}
@@ -150,19 +172,20 @@ func (r *resource) newRewriter(section continuity.Section, hosts []string, run s
 	return with
 }
 
-// enterPull joins or opens the stream's upstream session. The caller must leave it.
-func (r *resource) enterPull(ctx context.Context) (*session, error) {
-	s := r.server
-	return s.pulls.enter(ctx, sessionKey{stream: r.stream}, s.isUsable, func(ctx context.Context) (proxy.Session, error) {
-		return s.config.Upstream.Open(ctx, proxy.Request{
-			Stream: r.stream, Protocol: lb.HTTP, Kind: "pull", Client: r.client, Admitted: true, Movable: true, Primary: true,
-		})
-	})
+// notePulled ends a pull that has never brought a file, so that a made-up name holds no placement.
+func (s *Server) notePulled(pull *session, status int) {
+	switch {
+	case status < http.StatusBadRequest:
+		pull.noteServed()
+	case !pull.served.Load() && !s.isPublished(pull.key.stream):
+		s.pulls.end(pull, http1.StatusError(status))
+	}
 }
 
 // originRequest allows for the time that upstream may hold a blocking reload or an announced part.
 func (r *resource) originRequest(pull *session, query string) *http1.OriginRequest {
 	out := r.server.config.Client.Pull(lb.Stream{VHost: r.vhost}, r.file, proxy.PullQuery(pull, withoutVariables(query)), r.hops)
+	maps.Copy(out.Header, r.header)
 	if r.hint.run != "" || strings.Contains(query, paramSegment+"=") {
 		pull.allowBlocking(out)
 	}
@@ -174,11 +197,13 @@ func (r *resource) fetchSegment(ctx context.Context, pull *session, offset int64
 	if r.guess && pull.wrongGuesses.Tokens() < 1 {
 		return nil, lb.Origin{}, errTooManyGuesses
 	}
-	out := r.originRequest(pull, r.query)
-	if offset > 0 {
-		out.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
-	}
-	response, origin, err := r.server.fetch(ctx, pull, r.hint, out)
+	response, origin, err := r.send(ctx, pull, r.query, func(query string) *http1.OriginRequest {
+		out := r.originRequest(pull, query)
+		if offset > 0 {
+			out.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
+		}
+		return out
+	})
 	if err == nil && response.Status >= http.StatusBadRequest && r.guess {
 		pull.wrongGuesses.Allow()
 	}
@@ -200,10 +225,17 @@ func (r *resource) newEntry(response *http1.Response) *entry {
 		e.header.Del("Accept-Ranges", "Age", "Cache-Control", "Date", "Expires", "Pragma", "X-Cache")
 		e.header.Del("Set-Cookie", "Set-Cookie2", "Authentication-Info") // they answer the first viewer's token
 	}
+	if e.status >= http.StatusBadRequest { // RFC 9110 sections 10.2.3 and 15.5.2
+		e.header = slices.DeleteFunc(response.AppendHeader(nil), func(f http1.Field) bool {
+			return f.Name != challengeField && f.Name != "Retry-After"
+		})
+	}
+	e.vary = varyOf(response.Header)
+	e.selection = selection(r.header, e.vary)
 	for i, f := range e.header { // else they keep the whole head in memory
 		e.header[i] = http1.Field{Name: strings.Clone(f.Name), Value: strings.Clone(f.Value)}
 	}
-	if e.header.Get("Content-Type") == "" {
+	if e.status < http.StatusBadRequest && e.header.Get("Content-Type") == "" {
 		ext := path.Ext(r.file.Path)
 		known := map[string]string{".m3u8": playlistType, ".ts": "video/MP2T"}
 		e.header.Set("Content-Type", cmp.Or(known[ext], mime.TypeByExtension(ext), "application/octet-stream"))
@@ -211,22 +243,26 @@ func (r *resource) newEntry(response *http1.Response) *entry {
 	return e
 }
 
-func (r *resource) fillSegment(ctx context.Context, item *cacheItem, _ *entry) error {
+func (r *resource) fillSegment(ctx context.Context, item *cacheItem) error {
 	if file, ok := r.server.findSaved(r.hint, r.vhost, r.file.Path, r.hint.query); ok {
 		return r.storeSaved(item, file)
 	}
-	pull, err := r.enterPull(ctx)
+	pull, err := r.server.enterPull(ctx, r.source(), r.client)
 	if err != nil {
 		return err
 	}
 	defer r.server.pulls.leave(pull)
-	defer item.Rename(r.key) // a viewer's own fetch serves all from now on
 	response, origin, err := r.fetchSegment(ctx, pull, 0)
 	if err != nil {
 		return err
 	}
 	defer response.Close()
+	if r.guess || response.Status < http.StatusBadRequest {
+		r.server.notePulled(pull, response.Status)
+	}
 	e := r.newEntry(response)
+	// MediaMTX calls all files of a session private, and that session is the edge's.
+	isPrivate := slices.ContainsFunc(response.Header, forbidsSharing) && r.secret() == ""
 	switch {
 	case isLost(r.hint, origin, e.status):
 		return errSegmentLost
@@ -234,15 +270,11 @@ func (r *resource) fillSegment(ctx context.Context, item *cacheItem, _ *entry) e
 		return item.Begin(e, 0, errorTTL)
 	case e.location != "":
 		return r.storeRedirect(item, e, origin)
-	case e.status != http.StatusOK, slices.ContainsFunc(response.Header, forbidsSharing):
+	case e.status != http.StatusOK, isPrivate, slices.Contains(e.vary, "*"):
 		return errUncacheable
 	}
-	ttl := segmentTTL
-	control := maxAge(segmentTTL) + ", immutable"
-	if r.hint.run == "" {
-		ttl = guessedTTL
-		control = maxAge(guessedTTL)
-	}
+	defer item.Rename(r.key) // a viewer's own fetch serves all from now on
+	ttl, control := r.lifetime()
 	e.header.Add("Cache-Control", control)
 	e.header.Add("Accept-Ranges", "bytes")
 	e.unsized = response.Length < 0
@@ -253,10 +285,25 @@ func (r *resource) fillSegment(ctx context.Context, item *cacheItem, _ *entry) e
 	return r.download(ctx, pull, item, response)
 }
 
+// lifetime returns how long the edge keeps a segment, and the Cache-Control for downstream caches.
+func (r *resource) lifetime() (ttl time.Duration, control string) {
+	switch {
+	case r.mayChange():
+		return changingTTL, maxAge(changingTTL)
+	case r.hint.run == "":
+		return guessedTTL, maxAge(guessedTTL)
+	case strings.HasSuffix(r.hint.run, growingMark):
+		return segmentTTL, maxAge(changingTTL) // see outgrows
+	default:
+		return segmentTTL, maxAge(segmentTTL) + ", immutable"
+	}
+}
+
 // download copies a body. It resumes a broken transfer by a range request, unnoticed by viewers.
 func (r *resource) download(ctx context.Context, pull *session, to io.Writer, response *http1.Response) error {
 	const maxTries = 3
 	size := response.Length
+	tag := strings.Clone(response.Header.Get("Etag"))
 	offset := int64(0)
 	for try := 1; ; try++ {
 		n, copyErr := io.Copy(to, response)
@@ -271,7 +318,8 @@ func (r *resource) download(ctx context.Context, pull *session, to io.Writer, re
 			return errors.Join(copyErr, err)
 		}
 		rest := fmt.Sprintf("bytes %d-%d/%d", offset, size-1, size)
-		if response.Status != http.StatusPartialContent || response.Header.Get("Content-Range") != rest {
+		isRest := response.Status == http.StatusPartialContent && response.Header.Get("Content-Range") == rest
+		if !isRest || response.Header.Get("Etag") != tag { // RFC 9111 section 3.4
 			response.Close()
 			return copyErr
 		}

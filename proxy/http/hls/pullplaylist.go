@@ -61,8 +61,9 @@ func (r *resource) fillPlaylist(ctx context.Context, item *cacheItem, previous *
 // run fetches the playlist and renumbers it.
 func (p *playlistPull) run(ctx context.Context) error {
 	s := p.server
-	p.tracked = trackedRequest(p.stream, p.file, s.config.VHosts.Unlisted(p.vhost, ""), resourceQuery(p.hint.query))
-	pull, err := p.enterPull(ctx)
+	source := p.source()
+	p.tracked = trackedRequest(source, p.file, s.config.VHosts.Unlisted(p.vhost, ""), resourceQuery(p.hint.query)+p.variant)
+	pull, err := s.enterPull(ctx, source, p.client)
 	if err != nil {
 		return err
 	}
@@ -83,11 +84,13 @@ func (p *playlistPull) run(ctx context.Context) error {
 	}
 	if status := p.entry.status; status != http.StatusOK {
 		p.sections = s.fallbackForStatus(ctx, p.tracked, fingerprint, status)
-		if p.sections == nil {
+		lacksLogin := status == http.StatusUnauthorized && pull.served.Load() // other viewers have one
+		if p.sections == nil && !lacksLogin {
 			s.pulls.end(pull, http1.StatusError(status)) // there is no stream to hold
 		}
 		return nil
 	}
+	pull.noteServed()
 	pull.sources.add(newSource(p.tracked, p.originRequest(pull, p.query)))
 	s.pulls.setTarget(pull, m3u8.Parse(string(text)).Target)
 	p.sections = s.playlists.Continue(ctx, p.tracked, origin.ID, fingerprint, text)
@@ -114,11 +117,13 @@ func (p *playlistPull) followContext(ctx context.Context, pull *session) ([]byte
 // read makes one request and sets p.entry.
 func (p *playlistPull) read(ctx context.Context, pull *session) (text []byte, origin lb.Origin, err error) {
 	query := p.server.renumberQuery(p.tracked, pull, withReload(p.query, p.reload))
-	out := p.originRequest(pull, query)
-	if p.server.hasFallback(p.tracked, pull) {
-		out.Timeout = firstPlaylistTimeout
-	}
-	response, origin, err := p.server.fetch(ctx, pull, p.hint, out)
+	response, origin, err := p.send(ctx, pull, query, func(query string) *http1.OriginRequest {
+		out := p.originRequest(pull, query)
+		if p.server.hasFallback(p.tracked, pull) {
+			out.Timeout = firstPlaylistTimeout
+		}
+		return out
+	})
 	if err != nil {
 		return nil, origin, err
 	}
@@ -131,7 +136,7 @@ func (p *playlistPull) read(ctx context.Context, pull *session) (text []byte, or
 		}
 	}
 	p.entry = p.newEntry(response)
-	return text, origin, err
+	return p.takeSecret(text), origin, err
 }
 
 // store puts the playlist into the cache with sealed hints, followed by its delta update and
@@ -166,7 +171,11 @@ func (p *playlistPull) store(item *cacheItem) (err error) {
 	}
 
 	defer item.Rename(p.key) // the result of a blocking reload is the latest version for all
-	err = item.Begin(e, int64(len(text)), reloadInterval(e.media))
+	ttl := reloadInterval(e.media)
+	if p.isEntry() && p.secret() != "" {
+		ttl = entryTTL
+	}
+	err = item.Begin(e, int64(len(text)), ttl)
 	if err == nil {
 		_, err = item.Write(text)
 	}

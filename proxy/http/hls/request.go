@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/http"
 	"net/url"
 
 	"srsx/lb"
@@ -27,7 +28,12 @@ type request struct {
 	isPlaylist bool
 	hinted     bool // it has a valid hint
 	hint       hint
-	stream     lb.Stream
+	stream     lb.Stream // that the viewer's session and permission are for
+
+	// See unlisted.go.
+	isRecording bool // by a name that no segment has
+	isFile      bool // upstream has sent it with a length
+	isStatic    bool // it is in this peer's own folder
 
 	// Set by named.
 	target    identify.Target
@@ -36,6 +42,10 @@ type request struct {
 
 	resource *resource // at an edge
 	session  *session  // from admit to the end of Serve
+
+	// At a proxy; see rendition.go.
+	source lb.Stream // whose origin has the file
+	via    *session  // of source, from admitAtProxy to the end of Serve
 }
 
 func (s *Server) newRequest(from *http1.Request) *request {
@@ -43,10 +53,21 @@ func (s *Server) newRequest(from *http1.Request) *request {
 }
 
 // Route returns the handler of a request, or nil if the request is not for HLS.
-func (s *Server) Route(from *http1.Request) http1.Handler {
+func (s *Server) Route(from *http1.Request) http1.Handler { return s.route(s.newRequest(from)) }
+
+// RouteFile is Route for a request that looked like one for a live stream, until upstream sent a file.
+func (s *Server) RouteFile(from *http1.Request) http1.Handler {
 	r := s.newRequest(from)
+	r.isFile = true
+	return cmp.Or(s.route(r), http1.Refuse(errNoSegment))
+}
+
+func (s *Server) route(r *request) http1.Handler {
 	r.reload = reloadPosition(r.params)
 	err := r.identify()
+	if !r.hinted && !r.isPlaylist && kindOf(r.URL.Path) != unknownFile {
+		err = r.identifyUnlisted(err)
+	}
 	switch {
 	case errors.Is(err, errNotHLS):
 		return nil
@@ -56,6 +77,10 @@ func (s *Server) Route(from *http1.Request) http1.Handler {
 		return http1.Refuse(err)
 	case s.cache != nil:
 		r.resource = newResource(r)
+	case r.hinted:
+		r.source = s.sourceOf(r.stream, r.URL)
+	default:
+		r.source = r.stream
 	}
 	return r
 }
@@ -81,6 +106,8 @@ func (r *request) Serve(w *http1.Writer) {
 	}
 	if err != nil {
 		r.fail(w, err)
+	} else if r.session != nil && w.Status < http.StatusBadRequest {
+		r.session.noteServed()
 	}
 }
 
@@ -152,6 +179,10 @@ func (r *request) firstRequest() (play proxy.Request, coversFile bool) {
 }
 
 func (r *request) leave() {
+	if r.via != nil && r.via != r.session {
+		r.server.pulls.leave(r.via)
+	}
+	r.via = nil
 	if r.session != nil {
 		r.server.viewers.leave(r.session)
 		r.session = nil

@@ -35,10 +35,14 @@ type rewriter struct {
 	long      bool // see longPlaylist
 	sequence  int  // of the next segment
 	lastShort struct {
-		series      series
-		query, hint string
+		series            series
+		query, mark, hint string
 	}
 
+	marker marker // at an edge
+	mark   string // for the URIs of this line
+
+	context    string        // the last hls_ctx parameter that was removed
 	lastSeries series        // of the last plain file name
 	lastParams string        // added to that name
 	target     time.Duration // EXT-X-TARGETDURATION, once it has been read
@@ -58,6 +62,7 @@ func (r *rewriter) after(previous *rewriter) *rewriter {
 	if previous != nil {
 		r.viewer = previous.viewer
 		r.upstream = previous.upstream
+		r.marker = previous.marker
 	}
 	return r
 }
@@ -110,6 +115,9 @@ func (r *rewriter) appendAll(to []byte, text string) ([]byte, error) {
 // appendLine appends one line and keeps the white space around it.
 func (r *rewriter) appendLine(to []byte, line m3u8.Line) []byte {
 	to = append(to, line.Raw[:line.Start]...)
+	if r.seal != nil {
+		r.mark = r.marker.next(line)
+	}
 	switch {
 	case line.IsURI():
 		to = r.appendURI(to, line.Text)

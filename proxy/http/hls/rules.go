@@ -1,6 +1,7 @@
 package hls
 
 import (
+	"srsx/lb"
 	"srsx/proxy"
 )
 
@@ -18,7 +19,13 @@ func (r *request) checkLink() error {
 	if rules == nil || !r.isPlaylist || !r.hinted {
 		return nil
 	}
-	return r.once(r.grantFor(r.stream, byLink), func() error { return rules.CheckLink(r.playRequest(r.stream)) })
+	return r.once(r.grantFor(r.stream, byLink), func() error {
+		play := r.playRequest(r.stream)
+		if source := r.server.sourceOf(r.stream, r.URL); source != r.stream {
+			play.Forms = []lb.Stream{source} // a rendition may have a stricter rule than its master
+		}
+		return rules.CheckLink(play)
+	})
 }
 
 // credentialsFor returns the viewer's credentials, unless the origin has put them in the link.

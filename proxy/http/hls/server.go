@@ -10,7 +10,8 @@
 //
 // An edge without rules and hooks does step 2 after the lookup, so that a missing file costs no session.
 // Sessions follow their stream to other origins (follow.go). In a planned move, a handoff joins the
-// segments of both origins (handoff.go).
+// segments of both origins (handoff.go). A rendition may be a stream at another origin (rendition.go), and a
+// file without a publisher is searched for (locate.go).
 package hls
 
 import (
@@ -20,6 +21,7 @@ import (
 	"sync"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/semaphore"
 
@@ -36,6 +38,8 @@ import (
 type Finder interface {
 	proxy.Origins
 	Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool)
+	History(s lb.Stream) []lb.Event
+	Explain(ctx context.Context, w lb.Want) (lb.Explanation, error)
 }
 
 // Config configures a [Server]. Opener, Finder, Client, CORS and HintKey are required.
@@ -51,6 +55,8 @@ type Config struct {
 	Rules     Rules // may be nil
 	// Guarded reports whether viewers need permission. Default: they do not.
 	Guarded func() bool
+	// Audience says who may play a stream while Guarded is true. Default: [proxy.Admitted].
+	Audience func(lb.Stream) proxy.Audience
 	// AskPeers reaches the other peers that fetch from origins; see [continuity.Config].
 	AskPeers continuity.AskPeers
 	HoldTime time.Duration // least life of a session after its last request; default 30 s
@@ -66,13 +72,19 @@ type Config struct {
 type Server struct {
 	config    Config
 	viewers   *sessionTable
-	pulls     *sessionTable        // fill the cache, one for each stream
+	pulls     *sessionTable        // one for each stream: at an edge, and for renditions at a proxy
 	cache     *cache.Cache[*entry] // nil at a proxy
 	playlists *continuity.Tracker
 	origins   proxy.OriginIndex
 	saved     savedSegments
 	ctx       context.Context //nolint:containedctx // of handoffs, which outlive requests and sessions
 	cancel    context.CancelFunc
+
+	playlistLocator, fileLocator *locator
+
+	// At an edge, by folder.
+	locks   *lru.Cache[fileKey, *resource] // a playlist that needs a login
+	secrets *lru.Cache[fileKey, string]    // of sessions at the origin
 
 	readers    sync.Pool           // of *bufio.Reader with maxLine bytes
 	longMemory *semaphore.Weighted // see maxLongMemory
@@ -86,6 +98,9 @@ func NewServer(config Config) *Server {
 	if config.Guarded == nil {
 		config.Guarded = func() bool { return false }
 	}
+	if config.Audience == nil {
+		config.Audience = func(lb.Stream) proxy.Audience { return proxy.Admitted }
+	}
 	if config.Upstream == nil {
 		config.Upstream = config.Opener
 	}
@@ -95,13 +110,14 @@ func NewServer(config Config) *Server {
 	hold := cmp.Or(config.HoldTime, 30*time.Second)
 	s := &Server{
 		config: config, viewers: newSessionTable(hold), pulls: newSessionTable(hold),
-		longMemory: semaphore.NewWeighted(maxLongMemory),
+		longMemory: semaphore.NewWeighted(maxLongMemory), playlistLocator: newLocator(), fileLocator: newLocator(),
 	}
+	s.locks, _ = lru.New[fileKey, *resource](maxLocked) // these fail only without a size
+	s.secrets, _ = lru.New[fileKey, string](maxOriginSessions)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.saved.byKey = make(map[savedKey]savedSegment)
-	if config.Cache > 0 {
-		s.watch(s.pulls)
-	} else {
+	s.watch(s.pulls)
+	if config.Cache <= 0 {
 		s.watch(s.viewers)
 	}
 	s.readers.New = func() any { return bufio.NewReaderSize(nil, maxLine) }
@@ -140,7 +156,7 @@ func (s *Server) HasViewers() bool { return len(s.viewers.all()) > 0 }
 // Pulls lists the streams that fill the cache.
 func (s *Server) Pulls() (infos []edge.PullInfo) {
 	pulls := s.pulls.all()
-	if len(pulls) == 0 {
+	if len(pulls) == 0 || s.cache == nil {
 		return nil
 	}
 	viewers := make(map[lb.Stream]int)

@@ -31,7 +31,7 @@ func TestHLSPlaysThroughItsHints(t *testing.T) {
 	}
 	_, media := p.Do(t, http.MethodGet, child)
 	segment := playtest.LastLine(media)
-	if !strings.HasPrefix(segment, "s-") || !strings.Contains(segment, "&srsx=") {
+	if !strings.HasPrefix(segment, "s-") || !strings.Contains(segment, ".ts?srsx=") {
 		t.Fatalf("media = %q; want segments with a hint", media)
 	}
 	response, body := p.Do(t, http.MethodGet, "/live/"+segment)

@@ -47,6 +47,7 @@ type session struct {
 	started time.Time
 	hold    atomic.Int64 // its life after the last request, as a time.Duration
 
+	served     atomic.Bool // a file has come through it
 	lastOrigin atomic.Pointer[hashedOrigin]
 
 	// See follow.
@@ -57,6 +58,7 @@ type session struct {
 	recovered atomic.Bool // the router has just chosen its origin
 
 	// Viewers only.
+	context atomic.Pointer[string] // the last hls_ctx that was removed from its segments' URIs
 	grants  grantSet
 	counted atomic.Bool // in a pull's joined
 
@@ -194,6 +196,13 @@ func (t *sessionTable) sweep(now time.Time) {
 	}
 }
 
+// find returns the pull of a stream, or nil.
+func (t *sessionTable) find(stream lb.Stream) *session {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.open[sessionKey{stream: stream}]
+}
+
 func (t *sessionTable) all() []*session {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -210,6 +219,12 @@ func (t *sessionTable) close() {
 func (s *session) finish(reason error) {
 	s.End(reason)
 	s.cancel()
+}
+
+func (s *session) noteServed() {
+	if !s.served.Load() { // a load is cheaper than a store that all cores must see
+		s.served.Store(true)
+	}
 }
 
 func (s *session) isOpened() bool {

@@ -25,6 +25,7 @@ func (s *Server) GuardFile(from *http1.Request, files fs.FS, name string, serve 
 	asFile.Request = from.WithContext(from.Context())
 	asFile.URL = &url.URL{Path: "/" + name, RawQuery: from.URL.RawQuery}
 	r := s.newRequest(&asFile)
+	r.isStatic = true
 	r.isPlaylist = kindOf(name) == playlistFile
 	r.hint, r.hinted = r.readHint()
 	r.hinted = r.hinted && r.hint.fresh
@@ -40,6 +41,7 @@ func (s *Server) GuardFile(from *http1.Request, files fs.FS, name string, serve 
 		case strings.EqualFold(path.Ext(name), ".m3u8"):
 			r.sendFile(w, files, name)
 		default:
+			r.restrictCaching(&w.Header)
 			serve.Serve(w)
 		}
 	})

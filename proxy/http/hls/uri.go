@@ -13,7 +13,7 @@ import (
 // appendURI appends a URI, with the hint if it leads to the origin. Most are plain file names of one
 // series, which need no resolving and share their hint.
 func (r *rewriter) appendURI(to []byte, text string) []byte {
-	name, query, hasQuery := strings.Cut(text, "?")
+	name, query, _ := strings.Cut(text, "?")
 	sameSeries := name != "" && r.lastSeries.contains(name)
 	isPlainSegment := sameSeries || isPlainSegmentName(name)
 	if r.seal != nil || !isPlainSegment || !isPlainQuery(query) {
@@ -23,11 +23,12 @@ func (r *rewriter) appendURI(to []byte, text string) []byte {
 		r.lastSeries = seriesOf(name)
 		r.lastParams = r.signedParams(originURI{file: path.Join(path.Dir(r.base.Path), name)})
 	}
-	delimiter := byte('?')
-	if hasQuery {
-		delimiter = '&'
+	to = append(append(to, name...), '?')
+	query = r.cutContext(query)
+	if query != "" {
+		to = append(append(to, query...), '&')
 	}
-	return append(append(append(to, text...), delimiter), r.lastParams...)
+	return append(to, r.lastParams...)
 }
 
 // plainName matches a file name that needs no escaping and is not only dots.
@@ -49,6 +50,7 @@ type originURI struct {
 	file     string // absolute and decoded
 	query    string // for the origin
 	chosen   bool   // a viewer can choose the file, so its hint must not say that it is listed
+	mark     string // see version.go
 }
 
 // parseURI is [url.Parse] that accepts a bare percent sign.
@@ -91,18 +93,21 @@ func (r *rewriter) originURIOf(text string) (l originURI, ok bool) {
 	l.file = r.base.ResolveReference(&url.URL{Path: u.Path}).Path
 	l.query = u.RawQuery
 	l.chosen = chosen
+	l.mark = r.mark
 	return l, true
 }
 
 // resolve returns a URI with the hint, if it leads to the origin.
 func (r *rewriter) resolve(text string) string {
 	l, ok := r.originURIOf(text)
-	name, _, hasQuery := strings.Cut(l.text, "?")
+	name, query, hasQuery := strings.Cut(l.text, "?")
 	switch {
 	case !ok:
 		return text
 	case r.seal != nil:
 		return name + "?" + r.sealedParams(l) + l.fragment
+	case kindOf(l.file) != playlistFile:
+		return name + "?" + joinQuery(r.cutContext(query), r.signedParams(l)) + l.fragment
 	case hasQuery:
 		return l.text + "&" + r.signedParams(l) + l.fragment
 	default:
@@ -157,8 +162,12 @@ func (r *rewriter) shortHint(l originURI) string {
 	if !r.long || r.sequence < longPlaylist || l.chosen {
 		return ""
 	}
+	if strings.HasPrefix(l.mark, sequenceMark) {
+		l.mark = "" // one short hint is for the whole series
+	}
 	last := &r.lastShort
-	if s := seriesOf(l.file); s != last.series || l.query != last.query {
+	if s := seriesOf(l.file); s != last.series || l.query != last.query || l.mark != last.mark {
+		last.mark = l.mark
 		last.series = s
 		last.query = l.query
 		last.hint = r.shorten(l)

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"time"
 
+	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/http/hls"
@@ -49,6 +50,7 @@ type Config struct {
 	Authorize     func(context.Context, proxy.Request) error
 	Rules         hls.Rules
 	Guarded       func() bool
+	Audience      func(lb.Stream) proxy.Audience
 	AskPeers      continuity.AskPeers
 	HoldTime      time.Duration
 	Cache         int64
@@ -83,9 +85,11 @@ func NewServer(c Config) *Server {
 	}
 	s.HLS = hls.NewServer(hls.Config{
 		Opener: c.Opener, Finder: c.Finder, VHosts: c.VHosts, Client: s.client, CORS: s.cors,
-		HintKey: c.HintKey, Authorize: c.Authorize, Rules: c.Rules, Guarded: c.Guarded, AskPeers: c.AskPeers, HoldTime: c.HoldTime,
+		HintKey: c.HintKey, Authorize: c.Authorize, Rules: c.Rules, Guarded: c.Guarded, Audience: c.Audience,
+		AskPeers: c.AskPeers, HoldTime: c.HoldTime,
 		Cache: c.Cache, CacheDir: c.CacheDir, Upstream: c.Upstream, UpstreamQuery: c.UpstreamQuery, Metrics: c.Metrics,
 	})
+	s.live.RouteFile = s.HLS.RouteFile
 	return s
 }
 

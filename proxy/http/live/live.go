@@ -5,8 +5,6 @@ package live
 import (
 	"context"
 	"errors"
-	"net/http"
-	"regexp"
 	"strings"
 	"time"
 
@@ -28,6 +26,8 @@ type Server struct {
 	Engine       *relay.Engine
 	Edges        map[string]*edge.Edge // by extension; other streams are relayed
 	WriteTimeout time.Duration
+	// RouteFile takes over a request for a shared stream that upstream answers with a file.
+	RouteFile func(*http1.Request) http1.Handler
 }
 
 // Serve serves one viewer. A relayed request reaches the origin with originQuery.
@@ -48,12 +48,12 @@ func (s *Server) Serve(w *http1.Writer, r *http1.Request, originQuery string) {
 	request.Kind = strings.TrimPrefix(target.Ext, ".")
 	request.Client = r.Client
 	request.Page = r.Referer()
-	if s.Edges[target.Ext] != nil && !isRecording(r.Request) {
+	if s.Edges[target.Ext] != nil {
 		request.Shared = true
 		request.Host = r.Host
 		request.Query = r.URL.RawQuery
 	}
-	request.Movable = !request.Shared && !isRecording(r.Request)
+	request.Movable = !request.Shared
 	session, err := s.Opener.Open(r.Context(), request)
 	if err != nil {
 		w.RefuseAndLog(err)
@@ -61,26 +61,18 @@ func (s *Server) Serve(w *http1.Writer, r *http1.Request, originQuery string) {
 	}
 	defer panics.Unwind(session.End)
 	// On success these end the session, usually after they have returned.
-	switch {
-	case request.Shared:
+	if request.Shared {
 		err = s.serveShared(w, r, session, target)
-	case request.Movable:
+	} else {
 		err = s.serveRelayed(w, r, session, originQuery, target.Ext)
-	default:
-		err = s.serveRelayed(w, r, session, originQuery, "")
 	}
-	if err != nil {
+	switch {
+	case errors.Is(err, errFile) && !isWebSocket(r.Request):
+		session.End(nil)
+		s.RouteFile(r).Serve(w)
+	case err != nil:
 		fail(w, r, session, err)
 	}
-}
-
-// recordingName matches SRS's default dvr_path, [stream].[timestamp].flv.
-var recordingName = regexp.MustCompile(`\.\d{13}\.flv$`)
-
-// isRecording reports whether a request is for a recorded file, which an edge relays. Pulled by
-// RTMP, SRS would read its name as that of the live stream.
-func isRecording(r *http.Request) bool {
-	return recordingName.MatchString(r.URL.Path) && !isWebSocket(r)
 }
 
 // fail ends the response and the session.

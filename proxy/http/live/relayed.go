@@ -10,8 +10,7 @@ import (
 	"srsx/proxy/transport/http1"
 )
 
-// serveRelayed gives a viewer its own connection to the origin. ext names the format of a live body,
-// and is empty for a recording.
+// serveRelayed gives a viewer its own connection to the origin. ext names the format of a live body.
 func (s *Server) serveRelayed(w *http1.Writer, r *http1.Request, session proxy.Session, query, ext string) error {
 	request := s.Client.Forward(r, query)
 	var response *http1.Response

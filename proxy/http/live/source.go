@@ -47,7 +47,14 @@ type feed struct {
 	packets  *splice.TSReader
 }
 
+// errFile means that a name such as cam-7.ts is a segment's. An edge cannot tell before it has seen the playlist.
+var errFile = fmt.Errorf("%w: it is a file, and no live stream", lb.ErrNotFound)
+
 func newFeed(response *http1.Response) (edge.Feed, error) {
+	if response.Status == http.StatusOK && response.Length > 0 {
+		response.Close()
+		return nil, errFile
+	}
 	if response.Status == http.StatusOK {
 		return &feed{response, splice.NewTSReader(response)}, nil
 	}

@@ -1,0 +1,37 @@
+package hls
+
+import (
+	"srsx/proxy"
+	"srsx/proxy/transport/http1"
+)
+
+// isPrivate reports whether a cache in front of this peer would give the response to viewers that the
+// peer refuses. The link of a segment is itself the permission, so a cache may store the segment under it,
+// unless the viewer's network counts too.
+func (r *request) isPrivate() bool {
+	config := &r.server.config
+	hasLogin := r.resource != nil && r.resource.login != ""
+	if !hasLogin && !config.Guarded() {
+		return false
+	}
+	if r.Header.Get(proxy.HopHeader) != "" {
+		return false // an edge checks its own viewers, and would have to fetch a private segment for each
+	}
+	audience := config.Audience(r.stream)
+	switch {
+	case hasLogin, audience == proxy.SomeNetworks:
+		return true
+	case audience == proxy.Everyone:
+		return false
+	default:
+		return r.isPlaylist || !r.isLinked()
+	}
+}
+
+// restrictCaching changes the header of a response that is private (RFC 9111 section 5.2.2.7).
+func (r *request) restrictCaching(h *http1.Header) {
+	if r.isPrivate() {
+		h.Del("Expires")
+		h.Set("Cache-Control", privateCache)
+	}
+}

@@ -1,0 +1,118 @@
+package hls
+
+import (
+	"context"
+	"net/http"
+	"path"
+	"time"
+
+	"srsx/proxy/transport/http1"
+)
+
+// A login is the Authorization header of a viewer. An edge sends none upstream until upstream answers
+// 401. It then keeps what it fetches with a login apart from what anybody may have (RFC 9111 section 3.5),
+// and gives it to each viewer whose own login upstream accepts. To find that out, it requests the playlist
+// that was refused with that login.
+const (
+	loginTTL = 10 * time.Second // until upstream is asked about a login again
+	// loginGrace is how long a login stays valid while upstream cannot tell, as during a failover.
+	loginGrace = 2 * time.Minute
+	maxLocked  = 1 << 14 // playlists
+
+	challengeField = "Www-Authenticate"
+)
+
+// lookUpWithLogin is lookUp for a viewer that has a login.
+func (r *request) lookUpWithLogin(login string) lookup {
+	locks := r.server.locks
+	folder := digest(r.stream.String(), r.resource.vhost, path.Dir(r.URL.Path))
+	locked, known := locks.Get(folder)
+	if !known {
+		found := r.lookUpVariant()
+		if found.err != nil || found.status != http.StatusUnauthorized {
+			return found
+		}
+		if !r.isPlaylist { // no playlist shows who else may have it
+			r.resource = r.resource.withLogin(login)
+			return lookup{item: found.item, err: errUncacheable}
+		}
+		found.item.Release()
+		locked = r.resource
+	}
+	verdict := r.checkLogin(locked.withLogin(login))
+	if verdict.err != nil {
+		return verdict
+	}
+	if verdict.status != http.StatusOK {
+		if !isDenial(verdict.status) {
+			locks.Remove(folder) // that playlist is gone, and the others need not be
+		}
+		return verdict
+	}
+	verdict.item.Release()
+	if !known {
+		locks.Add(folder, locked)
+	}
+	r.resource = r.resource.withLogin(login)
+	return r.lookUpVariant()
+}
+
+// withLogin returns the file as the viewers with a login share it. A key may be for one user only.
+func (r *resource) withLogin(login string) *resource {
+	variant := "login " + r.stream.String()
+	if r.mayChange() {
+		variant += separator + string(new(digest(login))[:])
+	}
+	res := r.withHeader(http.Header{"Authorization": {login}}, variant)
+	res.login = login
+	return res
+}
+
+// checkLogin returns an entry whose status is 200 if upstream accepts the login of a playlist.
+func (r *request) checkLogin(playlist *resource) lookup {
+	user := digest(playlist.login)
+	return r.get(playlist.key+separator+"user "+string(user[:]), func(ctx context.Context, item *cacheItem, previous *entry) error {
+		verdict, err := playlist.askUpstream(ctx)
+		isAnswered := err == nil && (verdict.status == http.StatusOK || isDenial(verdict.status))
+		wasValid := previous != nil && previous.status == http.StatusOK && time.Since(previous.created) < loginGrace
+		ttl := loginTTL
+		switch {
+		case !isAnswered && wasValid:
+			verdict = previous
+			ttl = errorTTL
+		case err != nil:
+			return err
+		case verdict.status != http.StatusOK:
+			return item.Begin(verdict, 0, errorTTL)
+		}
+		err = item.Begin(verdict, 1, ttl) // without a body it would not become the next one's previous
+		if err == nil {
+			_, err = item.Write([]byte{0})
+		}
+		return err
+	})
+}
+
+// askUpstream requests a playlist only for its status. A redirect counts as 200.
+func (r *resource) askUpstream(ctx context.Context) (*entry, error) {
+	pull, err := r.server.enterPull(ctx, r.source(), r.client)
+	if err != nil {
+		return nil, err
+	}
+	defer r.server.pulls.leave(pull)
+	response, _, err := r.send(ctx, pull, r.query, func(query string) *http1.OriginRequest { return r.originRequest(pull, query) })
+	if err != nil {
+		return nil, err
+	}
+	defer response.Close()
+	if response.Status >= http.StatusBadRequest {
+		return r.newEntry(response), nil
+	}
+	text, _ := readPlaylist(response) // the status is all that counts
+	r.takeSecret(text)
+	return &entry{stream: r.stream, status: http.StatusOK, created: time.Now()}, nil
+}
+
+func isDenial(status int) bool {
+	return status == http.StatusUnauthorized || status == http.StatusForbidden
+}
