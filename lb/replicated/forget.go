@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
@@ -49,8 +48,7 @@ func settingsOf(o lb.Origin) keptSettings {
 }
 
 // belongTo reports whether o has the name and the address of the settings' origin, as a container has
-// after a restart without its files. Either alone is not enough: replicas share a name, and pods
-// inherit addresses.
+// after a restart without its files. The address alone is not enough, since pods inherit addresses.
 func (k keptSettings) belongTo(o lb.Origin) bool {
 	return !o.Static && k.Name == o.DeviceID && slices.Contains(o.Endpoints.RTMP, k.Address)
 }
@@ -76,6 +74,9 @@ func formerSettings(origins []lb.Origin, tables lb.Tables, o lb.Origin) (setting
 		_ = json.Unmarshal([]byte(item.Value), &settings) // unreadable: no settings
 		return settings, item
 	}
+	if !hasOwnName(origins, o) {
+		return keptSettings{}, lb.Item{}
+	}
 	predecessors := slices.DeleteFunc(slices.Clone(origins), func(old lb.Origin) bool { return !isSuccessor(old, o) })
 	if len(predecessors) > 0 {
 		latest := slices.MaxFunc(predecessors, func(a, b lb.Origin) int { return a.UpSince.Compare(b.UpSince) })
@@ -90,6 +91,22 @@ func formerSettings(origins []lb.Origin, tables lb.Tables, o lb.Origin) (setting
 	return keptSettings{}, lb.Item{}
 }
 
+// hasOwnName reports whether the device id of o tells it from the origins at other addresses. Replicas
+// of one configuration file share theirs, and a new replica must not get the drain of an earlier one.
+func hasOwnName(origins []lb.Origin, o lb.Origin) bool {
+	isNamesake := func(other lb.Origin) bool {
+		return other.ID != o.ID && other.DeviceID == o.DeviceID && !sharesAddress(o, other)
+	}
+	return o.DeviceID != "" && !slices.ContainsFunc(origins, isNamesake)
+}
+
+// isReplaced reports whether a successor of o runs.
+func isReplaced(origins []lb.Origin, o lb.Origin) bool {
+	return slices.ContainsFunc(origins, func(next lb.Origin) bool {
+		return next.State != lb.Down && sharesAddress(o, next) && isSuccessor(o, next)
+	})
+}
+
 func isSuccessor(old, next lb.Origin) bool {
 	return old.ID != next.ID && settingsOf(old).belongTo(next)
 }
@@ -102,7 +119,12 @@ func (b *Balancer) ForgetOrigin(ctx context.Context, id lb.OriginID) error {
 		return lb.ErrNotFound
 	}
 	write := lb.ItemWrite{Table: keptTable, Key: string(id)}
-	if settings := settingsOf(o); len(settings.commands(id)) > 0 {
+	settings := settingsOf(o)
+	origins := b.snapshot.Load().Origins()
+	if isReplaced(origins, o) || !hasOwnName(origins, o) {
+		settings.Address = "" // they are only for its id
+	}
+	if len(settings.commands(id)) > 0 {
 		value, err := json.Marshal(settings)
 		if err != nil {
 			return err
@@ -147,9 +169,14 @@ func (j *janitor) run(ctx context.Context, now time.Time) {
 		}
 		overdue := now.Sub(j.downSince[o.ID]) > forgetAfterTTLs*j.balancer.config.TTL
 		tooMany := len(down)-i > maxDown
-		replaced := slices.ContainsFunc(origins, func(next lb.Origin) bool { return next.State != lb.Down && isSuccessor(o, next) })
-		due := overdue || tooMany || replaced
-		if due && j.forget(ctx, o.ID, replaced) == nil {
+		if !overdue && !tooMany && !isReplaced(origins, o) {
+			continue
+		}
+		err := j.forget(ctx, o.ID)
+		if errors.Is(err, lb.ErrUndecided) {
+			return
+		}
+		if err == nil {
 			forgotten++
 		}
 	}
@@ -163,7 +190,7 @@ func (j *janitor) run(ctx context.Context, now time.Time) {
 
 // observe returns the registered origins that are down, the longest first.
 func (j *janitor) observe(origins []lb.Origin, now time.Time) (down []lb.Origin) {
-	before := maps.Clone(j.downSince)
+	before := j.downSince
 	j.downSince = make(map[lb.OriginID]time.Time)
 	for _, o := range origins {
 		if o.State != lb.Down || o.Static {
@@ -188,15 +215,12 @@ func (j *janitor) observe(origins []lb.Origin, now time.Time) (down []lb.Origin)
 
 var errInUse = errors.New("the origin is in use")
 
-// forget removes an origin, unless that would end sessions. A successor has its settings already.
-func (j *janitor) forget(ctx context.Context, id lb.OriginID, hasSuccessor bool) error { //nolint:revive // a fact, not a mode
+// forget removes an origin, unless that would end sessions.
+func (j *janitor) forget(ctx context.Context, id lb.OriginID) error {
 	if o, _ := j.balancer.Origin(id); o.State != lb.Down || o.Streams > 0 {
 		return errInUse
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if hasSuccessor {
-		return j.balancer.Remove(ctx, id)
-	}
 	return j.balancer.ForgetOrigin(ctx, id)
 }

@@ -28,6 +28,8 @@ type Sessions interface {
 // Router is this peer's own view of the origins.
 type Router interface {
 	Ejected() []lb.OriginID
+	// Outliers returns the origins that this peer reaches but at which its sessions fail, with the reasons.
+	Outliers() map[lb.OriginID]string
 	// Decisive returns nil while new streams can be placed.
 	Decisive() error
 }

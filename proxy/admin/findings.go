@@ -31,6 +31,8 @@ type doctorAPI struct {
 const (
 	noOrigin   = "no origin is registered"
 	notReached = "is not reached from this peer"
+
+	restartOrigin = "read its log and restart it; if SRS was full, raise its max_connections"
 )
 
 // examine adds the findings about placement and origins to those of the agent.
@@ -78,15 +80,27 @@ func (a *doctorAPI) originFindings(origins []lb.OriginStatus) (findings []doctor
 		return []doctor.Finding{{Check: "origins", Level: doctor.Warn, What: noOrigin, Do: "add to srs.conf: " + oneLine}}
 	}
 	ejected := a.router.Ejected()
+	outliers := a.router.Outliers()
 	for _, o := range origins {
 		f := doctor.Finding{Check: "origin " + string(o.ID), Level: doctor.Warn}
 		f.What, f.Do = obstacleOf(o, a.names)
-		if slices.Contains(ejected, o.ID) {
+		_, silent := lb.SilentPort(o.WhyDown)
+		isEjected := slices.Contains(ejected, o.ID)
+		switch {
+		case silent:
 			f.Level = doctor.Bad
-			if o.State != lb.Down {
-				f.What = notReached
-				f.Do = "look for a firewall between the two; srsx origin inspect " + a.names.argumentFor(o.Origin) + " shows its ports"
-			}
+			f.What = "is down: " + o.WhyDown
+			f.Do = restartOrigin
+		case o.State == lb.Down && isEjected:
+			f.Level = doctor.Bad
+		case o.State != lb.Down && outliers[o.ID] != "":
+			f.Level = doctor.Bad
+			f.What = "does not serve: " + outliers[o.ID]
+			f.Do = restartOrigin
+		case isEjected:
+			f.Level = doctor.Bad
+			f.What = notReached
+			f.Do = "look for a firewall between the two; srsx origin inspect " + a.names.argumentFor(o.Origin) + " shows its ports"
 		}
 		if f.What != "" {
 			f.What = o.Name() + " " + f.What

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -25,19 +26,24 @@ func newOriginNames(balancer lb.Balancer) *originNames {
 }
 
 // resolve returns the id of the origin with this id or, failing that, this device id. It
-// refuses a device id that several origins share. An unknown name is returned as it is, because
+// refuses a device id that several origins share, unless one has replaced the others. An unknown name is returned as it is, because
 // the leader may know more origins than this peer.
 func (n *originNames) resolve(name string) (lb.OriginID, error) {
 	id := lb.OriginID(name)
 	if _, known := n.balancer.Origin(id); known || name == "" {
 		return id, nil
 	}
+	if first, found := n.firstReplica(name); found {
+		return first, nil
+	}
+	named := slices.DeleteFunc(n.balancer.Origins(), func(o lb.OriginStatus) bool { return o.DeviceID != name })
+	if successor, found := onlySuccessor(named); found {
+		return successor, nil
+	}
 	var matches []string
-	for _, o := range n.balancer.Origins() {
-		if o.DeviceID == name {
-			id = o.ID
-			matches = append(matches, fmt.Sprintf("%s (%s, %s)", o.ID, o.IP, o.State))
-		}
+	for _, o := range named {
+		id = o.ID
+		matches = append(matches, fmt.Sprintf("%s (%s, %s)", o.ID, o.IP, o.State))
 	}
 	if len(matches) > 1 {
 		return "", jsonapi.Refuse(http.StatusConflict, fmt.Sprintf("%d origins are named %q; use an id: %s", len(matches), name, firstFew(matches)))
@@ -45,9 +51,28 @@ func (n *originNames) resolve(name string) (lb.OriginID, error) {
 	return id, nil
 }
 
-// onOrigin calls do with the origin that the path names.
+// onlySuccessor returns the one origin that is not down, if all have the same address. The others are
+// then earlier runs of a container that gets a new id at each start.
+func onlySuccessor(origins []lb.OriginStatus) (id lb.OriginID, found bool) {
+	running := 0
+	for _, o := range origins {
+		if o.IP != origins[0].IP || !slices.Equal(o.Endpoints.RTMP, origins[0].Endpoints.RTMP) {
+			return "", false
+		}
+		if o.State != lb.Down {
+			id = o.ID
+			running++
+		}
+	}
+	return id, running == 1
+}
+
+// onOrigin calls do with the origin that the path names, or with each of its replicas.
 func (n *originNames) onOrigin(do func(*http.Request, lb.OriginID) (object, error)) jsonapi.Action {
 	return func(r *http.Request) (object, error) {
+		if replicas := n.replicasOf(r.PathValue("id")); len(replicas) > 1 {
+			return onReplicas(r, replicas, do)
+		}
 		id, err := n.resolve(r.PathValue("id"))
 		if err != nil {
 			return nil, err
@@ -101,13 +126,13 @@ func firstFew(items []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(items[:few], ", "), len(items)-few)
 }
 
-var shellWord = regexp.MustCompile(`^[\pL\pN][\pL\pN_.:-]*$`)
+var shellWord = regexp.MustCompile(`^[\pL\pN][\pL\pN_.:@-]*$`)
 
 // argumentFor names exactly this origin in a command that an operator may paste into a shell.
 func (n *originNames) argumentFor(o lb.Origin) string {
 	name := o.Name()
-	if id, _ := n.resolve(name); id != o.ID {
-		name = string(o.ID)
+	if id, _ := n.resolve(name); id != o.ID || len(n.replicasOf(name)) > 1 {
+		name = string(ownID(o, n.balancer.Origins()))
 	}
 	if shellWord.MatchString(name) {
 		return name

@@ -35,6 +35,7 @@ type originView struct {
 	Kind        string       `json:"kind"`    // empty until the origin has answered
 	Version     string       `json:"version"` // empty if the origin does not tell
 	State       string       `json:"state"`
+	WhyDown     string       `json:"why_down,omitempty"`
 	Weight      uint32       `json:"weight"`
 	MaxStreams  uint32       `json:"max_streams,omitempty"`
 	Labels      []string     `json:"labels,omitempty"`
@@ -56,7 +57,7 @@ func (a *originsAPI) view(o lb.OriginStatus) originView {
 		Name: o.Name(), ID: o.ID, DeviceID: o.DeviceID, IP: o.IP, Server: o.Incarnation.Server, Service: o.Incarnation.Service,
 		PID: o.Incarnation.PID, State: o.State.String(), Weight: o.Weight, MaxStreams: o.MaxStreams, Labels: o.Labels,
 		Static: o.Static, Streams: o.Streams, Endpoints: o.Endpoints, UpSince: o.UpSince, Load: o.Load, Moving: o.Evacuating,
-		OnlyMovable: movesOnlyMovable(o.Origin),
+		OnlyMovable: movesOnlyMovable(o.Origin), WhyDown: o.WhyDown,
 	}
 	if profile := a.profile(o.Origin); profile.Known {
 		v.Kind = profile.Kind.Name()
@@ -91,7 +92,9 @@ func (a *originsAPI) list(r *http.Request) (object, error) {
 	views := make([]originView, 0, len(all))
 	alive := 0
 	for _, o := range all {
-		views = append(views, a.view(o))
+		view := a.view(o)
+		view.ID = ownID(o.Origin, all)
+		views = append(views, view)
 		if o.State != lb.Down {
 			alive++
 		}
@@ -106,6 +109,7 @@ func (a *originsAPI) get(r *http.Request, id lb.OriginID) (object, error) {
 		return nil, fmt.Errorf("origin %q: %w", r.PathValue("id"), lb.ErrNotFound)
 	}
 	view := a.view(o)
+	view.ID = ownID(o.Origin, a.balancer.Origins())
 	view.Found = len(foundOn(a.balancer, o))
 	view.Freshness = a.state.freshness()
 	return jsonapi.WithData(view), nil

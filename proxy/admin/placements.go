@@ -93,7 +93,7 @@ func (a *placementsAPI) move(r *http.Request) (object, error) {
 		return nil, jsonapi.BadField("origin", "is missing")
 	}
 	jsonapi.AuditDetail(r, "origin", body.Origin)
-	to, err := a.names.resolve(body.Origin)
+	to, err := a.names.resolveTarget(body.Origin)
 	if err == nil {
 		err = a.moveTo(r, to)
 	}

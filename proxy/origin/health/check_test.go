@@ -2,6 +2,7 @@ package health_test
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -105,5 +106,48 @@ func TestCheckFailsOnHungOrigin(t *testing.T) {
 	err := health.Checker{}.Check(ctx, lb.Origin{Endpoints: lb.Endpoints{RTMP: []string{hung}}})
 	if err == nil || !strings.HasPrefix(err.Error(), "probe media port: ") {
 		t.Errorf("Check = %v; want it dead", err)
+	}
+}
+
+func TestCheckOfOnePortTellsSilenceFromOtherFailures(t *testing.T) {
+	hung := listen(t, func(net.Conn) {})
+	full := listen(t, func(conn net.Conn) { _ = conn.Close() })
+	for _, port := range []lb.Protocol{lb.RTMP, lb.HTTP, lb.API} {
+		for addr, silent := range map[string]bool{hung: true, full: false} {
+			o := lb.Origin{Endpoints: lb.Endpoints{RTMP: []string{addr}, HTTP: []string{addr}, API: []string{addr}}}
+			timeout := time.Minute
+			if silent {
+				timeout = 300 * time.Millisecond
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			err := health.Checker{}.Check(ctx, lb.OnlyPort(o, port))
+			cancel()
+			if errors.Is(err, lb.ErrSilentPort) != silent {
+				t.Errorf("Check of %s = %v; want silence: %t", port, err, silent)
+			}
+		}
+	}
+}
+
+func TestCheckComparesServerIDs(t *testing.T) {
+	for name, c := range map[string]struct {
+		answer string
+		static bool
+		want   error
+	}{
+		"the same":          {answer: "a"},
+		"it tells none":     {answer: ""},
+		"another":           {answer: "b", want: lb.OtherOriginError{Server: "b"}},
+		"a configured name": {answer: "b", static: true},
+	} {
+		api := httptest.NewServer(http.NotFoundHandler())
+		checker := health.Checker{ServerID: func(context.Context, lb.Origin) (string, error) { return c.answer, nil }}
+		err := checker.Check(t.Context(), lb.Origin{
+			Incarnation: lb.Incarnation{Server: "a"}, Static: c.static, Endpoints: lb.Endpoints{API: []string{api.Listener.Addr().String()}},
+		})
+		api.Close()
+		if !errors.Is(err, c.want) {
+			t.Errorf("%s: Check = %v; want %v", name, err, c.want)
+		}
 	}
 }

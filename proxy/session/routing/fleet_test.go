@@ -46,6 +46,9 @@ const (
 	restart fault = iota // so quick that no connection is refused
 	kill
 	hang
+	vanish // its host drops all packets
+	wedge  // new connections get no answer, while open ones go on
+	cutOff // it has vanished for the router, but not for the balancer's probes
 )
 
 const grace, placeTimeout = 4 * time.Second, 5 * time.Second
@@ -97,7 +100,7 @@ func (f *fleet) inflict(what fault, ids ...lb.OriginID) {
 	defer f.mu.Unlock()
 	for _, id := range ids {
 		f.faults[id] = what
-		if what != hang {
+		if what == restart || what == kill {
 			for _, conn := range f.conns[id] {
 				_ = conn.Close()
 			}
@@ -121,18 +124,30 @@ func (f *fleet) probe(ctx context.Context, o lb.Origin) error {
 	switch f.faultOf(o.ID) {
 	case kill:
 		return syscall.ECONNREFUSED
-	case hang:
+	case hang, vanish:
 		<-ctx.Done()
 		return ctx.Err()
+	case wedge:
+		if o.Static { // a whole probe, which the origin's API answers
+			return nil
+		}
+		<-ctx.Done()
+		return lb.ErrSilentPort
 	default:
 		return nil
 	}
 }
 
-func (f *fleet) dial(_ context.Context, _, addr string) (net.Conn, error) {
+func (f *fleet) dial(ctx context.Context, _, addr string) (net.Conn, error) {
+	id := lb.OriginID(addr[:1])
+	if fault := f.faultOf(id); fault == vanish || fault == cutOff {
+		<-ctx.Done()
+	}
+	if ctx.Err() != nil {
+		return nil, &net.OpError{Op: "dial", Err: ctx.Err()}
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	id := lb.OriginID(addr[:1])
 	if f.faults[id] == kill {
 		return nil, syscall.ECONNREFUSED
 	}
@@ -144,6 +159,10 @@ func (f *fleet) dial(_ context.Context, _, addr string) (net.Conn, error) {
 
 // serve answers the handshake, then pings. A pipe keeps the boundaries of writes.
 func (f *fleet) serve(id lb.OriginID, conn net.Conn) {
+	if f.faultOf(id) == wedge {
+		_, _ = io.Copy(io.Discard, conn)
+		return
+	}
 	if f.faultOf(id) != hang && wire.Accept(conn) != nil {
 		return
 	}
@@ -153,7 +172,7 @@ func (f *fleet) serve(id lb.OriginID, conn net.Conn) {
 		switch {
 		case err != nil:
 			return
-		case f.faultOf(id) == hang, buf[7] == 5: // it sends no acknowledgements
+		case f.faultOf(id) == hang, f.faultOf(id) == cutOff, buf[7] == 5: // it sends no acknowledgements
 		default:
 			f.mu.Lock()
 			f.pings++

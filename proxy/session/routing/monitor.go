@@ -14,6 +14,7 @@ import (
 func (r *Router) monitor(ctx context.Context) {
 	ticker := lb.NewAlignedTicker(cmp.Or(r.config.CheckInterval, time.Second))
 	defer ticker.Stop()
+	defer r.health.Watch(ctx, nil) // closes the connections, also if ctx has ended during a tick
 	var checks sync.WaitGroup
 	defer checks.Wait()
 	for ctx.Err() == nil {

@@ -1,0 +1,259 @@
+// Package static keeps the balancer's static origins in line with the peers' configurations and with DNS.
+//
+// Each peer adds the origins that it wants: one for each entry of its configuration, or one for each
+// address of the entry's name. Peers may differ in both. So only the leader removes an origin, once no
+// peer wants it. See ADR 0053.
+package static
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"log/slog"
+	"maps"
+	"net"
+	"net/netip"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"srsx/lb"
+)
+
+const (
+	tick        = time.Second
+	lookupEvery = 3 // ticks
+	// stepTimeout bounds one round of changes.
+	stepTimeout = 10 * time.Second
+)
+
+// Balancer is what a [Keeper] needs of a balancer.
+type Balancer interface {
+	Origins() []lb.OriginStatus
+	Register(ctx context.Context, r lb.Registration) error
+	Evacuate(ctx context.Context, id lb.OriginID, deadline time.Time) error
+	Ready(ctx context.Context, id lb.OriginID) error
+	Remove(ctx context.Context, id lb.OriginID) error
+	// ForgetOrigin is Remove, but an origin that returns gets its drain and weight back.
+	ForgetOrigin(ctx context.Context, id lb.OriginID) error
+	Decisive() error
+	Leads() bool
+}
+
+// Peers are the other members of this peer's group.
+type Peers interface {
+	// Alive returns their names, and whether each is alive. It reads local state.
+	Alive() map[string]bool
+	// Claims yields the names of those that answer, each with the result of its [Keeper.Claims].
+	Claims(ctx context.Context) iter.Seq2[string, Claims]
+}
+
+// Claims lists the origins that a peer wants for each id in its configuration. Peers exchange it as JSON.
+type Claims map[string][]lb.OriginID
+
+// Config configures a [Keeper]. Only Peers and Lookup may be nil.
+type Config struct {
+	Balancer Balancer
+	Peers    Peers // nil: this peer is alone
+	// CheckNotSelf refuses an origin that is this peer.
+	CheckNotSelf func(lb.Origin) error
+	// CheckPort returns nil if host:port accepts a connection.
+	CheckPort func(ctx context.Context, endpoint string) error
+	// Lookup is net.Resolver.LookupNetIP; default: that of the system.
+	Lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
+	Log    *slog.Logger
+}
+
+// Keeper registers and removes static origins. It is safe for concurrent use.
+type Keeper struct {
+	config Config
+	claims atomic.Pointer[Claims] // nil before the first Apply
+
+	mu      sync.Mutex
+	entries map[lb.OriginID]*entry // guarded by mu, with their fields
+}
+
+// entry is a configured origin.
+type entry struct {
+	configured lb.Registration
+	name       name
+	registered map[lb.OriginID]lb.Registration // as this peer last sent them
+	failing    bool                            // the log has said so
+}
+
+// New returns a keeper without origins, which needs [Keeper.Apply] and [Keeper.Run].
+func New(config Config) *Keeper {
+	if config.Lookup == nil {
+		config.Lookup = net.DefaultResolver.LookupNetIP
+	}
+	return &Keeper{config: config, entries: make(map[lb.OriginID]*entry)}
+}
+
+// Claims returns nil until a call of Apply has succeeded.
+func (k *Keeper) Claims() Claims {
+	if claims := k.claims.Load(); claims != nil {
+		return *claims
+	}
+	return nil
+}
+
+// Apply replaces this peer's list. It registers new and changed entries, and removes the origins of
+// those that have left the list. An origin that an operator has removed stays away while its entry is
+// unchanged. After an error, call Apply again.
+func (k *Keeper) Apply(ctx context.Context, list []lb.Registration) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	dropped := maps.Clone(k.entries)
+	entries := make([]*entry, len(list))
+	for i, r := range list {
+		id := r.Origin.ID
+		if err := k.config.CheckNotSelf(r.Origin); err != nil {
+			return fmt.Errorf("origin %q: %w", id, err)
+		}
+		delete(dropped, id)
+		entries[i] = cmp.Or(k.entries[id], &entry{})
+	}
+	for i, e := range entries {
+		e.configured = list[i]
+		if host := nameOf(e.configured.Origin); host != e.name.host {
+			e.name = name{host: host}
+		}
+		k.entries[e.configured.Origin.ID] = e
+	}
+	k.lookUp(ctx, entries)
+	origins := k.staticOrigins()
+	for _, e := range entries {
+		if err := k.register(ctx, e, origins[e.configured.Origin.ID]); err != nil {
+			return err
+		}
+	}
+	for id, members := range origins {
+		_, configured := k.entries[id]
+		leftOver := !configured && k.config.Peers == nil // of the process before a hot restart
+		if dropped[id] != nil || leftOver {
+			k.remove(ctx, members)
+		}
+	}
+	maps.DeleteFunc(k.entries, func(id lb.OriginID, _ *entry) bool { return dropped[id] != nil })
+	k.publishClaims()
+	return nil
+}
+
+// staticOrigins returns those of the balancer by their configured id.
+func (k *Keeper) staticOrigins() map[lb.OriginID][]lb.OriginStatus {
+	byEntry := make(map[lb.OriginID][]lb.OriginStatus)
+	for _, o := range k.config.Balancer.Origins() {
+		if o.Static {
+			byEntry[ConfiguredID(o.Origin)] = append(byEntry[ConfiguredID(o.Origin)], o)
+		}
+	}
+	return byEntry
+}
+
+// register sends the origins of an entry that are new or have changed. members are those in the balancer.
+func (k *Keeper) register(ctx context.Context, e *entry, members []lb.OriginStatus) error {
+	before := e.registered
+	e.registered = make(map[lb.OriginID]lb.Registration)
+	var failure error
+	for _, r := range k.wanted(ctx, e, members) {
+		id := r.Origin.ID
+		i := slices.IndexFunc(members, func(o lb.OriginStatus) bool { return o.ID == id })
+		retired := i >= 0 && isRetired(members[i].Origin)
+		unpinned := i >= 0 && members[i].IP == e.name.host && r.Origin.IP != e.name.host // by a peer that sees one address
+		var err error
+		if retired {
+			err = k.config.Balancer.Ready(ctx, id)
+		}
+		if err == nil && (retired || unpinned || !reflect.DeepEqual(before[id], r)) {
+			err = k.config.Balancer.Register(ctx, r)
+		}
+		if err != nil {
+			failure = cmp.Or(failure, fmt.Errorf("origin %q: %w", id, err))
+			r = lb.Registration{} // still claimed, and sent again
+		}
+		e.registered[id] = r
+	}
+	return failure
+}
+
+func (k *Keeper) remove(ctx context.Context, origins []lb.OriginStatus) {
+	for _, o := range origins {
+		err := k.config.Balancer.Remove(ctx, o.ID)
+		if err != nil && !errors.Is(err, lb.ErrNotFound) {
+			k.config.Log.WarnContext(ctx, "origin not removed yet", "origin", o.ID, "err", err)
+		}
+	}
+}
+
+func (k *Keeper) publishClaims() {
+	claims := make(Claims, len(k.entries))
+	for id, e := range k.entries {
+		claims[string(id)] = slices.Sorted(maps.Keys(e.registered))
+	}
+	k.claims.Store(&claims)
+}
+
+// Run follows DNS and, while this peer leads, removes the origins that no peer wants. It returns when
+// ctx ends.
+func (k *Keeper) Run(ctx context.Context) error {
+	ticker := lb.NewAlignedTicker(tick)
+	defer ticker.Stop()
+	strays := newSweeper(k)
+	decisive := time.Now()
+	for round := 0; ; round++ {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-ticker.C:
+		}
+		if k.Claims() == nil || k.config.Balancer.Decisive() != nil {
+			continue
+		}
+		wasAway := time.Since(decisive) > absenceLimit/2
+		step, cancel := context.WithTimeout(ctx, stepTimeout)
+		if wasAway {
+			k.forgetRegistrations() // the leader may have stopped waiting for this peer's claims
+		}
+		if wasAway || round%lookupEvery == 0 {
+			k.refresh(step)
+		}
+		strays.sweep(step)
+		cancel()
+		decisive = time.Now()
+	}
+}
+
+func (k *Keeper) forgetRegistrations() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, e := range k.entries {
+		e.registered = nil
+	}
+}
+
+// refresh looks the names up again, and registers what has changed.
+func (k *Keeper) refresh(ctx context.Context) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if len(k.entries) == 0 {
+		return
+	}
+	k.lookUp(ctx, slices.Collect(maps.Values(k.entries)))
+	origins := k.staticOrigins()
+	for id, e := range k.entries {
+		err := k.register(ctx, e, origins[id])
+		if errors.Is(err, lb.ErrUndecided) || errors.Is(err, lb.ErrClosed) {
+			continue
+		}
+		err = cmp.Or(err, e.name.err)
+		if err != nil && !e.failing {
+			k.config.Log.WarnContext(ctx, "origin does not follow DNS", "origin", id, "err", err)
+		}
+		e.failing = err != nil
+	}
+	k.publishClaims()
+}

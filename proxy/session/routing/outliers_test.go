@@ -1,0 +1,226 @@
+package routing_test
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/test/proxytest"
+)
+
+// start opens a session that has no media yet.
+func (f *fleet) start(name string, r proxy.Request) proxy.Session {
+	f.t.Helper()
+	r.Stream = lb.Stream{VHost: stream.VHost, App: stream.App, Name: name}
+	r.Kind = "rtmp"
+	r.Movable = true
+	r.Client = request().Client
+	s, err := f.router.Open(f.t.Context(), r)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	f.t.Cleanup(func() { s.End(nil) })
+	return s
+}
+
+func (f *fleet) stateOf(id lb.OriginID) lb.OriginState {
+	o, _ := f.balancer.Origin(id)
+	return o.State
+}
+
+// keepOnly removes all origins but one.
+func (f *fleet) keepOnly(id lb.OriginID) {
+	for _, o := range f.balancer.Origins() {
+		if o.ID != id {
+			requireErr(f.t, "Remove", f.balancer.Remove(f.t.Context(), o.ID), nil)
+		}
+	}
+}
+
+func TestSilentPortTakesTheStreamElsewhere(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		publisher := f.publisher()
+		full := publisher.Origin()
+		time.Sleep(2 * time.Second)
+		f.inflict(wedge, full.ID)
+		player := f.start(stream.Name, proxy.Request{})
+		time.Sleep(8 * time.Second)
+		if f.stateOf(full.ID) != lb.Down || player.Targets() != nil {
+			t.Fatalf("origin is %s, and the waiting player's targets are %v; want it down and gone", f.stateOf(full.ID), player.Targets())
+		}
+		requireErr(t, "the player's Recover", player.Recover(t.Context(), full, proxy.ErrOriginLost), nil)
+		requireErr(t, "the publisher's Recover", publisher.Recover(t.Context(), full, proxy.ErrOriginLost), nil)
+		if next := player.Origin().ID; next == full.ID || publisher.Origin().ID != next {
+			t.Errorf("player at %s, publisher at %s; want both at one other origin than %s", next, publisher.Origin().ID, full.ID)
+		}
+		time.Sleep(time.Minute)
+		if f.stateOf(full.ID) != lb.Down {
+			t.Error("the origin came up while its port was silent")
+		}
+		f.inflict(restart, full.ID)
+		time.Sleep(10 * time.Second)
+		if f.stateOf(full.ID) != lb.Up || len(f.router.Outliers()) > 0 {
+			t.Errorf("after its restart the origin is %s, with outliers %v", f.stateOf(full.ID), f.router.Outliers())
+		}
+	})
+}
+
+func TestLastOriginStaysWithASilentPort(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		f.keepOnly("a")
+		f.publisher()
+		time.Sleep(2 * time.Second)
+		f.inflict(wedge, "a")
+		f.start(stream.Name, proxy.Request{})
+		time.Sleep(20 * time.Second)
+		if _, silent := lb.SilentPort(f.router.Outliers()["a"]); !silent || f.stateOf("a") != lb.Up {
+			t.Fatalf("origin is %s, outliers %v; want it up and named", f.stateOf("a"), f.router.Outliers())
+		}
+		began := time.Now()
+		f.start("new", proxy.Request{})
+		if waited := time.Since(began); waited > 0 {
+			t.Errorf("a new stream waited %s for the only origin", waited)
+		}
+		requireErr(t, "Register", f.balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin("b", "b:1935", "")}), nil)
+		time.Sleep(10 * time.Second)
+		if f.stateOf("a") != lb.Down {
+			t.Error("the origin stays up next to one that works")
+		}
+	})
+}
+
+func TestOriginWhoseSessionsFailIsAvoidedForAWhile(t *testing.T) {
+	noAnswer := proxy.Refusal{Status: http.StatusBadGateway, Reason: proxy.NoAnswer}
+	for name, c := range map[string]struct {
+		ends    []error // nil: the session had media
+		ejected bool
+	}{
+		"three in a row":    {[]error{noAnswer, noAnswer, noAnswer}, true},
+		"one that works":    {[]error{noAnswer, noAnswer, nil, noAnswer}, false},
+		"refused clients":   {[]error{proxy.ErrRefused, proxy.ErrRefused, proxy.ErrRefused}, false},
+		"clients that left": {[]error{errors.New("client left"), errors.New("client left"), errors.New("client left")}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, 1, func(t *testing.T, f *fleet) {
+				var failing lb.OriginID
+				for _, err := range c.ends {
+					s := f.start("s", proxy.Request{Publish: true})
+					failing = s.Origin().ID
+					if err == nil {
+						s.Count(1, 0)
+					}
+					s.End(err)
+				}
+				again := f.start("s", proxy.Request{Publish: true})
+				mustDial(t, again)
+				used := []lb.OriginID{again.Origin().ID}
+				for i := range 6 {
+					used = append(used, f.start(strconv.Itoa(i), proxy.Request{}).Origin().ID)
+				}
+				if slices.Contains(used, failing) == c.ejected || again.Context().Err() != nil {
+					t.Errorf("the encoder's next call and new streams are at %v; want %s avoided: %t", used, failing, c.ejected)
+				}
+				time.Sleep(31 * time.Second)
+				if ejected := f.router.Ejected(); len(ejected) > 0 {
+					t.Errorf("after its time, ejected = %v", ejected)
+				}
+			})
+		})
+	}
+}
+
+func TestVanishedOriginsCostOneTimeout(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		f.keepOnly("a")
+		f.start("load", proxy.Request{}) // so that the empty ones look better
+		for _, id := range []lb.OriginID{"d", "e", "f", "g", "h", "i", "j", "k"} {
+			requireErr(t, "Register", f.balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin(id, string(id)+":1935", "")}), nil)
+			f.inflict(vanish, id)
+		}
+		began := time.Now()
+		s := f.start("s", proxy.Request{Publish: true})
+		mustDial(t, s)
+		if took := time.Since(began); took > 2600*time.Millisecond || s.Origin().ID != "a" {
+			t.Errorf("at %s after %s; want a, after one dial and one sweep", s.Origin().ID, took)
+		}
+		time.Sleep(5 * time.Second)
+		for _, o := range f.balancer.Origins() {
+			if (o.State == lb.Down) == (o.ID == "a") {
+				t.Errorf("%s is %s", o.ID, o.State)
+			}
+		}
+	})
+}
+
+func TestPlayerOutlastsTheVanishedOriginOfItsStream(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		f.inflict(vanish, f.start("s", proxy.Request{}).Origin().ID)
+		mustDial(t, f.start("s", proxy.Request{}))
+	})
+}
+
+func TestDialWithoutTimeEjectsNothing(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		s := f.start("s", proxy.Request{})
+		late := shortContext(t)
+		<-late.Done()
+		_, err := s.Dial(late)
+		requireErr(t, "Dial", err, proxy.ErrUnreachable)
+		if ejected := f.router.Ejected(); len(ejected) > 0 {
+			t.Errorf("ejected = %v; want none", ejected)
+		}
+	})
+}
+
+func TestEncoderAtACutOffPeerMovesItsStream(t *testing.T) {
+	t.Run("it calls", func(t *testing.T) {
+		withFleet(t, 1, func(t *testing.T, f *fleet) {
+			waiting := f.player()
+			lost := waiting.Origin().ID
+			f.inflict(cutOff, lost)
+			encoder := f.start(stream.Name, proxy.Request{Publish: true})
+			mustDial(t, encoder)
+			time.Sleep(time.Second)
+			if encoder.Origin().ID == lost || encoder.Context().Err() != nil || f.stateOf(lost) != lb.Up {
+				t.Fatalf("encoder at %s, ended by %v; want it away from %s, which stays up", encoder.Origin().ID, encoder.Context().Err(), lost)
+			}
+			if waiting.Targets() != nil || waiting.Context().Err() != nil {
+				t.Errorf("the player's targets = %v, ended by %v; want it sent after the stream", waiting.Targets(), waiting.Context().Err())
+			}
+		})
+	})
+	t.Run("it is on air", func(t *testing.T) {
+		withFleet(t, 1, func(t *testing.T, f *fleet) {
+			encoder := f.publisher()
+			lost := encoder.Origin()
+			f.inflict(cutOff, lost.ID)
+			time.Sleep(10 * time.Second)
+			requireErr(t, "Recover", encoder.Recover(t.Context(), lost, proxy.ErrOriginLost), nil)
+			time.Sleep(time.Second)
+			if encoder.Origin().ID == lost.ID || encoder.Context().Err() != nil {
+				t.Errorf("encoder at %s, ended by %v; want it away from %s", encoder.Origin().ID, encoder.Context().Err(), lost.ID)
+			}
+		})
+	})
+	t.Run("another one publishes, or it is a player", func(t *testing.T) {
+		withFleet(t, 1, func(t *testing.T, f *fleet) {
+			first := f.publisher()
+			own := first.Origin().ID
+			f.inflict(cutOff, own)
+			for _, r := range []proxy.Request{{Publish: true, Query: "other"}, {}} {
+				second := f.start(stream.Name, r)
+				_, err := second.Dial(t.Context())
+				requireErr(t, "Dial", err, proxy.ErrUnreachable)
+				second.End(err)
+			}
+			if p, _, _ := f.balancer.Lookup(stream); p.Origin != own {
+				t.Errorf("the stream is at %s; want it still at %s", p.Origin, own)
+			}
+		})
+	})
+}
