@@ -15,7 +15,7 @@ type Loads interface {
 	// Capacity asks the leader how full the pools and the origins are.
 	Capacity(ctx context.Context) (Capacity, error)
 
-	// Pools returns the pools as the leader has last told them, or nothing if that was long ago.
+	// Pools returns the pools as the leader has last told them, or nothing if that was long ago. It does not wait.
 	Pools() []Pool
 
 	// PlanRebalance returns up to maxMoves moves that would even out the origins; 0 means [MaxMoves].
@@ -92,7 +92,7 @@ type OriginLoad struct {
 	CPUPercent     float64  `json:"cpu_percent"`
 	Connections    int64    `json:"connections"`
 	MaxConnections int64    `json:"max_connections"`
-	Bandwidth      int64    `json:"bandwidth"` // in and out, in bits a second
+	Bandwidth      int64    `json:"bandwidth"` // in and out, in bytes a second
 	MaxBandwidth   int64    `json:"max_bandwidth"`
 }
 
@@ -111,6 +111,8 @@ type RebalancePlan struct {
 	Unmeasured int `json:"unmeasured"`
 	// Truncated means that the plan has reached its limit of moves.
 	Truncated bool `json:"truncated"`
+	// Caveat is what no plan can know. The system API adds it.
+	Caveat string `json:"caveat,omitempty"`
 }
 
 // PlannedMove is one move of a rebalance. Loads are in connections of average bandwidth.
@@ -121,6 +123,11 @@ type PlannedMove struct {
 	To         OriginID `json:"to"`
 	Load       float64  `json:"load"`
 	Reason     string   `json:"reason"` // for the move, or why it was skipped
+
+	// The system API adds these.
+	Display  string `json:"display,omitempty"`
+	FromName string `json:"from_name,omitempty"`
+	ToName   string `json:"to_name,omitempty"`
 }
 
 // PlannedLoad is an origin before and after a plan.

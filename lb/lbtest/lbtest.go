@@ -86,6 +86,9 @@ func forEachTest(t *testing.T, run func(*testing.T, contractTest)) {
 		"CopiesSharePlayers":                  copiesSharePlayers,
 		"CopyTakesOverAndIsRepaired":          copyTakesOverAndIsRepaired,
 		"ItemsAreComparedAndSet":              itemsAreComparedAndSet,
+		"RebalanceFillsANewOrigin":            rebalanceFillsANewOrigin,
+		"RebalanceSparesFixedClient":          rebalanceSparesAClientThatCannotMove,
+		"CapacityFollowsTheAudience":          capacityFollowsTheAudience,
 		"FoundStreamsAreHeld":                 foundStreamsAreHeld,
 	} {
 		t.Run(name, func(t *testing.T) {

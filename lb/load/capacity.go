@@ -68,8 +68,8 @@ func describe(o *Origin) lb.OriginLoad {
 	described.Connections = int64(math.Round(connections))
 	described.MaxConnections = int64(maxConnections)
 	bandwidth, maxBandwidth := o.Used(fsm.Bandwidth)
-	described.Bandwidth = int64(8 * max(bandwidth, 0))
-	described.MaxBandwidth = int64(8 * maxBandwidth)
+	described.Bandwidth = int64(max(bandwidth, 0))
+	described.MaxBandwidth = int64(maxBandwidth)
 	return described
 }
 

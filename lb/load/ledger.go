@@ -31,6 +31,7 @@ type Ledger struct {
 type stream struct {
 	uses   []use   // one for each peer that has sessions
 	shares []share // what is booked on each origin of its placement
+	young  bool    // see YoungAge
 }
 
 type use struct {
@@ -201,7 +202,8 @@ func (l *Ledger) rebook(state State, name lb.Stream, s *stream, now time.Time) {
 	staying, leaving := Destinations(&p)
 	publisher, players := s.usage()
 	each := share{usage: publisher.Plus(players.Times(1 / float64(len(staying))))}
-	if now.Sub(p.PlacedAt) < YoungAge {
+	s.young = now.Sub(p.PlacedAt) < YoungAge
+	if s.young {
 		each.expected = max(l.scale.Typical-each.usage.Connections, 0)
 	}
 	for _, each.origin = range staying {

@@ -129,7 +129,7 @@ func (l *Ledger) Refresh(state State, now time.Time) {
 	l.scale = fsm.Scale{Typical: l.medianConnections(), Bitrate: total.Bandwidth / max(total.Connections, 1), CPUCost: cpu / max(demand, 1)}
 }
 
-// medianConnections takes a sample of the streams.
+// medianConnections takes a sample of the streams that have their audience.
 func (l *Ledger) medianConnections() float64 {
 	const sampleSize = 1001
 	var sample []float64
@@ -137,7 +137,7 @@ func (l *Ledger) medianConnections() float64 {
 		if len(sample) == sampleSize {
 			break
 		}
-		if len(s.uses) > 0 && len(s.shares) > 0 {
+		if len(s.uses) > 0 && len(s.shares) > 0 && !s.young {
 			sample = append(sample, s.shares[0].usage.Connections)
 		}
 	}

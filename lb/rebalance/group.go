@@ -20,6 +20,8 @@ type group struct {
 
 	// See [group.measure].
 	mean, plainMean, meanFullness float64
+	// small is the size below which a stream moves only to get an origin within the trigger.
+	small float64
 }
 
 // groups returns the groups, the smallest first: its streams have the least choice.
@@ -120,11 +122,12 @@ func (g *group) add(it item, roundTrips map[lb.OriginID]time.Duration) {
 // measure finds the members' means. A stream that exceeds the mean by itself needs an origin of its own, so
 // g.mean leaves both out. Otherwise one such stream would make any division of the rest look even.
 func (g *group) measure() {
-	var demand, weight, fullness float64
+	var demand, weight, fullness, streams float64
 	var large []item
 	for _, o := range g.members {
 		demand += o.Demand()
 		weight += o.weight()
+		streams += float64(o.Streams)
 		fullness += o.fullness * o.weight()
 		for _, size := range o.sizes[max(len(o.sizes)-len(g.members), 0):] {
 			large = append(large, item{on: o, size: size})
@@ -142,6 +145,7 @@ func (g *group) measure() {
 		weight -= it.on.weight()
 	}
 	g.mean = max(demand, 0) / weight
+	g.small = demand / max(streams, 1) / 2
 }
 
 // move adds a move to the plan.

@@ -31,6 +31,8 @@ type Fleet struct {
 	Streams []Stream
 	// Closed has the origins that must not get a stream.
 	Closed map[lb.OriginID]bool
+	// Confirm is asked before an origin that is off the mean or short of a resource is treated. It may be nil.
+	Confirm func(lb.OriginID) bool
 	// RoundTrips has those from each publisher's peer to the origins.
 	RoundTrips map[string]map[lb.OriginID]time.Duration
 }
@@ -74,6 +76,7 @@ type planner struct {
 	origins  []*origin
 	moves    []move
 	maxMoves int
+	confirm  func(lb.OriginID) bool
 	moved    map[*Stream]bool
 	// trials is how many more exchanges may be tried. It bounds the time for a fleet that cannot be even.
 	trials int
@@ -81,7 +84,7 @@ type planner struct {
 
 // Plan returns up to maxMoves moves.
 func Plan(f Fleet, maxMoves int) lb.RebalancePlan {
-	p := &planner{maxMoves: maxMoves, moved: make(map[*Stream]bool), trials: 2000}
+	p := &planner{maxMoves: maxMoves, moved: make(map[*Stream]bool), trials: 2000, confirm: f.Confirm}
 	plan := lb.RebalancePlan{Moves: []lb.PlannedMove{}, Origins: []lb.PlannedLoad{}, Staying: make(map[string]int)}
 	for _, known := range f.Origins {
 		if known.State != lb.Up {
@@ -126,6 +129,8 @@ func Plan(f Fleet, maxMoves int) lb.RebalancePlan {
 }
 
 func (p *planner) isFull() bool { return len(p.moves) >= p.maxMoves }
+
+func (p *planner) mayTreat(o *origin) bool { return p.confirm == nil || p.confirm(o.ID) }
 
 func (o *origin) shift(streams int, usage fsm.Usage) {
 	o.Shift(streams, usage.Times(float64(streams)))

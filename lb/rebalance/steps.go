@@ -34,26 +34,27 @@ func (g *group) even() {
 	}
 	order := slices.SortedStableFunc(slices.Values(g.members), byLevel)
 	for _, o := range slices.Backward(order) {
-		if o.level > g.ceiling(o, trigger) {
+		if o.level > g.ceiling(o, trigger) && g.mayTreat(o) {
 			g.lower(o)
 		}
 	}
 	for _, o := range order {
-		if o.level < g.mean*(1-trigger) {
+		if o.level < g.mean*(1-trigger) && g.mayTreat(o) {
 			g.raise(o)
 		}
 	}
 }
 
-// ceiling is the highest level for an origin: some margin above the mean, or that of its largest stream. Where
-// that stream breaks the promise by itself, a few small ones beside it are not worth their moves.
+// ceiling is the highest level for an origin: some margin above the mean, or a little above its largest
+// stream. That allowance breaks the promise only where the stream does so by itself.
 func (g *group) ceiling(o *origin, margin float64) float64 {
-	const rounding = 1 + 1e-9
+	const rounding = 1e-9
 	alone := o.largest() / o.weight()
-	if alone > g.plainMean*(1+promise) {
-		alone *= 1 + margin/2
+	allowed := alone * (1 + margin/2)
+	if promised := g.plainMean * (1 + promise); alone <= promised {
+		allowed = max(alone, min(allowed, promised*(1-2*rounding)))
 	}
-	return max(g.mean*(1+margin), alone) * rounding
+	return max(g.mean*(1+margin), allowed) * (1 + rounding)
 }
 
 func (g *group) bringBack() {
@@ -77,7 +78,7 @@ func (g *group) bringBack() {
 // relieve moves streams off an origin that is much fuller than the others.
 func (g *group) relieve(o *origin) {
 	limit := max(tight, g.meanFullness*(1+promise))
-	if o.fullness < limit {
+	if o.fullness < limit || !g.mayTreat(o) {
 		return
 	}
 	_, resource := o.Fullness()
@@ -99,14 +100,21 @@ func (g *group) relieve(o *origin) {
 	}
 }
 
-// lower brings an origin down to the goal if its streams fit elsewhere. It tries harder only to get below the trigger.
+// lower brings an origin down to the goal if its streams fit elsewhere. If that is not enough for the trigger,
+// a large stream has to go first, which may spare the small ones their moves.
 func (g *group) lower(o *origin) {
 	for {
+		start := len(g.moves)
 		g.shed(o, goal, reasonAbove)
 		if o.level <= g.ceiling(o, trigger) || g.isFull() {
 			return
 		}
+		g.undo(start)
 		if !g.exchange(o) && !g.improve(o) {
+			g.shed(o, goal, reasonAbove)
+			return
+		}
+		if o.level <= g.ceiling(o, trigger) {
 			return
 		}
 	}
@@ -116,7 +124,8 @@ func (g *group) lower(o *origin) {
 func (g *group) shed(o *origin, margin float64, reason string) {
 	for o.level > g.ceiling(o, margin) && !g.isFull() {
 		it, to := g.fit(o, (o.level-g.ceiling(o, margin))*o.weight())
-		if to == nil {
+		isNeedless := it.size < g.small && o.level <= g.ceiling(o, trigger)
+		if to == nil || isNeedless {
 			return
 		}
 		g.move(it, to, reason)
@@ -141,14 +150,14 @@ func (g *group) fit(from *origin, excess float64) (it item, to *origin) {
 	return item{}, nil
 }
 
-// exchange moves a stream that fits nowhere to an origin that then sheds smaller ones.
+// exchange moves a stream that fits nowhere to an origin that then sheds smaller ones. It tries the smallest
+// stream that removes the excess, then the next smaller ones. A stream that is most of its origin's load stays.
 func (g *group) exchange(from *origin) bool {
 	const maxStreams = 3 // to try
 	excess := (from.level - g.ceiling(from, trigger)) * from.weight()
-	items := g.items[from]
-	start := max(min(g.upTo(from, excess), len(items)-1), 0)
+	end := min(g.upTo(from, excess)+1, g.upTo(from, from.Demand()/2))
 	takers := slices.SortedStableFunc(slices.Values(g.members), byLevel)
-	for _, it := range slices.Clone(items[start:min(start+maxStreams, len(items))]) {
+	for _, it := range slices.Backward(slices.Clone(g.items[from][max(end-maxStreams, 0):end])) {
 		for _, to := range takers {
 			if g.couldMakeRoom(to, it) && g.tryExchange(it, to) {
 				return true
@@ -228,7 +237,8 @@ func (g *group) raise(o *origin) {
 		if !found && o.level < g.mean/2 {
 			it, found = g.spare(o, 0)
 		}
-		if !found {
+		isNeedless := it.size < g.small && o.level >= g.mean*(1-trigger)
+		if !found || isNeedless {
 			return
 		}
 		g.move(it, o, reasonBelow)

@@ -78,6 +78,9 @@ func (m *measurements) roundTrip(o *lb.Origin) time.Duration {
 
 // Pools implements lb.Balancer.
 func (b *Balancer) Pools() []lb.Pool {
+	if l := b.leader.Load(); l != nil {
+		return l.capacity().Pools
+	}
 	if told := b.measured.pools.Load(); told != nil && time.Now().Before(told.until) {
 		return told.pools
 	}

@@ -20,6 +20,10 @@ const (
 	automaticPace, originsPerAutomaticMove = 1, 25
 	// automaticRound bounds an automatic plan, in seconds at its pace, because the audiences keep changing.
 	automaticRound = 60
+	// An automatic rebalance treats an origin only if it was uneven in this many looks in a row, lookInterval
+	// apart. A short peak of viewers or CPU then moves nothing.
+	automaticLooks = 3
+	lookInterval   = 5 * time.Second
 	// flightTime bounds the moves under way, in seconds at the pace. A move waits for a key frame.
 	flightTime = 5
 	maxSkips   = 20 // listed in the progress
@@ -44,7 +48,10 @@ type rebalancer struct {
 	// step is held while a plan is made or moves are started, so that each sees the effects of the last.
 	step         sync.Mutex
 	termStarted  time.Time
-	lastActivity time.Time
+	lastActivity time.Time // a move, or the last look of a round
+	lastLook     time.Time
+	looks        int                 // in this round
+	uneven       map[lb.OriginID]int // in how many of them
 
 	mu       sync.Mutex // guards the fields below
 	progress lb.Rebalance
@@ -124,6 +131,7 @@ func (r *rebalancer) tick(ctx context.Context) {
 		return
 	}
 	r.lastActivity = time.Now()
+	r.looks = 0
 	r.settle()
 	r.startMoves(ctx)
 	if p := r.handleProgress(progressRequest{}); p.Pending == 0 {
@@ -131,18 +139,47 @@ func (r *rebalancer) tick(ctx context.Context) {
 	}
 }
 
-// planAutomatic leaves out what has not settled: the reports to a new leader, the audience of a new stream,
-// and an origin in its slow start.
+// planAutomatic takes the next look, if it is due. The last one of a round starts the moves.
 func (r *rebalancer) planAutomatic(ctx context.Context) {
-	policy := r.leader.decider.policy()
-	isDue := policy.RebalanceInterval > 0 && time.Since(r.lastActivity) >= policy.RebalanceInterval
-	if !isDue || time.Since(r.termStarted) < load.YoungAge || r.leader.node.CommonVersion() < fsm.CopiesVersion {
+	interval := r.leader.decider.policy().RebalanceInterval
+	hasReports := time.Since(r.termStarted) >= lookInterval
+	if interval == 0 || !hasReports || r.leader.node.CommonVersion() < fsm.CopiesVersion {
+		r.looks = 0
 		return
 	}
+	untilFirstLook := max(interval-(automaticLooks-1)*lookInterval, 0)
+	if time.Since(r.lastActivity) < untilFirstLook || time.Since(r.lastLook) < lookInterval {
+		return
+	}
+	if r.looks == 0 {
+		r.uneven = make(map[lb.OriginID]int)
+	}
+	r.looks++
+	r.lastLook = time.Now()
+	f := r.settledFleet()
+	f.Confirm = func(id lb.OriginID) bool {
+		if r.uneven[id] == r.looks-1 {
+			r.uneven[id]++
+		}
+		return r.uneven[id] == automaticLooks
+	}
+	progress := lb.Rebalance{Automatic: true}
+	plan := rebalance.Plan(f, automaticRound*paceOf(progress, len(f.Origins)))
+	if r.looks < automaticLooks {
+		return
+	}
+	r.looks = 0
 	r.lastActivity = time.Now()
+	if len(plan.Moves) > 0 {
+		r.begin(ctx, plan, progress)
+	}
+}
+
+// settledFleet leaves out the streams that have started or moved recently, and the origins in their slow start.
+func (r *rebalancer) settledFleet() rebalance.Fleet {
 	f := r.leader.fleet()
 	for _, o := range f.Origins {
-		if time.Since(o.UpSince) < policy.SlowStart {
+		if time.Since(o.UpSince) < f.Policy.SlowStart {
 			f.Closed[o.ID] = true
 		}
 	}
@@ -154,11 +191,7 @@ func (r *rebalancer) planAutomatic(ctx context.Context) {
 			s.Obstacle = skipResting
 		}
 	}
-	progress := lb.Rebalance{Automatic: true}
-	plan := rebalance.Plan(f, automaticRound*paceOf(progress, len(f.Origins)))
-	if len(plan.Moves) > 0 {
-		r.begin(ctx, plan, progress)
-	}
+	return f
 }
 
 func paceOf(r lb.Rebalance, origins int) int {
