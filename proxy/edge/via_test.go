@@ -6,6 +6,7 @@ import (
 	"net"
 	"strconv"
 	"testing"
+	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -115,5 +116,35 @@ func TestStreamsAreSpreadOverPeersAndStay(t *testing.T) {
 		if now := by(n); now != before[n] && now != peers[3].Endpoints.RTMP[0] {
 			t.Fatal("a new peer has moved a stream from one old peer to another")
 		}
+	}
+}
+
+func TestViaSharesTheStreamsAmongNearPeers(t *testing.T) {
+	peers, stop := listening(t, "near", "next door", "far")
+	peers[0].RoundTrip = time.Millisecond
+	peers[1].RoundTrip = 3 * time.Millisecond
+	peers[2].RoundTrip = 100 * time.Millisecond
+	v := edge.NewVia(directOpener{}, func() []edge.Peer { return peers })
+	reached := func() map[lb.OriginID]int {
+		counts := make(map[lb.OriginID]int)
+		for i := range 30 {
+			session, err := v.Open(t.Context(), proxy.Request{Stream: lb.Stream{App: "live", Name: strconv.Itoa(i)}, Protocol: lb.RTMP})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if conn, err := session.Dial(t.Context()); err == nil {
+				_ = conn.Close()
+			}
+			counts[session.Origin().ID]++
+		}
+		return counts
+	}
+	if counts := reached(); counts["near"] == 0 || counts["next door"] == 0 || counts["far"] > 0 {
+		t.Errorf("pulls went to %v; want both near peers", counts)
+	}
+	stop["near"]()
+	stop["next door"]()
+	if counts := reached(); counts["far"] != 30 {
+		t.Errorf("without the near peers, pulls went to %v", counts)
 	}
 }

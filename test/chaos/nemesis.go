@@ -60,6 +60,7 @@ func All() []Nemesis {
 		[]Nemesis{TransferLeadership(), Replace(), ReplaceDead(), ChangeAddress(), InstallSnapshot()},
 		[]Nemesis{FillDisk(), StallDisk(), StepClocks()},
 		[]Nemesis{RestartOrigins(), HangOrigins(), PauseOrigin()},
+		[]Nemesis{Rebalance(), Together(Rebalance(), TransferLeadership()), Together(Rebalance(), KillLeader())},
 		[]Nemesis{
 			Together(KillLeader(), PacketLoss(20)), Together(KillLeader(), PauseLeader()), Together(CutLeaderOff(), KillLeader()),
 			Together(TransferLeadership(), PacketLoss(20)), Together(Delay(), KillLeader()), Together(StallDisk(), KillLeader()),

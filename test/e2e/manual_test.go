@@ -30,6 +30,7 @@ const (
 	operations   = "docs/operations.md"
 	clusterPage  = "docs/cluster.md"
 	settingsPage = "docs/settings.md"
+	balancing    = "docs/balancing.md"
 )
 
 // excused is the number of blocks marked as not run. Prefer running a new block.
@@ -111,12 +112,14 @@ func TestEveryCommandOfTheDocsIsRun(t *testing.T) {
 		"docs/operations.md ## Reading explain":          TestOperatingByTheCommandsOfTheDocs,
 		"docs/operations.md ## At two in the morning":    TestOperatingByTheCommandsOfTheDocs,
 		"docs/cluster.md ## Turn on encryption":          TestEncryptionByTheCommandsOfTheDocs,
+		"docs/balancing.md ## Rebalance":                 TestOperatingByTheCommandsOfTheDocs,
+		"docs/balancing.md ## Capacity":                  TestOperatingByTheCommandsOfTheDocs,
 		"docs/api.md # The system API":                   TestOperatingByTheCommandsOfTheDocs,
 	}
 	excuses := 0
 	seen := make(map[string]bool)
 	for _, b := range slices.Concat(manual(t, "README.md"), manual(t, operations), manual(t, clusterPage),
-		manual(t, settingsPage), manual(t, "docs/failover.md"), manual(t, "docs/redis.md"), manual(t, "docs/api.md")) {
+		manual(t, settingsPage), manual(t, "docs/failover.md"), manual(t, "docs/redis.md"), manual(t, "docs/api.md"), manual(t, balancing)) {
 		switch {
 		case b.excuse != "":
 			excuses++
@@ -428,6 +431,10 @@ func TestOperatingByTheCommandsOfTheDocs(t *testing.T) {
 	encoder := startEncoder(t, to, "cam")
 	waittest.Within(t, 30*time.Second, "live/cam is published", encoder.publishing)
 
+	for _, line := range commandsUnder(t, balancing, "## Rebalance").rest() {
+		s.operate(t, encoder, line)
+	}
+	s.operate(t, encoder, strings.TrimPrefix(commandsUnder(t, balancing, "## Capacity").rest()[0], "$ ")) // the rest is its output
 	for _, heading := range []string{"## Streams", "## Drain, weigh, remove", "## Reading explain", "## At two in the morning"} {
 		for _, line := range commandsUnder(t, operations, heading).rest() {
 			if heading != "## Reading explain" || strings.HasPrefix(line, "$ ") { // other lines are sample output

@@ -74,7 +74,7 @@ func (w *world) operate(ctx context.Context) {
 		at := w.anyPeer(r)
 		stream := streamNamed(r.IntN(streams + feeders))
 		id := lb.OriginID(w.originIDs[r.IntN(len(w.originIDs))])
-		verb := r.IntN(11)
+		verb := r.IntN(14)
 		if at == nil {
 			continue
 		}
@@ -93,6 +93,12 @@ func (w *world) operate(ctx context.Context) {
 			err = at.balancer.Ready(waiting, id)
 		case 7:
 			err = at.balancer.Remove(waiting, id)
+		case 11, 12:
+			var plan lb.RebalancePlan
+			plan, err = at.balancer.StartRebalance(waiting, 0)
+			w.logf("operator: rebalance with %d moves", len(plan.Moves))
+		case 13:
+			_, err = at.balancer.CancelRebalance(waiting)
 		}
 		cancel()
 		w.logf("operator: verb %d on %s, %s at %s: %v", verb, stream.Name, id, at.peer.id, err)

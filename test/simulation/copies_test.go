@@ -20,7 +20,7 @@ type feeder struct {
 const feeders = 2
 
 func policy() fsm.Policy {
-	return fsm.Policy{Rules: []fsm.Rule{{Match: "*/*/" + streamNamed(streams).Name, Copies: 2}}}
+	return fsm.Policy{Rules: []fsm.Rule{{Match: "*/*/" + streamNamed(streams).Name, Copies: 2}}, RebalanceInterval: 10 * time.Second}
 }
 
 func (f *feeder) run(ctx context.Context) {
@@ -34,7 +34,9 @@ func (f *feeder) run(ctx context.Context) {
 		l, err := at.balancer.Acquire(waiting, lb.Want{Stream: f.stream, Publish: true, Movable: true})
 		cancel()
 		if err == nil {
+			at.fed.Store(f.stream, true)
 			f.publish(ctx, r, at, l)
+			at.fed.Delete(f.stream)
 			at.balancer.Release(l)
 		}
 	}

@@ -53,6 +53,7 @@ type run struct {
 	router   *routing.Router
 	stop     context.CancelFunc
 	running  sync.WaitGroup
+	fed      sync.Map // the streams of the feeders at this peer
 }
 
 // Short timeouts let a simulated minute exercise all of them.
@@ -100,6 +101,7 @@ func (p *peer) start() {
 	r.stop = stop
 	r.running.Go(func() { r.balancer.Run(ctx, orderedNode{opened, w.random, p.id}) })
 	r.running.Go(func() { _ = r.router.Run(ctx) })
+	r.running.Go(func() { r.balancer.Measure(ctx, r.meters()) })
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.now = r
