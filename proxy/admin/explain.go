@@ -31,6 +31,7 @@ type candidateView struct {
 	lb.Candidate
 
 	OriginName string `json:"origin_name"`
+	Drawback   string `json:"drawback,omitempty"`
 }
 
 // explain takes this peer's view: it skips ejected origins.
@@ -49,7 +50,7 @@ func (a *explainAPI) explain(r *http.Request) (object, error) {
 	}
 	candidates := make([]candidateView, len(e.Candidates))
 	for i, c := range e.Candidates {
-		candidates[i] = candidateView{c, a.names.of(c.Origin)}
+		candidates[i] = candidateView{c, a.names.of(c.Origin), drawbackOf(c)}
 	}
 	why, do := a.why(e, want)
 	if e.Placed != nil {
@@ -105,12 +106,17 @@ func (a *explainAPI) whyPlaced(e lb.Explanation, o lb.Origin) string {
 		}
 	}
 	choice := "that was the least loaded origin that could take it"
+	if isNearerThanOthers(o.ID, e.Candidates) {
+		choice = "that was the least loaded near origin that could take it"
+	}
 	if slices.Contains(o.Labels, e.Pool) {
 		choice += inPool(e.Pool) + " (rule " + e.Rule + ")"
 	}
 	switch {
 	case cause.Kind == lb.StreamPromoted && !isPlannedMove(cause):
 		return "that origin took over from " + a.names.of(cause.From) + " (" + cause.Reason + ")"
+	case e.Rebalanced && isPlannedMove(cause):
+		return "a rebalance moved it there from " + a.names.of(cause.From)
 	case cause.Kind == lb.StreamMoved, isPlannedMove(cause):
 		return "an operator moved it there from " + a.names.of(cause.From)
 	case cause.Kind == lb.StreamReplaced:
@@ -143,7 +149,7 @@ func (a *explainAPI) whyNext(e lb.Explanation, protocol lb.Protocol) (why, do st
 	if len(eligible) == 1 {
 		return why + ", the only origin" + inPool(e.Pool) + " that can take it", ""
 	}
-	return fmt.Sprintf("%s, the least loaded of %d origins%s", why, len(eligible), inPool(e.Pool)), ""
+	return why + ", " + amongEligible(eligible[chosen], eligible, e.Pool, a.names.of), ""
 }
 
 // reachedLimit returns the setting that allows no further placement, or "". It assumes that the

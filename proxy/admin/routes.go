@@ -22,6 +22,7 @@ func (s *Server) routes() {
 	origins := &originsAPI{c.Balancer, state, drains, s.finder, c.Kinds.Of, c.Probe}
 	placements := &placementsAPI{c.Balancer, state, s.peers, s.names, s.views}
 	explainer := &explainAPI{c.Balancer, c.Sessions, c.Limits, s.peers, s.names, s.views}
+	capacity := &capacityAPI{c.Balancer, s.names}
 	sessions := &sessionsAPI{s.peers, s.names, c.Pulls}
 	keys := &keysAPI{streamkey.NewIssuer(c.Balancer), c.SiteAt, c.ClientRules, state, s.peers, c.States}
 	cluster := &clusterAPI{c.Cluster, state, c.Members, c.Leader, c.Sessions.Decisive}
@@ -51,6 +52,11 @@ func (s *Server) routes() {
 	s.mux.Handle("PUT /api/v1/origins/{id}/{verb}", guarded(onOrigin(origins.change)))
 	s.mux.Handle("DELETE /api/v1/origins/{id}", guarded(onOrigin(origins.remove)))
 	s.mux.Handle("GET /api/v1/registrations/refused", guarded(s.register.listRefused))
+	s.mux.Handle("GET /api/v1/capacity", guarded(capacity.get))
+	s.mux.Handle("GET /api/v1/rebalance/plan", guarded(capacity.planRebalance))
+	s.mux.Handle("POST /api/v1/rebalance", guarded(capacity.startRebalance))
+	s.mux.Handle("GET /api/v1/rebalance", guarded(capacity.getRebalance))
+	s.mux.Handle("DELETE /api/v1/rebalance", guarded(capacity.cancelRebalance))
 	s.mux.Handle("GET /api/v1/placements", guarded(state.orConsistent(placements.list)))
 	s.mux.Handle("GET /api/v1/placements/{vhost}/{app}/{name}", guarded(state.orConsistent(placements.get)))
 	s.mux.Handle("GET /api/v1/placements/{vhost}/{app}/{name}/explain", guarded(explainer.explain))

@@ -17,7 +17,7 @@ import (
 )
 
 func (a *agent) newAdmin() *admin.Server {
-	a.registry.MustRegister(admin.NewCollector(a.balancer), &a.board, prometheus.CollectorFunc(a.collectExpiry))
+	a.registry.MustRegister(admin.NewCollector(a.balancer), admin.NewPoolCollector(a.balancer), &a.board, prometheus.CollectorFunc(a.collectExpiry))
 	cfg := admin.Config{
 		Node: a.node, Version: a.process.Version, Log: a.log, Gatherer: a.registry, Console: a.consoleHandler(),
 		Balancer: a.balancer, Sessions: a.router, Members: a.members, Pulls: a.pulls, Diagnose: a.runDoctor, DebugFiles: a.debugFiles,

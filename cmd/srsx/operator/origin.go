@@ -59,7 +59,8 @@ func inspectOrigin(ctx context.Context, c call) error {
 	}
 	short := append(originColumns(), field("service"), field("pid"), timeAgo("up", "up_since"), yesNo("static"), field("max_streams"),
 		yesNo("moving"), yesNo("only_movable"), field("found"),
-		within("labels", "", "labels"), within("cpu %", "load", "CPUPercent"), within("connections", "load", "Connections"))
+		within("labels", "", "labels"), within("cpu %", "load", "CPUPercent"), within("host cpu %", "load", "HostCPUPercent"),
+		within("connections", "load", "Connections"))
 	for p := lb.RTMP; p <= lb.RTC; p++ {
 		short = append(short, within(p.String(), "endpoints", p.String()))
 	}
@@ -113,6 +114,7 @@ func setWeight(ctx context.Context, c call) error {
 func (b builder) planCommand() *cli.Command {
 	return &cli.Command{Name: "plan", Usage: "preview a change", Subcommands: []*cli.Command{
 		b.command("drain ID", "show where an origin's streams would go, and who cannot move", planDrain),
+		b.planRebalanceCommand(),
 	}}
 }
 

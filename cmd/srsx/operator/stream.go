@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -145,6 +146,9 @@ func explain(ctx context.Context, c call, path string) error {
 		_ = c.printLine("")
 	} else {
 		_ = c.printLine(e.headline())
+		if slices.ContainsFunc(e.Candidates, func(r row) bool { return r["drawback"] != nil }) {
+			c.note("%s", e.Summary) // the scores alone do not explain the choice
+		}
 	}
 	if e.Rule != "" {
 		_ = c.printLine("rule " + e.Rule + " wants pool " + e.Pool)
@@ -153,7 +157,7 @@ func explain(ctx context.Context, c call, path string) error {
 		if r["chosen"] == true {
 			return "chosen"
 		}
-		return cmp.Or(r.text("reason"), "eligible")
+		return cmp.Or(r.text("reason"), r.text("drawback"), "eligible")
 	}}
 	c.printTable(layout{
 		[]string{"origin", "score", "chosen", "reason"},

@@ -38,6 +38,35 @@ tests:
               summary: "origin origin-1 is down"
               description: "Its streams are placed again when their publishers reconnect."
 
+  # A pool that two peers report is one alert. A short drain is none.
+  - interval: 1m
+    input_series:
+      - series: 'srsx_pool_fullness{instance="peer1", pool="big"}'
+        values: "0.85x30"
+      - series: 'srsx_pool_fullness{instance="peer2", pool="big"}'
+        values: "0.84x30"
+      - series: 'srsx_pool_fullness{instance="peer1", pool="*"}'
+        values: "0.5x30"
+      - series: 'srsx_pool_can_lose_origin{instance="peer1", pool="big"}'
+        values: "0x30"
+      - series: 'srsx_pool_can_lose_origin{instance="peer1", pool="*"}'
+        values: "1x14 0x15"
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: SrsxPoolFull
+        exp_alerts:
+          - exp_labels: {severity: warning, pool: big}
+            exp_annotations:
+              summary: "pool big is 85% full"
+              description: "Add origins, then run srsx rebalance. srsx capacity names the tightest resource."
+      - eval_time: 20m
+        alertname: SrsxPoolCannotLoseOrigin
+        exp_alerts:
+          - exp_labels: {severity: warning, pool: big}
+            exp_annotations:
+              summary: "pool big cannot lose an origin"
+              description: "The others could not carry its streams after a failure or during a drain. Add an origin."
+
   # One refused client does not alert; one per second does.
   - interval: 15s
     input_series:

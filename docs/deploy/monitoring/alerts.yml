@@ -36,6 +36,23 @@ groups:
           summary: "{{ $labels.instance }} does not reach {{ $value }} origins"
           description: "Other peers may reach them. Check the network; srsx placement explain names the origins."
 
+      - alert: SrsxPoolFull
+        expr: max by (pool) (srsx_pool_fullness) >= 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "pool {{ $labels.pool }} is {{ $value | humanizePercentage }} full"
+          description: "Add origins, then run srsx rebalance. srsx capacity names the tightest resource."
+
+      # Remove this alert if you run a pool with one origin on purpose.
+      - alert: SrsxPoolCannotLoseOrigin
+        expr: min by (pool) (srsx_pool_can_lose_origin) == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "pool {{ $labels.pool }} cannot lose an origin"
+          description: "The others could not carry its streams after a failure or during a drain. Add an origin."
+
       - alert: SrsxClientsRefused
         expr: sum by (instance, reason) (rate(srsx_refusals_total[5m])) > 0.2
         for: 5m

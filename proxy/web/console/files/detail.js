@@ -130,7 +130,7 @@ const explain = ({ summary, do: next, placed, candidates = [] }) => [
   candidates.length > 0 && table('Candidates', [
     ['Origin', 'text', (c) => originLink(c.origin)],
     ['Load', 'number', (c) => c.score.toFixed(2)],
-    ['Result', 'soft', (c) => (placed && originsOf(placed).includes(c.origin) && 'has the stream') || c.reason || (c.chosen ? 'next choice' : 'eligible')],
+    ['Result', 'soft', (c) => (placed && originsOf(placed).includes(c.origin) && 'has the stream') || c.reason || (c.chosen ? 'next choice' : c.drawback ?? 'eligible')],
   ], candidates),
 ];
 

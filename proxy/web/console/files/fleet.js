@@ -1,5 +1,6 @@
 // Peers and origins.
 import { drain, ready } from './actions.js';
+import { fullness, poolTable } from './capacity.js';
 import { model, originName } from './model.js';
 import { action, commas, groupBy, link, originLink, peerLink, state, table } from './parts.js';
 import { h, show } from './player/dom.js';
@@ -56,6 +57,7 @@ export function originTable(list) {
     ['State', '', (o) => [state(o.state), o.moving && o.streams > 0 && h('small', null, 'streams move away'), o.drain_until && h('small', null, `until ${moment(o.drain_until)}`)]],
     ['Streams', 'number', (o) => [link('streams', { origin: o.id }, number(o.streams)), h('meter', { max: most, value: o.streams, 'aria-label': 'share of streams' })]],
     ['Weight', 'number', (o) => number(o.weight)],
+    ['Full', 'number', (o) => fullness(model.loads.get(o.id))],
     ['CPU', 'number', (o) => (o.load ? `${Math.round(o.load.CPUPercent)} %` : '–')],
     ['Serves', 'wide', (o) => commas(Object.entries(protocolNames).map(([key, name]) => o.endpoints[key] && name))],
     ['Heartbeat', '', (o) => (o.static ? 'static' : known((time) => `${ago(time)} ago`, o.last_seen, true))],
@@ -77,6 +79,7 @@ export function peers(page) { show(page, heading('Peers', model.members.length),
 /** @type {Page} */
 export function origins(page) {
   show(page, heading('Origins', model.origins.size), setup(Infinity), model.origins.size > 0 && [
+    poolTable(),
     originTable([...model.origins.values()]),
     h('details', { open: page.querySelector('details')?.open }, h('summary', null, 'Add an origin'), h('div', { class: 'card teach' }, heartbeatSteps(model.heartbeat))),
   ]);

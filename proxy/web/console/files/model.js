@@ -15,6 +15,8 @@ export const model = {
   undecided: '', // why no new stream is placed
   remedy: '', // for undecided
   origins: new Map(), // by id, ordered by name
+  pools: [], // empty without a leader
+  loads: new Map(), // by the id of the origin
   heartbeat: '', // the block for srs.conf
   refusedOrigins: [], // registrations that a peer has refused
   streams: new Map(), // by stream
@@ -83,9 +85,9 @@ const byName = new Intl.Collator('en', { numeric: true });
 
 // refresh fetches everything but the streams. A failed request keeps the old value.
 export async function refresh() {
-  const [access, members, leader, origins, traffic, registrations] = await Promise.allSettled([
+  const [access, members, leader, origins, traffic, registrations, capacity] = await Promise.allSettled([
     api.get('access'), api.get('members'), api.get('status/leader'), api.get('origins'), api.get('traffic'), api.get('registrations/refused'),
-    fillRates(), loadPorts(),
+    api.get('capacity'), fillRates(), loadPorts(),
   ]);
   const refusal = access.status === 'rejected' ? access.reason : null;
   model.refused = refusal instanceof api.Refusal && refusal.status < 500 ? refusal : null;
@@ -99,6 +101,8 @@ export async function refresh() {
   }
   if (origins.value) model.origins = new Map(origins.value.origins.sort((a, b) => byName.compare(a.name, b.name)).map((o) => [o.id, o]));
   if (registrations.value) Object.assign(model, { refusedOrigins: registrations.value.refused, heartbeat: registrations.value.heartbeat });
+  model.pools = capacity.value?.pools ?? []; // an old figure would mislead
+  model.loads = new Map(capacity.value?.origins.map((o) => [o.id, o]));
   if (traffic.value) {
     model.traffic = new Map(traffic.value.streams.map((t) => [t.stream, t]));
     model.peers = new Map(traffic.value.peers.map((p) => [p.name, p]));

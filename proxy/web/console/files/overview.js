@@ -1,4 +1,5 @@
 // The overview.
+import { fullestNote } from './capacity.js';
 import { chart } from './chart.js';
 import { newestFirst, timeline } from './events.js';
 import { setup } from './fleet.js';
@@ -26,7 +27,7 @@ function tiles(origins) {
   const unusual = /** @type {const} */ (['down', 'draining']).filter((word) => count(origins, word)).map((word) => `${count(origins, word)} ${word}`).join(', ');
   return h('div', { class: 'tiles' },
     tile('Peers', `${count(members, 'alive')} of ${members.length}`, model.leader ? `${model.leader} leads` : 'no leader', '#peers', !model.leader || count(members, 'failed') > 0),
-    origins.length ? tile('Origins', `${count(origins, 'up')} of ${origins.length}`, unusual || 'all up', '#origins', count(origins, 'down') > 0)
+    origins.length ? tile('Origins', `${count(origins, 'up')} of ${origins.length}`, [unusual || 'all up', fullestNote()].filter(Boolean).join(', '), '#origins', count(origins, 'down') > 0)
       : tile('Origins', '0', 'none registered', '#origins'),
     tile('Streams', number(model.streams.size), `on ${counted(origins.filter((o) => o.streams).length, 'origin')}`, '#streams'),
     tile('Sessions', number(sum.sessions), 'publishers and viewers', '#streams?sort=-sessions'),

@@ -4,6 +4,7 @@ declare namespace API {
   /** The data of a response to GET, by its path below /api/v1/. */
   interface Responses {
     'access': { write: boolean };
+    'capacity': { pools: Pool[]; origins: (Fullness & { id: string })[] };
     'members': { members: Member[] };
     'origins': { origins: Origin[] };
     'placements': { placements: Placement[] };
@@ -45,6 +46,19 @@ declare namespace API {
     load?: { CPUPercent: number };
   }
 
+  interface Fullness {
+    fullness: number;
+    tightest: 'cpu' | 'connections' | 'bandwidth' | 'streams' | 'origins' | '';
+  }
+
+  interface Pool extends Fullness {
+    name: string;
+    origins: number;
+    streams: number;
+    fullness_after_loss: number;
+    can_lose_origin: boolean;
+  }
+
   interface RefusedRegistration {
     peer: string;
     device_id: string;
@@ -76,7 +90,7 @@ declare namespace API {
     summary: string;
     do: string;
     placed: Placement | null;
-    candidates: { origin: string; score: number; reason?: string; chosen: boolean }[];
+    candidates: { origin: string; score: number; reason?: string; drawback?: string; chosen: boolean }[];
   }
 
   interface Sessions {

@@ -33,6 +33,8 @@ interface Model {
   undecided: string;
   remedy: string;
   origins: Map<string, API.Origin>;
+  pools: API.Pool[];
+  loads: Map<string, API.Fullness>;
   heartbeat: string;
   refusedOrigins: API.RefusedRegistration[];
   streams: Map<string, Stream>;
