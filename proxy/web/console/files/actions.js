@@ -15,7 +15,7 @@ import { counted } from './words.js';
  */
 
 /** @type {(heading: string, body: Child, ...buttons: HTMLButtonElement[]) => void} */
-function showDialog(heading, body, ...buttons) {
+export function showDialog(heading, body, ...buttons) {
   $('dialog').replaceChildren(h('form', { method: 'dialog', class: 'teach' }, h('h2', { id: 'question' }, heading), body, h('menu', null, buttons)));
   $('dialog').showModal();
 }
@@ -33,7 +33,7 @@ async function perform(verb, subject, request) {
 
 // ask calls request after a confirmation, with the values of the choices.
 /** @type {(question: Question) => void} */
-function ask({ verb, subject, effect, choices = [], request }) {
+export function ask({ verb, subject, effect, choices = [], request }) {
   const confirmed = () => perform(verb, subject, () => request(...choices.map((choice) => /** @type {HTMLSelectElement} */ (choice.control).value)));
   showDialog(`${verb} ${subject}?`, [h('p', null, effect), ...choices],
     h('button', { autofocus: true }, 'Cancel'), h('button', { class: 'main', id: 'confirm', onclick: confirmed }, verb));

@@ -41,8 +41,11 @@ export async function get(path) {
 /** @type {(path: string, body: object) => Promise<API.Written>} */
 export async function put(path, body) { return (await request(path, { method: 'PUT', body })).json(); }
 
-/** @type {(path: string) => Promise<void>} */
-export async function remove(path) { await request(path, { method: 'DELETE' }); }
+/** @type {<Path extends keyof API.Posted>(path: Path, body: object) => Promise<API.Written & {data: API.Posted[Path]}>} */
+export async function post(path, body) { return (await request(path, { method: 'POST', body })).json(); }
+
+/** @type {(path: string) => Promise<API.Written>} */
+export async function remove(path) { return (await request(path, { method: 'DELETE' })).json(); }
 
 // events calls each for the recent events, then live, then each for every new event. It returns or
 // throws when the connection ends or is idle for timeout ms. The peer sends a keepalive every 15 s.

@@ -9,11 +9,12 @@ import { overview } from './overview.js';
 import { link } from './parts.js';
 import { $, h, show } from './player/dom.js';
 import { route } from './route.js';
+import { streamKeys } from './streamkeys.js';
 import { streams } from './streams.js';
 import { moment } from './words.js';
 
 /** @type {Record<string, Page>} */
-const pages = { overview, peers, origins, streams, events };
+const pages = { overview, peers, origins, streams, events, keys: streamKeys };
 let shownPage = '';
 
 // problem returns the most serious problem, or null.

@@ -1,7 +1,10 @@
 // The player in a stream's panel. It plays only on request, so that inspecting a stream adds no viewer.
+import { post } from './api.js';
+import { model } from './model.js';
 import { $, h, show } from './player/dom.js';
 import { players } from './player/media.js';
 import { play } from './player/playback.js';
+import { route } from './route.js';
 
 /** @type {{protocol: string, stop: () => void} | null} */
 let playing = null;
@@ -23,14 +26,25 @@ function say(text, failed) {
   Object.assign($('status'), { textContent: text, className: failed ? 'error' : 'soft' });
 }
 
-/** @type {(protocol: string) => void} */
-function toggle(protocol) {
+// withPreview lets a user with write access play a stream whatever guards it. Others try it as any viewer.
+/** @type {(url: string) => Promise<string>} */
+async function withPreview(url) {
+  const answer = model.write && await post('preview', { stream: route().stream }).catch(() => null);
+  return answer ? `${url}${url.includes('?') ? '&' : '?'}${answer.data.query}` : url;
+}
+
+/** @type {(protocol: string) => Promise<void>} */
+async function toggle(protocol) {
   const wanted = playing?.protocol !== protocol;
   closePlayer();
   say('');
   $('video').hidden = !wanted;
-  if (wanted) playing = { protocol, stop: play($('video'), protocol, urls[protocol], say) };
+  const started = wanted ? { protocol, stop() {} } : null;
+  playing = started;
   drawPlayer(urls);
+  if (!started) return;
+  const url = await withPreview(urls[protocol]);
+  if (playing === started) started.stop = play($('video'), protocol, url, say); // else the user has moved on
 }
 
 // drawPlayer shows a button for each address that a browser can play.
