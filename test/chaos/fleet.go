@@ -36,6 +36,8 @@ type Fleet struct {
 	steady []*origintest.Origin // never faulted; serve the streams whose histories are checked
 	media  []*origintest.Origin // serve the streams that carry media
 
+	mediaHosts []*netns.Host // by media origin
+
 	mu    sync.Mutex
 	peers []*peertest.Peer // guarded by mu: a restart replaces the element
 	away  map[int]bool     // guarded by mu: unavailable peers
@@ -80,8 +82,9 @@ func startFleet(tb testing.TB, binary string, needs Setup) *Fleet {
 	f.awaitConverged()
 	for i := range 2 {
 		id := fmt.Sprintf("media%d", i+1)
+		f.mediaHosts = append(f.mediaHosts, lan.Host(tb))
 		f.media = append(f.media, origintest.Start(tb, origintest.Config{
-			Server: id, Register: f.peers[i].Register(), Interval: time.Second, Host: lan.Host(tb),
+			Server: id, DeviceID: id, Register: f.peers[i].Register(), Interval: time.Second, Host: f.mediaHosts[i],
 		}))
 		for _, p := range f.peers {
 			waittest.Within(tb, waitTimeout, id+" is up", func() bool { return p.Origins(tb)[id].State == "up" })
@@ -155,8 +158,13 @@ func (f *Fleet) start(tb testing.TB, i int, dataDir string) *peertest.Peer {
 	if f.clocks != nil {
 		env = append(env, clockFile+"="+f.clocks[i])
 	}
+	return f.startOn(tb, f.hosts[i], fmt.Sprintf("peer%d", i+1), dataDir, env)
+}
+
+func (f *Fleet) startOn(tb testing.TB, host *netns.Host, name, dataDir string, env []string) *peertest.Peer {
+	tb.Helper()
 	return peertest.Start(tb, peertest.Options{
-		Binary: f.binary, Node: fmt.Sprintf("peer%d", i+1), Host: f.hosts[i], DataDir: dataDir, Config: f.config, NotReady: true,
+		Binary: f.binary, Node: name, Host: host, DataDir: dataDir, Config: f.config, NotReady: true,
 		Flags: []string{"-bootstrap-expect", "3", "-retry-join", seeds, "-place-timeout", "2s"},
 		Env:   env,
 	})

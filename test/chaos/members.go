@@ -7,12 +7,16 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"srsx/fsm"
+	"srsx/test/peertest"
 	"srsx/test/waittest"
 )
 
@@ -71,6 +75,70 @@ func (f *Fleet) startFresh(tb testing.TB, i int) {
 	tb.Helper()
 	f.replace(i, f.start(tb, i, f.dataDir(tb, i)))
 	f.awaitConverged()
+}
+
+// ScaleIn grows the cluster until five vote, and stops all but three peers. The cluster must then
+// survive the failure of one more.
+func ScaleIn() Nemesis {
+	return Nemesis{Name: "scaling out and in", Inject: func(tb testing.TB, f *Fleet) func() {
+		tb.Helper()
+		staying := f.voters(tb)
+		countVoters := func() (n int) {
+			for _, m := range f.members(staying[0]) {
+				if m.Leader || m.Role == "voter" {
+					n++
+				}
+			}
+			return n
+		}
+		var added []*peertest.Peer
+		for _, name := range []string{"added1", "added2"} {
+			added = append(added, f.startOn(tb, f.lan.Host(tb), name, filepath.Join(tb.TempDir(), "data"), nil))
+		}
+		f.expect(waitTimeout, "five of seven vote", func() bool { return countVoters() == 5 && len(f.members(staying[0])) == 7 })
+		for _, p := range added {
+			p.Kill()
+		}
+		restartOthers := f.kill(tb, slices.DeleteFunc(f.present(), func(i int) bool { return slices.Contains(staying, i) })...)
+		f.expect(waitTimeout, "three vote again", func() bool { return countVoters() == 3 })
+		restartThird := f.kill(tb, staying[2])
+		return func() {
+			restartThird()
+			restartOthers()
+			for _, p := range added {
+				f.mustPost(tb, staying[0], "/api/v1/cluster/force-leave", map[string]string{"node": p.Node})
+			}
+		}
+	}}
+}
+
+// CloneVoter starts a copy of a running voter's data directory on another host, and starts it again while
+// the voter restarts.
+func CloneVoter() Nemesis {
+	return Nemesis{Name: "a voter is cloned", Inject: func(tb testing.TB, f *Fleet) func() {
+		tb.Helper()
+		i := f.voters(tb)[1]
+		dir := filepath.Join(tb.TempDir(), "data")
+		resume := f.pause(i) // as for a snapshot of its disk
+		err := os.CopyFS(dir, os.DirFS(f.peer(i).DataDir))
+		resume()
+		if err != nil {
+			tb.Fatal(err)
+		}
+		host := f.lan.Host(tb)
+		runClone := func() {
+			clone := peertest.Start(tb, peertest.Options{
+				Binary: f.binary, Node: f.peer(i).Node, Host: host, DataDir: dir, Flags: []string{"-retry-join", seeds}, NotReady: true,
+			})
+			if clone.Code(tb, waitTimeout) == 0 || !strings.Contains(clone.Output(), "is a copy") {
+				f.violated("the clone was not told: %s", clone.Output())
+			}
+		}
+		runClone()
+		restart := f.kill(tb, i)
+		runClone()
+		return restart
+	}}
 }
 
 // mustPost retries an operator's request until it succeeds, since there may be no leader yet.

@@ -57,9 +57,9 @@ func All() []Nemesis {
 		[]Nemesis{KillLeader(), KillMajority(), KillAll(), RestartAll(), PauseLeader(), PauseFollower(), Starve()},
 		[]Nemesis{CutLeaderOff(), CutInTwo(), DropToLeader(), DropFromLeader(), Bridge(), ResetFollower()},
 		[]Nemesis{PacketLoss(5), PacketLoss(30), Delay()},
-		[]Nemesis{TransferLeadership(), Replace(), ReplaceDead(), ChangeAddress(), InstallSnapshot()},
+		[]Nemesis{TransferLeadership(), Replace(), ReplaceDead(), ChangeAddress(), InstallSnapshot(), ScaleIn(), CloneVoter()},
 		[]Nemesis{FillDisk(), StallDisk(), StepClocks()},
-		[]Nemesis{RestartOrigins(), HangOrigins(), PauseOrigin()},
+		[]Nemesis{RestartOrigins(), HangOrigins(), PauseOrigin(), RecreateOrigin(), SilencePort(), VanishOrigin(), CutOffOrigin()},
 		[]Nemesis{Rebalance(), Together(Rebalance(), TransferLeadership()), Together(Rebalance(), KillLeader())},
 		[]Nemesis{
 			Together(KillLeader(), PacketLoss(20)), Together(KillLeader(), PauseLeader()), Together(CutLeaderOff(), KillLeader()),

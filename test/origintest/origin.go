@@ -10,6 +10,7 @@
 package origintest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -149,6 +150,7 @@ type Origin struct {
 	lastErr error     // guarded by mu; of the heartbeat
 
 	incarnation atomic.Int64
+	renewed     atomic.Pointer[string] // the server id since [Origin.Recreate]
 }
 
 // run is one incarnation from start to stop.
@@ -304,6 +306,14 @@ func (o *Origin) Restart(tb testing.TB) {
 	}
 }
 
+// Recreate is Restart for a container that loses its files, and with them its server id.
+func (o *Origin) Recreate(tb testing.TB) {
+	tb.Helper()
+	o.Kill()
+	o.renewed.Store(new(fmt.Sprintf("vid-%07d", originCount.Add(1))))
+	o.Restart(tb)
+}
+
 // reset closes c so that the other side sees a reset, not an orderly end.
 func reset(c net.Conn) {
 	if gated, ok := c.(gatedConn); ok {
@@ -363,7 +373,7 @@ func (o *Origin) Seen(kind string) []Seen {
 }
 
 // Server returns the server id.
-func (o *Origin) Server() string { return o.config.Server }
+func (o *Origin) Server() string { return *cmp.Or(o.renewed.Load(), &o.config.Server) }
 
 // Service returns the service id of this incarnation.
 func (o *Origin) Service() string { return fmt.Sprintf("s%07d", o.incarnation.Load()) }

@@ -12,6 +12,7 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/replicated"
+	"srsx/proxy/session/sessions"
 )
 
 // checker verifies the invariants. It records each entry from the first peer that applies it and
@@ -31,7 +32,7 @@ type checker struct {
 }
 
 // counts show how much a run exercised.
-type counts struct{ entries, placements, sessions, refused, reads, promotions int }
+type counts struct{ entries, placements, sessions, refused, reads, promotions, displaced int }
 
 func (c *counts) add(o counts) {
 	c.entries += o.entries
@@ -40,6 +41,7 @@ func (c *counts) add(o counts) {
 	c.refused += o.refused
 	c.reads += o.reads
 	c.promotions += o.promotions
+	c.displaced += o.displaced
 }
 
 // applied is the outcome of an entry on the first peer.
@@ -277,6 +279,28 @@ func (a *audited) Abandon(ctx context.Context, l lb.Lease) error {
 	a.drop(l)
 	return a.Balancer.Abandon(ctx, l)
 }
+
+// Displace must never take a stream from a publisher that has been on air at a connected peer.
+func (a *audited) Displace(ctx context.Context, l lb.Lease, w lb.Want) error {
+	ck := a.checker
+	ck.mu.Lock()
+	for other := range ck.leases {
+		isRival := other.Publish && other.Placement.Stream == w.Stream && other.at != a.run
+		if isRival && other.at.host.alive() && slices.ContainsFunc(other.at.router.OfStream(w.Stream), isOnAir) {
+			ck.violatedLocked("%s displaces %s, which is published at %s", a.run.peer.id, w.Stream, other.at.peer.id)
+		}
+	}
+	ck.mu.Unlock()
+	err := a.Balancer.Displace(ctx, l, w)
+	if err == nil {
+		ck.mu.Lock()
+		defer ck.mu.Unlock()
+		ck.counts.displaced++
+	}
+	return err
+}
+
+func isOnAir(e *sessions.Entry) bool { return e.Request.Publish && e.Bytes() > 0 }
 
 func (a *audited) drop(l lb.Lease) {
 	a.checker.mu.Lock()

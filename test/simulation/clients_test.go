@@ -54,7 +54,7 @@ func (c *client) open(ctx context.Context, r *rand.Rand, at *run, stream lb.Stre
 	_, err = session.Dial(asking)
 	if err == nil {
 		session.Count(1, 1)
-		origin := c.world.origins.of(string(session.Origin().ID))
+		origin := c.world.origins.of(session.Origin().IP)
 		select {
 		case <-time.After(length):
 		case <-session.Context().Done():
@@ -73,7 +73,7 @@ func (w *world) operate(ctx context.Context) {
 	for pause(ctx, between(r, time.Second, 15*time.Second)) {
 		at := w.anyPeer(r)
 		stream := streamNamed(r.IntN(streams + feeders))
-		id := lb.OriginID(w.originIDs[r.IntN(len(w.originIDs))])
+		id := w.origins.of(w.originIDs[r.IntN(len(w.originIDs))]).ID
 		verb := r.IntN(14)
 		if at == nil {
 			continue

@@ -100,3 +100,15 @@ func (ck *checker) checkSame() {
 		})
 	}
 }
+
+// checkOrigins requires that exactly the origins that run are not down.
+func (ck *checker) checkOrigins() {
+	ck.world.states(func(p *peer, _ *run, s *fsm.State) {
+		for _, o := range s.Origins() {
+			runs := ck.world.origins.of(o.IP).Incarnation == o.Incarnation
+			if runs == (o.State == fsm.Down) {
+				ck.violated("%s has origin %s %s, and it runs: %t", p.id, o.ID, o.State, runs)
+			}
+		}
+	})
+}

@@ -6,17 +6,19 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"srsx/lb"
 )
 
-// origins simulates media servers that send heartbeats, crash and restart.
+// origins simulates media servers that send heartbeats, crash and restart. Each has a host, which is its
+// address and its name.
 type origins struct {
 	world *world
 
-	mu   sync.Mutex // guards what follows
-	runs map[string]*origin
+	mu   sync.Mutex         // guards what follows
+	runs map[string]*origin // by host
 }
 
 // origin is one run of a media server.
@@ -24,53 +26,95 @@ type origin struct {
 	lb.Origin
 	life context.Context //nolint:containedctx // ends with the process
 	die  context.CancelFunc
+
+	vanished atomic.Bool // its host refuses nothing after its death
+	wedged   atomic.Bool // its RTMP port answers no new client
 }
 
 var errRefused = errors.New("connection refused")
 
-func (o *origins) start(id string) {
+// start restarts the origin of a host, under the id that it had.
+func (o *origins) start(host string) {
+	id := host
+	if former := o.of(host); former != nil {
+		id = string(former.ID)
+	}
+	o.startAs(host, id)
+}
+
+// recreate restarts it without its files, and so with a new id.
+func (o *origins) recreate(host string) { o.startAs(host, host+o.of(host).Incarnation.PID) }
+
+func (o *origins) startAs(host, id string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	pid := 1
-	if former := o.runs[id]; former != nil {
+	if former := o.runs[host]; former != nil {
 		pid, _ = strconv.Atoi(former.Incarnation.PID)
 		pid++
 		former.die()
 	}
 	run := &origin{Origin: lb.Origin{
-		ID: lb.OriginID(id), Incarnation: lb.Incarnation{Server: id, PID: strconv.Itoa(pid)}, IP: id, Weight: lb.DefaultWeight,
-		Endpoints: lb.Endpoints{RTMP: []string{id + ":1935"}},
+		ID: lb.OriginID(id), Incarnation: lb.Incarnation{Server: id, PID: strconv.Itoa(pid)}, IP: host, DeviceID: host,
+		Weight:    lb.DefaultWeight,
+		Endpoints: lb.Endpoints{RTMP: []string{host + ":1935"}},
 	}}
 	run.life, run.die = context.WithCancel(context.Background())
-	o.runs[id] = run
+	o.runs[host] = run
 }
 
-func (o *origins) of(id string) *origin {
+func (o *origins) of(host string) *origin {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.runs[id]
+	return o.runs[host]
 }
 
-// probe returns nil if the incarnation is running and the peer can reach it.
-func (o *origins) probe(ctx context.Context, peer string, run lb.Incarnation) error {
-	r := o.world.random.forEvent("probe", peer, run.Server)
+// probe imitates health.Checker. Only the probe of one port finds that port silent.
+func (o *origins) probe(ctx context.Context, peer string, target lb.Origin) error {
+	host, _, _ := net.SplitHostPort(target.Endpoints.RTMP[0])
+	if err := o.connect(ctx, peer, host); err != nil {
+		return err
+	}
+	now := o.of(host)
+	onlyPort := target.Incarnation == lb.Incarnation{}
+	switch {
+	case onlyPort && now.wedged.Load():
+		<-ctx.Done()
+		return lb.ErrSilentPort
+	case onlyPort, now.Incarnation == target.Incarnation:
+		return nil
+	case now.ID != target.ID:
+		return lb.OtherOriginError{Server: string(now.ID)}
+	default:
+		return errRefused
+	}
+}
+
+// connect returns nil if an origin runs at a host, and the peer can reach it.
+func (o *origins) connect(ctx context.Context, peer, host string) error {
+	r := o.world.random.forEvent("probe", peer, host)
 	select {
 	case <-time.After(between(r, time.Millisecond, 20*time.Millisecond)):
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	now := o.of(run.Server)
-	if now.Incarnation != run || now.life.Err() != nil || !o.world.net.passes(peer, run.Server) {
+	now := o.of(host)
+	switch {
+	case now.vanished.Load() || !o.world.net.passes(peer, host):
+		<-ctx.Done()
+		return &net.OpError{Op: "dial", Err: ctx.Err()}
+	case now.life.Err() != nil:
 		return errRefused
+	default:
+		return nil
 	}
-	return nil
 }
 
 // dialFrom returns a peer's dial function.
 func (o *origins) dialFrom(peer string) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	return func(ctx context.Context, _, addr string) (net.Conn, error) {
-		id, _, _ := net.SplitHostPort(addr)
-		if err := o.probe(ctx, peer, o.of(id).Incarnation); err != nil {
+		host, _, _ := net.SplitHostPort(addr)
+		if err := o.connect(ctx, peer, host); err != nil {
 			return nil, err
 		}
 		return idleConn{}, nil

@@ -13,6 +13,7 @@ import (
 	"srsx/lb/replicated"
 	"srsx/proxy/session/ratelimit"
 	"srsx/proxy/session/routing"
+	"srsx/proxy/session/sessions"
 )
 
 // disk is what a peer keeps over restarts.
@@ -77,7 +78,7 @@ func (p *peer) start() {
 	r := &run{peer: p, holder: fsm.Holder{Peer: p.id, Epoch: p.epoch}, host: w.net.start(p.id)}
 	r.balancer = replicated.New(replicated.Config{
 		Holder: r.holder, TTL: originTTL, LeaseTTL: leaseTTL, Policy: policy(),
-		Probe: func(ctx context.Context, o lb.Origin) error { return w.origins.probe(ctx, p.id, o.Incarnation) },
+		Probe: func(ctx context.Context, o lb.Origin) error { return w.origins.probe(ctx, p.id, o) },
 	})
 	opened, err := node.Open(context.Background(), node.Config{
 		ID: p.id, Logs: p.disk.logs, Stable: p.disk.logs, Snapshots: p.disk.snapshots, Transport: transport{}, RPC: r.host,
@@ -94,7 +95,7 @@ func (p *peer) start() {
 	}
 	r.node = opened
 	r.router = routing.New(&audited{r.balancer, w.checker, r}, routing.Config{
-		Dial: w.origins.dialFrom(p.id), PlaceTimeout: placeTimeout,
+		Dial: w.origins.dialFrom(p.id), PlaceTimeout: placeTimeout, PublishedElsewhere: p.publishedElsewhere,
 		Limits: ratelimit.Limits{PlacementRatePerClient: -1, SessionRatePerClient: -1},
 	})
 	ctx, stop := context.WithCancel(context.Background())
@@ -105,6 +106,21 @@ func (p *peer) start() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.now = r
+}
+
+// publishedElsewhere asks the peers that this one reaches.
+func (p *peer) publishedElsewhere(_ context.Context, s lb.Stream) (found sessions.Publishers) {
+	for _, other := range p.world.peers {
+		r := other.run()
+		switch {
+		case other == p, r == nil:
+		case !p.world.net.reaches(p.id, other.id):
+			found.Incomplete = true
+		case sessions.PublishersAmong(r.router.OfStream(s)).Any():
+			found.Add(time.Now())
+		}
+	}
+	return found
 }
 
 const killDuration = time.Second

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/fsm"
+	"srsx/lb"
 )
 
 // world is one simulation: peers, origins, clients, an operator and faults.
@@ -99,6 +100,7 @@ func (w *world) play() {
 	w.mu.Unlock()
 	time.Sleep(recoveryPhase + healthyPhase)
 	w.checker.checkHeld()
+	w.checker.checkOrigins()
 	stopActors()
 	actors.Wait()
 	w.checker.checkEmpty()
@@ -134,7 +136,7 @@ func (w *world) injectFaults(during time.Duration) {
 		}
 	}
 	for _, id := range w.originIDs {
-		if w.origins.of(id).life.Err() != nil {
+		if o := w.origins.of(id); o.life.Err() != nil || o.wedged.Load() {
 			w.origins.start(id)
 		}
 	}
@@ -143,7 +145,7 @@ func (w *world) injectFaults(during time.Duration) {
 func (w *world) injectFault(r *rand.Rand) {
 	p := w.peers[r.IntN(len(w.peers))]
 	id := w.originIDs[r.IntN(len(w.originIDs))]
-	switch n := r.IntN(20); {
+	switch n := r.IntN(24); {
 	case n < 4:
 		ways := 1 + r.IntN(3)
 		some := w.group.ids[:1+r.IntN(len(w.peers)-1)]
@@ -171,6 +173,23 @@ func (w *world) injectFault(r *rand.Rand) {
 	case n < 18:
 		w.logf("origin %s dies", id)
 		w.origins.of(id).die()
+	case n < 19:
+		w.logf("the host of origin %s vanishes", id)
+		w.origins.of(id).vanished.Store(true)
+		w.origins.of(id).die()
+	case n < 20:
+		w.logf("origin %s starts with a new id", id)
+		w.origins.recreate(id)
+	case n < 21:
+		w.logf("cut %s off from origin %s", p.id, id)
+		w.net.partition([]string{id}, []string{p.id}, 3)
+	case n < 22:
+		w.logf("the port of origin %s falls silent", id)
+		o := w.origins.of(id)
+		o.wedged.Store(true)
+		if at := p.run(); at != nil {
+			at.balancer.Suspect(o.ID, lb.SilentPortError{Port: lb.RTMP})
+		}
 	default:
 		w.logf("origin %s starts", id)
 		w.origins.start(id)

@@ -370,3 +370,30 @@ func TestRunReturnsWhileRaftHangs(t *testing.T) {
 		quorum.NewReconciler(quorum.Config{Await: hang, Log: slog.New(slog.DiscardHandler)}).Run(ctx)
 	})
 }
+
+func TestClusterThatWasScaledInSurvivesAFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t)
+		g.start("a")
+		g.lead("a")
+		g.start("b")
+		g.start("c")
+		waittest.Within(t, waitTimeout, "three vote", g.is("aV", "bV", "cV"))
+		added := []raft.ServerID{"d", "e", "f", "g"}
+		for _, id := range added {
+			g.start(id)
+		}
+		waittest.Within(t, waitTimeout, "five of seven vote", func() bool {
+			servers := g.rafts["a"].GetConfiguration().Configuration()
+			return len(servers.Servers) == 7 && len(voters(servers)) == 5
+		})
+		for _, id := range added {
+			g.stop(id)
+		}
+		waittest.Within(t, 15*time.Second, "three vote again", g.is("aV", "bV", "cV", "dR", "eR", "fR", "gR"))
+		g.stop("c")
+		if err := g.rafts["a"].Barrier(time.Second).Error(); err != nil {
+			t.Errorf("a commit without the third peer: %v", err)
+		}
+	})
+}
