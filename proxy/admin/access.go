@@ -17,6 +17,7 @@ import (
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/hostnet"
 	"srsx/proxy/transport/listen"
 )
 
@@ -28,6 +29,8 @@ type Access struct {
 	Hosts         []string          // allowed Host names, besides localhost and IP addresses
 	From          identify.Networks // allowed callers, besides this host; empty: all
 	Origins       OriginAuth
+	// LocalRegistration limits a registration without a token to callers on this host.
+	LocalRegistration bool
 }
 
 // Token is a secret that grants a role.
@@ -123,6 +126,9 @@ func (a Access) registration(r *http.Request) (by string, hasToken bool, err err
 			return "", false, jsonapi.Refuse(http.StatusUnauthorized, "a hook needs the register token in its path: "+hooksPath+"/TOKEN")
 		}
 		return "", false, jsonapi.Refuse(http.StatusUnauthorized, "registration needs the token in its path: /api/v1/srs/register/TOKEN, or in Authorization: Bearer")
+	}
+	if a.LocalRegistration && !comesFrom(r, hostnet.Has) {
+		return "", false, jsonapi.Refuse(http.StatusUnauthorized, "with -dev, an origin on another host needs -register-token or -origin-allow")
 	}
 	return "anybody", false, nil
 }

@@ -78,7 +78,8 @@ func (a *agent) warnSmallBuffers(ctx context.Context) {
 // securityWarnings describes what an unauthenticated host can do to this peer.
 func (a *agent) securityWarnings() []string {
 	var warnings []string
-	if ln := a.tcp["system-api"]; ln != nil && a.openRegistration.Load() && !identify.AddrPortOf(ln.Addr()).Addr().IsLoopback() {
+	anyHostRegisters := a.openRegistration.Load() && !a.config.Access().LocalRegistration
+	if ln := a.tcp["system-api"]; ln != nil && anyHostRegisters && !identify.AddrPortOf(ln.Addr()).Addr().IsLoopback() {
 		warnings = append(warnings, "the system API listens beyond this host and -register-token is not set: "+
 			"any host that reaches it may register an origin in -origin-allow and get streams")
 	}

@@ -57,11 +57,7 @@ func (a *agent) printDevHelp(w io.Writer) {
 	}
 	_, _ = fmt.Fprint(w, "\nsrsx is running with a built-in origin and a test clip. Ctrl-C stops it.\n\n")
 	line(web, "  player    "+web+"/")
-	note := ""
-	if !a.config.IsSet("system-api") && isLoopback(a.config.SystemAPI) {
-		note = "   (this host only; see -system-api)"
-	}
-	line(system, "  console   "+system+"/"+note)
+	line(system, "  console   "+system+"/")
 	line(rtmp, "  RTMP      "+rtmp+"/live/demo")
 	line(web, "  HTTP-FLV  "+web+"/live/demo.flv")
 	line(web, "  HLS       "+web+"/live/demo.m3u8")

@@ -150,3 +150,17 @@ func TestSignCommandsOfTheAccessPageFitItsRules(t *testing.T) {
 		p.MustRun(t, strings.Fields(string(line[1]))...)
 	}
 }
+
+func TestDevTakesOriginsOfThisHostOnlyAndDoesNotWarn(t *testing.T) {
+	t.Parallel()
+	for flags, want := range map[string]int{"-dev": http.StatusUnauthorized, "-dev -origin-allow 203.0.113.0/24": http.StatusOK} {
+		p := agenttest.Start(t, agenttest.Options{Flags: strings.Fields(flags + " -system-api :0")})
+		_, port, _ := net.SplitHostPort(p.System)
+		p.System = "127.0.0.1:" + port
+		p.StartOrigin(t, origintest.Config{})
+		status, answer := p.From(agenttest.RemoteIP).Call(t, "POST", agenttest.RegisterPath, agenttest.Heartbeat("far", "1", agenttest.RemoteIP, "1935"))
+		if warns := len(p.Logged("INSECURE")) > 0; status != want || warns != (want == http.StatusOK) {
+			t.Errorf("%s: another host gets %d %s, and the warning is %v; want %d", flags, status, answer, warns, want)
+		}
+	}
+}

@@ -209,3 +209,40 @@ func TestPreviewPlaysOneStreamPastRulesKeysAndHooks(t *testing.T) {
 		}
 	}
 }
+
+// Viewers behind one address share a session, which the first one's key keeps open.
+func TestRevokedKeyGetsNoMorePlaylists(t *testing.T) {
+	t.Parallel()
+	origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		text := "#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\ncam-1.ts\n"
+		if r.URL.Path == "/live/cam.m3u8" {
+			text = "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\nlow.m3u8\n"
+		}
+		_, _ = io.WriteString(w, text)
+	}))
+	t.Cleanup(origin.Close)
+	for _, role := range []string{"proxy", "both"} {
+		p := agenttest.Start(t, agenttest.Options{Config: fmt.Sprintf("role: %s\norigins: [{id: o, rtmp: [%q], http: [%[2]q]}]", role, origin.Listener.Addr())})
+		get := func(want int, file string) (lastLine string) {
+			t.Helper()
+			lines := strings.Fields(requireHTTP(t, want, "GET", p.HTTP+"/live/"+file, ""))
+			return lines[len(lines)-1]
+		}
+		get(200, "cam.m3u8")
+		first := createKey(t, p, "live/cam", "-play")
+		second := createKey(t, p, "live/cam", "-play")
+		get(403, "cam.m3u8")
+		stays := get(200, "cam.m3u8?key="+first.Secret)
+		leaves := get(200, "cam.m3u8?key="+second.Secret)
+		get(200, get(200, leaves))
+		p.MustRun(t, "key", "revoke", second.Secret)
+		get(403, leaves)
+		get(403, strings.Replace(leaves, "&key="+second.Secret, "", 1))
+		get(403, "cam.m3u8?key="+second.Secret)
+		get(200, stays)
+		get(403, first.Secret+".m3u8")
+		if log := p.Log.String(); strings.Contains(log, first.Secret) || strings.Contains(log, second.Secret) {
+			t.Error("the log has a secret")
+		}
+	}
+}

@@ -134,6 +134,8 @@ type Config struct {
 	RedisServer   redislog.Server
 	tokens        []admin.Token
 
+	registersLocally bool // see keepDemoLocal
+
 	// Variables that other programs define.
 	Inherited    string // see handover.EnvInherited
 	NotifySocket string // see sd_notify(3)
@@ -189,6 +191,8 @@ func (c *Config) Access(hosts ...string) admin.Access {
 		From:          c.SystemAllow,
 		Hosts:         hosts,
 		Origins:       c.originAuth(),
+
+		LocalRegistration: c.registersLocally,
 	}
 }
 

@@ -20,25 +20,6 @@ func TestAddrWithoutAPortUsesTheDefault(t *testing.T) {
 	}
 }
 
-func TestDemoKeepsOnlyItsSystemAPILocal(t *testing.T) {
-	for _, test := range []struct{ flag, value, want string }{
-		{"node", "demo", "127.0.0.1:12025"},
-		{"system-api", "12025", ":12025"},
-		{"token", "secret", ":12025"},
-		{"dev", "false", ":12025"},
-	} {
-		flags := map[string]string{"dev": "true"}
-		flags[test.flag] = test.value
-		c, err := config.Source{Flags: flags, Env: withoutEnv}.Load()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if c.SystemAPI != test.want || c.HTTP != ":18080" {
-			t.Errorf("%v: -system-api %s, -http %s; want %s and :18080", flags, c.SystemAPI, c.HTTP, test.want)
-		}
-	}
-}
-
 func TestOnlyTheProfilerIsUnderProfiling(t *testing.T) {
 	for _, topic := range config.Topics() {
 		if topic.Title == "Profiling" && len(topic.Settings) != 1 {

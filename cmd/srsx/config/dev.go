@@ -1,14 +1,8 @@
 package config
 
-import "net"
-
-// keepDemoLocal binds the system API of -dev to loopback, because any host could otherwise register
-// an origin. Other hosts still play and publish. An address, a token or a cluster shows that the
-// operator wants more than a demo.
+// keepDemoLocal lets only this host register origins at -dev without a token, so that a demo needs no
+// warning. All ports stay open to other hosts. A list of allowed networks shows that the operator wants
+// origins from there.
 func (c *Config) keepDemoLocal() {
-	hasToken := c.Token != "" || c.RegisterToken != "" || c.RegisterAuthEnabled || len(c.Tokens) > 0
-	isDemo := c.Dev && !hasToken && !c.Clustered() && len(c.SystemAllow) == 0
-	if isDemo && !c.IsSet("system-api") {
-		c.SystemAPI = net.JoinHostPort("127.0.0.1", systemPort)
-	}
+	c.registersLocally = c.Dev && !c.IsSet("system-allow") && !c.IsSet("origin-allow")
 }

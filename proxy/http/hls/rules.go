@@ -11,21 +11,33 @@ type Rules interface {
 	// Credentials returns the part of a viewer's query that links to playlists must keep.
 	Credentials(query string) string
 	CheckLink(proxy.Request) error
+	// NeedsStreamKey reports whether stream keys guard the viewers of a stream.
+	NeedsStreamKey(lb.Stream) bool
 }
 
-// checkLink applies the rules to a playlist with a hint, once per session.
+// checkLink applies the rules to a playlist with a hint, once per session. Where stream keys guard the
+// stream, it checks every playlist each time: a key may be revoked while another viewer at the same
+// address keeps the session open.
 func (r *request) checkLink() error {
 	rules := r.server.config.Rules
-	if rules == nil || !r.isPlaylist || !r.hinted {
+	if rules == nil || !r.isPlaylist {
 		return nil
 	}
-	return r.once(r.grantFor(r.stream, byLink), func() error {
+	check := func() error {
 		play := r.playRequest(r.stream)
 		if source := r.server.sourceOf(r.stream, r.URL); source != r.stream {
 			play.Forms = []lb.Stream{source} // a rendition may have a stricter rule than its master
 		}
 		return rules.CheckLink(play)
-	})
+	}
+	switch {
+	case rules.NeedsStreamKey(r.stream):
+		return check()
+	case r.hinted:
+		return r.once(r.grantFor(r.stream, byLink), check)
+	default:
+		return nil
+	}
 }
 
 // credentialsFor returns the viewer's credentials, unless the origin has put them in the link.

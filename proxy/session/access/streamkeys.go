@@ -151,10 +151,10 @@ func (g *Guard) keysOfAdmitted(r proxy.Request) []string {
 	}
 }
 
-// HasRevokedKey reports whether a query has a stream key that was revoked.
-func (g *Guard) HasRevokedKey(query string) bool {
-	secret := streamkey.Find(query)
-	return secret != "" && g.Keys().IsRevoked(streamkey.IDOf(secret))
+// NeedsStreamKey reports whether a stream is locked for players.
+func (g *Guard) NeedsStreamKey(stream lb.Stream) bool {
+	_, locked := g.Keys().Lock(identify.Canonical(stream), false)
+	return locked
 }
 
 // RefusesAll reports whether the rules admit no client to a stream, not even one with a stream key.
