@@ -89,6 +89,7 @@ func forEachTest(t *testing.T, run func(*testing.T, contractTest)) {
 		"RebalanceFillsANewOrigin":            rebalanceFillsANewOrigin,
 		"RebalanceSparesFixedClient":          rebalanceSparesAClientThatCannotMove,
 		"CapacityFollowsTheAudience":          capacityFollowsTheAudience,
+		"NearComesBeforeFar":                  nearComesBeforeFar,
 		"FoundStreamsAreHeld":                 foundStreamsAreHeld,
 	} {
 		t.Run(name, func(t *testing.T) {

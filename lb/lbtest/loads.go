@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"time"
 
 	"srsx/lb"
 	"srsx/test/waittest"
@@ -18,14 +19,14 @@ type meter struct {
 }
 
 // measure runs a meter until the test ends.
-func measure(t *testing.T, b subject) *meter {
+func measure(t *testing.T, b subject, roundTrip lb.RoundTripMeter) *meter {
 	t.Helper()
 	m := &meter{}
 	var running sync.WaitGroup
 	ctx, stop := context.WithCancel(t.Context())
 	t.Cleanup(func() { stop(); running.Wait() })
 	running.Go(func() {
-		b.Measure(ctx, lb.Meters{Usage: func() []lb.StreamUsage {
+		b.Measure(ctx, lb.Meters{RoundTrip: roundTrip, Usage: func() []lb.StreamUsage {
 			m.mu.Lock()
 			defer m.mu.Unlock()
 			return slices.Clone(m.streams)
@@ -45,7 +46,7 @@ func (m *meter) set(u lb.StreamUsage) {
 func crowd(t *testing.T, b subject, count int) (m *meter, publishers []lb.Lease) {
 	t.Helper()
 	addOrigins(t, b, "a")
-	m = measure(t, b)
+	m = measure(t, b, nil)
 	for i := range count {
 		l := publish(t, b, strconv.Itoa(i))
 		publishers = append(publishers, l)
@@ -119,7 +120,7 @@ func capacityFollowsTheAudience(t *testing.T, b subject) {
 		must(t, b.Register(t.Context(), lb.Registration{Origin: o, Load: &lb.Load{DefaultMaxConnections: 100}}))
 	}
 	l := publish(t, b, "s")
-	m := measure(t, b)
+	m := measure(t, b, nil)
 	for players, pool := range map[int]lb.Pool{
 		59:  {Name: "*", Origins: 2, Streams: 1, Fullness: 0.3, Tightest: "connections", FullnessAfterLoss: 0.6, CanLoseOrigin: true},
 		119: {Name: "*", Origins: 2, Streams: 1, Fullness: 0.6, Tightest: "connections", FullnessAfterLoss: 1.2},
@@ -129,5 +130,29 @@ func capacityFollowsTheAudience(t *testing.T, b subject) {
 			capacity, err := b.Capacity(t.Context())
 			return err == nil && slices.Equal(capacity.Pools, []lb.Pool{pool}) && slices.Equal(b.Pools(), capacity.Pools)
 		})
+	}
+}
+
+func nearComesBeforeFar(t *testing.T, b subject) {
+	addOrigins(t, b, "a", "b", "far")
+	far, _ := b.Origin("far")
+	measure(t, b, func(_ context.Context, endpoint string) (time.Duration, error) {
+		if endpoint == far.Endpoints.RTMP[0] {
+			return 100 * time.Millisecond, nil
+		}
+		return time.Millisecond, nil
+	})
+	waittest.Eventually(t, "the leader has the round trips", func() bool {
+		e, err := b.Explain(t.Context(), want("s"))
+		return err == nil && !e.Candidates[0].Far && !e.Candidates[1].Far && e.Candidates[2].Far && e.Candidates[2].RoundTripMS > 0
+	})
+	setCopies(t, b, 2)
+	l := publish(t, b, "s")
+	near := map[lb.OriginID]string{"a": "a b:live", "b": "b a:live"}[l.Origin.ID]
+	awaitOrigins(t, b, "s", near, l)
+	setCopies(t, b, 3)
+	awaitOrigins(t, b, "s", near+" far:live", l)
+	if got := playOn(t, b, lb.Want{Stream: stream("s"), Movable: true, Spread: true}); got != "aabb" {
+		t.Errorf("players went to %s; want both near copies", got)
 	}
 }

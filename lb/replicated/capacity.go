@@ -14,8 +14,12 @@ import (
 // refreshInterval is how often the leader renews the averages and the pools that it tells the peers.
 const refreshInterval = time.Second
 
-// Capacity implements lb.Balancer.
+// Capacity implements lb.Balancer. It does not wait for an election, because the console polls it.
 func (b *Balancer) Capacity(ctx context.Context) (c lb.Capacity, err error) {
+	err = b.Decisive()
+	if err != nil {
+		return c, err
+	}
 	err = b.askAboutLoads(ctx, requestCapacity, nil, &c)
 	return c, err
 }
