@@ -37,9 +37,15 @@ func SilentPort(reason string) (port Protocol, found bool) {
 
 // OnlyPort returns an origin whose probe asks one port of o for an answer, and touches no other.
 func OnlyPort(o Origin, port Protocol) Origin {
-	only := Origin{ID: o.ID, Endpoints: Endpoints{API: o.Endpoints.Of(port)}} // any HTTP port answers as an API does
+	only := Origin{ID: o.ID, Incarnation: Incarnation{Service: onlyPort}}
+	only.Endpoints.API = o.Endpoints.Of(port) // any HTTP port answers as an API does
 	if port == RTMP {
 		only.Endpoints = Endpoints{RTMP: o.Endpoints.RTMP}
 	}
 	return only
 }
+
+const onlyPort = "only one port"
+
+// IsOnlyPort reports whether o is a result of [OnlyPort].
+func IsOnlyPort(o Origin) bool { return o.Incarnation == Incarnation{Service: onlyPort} }

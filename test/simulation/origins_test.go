@@ -76,7 +76,7 @@ func (o *origins) probe(ctx context.Context, peer string, target lb.Origin) erro
 		return err
 	}
 	now := o.of(host)
-	onlyPort := target.Incarnation == lb.Incarnation{}
+	onlyPort := lb.IsOnlyPort(target)
 	switch {
 	case onlyPort && now.wedged.Load():
 		<-ctx.Done()

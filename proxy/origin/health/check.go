@@ -42,7 +42,7 @@ func (c Checker) Check(ctx context.Context, o lb.Origin) error {
 	case media == "" && api == "":
 		return lb.ErrNothingToProbe
 	case rtmp != "" && api == "":
-		err = c.checkRTMP(ctx, rtmp)
+		err = c.checkRTMP(ctx, o)
 	case media != "":
 		err = c.CheckPort(ctx, media)
 	}
@@ -75,8 +75,9 @@ func (c Checker) CheckPort(ctx context.Context, endpoint string) error {
 
 // checkRTMP starts a handshake and half-closes. An RTMP server replies with S0 (RTMP 1.0 section 5.2);
 // a full server or other software closes. Only silence fails the check.
-func (c Checker) checkRTMP(ctx context.Context, endpoint string) error {
-	conn, err := c.dial(ctx, "tcp", endpoint)
+// Where sessions have waited in vain, it does as they do and stays open.
+func (c Checker) checkRTMP(ctx context.Context, o lb.Origin) error {
+	conn, err := c.dial(ctx, "tcp", firstTCP(o.Endpoints.RTMP))
 	if err != nil {
 		return err
 	}
@@ -84,7 +85,7 @@ func (c Checker) checkRTMP(ctx context.Context, endpoint string) error {
 	stop := interruptAtEnd(ctx, conn)
 	defer stop()
 	_ = wire.Greet(conn) // the read fails too
-	if tcp, ok := conn.(*net.TCPConn); ok {
+	if tcp, ok := conn.(*net.TCPConn); ok && !lb.IsOnlyPort(o) {
 		_ = tcp.CloseWrite()
 	}
 	_, err = conn.Read(make([]byte, 1))

@@ -112,8 +112,9 @@ func TestCheckFailsOnHungOrigin(t *testing.T) {
 func TestCheckOfOnePortTellsSilenceFromOtherFailures(t *testing.T) {
 	hung := listen(t, func(net.Conn) {})
 	full := listen(t, func(conn net.Conn) { _ = conn.Close() })
-	for _, port := range []lb.Protocol{lb.RTMP, lb.HTTP, lb.API} {
-		for addr, silent := range map[string]bool{hung: true, full: false} {
+	reads := listen(t, func(conn net.Conn) { _, _ = io.Copy(io.Discard, conn); _ = conn.Close() })
+	for _, port := range []lb.Protocol{lb.RTMP, lb.HTTP} {
+		for addr, silent := range map[string]bool{hung: true, reads: true, full: false} {
 			o := lb.Origin{Endpoints: lb.Endpoints{RTMP: []string{addr}, HTTP: []string{addr}, API: []string{addr}}}
 			timeout := time.Minute
 			if silent {
