@@ -1,6 +1,7 @@
 package spelling
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -10,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"srsx/lb"
+	"srsx/proxy/admin"
 	"srsx/test/peertest"
 )
 
@@ -18,6 +21,7 @@ type role struct {
 	name   string
 	peers  []string  // the setting role of each peer, from the origin to the clients
 	hooks  bool      // hooks guard the streams, not rules
+	locks  bool      // stream keys guard the streams, not rules
 	static bool      // the peer serves the origin's folder of HLS files
 	open   direction // has no rules, so a peer may pass more of its requests unchanged
 }
@@ -30,6 +34,7 @@ var roles = []role{
 	{name: "play-rules", peers: []string{"proxy"}, open: publish},
 	{name: "publish-rules", peers: []string{"proxy"}, open: play},
 	{name: "hooks", peers: []string{"proxy"}, hooks: true},
+	{name: "stream-keys", peers: []string{"proxy"}, locks: true},
 	{name: "static", peers: []string{"proxy"}, static: true},
 }
 
@@ -53,9 +58,12 @@ func (r role) protocols(p product) []*protocol {
 // start runs the peers. Clients connect to the last one.
 func (r role) start(t *testing.T, binary string, o *origin, guarded []stream) []*peertest.Peer {
 	config := commonConfig
-	if r.hooks {
+	switch {
+	case r.hooks:
 		config += hooks(t, guarded)
-	} else {
+	case r.locks:
+		config += "access:\n" + keyHolderRules(play, guarded) + keyHolderRules(publish, guarded)
+	default:
 		config += "access:\n" + r.rules(play, guarded) + r.rules(publish, guarded)
 	}
 	if r.static {
@@ -68,6 +76,9 @@ func (r role) start(t *testing.T, binary string, o *origin, guarded []stream) []
 			Binary: binary, Node: name, Config: config + "role: " + name + "\norigins: [{" + upstream + "}]\n",
 		})
 		peer.AwaitOrigins(t, 1)
+		if r.locks {
+			lock(t, peer, guarded)
+		}
 		peers = append(peers, peer)
 		upstream = o.originEntry(peer.Ports)
 	}
@@ -100,6 +111,32 @@ func (r role) rules(d direction, guarded []stream) string {
 	}
 	return fmt.Sprintf("  %s:\n  - {match: [%s], allow: all}\n  - {match: [%s], keys: [%s]}\n  - {allow: all}\n",
 		d, strings.Join(previews, ", "), strings.Join(names, ", "), d.key())
+}
+
+// keyHolderRules give the controls a key that opens locked streams. To the other clients these rules
+// leave the streams open, so that only the locks keep them out.
+func keyHolderRules(d direction, guarded []stream) string {
+	var names []string
+	for _, s := range guarded {
+		names = append(names, s.String())
+	}
+	return fmt.Sprintf("  %s:\n  - {match: [%s/*], keys: [%s]}\n  - {match: [%s], from: [%s], keys: [%[3]s]}\n  - {allow: all}\n",
+		d, guardedApp, d.key(), strings.Join(names, ", "), "127.0.0.2")
+}
+
+// lock creates keys that no client gets. Unlike a pattern, a key is for one vhost, and some origins have none.
+func lock(t *testing.T, peer *peertest.Peer, guarded []stream) {
+	api := admin.NewClient(peer.System, "", nil)
+	for _, s := range guarded {
+		for _, in := range []string{cmp.Or(s.vhost, lb.DefaultVHost), vhost} {
+			for _, toPlay := range []bool{false, true} {
+				name := lb.Stream{VHost: in, App: s.app, Name: s.name}.String()
+				if _, _, err := api.CreateKey(t.Context(), admin.KeyRequest{Stream: name, Play: toPlay}); err != nil {
+					t.Fatalf("lock %s: %v", name, err)
+				}
+			}
+		}
+	}
 }
 
 // hooks starts a server that denies exactly the guarded names to clients without the key. As

@@ -72,6 +72,10 @@ func testRole(t *testing.T, binary string, p product, r role, counts *row) {
 	}
 	var before, after []*attempt
 	for _, c := range controls {
+		isSRT := c.before.protocol == srtPlay || c.before.protocol == srtPublish
+		if r.locks && isSRT && c.before.base.needsKey() {
+			continue // the key opens a lock only from the key holder's address, which SRT clients cannot choose
+		}
 		before = append(before, c.before)
 		if c.after.base == cam {
 			after = append(after, c.after)
