@@ -13,7 +13,9 @@ import (
 	"srsx/lb"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/admin/peers"
+	"srsx/proxy/origin/advice"
 	"srsx/proxy/origin/detect"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/registration"
 	"srsx/proxy/session/identify"
 )
@@ -112,6 +114,10 @@ type Config struct {
 	SiteAt      func(host, called string) Site
 	ClientRules ClientRules
 
+	// Identify asks an origin who it is, for a heartbeat without ports. Optional.
+	Identify func(context.Context, lb.Origin) (kind.Profile, error)
+	// Adviser has the settings that origins lack. Optional.
+	Adviser *advice.Adviser
 	// VHostOf maps a host to its configured vhost; default: there are none.
 	VHostOf func(host string) string
 	// Probe returns an error if an origin does not answer.

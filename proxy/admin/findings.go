@@ -14,6 +14,7 @@ import (
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
+	"srsx/proxy/origin/advice"
 	"srsx/proxy/origin/discovery"
 	"srsx/proxy/origin/kind"
 )
@@ -137,7 +138,14 @@ func (a *doctorAPI) moveFindings(origins []lb.OriginStatus) (findings []doctor.F
 // peerFindings are only warnings: an unauthenticated caller must not make doctor fail.
 func (a *doctorAPI) peerFindings(ctx context.Context) []doctor.Finding {
 	problems := a.peers.Problems(ctx)
-	findings := problems.Findings
+	var findings []doctor.Finding
+	seen := make(map[doctor.Finding]bool) // several peers may have the same
+	for _, f := range problems.Findings {
+		if !seen[f] {
+			findings = append(findings, f)
+		}
+		seen[f] = true
+	}
 	for _, r := range problems.Refused {
 		findings = append(findings, doctor.Finding{Check: "registration", Level: doctor.Warn, What: r.String(), Do: r.Remedy})
 	}
@@ -179,6 +187,15 @@ func discoveryFindings(statuses map[lb.OriginID]discovery.Status, names *originN
 			warn("also has a publisher of "+firstFew(shortNames(shadowed))+", which players get from another origin",
 				"unless it is meant as a standby, stop or rename one of the two")
 		}
+	}
+	return findings
+}
+
+// settingFindings names the settings that players have found missing at origins.
+func settingFindings(lacks []advice.Lack, names *originNames) (findings []doctor.Finding) {
+	for _, lack := range lacks {
+		what := fmt.Sprintf("%s has refused a player of %s, although it has the stream", names.of(lack.Origin), lack.Format)
+		findings = append(findings, doctor.Finding{Check: "origin settings", Level: doctor.Warn, What: what, Do: lack.Setting})
 	}
 	return findings
 }

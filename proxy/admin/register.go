@@ -46,8 +46,10 @@ type registerAPI struct {
 
 func newRegisterAPI(config Config, guard *guard, group *peers.Group) *registerAPI {
 	warned, _ := lru.New[string, time.Time](maxWarnings) // fails only for a size below 1
+	registrar := registration.NewRegistrar(config.Balancer, config.Origins, config.OriginTTL)
+	registrar.Identify = config.Identify
 	return &registerAPI{
-		registrar: registration.NewRegistrar(config.Balancer, config.Origins, config.OriginTTL),
+		registrar: registrar,
 		refusals:  registration.NewRefusals(config.Node),
 		guard:     guard, peers: group, log: config.Log, url: config.URL, rates: newRates(), warned: warned,
 	}

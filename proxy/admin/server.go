@@ -66,6 +66,7 @@ func NewServer(config Config) *Server {
 func (s *Server) ownProblems() peers.Problems {
 	findings := discoveryFindings(s.finder.Statuses(), s.names)
 	findings = append(findings, s.config.Expiring()...)
+	findings = append(findings, settingFindings(s.config.Adviser.Lacks(), s.names)...)
 	return peers.Problems{Refused: s.register.refusals.Recent(), Findings: findings}
 }
 

@@ -19,6 +19,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/origin/advice"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/streamkey"
@@ -66,6 +67,8 @@ type Config struct {
 
 	// Profiles tells the dialect of an origin. Default: that of SRS.
 	Profiles kind.Profiles
+	// Adviser names the setting that an origin lacks. Optional.
+	Adviser *advice.Adviser
 	// Credentials returns those of an origin's API. A token also ends sessions there. Default: none.
 	Credentials func(lb.Origin) kind.Credentials
 	// PathsOf returns the paths that are configured for an origin. Default: those of its dialect.

@@ -115,6 +115,9 @@ func (s *Server) answerFromOrigin(w http.ResponseWriter, o *offer, session proxy
 	resp, err := s.sendOffer(o.request, session, s.originBody(o), func(origin lb.Origin, d kind.Dialect) (endpoint, error) {
 		return s.originTarget(o, origin, d)
 	})
+	if !o.publish {
+		err = s.advise(o.request.Context(), session.Origin(), o.target.Stream, resp, err)
+	}
 	if err != nil {
 		return err
 	}

@@ -259,6 +259,7 @@ func (s *Server) offerUpstream(ctx context.Context, session proxy.Session, ask e
 		path, query := pathOfSRS("whep", ask.Upstream, own)
 		return endpoint{path, query}, checkSRSQuery(path, query, own, call{}, ask.Upstream)
 	})
+	err = s.advise(ctx, session.Origin(), ask.Stream, resp, err)
 	if err != nil {
 		return nil, "", err
 	}

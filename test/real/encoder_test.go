@@ -93,7 +93,8 @@ func (e *encoder) connect(ctx context.Context, to server) (sender, error) {
 }
 
 func dialRTMP(ctx context.Context, to server, kind clips.Kind) (*mediatest.Client, error) {
-	target := mediatest.Target{Addr: to.RTMP, App: "live"}
+	app, _ := to.appAndName()
+	target := mediatest.Target{Addr: to.RTMP, App: app}
 	if kind.HEVC {
 		target.Connect = amf0.Object{{Key: "fourCcList", Value: amf0.StrictArray{"hvc1"}}}
 	}
@@ -105,7 +106,8 @@ func publishRTMP(ctx context.Context, to server, kind clips.Kind) (sender, error
 	if err != nil {
 		return nil, err
 	}
-	err = c.Publish("cam")
+	_, name := to.appAndName()
+	err = c.Publish(name)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +131,7 @@ func publishRTMP(ctx context.Context, to server, kind clips.Kind) (sender, error
 }
 
 func publishSRT(ctx context.Context, to server, kind clips.Kind) (sender, error) {
-	conn, err := callSRT(ctx, to, srttest.Publish(stream))
+	conn, err := callSRT(ctx, to, srttest.Publish(to.stream()))
 	if err != nil {
 		return nil, err
 	}

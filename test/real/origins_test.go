@@ -1,6 +1,7 @@
 package real
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -107,9 +108,6 @@ func entry(id string, kind realorigin.Kind, at *peertest.Ports) string {
 	if kind != realorigin.Nginx {
 		text += fmt.Sprintf(", api: [%q], rtc: [%q], srt: [%q]", at.API, at.RTC, at.SRT)
 	}
-	if kind == realorigin.MediaMTX {
-		text += `, whip: "/{app}/{stream}/whip", whep: "/{app}/{stream}/whep"`
-	}
 	return "  - {" + text + "}\n"
 }
 
@@ -117,7 +115,7 @@ func (s *show) is(kind realorigin.Kind) bool { return s.origin.Kind == kind }
 
 // originTakesClip is false for HEVC at nginx-rtmp and at SRS before version 6.
 func (s *show) originTakesClip() bool {
-	knowsHEVC := s.is(realorigin.MediaMTX) || (s.is(realorigin.SRS) && s.origin.Name >= "srs-6")
+	knowsHEVC := s.is(realorigin.MediaMTX) || (s.is(realorigin.SRS) && s.origin.IsAtLeast("6.0"))
 	return knowsHEVC || !s.kind().HEVC
 }
 
@@ -172,19 +170,28 @@ type server struct {
 
 	name string
 	kind realorigin.Kind // whose paths it has
+	path string          // of the stream; default: that of the shows
+}
+
+func (s server) stream() string { return cmp.Or(s.path, stream) }
+
+// appAndName splits the path for RTMP. A path of one part is an app without a name.
+func (s server) appAndName() (app, name string) {
+	app, name, _ = strings.Cut(s.stream(), "/")
+	return app, name
 }
 
 func (s server) playlist() string {
 	if s.kind == realorigin.MediaMTX {
-		return "http://" + s.HTTP + "/" + stream + "/index.m3u8"
+		return "http://" + s.HTTP + "/" + s.stream() + "/index.m3u8"
 	}
-	return "http://" + s.HTTP + "/" + stream + ".m3u8"
+	return "http://" + s.HTTP + "/" + s.stream() + ".m3u8"
 }
 
 // signalling returns the URL for the method "whip" or "whep".
 func (s server) signalling(method string) string {
 	if s.kind == realorigin.MediaMTX {
-		return "http://" + s.API + "/" + stream + "/" + method
+		return "http://" + s.API + "/" + s.stream() + "/" + method
 	}
-	return "http://" + s.API + "/rtc/v1/" + method + "/?app=" + strings.Replace(stream, "/", "&stream=", 1)
+	return "http://" + s.API + "/rtc/v1/" + method + "/?app=" + strings.Replace(s.stream(), "/", "&stream=", 1)
 }

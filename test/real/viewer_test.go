@@ -79,7 +79,8 @@ func (v *viewer) playRTMP(ctx context.Context, from server, to io.Writer) error 
 	if err != nil {
 		return err
 	}
-	err = c.Play("cam")
+	_, name := from.appAndName()
+	err = c.Play(name)
 	if err != nil {
 		return err
 	}
@@ -87,7 +88,7 @@ func (v *viewer) playRTMP(ctx context.Context, from server, to io.Writer) error 
 }
 
 func (v *viewer) playFLV(ctx context.Context, from server, to io.Writer) error {
-	body, err := get(ctx, "http://"+from.HTTP+"/"+stream+".flv")
+	body, err := get(ctx, "http://"+from.HTTP+"/"+from.stream()+".flv")
 	if err != nil {
 		return err
 	}
@@ -116,7 +117,7 @@ func (v *viewer) recordTags(next func() (mediatest.Tag, error), to io.Writer) er
 }
 
 func playTS(ctx context.Context, from server, to io.Writer) error {
-	body, err := get(ctx, "http://"+from.HTTP+"/"+stream+".ts")
+	body, err := get(ctx, "http://"+from.HTTP+"/"+from.stream()+".ts")
 	if err != nil {
 		return err
 	}
@@ -125,7 +126,7 @@ func playTS(ctx context.Context, from server, to io.Writer) error {
 }
 
 func playSRT(ctx context.Context, from server, to io.Writer) error {
-	conn, err := callSRT(ctx, from, srttest.Request(stream))
+	conn, err := callSRT(ctx, from, srttest.Request(from.stream()))
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"srsx/proxy/origin/kind"
 	"srsx/test/peertest"
 )
 
@@ -30,6 +31,16 @@ type Program struct {
 	Kind Kind
 	Name string // for subtests: "srs-7.0.18", "mediamtx" or "nginx"
 	Path string
+}
+
+// IsAtLeast reports whether an SRS has a change. versions are the first with it on each branch, oldest
+// first, such as "5.0.215" and "6.0.156", or "5.0".
+func (p Program) IsAtLeast(versions ...string) bool {
+	since := make([]kind.Version, len(versions))
+	for i, text := range versions {
+		since[i] = kind.ParseVersion(text + ".0")
+	}
+	return kind.ParseVersion(strings.TrimPrefix(p.Name, "srs-")).Has(since...)
 }
 
 // Find returns the origins that this machine has, and names those that it lacks. It always returns

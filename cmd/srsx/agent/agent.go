@@ -164,7 +164,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	a.hooks.IsPublished = a.isPublished
 	a.hooks.Configure(c.Hooks.Config())
 	a.guard = a.newGuard()
-	a.kinds = newOriginKinds(c, a.balancer.Origins)
+	a.kinds = newOriginKinds(c, a.balancer)
 	limits := c.Limits.Clients()
 	limits.Exempt = a.isProxyOrPeer
 	a.router = routing.New(a.balancer, routing.Config{

@@ -23,7 +23,8 @@ func (a *agent) newAdmin() *admin.Server {
 		Balancer: a.balancer, Sessions: a.router, Members: a.members, Pulls: a.pulls, Diagnose: a.runDoctor, DebugFiles: a.debugFiles,
 		Access: a.config.Access(a.config.Advertise, a.node), Origins: a.originRules(),
 		URL: a.systemURL(), Limits: a.config.Limits.State(), OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,
-		Role: a.config.Role, Sign: a.sign, Redact: a.guard.Redact, Probe: probeOrigin, Kinds: a.kinds, Expiring: a.expiryFindings,
+		Role: a.config.Role, Sign: a.sign, Redact: a.guard.Redact, Probe: probeOrigin, Kinds: a.kinds,
+		Identify: a.kinds.Identify, Adviser: a.kinds.adviser, Expiring: a.expiryFindings,
 		SiteAt: a.siteAt, ClientRules: a.guard,
 		VHostOf: func(host string) string { return a.vhosts.Of(host) }, // a.vhosts is set later
 		Leader:  func() string { return a.node },

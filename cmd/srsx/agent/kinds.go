@@ -1,11 +1,11 @@
 package agent
 
 import (
-	"context"
 	"sync/atomic"
 
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
+	"srsx/proxy/origin/advice"
 	"srsx/proxy/origin/detect"
 	"srsx/proxy/origin/kind"
 )
@@ -14,17 +14,19 @@ import (
 type originKinds struct {
 	*detect.Detector
 
+	adviser  *advice.Adviser
 	settings atomic.Pointer[config.OriginSettings]
 }
 
-func newOriginKinds(c *config.Config, origins func() []lb.OriginStatus) *originKinds {
+func newOriginKinds(c *config.Config, balancer lb.Balancer) *originKinds {
 	k := &originKinds{}
 	k.configure(c)
 	k.Detector = detect.New(detect.Config{
-		Origins:     origins,
+		Origins:     balancer.Origins,
 		Configured:  func(o lb.Origin) kind.Kind { return k.settings.Load().KindOf(o) },
 		Credentials: k.credentialsOf,
 	})
+	k.adviser = advice.New(k, balancer)
 	return k
 }
 
@@ -35,10 +37,6 @@ func (k *originKinds) credentialsOf(o lb.Origin) kind.Credentials {
 func (k *originKinds) configure(c *config.Config) { k.settings.Store(c.OriginSettings()) }
 
 func (k *originKinds) tcURLPortOf(o lb.Origin) uint16 { return k.settings.Load().TcURLPortOf(o) }
-
-func (a *agent) identifyOrigin(ctx context.Context, o lb.Origin) (kind.Profile, error) {
-	return a.kinds.Identify(ctx, o)
-}
 
 func (a *agent) isPublished(s lb.Stream) bool {
 	placement, _, _ := a.balancer.Lookup(s)

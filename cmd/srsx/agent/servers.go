@@ -48,7 +48,8 @@ func (a *agent) startRTMP(ctx context.Context, engine *relay.Engine) *edge.Edge 
 	cfg := rtmp.Config{
 		Opener: a.router, VHosts: a.vhosts.With(a.balancer), Trusted: a.config.Trusted, NodeID: a.dir.NodeID(), Log: a.log, Registered: a.originAt,
 		SendClientAddress: a.config.SendsClientHeader, SendProxy: a.config.SendsProxy, Engine: engine, Metrics: rtmp.NewMetrics(a.registry),
-		Keys: a.guard.Keys(),
+		TcURLPort: a.kinds.tcURLPortOf,
+		Keys:      a.guard.Keys(),
 	}
 	cfg.Edge = a.startEdge(ctx, lb.RTMP, "flv", rtmp.NewSource(cfg))
 	a.serveTCP(ctx, "rtmp", rtmp.NewServer(cfg).Serve)
@@ -81,6 +82,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		Static:        player.FS(),
 		Versions:      a.admin.Versions(),
 		Engine:        engine,
+		Adviser:       a.kinds.adviser,
 		Cache:         c.CacheSize(),
 		CacheDir:      c.EdgeCacheDir,
 		Metrics:       hls.NewMetrics(a.registry),
@@ -152,7 +154,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 	cfg := webrtc.Config{
 		Opener: a.router, Finder: a.balancer, Secret: secret, VHosts: a.vhosts, Trusted: a.config.Trusted, NodeID: a.dir.NodeID(),
 		Candidates: a.config.Candidates(), Bound: bound, Port: a.port("rtc"), Keys: a.guard.Keys(),
-		Profiles: a.kinds, Credentials: a.kinds.credentialsOf,
+		Profiles: a.kinds, Adviser: a.kinds.adviser, Credentials: a.kinds.credentialsOf,
 		PathsOf: a.config.WHIPPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery, Guarded: a.guardsAny,
 	}
 	if a.group != nil {

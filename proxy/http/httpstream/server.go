@@ -17,6 +17,7 @@ import (
 	"srsx/proxy/http/hls"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/live"
+	"srsx/proxy/origin/advice"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/http1"
 	"srsx/proxy/transport/relay"
@@ -42,8 +43,9 @@ type Config struct {
 	WriteTimeout  time.Duration // for each 32 KB to a client; default 10 s
 
 	// See [live.Server].
-	Engine *relay.Engine
-	Edges  map[string]*edge.Edge
+	Engine  *relay.Engine
+	Edges   map[string]*edge.Edge
+	Adviser *advice.Adviser
 
 	// See [hls.Config].
 	HintKey       func() hls.HintKey
@@ -81,7 +83,7 @@ func NewServer(c Config) *Server {
 	s.cors = http1.NewCORS(s.client, c.Finder)
 	s.live = &live.Server{
 		Opener: c.Opener, VHosts: c.VHosts, Client: s.client, CORS: s.cors,
-		Engine: c.Engine, Edges: c.Edges, WriteTimeout: c.WriteTimeout,
+		Engine: c.Engine, Edges: c.Edges, Adviser: c.Adviser, WriteTimeout: c.WriteTimeout,
 	}
 	s.HLS = hls.NewServer(hls.Config{
 		Opener: c.Opener, Finder: c.Finder, VHosts: c.VHosts, Client: s.client, CORS: s.cors,
@@ -94,7 +96,7 @@ func NewServer(c Config) *Server {
 }
 
 // NewSource returns the source from which an edge pulls HTTP-TS.
-func NewSource(c Config) edge.Source { return live.Source{Client: newClient(c)} }
+func NewSource(c Config) edge.Source { return live.Source{Client: newClient(c), Adviser: c.Adviser} }
 
 func newClient(c Config) *http1.Client {
 	return &http1.Client{

@@ -42,7 +42,7 @@ func (v *viewer) Open(ctx context.Context, origin lb.Origin, u follow.Upstream) 
 	if opaque {
 		return nil, errOpaque
 	}
-	response, err := openStream(ctx, v.server.Client, follow.At(v.session, origin), http1.Repeat(v.request))
+	response, err := openStream(ctx, v.server.Client, follow.At(v.session, origin), http1.Repeat(v.request), wanted{})
 	if err != nil {
 		return nil, err
 	}

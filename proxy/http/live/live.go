@@ -11,6 +11,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/origin/advice"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/http1"
@@ -26,6 +27,7 @@ type Server struct {
 	Engine       *relay.Engine
 	Edges        map[string]*edge.Edge // by extension; other streams are relayed
 	WriteTimeout time.Duration
+	Adviser      *advice.Adviser // optional
 	// RouteFile takes over a request for a shared stream that upstream answers with a file.
 	RouteFile func(*http1.Request) http1.Handler
 }
@@ -64,7 +66,7 @@ func (s *Server) Serve(w *http1.Writer, r *http1.Request, originQuery string) {
 	if request.Shared {
 		err = s.serveShared(w, r, session, target)
 	} else {
-		err = s.serveRelayed(w, r, session, originQuery, target.Ext)
+		err = s.serveRelayed(w, r, session, originQuery, wanted{s.Adviser, target.Stream, target.Ext})
 	}
 	switch {
 	case errors.Is(err, errFile) && !isWebSocket(r.Request):

@@ -17,14 +17,14 @@ import (
 // openStream requests a live body. SRS sends no response head until the stream has a publisher, and
 // refuses by closing the connection. Both look like a failed origin, so a second request tells them
 // apart: the viewer of a healthy origin keeps waiting, or gets [proxy.ErrRefused].
-func openStream(ctx context.Context, client *http1.Client, session proxy.Session, request *http1.OriginRequest) (*http1.Response, error) {
+func openStream(ctx context.Context, client *http1.Client, session proxy.Session, request *http1.OriginRequest, b wanted) (*http1.Response, error) {
 	ctx, abort := context.WithCancelCause(ctx) // otherwise it ends with the session
-	return openAbortable(ctx, abort, client, session, request)
+	return openAbortable(ctx, abort, client, session, request, b)
 }
 
 // openAbortable is [openStream] for a caller that has a context for this request alone. abort cancels it.
 func openAbortable(
-	ctx context.Context, abort context.CancelCauseFunc, client *http1.Client, session proxy.Session, request *http1.OriginRequest,
+	ctx context.Context, abort context.CancelCauseFunc, client *http1.Client, session proxy.Session, request *http1.OriginRequest, b wanted,
 ) (*http1.Response, error) {
 	answered := make(chan struct{})
 	defer close(answered)
@@ -34,7 +34,7 @@ func openAbortable(
 			abort(http1.ErrTimeout)
 		}
 	}).Stop()
-	response, err := client.Stream(ctx, session, request)
+	response, err := b.request(ctx, client, session, request)
 	switch {
 	case err == nil && response.Status >= http.StatusMultipleChoices:
 		time.AfterFunc(client.Timeout, func() { abort(http1.ErrTimeout) }) // bounds the error page

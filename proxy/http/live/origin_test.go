@@ -47,7 +47,7 @@ func TestHealthyOriginMayRefuseOrWait(t *testing.T) {
 		}
 		ask := edge.Request{Stream: stream, Upstream: lb.Stream{VHost: "v.example", App: "live", Name: name}}
 		client := &http1.Client{Timeout: 4 * time.Second}
-		_, err = Source{client}.Open(session.Context(), session, ask)
+		_, err = Source{Client: client}.Open(session.Context(), session, ask)
 		if !errors.Is(err, want) || asked.Load() != 1 || len(f.Router.Ejected()) > 0 {
 			t.Errorf("%s: %v after %d requests, ejected %v; want %v after one", name, err, asked.Load(), f.Router.Ejected(), want)
 		}

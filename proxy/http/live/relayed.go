@@ -11,11 +11,11 @@ import (
 )
 
 // serveRelayed gives a viewer its own connection to the origin. ext names the format of a live body.
-func (s *Server) serveRelayed(w *http1.Writer, r *http1.Request, session proxy.Session, query, ext string) error {
+func (s *Server) serveRelayed(w *http1.Writer, r *http1.Request, session proxy.Session, query string, b wanted) error {
 	request := s.Client.Forward(r, query)
 	var response *http1.Response
 	stop, err := follow.OpenFirst(session.Context(), session, func(ctx context.Context, abort context.CancelCauseFunc) (err error) {
-		response, err = openAbortable(ctx, abort, s.Client, session, request)
+		response, err = openAbortable(ctx, abort, s.Client, session, request, b)
 		return err
 	})
 	if err != nil {
@@ -28,7 +28,7 @@ func (s *Server) serveRelayed(w *http1.Writer, r *http1.Request, session proxy.S
 		w.RelayError(response)
 		session.End(http1.StatusError(response.Status))
 	case isEndless(response) && r.Method == http.MethodGet:
-		v := &viewer{server: s, session: session, request: request.Encoded(), ext: ext}
+		v := &viewer{server: s, session: session, request: request.Encoded(), ext: b.ext}
 		v.out.chunked = response.Chunked && r.ProtoAtLeast(1, 1)
 		w.Header = response.AppendHeader(w.Header)
 		bodyErr := v.sendHead(w, response)

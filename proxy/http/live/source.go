@@ -13,12 +13,16 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/media/splice"
+	"srsx/proxy/origin/advice"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/http1"
 )
 
 // Source pulls streams for an edge as HTTP-TS.
-type Source struct{ Client *http1.Client }
+type Source struct {
+	Client  *http1.Client
+	Adviser *advice.Adviser // optional
+}
 
 // Open implements [edge.Source].
 func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Request) (edge.Feed, error) {
@@ -26,7 +30,7 @@ func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Reques
 	path := "/" + ask.Upstream.App + "/" + ask.Upstream.Name + ".ts"
 	request := s.Client.Pull(ask.Upstream, &url.URL{Path: identify.Unescape(path), RawPath: path}, ask.Query, ask.Hops)
 	for try := 1; ; try++ {
-		response, err := openStream(ctx, s.Client, session, request)
+		response, err := openStream(ctx, s.Client, session, request, wanted{s.Adviser, ask.Stream, ".ts"})
 		if err == nil {
 			return newFeed(response)
 		}

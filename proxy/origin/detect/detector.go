@@ -217,7 +217,7 @@ func (d *Detector) finish(o lb.Origin, e *entry, profile kind.Profile, err error
 	e.answered = true
 	e.backoff = 0
 	ttl := ttlOf(o, profile)
-	e.due = time.Now().Add(ttl/2 + rand.N(ttl/2)) //nolint:gosec // it only spreads the peers' questions
+	e.due = time.Now().Add(ttl/2 + rand.N(ttl/2)) // it only spreads the peers' questions
 	if !wasSettled {
 		d.updateFleetLocked()
 	}
@@ -227,6 +227,8 @@ func ttlOf(o lb.Origin, p kind.Profile) time.Duration {
 	switch {
 	case !isSettled(p):
 		return tick
+	case len(o.Endpoints.API)+len(o.Endpoints.HTTP) == 0: // RTMP's connect shows in its log and hooks
+		return registeredTTL
 	case p.Kind == peer.Kind{}:
 		return peerTTL
 	case o.Static:

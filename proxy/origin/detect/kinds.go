@@ -30,15 +30,20 @@ func Named(name string) (kind.Kind, error) {
 		names = append(names, k.Name())
 	}
 	if name == "" || strings.EqualFold(name, "auto") {
-		return nil, nil //nolint:nilnil // no kind is set
+		return nil, nil // no kind is set
 	}
 	return nil, fmt.Errorf("%q is not one of %s", name, strings.Join(names, ", "))
 }
 
-// Ask asks an origin who it is. configured is its kind, or nil. It fails only if the origin gives no
-// HTTP answer.
+// Ask asks an origin who it is. configured is its kind, or nil. It fails only if the origin does not
+// answer: by its API if it has one, else by HTTP or RTMP.
 func Ask(ctx context.Context, c kind.Client, configured kind.Kind) (kind.Profile, error) {
+	endpoints := c.Origin.Endpoints
 	greeting, err := c.Greet(ctx)
+	lacksHTTP := len(endpoints.API) == 0 && (len(endpoints.HTTP) == 0 || err != nil)
+	if lacksHTTP && len(endpoints.RTMP) > 0 {
+		greeting, err = greetRTMP(ctx, endpoints.RTMP[0])
+	}
 	if err != nil {
 		return kind.Profile{}, fmt.Errorf("identify origin %s: %w", c.Origin.Name(), err)
 	}

@@ -29,7 +29,8 @@ type Nginx struct{ Kind }
 // Name implements [kind.Kind].
 func (Nginx) Name() string { return "nginx-rtmp" }
 
-// Identify implements [kind.Kind]. The version is that of nginx.
+// Identify implements [kind.Kind]. The version is that of nginx. Other servers have copied its answer to
+// RTMP's connect, so only HTTP tells.
 func (Nginx) Identify(_ context.Context, _ kind.Client, g kind.Greeting) (kind.Identity, bool) {
 	product, version, _ := strings.Cut(g.Header.Get("Server"), "/")
 	return kind.Identity{Version: kind.ParseVersion(version)}, product == "nginx"

@@ -21,7 +21,21 @@ type Dialect struct {
 
 	// MisnamesFiles means that a stream's files get the name of its first request, such as cam.flv.
 	MisnamesFiles bool
+	// TSHost, if not empty, is the Host at which the origin may serve the default vhost as HTTP-TS.
+	TSHost string
+	// SettingFor names the setting that the origin needs for a format, or returns "". It may be nil.
+	SettingFor func(Format) string
 }
+
+// Format is a way to play a stream that an origin can turn off.
+type Format string
+
+// The formats, as messages name them.
+const (
+	FLV    Format = "HTTP-FLV"
+	TS     Format = "HTTP-TS"
+	WebRTC Format = "WebRTC"
+)
 
 // Fleet says which addresses the origins take together. Only the fields about names count.
 type Fleet struct {

@@ -35,11 +35,13 @@ type Kind interface {
 	Load(ctx context.Context, c Client) (Load, error)
 }
 
-// Greeting is an origin's answer to a GET of [GreetingPath], whatever its status. It is the zero value
-// for an origin without an HTTP port.
+// Greeting is an origin's first answer: to a GET of [GreetingPath], whatever its status, or else to
+// RTMP's connect.
 type Greeting struct {
 	Header http.Header
 	Body   []byte
+	// Connect has fmsVer and the texts in the field "data" of RTMP's answer.
+	Connect map[string]string
 }
 
 // GreetingPath tells the version at SRS. Other servers name themselves in the header of their refusal.

@@ -18,6 +18,9 @@ const (
 	controlPort = "9997"
 )
 
+// fmsVersion is in its answer to RTMP's connect. Other servers start theirs with FMS.
+const fmsVersion = "LNX 9,0,124,2"
+
 // Kind implements [kind.Kind].
 type Kind struct{}
 
@@ -26,7 +29,7 @@ func (Kind) Name() string { return "mediamtx" }
 
 // Identify implements [kind.Kind]. Only the Control API tells the version.
 func (Kind) Identify(ctx context.Context, c kind.Client, g kind.Greeting) (kind.Identity, bool) {
-	if g.Header.Get("Server") != "mediamtx" {
+	if g.Header.Get("Server") != "mediamtx" && g.Connect["fmsVer"] != fmsVersion {
 		return kind.Identity{}, false
 	}
 	var info struct{ Version string }

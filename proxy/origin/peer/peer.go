@@ -25,7 +25,12 @@ func (Kind) Identify(_ context.Context, _ kind.Client, g kind.Greeting) (kind.Id
 		}
 	}
 	_ = json.Unmarshal(g.Body, &answer) // other servers send no JSON
-	return kind.Identity{Version: kind.ParseVersion(answer.Data.Version), Features: answer.Data.Features}, answer.Data.Name == "srsx"
+	id := kind.Identity{Version: kind.ParseVersion(answer.Data.Version), Features: answer.Data.Features}
+	if g.Connect["srs_server"] == "srsx" {
+		id.Features = []string{kind.FeatureEmptyNames} // RTMP tells none, so the peer itself decides about an app without a name
+		return id, true
+	}
+	return id, answer.Data.Name == "srsx"
 }
 
 // Dialect implements [kind.Kind]. A peer takes SRS's addresses, and those of its own origins.

@@ -63,8 +63,8 @@ func (r *Registrar) withPorts(ctx context.Context, rules *Rules, beat Heartbeat,
 
 	// The HTTP port tells the identity too, and needs no credentials. Another program may have a
 	// standard port, and must not get the viewers' requests.
-	api, hasAPI := rules.identifySRS(ctx, guess.Origin, lb.Endpoints{API: guess.Origin.Endpoints.API})
-	web, hasWeb := rules.identifySRS(ctx, guess.Origin, lb.Endpoints{HTTP: guess.Origin.Endpoints.HTTP})
+	api, hasAPI := r.identifySRS(ctx, guess.Origin, lb.Endpoints{API: guess.Origin.Endpoints.API})
+	web, hasWeb := r.identifySRS(ctx, guess.Origin, lb.Endpoints{HTTP: guess.Origin.Endpoints.HTTP})
 	id := api
 	if id.Server == "" {
 		id = web
@@ -98,9 +98,9 @@ func (r *Registrar) withPorts(ctx context.Context, rules *Rules, beat Heartbeat,
 }
 
 // identifySRS asks one endpoint of an origin. It returns false unless an SRS answers there.
-func (o Rules) identifySRS(ctx context.Context, origin lb.Origin, at lb.Endpoints) (kind.Identity, bool) {
+func (r *Registrar) identifySRS(ctx context.Context, origin lb.Origin, at lb.Endpoints) (kind.Identity, bool) {
 	origin.Endpoints = at
-	profile, err := o.Identify(ctx, origin)
+	profile, err := r.Identify(ctx, origin)
 	return profile.Identity, err == nil && profile.Kind == srs.Kind{} && profile.Version.IsKnown()
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/origin/kind"
 )
 
 // timeout is short, because SRS's timer loop blocks until the response arrives.
@@ -29,6 +30,9 @@ type Caller struct {
 
 // Registrar takes the heartbeats of origins. It is safe for concurrent use.
 type Registrar struct {
+	// Identify asks an origin who it is. Without it, a heartbeat must have its ports. Set it before use.
+	Identify func(context.Context, lb.Origin) (kind.Profile, error)
+
 	balancer lb.Balancer
 	rules    atomic.Pointer[Rules]
 	ttl      time.Duration
@@ -50,7 +54,7 @@ func (r *Registrar) SetRules(rules Rules) { r.rules.Store(&rules) }
 // repeats what is registered.
 func (r *Registrar) Register(ctx context.Context, beat Heartbeat, from Caller) (origin lb.Origin, changed bool, err error) {
 	rules := r.rules.Load()
-	if beat.lacksPorts() && rules.Identify != nil {
+	if beat.lacksPorts() && r.Identify != nil {
 		if known, _ := r.balancer.Origin(lb.OriginID(beat.DeviceID)); known.Static {
 			return known.Origin, false, nil // its entry has the ports
 		}

@@ -2,7 +2,6 @@ package registration
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"net"
 	"net/http"
@@ -12,7 +11,6 @@ import (
 	"strings"
 
 	"srsx/lb"
-	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/hostnet"
 )
@@ -24,8 +22,6 @@ type Rules struct {
 	OwnUDP    []netip.AddrPort    // and its UDP ports
 	OwnNames  []string            // this peer's names and addresses, besides localhost
 	Overrides map[string]Override // by server id or device id
-	// Identify asks an origin who it is. Without it, a heartbeat must have its ports.
-	Identify func(context.Context, lb.Origin) (kind.Profile, error)
 }
 
 // Override holds configured values that replace or extend an origin's heartbeat.

@@ -48,6 +48,9 @@ func (Kind) Identify(ctx context.Context, c kind.Client, g kind.Greeting) (kind.
 	id.Version = kind.Version{answer.Data.Major, answer.Data.Minor, answer.Data.Revision}
 	if !id.Version.IsKnown() {
 		version, isSRS := strings.CutPrefix(g.Header.Get("Server"), "SRS/")
+		if byRTMP := g.Connect["srs_version"]; byRTMP != "" {
+			return kind.Identity{Version: kind.ParseVersion(byRTMP)}, true
+		}
 		return kind.Identity{Version: kind.ParseVersion(version)}, isSRS
 	}
 	if id.Server != "" && id.Service == "" && len(c.Origin.Endpoints.API) > 0 {
@@ -71,13 +74,13 @@ func runOf(ctx context.Context, c kind.Client) (service, pid string) {
 
 // Dialect implements [kind.Kind].
 func (Kind) Dialect(id kind.Identity) kind.Dialect {
+	d := kind.Dialect{TSHost: tsVHost, SettingFor: settingFor}
 	v := id.Version
 	if !v.IsKnown() {
-		return kind.Dialect{}
+		return d
 	}
-	return kind.Dialect{
-		DottedNames:   v.Has(kind.Version{7, 0, 109}),
-		JSONOnly:      !v.Has(kind.Version{5, 0, 182}, kind.Version{6, 0, 80}),
-		MisnamesFiles: v.Has(kind.Version{6, 0, 155}, kind.Version{7, 0, 14}) && !v.Has(kind.Version{6, 0, 158}, kind.Version{7, 0, 19}),
-	}
+	d.DottedNames = v.Has(kind.Version{7, 0, 109})
+	d.JSONOnly = !v.Has(kind.Version{5, 0, 182}, kind.Version{6, 0, 80})
+	d.MisnamesFiles = v.Has(kind.Version{6, 0, 155}, kind.Version{7, 0, 14}) && !v.Has(kind.Version{6, 0, 158}, kind.Version{7, 0, 19})
+	return d
 }

@@ -31,10 +31,10 @@ func (Kind) Streams(ctx context.Context, c kind.Client, add func(kind.Stream)) (
 		Fields: map[string]any{"code": &answer.Code, "server": &answer.Server, "service": &answer.Service},
 	}
 	err := list.Read(ctx, c, func(entry listEntry) {
-		if !entry.Publish.Active {
+		vhost, _, _ := strings.Cut(entry.URL, "/")
+		if !entry.Publish.Active || vhost == tsVHost {
 			return
 		}
-		vhost, _, _ := strings.Cut(entry.URL, "/")
 		if path, ok := PathOf(entry.App, entry.Name); ok {
 			add(kind.Stream{VHost: vhost, Path: path, Publisher: string(entry.Publish.CID)})
 		}

@@ -140,6 +140,12 @@ func (r *OriginRequest) encode(addr string) error {
 	return nil
 }
 
+// SetHost changes the Host of a request that may have been sent before.
+func (r *OriginRequest) SetHost(host string) {
+	r.Host = host
+	r.wire = nil
+}
+
 // Encoded returns the request as it was last sent, which takes far less memory.
 func (r *OriginRequest) Encoded() string { return string(r.wire) }
 

@@ -21,7 +21,8 @@ const hint = (protocol) => `Check that the stream is live, and that srs.conf ena
 const refusals = (protocol) => ({
   403: 'Not allowed. This stream needs a valid key or a signed address.',
   404: `Not found. ${hint(protocol)}`,
-  502: `The origin is unreachable or does not serve ${protocol}.`,
+  500: `The origin refused ${protocol}. ${hint(protocol)}`,
+  502: `The origin refused ${protocol}, or does not answer. ${hint(protocol)}`,
   503: 'No origin can serve this stream now.',
 });
 

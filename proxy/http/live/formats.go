@@ -1,0 +1,50 @@
+package live
+
+import (
+	"context"
+	"net/http"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/origin/advice"
+	"srsx/proxy/origin/kind"
+	"srsx/proxy/transport/http1"
+)
+
+// wanted is a stream in one format. The zero value is for a request that is repeated.
+type wanted struct {
+	adviser *advice.Adviser // may be nil
+	stream  lb.Stream
+	ext     string
+}
+
+func (b wanted) format() kind.Format {
+	return map[string]kind.Format{".flv": kind.FLV, ".ts": kind.TS}[b.ext]
+}
+
+// request asks the session's origin for the body. If the origin has the stream but not this format, it
+// tries the origin's host for HTTP-TS, and then returns a refusal that names the missing setting.
+func (b wanted) request(ctx context.Context, client *http1.Client, session proxy.Session, request *http1.OriginRequest) (*http1.Response, error) {
+	response, err := client.Stream(ctx, session, request)
+	if err != nil || b.format() == "" {
+		return response, err
+	}
+	if response.Status == http.StatusNotFound && b.format() == kind.TS {
+		if host := b.adviser.TSHost(ctx, session.Origin(), b.stream); host != "" {
+			response.Close()
+			request.SetHost(host)
+			response, err = client.Stream(ctx, session, request)
+		}
+	}
+	switch {
+	case err != nil:
+	case response.Status == http.StatusOK:
+		b.adviser.Served(session.Origin(), b.format())
+	case response.Status == http.StatusNotFound:
+		if reason := b.adviser.Refused(ctx, session.Origin(), b.stream, b.format()); reason != "" {
+			response.Close()
+			return nil, proxy.Refusal{Status: http.StatusNotFound, Reason: reason}
+		}
+	}
+	return response, err
+}

@@ -1,0 +1,125 @@
+// Package advice names the setting that an origin lacks. Origins do not show their configuration, so
+// an [Adviser] learns from players: an origin that has a stream, but refuses one of its formats.
+package advice
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/origin/kind"
+)
+
+// memory is how long a refusal counts, unless the origin serves that format earlier.
+const memory = time.Hour
+
+// Lack is a format that an origin has refused for a stream that it has.
+type Lack struct {
+	Origin  lb.OriginID
+	Format  kind.Format
+	Setting string
+
+	incarnation lb.Incarnation
+	at          time.Time
+}
+
+// Placements finds the origin of a stream.
+type Placements interface {
+	Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool)
+	Origin(id lb.OriginID) (lb.OriginStatus, bool)
+}
+
+type key struct {
+	origin lb.OriginID
+	format kind.Format
+}
+
+// Adviser is safe for concurrent use. A nil Adviser knows nothing.
+type Adviser struct {
+	profiles   kind.Profiles
+	placements Placements
+
+	mu    sync.Mutex
+	lacks map[key]Lack // guarded by mu
+}
+
+// New returns an adviser.
+func New(profiles kind.Profiles, placements Placements) *Adviser {
+	return &Adviser{profiles: profiles, placements: placements, lacks: make(map[key]Lack)}
+}
+
+// dialectFor returns the dialect of an origin if it has a stream, and else the zero value.
+func (a *Adviser) dialectFor(ctx context.Context, o lb.Origin, stream lb.Stream) kind.Dialect {
+	if a == nil {
+		return kind.Dialect{}
+	}
+	placement, _, _ := a.placements.Lookup(stream)
+	if !placement.Publishing || placement.StateOn(o.ID) != lb.Live {
+		return kind.Dialect{}
+	}
+	return a.profiles.Await(ctx, o).Dialect
+}
+
+// TSHost returns the [kind.Dialect.TSHost] for a stream, or "". That host waits for any name, and it has
+// the streams of the default vhost only.
+func (a *Adviser) TSHost(ctx context.Context, o lb.Origin, stream lb.Stream) string {
+	if stream.VHost != lb.DefaultVHost {
+		return ""
+	}
+	return a.dialectFor(ctx, o, stream).TSHost
+}
+
+// Refused notes that an origin has refused a player. It returns a sentence for the player if a setting
+// is the likely cause, else "".
+func (a *Adviser) Refused(ctx context.Context, o lb.Origin, stream lb.Stream, format kind.Format) string {
+	settingFor := a.dialectFor(ctx, o, stream).SettingFor
+	if settingFor == nil || settingFor(format) == "" {
+		return ""
+	}
+	lack := Lack{Origin: o.ID, Format: format, Setting: settingFor(format), incarnation: o.Incarnation, at: time.Now()}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if _, known := a.lacks[key{o.ID, format}]; !known {
+		a.forgetOldLocked()
+	}
+	a.lacks[key{o.ID, format}] = lack
+	return fmt.Sprintf("the origin has the stream, but does not serve it as %s: %s", format, lack.Setting)
+}
+
+// Served notes that an origin has served a format.
+func (a *Adviser) Served(o lb.Origin, format kind.Format) {
+	if a == nil {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delete(a.lacks, key{o.ID, format})
+}
+
+// Lacks returns what the running origins have refused in the last hour, ordered by origin.
+func (a *Adviser) Lacks() (lacks []Lack) {
+	if a == nil {
+		return nil
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.forgetOldLocked()
+	for _, lack := range a.lacks {
+		lacks = append(lacks, lack)
+	}
+	slices.SortFunc(lacks, func(a, b Lack) int { return cmp.Or(cmp.Compare(a.Origin, b.Origin), cmp.Compare(a.Format, b.Format)) })
+	return lacks
+}
+
+func (a *Adviser) forgetOldLocked() {
+	for k, lack := range a.lacks {
+		o, known := a.placements.Origin(lack.Origin)
+		if !known || o.Incarnation != lack.incarnation || time.Since(lack.at) > memory {
+			delete(a.lacks, k)
+		}
+	}
+}

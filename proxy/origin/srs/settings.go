@@ -1,0 +1,20 @@
+package srs
+
+import "srsx/proxy/origin/kind"
+
+// tsVHost serves HTTP-TS in docs/deploy/srs.conf. A vhost has one mount, so it serves either FLV or TS.
+const tsVHost = "ts.srsx"
+
+// settingFor names what srs.conf needs for a format. The srs.conf that SRS ships has only FLV.
+func settingFor(format kind.Format) string {
+	switch format {
+	case kind.FLV:
+		return "srs.conf needs http_remux { enabled on; mount [vhost]/[app]/[stream].flv; }"
+	case kind.TS:
+		return "srs.conf needs http_remux with mount [vhost]/[app]/[stream].ts, or beside FLV the vhost " + tsVHost + " of srsx's own srs.conf"
+	case kind.WebRTC:
+		return "srs.conf needs rtc { enabled on; rtmp_to_rtc on; }, unless its on_play hook or the offer's codecs are the cause"
+	default:
+		return ""
+	}
+}

@@ -1,0 +1,41 @@
+package webrtc
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/origin/kind"
+)
+
+// advise notes how an origin has answered a player's offer. If a setting is the likely cause of a
+// refusal without a reason, it returns an error that names the setting. Otherwise it returns err.
+func (s *Server) advise(ctx context.Context, o lb.Origin, stream lb.Stream, resp *response, err error) error {
+	adviser := s.config.Adviser
+	refusal := proxy.RefusalOf(err)
+	switch {
+	case errors.Is(err, proxy.ErrRefused):
+	case err != nil:
+		return err
+	case resp.ok() && bytes.Contains(resp.body, []byte("ice-ufrag")):
+		adviser.Served(o, kind.WebRTC)
+		return nil
+	case resp.ok(): // the JSON API's refusal, which its clients need unchanged
+		adviser.Refused(ctx, o, stream, kind.WebRTC)
+		return nil
+	case resp.status == http.StatusInternalServerError:
+		refusal = resp.refusal()
+	default:
+		return nil
+	}
+	reason := adviser.Refused(ctx, o, stream, kind.WebRTC)
+	if reason == "" {
+		return err
+	}
+	refusal.Reason += "; " + reason
+	return fmt.Errorf("%w: %w", refusal, proxy.ErrRefused)
+}

@@ -1,0 +1,116 @@
+package real
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"srsx/test/peertest"
+	"srsx/test/realorigin"
+	"srsx/test/waittest"
+)
+
+// shippedConfig is the srs.conf that users get.
+const shippedConfig = "../../docs/deploy/srs.conf"
+
+// site is one origin behind a proxy, an edge in front of that proxy, and a peer with both roles.
+type site struct {
+	origin            *realorigin.Origin
+	proxy, edge, both *peertest.Peer
+}
+
+func newSite(t *testing.T, p realorigin.Program) *site {
+	s := &site{}
+	proxyPorts := peertest.FreePorts(t)
+	var listed string // for -role both, which gets no heartbeats
+	var config string
+	switch p.Kind {
+	case realorigin.SRS:
+		s.origin = realorigin.Start(t, p, srsConfigFor(t, p, proxyPorts.System))
+		listed = entry("origin", p.Kind, s.origin.Ports)
+		config = portsEntry(s.origin)
+	case realorigin.MediaMTX:
+		control := "127.0.0.1:" + peertest.FreePort(t)
+		s.origin = realorigin.Start(t, p, strings.Replace(mediaMTXConfig, "{log}", logOf(t, "origin"), 1)+"api: true\napiAddress: "+control+"\n")
+		listed = strings.Replace(entry("origin", p.Kind, s.origin.Ports), "], rtc:", fmt.Sprintf(", %q], rtc:", control), 1)
+		config = listed
+	case realorigin.Nginx:
+		text := strings.NewReplacer("{log}", logOf(t, "origin"), "application live", "application one { live on; meta copy; }\napplication live")
+		s.origin = realorigin.Start(t, p, text.Replace(nginxConfig))
+		listed = entry("origin", p.Kind, s.origin.Ports)
+		config = listed
+	}
+	s.proxy = peertest.Start(t, peertest.Options{Node: "proxy", Ports: proxyPorts, Config: "origins:\n" + config})
+	s.both = peertest.Start(t, peertest.Options{Node: "both", Config: "role: both\norigins:\n" + listed})
+	s.edge = peertest.Start(t, peertest.Options{Node: "edge", Config: "role: edge\norigins:\n" + entry("proxy", realorigin.SRS, proxyPorts)})
+	s.proxy.AwaitOrigins(t, 1)
+	return s
+}
+
+// sinceLine matches a line of srs.conf that needs a version: "ports on;  # since 5.0.215 and 6.0.156".
+var sinceLine = regexp.MustCompile(`(?m)^.*;.*# since (.*)\n`)
+
+// srsConfigFor returns the shipped srs.conf with free ports, and without the lines that it tells the
+// users of this version to leave out.
+func srsConfigFor(t *testing.T, p realorigin.Program, systemAPI string) string {
+	text, err := os.ReadFile(shippedConfig)
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := sinceLine.ReplaceAllStringFunc(string(text), func(line string) string {
+		if !p.IsAtLeast(strings.Split(sinceLine.FindStringSubmatch(line)[1], " and ")...) {
+			return ""
+		}
+		return line
+	})
+	return "pid {dir}/srs.pid;\n" + strings.NewReplacer(
+		"127.0.0.1:1935;", "{rtmp};", " 1935;", " {rtmp};", " 1985;", " {api};", " 8080;", " {http};",
+		" 8000;", " {rtc port};", " 10080;", " {srt port};", "127.0.0.1:12025", systemAPI, "interval  9", "interval 1",
+	).Replace(config)
+}
+
+// portsEntry gives the ports that an old SRS does not send. Its heartbeat has another address than loopback.
+func portsEntry(o *realorigin.Origin) string {
+	port := func(addr string) string {
+		_, number, _ := net.SplitHostPort(addr)
+		return number
+	}
+	return fmt.Sprintf("  - {id: origin-1, address: 127.0.0.1, ports: {rtmp: %s, http: %s, api: %s, rtc: %s, srt: %s}}\n",
+		port(o.RTMP), port(o.HTTP), port(o.API), port(o.RTC), port(o.SRT))
+}
+
+// at returns a stream at a peer, with the paths of the origin.
+func (s *site) at(p *peertest.Peer, path string) server {
+	return server{Ports: p.Ports, name: "peer", kind: s.origin.Kind, path: path}
+}
+
+type originView struct {
+	Kind, Version string
+	Static        bool
+}
+
+func (s *site) viewOfOrigin(t *testing.T, p *peertest.Peer) originView {
+	_, text := p.Call(t, "GET", "/api/v1/origins", nil)
+	var answer struct {
+		Data struct{ Origins []originView }
+	}
+	if err := json.Unmarshal([]byte(text), &answer); err != nil || len(answer.Data.Origins) != 1 {
+		t.Fatalf("origins = %s, %v; want one", text, err)
+	}
+	return answer.Data.Origins[0]
+}
+
+func (s *site) requireDetection(t *testing.T) {
+	want := map[realorigin.Kind]string{realorigin.SRS: "srs", realorigin.MediaMTX: "mediamtx", realorigin.Nginx: "nginx-rtmp"}[s.origin.Kind]
+	for peer, kind := range map[*peertest.Peer]string{s.proxy: want, s.both: want, s.edge: "srsx"} {
+		waittest.Eventually(t, "the kind is "+kind, func() bool { return s.viewOfOrigin(t, peer).Kind == kind })
+	}
+	version, isSRS := strings.CutPrefix(s.origin.Name, "srs-")
+	if got := s.viewOfOrigin(t, s.proxy).Version; isSRS && got != version {
+		t.Errorf("version = %q; want %q", got, version)
+	}
+}
