@@ -35,6 +35,8 @@ type Config struct {
 	Kind     string       // see PullConfig
 	Monitor  *Monitor     // see PullConfig
 
+	HasURLLogins func() bool // see PullConfig
+
 	// Merge is the time for which media is batched before it is written to viewers.
 	Merge time.Duration
 }
@@ -51,7 +53,7 @@ func NewEdge(config Config) *Edge {
 	e := &Edge{source: config.Source, hub: NewHub(config.Merge)}
 	e.pulls = NewPulls(PullConfig{
 		Opener: config.Opener, Protocol: config.Protocol, Query: config.Query, Kind: config.Kind, Monitor: config.Monitor,
-		movable: true,
+		HasURLLogins: config.HasURLLogins, movable: true,
 	}, e.newHubStream)
 	return e
 }

@@ -25,7 +25,8 @@ func (s lockedSource) Open(ctx context.Context, session proxy.Session, req edge.
 // watchAll starts an edge and joins viewers, who stay. It returns their errors.
 func watchAll(t *testing.T, up *upstream, from edge.Source, viewers ...edge.Request) (errs []error) {
 	t.Helper()
-	e := edge.NewEdge(edge.Config{Opener: up, Source: from})
+	_, isLocked := from.(lockedSource)
+	e := edge.NewEdge(edge.Config{Opener: up, Source: from, HasURLLogins: func() bool { return isLocked }})
 	var running sync.WaitGroup
 	running.Go(func() { _ = e.Run(t.Context()) })
 	t.Cleanup(running.Wait)

@@ -62,26 +62,12 @@ func (p *Pulls[S]) start(ctx context.Context, req Request, stream S) *pull[S] {
 	entry.done = ctx.Done()
 	p.counts.opened++
 	p.open[req.pullKey()] = entry
-	p.count(req, 1)
+	p.variants[req.Stream]++
 	p.running.Go(func() {
 		defer cancel(nil)
 		entry.end(panics.Call(func() error { return entry.run(ctx) }))
 	})
 	return entry
-}
-
-// count adds to the open pulls of a stream. The caller holds p.mu.
-func (p *Pulls[S]) count(req Request, n int) {
-	p.variants[req.Stream] += n
-	if p.variants[req.Stream] == 0 {
-		delete(p.variants, req.Stream)
-	}
-	if req.login != "" {
-		p.logins[req.Stream] += n
-	}
-	if p.logins[req.Stream] == 0 {
-		delete(p.logins, req.Stream)
-	}
 }
 
 // addViewer counts a viewer. The caller holds pulls.mu.
@@ -125,7 +111,10 @@ func (p *pull[S]) abandon() {
 func (p *pull[S]) unlist() {
 	if p.pulls.open[p.req.pullKey()] == p {
 		delete(p.pulls.open, p.req.pullKey())
-		p.pulls.count(p.req, -1)
+		p.pulls.variants[p.req.Stream]--
+		if p.pulls.variants[p.req.Stream] == 0 {
+			delete(p.pulls.variants, p.req.Stream)
+		}
 	}
 	p.stream.Close()
 }

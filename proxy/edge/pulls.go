@@ -74,6 +74,9 @@ type PullConfig struct {
 	Query    string       // sent upstream, or [ViewersQuery]; default: none
 	Kind     string       // label in lists and metrics
 	Monitor  *Monitor     // optional
+	// HasURLLogins reports whether upstream may read a password from a player's parameters; see login.go.
+	// Optional.
+	HasURLLogins func() bool
 
 	movable bool // see [proxy.Request]
 }
@@ -98,7 +101,6 @@ type Pulls[S Stream] struct {
 	mu       sync.Mutex
 	open     map[pullKey]*pull[S] // guarded by mu
 	variants map[lb.Stream]int    // guarded by mu; open pulls
-	logins   map[lb.Stream]int    // guarded by mu; open pulls with a login
 	refused  map[Request]error    // guarded by mu; see cacheRefusal
 	closed   bool                 // guarded by mu
 	draining bool                 // guarded by mu
@@ -110,7 +112,6 @@ func NewPulls[S Stream](config PullConfig, create func(Request) (S, error)) *Pul
 	p := &Pulls[S]{
 		config: config, create: create,
 		open: make(map[pullKey]*pull[S]), variants: make(map[lb.Stream]int), refused: make(map[Request]error),
-		logins: make(map[lb.Stream]int),
 	}
 	if config.Monitor != nil {
 		config.Monitor.add(p)
@@ -170,17 +171,11 @@ func (p *Pulls[S]) Join(ctx context.Context, req Request, enter func(S) (leave f
 	const maxPage = 1024
 	req.Upstream = cmp.Or(req.Upstream, req.Stream)
 	req.Page, _, _ = strings.Cut(req.Page[:min(len(req.Page), maxPage)], "?") // parameters may hold tokens
-	shared, own := p.splitLogin(req)
-	if own.login == "" {
-		return p.joinAs(ctx, shared, enter)
+	s, err := p.joinAs(ctx, p.withLogin(req, ""), enter)
+	if err != nil && ctx.Err() == nil && req.Authorization != "" {
+		return p.joinAs(ctx, p.withLogin(req, req.Authorization), enter)
 	}
-	if !p.needsLogin(req.Stream) {
-		s, err := p.joinAs(ctx, shared, enter)
-		if err == nil || ctx.Err() != nil {
-			return s, err
-		}
-	}
-	return p.joinAs(ctx, own, enter)
+	return s, err
 }
 
 // joinAs is Join for the request that goes upstream.
