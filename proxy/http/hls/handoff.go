@@ -9,6 +9,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/seam"
+	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/panics"
 )
 
@@ -54,6 +55,9 @@ func (s *Server) catchUp(of source) {
 
 // runHandoff starts a handoff that lists the old origin's segments at once, except the newest withheld.
 func (s *Server) runHandoff(of source, from lb.Origin, withheld int) {
+	if mediamtx.HasSession(of.url.RawQuery) {
+		return // the next origin does not know it, and the old one's segments are private
+	}
 	departure := s.playlists.Leave(of.tracked, fingerprintOf(from))
 	if departure == nil {
 		return

@@ -27,9 +27,11 @@ func (r *request) proxySegment(w *http1.Writer) error {
 		r.sendSaved(w, file)
 		return nil
 	}
-	out := r.server.config.Client.Forward(r.Request, r.withContext(OriginQuery(r.URL.RawQuery)))
-	r.via.allowBlocking(out)
-	response, origin, err := r.server.fetchAnywhere(r.Context(), r.via, r.hint, out, r.Client.Addr())
+	response, origin, err := r.forward(r.hint, r.withContext(OriginQuery(r.URL.RawQuery)), func(query string) *http1.OriginRequest {
+		out := r.server.config.Client.Forward(r.Request, query)
+		r.via.allowBlocking(out)
+		return out
+	})
 	if err != nil {
 		return err
 	}

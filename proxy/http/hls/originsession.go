@@ -3,6 +3,8 @@ package hls
 import (
 	"context"
 	"net/http"
+	"net/netip"
+	"net/url"
 	"path"
 	"time"
 
@@ -11,50 +13,61 @@ import (
 	"srsx/proxy/transport/http1"
 )
 
-// An edge keeps MediaMTX's HLS sessions to itself, as it does SRS's hls_ctx: one for each folder and
-// login. Viewers never see the secret, so they share URIs and segments. Upstream may be a peer in front
-// of several kinds of origins, so the responses tell that there are sessions, and not the origin's kind.
-
+// MediaMTX serves the files of a stream only within a session, which is valid at one origin and for one
+// address. A peer opens a new session when the origin refuses the old one.
+//
+//   - An edge keeps the sessions to itself, as it does SRS's hls_ctx: one for each folder and login.
+//     Viewers never see the secret, so they share URIs and segments.
+//   - A proxy passes the viewer's secret on. After a move, or if another peer has opened the session, it
+//     puts the new secret in its place.
+//
+// Upstream may be a peer in front of several kinds of origins, so the responses tell that there are
+// sessions, and not the origin's kind.
 const (
 	maxOriginSessions = 1 << 16
-	// entryTTL is how long the edge keeps a playlist that opens a session. Each counts as a reader for 30 s.
+	// entryTTL is how long an edge keeps a playlist that opens a session. Each counts as a reader for 30 s.
 	entryTTL = 5 * time.Second
+
+	secretParam = mediamtx.SessionParameter + "="
 )
 
 // requestFor builds the request for a file with a query.
 type requestFor func(query string) *http1.OriginRequest
 
-func (r *resource) sessionKey() fileKey {
-	return digest(r.stream.String(), r.vhost, path.Dir(r.file.Path), r.login)
+// originSession sends the requests for one file.
+type originSession struct {
+	server *Server
+	via    *session
+	hint   hint
+	client netip.Addr
+	file   string
+	key    fileKey // of the secret
+	// entry builds the request for the playlist that opens a session, with more parameters.
+	entry requestFor
 }
 
-// secret returns that of the edge's session at the origin, or "".
-func (r *resource) secret() string {
-	if r.server.secrets.Len() == 0 {
-		return ""
-	}
-	secret, _ := r.server.secrets.Get(r.sessionKey())
+// secretOf returns the secret of a session, or "".
+func (s *Server) secretOf(key fileKey) string {
+	secret, _ := s.secrets.Get(key)
 	return secret
 }
 
-func (r *resource) isEntry() bool { return path.Base(r.file.Path) == mediamtx.EntryPlaylist }
+func isEntry(file string) bool { return path.Base(file) == mediamtx.EntryPlaylist }
 
-// send requests the file from upstream. It opens a session if the origin asks for one. The caller must
-// close the response.
-func (r *resource) send(ctx context.Context, pull *session, query string, build requestFor) (*http1.Response, lb.Origin, error) {
-	if r.isEntry() {
-		return r.sendEntry(ctx, pull, query, build)
+// entryOf returns the playlist that opens a session for a file.
+func entryOf(file *url.URL) *url.URL { return file.JoinPath("..", mediamtx.EntryPlaylist) }
+
+// send returns the response, which the caller must close.
+func (o originSession) send(ctx context.Context, query string, build requestFor) (*http1.Response, lb.Origin, error) {
+	if isEntry(o.file) {
+		return o.sendEntry(ctx, query, build)
 	}
-	response, origin, err := r.fetch(ctx, pull, build(withSecret(query, r.secret())))
-	if err != nil || !r.lacksSession(response) {
+	response, origin, err := o.fetch(ctx, build(o.withSecret(query)))
+	if err != nil || !o.isRefused(response) {
 		return response, origin, err
 	}
 	response.Close()
-	entry := *r
-	entry.file = r.file.JoinPath("..", mediamtx.EntryPlaylist)
-	response, origin, err = entry.sendEntry(ctx, pull, r.entryQuery, func(query string) *http1.OriginRequest {
-		return entry.originRequest(pull, query)
-	})
+	response, origin, err = o.sendEntry(ctx, "", o.entry)
 	if err != nil || response.Status >= http.StatusBadRequest {
 		return response, origin, err // this refusal has the cause, and the challenge for a password
 	}
@@ -63,46 +76,93 @@ func (r *resource) send(ctx context.Context, pull *session, query string, build 
 	if err != nil {
 		return nil, origin, err
 	}
-	entry.takeSecret(text)
-	return r.fetch(ctx, pull, build(withSecret(query, r.secret())))
+	o.server.keepSecret(o.key, text)
+	return o.fetch(ctx, build(o.withSecret(query)))
 }
 
-func (r *resource) sendEntry(ctx context.Context, pull *session, query string, build requestFor) (*http1.Response, lb.Origin, error) {
-	response, origin, err := r.fetch(ctx, pull, build(query))
+func (o originSession) sendEntry(ctx context.Context, query string, build requestFor) (*http1.Response, lb.Origin, error) {
+	response, origin, err := o.fetch(ctx, build(query))
 	if err != nil || !isRedirect(response.Status) || !mediamtx.IsCookieCheck(response.Header.Get("Location")) {
 		return response, origin, err
 	}
 	response.Close()
-	return r.fetch(ctx, pull, build(joinQuery(query, mediamtx.CookieCheck)))
+	return o.fetch(ctx, build(joinQuery(query, mediamtx.CookieCheck)))
 }
 
-func (r *resource) fetch(ctx context.Context, pull *session, out *http1.OriginRequest) (*http1.Response, lb.Origin, error) {
-	return r.server.fetchAnywhere(ctx, pull, r.hint, out, r.client.Addr())
+func (o originSession) fetch(ctx context.Context, out *http1.OriginRequest) (*http1.Response, lb.Origin, error) {
+	return o.server.fetchAnywhere(ctx, o.via, o.hint, out, o.client)
 }
 
-// lacksSession reports whether a refusal may be for a session that is missing or has ended.
-func (r *resource) lacksSession(response *http1.Response) bool {
-	isChallenge := response.Header.Get(challengeField) != ""
-	return response.Status == http.StatusUnauthorized && !isChallenge && mediamtx.IsFolderFile(path.Base(r.file.Path))
+// isRefused reports whether a response may mean that the session is missing or has ended.
+func (o originSession) isRefused(response *http1.Response) bool {
+	if response.Status != http.StatusUnauthorized {
+		return false
+	}
+	return response.Header.Get(challengeField) == "" && mediamtx.IsFolderFile(path.Base(o.file))
+}
+
+func (o originSession) withSecret(query string) string {
+	secret := o.server.secretOf(o.key)
+	if secret == "" {
+		return query
+	}
+	return joinQuery(without(query, secretParam), secretParam+secret)
+}
+
+// keepSecret stores the secret in a playlist that has opened a session.
+func (s *Server) keepSecret(key fileKey, entry []byte) {
+	if secret := mediamtx.SessionOf(entry); secret != "" {
+		s.secrets.Add(key, secret)
+	}
+}
+
+// forward sends a viewer's request from a proxy. build must copy the viewer's header.
+func (r *request) forward(h hint, query string, build requestFor) (*http1.Response, lb.Origin, error) {
+	s := r.server
+	secret := r.params.Get(mediamtx.SessionParameter)
+	if secret == "" || isEntry(r.URL.Path) {
+		return s.fetchAnywhere(r.Context(), r.via, h, build(query), r.Client.Addr())
+	}
+	return originSession{
+		server: s, via: r.via, hint: h, client: r.Client.Addr(), file: r.URL.Path, key: digest(path.Dir(r.URL.Path), secret),
+		entry: func(more string) *http1.OriginRequest {
+			entry := *r.Request
+			entry.Request = r.WithContext(r.Context())
+			entry.Method = http.MethodGet
+			entry.URL = entryOf(r.URL)
+			out := s.config.Client.Forward(&entry, joinQuery(without(query, secretParam, directivePrefix), more))
+			out.Header.Del("Range")
+			return out
+		},
+	}.send(r.Context(), query, build)
+}
+
+func (r *resource) sessionKey() fileKey {
+	return digest(r.stream.String(), r.vhost, path.Dir(r.file.Path), r.login)
+}
+
+// hasSession reports whether the edge has a session for the file.
+func (r *resource) hasSession() bool { return r.server.secretOf(r.sessionKey()) != "" }
+
+// send sends an edge's request. The caller must close the response.
+func (r *resource) send(ctx context.Context, pull *session, query string, build requestFor) (*http1.Response, lb.Origin, error) {
+	return originSession{
+		server: r.server, via: pull, hint: r.hint, client: r.client.Addr(), file: r.file.Path, key: r.sessionKey(),
+		entry: func(more string) *http1.OriginRequest {
+			entry := *r
+			entry.file = entryOf(r.file)
+			return entry.originRequest(pull, joinQuery(r.entryQuery, more))
+		},
+	}.send(ctx, query, build)
 }
 
 // takeSecret keeps the secret of a new session, and returns the playlist without any.
 func (r *resource) takeSecret(playlist []byte) []byte {
-	if r.isEntry() {
-		if secret := mediamtx.SessionOf(playlist); secret != "" {
-			r.server.secrets.Add(r.sessionKey(), secret)
-		}
+	if isEntry(r.file.Path) {
+		r.server.keepSecret(r.sessionKey(), playlist)
 	}
-	if r.secret() == "" {
+	if !r.hasSession() {
 		return playlist
 	}
 	return mediamtx.WithoutSession(playlist)
-}
-
-func withSecret(query, secret string) string {
-	const param = mediamtx.SessionParameter + "="
-	if secret == "" {
-		return query
-	}
-	return joinQuery(without(query, param), param+secret)
 }

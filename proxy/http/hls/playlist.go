@@ -87,10 +87,12 @@ func (p *playlistProxy) serve(w *http1.Writer) error {
 
 func (p *playlistProxy) relay(w *http1.Writer) error {
 	s := p.server
-	out := p.originRequest()
-	p.source = newSource(p.tracked, out)
-	s.catchUp(p.source)
-	response, origin, err := s.fetchAnywhere(p.Context(), p.via, hint{}, out, p.Client.Addr())
+	response, origin, err := p.forward(hint{}, s.renumberQuery(p.tracked, p.via, p.query), func(query string) *http1.OriginRequest {
+		out := p.originRequest(query)
+		p.source = newSource(p.tracked, out)
+		s.catchUp(p.source)
+		return out
+	})
 	if err != nil {
 		return err
 	}
@@ -104,6 +106,8 @@ func (p *playlistProxy) relay(w *http1.Writer) error {
 		return p.writeFallback(w, sections)
 	}
 	switch {
+	case response.Status == http.StatusUnauthorized && p.session.served.Load(): // the player will answer the challenge
+		w.RelayError(response)
 	case response.Status >= http.StatusBadRequest:
 		s.viewers.end(p.session, http1.StatusError(response.Status)) // there is no stream to hold
 		w.RelayError(response)
@@ -119,8 +123,7 @@ func (p *playlistProxy) relay(w *http1.Writer) error {
 	return nil
 }
 
-func (p *playlistProxy) originRequest() *http1.OriginRequest {
-	query := p.server.renumberQuery(p.tracked, p.via, p.query)
+func (p *playlistProxy) originRequest(query string) *http1.OriginRequest {
 	out := p.server.config.Client.Forward(p.Request, query)
 	out.Header.Del("Range") // hints move the bytes
 	out.Header.Del("If-Range")

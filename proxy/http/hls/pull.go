@@ -262,7 +262,7 @@ func (r *resource) fillSegment(ctx context.Context, item *cacheItem) error {
 	}
 	e := r.newEntry(response)
 	// MediaMTX calls all files of a session private, and that session is the edge's.
-	isPrivate := slices.ContainsFunc(response.Header, forbidsSharing) && r.secret() == ""
+	isPrivate := slices.ContainsFunc(response.Header, forbidsSharing) && !r.hasSession()
 	switch {
 	case isLost(r.hint, origin, e.status):
 		return errSegmentLost

@@ -172,7 +172,7 @@ func (p *playlistPull) store(item *cacheItem) (err error) {
 
 	defer item.Rename(p.key) // the result of a blocking reload is the latest version for all
 	ttl := reloadInterval(e.media)
-	if p.isEntry() && p.secret() != "" {
+	if isEntry(p.file.Path) && p.hasSession() {
 		ttl = entryTTL
 	}
 	err = item.Begin(e, int64(len(text)), ttl)

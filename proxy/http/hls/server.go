@@ -82,9 +82,8 @@ type Server struct {
 
 	playlistLocator, fileLocator *locator
 
-	// At an edge, by folder.
-	locks   *lru.Cache[fileKey, *resource] // a playlist that needs a login
-	secrets *lru.Cache[fileKey, string]    // of sessions at the origin
+	locks   *lru.Cache[fileKey, *resource] // by folder; see login.go
+	secrets *lru.Cache[fileKey, string]    // see originsession.go
 
 	readers    sync.Pool           // of *bufio.Reader with maxLine bytes
 	longMemory *semaphore.Weighted // see maxLongMemory

@@ -57,3 +57,16 @@ func TestWebSocketHandshake(t *testing.T) {
 		}
 	}
 }
+
+// Without its playlist and its hint, the name of a segment looks like that of a live stream.
+func TestSegmentAtAnEdgeIsNoLiveStream(t *testing.T) {
+	t.Parallel()
+	content := strings.Repeat("G", 1880)
+	p := startTSEdge(t, playtest.File(content))
+	for range 2 {
+		response, body := p.Do(t, http.MethodGet, "/live/cam-7.ts")
+		if body != content || response.Header.Get("Content-Length") != "1880" {
+			t.Errorf("status %d, %v, %d bytes; want the file", response.StatusCode, response.Header, len(body))
+		}
+	}
+}

@@ -38,6 +38,9 @@ func SessionOf(playlist []byte) string {
 	return string(match[1])
 }
 
+// HasSession reports whether a query has the secret of a session.
+func HasSession(query string) bool { return sessionParam.MatchString("?" + query) }
+
 // WithoutSession removes the secret from each URI of a playlist.
 func WithoutSession(playlist []byte) []byte {
 	return sessionParam.ReplaceAllFunc(playlist, func(param []byte) []byte {
