@@ -101,7 +101,7 @@ func (s *Server) readOffer(w http.ResponseWriter, r *http.Request, c call) (*off
 	if err != nil {
 		return nil, err
 	}
-	o.takeStreamKey(s.config.Keys)
+	o.takeStreamKey(r.Context(), s.config.Keys)
 	if c.jsonAPI {
 		o.target, err = s.config.VHosts.Identify(identify.StreamURL(o.envelope.text("streamurl")))
 	} else {

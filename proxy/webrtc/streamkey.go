@@ -2,6 +2,7 @@ package webrtc
 
 import (
 	"cmp"
+	"context"
 
 	"srsx/proxy/session/streamkey"
 )
@@ -9,7 +10,7 @@ import (
 // takeStreamKey removes a stream key from the query, the bearer token and the JSON API's streamurl, so
 // that no origin gets it. A secret that this peer does not know stays where it is: the next hop may be a
 // peer that knows it.
-func (o *offer) takeStreamKey(keys streamkey.Keys) {
+func (o *offer) takeStreamKey(ctx context.Context, keys streamkey.Keys) {
 	query, inQuery := streamkey.Cut(o.request.URL.RawQuery)
 	streamURL, inBody := streamkey.Cut(o.envelope.text("streamurl"))
 	inBearer := streamkey.Find(bearerOf(o.request))
@@ -18,7 +19,7 @@ func (o *offer) takeStreamKey(keys streamkey.Keys) {
 		return
 	}
 	o.keyID = key.ID
-	o.request = o.request.Clone(o.request.Context())
+	o.request = o.request.Clone(ctx)
 	o.request.URL.RawQuery = query
 	if inBearer != "" {
 		o.request.Header.Del("Authorization")
