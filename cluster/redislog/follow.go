@@ -206,7 +206,13 @@ func (l *Log) apply(e entry) ([]fsm.Result, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	hadItems := l.state.Tables().Len() > 0
 	results := applyTo(l.state, e.position, commands)
+	// An older release that starts later would read the log up to this entry, and serve the streams
+	// that it finds without the rules. It cannot read a base that has items.
+	if !hadItems && l.state.Tables().Len() > 0 {
+		l.needsBase.Store(true)
+	}
 	l.config.Observer.Applied(l.state, e.position.time(), results)
 	l.moveTo(e.position)
 	l.recent.add(e)

@@ -1,7 +1,11 @@
 package redislog
 
 import (
+	"context"
+	"encoding/json"
 	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"srsx/fsm"
@@ -42,4 +46,22 @@ func olderPeers(before map[string]olderPeer, peers []Peer, now time.Time) map[st
 		}
 	}
 	return older
+}
+
+// PeersBefore returns the names of the listed peers that cannot read a batch version. It is for a client
+// that is no peer itself.
+func (l *Log) PeersBefore(ctx context.Context, version uint8) (names []string, err error) {
+	entries, err := l.client().HVals(ctx, l.keys.peers).Result()
+	if err != nil {
+		return nil, l.explain(err)
+	}
+	for _, entry := range entries {
+		var p Peer
+		fields := strings.SplitN(entry, " ", 3) // see heartbeat.lua
+		if json.Unmarshal([]byte(fields[len(fields)-1]), &p) == nil && p.Commands < version {
+			names = append(names, p.Name)
+		}
+	}
+	slices.Sort(names)
+	return names, nil
 }

@@ -31,6 +31,11 @@ func Read(path string) ([]byte, error) {
 	if len(raw) > MaxSize {
 		return nil, fmt.Errorf("%s is larger than %d MB", path, MaxSize>>20)
 	}
+	return Decode(path, raw)
+}
+
+// Decode is Read for the content of a file, of any size. path is only for errors.
+func Decode(path string, raw []byte) ([]byte, error) {
 	text, _, err := transform.Bytes(unicode.BOMOverride(unmarkedDecoder(raw)), raw)
 	if err != nil {
 		return nil, fmt.Errorf("decode %s: %w", path, err)

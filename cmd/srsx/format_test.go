@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -62,6 +63,7 @@ func TestEveryCommandPrintsJSON(t *testing.T) {
 	arguments := map[string]string{
 		"agent": "-check", "origin drain": "a -wait", "origin weight": "a 1", "placement move": "live/a -to a", "monitor": "-count 1",
 		"tls cert create": "-node a", "tls inspect": "a.pem", "completion": "bash",
+		"config apply": os.DevNull, "config diff": os.DevNull, "config show": "1", "config rollback": "1",
 		"migrate": "-from redis -to raft -once -redis-host " + host + " -redis-port " + port,
 	}
 	eachCommand("", command.NewApp(command.Process{}, commands(command.Process{})).Commands, func(path string, c *cli.Command) {

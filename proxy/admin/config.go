@@ -36,14 +36,17 @@ type Router interface {
 	Decisive() error
 }
 
-// Shared is the state that peers share, by Raft or Redis.
-type Shared interface {
+// Backups transfers snapshots of the state.
+type Backups interface {
 	// SaveSnapshot writes the state. RestoreSnapshot replaces it on all peers. Learn merges in the
 	// missing entries from another cluster's snapshot.
 	SaveSnapshot(ctx context.Context, w io.Writer) error
 	RestoreSnapshot(ctx context.Context, r io.Reader) error
 	Learn(ctx context.Context, r io.Reader) (Learnt, error)
+}
 
+// Shared is the state that peers share, by Raft or Redis.
+type Shared interface {
 	// Freshness describes this peer's copy of the state. Barrier waits, with a timeout, until the
 	// copy has all acknowledged changes.
 	Freshness() Freshness
@@ -85,6 +88,7 @@ type Config struct {
 	URL      string              // at which origins reach this API, such as http://10.0.0.1:12025
 	AskPeers peers.Transport     // nil: this peer is alone
 	Shared   Shared              // nil: this peer is alone
+	Backups  Backups             // nil: no snapshots
 	Cluster  Cluster             // nil: no Raft cluster
 	Gatherer prometheus.Gatherer // behind /metrics; required
 	Console  http.Handler        // nil: no web console
@@ -102,6 +106,8 @@ type Config struct {
 	DebugFiles func() map[string][]byte
 	// Expiring names this peer's certificates that need renewal, for the doctor of every peer; default: none.
 	Expiring func() []doctor.Finding
+
+	Configuration Configuration // required for its routes
 
 	Role   string              // edge and both list their own viewers in SRS's API
 	Sign   Signer              // required
@@ -125,7 +131,7 @@ type Config struct {
 
 	// ReadyGrace is how long placing may be impossible before /readyz fails; 0: forever.
 	ReadyGrace time.Duration
-	// Joined returns why this peer is not a member of its group, which fails /readyz at once; may be nil.
+	// Joined returns why this peer is not a member of its group or lacks its rules, which fails /readyz at once; may be nil.
 	Joined func() error
 }
 

@@ -64,6 +64,7 @@ func (g *guard) serveAudited(w http.ResponseWriter, r *http.Request, by string, 
 	if isWrite(r) {
 		var outcome *jsonapi.Recorder
 		outcome, r = jsonapi.Record(w, r)
+		outcome.By = by
 		w = outcome
 		defer g.audit(r, by, err != nil, outcome)
 	}

@@ -13,7 +13,8 @@ import (
 // routes gives each path to the part that serves it. docs/api.md has a row for each.
 func (s *Server) routes() {
 	c := s.config
-	state := sharedState{c.Shared, c.Log}
+	state := sharedState{c.Shared, c.Backups, c.Log}
+	configs := configAPI{c.Configuration}
 	hooks := &hooksAPI{
 		senders: registration.NewSenders(s.register.registrar, s.finder),
 		finder:  s.finder, names: s.names, guard: s.guard, log: c.Log, rates: newRates(),
@@ -81,6 +82,14 @@ func (s *Server) routes() {
 	s.mux.Handle("GET /api/v1/events", s.guard.handler(s.events.serve))
 	s.mux.Handle("GET /api/v1/doctor", guarded(doctor.examine))
 	s.mux.Handle("GET /api/v1/debug", s.guard.handler(debug.serve))
+
+	s.mux.Handle("GET /api/v1/config", guarded(configs.show))
+	s.mux.Handle("PUT /api/v1/config", guarded(configs.apply))
+	s.mux.Handle("POST /api/v1/config/diff", guarded(configs.diff))
+	s.mux.Handle("GET /api/v1/config/versions", guarded(configs.history))
+	s.mux.Handle("GET /api/v1/config/versions/{version}", guarded(configs.version))
+	s.mux.Handle("GET /api/v1/config/peers", guarded(configs.peers))
+	s.mux.Handle("POST /api/v1/reload", guarded(configs.reload))
 
 	s.mux.Handle("POST /api/v1/cluster/join", raft(cluster.join))
 	s.mux.Handle("POST /api/v1/cluster/leave", raft(cluster.leave))

@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/admin/srsapi"
 	"srsx/proxy/origin/discovery"
+	"srsx/proxy/origin/registration"
 	"srsx/proxy/session/streamkey"
 	"srsx/proxy/transport/listen"
 )
@@ -176,6 +177,9 @@ func (s *Server) Peers() *peers.Group { return s.peers }
 
 // SetAccess replaces the access rules.
 func (s *Server) SetAccess(a Access) { s.guard.rules.Store(&a) }
+
+// SetOriginRules replaces the rules for registrations.
+func (s *Server) SetOriginRules(rules registration.Rules) { s.register.registrar.SetRules(rules) }
 
 // Admits reports whether the access rules of the API would allow a request.
 func (s *Server) Admits(r *http.Request) bool {

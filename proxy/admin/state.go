@@ -17,8 +17,9 @@ const (
 
 // sharedState says how current this peer's copy of the state is, and transfers snapshots of it.
 type sharedState struct {
-	shared Shared // nil: this peer is alone
-	log    *slog.Logger
+	shared  Shared // nil: this peer is alone
+	backups Backups
+	log     *slog.Logger
 }
 
 // freshness returns nil for a single peer, whose state is always current.
@@ -52,7 +53,7 @@ func (s sharedState) orConsistent(do jsonapi.Action) jsonapi.Action {
 // transfer prepares the transfer of a snapshot, which may take long.
 func (s sharedState) transfer(handle http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if s.shared == nil {
+		if s.backups == nil {
 			jsonapi.Reply(w, nil, errAlone)
 			return
 		}
@@ -64,19 +65,19 @@ func (s sharedState) transfer(handle http.HandlerFunc) http.HandlerFunc {
 func (s sharedState) saveSnapshot(w http.ResponseWriter, r *http.Request) {
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(snapshotTimeout))
 	w.Header().Set("Content-Type", snapshotType)
-	if err := s.shared.SaveSnapshot(r.Context(), w); err != nil {
+	if err := s.backups.SaveSnapshot(r.Context(), w); err != nil {
 		s.log.WarnContext(r.Context(), "snapshot download failed", "client", r.RemoteAddr, "err", err)
 		panic(http.ErrAbortHandler) // the client must see that the file is truncated
 	}
 }
 
 func (s sharedState) restoreSnapshot(w http.ResponseWriter, r *http.Request) {
-	err := s.shared.RestoreSnapshot(r.Context(), r.Body)
+	err := s.backups.RestoreSnapshot(r.Context(), r.Body)
 	s.log.WarnContext(r.Context(), "state restored by API", "client", r.RemoteAddr, "err", err)
 	jsonapi.Reply(w, nil, err)
 }
 
 func (s sharedState) learn(w http.ResponseWriter, r *http.Request) {
-	learnt, err := s.shared.Learn(r.Context(), r.Body)
+	learnt, err := s.backups.Learn(r.Context(), r.Body)
 	jsonapi.Reply(w, jsonapi.WithData(learnt), err)
 }

@@ -23,6 +23,7 @@ import (
 	"srsx/cmd/srsx/config"
 	"srsx/cmd/srsx/handover"
 	"srsx/cmd/srsx/otlp"
+	"srsx/cmd/srsx/reconfig"
 	"srsx/lb"
 	"srsx/proxy/admin"
 	"srsx/proxy/edge"
@@ -46,7 +47,8 @@ import (
 type agent struct {
 	process  command.Process
 	source   config.Source
-	config   *config.Config // as at the start; a reload does not replace it
+	config   *config.Config    // as at the start; a reload does not replace it
+	configs  *reconfig.Manager // knows what is in force now
 	log      *slog.Logger
 	level    slog.LevelVar
 	logTail  logTail
@@ -80,6 +82,7 @@ type agent struct {
 	webrtc       *webrtc.Server     // nil if off
 	peerHandlers atomic.Pointer[peerHandlers]
 
+	startedWithState bool        // the peer had a Raft state from its previous run
 	openRegistration atomic.Bool // origins register without a token
 
 	tasks         *errgroup.Group // the first error stops the peer
@@ -144,6 +147,11 @@ func (a *agent) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer a.closeBackend(ctx) // after the sessions, which release their placements to it
+	err = a.openItems()
+	if err != nil {
+		return err
+	}
+	a.configs = a.newConfigs()
 	a.backendOpen.Store(true)
 	traces, err := otlp.Open(ctx, a.process.Version, a.config.OTelEnv)
 	if err != nil {
@@ -165,10 +173,12 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	a.hooks.Configure(c.Hooks.Config())
 	a.guard = a.newGuard()
 	a.kinds = newOriginKinds(c, a.balancer)
+	a.vhosts, _ = identify.NewVHosts(c.VHosts...) // validated
+	a.vhosts = a.vhosts.WithDialects(a.kinds)
 	limits := c.Limits.Clients()
 	limits.Exempt = a.isProxyOrPeer
 	a.router = routing.New(a.balancer, routing.Config{
-		Log: a.log, Metrics: a.registry, PlaceTimeout: c.PlaceTimeout, Limits: limits, Admission: a.hooks,
+		Log: a.log, Metrics: a.registry, PlaceTimeout: c.PlaceTimeout, Limits: limits, Admission: a.hooks, Hold: a.configs,
 		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe},
 		Tracer: tracer, Access: a.guard, PublishedElsewhere: a.publishedElsewhere,
 		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(),
@@ -196,10 +206,13 @@ func (a *agent) serve(ctx context.Context) error {
 		a.goCounted(&running, func() error { return a.group.serve(exclusive) })
 		a.goCounted(&running, func() error { a.group.runBalancer(exclusive); return nil })
 	}
+	a.admin = a.newAdmin()
+	if err := a.startConfigs(exclusive, func(task func() error) { a.goCounted(&running, task) }); err != nil {
+		return err
+	}
 	if err := a.registerStatic(ctx); err != nil {
 		return err
 	}
-	a.admin = a.newAdmin()
 	a.tasks.Go(func() error { return a.router.Run(ctx) })
 	a.tasks.Go(func() error { return a.kinds.Run(ctx) })
 	a.tasks.Go(func() error { return a.admin.Run(ctx) })

@@ -26,16 +26,16 @@ func (a *agent) newAdmin() *admin.Server {
 		Role: a.config.Role, Sign: a.sign, Redact: a.guard.Redact, Probe: probeOrigin, Kinds: a.kinds,
 		Identify: a.kinds.Identify, Adviser: a.kinds.adviser, Expiring: a.expiryFindings,
 		SiteAt: a.siteAt, ClientRules: a.guard,
-		VHostOf: func(host string) string { return a.vhosts.Of(host) }, // a.vhosts is set later
-		Leader:  func() string { return a.node },
-		States:  func() map[string]string { return map[string]string{} },
+		VHostOf:       a.vhosts.Of,
+		Configuration: a.configs, Backups: a.backups(), Joined: a.ready,
+		Leader: func() string { return a.node },
+		States: func() map[string]string { return map[string]string{} },
 	}
 	if g := a.group; g != nil {
 		cfg.AskPeers = a.asker(topicAdmin, sessionMemory).each
 		cfg.Leader = g.leader
 		cfg.States = g.states
 		cfg.Shared = stateAPI{g}
-		cfg.Joined = g.Ready
 	}
 	if a.raft != nil {
 		cfg.Cluster = clusterAPI{a.raft.Peer, a.leave}

@@ -20,10 +20,14 @@ import (
 	"srsx/proxy/origin/health"
 )
 
-// balancer is an lb.Balancer whose policy can be reloaded.
+// balancer is an lb.Balancer whose policy and limits can be reloaded, and that keeps its items on disk.
 type balancer interface {
 	lb.Balancer
 	SetPolicy(p fsm.Policy)
+	SetLimits(l lb.Limits)
+	KeepItemsOn(disk replicated.Disk, saved fsm.Tables)
+	AddItems(tables fsm.Tables)
+	SaveItems() error
 }
 
 // peerGroup is the set of peers that share state with this one, through Raft or Redis.

@@ -24,7 +24,8 @@ func (a *agent) runDoctor(ctx context.Context) []doctor.Finding {
 		findings = append(findings, doctor.Bound(flag, socket.Addr().String()))
 	}
 	slices.SortFunc(findings, func(a, b doctor.Finding) int { return cmp.Compare(a.Check, b.Check) })
-	findings = append(findings, doctor.Host(a.config.HostNeeds())...)
+	findings = append(findings, doctor.Host(a.current().HostNeeds())...)
+	findings = append(findings, a.configs.Findings(ctx)...)
 	peers := a.doctorPeers()
 	for _, p := range peers {
 		if p.Self && p.Cluster != "" {

@@ -56,13 +56,14 @@ rules:
 	}
 }
 
-func TestClientHeaderChangeNeedsARestart(t *testing.T) {
+func TestReloadTurnsTheClientHeaderOn(t *testing.T) {
 	t.Parallel()
-	const entry = "origins:\n  - {id: a, rtmp: [\"127.0.0.1:1\"]%s}\n"
-	p := agenttest.Start(t, agenttest.Options{Config: fmt.Sprintf(entry, "")})
-	output := p.ReloadWith(t, fmt.Sprintf(entry, ", client_header: true"), "changed settings wait for a restart")
-	if list, _ := output["settings"].([]any); len(list) != 1 || list[0] != "origins (client_header)" {
-		t.Errorf("waits for a restart: %v; want origins (client_header)", output["settings"])
+	origin := origintest.Start(t, origintest.Config{})
+	p := agenttest.Start(t, agenttest.Options{Config: "origins:\n" + staticOrigin(origin, "a", "")})
+	p.ReloadWith(t, "origins:\n"+staticOrigin(origin, "a", ", client_header: true"), "configuration reloaded")
+	p.Publish(t, "cam")
+	if seen := origin.Seen("publish"); len(seen) != 1 || !seen[0].Client.IsValid() {
+		t.Errorf("the origin saw %+v; want the client's address", seen)
 	}
 }
 

@@ -87,6 +87,9 @@ func checkDataFiles(c *config.Config) error {
 	if _, missing := os.Stat(dir.Path(hintKeyFile)); err == nil && missing == nil {
 		_, err = hls.LoadHintKey(dir.Path(hintKeyFile))
 	}
+	if err == nil {
+		_, _, err = readItems(dir.Path(itemsFile))
+	}
 	if err == nil && c.Clustered() {
 		err = clusterpeer.CheckDir(dir)
 	}

@@ -12,6 +12,7 @@ type topic string
 const (
 	topicAdmin  topic = "admin"
 	topicAccess topic = "access"
+	topicConfig topic = "config"
 	topicHLS    topic = "hls"
 	topicWebRTC topic = "webrtc"
 )
@@ -58,7 +59,7 @@ func (handlers peerHandlers) answer(question []byte) []byte {
 }
 
 func (a *agent) setPeerHandlers() {
-	handlers := peerHandlers{{topicAdmin, a.admin.Peers().Answer}, {topicAccess, a.guard.Answer}}
+	handlers := peerHandlers{{topicAdmin, a.admin.Peers().Answer}, {topicAccess, a.guard.Answer}, {topicConfig, a.configs.Answer}}
 	if a.http != nil {
 		handlers = append(handlers, peerHandler{topicHLS, a.http.HLS.Playlists().Answer})
 	}

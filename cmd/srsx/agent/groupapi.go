@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	"srsx/cluster/membership/gossip"
@@ -39,29 +38,7 @@ func apiError(err error) error {
 // stateAPI implements admin.Shared for a peer group.
 type stateAPI struct{ peerGroup }
 
-// SaveSnapshot first catches up with the log, if the log is reachable.
-func (s stateAPI) SaveSnapshot(ctx context.Context, w io.Writer) error {
-	if s.Decisive() == nil {
-		if err := s.Barrier(ctx); err != nil {
-			return err
-		}
-	}
-	return s.writeSnapshot(w)
-}
-
-func (s stateAPI) RestoreSnapshot(ctx context.Context, r io.Reader) error {
-	return apiError(s.peerGroup.RestoreSnapshot(ctx, r))
-}
-
 func (s stateAPI) Barrier(ctx context.Context) error { return apiError(s.peerGroup.Barrier(ctx)) }
-
-func (s stateAPI) Learn(ctx context.Context, r io.Reader) (admin.Learnt, error) {
-	other, err := fsm.Restore(r)
-	if err != nil {
-		return admin.Learnt{}, err
-	}
-	return Merge(ctx, s, other)
-}
 
 // SharedLog is a log of commands, in Raft or Redis, with the state that it produces.
 type SharedLog interface {
@@ -69,7 +46,7 @@ type SharedLog interface {
 	Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Result, error)
 }
 
-// Merge adds the origins and placements of other that the log's state lacks.
+// Merge adds the origins, placements and items of other that the log's state lacks.
 func Merge(ctx context.Context, log SharedLog, other *fsm.State) (merged admin.Learnt, err error) {
 	var commands []fsm.Command
 	log.View(func(s *fsm.State) { commands, merged.Conflicts = s.ImportCommands(other) })

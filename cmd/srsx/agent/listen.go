@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 
+	"srsx/cmd/srsx/config"
 	"srsx/proxy/transport/listen"
 )
 
@@ -36,14 +37,12 @@ func (a *agent) listenTCP(ctx context.Context, flag, addr string, metrics *liste
 	if addr == "" {
 		return nil
 	}
-	l := a.config.Limits
-	cfg := listen.Config{
-		Name: flag, Trusted: a.config.Trusted, Exempt: a.isProxyOrPeer, Log: a.log, Metrics: metrics,
-		MaxConns: l.Connections, MaxConnsPerAddr: l.ConnectionsPerAddress,
-		ConnRate: l.ConnectionRate, ConnRatePerAddr: l.ConnectionRatePerAddress,
-		Open: func(ctx context.Context, addr string) (net.Listener, error) {
-			return a.ports.ListenTCP(ctx, flag, addr)
-		},
+	cfg := a.connectionLimits(a.config.Limits)
+	cfg.Name = flag
+	cfg.Log = a.log
+	cfg.Metrics = metrics
+	cfg.Open = func(ctx context.Context, addr string) (net.Listener, error) {
+		return a.ports.ListenTCP(ctx, flag, addr)
 	}
 	if flag != "rtc" {
 		cfg.TLS = a.tls
@@ -55,6 +54,15 @@ func (a *agent) listenTCP(ctx context.Context, flag, addr string, metrics *liste
 	}
 	a.tcp[flag] = ln
 	return nil
+}
+
+// connectionLimits returns the part of a listener's configuration that limits its clients.
+func (a *agent) connectionLimits(l config.Limits) listen.Config {
+	return listen.Config{
+		Trusted: a.config.Trusted, Exempt: a.isProxyOrPeer,
+		MaxConns: l.Connections, MaxConnsPerAddr: l.ConnectionsPerAddress,
+		ConnRate: l.ConnectionRate, ConnRatePerAddr: l.ConnectionRatePerAddress,
+	}
 }
 
 func (a *agent) listenUDP(ctx context.Context, flag, addr string) error {

@@ -17,14 +17,14 @@ import (
 // registerStatic registers the configured origins, and starts and registers the one of -dev. A
 // peer group may have no leader yet, so there it retries in the background.
 func (a *agent) registerStatic(ctx context.Context) error {
-	register := func() error { return a.applyStatic(ctx, a.config.StaticOrigins) }
+	register := func() error { return a.registerOwnStatic(ctx) }
 	if a.config.Dev {
 		dev, err := a.startDev(ctx)
 		if err != nil {
 			return err
 		}
 		register = func() error {
-			return errors.Join(a.applyStatic(ctx, a.config.StaticOrigins), a.registerDev(ctx, dev))
+			return errors.Join(a.registerOwnStatic(ctx), a.registerDev(ctx, dev))
 		}
 	}
 	if a.group == nil {
@@ -45,14 +45,24 @@ func (a *agent) registerStatic(ctx context.Context) error {
 	return nil
 }
 
-// applyStatic makes the balancer's static origins match the list. It skips unchanged entries, to
-// preserve a drain or weight that an operator has set.
-func (a *agent) applyStatic(ctx context.Context, list []lb.Registration) error {
+// registerOwnStatic is applyStatic at the start, where an error stops the peer. It leaves shared origins
+// to package reconfig, because only a running peer can correct them.
+func (a *agent) registerOwnStatic(ctx context.Context) error {
+	err := a.configs.AwaitCaughtUp(ctx)
+	if err != nil || a.current().IsShared("origins") {
+		return err
+	}
+	return a.applyStatic(ctx)
+}
+
+// applyStatic makes the balancer's static origins match the configuration in force. It skips unchanged
+// entries, to preserve a drain or weight that an operator has set.
+func (a *agent) applyStatic(ctx context.Context) error {
 	a.staticMu.Lock()
 	defer a.staticMu.Unlock()
 	rules := a.originRules()
 	gone := maps.Clone(a.static)
-	for _, r := range list {
+	for _, r := range a.current().StaticOrigins {
 		id := r.Origin.ID
 		delete(gone, id)
 		if before, ok := a.static[id]; ok && reflect.DeepEqual(before, r) {
@@ -79,7 +89,7 @@ func (a *agent) applyStatic(ctx context.Context, list []lb.Registration) error {
 // originRules returns the rules for registration. The listeners must be open.
 func (a *agent) originRules() registration.Rules {
 	rules := registration.Rules{
-		Allow: a.config.OriginAllow, Overrides: a.config.Overrides(), OwnNames: []string{a.node, a.address},
+		Allow: a.config.OriginAllow, Overrides: a.current().Overrides(), OwnNames: []string{a.node, a.address},
 	}
 	if name, err := os.Hostname(); err == nil {
 		rules.OwnNames = append(rules.OwnNames, name)

@@ -1,41 +1,109 @@
 package agent
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"iter"
+	"net"
 
 	"srsx/cmd/srsx/config"
+	"srsx/cmd/srsx/reconfig"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/listen"
 )
 
-// reload reads the configuration again and applies static origins, rules, access, hooks, tokens and the
-// settings tagged "reload". An invalid configuration changes nothing.
-func (a *agent) reload(ctx context.Context) {
-	next, err := a.source.Load()
-	if err != nil {
-		a.log.ErrorContext(ctx, "configuration not reloaded", "err", err)
-		return
+func (a *agent) newConfigs() *reconfig.Manager {
+	c := reconfig.Config{
+		Node: a.node, Started: a.config, Load: a.source.Load, Store: a.balancer, Log: a.log, Resolver: net.DefaultResolver,
+		Enforce: a.putInForce, SyncOrigins: a.applyStatic, CheckOrigins: a.checkStatic,
 	}
-	a.warnIgnored(ctx, next)
-	err = a.applyStatic(ctx, next.StaticOrigins)
-	if err != nil {
-		a.log.ErrorContext(ctx, "configuration not reloaded whole", "err", err)
-		return
+	if a.group != nil {
+		c.Group = configGroup{a.group, a.asker(topicConfig, 0), a.balancer.Leads}
 	}
+	configs := reconfig.New(c)
+	a.registry.MustRegister(configs)
+	return configs
+}
+
+// current returns the configuration in force. Read from it the sections, and the settings tagged
+// "reload". All others come from a.config.
+func (a *agent) current() *config.Config { return a.configs.Current() }
+
+// putInForce applies everything that can change while the peer runs, except the static origins. It serves
+// both a reload and a new version of the shared configuration. own is next without the shared sections.
+func (a *agent) putInForce(next, own *config.Config) {
+	a.setAdmission(next)
+	vhosts, _ := identify.NewVHosts(next.VHosts...) // validated
+	a.vhosts.Replace(vhosts)
 	a.balancer.SetPolicy(next.Policy())
-	if a.certs != nil {
-		a.certs.Reload()
-	}
+	a.setLimits(next.Limits, own.Limits)
+
+	rules := a.originRules()
+	rules.Overrides = next.Overrides()
+	a.admin.SetOriginRules(rules)
+	a.kinds.configure(next)
+
 	access := next.Access(a.config.Advertise, a.node)
 	a.admin.SetAccess(access)
 	a.openRegistration.Store(access.RegistrationIsOpen())
-	a.kinds.configure(next)
-	a.hooks.Configure(next.Hooks.Config())
-	a.guard.Configure(next.ClientAccess)
-	a.level.Set(next.LogLevel)
-	a.log.InfoContext(ctx, "configuration reloaded", "static_origins", len(next.StaticOrigins), "rules", len(next.Rules),
-		"publish_rules", len(next.ClientAccess.Publish), "play_rules", len(next.ClientAccess.Play))
-	if waiting := a.config.NeedsRestart(next); len(waiting) > 0 {
-		a.log.WarnContext(ctx, "changed settings wait for a restart", "settings", waiting)
+	if a.certs != nil {
+		a.certs.Reload()
 	}
+	a.level.Set(next.LogLevel)
+}
+
+// setAdmission replaces the access rules and the hooks. If one of them takes over from the other, it
+// comes first, so that the streams are not open in between.
+func (a *agent) setAdmission(next *config.Config) {
+	hooksDecide := len(next.Hooks.OnPublish)+len(next.Hooks.OnPlay) > 0
+	if hooksDecide {
+		a.hooks.Configure(next.HookConfig())
+		a.guard.Configure(next.ClientAccess)
+		return
+	}
+	a.guard.Configure(next.ClientAccess)
+	a.hooks.Configure(next.HookConfig())
+}
+
+// setLimits leaves the system API to the peer's own limits. A wrong shared limit would otherwise lock
+// out the operator who wants to roll it back.
+func (a *agent) setLimits(limits, own config.Limits) {
+	a.balancer.SetLimits(limits.State())
+	clients := limits.Clients()
+	clients.Exempt = a.isProxyOrPeer
+	a.router.SetLimits(clients)
+	for flag, ln := range a.tcp {
+		if flag == "system-api" {
+			listen.SetLimits(ln, a.connectionLimits(own))
+		} else {
+			listen.SetLimits(ln, a.connectionLimits(limits))
+		}
+	}
+}
+
+// checkStatic returns an error if this peer would refuse the static origins of a configuration.
+func (a *agent) checkStatic(next *config.Config) error {
+	rules := a.originRules()
+	err := next.CheckStaticOrigins(rules.OwnNames...)
+	for _, r := range next.StaticOrigins { // a listener's setting may have port 0
+		err = cmp.Or(err, rules.CheckNotSelf(r.Origin))
+	}
+	return err
+}
+
+// ready returns why this peer must get no clients yet.
+func (a *agent) ready() error {
+	if a.group != nil {
+		if err := a.group.Ready(); err != nil {
+			return err
+		}
+	}
+	err := a.configs.Held()
+	if errors.Is(err, reconfig.ErrCatchingUp) && a.startsReady() {
+		return nil
+	}
+	return err
 }
 
 // warnIgnored logs the parts of a configuration that have no effect.
@@ -44,3 +112,26 @@ func (a *agent) warnIgnored(ctx context.Context, c *config.Config) {
 		a.log.WarnContext(ctx, "check the configuration", "why", warning)
 	}
 }
+
+// configGroup implements reconfig.Group.
+type configGroup struct {
+	group peerGroup
+	asker asker
+	leads func() bool
+}
+
+func (g configGroup) Ask(ctx context.Context, question []byte) iter.Seq2[string, []byte] {
+	return g.asker.all(ctx, question)
+}
+
+func (g configGroup) Members() (names []string) {
+	for name, state := range g.group.states() {
+		if state != "left" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func (g configGroup) Barrier(ctx context.Context) error { return apiError(g.group.Barrier(ctx)) }
+func (g configGroup) Leads() bool                       { return g.leads() }

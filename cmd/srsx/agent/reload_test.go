@@ -86,7 +86,7 @@ func TestReloadLogsSettingsThatNeedARestart(t *testing.T) {
 		names = append(names, fmt.Sprint(name))
 	}
 	// The flags of the peer win over slow-start and node.
-	want := []string{"limits", "origins (of those that register)", "place-timeout", "trusted", "vhosts"}
+	want := []string{"place-timeout", "trusted"}
 	if !slices.Equal(names, want) {
 		t.Errorf("waits for a restart: %v; want %v", names, want)
 	}

@@ -12,7 +12,6 @@ import (
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/rtmp"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/srt"
 	"srsx/proxy/transport/hostnet"
 	"srsx/proxy/transport/relay"
@@ -22,11 +21,6 @@ import (
 
 // startServers starts the server of every protocol and API.
 func (a *agent) startServers(ctx context.Context) (err error) {
-	a.vhosts, err = identify.NewVHosts(a.config.VHosts...)
-	if err != nil {
-		return fmt.Errorf("vhosts: %w", err)
-	}
-	a.vhosts = a.vhosts.WithDialects(a.kinds)
 	err = a.startWebRTC(ctx)
 	if err != nil {
 		return err
@@ -47,7 +41,7 @@ func (a *agent) startServers(ctx context.Context) (err error) {
 func (a *agent) startRTMP(ctx context.Context, engine *relay.Engine) *edge.Edge {
 	cfg := rtmp.Config{
 		Opener: a.router, VHosts: a.vhosts.With(a.balancer), Trusted: a.config.Trusted, NodeID: a.dir.NodeID(), Log: a.log, Registered: a.originAt,
-		SendClientAddress: a.config.SendsClientHeader, SendProxy: a.config.SendsProxy, Engine: engine, Metrics: rtmp.NewMetrics(a.registry),
+		SendClientAddress: a.sendsClientHeader, SendProxy: a.sendsProxy, Engine: engine, Metrics: rtmp.NewMetrics(a.registry),
 		TcURLPort: a.kinds.tcURLPortOf,
 		Keys:      a.guard.Keys(),
 	}
@@ -55,6 +49,10 @@ func (a *agent) startRTMP(ctx context.Context, engine *relay.Engine) *edge.Edge 
 	a.serveTCP(ctx, "rtmp", rtmp.NewServer(cfg).Serve)
 	return cfg.Edge
 }
+
+func (a *agent) sendsClientHeader(o lb.Origin) bool { return a.current().SendsClientHeader(o) }
+func (a *agent) sendsProxy(o lb.Origin) bool        { return a.current().SendsProxy(o) }
+func (a *agent) whipPaths(o lb.Origin) webrtc.Paths { return a.current().WHIPPaths(o) }
 
 // originAt finds the origin with an RTMP address.
 func (a *agent) originAt(addr string) (lb.Origin, bool) {
@@ -155,7 +153,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 		Opener: a.router, Finder: a.balancer, Secret: secret, VHosts: a.vhosts, Trusted: a.config.Trusted, NodeID: a.dir.NodeID(),
 		Candidates: a.config.Candidates(), Bound: bound, Port: a.port("rtc"), Keys: a.guard.Keys(),
 		Profiles: a.kinds, Adviser: a.kinds.adviser, Credentials: a.kinds.credentialsOf,
-		PathsOf: a.config.WHIPPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery, Guarded: a.guardsAny,
+		PathsOf: a.whipPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery, Guarded: a.guardsAny,
 	}
 	if a.group != nil {
 		cfg.Ask = a.asker(topicWebRTC, sessionMemory).first

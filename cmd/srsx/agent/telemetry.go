@@ -3,6 +3,7 @@ package agent
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"log/slog"
@@ -64,7 +65,8 @@ func (l *logTail) text() []byte {
 
 // debugFiles returns the agent's part of the debug bundle.
 func (a *agent) debugFiles() map[string][]byte {
-	return map[string][]byte{"log.txt": a.logTail.text(), "settings.json": a.config.Redacted()}
+	effective, _ := json.MarshalIndent(a.configs.Effective(), "", "  ") // cannot fail
+	return map[string][]byte{"log.txt": a.logTail.text(), "settings.json": a.current().Redacted(a.config), "config.json": effective}
 }
 
 func newRegistry(version string) *prometheus.Registry {

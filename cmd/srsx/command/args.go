@@ -7,13 +7,16 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// WithArgs runs action only if the command got one argument for each word of its ArgsUsage.
+// WithArgs runs action only if the command got one argument for each word of its ArgsUsage. A word
+// in brackets is optional.
 func WithArgs(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) error {
-		switch want := len(strings.Fields(c.Command.ArgsUsage)); {
+		want := len(strings.Fields(c.Command.ArgsUsage))
+		optional := strings.Count(c.Command.ArgsUsage, "[")
+		switch {
 		case c.NArg() > want:
 			return UsageErrorf("stray argument %q", c.Args().Get(want))
-		case c.NArg() < want:
+		case c.NArg() < want-optional:
 			return UsageErrorf("%s needs %s", strings.TrimPrefix(c.Command.HelpName, "srsx "), c.Command.ArgsUsage)
 		}
 		return action(c)

@@ -31,8 +31,8 @@ type AccessRules struct {
 type AccessRule struct {
 	Match   []string `yaml:"match"`
 	From    []string `yaml:"from"`
-	Keys    []string `yaml:"keys"`
-	Secrets []string `yaml:"secrets"`
+	Keys    []string `yaml:"keys" secret:"file"`
+	Secrets []string `yaml:"secrets" secret:"file"`
 	Allow   string   `yaml:"allow"`
 }
 

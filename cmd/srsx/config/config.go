@@ -50,7 +50,8 @@ type Config struct {
 	RTCCandidates []string `flag:"rtc-candidate" env:"PROXY_RTC_CANDIDATE" as:"candidates" help:"comma-separated host[:port] at which WebRTC clients reach -rtc (default: -advertise, else the address the client used and this host's addresses)"`
 	DataDir       string   `flag:"data-dir" env:"PROXY_DATA_DIR" default:"./srsx-data" help:"directory for the peer's identity, keys and Raft log"`
 
-	OriginAllow identify.Networks `flag:"origin-allow" env:"PROXY_ORIGIN_ALLOW" default:"127.0.0.0/8,::1,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7" as:"networks" help:"networks allowed for the addresses that origins register"`
+	OriginAllow identify.Networks `flag:"origin-allow" env:"PROXY_ORIGIN_ALLOW" default:"127.0.0.0/8,::1,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7" as:"networks" help:"networks allowed for the addresses that origins register, and that the shared configuration gives them"`
+	HookAllow   identify.Networks `flag:"hook-allow" env:"PROXY_HOOK_ALLOW" as:"networks" reload:"true" help:"networks allowed for the hooks of the shared configuration (default: all but link-local and multicast)"`
 	Trusted     identify.Networks `flag:"trusted" env:"PROXY_TRUSTED" default:"127.0.0.0/8,::1" as:"networks" help:"networks trusted to send PROXY protocol, X-Forwarded-For and F3 headers"`
 	SystemAllow identify.Networks `flag:"system-allow" env:"PROXY_SYSTEM_ALLOW" as:"networks" reload:"true" help:"networks that may use the system API, besides this host (default: all)"`
 
@@ -118,6 +119,7 @@ type Config struct {
 	BootstrapExpect int      `flag:"bootstrap-expect" env:"PROXY_BOOTSTRAP_EXPECT" default:"0" as:"range 0 7" help:"bootstrap the cluster once this many peers have met; 1: alone"`
 	Join            []string `flag:"join" env:"PROXY_JOIN" as:"seeds" help:"gossip addresses of peers; at least one must answer"`
 	RetryJoin       []string `flag:"retry-join" env:"PROXY_RETRY_JOIN" as:"seeds" help:"gossip addresses of peers, retried forever"`
+	RequireConfig   bool     `flag:"require-config" env:"PROXY_REQUIRE_CONFIG" default:"false" reload:"true" help:"refuse clients while the cluster has no shared configuration"`
 	NonVoter        bool     `flag:"non-voter" env:"PROXY_NON_VOTER" default:"false" help:"run as a replica that never votes"`
 	ClusterName     string   `flag:"cluster-name" env:"PROXY_CLUSTER_NAME" default:"srsx" help:"name of the cluster; peers of other clusters are ignored"`
 	Encrypt         string   `flag:"encrypt" env:"PROXY_ENCRYPT" as:"key" help:"cluster key in base64, see srsx keygen"`
@@ -143,8 +145,10 @@ type Config struct {
 
 	Warnings []string // about input that has no effect, each with its FILE:LINE
 
-	values map[string]given // by Setting.name; includes secrets
-	places places
+	values  map[string]given // by Setting.name; includes secrets
+	places  places
+	digests map[string]string // of the file's sections
+	shared  *Shared           // nil: none; see With
 }
 
 // Clustered reports whether the peer runs Raft.
@@ -230,11 +234,11 @@ func (c *Config) Listeners() map[string]string {
 	return map[string]string{"rtmp": c.RTMP, "http": c.HTTP, "api": c.API, "rtc": c.RTC, "srt": c.SRT, "system-api": c.SystemAPI}
 }
 
-// Redacted returns the configuration as JSON, without secrets.
-func (c *Config) Redacted() []byte {
+// Redacted returns the configuration as JSON, without secrets. started is as for [Config.EffectiveSettings].
+func (c *Config) Redacted(started *Config) []byte {
 	values := make(map[string]string)
 	for _, s := range Settings[Config]() {
-		value := c.values[s.name()].text
+		value := c.inForce(s, started).values[s.name()].text
 		if s.Secret && value != "" && !strings.HasPrefix(value, "@") {
 			value = "(set)"
 		}

@@ -20,6 +20,7 @@ type configFile struct {
 	settings map[string]given // by key
 	keys     []string         // allowed at the top level
 	config   *Config          // receives the sections, their places and the warnings
+	shared   *sharedFile      // nil for a peer's own file
 }
 
 // read decodes the sections and collects the settings. Later documents override earlier ones.
@@ -28,8 +29,12 @@ func (f configFile) read() error {
 	if err != nil {
 		return fmt.Errorf("configuration: %w", err)
 	}
+	return f.parse(string(text))
+}
+
+func (f configFile) parse(text string) error {
 	// Text from a web page has no-break spaces, which YAML would take for a part of the key.
-	documents, err := parseYAML(plainSpaces(string(text)))
+	documents, err := parseYAML(plainSpaces(text))
 	for i := 0; err == nil && i < len(documents); i++ {
 		err = f.readDocument(documents[i])
 	}
@@ -56,6 +61,12 @@ func (f configFile) readDocument(document node) (err error) {
 		return errorAt(document.line, "want key: value, with a space after the colon, such as rtmp: 1935")
 	}
 	for _, n := range document.items {
+		if f.shared != nil {
+			err = f.shared.admit(n, f.keys)
+			if err != nil {
+				return err
+			}
+		}
 		switch section, isSection := f.config.byKey()[n.key]; {
 		case isSection:
 			err = f.decode(n, n.key, reflect.ValueOf(section).Elem())
@@ -156,6 +167,11 @@ func (f configFile) decodeStruct(n node, path string, into reflect.Value) error 
 		}
 		if err := f.decode(item, path+": "+item.key, into.Field(i)); err != nil {
 			return err
+		}
+		if tag := into.Type().Field(i).Tag.Get("secret"); tag != "" && f.shared != nil {
+			if err := f.shared.expand(f, path+": "+item.key, into.Field(i), tag); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -58,7 +58,11 @@ func (src Source) Load() (*Config, error) {
 	}
 	c.useRedisLink(src.Env)
 	c.keepDemoLocal()
-	return c, c.Locate(c.validate())
+	err = c.validate()
+	if err == nil {
+		c.digestSections()
+	}
+	return c, c.Locate(err)
 }
 
 // IsSet reports whether any source sets a flag.

@@ -43,7 +43,7 @@ type Origin struct {
 	// SendProxy sends it with the PROXY protocol.
 	SendProxy bool `yaml:"send_proxy"`
 	// APIAuth is user:password or bearer=TOKEN for its HTTP API, if it differs from -origin-api-auth.
-	APIAuth string `yaml:"api_auth" json:"-"`
+	APIAuth string `yaml:"api_auth" json:"-" secret:"file"`
 	// WHIP and WHEP are path templates, for an origin whose paths differ from SRS's.
 	WHIP string `yaml:"whip"`
 	WHEP string `yaml:"whep"`

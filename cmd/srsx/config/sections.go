@@ -94,17 +94,21 @@ func (l Limits) Clients() ratelimit.Limits {
 
 // Hooks is the section "hooks", with the names of SRS's HTTP callbacks.
 type Hooks struct {
-	OnPublish   []string      `yaml:"on_publish"`
-	OnPlay      []string      `yaml:"on_play"`
-	OnUnpublish []string      `yaml:"on_unpublish"`
-	OnStop      []string      `yaml:"on_stop"`
+	OnPublish   []string      `yaml:"on_publish" secret:"url"`
+	OnPlay      []string      `yaml:"on_play" secret:"url"`
+	OnUnpublish []string      `yaml:"on_unpublish" secret:"url"`
+	OnStop      []string      `yaml:"on_stop" secret:"url"`
 	Timeout     time.Duration `yaml:"timeout"`
 	Cache       time.Duration `yaml:"cache"`
 	Fail        string        `yaml:"fail"`
 }
 
+func (h Hooks) urls() map[string][]string {
+	return map[string][]string{"on_publish": h.OnPublish, "on_play": h.OnPlay, "on_unpublish": h.OnUnpublish, "on_stop": h.OnStop}
+}
+
 func (h Hooks) check() error {
-	urls := map[string][]string{"on_publish": h.OnPublish, "on_play": h.OnPlay, "on_unpublish": h.OnUnpublish, "on_stop": h.OnStop}
+	urls := h.urls()
 	for _, key := range slices.Sorted(maps.Keys(urls)) {
 		for i, text := range urls[key] {
 			// The error omits the URL, because its query may contain secrets.
@@ -131,7 +135,7 @@ func (h Hooks) Config() hook.Config {
 type Token struct {
 	Name  string   `yaml:"name"`
 	Role  string   `yaml:"role"`
-	Token string   `yaml:"token"`
+	Token string   `yaml:"token" secret:"file"`
 	From  []string `yaml:"from"`
 }
 

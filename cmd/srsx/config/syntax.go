@@ -118,23 +118,30 @@ func secret(check func(string) error) syntax {
 }
 
 // ReadSecret returns value, or the content of the file for @FILE. Errors never contain the secret.
-func ReadSecret(value string) (string, error) {
-	path, ok := strings.CutPrefix(value, "@")
-	if ok {
-		content, err := textfile.Read(path)
+func ReadSecret(value string) (_ string, err error) {
+	if path, ok := strings.CutPrefix(value, "@"); ok {
+		value, err = readSecretFile(path)
 		if err != nil {
-			return "", fmt.Errorf("read secret: %w", err)
-		}
-		value = strings.TrimSpace(string(content))
-		if value == "" {
-			return "", fmt.Errorf("%s is empty", path)
-		}
-		if strings.Contains(value, "\n") {
-			return "", fmt.Errorf("%s has several lines; want only the secret", path)
+			return "", err
 		}
 	}
 	if strings.ContainsFunc(value, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
 		return "", errors.New("contains a space or a non-ASCII character, which a request cannot carry")
+	}
+	return value, nil
+}
+
+func readSecretFile(path string) (string, error) {
+	content, err := textfile.Read(path)
+	if err != nil {
+		return "", fmt.Errorf("read secret: %w", err)
+	}
+	value := strings.TrimSpace(string(content))
+	if value == "" {
+		return "", fmt.Errorf("%s is empty", path)
+	}
+	if strings.Contains(value, "\n") {
+		return "", fmt.Errorf("%s has several lines; want only the secret", path)
 	}
 	return value, nil
 }

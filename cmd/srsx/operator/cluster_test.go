@@ -35,7 +35,7 @@ func TestClusterCommandsFailWithoutACluster(t *testing.T) {
 	p := agenttest.Start(t, agenttest.Options{})
 	for _, line := range []string{
 		"join 127.0.0.1:1", "leave", "force-leave x", "raft list-peers", "raft remove-peer x", "raft transfer-leader",
-		"snapshot save " + filepath.Join(t.TempDir(), "s"), "keyring list", "keyring use x",
+		"keyring list", "keyring use x",
 	} {
 		code, _, errs := p.Run(strings.Fields(line)...)
 		agenttest.RequireOneLine(t, line, code, command.ExitFailed, errs, "this peer is alone")

@@ -26,7 +26,7 @@ func Commands(p command.Process) []*cli.Command {
 	return append([]*cli.Command{
 		b.doctorCommand(), b.command("members", "list the peers", list(membersPath, "members", membersLayout())),
 		b.originCommand(), b.placementCommand(), b.sessionCommand(), b.streamCommand(), b.planCommand(), b.keyCommand(), b.signCommand(),
-		b.capacityCommand(), b.rebalanceCommand(), b.monitorCommand(), b.debugCommand(), b.completeCommand(),
+		b.capacityCommand(), b.rebalanceCommand(), b.configCommand(), b.reloadCommand(), b.monitorCommand(), b.debugCommand(), b.completeCommand(),
 	}, b.clusterCommands()...)
 }
 

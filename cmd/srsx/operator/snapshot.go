@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"srsx/cmd/srsx/command"
+	"srsx/cmd/srsx/reconfig"
 	"srsx/fsm"
 )
 
@@ -65,8 +66,13 @@ func inspectSnapshot(c *cli.Context) error {
 		"cluster": cluster.ID, "index": state.Index(), "written": state.Now().Format(time.RFC3339),
 		"origins": state.OriginCount(), "placements": state.Len(), "hash": fmt.Sprintf("%016x", state.Hash()),
 	}
+	keys := []string{"cluster", "index", "written", "origins", "placements", "hash"}
+	if version := reconfig.VersionIn(state.Tables()); version > 0 {
+		summary["config"] = version
+		keys = append(keys, "config")
+	}
 	var text strings.Builder
-	for _, key := range []string{"cluster", "index", "written", "origins", "placements", "hash"} {
+	for _, key := range keys {
 		fmt.Fprintf(&text, "%-12s%s\n", key, cmp.Or(field(key).of(summary), "-"))
 	}
 	return command.Print(c, text.String(), summary)

@@ -23,13 +23,16 @@ const maxBody = 64 << 10 // bytes: SRS sends one or two kilobytes
 // Decode reads a JSON body, in UTF-8 or with a byte order mark, into a struct. A key that the struct
 // lacks is no error, because scripts and newer origins send such keys. It becomes a warning in the
 // answer and in the audit log.
-func Decode(r *http.Request, into any) error {
+func Decode(r *http.Request, into any) error { return DecodeUpTo(r, maxBody, into) }
+
+// DecodeUpTo is Decode for a body of up to limit bytes.
+func DecodeUpTo(r *http.Request, limit int, into any) error {
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
 		return Refuse(http.StatusUnsupportedMediaType, "Content-Type must be application/json")
 	}
-	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
-	if len(body) > maxBody {
-		return Refuse(http.StatusRequestEntityTooLarge, "body is larger than 64 KB")
+	body, err := io.ReadAll(io.LimitReader(r.Body, int64(limit)+1))
+	if len(body) > limit {
+		return Refuse(http.StatusRequestEntityTooLarge, fmt.Sprintf("body is larger than %d KB", limit>>10))
 	}
 	if err == nil {
 		body, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), body)

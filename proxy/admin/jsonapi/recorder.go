@@ -9,6 +9,7 @@ import (
 type Recorder struct {
 	http.ResponseWriter
 
+	By       string // name of the caller
 	Err      error
 	Details  []any    // keys and values for the log
 	Warnings []string // about keys that were ignored
@@ -31,4 +32,12 @@ func AuditDetail(r *http.Request, key string, value any) {
 	if recorder, ok := r.Context().Value(recorderKey{}).(*Recorder); ok {
 		recorder.Details = append(recorder.Details, key, value)
 	}
+}
+
+// CallerOf returns the name of a write's caller, as in the audit log.
+func CallerOf(r *http.Request) string {
+	if recorder, ok := r.Context().Value(recorderKey{}).(*Recorder); ok {
+		return recorder.By
+	}
+	return ""
 }

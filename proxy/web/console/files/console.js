@@ -1,5 +1,6 @@
 // The shell of the console: which page is shown, and the banner.
 import { setToken } from './api.js';
+import { configProblem } from './config.js';
 import { detail, closeDetail } from './detail.js';
 import { events } from './events.js';
 import { origins, peers } from './fleet.js';
@@ -34,7 +35,7 @@ function problem(page) {
   }
   if (model.silent.length) return say(`No figures from ${model.silent.join(', ')}.`, 'Sums and lists are incomplete.');
   if (model.refusedOrigins.length && page !== 'overview' && page !== 'origins') return say('An origin could not register.', link('origins', {}, 'See why'));
-  return null;
+  return configProblem();
 }
 
 /** @type {(refusal: Error) => HTMLElement} */

@@ -1,6 +1,7 @@
 // Peers and origins.
 import { drain, ready } from './actions.js';
 import { fullness, poolTable } from './capacity.js';
+import { configuration } from './config.js';
 import { model, originName } from './model.js';
 import { action, commas, groupBy, link, originLink, peerLink, state, table } from './parts.js';
 import { h, show } from './player/dom.js';
@@ -74,7 +75,7 @@ export const setup = (maxRefused) => h('div', { class: 'stack' }, refusals(model
 const heading = (text, n) => h('div', { class: 'bar top' }, h('h2', null, `${text} `, h('span', { class: 'soft' }, number(n))));
 
 /** @type {Page} */
-export function peers(page) { show(page, heading('Peers', model.members.length), peerTable(model.members)); }
+export function peers(page) { show(page, heading('Peers', model.members.length), peerTable(model.members), configuration(page)); }
 
 /** @type {Page} */
 export function origins(page) {

@@ -11,6 +11,8 @@ export const model = {
   connected: null, // until the first answer or failure
   refused: null, // why the API denies access
   members: [],
+  peerConfigs: [], // the state of each member's configuration
+  config: null, // in force at this peer
   leader: '',
   undecided: '', // why no new stream is placed
   remedy: '', // for undecided
@@ -81,13 +83,24 @@ async function loadPorts() {
   if (!('http' in model.bases)) model.bases = basesOf(await (await fetch('ports.json')).json());
 }
 
+let configRead = ''; // the peers' states when model.config was read
+
+// loadConfig reads the sections, which may be large, only after a peer has changed.
+async function loadConfig() {
+  model.peerConfigs = (await api.get('config/peers')).peers;
+  const states = JSON.stringify(model.peerConfigs);
+  if (states === configRead) return;
+  model.config = await api.get('config');
+  configRead = states;
+}
+
 const byName = new Intl.Collator('en', { numeric: true });
 
 // refresh fetches everything but the streams. A failed request keeps the old value.
 export async function refresh() {
   const [access, members, leader, origins, traffic, registrations, capacity] = await Promise.allSettled([
     api.get('access'), api.get('members'), api.get('status/leader'), api.get('origins'), api.get('traffic'), api.get('registrations/refused'),
-    api.get('capacity'), fillRates(), loadPorts(),
+    api.get('capacity'), fillRates(), loadPorts(), loadConfig(),
   ]);
   const refusal = access.status === 'rejected' ? access.reason : null;
   model.refused = refusal instanceof api.Refusal && refusal.status < 500 ? refusal : null;

@@ -5,6 +5,8 @@ declare namespace API {
   interface Responses {
     'access': { write: boolean };
     'capacity': { pools: Pool[]; origins: (Fullness & { id: string })[] };
+    'config': Config;
+    'config/peers': { peers: PeerConfig[] };
     'members': { members: Member[] };
     'origins': { origins: Origin[] };
     'placements': { placements: Placement[] };
@@ -20,6 +22,30 @@ declare namespace API {
   /** The response to a write. */
   interface Written {
     warnings?: string[];
+  }
+
+  interface Config {
+    node: string;
+    shared: { version: number; applied?: string; by?: string };
+    sections: ConfigSection[];
+  }
+
+  interface ConfigSection {
+    source: string;
+    replaces?: string;
+    text: string;
+  }
+
+  interface PeerConfig {
+    name: string;
+    silent?: boolean;
+    version: number;
+    differs?: string[];
+    problem?: string;
+    origin_error?: string;
+    reload_error?: string;
+    reloaded?: string;
+    restart?: string[];
   }
 
   interface Member {

@@ -29,6 +29,8 @@ interface Model {
   connected: boolean | null;
   refused: Error | null;
   members: API.Member[];
+  peerConfigs: API.PeerConfig[];
+  config: API.Config | null;
   leader: string;
   undecided: string;
   remedy: string;

@@ -1,0 +1,229 @@
+package reconfig
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"srsx/proxy/admin"
+	"srsx/proxy/admin/doctor"
+)
+
+const (
+	statusTimeout  = time.Second
+	confirmTimeout = 2 * time.Second
+	checkTimeout   = 3 * time.Second
+	// answerTimeout bounds the work for an answer, so that it arrives within the last two.
+	answerTimeout = 1500 * time.Millisecond
+)
+
+// The kinds of questions.
+const (
+	askStatus = "status"
+	askCheck  = "check"
+)
+
+// question and answer are part of the cluster protocol, so they may only gain fields.
+type question struct {
+	Kind  string `json:"config"`
+	Await uint64 `json:"await,omitempty"` // status: first wait for this revision to be in force
+	Text  string `json:"yaml,omitempty"`  // check
+}
+
+type answer struct {
+	Status   *admin.PeerConfig `json:"status"` // never nil, unlike in what an older release answers
+	Revision uint64            `json:"revision"`
+	Digests  map[string]string `json:"digests"`
+
+	Refusal  string   `json:"refusal,omitempty"` // check
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// Answer answers another peer's question. It returns nil for any other message.
+func (m *Manager) Answer(message []byte) []byte {
+	var q question
+	if json.Unmarshal(message, &q) != nil || q.Kind == "" {
+		return nil
+	}
+	encoded, _ := json.Marshal(m.answer(context.Background(), q)) // cannot fail
+	return encoded
+}
+
+func (m *Manager) answer(ctx context.Context, q question) *answer {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	m.await(ctx, func(s *state) bool { return s.version.revision >= q.Await })
+	s := m.state.Load()
+	a := &answer{Revision: s.version.revision, Digests: s.digests, Status: &admin.PeerConfig{
+		Version: s.version.Number, Problem: textOf(s.held()), OriginError: textOf(s.originError),
+		ReloadError: textOf(s.reloadError), Reloaded: s.reloaded.UTC().Truncate(time.Second), Restart: m.config.Started.NeedsRestart(s.own),
+	}}
+	if q.Kind == askCheck {
+		warnings, err := m.check(ctx, q.Text)
+		a.Warnings = warnings
+		a.Refusal = textOf(err)
+	}
+	return a
+}
+
+// askAll returns the answers of this peer and all live ones, by name. That of a silent peer is nil.
+func (m *Manager) askAll(ctx context.Context, q question, timeout time.Duration) map[string]*answer {
+	answers := make(map[string]*answer)
+	if m.config.Group != nil {
+		message, _ := json.Marshal(q) // cannot fail
+		asking, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		for name, encoded := range m.config.Group.Ask(asking, message) {
+			a := &answer{}
+			if json.Unmarshal(encoded, a) != nil || a.Status == nil {
+				a = nil
+			}
+			answers[name] = a
+		}
+	}
+	answers[m.config.Node] = m.answer(ctx, q)
+	return answers
+}
+
+// members returns the names of the peers that were asked and of those that are down, sorted.
+func (m *Manager) members(answers map[string]*answer) []string {
+	names := slices.Collect(maps.Keys(answers))
+	if m.config.Group != nil {
+		names = append(names, m.config.Group.Members()...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Peers returns the state of each member's configuration, by name.
+func (m *Manager) Peers(ctx context.Context) []admin.PeerConfig {
+	peers, _ := m.compare(ctx)
+	return peers
+}
+
+// difference is a section or setting that is not equal on all peers.
+type difference struct {
+	name   string
+	groups [][]string // of peers that agree, the largest first
+}
+
+// outliers returns the peers outside the largest group, or all if two groups are the largest.
+func (d difference) outliers() []string {
+	if len(d.groups[0]) > len(d.groups[1]) {
+		return slices.Concat(d.groups[1:]...)
+	}
+	return slices.Concat(d.groups...)
+}
+
+func (m *Manager) compare(ctx context.Context) (peers []admin.PeerConfig, differences []difference) {
+	answers := m.askAll(ctx, question{Kind: askStatus}, statusTimeout)
+	differences = findDifferences(answers)
+	for _, d := range differences {
+		for _, name := range d.outliers() {
+			status := answers[name].Status
+			status.Differs = append(status.Differs, d.name)
+		}
+	}
+	for _, name := range m.members(answers) {
+		peer := admin.PeerConfig{Silent: true}
+		if a := answers[name]; a != nil {
+			peer = *a.Status
+		}
+		peer.Name = name
+		peers = append(peers, peer)
+	}
+	return peers, differences
+}
+
+// findDifferences leaves out the peers that refuse clients, and what a peer's release does not report.
+func findDifferences(answers map[string]*answer) (differences []difference) {
+	peersByDigest := make(map[string]map[string][]string) // by section or setting
+	for _, peer := range slices.Sorted(maps.Keys(answers)) {
+		a := answers[peer]
+		if a == nil || a.Status.Problem != "" {
+			continue
+		}
+		for name, digest := range a.Digests {
+			if peersByDigest[name] == nil {
+				peersByDigest[name] = make(map[string][]string)
+			}
+			peersByDigest[name][digest] = append(peersByDigest[name][digest], peer)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(peersByDigest)) {
+		groups := slices.SortedFunc(maps.Values(peersByDigest[name]), func(a, b []string) int {
+			if len(a) != len(b) {
+				return len(b) - len(a)
+			}
+			return strings.Compare(a[0], b[0])
+		})
+		if len(groups) > 1 {
+			differences = append(differences, difference{name, groups})
+		}
+	}
+	return differences
+}
+
+// Findings returns the doctor's findings about the configuration of all peers.
+func (m *Manager) Findings(ctx context.Context) (findings []doctor.Finding) {
+	peers, differences := m.compare(ctx)
+	var compared, silent []string
+	for _, p := range peers {
+		if p.Silent {
+			silent = append(silent, p.Name)
+			continue
+		}
+		compared = append(compared, p.Name)
+		findings = append(findings, peerFindings(p)...)
+	}
+	for _, d := range differences {
+		findings = append(findings, d.finding())
+	}
+	if len(findings) == 0 && len(compared) > 1 {
+		findings = append(findings, doctor.Finding{Check: "configuration", Level: doctor.OK, What: "is equal at " + someOf(compared)})
+	}
+	if len(silent) > 0 {
+		findings = append(findings, doctor.Finding{
+			Check: "configuration", Level: doctor.Unknown, What: "is not known of " + someOf(silent) + ": no answer, or an older release",
+		})
+	}
+	return findings
+}
+
+func (d difference) finding() doctor.Finding {
+	var groups []string
+	for _, group := range d.groups {
+		groups = append(groups, someOf(group))
+	}
+	return doctor.Finding{
+		Check: "configuration", Level: doctor.Warn,
+		What: fmt.Sprintf("%s differs between peers: one at %s", d.name, strings.Join(groups, "; another at ")),
+		Do:   "compare srsx config show at these peers; srsx config apply FILE gives all of them the same sections",
+	}
+}
+
+func peerFindings(p admin.PeerConfig) (findings []doctor.Finding) {
+	add := func(check string, level doctor.Level, what, do string) {
+		findings = append(findings, doctor.Finding{Check: check, Level: level, What: p.Name + " " + what, Do: do})
+	}
+	switch p.Problem {
+	case "":
+	case ErrCatchingUp.Error(): // the checks of the cluster give the cause
+	default:
+		add("configuration", doctor.Bad, "refuses all clients: "+p.Problem, "srsx config apply FILE, or srsx config rollback")
+	}
+	switch {
+	case p.ReloadError != "":
+		add("reload", doctor.Warn, fmt.Sprintf("at %s: %s", p.Reloaded.Format(time.RFC3339), p.ReloadError), "correct it, then run srsx reload at "+p.Name)
+	case p.OriginError != "":
+		add("configuration", doctor.Warn, "has not registered all static origins: "+p.OriginError, "srsx origin list")
+	}
+	if len(p.Restart) > 0 {
+		add("reload", doctor.Warn, "has changed settings that wait for a restart: "+strings.Join(p.Restart, ", "), "restart it; SIGUSR2 keeps its sessions")
+	}
+	return findings
+}

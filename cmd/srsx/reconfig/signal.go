@@ -1,0 +1,71 @@
+package reconfig
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"srsx/proxy/admin"
+)
+
+// A service manager knows a peer's process and directory, but not its system API, which may be off,
+// at any port or behind TLS. So a reload by SIGHUP leaves its result in a file.
+
+const (
+	resultFile = "last-reload"
+	// signalTimeout allows for a reload that waits for the cluster.
+	signalTimeout = 30 * time.Second
+)
+
+// signalResult is the content of resultFile.
+type signalResult struct {
+	admin.Reloaded
+
+	Started time.Time `json:"started"`
+	Error   string    `json:"error,omitempty"`
+}
+
+// ReloadOnSignal is Reload for SIGHUP. It leaves the result in the data directory.
+func (m *Manager) ReloadOnSignal(ctx context.Context, dataDir string) {
+	started := time.Now()
+	reloaded, err := m.Reload(ctx)
+	encoded, _ := json.Marshal(signalResult{reloaded, started, textOf(err)}) // cannot fail
+	if err := os.WriteFile(filepath.Join(dataDir, resultFile), append(encoded, '\n'), 0o600); err != nil {
+		m.config.Log.WarnContext(ctx, "result of the reload not saved", "err", err)
+	}
+}
+
+// ReloadBySignal sends SIGHUP to a peer on this host, and waits for the result.
+func ReloadBySignal(ctx context.Context, pid int, dataDir string) (admin.Reloaded, error) {
+	const pollInterval = 20 * time.Millisecond
+	if _, err := os.ReadDir(dataDir); err != nil {
+		return admin.Reloaded{}, fmt.Errorf("-data-dir: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, signalTimeout)
+	defer cancel()
+	sent := time.Now()
+	for signal := syscall.SIGHUP; ; signal = 0 { // signal 0 only checks that the process still runs
+		if err := syscall.Kill(pid, signal); err != nil {
+			return admin.Reloaded{}, fmt.Errorf("process %d: %w", pid, err)
+		}
+		select {
+		case <-ctx.Done():
+			return admin.Reloaded{}, fmt.Errorf("process %d left no result in %s; if it runs an older release, see its log", pid, dataDir)
+		case <-time.After(pollInterval):
+		}
+		var result signalResult
+		content, _ := os.ReadFile(filepath.Join(dataDir, resultFile)) // it may be missing or half written yet
+		if json.Unmarshal(content, &result) != nil || result.Started.Before(sent) {
+			continue
+		}
+		if result.Error != "" {
+			return result.Reloaded, errors.New(result.Error)
+		}
+		return result.Reloaded, nil
+	}
+}

@@ -1,0 +1,144 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+)
+
+// ConfigVersion is one version of the shared configuration. Version 0 stands for none.
+type ConfigVersion struct {
+	Version  int       `json:"version"`
+	Applied  time.Time `json:"applied,omitzero"`
+	By       string    `json:"by,omitempty"`   // name of the token, or "this host"
+	Note     string    `json:"note,omitempty"` // such as "rollback to version 2"
+	Sections []string  `json:"sections"`
+	Text     string    `json:"text,omitempty"` // YAML without secrets; not in lists
+}
+
+// EffectiveConfig is what is in force at one peer. It has no secrets.
+type EffectiveConfig struct {
+	Node     string          `json:"node"`
+	Shared   ConfigVersion   `json:"shared"`
+	Sections []ConfigSection `json:"sections"`
+	Settings []ConfigSetting `json:"settings"`
+	Problem  string          `json:"problem,omitempty"` // why the peer refuses clients
+}
+
+// ConfigSection is a section in force, such as "access".
+type ConfigSection struct {
+	Name     string `json:"name"`
+	Source   string `json:"source"`             // "shared", FILE:LINE or "default"
+	Replaces string `json:"replaces,omitempty"` // FILE:LINE of the peer's own section, which has no effect
+	Text     string `json:"text"`               // YAML
+}
+
+// ConfigSetting is a setting in force, such as "rtmp".
+type ConfigSetting struct {
+	Name    string `json:"name"`
+	Value   string `json:"value"`
+	Source  string `json:"source"`            // the flag, the variable, FILE:LINE or "default"
+	Restart bool   `json:"restart,omitempty"` // it has been changed, and a restart would apply that
+}
+
+// ConfigRequest asks for a new version of the shared configuration. It has either Text or To.
+type ConfigRequest struct {
+	Text string `json:"text,omitempty"` // YAML, without @FILE
+	To   *int   `json:"to,omitempty"`   // an earlier version to return to; 0: no shared configuration
+	// Base is the current version as the caller knows it. A write needs it, and fails with status 409
+	// if there is a newer one.
+	Base *int `json:"base,omitempty"`
+}
+
+// ConfigChange is the effect of a [ConfigRequest].
+type ConfigChange struct {
+	Base     int      `json:"base"`    // the version before
+	Version  int      `json:"version"` // the version after; Base if nothing was written
+	Diff     string   `json:"diff"`    // unified, without secrets; empty: no difference
+	Warnings []string `json:"warnings,omitempty"`
+	// After a write, Confirmed names the peers at which Version is in force, and Unconfirmed the others.
+	Confirmed   []string `json:"confirmed,omitempty"`
+	Unconfirmed []string `json:"unconfirmed,omitempty"`
+}
+
+// PeerConfig is the state of one peer's configuration.
+type PeerConfig struct {
+	Name    string `json:"name"`
+	Silent  bool   `json:"silent,omitempty"` // it did not answer, or its release is too old; nothing else is set
+	Version int    `json:"version"`          // of the shared configuration in force
+	// Differs lists the sections and settings in which it differs from the largest group of peers. If no
+	// group is the largest, all of them differ.
+	Differs     []string  `json:"differs,omitempty"`
+	Problem     string    `json:"problem,omitempty"`      // why it refuses clients
+	OriginError string    `json:"origin_error,omitempty"` // why its static origins are not all registered
+	ReloadError string    `json:"reload_error,omitempty"` // of the last reload
+	Reloaded    time.Time `json:"reloaded,omitzero"`      // time of the last reload
+	Restart     []string  `json:"restart,omitempty"`      // changed settings that wait for a restart
+}
+
+// Reloaded is the result of a reload that has succeeded.
+type Reloaded struct {
+	Restart  []string `json:"restart,omitempty"` // changed settings that wait for a restart
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+const configPath = "/api/v1/config"
+
+// Config returns the configuration in force at the peer.
+func (c *Client) Config(ctx context.Context) (config EffectiveConfig, err error) {
+	err = c.Get(ctx, configPath, &config)
+	return config, err
+}
+
+// ConfigHistory returns the versions of the shared configuration that are kept, the newest first.
+func (c *Client) ConfigHistory(ctx context.Context) ([]ConfigVersion, error) {
+	var data struct{ Versions []ConfigVersion }
+	err := c.Get(ctx, configPath+"/versions", &data)
+	return data.Versions, err
+}
+
+// ConfigVersion returns one version of the shared configuration, with its text.
+func (c *Client) ConfigVersion(ctx context.Context, number int) (version ConfigVersion, err error) {
+	err = c.Get(ctx, configPath+"/versions/"+strconv.Itoa(number), &version)
+	return version, err
+}
+
+// ConfigPeers compares the configurations of all peers.
+func (c *Client) ConfigPeers(ctx context.Context) ([]PeerConfig, error) {
+	var data struct{ Peers []PeerConfig }
+	err := c.Get(ctx, configPath+"/peers", &data)
+	return data.Peers, err
+}
+
+// DiffConfig validates a request at all peers and returns its effect. It changes nothing.
+func (c *Client) DiffConfig(ctx context.Context, r ConfigRequest) (change ConfigChange, err error) {
+	err = c.callForData(ctx, http.MethodPost, configPath+"/diff", r, &change)
+	return change, err
+}
+
+// ApplyConfig commits a new version of the shared configuration, unless it equals the current one.
+// It waits up to two seconds for the peers to confirm it.
+func (c *Client) ApplyConfig(ctx context.Context, r ConfigRequest) (change ConfigChange, err error) {
+	err = c.callForData(ctx, http.MethodPut, configPath, r, &change)
+	return change, err
+}
+
+// Reload makes the peer read its own configuration again, as SIGHUP does.
+func (c *Client) Reload(ctx context.Context) (result Reloaded, err error) {
+	err = c.callForData(ctx, http.MethodPost, "/api/v1/reload", struct{}{}, &result)
+	return result, err
+}
+
+func (c *Client) callForData(ctx context.Context, method, path string, body, into any) error {
+	answer, err := c.Call(ctx, method, path, body)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(answer, &struct{ Data any }{into}); err != nil {
+		return fmt.Errorf("answer of %s: %w", c.base, err)
+	}
+	return nil
+}
