@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -37,6 +38,8 @@ type Fleet struct {
 	media  []*origintest.Origin // serve the streams that carry media
 
 	mediaHosts []*netns.Host // by media origin
+
+	rebalanced atomic.Bool // media streams may have changed origin, but not their epoch
 
 	mu    sync.Mutex
 	peers []*peertest.Peer // guarded by mu: a restart replaces the element

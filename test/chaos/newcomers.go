@@ -145,7 +145,8 @@ func (n *newcomers) lost(before, now *fsm.State) (violations []string) {
 		unharmed := p.Stream.App == mediaApp && !n.clients.fleet.mediaHarmed()
 		stays := n.origins[p.Stream.Name] != "" || unharmed
 		is := after[p.Stream.Name]
-		changed := is.Origin != p.Origin || is.Generation != p.Generation
+		strayed := is.Origin != p.Origin && !n.clients.fleet.mayMove(p.Stream)
+		changed := strayed || is.Generation != p.Generation
 		if stays && changed {
 			violations = append(violations, fmt.Sprintf("%s was placed at %s in epoch %d and is at %q in epoch %d",
 				p.Stream.Name, p.Origin, p.Generation, is.Origin, is.Generation))

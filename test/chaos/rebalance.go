@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"testing"
 	"time"
+
+	"srsx/fsm"
 )
 
 // Rebalance shifts the weight between the two media origins, and rebalances after each change. It does not
@@ -15,6 +17,7 @@ import (
 func Rebalance() Nemesis {
 	return Nemesis{Name: "rebalances", Inject: func(tb testing.TB, f *Fleet) func() {
 		tb.Helper()
+		f.rebalanced.Store(true)
 		before := f.peer(0).Placements(tb)
 		stop := inBackground(tb, func(ctx context.Context) {
 			for i := 0; ctx.Err() == nil; i++ {
@@ -41,3 +44,6 @@ func Rebalance() Nemesis {
 		return stop
 	}}
 }
+
+// mayMove reports whether a stream may change its origin within an epoch.
+func (f *Fleet) mayMove(s fsm.Stream) bool { return s.App == mediaApp && f.rebalanced.Load() }

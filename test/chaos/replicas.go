@@ -106,7 +106,7 @@ func (c *replicas) compare(peer string, s *fsm.State) {
 		o := streamEpoch{p.Stream, p.Generation}
 		if first, seen := c.origins[o]; !seen {
 			c.origins[o] = string(p.Origin)
-		} else if first != string(p.Origin) {
+		} else if first != string(p.Origin) && !c.fleet.mayMove(p.Stream) {
 			c.fleet.violated("%s has two origins, %s and %s, in epoch %d", p.Stream, first, p.Origin, p.Generation)
 		}
 	}
