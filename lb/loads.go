@@ -43,6 +43,8 @@ type Meters struct {
 	// Load asks an origin how busy it is, within a timeout. Only the leader calls it. The error matches
 	// [errors.ErrUnsupported] if the origin cannot tell.
 	Load func(ctx context.Context, o Origin) (Load, error)
+	// Kind names an origin's product, without waiting.
+	Kind func(Origin) string
 }
 
 // StreamUsage is what one peer's sessions of a stream take from its origins. Peers exchange it as JSON.
@@ -53,6 +55,8 @@ type StreamUsage struct {
 	Published bool   `json:"p,omitempty"` // the publisher is at this peer
 	Received  int64  `json:"i,omitempty"` // from it, in bytes a second
 	Fixed     bool   `json:"f,omitempty"` // a session cannot follow the stream to another origin
+	// NeedsKind means that a session uses another protocol than RTMP, which differs between products.
+	NeedsKind bool `json:"k,omitempty"`
 }
 
 // AllOrigins is the name of the pool that has every origin.

@@ -220,6 +220,15 @@ func (l *Ledger) Obstacle(p *lb.Placement) string {
 	}
 }
 
+// NeedsKind reports whether a stream has a session that only an origin of the same kind is sure to serve.
+func (l *Ledger) NeedsKind(name lb.Stream) bool {
+	s := l.streams[name]
+	return s != nil && slices.ContainsFunc(s.uses, func(u use) bool { return u.NeedsKind })
+}
+
+// Peers returns the number of peers that report.
+func (l *Ledger) Peers() int { return len(l.peers) }
+
 // IsFixed reports whether a stream has a session that cannot follow it to another origin.
 func (l *Ledger) IsFixed(name lb.Stream) bool {
 	s := l.streams[name]

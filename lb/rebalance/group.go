@@ -183,7 +183,7 @@ func (g *group) upTo(o *origin, size float64) int {
 // mayMove reports whether a stream may go to an origin. It must not make that origin busy, unless the one
 // that it leaves is busier still.
 func (g *group) mayMove(it item, to *origin) bool {
-	if g.moved[it.Stream] || slices.Contains(it.Origins, to.ID) {
+	if g.moved[it.Stream] || !it.suits(to) {
 		return false
 	}
 	return g.hasRoom(to.fullnessWith(it.Usage), it.on.fullness)

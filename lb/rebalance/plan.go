@@ -31,6 +31,8 @@ type Fleet struct {
 	Streams []Stream
 	// Closed has the origins that must not get a stream.
 	Closed map[lb.OriginID]bool
+	// Kinds names the product of each origin.
+	Kinds map[lb.OriginID]string
 	// Confirm is asked before an origin that is off the mean or short of a resource is treated. It may be nil.
 	Confirm func(lb.OriginID) bool
 	// RoundTrips has those from each publisher's peer to the origins.
@@ -44,6 +46,7 @@ type Stream struct {
 	Origins    []lb.OriginID // at least one
 	Usage      fsm.Usage     // on each of them
 	Peer       string        // of the publisher
+	NeedsKind  bool          // see [lb.StreamUsage]
 	Obstacle   string        // why it must stay; empty: it may move
 }
 
@@ -52,6 +55,7 @@ type origin struct {
 	load.Origin
 
 	closed   bool
+	kind     string
 	level    float64   // demand per weight
 	fullness float64   // see [fsm.Gauge.Fullness]
 	sizes    []float64 // of all its streams, ascending
@@ -90,7 +94,7 @@ func Plan(f Fleet, maxMoves int) lb.RebalancePlan {
 		if known.State != lb.Up {
 			continue
 		}
-		o := &origin{Origin: known, closed: f.Closed[known.ID]}
+		o := &origin{Origin: known, closed: f.Closed[known.ID], kind: f.Kinds[known.ID]}
 		o.shift(0, fsm.Usage{})
 		p.origins = append(p.origins, o)
 		plan.Origins = append(plan.Origins, lb.PlannedLoad{ID: o.ID, Name: o.Name(), Weight: o.Weight, Streams: o.Streams, Load: round(o.Demand())})
@@ -167,6 +171,12 @@ func (o *origin) accepts(from *origin) bool {
 		}
 	}
 	return true
+}
+
+// suits reports whether the clients that a stream has now could follow it to an origin.
+func (it item) suits(to *origin) bool {
+	servesPlayers := !it.NeedsKind || it.on.kind == to.kind
+	return servesPlayers && !slices.Contains(it.Origins, to.ID)
 }
 
 // transfer moves the load of a stream.

@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -22,6 +23,7 @@ type world struct {
 	streams    []rebalance.Stream
 	cpu        map[lb.OriginID]float64
 	closed     map[lb.OriginID]bool
+	kinds      map[lb.OriginID]string
 	roundTrips map[string]map[lb.OriginID]time.Duration
 }
 
@@ -36,7 +38,7 @@ func newWorld(audiences ...[]float64) *world {
 		w.origins = append(w.origins, lb.Origin{ID: id, Weight: lb.DefaultWeight, Endpoints: lb.Endpoints{RTMP: []string{"host:1935"}}})
 		for _, connections := range list {
 			w.streams = append(w.streams, rebalance.Stream{
-				Name: lb.Stream{VHost: "v", App: "live", Name: fmt.Sprint(len(w.streams))}, Generation: uint64(len(w.streams)),
+				Name: lb.Stream{VHost: "v", App: "live", Name: strconv.Itoa(len(w.streams))}, Generation: uint64(len(w.streams)),
 				Origins: []lb.OriginID{id}, Usage: fsm.Usage{Connections: connections},
 			})
 		}
@@ -53,7 +55,7 @@ func (w *world) plan(maxMoves int) lb.RebalancePlan {
 			loads[id] = fsm.Load{Measured: loads[id].Measured + 1, Usage: loads[id].Usage.Plus(s.Usage)}
 		}
 	}
-	f := rebalance.Fleet{Policy: &w.policy, Streams: w.streams, Closed: w.closed, RoundTrips: w.roundTrips}
+	f := rebalance.Fleet{Policy: &w.policy, Streams: w.streams, Closed: w.closed, Kinds: w.kinds, RoundTrips: w.roundTrips}
 	for _, o := range w.origins {
 		own := loads[o.ID]
 		own.CPUPercent = w.cpu[o.ID]
@@ -134,6 +136,15 @@ func TestPlan(t *testing.T) {
 		},
 		"not to an origin without the players' protocol": {
 			world: newWorld(same(6), nil), change: func(w *world) { w.origins[0].Endpoints.HTTP = []string{"host:80"} }, want: "[6 0]",
+		},
+		"to another kind only with RTMP": {
+			world: newWorld(same(6), nil), want: "[5 1]", moves: 1,
+			change: func(w *world) {
+				w.kinds = map[lb.OriginID]string{"a": "one", "b": "other"}
+				for i := range 5 {
+					w.streams[i].NeedsKind = true
+				}
+			},
 		},
 		"not to a saturated origin": {
 			world: newWorld(same(6), nil), change: func(w *world) { w.cpu = map[lb.OriginID]float64{"a": 10, "b": 95} }, want: "[6 0]",
@@ -220,11 +231,11 @@ func TestRandomFleetsEndWithinThePromise(t *testing.T) {
 			largest[s.Origins[0]] = max(largest[s.Origins[0]], s.Usage.Connections)
 		}
 		var over []string
-		for i, load := range w.loads() {
+		for i, sum := range w.loads() {
 			alone := largest[w.origins[i].ID]
-			isGiant := alone > 1.15*mean && load <= 1.07*alone
-			if load > 1.15*mean && !isGiant {
-				over = append(over, fmt.Sprintf("%s has %.0f, its largest stream %.0f", w.origins[i].ID, load, alone))
+			isGiant := alone > 1.15*mean && sum <= 1.07*alone
+			if sum > 1.15*mean && !isGiant {
+				over = append(over, fmt.Sprintf("%s has %.0f, its largest stream %.0f", w.origins[i].ID, sum, alone))
 			}
 		}
 		if len(over) > 0 {

@@ -51,8 +51,8 @@ func (g *group) ceiling(o *origin, margin float64) float64 {
 	const rounding = 1e-9
 	alone := o.largest() / o.weight()
 	allowed := alone * (1 + margin/2)
-	if promised := g.plainMean * (1 + promise); alone <= promised {
-		allowed = max(alone, min(allowed, promised*(1-2*rounding)))
+	if alone <= g.plainMean*(1+promise) {
+		allowed = max(alone, min(allowed, g.plainMean*(1+trigger)))
 	}
 	return max(g.mean*(1+margin), allowed) * (1 + rounding)
 }
@@ -67,7 +67,7 @@ func (g *group) bringBack() {
 		}
 		takers := g.takers(it.on, byLevel)
 		i := slices.IndexFunc(takers, func(to *origin) bool {
-			return !slices.Contains(it.Origins, to.ID) && to.fullnessWith(it.Usage) < tight
+			return it.suits(to) && to.fullnessWith(it.Usage) < tight
 		})
 		if i >= 0 {
 			g.move(it, takers[i], reasonStray)
@@ -169,7 +169,7 @@ func (g *group) exchange(from *origin) bool {
 
 // couldMakeRoom reports whether an origin would have room for a stream without its smaller ones.
 func (g *group) couldMakeRoom(to *origin, it item) bool {
-	if g.trials == 0 || !to.accepts(it.on) || g.moved[it.Stream] || slices.Contains(it.Origins, to.ID) {
+	if g.trials == 0 || !to.accepts(it.on) || g.moved[it.Stream] || !it.suits(to) {
 		return false
 	}
 	kept := to.Demand()

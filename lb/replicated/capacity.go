@@ -41,13 +41,20 @@ func (l *leader) handleUsage(ctx context.Context, r load.Report) usageReply {
 	d := l.decider
 	d.mu.Lock()
 	d.ledger.Record(l.snapshot(), r, time.Now())
-	reply := usageReply{NeedsRoundTrips: d.ledger.RoundTrips(r.Peer) == nil}
+	reply := usageReply{IdleInterval: time.Duration(d.ledger.Peers()) * timePerIdlePeer}
 	d.mu.Unlock()
 	l.rebalancer.spareFixed(ctx)
 	if pools := l.pools.Load(); pools != nil {
 		reply.Pools = *pools
 	}
 	return reply
+}
+
+// lacksUsage reports whether the leader is new to a peer, or has forgotten it.
+func (l *leader) lacksUsage(peer string) bool {
+	l.decider.mu.Lock()
+	defer l.decider.mu.Unlock()
+	return l.decider.ledger.RoundTrips(peer) == nil
 }
 
 func (l *leader) handleFixed(ctx context.Context, r fixedReport) struct{} {

@@ -23,6 +23,8 @@ type log struct {
 	entries []entry
 	peers   []*peer
 	older   atomic.Bool // a member runs an older release
+
+	usageReports atomic.Int64
 }
 
 type entry struct {
@@ -132,6 +134,9 @@ func (p *peer) Ask(ctx context.Context, request []byte) ([]byte, error) {
 	if p.mute.Load() {
 		<-ctx.Done()
 		return nil, ctx.Err()
+	}
+	if request[0] == 16 {
+		p.log.usageReports.Add(1)
 	}
 	answer, err := p.log.peers[0].HandleRequest(ctx, "", request)
 	if request[0] == 6 && err != nil {

@@ -44,6 +44,7 @@ type leader struct {
 	running     sync.WaitGroup
 
 	snapshot   func() *fsm.Snapshot // the latest
+	kindOf     func(lb.Origin) string
 	pools      atomic.Pointer[[]lb.Pool]
 	rebalancer *rebalancer
 }
@@ -77,7 +78,7 @@ func (b *Balancer) startLeading(ctx context.Context, node Node) {
 	ctx, cancel := context.WithCancel(ctx)
 	l := &leader{
 		node: node, decider: newDecider(b.policy.Load, b.limits.Load), leases: newLeases(b.config.LeaseTTL),
-		audit: newPublisherAudit(), pacer: newPacer(), ctx: ctx, cancel: cancel, snapshot: b.snapshot.Load,
+		audit: newPublisherAudit(), pacer: newPacer(), ctx: ctx, cancel: cancel, snapshot: b.snapshot.Load, kindOf: b.measured.kindOf,
 	}
 	l.rebalancer = newRebalancer(l, &b.rests, b.config.Log)
 	l.silentPorts = newWorkQueue[lb.OriginID, lb.Protocol]()

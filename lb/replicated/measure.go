@@ -18,6 +18,11 @@ const (
 	// less often, so that the leader reads at most one of its streams per timePerStream.
 	usageInterval = 2 * time.Second
 	timePerStream = time.Millisecond
+	// timePerIdlePeer stretches the interval of peers that have nothing new to say, so that all of them together
+	// send at most 20 reports a second. They still need the replies for their metrics.
+	timePerIdlePeer = 50 * time.Millisecond
+	// usageKey in the reply to a [report] asks for a whole [load.Report] at once. No origin has this id.
+	usageKey lb.OriginID = "\x00usage"
 	// urgentPause is the shortest time between two messages about new round trips or fixed sessions.
 	urgentPause = 50 * time.Millisecond
 	// reportsTTL is how many reports may fail before the pools count as unknown, and the leader forgets a peer.
@@ -26,10 +31,12 @@ const (
 
 // measurements is this peer's side of the load: what it has measured, and what the leader has made of it.
 type measurements struct {
-	originCameUp chan struct{}
-	fixed        *workQueue[lb.Stream, struct{}] // streams that have got a session which cannot move
-	distances    atomic.Pointer[lb.Distances]    // nil until Measure
-	pools        atomic.Pointer[toldPools]
+	originCameUp    chan struct{}
+	unknownToLeader chan struct{}
+	meters          atomic.Pointer[lb.Meters]       // nil until Measure
+	fixed           *workQueue[lb.Stream, struct{}] // streams that have got a session which cannot move
+	distances       atomic.Pointer[lb.Distances]    // nil until Measure
+	pools           atomic.Pointer[toldPools]
 }
 
 type toldPools struct {
@@ -39,9 +46,8 @@ type toldPools struct {
 
 // usageReply is the leader's reply to a [load.Report].
 type usageReply struct {
-	Pools []lb.Pool
-	// NeedsRoundTrips means that the leader is new, or has forgotten the peer.
-	NeedsRoundTrips bool `json:",omitempty"`
+	Pools        []lb.Pool
+	IdleInterval time.Duration // see timePerIdlePeer
 }
 
 // fixedReport names the streams that have got a session which cannot move since the peer's last report.
@@ -51,7 +57,9 @@ type fixedReport struct {
 }
 
 func newMeasurements() *measurements {
-	return &measurements{originCameUp: make(chan struct{}, 1), fixed: newWorkQueue[lb.Stream, struct{}]()}
+	return &measurements{
+		originCameUp: make(chan struct{}, 1), unknownToLeader: make(chan struct{}, 1), fixed: newWorkQueue[lb.Stream, struct{}](),
+	}
 }
 
 func (m *measurements) observe(change fsm.Change) {
@@ -62,9 +70,16 @@ func (m *measurements) observe(change fsm.Change) {
 
 // noteSession tells the leader at once of a session that a rebalance would cut.
 func (m *measurements) noteSession(l *lb.Lease) {
-	if !l.Movable && !l.Created && m.distances.Load() != nil {
+	if !l.Movable && !l.Created && m.meters.Load() != nil {
 		m.fixed.mark(l.Placement.Stream)
 	}
+}
+
+func (m *measurements) kindOf(o lb.Origin) string {
+	if meters := m.meters.Load(); meters != nil && meters.Kind != nil {
+		return meters.Kind(o)
+	}
+	return ""
 }
 
 // roundTrip returns the one from this peer to an origin, or 0.
@@ -94,6 +109,9 @@ type reporter struct {
 	meters lb.Meters
 	due    time.Time                     // of the next report
 	told   map[lb.OriginID]time.Duration // the round trips that the leader has; nil: none
+
+	idleInterval time.Duration
+	quietUntil   time.Time // until then, a report without streams would repeat the last one
 }
 
 // Measure implements lb.Balancer. One goroutine sends all messages, so that they stay in order.
@@ -106,6 +124,7 @@ func (b *Balancer) Measure(ctx context.Context, m lb.Meters) {
 	hasNewDistance := make(chan struct{}, 1)
 	distances := lb.NewDistances(m.RoundTrip, func() { signal(hasNewDistance) })
 	b.measured.distances.Store(distances)
+	b.measured.meters.Store(&m)
 	track := func() {
 		if m.RoundTrip != nil {
 			distances.Track(ctx, &sampling, b.endpointsToMeasure())
@@ -133,6 +152,9 @@ func (b *Balancer) Measure(ctx context.Context, m lb.Meters) {
 		case <-hasNewDistance:
 			wait(ctx, b, time.After(urgentPause))
 			r.due = time.Time{}
+		case <-b.measured.unknownToLeader:
+			r.told = nil
+			r.due = time.Time{}
 		case <-b.measured.fixed.wake:
 			r.sendFixed(ctx)
 			wait(ctx, b, time.After(urgentPause))
@@ -156,7 +178,7 @@ func (r *reporter) sendUsage(ctx context.Context) {
 	}
 	usage := load.Report{Peer: r.config.Holder.Peer, Streams: r.meters.Usage()}
 	interval := max(usageInterval, time.Duration(len(usage.Streams))*timePerStream)
-	usage.TTL = reportsTTL * interval
+	usage.TTL = reportsTTL * max(interval, r.idleInterval)
 	r.due = time.Now().Add(interval - reportInterval/2) // the next tick rounds it up
 	if r.meters.Ejected != nil {
 		usage.Ejected = r.meters.Ejected()
@@ -165,6 +187,11 @@ func (r *reporter) sendUsage(ctx context.Context) {
 	if r.told == nil || !maps.Equal(roundTrips, r.told) {
 		usage.RoundTrips = roundTrips
 	}
+	isIdle := len(usage.Streams) == 0 && len(usage.Ejected) == 0
+	if isIdle && usage.RoundTrips == nil && time.Now().Before(r.quietUntil) {
+		return
+	}
+	r.quietUntil = time.Time{}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var reply usageReply
@@ -174,9 +201,9 @@ func (r *reporter) sendUsage(ctx context.Context) {
 		return
 	}
 	r.told = roundTrips
-	if reply.NeedsRoundTrips {
-		r.told = nil
-		r.due = time.Time{}
+	r.idleInterval = reply.IdleInterval
+	if isIdle { // within the TTL that the leader has got
+		r.quietUntil = time.Now().Add(min(r.idleInterval, usage.TTL/2))
 	}
 	r.measured.pools.Store(&toldPools{reply.Pools, time.Now().Add(usage.TTL)})
 }

@@ -81,12 +81,17 @@ func (l *leader) fleet() rebalance.Fleet {
 		f.Origins = d.gaugesLocked(s)
 		f.Closed = d.ledger.Ejected()
 	})
+	f.Kinds = make(map[lb.OriginID]string, len(f.Origins))
+	for _, o := range f.Origins {
+		f.Kinds[o.ID] = l.kindOf(o.Origin)
+	}
 	for p := range snapshot.Placements() {
 		s := rebalance.Stream{Name: p.Stream, Generation: p.Generation}
 		s.Origins, _ = load.Destinations(&p)
 		d.mu.Lock()
 		s.Usage = d.ledger.ShareOn(p.Stream, s.Origins[0])
 		s.Obstacle = d.ledger.Obstacle(&p)
+		s.NeedsKind = d.ledger.NeedsKind(p.Stream)
 		s.Peer, _ = d.ledger.Publisher(p.Stream)
 		f.RoundTrips[s.Peer] = d.ledger.RoundTrips(s.Peer)
 		d.mu.Unlock()

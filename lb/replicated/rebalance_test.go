@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -37,7 +38,7 @@ func TestAutomaticRebalanceIgnoresPeaksAndMovesNothingBack(t *testing.T) {
 		}
 		var leases []lb.Lease
 		for i := range 4 {
-			l, err := at.Acquire(t.Context(), lb.Want{Stream: lb.Stream{VHost: "v", App: "live", Name: fmt.Sprint(i)}, Publish: true, Movable: true})
+			l, err := at.Acquire(t.Context(), lb.Want{Stream: lb.Stream{VHost: "v", App: "live", Name: strconv.Itoa(i)}, Publish: true, Movable: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -151,6 +152,40 @@ func TestCapacityIsUnknownWithoutALeader(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		if pools := cutOff.Pools(); pools != nil {
 			t.Errorf("pools = %v; want no outdated figures", pools)
+		}
+	})
+}
+
+func TestIdlePeersOfALargeClusterReportRarely(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const count, window = 200, 30 * time.Second
+		all := peers(t, count)
+		var isBusy atomic.Bool
+		cam := lb.Stream{VHost: "v", App: "live", Name: "cam"}
+		for i, p := range all {
+			p.measure(t, lb.Meters{Usage: func() []lb.StreamUsage {
+				if i == 1 && isBusy.Load() {
+					return []lb.StreamUsage{{Stream: cam, Published: true, Players: 9}}
+				}
+				return nil
+			}})
+		}
+		time.Sleep(15 * time.Second)
+		before := all[0].log.usageReports.Load()
+		time.Sleep(window)
+		if perSecond := (all[0].log.usageReports.Load() - before) / int64(window/time.Second); perSecond > 25 || all[2].Pools() == nil {
+			t.Errorf("%d reports a second, pools %v; want at most 25, and the pools at each peer", perSecond, all[2].Pools())
+		}
+		if err := all[1].Register(t.Context(), lb.Registration{Origin: fakeOrigin("a")}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := all[1].Acquire(t.Context(), lb.Want{Stream: cam, Publish: true, Movable: true}); err != nil {
+			t.Fatal(err)
+		}
+		isBusy.Store(true)
+		time.Sleep(3 * time.Second)
+		if c, err := all[2].Capacity(t.Context()); err != nil || c.Origins[0].Connections != 10 {
+			t.Errorf("three seconds after a peer's first stream: %+v, %v", c.Origins, err)
 		}
 	})
 }

@@ -28,6 +28,8 @@ type report struct {
 	Publishing []uint64 `json:",omitempty"`
 	// Brief asks for a reply without heartbeats. An older leader sends them anyway.
 	Brief bool `json:",omitempty"`
+	// Measures means that the peer understands usageKey.
+	Measures bool `json:",omitempty"`
 }
 
 // beat is an origin's last heartbeat on the wire. It has an age, since clocks differ.
@@ -191,6 +193,7 @@ func (b *Balancer) sendReport(ctx context.Context, node Node, audited bool) bool
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	r := b.heartbeats.takeReport(b.config.Holder)
+	r.Measures = b.measured.meters.Load() != nil
 	if audited {
 		r.Publishing = b.published()
 	}
@@ -205,6 +208,9 @@ func (b *Balancer) sendReport(ctx context.Context, node Node, audited bool) bool
 		return audited
 	}
 	_, audited = beats[auditKey]
+	if _, lacks := beats[usageKey]; lacks {
+		signal(b.measured.unknownToLeader)
+	}
 	if !r.Brief {
 		b.heartbeats.merge(beats)
 	}
@@ -224,6 +230,9 @@ func (l *leader) handleReport(r report) map[lb.OriginID]beat {
 	beats := make(map[lb.OriginID]beat)
 	if l.audit.record(r, time.Now()) {
 		beats[auditKey] = beat{}
+	}
+	if r.Measures && l.lacksUsage(r.Holder.Peer) {
+		beats[usageKey] = beat{}
 	}
 	if r.Brief {
 		return beats

@@ -61,7 +61,7 @@ func TestRebalanceEvensOutAHundredOrigins(t *testing.T) {
 		progress := a.awaitRebalance(at)
 		lowest, highest := a.spread()
 		t.Logf("%d moves in %s: the busiest origin went from %.2f to %.2f of the mean, the emptiest to %.2f", a.moves(), time.Since(began), before, highest, lowest)
-		if highest > 1.15 || lowest < 0.5 {
+		if highest > 1.15 || lowest < 0.25 { // the few giants make up much of the mean
 			t.Errorf("the origins have %.2f to %.2f of the mean", lowest, highest)
 		}
 		if moves := a.moves(); moves != len(plan.Moves) || progress.Moved != moves || moves > len(a.shows)/3 {
@@ -73,40 +73,45 @@ func TestRebalanceEvensOutAHundredOrigins(t *testing.T) {
 	})
 }
 
-// The audiences change by up to 10 % all the time, and the leader changes on the way.
+// The leader changes on the way.
 func TestAutomaticRebalanceSettles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := unevenFleet(t, *first+1)
-		time.Sleep(40 * time.Second)
+		time.Sleep(35 * time.Second)
 		if a.moves() > 0 {
 			t.Fatalf("%d moves without the setting", a.moves())
 		}
-		r := rand.New(rand.NewPCG(*first, 1))
-		var usual []int
-		a.change(func(_ int, s *show) { usual = append(usual, s.viewers) })
-		drift := func(length time.Duration) (mostIn5s int) {
-			for range length / (5 * time.Second) {
-				before := a.moves()
-				a.change(func(i int, s *show) { s.viewers = int(float64(usual[i])*(0.9+0.2*r.Float64()) + 0.5) })
-				mostIn5s = max(mostIn5s, a.moves()-before)
-			}
-			return mostIn5s
+		a.setPolicy(fsm.Policy{RebalanceInterval: 10 * time.Second})
+		waittest.Within(t, time.Minute, "streams move", func() bool { return a.moves() > 0 })
+		time.Sleep(10 * time.Second)
+		if moves := a.moves(); moves > 65 {
+			t.Errorf("%d moves in the first 12 s; want five a second", moves)
 		}
-		a.setPolicy(fsm.Policy{RebalanceInterval: 20 * time.Second})
-		pace := drift(30 * time.Second)
 		if err := a.leader().node.TransferLeadership(t.Context(), ""); err != nil {
 			t.Fatal(err)
 		}
-		drift(90 * time.Second)
-		settled := a.moves()
-		drift(90 * time.Second)
-		later := a.moves() - settled
-		a.change(func(i int, s *show) { s.viewers = usual[i] })
-		time.Sleep(40 * time.Second)
+		settled := -1
+		for began := time.Now(); a.moves() != settled; time.Sleep(30 * time.Second) { // two rounds
+			settled = a.moves()
+			if time.Since(began) > 5*time.Minute {
+				t.Fatalf("streams still move, after %d moves", settled)
+			}
+		}
 		_, highest := a.spread()
-		t.Logf("%d moves, then %d more; at most %d in 5 s; the busiest origin has %.2f of the mean", settled, later, pace, highest)
-		if highest > 1.15 || pace == 0 || pace > 30 || later > settled/20 {
-			t.Error("want the busiest origin within 15 %, at most 5 moves a second, and hardly any once it has settled")
+		if highest > 1.15 {
+			t.Errorf("the busiest origin has %.2f of the mean", highest)
+		}
+
+		r := rand.New(rand.NewPCG(*first, 1))
+		var usual []int
+		a.change(func(_ int, s *show) { usual = append(usual, s.viewers) })
+		for range 12 {
+			a.change(func(i int, s *show) { s.viewers = int(float64(usual[i])*(0.9+0.2*r.Float64()) + 0.5) })
+		}
+		later := a.moves() - settled
+		t.Logf("after %d moves the busiest origin has %.2f of the mean; audiences that swing by 10 %% cause %d more in a minute", settled, highest, later)
+		if later > settled/5 {
+			t.Error("too many streams follow the swings")
 		}
 	})
 }

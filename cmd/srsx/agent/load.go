@@ -15,6 +15,7 @@ import (
 func (a *agent) measure(ctx context.Context) error {
 	a.balancer.Measure(ctx, lb.Meters{
 		Usage: sessions.NewUsageMeter(a.router.Table).Read, Ejected: a.router.Ejected, RoundTrip: roundtrip.Measure, Load: a.askLoad,
+		Kind: func(o lb.Origin) string { return a.kinds.Of(o).Kind.Name() },
 	})
 	return nil
 }

@@ -62,11 +62,7 @@ func rebalance(ctx context.Context, c call) error {
 		return err
 	}
 	if c.Bool("cancel") {
-		progress, err := c.api.CancelRebalance(ctx)
-		if err != nil {
-			return orOlderRelease(err)
-		}
-		return c.printProgress(progress)
+		return cancelRebalance(ctx, c)
 	}
 	plan, err := c.api.StartRebalance(ctx, maxMoves)
 	if err != nil {
@@ -85,6 +81,14 @@ func rebalance(ctx context.Context, c call) error {
 		return errors.New("no stream has moved")
 	}
 	return err
+}
+
+func cancelRebalance(ctx context.Context, c call) error {
+	progress, err := c.api.CancelRebalance(ctx)
+	if err != nil {
+		return orOlderRelease(err)
+	}
+	return c.printProgress(progress)
 }
 
 // awaitRebalance returns when a rebalance has no pending moves. The leader continues if this command exits.

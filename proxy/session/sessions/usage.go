@@ -43,6 +43,7 @@ func (m *UsageMeter) Read() []lb.StreamUsage {
 		u := streams[r.Stream]
 		u.Stream = r.Stream
 		u.Fixed = u.Fixed || !r.Movable
+		u.NeedsKind = u.NeedsKind || r.Protocol != lb.RTMP
 		switch {
 		case r.Publish:
 			u.Published = true

@@ -24,7 +24,7 @@ func TestUsageCountsOnlyConnectionsToOrigins(t *testing.T) {
 			{Stream: cam, Movable: true},
 			{Stream: cam, Shared: true},
 			{Stream: cam, Indirect: true, Movable: true},
-			{Stream: call, Indirect: true},
+			{Stream: call, Indirect: true, Protocol: lb.RTC},
 		} {
 			if err := table.Add(&Entry{ID: table.NewID(), Request: r, Started: time.Now()}); err != nil {
 				t.Fatal(err)
@@ -36,7 +36,7 @@ func TestUsageCountsOnlyConnectionsToOrigins(t *testing.T) {
 				e.Count(step.sent, step.sent)
 			}
 			want := []lb.StreamUsage{
-				{Stream: call, Fixed: true},
+				{Stream: call, Fixed: true, NeedsKind: true},
 				{Stream: cam, Players: 2, Sent: 2 * step.average, Published: true, Received: step.average},
 			}
 			if got := meter.Read(); !slices.Equal(got, want) {
