@@ -41,6 +41,7 @@ func (s *Server) routes() {
 	s.mux.Handle("POST /api/v1/srs/hooks/{token}", jsonapi.Action(hooks.serve))
 	s.mux.Handle("GET /api/v1/versions", s.Versions())
 	s.mux.Handle("POST /api/v1/versions", s.Versions())
+	s.mux.Handle("GET /api/v1/openapi.json", http.HandlerFunc(serveOpenAPI))
 	s.mux.Handle("GET /livez", jsonapi.Action(s.health.livez))
 	s.mux.Handle("GET /readyz", jsonapi.Action(s.health.readyz))
 	s.mux.Handle("GET /metrics", promhttp.HandlerFor(c.Gatherer, promhttp.HandlerOpts{}))

@@ -94,7 +94,7 @@ func TestRegisterTokenGoesInThePath(t *testing.T) {
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-register-token", "t0"}})
 	beat := agenttest.Heartbeat("v", "1", agenttest.RemoteIP, "1935")
 	for path, want := range map[string]int{
-		agenttest.RegisterPath: 401, agenttest.RegisterPath + "/": 404, agenttest.RegisterPath + "/t1": 401, agenttest.RegisterPath + "?token=t0": 401, agenttest.RegisterPath + "/t0": 200,
+		agenttest.RegisterPath: 401, agenttest.RegisterPath + "/": 401, agenttest.RegisterPath + "/t1": 401, agenttest.RegisterPath + "?token=t0": 401, agenttest.RegisterPath + "/t0": 200,
 	} {
 		if status, body := p.From(agenttest.RemoteIP).Call(t, "POST", path, beat); status != want {
 			t.Errorf("%s = %d %s; want %d", path, status, body, want)

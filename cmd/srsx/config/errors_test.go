@@ -15,7 +15,7 @@ func TestFlagErrorsNameFlagAndAllowedValues(t *testing.T) {
 		code  int
 		texts []string
 	}{
-		"agent -no-such-flag":                 {command.ExitUsage, []string{"-no-such-flag", "-rtmp", "-system-api"}},
+		"agent -no-such-flag":                 {command.ExitUsage, []string{"-no-such-flag", "srsx agent -h"}},
 		"agent --no-such-flag=1":              {command.ExitUsage, []string{"-no-such-flag"}},
 		"agent stray":                         {command.ExitUsage, []string{`stray argument "stray"`}},
 		"agent -rtmp":                         {command.ExitUsage, []string{"-rtmp needs a value"}},

@@ -1,0 +1,296 @@
+package admin
+
+import (
+	"bytes"
+	"encoding"
+	"encoding/json"
+	"flag"
+	"maps"
+	"os"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+var update = flag.Bool("update", false, "write openapi.json")
+
+// TestOpenAPIFileIsCurrent ties the file to docs/api.md, which TestReferenceHasEveryRoute ties to the routes.
+func TestOpenAPIFileIsCurrent(t *testing.T) {
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	encoder.SetIndent("", "  ")
+	err := encoder.Encode(describeAPI(t))
+	switch {
+	case err != nil:
+		t.Fatal(err)
+	case *update:
+		if err := os.WriteFile("openapi.json", text.Bytes(), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	case !bytes.Equal(text.Bytes(), openAPI):
+		t.Error("openapi.json is out of date: run go test ./proxy/admin -run OpenAPI -update")
+	}
+}
+
+// documented is a route's row in docs/api.md.
+type documented struct{ section, access, text string }
+
+func readReference(t *testing.T) map[string]documented {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/api.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	row := regexp.MustCompile("^\\| `([A-Z]+ /[^`]*)`[^|]*\\| (\\w+) \\| (.*) \\|")
+	link := regexp.MustCompile(`\[([^\]]+)\]\([^)]*\)`)
+	routes := make(map[string]documented)
+	section, previous := "", ""
+	for line := range strings.Lines(string(page)) {
+		if strings.HasPrefix(line, "##") {
+			section = strings.Trim(line, "# \n")
+		}
+		if found := row.FindStringSubmatch(line); found != nil {
+			text := link.ReplaceAllString(found[3], "$1")
+			if rest, refersBack := strings.CutPrefix(text, "the same"); refersBack {
+				text = "the same as `" + previous + "`" + rest
+			}
+			routes[found[1]] = documented{section, found[2], text}
+			previous = found[1]
+		}
+	}
+	return routes
+}
+
+// describeAPI returns the document, in OpenAPI 3.0.3, which most generators read.
+func describeAPI(t *testing.T) object {
+	t.Helper()
+	reference := readReference(t)
+	undescribed := maps.Clone(reference)
+	s := schemas{t: t, byName: object{}, types: map[string]reflect.Type{}}
+	paths := make(map[string]object)
+	for _, o := range operations {
+		row, known := reference[o.route]
+		if !known {
+			t.Errorf("%s is not in docs/api.md", o.route)
+		}
+		delete(undescribed, o.route)
+		method, path, _ := strings.Cut(strings.Replace(o.route, "{verb}", o.verb, 1), " ")
+		if paths[path] == nil {
+			paths[path] = object{}
+		}
+		paths[path][strings.ToLower(method)] = s.operation(o, path, row)
+	}
+	for route := range undescribed {
+		t.Errorf("%s needs a row in operations_internal_test.go", route)
+	}
+	s.of(reflect.TypeFor[eventView]()) // of the event stream, whose items OpenAPI 3.0 cannot describe
+	s.byName["Error"] = object{"type": "object", "required": []string{"code", "error"}, "properties": object{
+		"code": object{"type": "integer", "description": "the HTTP status"}, "error": object{"type": "string"}, "warnings": stringList(),
+	}}
+	return object{
+		"openapi": "3.0.3",
+		"info": object{
+			"title": "srsx system API", "version": "1",
+			"description": "Each peer serves this API at -system-api. Releases add fields, but never rename or remove one. " +
+				"A caller on the peer's own host needs no token.",
+		},
+		"servers":  []object{{"url": "/"}},
+		"security": []object{{"token": []string{}}},
+		"paths":    paths,
+		"components": object{
+			"schemas":         s.byName,
+			"securitySchemes": object{"token": object{"type": "http", "scheme": "bearer"}},
+			"responses": object{"Failure": object{
+				"description": "400: invalid; 401, 403: not allowed; 404: unknown; 409: the state forbids it; 429: limit; 503: no majority",
+				"content":     jsonContent(schemaRef("Error")),
+			}},
+		},
+	}
+}
+
+func stringList() object { return object{"type": "array", "items": object{"type": "string"}} }
+
+func jsonContent(schema object) object { return object{"application/json": object{"schema": schema}} }
+
+func schemaRef(name string) object { return object{"$ref": "#/components/schemas/" + name} }
+
+// schemas derives JSON schemas from Go types, by the rules of encoding/json.
+type schemas struct {
+	t         *testing.T
+	byName    object
+	types     map[string]reflect.Type
+	inRequest bool // a caller may omit fields that a peer always sends
+}
+
+func (s schemas) operation(o operation, path string, row documented) object {
+	described := object{"operationId": o.id, "tags": []string{row.section}, "description": row.text}
+	switch row.access {
+	case "public":
+		described["security"] = []object{}
+	case "write":
+		described["description"] = row.text + "\n\nNeeds the role write."
+	}
+	var parameters []object
+	for _, found := range regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(path, -1) {
+		parameters = append(parameters, object{"name": found[1], "in": "path", "required": true, "schema": object{"type": "string"}})
+	}
+	for name := range strings.FieldsSeq(o.query) {
+		parameter := object{"name": name, "in": "query", "schema": object{"type": queryParameters[name]}}
+		if queryParameters[name] == "boolean" {
+			parameter["description"] = "Any value turns it on, so omit it for false."
+		}
+		parameters = append(parameters, parameter)
+	}
+	if parameters != nil {
+		described["parameters"] = parameters
+	}
+	if o.body != nil {
+		described["requestBody"] = object{"required": true, "content": s.request(o.body)}
+	}
+	described["responses"] = object{
+		"200":     object{"description": "success", "content": s.response(o)},
+		"default": object{"$ref": "#/components/responses/Failure"},
+	}
+	return described
+}
+
+func (m media) content() object {
+	schema := object{"type": "string", "format": "binary"}
+	switch {
+	case m == "application/json":
+		schema = object{"type": "object"}
+	case strings.HasPrefix(string(m), "text/"):
+		schema = object{"type": "string"}
+	}
+	return object{string(m): object{"schema": schema}}
+}
+
+func (s schemas) request(body any) object {
+	if m, isMedia := body.(media); isMedia {
+		return m.content()
+	}
+	forRequest := s
+	forRequest.inRequest = true
+	return jsonContent(forRequest.of(reflect.TypeOf(body)))
+}
+
+func (s schemas) response(o operation) object {
+	if m, isMedia := o.data.(media); isMedia {
+		return m.content()
+	}
+	properties := object{"code": object{"type": "integer", "description": "always 0"}, "warnings": stringList()}
+	required := []string{"code"}
+	if o.top != nil {
+		required = append(required, s.addFields(properties, reflect.TypeOf(o.top))...)
+	}
+	if o.data != nil {
+		properties["data"] = s.of(reflect.TypeOf(o.data))
+		required = append(required, "data")
+	}
+	schema := object{"type": "object", "properties": properties, "required": required}
+	if o.top == nil && o.data == nil {
+		s.byName["Done"] = schema
+		schema = schemaRef("Done")
+	}
+	return jsonContent(schema)
+}
+
+func (s schemas) of(t reflect.Type) object {
+	switch {
+	case t == reflect.TypeFor[time.Time]():
+		return object{"type": "string", "format": "date-time"}
+	case t == reflect.TypeFor[json.RawMessage](), t.Kind() == reflect.Interface:
+		return object{}
+	case t.Kind() == reflect.Pointer:
+		return s.of(t.Elem())
+	case t.Kind() == reflect.String, t.Implements(reflect.TypeFor[encoding.TextMarshaler]()):
+		return object{"type": "string"}
+	case t.Kind() == reflect.Bool:
+		return object{"type": "boolean"}
+	case t.Kind() == reflect.Float64:
+		return object{"type": "number", "format": "double"}
+	case t.Kind() == reflect.Slice:
+		return object{"type": "array", "items": s.of(t.Elem())}
+	case t.Kind() == reflect.Map:
+		return object{"type": "object", "additionalProperties": s.of(t.Elem())}
+	case t.Kind() == reflect.Struct:
+		return s.ofStruct(t)
+	case t.ConvertibleTo(reflect.TypeFor[int64]()):
+		return object{"type": "integer", "format": "int64"}
+	default:
+		s.t.Errorf("no schema for %s", t)
+		return nil
+	}
+}
+
+// ofStruct names the schema after the type: originView becomes Origin. These names are types in generated clients.
+func (s schemas) ofStruct(t reflect.Type) object {
+	properties := object{}
+	required := s.addFields(properties, t)
+	if len(properties) == 0 {
+		return object{"type": "object"}
+	}
+	name := strings.TrimSuffix(t.Name(), "View")
+	if name != "" {
+		name = strings.ToUpper(name[:1]) + name[1:]
+	}
+	if name == "Client" { // generators need that name for their own type
+		name = "AffectedClient"
+	}
+	if s.inRequest {
+		required = requiredFields[name]
+	}
+	schema := object{"type": "object", "properties": properties}
+	if len(required) > 0 {
+		schema["required"] = required
+	}
+	if name == "" {
+		return schema
+	}
+	if other, taken := s.types[name]; taken && other != t {
+		s.t.Errorf("%s and %s would share the name of a schema", other, t)
+	}
+	s.types[name] = t
+	s.byName[name] = schema
+	return schemaRef(name)
+}
+
+// addFields adds the properties of a struct, and returns the names of those that are never omitted.
+func (s schemas) addFields(properties object, t reflect.Type) (required []string) {
+	for field := range t.Fields() {
+		name, options, _ := strings.Cut(field.Tag.Get("json"), ",")
+		if field.Anonymous && name == "" {
+			required = append(required, s.addFields(properties, field.Type)...)
+			continue
+		}
+		if !field.IsExported() || name == "-" {
+			continue
+		}
+		if name == "" {
+			name = field.Name
+		}
+		schema := s.of(field.Type)
+		properties[name] = schema
+		if strings.Contains(options, "omit") || s.inRequest {
+			continue
+		}
+		required = append(required, name)
+		switch field.Type.Kind() {
+		case reflect.Pointer, reflect.Slice, reflect.Map:
+			properties[name] = nullable(schema)
+		default:
+		}
+	}
+	return required
+}
+
+func nullable(schema object) object {
+	if schema["$ref"] != nil { // a reference can have no other keys
+		return object{"type": "object", "nullable": true, "allOf": []object{schema}}
+	}
+	schema["nullable"] = true
+	return schema
+}
