@@ -134,15 +134,17 @@ func (f *search) fetchFirst(ctx context.Context, h hint) (*http1.Response, lb.Or
 		at.origin = f.lastPublishedAt()
 	}
 	o, known := f.server.config.Finder.Origin(at.origin)
-	if !known || o.State == lb.Down {
-		return f.server.fetch(ctx, f.via, h, f.out)
+	if known && o.State != lb.Down {
+		h = hintTo(o.Origin)
+	} else {
+		o, _ = f.server.config.Finder.Origin(f.via.Origin().ID)
 	}
-	if f.isLive() && o.State != lb.Up { // the stream leaves it, and an old playlist stays behind
+	if f.isLive() && o.State == lb.Draining { // the stream leaves it, and an old playlist stays behind
 		if next, found := f.find(ctx, o.ID); found {
-			o.Origin = next
+			h = hintTo(next)
 		}
 	}
-	return f.server.fetch(ctx, f.via, hintTo(o.Origin), f.out)
+	return f.server.fetch(ctx, f.via, h, f.out)
 }
 
 func (f *search) isLive() bool { return kindOf(f.out.URL.Path) == playlistFile }

@@ -197,19 +197,25 @@ func TestPlaylistsWithoutAPublisherAreFound(t *testing.T) {
 		}
 	}, nil, func(t *testing.T, p, inner *playtest.Peer, stores []*store) {
 		t.Helper()
-		links := uris(p.Read(t, "/live/cam.m3u8"))
-		for i, want := range []string{"low", "high"} {
-			if got := lastSegment(t, p, links[i]); got != want {
-				t.Errorf("%s leads to %q; want %q", links[i], got, want)
-			}
-		}
-
-		stores[3].put("/live/cam_low.m3u8", playtest.Listing("cam_low-1.ts"), "/live/cam_low-1.ts", "moved")
-		err := inner.Balancer.Drain(t.Context(), stores[0].id(), never)
+		inner.Place(t, "cam")
+		err := inner.Balancer.Move(t.Context(), live("cam"), stores[0].id()) // one rendition is there, and one is not
 		if err != nil {
 			t.Fatal(err)
 		}
-		waittest.Eventually(t, "the link leaves the drained origin", func() bool { return lastSegment(t, p, links[0]) == "moved" })
+		links := uris(p.Read(t, "/live/cam.m3u8"))
+		for i, name := range []string{"low", "high"} {
+			if got := lastSegment(t, p, links[i]); got != name {
+				t.Errorf("%s leads to %q; want %q", links[i], got, name)
+			}
+			stores[3].put("/live/cam_"+name+".m3u8", playtest.Listing("cam_"+name+"-1.ts"), "/live/cam_"+name+"-1.ts", "moved")
+			err = inner.Balancer.Drain(t.Context(), stores[i].id(), never)
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, link := range links {
+			waittest.Eventually(t, "the link leaves the drained origin", func() bool { return lastSegment(t, p, link) == "moved" })
+		}
 	})
 }
 
