@@ -13,6 +13,8 @@ type Dialect struct {
 	// IsFolderFile is set if each stream has a folder with its path, and all files in it are the stream's.
 	// It reports whether the origin gives a file this name.
 	IsFolderFile func(name string) bool
+	// URLLogins means that a player's RTMP address or SRT stream id may have a user and a password.
+	URLLogins bool
 
 	// WHIP and WHEP are path templates with {vhost}, {app} and {stream}. Empty means SRS's paths.
 	WHIP, WHEP string
@@ -52,6 +54,7 @@ const (
 	FeatureOnePartPaths = "one-part-paths"
 	FeatureEmptyNames   = "empty-names"
 	FeatureFolders      = "folders"
+	FeatureURLLogins    = "url-logins"
 	FeatureUnsettled    = "unsettled"
 )
 
@@ -62,6 +65,7 @@ func (f Fleet) Features() []string {
 		FeatureOnePartPaths: f.Known.OnePartPaths,
 		FeatureEmptyNames:   f.Known.EmptyNames,
 		FeatureFolders:      f.Known.IsFolderFile != nil,
+		FeatureURLLogins:    f.Known.URLLogins,
 		FeatureUnsettled:    f.Unsettled,
 	} {
 		if has {
