@@ -1,9 +1,15 @@
 package hls
 
 import (
+	"slices"
+
 	"srsx/proxy"
 	"srsx/proxy/transport/http1"
 )
+
+// edgeDirective lets an edge share a private response, because it checks its own viewers. Other caches
+// ignore it (RFC 9111 section 5.2.3).
+const edgeDirective = "srsx-shared"
 
 // isPrivate reports whether a cache in front of this peer would give the response to viewers that the
 // peer refuses. The link of a segment is itself the permission, so a cache may store the segment under it,
@@ -13,9 +19,6 @@ func (r *request) isPrivate() bool {
 	hasLogin := r.resource != nil && r.resource.login != ""
 	if !hasLogin && !config.Guarded() {
 		return false
-	}
-	if r.Header.Get(proxy.HopHeader) != "" {
-		return false // an edge checks its own viewers, and would have to fetch a private segment for each
 	}
 	audience := config.Audience(r.stream)
 	switch {
@@ -30,8 +33,13 @@ func (r *request) isPrivate() bool {
 
 // restrictCaching changes the header of a response that is private (RFC 9111 section 5.2.2.7).
 func (r *request) restrictCaching(h *http1.Header) {
-	if r.isPrivate() {
-		h.Del("Expires")
-		h.Set("Cache-Control", privateCache)
+	if !r.isPrivate() {
+		return
 	}
+	control := privateCache
+	if !slices.ContainsFunc(*h, forbidsSharing) {
+		control += ", " + edgeDirective
+	}
+	h.Del("Expires")
+	h.Set("Cache-Control", control)
 }

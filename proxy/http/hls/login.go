@@ -63,9 +63,7 @@ func (r *resource) withLogin(login string) *resource {
 	if r.mayChange() {
 		variant += separator + string(new(digest(login))[:])
 	}
-	res := r.withHeader(http.Header{"Authorization": {login}}, variant)
-	res.login = login
-	return res
+	return r.withHeader(http.Header{"Authorization": {login}}, variant)
 }
 
 // checkLogin returns an entry whose status is 200 if upstream accepts the login of a playlist.

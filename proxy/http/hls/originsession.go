@@ -138,7 +138,7 @@ func (r *request) forward(h hint, query string, build requestFor) (*http1.Respon
 }
 
 func (r *resource) sessionKey() fileKey {
-	return digest(r.stream.String(), r.vhost, path.Dir(r.file.Path), r.login)
+	return digest(r.stream.String(), r.vhost, path.Dir(r.file.Path), r.login, r.header.Get("Cookie"))
 }
 
 // hasSession reports whether the edge has a session for the file.

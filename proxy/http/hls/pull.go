@@ -338,5 +338,5 @@ func maxAge(ttl time.Duration) string {
 func forbidsSharing(f http1.Field) bool {
 	value := strings.ToLower(f.Value)
 	forbids := strings.Contains(value, "private") || strings.Contains(value, "no-store")
-	return f.Name == "Cache-Control" && forbids
+	return f.Name == "Cache-Control" && forbids && !strings.Contains(value, edgeDirective)
 }

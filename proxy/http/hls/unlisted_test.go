@@ -207,7 +207,7 @@ func TestGuardedStreamIsPrivateToCachesInFront(t *testing.T) {
 			link := "/live/" + playtest.LastLine(p.Read(t, "/live/"+name+".m3u8?key=k"))
 			var got []bool
 			for _, file := range []string{link, "/live/" + name + ".mpd?key=k", "/live/" + name + "/video-1.m4s"} {
-				response, _ := p.Do(t, http.MethodGet, file)
+				response, _ := p.Do(t, http.MethodGet, file, proxy.HopHeader, "a-viewer-may-send-it")
 				if response.StatusCode != http.StatusOK || response.Header.Get("X-Cache") == "BYPASS" {
 					t.Errorf("%s: status %d, %v", file, response.StatusCode, response.Header)
 				}

@@ -76,6 +76,7 @@ func (r *resource) withHeader(more http.Header, variant string) *resource {
 	res.header = make(http.Header)
 	maps.Copy(res.header, r.header)
 	maps.Copy(res.header, more)
+	res.login = res.header.Get("Authorization")
 	res.variant += separator + variant
 	res.key += separator + variant
 	return &res
