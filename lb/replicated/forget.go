@@ -34,10 +34,7 @@ type keptSettings struct {
 }
 
 func settingsOf(o lb.Origin) keptSettings {
-	k := keptSettings{Name: o.DeviceID, Drained: !o.DrainUntil.IsZero(), Evacuating: o.Evacuating}
-	if len(o.Endpoints.RTMP) > 0 && !o.Static {
-		k.Address = o.Endpoints.RTMP[0]
-	}
+	k := keptSettings{Name: o.DeviceID, Address: addressOf(&o), Drained: !o.DrainUntil.IsZero(), Evacuating: o.Evacuating}
 	if o.WeightPinned {
 		k.Weight = &o.Weight
 	}
@@ -45,12 +42,6 @@ func settingsOf(o lb.Origin) keptSettings {
 		k.Deadline = o.DrainUntil
 	}
 	return k
-}
-
-// belongTo reports whether o has the name and the address of the settings' origin, as a container has
-// after a restart without its files. The address alone is not enough, since pods inherit addresses.
-func (k keptSettings) belongTo(o lb.Origin) bool {
-	return !o.Static && k.Name == o.DeviceID && slices.Contains(o.Endpoints.RTMP, k.Address)
 }
 
 // commands returns what gives the settings to an origin.
@@ -69,22 +60,27 @@ func (k keptSettings) commands(id lb.OriginID) (commands []fsm.Command) {
 
 // formerSettings returns the settings of an origin that is not in the state, from the entry of its
 // predecessor or else from keptTable. item is the one that they came from, if any.
-func formerSettings(origins []lb.Origin, tables lb.Tables, o lb.Origin) (settings keptSettings, item lb.Item) {
+func formerSettings(state *fsm.Snapshot, tables lb.Tables, o *lb.Origin) (settings keptSettings, item lb.Item) {
 	if item, ok := tables.Get(keptTable, string(o.ID)); ok {
 		_ = json.Unmarshal([]byte(item.Value), &settings) // unreadable: no settings
 		return settings, item
 	}
-	if !hasOwnName(origins, o) {
+	if !hasOwnName(state, o) {
 		return keptSettings{}, lb.Item{}
 	}
-	predecessors := slices.DeleteFunc(slices.Clone(origins), func(old lb.Origin) bool { return !isSuccessor(old, o) })
-	if len(predecessors) > 0 {
-		latest := slices.MaxFunc(predecessors, func(a, b lb.Origin) int { return a.UpSince.Compare(b.UpSince) })
-		return settingsOf(latest), lb.Item{}
+	var predecessor *lb.Origin
+	for old := range state.EachOrigin() {
+		if isSuccessor(old, o) && (predecessor == nil || old.UpSince.After(predecessor.UpSince)) {
+			predecessor = old
+		}
+	}
+	if predecessor != nil {
+		return settingsOf(*predecessor), lb.Item{}
 	}
 	for item := range tables.Scan(keptTable, "") {
 		var kept keptSettings
-		if json.Unmarshal([]byte(item.Value), &kept) == nil && kept.belongTo(o) {
+		readable := json.Unmarshal([]byte(item.Value), &kept) == nil
+		if readable && kept.Name == o.DeviceID && kept.Address != "" && kept.Address == addressOf(o) {
 			return kept, item
 		}
 	}
@@ -93,35 +89,41 @@ func formerSettings(origins []lb.Origin, tables lb.Tables, o lb.Origin) (setting
 
 // hasOwnName reports whether the device id of o tells it from the origins at other addresses. Replicas
 // of one configuration file share theirs, and a new replica must not get the drain of an earlier one.
-func hasOwnName(origins []lb.Origin, o lb.Origin) bool {
-	isNamesake := func(other lb.Origin) bool {
-		return other.ID != o.ID && other.DeviceID == o.DeviceID && !sharesAddress(o, other)
+func hasOwnName(state *fsm.Snapshot, o *lb.Origin) bool {
+	if o.DeviceID == "" {
+		return false
 	}
-	return o.DeviceID != "" && !slices.ContainsFunc(origins, isNamesake)
+	for other := range state.EachOrigin() {
+		if other.ID != o.ID && other.DeviceID == o.DeviceID && !sharesAddress(o, other) {
+			return false
+		}
+	}
+	return true
+}
+
+// isSuccessor reports whether next has the name and the address of old, as a container has after a
+// restart without its files. The address alone is not enough, since pods inherit addresses.
+func isSuccessor(old, next *lb.Origin) bool {
+	return sharesAddress(old, next) && old.DeviceID == next.DeviceID
 }
 
 // isReplaced reports whether a successor of o runs.
-func isReplaced(origins []lb.Origin, o lb.Origin) bool {
-	return slices.ContainsFunc(origins, func(next lb.Origin) bool {
-		return next.State != lb.Down && sharesAddress(o, next) && isSuccessor(o, next)
-	})
-}
-
-func isSuccessor(old, next lb.Origin) bool {
-	return old.ID != next.ID && settingsOf(old).belongTo(next)
+func isReplaced(state *fsm.Snapshot, o *lb.Origin) bool {
+	next := latestNeighbor(state, o)
+	return next != nil && isSuccessor(o, next)
 }
 
 // ForgetOrigin is Remove for an origin that may return. It then gets its drain and its weight back.
 // If it has either, ForgetOrigin returns lb.ErrOlderPeers while a member could not store them.
 func (b *Balancer) ForgetOrigin(ctx context.Context, id lb.OriginID) error {
-	o, known := b.snapshot.Load().Origin(id)
+	state := b.snapshot.Load()
+	o, known := state.Origin(id)
 	if !known {
 		return lb.ErrNotFound
 	}
 	write := lb.ItemWrite{Table: keptTable, Key: string(id)}
 	settings := settingsOf(o)
-	origins := b.snapshot.Load().Origins()
-	if isReplaced(origins, o) || !hasOwnName(origins, o) {
+	if isReplaced(state, &o) || !hasOwnName(state, &o) {
 		settings.Address = "" // they are only for its id
 	}
 	if len(settings.commands(id)) > 0 {
@@ -160,8 +162,8 @@ func (j *janitor) run(ctx context.Context, now time.Time) {
 		return
 	}
 	j.next = now.Add(forgetEvery)
-	origins := j.balancer.snapshot.Load().Origins()
-	down := j.observe(origins, now)
+	state := j.balancer.snapshot.Load()
+	down := j.observe(state, now)
 	forgotten := 0
 	for i, o := range down {
 		if forgotten == forgetPerPass {
@@ -169,7 +171,7 @@ func (j *janitor) run(ctx context.Context, now time.Time) {
 		}
 		overdue := now.Sub(j.downSince[o.ID]) > forgetAfterTTLs*j.balancer.config.TTL
 		tooMany := len(down)-i > maxDown
-		if !overdue && !tooMany && !isReplaced(origins, o) {
+		if !overdue && !tooMany && !isReplaced(state, o) {
 			continue
 		}
 		err := j.forget(ctx, o.ID)
@@ -189,10 +191,10 @@ func (j *janitor) run(ctx context.Context, now time.Time) {
 }
 
 // observe returns the registered origins that are down, the longest first.
-func (j *janitor) observe(origins []lb.Origin, now time.Time) (down []lb.Origin) {
+func (j *janitor) observe(state *fsm.Snapshot, now time.Time) (down []*lb.Origin) {
 	before := j.downSince
 	j.downSince = make(map[lb.OriginID]time.Time)
-	for _, o := range origins {
+	for o := range state.EachOrigin() {
 		if o.State != lb.Down || o.Static {
 			continue
 		}
@@ -209,7 +211,7 @@ func (j *janitor) observe(origins []lb.Origin, now time.Time) (down []lb.Origin)
 		j.downSince[o.ID] = since
 		down = append(down, o)
 	}
-	slices.SortStableFunc(down, func(a, b lb.Origin) int { return j.downSince[a.ID].Compare(j.downSince[b.ID]) })
+	slices.SortStableFunc(down, func(a, b *lb.Origin) int { return j.downSince[a.ID].Compare(j.downSince[b.ID]) })
 	return down
 }
 

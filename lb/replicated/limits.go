@@ -57,7 +57,7 @@ func (d *decider) admitOrigin(s *fsm.State, id lb.OriginID) error {
 
 // countLimited counts the origins except the registered ones that are down, which maxDown bounds.
 func countLimited(s *fsm.State) (n int) {
-	for _, o := range s.Origins() {
+	for o := range s.EachOrigin() {
 		if o.Static || o.State != lb.Down {
 			n++
 		}

@@ -3,7 +3,6 @@ package replicated
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -39,31 +38,50 @@ func (b *Balancer) probe(ctx context.Context, o lb.Origin) error {
 
 // checkNotReplaced tells identities apart by heartbeats, for servers that do not tell theirs.
 func (b *Balancer) checkNotReplaced(ctx context.Context, o lb.Origin) error {
-	for _, other := range b.snapshot.Load().Origins() {
-		if other.State == lb.Down || !sharesAddress(o, other) {
-			continue
-		}
-		isSilent := o.State == lb.Down || !b.sendsHeartbeats(ctx, o.ID)
-		if isSilent && b.sendsHeartbeats(ctx, other.ID) {
-			return lb.OtherOriginError{Server: string(other.ID)}
-		}
+	other := latestNeighbor(b.snapshot.Load(), &o)
+	if other == nil {
+		return nil
+	}
+	isSilent := o.State == lb.Down || !b.sendsHeartbeats(ctx, o.ID)
+	if isSilent && b.sendsHeartbeats(ctx, other.ID) {
+		return lb.OtherOriginError{Server: string(other.ID)}
 	}
 	return nil
 }
 
-// sharesAddress reports whether two origins have registered the same RTMP endpoint.
-func sharesAddress(a, b lb.Origin) bool {
-	if a.ID == b.ID || a.Static || b.Static || len(a.Endpoints.RTMP) == 0 {
-		return false
+// addressOf returns the first RTMP endpoint of a registered origin. Static origins have none here,
+// because an operator has given them theirs.
+func addressOf(o *lb.Origin) string {
+	if o.Static || len(o.Endpoints.RTMP) == 0 {
+		return ""
 	}
-	return slices.Contains(b.Endpoints.RTMP, a.Endpoints.RTMP[0])
+	return o.Endpoints.RTMP[0]
+}
+
+func sharesAddress(a, b *lb.Origin) bool {
+	return a.ID != b.ID && addressOf(a) != "" && addressOf(a) == addressOf(b)
+}
+
+// latestNeighbor returns the last origin that has come up at the address of o and is not down, or nil.
+func latestNeighbor(state *fsm.Snapshot, o *lb.Origin) (latest *lb.Origin) {
+	for other := range state.EachOrigin() {
+		isNeighbor := other.State != lb.Down && sharesAddress(o, other)
+		if isNeighbor && (latest == nil || !other.UpSince.Before(latest.UpSince)) {
+			latest = other
+		}
+	}
+	return latest
 }
 
 func (b *Balancer) sendsHeartbeats(ctx context.Context, id lb.OriginID) bool {
+	isRecent := func() bool { return time.Since(b.heartbeats.of(id).at) <= b.config.TTL }
+	if isRecent() {
+		return true
+	}
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
 	_ = b.SyncHeartbeats(ctx) // without a leader, no verdict follows
-	return time.Since(b.heartbeats.of(id).at) <= b.config.TTL
+	return isRecent()
 }
 
 // whyDown returns the reason of an origin's failure. It is "" after a snapshot has skipped that.
@@ -85,7 +103,10 @@ func (b *Balancer) downForSilence(o lb.Origin) (lb.Protocol, bool) {
 // origin stays in use while any of its ports works.
 func (b *Balancer) hasSubstitute(o lb.Origin) bool {
 	rules := b.policy.Load().Rules
-	return slices.ContainsFunc(b.snapshot.Load().Origins(), func(other lb.Origin) bool {
+	for other := range b.snapshot.Load().EachOrigin() {
+		if other.ID == o.ID || other.State != lb.Up || other.Weight == 0 {
+			continue
+		}
 		lacksPool := func(r fsm.Rule) bool {
 			isInPool := slices.Contains(other.Labels, r.Pool) || slices.Contains(other.Labels, r.Backup)
 			return slices.Contains(o.Labels, r.Pool) && !isInPool
@@ -93,9 +114,11 @@ func (b *Balancer) hasSubstitute(o lb.Origin) bool {
 		servesAsMuch := slices.EqualFunc(o.Endpoints.Lists(), other.Endpoints.Lists(), func(own, others []string) bool {
 			return len(own) == 0 || len(others) > 0
 		})
-		takesStreams := other.ID != o.ID && other.State == lb.Up && other.Weight > 0
-		return takesStreams && servesAsMuch && !slices.ContainsFunc(rules, lacksPool)
-	})
+		if servesAsMuch && !slices.ContainsFunc(rules, lacksPool) {
+			return true
+		}
+	}
+	return false
 }
 
 // proposeTransition is called by the tracker. Heartbeats say nothing about a silent port, so only a
@@ -145,13 +168,4 @@ func (l *leader) suspect(id lb.OriginID, reason string) {
 		return
 	}
 	l.tracker.Suspect(id, reason)
-}
-
-// suspectNeighbors probes the origins that had the address at which o has registered.
-func (l *leader) suspectNeighbors(origins []lb.Origin, o lb.Origin) {
-	for _, other := range origins {
-		if sharesAddress(o, other) {
-			l.tracker.Suspect(other.ID, fmt.Sprintf("%s has registered its address", o.ID))
-		}
-	}
 }

@@ -120,22 +120,17 @@ func (l *leader) checkTakeover(ctx context.Context, old lb.Origin, r lb.Registra
 // putOrigin proposes an origin together with the settings that it had, so that no stream is placed
 // there before its drain is back.
 func (b *Balancer) putOrigin(ctx context.Context, l *leader, o lb.Origin) (err error) {
-	var origins []lb.Origin
-	var known bool
-	l.node.View(func(s *fsm.State) {
-		_, known = s.Origin(o.ID)
-		origins = s.Origins()
-		err = l.decider.admitOrigin(s, o.ID)
-	})
+	l.node.View(func(s *fsm.State) { err = l.decider.admitOrigin(s, o.ID) })
 	if err != nil {
 		return err
 	}
 	commands := []fsm.Command{fsm.PutOrigin{Origin: o}}
 	defer l.decider.finish(commands[0])
 	var kept lb.Item
-	if !known {
+	before := b.snapshot.Load()
+	if _, known := before.Origin(o.ID); !known {
 		var settings keptSettings
-		settings, kept = formerSettings(origins, b.Tables(), o)
+		settings, kept = formerSettings(before, b.Tables(), &o)
 		commands = append(commands, settings.commands(o.ID)...)
 	}
 	results, err := l.node.Propose(ctx, commands...)
@@ -143,6 +138,8 @@ func (b *Balancer) putOrigin(ctx context.Context, l *leader, o lb.Origin) (err e
 		return undecided(err)
 	}
 	b.dropKept(ctx, kept)
-	l.suspectNeighbors(origins, o)
+	if former := latestNeighbor(before, &o); former != nil {
+		l.tracker.Suspect(former.ID, "another origin has registered its address")
+	}
 	return translate(results[0].Err)
 }

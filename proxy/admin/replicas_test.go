@@ -54,10 +54,10 @@ func TestConfiguredIDStandsForAllReplicas(t *testing.T) {
 		want               string
 	}{
 		{"PUT", "srs/drain", `{"keep":true}`, 200, "10.0.0.1 draining 100;10.0.0.2 draining 100;"},
-		{"PUT", "srs@10.0.0.1/ready", "", 200, "10.0.0.1 up 100;10.0.0.2 draining 100;"},
+		{"PUT", "srs@10.0.0.1/ready", "{}", 200, "10.0.0.1 up 100;10.0.0.2 draining 100;"},
 		{"PUT", "srs/weight", `{"weight":7}`, 200, "10.0.0.1 up 7;10.0.0.2 draining 7;"},
 		{"PUT", "srs/weight", `{"weight":-1}`, 400, "10.0.0.1 up 7;10.0.0.2 draining 7;"},
-		{"PUT", "srs@10.0.0.9/ready", "", 404, "10.0.0.1 up 7;10.0.0.2 draining 7;"},
+		{"PUT", "srs@10.0.0.9/ready", "{}", 404, "10.0.0.1 up 7;10.0.0.2 draining 7;"},
 		{"GET", "srs/check", "", 200, "10.0.0.1 up 7;10.0.0.2 draining 7;"},
 		{"GET", "srs/plan", "", 409, "10.0.0.1 up 7;10.0.0.2 draining 7;"},
 		{"DELETE", "srs", "", 200, ""},
