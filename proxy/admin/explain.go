@@ -18,7 +18,7 @@ import (
 type explainAPI struct {
 	balancer lb.Balancer
 	router   Router
-	limits   lb.Limits
+	limits   func() *lb.Limits
 	peers    *peers.Group
 	names    *originNames
 	views    *views
@@ -162,9 +162,9 @@ func (a *explainAPI) reachedLimit(stream lb.Stream) string {
 	vhost := url.PathEscape(stream.VHost) + "/"
 	inVHost := count(vhost) - count(lb.DefaultVHost+"/"+vhost) // the prefix also matches an app of that name
 	switch {
-	case a.limits.Placements > 0 && count("") >= a.limits.Placements:
+	case a.limits().Placements > 0 && count("") >= a.limits().Placements:
 		return "limits.placements"
-	case a.limits.PlacementsPerVHost > 0 && inVHost >= a.limits.PlacementsPerVHost:
+	case a.limits().PlacementsPerVHost > 0 && inVHost >= a.limits().PlacementsPerVHost:
 		return "limits.placements_per_vhost"
 	default:
 		return ""

@@ -22,7 +22,7 @@ func (s *Server) routes() {
 	drains := &drainsAPI{c.Balancer, s.peers, s.names, s.views}
 	origins := &originsAPI{c.Balancer, state, drains, s.finder, c.Kinds.Of, c.Probe}
 	placements := &placementsAPI{c.Balancer, state, s.peers, s.names, s.views}
-	explainer := &explainAPI{c.Balancer, c.Sessions, c.Limits, s.peers, s.names, s.views}
+	explainer := &explainAPI{c.Balancer, c.Sessions, s.limits.Load, s.peers, s.names, s.views}
 	capacity := &capacityAPI{c.Balancer, s.names}
 	sessions := &sessionsAPI{s.peers, s.names, c.Pulls}
 	keys := &keysAPI{streamkey.NewIssuer(c.Balancer), c.SiteAt, c.ClientRules, state, s.peers, c.States}

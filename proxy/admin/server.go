@@ -8,6 +8,7 @@ import (
 	"path"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"srsx/lb"
@@ -29,6 +30,7 @@ type Server struct {
 	config Config
 	mux    http.ServeMux
 	srs    *srsapi.API
+	limits atomic.Pointer[lb.Limits]
 
 	guard    *guard
 	peers    *peers.Group
@@ -44,6 +46,7 @@ type Server struct {
 func NewServer(config Config) *Server {
 	c := config.withDefaults()
 	s := &Server{config: c}
+	s.SetLimits(c.Limits)
 	s.guard = newGuard(c.Access, c.Balancer.Origins, c.Log)
 	s.peers = &peers.Group{Node: c.Node, Table: c.Sessions, Keys: streamkey.In(c.Balancer), Transport: c.AskPeers, OwnProblems: s.ownProblems}
 	s.names = newOriginNames(c.Balancer)
@@ -177,6 +180,9 @@ func (s *Server) Peers() *peers.Group { return s.peers }
 
 // SetAccess replaces the access rules.
 func (s *Server) SetAccess(a Access) { s.guard.rules.Store(&a) }
+
+// SetLimits replaces Config.Limits.
+func (s *Server) SetLimits(l lb.Limits) { s.limits.Store(&l) }
 
 // SetOriginRules replaces the rules for registrations.
 func (s *Server) SetOriginRules(rules registration.Rules) { s.register.registrar.SetRules(rules) }

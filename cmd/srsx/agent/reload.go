@@ -70,6 +70,7 @@ func (a *agent) setAdmission(next *config.Config) {
 // out the operator who wants to roll it back.
 func (a *agent) setLimits(limits, own config.Limits) {
 	a.balancer.SetLimits(limits.State())
+	a.admin.SetLimits(limits.State())
 	clients := limits.Clients()
 	clients.Exempt = a.isProxyOrPeer
 	a.router.SetLimits(clients)

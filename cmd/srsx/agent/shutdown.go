@@ -68,7 +68,7 @@ func (a *agent) awaitStop(ctx context.Context) (how stopRequest, err error) {
 		case s := <-a.process.Signals:
 			switch {
 			case s == syscall.SIGHUP && drained == nil:
-				a.configs.ReloadOnSignal(ctx, a.config.DataDir)
+				a.configs.ReloadOnSignal(ctx)
 			case s == syscall.SIGUSR2:
 				a.restart(ctx)
 			case s == syscall.SIGHUP: // only the successor reloads

@@ -139,9 +139,10 @@ type Config struct {
 	registersLocally bool // see keepDemoLocal
 
 	// Variables that other programs define.
-	Inherited    string // see handover.EnvInherited
-	NotifySocket string // see sd_notify(3)
-	OTelEnv      Env    // for OpenTelemetry's OTEL_*
+	Inherited      string // see handover.EnvInherited
+	NotifySocket   string // see sd_notify(3)
+	StateDirectory string // see systemd.exec(5)
+	OTelEnv        Env    // for OpenTelemetry's OTEL_*
 
 	Warnings []string // about input that has no effect, each with its FILE:LINE
 

@@ -38,6 +38,7 @@ func (src Source) Load() (*Config, error) {
 	c := &Config{OTelEnv: src.otelEnv, places: make(places)}
 	c.Inherited, _ = src.Env(handover.EnvInherited)
 	c.NotifySocket, _ = src.Env("NOTIFY_SOCKET")
+	c.StateDirectory, _ = src.Env("STATE_DIRECTORY")
 	dotenv, err := c.readDotEnv(".env")
 	if err != nil {
 		return nil, err

@@ -71,6 +71,7 @@ type state struct {
 	own       *config.Config // from the last reload that has succeeded
 	effective *config.Config
 	digests   map[string]string
+	restart   []string       // changed settings that a reload cannot apply
 	version   version        // the newest shared one that is in force
 	shared    *config.Shared // its content
 	invalid   error          // why a newer version is not in force
@@ -106,7 +107,7 @@ func (m *Manager) update(change func(next *state)) {
 	close(old.replaced)
 }
 
-// enforce puts own and the shared version of s in force. After an error nothing has changed.
+// enforce puts a combination in force, and records it in s. After an error nothing has changed.
 func (m *Manager) enforce(s *state, own *config.Config, shared *config.Shared) error {
 	effective, err := own.With(shared)
 	if err != nil {
@@ -114,6 +115,7 @@ func (m *Manager) enforce(s *state, own *config.Config, shared *config.Shared) e
 	}
 	m.config.Enforce(effective, own)
 	s.own = own
+	s.restart = m.config.Started.NeedsRestart(own)
 	s.shared = shared
 	s.effective = effective
 	s.digests = effective.Digests(m.config.Started)
@@ -243,7 +245,7 @@ func (m *Manager) Reload(ctx context.Context) (result admin.Reloaded, err error)
 	}
 	m.follow(ctx) // a version that was not valid may be so now
 	s := m.state.Load()
-	result = admin.Reloaded{Restart: m.config.Started.NeedsRestart(own), Warnings: append(s.replacedSections(), own.Warnings...)}
+	result = admin.Reloaded{Restart: s.restart, Warnings: append(s.replacedSections(), own.Warnings...)}
 	for _, warning := range result.Warnings {
 		log.WarnContext(ctx, "check the configuration", "why", warning)
 	}

@@ -58,9 +58,10 @@ func (m *Manager) answer(ctx context.Context, q question) *answer {
 	defer cancel()
 	m.await(ctx, func(s *state) bool { return s.version.revision >= q.Await })
 	s := m.state.Load()
+	reloadError, _, _ := strings.Cut(textOf(s.reloadError), "; allowed: ") // the list of all keys would bury the cause
 	a := &answer{Revision: s.version.revision, Digests: s.digests, Status: &admin.PeerConfig{
 		Version: s.version.Number, Problem: textOf(s.held()), OriginError: textOf(s.originError),
-		ReloadError: textOf(s.reloadError), Reloaded: s.reloaded.UTC().Truncate(time.Second), Restart: m.config.Started.NeedsRestart(s.own),
+		ReloadError: reloadError, Reloaded: s.reloaded.UTC().Truncate(time.Second), Restart: s.restart,
 	}}
 	if q.Kind == askCheck {
 		warnings, err := m.check(ctx, q.Text)
@@ -73,6 +74,8 @@ func (m *Manager) answer(ctx context.Context, q question) *answer {
 // askAll returns the answers of this peer and all live ones, by name. That of a silent peer is nil.
 func (m *Manager) askAll(ctx context.Context, q question, timeout time.Duration) map[string]*answer {
 	answers := make(map[string]*answer)
+	own := make(chan *answer, 1)
+	go func() { own <- m.answer(ctx, q) }()
 	if m.config.Group != nil {
 		message, _ := json.Marshal(q) // cannot fail
 		asking, cancel := context.WithTimeout(ctx, timeout)
@@ -85,7 +88,7 @@ func (m *Manager) askAll(ctx context.Context, q question, timeout time.Duration)
 			answers[name] = a
 		}
 	}
-	answers[m.config.Node] = m.answer(ctx, q)
+	answers[m.config.Node] = <-own
 	return answers
 }
 

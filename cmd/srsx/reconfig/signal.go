@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -30,13 +31,17 @@ type signalResult struct {
 	Error   string    `json:"error,omitempty"`
 }
 
-// ReloadOnSignal is Reload for SIGHUP. It leaves the result in the data directory.
-func (m *Manager) ReloadOnSignal(ctx context.Context, dataDir string) {
+// ReloadOnSignal is Reload for SIGHUP. It leaves the result in the data directory, and in systemd's
+// state directory: a drop-in may change -data-dir in ExecStart and not in ExecReload.
+func (m *Manager) ReloadOnSignal(ctx context.Context) {
 	started := time.Now()
 	reloaded, err := m.Reload(ctx)
 	encoded, _ := json.Marshal(signalResult{reloaded, started, textOf(err)}) // cannot fail
-	if err := os.WriteFile(filepath.Join(dataDir, resultFile), append(encoded, '\n'), 0o600); err != nil {
-		m.config.Log.WarnContext(ctx, "result of the reload not saved", "err", err)
+	c := m.config.Started
+	for _, dir := range slices.Compact(append([]string{c.DataDir}, filepath.SplitList(c.StateDirectory)...)) {
+		if err := os.WriteFile(filepath.Join(dir, resultFile), append(encoded, '\n'), 0o600); err != nil {
+			m.config.Log.WarnContext(ctx, "result of the reload not saved", "err", err)
+		}
 	}
 }
 

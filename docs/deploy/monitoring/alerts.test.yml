@@ -117,3 +117,19 @@ tests:
         eval_time: 70m
         exp_samples:
           - {labels: '{alertname="SrsxCertificateExpires", file="two-days"}', value: 1}
+
+  # A peer that two others see as different is one alert.
+  - interval: 1m
+    input_series:
+      - {series: 'srsx_config_drift{instance="peer1", member="peer3"}', values: "1x20"}
+      - {series: 'srsx_config_drift{instance="peer2", member="peer3"}', values: "1x20"}
+      - {series: 'srsx_config_drift{instance="peer2", member="peer2"}', values: "0x20"}
+      - {series: 'srsx_config_reload_failed{instance="peer3"}', values: "1x20"}
+      - {series: 'srsx_config_missing{instance="peer4"}', values: "1x20"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="SrsxConfigDiffers"}', value: 1}
+          - {labels: '{alertname="SrsxReloadFailed"}', value: 1}
+          - {labels: '{alertname="SrsxConfigMissing"}', value: 1}

@@ -84,3 +84,27 @@ groups:
         annotations:
           summary: "{{ $labels.file }} at {{ $labels.instance }} has less than 7 days left"
           description: "Renew the file. With -acme, the log has the reason: no certificate from ACME."
+
+      - alert: SrsxConfigDiffers
+        expr: max by (member) (srsx_config_drift) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "the configuration of {{ $labels.member }} differs from the other peers"
+          description: "srsx doctor names the sections."
+
+      - alert: SrsxReloadFailed
+        expr: srsx_config_reload_failed == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has refused its configuration file"
+          description: "It keeps the old rules, and may fail to start again. srsx doctor has the error."
+
+      - alert: SrsxConfigMissing
+        expr: srsx_config_missing == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses all clients"
+          description: "It lacks the shared configuration. srsx doctor says why."
