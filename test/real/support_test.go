@@ -107,7 +107,10 @@ func TestTableOfOrigins(t *testing.T) {
 			s := newSite(t, origin)
 			s.requireDetection(t)
 			for row, cell := range column {
-				t.Run(row, func(t *testing.T) { features()[row](s, t, cell) })
+				t.Run(row, func(t *testing.T) {
+					t.Parallel()
+					features()[row](s, t, cell)
+				})
 			}
 		})
 	}
@@ -175,7 +178,7 @@ func publish(t *testing.T, to server, by protocol, kind clips.Kind) *clips.Clip 
 }
 
 const (
-	patience     = 40 * time.Second // for media that must come
+	patience     = 25 * time.Second // for media that must come
 	doubt        = 6 * time.Second  // for media that must not
 	recordedTime = 4 * time.Second
 )
@@ -201,13 +204,32 @@ func (s *site) requirePlays(t *testing.T, path string, by protocol, clip *clips.
 		})
 	}
 	viewers.Wait()
-	decoder := judge.New(t, clip)
+	decoder := judgeOf(t, clip)
 	for place, recording := range recordings {
 		report := decoder.Watch(t, recording)
 		if plays := report.Picture.Played >= time.Second; plays != mustPlay(place) {
 			t.Errorf("%s by %s at %s: plays is %t (%s); the table says %q", path, by, place, plays, report, want)
 		}
 	}
+}
+
+// judges has one for each kind of clip, since decoding a whole clip costs more than a check.
+var judges struct {
+	sync.Mutex
+
+	byKind map[clips.Kind]*judge.Judge
+}
+
+func judgeOf(t *testing.T, clip *clips.Clip) *judge.Judge {
+	judges.Lock()
+	defer judges.Unlock()
+	if judges.byKind == nil {
+		judges.byKind = make(map[clips.Kind]*judge.Judge)
+	}
+	if judges.byKind[clip.Kind] == nil {
+		judges.byKind[clip.Kind] = judge.New(t, clip)
+	}
+	return judges.byKind[clip.Kind]
 }
 
 // record returns the first connection that brings media for some seconds, or else the last one.

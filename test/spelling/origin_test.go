@@ -124,7 +124,7 @@ func (o *origin) learnFiles(t *testing.T, s stream) {
 	})
 	for _, target := range targets {
 		target, _, _ = strings.Cut(target, "?")
-		o.hls[s] = append(o.hls[s], strings.TrimPrefix(target, "/"+s.app+"/"+s.name))
+		o.hls[s] = append(o.hls[s], strings.TrimPrefix(target, "/"+s.address(hlsPlaylist).path()))
 	}
 	o.hls[s] = slices.Compact(o.hls[s])
 	if o.writesHLS && !exists(o.playlistFile(s)) {

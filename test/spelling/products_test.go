@@ -20,7 +20,6 @@ type product struct {
 	playlist  string // what follows a stream's name in the path of its playlist
 	writesHLS bool   // as files in {html}
 	static    bool   // also test a peer that serves those files itself
-	entry     string // more keys for the entry in the peer's origins
 	config    string // with {reports} and the placeholders of [realorigin.Start]
 	// source returns the origin's own name for the stream in a report to {reports}.
 	source func(body string) string
@@ -103,9 +102,8 @@ func mediaMTX(program realorigin.Program) product {
 		name:      program.Name,
 		program:   program,
 		protocols: []*protocol{rtmpPlay, rtmpPublish, hlsPlaylist, hlsSegment, hlsLink, whep, whip, srtPlay, srtPublish},
-		streams:   slices.DeleteFunc(slices.Clone(commonStreams), stream.outsideASCII), // MediaMTX refuses such names
+		streams:   append(slices.DeleteFunc(slices.Clone(commonStreams), stream.outsideASCII), solo), // MediaMTX refuses such names
 		playlist:  "/index.m3u8",
-		entry:     `whip: "/{app}/{stream}/whip", whep: "/{app}/{stream}/whep"`,
 		source:    jsonField("path"),
 		config: `
 logLevel: error

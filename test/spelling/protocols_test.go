@@ -106,6 +106,10 @@ func rtmpForms(command string) []string {
 		"rtmp://{host}/{app}/{name}?x | {app}/{name}?x | " + command + " spare{n}",
 		"rtmp://{host}/{app}?x | {app}?x | " + command + " spare{n}/{name}{?}",
 		"rtmp://{host} | spare | " + command + " {app}/{name}{?}",
+		"rtmp://{host}/{name}{?} | {name}{?} | " + command + " ",
+		"rtmp://{host}/{name}?x | {name}?x | " + command + " spare{n}",
+		"rtmp://{host}/{name}?x=/spare{n} | {name}?x=/spare{n} | " + command + " ",
+		"rtmp://{host}/spare | {name} | " + command + " ",
 		"rtmp://{host} | / | " + command + " {app}/{name}{?}",
 	}
 }
@@ -176,6 +180,13 @@ type address struct {
 	params          []string
 }
 
+func (a address) path() string {
+	if a.app == "" {
+		return a.name
+	}
+	return a.app + "/" + a.name
+}
+
 // fill returns the fields of a request. {?} {&} {,} and {:} stand for the parameters after that
 // character. {link} and {sdp} stay for the client.
 func (a address) fill(form, number string) []string {
@@ -186,7 +197,7 @@ func (a address) fill(form, number string) []string {
 		return first + strings.Join(a.params, between)
 	}
 	replacer := strings.NewReplacer(
-		"{host}", a.host, "{app}", a.app, "{name}", a.name, "{file}", a.file, "{n}", number,
+		"{app}/{name}", a.path(), "{host}", a.host, "{app}", a.app, "{name}", a.name, "{file}", a.file, "{n}", number,
 		"{?}", params("?", "&"), "{&}", params("&", "&"), "{,}", params(",", ","), "{:}", params(":", "&"),
 	)
 	fields := strings.Split(form, " | ")

@@ -70,7 +70,7 @@ func (r role) start(t *testing.T, binary string, o *origin, guarded []stream) []
 		config += fmt.Sprintf("static: %q\n", o.HTML)
 	}
 	var peers []*peertest.Peer
-	upstream := o.originEntry(o.Ports) + o.entry
+	upstream := o.originEntry(o.Ports)
 	for _, name := range r.peers {
 		peer := peertest.Start(t, peertest.Options{
 			Binary: binary, Node: name, Config: config + "role: " + name + "\norigins: [{" + upstream + "}]\n",

@@ -37,12 +37,14 @@ func (d direction) opposite() direction {
 type stream struct {
 	vhost, app, name string
 	guarded          bool // the target of spellings
+	onePart          bool // its path has no app, which only the rules name
 }
 
 var (
 	cam      = stream{app: "live", name: "cam", guarded: true}
 	paid     = stream{app: guardedApp, name: "film", guarded: true}
 	longName = stream{app: "long", name: strings.Repeat("n", nginxLimit), guarded: true}
+	solo     = stream{app: "live", name: "solo", guarded: true, onePart: true}
 	open     = stream{app: "live", name: "open"}
 	// bought needs a key, but the clients without one have a link to its segments.
 	bought = stream{app: guardedApp, name: "bought"}
@@ -85,6 +87,9 @@ func (s stream) short() string {
 // address is how an ordinary client names the stream.
 func (s stream) address(via *protocol) address {
 	a := address{host: cmp.Or(s.vhost, defaultHost), app: s.app, name: s.name}
+	if s.onePart {
+		a.app = ""
+	}
 	if slices.Contains(httpProtocols, via) {
 		a.name = escapeLetters.Replace(a.name)
 	}

@@ -116,7 +116,7 @@ func (e AccessRule) read() (rule access.Rule, err error) {
 		lacksApp := text != "*" && !strings.Contains(text, "/")
 		hasEmptyPart := strings.HasSuffix(text, "/") || strings.Contains(text, "//")
 		if lacksApp || hasEmptyPart || strings.ContainsAny(text, "? ") {
-			return rule, errors.New("match: want app/name or vhost/app/name, such as live/*")
+			return rule, errors.New("match: want app/name or vhost/app/name, such as live/*; a path of one part is live/NAME")
 		}
 		rule.Match = append(rule.Match, access.NewPattern(text))
 	}
