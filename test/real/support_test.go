@@ -213,25 +213,6 @@ func (s *site) requirePlays(t *testing.T, path string, by protocol, clip *clips.
 	}
 }
 
-// judges has one for each kind of clip, since decoding a whole clip costs more than a check.
-var judges struct {
-	sync.Mutex
-
-	byKind map[clips.Kind]*judge.Judge
-}
-
-func judgeOf(t *testing.T, clip *clips.Clip) *judge.Judge {
-	judges.Lock()
-	defer judges.Unlock()
-	if judges.byKind == nil {
-		judges.byKind = make(map[clips.Kind]*judge.Judge)
-	}
-	if judges.byKind[clip.Kind] == nil {
-		judges.byKind[clip.Kind] = judge.New(t, clip)
-	}
-	return judges.byKind[clip.Kind]
-}
-
 // record returns the first connection that brings media for some seconds, or else the last one.
 func record(ctx context.Context, from server, by protocol, clip *clips.Clip, wait time.Duration) *judge.Recording {
 	ctx, cancel := context.WithTimeout(ctx, wait)

@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"testing"
 	"time"
 
+	"srsx/test/clips"
 	"srsx/test/judge"
 )
 
@@ -48,10 +50,12 @@ func (f fault) String() string {
 // judges maps each kind of clip to its judge, because decoding a clip is costly.
 var judges sync.Map
 
-func (p *performance) judge() *judge.Judge {
-	known, found := judges.Load(p.kind())
+func (p *performance) judge() *judge.Judge { return judgeOf(p.t, p.encoder.clip) }
+
+func judgeOf(t *testing.T, clip *clips.Clip) *judge.Judge {
+	known, found := judges.Load(clip.Kind)
 	if !found {
-		known, _ = judges.LoadOrStore(p.kind(), judge.New(p.t, p.encoder.clip))
+		known, _ = judges.LoadOrStore(clip.Kind, judge.New(t, clip))
 	}
 	return known.(*judge.Judge) //nolint:errcheck // stored above
 }
