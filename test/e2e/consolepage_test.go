@@ -52,7 +52,8 @@ func servePage(t *testing.T, n int, access admin.Access) *page {
 	p := &page{balancer: b}
 	p.fill(t, n)
 	api := admin.NewServer(admin.Config{
-		Balancer: b, Sessions: routing.New(b, routing.Config{}), Gatherer: prometheus.NewRegistry(), Access: access,
+		Configuration: noConfiguration{},
+		Balancer:      b, Sessions: routing.New(b, routing.Config{}), Gatherer: prometheus.NewRegistry(), Access: access,
 		Leader: func() string { return "peer1" }, Node: "peer1",
 		Members: func() []admin.Member {
 			return []admin.Member{{Name: "peer1", Addr: "10.0.0.1:12026", State: "alive", Role: "leader", Leader: true, Version: "v1"}}
