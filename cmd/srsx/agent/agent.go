@@ -29,7 +29,9 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/http/hls"
 	"srsx/proxy/http/httpstream"
+	"srsx/proxy/origin/advice"
 	"srsx/proxy/origin/srs"
+	"srsx/proxy/origin/static"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/hook"
@@ -98,16 +100,17 @@ type agent struct {
 	successors  chan *handover.Successor // receives the successor when it is ready
 	restarting  atomic.Bool
 
-	staticMu sync.Mutex
-	static   map[lb.OriginID]lb.Registration // guarded by staticMu; as last registered
+	static   *static.Keeper
+	staticMu sync.Mutex        // keeps the lists that static gets in order
+	builtIn  []lb.Registration // the origin of -dev; guarded by staticMu
 }
 
 func newAgent(p command.Process, source config.Source, c *config.Config) *agent {
 	a := &agent{
 		process: p, source: source, config: c, registry: newRegistry(p.Version),
 		tcp: make(map[string]net.Listener), udp: make(map[string]*datagram.Socket),
-		adminDone: make(chan struct{}), static: make(map[lb.OriginID]lb.Registration),
-		ports: handover.Inherit(c.Inherited), successors: make(chan *handover.Successor, 1),
+		adminDone: make(chan struct{}),
+		ports:     handover.Inherit(c.Inherited), successors: make(chan *handover.Successor, 1),
 	}
 	a.level.Set(c.LogLevel)
 	a.log = newLogger(p, &a.logTail, &a.level)
@@ -142,6 +145,7 @@ func (a *agent) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	a.kinds = newOriginKinds(a.config, func() []lb.OriginStatus { return a.balancer.Origins() }) // for the backend's probes
 	err = a.openBackend(ctx)
 	if err != nil {
 		return err
@@ -172,7 +176,8 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	a.hooks.IsPublished = a.isPublished
 	a.hooks.Configure(c.Hooks.Config())
 	a.guard = a.newGuard()
-	a.kinds = newOriginKinds(c, a.balancer)
+	a.kinds.adviser = advice.New(a.kinds, a.balancer)
+	a.static = a.newKeeper()
 	a.vhosts, _ = identify.NewVHosts(c.VHosts...) // validated
 	a.vhosts = a.vhosts.WithDialects(a.kinds)
 	limits := c.Limits.Clients()
@@ -226,6 +231,7 @@ func (a *agent) serve(ctx context.Context) error {
 	if err := a.startServing(ctx); err != nil {
 		return err
 	}
+	a.goCounted(&running, func() error { return a.static.Run(exclusive) })
 	a.goCounted(&running, func() error { a.admin.Discover(exclusive); return nil })
 	if a.acme != nil { // after the servers, which answer its challenges
 		a.goCounted(&running, func() error { return a.acme.Run(exclusive) })

@@ -17,12 +17,12 @@ import (
 	"srsx/lb/local"
 	"srsx/lb/replicated"
 	"srsx/proxy/admin"
-	"srsx/proxy/origin/health"
 )
 
 // balancer is an lb.Balancer whose policy and limits can be reloaded, and that keeps its items on disk.
 type balancer interface {
 	lb.Balancer
+	ForgetOrigin(ctx context.Context, id lb.OriginID) error
 	SetPolicy(p fsm.Policy)
 	SetLimits(l lb.Limits)
 	KeepItemsOn(disk replicated.Disk, saved fsm.Tables)
@@ -96,18 +96,13 @@ func (a *agent) openLocal() error {
 	c := a.config
 	cfg := local.Config{
 		Peer: a.node, Policy: c.Policy(), TTL: c.OriginTTL, Limits: c.Limits.State(), Log: a.log,
-		Probe: health.Checker{}.Check,
+		Probe: a.kinds.probe,
 	}
 	if len(a.inherited.Snapshot) > 0 {
 		var err error
 		cfg.Previous, err = fsm.Restore(bytes.NewReader(a.inherited.Snapshot))
 		if err != nil {
 			return fmt.Errorf("restore the state of the old process: %w", err)
-		}
-		for _, o := range cfg.Previous.Origins() {
-			if o.Static { // so that applyStatic removes it if it is no longer configured
-				a.static[o.ID] = lb.Registration{Origin: o}
-			}
 		}
 	}
 	a.balancer = local.New(cfg)
@@ -122,7 +117,7 @@ func (a *agent) newReplicated(epoch uint64) *replicated.Balancer {
 	return replicated.New(replicated.Config{
 		Holder: fsm.Holder{Peer: a.dir.NodeID(), Epoch: a.inherited.Epoch},
 		Policy: a.config.Policy(), Limits: a.config.Limits.State(), TTL: a.config.OriginTTL, Log: a.log,
-		Probe: health.Checker{}.Check,
+		Probe: a.kinds.probe,
 	})
 }
 

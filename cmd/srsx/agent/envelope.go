@@ -13,6 +13,7 @@ const (
 	topicAdmin  topic = "admin"
 	topicAccess topic = "access"
 	topicConfig topic = "config"
+	topicStatic topic = "static"
 	topicHLS    topic = "hls"
 	topicWebRTC topic = "webrtc"
 )
@@ -60,6 +61,7 @@ func (handlers peerHandlers) answer(question []byte) []byte {
 
 func (a *agent) setPeerHandlers() {
 	handlers := peerHandlers{{topicAdmin, a.admin.Peers().Answer}, {topicAccess, a.guard.Answer}, {topicConfig, a.configs.Answer}}
+	handlers = append(handlers, peerHandler{topicStatic, a.answerClaims})
 	if a.http != nil {
 		handlers = append(handlers, peerHandler{topicHLS, a.http.HLS.Playlists().Answer})
 	}

@@ -1,12 +1,14 @@
 package agent
 
 import (
+	"context"
 	"sync/atomic"
 
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
 	"srsx/proxy/origin/advice"
 	"srsx/proxy/origin/detect"
+	"srsx/proxy/origin/health"
 	"srsx/proxy/origin/kind"
 )
 
@@ -14,20 +16,29 @@ import (
 type originKinds struct {
 	*detect.Detector
 
-	adviser  *advice.Adviser
+	adviser  *advice.Adviser // set once the balancer is open
 	settings atomic.Pointer[config.OriginSettings]
 }
 
-func newOriginKinds(c *config.Config, balancer lb.Balancer) *originKinds {
+func newOriginKinds(c *config.Config, origins func() []lb.OriginStatus) *originKinds {
 	k := &originKinds{}
 	k.configure(c)
 	k.Detector = detect.New(detect.Config{
-		Origins:     balancer.Origins,
+		Origins:     origins,
 		Configured:  func(o lb.Origin) kind.Kind { return k.settings.Load().KindOf(o) },
 		Credentials: k.credentialsOf,
 	})
-	k.adviser = advice.New(k, balancer)
 	return k
+}
+
+// probe is the balancer's check of an origin.
+func (k *originKinds) probe(ctx context.Context, o lb.Origin) error {
+	return health.Checker{ServerID: k.serverID}.Check(ctx, o)
+}
+
+func (k *originKinds) serverID(ctx context.Context, o lb.Origin) (string, error) {
+	profile, err := k.Identify(ctx, o)
+	return profile.Server, err
 }
 
 func (k *originKinds) credentialsOf(o lb.Origin) kind.Credentials {

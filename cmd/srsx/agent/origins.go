@@ -3,10 +3,8 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
-	"maps"
 	"os"
-	"reflect"
+	"slices"
 	"time"
 
 	"srsx/lb"
@@ -23,6 +21,9 @@ func (a *agent) registerStatic(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		a.staticMu.Lock()
+		a.builtIn = []lb.Registration{dev}
+		a.staticMu.Unlock()
 		register = func() error {
 			return errors.Join(a.registerOwnStatic(ctx), a.registerDev(ctx, dev))
 		}
@@ -55,35 +56,11 @@ func (a *agent) registerOwnStatic(ctx context.Context) error {
 	return a.applyStatic(ctx)
 }
 
-// applyStatic makes the balancer's static origins match the configuration in force. It skips unchanged
-// entries, to preserve a drain or weight that an operator has set.
+// applyStatic gives the keeper the static origins of the configuration in force.
 func (a *agent) applyStatic(ctx context.Context) error {
 	a.staticMu.Lock()
 	defer a.staticMu.Unlock()
-	rules := a.originRules()
-	gone := maps.Clone(a.static)
-	for _, r := range a.current().StaticOrigins {
-		id := r.Origin.ID
-		delete(gone, id)
-		if before, ok := a.static[id]; ok && reflect.DeepEqual(before, r) {
-			continue
-		}
-		err := rules.CheckNotSelf(r.Origin)
-		if err == nil {
-			err = a.balancer.Register(ctx, r)
-		}
-		if err != nil {
-			return fmt.Errorf("origin %q: %w", id, err)
-		}
-		a.static[id] = r
-	}
-	for id := range gone {
-		if err := a.balancer.Remove(ctx, id); err != nil {
-			a.log.WarnContext(ctx, "origin already removed", "origin", id, "err", err)
-		}
-		delete(a.static, id)
-	}
-	return nil
+	return a.static.Apply(ctx, slices.Concat(a.current().StaticOrigins, a.builtIn))
 }
 
 // originRules returns the rules for registration. The listeners must be open.

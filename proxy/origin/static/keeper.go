@@ -61,6 +61,8 @@ type Config struct {
 	Peers    Peers // nil: this peer is alone
 	// CheckNotSelf refuses an origin that is this peer.
 	CheckNotSelf func(lb.Origin) error
+	// CheckReplica refuses an address that the name of an entry has got in DNS.
+	CheckReplica func(configured lb.OriginID, addr netip.Addr) error
 	// CheckPort returns nil if host:port accepts a connection.
 	CheckPort func(ctx context.Context, endpoint string) error
 	// Lookup is net.Resolver.LookupNetIP; default: that of the system.

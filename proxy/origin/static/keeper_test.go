@@ -49,7 +49,7 @@ func withSite(t *testing.T, records []string, test func(s *site)) {
 
 func (s *site) start() (stop func()) {
 	keeper := static.New(static.Config{
-		Balancer: s.balancer, Peers: s, Lookup: s.lookUp, CheckPort: s.dial, Log: slog.New(slog.DiscardHandler),
+		Balancer: s.balancer, Peers: s, Lookup: s.lookUp, CheckPort: s.dial, CheckReplica: onlyPrivate, Log: slog.New(slog.DiscardHandler),
 		CheckNotSelf: func(o lb.Origin) error {
 			if o.IP == "10.0.0.99" {
 				return errors.New("this peer")
@@ -61,6 +61,13 @@ func (s *site) start() (stop func()) {
 	ctx, cancel := context.WithCancel(s.Context())
 	go func() { _ = keeper.Run(ctx) }()
 	return cancel
+}
+
+func onlyPrivate(_ lb.OriginID, addr netip.Addr) error {
+	if !addr.IsPrivate() {
+		return errors.New("not allowed")
+	}
+	return nil
 }
 
 func (s *site) set(change func()) {
@@ -164,7 +171,7 @@ func TestNameFollowsItsReplicas(t *testing.T) {
 		s.requireAfter(0, "srs srs.test:1935 up")
 		lease := s.publishStream()
 
-		s.publish("10.0.0.1", "10.0.0.2", "10.0.0.99")
+		s.publish("10.0.0.1", "10.0.0.2", "10.0.0.99", "192.0.2.1")
 		both := []string{"srs 10.0.0.2:1935 up", "srs@10.0.0.1 10.0.0.1:1935 up"}
 		s.requireAfter(soon, both...)
 		p, o, _ := s.balancer.Lookup(lease.Placement.Stream)
@@ -200,7 +207,7 @@ func TestFailedLookupRemovesNothing(t *testing.T) {
 
 		// Nor for a peer that starts without DNS.
 		second := static.New(static.Config{
-			Balancer: s.balancer, Peers: s, Lookup: s.lookUp, CheckNotSelf: func(lb.Origin) error { return nil },
+			Balancer: s.balancer, Peers: s, Lookup: s.lookUp, CheckReplica: onlyPrivate, CheckNotSelf: func(lb.Origin) error { return nil },
 		})
 		s.must(second.Apply(s.Context(), []lb.Registration{entry("srs", "srs.test")}))
 		s.requireAfter(0, both...)

@@ -32,7 +32,7 @@ type name struct {
 	host   string       // empty: the entry has no name to follow
 	v4, v6 []netip.Addr // sorted; a failed lookup leaves them
 	sole   []netip.Addr // the addresses while it last stood for one server
-	err    error        // of the last lookup
+	err    error        // of the last lookup, or of one of its addresses
 }
 
 // nameOf returns the DNS name that all endpoints of an origin have, or "".
@@ -137,7 +137,9 @@ func (k *Keeper) wanted(ctx context.Context, e *entry, members []lb.OriginStatus
 	}
 	for _, addr := range addrs {
 		r := at(e.configured, cmp.Or(ids[addr], ReplicaID(own, addr.String())), addr)
-		if k.config.CheckNotSelf(r.Origin) == nil {
+		refusal := k.config.CheckReplica(own, addr)
+		e.name.err = cmp.Or(e.name.err, refusal)
+		if refusal == nil && k.config.CheckNotSelf(r.Origin) == nil {
 			all = append(all, r)
 		}
 	}

@@ -184,11 +184,15 @@ func (c *connector) isOutlier(id lb.OriginID, protocol lb.Protocol) bool {
 	return ejected
 }
 
-// noteFailure counts a session that reached its origin and got no usable answer. Refusals do not
-// count, since any client can cause them.
-func (c *connector) noteFailure(origin lb.Origin, protocol lb.Protocol, cause error) {
+// noteFailure counts a session that reached its origin and got no usable answer. What any client can
+// cause does not count: a refusal, or a player's wait for a stream that nobody publishes.
+func (s *session) noteFailure(origin lb.Origin, cause error) {
+	c := s.connector
+	protocol := s.Request.Protocol
 	key, ok := portOf(origin.ID, protocol)
-	if !ok {
+	p, _, _ := c.Balancer().Lookup(s.Request.Stream)
+	isOwedAnswer := s.Request.Publish || p.Publishing
+	if !ok || !isOwedAnswer {
 		return
 	}
 	duration := c.outliers.failed(key)

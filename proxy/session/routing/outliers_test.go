@@ -134,6 +134,24 @@ func TestOriginWhoseSessionsFailIsAvoidedForAWhile(t *testing.T) {
 	}
 }
 
+func TestPlayersCountOnlyWhileTheirStreamIsPublished(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		timeOut := func() []lb.OriginID {
+			for range 10 {
+				f.start(stream.Name, proxy.Request{}).End(proxy.Refusal{Status: http.StatusGatewayTimeout})
+			}
+			return f.router.Ejected()
+		}
+		if ejected := timeOut(); len(ejected) > 0 {
+			t.Errorf("players of a stream that is not published have ejected %v", ejected)
+		}
+		f.publisher()
+		if ejected := timeOut(); len(ejected) != 1 {
+			t.Errorf("players of a published stream have ejected %v; want its origin", ejected)
+		}
+	})
+}
+
 func TestVanishedOriginsCostOneTimeout(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		f.keepOnly("a")

@@ -127,7 +127,7 @@ func (s *session) Unreachable(ctx context.Context, cause error) error {
 	defer cancel()
 	failed := s.Origin()
 	if op, ok := errors.AsType[*net.OpError](cause); !ok || op.Op != "dial" {
-		s.connector.noteFailure(failed, s.Request.Protocol, cause)
+		s.noteFailure(failed, cause)
 	}
 	wait, stop := context.WithTimeout(ctx, redialInterval)
 	defer stop()
@@ -257,7 +257,7 @@ func (s *session) End(err error) {
 		s.connector.release(&s.Entry)
 		s.leaseMu.Unlock()
 		if held && s.Bytes() == 0 && proxy.IsNoAnswer(err) {
-			s.connector.noteFailure(lease.Origin, s.Request.Protocol, err)
+			s.noteFailure(lease.Origin, err)
 		}
 		s.router.finish(s, err)
 	})
