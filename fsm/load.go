@@ -32,7 +32,14 @@ const minBitrate = 125_000
 // Demand returns a usage as a number of average connections: the real number, or the number that
 // would have its bandwidth, whichever is more.
 func (s Scale) Demand(u Usage) float64 {
-	return max(u.Connections, u.Bandwidth/max(s.Bitrate, minBitrate))
+	bitrate := float64(minBitrate)
+	if s.Bitrate > bitrate {
+		bitrate = s.Bitrate
+	}
+	if u.Bandwidth > u.Connections*bitrate { // unlike max, this usually needs no division
+		return u.Bandwidth / bitrate
+	}
+	return u.Connections
 }
 
 // Load is what the leader knows of an origin beyond the state. It is not replicated. With the zero
@@ -90,10 +97,19 @@ type Gauge struct {
 
 // Gauge returns the gauge of an origin that has a number of placed streams.
 func (p *Policy) Gauge(o *Origin, streams int, load Load, scale Scale) Gauge {
-	g := Gauge{Streams: streams + load.Pending, Limit: p.Limits.of(o), load: load, scale: scale}
-	g.Limit.Connections = cmp.Or(g.Limit.Connections, load.MaxConnections)
-	g.unmeasured = float64(max(g.Streams-load.Measured, 0))
+	g := Gauge{load: load, scale: scale}
+	g.attach(p, o, streams)
 	return g
+}
+
+// attach completes a gauge that has its load and scale.
+func (g *Gauge) attach(p *Policy, o *Origin, streams int) {
+	g.Streams = streams + g.load.Pending
+	g.Limit = p.Limits.of(o)
+	if g.Limit.Connections == 0 {
+		g.Limit.Connections = g.load.MaxConnections
+	}
+	g.unmeasured = float64(max(g.Streams-g.load.Measured, 0))
 }
 
 // Shift accounts for streams that would come to the origin, or leave it if both arguments are negative.
@@ -122,13 +138,16 @@ func (g *Gauge) Used(r Resource) (used, limit float64) {
 	case CPU:
 		return g.cpu()
 	case Connections:
-		counted := g.load.Usage.Connections + g.unmeasured
-		return max(counted, g.load.Connections+g.load.Shifted.Connections), g.Limit.Connections
+		return g.connections(), g.Limit.Connections
 	case Bandwidth:
 		return g.load.Usage.Bandwidth, g.Limit.Bandwidth
 	default:
 		return 0, 0
 	}
+}
+
+func (g *Gauge) connections() float64 {
+	return max(g.load.Usage.Connections+g.unmeasured, g.load.Connections+g.load.Shifted.Connections)
 }
 
 // cpu corrects the last report by the demand that has come or gone since. So a burst of streams does not
@@ -140,6 +159,9 @@ func (g *Gauge) cpu() (percent, limit float64) {
 		return 0, 0
 	}
 	percent = min(g.load.CPUPercent, 100)
+	if g.load.Shifted == (Usage{}) {
+		return percent, 100
+	}
 	usage := g.load.Usage.Plus(Usage{Connections: g.unmeasured})
 	reported := g.scale.Demand(usage.Plus(g.load.Shifted.Times(-1)))
 	change := g.scale.Demand(usage) - reported
@@ -151,13 +173,16 @@ func (g *Gauge) cpu() (percent, limit float64) {
 // Fullness returns the origin's tightest resource, and the share of it that is in use. That may exceed 1.
 // The resource is empty if no limit is known.
 func (g *Gauge) Fullness() (share float64, tightest Resource) {
-	for _, r := range [...]Resource{CPU, Connections, Bandwidth} {
-		used, limit := g.Used(r)
-		if limit > 0 && used/limit >= share {
+	consider := func(r Resource, used, limit float64) {
+		if limit > 0 && used >= share*limit {
 			share = used / limit
 			tightest = r
 		}
 	}
+	percent, limit := g.cpu()
+	consider(CPU, percent, limit)
+	consider(Connections, g.connections(), g.Limit.Connections)
+	consider(Bandwidth, g.load.Usage.Bandwidth, g.Limit.Bandwidth)
 	return share, tightest
 }
 

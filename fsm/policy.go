@@ -51,8 +51,8 @@ type Query struct {
 	Running    func(Stream) (Usage, bool) // of a stream that has sessions already
 	RoundTrips map[OriginID]time.Duration // from the peer that the origin should be near
 
-	usage     Usage // of Stream
-	displaced bool  // Stream has or had another origin
+	demand    float64 // of Stream
+	displaced bool    // Stream has or had another origin
 	scenario  *scenario
 }
 
@@ -110,8 +110,8 @@ func (d Decision) Chosen() (Candidate, error) {
 
 // Choose decides where a new stream goes, or returns an error matching
 // [ErrNoCandidate] with the reasons. It is a pure function: the same state and
-// query give the same choice on every peer. It looks at each origin twice and
-// allocates nothing.
+// query give the same choice on every peer. It looks at each origin at most
+// twice and allocates nothing.
 func (p Policy) Choose(s *State, q Query) (Candidate, error) {
 	r := p.RuleOf(q.Stream)
 	q.complete(s)
@@ -129,9 +129,11 @@ func (p Policy) Choose(s *State, q Query) (Candidate, error) {
 
 // complete looks the stream up. One that has sessions but no placement has lost it in a restart of its origin.
 func (q *Query) complete(s *State) {
+	var usage Usage
 	if q.Running != nil {
-		q.usage, q.displaced = q.Running(q.Stream)
+		usage, q.displaced = q.Running(q.Stream)
 	}
+	q.demand = max(q.Scale.Demand(usage), 1)
 	q.displaced = q.displaced || s.find(q.Stream) != nil
 }
 
@@ -174,15 +176,30 @@ func (p Policy) RuleOf(stream Stream) Rule {
 
 // best returns the eligible origin with the best rating, or nil. If visit is not nil, it is called
 // for every origin, ordered by id.
-func (p *Policy) best(s *State, q *Query, pool string, visit func(*originEntry, rating, exclusion)) (best *originEntry, rated rating) {
+func (p *Policy) best(s *State, q *Query, pool string, visit func(*originEntry, rating, exclusion)) (*originEntry, rating) {
+	best, rated, all := p.scan(s, q, pool, nil, nil)
+	if visit != nil || all.mayHaveDrawbacks() {
+		best, rated, _ = p.scan(s, q, pool, &all, visit)
+	}
+	return best, rated
+}
+
+// scan is one pass of best. Without the rivals of an earlier pass, no origin has a drawback.
+func (p *Policy) scan(
+	s *State, q *Query, pool string, known *rivals, visit func(*originEntry, rating, exclusion),
+) (best *originEntry, rated rating, all rivals) {
 	names := hashText(hashText(hashText(hashStart, q.Stream.VHost), q.Stream.App), q.Stream.Name)
-	all := p.survey(s, q, pool)
+	gauge := Gauge{scale: q.Scale}
 	var rank uint64
 	for _, o := range s.origins {
 		var own rating
 		why := o.exclusion(q, pool)
 		if why == eligible {
-			own = p.rate(o, q, &all)
+			p.rate(o, q, &gauge, &own)
+			all.add(&o.Origin, &own)
+			if known != nil {
+				own.drawback = known.drawbackOf(&own)
+			}
 			// Rendezvous hashing breaks ties, so that equal origins share the names.
 			ownRank := mix(names ^ o.hash)
 			winsTie := !rated.beats(&own) && ownRank > rank
@@ -196,7 +213,7 @@ func (p *Policy) best(s *State, q *Query, pool string, visit func(*originEntry, 
 			visit(o, own, why)
 		}
 	}
-	return best, rated
+	return best, rated, all
 }
 
 // exclusion is why an origin may not take a stream.

@@ -50,70 +50,66 @@ func (r *rating) beats(other *rating) bool {
 
 // rivals sums up the eligible origins, because near and busy are relative to them.
 type rivals struct {
-	fullness float64 // the mean, by weight
+	weight, weightedFullness float64
+	fullest                  float64
 	// The shortest round trips to an origin that has room, and to any.
 	nearestWithRoom, nearest time.Duration
+	farthest                 time.Duration
+	hasUnknownRoundTrip      bool
 }
 
-func (p *Policy) survey(s *State, q *Query, pool string) (all rivals) {
-	if q.Load == nil && q.RoundTrips == nil {
-		return all
+func (all *rivals) add(o *Origin, r *rating) {
+	all.weight += float64(o.Weight)
+	all.weightedFullness += r.fullness * float64(o.Weight)
+	if r.fullness > all.fullest {
+		all.fullest = r.fullness
 	}
-	var weights float64
-	for _, o := range s.origins {
-		if o.exclusion(q, pool) != eligible {
-			continue
-		}
-		g := p.gauge(o, q)
-		fullness, _ := g.Fullness()
-		all.fullness += fullness * float64(o.Weight)
-		weights += float64(o.Weight)
-		roundTrip := q.RoundTrips[o.ID]
-		all.nearest = Nearer(all.nearest, roundTrip)
-		if fullness < NearlyFull {
-			all.nearestWithRoom = Nearer(all.nearestWithRoom, roundTrip)
-		}
+	all.nearest = Nearer(all.nearest, r.roundTrip)
+	if r.fullness < NearlyFull {
+		all.nearestWithRoom = Nearer(all.nearestWithRoom, r.roundTrip)
 	}
-	all.fullness /= max(weights, 1)
-	return all
+	all.farthest = max(all.farthest, r.roundTrip)
+	all.hasUnknownRoundTrip = all.hasUnknownRoundTrip || r.roundTrip == 0
 }
 
-func (p *Policy) gauge(o *originEntry, q *Query) Gauge {
-	var load Load
-	if q.Load != nil {
-		load = q.Load(o.ID)
+// mayHaveDrawbacks is false in the usual case of one site with room, in which the scores alone decide.
+func (all *rivals) mayHaveDrawbacks() bool {
+	mixesKnownAndUnknown := all.hasUnknownRoundTrip && all.nearest > 0
+	return all.fullest >= HalfFull || IsFar(all.farthest, all.nearest) || mixesKnownAndUnknown
+}
+
+func (all *rivals) drawbackOf(r *rating) (d Drawback) {
+	nearest := all.nearestWithRoom
+	if r.fullness >= NearlyFull {
+		d |= Full
+		nearest = all.nearest
 	}
-	g := p.Gauge(&o.Origin, o.placed.records.Len(), load, q.Scale)
-	if q.scenario != nil {
-		planned := q.scenario.moved[o.ID]
-		g.Shift(planned.streams, planned.usage)
+	if IsFar(r.roundTrip, nearest) {
+		d |= Far
 	}
-	return g
+	if IsBusy(r.fullness, all.weightedFullness/all.weight) {
+		d |= Busy
+	}
+	return d
 }
 
 // rate scores an origin by its demand per weight, including the new stream. Streams count as soon as
 // they are placed, so a burst spreads without waiting for a report. The origin's tightest resource or
-// its host's CPU scales the demand by up to 2.
-func (p *Policy) rate(o *originEntry, q *Query, all *rivals) rating {
-	g := p.gauge(o, q)
-	r := rating{roundTrip: q.RoundTrips[o.ID]}
+// its host's CPU scales the demand by up to 2. It runs for each origin and stream, so it reuses g and r.
+func (p *Policy) rate(o *originEntry, q *Query, g *Gauge, r *rating) {
+	g.load = Load{}
+	if q.Load != nil {
+		g.load = q.Load(o.ID)
+	}
+	g.attach(p, &o.Origin, o.placed.records.Len())
+	if q.scenario != nil {
+		moved := q.scenario.moved[o.ID]
+		g.Shift(moved.streams, moved.usage)
+	}
+	r.roundTrip = q.RoundTrips[o.ID]
 	r.fullness, r.tightest = g.Fullness()
 	strain := min(max(r.fullness, g.load.HostCPUPercent/100), 1)
-	demand := g.expected() + max(q.Scale.Demand(q.usage), 1)
-	r.score = demand * (1 + strain) / (float64(o.Weight) * p.ramp(&o.Origin, q))
-
-	nearest := all.nearestWithRoom
-	if r.fullness >= NearlyFull {
-		r.drawback |= Full
-		nearest = all.nearest
-	}
-	if IsFar(r.roundTrip, nearest) {
-		r.drawback |= Far
-	}
-	if IsBusy(r.fullness, all.fullness) {
-		r.drawback |= Busy
-	}
-	return r
+	r.score = (g.expected() + q.demand) * (1 + strain) / (float64(o.Weight) * p.ramp(&o.Origin, q))
 }
 
 // ramp is the share of its weight that an origin has reached since it came up. It does not apply to

@@ -152,6 +152,9 @@ func (c call) printPlan(plan admin.RebalancePlan) error {
 	for _, reason := range slices.Sorted(maps.Keys(plan.Staying)) {
 		c.note("cannot move: %s (%s)", plural(plan.Staying[reason], "stream"), reason)
 	}
+	if _, highest := spread(plan, loadAfter); highest > 115 && !plan.Truncated {
+		c.note("what stays uneven is due to pools, distances, limits, the sizes of the streams, or streams that cannot move")
+	}
 	if plan.Truncated {
 		c.note("the plan has reached its limit of moves; another one may find more")
 	}
@@ -161,33 +164,39 @@ func (c call) printPlan(plan admin.RebalancePlan) error {
 	return err
 }
 
-// planHeadline compares the busiest and the emptiest origin with the mean, by load per weight.
 func planHeadline(plan admin.RebalancePlan) string {
-	spread := func(loadOf func(admin.PlannedLoad) float64) string {
-		var levels []float64
-		var load, weight float64
-		for _, o := range plan.Origins {
-			if o.Weight > 0 {
-				levels = append(levels, loadOf(o)/float64(o.Weight))
-				load += loadOf(o)
-				weight += float64(o.Weight)
-			}
-		}
-		if load == 0 {
-			return ""
-		}
-		percent := 100 * weight / load
-		return fmt.Sprintf("%.0f%% to %.0f%%", slices.Min(levels)*percent, slices.Max(levels)*percent)
-	}
-	before := spread(func(o admin.PlannedLoad) float64 { return o.Load })
 	headline := plural(len(plan.Moves), "move")
-	if before != "" {
-		headline += ": the origins have " + before + " of the mean load"
+	lowest, highest := spread(plan, func(o admin.PlannedLoad) float64 { return o.Load })
+	if highest == 0 {
+		return headline
 	}
-	if before != "" && len(plan.Moves) > 0 {
-		headline += ", and then " + spread(func(o admin.PlannedLoad) float64 { return o.LoadAfter })
+	headline += fmt.Sprintf(": the origins have %.0f%% to %.0f%% of the mean load", lowest, highest)
+	if len(plan.Moves) > 0 {
+		lowest, highest = spread(plan, loadAfter)
+		headline += fmt.Sprintf(", and then %.0f%% to %.0f%%", lowest, highest)
 	}
 	return headline
+}
+
+func loadAfter(o admin.PlannedLoad) float64 { return o.LoadAfter }
+
+// spread returns the load per weight of the emptiest and the busiest origin, in percent of the mean. Both are 0
+// without any load.
+func spread(plan admin.RebalancePlan, loadOf func(admin.PlannedLoad) float64) (lowest, highest float64) {
+	var levels []float64
+	var load, weight float64
+	for _, o := range plan.Origins {
+		if o.Weight > 0 {
+			levels = append(levels, loadOf(o)/float64(o.Weight))
+			load += loadOf(o)
+			weight += float64(o.Weight)
+		}
+	}
+	if load == 0 {
+		return 0, 0
+	}
+	percent := 100 * weight / load
+	return slices.Min(levels) * percent, slices.Max(levels) * percent
 }
 
 func (c call) printProgress(progress admin.Rebalance) error {
