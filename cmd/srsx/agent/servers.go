@@ -88,6 +88,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		UpstreamQuery: c.UpstreamQuery,
 		Authorize:     a.authorizePlayer,
 		Rules:         a.guard,
+		Keys:          a.guard.Keys(),
 		Guarded:       a.guardsPlaying,
 		Audience:      a.audienceOf,
 	}

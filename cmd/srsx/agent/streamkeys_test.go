@@ -214,6 +214,9 @@ func TestPreviewPlaysOneStreamPastRulesKeysAndHooks(t *testing.T) {
 func TestRevokedKeyGetsNoMorePlaylists(t *testing.T) {
 	t.Parallel()
 	origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.RequestURI, "sxk_") {
+			t.Errorf("the origin got a secret: %s", r.RequestURI)
+		}
 		text := "#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\ncam-1.ts\n"
 		if r.URL.Path == "/live/cam.m3u8" {
 			text = "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\nlow.m3u8\n"

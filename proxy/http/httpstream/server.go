@@ -19,6 +19,7 @@ import (
 	"srsx/proxy/http/live"
 	"srsx/proxy/origin/advice"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/streamkey"
 	"srsx/proxy/transport/http1"
 	"srsx/proxy/transport/relay"
 )
@@ -52,6 +53,7 @@ type Config struct {
 	Authorize     func(context.Context, proxy.Request) error
 	Rules         hls.Rules
 	Guarded       func() bool
+	Keys          streamkey.Keys
 	Audience      func(lb.Stream) proxy.Audience
 	AskPeers      continuity.AskPeers
 	HoldTime      time.Duration
@@ -104,7 +106,9 @@ func newClient(c Config) *http1.Client {
 		Trusted: c.Trusted,
 		Origins: c.Finder,
 		Guarded: c.Guarded,
-		Timeout: cmp.Or(c.OriginTimeout, 20*time.Second),
+
+		WithoutSecrets: c.Keys.RemoveKnown,
+		Timeout:        cmp.Or(c.OriginTimeout, 20*time.Second),
 	}
 }
 

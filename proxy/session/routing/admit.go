@@ -46,7 +46,7 @@ func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (p permi
 		req = g.addStreamsInUse(req)
 	}
 	verdict, err := g.rules.Check(req)      //nolint:contextcheck // it waits a second at most
-	req.Query, _ = streamkey.Cut(req.Query) // hooks do not get a secret
+	req = withoutStreamKey(req)
 	isOnlyPreview := verdict.Operator && len(req.Aliases) == 0
 	if err == nil && g.admission != nil && !isOnlyPreview {
 		p, err = g.askHooks(ctx, id, req)
@@ -60,9 +60,15 @@ func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (p permi
 }
 
 func (g *gate) leave(id uint64, req proxy.Request, p permit) {
-	req.Query, _ = streamkey.Cut(req.Query)
-	g.notifyHooks(id, req, p.hooked)
+	g.notifyHooks(id, withoutStreamKey(req), p.hooked)
 	g.sessions.Release(req.Client.Addr())
+}
+
+// withoutStreamKey returns a request for the hooks, which get no secret.
+func withoutStreamKey(req proxy.Request) proxy.Request {
+	req.Query, _ = streamkey.Cut(req.Query)
+	req.Page = streamkey.Hide(req.Page)
+	return req
 }
 
 // guards reports whether rules or hooks check publishers, or else players.

@@ -44,7 +44,10 @@ func NewIssuer(store lb.Store) *Issuer { return &Issuer{Keys: In(store), seed: m
 // Create stores a key with the stream, direction, expiry and note of want, and locks that direction of
 // the stream. It returns the secret, which is not stored.
 func (i *Issuer) Create(ctx context.Context, want Key) (key Key, secret string, change Change, err error) {
-	err = i.store.AllReadTables() // an older member would admit clients without the key
+	err = i.store.AllReadTables()
+	if errors.Is(err, lb.ErrOlderPeers) {
+		err = fmt.Errorf("%w, and would admit clients without the key; upgrade it first (srsx members shows the versions)", err)
+	}
 	if err != nil {
 		return key, "", change, err
 	}

@@ -56,6 +56,8 @@ type Client struct {
 	Timeout time.Duration     // default of [OriginRequest.Timeout]
 	// Guarded reports whether players need permission. A query then cannot select a stream. Optional.
 	Guarded func() bool
+	// WithoutSecrets removes from a client's query or URL what no origin may learn. Optional.
+	WithoutSecrets func(string) string
 
 	readers sync.Pool // *bufio.Reader, of detached connections
 
@@ -83,6 +85,12 @@ func (c *Client) Forward(r *Request, query string) *OriginRequest {
 	c.Trusted.SetForwarded(header, r.Request)
 	if header.Get("User-Agent") == "" {
 		header.Set("User-Agent", "") // else net/http names itself
+	}
+	if c.WithoutSecrets != nil {
+		query = c.WithoutSecrets(query)
+		for i, page := range header["Referer"] {
+			header["Referer"][i] = c.WithoutSecrets(page)
+		}
 	}
 	out := c.newRequest(r.URL, query, header, r.Header.Get(proxy.HopHeader))
 	out.Method = r.Method
