@@ -13,8 +13,12 @@ import (
 
 // measure gives the balancer this peer's traffic and distances, until ctx ends.
 func (a *agent) measure(ctx context.Context) error {
+	roundTrip := a.process.RoundTrip
+	if roundTrip == nil {
+		roundTrip = roundtrip.Measure
+	}
 	a.balancer.Measure(ctx, lb.Meters{
-		Usage: sessions.NewUsageMeter(a.router.Table).Read, Ejected: a.router.Ejected, RoundTrip: roundtrip.Measure, Load: a.askLoad,
+		Usage: sessions.NewUsageMeter(a.router.Table).Read, Ejected: a.router.Ejected, RoundTrip: roundTrip, Load: a.askLoad,
 		Kind: func(o lb.Origin) string { return a.kinds.Of(o).Kind.Name() },
 	})
 	return nil
