@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -45,10 +46,14 @@ func requireValidArgs(t *testing.T, where string, args []string, env map[string]
 		t.Fatal(err)
 	}
 	for i, arg := range args {
-		if flag, _, mounted := strings.Cut(arg, "@/"); mounted {
+		flag, _, mounted := strings.Cut(arg, "@/")
+		switch {
+		case flag == "-register-token=": // a key may have a slash
+			args[i] = flag + "@" + agenttest.WriteFile(t, "0123456789abcdef0123456789abcdef")
+		case mounted:
 			args[i] = flag + "@" + secret
 		}
-		args[i] = strings.NewReplacer("$(NAME)", "srsx-0", "$(IP)", "10.0.0.1").Replace(args[i])
+		args[i] = strings.ReplaceAll(args[i], "$(NAME)", "srsx-0")
 	}
 	if code, _, errs := agenttest.RunEnv(env, append(args, "-check", "-data-dir", t.TempDir())...); code != command.ExitOK {
 		t.Errorf("%s: srsx %s = %s", where, strings.Join(args, " "), errs)
@@ -67,10 +72,12 @@ func TestContainerArgumentsAreValid(t *testing.T) {
 	if err := yaml.Unmarshal([]byte(readDoc(t, "deploy/docker-compose.yaml")), &compose); err != nil {
 		t.Fatal(err)
 	}
+	delete(compose.Services, "srs")
 	if len(compose.Services) != 3 {
 		t.Errorf("docker-compose.yaml has %d services; want three peers", len(compose.Services))
 	}
 	for name, service := range compose.Services {
+		service.Command[slices.Index(service.Command, "-config")+1] = deploy + "compose-origins.yaml"
 		requireValidArgs(t, name, service.Command, service.Environment)
 		// A client of a published port is not local to the peer.
 		if strings.Contains(fmt.Sprint(service.Ports), ":12025") && !slices.Contains(service.Command, "-token") {
@@ -79,9 +86,11 @@ func TestContainerArgumentsAreValid(t *testing.T) {
 	}
 
 	pods := 0
+	files := make(map[string]string)
 	for document := range strings.SplitSeq(readDoc(t, "deploy/kubernetes.yaml"), "\n---\n") {
 		var set struct {
 			Kind string
+			Data map[string]string
 			Spec struct {
 				Template struct {
 					Spec struct{ Containers []struct{ Args []string } }
@@ -91,15 +100,27 @@ func TestContainerArgumentsAreValid(t *testing.T) {
 		if err := yaml.Unmarshal([]byte(document), &set); err != nil {
 			t.Fatal(err)
 		}
+		maps.Copy(files, set.Data)
 		for _, container := range set.Spec.Template.Spec.Containers {
+			if len(container.Args) == 0 {
+				continue // SRS
+			}
 			pods++
+			config := slices.IndexFunc(container.Args, func(arg string) bool { return strings.HasPrefix(arg, "-config=") })
+			container.Args[config] = "-config=" + agenttest.WriteFile(t, files[filepath.Base(container.Args[config])])
 			requireValidArgs(t, set.Kind, container.Args, nil)
 		}
 	}
 	if pods != 1 {
-		t.Errorf("kubernetes.yaml has %d containers; want one", pods)
+		t.Errorf("kubernetes.yaml has %d containers of srsx; want one", pods)
+	}
+	shipped := regexp.MustCompile(`(?s)heartbeat \{.*?\}`).ReplaceAllString(withoutComments(readDoc(t, "deploy/srs.conf")), "")
+	if got := strings.Fields(files["srs.conf"]); !slices.Equal(got, strings.Fields(shipped)) {
+		t.Errorf("kubernetes.yaml has another srs.conf than deploy/srs.conf without its heartbeat:\n%s", files["srs.conf"])
 	}
 }
+
+func withoutComments(text string) string { return regexp.MustCompile(`#.*`).ReplaceAllString(text, "") }
 
 // The sample is valid as it is installed, and with its lines in use.
 func TestSampleConfigurationIsValid(t *testing.T) {

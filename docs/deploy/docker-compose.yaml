@@ -1,17 +1,19 @@
-# A trial cluster of three peers on one host. Each publishes its own ports,
-# and any of them serves any stream.
+# Three peers in front of two SRS origins, on one host. Each peer publishes its own ports,
+# and any of them serves any stream. README.md says how to scale both.
 #
 #   make build
 #   bin/srsx keygen > docs/deploy/cluster.key
 #   bin/srsx keygen > docs/deploy/token
 #   docker compose -f docs/deploy/docker-compose.yaml up
 #
+# Publish to rtmp://127.0.0.1:11935/live/NAME, and open http://127.0.0.1:18080/.
 # To a container, the host is a remote client, so the console at http://127.0.0.1:12025/
 # asks for the token, and commands need it: srsx members -token @docs/deploy/token
 x-peer: &peer
   image: srsx
   build: {context: ../.., dockerfile: docs/deploy/Dockerfile}
-  command: [agent, -bootstrap-expect, "3", -retry-join, "peer1,peer2,peer3", -encrypt, "@/run/secrets/cluster.key", -token, "@/run/secrets/token"]
+  command: [agent, -config, /etc/srsx.yaml, -bootstrap-expect, "3", -retry-join, "peer1,peer2,peer3", -encrypt, "@/run/secrets/cluster.key", -token, "@/run/secrets/token"]
+  configs: [{source: origins, target: /etc/srsx.yaml}]
   secrets: [cluster.key, token]
   restart: unless-stopped
   stop_grace_period: 40s # above PROXY_FORCE_QUIT_TIMEOUT
@@ -39,6 +41,17 @@ services:
     volumes: ["peer3:/data"]
     environment: {PROXY_RTC_CANDIDATE: "127.0.0.1:18003"}
     ports: ["11937:11935", "18082:18080", "11987:11985", "18003:18000", "18003:18000/udp", "20082:20080/udp"]
+  srs:
+    image: ossrs/srs:6
+    command: [./objs/srs, -c, /etc/srs.conf]
+    configs: [{source: srs, target: /etc/srs.conf}]
+    environment: {SRS_HEARTBEAT_ENABLED: "off"} # the peers find each replica by the service's name
+    deploy: {replicas: 2}
+    restart: unless-stopped
+
+configs:
+  origins: {file: compose-origins.yaml}
+  srs: {file: srs.conf}
 
 volumes: {peer1: {}, peer2: {}, peer3: {}}
 

@@ -3,6 +3,7 @@ package deploy
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,85 +13,130 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// decode reads the manifest into the type that its kind names. A field that the
+// manifest is the objects of kubernetes.yaml.
+type manifest struct {
+	services map[string]*corev1.Service
+	configs  map[string]*corev1.ConfigMap
+	peers    *appsv1.StatefulSet
+	origins  *appsv1.Deployment
+}
+
+// decode reads each object into the type that its kind names. A field that the
 // type does not have is an error.
-func decode(t *testing.T) (services map[string]*corev1.Service, set *appsv1.StatefulSet) {
+func decode(t *testing.T) manifest {
 	t.Helper()
 	text, err := os.ReadFile("../../docs/deploy/kubernetes.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	services = make(map[string]*corev1.Service)
+	m := manifest{services: make(map[string]*corev1.Service), configs: make(map[string]*corev1.ConfigMap)}
 	for document := range strings.SplitSeq(string(text), "\n---\n") {
-		var kind struct{ Kind string }
-		if err := yaml.Unmarshal([]byte(document), &kind); err != nil {
+		var head struct {
+			Kind     string
+			Metadata struct{ Name string }
+		}
+		if err := yaml.Unmarshal([]byte(document), &head); err != nil {
 			t.Fatal(err)
 		}
 		var into any
-		switch kind.Kind {
+		switch head.Kind {
 		case "Service":
-			into = new(corev1.Service)
+			m.services[head.Metadata.Name] = new(corev1.Service)
+			into = m.services[head.Metadata.Name]
+		case "ConfigMap":
+			m.configs[head.Metadata.Name] = new(corev1.ConfigMap)
+			into = m.configs[head.Metadata.Name]
 		case "StatefulSet":
-			set = new(appsv1.StatefulSet)
-			into = set
+			m.peers = new(appsv1.StatefulSet)
+			into = m.peers
+		case "Deployment":
+			m.origins = new(appsv1.Deployment)
+			into = m.origins
 		case "PodDisruptionBudget":
 			into = new(policyv1.PodDisruptionBudget)
 		default:
-			t.Fatalf("kind %q", kind.Kind)
+			t.Fatalf("kind %q", head.Kind)
 		}
 		if err := yaml.UnmarshalStrict([]byte(document), into); err != nil {
-			t.Errorf("%s: %v", kind.Kind, err)
-		}
-		if service, is := into.(*corev1.Service); is {
-			services[service.Name] = service
+			t.Errorf("%s: %v", head.Kind, err)
 		}
 	}
-	return services, set
+	if m.peers == nil || m.origins == nil {
+		t.Fatal("want a StatefulSet of peers and a Deployment of origins")
+	}
+	return m
 }
 
-func TestManifestsDescribeACluster(t *testing.T) {
-	services, set := decode(t)
-	if set == nil {
-		t.Fatal("no StatefulSet")
-	}
-	if set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement {
+func TestPeersFindEachOther(t *testing.T) {
+	m := decode(t)
+	if m.peers.Spec.PodManagementPolicy != appsv1.ParallelPodManagement {
 		t.Error("podManagementPolicy must be Parallel: the first pod cannot become ready alone")
 	}
-	peers := services[set.Spec.ServiceName]
+	peers := m.services[m.peers.Spec.ServiceName]
 	if peers == nil || peers.Spec.ClusterIP != corev1.ClusterIPNone || !peers.Spec.PublishNotReadyAddresses {
-		t.Errorf("service %q = %+v; want it headless, with the addresses of pods that are not ready", set.Spec.ServiceName, peers)
+		t.Errorf("service %q = %+v; want it headless, with the addresses of pods that are not ready", m.peers.Spec.ServiceName, peers)
 	}
-	pod := set.Spec.Template
-	container := pod.Spec.Containers[0]
+	container := m.peers.Spec.Template.Spec.Containers[0]
 	if ready, live := container.ReadinessProbe, container.LivenessProbe; ready.HTTPGet.Path != "/readyz" || live.HTTPGet.Path != "/livez" {
 		t.Errorf("probes are %+v and %+v", ready, live)
 	}
-	ports := make(map[string]corev1.Protocol)
-	for _, p := range container.Ports {
-		ports[p.Name] = p.Protocol
+	if slices.ContainsFunc(container.Args, func(arg string) bool { return strings.HasPrefix(arg, "-advertise") }) {
+		t.Error("with -advertise, WebRTC offers only the pod's address")
 	}
-	for name, service := range services {
-		for key, value := range service.Spec.Selector {
-			if pod.Labels[key] != value {
-				t.Errorf("service %s selects %s=%s, which no pod has", name, key, value)
-			}
+}
+
+func TestPeersFindTheOrigins(t *testing.T) {
+	m := decode(t)
+	var config struct{ Origins []struct{ Address string } }
+	if err := yaml.Unmarshal([]byte(m.configs["srsx"].Data["srsx.yaml"]), &config); err != nil || len(config.Origins) != 1 {
+		t.Fatalf("origins = %+v, %v; want one name", config, err)
+	}
+	service := m.services[config.Origins[0].Address]
+	if service == nil || service.Spec.ClusterIP != corev1.ClusterIPNone || service.Spec.PublishNotReadyAddresses {
+		t.Errorf("service of the origins = %+v; want it headless, without terminating pods", service)
+	}
+}
+
+func TestPodsFitASmallNode(t *testing.T) {
+	m := decode(t)
+	requested := func(replicas *int32, pod corev1.PodTemplateSpec) int64 {
+		return int64(*replicas) * pod.Spec.Containers[0].Resources.Requests.Cpu().MilliValue()
+	}
+	total := requested(m.peers.Spec.Replicas, m.peers.Spec.Template) + requested(m.origins.Spec.Replicas, m.origins.Spec.Template)
+	if total > 1000 {
+		t.Errorf("the pods request %d millicores; want at most one core", total)
+	}
+}
+
+func TestServicesAndVolumesLeadSomewhere(t *testing.T) {
+	m := decode(t)
+	pods := map[string]corev1.PodTemplateSpec{"srsx": m.peers.Spec.Template, "srs": m.origins.Spec.Template}
+	for name, service := range m.services {
+		app := service.Spec.Selector["app"]
+		if pods[app].Labels["app"] != app || len(service.Spec.Selector) != 1 {
+			t.Fatalf("service %s selects %v, which no pod has", name, service.Spec.Selector)
 		}
 		for _, p := range service.Spec.Ports {
-			if protocol, known := ports[p.TargetPort.StrVal]; p.TargetPort.StrVal != "" && (!known || protocol != p.Protocol) {
+			isTarget := func(port corev1.ContainerPort) bool {
+				return port.Name == p.TargetPort.StrVal && port.Protocol == p.Protocol
+			}
+			if p.TargetPort.StrVal != "" && !slices.ContainsFunc(pods[app].Spec.Containers[0].Ports, isTarget) {
 				t.Errorf("service %s leads to port %s over %q, which the container does not have", name, p.TargetPort.StrVal, p.Protocol)
 			}
 		}
 	}
-	claims := make(map[string]bool)
-	for _, c := range set.Spec.VolumeClaimTemplates {
-		claims[c.Name] = true
-	}
-	for _, v := range pod.Spec.Volumes {
-		claims[v.Name] = true
-	}
-	for _, m := range container.VolumeMounts {
-		if !claims[m.Name] {
-			t.Errorf("volume %s is mounted but not defined", m.Name)
+	for _, pod := range pods {
+		volumes := make(map[string]bool)
+		for _, c := range m.peers.Spec.VolumeClaimTemplates {
+			volumes[c.Name] = true
+		}
+		for _, v := range pod.Spec.Volumes {
+			volumes[v.Name] = v.ConfigMap == nil || m.configs[v.ConfigMap.Name] != nil
+		}
+		for _, mount := range pod.Spec.Containers[0].VolumeMounts {
+			if !volumes[mount.Name] {
+				t.Errorf("volume %s is mounted but not defined", mount.Name)
+			}
 		}
 	}
 }
