@@ -3,9 +3,9 @@ package fsm
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"testing"
 )
 
@@ -45,7 +45,7 @@ func TestMergedTablesAreEqualInAnyOrder(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var items []Item
 	for range 300 {
-		items = append(items, Item{"t", fmt.Sprint(random.IntN(40)), []string{"", "x", "y"}[random.IntN(3)], random.Uint64N(4)})
+		items = append(items, Item{"t", strconv.Itoa(random.IntN(40)), []string{"", "x", "y"}[random.IntN(3)], random.Uint64N(4)})
 	}
 	merged := func() []Item {
 		random.Shuffle(len(items), func(i, j int) { items[i], items[j] = items[j], items[i] })

@@ -16,21 +16,22 @@ type fixture struct {
 	tables fsm.Tables
 }
 
-func newFixture(t testing.TB) fixture {
-	return fixture{NewWriter(filepath.Join(t.TempDir(), "tables"), "redis srsx"), fsm.NewTables()}
+func newFixture(tb testing.TB) fixture {
+	tb.Helper()
+	return fixture{NewWriter(filepath.Join(tb.TempDir(), "tables"), "redis srsx"), fsm.NewTables()}
 }
 
 // save writes an item and returns the content of the file.
-func (f fixture) save(t testing.TB, key, value string) []byte {
-	t.Helper()
+func (f fixture) save(tb testing.TB, key, value string) []byte {
+	tb.Helper()
 	item := fsm.Item{Table: "t", Key: key, Value: value, Revision: f.tables.LastRevision("t", key) + 1}
 	f.tables.Merge(item)
 	if err := f.Save([]fsm.Item{item}, f.tables); err != nil {
-		t.Fatal(err)
+		tb.Fatal(err)
 	}
 	content, err := os.ReadFile(f.path)
 	if err != nil {
-		t.Fatal(err)
+		tb.Fatal(err)
 	}
 	return content
 }

@@ -128,7 +128,8 @@ func (b *Balancer) WriteItems(ctx context.Context, writes ...lb.ItemWrite) error
 	if err != nil {
 		return err
 	}
-	if err := b.mayWriteItems(); err != nil {
+	err = b.mayWriteItems()
+	if err != nil {
 		return err
 	}
 	known := b.Tables()

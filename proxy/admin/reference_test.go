@@ -55,6 +55,7 @@ func TestReferenceMatchesAccessRules(t *testing.T) {
 	a := start(t, func(c *admin.Config) {
 		c.Access = admin.Access{Tokens: []admin.Token{{Name: "r", Role: admin.Read, Secret: "r"}}}
 		c.Diagnose = func(context.Context) []doctor.Finding { return nil }
+		c.Configuration = emptyConfiguration{}
 		c.DebugFiles = func() map[string][]byte { return nil }
 	})
 	ask := func(route, token string) int {
@@ -91,3 +92,10 @@ func TestReferenceShowsTheCompiledExample(t *testing.T) {
 		t.Errorf("docs/api.md lacks this program:\n%s", program)
 	}
 }
+
+// emptyConfiguration serves the routes that a reader may call.
+type emptyConfiguration struct{ admin.Configuration }
+
+func (emptyConfiguration) Effective() admin.EffectiveConfig         { return admin.EffectiveConfig{} }
+func (emptyConfiguration) History() []admin.ConfigVersion           { return nil }
+func (emptyConfiguration) Peers(context.Context) []admin.PeerConfig { return nil }

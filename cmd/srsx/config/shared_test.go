@@ -33,11 +33,11 @@ origins:
   - {id: two, address: 10.0.0.6}
 `
 
-func sharedOf(t testing.TB, text string) *config.Shared {
-	t.Helper()
+func sharedOf(tb testing.TB, text string) *config.Shared {
+	tb.Helper()
 	s, err := config.ParseShared("text", text)
 	if err != nil {
-		t.Fatal(err)
+		tb.Fatal(err)
 	}
 	return s
 }

@@ -1,0 +1,84 @@
+package reconfig
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"srsx/cmd/srsx/config"
+	"srsx/lb"
+	"srsx/lb/local"
+	"srsx/proxy"
+	"srsx/proxy/admin"
+)
+
+const closed = "access: {play: [{allow: none}]}"
+
+// besideOlderPeer is a cluster with a member of an older release, which answers no question.
+type besideOlderPeer struct{ lb.Store }
+
+func (besideOlderPeer) AllReadTables() error          { return lb.ErrOlderPeers }
+func (besideOlderPeer) Members() []string             { return []string{"new", "old"} }
+func (besideOlderPeer) Barrier(context.Context) error { return nil }
+func (besideOlderPeer) Leads() bool                   { return true }
+
+func (besideOlderPeer) Ask(context.Context, []byte) iter.Seq2[string, []byte] {
+	return func(yield func(string, []byte) bool) { yield("old", nil) }
+}
+
+func newStore(t *testing.T) lb.Store {
+	t.Helper()
+	b := local.New(local.Config{})
+	t.Cleanup(func() { _ = b.Close() })
+	return b
+}
+
+func start(t *testing.T, store lb.Store, group Group) *Manager {
+	t.Helper()
+	own, err := config.Source{Env: func(string) (string, bool) { return "", false }}.Load()
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := New(Config{
+		Node: "new", Started: own, Store: store, Group: group, Log: slog.New(slog.DiscardHandler),
+		Enforce: func(_, _ *config.Config) {}, SyncOrigins: func(context.Context) error { return nil },
+	})
+	m.Start(t.Context())
+	m.CaughtUp(t.Context())
+	return m
+}
+
+func TestNothingIsWrittenBesideAnOlderPeer(t *testing.T) {
+	request := admin.ConfigRequest{Text: closed, Base: new(0)}
+	backup := newStore(t)
+	if _, err := start(t, backup, nil).Apply(t.Context(), request, "test"); err != nil {
+		t.Fatal(err)
+	}
+	cluster := besideOlderPeer{newStore(t)}
+	m := start(t, cluster, cluster)
+	_, applied := m.Apply(t.Context(), request, "test")
+	for _, err := range []error{applied, m.CheckBackup(t.Context(), backup.Tables())} {
+		if !errors.Is(err, lb.ErrConflict) || !strings.Contains(err.Error(), "upgrade old") || cluster.Tables().Len() > 0 {
+			t.Errorf("error %v, %d items; want a conflict that names the peer, and none", err, cluster.Tables().Len())
+		}
+	}
+}
+
+// A later release may apply a section that this one lacks, while this peer is down.
+func TestVersionThatCannotBeEnforcedRefusesClients(t *testing.T) {
+	store := newStore(t)
+	later := version{Number: 1, text: closed + "\nsection_of_a_later_release: []"}
+	if err := store.WriteItems(t.Context(), writesOf(store.Tables(), version{}, later)...); err != nil {
+		t.Fatal(err)
+	}
+	m := start(t, store, nil)
+	if err := m.Await(t.Context()); err == nil || proxy.RefusalOf(err).Reason != "peer has no configuration" {
+		t.Errorf("Await = %v; want a refusal without details", err)
+	}
+	if _, err := m.Apply(t.Context(), admin.ConfigRequest{Text: closed, Base: new(1)}, "test"); err != nil || m.Held() != nil {
+		t.Errorf("a valid version does not end the refusal: %v, %v", err, m.Held())
+	}
+}
