@@ -195,7 +195,7 @@ func discoveryFindings(statuses map[lb.OriginID]discovery.Status, names *originN
 func settingFindings(lacks []advice.Lack, names *originNames) (findings []doctor.Finding) {
 	for _, lack := range lacks {
 		what := fmt.Sprintf("%s has refused a player of %s, although it has the stream", names.of(lack.Origin), lack.Format)
-		findings = append(findings, doctor.Finding{Check: "origin settings", Level: doctor.Warn, What: what, Do: lack.Setting})
+		findings = append(findings, doctor.Finding{Check: "settings", Level: doctor.Warn, What: what, Do: lack.Setting})
 	}
 	return findings
 }

@@ -22,7 +22,7 @@ func (s *Server) advise(ctx context.Context, o lb.Origin, stream lb.Stream, resp
 	case err != nil:
 		return err
 	case resp.ok() && bytes.Contains(resp.body, []byte("ice-ufrag")):
-		adviser.Served(o, kind.WebRTC)
+		adviser.Served(o, stream, kind.WebRTC)
 		return nil
 	case resp.ok(): // the JSON API's refusal, which its clients need unchanged
 		adviser.Refused(ctx, o, stream, kind.WebRTC)

@@ -8,8 +8,10 @@ import (
 	"testing"
 
 	"srsx/lb"
+	"srsx/proxy/origin/advice"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/origin/srs"
 	"srsx/proxy/webrtc"
 	"srsx/test/waittest"
 )
@@ -89,5 +91,41 @@ func TestAKickShowsTheOriginsToken(t *testing.T) {
 	waittest.Eventually(t, "the origin gets DELETE", func() bool { return o.last(t).method == http.MethodDelete })
 	if got := o.last(t).header.Get("Authorization"); got != "Bearer own" {
 		t.Errorf("DELETE has %q; want the configured token", got)
+	}
+}
+
+// everyStreamAt is a state in which one origin has all streams.
+type everyStreamAt struct{ origin lb.Origin }
+
+func (e everyStreamAt) Lookup(lb.Stream) (lb.Placement, lb.Origin, bool) {
+	return lb.Placement{Origin: e.origin.ID, Publishing: true}, e.origin, true
+}
+
+func (e everyStreamAt) Origin(lb.OriginID) (lb.OriginStatus, bool) {
+	return lb.OriginStatus{Origin: e.origin}, true
+}
+
+func TestARefusedPlayerLearnsTheSetting(t *testing.T) {
+	for status, refuse := range map[int]http.HandlerFunc{
+		http.StatusBadGateway:          func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
+		http.StatusInternalServerError: func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) },
+	} {
+		o := startOrigin(t, "o")
+		o.setScript(refuse)
+		adviser := advice.New(speaking(srs.Kind{}.Dialect(kind.Identity{})), everyStreamAt{o.Origin})
+		s := serve(t, func(c *webrtc.Config) { c.Adviser = adviser }, o)
+		if got := s.call(t, http.MethodPost, "/live/cam/whep", offer); got.status != status || !strings.Contains(got.body, "rtmp_to_rtc on") {
+			t.Errorf("WHEP = %d %s; want %d and the setting", got.status, got.body, status)
+		}
+		o.setScript(answerLikeSRS)
+		for _, c := range []struct {
+			target string
+			lacks  int
+		}{{"/live/other/whep", 1}, {"/live/cam/whep", 0}} {
+			s.call(t, http.MethodPost, c.target, offer)
+			if got := adviser.Lacks(); len(got) != c.lacks {
+				t.Errorf("after %s has played: %v; want %d", c.target, got, c.lacks)
+			}
+		}
 	}
 }

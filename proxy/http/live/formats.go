@@ -39,7 +39,7 @@ func (b wanted) request(ctx context.Context, client *http1.Client, session proxy
 	switch {
 	case err != nil:
 	case response.Status == http.StatusOK:
-		b.adviser.Served(session.Origin(), b.format())
+		b.adviser.Served(session.Origin(), b.stream, b.format())
 	case response.Status == http.StatusNotFound:
 		if reason := b.adviser.Refused(ctx, session.Origin(), b.stream, b.format()); reason != "" {
 			response.Close()

@@ -14,7 +14,7 @@ import (
 	"srsx/proxy/origin/kind"
 )
 
-// memory is how long a refusal counts, unless the origin serves that format earlier.
+// memory is how long a refusal counts, unless the origin serves that stream in that format earlier.
 const memory = time.Hour
 
 // Lack is a format that an origin has refused for a stream that it has.
@@ -23,6 +23,7 @@ type Lack struct {
 	Format  kind.Format
 	Setting string
 
+	stream      lb.Stream
 	incarnation lb.Incarnation
 	at          time.Time
 }
@@ -80,7 +81,7 @@ func (a *Adviser) Refused(ctx context.Context, o lb.Origin, stream lb.Stream, fo
 	if settingFor == nil || settingFor(format) == "" {
 		return ""
 	}
-	lack := Lack{Origin: o.ID, Format: format, Setting: settingFor(format), incarnation: o.Incarnation, at: time.Now()}
+	lack := Lack{Origin: o.ID, Format: format, Setting: settingFor(format), stream: stream, incarnation: o.Incarnation, at: time.Now()}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if _, known := a.lacks[key{o.ID, format}]; !known {
@@ -90,14 +91,17 @@ func (a *Adviser) Refused(ctx context.Context, o lb.Origin, stream lb.Stream, fo
 	return fmt.Sprintf("the origin has the stream, but does not serve it as %s: %s", format, lack.Setting)
 }
 
-// Served notes that an origin has served a format.
-func (a *Adviser) Served(o lb.Origin, format kind.Format) {
+// Served notes that an origin has served a stream in a format. Another stream proves nothing: SRS plays
+// a WebRTC encoder's stream, and waits for an absent one, whatever its settings.
+func (a *Adviser) Served(o lb.Origin, stream lb.Stream, format kind.Format) {
 	if a == nil {
 		return
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	delete(a.lacks, key{o.ID, format})
+	if a.lacks[key{o.ID, format}].stream == stream {
+		delete(a.lacks, key{o.ID, format})
+	}
 }
 
 // Lacks returns what the running origins have refused in the last hour, ordered by origin.
