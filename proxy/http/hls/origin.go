@@ -19,7 +19,7 @@ var errSegmentLost = proxy.Refusal{Status: http.StatusNotFound, Reason: "the ori
 
 // proxySegment relays a segment from the origin that wrote it.
 func (r *request) proxySegment(w *http1.Writer) error {
-	err := r.admitAtProxy(w)
+	err := r.admitAtProxy(w, r.sourceStream())
 	if err != nil {
 		return err
 	}

@@ -151,7 +151,7 @@ func (r *resource) send(ctx context.Context, pull *session, query string, build 
 		entry: func(more string) *http1.OriginRequest {
 			entry := *r
 			entry.file = entryOf(r.file)
-			return entry.originRequest(pull, joinQuery(r.entryQuery, more))
+			return entry.originRequest(pull, joinQuery(r.unlistedQuery(), more))
 		},
 	}.send(ctx, query, build)
 }

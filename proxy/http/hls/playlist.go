@@ -52,7 +52,7 @@ type playlistProxy struct {
 func newPlaylistProxy(r *request) *playlistProxy {
 	own := resourceQuery(viewerQuery(r.URL.RawQuery))
 	unlisted := r.server.config.VHosts.Unlisted(r.Host, r.URL.RawQuery)
-	tracked := trackedRequest(r.source, r.URL, unlisted, own, r.Header.Get("Authorization"), r.Header.Get("Cookie"))
+	tracked := trackedRequest(r.sourceStream(), r.URL, unlisted, own, r.Header.Get("Authorization"), r.Header.Get("Cookie"))
 	tracked.Context = r.params.Get(paramContext)
 	tracked.Self = identify.RawPath(r.URL) + "?"
 	if own != "" {
@@ -62,7 +62,7 @@ func newPlaylistProxy(r *request) *playlistProxy {
 }
 
 func (p *playlistProxy) serve(w *http1.Writer) error {
-	err := p.admitAtProxy(w)
+	err := p.admitAtProxy(w, p.tracked.Stream)
 	if err == nil {
 		err = p.relay(w)
 	}

@@ -73,21 +73,20 @@ type template struct {
 // resource is a file as an edge fetches it for all viewers. It is immutable, because a fetch may
 // outlive the request that started it.
 type resource struct {
-	server *Server
-	stream lb.Stream
-	vhost  string   // for upstream; it may be one that this peer does not list
-	host   string   // the viewer's Host header if it names vhost, else vhost
-	file   *url.URL // only the path
-	hint   hint
-	guess  bool   // a segment without a hint of its own
-	query  string // for upstream
-	key    string // in the cache
-
+	server     *Server
+	stream     lb.Stream
+	vhost      string   // for upstream; it may be one that this peer does not list
+	host       string   // the viewer's Host header if it names vhost, else vhost
+	file       *url.URL // only the path
+	hint       hint
+	guess      bool // a segment without a hint of its own
 	isPlaylist bool
-	entryQuery string      // for upstream, in a request that no playlist has led to
-	header     http.Header // for upstream; read only
-	variant    string      // the end of key, which stands for header
-	login      string      // the Authorization in header; see login.go
+	query      string // for upstream
+	key        string // in the cache
+
+	header  http.Header // for upstream; read only
+	variant string      // the end of key, which stands for header
+	login   string      // the Authorization in header; see login.go
 
 	// Of the viewer. Its limits apply if the stream is new here.
 	client      netip.AddrPort
@@ -106,9 +105,8 @@ func newResource(r *request) *resource {
 	if identify.BareHost(r.Host) == res.vhost {
 		res.host = r.Host
 	}
-	res.entryQuery = cmp.Or(r.server.config.UpstreamQuery, res.viewerQuery)
 	if !r.hinted {
-		res.query = res.entryQuery
+		res.query = res.unlistedQuery()
 		res.guess = !r.isPlaylist
 	}
 	if !hasHint(res.query) { // an upstream peer needs the run to find a saved segment
@@ -119,6 +117,11 @@ func newResource(r *request) *resource {
 		res.hint.fresh = false // a playlist comes from the stream's current origin
 	}
 	return res
+}
+
+// unlistedQuery returns the query for upstream in a request that no playlist has led to.
+func (r *resource) unlistedQuery() string {
+	return cmp.Or(r.server.config.UpstreamQuery, r.viewerQuery)
 }
 
 // fill implements [cache.Fetch].

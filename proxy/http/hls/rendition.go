@@ -46,17 +46,25 @@ func (s *Server) enterPull(ctx context.Context, stream lb.Stream, client netip.A
 	})
 }
 
-// admitAtProxy admits the viewer, and sets the session that leads to the file's origin.
-func (r *request) admitAtProxy(w *http1.Writer) error {
+// sourceStream returns the stream whose origin has the file.
+func (r *request) sourceStream() lb.Stream {
+	if !r.hinted {
+		return r.stream
+	}
+	return r.server.sourceOf(r.stream, r.URL)
+}
+
+// admitAtProxy admits the viewer, and sets the session that leads to the origin of source.
+func (r *request) admitAtProxy(w *http1.Writer, source lb.Stream) error {
 	err := r.admit(w)
 	if err != nil {
 		return err
 	}
-	if r.source == r.stream {
+	if source == r.stream {
 		r.via = r.session
 		return nil
 	}
-	pull, err := r.server.enterPull(r.Context(), r.source, r.Client)
+	pull, err := r.server.enterPull(r.Context(), source, r.Client)
 	if err == nil {
 		r.via = pull
 	}

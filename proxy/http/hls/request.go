@@ -25,10 +25,10 @@ type request struct {
 	reload *m3u8.Position // of a blocking reload, else nil
 
 	// Set by identify.
-	isPlaylist bool
-	hinted     bool // it has a valid hint
 	hint       hint
 	stream     lb.Stream // that the viewer's session and permission are for
+	isPlaylist bool
+	hinted     bool // it has a valid hint
 
 	// See unlisted.go.
 	isRecording bool // by a name that no segment has
@@ -42,10 +42,7 @@ type request struct {
 
 	resource *resource // at an edge
 	session  *session  // from admit to the end of Serve
-
-	// At a proxy; see rendition.go.
-	source lb.Stream // whose origin has the file
-	via    *session  // of source, from admitAtProxy to the end of Serve
+	via      *session  // at a proxy: leads to the file's origin, from admitAtProxy to the end of Serve
 }
 
 func (s *Server) newRequest(from *http1.Request) *request {
@@ -77,10 +74,6 @@ func (s *Server) route(r *request) http1.Handler {
 		return http1.Refuse(err)
 	case s.cache != nil:
 		r.resource = newResource(r)
-	case r.hinted:
-		r.source = s.sourceOf(r.stream, r.URL)
-	default:
-		r.source = r.stream
 	}
 	return r
 }

@@ -112,7 +112,7 @@ func (r ruled) Open(ctx context.Context, req proxy.Request) (proxy.Session, erro
 }
 
 func (r ruled) check(_ context.Context, req proxy.Request) error {
-	_, err := r.guard.Check(req)
+	_, err := r.guard.Check(req) //nolint:contextcheck // it waits a second at most
 	return err
 }
 

@@ -29,13 +29,14 @@ func varyOf(h http1.Header) (names []string) {
 }
 
 // selection returns the values of some fields. It is "" if there are none.
-func selection(h http.Header, names []string) (values string) {
+func selection(h http.Header, names []string) string {
+	var fields []string
 	for _, name := range names {
 		if len(h[name]) > 0 {
-			values += name + ": " + strings.Join(h[name], ", ") + separator
+			fields = append(fields, name+": "+strings.Join(h[name], ", "))
 		}
 	}
-	return values
+	return strings.Join(fields, separator)
 }
 
 // lookUpVariant is lookUp for a file that may depend on the viewer's header. The first response names
