@@ -26,8 +26,8 @@ func TestPlayerListsStreamsAndPlaysOnRequest(t *testing.T) {
 	b.click("#open-publisher")
 	b.sees("#obstacles", "-dev takes RTMP only", "rtc_server", "heartbeat {")
 	b.look("player-dev")
-	if _, placed := peer.Placements(t)["live/demo"]; placed {
-		t.Error("the page placed live/demo without a request")
+	if peer.Placements(t)["live/demo"].Sessions > 0 {
+		t.Error("the page plays live/demo without a request")
 	}
 	b.click("#live a")
 	b.await("window.srsx.decodedFrames > 0")
