@@ -100,6 +100,12 @@ func TestSharedConfigurationOutlivesAFlushedRedis(t *testing.T) {
 	must(t, raft, "config", "apply", yamlFile(t, paidRules+"vhosts: [a.example]"))
 	waittest.Eventually(t, "a change has migrated back", func() bool { return fresh.Metric(t, "srsx_config_version", "") == 2 })
 	endMigration(t, migration)
+
+	server.Kill()
+	f.peers[1].Kill()
+	alone := f.start(t, peertest.Options{Node: f.peers[1].Node, DataDir: f.peers[1].DataDir, NotReady: true})
+	waittest.Eventually(t, "it listens", func() bool { return len(logLines(alone, `"msg":"ready"`)) > 0 })
+	requirePaidIsGuarded(t, "started without Redis", alone)
 }
 
 // This is the ExecReload of the systemd unit.

@@ -84,7 +84,7 @@ type agent struct {
 	webrtc       *webrtc.Server     // nil if off
 	peerHandlers atomic.Pointer[peerHandlers]
 
-	startedWithState bool        // the peer had a Raft state from its previous run
+	startedWithState bool        // the peer had a Raft state or items from its previous run
 	openRegistration atomic.Bool // origins register without a token
 
 	tasks         *errgroup.Group // the first error stops the peer

@@ -60,6 +60,7 @@ func (a *agent) openItems() error {
 			return err
 		}
 	}
+	a.startedWithState = a.startedWithState || saved.Len() > 0
 	a.balancer.KeepItemsOn(itemfile.NewWriter(path, a.itemOwner()), saved)
 	return nil
 }
@@ -115,7 +116,7 @@ func (a *agent) startConfigs(ctx context.Context, background func(task func() er
 }
 
 // awaitState waits until this peer has the state that its group had at the start, or ctx ends. A peer
-// that has a state from its previous run serves with that one if it reaches no majority.
+// that has a state from its previous run serves with that one if it reaches no majority, or no Redis.
 func (a *agent) awaitState(ctx context.Context) {
 	const patience, maxPause = time.Second, 100 * time.Millisecond
 	if a.startedWithState {
