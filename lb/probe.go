@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// ErrSilentPort, from a probe, means that the kernel has accepted a connection, but the origin has sent
+// ErrSilentPort from a probe means that the kernel has accepted a connection, but the origin has sent
 // nothing on it. SRS 7.0.18 leaves a port like that once it has refused a client at max_connections.
 var ErrSilentPort = errors.New("it accepts, but answers nothing")
 
-// OtherOriginError, from a probe, means that a server with another id answers at an origin's address.
+// OtherOriginError from a probe means that a server with another id answers at an origin's address.
 type OtherOriginError struct{ Server string }
 
 func (e OtherOriginError) Error() string {

@@ -27,7 +27,7 @@ func openError(t *testing.T, like *testPeer, path string) error {
 	config.Listen = "127.0.0.1:0"
 	config.GossipListen = "127.0.0.1:0"
 	config.Dir = dataDir(t, path)
-	defer config.Dir.Close()
+	defer func() { _ = config.Dir.Close() }()
 	p, err := Open(t.Context(), config)
 	if err == nil {
 		_ = p.Close()

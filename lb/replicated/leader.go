@@ -89,7 +89,7 @@ func (b *Balancer) startLeading(ctx context.Context, node Node) {
 		config.Poll = nil
 		interval = expiryInterval / 2
 	}
-	l.tracker = liveness.New(func(c fsm.SetUp) { b.proposeTransition(l, c) }, config)
+	l.tracker = liveness.New(func(c fsm.SetUp) { b.proposeTransition(l, c) }, config) //nolint:contextcheck // it has its own timeout
 	node.View(func(s *fsm.State) { // inside View, so that l misses no entry
 		l.reset(s)
 		l.leases.reset(s, time.Now())

@@ -142,7 +142,8 @@ func (b *Balancer) silentPortLoop(ctx context.Context, l *leader) {
 				continue
 			}
 			if b.confirmSilence(ctx, l, o, port) {
-				l.proposeTransition(fsm.SetUp{ID: o.ID, Incarnation: o.Incarnation, Reason: lb.SilentPortError{Port: port}.Error()})
+				down := fsm.SetUp{ID: o.ID, Incarnation: o.Incarnation, Reason: lb.SilentPortError{Port: port}.Error()}
+				l.proposeTransition(down) //nolint:contextcheck // it has its own timeout
 			}
 		}
 	}
@@ -153,7 +154,7 @@ func (b *Balancer) confirmSilence(ctx context.Context, l *leader, o lb.Origin, p
 		return b.isSilent(ctx, o, port)
 	}
 	request := probeRequest{Origin: o.ID, Incarnation: o.Incarnation, Index: l.index(), SilentPort: &port}
-	return l.askVoters(request) == nil
+	return l.askVoters(request) == nil //nolint:contextcheck // it ends with the term
 }
 
 func (b *Balancer) isSilent(ctx context.Context, o lb.Origin, port lb.Protocol) bool {

@@ -85,7 +85,7 @@ func onReplicas(r *http.Request, replicas []lb.OriginStatus, do func(*http.Reque
 		}
 	}
 	if all == nil {
-		return nil, nil //nolint:nilnil // a reply without data
+		return nil, nil
 	}
 	all["replicas"] = ids
 	return jsonapi.WithData(all), nil

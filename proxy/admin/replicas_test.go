@@ -23,11 +23,12 @@ func (a api) put(t *testing.T, o lb.Origin) {
 	}
 }
 
-func (a api) states() (states string) {
+func (a api) states() string {
+	var states strings.Builder
 	for _, o := range a.balancer.Origins() {
-		states += fmt.Sprintf("%s %s %d;", o.IP, o.State, o.Weight)
+		_, _ = fmt.Fprintf(&states, "%s %s %d;", o.IP, o.State, o.Weight)
 	}
-	return states
+	return states.String()
 }
 
 func TestConfiguredIDStandsForAllReplicas(t *testing.T) {

@@ -24,7 +24,7 @@ func (p *Port) HasTwinAt(ctx context.Context, addr string) bool {
 	if conn == nil {
 		return false
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for accepted := range p.conns {

@@ -68,9 +68,9 @@ func (c claimants) Alive() map[string]bool {
 
 func (c claimants) Claims(ctx context.Context) iter.Seq2[string, static.Claims] {
 	return func(yield func(string, static.Claims) bool) {
-		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+		limited, cancel := context.WithTimeout(ctx, 2*time.Second)
 		defer cancel()
-		for name, answer := range c.group.AskEach(ctx, topicStatic.seal([]byte(claimsQuestion))) {
+		for name, answer := range c.group.AskEach(limited, topicStatic.seal([]byte(claimsQuestion))) {
 			var claims static.Claims
 			if json.Unmarshal(answer, &claims) == nil && !yield(name, claims) {
 				return

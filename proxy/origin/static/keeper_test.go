@@ -40,7 +40,7 @@ func withSite(t *testing.T, records []string, test func(s *site)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &site{T: t, records: records, refused: "none", alive: true, claims: static.Claims{}}
 		s.balancer = local.New(local.Config{Peer: "p", Probe: func(ctx context.Context, o lb.Origin) error { return s.dial(ctx, o.Endpoints.RTMP[0]) }})
-		defer s.balancer.Close()
+		defer func() { _ = s.balancer.Close() }()
 		stop := s.start()
 		defer stop()
 		test(s)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy"
 	"srsx/proxy/origin/health"
 )
 
@@ -60,19 +61,14 @@ func (r *Router) survey(waitedAt map[originPort]bool) map[health.Key]lb.Origin {
 				continue
 			}
 		}
-		if isOwn && s.waitsForOrigin(now) {
-			if port, ok := portOf(e.Origin().ID, e.Request.Protocol); ok {
-				waitedAt[port] = true
-			}
+		if isOwn {
+			s.noteWait(now, waitedAt)
 		}
 		notify := use(e.Origin())
 		if e.Request.Publish {
 			e.Silence(now)
-			p, primary, _ := r.Balancer().Lookup(e.Request.Stream)
-			if len(p.Copies) > 0 {
-				for _, t := range r.originsOf(&p, primary) {
-					notify = use(t.Origin) || notify
-				}
+			for _, t := range r.copiesOf(e.Request.Stream) {
+				notify = use(t.Origin) || notify
 			}
 		}
 		if notify {
@@ -80,4 +76,13 @@ func (r *Router) survey(waitedAt map[originPort]bool) map[health.Key]lb.Origin {
 		}
 	}
 	return inUse
+}
+
+// copiesOf returns all origins of a stream that has more than one.
+func (r *Router) copiesOf(stream lb.Stream) proxy.Targets {
+	p, primary, _ := r.Balancer().Lookup(stream)
+	if len(p.Copies) == 0 {
+		return nil
+	}
+	return r.originsOf(&p, primary)
 }

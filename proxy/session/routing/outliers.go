@@ -111,7 +111,7 @@ func (o *outliers) startCheck(key originPort) bool {
 }
 
 // setSilent stores the result of a check, and reports whether it is a change.
-func (o *outliers) setSilent(key originPort, silent bool) bool { //nolint:revive // the state itself, not a mode
+func (o *outliers) setSilent(key originPort, silent bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	r := o.recordLocked(key)
@@ -248,6 +248,16 @@ func (c *connector) checkPorts(ctx context.Context, waitedAt map[originPort]bool
 type progress struct {
 	bytes int64
 	at    time.Time
+}
+
+// noteWait adds the session's port to waitedAt if the session waits there.
+func (s *session) noteWait(now time.Time, waitedAt map[originPort]bool) {
+	if !s.waitsForOrigin(now) {
+		return
+	}
+	if port, ok := portOf(s.Origin().ID, s.Request.Protocol); ok {
+		waitedAt[port] = true
+	}
 }
 
 // waitsForOrigin reports whether a session should have had an answer by now.

@@ -44,6 +44,7 @@ func (f *fleet) keepOnly(id lb.OriginID) {
 
 func TestSilentPortTakesTheStreamElsewhere(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
 		publisher := f.publisher()
 		full := publisher.Origin()
 		time.Sleep(2 * time.Second)
@@ -72,6 +73,7 @@ func TestSilentPortTakesTheStreamElsewhere(t *testing.T) {
 
 func TestLastOriginStaysWithASilentPort(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
 		f.keepOnly("a")
 		f.publisher()
 		time.Sleep(2 * time.Second)
@@ -107,6 +109,7 @@ func TestOriginWhoseSessionsFailIsAvoidedForAWhile(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withFleet(t, 1, func(t *testing.T, f *fleet) {
+				t.Helper()
 				var failing lb.OriginID
 				for _, err := range c.ends {
 					s := f.start("s", proxy.Request{Publish: true})
@@ -136,6 +139,7 @@ func TestOriginWhoseSessionsFailIsAvoidedForAWhile(t *testing.T) {
 
 func TestPlayersCountOnlyWhileTheirStreamIsPublished(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
 		timeOut := func() []lb.OriginID {
 			for range 10 {
 				f.start(stream.Name, proxy.Request{}).End(proxy.Refusal{Status: http.StatusGatewayTimeout})
@@ -154,6 +158,7 @@ func TestPlayersCountOnlyWhileTheirStreamIsPublished(t *testing.T) {
 
 func TestVanishedOriginsCostOneTimeout(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
 		f.keepOnly("a")
 		f.start("load", proxy.Request{}) // so that the empty ones look better
 		for _, id := range []lb.OriginID{"d", "e", "f", "g", "h", "i", "j", "k"} {
@@ -177,6 +182,7 @@ func TestVanishedOriginsCostOneTimeout(t *testing.T) {
 
 func TestPlayerOutlastsTheVanishedOriginOfItsStream(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
 		f.inflict(vanish, f.start("s", proxy.Request{}).Origin().ID)
 		mustDial(t, f.start("s", proxy.Request{}))
 	})
@@ -184,6 +190,7 @@ func TestPlayerOutlastsTheVanishedOriginOfItsStream(t *testing.T) {
 
 func TestDialWithoutTimeEjectsNothing(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
 		s := f.start("s", proxy.Request{})
 		late := shortContext(t)
 		<-late.Done()
@@ -198,6 +205,7 @@ func TestDialWithoutTimeEjectsNothing(t *testing.T) {
 func TestEncoderAtACutOffPeerMovesItsStream(t *testing.T) {
 	t.Run("it calls", func(t *testing.T) {
 		withFleet(t, 1, func(t *testing.T, f *fleet) {
+			t.Helper()
 			waiting := f.player()
 			lost := waiting.Origin().ID
 			f.inflict(cutOff, lost)
@@ -214,6 +222,7 @@ func TestEncoderAtACutOffPeerMovesItsStream(t *testing.T) {
 	})
 	t.Run("it is on air", func(t *testing.T) {
 		withFleet(t, 1, func(t *testing.T, f *fleet) {
+			t.Helper()
 			encoder := f.publisher()
 			lost := encoder.Origin()
 			f.inflict(cutOff, lost.ID)
@@ -227,6 +236,7 @@ func TestEncoderAtACutOffPeerMovesItsStream(t *testing.T) {
 	})
 	t.Run("another one publishes, or it is a player", func(t *testing.T) {
 		withFleet(t, 1, func(t *testing.T, f *fleet) {
+			t.Helper()
 			first := f.publisher()
 			own := first.Origin().ID
 			f.inflict(cutOff, own)

@@ -141,7 +141,7 @@ func (s *session) Unreachable(ctx context.Context, cause error) error {
 // reroute returns nil once the session has an origin other than failed. ctx bounds the whole call,
 // and wait bounds the time for the balancer to declare the origin down.
 func (s *session) reroute(ctx, wait context.Context, failed lb.Origin, cause error) error {
-	swept := s.connector.suspect(failed, s.Request.Protocol, cause)
+	swept := s.connector.suspect(failed, s.Request.Protocol, cause) //nolint:contextcheck // sessions share a sweep
 	unreachable := fmt.Errorf("%w: %w", proxy.ErrUnreachable, cause)
 	if s.Bytes() > 0 && !s.Request.Movable {
 		return unreachable
