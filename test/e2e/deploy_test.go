@@ -20,7 +20,7 @@ func TestUnitIsHardened(t *testing.T) {
 		t.Fatal(err)
 	}
 	unit := filepath.Join(t.TempDir(), "srsx.service")
-	installed := strings.Replace(string(text), "/usr/bin/srsx", toolPath(t, "true"), 1) // srsx is not installed here
+	installed := strings.ReplaceAll(string(text), "/usr/bin/srsx", toolPath(t, "true")) // srsx is not installed here
 	err = os.WriteFile(unit, []byte(installed), 0o600)
 	if err != nil {
 		t.Fatal(err)
