@@ -25,6 +25,8 @@ const (
 	everywhere support = "yes"
 	onlyAtEdge support = "at an edge"
 	nowhere    support = "no"
+	// insteadOfFLV does not play with the shipped srs.conf. The shows with httpTS check the other mount.
+	insteadOfFLV support = "instead of FLV"
 )
 
 // features has the check of each row.
@@ -87,7 +89,7 @@ func TestEveryCellOfTheTableIsChecked(t *testing.T) {
 			t.Errorf("%s has %d rows; want one for each of the %d checks", name, len(column), len(features()))
 		}
 		for row, cell := range column {
-			if features()[row] == nil || !slices.Contains([]support{everywhere, onlyAtEdge, nowhere}, cell) {
+			if features()[row] == nil || !slices.Contains([]support{everywhere, onlyAtEdge, nowhere, insteadOfFLV}, cell) {
 				t.Errorf("%s: no check for %q: %q", name, row, cell)
 			}
 		}
@@ -179,8 +181,8 @@ func publish(t *testing.T, to server, by protocol, kind clips.Kind) *clips.Clip 
 
 const (
 	patience     = 25 * time.Second // for media that must come
-	doubt        = 6 * time.Second  // for media that must not
-	recordedTime = 4 * time.Second
+	doubt        = 7 * time.Second  // for media that must not
+	recordedTime = 6 * time.Second // a viewer may wait for a key frame
 )
 
 // requirePlays plays a stream at each peer, and fails unless the result is that of the table.
