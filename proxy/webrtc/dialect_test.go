@@ -22,6 +22,7 @@ type speaking kind.Dialect
 func (s speaking) Fleet() kind.Fleet {
 	return kind.Fleet{Known: kind.Dialect(s), Possible: kind.Dialect(s)}
 }
+
 func (s speaking) Of(lb.Origin) kind.Profile {
 	return kind.Profile{Known: true, Dialect: kind.Dialect(s)}
 }

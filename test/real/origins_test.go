@@ -68,18 +68,12 @@ http {
 }
 `
 
-// laterSettings matches what SRS 4 does not know.
-var laterSettings = regexp.MustCompile(`(api_as_candidates|try_annexb_first|guess_has_av|has_video) \w+;|srt \{[^}]*\}`)
-
 func (s *show) startOrigin(t *testing.T, id string) *realorigin.Origin {
 	config := map[realorigin.Kind]string{
 		realorigin.SRS: srsConfig, realorigin.MediaMTX: mediaMTXConfig, realorigin.Nginx: nginxConfig,
 	}[s.origin.Kind]
 	if s.stockH264 {
 		config = strings.Replace(config, "try_annexb_first off", "try_annexb_first on", 1)
-	}
-	if s.is(realorigin.SRS) && !s.origin.IsAtLeast("5.0") {
-		config = laterSettings.ReplaceAllString(config, "")
 	}
 	if s.httpTS {
 		config = strings.NewReplacer("[stream].flv", "[stream].ts", "hls { enabled on", "hls { enabled off").Replace(config)
@@ -88,7 +82,7 @@ func (s *show) startOrigin(t *testing.T, id string) *realorigin.Origin {
 		config = strings.Replace(config, "has_video on", "has_video off", 1)
 	}
 	config = strings.Replace(config, "{log}", logOf(t, id), 1)
-	return realorigin.Start(t, s.origin, config)
+	return realorigin.Start(t, s.origin, s.origin.WithoutLaterSettings(config))
 }
 
 func logOf(t *testing.T, id string) string { return filepath.Join(t.ArtifactDir(), id+".log") }

@@ -182,7 +182,7 @@ func publish(t *testing.T, to server, by protocol, kind clips.Kind) *clips.Clip 
 const (
 	patience     = 25 * time.Second // for media that must come
 	doubt        = 7 * time.Second  // for media that must not
-	recordedTime = 6 * time.Second // a viewer may wait for a key frame
+	recordedTime = 6 * time.Second  // a viewer may wait for a key frame
 )
 
 // requirePlays plays a stream at each peer, and fails unless the result is that of the table.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -41,6 +42,17 @@ func (p Program) IsAtLeast(versions ...string) bool {
 		since[i] = kind.ParseVersion(text + ".0")
 	}
 	return kind.ParseVersion(strings.TrimPrefix(p.Name, "srs-")).Has(since...)
+}
+
+// sinceSRS5 matches the settings that tests use, and at which SRS 4 stops.
+var sinceSRS5 = regexp.MustCompile(`(api_as_candidates|try_annexb_first|guess_has_av|has_video) \w+;|srt \{[^}]*\}`)
+
+// WithoutLaterSettings returns a configuration without the settings that the program does not know yet.
+func (p Program) WithoutLaterSettings(config string) string {
+	if p.Kind != SRS || p.IsAtLeast("5.0") {
+		return config
+	}
+	return sinceSRS5.ReplaceAllString(config, "")
 }
 
 // Find returns the origins that this machine has, and names those that it lacks. It always returns

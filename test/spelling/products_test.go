@@ -70,7 +70,7 @@ func srs(program realorigin.Program) product {
 		static:    true,
 		source:    jsonField("stream_url"),
 		// api_as_candidates would make SRS look up the names in Host headers.
-		config: `
+		config: program.WithoutLaterSettings(`
 listen {rtmp}; max_connections 900; daemon off; pid {dir}/srs.pid; srs_log_tank file; srs_log_file {dir}/srs.log;
 http_server { enabled on; listen {http}; dir {html}; }
 http_api { enabled on; listen {api}; }
@@ -83,7 +83,7 @@ vhost ` + vhost + ` {` + common + `
   hls { ` + hls + ` hls_path {html}/` + vhost + `; }
   http_static { enabled on; mount [vhost]/; dir {html}/` + vhost + `; }
 }
-`,
+`),
 	}
 }
 

@@ -143,6 +143,10 @@ func webrtcOdd(verb, action, otherVerb, otherAction string) []string {
 		api + ` | {"streamurl":` + url + `,"StreamURL":` + spare + `,"sdp":{sdp}}`,
 		"{host} | /rtc/v1/" + verb + "/?app=live&stream=spare{n}&x=://{host}/rtc/v1/" + verb + "/?" + query,
 		"{host} | /rtc/v1/" + otherAction + "/?x=://{host}/rtc/v1/" + action + `/ | {"streamurl":` + url + `,"sdp":{sdp}}`,
+		api + ` | {"streamurl":"/{app}/{name}{?}","sdp":{sdp}}`,
+		api + ` | {"streamurl":"//{host}/{app}/{name}{?}","sdp":{sdp}}`,
+		api + ` | {"streamurl":"/{host}/{app}/{name}{?}","sdp":{sdp}}`,
+		api + ` | {"streamurl":"/{name}{?}","sdp":{sdp}}`,
 		api + `?app=live&stream=spare{n} | {"streamurl":` + url + `,"sdp":{sdp}}`,
 	}
 }

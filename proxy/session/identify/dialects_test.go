@@ -16,6 +16,7 @@ type fleetOf kind.Dialect
 func (f fleetOf) Fleet() kind.Fleet {
 	return kind.Fleet{Known: kind.Dialect(f), Possible: kind.Dialect(f)}
 }
+
 func (f fleetOf) Of(lb.Origin) kind.Profile {
 	return kind.Profile{Known: true, Dialect: kind.Dialect(f)}
 }
