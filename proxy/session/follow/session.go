@@ -32,7 +32,11 @@ func (*pinned) Unreachable(_ context.Context, cause error) error { return cause 
 func OpenFirst(
 	ctx context.Context, session proxy.Session, open func(context.Context, context.CancelCauseFunc) error,
 ) (stop context.CancelCauseFunc, err error) {
-	const maxOrigins = 3
+	const (
+		maxFailures = 3  // of connections
+		maxTries    = 10 // including those that the stream has left, which may be an operator's moves
+	)
+	failures := 0
 	for try := 1; ; try++ {
 		request, cancel := context.WithCancelCause(ctx)
 		session.Watch(func() { go cancelIfGone(session, cancel) })
@@ -42,10 +46,13 @@ func OpenFirst(
 		}
 		if errors.Is(context.Cause(request), proxy.ErrOriginLost) {
 			err = proxy.ErrOriginLost
+		} else {
+			failures++
 		}
 		cancel(nil)
 		lost := errors.Is(err, proxy.ErrOriginLost) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
-		if !lost || try == maxOrigins || session.Recover(ctx, session.Origin(), err) != nil {
+		givesUp := !lost || failures == maxFailures || try == maxTries
+		if givesUp || session.Recover(ctx, session.Origin(), err) != nil {
 			return nil, err
 		}
 	}
