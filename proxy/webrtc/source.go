@@ -127,8 +127,8 @@ func (s *Server) endUpstream(resourceURL string, ask edge.Request) {
 
 // createOffer does not wait for candidates: upstream learns our address from our checks.
 func createOffer(pc *pion.PeerConnection) ([]byte, error) {
-	for _, kind := range []pion.RTPCodecType{pion.RTPCodecTypeAudio, pion.RTPCodecTypeVideo} {
-		t, err := pc.AddTransceiverFromKind(kind, pion.RTPTransceiverInit{Direction: pion.RTPTransceiverDirectionRecvonly})
+	for _, media := range []pion.RTPCodecType{pion.RTPCodecTypeAudio, pion.RTPCodecTypeVideo} {
+		t, err := pc.AddTransceiverFromKind(media, pion.RTPTransceiverInit{Direction: pion.RTPTransceiverDirectionRecvonly})
 		if err != nil {
 			return nil, err
 		}
@@ -203,15 +203,15 @@ func requestKeyFrame(pc *pion.PeerConnection) {
 	}
 }
 
-func kindOf(kind pion.RTPCodecType) fanout.Kind {
-	if kind == pion.RTPCodecTypeAudio {
+func kindOf(media pion.RTPCodecType) fanout.Kind {
+	if media == pion.RTPCodecTypeAudio {
 		return fanout.Audio
 	}
 	return fanout.Video
 }
 
 func (s *source) readMedia(track *pion.TrackRemote, session proxy.Session) {
-	kind := kindOf(track.Kind())
+	media := kindOf(track.Kind())
 	b := make([]byte, maxPacket)
 	for {
 		n, _, err := track.Read(b)
@@ -219,8 +219,8 @@ func (s *source) readMedia(track *pion.TrackRemote, session proxy.Session) {
 			return
 		}
 		session.Count(int64(n), 0)
-		s.tracks.note(kind)
-		s.Write(kind, track.RID(), b[:n])
+		s.tracks.note(media)
+		s.Write(media, track.RID(), b[:n])
 	}
 }
 

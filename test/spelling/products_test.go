@@ -53,6 +53,15 @@ func jsonField(name string) func(body string) string {
 	}
 }
 
+// srsSource builds the stream_url that SRS 4 does not send.
+func srsSource(body string) string {
+	if sent := jsonField("stream_url")(body); sent != "" {
+		return sent
+	}
+	vhost := strings.TrimSuffix(jsonField("vhost")(body), "__defaultVhost__")
+	return vhost + "/" + jsonField("app")(body) + "/" + jsonField("stream")(body)
+}
+
 func srs(program realorigin.Program) product {
 	const common = `
   tcp_nodelay on; min_latency on; play { mw_latency 100; mw_msgs 0; }
@@ -60,15 +69,19 @@ func srs(program realorigin.Program) product {
   http_remux { enabled on; mount [vhost]/[app]/[stream].flv; }
   http_hooks { enabled on; on_publish {reports}; on_play {reports}; }`
 	const hls = "enabled on; hls_fragment 1; hls_cleanup off;"
+	protocols := []*protocol{rtmpPlay, rtmpPublish, httpFLV, hlsPlaylist, hlsSegment, hlsLink, whep, whip}
+	if program.IsAtLeast("5.0") { // SRS 4 reports an SRT client only once it has real media, so the judge is blind
+		protocols = append(protocols, srtPlay, srtPublish)
+	}
 	return product{
 		name:      program.Name,
 		program:   program,
-		protocols: []*protocol{rtmpPlay, rtmpPublish, httpFLV, hlsPlaylist, hlsSegment, hlsLink, whep, whip, srtPlay, srtPublish},
+		protocols: protocols,
 		streams:   append(slices.Clone(commonStreams), stream{vhost: vhost, app: "live", name: "desk", guarded: true}),
 		playlist:  ".m3u8",
 		writesHLS: true,
 		static:    true,
-		source:    jsonField("stream_url"),
+		source:    srsSource,
 		// api_as_candidates would make SRS look up the names in Host headers.
 		config: program.WithoutLaterSettings(`
 listen {rtmp}; max_connections 900; daemon off; pid {dir}/srs.pid; srs_log_tank file; srs_log_file {dir}/srs.log;

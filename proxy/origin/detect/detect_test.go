@@ -167,6 +167,7 @@ func pass(d time.Duration) {
 
 func TestEveryAddressIsPossibleUntilAllOriginsHaveAnswered(t *testing.T) {
 	watch(t, func(t *testing.T, d *detect.Detector, a *apis, _ func(func(*lb.Origin))) {
+		t.Helper()
 		pass(3 * time.Second)
 		if f := d.Fleet(); !f.Unsettled || !f.Possible.OnePartPaths || f.Known.OnePartPaths {
 			t.Errorf("fleet before an answer = %+v", f)
@@ -191,6 +192,7 @@ func TestEveryAddressIsPossibleUntilAllOriginsHaveAnswered(t *testing.T) {
 
 func TestARegisteredOriginIsAskedOnceForEachRun(t *testing.T) {
 	watch(t, func(t *testing.T, d *detect.Detector, a *apis, change func(func(*lb.Origin))) {
+		t.Helper()
 		a.set(greeting, srsAnswer(6, 183))
 		var current lb.Origin
 		restart := func(service string) {

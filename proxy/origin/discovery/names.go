@@ -14,19 +14,19 @@ import (
 type Text = kind.Text
 
 // streamOf returns the key that players of an origin's stream get. ok is false if they cannot name it.
-func (f *Finder) streamOf(vhost, path string) (s lb.Stream, ok bool) {
-	target, err := identify.VHosts{}.Identify(identify.Parts{Path: path})
+func (f *Finder) streamOf(vhost, written string) (s lb.Stream, ok bool) {
+	target, err := identify.VHosts{}.Identify(identify.Parts{Path: written})
 	target.Stream.VHost = f.config.VHostOf(vhost)
 	return target.Stream, err == nil
 }
 
 // streamOfSRS is streamOf for the names in SRS's hooks and API.
 func (f *Finder) streamOfSRS(vhost, app, name Text) (s lb.Stream, ok bool) {
-	path, ok := srs.PathOf(app, name)
+	written, ok := srs.PathOf(app, name)
 	if !ok {
 		return lb.Stream{}, false
 	}
-	return f.streamOf(string(vhost), path)
+	return f.streamOf(string(vhost), written)
 }
 
 // keyAt is equal for the names that an origin takes for one stream. It is also equal for one of our

@@ -74,7 +74,8 @@ func (l List[Entry]) Read(ctx context.Context, c Client, add func(Entry)) error 
 	}
 }
 
-func (l List[Entry]) decode(r *listReader, add func(Entry)) (hasArray bool, err error) {
+func (l List[Entry]) decode(r *listReader, add func(Entry)) (bool, error) {
+	hasArray := false
 	readEntry := func() error {
 		var entry Entry
 		if err := r.decoder.Decode(&entry); err != nil {
@@ -83,7 +84,7 @@ func (l List[Entry]) decode(r *listReader, add func(Entry)) (hasArray bool, err 
 		add(entry)
 		return nil
 	}
-	err = r.each('{', func() error {
+	err := r.each('{', func() error {
 		token, err := r.decoder.Token()
 		if err != nil {
 			return err
