@@ -125,6 +125,9 @@ func (s *show) fitsWebRTC() bool {
 	return !s.kind().BFrames && !s.kind().HEVC && s.clip != "intra-refresh"
 }
 
+// movesSRT is false for SRS 4, which closes an SRT encoder that it gets in the middle of a GOP.
+func (s *show) movesSRT() bool { return !s.is(realorigin.SRS) || s.origin.IsAtLeast("5.0") }
+
 // encoders returns the protocols that can bring the clip to the origin. RTMP is the most common
 // one, so it is there twice.
 func (s *show) encoders() []protocol {
@@ -132,7 +135,9 @@ func (s *show) encoders() []protocol {
 	if s.is(realorigin.Nginx) || s.kind().Cues {
 		return list
 	}
-	list = append(list, srt)
+	if s.movesSRT() {
+		list = append(list, srt)
+	}
 	if s.fitsWebRTC() && s.kind().HasPicture() {
 		list = append(list, webRTC)
 	}

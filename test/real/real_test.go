@@ -152,6 +152,9 @@ func TestFixedShows(t *testing.T) {
 			t.Run(origin.Name+"-"+name, func(t *testing.T) {
 				t.Parallel()
 				s.origin = origin
+				if s.encoder == srt && !s.movesSRT() {
+					s.encoder = rtmp
+				}
 				p, _ := run(t, s, "-run "+t.Name())
 				for _, v := range p.viewers {
 					if len(playedTracks(v.reports)) == 0 {

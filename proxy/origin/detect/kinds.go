@@ -88,6 +88,7 @@ func (None) Fleet() kind.Fleet { return kind.Fleet{} }
 // union returns a dialect with each address that one of two origins takes.
 func union(a, b kind.Dialect) kind.Dialect {
 	all := kind.Dialect{OnePartPaths: a.OnePartPaths || b.OnePartPaths, EmptyNames: a.EmptyNames || b.EmptyNames, IsFolderFile: a.IsFolderFile}
+	all.LooseQueries = a.LooseQueries || b.LooseQueries
 	all.URLLogins = a.URLLogins || b.URLLogins
 	if all.IsFolderFile == nil {
 		all.IsFolderFile = b.IsFolderFile // only one product has folders

@@ -8,6 +8,9 @@ type Dialect struct {
 	OnePartPaths bool
 	// EmptyNames means that an RTMP app without a name is a stream.
 	EmptyNames bool
+	// LooseQueries means that parameters may also start at one of , & = or ... in an app or a name, and
+	// that any of them which ends in vhost or domain chooses the vhost.
+	LooseQueries bool
 	// DottedNames means that cam.1 and cam.2 are two streams.
 	DottedNames bool
 	// IsFolderFile is set if each stream has a folder with its path, and all files in it are the stream's.
@@ -55,6 +58,7 @@ const (
 	FeatureEmptyNames   = "empty-names"
 	FeatureFolders      = "folders"
 	FeatureURLLogins    = "url-logins"
+	FeatureLooseQueries = "loose-queries"
 	FeatureUnsettled    = "unsettled"
 )
 
@@ -66,6 +70,7 @@ func (f Fleet) Features() []string {
 		FeatureEmptyNames:   f.Known.EmptyNames,
 		FeatureFolders:      f.Known.IsFolderFile != nil,
 		FeatureURLLogins:    f.Known.URLLogins,
+		FeatureLooseQueries: f.Known.LooseQueries,
 		FeatureUnsettled:    f.Unsettled,
 	} {
 		if has {

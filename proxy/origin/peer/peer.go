@@ -38,6 +38,7 @@ func (Kind) Dialect(id kind.Identity) kind.Dialect {
 	d := kind.Dialect{
 		OnePartPaths: slices.Contains(id.Features, kind.FeatureOnePartPaths),
 		EmptyNames:   slices.Contains(id.Features, kind.FeatureEmptyNames),
+		LooseQueries: slices.Contains(id.Features, kind.FeatureLooseQueries),
 		URLLogins:    slices.Contains(id.Features, kind.FeatureURLLogins),
 	}
 	if slices.Contains(id.Features, kind.FeatureFolders) {

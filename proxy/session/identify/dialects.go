@@ -3,6 +3,8 @@ package identify
 import (
 	"cmp"
 	"path"
+	"regexp"
+	"slices"
 	"strings"
 
 	"srsx/lb"
@@ -46,6 +48,35 @@ func WithApp(upstream lb.Stream) lb.Stream {
 		return upstream
 	}
 	return lb.Stream{VHost: upstream.VHost, App: cmp.Or(app, defaultApp), Name: name}
+}
+
+// looseQuery matches what an origin with [kind.Dialect.LooseQueries] cuts from an app or a name.
+var looseQuery = regexp.MustCompile(`([,&=]|\.\.\.).*`)
+
+// addLooseForms cuts the other readings, such as those that a slash in a token gives.
+func (t *Target) addLooseForms() {
+	for _, s := range slices.Concat(t.Aliases, t.Forms) {
+		t.addFormsIn(s.VHost, looseQuery.ReplaceAllString(s.App, ""), looseQuery.ReplaceAllString(s.Name, ""))
+	}
+}
+
+// checkLoose returns nil if a target is also plain at an origin with [kind.Dialect.LooseQueries].
+func (v VHosts) checkLoose(t Target) error {
+	if looseQuery.MatchString(Unescape(t.Written.App + "/" + t.Written.Name)) {
+		return errCharacter
+	}
+	if len(v.current().byHost) == 0 {
+		return nil
+	}
+	for pair := range strings.SplitSeq(t.Query, "&") {
+		key, value, _ := strings.Cut(pair, "=")
+		namesVHost := strings.Contains(pair, "vhost") || strings.Contains(pair, "domain")
+		isPlain := isVHostKey(key) && isHostName(value) && !strings.Contains(value, "...")
+		if namesVHost && !isPlain {
+			return ErrParameters
+		}
+	}
+	return nil
 }
 
 // addAppAsPath adds the stream that an origin finds if it takes an RTMP app for the whole path.

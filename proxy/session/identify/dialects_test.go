@@ -82,3 +82,21 @@ func TestOnlyThePortOfATcURLChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestNamesThatSRS4CutsAreNotPlain(t *testing.T) {
+	vhosts, _ := identify.NewVHosts(listed)
+	behindSlash, _ := vhosts.WithDialects(fleetOf{LooseQueries: true}).Identify(identify.StreamURL("webrtc://h/live/room?x=/cam=y"))
+	if got := sorted(behindSlash.Forms); got != "|live/room|cam |live/room|cam=y" {
+		t.Errorf("forms of a name behind a slash = %s; want it cut too", got)
+	}
+	for name, isPlain := range map[string]bool{
+		"cam?key=a/b=,c": true, "cam?vhost=" + listed: true,
+		"cam=x": false, "cam,x": false, "cam&x": false, "cam...x": false, "cam=x/y": false, "cam?myvhost=" + listed: false,
+	} {
+		atOld, _ := vhosts.WithDialects(fleetOf{LooseQueries: true}).Identify(live(name))
+		atNew, _ := vhosts.WithDialects(fleetOf{}).Identify(live(name))
+		if (atOld.Unclear == nil) != isPlain || atNew.Unclear != nil {
+			t.Errorf("%s: %v at SRS 4 and %v at a later one; want it plain at SRS 4: %t", name, atOld.Unclear, atNew.Unclear, isPlain)
+		}
+	}
+}

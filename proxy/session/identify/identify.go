@@ -44,6 +44,10 @@ func (v VHosts) Identify(a Address) (Target, error) {
 		v.addVHostOfFolder(&t)
 	}
 	v.addVHosts(&t)
+	if v.fleet().Known.LooseQueries {
+		t.doubt(v.checkLoose(t))
+		t.addLooseForms()
+	}
 	return t, nil
 }
 
