@@ -2,8 +2,6 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"net/http"
 	"strconv"
 
@@ -44,7 +42,7 @@ func (c *Client) PlanRebalance(ctx context.Context, maxMoves int) (plan Rebalanc
 // StartRebalance makes a plan and returns it. The leader carries it out in the background, instead of any
 // earlier plan. It is over when [Client.Rebalance] has no pending moves, or has another ID than the plan.
 func (c *Client) StartRebalance(ctx context.Context, maxMoves int) (plan RebalancePlan, err error) {
-	err = c.callRebalance(ctx, http.MethodPost, map[string]int{"max_moves": maxMoves}, &plan)
+	_, err = c.change(ctx, http.MethodPost, rebalancePath, map[string]int{"max_moves": maxMoves}, &plan)
 	return plan, err
 }
 
@@ -56,18 +54,6 @@ func (c *Client) Rebalance(ctx context.Context) (progress Rebalance, err error) 
 
 // CancelRebalance drops the moves that have not started, and returns the progress.
 func (c *Client) CancelRebalance(ctx context.Context) (progress Rebalance, err error) {
-	err = c.callRebalance(ctx, http.MethodDelete, nil, &progress)
+	_, err = c.change(ctx, http.MethodDelete, rebalancePath, nil, &progress)
 	return progress, err
-}
-
-func (c *Client) callRebalance(ctx context.Context, method string, body, into any) error {
-	answer, err := c.Call(ctx, method, rebalancePath, body)
-	if err != nil {
-		return err
-	}
-	err = json.Unmarshal(answer, &struct{ Data any }{into})
-	if err != nil {
-		return fmt.Errorf("answer of %s: %w", c.base, err)
-	}
-	return nil
 }

@@ -87,6 +87,23 @@ func (c *Client) Get(ctx context.Context, path string, into any) error {
 	return nil
 }
 
+// change sends a write. It decodes the "data" of the response into a value, unless that is nil.
+func (c *Client) change(ctx context.Context, method, path string, body, into any) (warnings []string, err error) {
+	answer, err := c.Call(ctx, method, path, body)
+	if err != nil {
+		return nil, err
+	}
+	response := struct {
+		Data     any
+		Warnings []string
+	}{Data: into}
+	err = json.Unmarshal(answer, &response)
+	if err != nil {
+		return nil, fmt.Errorf("answer of %s: %w", c.base, err)
+	}
+	return response.Warnings, nil
+}
+
 func callError(response *http.Response) error {
 	status := response.StatusCode
 	answer, _ := io.ReadAll(io.LimitReader(response.Body, maxError)) // on failure, report the status

@@ -2,8 +2,6 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -76,21 +74,4 @@ func (c *Client) ListKeys(ctx context.Context, q KeyQuery) (keys []StreamKey, to
 // RevokeKey revokes a stream key and ends its sessions. The warnings name peers that still accept it.
 func (c *Client) RevokeKey(ctx context.Context, id string) (warnings []string, err error) {
 	return c.change(ctx, http.MethodDelete, keysPath+"/"+url.PathEscape(id), nil, nil)
-}
-
-// change sends a write. It decodes the "data" of the response into a value, unless that is nil.
-func (c *Client) change(ctx context.Context, method, path string, body, into any) (warnings []string, err error) {
-	answer, err := c.Call(ctx, method, path, body)
-	if err != nil {
-		return nil, err
-	}
-	response := struct {
-		Data     any
-		Warnings []string
-	}{Data: into}
-	err = json.Unmarshal(answer, &response)
-	if err != nil {
-		return nil, fmt.Errorf("answer of %s: %w", c.base, err)
-	}
-	return response.Warnings, nil
 }
