@@ -14,7 +14,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/crypto/acme"
 	"golang.org/x/crypto/acme/autocert"
 
@@ -80,15 +79,11 @@ func rsaOnly(name string) *tls.Config {
 	return &tls.Config{ServerName: name, MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}}
 }
 
-// expiries returns the metric by the base name of the file.
+// expiries returns the Unix time at which each certificate expires, by the base name of its file.
 func (p *peer) expiries() map[string]int64 {
-	registry := prometheus.NewPedanticRegistry()
-	registry.MustRegister(p.store)
 	values := make(map[string]int64)
-	for _, family := range must(registry.Gather()) {
-		for _, m := range family.GetMetric() {
-			values[filepath.Base(m.GetLabel()[0].GetValue())] = int64(m.GetGauge().GetValue())
-		}
+	for path, cert := range p.store.InUse() {
+		values[filepath.Base(path)] = cert.NotAfter.Unix()
 	}
 	return values
 }
