@@ -90,7 +90,7 @@ func (b *Balancer) startLeading(ctx context.Context, node Node) {
 		interval = expiryInterval / 2
 	}
 	l.tracker = liveness.New(func(c fsm.SetUp) { b.proposeTransition(l, c) }, config) //nolint:contextcheck // it has its own timeout
-	node.View(func(s *fsm.State) { // inside View, so that l misses no entry
+	node.View(func(s *fsm.State) {                                                    // inside View, so that l misses no entry
 		l.reset(s)
 		l.leases.reset(s, time.Now())
 		b.leader.Store(l)

@@ -65,8 +65,8 @@ func (a Access) admit(r *http.Request) (by string, err error) {
 		return by, jsonapi.Refuse(http.StatusForbidden, "request comes from a page of another site")
 	}
 	if r.Method == http.MethodPut || r.Method == http.MethodPost {
-		kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
-		isKnownType := kind == "application/json" || kind == snapshotType
+		media, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
+		isKnownType := media == "application/json" || media == snapshotType
 		if err != nil || !isKnownType {
 			return by, jsonapi.Refuse(http.StatusUnsupportedMediaType, "Content-Type must be application/json")
 		}

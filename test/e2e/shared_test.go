@@ -84,7 +84,7 @@ func TestSharedConfigurationOutlivesAFlushedRedis(t *testing.T) {
 	must(t, f.peers[0], "config", "apply", yamlFile(t, paidRules))
 	f.stop(t)
 	client := redis.NewClient(&redis.Options{Addr: server.Addr})
-	defer client.Close()
+	t.Cleanup(func() { _ = client.Close() })
 	if err := client.FlushAll(t.Context()).Err(); err != nil {
 		t.Fatal(err)
 	}

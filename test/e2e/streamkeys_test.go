@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -141,7 +142,7 @@ func TestConsoleManagesKeysAndPlaysALockedStream(t *testing.T) {
 	heavy(t)
 	peer := peertest.Start(t, peertest.Options{Flags: []string{"-dev"}})
 	for i := range 52 {
-		createKey(t, peer, admin.KeyRequest{Stream: fmt.Sprintf("users/u%02d", i), For: "30d", Note: "<b>User</b> " + fmt.Sprint(i)})
+		createKey(t, peer, admin.KeyRequest{Stream: fmt.Sprintf("users/u%02d", i), For: "30d", Note: "<b>User</b> " + strconv.Itoa(i)})
 	}
 	createKey(t, peer, admin.KeyRequest{Stream: "live/demo", Play: true})
 	b := newTab(t)

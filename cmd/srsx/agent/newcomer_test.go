@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -55,7 +56,7 @@ func TestHeartbeatAtAWrongPathLeavesATrace(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-register-token", "s3cret"}})
 	for i, path := range []string{"/api/v1/srs/register/s3cret/", "//api/v1/srs/register//s3cret"} {
-		status, answer := p.Local().Call(t, "POST", path, agenttest.Heartbeat(fmt.Sprint("o", i), "1", "127.0.0.1", fmt.Sprint(1+i)))
+		status, answer := p.Local().Call(t, "POST", path, agenttest.Heartbeat(fmt.Sprint("o", i), "1", "127.0.0.1", strconv.Itoa(1+i)))
 		if status != http.StatusOK {
 			t.Errorf("%s: %d %s", path, status, answer)
 		}

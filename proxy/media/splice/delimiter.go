@@ -10,7 +10,7 @@ import (
 const avcHeaderSize = 5
 
 // delimiter is an access unit delimiter with its length (H.264, 7.3.2.4). Decoders skip it.
-var delimiter = []byte{0, 0, 0, 2, 0x09, 0xf0}
+const delimiter = "\x00\x00\x00\x02\x09\xf0"
 
 // IsAVCPicture reports whether m holds NAL units of H.264 (FLV 10.1, annex E.4.3.1).
 func IsAVCPicture(m Message) bool {
@@ -28,7 +28,7 @@ func Unambiguous(m Message) []byte {
 	if !bytes.HasPrefix(units, []byte{0, 0, 1}) || !hasLengths(units) {
 		return m.Data
 	}
-	return slices.Concat(m.Data[:avcHeaderSize], delimiter, units)
+	return slices.Concat(m.Data[:avcHeaderSize], []byte(delimiter), units)
 }
 
 // hasLengths reports whether b is whole NAL units with lengths of 4 bytes. Some encoders really send
@@ -47,7 +47,7 @@ func hasLengths(b []byte) bool {
 
 // sumAVC returns the checksum of an H.264 picture of size bytes. A delimiter does not change it.
 func sumAVC(data []byte, size int) uint32 {
-	units, delimited := bytes.CutPrefix(data[avcHeaderSize:], delimiter)
+	units, delimited := bytes.CutPrefix(data[avcHeaderSize:], []byte(delimiter))
 	if delimited {
 		size -= len(delimiter)
 	}

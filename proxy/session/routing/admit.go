@@ -45,7 +45,7 @@ func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (p permi
 	if g.guards(req.Publish) {
 		req = g.addStreamsInUse(req)
 	}
-	verdict, err := g.rules.Check(req)      //nolint:contextcheck // it waits a second at most
+	verdict, err := g.rules.Check(req) //nolint:contextcheck // it waits a second at most
 	req = withoutStreamKey(req)
 	isOnlyPreview := verdict.Operator && len(req.Aliases) == 0
 	if err == nil && g.admission != nil && !isOnlyPreview {
