@@ -127,7 +127,7 @@ func (a *registerAPI) listRefused(r *http.Request) (object, error) {
 }
 
 // heartbeatBlock returns the section of srs.conf that registers an origin at this peer. It never
-// contains a token.
+// contains a token. Its comments come last, because doctor shows it in one line.
 func (a *registerAPI) heartbeatBlock() string {
 	url := a.url + registerPath
 	note := ""
@@ -140,8 +140,9 @@ func (a *registerAPI) heartbeatBlock() string {
     interval  9;
     url       ` + url + `;
     device_id origin-1;
-    ports     on;  # leave this line out before SRS 5.0.215 and 6.0.156
+    ports     on;
     summaries on;
 }
+# Leave out "ports" before SRS 5.0.215 and 6.0.156.
 ` + note
 }
