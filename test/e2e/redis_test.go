@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"srsx/test/peertest"
 	"srsx/test/redistest"
 	"srsx/test/waittest"
@@ -121,5 +123,29 @@ func TestCommandsOverRedis(t *testing.T) {
 	}
 	if _, errs, code := f.peers[0].CLI(t, "raft", "list-peers"); code != 1 || !strings.Contains(errs, "shares Redis") {
 		t.Errorf("raft list-peers = %d %s; want that there is none", code, errs)
+	}
+}
+
+func TestKeyPrefixKeepsFleetsApartInOneRedis(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	flags := []string{"-lb", "redis", "-redis-url", "redis://" + server.Addr}
+	start := func(node, prefix string) *peertest.Peer {
+		return peertest.Start(t, peertest.Options{Node: node, Flags: flags, Env: []string{"PROXY_REDIS_KEY_PREFIX=" + prefix}})
+	}
+	blue := start("blue1", "blue")
+	must(t, blue, "config", "apply", yamlFile(t, paidRules))
+	requirePaidIsGuarded(t, "with the same prefix", start("blue2", "blue"))
+	for node, prefix := range map[string]string{"green": "green", "plain": ""} {
+		if out := must(t, start(node, prefix), "members"); strings.Contains(out, "blue") {
+			t.Errorf("the peer with the prefix %q has joined the fleet with another:\n%s", prefix, out)
+		}
+	}
+
+	client := redis.NewClient(&redis.Options{Addr: server.Addr})
+	t.Cleanup(func() { _ = client.Close() })
+	keys, err := client.Keys(t.Context(), "blue:srsx:{*").Result()
+	if err != nil || len(keys) == 0 {
+		t.Errorf("no key starts with the prefix and a colon: %v", err)
 	}
 }
