@@ -64,6 +64,9 @@ func sharesAddress(a, b *lb.Origin) bool {
 
 // latestNeighbor returns the last origin that has come up at the address of o and is not down, or nil.
 func latestNeighbor(state *fsm.Snapshot, o *lb.Origin) (latest *lb.Origin) {
+	if addressOf(o) == "" {
+		return nil
+	}
 	for other := range state.EachOrigin() {
 		isNeighbor := other.State != lb.Down && sharesAddress(o, other)
 		if isNeighbor && (latest == nil || !other.UpSince.Before(latest.UpSince)) {

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -223,8 +224,14 @@ func TestAddressOverrideReplacesTheInnerAddress(t *testing.T) {
 
 func TestALiveOriginIsNotTakenOverFromElsewhere(t *testing.T) {
 	const natAddr, stranger, ip = "203.0.113.5", "203.0.113.66", "10.0.0.5" // the origin is behind NAT
-	dead := func(context.Context, lb.Origin) error { return context.DeadlineExceeded }
-	a := startWith(t, dead, func(c *admin.Config) { c.Access.Token = "operator" })
+	var ended atomic.Bool                                                   // the first run
+	probe := func(context.Context, lb.Origin) error {
+		if ended.Load() {
+			return context.DeadlineExceeded
+		}
+		return nil
+	}
+	a := startWith(t, probe, func(c *admin.Config) { c.Access.Token = "operator" })
 	beat := func(pid, port string) string { return heartbeat("v", pid, ip, port) }
 	for _, step := range []struct {
 		name, body, from string
@@ -240,6 +247,9 @@ func TestALiveOriginIsNotTakenOverFromElsewhere(t *testing.T) {
 		{"from the origin's IP", beat("3", "1937"), ip, nil, 200},
 		{"from elsewhere with the token", beat("4", "1938"), stranger, []string{"Authorization", "Bearer operator"}, 200},
 	} {
+		if step.body == beat("2", "1936") && step.from == natAddr {
+			ended.Store(true)
+		}
 		if status, reply := a.call("POST", registerPath, step.body, step.from, step.header...); status != step.want {
 			t.Errorf("%s: %d %v; want %d", step.name, status, reply, step.want)
 		}
@@ -376,16 +386,16 @@ func TestAHangingProbeDoesNotHoldUpTheAnswer(t *testing.T) {
 }
 
 func TestTooManyOriginsAreRefused(t *testing.T) {
-	a := start(t, nil)
-	refused := 0
-	for i := range 10_000 {
-		if status, _ := a.register(heartbeat(fmt.Sprint("vid-", i), "1", "10.0.0.5", "1935"), "10.0.0.5"); status == http.StatusTooManyRequests {
-			refused++
+	synctest.Test(t, func(t *testing.T) { // the clock stands still, however slow the machine is
+		a := start(t, nil)
+		for i := range 10_000 {
+			status, _ := a.register(heartbeat(fmt.Sprint("vid-", i), "1", "10.0.0.5", "1935"), "10.0.0.5")
+			if status == http.StatusTooManyRequests {
+				return
+			}
 		}
-	}
-	if refused == 0 {
 		t.Error("10,000 registrations at once from one address were all taken")
-	}
+	})
 }
 
 func FuzzRegistration(f *testing.F) {
