@@ -111,7 +111,13 @@ func TestEdgePassesOnARefusalByWebRTC(t *testing.T) {
 	if _, err := rtctest.TryPlay(t, rtctest.Dial{URL: url, Bearer: "secret"}); err != nil {
 		t.Errorf("the right token: %v", err)
 	}
-	if n := len(origin.Seen(http.MethodPost)); n != 2 {
-		t.Errorf("the origin was asked %d times; want twice", n)
+	var tokens []string
+	for _, request := range origin.Seen(http.MethodPost) {
+		if token := request.Header.Get("Authorization"); token != "" { // the shared pull has none
+			tokens = append(tokens, token)
+		}
+	}
+	if got, want := strings.Join(tokens, ", "), "Bearer wrong, Bearer secret"; got != want {
+		t.Errorf("the origin got %q; want %q", got, want)
 	}
 }

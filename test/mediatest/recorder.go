@@ -68,7 +68,7 @@ func (r *Recorder) serve(conn net.Conn) {
 	}
 	var recorded []Message
 	defer func() {
-		if slices.ContainsFunc(recorded, func(m Message) bool { return m.Type > TypePeerBandwidth }) { // else a health check
+		if slices.ContainsFunc(recorded, isOfClient) {
 			r.sessions <- recorded
 		}
 	}()
@@ -111,6 +111,15 @@ func (r *Recorder) serve(conn net.Conn) {
 			return
 		}
 	}
+}
+
+// isOfClient is false for the messages of a peer's health check, and for the connect with only app
+// and tcUrl by which it asks for the origin's kind.
+func isOfClient(m Message) bool {
+	const propertiesOfGreeting = 2
+	command, err := m.Command()
+	isGreeting := err == nil && command.Name == "connect" && len(command.Object(0)) == propertiesOfGreeting
+	return m.Type > TypePeerBandwidth && !isGreeting
 }
 
 // Next waits for the next client to disconnect and returns its [Relayed] messages.
