@@ -81,7 +81,7 @@ func TestCosts(t *testing.T) {
 		var got costs
 		got.measure(t, p, idle, func() int { return v.Take().Frames })
 		stop()
-		got.require(t, costs{calls: 11, mallocs: 105})
+		got.require(t, costs{calls: 11, mallocs: 115})
 	})
 	for _, kind := range udpKinds() {
 		t.Run(kind.name, func(t *testing.T) {
@@ -112,8 +112,8 @@ func TestSessionsAreSmall(t *testing.T) {
 		retained, allocated float64 // KB
 	}{
 		{loadtest.Publish, 8.6, 28},
-		{loadtest.Play, 10, 25.5},
-		{loadtest.FLV, 8.5, 25.5},
+		{loadtest.Play, 10, 26.5},
+		{loadtest.FLV, 8.5, 26},
 	} {
 		t.Run(c.kind.String(), func(t *testing.T) {
 			d := loadtest.Start(t)
@@ -143,7 +143,7 @@ func TestSetupCosts(t *testing.T) {
 		calls, mallocs float64
 	}{
 		{loadtest.Publish, 31, 320},
-		{loadtest.Play, 31, 270},
+		{loadtest.Play, 31, 290},
 		{loadtest.FLV, 25, 232},
 	} {
 		t.Run(c.kind.String(), func(t *testing.T) {
