@@ -140,16 +140,31 @@ func TestHungOriginDoesNotBlockItsReplacement(t *testing.T) {
 	}
 }
 
+// heartbeatsOfMany returns the heartbeats of origins with a loopback address each. The peer asks an
+// origin for its kind, so their port is one that the test holds, at another address.
+func heartbeatsOfMany(t *testing.T) func(i int) string {
+	t.Helper()
+	held, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = held.Close() })
+	_, port, _ := net.SplitHostPort(held.Addr().String())
+	return func(i int) string {
+		return agenttest.Heartbeat(fmt.Sprint("vid-", i), "1", fmt.Sprintf("127.2.%d.%d", i/250, 1+i%250), port)
+	}
+}
+
 // registerMany registers n origins, from several addresses to stay below the rate limit.
-func registerMany(t *testing.T, p *agenttest.Peer, n int) (accepted int) {
+func registerMany(t *testing.T, p *agenttest.Peer, n int, heartbeat func(i int) string) (accepted int) {
 	t.Helper()
 	const each = 500 // from one address, in one connection
 	for from := 0; from < n; from += each {
-		c := p.From(fmt.Sprintf("10.0.%d.1", from/each))
+		c := p.From(fmt.Sprintf("127.1.%d.1", from/each))
 		transport := c.Client.Transport.(*http.Transport) //nolint:errcheck // set by From
 		transport.DisableKeepAlives = false
 		for i := from; i < min(from+each, n); i++ {
-			status, body := c.Call(t, "POST", agenttest.RegisterPath, agenttest.Heartbeat(fmt.Sprint("vid-", i), "1", "10.0.0.1", strconv.Itoa(1+i)))
+			status, body := c.Call(t, "POST", agenttest.RegisterPath, heartbeat(i))
 			switch {
 			case status == http.StatusOK:
 				accepted++
@@ -165,10 +180,11 @@ func registerMany(t *testing.T, p *agenttest.Peer, n int) (accepted int) {
 func TestOriginsAreCapped(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Config: "limits: {origins: 20}\norigin-ttl: 1h\n"})
-	if accepted := registerMany(t, p, 30); accepted != 20 || len(p.Origins(t)) != 20 {
+	heartbeat := heartbeatsOfMany(t)
+	if accepted := registerMany(t, p, 30, heartbeat); accepted != 20 || len(p.Origins(t)) != 20 {
 		t.Errorf("%d origins were accepted; want 20", accepted)
 	}
-	if status, _ := p.From("10.0.0.1").Call(t, "POST", agenttest.RegisterPath, agenttest.Heartbeat("vid-0", "1", "10.0.0.1", "1")); status != http.StatusOK {
+	if status, _ := p.Local().Call(t, "POST", agenttest.RegisterPath, heartbeat(0)); status != http.StatusOK {
 		t.Errorf("heartbeat of a known origin at the cap = %d; want 200", status)
 	}
 }
@@ -183,7 +199,7 @@ func startWithManyOrigins(t *testing.T, n int) *agenttest.Peer {
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
-	if accepted := registerMany(t, p, n); accepted != n {
+	if accepted := registerMany(t, p, n, heartbeatsOfMany(t)); accepted != n {
 		t.Fatalf("%d of %d origins were accepted; want all", accepted, n)
 	}
 	runtime.GC()
