@@ -58,7 +58,7 @@ func lessItem(a, b *Item) bool {
 // Tables holds items, ordered by table and key. A deleted item stays as a tombstone. Any two sets of
 // tables can therefore be merged, in any order, and an old copy never brings an item back.
 //
-// Any number of goroutines may read tables that nobody merges into or copies.
+// Any number of goroutines may read tables while none merges into or copies them.
 type Tables struct{ tree *btree.BTreeG[*Item] }
 
 // NewTables returns tables without items.

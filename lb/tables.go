@@ -14,7 +14,7 @@ type (
 	Tables = fsm.Tables
 )
 
-// ItemWrite sets or deletes an item, provided that nobody else has written it in the meantime.
+// ItemWrite sets or deletes an item, unless it has been written in the meantime.
 type ItemWrite struct {
 	Table string
 	Key   string

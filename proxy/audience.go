@@ -1,6 +1,6 @@
 package proxy
 
-// Audience says who may play a stream, as far as a shared cache must know.
+// Audience says which viewers may play a stream, as far as a shared cache must know.
 type Audience int
 
 // The audiences, from the widest to the narrowest.

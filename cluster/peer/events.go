@@ -198,7 +198,7 @@ type fragility struct {
 	logged bool
 }
 
-// checkFragility warns the operator who has added a second peer and expects it to take over.
+// checkFragility warns that a second peer cannot take over from the first.
 func (l *eventLog) checkFragility(ctx context.Context) {
 	const enoughVoters = 3
 	servers := l.node.Servers()

@@ -15,7 +15,7 @@ import (
 const syncTimeout = 500 * time.Millisecond
 
 // probe is the liveness.Prober of the leader and the voters. It adds to Config.Probe what the state
-// knows: which port has failed before, and who else has the origin's address.
+// knows: which port has failed before, and which other origin has the same address.
 func (b *Balancer) probe(ctx context.Context, o lb.Origin) error {
 	if port, silent := b.downForSilence(o); silent && b.hasSubstitute(o) {
 		if err := b.config.Probe(ctx, lb.OnlyPort(o, port)); err != nil {

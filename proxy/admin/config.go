@@ -120,7 +120,7 @@ type Config struct {
 	SiteAt      func(host, called string) Site
 	ClientRules ClientRules
 
-	// Identify asks an origin who it is, for a heartbeat without ports. Optional.
+	// Identify asks an origin for its identity, for a heartbeat without ports. Optional.
 	Identify func(context.Context, lb.Origin) (kind.Profile, error)
 	// Adviser has the settings that origins lack. Optional.
 	Adviser *advice.Adviser

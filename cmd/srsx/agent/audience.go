@@ -5,7 +5,7 @@ import (
 	"srsx/proxy"
 )
 
-// audienceOf returns who may play a stream, by the rules and the hooks.
+// audienceOf returns which viewers may play a stream, by the rules and the hooks.
 func (a *agent) audienceOf(stream lb.Stream) proxy.Audience {
 	audience := a.guard.Audience(stream)
 	if a.hooks.Decides(false) {

@@ -190,7 +190,7 @@ func (c *Config) With(s *Shared) (*Config, error) {
 	return &next, next.resolveOrigins()
 }
 
-// resolveOrigins validates the section "origins", and derives the static origins anew.
+// resolveOrigins validates the section "origins", and derives the static origins again.
 func (c *Config) resolveOrigins() error {
 	c.StaticOrigins = nil
 	return cmp.Or(c.checkOrigins(), c.resolveStaticOrigins())

@@ -10,7 +10,7 @@ import (
 )
 
 // A login is the Authorization header of a viewer. An edge sends none upstream until upstream answers
-// 401. It then keeps what it fetches with a login apart from what anybody may have (RFC 9111 section 3.5),
+// 401. It then keeps what it fetches with a login apart from what is public (RFC 9111 section 3.5),
 // and gives it to each viewer whose own login upstream accepts. To find that out, it requests the playlist
 // that was refused with that login.
 const (
@@ -32,7 +32,7 @@ func (r *request) lookUpWithLogin(login string) lookup {
 		if found.err != nil || found.status != http.StatusUnauthorized {
 			return found
 		}
-		if !r.isPlaylist { // no playlist shows who else may have it
+		if !r.isPlaylist { // no playlist shows which other viewers may have it
 			r.resource = r.resource.withLogin(login)
 			return lookup{item: found.item, err: errUncacheable}
 		}

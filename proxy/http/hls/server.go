@@ -55,7 +55,7 @@ type Config struct {
 	Rules     Rules // may be nil
 	// Guarded reports whether viewers need permission. Default: they do not.
 	Guarded func() bool
-	// Audience says who may play a stream while Guarded is true. Default: [proxy.Admitted].
+	// Audience says which viewers may play a stream while Guarded is true. Default: [proxy.Admitted].
 	Audience func(lb.Stream) proxy.Audience
 	// AskPeers reaches the other peers that fetch from origins; see [continuity.Config].
 	AskPeers continuity.AskPeers

@@ -35,7 +35,7 @@ func Named(name string) (kind.Kind, error) {
 	return nil, fmt.Errorf("%q is not one of %s", name, strings.Join(names, ", "))
 }
 
-// Ask asks an origin who it is. configured is its kind, or nil. It fails only if the origin does not
+// Ask asks for an origin's profile. configured is its kind, or nil. It fails only if the origin does not
 // answer: by its API if it has one, else by HTTP or RTMP.
 func Ask(ctx context.Context, c kind.Client, configured kind.Kind) (kind.Profile, error) {
 	endpoints := c.Origin.Endpoints

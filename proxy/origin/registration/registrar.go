@@ -30,7 +30,7 @@ type Caller struct {
 
 // Registrar takes the heartbeats of origins. It is safe for concurrent use.
 type Registrar struct {
-	// Identify asks an origin who it is. Without it, a heartbeat must have its ports. Set it before use.
+	// Identify asks for an origin's profile. Without it, a heartbeat must have its ports. Set it before use.
 	Identify func(context.Context, lb.Origin) (kind.Profile, error)
 
 	balancer lb.Balancer

@@ -6,7 +6,7 @@ import (
 	"srsx/proxy/session/identify"
 )
 
-// Audience returns who may play a stream, by the rules and the stream keys.
+// Audience returns which viewers may play a stream, by the rules and the stream keys.
 func (g *Guard) Audience(stream lb.Stream) proxy.Audience {
 	stream = identify.Canonical(stream)
 	audience := g.policy.Load().play.audience(stream)

@@ -13,7 +13,7 @@ import (
 	"srsx/proxy"
 )
 
-// An origin may accept connections and send heartbeats, and still serve nobody. Only real sessions show
+// An origin may accept connections and send heartbeats, and still serve no client. Only real sessions show
 // that, so each peer observes its own. See ADR 0053.
 
 const (
@@ -185,7 +185,7 @@ func (c *connector) isOutlier(id lb.OriginID, protocol lb.Protocol) bool {
 }
 
 // noteFailure counts a session that reached its origin and got no usable answer. What any client can
-// cause does not count: a refusal, or a player's wait for a stream that nobody publishes.
+// cause does not count: a refusal, or a player's wait for a stream that is not published.
 func (s *session) noteFailure(origin lb.Origin, cause error) {
 	c := s.connector
 	protocol := s.Request.Protocol
