@@ -3,14 +3,14 @@ package fsm
 import "time"
 
 // IsFar reports whether a round trip leaves the site that has the nearest one. The margin covers the
-// zones of a region, and the jitter of long paths. A round trip of 0 is unknown, which is far if another
-// one is known.
+// zones of a region, and the jitter of long paths. A round trip of 0 is unknown, which is not far: the
+// first origin to be measured would otherwise get all streams.
 func IsFar(roundTrip, nearest time.Duration) bool {
 	const margin = 10 * time.Millisecond
 	if nearest == 0 {
 		return false
 	}
-	return roundTrip == 0 || roundTrip > nearest+nearest/2+margin
+	return roundTrip > nearest+nearest/2+margin
 }
 
 // Nearer returns the shorter of two round trips, of which each may be 0 for unknown.
@@ -55,7 +55,6 @@ type rivals struct {
 	// The shortest round trips to an origin that has room, and to any.
 	nearestWithRoom, nearest time.Duration
 	farthest                 time.Duration
-	hasUnknownRoundTrip      bool
 }
 
 func (all *rivals) add(o *Origin, r *rating) {
@@ -69,13 +68,11 @@ func (all *rivals) add(o *Origin, r *rating) {
 		all.nearestWithRoom = Nearer(all.nearestWithRoom, r.roundTrip)
 	}
 	all.farthest = max(all.farthest, r.roundTrip)
-	all.hasUnknownRoundTrip = all.hasUnknownRoundTrip || r.roundTrip == 0
 }
 
 // mayHaveDrawbacks is false in the usual case of one site with room, in which the scores alone decide.
 func (all *rivals) mayHaveDrawbacks() bool {
-	mixesKnownAndUnknown := all.hasUnknownRoundTrip && all.nearest > 0
-	return all.fullest >= HalfFull || IsFar(all.farthest, all.nearest) || mixesKnownAndUnknown
+	return all.fullest >= HalfFull || IsFar(all.farthest, all.nearest)
 }
 
 func (all *rivals) drawbackOf(r *rating) (d Drawback) {

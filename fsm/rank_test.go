@@ -42,7 +42,7 @@ func TestPolicyRanks(t *testing.T) {
 			streams: [2]int{20, 30}, loads: [2]Load{{CPUPercent: 45, Shifted: Usage{Connections: 15}}, {CPUPercent: 45}}, want: "b",
 		},
 		"near before empty":            {streams: [2]int{0, 50}, roundTrips: [2]time.Duration{far, near}, want: "b"},
-		"near before unknown":          {streams: [2]int{0, 50}, roundTrips: [2]time.Duration{0, far}, want: "b"},
+		"unknown is not far":           {streams: [2]int{0, 50}, roundTrips: [2]time.Duration{0, far}, want: "a"},
 		"within a site, load decides":  {streams: [2]int{0, 1}, roundTrips: [2]time.Duration{8 * near, near}, want: "a"},
 		"a far site is a site as well": {streams: [2]int{0, 1}, roundTrips: [2]time.Duration{far + 20*near, far}, want: "a"},
 		"near and busy before far":     {loads: [2]Load{{}, {CPUPercent: 80}}, roundTrips: [2]time.Duration{far, near}, want: "b"},
