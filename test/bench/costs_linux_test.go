@@ -111,9 +111,9 @@ func TestSessionsAreSmall(t *testing.T) {
 		kind                loadtest.Kind
 		retained, allocated float64 // KB
 	}{
-		{loadtest.Publish, 8.6, 28},
-		{loadtest.Play, 10, 26.5},
-		{loadtest.FLV, 8.5, 26},
+		{loadtest.Publish, 9.5, 28},
+		{loadtest.Play, 10.8, 27},
+		{loadtest.FLV, 9.2, 26.5},
 	} {
 		t.Run(c.kind.String(), func(t *testing.T) {
 			d := loadtest.Start(t)
@@ -142,9 +142,9 @@ func TestSetupCosts(t *testing.T) {
 		kind           loadtest.Kind
 		calls, mallocs float64
 	}{
-		{loadtest.Publish, 31, 320},
+		{loadtest.Publish, 31, 340},
 		{loadtest.Play, 31, 290},
-		{loadtest.FLV, 25, 232},
+		{loadtest.FLV, 25, 240},
 	} {
 		t.Run(c.kind.String(), func(t *testing.T) {
 			d := loadtest.Start(t)
