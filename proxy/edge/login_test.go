@@ -22,7 +22,7 @@ func (s lockedSource) Open(ctx context.Context, session proxy.Session, req edge.
 	return s.source.Open(ctx, session, req)
 }
 
-// watchAll starts an edge and joins viewers, who stay. It returns their errors.
+// watchAll starts an edge and joins viewers that stay. It returns their errors.
 func watchAll(t *testing.T, up *upstream, from edge.Source, viewers ...edge.Request) (errs []error) {
 	t.Helper()
 	_, isLocked := from.(lockedSource)

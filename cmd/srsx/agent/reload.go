@@ -67,7 +67,7 @@ func (a *agent) setAdmission(next *config.Config) {
 }
 
 // setLimits leaves the system API to the peer's own limits. A wrong shared limit would otherwise lock
-// out the operator who wants to roll it back.
+// out the operator during a rollback.
 func (a *agent) setLimits(limits, own config.Limits) {
 	a.balancer.SetLimits(limits.State())
 	a.admin.SetLimits(limits.State())

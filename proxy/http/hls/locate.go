@@ -23,7 +23,7 @@ import (
 // some origins have, or a rendition that an origin makes unnoticed. If the first origin lacks such a
 // file, the peer asks the others of the stream's pool, and remembers the answer.
 //
-// Anybody can make up names, so searches that find nothing are rationed. Beyond the ration, a
+// Any client can guess names, so searches that find nothing are rationed. Beyond the ration, a
 // request reaches one origin.
 const (
 	missesPerClient = 1 // searches a second
@@ -97,7 +97,7 @@ func (s *Server) fetchAnywhere(ctx context.Context, via *session, h hint, out *h
 	file := out.URL.Path
 	f := search{locator: s.fileLocator, server: s, via: via, out: out, client: client}
 	if kindOf(file) == playlistFile {
-		f.locator = s.playlistLocator // viewers who wait for a stream must not use up the ration of recordings
+		f.locator = s.playlistLocator // waiting viewers must not use up the ration of recordings
 	} else if !mayBeRecording(file) {
 		file = seriesOf(file).scope()
 	}

@@ -8,7 +8,7 @@ import (
 	"srsx/proxy/session/identify"
 )
 
-// A preview is a signed address for an operator, who may change the rules anyway. It passes the rules,
+// A preview is a signed address for a token that may change the rules anyway. It passes the rules,
 // stream keys and hooks of one stream. It has the parameters of any signed address, so HLS links keep it.
 const previewing = "preview"
 
