@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 	"github.com/prometheus/client_golang/prometheus"
@@ -110,9 +112,25 @@ func (p *page) open(t *testing.T, ctx context.Context, place string) { //nolint:
 	}
 }
 
+// press types as a keyboard does: the text is part of the key's own event, so the page can cancel it.
+// chromedp.KeyEvent sends the text apart, and would also type a shortcut into the field that it opens.
 func press(t *testing.T, ctx context.Context, keys string) { //nolint:revive // t comes first
 	t.Helper()
-	if err := chromedp.Do(ctx, chromedp.KeyEvent(keys)); err != nil {
+	err := chromedp.Do(ctx, chromedp.Func(func(ctx context.Context, target *chromedp.Target) error {
+		for _, key := range keys {
+			events := kb.Encode(key)
+			down := *events[0]
+			up := *events[len(events)-1]
+			down.Text = events[1].Text
+			for _, event := range []input.DispatchKeyEventParams{down, up} {
+				if _, err := cdp.Call(ctx, target, input.DispatchKeyEvent, event); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	}))
+	if err != nil {
 		t.Fatalf("press %q: %v", keys, err)
 	}
 }
@@ -134,7 +152,9 @@ func TestConsoleFindsOneStreamOfMany(t *testing.T) {
 
 	press(t, ctx, "/")
 	awaitTrue(t, ctx, "the focus on the filter", "document.activeElement.id === 'filter'")
-	read(t, ctx, "document.activeElement.value = ''") // the driver may type a key that the page has already handled
+	if typed := read(t, ctx, "document.activeElement.value"); typed != "" {
+		t.Errorf("the filter is %q after its shortcut; want it empty", typed)
+	}
 	press(t, ctx, "vid cam-00042")
 	awaitTrue(t, ctx, "one stream", "document.getElementById('found').innerText.startsWith('1 of') && "+first+" === 'live/cam-00042'")
 
