@@ -64,7 +64,16 @@ func startFleet(tb testing.TB, binary string, needs Setup) *Fleet {
 	tb.Helper()
 	lan := netns.New(tb)
 	f := &Fleet{binary: binary, lan: lan, clientHost: lan.Host(tb), away: make(map[int]bool), hit: make(map[int]bool)}
+	mediaEntries := " - {id: media1, labels: [media]}\n - {id: media2, labels: [media]}\n"
+	var replicaIDs []string
+	if needs.Replicas {
+		mediaEntries = replicaEntry
+		f.startReplica(tb)
+		f.startReplica(tb)
+		replicaIDs = f.nameReplicas(tb, 0, 1)
+	}
 	f.startSteady(tb)
+	f.config += mediaEntries
 	if needs.Datagrams {
 		f.config += f.startSRT(tb) + f.startRTC(tb)
 	}
@@ -83,9 +92,20 @@ func startFleet(tb testing.TB, binary string, needs Setup) *Fleet {
 		f.peers = append(f.peers, f.start(tb, i, f.dataDir(tb, i)))
 	}
 	f.awaitConverged()
+	if needs.Replicas {
+		f.expectMediaOrigins(tb, replicaIDs)
+	} else {
+		f.startMedia(tb)
+	}
+	return f
+}
+
+// startMedia starts two media origins, which register by heartbeat.
+func (f *Fleet) startMedia(tb testing.TB) {
+	tb.Helper()
 	for i := range 2 {
 		id := fmt.Sprintf("media%d", i+1)
-		f.mediaHosts = append(f.mediaHosts, lan.Host(tb))
+		f.mediaHosts = append(f.mediaHosts, f.lan.Host(tb))
 		f.media = append(f.media, origintest.Start(tb, origintest.Config{
 			Server: id, DeviceID: id, Register: f.peers[i].Register(), Interval: time.Second, Host: f.mediaHosts[i],
 		}))
@@ -93,7 +113,6 @@ func startFleet(tb testing.TB, binary string, needs Setup) *Fleet {
 			waittest.Within(tb, waitTimeout, id+" is up", func() bool { return p.Origins(tb)[id].State == "up" })
 		}
 	}
-	return f
 }
 
 // startSteady starts the statically configured origins.
@@ -103,7 +122,7 @@ func (f *Fleet) startSteady(tb testing.TB) {
 	config.WriteString("limits: {placement_rate: -1, placement_rate_per_client: -1}\n" +
 		"rules:\n - {match: '*/" + steadyApp + "/*', pool: steady}\n - {match: '*/" + mediaApp + "/*', pool: media}\n" +
 		" - {match: '*/" + srtApp + "/*', pool: srt}\n - {match: '*/" + rtcApp + "/*', pool: rtc}\n" +
-		"origins:\n - {id: media1, labels: [media]}\n - {id: media2, labels: [media]}\n")
+		"origins:\n")
 	for i := range 3 {
 		id := fmt.Sprintf("steady%d", i+1)
 		o := origintest.Start(tb, origintest.Config{

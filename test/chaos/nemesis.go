@@ -24,6 +24,7 @@ type Setup struct {
 	Clocks    bool // clocks are adjustable; needs a patched binary
 	ShortLogs bool // peers take snapshots early; needs a patched binary
 	Datagrams bool // start SRT and WebRTC origins, for the soak
+	Replicas  bool // the media origins are the addresses of one name, and send no heartbeat
 }
 
 // Together injects b while a is active.
@@ -32,7 +33,7 @@ func Together(a, b Nemesis) Nemesis {
 		Name: a.Name + " + " + b.Name,
 		Setup: Setup{
 			Disks: a.Setup.Disks || b.Setup.Disks, Clocks: a.Setup.Clocks || b.Setup.Clocks,
-			ShortLogs: a.Setup.ShortLogs || b.Setup.ShortLogs,
+			ShortLogs: a.Setup.ShortLogs || b.Setup.ShortLogs, Replicas: a.Setup.Replicas || b.Setup.Replicas,
 		},
 		Inject: func(tb testing.TB, f *Fleet) func() {
 			tb.Helper()
@@ -60,6 +61,7 @@ func All() []Nemesis {
 		[]Nemesis{TransferLeadership(), Replace(), ReplaceDead(), ChangeAddress(), InstallSnapshot(), ScaleIn(), CloneVoter()},
 		[]Nemesis{FillDisk(), StallDisk(), StepClocks()},
 		[]Nemesis{RestartOrigins(), HangOrigins(), PauseOrigin(), RecreateOrigin(), SilencePort(), VanishOrigin(), CutOffOrigin()},
+		[]Nemesis{ReplaceReplica(), Together(ReplaceReplica(), KillLeader()), LoseName()},
 		[]Nemesis{Rebalance(), Together(Rebalance(), TransferLeadership()), Together(Rebalance(), KillLeader())},
 		[]Nemesis{
 			Together(KillLeader(), PacketLoss(20)), Together(KillLeader(), PauseLeader()), Together(CutLeaderOff(), KillLeader()),

@@ -37,6 +37,7 @@ type Config struct {
 	DeviceID string         // as configured in SRS; empty: none
 	IP       string         // as registered; empty: that of the Host
 	Host     Host           // where it runs; nil: 127.0.0.1
+	Ports    [3]string      // of RTMP, HTTP and the API, on a Host of its own; empty: free ones
 	Register string         // URL of the heartbeat; empty: no heartbeat
 	Interval time.Duration  // between heartbeats; 0: 9s, as SRS
 	FullAddr bool           // register rtmp, http and api as ip:port, not as a port
@@ -187,7 +188,7 @@ func Start(tb testing.TB, config Config) *Origin {
 		config.ZeroTime = true
 		config.EndBodies = true
 	}
-	o := &Origin{config: config, script: config.Script, ports: [3]string{"0", "0", "0"}}
+	o := &Origin{config: config, script: config.Script, ports: cmp.Or(config.Ports, [3]string{"0", "0", "0"})}
 	o.hub.noGOPCache = config.NoGOPCache
 	o.client.Transport = &http.Transport{DisableKeepAlives: true, DialContext: config.Host.DialContext} // SRS dials each time
 	if err := o.start(); err != nil {

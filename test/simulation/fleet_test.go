@@ -127,7 +127,7 @@ func (f *fleet) leader() *fleetPeer {
 	f.t.Helper()
 	i := -1
 	waittest.Eventually(f.t, "a peer leads", func() bool {
-		i = slices.IndexFunc(f.peers[:fleetVoters], func(p *fleetPeer) bool { return p.life.Err() == nil && p.balancer.Leads() })
+		i = slices.IndexFunc(f.peers, func(p *fleetPeer) bool { return p.life.Err() == nil && p.balancer.Leads() })
 		return i >= 0
 	})
 	return f.peers[i]
