@@ -1,0 +1,48 @@
+package channel
+
+import (
+	"context"
+	"log/slog"
+
+	"srsx/lb"
+	"srsx/proxy/media/splice"
+)
+
+// Source is one connection to an input.
+type Source interface {
+	// Next returns the next message, which the caller owns. A message without a type is ignored. Next
+	// must fail when the context of the function that opened the source ends.
+	Next() (splice.Message, error)
+	Close() error
+}
+
+// Sink is one connection that publishes a channel. The context of the function that opened it
+// interrupts its methods.
+type Sink interface {
+	// Write sends messages. Without any, it keeps an idle connection open.
+	Write(messages []splice.Message) error
+	// Unpublish announces the end of the stream. Without it, Close looks like a lost encoder, so
+	// viewers wait for the next one.
+	Unpublish() error
+	// Close delivers what was written, and returns when the other end has let go of the stream.
+	Close() error
+}
+
+// Config connects channels to the protocols. All channels of a peer can share it.
+type Config struct {
+	// Play opens a stream of this cluster, and Fetch a remote one.
+	Play  func(ctx context.Context, stream lb.Stream) (Source, error)
+	Fetch func(ctx context.Context, address Address) (Source, error)
+	// Loop opens a file. Its source starts with the headers and a key frame, never ends, and does not
+	// wait for the clock.
+	Loop func(path string) (Source, error)
+
+	// Publish starts a stream of this cluster, and Push a remote one. They return when the server has
+	// accepted it. A refusal wraps [proxy.ErrRefused].
+	Publish func(ctx context.Context, stream lb.Stream) (Sink, error)
+	Push    func(ctx context.Context, address Address) (Sink, error)
+
+	// OnSwitch must not block, or call the channel. Optional.
+	OnSwitch func(name lb.Stream, s Switch)
+	Log      *slog.Logger // default: none
+}

@@ -1,0 +1,74 @@
+package channel
+
+import "time"
+
+// State is the state of a channel, an input or an output.
+type State string
+
+// The states of a channel. An input may be OnAir too.
+const (
+	Standby State = "standby" // its inputs are open, and it waits for [Channel.TakeOver]
+	OffAir  State = "off-air" // no input is on air, or no origin takes the stream
+	OnAir   State = "on-air"
+	Stopped State = "stopped"
+)
+
+// The states of inputs and outputs.
+const (
+	Connecting State = "connecting" // the first attempt has no result yet
+	Ready      State = "ready"      // an input that is healthy, and not on air
+	Skipped    State = "skipped"    // an input with another codec than the channel
+	Sending    State = "sending"    // an output that gets the channel
+	Waiting    State = "waiting"    // an output, until the origin has accepted the channel
+	Down       State = "down"       // it has failed or is silent; the channel keeps trying
+)
+
+// Status is a channel at one moment. It holds no secret.
+type Status struct {
+	State    State
+	Input    string    // that is on air; may be empty
+	Reason   string    // why that input is on air, or why the channel is not
+	Since    time.Time // of the last switch
+	Switches int       // since this peer runs the channel
+	Inputs   []InputStatus
+	Outputs  []OutputStatus
+}
+
+// InputStatus is the state of one input, in the order of the [Spec].
+type InputStatus struct {
+	Name   string
+	State  State
+	Reason string // may be empty
+	Since  time.Time
+	Pinned bool
+	Codecs string // such as "H.264 and AAC"; empty while they are unknown
+}
+
+// OutputStatus is the state of one output, in the order of the [Spec].
+type OutputStatus struct {
+	Name     string
+	State    State
+	Reason   string // may be empty
+	Since    time.Time
+	Bytes    int64 // of media sent
+	Failures int   // attempts and connections that have failed
+}
+
+// Cause is the class of a switch, for metrics.
+type Cause string
+
+// The causes of a switch.
+const (
+	Started  Cause = "start"   // nothing was on air at this peer
+	Failed   Cause = "failure" // the input on air ended, fell silent or changed its codec
+	Returned Cause = "return"  // a better input is healthy
+	Pinned   Cause = "pin"     // an operator chose the input
+	Changed  Cause = "change"  // the input on air was removed from the channel
+)
+
+// Switch is a change of the input on air. It holds no secret.
+type Switch struct {
+	From, To string // empty: off air
+	Cause    Cause
+	Reason   string // a sentence for operators
+}
