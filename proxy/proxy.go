@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/session/meter"
 )
 
 // Reasons for this peer to end a session. They become the cause of the session's context.
@@ -122,6 +123,9 @@ type Session interface {
 
 	// Count adds media bytes, in from a publisher and out to a player. It takes no lock.
 	Count(in, out int64)
+
+	// Meter returns where the protocol reports how the media flows, for the stream's health.
+	Meter() *meter.Session
 
 	// End releases the stream and logs the session. nil and io.EOF mean a normal end. Only the
 	// first call counts.

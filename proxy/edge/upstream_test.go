@@ -9,6 +9,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/session/meter"
 )
 
 // upstream is a fake opener and source.
@@ -40,7 +41,9 @@ type session struct {
 }
 
 func (s session) Context() context.Context { return s.ctx }
-func (s session) Count(int64, int64)       {}
+func (session) Meter() *meter.Session      { return &meter.Session{} }
+
+func (s session) Count(int64, int64) {}
 
 func (s session) End(err error) {
 	s.up.mu.Lock()

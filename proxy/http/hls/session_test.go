@@ -12,6 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/session/meter"
 	"srsx/proxy/transport/http1"
 )
 
@@ -28,7 +29,9 @@ func (f *fakeSession) Context() context.Context               { return f.ctx }
 func (*fakeSession) Origin() lb.Origin                        { return lb.Origin{ID: "o"} }
 func (*fakeSession) Dial(context.Context) (net.Conn, error)   { return nil, proxy.ErrUnreachable }
 func (*fakeSession) Unreachable(context.Context, error) error { return proxy.ErrUnreachable }
-func (*fakeSession) Count(int64, int64)                       {}
+func (*fakeSession) Meter() *meter.Session                    { return &meter.Session{} }
+
+func (*fakeSession) Count(int64, int64) {}
 func (f *fakeSession) End(reason error) {
 	f.reason = reason
 	close(f.ended) // a second End would panic

@@ -9,6 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/session/meter"
 )
 
 // Info describes an open session. Its field names are part of the hot restart protocol.
@@ -35,6 +36,7 @@ type Entry struct {
 	Owner       Owner
 
 	in, out atomic.Int64
+	meter   meter.Session
 
 	mu    sync.Mutex // guards the fields below
 	lease lb.Lease
@@ -63,6 +65,9 @@ func (e *Entry) Count(in, out int64) {
 		e.out.Add(out)
 	}
 }
+
+// Meter returns the session's meter.
+func (e *Entry) Meter() *meter.Session { return &e.meter }
 
 // Lease returns the session's last lease, and whether the session still holds it.
 func (e *Entry) Lease() (lease lb.Lease, held bool) {

@@ -29,7 +29,7 @@ const minID, maxID = 1e15, 9e15
 type Table struct {
 	lastID  atomic.Uint64
 	closed  atomic.Bool
-	meter   meter
+	meter   trafficMeter
 	history history
 	cuts    cutLog
 

@@ -21,15 +21,15 @@ type StreamTraffic struct {
 // trafficInterval is the shortest measuring interval. Calls within it get the previous result.
 const trafficInterval = time.Second
 
-// meter computes rates from the byte counters on demand, so it costs nothing while unused.
-type meter struct {
+// trafficMeter computes rates from the byte counters on demand, so it costs nothing while unused.
+type trafficMeter struct {
 	mu      sync.Mutex // guards what follows
 	at      time.Time
 	seen    map[uint64]counters // by session
 	streams []StreamTraffic
 }
 
-func (m *meter) read(sessions []*Entry, now time.Time) []StreamTraffic {
+func (m *trafficMeter) read(sessions []*Entry, now time.Time) []StreamTraffic {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.streams != nil && now.Sub(m.at) < trafficInterval {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"srsx/proxy/panics"
+	"srsx/proxy/transport/listen"
+	"srsx/proxy/transport/tcpinfo"
 )
 
 const recordSize = 16 << 10 // bytes of a TLS record, the most that a read returns
@@ -109,6 +111,18 @@ func (s *pumpSocket) Backlog() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.unsent)
+}
+
+func (*pumpSocket) ReadAt() time.Time { return time.Now() }
+
+func (s *pumpSocket) Info() tcpinfo.Info {
+	tcp, _ := listen.TCPConn(s.conn)
+	return tcpinfo.Of(tcp)
+}
+
+func (s *pumpSocket) Unread() int {
+	tcp, _ := listen.TCPConn(s.conn)
+	return tcpinfo.UnreadOf(tcp)
 }
 
 func (s *pumpSocket) SetReading(reading bool) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"srsx/proxy/panics"
+	"srsx/proxy/transport/tcpinfo"
 )
 
 // End says why a socket has stopped reading or writing.
@@ -48,6 +49,12 @@ type Socket interface {
 	Write(b []byte)
 	// Backlog returns the number of unwritten bytes, which the caller must bound.
 	Backlog() int
+	// ReadAt returns when the bytes of the running OnRead were read. Only OnRead may call it.
+	ReadAt() time.Time
+	// Info asks the kernel about the connection.
+	Info() tcpinfo.Info
+	// Unread returns the number of bytes that wait in the kernel to be read.
+	Unread() int
 	// SetReading starts or pauses reading. A new socket is paused.
 	SetReading(reading bool)
 	// Detach hands the connection back, with its backlog. It may wait for callbacks and for a write.

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"srsx/proxy/transport/netloop"
+	"srsx/proxy/transport/tcpinfo"
 )
 
 // loopSocket is a socket on an event loop. It calls back without its lock.
@@ -162,6 +163,30 @@ func (s *loopSocket) Backlog() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.unsent)
+}
+
+func (s *loopSocket) ReadAt() time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.lastRead
+}
+
+func (s *loopSocket) Info() tcpinfo.Info {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ended { // the descriptor may belong to another connection by now
+		return tcpinfo.Info{}
+	}
+	return tcpinfo.Read(s.conn.FD())
+}
+
+func (s *loopSocket) Unread() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ended {
+		return 0
+	}
+	return tcpinfo.Unread(s.conn.FD())
 }
 
 func (s *loopSocket) SetReading(reading bool) { //nolint:revive // the bool is state, not a mode

@@ -17,6 +17,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/session/meter"
 	"srsx/proxy/transport/datagram"
 	"srsx/test/proxytest"
 )
@@ -79,6 +80,8 @@ func (s *fakeSession) Context() context.Context               { return s.ctx }
 func (s *fakeSession) Origin() lb.Origin                      { return s.origin }
 func (*fakeSession) Dial(context.Context) (net.Conn, error)   { panic("no dial") }
 func (*fakeSession) Unreachable(context.Context, error) error { panic("no dial") }
+func (*fakeSession) Meter() *meter.Session                    { return &meter.Session{} }
+
 func (s *fakeSession) Count(in, out int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
