@@ -3,6 +3,7 @@ module srsx
 go 1.26.0
 
 require (
+	github.com/abema/go-mp4 v1.5.0
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/aymanbagabas/go-udiff v0.4.2
 	github.com/bluenviron/gohlslib/v2 v2.3.2
@@ -54,7 +55,6 @@ require (
 )
 
 require (
-	github.com/abema/go-mp4 v1.5.0 // indirect
 	github.com/armon/go-metrics v0.4.1 // indirect
 	github.com/asticode/go-astikit v0.30.0 // indirect
 	github.com/asticode/go-astits v1.15.0 // indirect

@@ -1,0 +1,54 @@
+package mediafile
+
+import (
+	"errors"
+	"strconv"
+)
+
+var errEncrypted = errors.New("it is encrypted")
+
+// videoCodec returns the codec for the fourCC of an MP4 sample entry or of enhanced FLV.
+func videoCodec(fourCC string) (string, error) {
+	switch fourCC {
+	case "avc1", "avc3":
+		return codecAVC, nil
+	case "hvc1", "hev1":
+		return codecHEVC, nil
+	case "encv":
+		return "", errEncrypted
+	default:
+		return "", unsupportedVideo(codecName(fourCC))
+	}
+}
+
+// codecName returns the common name for a fourCC.
+func codecName(fourCC string) string {
+	switch fourCC {
+	case "av01":
+		return "AV1"
+	case "vp09":
+		return "VP9"
+	case "mp4v":
+		return "MPEG-4 Visual"
+	case "apch", "apcn", "apcs", "apco", "ap4h":
+		return "ProRes"
+	case "sowt", "twos", "lpcm", "ipcm", "in24":
+		return "PCM"
+	case ".mp3":
+		return "MP3"
+	case "ac-3", "ec-3":
+		return "Dolby Digital"
+	case "Opus":
+		return fourCC
+	default:
+		return strconv.QuoteToASCII(fourCC)
+	}
+}
+
+func unsupportedVideo(name string) error {
+	return encodeAll.because("the picture is %s, not H.264 or HEVC", name)
+}
+
+func unsupportedAudio(name string) error {
+	return encodeAudio.because("the sound is %s, not AAC", name)
+}
