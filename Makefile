@@ -6,6 +6,7 @@ VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo 
 LDFLAGS     := -s -w -X main.version=$(VERSION)
 TOOLS       := $(CURDIR)/.tools/bin
 AGAIN       := test/tools/again.sh
+OFFLINE     := -exec $(CURDIR)/test/tools/offline.sh
 GOLANGCI    := $(TOOLS)/golangci-lint
 GOLANGCI_V  := v2.15.0
 BENCHSTAT   := $(TOOLS)/benchstat
@@ -15,6 +16,8 @@ CYCLONEDX_V := v1.9.0
 NFPM        := $(TOOLS)/nfpm
 NFPM_V      := v2.45.2
 UNIT        := ./cluster/... ./cmd/... ./fsm/... ./lb/... ./proxy/...
+# These start no goroutine, and the race detector makes their generated tests ten times slower.
+SERIAL      := ./proxy/media/... ./proxy/session/failover
 HARNESS     := $(addprefix ./test/,arch chaos loadtest mutation origintest rtctest simulation)
 # The folders that have tests with a build tag.
 tagged       = $(sort $(dir $(addprefix ./,$(shell git grep -l '^//go:build.*$(1)' -- '*_test.go'))))
@@ -84,15 +87,16 @@ tidy-check: ## check that go.mod and go.sum are tidy
 
 # Tests on real sockets mostly wait, so more of them run at once than there are cores.
 unit: ## unit, contract and layout tests
-	go test -p 8 -parallel 8 -timeout 15m $(UNIT) $(HARNESS)
+	go test $(OFFLINE) -p 8 -parallel 8 -timeout 15m $(UNIT)
+	go test -p 8 -parallel 8 -timeout 15m $(HARNESS)
 
 race: export CGO_ENABLED = 1
 race: export GORACE = atexit_sleep_ms=0
 race: ## the unit tests under the race detector
-	go test -race -p 3 -parallel 8 -timeout 20m $(UNIT)
+	go test $(OFFLINE) -race -p 3 -parallel 8 -timeout 20m $$(go list $(UNIT) | grep -vxF "$$(go list $(SERIAL))")
 
 unraced: ## what `make race` leaves out of the unit tests
-	go test -p 3 -parallel 8 -timeout 15m $(call tagged,!race) $(HARNESS)
+	go test -p 3 -parallel 8 -timeout 15m $(SERIAL) $(call tagged,!race) $(HARNESS)
 
 simulate: SEEDS ?= 10000
 simulate: ## clusters on a fake clock and network, SEEDS of them (10000)
