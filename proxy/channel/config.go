@@ -19,7 +19,7 @@ type Source interface {
 // Sink is one connection that publishes a channel. The context of the function that opened it
 // interrupts its methods.
 type Sink interface {
-	// Write sends messages. Without any, it keeps an idle connection open.
+	// Write sends messages. The sink keeps its connection open while none come.
 	Write(messages []splice.Message) error
 	// Unpublish announces the end of the stream. Without it, Close looks like a lost encoder, so
 	// viewers wait for the next one.
@@ -38,11 +38,22 @@ type Config struct {
 	Loop func(path string) (Source, error)
 
 	// Publish starts a stream of this cluster, and Push a remote one. They return when the server has
-	// accepted it. A refusal wraps [proxy.ErrRefused].
+	// accepted it.
 	Publish func(ctx context.Context, stream lb.Stream) (Sink, error)
 	Push    func(ctx context.Context, address Address) (Sink, error)
 
 	// OnSwitch must not block, or call the channel. Optional.
 	OnSwitch func(name lb.Stream, s Switch)
 	Log      *slog.Logger // default: none
+}
+
+func (c *Config) open(ctx context.Context, in Input) (Source, error) {
+	switch {
+	case in.File != "":
+		return c.Loop(in.File)
+	case in.Stream.IsZero():
+		return c.Fetch(ctx, in.Address)
+	default:
+		return c.Play(ctx, in.Stream)
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"srsx/lb"
 )
@@ -81,6 +82,8 @@ func parseAddress(text string, schemes ...string) (Address, error) {
 		return Address{}, errors.New("the address has no host")
 	case u.Port() != "" && portErr != nil:
 		return Address{}, errors.New("the address has a port above 65535")
+	case u.User != nil && strings.HasPrefix(u.Scheme, "rtmp"):
+		return Address{}, errors.New("RTMP takes no user and password before the host: put them in the parameters, as the server asks")
 	case strings.Trim(u.Path, "/") == "" && strings.HasPrefix(u.Scheme, "rtmp"):
 		return Address{}, errors.New("the address names no stream: want rtmp://host/app/name")
 	}
@@ -121,6 +124,19 @@ const maxShownApp = 15
 
 // GoString hides the secrets from %#v.
 func (a Address) GoString() string { return a.String() }
+
+// explain returns an error's text for operators: one short line without the address's secrets. The
+// text may come from a remote server.
+func (a Address) explain(err error) string {
+	const maxLength = 300 // characters
+	text := strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return ' '
+	}, a.redact(err.Error()))
+	return fmt.Sprintf("%.*s", maxLength, strings.TrimSpace(text))
+}
 
 // redact removes the address's secrets from a text, such as the answer of its server.
 func (a Address) redact(text string) string {

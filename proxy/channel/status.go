@@ -1,6 +1,10 @@
 package channel
 
-import "time"
+import (
+	"fmt"
+	"slices"
+	"time"
+)
 
 // State is the state of a channel, an input or an output.
 type State string
@@ -71,4 +75,76 @@ type Switch struct {
 	From, To string // empty: off air
 	Cause    Cause
 	Reason   string // a sentence for operators
+}
+
+// Status returns the present state.
+func (c *Channel) Status() Status {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	s := Status{Since: c.switchedAt, Switches: c.switches}
+	s.State, s.Reason = c.state(now)
+	if c.current != nil && !c.isOver {
+		s.Input = c.current.spec.String()
+	}
+	for _, in := range c.inputs {
+		s.Inputs = append(s.Inputs, c.statusOf(now, in))
+	}
+	for i, address := range c.spec.Outputs {
+		status := OutputStatus{Name: address.String(), State: Waiting, Since: c.switchedAt}
+		if c.broadcast != nil {
+			status = c.broadcast.outputs[i].Status()
+		}
+		if status.State == Waiting {
+			status.Reason = "the channel is not published"
+		}
+		s.Outputs = append(s.Outputs, status)
+	}
+	return s
+}
+
+func (c *Channel) state(now time.Time) (state State, reason string) {
+	hasHealthy := slices.ContainsFunc(c.inputs, func(in *input) bool { return in.state == Ready })
+	switch {
+	case c.isOver:
+		return Stopped, ""
+	case c.activeSince.IsZero():
+		return Standby, "it waits to take over"
+	case c.current != nil && c.current.state == Ready:
+	case hasHealthy && c.chooser.Wanted(now, c.ranked) != nil:
+		return OffAir, "it waits for a key frame"
+	case slices.ContainsFunc(c.inputs, func(in *input) bool { return in.state == Connecting }):
+		return OffAir, "its inputs are connecting"
+	default:
+		return OffAir, "no input is healthy"
+	}
+	switch origin := c.broadcast.origin.Status(); origin.State {
+	case Sending:
+		return OnAir, c.last.Reason
+	case Down:
+		return OffAir, "it is not published: " + origin.Reason
+	default:
+		return OffAir, "it is connecting to an origin"
+	}
+}
+
+func (c *Channel) statusOf(now time.Time, in *input) InputStatus {
+	s := InputStatus{Name: in.spec.String(), State: in.state, Reason: in.reason, Since: in.since, Pinned: in.spec == c.spec.Pin}
+	if in.feed != nil {
+		s.Codecs = in.feed.codecs().String()
+	}
+	if in.state != Ready || c.activeSince.IsZero() {
+		return s
+	}
+	isBetter := c.current != nil && slices.Index(c.ranked, &in.history) < slices.Index(c.ranked, &c.current.history)
+	probation := in.history.Probation(now)
+	switch {
+	case in == c.current:
+		s.State = OnAir
+	case c.chooser.Wanted(now, c.ranked) == &in.history:
+		s.Reason = "it goes on air at its next key frame"
+	case isBetter && probation > 0:
+		s.Reason = fmt.Sprintf("it returns if it stays healthy for %s more", max(probation.Round(time.Second), time.Second))
+	}
+	return s
 }

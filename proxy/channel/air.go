@@ -1,0 +1,246 @@
+package channel
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"srsx/proxy/channel/choice"
+	"srsx/proxy/media/describe"
+)
+
+const (
+	// offAirAfter is how long a channel stays published without a healthy input.
+	offAirAfter = 10 * time.Second
+	// startWait is how long a channel that starts waits for a better input to connect.
+	startWait = time.Second
+	// entrySlack lets a switch use a key frame that was due just before the last frame on air.
+	entrySlack = 100 * time.Millisecond
+)
+
+// step does what is due. Like all methods in this file, it needs the lock.
+func (c *Channel) step(ctx context.Context, now time.Time) {
+	if c.update != nil {
+		c.apply(ctx, now, *c.update)
+		c.update = nil
+	}
+	// After the process has stood still, the readers need a moment before silence means anything.
+	stoodStill := now.Sub(c.steppedAt) > minSilence/2
+	c.steppedAt = now
+	if stoodStill {
+		c.excuseSilence(now)
+	}
+	c.observe(now)
+	isFlowing := c.feed != nil && c.feed == c.current.feed && c.current.state == Ready
+	switch {
+	case c.wish == stopNow:
+		c.isOver = true
+		if c.broadcast != nil {
+			c.broadcast.end(errFinished)
+		}
+	case c.wish == releaseNow, c.wish == releaseAtKeyFrame && !isFlowing:
+		c.release(nil)
+	case c.wish == releaseAtKeyFrame:
+		c.send(now)
+	case !c.activeSince.IsZero():
+		c.choose(ctx, now)
+		c.send(now)
+	}
+}
+
+func (c *Channel) excuseSilence(now time.Time) {
+	for _, in := range c.inputs {
+		if in.state == Ready && in.feed != nil {
+			in.activeAt = now
+			in.feed.clock.heardAt = now
+		}
+	}
+}
+
+// codecs returns what an input must match.
+func (c *Channel) codecs() codecs {
+	switch {
+	case c.broadcast != nil:
+		return c.broadcast.joiner.codecs
+	case c.inherited != nil:
+		return c.inherited.Codecs
+	default:
+		return codecs{}
+	}
+}
+
+// observe updates the health of each input, and where it could start.
+func (c *Channel) observe(now time.Time) {
+	var since time.Time
+	if c.broadcast != nil {
+		since = c.sentAt.Add(-entrySlack)
+	} else if c.inherited != nil {
+		since = c.activeSince.Add(-markAge)
+	}
+	hasWaitedToStart := c.current == nil && !c.activeSince.IsZero() && now.Sub(c.startedAt) >= startWait
+	for _, in := range c.inputs {
+		in.observe(now, c.codecs())
+		if in.state == Connecting && hasWaitedToStart && c.inherited == nil {
+			in.history.Observe(now, choice.Failing)
+		}
+		in.entry = -1
+		if in.feed != nil && in.feed != c.feed {
+			in.feed.trim(now)
+			in.entry = in.feed.entry(since, now)
+		}
+		in.history.CanStart = in.entry >= 0
+	}
+	if c.isLeaving() {
+		c.current.observe(now, c.codecs())
+	}
+	if c.feed != nil && c.codecs().conflict(c.feed.codecs()) != "" {
+		c.feed = nil
+	}
+}
+
+// choose changes the input on air if it is time for that.
+func (c *Channel) choose(ctx context.Context, now time.Time) {
+	if c.inherited != nil {
+		waits := c.continueAtMark(ctx, now)
+		if waits || c.current != nil {
+			return
+		}
+	}
+	switched := c.chooser.Choose(now, c.ranked)
+	isOverdue := c.isLeaving() && now.After(c.leaveBy)
+	switch {
+	case switched:
+		next := c.inputs[slices.IndexFunc(c.inputs, func(in *input) bool { return &in.history == c.chooser.Current() })]
+		c.cut(ctx, now, next, c.explainSwitch(now, next))
+	case isOverdue, c.chooser.LostFor(now) >= offAirAfter:
+		c.goOffAir(ctx, now)
+	case c.current != nil && c.current.state == Ready && c.current.entry >= 0: // it has reconnected
+		c.enter(ctx, now, c.current)
+	}
+}
+
+func (c *Channel) explainSwitch(now time.Time, next *input) Switch {
+	old := c.current
+	switch {
+	case old == nil && next.spec == c.spec.Pin:
+		return Switch{Cause: Started, Reason: "it is pinned"}
+	case old == nil:
+		return Switch{Cause: Started, Reason: "it is the first healthy input"}
+	case c.isLeaving():
+		return Switch{Cause: Changed, Reason: old.spec.String() + " was removed from the channel"}
+	case old.state != Ready:
+		return Switch{Cause: Failed, Reason: fmt.Sprintf("%s failed: %s", old.spec, old.reason)}
+	case next.spec == c.spec.Pin:
+		return Switch{Cause: Pinned, Reason: "it is pinned"}
+	default:
+		healthyFor := now.Sub(next.since).Round(time.Second)
+		return Switch{Cause: Returned, Reason: fmt.Sprintf("it ranks before %s, and has been healthy for %s", old.spec, healthyFor)}
+	}
+}
+
+// cut puts another input on air, at its entry.
+func (c *Channel) cut(ctx context.Context, now time.Time, next *input, s Switch) {
+	c.enter(ctx, now, next)
+	c.replaceCurrent(ctx, now, next, s)
+}
+
+// enter puts an input's feed on air. The feed before it runs up to the moment of that key frame.
+func (c *Channel) enter(ctx context.Context, now time.Time, in *input) {
+	f := in.feed
+	f.enter(now, in.entry)
+	in.entry = -1
+	c.send(f.due(&f.queue[0]).Add(-time.Nanosecond))
+	switch {
+	case c.broadcast != nil:
+	case c.inherited != nil:
+		c.broadcast = c.startBroadcast(ctx, c.inherited.Time)
+		c.broadcast.joiner.codecs = c.inherited.Codecs
+		c.broadcast.joiner.silence.wasUsed = c.inherited.Silence
+		c.inherited = nil
+	default:
+		c.broadcast = c.startBroadcast(ctx, startTime)
+	}
+	c.feed = f
+	c.sentAt = now
+	c.broadcast.joiner.enter(f, c.needsSound(in))
+}
+
+// needsSound reports whether an input without sound gets silence. Browsers stall when a track stops,
+// and ignore one that starts late. So a slate also gets it for an encoder that has not come yet.
+func (c *Channel) needsSound(in *input) bool {
+	j := &c.broadcast.joiner
+	if j.codecs.Audio != "" {
+		return j.codecs.Audio == describe.AAC
+	}
+	return j.silence.wasUsed || slices.ContainsFunc(c.inputs, func(other *input) bool {
+		if other.feed != nil && other.feed.hasShownTracks() {
+			return other.feed.codecs().Audio == describe.AAC
+		}
+		return in.feed.isFile && other.spec.File == ""
+	})
+}
+
+// send passes on the frames of the feed on air that are due by a time.
+func (c *Channel) send(until time.Time) {
+	f := c.feed
+	if f == nil {
+		return
+	}
+	j := &c.broadcast.joiner
+	j.codecs = j.codecs.with(f.codecs())
+	for len(f.queue) > 0 {
+		next := &f.queue[0]
+		due := f.due(next)
+		if due.After(until) {
+			return
+		}
+		if c.wish == releaseAtKeyFrame && f.isEntry(next) {
+			c.release(next)
+			return
+		}
+		it := f.pop()
+		j.send(f, &it)
+		if it.isFrame() {
+			c.sentAt = due
+		}
+	}
+}
+
+// goOffAir ends the broadcast. The next one may have other codecs.
+func (c *Channel) goOffAir(ctx context.Context, now time.Time) {
+	c.inherited = nil
+	if c.broadcast == nil {
+		return
+	}
+	c.broadcast.end(errFinished)
+	c.broadcast = nil
+	c.feed = nil
+	c.chooser.Put(now, nil)
+	c.replaceCurrent(ctx, now, nil, Switch{Cause: Failed, Reason: fmt.Sprintf("no input could go on air for %s", offAirAfter)})
+}
+
+// replaceCurrent notes a switch to an input, or off air for nil.
+func (c *Channel) replaceCurrent(ctx context.Context, now time.Time, next *input, s Switch) {
+	if c.current != nil {
+		s.From = c.current.spec.String()
+		if c.isLeaving() {
+			c.current.stop()
+		} else {
+			c.current.rewind(now)
+		}
+	}
+	if next != nil {
+		s.To = next.spec.String()
+	}
+	c.current = next
+	c.last = s
+	c.switchedAt = now
+	if s.Cause != Started {
+		c.switches++
+	}
+	c.log.InfoContext(ctx, "channel switched", "from", s.From, "to", s.To, "reason", s.Reason)
+	if c.config.OnSwitch != nil {
+		c.config.OnSwitch(c.name, s)
+	}
+}

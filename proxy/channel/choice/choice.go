@@ -1,0 +1,152 @@
+// Package choice decides which of a channel's ranked inputs is on air. It does no I/O and reads no
+// clock, so tests can generate any order of events.
+package choice
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// An input that has failed must be healthy for MinProbation before it displaces another. That time
+	// doubles, up to MaxProbation, each time that it fails within relapseTime of going on air.
+	MinProbation = 5 * time.Second
+	MaxProbation = time.Minute
+	relapseTime  = 30 * time.Second
+
+	// CoverAfter is how long a channel without media waits for a key frame of its best input. Then any
+	// input that can start covers the wait. A key frame every two seconds needs no cover.
+	CoverAfter = 1500 * time.Millisecond
+)
+
+// Health is what is known about an input.
+type Health uint8
+
+// The kinds of health.
+const (
+	Unknown Health = iota // it is connecting for the first time, which the caller must bound
+	Healthy
+	Failing
+)
+
+// Input is the history of one input. The zero value is a new one.
+type Input struct {
+	// CanStart means that the input is at a key frame. The caller sets it before each Choose.
+	CanStart bool
+
+	health       Health
+	healthySince time.Time
+	probation    time.Duration // 0 until it has failed
+	onAirAt      time.Time     // zero while it is not on air
+}
+
+// Observe notes the input's health. now must not go back.
+func (in *Input) Observe(now time.Time, health Health) {
+	was := in.health
+	in.health = health
+	switch {
+	case health == was:
+	case health == Healthy:
+		in.healthySince = now
+	case was == Healthy:
+		in.fail(now)
+	}
+}
+
+func (in *Input) fail(now time.Time) {
+	wasOnAir := !in.onAirAt.IsZero()
+	switch {
+	case wasOnAir && now.Sub(in.onAirAt) < relapseTime:
+		in.probation = min(2*in.probation, MaxProbation)
+	case now.Sub(in.healthySince) >= in.probation+relapseTime:
+		in.probation = 0
+	}
+	in.Doubt()
+}
+
+// Doubt puts an input on probation, as if it had failed.
+func (in *Input) Doubt() { in.probation = max(in.probation, MinProbation) }
+
+// Trust ends an input's probation.
+func (in *Input) Trust() { in.probation = 0 }
+
+// Probation returns for how much longer a healthy input must wait until it may displace another.
+func (in *Input) Probation(now time.Time) time.Duration {
+	return max(in.probation-now.Sub(in.healthySince), 0)
+}
+
+// Chooser knows the input on air. The zero value has none.
+type Chooser struct {
+	current *Input
+	lostAt  time.Time // since when no healthy input is on air; zero while one is
+}
+
+// Current returns the input that is on air, or nil. It stays there after a failure, until another starts.
+func (c *Chooser) Current() *Input { return c.current }
+
+// LostFor returns for how long no healthy input has been on air.
+func (c *Chooser) LostFor(now time.Time) time.Duration {
+	if c.lostAt.IsZero() {
+		return 0
+	}
+	return now.Sub(c.lostAt)
+}
+
+// Choose puts an input on air if it is time for that, and reports whether it has. The current input
+// is left at the next opportunity if it is not among the ranked ones.
+func (c *Chooser) Choose(now time.Time, ranked []*Input) (switched bool) {
+	isFlowing := c.current != nil && c.current.health == Healthy
+	if isFlowing {
+		c.lostAt = time.Time{}
+	} else if c.lostAt.IsZero() {
+		c.lostAt = now
+	}
+	next := c.Wanted(now, ranked)
+	if !isFlowing && c.LostFor(now) >= CoverAfter {
+		next = first(ranked, func(in *Input) bool { return in.health == Healthy && in.CanStart })
+	}
+	if next == nil || next == c.current || !next.CanStart {
+		return false
+	}
+	c.Put(now, next)
+	return true
+}
+
+// Wanted returns the input that should be on air, or nil if there is none, or none is known yet.
+func (c *Chooser) Wanted(now time.Time, ranked []*Input) *Input {
+	hasFailed := c.current != nil && c.current.health != Healthy
+	staysRanked := slices.Contains(ranked, c.current)
+	best := first(ranked, func(in *Input) bool {
+		switch {
+		case in.health == Unknown: // worth a short wait, unless viewers have lost their picture
+			return !hasFailed && !staysRanked
+		case in.health != Healthy:
+			return false
+		default:
+			return in == c.current || hasFailed || !staysRanked || in.Probation(now) == 0
+		}
+	})
+	if best == nil || best.health == Unknown {
+		return nil
+	}
+	return best
+}
+
+// Put declares that an input is on air, or none for nil.
+func (c *Chooser) Put(now time.Time, in *Input) {
+	if c.current != nil {
+		c.current.onAirAt = time.Time{}
+	}
+	c.current = in
+	c.lostAt = time.Time{}
+	if in != nil {
+		in.onAirAt = now
+	}
+}
+
+func first(inputs []*Input, match func(*Input) bool) *Input {
+	if i := slices.IndexFunc(inputs, match); i >= 0 {
+		return inputs[i]
+	}
+	return nil
+}

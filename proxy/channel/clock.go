@@ -1,0 +1,82 @@
+package channel
+
+import "time"
+
+const (
+	// maxHold bounds the delay that a clock adds to a frame. SRS sends batches of 350 ms.
+	maxHold = 500 * time.Millisecond
+	// clockWindow is how long a clock keeps a delay that no frame needs.
+	clockWindow = 2 * time.Second
+
+	// An input is silent after minSilence without a frame. One whose frames come further apart than
+	// that, up to maxSilence, may be late by silenceMargin.
+	minSilence    = time.Second
+	maxSilence    = 10 * time.Second
+	silenceMargin = 500 * time.Millisecond
+	batchGap      = 50 * time.Millisecond // frames that arrive closer together are one batch
+
+	maxSkew = 3 * time.Second // between the tracks of a feed; a longer step back is a new start
+)
+
+// clock says when each frame of a feed is due. It spreads batches out again, with the least delay
+// that recent frames allow. All inputs then run in real time, so a switch causes no pause or burst.
+type clock struct {
+	position time.Duration // media time of the newest frame; it starts at 0 and never goes back
+	stamp    uint32        // the timestamp at that position
+	epoch    time.Time     // when position 0 is due
+
+	needed    time.Time // the epoch that would have served all frames of this window
+	windowEnd time.Time
+
+	heardAt    time.Time     // when the last frame arrived; zero before the first
+	batchStart time.Duration // position before the last batch
+	batchWait  time.Duration // silence before that batch
+}
+
+// arrive notes a frame.
+func (c *clock) arrive(now time.Time, timestamp uint32) {
+	if c.heardAt.IsZero() {
+		*c = clock{stamp: timestamp, epoch: now, needed: now, windowEnd: now.Add(clockWindow), heardAt: now}
+	}
+	if wait := now.Sub(c.heardAt); wait > batchGap {
+		c.batchStart = c.position
+		c.batchWait = wait
+	}
+	c.heardAt = now
+	step := millis(timestamp - c.stamp)
+	if step > 0 || step < -maxSkew {
+		c.position += max(step, 0)
+		c.stamp = timestamp
+	}
+
+	onTime := now.Add(-c.position)
+	if now.After(c.windowEnd) {
+		c.epoch = c.needed
+		c.needed = onTime
+		c.windowEnd = now.Add(clockWindow)
+	}
+	c.epoch = clamp(c.epoch, onTime, onTime.Add(maxHold))
+	c.needed = clamp(c.needed, onTime, onTime.Add(maxHold))
+}
+
+// isSilent reports whether the next frame is overdue.
+func (c *clock) isSilent(now time.Time) bool {
+	usualWait := min(c.batchWait, c.position-c.batchStart, maxSilence)
+	return now.Sub(c.heardAt) >= max(minSilence, usualWait+silenceMargin)
+}
+
+func clamp(t, earliest, latest time.Time) time.Time {
+	switch {
+	case t.Before(earliest):
+		return earliest
+	case t.After(latest):
+		return latest
+	default:
+		return t
+	}
+}
+
+// millis converts a difference of timestamps, which may be negative.
+func millis(difference uint32) time.Duration {
+	return time.Duration(int32(difference)) * time.Millisecond
+}

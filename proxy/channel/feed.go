@@ -1,0 +1,193 @@
+package channel
+
+import (
+	"slices"
+	"time"
+
+	"srsx/proxy/media/splice"
+)
+
+const (
+	// keepTime is how long a feed that is not on air keeps its frames. A switch may start with a key
+	// frame that came while the input on air was failing, or while a mark travelled.
+	keepTime = 3 * time.Second
+
+	// A reader waits while its feed holds maxQueue bytes, or readAhead of a file.
+	maxQueue  = 32 << 20
+	readAhead = time.Second
+	overhead  = 128 // bytes that a message costs besides its data
+
+	// In media time: a feed that has run for trackWait has shown all its tracks. A track has stopped
+	// after its timeout. Slide shows have rare pictures.
+	trackWait    = 500 * time.Millisecond
+	audioTimeout = 2 * time.Second
+	videoTimeout = 10 * time.Second
+
+	maxHeaders = 64 // exceeds the number of tracks of any encoder
+)
+
+// item is a message in a feed.
+type item struct {
+	splice.Message
+	role     splice.Kind
+	track    splice.Track
+	position time.Duration // see clock
+	arrived  time.Time
+}
+
+func (it *item) isFrame() bool { return it.role != splice.Header && it.Type != splice.Data }
+
+// feed is the media of one connection to an input, or of one opening of a file. The channel's lock
+// guards it.
+type feed struct {
+	isFile bool // it waits at its start until it goes on air
+	clock  clock
+	video  track
+	audio  track
+
+	headers []item // in force at the head of the queue; metadata first
+	queue   []item
+	size    int           // of the queue, in bytes
+	room    chan struct{} // wakes the reader
+}
+
+// add queues a message.
+func (f *feed) add(now time.Time, m splice.Message) {
+	isMedia := m.Type == splice.Audio || m.Type == splice.Video || m.Type == splice.Data
+	if !isMedia || len(m.Data) < 2 {
+		return
+	}
+	it := item{Message: m, arrived: now}
+	it.role, it.track = splice.Classify(m)
+	t := &f.audio
+	if m.Type == splice.Video {
+		t = &f.video
+	}
+	switch {
+	case m.Type == splice.Data:
+	case it.role == splice.Header:
+		t.changed = true
+	default:
+		epoch := f.clock.epoch
+		f.clock.arrive(now, m.Timestamp)
+		if f.isFile { // it is read ahead, so its arrival means nothing
+			f.clock.epoch = epoch
+		}
+		t.add(m, f.clock.position)
+	}
+	it.position = f.clock.position
+	f.queue = append(f.queue, it)
+	f.size += len(m.Data) + overhead
+}
+
+// isFull reports whether the reader must wait for room.
+func (f *feed) isFull() bool {
+	if f.isFile && len(f.queue) > 0 && f.clock.position-f.queue[0].position >= readAhead {
+		return true
+	}
+	return f.size >= maxQueue
+}
+
+// hasShownTracks reports whether codecs is complete.
+func (f *feed) hasShownTracks() bool {
+	hasBoth := f.video.codec != "" && f.audio.codec != ""
+	return hasBoth || f.clock.position >= trackWait
+}
+
+func (f *feed) codecs() codecs {
+	return codecs{
+		Video: f.video.codecAt(f.clock.position, videoTimeout),
+		Audio: f.audio.codecAt(f.clock.position, audioTimeout),
+	}
+}
+
+func (f *feed) isSilent(now time.Time) bool {
+	hasReadAhead := f.isFile && len(f.queue) > 0
+	return !hasReadAhead && f.clock.isSilent(now)
+}
+
+// due returns when an item should go on air.
+func (f *feed) due(it *item) time.Time {
+	due := f.clock.epoch.Add(it.position)
+	if latest := it.arrived.Add(maxHold); !f.isFile && due.After(latest) {
+		return latest
+	}
+	return due
+}
+
+// isEntry reports whether a decoder can start with an item.
+func (f *feed) isEntry(it *item) bool {
+	return it.role == splice.KeyFrame || (it.Type == splice.Audio && it.isFrame() && f.codecs().Video == "")
+}
+
+// entry returns the index of the item with which the feed can go on air now, or -1. That is the
+// latest key frame that has been due since a time.
+func (f *feed) entry(since, now time.Time) int {
+	if f.isFile {
+		return slices.IndexFunc(f.queue, func(it item) bool { return f.isEntry(&it) })
+	}
+	for i := len(f.queue) - 1; i >= 0; i-- {
+		it := &f.queue[i]
+		due := f.due(it)
+		if due.Before(since) {
+			break
+		}
+		if !due.After(now) && f.isEntry(it) {
+			return i
+		}
+	}
+	return -1
+}
+
+// enter skips to an item, which goes on air now.
+func (f *feed) enter(now time.Time, index int) {
+	for range index {
+		f.pop()
+	}
+	if f.isFile {
+		f.clock.epoch = now.Add(-f.queue[0].position)
+	}
+}
+
+// trim drops what a feed that is not on air no longer needs.
+func (f *feed) trim(now time.Time) {
+	for !f.isFile && len(f.queue) > 0 && (now.Sub(f.queue[0].arrived) > keepTime || f.isFull()) {
+		f.pop()
+	}
+}
+
+// pop removes the head of the queue.
+func (f *feed) pop() item {
+	wasFull := f.isFull()
+	it := f.queue[0]
+	f.queue[0] = item{}
+	f.queue = f.queue[1:]
+	f.size -= len(it.Data) + overhead
+	if it.role == splice.Header {
+		f.keepHeader(it)
+	}
+	if wasFull {
+		wake(f.room)
+	}
+	return it
+}
+
+func (f *feed) keepHeader(header item) {
+	const maxSize = 256 << 10 // bytes; an encoder sends a few hundred
+	f.headers = slices.DeleteFunc(f.headers, func(old item) bool { return old.track == header.track })
+	switch {
+	case len(f.headers) == maxHeaders || len(header.Data) > maxSize:
+	case header.Type == splice.Data:
+		f.headers = slices.Insert(f.headers, 0, header)
+	default:
+		f.headers = append(f.headers, header)
+	}
+}
+
+// wake signals on a channel with room for one.
+func wake(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

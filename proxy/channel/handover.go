@@ -1,0 +1,132 @@
+package channel
+
+import (
+	"context"
+	"encoding/json"
+	"hash/crc32"
+	"slices"
+	"time"
+)
+
+// A planned hand-over: the successor opens its inputs, the peer before it ends just before a key
+// frame, and the successor publishes from that frame on.
+
+// markWait is how long a successor waits for the marked frame, which its own connection may bring later.
+const markWait = 500 * time.Millisecond
+
+// mark says where a channel has ended. Peers of different releases exchange it as JSON.
+type mark struct {
+	Input   int    `json:"input"`           // index of the input on air, or -1
+	Frame   uint32 `json:"frame,omitempty"` // checksum of the first frame that was not sent; 0: none
+	Time    uint32 `json:"time"`            // its timestamp in the channel, in ms
+	Codecs  codecs `json:"codecs"`
+	Silence bool   `json:"silence,omitempty"` // the channel adds sound to inputs that have none
+}
+
+// checksumOf recognizes a frame in another connection to its input, whose timestamps may differ.
+func checksumOf(it *item) uint32 { return max(crc32.ChecksumIEEE(it.Data), 1) }
+
+// Release ends the channel just before a key frame, or at once when ctx ends. Viewers wait for the
+// successor, which must get the mark without delay. The mark is nil if the channel was off air.
+func (c *Channel) Release(ctx context.Context) []byte {
+	c.command(func() { c.wish = max(c.wish, releaseAtKeyFrame) })
+	select {
+	case <-c.ended:
+	case <-ctx.Done():
+		c.command(func() { c.wish = max(c.wish, releaseNow) })
+		<-c.ended
+	}
+	if c.lastOrigin != nil { // it refuses the successor until then
+		<-c.lastOrigin
+	}
+	if c.mark == nil {
+		return nil
+	}
+	encoded, _ := json.Marshal(c.mark) // cannot fail
+	return encoded
+}
+
+// release ends the channel before a frame of the feed on air, or in mid-GOP for nil.
+func (c *Channel) release(next *item) {
+	c.isOver = true
+	b := c.broadcast
+	if b == nil {
+		return
+	}
+	c.mark = &mark{
+		Input: slices.Index(c.inputs, c.current), Time: b.joiner.end(), Codecs: b.joiner.codecs,
+		Silence: b.joiner.silence.wasUsed,
+	}
+	if next != nil {
+		c.mark.Frame = checksumOf(next)
+		c.mark.Time = b.joiner.timeOf(next)
+	}
+	b.end(errContinued)
+}
+
+// TakeOver puts the channel on air. encoded is the result of [Channel.Release] at the peer that ran
+// it before. Without one, the channel starts with the last key frame of its best input.
+func (c *Channel) TakeOver(encoded []byte) {
+	c.command(func() {
+		if !c.activeSince.IsZero() {
+			return
+		}
+		c.activeSince = time.Now()
+		inherited := new(mark)
+		if json.Unmarshal(encoded, inherited) == nil {
+			c.inherited = inherited
+		}
+	})
+}
+
+// continueAtMark goes on with the predecessor's input and frame. It reports whether the channel
+// should still wait for them.
+func (c *Channel) continueAtMark(ctx context.Context, now time.Time) (waits bool) {
+	m := c.inherited
+	if m.Input < 0 || m.Input >= len(c.inputs) {
+		return false
+	}
+	in := c.inputs[m.Input]
+	mayWait := now.Sub(c.activeSince) < markWait
+	if in.state != Ready {
+		return in.state == Connecting && mayWait
+	}
+	if !in.feed.isFile {
+		found := in.feed.find(m.Frame, c.activeSince.Add(-markAge))
+		if found < 0 && m.Frame != 0 && mayWait {
+			return true
+		}
+		if found >= 0 {
+			in.entry = found
+		}
+	}
+	if in.entry < 0 {
+		return false
+	}
+	for _, better := range c.inputs[:m.Input] { // the predecessor had a reason to pass them over
+		better.history.Doubt()
+	}
+	c.chooser.Put(now, &in.history)
+	c.cut(ctx, now, in, Switch{Cause: Started, Reason: "it was on air when this peer took over"})
+	return false
+}
+
+// markAge is how long before TakeOver the marked frame is expected to have been due.
+const markAge = 200 * time.Millisecond
+
+// find returns the index of the entry with a checksum, or -1. Key frames of a still picture and
+// frames of silence are alike, so it takes the one that is due closest to a time.
+func (f *feed) find(checksum uint32, expected time.Time) int {
+	const maxDistance = 1500 * time.Millisecond
+	found := -1
+	closest := maxDistance
+	for i := range f.queue {
+		it := &f.queue[i]
+		distance := f.due(it).Sub(expected).Abs()
+		if distance < closest && f.isEntry(it) && checksumOf(it) == checksum {
+			found = i
+			closest = distance
+		}
+	}
+	return found
+}

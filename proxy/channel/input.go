@@ -1,0 +1,170 @@
+package channel
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"srsx/proxy/channel/choice"
+	"srsx/proxy/panics"
+)
+
+const (
+	// connectWait is how long the health of a new input is unknown while it does not answer.
+	connectWait = 3 * time.Second
+	// A remote input that sends nothing for remoteTimeout is connected again. The router watches the others.
+	remoteTimeout = 5 * time.Second
+)
+
+var (
+	errEnded     = errors.New("the stream has ended")
+	errNoAnswer  = errors.New("the server sends nothing")
+	errRewinding = errors.New("the file starts again")
+)
+
+// input keeps one input connected, whether it is on air or not. The channel's lock guards it.
+type input struct {
+	spec    Input
+	history choice.Input
+	stop    context.CancelFunc
+
+	feed      *feed                   // nil while it is not connected
+	hangUp    context.CancelCauseFunc // ends the attempt that has the feed
+	activeAt  time.Time               // of the last message, which need not be media
+	failure   string                  // of the last attempt
+	undecided time.Time               // until then, the lack of media is no failure
+	entry     int                     // see feed.entry; valid during one step
+
+	state  State
+	reason string
+	since  time.Time
+}
+
+// startInput connects an input until it is stopped. The caller holds the lock.
+func (c *Channel) startInput(ctx context.Context, spec Input) *input {
+	now := time.Now()
+	in := &input{spec: spec, undecided: now.Add(connectWait), state: Connecting, since: now}
+	ctx, in.stop = context.WithCancel(ctx)
+	retry := backoff{min: 100 * time.Millisecond, max: 5 * time.Second}
+	if !spec.Stream.IsZero() {
+		retry.max = time.Second
+	}
+	c.workers.Go(func() {
+		for ctx.Err() == nil {
+			began := time.Now()
+			err := panics.Call(func() error { return c.read(ctx, in) })
+			if errors.Is(err, errRewinding) {
+				continue
+			}
+			c.locked(func() {
+				in.feed = nil
+				in.undecided = time.Time{}
+				in.failure = spec.Address.explain(err)
+			})
+			retry.wait(ctx, time.Since(began))
+		}
+	})
+	return in
+}
+
+// read runs one connection to an input.
+func (c *Channel) read(ctx context.Context, in *input) error {
+	ctx, hangUp := context.WithCancelCause(ctx)
+	defer hangUp(nil)
+	source, err := c.config.open(ctx, in.spec)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	f := &feed{isFile: in.spec.File != "", room: make(chan struct{}, 1)}
+	c.locked(func() { in.connect(time.Now(), f, hangUp) })
+	for {
+		m, err := source.Next()
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case errors.Is(err, io.EOF):
+			return errEnded
+		case err != nil:
+			return err
+		}
+		var isFull bool
+		c.locked(func() {
+			in.activeAt = time.Now()
+			f.add(in.activeAt, m)
+			isFull = f.isFull()
+		})
+		for isFull && ctx.Err() == nil {
+			select {
+			case <-ctx.Done():
+			case <-f.room:
+			}
+			c.locked(func() { isFull = f.isFull() })
+		}
+	}
+}
+
+func (in *input) connect(now time.Time, f *feed, hangUp context.CancelCauseFunc) {
+	in.feed = f
+	in.hangUp = hangUp
+	in.activeAt = now
+	if in.undecided.After(now) {
+		in.undecided = now.Add(minSilence)
+	}
+}
+
+// rewind opens a file again, so that it next goes on air from its start.
+func (in *input) rewind(now time.Time) {
+	if in.feed != nil && in.feed.isFile {
+		in.hangUp(errRewinding)
+		in.feed = nil
+		in.undecided = now.Add(connectWait)
+		in.history = choice.Input{}
+	}
+}
+
+// observe updates the input's health for a channel with some codecs.
+func (in *input) observe(now time.Time, channel codecs) {
+	isRemote := in.spec.Address != Address{}
+	if isRemote && in.feed != nil && now.Sub(in.activeAt) > remoteTimeout {
+		in.hangUp(errNoAnswer)
+	}
+	state, reason := in.examine(now, channel)
+	if state != in.state {
+		in.since = now
+	}
+	in.state = state
+	in.reason = reason
+	switch state {
+	case Ready:
+		in.undecided = time.Time{}
+		in.failure = ""
+		in.history.Observe(now, choice.Healthy)
+	case Connecting:
+		in.history.Observe(now, choice.Unknown)
+	default:
+		in.history.Observe(now, choice.Failing)
+	}
+}
+
+func (in *input) examine(now time.Time, channel codecs) (state State, reason string) {
+	f := in.feed
+	hasMedia := f != nil && f.hasShownTracks()
+	switch {
+	case !hasMedia && now.Before(in.undecided):
+		return Connecting, ""
+	case !hasMedia && in.failure != "":
+		return Down, in.failure
+	case f == nil:
+		return Down, "it does not answer"
+	case !hasMedia:
+		return Down, "it has sent no media"
+	case f.isSilent(now):
+		return Down, "it has fallen silent"
+	}
+	if conflict := channel.conflict(f.codecs()); conflict != "" {
+		return Skipped, conflict
+	}
+	return Ready, ""
+}
