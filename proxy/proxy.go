@@ -54,6 +54,12 @@ type Request struct {
 	MaxWait time.Duration
 	// Connected is when the client connected, for traces; zero: just now.
 	Connected time.Time
+	// Slot, if not nil, makes the limits count this session and the others with that slot as one.
+	Slot *Slot
+
+	// What the client says of itself, for the log and the hooks.
+	UserAgent UserAgent
+	Viewer    string // its id; default: the one in Query
 
 	// Details for [Admission].
 	Host  string // without port
@@ -73,6 +79,11 @@ type Request struct {
 	Admitted bool
 	// NeverPublished tells [Admission.Left] that the origin refused this publisher, so no stream ends.
 	NeverPublished bool
+	// Continues tells [Admission.Admit] that the client was admitted in an earlier session, so only
+	// its end is reported.
+	Continues bool
+	// FromPeer means that the client is another peer, which counts its viewers itself.
+	FromPeer bool
 }
 
 // Direction returns "publish" or "play", as metrics and traces name it.
@@ -91,7 +102,7 @@ type Admission interface {
 	// false if the client passes unchecked.
 	Admit(ctx context.Context, id uint64, r Request) (confirmed bool, err error)
 	// Left is called once when an admitted session ends. It must not block.
-	Left(id uint64, r Request)
+	Left(id uint64, r Request, used Usage)
 }
 
 // Opener opens sessions for a protocol server.

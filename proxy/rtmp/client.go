@@ -213,6 +213,8 @@ func (c *client) open(ctx context.Context, s *start) (proxy.Session, error) {
 	request.Client = c.addr
 	request.Connected = c.acceptedAt
 	request.Page = c.connectObject().Text("pageUrl")
+	request.UserAgent = proxy.NewUserAgent(c.connectObject().Text("flashVer"))
+	request.FromPeer = c.hops() != ""
 	request.TcURL = c.tcURL
 	request.Shared = c.isShared(*s)
 	request.Movable = !request.Shared

@@ -23,6 +23,7 @@ import (
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/streamkey"
+	"srsx/proxy/session/viewerid"
 	"srsx/proxy/webrtc/relay"
 )
 
@@ -54,6 +55,8 @@ type Config struct {
 	Keys    streamkey.Keys    // default: none
 	Trusted identify.Networks // may set X-Forwarded-For and clientip
 	NodeID  string            // of this peer, in the hop mark
+
+	ViewerID viewerid.Parameter // default: viewers have no id
 
 	// Guarded reports whether any client needs permission. A query then cannot select another path
 	// at the origin. Default: none does.

@@ -25,6 +25,7 @@ type offer struct {
 	client     netip.AddrPort
 	target     identify.Target
 	keyID      string // of its stream key, if it has one
+	viewer     string // its id, if it has one
 	sdp        []byte
 	envelope   envelope        // JSON API only
 	candidates []sdp.Candidate // ours, for the answer
@@ -50,6 +51,9 @@ func (s *Server) serveOffer(w http.ResponseWriter, r *http.Request, c call) erro
 	request.Connected = arrived
 	request.Shared = shared
 	request.Page = r.Referer()
+	request.UserAgent = proxy.NewUserAgent(r.UserAgent())
+	request.Viewer = o.viewer
+	request.FromPeer = o.isFromPeer()
 	request.TcURL = o.tcURL()
 	request.KeyID = o.keyID
 	request.Bearer = bearerOf(o.request)
@@ -107,8 +111,11 @@ func (s *Server) readOffer(w http.ResponseWriter, r *http.Request, c call) (*off
 	} else {
 		o.target, err = s.targetOf(o.request, c)
 	}
+	o.viewer = s.config.ViewerID.Find(o.target.Query)
 	return o, err
 }
+
+func (o *offer) isFromPeer() bool { return o.request.Header.Get(proxy.HopHeader) != "" }
 
 // answerFromOrigin forwards the offer, and returns the origin's answer with our candidates.
 func (s *Server) answerFromOrigin(w http.ResponseWriter, o *offer, session proxy.Session) error {
@@ -200,5 +207,8 @@ func (o *offer) ticket(credentials sdp.Credentials, origin lb.Origin) relay.Tick
 	t.Stream = o.target.Stream
 	t.Client = o.client
 	t.KeyID = o.keyID
+	t.UserAgent = proxy.NewUserAgent(o.request.UserAgent())
+	t.Viewer = o.viewer
+	t.FromPeer = o.isFromPeer()
 	return t
 }

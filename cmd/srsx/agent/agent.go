@@ -185,7 +185,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	a.router = routing.New(a.balancer, routing.Config{
 		Log: a.log, Metrics: a.registry, PlaceTimeout: c.PlaceTimeout, Limits: limits, Admission: a.hooks, Hold: a.configs,
 		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe},
-		Tracer: tracer, Access: a.guard, PublishedElsewhere: a.publishedElsewhere,
+		Tracer: tracer, Access: a.guard, ViewerID: a.viewerID(), PublishedElsewhere: a.publishedElsewhere,
 		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(),
 		EvictElsewhere: a.evictElsewhere, BeforeRequest: srs.NewNamer(a.kinds).BeforeRequest,
 	})

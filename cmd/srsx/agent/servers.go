@@ -12,6 +12,7 @@ import (
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/rtmp"
+	"srsx/proxy/session/viewerid"
 	"srsx/proxy/srt"
 	"srsx/proxy/transport/hostnet"
 	"srsx/proxy/transport/relay"
@@ -88,6 +89,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		UpstreamQuery: c.UpstreamQuery,
 		Authorize:     a.authorizePlayer,
 		Rules:         a.guard,
+		ViewerID:      a.viewerID(),
 		Keys:          a.guard.Keys(),
 		Guarded:       a.guardsPlaying,
 		Audience:      a.audienceOf,
@@ -112,6 +114,11 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 	a.board.AddList(a.http.HLS.Pulls)
 	a.serveTCP(ctx, "http", a.http.Serve)
 	return nil
+}
+
+func (a *agent) viewerID() viewerid.Parameter {
+	parameter, _ := viewerid.Parse(a.config.ViewerParam, a.guard.HoldsKey) // validated
+	return parameter
 }
 
 // authorizePlayer applies the access rules and the on_play hook, if any, to a request within a session.
@@ -152,7 +159,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 	bound, _ := hostnet.Bound(a.config.RTC)
 	cfg := webrtc.Config{
 		Opener: a.router, Finder: a.balancer, Secret: secret, VHosts: a.vhosts, Trusted: a.config.Trusted, NodeID: a.dir.NodeID(),
-		Candidates: a.config.Candidates(), Bound: bound, Port: a.port("rtc"), Keys: a.guard.Keys(),
+		Candidates: a.config.Candidates(), Bound: bound, Port: a.port("rtc"), ViewerID: a.viewerID(), Keys: a.guard.Keys(),
 		Profiles: a.kinds, Adviser: a.kinds.adviser, Credentials: a.kinds.credentialsOf,
 		PathsOf: a.whipPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery, Guarded: a.guardsAny,
 	}

@@ -77,7 +77,8 @@ type Config struct {
 	OriginMaxMbps        int           `flag:"origin-max-mbps" env:"PROXY_ORIGIN_MAX_MBPS" default:"0" as:"range 0 100000000" reload:"true" help:"Mbit/s that an origin can carry, in and out together; 0: unknown"`
 	RebalanceInterval    time.Duration `flag:"rebalance-interval" env:"PROXY_REBALANCE_INTERVAL" default:"0s" reload:"true" help:"how often the leader evens out the origins by itself, such as 1m; 0: never"`
 
-	PlayerList identify.Networks `flag:"player-list" env:"PROXY_PLAYER_LIST" as:"networks" help:"networks to which the player page lists the live streams, besides this host; 0.0.0.0/0,::/0: all"`
+	PlayerList  identify.Networks `flag:"player-list" env:"PROXY_PLAYER_LIST" as:"networks" help:"networks to which the player page lists the live streams, besides this host; 0.0.0.0/0,::/0: all"`
+	ViewerParam string            `flag:"viewer-param" env:"PROXY_VIEWER_PARAM" help:"parameter of a client's address that has its id for the log and the hooks, such as uid; sha256:NAME: only its digest"`
 
 	Static   string     `flag:"static" env:"PROXY_STATIC_FILES" help:"directory served by -http (default: built-in player page)"`
 	LogLevel slog.Level `flag:"log-level" env:"PROXY_LOG_LEVEL" default:"info" reload:"true" help:"debug, info, warn or error"`

@@ -11,12 +11,13 @@ import (
 
 	"srsx/fsm"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/viewerid"
 )
 
 // validate checks the sections and the combinations of settings, and fills the derived fields.
 // It returns the first error. Each error starts with the path of its value; see [Config.Locate].
 func (c *Config) validate() error {
-	return cmp.Or(c.checkSections(), c.resolveAccess(), c.checkAPIAuth(), c.resolveRegisterAuth(), c.checkOrigins(),
+	return cmp.Or(c.checkSections(), c.resolveAccess(), c.checkAPIAuth(), c.resolveRegisterAuth(), c.checkOrigins(), c.checkViewerParam(),
 		c.checkCombinations(), c.checkCluster(), c.checkSockets(), c.checkAdvertise(), c.resolveRedis(), c.resolveStaticOrigins())
 }
 
@@ -40,6 +41,14 @@ func (c *Config) checkSections() error {
 	}
 	if err := c.Hooks.check(); err != nil {
 		return fmt.Errorf("hooks: %w", err)
+	}
+	return nil
+}
+
+func (c *Config) checkViewerParam() error {
+	_, err := viewerid.Parse(c.ViewerParam, nil)
+	if err != nil {
+		return fmt.Errorf("viewer-param: %w", err)
 	}
 	return nil
 }

@@ -224,7 +224,7 @@ func (r *request) authorize(play proxy.Request) error {
 	if play.Admitted {
 		kind = bySession
 	}
-	return r.once(r.grantFor(play.Stream, kind), func() error { return ask(r.Context(), play) })
+	return r.once(r.grantFor(play.Stream, kind), func() error { return ask(r.Context(), r.withClient(play)) })
 }
 
 // once runs a check unless the session has passed it. A static file has no session.

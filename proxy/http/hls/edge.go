@@ -217,6 +217,7 @@ func (r *request) sendPlaylist(w *http1.Writer, found lookup) error {
 	if found.templates != nil {
 		return r.sendPersonal(w, found)
 	}
+	tag := r.viewerTag()
 	offset := int64(0)
 	deltaSize := found.item.Size() - found.fullSize - found.gzipSize
 	if found.gzipSize > 0 {
@@ -227,7 +228,7 @@ func (r *request) sendPlaylist(w *http1.Writer, found lookup) error {
 	case deltaSize > 0 && r.params.Has(paramSkip):
 		offset = found.fullSize
 		w.Length = deltaSize
-	case found.gzipSize > 0 && r.AcceptsGzip():
+	case found.gzipSize > 0 && r.AcceptsGzip() && tag == "":
 		offset = found.fullSize + deltaSize
 		w.Length = found.gzipSize
 		w.Header.Add("Content-Encoding", "gzip")
@@ -236,13 +237,21 @@ func (r *request) sendPlaylist(w *http1.Writer, found lookup) error {
 	if offset > 0 {
 		_, _ = body.Seek(offset, io.SeekStart) // it is in range
 	}
-	return sendBody(w, body, w.Length)
+	if tag == "" {
+		return sendBody(w, body, w.Length)
+	}
+	in := r.server.readers.Get().(*bufio.Reader) //nolint:errcheck // the pool holds nothing else
+	defer r.server.readers.Put(in)
+	in.Reset(io.LimitReader(body, w.Length))
+	w.Length = -1
+	w.Header.Set("Cache-Control", privateCache)
+	return sendTagged(w, in, tag)
 }
 
 // sendPersonal rewrites a playlist with the viewer's variables. The URIs of a master also get the
 // viewer's own query.
 func (r *request) sendPersonal(w *http1.Writer, found lookup) error {
-	if r.resource.viewerQuery != "" {
+	if r.resource.viewerQuery != "" || r.viewerID != "" {
 		w.Header.Set("Cache-Control", privateCache)
 	}
 	in := r.server.readers.Get().(*bufio.Reader) //nolint:errcheck // the pool holds nothing else
@@ -252,6 +261,7 @@ func (r *request) sendPersonal(w *http1.Writer, found lookup) error {
 	for _, t := range found.templates {
 		with = new(*t.with).after(with)
 		with.viewer.query = r.URL.RawQuery
+		with.viewerTag = r.viewerTag()
 		if found.media.Target == 0 {
 			with.viewerQuery = r.resource.viewerQuery
 		}

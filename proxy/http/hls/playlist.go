@@ -141,6 +141,7 @@ func (r *request) newRewriter(section continuity.Section, from lb.Origin) *rewri
 	with := r.server.newRewriter(section, r.URL.Path, append([]string{r.Host}, from.Endpoints.HTTP...))
 	with.sign = r.key.signer(hint{origin: section.Origin, stream: r.stream, strict: r.server.config.Guarded()})
 	with.viewer.query = r.URL.RawQuery
+	with.viewerTag = r.viewerTag()
 	with.rules = r.server.config.Rules
 	with.shorten = func(l originURI) string {
 		return r.key.shorten(hint{origin: section.Origin, stream: r.stream}, l.file, time.Now())

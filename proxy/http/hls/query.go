@@ -13,8 +13,9 @@ import (
 // Query parameters.
 const (
 	paramHint    = "srsx"
-	paramRun     = "srsxrun" // keeps the URIs of a stream's runs apart; see [continuity.Section]
-	paramContext = "hls_ctx" // SRS's session id
+	paramRun     = "srsxrun"    // keeps the URIs of a stream's runs apart; see [continuity.Section]
+	paramViewer  = "srsxviewer" // the viewer's id; see viewer.go
+	paramContext = "hls_ctx"    // SRS's session id
 	paramPull    = proxy.PullParameter
 
 	// Delivery directives of low-latency HLS (rfc8216bis section 6.2.5).
@@ -26,18 +27,18 @@ const (
 
 // OriginQuery removes the parameters that a peer has added to a playlist's URIs.
 func OriginQuery(query string) string {
-	return without(query, paramHint+"=", paramRun+"=", paramPull+"=")
+	return without(query, paramHint+"=", paramRun+"=", paramPull+"=", paramViewer+"=")
 }
 
 // viewerQuery returns the viewer's own parameters, such as its token.
 func viewerQuery(query string) string {
-	params := strings.FieldsFunc(without(query, paramHint+"=", directivePrefix), func(r rune) bool { return r == '&' })
+	params := strings.FieldsFunc(without(query, paramHint+"=", paramViewer+"=", directivePrefix), func(r rune) bool { return r == '&' })
 	return strings.ReplaceAll(strings.Join(params, "&"), `"`, "%22") // it may go into a quoted attribute
 }
 
 // resourceQuery returns the parameters that distinguish files of one path.
 func resourceQuery(query string) string {
-	return without(query, paramContext+"=", paramHint+"=", paramPull+"=")
+	return without(query, paramContext+"=", paramHint+"=", paramPull+"=", paramViewer+"=")
 }
 
 // without removes parameters by prefix. The others keep their order and spelling, because they

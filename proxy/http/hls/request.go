@@ -24,6 +24,8 @@ type request struct {
 	params url.Values
 	reload *m3u8.Position // of a blocking reload, else nil
 
+	viewerID string // may be empty
+
 	// Set by identify.
 	hint       hint
 	stream     lb.Stream // that the viewer's session and permission are for
@@ -61,6 +63,7 @@ func (s *Server) RouteFile(from *http1.Request) http1.Handler {
 
 func (s *Server) route(r *request) http1.Handler {
 	r.reload = reloadPosition(r.params)
+	r.viewerID = r.findViewerID()
 	err := r.identify()
 	if !r.hinted && !r.isPlaylist && kindOf(r.URL.Path) != unknownFile {
 		err = r.identifyUnlisted(err)
@@ -128,15 +131,12 @@ func (r *request) admit(w *http1.Writer) error {
 	s := r.server
 	shared := r.resource != nil
 	isGranted := false
-	viewer, err := s.viewers.enter(r.Context(), sessionKey{r.stream, r.Client.Addr()},
+	viewer, err := s.viewers.enterAs(r.Context(), r.sessionKey(), r.visitor(),
 		func(open *session) bool { return shared || s.isUsable(open) },
-		func(ctx context.Context) (proxy.Session, error) {
+		func(ctx context.Context, slot *proxy.Slot) (proxy.Session, error) {
 			var play proxy.Request
 			play, isGranted = r.firstRequest()
-			play.Shared = shared
-			play.Movable = !shared
-			play.Primary = true
-			return s.config.Opener.Open(ctx, play)
+			return r.open(ctx, play, slot)
 		})
 	if err != nil {
 		return err
@@ -152,6 +152,35 @@ func (r *request) admit(w *http1.Writer) error {
 	}
 	w.Session = viewer.Session
 	return nil
+}
+
+func (r *request) sessionKey() sessionKey { return sessionKey{r.stream, r.Client.Addr()} }
+
+// open opens a viewer's session.
+func (r *request) open(ctx context.Context, play proxy.Request, slot *proxy.Slot) (proxy.Session, error) {
+	play.Shared = r.resource != nil
+	play.Movable = !play.Shared
+	play.Primary = true
+	play.Slot = slot
+	opener := r.server.config.Opener
+	opened, err := opener.Open(ctx, r.withClient(play))
+	isRefused := errors.Is(err, proxy.ErrForbidden) || errors.Is(err, proxy.ErrNoDecision)
+	if !isRefused || !r.server.viewers.hasGrant(r.sessionKey(), r.grantFor(r.stream, byName)) {
+		return opened, err
+	}
+	// The address was admitted with these very parameters, and a hook may accept a token only once.
+	// Safari, for one, loads a playlist and then hands it to a player with another user agent.
+	play.Spelling = proxy.Spelling{}
+	play.Admitted = true
+	return opener.Open(ctx, r.withClient(play))
+}
+
+// withClient adds what the client says of itself.
+func (r *request) withClient(play proxy.Request) proxy.Request {
+	play.UserAgent = proxy.NewUserAgent(r.UserAgent())
+	play.Viewer = r.viewerID
+	play.FromPeer = r.isFromPeer()
+	return play
 }
 
 // firstRequest returns the request that opens a session. coversFile means that it has all that

@@ -27,7 +27,8 @@ type rewriter struct {
 	seal        func(originURI) string
 	shorten     func(originURI) string // in place of either, in a long playlist
 	viewerQuery string
-	rules       Rules // of a proxy; may be nil
+	viewerTag   string // see appendTagged; may be empty
+	rules       Rules  // of a proxy; may be nil
 
 	// The viewer's variables decide the file. An edge's own fill the query that it seals.
 	viewer, upstream variables
@@ -73,7 +74,13 @@ func (r *rewriter) write(w *http1.Writer, text []byte) error {
 		if len(line.Raw) > maxLine {
 			return errPlaylistTooLong
 		}
-		_, err := w.Write(r.appendLine(w.AvailableBuffer(), line))
+		var rewritten []byte
+		if r.viewerTag == "" {
+			rewritten = r.appendLine(w.AvailableBuffer(), line)
+		} else {
+			rewritten = appendTagged(w.AvailableBuffer(), r.appendLine(nil, line), r.viewerTag)
+		}
+		_, err := w.Write(rewritten)
 		if err != nil {
 			return err
 		}

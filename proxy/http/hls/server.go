@@ -3,7 +3,7 @@
 // Every request takes the same path:
 //
 //  1. [Server.Route] identifies its stream, by a signed hint or by its name (identify.go).
-//  2. It joins the viewer's session (session.go) and is authorized (access.go).
+//  2. It joins the viewer's session (session.go, viewer.go) and is authorized (access.go).
 //  3. A proxy fetches the file from the origin (origin.go, playlist.go). An edge reads it from
 //     the cache (edge.go), which one pull fills for all viewers (pull.go, pullplaylist.go).
 //  4. A playlist is renumbered if its stream has moved (move.go), and gets hints (rewrite.go).
@@ -18,6 +18,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"hash/maphash"
 	"sync"
 	"time"
 
@@ -31,6 +32,7 @@ import (
 	"srsx/proxy/http/hls/cache"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/viewerid"
 	"srsx/proxy/transport/http1"
 )
 
@@ -59,7 +61,8 @@ type Config struct {
 	Audience func(lb.Stream) proxy.Audience
 	// AskPeers reaches the other peers that fetch from origins; see [continuity.Config].
 	AskPeers continuity.AskPeers
-	HoldTime time.Duration // least life of a session after its last request; default 30 s
+	ViewerID viewerid.Parameter // default: viewers have no id
+	HoldTime time.Duration      // least life of a session after its last request; default 30 s
 
 	Cache         int64        // bytes; 0: each request goes to the origin
 	CacheDir      string       // for long segments; default: memory
@@ -72,6 +75,7 @@ type Config struct {
 type Server struct {
 	config    Config
 	viewers   *sessionTable
+	seed      maphash.Seed         // for the marks of viewers
 	pulls     *sessionTable        // one for each stream: at an edge, and for renditions at a proxy
 	cache     *cache.Cache[*entry] // nil at a proxy
 	playlists *continuity.Tracker
@@ -109,6 +113,7 @@ func NewServer(config Config) *Server {
 	hold := cmp.Or(config.HoldTime, 30*time.Second)
 	s := &Server{
 		config: config, viewers: newSessionTable(hold), pulls: newSessionTable(hold),
+		seed:       maphash.MakeSeed(),
 		longMemory: semaphore.NewWeighted(maxLongMemory), playlistLocator: newLocator(), fileLocator: newLocator(),
 	}
 	s.locks, _ = lru.New[fileKey, *resource](maxLocked) // these fail only without a size

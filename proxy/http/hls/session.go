@@ -2,9 +2,8 @@ package hls
 
 import (
 	"context"
-	"maps"
+	"errors"
 	"net/netip"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,17 +17,17 @@ import (
 	"srsx/proxy/transport/http1"
 )
 
-// sessionTable holds HLS sessions. HLS has none of its own, so the requests of one address for
+// sessionTable holds HLS sessions. HLS has none of its own, so the requests of one viewer for
 // one stream count as a session until they stop.
 //
-// Viewers behind one NAT therefore share a session, and limits count them once. Separating them
-// would need an id in each URI, and then no downstream cache could share a segment.
+// The sessions of one address and stream form a list, in which viewer.go finds that of a request. The
+// limits count a list once, because one viewer may look like several.
 type sessionTable struct {
 	minHold time.Duration
 	onOpen  func(*session) // may be nil
 
 	mu   sync.Mutex
-	open map[sessionKey]*session // guarded by mu
+	open map[sessionKey]*session // guarded by mu; the one that has loaded a playlist last
 }
 
 type sessionKey struct {
@@ -61,6 +60,7 @@ type session struct {
 	context atomic.Pointer[string] // the last hls_ctx that was removed from its segments' URIs
 	grants  grantSet
 	counted atomic.Bool // in a pull's joined
+	slot    *proxy.Slot // of its list
 
 	// Pulls only.
 	joined       atomic.Int64 // viewers so far
@@ -69,21 +69,36 @@ type session struct {
 	// Guarded by sessionTable.mu.
 	requests int           // running
 	lastUsed time.Duration // since started
+	marks    marks
+	next     *session // at the same address
 }
 
 func newSessionTable(minHold time.Duration) *sessionTable {
 	return &sessionTable{minHold: minHold, open: make(map[sessionKey]*session)}
 }
 
-// enter starts a request; the caller must leave unless it fails. It opens a session if there is
-// no usable one, and concurrent requests share the result. The session outlives ctx.
+// enter is enterAs for a request that takes any session of its key.
 func (t *sessionTable) enter(ctx context.Context, key sessionKey, usable func(*session) bool,
 	open func(context.Context) (proxy.Session, error),
 ) (*session, error) {
+	return t.enterAs(ctx, key, visitor{}, usable, func(ctx context.Context, _ *proxy.Slot) (proxy.Session, error) { return open(ctx) })
+}
+
+// opener opens a session that takes slot within the limits.
+type opener func(ctx context.Context, slot *proxy.Slot) (proxy.Session, error)
+
+// enterAs starts a request; the caller must leave unless it fails. It opens a session if there is
+// no usable one, and concurrent requests share the result. The session outlives ctx.
+func (t *sessionTable) enterAs(ctx context.Context, key sessionKey, v visitor, usable func(*session) bool, open opener) (*session, error) {
 	for {
-		s, isNew := t.join(key)
+		s, isNew := t.join(key, v)
 		if isNew {
-			return s, t.start(ctx, s, open)
+			err := t.start(ctx, s, open)
+			if v.mayOpen && errors.Is(err, proxy.ErrShutdown) && t.has(key) {
+				v.mayOpen = false // it may be a current viewer, which a peer serves while it shuts down
+				continue
+			}
+			return s, err
 		}
 		if !s.isOpened() {
 			select {
@@ -92,6 +107,9 @@ func (t *sessionTable) enter(ctx context.Context, key sessionKey, usable func(*s
 				t.leave(s)
 				return nil, context.Cause(ctx)
 			}
+		}
+		if v.mayOpen && errors.Is(s.err, proxy.ErrForbidden) {
+			continue // that request may have had another token
 		}
 		if s.err != nil {
 			return nil, s.err
@@ -103,25 +121,92 @@ func (t *sessionTable) enter(ctx context.Context, key sessionKey, usable func(*s
 	}
 }
 
-func (t *sessionTable) join(key sessionKey) (s *session, isNew bool) {
+func (t *sessionTable) join(key sessionKey, v visitor) (s *session, isNew bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s, found := t.open[key]
-	if !found {
-		s = &session{key: key, opened: make(chan struct{}), started: time.Now()}
-		s.wrongGuesses = rate.NewLimiter(maxWrongGuesses, maxWrongGuesses)
-		s.hold.Store(int64(t.minHold))
-		t.open[key] = s
+	first := t.open[key]
+	s = v.choose(first)
+	isNew = s == nil
+	switch {
+	case isNew:
+		s = t.newSession(key, v.marks, first)
+		t.linkLocked(s)
+	case v.isPlaylist && s != first:
+		t.unlinkLocked(s)
+		t.linkLocked(s)
+	}
+	if v.mayOpen && s.marks.playback == 0 {
+		s.marks.playback = v.playback
 	}
 	s.requests++
-	return s, !found
+	return s, isNew
 }
 
-func (t *sessionTable) start(ctx context.Context, s *session, open func(context.Context) (proxy.Session, error)) error {
+// newSession returns a session that is not opened yet. neighbor is one with the same key, or nil.
+func (t *sessionTable) newSession(key sessionKey, m marks, neighbor *session) *session {
+	s := &session{key: key, marks: m, opened: make(chan struct{}), started: time.Now()}
+	s.hold.Store(int64(t.minHold))
+	if !key.client.IsValid() {
+		s.wrongGuesses = rate.NewLimiter(maxWrongGuesses, maxWrongGuesses)
+	}
+	if neighbor == nil {
+		s.slot = new(proxy.Slot)
+	} else {
+		s.slot = neighbor.slot
+	}
+	return s
+}
+
+// linkLocked makes a session the first of its list.
+func (t *sessionTable) linkLocked(s *session) {
+	s.next = t.open[s.key]
+	t.open[s.key] = s
+}
+
+// unlinkLocked takes a session out of its list, and reports whether it was there.
+func (t *sessionTable) unlinkLocked(s *session) (found bool) {
+	var previous *session
+	for at := t.open[s.key]; at != s; at = at.next {
+		if at == nil {
+			return false
+		}
+		previous = at
+	}
+	switch {
+	case previous != nil:
+		previous.next = s.next
+	case s.next != nil:
+		t.open[s.key] = s.next
+	default:
+		delete(t.open, s.key)
+	}
+	s.next = nil
+	return true
+}
+
+func (t *sessionTable) has(key sessionKey) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.open[key] != nil
+}
+
+// hasGrant reports whether any session of a key has a grant.
+func (t *sessionTable) hasGrant(key sessionKey, g grant) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for s := t.open[key]; s != nil; s = s.next {
+		if !s.hasEnded() && s.grants.has(g) {
+			return true
+		}
+	}
+	return false
+}
+
+func (t *sessionTable) start(ctx context.Context, s *session, open opener) error {
 	defer close(s.opened)
 	ctx, s.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	s.err = panics.Call(func() (err error) {
-		s.Session, err = open(ctx)
+		s.Session, err = open(ctx, s.slot)
 		return err
 	})
 	if s.err != nil {
@@ -164,35 +249,34 @@ func (t *sessionTable) countViewer(viewer *session) {
 func (t *sessionTable) end(s *session, reason error) {
 	removed := t.remove(s)
 	if removed {
-		s.finish(reason)
+		t.finish(s, reason)
 	}
 }
 
 func (t *sessionTable) remove(s *session) (removed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.open[s.key] != s {
-		return false
-	}
-	delete(t.open, s.key)
-	return true
+	return t.unlinkLocked(s)
 }
 
 // sweep finishes the sessions that have expired, or that the router has ended.
 func (t *sessionTable) sweep(now time.Time) {
 	var over []*session
 	t.mu.Lock()
-	for key, s := range t.open {
-		idle := now.Sub(s.started) - s.lastUsed
-		hasExpired := s.requests == 0 && idle > time.Duration(s.hold.Load())
-		if hasExpired || s.hasEnded() {
-			over = append(over, s)
-			delete(t.open, key)
+	for _, first := range t.open {
+		for s := first; s != nil; s = s.next {
+			hasExpired := s.idleLocked(now) > time.Duration(s.hold.Load())
+			if hasExpired || s.hasEnded() {
+				over = append(over, s)
+			}
 		}
+	}
+	for _, s := range over {
+		t.unlinkLocked(s)
 	}
 	t.mu.Unlock()
 	for _, s := range over {
-		s.finish(nil)
+		t.finish(s, nil)
 	}
 }
 
@@ -206,7 +290,13 @@ func (t *sessionTable) find(stream lb.Stream) *session {
 func (t *sessionTable) all() []*session {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return slices.Collect(maps.Values(t.open))
+	all := make([]*session, 0, len(t.open))
+	for _, first := range t.open {
+		for s := first; s != nil; s = s.next {
+			all = append(all, s)
+		}
+	}
+	return all
 }
 
 // close ends all sessions. No request may be running.
@@ -216,9 +306,23 @@ func (t *sessionTable) close() {
 	}
 }
 
-func (s *session) finish(reason error) {
+// finish ends a session that is no longer in the table.
+func (t *sessionTable) finish(s *session, reason error) {
+	if reason == nil {
+		t.mu.Lock()
+		reason = proxy.IdleError(s.idleLocked(time.Now()))
+		t.mu.Unlock()
+	}
 	s.End(reason)
 	s.cancel()
+}
+
+// idleLocked returns the time since the last request ended. The caller holds sessionTable.mu.
+func (s *session) idleLocked(now time.Time) time.Duration {
+	if s.requests > 0 {
+		return 0
+	}
+	return now.Sub(s.started) - s.lastUsed
 }
 
 func (s *session) noteServed() {

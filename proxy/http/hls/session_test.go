@@ -226,3 +226,32 @@ func TestDroppedSessionSaysWhy(t *testing.T) {
 		}
 	})
 }
+
+func TestIdleSessionSaysWhenItsViewerLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v, o := newSweptTable(t)
+		began := time.Now()
+		visit(t, v, o, 7*second)
+		<-o.made[0].ended
+		idle, _ := errors.AsType[proxy.IdleError](o.made[0].reason)
+		if watched := time.Since(began) - time.Duration(idle); watched != 7*second {
+			t.Errorf("the viewer has watched for %s; want 7s", watched)
+		}
+	})
+}
+
+func TestViewersBeyondTheLimitShareSessions(t *testing.T) {
+	v := newSessionTable(time.Hour)
+	defer v.close()
+	o := &fakeOpener{}
+	open := func(ctx context.Context, _ *proxy.Slot) (proxy.Session, error) { return o.open(ctx) }
+	for id := range uint64(maxViewersPerAddress + 10) {
+		_, err := v.enterAs(t.Context(), anyKey, visitor{marks: marks{id: id}, mayOpen: true}, alwaysUsable, open)
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(o.made) != maxViewersPerAddress {
+		t.Errorf("%d sessions; want %d", len(o.made), maxViewersPerAddress)
+	}
+}

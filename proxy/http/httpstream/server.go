@@ -20,6 +20,7 @@ import (
 	"srsx/proxy/origin/advice"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/streamkey"
+	"srsx/proxy/session/viewerid"
 	"srsx/proxy/transport/http1"
 	"srsx/proxy/transport/relay"
 )
@@ -52,6 +53,7 @@ type Config struct {
 	HintKey       func() hls.HintKey
 	Authorize     func(context.Context, proxy.Request) error
 	Rules         hls.Rules
+	ViewerID      viewerid.Parameter
 	Guarded       func() bool
 	Keys          streamkey.Keys
 	Audience      func(lb.Stream) proxy.Audience
@@ -90,7 +92,7 @@ func NewServer(c Config) *Server {
 	s.HLS = hls.NewServer(hls.Config{
 		Opener: c.Opener, Finder: c.Finder, VHosts: c.VHosts, Client: s.client, CORS: s.cors,
 		HintKey: c.HintKey, Authorize: c.Authorize, Rules: c.Rules, Guarded: c.Guarded, Audience: c.Audience,
-		AskPeers: c.AskPeers, HoldTime: c.HoldTime,
+		AskPeers: c.AskPeers, HoldTime: c.HoldTime, ViewerID: c.ViewerID,
 		Cache: c.Cache, CacheDir: c.CacheDir, Upstream: c.Upstream, UpstreamQuery: c.UpstreamQuery, Metrics: c.Metrics,
 	})
 	s.live.RouteFile = s.HLS.RouteFile

@@ -50,6 +50,8 @@ func (s *Server) Serve(w *http1.Writer, r *http1.Request, originQuery string) {
 	request.Kind = strings.TrimPrefix(target.Ext, ".")
 	request.Client = r.Client
 	request.Page = r.Referer()
+	request.UserAgent = proxy.NewUserAgent(r.UserAgent())
+	request.FromPeer = r.Header.Get(proxy.HopHeader) != ""
 	if s.Edges[target.Ext] != nil {
 		request.Shared = true
 		request.Host = r.Host

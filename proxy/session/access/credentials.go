@@ -1,7 +1,6 @@
 package access
 
 import (
-	"cmp"
 	"net/url"
 	"regexp"
 	"slices"
@@ -25,28 +24,16 @@ type credentials struct {
 }
 
 func credentialsOf(r proxy.Request) (c credentials) {
-	for _, key := range []string{parameter(r.Query, "key"), r.Bearer} {
+	for _, key := range []string{identify.Parameter(r.Query, "key"), r.Bearer} {
 		if key != "" {
 			c.keys = append(c.keys, digestOf(key))
 		}
 	}
-	c.expires, _ = strconv.ParseInt(parameter(r.Query, "expires"), 10, 64) // if invalid, the signature does not match
-	c.signature = strings.ToLower(parameter(r.Query, "sign"))
-	c.pull = parameter(r.Query, proxy.PullParameter)
+	c.expires, _ = strconv.ParseInt(identify.Parameter(r.Query, "expires"), 10, 64) // if invalid, the signature does not match
+	c.signature = strings.ToLower(identify.Parameter(r.Query, "sign"))
+	c.pull = identify.Parameter(r.Query, proxy.PullParameter)
 	c.proof = parseProof(c.pull)
 	return c
-}
-
-// parameter returns a decoded value. A plus stays, and a question mark also separates parameters,
-// because RTMP clients join two queries.
-func parameter(query, name string) string {
-	for pair := range strings.FieldsFuncSeq(query, func(r rune) bool { return r == '&' || r == '?' }) {
-		if key, value, _ := strings.Cut(pair, "="); key == name {
-			plain, _ := url.PathUnescape(value)
-			return cmp.Or(plain, value)
-		}
-	}
-	return ""
 }
 
 // Credentials returns the parameters of a viewer's query that [Guard.CheckLink] needs, escaped.
@@ -56,7 +43,7 @@ func (g *Guard) Credentials(query string) string {
 	}
 	found := url.Values{}
 	for _, name := range []string{"key", "expires", "sign"} {
-		if value := parameter(query, name); value != "" {
+		if value := identify.Parameter(query, name); value != "" {
 			found.Set(name, value)
 		}
 	}
@@ -95,4 +82,10 @@ func (g *Guard) RedactStream(s lb.Stream) lb.Stream {
 		s.Name = redacted
 	}
 	return s
+}
+
+// HoldsKey reports whether a text is a key of the rules, or has a credential that Redact would remove.
+func (g *Guard) HoldsKey(text string) bool {
+	name := lb.Stream{Name: text}
+	return g.RedactStream(name) != name
 }

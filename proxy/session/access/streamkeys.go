@@ -45,7 +45,7 @@ func (c *check) findStreamKey() (streamkey.Key, error) {
 	if r.KeyID != "" {
 		return c.guard.Keys().Get(r.KeyID)
 	}
-	for _, text := range []string{parameter(r.Query, "key"), r.Bearer} {
+	for _, text := range []string{identify.Parameter(r.Query, "key"), r.Bearer} {
 		if streamkey.IsSecret(text) {
 			return c.guard.Keys().Verify(text)
 		}

@@ -36,6 +36,25 @@ type call struct {
 	StreamURL string `json:"stream_url"`
 	PageURL   string `json:"pageUrl"`
 	Clients   int    `json:"clients,omitempty"` // for a player, which it includes
+
+	*ending // only in on_stop and on_unpublish
+}
+
+// ending describes a client and what it has used. SRS has none of these fields.
+type ending struct {
+	UserAgent proxy.UserAgent `json:"user_agent"`
+	Viewer    string          `json:"viewer"`
+	FromPeer  bool            `json:"from_peer"`
+	BytesIn   int64           `json:"bytes_in"`
+	BytesOut  int64           `json:"bytes_out"`
+	Duration  float64         `json:"duration"` // seconds
+}
+
+func endingOf(r *proxy.Request, used proxy.Usage) *ending {
+	return &ending{
+		UserAgent: r.UserAgent, Viewer: r.Viewer, FromPeer: r.FromPeer,
+		BytesIn: used.BytesIn, BytesOut: used.BytesOut, Duration: float64(used.Duration.Milliseconds()) / 1000,
+	}
 }
 
 // caller builds and sends the HTTP requests.

@@ -110,6 +110,7 @@ func (h *Hooks) checkDial(_, address string, _ syscall.RawConn) error {
 func (h *Hooks) Admit(ctx context.Context, id uint64, r proxy.Request) (confirmed bool, err error) {
 	config := h.config.Load()
 	switch {
+	case r.Continues:
 	case r.Publish && len(config.OnPublish) > 0:
 		err = h.askAll(ctx, config, config.OnPublish, h.callOf("on_publish", id, r))
 	case !r.Publish && len(config.OnPlay) > 0:
@@ -170,7 +171,7 @@ func (h *Hooks) askAll(ctx context.Context, config *Config, urls []string, c cal
 }
 
 // Left implements [proxy.Admission]. It queues the notification.
-func (h *Hooks) Left(id uint64, r proxy.Request) {
+func (h *Hooks) Left(id uint64, r proxy.Request, used proxy.Usage) {
 	defer h.active.Add(-1) // after queueing, so that Run cannot miss the notification
 	defer h.audience.add(r, -1)
 	action := "on_stop"
@@ -182,6 +183,7 @@ func (h *Hooks) Left(id uint64, r proxy.Request) {
 		return
 	}
 	c := h.callOf(action, id, r)
+	c.ending = endingOf(&r, used)
 	if !r.Publish {
 		c.Clients = h.clientsOf(r.Stream)
 	}

@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
 	"reflect"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -43,8 +45,9 @@ func newServer(t *testing.T, answer http.HandlerFunc) *server {
 		}
 		body := make(map[string]string)
 		for name, value := range fields {
-			if _, isText := value.(string); isText == (name == "clients") {
-				t.Errorf("%s is a %T; want clients as a number and all else as strings", name, value)
+			wantsText := !slices.Contains([]string{"clients", "bytes_in", "bytes_out", "duration", "from_peer"}, name)
+			if _, isText := value.(string); isText != wantsText {
+				t.Errorf("%s is a %T", name, value)
 			}
 			body[name] = fmt.Sprint(value)
 		}
@@ -108,7 +111,11 @@ func TestCallsHaveSRSFormat(t *testing.T) {
 	if _, err := h.Admit(t.Context(), 41, request(nil)); err != nil {
 		t.Fatal(err)
 	}
-	h.Left(41, request(nil))
+	ended := request(func(r *proxy.Request) {
+		r.Viewer = "007"
+		r.UserAgent = proxy.NewUserAgent("vlc")
+	})
+	h.Left(41, ended, proxy.Usage{BytesOut: 900, Duration: 1500 * time.Millisecond})
 	waittest.Eventually(t, "on_stop is called", func() bool { return len(s.calls("on_stop")) == 1 })
 	for _, action := range []string{"on_play", "on_stop"} {
 		got := s.calls(action)[0]
@@ -116,6 +123,11 @@ func TestCallsHaveSRSFormat(t *testing.T) {
 			"server_id": "peer1", "service_id": got["service_id"], "action": action, "client_id": "41", "ip": "192.0.2.7",
 			"vhost": "__defaultVhost__", "app": "live", "tcUrl": "rtmp://cdn.example.com/live", "stream": "cam",
 			"param": "?token=a&b=c", "stream_url": "/live/cam", "pageUrl": "http://example.com/p", "type": "rtmp-play", "clients": "1",
+		}
+		if action == "on_stop" {
+			maps.Copy(want, map[string]string{
+				"viewer": "007", "user_agent": "vlc", "from_peer": "false", "bytes_in": "0", "bytes_out": "900", "duration": "1.5",
+			})
 		}
 		if !reflect.DeepEqual(got, want) || got["service_id"] == "" {
 			t.Errorf("hook is sent %v; want %v", got, want)
@@ -136,7 +148,7 @@ func TestClientsCountsThePlayersAndThePublisher(t *testing.T) {
 	admit(func(r *proxy.Request) { r.Publish = true })
 	admit(nil)
 	admit(func(r *proxy.Request) { r.Protocol, r.Kind = lb.HTTP, "ts" })
-	h.Left(1, request(nil))
+	h.Left(1, request(nil), proxy.Usage{})
 	admit(func(r *proxy.Request) { r.Protocol, r.Kind = lb.RTC, "whep" })
 	admit(func(r *proxy.Request) { r.Stream.Name = "other" })
 	var got []string
@@ -257,7 +269,7 @@ func TestQueueIsDrainedAtShutdown(t *testing.T) {
 		if _, err := h.Admit(t.Context(), 1, publisher); err != nil {
 			t.Fatal(err)
 		}
-		h.Left(1, publisher)
+		h.Left(1, publisher, proxy.Usage{})
 	}
 	ended, end := context.WithCancel(t.Context())
 	end()
@@ -287,7 +299,7 @@ func TestSessionsEndingAtShutdownAreNotified(t *testing.T) {
 		t.Fatalf("Run = %v; want it to wait for the open session", err)
 	case <-time.After(20 * time.Millisecond):
 	}
-	h.Left(1, publisher)
+	h.Left(1, publisher, proxy.Usage{})
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
@@ -314,8 +326,8 @@ func TestRefusedPublisherCausesNoUnpublish(t *testing.T) {
 		h.Left(1, request(func(r *proxy.Request) {
 			r.Publish = true
 			r.NeverPublished = true
-		}))
-		h.Left(2, request(func(r *proxy.Request) { r.Publish = true }))
+		}), proxy.Usage{})
+		h.Left(2, request(func(r *proxy.Request) { r.Publish = true }), proxy.Usage{})
 	})
 	if calls := s.calls("on_unpublish"); len(calls) != 1 || calls[0]["client_id"] != "2" {
 		t.Errorf("calls = %v; want one, for client 2", calls)

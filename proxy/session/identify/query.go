@@ -1,6 +1,7 @@
 package identify
 
 import (
+	"cmp"
 	"net/url"
 	"slices"
 	"strings"
@@ -31,6 +32,18 @@ func queryVHost(query string) string {
 		}
 	}
 	return domain
+}
+
+// Parameter returns a decoded value. A plus stays, and a question mark also separates parameters,
+// because RTMP clients join two queries.
+func Parameter(query, name string) string {
+	for pair := range strings.FieldsFuncSeq(query, func(r rune) bool { return r == '&' || r == '?' }) {
+		if key, value, _ := strings.Cut(pair, "="); key == name {
+			plain, _ := url.PathUnescape(value)
+			return cmp.Or(plain, value)
+		}
+	}
+	return ""
 }
 
 // firstValue returns a parameter as it is written.

@@ -28,7 +28,7 @@ func (*leaveRecorder) Decides(bool) bool { return false }
 
 func (*leaveRecorder) Admit(context.Context, uint64, proxy.Request) (bool, error) { return false, nil }
 
-func (f *leaveRecorder) Left(uint64, proxy.Request) { f.open, _ = f.router.Counts() }
+func (f *leaveRecorder) Left(uint64, proxy.Request, proxy.Usage) { f.open, _ = f.router.Counts() }
 
 // A draining process exits with its last session, so a later notification would be lost.
 func TestSessionStaysListedUntilAdmissionIsNotified(t *testing.T) {
@@ -57,7 +57,7 @@ func (a *admission) Admit(_ context.Context, id uint64, _ proxy.Request) (bool, 
 	return a.err == nil, a.err
 }
 
-func (a *admission) Left(uint64, proxy.Request) { a.active.Add(-1) }
+func (a *admission) Left(uint64, proxy.Request, proxy.Usage) { a.active.Add(-1) }
 
 func TestAdmissionComesBeforePlacement(t *testing.T) {
 	f := newFake(liveOrigin("o"))
@@ -107,7 +107,7 @@ func (endings) Decides(bool) bool { return false }
 
 func (endings) Admit(context.Context, uint64, proxy.Request) (bool, error) { return false, nil }
 
-func (e endings) Left(_ uint64, r proxy.Request) { e <- !r.NeverPublished }
+func (e endings) Left(_ uint64, r proxy.Request, _ proxy.Usage) { e <- !r.NeverPublished }
 
 // published reports every stream as published, as a placement does that lags.
 type published struct{ lb.Balancer }

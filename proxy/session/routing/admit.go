@@ -32,14 +32,14 @@ type permit struct {
 
 // admit checks a client for all that its request may mean. After success the caller must call leave.
 func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (p permit, err error) {
-	err = g.sessions.Acquire(ctx, req.Client.Addr())
+	err = g.takeSlot(ctx, &req)
 	if err != nil {
 		return p, err
 	}
-	defer panics.Unwind(func(error) { g.sessions.Release(req.Client.Addr()) })
+	defer panics.Unwind(func(error) { g.releaseSlot(&req) })
 	err = g.hold.Await(ctx)
 	if err != nil {
-		g.sessions.Release(req.Client.Addr())
+		g.releaseSlot(&req)
 		return p, err
 	}
 	if g.guards(req.Publish) {
@@ -52,16 +52,40 @@ func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (p permi
 		p, err = g.askHooks(ctx, id, req)
 	}
 	if err != nil {
-		g.sessions.Release(req.Client.Addr())
+		g.releaseSlot(&req)
 	}
 	p.authenticated = p.authenticated || verdict.Authenticated
 	p.keyIDs = verdict.KeyIDs
 	return p, err
 }
 
-func (g *gate) leave(id uint64, req proxy.Request, p permit) {
-	g.notifyHooks(id, withoutStreamKey(req), p.hooked)
-	g.sessions.Release(req.Client.Addr())
+func (g *gate) leave(id uint64, req proxy.Request, p permit, used proxy.Usage) {
+	g.notifyHooks(id, withoutStreamKey(req), p.hooked, used)
+	g.releaseSlot(&req)
+}
+
+// takeSlot enforces the limits on sessions. After success the caller must call releaseSlot.
+func (g *gate) takeSlot(ctx context.Context, req *proxy.Request) error {
+	isFirst := false
+	err := req.Slot.Enter(func() error {
+		isFirst = true
+		return g.sessions.Acquire(ctx, req.Client.Addr())
+	})
+	if err != nil || isFirst || req.Admitted || !g.guards(req.Publish) {
+		return err
+	}
+	err = g.sessions.Wait(ctx, req.Client.Addr()) // a shared slot is no way to try tokens faster
+	if err != nil {
+		g.releaseSlot(req)
+	}
+	return err
+}
+
+func (g *gate) releaseSlot(req *proxy.Request) {
+	wasLast := req.Slot.Leave()
+	if wasLast {
+		g.sessions.Release(req.Client.Addr())
+	}
 }
 
 // withoutStreamKey returns a request for the hooks, which get no secret.

@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/ratelimit"
 	"srsx/proxy/session/sessions"
+	"srsx/proxy/session/viewerid"
 	"srsx/proxy/transport/listen"
 )
 
@@ -26,6 +27,7 @@ type Config struct {
 	Admission proxy.Admission       // default: all clients are allowed
 	Access    *access.Guard         // checks clients before Admission; default: no rules
 	Limits    ratelimit.Limits
+	ViewerID  viewerid.Parameter // default: viewers have no id
 	// Hold makes clients wait while this peer does not know which rules apply; default: it always does.
 	Hold Hold
 	// PublishedElsewhere asks the other peers for their publishers of a stream. It must have a timeout.

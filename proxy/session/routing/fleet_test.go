@@ -85,7 +85,7 @@ func (f *fleet) Admit(_ context.Context, _ uint64, r proxy.Request) (bool, error
 	return false, nil
 }
 
-func (f *fleet) Left(_ uint64, r proxy.Request) { f.hear(r, "unpublish") }
+func (f *fleet) Left(_ uint64, r proxy.Request, _ proxy.Usage) { f.hear(r, "unpublish") }
 
 func (f *fleet) hear(r proxy.Request, call string) {
 	f.mu.Lock()

@@ -23,7 +23,7 @@ type question struct {
 
 // askHooks asks about all that a request may mean.
 func (g *gate) askHooks(ctx context.Context, id uint64, req proxy.Request) (_ permit, err error) {
-	if req.Admitted && len(req.Aliases)+len(req.Forms) == 0 && req.Unclear == nil {
+	if req.Admitted && !continuesViewer(&req) && len(req.Aliases)+len(req.Forms) == 0 && req.Unclear == nil {
 		return permit{}, nil
 	}
 	done := proxy.Step(ctx, "hooks")
@@ -32,10 +32,16 @@ func (g *gate) askHooks(ctx context.Context, id uint64, req proxy.Request) (_ pe
 	err = q.askAll(ctx)
 	if err != nil {
 		req.NeverPublished = g.isPublished(req.Stream)
-		g.notifyHooks(id, req, q.hooked)
+		g.notifyHooks(id, req, q.hooked, proxy.Usage{})
 		return permit{}, err
 	}
 	return q.permit, nil
+}
+
+// continuesViewer reports whether a viewer with an id goes on in a new session: at another peer, after a
+// hot restart or after a pause. The hooks have admitted it already, but must hear what it uses.
+func continuesViewer(req *proxy.Request) bool {
+	return req.Admitted && req.Viewer != "" && !req.Publish
 }
 
 func (q *question) askAll(ctx context.Context) error {
@@ -53,6 +59,14 @@ func (q *question) askAll(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+	}
+	if continuesViewer(&r) {
+		r.Continues = true
+		_, err := hooks.Admit(ctx, q.id, r)
+		if err != nil {
+			return err
+		}
+		q.hooked = append(q.hooked, r.Stream)
 	}
 	if !decides {
 		return nil
@@ -102,7 +116,7 @@ func (q *question) refusesMadeUpName(ctx context.Context) bool {
 	probe.Stream.Name = "probe" + strings.ToLower(rand.Text()[:10]) + probe.Stream.Name
 	_, err := q.gate.admission.Admit(ctx, q.id, probe)
 	if err == nil {
-		q.gate.admission.Left(q.id, probe)
+		q.gate.admission.Left(q.id, probe, proxy.Usage{})
 	}
 	return errors.Is(err, proxy.ErrForbidden)
 }
@@ -130,14 +144,15 @@ func asOtherStream(err error) error {
 }
 
 // notifyHooks tells the hooks that a client has left the streams that they admitted it for. Another
-// publisher's stream does not end with it.
-func (g *gate) notifyHooks(id uint64, req proxy.Request, streams []lb.Stream) {
+// publisher's stream does not end with it. Only the first stream gets the usage, so that sums are right.
+func (g *gate) notifyHooks(id uint64, req proxy.Request, streams []lb.Stream, used proxy.Usage) {
 	for i, stream := range streams {
 		left := req
 		left.Stream = stream
 		if i > 0 && stream != req.Stream && g.isPublished(stream) {
 			left.NeverPublished = true
 		}
-		g.admission.Left(id, left)
+		g.admission.Left(id, left, used)
+		used = proxy.Usage{}
 	}
 }

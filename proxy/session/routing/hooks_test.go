@@ -31,7 +31,7 @@ func (h *listHook) Admit(_ context.Context, _ uint64, r proxy.Request) (bool, er
 	return true, nil
 }
 
-func (h *listHook) Left(uint64, proxy.Request) { h.present-- }
+func (h *listHook) Left(uint64, proxy.Request, proxy.Usage) { h.present-- }
 
 func named(t *testing.T, name string) proxy.Request {
 	t.Helper()

@@ -18,7 +18,7 @@ func (panickingHooks) Admit(context.Context, uint64, proxy.Request) (bool, error
 
 func (panickingHooks) Decides(bool) bool { return true }
 
-func (panickingHooks) Left(uint64, proxy.Request) {}
+func (panickingHooks) Left(uint64, proxy.Request, proxy.Usage) {}
 
 func TestPanicInAdmissionFreesTheClientsPlace(t *testing.T) {
 	recorded := proxytest.ExpectPanics(t)

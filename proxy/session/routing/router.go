@@ -75,12 +75,12 @@ func (r *Router) Authorize(ctx context.Context, req proxy.Request) error {
 	ctx, cancel := context.WithTimeout(ctx, r.config.PlaceTimeout)
 	defer cancel()
 	id := r.NewID()
-	req = identify.Resolve(req, r.Balancer())
+	req = r.config.describeClient(identify.Resolve(req, r.Balancer()))
 	p, err := r.gate.admit(ctx, id, req)
 	if err != nil {
 		return r.refuse(id, req, err)
 	}
-	r.gate.leave(id, req, p)
+	r.gate.leave(id, req, p, proxy.Usage{})
 	return nil
 }
 
@@ -92,7 +92,7 @@ func (r *Router) Guards(publish bool) bool { return r.gate.guards(publish) }
 
 // Open implements [proxy.Opener]. Admission and placement share one place timeout.
 func (r *Router) Open(ctx context.Context, req proxy.Request) (proxy.Session, error) {
-	req = identify.Resolve(req, r.Balancer())
+	req = r.config.describeClient(identify.Resolve(req, r.Balancer()))
 	if req.Kind == "pull" {
 		stream := req.Stream
 		ctx = proxy.WithPullSigner(ctx, func(query string) string { return r.config.Access.SignPull(stream, query) })
@@ -143,7 +143,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	}
 	if err != nil {
 		r.release(&s.Entry)
-		r.leave(s, s.contested)
+		r.leave(s, proxy.Usage{}, s.contested)
 		return err
 	}
 	s.endIfMoved()
@@ -173,7 +173,7 @@ func (r *Router) refuse(id uint64, req proxy.Request, err error) error {
 
 // finish logs a session and notifies the hooks before it removes the session, because a draining
 // process exits as soon as the table is empty.
-func (r *Router) finish(s *session, err error) {
+func (r *Router) finish(s *session, used proxy.Usage, err error) {
 	info := s.Info()
 	r.metrics.ended.WithLabelValues(info.Kind, s.Request.Direction(), proxy.ReasonClass(err)).Inc()
 	r.config.Log.InfoContext(s.ctx, "session ended",
@@ -184,13 +184,16 @@ func (r *Router) finish(s *session, err error) {
 		"origin", info.Origin,
 		"kind", info.Kind,
 		"publish", info.Publish,
-		"bytes_in", info.BytesIn,
-		"bytes_out", info.BytesOut,
-		"duration", time.Since(info.Started).Round(time.Millisecond),
+		"bytes_in", used.BytesIn,
+		"bytes_out", used.BytesOut,
+		"duration", used.Duration,
 		"reason", proxy.ReasonText(err),
+		"started", info.Started,
+		"seconds", float64(used.Duration.Milliseconds())/1000,
+		clientAttrs(&s.Request),
 	)
 	endTrace(s.ctx, info, s.Origin().Name(), err)
 	r.NoteEnd(&s.Entry, err)
-	r.notifyEnd(s, err)
+	r.notifyEnd(s, used, err)
 	r.Remove(&s.Entry)
 }

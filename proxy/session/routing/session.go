@@ -245,6 +245,7 @@ func (s *session) endIfMoved() {
 
 func (s *session) End(err error) {
 	s.end.Do(func() {
+		used := s.usage(err)
 		if cause := s.endCause(); cause != nil && !errors.Is(cause, context.Canceled) {
 			err = cause // this peer ended the session, and err is only the symptom
 		}
@@ -259,6 +260,6 @@ func (s *session) End(err error) {
 		if held && s.Bytes() == 0 && proxy.IsNoAnswer(err) {
 			s.noteFailure(lease.Origin, err)
 		}
-		s.router.finish(s, err)
+		s.router.finish(s, used, err)
 	})
 }

@@ -16,26 +16,26 @@ const refusalTime = 15 * time.Second
 // notifyEnd tells the hooks that a session has ended. A refused publisher ends no stream, but SRS
 // refuses a second one only by closing its connection. The sign of that is an earlier publisher
 // that is still connected. The placement cannot tell: it lags when an encoder reconnects.
-func (r *Router) notifyEnd(s *session, cause error) {
+func (r *Router) notifyEnd(s *session, used proxy.Usage, cause error) {
 	isEarlier := func(e *sessions.Entry) bool { return e.Request.Publish && e.Started.Before(s.Started) }
 	switch {
 	case errors.Is(cause, proxy.ErrReplaced): // the hooks have admitted its successor already
-		r.leave(s, true)
+		r.leave(s, used, true)
 	case !s.Request.Publish, time.Since(s.Started) > refusalTime:
-		r.leave(s, false)
+		r.leave(s, used, false)
 	case errors.Is(cause, proxy.ErrRefused), slices.ContainsFunc(r.OfStream(s.Request.Stream), isEarlier):
-		r.leave(s, true)
+		r.leave(s, used, true)
 	case s.contested && r.config.PublishedElsewhere != nil:
 		go func() { // End must not block; at shutdown the hooks wait for this
-			r.leave(s, r.config.PublishedElsewhere(context.WithoutCancel(s.ctx), s.Request.Stream).StartedBefore(s.Started))
+			r.leave(s, used, r.config.PublishedElsewhere(context.WithoutCancel(s.ctx), s.Request.Stream).StartedBefore(s.Started))
 		}()
 	default:
-		r.leave(s, false)
+		r.leave(s, used, false)
 	}
 }
 
-func (r *Router) leave(s *session, neverPublished bool) {
+func (r *Router) leave(s *session, used proxy.Usage, neverPublished bool) {
 	req := s.Request
 	req.NeverPublished = neverPublished
-	r.gate.leave(s.ID, req, s.permit)
+	r.gate.leave(s.ID, req, s.permit, used)
 }

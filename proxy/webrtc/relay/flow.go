@@ -216,6 +216,7 @@ func (f *flow) request() (proxy.Request, bool) {
 	}
 	return proxy.Request{
 		Stream: t.Stream, Protocol: lb.RTC, Kind: t.Kind, Publish: t.Publish, Client: client, Origin: t.Origin, KeyID: t.KeyID,
+		UserAgent: t.UserAgent, Viewer: t.Viewer, FromPeer: t.FromPeer,
 		Admitted: true, // it got its password from a peer that admitted it
 	}, !t.Stream.IsZero()
 }

@@ -30,6 +30,11 @@ type Ticket struct {
 	Resource string `json:"resource,omitempty"`
 	// KeyID names the client's stream key, if it has one.
 	KeyID string `json:"key_id,omitempty"`
+
+	// See [proxy.Request].
+	UserAgent proxy.UserAgent `json:"user_agent,omitzero"`
+	Viewer    string          `json:"viewer,omitempty"`
+	FromPeer  bool            `json:"from_peer,omitempty"`
 }
 
 // NewTicket returns the ticket of a session at an origin, without stream, client and resource.

@@ -1,0 +1,48 @@
+package routing
+
+import (
+	"errors"
+	"log/slog"
+	"time"
+
+	"srsx/proxy"
+)
+
+// describeClient returns the request with the viewer's id, and with a user agent that may be logged.
+func (c *Config) describeClient(req proxy.Request) proxy.Request {
+	switch {
+	case req.FromPeer: // its query may be that of its first viewer
+		req.Viewer = ""
+	case req.Viewer == "":
+		req.Viewer = c.ViewerID.Find(req.Query)
+	}
+	said := req.UserAgent.String()
+	redacted := c.Access.Redact(said)
+	if redacted != said {
+		req.UserAgent = proxy.NewUserAgent(redacted)
+	}
+	return req
+}
+
+// usage returns what a session has used. reason is the one that its protocol gave to End.
+func (s *session) usage(reason error) proxy.Usage {
+	info := s.Info()
+	idle, _ := errors.AsType[proxy.IdleError](reason)
+	duration := max(0, time.Since(info.Started)-time.Duration(idle))
+	return proxy.Usage{BytesIn: info.BytesIn, BytesOut: info.BytesOut, Duration: duration.Round(time.Millisecond)}
+}
+
+// clientAttrs returns the keys of the log that describe a client, as far as they are known.
+func clientAttrs(req *proxy.Request) slog.Attr {
+	var attrs []slog.Attr
+	if req.Viewer != "" {
+		attrs = append(attrs, slog.String("viewer", req.Viewer))
+	}
+	if req.UserAgent.String() != "" {
+		attrs = append(attrs, slog.String("user_agent", req.UserAgent.String()))
+	}
+	if req.FromPeer {
+		attrs = append(attrs, slog.Bool("from_peer", true))
+	}
+	return slog.GroupAttrs("", attrs...) // a group without a name is written in line
+}
