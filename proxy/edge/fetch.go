@@ -16,6 +16,7 @@ import (
 	"srsx/proxy/panics"
 	"srsx/proxy/session/failover"
 	"srsx/proxy/session/follow"
+	"srsx/proxy/session/meter"
 )
 
 // A hung upstream and a paused encoder look the same, so silence causes a reconnect. The limit
@@ -70,6 +71,7 @@ type fetch struct {
 	current, next *leg
 	lostAt        time.Time // zero while media flows
 	ended         bool
+	tap           *meter.Tap // nil until the first media
 }
 
 // Fetch follows the stream from origin to origin for as long as the session can.

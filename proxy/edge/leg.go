@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"sync"
 	"time"
@@ -34,6 +35,7 @@ type leg struct {
 	// Guarded by hubStream.mu.
 	lead     splice.Lead
 	activeAt time.Time
+	conn     *net.TCPConn // from the first message on; may be nil
 	silent   *time.Timer // nil until it is the current leg
 	hasMedia bool        // it has published a message
 	closed   bool
@@ -115,6 +117,7 @@ func (l *leg) play(m Message) {
 		l.progress.FirstMedia()
 	}
 	l.session.Count(int64(len(m.Data)), 0)
+	l.measure(m)
 	l.publish(m)
 	if kind, _ := splice.Classify(m); kind != splice.Header {
 		l.lostAt = time.Time{}
@@ -186,6 +189,9 @@ func (l *leg) receive(m Message) (mustWait bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	isMedia := m.Type != 0
+	if !l.hasMedia { // a redirect may have replaced the connection
+		l.conn = connOf(l.feed)
+	}
 	switch {
 	case l == l.current:
 		l.confirmed = true

@@ -13,6 +13,8 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/panics"
+	"srsx/proxy/session/meter"
+	"srsx/proxy/transport/listen"
 )
 
 // Output is a viewer's connection. Its callbacks are optional and must not block.
@@ -33,6 +35,8 @@ type Output struct {
 	OnRead func(b []byte) (answer []byte, err error)
 	// OnSent counts written bytes, up to a second late.
 	OnSent func(n int)
+	// Meter, if not nil, learns how to measure the viewer.
+	Meter *meter.Session
 	// WriteTimeout ends the output when a write makes no progress; default 10 s.
 	WriteTimeout time.Duration
 }
@@ -103,6 +107,10 @@ func (v *Viewer) closeEarly(out Output, reason error, ended func(error)) {
 func (v *Viewer) serve(ctx context.Context, out Output, ended func(error)) {
 	if out.Duration <= 0 && v.serveOnLoop(ctx, out, ended) { // a loop does not look at timestamps
 		return
+	}
+	if out.Meter != nil {
+		conn, _ := listen.TCPConn(out.Conn)
+		out.Meter.MeasureViewer(pumpProbe{v, conn})
 	}
 	go func() {
 		err := v.pump(ctx, out)

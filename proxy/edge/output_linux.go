@@ -45,6 +45,9 @@ func (v *Viewer) serveOnLoop(ctx context.Context, out Output, ended func(error))
 	defer l.State.mu.Unlock()
 	l.Register(o.conn.FD(), o)
 	o.joinFanout()
+	if o.Meter != nil {
+		o.Meter.MeasureViewer(o)
+	}
 	o.stopContext = context.AfterFunc(ctx, func() {
 		l.State.mu.Lock()
 		defer l.State.mu.Unlock()

@@ -71,7 +71,9 @@ func newExchange(c *client, conn *originConn, session proxy.Session, s start) *e
 	if s.publish {
 		x.direction = &publishing{exchange: x}
 	} else {
-		x.direction = &playing{exchange: x}
+		player := &playing{exchange: x}
+		x.direction = player
+		session.Meter().MeasureViewer(player)
 	}
 	return x
 }

@@ -51,7 +51,7 @@ func (c *client) serveFromEdge(ctx context.Context, session proxy.Session, s sta
 	}
 	watcher.Serve(ctx, edge.Output{
 		Conn: conn, Format: Chunks{s.command.StreamID}, Head: head, WriteTimeout: c.config.WriteTimeout,
-		OnRead: p.read, Playback: &p.playback, Duration: durationOf(s.command),
+		OnRead: p.read, Playback: &p.playback, Duration: durationOf(s.command), Meter: session.Meter(),
 		OnSent:  func(n int) { session.Count(0, int64(n)) },
 		Trailer: func(reason error) []byte { return statusOf(p.start, reason).AppendChunks(nil, wire.LargeChunkSize) },
 	}, ended)

@@ -97,6 +97,9 @@ func (f *flow) noteFromClient(p []byte) []*leg {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.clientIdle = 0
+	if f.observer != nil {
+		f.observer.fromClient(p)
+	}
 	if wire.IsControl(p) {
 		f.clientClock.note(p)
 	} else if f.request.Publish {
@@ -166,6 +169,9 @@ func (l *leg) accept(p []byte) bool {
 	}
 	if l.followed && (f.request.Publish || !wire.IsControl(p)) { // a publisher's origin only answers
 		l.upstream.Flowing()
+	}
+	if l == f.legs[0] && f.observer != nil {
+		f.observer.fromOrigin(p)
 	}
 	switch {
 	case l != f.legs[0]: // only one origin paces a publisher, but each may ask for lost packets

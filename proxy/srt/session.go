@@ -62,6 +62,7 @@ type flow struct {
 	clientIdle               time.Duration    // since the last packet, in whole ticks
 	videoPID                 int              // that a player knows; 0: none yet
 	lastPicture              time.Time        // see noteKeyFrames
+	observer                 observer         // nil until the flow is up
 	closed                   bool
 }
 
@@ -128,6 +129,7 @@ func (f *flow) open(ctx context.Context) {
 		f.refuse(err)
 		return
 	}
+	f.startMeasuring()
 	if f.request.Movable {
 		f.startFollowing()
 	}

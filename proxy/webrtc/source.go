@@ -22,6 +22,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/media/describe"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/panics"
 	"srsx/proxy/webrtc/fanout"
@@ -152,6 +153,7 @@ func (s *source) play(ctx context.Context, pc *pion.PeerConnection, answer []byt
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	firstTrack := make(chan struct{}, 1)
+	observer := &pullObserver{session: session, formats: describe.FormatsOf(answer)}
 	var once sync.Once
 	pc.OnTrack(func(track *pion.TrackRemote, receiver *pion.RTPReceiver) {
 		defer panics.Recover(end)
@@ -160,7 +162,7 @@ func (s *source) play(ctx context.Context, pc *pion.PeerConnection, answer []byt
 			defer panics.Recover(end)
 			s.readReports(track, receiver)
 		}()
-		s.readMedia(track, session)
+		s.readMedia(track, observer)
 	})
 	pc.OnConnectionStateChange(func(state pion.PeerConnectionState) {
 		switch state {
@@ -210,7 +212,7 @@ func kindOf(media pion.RTPCodecType) fanout.Kind {
 	return fanout.Video
 }
 
-func (s *source) readMedia(track *pion.TrackRemote, session proxy.Session) {
+func (s *source) readMedia(track *pion.TrackRemote, observer *pullObserver) {
 	media := kindOf(track.Kind())
 	b := make([]byte, maxPacket)
 	for {
@@ -218,7 +220,7 @@ func (s *source) readMedia(track *pion.TrackRemote, session proxy.Session) {
 		if err != nil {
 			return
 		}
-		session.Count(int64(n), 0)
+		observer.note(b[:n])
 		s.tracks.note(media)
 		s.Write(media, track.RID(), b[:n])
 	}

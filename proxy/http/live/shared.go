@@ -34,6 +34,7 @@ func (s *Server) serveShared(w *http1.Writer, r *http1.Request, session proxy.Se
 	}
 	out := newOutput(w, r, target.Ext)
 	out.WriteTimeout = s.WriteTimeout
+	out.Meter = session.Meter()
 	out.OnSent = func(n int) { session.Count(0, int64(n)) }
 	w.Hijack(func(conn net.Conn, done func()) {
 		out.Conn = conn

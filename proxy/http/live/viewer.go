@@ -84,6 +84,7 @@ func (v *viewer) start(client, origin net.Conn, bodyErr error, done func()) {
 			WriteTimeout: v.server.WriteTimeout,
 		})
 		v.client.SetReading(true)
+		v.session.Meter().MeasureViewer(v)
 		v.out.write = v.write
 		v.current = &v.first
 		v.first.viewer = v

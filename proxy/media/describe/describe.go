@@ -117,7 +117,8 @@ const (
 type Reader struct {
 	tracks  []track
 	encoder string
-	ts      *tsState // nil for other formats
+	ts      *tsState  // nil for other formats
+	rtp     *rtpState // the same
 }
 
 // track is what a [Reader] knows of one track.
@@ -171,6 +172,22 @@ func (r *Reader) track(kind string, id uint32) *track {
 	}
 	r.tracks = append(r.tracks, track{id: id, isVideo: isVideo})
 	return &r.tracks[len(r.tracks)-1]
+}
+
+// Frame is the start of a picture or of some sound.
+type Frame struct {
+	IsVideo bool
+	At      uint32 // its timestamp in ms, which wraps around
+}
+
+// isFirst reports whether no track of its kind came before t.
+func (r *Reader) isFirst(t *track) bool {
+	for i := range r.tracks {
+		if r.tracks[i].isVideo == t.isVideo {
+			return &r.tracks[i] == t
+		}
+	}
+	return false
 }
 
 // setCodec forgets what the headers of another codec said.

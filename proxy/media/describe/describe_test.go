@@ -33,7 +33,7 @@ func readFLV(file []byte) describe.Media {
 func readTS(file []byte) describe.Media {
 	var r describe.Reader
 	for part := range slices.Chunk(file, 7*splice.PacketSize) {
-		r.TS(part)
+		r.TS(part, nil)
 	}
 	return r.Media()
 }
@@ -174,7 +174,7 @@ func TestFramesDoNotAllocate(t *testing.T) {
 	var ts, tags describe.Reader
 	m := picture(0, 0x17)
 	allocations := testing.AllocsPerRun(3, func() {
-		ts.TS(file)
+		ts.TS(file, nil)
 		tags.FLV(m)
 	})
 	if allocations > 0 {

@@ -49,12 +49,11 @@ func (m *meter) add(f frame) {
 		*m = meter{previous: m.previous, start: f.at, latest: f.at, shown: shown, started: true, reordered: m.reordered}
 	case step < 0: // sent again after a loss
 		m.current.frames++
-		return
 	default:
 		m.advance(f.at, shown)
 	}
 	if f.isKey {
-		m.markKey()
+		m.markKey(shown)
 	}
 	if m.current.span >= longWindow {
 		m.endWindow()
@@ -75,12 +74,15 @@ func (m *meter) advance(at, shown uint32) {
 	}
 }
 
-// markKey says that the latest frame is a key frame.
-func (m *meter) markKey() {
+// markKey says that the frame that is shown at a time is a key frame.
+func (m *meter) markKey(shown uint32) {
 	if m.hasKey {
-		m.current.keyInterval = max(m.current.keyInterval, m.shown-m.key)
+		if int32(shown-m.key) <= 0 {
+			return
+		}
+		m.current.keyInterval = max(m.current.keyInterval, shown-m.key)
 	}
-	m.key = m.shown
+	m.key = shown
 	m.hasKey = true
 	if m.current.span >= shortWindow {
 		m.endWindow()
@@ -128,7 +130,7 @@ func (m *meter) frameRate() float64 {
 // keyFrameInterval is in seconds. While a key frame is overdue, it is the time since the last one.
 func (m *meter) keyFrameInterval() float64 {
 	longest := max(m.current.keyInterval, m.previous.keyInterval)
-	sinceKey := m.shown - m.key
+	sinceKey := uint32(max(int32(m.shown-m.key), 0))
 	isTelling := longest > 0 || sinceKey >= shortWindow
 	if m.hasKey && isTelling {
 		longest = max(longest, sinceKey)

@@ -22,13 +22,15 @@ type tsState struct {
 	// The picture whose first slice has not come yet.
 	picture int // its PID; 0: none
 	finder  splice.KeyFrameFinder
+	shown   uint32
 	isKey   bool
 	head    []byte
 }
 
 // TS reads whole packets of MPEG-TS (ISO 13818-1), and describes the first program. Packets may be
-// missing or late. If a frame starts in b, TS returns the decoding time of the last one, in ms.
-func (r *Reader) TS(b []byte) (at uint32, hasFrame bool) {
+// missing or late. visit, which may be nil, gets the frames of the first track of each kind, with their
+// decoding times.
+func (r *Reader) TS(b []byte, visit func(Frame)) {
 	const pat, sdt = 0, 0x11
 	if r.ts == nil {
 		r.ts = new(tsState)
@@ -47,11 +49,9 @@ func (r *Reader) TS(b []byte) (at uint32, hasFrame bool) {
 		case pid == sdt:
 			r.readService(p.Section())
 		default:
-			started := r.readStart(p)
-			hasFrame = hasFrame || started
+			r.readStart(p, visit)
 		}
 	}
-	return millis(r.ts.ticks), hasFrame
 }
 
 // millis converts from 90 kHz.
@@ -69,13 +69,13 @@ func (r *Reader) trackAt(pid int) *track {
 	return nil
 }
 
-// readStart reads the first packet of a PES packet, and reports whether it starts a frame of a track.
-func (r *Reader) readStart(p splice.Packet) bool {
+// readStart reads the first packet of a PES packet.
+func (r *Reader) readStart(p splice.Packet, visit func(Frame)) {
 	s := r.ts
 	t := r.trackAt(p.PID())
 	pts, dts, ok := p.Times()
 	if t == nil || !ok {
-		return false
+		return
 	}
 	if !s.started {
 		s.ticks = int64(dts)
@@ -90,6 +90,7 @@ func (r *Reader) readStart(p splice.Packet) bool {
 	case t.codec == H264, t.codec == H265:
 		s.picture = p.PID()
 		s.finder = splice.NewKeyFrameFinder(t.streamType)
+		s.shown = shown
 		s.isKey = isKey
 		s.head = s.head[:0]
 	case t.codec == AAC:
@@ -98,7 +99,9 @@ func (r *Reader) readStart(p splice.Packet) bool {
 		t.readSoundFrame(p.Elementary())
 	}
 	r.readPayload(p)
-	return true
+	if visit != nil && r.isFirst(t) {
+		visit(Frame{IsVideo: t.isVideo, At: at})
+	}
 }
 
 // readPayload counts the bytes of a packet, and reads a picture up to its first slice.
@@ -123,7 +126,7 @@ func (r *Reader) readPayload(p splice.Packet) {
 	}
 	s.picture = 0
 	if isKey && !s.isKey {
-		t.meter.markKey()
+		t.meter.markKey(s.shown)
 	}
 	if isKey || s.isKey {
 		for unit := range bytes.SplitSeq(s.head, []byte{0, 0, 1}) {

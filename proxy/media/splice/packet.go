@@ -53,3 +53,6 @@ func (f *KeyFrameFinder) Read(b []byte) (isKey, done bool) {
 	isKey = f.scanner.findsKeyFrame(b)
 	return isKey, f.scanner.done
 }
+
+// IsTS reports whether a message holds packets of MPEG-TS.
+func IsTS(m Message) bool { return isTS(m) }

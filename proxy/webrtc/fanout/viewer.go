@@ -28,6 +28,7 @@ type Viewer struct {
 	mu       sync.Mutex // guards the fields below
 	outputs  [kinds]output
 	selector layerSelector
+	feedback feedback
 	in, out  *srtp.Context // nil until the handshake completes
 }
 
@@ -158,6 +159,7 @@ func (v *Viewer) report(t *track, ntp uint64, stamp uint32) {
 		b, err = v.out.EncryptRTCP(nil, b, nil)
 	}
 	if err == nil {
+		v.feedback.noteSenderReport(ntp)
 		v.send(b, nil)
 	}
 }
@@ -215,6 +217,7 @@ func (v *Viewer) repairLocked(lost *rtcp.TransportLayerNack, out *datagram.Sende
 		pair.Range(func(sequence uint16) bool {
 			if index, ok := o.find(sequence); ok && o.credit > 0 {
 				o.credit--
+				v.feedback.requested++
 				if k == Video {
 					v.selector.resent++
 				}
@@ -236,6 +239,7 @@ func (v *Viewer) resendLocked(o *output, b []byte, index uint64, out *datagram.S
 
 func (v *Viewer) onReportsLocked(reports []rtcp.ReceptionReport, layers []*track) {
 	for _, r := range reports {
+		v.feedback.noteReception(r)
 		if r.SSRC == Video.ssrc() {
 			v.selector.onReport(r, &v.outputs[Video], layers, time.Now())
 		}

@@ -1,0 +1,22 @@
+package rtmp
+
+import (
+	"net"
+	"time"
+
+	"srsx/proxy/session/meter"
+)
+
+// ViewerLink implements [meter.ViewerProbe]. A player that has asked for a pause is not behind.
+func (p *playing) ViewerLink() (meter.Link, time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	socket := p.toClient.socket
+	if socket == nil || p.toClient.closed || p.paused {
+		return meter.Link{}, 0
+	}
+	return meter.Sending(socket.Info(), socket.Backlog()), 0
+}
+
+// Conn implements edge.ConnFeed.
+func (f *feed) Conn() net.Conn { return f.conn.Conn }

@@ -1,0 +1,68 @@
+package wire
+
+import (
+	"encoding/binary"
+	"iter"
+	"time"
+)
+
+// Distance returns how many packets the sequence number to is after from. It is negative if to is earlier.
+func Distance(from, to uint32) int { return int(int32((to-from)<<1) >> 1) }
+
+// IsEncrypted reports whether the payload of a data packet is encrypted (draft section 3.1).
+func IsEncrypted(p []byte) bool { return p[4]&0x18 != 0 }
+
+// AckNumber returns the number of an ACK, which its ACKACK repeats. It is 0 for an ACK that gets no answer.
+func AckNumber(p []byte) uint32 { return binary.BigEndian.Uint32(p[4:]) }
+
+// Acknowledgement is the content of an ACK (draft section 3.2.4). A light ACK has only Next.
+type Acknowledgement struct {
+	Next      uint32        // the first packet that the receiver still waits for
+	RoundTrip time.Duration // from end to end
+	Free      uint32        // room in the receiver's buffer, in packets
+	IsLight   bool
+}
+
+// ParseAck returns false for an ACK without content.
+func ParseAck(p []byte) (ack Acknowledgement, ok bool) {
+	const light, small = 4, 16 // bytes
+	body := p[HeaderSize:]
+	if len(body) < light {
+		return ack, false
+	}
+	ack.Next = binary.BigEndian.Uint32(body) & maxSequence
+	ack.IsLight = len(body) < small
+	if !ack.IsLight {
+		ack.RoundTrip = time.Duration(binary.BigEndian.Uint32(body[4:])) * time.Microsecond
+		ack.Free = binary.BigEndian.Uint32(body[12:])
+	}
+	return ack, true
+}
+
+// Losses yields the first and the last number of each range in a NAK (draft appendix A).
+func Losses(p []byte) iter.Seq2[uint32, uint32] {
+	return func(yield func(first, last uint32) bool) {
+		for words := p[HeaderSize:]; len(words) >= 4; words = words[4:] {
+			first := binary.BigEndian.Uint32(words)
+			if first > maxSequence && len(words) >= 8 {
+				words = words[4:]
+			}
+			if !yield(first&maxSequence, binary.BigEndian.Uint32(words)&maxSequence) {
+				return
+			}
+		}
+	}
+}
+
+// Latency returns how long a receiver holds each packet, from a listener's conclusion (draft section
+// 3.2.1.1). If the two directions differ, it is the longer time.
+func Latency(p []byte) (latency time.Duration) {
+	_, list, _ := extensionsOf(p) // a malformed packet has none
+	for _, e := range list {
+		if e.kind == extensionResponse && len(e.content) >= optionsSize {
+			ms := max(binary.BigEndian.Uint16(e.content[8:]), binary.BigEndian.Uint16(e.content[10:]))
+			latency = time.Duration(ms) * time.Millisecond
+		}
+	}
+	return latency
+}
