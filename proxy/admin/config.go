@@ -126,6 +126,8 @@ type Config struct {
 	Adviser *advice.Adviser
 	// VHostOf maps a host to its configured vhost; default: there are none.
 	VHostOf func(host string) string
+	// OriginWait returns for how long an origin has left a health check without an answer. Optional.
+	OriginWait func(*lb.Origin) time.Duration
 	// Probe returns an error if an origin does not answer.
 	Probe func(context.Context, lb.Origin) error
 

@@ -234,6 +234,9 @@ func (s schemas) ofStruct(t reflect.Type) object {
 		return object{"type": "object"}
 	}
 	name := strings.TrimSuffix(t.Name(), "View")
+	if t.PkgPath() == reflect.TypeFor[HealthList]().PkgPath() { // its names are plain only within their package
+		name = "Health" + name
+	}
 	if name != "" {
 		name = strings.ToUpper(name[:1]) + name[1:]
 	}

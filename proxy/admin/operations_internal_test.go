@@ -26,7 +26,8 @@ type media string
 // queryParameters has the JSON type of each.
 var queryParameters = map[string]string{
 	"start": "integer", "count": "integer", "seconds": "integer", "max_moves": "integer", "consistent": "boolean", "recent": "boolean",
-	"prefix": "string", "origin": "string", "stream": "string", "peer": "string", "protocol": "string", "within": "string",
+	"trouble": "boolean",
+	"prefix":  "string", "origin": "string", "stream": "string", "peer": "string", "protocol": "string", "within": "string",
 }
 
 // Types for the bodies that handlers build as maps. TestResponsesMatchTheOpenAPIFile holds them against real ones.
@@ -226,6 +227,8 @@ var operations = []operation{
 	{route: "GET " + placementRoute + "/history", id: "getPlacementHistory", data: streamHistory{}},
 	{route: "PUT " + placementRoute, id: "movePlacement", body: moveRequest{}},
 	{route: "DELETE " + placementRoute, id: "forgetPlacement"},
+	{route: "GET /api/v1/health/streams", id: "listStreamHealth", query: "trouble prefix start count", data: HealthList{}},
+	{route: "GET /api/v1/health/streams/{vhost}/{app}/{name}", id: "inspectStream", data: HealthReport{}},
 	{route: "GET /api/v1/sessions", id: "listSessions", query: "stream start count", data: sessionList{}},
 	{route: "DELETE /api/v1/sessions/{id}", id: "kickSession", query: "peer"},
 	{route: "GET /api/v1/traffic", id: "getTraffic", query: "start count", data: trafficList{}},

@@ -25,6 +25,7 @@ func (s *Server) routes() {
 	explainer := &explainAPI{c.Balancer, c.Sessions, s.limits.Load, s.peers, s.names, s.views}
 	capacity := &capacityAPI{c.Balancer, s.names}
 	sessions := &sessionsAPI{s.peers, s.names, c.Pulls}
+	streamHealth := streamHealthAPI{s.monitor}
 	keys := &keysAPI{streamkey.NewIssuer(c.Balancer), c.SiteAt, c.ClientRules, state, s.peers, c.States}
 	cluster := &clusterAPI{c.Cluster, state, c.Members, c.Leader, c.Sessions.Decisive}
 	doctor := &doctorAPI{c.Diagnose, c.Balancer, c.Sessions, s.peers, s.names, s.register.heartbeatBlock}
@@ -65,6 +66,8 @@ func (s *Server) routes() {
 	s.mux.Handle("GET /api/v1/placements/{vhost}/{app}/{name}/history", guarded(placements.history))
 	s.mux.Handle("DELETE /api/v1/placements/{vhost}/{app}/{name}", guarded(placements.forget))
 	s.mux.Handle("PUT /api/v1/placements/{vhost}/{app}/{name}", guarded(placements.move))
+	s.mux.Handle("GET /api/v1/health/streams", guarded(streamHealth.list))
+	s.mux.Handle("GET /api/v1/health/streams/{vhost}/{app}/{name}", guarded(streamHealth.inspect))
 	s.mux.Handle("GET /api/v1/sessions", guarded(sessions.list))
 	s.mux.Handle("DELETE /api/v1/sessions/{id}", guarded(sessions.kick))
 	s.mux.Handle("POST /api/v1/sign", guarded(c.Sign.serve))

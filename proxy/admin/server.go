@@ -17,6 +17,7 @@ import (
 	"srsx/proxy/admin/srsapi"
 	"srsx/proxy/origin/discovery"
 	"srsx/proxy/origin/registration"
+	"srsx/proxy/session/quality"
 	"srsx/proxy/session/streamkey"
 	"srsx/proxy/transport/listen"
 )
@@ -40,6 +41,7 @@ type Server struct {
 	register *registerAPI
 	health   *healthAPI
 	events   *eventsAPI
+	monitor  *quality.Monitor
 }
 
 // NewServer returns a server, which needs [Server.Run].
@@ -58,6 +60,7 @@ func NewServer(config Config) *Server {
 	s.register = newRegisterAPI(c, s.guard, s.peers)
 	s.health = &healthAPI{decisive: c.Sessions.Decisive, joined: c.Joined, readyGrace: c.ReadyGrace, inCluster: c.Cluster != nil, log: c.Log}
 	s.events = &eventsAPI{balancer: c.Balancer, leader: c.Leader, states: c.States, names: s.names, views: s.views}
+	s.monitor = newMonitor(c, s.peers, &s.events.timeline)
 	s.srs = srsapi.New(srsapi.Config{
 		Origins: c.Balancer.Origins, Sessions: c.Sessions, Role: c.Role, Version: c.Version, Features: s.features,
 		CheckAddr: s.checkAddr, Guard: s.guard.srsHandler, Redact: c.Redact, StreamBeforeToken: s.finder.StreamBeforeToken,
@@ -74,11 +77,12 @@ func (s *Server) ownProblems() peers.Problems {
 	return peers.Problems{Refused: s.register.refusals.Recent(), Findings: findings}
 }
 
-// Run records events, traffic and outages until ctx ends.
+// Run records events, traffic, outages and the health of streams until ctx ends.
 func (s *Server) Run(ctx context.Context) error {
 	var recording sync.WaitGroup
 	defer recording.Wait()
 	recording.Go(func() { s.events.record(ctx) })
+	recording.Go(func() { s.monitor.Run(ctx) })
 	ticker := lb.NewAlignedTicker(pollInterval)
 	defer ticker.Stop()
 	for {
@@ -177,6 +181,9 @@ func (s *Server) features() []string { return s.config.Kinds.Fleet().Features() 
 
 // Peers returns the part that asks the other peers and answers them.
 func (s *Server) Peers() *peers.Group { return s.peers }
+
+// Monitor returns the part that judges the health of streams.
+func (s *Server) Monitor() *quality.Monitor { return s.monitor }
 
 // SetAccess replaces the access rules.
 func (s *Server) SetAccess(a Access) { s.guard.rules.Store(&a) }

@@ -7,6 +7,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin/peers"
+	"srsx/proxy/session/quality"
 )
 
 // views describes placements and events as the API shows them.
@@ -135,9 +136,11 @@ type eventView struct {
 	Stream string      `json:"stream,omitempty"`
 	Origin lb.OriginID `json:"origin,omitempty"`
 	From   lb.OriginID `json:"from,omitempty"`
-	Peer   string      `json:"peer,omitempty"` // for leader and peer events
+	Peer   string      `json:"peer,omitempty"` // for leader, peer and health events
 	Epoch  uint64      `json:"epoch,omitempty"`
 	Reason string      `json:"reason,omitempty"`
+
+	Verdict quality.Verdict `json:"verdict,omitempty"` // for health events
 
 	Display    string `json:"display,omitempty"`
 	OriginName string `json:"origin_name,omitempty"`

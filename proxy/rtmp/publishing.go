@@ -19,6 +19,7 @@ const (
 // origin that replaces a lost one starts at once, so that sound need not wait for the picture.
 type publishing struct {
 	*exchange
+	measured measurement
 
 	// While no origin is fed: the media since the last one was, or since the last key frame.
 	kept     []*wire.Message
@@ -30,6 +31,7 @@ func (p *publishing) fromClient(m *wire.Message) error {
 		return p.broadcast(m)
 	}
 	p.headers.observe(m)
+	p.measured.observe(m)
 	isEntry := p.headers.isEntry(m)
 	sent := false
 	for _, l := range p.legs {

@@ -54,8 +54,13 @@ func (x *exchange) run(ctx context.Context) {
 		x.client.conn.Await(firstMediaTimeout) // awaitMedia has done this for a player
 	}
 	x.do(func() {
+		read := x.readClient
+		if p, isPublisher := x.direction.(*publishing); isPublisher {
+			p.startMeasuring()
+			read = p.read
+		}
 		ahead := x.toClient.attach(x.client.config.Engine, x.client.conn, maxMessage, relay.SocketConfig{
-			OnRead:      func(data []byte) { x.do(func() { x.readClient(data) }) },
+			OnRead:      func(data []byte) { x.do(func() { read(data) }) },
 			OnDrain:     func() { x.do(func() {}) },
 			OnError:     func(end relay.End) { x.do(func() { x.end(x.clientFailure(end)) }) },
 			ReadTimeout: idleTimeout, WriteTimeout: x.client.config.WriteTimeout,
@@ -72,7 +77,7 @@ func (x *exchange) run(ctx context.Context) {
 		x.follower = follow.Start(x.session, config, x, &legHandle{x, first})
 		first.upstream = x.follower.First()
 		first.readAhead()
-		x.readClient(ahead)
+		read(ahead)
 	})
 	context.AfterFunc(ctx, func() { x.End(context.Cause(ctx)) })
 }

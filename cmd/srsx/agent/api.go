@@ -24,7 +24,7 @@ func (a *agent) newAdmin() *admin.Server {
 		Access: a.config.Access(a.config.Advertise, a.node), Origins: a.originRules(),
 		URL: a.systemURL(), Limits: a.config.Limits.State(), OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,
 		Role: a.config.Role, Sign: a.sign, Redact: a.guard.Redact, Probe: probeOrigin, Kinds: a.kinds,
-		Identify: a.kinds.Identify, Adviser: a.kinds.adviser, Expiring: a.expiryFindings,
+		Identify: a.kinds.Identify, Adviser: a.kinds.adviser, Expiring: a.expiryFindings, OriginWait: a.router.OriginWait,
 		SiteAt: a.siteAt, ClientRules: a.guard,
 		VHostOf:       a.vhosts.Of,
 		Configuration: a.configs, Backups: a.backups(), Joined: a.ready,
@@ -40,7 +40,9 @@ func (a *agent) newAdmin() *admin.Server {
 	if a.raft != nil {
 		cfg.Cluster = clusterAPI{a.raft.Peer, a.leave}
 	}
-	return admin.NewServer(cfg)
+	server := admin.NewServer(cfg)
+	a.registry.MustRegister(prometheus.CollectorFunc(server.Monitor().Collect))
+	return server
 }
 
 func (a *agent) startAPIs(ctx context.Context) {

@@ -20,7 +20,7 @@ func watch(ctx context.Context, c call) error {
 			return c.printJSON(fmt.Appendf(nil, "%s\n", event))
 		}
 		var e struct {
-			At, Kind, Stream, Display, Origin, From, Peer, Reason string
+			At, Kind, Stream, Display, Origin, From, Peer, Verdict, Reason string
 
 			OriginName string `json:"origin_name"`
 			FromName   string `json:"from_name"`
@@ -37,6 +37,9 @@ func watch(ctx context.Context, c call) error {
 		line := fmt.Sprintf("%s  %-14s %s", e.At, e.Kind, strings.TrimSpace(e.Stream+" "+e.Origin+e.Peer))
 		if e.From != "" {
 			line += " from " + e.From
+		}
+		if e.Verdict != "" {
+			line += " " + e.Verdict
 		}
 		if e.Reason != "" {
 			line += "  (" + e.Reason + ")"

@@ -187,13 +187,22 @@ func move(ctx context.Context, c call, path string) error {
 }
 
 func (b builder) streamCommand() *cli.Command {
-	return &cli.Command{Name: "stream", Usage: "list the streams of an edge", Subcommands: []*cli.Command{
+	return &cli.Command{Name: "stream", Usage: "show the health of live streams, and the streams of an edge", Subcommands: []*cli.Command{
+		b.healthCommand(),
+		b.command("inspect STREAM", "say why a stream stutters, and show its media, legs and viewers", inspect),
 		b.command("list", "list the streams that this peer pulls once for all their viewers", listPulls),
 	}}
 }
 
 func listPulls(ctx context.Context, c call) error {
-	return c.printList(ctx, "/api/v1/pulls", "streams", layout{
+	l, err := c.fetch(ctx, "/api/v1/pulls", "streams")
+	if err != nil {
+		return err
+	}
+	if len(l.rows) == 0 {
+		defer c.note("this peer pulls no stream; srsx stream health lists the live streams")
+	}
+	return c.printListing(l, "streams", layout{
 		[]string{"stream", "kind", "from", "viewers", "hit_ratio", "buffer", "started"},
 		[]column{
 			streamName(), field("kind"), c.originNames(ctx).column("from"), field("viewers"),

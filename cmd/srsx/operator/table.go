@@ -68,6 +68,11 @@ const gap = "  " // between short columns
 
 // printShort omits the columns that are empty in every row, and fits the others to the terminal.
 func (c call) printShort(all []column, rows []row) {
+	c.printShortWithin(all, rows, command.Width(c.App.Writer))
+}
+
+// printShortWithin is printShort for a width in terminal columns.
+func (c call) printShortWithin(all []column, rows []row, width int) {
 	var columns []column
 	for _, col := range all {
 		for _, r := range rows {
@@ -78,7 +83,7 @@ func (c call) printShort(all []column, rows []row) {
 			columns = append(columns, col)
 		}
 	}
-	columns, dropped := fit(columns, command.Width(c.App.Writer))
+	columns, dropped := fit(columns, width)
 	t := newTable(c.process.Stdout)
 	t.Style().Box.PaddingLeft = ""
 	t.Style().Box.PaddingRight = gap

@@ -13,6 +13,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/origin/registration"
+	"srsx/proxy/session/quality"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/session/streamkey"
 )
@@ -41,8 +42,9 @@ type Group struct {
 	Node        string // this peer's name
 	Table       Table
 	Keys        streamkey.Keys
-	Transport   Transport       // nil: this peer is alone
-	OwnProblems func() Problems // nil: none
+	Transport   Transport                             // nil: this peer is alone
+	OwnProblems func() Problems                       // nil: none
+	OwnHealth   func(quality.Question) quality.Answer // nil: not measured
 }
 
 // Ask asks all peers, or at least the holders of the given streams. This peer's answer is first, and
@@ -117,6 +119,10 @@ func (g *Group) answer(q Question) (a Answer) {
 		a.Clients = ownFixed(g.Table, q)
 	case cuts:
 		a.Clients = ownCuts(g.Table, q)
+	case health:
+		if g.OwnHealth != nil && q.Health != nil {
+			a.Health = new(g.OwnHealth(*q.Health))
+		}
 	case problems:
 		if g.OwnProblems != nil {
 			a.Problems = g.OwnProblems()

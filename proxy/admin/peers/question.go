@@ -10,6 +10,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/origin/registration"
+	"srsx/proxy/session/quality"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/session/streamkey"
 )
@@ -30,6 +31,7 @@ const (
 	fixed    Kind = "fixed"    // see Group.FixedClients
 	cuts     Kind = "cuts"     // see Group.CutClients
 	hasKey   Kind = "has-key"  // see Group.AwaitKeyChange
+	health   Kind = "health"   // see Group.AskHealth
 )
 
 // These limits keep an answer at about 5 MB.
@@ -59,6 +61,8 @@ type Question struct {
 	Within time.Duration `json:"within,omitempty"` // cuts
 
 	KeyChange streamkey.Change `json:"key_change,omitzero"` // has-key
+
+	Health *quality.Question `json:"health,omitempty"` // health
 }
 
 func (q Question) limitUpTo(most int) int { return min(cmp.Or(max(q.Limit, 0), most), most) }
@@ -112,8 +116,9 @@ type Answer struct {
 	Counts map[string]int   `json:"counts,omitempty"` // sessions by stream
 	Fixed  map[string]Usage `json:"fixed,omitempty"`  // the streams of Counts that have fixed sessions
 
-	Publisher *Publisher `json:"publisher,omitempty"` // nil from an older release
-	Clients   *Clients   `json:"clients,omitempty"`   // nil from an older release
+	Publisher *Publisher      `json:"publisher,omitempty"` // nil from an older release
+	Clients   *Clients        `json:"clients,omitempty"`   // nil from an older release
+	Health    *quality.Answer `json:"health,omitempty"`    // nil from an older release
 
 	Problems
 }

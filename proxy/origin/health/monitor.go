@@ -57,6 +57,7 @@ type originHealth struct {
 	watched  bool          // keep conn between rounds
 	failing  bool          // the last round failed
 	failedAt time.Time     // last sign of a failure or restart
+	waitFrom time.Time     // start of the rounds that have had no answer; zero: none
 
 	running  chan struct{} // full during a round; guards the fields below
 	conn     *healthConn
@@ -83,6 +84,16 @@ func (m *Monitor) Status(o *lb.Origin) (failing bool, failedAt time.Time) {
 		return state.failing, state.failedAt
 	}
 	return false, time.Time{}
+}
+
+// Wait returns for how long the checks of an origin have had no answer. A refusal is an answer.
+func (m *Monitor) Wait(o *lb.Origin) time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if state := m.byOrigin[KeyOf(o)]; state != nil && !state.waitFrom.IsZero() {
+		return time.Since(state.waitFrom)
+	}
+	return 0
 }
 
 // Check returns the status after a round that starts after the call. Callers share rounds. If ctx
@@ -173,6 +184,9 @@ func (m *Monitor) round(ctx context.Context, o *lb.Origin, state *originHealth, 
 	asked := state.asked
 	state.next = nil
 	state.asked = false
+	if state.waitFrom.IsZero() {
+		state.waitFrom = time.Now()
+	}
 	m.mu.Unlock()
 
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
@@ -204,6 +218,9 @@ func (m *Monitor) round(ctx context.Context, o *lb.Origin, state *originHealth, 
 		state.failedAt = time.Now()
 	}
 	state.rounds--
+	if ctx.Err() == nil || state.rounds == 0 {
+		state.waitFrom = time.Time{}
+	}
 	if !state.watched {
 		state.closeConn()
 	}

@@ -78,6 +78,9 @@ func (d *Decoder) Decode(b []byte, replies *Encoder, deliver func(*Message) erro
 	return nil
 }
 
+// IsWithinMessage reports whether the bytes so far end within a message.
+func (d *Decoder) IsWithinMessage() bool { return d.partial > 0 || d.left > 0 || d.rest != nil }
+
 // beginChunk parses a header and returns its length, which exceeds len(b) if it is incomplete.
 func (d *Decoder) beginChunk(b []byte) (n int, err error) {
 	cs, n, err := d.chunks.header(b)

@@ -19,18 +19,25 @@ type Session struct {
 	publisher *Publisher
 	viewer    ViewerProbe
 
-	// Trend belongs to the goroutine that reads the meters.
+	// Trend belongs to the reader of the meters, whose lock guards it.
 	Trend Trend
 }
 
 // Trend is what the reader remembers of a viewer from one second to the next.
 type Trend struct {
-	Written       int64         // the session's bytes at the last reading
-	Rate          float32       // bytes a second, smoothed
-	Behind        time.Duration // at the last reading
-	Packets, Lost uint32        // of the last reading's link
-	Slow          uint8         // readings in a row in which the viewer did not keep up
-	Starved       uint8         // readings in a row in which there was nothing to send
+	// At the last reading.
+	Written       int64  // bytes
+	ReadAt        uint32 // ms
+	Packets, Lost uint32
+
+	Lag, LeastLag float32 // seconds of media that wait for it: now, and at its best
+	Slip          float32 // by how much Lag grows in a second, smoothed
+	Rate          float32 // bytes a second, smoothed
+	Loss          float32 // share of packets, smoothed
+
+	Readings uint8 // 0, 1, or 2 for more
+	Score    uint8 // rises with each bad reading, and falls with each good one
+	IsBehind bool
 }
 
 // PublisherProbe is a protocol's view of a session that brings media in: a publisher, or an edge's pull.
@@ -51,7 +58,7 @@ type ViewerProbe interface {
 	ViewerLink() (link Link, behind time.Duration)
 }
 
-// MeasurePublisher starts to measure a publisher or a pull. A second call starts anew.
+// MeasurePublisher starts to measure a publisher or a pull. A second call replaces the meter.
 func (s *Session) MeasurePublisher(probe PublisherProbe) *Publisher {
 	p := &Publisher{PublisherProbe: probe}
 	s.mu.Lock()

@@ -49,7 +49,8 @@ type Socket interface {
 	Write(b []byte)
 	// Backlog returns the number of unwritten bytes, which the caller must bound.
 	Backlog() int
-	// ReadAt returns when the bytes of the running OnRead were read. Only OnRead may call it.
+	// ReadAt returns when the bytes of the running OnRead were read. Before the first read, it is
+	// the time of Attach.
 	ReadAt() time.Time
 	// Info asks the kernel about the connection.
 	Info() tcpinfo.Info

@@ -32,7 +32,7 @@ func attachToLoop(loops *loopGroup, conn net.Conn, config SocketConfig) Socket {
 	if l == nil {
 		return nil
 	}
-	s := &loopSocket{SocketConfig: config, loop: l, conn: conns[0]}
+	s := &loopSocket{SocketConfig: config, loop: l, conn: conns[0], lastRead: time.Now()}
 	l.Register(s.conn.FD(), s)
 	return s
 }

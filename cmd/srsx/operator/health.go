@@ -1,0 +1,100 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"srsx/cmd/srsx/command"
+	"srsx/proxy/admin"
+	"srsx/proxy/session/quality"
+)
+
+func (b builder) healthCommand() *cli.Command {
+	return b.command("health", "list the live streams of all peers with their media and verdict", listHealth,
+		&cli.BoolFlag{Name: "trouble", Usage: "only streams in trouble"},
+		&cli.StringFlag{Name: "prefix", Usage: "only streams with this prefix, with or without the vhost"}, startFlag(), countFlag())
+}
+
+// getHealth decodes the data of a response about health, and prints it with -format json.
+func (c call) getHealth(ctx context.Context, path string, into any) error {
+	body, err := c.api.Call(ctx, http.MethodGet, path, nil)
+	if refused, ok := errors.AsType[*admin.CallError](err); ok && refused.Text == "no such path" {
+		return errors.New("this peer runs an older release, which does not measure the health of streams")
+	}
+	if err != nil {
+		return err
+	}
+	err = json.Unmarshal(body, &struct{ Data any }{into})
+	if err != nil {
+		return fmt.Errorf("answer of the peer: %w", err)
+	}
+	if c.wantsJSON() {
+		return c.printJSON(body)
+	}
+	return nil
+}
+
+func listHealth(ctx context.Context, c call) error {
+	var list quality.List
+	err := c.getHealth(ctx, c.withQuery(admin.HealthPath, "trouble", "prefix", "start", "count"), &list)
+	if err != nil {
+		return err
+	}
+	if !c.wantsJSON() {
+		c.printHealth(list.Streams)
+	}
+	if len(list.Streams) < list.Total {
+		c.note("the list is cut: %d of %d streams; see %s -h", len(list.Streams), list.Total, c.Command.HelpName)
+	}
+	c.noteGaps(list.Gaps)
+	if command.WantsShort(c.Context) && len(list.Streams) > 0 && list.Streams[0].Trouble {
+		c.note("for the cause and the next step: srsx stream inspect %s", list.Streams[0].Display)
+	}
+	return nil
+}
+
+func (c call) printHealth(streams []quality.Summary) {
+	rows := make([]row, len(streams))
+	for i, s := range streams {
+		rows[i] = row{
+			"stream": s.Stream, "verdict": string(s.Verdict), "peer": cmp.Or(s.Peer, "-"), "protocol": cmp.Or(s.Protocol, "-"),
+			"bit_rate": s.BitRate, "rate": bitRate(float64(s.BitRate)), "viewers": s.Viewers, "behind": s.Behind,
+			"media": cmp.Or(s.Media.String(), unknown), "since": "-",
+		}
+		if !s.Since.IsZero() {
+			rows[i]["since"] = s.Since.Format(time.RFC3339)
+		}
+	}
+	c.printTable(layout{
+		[]string{"stream", "verdict", "since", "peer", "protocol", "bit_rate", "viewers", "behind", "media"},
+		[]column{
+			streamName(), field("verdict"), field("rate"), field("viewers"), field("behind"), field("media"),
+			optional(timeAgo("since", "since")), optional(field("peer")), optional(field("protocol")),
+		},
+	}, rows)
+}
+
+func (c call) noteGaps(gaps quality.Gaps) {
+	if len(gaps.Silent) > 0 {
+		c.note("the answer is incomplete: %s did not answer", strings.Join(gaps.Silent, ", "))
+	}
+	if len(gaps.Outdated) > 0 {
+		c.note("the answer is incomplete: an older release at %s measures nothing", strings.Join(gaps.Outdated, ", "))
+	}
+}
+
+// bitRate formats bits a second.
+func bitRate(bits float64) string {
+	if bits >= 1e6 {
+		return fmt.Sprintf("%.1f Mbit/s", bits/1e6)
+	}
+	return fmt.Sprintf("%.0f kbit/s", bits/1e3)
+}

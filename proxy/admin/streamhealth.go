@@ -1,0 +1,60 @@
+package admin
+
+import (
+	"math"
+	"net/http"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/admin/jsonapi"
+	"srsx/proxy/admin/peers"
+	"srsx/proxy/session/quality"
+)
+
+// streamHealthAPI says how the live streams of all peers fare.
+type streamHealthAPI struct{ monitor *quality.Monitor }
+
+// newMonitor returns this peer's monitor, and lets the group answer for it.
+func newMonitor(c Config, group *peers.Group, events *timeline) *quality.Monitor {
+	config := quality.Config{
+		Node: c.Node, Table: c.Sessions, Log: c.Log, OriginWait: c.OriginWait,
+		Placement: func(s lb.Stream) (lb.Placement, bool) {
+			p, _, placed := c.Balancer.Lookup(s)
+			return p, placed
+		},
+		OnChange: func(change quality.Change) { events.add(healthEvent(change)) },
+	}
+	if c.AskPeers != nil {
+		config.Ask = group.AskHealth
+	}
+	monitor := quality.New(config)
+	group.OwnHealth = monitor.Answer
+	return monitor
+}
+
+func healthEvent(c quality.Change) eventView {
+	return eventView{
+		At: time.Now(), Kind: "stream-health", Stream: c.Stream.String(), Display: c.Stream.Short(), Peer: c.Peer,
+		Verdict: c.Verdict, Reason: c.Text,
+	}
+}
+
+func (a streamHealthAPI) list(r *http.Request) (object, error) {
+	part, err := jsonapi.PageOf(r, math.MaxInt32)
+	if err != nil {
+		return nil, err
+	}
+	query := r.URL.Query()
+	onlyTrouble := query.Has("trouble") && query.Get("trouble") != "false" && query.Get("trouble") != "0"
+	list := a.monitor.List(r.Context(), quality.Filter{Prefix: lb.EscapePrefix(query.Get("prefix")), Trouble: onlyTrouble})
+	list.Streams = jsonapi.Cut(list.Streams, part)
+	return jsonapi.WithData(list), nil
+}
+
+func (a streamHealthAPI) inspect(r *http.Request) (object, error) {
+	report, err := a.monitor.Inspect(r.Context(), streamOf(r))
+	if err != nil {
+		return nil, err
+	}
+	return jsonapi.WithData(report), nil
+}

@@ -1,0 +1,187 @@
+package quality
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"srsx/lb"
+)
+
+// Peers say nothing to each other about a healthy stream. A peer at which viewers suffer alerts the
+// stream's owner. The owner then asks all holders for their parts, because a few slow viewers at one peer
+// may be a small share of the whole audience.
+
+const (
+	// askAgain is the time between two questions about a stream whose trouble does not grow.
+	askAgain = 5 * time.Second
+	// othersLast is how long the answers of the other peers count.
+	othersLast = askAgain + 3*time.Second
+	// maxAsked bounds the streams of one question. The rest follow a second later.
+	maxAsked = 1000
+)
+
+// concern is the state of a stream that has viewers in trouble at some peer.
+type concern struct {
+	isDue   bool      // alert the owner, or as the owner ask the others
+	askedAt time.Time // when that was last done
+	behind  int32     // this peer's viewers that were behind then
+
+	others     []Part // the owner's last answers
+	answeredAt time.Time
+}
+
+// noteConcern schedules the exchange for a stream whose viewers suffer at this peer.
+func (m *Monitor) noteConcern(s *stream, now time.Time) {
+	if m.config.Ask == nil {
+		return
+	}
+	c := s.concern
+	needsOthers := s.behind > 0 && s.isPublished()
+	needsOwner := !s.isOwner && s.isLive() && (s.behind > 0 || s.local.Verdict.IsTrouble())
+	switch {
+	case !needsOthers && !needsOwner:
+		if c != nil && !c.isDue && now.Sub(c.askedAt) > othersLast {
+			s.concern = nil
+		}
+	case c == nil:
+		s.concern = &concern{isDue: true}
+	case s.behind > c.behind, now.Sub(c.askedAt) >= askAgain:
+		c.isDue = true
+	}
+	if s.concern != nil && s.concern.isDue {
+		m.wakeExchange()
+	}
+}
+
+// alerted schedules a question about a stream, if this peer has its publisher.
+func (m *Monitor) alerted(s *stream, now time.Time) {
+	if !s.isPublished() {
+		return
+	}
+	if s.concern == nil {
+		s.concern = &concern{}
+	}
+	s.concern.isDue = true
+	if now.Sub(s.concern.askedAt) >= time.Second { // otherwise the next tick does it
+		m.wakeExchange()
+	}
+}
+
+func (m *Monitor) wakeExchange() {
+	select {
+	case m.wake <- struct{}{}:
+	default:
+	}
+}
+
+// exchange sends the alerts, questions and changes that are due, until ctx ends.
+func (m *Monitor) exchange(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.wake:
+		}
+		owned, foreign, changes := m.takeDue(time.Now())
+		var calls sync.WaitGroup
+		if len(foreign) > 0 {
+			calls.Go(func() { m.config.Ask(ctx, Question{Kind: alert, Streams: foreign}, foreign...) })
+		}
+		if len(changes) > 0 {
+			calls.Go(func() { m.config.Ask(ctx, Question{Kind: announce, Changes: changes}) })
+		}
+		if len(owned) > 0 {
+			answers, _ := m.config.Ask(ctx, Question{Kind: parts, Streams: owned}, owned...)
+			m.keepOthers(owned, byStream(answers))
+		}
+		calls.Wait()
+	}
+}
+
+func (m *Monitor) takeDue(now time.Time) (owned, foreign []lb.Stream, changes []Change) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for name, s := range m.streams {
+		c := s.concern
+		if c == nil || !c.isDue || len(owned)+len(foreign) == maxAsked {
+			continue
+		}
+		c.isDue = false
+		c.askedAt = now
+		c.behind = s.behind
+		if s.isPublished() {
+			owned = append(owned, name)
+		} else {
+			foreign = append(foreign, name)
+		}
+	}
+	changes = m.changes
+	m.changes = nil
+	return owned, foreign, changes
+}
+
+func (m *Monitor) keepOthers(asked []lb.Stream, found map[string][]Part) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, name := range asked {
+		if s := m.streams[name]; s != nil && s.concern != nil {
+			s.concern.others = found[name.String()]
+			s.concern.answeredAt = time.Now()
+		}
+	}
+}
+
+// judgeDelivery judges the way from the origin to the viewers, for a stream whose source is well.
+func (m *Monitor) judgeDelivery(s *stream, now time.Time) Finding {
+	var others []Part
+	if m.config.Ask != nil && s.isPublished() {
+		if s.concern == nil || now.Sub(s.concern.answeredAt) > othersLast {
+			return Finding{}
+		}
+		others = s.concern.others
+	}
+	if s.behind == 0 && len(others) == 0 {
+		return Finding{}
+	}
+	own := Part{peer: m.config.Node, Viewers: int(s.viewers), Behind: int(s.behind)}
+	return judgeParts(append([]Part{own}, others...), s.source != nil && s.source.isSteady())
+}
+
+// judgeParts is a pure function of what the peers have found. isSteady says that the encoder cannot have
+// caused the pauses that an edge sees.
+func judgeParts(all []Part, isSteady bool) Finding { //nolint:revive // the bool is evidence, not a mode
+	var viewers, behind int
+	var where []string
+	var uneven Finding
+	for _, p := range all {
+		switch {
+		case p.Local.Verdict == PeerOverloaded, p.Local.Verdict == OriginSlow:
+			return p.Local
+		case p.Local.Verdict.IsTrouble() && isSteady:
+			uneven = findingf(OriginSlow,
+				"The origin is slow: the encoder sends steadily, but the peer %s gets the stream unevenly. Look at the origin, and at the link between the two.", p.peer)
+		}
+		viewers += p.Viewers
+		behind += p.Behind
+		if p.Behind > 0 {
+			where = append(where, p.peer)
+		}
+	}
+	if uneven.Verdict.IsTrouble() {
+		return uneven
+	}
+	return judgeViewers(viewers, behind, nameSome(where))
+}
+
+// nameSome lists up to three names.
+func nameSome(names []string) string {
+	const most = 3
+	slices.Sort(names)
+	if len(names) > most {
+		return strings.Join(names[:most], ", ") + " and others"
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,111 @@
+package quality
+
+import "time"
+
+const (
+	// minPause is the shortest silence that counts. Some encoders send a second of media at once.
+	minPause = 1200 * time.Millisecond
+	// longPause is trouble by itself. Shorter pauses must repeat.
+	longPause = 2 * time.Second
+
+	// A silence that lasts has no timestamps yet that could explain it. Sound never rests, but a picture may.
+	soundPatience   = 3 * time.Second
+	picturePatience = 6 * time.Second
+	// startPatience is added until a stream has shown how often its pictures come.
+	startPatience = 10 * time.Second
+)
+
+// pause is a time without media that the timestamps do not explain.
+type pause struct {
+	length  time.Duration
+	samples window // that it touches
+	lasts   bool
+}
+
+// pauses returns the pauses in the window. It leaves out one that has ended in the newest sample, because
+// the timestamp that explains it may still come.
+func (e *evidence) pauses() (found []pause) {
+	for i := range len(e.window) - 1 {
+		if e.endsPause(i) {
+			length := e.window[i].gap.duration()
+			found = append(found, pause{length: length, samples: e.window[:i+1].covering(length)})
+		}
+	}
+	newest := e.window[len(e.window)-1]
+	if silence := newest.silence.duration(); silence >= e.patience() {
+		found = append(found, pause{length: silence, samples: e.window.covering(silence), lasts: true})
+	}
+	return found
+}
+
+// covering returns the last samples that an event of some length can touch if it ends in the newest.
+func (w window) covering(length time.Duration) window {
+	first := len(w) - 1
+	for covered := time.Duration(0); first > 0 && covered < length; {
+		first--
+		covered += w[first].elapsed.duration()
+	}
+	return w[first:]
+}
+
+// endsPause reports whether a pause has ended in a sample.
+func (e *evidence) endsPause(i int) bool {
+	gap := e.window[i].gap.duration()
+	if gap < minPause {
+		return false
+	}
+	if !e.hasTimestamps() {
+		// Only a stream that otherwise flows evenly can be said to pause.
+		return e.window.count(func(s sample) bool { return s.bytes > 0 && max(s.gap, s.silence).duration() < minPause/2 }) > 0
+	}
+	// A picture may stand still, and a muxer then holds the sound back until the next one. An encoder's
+	// delay shifts the silence against the step of the timestamps.
+	near := e.window[max(i-2, 0):min(i+2, len(e.window))].totals()
+	still := near.videoStep
+	if all := e.window.totals(); all.perSecond(all.pictures) < 2 {
+		still = max(still, e.longestStill)
+	}
+	soundIsWhole := near.audioStep < minPause
+	isExplained := soundIsWhole && gap < still+time.Second
+	return !isExplained
+}
+
+// patience returns how long a silence may last before it counts as a pause.
+func (e *evidence) patience() time.Duration {
+	switch {
+	case e.paceUnknown:
+		return picturePatience + startPatience + e.longestStill
+	case e.hasSound:
+		return soundPatience + e.longestStill
+	default:
+		return picturePatience + e.longestStill
+	}
+}
+
+// causeOf returns the verdict that one pause points to.
+func (e *evidence) causeOf(p pause) Verdict {
+	t := p.samples.totals()
+	timerWasLate := t.late >= 150*time.Millisecond && t.late >= p.length-minPause
+	withinFrame := t.partial > p.length*2/3
+	trickles := p.samples.count(func(s sample) bool { return s.bytes == 0 && s.packets > 0 }) > 0
+	lossy := t.lost >= 2 && t.loss() >= someLoss
+	hostAnswers := t.signs&replied != 0
+	// Sequence numbers show an outage only when packets come again.
+	nothingLost := e.datagrams && !p.lasts && t.packets > 0
+	switch {
+	case timerWasLate:
+		return PeerOverloaded
+	case t.signs&pushedBack != 0:
+		return OriginSlow
+	case t.signs&unanswered != 0, withinFrame && trickles:
+		return EncoderNetwork
+	case lossy && (e.datagrams || withinFrame || !hostAnswers):
+		return EncoderNetwork
+	case withinFrame, e.indirect, !e.hasTimestamps(), e.losesPackets():
+		return CannotTell
+	case hostAnswers, nothingLost:
+		return EncoderStalls
+	default:
+		return CannotTell
+	}
+}

@@ -1,0 +1,277 @@
+package quality
+
+import (
+	"math"
+	"time"
+
+	"srsx/proxy/session/meter"
+	"srsx/proxy/session/sessions"
+)
+
+const (
+	// minRate is the least rate, in bytes a second, by which a backlog is turned into time.
+	minRate = 4000
+	// settleSamples is how many samples a source has to start. Encoders fill their queues meanwhile.
+	settleSamples = 2
+	// paceFrames is how many frames show the pace of a track.
+	paceFrames = 10
+)
+
+// SourceReading is one look at a publisher or a pull. Its field names are part of the hot restart protocol.
+type SourceReading struct {
+	Elapsed, Late   time.Duration // since the last reading; by how much this one is overdue
+	Flow            meter.Flow
+	Encoder, Origin meter.Link
+}
+
+// source is the session that brings a stream to this peer, with its last samples.
+type source struct {
+	entry *sessions.Entry
+	traits
+
+	samples [windowSize]sample // oldest first
+	size    uint8              // of the window
+	age     uint8              // readings, up to settleSamples
+	frames  [2]uint8           // by track, up to paceFrames
+
+	rate    float32 // bytes a second, smoothed
+	pauses  uint32  // in total
+	encoder linkState
+	origin  linkState
+}
+
+// linkState is what is kept of a [meter.Link] between two readings.
+type linkState struct {
+	packets, lost, replies uint32
+	backlog                int32   // bytes
+	roundTrip              float32 // ms
+	loss                   float32 // smoothed
+}
+
+// update takes the next reading, and returns by how much its counters have grown.
+func (l *linkState) update(link meter.Link) (packets, lost, replies uint32) {
+	packets = growth(l.packets, link.Packets)
+	lost = growth(l.lost, link.Lost)
+	replies = growth(l.replies, link.Replies)
+	loss := l.loss
+	if packets > 0 {
+		loss = smooth(loss, min(float32(lost)/float32(packets), 1))
+	}
+	*l = linkState{
+		packets: link.Packets, lost: link.Lost, replies: link.Replies, backlog: int32(min(link.Backlog, math.MaxInt32)),
+		roundTrip: float32(link.RoundTrip.Seconds() * 1000), loss: loss,
+	}
+	return packets, lost, replies
+}
+
+// growth returns 0 for a counter that has started again.
+func growth(before, now uint32) uint32 { return uint32(max(int32(now-before), 0)) }
+
+func smooth(before, now float32) float32 { return before + 0.25*(now-before) }
+
+// playTime returns how long some bytes play at a rate in bytes a second.
+func playTime(bytes int, rate float32) time.Duration {
+	return time.Duration(float64(bytes) / float64(max(rate, minRate)) * float64(time.Second))
+}
+
+func (s *source) window() window { return s.samples[:s.size] }
+
+// add appends a reading to the window.
+func (s *source) add(r *SourceReading) {
+	s.learn(r)
+	next := s.sampleOf(r)
+	if s.age < settleSamples {
+		s.age++
+		next.gap = 0
+		s.size = 0
+	}
+	if s.size == windowSize {
+		copy(s.samples[:], s.samples[1:])
+		s.size--
+	}
+	s.samples[s.size] = next
+	s.size++
+}
+
+// learn updates the traits and the rate.
+func (s *source) learn(r *SourceReading) {
+	for track, flow := range r.Flow.Tracks {
+		s.frames[track] = uint8(min(int(s.frames[track])+flow.Frames, paceFrames))
+	}
+	s.hasPictures = s.frames[meter.Video] > 0
+	s.hasSound = s.frames[meter.Audio] > 0
+	s.paceUnknown = s.frames[meter.Video] < paceFrames && (s.hasPictures || s.frames[meter.Audio] < paceFrames)
+	s.datagrams = r.Encoder.Datagrams
+	s.indirect = r.Encoder.Indirect
+	if r.Flow.Tracks[meter.Audio].Step < minPause {
+		s.longestStill = max(s.longestStill, r.Flow.Tracks[meter.Video].Step)
+	}
+	rate := float32(ratio(float64(r.Flow.Bytes), r.Elapsed.Seconds()))
+	switch {
+	case s.age < settleSamples:
+		s.rate = rate
+	case rate > 0:
+		s.rate = smooth(s.rate, rate)
+	}
+}
+
+func (s *source) sampleOf(r *SourceReading) sample {
+	video := r.Flow.Tracks[meter.Video]
+	audio := r.Flow.Tracks[meter.Audio]
+	packets, lost, replies := s.encoder.update(r.Encoder)
+	s.origin.update(r.Origin)
+	next := sample{
+		bytes: uint32(min(r.Flow.Bytes, math.MaxUint32)), elapsed: toMillis(r.Elapsed),
+		gap: toMillis(r.Flow.Gap), silence: toMillis(r.Flow.Silence), partial: toMillis(r.Flow.Partial),
+		videoStep: toMillis(video.Step), audioStep: toMillis(audio.Step), pictures: saturate(video.Frames),
+		packets: saturate(packets), lost: saturate(lost),
+		late: toMillis(r.Late), unread: toMillis(playTime(r.Encoder.Backlog, s.rate)),
+		originQueue: toMillis(playTime(r.Origin.Backlog, s.rate)), originWait: toMillis(r.Origin.Unanswered),
+	}
+	// Sound is the better clock, because it never rests.
+	clock := audio
+	if audio.Frames == 0 && (!s.hasSound || r.Flow.Gap >= minPause || video.Frames >= paceFrames) {
+		clock = video
+	}
+	next.advance = toMillis(clock.Advance)
+	switch {
+	case clock.Frames > 0:
+		next.lag = int32(min(clock.LeastLag.Milliseconds(), math.MaxInt32))
+	case s.size > 0:
+		next.lag = s.samples[s.size-1].lag
+	}
+	next.signs = signsOf(r, replies)
+	return next
+}
+
+func signsOf(r *SourceReading, replies uint32) (found signs) {
+	const grace = 200 * time.Millisecond // for the kernel's coarse timers
+	for _, fact := range [...]struct {
+		sign  signs
+		holds bool
+	}{
+		{replied, replies > 0},
+		{unanswered, r.Encoder.Unanswered > grace+r.Encoder.RoundTrip},
+		{pushedBack, r.Encoder.Blocked},
+		{originFull, r.Origin.Blocked},
+		{originAbsent, r.Origin.Absent},
+	} {
+		if fact.holds {
+			found |= fact.sign
+		}
+	}
+	return found
+}
+
+// record adds the newest sample to a step of the history.
+func (s *source) record(to *step) {
+	w := s.window()
+	newest := w[len(w)-1]
+	to.seconds += uint8((newest.elapsed.duration() + time.Second/2) / time.Second)
+	to.kilobytes += (newest.bytes + 500) / 1000
+	to.pictures = saturate(int(to.pictures) + int(newest.pictures))
+	to.lag = max(to.lag, millis(saturate(int(newest.lag))))
+	to.originDelay = max(to.originDelay, newest.originDelay())
+	if !s.indirect {
+		to.roundTrip = max(to.roundTrip, millis(saturate(int(math.Ceil(float64(s.encoder.roundTrip))))))
+		if s.encoder.packets > 0 {
+			to.loss = max(to.loss, uint8(1.5+200*s.encoder.loss))
+		}
+	}
+	e := evidence{window: w, traits: s.traits}
+	if silence := newest.silence; silence.duration() >= e.patience() {
+		to.pause = max(to.pause, silence)
+	}
+	if len(w) < 2 {
+		return
+	}
+	previous := w[len(w)-2]
+	if e.endsPause(len(w) - 2) {
+		s.pauses++
+		to.pauses++
+		to.pause = max(to.pause, previous.gap)
+	}
+	if newest.originDelay().duration() >= minPause && previous.originDelay().duration() < minPause {
+		to.originPauses++
+	}
+}
+
+// originDelay is how far the origin is behind this peer.
+func (s sample) originDelay() millis { return max(s.originQueue, s.originWait) }
+
+// judge needs a window that is not empty.
+func (s *source) judge(peer string, recent minute) Finding {
+	return judge(&evidence{
+		window: s.window(), traits: s.traits, roundTrip: time.Duration(s.encoder.roundTrip * float32(time.Millisecond)),
+		peer: peer, origin: s.entry.Origin().Name(), recentPauses: recent.pauses, longestPause: recent.longestPause,
+	})
+}
+
+// isSteady reports whether media has come without any silence that could reach the viewers as a pause.
+func (s *source) isSteady() bool {
+	w := s.window()
+	t := w.totals()
+	return len(w) == windowSize && t.gap < minPause/2 && t.speed() > 0.95
+}
+
+// bitRate is in bits a second.
+func (s *source) bitRate() int64 {
+	t := s.window().totals()
+	return int64(t.perSecond(8 * t.bytes))
+}
+
+// legs describes the connections on both sides of the peer. A pull has only the first.
+func (s *source) legs(recent minute) (encoder, origin *Leg) {
+	w := s.window()
+	t := w.totals()
+	newest := w[len(w)-1]
+	encoder = &Leg{Name: s.entry.Request.Client.String(), Pauses: new(recent.pauses), LongestPauseMS: new(recent.longestPause.Milliseconds())}
+	if s.hasTimestamps() {
+		encoder.Speed = rounded(s.speed(), 2)
+		encoder.LagMS = new(int64(newest.lag))
+	}
+	if !s.indirect {
+		s.encoder.describe(encoder)
+		if t.packets > 0 {
+			encoder.Loss = rounded(t.loss(), 4)
+		}
+	}
+	encoder.BacklogBytes = new(int64(s.encoder.backlog))
+	if s.isPull {
+		encoder.Name = s.entry.Origin().Name()
+		return encoder, nil
+	}
+	origin = &Leg{
+		Name: s.entry.Origin().Name(), Pauses: new(recent.originPauses), LongestPauseMS: new(int64(0)),
+		LagMS: new(int64(newest.originDelay())), BacklogBytes: new(int64(s.origin.backlog)),
+	}
+	if recent.originPauses > 0 {
+		origin.LongestPauseMS = new(recent.originDelay.Milliseconds())
+	}
+	if s.hasTimestamps() {
+		held := newest.originDelay().duration() - w[0].originDelay().duration()
+		origin.Speed = rounded(max(s.speed()-ratio(held, t.elapsed), 0), 2)
+	}
+	s.origin.describe(origin)
+	return encoder, origin
+}
+
+// speed is media time by wall time. Rare pictures advance in large steps, so for them it follows the lag.
+func (s *source) speed() float64 {
+	w := s.window()
+	t := w.totals()
+	if s.longestStill < minPause && s.age >= settleSamples {
+		return t.speed()
+	}
+	lost := time.Duration(w[len(w)-1].lag-w[0].lag) * time.Millisecond
+	return max(1-ratio(lost, t.elapsed), 0)
+}
+
+func (l *linkState) describe(leg *Leg) {
+	if l.roundTrip > 0 {
+		leg.RoundTripMS = rounded(float64(l.roundTrip), 2)
+	}
+	if l.packets > 0 {
+		leg.Loss = rounded(float64(l.loss), 4)
+	}
+}

@@ -1,0 +1,183 @@
+package quality
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"srsx/proxy/session/meter"
+	"srsx/proxy/session/sessions"
+)
+
+const (
+	// A viewer is behind if its lag has grown by slipped since its best moment, or is farBehind. A player
+	// that keeps the media of its start in our queue only has a constant lag.
+	slipped   = time.Second
+	farBehind = 10 * time.Second
+	// viewerLoss is the share of lost datagrams that a viewer cannot hide.
+	viewerLoss = 0.1
+
+	// A viewer gains a point for each bad reading and loses one for each good one. It is behind from
+	// slowScore until it has none.
+	slowScore = 2
+	maxScore  = 4
+
+	// slowShare is the share of viewers that makes a stream's verdict. A crowd always has a few slow ones.
+	slowShare = 0.1
+	// worstViewers is how many viewers a report names.
+	worstViewers = 5
+)
+
+// viewerReading is one look at a viewer.
+type viewerReading struct {
+	Link    meter.Link
+	Behind  time.Duration
+	Written int64 // bytes so far
+}
+
+// isDue reports whether to look at a viewer in a tick. One without a backlog is read in every second tick,
+// which halves the system calls.
+func isDue(e *sessions.Entry, tick uint64) bool {
+	t := &e.Meter().Trend
+	return t.Score > 0 || t.Lag > 0 || (e.ID+tick)%2 == 0
+}
+
+// follow updates a viewer's trend. now is in ms, and may wrap around.
+func follow(t *meter.Trend, r *viewerReading, now uint32) {
+	elapsed := float32(now-t.ReadAt) / 1000
+	if t.Readings > 0 && elapsed <= 0 {
+		return
+	}
+	packets := growth(t.Packets, r.Link.Packets)
+	lost := growth(t.Lost, r.Link.Lost)
+	if t.Readings > 0 {
+		followRate(t, float32(r.Written-t.Written)/elapsed)
+		followLag(t, float32(max(r.Behind, playTime(r.Link.Backlog, t.Rate)).Seconds()), elapsed)
+		lag := time.Duration(t.Lag * float32(time.Second))
+		lags := t.Lag-t.LeastLag >= float32(slipped.Seconds()) || lag >= farBehind
+		loses := r.Link.Datagrams && lost >= 3 && ratio(int64(lost), int64(packets)) >= viewerLoss
+		score(t, lags || loses)
+	}
+	if packets > 0 {
+		t.Loss = smooth(t.Loss, min(float32(lost)/float32(packets), 1))
+	}
+	t.Readings = min(t.Readings+1, 2)
+	t.ReadAt = now
+	t.Written = r.Written
+	t.Packets = r.Link.Packets
+	t.Lost = r.Link.Lost
+}
+
+// followRate estimates the stream's rate from what is written to a viewer. That falls when the viewer's
+// queue is full, although the stream goes on.
+func followRate(t *meter.Trend, written float32) {
+	switch {
+	case t.Rate == 0:
+		t.Rate = written
+	case written > t.Rate, written > 0 && t.Score == 0:
+		t.Rate = smooth(t.Rate, written)
+	}
+}
+
+// followLag takes a lag in seconds.
+func followLag(t *meter.Trend, lag, elapsed float32) {
+	if t.Readings == 1 {
+		t.LeastLag = lag
+		t.Lag = lag
+	}
+	t.Slip = smooth(t.Slip, (lag-t.Lag)/elapsed)
+	t.LeastLag = min(t.LeastLag, lag)
+	t.Lag = lag
+}
+
+func score(t *meter.Trend, isBad bool) { //nolint:revive // the bool is a reading, not a mode
+	switch {
+	case isBad:
+		t.Score = min(t.Score+1, maxScore)
+	case t.Score > 0:
+		t.Score--
+	}
+	t.IsBehind = t.Score >= slowScore || (t.IsBehind && t.Score > 0)
+}
+
+// judgeViewers judges the audience of a stream. where names the peers of those that are behind.
+func judgeViewers(viewers, behind int, where string) Finding {
+	if behind == 0 || ratio(behind, viewers) < slowShare {
+		return Finding{Verdict: OK}
+	}
+	who := fmt.Sprintf("%d of %d viewers do", behind, viewers)
+	switch {
+	case viewers == 1:
+		who = "The only viewer does"
+	case behind == 1:
+		who = fmt.Sprintf("1 of %d viewers does", viewers)
+	}
+	next := "look at their networks and players, or offer a lower bit rate"
+	if behind >= worstViewers && 2*behind > viewers {
+		next = "look at the peer's own link first, since most viewers suffer"
+	}
+	return findingf(ViewersSlow, "%s not keep up, at %s. The peer has the media ready, so %s.", who, where, next)
+}
+
+// audienceOf counts viewers by protocol, and describes the worst. It reorders its argument.
+func audienceOf(viewers []*sessions.Entry, peer string) (groups []Audience, worst []Viewer) {
+	for _, e := range viewers {
+		i := slices.IndexFunc(groups, func(a Audience) bool { return a.Protocol == e.Request.Kind })
+		if i < 0 {
+			i = len(groups)
+			groups = append(groups, Audience{Peer: peer, Protocol: e.Request.Kind})
+		}
+		groups[i].Viewers++
+		if e.Meter().Trend.IsBehind {
+			groups[i].Behind++
+		}
+	}
+	slices.SortFunc(groups, func(a, b Audience) int { return cmp.Compare(a.Protocol, b.Protocol) })
+	slices.SortFunc(viewers, func(a, b *sessions.Entry) int {
+		x := &a.Meter().Trend
+		y := &b.Meter().Trend
+		return cmp.Or(trueFirst(x.IsBehind, y.IsBehind), cmp.Compare(y.Lag, x.Lag), cmp.Compare(y.Loss, x.Loss), cmp.Compare(a.ID, b.ID))
+	})
+	for _, e := range viewers[:min(len(viewers), worstViewers)] {
+		worst = append(worst, describeViewer(e, peer))
+	}
+	return groups, worst
+}
+
+func describeViewer(e *sessions.Entry, peer string) Viewer {
+	t := &e.Meter().Trend
+	v := Viewer{
+		Leg: Leg{Name: e.Request.Client.String()}, ID: strconv.FormatUint(e.ID, 10), Peer: peer, Protocol: e.Request.Kind,
+		Behind: t.IsBehind, BitRate: int64(8 * t.Rate),
+	}
+	if t.Readings > 1 {
+		v.LagMS = new(int64(math.Round(1000 * float64(t.Lag))))
+		v.Speed = rounded(float64(max(1-t.Slip, 0)), 2)
+	}
+	if t.Packets > 0 {
+		v.Loss = rounded(float64(t.Loss), 4)
+	}
+	if _, probe := e.Meter().Get(); probe != nil {
+		link, _ := probe.ViewerLink()
+		v.BacklogBytes = new(int64(link.Backlog))
+		if link.RoundTrip > 0 {
+			v.RoundTripMS = rounded(link.RoundTrip.Seconds()*1000, 2)
+		}
+	}
+	return v
+}
+
+// trueFirst compares for a sort.
+func trueFirst(a, b bool) int { //nolint:revive // the bools are values, not modes
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	default:
+		return 1
+	}
+}
