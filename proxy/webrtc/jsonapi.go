@@ -54,5 +54,5 @@ func (s *Server) acceptJSON(o *offer, session proxy.Session, resp *response) err
 		return nil
 	}
 	resp.body = reply.withSDP(sdp.WithCandidates(answer, o.candidates))
-	return s.Expect(o.ticket(credentials, session.Origin()), session, nil)
+	return s.Expect(o.ticketAt(session.Origin(), credentials, answer), session, nil)
 }

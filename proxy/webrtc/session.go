@@ -10,6 +10,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/media/describe"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/identify"
@@ -186,7 +187,7 @@ func (s *Server) acceptSDP(header http.Header, o *offer, session proxy.Session, 
 	if !ok {
 		return errAnswer
 	}
-	t := o.ticket(credentials, session.Origin())
+	t := o.ticketAt(session.Origin(), credentials, resp.body)
 	t.Resource = resp.resource()
 	if err := s.Expect(t, session, nil); err != nil {
 		return err
@@ -200,6 +201,15 @@ func (s *Server) acceptSDP(header http.Header, o *offer, session proxy.Session, 
 	}
 	resp.body = sdp.WithCandidates(resp.body, o.candidates)
 	return nil
+}
+
+// ticketAt returns the ticket of a session that an origin has answered.
+func (o *offer) ticketAt(origin lb.Origin, credentials sdp.Credentials, answer []byte) relay.Ticket {
+	t := o.ticket(credentials, origin)
+	if o.publish {
+		t.Formats = describe.FormatsOf(answer)
+	}
+	return t
 }
 
 func (o *offer) ticket(credentials sdp.Credentials, origin lb.Origin) relay.Ticket {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -44,6 +45,7 @@ type request struct {
 
 	resource *resource // at an edge
 	session  *session  // from admit to the end of Serve
+	isTimed  bool      // the session's downloads count it
 	via      *session  // at a proxy: leads to the file's origin, from admitAtProxy to the end of Serve
 }
 
@@ -151,6 +153,11 @@ func (r *request) admit(w *http1.Writer) error {
 		return err
 	}
 	w.Session = viewer.Session
+	r.isTimed = !r.isPlaylist && !r.isRecording && !r.isFile
+	if r.isTimed {
+		viewer.downloads.begin(w.Conn(), time.Now())
+		viewer.Meter().MeasureViewer(&viewer.downloads)
+	}
 	return nil
 }
 
@@ -205,6 +212,10 @@ func (r *request) leave() {
 		r.server.pulls.leave(r.via)
 	}
 	r.via = nil
+	if r.isTimed {
+		r.session.downloads.end(time.Now())
+		r.isTimed = false
+	}
 	if r.session != nil {
 		r.server.viewers.leave(r.session)
 		r.session = nil

@@ -57,10 +57,11 @@ type session struct {
 	recovered atomic.Bool // the router has just chosen its origin
 
 	// Viewers only.
-	context atomic.Pointer[string] // the last hls_ctx that was removed from its segments' URIs
-	grants  grantSet
-	counted atomic.Bool // in a pull's joined
-	slot    *proxy.Slot // of its list
+	context   atomic.Pointer[string] // the last hls_ctx that was removed from its segments' URIs
+	grants    grantSet
+	downloads downloads
+	counted   atomic.Bool // in a pull's joined
+	slot      *proxy.Slot // of its list
 
 	// Pulls only.
 	joined       atomic.Int64 // viewers so far
@@ -228,6 +229,7 @@ func (t *sessionTable) leave(s *session) {
 // setTarget makes a session outlive three target durations of its playlist.
 func (t *sessionTable) setTarget(s *session, target time.Duration) {
 	s.hold.Store(int64(max(t.minHold, min(3*target, time.Hour))))
+	s.downloads.setTarget(target)
 }
 
 // countViewer adds a viewer to the count of its stream's pull, once.

@@ -100,6 +100,7 @@ func (f *flow) mediaFromClient(p *path, kind packetKind, b []byte, out *datagram
 	if f.selected.Load() != p {
 		f.followMedia(p)
 	}
+	f.publisher.Load().fromClient(b)
 	f.upstream.Receive(b, out)
 	f.bytesIn.Add(int64(len(b)))
 }
@@ -165,6 +166,7 @@ func (r *Relay) check(from source, known *path, m *stunMessage, b []byte, out *d
 	}
 	f.touch(known)
 	if !f.local {
+		f.publisher.Load().noteCheck(m.TransactionID)
 		f.upstream.Receive(f.checkForOrigin(m, ufrag, b), out)
 	} else if response, err := m.response(from.way.Remote, f.password(ufrag)); err == nil {
 		f.takeTransaction(m.TransactionID)

@@ -47,6 +47,9 @@ type flow struct {
 	bytesIn  atomic.Int64 // not yet reported to the session
 	bytesOut atomic.Int64
 
+	player    playerObserver
+	publisher atomic.Pointer[publisherObserver] // nil unless a publisher's flow has its session
+
 	mu           sync.Mutex // guards the fields below; lock Relay.mu first
 	ticket       Ticket
 	ufrags       []credentials // oldest first
@@ -185,6 +188,7 @@ func (f *flow) adopt(session proxy.Session) bool {
 	closed := f.closed
 	if !closed {
 		f.session = session
+		f.startMeasuring(session)
 		f.unwatch = context.AfterFunc(session.Context(), func() { f.end(nil) })
 	}
 	f.mu.Unlock()

@@ -96,6 +96,7 @@ func (f *flow) completeTicket(t Ticket) {
 	f.ticket.Client = full.Client
 	f.ticket.Resource = full.Resource
 	f.ticket.KeyID = full.KeyID
+	f.ticket.Formats = full.Formats
 	f.ticket.UserAgent = full.UserAgent
 	f.ticket.Viewer = full.Viewer
 	f.ticket.FromPeer = full.FromPeer

@@ -7,6 +7,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/media/describe"
 	"srsx/proxy/webrtc/sdp"
 )
 
@@ -30,6 +31,8 @@ type Ticket struct {
 	Resource string `json:"resource,omitempty"`
 	// KeyID names the client's stream key, if it has one.
 	KeyID string `json:"key_id,omitempty"`
+	// Formats names the payload types of a publisher.
+	Formats describe.Formats `json:"formats,omitempty"`
 
 	// See [proxy.Request].
 	UserAgent proxy.UserAgent `json:"user_agent,omitzero"`

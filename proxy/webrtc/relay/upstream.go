@@ -155,6 +155,7 @@ func (f *flow) fromOrigin(b []byte, _ datagram.Path, out *datagram.Sender) {
 	case kindSTUN:
 		f.stunFromOrigin(b, out)
 	case kindMedia, kindDTLS:
+		f.observeOrigin(b)
 		if p := f.selected.Load(); p != nil {
 			p.send(b, out)
 			f.bytesOut.Add(int64(len(b)))
@@ -172,6 +173,7 @@ func (f *flow) stunFromOrigin(b []byte, out *datagram.Sender) {
 		return
 	}
 	if m.Type.Class == stun.ClassSuccessResponse || m.Type.Class == stun.ClassErrorResponse {
+		f.publisher.Load().noteAnswer(m.TransactionID)
 		if p := f.takeTransaction(m.TransactionID); p != nil {
 			p.send(b, out)
 		} else {
