@@ -152,9 +152,12 @@ func (t *sessionTable) newSession(key sessionKey, m marks, neighbor *session) *s
 	}
 	if neighbor == nil {
 		s.slot = new(proxy.Slot)
-	} else {
-		s.slot = neighbor.slot
+		return s
 	}
+	s.slot = neighbor.slot
+	// Else the new session would look for its playlist at the origin that the stream has left.
+	s.left.Store(neighbor.left.Load())
+	s.published.Store(neighbor.published.Load())
 	return s
 }
 
