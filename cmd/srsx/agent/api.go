@@ -13,6 +13,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/admin"
 	"srsx/proxy/origin/health"
+	"srsx/proxy/session/access"
 	"srsx/proxy/transport/listen"
 )
 
@@ -42,6 +43,7 @@ func (a *agent) newAdmin() *admin.Server {
 	}
 	server := admin.NewServer(cfg)
 	a.registry.MustRegister(prometheus.CollectorFunc(server.Monitor().Collect))
+	server.Monitor().SelectSeries(access.MatchAny(a.config.HealthSeries))
 	return server
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"srsx/cmd/srsx/config"
 	"srsx/cmd/srsx/reconfig"
+	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/listen"
 )
@@ -43,10 +44,11 @@ func (a *agent) putInForce(next, own *config.Config) {
 	rules.Overrides = next.Overrides()
 	a.admin.SetOriginRules(rules)
 	a.kinds.configure(next)
+	a.admin.Monitor().SelectSeries(access.MatchAny(next.HealthSeries))
 
-	access := next.Access(a.config.Advertise, a.node)
-	a.admin.SetAccess(access)
-	a.openRegistration.Store(access.RegistrationIsOpen())
+	apiAccess := next.Access(a.config.Advertise, a.node)
+	a.admin.SetAccess(apiAccess)
+	a.openRegistration.Store(apiAccess.RegistrationIsOpen())
 	if a.certs != nil {
 		a.certs.Reload()
 	}

@@ -80,6 +80,8 @@ type Config struct {
 	PlayerList  identify.Networks `flag:"player-list" env:"PROXY_PLAYER_LIST" as:"networks" help:"networks to which the player page lists the live streams, besides this host; 0.0.0.0/0,::/0: all"`
 	ViewerParam string            `flag:"viewer-param" env:"PROXY_VIEWER_PARAM" help:"parameter of a client's address that has its id for the log and the hooks, such as uid; sha256:NAME: only its digest"`
 
+	HealthSeries []string `flag:"health-series" env:"PROXY_HEALTH_SERIES" reload:"true" help:"comma-separated patterns, such as live/main*, of the streams that get metrics of their own"`
+
 	Static   string     `flag:"static" env:"PROXY_STATIC_FILES" help:"directory served by -http (default: built-in player page)"`
 	LogLevel slog.Level `flag:"log-level" env:"PROXY_LOG_LEVEL" default:"info" reload:"true" help:"debug, info, warn or error"`
 	Dev      bool       `flag:"dev" help:"run a small origin in this process, with a test clip at live/demo"`

@@ -67,6 +67,23 @@ tests:
               summary: "pool big cannot lose an origin"
               description: "The others could not carry its streams after a failure or during a drain. Add an origin."
 
+  # Stalling encoders at two peers are one alert. One short stutter and slow viewers are none.
+  - interval: 30s
+    input_series:
+      - {series: 'srsx_streams_by_health{instance="peer1", verdict="encoder-stalls"}', values: "1x10"}
+      - {series: 'srsx_streams_by_health{instance="peer2", verdict="encoder-stalls"}', values: "2x10"}
+      - {series: 'srsx_streams_by_health{instance="peer1", verdict="origin-slow"}', values: "0x6 1 1 0 0"}
+      - {series: 'srsx_streams_by_health{instance="peer1", verdict="viewers-slow"}', values: "4x10"}
+      - {series: 'srsx_streams_by_health{instance="peer1", verdict="ok"}', values: "50x10"}
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: SrsxStreamsInTrouble
+        exp_alerts:
+          - exp_labels: {severity: warning, verdict: encoder-stalls}
+            exp_annotations:
+              summary: "streams in trouble with encoder-stalls: 3"
+              description: "srsx stream health -trouble lists them, and srsx stream inspect gives the next step."
+
   # One refused client does not alert; one per second does.
   - interval: 15s
     input_series:

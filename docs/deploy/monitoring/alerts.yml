@@ -61,6 +61,15 @@ groups:
           summary: "{{ $labels.instance }} refuses clients: {{ $labels.reason }}"
           description: "{{ $value | humanize }} a second."
 
+      # Slow viewers are left out, because they are common and mostly not the operator's to mend.
+      - alert: SrsxStreamsInTrouble
+        expr: sum by (verdict) (srsx_streams_by_health{verdict!~"ok|unmeasured|viewers-slow"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "streams in trouble with {{ $labels.verdict }}: {{ $value }}"
+          description: "srsx stream health -trouble lists them, and srsx stream inspect gives the next step."
+
       - alert: SrsxSlowPlacements
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(srsx_placement_acquire_seconds_bucket[5m]))) > 1
         for: 5m

@@ -132,17 +132,38 @@ func (m *Monitor) Run(ctx context.Context) {
 		exchange.Go(func() { m.exchange(ctx) })
 	}
 	last := time.Now()
-	due := nextSecond(last)
 	for {
-		select {
-		case <-ctx.Done():
+		late := m.sleep(ctx, nextSecond(last))
+		if ctx.Err() != nil {
 			return
-		case <-time.After(time.Until(due)):
 		}
 		now := time.Now()
-		m.step(ctx, moment{now: now, elapsed: now.Sub(last), late: now.Sub(due)})
+		m.step(ctx, moment{now: now, elapsed: now.Sub(last), late: late})
 		last = now
-		due = nextSecond(now)
+	}
+}
+
+// sleep waits until a time, and returns the most that its timer was late. While there are streams it wakes
+// several times, since a peer that is stopped for a part of each second may still run at the full second.
+func (m *Monitor) sleep(ctx context.Context, until time.Time) (late time.Duration) {
+	m.mu.Lock()
+	nap := time.Hour
+	if len(m.streams) > 0 {
+		nap = time.Second / 4
+	}
+	m.mu.Unlock()
+	for {
+		laterNaps := max(time.Until(until)-time.Millisecond, 0).Truncate(nap)
+		due := until.Add(-laterNaps)
+		select {
+		case <-ctx.Done():
+			return 0
+		case <-time.After(time.Until(due)):
+		}
+		late = max(late, time.Since(due))
+		if !time.Now().Before(until) {
+			return late
+		}
 	}
 }
 
