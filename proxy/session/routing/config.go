@@ -38,6 +38,8 @@ type Config struct {
 
 	// PublisherGrace is how long a stream stays published after its encoder was lost; default: not at all.
 	PublisherGrace time.Duration
+	// IsChannel reports whether a channel publishes a stream. It must be fast. Optional.
+	IsChannel func(lb.Stream) bool
 	// CheckInterval is the time between health checks of each origin in use. By default an origin is
 	// checked only when a connection to it ends.
 	CheckInterval time.Duration
@@ -87,7 +89,20 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// maxMediaWait is the longest time that a player waits for media.
-func (c *Config) maxMediaWait() time.Duration {
-	return c.PublisherGrace + c.PlaceTimeout + keyFrameWait
+// channelGrace is the least grace of a channel, whose publisher is lost each time that it changes peers.
+const channelGrace = 10 * time.Second
+
+func (c *Config) isChannel(stream lb.Stream) bool { return c.IsChannel != nil && c.IsChannel(stream) }
+
+// graceOf returns how long a stream stays published after its publisher was lost.
+func (c *Config) graceOf(stream lb.Stream) time.Duration {
+	if c.isChannel(stream) {
+		return max(c.PublisherGrace, channelGrace)
+	}
+	return c.PublisherGrace
+}
+
+// maxMediaWait is the longest time that a player waits for media of a stream with some grace.
+func (c *Config) maxMediaWait(grace time.Duration) time.Duration {
+	return grace + c.PlaceTimeout + keyFrameWait
 }

@@ -32,6 +32,8 @@ type grace struct {
 	credentials sessions.Credentials // of the lost publisher
 }
 
+func (s *session) grace() time.Duration { return s.connector.config.graceOf(s.Request.Stream) }
+
 // deservesGrace reports whether a session that ends with err is a publisher that did not mean to end
 // its stream. An encoder may notice before this peer does that its origin has failed, and hang up.
 func (s *session) deservesGrace(err error) bool {
@@ -58,7 +60,8 @@ func (c *connector) startGrace(lease lb.Lease, credentials sessions.Credentials)
 		return
 	}
 	p, _, placed := balancer.Lookup(stream)
-	if c.config.PublisherGrace <= 0 || !placed || !covers(&p, &lease) {
+	duration := c.config.graceOf(stream)
+	if duration <= 0 || !placed || !covers(&p, &lease) {
 		return
 	}
 	lease.Placement = p
@@ -71,7 +74,7 @@ func (c *connector) startGrace(lease lb.Lease, credentials sessions.Credentials)
 	if earlier != nil {
 		c.Balancer().Release(earlier.lease)
 	}
-	time.AfterFunc(c.config.PublisherGrace, func() {
+	time.AfterFunc(duration, func() {
 		c.endGrace(stream, func(g *grace) bool { return g == started })
 	})
 }
@@ -96,7 +99,7 @@ func (s *session) lostPublisher(ctx context.Context) bool {
 	if s.streamMayReturn(ctx) {
 		return true
 	}
-	if s.Request.Publish || s.Bytes() == 0 || s.connector.config.PublisherGrace <= 0 {
+	if s.Request.Publish || s.Bytes() == 0 || s.grace() <= 0 {
 		return false
 	}
 	before := time.Now().Add(-time.Second)
@@ -112,10 +115,25 @@ func (s *session) lostPublisher(ctx context.Context) bool {
 		}
 		has, _ := s.router.hasPublisher(ctx, s.Request.Stream, before)
 		if !has {
+			s.awaitChannel(ctx)
 			return true // also if a peer is silent, which may have been the publisher's
 		}
 	}
 	return false
+}
+
+// awaitChannel gives a channel that changes peers a moment to publish again. SRS starts an HTTP player
+// at once if the stream has media, and otherwise looks again only after 350 ms.
+func (s *session) awaitChannel(ctx context.Context) {
+	if !s.connector.config.isChannel(s.Request.Stream) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*publisherPoll)
+	defer cancel()
+	for isBack := false; !isBack && ctx.Err() == nil; {
+		sleep(ctx, publisherPoll)
+		isBack, _ = s.router.hasPublisher(ctx, s.Request.Stream, time.Now().Add(-publisherPoll))
+	}
 }
 
 // hasPublisher reports whether any peer has a publisher that started before a time. If it finds none,
@@ -155,15 +173,15 @@ func (s *session) AwaitPublisher(ended func()) (stop func()) {
 
 // expectsMedia reports whether a player that has waited for some time should go on waiting.
 func (s *session) expectsMedia(ctx context.Context, waited time.Duration) bool {
-	grace := s.connector.config.PublisherGrace
+	grace := s.grace()
 	timeout := s.connector.config.PlaceTimeout
 	p, _, placed := s.connector.Balancer().Lookup(s.Request.Stream)
 	lease, _ := s.Lease()
 	seen := s.observePublication()
 	switch {
-	case waited > s.connector.config.maxMediaWait():
+	case waited > s.connector.config.maxMediaWait(grace):
 		return false
-	case seen.isPublished(), seen.mayReturn(waited, &s.connector.config):
+	case seen.isPublished(), seen.mayReturn(waited, grace, &s.connector.config):
 		return true
 	case !placed || !covers(&p, &lease): // the publisher may be on its way to the next origin
 		return waited < grace+timeout

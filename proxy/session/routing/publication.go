@@ -59,18 +59,18 @@ func (s *session) sampleMedia(now time.Time) {
 // a member. After it has gone, the leader unpublishes the stream in its own time: seconds after the
 // last media if the peer has exited, or before it if the peer has left and still serves its clients.
 // So only an unpublish that comes with the last media cuts the grace short.
-func (p publication) mayReturn(waited time.Duration, config *Config) bool {
+func (p publication) mayReturn(waited, grace time.Duration, config *Config) bool {
 	if p.rendition {
-		return time.Since(p.unpublishedAt) < config.maxMediaWait()
+		return time.Since(p.unpublishedAt) < config.maxMediaWait(grace)
 	}
 	if p.found || p.unpublishedAt.IsZero() {
 		return false
 	}
 	if p.mediaAt.Sub(p.unpublishedAt) > unpublishDelay {
-		return max(waited, time.Since(p.mediaAt)) < config.PublisherGrace
+		return max(waited, time.Since(p.mediaAt)) < grace
 	}
 	publishedWithoutMedia := waited - time.Since(p.unpublishedAt)
-	return publishedWithoutMedia > unpublishDelay && waited < config.PublisherGrace
+	return publishedWithoutMedia > unpublishDelay && waited < grace
 }
 
 // streamMayReturn reports whether the origin closed a player because a stream has ended that is
@@ -91,5 +91,5 @@ func (s *session) streamMayReturn(ctx context.Context) bool {
 			return true
 		}
 	}
-	return seen.mayReturn(0, &s.connector.config)
+	return seen.mayReturn(0, s.grace(), &s.connector.config)
 }

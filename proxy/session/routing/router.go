@@ -133,7 +133,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	}
 	s.contested = s.Request.Publish && r.gate.isPublished(s.Request.Stream)
 	err = r.place(ctx, s)
-	if err == nil && s.contested && r.config.PublisherGrace > 0 {
+	if err == nil && s.contested && r.config.graceOf(s.Request.Stream) > 0 {
 		r.replaceEarlier(ctx, s)
 	}
 	if err == nil {
