@@ -85,6 +85,9 @@ func (x *exchange) awaitStart() error {
 	origin := x.setup.conn
 	x.setup.setTimeout(x.client.config.StepTimeout)
 	client.UseLargeChunks()
+	if x.start.publish { // see originConn.await
+		origin.BeforeRead = listen.QuickAck
+	}
 	for !x.answered {
 		if err := x.forwardOne(); err != nil {
 			return err

@@ -19,6 +19,7 @@ func (a *agent) channelMedia(cfg rtmp.Config, dial channel.Dialer, open func(pat
 	cfg.Opener = channelOpener{cfg.Opener}
 	server := rtmp.NewServer(cfg)
 	pulls := edge.Config{Opener: cfg.Opener, Source: rtmp.NewSource(cfg), Protocol: lb.RTMP, Query: a.config.UpstreamQuery}
+	publisher := &channelPublisher{config: cfg, kinds: a.kinds}
 	remote := rtmp.Remote{Dial: dial}
 	return channel.Config{
 		Log: a.log,
@@ -43,7 +44,7 @@ func (a *agent) channelMedia(cfg rtmp.Config, dial channel.Dialer, open func(pat
 			}
 			return channel.LoopFile(file)
 		},
-		Publish: func(ctx context.Context, stream lb.Stream) (channel.Sink, error) { return server.Publish(ctx, stream) },
+		Publish: publisher.publish,
 		Push: func(ctx context.Context, address channel.Address) (channel.Sink, error) {
 			return remote.Publish(ctx, address.Reveal())
 		},
@@ -55,5 +56,6 @@ type channelOpener struct{ proxy.Opener }
 
 func (o channelOpener) Open(ctx context.Context, r proxy.Request) (proxy.Session, error) {
 	r.Kind = channel.Kind
+	r.FromPeer = true
 	return o.Opener.Open(ctx, r)
 }

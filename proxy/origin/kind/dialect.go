@@ -26,6 +26,9 @@ type Dialect struct {
 
 	// MisnamesFiles means that a stream's files get the name of its first request, such as cam.flv.
 	MisnamesFiles bool
+	// LocksStreams means that a publisher which comes just after the one before it has left makes the
+	// stream busy for good.
+	LocksStreams bool
 	// TSHost, if not empty, is the Host at which the origin may serve the default vhost as HTTP-TS.
 	TSHost string
 	// SettingFor names the setting that the origin needs for a format, or returns "". It may be nil.

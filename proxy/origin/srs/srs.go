@@ -76,6 +76,7 @@ func runOf(ctx context.Context, c kind.Client) (service, pid string) {
 func (Kind) Dialect(id kind.Identity) kind.Dialect {
 	d := kind.Dialect{TSHost: tsVHost, SettingFor: settingFor}
 	v := id.Version
+	d.LocksStreams = !v.IsKnown() || v.Has(kind.Version{6, 0, 0})
 	if !v.IsKnown() {
 		return d
 	}
