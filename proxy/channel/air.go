@@ -15,6 +15,8 @@ const (
 	offAirAfter = 10 * time.Second
 	// startWait is how long a channel that starts waits for a better input to connect.
 	startWait = time.Second
+	// restartAfter is how long a file's codecs keep a better input off the air; see [Channel.outranksFile].
+	restartAfter = 20 * time.Second
 	// entrySlack lets a switch use a key frame that was due just before the last frame on air.
 	entrySlack = 100 * time.Millisecond
 )
@@ -109,18 +111,37 @@ func (c *Channel) choose(ctx context.Context, now time.Time) {
 	}
 	switched := c.chooser.Choose(now, c.ranked)
 	isOverdue := c.isLeaving() && now.After(c.leaveBy)
+	restartsFor := slices.IndexFunc(c.inputs, func(in *input) bool {
+		return c.outranksFile(in) && now.Sub(in.since) >= restartAfter && in.entry >= 0
+	})
 	switch {
 	case switched:
 		next := c.inputs[slices.IndexFunc(c.inputs, func(in *input) bool { return &in.history == c.chooser.Current() })]
-		c.cut(ctx, now, next, c.explainSwitch(now, next))
+		c.cut(ctx, now, next, c.explainSwitch(next))
 	case isOverdue, c.chooser.LostFor(now) >= offAirAfter:
-		c.goOffAir(ctx, now)
+		c.goOffAir(ctx, now, Switch{Cause: Failed, Reason: fmt.Sprintf("no input could go on air for %s", offAirAfter)})
+	case restartsFor >= 0:
+		reason := fmt.Sprintf("the stream starts again with the codecs of %s", c.inputs[restartsFor].spec)
+		c.goOffAir(ctx, now, Switch{Cause: Returned, Reason: reason})
 	case c.current != nil && c.current.state == Ready && c.current.entry >= 0: // it has reconnected
 		c.enter(ctx, now, c.current)
 	}
 }
 
-func (c *Channel) explainSwitch(now time.Time, next *input) Switch {
+// outranksFile reports whether only the codecs of a file keep a better input off the air. A slate that
+// happened to come first must not do that for ever, so the channel is published again for that input.
+func (c *Channel) outranksFile(in *input) bool {
+	return in.state == Skipped && in.spec.File == "" && c.broadcast != nil && !c.broadcast.wasLive && c.outranksCurrent(in)
+}
+
+func (c *Channel) outranksCurrent(in *input) bool {
+	if c.current == nil {
+		return false
+	}
+	return c.isLeaving() || slices.Index(c.ranked, &in.history) < slices.Index(c.ranked, &c.current.history)
+}
+
+func (c *Channel) explainSwitch(next *input) Switch {
 	old := c.current
 	switch {
 	case old == nil && next.spec == c.spec.Pin:
@@ -134,8 +155,7 @@ func (c *Channel) explainSwitch(now time.Time, next *input) Switch {
 	case next.spec == c.spec.Pin:
 		return Switch{Cause: Pinned, Reason: "it is pinned"}
 	default:
-		healthyFor := now.Sub(next.since).Round(time.Second)
-		return Switch{Cause: Returned, Reason: fmt.Sprintf("it ranks before %s, and has been healthy for %s", old.spec, healthyFor)}
+		return Switch{Cause: Returned, Reason: "it is healthy, and ranks before " + old.spec.String()}
 	}
 }
 
@@ -157,12 +177,14 @@ func (c *Channel) enter(ctx context.Context, now time.Time, in *input) {
 		c.broadcast = c.startBroadcast(ctx, c.inherited.Time)
 		c.broadcast.joiner.codecs = c.inherited.Codecs
 		c.broadcast.joiner.silence.wasUsed = c.inherited.Silence
+		c.broadcast.wasLive = c.inherited.WasLive
 		c.inherited = nil
 	default:
 		c.broadcast = c.startBroadcast(ctx, startTime)
 	}
 	c.feed = f
 	c.sentAt = now
+	c.broadcast.wasLive = c.broadcast.wasLive || !f.isFile
 	c.broadcast.joiner.enter(f, c.needsSound(in))
 }
 
@@ -208,7 +230,7 @@ func (c *Channel) send(until time.Time) {
 }
 
 // goOffAir ends the broadcast. The next one may have other codecs.
-func (c *Channel) goOffAir(ctx context.Context, now time.Time) {
+func (c *Channel) goOffAir(ctx context.Context, now time.Time, s Switch) {
 	c.inherited = nil
 	if c.broadcast == nil {
 		return
@@ -217,7 +239,7 @@ func (c *Channel) goOffAir(ctx context.Context, now time.Time) {
 	c.broadcast = nil
 	c.feed = nil
 	c.chooser.Put(now, nil)
-	c.replaceCurrent(ctx, now, nil, Switch{Cause: Failed, Reason: fmt.Sprintf("no input could go on air for %s", offAirAfter)})
+	c.replaceCurrent(ctx, now, nil, s)
 }
 
 // replaceCurrent notes a switch to an input, or off air for nil.

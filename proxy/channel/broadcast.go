@@ -19,6 +19,7 @@ type broadcast struct {
 	joiner  joiner
 	origin  *output
 	outputs []*output
+	wasLive bool // an input other than a file has been on air
 }
 
 // startBroadcast connects to the origin. The caller holds the lock.

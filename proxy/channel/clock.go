@@ -15,7 +15,7 @@ const (
 	silenceMargin = 500 * time.Millisecond
 	batchGap      = 50 * time.Millisecond // frames that arrive closer together are one batch
 
-	maxSkew = 3 * time.Second // between the tracks of a feed; a longer step back is a new start
+	maxSkew = 3 * time.Second // between the tracks of a feed
 )
 
 // clock says when each frame of a feed is due. It spreads batches out again, with the least delay
@@ -44,8 +44,11 @@ func (c *clock) arrive(now time.Time, timestamp uint32) {
 	}
 	c.heardAt = now
 	step := millis(timestamp - c.stamp)
-	if step > 0 || step < -maxSkew {
-		c.position += max(step, 0)
+	switch {
+	case step > maxSilence || step < -maxSkew: // the encoder's clock has jumped
+		c.stamp = timestamp
+	case step > 0:
+		c.position += step
 		c.stamp = timestamp
 	}
 

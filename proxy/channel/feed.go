@@ -23,6 +23,8 @@ const (
 	audioTimeout = 2 * time.Second
 	videoTimeout = 10 * time.Second
 
+	recoveryTime = 750 * time.Millisecond // of media after a silence; more than a batch of SRS
+
 	maxHeaders = 64 // exceeds the number of tracks of any encoder
 )
 
@@ -44,6 +46,8 @@ type feed struct {
 	clock  clock
 	video  track
 	audio  track
+
+	silentUntil time.Duration // position; see checkSilence
 
 	headers []item // in force at the head of the queue; metadata first
 	queue   []item
@@ -101,9 +105,14 @@ func (f *feed) codecs() codecs {
 	}
 }
 
-func (f *feed) isSilent(now time.Time) bool {
+// checkSilence reports whether the feed is silent, or has brought little since it was. SRS sends the
+// last frames of a lost encoder a second or two late.
+func (f *feed) checkSilence(now time.Time) bool {
 	hasReadAhead := f.isFile && len(f.queue) > 0
-	return !hasReadAhead && f.clock.isSilent(now)
+	if !hasReadAhead && f.clock.isSilent(now) {
+		f.silentUntil = f.clock.position + recoveryTime
+	}
+	return f.clock.position < f.silentUntil
 }
 
 // due returns when an item should go on air.

@@ -21,6 +21,7 @@ type mark struct {
 	Time    uint32 `json:"time"`            // its timestamp in the channel, in ms
 	Codecs  codecs `json:"codecs"`
 	Silence bool   `json:"silence,omitempty"` // the channel adds sound to inputs that have none
+	WasLive bool   `json:"was_live,omitempty"`
 }
 
 // checksumOf recognizes a frame in another connection to its input, whose timestamps may differ.
@@ -55,7 +56,7 @@ func (c *Channel) release(next *item) {
 	}
 	c.mark = &mark{
 		Input: slices.Index(c.inputs, c.current), Time: b.joiner.end(), Codecs: b.joiner.codecs,
-		Silence: b.joiner.silence.wasUsed,
+		Silence: b.joiner.silence.wasUsed, WasLive: b.wasLive,
 	}
 	if next != nil {
 		c.mark.Frame = checksumOf(next)

@@ -160,7 +160,7 @@ func (in *input) examine(now time.Time, channel codecs) (state State, reason str
 		return Down, "it does not answer"
 	case !hasMedia:
 		return Down, "it has sent no media"
-	case f.isSilent(now):
+	case f.checkSilence(now):
 		return Down, "it has fallen silent"
 	}
 	if conflict := channel.conflict(f.codecs()); conflict != "" {

@@ -16,6 +16,9 @@ type joiner struct {
 	start    uint32 // timestamp of the first frame
 	shift    uint32 // from the timeline's timestamps to the stream's
 
+	videoHeader  splice.Message // the last one
+	hasNewHeader bool           // no key frame has followed since it changed
+
 	// Of the feed on air.
 	entryShown uint32 // presentation time of its first picture
 	leading    bool   // pictures may still come that are shown before that one
@@ -95,15 +98,32 @@ func (j *joiner) pass(m splice.Message) {
 	if !ok {
 		return
 	}
-	role, _ := splice.Classify(m)
+	role, track := splice.Classify(m)
 	if role == splice.Header && m.Type == splice.Audio {
 		j.silence.header = m.Data
 	}
+	m.Data = j.withParameterSets(m, role, track)
 	isMetadata := role == splice.Header && m.Type == splice.Data
 	if !isMetadata { // that stays at 0
 		m.Timestamp += j.shift
 	}
 	j.write(m)
+}
+
+// withParameterSets returns a message's data. The first key frame after a change of the video header
+// repeats that header's parameter sets.
+func (j *joiner) withParameterSets(m splice.Message, role splice.Kind, track splice.Track) []byte {
+	switch {
+	case track != splice.Track{Type: splice.Video}:
+	case role == splice.Header:
+		isOther := j.videoHeader.Data != nil && !slices.Equal(j.videoHeader.Data, m.Data)
+		j.hasNewHeader = j.hasNewHeader || isOther
+		j.videoHeader = m
+	case role == splice.KeyFrame && j.hasNewHeader:
+		j.hasNewHeader = false
+		return splice.WithParameterSets(m, j.videoHeader)
+	}
+	return m.Data
 }
 
 // timeOf returns the timestamp that a frame of the feed on air would get.

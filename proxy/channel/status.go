@@ -133,18 +133,22 @@ func (c *Channel) statusOf(now time.Time, in *input) InputStatus {
 	if in.feed != nil {
 		s.Codecs = in.feed.codecs().String()
 	}
+	if c.outranksFile(in) {
+		s.Reason += fmt.Sprintf("; the stream starts again with this input in %s", wholeSeconds(restartAfter-now.Sub(in.since)))
+	}
 	if in.state != Ready || c.activeSince.IsZero() {
 		return s
 	}
-	isBetter := c.current != nil && slices.Index(c.ranked, &in.history) < slices.Index(c.ranked, &c.current.history)
 	probation := in.history.Probation(now)
 	switch {
 	case in == c.current:
 		s.State = OnAir
 	case c.chooser.Wanted(now, c.ranked) == &in.history:
 		s.Reason = "it goes on air at its next key frame"
-	case isBetter && probation > 0:
-		s.Reason = fmt.Sprintf("it returns if it stays healthy for %s more", max(probation.Round(time.Second), time.Second))
+	case c.outranksCurrent(in) && probation > 0:
+		s.Reason = fmt.Sprintf("it returns if it stays healthy for %s more", wholeSeconds(probation))
 	}
 	return s
 }
+
+func wholeSeconds(d time.Duration) time.Duration { return max(d.Round(time.Second), time.Second) }
