@@ -84,7 +84,9 @@ func (o *publisherObserver) fromClient(p []byte) {
 		return
 	}
 	skipped, isNew := o.missing.note(wire.Sequence(p), o.flow.next)
-	o.packets++
+	if wire.Distance(o.flow.next, wire.Sequence(p)) >= 0 { // count each packet once, whether it came or not
+		o.packets += uint32(skipped) + 1
+	}
 	o.lost += uint32(skipped)
 	if !isNew {
 		return
@@ -151,7 +153,7 @@ func (o *publisherObserver) Media() describe.Media {
 }
 
 // gapWindow is how many of the newest packets [gaps] remembers.
-const gapWindow = 1024
+const gapWindow = 512
 
 // gaps has a bit for each recent packet, which is set while the packet is missing.
 type gaps [gapWindow / 64]uint64

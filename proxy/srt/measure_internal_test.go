@@ -95,7 +95,7 @@ func TestPublishersLegsAreToldApart(t *testing.T) {
 		f.noteFromClient(f.ackAck())
 		time.Sleep(time.Second)
 		encoder, origin := publisher.Links()
-		if want := (meter.Link{Datagrams: true, RoundTrip: 30 * time.Millisecond, Packets: 95, Lost: 5, Replies: 1}); encoder != want {
+		if want := (meter.Link{Datagrams: true, RoundTrip: 30 * time.Millisecond, Packets: 100, Lost: 5, Replies: 1}); encoder != want {
 			t.Errorf("encoder = %+v; want %+v", encoder, want)
 		}
 		if want := (meter.Link{Datagrams: true, RoundTrip: 20 * time.Millisecond, Packets: 95, Lost: 3}); origin != want {

@@ -27,8 +27,9 @@ func (o *pullObserver) note(b []byte) {
 		o.tap = new(meter.NewTap(o.session.Meter(), o))
 		o.tap.Reader.SetFormats(o.formats)
 	}
-	o.packets++
-	o.lost += uint32(o.tap.RTP(b))
+	missing := uint32(o.tap.RTP(b))
+	o.packets += 1 + missing
+	o.lost += missing
 }
 
 // Links implements [meter.PublisherProbe].

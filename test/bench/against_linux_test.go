@@ -64,21 +64,24 @@ func BenchmarkAgainst(b *testing.B) {
 		})
 	}
 	for _, kind := range udpKinds() {
-		b.Run(kind.name, func(b *testing.B) {
-			row := udpRow{kind, down, 100}
-			origin := startUDPOrigin(b, kind.answer)
-			compareBuilds(b, func(binary string) func() float64 {
-				peer, addr := row.startPeer(b, binary, origin)
-				l := &lane{row: row, relay: binary, pid: peer.PID(), origin: origin}
-				openLane(b, l, addr, kind.joins(b, peer, row.to))
-				return func() float64 {
-					var r readings
-					r.add(b, l, l.measure(b, udpWindow))
-					return r.each[0]
-				}
-			})
-		})
+		b.Run(kind.name, func(b *testing.B) { compareUDP(b, udpRow{kind, down, 100}) })
+		b.Run(kind.name+"-publish", func(b *testing.B) { compareUDP(b, udpRow{kind, up, 100}) })
 	}
+}
+
+func compareUDP(b *testing.B, row udpRow) {
+	b.Helper()
+	origin := startUDPOrigin(b, row.kind.answer)
+	compareBuilds(b, func(binary string) func() float64 {
+		peer, addr := row.startPeer(b, binary, origin)
+		l := &lane{row: row, relay: binary, pid: peer.PID(), origin: origin}
+		openLane(b, l, addr, row.kind.joins(b, peer, row.to))
+		return func() float64 {
+			var r readings
+			r.add(b, l, l.measure(b, udpWindow))
+			return r.each[0]
+		}
+	})
 }
 
 // compareBuilds reports the median and the quartiles of the ratio of two builds. Each round measures

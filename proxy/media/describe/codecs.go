@@ -2,7 +2,7 @@ package describe
 
 import (
 	"encoding/binary"
-	"hash/crc32"
+	"hash/fnv"
 	"math"
 
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/ac3"
@@ -28,11 +28,12 @@ const maxHeader = 4096
 
 // format is what the headers of a codec say. A header that cannot be read changes nothing.
 type format struct {
-	codec, profile string
-	sum            uint32 // of the last header, which streams repeat
-	sampleRate     uint32
-	width, height  uint16
-	channels       uint8
+	codec         string
+	sum           uint32 // of the last header, which streams repeat
+	sampleRate    uint32
+	width, height uint16
+	channels      uint8
+	profile       uint8 // as the codec numbers it; see profileName
 }
 
 // isNew reports whether a header is worth parsing.
@@ -40,7 +41,9 @@ func (t *track) isNew(header []byte) bool {
 	if len(header) > maxHeader {
 		return false
 	}
-	sum := crc32.ChecksumIEEE(header)
+	hash := fnv.New32a() // unlike CRC-32, it lets the header stay on the stack
+	_, _ = hash.Write(header)
+	sum := hash.Sum32()
 	if sum == t.sum {
 		return false
 	}
@@ -66,25 +69,31 @@ func (t *track) readNAL(unit []byte) {
 		var sps h264.SPS
 		if t.isNew(unit) && sps.Unmarshal(unit) == nil {
 			t.setSize(sps.Width(), sps.Height())
-			t.profile = h264Profile(sps.ProfileIdc)
+			t.profile = sps.ProfileIdc
 		}
 	case t.codec == H265 && h265.NALUType(unit[0]>>1&0x3f) == h265.NALUType_SPS_NUT:
 		var sps h265.SPS
 		if t.isNew(unit) && sps.Unmarshal(unit) == nil {
 			t.setSize(sps.Width(), sps.Height())
-			t.profile = h265Profile(sps.ProfileTierLevel.GeneralProfileIdc)
+			t.profile = sps.ProfileTierLevel.GeneralProfileIdc
 		}
 	}
 }
 
-// h264Profile names a profile_idc (H.264, annex A.2).
-func h264Profile(idc uint8) string {
-	return map[uint8]string{66: "Baseline", 77: "Main", 88: "Extended", 100: "High", 110: "High 10", 122: "High 4:2:2", 244: "High 4:4:4"}[idc]
-}
-
-// h265Profile names a general_profile_idc (H.265, annex A.3).
-func h265Profile(idc uint8) string {
-	return map[uint8]string{1: "Main", 2: "Main 10", 3: "Main Still Picture", 4: "Range Extensions"}[idc]
+// profileName names the profile (H.264, annex A.2; H.265, annex A.3; ISO 14496-3, table 1.17).
+func (f *format) profileName() string {
+	switch f.codec {
+	case H264:
+		return map[uint8]string{66: "Baseline", 77: "Main", 88: "Extended", 100: "High", 110: "High 10", 122: "High 4:2:2", 244: "High 4:4:4"}[f.profile]
+	case H265:
+		return map[uint8]string{1: "Main", 2: "Main 10", 3: "Main Still Picture", 4: "Range Extensions"}[f.profile]
+	case AAC:
+		return map[uint8]string{2: "LC", 5: "HE", 29: "HEv2"}[f.profile]
+	case MP3:
+		return map[uint8]string{2: "Layer II"}[f.profile]
+	default:
+		return ""
+	}
 }
 
 // readUnits reads count NAL units that have lengths of two bytes, and returns what follows them.
@@ -167,15 +176,10 @@ func (t *track) readAACConfig(b []byte) {
 	if config.ChannelConfig == sevenPointOne {
 		t.channels = 8
 	}
-	switch config.ExtensionType {
-	case mpeg4audio.ObjectTypeSBR:
-		t.profile = "HE"
-	case mpeg4audio.ObjectTypePS:
-		t.profile = "HEv2"
+	if config.ExtensionType == mpeg4audio.ObjectTypePS {
 		t.channels = 2
-	default:
-		t.profile = "LC"
 	}
+	t.profile = uint8(max(config.Type, config.ExtensionType))
 }
 
 // readOpusHead reads an identification header (RFC 7845, section 5.1).
@@ -192,14 +196,11 @@ func (f *format) readSoundFrame(b []byte) {
 	const syncInfo = 5 // bytes
 	switch f.codec {
 	case MP3:
-		const layerII = 2
 		var header mpeg1audio.FrameHeader
 		if header.Unmarshal(b) != nil {
 			return
 		}
-		if header.Layer == layerII {
-			f.profile = "Layer II"
-		}
+		f.profile = header.Layer
 		f.sampleRate = uint32(header.SampleRate)
 		f.channels = 2
 		if header.ChannelMode == mpeg1audio.ChannelModeMono {

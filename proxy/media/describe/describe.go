@@ -144,7 +144,7 @@ func (r *Reader) Media() Media {
 }
 
 func (t *track) describe() Track {
-	d := Track{Kind: Audio, ID: int(t.id), Codec: t.codec, Profile: t.profile, BitRate: t.meter.bitRate()}
+	d := Track{Kind: Audio, ID: int(t.id), Codec: t.codec, Profile: t.profileName(), BitRate: t.meter.bitRate()}
 	if !t.isVideo {
 		d.SampleRate = int(t.sampleRate)
 		d.Channels = int(t.channels)

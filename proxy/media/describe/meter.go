@@ -27,7 +27,7 @@ type meter struct {
 
 // window sums up the frames of a span.
 type window struct {
-	bytes       uint64
+	bytes       uint32
 	span        uint32 // ms
 	frames      uint32
 	keyInterval uint32 // the longest, ms
@@ -63,7 +63,7 @@ func (m *meter) add(f frame) {
 // advance completes the latest frame, because the next one starts.
 func (m *meter) advance(at, shown uint32) {
 	m.current.frames++
-	m.current.bytes += uint64(m.pending)
+	m.current.bytes += m.pending
 	m.current.span = at - m.start
 	m.pending = 0
 	m.latest = at
@@ -110,7 +110,7 @@ func (m *meter) bitRate() int {
 	if !ok {
 		return 0
 	}
-	return int(min(w.bytes*8000/uint64(w.span), math.MaxInt32))
+	return int(min(uint64(w.bytes)*8000/uint64(w.span), math.MaxInt32))
 }
 
 // frameRate rounds to two decimals, and hides the error of timestamps in whole ms.

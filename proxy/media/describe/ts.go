@@ -9,22 +9,18 @@ import (
 	"srsx/proxy/media/splice"
 )
 
-// maxHead is how many bytes at the start of a picture are searched for the SPS.
-const maxHead = 320
-
 // tsState is what a [Reader] remembers between packets of MPEG-TS.
 type tsState struct {
-	pmt     int    // its PID; 0: unknown
-	program uint32 // checksum of the PMT's streams
 	ticks   int64  // the last decoding time, unwrapped
+	program uint32 // checksum of the PMT's streams
+	pmt     uint16 // its PID; 0: unknown
 	started bool
 
 	// The picture whose first slice has not come yet.
-	picture int // its PID; 0: none
 	finder  splice.KeyFrameFinder
 	shown   uint32
+	picture uint16 // its PID; 0: none
 	isKey   bool
-	head    []byte
 }
 
 // TS reads whole packets of MPEG-TS (ISO 13818-1), and describes the first program. Packets may be
@@ -43,13 +39,13 @@ func (r *Reader) TS(b []byte, visit func(Frame)) {
 		case !p.StartsUnit():
 			r.readPayload(p)
 		case pid == pat:
-			r.ts.pmt = max(p.FirstProgram(), 0)
-		case pid == r.ts.pmt:
+			r.ts.pmt = uint16(max(p.FirstProgram(), 0))
+		case pid == int(r.ts.pmt):
 			r.readProgram(p.Streams())
 		case pid == sdt:
 			r.readService(p.Section())
 		default:
-			r.readStart(p, visit)
+			r.readStart(b, visit)
 		}
 	}
 }
@@ -69,8 +65,9 @@ func (r *Reader) trackAt(pid int) *track {
 	return nil
 }
 
-// readStart reads the first packet of a PES packet.
-func (r *Reader) readStart(p splice.Packet, visit func(Frame)) {
+// readStart reads the first packet of b, in which a PES packet starts.
+func (r *Reader) readStart(b []byte, visit func(Frame)) {
+	p := splice.Packet(b[:splice.PacketSize])
 	s := r.ts
 	t := r.trackAt(p.PID())
 	pts, dts, ok := p.Times()
@@ -88,17 +85,21 @@ func (r *Reader) readStart(p splice.Packet, visit func(Frame)) {
 	t.meter.add(frame{at: at, delay: int32(shown - at), isKey: isKey})
 	switch {
 	case t.codec == H264, t.codec == H265:
-		s.picture = p.PID()
+		s.picture = uint16(p.PID())
 		s.finder = splice.NewKeyFrameFinder(t.streamType)
 		s.shown = shown
 		s.isKey = isKey
-		s.head = s.head[:0]
 	case t.codec == AAC:
 		t.readADTS(p.Elementary())
 	case !t.isVideo && t.sampleRate == 0:
 		t.readSoundFrame(p.Elementary())
 	}
 	r.readPayload(p)
+	hasSets := t.codec == H264 || t.codec == H265
+	mayBeKey := s.isKey || s.picture != 0
+	if hasSets && mayBeKey {
+		t.readParameterSets(b)
+	}
 	if visit != nil && r.isFirst(t) {
 		visit(Frame{IsVideo: t.isVideo, At: at})
 	}
@@ -113,25 +114,38 @@ func (r *Reader) readPayload(p splice.Packet) {
 	}
 	b := p.Elementary()
 	t.meter.addBytes(len(b))
-	if s.picture != p.PID() {
+	if int(s.picture) != p.PID() {
 		return
 	}
-	if s.head == nil {
-		s.head = make([]byte, 0, maxHead)
-	}
-	s.head = append(s.head, b[:min(len(b), maxHead-len(s.head))]...)
 	isKey, done := s.finder.Read(b)
 	if !done {
 		return
 	}
 	s.picture = 0
 	if isKey && !s.isKey {
+		s.isKey = true
 		t.meter.markKey(s.shown)
 	}
-	if isKey || s.isKey {
-		for unit := range bytes.SplitSeq(s.head, []byte{0, 0, 1}) {
-			t.readNAL(bytes.TrimRight(unit, "\x00"))
+}
+
+// readParameterSets searches the start of the picture that begins in b. A parameter set that goes on after
+// b is left out, since each key frame repeats it.
+func (t *track) readParameterSets(b []byte) {
+	const maxPackets = 3
+	var space [maxPackets * splice.PacketSize]byte
+	head := space[:0]
+	for packet := range slices.Chunk(b[:min(len(b), len(space))], splice.PacketSize) {
+		if p := splice.Packet(packet); len(p) == splice.PacketSize && uint32(p.PID()) == t.id {
+			head = append(head, p.Elementary()...)
 		}
+	}
+	for {
+		unit, rest, isWhole := bytes.Cut(head, []byte{0, 0, 1})
+		if !isWhole {
+			return
+		}
+		t.readNAL(bytes.TrimRight(unit, "\x00"))
+		head = rest
 	}
 }
 

@@ -100,8 +100,9 @@ func (o *publisherObserver) fromClient(b []byte) {
 		o.replies++
 		return
 	}
-	o.packets++
-	o.lost += uint32(o.tap.RTP(b))
+	missing := uint32(o.tap.RTP(b))
+	o.packets += 1 + missing
+	o.lost += missing
 	o.reports.noteMedia(o.clock.Load())
 }
 

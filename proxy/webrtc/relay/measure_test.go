@@ -55,8 +55,8 @@ func TestPublishersLossAndOriginsSilence(t *testing.T) {
 	if overdue := send(5 * time.Second); overdue != 2*time.Second-tick {
 		t.Errorf("overdue by %s; want about 2 s", overdue)
 	}
-	if encoder, _ := o.Links(); encoder.Packets != 92 || encoder.Lost != 4 || encoder.Replies != 1 {
-		t.Errorf("encoder = %+v; want 92 packets, 4 lost, and 1 reply", encoder)
+	if encoder, _ := o.Links(); encoder.Packets != 96 || encoder.Lost != 4 || encoder.Replies != 1 {
+		t.Errorf("encoder = %+v; want 96 packets, 4 lost, and 1 reply", encoder)
 	}
 	if got := o.Media().String(); got != "VP8 28.73 fps" { // 30, less the lost frames
 		t.Errorf("media = %q; want what SDP and timestamps tell", got)
