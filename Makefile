@@ -36,7 +36,7 @@ export GOFLAGS += -trimpath
 
 .DEFAULT_GOAL := help
 .PHONY: help build install run test long real deps lint cross unit race unraced simulate mutate e2e e2e-long judge shows spellings
-.PHONY: fault faults chaos soak fuzz bench bench-micro bench-quick tidy-check release manifests clean
+.PHONY: fault faults chaos soak healthy fuzz bench bench-micro bench-quick tidy-check release manifests clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 14
@@ -58,7 +58,7 @@ run: build ## one peer with a small origin inside and a test clip at live/demo
 # The shows come last, so that the last lines name the origins that are missing.
 test: deps tidy-check lint race unraced manifests judge e2e fault spellings bench-quick shows ## install what the tests need and run all that must hold; 15 minutes
 
-long: deps cross e2e-long fuzz faults chaos soak ## what is slow by nature; three hours
+long: deps cross e2e-long fuzz faults chaos soak healthy ## what is slow by nature; four hours
 	go test -tags long -count=1 -parallel 4 -timeout 30m $(filter-out ./test/%,$(call tagged,[^!]long))
 
 # Without a package argument, go test also prints the summary of a run that passes.
@@ -119,7 +119,7 @@ judge: ## test the judge of media with damaged recordings
 	go test ./test/judge
 
 shows: ## a few fixed shows on the real origins of this machine
-	go test -C test/real -count=1 -timeout 20m -parallel $(PARALLEL) -skip 'Seeds|HardChanges|KnownFailures'
+	go test -C test/real -count=1 -timeout 20m -parallel $(PARALLEL) -skip 'Seeds|HardChanges|KnownFailures|Verdict'
 
 spellings: ## other spellings of guarded streams at real origins; SPELLINGS=n of each kind (40), SEED=n, SRSX=PATH or COMMIT
 	go test -C test/spelling -count=1 -timeout 3h -parallel 4 -spellings $(SPELLINGS) -seed $(SEED) -srsx '$(SRSX)'
@@ -137,6 +137,9 @@ chaos: simulate mutate ## inject every kind of fault into a cluster; writes its 
 soak: ## a cluster for an hour, or SOAK=10m; writes its table and heap profiles to test/artifacts
 	mkdir -p test/artifacts
 	go test -tags long -count=1 -timeout 25h -run TimeGoesBy ./test/chaos -v -artifacts -outputdir test/artifacts -soak $(SOAK)
+
+healthy: ## healthy streams for an hour, or SOAK=10m, without a false alarm
+	go test -C test/real -count=1 -timeout 25h -run VerdictOfHealthyStreams -healthy $(SOAK) -origin '$(ORIGIN)'
 
 fuzz: ## every fuzz target for FUZZTIME executions each (500000x)
 	test/tools/fuzz.sh $(FUZZTIME)
