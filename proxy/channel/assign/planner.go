@@ -1,0 +1,313 @@
+package assign
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+)
+
+// Planner is the leader's view of the peers during one term. It is not safe for concurrent use.
+type Planner struct {
+	timing Timing
+	peers  map[string]*peer // by node ID
+
+	listening time.Time // since then, reports could reach this leader
+	planned   time.Time // the last call of Plan
+	moved     time.Time // the last planned move
+
+	waiting map[string]time.Time // when a channel without an assignment was first offered
+	placed  map[string]time.Time // when this leader last gave a channel to a peer
+	loops   map[string][]string  // of the channels that the last plan has refused
+}
+
+type peer struct {
+	Report
+
+	heard  time.Time
+	steady time.Time // since then it has reported without a gap, with the same offers
+}
+
+// NewPlanner returns the planner of a peer that has just become the leader.
+func NewPlanner(timing Timing, now time.Time) *Planner {
+	return &Planner{
+		timing: timing, peers: make(map[string]*peer), listening: now, planned: now,
+		waiting: make(map[string]time.Time), placed: make(map[string]time.Time),
+	}
+}
+
+// Hear records a report. It returns false if the peer must repeat it with its offers.
+func (p *Planner) Hear(r Report, now time.Time) bool {
+	before := p.peers[r.Peer]
+	hasSameOffers := before != nil && before.Digest == r.Digest
+	if hasSameOffers {
+		r.Offers = before.Offers
+	}
+	if r.Offers == nil {
+		return false
+	}
+	next := &peer{Report: r, heard: now, steady: now}
+	if hasSameOffers && !before.Leaving && p.isPresent(before, now) {
+		next.steady = before.steady
+	}
+	p.peers[r.Peer] = next
+	return true
+}
+
+// Loops returns the channels that get no peer because they would close a loop, each with that loop. The
+// files of several peers can form one although each is valid. Do not change the result.
+func (p *Planner) Loops() map[string][]string { return p.loops }
+
+func (p *Planner) isPresent(candidate *peer, now time.Time) bool {
+	return now.Sub(candidate.heard) <= candidate.Next+p.timing.Silence
+}
+
+// silenceOf returns how late the report of a peer is. It counts only the time in which this leader
+// could have heard it.
+func (p *Planner) silenceOf(id string, now time.Time) time.Duration {
+	due := p.listening
+	known := p.peers[id]
+	if known != nil && known.heard.Add(known.Next).After(due) {
+		due = known.heard.Add(known.Next)
+	}
+	return now.Sub(due)
+}
+
+// Plan returns the changes that the assignments need now, in a fixed order. It repeats a change until
+// current has it. members is the number of live peers, with or without channels.
+//
+// Call it several times within [Timing.Silence], and only while the log is reachable. After a longer
+// pause, the planner assumes that it was the leader who could not hear.
+func (p *Planner) Plan(current map[string]Assignment, members int, now time.Time) []Change {
+	if now.Sub(p.planned) > p.timing.Silence/2 {
+		p.listening = now
+	}
+	p.planned = now
+	maps.DeleteFunc(p.peers, func(_ string, old *peer) bool { return now.Sub(old.heard) > p.timing.Forget })
+	maps.DeleteFunc(p.placed, func(_ string, at time.Time) bool { return now.Sub(at) >= p.timing.Steady })
+
+	r := p.newRound(current, now)
+	for _, stream := range slices.Sorted(maps.Keys(current)) {
+		r.review(stream)
+	}
+	r.placeNew(members)
+	if len(r.changes) == 0 {
+		r.balance()
+	}
+	return r.changes
+}
+
+// round is one call of [Planner.Plan].
+type round struct {
+	*Planner
+
+	now     time.Time
+	current map[string]Assignment
+	present []*peer        // that may get channels, by name
+	load    map[string]int // channels by node ID, with the changes so far
+	changes []Change
+
+	isPaced  bool // a planned move is allowed again
+	relieved int  // moves from peers that stop
+}
+
+func (p *Planner) newRound(current map[string]Assignment, now time.Time) *round {
+	r := &round{Planner: p, now: now, current: current, load: make(map[string]int)}
+	r.isPaced = now.Sub(p.moved) >= p.timing.Pace
+	for _, candidate := range p.peers {
+		if p.isPresent(candidate, now) && !candidate.Leaving {
+			r.present = append(r.present, candidate)
+		}
+	}
+	slices.SortFunc(r.present, func(a, b *peer) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Peer, b.Peer)) })
+	for _, a := range current {
+		r.load[a.Peer]++
+	}
+	return r
+}
+
+// review moves or deletes a channel whose peer cannot keep it.
+func (r *round) review(stream string) {
+	a := r.current[stream]
+	silence := r.silenceOf(a.Peer, r.now)
+	if silence > r.timing.Silence {
+		r.replaceLost(stream, silence)
+		return
+	}
+	owner := r.peers[a.Peer]
+	if owner == nil { // it has yet to find this leader
+		return
+	}
+	offer, isOffered := owner.Offers[stream]
+	switch {
+	case !isOffered:
+		r.replaceWithdrawn(stream, owner)
+	case owner.Leaving:
+		r.relieve(stream, owner)
+	case offer.OnDemand != a.OnDemand:
+		a.OnDemand = offer.OnDemand
+		r.changes = append(r.changes, Change{Stream: stream, Assignment: a})
+	}
+}
+
+// relieve moves a channel from a peer that stops. The more it has, the more move at once, so that 200
+// take about ten seconds.
+func (r *round) relieve(stream string, owner *peer) {
+	const channelsPerMove = 16
+	next := r.best(stream)
+	if next == nil || !r.isPaced || r.relieved > r.load[owner.Peer]/channelsPerMove {
+		return
+	}
+	r.relieved++
+	r.moved = r.now
+	r.move(stream, next, Assignment{From: owner.Peer, Reason: owner.Name + " stops"})
+}
+
+func (r *round) replaceLost(stream string, silence time.Duration) {
+	next := r.best(stream)
+	switch {
+	case next != nil:
+		lost := r.current[stream]
+		r.move(stream, next, Assignment{From: lost.Peer, Lost: true, Reason: lost.Name + " does not answer"})
+	case silence > r.timing.Forget:
+		r.changes = append(r.changes, Change{Stream: stream})
+	}
+}
+
+// replaceWithdrawn handles a channel that its peer's configuration no longer has. It waits for the
+// other peers, which usually lose the channel at the same time, or have yet to find this leader.
+func (r *round) replaceWithdrawn(stream string, owner *peer) {
+	if r.now.Sub(owner.steady) < r.timing.Gather {
+		return
+	}
+	next := r.best(stream)
+	switch {
+	case next != nil:
+		r.move(stream, next, Assignment{Reason: owner.Name + " no longer has the channel"})
+	case r.now.Sub(r.listening) > r.timing.Silence:
+		r.changes = append(r.changes, Change{Stream: stream})
+	}
+}
+
+// placeNew assigns the channels that have no peer yet.
+func (r *round) placeNew(members int) {
+	offers := r.allOffers()
+	maps.DeleteFunc(r.waiting, func(stream string, _ time.Time) bool {
+		_, isOffered := offers[stream]
+		_, isAssigned := r.current[stream]
+		return isAssigned || !isOffered
+	})
+	for stream := range offers {
+		_, isAssigned := r.current[stream]
+		if !isAssigned && r.waiting[stream].IsZero() {
+			r.waiting[stream] = r.now
+		}
+	}
+	r.loops = make(map[string][]string)
+	for _, stream := range slices.Sorted(maps.Keys(r.waiting)) {
+		loop := FindLoop(stream, func(s string) []string { return offers[s].Reads })
+		if loop != nil {
+			r.loops[stream] = loop
+			continue
+		}
+		hasWaited := r.now.Sub(r.waiting[stream]) >= r.timing.Gather
+		if hasWaited || r.countOffers(stream) >= members {
+			r.move(stream, r.best(stream), Assignment{Reason: "the channel is new"})
+		}
+	}
+}
+
+// allOffers returns the offers of the peers that may get channels. Most peers have the same ones.
+func (r *round) allOffers() map[string]Offer {
+	offers := make(map[string]Offer)
+	seen := make(map[string]bool)
+	for _, candidate := range r.present {
+		if !seen[candidate.Digest] {
+			seen[candidate.Digest] = true
+			maps.Copy(offers, candidate.Offers)
+		}
+	}
+	return offers
+}
+
+func (r *round) countOffers(stream string) (count int) {
+	for _, candidate := range r.present {
+		if candidate.has(stream) {
+			count++
+		}
+	}
+	return count
+}
+
+func (p *peer) has(stream string) bool {
+	_, isOffered := p.Offers[stream]
+	return isOffered
+}
+
+// best returns the peer with the fewest channels among those that can run one, or nil.
+func (r *round) best(stream string) (best *peer) {
+	for _, candidate := range r.present {
+		if candidate.has(stream) && (best == nil || r.isBetter(candidate, best)) {
+			best = candidate
+		}
+	}
+	return best
+}
+
+func (r *round) isBetter(a, b *peer) bool {
+	if a.Reserve != b.Reserve {
+		return b.Reserve
+	}
+	return r.load[a.Peer] < r.load[b.Peer]
+}
+
+// balance moves one channel to a peer that has at least two fewer, or from a reserve to another peer.
+func (r *round) balance() {
+	if !r.isPaced || r.now.Sub(r.listening) < r.timing.Steady {
+		return
+	}
+	streams := slices.SortedFunc(maps.Keys(r.current), func(a, b string) int {
+		return cmp.Or(cmp.Compare(r.load[r.current[b].Peer], r.load[r.current[a].Peer]), cmp.Compare(a, b))
+	})
+	for _, stream := range streams {
+		owner := r.peers[r.current[stream].Peer]
+		if !r.mayMove(stream, owner) {
+			continue
+		}
+		next := r.best(stream)
+		if next != nil && r.evensOut(owner, next) {
+			r.moved = r.now
+			r.move(stream, next, Assignment{From: owner.Peer, Reason: owner.Name + " has more channels"})
+			return
+		}
+	}
+}
+
+func (r *round) mayMove(stream string, owner *peer) bool {
+	if owner == nil || !r.isPresent(owner, r.now) || !owner.has(stream) {
+		return false
+	}
+	return !owner.Offers[stream].HasOutputs && r.placed[stream].IsZero()
+}
+
+func (r *round) evensOut(from, to *peer) bool {
+	switch {
+	case r.now.Sub(to.steady) < r.timing.Steady, r.now.Sub(from.steady) < r.timing.Steady:
+		return false
+	case from.Reserve != to.Reserve:
+		return from.Reserve
+	default:
+		return r.load[from.Peer]-r.load[to.Peer] >= 2
+	}
+}
+
+// move completes an assignment with its peer, and adds it to the changes.
+func (r *round) move(stream string, to *peer, a Assignment) {
+	a.Peer = to.Peer
+	a.Name = to.Name
+	a.OnDemand = to.Offers[stream].OnDemand
+	r.load[r.current[stream].Peer]--
+	r.load[to.Peer]++
+	r.placed[stream] = r.now
+	r.changes = append(r.changes, Change{Stream: stream, Assignment: a})
+}
