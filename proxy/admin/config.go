@@ -108,6 +108,7 @@ type Config struct {
 	Expiring func() []doctor.Finding
 
 	Configuration Configuration // required for its routes
+	Channels      Channels      // required for its routes
 
 	Role   string              // edge and both list their own viewers in SRS's API
 	Sign   Signer              // required

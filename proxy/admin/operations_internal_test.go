@@ -155,6 +155,11 @@ type (
 		Total int         `json:"total"`
 		Keys  []StreamKey `json:"keys"`
 	}
+	channelList struct {
+		freshness
+		Total    int       `json:"total"`
+		Channels []Channel `json:"channels"`
+	}
 	configVersionList struct {
 		Versions []ConfigVersion `json:"versions"`
 	}
@@ -244,6 +249,10 @@ var operations = []operation{
 	{route: "POST /api/v1/locks/open", id: "openStream", body: OpenRequest{}},
 	{route: "POST /api/v1/preview", id: "previewStream", body: PreviewRequest{}, data: Preview{}},
 
+	{route: "GET /api/v1/channels", id: "listChannels", query: "start count", data: channelList{}},
+	{route: "GET /api/v1/channels/{vhost}/{app}/{name}", id: "getChannel", data: Channel{}},
+	{route: "PUT /api/v1/channels/{vhost}/{app}/{name}/input", id: "switchChannel", body: SwitchRequest{}, data: Channel{}},
+
 	{route: "GET /api/v1/config", id: "getConfig", data: EffectiveConfig{}},
 	{route: "PUT /api/v1/config", id: "applyConfig", body: ConfigRequest{}, data: ConfigChange{}},
 	{route: "POST /api/v1/config/diff", id: "diffConfig", body: ConfigRequest{}, data: ConfigChange{}},
@@ -273,4 +282,5 @@ var operations = []operation{
 var requiredFields = map[string][]string{
 	"KeyRequest": {"stream"}, "OpenRequest": {"stream"}, "PreviewRequest": {"stream"}, "SignRequest": {"stream"}, "MoveRequest": {"origin"},
 	"WeightRequest": {"weight"}, "JoinRequest": {"addrs"}, "ClusterKeyRequest": {"key"}, "Callback": {"action"},
+	"SwitchRequest": {"input"},
 }

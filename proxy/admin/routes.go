@@ -15,6 +15,7 @@ func (s *Server) routes() {
 	c := s.config
 	state := sharedState{c.Shared, c.Backups, c.Log}
 	configs := configAPI{c.Configuration}
+	channels := channelsAPI{c.Channels, state}
 	hooks := &hooksAPI{
 		senders: registration.NewSenders(s.register.registrar, s.finder),
 		finder:  s.finder, names: s.names, guard: s.guard, log: c.Log, rates: newRates(),
@@ -86,6 +87,10 @@ func (s *Server) routes() {
 	s.mux.Handle("GET /api/v1/events", s.guard.handler(s.events.serve))
 	s.mux.Handle("GET /api/v1/doctor", guarded(doctor.examine))
 	s.mux.Handle("GET /api/v1/debug", s.guard.handler(debug.serve))
+
+	s.mux.Handle("GET /api/v1/channels", guarded(channels.list))
+	s.mux.Handle("GET /api/v1/channels/{vhost}/{app}/{name}", guarded(channels.get))
+	s.mux.Handle("PUT /api/v1/channels/{vhost}/{app}/{name}/input", guarded(channels.switchInput))
 
 	s.mux.Handle("GET /api/v1/config", guarded(configs.show))
 	s.mux.Handle("PUT /api/v1/config", guarded(configs.apply))

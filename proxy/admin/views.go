@@ -142,6 +142,9 @@ type eventView struct {
 
 	Verdict quality.Verdict `json:"verdict,omitempty"` // for health events
 
+	Input     string `json:"input,omitempty"` // of a channel, after a switch
+	FromInput string `json:"from_input,omitempty"`
+
 	Display    string `json:"display,omitempty"`
 	OriginName string `json:"origin_name,omitempty"`
 	FromName   string `json:"from_name,omitempty"`

@@ -26,6 +26,8 @@ import (
 	"srsx/cmd/srsx/reconfig"
 	"srsx/lb"
 	"srsx/proxy/admin"
+	"srsx/proxy/channel"
+	"srsx/proxy/channel/control"
 	"srsx/proxy/edge"
 	"srsx/proxy/http/hls"
 	"srsx/proxy/http/httpstream"
@@ -75,6 +77,10 @@ type agent struct {
 	upstreams   *upstreamPeers // nil unless this is an edge in a cluster
 	hooks       *hook.Hooks
 	guard       *access.Guard
+
+	channels      *control.Controller
+	channelLimits atomic.Pointer[config.Config] // in force before its channels are
+	media         channel.Config
 
 	vhosts       identify.VHosts
 	localKey     hls.HintKey // signs while there is no shared secret
@@ -182,11 +188,13 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	a.vhosts = a.vhosts.WithDialects(a.kinds)
 	limits := c.Limits.Clients()
 	limits.Exempt = a.isProxyOrPeer
+	a.channels = a.newChannels()
 	a.router = routing.New(a.balancer, routing.Config{
 		Log: a.log, Metrics: a.registry, PlaceTimeout: c.PlaceTimeout, Limits: limits, Admission: a.hooks, Hold: a.configs,
 		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe},
 		Tracer: tracer, Access: a.guard, ViewerID: a.viewerID(), PublishedElsewhere: a.publishedElsewhere,
 		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(),
+		Channels: a.channels, IsChannel: a.channels.IsChannel,
 		EvictElsewhere: a.evictElsewhere, BeforeRequest: srs.NewNamer(a.kinds).BeforeRequest,
 	})
 	if a.predecessor != nil {
@@ -212,6 +220,8 @@ func (a *agent) serve(ctx context.Context) error {
 		a.goCounted(&running, func() error { a.group.runBalancer(exclusive); return nil })
 	}
 	a.admin = a.newAdmin()
+	a.configureChannels(a.config)
+	defer a.channels.Close()
 	if err := a.startConfigs(exclusive, func(task func() error) { a.goCounted(&running, task) }); err != nil {
 		return err
 	}
@@ -232,6 +242,7 @@ func (a *agent) serve(ctx context.Context) error {
 		return err
 	}
 	a.goCounted(&running, func() error { return a.static.Run(exclusive) })
+	a.goCounted(&running, func() error { a.runChannels(exclusive); return nil })
 	a.goCounted(&running, func() error { a.admin.Discover(exclusive); return nil })
 	if a.acme != nil { // after the servers, which answer its challenges
 		a.goCounted(&running, func() error { return a.acme.Run(exclusive) })

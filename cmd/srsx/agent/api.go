@@ -28,7 +28,7 @@ func (a *agent) newAdmin() *admin.Server {
 		Identify: a.kinds.Identify, Adviser: a.kinds.adviser, Expiring: a.expiryFindings, OriginWait: a.router.OriginWait,
 		SiteAt: a.siteAt, ClientRules: a.guard,
 		VHostOf:       a.vhosts.Of,
-		Configuration: a.configs, Backups: a.backups(), Joined: a.ready,
+		Configuration: a.configs, Channels: a.channels, Backups: a.backups(), Joined: a.ready,
 		Leader: func() string { return a.node },
 		States: func() map[string]string { return map[string]string{} },
 	}

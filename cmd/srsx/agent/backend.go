@@ -44,6 +44,8 @@ type peerGroup interface {
 	writeSnapshot(w io.Writer) error
 	RestoreSnapshot(ctx context.Context, r io.Reader) error
 
+	// Ask sends a request to the leader's [leaderHandler].
+	Ask(ctx context.Context, request []byte) ([]byte, error)
 	// AskEach yields the answers of the other live peers by name, and AskSome of those with the node IDs.
 	AskEach(ctx context.Context, request []byte) iter.Seq2[string, []byte]
 	AskSome(ctx context.Context, ids []string, request []byte) iter.Seq2[string, []byte]

@@ -12,8 +12,11 @@ import (
 	"slices"
 	"strings"
 
+	"srsx/cmd/srsx/config"
 	"srsx/cmd/srsx/devorigin"
 	"srsx/lb"
+	"srsx/proxy/channel"
+	"srsx/proxy/channel/control"
 	"srsx/proxy/transport/hostnet"
 )
 
@@ -45,6 +48,18 @@ func (a *agent) registerDev(ctx context.Context, dev lb.Registration) error {
 	return a.balancer.Adopt(ctx, dev.Origin.ID, lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "demo"})
 }
 
+// hasDevChannel reports whether -dev adds its channel to a configuration.
+func (a *agent) hasDevChannel(c *config.Config) bool {
+	return a.config.Dev && a.group == nil && c.Channels == nil
+}
+
+// devChannel runs on demand, so that it adds no session or placement until it is watched.
+func devChannel() control.Definition {
+	live := func(name string) lb.Stream { return lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: name} }
+	inputs := []channel.Input{{Stream: live("mine")}, {Stream: live("demo")}}
+	return control.Definition{OnDemand: true, Spec: channel.Spec{Name: live("channel"), Inputs: inputs}}
+}
+
 // printDevHelp prints addresses and commands that work as printed, for the listeners that are on.
 func (a *agent) printDevHelp(w io.Writer) {
 	web := a.localURL("http", "http")
@@ -63,6 +78,9 @@ func (a *agent) printDevHelp(w io.Writer) {
 	line(web, "  HLS       "+web+"/live/demo.m3u8")
 	line(rtmp, "\nPublish your own stream:\n  ffmpeg -re -f lavfi -i testsrc2=s=640x360:r=25 -f lavfi -i sine=440"+
 		" -c:v libx264 -g 25 -pix_fmt yuv420p -c:a aac -f flv "+rtmp+"/live/mine")
+	if a.hasDevChannel(a.config) {
+		line(web, "\nThe channel live/channel shows that stream, and the clip when you stop it:\n  "+web+"/live/channel.flv")
+	}
 
 	srsx := commandName(a.process.Args[0])
 	addr := ""

@@ -33,6 +33,11 @@ func checkStart(ctx context.Context, p command.Process, c *config.Config) error 
 		checkBindable(ctx, c), checkDataDir(c), checkCertificates(c), checkClusterCertificates(c),
 		c.CheckStaticOrigins(c.Node, c.Advertise, host), checkTraces(ctx, c),
 	}
+	warnings, fileErrs := c.ExamineChannelFiles()
+	for _, warning := range warnings {
+		_, _ = fmt.Fprintln(p.Stderr, "srsx: warning:", warning)
+	}
+	errs = append(errs, fileErrs...)
 	for i, err := range errs {
 		errs[i] = c.Locate(err)
 	}

@@ -10,12 +10,13 @@ import (
 type topic string
 
 const (
-	topicAdmin  topic = "admin"
-	topicAccess topic = "access"
-	topicConfig topic = "config"
-	topicStatic topic = "static"
-	topicHLS    topic = "hls"
-	topicWebRTC topic = "webrtc"
+	topicAdmin   topic = "admin"
+	topicAccess  topic = "access"
+	topicConfig  topic = "config"
+	topicStatic  topic = "static"
+	topicHLS     topic = "hls"
+	topicWebRTC  topic = "webrtc"
+	topicChannel topic = "channel"
 )
 
 // envelope is the part that all questions between peers share. Each question is a JSON object, and the
@@ -61,7 +62,7 @@ func (handlers peerHandlers) answer(question []byte) []byte {
 
 func (a *agent) setPeerHandlers() {
 	handlers := peerHandlers{{topicAdmin, a.admin.Peers().Answer}, {topicAccess, a.guard.Answer}, {topicConfig, a.configs.Answer}}
-	handlers = append(handlers, peerHandler{topicStatic, a.answerClaims})
+	handlers = append(handlers, peerHandler{topicStatic, a.answerClaims}, peerHandler{topicChannel, a.channels.Answer})
 	if a.http != nil {
 		handlers = append(handlers, peerHandler{topicHLS, a.http.HLS.Playlists().Answer})
 	}

@@ -15,6 +15,7 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/proxy/admin"
+	"srsx/proxy/channel/control"
 )
 
 // apiError wraps an error of a peer group in the lb error that selects the HTTP status.
@@ -50,6 +51,10 @@ type SharedLog interface {
 func Merge(ctx context.Context, log SharedLog, other *fsm.State) (merged admin.Learnt, err error) {
 	var commands []fsm.Command
 	log.View(func(s *fsm.State) { commands, merged.Conflicts = s.ImportCommands(other) })
+	commands = slices.DeleteFunc(commands, func(c fsm.Command) bool {
+		item, isItem := c.(fsm.MergeItem)
+		return isItem && item.Table == control.AssignmentTable // it names a peer of the other log
+	})
 	const batchSize = 1000
 	for batch := range slices.Chunk(commands, batchSize) {
 		if _, err := log.Propose(ctx, batch...); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"srsx/cluster/itemfile"
 	"srsx/fsm"
+	"srsx/proxy/channel/control"
 )
 
 // The files with the replicated items: the shared configuration and the stream keys.
@@ -76,7 +77,7 @@ func (a *agent) settleBroughtItems(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if a.balancer.Tables().Len() > 0 {
+	if restrictsAccess(a.balancer.Tables()) {
 		a.log.WarnContext(ctx, "the cluster's shared configuration and stream keys replace this peer's", "were_of", owner, "kept_in", a.dir.Path(unusedFile))
 		return os.Rename(path, a.dir.Path(unusedFile))
 	}
@@ -87,6 +88,16 @@ func (a *agent) settleBroughtItems(ctx context.Context) error {
 		return err
 	}
 	return os.Remove(path)
+}
+
+// restrictsAccess reports whether tables have more than a cluster writes for the channels in its peers' files.
+func restrictsAccess(tables fsm.Tables) bool {
+	for item := range tables.All() {
+		if item.Table != control.AssignmentTable && item.Table != control.PinTable {
+			return true
+		}
+	}
+	return false
 }
 
 // startConfigs puts the shared configuration in force. Clients wait until the peer knows whether there

@@ -167,8 +167,9 @@ func TestResponsesMatchTheOpenAPIFile(t *testing.T) {
 	t.Parallel()
 	const oldKey, newKey = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=", "ZmVkY2JhOTg3NjU0MzIxMGZlZGNiYTk4NzY1NDMyMTA="
 	p := agenttest.Start(t, agenttest.Options{
-		Flags:  []string{"-cluster", "127.0.0.1:0", "-gossip", "127.0.0.1:0", "-bootstrap-expect", "1", "-encrypt", oldKey, "-role", "both"},
-		Config: "access: {play: [{match: paid/*, secrets: [0123456789abcdef]}, {allow: all}]}",
+		Flags: []string{"-cluster", "127.0.0.1:0", "-gossip", "127.0.0.1:0", "-bootstrap-expect", "1", "-encrypt", oldKey, "-role", "both"},
+		Config: "access: {play: [{match: paid/*, secrets: [0123456789abcdef]}, {allow: all}]}\n" +
+			"channels: [{name: live/show, on_demand: true, inputs: [in/main], outputs: ['rtmp://127.0.0.1:9/live/key']}]",
 	})
 	p.StartOrigin(t, origintest.Config{Server: "o1", ListStreams: true, Summary: origintest.Summaries(0.1)})
 	p.Publish(t, "cam")
@@ -194,6 +195,8 @@ func TestResponsesMatchTheOpenAPIFile(t *testing.T) {
 	c.call("applyConfig", `{"base": 0, "text": "vhosts: [a.example]"}`)
 	c.call("getConfigVersion", "1")
 	c.call("reload", "{}")
+	c.call("switchChannel", vhost, "live", "show", `{"input": "in/main"}`)
+	c.call("getChannel", vhost, "live", "show")
 
 	c.call("getKey", key)
 	c.call("listKeys", "?prefix=live/&start=0&count=5&consistent")
@@ -204,6 +207,7 @@ func TestResponsesMatchTheOpenAPIFile(t *testing.T) {
 	for _, id := range []string{"getPlacement", "explainPlacement", "getPlacementHistory"} {
 		c.call(id, vhost, "live", "cam")
 	}
+	c.call("inspectStream", vhost, "live", "cam")
 	c.call("explainPlacement", vhost, "live", "unplaced", "?protocol=http")
 	c.expect(http.StatusNotFound, "getPlacement", vhost, "live", "unplaced")
 	for id, o := range c.operations {

@@ -31,7 +31,7 @@ func (a *agent) openRaft(ctx context.Context) error {
 		SystemAddr: a.systemAddress(), MediaPorts: a.mediaPorts(), MediaHosts: a.mediaHosts(),
 		Join: c.Join, RetryJoin: c.RetryJoin, Expect: c.BootstrapExpect, NonVoter: c.NonVoter,
 		Key: c.Encrypt, Certificates: c.ClusterCertificates(), Multiplier: c.RaftMultiplier,
-		Observer: b, Answer: b.HandleRequest, Poll: b.HandlePoll, OnLeadership: func(l node.Leadership) { b.SetLeader(l.Established) },
+		Observer: b, Answer: leaderHandler{b, a}.HandleRequest, Poll: b.HandlePoll, OnLeadership: func(l node.Leadership) { b.SetLeader(l.Established) },
 		Vitals: a.vitals, Media: a.answerPeer, StartReady: a.startsReady(), OnClosedPort: a.tellSeed, Log: a.log,
 	})
 	if err != nil {
@@ -122,10 +122,15 @@ func (g *raftGroup) Freshness() admin.Freshness {
 func (a *agent) leave(ctx context.Context) error {
 	const maxDelay = 15 * time.Second // the client gives up after 30 s
 	undo := a.admin.Drain()
-	sleep(ctx, min(a.drainDelay(), maxDelay))
+	delayed := time.Now().Add(min(a.drainDelay(), maxDelay))
+	moving, cancel := context.WithTimeout(ctx, maxDelay)
+	defer cancel()
+	offerChannels := a.channels.Leave(moving)
+	sleep(ctx, time.Until(delayed))
 	err := a.raft.Leave(ctx)
 	if err != nil {
 		undo()
+		offerChannels()
 	}
 	return err
 }

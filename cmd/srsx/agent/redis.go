@@ -37,7 +37,7 @@ func (a *agent) openRedis(ctx context.Context) error {
 		LogConfig: redislog.LogConfig{
 			Server: c.RedisServer, Fleet: c.ClusterName, ID: a.dir.NodeID(), Log: a.log,
 		},
-		Handler: b, Self: a.redisPeer, Media: a.answerPeer,
+		Handler: leaderHandler{b, a}, Self: a.redisPeer, Media: a.answerPeer,
 	})
 	if err != nil {
 		return err

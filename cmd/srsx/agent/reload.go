@@ -44,6 +44,7 @@ func (a *agent) putInForce(next, own *config.Config) {
 	rules.Overrides = next.Overrides()
 	a.admin.SetOriginRules(rules)
 	a.kinds.configure(next)
+	a.configureChannels(next)
 	a.admin.Monitor().SelectSeries(access.MatchAny(next.HealthSeries))
 
 	apiAccess := next.Access(a.config.Advertise, a.node)

@@ -62,6 +62,7 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 	}
 	a.closeTCP(listen.StopAccepting, "rtmp", "http", "rtc")
 	a.resignLeadership(ctx)
+	a.channels.PrepareRestart(ctx)
 	a.router.SetBalancer(next.Balancer(a.balancer))
 	a.stopExclusive()
 	a.closeBackend(ctx)
@@ -73,6 +74,7 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 		}
 	}
 	state := handover.State{Epoch: a.inherited.Epoch, Snapshot: snapshot.Bytes(), Sessions: a.router.Running(), Visits: a.guard.Save()}
+	state.Channels = a.channels.Running()
 	if a.http != nil {
 		saved := a.http.HLS.Save()
 		state.Playlists = saved.Playlists
@@ -90,8 +92,13 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 // drainAfterHandover reports the remaining sessions to the successor. The channel is closed when
 // the last one has ended.
 func (a *agent) drainAfterHandover(ctx context.Context, next *handover.Successor) <-chan struct{} {
+	next.Answer = a.channels.Answer
 	a.tasks.Go(func() error {
+		const channelTimeout = 30 * time.Second // a successor of an older release never asks for the channels
+		overdue := time.AfterFunc(channelTimeout, a.channels.Close)
 		next.Run(ctx, a.router)
+		overdue.Stop()
+		a.channels.Close() // other peers, or a fresh process, take them over
 		if ctx.Err() == nil {
 			a.log.WarnContext(ctx, "the process that had taken over has ended: sessions over TCP go on", "pid", next.PID)
 			a.closeUDP() // no process reads these ports now, and a fresh one needs them

@@ -46,6 +46,7 @@ func (a *agent) startRTMP(ctx context.Context, engine *relay.Engine) *edge.Edge 
 		TcURLPort: a.kinds.tcURLPortOf,
 		Keys:      a.guard.Keys(),
 	}
+	a.media = a.newChannelMedia(cfg)
 	cfg.Edge = a.startEdge(ctx, lb.RTMP, "flv", rtmp.NewSource(cfg))
 	a.serveTCP(ctx, "rtmp", rtmp.NewServer(cfg).Serve)
 	return cfg.Edge
@@ -92,6 +93,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		ViewerID:      a.viewerID(),
 		Keys:          a.guard.Keys(),
 		Guarded:       a.guardsPlaying,
+		IsStarting:    a.channels.IsStarting,
 		Audience:      a.audienceOf,
 	}
 	if c.Static == "" {

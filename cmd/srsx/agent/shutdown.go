@@ -115,11 +115,13 @@ func (a *agent) shutdown(ctx, forced context.Context, how stopRequest) error {
 	defer stop()
 	defer context.AfterFunc(forced, stop)()
 	a.admin.Drain()
+	delayed := time.Now().Add(how.delay)
 	if how.delay > 0 {
 		a.log.InfoContext(ctx, "draining", "delay", how.delay)
 		a.resignLeadership(ctx)
-		sleep(grace, how.delay)
 	}
+	a.channels.Leave(grace)
+	sleep(grace, time.Until(delayed))
 	a.router.Close()
 	a.board.Drain()
 	if a.webrtc != nil {
@@ -131,7 +133,7 @@ func (a *agent) shutdown(ctx, forced context.Context, how stopRequest) error {
 	if a.http != nil && !a.http.HLS.HasViewers() { // HLS viewers keep opening connections
 		a.closeTCP(net.Listener.Close, "http")
 	}
-	total, _ := a.router.Counts()
+	total := len(a.clientSessions())
 	a.log.InfoContext(ctx, "stopping", "sessions", total, "grace", a.config.GraceQuit)
 	switch {
 	case how.ctrlC && a.config.Dev:
@@ -140,6 +142,7 @@ func (a *agent) shutdown(ctx, forced context.Context, how stopRequest) error {
 		a.logConnected(ctx)
 	}
 
+	a.closeChannelsAfterClients(grace)
 	if err := a.router.Wait(grace); err != nil && ctx.Err() == nil && forced.Err() == nil {
 		left, byOrigin := a.router.Counts()
 		a.log.WarnContext(ctx, "grace time is over", "sessions", left, "by_origin", byOrigin)
@@ -155,7 +158,7 @@ func (a *agent) shutdown(ctx, forced context.Context, how stopRequest) error {
 // logConnected lists the first clients that the shutdown waits for.
 func (a *agent) logConnected(ctx context.Context) {
 	const maxListed = 10
-	open := a.router.All()
+	open := a.clientSessions()
 	for _, s := range open[:min(len(open), maxListed)] {
 		r := s.Request
 		a.log.WarnContext(ctx, "still connected", "client", r.Client, "direction", r.Direction(), "kind", r.Kind, "stream", r.Stream.String())

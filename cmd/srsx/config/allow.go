@@ -68,6 +68,9 @@ func (c *Config) sharedHosts() (hosts []sharedHost) {
 			}
 		}
 	}
+	if c.IsShared("channels") {
+		hosts = append(hosts, c.channelHosts()...)
+	}
 	return hosts
 }
 
@@ -93,15 +96,21 @@ type Resolver interface {
 
 var _ Resolver = net.DefaultResolver
 
-// CheckSharedHosts returns an error if a shared hook or origin has an address that this peer's settings
-// do not allow. A name that cannot be resolved before ctx ends is only a warning: its host may not run yet.
+// CheckSharedHosts returns an error if a shared hook, origin or channel has an address that this peer's
+// settings do not allow. A name that cannot be resolved before ctx ends is only a warning: its host may
+// not run yet.
 func (c *Config) CheckSharedHosts(ctx context.Context, resolver Resolver) (warnings []string, err error) {
 	const maxLookups = 16 // at once
 	hosts := c.sharedHosts()
 	addrs := make([][]netip.Addr, len(hosts))
+	first := make(map[string]int) // many channels have the same host
 	var lookups errgroup.Group
 	lookups.SetLimit(maxLookups)
 	for i, h := range hosts {
+		if _, seen := first[h.host]; seen {
+			continue
+		}
+		first[h.host] = i
 		if addr, err := netip.ParseAddr(h.host); err == nil {
 			addrs[i] = []netip.Addr{addr}
 			continue
@@ -112,7 +121,8 @@ func (c *Config) CheckSharedHosts(ctx context.Context, resolver Resolver) (warni
 		})
 	}
 	_ = lookups.Wait()
-	for i, h := range hosts {
+	for _, h := range hosts {
+		i := first[h.host]
 		if len(addrs[i]) == 0 && len(warnings) < maxWarnings {
 			warnings = append(warnings, fmt.Sprintf("%s: %s cannot be resolved", h.path, h.host))
 		}

@@ -156,6 +156,9 @@ func (f configFile) decodeList(n node, path string, into reflect.Value) error {
 }
 
 func (f configFile) decodeStruct(n node, path string, into reflect.Value) error {
+	if i, hasPlain := plainField(into.Type()); hasPlain && n.kind != mappingNode {
+		return f.decodeField(n, path, into, i)
+	}
 	keys := keysOf(into.Type())
 	if n.kind != mappingNode {
 		return errorAt(n.line, "%s: want key: value pairs; allowed: %s", path, strings.Join(keys, ", "))
@@ -165,16 +168,30 @@ func (f configFile) decodeStruct(n node, path string, into reflect.Value) error 
 		if i < 0 {
 			return errorAt(item.line, "%s: %w", path, unknownKey(item.key, keys))
 		}
-		if err := f.decode(item, path+": "+item.key, into.Field(i)); err != nil {
+		if err := f.decodeField(item, path+": "+item.key, into, i); err != nil {
 			return err
-		}
-		if tag := into.Type().Field(i).Tag.Get("secret"); tag != "" && f.shared != nil {
-			if err := f.shared.expand(f, path+": "+item.key, into.Field(i), tag); err != nil {
-				return err
-			}
 		}
 	}
 	return nil
+}
+
+func (f configFile) decodeField(n node, path string, into reflect.Value, i int) error {
+	err := f.decode(n, path, into.Field(i))
+	tag := into.Type().Field(i).Tag.Get("secret")
+	if err != nil || tag == "" || f.shared == nil {
+		return err
+	}
+	return f.shared.expand(f, path, into.Field(i), tag)
+}
+
+// plainField returns the field with the tag "plain". It takes a value that is written without a key.
+func plainField(t reflect.Type) (index int, found bool) {
+	for i := range t.NumField() {
+		if t.Field(i).Tag.Get("plain") != "" {
+			return i, true
+		}
+	}
+	return 0, false
 }
 
 // keysOf lists the keys allowed in a section or in its entries. Fields without one must come last.

@@ -7,12 +7,15 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"srsx/proxy/channel"
 )
 
 // A field of a section that may hold a secret has the tag "secret" with one of these values.
 const (
-	secretValue = "file" // the whole value, which may be given as @FILE
-	secretInURL = "url"  // the user, the password and the query
+	secretValue  = "file"    // the whole value, which may be given as @FILE
+	secretInURL  = "url"     // the user, the password and the query
+	secretInPath = "address" // those and the stream's name, unless it is no URL; it may be given as @FILE
 )
 
 // hiddenMark starts the text that is shown in place of a secret.
@@ -58,6 +61,9 @@ func (p printer) value(v reflect.Value, tag string) (lines []string, isBlock boo
 
 // mapping omits the fields that are not set.
 func (p printer) mapping(v reflect.Value) (lines []string, isBlock bool) {
+	if i, hasPlain := plainField(v.Type()); hasPlain && !v.Field(i).IsZero() {
+		return p.value(v.Field(i), v.Type().Field(i).Tag.Get("secret"))
+	}
 	for field, value := range v.Fields() {
 		key := field.Tag.Get("yaml")
 		isEmptyList := value.Kind() == reflect.Slice && value.Len() == 0
@@ -103,6 +109,8 @@ func (p printer) text(text, tag string) string {
 		return text
 	case tag == secretInURL:
 		return p.url(text)
+	case tag == secretInPath:
+		return p.address(text)
 	default:
 		return p.secret(text)
 	}
@@ -125,6 +133,19 @@ func (p printer) url(text string) string {
 		shown += "#" + p.secret(u.Fragment)
 	}
 	return shown
+}
+
+// address shows as much of an input or an output as the channel's status does.
+func (p printer) address(text string) string {
+	input, err := channel.ParseInput(text)
+	switch {
+	case err != nil:
+		return p.secret(text)
+	case !input.Stream.IsZero():
+		return text
+	default:
+		return strings.TrimRight(input.String(), "*") + p.secret(text)
+	}
 }
 
 var plainScalar = regexp.MustCompile(`^[a-zA-Z_][\w./-]*$`)

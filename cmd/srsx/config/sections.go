@@ -33,18 +33,20 @@ type Sections struct {
 	Hooks   Hooks
 	Tokens  []Token
 
+	Channels    []Channel
 	AccessRules AccessRules
 }
 
 func (s *Sections) byKey() map[string]any {
 	return map[string]any{
-		"vhosts":  &s.VHosts,
-		"rules":   &s.Rules,
-		"origins": &s.Origins,
-		"limits":  &s.Limits,
-		"hooks":   &s.Hooks,
-		"tokens":  &s.Tokens,
-		"access":  &s.AccessRules,
+		"vhosts":   &s.VHosts,
+		"rules":    &s.Rules,
+		"origins":  &s.Origins,
+		"limits":   &s.Limits,
+		"hooks":    &s.Hooks,
+		"tokens":   &s.Tokens,
+		"access":   &s.AccessRules,
+		"channels": &s.Channels,
 	}
 }
 

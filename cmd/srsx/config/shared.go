@@ -71,7 +71,7 @@ func parseShared(name, text string, readSecret func(string) (string, error)) (*S
 	if err != nil {
 		return nil, err
 	}
-	err = cmp.Or(c.checkSections(), c.resolveAccess(), c.checkAPIAuth(), c.resolveOrigins())
+	err = cmp.Or(c.checkSections(), c.resolveAccess(), c.checkAPIAuth(), c.resolveOrigins(), c.resolveChannels())
 	if err != nil {
 		return nil, c.Locate(err)
 	}
@@ -115,7 +115,7 @@ func (s *sharedFile) expand(f configFile, path string, field reflect.Value, tag 
 	switch {
 	case strings.Contains(text, hiddenMark):
 		err = errors.New("is the placeholder that srsx config show prints; write the secret itself")
-	case tag == secretValue && strings.HasPrefix(text, "@"):
+	case tag != secretInURL && strings.HasPrefix(text, "@"):
 		text, err = s.readSecret(text)
 		field.SetString(text)
 	}
@@ -181,6 +181,9 @@ func (c *Config) With(s *Shared) (*Config, error) {
 	}
 	if s.Has("access") {
 		next.ClientAccess = s.config.ClientAccess
+	}
+	if s.Has("channels") {
+		next.definitions = s.config.definitions
 	}
 	if !s.Has("origins") {
 		return &next, nil

@@ -56,6 +56,7 @@ func syntaxOf(tag string) syntax {
 		"candidates": {parse: listOf(checkCandidate), allowEmpty: true},
 		"seeds":      {parse: listOf(checkSeed), allowEmpty: true, repeatable: true},
 		"networks":   {parse: parseNetworks},
+		"reach":      {parse: anyCase(parseReach)},
 
 		"bool":          {parse: typed(parseBool)},
 		"range":         {parse: inRange(args)},

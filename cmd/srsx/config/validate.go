@@ -18,7 +18,8 @@ import (
 // It returns the first error. Each error starts with the path of its value; see [Config.Locate].
 func (c *Config) validate() error {
 	return cmp.Or(c.checkSections(), c.resolveAccess(), c.checkAPIAuth(), c.resolveRegisterAuth(), c.checkOrigins(), c.checkViewerParam(),
-		c.checkCombinations(), c.checkCluster(), c.checkSockets(), c.checkAdvertise(), c.resolveRedis(), c.resolveStaticOrigins())
+		c.checkCombinations(), c.checkCluster(), c.checkSockets(), c.checkAdvertise(), c.resolveRedis(), c.resolveStaticOrigins(),
+		c.resolveChannels(), c.CheckChannels())
 }
 
 func (c *Config) checkSections() error {

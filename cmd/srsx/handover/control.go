@@ -33,6 +33,7 @@ type State struct {
 	Playlists []byte            `json:"playlists,omitempty"` // HLS sequence numbers and last playlists
 	Segments  []byte            `json:"segments,omitempty"`  // HLS segments from around a move
 	Visits    []byte            `json:"visits,omitempty"`    // clients that may reconnect with an expired address
+	Channels  []lb.Stream       `json:"channels,omitempty"`  // that the predecessor runs until the successor asks for them
 }
 
 // message is one line of JSON with one field set. Unknown fields are ignored.
@@ -45,14 +46,16 @@ type message struct {
 	Reading    bool   `json:"reading,omitempty"` // the successor reads the UDP ports
 
 	// To the successor.
-	Update  *update         `json:"news,omitempty"`
-	Acquire *acquireRequest `json:"want,omitempty"`
-	Reports []report        `json:"reports,omitempty"`
+	Update   *update         `json:"news,omitempty"`
+	Acquire  *acquireRequest `json:"want,omitempty"`
+	Reports  []report        `json:"reports,omitempty"`
+	Response *call           `json:"response,omitempty"`
 
 	// To the predecessor.
-	Reply   *acquireReply `json:"answer,omitempty"`
-	End     *endRequest   `json:"end,omitempty"`
-	Changes []change      `json:"changes,omitempty"`
+	Reply    *acquireReply `json:"answer,omitempty"`
+	End      *endRequest   `json:"end,omitempty"`
+	Changes  []change      `json:"changes,omitempty"`
+	Question *call         `json:"question,omitempty"`
 }
 
 // update lists the changes in the predecessor's sessions.

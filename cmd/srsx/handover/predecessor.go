@@ -20,6 +20,7 @@ type Predecessor struct {
 	udp     map[string]*sharedSocket
 	mirrors map[uint64]*routing.Mirror // by session id
 	changes *outbox[change]
+	calls   *calls
 }
 
 // AwaitPredecessor reports that this process is ready, and waits for the predecessor's state. From
@@ -41,6 +42,7 @@ func (p *Ports) AwaitPredecessor(ctx context.Context) (*Predecessor, State, erro
 		udp:         p.udp,
 		mirrors:     make(map[uint64]*routing.Mirror),
 		changes:     newOutbox[change](),
+		calls:       newCalls(),
 	}
 	m, err := old.exchange(ctx, message{Ready: true}, func(m message) bool { return m.State != nil })
 	if err != nil {
@@ -78,6 +80,7 @@ func (p *Predecessor) TakeOver(ctx context.Context) error {
 // date until the predecessor exits or ctx ends.
 func (p *Predecessor) Run(ctx context.Context, router *routing.Router) {
 	defer p.conn.Close()
+	defer close(p.calls.ended)
 	for _, s := range p.udp {
 		select {
 		case <-s.Started():
@@ -85,6 +88,7 @@ func (p *Predecessor) Run(ctx context.Context, router *routing.Router) {
 		}
 	}
 	_ = p.send(message{Reading: true}) // if the predecessor is gone, receive fails too
+	close(p.calls.began)
 
 	ctx, cancel := context.WithCancel(ctx)
 	var requests sync.WaitGroup
@@ -103,6 +107,8 @@ func (p *Predecessor) Run(ctx context.Context, router *routing.Router) {
 			return
 		case m.Update != nil:
 			p.apply(router, m.Update) //nolint:contextcheck // a mirror lives as long as its session
+		case m.Response != nil:
+			p.calls.deliver(m.Response)
 		case m.Acquire != nil:
 			requests.Go(func() { p.acquire(ctx, router, m.Acquire) })
 		}

@@ -21,6 +21,8 @@ type Successor struct {
 	controlConn
 
 	PID int
+	// Answer responds to [Predecessor.Ask]. Set it before Run. Optional.
+	Answer func(question []byte) []byte
 
 	tunnels  map[*sharedSocket]net.Conn
 	reported map[uint64]progress // of each session, as last sent
@@ -121,7 +123,7 @@ func (s *Successor) HandOver(ctx context.Context, state State) error {
 }
 
 // Run reports the sessions of this process and ends them on request, until the successor exits or
-// ctx ends. The sessions outlive it.
+// ctx ends. The sessions outlive it. It returns after the last response of [Successor.Answer].
 func (s *Successor) Run(ctx context.Context, router *routing.Router) {
 	ctx, cancel := context.WithCancel(ctx)
 	var updates sync.WaitGroup
@@ -137,6 +139,8 @@ func (s *Successor) Run(ctx context.Context, router *routing.Router) {
 			return
 		case m.End != nil:
 			router.End(m.End.ID, m.End.reason())
+		case m.Question != nil:
+			updates.Go(func() { s.respond(m.Question) })
 		case m.Changes != nil:
 			s.applyChanges(router, m.Changes)
 		case m.Reply != nil:

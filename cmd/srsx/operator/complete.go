@@ -14,6 +14,7 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
+	"srsx/proxy/admin"
 )
 
 const (
@@ -125,6 +126,10 @@ func (c call) candidates(ctx context.Context, l partialLine) ([]string, error) {
 		return c.valuesOf(ctx, originsPath, "origins", "device_id", "id"), nil
 	case "STREAM", "-stream", "-prefix":
 		return c.streamsWith(ctx, l.typed), nil
+	case "CHANNEL":
+		return c.valuesOf(ctx, channelsPath, "channels", "display"), nil
+	case "INPUT":
+		return c.channelInputs(ctx), nil
 	case "NODE", "-peer":
 		return c.valuesOf(ctx, membersPath, "members", "name"), nil
 	case "FINGERPRINT":
@@ -155,6 +160,19 @@ func (c call) valuesOf(ctx context.Context, path, key string, fields ...string) 
 		}
 	}
 	return values
+}
+
+// channelInputs returns the inputs of the channel that the command line names.
+func (c call) channelInputs(ctx context.Context) []string {
+	words := []string{admin.AutoInput}
+	for _, channel := range c.fetchQuietly(ctx, channelsPath, "channels").rows {
+		if slices.Contains(c.Args().Slice(), channel.text("display")) {
+			for _, input := range rowsOf(channel["inputs"]) {
+				words = append(words, input.text("name"))
+			}
+		}
+	}
+	return words
 }
 
 // streamsWith returns the first streams with a prefix, and the last one. Without that, the shell

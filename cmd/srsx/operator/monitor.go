@@ -20,7 +20,7 @@ func watch(ctx context.Context, c call) error {
 			return c.printJSON(fmt.Appendf(nil, "%s\n", event))
 		}
 		var e struct {
-			At, Kind, Stream, Display, Origin, From, Peer, Verdict, Reason string
+			At, Kind, Stream, Display, Origin, From, Peer, Verdict, Reason, Input string
 
 			OriginName string `json:"origin_name"`
 			FromName   string `json:"from_name"`
@@ -35,6 +35,9 @@ func watch(ctx context.Context, c call) error {
 			e.From = cmp.Or(e.FromName, e.From)
 		}
 		line := fmt.Sprintf("%s  %-14s %s", e.At, e.Kind, strings.TrimSpace(e.Stream+" "+e.Origin+e.Peer))
+		if e.Input != "" {
+			line += " to " + e.Input
+		}
 		if e.From != "" {
 			line += " from " + e.From
 		}

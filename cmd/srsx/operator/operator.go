@@ -25,7 +25,8 @@ func Commands(p command.Process) []*cli.Command {
 	b := builder{p}
 	return append([]*cli.Command{
 		b.doctorCommand(), b.command("members", "list the peers", list(membersPath, "members", membersLayout())),
-		b.originCommand(), b.placementCommand(), b.sessionCommand(), b.streamCommand(), b.planCommand(), b.keyCommand(), b.signCommand(),
+		b.originCommand(), b.placementCommand(), b.sessionCommand(), b.streamCommand(), b.channelCommand(),
+		b.planCommand(), b.keyCommand(), b.signCommand(),
 		b.capacityCommand(), b.rebalanceCommand(), b.configCommand(), b.reloadCommand(), b.monitorCommand(), b.debugCommand(), b.completeCommand(),
 	}, b.clusterCommands()...)
 }

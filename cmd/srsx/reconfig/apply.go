@@ -175,10 +175,39 @@ func (m *Manager) checkAtAllPeers(ctx context.Context, next *config.Shared) (war
 	if err != nil {
 		return nil, err
 	}
+	if next.Has("channels") {
+		err = m.checkChannelReleases(answers)
+		if err != nil {
+			return nil, err
+		}
+	}
 	if len(refusals) > 0 {
 		return nil, errors.New(withPeers(refusals)[0])
 	}
 	return withPeers(remarks), nil
+}
+
+// checkChannelReleases refuses channels while a member would refuse all its clients because of them.
+// Once they are shared, a member that is down has either read them or does that anyway.
+func (m *Manager) checkChannelReleases(answers map[string]*answer) error {
+	var older, unknown []string
+	for _, name := range m.members(answers) {
+		switch a := answers[name]; {
+		case a == nil:
+			unknown = append(unknown, name)
+		case !a.RunsChannels:
+			older = append(older, name)
+		}
+	}
+	switch {
+	case len(older) > 0:
+		return fmt.Errorf("%w: %w, which has no channels; upgrade %s", lb.ErrConflict, lb.ErrOlderPeers, someOf(older))
+	case len(unknown) > 0 && !m.state.Load().shared.Has("channels"):
+		return fmt.Errorf("%w: the first version with channels needs an answer from every member, because an older release "+
+			"cannot read it; start or remove %s", lb.ErrConflict, someOf(unknown))
+	default:
+		return nil
+	}
 }
 
 // checkReleases refuses a change while a member cannot enforce it. silent names the live peers that did
@@ -234,7 +263,14 @@ func (m *Manager) check(ctx context.Context, text string) (warnings []string, er
 			return nil, err
 		}
 	}
+	err = next.CheckChannels()
+	if err != nil {
+		return nil, err
+	}
 	warnings, err = next.CheckSharedHosts(ctx, m.config.Resolver)
+	if shared.Has("channels") {
+		warnings = append(warnings, fileWarnings(next)...)
+	}
 	for _, section := range next.EffectiveSections() {
 		wasShared := s.shared.Has(section.Name)
 		switch {
@@ -245,6 +281,17 @@ func (m *Manager) check(ctx context.Context, text string) (warnings []string, er
 		}
 	}
 	return warnings, err
+}
+
+// fileWarnings examines the files of the channels. One that is missing stops no version: its channel has
+// other inputs, and tries again.
+func fileWarnings(next *config.Config) []string {
+	const maxWarnings = 20
+	warnings, errs := next.ExamineChannelFiles()
+	for _, err := range errs {
+		warnings = append(warnings, err.Error())
+	}
+	return warnings[:min(len(warnings), maxWarnings)]
 }
 
 // Restore makes the shared configuration of a restored backup the current one, as a new version. A

@@ -38,6 +38,8 @@ type answer struct {
 	Status   *admin.PeerConfig `json:"status"` // never nil, unlike in what an older release answers
 	Revision uint64            `json:"revision"`
 	Digests  map[string]string `json:"digests"`
+	// RunsChannels is false in a release that cannot read the section "channels".
+	RunsChannels bool `json:"runs_channels,omitempty"`
 
 	Refusal  string   `json:"refusal,omitempty"` // check
 	Warnings []string `json:"warnings,omitempty"`
@@ -59,7 +61,7 @@ func (m *Manager) answer(ctx context.Context, q question) *answer {
 	m.await(ctx, func(s *state) bool { return s.version.revision >= q.Await })
 	s := m.state.Load()
 	reloadError, _, _ := strings.Cut(textOf(s.reloadError), "; allowed: ") // the list of all keys would bury the cause
-	a := &answer{Revision: s.version.revision, Digests: s.digests, Status: &admin.PeerConfig{
+	a := &answer{Revision: s.version.revision, Digests: s.digests, RunsChannels: true, Status: &admin.PeerConfig{
 		Version: s.version.Number, Problem: textOf(s.held()), OriginError: textOf(s.originError),
 		ReloadError: reloadError, Reloaded: s.reloaded.UTC().Truncate(time.Second), Restart: s.restart,
 	}}

@@ -75,9 +75,9 @@ func isLost(h hint, asked lb.Origin, status int) bool {
 	return status == http.StatusNotFound && h.origin != proxy.Fingerprint{} && h.origin != fingerprintOf(asked)
 }
 
-// fetch sends a request to the origin that a hint names, else to that of the session. If the dial
+// fetchNow sends a request to the origin that a hint names, else to that of the session. If the dial
 // fails, it retries where the session leads. The caller must close the response.
-func (s *Server) fetch(ctx context.Context, via *session, h hint, out *http1.OriginRequest) (*http1.Response, lb.Origin, error) {
+func (s *Server) fetchNow(ctx context.Context, via *session, h hint, out *http1.OriginRequest) (*http1.Response, lb.Origin, error) {
 	const maxTries = 3
 	origin, hinted := s.originFor(via, h)
 	for try := 1; ; try++ {

@@ -59,6 +59,8 @@ type Config struct {
 	Guarded func() bool
 	// Audience says which viewers may play a stream while Guarded is true. Default: [proxy.Admitted].
 	Audience func(lb.Stream) proxy.Audience
+	// IsStarting reports whether a stream has just been started for its viewers. Optional.
+	IsStarting func(lb.Stream) bool
 	// AskPeers reaches the other peers that fetch from origins; see [continuity.Config].
 	AskPeers continuity.AskPeers
 	ViewerID viewerid.Parameter // default: viewers have no id

@@ -20,6 +20,7 @@ type gate struct {
 	rules                *access.Guard
 	admission            proxy.Admission // may be nil
 	hold                 Hold
+	channels             Channels
 	balancer             func() lb.Balancer
 }
 
@@ -32,6 +33,9 @@ type permit struct {
 
 // admit checks a client for all that its request may mean. After success the caller must call leave.
 func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (p permit, err error) {
+	if isOfChannel(&req) {
+		return g.admitChannel(&req)
+	}
 	err = g.takeSlot(ctx, &req)
 	if err != nil {
 		return p, err
@@ -46,6 +50,9 @@ func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (p permi
 		req = g.addStreamsInUse(req)
 	}
 	verdict, err := g.rules.Check(req) //nolint:contextcheck // it waits a second at most
+	if err == nil {
+		err = g.channels.CheckPublisher(req)
+	}
 	req = withoutStreamKey(req)
 	isOnlyPreview := verdict.Operator && len(req.Aliases) == 0
 	if err == nil && g.admission != nil && !isOnlyPreview {
@@ -98,7 +105,8 @@ func withoutStreamKey(req proxy.Request) proxy.Request {
 // guards reports whether rules or hooks check publishers, or else players.
 func (g *gate) guards(publish bool) bool {
 	hooksDecide := g.admission != nil && g.admission.Decides(publish)
-	return hooksDecide || g.rules.HasRules(publish) || g.hold.Held() != nil
+	reservesNames := publish && g.channels.HasChannels()
+	return hooksDecide || reservesNames || g.rules.HasRules(publish) || g.hold.Held() != nil
 }
 
 // addStreamsInUse adds what the placements say about a request whose own stream is not published.
@@ -142,7 +150,7 @@ func (g *gate) publishedSiblings(s lb.Stream) (found []lb.Stream) {
 
 // admitPlacement enforces the placement rates if the request may create a stream.
 func (g *gate) admitPlacement(ctx context.Context, req proxy.Request) error {
-	if g.isNew(req.Stream) {
+	if g.isNew(req.Stream) && !isOfChannel(&req) {
 		return g.placements.Wait(ctx, req.Client.Addr())
 	}
 	return nil

@@ -30,6 +30,8 @@ type Config struct {
 	ViewerID  viewerid.Parameter // default: viewers have no id
 	// Hold makes clients wait while this peer does not know which rules apply; default: it always does.
 	Hold Hold
+	// Channels reserves their names, and starts them for viewers; default: there are none.
+	Channels Channels
 	// PublishedElsewhere asks the other peers for their publishers of a stream. It must have a timeout.
 	// nil: this peer is alone.
 	PublishedElsewhere func(ctx context.Context, stream lb.Stream) sessions.Publishers
@@ -72,6 +74,9 @@ func (noHold) Await(context.Context) error { return nil }
 func (c Config) withDefaults() Config {
 	if c.Hold == nil {
 		c.Hold = noHold{}
+	}
+	if c.Channels == nil {
+		c.Channels = noChannels{}
 	}
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	if c.Metrics == nil {

@@ -43,7 +43,7 @@ func New(balancer lb.Balancer, config Config) *Router {
 	r.health = health.NewMonitor(r.checker, func(id lb.OriginID, cause error) { r.Balancer().Suspect(id, cause) })
 	r.gate = gate{
 		sessions: config.Limits.ForSessions(), placements: config.Limits.ForPlacements(),
-		rules: config.Access, admission: config.Admission, hold: config.Hold, balancer: r.Balancer,
+		rules: config.Access, admission: config.Admission, hold: config.Hold, channels: config.Channels, balancer: r.Balancer,
 	}
 	promauto.With(config.Metrics).NewGaugeFunc(
 		prometheus.GaugeOpts{Name: "srsx_ejected_origins", Help: "Origins that get no new stream from this peer."},
@@ -124,12 +124,18 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	if s.Request.MaxWait > 0 {
 		timeout = min(timeout, s.Request.MaxWait)
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	unbounded := ctx
+	ctx, cancel := context.WithTimeout(unbounded, timeout)
 	defer cancel()
 	var err error
 	s.permit, err = r.gate.admit(ctx, s.ID, s.Request)
 	if err != nil {
 		return err
+	}
+	hasWaited := r.startChannel(unbounded, &s.Request)
+	if hasWaited {
+		ctx, cancel = context.WithTimeout(unbounded, timeout)
+		defer cancel()
 	}
 	s.contested = s.Request.Publish && r.gate.isPublished(s.Request.Stream)
 	err = r.place(ctx, s)

@@ -1,0 +1,257 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy/channel"
+	"srsx/proxy/channel/assign"
+	"srsx/proxy/channel/control"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/session/streamkey"
+)
+
+const (
+	maxChannels     = 1000
+	maxChannelParts = 16 // inputs of a channel, and outputs
+)
+
+// Channel is an entry of the section "channels".
+type Channel struct {
+	Name     string         `yaml:"name"`
+	Inputs   []ChannelInput `yaml:"inputs"`
+	Outputs  []string       `yaml:"outputs" secret:"address"`
+	OnDemand bool           `yaml:"on_demand"`
+}
+
+// ChannelInput is a stream or an address, written as a plain value, or {file: PATH}.
+type ChannelInput struct {
+	File  string `yaml:"file"`
+	Plain string `plain:"true" secret:"address"`
+}
+
+// Definitions returns the channels in force. Do not change the result.
+func (c *Config) Definitions() []control.Definition { return c.definitions }
+
+// resolveChannels validates the section "channels". Its errors quote no address.
+func (c *Config) resolveChannels() error {
+	if len(c.Channels) > maxChannels {
+		return fmt.Errorf("channels: has %d entries, and the limit is %d", len(c.Channels), maxChannels)
+	}
+	byStem := make(map[lb.Stream]lb.Stream)
+	for i := range c.Channels {
+		d, err := c.Channels[i].read()
+		if err != nil {
+			return fmt.Errorf("channels[%d]: %w", i, err)
+		}
+		if other, isTaken := byStem[control.Stem(d.Name)]; isTaken {
+			return fmt.Errorf("channels[%d]: name: %w", i, errSameStream(d.Name, other))
+		}
+		byStem[control.Stem(d.Name)] = d.Name
+		c.definitions = append(c.definitions, d)
+	}
+	for i, d := range c.definitions {
+		for n, input := range d.Inputs {
+			if other, isTaken := byStem[control.Stem(input.Stream)]; isTaken && other != input.Stream {
+				return fmt.Errorf("channels[%d]: inputs[%d]: %w", i, n, errSameStream(input.Stream, other))
+			}
+		}
+	}
+	return c.checkChannelLoops()
+}
+
+func errSameStream(name, channelName lb.Stream) error {
+	if name == channelName {
+		return fmt.Errorf("%s is the name of an earlier channel", name.Short())
+	}
+	return fmt.Errorf("some origins take %s for the channel %s; use - or _ in place of the dot", name.Short(), channelName.Short())
+}
+
+// read also replaces each @FILE by its address.
+func (e *Channel) read() (d control.Definition, err error) {
+	d.OnDemand = e.OnDemand
+	switch {
+	case e.Name == "":
+		return d, errors.New("name is missing; it is what viewers play, such as live/show")
+	case len(e.Inputs) == 0:
+		return d, errors.New("inputs is missing; list at least one stream, address or {file: PATH}")
+	case len(e.Inputs) > maxChannelParts:
+		return d, fmt.Errorf("inputs: has %d entries, and the limit is %d", len(e.Inputs), maxChannelParts)
+	case len(e.Outputs) > maxChannelParts:
+		return d, fmt.Errorf("outputs: has %d entries, and the limit is %d", len(e.Outputs), maxChannelParts)
+	}
+	d.Name, err = lb.ParseStream(e.Name)
+	if err != nil || !isPlainStream(d.Name) {
+		return d, errors.New("name: want app/name or vhost/app/name, such as live/show, of letters, digits, - and _")
+	}
+	for i := range e.Inputs {
+		input, err := e.Inputs[i].read()
+		if err == nil && slices.Contains(d.Inputs, input) {
+			err = errors.New("is listed twice")
+		}
+		if err != nil {
+			return d, fmt.Errorf("inputs[%d]: %w", i, err)
+		}
+		d.Inputs = append(d.Inputs, input)
+	}
+	for i := range e.Outputs {
+		output, err := readOutput(&e.Outputs[i])
+		if err == nil && slices.Contains(d.Outputs, output) {
+			err = errors.New("is listed twice")
+		}
+		if err == nil && slices.Contains(d.Inputs, channel.Input{Address: output}) {
+			err = errors.New("is also an input of the channel, which makes a loop")
+		}
+		if err != nil {
+			return d, fmt.Errorf("outputs[%d]: %w", i, err)
+		}
+		d.Outputs = append(d.Outputs, output)
+	}
+	return d, nil
+}
+
+func (e *ChannelInput) read() (input channel.Input, err error) {
+	if e.File != "" {
+		if strings.Contains(e.File, "://") {
+			return input, errors.New("file: want a path; write an address without file:")
+		}
+		return channel.Input{File: e.File}, nil
+	}
+	err = expandAddress(&e.Plain)
+	if err != nil {
+		return input, err
+	}
+	isAddress := strings.Contains(e.Plain, "://")
+	isPath := strings.HasPrefix(e.Plain, ".") || identify.TrimMediaExt(e.Plain) != e.Plain
+	if isPath && !isAddress {
+		return input, errors.New("write a file as {file: PATH}, and a stream without an extension")
+	}
+	input, err = channel.ParseInput(e.Plain)
+	if err == nil && !isAddress && !isPlainStream(input.Stream) {
+		err = errors.New("want the public name of one stream, such as in/main; a channel needs no key to play it")
+	}
+	return input, err
+}
+
+func readOutput(text *string) (channel.Address, error) {
+	err := expandAddress(text)
+	if err != nil {
+		return channel.Address{}, err
+	}
+	return channel.ParseOutput(*text)
+}
+
+// expandAddress replaces @FILE. A shared configuration has none left by now.
+func expandAddress(text *string) (err error) {
+	if path, isInFile := strings.CutPrefix(*text, "@"); isInFile {
+		*text, err = readSecretFile(path)
+	}
+	return err
+}
+
+// isPlainStream reports whether every protocol reads a name as it is written, and it holds no stream key.
+func isPlainStream(s lb.Stream) bool {
+	path := s.App + "/" + s.Name
+	read, err := identify.VHosts{}.Identify(identify.Parts{Path: path})
+	isReadBack := err == nil && read.Unclear == nil && read.Stream.App == s.App && read.Stream.Name == s.Name
+	hasSign := strings.ContainsAny(s.VHost+path, "*,;&=%?#:@ ")
+	return isReadBack && !hasSign && len(s.String()) <= maxStreamName && streamkey.Hide(path) == path
+}
+
+const maxStreamName = 255 // bytes; nginx-rtmp ignores the rest
+
+// checkChannelLoops refuses a channel that is its own input, also through others or through this peer's ports.
+func (c *Config) checkChannelLoops() error {
+	reads := make(map[string][]string)
+	for _, d := range c.definitions {
+		name := d.Name.Short()
+		for _, input := range d.Inputs {
+			stream, isOwn := c.ownStreamAt(input.Address)
+			if !isOwn {
+				stream = input.Stream
+			}
+			reads[name] = append(reads[name], stream.Short())
+		}
+		for _, output := range d.Outputs {
+			if stream, isOwn := c.ownStreamAt(output); isOwn {
+				reads[stream.Short()] = append(reads[stream.Short()], name)
+			}
+		}
+	}
+	for i, d := range c.definitions {
+		loop := assign.FindLoop(d.Name.Short(), func(stream string) []string { return reads[stream] })
+		if loop != nil {
+			return fmt.Errorf("channels[%d]: makes a loop: %s", i, strings.Join(loop, " reads "))
+		}
+	}
+	return nil
+}
+
+// ownStreamAt returns the stream of an address that plainly leads to this peer.
+func (c *Config) ownStreamAt(address channel.Address) (stream lb.Stream, isOwn bool) {
+	u := address.URL()
+	listener := c.HTTP
+	if strings.HasPrefix(u.Scheme, "rtmp") {
+		listener = c.RTMP
+	}
+	port := u.Port()
+	if port == "" {
+		port = strconv.Itoa(map[string]int{"rtmp": 1935, "rtmps": 443, "http": 80, "https": 443}[u.Scheme])
+	}
+	host := u.Hostname()
+	addr, _ := netip.ParseAddr(host) // zero for a name
+	isOwnHost := addr.IsLoopback() || host == "localhost" || (host != "" && host == c.Advertise)
+	boundHost, isOwnPort := strings.CutSuffix(listener, ":"+port)
+	if !isOwnHost || !isOwnPort || (boundHost != "" && boundHost != "0.0.0.0" && unbracket(boundHost) != host) {
+		return stream, false
+	}
+	stream, err := lb.ParseStream(identify.TrimMediaExt(u.Path))
+	return stream, err == nil
+}
+
+// CheckChannels returns an error if the channels do not fit the other sections and settings. Those may
+// come from another source, so call it on the configuration that is about to be in force.
+func (c *Config) CheckChannels() error {
+	isListed := func(s lb.Stream) bool {
+		return s.IsZero() || s.VHost == lb.DefaultVHost || slices.Contains(c.VHosts, s.VHost)
+	}
+	const unlisted = "has three parts, but the section vhosts does not list the first"
+	for i, d := range c.definitions {
+		if !isListed(d.Name) {
+			return fmt.Errorf("channels[%d]: name: %s", i, unlisted)
+		}
+		for n, input := range d.Inputs {
+			if !isListed(input.Stream) {
+				return fmt.Errorf("channels[%d]: inputs[%d]: %s; write an address with rtmp://, and a file as {file: PATH}", i, n, unlisted)
+			}
+			if input.File == "" || !c.IsShared("channels") {
+				continue
+			}
+			if _, _, err := c.channelFolderOf(input.File); err != nil {
+				return fmt.Errorf("channels[%d]: inputs[%d]: %w", i, n, err)
+			}
+		}
+	}
+	return c.checkChannelLoops()
+}
+
+// channelFolderOf splits a path into a folder of -channel-dirs and the rest.
+func (c *Config) channelFolderOf(path string) (folder, rest string, err error) {
+	if !filepath.IsAbs(path) {
+		return "", "", errors.New("a file of the shared configuration needs an absolute path")
+	}
+	for _, dir := range c.ChannelDirs {
+		folder, _ = filepath.Abs(dir) // without a working directory, no path is within it
+		rest, err = filepath.Rel(folder, path)
+		if err == nil && filepath.IsLocal(rest) {
+			return folder, rest, nil
+		}
+	}
+	return "", "", fmt.Errorf("%s is not in -channel-dirs", path)
+}

@@ -1,0 +1,143 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+
+	"github.com/urfave/cli/v2"
+
+	"srsx/cmd/srsx/command"
+	"srsx/lb"
+	"srsx/proxy/admin"
+)
+
+const channelsPath = "/api/v1/channels"
+
+func (b builder) channelCommand() *cli.Command {
+	return &cli.Command{Name: "channel", Usage: "list, inspect and switch channels", Subcommands: []*cli.Command{
+		b.command("list", "list the channels, and what each has on air", listChannels, startFlag(), countFlag()),
+		b.command("inspect CHANNEL", "show what is on air, why, and the state of each input and output", inspectChannel),
+		b.command("switch CHANNEL INPUT", "pin an input, by its name or number; auto ends the pin", switchChannel),
+	}}
+}
+
+func listChannels(ctx context.Context, c call) error {
+	name := streamName()
+	name.header = "channel"
+	return c.printList(ctx, c.withQuery(channelsPath, "start", "count"), "channels", layout{
+		wide: []string{"stream", "state", "input", "pinned", "peer", "on_demand", "switches", "reason"},
+		short: []column{
+			name, field("state"), field("input"), field("pinned"), field("peer"), optional(timeAgo("since", "since")),
+			optional(outputCount()), field("reason"),
+		},
+	})
+}
+
+// outputCount shows how many outputs are sending.
+func outputCount() column {
+	return column{header: "outputs", value: func(r row) string {
+		outputs := rowsOf(r["outputs"])
+		sending := 0
+		for _, output := range outputs {
+			if output.text("state") == "sending" {
+				sending++
+			}
+		}
+		if len(outputs) == 0 {
+			return ""
+		}
+		return fmt.Sprintf("%d of %d", sending, len(outputs))
+	}}
+}
+
+// rowsOf returns the objects of a list, each with its number from 1.
+func rowsOf(list any) (rows []row) {
+	items, _ := list.([]any)
+	for i, item := range items {
+		if r, isObject := item.(map[string]any); isObject {
+			r["#"] = strconv.Itoa(i + 1)
+			rows = append(rows, r)
+		}
+	}
+	return rows
+}
+
+func (c call) channelPath() (string, error) {
+	name, err := lb.ParseStream(c.Args().First())
+	if err != nil {
+		return "", command.UsageErrorf("CHANNEL is not app/name or vhost/app/name; see srsx channel list")
+	}
+	return channelsPath + "/" + name.String(), nil
+}
+
+func inspectChannel(ctx context.Context, c call) error {
+	path, err := c.channelPath()
+	if err != nil {
+		return err
+	}
+	if c.wantsJSON() || !command.WantsShort(c.Context) {
+		return c.printObject(ctx, path, nil)
+	}
+	l, err := c.fetch(ctx, path, "")
+	if err != nil {
+		return err
+	}
+	peer := l.data.text("peer")
+	if reason := l.data.text("peer_reason"); reason != "" {
+		peer += " (" + reason + ")"
+	}
+	for _, line := range [][2]string{
+		{"channel", l.data.text("display")},
+		{"state", l.data.text("state")},
+		{"input", l.data.text("input")},
+		{"reason", l.data.text("reason")},
+		{"since", timeAgo("", "since").value(l.data)},
+		{"pinned", l.data.text("pinned")},
+		{"switches", l.data.text("switches")},
+		{"peer", peer},
+		{"on demand", yesNo("on_demand").value(l.data)},
+	} {
+		if line[1] != "" {
+			c.printLabelled(fmt.Sprintf("%-13s", line[0]), line[1])
+		}
+	}
+	c.printChannelParts("input", rowsOf(l.data["inputs"]), optional(field("codecs")))
+	c.printChannelParts("output", rowsOf(l.data["outputs"]), optional(number("sent", "bytes", "%.1f MB", 1e-6)), number("failures", "failures", "%.0f", 1))
+	return nil
+}
+
+func (c call) printChannelParts(header string, rows []row, details ...column) {
+	if len(rows) == 0 {
+		return
+	}
+	name := field("name")
+	name.header = header
+	columns := append([]column{field("#"), name, field("state"), optional(timeAgo("since", "since"))}, details...)
+	_ = c.printLine("") // the table reports no error either
+	c.printShort(append(columns, field("reason")), rows)
+}
+
+func switchChannel(ctx context.Context, c call) error {
+	path, err := c.channelPath()
+	if err != nil {
+		return err
+	}
+	input := c.Args().Get(1)
+	if c.wantsJSON() {
+		return c.send(ctx, http.MethodPut, path+"/input", admin.SwitchRequest{Input: input})
+	}
+	channel, warnings, err := c.api.SwitchChannel(ctx, c.Args().First(), input)
+	if err != nil {
+		return err
+	}
+	for _, warning := range warnings {
+		c.note("srsx: warning: %s", warning)
+	}
+	if channel.State == admin.ChannelUnknown || channel.State == admin.ChannelUnassigned {
+		c.note("srsx: warning: the switch is stored, but not in force yet: %s", cmp.Or(channel.Reason, channel.State))
+	}
+	return nil
+}

@@ -1,0 +1,102 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/admin/jsonapi"
+)
+
+// Channels is the channels of all peers.
+type Channels interface {
+	// Names returns them sorted.
+	Names() []lb.Stream
+	// Describe returns them in the given order, or lb.ErrNotFound.
+	Describe(ctx context.Context, names ...lb.Stream) ([]Channel, error)
+	// Switch pins an input; see [SwitchRequest]. Its errors do not quote the input.
+	Switch(ctx context.Context, name lb.Stream, input string) (Channel, error)
+}
+
+// The kinds of a [ChannelEvent].
+const (
+	ChannelSwitched = "channel-switched" // another input is on air, or none
+	ChannelAssigned = "channel-assigned" // another peer runs the channel
+)
+
+// ChannelEvent is a change of a channel. Peers exchange it, so it may only gain fields.
+type ChannelEvent struct {
+	At       time.Time `json:"at"`
+	Kind     string    `json:"kind"`
+	Channel  lb.Stream `json:"channel"`
+	Peer     string    `json:"peer"`
+	Input    string    `json:"input,omitempty"`
+	Previous string    `json:"previous,omitempty"` // input
+	Reason   string    `json:"reason,omitempty"`
+}
+
+// AddChannelEvent sends an event to the clients of /api/v1/events. It does not block.
+func (s *Server) AddChannelEvent(e ChannelEvent) {
+	s.events.timeline.add(eventView{
+		At: e.At, Kind: e.Kind, Stream: e.Channel.String(), Display: e.Channel.Short(), Peer: e.Peer,
+		Input: e.Input, FromInput: e.Previous, Reason: e.Reason,
+	})
+}
+
+// channelsAPI serves the channels.
+type channelsAPI struct {
+	channels Channels
+	state    sharedState
+}
+
+func (a channelsAPI) list(r *http.Request) (object, error) {
+	const defaultCount = 1000
+	page, err := jsonapi.PageOf(r, defaultCount)
+	if err != nil {
+		return nil, err
+	}
+	names := a.channels.Names()
+	channels, err := a.channels.Describe(r.Context(), jsonapi.Cut(names, page)...)
+	if err != nil { // a channel has just been removed
+		names = a.channels.Names()
+		channels, err = a.channels.Describe(r.Context(), jsonapi.Cut(names, page)...)
+	}
+	return jsonapi.WithData(a.state.withFreshness(object{"total": len(names), "channels": channels})), err
+}
+
+func (a channelsAPI) get(r *http.Request) (object, error) {
+	channels, err := a.channels.Describe(r.Context(), streamOf(r))
+	if err != nil {
+		return nil, err
+	}
+	return jsonapi.WithData(channels[0]), nil
+}
+
+func (a channelsAPI) switchInput(r *http.Request) (object, error) {
+	var request SwitchRequest
+	err := jsonapi.Decode(r, &request)
+	if err != nil {
+		return nil, err
+	}
+	if strings.TrimSpace(request.Input) == "" {
+		return nil, jsonapi.BadField("input", "is missing; it is the name or the number of an input, or "+AutoInput)
+	}
+	channel, err := a.channels.Switch(r.Context(), streamOf(r), request.Input)
+	if err != nil {
+		return nil, err
+	}
+	at := slices.IndexFunc(channel.Inputs, func(in ChannelInput) bool { return in.Pinned })
+	if at < 0 {
+		jsonapi.AuditDetail(r, "input", AutoInput)
+		return jsonapi.WithData(channel), nil
+	}
+	pinned := channel.Inputs[at]
+	jsonapi.AuditDetail(r, "input", pinned.Name)
+	if pinned.State == "down" || pinned.State == "skipped" {
+		jsonapi.Warn(r, pinned.Name+" is pinned, but goes on air only when it is healthy: "+pinned.Reason)
+	}
+	return jsonapi.WithData(channel), nil
+}

@@ -1,0 +1,216 @@
+package control
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/channel"
+	"srsx/proxy/channel/assign"
+)
+
+// The tables, both by stream. Their formats are stored, so they must not change.
+const (
+	// AssignmentTable has an [assign.Assignment] in JSON. It is meaningful only in its own cluster.
+	AssignmentTable = "channel-peers"
+	// PinTable has the digest of an input.
+	PinTable = "channel-pins"
+)
+
+// catalog combines the configuration and the tables into snapshots.
+type catalog struct {
+	config  *Config
+	events  *events
+	mu      sync.Mutex // held while the snapshot is replaced
+	current atomic.Pointer[snapshot]
+}
+
+// snapshot is what this peer knows of all channels. It is immutable.
+type snapshot struct {
+	definitions map[lb.Stream]Definition
+	assignments map[lb.Stream]assignment
+	pins        map[lb.Stream]string
+	byStem      map[lb.Stream]lb.Stream // all channels; see [Stem]
+
+	replaced chan struct{} // closed when there is a newer snapshot
+}
+
+type assignment struct {
+	assign.Assignment
+
+	revision uint64
+	arrived  time.Time // when this process saw the channel change peers; zero: before its start
+}
+
+func newCatalog(config *Config, e *events) *catalog {
+	c := &catalog{config: config, events: e}
+	first := &snapshot{replaced: make(chan struct{})}
+	c.readTables(first, nil)
+	c.current.Store(first)
+	return c
+}
+
+func (c *catalog) now() *snapshot { return c.current.Load() }
+
+func (c *catalog) define(definitions []Definition) {
+	byName := make(map[lb.Stream]Definition, len(definitions))
+	for _, d := range definitions {
+		byName[d.Name] = d
+	}
+	c.update(func(next *snapshot) { next.definitions = byName })
+}
+
+// refresh reads the tables again.
+func (c *catalog) refresh() { c.update(func(*snapshot) {}) }
+
+func (c *catalog) update(change func(next *snapshot)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	old := c.now()
+	next := &snapshot{definitions: old.definitions, replaced: make(chan struct{})}
+	change(next)
+	c.readTables(next, old)
+	c.current.Store(next)
+	close(old.replaced)
+	c.events.compare(old, next)
+	if !maps.Equal(old.byStem, next.byStem) {
+		c.config.OnReserved()
+	}
+}
+
+// follow keeps the snapshot up to date until ctx ends.
+func (c *catalog) follow(ctx context.Context) {
+	for {
+		assigned := c.config.Store.WatchTable(AssignmentTable)
+		pinned := c.config.Store.WatchTable(PinTable)
+		c.refresh()
+		select {
+		case <-ctx.Done():
+			return
+		case <-assigned:
+		case <-pinned:
+		}
+	}
+}
+
+// readTables completes a snapshot. old is nil for the first one.
+func (c *catalog) readTables(s, old *snapshot) {
+	tables := c.config.Store.Tables()
+	s.assignments = make(map[lb.Stream]assignment)
+	s.pins = make(map[lb.Stream]string)
+	s.byStem = make(map[lb.Stream]lb.Stream)
+	for item := range tables.Scan(PinTable, "") {
+		if name, err := lb.ParseStream(item.Key); err == nil {
+			s.pins[name] = item.Value
+		}
+	}
+	if c.config.Group != nil { // a single peer may have those of a cluster, from a backup
+		s.readAssignments(tables, old)
+	}
+	for name := range s.assignments {
+		s.byStem[Stem(name)] = name
+	}
+	for name := range s.definitions {
+		s.byStem[Stem(name)] = name
+	}
+}
+
+func (s *snapshot) readAssignments(tables lb.Tables, old *snapshot) {
+	for item := range tables.Scan(AssignmentTable, "") {
+		name, err := lb.ParseStream(item.Key)
+		if err != nil {
+			continue
+		}
+		a := assignment{revision: item.Revision}
+		_ = json.Unmarshal([]byte(item.Value), &a.Assignment) // the leader replaces one without a peer
+		switch {
+		case old == nil:
+		case old.assignments[name].Peer == a.Peer:
+			a.arrived = old.assignments[name].arrived
+		default:
+			a.arrived = time.Now()
+		}
+		s.assignments[name] = a
+	}
+}
+
+func (s *snapshot) isEmpty() bool { return len(s.byStem) == 0 }
+
+func (s *snapshot) has(name lb.Stream) bool {
+	_, isDefined := s.definitions[name]
+	_, isAssigned := s.assignments[name]
+	return isDefined || isAssigned
+}
+
+// names returns all channels, sorted.
+func (s *snapshot) names() []lb.Stream {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(s.definitions)), maps.Keys(s.assignments))
+	slices.SortFunc(names, lb.Stream.Compare)
+	return slices.Compact(names)
+}
+
+// isOnDemand prefers the definition of the channel's own peer.
+func (s *snapshot) isOnDemand(name lb.Stream) bool {
+	return s.assignments[name].OnDemand || s.definitions[name].OnDemand
+}
+
+// specOf returns a defined channel with its pin.
+func (s *snapshot) specOf(name lb.Stream) channel.Spec {
+	spec := s.definitions[name].Spec
+	pin := s.pins[name]
+	if pin == "" {
+		return spec
+	}
+	for _, input := range spec.Inputs {
+		if digestOf(input) == pin {
+			spec.Pin = input
+		}
+	}
+	return spec
+}
+
+// peerOf returns the node ID of a channel's peer, or "" if it has none.
+func (c *catalog) peerOf(s *snapshot, name lb.Stream) string {
+	if c.config.Group == nil {
+		return c.config.ID
+	}
+	return s.assignments[name].Peer
+}
+
+// await waits for a newer snapshot, a signal or the end of a pause, and reports whether ctx goes on.
+// Without channels there is nothing to do, so the pause then never ends. wake may be nil.
+func (s *snapshot) await(ctx context.Context, pause time.Duration, wake <-chan struct{}) bool {
+	var due <-chan time.Time
+	if !s.isEmpty() {
+		due = time.After(pause)
+	}
+	select {
+	case <-ctx.Done():
+	case <-s.replaced:
+	case <-wake:
+	case <-due:
+	}
+	return ctx.Err() == nil
+}
+
+// signal wakes the receiver of a channel of capacity 1 without blocking.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// sleep reports whether ctx goes on.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}

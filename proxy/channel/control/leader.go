@@ -1,0 +1,140 @@
+package control
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/channel/assign"
+)
+
+const (
+	planInterval = 80 * time.Millisecond
+	maxWrites    = 256 // in one entry of the log
+)
+
+// leader assigns the channels while this peer leads.
+type leader struct {
+	config  *Config
+	catalog *catalog
+	heard   chan struct{} // signals a report that needs a plan
+
+	mu      sync.Mutex      // guards the fields below
+	planner *assign.Planner // nil unless this peer leads
+	problem string          // why the last write has failed
+}
+
+func newLeader(config *Config, c *catalog) *leader {
+	return &leader{config: config, catalog: c, heard: make(chan struct{}, 1)}
+}
+
+// AnswerAsLeader answers a question of [Group.AskLeader]. It returns nil for any other message.
+func (c *Controller) AnswerAsLeader(message []byte) []byte {
+	var q leaderQuestion
+	if json.Unmarshal(message, &q) != nil || q.Report == nil {
+		return nil
+	}
+	return encode(c.leader.hear(*q.Report))
+}
+
+func (l *leader) hear(r assign.Report) leaderAnswer {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	planner := l.plannerLocked()
+	if r.Offers != nil || l.catalog.now().isEmpty() {
+		signal(l.heard)
+	}
+	return leaderAnswer{Heard: planner.Hear(r, time.Now()), Problem: l.problem, Loops: planner.Loops()}
+}
+
+func (l *leader) plannerLocked() *assign.Planner {
+	if l.planner == nil {
+		l.planner = assign.NewPlanner(l.config.Timing, time.Now())
+	}
+	return l.planner
+}
+
+// run plans until ctx ends.
+func (l *leader) run(ctx context.Context) {
+	for l.catalog.now().await(ctx, planInterval, l.heard) {
+		changes, s := l.plan()
+		takesFromSilentPeer := slices.ContainsFunc(changes, func(c assign.Change) bool { return c.Lost })
+		if takesFromSilentPeer {
+			// It may be this peer that is cut off, or Redis that hangs. Once the log answers, the others get
+			// the time for one more report.
+			if !l.reachesLog(ctx) || !sleep(ctx, reportInterval) {
+				continue
+			}
+			changes, s = l.plan()
+		}
+		l.commit(ctx, s, changes)
+	}
+}
+
+func (l *leader) reachesLog(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, l.config.Timing.Silence)
+	defer cancel()
+	return l.config.Group.Barrier(ctx) == nil
+}
+
+// plan returns the changes to a snapshot.
+func (l *leader) plan() ([]assign.Change, *snapshot) {
+	leads := l.config.Group.Leads()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.catalog.now()
+	if !leads {
+		l.planner = nil
+		l.problem = ""
+		return nil, s
+	}
+	current := make(map[string]assign.Assignment, len(s.assignments))
+	for name, a := range s.assignments {
+		current[name.String()] = a.Assignment
+	}
+	return l.plannerLocked().Plan(current, l.config.Group.Size(), time.Now()), s
+}
+
+// commit writes changes unless the assignments have changed since the snapshot. After a failure the
+// next plan has them again.
+func (l *leader) commit(ctx context.Context, s *snapshot, changes []assign.Change) {
+	for batch := range slices.Chunk(changes, maxWrites) {
+		err := l.write(ctx, s, batch)
+		l.catalog.refresh()
+		l.noteResult(ctx, err)
+	}
+}
+
+func (l *leader) write(ctx context.Context, s *snapshot, changes []assign.Change) error {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	var writes []lb.ItemWrite
+	for _, c := range changes {
+		name, _ := lb.ParseStream(c.Stream) // a peer has written it
+		w := lb.ItemWrite{Table: AssignmentTable, Key: c.Stream, Revision: s.assignments[name].revision}
+		if c.Peer != "" {
+			w.Value = string(encode(c.Assignment))
+		} else if pin, isPinned := l.config.Store.Tables().Get(PinTable, c.Stream); isPinned {
+			writes = append(writes, lb.ItemWrite{Table: PinTable, Key: c.Stream, Revision: pin.Revision})
+		}
+		writes = append(writes, w)
+	}
+	return l.config.Store.WriteItems(ctx, writes...)
+}
+
+func (l *leader) noteResult(ctx context.Context, err error) {
+	problem := ""
+	if errors.Is(err, lb.ErrOlderPeers) {
+		problem = err.Error() + ", or is down and of an unknown one; start and upgrade all members"
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if problem != "" && problem != l.problem {
+		l.config.Log.WarnContext(ctx, "channels get no peer", "why", problem)
+	}
+	l.problem = problem
+}

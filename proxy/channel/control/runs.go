@@ -1,0 +1,177 @@
+package control
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"srsx/lb"
+	"srsx/proxy/channel"
+)
+
+const reviewInterval = 250 * time.Millisecond
+
+// runs starts and stops the runners of this peer.
+type runs struct {
+	config    *Config
+	catalog   *catalog
+	peers     *caller
+	reports   *reporter
+	takeovers *prometheus.CounterVec
+	wake      chan struct{}
+
+	mu        sync.Mutex // guards the fields below, and those of each run
+	running   map[lb.Stream]*run
+	wanted    map[lb.Stream]time.Time // when a channel on demand last had a viewer
+	released  map[lb.Stream]uint64    // the revision of the assignment that took a channel from this peer
+	inherited inheritance
+	isClosed  bool
+}
+
+// run is one runner, from its start until it has closed its connections.
+type run struct {
+	Runner
+
+	spec     channel.Spec
+	abort    context.CancelFunc
+	isEnding bool
+}
+
+func newRuns(config *Config, c *catalog, peers *caller, reports *reporter) *runs {
+	return &runs{
+		config: config, catalog: c, peers: peers, reports: reports, takeovers: newTakeoverCounter(), wake: make(chan struct{}, 1),
+		running: make(map[lb.Stream]*run), wanted: make(map[lb.Stream]time.Time), released: make(map[lb.Stream]uint64),
+	}
+}
+
+// run makes the runners match the catalog until ctx ends.
+func (r *runs) run(ctx context.Context, start func(context.Context, channel.Spec) Runner) {
+	for {
+		s := r.catalog.now()
+		r.review(ctx, s, start)
+		if !s.await(ctx, reviewInterval, r.wake) {
+			return
+		}
+	}
+}
+
+func (r *runs) review(ctx context.Context, s *snapshot, start func(context.Context, channel.Spec) Runner) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.isClosed {
+		return
+	}
+	r.expireDemand()
+	maps.DeleteFunc(r.released, func(name lb.Stream, revision uint64) bool { return s.assignments[name].revision >= revision })
+	for name, current := range r.running {
+		if !current.isEnding {
+			r.reviewRun(ctx, s, name, current)
+		}
+	}
+	for name := range s.definitions {
+		if r.mustStart(s, name) {
+			r.begin(ctx, s, name, start)
+		}
+	}
+	r.dismissInherited(ctx, s)
+}
+
+// reviewRun ends a run, or updates it. A run whose peer cannot reach the leader finds no reason to end.
+func (r *runs) reviewRun(ctx context.Context, s *snapshot, name lb.Stream, current *run) {
+	definition, isDefined := s.definitions[name]
+	a, isAssigned := s.assignments[name]
+	hasMoved := isAssigned && a.Peer != r.config.ID
+	awaitsSuccessor := hasMoved && a.From == r.config.ID && !a.Lost && time.Since(a.arrived) < handOverTimeout
+	switch {
+	case hasMoved && !awaitsSuccessor:
+		r.logEnd(ctx, name, a.Name+" has taken over")
+		current.isEnding = true
+		current.abort()
+	case !isDefined:
+		r.logEnd(ctx, name, "the configuration no longer has it")
+		current.stop()
+	case definition.OnDemand && r.wanted[name].IsZero():
+		r.logEnd(ctx, name, "it has no viewers")
+		current.stop()
+	default:
+		current.update(s.specOf(name))
+	}
+}
+
+func (r *runs) logEnd(ctx context.Context, name lb.Stream, why string) {
+	r.config.Log.InfoContext(ctx, "channel stopped", "channel", name.Short(), "why", why)
+}
+
+func (r *run) stop() {
+	r.isEnding = true
+	go r.Stop()
+}
+
+func (r *run) update(spec channel.Spec) {
+	isSame := spec.Pin == r.spec.Pin && slices.Equal(spec.Inputs, r.spec.Inputs) && slices.Equal(spec.Outputs, r.spec.Outputs)
+	if !isSame {
+		r.spec = spec
+		r.Update(spec)
+	}
+}
+
+func (r *runs) mustStart(s *snapshot, name lb.Stream) bool {
+	isOwn := r.catalog.peerOf(s, name) == r.config.ID && r.released[name] == 0
+	isIdle := s.definitions[name].OnDemand && r.wanted[name].IsZero()
+	if !isOwn || isIdle || r.running[name] != nil {
+		return false
+	}
+	return r.reports.mayStart() || r.inherited.has(name)
+}
+
+// begin starts a run, which outlives ctx.
+func (r *runs) begin(ctx context.Context, s *snapshot, name lb.Stream, start func(context.Context, channel.Spec) Runner) {
+	ctx, abort := context.WithCancel(context.WithoutCancel(ctx))
+	spec := s.specOf(name)
+	started := &run{Runner: start(ctx, spec), spec: spec, abort: abort}
+	r.running[name] = started
+	r.config.Log.InfoContext(ctx, "channel started", "channel", name.Short(), "inputs", len(spec.Inputs), "outputs", len(spec.Outputs))
+	go r.takeoverFor(s, name)(ctx, started)
+	go func() {
+		<-started.Done()
+		abort()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.running, name)
+		if started.isEnding { // a runner that ends by itself starts again at the next review, and not in a loop
+			signal(r.wake)
+		}
+	}()
+}
+
+// find returns the runner of a channel, or nil if there is none or it is ending.
+func (r *runs) find(name lb.Stream) Runner {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	current := r.running[name]
+	if current == nil || current.isEnding {
+		return nil
+	}
+	return current.Runner
+}
+
+// names returns the channels that have a runner, sorted.
+func (r *runs) names() []lb.Stream {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.SortedFunc(maps.Keys(r.running), lb.Stream.Compare)
+}
+
+func (r *runs) close() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.isClosed = true
+	for _, current := range r.running {
+		current.isEnding = true
+		current.abort()
+	}
+}

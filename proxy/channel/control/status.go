@@ -1,0 +1,126 @@
+package control
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"srsx/lb"
+	"srsx/proxy/admin"
+	"srsx/proxy/channel"
+)
+
+// Names implements [admin.Channels].
+func (c *Controller) Names() []lb.Stream { return c.catalog.now().names() }
+
+// Describe implements [admin.Channels]. It asks the peer of each channel.
+func (c *Controller) Describe(ctx context.Context, names ...lb.Stream) ([]admin.Channel, error) {
+	s := c.catalog.now()
+	described := make([]admin.Channel, len(names))
+	positions := make(map[string][]int) // by peer
+	for i, name := range names {
+		if !s.has(name) {
+			return nil, fmt.Errorf("channel %s: %w", name.Short(), lb.ErrNotFound)
+		}
+		peer := c.catalog.peerOf(s, name)
+		if peer == "" {
+			described[i] = c.outline(s, name, admin.ChannelUnassigned, c.reports.whyUnassigned(name))
+			continue
+		}
+		described[i] = c.outline(s, name, admin.ChannelUnknown, s.assignments[name].Name+" does not answer")
+		positions[peer] = append(positions[peer], i)
+	}
+	var calls sync.WaitGroup
+	for peer, at := range positions {
+		calls.Go(func() {
+			var asked []lb.Stream
+			for _, i := range at {
+				asked = append(asked, names[i])
+			}
+			statuses := c.peers.ask(ctx, peer, question{Status: asked}, askTimeout).Status
+			for n := range min(len(statuses), len(at)) {
+				described[at[n]] = statuses[n]
+			}
+		})
+	}
+	calls.Wait()
+	return described, nil
+}
+
+// ownStatus describes channels as this peer runs them, in their order.
+func (c *Controller) ownStatus(names []lb.Stream) []admin.Channel {
+	s := c.catalog.now()
+	described := make([]admin.Channel, len(names))
+	for i, name := range names {
+		runner := c.runs.find(name)
+		definition, isDefined := s.definitions[name]
+		switch {
+		case runner != nil:
+			described[i] = withStatus(c.outline(s, name, "", ""), runner.Status())
+		case !isDefined:
+			described[i] = c.outline(s, name, admin.ChannelOffAir, "the configuration of "+c.config.Name+" no longer has it")
+		case definition.OnDemand:
+			described[i] = c.outline(s, name, admin.ChannelIdle, "it has no viewers")
+		default:
+			described[i] = c.outline(s, name, admin.ChannelStarting, "its peer has not started it yet")
+		}
+	}
+	return described
+}
+
+// outline describes a channel from the configuration and the tables.
+func (c *Controller) outline(s *snapshot, name lb.Stream, state, reason string) admin.Channel {
+	a := s.assignments[name]
+	view := admin.Channel{
+		Stream: name.String(), Display: name.Short(), State: state, Reason: reason, Peer: a.Name, PeerReason: a.Reason,
+		OnDemand: s.isOnDemand(name), Inputs: []admin.ChannelInput{}, Outputs: []admin.ChannelOutput{},
+	}
+	if c.config.Group == nil {
+		view.Peer = c.config.Name
+	}
+	partState := admin.ChannelIdle
+	if state == admin.ChannelUnknown {
+		partState = state
+	}
+	spec := s.specOf(name)
+	view.Pinned = spec.Pin.String()
+	for _, input := range spec.Inputs {
+		view.Inputs = append(view.Inputs, admin.ChannelInput{Name: input.String(), State: partState, Pinned: input == spec.Pin})
+	}
+	for _, output := range spec.Outputs {
+		view.Outputs = append(view.Outputs, admin.ChannelOutput{Name: output.String(), State: partState})
+	}
+	return view
+}
+
+func withStatus(view admin.Channel, status channel.Status) admin.Channel {
+	switch status.State {
+	case channel.OnAir:
+		view.State = admin.ChannelOnAir
+	case channel.Standby:
+		view.State = admin.ChannelStarting
+	default:
+		view.State = admin.ChannelOffAir
+	}
+	view.Input = status.Input
+	view.Reason = status.Reason
+	view.Since = status.Since
+	view.Switches = status.Switches
+	view.Pinned = ""
+	view.Inputs = view.Inputs[:0]
+	for _, in := range status.Inputs {
+		view.Inputs = append(view.Inputs, admin.ChannelInput{
+			Name: in.Name, State: string(in.State), Reason: in.Reason, Since: in.Since, Pinned: in.Pinned, Codecs: in.Codecs,
+		})
+		if in.Pinned {
+			view.Pinned = in.Name
+		}
+	}
+	view.Outputs = view.Outputs[:0]
+	for _, out := range status.Outputs {
+		view.Outputs = append(view.Outputs, admin.ChannelOutput{
+			Name: out.Name, State: string(out.State), Reason: out.Reason, Since: out.Since, Bytes: out.Bytes, Failures: out.Failures,
+		})
+	}
+	return view
+}

@@ -1,0 +1,29 @@
+package hls
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/transport/http1"
+)
+
+// fetch is [Server.fetchNow] that waits for the first playlist of a channel that its viewer has just
+// started. An origin has none before the first segment is complete, and players give up after a 404.
+func (s *Server) fetch(ctx context.Context, via *session, h hint, out *http1.OriginRequest) (*http1.Response, lb.Origin, error) {
+	const retryAfter = 250 * time.Millisecond
+	for {
+		response, origin, err := s.fetchNow(ctx, via, h, out)
+		isMissing := err == nil && response.Status == http.StatusNotFound && kindOf(out.URL.Path) == playlistFile
+		if !isMissing || s.config.IsStarting == nil || !s.config.IsStarting(via.key.stream) {
+			return response, origin, err
+		}
+		response.Close()
+		select {
+		case <-ctx.Done():
+			return nil, origin, context.Cause(ctx)
+		case <-time.After(retryAfter):
+		}
+	}
+}

@@ -1,0 +1,59 @@
+package routing
+
+import (
+	"context"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/channel"
+)
+
+// maxStartWait is how long a viewer waits for a channel on demand, whose inputs may be far away.
+const maxStartWait = 10 * time.Second
+
+// Channels is what the router must know of the cluster's channels. All but Start must be fast.
+type Channels interface {
+	HasChannels() bool
+	// CheckPublisher returns an error if a client may publish under the name of a channel.
+	CheckPublisher(r proxy.Request) error
+	IsOnDemand(stream lb.Stream) bool
+	// Start returns when an origin has a channel on demand, or ctx ends.
+	Start(ctx context.Context, stream lb.Stream)
+}
+
+type noChannels struct{}
+
+func (noChannels) HasChannels() bool                  { return false }
+func (noChannels) CheckPublisher(proxy.Request) error { return nil }
+func (noChannels) IsOnDemand(lb.Stream) bool          { return false }
+func (noChannels) Start(context.Context, lb.Stream)   {}
+
+// isOfChannel reports whether a session is an input or the publisher of a channel.
+func isOfChannel(req *proxy.Request) bool { return req.Kind == channel.Kind }
+
+// admitChannel counts a session of a channel. The configuration has allowed it, so it needs no
+// permission, and no limit on clients takes it off the air.
+func (g *gate) admitChannel(req *proxy.Request) (permit, error) {
+	err := req.Slot.Enter(func() error {
+		g.sessions.Inherit(req.Client.Addr())
+		return nil
+	})
+	return permit{authenticated: true}, err
+}
+
+// startChannel starts a channel on demand for a viewer that has been admitted, and reports whether the
+// stream is one. If the channel does not come on air in time, the viewer finds a stream without a publisher.
+func (r *Router) startChannel(ctx context.Context, req *proxy.Request) bool {
+	if req.Publish || !r.config.Channels.IsOnDemand(req.Stream) {
+		return false
+	}
+	timeout := maxStartWait
+	if req.MaxWait > 0 {
+		timeout = min(timeout, req.MaxWait/2) // the rest is for the handshake with the origin
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	r.config.Channels.Start(ctx, req.Stream)
+	return true
+}
