@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/proxy/admin"
+	"srsx/proxy/media/describe"
 	"srsx/proxy/session/quality"
 )
 
@@ -67,7 +69,7 @@ func (c call) printHealth(streams []quality.Summary) {
 		rows[i] = row{
 			"stream": s.Stream, "verdict": string(s.Verdict), "peer": cmp.Or(s.Peer, "-"), "protocol": cmp.Or(s.Protocol, "-"),
 			"bit_rate": s.BitRate, "rate": bitRate(float64(s.BitRate)), "viewers": s.Viewers, "behind": s.Behind,
-			"media": cmp.Or(s.Media.String(), unknown), "since": "-",
+			"media": cmp.Or(s.Media.String(), unknown), "brief": briefMedia(s.Media), "audience": audience(s), "since": "-",
 		}
 		if !s.Since.IsZero() {
 			rows[i]["since"] = s.Since.Format(time.RFC3339)
@@ -76,10 +78,38 @@ func (c call) printHealth(streams []quality.Summary) {
 	c.printTable(layout{
 		[]string{"stream", "verdict", "since", "peer", "protocol", "bit_rate", "viewers", "behind", "media"},
 		[]column{
-			streamName(), field("verdict"), field("rate"), field("viewers"), field("behind"), field("media"),
+			streamName(), field("verdict"), field("rate"), renamed("viewers", field("audience")), renamed("media", field("brief")),
 			optional(timeAgo("since", "since")), optional(field("peer")), optional(field("protocol")),
 		},
 	}, rows)
+}
+
+func renamed(header string, c column) column {
+	c.header = header
+	return c
+}
+
+// briefMedia returns as much as fits a row, such as "H.264 720p30, AAC".
+func briefMedia(m describe.Media) string {
+	var tracks []string
+	for _, t := range m.Tracks {
+		text := cmp.Or(t.Codec, t.Kind)
+		switch {
+		case t.Height > 0 && t.FrameRate > 0:
+			text += fmt.Sprintf(" %dp%g", t.Height, t.FrameRate)
+		case t.Height > 0:
+			text += fmt.Sprintf(" %dp", t.Height)
+		}
+		tracks = append(tracks, text)
+	}
+	return cmp.Or(strings.Join(tracks, ", "), unknown)
+}
+
+func audience(s quality.Summary) string {
+	if s.Behind == 0 {
+		return strconv.Itoa(s.Viewers)
+	}
+	return fmt.Sprintf("%d, %d slow", s.Viewers, s.Behind)
 }
 
 func (c call) noteGaps(gaps quality.Gaps) {

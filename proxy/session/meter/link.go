@@ -10,6 +10,9 @@ import (
 // counters are totals that may wrap around. They may start again from 0 when the connection is replaced.
 type Link struct {
 	RoundTrip time.Duration // 0: unknown
+	// BusyRoundTrip is a receiver's estimate, which includes the queues of a full link. It is too high while
+	// the sender rests between frames.
+	BusyRoundTrip time.Duration
 
 	// Packets counts the packets of media, and Lost those that were missing, came out of order or were
 	// sent again. With no Packets, the loss is unknown.
@@ -52,6 +55,7 @@ func Sending(info tcpinfo.Info, queued int) Link {
 // is the bytes that wait in the kernel.
 func Receiving(info tcpinfo.Info, unread int) Link {
 	link := Link{RoundTrip: info.RoundTrip, Packets: info.Received, Lost: info.OutOfOrder, Replies: info.Bare, Backlog: unread}
+	link.BusyRoundTrip = info.ReceiveRoundTrip
 	if info.Probes > 0 {
 		link.Unanswered = max(info.SinceAck-tcpinfo.ProbeAfter, 0)
 	}

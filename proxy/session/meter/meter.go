@@ -31,7 +31,7 @@ type Trend struct {
 	Packets, Lost uint32
 
 	Lag, LeastLag float32 // seconds of media that wait for it: now, and at its best
-	Slip          float32 // by how much Lag grows in a second, smoothed
+	Slip          float32 // the seconds of media that it misses in a second, smoothed
 	Rate          float32 // bytes a second, smoothed
 	Loss          float32 // share of packets, smoothed
 

@@ -21,16 +21,18 @@ const (
 	maxStepBack = 2 * time.Second
 )
 
+// epoch is what the times in a [Publisher] count from, which takes less memory than a time.Time.
+var epoch = time.Now()
+
 // Publisher measures when media arrives, and compares that with its timestamps. It is safe for concurrent
 // use, and its methods neither allocate nor read the clock.
 type Publisher struct {
 	PublisherProbe
 
-	mu        sync.Mutex // guards what follows
-	epoch     time.Time  // of the first call; other times count from it
-	arrived   time.Duration
+	mu        sync.Mutex    // guards what follows
+	arrived   time.Duration // of the last media
+	readAt    time.Duration // up to which Flow.Partial is counted
 	hasMedia  bool
-	readAt    time.Duration
 	isPartial bool
 	clocks    [2]clock
 	flow      Flow // since the last Take
@@ -107,7 +109,7 @@ func (p *Publisher) Packet(now time.Time, bytes int) {
 func (p *Publisher) Read(now time.Time, partial bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.countPartial(p.since(now))
+	p.countPartial(now.Sub(epoch))
 	p.isPartial = partial
 }
 
@@ -115,7 +117,7 @@ func (p *Publisher) Read(now time.Time, partial bool) {
 func (p *Publisher) Take(now time.Time) Flow {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	at := p.since(now)
+	at := now.Sub(epoch)
 	p.countPartial(at)
 	flow := p.flow
 	p.flow = Flow{}
@@ -126,7 +128,7 @@ func (p *Publisher) Take(now time.Time) Flow {
 }
 
 func (p *Publisher) arrive(now time.Time, bytes int) (at time.Duration) {
-	at = p.since(now)
+	at = now.Sub(epoch)
 	if p.hasMedia {
 		p.flow.Gap = max(p.flow.Gap, at-p.arrived)
 	}
@@ -137,15 +139,11 @@ func (p *Publisher) arrive(now time.Time, bytes int) (at time.Duration) {
 }
 
 func (p *Publisher) countPartial(at time.Duration) {
-	if p.isPartial {
-		p.flow.Partial += max(at-p.readAt, 0)
+	switch {
+	case !p.isPartial:
+		p.readAt = at
+	case at > p.readAt: // the reader's time may be older than the last read
+		p.flow.Partial += at - p.readAt
+		p.readAt = at
 	}
-	p.readAt = max(at, p.readAt)
-}
-
-func (p *Publisher) since(now time.Time) time.Duration {
-	if p.epoch.IsZero() {
-		p.epoch = now
-	}
-	return now.Sub(p.epoch)
 }

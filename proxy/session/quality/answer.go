@@ -85,7 +85,7 @@ func (m *Monitor) Answer(q Question) (a Answer) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if q.Kind == list {
-		a.Parts, a.Unlisted = m.list(q, now)
+		a.Parts, a.Unlisted = m.list(q)
 		return a
 	}
 	for _, name := range q.Streams {
@@ -95,9 +95,9 @@ func (m *Monitor) Answer(q Question) (a Answer) {
 		case q.Kind == alert:
 			m.alerted(s, now)
 		case q.Kind == parts:
-			a.Parts = append(a.Parts, m.part(name, s, now))
+			a.Parts = append(a.Parts, m.part(name, s))
 		case q.Kind == inspect:
-			p := m.part(name, s, now)
+			p := m.part(name, s)
 			p.Media = m.mediaOf(s)
 			p.Detail = m.detail(name, s, now)
 			a.Parts = append(a.Parts, p)
@@ -106,13 +106,13 @@ func (m *Monitor) Answer(q Question) (a Answer) {
 	return a
 }
 
-func (m *Monitor) list(q Question, now time.Time) (listed []Part, unlisted int) {
+func (m *Monitor) list(q Question) (listed []Part, unlisted int) {
 	listed = make([]Part, 0, len(m.streams))
 	for name, s := range m.streams {
 		if !s.isLive() || !name.HasPrefix(q.Prefix) {
 			continue
 		}
-		p := m.part(name, s, now)
+		p := m.part(name, s)
 		if !q.OnlyTrouble || p.Held.Verdict.IsTrouble() {
 			p.Media = m.mediaOf(s)
 		}
@@ -125,12 +125,12 @@ func (m *Monitor) list(q Question, now time.Time) (listed []Part, unlisted int) 
 	return listed[:maxListed], len(listed) - maxListed
 }
 
-func (m *Monitor) part(name lb.Stream, s *stream, now time.Time) Part {
+func (m *Monitor) part(name lb.Stream, s *stream) Part {
 	p := Part{Stream: name.String(), Ended: s.seen != m.tick, Published: s.isPublished(), Viewers: int(s.viewers), Behind: int(s.behind)}
 	switch {
 	case s.isOwner:
-		p.Held = s.status.current(now)
-		p.Since = s.status.since.Truncate(time.Second)
+		p.Held = s.status.current()
+		p.Since = time.Unix(s.status.since, 0)
 	case s.local.Verdict.IsTrouble():
 		p.Local = s.local
 	}

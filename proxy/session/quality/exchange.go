@@ -147,7 +147,9 @@ func (m *Monitor) judgeDelivery(s *stream, now time.Time) Finding {
 		return Finding{}
 	}
 	own := Part{peer: m.config.Node, Viewers: int(s.viewers), Behind: int(s.behind)}
-	return judgeParts(append([]Part{own}, others...), s.source != nil && s.source.isSteady())
+	// The others' answers may still show pauses that the encoder has caused a little earlier.
+	wasSteady := slices.Contains([]Verdict{OK, ViewersSlow, OriginSlow}, s.status.Verdict)
+	return judgeParts(append([]Part{own}, others...), wasSteady && s.source != nil && s.source.isSteady())
 }
 
 // judgeParts is a pure function of what the peers have found. isSteady says that the encoder cannot have

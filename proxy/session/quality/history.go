@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	historyStep   = 10 * time.Second
-	historyLength = 30 // steps
+	historyStep   = 15 * time.Second
+	historyLength = 20 // steps
 )
 
 // verdicts lists all verdicts. A step of the history stores an index, and keeps the highest.

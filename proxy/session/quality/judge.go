@@ -113,7 +113,7 @@ func judgePauses(e *evidence) Finding {
 	}
 	votes := make(map[Verdict]int)
 	for _, p := range pauses {
-		votes[e.causeOf(p)]++
+		votes[p.cause]++
 	}
 	symptom := e.describePauses(pauses)
 	switch {
@@ -126,7 +126,7 @@ func judgePauses(e *evidence) Finding {
 	case votes[EncoderStalls] > votes[EncoderNetwork]:
 		return e.stalls(symptom)
 	case votes[EncoderNetwork] > votes[EncoderStalls]:
-		return e.badNetwork("stalls", symptom)
+		return e.badNetwork("drops out", symptom)
 	default:
 		return e.undecided(symptom)
 	}
@@ -187,9 +187,9 @@ func (e *evidence) fallsBehind() bool {
 	}
 	// An encoder holds some pictures back, so its delay varies with their distance.
 	growth := time.Duration(newest-least)*time.Millisecond - e.window.totals().videoStep
-	isFarBehind := time.Duration(newest)*time.Millisecond >= 3*time.Second+e.longestStill
+	lag := time.Duration(newest)*time.Millisecond - e.longestStill
 	fast := growth >= time.Second && rises >= 3
-	slow := growth >= 200*time.Millisecond && rises >= len(e.window)/2 && isFarBehind
+	slow := growth >= 200*time.Millisecond && rises >= 6 && lag >= time.Second
 	return fast || slow
 }
 
@@ -213,7 +213,7 @@ func (e *evidence) badNetwork(fault, symptom string) Finding {
 	if e.isPull {
 		return findingf(OriginSlow, "The network from %s to the peer %s %s%s: %s.", e.origin, e.peer, fault, e.describeLink(), symptom)
 	}
-	return findingf(EncoderNetwork, "The encoder's network %s%s: %s. Lower the bit rate, or give the encoder a better link.", fault, e.describeLink(), symptom)
+	return findingf(EncoderNetwork, "The encoder's network %s%s: %s. Give the encoder a better link, or lower its bit rate.", fault, e.describeLink(), symptom)
 }
 
 func (e *evidence) unevenUpstream(symptom string) Finding {
@@ -240,7 +240,7 @@ func (e *evidence) describeLink() string {
 		loss = fmt.Sprintf("%.1f %% loss", 100*t.loss())
 	}
 	switch {
-	case e.indirect, t.packets == 0 && e.roundTrip == 0:
+	case e.indirect, t.packets == 0 && e.roundTrip == 0, t.signs&unanswered != 0 && t.lost == 0:
 		return ""
 	case e.roundTrip == 0:
 		return " (" + loss + ")"

@@ -280,8 +280,9 @@ func (m *Monitor) readViewer(e *sessions.Entry, now time.Time) {
 		return
 	}
 	defer panics.Recover(e.Cancel)
-	r := viewerReading{Written: e.Bytes()}
+	var r viewerReading
 	r.Link, r.Behind = probe.ViewerLink()
+	r.Written = e.Bytes()
 	follow(&e.Meter().Trend, &r, uint32(now.Sub(e.Started).Milliseconds()))
 }
 

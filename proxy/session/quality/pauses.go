@@ -17,23 +17,35 @@ const (
 
 // pause is a time without media that the timestamps do not explain.
 type pause struct {
-	length  time.Duration
-	samples window // that it touches
-	lasts   bool
+	length time.Duration
+	cause  Verdict
+	lasts  bool
 }
 
-// pauses returns the pauses in the window. It leaves out one that has ended in the newest sample, because
-// the timestamp that explains it may still come.
+// markPause notes the cause of a pause that has ended in the last sample but one, and reports whether there is
+// one. A second earlier, the timestamp that explains the silence may not have come. Later, the samples that
+// show the cause leave the window.
+func (e *evidence) markPause() bool {
+	i := len(e.window) - 2
+	if i < 0 || !e.endsPause(i) {
+		return false
+	}
+	length := e.window[i].gap.duration()
+	e.window[i].pauseCause = e.causeOf(pause{length: length}, e.window[:i+1].covering(length)).rank()
+	return true
+}
+
+// pauses returns the marked pauses of the window, and one that lasts.
 func (e *evidence) pauses() (found []pause) {
-	for i := range len(e.window) - 1 {
-		if e.endsPause(i) {
-			length := e.window[i].gap.duration()
-			found = append(found, pause{length: length, samples: e.window[:i+1].covering(length)})
+	for _, s := range e.window {
+		if s.pauseCause > 0 {
+			found = append(found, pause{length: s.gap.duration(), cause: verdicts[s.pauseCause]})
 		}
 	}
-	newest := e.window[len(e.window)-1]
-	if silence := newest.silence.duration(); silence >= e.patience() {
-		found = append(found, pause{length: silence, samples: e.window.covering(silence), lasts: true})
+	if silence := e.window[len(e.window)-1].silence.duration(); silence >= e.patience() {
+		p := pause{length: silence, lasts: true}
+		p.cause = e.causeOf(p, e.window.covering(silence))
+		found = append(found, p)
 	}
 	return found
 }
@@ -48,7 +60,7 @@ func (w window) covering(length time.Duration) window {
 	return w[first:]
 }
 
-// endsPause reports whether a pause has ended in a sample.
+// endsPause reports whether a pause has ended in one of the newest samples.
 func (e *evidence) endsPause(i int) bool {
 	gap := e.window[i].gap.duration()
 	if gap < minPause {
@@ -58,14 +70,14 @@ func (e *evidence) endsPause(i int) bool {
 		// Only a stream that otherwise flows evenly can be said to pause.
 		return e.window.count(func(s sample) bool { return s.bytes > 0 && max(s.gap, s.silence).duration() < minPause/2 }) > 0
 	}
-	// A picture may stand still, and a muxer then holds the sound back until the next one. An encoder's
-	// delay shifts the silence against the step of the timestamps.
-	near := e.window[max(i-2, 0):min(i+2, len(e.window))].totals()
+	// A picture may stand still, and a muxer then holds the sound back until the next one. The step of the
+	// timestamps comes with the frame after the silence, or for some encoders with the one before it.
+	near := e.window.covering(gap + 2*time.Second).totals()
 	still := near.videoStep
 	if all := e.window.totals(); all.perSecond(all.pictures) < 2 {
 		still = max(still, e.longestStill)
 	}
-	soundIsWhole := near.audioStep < minPause
+	soundIsWhole := near.signs&soundSkipped == 0
 	isExplained := soundIsWhole && gap < still+time.Second
 	return !isExplained
 }
@@ -82,12 +94,12 @@ func (e *evidence) patience() time.Duration {
 	}
 }
 
-// causeOf returns the verdict that one pause points to.
-func (e *evidence) causeOf(p pause) Verdict {
-	t := p.samples.totals()
+// causeOf returns the verdict that one pause points to, from the samples that it touches.
+func (e *evidence) causeOf(p pause, during window) Verdict {
+	t := during.totals()
 	timerWasLate := t.late >= 150*time.Millisecond && t.late >= p.length-minPause
 	withinFrame := t.partial > p.length*2/3
-	trickles := p.samples.count(func(s sample) bool { return s.bytes == 0 && s.packets > 0 }) > 0
+	trickles := during.count(func(s sample) bool { return s.bytes == 0 && s.packets > 0 }) > 0
 	lossy := t.lost >= 2 && t.loss() >= someLoss
 	hostAnswers := t.signs&replied != 0
 	// Sequence numbers show an outage only when packets come again.

@@ -28,8 +28,8 @@ type sample struct {
 	silence millis // the time without media that still lasts
 	partial millis // spent waiting for the rest of a frame
 
-	videoStep, audioStep millis // the longest between two timestamps
-	pictures             uint16
+	videoStep millis // the longest between the timestamps of two pictures
+	pictures  uint16
 
 	packets, lost uint16 // of the encoder's link
 
@@ -38,7 +38,8 @@ type sample struct {
 	originQueue millis // media that waits for the origin to take it
 	originWait  millis // for the origin's answer
 
-	signs signs
+	signs      signs
+	pauseCause uint8 // the rank of a verdict if gap is a pause, else 0
 }
 
 // signs are the facts of a sample that are only true or false.
@@ -50,6 +51,7 @@ const (
 	pushedBack                     // this peer did not read from the encoder
 	originFull                     // the origin's receive window was closed
 	originAbsent                   // no origin got the stream
+	soundSkipped                   // the timestamps of the sound skipped a pause
 )
 
 func (s sample) has(sign signs) bool { return s.signs&sign != 0 }
@@ -89,7 +91,7 @@ type totals struct {
 	elapsed, advance, partial      time.Duration
 	bytes, pictures, packets, lost int64
 
-	gap, videoStep, audioStep, late, unread, originQueue, originWait time.Duration
+	gap, videoStep, late, unread, originQueue, originWait time.Duration
 
 	signs signs
 }
@@ -105,7 +107,6 @@ func (w window) totals() (t totals) {
 		t.lost += int64(s.lost)
 		t.gap = max(t.gap, s.gap.duration(), s.silence.duration())
 		t.videoStep = max(t.videoStep, s.videoStep.duration())
-		t.audioStep = max(t.audioStep, s.audioStep.duration())
 		t.late = max(t.late, s.late.duration())
 		t.unread = max(t.unread, s.unread.duration())
 		t.originQueue = max(t.originQueue, s.originQueue.duration())

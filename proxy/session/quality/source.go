@@ -91,6 +91,11 @@ func (s *source) add(r *SourceReading) {
 	}
 	s.samples[s.size] = next
 	s.size++
+	e := evidence{window: s.window(), traits: s.traits}
+	isPause := e.markPause()
+	if isPause {
+		s.pauses++
+	}
 }
 
 // learn updates the traits and the rate.
@@ -118,12 +123,16 @@ func (s *source) learn(r *SourceReading) {
 func (s *source) sampleOf(r *SourceReading) sample {
 	video := r.Flow.Tracks[meter.Video]
 	audio := r.Flow.Tracks[meter.Audio]
-	packets, lost, replies := s.encoder.update(r.Encoder)
+	encoder := r.Encoder
+	if isBusy := r.Flow.Partial > r.Elapsed*2/3; isBusy {
+		encoder.RoundTrip = max(encoder.RoundTrip, encoder.BusyRoundTrip)
+	}
+	packets, lost, replies := s.encoder.update(encoder)
 	s.origin.update(r.Origin)
 	next := sample{
 		bytes: uint32(min(r.Flow.Bytes, math.MaxUint32)), elapsed: toMillis(r.Elapsed),
 		gap: toMillis(r.Flow.Gap), silence: toMillis(r.Flow.Silence), partial: toMillis(r.Flow.Partial),
-		videoStep: toMillis(video.Step), audioStep: toMillis(audio.Step), pictures: saturate(video.Frames),
+		videoStep: toMillis(video.Step), pictures: saturate(video.Frames),
 		packets: saturate(packets), lost: saturate(lost),
 		late: toMillis(r.Late), unread: toMillis(playTime(r.Encoder.Backlog, s.rate)),
 		originQueue: toMillis(playTime(r.Origin.Backlog, s.rate)), originWait: toMillis(r.Origin.Unanswered),
@@ -155,6 +164,7 @@ func signsOf(r *SourceReading, replies uint32) (found signs) {
 		{pushedBack, r.Encoder.Blocked},
 		{originFull, r.Origin.Blocked},
 		{originAbsent, r.Origin.Absent},
+		{soundSkipped, r.Flow.Tracks[meter.Audio].Step >= minPause},
 	} {
 		if fact.holds {
 			found |= fact.sign
@@ -170,7 +180,7 @@ func (s *source) record(to *step) {
 	to.seconds += uint8((newest.elapsed.duration() + time.Second/2) / time.Second)
 	to.kilobytes += (newest.bytes + 500) / 1000
 	to.pictures = saturate(int(to.pictures) + int(newest.pictures))
-	to.lag = max(to.lag, millis(saturate(int(newest.lag))))
+	to.lag = max(to.lag, toMillis(s.lag()))
 	to.originDelay = max(to.originDelay, newest.originDelay())
 	if !s.indirect {
 		to.roundTrip = max(to.roundTrip, millis(saturate(int(math.Ceil(float64(s.encoder.roundTrip))))))
@@ -186,8 +196,7 @@ func (s *source) record(to *step) {
 		return
 	}
 	previous := w[len(w)-2]
-	if e.endsPause(len(w) - 2) {
-		s.pauses++
+	if previous.pauseCause > 0 {
 		to.pauses++
 		to.pause = max(to.pause, previous.gap)
 	}
@@ -214,6 +223,15 @@ func (s *source) isSteady() bool {
 	return len(w) == windowSize && t.gap < minPause/2 && t.speed() > 0.95
 }
 
+// lag leaves out what a still picture explains, since an encoder may send the next one early or late.
+func (s *source) lag() time.Duration {
+	lag := time.Duration(s.samples[s.size-1].lag) * time.Millisecond
+	if s.longestStill < minPause {
+		return lag
+	}
+	return max(lag-s.longestStill, 0)
+}
+
 // bitRate is in bits a second.
 func (s *source) bitRate() int64 {
 	t := s.window().totals()
@@ -228,7 +246,7 @@ func (s *source) legs(recent minute) (encoder, origin *Leg) {
 	encoder = &Leg{Name: s.entry.Request.Client.String(), Pauses: new(recent.pauses), LongestPauseMS: new(recent.longestPause.Milliseconds())}
 	if s.hasTimestamps() {
 		encoder.Speed = rounded(s.speed(), 2)
-		encoder.LagMS = new(int64(newest.lag))
+		encoder.LagMS = new(s.lag().Milliseconds())
 	}
 	if !s.indirect {
 		s.encoder.describe(encoder)
@@ -248,10 +266,8 @@ func (s *source) legs(recent minute) (encoder, origin *Leg) {
 	if recent.originPauses > 0 {
 		origin.LongestPauseMS = new(recent.originDelay.Milliseconds())
 	}
-	if s.hasTimestamps() {
-		held := newest.originDelay().duration() - w[0].originDelay().duration()
-		origin.Speed = rounded(max(s.speed()-ratio(held, t.elapsed), 0), 2)
-	}
+	held := newest.originDelay().duration() - w[0].originDelay().duration()
+	origin.Speed = rounded(max(1-ratio(held, t.elapsed), 0), 2)
 	s.origin.describe(origin)
 	return encoder, origin
 }
@@ -263,8 +279,8 @@ func (s *source) speed() float64 {
 	if s.longestStill < minPause && s.age >= settleSamples {
 		return t.speed()
 	}
-	lost := time.Duration(w[len(w)-1].lag-w[0].lag) * time.Millisecond
-	return max(1-ratio(lost, t.elapsed), 0)
+	lost := time.Duration(w[len(w)-1].lag-w[0].lag)*time.Millisecond - s.longestStill
+	return max(1-ratio(max(lost, 0), t.elapsed), 0)
 }
 
 func (l *linkState) describe(leg *Leg) {

@@ -2,15 +2,17 @@ package quality
 
 import (
 	"fmt"
+	"math"
 	"time"
 )
 
+// Times of a [status], in findings, of which there is one a second.
 const (
 	// A verdict of trouble outlasts its last finding by minHold. That doubles, up to maxHold, each time
-	// that trouble returns within relapseTime.
-	minHold     = 15 * time.Second
-	maxHold     = time.Minute
-	relapseTime = 2 * time.Minute
+	// that trouble returns within relapse.
+	minHold = 15
+	maxHold = 60
+	relapse = 180
 
 	// Findings in a row that it takes to change from one trouble to another, and to do so again.
 	firstSwitch = 3
@@ -21,60 +23,59 @@ const (
 type status struct {
 	Finding
 
-	since     time.Time
-	confirmed time.Time // when the last finding of trouble was
-	hold      time.Duration
-
-	rival    Verdict // differs from the verdict, and was found in the last seconds
-	streak   uint8   // how many those are
-	switched bool    // this trouble has followed another
+	since    int64 // Unix time of the verdict
+	calm     uint8 // findings since the last one of trouble
+	hold     uint8 // how many of those end the trouble
+	latest   uint8 // the rank of the last finding's verdict
+	streak   uint8 // findings in a row that had it
+	switched bool  // this trouble has followed another
 }
 
 // update takes a finding. It reports whether trouble has begun, changed or ended.
 func (s *status) update(f Finding, now time.Time) (changed bool) {
-	if f.Verdict != s.rival {
-		s.rival = f.Verdict
+	if s.Verdict == "" {
+		*s = status{Finding: Finding{Verdict: OK}, since: now.Unix()}
+	}
+	if f.Verdict.rank() != s.latest {
+		s.latest = f.Verdict.rank()
 		s.streak = 0
 	}
 	s.streak = min(s.streak+1, laterSwitch)
+	if s.calm < math.MaxUint8 {
+		s.calm++
+	}
 	wasTrouble := s.Verdict.IsTrouble()
 	isTrouble := f.Verdict.IsTrouble()
-	if !s.accepts(f.Verdict, now) {
-		switch {
-		case s.Verdict == "":
-			s.Verdict = OK
-			s.since = now
-		case wasTrouble && isTrouble:
-			s.confirmed = now
-		}
+	if wasTrouble && isTrouble {
+		s.calm = 0
+	}
+	if !s.accepts(f.Verdict) {
 		return false
 	}
-	changed = f.Verdict != s.Verdict
 	if isTrouble && !wasTrouble {
 		s.hold = min(2*s.hold, maxHold)
-		if s.hold == 0 || now.Sub(s.since) > relapseTime {
+		if s.hold == 0 || s.calm > relapse {
 			s.hold = minHold
 		}
+		s.calm = 0
 	}
+	changed = f.Verdict != s.Verdict
 	if changed {
 		s.switched = wasTrouble && isTrouble
-		s.since = now
-	}
-	if isTrouble {
-		s.confirmed = now
+		s.since = now.Unix()
 	}
 	s.Finding = f
 	return changed && (wasTrouble || isTrouble)
 }
 
-// accepts reports whether a finding replaces the verdict.
-func (s *status) accepts(v Verdict, now time.Time) bool {
+// accepts reports whether the last finding replaces the verdict.
+func (s *status) accepts(v Verdict) bool {
 	wasTrouble := s.Verdict.IsTrouble()
 	switch {
 	case v == s.Verdict:
 		return true
 	case !v.IsTrouble():
-		return !wasTrouble || now.Sub(s.confirmed) >= s.hold
+		return !wasTrouble || s.calm >= s.hold
 	case !wasTrouble && v == CannotTell: // more evidence may come
 		return s.streak >= firstSwitch
 	case !wasTrouble, s.Verdict == CannotTell:
@@ -87,11 +88,10 @@ func (s *status) accepts(v Verdict, now time.Time) bool {
 }
 
 // current returns the verdict, and says so if its cause has not been seen lately.
-func (s *status) current(now time.Time) Finding {
+func (s *status) current() Finding {
 	f := s.Finding
-	calm := now.Sub(s.confirmed)
-	if f.Verdict.IsTrouble() && calm > 2*time.Second {
-		f.Text += fmt.Sprintf(" It has been well for at least %.0f s since.", calm.Seconds())
+	if f.Verdict.IsTrouble() && s.calm >= windowSize/2 {
+		f.Text += fmt.Sprintf(" That has not happened in the last %d s.", s.calm)
 	}
 	return f
 }

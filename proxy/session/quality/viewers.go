@@ -54,10 +54,18 @@ func follow(t *meter.Trend, r *viewerReading, now uint32) {
 	packets := growth(t.Packets, r.Link.Packets)
 	lost := growth(t.Lost, r.Link.Lost)
 	if t.Readings > 0 {
-		followRate(t, float32(r.Written-t.Written)/elapsed)
-		followLag(t, float32(max(r.Behind, playTime(r.Link.Backlog, t.Rate)).Seconds()), elapsed)
+		withheld := followRate(t, float32(r.Written-t.Written)/elapsed)
+		grown := followLag(t, float32(max(r.Behind, playTime(r.Link.Backlog, t.Rate)).Seconds()))
+		if r.Behind > 0 { // it includes what is withheld
+			withheld = 0
+		}
+		t.Slip = smooth(t.Slip, grown/elapsed+withheld)
 		lag := time.Duration(t.Lag * float32(time.Second))
-		lags := t.Lag-t.LeastLag >= float32(slipped.Seconds()) || lag >= farBehind
+		allowed := slipped
+		if r.Link.Blocked { // the viewer's own buffer is full too
+			allowed /= 2
+		}
+		lags := t.Lag-t.LeastLag >= float32(allowed.Seconds()) || lag >= farBehind
 		loses := r.Link.Datagrams && lost >= 3 && ratio(int64(lost), int64(packets)) >= viewerLoss
 		score(t, lags || loses)
 	}
@@ -71,26 +79,30 @@ func follow(t *meter.Trend, r *viewerReading, now uint32) {
 	t.Lost = r.Link.Lost
 }
 
-// followRate estimates the stream's rate from what is written to a viewer. That falls when the viewer's
-// queue is full, although the stream goes on.
-func followRate(t *meter.Trend, written float32) {
+// followRate estimates the stream's rate from the bytes a second that are written to a viewer. Those fall
+// when its queue is full, although the stream goes on. It returns the share that is then not written.
+func followRate(t *meter.Trend, written float32) (withheld float32) {
 	switch {
 	case t.Rate == 0:
 		t.Rate = written
-	case written > t.Rate, written > 0 && t.Score == 0:
+	case t.Score > 0 && written < 0.7*t.Rate:
+		return 1 - written/t.Rate
+	case written > 0:
 		t.Rate = smooth(t.Rate, written)
 	}
+	return 0
 }
 
-// followLag takes a lag in seconds.
-func followLag(t *meter.Trend, lag, elapsed float32) {
+// followLag takes a lag in seconds, and returns by how much it has grown.
+func followLag(t *meter.Trend, lag float32) (grown float32) {
 	if t.Readings == 1 {
 		t.LeastLag = lag
 		t.Lag = lag
 	}
-	t.Slip = smooth(t.Slip, (lag-t.Lag)/elapsed)
+	grown = lag - t.Lag
 	t.LeastLag = min(t.LeastLag, lag)
 	t.Lag = lag
+	return grown
 }
 
 func score(t *meter.Trend, isBad bool) { //nolint:revive // the bool is a reading, not a mode

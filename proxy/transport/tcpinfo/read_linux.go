@@ -18,9 +18,10 @@ func Read(fd int32) Info {
 		return Info{}
 	}
 	return Info{
-		Known:     true,
-		RoundTrip: time.Duration(raw.Rtt) * time.Microsecond,
-		SinceAck:  time.Duration(min(raw.Last_ack_recv, raw.Last_data_recv)) * time.Millisecond,
+		Known:            true,
+		RoundTrip:        time.Duration(raw.Rtt) * time.Microsecond,
+		ReceiveRoundTrip: time.Duration(raw.Rcv_rtt) * time.Microsecond,
+		SinceAck:         time.Duration(min(raw.Last_ack_recv, raw.Last_data_recv)) * time.Millisecond,
 
 		Sent:          raw.Data_segs_out,
 		Retransmitted: raw.Total_retrans,

@@ -16,6 +16,8 @@ type Info struct {
 	// RoundTrip is the smoothed time until our data is acknowledged. While we only receive, it keeps its
 	// last value.
 	RoundTrip time.Duration
+	// ReceiveRoundTrip is the smoothed time from our acknowledgement to the data that echoes it (RFC 7323).
+	ReceiveRoundTrip time.Duration
 	// SinceAck is the time since the other end's last packet of any kind.
 	SinceAck time.Duration
 
