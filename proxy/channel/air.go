@@ -174,7 +174,7 @@ func (c *Channel) enter(ctx context.Context, now time.Time, in *input) {
 	switch {
 	case c.broadcast != nil:
 	case c.inherited != nil:
-		c.broadcast = c.startBroadcast(ctx, c.inherited.Time)
+		c.broadcast = c.startBroadcast(ctx, c.inherited.timeOf(&f.queue[0]))
 		c.broadcast.joiner.codecs = c.inherited.Codecs
 		c.broadcast.joiner.silence.wasUsed = c.inherited.Silence
 		c.broadcast.wasLive = c.inherited.WasLive

@@ -182,11 +182,14 @@ func (c *Channel) apply(ctx context.Context, now time.Time, spec Spec) {
 // isLeaving reports whether the input on air has been removed from the spec.
 func (c *Channel) isLeaving() bool { return c.current != nil && !slices.Contains(c.inputs, c.current) }
 
-// Ready waits until each input has brought media or has failed to. That takes a second after an
-// input has answered, and three if it does not.
+// Ready waits until each input has brought media or has failed to. That takes about a second after
+// an input has answered, and three if it does not.
 func (c *Channel) Ready(ctx context.Context) error {
 	return c.await(ctx, func() bool {
-		return !slices.ContainsFunc(c.inputs, func(in *input) bool { return in.state == Connecting })
+		return !slices.ContainsFunc(c.inputs, func(in *input) bool {
+			learnsPace := in.state == Ready && in.spec.File == "" && time.Since(in.since) < 2*maxHold
+			return in.state == Connecting || learnsPace
+		})
 	})
 }
 

@@ -7,6 +7,8 @@ const (
 	maxHold = 500 * time.Millisecond
 	// clockWindow is how long a clock keeps a delay that no frame needs.
 	clockWindow = 2 * time.Second
+	// cacheTime is how long a server may take to send its cached frames, which are old, but not late.
+	cacheTime = 250 * time.Millisecond
 
 	// An input is silent after minSilence without a frame. One whose frames come further apart than
 	// that, up to maxSilence, may be late by silenceMargin.
@@ -14,8 +16,6 @@ const (
 	maxSilence    = 10 * time.Second
 	silenceMargin = 500 * time.Millisecond
 	batchGap      = 50 * time.Millisecond // frames that arrive closer together are one batch
-
-	maxSkew = 3 * time.Second // between the tracks of a feed
 )
 
 // clock says when each frame of a feed is due. It spreads batches out again, with the least delay
@@ -28,24 +28,24 @@ type clock struct {
 	needed    time.Time // the epoch that would have served all frames of this window
 	windowEnd time.Time
 
-	heardAt    time.Time     // when the last frame arrived; zero before the first
+	startedAt  time.Time     // when the first frame arrived
+	heardAt    time.Time     // when the last one did
 	batchStart time.Duration // position before the last batch
 	batchWait  time.Duration // silence before that batch
 }
 
-// arrive notes a frame.
-func (c *clock) arrive(now time.Time, timestamp uint32) {
-	if c.heardAt.IsZero() {
-		*c = clock{stamp: timestamp, epoch: now, needed: now, windowEnd: now.Add(clockWindow), heardAt: now}
+// arrive notes a frame. stepsBack says that its track's timestamps have started again.
+func (c *clock) arrive(now time.Time, timestamp uint32, stepsBack bool) { //nolint:revive // a fact about the frame
+	if c.startedAt.IsZero() {
+		*c = clock{stamp: timestamp, startedAt: now, heardAt: now}
 	}
 	if wait := now.Sub(c.heardAt); wait > batchGap {
 		c.batchStart = c.position
 		c.batchWait = wait
 	}
 	c.heardAt = now
-	step := millis(timestamp - c.stamp)
-	switch {
-	case step > maxSilence || step < -maxSkew: // the encoder's clock has jumped
+	switch step := millis(timestamp - c.stamp); {
+	case stepsBack || step > maxSilence: // the encoder's clock has jumped
 		c.stamp = timestamp
 	case step > 0:
 		c.position += step
@@ -53,7 +53,10 @@ func (c *clock) arrive(now time.Time, timestamp uint32) {
 	}
 
 	onTime := now.Add(-c.position)
-	if now.After(c.windowEnd) {
+	if now.Sub(c.startedAt) < cacheTime {
+		c.needed = onTime
+	}
+	if now.Sub(c.startedAt) < cacheTime || now.After(c.windowEnd) {
 		c.epoch = c.needed
 		c.needed = onTime
 		c.windowEnd = now.Add(clockWindow)

@@ -60,6 +60,7 @@ type track struct {
 	id      uint8         // see splice.CodecOf
 	changed bool          // a header has come since that frame
 	last    time.Duration // position of that frame
+	stamp   uint32        // its timestamp
 }
 
 func (t *track) add(m splice.Message, position time.Duration) {
@@ -70,6 +71,13 @@ func (t *track) add(m splice.Message, position time.Duration) {
 	t.id = id
 	t.changed = false
 	t.last = position
+	t.stamp = m.Timestamp
+}
+
+// stepsBack reports whether a frame is further before the last one than jitter explains.
+func (t *track) stepsBack(m splice.Message) bool {
+	const maxJitter = 100 * time.Millisecond
+	return t.codec != "" && millis(m.Timestamp-t.stamp) < -maxJitter
 }
 
 // codecAt returns the codec, or "" if the track has had no frame for a timeout.

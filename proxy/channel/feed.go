@@ -73,7 +73,7 @@ func (f *feed) add(now time.Time, m splice.Message) {
 		t.changed = true
 	default:
 		epoch := f.clock.epoch
-		f.clock.arrive(now, m.Timestamp)
+		f.clock.arrive(now, m.Timestamp, t.stepsBack(m))
 		if f.isFile { // it is read ahead, so its arrival means nothing
 			f.clock.epoch = epoch
 		}

@@ -18,10 +18,20 @@ const markWait = 500 * time.Millisecond
 type mark struct {
 	Input   int    `json:"input"`           // index of the input on air, or -1
 	Frame   uint32 `json:"frame,omitempty"` // checksum of the first frame that was not sent; 0: none
-	Time    uint32 `json:"time"`            // its timestamp in the channel, in ms
+	Time    uint32 `json:"time"`            // in ms, of that frame or else of the last one
 	Codecs  codecs `json:"codecs"`
 	Silence bool   `json:"silence,omitempty"` // the channel adds sound to inputs that have none
 	WasLive bool   `json:"was_live,omitempty"`
+}
+
+// timeOf returns the timestamp of the successor's first frame. Any but the marked one must also follow
+// the pictures that were sent early, and are shown late.
+func (m *mark) timeOf(first *item) uint32 {
+	const reordering = 200 // ms; SRS closes longer gaps
+	if checksumOf(first) == m.Frame {
+		return m.Time
+	}
+	return m.Time + reordering
 }
 
 // checksumOf recognizes a frame in another connection to its input, whose timestamps may differ.
@@ -52,15 +62,18 @@ func (c *Channel) release(next *item) {
 	c.isOver = true
 	b := c.broadcast
 	if b == nil {
+		c.mark = c.inherited
 		return
 	}
 	c.mark = &mark{
-		Input: slices.Index(c.inputs, c.current), Time: b.joiner.end(), Codecs: b.joiner.codecs,
+		Input: slices.Index(c.inputs, c.current), Time: b.joiner.latest(), Codecs: b.joiner.codecs,
 		Silence: b.joiner.silence.wasUsed, WasLive: b.wasLive,
 	}
 	if next != nil {
-		c.mark.Frame = checksumOf(next)
-		c.mark.Time = b.joiner.timeOf(next)
+		if at, ok := b.joiner.timeOf(next); ok {
+			c.mark.Frame = checksumOf(next)
+			c.mark.Time = at
+		}
 	}
 	b.end(errContinued)
 }

@@ -2,6 +2,7 @@ package channel
 
 import (
 	"slices"
+	"time"
 
 	"srsx/proxy/media/splice"
 )
@@ -126,11 +127,12 @@ func (j *joiner) withParameterSets(m splice.Message, role splice.Kind, track spl
 	return m.Data
 }
 
-// timeOf returns the timestamp that a frame of the feed on air would get.
-func (j *joiner) timeOf(it *item) uint32 { return it.Timestamp + j.timeline.Shift() + j.shift }
-
-// end returns a timestamp after all frames so far, also after those that are shown late.
-func (j *joiner) end() uint32 {
-	const reordering = 200 // ms; SRS closes longer gaps
-	return j.timeline.Latest() + j.shift + reordering
+// timeOf returns the timestamp that a frame of the feed on air would get. ok is false if the feed's
+// clock jumps at that frame.
+func (j *joiner) timeOf(it *item) (timestamp uint32, ok bool) {
+	timestamp = it.Timestamp + j.timeline.Shift() + j.shift
+	return timestamp, millis(timestamp-j.latest()).Abs() <= time.Second
 }
+
+// latest returns the highest timestamp so far.
+func (j *joiner) latest() uint32 { return j.timeline.Latest() + j.shift }

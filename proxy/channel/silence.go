@@ -3,6 +3,7 @@ package channel
 import (
 	"bytes"
 	"slices"
+	"time"
 
 	"srsx/proxy/media/aac"
 	"srsx/proxy/media/splice"
@@ -49,7 +50,7 @@ func (s *silence) fill(until uint32, write func(splice.Message)) {
 	for s.isRunning {
 		at := s.from + uint32(s.config.Time(s.frames).Milliseconds())
 		missing := millis(until - at)
-		if missing > videoTimeout || missing < -maxSkew { // the feed's clock has jumped
+		if missing > videoTimeout || missing < -time.Second { // the feed's clock has jumped
 			s.from = until
 			s.frames = 0
 			return

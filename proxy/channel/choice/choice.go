@@ -16,7 +16,7 @@ const (
 
 	// CoverAfter is how long a channel without media waits for a key frame of its best input. Then any
 	// input that can start covers the wait. A key frame every two seconds needs no cover.
-	CoverAfter = 1500 * time.Millisecond
+	CoverAfter = 2500 * time.Millisecond
 )
 
 // Health is what is known about an input.

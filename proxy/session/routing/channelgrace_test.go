@@ -1,0 +1,46 @@
+package routing_test
+
+import (
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"srsx/lb"
+	"srsx/lb/local"
+	"srsx/proxy"
+	"srsx/proxy/session/routing"
+	"srsx/test/proxytest"
+)
+
+// SRS closes its HTTP players when a channel changes peers.
+func TestViewersOfAChannelAreHeldWithoutAPublisherGrace(t *testing.T) {
+	for _, isChannel := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			balancer := local.New(local.Config{Peer: "p", TTL: time.Hour})
+			defer func() { _ = balancer.Close() }()
+			err := balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin("a", "a:1935", "")})
+			if err != nil {
+				t.Fatal(err)
+			}
+			r := routing.New(balancer, routing.Config{IsChannel: func(lb.Stream) bool { return isChannel }})
+			publisher, err := r.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Kind: "channel", Publish: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			session, err := r.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Movable: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer session.End(io.EOF)
+			publisher.Count(1, 0)
+			session.Count(0, 1)
+			publisher.End(proxy.ErrPublisherLost)
+			player := client{Session: session}
+			if waited := player.wait(); (waited >= 10*time.Second) != isChannel {
+				t.Errorf("a channel: %t; the player waited %s", isChannel, waited)
+			}
+			time.Sleep(time.Minute)
+		})
+	}
+}
