@@ -70,7 +70,7 @@ type publisherObserver struct {
 	tap                    meter.Tap
 
 	origin       receiver
-	leg          *leg // the one that origin describes
+	leg          *leg      // the one that origin describes
 	waitingSince time.Time // for any packet from the origin, after media; zero: not waiting
 }
 

@@ -2,14 +2,20 @@ package srt
 
 import (
 	"encoding/binary"
+	"log/slog"
+	"runtime"
 	"slices"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
 	"unsafe"
 
+	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/session/meter"
+	"srsx/proxy/session/quality"
+	"srsx/proxy/session/sessions"
 	"srsx/proxy/srt/wire"
 	"srsx/test/clips"
 )
@@ -18,10 +24,10 @@ import (
 type meteredSession struct {
 	proxy.Session
 
-	meter meter.Session
+	entry sessions.Entry
 }
 
-func (s *meteredSession) Meter() *meter.Session { return &s.meter }
+func (s *meteredSession) Meter() *meter.Session { return s.entry.Meter() }
 
 // observedFlow is a flow without sockets. Its sequence numbers wrap around soon.
 type observedFlow struct {
@@ -37,6 +43,12 @@ const (
 )
 
 func newObservedFlow(request proxy.Request, latency time.Duration) *observedFlow {
+	f := newIdleFlow(request, latency)
+	f.startMeasuring()
+	return f
+}
+
+func newIdleFlow(request proxy.Request, latency time.Duration) *observedFlow {
 	const response, words = 2, 3
 	ms := uint32(latency.Milliseconds())
 	f := &flow{session: &meteredSession{}, next: testFirst}
@@ -46,7 +58,6 @@ func newObservedFlow(request proxy.Request, latency time.Duration) *observedFlow
 	for _, word := range []uint32{response<<16 | words, 0, 0, ms<<16 | ms} {
 		f.reply = binary.BigEndian.AppendUint32(f.reply, word)
 	}
-	f.startMeasuring()
 	return &observedFlow{flow: f, began: time.Now()}
 }
 
@@ -175,10 +186,55 @@ func TestPlayersLatencyIsNoBacklog(t *testing.T) {
 	})
 }
 
-func TestObserversAreSmall(t *testing.T) {
+func TestMeasuringAPlayerTakesLittleMemory(t *testing.T) {
 	if size := unsafe.Sizeof(playerObserver{}) + unsafe.Sizeof(flow{}.observer) + unsafe.Sizeof(meter.Session{}); size > 200 {
 		t.Errorf("a player takes %d bytes; want at most 200", size)
 	}
+}
+
+// entries is the [quality.Table] of some sessions.
+type entries []*sessions.Entry
+
+func (e entries) All() []*sessions.Entry             { return e }
+func (entries) OfStream(lb.Stream) []*sessions.Entry { return nil }
+
+func liveHeap() int {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&stats)
+	return int(stats.HeapAlloc)
+}
+
+// The figure includes the verdict and the history. No other protocol keeps more for sound and picture.
+func TestMeasuringAPublisherTakesLittleMemory(t *testing.T) {
+	const publishers = 2000
+	start := clips.Make(t, clips.Plain(), 4*time.Second).TS(t)[:4*payloadSize]
+	synctest.Test(t, func(t *testing.T) {
+		var flows []*observedFlow
+		var table entries
+		for i := range publishers {
+			f := newIdleFlow(proxy.Request{Publish: true, Stream: lb.Stream{Name: strconv.Itoa(i)}}, 0)
+			entry := &f.session.(*meteredSession).entry //nolint:errcheck // set by newIdleFlow
+			entry.Request = f.request
+			flows = append(flows, f)
+			table = append(table, entry)
+		}
+		monitor := quality.New(quality.Config{Table: table, Log: slog.New(slog.DiscardHandler)})
+		before := liveHeap()
+		for _, f := range flows {
+			f.startMeasuring()
+			f.noteFromClient(f.data(0, start))
+		}
+		go monitor.Run(t.Context())
+		time.Sleep(4500 * time.Millisecond)
+		inline := int(unsafe.Sizeof(meter.Session{}) + unsafe.Sizeof(flow{}.observer))
+		size := (liveHeap()-before)/publishers + inline
+		t.Logf("%d bytes for each publisher", size)
+		if listed := monitor.List(t.Context(), quality.Filter{}).Total; size >= 2048 || listed != publishers {
+			t.Errorf("%d bytes for each of %d publishers; want under 2 KiB for each of %d", size, listed, publishers)
+		}
+		runtime.KeepAlive(flows)
+	})
 }
 
 func FuzzFeedback(f *testing.F) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"srsx/test/judge"
 	"srsx/test/realorigin"
 )
 
@@ -24,11 +25,15 @@ const (
 	calmTime     = 6 * time.Second  // at least, before a cause
 )
 
+const testPassphrase = "only-for-this-test"
+
 // cause is a reason for a stutter, and the verdict that must name it.
 type cause struct {
 	name, verdict string
 	by            protocol // of the encoder
-	role          string   // of the peer
+	setup
+	// extra is added to the limit, if the evidence comes slowly by nature.
+	extra time.Duration
 	// hitsAll gives each run a studio of its own. Otherwise the runs share one, and a stream without a
 	// fault must stay healthy beside them.
 	hitsAll bool
@@ -48,11 +53,16 @@ func causes() (all []cause) {
 			{name: "narrow-viewer", verdict: "viewers-slow", prepare: narrowViewer(by)},
 		} {
 			c.by = by
-			c.role = "proxy"
 			all = append(all, c)
 		}
 	}
-	return append(all, cause{name: "slow-viewer-at-edge", verdict: "viewers-slow", by: rtmp, role: "both", prepare: slowViewer(flv)})
+	encrypted := setup{passphrase: testPassphrase}
+	return append(all,
+		cause{name: "slow-viewer-at-edge", verdict: "viewers-slow", by: rtmp, setup: setup{edge: true}, prepare: slowViewer(flv)},
+		cause{name: "narrow-viewer-of-HLS", verdict: "viewers-slow", by: rtmp, prepare: narrowViewer(hls), extra: 20 * time.Second},
+		cause{name: "lossy-link-encrypted", verdict: "encoder-network", by: srt, setup: encrypted, prepare: losePackets},
+		cause{name: "stalled-origin", verdict: "origin-slow", by: webRTC, setup: setup{local: true}, prepare: stallOrigin, hitsAll: true},
+	)
 }
 
 func freezeEncoder(t *testing.T, b *broadcast) func() {
@@ -102,7 +112,7 @@ func TestVerdictNamesTheCause(t *testing.T) {
 			slices.Sort(delays)
 			fmt.Printf("%s by %s at %s: right in %d of %d runs, after %v\n", c.name, c.by, origin.Name, len(delays), *causeRuns, delays)
 			if 20*len(delays) < 19*(*causeRuns) {
-				t.Errorf("want %s within %s in 19 of 20 runs", c.verdict, verdictLimit)
+				t.Errorf("want %s within %s in 19 of 20 runs", c.verdict, verdictLimit+c.extra)
 			}
 		})
 	}
@@ -113,7 +123,7 @@ func (c cause) repeat(t *testing.T, origin realorigin.Program, file string) (del
 	const stagger = 500 * time.Millisecond // starting a program takes much more CPU than running it
 	var shared *studio
 	if !c.hitsAll {
-		shared = newStudio(t, origin, c.role)
+		shared = newStudio(t, origin, c.setup)
 		defer shared.broadcast(t, "bystander", c.by, file).requireNoAlarm(t)()
 	}
 	var mu sync.Mutex
@@ -123,7 +133,7 @@ func (c cause) repeat(t *testing.T, origin realorigin.Program, file string) (del
 			t.Run(strconv.Itoa(i), func(t *testing.T) {
 				s := shared
 				if c.hitsAll {
-					s = newStudio(t, origin, c.role)
+					s = newStudio(t, origin, c.setup)
 				}
 				delay, isRight := c.run(t, s.broadcast(t, "cam"+strconv.Itoa(i), c.by, file))
 				mu.Lock()
@@ -153,12 +163,12 @@ func (c cause) run(t *testing.T, b *broadcast) (delay time.Duration, isRight boo
 		return 0, false
 	}
 	inject()
-	b.follow(t, verdictLimit, func(d diagnosis, after time.Duration) bool {
+	b.follow(t, verdictLimit+c.extra, func(d diagnosis, after time.Duration) bool {
 		last = d
 		delay = after
 		return !d.isAlarm()
 	})
-	if last.Code != c.verdict || delay > verdictLimit {
+	if last.Code != c.verdict || delay > verdictLimit+c.extra {
 		t.Logf("%s after the fault: %s", delay, last.whole)
 		return 0, false
 	}
@@ -167,7 +177,7 @@ func (c cause) run(t *testing.T, b *broadcast) (delay time.Duration, isRight boo
 		return d.Code == c.verdict
 	})
 	if last.Code != c.verdict {
-		t.Logf("the verdict did not stay: %s", last.whole)
+		t.Logf("the verdict did not stay: %s\n%s", last.whole, b.peer.Output())
 		return 0, false
 	}
 	t.Logf("after %s: %s", delay, last.Summary)
@@ -211,27 +221,61 @@ func (b *broadcast) requireNoAlarm(t *testing.T) (end func()) {
 
 func TestVerdictOfHealthyStreams(t *testing.T) {
 	origin := studioOrigin(t)
-	s := newStudio(t, origin, "proxy")
-	audience := s.network.Host(t)
-	streams := 0
-	for name, f := range map[string]footage{
-		"camera": camera, "slide": slide, "silent-slide": silentSlide, "sound": soundOnly, "variable": variableRate, "screen": silentScreen,
-	} {
-		file := f.record(t)
-		for _, by := range []protocol{rtmp, srt} {
-			b := s.broadcast(t, name+"-"+string(by), by, file)
-			player := b.watch(t, audience, by, goodPlayer)
-			streams++
-			defer b.requireNoAlarm(t)()
-			defer func() {
+	var ends []func()
+	defer func() {
+		for _, end := range ends {
+			end()
+		}
+	}()
+	// show starts a stream with its viewers.
+	show := func(s *studio, name string, by protocol, file string, viewers ...protocol) {
+		b := s.broadcast(t, name+"-"+string(by), by, file)
+		ends = append(ends, b.requireNoAlarm(t))
+		for _, viewer := range viewers {
+			player := b.watch(t, b.encoderHost, viewer, goodPlayer)
+			ends = append(ends, func() {
 				select {
 				case <-player.Done():
-					t.Errorf("the player of %s has ended: %s", b.name, player.Output())
+					t.Errorf("the player of %s by %s has ended: %s", b.name, viewer, player.Output())
 				default:
 				}
-			}()
+			})
 		}
 	}
+	proxy := newStudio(t, origin, setup{})
+	for name, f := range map[string]footage{
+		"slide": slide, "silent-slide": silentSlide, "sound": soundOnly, "variable": variableRate, "screen": silentScreen,
+	} {
+		file := f.record(t)
+		show(proxy, name, rtmp, file, rtmp)
+		show(proxy, name, srt, file, srt)
+	}
+	file := camera.record(t)
+	show(proxy, "camera", rtmp, file, rtmp, hls)
+	show(proxy, "camera", srt, file, srt)
+	show(newStudio(t, origin, setup{edge: true}), "edge", rtmp, file, rtmp, flv)
+	show(newStudio(t, origin, setup{passphrase: testPassphrase}), "encrypted", srt, file, srt)
 	sleep(t.Context(), *healthyTime)
-	fmt.Printf("followed %d healthy streams at %s for %s\n", streams, origin.Name, *healthyTime)
+	fmt.Printf("followed healthy streams at %s for %s\n", origin.Name, *healthyTime)
+}
+
+// The clip of this encoder does not loop, so it cannot join the healthy streams above.
+func TestVerdictOfWebRTC(t *testing.T) {
+	const during = 20 * time.Second
+	origin := studioOrigin(t)
+	for _, with := range []setup{{local: true}, {local: true, edge: true}} {
+		t.Run(fmt.Sprint("edge=", with.edge), func(t *testing.T) {
+			b := newStudio(t, origin, with).broadcast(t, "cam", webRTC, "")
+			defer b.requireNoAlarm(t)()
+			var playing sync.WaitGroup
+			playing.Go(func() { _ = playWHEP(t.Context(), b.server(), webRTCClip(), &judge.Recording{}) }) // the report counts it
+			t.Cleanup(playing.Wait)
+			sleep(t.Context(), during)
+			d := b.verdict(t)
+			t.Log(d.whole)
+			if got := d.Media.String(); got != "H.264 25 fps, Opus 48 kHz" || d.Viewers != 1 {
+				t.Errorf("%q with %d viewers; want what SRTP leaves readable, and one viewer", got, d.Viewers)
+			}
+		})
+	}
 }

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"srsx/proxy/media/describe"
+	"srsx/test/clips"
 	"srsx/test/netns"
 	"srsx/test/peertest"
 	"srsx/test/realorigin"
@@ -28,18 +30,41 @@ const leanSRSConfig = `
 listen {rtmp}; max_connections 500; daemon off; pid {dir}/srs.pid; srs_log_tank file; srs_log_file {log};
 http_server { enabled on; listen {http}; dir {html}; }
 http_api { enabled on; listen {api}; }
+rtc_server { enabled on; listen {rtc port}; candidate 127.0.0.1; api_as_candidates off; }
 srt_server { enabled on; listen {srt port}; }
 vhost __defaultVhost__ {
   publish { try_annexb_first off; }
+  rtc { enabled on; rtmp_to_rtc off; rtc_to_rtmp off; }
   srt { enabled on; srt_to_rtmp off; }
   http_remux { enabled on; mount [vhost]/[app]/[stream].flv; }
+  hls { enabled on; hls_path {html}; hls_fragment 1.9; hls_window 12; }
 }
 `
 
+// setup says how a studio differs from a proxy on a host of its own.
+type setup struct {
+	edge       bool   // the peer has both roles
+	passphrase string // of SRT
+	local      bool   // all is on this machine, where the test's own WebRTC clients are
+}
+
+// originConfig returns the configuration of a studio's origin.
+func (s setup) originConfig(kind realorigin.Kind) string {
+	switch {
+	case kind == realorigin.MediaMTX:
+		return mediaMTXConfig + fmt.Sprintf("pathDefaults: {srtPublishPassphrase: %q, srtReadPassphrase: %[1]q}\n", s.passphrase)
+	case s.passphrase != "":
+		return strings.Replace(leanSRSConfig, "{srt port};", "{srt port}; passphrase "+s.passphrase+";", 1)
+	default:
+		return leanSRSConfig
+	}
+}
+
 // studio is a peer with its origin.
 type studio struct {
-	network *netns.Network
-	host    *netns.Host
+	setup
+
+	network *netns.Network // nil if it is local
 	peer    *peertest.Peer
 	origin  *realorigin.Origin
 }
@@ -57,23 +82,29 @@ func studioOrigin(t *testing.T) realorigin.Program {
 	return found[i]
 }
 
-func newStudio(t *testing.T, p realorigin.Program, role string) *studio {
-	s := &studio{network: netns.New(t)}
-	s.host = s.network.Host(t)
-	config := leanSRSConfig
-	if p.Kind == realorigin.MediaMTX {
-		config = mediaMTXConfig + "hls: false\n"
-	}
-	config = p.WithoutLaterSettings(strings.Replace(config, "{log}", logOf(t, "origin"), 1))
-	err := s.host.At(func() error {
+func newStudio(t *testing.T, p realorigin.Program, with setup) *studio {
+	s := &studio{setup: with}
+	config := p.WithoutLaterSettings(strings.Replace(with.originConfig(p.Kind), "{log}", logOf(t, "origin"), 1))
+	var options peertest.Options
+	if with.local {
 		s.origin = realorigin.Start(t, p, config)
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
+	} else {
+		s.network = netns.New(t)
+		host := s.network.Host(t)
+		options.Host = host
+		err := host.At(func() error {
+			s.origin = realorigin.Start(t, p, config)
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
-	listed := fmt.Sprintf("{id: origin, rtmp: [%q], http: [%q], srt: [%q]}", s.origin.RTMP, s.origin.HTTP, s.origin.SRT)
-	s.peer = peertest.Start(t, peertest.Options{Host: s.host, Config: fmt.Sprintf("role: %s\norigins: [%s]\n", role, listed)})
+	options.Config = "origins:\n" + entry("origin1", p.Kind, s.origin.Ports)
+	if with.edge {
+		options.Config += "role: both\n"
+	}
+	s.peer = peertest.Start(t, options)
 	s.peer.AwaitOrigins(t, 1)
 	return s
 }
@@ -128,26 +159,48 @@ type broadcast struct {
 	encoder     *peertest.Process
 }
 
-// broadcast starts an encoder on a host of its own, and waits until the peer calls the stream healthy.
+// broadcast starts an encoder, and waits until the peer calls the stream healthy. ffmpeg sends the file from a
+// host of its own. It has no WebRTC, so the encoder of the shows stands in there, with its own clip.
 func (s *studio) broadcast(t *testing.T, name string, by protocol, file string) *broadcast {
-	b := &broadcast{studio: s, name: "live/" + name, encoderHost: s.network.Host(t)}
-	output := []string{"-f", "flv", b.url(rtmp, "")}
-	if by == srt {
-		output = []string{"-f", "mpegts", "-pes_payload_size", "0", b.url(srt, "publish")}
+	b := &broadcast{studio: s, name: "live/" + name}
+	if by == webRTC {
+		publish(t, b.server(), webRTC, webRTCClip())
+	} else {
+		output := []string{"-f", "flv", b.url(rtmp, "")}
+		if by == srt {
+			output = []string{"-f", "mpegts", "-pes_payload_size", "0", b.url(srt, "publish")}
+		}
+		input := []string{"-re", "-stream_loop", "-1", "-analyzeduration", "100000", "-i", file, "-c", "copy"}
+		b.encoderHost = s.network.Host(t)
+		b.encoder = startFFmpeg(t, b.encoderHost, append(input, output...)...)
 	}
-	input := []string{"-re", "-stream_loop", "-1", "-analyzeduration", "100000", "-i", file, "-c", "copy"}
-	b.encoder = startFFmpeg(t, b.encoderHost, append(input, output...)...)
 	waittest.Eventually(t, b.name+" is healthy", func() bool { return b.verdict(t).Code == healthy })
 	return b
+}
+
+func webRTCClip() clips.Kind {
+	kind := clips.Plain()
+	kind.Opus = true
+	return kind
+}
+
+func (b *broadcast) server() server {
+	return server{Ports: b.peer.Ports, name: "peer", kind: b.origin.Kind, path: b.name}
 }
 
 // url returns the stream's address at the peer. mode is for SRT.
 func (b *broadcast) url(by protocol, mode string) string {
 	switch by {
 	case srt:
-		return fmt.Sprintf("srt://%s?streamid=#!::r=%s,m=%s", b.peer.SRT, b.name, mode)
+		query := fmt.Sprintf("streamid=#!::r=%s,m=%s", b.name, mode)
+		if b.passphrase != "" {
+			query = "passphrase=" + b.passphrase + "&" + query
+		}
+		return "srt://" + b.peer.SRT + "?" + query
 	case flv:
 		return fmt.Sprintf("http://%s/%s.flv", b.peer.HTTP, b.name)
+	case hls:
+		return b.server().playlist()
 	default:
 		return fmt.Sprintf("rtmp://%s/%s", b.peer.RTMP, b.name)
 	}
@@ -159,9 +212,23 @@ const (
 	slowPlayer = "-readrate 0.5 -analyzeduration 500000 -i %s -vn"
 )
 
-// watch starts a player.
+// watch starts a player, and waits until the peer counts it.
 func (b *broadcast) watch(t *testing.T, at *netns.Host, by protocol, options string) *peertest.Process {
-	return startFFmpeg(t, at, strings.Fields(fmt.Sprintf(options, b.url(by, "request"))+" -c copy -f null -")...)
+	if by == hls { // ffmpeg does not wait for a playlist
+		waittest.Eventually(t, b.name+" has segments", func() bool { return b.hasSegments(t) })
+	}
+	before := b.verdict(t).Viewers
+	player := startFFmpeg(t, at, strings.Fields(fmt.Sprintf(options, b.url(by, "request"))+" -c copy -f null -")...)
+	waittest.Eventually(t, b.name+" has a viewer", func() bool { return b.verdict(t).Viewers > before })
+	return player
+}
+
+// hasSegments reports whether the stream is old enough for HLS. It does not ask for the playlist, which would
+// count as a viewer.
+func (b *broadcast) hasSegments(t *testing.T) bool {
+	const threeSegments = 7 * time.Second
+	d := b.verdict(t)
+	return d.Code != "" && time.Since(d.Since) > threeSegments
 }
 
 // Codes of verdicts that name no fault.
@@ -172,8 +239,11 @@ const (
 
 // diagnosis is what a peer says of a stream.
 type diagnosis struct {
-	Code    string `json:"verdict"` // empty: no answer
-	Summary string `json:"text"`
+	Code    string         `json:"verdict"` // empty: no answer
+	Summary string         `json:"text"`
+	Since   time.Time      `json:"since"`
+	Viewers int            `json:"viewers"`
+	Media   describe.Media `json:"media"`
 	whole   string
 }
 

@@ -1,6 +1,7 @@
 package hls
 
 import (
+	"cmp"
 	"net"
 	"sync"
 	"time"
@@ -11,64 +12,82 @@ import (
 )
 
 // downloads is the [meter.ViewerProbe] of an HLS viewer. A player chooses its own distance from the live
-// end, so that distance says nothing. But it falls behind when segments take longer to arrive than to
-// play. The target duration stands for the length of each, which errs in the viewer's favour.
+// end, so that distance says nothing. But it falls behind when its segments take longer to arrive than to
+// play. So the time in which it downloads is a debt, and each segment pays off a target duration. That is
+// the longest that a segment may be, which errs in the viewer's favor.
 //
 // It is safe for concurrent use.
 type downloads struct {
-	mu       sync.Mutex   // guards what follows
-	conn     *net.TCPConn // of the latest segment; nil once it has closed
-	began    time.Time    // the request for that segment
-	took     time.Duration
-	behind   time.Duration // before that segment
+	mu sync.Mutex // guards what follows
+	// conns has the connections of the last segments, the latest first, until they close. Players such as
+	// ffmpeg request a segment before they have all of the last one.
+	conns    [2]*net.TCPConn
+	updated  time.Time
+	debt     time.Duration // negative while a segment is not overdue
 	target   time.Duration // 0: unknown
 	requests int32         // running
+	isBusy   bool          // at the last update
 }
+
+// maxDebt bounds the debt and the credit, in segments. A player buffers about as many.
+const maxDebt = 3
 
 func (d *downloads) setTarget(target time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.target = target
+	d.target = min(target, time.Hour)
 }
 
 // begin notes a request for a segment. end must follow.
-func (d *downloads) begin(conn net.Conn, now time.Time) {
+func (d *downloads) begin(conn net.Conn) {
 	tcp, _ := listen.TCPConn(conn)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.behind = d.lag()
-	d.conn = tcp
-	d.began = now
-	d.took = 0
+	d.update(d.requests > 0)
+	d.debt = max(d.debt-d.target, -maxDebt*d.target)
 	d.requests++
+	d.isBusy = true
+	if tcp != d.conns[0] {
+		d.conns = [2]*net.TCPConn{tcp, d.conns[0]}
+	}
 }
 
-// end notes that the kernel has taken all of a segment.
-func (d *downloads) end(now time.Time) {
+// end notes that the kernel has taken all of a segment. It may still be sending it.
+func (d *downloads) end() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.took = now.Sub(d.began)
 	d.requests--
 }
 
-// lag adds what the latest segment has cost or gained. A player has a few segments in its buffer at most.
-func (d *downloads) lag() time.Duration {
-	const maxSegments = 3
-	return min(max(d.behind+d.took-d.target, 0), maxSegments*d.target)
+// update adds the time since its last call to the debt, if the viewer was busy then. That may be too much,
+// but a viewer that keeps up pays for all its time.
+func (d *downloads) update(isBusy bool) { //nolint:revive // the bool is state, not a mode
+	now := time.Now()
+	if d.isBusy {
+		d.debt = min(d.debt+now.Sub(d.updated), maxDebt*d.target)
+	}
+	d.updated = now
+	d.isBusy = isBusy
 }
 
 // ViewerLink implements [meter.ViewerProbe]. It reports no backlog, because each segment is a burst.
-func (d *downloads) ViewerLink() (meter.Link, time.Duration) {
+func (d *downloads) ViewerLink() (link meter.Link, behind time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	info := tcpinfo.Of(d.conn)
-	if !info.Known {
-		d.conn = nil
+	isBusy := d.requests > 0
+	for i, conn := range d.conns {
+		info := tcpinfo.Of(conn)
+		if !info.Known {
+			d.conns[i] = nil
+		}
+		isBusy = isBusy || info.Unsent > 0
+		link.RoundTrip = cmp.Or(link.RoundTrip, info.RoundTrip)
+		link.Packets += info.Sent
+		link.Lost += info.Retransmitted
 	}
-	link := meter.Link{RoundTrip: info.RoundTrip, Packets: info.Sent, Lost: info.Retransmitted}
-	if d.requests == 0 && info.Unsent == 0 {
-		return link, d.lag()
+	d.update(isBusy)
+	if !isBusy { // a player that rests has all that it wants
+		d.debt = 0
 	}
-	d.took = time.Since(d.began)
-	return link, max(d.lag(), d.behind) // the segment has gained nothing yet
+	return link, max(d.debt, 0)
 }

@@ -13,27 +13,35 @@ func TestViewerFallsBehindWhenSegmentsTakeTooLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var d downloads
 		d.setTarget(2 * time.Second)
-		for _, step := range []struct{ takes, behind time.Duration }{
-			{1900 * time.Millisecond, 0},
-			{3 * time.Second, time.Second},
-			{4 * time.Second, 3 * time.Second},
-			{time.Minute, 6 * time.Second},
-			{0, 4 * time.Second},
-			{0, 2 * time.Second},
-			{0, 0},
-		} {
-			_, before := d.ViewerLink()
-			d.begin(nil, time.Now())
-			time.Sleep(step.takes)
-			if _, got := d.ViewerLink(); got != max(before, step.behind) {
-				t.Errorf("%s into a segment: %s behind; want %s", step.takes, got, max(before, step.behind))
-			}
-			d.end(time.Now())
-			time.Sleep(10 * time.Second)
-			if _, got := d.ViewerLink(); got != step.behind {
-				t.Errorf("after a segment that took %s: %s behind; want %s", step.takes, got, step.behind)
+		requireBehind := func(when string, want time.Duration) {
+			t.Helper()
+			if _, got := d.ViewerLink(); got != want {
+				t.Errorf("%s: %s behind; want %s", when, got, want)
 			}
 		}
+		for range 5 {
+			d.begin(nil)
+			time.Sleep(1900 * time.Millisecond)
+			requireBehind("just in time", 0)
+			d.end()
+			time.Sleep(time.Minute)
+			requireBehind("at rest", 0)
+		}
+		d.begin(nil)
+		d.begin(nil)
+		time.Sleep(4 * time.Second)
+		requireBehind("with two segments at once", 0)
+		time.Sleep(time.Second)
+		requireBehind("when both are overdue", time.Second)
+		d.end()
+		d.end()
+		d.begin(nil)
+		time.Sleep(4 * time.Second)
+		requireBehind("after a further slow segment", 3*time.Second)
+		time.Sleep(time.Minute)
+		requireBehind("at most", 6*time.Second)
+		d.end()
+		requireBehind("at rest again", 0)
 	})
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -155,7 +154,7 @@ func (r *request) admit(w *http1.Writer) error {
 	w.Session = viewer.Session
 	r.isTimed = !r.isPlaylist && !r.isRecording && !r.isFile
 	if r.isTimed {
-		viewer.downloads.begin(w.Conn(), time.Now())
+		viewer.downloads.begin(w.Conn())
 		viewer.Meter().MeasureViewer(&viewer.downloads)
 	}
 	return nil
@@ -213,7 +212,7 @@ func (r *request) leave() {
 	}
 	r.via = nil
 	if r.isTimed {
-		r.session.downloads.end(time.Now())
+		r.session.downloads.end()
 		r.isTimed = false
 	}
 	if r.session != nil {
