@@ -213,7 +213,7 @@ func TestMeasuringAPublisherTakesLittleMemory(t *testing.T) {
 		var flows []*observedFlow
 		var table entries
 		for i := range publishers {
-			f := newIdleFlow(proxy.Request{Publish: true, Stream: lb.Stream{Name: strconv.Itoa(i)}}, 0)
+			f := newIdleFlow(proxy.Request{Publish: true, Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: strconv.Itoa(i)}}, 0)
 			entry := &f.session.(*meteredSession).entry //nolint:errcheck // set by newIdleFlow
 			entry.Request = f.request
 			flows = append(flows, f)
