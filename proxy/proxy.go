@@ -82,7 +82,7 @@ type Request struct {
 	// Continues tells [Admission.Admit] that the client was admitted in an earlier session, so only
 	// its end is reported.
 	Continues bool
-	// FromPeer means that the client is another peer, which counts its viewers itself.
+	// FromPeer means that the client says it is another peer, which counts its viewers itself. It is no proof.
 	FromPeer bool
 }
 

@@ -29,6 +29,7 @@ type usage struct {
 	UserAgent              string `json:"user_agent"`
 	BytesIn                int    `json:"bytes_in"`
 	BytesOut               int    `json:"bytes_out"`
+	FromPeer               bool   `json:"from_peer"`
 	Bytes                  int
 	Hours                  float64
 }
@@ -53,7 +54,7 @@ func (h *usageHook) sum(viewer string) (sum usage) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, call := range h.calls {
-		if call.Viewer == viewer {
+		if call.Viewer == viewer && !call.FromPeer {
 			call.BytesOut += sum.BytesOut
 			sum = call
 		}
@@ -62,6 +63,7 @@ func (h *usageHook) sum(viewer string) (sum usage) {
 }
 
 // runUsageExample runs the program of docs/usage.md on three logs, and returns its rows by viewer.
+// A row for the sessions of peers is under "peers".
 func runUsageExample(t *testing.T, logs ...string) map[string]usage {
 	t.Helper()
 	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "usage.md"))
@@ -85,6 +87,9 @@ func runUsageExample(t *testing.T, logs ...string) map[string]usage {
 		err = json.Unmarshal([]byte(line), &row)
 		if err != nil {
 			t.Fatalf("the example prints %q: %v", line, err)
+		}
+		if row.FromPeer {
+			row.Viewer = "peers"
 		}
 		rows[row.Viewer] = row
 	}
@@ -215,6 +220,9 @@ func TestLogsAndHooksTellWhoWatchedHowMuch(t *testing.T) {
 	}
 	if rows["carol"].Bytes == 0 || rows["carol"].Bytes != hook.sum("carol").BytesOut {
 		t.Errorf("carol: the example says %+v, and the hook %+v", rows["carol"], hook.sum("carol"))
+	}
+	if rows["peers"].Bytes == 0 {
+		t.Error("the example does not list the edge's pulls apart")
 	}
 	if _, listed := rows["studio"]; listed {
 		t.Error("the example counts a publisher as a viewer")

@@ -10,10 +10,7 @@ import (
 
 // describeClient returns the request with the viewer's id, and with a user agent that may be logged.
 func (c *Config) describeClient(req proxy.Request) proxy.Request {
-	switch {
-	case req.FromPeer: // its query may be that of its first viewer
-		req.Viewer = ""
-	case req.Viewer == "":
+	if req.Viewer == "" {
 		req.Viewer = c.ViewerID.Find(req.Query)
 	}
 	said := req.UserAgent.String()
