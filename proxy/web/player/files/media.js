@@ -1,39 +1,62 @@
 // One connection of a video element to a URL, for each protocol.
+import { cannotDecode, soundOnly } from './codecs.js';
 import { connect } from './rtc.js';
 
 export const ended = 'The stream has ended.';
 export const unsupported = 'This browser cannot play FLV. Choose HLS.';
 
 /** @type {Player} */
-function playFLV(video, url, failed) {
+function playFLV(video, url, { failed, undecodable }) {
   if (!mpegts.isSupported()) {
     failed(unsupported);
     return { stop() {} };
   }
   const player = mpegts.createPlayer({ type: 'flv', isLive: true, url }, { liveBufferLatencyChasing: true });
-  player.on(mpegts.Events.ERROR, (kind, detail, info) => (
-    failed(detail === mpegts.ErrorDetails.NETWORK_UNRECOVERABLE_EARLY_EOF ? ended : `${kind}: ${detail}.`, info?.code)));
+  player.on(mpegts.Events.ERROR, (kind, detail, info) => {
+    const { MEDIA_CODEC_UNSUPPORTED, MEDIA_MSE_ERROR, NETWORK_UNRECOVERABLE_EARLY_EOF } = mpegts.ErrorDetails;
+    const refusedByBrowser = detail === MEDIA_MSE_ERROR && info?.code === DOMException.NOT_SUPPORTED_ERR;
+    if (refusedByBrowser || detail === MEDIA_CODEC_UNSUPPORTED) undecodable(cannotDecode(info?.msg));
+    failed(detail === NETWORK_UNRECOVERABLE_EARLY_EOF ? ended : `${kind}: ${detail}.`, info?.code);
+  });
   player.on(mpegts.Events.LOADING_COMPLETE, () => failed(ended));
   player.attachMediaElement(video);
   player.load();
   return { stop: () => player.destroy() };
 }
 
+// playNatively leaves HLS to a browser without Media Source Extensions. That gives the same error for a
+// missing stream as for a codec, so a request of our own tells them apart.
 /** @type {Player} */
-function playHLS(video, url, failed, memory) {
-  if (!Hls.isSupported()) {
-    video.onerror = () => failed('The browser cannot play this stream.');
-    video.src = url;
-    return {
-      stop() {
-        video.onerror = null;
-        video.removeAttribute('src');
-        video.load();
-      },
-    };
-  }
+function playNatively(video, url, { failed, undecodable }) {
+  video.onerror = async () => {
+    const blamesMedia = video.error?.code === MediaError.MEDIA_ERR_SRC_NOT_SUPPORTED;
+    const response = await fetch(url).catch(() => null);
+    if (blamesMedia && response?.ok) undecodable(cannotDecode());
+    failed('The browser cannot play this stream.', response?.status);
+  };
+  video.src = url;
+  return {
+    stop() {
+      video.onerror = null;
+      video.removeAttribute('src');
+      video.load();
+    },
+    doubt: () => (video.readyState >= video.HAVE_CURRENT_DATA && video.videoWidth === 0 ? soundOnly : ''),
+  };
+}
+
+const hlsCodecErrors = ['bufferAddCodecError', 'bufferIncompatibleCodecsError', 'manifestIncompatibleCodecsError'];
+
+/** @type {Player} */
+function playHLS(video, url, report, memory) {
+  if (!Hls.isSupported()) return playNatively(video, url, report, memory);
+  const { failed, undecodable } = report;
   const hls = new Hls({ enableWorker: false }); // a blob worker would need a weaker Content-Security-Policy
-  hls.on(Hls.Events.ERROR, (_, e) => { if (e.fatal) failed(`${e.type}: ${e.details}.`, e.response?.code); });
+  hls.on(Hls.Events.ERROR, (_, e) => {
+    const refusedByDemuxer = e.details === 'fragParsingError' && e.reason?.startsWith('Unsupported');
+    if (hlsCodecErrors.includes(e.details) || refusedByDemuxer) undecodable(cannotDecode(e.mimeType ?? e.reason));
+    if (e.fatal) failed(`${e.type}: ${e.details}.`, e.response?.code);
+  });
   // An origin keeps the last playlist of a stream that has ended. A reconnect must not play it again.
   const played = memory.playlist;
   hls.on(Hls.Events.LEVEL_LOADED, (_, { details }) => {
@@ -48,10 +71,14 @@ function playHLS(video, url, failed, memory) {
 }
 
 /** @type {Player} */
-function playWHEP(video, url, failed) {
+function playWHEP(video, url, { failed, undecodable }) {
   const connection = new RTCPeerConnection();
   video.srcObject = new MediaStream(['video', 'audio'].map((kind) => connection.addTransceiver(kind, { direction: 'recvonly' }).receiver.track));
-  const end = connect(connection, url, failed);
+  const end = connect(connection, url, (text, status) => {
+    if (status === 406 || /\bcodecs?\b/.test(text)) undecodable(cannotDecode()); // as an edge and MediaMTX refuse the offer
+    failed(text, status);
+  });
+  let received = 0; // bytes
   return {
     stop() {
       end();
@@ -63,8 +90,11 @@ function playWHEP(video, url, failed) {
       (await connection.getStats()).forEach((report) => {
         if (report.type === 'inbound-rtp') bytes += report.bytesReceived;
       });
+      received = bytes;
       return bytes;
     },
+    // SRS answers with H.264 whatever the stream has, and then sends only the sound.
+    doubt: () => (received > 0 && video.videoWidth === 0 ? soundOnly : ''),
   };
 }
 

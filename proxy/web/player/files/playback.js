@@ -1,4 +1,5 @@
 // Plays a URL in a video element, and reconnects when the stream or its connection ends or stalls.
+import { cannotDecode } from './codecs.js';
 import { ended, players, unsupported } from './media.js';
 
 // All times are in seconds.
@@ -41,7 +42,7 @@ export function play(video, protocol, url, say) {
     video.onpause = () => { pausedByUser = !video.ended && !video.error; };
     video.onplay = () => { pausedByUser = false; };
     pausedByUser = false;
-    disconnect = attempt(video, protocol, url, memory, { say, failed, stable: () => { failures = 0; } });
+    disconnect = attempt(video, protocol, url, memory, { say, failed, giveUp, stable: () => { failures = 0; } });
   }
 
   // failed leaves the connection in place until the retry, so that the last picture stays.
@@ -55,6 +56,15 @@ export function play(video, protocol, url, say) {
     failures++;
     say(`${reason} Reconnecting (attempt ${failures}).`, true);
     retryTimer = setTimeout(retry, backoff(failures));
+  }
+
+  /** @type {(text: string) => void} */
+  function giveUp(text) {
+    say(text, true);
+    retryTimer = setTimeout(() => { // not within the player's own callback
+      disconnect();
+      disconnect = () => {};
+    });
   }
 
   function retry() {
@@ -75,8 +85,8 @@ export function play(video, protocol, url, say) {
   };
 }
 
-// attempt plays over one connection, and returns a function that closes it. It calls on.failed at
-// most once, and reports nothing after that.
+// attempt plays over one connection, and returns a function that closes it. It calls on.failed or
+// on.giveUp at most once, and reports nothing after that.
 /** @type {(video: HTMLVideoElement, protocol: string, url: string, memory: PlayerMemory, on: AttemptEvents) => () => void} */
 function attempt(video, protocol, url, memory, on) {
   const { start, stall } = players[protocol];
@@ -85,20 +95,42 @@ function attempt(video, protocol, url, memory, on) {
   let position = 0;
   let secondsPlayed = 0;
   let secondsStalled = 0;
+  let codecProblem = '';
   const watchdog = setInterval(check, 1000);
 
   function stopReporting() {
     over = true;
     clearInterval(watchdog);
     video.onplaying = video.onwaiting = video.onended = null;
+    video.removeEventListener('error', checkDecoder);
+  }
+
+  /** @type {(text: string) => void} */
+  const say = (text) => on.say(codecProblem || text, codecProblem !== '');
+
+  /** @type {(text: string) => void} */
+  function undecodable(text) {
+    if (over) return;
+    codecProblem ||= text;
+    say(text);
+  }
+
+  // checkDecoder notices a browser that has accepted a codec, but has no decoder for this profile.
+  function checkDecoder() {
+    if (!video.error?.message.includes('DECODER_ERROR_NOT_SUPPORTED')) return;
+    undecodable(cannotDecode());
+    failed(video.error.message);
   }
 
   /** @type {Failed} */
   function failed(text, status) {
     if (over) return;
     stopReporting();
-    on.failed(text, status);
+    if (codecProblem && !started) on.giveUp(codecProblem); // another connection would bring the same codec
+    else on.failed(text, status);
   }
+
+  const whyNoMedia = () => player.doubt?.() || `No media yet. ${hint(protocol)}`;
 
   async function check() {
     const before = position;
@@ -115,20 +147,21 @@ function attempt(video, protocol, url, memory, on) {
     if (started) {
       if (secondsStalled >= stall) failed('The stream has stalled.');
     } else if (secondsStalled >= startTimeout) {
-      failed(`No media yet. ${hint(protocol)}`);
+      failed(whyNoMedia());
     } else if (secondsStalled === hintAfter) {
-      on.say(`No media yet. ${hint(protocol)}`);
+      say(whyNoMedia());
     }
   }
 
   video.onplaying = () => {
     started = true;
     secondsStalled = 0;
-    video.onwaiting = () => on.say('Waiting for media');
-    on.say('Playing');
+    video.onwaiting = () => say('Waiting for media');
+    say(player.doubt?.() || 'Playing');
   };
   video.onended = () => failed(ended);
-  const player = start(video, url, failed, memory);
+  video.addEventListener('error', checkDecoder);
+  const player = start(video, url, { failed, undecodable }, memory);
   video.play().catch(() => {}); // a browser may want a click first
   return () => {
     stopReporting();

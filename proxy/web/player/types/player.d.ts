@@ -53,10 +53,20 @@ type Failed = (text: string, status?: number) => void;
 /** Shows the state of a player. */
 type Say = (text: string, failed?: boolean) => void;
 
-/** Starts to play. progress returns a number that changes while media arrives; the default is the video's clock. */
-type Player = (video: HTMLVideoElement, url: string, failed: Failed, memory: PlayerMemory) => {
+/** What a player reports. undecodable takes a sentence about a codec; the other track may still play. */
+interface PlayerReport {
+  failed: Failed;
+  undecodable: (text: string) => void;
+}
+
+/**
+ * Starts to play. progress returns a number that changes while media arrives; the default is the video's clock.
+ * doubt returns a sentence if a codec may be the reason for a missing picture, or ''.
+ */
+type Player = (video: HTMLVideoElement, url: string, report: PlayerReport, memory: PlayerMemory) => {
   stop: () => void;
   progress?: () => Promise<number>;
+  doubt?: () => string;
 };
 
 /** What a player keeps from one connection to the next. */
@@ -68,6 +78,7 @@ interface PlayerMemory {
 interface AttemptEvents {
   say: Say;
   failed: Failed;
+  giveUp: (text: string) => void;
   stable: () => void;
 }
 
