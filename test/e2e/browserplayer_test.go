@@ -34,6 +34,18 @@ func TestPlayerListsStreamsAndPlaysOnRequest(t *testing.T) {
 	b.sees("#addresses", "rtmp://"+peer.RTMP+"/live/demo")
 	b.lacks("#addresses", "WHEP")
 
+	// The browser now refuses the clip's picture in the way that it refuses a codec without a decoder.
+	read(t, b.ctx, `MediaSource.prototype.addSourceBuffer = new Proxy(MediaSource.prototype.addSourceBuffer, {
+		apply: (add, source, [type]) => add.call(source, type.replace(/avc1[\w.]*/, 'hvc1.unknown')),
+	})`)
+	for via, codec := range map[string]string{"flv": "H.265", "hls": "H.264"} { // only hls.js names the type that it asked for
+		b.click("#stop-playing")
+		b.fill("[name=via]", via)
+		b.click("#play")
+		b.sees("#status", "This browser cannot decode a codec of this stream: "+codec)
+		b.lacks("#status", "Reconnecting")
+	}
+
 	// Like nginx by default, this proxy leaves no trace of the visitor in the request.
 	front := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "http", Host: peer.HTTP}) }})
 	defer front.Close()

@@ -1,5 +1,6 @@
 // The shell of the console: which page is shown, and the banner.
 import { setToken } from './api.js';
+import { channels } from './channels.js';
 import { configProblem } from './config.js';
 import { detail, closeDetail } from './detail.js';
 import { events } from './events.js';
@@ -15,7 +16,7 @@ import { streams } from './streams.js';
 import { moment } from './words.js';
 
 /** @type {Record<string, Page>} */
-const pages = { overview, peers, origins, streams, events, keys: streamKeys };
+const pages = { overview, peers, origins, streams, events, keys: streamKeys, channels };
 let shownPage = '';
 
 // problem returns the most serious problem, or null.

@@ -1,14 +1,16 @@
-// The panel of one stream: route, player, addresses, placement, sessions and history.
+// The panel of one stream: route, health, player, addresses, placement, sessions and history.
 import { kick, move } from './actions.js';
-import { get } from './api.js';
+import { get, Refusal } from './api.js';
 import { timeline } from './events.js';
+import { evidence, verdict } from './health.js';
 import { model, originsOf, stateOf } from './model.js';
-import { action, groupBy, matcher, originLink, peerLink, searchable, state, table } from './parts.js';
+import { action, matcher, originLink, peerLink, searchable, state, table } from './parts.js';
 import { closePlayer, drawPlayer, playerFrame } from './player.js';
 import { addressList, nameAdvice, playAddresses } from './player/addresses.js';
 import { $, h, show } from './player/dom.js';
 import { asGBK, exactName, title } from './player/names.js';
 import { withStream } from './route.js';
+import { streamRoute } from './streamroute.js';
 import { ago, counted, number, rate } from './words.js';
 
 /**
@@ -16,6 +18,8 @@ import { ago, counted, number, rate } from './words.js';
  * @property {string} stream
  * @property {number} [round] of the model, at the last load
  * @property {boolean} [loading]
+ * @property {API.Health} [health] missing if no peer knows the stream
+ * @property {string} [healthError]
  * @property {API.Sessions} [sessions]
  * @property {Partial<API.Explanation>} [why] only a summary if the request failed
  * @property {{events: API.Event[]}} [history]
@@ -53,27 +57,31 @@ function open(stream) {
   /** @type {(id: string) => HTMLElement} */
   const section = (id) => h('section', { id, class: 'teach' });
   aside.hidden = false;
-  aside.replaceChildren(h('div', { id: 'title', class: 'bar' }), section('route'), playerFrame(), ...['why', 'sessions', 'history'].map(section));
+  aside.replaceChildren(h('div', { id: 'title', class: 'bar' }), section('route'), section('health'), playerFrame(), ...['why', 'sessions', 'history'].map(section));
   aside.focus(); // not a button, which an Enter held down would press
   return { stream };
 }
 
-// load keeps the old sessions and history if a request fails.
+// load keeps the old sessions and history if a request fails. An old verdict would mislead.
 /** @type {(into: Panel) => Promise<void>} */
 async function load(into) {
   Object.assign(into, { round: model.round, loading: true });
   const { stream } = into;
-  const [sessions, why, history] = await Promise.allSettled(
-    [get(`sessions?stream=${encodeURIComponent(stream)}`), get(`placements/${stream}/explain`), get(`placements/${stream}/history`)]);
+  const [sessions, why, history, health] = await Promise.allSettled([
+    get(`sessions?stream=${encodeURIComponent(stream)}`), get(`placements/${stream}/explain`), get(`placements/${stream}/history`),
+    get(`health/streams/${stream}`),
+  ]);
+  const isUnknown = health.reason instanceof Refusal && health.reason.status === 404;
   Object.assign(into, {
     loading: false, sessions: sessions.value ?? into.sessions, why: why.value ?? { summary: why.reason.message }, history: history.value ?? into.history,
+    health: health.value, healthError: isUnknown ? '' : health.reason?.message,
   });
   if (panel === into) draw();
 }
 
 function draw() {
   if (!panel) return;
-  const { stream, sessions, why, history } = panel;
+  const { stream, sessions, why, history, health, healthError } = panel;
   const placement = model.streams.get(stream);
   const origin = placement && model.origins.get(placement.origin);
   const serves = { protocols: protocols(origin, sessions?.sessions.find((s) => s.publish)), srs: origin && !origin.static };
@@ -82,7 +90,9 @@ function draw() {
     h('button', { id: 'close', 'aria-label': 'Close', onclick: () => { location.hash = withStream(''); } }, '✕'));
   drawPlayer(urls);
   show($('addresses'), addressList(urls), nameAdvice(stream, model.bases, serves));
-  show($('route'), sessions && route(sessions.sessions, origin, placement));
+  show($('route'), health && verdict(health), healthError && h('p', { class: 'verdict idle' }, `Its health is unknown: ${healthError}`),
+    sessions && streamRoute(sessions.sessions, origin, placement, health));
+  show($('health'), health && evidence(health));
   show($('why'), why && explain(why));
   show($('sessions'), sessions && sessionList(sessions));
   show($('history'), history && [h('h3', null, 'History'), timeline([...history.events].reverse(), { omit: 'Name' })]);
@@ -102,26 +112,6 @@ function heading(stream, placement) {
   return h('div', null, h('h2', null, title(stream)), gbk && h('small', null, `Not UTF-8. In GBK it reads ${gbk}`),
     exactName(stream) !== title(stream) && h('small', null, `In commands: ${exactName(stream)}`),
     h('p', { class: 'soft' }, state(placement ? stateOf(placement) : 'not placed'), traffic && ` · ${rate(traffic.in)} in · ${rate(traffic.out)} out`));
-}
-
-// route is the picture publisher -> peer -> origin -> peers with their viewers.
-/** @type {(sessions: API.Session[], origin?: API.Origin, placement?: Partial<API.Placement>) => HTMLElement} */
-function route(sessions, origin, { source, copies = [] } = {}) {
-  const publishers = sessions.filter((s) => s.publish);
-  const viewers = groupBy(sessions.filter((s) => !s.publish), (s) => s.peer);
-  /** @type {(name: string, cards: Child[]) => HTMLElement} */
-  const stop = (name, cards) => h('div', { class: 'stop' }, h('h4', null, name), cards.length ? cards : h('div', { class: 'card soft' }, 'none'));
-  /** @type {(name: Child, note: Child) => HTMLElement} */
-  const card = (name, note) => h('div', { class: 'card' }, name, h('small', null, note));
-  /** @type {(c: API.Copy) => HTMLElement} */
-  const copy = (c) => card(originLink(c.origin), c.state === 'live' ? 'copy' : c.state);
-  /** @type {(of: API.Session[]) => string} */
-  const kinds = (of) => [...groupBy(of, (s) => s.kind)].map(([kind, { length }]) => `${number(length)} ${kind}`).join(', ');
-  return h('div', { class: 'route' },
-    stop('Publisher', source === 'origin' ? [card('at the origin', 'without srsx')] : publishers.map((s) => card(s.client.replace(/:\d+$/, ''), s.kind))),
-    stop('Peer', publishers.map((s) => card(peerLink(s.peer), `for ${ago(s.started)}`))),
-    stop('Origin', origin ? [card(originLink(origin.id), state(origin.state)), ...copies.map(copy)] : []),
-    stop('Viewers', [...viewers].map(([peer, of]) => card(peerLink(peer), kinds(of)))));
 }
 
 /** @type {(why: Partial<API.Explanation>) => Child} */

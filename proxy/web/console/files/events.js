@@ -3,6 +3,7 @@ import { eventsKept, model, originName } from './model.js';
 import { bound, commas, filterField, matcher, originLink, peerLink, searchable, streamLink, table } from './parts.js';
 import { h, show } from './player/dom.js';
 import { asGBK, title } from './player/names.js';
+import { troubles } from './verdicts.js';
 import { moment, number } from './words.js';
 
 // kinds has the text of each kind of event, and a tone if it is a problem.
@@ -16,23 +17,31 @@ const kinds = {
   'moved': ['moved'], 'replaced': ['placed again'], 'forgotten': ['forgotten'],
   'copy-joining': ['copy starting'], 'copy-live': ['copy live'], 'copy-leaving': ['leaving origin'], 'copy-dropped': ['copy ended'],
   'promoted': ['copy took over', 'warn'],
+  'stream-health': ['health changed'], 'channel-switched': ['channel switched', 'warn'], 'channel-assigned': ['channel assigned'],
 };
+
+// kindOf is the entry of kinds. A change of health is named after its verdict.
+/** @type {(e: API.Event) => [text: string, tone?: 'warn' | 'bad']} */
+function kindOf({ kind, verdict = '' }) {
+  const trouble = troubles[verdict];
+  if (trouble) return [trouble, 'bad'];
+  return verdict === 'ok' ? ['healthy'] : kinds[kind] ?? [kind];
+}
 
 /** @type {Map<string | undefined, (e: API.Event) => boolean>} */
 const groups = new Map([
-  ['problems', (e) => !!kinds[e.kind]?.[1]],
+  ['problems', (e) => !!kindOf(e)[1]],
   ['origins', (e) => !e.stream && !!e.origin],
   ['peers', (e) => !e.stream && !e.origin],
   ['streams', (e) => !!e.stream],
 ]);
 
-/** @type {(e: API.Event) => string} */
-const saying = (e) => kinds[e.kind]?.[0] ?? e.kind;
 /** @type {(e: API.Event) => Child} */
 const subject = (e) => (e.stream && streamLink(e.stream)) || (e.peer && peerLink(e.peer)) || (e.origin && originLink(e.origin, e.origin_name));
 /** @type {(e: API.Event) => Child} */
 const details = (e) => commas([
-  e.from && ['from ', originLink(e.from, e.from_name)], e.stream && e.origin && [e.from ? 'to ' : 'on ', originLink(e.origin, e.origin_name)], e.reason]);
+  e.from && ['from ', originLink(e.from, e.from_name)], e.stream && e.origin && [e.from ? 'to ' : 'on ', originLink(e.origin, e.origin_name)],
+  e.input && `to ${e.input}`, e.kind === 'channel-assigned' && e.peer && ['to ', peerLink(e.peer)], e.reason]);
 
 /** @type {(...lists: KeptEvent[][]) => KeptEvent[]} */
 export const newestFirst = (...lists) => lists.flat().sort((a, b) => b.order - a.order);
@@ -40,7 +49,7 @@ export const newestFirst = (...lists) => lists.flat().sort((a, b) => b.order - a
 /** @type {Column<API.Event>[]} */
 const columns = [
   ['Time', 'time', (e) => h('time', { datetime: e.at }, moment(e.at))],
-  ['Event', 'kind', (e) => h('span', { class: `mark ${kinds[e.kind]?.[1] ?? ''}` }, saying(e))],
+  ['Event', 'kind', (e) => h('span', { class: `mark ${kindOf(e)[1] ?? ''}` }, kindOf(e)[0])],
   ['Name', 'text', subject],
   ['Details', 'text soft', details],
 ];

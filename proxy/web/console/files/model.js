@@ -2,6 +2,7 @@
 // seconds, and the rest is fetched after a related event.
 import * as api from './api.js';
 import { basesOf } from './player/addresses.js';
+import { troubleName } from './verdicts.js';
 
 /** @type {Model} */
 export const model = {
@@ -24,6 +25,8 @@ export const model = {
   streams: new Map(), // by stream
   streamsLoaded: false,
   traffic: new Map(), // by stream
+  trouble: new Map(), // the health of streams in trouble, by stream
+  troubleTotal: 0, // also those beyond maxTrouble
   peers: new Map(), // by name
   silent: [], // peers that did not report their traffic
   unlisted: 0, // streams omitted from traffic
@@ -35,6 +38,7 @@ export const model = {
 export const eventsKept = 200; // of each list, as at the peer
 const ratesKept = 15 * 60000; // ms
 const maxRateGap = 30000; // ms
+const maxTrouble = 500; // streams
 const pause = 2000; // ms
 const changed = new EventTarget();
 
@@ -66,6 +70,8 @@ export const originsOf = ({ origin, copies = [] }) => [...new Set([origin, ...co
 /** @type {(placement: API.Placement) => string} */
 export function stateOf({ stream, origin, publishing, copies }) {
   if (model.origins.get(origin)?.state === 'down') return 'origin down';
+  const trouble = model.trouble.get(stream);
+  if (trouble) return troubleName(trouble.verdict);
   if (copies?.some((c) => c.state === 'leaving' || (c.state === 'joining' && c.replaces))) return 'moving';
   return publishing || (model.traffic.get(stream)?.out ?? 0) > 0 ? 'live' : 'waiting';
 }
@@ -98,9 +104,9 @@ const byName = new Intl.Collator('en', { numeric: true });
 
 // refresh fetches everything but the streams. A failed request keeps the old value.
 export async function refresh() {
-  const [access, members, leader, origins, traffic, registrations, capacity] = await Promise.allSettled([
+  const [access, members, leader, origins, traffic, registrations, capacity, trouble] = await Promise.allSettled([
     api.get('access'), api.get('members'), api.get('status/leader'), api.get('origins'), api.get('traffic'), api.get('registrations/refused'),
-    api.get('capacity'), fillRates(), loadPorts(), loadConfig(),
+    api.get('capacity'), api.get(`health/streams?trouble&count=${maxTrouble}`), fillRates(), loadPorts(), loadConfig(),
   ]);
   const refusal = access.status === 'rejected' ? access.reason : null;
   model.refused = refusal instanceof api.Refusal && refusal.status < 500 ? refusal : null;
@@ -116,6 +122,7 @@ export async function refresh() {
   if (registrations.value) Object.assign(model, { refusedOrigins: registrations.value.refused, heartbeat: registrations.value.heartbeat });
   model.pools = capacity.value?.pools ?? []; // an old figure would mislead
   model.loads = new Map(capacity.value?.origins.map((o) => [o.id, o]));
+  if (trouble.value) Object.assign(model, { trouble: new Map(trouble.value.streams.map((s) => [s.stream, s])), troubleTotal: trouble.value.total });
   if (traffic.value) {
     model.traffic = new Map(traffic.value.streams.map((t) => [t.stream, t]));
     model.peers = new Map(traffic.value.peers.map((p) => [p.name, p]));
@@ -160,6 +167,8 @@ function apply(event) {
       break;
     case 'published': case 'unpublished':
       if (placement) model.streams.set(event.stream, { ...placement, ...current, publishing: event.kind === 'published' });
+      break;
+    case 'stream-health': case 'channel-switched': case 'channel-assigned': // these say nothing of the placement
       break;
     default: // its origins have changed, and with them the text that the filter caches
       if (placement) model.streams.set(event.stream, { ...placement, ...current, text: null, ...event.kind === 'promoted' && { origin: event.origin } });

@@ -7,7 +7,8 @@ import { model, totals } from './model.js';
 import { link, originLink, state, streamLink, table } from './parts.js';
 import { h, show } from './player/dom.js';
 import { noStreams } from './streams.js';
-import { counted, number, rate } from './words.js';
+import { troubleName } from './verdicts.js';
+import { ago, counted, number, rate } from './words.js';
 
 const rows = 8; // of each list
 
@@ -25,11 +26,12 @@ function tiles(origins) {
   const sum = totals();
   const members = model.members.filter((m) => m.state !== 'left');
   const unusual = /** @type {const} */ (['down', 'draining']).filter((word) => count(origins, word)).map((word) => `${count(origins, word)} ${word}`).join(', ');
+  const streamsNote = model.troubleTotal ? `${number(model.troubleTotal)} in trouble` : `on ${counted(origins.filter((o) => o.streams).length, 'origin')}`;
   return h('div', { class: 'tiles' },
     tile('Peers', `${count(members, 'alive')} of ${members.length}`, model.leader ? `${model.leader} leads` : 'no leader', '#peers', !model.leader || count(members, 'failed') > 0),
     origins.length ? tile('Origins', `${count(origins, 'up')} of ${origins.length}`, [unusual || 'all up', fullestNote()].filter(Boolean).join(', '), '#origins', count(origins, 'down') > 0)
       : tile('Origins', '0', 'none registered', '#origins'),
-    tile('Streams', number(model.streams.size), `on ${counted(origins.filter((o) => o.streams).length, 'origin')}`, '#streams'),
+    tile('Streams', number(model.streams.size), streamsNote, '#streams', model.troubleTotal > 0),
     tile('Sessions', number(sum.sessions), 'publishers and viewers', '#streams?sort=-sessions'),
     tile('In', rate(sum.in), 'from publishers', '#streams?sort=-in'),
     tile('Out', rate(sum.out), 'to viewers', '#streams?sort=-out'));
@@ -39,6 +41,20 @@ function tiles(origins) {
 function latestEvents() {
   const reserved = model.clusterEvents.slice(0, Math.max(rows / 2, rows - model.streamEvents.length));
   return newestFirst(reserved, model.streamEvents.slice(0, rows - reserved.length));
+}
+
+// inTrouble lists the streams with the most viewers first.
+function inTrouble() {
+  const shown = [...model.trouble.values()].sort((a, b) => b.viewers - a.viewers).slice(0, rows);
+  return shown.length > 0 && h('section', { id: 'trouble', class: 'card teach fault' },
+    h('div', { class: 'bar' }, h('h2', { class: 'alarm' }, `${counted(model.troubleTotal, 'stream')} in trouble`),
+      shown.length < model.troubleTotal && link('streams', { sort: 'state' }, 'All')),
+    h('div', { class: 'fleet' }, table('Streams in trouble', [
+      ['Stream', 'name', (s) => streamLink(s.stream)],
+      ['Verdict', 'wide', (s) => [state(troubleName(s.verdict)), s.since && h('small', null, `for ${ago(s.since)}`)]],
+      ['Viewers', 'number', (s) => number(s.viewers)],
+      ['Cause', 'text lead', (s) => s.text],
+    ], shown)));
 }
 
 const busiest = () => table('Busiest streams', [
@@ -57,7 +73,7 @@ const health = (origins) => table('Origins', [
 /** @type {Page} */
 export function overview(page) {
   const origins = [...model.origins.values()];
-  show(page, tiles(origins), setup(), (origins.length > 0 || model.streams.size > 0) && [
+  show(page, tiles(origins), inTrouble(), setup(), (origins.length > 0 || model.streams.size > 0) && [
     chart(model.rates, count(model.members, 'failed') > 0 && 'The history may lack the traffic of failed peers.'),
     h('div', { class: 'columns' },
       section('Busiest streams', link('streams', { sort: '-out' }, `All ${number(model.streams.size)}`), model.streams.size ? busiest() : noStreams()),

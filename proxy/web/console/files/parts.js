@@ -3,6 +3,7 @@ import { model, originName } from './model.js';
 import { h } from './player/dom.js';
 import { title } from './player/names.js';
 import { href, setParams, withStream } from './route.js';
+import { troubles } from './verdicts.js';
 
 /** @type {<Row>(caption: string, columns: Column<Row>[], rows: Row[], empty?: string) => HTMLElement} */
 export function table(caption, columns, rows, empty = 'None.') {
@@ -12,10 +13,18 @@ export function table(caption, columns, rows, empty = 'None.') {
     h('tbody', null, rows.map((row) => h('tr', null, columns.map(([name, kind, cell]) => h('td', { class: kind, 'data-label': name || null }, cell(row)))))));
 }
 
+/** @type {Record<string, (string | undefined)[]>} */
+const tones = {
+  good: ['up', 'alive', 'live', 'on air', 'sending'],
+  standby: ['ready'],
+  warn: ['draining', 'moving', 'starting', 'connecting', 'skipped'],
+  bad: ['down', 'failed', 'origin down', 'off air', 'unassigned', ...Object.values(troubles)],
+};
+
 // state shows one word with its colour.
 /** @type {(word: string) => HTMLElement} */
 export function state(word) {
-  const tone = { up: 'good', alive: 'good', live: 'good', draining: 'warn', moving: 'warn', down: 'bad', failed: 'bad', 'origin down': 'bad' }[word] ?? 'idle';
+  const tone = Object.keys(tones).find((each) => tones[each].includes(word)) ?? 'idle';
   return h('span', { class: `state ${tone}` }, word);
 }
 

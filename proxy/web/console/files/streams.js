@@ -24,7 +24,7 @@ const foundMark = () => h('span', { class: 'soft', title: 'It came to this origi
 /** @type {ListColumn[]} */
 const columns = [
   { id: 'stream', key: nameOf, cell: (p) => streamLink(p.stream) },
-  { id: 'state', key: stateOf, cell: (p) => state(stateOf(p)) },
+  { id: 'state', key: (p) => `${model.trouble.has(p.stream) ? 0 : 1} ${stateOf(p)}`, cell: (p) => state(stateOf(p)) },
   { id: 'origin', key: (p) => originName(p.origin), cell: (p) => [commas(originsOf(p).map((id) => originLink(id))), p.source === 'origin' && foundMark()] },
   figure('sessions', number),
   figure('in', rate),

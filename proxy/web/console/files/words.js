@@ -26,6 +26,14 @@ export function rate(bytes) {
   return `${bits >= 100 ? Math.round(bits) : bits.toFixed(1)} ${unit}`;
 }
 
+/** @type {(bytes: number) => string} */
+export function size(bytes) {
+  const units = ['B', 'kB', 'MB', 'GB', 'TB'];
+  const power = Math.min(units.length - 1, Math.floor(Math.log10(Math.max(1, bytes)) / 3));
+  const value = bytes / 1000 ** power;
+  return `${power === 0 || value >= 100 ? Math.round(value) : value.toFixed(1)} ${units[power]}`;
+}
+
 /** @type {(time: string | null) => string} */
 export function ago(time) {
   if (!time) return '–';

@@ -162,6 +162,8 @@ declare namespace API {
     from_name?: string;
     peer?: string;
     reason?: string;
+    verdict?: string;
+    input?: string;
   }
 
   interface StreamEvent extends EventFields, Pick<Placement, 'stream' | 'source' | 'copies'> {

@@ -42,6 +42,8 @@ interface Model {
   streams: Map<string, Stream>;
   streamsLoaded: boolean;
   traffic: Map<string, API.StreamTraffic>;
+  trouble: Map<string, API.HealthSummary>;
+  troubleTotal: number;
   peers: Map<string, API.PeerTraffic>;
   silent: string[];
   unlisted: number;
@@ -52,7 +54,7 @@ interface Model {
 
 // Some exist only while their page or the panel is shown. Those that code looks for at other times may be null.
 interface Elements extends Record<
-  'access' | 'banner' | 'detail' | 'empty' | 'head' | 'heading' | 'history' | 'legend' | 'link' | 'list' | 'page' | 'player' | 'route'
+  'access' | 'banner' | 'detail' | 'empty' | 'head' | 'heading' | 'health' | 'history' | 'legend' | 'link' | 'list' | 'page' | 'player' | 'route'
   | 'rows' | 'scope' | 'sessions' | 'tabs' | 'title' | 'why', HTMLElement> {
   client: HTMLInputElement | null;
   dialog: HTMLDialogElement;
