@@ -94,7 +94,8 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 func (a *agent) drainAfterHandover(ctx context.Context, next *handover.Successor) <-chan struct{} {
 	next.Answer = a.channels.Answer
 	a.tasks.Go(func() error {
-		const channelTimeout = 30 * time.Second // a successor of an older release never asks for the channels
+		// A successor asks for one channel after the other. One of an older release never does.
+		channelTimeout := 30*time.Second + time.Duration(len(a.channels.Running()))*time.Second/4
 		overdue := time.AfterFunc(channelTimeout, a.channels.Close)
 		next.Run(ctx, a.router)
 		overdue.Stop()

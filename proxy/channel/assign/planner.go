@@ -106,14 +106,10 @@ type round struct {
 	present []*peer        // that may get channels, by name
 	load    map[string]int // channels by node ID, with the changes so far
 	changes []Change
-
-	isPaced  bool // a planned move is allowed again
-	relieved int  // moves from peers that stop
 }
 
 func (p *Planner) newRound(current map[string]Assignment, now time.Time) *round {
 	r := &round{Planner: p, now: now, current: current, load: make(map[string]int)}
-	r.isPaced = now.Sub(p.moved) >= p.timing.Pace
 	for _, candidate := range p.peers {
 		if p.isPresent(candidate, now) && !candidate.Leaving {
 			r.present = append(r.present, candidate)
@@ -150,18 +146,19 @@ func (r *round) review(stream string) {
 	}
 }
 
-// relieve moves a channel from a peer that stops. The more it has, the more move at once, so that 200
-// take about ten seconds.
+// relieve moves a channel from a peer that stops.
 func (r *round) relieve(stream string, owner *peer) {
-	const channelsPerMove = 16
-	next := r.best(stream)
-	if next == nil || !r.isPaced || r.relieved > r.load[owner.Peer]/channelsPerMove {
+	if !r.isMoveDue() {
 		return
 	}
-	r.relieved++
-	r.moved = r.now
-	r.move(stream, next, Assignment{From: owner.Peer, Reason: owner.Name + " stops"})
+	next := r.best(stream)
+	if next != nil {
+		r.moved = r.now
+		r.move(stream, next, Assignment{From: owner.Peer, Reason: owner.Name + " stops"})
+	}
 }
+
+func (r *round) isMoveDue() bool { return r.now.Sub(r.moved) >= r.timing.Pace }
 
 func (r *round) replaceLost(stream string, silence time.Duration) {
 	next := r.best(stream)
@@ -263,7 +260,7 @@ func (r *round) isBetter(a, b *peer) bool {
 
 // balance moves one channel to a peer that has at least two fewer, or from a reserve to another peer.
 func (r *round) balance() {
-	if !r.isPaced || r.now.Sub(r.listening) < r.timing.Steady {
+	if !r.isMoveDue() || r.now.Sub(r.listening) < r.timing.Steady {
 		return
 	}
 	streams := slices.SortedFunc(maps.Keys(r.current), func(a, b string) int {

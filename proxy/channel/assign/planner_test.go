@@ -159,14 +159,14 @@ func TestRestartingPeerKeepsItsChannels(t *testing.T) {
 }
 
 func TestLeavingPeerHandsOverAtAPace(t *testing.T) {
-	c := threePeers(600, assign.Offer{HasOutputs: true})
+	c := threePeers(180, assign.Offer{HasOutputs: true})
 	c.reports["a"].Leaving = true
 	first := c.run(step)
-	if len(first) == 0 || len(first) > 13 || first[0].From != "a" || first[0].Lost {
-		t.Fatalf("first changes = %+v; want up to 13 handed over by a", first)
+	if len(first) != 1 || first[0].From != "a" || first[0].Lost {
+		t.Fatalf("first changes = %+v; want one handed over by a", first)
 	}
 	c.run(10 * time.Second)
-	c.requireLoads(t, "[b:300 c:300]")
+	c.requireLoads(t, "[b:90 c:90]")
 
 	c.reports["b"].Leaving = true
 	c.reports["c"].Leaving = true

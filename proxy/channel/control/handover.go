@@ -15,8 +15,6 @@ const (
 	// keyFrameTimeout leaves room for the answer within the 5 s that a call through Redis may take.
 	keyFrameTimeout = 4 * time.Second
 	releaseTimeout  = keyFrameTimeout + time.Second
-	// inheritTime is the most time over which a hot restart spreads its channels.
-	inheritTime = 10 * time.Second
 )
 
 // releaseQuestion asks the previous peer, or the predecessor of a hot restart, to end its runner.
@@ -195,7 +193,7 @@ func (i *inheritance) has(name lb.Stream) bool { return i.left[name] }
 func (i *inheritance) take(name lb.Stream, pace time.Duration) time.Duration {
 	earlier := i.total - len(i.left)
 	delete(i.left, name)
-	return time.Duration(earlier) * min(pace, inheritTime/time.Duration(i.total))
+	return time.Duration(earlier) * pace
 }
 
 // dismissInherited ends the predecessor's channels that this process has not started. The caller holds r.mu.
