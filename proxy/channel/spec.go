@@ -10,10 +10,11 @@ import (
 	"unicode"
 
 	"srsx/lb"
+	"srsx/proxy"
 )
 
 // Kind is the [proxy.Request.Kind] of a channel's sessions.
-const Kind = "channel"
+const Kind = proxy.ChannelKind
 
 // Spec describes a channel.
 type Spec struct {

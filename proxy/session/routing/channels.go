@@ -6,7 +6,6 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/channel"
 )
 
 // maxStartWait is how long a viewer waits for a channel on demand, whose inputs may be far away.
@@ -30,7 +29,7 @@ func (noChannels) IsOnDemand(lb.Stream) bool          { return false }
 func (noChannels) Start(context.Context, lb.Stream)   {}
 
 // isOfChannel reports whether a session is an input or the publisher of a channel.
-func isOfChannel(req *proxy.Request) bool { return req.Kind == channel.Kind }
+func isOfChannel(req *proxy.Request) bool { return req.Kind == proxy.ChannelKind }
 
 // admitChannel counts a session of a channel. The configuration has allowed it, so it needs no
 // permission, and no limit on clients takes it off the air.
