@@ -67,7 +67,7 @@ func (f *observedFlow) data(n int, payload []byte) []byte {
 	p := make([]byte, wire.HeaderSize)
 	binary.BigEndian.PutUint32(p, numbered(n))
 	wire.SetTimestamp(p, wire.Micros(time.Since(f.began)))
-	return append(p, payload...)
+	return slices.Concat(p, payload)
 }
 
 func (f *observedFlow) ack(next, unread int) []byte {

@@ -120,7 +120,8 @@ func TestVerdictNamesTheCause(t *testing.T) {
 
 // repeat returns the time to the verdict for each run in which the verdict was right.
 func (c cause) repeat(t *testing.T, origin realorigin.Program, file string) (delays []time.Duration) {
-	const stagger = 500 * time.Millisecond // starting a program takes much more CPU than running it
+	// Starting ffmpeg takes much more CPU than running it. A machine that is overloaded is a cause of its own.
+	const stagger = 1500 * time.Millisecond
 	var shared *studio
 	if !c.hitsAll {
 		shared = newStudio(t, origin, c.setup)
