@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -29,7 +30,7 @@ func serveRenditions(w http.ResponseWriter, r *http.Request) {
 	case "/live/s/low.m3u8":
 		playtest.Playlist("#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXT-X-MAP:URI=\"init.mp4\"\n#EXTINF:2,\n1.m4s\n")(w, r)
 	default:
-		w.Header().Set("Content-Length", fmt.Sprint(segmentSize))
+		w.Header().Set("Content-Length", strconv.Itoa(segmentSize))
 		_, _ = io.WriteString(w, strings.Repeat("x", segmentSize))
 	}
 }
@@ -67,6 +68,7 @@ func requireSegments(t *testing.T, p *playtest.Peer, want ...string) {
 func TestViewersAtOneAddressCountSeparately(t *testing.T) {
 	t.Parallel()
 	playtest.InEachRole(t, serveRenditions, withViewerIDs, func(t *testing.T, p *playtest.Peer) {
+		t.Helper()
 		viewers := []struct{ query, agent, playback string }{
 			{"?uid=alice", "tv", ""},
 			{"?uid=b%20%22%26%23+", "tv", ""},

@@ -182,7 +182,7 @@ func (r *Router) refuse(id uint64, req proxy.Request, err error) error {
 func (r *Router) finish(s *session, used proxy.Usage, err error) {
 	info := s.Info()
 	r.metrics.ended.WithLabelValues(info.Kind, s.Request.Direction(), proxy.ReasonClass(err)).Inc()
-	r.config.Log.InfoContext(s.ctx, "session ended",
+	attrs := []any{
 		"id", info.ID,
 		"client", info.Client,
 		"stream", info.Stream,
@@ -196,8 +196,8 @@ func (r *Router) finish(s *session, used proxy.Usage, err error) {
 		"reason", proxy.ReasonText(err),
 		"started", info.Started,
 		"seconds", float64(used.Duration.Milliseconds())/1000,
-		clientAttrs(&s.Request),
-	)
+	}
+	r.config.Log.InfoContext(s.ctx, "session ended", append(attrs, clientAttrs(&s.Request)...)...)
 	endTrace(s.ctx, info, s.Origin().Name(), err)
 	r.NoteEnd(&s.Entry, err)
 	r.notifyEnd(s, used, err)

@@ -2,7 +2,6 @@ package routing
 
 import (
 	"errors"
-	"log/slog"
 	"time"
 
 	"srsx/proxy"
@@ -29,17 +28,16 @@ func (s *session) usage(reason error) proxy.Usage {
 	return proxy.Usage{BytesIn: info.BytesIn, BytesOut: info.BytesOut, Duration: duration.Round(time.Millisecond)}
 }
 
-// clientAttrs returns the keys of the log that describe a client, as far as they are known.
-func clientAttrs(req *proxy.Request) slog.Attr {
-	var attrs []slog.Attr
+// clientAttrs returns the keys and values for the log that describe a client, as far as they are known.
+func clientAttrs(req *proxy.Request) (attrs []any) {
 	if req.Viewer != "" {
-		attrs = append(attrs, slog.String("viewer", req.Viewer))
+		attrs = append(attrs, "viewer", req.Viewer)
 	}
 	if req.UserAgent.String() != "" {
-		attrs = append(attrs, slog.String("user_agent", req.UserAgent.String()))
+		attrs = append(attrs, "user_agent", req.UserAgent.String())
 	}
 	if req.FromPeer {
-		attrs = append(attrs, slog.Bool("from_peer", true))
+		attrs = append(attrs, "from_peer", true)
 	}
-	return slog.GroupAttrs("", attrs...) // a group without a name is written in line
+	return attrs
 }
