@@ -46,7 +46,7 @@ func (s *studio) start(id string) {
 	p.publish = p.controller.Fence(p.connect, func(context.Context, lb.Stream) bool { return true })
 	p.controller.Configure(s.definitionsAt(id))
 	p.host.Handle(kindChannels, func(_ context.Context, _ string, question []byte) ([]byte, error) {
-		return p.controller.Answer(question), nil
+		return p.controller.Answer(question), nil //nolint:contextcheck // it has its own timeouts
 	})
 	d := s.disks[id]
 	var err error

@@ -166,7 +166,7 @@ func (g channelGroup) AskOne(ctx context.Context, id string, question []byte) []
 }
 
 func (g channelGroup) TellAll(ctx context.Context, question []byte) {
-	for range g.asker.all(ctx, question) { //nolint:revive // the answers are empty
+	for range g.asker.all(ctx, question) { // the answers are empty
 	}
 }
 

@@ -166,7 +166,7 @@ func TestSharedChannelsStayWithinTheNetworksAndShowNoKey(t *testing.T) {
 	private := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { reached.Add(1) }))
 	_ = private.Listener.Close()
 	var err error
-	private.Listener, err = net.Listen("tcp", "127.0.0.2:0") //nolint:noctx // a test
+	private.Listener, err = net.Listen("tcp", "127.0.0.2:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -186,14 +186,16 @@ func TestSharedChannelsStayWithinTheNetworksAndShowNoKey(t *testing.T) {
 	if reached.Load() > 0 {
 		t.Error("a redirect has led out of -channel-allow")
 	}
+	var outputs []string
 	for _, args := range []string{
 		"channel switch live/show " + allowed.URL + "/live/SECRET2.flv?token=SECRET3", "channel switch live/show " + allowed.URL + "/live/SECRET4",
 		"channel list", "channel inspect live/show",
 		"config show", "config show 1", "config history", "config rollback -yes 0",
 	} {
 		_, out, errs := p.Run(strings.Fields(args)...)
-		shown += out + errs
+		outputs = append(outputs, out, errs)
 	}
+	shown += strings.Join(outputs, "")
 	requireTexts(t, "the commands", shown, "/live/*** is pinned", "has no such input", "/live/(hidden)")
 	p.ReloadWith(t, withInput(allowed.URL), "configuration reloaded")
 	waittest.Eventually(t, "the peer's own channel has no limit", func() bool { return reached.Load() > 0 })

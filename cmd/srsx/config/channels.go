@@ -119,7 +119,7 @@ func (e *Channel) read() (d control.Definition, err error) {
 func (e *ChannelInput) read() (input channel.Input, err error) {
 	if e.File != "" {
 		if strings.Contains(e.File, "://") {
-			return input, errors.New("file: want a path; write an address without file:")
+			return input, errors.New("file: want a path; write an address as a plain value")
 		}
 		return channel.Input{File: e.File}, nil
 	}

@@ -93,7 +93,7 @@ func TestBadChannelsGetOneClearError(t *testing.T) {
 		show("inputs: ['in/*']"):                                          "inputs[0]: want the public name",
 		show("inputs: [/srv/slate.mp4]"):                                  "write a file as {file: PATH}",
 		show("inputs: [{url: 'rtmp://host/live/SECRET'}]"):                `unknown key "url"`,
-		show("inputs: [{file: 'rtmp://host/live/SECRET'}]"):               "write an address without file:",
+		show("inputs: [{file: 'rtmp://host/live/SECRET'}]"):               "write an address as a plain value",
 		show("inputs: [{}]"):                                              "inputs[0]: want a stream",
 		show("inputs: [studio.example.com/live/SECRET]"):                  "write an address with rtmp://",
 		show("inputs: ['srt://host:9000?streamid=SECRET']"):               "must start with rtmp://",

@@ -40,9 +40,9 @@ func (r *runs) release(ctx context.Context, q releaseQuestion) (mark []byte) {
 	case q.Abort:
 		released.abort()
 	default:
-		ctx, cancel := context.WithTimeout(ctx, keyFrameTimeout)
+		waiting, cancel := context.WithTimeout(ctx, keyFrameTimeout)
 		defer cancel()
-		mark = released.Release(ctx)
+		mark = released.Release(waiting)
 	}
 	return mark
 }
