@@ -195,7 +195,7 @@ func (r *Router) finish(s *session, used proxy.Usage, err error) {
 		"duration", used.Duration,
 		"reason", proxy.ReasonText(err),
 		"started", info.Started,
-		"seconds", float64(used.Duration.Milliseconds())/1000,
+		"seconds", float64(used.Duration.Milliseconds()) / 1000,
 	}
 	r.config.Log.InfoContext(s.ctx, "session ended", append(attrs, clientAttrs(&s.Request)...)...)
 	endTrace(s.ctx, info, s.Origin().Name(), err)
