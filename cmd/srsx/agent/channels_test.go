@@ -199,7 +199,8 @@ func TestSharedChannelsStayWithinTheNetworksAndShowNoKey(t *testing.T) {
 	requireTexts(t, "the commands", shown, "/live/*** is pinned", "has no such input", "/live/(hidden)")
 	p.ReloadWith(t, withInput(allowed.URL), "configuration reloaded")
 	waittest.Eventually(t, "the peer's own channel has no limit", func() bool { return reached.Load() > 0 })
-	if shown += bundleText(t, p) + p.Log.String(); strings.Contains(shown, "SECRET") {
+	shown += bundleText(t, p) + p.Log.String()
+	if strings.Contains(shown, "SECRET") {
 		t.Errorf("a key is shown:\n%s", shown)
 	}
 }
