@@ -375,10 +375,12 @@ func TestSilentRemoteInputIsConnectedAgain(t *testing.T) {
 // Whatever happens, the decoder finds one stream, and a channel with a slate never pauses for long.
 func TestGeneratedShows(t *testing.T) {
 	for seed := range uint64(12) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			encoders := []*encoder{
-				{name: "main", batch: srsBatch, bFrames: true}, {name: "backup", openGOP: true, gop: 3 * second},
-				{name: "third", noSound: true, batch: 200 * ms}, {name: "slate", bFrames: true, noSound: seed%2 == 0},
+				{name: "main", batch: srsBatch, bFrames: true},
+				{name: "backup", openGOP: true, gop: 3 * second},
+				{name: "third", noSound: true, batch: 200 * ms},
+				{name: "slate", bFrames: true, noSound: seed%2 == 0},
 			}
 			inStudio(t, encoders, func(s *studio) {
 				random := rand.New(rand.NewPCG(seed, 0))

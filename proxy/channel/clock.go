@@ -35,7 +35,7 @@ type clock struct {
 }
 
 // arrive notes a frame. stepsBack says that its track's timestamps have started again.
-func (c *clock) arrive(now time.Time, timestamp uint32, stepsBack bool) { //nolint:revive // a fact about the frame
+func (c *clock) arrive(now time.Time, timestamp uint32, stepsBack bool) {
 	if c.startedAt.IsZero() {
 		*c = clock{stamp: timestamp, startedAt: now, heardAt: now}
 	}

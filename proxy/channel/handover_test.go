@@ -38,9 +38,9 @@ func TestSuccessorGoesOnWithTheNextFrame(t *testing.T) {
 				spec := s.spec("missing", "main", "slate")
 				spec.Outputs = []channel.Address{output(t, "rtmp://cdn/live/KEY1")}
 				c := s.start(spec)
-				for i := range time.Duration(5) {
-					time.Sleep(3*second + i*130*ms)
-					c = s.handOver(c, spec, i*40*ms)
+				for i := range 5 {
+					time.Sleep(3*second + time.Duration(i*130)*ms)
+					c = s.handOver(c, spec, time.Duration(i*40)*ms)
 				}
 				time.Sleep(second)
 				for _, host := range []string{"", "cdn"} {

@@ -62,7 +62,7 @@ func TestFetchFLV(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer source.Close()
+	defer func() { _ = source.Close() }()
 	var got []splice.Message
 	for err == nil {
 		var m splice.Message

@@ -76,7 +76,7 @@ func (c *Channel) read(ctx context.Context, in *input) error {
 	if err != nil {
 		return err
 	}
-	defer source.Close()
+	defer func() { _ = source.Close() }()
 	f := &feed{isFile: in.spec.File != "", room: make(chan struct{}, 1)}
 	c.locked(func() { in.connect(time.Now(), f, hangUp) })
 	for {

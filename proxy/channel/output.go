@@ -121,7 +121,7 @@ func (o *output) attempt(ctx, reading context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer sink.Close()
+	defer func() { _ = sink.Close() }()
 	if o.viewer == nil || time.Since(o.viewerAt) > maxBacklog {
 		o.subscribe()
 	}

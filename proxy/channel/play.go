@@ -16,7 +16,7 @@ func Play(ctx context.Context, config edge.Config, request edge.Request) (Source
 	var err error
 	p.watcher, err = p.edge.Watch(ctx, request)
 	if err != nil {
-		p.awaitEnd()
+		p.awaitEnd(ctx)
 		return nil, err
 	}
 	return p, nil
@@ -45,14 +45,14 @@ func (p *pull) Next() (m splice.Message, err error) {
 
 func (p *pull) Close() error {
 	p.watcher.Close()
-	p.awaitEnd()
+	p.awaitEnd(p.ctx)
 	return nil
 }
 
 // awaitEnd ends the session, which would otherwise linger for further viewers.
-func (p *pull) awaitEnd() {
+func (p *pull) awaitEnd(ctx context.Context) {
 	p.monitor.Drain()
-	ended, cancel := context.WithCancel(p.ctx)
+	ended, cancel := context.WithCancel(ctx)
 	cancel()
 	_ = p.edge.Run(ended) // never fails
 }

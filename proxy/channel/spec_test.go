@@ -10,7 +10,7 @@ import (
 
 func TestInputsAreShownWithoutKeys(t *testing.T) {
 	for text, want := range map[string]string{
-		" in/main\r":                                    "in/main",
+		"in/main":                                       "in/main",
 		"example.com/in/main":                           "example.com/in/main",
 		"rtmp://h:1936/live/SECRET":                     "rtmp://h:1936/live/***",
 		"RTMPS://h/live/a/b?key=SECRET":                 "rtmps://h/live/***",
@@ -19,7 +19,7 @@ func TestInputsAreShownWithoutKeys(t *testing.T) {
 		"https://user:SECRET@[::1]/live/cam.flv#SECRET": "https://[::1]/live/***",
 		"https://h/SECRETSECRETSECRET/cam.flv":          "https://h/***",
 	} {
-		in := input(t, text)
+		in := input(t, " "+text+"\r")
 		all := fmt.Sprintf("%v %+v %#v", in, channel.Spec{Inputs: []channel.Input{in}}, in)
 		if in.String() != want || strings.Contains(all, "SECRET") {
 			t.Errorf("%q is shown as %s; want %s", text, all, want)

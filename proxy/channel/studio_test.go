@@ -260,7 +260,7 @@ type studio struct {
 // inStudio runs a test with some encoders, which do not send yet.
 func inStudio(t *testing.T, encoders []*encoder, test func(*studio)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) { //nolint:thelper // it is the test
+	synctest.Test(t, func(t *testing.T) {
 		s := &studio{t: t, encoders: make(map[string]*encoder), servers: make(map[string]*server)}
 		for _, e := range encoders {
 			s.encoders[e.name] = e

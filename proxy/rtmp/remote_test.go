@@ -73,7 +73,7 @@ func TestRemotePublishAndPlayOverTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer publisher.Close()
+	defer func() { _ = publisher.Close() }()
 	pattern := mediatest.NewPattern("cam")
 	sent := append(pattern.Head(), pattern.Next())
 	err = writeTags(publisher, sent...)
@@ -86,7 +86,7 @@ func TestRemotePublishAndPlayOverTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer feed.Close()
+	defer func() { _ = feed.Close() }()
 	for len(sent) > 0 {
 		m, err := feed.Next()
 		if err != nil {
@@ -112,7 +112,7 @@ func TestRemoteRefusalsAndRedirects(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer feed.Close()
+	defer func() { _ = feed.Close() }()
 	for err == nil {
 		_, err = feed.Next()
 	}

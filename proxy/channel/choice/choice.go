@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
+// The times of a choice.
 const (
-	// An input that has failed must be healthy for MinProbation before it displaces another. That time
+	// MinProbation is how long an input that has failed must be healthy until it displaces another. That time
 	// doubles, up to MaxProbation, each time that it fails within relapseTime of going on air.
 	MinProbation = 5 * time.Second
 	MaxProbation = time.Minute

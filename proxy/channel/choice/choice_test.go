@@ -56,9 +56,9 @@ func (d *desk) timeToReturn() time.Duration {
 func TestProbationGrowsWithEachRelapseAndIsForgotten(t *testing.T) {
 	d := newDesk(choice.Healthy, choice.Healthy)
 	d.pass(time.Second)
-	for _, want := range []time.Duration{5, 10, 20, 40, 60, 60} {
-		if got := d.timeToReturn(); got != want*time.Second {
-			t.Fatalf("it returned after %s; want %d s", got, want)
+	for _, want := range []float64{5, 10, 20, 40, 60, 60} {
+		if got := d.timeToReturn(); got.Seconds() != want {
+			t.Fatalf("it returned after %s; want %g s", got, want)
 		}
 	}
 	d.pass(31 * time.Second)
