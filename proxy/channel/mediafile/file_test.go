@@ -156,6 +156,19 @@ func TestHugeCountsAreRefusedAtOnce(t *testing.T) {
 	}
 }
 
+func TestDisabledTracks(t *testing.T) {
+	data := content(t, "clean.mp4")
+	const atLowFlags = len("tkhd") + 3
+	data[bytes.LastIndex(data, []byte("tkhd"))+atLowFlags] = 0
+	if got := open(t, write(t, data)).String(); got != "H.264, 2s" {
+		t.Errorf("with disabled sound: %s", got)
+	}
+	data[bytes.Index(data, []byte("tkhd"))+atLowFlags] = 0
+	if got := open(t, write(t, data)).String(); got != "H.264 and AAC, 2s" {
+		t.Errorf("without any enabled track: %s", got)
+	}
+}
+
 func TestShellQuote(t *testing.T) {
 	if got := shellQuote("/my files/it's $HOME.mp4"); got != `'/my files/it'\''s $HOME.mp4'` {
 		t.Errorf("shellQuote = %s", got)

@@ -129,6 +129,7 @@ func TestTracksStayTogetherOverThousandsOfPasses(t *testing.T) {
 }
 
 func TestADecoderPlaysThreePasses(t *testing.T) {
+	t.Parallel()
 	for name, want := range map[string]struct {
 		pictures int // in each pass
 		text     string

@@ -42,7 +42,7 @@ func readMP4(x *index) error {
 		return err
 	}
 	tracks := make(map[uint32]*mp4Track)
-	for trak := range moov.all("trak") {
+	for _, trak := range enabledTracks(moov) {
 		var tkhd mp4.Tkhd
 		err = trak.decode(&tkhd)
 		if err != nil {
@@ -68,16 +68,31 @@ func readMP4(x *index) error {
 	return readFragments(x, root, tracks)
 }
 
+// enabledTracks returns the trak boxes that players show. Some muxers never set that flag, so a file
+// without any enabled track shows all.
+func enabledTracks(moov box) []box {
+	const maxTracks, atLowFlags, enabled = 64, 3, 1
+	var all, shown []box
+	for trak := range moov.all("trak") {
+		all = append(all, trak)
+		if trak.find("tkhd").peek(atLowFlags + 1)[atLowFlags]&enabled != 0 {
+			shown = append(shown, trak)
+		}
+		if len(all) == maxTracks {
+			break
+		}
+	}
+	if len(shown) == 0 {
+		return all
+	}
+	return shown
+}
+
 // trackFor returns the track of the index that a trak box fills, or nil if the box is not played.
 func (x *index) trackFor(trak box, header *mp4.Tkhd) (*track, error) {
-	const (
-		atHandlerType = 8
-		enabled       = 1
-	)
+	const atHandlerType = 8
 	handler := string(trak.find("mdia", "hdlr").peek(atHandlerType + 4)[atHandlerType:])
 	switch {
-	case !header.CheckFlag(enabled):
-		return nil, nil
 	case handler == "soun" && x.audio.codec == "":
 		return &x.audio, nil
 	case handler != "vide" || x.video.codec != "":

@@ -69,7 +69,7 @@ var samples = sync.OnceValues(func() (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(dir)
+	defer func() { _ = os.RemoveAll(dir) }()
 	for _, options := range []string{sources + encoded, copied} {
 		cmd := exec.Command("ffmpeg", strings.Fields("-nostdin -v error "+options)...)
 		cmd.Dir = dir
