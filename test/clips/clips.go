@@ -81,7 +81,7 @@ func (f Frame) shifted(by time.Duration) Frame {
 
 func pictures(tb testing.TB, kind Kind, length time.Duration) []Frame {
 	tb.Helper()
-	frames := slices.Clone(encode(tb, pictureOptions(kind, "160x90"), length))
+	frames := slices.Clone(encode(tb, pictureOptions(kind, cmp.Or(kind.size, "160x90")), length))
 	perGOP := int(kind.GOP / PictureTime)
 	switch {
 	case kind.looped:

@@ -34,7 +34,7 @@ func pictureOptions(k Kind, size string) string {
 }
 
 func soundOptions(k Kind) string {
-	source := fmt.Sprintf("-f lavfi -i anoisesrc=r=%d:seed=1 -ac 2 -b:a 48k", sampleRate)
+	source := fmt.Sprintf("-f lavfi -i anoisesrc=r=%d:seed=%d -ac 2 -b:a 48k", sampleRate, 1+k.noise)
 	if k.silent {
 		source += " -af volume=0"
 	}

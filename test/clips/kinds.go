@@ -15,6 +15,8 @@ type Kind struct {
 
 	picture string // ffmpeg's source; empty: testsrc2
 	x264    string // more parameters for the encoder
+	size    string // of the picture; empty: 160x90
+	noise   int    // selects another sound
 	silent  bool
 	looped  bool // every GOP is a copy of the first
 	resized bool // the resolution changes with every third GOP
@@ -42,6 +44,15 @@ func Kinds() []Kind {
 
 // Plain returns the ordinary kind, with a key frame every two seconds.
 func Plain() Kind { return Kind{Name: "plain", GOP: 2 * time.Second} }
+
+// Backup returns a kind for a second encoder. It has B-frames and another resolution than [Plain], and
+// shares no frame with it.
+func Backup() Kind {
+	return Kind{Name: "backup", GOP: 2 * time.Second, BFrames: true, size: "192x108", noise: 1}
+}
+
+// Slate returns a kind that shares no frame and no resolution with [Plain] and [Backup].
+func Slate() Kind { return Kind{Name: "slate", GOP: 2 * time.Second, size: "128x72", noise: 2} }
 
 // Named returns the member of [Kinds] with that name. It panics if there is none.
 func Named(name string) Kind {
