@@ -3,5 +3,8 @@
 //
 // Each show also runs against one origin without srsx. What goes wrong there too is the origin's fault.
 //
-// make test runs the fixed shows. make real adds the known failures and the seeded shows.
+// A channel show has two encoders, a slate and outputs. It is held to the table in
+// docs/channels.md.
+//
+// make test runs the fixed shows. make real adds the known failures, the seeded shows and an hour on a channel.
 package real

@@ -94,7 +94,7 @@ func (e *encoder) connect(ctx context.Context, to server) (sender, error) {
 
 func dialRTMP(ctx context.Context, to server, kind clips.Kind) (*mediatest.Client, error) {
 	app, _ := to.appAndName()
-	target := mediatest.Target{Addr: to.RTMP, App: app}
+	target := mediatest.Target{Addr: to.RTMP, From: to.link, App: app}
 	if kind.HEVC {
 		target.Connect = amf0.Object{{Key: "fourCcList", Value: amf0.StrictArray{"hvc1"}}}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"srsx/test/mediatest"
 	"srsx/test/peertest"
 	"srsx/test/realorigin"
 )
@@ -80,6 +81,12 @@ func (s *show) startOrigin(t *testing.T, id string) *realorigin.Origin {
 	}
 	if !s.kind().HasPicture() {
 		config = strings.Replace(config, "has_video on", "has_video off", 1)
+	}
+	if s.hooks != "" {
+		config = strings.NewReplacer(
+			"  hls { enabled", "  http_hooks { enabled on; on_unpublish "+s.hooks+"; }\n  hls { enabled",
+			"live on;", "live on; on_publish_done "+s.hooks+";",
+		).Replace(config)
 	}
 	config = strings.Replace(config, "{log}", logOf(t, id), 1)
 	return realorigin.Start(t, s.origin, s.origin.WithoutLaterSettings(config))
@@ -174,8 +181,9 @@ type server struct {
 	*peertest.Ports
 
 	name string
-	kind realorigin.Kind // whose paths it has
-	path string          // of the stream; default: that of the shows
+	kind realorigin.Kind  // whose paths it has
+	path string           // of the stream; default: that of the shows
+	link mediatest.Dialer // for RTMP; optional
 }
 
 func (s server) stream() string { return cmp.Or(s.path, stream) }

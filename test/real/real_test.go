@@ -76,19 +76,24 @@ func matches(p realorigin.Program, kindOrName string) bool {
 	return p.Name == kindOrName || string(p.Kind) == kindOrName
 }
 
-// run performs a show, fails for each fault that is neither known nor the origin's, and returns the
-// known failures that it has shown. flags select the show again.
-func run(t *testing.T, s show, flags string) (*performance, map[string]bool) {
+// summarize adds a show to the summary when it has ended. flags select the show again.
+func summarize(t *testing.T, origin realorigin.Program, flags string) {
 	t.Cleanup(func() {
 		summary.Lock()
 		defer summary.Unlock()
-		summary.shows[s.origin.Name]++
+		summary.shows[origin.Name]++
 		if t.Failed() {
 			const repeat = "mkdir -p test/artifacts && go test -C test/real -v -artifacts -outputdir ../artifacts"
-			command := fmt.Sprintf("%s %s -origin %s", repeat, flags, s.origin.Name)
+			command := fmt.Sprintf("%s %s -origin %s", repeat, flags, origin.Name)
 			summary.failed = append(summary.failed, command)
 		}
 	})
+}
+
+// run performs a show, fails for each fault that is neither known nor the origin's, and returns the
+// known failures that it has shown. flags select the show again.
+func run(t *testing.T, s show, flags string) (*performance, map[string]bool) {
+	summarize(t, s.origin, flags)
 	p := perform(t, &s)
 	p.watchAll()
 	known := make(map[string]bool)

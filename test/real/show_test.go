@@ -73,6 +73,9 @@ type show struct {
 	encoder    protocol
 	early      []protocol // these viewers connect before the encoder
 	events     []event
+
+	channels string // more configuration for the first two peers
+	hooks    string // the URL that the origins call when a stream is unpublished
 }
 
 // draw returns the show of a seed for an origin.

@@ -63,6 +63,12 @@ func (s *show) setUp(t *testing.T) *stage {
 			p.options.Config = "role: edge\norigins:\n" + strings.Join(upstreams, "")
 		} else {
 			p.options.Config = "origins:\n" + strings.Join(origins, "")
+			if name != thirdPeer {
+				p.options.Config += s.channels
+			}
+			if s.channels != "" { // a hand-over waits for a key frame
+				p.options.Env = append(p.options.Env, "PROXY_GRACE_QUIT_TIMEOUT="+(gracePeriod+channelGOP).String())
+			}
 			p.options.Flags = slices.Clone(flags)
 			if s.bothRoles {
 				p.options.Flags = append(p.options.Flags, "-role", "both")

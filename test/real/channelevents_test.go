@@ -1,0 +1,150 @@
+package real
+
+import (
+	"syscall"
+	"time"
+)
+
+// The longest pauses of docs/channels.md.
+const (
+	channelGOP = 2 * time.Second
+
+	seamless    = 500 * time.Millisecond
+	encoderLoss = channelGOP + time.Second
+	silenceTime = time.Second // until a channel knows that an encoder is lost
+	crashPause  = 5 * time.Second
+)
+
+// act is an event and the time until the next one.
+type act struct {
+	mishap   mishap
+	from, to time.Time
+	clip     string        // that viewers must see
+	pause    time.Duration // the longest that is promised
+}
+
+// changesPeer reports whether another process runs the channel afterwards.
+func (a act) changesPeer() bool {
+	return a.mishap == runnerStops || a.mishap == runnerRestarts || a.mishap == runnerKilled
+}
+
+// play triggers an event, and waits until the show has recovered.
+func (b *channelShow) play(m mishap) {
+	if m == mainsPeerKilled && b.main.isAt(b.status().Peer) {
+		m = runnerKilled
+	}
+	before := b.inputs
+	b.inputs, _ = before.after(m)
+	a := act{mishap: m, from: time.Now(), clip: b.inputs.onAir(), pause: b.promisedPause(m, before)}
+	b.cause(m)
+	if a.changesPeer() {
+		b.pass(channelGOP) // a hand-over waits for a key frame
+	}
+	b.settle()
+	a.to = time.Now()
+	b.acts = append(b.acts, a)
+}
+
+// linger extends the last act.
+func (b *channelShow) linger(d time.Duration) {
+	b.pass(d)
+	b.acts[len(b.acts)-1].to = time.Now()
+}
+
+func (b *channelShow) promisedPause(m mishap, before inputState) time.Duration {
+	switches := before.onAir() != b.inputs.onAir()
+	if switches && b.inputs.onAir() == slateClip {
+		return silenceTime + seamless
+	}
+	switch m {
+	case mainKilled, backupKilled:
+		if switches {
+			return encoderLoss
+		}
+	case mainFreezes, uplinkCut:
+		if switches {
+			return encoderLoss + silenceTime
+		}
+	case runnerStops:
+		if before.onAir() == mainClip && b.main.isAt(b.status().Peer) { // the peer takes the encoder with it
+			return encoderLoss
+		}
+	case runnerKilled, mainsPeerKilled, channelOriginKilled, mainsOriginKilled:
+		return crashPause
+	default:
+	}
+	return seamless
+}
+
+func (b *channelShow) cause(m mishap) {
+	switch m {
+	case mainKilled:
+		b.main.state.Store(killed)
+	case mainFreezes:
+		b.main.state.Store(frozen)
+	case uplinkCut:
+		b.main.state.Store(cutOff)
+	case mainReturns:
+		b.main.state.Store(sending)
+	case backupKilled:
+		b.backup.state.Store(killed)
+	case backupReturns:
+		b.backup.state.Store(sending)
+	case pinBackup:
+		b.command("channel", "switch", channelName, backupInput)
+	case unpin:
+		b.command("channel", "switch", channelName, "auto")
+	case runnerStops:
+		b.stopRunner()
+	case runnerRestarts:
+		b.triggerAtPeer(hotRestart, b.runner())
+	case runnerKilled:
+		b.killAndRestart(b.runner())
+	case mainsPeerKilled:
+		for name, p := range b.stage.peers {
+			if b.main.isAt(name) {
+				b.killAndRestart(p)
+				return
+			}
+		}
+	case channelOriginKilled:
+		b.killOriginOf(channelName)
+	case mainsOriginKilled:
+		b.killOriginOf(mainInput)
+	case outputKilled:
+		b.output.Kill()
+		b.later(restartDelay, func() { b.output.Restart(b.t) })
+	}
+}
+
+func (b *channelShow) runner() *peer {
+	var name string
+	b.awaitStatus("a peer runs the channel", func(s channelStatus) bool {
+		name = s.Peer
+		return s.State == "on-air"
+	})
+	return b.stage.peers[name]
+}
+
+func (b *channelShow) stopRunner() {
+	p := b.runner()
+	p.ending = true
+	signal(p.Process, syscall.SIGTERM)
+	b.later(gracePeriod+channelGOP+restartDelay, func() {
+		p.Kill()
+		p.start(b.t)
+	})
+}
+
+// killAndRestart keeps the peer away for longer than viewers may wait, so that others must do its work.
+func (b *channelShow) killAndRestart(p *peer) {
+	p.Kill()
+	p.ending = true
+	b.later(crashPause, func() { p.start(b.t) })
+}
+
+func (b *channelShow) killOriginOf(name string) {
+	origin := b.stage.origins[b.stage.peers[b.safeServer().name].Placements(b.t)[name].Origin]
+	origin.Kill()
+	b.later(crashPause, func() { origin.Restart(b.t) })
+}

@@ -1,0 +1,97 @@
+package real
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"time"
+
+	"srsx/test/judge"
+)
+
+var slack = flag.Duration("slack", 0, "how much longer than promised a pause of a channel may be, on a busy machine")
+
+// untimed is the slack of a channel show that must pass on any machine.
+const untimed = time.Minute
+
+// finish ends a channel show, and fails for each broken promise. A pause may be longer by the slack.
+func (b *channelShow) finish(slack time.Duration) {
+	b.requireSecretIsHidden()
+	b.linger(0)
+	b.pass(time.Second) // a decoder holds back the last pictures
+	b.stopClients()
+	logs := make(map[*watcher]*judge.Log)
+	for _, w := range b.allWatchers() {
+		logs[w] = w.watch(b.t)
+	}
+	for _, a := range b.acts {
+		b.note("%s %s (%v promised)", a.from.Format("15:04:05.000"), a.mishap, a.pause)
+		for _, w := range b.allWatchers() {
+			b.judgeAct(a, w.name, logs[w], b.pauseLimit(a, w)+slack)
+			b.requireConnection(a, w)
+		}
+		b.requireNoUnpublish(a)
+	}
+}
+
+// pauseLimit adds to the promised pause what a protocol needs without any event.
+func (b *channelShow) pauseLimit(a act, w *watcher) time.Duration {
+	switch {
+	case w == b.restream && mayCutOutput(a):
+		return a.to.Sub(a.from)
+	case w.viewer.protocol == hls: // the segment of the event can have two GOPs
+		return a.pause + 2*channelGOP + reloadInterval
+	default:
+		return a.pause
+	}
+}
+
+func mayCutOutput(a act) bool { return a.changesPeer() || a.mishap == outputKilled }
+
+func (b *channelShow) broken(format string, args ...any) {
+	b.note("    BROKEN PROMISE: %s", fmt.Sprintf(format, args...))
+	b.t.Fail()
+}
+
+func (b *channelShow) judgeAct(a act, viewer string, log *judge.Log, longestPause time.Duration) {
+	p := log.Between(a.from, a.to)
+	b.note("    %s: %s", viewer, p)
+	if max(p.Pause, p.Gap) > longestPause {
+		b.broken("%s: a pause of more than %v", viewer, longestPause)
+	}
+	if !slices.Contains(p.Clips, a.clip) {
+		b.broken("%s: the clip %s does not come", viewer, a.clip)
+	}
+	if p.Damaged > 0 && a.mishap != channelOriginKilled { // the next origin may start within a GOP
+		b.broken("%s: frames are damaged", viewer)
+	}
+	if p.Rewind > originJitter {
+		b.broken("%s: timestamps go back", viewer)
+	}
+	if p.Drift > judge.MaxDrift {
+		b.broken("%s: picture and sound are apart", viewer)
+	}
+	if p.Repeat > 0 && a.clip != slateClip && !slices.Contains(p.Clips, slateClip) {
+		b.broken("%s: frames come twice", viewer)
+	}
+}
+
+func (b *channelShow) requireConnection(a act, w *watcher) {
+	if w == b.restream && mayCutOutput(a) {
+		return
+	}
+	for _, c := range w.cuts {
+		if c.at.After(a.from) && c.at.Before(a.to) {
+			b.broken("%s: cut at %s: %v", w.name, c.at.Format("15:04:05.000"), c.reason)
+		}
+	}
+}
+
+func (b *channelShow) requireNoUnpublish(a act) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	during := slices.ContainsFunc(b.unpublished, func(at time.Time) bool { return at.After(a.from) && at.Before(a.to) })
+	if during && !a.changesPeer() {
+		b.broken("the origin reports that the channel was unpublished")
+	}
+}
