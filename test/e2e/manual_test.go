@@ -114,12 +114,14 @@ func TestEveryCommandOfTheDocsIsRun(t *testing.T) {
 		"docs/cluster.md ## Turn on encryption":          TestEncryptionByTheCommandsOfTheDocs,
 		"docs/balancing.md ## Rebalance":                 TestOperatingByTheCommandsOfTheDocs,
 		"docs/balancing.md ## Capacity":                  TestOperatingByTheCommandsOfTheDocs,
+		channelsPage + " " + recipeHeading:               TestBackupEncoderByTheCommandsOfTheDocs,
 		"docs/api.md # The system API":                   TestOperatingByTheCommandsOfTheDocs,
 	}
 	excuses := 0
 	seen := make(map[string]bool)
 	for _, b := range slices.Concat(manual(t, "README.md"), manual(t, operations), manual(t, clusterPage),
-		manual(t, settingsPage), manual(t, "docs/failover.md"), manual(t, "docs/redis.md"), manual(t, "docs/api.md"), manual(t, balancing)) {
+		manual(t, settingsPage), manual(t, "docs/failover.md"), manual(t, "docs/redis.md"), manual(t, "docs/api.md"), manual(t, balancing),
+		manual(t, channelsPage)) {
 		switch {
 		case b.excuse != "":
 			excuses++
