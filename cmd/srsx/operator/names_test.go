@@ -69,8 +69,10 @@ func TestShortTablesFitAndTextStaysText(t *testing.T) {
 	for _, name := range []string{"\xd6\xb1\xb2\xa5", "直播", "a(1),'b'", strings.Repeat("长", 60)} {
 		p.Publish(t, name)
 	}
+	waittest.Eventually(t, "all streams are measured", func() bool { return p.Metric(t, "srsx_streams_by_health") == 4 })
 	p.MustRun(t, "origin", "drain", "o1", "-deadline", "1h")
 	for _, line := range []string{
+		"stream health", "stream inspect " + gbk,
 		"members", "origin list", "origin inspect o1", "placement list", "placement get " + gbk, "placement explain live/直播",
 		"placement history " + gbk, "session list", "stream list", "plan drain o1", "monitor -count 1", "doctor",
 	} {
@@ -103,6 +105,7 @@ func TestPipesKeepTheirColumns(t *testing.T) {
 		"placement history live/a": "AT KIND ORIGIN FROM EPOCH REASON",
 		"session list":             "ID PEER STREAM ORIGIN KIND PUBLISH CLIENT BYTES_IN BYTES_OUT STARTED",
 		"stream list":              "STREAM KIND FROM VIEWERS HIT_RATIO BUFFER STARTED",
+		"stream health": "STREAM VERDICT SINCE PEER PROTOCOL BIT_RATE VIEWERS BEHIND MEDIA",
 		"doctor":                   "CHECK RESULT WHAT DO",
 	} {
 		_, out, _ := p.Run(strings.Fields(line)...)

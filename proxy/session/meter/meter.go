@@ -30,6 +30,8 @@ type Trend struct {
 	ReadAt        uint32 // ms
 	Packets, Lost uint32
 
+	FirstBacklog int32 // bytes, at the first reading
+
 	Lag, LeastLag float32 // seconds of media that wait for it: now, and at its best
 	Slip          float32 // the seconds of media that it misses in a second, smoothed
 	Rate          float32 // bytes a second, smoothed

@@ -221,6 +221,7 @@ type viewer struct {
 
 func (p *peer) watch(name, kind string, speed float64) *viewer {
 	v := &viewer{entry: p.open(name, kind), speed: speed}
+	v.entry.Count(0, 1) // its first media
 	v.entry.Meter().MeasureViewer(v)
 	return v
 }

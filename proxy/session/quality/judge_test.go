@@ -296,6 +296,18 @@ func TestVerdictDoesNotFlap(t *testing.T) {
 	}
 }
 
+func TestViewerThatKeepsItsPaceAgainIsForgiven(t *testing.T) {
+	const rate = 50_000 // bytes a second
+	var trend meter.Trend
+	for second := range 60 {
+		backlog := min(max(second-5, 0), 3) * rate // it reads nothing for 3 s
+		follow(&trend, &viewerReading{Link: meter.Link{Backlog: backlog}, Written: int64(second * rate)}, uint32(1000*second))
+		if (second == 10 && !trend.IsBehind) || (second == 59 && trend.IsBehind) {
+			t.Errorf("after %d s: behind = %t", second, trend.IsBehind)
+		}
+	}
+}
+
 func TestViewerIsBehindOnlyIfItLosesGround(t *testing.T) {
 	const rate = 50_000 // bytes a second
 	for name, c := range map[string]struct {

@@ -276,7 +276,7 @@ func (m *Monitor) readViewer(e *sessions.Entry, now time.Time) {
 		e.Meter().Trend = m.handover.viewers[e.ID]
 		return
 	}
-	if !isDue(e, m.tick) {
+	if !isDue(e, m.tick, now) {
 		return
 	}
 	defer panics.Recover(e.Cancel)

@@ -17,6 +17,8 @@ const (
 	// that keeps the media of its start in our queue only has a constant lag.
 	slipped   = time.Second
 	farBehind = 10 * time.Second
+	// startBurst is the time in which a new viewer gets the media since the last key frame.
+	startBurst = 300 * time.Millisecond
 	// viewerLoss is the share of lost datagrams that a viewer cannot hide.
 	viewerLoss = 0.1
 
@@ -40,8 +42,11 @@ type viewerReading struct {
 
 // isDue reports whether to look at a viewer in a tick. One without a backlog is read in every second tick,
 // which halves the system calls.
-func isDue(e *sessions.Entry, tick uint64) bool {
+func isDue(e *sessions.Entry, tick uint64, now time.Time) bool {
 	t := &e.Meter().Trend
+	if t.Readings < 2 {
+		return e.Bytes() > 0 && now.Sub(e.Started) >= startBurst
+	}
 	return t.Score > 0 || t.Lag > 0 || (e.ID+tick)%2 == 0
 }
 
@@ -53,21 +58,13 @@ func follow(t *meter.Trend, r *viewerReading, now uint32) {
 	}
 	packets := growth(t.Packets, r.Link.Packets)
 	lost := growth(t.Lost, r.Link.Lost)
-	if t.Readings > 0 {
-		withheld := followRate(t, float32(r.Written-t.Written)/elapsed)
-		grown := followLag(t, float32(max(r.Behind, playTime(r.Link.Backlog, t.Rate)).Seconds()))
-		if r.Behind > 0 { // it includes what is withheld
-			withheld = 0
-		}
-		t.Slip = smooth(t.Slip, grown/elapsed+withheld)
-		lag := time.Duration(t.Lag * float32(time.Second))
-		allowed := slipped
-		if r.Link.Blocked { // the viewer's own buffer is full too
-			allowed /= 2
-		}
-		lags := t.Lag-t.LeastLag >= float32(allowed.Seconds()) || lag >= farBehind
+	if t.Readings == 0 {
+		t.Lag = float32(r.Behind.Seconds())
+		t.FirstBacklog = int32(min(r.Link.Backlog, math.MaxInt32))
+	} else {
+		followLag(t, r, elapsed)
 		loses := r.Link.Datagrams && lost >= 3 && ratio(int64(lost), int64(packets)) >= viewerLoss
-		score(t, lags || loses)
+		score(t, loses || lags(t, r.Link))
 	}
 	if packets > 0 {
 		t.Loss = smooth(t.Loss, min(float32(lost)/float32(packets), 1))
@@ -93,16 +90,33 @@ func followRate(t *meter.Trend, written float32) (withheld float32) {
 	return 0
 }
 
-// followLag takes a lag in seconds, and returns by how much it has grown.
-func followLag(t *meter.Trend, lag float32) (grown float32) {
-	if t.Readings == 1 {
-		t.LeastLag = lag
-		t.Lag = lag
+// followLag turns a backlog into time. elapsed is in seconds.
+func followLag(t *meter.Trend, r *viewerReading, elapsed float32) {
+	withheld := followRate(t, float32(r.Written-t.Written)/elapsed)
+	if r.Behind > 0 { // it includes what is withheld
+		withheld = 0
 	}
-	grown = lag - t.Lag
-	t.LeastLag = min(t.LeastLag, lag)
+	if t.Readings == 1 { // the first reading had no rate
+		t.Lag = max(t.Lag, float32(playTime(int(t.FirstBacklog), t.Rate).Seconds()))
+		t.LeastLag = t.Lag
+	}
+	lag := float32(max(r.Behind, playTime(r.Link.Backlog, t.Rate)).Seconds())
+	t.Slip = smooth(t.Slip, (lag-t.Lag)/elapsed+withheld)
 	t.Lag = lag
-	return grown
+	// A viewer that has stumbled once, and keeps its pace since, slowly gets a new best moment.
+	const steady, forgiven = 0.05, 0.1 // seconds a second
+	if t.Slip < steady && t.Score > 0 {
+		t.LeastLag += forgiven * elapsed
+	}
+	t.LeastLag = min(t.LeastLag, lag)
+}
+
+func lags(t *meter.Trend, link meter.Link) bool {
+	allowed := slipped
+	if link.Blocked { // the viewer's own buffer is full too
+		allowed /= 2
+	}
+	return float64(t.Lag-t.LeastLag) >= allowed.Seconds() || float64(t.Lag) >= farBehind.Seconds()
 }
 
 func score(t *meter.Trend, isBad bool) { //nolint:revive // the bool is a reading, not a mode
