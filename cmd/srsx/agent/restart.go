@@ -93,6 +93,7 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 // the last one has ended.
 func (a *agent) drainAfterHandover(ctx context.Context, next *handover.Successor) <-chan struct{} {
 	next.Answer = a.channels.Answer
+	a.admin.Monitor().Forward(next.SendReadings)
 	a.tasks.Go(func() error {
 		// A successor asks for one channel after the other. One of an older release never does.
 		channelTimeout := 30*time.Second + time.Duration(len(a.channels.Running()))*time.Second/4
@@ -128,6 +129,7 @@ func (a *agent) startServing(ctx context.Context) error {
 	if err := a.startServers(ctx); err != nil {
 		return err
 	}
+	a.predecessor.OnReadings = a.admin.Monitor().Inherit
 	total, _ := a.router.Counts()
 	a.log.InfoContext(ctx, "took over", "from", os.Getppid(), "sessions", total)
 	a.tasks.Go(func() error {

@@ -11,6 +11,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/session/quality"
 	"srsx/proxy/session/routing"
 )
 
@@ -46,10 +47,11 @@ type message struct {
 	Reading    bool   `json:"reading,omitempty"` // the successor reads the UDP ports
 
 	// To the successor.
-	Update   *update         `json:"news,omitempty"`
-	Acquire  *acquireRequest `json:"want,omitempty"`
-	Reports  []report        `json:"reports,omitempty"`
-	Response *call           `json:"response,omitempty"`
+	Update   *update           `json:"news,omitempty"`
+	Acquire  *acquireRequest   `json:"want,omitempty"`
+	Reports  []report          `json:"reports,omitempty"`
+	Readings *quality.Readings `json:"readings,omitempty"`
+	Response *call             `json:"response,omitempty"`
 
 	// To the predecessor.
 	Reply    *acquireReply `json:"answer,omitempty"`

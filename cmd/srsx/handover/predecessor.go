@@ -10,12 +10,16 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/session/quality"
 	"srsx/proxy/session/routing"
 )
 
 // Predecessor is the new process's handle on the old one.
 type Predecessor struct {
 	controlConn
+
+	// OnReadings gets what [Successor.SendReadings] sends. Set it before Run. Optional.
+	OnReadings func(quality.Readings)
 
 	udp     map[string]*sharedSocket
 	mirrors map[uint64]*routing.Mirror // by session id
@@ -109,6 +113,8 @@ func (p *Predecessor) Run(ctx context.Context, router *routing.Router) {
 			p.apply(router, m.Update) //nolint:contextcheck // a mirror lives as long as its session
 		case m.Response != nil:
 			p.calls.deliver(m.Response)
+		case m.Readings != nil && p.OnReadings != nil:
+			p.OnReadings(*m.Readings)
 		case m.Acquire != nil:
 			requests.Go(func() { p.acquire(ctx, router, m.Acquire) })
 		}

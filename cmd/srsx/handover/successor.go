@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/session/quality"
 	"srsx/proxy/session/routing"
 )
 
@@ -155,6 +156,11 @@ func (s *Successor) Run(ctx context.Context, router *routing.Router) {
 			s.mu.Unlock()
 		}
 	}
+}
+
+// SendReadings passes on what this process has measured of its sessions; see [quality.Monitor.Forward].
+func (s *Successor) SendReadings(r quality.Readings) {
+	_ = s.send(message{Readings: &r}) // if the successor is gone, Run ends
 }
 
 func (s *Successor) sendUpdates(ctx context.Context, router *routing.Router) {

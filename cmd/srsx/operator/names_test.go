@@ -105,7 +105,7 @@ func TestPipesKeepTheirColumns(t *testing.T) {
 		"placement history live/a": "AT KIND ORIGIN FROM EPOCH REASON",
 		"session list":             "ID PEER STREAM ORIGIN KIND PUBLISH CLIENT BYTES_IN BYTES_OUT STARTED",
 		"stream list":              "STREAM KIND FROM VIEWERS HIT_RATIO BUFFER STARTED",
-		"stream health": "STREAM VERDICT SINCE PEER PROTOCOL BIT_RATE VIEWERS BEHIND MEDIA",
+		"stream health":            "STREAM VERDICT SINCE PEER PROTOCOL BIT_RATE VIEWERS BEHIND MEDIA",
 		"doctor":                   "CHECK RESULT WHAT DO",
 	} {
 		_, out, _ := p.Run(strings.Fields(line)...)

@@ -22,7 +22,7 @@ const (
 )
 
 // epoch is what the times in a [Publisher] count from, which takes less memory than a time.Time.
-var epoch = time.Now()
+var epoch = time.Now() //nolint:gochecknoglobals // it never changes
 
 // Publisher measures when media arrives, and compares that with its timestamps. It is safe for concurrent
 // use, and its methods neither allocate nor read the clock.

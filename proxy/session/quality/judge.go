@@ -205,7 +205,13 @@ func (e *evidence) losesPackets() bool {
 	return lossy >= 4 && e.window.totals().loss() >= heavyLoss
 }
 
+// stalls blames the encoder, unless the round trip shows a queue somewhere on the way.
 func (e *evidence) stalls(symptom string) Finding {
+	const longRoundTrip = 800 * time.Millisecond // more than by satellite
+	if e.roundTrip >= longRoundTrip && !e.indirect {
+		return findingf(CannotTell, "Cannot tell whether the encoder is at fault: %s. Its packets also wait on the way%s, so look at its network and at the load of the peer %s.",
+			symptom, e.describeLink(), e.peer)
+	}
 	return findingf(EncoderStalls, "The encoder stalls: %s. Its network is fine%s, so look at the encoder's CPU and its input.", symptom, e.describeLink())
 }
 

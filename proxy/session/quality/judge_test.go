@@ -189,6 +189,7 @@ func TestEachCauseIsNamedInTenSecondsAndStays(t *testing.T) {
 		}), PeerOverloaded, "wait for it to read"},
 
 		"behind a load balancer":       {frozen.during(func(_ time.Duration, r *SourceReading) { r.Encoder.Indirect = true }), CannotTell, "load balancer"},
+		"long round trip":              {frozen.during(func(_ time.Duration, r *SourceReading) { r.Encoder.RoundTrip = 1340 * ms }), CannotTell, "1340 ms"},
 		"silent SRT encoder":           {dead.during(datagrams), CannotTell, "no media for"},
 		"encrypted":                    {encrypted.during(datagrams), CannotTell, "timestamps"},
 		"slow, and half within frames": {camera().arriving(slowed(0.7)).during(withinFrames(0.55)), CannotTell, "fits both"},
