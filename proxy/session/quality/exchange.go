@@ -154,7 +154,7 @@ func (m *Monitor) judgeDelivery(s *stream, now time.Time) Finding {
 
 // judgeParts is a pure function of what the peers have found. isSteady says that the encoder cannot have
 // caused the pauses that an edge sees.
-func judgeParts(all []Part, isSteady bool) Finding { //nolint:revive // the bool is evidence, not a mode
+func judgeParts(all []Part, isSteady bool) Finding {
 	var viewers, behind int
 	var where []string
 	var uneven Finding

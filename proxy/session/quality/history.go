@@ -13,6 +13,8 @@ const (
 )
 
 // verdicts lists all verdicts. A step of the history stores an index, and keeps the highest.
+//
+//nolint:gochecknoglobals // a table that never changes
 var verdicts = [...]Verdict{Unmeasured, OK, CannotTell, ViewersSlow, EncoderStalls, EncoderNetwork, OriginSlow, PeerOverloaded}
 
 func (v Verdict) rank() uint8 { return uint8(max(slices.Index(verdicts[:], v), 0)) }

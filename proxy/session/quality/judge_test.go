@@ -184,7 +184,7 @@ func TestEachCauseIsNamedInTenSecondsAndStays(t *testing.T) {
 			r.Late = max(r.Flow.Gap, r.Flow.Silence)
 			r.Origin.Unanswered = r.Late
 		}), PeerOverloaded, "peer1 is overloaded"},
-		"peer that does not get to read": {camera().arriving(slowed(0.8)).during(func(at time.Duration, r *SourceReading) {
+		"peer that does not get to read": {camera().arriving(slowed(0.8)).during(func(_ time.Duration, r *SourceReading) {
 			r.Encoder.Backlog = 1 << 20
 		}), PeerOverloaded, "wait for it to read"},
 
@@ -216,7 +216,7 @@ func TestEachCauseIsNamedInTenSecondsAndStays(t *testing.T) {
 func TestHealthyStreamsRaiseNoAlarmInAnHour(t *testing.T) {
 	holes := func(stamp time.Duration) time.Duration { // 5 s of pictures, then a hole of up to 4.9 s
 		if stamp%(10*time.Second) >= 5*time.Second && stamp%(10*time.Second) < 5040*ms {
-			return time.Duration(1+stamp/(10*time.Second)*7%49) * 100 * ms
+			return time.Duration(1+int(stamp/(10*time.Second))*7%49) * 100 * ms
 		}
 		return 40 * ms
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -114,7 +115,7 @@ func TestSlowViewersCountAgainstTheWholeAudience(t *testing.T) {
 		r := f.peers[2].inspect("small")
 		requireVerdict(t, r, ViewersSlow, "1 of 2 viewers does not keep up, at b.")
 		worst := r.WorstViewers[0]
-		if worst.ID != fmt.Sprint(slow.entry.ID) || !worst.Behind || *worst.LagMS < 4000 || *worst.Speed > 0.6 || r.WorstViewers[1].Behind {
+		if worst.ID != strconv.FormatUint(slow.entry.ID, 10) || !worst.Behind || *worst.LagMS < 4000 || *worst.Speed > 0.6 || r.WorstViewers[1].Behind {
 			t.Errorf("worst = %+v at speed %v; want the slow viewer at half speed", worst, *worst.Speed)
 		}
 		r = a.inspect("crowded")
@@ -304,7 +305,7 @@ func TestFloodOfChangesIsSummedUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newFleet(t, "a").peers[0]
 		for i := range maxChanges + 7 {
-			a.open(fmt.Sprint(i), "rtmp")
+			a.open(strconv.Itoa(i), "rtmp")
 		}
 		pass(1500 * ms)
 		a.step(t.Context(), moment{now: time.Now(), late: 2 * time.Second})

@@ -119,7 +119,7 @@ func lags(t *meter.Trend, link meter.Link) bool {
 	return float64(t.Lag-t.LeastLag) >= allowed.Seconds() || float64(t.Lag) >= farBehind.Seconds()
 }
 
-func score(t *meter.Trend, isBad bool) { //nolint:revive // the bool is a reading, not a mode
+func score(t *meter.Trend, isBad bool) {
 	switch {
 	case isBad:
 		t.Score = min(t.Score+1, maxScore)
@@ -197,7 +197,7 @@ func describeViewer(e *sessions.Entry, peer string) Viewer {
 }
 
 // trueFirst compares for a sort.
-func trueFirst(a, b bool) int { //nolint:revive // the bools are values, not modes
+func trueFirst(a, b bool) int {
 	switch {
 	case a == b:
 		return 0
