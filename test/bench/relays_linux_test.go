@@ -14,6 +14,7 @@ func onLinux() []part {
 		{"cache", overTCP(fromCache, "HLS from a cache", cachedRows())},
 		{"connections", connections},
 		{"fan", fanOut},
+		{"channels", channels},
 		{"tls-publish", tlsLive(loadtest.Publish)},
 		{"tls-play", tlsLive(loadtest.Play)},
 		{"tls-flv", tlsLive(loadtest.FLV)},
