@@ -36,8 +36,8 @@ type leg struct {
 	lead     splice.Lead
 	activeAt time.Time
 	conn     *net.TCPConn // from the first message on; may be nil
-	silent   *time.Timer // nil until it is the current leg
-	hasMedia bool        // it has published a message
+	silent   *time.Timer  // nil until it is the current leg
+	hasMedia bool         // it has published a message
 	closed   bool
 }
 

@@ -10,6 +10,7 @@ const (
 	channelGOP = 2 * time.Second
 
 	seamless    = 500 * time.Millisecond
+	handOver    = time.Second
 	encoderLoss = channelGOP + time.Second
 	silenceTime = time.Second // until a channel knows that an encoder is lost
 	crashPause  = 5 * time.Second
@@ -69,6 +70,9 @@ func (b *channelShow) promisedPause(m mishap, before inputState) time.Duration {
 		if before.onAir() == mainClip && b.main.isAt(b.status().Peer) { // the peer takes the encoder with it
 			return encoderLoss
 		}
+		return handOver
+	case runnerRestarts:
+		return handOver
 	case runnerKilled, mainsPeerKilled, channelOriginKilled, mainsOriginKilled:
 		return crashPause
 	default:

@@ -47,7 +47,7 @@ func playFirstSegment(t *testing.T, p *agenttest.Peer) {
 
 func playFLVInBackground(t *testing.T, p *agenttest.Peer) {
 	t.Helper()
-	response, err := http.Get("http://" + p.HTTP + "/live/cam.flv") //nolint:bodyclose // closed at the end of the test
+	response, err := http.Get("http://" + p.HTTP + "/live/cam.flv")
 	if err != nil {
 		t.Fatal(err)
 	}

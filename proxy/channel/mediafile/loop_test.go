@@ -191,7 +191,7 @@ func decode(t *testing.T, file []byte) (pictures []string, sound int) {
 	return pictures, sound
 }
 
-// ffmpeg before version 6.1 has no HEVC in FLV, so test/real decodes it behind an origin.
+// ffmpeg before version 6.1 has no HEVC in FLV, so this test compares bytes.
 func TestHEVCBecomesEnhancedRTMP(t *testing.T) {
 	f := openSample(t, "hevc.mp4")
 	tags := play(t, f, 2000)
