@@ -95,19 +95,20 @@ func startFleet(tb testing.TB, binary string, needs Setup) *Fleet {
 	if needs.Replicas {
 		f.expectMediaOrigins(tb, replicaIDs)
 	} else {
-		f.startMedia(tb)
+		f.startMedia(tb, needs)
 	}
 	return f
 }
 
 // startMedia starts two media origins, which register by heartbeat.
-func (f *Fleet) startMedia(tb testing.TB) {
+func (f *Fleet) startMedia(tb testing.TB, needs Setup) {
 	tb.Helper()
 	for i := range 2 {
 		id := fmt.Sprintf("media%d", i+1)
 		f.mediaHosts = append(f.mediaHosts, f.lan.Host(tb))
 		f.media = append(f.media, origintest.Start(tb, origintest.Config{
 			Server: id, DeviceID: id, Register: f.peers[i].Register(), Interval: time.Second, Host: f.mediaHosts[i],
+			ZeroTime: needs.ZeroTime,
 		}))
 		for _, p := range f.peers {
 			waittest.Within(tb, waitTimeout, id+" is up", func() bool { return p.Origins(tb)[id].State == "up" })

@@ -25,6 +25,7 @@ type Setup struct {
 	ShortLogs bool // peers take snapshots early; needs a patched binary
 	Datagrams bool // start SRT and WebRTC origins, for the soak
 	Replicas  bool // the media origins are the addresses of one name, and send no heartbeat
+	ZeroTime  bool // the media origins keep a player's time going when the publisher changes, as SRS does
 }
 
 // Together injects b while a is active.
