@@ -63,9 +63,10 @@ long: deps cross e2e-long fuzz faults chaos soak healthy ## what is slow by natu
 
 # Without a package argument, go test also prints the summary of a run that passes.
 real: SEEDS ?= 20
-real: judge ## whole shows on real origins; SEEDS=n (20) from SEED=n (1), ORIGIN=srs or a version, PARALLEL=n (4)
+real: judge ## whole shows on real origins; SEEDS=n (20) from SEED=n (1), ORIGIN=srs or a version, PARALLEL=n (4); then a channel for SOAK (1h)
 	go test -C test/origintest -count=1
-	go test -C test/real -count=1 -timeout 12h -parallel $(PARALLEL) -seed $(SEED) -seeds $(SEEDS) -origin '$(ORIGIN)'
+	go test -C test/real -count=1 -timeout 12h -parallel $(PARALLEL) -seed $(SEED) -seeds $(SEEDS) -origin '$(ORIGIN)' -skip Marathon
+	go test -C test/real -count=1 -timeout 25h -v -run Marathon -duration $(SOAK) -origin '$(ORIGIN)'
 
 deps: $(GOLANGCI) ## install the real parts: origins, encoders, players, browser
 	test/tools/install.sh
@@ -119,7 +120,7 @@ judge: ## test the judge of media with damaged recordings
 	go test ./test/judge
 
 shows: ## a few fixed shows on the real origins of this machine
-	go test -C test/real -count=1 -timeout 20m -parallel $(PARALLEL) -skip 'Seeds|HardChanges|KnownFailures|Verdict|ChannelEvents'
+	go test -C test/real -count=1 -timeout 20m -parallel $(PARALLEL) -skip 'Seeds|HardChanges|KnownFailures|Verdict|ChannelEvents|Marathon'
 
 spellings: ## other spellings of guarded streams at real origins; SPELLINGS=n of each kind (40), SEED=n, SRSX=PATH or COMMIT
 	go test -C test/spelling -count=1 -timeout 3h -parallel 4 -spellings $(SPELLINGS) -seed $(SEED) -srsx '$(SRSX)'

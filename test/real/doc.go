@@ -6,5 +6,5 @@
 // A channel show has two encoders, a slate and outputs. It is held to the table in
 // docs/channels.md.
 //
-// make test runs the fixed shows. make real adds the known failures and the seeded shows.
+// make test runs the fixed shows. make real adds the known failures, the seeded shows and an hour on a channel.
 package real
