@@ -21,6 +21,21 @@ type Channels interface {
 	Switch(ctx context.Context, name lb.Stream, input string) (Channel, error)
 }
 
+type noChannels struct{}
+
+func (noChannels) Names() []lb.Stream { return nil }
+
+func (noChannels) Describe(_ context.Context, names ...lb.Stream) ([]Channel, error) {
+	if len(names) > 0 {
+		return nil, lb.ErrNotFound
+	}
+	return []Channel{}, nil
+}
+
+func (noChannels) Switch(context.Context, lb.Stream, string) (Channel, error) {
+	return Channel{}, lb.ErrNotFound
+}
+
 // The kinds of a [ChannelEvent].
 const (
 	ChannelSwitched = "channel-switched" // another input is on air, or none

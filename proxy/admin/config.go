@@ -108,7 +108,7 @@ type Config struct {
 	Expiring func() []doctor.Finding
 
 	Configuration Configuration // required for its routes
-	Channels      Channels      // required for its routes
+	Channels      Channels      // default: there are none
 
 	Role   string              // edge and both list their own viewers in SRS's API
 	Sign   Signer              // required
@@ -154,6 +154,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Kinds == nil {
 		c.Kinds = detect.None{}
+	}
+	if c.Channels == nil {
+		c.Channels = noChannels{}
 	}
 	if c.VHostOf == nil {
 		c.VHostOf = identify.VHosts{}.Of
