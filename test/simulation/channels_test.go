@@ -19,7 +19,7 @@ import (
 // The limits of a channel's control. A viewer's pause adds the time until a key frame.
 const (
 	takeoverLimit = 2500 * time.Millisecond // from the election of a leader
-	healLimit     = 3 * time.Second         // likewise
+	healLimit     = 3 * time.Second         // from the election of a leader
 )
 
 // studio is a cluster that runs channels through one fault after the other.

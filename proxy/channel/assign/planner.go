@@ -77,7 +77,7 @@ func (p *Planner) silenceOf(id string, now time.Time) time.Duration {
 // current has it. members is the number of live peers, with or without channels.
 //
 // Call it several times within [Timing.Silence], and only while the log is reachable. After a longer
-// pause, the planner assumes that it was the leader who could not hear.
+// pause, the planner assumes that the leader itself could not hear.
 func (p *Planner) Plan(current map[string]Assignment, members int, now time.Time) []Change {
 	if now.Sub(p.planned) > p.timing.Silence/2 {
 		p.listening = now
