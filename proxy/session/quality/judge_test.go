@@ -319,6 +319,7 @@ func TestViewerIsBehindOnlyIfItLosesGround(t *testing.T) {
 		"drains its start":          {func(s int) meter.Link { return meter.Link{Backlog: max(4-s, 0) * rate} }, false},
 		"keeps its start with us":   {func(int) meter.Link { return meter.Link{Backlog: 4 * rate, Blocked: true} }, false},
 		"gets a key frame at times": {func(s int) meter.Link { return meter.Link{Backlog: s % 2 * 2 * rate} }, false},
+		"is read just after bursts": {func(s int) meter.Link { return meter.Link{Backlog: min(s/2, 1) * rate} }, false},
 		"TCP repairs its loss":      {func(s int) meter.Link { return meter.Link{Packets: uint32(40 * s), Lost: uint32(8 * s)} }, false},
 		"half speed":                {func(s int) meter.Link { return meter.Link{Backlog: s * rate / 2} }, true},
 		"far behind":                {func(int) meter.Link { return meter.Link{Backlog: 12 * rate} }, true},

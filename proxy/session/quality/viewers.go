@@ -64,7 +64,7 @@ func follow(t *meter.Trend, r *viewerReading, now uint32) {
 	} else {
 		followLag(t, r, elapsed)
 		loses := r.Link.Datagrams && lost >= 3 && ratio(int64(lost), int64(packets)) >= viewerLoss
-		score(t, loses || lags(t, r.Link))
+		score(t, loses || (lags(t, r.Link) && !hasOnlyNewMedia(t, r)))
 	}
 	if packets > 0 {
 		t.Loss = smooth(t.Loss, min(float32(lost)/float32(packets), 1))
@@ -109,6 +109,12 @@ func followLag(t *meter.Trend, r *viewerReading, elapsed float32) {
 		t.LeastLag += forgiven * elapsed
 	}
 	t.LeastLag = min(t.LeastLag, lag)
+}
+
+// hasOnlyNewMedia reports whether all that waits for a viewer has come since the last reading. A stream
+// that comes in bursts, as a slide does, may be read just after a burst many times in a row.
+func hasOnlyNewMedia(t *meter.Trend, r *viewerReading) bool {
+	return r.Behind == 0 && !r.Link.Blocked && int64(r.Link.Backlog) <= r.Written-t.Written
 }
 
 func lags(t *meter.Trend, link meter.Link) bool {
