@@ -20,12 +20,12 @@ func TestEdgePlaysHLS(t *testing.T) {
 	encode(t, "rtmp://"+edge.RTMP+"/nginx/cam")
 	playlist := "http://" + edge.HTTP + "/nginx/cam.m3u8?token=x"
 	awaitOK(t, playlist)
+	requireListed(t, edge, map[string]string{"STREAM": "__defaultVhost__/nginx/cam", "KIND": "hls", "VIEWERS": "1"})
 	t.Run("in ffmpeg", func(t *testing.T) { ordinary.requirePlays(t, playlist, 3) })
 	t.Run("in Chromium", func(t *testing.T) { playInBrowser(t, edge, "nginx/cam", "hls") })
 	if got := edge.Metric(t, "srsx_sessions", `kind="pull"`); got != 1 {
 		t.Errorf("%v pulls; want 1", got)
 	}
-	requireListed(t, edge, map[string]string{"STREAM": "__defaultVhost__/nginx/cam", "KIND": "hls", "VIEWERS": "1"})
 }
 
 // Players get new segments, with no failed request, when the edge's upstream dies.
