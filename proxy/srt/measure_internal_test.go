@@ -178,6 +178,10 @@ func TestPlayersLatencyIsNoBacklog(t *testing.T) {
 		if link := play(5 * rate); link.Backlog < 290*payloadSize || link.Backlog > 300*payloadSize {
 			t.Errorf("backlog = %d; want 3 s of packets", link.Backlog)
 		}
+		time.Sleep(time.Second)
+		if link, _ := probe.ViewerLink(); link.Backlog != 0 {
+			t.Errorf("backlog = %d a second after the last ACK; want none", link.Backlog)
+		}
 		f.originSends(f.data(sent+9, nil))
 		f.noteFromClient(nakOf(sent, sent+8))
 		if link, _ := probe.ViewerLink(); link.Lost != 9 {

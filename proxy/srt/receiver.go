@@ -16,6 +16,7 @@ type receiver struct {
 	acknowledged   uint32 // the sequence number in the last ACK
 	reported       uint32 // the number after the newest packet in a NAK
 	free, capacity uint32 // of its buffer, in packets
+	freeAt         uint32 // when it said so; see millisOf
 	roundTrip      time.Duration
 	latency        time.Duration
 
@@ -49,6 +50,7 @@ func (r *receiver) noteAck(p []byte, next uint32) {
 	if !ack.IsLight {
 		r.roundTrip = ack.RoundTrip
 		r.free = ack.Free
+		r.freeAt = millisOf(time.Now())
 		r.capacity = max(r.capacity, ack.Free)
 	}
 }
@@ -81,9 +83,17 @@ func (r *receiver) link(next uint32, now time.Time) meter.Link {
 	if r.counted == 0 {
 		return link
 	}
-	waiting := max(wire.Distance(r.acknowledged, next), 0) + int(r.capacity-r.free)
+	link.Blocked = r.capacity > 0 && r.free <= 2 // libsrt never reports less
+	waiting := max(wire.Distance(r.acknowledged, next), 0)
+	// A receiver sends no ACK while nothing comes, so after a burst it reads its buffer without telling.
+	const freshAck = 250 // ms
+	if link.Blocked || int32(millisOf(now)-r.freeAt) < freshAck {
+		waiting += int(r.capacity - r.free)
+	}
 	held := int(float64(r.rate) * r.latency.Seconds())
 	link.Backlog = max(waiting-held, 0) * int(r.size)
-	link.Blocked = r.capacity > 0 && r.free <= 2 // libsrt never reports less
 	return link
 }
+
+// millisOf returns a clock that takes little memory, and wraps after 49 days.
+func millisOf(t time.Time) uint32 { return uint32(t.UnixMilli()) }
