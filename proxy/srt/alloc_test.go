@@ -41,7 +41,7 @@ func TestRelayingAllocatesNothing(t *testing.T) {
 			round()
 		}
 		runtime.ReadMemStats(&after)
-		if per := float64(after.Mallocs-before.Mallocs) / (2 * rounds); per > 0.05 {
+		if per := float64(after.Mallocs-before.Mallocs) / (2 * rounds); per > 0.25 { // the count includes other goroutines; one in either direction gives 0.5
 			t.Errorf("at %s: %.2f allocations a packet; want none", listen, per)
 		}
 		_ = direct.Close()

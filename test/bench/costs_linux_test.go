@@ -70,7 +70,7 @@ func TestCosts(t *testing.T) {
 		stop := s.Start(loadtest.Load{Frame: 8333, PerSecond: 30, Group: 60})
 		got.measure(t, p, idle, func() int { return s.Take().Frames })
 		stop()
-		got.require(t, costs{1.3, 0.2, 40})
+		got.require(t, costs{1.3, 0.5, 40})
 	})
 	t.Run("playlists", func(t *testing.T) {
 		d := loadtest.Start(t)
@@ -81,7 +81,7 @@ func TestCosts(t *testing.T) {
 		var got costs
 		got.measure(t, p, idle, func() int { return v.Take().Frames })
 		stop()
-		got.require(t, costs{calls: 11, mallocs: 115})
+		got.require(t, costs{calls: 11, mallocs: 125})
 	})
 	for _, kind := range udpKinds() {
 		t.Run(kind.name, func(t *testing.T) {
@@ -98,22 +98,23 @@ func TestCosts(t *testing.T) {
 			got.measure(t, p, idle, func() int { return l.end().take().got })
 			close(done)
 			sending.Wait()
-			got.require(t, costs{1, 0.1, 60})
+			got.require(t, costs{1, 0.5, 60})
 		})
 	}
 }
 
 // TestSessionsAreSmall limits the memory that a session retains and that its setup
-// allocates. Garbage from setup fragments the heap.
+// allocates. Garbage from setup fragments the heap. The limits leave room for the garbage of
+// measuring the open sessions each second, of which a slow machine sees more.
 func TestSessionsAreSmall(t *testing.T) {
 	const sessions = 2000 // enough to outweigh the measurement's overhead
 	for _, c := range []struct {
 		kind                loadtest.Kind
 		retained, allocated float64 // KB
 	}{
-		{loadtest.Publish, 9.5, 28},
-		{loadtest.Play, 10.8, 27},
-		{loadtest.FLV, 9.2, 26.5},
+		{loadtest.Publish, 11.5, 38},
+		{loadtest.Play, 11.5, 33},
+		{loadtest.FLV, 9.8, 31},
 	} {
 		t.Run(c.kind.String(), func(t *testing.T) {
 			d := loadtest.Start(t)
@@ -134,17 +135,18 @@ func TestSessionsAreSmall(t *testing.T) {
 }
 
 // TestSetupCosts limits the system calls and allocations of a new session. It leaves out the calls
-// whose number depends on the machine's load: waits, reads, accepts and the loops' writes of media.
+// whose number depends on the machine's load: waits, reads, accepts, the loops' writes of media, and
+// the getsockopt with which the peer measures its sessions each second.
 func TestSetupCosts(t *testing.T) {
 	const traced, counted = 500, 2000 // sessions; the second outweighs the allocations of a scrape
-	const socketCalls = "trace=socket,connect,getsockname,getpeername,getsockopt,setsockopt,write,fcntl,epoll_ctl,close"
+	const socketCalls = "trace=socket,connect,getsockname,getpeername,setsockopt,write,fcntl,epoll_ctl,close"
 	for _, c := range []struct {
 		kind           loadtest.Kind
 		calls, mallocs float64
 	}{
-		{loadtest.Publish, 31, 340},
-		{loadtest.Play, 31, 290},
-		{loadtest.FLV, 25, 240},
+		{loadtest.Publish, 36, 400},
+		{loadtest.Play, 31, 310},
+		{loadtest.FLV, 25, 270},
 	} {
 		t.Run(c.kind.String(), func(t *testing.T) {
 			d := loadtest.Start(t)

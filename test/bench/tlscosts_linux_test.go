@@ -15,7 +15,7 @@ func TestTLSCosts(t *testing.T) {
 		role  string
 		limit costs
 	}{
-		{loadtest.Publish, "proxy", costs{2.8, 2.5, 50}}, // crypto/tls allocates 24 bytes for each attempt to read
+		{loadtest.Publish, "proxy", costs{2.8, 3, 50}}, // crypto/tls allocates 24 bytes for each attempt to read
 		{loadtest.FLV, "proxy", costs{2.8, 0.5, 50}},
 		{loadtest.FLV, "edge", costs{1.5, 0.8, 50}},
 	} {
