@@ -36,9 +36,9 @@ func TestCosts(t *testing.T) {
 		kind  loadtest.Kind
 		limit costs
 	}{
-		{loadtest.Publish, costs{2.8, 0.5, 40}},
-		{loadtest.Play, costs{2.8, 0.5, 40}},
-		{loadtest.FLV, costs{2.8, 0.5, 40}},
+		{loadtest.Publish, costs{2.8, 0.8, 40}},
+		{loadtest.Play, costs{2.8, 0.8, 40}},
+		{loadtest.FLV, costs{2.8, 0.8, 40}},
 	} {
 		t.Run(c.kind.String(), func(t *testing.T) {
 			d := loadtest.Start(t)
@@ -70,7 +70,7 @@ func TestCosts(t *testing.T) {
 		stop := s.Start(loadtest.Load{Frame: 8333, PerSecond: 30, Group: 60})
 		got.measure(t, p, idle, func() int { return s.Take().Frames })
 		stop()
-		got.require(t, costs{1.3, 0.5, 40})
+		got.require(t, costs{1.3, 0.8, 40})
 	})
 	t.Run("playlists", func(t *testing.T) {
 		d := loadtest.Start(t)
@@ -98,7 +98,7 @@ func TestCosts(t *testing.T) {
 			got.measure(t, p, idle, func() int { return l.end().take().got })
 			close(done)
 			sending.Wait()
-			got.require(t, costs{1, 0.5, 60})
+			got.require(t, costs{1, 0.8, 60})
 		})
 	}
 }

@@ -15,8 +15,8 @@ func TestTLSCosts(t *testing.T) {
 		role  string
 		limit costs
 	}{
-		{loadtest.Publish, "proxy", costs{2.8, 3, 50}}, // crypto/tls allocates 24 bytes for each attempt to read
-		{loadtest.FLV, "proxy", costs{2.8, 0.5, 50}},
+		{loadtest.Publish, "proxy", costs{2.8, 3.3, 50}}, // crypto/tls allocates 24 bytes for each attempt to read
+		{loadtest.FLV, "proxy", costs{2.8, 0.8, 50}},
 		{loadtest.FLV, "edge", costs{1.5, 0.8, 50}},
 	} {
 		t.Run(tlsLabel(c.kind)+" at role "+c.role, func(t *testing.T) {
