@@ -61,6 +61,7 @@ type flow struct {
 	needsSession bool // hold must be started
 	unwatch      func() bool
 	closed       bool
+	reason       error // why it was closed
 	done         chan struct{}
 }
 
@@ -123,6 +124,7 @@ func (f *flow) end(reason error) {
 		return
 	}
 	f.closed = true
+	f.reason = reason
 	close(f.done)
 	delete(r.open, f)
 	for _, u := range f.ufrags {
@@ -182,10 +184,12 @@ func (r *Relay) propagateEnd(t Ticket, session proxy.Session) (propagated bool) 
 	return true
 }
 
-// adopt attaches a session to the flow, or ends the session if the flow is closed.
+// adopt attaches a session to the flow, or ends the session with the flow's reason if the flow is
+// closed. The upstream starts first, so it can end the flow before the session is attached.
 func (f *flow) adopt(session proxy.Session) bool {
 	f.mu.Lock()
 	closed := f.closed
+	reason := f.reason
 	if !closed {
 		f.session = session
 		f.startMeasuring(session)
@@ -193,7 +197,7 @@ func (f *flow) adopt(session proxy.Session) bool {
 	}
 	f.mu.Unlock()
 	if closed {
-		session.End(nil)
+		session.End(reason)
 	}
 	return !closed
 }
