@@ -36,16 +36,18 @@ func (g *Group[S]) Acquire() (*Loop[S], error) {
 	return g.acquire(g.Size(users))
 }
 
-// acquire first starts a loop if there are fewer than size. The caller holds mu.
+// acquire starts a loop if there are fewer than size. That loop gets the user, since only a release can
+// make it stop. The caller holds mu.
 func (g *Group[S]) acquire(size int) (*Loop[S], error) {
 	if len(g.loops) < size {
 		p, err := newPoller(cmp.Or(g.ParkAfter, 5*time.Millisecond))
 		if err != nil {
 			return nil, err
 		}
-		l := &Loop[S]{State: g.NewState(), group: g, poller: p}
+		l := &Loop[S]{State: g.NewState(), group: g, poller: p, users: 1}
 		g.loops = append(g.loops, l)
 		go l.run()
+		return l, nil
 	}
 	l := slices.MinFunc(g.loops, func(a, b *Loop[S]) int { return cmp.Compare(a.users, b.users) })
 	l.users++

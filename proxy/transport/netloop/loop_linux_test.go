@@ -62,6 +62,20 @@ func TestLoopsStartAndStopWithTheLoad(t *testing.T) {
 	}
 }
 
+func TestLoopThatStartsBesideAnUnusedOneStopsToo(t *testing.T) {
+	baseline := proxytest.Measure(t)
+	g := newGroup(0)
+	g.Size = func(int) int { return 2 }
+	first := acquire(t, g)
+	resume := make(chan struct{})
+	first.Post(func() { <-resume })
+	first.Release()
+	second := acquire(t, g)
+	close(resume)
+	second.Release()
+	baseline.Require(t)
+}
+
 func TestAcquireNeverReturnsAStoppedLoop(t *testing.T) {
 	g := newGroup(0)
 	for range 500 {
