@@ -294,13 +294,17 @@ func TestPausedViewerResumesAtAKeyFrame(t *testing.T) {
 		p := publish(s.T, s.hub)
 		w := s.watch(nil)
 		_ = w.SetReadBuffer(64 << 10)
+		p.Write(checksummedFrame(0, 100<<10))
+		last, _, err := plain{}.nextFrame(w) // only an output that has started can fall behind
+		if err != nil {
+			s.Fatal(err)
+		}
 		const frames = 4*group + 5
-		for n := range frames { // 10 MB, of which the sockets take some
+		for n := 1; n < frames; n++ { // 10 MB, of which the sockets take some
 			p.Write(checksummedFrame(n, 100<<10))
 			time.Sleep(time.Millisecond)
 		}
 		p.Close()
-		last := -1
 		jumps := 0
 		for {
 			n, key, err := plain{}.nextFrame(w)
