@@ -14,6 +14,7 @@ func (o *output) ViewerLink() (meter.Link, time.Duration) {
 	if o.ended == nil || o.Playback.Paused {
 		return meter.Link{}, 0
 	}
+	o.slot().reportSent() // the reader compares the backlog with the bytes written so far
 	queued := len(o.unsent)
 	if s := o.viewer.stream; o.slot().at == nil {
 		s.mu.Lock()
