@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+
+	"srsx/proxy/session/routing"
 )
 
 // call is a question of the successor, or the response to it. This package does not read the body.
@@ -56,10 +58,14 @@ func (p *Predecessor) Ask(ctx context.Context, question []byte) []byte {
 	}
 }
 
-func (s *Successor) respond(question *call) {
+// respond first reports the sessions that the answer has ended. A channel's next publisher would otherwise
+// wait for the mirror of the last one.
+func (s *Successor) respond(router *routing.Router, question *call) {
 	response := &call{ID: question.ID}
 	if s.Answer != nil {
 		response.Body = s.Answer(question.Body)
 	}
-	_ = s.send(message{Response: response}) // if the successor is gone, receive fails too
+	// If the successor is gone, receive fails too.
+	_ = s.sendUpdate(router)
+	_ = s.send(message{Response: response})
 }

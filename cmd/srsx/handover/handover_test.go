@@ -34,7 +34,9 @@ type process struct {
 	balancer    *local.Balancer
 	router      *routing.Router
 	ports       *Ports
-	beforeState func() // optional
+	predecessor *Predecessor        // nil for the first process
+	beforeState func()              // optional
+	answer      func([]byte) []byte // optional; see [Successor.Answer]
 }
 
 func start(t *testing.T, snapshot []byte) process {
@@ -89,6 +91,7 @@ func fork(t *testing.T, old *Ports) (*Successor, *Ports) {
 func restart(t *testing.T, old process, listen ...func(*Ports)) process {
 	t.Helper()
 	successor, ports := fork(t, old.ports)
+	successor.Answer = old.answer
 	for _, open := range listen {
 		open(ports)
 	}
@@ -114,6 +117,7 @@ func restart(t *testing.T, old process, listen ...func(*Ports)) process {
 	}
 	next := start(t, state.Snapshot)
 	next.ports = ports
+	next.predecessor = predecessor
 	predecessor.Mirror(next.router, state.Sessions)
 	err = predecessor.TakeOver(ctx)
 	if err != nil {
@@ -190,6 +194,24 @@ func TestPredecessorSessionsAreMirrored(t *testing.T) {
 		p := next.placement(t, "s")
 		return total == 0 && p.Sessions == 0 && !p.Publishing && len(p.Holders) == 0
 	})
+}
+
+func TestSessionThatAnAnswerEndsIsGoneBeforeTheResponse(t *testing.T) {
+	t.Parallel()
+	old := start(t, nil)
+	if err := old.balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin("a", "127.0.0.1:1", "")}); err != nil {
+		t.Fatal(err)
+	}
+	channel := old.open(t, "s", true)
+	old.answer = func([]byte) []byte {
+		channel.End(nil)
+		return []byte("mark")
+	}
+	next := restart(t, old)
+	response := next.predecessor.Ask(t.Context(), []byte("release"))
+	if mirrors, _ := next.router.Counts(); string(response) != "mark" || mirrors != 0 {
+		t.Errorf("response %q with %d mirrors; want the mark, and none", response, mirrors)
+	}
 }
 
 func TestSuccessorPlacesForEarlierConnections(t *testing.T) {

@@ -25,10 +25,12 @@ type Successor struct {
 	// Answer responds to [Predecessor.Ask]. Set it before Run. Optional.
 	Answer func(question []byte) []byte
 
-	tunnels  map[*sharedSocket]net.Conn
+	tunnels map[*sharedSocket]net.Conn
+	reports *outbox[report]
+	done    chan struct{} // closed when Run returns
+
+	updating sync.Mutex          // held while an update is made and sent
 	reported map[uint64]progress // of each session, as last sent
-	reports  *outbox[report]
-	done     chan struct{} // closed when Run returns
 
 	mu         sync.Mutex // guards the fields below
 	pending    map[uint64]chan acquireReply
@@ -141,7 +143,7 @@ func (s *Successor) Run(ctx context.Context, router *routing.Router) {
 		case m.End != nil:
 			router.End(m.End.ID, m.End.reason())
 		case m.Question != nil:
-			updates.Go(func() { s.respond(m.Question) })
+			updates.Go(func() { s.respond(router, m.Question) })
 		case m.Changes != nil:
 			s.applyChanges(router, m.Changes)
 		case m.Reply != nil:
@@ -166,16 +168,24 @@ func (s *Successor) SendReadings(r quality.Readings) {
 func (s *Successor) sendUpdates(ctx context.Context, router *routing.Router) {
 	ticker := time.NewTicker(updateInterval)
 	defer ticker.Stop()
-	for {
-		if u := s.diff(router.Running()); !u.isEmpty() && s.send(message{Update: &u}) != nil {
-			return
-		}
+	for s.sendUpdate(router) == nil {
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
 		}
 	}
+}
+
+// sendUpdate sends the changes of the sessions, if there are any.
+func (s *Successor) sendUpdate(router *routing.Router) error {
+	s.updating.Lock()
+	defer s.updating.Unlock()
+	u := s.diff(router.Running())
+	if u.isEmpty() {
+		return nil
+	}
+	return s.send(message{Update: &u})
 }
 
 // diff returns the changes since its last call.
