@@ -129,6 +129,8 @@ type Config struct {
 	VHostOf func(host string) string
 	// OriginWait returns for how long an origin has left a health check without an answer. Optional.
 	OriginWait func(*lb.Origin) time.Duration
+	// DroppedDatagrams counts those that this peer has not read in time. Optional.
+	DroppedDatagrams func() uint32
 	// Probe returns an error if an origin does not answer.
 	Probe func(context.Context, lb.Origin) error
 

@@ -17,7 +17,7 @@ type streamHealthAPI struct{ monitor *quality.Monitor }
 // newMonitor returns this peer's monitor, and lets the group answer for it.
 func newMonitor(c Config, group *peers.Group, events *timeline) *quality.Monitor {
 	config := quality.Config{
-		Node: c.Node, Table: c.Sessions, Log: c.Log, OriginWait: c.OriginWait,
+		Node: c.Node, Table: c.Sessions, Log: c.Log, OriginWait: c.OriginWait, DroppedDatagrams: c.DroppedDatagrams,
 		Placement: func(s lb.Stream) (lb.Placement, bool) {
 			p, _, placed := c.Balancer.Lookup(s)
 			return p, placed

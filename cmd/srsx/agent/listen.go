@@ -114,6 +114,14 @@ func (a *agent) closeTCP(closeFunc func(net.Listener) error, flags ...string) {
 	}
 }
 
+// droppedDatagrams returns how many datagrams the kernel has dropped at the UDP ports. It wraps around.
+func (a *agent) droppedDatagrams() (n uint32) {
+	for _, s := range a.udp {
+		n += s.Dropped()
+	}
+	return n
+}
+
 func (a *agent) closeUDP() {
 	for _, s := range a.udp {
 		_ = s.Close()

@@ -215,7 +215,13 @@ func (e *evidence) stalls(symptom string) Finding {
 	return findingf(EncoderStalls, "The encoder stalls: %s. Its network is fine%s, so look at the encoder's CPU and its input.", symptom, e.describeLink())
 }
 
+// badNetwork blames the link, unless this peer's own ports explain at least half of the samples with loss.
 func (e *evidence) badNetwork(fault, symptom string) Finding {
+	ours := e.window.count(func(s sample) bool { return s.has(droppedHere) })
+	lossy := e.window.count(func(s sample) bool { return s.lost > 0 })
+	if ours > 0 && 2*ours >= lossy {
+		return overloaded(e.peer, "it does not read its UDP ports in time, and loses packets")
+	}
 	if e.isPull {
 		return findingf(OriginSlow, "The network from %s to the peer %s %s%s: %s.", e.origin, e.peer, fault, e.describeLink(), symptom)
 	}

@@ -141,6 +141,13 @@ func TestEachCauseIsNamedInTenSecondsAndStays(t *testing.T) {
 		r.Encoder.Datagrams = true
 		r.Encoder.Replies = 0
 	}
+	losesWhileDropping := func(dropped uint32) scene {
+		return camera().during(func(at time.Duration, r *SourceReading) {
+			datagrams(at, r)
+			r.Encoder.Lost += 6
+			r.Dropped = dropped
+		})
+	}
 	encrypted := frozen
 	encrypted.encrypted = true
 	for name, c := range map[string]struct {
@@ -187,6 +194,9 @@ func TestEachCauseIsNamedInTenSecondsAndStays(t *testing.T) {
 		"peer that does not get to read": {camera().arriving(slowed(0.8)).during(func(_ time.Duration, r *SourceReading) {
 			r.Encoder.Backlog = 1 << 20
 		}), PeerOverloaded, "wait for it to read"},
+
+		"peer whose UDP port overflows":         {losesWhileDropping(500), PeerOverloaded, "UDP ports"},
+		"lossy link beside a rare drop at ours": {losesWhileDropping(1), EncoderNetwork, "% loss"},
 
 		"behind a load balancer":       {frozen.during(func(_ time.Duration, r *SourceReading) { r.Encoder.Indirect = true }), CannotTell, "load balancer"},
 		"long round trip":              {frozen.during(func(_ time.Duration, r *SourceReading) { r.Encoder.RoundTrip = 1340 * ms }), CannotTell, "1340 ms"},
@@ -247,6 +257,7 @@ func TestHealthyStreamsRaiseNoAlarmInAnHour(t *testing.T) {
 		"backlog at the start":            camera().arriving(func(stamp time.Duration) time.Duration { return max(stamp-10*time.Second, 0) }),
 		"one short hiccup a minute":       camera().arriving(freezes(1500*ms, time.Minute)),
 		"rare loss":                       camera().during(func(at time.Duration, r *SourceReading) { r.Encoder.Lost += uint32(at / time.Second % 2) }),
+		"drops of other clients":          camera().during(func(_ time.Duration, r *SourceReading) { r.Dropped = 500 }),
 		"key frames in the queues": camera().during(func(at time.Duration, r *SourceReading) {
 			r.Origin.Backlog = int(at/time.Second%2) * 120_000
 			r.Encoder.Backlog = r.Origin.Backlog

@@ -46,6 +46,9 @@ type Config struct {
 	Placement func(lb.Stream) (p lb.Placement, placed bool)
 	// OriginWait returns for how long an origin has left a health check without an answer; default: 0.
 	OriginWait func(*lb.Origin) time.Duration
+	// DroppedDatagrams returns how many the kernel has dropped at the ports for clients. The count may wrap
+	// around; default: 0.
+	DroppedDatagrams func() uint32
 	// Ask calls [Monitor.Answer] at the other peers, or at least at the holders of some streams. nil: this
 	// peer is alone.
 	Ask func(ctx context.Context, q Question, about ...lb.Stream) ([]Answer, Gaps)
@@ -107,6 +110,7 @@ func (c *census) isLive() bool { return c.hasMedia || c.isPublished() }
 type moment struct {
 	now           time.Time
 	elapsed, late time.Duration
+	dropped       uint32 // datagrams, since the last tick
 }
 
 // New returns a monitor.
@@ -117,6 +121,9 @@ func New(config Config) *Monitor {
 	}
 	if config.OriginWait == nil {
 		config.OriginWait = func(*lb.Origin) time.Duration { return 0 }
+	}
+	if config.DroppedDatagrams == nil {
+		config.DroppedDatagrams = func() uint32 { return 0 }
 	}
 	if config.OnChange == nil {
 		config.OnChange = func(Change) {}
@@ -132,14 +139,17 @@ func (m *Monitor) Run(ctx context.Context) {
 		exchange.Go(func() { m.exchange(ctx) })
 	}
 	last := time.Now()
+	droppedBefore := m.config.DroppedDatagrams()
 	for {
 		late := m.sleep(ctx, nextSecond(last))
 		if ctx.Err() != nil {
 			return
 		}
 		now := time.Now()
-		m.step(ctx, moment{now: now, elapsed: now.Sub(last), late: late})
+		dropped := m.config.DroppedDatagrams()
+		m.step(ctx, moment{now: now, elapsed: now.Sub(last), late: late, dropped: growth(droppedBefore, dropped)})
 		last = now
+		droppedBefore = dropped
 	}
 }
 
@@ -315,7 +325,7 @@ func (m *Monitor) readings(e *sessions.Entry, at moment) []SourceReading {
 		return m.handover.sources[e.ID]
 	}
 	defer panics.Recover(e.Cancel)
-	r := SourceReading{Elapsed: at.elapsed, Late: at.late, Flow: publisher.Take(at.now)}
+	r := SourceReading{Elapsed: at.elapsed, Late: at.late, Dropped: at.dropped, Flow: publisher.Take(at.now)}
 	r.Encoder, r.Origin = publisher.Links()
 	return []SourceReading{r}
 }

@@ -51,6 +51,7 @@ const (
 	pushedBack                     // this peer did not read from the encoder
 	originFull                     // the origin's receive window was closed
 	originAbsent                   // no origin got the stream
+	droppedHere                    // this peer has dropped enough datagrams to explain the loss
 	soundSkipped                   // the timestamps of the sound skipped a pause
 )
 

@@ -20,6 +20,7 @@ const (
 // SourceReading is one look at a publisher or a pull. Its field names are part of the hot restart protocol.
 type SourceReading struct {
 	Elapsed, Late   time.Duration // since the last reading; by how much this one is overdue
+	Dropped         uint32        // datagrams of all clients, at this peer's own ports
 	Flow            meter.Flow
 	Encoder, Origin meter.Link
 }
@@ -149,11 +150,11 @@ func (s *source) sampleOf(r *SourceReading) sample {
 	case s.size > 0:
 		next.lag = s.samples[s.size-1].lag
 	}
-	next.signs = signsOf(r, replies)
+	next.signs = signsOf(r, replies, lost)
 	return next
 }
 
-func signsOf(r *SourceReading, replies uint32) (found signs) {
+func signsOf(r *SourceReading, replies, lost uint32) (found signs) {
 	const grace = 200 * time.Millisecond // for the kernel's coarse timers
 	for _, fact := range [...]struct {
 		sign  signs
@@ -164,6 +165,7 @@ func signsOf(r *SourceReading, replies uint32) (found signs) {
 		{pushedBack, r.Encoder.Blocked},
 		{originFull, r.Origin.Blocked},
 		{originAbsent, r.Origin.Absent},
+		{droppedHere, r.Encoder.Datagrams && lost > 0 && r.Dropped >= (lost+1)/2},
 		{soundSkipped, r.Flow.Tracks[meter.Audio].Step >= minPause},
 	} {
 		if fact.holds {

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"srsx/proxy/transport/netloop"
+	"srsx/test/waittest"
 )
 
 func TestRunAboveTheMTUIsSentSeparately(t *testing.T) {
@@ -34,6 +35,21 @@ func TestRunAboveTheMTUIsSentSeparately(t *testing.T) {
 			t.Fatalf("datagram %d arrived as %d bytes, %x", n, len(b), b[:4])
 		}
 	}
+}
+
+func TestDatagramsThatAreNotReadCountAsDropped(t *testing.T) {
+	sink := listenUDP(t, "127.0.0.1:0")
+	if err := unix.SetsockoptInt(sink.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, 4096); err != nil {
+		t.Fatal(err)
+	}
+	if n := sink.Dropped(); n != 0 {
+		t.Fatalf("%d datagrams are dropped before any has come", n)
+	}
+	s := dial(t, sink.Addr(), nil)
+	for n := range 100 {
+		_ = s.Send(numbered(n, 1000), Path{})
+	}
+	waittest.Eventually(t, "most are dropped", func() bool { return sink.Dropped() > 50 })
 }
 
 func TestSockaddrRoundTrip(t *testing.T) {

@@ -44,6 +44,9 @@ func New(conn *net.UDPConn, refused func(error)) (*Socket, error) {
 // Buffers returns the requested buffer sizes. Only Linux reports the real ones.
 func (s *Socket) Buffers() (in, out int) { return SocketBuffer, SocketBuffer }
 
+// Dropped returns 0. Only Linux counts the datagrams that it drops for a socket.
+func (s *Socket) Dropped() uint32 { return 0 }
+
 // Control calls use with the descriptor, for example to pass it to another process.
 func (s *Socket) Control(use func(fd uintptr)) error {
 	raw, err := s.conn.SyscallConn()

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -76,6 +77,18 @@ func (s *Socket) Buffers() (in, out int) {
 		return SocketBuffer, SocketBuffer // closed: nothing to warn about
 	}
 	return in / 2, out / 2 // the kernel doubles the size for its bookkeeping (socket(7))
+}
+
+// Dropped returns how many datagrams the kernel has dropped since the socket was opened, mostly because
+// they were not read in time. The count wraps around, and is 0 for a closed socket.
+func (s *Socket) Dropped() uint32 {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	var info [unix.SK_MEMINFO_VARS]uint32
+	size := uint32(unsafe.Sizeof(info))
+	_, _, _ = unix.RawSyscall6(unix.SYS_GETSOCKOPT, uintptr(s.fd), unix.SOL_SOCKET, unix.SO_MEMINFO,
+		uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0)
+	return info[unix.SK_MEMINFO_DROPS]
 }
 
 // Control calls use with the descriptor, for example to pass it to another process.
