@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"srsx/proxy/admin"
 	"srsx/test/peertest"
 	"srsx/test/redistest"
 	"srsx/test/rtctest"
@@ -88,6 +89,18 @@ func (f *oldFleet) requireNewStreams(t *testing.T, prefix string) {
 	}
 }
 
+// requireHealthBesideOlderPeers needs a fleet in which only the first peer measures streams.
+func (f *oldFleet) requireHealthBesideOlderPeers(t *testing.T) {
+	t.Helper()
+	for i, name := range []string{"at-new", "at-old"} {
+		awaitPublishing(t, []*encoder{startEncoder(t, live(f.peers[i].RTMP), name)})
+	}
+	awaitReport(t, f.peers[0], "live/at-new", func(r admin.HealthReport) bool { return r.BitRate > 0 })
+	awaitReport(t, f.peers[0], "live/at-old", func(r admin.HealthReport) bool {
+		return r.Verdict == "unmeasured" && slices.Contains(slices.Concat(r.Outdated, r.Silent), f.peers[1].Node)
+	})
+}
+
 func TestUpgradeFromEachRelease(t *testing.T) {
 	t.Parallel()
 	for _, release := range peertest.Releases() {
@@ -158,6 +171,7 @@ func eitherReleaseLeads(t *testing.T, release string) {
 	f.awaitMembers(t, 3)
 	requireWebRTCAtThreePeers(t, f.fleet)
 	register(t, f.fleet, "o1", "o2")
+	f.requireHealthBesideOlderPeers(t)
 	for i, leader := range f.peers[:2] {
 		if f.leader(t, i) != i {
 			must(t, leader, "raft", "transfer-leader", "-to", leader.Node)

@@ -118,3 +118,21 @@ func TestEveryProtocolIsMeasured(t *testing.T) {
 		})
 	}
 }
+
+func TestReloadChoosesTheStreamsWithSeries(t *testing.T) {
+	t.Parallel()
+	p := agenttest.Start(t, agenttest.Options{Config: "health-series: [live/first]\n"})
+	p.StartOrigin(t, origintest.Config{})
+	p.Publish(t, "first")
+	p.Publish(t, "second")
+	awaitSeries := func(only, not string) {
+		t.Helper()
+		waittest.Eventually(t, "only "+only+" has series", func() bool {
+			_, metrics := p.Local().Call(t, "GET", "/metrics", "")
+			return strings.Contains(metrics, only) && !strings.Contains(metrics, not)
+		})
+	}
+	awaitSeries("live/first", "live/second")
+	p.ReloadWith(t, "health-series: [live/s*]\n", "configuration reloaded")
+	awaitSeries("live/second", "live/first")
+}
