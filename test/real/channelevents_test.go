@@ -3,6 +3,8 @@ package real
 import (
 	"syscall"
 	"time"
+
+	"srsx/test/realorigin"
 )
 
 // The longest pauses of docs/channels.md.
@@ -10,7 +12,7 @@ const (
 	channelGOP = 2 * time.Second
 
 	seamless    = 500 * time.Millisecond
-	handOver    = time.Second
+	srsBatch    = 250 * time.Millisecond // by which SRS's default batches exceed those of mw_latency 100
 	encoderLoss = channelGOP + time.Second
 	silenceTime = time.Second // until a channel knows that an encoder is lost
 	crashPause  = 5 * time.Second
@@ -70,12 +72,19 @@ func (b *channelShow) promisedPause(m mishap, before inputState) time.Duration {
 		if before.onAir() == mainClip && b.main.isAt(b.status().Peer) { // the peer takes the encoder with it
 			return encoderLoss
 		}
-		return handOver
+		return b.handOverPause()
 	case runnerRestarts:
-		return handOver
+		return b.handOverPause()
 	case runnerKilled, mainsPeerKilled, channelOriginKilled, mainsOriginKilled:
 		return crashPause
 	default:
+	}
+	return seamless
+}
+
+func (b *channelShow) handOverPause() time.Duration {
+	if b.plan.origin.Kind == realorigin.SRS && b.plan.mwLatency == 0 {
+		return seamless + srsBatch
 	}
 	return seamless
 }

@@ -76,6 +76,9 @@ func (s *show) startOrigin(t *testing.T, id string) *realorigin.Origin {
 	if s.stockH264 {
 		config = strings.Replace(config, "try_annexb_first off", "try_annexb_first on", 1)
 	}
+	if s.mwLatency > 0 {
+		config = strings.Replace(config, "  publish {", fmt.Sprintf("  play { mw_latency %d; }\n  publish {", s.mwLatency), 1)
+	}
 	if s.httpTS {
 		config = strings.NewReplacer("[stream].flv", "[stream].ts", "hls { enabled on", "hls { enabled off").Replace(config)
 	}
