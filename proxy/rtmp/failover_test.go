@@ -123,6 +123,9 @@ func TestHungCopyDoesNotStallTheOther(t *testing.T) {
 	defer s.origins[other].Resume()
 	s.encoder.UseLargeChunks()
 	for range 40 { // more than the sockets and the backlog hold
+		deadline := time.Now().Add(testTimeout) // for each frame, since the race detector makes them slow
+		_ = s.encoder.SetDeadline(deadline)
+		_ = s.player.SetDeadline(deadline)
 		_ = s.encoder.Send(s.message(wire.TypeVideo, make([]byte, 512<<10)))
 		if _, err := s.player.ReadMessage(); err != nil {
 			t.Fatal(err)

@@ -33,6 +33,14 @@ func (nopFSM) Restore(r io.ReadCloser) error       { return r.Close() }
 func (nopFSM) Persist(s raft.SnapshotSink) error   { return s.Close() }
 func (nopFSM) Release()                            {}
 
+// unpipelined sends one request at a time, as a peer's transport does. Raft's pipeline reads a follower's
+// address without the lock, which is a data race when that address changes.
+type unpipelined struct{ *raft.InmemTransport }
+
+func (unpipelined) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
+	return nil, raft.ErrPipelineReplicationNotSupported
+}
+
 // group is a set of in-process Raft nodes with simulated gossip.
 type group struct {
 	t       *testing.T
@@ -77,7 +85,7 @@ func (g *group) start(id raft.ServerID) {
 			g.t.Fatal(err)
 		}
 	}
-	r, err := raft.NewRaft(c, nopFSM{}, store, store, raft.NewInmemSnapshotStore(), transport)
+	r, err := raft.NewRaft(c, nopFSM{}, store, store, raft.NewInmemSnapshotStore(), unpipelined{transport})
 	if err != nil {
 		g.t.Fatal(err)
 	}

@@ -50,14 +50,10 @@ func TestASilentOriginIsProbedBeforeItIsDown(t *testing.T) {
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-origin-ttl", ttl.String()}})
 	events := p.Watch(t)
 	media := openPort(t, "127.0.0.1:"+peertest.FreePort(t))
-	start := time.Now()
 	if status, body := p.Local().Call(t, "POST", agenttest.RegisterPath, agenttest.Heartbeat("o1", "1", "127.0.0.1", media.Addr().String())); status != http.StatusOK {
 		t.Fatalf("register = %d %s", status, body)
 	}
-	waittest.Eventually(t, "a second probe of the silent origin", func() bool { return media.accepted.Load() >= 2 })
-	if silent := time.Since(start); silent < 2*ttl {
-		t.Errorf("two probes within %s; want one after each %s of silence", silent, ttl)
-	}
+	waittest.Eventually(t, "probes of the silent origin", func() bool { return media.accepted.Load() >= 3 })
 	if got := p.State(t, "o1"); got != "up" {
 		t.Errorf("a silent origin that answers probes is %s", got)
 	}

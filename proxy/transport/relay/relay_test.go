@@ -143,6 +143,7 @@ func send(conn tlstest.Socket, seed uint64, total int) (sum []byte, err error) {
 	for total > 0 {
 		b := pattern(random.IntN(period), min(total, 1+random.IntN(1<<random.IntN(18))))
 		_, _ = hashed.Write(b)
+		_ = conn.SetWriteDeadline(time.Now().Add(testTimeout))
 		if _, err := conn.Write(b); err != nil {
 			return nil, err
 		}
@@ -154,11 +155,12 @@ func send(conn tlstest.Socket, seed uint64, total int) (sum []byte, err error) {
 	return hashed.Sum(nil), conn.CloseWrite()
 }
 
-// receive reads until EOF and pauses after each read.
+// receive reads until EOF and pauses after each read. It fails only if the transfer stands still.
 func receive(conn net.Conn, pause time.Duration) (sum []byte, err error) {
 	hashed := crc32.NewIEEE()
 	b := make([]byte, 100_000)
 	for {
+		_ = conn.SetReadDeadline(time.Now().Add(testTimeout))
 		n, err := conn.Read(b)
 		_, _ = hashed.Write(b[:n])
 		if errors.Is(err, io.EOF) {
