@@ -40,7 +40,8 @@ func (f *fetch) Media() describe.Media {
 // caller holds hubStream.mu.
 func (f *fetch) measure(m Message) {
 	if f.tap == nil {
-		f.tap = new(meter.NewTap(f.session.Meter(), f))
+		f.tap = new(meter.Tap)
+		f.tap.Start(f.session.Meter(), f)
 	}
 	f.tap.Message(m)
 }

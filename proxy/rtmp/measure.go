@@ -13,7 +13,7 @@ import (
 
 // measurement is what a publisher reports for its stream's health. The exchange's lock guards it.
 type measurement struct {
-	meter    *meter.Publisher
+	meter    meter.Publisher
 	media    describe.Reader
 	now      time.Time // of the read that is being decoded
 	indirect bool      // a load balancer has named the client
@@ -28,7 +28,7 @@ func (p *publishing) startMeasuring() {
 	}
 	properties, _ := p.client.connect.Object.(wire.Object)
 	p.measured.media.SetEncoder(properties.Text("flashVer"))
-	p.measured.meter = p.session.Meter().MeasurePublisher(p)
+	p.session.Meter().MeasurePublisher(&p.measured.meter, p)
 }
 
 // read is readClient for an encoder.

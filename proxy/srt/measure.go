@@ -21,7 +21,7 @@ func (f *flow) startMeasuring() {
 	defer f.mu.Unlock()
 	if f.request.Publish {
 		o := &publisherObserver{flow: f, origin: newReceiver(f)}
-		o.tap = meter.NewTap(f.session.Meter(), o)
+		o.tap.Start(f.session.Meter(), o)
 		f.observer = o
 		return
 	}

@@ -24,7 +24,8 @@ func (o *pullObserver) note(b []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.tap == nil {
-		o.tap = new(meter.NewTap(o.session.Meter(), o))
+		o.tap = new(meter.Tap)
+		o.tap.Start(o.session.Meter(), o)
 		o.tap.Reader.SetFormats(o.formats)
 	}
 	missing := uint32(o.tap.RTP(b))

@@ -113,9 +113,10 @@ const (
 
 // Reader gathers the description of one stream in one format. It keeps no reference to its input,
 // and allocates only for a new track or header. The zero value is ready. It is not safe for
-// concurrent use.
+// concurrent use, and must not be copied after its first use.
 type Reader struct {
 	tracks  []track
+	room    [2]track // for the usual tracks, which saves each frame a cache miss
 	encoder string
 	ts      *tsState  // nil for other formats
 	rtp     *rtpState // the same
@@ -169,6 +170,9 @@ func (r *Reader) track(kind string, id uint32) *track {
 	}
 	if len(r.tracks) == MaxTracks {
 		return nil
+	}
+	if r.tracks == nil {
+		r.tracks = r.room[:0]
 	}
 	r.tracks = append(r.tracks, track{id: id, isVideo: isVideo})
 	return &r.tracks[len(r.tracks)-1]

@@ -94,6 +94,7 @@ const maxSources = 8
 type rtpState struct {
 	formats Formats
 	sources []rtpSource
+	room    [2]rtpSource // see Reader.room
 }
 
 // rtpSource follows one SSRC.
@@ -119,6 +120,7 @@ type RTPPacket struct {
 // SetFormats tells a reader of RTP what the payload types mean. Until then it only counts missing packets.
 func (r *Reader) SetFormats(formats Formats) {
 	r.rtp = &rtpState{formats: formats}
+	r.rtp.sources = r.rtp.room[:0]
 	r.tracks = nil
 }
 

@@ -60,13 +60,13 @@ type ViewerProbe interface {
 	ViewerLink() (link Link, behind time.Duration)
 }
 
-// MeasurePublisher starts to measure a publisher or a pull. A second call replaces the meter.
-func (s *Session) MeasurePublisher(probe PublisherProbe) *Publisher {
-	p := &Publisher{PublisherProbe: probe}
+// MeasurePublisher starts to measure a publisher or a pull with an unused p. A second call replaces the meter.
+// Make p a field of the protocol's own state: apart from that, it costs each frame a cache miss.
+func (s *Session) MeasurePublisher(p *Publisher, probe PublisherProbe) {
+	p.PublisherProbe = probe
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.publisher = p
-	return p
 }
 
 // MeasureViewer starts to measure a viewer. nil stops it.

@@ -9,15 +9,16 @@ import (
 
 // Tap reads the headers of a publisher's media as it passes, describes it, and reports its frames to a
 // [Publisher]. It reads the clock once for a frame, not for each packet. Its owner serializes the calls.
+// It must not be copied.
 type Tap struct {
 	Reader describe.Reader
 
-	publisher *Publisher
+	publisher Publisher
 	bytes     int // not reported yet
 }
 
-// NewTap starts to measure a session's publisher.
-func NewTap(s *Session, probe PublisherProbe) Tap { return Tap{publisher: s.MeasurePublisher(probe)} }
+// Start starts to measure a session's publisher. Call it once, before the other methods.
+func (t *Tap) Start(s *Session, probe PublisherProbe) { s.MeasurePublisher(&t.publisher, probe) }
 
 // Message takes an FLV tag, or a unit of MPEG-TS from a [splice.TSReader].
 func (t *Tap) Message(m splice.Message) {

@@ -163,7 +163,9 @@ type encoder struct {
 func (p *peer) publish(name, kind string) *encoder {
 	enc := &encoder{entry: p.open(name, kind), link: meter.Link{RoundTrip: 12 * time.Millisecond}}
 	enc.media.Tracks = []describe.Track{{Kind: describe.Video, Codec: describe.H264, KeyFrameInterval: 2}}
-	go enc.run(p.fleet.t.Context(), enc.entry.Meter().MeasurePublisher(enc))
+	m := new(meter.Publisher)
+	enc.entry.Meter().MeasurePublisher(m, enc)
+	go enc.run(p.fleet.t.Context(), m)
 	return enc
 }
 

@@ -83,7 +83,7 @@ func bursts(period time.Duration) func(time.Duration) time.Duration {
 func (s scene) play(length, phase time.Duration, each func(at time.Duration, st *status)) {
 	entry := &sessions.Entry{}
 	entry.SetOrigin(lb.Origin{ID: "origin1"})
-	m := entry.Meter().MeasurePublisher(nil)
+	var m meter.Publisher
 	src := &source{entry: entry}
 	history := &ring[step]{}
 	if s.arrival == nil {

@@ -11,6 +11,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/media/describe"
+	"srsx/proxy/session/meter"
 	"srsx/proxy/session/sessions"
 )
 
@@ -24,7 +25,7 @@ func BenchmarkList(b *testing.B) {
 	table := sessions.NewTable(prometheus.NewRegistry())
 	for i := range streams {
 		e := &sessions.Entry{ID: table.NewID(), Request: proxy.Request{Stream: named(strconv.Itoa(i)), Kind: "rtmp", Publish: true}}
-		e.Meter().MeasurePublisher(enc)
+		e.Meter().MeasurePublisher(new(meter.Publisher), enc)
 		if err := table.Add(e); err != nil {
 			b.Fatal(err)
 		}
