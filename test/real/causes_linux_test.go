@@ -32,8 +32,6 @@ type cause struct {
 	name, verdict string
 	by            protocol // of the encoder
 	setup
-	// extra is added to the limit, if the evidence comes slowly by nature.
-	extra time.Duration
 	// hitsAll gives each run a studio of its own. Otherwise the runs share one, and a stream without a
 	// fault must stay healthy beside them.
 	hitsAll bool
@@ -59,7 +57,7 @@ func causes() (all []cause) {
 	encrypted := setup{passphrase: testPassphrase}
 	return append(all,
 		cause{name: "slow-viewer-at-edge", verdict: "viewers-slow", by: rtmp, setup: setup{edge: true}, prepare: slowViewer(flv)},
-		cause{name: "narrow-viewer-of-HLS", verdict: "viewers-slow", by: rtmp, prepare: narrowViewer(hls), extra: 20 * time.Second},
+		cause{name: "narrow-viewer-of-HLS", verdict: "viewers-slow", by: rtmp, prepare: narrowViewer(hls)},
 		cause{name: "lossy-link-encrypted", verdict: "encoder-network", by: srt, setup: encrypted, prepare: losePackets},
 		cause{name: "stalled-origin", verdict: "origin-slow", by: webRTC, setup: setup{local: true}, prepare: stallOrigin, hitsAll: true},
 	)
@@ -89,7 +87,11 @@ func starvePeer(t *testing.T, b *broadcast) func() {
 func slowViewer(by protocol) func(*testing.T, *broadcast) func() {
 	return func(t *testing.T, b *broadcast) func() {
 		host := b.network.Host(t)
-		return func() { b.watch(t, host, by, slowPlayer) }
+		options := slowPlayer
+		if by == flv { // an edge starts with a burst, for which Linux may grow the buffer to ten seconds of media
+			options = "-recv_buffer_size 65536 " + options
+		}
+		return func() { b.watch(t, host, by, options) }
 	}
 }
 
@@ -112,7 +114,7 @@ func TestVerdictNamesTheCause(t *testing.T) {
 			slices.Sort(delays)
 			fmt.Printf("%s by %s at %s: right in %d of %d runs, after %v\n", c.name, c.by, origin.Name, len(delays), *causeRuns, delays)
 			if 20*len(delays) < 19*(*causeRuns) {
-				t.Errorf("want %s within %s in 19 of 20 runs", c.verdict, verdictLimit+c.extra)
+				t.Errorf("want %s within %s in 19 of 20 runs", c.verdict, verdictLimit)
 			}
 		})
 	}
@@ -164,12 +166,12 @@ func (c cause) run(t *testing.T, b *broadcast) (delay time.Duration, isRight boo
 		return 0, false
 	}
 	inject()
-	b.follow(t, verdictLimit+c.extra, func(d diagnosis, after time.Duration) bool {
+	b.follow(t, verdictLimit, func(d diagnosis, after time.Duration) bool {
 		last = d
 		delay = after
 		return !d.isAlarm()
 	})
-	if last.Code != c.verdict || delay > verdictLimit+c.extra {
+	if last.Code != c.verdict || delay > verdictLimit {
 		t.Logf("%s after the fault: %s", delay, last.whole)
 		return 0, false
 	}

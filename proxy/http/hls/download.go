@@ -13,8 +13,8 @@ import (
 
 // downloads is the [meter.ViewerProbe] of an HLS viewer. A player chooses its own distance from the live
 // end, so that distance says nothing. But it falls behind when its segments take longer to arrive than to
-// play. So the time in which it downloads is a debt, and each segment pays off a target duration. That is
-// the longest that a segment may be, which errs in the viewer's favor.
+// play. So each request gets a segment's duration as credit, and the time of downloading beyond that is a
+// debt. The duration is that of the playlist's longest segment, which errs in the viewer's favor.
 //
 // It is safe for concurrent use.
 type downloads struct {
@@ -23,8 +23,9 @@ type downloads struct {
 	// ffmpeg request a segment before they have all of the last one.
 	conns    [2]*net.TCPConn
 	updated  time.Time
-	debt     time.Duration // negative while a segment is not overdue
-	target   time.Duration // 0: unknown
+	credit   time.Duration // left for the segments that are requested
+	debt     time.Duration
+	length   time.Duration // of a segment; 0: unknown
 	requests int32         // running
 	isBusy   bool          // at the last update
 }
@@ -32,10 +33,10 @@ type downloads struct {
 // maxDebt bounds the debt and the credit, in segments. A player buffers about as many.
 const maxDebt = 3
 
-func (d *downloads) setTarget(target time.Duration) {
+func (d *downloads) setLength(length time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.target = min(target, time.Hour)
+	d.length = min(length, time.Hour)
 }
 
 // begin notes a request for a segment. end must follow.
@@ -44,7 +45,11 @@ func (d *downloads) begin(conn net.Conn) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.update(d.requests > 0)
-	d.debt = max(d.debt-d.target, -maxDebt*d.target)
+	d.credit += d.length
+	if spare := d.credit - maxDebt*d.length; spare > 0 { // it catches up
+		d.credit -= spare
+		d.debt = max(d.debt-spare, 0)
+	}
 	d.requests++
 	d.isBusy = true
 	if tcp != d.conns[0] {
@@ -59,12 +64,15 @@ func (d *downloads) end() {
 	d.requests--
 }
 
-// update adds the time since its last call to the debt, if the viewer was busy then. That may be too much,
+// update charges the time since its last call, if the viewer was busy then. That may be too much,
 // but a viewer that keeps up pays for all its time.
 func (d *downloads) update(isBusy bool) { //nolint:revive // the bool is state, not a mode
 	now := time.Now()
 	if d.isBusy {
-		d.debt = min(d.debt+now.Sub(d.updated), maxDebt*d.target)
+		elapsed := now.Sub(d.updated)
+		covered := min(elapsed, d.credit)
+		d.credit -= covered
+		d.debt = min(d.debt+elapsed-covered, maxDebt*d.length)
 	}
 	d.updated = now
 	d.isBusy = isBusy
@@ -80,14 +88,15 @@ func (d *downloads) ViewerLink() (link meter.Link, behind time.Duration) {
 		if !info.Known {
 			d.conns[i] = nil
 		}
-		isBusy = isBusy || info.Unsent > 0
+		isBusy = isBusy || info.Unsent > 0 || info.InFlight > 0
 		link.RoundTrip = cmp.Or(link.RoundTrip, info.RoundTrip)
 		link.Packets += info.Sent
 		link.Lost += info.Retransmitted
 	}
 	d.update(isBusy)
 	if !isBusy { // a player that rests has all that it wants
+		d.credit = 0
 		d.debt = 0
 	}
-	return link, max(d.debt, 0)
+	return link, d.debt
 }

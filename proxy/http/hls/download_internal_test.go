@@ -12,7 +12,7 @@ import (
 func TestViewerFallsBehindWhenSegmentsTakeTooLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var d downloads
-		d.setTarget(2 * time.Second)
+		d.setLength(2 * time.Second)
 		requireBehind := func(when string, want time.Duration) {
 			t.Helper()
 			if _, got := d.ViewerLink(); got != want {
@@ -36,10 +36,18 @@ func TestViewerFallsBehindWhenSegmentsTakeTooLong(t *testing.T) {
 		d.end()
 		d.end()
 		d.begin(nil)
+		requireBehind("when it asks for more", time.Second)
 		time.Sleep(4 * time.Second)
 		requireBehind("after a further slow segment", 3*time.Second)
 		time.Sleep(time.Minute)
 		requireBehind("at most", 6*time.Second)
+		for range 9 {
+			d.begin(nil)
+			d.end()
+			time.Sleep(500 * time.Millisecond)
+		}
+		requireBehind("after fast segments", 0)
+		time.Sleep(time.Minute)
 		d.end()
 		requireBehind("at rest again", 0)
 	})

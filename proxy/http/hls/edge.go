@@ -2,6 +2,7 @@ package hls
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -214,6 +215,7 @@ func (r *request) bypassCache(w *http1.Writer) error {
 
 func (r *request) sendPlaylist(w *http1.Writer, found lookup) error {
 	r.server.viewers.setTarget(r.session, found.media.Target)
+	r.session.downloads.setLength(cmp.Or(found.media.Longest, found.media.Target))
 	if found.templates != nil {
 		return r.sendPersonal(w, found)
 	}

@@ -260,13 +260,14 @@ func (p *playlistProxy) writeSections(w *http1.Writer, sections []continuity.Sec
 	return nil
 }
 
-// noteTarget gives the sessions the target duration and the hls_ctx that a rewriter has read.
+// noteTarget gives the sessions the durations and the hls_ctx that a rewriter has read.
 func (p *playlistProxy) noteTarget(with *rewriter) {
 	if p.via == nil || with.target == 0 { // a fallback may have no session
 		return
 	}
 	p.server.viewers.setTarget(p.session, with.target)
 	p.server.viewers.setTarget(p.via, with.target)
+	p.session.downloads.setLength(cmp.Or(with.longest, with.target))
 	p.session.noteContext(with.context)
 }
 

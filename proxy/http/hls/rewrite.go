@@ -47,6 +47,7 @@ type rewriter struct {
 	lastSeries series        // of the last plain file name
 	lastParams string        // added to that name
 	target     time.Duration // EXT-X-TARGETDURATION, once it has been read
+	longest    time.Duration // of the values of EXTINF so far
 }
 
 // newRewriter returns a rewriter without sign and seal. The playlist was fetched from hosts.
@@ -134,6 +135,9 @@ func (r *rewriter) appendLine(to []byte, line m3u8.Line) []byte {
 		}
 	case line.Tag == defineTag:
 		to = append(to, r.define(line)...)
+	case line.Tag == "#EXTINF":
+		r.longest = max(r.longest, m3u8.SegmentDuration(line.Value))
+		to = append(to, line.Text...)
 	case strings.HasPrefix(line.Tag, "#EXT-X-"):
 		r.note(line)
 		to = r.appendTag(to, line)

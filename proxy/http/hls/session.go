@@ -232,7 +232,6 @@ func (t *sessionTable) leave(s *session) {
 // setTarget makes a session outlive three target durations of its playlist.
 func (t *sessionTable) setTarget(s *session, target time.Duration) {
 	s.hold.Store(int64(max(t.minHold, min(3*target, time.Hour))))
-	s.downloads.setTarget(target)
 }
 
 // countViewer adds a viewer to the count of its stream's pull, once.

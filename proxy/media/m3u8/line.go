@@ -127,6 +127,9 @@ func TargetDuration(value string) time.Duration {
 	return time.Duration(min(max(Number(value), 1), limit)) * time.Second
 }
 
+// SegmentDuration parses the value of EXTINF. It returns 0 for invalid text.
+func SegmentDuration(value string) time.Duration { return seconds(value) }
+
 // seconds parses a decimal number that ends at a comma. It returns 0 for invalid text.
 func seconds(text string) time.Duration {
 	const limit = 1 << 20

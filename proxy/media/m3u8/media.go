@@ -32,6 +32,7 @@ type Media struct {
 // Summary is the state of a media playlist. It does not refer to the text.
 type Summary struct {
 	Target    time.Duration // EXT-X-TARGETDURATION; 0: it is no media playlist
+	Longest   time.Duration // of the values of EXTINF
 	First     int           // EXT-X-MEDIA-SEQUENCE
 	Next      Position      // the first one that is not listed yet
 	Ended     bool          // EXT-X-ENDLIST
@@ -73,7 +74,7 @@ type Segment struct {
 func (s *Segment) Duration() time.Duration {
 	for line := range Lines(s.Tags) {
 		if line.Tag == "#EXTINF" {
-			return seconds(line.Value)
+			return SegmentDuration(line.Value)
 		}
 	}
 	return 0
@@ -174,6 +175,8 @@ func (p *parser) readTag(line Line) {
 		p.Version = Number(line.Value)
 	case "#EXT-X-TARGETDURATION":
 		p.Target = TargetDuration(line.Value)
+	case "#EXTINF":
+		p.Longest = max(p.Longest, SegmentDuration(line.Value))
 	case "#EXT-X-SERVER-CONTROL":
 		blocks, _ := line.Attribute("CAN-BLOCK-RELOAD")
 		until, _ := line.Attribute("CAN-SKIP-UNTIL")

@@ -25,6 +25,7 @@ func Read(fd int32) Info {
 
 		Sent:          raw.Data_segs_out,
 		Retransmitted: raw.Total_retrans,
+		InFlight:      int(raw.Unacked),
 		Unsent:        int(raw.Notsent_bytes),
 		WindowClosed:  raw.Notsent_bytes > 0 && raw.Snd_wnd < raw.Snd_mss,
 		TimedOut:      raw.Retransmits > 0,

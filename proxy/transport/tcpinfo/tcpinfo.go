@@ -23,6 +23,7 @@ type Info struct {
 
 	Sent          uint32 // segments with data, retransmissions included
 	Retransmitted uint32
+	InFlight      int  // segments that are sent and not acknowledged
 	Unsent        int  // bytes in the kernel that wait for the network or for the other end's window
 	WindowClosed  bool // the other end has no room for them, because its application does not read
 	TimedOut      bool // our data has been sent again after a timeout, and is still not acknowledged
