@@ -36,6 +36,9 @@ func (b *channelShow) play(m mishap) {
 	if m == mainsPeerKilled && b.main.isAt(b.status().Peer) {
 		m = runnerKilled
 	}
+	if m == mainsOriginKilled && b.originOf(mainInput) == b.originOf(channelName) {
+		m = channelOriginKilled
+	}
 	before := b.inputs
 	b.inputs, _ = before.after(m)
 	a := act{mishap: m, from: time.Now(), clip: b.inputs.onAir(), pause: b.promisedPause(m, before)}
@@ -156,8 +159,12 @@ func (b *channelShow) killAndRestart(p *peer) {
 	b.later(crashPause, func() { p.start(b.t) })
 }
 
+func (b *channelShow) originOf(name string) *realorigin.Origin {
+	return b.stage.origins[b.stage.peers[b.safeServer().name].Placements(b.t)[name].Origin]
+}
+
 func (b *channelShow) killOriginOf(name string) {
-	origin := b.stage.origins[b.stage.peers[b.safeServer().name].Placements(b.t)[name].Origin]
+	origin := b.originOf(name)
 	origin.Kill()
 	b.later(crashPause, func() { origin.Restart(b.t) })
 }
