@@ -125,6 +125,21 @@ func TestInputWithRareBatchesIsNotSilent(t *testing.T) {
 	})
 }
 
+func TestEarlierOutageDoesNotHideTheNextSilence(t *testing.T) {
+	inStudio(t, []*encoder{{name: "main"}, {name: "slate"}}, func(s *studio) {
+		s.send("main")
+		c := s.start(s.spec("main", "slate"))
+		time.Sleep(3 * second)
+		s.freeze("main")
+		time.Sleep(8 * second)
+		s.send("main")
+		time.Sleep(20 * second)
+		s.freeze("main")
+		time.Sleep(1100 * ms)
+		s.expectInput(c, 0, channel.Down, "silent")
+	})
+}
+
 func TestOnlyInputLosesNothingInAShortStall(t *testing.T) {
 	inStudio(t, usual(), func(s *studio) {
 		s.send("main")

@@ -30,8 +30,9 @@ type clock struct {
 
 	startedAt  time.Time     // when the first frame arrived
 	heardAt    time.Time     // when the last one did
-	batchStart time.Duration // position before the last batch
-	batchWait  time.Duration // silence before that batch
+	batchAt    time.Time     // when the last batch began
+	batchStart time.Duration // position before that batch
+	batchWait  time.Duration // silence before it; 0 once it has turned into an even flow
 }
 
 // arrive notes a frame. stepsBack says that its track's timestamps have started again.
@@ -40,8 +41,11 @@ func (c *clock) arrive(now time.Time, timestamp uint32, stepsBack bool) {
 		*c = clock{stamp: timestamp, startedAt: now, heardAt: now}
 	}
 	if wait := now.Sub(c.heardAt); wait > batchGap {
+		c.batchAt = now
 		c.batchStart = c.position
 		c.batchWait = wait
+	} else if now.Sub(c.batchAt) > minSilence {
+		c.batchWait = 0
 	}
 	c.heardAt = now
 	switch step := millis(timestamp - c.stamp); {
