@@ -161,6 +161,9 @@ type runner struct {
 	done   chan struct{}
 	spec   atomic.Pointer[channel.Spec]
 	mark   atomic.Pointer[[]byte] // that it has taken over with; nil in standby
+
+	// onRelease, if it is set, is called by Release, which then finds no key frame.
+	onRelease atomic.Pointer[context.CancelFunc]
 }
 
 func (p *channelPeer) startRunner(ctx context.Context, spec channel.Spec) control.Runner {
@@ -215,6 +218,10 @@ func (r *runner) isPublished() bool {
 }
 
 func (r *runner) Release(ctx context.Context) []byte {
+	if notify := r.onRelease.Load(); notify != nil {
+		(*notify)()
+		<-ctx.Done()
+	}
 	pause(ctx, between(r.peer.studio.random.forEvent(r.name.Name), 0, 2*time.Second)) // until a key frame
 	r.Stop()
 	return []byte(r.peer.id)

@@ -90,7 +90,7 @@ func playChannels(t *testing.T, random seededRand) {
 	}()
 
 	s.watchOnDemand(r)
-	faults := []func(*rand.Rand){s.killOne, s.stopOne, s.cutOff, s.loseMajority, s.degrade, s.changeLeader}
+	faults := []func(*rand.Rand){s.killOne, s.stopOne, s.stopInAHurry, s.cutOff, s.loseMajority, s.degrade, s.changeLeader}
 	for _, i := range r.Perm(len(faults)) {
 		s.switchInput(r)
 		faults[i](r)
@@ -265,6 +265,23 @@ func (s *studio) stopOne(r *rand.Rand) {
 		if len(after) != 1 || string(*after[0].mark.Load()) != id {
 			s.t.Fatalf("%s has stopped without handing over %s", id, name.Name)
 		}
+	}
+}
+
+// stopInAHurry ends a peer's grace while a channel waits for its key frame. The successor must get the mark.
+func (s *studio) stopInAHurry(r *rand.Rand) {
+	before := s.settle()
+	name := slices.MinFunc(slices.Collect(maps.Keys(before)), lb.Stream.Compare)
+	old := before[name][0]
+	grace, end := context.WithCancel(context.Background())
+	defer end()
+	old.onRelease.Store(&end)
+	old.peer.controller.Leave(grace)
+	s.kill(old.peer.id)
+	time.Sleep(between(r, time.Second, 2*time.Second))
+	after := s.active(s.others(old.peer.id))[name]
+	if len(after) != 1 || string(*after[0].mark.Load()) != old.peer.id {
+		s.t.Fatalf("%s has stopped without handing over %s", old.peer.id, name.Name)
 	}
 }
 

@@ -42,9 +42,25 @@ func (r *runs) release(ctx context.Context, q releaseQuestion) (mark []byte) {
 	default:
 		waiting, cancel := context.WithTimeout(ctx, keyFrameTimeout)
 		defer cancel()
+		r.mu.Lock()
+		released.hurry = cancel
+		r.mu.Unlock()
 		mark = released.Release(waiting)
 	}
 	return mark
+}
+
+// hurry ends the releases that wait for a key frame, and reports whether there were any.
+func (r *runs) hurry() (found bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, current := range r.running {
+		if current.hurry != nil {
+			current.hurry()
+			found = true
+		}
+	}
+	return found
 }
 
 // takeForRelease returns nil if there is no runner, or if the question is out of date. The question may
@@ -127,7 +143,8 @@ func (r *runs) abortLost(ctx context.Context, next Runner, peer string, q releas
 }
 
 // Leave asks the leader to move this peer's channels, and waits until other peers have taken them over.
-// It returns earlier when no more of them move. undo offers to run channels again.
+// It returns earlier when no more of them move. When ctx ends, the successors that have asked get their
+// marks at once, which takes up to 0.2 s more. undo offers to run channels again.
 func (c *Controller) Leave(ctx context.Context) (undo func()) {
 	const poll = 50 * time.Millisecond
 	c.isLeaving.Store(true)
@@ -152,6 +169,9 @@ func (c *Controller) Leave(ctx context.Context) (undo func()) {
 		if len(c.runs.names()) == 0 {
 			sleep(ctx, 2*poll) // the last mark is still on its way
 		}
+	}
+	if ctx.Err() != nil && c.runs.hurry() {
+		time.Sleep(4 * poll)
 	}
 	return undo
 }

@@ -38,6 +38,7 @@ type run struct {
 
 	spec     channel.Spec
 	abort    context.CancelFunc
+	hurry    context.CancelFunc // ends the wait of a release for its key frame; may be nil
 	isEnding bool
 }
 
