@@ -18,6 +18,13 @@ const (
 	crashPause  = 5 * time.Second
 )
 
+// channelGrace is the grace of a peer with channels. Its successor opens the inputs, and waits for a key frame.
+const channelGrace = 3*time.Second + channelGOP
+
+// mediaMTXStart is how long MediaMTX takes from a new publisher to a viewer's first picture. It looks for
+// tracks for 2 s, and has no cached key frame.
+const mediaMTXStart = 2*time.Second + channelGOP
+
 // act is an event and the time until the next one.
 type act struct {
 	mishap   mishap
@@ -30,6 +37,9 @@ type act struct {
 func (a act) changesPeer() bool {
 	return a.mishap == runnerStops || a.mishap == runnerRestarts || a.mishap == runnerKilled
 }
+
+// publishesAgain reports whether an origin gets a new publisher of the channel.
+func (a act) publishesAgain() bool { return a.changesPeer() || a.mishap == channelOriginKilled }
 
 // play triggers an event, and waits until the show has recovered.
 func (b *channelShow) play(m mishap) {
@@ -146,7 +156,7 @@ func (b *channelShow) stopRunner() {
 	p := b.runner()
 	p.ending = true
 	signal(p.Process, syscall.SIGTERM)
-	b.later(gracePeriod+channelGOP+restartDelay, func() {
+	b.later(channelGrace+restartDelay, func() {
 		p.Kill()
 		p.start(b.t)
 	})

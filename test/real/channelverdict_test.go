@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/test/judge"
+	"srsx/test/realorigin"
 )
 
 var slack = flag.Duration("slack", 0, "how much longer than promised a pause of a channel may be, on a busy machine")
@@ -36,6 +37,9 @@ func (b *channelShow) finish(slack time.Duration) {
 
 // pauseLimit adds to the promised pause what a protocol needs without any event.
 func (b *channelShow) pauseLimit(a act, w *watcher) time.Duration {
+	if b.plan.origin.Kind == realorigin.MediaMTX && a.publishesAgain() && w != b.restream {
+		a.pause += mediaMTXStart
+	}
 	switch {
 	case w == b.restream && mayCutOutput(a):
 		return a.to.Sub(a.from)
@@ -65,7 +69,8 @@ func (b *channelShow) judgeAct(a act, viewer string, log *judge.Log, longestPaus
 	if p.Damaged > 0 && a.mishap != channelOriginKilled { // the next origin may start within a GOP
 		b.broken("%s: frames are damaged", viewer)
 	}
-	if p.Rewind > originJitter {
+	startsAgain := a.mishap == runnerKilled && viewer == string(srt) // a peer does not rewrite MPEG-TS
+	if p.Rewind > originJitter && !startsAgain {
 		b.broken("%s: timestamps go back", viewer)
 	}
 	if p.Drift > judge.MaxDrift {

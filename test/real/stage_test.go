@@ -66,8 +66,8 @@ func (s *show) setUp(t *testing.T) *stage {
 			if name != thirdPeer {
 				p.options.Config += s.channels
 			}
-			if s.channels != "" { // a hand-over waits for a key frame
-				p.options.Env = append(p.options.Env, "PROXY_GRACE_QUIT_TIMEOUT="+(gracePeriod+channelGOP).String())
+			if s.channels != "" {
+				p.options.Env = append(p.options.Env, "PROXY_GRACE_QUIT_TIMEOUT="+channelGrace.String())
 			}
 			p.options.Flags = slices.Clone(flags)
 			if s.bothRoles {
