@@ -18,6 +18,9 @@ type ItemWrite struct {
 }
 
 func (c *WriteItems) apply(s *State) Result {
+	if c.isRetry(s.tables) {
+		return Result{}
+	}
 	for i := range c.Writes {
 		if err := c.Writes[i].check(s.tables); err != nil {
 			return Result{Err: err}
@@ -29,13 +32,18 @@ func (c *WriteItems) apply(s *State) Result {
 	return Result{}
 }
 
+// isRetry reports whether the tables have all of the writes. One equal item is not enough: two
+// proposers may choose the same value and revision for it, and the second one must then conflict.
+func (c *WriteItems) isRetry(t Tables) bool {
+	return !slices.ContainsFunc(c.Writes, func(w ItemWrite) bool {
+		last := t.find(w.Table, w.Key)
+		return last == nil || *last != w.Item
+	})
+}
+
 func (w *ItemWrite) check(t Tables) error {
 	if w.tooLong() {
 		return fmt.Errorf("item of table %q: %w", w.Table, ErrTooLong)
-	}
-	last := t.find(w.Table, w.Key)
-	if last != nil && *last == w.Item {
-		return nil // the proposer has retried
 	}
 	current, _ := t.Get(w.Table, w.Key)
 	if current.Revision != w.Expect || w.Revision <= t.LastRevision(w.Table, w.Key) {

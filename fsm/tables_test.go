@@ -41,6 +41,22 @@ func TestWriteItemsComparesAndSets(t *testing.T) {
 	}
 }
 
+// Two peers that add a stream's keys in the same millisecond write the same lock.
+func TestEqualWriteOfAnotherProposerIsNoRetry(t *testing.T) {
+	s := NewState()
+	withLock := func(key string) *WriteItems {
+		return &WriteItems{Writes: append(write("lock", "1", 10, 0).Writes, write(key, "1", 10, 0).Writes...)}
+	}
+	for i, step := range []struct {
+		key string
+		err error
+	}{{"a", nil}, {"a", nil}, {"b", ErrStale}} {
+		if err := s.Apply(uint64(i+1), epoch, withLock(step.key))[0].Err; !errors.Is(err, step.err) {
+			t.Errorf("step %d: %v; want %v", i, err, step.err)
+		}
+	}
+}
+
 func TestMergedTablesAreEqualInAnyOrder(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var items []Item
