@@ -98,9 +98,9 @@ func (x *exchange) awaitStart() error {
 			return err
 		}
 	}
-	if err := errors.Join(client.SetReadDeadline(time.Time{}), origin.SetReadDeadline(time.Time{})); err != nil {
-		return fmt.Errorf("reach client and origin: %w", err)
-	}
+	// Only a closed connection refuses this. The relay then reports that side's end as usual.
+	_ = client.SetReadDeadline(time.Time{})
+	_ = origin.SetReadDeadline(time.Time{})
 	return nil
 }
 
