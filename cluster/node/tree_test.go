@@ -299,7 +299,10 @@ func TestReplicaThatIsKeptDirectCanVoteAtOnce(t *testing.T) {
 		leader.Node.KeepDirect([]string{leafID})
 		time.Sleep(2*renewal + renewal/4)
 		began := time.Now()
-		if err := leader.Node.Raft().AddVoter(raft.ServerID(leafID), raft.ServerAddress(leafID), 0, time.Second).Error(); err != nil {
+		promotion := leader.Node.Raft().AddVoter(raft.ServerID(leafID), raft.ServerAddress(leafID), 0, time.Second)
+		// Raft sends the entry before it counts the new voter, and so may miss its answer until the next entry.
+		next := leader.Node.Raft().Barrier(time.Second)
+		if err := errors.Join(promotion.Error(), next.Error()); err != nil {
 			t.Fatal(err)
 		}
 		if took := time.Since(began); took != 0 {

@@ -110,8 +110,8 @@ func TestEdgeAnswersAPlayersCommands(t *testing.T) {
 	requireStatuses(t, p.play(t, connectCommand(), "s", 0.0, 200.0), "Play.Stop")
 }
 
+// Not parallel: only a close soon after the start counts as a refusal.
 func TestOriginsHookIsAskedOnce(t *testing.T) {
-	t.Parallel()
 	for name, through := range map[string]func(*rtmp.Config){"a proxy": nil, "an edge": asEdge(t)} {
 		near := start(t, origintest.Script{DenyPlay: true}, through)
 		err := startPeer(t, asEdge(t), proxytest.StaticOrigin("near", near.addr, "")).firstFrame(t, "s")

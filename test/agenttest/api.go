@@ -92,14 +92,29 @@ func (p *Peer) Get(t *testing.T, path string, into any) {
 	}
 }
 
-// Metric returns the sum of the series that have all the labels, or -1 if there is none.
-func (p *Peer) Metric(t *testing.T, name string, labels ...string) float64 {
+// Scrape is the text of /metrics at one moment.
+type Scrape string
+
+// Scrape reads the peer's metrics.
+func (p *Peer) Scrape(t *testing.T) Scrape {
 	t.Helper()
 	_, text := p.Local().Call(t, "GET", "/metrics", "")
+	return Scrape(text)
+}
+
+// Metric is [Scrape.Metric] of a new scrape.
+func (p *Peer) Metric(t *testing.T, name string, labels ...string) float64 {
+	t.Helper()
+	return p.Scrape(t).Metric(t, name, labels...)
+}
+
+// Metric returns the sum of the series that have all the labels, or -1 if there is none.
+func (s Scrape) Metric(t *testing.T, name string, labels ...string) float64 {
+	t.Helper()
 	sum := 0.0
 	found := false
 series:
-	for line := range strings.Lines(text) {
+	for line := range strings.Lines(string(s)) {
 		line = strings.TrimSpace(line)
 		at := max(0, strings.LastIndex(line, " ")) // labels may hold spaces
 		series := line[:at]

@@ -53,7 +53,7 @@ func (d *hookServer) count(call string) int {
 }
 
 func (d *hookServer) config() string {
-	return fmt.Sprintf("hooks: {on_publish: [%q], on_play: [%[1]q], on_unpublish: [%[1]q], on_stop: [%[1]q]}\n", d.URL)
+	return fmt.Sprintf("hooks: {on_publish: [%q], on_play: [%[1]q], on_unpublish: [%[1]q], on_stop: [%[1]q], timeout: 20s}\n", d.URL)
 }
 
 // The hook is called once per client, and a refusal uses the client's protocol.

@@ -27,6 +27,7 @@ func TestMetricsTrackActivity(t *testing.T) {
 		t.Fatalf("play over HTTP = %d; want the origin's 404", missing)
 	}
 	waittest.Eventually(t, "the HTTP session ended", func() bool { return p.Metric(t, "srsx_sessions_ended_total", `kind="flv"`) == 1 })
+	scrape := p.Scrape(t) // once, because the placement of the missing stream soon expires
 	for _, test := range []struct {
 		want   float64 // negative: anything above zero
 		name   string
@@ -59,7 +60,7 @@ func TestMetricsTrackActivity(t *testing.T) {
 		{-1, "go_goroutines", nil},
 		{-1, "process_open_fds", nil},
 	} {
-		got := p.Metric(t, test.name, test.labels...)
+		got := scrape.Metric(t, test.name, test.labels...)
 		if (test.want >= 0 && got != test.want) || (test.want < 0 && got <= 0) {
 			t.Errorf("%s%v = %v; want %v", test.name, test.labels, got, test.want)
 		}

@@ -15,6 +15,7 @@ import (
 
 	"srsx/test/agenttest"
 	"srsx/test/origintest"
+	"srsx/test/waittest"
 )
 
 func TestAHugeBodyIsRefusedUnread(t *testing.T) {
@@ -202,10 +203,15 @@ func startWithManyOrigins(t *testing.T, n int) *agenttest.Peer {
 	if accepted := registerMany(t, p, n, heartbeatsOfMany(t)); accepted != n {
 		t.Fatalf("%d of %d origins were accepted; want all", accepted, n)
 	}
-	runtime.GC()
-	runtime.ReadMemStats(&after)
 	const most = 8 << 10 // bytes per origin
-	if each := (int64(after.HeapAlloc) - int64(before.HeapAlloc)) / int64(n); each > most {
+	var each int64
+	// The first requests to new origins hold buffers until they end.
+	if !waittest.Poll(waittest.Timeout, func() bool {
+		runtime.GC()
+		runtime.ReadMemStats(&after)
+		each = (int64(after.HeapAlloc) - int64(before.HeapAlloc)) / int64(n)
+		return each <= most
+	}) {
 		t.Errorf("an origin takes %d bytes; want at most %d", each, most)
 	}
 	return p

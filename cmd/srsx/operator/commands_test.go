@@ -27,6 +27,10 @@ func twoOrigins(t *testing.T) *agenttest.Peer {
 	for _, id := range []string{"o1", "o2"} {
 		p.StartOrigin(t, origintest.Config{Server: id, DeviceID: "dev-" + id, Interval: time.Minute})
 	}
+	waittest.Eventually(t, "the peer has detected both versions", func() bool {
+		_, body := p.Local().Call(t, "GET", "/api/v1/origins", "")
+		return !strings.Contains(body, `"version":""`)
+	})
 	return p
 }
 

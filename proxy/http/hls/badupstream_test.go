@@ -90,6 +90,7 @@ func TestPlaylistThatChangesWhileItIsRead(t *testing.T) {
 		_, body := p.Do(t, http.MethodGet, "/live/s.m3u8")
 		return !strings.Contains(body, "s-1.ts?")
 	})
+	_ = conn.SetDeadline(time.Now().Add(waittest.Timeout))
 	body, err := io.ReadAll(response.Body)
 	if err != nil || strings.Count(string(body), "\ns-1.ts?") != 20_000 {
 		t.Errorf("%d bytes, %v; want the whole first version", len(body), err)

@@ -340,8 +340,8 @@ func TestBlockingReloadsAreCoalesced(t *testing.T) {
 }
 
 // The requests of one connection do not affect each other.
+// Not parallel: the playlist must stay in the cache between the requests.
 func TestRepeatedRequestsHaveTheSameAnswer(t *testing.T) {
-	t.Parallel()
 	long := strings.Repeat("0123456789", 30_000)
 	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		switch {
