@@ -213,7 +213,7 @@ data:
             rtmp_to_rtc on;
             rtc_to_rtmp on;
         }
-        srt { enabled on; }
+        srt { enabled on; srt_to_rtmp on; }
         publish { try_annexb_first off; }
     }
     vhost ts.srsx {

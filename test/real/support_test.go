@@ -40,6 +40,7 @@ func features() map[string]func(*site, *testing.T, support) {
 		"HTTP-TS":                    carries("plain", rtmp, ts),
 		"HLS":                        carries("plain", rtmp, hls),
 		"SRT":                        carries("plain", srt, srt),
+		"SRT in, RTMP out":           carries("plain", srt, rtmp),
 		"WHIP and WHEP":              carries("plain", webRTC, webRTC),
 		"a path of one part":         (*site).takesOnePart,
 		"`cam.1` and `cam.2` differ": (*site).tellsDotsApart,
@@ -121,7 +122,7 @@ func TestTableOfOrigins(t *testing.T) {
 // carries checks that an encoder at the proxy reaches viewers at every peer.
 func carries(clipName string, publishBy, playBy protocol) func(*site, *testing.T, support) {
 	return func(s *site, t *testing.T, want support) {
-		path := strings.ToLower("live/" + clipName + string(playBy))
+		path := strings.ToLower("live/" + clipName + string(publishBy) + string(playBy))
 		kind := clips.Named(clipName)
 		kind.Opus = publishBy == webRTC
 		clip := publish(t, s.at(s.proxy, path), publishBy, kind)
