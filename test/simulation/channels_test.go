@@ -90,7 +90,7 @@ func playChannels(t *testing.T, random seededRand) {
 	}()
 
 	s.watchOnDemand(r)
-	faults := []func(*rand.Rand){s.killOne, s.stopOne, s.stopInAHurry, s.cutOff, s.loseMajority, s.degrade, s.changeLeader}
+	faults := []func(*rand.Rand){s.killOne, s.stopOne, s.stopInAHurry, s.vanishInAHandOver, s.cutOff, s.loseMajority, s.degrade, s.changeLeader}
 	for _, i := range r.Perm(len(faults)) {
 		s.switchInput(r)
 		faults[i](r)
@@ -283,6 +283,27 @@ func (s *studio) stopInAHurry(r *rand.Rand) {
 	if len(after) != 1 || string(*after[0].mark.Load()) != old.peer.id {
 		s.t.Fatalf("%s has stopped without handing over %s", old.peer.id, name.Name)
 	}
+}
+
+// vanishInAHandOver takes a stopping peer off the network while a successor waits for its key frame.
+func (s *studio) vanishInAHandOver(*rand.Rand) {
+	before := s.settle()
+	old := before[slices.MinFunc(slices.Collect(maps.Keys(before)), lb.Stream.Compare)][0]
+	id := old.peer.id
+	asked, notify := context.WithCancel(context.Background())
+	defer notify()
+	old.onRelease.Store(&notify)
+	grace, end := context.WithCancel(context.Background())
+	var leaving sync.WaitGroup
+	leaving.Go(func() { old.peer.controller.Leave(grace) })
+	<-asked.Done()
+	s.net.partition(s.group.ids, []string{id}, 3)
+	defer func() {
+		end()
+		leaving.Wait()
+		s.kill(id)
+	}()
+	s.within(takeoverLimit, "after the loss of "+id+" in a hand-over", func() string { return s.problem(s.others(id)) })
 }
 
 // cutOff requires that a minority goes on, that the majority takes over, and that the origin changes the

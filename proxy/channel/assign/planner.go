@@ -280,8 +280,10 @@ func (r *round) balance() {
 	}
 }
 
+// mayMove leaves the channels of a peer whose report is late. That peer may be lost, and the successor of
+// a planned move would first wait for it.
 func (r *round) mayMove(stream string, owner *peer) bool {
-	if owner == nil || !r.isPresent(owner, r.now) || !owner.has(stream) {
+	if owner == nil || r.silenceOf(owner.Peer, r.now) > 0 || !owner.has(stream) {
 		return false
 	}
 	return !owner.Offers[stream].HasOutputs && r.placed[stream].IsZero()

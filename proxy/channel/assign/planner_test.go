@@ -188,6 +188,19 @@ func TestNewPeerGetsOnlyChannelsWithoutOutputs(t *testing.T) {
 	}
 }
 
+func TestLatePeerLosesNoChannelForBalance(t *testing.T) {
+	c := threePeers(6, assign.Offer{})
+	c.offer("d", assign.Offer{}, streams(6)...)
+	timing := assign.DefaultTiming(1)
+	c.run(timing.Steady - timing.Silence/2)
+	for _, peer := range []string{"a", "b", "c"} {
+		delete(c.reports, peer)
+	}
+	if changes := c.run(timing.Silence); len(changes) > 0 {
+		t.Errorf("changes = %v; want none before the peers count as lost", changes)
+	}
+}
+
 func TestReserveRunsChannelsOnlyWithoutAnotherPeer(t *testing.T) {
 	c := newCluster()
 	c.offer("a", assign.Offer{}, streams(3)...).Reserve = true

@@ -96,7 +96,10 @@ func (r *runs) takeoverFor(s *snapshot, name lb.Stream) func(context.Context, Ru
 		ask := r.inherited.ask
 		return func(ctx context.Context, next Runner) {
 			sleep(ctx, delay)
-			succeed(ctx, next, func() answer { return askPredecessor(ctx, ask, releaseQuestion{Channel: name}) })
+			prepare(ctx, next)
+			if ctx.Err() == nil {
+				next.TakeOver(askPredecessor(ctx, ask, releaseQuestion{Channel: name}).Mark)
+			}
 		}
 	case isRecent && a.Lost:
 		r.takeovers.WithLabelValues(takeoverLost).Inc()
@@ -106,21 +109,53 @@ func (r *runs) takeoverFor(s *snapshot, name lb.Stream) func(context.Context, Ru
 		}
 	case isRecent:
 		r.takeovers.WithLabelValues(takeoverPlanned).Inc()
-		return func(ctx context.Context, next Runner) {
-			succeed(ctx, next, func() answer { return r.peers.ask(ctx, a.From, question{Release: &q}, releaseTimeout) })
-		}
+		return func(ctx context.Context, next Runner) { r.succeed(ctx, next, a.From, q) }
 	default:
 		return func(_ context.Context, next Runner) { next.TakeOver(nil) }
 	}
 }
 
-// succeed lets the previous runner go on until the next one has its inputs.
-func succeed(ctx context.Context, next Runner, release func() answer) {
-	preparing, cancel := context.WithTimeout(ctx, readyTimeout)
+// prepare lets the previous runner go on until the next one has its inputs.
+func prepare(ctx context.Context, next Runner) {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	_ = next.Ready(preparing) // it goes on air with the inputs that it has
-	if ctx.Err() == nil {
-		next.TakeOver(release().Mark)
+	_ = next.Ready(ctx) // it goes on air with the inputs that it has
+}
+
+// succeed takes a channel from a peer at a key frame. If that peer falls silent meanwhile, the channel
+// goes on air as soon as after any other loss.
+func (r *runs) succeed(ctx context.Context, next Runner, peer string, q releaseQuestion) {
+	answering, stop := context.WithCancel(ctx)
+	go func() {
+		defer stop()
+		r.awaitSilence(answering, peer, q.Channel)
+	}()
+	prepare(answering, next)
+	var released answer
+	if answering.Err() == nil {
+		released = r.peers.ask(answering, peer, question{Release: &q}, releaseTimeout)
+	}
+	stop()
+	if ctx.Err() != nil {
+		return
+	}
+	next.TakeOver(released.Mark)
+	if !released.Understood {
+		r.abortLost(ctx, next, peer, q)
+	}
+}
+
+// awaitSilence returns when a peer has not answered for as long as the leader would wait, or ctx ends.
+func (r *runs) awaitSilence(ctx context.Context, peer string, name lb.Stream) {
+	due := time.Now().Add(r.config.Timing.Silence)
+	for time.Now().Before(due) {
+		answered := r.peers.ask(ctx, peer, question{Status: []lb.Stream{name}}, time.Until(due)).Understood
+		if !sleep(ctx, reportInterval) {
+			return
+		}
+		if answered {
+			due = time.Now().Add(r.config.Timing.Silence)
+		}
 	}
 }
 
