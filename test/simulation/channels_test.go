@@ -90,7 +90,9 @@ func playChannels(t *testing.T, random seededRand) {
 	}()
 
 	s.watchOnDemand(r)
-	faults := []func(*rand.Rand){s.killOne, s.stopOne, s.stopInAHurry, s.vanishInAHandOver, s.cutOff, s.loseMajority, s.degrade, s.changeLeader}
+	faults := []func(*rand.Rand){
+		s.killOne, s.stopOne, s.stopInAHurry, s.vanishInAHandOver, s.cutOff, s.loseMajority, s.loseSuccessor, s.degrade, s.changeLeader,
+	}
 	for _, i := range r.Perm(len(faults)) {
 		s.switchInput(r)
 		faults[i](r)
@@ -192,16 +194,19 @@ func (s *studio) leader() string {
 func (s *studio) settle() map[lb.Stream][]*runner {
 	s.t.Helper()
 	s.within(handOverLimit, "before a fault", func() string {
-		count := 0
-		for range s.runners.Range {
-			count++
-		}
-		if count > len(channelNames) {
+		if s.countRunners() > len(channelNames) {
 			return "a hand-over goes on"
 		}
 		return s.problem(s.group.ids)
 	})
 	return s.active(s.group.ids)
+}
+
+func (s *studio) countRunners() (count int) {
+	for range s.runners.Range {
+		count++
+	}
+	return count
 }
 
 const handOverLimit = 15 * time.Second
@@ -349,6 +354,31 @@ func (s *studio) loseMajority(r *rand.Rand) {
 	time.Sleep(15 * time.Second)
 	s.requireRunning(before, []string{survivor})
 	s.peers[survivor].hasViewer.Store(true)
+}
+
+// loseSuccessor kills all other peers while one of them prepares to take a channel over.
+func (s *studio) loseSuccessor(*rand.Rand) {
+	before := s.settle()
+	old := before[slices.MinFunc(slices.Collect(maps.Keys(before)), lb.Stream.Compare)][0].peer
+	grace, end := context.WithCancel(context.Background())
+	undo := make(chan func(), 1)
+	go func() { undo <- old.controller.Leave(grace) }()
+	defer func() {
+		end()
+		(<-undo)()
+	}()
+	s.within(takeoverLimit, "after the stop of "+old.id, func() string {
+		if s.countRunners() == len(channelNames) {
+			return "no successor has started"
+		}
+		return ""
+	})
+	time.Sleep(100 * time.Millisecond) // the old peer learns of it
+	for _, id := range s.others(old.id) {
+		s.kill(id)
+	}
+	time.Sleep(15 * time.Second)
+	s.requireRunning(before, []string{old.id})
 }
 
 // degrade may cause any number of takeovers. The cluster only has to recover.

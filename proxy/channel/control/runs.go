@@ -86,7 +86,9 @@ func (r *runs) reviewRun(ctx context.Context, s *snapshot, name lb.Stream, curre
 	definition, isDefined := s.definitions[name]
 	a, isAssigned := s.assignments[name]
 	hasMoved := isAssigned && a.Peer != r.config.ID
-	awaitsSuccessor := hasMoved && a.From == r.config.ID && !a.Lost && time.Since(a.arrived) < handOverTimeout
+	// Without a leader, a successor that has died would not be replaced.
+	isPatient := time.Since(a.arrived) < handOverTimeout || !r.reports.isInContact()
+	awaitsSuccessor := hasMoved && a.From == r.config.ID && !a.Lost && isPatient
 	switch {
 	case hasMoved && !awaitsSuccessor:
 		r.logEnd(ctx, name, a.Name+" has taken over")
