@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -84,7 +85,10 @@ type Gossip struct {
 	addr   netip.AddrPort
 	roster *roster
 	list   atomic.Pointer[instance]
-	calls  sync.WaitGroup // see await
+
+	calls        sync.WaitGroup // see await
+	callsMu      sync.Mutex     // held to start a call
+	refusesCalls bool           // guarded by callsMu
 
 	// lifecycle is held exclusively to replace or close list, and shared by calls that need it running.
 	lifecycle sync.RWMutex
@@ -137,13 +141,16 @@ func (g *Gossip) Serve(ctx context.Context) error {
 	return nil
 }
 
-// Close stops listening. Without [Gossip.Leave], others see this peer as failed. Serve must have
-// returned.
+// Close stops listening. Without [Gossip.Leave], others see this peer as failed. Serve may
+// still run: its joins then fail.
 func (g *Gossip) Close() error {
 	g.lifecycle.Lock()
 	defer g.lifecycle.Unlock()
 	g.closed = true
 	err := g.list.Load().Shutdown()
+	g.callsMu.Lock()
+	g.refusesCalls = true
+	g.callsMu.Unlock()
 	g.calls.Wait()
 	return err
 }
@@ -267,7 +274,13 @@ func (g *Gossip) send(ctx context.Context, to Member, message []byte) error {
 // await makes a blocking memberlist call cancelable. Close waits for abandoned calls.
 func (g *Gossip) await(ctx context.Context, do func() error) error {
 	done := make(chan error, 1)
-	g.calls.Go(func() { done <- do() })
+	g.callsMu.Lock()
+	if g.refusesCalls {
+		done <- net.ErrClosed
+	} else {
+		g.calls.Go(func() { done <- do() })
+	}
+	g.callsMu.Unlock()
 	select {
 	case err := <-done:
 		return err

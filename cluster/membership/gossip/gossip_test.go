@@ -137,6 +137,15 @@ func TestJoinSaysInOneLineWhatFailed(t *testing.T) {
 	requireRefusal(t, a, []string{closed, "invalid:0"}, closed+": dial", "connection refused", "invalid:0")
 }
 
+// A call that started during Close would race with its wait for the calls.
+func TestClosedPeerStartsNoJoin(t *testing.T) {
+	t.Parallel()
+	a := start(t, "a")
+	b := start(t, "b")
+	b.stop()
+	requireRefusal(t, b, []string{a.Addr().String()}, a.Addr().String()+": "+net.ErrClosed.Error())
+}
+
 func TestJoiningOwnAddressFails(t *testing.T) {
 	t.Parallel()
 	a := start(t, "a")
