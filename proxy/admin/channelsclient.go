@@ -41,15 +41,20 @@ type Channel struct {
 	Outputs    []ChannelOutput `json:"outputs"`
 }
 
-// ChannelInput is the state of an input: on-air, ready, connecting, down or skipped. It is idle or
-// unknown if its channel is.
+// ChannelInput is the state of an input: on-air, ready, connecting or down. It is idle or unknown if its
+// channel is. Older peers call an input with other codecs skipped.
 type ChannelInput struct {
 	Name   string    `json:"name"`
 	State  string    `json:"state"`
 	Reason string    `json:"reason"`
 	Since  time.Time `json:"since,omitzero"`
 	Pinned bool      `json:"pinned"`
-	Codecs string    `json:"codecs"` // empty while they are unknown
+	Codecs string    `json:"codecs"`           // empty while they are unknown
+	Format string    `json:"format,omitempty"` // the last known, such as "H.264, AAC 48 kHz stereo"
+
+	// Warning says what viewers will notice when this input is on air, and Advice what to change.
+	Warning string `json:"warning,omitempty"`
+	Advice  string `json:"advice,omitempty"`
 }
 
 // ChannelOutput is the state of an output: sending, waiting, connecting or down. It is idle or unknown

@@ -27,6 +27,7 @@ type doctorAPI struct {
 	peers          *peers.Group
 	names          *originNames
 	heartbeatBlock func() string
+	channels       Channels
 }
 
 const (
@@ -58,6 +59,7 @@ func (a *doctorAPI) examine(r *http.Request) (object, error) {
 	if err == nil {
 		findings = append(findings, a.moveFindings(origins)...)
 	}
+	findings = append(findings, channelFindings(r.Context(), a.channels)...)
 	body := object{"findings": append(findings, a.peerFindings(r.Context())...)}
 	if err == nil && len(origins) == 0 {
 		body["heartbeat"] = a.heartbeatBlock()

@@ -29,7 +29,7 @@ func (s *Server) routes() {
 	streamHealth := streamHealthAPI{s.monitor}
 	keys := &keysAPI{streamkey.NewIssuer(c.Balancer), c.SiteAt, c.ClientRules, state, s.peers, c.States}
 	cluster := &clusterAPI{c.Cluster, state, c.Members, c.Leader, c.Sessions.Decisive}
-	doctor := &doctorAPI{c.Diagnose, c.Balancer, c.Sessions, s.peers, s.names, s.register.heartbeatBlock}
+	doctor := &doctorAPI{c.Diagnose, c.Balancer, c.Sessions, s.peers, s.names, s.register.heartbeatBlock, c.Channels}
 	debugCalls := map[string]jsonapi.Action{"members.json": cluster.listMembers, "origins.json": origins.list, "doctor.json": doctor.examine}
 	debug := &debugAPI{c.Balancer, state, c.Gatherer, debugCalls, c.DebugFiles}
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"srsx/proxy/channel/choice"
-	"srsx/proxy/media/describe"
+	"srsx/proxy/media/splice"
 )
 
 const (
@@ -15,8 +15,6 @@ const (
 	offAirAfter = 10 * time.Second
 	// startWait is how long a channel that starts waits for a better input to connect.
 	startWait = time.Second
-	// restartAfter is how long a file's codecs keep a better input off the air; see [Channel.outranksFile].
-	restartAfter = 20 * time.Second
 	// entrySlack lets a switch use a key frame that was due just before the last frame on air.
 	entrySlack = 100 * time.Millisecond
 )
@@ -31,44 +29,32 @@ func (c *Channel) step(ctx context.Context, now time.Time) {
 	stoodStill := now.Sub(c.steppedAt) > minSilence/2
 	c.steppedAt = now
 	if stoodStill {
-		c.excuseSilence(now)
+		c.resetIdleTimers(now)
 	}
 	c.observe(now)
 	isFlowing := c.feed != nil && c.feed == c.current.feed && c.current.state == Ready
 	switch {
-	case c.wish == stopNow:
+	case c.stopMode == stopNow:
 		c.isOver = true
 		if c.broadcast != nil {
 			c.broadcast.end(errFinished)
 		}
-	case c.wish == releaseNow, c.wish == releaseAtKeyFrame && !isFlowing:
+	case c.stopMode == releaseNow, c.stopMode == releaseAtKeyFrame && !isFlowing:
 		c.release(nil)
-	case c.wish == releaseAtKeyFrame:
-		c.send(now)
+	case c.stopMode == releaseAtKeyFrame:
+		c.send(ctx, now)
 	case !c.activeSince.IsZero():
 		c.choose(ctx, now)
-		c.send(now)
+		c.send(ctx, now)
 	}
 }
 
-func (c *Channel) excuseSilence(now time.Time) {
+func (c *Channel) resetIdleTimers(now time.Time) {
 	for _, in := range c.inputs {
 		if in.state == Ready && in.feed != nil {
 			in.activeAt = now
 			in.feed.clock.heardAt = now
 		}
-	}
-}
-
-// codecs returns what an input must match.
-func (c *Channel) codecs() codecs {
-	switch {
-	case c.broadcast != nil:
-		return c.broadcast.joiner.codecs
-	case c.inherited != nil:
-		return c.inherited.Codecs
-	default:
-		return codecs{}
 	}
 }
 
@@ -82,7 +68,7 @@ func (c *Channel) observe(now time.Time) {
 	}
 	hasWaitedToStart := c.current == nil && !c.activeSince.IsZero() && now.Sub(c.startedAt) >= startWait
 	for _, in := range c.inputs {
-		in.observe(now, c.codecs())
+		in.observe(now, &c.spec)
 		if in.state == Connecting && hasWaitedToStart && c.inherited == nil {
 			in.history.Observe(now, choice.Failing)
 		}
@@ -94,10 +80,7 @@ func (c *Channel) observe(now time.Time) {
 		in.history.CanStart = in.entry >= 0
 	}
 	if c.isLeaving() {
-		c.current.observe(now, c.codecs())
-	}
-	if c.feed != nil && c.codecs().conflict(c.feed.codecs()) != "" {
-		c.feed = nil
+		c.current.observe(now, &c.spec)
 	}
 }
 
@@ -111,27 +94,16 @@ func (c *Channel) choose(ctx context.Context, now time.Time) {
 	}
 	switched := c.chooser.Choose(now, c.ranked)
 	isOverdue := c.isLeaving() && now.After(c.leaveBy)
-	restartsFor := slices.IndexFunc(c.inputs, func(in *input) bool {
-		return c.outranksFile(in) && now.Sub(in.since) >= restartAfter && in.entry >= 0
-	})
+
 	switch {
 	case switched:
 		next := c.inputs[slices.IndexFunc(c.inputs, func(in *input) bool { return &in.history == c.chooser.Current() })]
 		c.cut(ctx, now, next, c.explainSwitch(next))
 	case isOverdue, c.chooser.LostFor(now) >= offAirAfter:
 		c.goOffAir(ctx, now, Switch{Cause: Failed, Reason: fmt.Sprintf("no input could go on air for %s", offAirAfter)})
-	case restartsFor >= 0:
-		reason := fmt.Sprintf("the stream starts again with the codecs of %s", c.inputs[restartsFor].spec)
-		c.goOffAir(ctx, now, Switch{Cause: Returned, Reason: reason})
 	case c.current != nil && c.current.state == Ready && c.current.entry >= 0: // it has reconnected
 		c.enter(ctx, now, c.current)
 	}
-}
-
-// outranksFile reports whether only the codecs of a file keep a better input off the air. A slate that
-// happened to come first must not do that for ever, so the channel is published again for that input.
-func (c *Channel) outranksFile(in *input) bool {
-	return in.state == Skipped && in.spec.File == "" && c.broadcast != nil && !c.broadcast.wasLive && c.outranksCurrent(in)
 }
 
 func (c *Channel) outranksCurrent(in *input) bool {
@@ -170,66 +142,62 @@ func (c *Channel) enter(ctx context.Context, now time.Time, in *input) {
 	f := in.feed
 	f.enter(now, in.entry)
 	in.entry = -1
-	c.send(f.due(&f.queue[0]).Add(-time.Nanosecond))
-	switch {
-	case c.broadcast != nil:
-	case c.inherited != nil:
-		c.broadcast = c.startBroadcast(ctx, c.inherited.timeOf(&f.queue[0]))
-		c.broadcast.joiner.codecs = c.inherited.Codecs
-		c.broadcast.joiner.silence.wasUsed = c.inherited.Silence
-		c.broadcast.wasLive = c.inherited.WasLive
-		c.inherited = nil
-	default:
-		c.broadcast = c.startBroadcast(ctx, startTime)
+	c.send(ctx, f.due(&f.queue[0]).Add(-time.Nanosecond))
+
+	wanted := c.formatFor(in)
+	if c.broadcast == nil || !wanted.equals(c.broadcast.joiner.format) {
+		c.publish(ctx, f, wanted)
 	}
+
 	c.feed = f
 	c.sentAt = now
-	c.broadcast.wasLive = c.broadcast.wasLive || !f.isFile
-	c.broadcast.joiner.enter(f, c.needsSound(in))
-}
-
-// needsSound reports whether an input without sound gets silence. Browsers stall when a track stops,
-// and ignore one that starts late. So a slate also gets it for an encoder that has not come yet.
-func (c *Channel) needsSound(in *input) bool {
-	j := &c.broadcast.joiner
-	if j.codecs.Audio != "" {
-		return j.codecs.Audio == describe.AAC
-	}
-	return j.silence.wasUsed || slices.ContainsFunc(c.inputs, func(other *input) bool {
-		if other.feed != nil && other.feed.hasShownTracks() {
-			return other.feed.codecs().Audio == describe.AAC
-		}
-		return in.feed.isFile && other.spec.File == ""
-	})
+	c.broadcast.joiner.enter(f)
 }
 
 // send passes on the frames of the feed on air that are due by a time.
-func (c *Channel) send(until time.Time) {
-	f := c.feed
-	if f == nil {
-		return
-	}
-	j := &c.broadcast.joiner
-	j.codecs = j.codecs.with(f.codecs())
-	for len(f.queue) > 0 {
+func (c *Channel) send(ctx context.Context, until time.Time) {
+	for f := c.feed; f != nil && len(f.queue) > 0; {
 		next := &f.queue[0]
 		due := f.due(next)
 		if due.After(until) {
 			return
 		}
-		if c.wish == releaseAtKeyFrame && f.isEntry(next) {
-			c.release(next)
-			return
+
+		if f.isEntry(next) {
+			if c.stopMode == releaseAtKeyFrame {
+				c.release(next)
+				return
+			}
+			c.followFormat(ctx, f)
 		}
+
 		it := f.pop()
-		j.send(f, &it)
+		c.broadcast.joiner.send(f, &it)
 		if it.isFrame() {
 			c.sentAt = due
 		}
 	}
 }
 
-// goOffAir ends the broadcast. The next one may have other codecs.
+// followFormat starts a new publication at the head of the feed on air, if its format has changed. That
+// happens when its encoder returns with other settings.
+func (c *Channel) followFormat(ctx context.Context, f *feed) {
+	if f != c.current.feed {
+		return
+	}
+
+	wanted := c.formatFor(c.current)
+	head := &f.queue[0]
+	isBeforeChange := head.Type == splice.Video && !wanted.Video.takes(head.format)
+	if isBeforeChange || wanted.equals(c.broadcast.joiner.format) {
+		return
+	}
+
+	c.publish(ctx, f, wanted)
+	c.broadcast.joiner.enter(f)
+}
+
+// goOffAir ends the broadcast.
 func (c *Channel) goOffAir(ctx context.Context, now time.Time, s Switch) {
 	c.inherited = nil
 	if c.broadcast == nil {

@@ -237,55 +237,6 @@ func TestInputsChangeWithoutABreak(t *testing.T) {
 	})
 }
 
-func TestOtherCodecIsSkipped(t *testing.T) {
-	encoders := []*encoder{{name: "hevc", hevc: true}, {name: "mp3", mp3: true}, {name: "main"}, {name: "slate"}}
-	inStudio(t, encoders, func(s *studio) {
-		s.send("main")
-		c := s.start(s.spec("hevc", "mp3", "main", "slate"))
-		time.Sleep(3 * second)
-		s.send("hevc", "mp3")
-		time.Sleep(2 * second)
-		s.freeze("main")
-		time.Sleep(30 * second)
-		s.expect("main slate")
-		s.expectInput(c, 0, channel.Skipped, "its video is H.265, but the channel's is H.264")
-		s.expectInput(c, 1, channel.Skipped, "its sound is MP3, but the channel's is AAC")
-	})
-}
-
-func TestInputThatChangesItsCodecLeavesTheAir(t *testing.T) {
-	inStudio(t, usual(), func(s *studio) {
-		s.send("main")
-		c := s.start(s.spec("main", "slate"))
-		time.Sleep(3 * second)
-		s.do(func() { s.encoders["main"].hevc = true })
-		s.send("main")
-		time.Sleep(3 * second)
-		s.do(func() { s.encoders["main"].hevc = false }) // for the decoder
-		s.expectInput(c, 0, channel.Skipped, "H.265")
-		s.expect("main slate")
-	})
-}
-
-func TestSlateDoesNotLockOutAnEncoderForEver(t *testing.T) {
-	inStudio(t, []*encoder{{name: "main", gop: 7 * second}, {name: "slate", hevc: true}}, func(s *studio) {
-		c := s.start(s.spec("main", "slate"))
-		time.Sleep(3 * second)
-		s.send("main")
-		time.Sleep(10 * second)
-		s.expect("slate")
-		s.expectInput(c, 0, channel.Skipped, "the stream starts again with this input in 10s")
-		time.Sleep(20 * second)
-		s.expectInput(c, 0, channel.OnAir, "")
-		s.expectInput(c, 1, channel.Skipped, "its video is H.265")
-		s.do(func() {
-			if origin := s.servers[""]; origin.publishes != 2 || origin.unpublishes != 1 {
-				t.Errorf("%d publications, %d ends; want 2 and 1", origin.publishes, origin.unpublishes)
-			}
-		})
-	})
-}
-
 func TestInputWithoutSoundGetsSilence(t *testing.T) {
 	inStudio(t, []*encoder{{name: "main"}, {name: "slate", noSound: true}}, func(s *studio) {
 		s.start(s.spec("main", "slate"))
@@ -293,10 +244,10 @@ func TestInputWithoutSoundGetsSilence(t *testing.T) {
 		first := s.expect("slate").silences
 		s.send("main")
 		time.Sleep(3 * second)
-		before := s.expect("slate main").silences
+		before := s.expectIn(2, "slate main").silences
 		s.end("main")
 		time.Sleep(10 * second)
-		later := s.expect("slate main slate").silences - before
+		later := s.expectIn(2, "slate main slate").silences - before
 		const frameSamples = 1024
 		if math.Abs(float64(first)-3*48000/frameSamples) > 5 || math.Abs(float64(later)-10*44100/frameSamples) > 5 {
 			t.Errorf("%d frames of silence in 3 s, then %d in 10 s; want 48 kHz, then the encoder's 44.1", first, later)
@@ -393,7 +344,7 @@ func TestGeneratedShows(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			encoders := []*encoder{
 				{name: "main", batch: srsBatch, bFrames: true},
-				{name: "backup", openGOP: true, gop: 3 * second},
+				{name: "backup", openGOP: true, gop: 3 * second, sound: []string{"", mono44, stereo48}[seed%3]},
 				{name: "third", noSound: true, batch: 200 * ms},
 				{name: "slate", bFrames: true, noSound: seed%2 == 0},
 			}

@@ -12,21 +12,41 @@ import (
 // and must not wrap around.
 const startTime = 1000
 
-// broadcast is one publication of a channel, from its first frame until it goes off air or changes
-// peers. The channel's lock guards it.
+// broadcast is one publication of a channel, from its first frame until it goes off air, or changes
+// its format or its peer. The channel's lock guards it.
 type broadcast struct {
 	hub     *edge.Hub
-	joiner  joiner
+	joiner  *joiner
 	origin  *output
 	outputs []*output
-	wasLive bool // an input other than a file has been on air
+}
+
+// reordering is the time in ms from the last frame of a broadcast to the first of the next. Pictures
+// may be sent that long before they are shown, and SRS closes longer gaps.
+const reordering = 200
+
+// publish starts a new broadcast with the head of a feed. The viewers of the broadcast before it wait as
+// for an encoder that returns. The caller holds the lock.
+func (c *Channel) publish(ctx context.Context, f *feed, wanted format) {
+	var at uint32 = startTime
+	if old := c.broadcast; old != nil {
+		c.log.InfoContext(ctx, "channel changed its format", "from", old.joiner.format.String(), "to", wanted.String())
+		at = old.joiner.latest() + reordering
+		old.end(errContinued)
+	} else if c.inherited != nil {
+		at = c.inherited.timeOf(&f.queue[0])
+		c.inherited = nil
+	}
+
+	c.broadcast = c.startBroadcast(ctx, wanted, at)
 }
 
 // startBroadcast connects to the origin. The caller holds the lock.
-func (c *Channel) startBroadcast(ctx context.Context, at uint32) *broadcast {
+func (c *Channel) startBroadcast(ctx context.Context, f format, at uint32) *broadcast {
 	b := &broadcast{hub: edge.NewHub(0)}
 	publisher, _ := b.hub.Publish("") // a new hub has no other
-	b.joiner = joiner{write: publisher.Write, start: at}
+	b.joiner = newJoiner(f, at, publisher.Write)
+
 	earlier := c.lastOrigin
 	b.origin = &output{
 		hub: b.hub, retry: backoff{min: 100 * time.Millisecond, max: time.Second}, after: earlier,

@@ -31,11 +31,11 @@ var ErrStopped = errors.New("channel has stopped")
 // wakes once for all.
 const tick = 40 * time.Millisecond
 
-// wish is how the channel has been asked to end. A later one overrides an earlier one.
-type wish uint8
+// stopMode is how the channel has been asked to end. A later one overrides an earlier one.
+type stopMode uint8
 
 const (
-	keepRunning wish = iota
+	keepRunning stopMode = iota
 	releaseAtKeyFrame
 	releaseNow
 	stopNow
@@ -54,7 +54,7 @@ type Channel struct {
 	mu          sync.Mutex // guards what follows, and all inputs and feeds
 	spec        Spec
 	update      *Spec // for the next step
-	wish        wish
+	stopMode    stopMode
 	startedAt   time.Time
 	activeSince time.Time // zero in standby
 	steppedAt   time.Time
@@ -158,6 +158,7 @@ func (c *Channel) apply(ctx context.Context, now time.Time, spec Spec) {
 		} else {
 			in = c.startInput(ctx, wanted)
 		}
+		in.isSlate = wanted.File != "" && slices.ContainsFunc(c.inputs, func(better *input) bool { return better.spec.File == "" })
 		c.inputs = append(c.inputs, in)
 		if wanted != spec.Pin {
 			c.ranked = append(c.ranked, &in.history)
@@ -228,7 +229,7 @@ func (c *Channel) await(ctx context.Context, condition func() bool) error {
 
 // Stop ends the stream for its viewers and outputs, and returns when the channel is done.
 func (c *Channel) Stop() {
-	c.command(func() { c.wish = stopNow })
+	c.command(func() { c.stopMode = stopNow })
 	<-c.done
 }
 

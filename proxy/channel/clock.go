@@ -10,6 +10,9 @@ const (
 	// cacheTime is how long a server may take to send its cached frames, which are old, but not late.
 	cacheTime = 250 * time.Millisecond
 
+	// memory is how long a feed remembers how unevenly its frames have come.
+	memory = 2 * time.Minute
+
 	// An input is silent after minSilence without a frame. One whose frames come further apart than
 	// that, up to maxSilence, may be late by silenceMargin.
 	minSilence    = time.Second

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"srsx/proxy/media/splice"
+	"srsx/proxy/media/tag"
 )
 
 const (
@@ -17,12 +18,6 @@ const (
 	readAhead = time.Second
 	overhead  = 128 // bytes that a message costs besides its data
 
-	// In media time: a feed that has run for trackWait has shown all its tracks. A track has stopped
-	// after its timeout. Slide shows have rare pictures.
-	trackWait    = 500 * time.Millisecond
-	audioTimeout = 2 * time.Second
-	videoTimeout = 10 * time.Second
-
 	recoveryTime = 750 * time.Millisecond // of media after a silence; more than a batch of SRS
 
 	maxHeaders = 64 // exceeds the number of tracks of any encoder
@@ -31,10 +26,15 @@ const (
 // item is a message in a feed.
 type item struct {
 	splice.Message
-	role     splice.Kind
-	track    splice.Track
-	position time.Duration // see clock
-	arrived  time.Time
+	role      splice.Kind
+	track     splice.Track
+	isFurther bool          // see furtherTrack
+	position  time.Duration // see clock
+	arrived   time.Time
+
+	// When it arrived.
+	format   trackFormat // of the first track of its type
+	hasSound bool        // see tracks.hasSound
 }
 
 func (it *item) isFrame() bool { return it.role != splice.Header && it.Type != splice.Data }
@@ -42,10 +42,10 @@ func (it *item) isFrame() bool { return it.role != splice.Header && it.Type != s
 // feed is the media of one connection to an input, or of one opening of a file. The channel's lock
 // guards it.
 type feed struct {
+	tracks
+
 	isFile bool // it waits at its start until it goes on air
 	clock  clock
-	video  track
-	audio  track
 
 	silentUntil time.Duration // position; see checkSilence
 
@@ -61,25 +61,28 @@ func (f *feed) add(now time.Time, m splice.Message) {
 	if !isMedia || len(m.Data) < 2 {
 		return
 	}
+
 	it := item{Message: m, arrived: now}
 	it.role, it.track = splice.Classify(m)
-	t := &f.audio
-	if m.Type == splice.Video {
-		t = &f.video
-	}
-	switch {
-	case m.Type == splice.Data:
-	case it.role == splice.Header:
-		t.changed = true
-	default:
+	it.isFurther = tag.First(m.Type, m.Data).Track > 0
+	own, _ := f.first(m.Type)
+	if it.isFrame() && !it.isFurther {
 		epoch := f.clock.epoch
-		f.clock.arrive(now, m.Timestamp, t.stepsBack(m))
+		f.clock.arrive(now, m.Timestamp, own.stepsBack(m.Timestamp))
 		if f.isFile { // it is read ahead, so its arrival means nothing
 			f.clock.epoch = epoch
 		}
-		t.add(m, f.clock.position)
 	}
 	it.position = f.clock.position
+
+	if m.Type != splice.Data {
+		f.tracks.add(m, it.position)
+		it.format = own.formatAs(m.Type)
+		it.hasSound = f.hasSound()
+	} else if it.role == splice.Header {
+		f.readMetadata(m.Data)
+	}
+
 	f.queue = append(f.queue, it)
 	f.size += len(m.Data) + overhead
 }
@@ -92,17 +95,10 @@ func (f *feed) isFull() bool {
 	return f.size >= maxQueue
 }
 
-// hasShownTracks reports whether codecs is complete.
+// hasShownTracks reports whether the format is complete.
 func (f *feed) hasShownTracks() bool {
-	hasBoth := f.video.codec != "" && f.audio.codec != ""
+	hasBoth := f.video.frames > 0 && f.audio.frames > 0
 	return hasBoth || f.clock.position >= trackWait
-}
-
-func (f *feed) codecs() codecs {
-	return codecs{
-		Video: f.video.codecAt(f.clock.position, videoTimeout),
-		Audio: f.audio.codecAt(f.clock.position, audioTimeout),
-	}
 }
 
 // checkSilence reports whether the feed is silent, or has brought little since it was. SRS sends the
@@ -126,7 +122,7 @@ func (f *feed) due(it *item) time.Time {
 
 // isEntry reports whether a decoder can start with an item.
 func (f *feed) isEntry(it *item) bool {
-	return it.role == splice.KeyFrame || (it.Type == splice.Audio && it.isFrame() && f.codecs().Video == "")
+	return it.role == splice.KeyFrame || (it.Type == splice.Audio && it.isFrame() && !f.hasPicture())
 }
 
 // entry returns the index of the item with which the feed can go on air now, or -1. That is the

@@ -3,7 +3,6 @@ package channel
 import (
 	"context"
 	"encoding/json"
-	"hash/crc32"
 	"slices"
 	"time"
 )
@@ -16,35 +15,32 @@ const markWait = 500 * time.Millisecond
 
 // mark says where a channel has ended. Peers of different releases exchange it as JSON.
 type mark struct {
-	Input   int    `json:"input"`           // index of the input on air, or -1
-	Frame   uint32 `json:"frame,omitempty"` // checksum of the first frame that was not sent; 0: none
-	Time    uint32 `json:"time"`            // in ms, of that frame or else of the last one
-	Codecs  codecs `json:"codecs"`
-	Silence bool   `json:"silence,omitempty"` // the channel adds sound to inputs that have none
-	WasLive bool   `json:"was_live,omitempty"`
+	Input  int    `json:"input"`           // index of the input on air, or -1
+	Frame  uint32 `json:"frame,omitempty"` // checksum of the first frame that was not sent; 0: none
+	Time   uint32 `json:"time"`            // in ms, of that frame or else of the last one
+	Format format `json:"format,omitzero"`
+
+	// Silence is read only by releases that know no Format. It gives sound to inputs that have none.
+	Silence bool `json:"silence,omitempty"`
 }
 
 // timeOf returns the timestamp of the successor's first frame. Any but the marked one must also follow
 // the pictures that were sent early, and are shown late.
 func (m *mark) timeOf(first *item) uint32 {
-	const reordering = 200 // ms; SRS closes longer gaps
-	if checksumOf(first) == m.Frame {
+	if checksumOf(first.Data) == m.Frame {
 		return m.Time
 	}
 	return m.Time + reordering
 }
 
-// checksumOf recognizes a frame in another connection to its input, whose timestamps may differ.
-func checksumOf(it *item) uint32 { return max(crc32.ChecksumIEEE(it.Data), 1) }
-
 // Release ends the channel just before a key frame, or at once when ctx ends. Viewers wait for the
 // successor, which must get the mark without delay. The mark is nil if the channel was off air.
 func (c *Channel) Release(ctx context.Context) []byte {
-	c.command(func() { c.wish = max(c.wish, releaseAtKeyFrame) })
+	c.command(func() { c.stopMode = max(c.stopMode, releaseAtKeyFrame) })
 	select {
 	case <-c.ended:
 	case <-ctx.Done():
-		c.command(func() { c.wish = max(c.wish, releaseNow) })
+		c.command(func() { c.stopMode = max(c.stopMode, releaseNow) })
 		<-c.ended
 	}
 	if c.lastOrigin != nil { // it refuses the successor until then
@@ -66,12 +62,12 @@ func (c *Channel) release(next *item) {
 		return
 	}
 	c.mark = &mark{
-		Input: slices.Index(c.inputs, c.current), Time: b.joiner.latest(), Codecs: b.joiner.codecs,
-		Silence: b.joiner.silence.wasUsed, WasLive: b.wasLive,
+		Input: slices.Index(c.inputs, c.current), Time: b.joiner.latest(),
+		Format: b.joiner.format, Silence: b.joiner.format.Audio.exists(),
 	}
 	if next != nil {
 		if at, ok := b.joiner.timeOf(next); ok {
-			c.mark.Frame = checksumOf(next)
+			c.mark.Frame = checksumOf(next.Data)
 			c.mark.Time = at
 		}
 	}
@@ -137,7 +133,7 @@ func (f *feed) find(checksum uint32, expected time.Time) int {
 	for i := range f.queue {
 		it := &f.queue[i]
 		distance := f.due(it).Sub(expected).Abs()
-		if distance < closest && f.isEntry(it) && checksumOf(it) == checksum {
+		if distance < closest && f.isEntry(it) && checksumOf(it.Data) == checksum {
 			found = i
 			closest = distance
 		}

@@ -75,19 +75,17 @@ func (s *studio) expectEverySound(host string) {
 	}
 }
 
-func TestSuccessorKeepsTheInputAndTheCodecs(t *testing.T) {
-	inStudio(t, append(usual(), &encoder{name: "hevc", hevc: true}), func(s *studio) {
+func TestSuccessorKeepsTheInput(t *testing.T) {
+	inStudio(t, usual(), func(s *studio) {
 		s.send("main", "backup")
-		spec := s.spec("hevc", "main", "backup")
+		spec := s.spec("missing", "main", "backup")
 		c := s.start(spec)
 		time.Sleep(3 * second)
-		s.send("hevc")
 		s.freeze("main")
 		time.Sleep(4 * second)
 		s.send("main")
 		c = s.handOver(c, spec, 0)
 		time.Sleep(second)
-		s.expectInput(c, 0, channel.Skipped, "H.265")
 		s.expectInput(c, 2, channel.OnAir, "")
 		time.Sleep(7 * second)
 		if got := s.watch("").order(); got != "main backup main" {

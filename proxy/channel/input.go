@@ -26,6 +26,8 @@ var (
 // input keeps one input connected, whether it is on air or not. The channel's lock guards it.
 type input struct {
 	spec    Input
+	isSlate bool   // a file that ranks after a live input
+	format  format // the last known; zero before the first media
 	history choice.Input
 	stop    context.CancelFunc
 
@@ -124,13 +126,20 @@ func (in *input) rewind(now time.Time) {
 	}
 }
 
-// observe updates the input's health for a channel with some codecs.
-func (in *input) observe(now time.Time, channel codecs) {
+// observe updates the input's format and health.
+func (in *input) observe(now time.Time, spec *Spec) {
+	if in.feed != nil && in.feed.hasShownTracks() {
+		in.format = in.feed.format()
+	}
+	if !spec.EqualVideoHeaders {
+		in.format.Video.Header = 0
+	}
+
 	isRemote := in.spec.Address != Address{}
 	if isRemote && in.feed != nil && now.Sub(in.activeAt) > remoteTimeout {
 		in.hangUp(errNoAnswer)
 	}
-	state, reason := in.examine(now, channel)
+	state, reason := in.examine(now)
 	if state != in.state {
 		in.since = now
 	}
@@ -148,7 +157,7 @@ func (in *input) observe(now time.Time, channel codecs) {
 	}
 }
 
-func (in *input) examine(now time.Time, channel codecs) (state State, reason string) {
+func (in *input) examine(now time.Time) (state State, reason string) {
 	f := in.feed
 	hasMedia := f != nil && f.hasShownTracks()
 	switch {
@@ -162,9 +171,6 @@ func (in *input) examine(now time.Time, channel codecs) (state State, reason str
 		return Down, "it has sent no media"
 	case f.checkSilence(now):
 		return Down, "it has fallen silent"
-	}
-	if conflict := channel.conflict(f.codecs()); conflict != "" {
-		return Skipped, conflict
 	}
 	return Ready, ""
 }

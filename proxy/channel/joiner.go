@@ -5,20 +5,23 @@ import (
 	"time"
 
 	"srsx/proxy/media/splice"
+	"srsx/proxy/media/tag"
 )
 
-// joiner makes one stream of the feeds that go on air one after the other. It does no I/O.
+// joiner makes one stream of the feeds that go on air one after the other. Nothing of another format
+// gets past it. It does no I/O.
 type joiner struct {
 	write  func(splice.Message)
-	codecs codecs // of all feeds so far
+	format format
 
 	timeline splice.Timeline
 	started  bool
 	start    uint32 // timestamp of the first frame
 	shift    uint32 // from the timeline's timestamps to the stream's
 
-	videoHeader  splice.Message // the last one
-	hasNewHeader bool           // no key frame has followed since it changed
+	videoHeader    splice.Message // the last one
+	hasNewHeader   bool           // no key frame has followed since it changed
+	hasSoundHeader bool
 
 	// Of the feed on air.
 	entryShown uint32 // presentation time of its first picture
@@ -26,52 +29,82 @@ type joiner struct {
 	silence    silence
 }
 
-// enter starts a feed with the frame at the head of its queue. needsSound asks for silence while the
-// feed has no sound.
-func (j *joiner) enter(f *feed, needsSound bool) { //nolint:revive // the flag is a fact about the other inputs
+// newJoiner starts a stream at a timestamp.
+func newJoiner(f format, start uint32, write func(splice.Message)) *joiner {
+	return &joiner{write: write, format: f, start: start, silence: silenceIn(f)}
+}
+
+// enter starts a feed with the frame at the head of its queue.
+func (j *joiner) enter(f *feed) {
 	first := &f.queue[0]
 	if !j.started {
 		j.started = true
 		j.shift = j.start - first.Timestamp
 	}
+
 	j.timeline.Forget() // a backup may send the very frames that the main encoder has sent
 	j.timeline.Switch()
 	j.leading = first.Type == splice.Video
 	j.entryShown = splice.PresentationTime(first.Message)
-	own := f.codecs()
-	j.codecs = j.codecs.with(own)
+
 	for _, header := range f.headers {
-		isStale := header.Type != splice.Data && j.codecs.conflict(codecsOf(header.Message)) != ""
-		if !isStale {
+		if j.takes(f, &header) {
 			header.Timestamp = first.Timestamp
 			j.pass(header.Message)
 		}
 	}
+
 	j.silence.stop()
-	if own.Audio == "" && needsSound {
+	if own := f.format(); !own.hasSound || own.Audio != j.format.Audio {
 		j.silence.start(first.Timestamp, j.pass)
 	}
 }
 
-func codecsOf(m splice.Message) codecs {
-	if m.Type == splice.Video {
-		return codecs{Video: codecOf(m)}
+// takes reports whether an item of a feed has the stream's format.
+func (j *joiner) takes(f *feed, it *item) bool {
+	switch {
+	case it.Type == splice.Data:
+		return true
+	case it.isFurther:
+		return f.format().Further == j.format.Further
+	case it.Type == splice.Video:
+		return j.format.Video.takes(it.format)
+	default:
+		return j.format.Audio.takes(it.format)
 	}
-	return codecs{Audio: codecOf(m)}
 }
 
 // send takes the next item of the feed on air.
 func (j *joiner) send(f *feed, it *item) {
-	switch {
-	case !it.isFrame():
-	case it.Type == splice.Audio && j.silence.isRunning:
-		j.resumeSound(f, it.Timestamp)
-	case it.Type == splice.Video && j.isUndecodable(it):
+	passes := j.takes(f, it)
+	if !it.isFrame() || it.isFurther {
+		if passes {
+			j.pass(it.Message)
+		}
 		return
-	default:
+	}
+
+	if passes && it.Type == splice.Audio {
+		j.sendSound(it)
+		return
+	}
+
+	// Browsers stand still without sound, so silence replaces what is missing or has another format.
+	lacksSound := !it.hasSound && (j.silence.isRunning || !f.hasSound())
+	if it.Type == splice.Audio || lacksSound {
+		j.silence.start(it.Timestamp, j.pass)
 		j.silence.fill(it.Timestamp, j.pass)
 	}
-	j.pass(it.Message)
+	if passes && !j.isUndecodable(it) {
+		j.pass(it.Message)
+	}
+}
+
+func (j *joiner) sendSound(it *item) {
+	if !j.silence.covers(it.Timestamp) {
+		j.silence.stop()
+		j.pass(it.Message)
+	}
 }
 
 // isUndecodable reports whether a picture needs those before the feed's first key frame. In an open
@@ -82,17 +115,6 @@ func (j *joiner) isUndecodable(it *item) bool {
 	return j.leading && ahead < 0 && it.role != splice.KeyFrame
 }
 
-// resumeSound ends the silence, which may have had a header of its own.
-func (j *joiner) resumeSound(f *feed, at uint32) {
-	j.silence.stop()
-	for _, header := range f.headers {
-		if header.Type == splice.Audio && !slices.Equal(header.Data, j.silence.header) {
-			header.Timestamp = at
-			j.pass(header.Message)
-		}
-	}
-}
-
 // pass gives a message of the feed on air the stream's time, and writes it unless it is a repeat.
 func (j *joiner) pass(m splice.Message) {
 	m, ok := j.timeline.Retime(m)
@@ -100,15 +122,29 @@ func (j *joiner) pass(m splice.Message) {
 		return
 	}
 	role, track := splice.Classify(m)
-	if role == splice.Header && m.Type == splice.Audio {
-		j.silence.header = m.Data
+	if role == splice.Header && j.repeatsSoundHeader(m) {
+		return
 	}
+
 	m.Data = j.withParameterSets(m, role, track)
 	isMetadata := role == splice.Header && m.Type == splice.Data
 	if !isMetadata { // that stays at 0
 		m.Timestamp += j.shift
 	}
 	j.write(m)
+}
+
+// repeatsSoundHeader reports whether a header of the sound is not the first. Encoders spell one format
+// in several ways, and an MP4 recording stops at the second.
+func (j *joiner) repeatsSoundHeader(m splice.Message) bool {
+	p := tag.First(m.Type, m.Data)
+	if p.Type != tag.Audio || p.Kind != tag.Header || p.Track > 0 {
+		return false
+	}
+
+	repeats := j.hasSoundHeader
+	j.hasSoundHeader = true
+	return repeats
 }
 
 // withParameterSets returns a message's data. The first key frame after a change of the video header

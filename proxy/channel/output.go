@@ -23,7 +23,7 @@ const (
 // Why an output ends.
 var (
 	errFinished  = errors.New("the stream is over")
-	errContinued = errors.New("another peer continues the stream")
+	errContinued = errors.New("another publication continues the stream")
 )
 
 var errSlow = errors.New("it takes the media too slowly")
@@ -217,7 +217,7 @@ func (r *resume) seek(batch []splice.Message) []splice.Message {
 		role, _ := splice.Classify(m)
 		ahead := millis(m.Timestamp - r.latest)
 		isNew := !r.hasSent || ahead > 0
-		canStart := role == splice.KeyFrame || !r.needsKeyFrame || ahead > videoTimeout
+		canStart := role == splice.KeyFrame || !r.needsKeyFrame || ahead > longestRest
 		switch {
 		case role == splice.Header:
 			r.headers = append(r.headers, m)

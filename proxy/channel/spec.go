@@ -22,6 +22,9 @@ type Spec struct {
 	Inputs  []Input   // the best first; each once
 	Outputs []Address // rtmp or rtmps; each once
 	Pin     Input     // ranks first while it is healthy; zero, or no input: none
+
+	// EqualVideoHeaders makes the video header a part of a publication's format, as MP4 recordings need.
+	EqualVideoHeaders bool
 }
 
 // Input is a source of media. Exactly one field is set. Inputs can be compared with ==.

@@ -21,7 +21,6 @@ const (
 const (
 	Connecting State = "connecting" // the first attempt has no result yet
 	Ready      State = "ready"      // an input that is healthy, and not on air
-	Skipped    State = "skipped"    // an input with another codec than the channel
 	Sending    State = "sending"    // an output that gets the channel
 	Waiting    State = "waiting"    // an output, until the origin has accepted the channel
 	Down       State = "down"       // it has failed or is silent; the channel keeps trying
@@ -46,6 +45,10 @@ type InputStatus struct {
 	Since  time.Time
 	Pinned bool
 	Codecs string // such as "H.264 and AAC"; empty while they are unknown
+	Format string // such as "H.264, AAC 48 kHz stereo"; the last known
+
+	// How its format differs from the best input's, what that costs, and what to change. Both may be empty.
+	Warning, Advice string
 }
 
 // OutputStatus is the state of one output, in the order of the [Spec].
@@ -64,7 +67,7 @@ type Cause string
 // The causes of a switch.
 const (
 	Started  Cause = "start"   // nothing was on air at this peer
-	Failed   Cause = "failure" // the input on air ended, fell silent or changed its codec
+	Failed   Cause = "failure" // the input on air ended, or is no longer healthy
 	Returned Cause = "return"  // a better input is healthy
 	Pinned   Cause = "pin"     // an operator chose the input
 	Changed  Cause = "change"  // the input on air was removed from the channel
@@ -131,11 +134,10 @@ func (c *Channel) state(now time.Time) (state State, reason string) {
 func (c *Channel) statusOf(now time.Time, in *input) InputStatus {
 	s := InputStatus{Name: in.spec.String(), State: in.state, Reason: in.reason, Since: in.since, Pinned: in.spec == c.spec.Pin}
 	if in.feed != nil {
-		s.Codecs = in.feed.codecs().String()
+		s.Codecs = in.feed.format().codecs()
 	}
-	if c.outranksFile(in) {
-		s.Reason += fmt.Sprintf("; the stream starts again with this input in %s", wholeSeconds(restartAfter-now.Sub(in.since)))
-	}
+	s.Format = in.format.String()
+	s.Warning, s.Advice = c.compare(in)
 	if in.state != Ready || c.activeSince.IsZero() {
 		return s
 	}

@@ -19,6 +19,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/channel"
 	"srsx/proxy/media/splice"
+	"srsx/proxy/media/tag"
 	"srsx/test/proxytest"
 )
 
@@ -38,6 +39,7 @@ type encoder struct {
 	name               string
 	gop                time.Duration // default gopTime
 	batch              time.Duration // between deliveries; default: each frame at once
+	sound              string        // the configuration of AAC; default: 44.1 kHz stereo
 	hevc, mp3          bool
 	noPicture, noSound bool
 	bFrames, openGOP   bool
@@ -48,6 +50,7 @@ type encoder struct {
 	frozen  bool
 	ends    int
 	opened  int
+	standIn *encoder // sends in its place, on the same connections
 }
 
 func (e *encoder) videoHeader() []byte {
@@ -58,7 +61,9 @@ func (e *encoder) videoHeader() []byte {
 	return []byte("\x17\x00\x00\x00\x00\x01\x42\x00\x1e\xff\xe1\x00" + string(rune(len(sps))) + sps + "\x01\x00\x02\x68\xce")
 }
 
-func (e *encoder) audioHeader() []byte { return []byte("\xaf\x00\x12\x10\x00" + e.name) }
+func (e *encoder) audioHeader() []byte {
+	return []byte("\xaf\x00" + cmp.Or(e.sound, "\x12\x10") + "\x00" + e.name)
+}
 
 func (e *encoder) headers() (all []splice.Message) {
 	all = append(all, splice.Message{Type: splice.Data, Data: []byte("\x02\x00\x0aonMetaData" + e.name)})
@@ -115,7 +120,7 @@ func (e *encoder) framesAt(at uint32) (frames []splice.Message) {
 	if !e.noSound {
 		head := "\xaf\x01"
 		if e.mp3 {
-			head = "\x2f\x01"
+			head = "\x2f\xff\xfb\x90\x00"
 		}
 		frames = append(frames, splice.Message{Type: splice.Audio, Timestamp: stamp, Data: append([]byte(head), label...)})
 	}
@@ -175,10 +180,10 @@ func (c *connection) fetch() error {
 	if !c.started.Equal(e.started) {
 		c.started = e.started
 		c.next = now - now%e.gopMS()
-		c.pending = e.headers()
+		c.pending = cmp.Or(e.standIn, e).headers()
 	}
 	for ; c.next <= now; c.next += soundTime {
-		c.pending = append(c.pending, e.framesAt(c.next)...)
+		c.pending = append(c.pending, cmp.Or(e.standIn, e).framesAt(c.next)...)
 	}
 	return nil
 }
@@ -287,6 +292,15 @@ func (s *studio) send(names ...string) {
 			s.encoders[name].frozen = false
 		})
 	}
+}
+
+// replace starts another encoder under a name. As at SRS, players keep their connections.
+func (s *studio) replace(name, other string) {
+	s.do(func() {
+		s.encoders[name].standIn = s.encoders[other]
+		s.encoders[name].started = time.Now()
+		s.encoders[name].frozen = false
+	})
 }
 
 func (s *studio) freeze(name string) { s.do(func() { s.encoders[name].frozen = true }) }
@@ -426,8 +440,10 @@ func (s *studio) watch(host string) recording {
 		if slices.Contains(from.starts, i) {
 			d.headers = make(map[uint8][]byte)
 			d.isStarting = true
+			d.codecs = make(map[uint8]string)
+			d.publishedAt = a.at
 		}
-		problem := d.decode(a)
+		problem := cmp.Or(d.checkFormat(a), d.decode(a))
 		if problem != "" {
 			s.t.Fatalf("message %d at %d ms, %q, after %q: %s", i, a.Timestamp, a.Data, d.order(), problem)
 		}
@@ -446,6 +462,31 @@ type decoder struct {
 	shift      uint32 // of the current run
 	firstShown uint32 // presentation time of its first picture on this connection
 	isStarting bool   // a connection has had no frame yet
+
+	codecs      map[uint8]string // of this connection, by type
+	publishedAt time.Time
+}
+
+// checkFormat is as strict as SRS and MediaMTX together.
+func (d *decoder) checkFormat(a arrival) (problem string) {
+	if a.Type == splice.Data {
+		return ""
+	}
+
+	p := tag.First(a.Type, a.Data)
+	known := d.codecs[a.Type]
+	d.codecs[a.Type] = p.Codec
+
+	switch {
+	case known == "" && a.at.Sub(d.publishedAt) > second:
+		return "a track starts late"
+	case known != "" && known != p.Codec:
+		return "the codec changes"
+	case known != "" && p.Type == tag.Audio && p.Kind == tag.Header && !bytes.Equal(a.Data, d.headers[a.Type]):
+		return "the header of the sound changes"
+	default:
+		return ""
+	}
 }
 
 func (d *decoder) decode(a arrival) (problem string) {
@@ -462,7 +503,7 @@ func (d *decoder) decode(a arrival) (problem string) {
 		return "time does not go on"
 	case !d.isStarting && (step > 250 || step < -250):
 		return "time jumps, so SRS would correct it"
-	case !hasLabel && d.headers[splice.Audio] == nil:
+	case !hasLabel && d.codecs[splice.Audio] == "AAC" && d.headers[splice.Audio] == nil:
 		return "silence has no header"
 	case !hasLabel:
 		d.silences++
@@ -496,7 +537,7 @@ func (d *decoder) decodeFrame(a arrival, e *encoder, at uint32) (problem string)
 	}
 	if a.Type == splice.Audio {
 		d.sounds++
-		if !e.mp3 && !bytes.Equal(d.headers[splice.Audio], e.audioHeader()) {
+		if !e.mp3 && !bytes.HasPrefix(d.headers[splice.Audio], e.audioHeader()[:4]) {
 			return "sound has another header"
 		}
 		return ""
@@ -522,9 +563,15 @@ func (d *decoder) decodeFrame(a arrival, e *encoder, at uint32) (problem string)
 // expect checks the order of the encoders at the origin, and that it saw one publication.
 func (s *studio) expect(order string) recording {
 	s.t.Helper()
+	return s.expectIn(1, order)
+}
+
+// expectIn does that for several publications, between which viewers wait.
+func (s *studio) expectIn(publications int, order string) recording {
+	s.t.Helper()
 	r := s.watch("")
-	if r.order() != order || r.publishes != 1 || r.unpublishes != 0 {
-		s.t.Fatalf("the origin got %q in %d publications with %d ends; want %q in one", r.order(), r.publishes, r.unpublishes, order)
+	if r.order() != order || r.publishes != publications || r.unpublishes != 0 {
+		s.t.Fatalf("the origin got %q in %d publications with %d ends; want %q in %d", r.order(), r.publishes, r.unpublishes, order, publications)
 	}
 	return r
 }

@@ -28,6 +28,8 @@ type Channel struct {
 	Inputs   []ChannelInput `yaml:"inputs"`
 	Outputs  []string       `yaml:"outputs" secret:"address"`
 	OnDemand bool           `yaml:"on_demand"`
+
+	EqualVideoHeaders bool `yaml:"equal_video_headers"`
 }
 
 // ChannelInput is a stream or an address, written as a plain value, or {file: PATH}.
@@ -76,6 +78,8 @@ func errSameStream(name, channelName lb.Stream) error {
 // read also replaces each @FILE by its address.
 func (e *Channel) read() (d control.Definition, err error) {
 	d.OnDemand = e.OnDemand
+	d.EqualVideoHeaders = e.EqualVideoHeaders
+
 	switch {
 	case e.Name == "":
 		return d, errors.New("name is missing; it is what viewers play, such as live/show")

@@ -106,6 +106,14 @@ func inspectChannel(ctx context.Context, c call) error {
 	}
 	c.printChannelParts("input", rowsOf(l.data["inputs"]), optional(field("codecs")))
 	c.printChannelParts("output", rowsOf(l.data["outputs"]), optional(number("sent", "bytes", "%.1f MB", 1e-6)), number("failures", "failures", "%.0f", 1))
+
+	for _, in := range rowsOf(l.data["inputs"]) {
+		if warning := in.text("warning"); warning != "" {
+			_ = c.printLine("") // the tables report no error either
+			c.printLabelled(fmt.Sprintf("%-13s", "warning"), in.text("name")+": "+warning)
+			c.printLabelled(fmt.Sprintf("%-13s", "do"), in.text("advice"))
+		}
+	}
 	return nil
 }
 

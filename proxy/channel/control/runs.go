@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"maps"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -115,8 +116,7 @@ func (r *run) stop() {
 }
 
 func (r *run) update(spec channel.Spec) {
-	isSame := spec.Pin == r.spec.Pin && slices.Equal(spec.Inputs, r.spec.Inputs) && slices.Equal(spec.Outputs, r.spec.Outputs)
-	if !isSame {
+	if !reflect.DeepEqual(spec, r.spec) {
 		r.spec = spec
 		r.Update(spec)
 	}

@@ -111,6 +111,7 @@ func withStatus(view admin.Channel, status channel.Status) admin.Channel {
 	for _, in := range status.Inputs {
 		view.Inputs = append(view.Inputs, admin.ChannelInput{
 			Name: in.Name, State: string(in.State), Reason: in.Reason, Since: in.Since, Pinned: in.Pinned, Codecs: in.Codecs,
+			Format: in.Format, Warning: in.Warning, Advice: in.Advice,
 		})
 		if in.Pinned {
 			view.Pinned = in.Name
