@@ -44,6 +44,8 @@ func (r *request) isLinked() bool {
 	switch {
 	case !r.hinted:
 		return false
+	case r.predatesGuard() && !r.mayUseSession():
+		return false
 	case r.isListed(), isOwnFile(r.stream, r.URL.Path):
 		return true
 	default:
@@ -60,13 +62,19 @@ func (r *request) isListed() bool {
 	return r.hinted && len(values) > 1 && hmac.Equal([]byte(values[1]), []byte(r.key.prove(values[0], r.URL.Path)))
 }
 
-// isCoveredBySession reports whether a segment needs no link and no token. DASH manifests get no
-// hints, so the address of an admitted viewer may fetch the files that are named after its stream.
+// isCoveredBySession reports whether a segment needs no link and no token, because it is named after the
+// stream of an admitted viewer at this address. A wrong link or a lock ends that, unless the viewer got no links.
 func (r *request) isCoveredBySession() bool {
 	named, err := r.named()
 	if err != nil || r.session == nil {
 		return false
 	}
+
+	isBare := !r.params.Has(paramHint) && r.mayUseSession()
+	if r.isGuarded() && !isBare && !r.session.unlinked.Load() {
+		return false
+	}
+
 	return named.Folder == r.stream || slices.ContainsFunc(readingsOf(named), func(s lb.Stream) bool {
 		file := "/" + s.App + "/" + s.Name + named.Ext
 		return isOwnFile(r.stream, file) || isInFolder(r.stream, file)

@@ -27,7 +27,7 @@ func (r *request) isPrivate() bool {
 	case audience == proxy.Everyone:
 		return false
 	default:
-		return r.isPlaylist || !r.isLinked()
+		return r.isPlaylist || r.hint.public || !r.isLinked()
 	}
 }
 

@@ -76,6 +76,9 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 			return err
 		}
 	}
+	if found.unlinked {
+		r.noteUnlinked()
+	}
 	w.Header = append(w.Header, found.header...)
 	w.Header.Add("Age", strconv.Itoa(int(time.Since(found.created)/time.Second)))
 	w.Header.Add("X-Cache", r.server.config.Metrics.count(found))

@@ -35,6 +35,9 @@ type hint struct {
 	// strict is set where viewers need permission. The hint then opens only the files of [isOwnFile]
 	// without a proof. Earlier releases add none for the other files of [isNamedAfter].
 	strict bool
+	// public means that the stream was open to all viewers when the hint was made, so the hint shows no
+	// admission. Earlier releases do not mark it, so their hints count until they expire.
+	public bool
 
 	// Only in the sealed hints of an edge.
 	run   string // changes when the stream restarts and reuses its file names
@@ -45,7 +48,8 @@ const (
 	hintTTL    = 6 * time.Hour // at least; far longer than a playlist window
 	macSize    = 16            // bytes
 	hintHead   = 1 + 8 + 4     // bytes of key id, origin and expiry
-	strictMark = 1             // in the last byte of the expiry, which is even otherwise
+	strictMark = 1             // in the last byte of the expiry, which is a multiple of 32 otherwise
+	publicMark = 2             // likewise
 	separator  = "\n"          // occurs in no stream name, run or query
 )
 
@@ -98,20 +102,17 @@ func makeHintKey(file string) (HintKey, error) {
 	return key, nil
 }
 
-// sign makes a proxy's hint, which is valid for all files of one directory.
+// sign makes a hint that is valid for all files of one directory.
 func (k HintKey) sign(h hint, dir string, now time.Time) string {
-	head := hintHeadOf(k.id(), h.origin, now)
-	if h.strict {
-		head[hintHead-1] |= strictMark
-	}
+	head := h.head(k.id(), now)
 	text := []byte(h.stream.String())
 	return encodeHint(head, text, k.mac(head, text, dir))
 }
 
-// seal makes an edge's hint, which is valid for one file. It is encrypted, because the query may
+// seal makes a hint that is valid for one file. It is encrypted, because an edge's query may
 // hold the first viewer's token. The MAC is the IV, so the result is the same each time.
 func (k HintKey) seal(h hint, file string, now time.Time) string {
-	head := hintHeadOf(^k.id(), h.origin, now)
+	head := h.head(^k.id(), now)
 	text := []byte(strings.Join([]string{h.stream.String(), h.run, h.query}, separator))
 	mac := k.mac(head, text, file)
 	k.crypt(text, mac)
@@ -123,15 +124,19 @@ func (k HintKey) prove(encoded, file string) string {
 	return base64.RawURLEncoding.EncodeToString(k.mac([]byte("listed"), []byte(encoded), seriesOf(file).scope()))
 }
 
-// signer returns a function that makes a proxy's hint for a file. If the hint alone does not
-// open the file, a proof follows in a second parameter of the same name, which older peers ignore.
+// signer returns a function that makes a proxy's hint for a file. Only a public hint is for the whole
+// directory. If the hint alone does not open the file, a proof follows in a second parameter of the same name.
 func (k HintKey) signer(h hint) func(file string) string {
 	var lastDir, encoded string
 	return func(file string) string {
-		if dir := path.Dir(file); dir != lastDir {
+		switch dir := path.Dir(file); {
+		case !h.public:
+			encoded = k.seal(h, file, time.Now())
+		case dir != lastDir:
 			lastDir = dir
 			encoded = k.sign(h, dir, time.Now())
 		}
+
 		if h.opens(file) {
 			return encoded
 		}
@@ -139,11 +144,19 @@ func (k HintKey) signer(h hint) func(file string) string {
 	}
 }
 
-func hintHeadOf(id byte, origin proxy.Fingerprint, now time.Time) []byte {
+func (h hint) head(id byte, now time.Time) []byte {
 	// The expiry moves in steps, so a file keeps its URI across reloads (RFC 8216 section 6.2.1).
 	// Players then fetch it once, and caches can store it.
 	expiry := now.Truncate(hintTTL).Add(2 * hintTTL)
-	return binary.BigEndian.AppendUint32(append([]byte{id}, origin[:]...), uint32(expiry.Unix())) // the expiry fits until 2106
+	head := binary.BigEndian.AppendUint32(append([]byte{id}, h.origin[:]...), uint32(expiry.Unix())) // the expiry fits until 2106
+
+	if h.strict {
+		head[hintHead-1] |= strictMark
+	}
+	if h.public {
+		head[hintHead-1] |= publicMark
+	}
+	return head
 }
 
 func encodeHint(head, text, mac []byte) string {
@@ -207,5 +220,6 @@ func (k HintKey) verify(encoded, file string, now time.Time) (h hint, ok bool) {
 	h.origin = proxy.Fingerprint(b[1:9])
 	h.fresh = now.Unix() <= int64(binary.BigEndian.Uint32(b[9:]))
 	h.strict = head[hintHead-1]&strictMark != 0
+	h.public = head[hintHead-1]&publicMark != 0
 	return h, true
 }

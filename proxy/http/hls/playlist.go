@@ -139,12 +139,15 @@ func (p *playlistProxy) originRequest(query string) *http1.OriginRequest {
 // newRewriter returns a proxy's rewriter for a response of an origin.
 func (r *request) newRewriter(section continuity.Section, from lb.Origin) *rewriter {
 	with := r.server.newRewriter(section, r.URL.Path, append([]string{r.Host}, from.Endpoints.HTTP...))
-	with.sign = r.key.signer(hint{origin: section.Origin, stream: r.stream, strict: r.server.config.Guarded()})
+	with.isGuarded = r.isGuarded()
+	with.onUnlinked = r.noteUnlinked
+	h := hint{origin: section.Origin, stream: r.stream, strict: r.server.config.Guarded(), public: !with.isGuarded}
+	with.sign = r.key.signer(h)
 	with.viewer.query = r.URL.RawQuery
 	with.viewerTag = r.viewerTag()
 	with.rules = r.server.config.Rules
 	with.shorten = func(l originURI) string {
-		return r.key.shorten(hint{origin: section.Origin, stream: r.stream}, l.file, time.Now())
+		return r.key.shorten(h, l.file, time.Now())
 	}
 	return with
 }

@@ -62,6 +62,7 @@ type entry struct {
 	fullSize   int64  // bytes of the full playlist; a delta update may follow in the body
 	gzipSize   int64  // bytes of a compressed copy at the end of the body; 0: none
 	preloadKey string // cache key of the announced part, if any
+	unlinked   bool   // it lists a segment without a link
 }
 
 // template is a section of a cached body that has no hints yet.
@@ -170,6 +171,7 @@ func (r *resource) newRewriter(section continuity.Section, hosts []string, run s
 		return h
 	}
 	with.seal = func(l originURI) string { return key.seal(hintOf(l), l.file, time.Now()) }
+	with.isGuarded = r.server.guards(stream, r.file)
 	with.shorten = func(l originURI) string { return key.shorten(hintOf(l), l.file, time.Now()) }
 	with.upstream.query = r.query
 	return with

@@ -197,6 +197,7 @@ func (p *playlistPull) addHints(text []byte) (hinted []byte, err error) {
 			p.entry.templates = append(p.entry.templates, template{with, int64(len(section.Text))})
 			continue
 		}
+		with.onUnlinked = func() { p.entry.unlinked = true }
 		hinted, err = with.appendAll(hinted, string(section.Text))
 		if err != nil {
 			return nil, err

@@ -145,12 +145,15 @@ func (r *request) admit(w *http1.Writer) error {
 	r.session = viewer
 	if isGranted {
 		viewer.grants.add(r.grantFor(r.stream, byName))
+		viewer.admitted.Store(true)
 	}
 	err = r.checkAccess()
 	if err != nil {
 		r.leave() // the session stays: other viewers may share it
 		return err
 	}
+	r.noteAdmitted()
+
 	w.Session = viewer.Session
 	r.isTimed = !r.isPlaylist && !r.isRecording && !r.isFile
 	if r.isTimed {
@@ -195,7 +198,7 @@ func (r *request) firstRequest() (play proxy.Request, coversFile bool) {
 	if r.hinted {
 		// A fresh hint proves that a peer has admitted the viewer. Its URL may have no token.
 		play = r.playRequest(r.stream)
-		play.Admitted = r.hint.fresh
+		play.Admitted = r.hint.fresh && !r.predatesGuard()
 		return play, false
 	}
 	play = r.playByName()

@@ -30,6 +30,9 @@ type rewriter struct {
 	viewerTag   string // see appendTagged; may be empty
 	rules       Rules  // of a proxy; may be nil
 
+	isGuarded  bool   // no two files may share a hint
+	onUnlinked func() // called for a segment that gets no hint; may be nil
+
 	// The viewer's variables decide the file. An edge's own fill the query that it seals.
 	viewer, upstream variables
 

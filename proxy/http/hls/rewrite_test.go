@@ -11,7 +11,6 @@ import (
 	oracle "github.com/bluenviron/gohlslib/v2/pkg/playlist"
 
 	"srsx/lb"
-	"srsx/proxy"
 	"srsx/proxy/media/m3u8"
 )
 
@@ -148,7 +147,7 @@ func BenchmarkPlaylist(b *testing.B) {
 	b.SetBytes(int64(in.Len()))
 	for b.Loop() {
 		r := testRewriter()
-		r.sign = key.signer(hint{origin: proxy.Fingerprint{}, stream: stream})
+		r.sign = key.signer(hint{stream: stream, public: true})
 		var err error
 		out, err = r.appendAll(out[:0], in.String())
 		if err != nil {

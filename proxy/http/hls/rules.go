@@ -16,11 +16,12 @@ type Rules interface {
 }
 
 // checkLink applies the rules to a playlist with a hint, once per session. Where stream keys guard the
-// stream, it checks every playlist each time: a key may be revoked while another viewer at the same
-// address keeps the session open.
+// stream, it checks every playlist and every key each time: a key may be revoked while another viewer at
+// the same address keeps the session open.
 func (r *request) checkLink() error {
 	rules := r.server.config.Rules
-	if rules == nil || !r.isPlaylist {
+	mayHaveKey := r.isPlaylist || r.streamKey() != ""
+	if rules == nil || !mayHaveKey {
 		return nil
 	}
 	check := func() error {
@@ -31,9 +32,9 @@ func (r *request) checkLink() error {
 		return rules.CheckLink(play)
 	}
 	switch {
-	case rules.NeedsStreamKey(r.stream):
+	case r.isLocked():
 		return check()
-	case r.hinted:
+	case r.hinted && r.isPlaylist:
 		return r.once(r.grantFor(r.stream, byLink), check)
 	default:
 		return nil

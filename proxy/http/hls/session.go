@@ -59,6 +59,8 @@ type session struct {
 	// Viewers only.
 	context   atomic.Pointer[string] // the last hls_ctx that was removed from its segments' URIs
 	grants    grantSet
+	admitted  atomic.Bool // by more than the link of a segment
+	unlinked  atomic.Bool // it has loaded a playlist whose segments have no links
 	downloads downloads
 	counted   atomic.Bool // in a pull's joined
 	slot      *proxy.Slot // of its list

@@ -18,7 +18,7 @@ import (
 
 // A short hint takes the place of a hint in a long playlist. It is valid for one series of segments
 // that are named after their stream, so the path supplies the stream's name. Earlier releases ignore
-// it and find the stream by that name.
+// it and find the stream by that name. A guarded stream has none.
 //
 // Its bytes: the period of hintTTL, the length of /app/name, the origin, the MAC, and then the
 // encrypted run, query and vhost, if there are any.
@@ -80,7 +80,7 @@ func (k HintKey) verifyShort(encoded, file string, now time.Time) (h hint, ok bo
 	}
 	fields := append(strings.Split(string(text), separator), "", "")
 	app, name := path.Split(file[:head[1]])
-	h = hint{short: true, fresh: age <= 1, run: fields[0], query: fields[1]}
+	h = hint{short: true, public: true, fresh: age <= 1, run: fields[0], query: fields[1]}
 	h.stream = lb.Stream{VHost: cmp.Or(fields[2], lb.DefaultVHost), App: strings.Trim(app, "/"), Name: name}
 	copy(h.origin[:], head[2:])
 	return h, true

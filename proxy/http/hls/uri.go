@@ -19,7 +19,7 @@ func (r *rewriter) appendURI(to []byte, text string) []byte {
 	if r.seal != nil || !isPlainSegment || !isPlainQuery(query) {
 		return append(to, r.resolve(text)...)
 	}
-	if !sameSeries {
+	if !sameSeries || r.isGuarded {
 		r.lastSeries = seriesOf(name)
 		r.lastParams = r.signedParams(originURI{file: path.Join(path.Dir(r.base.Path), name)})
 	}
@@ -103,6 +103,7 @@ func (r *rewriter) resolve(text string) string {
 	name, query, hasQuery := strings.Cut(l.text, "?")
 	switch {
 	case !ok:
+		r.noteUnlinked(text)
 		return text
 	case r.seal != nil:
 		return name + "?" + r.sealedParams(l) + l.fragment
@@ -112,6 +113,14 @@ func (r *rewriter) resolve(text string) string {
 		return l.text + "&" + r.signedParams(l) + l.fragment
 	default:
 		return name + "?" + r.signedParams(l) + l.fragment
+	}
+}
+
+func (r *rewriter) noteUnlinked(uri string) {
+	name, _, _ := strings.Cut(uri, "?")
+	isSegment := kindOf(name) == segmentFile || kindOf(name) == liveOrSegmentFile
+	if isSegment && r.onUnlinked != nil {
+		r.onUnlinked()
 	}
 }
 
@@ -159,7 +168,8 @@ func (r *rewriter) sealedParams(l originURI) string {
 
 // shortHint returns "" unless the link gets a short hint.
 func (r *rewriter) shortHint(l originURI) string {
-	if !r.long || r.sequence < longPlaylist || l.chosen {
+	isLate := r.long && r.sequence >= longPlaylist
+	if !isLate || l.chosen || r.isGuarded {
 		return ""
 	}
 	if strings.HasPrefix(l.mark, sequenceMark) {

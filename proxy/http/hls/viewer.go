@@ -31,6 +31,7 @@ type marks struct {
 	id       uint64
 	agent    uint32
 	playback uint32
+	key      uint64 // of a stream key, so that its revocation ends this viewer's session and no other
 }
 
 // visitor says which session at an address a request belongs to. The zero value takes any.
@@ -48,6 +49,8 @@ func (v visitor) fit(s *session) int {
 	case !v.mayOpen:
 		return v.likeness(s)
 	case s.marks.id != v.id, s.marks.agent != v.agent:
+		return 0
+	case v.isPlaylist && s.marks.key != v.key:
 		return 0
 	case v.playback == 0 && v.followsLink:
 		return v.likeness(s)
@@ -125,7 +128,7 @@ func (r *request) visitor() visitor {
 	canBeAdmitted := isEntry || r.hint.fresh || !r.server.config.Guarded()
 	namesViewer := r.isPlaylist || r.viewerID != ""
 	return visitor{
-		marks:       marks{id: hash(r.viewerID), agent: uint32(hash(r.UserAgent())), playback: uint32(hash(r.playback()))},
+		marks:       marks{id: hash(r.viewerID), key: hash(r.streamKey()), agent: uint32(hash(r.UserAgent())), playback: uint32(hash(r.playback()))},
 		mayOpen:     namesViewer && canBeAdmitted,
 		isPlaylist:  r.isPlaylist,
 		followsLink: !isEntry,
