@@ -3,17 +3,19 @@ package mediafile
 import (
 	"errors"
 	"strconv"
+
+	"srsx/proxy/media/codec"
 )
 
 var errEncrypted = errors.New("it is encrypted")
 
-// videoCodec returns the codec for the fourCC of an MP4 sample entry or of enhanced FLV.
+// videoCodec returns the codec for the fourCC of an MP4 sample entry.
 func videoCodec(fourCC string) (string, error) {
 	switch fourCC {
 	case "avc1", "avc3":
-		return codecAVC, nil
+		return codec.H264, nil
 	case "hvc1", "hev1":
-		return codecHEVC, nil
+		return codec.H265, nil
 	case "encv":
 		return "", errEncrypted
 	default:

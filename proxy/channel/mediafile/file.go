@@ -13,6 +13,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"srsx/proxy/media/codec"
 )
 
 // File is an open media file. Several loops may play it at once.
@@ -86,7 +88,7 @@ func (f *File) String() string {
 	var codecs []string
 	for _, t := range []*track{&f.index.video, &f.index.audio} {
 		if len(t.frames) > 0 {
-			codecs = append(codecs, t.codec)
+			codecs = append(codecs, strings.Replace(t.codec, codec.H265, "HEVC", 1))
 		}
 	}
 	return fmt.Sprintf("%s, %v", strings.Join(codecs, " and "), f.index.period.Round(time.Millisecond))

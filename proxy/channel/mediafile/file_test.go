@@ -40,7 +40,7 @@ func refusals(t *testing.T) map[string]refusal {
 		"WebM":         {content(t, "webm.mp4"), "it is WebM", true},
 		"MPEG-TS":      {content(t, "ts.mp4"), "it is MPEG-TS", true},
 		"MPEG-4":       {content(t, "mpeg4.mp4"), "the picture is MPEG-4 Visual", true},
-		"Sorenson":     {content(t, "sorenson.flv"), "the picture is FLV codec 2", true},
+		"Sorenson":     {content(t, "sorenson.flv"), "the picture is Sorenson H.263", true},
 		"PCM":          {content(t, "pcm.mov"), "the sound is PCM", true},
 		"MP3 in FLV":   {content(t, "mp3.flv"), "the sound is MP3", true},
 		"MP3 in MP4":   {content(t, "mp3.mp4"), "the sound is MP3", true},

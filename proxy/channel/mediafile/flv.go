@@ -1,37 +1,25 @@
 package mediafile
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
-	"math/bits"
+	"slices"
 	"time"
 
+	"srsx/proxy/media/codec"
+	"srsx/proxy/media/flv"
 	"srsx/proxy/media/splice"
+	"srsx/proxy/media/tag"
 )
-
-// Sizes in bytes (FLV 10.1, annex E.3 and E.4.1).
-const (
-	tagHeader   = 11
-	tagTrailer  = 4
-	longestHead = 8 // of a tag's body, before the codec's own data
-)
-
-// tag is an FLV tag, of which only the start was read.
-type tag struct {
-	kind   uint8
-	at     time.Duration
-	offset int64 // of the body
-	size   int64 // of the body
-	head   [longestHead]byte
-}
 
 // flvReader adds the tags of an FLV file to an index. It leaves out script data, which describes the
-// file and not the feed.
+// file and not the feed, and all tracks but the default ones.
 type flvReader struct {
 	*index
 
+	buffer      []byte // for the current tag
 	videoConfig uint16 // of the last sequence header
 
 	earlyVideo, earlyAudio bool // frames came before the first sequence header
@@ -46,7 +34,7 @@ func readFLV(x *index) error {
 		x.cutOff = true
 		return nil
 	}
-	offset := int64(binary.BigEndian.Uint32(dataOffset[:])) + tagTrailer
+	offset := int64(binary.BigEndian.Uint32(dataOffset[:])) + flv.TagTrailerSize
 	for err == nil && offset < x.file.Size() && !x.cutOff {
 		offset, err = r.readTag(offset)
 	}
@@ -60,139 +48,112 @@ func readFLV(x *index) error {
 // readTag reads the tag at an offset, and returns the offset of the next.
 func (r *flvReader) readTag(offset int64) (next int64, err error) {
 	const encrypted = 0x20
-	var b [tagHeader + longestHead]byte
-	_, err = r.file.ReadAt(b[:], offset)
-	if err != nil && !errors.Is(err, io.EOF) {
-		return 0, err
-	}
-	t := tag{
-		kind:   b[0],
-		at:     time.Duration(int32(bits.RotateLeft32(binary.BigEndian.Uint32(b[4:]), -8))) * time.Millisecond,
-		offset: offset + tagHeader,
-		size:   int64(binary.BigEndian.Uint32(b[:]) & 0xffffff),
-		head:   [longestHead]byte(b[tagHeader:]),
-	}
-	next = t.offset + t.size + tagTrailer
-	if t.offset+t.size > r.file.Size() {
-		r.cutOff = true
-		return next, nil
-	}
-	switch t.kind {
-	case splice.Video:
-		err = r.addVideo(t)
-	case splice.Audio:
-		err = r.addAudio(t)
-	case splice.Data:
-	case splice.Video | encrypted, splice.Audio | encrypted:
-		err = errEncrypted
-	default:
-		r.cutOff = true
-	}
+
+	m, end, err := r.peek(offset)
 	if err != nil {
 		return 0, err
 	}
-	return next, r.count(1)
+
+	isKnown := m.Type == splice.Video || m.Type == splice.Audio || m.Type == splice.Data
+	if m.Type == splice.Video|encrypted || m.Type == splice.Audio|encrypted {
+		return 0, errEncrypted
+	}
+	if !isKnown || offset+int64(end) > r.file.Size() {
+		r.cutOff = true
+		return 0, nil
+	}
+
+	unread := end - flv.TagHeaderSize - len(m.Data)
+	for p := range tag.Parts(m.Type, m.Data) {
+		err = r.addPart(&p, frame{
+			offset: offset + flv.TagHeaderSize + int64(p.Offset),
+			size:   uint32(len(p.Data) + unread),
+			at:     time.Duration(int32(m.Timestamp)) * time.Millisecond,
+		})
+		if err != nil {
+			return 0, err
+		}
+	}
+	return offset + int64(end) + flv.TagTrailerSize, r.count(1)
 }
 
-func (r *flvReader) addAudio(t tag) error {
-	const (
-		headSize = 2
-		mp3      = 2
-	)
-	switch format := t.head[0] >> 4; {
-	case t.size <= headSize:
+// peek is [flv.ReadTag] at an offset. It reads only the start of the tag if that tells all about it.
+func (r *flvReader) peek(offset int64) (m splice.Message, end int, err error) {
+	const start = 64 // bytes
+
+	m, end, err = r.readBytes(offset, start)
+	first := tag.First(m.Type, m.Data)
+	isClear := first.Kind != tag.Other && !first.IsBatched() && !first.IsUnmarked()
+	if err != nil || isClear || end <= start {
+		return m, end, err
+	}
+	return r.readBytes(offset, end)
+}
+
+// readBytes is [flv.ReadTag] for some bytes at an offset. Those beyond the end of the file are zero.
+func (r *flvReader) readBytes(offset int64, size int) (m splice.Message, end int, err error) {
+	r.buffer = slices.Grow(r.buffer[:0], size)[:size]
+	n, err := r.file.ReadAt(r.buffer, offset)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return m, 0, err
+	}
+	clear(r.buffer[n:])
+
+	m, end = flv.ReadTag(r.buffer)
+	return m, end, nil
+}
+
+// addPart adds a header or a frame. f has its place and time.
+func (r *flvReader) addPart(p *tag.Part, f frame) error {
+	isMedia := p.Kind == tag.Header || p.IsFrame()
+
+	switch {
+	case !isMedia || p.Track != 0 || f.size == 0:
 		return nil
-	case format == mp3:
-		return unsupportedAudio("MP3")
-	case format != flvAAC:
-		return unsupportedAudio(fmt.Sprintf("FLV format %d", format))
-	case t.head[1] == sequenceStart:
-		_, err := r.addConfig(&r.audio, codecAAC, t, headSize)
+	case p.Type == tag.Audio:
+		return r.addAudio(p, f)
+	default:
+		return r.addVideo(p, f)
+	}
+}
+
+func (r *flvReader) addAudio(p *tag.Part, f frame) error {
+	switch {
+	case p.Codec != codec.AAC:
+		return unsupportedAudio(cmp.Or(p.Codec, "of an unknown codec"))
+	case p.Kind == tag.Header:
+		_, err := r.addConfig(&r.audio, p.Codec, f)
 		return err
 	case len(r.audio.configs) == 0:
 		r.earlyAudio = true
 		return nil
 	default:
-		return r.add(&r.audio, frame{offset: t.offset + headSize, size: uint32(t.size - headSize), at: t.at})
+		return r.add(&r.audio, f)
 	}
 }
 
-func (r *flvReader) addVideo(t tag) error {
-	frameType := t.head[0] >> 4 & 7
-	if t.size < 2 || frameType == commandFrame {
-		return nil
-	}
-	h, err := parseVideoHead(t.head)
+func (r *flvReader) addVideo(p *tag.Part, f frame) (err error) {
 	switch {
-	case err != nil:
+	case p.Codec != codec.H264 && p.Codec != codec.H265:
+		return unsupportedVideo(cmp.Or(p.Codec, "of an unknown codec"))
+	case p.Kind == tag.Header:
+		r.videoConfig, err = r.addConfig(&r.video, p.Codec, f)
 		return err
-	case t.size <= h.size:
-		return nil
-	case h.packet == sequenceStart:
-		r.videoConfig, err = r.addConfig(&r.video, h.codec, t, h.size)
-		return err
-	case h.packet != codedFrames:
-		return nil
 	case len(r.video.configs) == 0:
 		r.earlyVideo = true
 		return nil
 	}
-	return r.add(&r.video, frame{
-		offset: t.offset + h.size,
-		size:   uint32(t.size - h.size),
-		at:     t.at,
-		delay:  h.delay,
-		config: r.videoConfig,
-		key:    frameType == keyFrame,
-	})
+
+	f.delay = time.Duration(p.Delay) * time.Millisecond
+	f.config = r.videoConfig
+	f.key = p.Kind == tag.KeyFrame
+	return r.add(&r.video, f)
 }
 
-func (r *flvReader) addConfig(to *track, codec string, t tag, headSize int64) (uint16, error) {
-	config, err := r.readConfig(t.offset+headSize, t.size-headSize)
+func (r *flvReader) addConfig(to *track, name string, place frame) (uint16, error) {
+	config, err := r.readConfig(place.offset, int64(place.size))
 	if err != nil {
 		return 0, err
 	}
-	return to.addConfig(codec, config)
-}
-
-// videoHead is the start of a video tag's body.
-type videoHead struct {
-	codec  string
-	packet uint8
-	delay  time.Duration
-	size   int64 // bytes
-}
-
-func parseVideoHead(b [longestHead]byte) (videoHead, error) {
-	const shortHead = 5
-	low := b[0] & 0x0f
-	if b[0]&enhanced == 0 {
-		h := videoHead{codec: codecAVC, packet: b[1], delay: compositionTime(b[1:]), size: shortHead}
-		switch low {
-		case flvAVC:
-		case flvHEVC:
-			h.codec = codecHEVC
-		default:
-			return h, unsupportedVideo(fmt.Sprintf("FLV codec %d", low))
-		}
-		return h, nil
-	}
-	if low >= multitrack {
-		return videoHead{}, remux.because("it uses several tracks or extensions of enhanced FLV")
-	}
-	codec, err := videoCodec(string(b[1:shortHead]))
-	h := videoHead{codec: codec, packet: low, size: shortHead}
-	switch low {
-	case codedFrames:
-		h.delay = compositionTime(b[4:])
-		h.size = longestHead
-	case codedFramesX:
-		h.packet = codedFrames
-	}
-	return h, err
-}
-
-// compositionTime reads the signed 24 bits that follow the first byte.
-func compositionTime(b []byte) time.Duration {
-	return time.Duration(int32(binary.BigEndian.Uint32(b)<<8)>>8) * time.Millisecond
+	return to.addConfig(name, config)
 }

@@ -19,13 +19,6 @@ const (
 	maxRate       = 300 // pictures a second
 )
 
-// Names of codecs.
-const (
-	codecAVC  = "H.264"
-	codecHEVC = "HEVC"
-	codecAAC  = "AAC"
-)
-
 // frame is the place and time of a picture or of a frame of sound.
 type frame struct {
 	offset int64         // of the codec's own data in the file

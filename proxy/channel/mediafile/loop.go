@@ -4,7 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"srsx/proxy/media/codec"
 	"srsx/proxy/media/splice"
+	"srsx/proxy/media/tag"
 )
 
 // Loop plays a file again and again. It is for one goroutine.
@@ -15,6 +17,7 @@ import (
 type Loop struct {
 	file  *File
 	index *index
+	start time.Duration // of the first frame
 
 	videoPass   int64
 	nextPicture int // in index.video.frames
@@ -30,6 +33,47 @@ type Loop struct {
 // Loop returns a feed that starts with the sequence headers and a key frame, at timestamp 0.
 func (f *File) Loop() *Loop { return &Loop{file: f, index: f.index, videoConfig: -1} }
 
+// LoopFrom continues another loop of the same file, with the same timestamps. The feed starts with the
+// sequence headers and the first key frame at or after a timestamp, in ms. Without video, any frame counts.
+func (f *File) LoopFrom(timestamp uint32) *Loop {
+	l := f.Loop()
+	from := time.Duration(timestamp)*time.Millisecond - time.Millisecond/2 // timestamps are rounded
+
+	hasVideo := len(f.index.video.frames) > 0
+	if hasVideo {
+		l.seekPicture(from)
+		from = l.pictureTime()
+	}
+	if len(f.index.audio.frames) > 0 {
+		l.seekSound(from)
+	}
+
+	l.start = from
+	if !hasVideo {
+		l.start = l.soundTime()
+	}
+	return l
+}
+
+// seekPicture moves a new loop to the first key frame at or after a time.
+func (l *Loop) seekPicture(from time.Duration) {
+	l.videoPass = int64(from / l.index.period)
+	l.nextPicture = slices.IndexFunc(l.index.video.frames, func(f frame) bool { return f.key && f.at >= from%l.index.period })
+	if l.nextPicture < 0 {
+		l.nextPicture = 0
+		l.videoPass++
+	}
+}
+
+// seekSound moves a new loop to the first slot at or after a time.
+func (l *Loop) seekSound(from time.Duration) {
+	frameTime := l.index.sound.Time(1) + 1 // rounded up, so that the estimate is not late
+	l.slot = max(int64((from-l.soundTime())/frameTime), 0)
+	for l.soundTime() < from {
+		l.slot++
+	}
+}
+
 // Next returns the next tag at once, in the order of timestamps. The caller may keep its data. Next
 // fails only if the file cannot be read or was overwritten; open it again then.
 func (l *Loop) Next() (splice.Message, error) {
@@ -37,7 +81,7 @@ func (l *Loop) Next() (splice.Message, error) {
 	audio := &l.index.audio
 	if len(audio.frames) > 0 && !l.audioStarted {
 		l.audioStarted = true
-		return message(splice.Audio, 0, slices.Concat(audioHead(sequenceStart), audio.configs[0])), nil
+		return message(splice.Audio, l.start, slices.Concat(tag.Head(codec.AAC, tag.Header, 0), audio.configs[0])), nil
 	}
 	soundIsNext := len(audio.frames) > 0 && (len(video.frames) == 0 || l.soundTime() < l.pictureTime())
 	if soundIsNext {
@@ -57,15 +101,20 @@ func (l *Loop) picture() (splice.Message, error) {
 	at := l.pictureTime()
 	if int(f.config) != l.videoConfig {
 		l.videoConfig = int(f.config)
-		return message(splice.Video, at, slices.Concat(videoConfigHead(video.codec), video.configs[f.config])), nil
+		return message(splice.Video, at, slices.Concat(tag.Head(video.codec, tag.Header, 0), video.configs[f.config])), nil
 	}
 	l.nextPicture++
 	if l.nextPicture == len(video.frames) {
 		l.nextPicture = 0
 		l.videoPass++
 	}
+
+	kind := tag.Frame
+	if f.key {
+		kind = tag.KeyFrame
+	}
 	delay := milliseconds(at+f.delay) - milliseconds(at)
-	return l.read(splice.Video, at, pictureHead(video.codec, f, delay), f)
+	return l.read(splice.Video, at, tag.Head(video.codec, kind, int32(delay)), f)
 }
 
 // soundTime returns the time of the next slot. The first is at the first picture's presentation.
@@ -100,11 +149,11 @@ func (l *Loop) sound() (splice.Message, error) {
 	}
 	l.sounding = l.nextSound < len(frames) && frames[l.nextSound].at <= inFile+tolerance
 	if !l.sounding {
-		return message(splice.Audio, at, slices.Concat(audioHead(codedFrames), l.index.sound.Silence())), nil
+		return message(splice.Audio, at, slices.Concat(tag.Head(codec.AAC, tag.Frame, 0), l.index.sound.Silence())), nil
 	}
 	f := frames[l.nextSound]
 	l.nextSound++
-	return l.read(splice.Audio, at, audioHead(codedFrames), f)
+	return l.read(splice.Audio, at, tag.Head(codec.AAC, tag.Frame, 0), f)
 }
 
 // read returns the tag that consists of a head and a frame of the file.

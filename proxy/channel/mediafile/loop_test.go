@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"srsx/proxy/media/splice"
+	"srsx/proxy/media/tag"
 )
 
 // soundTimes maps each frame of sound in an FLV sample to its time, from the first picture's presentation.
@@ -25,7 +26,7 @@ func soundTimes(t *testing.T, name string) map[string]int64 {
 }
 
 func shownAt(picture splice.Message) int64 {
-	return int64(picture.Timestamp) + compositionTime(picture.Data[1:]).Milliseconds()
+	return int64(picture.Timestamp) + int64(tag.First(picture.Type, picture.Data).Delay)
 }
 
 // ffmpeg's own conversion to FLV is the reference.

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/abema/go-mp4"
+
+	"srsx/proxy/media/codec"
 )
 
 // mp4Track converts the samples of an MP4 track to frames.
@@ -142,31 +144,31 @@ func (t *mp4Track) readDescription(x *index, entry box) error {
 	if t.track == &x.video {
 		read = x.readVideoConfig
 	}
-	codec, config, err := read(entry)
+	name, config, err := read(entry)
 	if err != nil {
 		return err
 	}
-	place, err := t.addConfig(codec, config)
+	place, err := t.addConfig(name, config)
 	t.entries = append(t.entries, place)
 	return err
 }
 
-func (x *index) readVideoConfig(entry box) (codec string, config []byte, err error) {
+func (x *index) readVideoConfig(entry box) (name string, config []byte, err error) {
 	const fields = 78 // bytes of a VisualSampleEntry
-	codec, err = videoCodec(entry.kind)
+	name, err = videoCodec(entry.kind)
 	if err != nil {
 		return "", nil, err
 	}
 	kind := "avcC"
-	if codec == codecHEVC {
+	if name == codec.H265 {
 		kind = "hvcC"
 	}
 	record := entry.after(fields).find(kind)
 	config, err = x.readConfig(record.body, record.end-record.body)
-	return codec, config, err
+	return name, config, err
 }
 
-func readAudioConfig(entry box) (codec string, config []byte, err error) {
+func readAudioConfig(entry box) (name string, config []byte, err error) {
 	const (
 		atVersion          = 8
 		mpeg2MP3, mpeg1MP3 = 0x69, 0x6b // object types
@@ -201,7 +203,7 @@ func readAudioConfig(entry box) (codec string, config []byte, err error) {
 			return "", nil, unsupportedAudio("MP3")
 		}
 		if d.Tag == mp4.DecSpecificInfoTag && len(d.Data) <= maxConfigSize {
-			return codecAAC, d.Data, nil
+			return codec.AAC, d.Data, nil
 		}
 	}
 	return "", nil, encodeAudio.because("the sound has no AAC configuration")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/proxy/media/aac"
+	"srsx/proxy/media/codec"
 )
 
 // noticeable is the least amount of lost or added media that causes a warning.
@@ -75,17 +76,14 @@ func (x *index) prepareVideo() error {
 
 // checkVideoConfig checks that a configuration has parameter sets, and that the lengths of NAL units
 // have 4 bytes as in live streams (ISO/IEC 14496-15, sections 5.3.3.1 and 8.3.3.1).
-func checkVideoConfig(codec string, config []byte) error {
-	atLengthSize := 4
-	if codec == codecHEVC {
-		atLengthSize = 21
-	}
-	atCount := atLengthSize + 1
+func checkVideoConfig(name string, config []byte) error {
+	sets, lengthSize := codec.ParameterSets(name, config)
+
 	switch {
-	case len(config) <= atCount || config[atCount]&0x1f == 0:
-		return encodeAll.because("the %s configuration has no parameter sets", codec)
-	case config[atLengthSize]&3 != 3:
-		return encodeAll.because("the lengths in the %s track do not have 4 bytes", codec)
+	case len(sets) == 0:
+		return encodeAll.because("the %s configuration has no parameter sets", name)
+	case lengthSize != codec.LengthSize:
+		return encodeAll.because("the lengths in the %s track do not have 4 bytes", name)
 	default:
 		return nil
 	}
@@ -122,29 +120,22 @@ func (x *index) startAtIDR() error {
 
 // isIDR reads the headers of a picture's NAL units up to the first slice (H.264 and H.265, table 7-1).
 func (x *index) isIDR(f frame) bool {
-	const (
-		lengthSize = 4
-		maxUnits   = 32 // before the first slice
+	const maxUnits = 32 // before the first slice
 
-		avcIDR                                   = 5
-		hevcFirstBLA, hevcLastIDR, hevcLastSlice = 16, 20, 31 // a BLA picture also restarts the numbering
-	)
-	var head [lengthSize + 1]byte
+	var head [codec.LengthSize + 2]byte
 	offset := f.offset
 	for range maxUnits {
 		_, err := x.file.ReadAt(head[:], offset)
-		if err != nil || offset+lengthSize >= f.offset+int64(f.size) {
+		if err != nil || offset+codec.LengthSize >= f.offset+int64(f.size) {
 			return false
 		}
-		avcType := head[lengthSize] & 0x1f
-		hevcType := head[lengthSize] >> 1 & 0x3f
-		switch {
-		case x.video.codec == codecAVC && avcType <= avcIDR:
-			return avcType == avcIDR
-		case x.video.codec == codecHEVC && hevcType <= hevcLastSlice:
-			return hevcType >= hevcFirstBLA && hevcType <= hevcLastIDR
+
+		// A recovery point may precede an IDR slice.
+		unit := codec.UnitOf(x.video.codec, head[codec.LengthSize:])
+		if unit == codec.IDR || unit == codec.Slice {
+			return unit == codec.IDR
 		}
-		offset += lengthSize + int64(binary.BigEndian.Uint32(head[:]))
+		offset += codec.LengthSize + int64(binary.BigEndian.Uint32(head[:]))
 	}
 	return false
 }

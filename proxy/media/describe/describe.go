@@ -6,9 +6,12 @@ package describe
 import (
 	"cmp"
 	"fmt"
+	"hash/fnv"
 	"slices"
 	"strings"
 	"unicode"
+
+	"srsx/proxy/media/codec"
 )
 
 // Kinds of tracks.
@@ -17,15 +20,11 @@ const (
 	Audio = "audio"
 )
 
-// Codecs that the package reads more of than the name.
+// Common values of [Track.Codec]. Package codec has the others.
 const (
-	H264 = "H.264"
-	H265 = "H.265"
-	AV1  = "AV1"
-	VP9  = "VP9"
-	AAC  = "AAC"
-	MP3  = "MP3"
-	Opus = "Opus"
+	H264 = codec.H264
+	AAC  = codec.AAC
+	Opus = codec.Opus
 )
 
 // Media describes a stream.
@@ -124,12 +123,11 @@ type Reader struct {
 
 // track is what a [Reader] knows of one track.
 type track struct {
-	format
+	codec.Format
+	sum     uint32 // of the last header, which streams repeat
 	meter   meter
 	id      uint32
 	isVideo bool
-	// streamType is from the PMT of MPEG-TS.
-	streamType uint8
 }
 
 // Media returns what is known so far.
@@ -145,15 +143,15 @@ func (r *Reader) Media() Media {
 }
 
 func (t *track) describe() Track {
-	d := Track{Kind: Audio, ID: int(t.id), Codec: t.codec, Profile: t.profileName(), BitRate: t.meter.bitRate()}
+	d := Track{Kind: Audio, ID: int(t.id), Codec: t.Codec, Profile: t.ProfileName(), BitRate: t.meter.bitRate()}
 	if !t.isVideo {
-		d.SampleRate = int(t.sampleRate)
-		d.Channels = int(t.channels)
+		d.SampleRate = t.SampleRate
+		d.Channels = t.Channels
 		return d
 	}
 	d.Kind = Video
-	d.Width = int(t.width)
-	d.Height = int(t.height)
+	d.Width = t.Width
+	d.Height = t.Height
 	d.FrameRate = t.meter.frameRate()
 	d.KeyFrameInterval = t.meter.keyFrameInterval()
 	d.BFrames = t.meter.reordered
@@ -195,11 +193,25 @@ func (r *Reader) isFirst(t *track) bool {
 }
 
 // setCodec forgets what the headers of another codec said.
-func (t *track) setCodec(codec string) {
-	if t.codec != codec {
-		t.format = format{codec: codec}
+func (t *track) setCodec(name string) {
+	if t.Codec != name {
+		t.Format = codec.Format{Codec: name}
+		t.sum = 0
 		t.meter = meter{}
 	}
+}
+
+// noteHeader records a header, and reports whether it differs from the last one.
+func (t *track) noteHeader(header []byte) (isNew bool) {
+	hash := fnv.New32a() // unlike CRC-32, it lets the header stay on the stack
+	_, _ = hash.Write(header[:min(len(header), codec.MaxHeader)])
+	if hash.Sum32() == t.sum {
+		return false
+	}
+
+	t.sum = hash.Sum32()
+	t.meter.reordered = false
+	return true
 }
 
 // SetEncoder sets the encoder's name from outside the media, such as a User-Agent. A name that the

@@ -13,6 +13,7 @@ import (
 	"srsx/proxy/media/describe"
 	"srsx/proxy/media/flv"
 	"srsx/proxy/media/splice"
+	"srsx/proxy/media/ts"
 	"srsx/test/clips"
 )
 
@@ -32,7 +33,7 @@ func readFLV(file []byte) describe.Media {
 // readTS reads a file in the portions that SRT carries.
 func readTS(file []byte) describe.Media {
 	var r describe.Reader
-	for part := range slices.Chunk(file, 7*splice.PacketSize) {
+	for part := range slices.Chunk(file, 7*ts.PacketSize) {
 		r.TS(part, nil)
 	}
 	return r.Media()
@@ -171,10 +172,10 @@ func TestEncodersNameIsSafeToPrint(t *testing.T) {
 
 func TestFramesDoNotAllocate(t *testing.T) {
 	file := clips.Make(t, clips.Plain(), 5*time.Second).TS(t)
-	var ts, tags describe.Reader
+	var packets, tags describe.Reader
 	m := picture(0, 0x17)
 	allocations := testing.AllocsPerRun(3, func() {
-		ts.TS(file, nil)
+		packets.TS(file, nil)
 		tags.FLV(m)
 	})
 	if allocations > 0 {
@@ -216,7 +217,7 @@ func FuzzFLV(f *testing.F) {
 
 func FuzzTS(f *testing.F) {
 	for _, name := range []string{"plain", "hevc", "sound-only"} {
-		f.Add(clips.Make(f, clips.Named(name), 5*time.Second).TS(f)[:5*splice.PacketSize])
+		f.Add(clips.Make(f, clips.Named(name), 5*time.Second).TS(f)[:5*ts.PacketSize])
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		checkBounds(t, readTS(bytes.Repeat(data, 2)))

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"strconv"
 	"strings"
+
+	"srsx/proxy/media/codec"
 )
 
 // Formats lists the payload formats that a session description agrees on, as in
@@ -54,22 +56,22 @@ func parseFormat(entry string) (f payloadFormat, ok bool) {
 	case "RTX", "ULPFEC", "FLEXFEC", "FLEXFEC-03", "CN", "TELEPHONE-EVENT":
 		return f, false
 	case "H264":
-		f.codec = H264
+		f.codec = codec.H264
 	case "H265":
-		f.codec = H265
-	case AV1:
-		f.codec = AV1
-	case vp8:
-		f.codec = vp8
-	case VP9:
-		f.codec = VP9
+		f.codec = codec.H265
+	case codec.AV1:
+		f.codec = codec.AV1
+	case codec.VP8:
+		f.codec = codec.VP8
+	case codec.VP9:
+		f.codec = codec.VP9
 	case "OPUS": // SDP always claims two channels for it (RFC 7587, section 7)
-		f.codec = Opus
+		f.codec = codec.Opus
 		return f, true
 	case "PCMA":
-		f.codec = pcma
+		f.codec = codec.PCMA
 	case "PCMU":
-		f.codec = pcmu
+		f.codec = codec.PCMU
 	case "G722":
 		f.codec = "G.722"
 	}
@@ -216,10 +218,10 @@ func (r *Reader) setFormat(s *rtpSource, id uint32) {
 	s.clock = format.clock
 	s.isVideo = t.isVideo
 	t.setCodec(format.codec)
-	t.sampleRate = format.clock
-	t.channels = format.channels
+	t.SampleRate = int(format.clock)
+	t.Channels = int(format.channels)
 	if format.codec == "G.722" {
-		t.sampleRate = 16_000 // twice its clock (RFC 3551, section 4.5.2)
+		t.SampleRate = 16_000 // twice its clock (RFC 3551, section 4.5.2)
 	}
 }
 

@@ -2,11 +2,11 @@ package describe
 
 import (
 	"bytes"
-	"encoding/binary"
 	"hash/crc32"
 	"slices"
 
-	"srsx/proxy/media/splice"
+	"srsx/proxy/media/codec"
+	"srsx/proxy/media/ts"
 )
 
 // tsState is what a [Reader] remembers between packets of MPEG-TS.
@@ -17,7 +17,7 @@ type tsState struct {
 	started bool
 
 	// The picture whose first slice has not come yet.
-	finder  splice.KeyFrameFinder
+	finder  codec.KeyFrameFinder
 	shown   uint32
 	picture uint16 // its PID; 0: none
 	isKey   bool
@@ -31,19 +31,21 @@ func (r *Reader) TS(b []byte, visit func(Frame)) {
 	if r.ts == nil {
 		r.ts = new(tsState)
 	}
-	for ; len(b) >= splice.PacketSize; b = b[splice.PacketSize:] {
-		p := splice.Packet(b[:splice.PacketSize])
-		pid := p.PID()
-		switch {
-		case !p.InSync():
-		case !p.StartsUnit():
+	for ; len(b) >= ts.PacketSize; b = b[ts.PacketSize:] {
+		p := b[:ts.PacketSize]
+		if p[0] != ts.SyncByte {
+			continue
+		}
+
+		switch pid := ts.PID(p); {
+		case !ts.StartsUnit(p):
 			r.readPayload(p)
 		case pid == pat:
-			r.ts.pmt = uint16(max(p.FirstProgram(), 0))
+			r.ts.pmt = uint16(max(ts.FirstProgram(ts.Payload(p)), 0))
 		case pid == int(r.ts.pmt):
-			r.readProgram(p.Streams())
+			r.readProgram(ts.StreamList(ts.Payload(p)))
 		case pid == sdt:
-			r.readService(p.Section())
+			r.readService(ts.Section(ts.Payload(p)))
 		default:
 			r.readStart(b, visit)
 		}
@@ -67,10 +69,10 @@ func (r *Reader) trackAt(pid int) *track {
 
 // readStart reads the first packet of b, in which a PES packet starts.
 func (r *Reader) readStart(b []byte, visit func(Frame)) {
-	p := splice.Packet(b[:splice.PacketSize])
+	p := b[:ts.PacketSize]
 	s := r.ts
-	t := r.trackAt(p.PID())
-	pts, dts, ok := p.Times()
+	t := r.trackAt(ts.PID(p))
+	pts, dts, ok := ts.Times(p)
 	if t == nil || !ok {
 		return
 	}
@@ -81,21 +83,21 @@ func (r *Reader) readStart(b []byte, visit func(Frame)) {
 	s.ticks += distance(uint64(s.ticks), dts)
 	at := millis(s.ticks)
 	shown := millis(s.ticks + distance(dts, pts))
-	isKey := !t.isVideo || p.IsRandomAccess()
+	isKey := !t.isVideo || ts.IsRandomAccess(p)
 	t.meter.add(frame{at: at, delay: int32(shown - at), isKey: isKey})
 	switch {
-	case t.codec == H264, t.codec == H265:
-		s.picture = uint16(p.PID())
-		s.finder = splice.NewKeyFrameFinder(t.streamType)
+	case t.Codec == codec.H264, t.Codec == codec.H265:
+		s.picture = uint16(ts.PID(p))
+		s.finder = codec.KeyFrameFinder{Codec: t.Codec}
 		s.shown = shown
 		s.isKey = isKey
-	case t.codec == AAC:
-		t.readADTS(p.Elementary())
-	case !t.isVideo && t.sampleRate == 0:
-		t.readSoundFrame(p.Elementary())
+	case t.Codec == codec.AAC:
+		t.readADTS(ts.Elementary(p))
+	case !t.isVideo && t.SampleRate == 0:
+		t.ReadFrame(ts.Elementary(p))
 	}
 	r.readPayload(p)
-	hasSets := t.codec == H264 || t.codec == H265
+	hasSets := t.Codec == codec.H264 || t.Codec == codec.H265
 	mayBeKey := s.isKey || s.picture != 0
 	if hasSets && mayBeKey {
 		t.readParameterSets(b)
@@ -106,15 +108,15 @@ func (r *Reader) readStart(b []byte, visit func(Frame)) {
 }
 
 // readPayload counts the bytes of a packet, and reads a picture up to its first slice.
-func (r *Reader) readPayload(p splice.Packet) {
+func (r *Reader) readPayload(p []byte) {
 	s := r.ts
-	t := r.trackAt(p.PID())
+	t := r.trackAt(ts.PID(p))
 	if t == nil {
 		return
 	}
-	b := p.Elementary()
+	b := ts.Elementary(p)
 	t.meter.addBytes(len(b))
-	if int(s.picture) != p.PID() {
+	if int(s.picture) != ts.PID(p) {
 		return
 	}
 	isKey, done := s.finder.Read(b)
@@ -132,11 +134,11 @@ func (r *Reader) readPayload(p splice.Packet) {
 // b is left out, since each key frame repeats it.
 func (t *track) readParameterSets(b []byte) {
 	const maxPackets = 3
-	var space [maxPackets * splice.PacketSize]byte
+	var space [maxPackets * ts.PacketSize]byte
 	head := space[:0]
-	for packet := range slices.Chunk(b[:min(len(b), len(space))], splice.PacketSize) {
-		if p := splice.Packet(packet); len(p) == splice.PacketSize && uint32(p.PID()) == t.id {
-			head = append(head, p.Elementary()...)
+	for p := range slices.Chunk(b[:min(len(b), len(space))], ts.PacketSize) {
+		if len(p) == ts.PacketSize && uint32(ts.PID(p)) == t.id {
+			head = append(head, ts.Elementary(p)...)
 		}
 	}
 	for {
@@ -144,7 +146,10 @@ func (t *track) readParameterSets(b []byte) {
 		if !isWhole {
 			return
 		}
-		t.readNAL(bytes.TrimRight(unit, "\x00"))
+		unit = bytes.TrimRight(unit, "\x00")
+		if codec.UnitOf(t.Codec, unit) == codec.SPS && t.noteHeader(unit) {
+			t.ReadSPS(unit)
+		}
 		head = rest
 	}
 }
@@ -159,115 +164,48 @@ func (t *track) readADTS(b []byte) {
 	channels := b[2]&1<<2 | b[3]>>6
 	sum := uint32(objectType)<<8 | uint32(rate)<<4 | uint32(channels)
 	if sum != t.sum {
-		t.readAACConfig([]byte{objectType<<3 | rate>>1, rate<<7 | channels<<3})
+		t.ReadHeader([]byte{objectType<<3 | rate>>1, rate<<7 | channels<<3})
 		t.sum = sum
 	}
 }
 
 // readProgram reads the streams of a PMT (section 2.4.4.8).
 func (r *Reader) readProgram(streams []byte) {
-	const entry = 5 // bytes before the descriptors
 	sum := crc32.ChecksumIEEE(streams)
 	if len(streams) == 0 || sum == r.ts.program {
 		return
 	}
 	r.ts.program = sum
 	r.tracks = slices.Delete(r.tracks, 0, len(r.tracks))
-	for len(streams) >= entry {
-		pid := binary.BigEndian.Uint16(streams[1:]) & 0x1fff
-		end := min(entry+int(binary.BigEndian.Uint16(streams[3:])&0x0fff), len(streams))
-		r.addStream(uint32(pid), streams[0], streams[entry:end])
-		streams = streams[end:]
+	for s := range ts.Streams(streams) {
+		if s.Codec != "" {
+			r.addStream(s)
+		}
 	}
 }
 
-func (r *Reader) addStream(pid uint32, streamType uint8, descriptors []byte) {
-	kind, codec := streamCodec(streamType, descriptors)
-	if kind == "" {
-		return
-	}
-	t := r.track(kind, pid)
+func (r *Reader) addStream(s ts.Stream) {
+	t := r.track(kindOf(s.IsVideo), uint32(s.PID))
 	if t == nil {
 		return
 	}
-	t.setCodec(codec)
-	t.streamType = streamType
-	if codec == Opus {
+
+	t.setCodec(s.Codec)
+	if s.Codec == codec.Opus {
 		const extension, opus, maxChannels = 0x7f, 0x80, 8 // ETSI TS Opus 0.1.3, section 5.2
-		t.readOpusHead(nil)
-		config := descriptor(descriptors, extension)
+		t.ReadHeader(nil)
+		config := ts.Descriptor(s.Descriptors, extension)
 		if len(config) >= 2 && config[0] == opus && config[1] <= maxChannels {
-			t.channels = config[1]
+			t.Channels = int(config[1])
 		}
 	}
-}
-
-// streamCodec names a stream type (table 2-34). The kind is empty for subtitles and other data.
-func streamCodec(streamType uint8, descriptors []byte) (kind, codec string) {
-	const private = 0x06
-	switch streamType {
-	case 0x01, 0x02:
-		return Video, "MPEG-2"
-	case 0x10:
-		return Video, "MPEG-4"
-	case 0x1b:
-		return Video, H264
-	case 0x24:
-		return Video, H265
-	case 0x33:
-		return Video, "H.266"
-	case 0x03, 0x04:
-		return Audio, MP3
-	case 0x0f:
-		return Audio, AAC
-	case 0x11:
-		return Audio, "AAC LATM"
-	case 0x81:
-		return Audio, dolby
-	case 0x87:
-		return Audio, dolbyPlus
-	case private:
-		return privateCodec(descriptors)
-	default:
-		return "", ""
-	}
-}
-
-// privateCodec reads the descriptors of a stream of private data (ETSI EN 300 468, section 6.1).
-func privateCodec(descriptors []byte) (kind, codec string) {
-	const registration, dvbAC3, dvbEAC3 = 0x05, 0x6a, 0x7a
-	name := string(descriptor(descriptors, registration))
-	switch {
-	case name == "Opus":
-		return Audio, Opus
-	case name == "AV01":
-		return Video, AV1
-	case name == "AC-3", descriptor(descriptors, dvbAC3) != nil:
-		return Audio, dolby
-	case descriptor(descriptors, dvbEAC3) != nil:
-		return Audio, dolbyPlus
-	default:
-		return "", ""
-	}
-}
-
-// descriptor returns the content of the first descriptor with a tag, or nil.
-func descriptor(b []byte, wanted uint8) []byte {
-	for len(b) >= 2 {
-		end := min(2+int(b[1]), len(b))
-		if b[0] == wanted {
-			return b[2:end]
-		}
-		b = b[end:]
-	}
-	return nil
 }
 
 // readService reads the provider of the first service in an SDT (ETSI EN 300 468, sections 5.2.3 and
 // 6.2.33). Encoders put their own name there.
 func (r *Reader) readService(table []byte) {
 	const head, service = 8 + 5, 0x48 // bytes before the first service's descriptors; a tag
-	d := descriptor(table[min(head, len(table)):], service)
+	d := ts.Descriptor(table[min(head, len(table)):], service)
 	if len(d) < 2 || len(d) < 2+int(d[1]) {
 		return
 	}

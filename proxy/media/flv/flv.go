@@ -33,11 +33,11 @@ const signature = "FLV\x01"
 
 // Sizes in bytes.
 const (
-	HeaderSize = dataOffset + tagTrailer // the header ends with the trailer of an empty tag
+	HeaderSize     = dataOffset + TagTrailerSize // the header ends with the trailer of an empty tag
+	TagHeaderSize  = 11                          // before the payload of a tag
+	TagTrailerSize = 4                           // after the payload: the size of the tag
 
 	dataOffset = 9
-	tagHeader  = 11 // before the payload of a tag
-	tagTrailer = 4  // after the payload: the size of the tag
 )
 
 // AppendHeader appends the header of a body that has these tracks.
@@ -49,7 +49,7 @@ func AppendHeader(b []byte, tracks Tracks) []byte {
 }
 
 // TagSize returns how many bytes [AppendTag] appends.
-func TagSize(m splice.Message) int { return tagHeader + len(m.Data) + tagTrailer }
+func TagSize(m splice.Message) int { return TagHeaderSize + len(m.Data) + TagTrailerSize }
 
 // AppendTag appends a message as a tag.
 func AppendTag(b []byte, m splice.Message) []byte {
@@ -58,7 +58,7 @@ func AppendTag(b []byte, m splice.Message) []byte {
 	b = append(b, m.Type, byte(n>>16), byte(n>>8), byte(n))
 	b = append(b, byte(at>>16), byte(at>>8), byte(at), byte(at>>24), 0, 0, 0)
 	b = append(b, m.Data...)
-	return binary.BigEndian.AppendUint32(b, uint32(tagHeader+n))
+	return binary.BigEndian.AppendUint32(b, uint32(TagHeaderSize+n))
 }
 
 // SetTime overwrites the timestamp of the tag at the start of b.
@@ -66,5 +66,10 @@ func SetTime(b []byte, at uint32) {
 	binary.BigEndian.PutUint32(b[4:], bits.RotateLeft32(at, 8)) // the highest byte comes last
 }
 
-// timeOf returns the timestamp of the tag at the start of b.
-func timeOf(b []byte) uint32 { return bits.RotateLeft32(binary.BigEndian.Uint32(b[4:]), -8) }
+// ReadTag returns the tag at the start of b, and where its payload ends. If that is beyond b, the message
+// has as much of the payload as b. b must have at least TagHeaderSize bytes.
+func ReadTag(b []byte) (m splice.Message, end int) {
+	end = TagHeaderSize + int(binary.BigEndian.Uint32(b)&0xffffff)
+	at := bits.RotateLeft32(binary.BigEndian.Uint32(b[4:]), -8)
+	return splice.Message{Type: b[0], Timestamp: at, Data: b[TagHeaderSize:min(end, len(b))]}, end
+}

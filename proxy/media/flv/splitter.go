@@ -29,17 +29,18 @@ func (s *Splitter) Split(b []byte) (m splice.Message, size int, err error) {
 	if !s.started {
 		return s.splitHeader(b)
 	}
-	if len(b) < tagHeader {
+	if len(b) < TagHeaderSize {
 		return m, 0, nil
 	}
-	if b[0]&reservedBits != 0 {
-		return m, 0, errNotFLV
+
+	m, size = ReadTag(b)
+	if m.Type&reservedBits != 0 {
+		return splice.Message{}, 0, errNotFLV
 	}
-	end := tagHeader + int(binary.BigEndian.Uint32(b)&0xffffff)
-	if len(b) < end+tagTrailer {
-		return m, 0, nil
+	if len(b) < size+TagTrailerSize {
+		return splice.Message{}, 0, nil
 	}
-	return splice.Message{Type: b[0], Timestamp: timeOf(b), Data: b[tagHeader:end]}, end + tagTrailer, nil
+	return m, size + TagTrailerSize, nil
 }
 
 func (s *Splitter) splitHeader(b []byte) (m splice.Message, size int, err error) {

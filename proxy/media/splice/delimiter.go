@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"encoding/binary"
 	"slices"
+
+	"srsx/proxy/media/codec"
+	"srsx/proxy/media/tag"
 )
 
 // avcHeaderSize is the number of bytes before the NAL units of an H.264 picture in FLV.
@@ -14,8 +17,12 @@ const delimiter = "\x00\x00\x00\x02\x09\xf0"
 
 // IsAVCPicture reports whether m holds NAL units of H.264 (FLV 10.1, annex E.4.3.1).
 func IsAVCPicture(m Message) bool {
-	const avc = 7
-	return m.Type == Video && len(m.Data) > avcHeaderSize && CodecOf(m) == avc && m.Data[1] == codedFrames
+	if m.Type != Video {
+		return false
+	}
+
+	p := tag.First(m.Type, m.Data)
+	return p.Codec == codec.H264 && p.IsFrame() && !p.IsEnhanced() && len(p.Data) > 0
 }
 
 // Unambiguous returns the data of an H.264 picture in a form that cannot be taken for annex B.

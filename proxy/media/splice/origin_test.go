@@ -11,6 +11,8 @@ import (
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/mpeg4audio"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts/codecs"
+
+	"srsx/proxy/media/ts"
 )
 
 // This file imitates an encoder and origins. All times are in ms.
@@ -179,7 +181,7 @@ func (s show) mux(tb testing.TB, feed []arrival) []arrival {
 	}
 	err := w.Initialize()
 	for _, a := range feed {
-		at := int64(a.Timestamp) * ticksPerMS
+		at := int64(a.Timestamp) * ts.TicksPerMS
 		if a.Type == Video {
 			err = cmp.Or(err, w.WriteH264(video, at, at, s.units(a.frame)))
 		} else {

@@ -27,10 +27,12 @@ func signatureOf(m Message, size int, role Kind) signature {
 		s.class = keyClass
 	}
 	switch {
-	case isTS(m):
+	case IsTS(m):
 		s.sum = sumTS(m.Data)
 	case IsAVCPicture(m):
 		s.sum = sumAVC(m.Data, size)
+	case m.Type == Video && len(m.Data) > 0: // without the frame type, which an edge may have added
+		s.sum = checksum(m.Data[1:min(len(m.Data), HeadSize)]) + uint32(size)
 	default:
 		s.sum = checksum(m.Data[:min(len(m.Data), HeadSize)]) + uint32(size)
 	}

@@ -8,7 +8,11 @@
 // Once the old feed has [Timeline.Reached] that lead, a switch loses nothing.
 package splice
 
-import "bytes"
+import (
+	"bytes"
+
+	"srsx/proxy/media/ts"
+)
 
 // Timeline joins successive feeds into one stream with continuous timestamps. If two feeds share a
 // key frame, no frame is lost or repeated. It keeps no media. Times are in ms and wrap at 2^32. The
@@ -71,7 +75,7 @@ func (t *Timeline) track(tr Track) *trackState {
 // it got. If m.Data is cut short, it must hold at least [HeadSize] bytes, and a header or a data
 // message may be sent again after a switch.
 func (t *Timeline) Note(m Message, size int) {
-	if isTS(m) {
+	if IsTS(m) {
 		t.counters.note(m.Data)
 	}
 	role, tr := Classify(m)
@@ -87,7 +91,7 @@ func (t *Timeline) Note(m Message, size int) {
 }
 
 func (t *Timeline) noteHeader(m Message, tr Track) {
-	if !isTS(m) {
+	if !IsTS(m) {
 		t.track(tr).header = checksum(m.Data)
 		return
 	}
@@ -148,7 +152,7 @@ func (t *Timeline) Retime(m Message) (retimed Message, ok bool) {
 		m, ok = t.retimeFrame(m, role, tr)
 	}
 	t.dropped = !ok
-	if ok && isTS(m) {
+	if ok && IsTS(m) {
 		t.counters.rewrite(m.Data, t.shift)
 	}
 	return m, ok
@@ -157,11 +161,11 @@ func (t *Timeline) Retime(m Message) (retimed Message, ok bool) {
 // typeOf corrects the type of sound in MPEG-TS. While a new feed's PMT lacks the video, its splitter
 // takes each frame of sound for a key frame.
 func (t *Timeline) typeOf(m Message) uint8 {
-	if m.Type != tsKeyFrame || isVideoPES(payloadOf(m.Data[:tsPacket])) {
+	if m.Type != tsKeyFrame || ts.StartsVideo(m.Data) {
 		return m.Type
 	}
-	video, _ := videoPID(t.program)
-	if video < 0 {
+	video, _ := ts.FirstVideo(t.program)
+	if video < 0 || video == ts.PID(m.Data) {
 		return m.Type
 	}
 	return tsOther
@@ -216,7 +220,7 @@ func (t *Timeline) retimeHeader(m Message, tr Track) (Message, bool) {
 // isRedundant reports whether a new feed's header tells the player nothing new. That includes the
 // first PMT from SRS, which lacks a track until there is a frame of it.
 func (t *Timeline) isRedundant(m Message, tr Track) bool {
-	if !isTS(m) {
+	if !IsTS(m) {
 		isImplied := tr == Track{Type: Video} && t.needsNoVideoHeader()
 		return isImplied || t.track(tr).header == checksum(m.Data)
 	}

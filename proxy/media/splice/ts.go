@@ -3,6 +3,8 @@ package splice
 import (
 	"encoding/binary"
 	"slices"
+
+	"srsx/proxy/media/ts"
 )
 
 // Types of messages that hold whole MPEG-TS packets.
@@ -14,7 +16,8 @@ const (
 	tsLoose // packets that start no unit, such as further tables; they go with the message before
 )
 
-func isTS(m Message) bool { return m.Type >= tsTables && m.Type <= tsLoose }
+// IsTS reports whether a message holds packets of MPEG-TS.
+func IsTS(m Message) bool { return m.Type >= tsTables && m.Type <= tsLoose }
 
 // tsCounters holds the last continuity counter of each PID, across feeds.
 type tsCounters []tsCounter
@@ -26,7 +29,7 @@ type tsCounter struct {
 
 // of returns the counter of a packet's PID. Beyond maxTracks, a PID keeps its own numbers.
 func (c *tsCounters) of(p []byte) *byte {
-	pid := uint16(pidOf(p))
+	pid := uint16(ts.PID(p))
 	for i := range *c {
 		if (*c)[i].pid == pid {
 			return &(*c)[i].last
@@ -38,16 +41,16 @@ func (c *tsCounters) of(p []byte) *byte {
 
 // note records the counters of packets that pass unchanged.
 func (c *tsCounters) note(b []byte) {
-	for ; len(b) >= tsPacket; b = b[tsPacket:] {
+	for ; len(b) >= ts.PacketSize; b = b[ts.PacketSize:] {
 		*c.of(b) = b[3] & 0x0f
 	}
 }
 
 // rewrite renumbers packets and shifts their PCR, PTS and DTS by shift ms.
 func (c *tsCounters) rewrite(b []byte, shift uint32) {
-	ticks := uint64(int64(int32(shift)) * ticksPerMS)
-	for ; len(b) >= tsPacket; b = b[tsPacket:] {
-		p := b[:tsPacket]
+	ticks := uint64(int64(int32(shift)) * ts.TicksPerMS)
+	for ; len(b) >= ts.PacketSize; b = b[ts.PacketSize:] {
+		p := b[:ts.PacketSize]
 		last := c.of(p)
 		if p[3]&0x10 != 0 { // there is a payload
 			*last = (*last + 1) & 0x0f
@@ -60,9 +63,9 @@ func (c *tsCounters) rewrite(b []byte, shift uint32) {
 		if hasPCR {
 			shiftPCR(p[6:12], ticks)
 		}
-		if startsUnit(p) {
-			for stamp := range slices.Chunk(stampsOf(payloadOf(p)), stampSize) {
-				writeStamp(stamp, readStamp(stamp)+ticks)
+		if ts.StartsUnit(p) {
+			for stamp := range slices.Chunk(ts.Stamps(ts.Payload(p)), ts.StampSize) {
+				ts.WriteStamp(stamp, ts.ReadStamp(stamp)+ticks)
 			}
 		}
 	}
@@ -71,7 +74,7 @@ func (c *tsCounters) rewrite(b []byte, shift uint32) {
 // shiftPCR shifts the 33-bit base of a PCR.
 func shiftPCR(pcr []byte, ticks uint64) {
 	base := uint64(binary.BigEndian.Uint32(pcr))<<1 | uint64(pcr[4]>>7)
-	base = (base + ticks) % clockWrap
+	base = (base + ticks) % ts.ClockWrap
 	binary.BigEndian.PutUint32(pcr, uint32(base>>1))
 	pcr[4] = pcr[4]&0x7f | byte(base&1)<<7
 }
@@ -82,10 +85,10 @@ func sumTS(b []byte) uint32 {
 	var tail [HeadSize]byte
 	free := len(tail)
 	size := 0
-	pid := pidOf(b)
-	for ; len(b) >= tsPacket; b = b[:len(b)-tsPacket] {
-		if p := b[len(b)-tsPacket:]; pidOf(p) == pid {
-			part := elementaryOf(p)
+	pid := ts.PID(b)
+	for ; len(b) >= ts.PacketSize; b = b[:len(b)-ts.PacketSize] {
+		if p := b[len(b)-ts.PacketSize:]; ts.PID(p) == pid {
+			part := ts.Elementary(p)
 			size += len(part)
 			part = part[max(len(part)-free, 0):]
 			free -= copy(tail[free-len(part):], part)
@@ -99,8 +102,8 @@ func programOf(m Message) []byte {
 	if m.Type != tsTables {
 		return nil
 	}
-	if last := m.Data[len(m.Data)-tsPacket:]; startsUnit(last) && pidOf(last) != 0 {
-		return streamsOf(payloadOf(last))
+	if last := m.Data[len(m.Data)-ts.PacketSize:]; ts.StartsUnit(last) && ts.PID(last) != 0 {
+		return ts.StreamList(ts.Payload(last))
 	}
 	return nil
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/mpeg4audio"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts/codecs"
+
+	"srsx/proxy/media/ts"
 )
 
 // muxTS muxes MPEG-TS with mediacommon: audio and video every 40 ms, every tenth a key frame.
@@ -25,12 +27,12 @@ func muxTS(tb testing.TB, from int64, pictures int) []byte {
 		tb.Fatal(err)
 	}
 	for n := range pictures {
-		at := from + int64(n)*40*ticksPerMS
+		at := from + int64(n)*40*ts.TicksPerMS
 		nal := append([]byte{1, byte(n)}, bytes.Repeat([]byte{byte(n + 2)}, 500)...)
 		if n%10 == 0 {
 			nal[0] = 5
 		}
-		if err := w.WriteH264(video, at+80*ticksPerMS, at, [][]byte{nal}); err != nil {
+		if err := w.WriteH264(video, at+80*ts.TicksPerMS, at, [][]byte{nal}); err != nil {
 			tb.Fatal(err)
 		}
 		if err := w.WriteMPEG4Audio(audio, at, [][]byte{{1, 2, 3, byte(n)}}); err != nil {
@@ -57,7 +59,7 @@ func readAll(tb testing.TB, stream []byte) []Message {
 }
 
 func TestTSIsSplitIntoFrames(t *testing.T) {
-	stream := muxTS(t, clockWrap-1000*ticksPerMS, 50) // the clock wraps on the way
+	stream := muxTS(t, ts.ClockWrap-1000*ts.TicksPerMS, 50) // the clock wraps on the way
 	var all []byte
 	counts := make(map[uint8]int)
 	last := make(map[Track]uint32)
@@ -70,7 +72,7 @@ func TestTSIsSplitIntoFrames(t *testing.T) {
 		}
 		last[tr] = m.Timestamp
 	}
-	if !bytes.HasPrefix(stream, all) || len(all) < len(stream)-2*tsPacket {
+	if !bytes.HasPrefix(stream, all) || len(all) < len(stream)-2*ts.PacketSize {
 		t.Error("the messages are not what the stream was")
 	}
 	if counts[tsTables] == 0 || counts[tsKeyFrame] != 5 || counts[tsVideo] != 45 || counts[tsOther] != 50 {
@@ -82,12 +84,12 @@ func TestTSIsSplitIntoFrames(t *testing.T) {
 func TestRewriteJoinsTSFeeds(t *testing.T) {
 	var out bytes.Buffer
 	c := tsCounters{}
-	from := int64(clockWrap - 5*40*ticksPerMS)
+	from := int64(ts.ClockWrap - 5*40*ts.TicksPerMS)
 	for i, stream := range [][]byte{muxTS(t, 0, 20), muxTS(t, from, 20)} {
 		shift := uint32(0)
 		for n, m := range readAll(t, stream) {
 			if i == 1 && n == 0 {
-				shift = 20*40 - uint32(from/ticksPerMS)
+				shift = 20*40 - uint32(from/ts.TicksPerMS)
 			}
 			c.rewrite(m.Data, shift)
 			out.Write(m.Data)
@@ -104,7 +106,7 @@ func TestRewriteJoinsTSFeeds(t *testing.T) {
 			continue
 		}
 		r.OnDataH264(track, func(pts, dts int64, _ [][]byte) error {
-			if want := next * 40 * ticksPerMS; dts-want > ticksPerMS || want-dts > ticksPerMS || pts-dts != 80*ticksPerMS {
+			if want := next * 40 * ts.TicksPerMS; dts-want > ts.TicksPerMS || want-dts > ts.TicksPerMS || pts-dts != 80*ts.TicksPerMS {
 				t.Errorf("picture %d is at %d, shown at %d; want %d and 80 ms later", next, dts, pts, want)
 			}
 			next++
@@ -121,7 +123,7 @@ func TestRewriteJoinsTSFeeds(t *testing.T) {
 
 func TestFrameHashIgnoresCountersAndTimestamps(t *testing.T) {
 	a := readAll(t, muxTS(t, 0, 11))
-	b := readAll(t, muxTS(t, 12345*ticksPerMS, 11))
+	b := readAll(t, muxTS(t, 12345*ts.TicksPerMS, 11))
 	c := tsCounters{}
 	c.rewrite(b[0].Data, 0) // different counters
 	sums := make(map[uint32]int)
@@ -182,7 +184,7 @@ func TestKeyFramesAreFoundByNALType(t *testing.T) {
 			sei = append(sei, 0x65)
 			err = errors.Join(err, write(video, n, n, [][]byte{sei, test.unit}))
 		}
-		for p := range slices.Chunk(b.Bytes(), tsPacket) {
+		for p := range slices.Chunk(b.Bytes(), ts.PacketSize) {
 			if p[3]&0x20 != 0 && p[4] > 0 {
 				p[5] &^= 0x40
 			}
@@ -214,7 +216,7 @@ func TestSwitchKeepsTheSoundInThePMT(t *testing.T) {
 
 func TestPicturesAreFoundWithoutTables(t *testing.T) {
 	var pictures, keyFrames int
-	for packet := range slices.Chunk(muxTS(t, 0, 25), tsPacket) {
+	for packet := range slices.Chunk(muxTS(t, 0, 25), ts.PacketSize) {
 		picture, keyFrame := PicturesIn(packet)
 		if picture {
 			pictures++

@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"io"
 	"slices"
+
+	"srsx/proxy/media/ts"
 )
 
 // TSReader reads MPEG-TS as the messages of a [TSSplitter], but with PAT and PMT in one.
@@ -23,7 +25,7 @@ func NewTSReader(r io.Reader) *TSReader {
 	t.units.Buffer(make([]byte, 64<<10), 2*maxUnit)
 	t.units.Split(func(b []byte, atEOF bool) (size int, token []byte, err error) {
 		t.unit, size, err = splitter.Split(b)
-		if size == 0 && err == nil && atEOF && len(b)%tsPacket != 0 {
+		if size == 0 && err == nil && atEOF && len(b)%ts.PacketSize != 0 {
 			err = io.ErrUnexpectedEOF
 		}
 		return size, t.unit.Data, err
@@ -40,7 +42,7 @@ func (t *TSReader) Next() (Message, error) {
 			continue // we missed the start of this unit
 		case m.Type != tsTables:
 			m.Data = bytes.Clone(m.Data)
-		case pidOf(m.Data) == 0:
+		case ts.PID(m.Data) == 0:
 			t.pat = bytes.Clone(m.Data)
 			continue
 		default:

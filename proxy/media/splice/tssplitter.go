@@ -1,11 +1,16 @@
 package splice
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"math"
+
+	"srsx/proxy/media/codec"
+	"srsx/proxy/media/ts"
 )
+
+// maxUnit bounds the bytes of one PES packet.
+const maxUnit = 8 << 20
 
 var (
 	errNotTS   = errors.New("body is not MPEG-TS")
@@ -16,14 +21,14 @@ var (
 type TSSplitter struct {
 	pmt   int    // its PID, -1: unknown
 	video int    // PID; -1: no video
-	codec uint8  // its stream type
+	codec string // of the video
 	ticks uint64 // unwrapped time of the last unit
 
 	// The current unit.
 	typ     uint8
 	size    int // bytes scanned
 	missing int // bytes of payload
-	scan    nalScanner
+	finder  codec.KeyFrameFinder
 }
 
 // NewTSSplitter returns a splitter.
@@ -36,35 +41,35 @@ func (t *TSSplitter) Split(b []byte) (m Message, size int, err error) {
 	for whole := false; !whole; {
 		rest := b[t.size:]
 		switch {
-		case len(rest) > 0 && rest[0] != tsSync:
+		case len(rest) > 0 && rest[0] != ts.SyncByte:
 			return m, 0, errNotTS
 		case t.size > maxUnit:
 			return m, 0, errLongPES
-		case len(rest) < tsPacket:
+		case len(rest) < ts.PacketSize:
 			return m, 0, nil
 		case t.size == 0:
-			t.begin(rest[:tsPacket])
-		case t.startsMessage(rest[:tsPacket]):
+			t.begin(rest[:ts.PacketSize])
+		case t.startsMessage(rest[:ts.PacketSize]):
 			whole = true
 			continue
 		}
-		if pidOf(rest) == pidOf(b) {
-			t.add(rest[:tsPacket])
+		if ts.PID(rest) == ts.PID(b) {
+			t.add(rest[:ts.PacketSize])
 		}
-		t.size += tsPacket
+		t.size += ts.PacketSize
 		whole = t.missing <= 0
 	}
 	size = t.size
 	t.size = 0
-	return Message{Type: t.typ, Timestamp: uint32(t.ticks / ticksPerMS), Data: b[:size]}, size, nil
+	return Message{Type: t.typ, Timestamp: uint32(t.ticks / ts.TicksPerMS), Data: b[:size]}, size, nil
 }
 
 // begin reads the first packet of a unit.
 func (t *TSSplitter) begin(p []byte) {
 	const lengthEnd = 6 // in a PES header
 	t.missing = math.MaxInt
-	pid := pidOf(p)
-	payload := payloadOf(p)
+	pid := ts.PID(p)
+	payload := ts.Payload(p)
 	switch {
 	case !t.startsMessage(p):
 		t.typ = tsLoose
@@ -72,16 +77,16 @@ func (t *TSSplitter) begin(p []byte) {
 	case pid == 0:
 		t.typ = tsTables
 		t.missing = 0
-		t.pmt = firstProgram(payload)
+		t.pmt = ts.FirstProgram(payload)
 	case pid == t.pmt:
 		t.typ = tsTables
-		t.video, t.codec = videoPID(streamsOf(payload))
-		if section(payload) != nil {
+		t.video, t.codec = ts.FirstVideo(ts.StreamList(payload))
+		if ts.Section(payload) != nil {
 			t.missing = 0
 		}
 	default:
 		t.typ = t.kindOf(p, pid)
-		t.scan = nalScanner{codec: t.codec}
+		t.finder = codec.KeyFrameFinder{Codec: t.codec}
 		t.advance(payload)
 		if len(payload) >= lengthEnd && payload[4]|payload[5] != 0 {
 			t.missing = lengthEnd + int(binary.BigEndian.Uint16(payload[4:]))
@@ -90,11 +95,11 @@ func (t *TSSplitter) begin(p []byte) {
 }
 
 func (t *TSSplitter) add(p []byte) {
-	t.missing -= len(payloadOf(p))
-	if t.typ != tsVideo || t.scan.done {
+	t.missing -= len(ts.Payload(p))
+	if t.typ != tsVideo {
 		return
 	}
-	isKey := t.scan.findsKeyFrame(elementaryOf(p))
+	isKey, _ := t.finder.Read(ts.Elementary(p))
 	if isKey {
 		t.typ = tsKeyFrame
 	}
@@ -103,15 +108,15 @@ func (t *TSSplitter) add(p []byte) {
 // startsMessage reports whether a packet starts a message. Tables other than PAT and PMT have no timestamp
 // and stay in the current one.
 func (t *TSSplitter) startsMessage(p []byte) bool {
-	if !startsUnit(p) {
+	if !ts.StartsUnit(p) {
 		return false
 	}
-	pid := pidOf(p)
-	return pid == 0 || pid == t.pmt || bytes.HasPrefix(payloadOf(p), []byte{0, 0, 1})
+	pid := ts.PID(p)
+	return pid == 0 || pid == t.pmt || ts.StreamID(p) != 0
 }
 
 func (t *TSSplitter) kindOf(p []byte, pid int) uint8 {
-	randomAccess := isRandomAccess(p)
+	randomAccess := ts.IsRandomAccess(p)
 	isBesideVideo := t.video >= 0 && pid != t.video
 	switch {
 	case t.pmt < 0 || isBesideVideo:
@@ -125,16 +130,16 @@ func (t *TSSplitter) kindOf(p []byte, pid int) uint8 {
 
 // advance takes the time from a PES header.
 func (t *TSSplitter) advance(pes []byte) {
-	stamps := stampsOf(pes)
+	stamps := ts.Stamps(pes)
 	if len(stamps) == 0 {
 		return
 	}
-	step := (readStamp(stamps[len(stamps)-stampSize:]) - t.ticks) % clockWrap
-	if step >= clockWrap/2 { // backwards: audio may lag a little
-		step -= clockWrap
+	step := (ts.ReadStamp(stamps[len(stamps)-ts.StampSize:]) - t.ticks) % ts.ClockWrap
+	if step >= ts.ClockWrap/2 { // backwards: audio may lag a little
+		step -= ts.ClockWrap
 	}
 	t.ticks += step
 	if int64(t.ticks) < 0 {
-		t.ticks += clockWrap
+		t.ticks += ts.ClockWrap
 	}
 }

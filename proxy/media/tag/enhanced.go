@@ -32,7 +32,8 @@ const (
 	manyCodecs
 )
 
-func (p *Part) isEnhanced() bool {
+// IsEnhanced reports whether the body has the form of enhanced RTMP.
+func (p *Part) IsEnhanced() bool {
 	if p.Type == Audio {
 		return p.first>>4 == soundEnhanced
 	}

@@ -55,7 +55,7 @@ func First(tagType uint8, body []byte) Part {
 	}
 
 	p := Part{Type: tagType, first: body[0]}
-	if p.isEnhanced() {
+	if p.IsEnhanced() {
 		return readEnhanced(p, body)
 	}
 
@@ -72,7 +72,7 @@ func Parts(tagType uint8, body []byte) iter.Seq[Part] {
 	return func(yield func(Part) bool) {
 		p := First(tagType, body)
 		for range maxParts {
-			if p.Type == 0 || !yield(p) || p.layout < manyTracks {
+			if p.Type == 0 || !yield(p) || !p.IsBatched() {
 				return
 			}
 			p = readTrack(p, body, p.Offset+len(p.Data))

@@ -5,6 +5,8 @@ package wire
 import (
 	"bytes"
 	"encoding/binary"
+
+	"srsx/proxy/media/flv"
 )
 
 // The message types (RTMP 1.0 sections 5.4 and 7.1).
@@ -65,24 +67,21 @@ func (m *Message) IsMedia() bool {
 
 // Parts yields the complete messages in an aggregate (RTMP 1.0 section 7.1.6), or else m itself.
 func (m *Message) Parts(yield func(Message) bool) {
-	const header, trailer = 11, 4 // bytes around each part
 	if m.Type != TypeAggregate {
 		yield(*m)
 		return
 	}
-	stamp := func(b []byte) uint32 { return uint24(b[4:]) | uint32(b[7])<<24 }
-	for part, body := *m, m.Body; len(body) >= header; {
-		end := header + int(uint24(body[1:]))
-		if end > len(body) {
+
+	for part, body := *m, m.Body; len(body) >= flv.TagHeaderSize; {
+		first, _ := flv.ReadTag(m.Body)
+		tag, end := flv.ReadTag(body)
+		part.Type = tag.Type
+		part.Timestamp = m.Timestamp + tag.Timestamp - first.Timestamp
+		part.Body = tag.Data
+		if end > len(body) || !yield(part) {
 			return
 		}
-		part.Type = body[0]
-		part.Timestamp = m.Timestamp + stamp(body) - stamp(m.Body)
-		part.Body = body[header:end]
-		if !yield(part) {
-			return
-		}
-		body = body[min(end+trailer, len(body)):]
+		body = body[min(end+flv.TagTrailerSize, len(body)):]
 	}
 }
 

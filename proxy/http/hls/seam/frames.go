@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"srsx/proxy/media/splice"
+	"srsx/proxy/media/ts"
 )
 
 // frame is a picture, a frame of sound, or a PES packet of another track.
@@ -42,17 +43,16 @@ func readFrames(s Segment, index int) []frame {
 		f := frame{segment: index, offset: offset, size: size, startsPacket: true}
 		f.stamp = time.Duration(m.Timestamp) * time.Millisecond
 		offset += size
-		id, isPES := streamID(m.Data)
-		if !isPES {
+		if ts.StreamID(m.Data) == 0 {
 			continue
 		}
-		if soundPID < 0 && isAudioStream(id) {
-			soundPID = pidOf(m.Data)
+		if soundPID < 0 && ts.StartsAudio(m.Data) {
+			soundPID = ts.PID(m.Data)
 		}
 		kind, _ := splice.Classify(m)
-		f.isPicture = isVideoStream(id)
+		f.isPicture = ts.StartsVideo(m.Data)
 		f.isKey = f.isPicture && kind == splice.KeyFrame
-		f.isSound = pidOf(m.Data) == soundPID
+		f.isSound = ts.PID(m.Data) == soundPID
 		if f.isSound {
 			frames = appendSoundFrames(frames, f, elementaryOf(m.Data))
 			continue
