@@ -62,8 +62,8 @@ func TestNextOriginServesThePlayersProtocols(t *testing.T) {
 	slow := fullOrigin("slow")
 	slow.Weight = 1
 	applyEach(s, PutOrigin{fullOrigin("full")}, PutOrigin{slow}, Place{Stream: named("s"), Origin: "full", Incarnation: incarnation("2")})
-	if c, err := (Policy{}).ChooseNext(s, Query{Stream: named("s")}, "full"); c.Origin != "slow" {
-		t.Errorf("ChooseNext = %s, %v; want the only other origin with HTTP", c.Origin, err)
+	if c, err := (Policy{}).ChooseCopy(s, Query{Stream: named("s")}); c.Origin != "slow" {
+		t.Errorf("ChooseCopy = %s, %v; want the only other origin with HTTP", c.Origin, err)
 	}
 }
 

@@ -53,7 +53,6 @@ type Query struct {
 
 	demand    float64 // of Stream
 	displaced bool    // Stream has or had another origin
-	scenario  *scenario
 }
 
 // Candidate is the evaluation of one origin.
@@ -153,7 +152,7 @@ func (p Policy) explain(s *State, q *Query, pool string) (d Decision, ok bool) {
 	d = Decision{Pool: pool, Candidates: make([]Candidate, 0, len(s.origins))}
 	chosen, _ := p.best(s, q, pool, func(o *originEntry, r rating, why exclusion) {
 		c := o.candidate(r)
-		c.Reason = why.reason(o, q, pool)
+		c.Reason = why.reason(&o.Origin, q.Protocol, pool)
 		d.Candidates = append(d.Candidates, c)
 	})
 	if chosen == nil {
@@ -188,25 +187,21 @@ func (p *Policy) best(s *State, q *Query, pool string, visit func(*originEntry, 
 func (p *Policy) scan(
 	s *State, q *Query, pool string, known *rivals, visit func(*originEntry, rating, exclusion),
 ) (best *originEntry, rated rating, all rivals) {
-	names := hashText(hashText(hashText(hashStart, q.Stream.VHost), q.Stream.App), q.Stream.Name)
+	names := q.Stream.hash()
 	gauge := Gauge{scale: q.Scale}
-	var rank uint64
 	for _, o := range s.origins {
 		var own rating
-		why := o.exclusion(q, pool)
+		why := o.exclusion(o.placed.records.Len(), q.Protocol, pool, q.Avoid)
 		if why == eligible {
 			p.rate(o, q, &gauge, &own)
 			all.add(&o.Origin, &own)
 			if known != nil {
 				own.drawback = known.drawbackOf(&own)
 			}
-			// Rendezvous hashing breaks ties, so that equal origins share the names.
-			ownRank := mix(names ^ o.hash)
-			winsTie := !rated.beats(&own) && ownRank > rank
-			if best == nil || own.beats(&rated) || winsTie {
+			own.tieBreak = mix(names ^ o.hash)
+			if best == nil || own.beats(&rated) {
 				best = o
 				rated = own
-				rank = ownRank
 			}
 		}
 		if visit != nil {
@@ -229,36 +224,39 @@ const (
 	unreachable
 )
 
-func (o *originEntry) exclusion(q *Query, pool string) exclusion {
+// Exclusion says why an origin that has a number of streams may not take a further one, or returns "".
+// An empty pool has all origins.
+func (o *Origin) Exclusion(streams int, protocol Protocol, pool string) string {
+	return o.exclusion(streams, protocol, pool, nil).reason(o, protocol, pool)
+}
+
+func (o *Origin) exclusion(streams int, protocol Protocol, pool string, avoid []OriginID) exclusion {
 	switch {
 	case pool != "" && !slices.Contains(o.Labels, pool):
 		return outsidePool
-	case o.State != Up, q.scenario.drains(o):
+	case o.State != Up:
 		return notUp
-	case len(o.Endpoints.Of(q.Protocol)) == 0:
+	case len(o.Endpoints.Of(protocol)) == 0:
 		return otherProtocol
 	case o.Weight == 0:
 		return noWeight
-	case o.MaxStreams > 0 && q.scenario.streams(o) >= int(o.MaxStreams):
+	case o.MaxStreams > 0 && streams >= int(o.MaxStreams):
 		return atCap
-	case slices.Contains(q.Avoid, o.ID):
+	case slices.Contains(avoid, o.ID):
 		return unreachable
 	default:
 		return eligible
 	}
 }
 
-func (e exclusion) reason(o *originEntry, q *Query, pool string) string {
+func (e exclusion) reason(o *Origin, protocol Protocol, pool string) string {
 	switch e {
 	case outsidePool:
 		return "not in pool " + pool
 	case notUp:
-		if q.scenario.drains(o) {
-			return Draining.String()
-		}
 		return o.State.String()
 	case otherProtocol:
-		return "does not serve " + q.Protocol.String()
+		return "does not serve " + protocol.String()
 	case noWeight:
 		return "weight 0"
 	case atCap:
@@ -271,6 +269,10 @@ func (e exclusion) reason(o *originEntry, q *Query, pool string) string {
 }
 
 const hashStart = 0xcbf29ce484222325
+
+func (s Stream) hash() uint64 {
+	return hashText(hashText(hashText(hashStart, s.VHost), s.App), s.Name)
+}
 
 // hashText adds text and a zero byte to an FNV-1a hash.
 func hashText(hash uint64, text string) uint64 {

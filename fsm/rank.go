@@ -39,13 +39,17 @@ type rating struct {
 	tightest  Resource
 	roundTrip time.Duration
 	drawback  Drawback
+	tieBreak  uint64 // a rendezvous hash, so that equal origins share the names
 }
 
 func (r *rating) beats(other *rating) bool {
 	if r.drawback != other.drawback {
 		return r.drawback < other.drawback
 	}
-	return r.score < other.score
+	if r.score != other.score {
+		return r.score < other.score
+	}
+	return r.tieBreak > other.tieBreak
 }
 
 // rivals sums up the eligible origins, because near and busy are relative to them.
@@ -99,10 +103,6 @@ func (p *Policy) rate(o *originEntry, q *Query, g *Gauge, r *rating) {
 		g.load = q.Load(o.ID)
 	}
 	g.attach(p, &o.Origin, o.placed.records.Len())
-	if q.scenario != nil {
-		moved := q.scenario.moved[o.ID]
-		g.Shift(moved.streams, moved.usage)
-	}
 	r.roundTrip = q.RoundTrips[o.ID]
 	r.fullness, r.tightest = g.Fullness()
 	strain := min(max(r.fullness, g.load.HostCPUPercent/100), 1)

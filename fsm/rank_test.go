@@ -80,7 +80,4 @@ func TestSlowStartHoldsBackOnlyNewStreams(t *testing.T) {
 	if got := choose(t, p, s, q); got != "new" {
 		t.Errorf("a stream whose origin has restarted goes to %s", got)
 	}
-	if shifts := p.PlanDrain(s, "leaving", 1, Query{Now: q.Now}, nil); shifts[0].To != "new" {
-		t.Errorf("a stream of a draining origin goes to %s", shifts[0].To)
-	}
 }

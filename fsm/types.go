@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 )
@@ -128,12 +127,24 @@ func (e Endpoints) First() (p Protocol) {
 	return p
 }
 
-// covers reports whether e serves every protocol that other serves.
-func (e Endpoints) covers(other Endpoints) bool {
-	return slices.EqualFunc(e.Lists(), other.Lists(), func(mine, theirs []string) bool {
-		return len(mine) > 0 || len(theirs) == 0
-	})
+// Protocols is a set with one bit for each [Protocol].
+type Protocols uint8
+
+// With returns the set with a further protocol.
+func (set Protocols) With(p Protocol) Protocols { return set | 1<<p }
+
+// Protocols returns those that are served.
+func (e Endpoints) Protocols() (served Protocols) {
+	for p := RTMP; p <= RTC; p++ {
+		if len(e.Of(p)) > 0 {
+			served = served.With(p)
+		}
+	}
+	return served
 }
+
+// Serves reports whether all of some protocols are served.
+func (e Endpoints) Serves(wanted Protocols) bool { return wanted&^e.Protocols() == 0 }
 
 // OriginState says what an origin may be used for.
 type OriginState uint8

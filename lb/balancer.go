@@ -264,7 +264,8 @@ type Balancer interface {
 	// Explain is a dry run of Acquire.
 	Explain(ctx context.Context, w Want) (Explanation, error)
 
-	// PlanDrain predicts where up to limit streams of an origin would go if it drained.
+	// PlanDrain says where up to limit streams of an origin would go if it drained. The leader keeps to
+	// that plan, unless the origins or their loads change.
 	PlanDrain(ctx context.Context, id OriginID, limit int) ([]Shift, error)
 
 	// Move makes another origin the primary of a stream. With a Movable publisher the origin joins

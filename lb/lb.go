@@ -13,6 +13,7 @@ type (
 	OriginID    = fsm.OriginID
 	Incarnation = fsm.Incarnation
 	Protocol    = fsm.Protocol
+	Protocols   = fsm.Protocols
 	Endpoints   = fsm.Endpoints
 	OriginState = fsm.OriginState
 	Origin      = fsm.Origin

@@ -57,6 +57,10 @@ type StreamUsage struct {
 	Fixed     bool   `json:"f,omitempty"` // a session cannot follow the stream to another origin
 	// NeedsKind means that a session uses another protocol than RTMP, which differs between products.
 	NeedsKind bool `json:"k,omitempty"`
+	// BoundToKind means that an origin of another product would probably cut a player.
+	BoundToKind bool      `json:"b,omitempty"`
+	Source      Protocol  `json:"v,omitempty"` // of the publisher
+	Plays       Protocols `json:"r,omitempty"` // of the players
 }
 
 // AllOrigins is the name of the pool that has every origin.

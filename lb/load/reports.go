@@ -220,10 +220,30 @@ func (l *Ledger) Obstacle(p *lb.Placement) string {
 	}
 }
 
-// NeedsKind reports whether a stream has a session that only an origin of the same kind is sure to serve.
-func (l *Ledger) NeedsKind(name lb.Stream) bool {
+// Needs is what the sessions of a stream need of its next origin. See [lb.StreamUsage] for the fields.
+type Needs struct {
+	NeedsKind, BoundToKind bool
+	Source                 lb.Protocol
+	Plays                  lb.Protocols
+}
+
+// Needs sums up the reports of all peers.
+func (l *Ledger) Needs(name lb.Stream) (n Needs) {
 	s := l.streams[name]
-	return s != nil && slices.ContainsFunc(s.uses, func(u use) bool { return u.NeedsKind })
+	if s == nil {
+		return n
+	}
+
+	for _, u := range s.uses {
+		lacksDetails := u.NeedsKind && u.Plays == 0 && u.Players > 0 // from an older release
+		n.NeedsKind = n.NeedsKind || u.NeedsKind
+		n.BoundToKind = n.BoundToKind || u.BoundToKind || lacksDetails
+		n.Plays |= u.Plays
+		if u.Published {
+			n.Source = u.Source
+		}
+	}
+	return n
 }
 
 // Peers returns the number of peers that report.

@@ -1,7 +1,8 @@
-// Package rebalance plans the moves that even out a running fleet. It does no I/O and has no clock, so
-// the same fleet gives the same plan. The leader in lb/replicated carries the plan out.
+// Package rebalance plans the moves of running streams: [Drain] empties an origin, and [Plan] evens out a
+// fleet. It does no I/O and has no clock, so the same fleet gives the same plan. The leader in lb/replicated
+// carries the plan out.
 //
-// Streams that may use the same origins form a group, and each group is planned in four steps:
+// To even out a fleet, streams that may use the same origins form a group. Each is planned in four steps:
 //
 //  1. Streams on an origin outside the group, such as one in another region, come back.
 //  2. An origin that runs out of a resource gives streams to those that have more of it.
@@ -37,16 +38,21 @@ type Fleet struct {
 	Confirm func(lb.OriginID) bool
 	// RoundTrips has those from each publisher's peer to the origins.
 	RoundTrips map[string]map[lb.OriginID]time.Duration
+	// Earlier has the moves of the last plan for the same purpose. Measured loads never stand still, so
+	// they are kept unless a fresh plan has a clearly different result.
+	Earlier []lb.PlannedMove
 }
 
 // Stream is a placement with its load.
 type Stream struct {
+	load.Needs
+
 	Name       lb.Stream
 	Generation uint64
-	Origins    []lb.OriginID // at least one
+	Origins    []lb.OriginID // at least one; a move that has started counts as complete
 	Usage      fsm.Usage     // on each of them
 	Peer       string        // of the publisher
-	NeedsKind  bool          // see [lb.StreamUsage]
+	Avoid      []lb.OriginID // have failed to take it
 	Obstacle   string        // why it must stay; empty: it may move
 }
 
@@ -54,11 +60,12 @@ type Stream struct {
 type origin struct {
 	load.Origin
 
-	closed   bool
-	kind     string
-	level    float64   // demand per weight
-	fullness float64   // see [fsm.Gauge.Fullness]
-	sizes    []float64 // of all its streams, ascending
+	closed    bool
+	kind      string
+	protocols lb.Protocols
+	level     float64   // demand per weight
+	fullness  float64   // see [fsm.Gauge.Fullness]
+	sizes     []float64 // of all its streams, ascending
 }
 
 // item is a stream on one of its origins.
@@ -86,19 +93,55 @@ type planner struct {
 	trials int
 }
 
-// Plan returns up to maxMoves moves.
-func Plan(f Fleet, maxMoves int) lb.RebalancePlan {
+func newPlanner(f *Fleet, maxMoves int) *planner {
 	p := &planner{maxMoves: maxMoves, moved: make(map[*Stream]bool), trials: 2000, confirm: f.Confirm}
-	plan := lb.RebalancePlan{Moves: []lb.PlannedMove{}, Origins: []lb.PlannedLoad{}, Staying: make(map[string]int)}
 	for _, known := range f.Origins {
-		if known.State != lb.Up {
-			continue
+		if known.State == lb.Up {
+			p.origins = append(p.origins, f.origin(known))
 		}
-		o := &origin{Origin: known, closed: f.Closed[known.ID], kind: f.Kinds[known.ID]}
-		o.shift(0, fsm.Usage{})
-		p.origins = append(p.origins, o)
-		plan.Origins = append(plan.Origins, lb.PlannedLoad{ID: o.ID, Name: o.Name(), Weight: o.Weight, Streams: o.Streams, Load: round(o.Demand())})
 	}
+	return p
+}
+
+func (f *Fleet) origin(known load.Origin) *origin {
+	o := &origin{Origin: known, closed: f.Closed[known.ID], kind: f.Kinds[known.ID], protocols: known.Endpoints.Protocols()}
+	o.shift(0, fsm.Usage{})
+	return o
+}
+
+// Plan returns up to maxMoves moves that even out the fleet.
+func Plan(f Fleet, maxMoves int) lb.RebalancePlan {
+	fresh := newPlanner(&f, maxMoves)
+	fresh.evenOut(fresh.groups(&f))
+	if len(f.Earlier) == 0 || len(fresh.moves) == 0 {
+		return fresh.describe(&f)
+	}
+
+	kept := newPlanner(&f, maxMoves)
+	groups := kept.groups(&f)
+	if kept.repeat(groups, f.Earlier) && kept.resembles(fresh) {
+		kept.evenOut(groups)
+		return kept.describe(&f)
+	}
+	return fresh.describe(&f)
+}
+
+// evenOut takes several rounds, because groups may share origins, and one step may make room for another.
+func (p *planner) evenOut(groups []*group) {
+	const maxRounds = 4
+	for range maxRounds {
+		before := len(p.moves)
+		for _, g := range groups {
+			g.even()
+		}
+		if len(p.moves) == before {
+			return
+		}
+	}
+}
+
+func (p *planner) describe(f *Fleet) lb.RebalancePlan {
+	plan := lb.RebalancePlan{Moves: []lb.PlannedMove{}, Origins: []lb.PlannedLoad{}, Staying: make(map[string]int), Truncated: p.isFull()}
 	for _, s := range f.Streams {
 		if s.Obstacle != "" {
 			plan.Staying[s.Obstacle]++
@@ -106,30 +149,22 @@ func Plan(f Fleet, maxMoves int) lb.RebalancePlan {
 	}
 	plan.Unmeasured = plan.Staying[load.Unmeasured]
 
-	// Groups may share origins, and one step may make room for another.
-	const maxRounds = 4
-	groups := p.groups(&f)
-	for range maxRounds {
-		before := len(p.moves)
-		for _, g := range groups {
-			g.even()
-		}
-		if len(p.moves) == before {
-			break
-		}
-	}
-
-	for i, o := range p.origins {
-		plan.Origins[i].StreamsAfter = o.Streams
-		plan.Origins[i].LoadAfter = round(o.Demand())
-	}
-	for _, m := range p.moves {
-		plan.Moves = append(plan.Moves, lb.PlannedMove{
-			Stream: m.Name.String(), Generation: m.Generation, From: m.on.ID, To: m.to.ID, Load: round(m.size), Reason: m.reason,
+	for i, o := range newPlanner(f, 0).origins {
+		after := p.origins[i]
+		plan.Origins = append(plan.Origins, lb.PlannedLoad{
+			ID: o.ID, Name: o.Name(), Weight: o.Weight,
+			Streams: o.Streams, Load: round(o.Demand()), StreamsAfter: after.Streams, LoadAfter: round(after.Demand()),
 		})
 	}
-	plan.Truncated = p.isFull()
+
+	for _, m := range p.moves {
+		plan.Moves = append(plan.Moves, m.planned(m.to.ID, m.reason))
+	}
 	return plan
+}
+
+func (it item) planned(to lb.OriginID, reason string) lb.PlannedMove {
+	return lb.PlannedMove{Stream: it.Name.String(), Generation: it.Generation, From: it.on.ID, To: to, Load: round(it.size), Reason: reason}
 }
 
 func (p *planner) isFull() bool { return len(p.moves) >= p.maxMoves }
@@ -162,18 +197,12 @@ func (o *origin) fullnessWith(usage fsm.Usage) float64 {
 // accepts reports whether all clients of another origin could use this one, and it has room by max_streams.
 func (o *origin) accepts(from *origin) bool {
 	atCap := o.MaxStreams > 0 && o.Streams >= int(o.MaxStreams)
-	if o == from || o.closed || atCap {
-		return false
-	}
-	for protocol := lb.RTMP; protocol <= lb.RTC; protocol++ {
-		if len(from.Endpoints.Of(protocol)) > 0 && len(o.Endpoints.Of(protocol)) == 0 {
-			return false
-		}
-	}
-	return true
+	return o != from && !o.closed && !atCap && o.serves(from.protocols)
 }
 
-// suits reports whether the clients that a stream has now could follow it to an origin.
+func (o *origin) serves(wanted lb.Protocols) bool { return wanted&^o.protocols == 0 }
+
+// suits reports whether the clients that a stream has now are sure to follow it to an origin.
 func (it item) suits(to *origin) bool {
 	servesPlayers := !it.NeedsKind || it.on.kind == to.kind
 	return servesPlayers && !slices.Contains(it.Origins, to.ID)

@@ -48,7 +48,9 @@ func newWorld(audiences ...[]float64) *world {
 
 func same(streams int) []float64 { return slices.Repeat([]float64{1}, streams) }
 
-func (w *world) plan(maxMoves int) lb.RebalancePlan {
+func (w *world) plan(maxMoves int) lb.RebalancePlan { return rebalance.Plan(w.fleet(), maxMoves) }
+
+func (w *world) fleet() rebalance.Fleet {
 	loads := make(map[lb.OriginID]fsm.Load)
 	for _, s := range w.streams {
 		for _, id := range s.Origins {
@@ -61,7 +63,7 @@ func (w *world) plan(maxMoves int) lb.RebalancePlan {
 		own.CPUPercent = w.cpu[o.ID]
 		f.Origins = append(f.Origins, load.Origin{Origin: o, Gauge: w.policy.Gauge(&o, own.Measured, own, f.Scale)})
 	}
-	return rebalance.Plan(f, maxMoves)
+	return f
 }
 
 // rebalance carries out a plan, and checks that each move is possible.

@@ -17,6 +17,7 @@ import (
 type decider struct {
 	policy func() *fsm.Policy
 	limits func() *lb.Limits
+	kindOf func(lb.Origin) string // see [lb.Meters]
 
 	mu             sync.Mutex
 	loads          map[lb.OriginID]*lb.Load
@@ -26,11 +27,14 @@ type decider struct {
 	pendingIn      map[string]int                 // pendingStreams per vhost
 	pendingStreams map[lb.Stream]bool
 	pendingOrigins map[lb.OriginID]bool
+	pendingMoves   map[lb.Stream]lb.OriginID // of drains, with their targets
+	drains         map[lb.OriginID]*drainPlan
 }
 
 func newDecider(policy func() *fsm.Policy, limits func() *lb.Limits) *decider {
 	d := &decider{
 		policy: policy, limits: limits, ledger: load.NewLedger(),
+		kindOf: func(lb.Origin) string { return "" }, drains: make(map[lb.OriginID]*drainPlan),
 		loads: make(map[lb.OriginID]*lb.Load), retired: make(map[lb.OriginID]lb.Incarnation),
 	}
 	d.resetPending()
@@ -43,6 +47,7 @@ func (d *decider) resetPending() {
 	d.pendingOn = make(map[lb.OriginID]int)
 	d.pendingIn = make(map[string]int)
 	d.pendingStreams = make(map[lb.Stream]bool)
+	d.pendingMoves = make(map[lb.Stream]lb.OriginID)
 	d.pendingOrigins = make(map[lb.OriginID]bool)
 }
 
@@ -58,7 +63,13 @@ func (d *decider) choose(s *fsm.State, w lb.Want, holder fsm.Holder) (fsm.Place,
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	chosen, err := d.policy().Choose(s, d.queryLocked(w, holder.Peer))
+	q := d.queryLocked(w, holder.Peer)
+	q.Avoid = slices.Concat(w.Avoid, d.unsuitedLocked(s, &p))
+	chosen, err := d.policy().Choose(s, q)
+	if err != nil && len(q.Avoid) > len(w.Avoid) {
+		q.Avoid = w.Avoid
+		chosen, err = d.policy().Choose(s, q)
+	}
 	if err == nil && !placed {
 		err = d.admitStreamLocked(s, w.Stream)
 	}
@@ -71,15 +82,44 @@ func (d *decider) choose(s *fsm.State, w lb.Want, holder fsm.Holder) (fsm.Place,
 	return place, nil
 }
 
-// chooseNext chooses the target of an AddCopy or Move. Call finish with that command afterwards.
-func (d *decider) chooseNext(s *fsm.State, w lb.Want, replaces lb.OriginID, peer string) (fsm.Candidate, error) {
+// chooseCopy chooses the target of an AddCopy. Call finish with that command afterwards.
+func (d *decider) chooseCopy(s *fsm.State, w lb.Want, peer string) (fsm.Candidate, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	chosen, err := d.policy().ChooseNext(s, d.queryLocked(w, peer), replaces)
+	p, _ := s.Placement(w.Stream)
+	w.Avoid = slices.Concat(w.Avoid, d.unsuitedLocked(s, &p))
+
+	chosen, err := d.policy().ChooseCopy(s, d.queryLocked(w, peer))
 	if err == nil {
 		d.reserveLocked(w.Stream, chosen.Origin)
 	}
 	return chosen, err
+}
+
+// unsuitedLocked returns the origins to which the clients of a placement may be unable to follow. The
+// placement may be zero.
+func (d *decider) unsuitedLocked(s *fsm.State, p *lb.Placement) (unsuited []lb.OriginID) {
+	needs := d.ledger.Needs(p.Stream)
+	if !needs.NeedsKind {
+		return nil
+	}
+
+	from, _ := s.Origin(p.Origin)
+	kind := d.kindOf(from)
+	for _, o := range s.Origins() {
+		if d.kindOf(o) != kind || !o.Endpoints.Serves(needs.Plays) {
+			unsuited = append(unsuited, o.ID)
+		}
+	}
+	return unsuited
+}
+
+// reserveMove counts a move of a drain from now on. Call finish with its command afterwards.
+func (d *decider) reserveMove(stream lb.Stream, to lb.OriginID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.pendingMoves[stream] = to
+	d.reserveLocked(stream, to)
 }
 
 func checkProtocol(o *lb.Origin, p lb.Protocol) error {
@@ -126,15 +166,10 @@ func (d *decider) reserveLocked(stream lb.Stream, id lb.OriginID) {
 
 func (d *decider) releaseLocked(stream lb.Stream, id lb.OriginID) {
 	decrement(d.pendingOn, id)
+	if d.pendingMoves[stream] == id {
+		delete(d.pendingMoves, stream)
+	}
 	d.ledger.Release(stream, id)
-}
-
-// sortLargestFirst orders the streams that need another origin; see [fsm.Query.LargestFirst].
-func (d *decider) sortLargestFirst(needs []moveNeed) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	q := d.queryLocked(lb.Want{}, "")
-	slices.SortStableFunc(needs, func(a, b moveNeed) int { return q.LargestFirst(a.Stream, b.Stream) })
 }
 
 func (d *decider) restore(s *fsm.State) {
@@ -226,17 +261,6 @@ func (d *decider) explain(node Node, r explainRequest) (e lb.Explanation) {
 		}
 	})
 	return e
-}
-
-func (d *decider) planDrain(node Node, r planRequest) (shifts []lb.Shift) {
-	node.View(func(s *fsm.State) {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		shifts = d.policy().PlanDrain(s, r.Origin, r.Limit, d.queryLocked(lb.Want{}, ""), func(p lb.Placement) map[lb.OriginID]time.Duration {
-			return d.roundTripsLocked(lb.Want{Stream: p.Stream}, firstHolder(&p))
-		})
-	})
-	return shifts
 }
 
 func decrement[K comparable](counts map[K]int, key K) {

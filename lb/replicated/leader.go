@@ -44,7 +44,6 @@ type leader struct {
 	running     sync.WaitGroup
 
 	snapshot   func() *fsm.Snapshot // the latest
-	kindOf     func(lb.Origin) string
 	pools      atomic.Pointer[[]lb.Pool]
 	rebalancer *rebalancer
 }
@@ -78,8 +77,9 @@ func (b *Balancer) startLeading(ctx context.Context, node Node) {
 	ctx, cancel := context.WithCancel(ctx)
 	l := &leader{
 		node: node, decider: newDecider(b.policy.Load, b.limits.Load), leases: newLeases(b.config.LeaseTTL),
-		audit: newPublisherAudit(), pacer: newPacer(), ctx: ctx, cancel: cancel, snapshot: b.snapshot.Load, kindOf: b.measured.kindOf,
+		audit: newPublisherAudit(), pacer: newPacer(), ctx: ctx, cancel: cancel, snapshot: b.snapshot.Load,
 	}
+	l.decider.kindOf = b.measured.kindOf
 	l.rebalancer = newRebalancer(l, &b.rests, b.config.Log)
 	l.silentPorts = newWorkQueue[lb.OriginID, lb.Protocol]()
 	l.janitor = &janitor{balancer: b, leader: l}
@@ -136,6 +136,7 @@ func (l *leader) observe(s *fsm.State, change fsm.Change) {
 	if change.Origin == "" || !change.Stream.IsZero() {
 		return
 	}
+	l.decider.outdatePlans()
 	if change.Kind == fsm.OriginDrains {
 		l.pacer.restart()
 	}

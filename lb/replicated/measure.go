@@ -32,6 +32,7 @@ const (
 // measurements is this peer's side of the load: what it has measured, and what the leader has made of it.
 type measurements struct {
 	originCameUp    chan struct{}
+	drainStarted    chan struct{}
 	unknownToLeader chan struct{}
 	meters          atomic.Pointer[lb.Meters]       // nil until Measure
 	fixed           *workQueue[lb.Stream, struct{}] // streams that have got a session which cannot move
@@ -59,12 +60,16 @@ type fixedReport struct {
 func newMeasurements() *measurements {
 	return &measurements{
 		originCameUp: make(chan struct{}, 1), unknownToLeader: make(chan struct{}, 1), fixed: newWorkQueue[lb.Stream, struct{}](),
+		drainStarted: make(chan struct{}, 1),
 	}
 }
 
 func (m *measurements) observe(change fsm.Change) {
 	if change.Kind == fsm.OriginCameUp {
 		signal(m.originCameUp)
+	}
+	if change.Kind == fsm.OriginDrains {
+		signal(m.drainStarted)
 	}
 }
 
@@ -151,6 +156,8 @@ func (b *Balancer) Measure(ctx context.Context, m lb.Meters) {
 			wait(ctx, b, time.After(urgentPause))
 		case <-hasNewDistance:
 			wait(ctx, b, time.After(urgentPause))
+			r.due = time.Time{}
+		case <-b.measured.drainStarted: // the leader needs the newest players; see reportTime
 			r.due = time.Time{}
 		case <-b.measured.unknownToLeader:
 			r.told = nil

@@ -67,6 +67,13 @@ func (p *pacer) noteFixed(generations []uint64, now time.Time) {
 	}
 }
 
+// awaitsReports reports whether the peers may have sessions that they have not reported since a drain began.
+func (p *pacer) awaitsReports() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.Since(p.started) < reportTime
+}
+
 // mustWait reports whether a placement has, or may have, sessions that stay until a deadline.
 func (p *pacer) mustWait(generation uint64, now time.Time) bool {
 	p.mu.Lock()
@@ -78,7 +85,7 @@ func (p *pacer) mustWait(generation uint64, now time.Time) bool {
 func (l *leader) handleMoves(ctx context.Context, r moveRequest) (index uint64) {
 	now := time.Now()
 	l.pacer.noteFixed(r.Fixed, now)
-	l.decider.sortLargestFirst(r.Needs)
+	l.decider.noteNeeds(r.Needs)
 	var commands []fsm.Command
 	l.node.View(func(s *fsm.State) {
 		for _, need := range r.Needs {
@@ -120,26 +127,44 @@ func (l *leader) isDue(s *fsm.State, need moveNeed, now time.Time) bool {
 
 // commandFor returns false if no origin can take the stream. It then stays where it is.
 func (l *leader) commandFor(s *fsm.State, need moveNeed, peer string) (fsm.Command, bool) {
-	to, err := l.decider.chooseNext(s, need.Want, need.Replaces, peer)
-	if !need.Movable {
-		return fsm.Move{Stream: need.Stream, To: to.Origin, Incarnation: to.Incarnation}, err == nil
+	if need.Replaces == "" {
+		to, err := l.decider.chooseCopy(s, need.Want, peer)
+		return fsm.AddCopy{Stream: need.Stream, Generation: need.Generation, To: to.Origin, Incarnation: to.Incarnation}, err == nil
 	}
-	return fsm.AddCopy{
-		Stream: need.Stream, Generation: need.Generation, To: to.Origin, Incarnation: to.Incarnation, Replaces: need.Replaces,
-	}, err == nil
+
+	from, _ := s.Origin(need.Replaces)
+	to, isPlanned := l.decider.plannedTarget(s, from, need)
+	p, _ := s.Placement(need.Stream)
+	if !isPlanned || p.StateOn(to.ID) == lb.Leaving {
+		return nil, false
+	}
+	if l.decider.kindOf(to) != l.decider.kindOf(from) && l.pacer.awaitsReports() {
+		return nil, false // a player that has just come may be unable to follow
+	}
+
+	l.decider.reserveMove(need.Stream, to.ID)
+	if !need.Movable {
+		return fsm.Move{Stream: need.Stream, To: to.ID, Incarnation: to.Incarnation}, true
+	}
+	return fsm.AddCopy{Stream: need.Stream, Generation: need.Generation, To: to.ID, Incarnation: to.Incarnation, Replaces: from.ID}, true
 }
 
 // moveUnpublished returns the commands for the streams on evacuating origins that no mover asks for.
 func (l *leader) moveUnpublished(s *fsm.State, now time.Time) (commands []fsm.Command) {
+	var needs []moveNeed
 	for o := range s.Evacuating() {
 		for _, p := range s.Unpublished(o.ID, expiryBatch) {
-			if l.pacer.mustWait(p.Generation, now) {
-				continue
+			if !l.pacer.mustWait(p.Generation, now) {
+				w := lb.Want{Stream: p.Stream, Protocol: o.Endpoints.First(), Movable: true}
+				needs = append(needs, moveNeed{Want: w, Generation: p.Generation, Replaces: o.ID})
 			}
-			w := lb.Want{Stream: p.Stream, Protocol: o.Endpoints.First(), Movable: true}
-			if c, ok := l.commandFor(s, moveNeed{Want: w, Generation: p.Generation, Replaces: o.ID}, firstHolder(&p)); ok {
-				commands = append(commands, c)
-			}
+		}
+	}
+
+	l.decider.noteNeeds(needs)
+	for _, need := range needs {
+		if c, ok := l.commandFor(s, need, ""); ok {
+			commands = append(commands, c)
 		}
 	}
 	return commands

@@ -9,7 +9,6 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/load"
 	"srsx/lb/rebalance"
 )
 
@@ -39,7 +38,7 @@ func (b *Balancer) StartRebalance(ctx context.Context, maxMoves int) (plan lb.Re
 	if err != nil {
 		return plan, err
 	}
-	_, err = b.PlanRebalance(ctx, 1) // it waits for the audiences of new streams
+	_, err = b.PlanRebalance(ctx, maxMoves) // it waits for the audiences of new streams
 	if err != nil {
 		return plan, err
 	}
@@ -62,7 +61,7 @@ func (b *Balancer) CancelRebalance(ctx context.Context) (r lb.Rebalance, err err
 func (l *leader) handleRebalance(ctx context.Context, r rebalanceRequest) lb.RebalancePlan {
 	maxMoves := min(cmp.Or(max(r.MaxMoves, 0), lb.MaxMoves), lb.MaxMoves)
 	if !r.Start {
-		return rebalance.Plan(l.fleet(), maxMoves)
+		return l.rebalancer.preview(maxMoves)
 	}
 	return l.rebalancer.startManual(ctx, maxMoves)
 }
@@ -71,31 +70,19 @@ func (l *leader) handleRebalance(ctx context.Context, r rebalanceRequest) lb.Reb
 // time, so that new streams need not wait for it.
 func (l *leader) fleet() rebalance.Fleet {
 	d := l.decider
-	f := rebalance.Fleet{Policy: d.policy(), RoundTrips: make(map[string]map[lb.OriginID]time.Duration)}
+	var f rebalance.Fleet
 	var snapshot *fsm.Snapshot
 	l.node.View(func(s *fsm.State) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		snapshot = l.snapshot()
-		f.Scale = d.ledger.Scale()
-		f.Origins = d.gaugesLocked(s)
-		f.Closed = d.ledger.Ejected()
+		f = d.fleetLocked(s)
 	})
-	f.Kinds = make(map[lb.OriginID]string, len(f.Origins))
-	for _, o := range f.Origins {
-		f.Kinds[o.ID] = l.kindOf(o.Origin)
-	}
+
 	for p := range snapshot.Placements() {
-		s := rebalance.Stream{Name: p.Stream, Generation: p.Generation}
-		s.Origins, _ = load.Destinations(&p)
 		d.mu.Lock()
-		s.Usage = d.ledger.ShareOn(p.Stream, s.Origins[0])
-		s.Obstacle = d.ledger.Obstacle(&p)
-		s.NeedsKind = d.ledger.NeedsKind(p.Stream)
-		s.Peer, _ = d.ledger.Publisher(p.Stream)
-		f.RoundTrips[s.Peer] = d.ledger.RoundTrips(s.Peer)
+		d.addStreamLocked(&f, &p)
 		d.mu.Unlock()
-		f.Streams = append(f.Streams, s)
 	}
 	return f
 }

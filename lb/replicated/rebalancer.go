@@ -55,6 +55,7 @@ type rebalancer struct {
 
 	mu       sync.Mutex // guards the fields below
 	progress lb.Rebalance
+	shown    []lb.PlannedMove // the last plan that an operator has asked for
 	waiting  []transfer
 	moving   []transfer
 }
@@ -73,10 +74,25 @@ func newRebalancer(l *leader, rests *rests, log *slog.Logger) *rebalancer {
 	return &rebalancer{leader: l, rests: rests, log: log, termStarted: time.Now(), lastActivity: time.Now()}
 }
 
+// preview returns the plan for an operator. It keeps the moves of the last one while they are good.
+func (r *rebalancer) preview(maxMoves int) lb.RebalancePlan {
+	f := r.leader.fleet()
+	r.mu.Lock()
+	f.Earlier = r.shown
+	r.mu.Unlock()
+
+	plan := rebalance.Plan(f, maxMoves)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.shown = plan.Moves
+	return plan
+}
+
 func (r *rebalancer) startManual(ctx context.Context, maxMoves int) lb.RebalancePlan {
 	r.step.Lock()
 	defer r.step.Unlock()
-	plan := rebalance.Plan(r.leader.fleet(), maxMoves)
+	plan := r.preview(maxMoves)
 	plan.ID = r.begin(ctx, plan, lb.Rebalance{})
 	return plan
 }
@@ -264,6 +280,10 @@ func (r *rebalancer) obstacleTo(t transfer, snapshot *fsm.Snapshot) string {
 	d := r.leader.decider
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	from, _ := snapshot.Origin(t.From)
+	if d.ledger.Needs(t.stream).NeedsKind && d.kindOf(from) != d.kindOf(to) {
+		return load.Fixed
+	}
 	return d.ledger.Obstacle(&p)
 }
 

@@ -26,6 +26,7 @@ func NewUsageMeter(t *Table) *UsageMeter { return &UsageMeter{table: t} }
 // and a pull through another peer counts at that peer.
 func (m *UsageMeter) Read() []lb.StreamUsage {
 	now := time.Now()
+	isEarly := now.Sub(m.at) < time.Second // too short for a rate, so the last ones stay
 	bytes := make(map[uint64]int64, len(m.bytes))
 	streams := make(map[lb.Stream]lb.StreamUsage, len(m.rates))
 	for _, e := range m.table.All() {
@@ -47,26 +48,41 @@ func (m *UsageMeter) Read() []lb.StreamUsage {
 		switch {
 		case r.Publish:
 			u.Published = true
+			u.Source = r.Protocol
 			u.Received += rate
 		case !r.Indirect:
 			u.Players++
+			u.Plays = u.Plays.With(r.Protocol)
+			u.BoundToKind = u.BoundToKind || e.IsBoundToKind()
 			u.Sent += rate
 		}
 		streams[r.Stream] = u
 	}
-	m.at = now
-	m.bytes = bytes
+
+	if !isEarly {
+		m.at = now
+		m.bytes = bytes
+	}
 	list := slices.SortedFunc(maps.Values(streams), func(a, b lb.StreamUsage) int { return a.Stream.Compare(b.Stream) })
-	m.smooth(list)
+	m.smooth(list, isEarly)
 	return list
 }
 
+// IsBoundToKind reports whether an origin of another product would probably cut the session. All products
+// serve RTMP alike, and HLS continues with the next playlist.
+func (e *Entry) IsBoundToKind() bool {
+	return !e.Request.Publish && e.Request.Protocol != lb.RTMP && !e.polls()
+}
+
 // smooth averages the rate of one player and not the sum, so that a change of the audience shows at once.
-func (m *UsageMeter) smooth(list []lb.StreamUsage) {
+func (m *UsageMeter) smooth(list []lb.StreamUsage, isEarly bool) {
 	average := func(before, now float64) float64 {
 		const gain = 0.3
 		if before == 0 {
 			return now
+		}
+		if isEarly {
+			return before
 		}
 		return before + gain*(now-before)
 	}

@@ -20,7 +20,7 @@ func TestUsageCountsOnlyConnectionsToOrigins(t *testing.T) {
 		meter := NewUsageMeter(table)
 		for _, r := range []proxy.Request{
 			{Stream: cam, Publish: true, Movable: true},
-			{Stream: cam, Movable: true},
+			{Stream: cam, Movable: true, Protocol: lb.HTTP, Kind: "flv"},
 			{Stream: cam, Movable: true},
 			{Stream: cam, Shared: true},
 			{Stream: cam, Indirect: true, Movable: true},
@@ -37,7 +37,10 @@ func TestUsageCountsOnlyConnectionsToOrigins(t *testing.T) {
 			}
 			want := []lb.StreamUsage{
 				{Stream: call, Fixed: true, NeedsKind: true},
-				{Stream: cam, Players: 2, Sent: 2 * step.average, Published: true, Received: step.average},
+				{
+					Stream: cam, Players: 2, Sent: 2 * step.average, Published: true, Received: step.average,
+					NeedsKind: true, BoundToKind: true, Plays: lb.Protocols(0).With(lb.RTMP).With(lb.HTTP),
+				},
 			}
 			if got := meter.Read(); !slices.Equal(got, want) {
 				t.Errorf("usage = %+v; want %+v", got, want)
