@@ -26,7 +26,8 @@ type shiftView struct {
 	Display string      `json:"display"`
 	To      lb.OriginID `json:"to"` // empty: it stays
 	ToName  string      `json:"to_name"`
-	Moving  bool        `json:"moving"` // its move is under way
+	Moving  bool        `json:"moving"`         // its move is under way
+	Idle    bool        `json:"idle,omitempty"` // the origin has it without a publisher
 	Reason  string      `json:"reason"`
 
 	hasPlayers bool
@@ -71,6 +72,7 @@ func (a *drainsAPI) viewShifts(ctx context.Context, from lb.OriginID, shifts []l
 	}
 	uses := a.peers.Usage(ctx, "", streams)
 	nameOf := a.names.cached()
+	idle := a.idleOn(ctx, from)
 	list := make([]shiftView, len(shifts))
 	for i, shift := range shifts {
 		view := shiftView{Stream: shift.Stream.String(), Display: shift.Stream.Short()}
@@ -87,9 +89,12 @@ func (a *drainsAPI) viewShifts(ctx context.Context, from lb.OriginID, shifts []l
 		}
 		to, progress := moveUnderWay(p, from, nameOf)
 		switch {
+		case p.Found() && idle[p.Stream]:
+			view.Idle = true
+			view.Reason = "it has no publisher, so the drain gives it up; another origin with that path takes over"
 		case p.Found():
 			view.Reason = obstacle
-		case to != "": // the balancer has planned a further move, as if this one were over
+		case to != "":
 			view.To = to
 			view.Moving = true
 			view.Reason = joinReasons(progress, failure)
@@ -122,9 +127,16 @@ func moveUnderWay(p lb.Placement, from lb.OriginID, nameOf func(lb.OriginID) str
 // fixedClients returns the clients that cannot follow those of the streams that have an origin to go to.
 func (a *drainsAPI) fixedClients(ctx context.Context, from lb.OriginID, streams []shiftView) (fixed peers.Clients, silent []string) {
 	moves := make(peers.Moves)
+	current, _ := a.balancer.Origin(from)
 	for _, s := range streams {
-		if next, known := a.balancer.Origin(s.To); known {
-			moves[s.Stream] = unservedBy(next.Origin)
+		next, known := a.balancer.Origin(s.To)
+		if !known {
+			continue
+		}
+
+		moves[s.Stream] = unservedBy(next.Origin)
+		if a.profile(next.Origin).Kind != a.profile(current.Origin).Kind {
+			moves[s.Stream] = append(moves[s.Stream], peers.OtherKind)
 		}
 	}
 	if len(moves) == 0 {

@@ -2,13 +2,17 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
+	"srsx/proxy/origin/discovery"
+	"srsx/proxy/origin/kind"
 )
 
 // drainsAPI plans and starts the drains of origins, and reports the clients that they cut.
@@ -17,6 +21,8 @@ type drainsAPI struct {
 	peers    *peers.Group
 	names    *originNames
 	views    *views
+	finder   *discovery.Finder
+	profile  func(lb.Origin) kind.Profile
 }
 
 // The state has no mark for a drain that moves only movable streams, and needs none: a stream with a
@@ -90,7 +96,9 @@ func (a *drainsAPI) start(r *http.Request, id lb.OriginID) error {
 		jsonapi.Warn(r, fmt.Sprintf("clients that cannot move, and are cut when their stream moves: %d", fixed.Total))
 	}
 	o, _ := a.balancer.Origin(id)
-	if found := foundOn(a.balancer, o); len(found) > 0 {
+	idle := a.idleOn(r.Context(), id)
+	found := slices.DeleteFunc(foundOn(a.balancer, o), func(s lb.Stream) bool { return idle[s] })
+	if len(found) > 0 {
 		jsonapi.Warn(r, "streams that came without srsx cannot move: "+firstFew(shortNames(found)))
 	}
 	return nil
@@ -129,6 +137,17 @@ func warnOfOlderPeers(r *http.Request, balancer lb.Balancer, effect string) {
 	if err := balancer.CanMove(); err != nil {
 		jsonapi.Warn(r, err.Error()+": "+effect)
 	}
+}
+
+// idleOn returns the found streams of an origin that have no publisher. A drain gives them up.
+func (a *drainsAPI) idleOn(ctx context.Context, id lb.OriginID) map[lb.Stream]bool {
+	o, _ := a.balancer.Origin(id)
+	if len(foundOn(a.balancer, o)) == 0 {
+		return nil
+	}
+
+	listing, _ := a.finder.List(ctx, o.Origin) // without a list, all count as published
+	return listing.Idle()
 }
 
 // foundOn returns the streams that came to an origin without srsx.

@@ -20,7 +20,7 @@ func (s *Server) routes() {
 		senders: registration.NewSenders(s.register.registrar, s.finder),
 		finder:  s.finder, names: s.names, guard: s.guard, log: c.Log, rates: newRates(),
 	}
-	drains := &drainsAPI{c.Balancer, s.peers, s.names, s.views}
+	drains := &drainsAPI{c.Balancer, s.peers, s.names, s.views, s.finder, c.Kinds.Of}
 	origins := &originsAPI{c.Balancer, state, drains, s.finder, c.Kinds.Of, c.Probe}
 	placements := &placementsAPI{c.Balancer, state, s.peers, s.names, s.views}
 	explainer := &explainAPI{c.Balancer, c.Sessions, s.limits.Load, s.peers, s.names, s.views}

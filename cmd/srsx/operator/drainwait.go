@@ -87,7 +87,7 @@ func (p *drainProgress) explain(ctx context.Context, unplaced []string) {
 		switch {
 		case r["moving"] == true:
 			lines = append(lines, r.text("display")+" is moving: "+r.text("reason"))
-		case r.text("reason") != "":
+		case r.text("reason") != "" && r["idle"] != true:
 			lines = append(lines, r.text("display")+" stays: "+r.text("reason"))
 		}
 	}

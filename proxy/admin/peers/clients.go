@@ -34,8 +34,12 @@ func (c *Clients) add(session sessions.Info, reason string, limit int) {
 // Moves names the streams that would move. Each has the protocols that its next origin does not serve.
 type Moves map[string][]string
 
+// OtherKind among the protocols of a move means that the next origin is another product.
+const OtherKind = "other-kind"
+
 // FixedClients lists up to limit clients of an origin that cannot follow the moves. Without moves, it
-// looks at all streams. silent names the peers that did not answer or run an older release.
+// lists those of all streams that any move cuts.
+// silent names the peers that did not answer or run an older release.
 func (g *Group) FixedClients(ctx context.Context, origin lb.OriginID, moves Moves, limit int) (all Clients, silent []string) {
 	return g.clients(ctx, Question{Kind: fixed, Origin: origin, Moves: moves, Limit: limit})
 }
@@ -75,16 +79,29 @@ func ownFixed(table Table, q Question) *Clients {
 			continue
 		}
 		unserved, moves := q.Moves[e.Request.Stream.String()]
-		protocol := e.Request.Protocol.String()
-		switch {
-		case q.Moves != nil && !moves:
-		case !lease.Movable:
-			own.add(e.Info(), "its connection cannot change origins", q.limitUpTo(maxClients))
-		case !e.Request.Publish && slices.Contains(unserved, protocol): // a publisher gets an origin that serves it
-			own.add(e.Info(), "the next origin does not serve "+protocol, q.limitUpTo(maxClients))
+		isAsked := moves || (q.Moves == nil && !e.Resumes())
+		if reason := whyFixed(e, &lease, unserved); isAsked && reason != "" {
+			own.add(e.Info(), reason, q.limitUpTo(maxClients))
 		}
 	}
 	return own
+}
+
+// whyFixed says why a session cannot follow a move, or returns "".
+func whyFixed(e *sessions.Entry, lease *lb.Lease, unserved []string) string {
+	protocol := e.Request.Protocol.String()
+	switch {
+	case !e.Request.Publish && slices.Contains(unserved, protocol): // a publisher gets an origin that serves it
+		return "the next origin does not serve " + protocol
+	case !lease.Movable && e.Resumes():
+		return "it starts again at the next origin, so its viewers pause"
+	case !lease.Movable:
+		return "its connection cannot change origins"
+	case e.IsBoundToKind() && slices.Contains(unserved, OtherKind):
+		return "the next origin is of another kind, which may not serve it"
+	default:
+		return ""
+	}
 }
 
 func ownCuts(table Table, q Question) *Clients {

@@ -18,6 +18,8 @@ import (
 	"srsx/lb/local"
 	"srsx/proxy/origin/discovery"
 	"srsx/proxy/origin/kind"
+	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/origin/srs"
 	"srsx/proxy/session/identify"
 )
 
@@ -28,6 +30,7 @@ type fleet struct {
 	t                  *testing.T
 	finder             *discovery.Finder
 	follows, undecided atomic.Bool
+	areMediaMTX        atomic.Bool
 
 	mu       sync.Mutex
 	bodies   map[string]string // by origin
@@ -49,6 +52,12 @@ func run(t *testing.T, test func(*fleet)) {
 		vhosts, _ := identify.NewVHosts("tv.example")
 		f.finder = discovery.New(discovery.Config{
 			Balancer: f, VHostOf: vhosts.Of, Transport: f, Credentials: func(lb.Origin) string { return "user:pass:word" },
+			Profile: func(lb.Origin) kind.Profile {
+				if f.areMediaMTX.Load() {
+					return kind.Profile{Kind: mediamtx.Kind{}}
+				}
+				return kind.Profile{Kind: srs.Kind{}}
+			},
 			Relayed: func(context.Context, []lb.Stream) (names []lb.Stream) {
 				f.with(func() { names = append(names, f.relayed...) })
 				return names
@@ -283,5 +292,30 @@ func TestPollsOfALargeFleetAreSpread(t *testing.T) {
 			}
 		})
 		f.wantAfter(2*time.Second, "live/cam@o99")
+	})
+}
+
+func TestDrainGivesUpStreamsWithoutAPublisher(t *testing.T) {
+	const slate = `{"name":"live/slate","available":true,"online":false}`
+	const camera = `{"name":"live/cam","available":true,"online":true}`
+	run(t, func(f *fleet) {
+		f.areMediaMTX.Store(true)
+		f.with(func() { f.bodies["a"] = `{"items":[` + slate + "," + camera + "]}" })
+		f.with(func() { f.bodies["b"] = `{"items":[]}` })
+		f.wantAfter(5*time.Second, "live/cam@a live/slate@a")
+
+		f.with(func() { f.bodies["b"] = `{"items":[` + slate + "]}" })
+		f.wantAfter(5*time.Second, "live/cam@a live/slate@a")
+		if shadowed := f.finder.Statuses()["b"].Shadowed; len(shadowed) > 0 {
+			f.t.Errorf("%v count as a second publisher", shadowed)
+		}
+
+		f.must(f.Evacuate(f.t.Context(), "a", time.Time{}))
+		f.wantAfter(10*time.Second, "live/cam@a live/slate@b")
+		a, _ := f.Origin("a")
+		listing, err := f.finder.List(f.t.Context(), a.Origin)
+		if err != nil || len(listing.Streams()) != 1 || len(listing.Idle()) != 1 {
+			f.t.Errorf("published %v, idle %v, %v; want one of each", listing.Streams(), listing.Idle(), err)
+		}
 	})
 }

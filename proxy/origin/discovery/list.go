@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"srsx/lb"
@@ -32,10 +33,26 @@ type Listing struct {
 type publisher struct {
 	stream lb.Stream
 	client string // the origin's id of it; may be empty
+	idle   bool   // there is no connection; see [kind.Stream]
 }
 
 // Streams returns the streams that have a publisher, through srsx or not.
-func (l Listing) Streams() []lb.Stream { return streamsOf(l.publishers) }
+func (l Listing) Streams() []lb.Stream { return streamsOf(withoutIdle(l.publishers)) }
+
+// Idle returns the streams that the origin can play without a publisher.
+func (l Listing) Idle() map[lb.Stream]bool {
+	idle := make(map[lb.Stream]bool)
+	for _, pub := range l.publishers {
+		if pub.idle {
+			idle[pub.stream] = true
+		}
+	}
+	return idle
+}
+
+func withoutIdle(publishers []publisher) []publisher {
+	return slices.DeleteFunc(slices.Clone(publishers), func(pub publisher) bool { return pub.idle })
+}
 
 func streamsOf(publishers []publisher) []lb.Stream {
 	streams := make([]lb.Stream, len(publishers))
@@ -69,7 +86,7 @@ func (f *Finder) list(ctx context.Context, o lb.Origin, keepAlive bool) (Listing
 	var publishers []publisher
 	id, err := f.config.Profile(o).Kind.Streams(ctx, client, func(s kind.Stream) {
 		if stream, ok := f.streamOf(s.VHost, s.Path); ok {
-			publishers = append(publishers, publisher{stream, s.Publisher})
+			publishers = append(publishers, publisher{stream, s.Publisher, s.Idle})
 		}
 	})
 	switch {

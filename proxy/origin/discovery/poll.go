@@ -54,9 +54,13 @@ func (f *Finder) compare(ctx context.Context, o lb.Origin, w *watch) (d differen
 	if isOtherOrigin && !o.Static {
 		listing = Listing{} // a successor with another server id has this origin's ports
 	}
+	if o.Evacuating { // an idle stream never ends, so it would hold up the drain
+		listing.publishers = withoutIdle(listing.publishers)
+	}
+
 	dialect := f.config.Profile(o).Dialect
 	ours, found := f.publishedOn(o.ID)
-	listed := setOf(listing.Streams())
+	listed := setOf(streamsOf(listing.publishers))
 	d.ended = slices.DeleteFunc(found, func(s lb.Stream) bool { return listed[s] })
 	d.started, d.shadowed = f.unplaced(o.ID, w.foreign(dialect, listing.publishers, ours))
 	if len(d.started) > 0 { // the peers know more than the state, but asking them costs more
@@ -86,7 +90,7 @@ func (f *Finder) unplaced(id lb.OriginID, publishers []publisher) (free []publis
 		switch {
 		case !p.Publishing || o.State == lb.Down:
 			free = append(free, pub)
-		case p.StateOn(id) == lb.Absent:
+		case p.StateOn(id) == lb.Absent && !pub.idle:
 			shadowed = append(shadowed, pub.stream)
 		}
 	}

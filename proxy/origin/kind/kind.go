@@ -72,6 +72,8 @@ type Stream struct {
 	VHost     string // empty: the default
 	Path      string // app/name, or a path of one part
 	Publisher string // the origin's id of the connection; may be empty
+	// Idle means that it has no publisher: it starts on demand, or shows a placeholder.
+	Idle bool
 }
 
 // Load is how busy an origin is. Zero means unknown. No origin tells its limit of connections.

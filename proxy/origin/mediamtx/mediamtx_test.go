@@ -18,9 +18,10 @@ type controlAPI struct{ at string }
 
 func (c controlAPI) RoundTrip(r *http.Request) (*http.Response, error) {
 	body := map[string]string{
-		"/v3/paths/list": `{"itemCount":4,"pageCount":1,"items":[
+		"/v3/paths/list": `{"itemCount":5,"pageCount":1,"items":[
 			{"name":"cam","ready":true,"source":{"type":"rtspSource","id":""}},
 			{"name":"live/a","available":true,"source":{"type":"rtmpConn","id":"c1"}},
+			{"name":"slate","ready":true,"available":true,"online":false,"source":null},
 			{"name":"broken","ready":false,"source":{"type":"rtspSource","id":""}},
 			{"name":"door","ready":false,"source":null}]}`,
 		"/v3/config/paths/list": `{"items":[{"name":"broken"},{"name":"door","sourceOnDemand":true},{"name":"~^x","runOnDemand":"a"}]}`,
@@ -32,7 +33,7 @@ func (c controlAPI) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestStreamsComeFromTheControlAPI(t *testing.T) {
-	all := []kind.Stream{{Path: "cam"}, {Path: "live/a", Publisher: "c1"}, {Path: "door"}}
+	all := []kind.Stream{{Path: "cam"}, {Path: "live/a", Publisher: "c1"}, {Path: "slate", Idle: true}, {Path: "door", Idle: true}}
 	for name, c := range map[string]struct {
 		rtmp    string
 		api     []string

@@ -14,6 +14,7 @@ type pathEntry struct {
 	Name      string
 	Ready     bool // deprecated for Available
 	Available bool
+	Online    *bool // false while a path with alwaysAvailable shows its placeholder; nil from an older version
 	Source    struct{ ID kind.ID }
 }
 
@@ -33,7 +34,8 @@ func (Kind) Streams(ctx context.Context, c kind.Client, add func(kind.Stream)) (
 	paths := kind.List[pathEntry]{Endpoint: endpoint, Path: "/v3/paths/list" + wholeList, Array: "items"}
 	err := paths.Read(ctx, c, func(entry pathEntry) {
 		if entry.Ready || entry.Available {
-			add(kind.Stream{Path: entry.Name, Publisher: string(entry.Source.ID)})
+			isOffline := entry.Online != nil && !*entry.Online
+			add(kind.Stream{Path: entry.Name, Publisher: string(entry.Source.ID), Idle: isOffline})
 		} else {
 			idle[entry.Name] = true
 		}
@@ -48,7 +50,7 @@ func (Kind) Streams(ctx context.Context, c kind.Client, add func(kind.Stream)) (
 	err = configured.Read(ctx, c, func(entry configEntry) {
 		startsOnDemand := entry.SourceOnDemand || entry.RunOnDemand != ""
 		if idle[entry.Name] && startsOnDemand {
-			add(kind.Stream{Path: entry.Name})
+			add(kind.Stream{Path: entry.Name, Idle: true})
 		}
 	})
 	return kind.Identity{}, err

@@ -3,6 +3,7 @@ package sessions
 import (
 	"errors"
 	"io"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -51,7 +52,13 @@ func (e *Entry) lastSource() (origin lb.OriginID, hasLeft bool) {
 
 // polls reports whether the client asks for each piece of media. Its session outlasts it, so a lack of
 // media says nothing about the origin.
-func (e *Entry) polls() bool { return e.Request.Kind == "hls" }
+func (e *Entry) polls() bool { return e.Request.Kind == "hls" || e.Request.Primary }
+
+// Resumes reports whether the client opens another session by itself if this one loses its origin. An HLS
+// player does so with its next request, and a pull or a channel keeps its viewers meanwhile.
+func (e *Entry) Resumes() bool {
+	return e.polls() || e.IsPull() || (e.Request.FromPeer && !e.Request.Publish)
+}
 
 // Cut is a session that ended because it lost its origin. Info.Origin is that origin.
 type Cut struct {
@@ -92,6 +99,8 @@ func (e *Entry) whyCut(cause error) (from lb.OriginID, reason string) {
 	switch {
 	case errors.Is(cause, proxy.ErrKicked), errors.Is(cause, proxy.ErrShutdown), errors.Is(cause, proxy.ErrForgotten):
 		return from, ""
+	case e.Resumes() && (errors.Is(cause, proxy.ErrMoved) || errors.Is(cause, proxy.ErrDrained)):
+		return from, ""
 	case errors.Is(cause, proxy.ErrMoved):
 		return from, "it cannot follow its stream to another origin"
 	case errors.Is(cause, proxy.ErrDrained):
@@ -109,19 +118,34 @@ func (e *Entry) whyCut(cause error) (from lb.OriginID, reason string) {
 	}
 }
 
+// client is what stays the same from one session of a client to its next.
+type client struct {
+	stream lb.Stream
+	kind   string
+	addr   netip.Addr
+}
+
+func clientOf(i Info) client { return client{i.Stream, i.Kind, i.Client.Addr()} }
+
 // Cuts returns the sessions that have lost an origin within some time, oldest first. pending counts the
 // open sessions that may still be cut, because their last media came from that origin.
 func (t *Table) Cuts(from lb.OriginID, within time.Duration) (cuts []Cut, pending int) {
-	for _, e := range t.All() { // first, so that a session that ends meanwhile is in one of the results
+	resumed := make(map[client]time.Time) // the start of its newest session that has media
+	for _, e := range t.All() {           // first, so that a session that ends meanwhile is in one of the results
 		source, _ := e.lastSource()
 		if source == from && e.Bytes() > 0 && !e.polls() {
 			pending++
 		}
+		if key := clientOf(e.Info()); e.Resumes() && e.Bytes() > 0 && e.Started.After(resumed[key]) {
+			resumed[key] = e.Started
+		}
 	}
+
 	t.cuts.mu.Lock()
 	defer t.cuts.mu.Unlock()
 	for _, cut := range t.cuts.cuts {
-		if cut.Origin == from && time.Since(cut.ended) <= within {
+		hasResumed := resumed[clientOf(cut.Info)].After(cut.ended)
+		if cut.Origin == from && time.Since(cut.ended) <= within && !hasResumed {
 			cuts = append(cuts, cut)
 		}
 	}

@@ -58,6 +58,8 @@ func TestOnlySessionsThatLoseTheirOriginAreCuts(t *testing.T) {
 		"kicked on the way":     {"flv", leave, 1, proxy.ErrKicked, ""},
 		"leaves after the move": {"flv", arrive, 0, io.ErrClosedPipe, ""},
 		"leaves after a pause":  {"rtmp", pause, 0, nil, ""},
+		"HLS viewer asks again": {"hls", stay, 0, proxy.ErrMoved, ""},
+		"pull starts again":     {"pull", stay, 1, proxy.ErrMoved, ""},
 		"HLS viewer has gone":   {"hls", leave, 0, nil, ""},
 		"HLS viewer is refused": {"hls", leave, 0, proxy.ErrRefused, "the next origin, b, refused it"},
 	} {
@@ -95,4 +97,22 @@ func TestCutsAreBoundedAndSelectedByOriginAndAge(t *testing.T) {
 			t.Errorf("%d cuts, %d recent ones, %d at another origin; want 10000, 1, 0", len(all), len(recent), len(other))
 		}
 	})
+}
+
+func TestHLSViewerThatPlaysOnWasNotCut(t *testing.T) {
+	table, e := onA(t, "hls")
+	table.NoteEnd(e, proxy.ErrOriginLost)
+	table.Remove(e)
+
+	next := &sessions.Entry{Request: e.Request, Started: time.Now().Add(time.Second)}
+	if err := table.Add(next); err != nil {
+		t.Fatal(err)
+	}
+	before, _ := table.Cuts("a", time.Hour)
+	next.Count(0, 1)
+	after, _ := table.Cuts("a", time.Hour)
+
+	if len(before) != 1 || len(after) != 0 {
+		t.Errorf("%d cuts before the next session has media, and %d after; want 1 and 0", len(before), len(after))
+	}
 }

@@ -23,6 +23,7 @@ type Info struct {
 	Started  time.Time
 	BytesIn  int64
 	BytesOut int64
+	FromPeer bool `json:",omitempty"` // see [proxy.Request]
 }
 
 // Entry is an open session. Its exported fields must not change after [Table.Add].
@@ -52,6 +53,15 @@ type Owner interface {
 	// Notify must not block. A zero event asks only for a look at the current state.
 	Notify(event lb.Event)
 }
+
+// pullKind is the kind of a session by which this peer fetches a stream for all its viewers.
+const pullKind = "pull"
+
+// IsPull reports whether this peer fetches the stream by this session. Its bytes are no ingest.
+func (e *Entry) IsPull() bool { return e.Request.Kind == pullKind }
+
+// IsViewer is false for both ends of a pull, and for the input of a channel.
+func (e *Entry) IsViewer() bool { return !e.Request.Publish && !e.IsPull() && !e.Request.FromPeer }
 
 // Bytes returns the media bytes so far, in both directions.
 func (e *Entry) Bytes() int64 { return e.in.Load() + e.out.Load() }
@@ -105,6 +115,6 @@ func (e *Entry) Info() Info {
 	return Info{
 		ID: e.ID, Stream: e.Request.Stream, Origin: e.Origin().ID,
 		Kind: e.Request.Kind, Publish: e.Request.Publish, Client: e.Request.Client,
-		Started: e.Started, BytesIn: e.in.Load(), BytesOut: e.out.Load(),
+		Started: e.Started, BytesIn: e.in.Load(), BytesOut: e.out.Load(), FromPeer: e.Request.FromPeer,
 	}
 }
