@@ -12,9 +12,10 @@ import (
 
 // Vitals are the statistics that a peer reports on request.
 type Vitals struct {
-	Streams  int  // streams that its sessions use
-	Sessions int  // local media sessions
-	Insecure bool // it has logged security warnings
+	Streams  int    // streams that its sessions use
+	Sessions int    // local media sessions
+	Insecure bool   // it has logged security warnings
+	Serves   string `json:",omitempty"` // its -role; empty from an older release
 }
 
 // Member is one peer as this one sees it.

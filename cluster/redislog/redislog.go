@@ -29,7 +29,8 @@ type Peer struct {
 	Streams  int    `json:"streams"`
 	Sessions int    `json:"sessions"`
 	Insecure bool   `json:"insecure"`
-	Commands uint8  `json:"commands"` // newest batch version that it reads; 0: a release that does not say
+	Serves   string `json:"serves,omitempty"` // its -role; empty from an older release
+	Commands uint8  `json:"commands"`         // newest batch version that it reads; 0: a release that does not say
 	Leads    bool   `json:"-"`
 	// KeepsVisits means that it stores and looks up the visits of signed addresses by consistent hashing.
 	KeepsVisits bool `json:"keeps_visits"`

@@ -22,6 +22,14 @@ func newMonitor(c Config, group *peers.Group, events *timeline) *quality.Monitor
 			p, _, placed := c.Balancer.Lookup(s)
 			return p, placed
 		},
+		Found: func() (found []lb.Stream) {
+			for p := range c.Balancer.Placements() {
+				if p.Found() {
+					found = append(found, p.Stream)
+				}
+			}
+			return found
+		},
 		OnChange: func(change quality.Change) { events.add(healthEvent(change)) },
 	}
 	if c.AskPeers != nil {

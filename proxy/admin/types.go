@@ -26,6 +26,8 @@ type Member struct {
 	Streams  int    `json:"streams"`
 	Sessions int    `json:"sessions"`
 	Insecure bool   `json:"insecure"` // reachable from elsewhere without tokens
+	// Serves is its -role: proxy, edge or both. It is empty if the peer is silent or runs an older release.
+	Serves string `json:"serves,omitempty"`
 }
 
 // Pull is a stream that this peer fetches once for all its viewers.

@@ -147,7 +147,7 @@ func (a *agent) vitals() clusterpeer.Vitals {
 		streams = a.router.StreamCount()
 		sessions, _ = a.router.Counts()
 	}
-	return clusterpeer.Vitals{Streams: streams, Sessions: sessions, Insecure: len(a.securityWarnings()) > 0}
+	return clusterpeer.Vitals{Streams: streams, Sessions: sessions, Insecure: len(a.securityWarnings()) > 0, Serves: a.config.Role}
 }
 
 func (a *agent) members() []admin.Member {
@@ -157,7 +157,7 @@ func (a *agent) members() []admin.Member {
 	v := a.vitals()
 	return []admin.Member{{
 		Name: a.node, Addr: a.address, State: "alive", Role: "leader", Version: a.process.Version,
-		Leader: true, Streams: v.Streams, Sessions: v.Sessions, Insecure: v.Insecure,
+		Leader: true, Streams: v.Streams, Sessions: v.Sessions, Insecure: v.Insecure, Serves: v.Serves,
 	}}
 }
 

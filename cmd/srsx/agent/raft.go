@@ -76,7 +76,7 @@ func (g *raftGroup) members() []admin.Member {
 	for _, known := range g.Members(context.Background()) {
 		view := admin.Member{
 			Name: known.Name, Addr: known.ClusterAddr, State: known.State.String(), Version: known.Version, System: known.SystemAddr,
-			Gossip: known.Gossip.String(), Streams: known.Streams, Sessions: known.Sessions, Insecure: known.Insecure,
+			Gossip: known.Gossip.String(), Streams: known.Streams, Sessions: known.Sessions, Insecure: known.Insecure, Serves: known.Serves,
 		}
 		i := slices.IndexFunc(servers, func(s node.Server) bool { return s.ID == known.ID })
 		switch {

@@ -55,7 +55,7 @@ func (a *agent) openRedis(ctx context.Context) error {
 func (a *agent) redisPeer() redislog.Peer {
 	v := a.vitals()
 	return redislog.Peer{
-		Name: a.node, Addr: a.address, Version: a.process.Version, Streams: v.Streams, Sessions: v.Sessions, Insecure: v.Insecure,
+		Name: a.node, Addr: a.address, Version: a.process.Version, Streams: v.Streams, Sessions: v.Sessions, Insecure: v.Insecure, Serves: v.Serves,
 	}
 }
 
@@ -115,7 +115,7 @@ func (g *redisGroup) members() []admin.Member {
 	for _, p := range g.Peers() {
 		m := admin.Member{
 			Name: p.Name, Addr: p.Addr, State: "alive", Role: "voter", Version: p.Version,
-			Streams: p.Streams, Sessions: p.Sessions, Insecure: p.Insecure, Leader: p.Leads,
+			Streams: p.Streams, Sessions: p.Sessions, Insecure: p.Insecure, Serves: p.Serves, Leader: p.Leads,
 		}
 		if p.Leads {
 			m.Role = "leader"

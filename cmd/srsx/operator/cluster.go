@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -39,10 +40,29 @@ func membersLayout() layout {
 	return layout{
 		[]string{"name", "addr", "state", "role", "version", "streams", "sessions", "insecure"},
 		[]column{
-			field("name"), field("addr"), field("state"), field("role"), optional(field("version")),
+			field("name"), field("addr"), field("state"), field("role"), field("serves"), optional(field("version")),
 			optional(field("streams")), field("sessions"), yesNo("insecure"),
 		},
 	}
+}
+
+// listMembers names the edges in a note if the table has fixed columns, because scripts read those.
+func listMembers(ctx context.Context, c call) error {
+	members, err := c.fetch(ctx, membersPath, "members")
+	if err != nil {
+		return err
+	}
+
+	var edges []string
+	for _, m := range members.rows {
+		if m["serves"] == "edge" {
+			edges = append(edges, m.text("name"))
+		}
+	}
+	if len(edges) > 0 && !c.wantsJSON() && !command.WantsShort(c.Context) {
+		defer c.note("edges: %s", strings.Join(edges, ", "))
+	}
+	return c.printListing(members, "members", membersLayout())
 }
 
 // peerRemoval is a destructive command that first says if the peer is alive.

@@ -24,7 +24,7 @@ import (
 func Commands(p command.Process) []*cli.Command {
 	b := builder{p}
 	return append([]*cli.Command{
-		b.doctorCommand(), b.command("members", "list the peers", list(membersPath, "members", membersLayout())),
+		b.doctorCommand(), b.command("members", "list the peers", listMembers),
 		b.originCommand(), b.placementCommand(), b.sessionCommand(), b.streamCommand(), b.channelCommand(),
 		b.planCommand(), b.keyCommand(), b.signCommand(),
 		b.capacityCommand(), b.rebalanceCommand(), b.configCommand(), b.reloadCommand(), b.monitorCommand(), b.debugCommand(), b.completeCommand(),

@@ -151,11 +151,12 @@ type Session struct {
 	Started    time.Time      `json:"started"`
 	BytesIn    int64          `json:"bytes_in"`
 	BytesOut   int64          `json:"bytes_out"`
+	FromPeer   bool           `json:"from_peer,omitempty"` // another peer or a channel, and so no viewer
 }
 
 func viewSession(i sessions.Info) Session {
 	return Session{
 		ID: strconv.FormatUint(i.ID, 10), Stream: i.Stream.String(), Origin: i.Origin, Kind: i.Kind, Publish: i.Publish,
-		Client: i.Client, Started: i.Started, BytesIn: i.BytesIn, BytesOut: i.BytesOut,
+		Client: i.Client, Started: i.Started, BytesIn: i.BytesIn, BytesOut: i.BytesOut, FromPeer: i.FromPeer,
 	}
 }

@@ -162,7 +162,7 @@ func (m *Monitor) detail(name lb.Stream, s *stream, now time.Time) *Detail {
 	node := m.config.Node
 	d := &Detail{Peer: Peer{Name: node, DelayMS: m.timer.totals().late.Milliseconds()}, Points: make([]Point, historyLength)}
 	d.Peer.Overloaded = s.local.Verdict == PeerOverloaded
-	viewers := slices.DeleteFunc(m.config.Table.OfStream(name), func(e *sessions.Entry) bool { return !isViewer(e) })
+	viewers := slices.DeleteFunc(m.config.Table.OfStream(name), func(e *sessions.Entry) bool { return !e.IsViewer() })
 	d.Audience, d.Worst = audienceOf(viewers, node)
 	if s.source != nil {
 		d.Encoder, d.Origin = s.source.legs(lastMinute(s.history, now))

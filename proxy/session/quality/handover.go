@@ -65,7 +65,7 @@ func (m *Monitor) collect(entries []*sessions.Entry, at moment) (forward func())
 	for _, e := range entries {
 		trend := e.Meter().Trend
 		switch {
-		case !isViewer(e) && m.isMeasured(e):
+		case !e.IsViewer() && m.isMeasured(e):
 			r.Sources[e.ID] = m.readings(e, at)
 			if r.Media != nil {
 				r.Media[e.ID] = m.media(e)

@@ -20,7 +20,16 @@ type Filter struct {
 func (m *Monitor) List(ctx context.Context, f Filter) List {
 	answers, gaps := m.askAll(ctx, Question{Kind: list, Prefix: f.Prefix, OnlyTrouble: f.Trouble})
 	l := List{Gaps: gaps, Streams: []Summary{}, Counts: make(map[Verdict]int)}
-	for text, all := range byStream(answers) {
+	live := byStream(answers)
+	if m.config.Found != nil && !f.Trouble {
+		for _, name := range m.config.Found() { // without viewers, no peer has a part of them
+			if name.HasPrefix(f.Prefix) && live[name.String()] == nil {
+				live[name.String()] = []Part{}
+			}
+		}
+	}
+
+	for text, all := range live {
 		name, err := lb.ParseStream(text)
 		if err != nil {
 			continue

@@ -44,6 +44,8 @@ type Config struct {
 
 	// Placement looks a stream up in this peer's copy of the state; default: none is placed.
 	Placement func(lb.Stream) (p lb.Placement, placed bool)
+	// Found lists the streams that came to their origins without srsx. It is optional.
+	Found func() []lb.Stream
 	// OriginWait returns for how long an origin has left a health check without an answer; default: 0.
 	OriginWait func(*lb.Origin) time.Duration
 	// DroppedDatagrams returns how many the kernel has dropped at the ports for clients. The count may wrap
@@ -253,20 +255,22 @@ func (m *Monitor) count(e *sessions.Entry, now time.Time) {
 		s.census = census{}
 	}
 	s.hasMedia = s.hasMedia || e.Bytes() > 0
-	if !isViewer(e) {
+	if e.Request.Publish || e.IsPull() {
 		if s.entry == nil || m.isBetterSource(e, s.entry) {
 			s.entry = e
 		}
 		return
 	}
+	if !e.IsViewer() {
+		return
+	}
+
 	m.readViewer(e, now)
 	s.viewers++
 	if e.Meter().Trend.IsBehind {
 		s.behind++
 	}
 }
-
-func isViewer(e *sessions.Entry) bool { return !e.Request.Publish && e.Request.Kind != "pull" }
 
 // isBetterSource prefers a publisher to a pull, then a session that is measured, and then the older one.
 func (m *Monitor) isBetterSource(a, b *sessions.Entry) bool {

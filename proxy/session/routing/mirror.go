@@ -14,6 +14,7 @@ type Running struct {
 	sessions.Info
 	Placement   lb.Placement         // zero if the session holds none
 	Movable     bool                 `json:",omitempty"` // see proxy.Request
+	Protocol    lb.Protocol          `json:",omitempty"`
 	Credentials sessions.Credentials `json:",omitempty"`
 	KeyIDs      []string             `json:",omitempty"`
 }
@@ -23,7 +24,7 @@ func (r *Router) Running() []Running {
 	all := r.All()
 	running := make([]Running, len(all))
 	for i, e := range all {
-		running[i] = Running{Info: e.Info(), Movable: e.Request.Movable, Credentials: e.Credentials, KeyIDs: e.KeyIDs}
+		running[i] = Running{Info: e.Info(), Movable: e.Request.Movable, Protocol: e.Request.Protocol, Credentials: e.Credentials, KeyIDs: e.KeyIDs}
 		if lease, held := e.Lease(); held {
 			running[i].Placement = lease.Placement
 		}
@@ -45,6 +46,9 @@ type Mirror struct {
 func (r *Router) Mirror(s Running, forward func(lb.Event)) (*Mirror, error) {
 	held := !s.Placement.Stream.IsZero()
 	req := proxy.Request{Stream: s.Stream, Kind: s.Kind, Publish: s.Publish, Client: s.Client, Shared: !held, Movable: s.Movable}
+	req.Protocol = s.Protocol
+	req.FromPeer = s.FromPeer
+
 	ctx, cancel := context.WithCancelCause(context.Background())
 	m := &Mirror{
 		route: route{

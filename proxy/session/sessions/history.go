@@ -33,8 +33,10 @@ func (t *Table) Sample(now time.Time) {
 		return
 	}
 	var in, out int64
-	for _, sum := range t.totals() {
-		in += sum.in
+	for key, sum := range t.totals() {
+		if key.kind != pullKind {
+			in += sum.in
+		}
 		out += sum.out
 	}
 	if !h.at.IsZero() {

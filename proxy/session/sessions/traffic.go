@@ -52,7 +52,9 @@ func (m *trafficMeter) read(sessions []*Entry, now time.Time) []StreamTraffic {
 		}
 		sum.Sessions++
 		seconds := max(now.Sub(since), trafficInterval).Seconds()
-		sum.In += int64(float64(count.in-before.in) / seconds)
+		if !s.IsPull() {
+			sum.In += int64(float64(count.in-before.in) / seconds)
+		}
 		sum.Out += int64(float64(count.out-before.out) / seconds)
 	}
 	m.at = now

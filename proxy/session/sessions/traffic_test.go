@@ -38,3 +38,16 @@ func TestTrafficIsTheMeanSinceTheLastCall(t *testing.T) {
 		}
 	})
 }
+
+func TestPullIsNoIngest(t *testing.T) {
+	table, pull := onA(t, "pull")
+	start := time.Now()
+	pull.Started = start
+	table.Sample(start)
+	pull.Count(1e9, 0)
+	table.Sample(start.Add(sessions.HistoryStep))
+
+	if table.Traffic()[0].In != 0 || table.Rates()[0].In != 0 {
+		t.Errorf("traffic %+v, history %+v; want no bytes in", table.Traffic(), table.Rates())
+	}
+}

@@ -32,7 +32,7 @@ export function peerTable(members) {
   return h('div', { class: 'card fleet' }, table('Peers', [
     ['Peer', 'name', (m) => [peerLink(m.name), h('small', null, m.addr)]],
     ['State', '', (m) => [state(m.state), m.insecure && h('small', { class: 'error', title: 'Other hosts can reach it without a token. Run srsx doctor.' }, 'insecure')]],
-    ['Role', '', (m) => m.role],
+    ['Role', '', (m) => [m.role, m.serves && m.serves !== 'proxy' && h('small', null, m.serves === 'both' ? 'proxy and edge' : m.serves)]],
     ['Streams', 'number', (m) => link('streams', { peer: m.name }, number(byPeer.get(m.name)?.length))],
     ['Sessions', 'number', figure(number, 'sessions')],
     ['In', 'number', figure(rate, 'in')],

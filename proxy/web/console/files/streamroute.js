@@ -60,5 +60,5 @@ export function streamRoute(sessions, origin, placement, health) {
     stop('Peer', publishers.map((s) => card(peerLink(s.peer), `for ${ago(s.started)}`, overload(s.peer, health))),
       health?.verdict === 'encoder-network' && 'network from the publisher'),
     stop('Origin', originCards(origin, placement?.copies, health)),
-    stop('Viewers', viewerCards(sessions.filter((s) => !s.publish), health)));
+    stop('Viewers', viewerCards(sessions.filter((s) => !s.publish && !s.from_peer && s.kind !== 'pull'), health)));
 }

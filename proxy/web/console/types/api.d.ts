@@ -55,6 +55,7 @@ declare namespace API {
     role: string;
     version: string;
     insecure: boolean;
+    serves?: 'proxy' | 'edge' | 'both';
   }
 
   interface Origin {
@@ -129,6 +130,7 @@ declare namespace API {
     peer: string;
     kind: string;
     publish: boolean;
+    from_peer?: boolean;
     client: string;
     started: string;
   }
