@@ -4,6 +4,7 @@ import (
 	"crypto/sha1"
 	"encoding/base64"
 	"net/http"
+	"regexp"
 	"strings"
 
 	"srsx/proxy"
@@ -56,6 +57,26 @@ func refuseBadHandshake(w *http1.Writer, r *http.Request) bool {
 func acceptWebSocket(r *http.Request) []byte {
 	const guid = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 	accept := sha1.Sum([]byte(r.Header.Get("Sec-WebSocket-Key") + guid))
-	return []byte("HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: " +
-		base64.StdEncoding.EncodeToString(accept[:]) + "\r\n\r\n")
+	head := "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
+		"Sec-WebSocket-Accept: " + base64.StdEncoding.EncodeToString(accept[:]) + "\r\n"
+
+	if name := subprotocolOf(r.Header); name != "" {
+		head += "Sec-WebSocket-Protocol: " + name + "\r\n"
+	}
+	return []byte(head + "\r\n")
+}
+
+// httpToken matches a token of HTTP (RFC 9110 section 5.6.2).
+var httpToken = regexp.MustCompile("^[\\w!#$%&'*+.^`|~-]+$")
+
+// subprotocolOf returns the first valid subprotocol that a player offers, or "". The media is the same
+// for all, but a browser closes the connection unless the response names one of its offers.
+func subprotocolOf(h http.Header) string {
+	offers := strings.Join(h.Values("Sec-WebSocket-Protocol"), ",")
+	for offer := range strings.SplitSeq(offers, ",") {
+		if name := strings.TrimSpace(offer); httpToken.MatchString(name) {
+			return name
+		}
+	}
+	return ""
 }
