@@ -2,19 +2,23 @@ package m3u8
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
 
 // Delta returns the delta update of a media playlist, which skips the segments that are older than
-// CAN-SKIP-UNTIL (rfc8216bis section 6.2.5.1). It returns nil if there are none.
+// CAN-SKIP-UNTIL (rfc8216bis section 6.2.5.1). It returns nil if there are none, or if one of them starts
+// a discontinuity: after a change of origins, even an old segment may be new to the player.
 func Delta(text string) []byte {
 	const minVersion = 9 // has EXT-X-SKIP
 	m := Parse(text)
 	count := m.skippable()
-	if count == 0 {
+	hidesDiscontinuity := slices.ContainsFunc(m.Segments[:count], func(s Segment) bool { return s.Marked })
+	if count == 0 || hidesDiscontinuity {
 		return nil
 	}
+
 	end := m.Segments[count-1].End
 	var delta []byte
 	for line := range Lines(text[:end]) {

@@ -84,6 +84,13 @@ func TestDeltaSkipsOldSegments(t *testing.T) {
 	}
 }
 
+func TestDeltaHidesNoDiscontinuity(t *testing.T) {
+	const text = "#EXTM3U\n#EXT-X-TARGETDURATION:1\n#EXT-X-SERVER-CONTROL:CAN-SKIP-UNTIL=1\n#EXT-X-DISCONTINUITY\n#EXTINF:1,\na\n#EXTINF:1,\nb\n"
+	if got := m3u8.Delta(text); got != nil {
+		t.Errorf("delta = %q; want none", got)
+	}
+}
+
 func FuzzDelta(f *testing.F) {
 	f.Add("#EXTM3U\n#EXT-X-VERSION:6\n#EXT-X-SERVER-CONTROL:CAN-BLOCK-RELOAD=YES,CAN-SKIP-UNTIL=2.0\n#EXT-X-TARGETDURATION:1\n#EXT-X-MEDIA-SEQUENCE:7\n" +
 		"#EXTINF:1,\na.ts\n#EXT-X-DATERANGE:ID=\"x\"\n#EXTINF:1,\nb.ts\n#EXTINF:1,\nc.ts\n#EXTINF:1,\nd.ts\n#EXT-X-PART:DURATION=0.2,URI=\"p\"\n")

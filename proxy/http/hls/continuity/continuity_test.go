@@ -206,6 +206,12 @@ func TestPlaylistGoesOn(t *testing.T) {
 			p.require(proxy.Fingerprint{'c'}, head+"#EXT-X-MAP:URI=\"i\"\n#EXTINF:2,\nc0\n#EXTINF:2,\nc1\n", "11 b | c0 c1", key+"\n", "METHOD=NONE")
 			p.require(proxy.Fingerprint{'d'}, playlist("d", 0, 1), "14 | d0")
 		},
+		"without the gaps that pad a new playlist": func(p *peer) {
+			gaps := head + strings.Repeat("#EXT-X-GAP\n#EXTINF:2,\ngap\n", 2)
+			p.require(b, gaps, "7 a7 a8 a9")
+			p.require(b, strings.Replace(gaps, "#EXT-X-GAP", "#EXT-X-MAP:URI=\"i\"\n#EXT-X-GAP", 1)+"#EXTINF:2,\nb2\n", "8 a8 a9 | b2",
+				"#EXT-X-DISCONTINUITY\n#EXT-X-MAP:URI=\"i\"\n")
+		},
 		"with low latency": func(p *peer) {
 			p.get(a, head+"#EXT-X-MEDIA-SEQUENCE:8\n#EXT-X-SKIP:SKIPPED-SEGMENTS=2\n#EXTINF:2,\na10.ts\n#EXT-X-PART:DURATION=1,URI=\"p\"\n")
 			p.require(b, "", "8 a8 a9 a10")

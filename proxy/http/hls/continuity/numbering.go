@@ -55,7 +55,7 @@ func (p *playlist) firstOfRun(w, before *window, server lb.OriginID) int {
 	if a := p.arrival; a.Origin == origin && a.Sequence >= w.first() && a.Sequence <= w.next() {
 		return a.Sequence
 	}
-	first := w.firstAfter(p.edge)
+	first := max(w.firstAfter(p.edge), w.firstWithMedia())
 	if origin == p.Origin {
 		return first
 	}

@@ -42,6 +42,16 @@ func (w *window) between(from, to int) []segment {
 	return w.Segments[min(index(from), index(to)):index(to)]
 }
 
+// firstWithMedia returns the number after the gaps with which MediaMTX pads a new low-latency playlist.
+func (w *window) firstWithMedia() int {
+	for _, s := range w.Segments {
+		if !strings.Contains(s.Tags, "#EXT-X-GAP") {
+			return s.Sequence
+		}
+	}
+	return w.next()
+}
+
 // renames reports whether the segment with a number is listed under another name.
 func (w *window) renames(sequence int, name string) bool {
 	same := w.between(sequence, sequence+1)
