@@ -169,10 +169,13 @@ func (b tab) fill(selector, value string) {
 	read(b.t, b.ctx, fmt.Sprintf("Object.assign(%s, {value: %q}).dispatchEvent(new Event('input'))", element(selector), value))
 }
 
-// look saves a screenshot, and checks that nothing is cut off or scrolls sideways.
+// look saves a screenshot, and checks that the page is accessible and that nothing is cut off or scrolls sideways.
 func (b tab) look(name string) {
 	b.t.Helper()
 	screenshot(b.t, b.ctx, name+".png")
+	b.checkAccessibility(name)
+	b.checkNavigation(name)
+
 	const cut = `[...document.querySelectorAll('html, nav, aside, .card, #rows .row > :first-child')]
 		.filter((e) => e.scrollWidth > e.clientWidth + 1 || e.role === 'cell' && e.scrollHeight > e.clientHeight + 1)
 		.map((e) => e.outerHTML.slice(0, 200))`
