@@ -20,7 +20,9 @@ import (
 	"srsx/lb"
 	"srsx/lb/local"
 	"srsx/proxy/admin"
+	"srsx/proxy/origin/detect"
 	"srsx/proxy/session/routing"
+	"srsx/proxy/web/address"
 	"srsx/proxy/web/console"
 	"srsx/proxy/web/player"
 	"srsx/test/waittest"
@@ -53,6 +55,10 @@ func servePage(t *testing.T, n int, access admin.Access) *page {
 	}
 	p := &page{balancer: b}
 	p.fill(t, n)
+
+	pages := http.NewServeMux()
+	pages.Handle("/", console.Handler(player.Ports{RTMP: "11935", HTTP: "18080", API: "11985", SRT: "20080", TLSOnly: []string{"rtmp"}}))
+	pages.HandleFunc(console.Root+"addresses.json", address.Book{Balancer: b, ProfileOf: detect.None{}.Of}.ServeOperator)
 	api := admin.NewServer(admin.Config{
 		Configuration: noConfiguration{},
 		Balancer:      b, Sessions: routing.New(b, routing.Config{}), Gatherer: prometheus.NewRegistry(), Access: access,
@@ -60,7 +66,7 @@ func servePage(t *testing.T, n int, access admin.Access) *page {
 		Members: func() []admin.Member {
 			return []admin.Member{{Name: "peer1", Addr: "10.0.0.1:12026", State: "alive", Role: "leader", Leader: true, Version: "v1"}}
 		},
-		Console: console.Handler(player.Ports{RTMP: "11935", HTTP: "18080", API: "11985", SRT: "20080", TLSOnly: []string{"rtmp"}}),
+		Console: pages,
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -160,13 +166,13 @@ func TestConsoleFindsOneStreamOfMany(t *testing.T) {
 
 	// The address alone restores the view.
 	b := tab{t, ctx}
-	address := read(t, ctx, "location.href")
-	if !strings.HasSuffix(address, "#streams?sort=-stream&q=vid+cam-00042") {
-		t.Errorf("address = %s; want the order and the filter in it", address)
+	link := read(t, ctx, "location.href")
+	if !strings.HasSuffix(link, "#streams?sort=-stream&q=vid+cam-00042") {
+		t.Errorf("address = %s; want the order and the filter in it", link)
 	}
 	b.click("nav [href='#streams']")
 	b.sees("#found", "100,000 of")
-	b.open(address)
+	b.open(link)
 	b.await("document.getElementById('filter').value === 'vid cam-00042'")
 	b.sees("#sort-stream[aria-sort=descending]")
 
@@ -236,7 +242,7 @@ func TestConsoleShowsStreamDetails(t *testing.T) {
 		if err := p.balancer.Move(t.Context(), lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam-00000"}, origin); err != nil {
 			t.Fatal(err)
 		}
-		b.await("[...document.querySelectorAll('#tabs button, .urls dt')].map((e) => e.innerText).join() === '" + protocols + "'")
+		b.await("[...document.querySelectorAll('#tabs button, #addresses dt')].map((e) => e.innerText).join() === '" + protocols + "'")
 	}
 
 	p.open(t, ctx, "streams/v.example.com/live/cam")
@@ -245,7 +251,7 @@ func TestConsoleShowsStreamDetails(t *testing.T) {
 	shown := read(t, ctx, "[...document.querySelectorAll('.urls code')].map((c) => c.innerText).join(' ')")
 	for _, want := range []string{
 		"rtmps://127.0.0.1:11935/live/cam?vhost=v.example.com", "http://127.0.0.1:18080/live/cam.flv?vhost=v.example.com",
-		"/rtc/v1/whep/?app=live&stream=cam&vhost=v.example.com", "srt://127.0.0.1:20080?streamid=#!::h=v.example.com,r=live/cam,m=request",
+		"/rtc/v1/whep/?app=live&stream=cam&vhost=v.example.com", "srt://127.0.0.1:20080?streamid=#!::r=live/cam,h=v.example.com,m=request",
 	} {
 		if !strings.Contains(shown+" ", want+" ") {
 			t.Errorf("addresses = %s; want %s", shown, want)

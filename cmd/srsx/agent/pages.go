@@ -15,10 +15,20 @@ func (a *agent) consoleHandler() http.Handler {
 	page := a.playerPage()
 	mux := http.NewServeMux()
 	mux.Handle("/", console.Handler(page.Ports))
+	mux.HandleFunc("GET "+console.Root+"addresses.json", a.serveAddresses)
 	if a.config.HTTP != "" && a.config.Static == "" {
 		mux.HandleFunc("GET "+console.Root+"player.json", func(w http.ResponseWriter, r *http.Request) { page.ServeOperator(w, r, a.admin) })
 	}
 	return mux
+}
+
+// serveAddresses gives the console a stream's addresses, which show whether it is live.
+func (a *agent) serveAddresses(w http.ResponseWriter, r *http.Request) {
+	if !a.admin.Admits(r) {
+		http.Error(w, "only for users of the system API", http.StatusForbidden)
+		return
+	}
+	a.addressBook().ServeOperator(w, r)
 }
 
 func (a *agent) playerPage() *player.Page {
@@ -45,7 +55,7 @@ func (a *agent) playerPage() *player.Page {
 		}
 	}
 	return &player.Page{
-		Balancer: a.balancer, Pulls: a.pulls, Ports: ports, System: port("system-api"),
+		Balancer: a.balancer, Addresses: a.addressBook(), Pulls: a.pulls, Ports: ports, System: port("system-api"),
 		Dev: a.config.Dev, ListTo: a.config.PlayerList, Trusted: a.config.Trusted,
 	}
 }

@@ -3,7 +3,6 @@ package agent
 import (
 	"cmp"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"srsx/proxy/admin"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/hostnet"
+	"srsx/proxy/web/address"
 )
 
 // sign makes a stream's signed addresses at this peer's ports. called is the host at which the
@@ -27,7 +27,7 @@ func (a *agent) sign(r admin.SignRequest, stream lb.Stream, until time.Time, cal
 		return admin.Signed{}, err
 	}
 	addresses := site.Addresses(stream, r.Publish, query)
-	return admin.Signed{Stream: stream.Short(), Expires: until, Query: withVHost(query, stream), Addresses: addresses}, nil
+	return admin.Signed{Stream: stream.Short(), Expires: until, Query: address.WithVHost(query, stream), Addresses: addresses}, nil
 }
 
 func (a *agent) siteAt(host, called string) admin.Site { return publicSite{a, host, called} }
@@ -50,13 +50,6 @@ func (p publicSite) StreamOf(s lb.Stream) (lb.Stream, error) {
 	return s, nil
 }
 
-func withVHost(query string, s lb.Stream) string {
-	if s.VHost == lb.DefaultVHost {
-		return query
-	}
-	return strings.TrimPrefix(query+"&vhost="+s.VHost, "&")
-}
-
 func (p publicSite) Server(s lb.Stream) string {
 	base := p.base("rtmp", "rtmp")
 	if base == "" {
@@ -67,10 +60,10 @@ func (p publicSite) Server(s lb.Stream) string {
 
 func (p publicSite) Addresses(s lb.Stream, publish bool, query string) []admin.Address {
 	list := []admin.Address{}
-	for _, form := range addressForms(s, publish, withVHost(query, s)) {
-		base := p.base(form.flag, form.scheme)
+	for _, a := range p.agent.addressBook().Lasting(address.Request{Stream: s, Publish: publish, Query: query}) {
+		base := p.base(a.Listener, a.Scheme())
 		if base != "" {
-			list = append(list, admin.Address{Kind: form.kind, URL: base + form.rest})
+			list = append(list, admin.Address{Kind: a.Kind, URL: base + a.Rest})
 		}
 	}
 	return list
@@ -122,29 +115,6 @@ func (p publicSite) certifiedName(host string) string {
 	return slices.Min(names)
 }
 
-// addressForm is an address without host and port. flag names its listener.
-type addressForm struct{ kind, flag, scheme, rest string }
-
-func addressForms(s lb.Stream, publish bool, query string) []addressForm { //nolint:revive // a direction
-	escape := func(text string) string { return (&url.URL{Path: text}).EscapedPath() }
-	path := s.App + "/" + s.Name
-	after := func(separator, parameters string) string {
-		if parameters == "" {
-			return ""
-		}
-		return separator + parameters
-	}
-	rtmp := addressForm{"rtmp", "rtmp", "rtmp", "/" + path + after("?", query)} // RTMP has no escapes
-	rtc := "/?app=" + escape(s.App) + "&stream=" + escape(s.Name) + after("&", query)
-	srt := "?streamid=#!::r=" + path + strings.NewReplacer("&vhost=", ",h=", "&", ",").Replace(after("&", query))
-	if publish {
-		return []addressForm{rtmp, {"whip", "api", "http", "/rtc/v1/whip" + rtc}, {"srt", "srt", "srt", srt + ",m=publish"}}
-	}
-	return []addressForm{
-		rtmp,
-		{"flv", "http", "http", "/" + escape(path) + ".flv" + after("?", query)},
-		{"hls", "http", "http", "/" + escape(path) + ".m3u8" + after("?", query)},
-		{"whep", "api", "http", "/rtc/v1/whep" + rtc},
-		{"srt", "srt", "srt", srt + ",m=request"},
-	}
+func (a *agent) addressBook() address.Book {
+	return address.Book{Balancer: a.balancer, ProfileOf: a.kinds.Of, Edge: a.config.Role != "proxy"}
 }

@@ -35,3 +35,10 @@ func (Nginx) Identify(_ context.Context, _ kind.Client, g kind.Greeting) (kind.I
 	product, version, _ := strings.Cut(g.Header.Get("Server"), "/")
 	return kind.Identity{Version: kind.ParseVersion(version)}, product == "nginx"
 }
+
+// Dialect implements [kind.Kind].
+func (n Nginx) Dialect(id kind.Identity) kind.Dialect {
+	d := n.Kind.Dialect(id)
+	d.NoFLV = true
+	return d
+}

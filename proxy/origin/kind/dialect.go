@@ -16,6 +16,10 @@ type Dialect struct {
 	// IsFolderFile is set if each stream has a folder with its path, and all files in it are the stream's.
 	// It reports whether the origin gives a file this name.
 	IsFolderFile func(name string) bool
+	// Playlists says where the origin has a stream's playlist.
+	Playlists Layout
+	// NoFLV means that the product has no HTTP-FLV.
+	NoFLV bool
 	// URLLogins means that a player's RTMP address or SRT stream id may have a user and a password.
 	URLLogins bool
 
@@ -34,6 +38,16 @@ type Dialect struct {
 	// SettingFor names the setting that the origin needs for a format, or returns "". It may be nil.
 	SettingFor func(Format) string
 }
+
+// Layout is the place of a stream's HLS playlist.
+type Layout int
+
+// The layouts.
+const (
+	ByName   Layout = iota // /live/cam.m3u8, unless the origin's settings choose the folder
+	InFolder               // only /live/cam/index.m3u8
+	Either                 // the origin itself redirects from one to the other
+)
 
 // Format is a way to play a stream that an origin can turn off.
 type Format string

@@ -36,6 +36,7 @@ func (Kind) Identify(_ context.Context, _ kind.Client, g kind.Greeting) (kind.Id
 // Dialect implements [kind.Kind]. A peer takes SRS's addresses, and those of its own origins.
 func (Kind) Dialect(id kind.Identity) kind.Dialect {
 	d := kind.Dialect{
+		Playlists:    kind.Either,
 		OnePartPaths: slices.Contains(id.Features, kind.FeatureOnePartPaths),
 		EmptyNames:   slices.Contains(id.Features, kind.FeatureEmptyNames),
 		LooseQueries: slices.Contains(id.Features, kind.FeatureLooseQueries),

@@ -12,6 +12,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/admin"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/web/address"
 )
 
 const (
@@ -23,13 +24,14 @@ const (
 // this host can make any visitor look local. So the public port trusts no address by default, and a
 // browser on this host asks the system API's port instead.
 type Page struct {
-	Balancer lb.Balancer
-	Pulls    func() []admin.Pull
-	Ports    Ports
-	System   string            // port of the system API; empty: disabled
-	Dev      bool              // the built-in origin runs
-	ListTo   identify.Networks // visitors that see the live streams at the public port
-	Trusted  identify.Networks // proxies that may name the visitor
+	Balancer  lb.Balancer
+	Addresses address.Book
+	Pulls     func() []admin.Pull
+	Ports     Ports
+	System    string            // port of the system API; empty: disabled
+	Dev       bool              // the built-in origin runs
+	ListTo    identify.Networks // visitors that see the live streams at the public port
+	Trusted   identify.Networks // proxies that may name the visitor
 }
 
 type status struct {
@@ -48,17 +50,25 @@ type status struct {
 }
 
 type liveStream struct {
-	Stream    string   `json:"stream"`
-	Protocols []string `json:"protocols"` // of its origin
-	SRS       bool     `json:"srs"`       // its origin sends heartbeats
+	Stream string `json:"stream"`
 }
 
-// ServeHTTP serves the status at the public port. It contains no address of the peer or an origin.
+// ServeHTTP serves the status at the public port, or with the parameter stream, the addresses of that
+// stream. Neither has a host of the peer or of an origin.
 func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	crossSite := r.Header.Get("Origin") != "" // this port lets every site read its responses
-	s := p.status(r, !crossSite && p.ListTo.Contains(p.Trusted.ClientOf(r).Addr()))
-	s.Ports.Hosts = nil
-	s.write(w)
+	listed := !crossSite && p.ListTo.Contains(p.Trusted.ClientOf(r).Addr())
+
+	switch {
+	case !r.URL.Query().Has("stream"):
+		s := p.status(r, listed)
+		s.Ports.Hosts = nil
+		s.write(w)
+	case listed:
+		p.Addresses.ServeOperator(w, r)
+	default:
+		p.Addresses.ServePublic(w, r)
+	}
 }
 
 // ServeOperator serves the full status at the system API's port. The caller must pass the API's
@@ -71,10 +81,16 @@ func (p *Page) ServeOperator(w http.ResponseWriter, r *http.Request, api *admin.
 		http.Error(w, "only for the player page on this host", http.StatusForbidden)
 		return
 	}
+
+	w.Header().Set("Access-Control-Allow-Origin", origin)
+	if r.URL.Query().Has("stream") {
+		p.Addresses.ServeOperator(w, r)
+		return
+	}
+
 	s := p.status(r, true)
 	s.Heartbeat = api.HeartbeatBlock()
 	s.Refused = api.Refused(r.Context())
-	w.Header().Set("Access-Control-Allow-Origin", origin)
 	s.write(w)
 }
 
@@ -98,7 +114,7 @@ func (p *Page) status(r *http.Request, listed bool) status {
 	prefix := r.URL.Query().Get("prefix")
 	demo := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "demo"}
 	if p.Dev && demo.HasPrefix(prefix) { // no secret, and live without a placement
-		s.Streams = append(s.Streams, liveStream{Stream: demo.String(), Protocols: []string{lb.RTMP.String(), lb.HTTP.String()}})
+		s.Streams = append(s.Streams, liveStream{Stream: demo.String()})
 	}
 	if s.Listed {
 		p.listLive(&s, prefix)
@@ -128,8 +144,7 @@ func (p *Page) listLive(s *status, prefix string) {
 			s.More = true
 			return
 		}
-		origin, _ := p.Balancer.Origin(placement.Origin)
-		s.Streams = append(s.Streams, liveStream{Stream: key, Protocols: protocolsOf(origin), SRS: !origin.Static})
+		s.Streams = append(s.Streams, liveStream{Stream: key})
 	}
 }
 

@@ -17,14 +17,14 @@ export class Refusal extends Error {
   }
 }
 
-/** @type {(path: string, options?: {method?: string, body?: object, signal?: AbortSignal}) => Promise<Response>} */
-async function request(path, { method = 'GET', body, signal } = {}) {
+/** @type {(path: string, options?: {base?: string, method?: string, body?: object, signal?: AbortSignal}) => Promise<Response>} */
+async function request(path, { base = '/api/v1/', method = 'GET', body, signal } = {}) {
   /** @type {Record<string, string>} */
   const headers = {};
   const token = sessionStorage.getItem(tokenKey);
   if (token) headers.Authorization = `Bearer ${token}`;
   if (method !== 'GET') headers['Content-Type'] = 'application/json';
-  const response = await fetch(`/api/v1/${path}`, { method, headers, signal, body: body && JSON.stringify(body) });
+  const response = await fetch(base + path, { method, headers, signal, body: body && JSON.stringify(body) });
   if (!response.ok) {
     /** @type {{error?: string}} */
     const said = await response.json().catch(() => ({}));
@@ -46,6 +46,12 @@ export async function post(path, body) { return (await request(path, { method: '
 
 /** @type {(path: string) => Promise<API.Written>} */
 export async function remove(path) { return (await request(path, { method: 'DELETE' })).json(); }
+
+// offerFor returns the addresses at which a stream plays now.
+/** @type {(stream: string) => Promise<Offer>} */
+export async function offerFor(stream) {
+  return (await request(`addresses.json?${new URLSearchParams({ stream })}`, { base: '/console/', signal: AbortSignal.timeout?.(20000) })).json();
+}
 
 // events calls each for the recent events, then live, then each for every new event. It returns or
 // throws when the connection ends or is idle for timeout ms. The peer sends a keepalive every 15 s.

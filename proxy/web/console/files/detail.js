@@ -1,12 +1,12 @@
 // The panel of one stream: route, health, player, addresses, placement, sessions and history.
 import { kick, move } from './actions.js';
-import { get, Refusal } from './api.js';
+import { get, offerFor, Refusal } from './api.js';
 import { timeline } from './events.js';
 import { evidence, verdict } from './health.js';
 import { model, originsOf, stateOf } from './model.js';
 import { action, matcher, originLink, peerLink, searchable, state, table } from './parts.js';
 import { closePlayer, drawPlayer, playerFrame } from './player.js';
-import { addressList, nameAdvice, playAddresses } from './player/addresses.js';
+import { addressList, nameAdvice, urlsOf } from './player/addresses.js';
 import { $, h, show } from './player/dom.js';
 import { asGBK, exactName, title } from './player/names.js';
 import { withStream } from './route.js';
@@ -20,6 +20,7 @@ import { ago, counted, number, rate } from './words.js';
  * @property {boolean} [loading]
  * @property {API.Health} [health] missing if no peer knows the stream
  * @property {string} [healthError]
+ * @property {Offer} [offer]
  * @property {API.Sessions} [sessions]
  * @property {Partial<API.Explanation>} [why] only a summary if the request failed
  * @property {{events: API.Event[]}} [history]
@@ -67,29 +68,28 @@ function open(stream) {
 async function load(into) {
   Object.assign(into, { round: model.round, loading: true });
   const { stream } = into;
-  const [sessions, why, history, health] = await Promise.allSettled([
+  const [sessions, why, history, health, offer] = await Promise.allSettled([
     get(`sessions?stream=${encodeURIComponent(stream)}`), get(`placements/${stream}/explain`), get(`placements/${stream}/history`),
-    get(`health/streams/${stream}`),
+    get(`health/streams/${stream}`), offerFor(stream),
   ]);
   const isUnknown = health.reason instanceof Refusal && health.reason.status === 404;
   Object.assign(into, {
     loading: false, sessions: sessions.value ?? into.sessions, why: why.value ?? { summary: why.reason.message }, history: history.value ?? into.history,
-    health: health.value, healthError: isUnknown ? '' : health.reason?.message,
+    health: health.value, healthError: isUnknown ? '' : health.reason?.message, offer: offer.value ?? into.offer,
   });
   if (panel === into) draw();
 }
 
 function draw() {
   if (!panel) return;
-  const { stream, sessions, why, history, health, healthError } = panel;
+  const { stream, sessions, why, history, health, healthError, offer } = panel;
   const placement = model.streams.get(stream);
   const origin = placement && model.origins.get(placement.origin);
-  const serves = { protocols: protocols(origin, sessions?.sessions.find((s) => s.publish)), srs: origin && !origin.static };
-  const urls = playAddresses(stream, model.bases, serves);
+  const urls = offer ? urlsOf(playable(offer, sessions?.sessions.find((s) => s.publish)), model.bases) : {};
   show($('title'), heading(stream, placement), placement && action('move', 'Move…', () => move(stream, why?.placed?.cannot_move)),
     h('button', { id: 'close', 'aria-label': 'Close', onclick: () => { location.hash = withStream(''); } }, '✕'));
-  drawPlayer(urls);
-  show($('addresses'), addressList(urls), nameAdvice(stream, model.bases, serves));
+  drawPlayer(urls, !!offer?.srs);
+  show($('addresses'), addressList(urls), offer && nameAdvice(offer, model.bases));
   show($('route'), health && verdict(health), healthError && h('p', { class: 'verdict idle' }, `Its health is unknown: ${healthError}`),
     sessions && streamRoute(sessions.sessions, origin, placement, health));
   show($('health'), health && evidence(health));
@@ -98,12 +98,11 @@ function draw() {
   show($('history'), history && [h('h3', null, 'History'), timeline([...history.events].reverse(), { omit: 'Name' })]);
 }
 
-// protocols lists what the stream's origin serves, or any origin while it is not placed. SRS plays
-// SRT only from an SRT publisher.
-/** @type {(origin?: API.Origin, publisher?: API.Session) => string[]} */
-function protocols(origin, publisher) {
-  const served = (origin ? [origin] : [...model.origins.values()]).flatMap((o) => Object.keys(o.endpoints));
-  return served.filter((protocol) => protocol !== 'srt' || !publisher || publisher.kind === 'srt');
+// playable returns the addresses that are known to play. SRS plays SRT only from an SRT publisher.
+/** @type {(offer: Offer, publisher?: API.Session) => OfferedAddress[]} */
+function playable(offer, publisher) {
+  const lacksSRT = offer.srs && publisher && publisher.kind !== 'srt';
+  return offer.addresses.filter(({ kind, partial }) => !partial && !(kind === 'srt' && lacksSRT));
 }
 
 /** @type {(stream: string, placement?: API.Placement) => HTMLElement} */

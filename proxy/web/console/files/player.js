@@ -10,6 +10,7 @@ import { route } from './route.js';
 let playing = null;
 /** @type {Addresses} */
 let urls = {};
+let srs = false; // the origin is one
 
 export function closePlayer() {
   playing?.stop();
@@ -41,15 +42,16 @@ async function toggle(protocol) {
   $('video').hidden = !wanted;
   const started = wanted ? { protocol, stop() {} } : null;
   playing = started;
-  drawPlayer(urls);
+  drawPlayer(urls, srs);
   if (!started) return;
   const url = await withPreview(urls[protocol]);
-  if (playing === started) started.stop = play($('video'), protocol, url, say); // else the user has moved on
+  if (playing === started) started.stop = play($('video'), { protocol, url, srs }, say); // else the user has moved on
 }
 
 // drawPlayer shows a button for each address that a browser can play.
-/** @type {(addresses: Addresses) => void} */
-export function drawPlayer(addresses) {
+/** @type {(addresses: Addresses, isSRS: boolean) => void} */
+export function drawPlayer(addresses, isSRS) {
+  srs = isSRS;
   urls = addresses;
   show($('tabs'), Object.keys(players).filter((name) => urls[name]).map((name) => (
     h('button', { id: `play-${name}`, 'aria-pressed': String(playing?.protocol === name), onclick: () => toggle(name) }, name))));

@@ -15,21 +15,22 @@ const finalStatuses = [400, 401, 403];
 /** @type {(failures: number) => number} */
 const backoff = (failures) => 1000 * Math.min(2 ** (failures - 1), maxBackoff) * (0.5 + Math.random() / 2);
 
-/** @type {(protocol: string) => string} */
-const hint = (protocol) => `Check that the stream is live, and that srs.conf enables ${players[protocol].needs}.`;
+/** @type {(source: Source) => string} */
+const hint = ({ protocol, srs }) => `Check that the stream is live, and that ${srs ? `srs.conf enables ${players[protocol].needs}` : `its origin serves ${protocol}`}.`;
 
-/** @type {(protocol: string) => Record<number, string | undefined>} */
-const refusals = (protocol) => ({
+/** @type {(source: Source) => Record<number, string | undefined>} */
+const refusals = (source) => ({
   403: 'Not allowed. This stream needs a valid key or a signed address.',
-  404: `Not found. ${hint(protocol)}`,
-  500: `The origin refused ${protocol}. ${hint(protocol)}`,
-  502: `The origin refused ${protocol}, or does not answer. ${hint(protocol)}`,
+  404: `Not found. ${hint(source)}`,
+  410: 'The stream has moved to another kind of origin.',
+  500: `The origin refused ${source.protocol}. ${hint(source)}`,
+  502: `The origin refused ${source.protocol}, or does not answer. ${hint(source)}`,
   503: 'No origin can serve this stream now.',
 });
 
 // play returns a stop function.
-/** @type {(video: HTMLVideoElement, protocol: string, url: string, say: Say) => () => void} */
-export function play(video, protocol, url, say) {
+/** @type {(video: HTMLVideoElement, source: Source, say: Say) => () => void} */
+export function play(video, source, say) {
   /** @type {PlayerMemory} */
   const memory = {};
   let failures = 0; // in a row
@@ -42,13 +43,13 @@ export function play(video, protocol, url, say) {
     video.onpause = () => { pausedByUser = !video.ended && !video.error; };
     video.onplay = () => { pausedByUser = false; };
     pausedByUser = false;
-    disconnect = attempt(video, protocol, url, memory, { say, failed, giveUp, stable: () => { failures = 0; } });
+    disconnect = attempt(video, source, memory, { say, failed, giveUp, stable: () => { failures = 0; } });
   }
 
   // failed leaves the connection in place until the retry, so that the last picture stays.
   /** @type {Failed} */
   function failed(text, status = 0) {
-    const reason = refusals(protocol)[status] ?? text;
+    const reason = refusals(source)[status] ?? text;
     if (finalStatuses.includes(status) || text === unsupported) {
       say(reason, true);
       return;
@@ -87,9 +88,9 @@ export function play(video, protocol, url, say) {
 
 // attempt plays over one connection, and returns a function that closes it. It calls on.failed or
 // on.giveUp at most once, and reports nothing after that.
-/** @type {(video: HTMLVideoElement, protocol: string, url: string, memory: PlayerMemory, on: AttemptEvents) => () => void} */
-function attempt(video, protocol, url, memory, on) {
-  const { start, stall } = players[protocol];
+/** @type {(video: HTMLVideoElement, source: Source, memory: PlayerMemory, on: AttemptEvents) => () => void} */
+function attempt(video, source, memory, on) {
+  const { start, stall } = players[source.protocol];
   let over = false;
   let started = false;
   let position = 0;
@@ -130,7 +131,7 @@ function attempt(video, protocol, url, memory, on) {
     else on.failed(text, status);
   }
 
-  const whyNoMedia = () => player.doubt?.() || `No media yet. ${hint(protocol)}`;
+  const whyNoMedia = () => player.doubt?.() || `No media yet. ${hint(source)}`;
 
   async function check() {
     const before = position;
@@ -161,7 +162,7 @@ function attempt(video, protocol, url, memory, on) {
   };
   video.onended = () => failed(ended);
   video.addEventListener('error', checkDecoder);
-  const player = start(video, url, { failed, undecodable }, memory);
+  const player = start(video, source.url, { failed, undecodable }, memory);
   video.play().catch(() => {}); // a browser may want a click first
   return () => {
     stopReporting();

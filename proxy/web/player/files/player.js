@@ -1,9 +1,9 @@
 // The player page. It lists the live streams, and plays one on request or for
 // ?stream=app/name&via=flv|hls|whep&key=KEY.
-import { addressList, nameAdvice, playAddresses } from './addresses.js';
+import { addressList, nameAdvice, urlsOf } from './addresses.js';
 import { $, h, show } from './dom.js';
 import { pathOf, title } from './names.js';
-import { lookUp, peer, targetOf, update } from './peer.js';
+import { guessOffer, lookUp, offerFor, peer, sureURLs, targetOf, update } from './peer.js';
 import { play } from './playback.js';
 import { drawPublisher } from './publish.js';
 import { firstOrigin, firstStream, refusals } from './setup.js';
@@ -11,8 +11,9 @@ import { firstOrigin, firstStream, refusals } from './setup.js';
 const video = $('video');
 const form = $('form');
 const pause = 3000; // ms between updates
-/** @type {{stream: string, query: string, stop?: () => void} | null} */
+/** @type {{stream: string, query: string, offer?: Offer, stop?: () => void} | null} */
 let playing = null;
+let hasChosenProtocol = false;
 
 // State for tests of the page.
 const state = {
@@ -28,19 +29,33 @@ function say(text, failed = false) {
   state.error = failed ? text : '';
 }
 
-// start plays the stream that the form names, and returns it.
-/** @type {() => string} */
-function start() {
+/** @type {(target: {stream: string, query: string}) => Promise<void>} */
+async function start({ stream: typed, query }) {
   playing?.stop?.();
-  const { stream, query } = targetOf(form);
-  playing = { stream: lookUp(stream).stream, query };
-  const protocol = (form.elements.via.value || 'flv').toUpperCase();
-  const url = playAddresses(playing.stream, peer.bases, { protocols: ['http', 'rtc'] }, playing.query)[protocol];
-  if (url) playing.stop = play(video, protocol, url, say);
-  else say('WebRTC is not available for this stream. Choose another protocol.', true);
+  const stream = lookUp(typed);
+  const wanted = { stream, query };
+  playing = wanted;
+  say('Connecting');
   video.controls = $('idle').hidden = true;
   draw();
-  return playing.stream;
+
+  const offer = await offerFor(stream, query).catch(() => guessOffer(stream, query));
+  if (playing !== wanted) return; // the user has moved on
+  playing.offer = offer;
+
+  const urls = urlsOf(offer.addresses, peer.bases);
+  const protocol = selectProtocol(hasChosenProtocol ? urls : sureURLs(offer));
+  if (urls[protocol]) playing.stop = play(video, { protocol, url: urls[protocol], srs: offer.srs }, say);
+  else say('No origin serves this stream in a format that a browser plays.', true);
+  draw();
+}
+
+// selectProtocol keeps the form's protocol if it has one of the URLs, and else selects the first that has.
+/** @type {(urls: Addresses) => string} */
+function selectProtocol(urls) {
+  const usable = [...form.elements.via.options].filter(({ value }) => urls[value.toUpperCase()]);
+  if (usable.length && !usable.some((option) => option.selected)) usable[0].selected = true;
+  return (form.elements.via.value || 'flv').toUpperCase();
 }
 
 function stop() {
@@ -52,7 +67,7 @@ function stop() {
 }
 
 /** @type {(stream: string) => string} */
-const linkTo = (stream) => `?${new URLSearchParams({ stream: pathOf(stream), via: form.elements.via.value })}`;
+const linkTo = (stream) => `?${new URLSearchParams({ stream: pathOf(stream), ...(hasChosenProtocol && { via: form.elements.via.value }) })}`;
 
 /** @type {(live: LiveStream) => HTMLElement} */
 function listed({ stream }) {
@@ -61,7 +76,6 @@ function listed({ stream }) {
     if (event.ctrlKey || event.metaKey) return; // opens a tab
     event.preventDefault();
     form.elements.stream.value = pathOf(stream);
-    offerProtocols();
     $('play').click();
     video.scrollIntoView({ block: 'nearest' });
   };
@@ -92,17 +106,28 @@ function setup() {
     note('On the peer’s own machine, this page and ', h('code', null, 'srsx origin list'), ' show what to paste into srs.conf.'));
 }
 
-// offerProtocols leaves only the served protocols in the form, unless that leaves none.
+// offerProtocols leaves only the protocols of the playing stream in the form, unless that leaves none.
 function offerProtocols() {
-  const found = lookUp(targetOf(form).stream), urls = playAddresses(found.stream, peer.bases, found);
+  const urls = urlsOf(playing?.offer?.addresses ?? [], peer.bases);
   const options = [...form.elements.via.options];
   const usable = options.filter(({ value }) => urls[value.toUpperCase()]);
   for (const option of options) option.hidden = option.disabled = usable.length > 0 && !usable.includes(option);
-  if (usable.length && !usable.some((option) => option.selected)) usable[0].selected = true;
 }
 
-/** @type {(found: LiveStream, query: string) => Child} */
-const addresses = (found, query) => [addressList(playAddresses(found.stream, peer.bases, found, query)), nameAdvice(found.stream, peer.bases, found)];
+/** @type {(offer: Offer) => Child} */
+const addresses = (offer) => [addressList(sureURLs(offer)), nameAdvice(offer, peer.bases)];
+
+// followStream asks for the addresses again, because the stream may be at another kind of origin now.
+async function followStream() {
+  const before = playing;
+  if (!before?.offer) return;
+  const offer = await offerFor(before.stream, before.query).catch(() => null);
+  if (!offer || playing !== before || JSON.stringify(offer) === JSON.stringify(before.offer)) return;
+
+  before.offer = offer;
+  const isStillServed = offer.addresses.some(({ kind }) => kind === form.elements.via.value);
+  if (!isStillServed) await start(before);
+}
 
 function draw() {
   offerProtocols();
@@ -112,12 +137,13 @@ function draw() {
   $('stage').hidden = !!peer.no_origin && !playing;
   show($('setup'), refusals(peer.refused ?? []), setup());
   show($('live'), h('ul', null, peer.streams.map(listed)), listNote());
-  show($('addresses'), playing && addresses(lookUp(playing.stream), playing.query));
+  show($('addresses'), playing?.offer && addresses(playing.offer));
   drawPublisher();
 }
 
 async function refresh() {
   $('offline').hidden = await update($('find').value.trim()).then(() => true, () => false);
+  await followStream();
   draw();
 }
 
@@ -129,9 +155,11 @@ async function poll() {
 
 form.onsubmit = (/** @type {SubmitEvent} */ event) => {
   event.preventDefault();
-  const stream = start();
-  history.replaceState(null, '', linkTo(stream)); // without the key
+  const target = targetOf(form);
+  start(target);
+  history.replaceState(null, '', linkTo(lookUp(target.stream))); // without the key
 };
+form.elements.via.oninput = () => { hasChosenProtocol = true; };
 form.elements.via.onchange = () => { if (playing) $('play').click(); };
 $('find').oninput = refresh;
 $('stop-playing').onclick = stop;
@@ -143,5 +171,6 @@ for (const name of /** @type {const} */ (['stream', 'via', 'key'])) {
   const value = wanted.get(name);
   if (value) form.elements[name].value = value;
 }
-if (wanted.get('stream')) start();
+hasChosenProtocol ||= wanted.has('via');
+if (wanted.get('stream')) start(targetOf(form));
 setTimeout(poll, pause);

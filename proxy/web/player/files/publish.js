@@ -1,13 +1,13 @@
 // Publishes the camera or the screen by WHIP.
-import { addressList, playAddresses, rtcAddress } from './addresses.js';
+import { addressList, urlsOf } from './addresses.js';
 import { $, copyable, h, show } from './dom.js';
 import { forWHIP, pathOf, title } from './names.js';
-import { lookUp, peer, targetOf } from './peer.js';
+import { offerFor, peer, sureURLs, targetOf } from './peer.js';
 import { connect } from './rtc.js';
 import { heartbeatSteps } from './setup.js';
 
 const form = $('publish');
-/** @type {{stream: string, media: MediaStream, connection: RTCPeerConnection, end?: () => void} | null} */
+/** @type {{stream: string, urls: Addresses, media: MediaStream, connection: RTCPeerConnection, end?: () => void} | null} */
 let session = null; // set while publishing
 let failure = '';
 
@@ -84,12 +84,17 @@ function advice(status) {
 async function start(source) {
   const { stream: typed, query } = targetOf(form), stream = forWHIP(typed);
   const media = await capture(source);
+  const [toPublish, toPlay] = await Promise.all([offerFor(stream, query, true), offerFor(stream, '')]).catch((/** @type {Error} */ error) => {
+    media.getTracks().forEach((track) => track.stop());
+    throw error;
+  });
+
   stop(); // a second click may have started a session during the prompt
   const connection = new RTCPeerConnection();
-  session = { stream, media, connection };
+  session = { stream, urls: sureURLs(toPlay), media, connection };
   for (const track of media.getTracks()) send(connection, track, media);
   connection.addEventListener('connectionstatechange', drawPublisher);
-  session.end = connect(connection, rtcAddress(peer.bases.rtc ?? '', 'whip', stream, query), (text, status) => stop(text + advice(status)));
+  session.end = connect(connection, urlsOf(toPublish.addresses, peer.bases).WHIP, (text, status) => stop(text + advice(status)));
   $('preview').srcObject = media;
   drawPublisher();
 }
@@ -103,12 +108,12 @@ function stop(reason = '') {
 }
 
 // published lists the addresses for viewers. They never contain the publisher's key.
-/** @type {(stream: string) => Child} */
-function published(stream) {
+/** @type {(stream: string, urls: Addresses) => Child} */
+function published(stream, urls) {
   const page = `${location.origin}/?${new URLSearchParams({ stream: pathOf(stream), via: 'whep' })}`.replaceAll('%2F', '/');
   return [
-    addressList({ Page: page, ...playAddresses(stream, peer.bases, lookUp(stream)) }),
-    h('small', null, 'FLV, HLS and RTMP need ', code('rtc_to_rtmp on'), ' at the origin.'),
+    addressList({ Page: page, ...urls }),
+    h('small', null, 'With SRS, FLV, HLS and RTMP need ', code('rtc_to_rtmp on'), ' at the origin.'),
   ];
 }
 
@@ -120,7 +125,7 @@ export function drawPublisher() {
   show($('obstacles'), blocked);
   show($('publish-error'), failure || null);
   show($('publish-status'), session && h('span', { class: `state ${live ? 'good' : 'warn'}` }, live ? `Live as ${title(session.stream)}` : 'Connecting'));
-  show($('published'), session && live && published(session.stream));
+  show($('published'), session && live && published(session.stream, session.urls));
 }
 
 $('screen').hidden = !navigator.mediaDevices?.getDisplayMedia; // phones have none

@@ -25,13 +25,29 @@ interface PeerStatus {
   refused: API.RefusedRegistration[] | null;
 }
 
-/** What an origin serves: the protocols as a heartbeat names them, and whether it is known to be SRS. */
-interface Serves {
-  protocols: string[];
+/** The JSON of address.Address. */
+interface OfferedAddress {
+  kind: string;
+  listener: 'rtmp' | 'http' | 'api' | 'srt';
+  rest: string;
+  partial?: boolean;
+}
+
+/** The JSON of address.offer. */
+interface Offer {
+  addresses: OfferedAddress[];
+  srs?: boolean;
+  type_out?: string;
+}
+
+/** What a player plays. srs means that advice about srs.conf applies. */
+interface Source {
+  protocol: string;
+  url: string;
   srs?: boolean;
 }
 
-interface LiveStream extends Serves {
+interface LiveStream {
   stream: string;
 }
 

@@ -1,0 +1,76 @@
+package address
+
+import (
+	"slices"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy/origin/kind"
+)
+
+// Book chooses the addresses that work at a peer.
+type Book struct {
+	Balancer  lb.Balancer
+	ProfileOf func(lb.Origin) kind.Profile
+	Edge      bool // the peer makes HTTP-FLV from an origin's RTMP
+}
+
+// Lasting returns the addresses to hand out. They are used later, when the stream may be at another origin.
+func (b Book) Lasting(r Request) []Address {
+	placement, origin, _ := b.Balancer.Lookup(r.Stream)
+	isLive := placement.Publishing && !r.Publish
+
+	return slices.DeleteFunc(b.servedBy(b.origins(), r), func(a Address) bool {
+		return a.Partial || (isLive && !b.serves(origin, a))
+	})
+}
+
+func (b Book) origins() (origins []lb.Origin) {
+	for _, o := range b.Balancer.Origins() {
+		origins = append(origins, o.Origin)
+	}
+	return origins
+}
+
+// servedBy returns the addresses that one of the origins serves. Without origins, it returns all.
+func (b Book) servedBy(origins []lb.Origin, r Request) []Address {
+	if len(origins) == 0 {
+		return Of(r)
+	}
+
+	// MediaMTX would take /live/my_stream.m3u8 for a file of the path "live".
+	needsFolder := slices.ContainsFunc(origins, func(o lb.Origin) bool {
+		isFolderFile := b.ProfileOf(o).IsFolderFile
+		return isFolderFile != nil && isFolderFile(r.Stream.Name+".m3u8")
+	})
+
+	served := []Address{}
+	for _, a := range Of(r) {
+		if !slices.ContainsFunc(origins, func(o lb.Origin) bool { return b.serves(o, a) }) {
+			continue
+		}
+		if a.Kind == HLS && needsFolder {
+			a.Rest = strings.Replace(a.Rest, ".m3u8", "/index.m3u8", 1)
+		}
+		a.Partial = a.Kind == FLV && slices.ContainsFunc(origins, b.lacksFLV)
+		served = append(served, a)
+	}
+	return served
+}
+
+func (b Book) serves(o lb.Origin, a Address) bool {
+	if a.Kind == FLV && b.lacksFLV(o) {
+		return false
+	}
+	return len(o.Endpoints.Of(b.upstreamOf(a))) > 0
+}
+
+func (b Book) lacksFLV(o lb.Origin) bool { return !b.Edge && b.ProfileOf(o).NoFLV }
+
+// upstreamOf returns the protocol by which the peer reaches the origin for an address.
+func (b Book) upstreamOf(a Address) lb.Protocol {
+	if a.Kind == FLV && b.Edge {
+		return lb.RTMP
+	}
+	return map[string]lb.Protocol{"rtmp": lb.RTMP, "http": lb.HTTP, "api": lb.RTC, "srt": lb.SRT}[a.Listener]
+}
