@@ -41,7 +41,7 @@ type Channel struct {
 	Outputs    []ChannelOutput `json:"outputs"`
 }
 
-// ChannelInput is the state of an input: on-air, ready, connecting or down. It is idle or unknown if its
+// ChannelInput is the state of an input: on-air, ready, impaired, connecting or down. It is idle or unknown if its
 // channel is. Older peers call an input with other codecs skipped.
 type ChannelInput struct {
 	Name   string    `json:"name"`

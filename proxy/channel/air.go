@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// offAirAfter is how long a channel stays published without a healthy input.
+	// offAirAfter is how long a channel stays published without any frame.
 	offAirAfter = 10 * time.Second
 	// startWait is how long a channel that starts waits for a better input to connect.
 	startWait = time.Second
@@ -32,7 +32,7 @@ func (c *Channel) step(ctx context.Context, now time.Time) {
 		c.resetIdleTimers(now)
 	}
 	c.observe(now)
-	isFlowing := c.feed != nil && c.feed == c.current.feed && c.current.state == Ready
+	isFlowing := c.feed != nil && c.feed == c.current.feed && c.current.isFlowing()
 	switch {
 	case c.stopMode == stopNow:
 		c.isOver = true
@@ -51,7 +51,7 @@ func (c *Channel) step(ctx context.Context, now time.Time) {
 
 func (c *Channel) resetIdleTimers(now time.Time) {
 	for _, in := range c.inputs {
-		if in.state == Ready && in.feed != nil {
+		if in.isFlowing() && in.feed != nil {
 			in.activeAt = now
 			in.feed.clock.heardAt = now
 		}
@@ -69,7 +69,7 @@ func (c *Channel) observe(now time.Time) {
 	hasWaitedToStart := c.current == nil && !c.activeSince.IsZero() && now.Sub(c.startedAt) >= startWait
 	for _, in := range c.inputs {
 		in.observe(now, &c.spec)
-		if in.state == Connecting && hasWaitedToStart && c.inherited == nil {
+		if in.health == choice.Unknown && hasWaitedToStart && c.inherited == nil {
 			in.history.Observe(now, choice.Failing)
 		}
 		in.entry = -1
@@ -94,14 +94,15 @@ func (c *Channel) choose(ctx context.Context, now time.Time) {
 	}
 	switched := c.chooser.Choose(now, c.ranked)
 	isOverdue := c.isLeaving() && now.After(c.leaveBy)
+	isDead := c.chooser.LostFor(now) >= offAirAfter && now.Sub(c.sentAt) >= offAirAfter
 
 	switch {
 	case switched:
 		next := c.inputs[slices.IndexFunc(c.inputs, func(in *input) bool { return &in.history == c.chooser.Current() })]
 		c.cut(ctx, now, next, c.explainSwitch(next))
-	case isOverdue, c.chooser.LostFor(now) >= offAirAfter:
+	case isOverdue, isDead:
 		c.goOffAir(ctx, now, Switch{Cause: Failed, Reason: fmt.Sprintf("no input could go on air for %s", offAirAfter)})
-	case c.current != nil && c.current.state == Ready && c.current.entry >= 0: // it has reconnected
+	case c.current != nil && c.current.isFlowing() && c.current.entry >= 0: // it has reconnected
 		c.enter(ctx, now, c.current)
 	}
 }
@@ -122,10 +123,12 @@ func (c *Channel) explainSwitch(next *input) Switch {
 		return Switch{Cause: Started, Reason: "it is the first healthy input"}
 	case c.isLeaving():
 		return Switch{Cause: Changed, Reason: old.spec.String() + " was removed from the channel"}
-	case old.state != Ready:
+	case old.health != choice.Healthy:
 		return Switch{Cause: Failed, Reason: fmt.Sprintf("%s failed: %s", old.spec, old.reason)}
 	case next.spec == c.spec.Pin:
 		return Switch{Cause: Pinned, Reason: "it is pinned"}
+	case next.health != choice.Healthy:
+		return Switch{Cause: Returned, Reason: "it is better than a slate, although " + next.reason}
 	default:
 		return Switch{Cause: Returned, Reason: "it is healthy, and ranks before " + old.spec.String()}
 	}

@@ -112,19 +112,6 @@ func TestLateFramesOfALostEncoderAreNoReturn(t *testing.T) {
 	})
 }
 
-func TestInputWithRareBatchesIsNotSilent(t *testing.T) {
-	inStudio(t, []*encoder{{name: "main", batch: 1800 * ms}, {name: "slate"}}, func(s *studio) {
-		s.send("main")
-		c := s.start(s.spec("main", "slate"))
-		time.Sleep(20 * second)
-		before := c.Status().Switches
-		time.Sleep(20 * second)
-		if got := c.Status(); got.Switches != before || got.Input != "in/main" {
-			t.Errorf("%s is on air after %d more switches", got.Input, got.Switches-before)
-		}
-	})
-}
-
 func TestEarlierOutageDoesNotHideTheNextSilence(t *testing.T) {
 	inStudio(t, []*encoder{{name: "main"}, {name: "slate"}}, func(s *studio) {
 		s.send("main")

@@ -188,8 +188,8 @@ func (c *Channel) isLeaving() bool { return c.current != nil && !slices.Contains
 func (c *Channel) Ready(ctx context.Context) error {
 	return c.await(ctx, func() bool {
 		return !slices.ContainsFunc(c.inputs, func(in *input) bool {
-			learnsPace := in.state == Ready && in.spec.File == "" && time.Since(in.since) < 2*maxHold
-			return in.state == Connecting || learnsPace
+			learnsPace := in.isFlowing() && in.spec.File == "" && time.Since(in.since) < 2*evenHold
+			return in.health == choice.Unknown || learnsPace
 		})
 	})
 }

@@ -3,27 +3,22 @@ package channel
 import "time"
 
 const (
-	// maxHold bounds the delay that a clock adds to a frame. SRS sends batches of 350 ms.
-	maxHold = 500 * time.Millisecond
-	// clockWindow is how long a clock keeps a delay that no frame needs.
-	clockWindow = 2 * time.Second
+	// evenHold bounds the delay that a clock adds to a feed that flows evenly. SRS sends batches of 350 ms.
+	evenHold = 500 * time.Millisecond
+	// A clock keeps a delay that no frame needs for one window.
+	evenWindow   = 2 * time.Second
+	unevenWindow = memory / 4
 	// cacheTime is how long a server may take to send its cached frames, which are old, but not late.
 	cacheTime = 250 * time.Millisecond
 
-	// memory is how long a feed remembers how unevenly its frames have come.
-	memory = 2 * time.Minute
-
-	// An input is silent after minSilence without a frame. One whose frames come further apart than
-	// that, up to maxSilence, may be late by silenceMargin.
-	minSilence    = time.Second
-	maxSilence    = 10 * time.Second
-	silenceMargin = 500 * time.Millisecond
-	batchGap      = 50 * time.Millisecond // frames that arrive closer together are one batch
+	batchGap = 50 * time.Millisecond // frames that arrive closer together are one batch
 )
 
 // clock says when each frame of a feed is due. It spreads batches out again, with the least delay
 // that recent frames allow. All inputs then run in real time, so a switch causes no pause or burst.
 type clock struct {
+	usualGap time.Duration // see rhythm
+
 	position time.Duration // media time of the newest frame; it starts at 0 and never goes back
 	stamp    uint32        // the timestamp at that position
 	epoch    time.Time     // when position 0 is due
@@ -52,7 +47,7 @@ func (c *clock) arrive(now time.Time, timestamp uint32, stepsBack bool) {
 	}
 	c.heardAt = now
 	switch step := millis(timestamp - c.stamp); {
-	case stepsBack || step > maxSilence: // the encoder's clock has jumped
+	case stepsBack || step > longestRest: // the encoder's clock has jumped
 		c.stamp = timestamp
 	case step > 0:
 		c.position += step
@@ -66,16 +61,26 @@ func (c *clock) arrive(now time.Time, timestamp uint32, stepsBack bool) {
 	if now.Sub(c.startedAt) < cacheTime || now.After(c.windowEnd) {
 		c.epoch = c.needed
 		c.needed = onTime
-		c.windowEnd = now.Add(clockWindow)
+		c.windowEnd = now.Add(c.window())
 	}
-	c.epoch = clamp(c.epoch, onTime, onTime.Add(maxHold))
-	c.needed = clamp(c.needed, onTime, onTime.Add(maxHold))
+	c.epoch = clamp(c.epoch, onTime, onTime.Add(c.maxHold()))
+	c.needed = clamp(c.needed, onTime, onTime.Add(c.maxHold()))
 }
 
-// isSilent reports whether the next frame is overdue.
-func (c *clock) isSilent(now time.Time) bool {
-	usualWait := min(c.batchWait, c.position-c.batchStart, maxSilence)
-	return now.Sub(c.heardAt) >= max(minSilence, usualWait+silenceMargin)
+// maxHold bounds the delay of a frame. With it, viewers get an uneven feed without pauses.
+func (c *clock) maxHold() time.Duration { return evenHold + c.usualGap }
+
+func (c *clock) window() time.Duration {
+	if c.usualGap > 0 {
+		return unevenWindow
+	}
+	return evenWindow
+}
+
+// silenceLimit returns how long after the last frame the next one is overdue.
+func (c *clock) silenceLimit() time.Duration {
+	lastBatch := min(c.batchWait, c.position-c.batchStart, longestBatch)
+	return max(minSilence, max(lastBatch, c.usualGap*5/4)+silenceMargin)
 }
 
 func clamp(t, earliest, latest time.Time) time.Time {

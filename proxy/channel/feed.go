@@ -6,6 +6,7 @@ import (
 
 	"srsx/proxy/media/splice"
 	"srsx/proxy/media/tag"
+	"srsx/proxy/session/meter"
 )
 
 const (
@@ -14,11 +15,9 @@ const (
 	keepTime = 3 * time.Second
 
 	// A reader waits while its feed holds maxQueue bytes, or readAhead of a file.
-	maxQueue  = 32 << 20
+	maxQueue  = 64 << 20 // the longest batch at 40 Mbit/s
 	readAhead = time.Second
 	overhead  = 128 // bytes that a message costs besides its data
-
-	recoveryTime = 750 * time.Millisecond // of media after a silence; more than a batch of SRS
 
 	maxHeaders = 64 // exceeds the number of tracks of any encoder
 )
@@ -46,8 +45,9 @@ type feed struct {
 
 	isFile bool // it waits at its start until it goes on air
 	clock  clock
+	rhythm rhythm
 
-	silentUntil time.Duration // position; see checkSilence
+	silentUntil time.Duration // position; see measure
 
 	headers []item // in force at the head of the queue; metadata first
 	queue   []item
@@ -67,11 +67,7 @@ func (f *feed) add(now time.Time, m splice.Message) {
 	it.isFurther = tag.First(m.Type, m.Data).Track > 0
 	own, _ := f.first(m.Type)
 	if it.isFrame() && !it.isFurther {
-		epoch := f.clock.epoch
-		f.clock.arrive(now, m.Timestamp, own.stepsBack(m.Timestamp))
-		if f.isFile { // it is read ahead, so its arrival means nothing
-			f.clock.epoch = epoch
-		}
+		f.arrive(now, m, own)
 	}
 	it.position = f.clock.position
 
@@ -85,6 +81,21 @@ func (f *feed) add(now time.Time, m splice.Message) {
 
 	f.queue = append(f.queue, it)
 	f.size += len(m.Data) + overhead
+}
+
+// arrive notes when a frame of a track has come.
+func (f *feed) arrive(now time.Time, m splice.Message, t *track) {
+	epoch := f.clock.epoch
+	f.clock.arrive(now, m.Timestamp, t.stepsBack(m.Timestamp))
+
+	switch {
+	case f.isFile: // it is read ahead, so its arrival means nothing
+		f.clock.epoch = epoch
+	case m.Type == splice.Video:
+		f.rhythm.meter.Frame(now, meter.Video, m.Timestamp, len(m.Data))
+	default:
+		f.rhythm.meter.Frame(now, meter.Audio, m.Timestamp, len(m.Data))
+	}
 }
 
 // isFull reports whether the reader must wait for room.
@@ -101,20 +112,10 @@ func (f *feed) hasShownTracks() bool {
 	return hasBoth || f.clock.position >= trackWait
 }
 
-// checkSilence reports whether the feed is silent, or has brought little since it was. SRS sends the
-// last frames of a lost encoder a second or two late.
-func (f *feed) checkSilence(now time.Time) bool {
-	hasReadAhead := f.isFile && len(f.queue) > 0
-	if !hasReadAhead && f.clock.isSilent(now) {
-		f.silentUntil = f.clock.position + recoveryTime
-	}
-	return f.clock.position < f.silentUntil
-}
-
 // due returns when an item should go on air.
 func (f *feed) due(it *item) time.Time {
 	due := f.clock.epoch.Add(it.position)
-	if latest := it.arrived.Add(maxHold); !f.isFile && due.After(latest) {
+	if latest := it.arrived.Add(f.clock.maxHold()); !f.isFile && due.After(latest) {
 		return latest
 	}
 	return due
@@ -156,7 +157,7 @@ func (f *feed) enter(now time.Time, index int) {
 
 // trim drops what a feed that is not on air no longer needs.
 func (f *feed) trim(now time.Time) {
-	for !f.isFile && len(f.queue) > 0 && (now.Sub(f.queue[0].arrived) > keepTime || f.isFull()) {
+	for !f.isFile && len(f.queue) > 0 && (now.Sub(f.queue[0].arrived) > keepTime+f.clock.usualGap || f.isFull()) {
 		f.pop()
 	}
 }

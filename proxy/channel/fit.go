@@ -53,7 +53,7 @@ func (c *Channel) bestKnown() *input {
 // expectedSound returns the format of the silence for an input without sound. A browser cannot add a
 // track while it plays, so there is silence whenever another input has sound, or may yet bring some.
 func (c *Channel) expectedSound() format {
-	awaitsEncoder := slices.ContainsFunc(c.inputs, func(in *input) bool { return !in.isSlate && !in.format.isKnown() })
+	awaitsEncoder := slices.ContainsFunc(c.inputs, (*input).mayBringSound)
 	for _, in := range c.inputs {
 		if (awaitsEncoder || !in.isSlate) && in.format.canBeSilent() {
 			return in.format
@@ -64,6 +64,12 @@ func (c *Channel) expectedSound() format {
 		return defaultSound()
 	}
 	return format{}
+}
+
+// mayBringSound reports whether an input is an encoder whose sound is not known yet.
+func (in *input) mayBringSound() bool {
+	startsWithout := in.feed != nil && in.feed.video.frames > 0 && !in.feed.audio.exists()
+	return !in.isSlate && !in.format.isKnown() && !startsWithout
 }
 
 // compare says how an input differs from the best one and what a switch to it costs, and advises what to

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"slices"
 	"time"
+
+	"srsx/proxy/channel/choice"
 )
 
 // A planned hand-over: the successor opens its inputs, the peer before it ends just before a key
@@ -12,26 +14,6 @@ import (
 
 // markWait is how long a successor waits for the marked frame, which its own connection may bring later.
 const markWait = 500 * time.Millisecond
-
-// mark says where a channel has ended. Peers of different releases exchange it as JSON.
-type mark struct {
-	Input  int    `json:"input"`           // index of the input on air, or -1
-	Frame  uint32 `json:"frame,omitempty"` // checksum of the first frame that was not sent; 0: none
-	Time   uint32 `json:"time"`            // in ms, of that frame or else of the last one
-	Format format `json:"format,omitzero"`
-
-	// Silence is read only by releases that know no Format. It gives sound to inputs that have none.
-	Silence bool `json:"silence,omitempty"`
-}
-
-// timeOf returns the timestamp of the successor's first frame. Any but the marked one must also follow
-// the pictures that were sent early, and are shown late.
-func (m *mark) timeOf(first *item) uint32 {
-	if checksumOf(first.Data) == m.Frame {
-		return m.Time
-	}
-	return m.Time + reordering
-}
 
 // Release ends the channel just before a key frame, or at once when ctx ends. Viewers wait for the
 // successor, which must get the mark without delay. The mark is nil if the channel was off air.
@@ -65,6 +47,9 @@ func (c *Channel) release(next *item) {
 		Input: slices.Index(c.inputs, c.current), Time: b.joiner.latest(),
 		Format: b.joiner.format, Silence: b.joiner.format.Audio.exists(),
 	}
+	for _, in := range c.inputs {
+		c.mark.Inputs = append(c.mark.Inputs, in.mark())
+	}
 	if next != nil {
 		if at, ok := b.joiner.timeOf(next); ok {
 			c.mark.Frame = checksumOf(next.Data)
@@ -84,9 +69,26 @@ func (c *Channel) TakeOver(encoded []byte) {
 		c.activeSince = time.Now()
 		inherited := new(mark)
 		if json.Unmarshal(encoded, inherited) == nil {
-			c.inherited = inherited
+			c.inherit(c.activeSince, inherited)
 		}
 	})
+}
+
+// inherit takes over what the predecessor knew, and makes m.Input an index of this peer's inputs.
+func (c *Channel) inherit(now time.Time, m *mark) {
+	onAir := m.Input
+	for n, marked := range m.Inputs {
+		i := slices.IndexFunc(c.inputs, func(in *input) bool { return in.id() == marked.ID })
+		if n == onAir {
+			m.Input = i
+		}
+		if i >= 0 && c.inputs[i].feed != nil {
+			c.inputs[i].feed.inherit(now, marked)
+		}
+	}
+
+	m.Inputs = nil // the index is no longer one of this list
+	c.inherited = m
 }
 
 // continueAtMark goes on with the predecessor's input and frame. It reports whether the channel
@@ -98,8 +100,8 @@ func (c *Channel) continueAtMark(ctx context.Context, now time.Time) (waits bool
 	}
 	in := c.inputs[m.Input]
 	mayWait := now.Sub(c.activeSince) < markWait
-	if in.state != Ready {
-		return in.state == Connecting && mayWait
+	if !in.isFlowing() {
+		return in.health == choice.Unknown && mayWait
 	}
 	if !in.feed.isFile {
 		found := in.feed.find(m.Frame, c.activeSince.Add(-markAge))
@@ -129,7 +131,7 @@ const markAge = 200 * time.Millisecond
 func (f *feed) find(checksum uint32, expected time.Time) int {
 	const maxDistance = 1500 * time.Millisecond
 	found := -1
-	closest := maxDistance
+	closest := maxDistance + f.clock.usualGap
 	for i := range f.queue {
 		it := &f.queue[i]
 		distance := f.due(it).Sub(expected).Abs()

@@ -10,12 +10,8 @@ import (
 	"srsx/proxy/panics"
 )
 
-const (
-	// connectWait is how long the health of a new input is unknown while it does not answer.
-	connectWait = 3 * time.Second
-	// A remote input that sends nothing for remoteTimeout is connected again. The router watches the others.
-	remoteTimeout = 5 * time.Second
-)
+// connectWait is how long the health of a new input is unknown while it does not answer.
+const connectWait = 3 * time.Second
 
 var (
 	errEnded     = errors.New("the stream has ended")
@@ -38,7 +34,7 @@ type input struct {
 	undecided time.Time               // until then, the lack of media is no failure
 	entry     int                     // see feed.entry; valid during one step
 
-	state  State
+	health choice.Health
 	reason string
 	since  time.Time
 }
@@ -46,7 +42,7 @@ type input struct {
 // startInput connects an input until it is stopped. The caller holds the lock.
 func (c *Channel) startInput(ctx context.Context, spec Input) *input {
 	now := time.Now()
-	in := &input{spec: spec, undecided: now.Add(connectWait), state: Connecting, since: now}
+	in := &input{spec: spec, undecided: now.Add(connectWait), since: now}
 	ctx, in.stop = context.WithCancel(ctx)
 	retry := backoff{min: 100 * time.Millisecond, max: 5 * time.Second}
 	if !spec.Stream.IsZero() {
@@ -124,53 +120,4 @@ func (in *input) rewind(now time.Time) {
 		in.undecided = now.Add(connectWait)
 		in.history = choice.Input{}
 	}
-}
-
-// observe updates the input's format and health.
-func (in *input) observe(now time.Time, spec *Spec) {
-	if in.feed != nil && in.feed.hasShownTracks() {
-		in.format = in.feed.format()
-	}
-	if !spec.EqualVideoHeaders {
-		in.format.Video.Header = 0
-	}
-
-	isRemote := in.spec.Address != Address{}
-	if isRemote && in.feed != nil && now.Sub(in.activeAt) > remoteTimeout {
-		in.hangUp(errNoAnswer)
-	}
-	state, reason := in.examine(now)
-	if state != in.state {
-		in.since = now
-	}
-	in.state = state
-	in.reason = reason
-	switch state {
-	case Ready:
-		in.undecided = time.Time{}
-		in.failure = ""
-		in.history.Observe(now, choice.Healthy)
-	case Connecting:
-		in.history.Observe(now, choice.Unknown)
-	default:
-		in.history.Observe(now, choice.Failing)
-	}
-}
-
-func (in *input) examine(now time.Time) (state State, reason string) {
-	f := in.feed
-	hasMedia := f != nil && f.hasShownTracks()
-	switch {
-	case !hasMedia && now.Before(in.undecided):
-		return Connecting, ""
-	case !hasMedia && in.failure != "":
-		return Down, in.failure
-	case f == nil:
-		return Down, "it does not answer"
-	case !hasMedia:
-		return Down, "it has sent no media"
-	case f.checkSilence(now):
-		return Down, "it has fallen silent"
-	}
-	return Ready, ""
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 
 	"srsx/lb"
@@ -25,6 +26,8 @@ type Spec struct {
 
 	// EqualVideoHeaders makes the video header a part of a publication's format, as MP4 recordings need.
 	EqualVideoHeaders bool
+	// InputTimeout is how long an input may send nothing. With 0, the channel learns that for each input.
+	InputTimeout time.Duration
 }
 
 // Input is a source of media. Exactly one field is set. Inputs can be compared with ==.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"srsx/proxy/channel/choice"
 )
 
 // State is the state of a channel, an input or an output.
@@ -21,6 +23,7 @@ const (
 const (
 	Connecting State = "connecting" // the first attempt has no result yet
 	Ready      State = "ready"      // an input that is healthy, and not on air
+	Impaired   State = "impaired"   // an input that is too slow or has lost a track, and is not on air
 	Sending    State = "sending"    // an output that gets the channel
 	Waiting    State = "waiting"    // an output, until the origin has accepted the channel
 	Down       State = "down"       // it has failed or is silent; the channel keeps trying
@@ -47,7 +50,7 @@ type InputStatus struct {
 	Codecs string // such as "H.264 and AAC"; empty while they are unknown
 	Format string // such as "H.264, AAC 48 kHz stereo"; the last known
 
-	// How its format differs from the best input's, what that costs, and what to change. Both may be empty.
+	// What viewers will notice when it is on air, and what to change. Both may be empty.
 	Warning, Advice string
 }
 
@@ -107,20 +110,23 @@ func (c *Channel) Status() Status {
 }
 
 func (c *Channel) state(now time.Time) (state State, reason string) {
-	hasHealthy := slices.ContainsFunc(c.inputs, func(in *input) bool { return in.state == Ready })
 	switch {
 	case c.isOver:
 		return Stopped, ""
 	case c.activeSince.IsZero():
 		return Standby, "it waits to take over"
-	case c.current != nil && c.current.state == Ready:
-	case hasHealthy && c.chooser.Wanted(now, c.ranked) != nil:
+	case c.current != nil && c.current.isFlowing():
+		return c.stateAtOrigin()
+	case c.chooser.Wanted(now, c.ranked) != nil:
 		return OffAir, "it waits for a key frame"
-	case slices.ContainsFunc(c.inputs, func(in *input) bool { return in.state == Connecting }):
+	case slices.ContainsFunc(c.inputs, func(in *input) bool { return in.health == choice.Unknown }):
 		return OffAir, "its inputs are connecting"
 	default:
 		return OffAir, "no input is healthy"
 	}
+}
+
+func (c *Channel) stateAtOrigin() (state State, reason string) {
 	switch origin := c.broadcast.origin.Status(); origin.State {
 	case Sending:
 		return OnAir, c.last.Reason
@@ -131,14 +137,43 @@ func (c *Channel) state(now time.Time) (state State, reason string) {
 	}
 }
 
+func (in *input) state() State {
+	switch in.health {
+	case choice.Unknown:
+		return Connecting
+	case choice.Healthy:
+		return Ready
+	case choice.Failing:
+		return Down
+	default:
+		return Impaired
+	}
+}
+
+// warn says what viewers will notice when an input is on air, and what to do about it.
+func (c *Channel) warn(in *input) (warning, advice string) {
+	switch {
+	case in.state() == Impaired:
+		return in.reason, "look at its encoder, and at the camera, microphone and uplink of that encoder"
+	case in.state() == Down && in.spec.File != "":
+		return "it cannot be played: " + in.reason, "correct the path or the file; the channel then opens it by itself"
+	default:
+		return c.compare(in)
+	}
+}
+
 func (c *Channel) statusOf(now time.Time, in *input) InputStatus {
-	s := InputStatus{Name: in.spec.String(), State: in.state, Reason: in.reason, Since: in.since, Pinned: in.spec == c.spec.Pin}
+	s := InputStatus{Name: in.spec.String(), State: in.state(), Reason: in.reason, Since: in.since, Pinned: in.spec == c.spec.Pin}
 	if in.feed != nil {
 		s.Codecs = in.feed.format().codecs()
+		if gap := in.feed.rhythm.usualGap; gap > 0 && s.Reason == "" {
+			s.Reason = fmt.Sprintf("it arrives with gaps of up to %.1f s, and is delayed to hide them", gap.Seconds())
+		}
 	}
 	s.Format = in.format.String()
-	s.Warning, s.Advice = c.compare(in)
-	if in.state != Ready || c.activeSince.IsZero() {
+	s.Warning, s.Advice = c.warn(in)
+
+	if !in.isFlowing() || c.activeSince.IsZero() {
 		return s
 	}
 	probation := in.history.Probation(now)
@@ -147,7 +182,7 @@ func (c *Channel) statusOf(now time.Time, in *input) InputStatus {
 		s.State = OnAir
 	case c.chooser.Wanted(now, c.ranked) == &in.history:
 		s.Reason = "it goes on air at its next key frame"
-	case c.outranksCurrent(in) && probation > 0:
+	case in.health == choice.Healthy && c.outranksCurrent(in) && probation > 0:
 		s.Reason = fmt.Sprintf("it returns if it stays healthy for %s more", wholeSeconds(probation))
 	}
 	return s

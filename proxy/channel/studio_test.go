@@ -46,11 +46,13 @@ type encoder struct {
 	stamp              func(at uint32) uint32 // its timestamps; default: the time itself
 
 	// Guarded by studio.mu.
-	started time.Time
-	frozen  bool
-	ends    int
-	opened  int
-	standIn *encoder // sends in its place, on the same connections
+	started  time.Time
+	frozen   bool
+	ends     int
+	opened   int
+	lost     uint8    // the type of the frames that it no longer sends
+	thinFrom uint32   // from this time on, its uplink carries two thirds of the frames; 0: never
+	standIn  *encoder // sends in its place, on the same connections
 }
 
 func (e *encoder) videoHeader() []byte {
@@ -124,7 +126,7 @@ func (e *encoder) framesAt(at uint32) (frames []splice.Message) {
 		}
 		frames = append(frames, splice.Message{Type: splice.Audio, Timestamp: stamp, Data: append([]byte(head), label...)})
 	}
-	return frames
+	return slices.DeleteFunc(frames, func(m splice.Message) bool { return m.Type == e.lost })
 }
 
 // connection is a [channel.Source]. A live one starts at the last key frame, as at SRS.
@@ -177,6 +179,9 @@ func (c *connection) fetch() error {
 		return nil
 	}
 	now := uint32(time.Since(e.started) / ms)
+	if e.thinFrom > 0 && now > e.thinFrom {
+		now -= (now - e.thinFrom) / 3
+	}
 	if !c.started.Equal(e.started) {
 		c.started = e.started
 		c.next = now - now%e.gopMS()
@@ -304,6 +309,18 @@ func (s *studio) replace(name, other string) {
 }
 
 func (s *studio) freeze(name string) { s.do(func() { s.encoders[name].frozen = true }) }
+
+// stall holds back an encoder's frames for some time. None is lost.
+func (s *studio) stall(name string, d time.Duration) {
+	s.freeze(name)
+	time.Sleep(d)
+	s.do(func() { s.encoders[name].frozen = false })
+}
+
+// lose stops the frames of one type, or of none for 0.
+func (s *studio) lose(name string, messageType uint8) {
+	s.do(func() { s.encoders[name].lost = messageType })
+}
 
 // end closes an encoder's connections.
 func (s *studio) end(name string) {

@@ -26,17 +26,19 @@ const (
 
 // track is what a feed has brought of one track.
 type track struct {
-	details codec.Format
-	config  []byte // see format.SoundConfig
-	header  uint32 // checksum
+	details  codec.Format
+	config   []byte // see format.SoundConfig
+	header   uint32 // checksum
+	hasEnded bool   // the encoder no longer has it
 
 	frames int           // up to paceFrames
 	stamp  uint32        // of the last frame
 	last   time.Duration // its position in the feed
 
-	rest      time.Duration // since that frame
-	usualRest time.Duration
-	usualAt   time.Duration // position at which usualRest was last confirmed
+	rest       time.Duration // since that frame
+	usualRest  time.Duration // the longest of this period and the one before
+	recentRest time.Duration // the longest of this period
+	periodEnd  time.Duration // position
 }
 
 // read takes a header or a frame.
@@ -48,6 +50,7 @@ func (t *track) read(p *tag.Part) {
 		t.header = 0
 	}
 	p.Update(&t.details)
+	t.hasEnded = false
 
 	if p.Kind == tag.Header {
 		t.config = p.Data[:min(len(p.Data), codec.MaxHeader)]
@@ -60,10 +63,14 @@ func (t *track) read(p *tag.Part) {
 // count notes a frame, and learns how long the track rests between its frames.
 func (t *track) count(timestamp uint32, position time.Duration) {
 	wasOutage := t.frames == paceFrames && t.rest > max(longestRest, t.timeout())
-	isForgotten := position-t.usualAt > memory
-	if t.frames > 0 && !wasOutage && (t.rest >= t.usualRest || isForgotten) {
-		t.usualRest = t.rest
-		t.usualAt = position
+	if t.frames > 0 && !wasOutage {
+		t.recentRest = max(t.recentRest, t.rest)
+		t.usualRest = max(t.usualRest, t.rest)
+	}
+	if position >= t.periodEnd {
+		t.usualRest = t.recentRest
+		t.recentRest = 0
+		t.periodEnd = position + memory
 	}
 
 	t.frames = min(t.frames+1, paceFrames)
@@ -87,7 +94,7 @@ func (t *track) stepsBack(timestamp uint32) bool {
 }
 
 // exists reports whether a header or a frame has come.
-func (t *track) exists() bool { return t.frames > 0 || t.header != 0 }
+func (t *track) exists() bool { return t.frames > 0 || (t.header != 0 && !t.hasEnded) }
 
 // formatAs returns the format for the type of the track's messages.
 func (t *track) formatAs(messageType uint8) trackFormat {
@@ -180,7 +187,8 @@ func (t *tracks) readMetadata(data []byte) {
 // hasPicture reports whether pictures come, or may still come. nginx-rtmp sends a new player the sound
 // at once, and the video header only with the next key frame.
 func (t *tracks) hasPicture() bool {
-	return (t.video.exists() || t.announcesPicture) && t.video.rest <= t.video.timeout()
+	isExpected := t.video.exists() || (t.announcesPicture && !t.video.hasEnded)
+	return isExpected && t.video.rest <= t.video.timeout()
 }
 
 // hasSound reports whether frames of sound come. Some cameras announce sound and never send any.

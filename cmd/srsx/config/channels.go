@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"srsx/lb"
 	"srsx/proxy/channel"
@@ -29,7 +30,8 @@ type Channel struct {
 	Outputs  []string       `yaml:"outputs" secret:"address"`
 	OnDemand bool           `yaml:"on_demand"`
 
-	EqualVideoHeaders bool `yaml:"equal_video_headers"`
+	EqualVideoHeaders bool          `yaml:"equal_video_headers"`
+	InputTimeout      time.Duration `yaml:"input_timeout"`
 }
 
 // ChannelInput is a stream or an address, written as a plain value, or {file: PATH}.
@@ -79,12 +81,15 @@ func errSameStream(name, channelName lb.Stream) error {
 func (e *Channel) read() (d control.Definition, err error) {
 	d.OnDemand = e.OnDemand
 	d.EqualVideoHeaders = e.EqualVideoHeaders
+	d.InputTimeout = e.InputTimeout
 
 	switch {
 	case e.Name == "":
 		return d, errors.New("name is missing; it is what viewers play, such as live/show")
 	case len(e.Inputs) == 0:
 		return d, errors.New("inputs is missing; list at least one stream, address or {file: PATH}")
+	case e.InputTimeout != 0 && (e.InputTimeout < time.Second || e.InputTimeout > time.Minute):
+		return d, errors.New("input_timeout: want 1s to 1m; without it, the channel learns the time for each input")
 	case len(e.Inputs) > maxChannelParts:
 		return d, fmt.Errorf("inputs: has %d entries, and the limit is %d", len(e.Inputs), maxChannelParts)
 	case len(e.Outputs) > maxChannelParts:

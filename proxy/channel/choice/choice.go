@@ -3,6 +3,7 @@
 package choice
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -28,12 +29,16 @@ const (
 	Unknown Health = iota // it is connecting for the first time, which the caller must bound
 	Healthy
 	Failing
+	Impaired   // viewers would see the show, but badly; it is still better than a slate
+	LastResort // it brings frames, but no show; it is only better than nothing
 )
 
 // Input is the history of one input. The zero value is a new one.
 type Input struct {
 	// CanStart means that the input is at a key frame. The caller sets it before each Choose.
 	CanStart bool
+	// IsSlate means that the input only fills in for the others, which need no probation to replace it.
+	IsSlate bool
 
 	health       Health
 	healthySince time.Time
@@ -45,14 +50,17 @@ type Input struct {
 func (in *Input) Observe(now time.Time, health Health) {
 	was := in.health
 	in.health = health
-	switch {
-	case health == was:
-	case health == Healthy:
+
+	if health == Healthy && was != Healthy {
 		in.healthySince = now
-	case was == Healthy:
+	}
+	if health != Healthy && was == Healthy {
 		in.fail(now)
 	}
 }
+
+// hasShow reports whether viewers would see the show. in may be nil.
+func (in *Input) hasShow() bool { return in != nil && (in.health == Healthy || in.health == Impaired) }
 
 func (in *Input) fail(now time.Time) {
 	wasOnAir := !in.onAirAt.IsZero()
@@ -96,15 +104,15 @@ func (c *Chooser) LostFor(now time.Time) time.Duration {
 // Choose puts an input on air if it is time for that, and reports whether it has. The current input
 // is left at the next opportunity if it is not among the ranked ones.
 func (c *Chooser) Choose(now time.Time, ranked []*Input) (switched bool) {
-	isFlowing := c.current != nil && c.current.health == Healthy
-	if isFlowing {
+	if c.current.hasShow() {
 		c.lostAt = time.Time{}
 	} else if c.lostAt.IsZero() {
 		c.lostAt = now
 	}
+
 	next := c.Wanted(now, ranked)
-	if !isFlowing && c.LostFor(now) >= CoverAfter {
-		next = first(ranked, func(in *Input) bool { return in.health == Healthy && in.CanStart })
+	if c.LostFor(now) >= CoverAfter && (next == nil || !next.CanStart) {
+		next = first(ranked, func(in *Input) bool { return in.hasShow() && in.CanStart })
 	}
 	if next == nil || next == c.current || !next.CanStart {
 		return false
@@ -115,22 +123,35 @@ func (c *Chooser) Choose(now time.Time, ranked []*Input) (switched bool) {
 
 // Wanted returns the input that should be on air, or nil if there is none, or none is known yet.
 func (c *Chooser) Wanted(now time.Time, ranked []*Input) *Input {
-	hasFailed := c.current != nil && c.current.health != Healthy
+	hasFailed := c.current != nil && !c.current.hasShow()
 	staysRanked := slices.Contains(ranked, c.current)
+	isUrgent := hasFailed || !staysRanked || c.current.IsSlate
+
 	best := first(ranked, func(in *Input) bool {
-		switch {
-		case in.health == Unknown: // worth a short wait, unless viewers have lost their picture
+		if in.health == Unknown { // worth a short wait, unless viewers have lost their picture
 			return !hasFailed && !staysRanked
-		case in.health != Healthy:
-			return false
-		default:
-			return in == c.current || hasFailed || !staysRanked || in.Probation(now) == 0
 		}
+		return in.health == Healthy && (in == c.current || isUrgent || in.Probation(now) == 0)
 	})
-	if best == nil || best.health == Unknown {
+
+	switch {
+	case best == nil:
+		return cmp.Or(c.bestWith(Impaired, ranked), c.bestWith(LastResort, ranked))
+	case best.health == Unknown:
 		return nil
+	case best.IsSlate:
+		return cmp.Or(c.bestWith(Impaired, ranked[:slices.Index(ranked, best)]), best)
+	default:
+		return best
 	}
-	return best
+}
+
+// bestWith returns an input of some health, or nil. It prefers the one on air.
+func (c *Chooser) bestWith(health Health, ranked []*Input) *Input {
+	if slices.Contains(ranked, c.current) && c.current.health == health {
+		return c.current
+	}
+	return first(ranked, func(in *Input) bool { return in.health == health })
 }
 
 // Put declares that an input is on air, or none for nil.

@@ -1,0 +1,122 @@
+package channel
+
+import (
+	"cmp"
+	"time"
+
+	"srsx/proxy/channel/choice"
+)
+
+// This file judges whether viewers would see the show from an input.
+
+const (
+	// A feed is silent after minSilence without a frame. An uneven one may be silenceMargin later than usual.
+	minSilence    = time.Second
+	silenceMargin = 500 * time.Millisecond
+
+	// recoveryTime is the media that a feed must bring after a silence. SRS sends the last batch of a lost
+	// encoder a second or two late.
+	recoveryTime = 750 * time.Millisecond
+
+	// A remote input is connected again when it has been silent for reconnectAfter. The router watches the others.
+	reconnectAfter = 4 * time.Second
+)
+
+// observe updates the input's format and health.
+func (in *input) observe(now time.Time, spec *Spec) {
+	if f := in.feed; f != nil {
+		f.measure(now, spec.InputTimeout)
+		if f.hasShownTracks() {
+			in.format = f.format()
+		}
+
+		isRemote := in.spec.Address != Address{}
+		if isRemote && now.Sub(in.activeAt) > f.connectionTimeout(spec.InputTimeout) {
+			in.hangUp(errNoAnswer)
+		}
+	}
+	if !spec.EqualVideoHeaders {
+		in.format.Video.Header = 0
+	}
+
+	health, reason := in.examine(now, spec.InputTimeout)
+	if health != in.health {
+		in.since = now
+	}
+	in.health = health
+	in.reason = reason
+	if in.isFlowing() {
+		in.undecided = time.Time{}
+		in.failure = ""
+	}
+
+	isPinned := in.spec == spec.Pin
+	if isPinned && health == choice.Impaired { // the operator wants it all the same
+		health = choice.Healthy
+	}
+	in.history.IsSlate = in.isSlate && !isPinned
+	in.history.Observe(now, health)
+}
+
+// isFlowing reports whether the input has a feed that brings frames, however well.
+func (in *input) isFlowing() bool { return in.health != choice.Unknown && in.health != choice.Failing }
+
+// examine takes [Spec.InputTimeout].
+func (in *input) examine(now time.Time, timeout time.Duration) (health choice.Health, reason string) {
+	f := in.feed
+	hasMedia := f != nil && f.hasShownTracks()
+
+	switch {
+	case !hasMedia && now.Before(in.undecided):
+		return choice.Unknown, ""
+	case f == nil:
+		return choice.Failing, cmp.Or(in.failure, "it does not answer")
+	case !hasMedia:
+		return choice.Failing, cmp.Or(in.failure, "it has sent no media")
+	case f.clock.position < f.silentUntil:
+		return choice.Failing, "it has fallen silent"
+	case f.isFile:
+		return choice.Healthy, ""
+	case f.video.exists() && f.video.rest > max(f.video.timeout(), timeout):
+		return choice.LastResort, "its picture has stopped"
+	case f.audio.frames > 0 && f.audio.rest > max(f.audio.timeout(), timeout):
+		return choice.Impaired, "its sound has stopped"
+	case f.rhythm.slowness != "":
+		return choice.Impaired, "it is too slow: " + f.rhythm.slowness
+	default:
+		return choice.Healthy, ""
+	}
+}
+
+// measure notices a silence, and what has changed in it. It takes [Spec.InputTimeout].
+func (f *feed) measure(now time.Time, timeout time.Duration) {
+	hasReadAhead := f.isFile && len(f.queue) > 0
+	if hasReadAhead || f.clock.startedAt.IsZero() {
+		return
+	}
+
+	f.rhythm.sample(now)
+	f.clock.usualGap = f.rhythm.usualGap
+	if now.Sub(f.clock.heardAt) >= cmp.Or(timeout, f.clock.silenceLimit()) {
+		f.silentUntil = f.clock.position + recoveryTime
+		f.rhythm.restartPace()
+	}
+
+	// A track that has ended in a silence has not failed: the encoder has returned without it.
+	for _, t := range []*track{&f.video, &f.audio} {
+		endedInSilence := f.silentUntil > 0 && (f.silentUntil-recoveryTime-t.last).Abs() <= recoveryTime
+		if endedInSilence && t.frames > 0 && t.rest > t.timeout() {
+			t.frames = 0
+			t.hasEnded = true
+		}
+	}
+}
+
+// connectionTimeout returns how long a remote server may send nothing. It takes [Spec.InputTimeout].
+func (f *feed) connectionTimeout(timeout time.Duration) time.Duration {
+	hasSentOneBatch := !f.clock.startedAt.IsZero() && f.clock.heardAt.Sub(f.clock.startedAt) < minSilence
+	if hasSentOneBatch {
+		return max(timeout, longestBatch)
+	}
+	return max(timeout, f.clock.silenceLimit()) + reconnectAfter
+}
