@@ -220,7 +220,7 @@ func (c *Channel) replaceCurrent(ctx context.Context, now time.Time, next *input
 		if c.isLeaving() {
 			c.current.stop()
 		} else {
-			c.current.rewind(now)
+			c.current.moveTo(now, 0)
 		}
 	}
 	if next != nil {

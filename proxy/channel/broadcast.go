@@ -47,24 +47,28 @@ func (c *Channel) startBroadcast(ctx context.Context, f format, at uint32) *broa
 	publisher, _ := b.hub.Publish("") // a new hub has no other
 	b.joiner = newJoiner(f, at, publisher.Write)
 
-	earlier := c.lastOrigin
 	b.origin = &output{
-		hub: b.hub, retry: backoff{min: 100 * time.Millisecond, max: time.Second}, after: earlier,
-		open: func(ctx context.Context) (Sink, error) { return c.config.Publish(ctx, c.name) },
+		hub: b.hub, retry: backoff{min: 100 * time.Millisecond, max: time.Second},
+		awaitProof:   c.awaitPlayback,
+		answersEarly: func() bool { return c.config.AnswersEarly != nil && c.config.AnswersEarly(c.name) },
+		open:         func(ctx context.Context) (Sink, error) { return c.config.Publish(ctx, c.name) },
 		report: func(state State, reason string) {
 			if state == Down {
 				c.log.WarnContext(ctx, "channel is not published", "reason", reason)
 			}
 		},
 	}
+	if earlier := c.lastOrigin; earlier != nil {
+		b.origin.awaitTurn = func(context.Context) { <-earlier } // closeTimeout bounds that
+	}
+
 	b.origin.start(ctx, &c.workers)
 	c.lastOrigin = b.origin.done
 	c.setOutputs(ctx, b)
 	return b
 }
 
-// setOutputs makes a broadcast's outputs those of the spec. They wait for the origin, which accepts
-// only one of two peers that both believe that they run the channel.
+// setOutputs makes a broadcast's outputs those of the spec.
 func (c *Channel) setOutputs(ctx context.Context, b *broadcast) {
 	old := b.outputs
 	b.outputs = nil
@@ -75,15 +79,35 @@ func (c *Channel) setOutputs(ctx context.Context, b *broadcast) {
 			continue
 		}
 		o := &output{
-			address: address, hub: b.hub, retry: backoff{min: 250 * time.Millisecond, max: 10 * time.Second}, after: b.origin.started,
-			open:   func(ctx context.Context) (Sink, error) { return c.config.Push(ctx, address) },
-			report: func(state State, reason string) { c.logOutput(ctx, address, state, reason) },
+			address: address, hub: b.hub, retry: backoff{min: 250 * time.Millisecond, max: 10 * time.Second},
+			awaitTurn: c.turnOf(address, b.origin),
+			open:      func(ctx context.Context) (Sink, error) { return c.config.Push(ctx, address) },
+			report:    func(state State, reason string) { c.logOutput(ctx, address, state, reason) },
 		}
 		o.start(ctx, &c.workers)
 		b.outputs = append(b.outputs, o)
 	}
 	for _, o := range old {
 		o.end(errFinished)
+	}
+}
+
+// turnOf returns the wait of a new output. After a change of format, the server must first have let go
+// of the publication before it.
+func (c *Channel) turnOf(address Address, origin *output) func(context.Context) {
+	var earlier <-chan struct{}
+	if c.broadcast != nil {
+		if i := slices.IndexFunc(c.broadcast.outputs, func(o *output) bool { return o.address == address }); i >= 0 {
+			earlier = c.broadcast.outputs[i].done
+		}
+	}
+
+	return func(ctx context.Context) {
+		if earlier != nil {
+			<-earlier // closeTimeout bounds that
+			time.Sleep(disposalTime)
+		}
+		c.awaitSoleRunner(ctx, origin)
 	}
 }
 

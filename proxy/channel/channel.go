@@ -194,14 +194,14 @@ func (c *Channel) Ready(ctx context.Context) error {
 	})
 }
 
-// Published waits until an origin has accepted the channel and has got its first frame.
+// Published waits until an origin has answered the channel and has got its first frame.
 func (c *Channel) Published(ctx context.Context) error {
 	return c.await(ctx, func() bool {
 		if c.broadcast == nil {
 			return false
 		}
-		origin := c.broadcast.origin.Status()
-		return origin.State == Sending && origin.Bytes > 0
+		origin := c.broadcast.origin
+		return origin.isConnected.Load() && origin.Status().Bytes > 0
 	})
 }
 

@@ -16,6 +16,14 @@ type Source interface {
 	Close() error
 }
 
+// File is the source of a file. It starts with the headers and a key frame, never ends, and does not wait
+// for the clock.
+type File interface {
+	Source
+	// MoveTo starts again, at the first key frame from a timestamp on.
+	MoveTo(timestamp uint32)
+}
+
 // Sink is one connection that publishes a channel. The context of the function that opened it
 // interrupts its methods.
 type Sink interface {
@@ -33,14 +41,17 @@ type Config struct {
 	// Play opens a stream of this cluster, and Fetch a remote one.
 	Play  func(ctx context.Context, stream lb.Stream) (Source, error)
 	Fetch func(ctx context.Context, address Address) (Source, error)
-	// Loop opens a file. Its source starts with the headers and a key frame, never ends, and does not
-	// wait for the clock.
-	Loop func(path string) (Source, error)
+	Loop  func(path string) (File, error)
 
 	// Publish starts a stream of this cluster, and Push a remote one. They return when the server has
 	// accepted it.
 	Publish func(ctx context.Context, stream lb.Stream) (Sink, error)
 	Push    func(ctx context.Context, address Address) (Sink, error)
+
+	// AnswersEarly reports whether the origin of a stream answers a publisher before it has decided. Optional.
+	AnswersEarly func(stream lb.Stream) bool
+	// RunsOnlyHere reports whether it is certain that no other peer runs a channel. Optional.
+	RunsOnlyHere func(ctx context.Context, stream lb.Stream) bool
 
 	// OnSwitch must not block, or call the channel. Optional.
 	OnSwitch func(name lb.Stream, s Switch)

@@ -43,7 +43,8 @@ func (it *item) isFrame() bool { return it.role != splice.Header && it.Type != s
 type feed struct {
 	tracks
 
-	isFile bool // it waits at its start until it goes on air
+	isFile bool   // it waits at its start until it goes on air
+	from   uint32 // timestamp at which a file starts
 	clock  clock
 	rhythm rhythm
 

@@ -12,7 +12,7 @@ var errReplaced = errors.New("the file was replaced")
 
 // LoopFile reads an FLV or MP4 file, which it takes over. The source fails at a key frame if the path
 // names another file by then, so the channel opens that one. It serves [Config.Loop].
-func LoopFile(opened *os.File) (Source, error) {
+func LoopFile(opened *os.File) (File, error) {
 	file, err := mediafile.New(opened)
 	if err != nil {
 		return nil, err
@@ -32,5 +32,7 @@ func (l *loopedFile) Next() (splice.Message, error) {
 	}
 	return m, err
 }
+
+func (l *loopedFile) MoveTo(timestamp uint32) { l.loop = l.file.LoopFrom(timestamp) }
 
 func (l *loopedFile) Close() error { return l.file.Close() }

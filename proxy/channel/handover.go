@@ -50,6 +50,9 @@ func (c *Channel) release(next *item) {
 	for _, in := range c.inputs {
 		c.mark.Inputs = append(c.mark.Inputs, in.mark())
 	}
+	if f := c.feed; f != nil && f.isFile && len(f.queue) > 0 {
+		c.mark.InFile = f.queue[0].Timestamp
+	}
 	if next != nil {
 		if at, ok := b.joiner.timeOf(next); ok {
 			c.mark.Frame = checksumOf(next.Data)
@@ -85,6 +88,10 @@ func (c *Channel) inherit(now time.Time, m *mark) {
 		if i >= 0 && c.inputs[i].feed != nil {
 			c.inputs[i].feed.inherit(now, marked)
 		}
+	}
+
+	if m.InFile > 0 && m.Input >= 0 && m.Input < len(c.inputs) {
+		c.inputs[m.Input].moveTo(now, m.InFile)
 	}
 
 	m.Inputs = nil // the index is no longer one of this list

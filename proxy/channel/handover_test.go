@@ -94,6 +94,18 @@ func TestSuccessorKeepsTheInput(t *testing.T) {
 	})
 }
 
+func TestSuccessorContinuesAFileInAnotherListOfInputs(t *testing.T) {
+	inStudio(t, usual(), func(s *studio) {
+		c := s.start(s.spec("slate"))
+		time.Sleep(5 * second)
+
+		s.handOver(c, s.spec("missing", "slate"), 0)
+		time.Sleep(3 * second)
+		s.atMost("pause", s.expectIn(2, "slate").pause, smooth)
+		s.expectEverySound("")
+	})
+}
+
 func TestChannelsClockWraps(t *testing.T) {
 	inStudio(t, usual(), func(s *studio) {
 		s.send("main")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/proxy/channel/choice"
+	"srsx/proxy/media/splice"
 	"srsx/proxy/panics"
 )
 
@@ -14,9 +15,8 @@ import (
 const connectWait = 3 * time.Second
 
 var (
-	errEnded     = errors.New("the stream has ended")
-	errNoAnswer  = errors.New("the server sends nothing")
-	errRewinding = errors.New("the file starts again")
+	errEnded    = errors.New("the stream has ended")
+	errNoAnswer = errors.New("the server sends nothing")
 )
 
 // input keeps one input connected, whether it is on air or not. The channel's lock guards it.
@@ -52,9 +52,6 @@ func (c *Channel) startInput(ctx context.Context, spec Input) *input {
 		for ctx.Err() == nil {
 			began := time.Now()
 			err := panics.Call(func() error { return c.read(ctx, in) })
-			if errors.Is(err, errRewinding) {
-				continue
-			}
 			c.locked(func() {
 				in.feed = nil
 				in.undecided = time.Time{}
@@ -87,20 +84,37 @@ func (c *Channel) read(ctx context.Context, in *input) error {
 		case err != nil:
 			return err
 		}
-		var isFull bool
-		c.locked(func() {
-			in.activeAt = time.Now()
-			f.add(in.activeAt, m)
-			isFull = f.isFull()
-		})
-		for isFull && ctx.Err() == nil {
-			select {
-			case <-ctx.Done():
-			case <-f.room:
-			}
-			c.locked(func() { isFull = f.isFull() })
+
+		next := c.enqueue(ctx, in, f, m)
+		if file, isFile := source.(File); isFile && next != f {
+			file.MoveTo(next.from)
+			f = next
 		}
 	}
+}
+
+// enqueue adds a message to a feed, and waits for room. It returns the input's feed, which is another
+// one after [input.moveTo].
+func (c *Channel) enqueue(ctx context.Context, in *input, f *feed, m splice.Message) (next *feed) {
+	var mustWait bool
+	check := func() {
+		next = in.feed
+		mustWait = next == f && f.isFull()
+	}
+	c.locked(func() {
+		in.activeAt = time.Now()
+		f.add(in.activeAt, m)
+		check()
+	})
+
+	for mustWait && ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case <-f.room:
+		}
+		c.locked(check)
+	}
+	return next
 }
 
 func (in *input) connect(now time.Time, f *feed, hangUp context.CancelCauseFunc) {
@@ -112,12 +126,14 @@ func (in *input) connect(now time.Time, f *feed, hangUp context.CancelCauseFunc)
 	}
 }
 
-// rewind opens a file again, so that it next goes on air from its start.
-func (in *input) rewind(now time.Time) {
-	if in.feed != nil && in.feed.isFile {
-		in.hangUp(errRewinding)
-		in.feed = nil
-		in.undecided = now.Add(connectWait)
-		in.history = choice.Input{}
+// moveTo makes a file start at a timestamp when it next goes on air.
+func (in *input) moveTo(now time.Time, timestamp uint32) {
+	if in.feed == nil || !in.feed.isFile {
+		return
 	}
+
+	in.feed = &feed{isFile: true, from: timestamp, room: in.feed.room}
+	wake(in.feed.room)
+	in.undecided = now.Add(connectWait)
+	in.history = choice.Input{}
 }

@@ -8,6 +8,7 @@ type mark struct {
 	Frame  uint32 `json:"frame,omitempty"` // checksum of the first frame that was not sent; 0: none
 	Time   uint32 `json:"time"`            // in ms, of that frame or else of the last one
 	Format format `json:"format,omitzero"`
+	InFile uint32 `json:"in_file,omitempty"` // the timestamp at which the file on air goes on
 
 	// Inputs is missing in the marks of older releases.
 	Inputs []markedInput `json:"inputs,omitempty"`

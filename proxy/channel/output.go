@@ -3,8 +3,9 @@ package channel
 import (
 	"context"
 	"errors"
-	"slices"
+	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"srsx/proxy"
@@ -35,18 +36,25 @@ type output struct {
 	open    func(context.Context) (Sink, error)
 	hub     *edge.Hub
 	retry   backoff
-	after   <-chan struct{} // delays the first attempt; may be nil
 	report  func(state State, reason string)
 
-	started chan struct{} // closed when the first frame is written
-	done    chan struct{}
-	finish  context.CancelCauseFunc // stops it after what the hub holds
-	abort   context.CancelFunc
+	// These two may be nil. They return early when their context ends.
+	awaitTurn  func(context.Context) // delays the first attempt
+	awaitProof func(context.Context) // returns when the server has shown that it takes the stream
+
+	answersEarly func() bool // see Config.AnswersEarly; may be nil
+
+	started     chan struct{} // closed when the first frame is written
+	done        chan struct{}
+	finish      context.CancelCauseFunc // stops it after what the hub holds
+	abort       context.CancelFunc
+	isConnected atomic.Bool
 
 	// Used by run only.
-	viewer   *edge.Viewer // nil if it has been read from
-	viewerAt time.Time
-	resume   resume
+	viewer     *edge.Viewer // nil if it has been read from
+	viewerAt   time.Time
+	resume     resume
+	wasDropped bool // the last connection ended within refusalTime
 
 	mu     sync.Mutex
 	status OutputStatus // guarded by mu
@@ -57,7 +65,7 @@ func (o *output) start(ctx context.Context, workers *sync.WaitGroup) {
 	o.started = make(chan struct{})
 	o.done = make(chan struct{})
 	o.status = OutputStatus{Name: o.address.String(), State: Connecting, Since: time.Now()}
-	if o.after != nil {
+	if o.awaitTurn != nil {
 		o.status.State = Waiting
 	}
 	o.subscribe()
@@ -74,7 +82,7 @@ func (o *output) start(ctx context.Context, workers *sync.WaitGroup) {
 // end stops the output after the frames that were written so far. It does not block.
 func (o *output) end(why error) {
 	o.finish(why)
-	if o.Status().State == Sending {
+	if o.isConnected.Load() {
 		time.AfterFunc(closeTimeout, o.abort)
 	} else {
 		o.abort()
@@ -96,14 +104,12 @@ func (o *output) unsubscribe() {
 
 func (o *output) run(ctx, reading context.Context) {
 	defer o.unsubscribe()
-	if o.after != nil {
-		select {
-		case <-reading.Done():
-			return
-		case <-o.after:
-			o.set(Connecting, "")
-		}
+
+	if o.awaitTurn != nil {
+		o.awaitTurn(reading)
+		o.set(Connecting, "")
 	}
+
 	for reading.Err() == nil {
 		began := time.Now()
 		err := panics.Call(func() error { return o.attempt(ctx, reading) })
@@ -122,11 +128,57 @@ func (o *output) attempt(ctx, reading context.Context) error {
 		return err
 	}
 	defer func() { _ = sink.Close() }()
+
+	began := time.Now()
+	o.isConnected.Store(true)
+	defer o.isConnected.Store(false)
+	defer o.confirm(reading)()
+
+	err = o.send(reading, sink)
+	o.wasDropped = time.Since(began) < refusalTime
+	if o.wasDropped && err != nil {
+		return fmt.Errorf("%w, soon after the start; it may want a password or token, or other codecs", err)
+	}
+	return err
+}
+
+// confirm sets the state Sending once the server has accepted the stream. That is at once, unless the
+// server is known to refuse after its answer. Call stop when the connection has ended.
+func (o *output) confirm(ctx context.Context) (stop func()) {
+	mayRefuse := o.wasDropped || (o.answersEarly != nil && o.answersEarly())
+	if !mayRefuse {
+		o.set(Sending, "")
+		return func() {}
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, refusalTime)
+	var waiting sync.WaitGroup
+	waiting.Go(func() {
+		defer panics.Recover(func(error) {})
+
+		if o.awaitProof != nil {
+			o.awaitProof(ctx)
+		} else {
+			<-ctx.Done()
+		}
+		if !errors.Is(ctx.Err(), context.Canceled) {
+			o.set(Sending, "")
+		}
+	})
+
+	return func() {
+		cancel()
+		waiting.Wait()
+	}
+}
+
+// send copies the broadcast to one connection.
+func (o *output) send(reading context.Context, sink Sink) error {
 	if o.viewer == nil || time.Since(o.viewerAt) > maxBacklog {
 		o.subscribe()
 	}
 	defer o.unsubscribe()
-	o.set(Sending, "")
+
 	o.resume.restart()
 	for {
 		batch, err := o.viewer.Next(reading)
@@ -183,62 +235,4 @@ func (o *output) Status() OutputStatus {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.status
-}
-
-// resume starts each connection of an output with the headers and a key frame that the connection
-// before it has not sent. The hub offers the last key frame, which a recording would get twice.
-type resume struct {
-	hasSent bool
-	latest  uint32 // highest timestamp sent
-
-	seeking       bool
-	needsKeyFrame bool             // a picture was skipped
-	headers       []splice.Message // held until the first frame
-}
-
-func (r *resume) restart() { *r = resume{hasSent: r.hasSent, latest: r.latest, seeking: true} }
-
-// filter returns the part of a batch that is to be sent.
-func (r *resume) filter(batch []splice.Message) []splice.Message {
-	if r.seeking {
-		batch = r.seek(batch)
-	}
-	for _, m := range batch {
-		if m.Type != splice.Data && (!r.hasSent || int32(m.Timestamp-r.latest) > 0) {
-			r.hasSent = true
-			r.latest = m.Timestamp
-		}
-	}
-	return batch
-}
-
-func (r *resume) seek(batch []splice.Message) []splice.Message {
-	for i, m := range batch {
-		role, _ := splice.Classify(m)
-		ahead := millis(m.Timestamp - r.latest)
-		isNew := !r.hasSent || ahead > 0
-		canStart := role == splice.KeyFrame || !r.needsKeyFrame || ahead > longestRest
-		switch {
-		case role == splice.Header:
-			r.headers = append(r.headers, m)
-		case m.Type == splice.Data:
-		case isNew && canStart:
-			r.seeking = false
-			return slices.Concat(r.headersAt(m.Timestamp), batch[i:])
-		case m.Type == splice.Video:
-			r.needsKeyFrame = true
-		}
-	}
-	return nil
-}
-
-func (r *resume) headersAt(timestamp uint32) []splice.Message {
-	headers := r.headers
-	r.headers = nil
-	for i := range headers {
-		if headers[i].Type != splice.Data {
-			headers[i].Timestamp = timestamp
-		}
-	}
-	return headers
 }

@@ -74,6 +74,46 @@ func TestReconnectRepeatsNothing(t *testing.T) {
 	}
 }
 
+func TestOutputsOfTheOnlyRunnerNeedNoOrigin(t *testing.T) {
+	inStudio(t, usual(), func(s *studio) {
+		s.runsOnlyHere = true
+		s.server("").refusal = errors.New("no origin")
+		s.send("main")
+		s.start(s.withOutputs("cdn"))
+
+		time.Sleep(2 * second)
+		if r := s.watch("cdn"); r.order() != "main" {
+			t.Errorf("the output got %q", r.order())
+		}
+	})
+}
+
+func TestOriginThatRefusesAfterItsAnswerIsNotOnAir(t *testing.T) {
+	inStudio(t, append(usual(), &encoder{name: "show"}), func(s *studio) {
+		s.answersEarly = true
+		s.send("main")
+		c := s.start(s.spec("main"))
+		for range 4 {
+			time.Sleep(4 * second)
+			if got := c.Status(); got.State != channel.OffAir {
+				t.Fatalf("status: %+v", got)
+			}
+			s.do(func() { s.servers[""].kicks++ })
+		}
+
+		time.Sleep(2 * second)
+		if got := c.Status().Reason; !strings.Contains(got, "password") || strings.Count(s.log.String(), "not published") != 1 {
+			t.Errorf("reason %q, log:\n%s", got, s.log.String())
+		}
+
+		s.send("show") // the origin serves the channel
+		time.Sleep(second)
+		if got := c.Status(); got.State != channel.OnAir {
+			t.Errorf("status: %+v", got)
+		}
+	})
+}
+
 func TestOutputsWaitForTheOrigin(t *testing.T) {
 	inStudio(t, usual(), func(s *studio) {
 		s.send("main")

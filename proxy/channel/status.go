@@ -25,7 +25,7 @@ const (
 	Ready      State = "ready"      // an input that is healthy, and not on air
 	Impaired   State = "impaired"   // an input that is too slow or has lost a track, and is not on air
 	Sending    State = "sending"    // an output that gets the channel
-	Waiting    State = "waiting"    // an output, until the origin has accepted the channel
+	Waiting    State = "waiting"    // an output, while the channel is off air or another peer may feed it
 	Down       State = "down"       // it has failed or is silent; the channel keeps trying
 )
 

@@ -143,6 +143,12 @@ type connection struct {
 
 func (c *connection) Close() error { return nil }
 
+func (c *connection) MoveTo(timestamp uint32) {
+	gop := c.encoder.gopMS()
+	c.next = (timestamp + gop - 1) / gop * gop
+	c.pending = c.encoder.headers()
+}
+
 func (c *connection) Next() (splice.Message, error) {
 	for len(c.pending) == 0 {
 		err := c.fetch()
@@ -260,6 +266,8 @@ func (s *sink) Close() error {
 type studio struct {
 	t   *testing.T
 	log proxytest.Log
+
+	answersEarly, runsOnlyHere bool // see channel.Config
 
 	mu       sync.Mutex
 	encoders map[string]*encoder
@@ -395,7 +403,7 @@ func (s *studio) standby(spec channel.Spec) *channel.Channel {
 		Fetch: func(ctx context.Context, a channel.Address) (channel.Source, error) {
 			return s.open(ctx, strings.TrimPrefix(a.URL().Path, "/live/"))
 		},
-		Loop: func(path string) (channel.Source, error) {
+		Loop: func(path string) (channel.File, error) {
 			c, err := s.open(s.t.Context(), path)
 			if err == nil {
 				c.isFile = true
@@ -407,8 +415,10 @@ func (s *studio) standby(spec channel.Spec) *channel.Channel {
 		Push: func(ctx context.Context, a channel.Address) (channel.Sink, error) {
 			return s.publish(ctx, a.URL().Host)
 		},
-		OnSwitch: func(_ lb.Stream, switched channel.Switch) { s.do(func() { s.switches = append(s.switches, switched) }) },
-		Log:      slog.New(slog.NewTextHandler(&s.log, nil)),
+		AnswersEarly: func(lb.Stream) bool { return s.answersEarly },
+		RunsOnlyHere: func(context.Context, lb.Stream) bool { return s.runsOnlyHere },
+		OnSwitch:     func(_ lb.Stream, switched channel.Switch) { s.do(func() { s.switches = append(s.switches, switched) }) },
+		Log:          slog.New(slog.NewTextHandler(&s.log, nil)),
 	}, spec)
 	s.t.Cleanup(func() { <-c.Done() })
 	return c

@@ -12,8 +12,9 @@ import (
 
 // Publish connects an encoder inside this process to the server. Its session is that of any other
 // encoder, so it changes origins in the same way. Publish returns once an origin has accepted, and
-// [Publisher.Close] once the session has ended. When ctx ends, the encoder counts as lost.
-func (s *Server) Publish(ctx context.Context, stream lb.Stream) (*Publisher, error) {
+// [Publisher.Close] once the session has ended. When ctx ends, the encoder counts as lost. The
+// origin gets the query, which may be empty.
+func (s *Server) Publish(ctx context.Context, stream lb.Stream, query string) (*Publisher, error) {
 	near, far := net.Pipe()
 	serving, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() { cancel(proxy.ErrPublisherLost) })
@@ -26,6 +27,9 @@ func (s *Server) Publish(ctx context.Context, stream lb.Stream) (*Publisher, err
 	}
 
 	at := locationOf(stream)
+	if query != "" {
+		at.name += "?" + query
+	}
 	encoder, publish := at.encoder()
 	up, err := encoder.setUpOrigin(ctx, near, lb.Origin{}, publish)
 	if err != nil {

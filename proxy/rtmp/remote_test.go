@@ -125,7 +125,7 @@ func TestLocalPublisherOutlivesItsOrigin(t *testing.T) {
 	origins := map[lb.OriginID]*origintest.Origin{"a": origintest.Start(t, origintest.Config{}), "b": origintest.Start(t, origintest.Config{})}
 	p := startPeer(t, nil, proxytest.StaticOrigin("a", origins["a"].RTMP(), ""), proxytest.StaticOrigin("b", origins["b"].RTMP(), ""))
 	stream := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}
-	publisher, err := rtmp.NewServer(rtmp.Config{Opener: p.Router}).Publish(t.Context(), stream)
+	publisher, err := rtmp.NewServer(rtmp.Config{Opener: p.Router}).Publish(t.Context(), stream, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -150,11 +150,11 @@ func TestLocalPublisherIsLostWithoutAnUnpublish(t *testing.T) {
 	p := start(t, origintest.Script{}, nil)
 	server := rtmp.NewServer(rtmp.Config{Opener: p.Router})
 	stream := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}
-	publisher, err := server.Publish(t.Context(), stream)
+	publisher, err := server.Publish(t.Context(), stream, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = server.Publish(t.Context(), stream)
+	_, err = server.Publish(t.Context(), stream, "")
 	if err == nil || p.Sessions() != 1 {
 		t.Errorf("a second publisher: %v, with %d sessions; want a refusal that leaves one", err, p.Sessions())
 	}

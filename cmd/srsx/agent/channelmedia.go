@@ -17,9 +17,14 @@ import (
 // and output goes through dial, and every file through open.
 func (a *agent) channelMedia(cfg rtmp.Config, dial channel.Dialer, open func(path string) (*os.File, error)) channel.Config {
 	cfg.Opener = channelOpener{cfg.Opener}
+	cfg.Log = nil // a channel logs a refusal once, and not for each attempt
 	server := rtmp.NewServer(cfg)
 	pulls := edge.Config{Opener: cfg.Opener, Source: rtmp.NewSource(cfg), Protocol: lb.RTMP, Query: a.config.UpstreamQuery}
 	publisher := &channelPublisher{config: cfg, kinds: a.kinds}
+	if a.config.UpstreamQuery != edge.ViewersQuery {
+		publisher.query = a.config.UpstreamQuery
+	}
+
 	remote := rtmp.Remote{Dial: dial}
 	return channel.Config{
 		Log: a.log,
@@ -37,7 +42,7 @@ func (a *agent) channelMedia(cfg rtmp.Config, dial channel.Dialer, open func(pat
 			}
 			return remote.Play(ctx, address.Reveal())
 		},
-		Loop: func(path string) (channel.Source, error) {
+		Loop: func(path string) (channel.File, error) {
 			file, err := open(path)
 			if err != nil {
 				return nil, err

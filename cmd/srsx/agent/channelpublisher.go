@@ -16,6 +16,7 @@ import (
 // soon to an origin that would lock their stream.
 type channelPublisher struct {
 	config    rtmp.Config
+	query     string // for an origin that wants a password or token; may be empty
 	kinds     *originKinds
 	transport http.Transport
 	disposals srs.Disposals
@@ -26,7 +27,7 @@ func (p *channelPublisher) publish(ctx context.Context, stream lb.Stream) (chann
 	config := p.config
 	config.Opener = sink
 	var err error
-	sink.Publisher, err = rtmp.NewServer(config).Publish(ctx, stream)
+	sink.Publisher, err = rtmp.NewServer(config).Publish(ctx, stream, p.query)
 	if err != nil {
 		return nil, err
 	}

@@ -69,6 +69,7 @@ func (a *agent) newChannelMedia(rtmpConfig rtmp.Config) channel.Config {
 	open := func(path string) (*os.File, error) { return a.channelLimits.Load().OpenChannelFile(path) }
 	media := a.channelMedia(rtmpConfig, dialer.DialContext, open)
 	media.OnSwitch = a.channels.Switched
+	media.RunsOnlyHere = a.channels.RunsOnlyHere
 	media.Publish = a.channels.Fence(media.Publish, a.originWorks)
 	marked := func(ctx context.Context, address channel.Address) context.Context {
 		return context.WithValue(ctx, unlimitedKey{}, a.channelLimits.Load().IsOwnAddress(address))

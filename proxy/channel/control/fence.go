@@ -44,6 +44,20 @@ func (c *Controller) Fence(publish PublishFunc, originWorks func(context.Context
 	}
 }
 
+// RunsOnlyHere serves [channel.Config.RunsOnlyHere].
+func (c *Controller) RunsOnlyHere(ctx context.Context, name lb.Stream) bool {
+	if c.config.Group == nil {
+		return true
+	}
+
+	c.runs.mu.Lock()
+	current := c.runs.running[name]
+	hasTakenOver := current != nil && current.hasTakenOver
+	c.runs.mu.Unlock()
+
+	return hasTakenOver && c.isStillOwn(ctx, name)
+}
+
 func (c *Controller) isStillOwn(ctx context.Context, name lb.Stream) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

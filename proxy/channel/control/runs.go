@@ -37,10 +37,11 @@ type runs struct {
 type run struct {
 	Runner
 
-	spec     channel.Spec
-	abort    context.CancelFunc
-	hurry    context.CancelFunc // ends the wait of a release for its key frame; may be nil
-	isEnding bool
+	spec         channel.Spec
+	abort        context.CancelFunc
+	hurry        context.CancelFunc // ends the wait of a release for its key frame; may be nil
+	isEnding     bool
+	hasTakenOver bool // the peer before it has stopped, or the origin has decided for this one
 }
 
 func newRuns(config *Config, c *catalog, peers *caller, reports *reporter) *runs {
@@ -103,6 +104,9 @@ func (r *runs) reviewRun(ctx context.Context, s *snapshot, name lb.Stream, curre
 		current.stop()
 	default:
 		current.update(s.specOf(name))
+		if !definition.OnDemand { // if a reload turns that on, its viewers need time to be reported
+			r.wanted[name] = time.Now()
+		}
 	}
 }
 
@@ -138,7 +142,14 @@ func (r *runs) begin(ctx context.Context, s *snapshot, name lb.Stream, start fun
 	started := &run{Runner: start(ctx, spec), spec: spec, abort: abort}
 	r.running[name] = started
 	r.config.Log.InfoContext(ctx, "channel started", "channel", name.Short(), "inputs", len(spec.Inputs), "outputs", len(spec.Outputs))
-	go r.takeoverFor(s, name)(ctx, started)
+
+	takeOver := r.takeoverFor(s, name)
+	go func() {
+		takeOver(ctx, started)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		started.hasTakenOver = true
+	}()
 	go func() {
 		<-started.Done()
 		abort()

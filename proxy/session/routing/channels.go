@@ -2,6 +2,7 @@ package routing
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"srsx/lb"
@@ -30,6 +31,16 @@ func (noChannels) Start(context.Context, lb.Stream)   {}
 
 // isOfChannel reports whether a session is an input or the publisher of a channel.
 func isOfChannel(req *proxy.Request) bool { return req.Kind == proxy.ChannelKind }
+
+// logLevel is that of a session's end. A channel asks every second for an input that is switched off,
+// and its status says why that fails.
+func (s *session) logLevel() slog.Level {
+	media, _ := s.Meter().Get()
+	if isOfChannel(&s.Request) && media == nil {
+		return slog.LevelDebug
+	}
+	return slog.LevelInfo
+}
 
 // admitChannel counts a session of a channel. The configuration has allowed it, so it needs no
 // permission, and no limit on clients takes it off the air.

@@ -197,7 +197,7 @@ func (r *Router) finish(s *session, used proxy.Usage, err error) {
 		"started", info.Started,
 		"seconds", float64(used.Duration.Milliseconds()) / 1000,
 	}
-	r.config.Log.InfoContext(s.ctx, "session ended", append(attrs, clientAttrs(&s.Request)...)...)
+	r.config.Log.Log(s.ctx, s.logLevel(), "session ended", append(attrs, clientAttrs(&s.Request)...)...)
 	endTrace(s.ctx, info, s.Origin().Name(), err)
 	r.NoteEnd(&s.Entry, err)
 	r.notifyEnd(s, used, err)
