@@ -17,6 +17,7 @@ import (
 	"srsx/proxy/panics"
 	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/streamkey"
 	"srsx/proxy/transport/listen"
 )
 
@@ -27,9 +28,10 @@ type client struct {
 	addr       netip.AddrPort // the real client, if a trusted proxy named it
 	acceptedAt time.Time
 
-	tcURL          string    // from connect
-	app            string    // from connect
-	key            *shownKey // nil without a stream key
+	tcURL          string           // from connect
+	app            string           // from connect
+	keyID          string           // of its stream key, if it has one
+	keyAsName      *streamkey.Shown // nil unless the key stands for the name
 	connect        wire.Command
 	prelude        []rawCommand // commands to replay at the origin
 	preludeSize    int          // bytes of the prelude
@@ -218,9 +220,7 @@ func (c *client) open(ctx context.Context, s *start) (proxy.Session, error) {
 	request.TcURL = c.tcURL
 	request.Shared = c.isShared(*s)
 	request.Movable = !request.Shared
-	if c.key != nil {
-		request.KeyID = c.key.id
-	}
+	request.KeyID = c.keyID
 	if s.publish {
 		request.Login = c.login()
 	}

@@ -25,7 +25,7 @@ func (x *exchange) admit(m *wire.Message) (pass bool, err error) {
 	namesStream := isStart(name) || isAnnouncement(name) || name == "play2"
 	command, err := wire.ParseCommand(m)
 	if err == nil {
-		public := x.client.key.removeFrom(rawCommand{command, m})
+		public := x.client.withoutKey(rawCommand{command, m})
 		command = public.command
 		*m = *public.message
 	}

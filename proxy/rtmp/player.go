@@ -77,7 +77,7 @@ func (p *player) pause(command wire.Command) {
 }
 
 func (p *player) play(command wire.Command) {
-	command = p.client.key.removeFrom(rawCommand{command, &wire.Message{}}).command
+	command = p.client.withoutKey(rawCommand{command, &wire.Message{}}).command
 	target, _ := p.client.identify(command) // isAdmitted reports the error
 	if !p.client.isAdmitted(p.start, command) || target.Upstream != p.start.target.Upstream {
 		p.reply(otherStreamStatus(command))

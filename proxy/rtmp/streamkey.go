@@ -6,41 +6,36 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/rtmp/wire"
-	"srsx/proxy/session/streamkey"
 )
 
 // A stream key comes as the parameter "key", or in place of the stream's name. This peer takes it out
-// of the client's commands before it reads them, so all that follows sees only the public name. A secret
-// that this peer does not know stays where it is: the next hop may be a peer that knows it.
+// of the client's commands before it reads them, so all that follows sees only the public name.
 
-// shownKey is the stream key of a client.
-type shownKey struct {
-	id     string
-	secret string
-	name   string // the public name, if the secret stands for it
-}
-
-// takeStreamKey removes a known stream key from connect and from the prelude, and returns publish or
-// play without it.
+// takeStreamKey removes the stream keys from connect and from the prelude, and returns publish or play
+// without them.
 func (c *client) takeStreamKey(first rawCommand) rawCommand {
 	name := first.command.Text(0)
-	secret := streamkey.Find(name + " " + c.app + " " + c.tcURL)
-	key, err := c.config.Keys.Verify(secret)
-	if err != nil {
-		return first
+	shown := c.config.Keys.Show(name, c.app, c.tcURL)
+	c.keyID = shown.ID
+
+	// The whole address may be in an encoder's field for the server.
+	isInServer := isEmptyName(name) && (shown.IsName(c.app) || shown.IsName(c.tcURL))
+	isForDirection := shown.Publish == (first.command.Name == "publish")
+	if isForDirection && (shown.IsName(name) || isInServer) {
+		c.keyAsName = new(shown)
+		c.connectTo(shown.Stream)
 	}
-	c.key = &shownKey{id: key.ID, secret: secret}
-	path, _, _ := strings.Cut(name, "?")
-	isForDirection := key.Publish == (first.command.Name == "publish")
-	if isForDirection && strings.Trim(path, "/ \t\r\n") == secret {
-		c.key.name = key.Stream.Name
-		c.connectTo(key.Stream)
-	}
+
 	c.removeKeyFromConnect()
 	for i, before := range c.prelude {
-		c.prelude[i] = c.key.removeFrom(before)
+		c.prelude[i] = c.withoutKey(before)
 	}
-	return c.key.removeFrom(first)
+	return c.withoutKey(first)
+}
+
+func isEmptyName(name string) bool {
+	name, _, _ = strings.Cut(name, "?")
+	return strings.Trim(name, "/ ") == ""
 }
 
 // connectTo gives connect the app and vhost of a stream, since the key alone says where its client goes.
@@ -71,36 +66,40 @@ func (c *client) connectTo(s lb.Stream) {
 
 // removeKeyFromConnect cleans all properties, because encoders repeat the URL in swfUrl and pageUrl.
 func (c *client) removeKeyFromConnect() {
-	object := c.connectObject()
-	object.Props = slices.Clone(object.Props)
-	for i, p := range object.Props {
+	keys := c.config.Keys
+	c.app = keys.Remove(c.app)
+	c.tcURL = keys.Remove(c.tcURL)
+
+	properties := c.connectObject().Props
+	for i, p := range properties {
 		if text, isText := p.Value.(string); isText {
-			object.Props[i].Value = c.key.removeFromText(text)
+			properties[i].Value = keys.Remove(text)
 		}
 	}
-	c.connect.Object = object
-	c.app = c.key.removeFromText(c.app)
-	c.tcURL = c.key.removeFromText(c.tcURL)
+	for i, argument := range c.connect.Args {
+		if text, isText := argument.(string); isText {
+			c.connect.Args[i] = keys.Remove(text)
+		}
+	}
 }
 
-func (k *shownKey) removeFromText(text string) string {
-	if !strings.Contains(text, k.secret) {
-		return text
+// withoutKey returns a command with the public name of its stream.
+func (c *client) withoutKey(s rawCommand) rawCommand {
+	written := s.command.Text(0)
+	name := written
+	namesStream := len(s.command.Args) > 0 && s.command.Args[0] == any(written)
+	if key := c.keyAsName; key != nil && namesStream && (key.IsName(name) || isEmptyName(name)) {
+		path, _, _ := strings.Cut(name, "?")
+		name = key.Stream.Name + strings.TrimSpace(name[len(path):])
 	}
-	text, _ = streamkey.Cut(text)
-	if k.name == "" {
-		return text
-	}
-	return strings.ReplaceAll(strings.TrimSpace(text), k.secret, k.name)
-}
 
-// removeFrom returns a command whose stream name is without the key. k may be nil.
-func (k *shownKey) removeFrom(s rawCommand) rawCommand {
-	if k == nil || !strings.Contains(s.command.Text(0), k.secret) {
+	name = c.config.Keys.Remove(name)
+	if name == written {
 		return s
 	}
+
 	command := s.command
 	command.Args = slices.Clone(command.Args)
-	command.Args[0] = k.removeFromText(command.Text(0))
+	command.Args[0] = strings.TrimSpace(name)
 	return rawCommand{command, command.Message(s.message.CSID)}
 }

@@ -1,7 +1,6 @@
 package srt
 
 import (
-	"path"
 	"strings"
 
 	"srsx/lb"
@@ -10,24 +9,17 @@ import (
 )
 
 // takeStreamKey returns a stream ID without its stream key, and that key's ID. The key may be the
-// parameter "key", or stand for the stream's name. A secret that this peer does not know stays where
-// it is: the next hop may be a peer that knows it.
+// parameter "key", or stand for the stream's name.
 func takeStreamKey(keys streamkey.Keys, text string) (public, keyID string) {
-	secret := streamkey.Find(text)
-	key, err := keys.Verify(secret)
-	if err != nil {
-		return text, ""
-	}
-	text, _ = streamkey.Cut(text)
+	key := keys.Show(text)
 	id, err := wire.ParseStreamID(text)
-	if err != nil || path.Base(strings.TrimSpace(id.Path)) != secret {
-		return text, key.ID
-	}
+
 	namesDirection := wire.HasAction(text) || strings.Contains(text, "m=")
-	if namesDirection && id.Publish != key.Publish {
-		return text, key.ID // the access check refuses it
+	isForDirection := !namesDirection || id.Publish == key.Publish // else the access check refuses it
+	if err == nil && key.IsName(id.Path) && isForDirection {
+		text = streamIDOfKey(key.Key, id.Query)
 	}
-	return streamIDOfKey(key, id.Query), key.ID
+	return keys.Remove(text), key.ID
 }
 
 // streamIDOfKey names the stream and the direction of a key, and keeps the caller's parameters.

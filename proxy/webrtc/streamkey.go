@@ -1,32 +1,23 @@
 package webrtc
 
 import (
-	"cmp"
 	"context"
 
 	"srsx/proxy/session/streamkey"
 )
 
-// takeStreamKey removes a stream key from the query, the bearer token and the JSON API's streamurl, so
-// that no origin gets it. A secret that this peer does not know stays where it is: the next hop may be a
-// peer that knows it.
+// takeStreamKey notes the offer's stream key, and removes it from all that an origin gets.
 func (o *offer) takeStreamKey(ctx context.Context, keys streamkey.Keys) {
-	query, inQuery := streamkey.Cut(o.request.URL.RawQuery)
-	streamURL, inBody := streamkey.Cut(o.envelope.text("streamurl"))
-	inBearer := streamkey.Find(bearerOf(o.request))
-	key, err := keys.Verify(cmp.Or(inBody, inQuery, inBearer))
-	if err != nil {
-		return
-	}
-	o.keyID = key.ID
+	o.keyID = keys.Show(o.envelope.text("streamurl"), o.request.URL.RawQuery, bearerOf(o.request)).ID
+
 	o.request = o.request.Clone(ctx)
-	o.request.URL.RawQuery = query
-	if inBearer != "" {
-		o.request.Header.Del("Authorization")
-	}
-	if inBody != "" {
-		o.envelope.set("streamurl", streamURL)
-		api, _ := streamkey.Cut(o.envelope.text("api")) // SRS's own client repeats the query there
-		o.envelope.set("api", api)
+	o.request.URL.RawQuery = keys.Remove(o.request.URL.RawQuery)
+	keys.RemoveFromHeader(o.request.Header)
+
+	for name := range o.envelope { // SRS's own client repeats the query in "api"
+		text := o.envelope.text(name)
+		if public := keys.Remove(text); public != text {
+			o.envelope.set(name, public)
+		}
 	}
 }

@@ -76,6 +76,7 @@ func (s *Server) forward(ctx context.Context, r *http.Request, o lb.Origin, path
 	out.Host = r.Host
 	out.Header = r.Header.Clone()
 	identify.DropHopByHop(out.Header)
+	s.config.Keys.RemoveFromHeader(out.Header) // PATCH and DELETE repeat the token (RFC 9725 section 4.7)
 	out.Header.Del("Content-Length")
 	out.Header.Del("Expect")
 	s.config.Trusted.SetForwarded(out.Header, r)

@@ -19,6 +19,8 @@ var (
 )
 
 func (s *Server) route(r *http1.Request) http1.Handler {
+	s.config.Keys.RemoveFromHeader(r.Header)
+
 	switch {
 	case r.URL.Path == "/api/v1/versions" && s.config.Versions != nil && r.Method != http.MethodOptions:
 		return standard(r, s.config.Versions.ServeHTTP)

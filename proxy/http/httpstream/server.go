@@ -110,7 +110,7 @@ func newClient(c Config) *http1.Client {
 		Origins: c.Finder,
 		Guarded: c.Guarded,
 
-		WithoutSecrets: c.Keys.RemoveKnown,
+		WithoutSecrets: c.Keys.Remove,
 		Timeout:        cmp.Or(c.OriginTimeout, 20*time.Second),
 	}
 }

@@ -71,9 +71,10 @@ func (g *Guard) Redact(text string) string {
 // RedactStream returns the name to log for a refused client. People type cam&key=K for cam?key=K,
 // and put a bare key into an encoder's field "stream key".
 func (g *Guard) RedactStream(s lb.Stream) lb.Stream {
-	if hasSecret(s) {
-		s = identify.Decoded(s) // an escape would hide the secret from Redact
+	if g.hasSecret(s) {
+		return lb.Stream{VHost: s.VHost, App: redacted, Name: redacted} // a part of the secret may be in each
 	}
+
 	s.App = g.Redact(s.App)
 	s.Name = g.Redact(s.Name)
 	current := g.policy.Load()

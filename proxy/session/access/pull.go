@@ -34,10 +34,12 @@ func pullMAC(secret string, expires int64, s lb.Stream) string {
 //
 // It removes a viewer's stream key, which must not open the stream to all who share the pull.
 func (g *Guard) SignPull(stream lb.Stream, query string) string {
-	rest, secret := streamkey.Cut(query)
-	if !strings.Contains(g.peers.PullQuery, secret) {
-		query = rest
+	secret := streamkey.Find(query)
+	isOperators := secret != "" && strings.Contains(g.peers.PullQuery, secret)
+	if !isOperators {
+		query = streamkey.RemoveAll(query)
 	}
+
 	if !g.HasRules(false) {
 		return query
 	}

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -17,20 +18,24 @@ import (
 
 var errNoStreamKey = errors.New("the address has no stream key")
 
-func hasSecret(s lb.Stream) bool {
+func (g *Guard) hasSecret(s lb.Stream) bool {
 	s = identify.Decoded(s)
-	return streamkey.Hide(s.App) != s.App || streamkey.Hide(s.Name) != s.Name
+	return g.Keys().Reveals(s.App + "/" + s.Name)
 }
 
 // checkName refuses a stream that is named after a secret, since all would then see the secret. A
 // protocol that takes a valid secret for a name has replaced it by now.
 func (g *Guard) checkName(r proxy.Request) error {
 	written := r.AsWritten()
-	if !hasSecret(written) && !hasSecret(r.Stream) {
+	isRevealed := g.hasSecret(written) || (r.Stream != written && g.hasSecret(r.Stream))
+	if !isRevealed {
 		return nil
 	}
-	key, err := g.Keys().Verify(streamkey.Find(written.App + "/" + written.Name))
+
+	key, err := g.Keys().Get(cmp.Or(r.KeyID, g.Keys().Show(written.App, written.Name).ID))
 	switch {
+	case errors.Is(err, streamkey.ErrUnknown):
+		return fmt.Errorf("access: %w, or the client has cut or changed it", err)
 	case err != nil:
 		return fmt.Errorf("access: %w", err)
 	case key.Publish != r.Publish:
@@ -45,10 +50,8 @@ func (c *check) findStreamKey() (streamkey.Key, error) {
 	if r.KeyID != "" {
 		return c.guard.Keys().Get(r.KeyID)
 	}
-	for _, text := range []string{identify.Parameter(r.Query, "key"), r.Bearer} {
-		if streamkey.IsSecret(text) {
-			return c.guard.Keys().Verify(text)
-		}
+	if secret := streamkey.Find(identify.Parameter(r.Query, "key") + " " + r.Bearer); secret != "" {
+		return c.guard.Keys().Verify(secret)
 	}
 	return streamkey.Key{}, errNoStreamKey
 }

@@ -97,8 +97,9 @@ func (g *gate) releaseSlot(req *proxy.Request) {
 
 // withoutStreamKey returns a request for the hooks, which get no secret.
 func withoutStreamKey(req proxy.Request) proxy.Request {
-	req.Query, _ = streamkey.Cut(req.Query)
-	req.Page = streamkey.Hide(req.Page)
+	req.Query = streamkey.RemoveAll(req.Query)
+	req.TcURL = streamkey.RemoveAll(req.TcURL)
+	req.Page = streamkey.RemoveAll(req.Page)
 	return req
 }
 

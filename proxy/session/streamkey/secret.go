@@ -21,10 +21,8 @@ const (
 
 var (
 	secretPattern = regexp.MustCompile(prefix + `[a-z2-7]{32}\b`)
-	// lookalike also matches a secret that was cut, or changed to capitals.
-	lookalike = regexp.MustCompile(`(?i)` + prefix + `[a-z0-9]{16,}`)
-	// parameter matches key=SECRET with the separators of a URL or an SRT stream ID around it.
-	parameter = regexp.MustCompile(`(^|[?&,:])key=(` + secretPattern.String() + `)([&,]?)`)
+	// lookalike also matches a secret that was cut, escaped or changed to capitals, or has lost its underscore.
+	lookalike = regexp.MustCompile(`(?i)sxk(?:_|%(?:25)*5f)[a-z0-9]{8,}|\bsxk[-+. ]?[a-z2-7]{24,}`)
 )
 
 func newSecret() string {
@@ -54,33 +52,49 @@ func Find(text string) string {
 
 // Hide replaces everything in a text that looks like a secret.
 func Hide(text string) string {
-	if !strings.Contains(text, "k_") && !strings.Contains(text, "K_") {
+	if !mayHaveSecret(text) {
 		return text
 	}
 	return lookalike.ReplaceAllString(text, prefix+"...")
 }
 
-// Cut removes each parameter key=SECRET from a URL, a query or an SRT stream ID. It returns the first
-// secret, or "". The other parameters keep their order and spelling.
-func Cut(text string) (rest, secret string) {
-	if !strings.Contains(text, prefix) {
-		return text, ""
-	}
-	const maxParameters = 8 // bounds the work; no client has a reason to send more
-	for range maxParameters {
-		at := parameter.FindStringSubmatchIndex(text)
-		if at == nil {
-			break
-		}
-		if secret == "" {
-			secret = text[at[4]:at[5]]
-		}
-		isLast := at[6] == at[7]
-		if isLast {
-			text = text[:at[0]] + text[at[1]:]
-		} else {
-			text = text[:at[3]] + text[at[1]:] // the next parameter takes over the separator
+// mayHaveSecret is a fast test for the letters that every lookalike starts with.
+func mayHaveSecret(text string) bool {
+	const lowerCase = 'a' - 'A'
+	for i := 2; i < len(text); i++ {
+		if text[i-1]|lowerCase == 'x' && strings.EqualFold(text[i-2:i+1], prefix[:3]) {
+			return true
 		}
 	}
-	return text, secret
+	return false
+}
+
+// Reveals reports whether a text gives a secret away, so that it must not be a stream's name. It also finds
+// the secret of a known key without its prefix, or with other characters in between.
+func (k Keys) Reveals(text string) bool { return Hide(text) != text || k.hasKnown(text) }
+
+// hasKnown costs one hash for each letter after the 31st.
+func (k Keys) hasKnown(text string) bool {
+	const size = secretSize - len(prefix)
+	if len(text) < size {
+		return false
+	}
+	tables, ok := k.tables()
+	if !ok {
+		return false
+	}
+
+	letters := strings.Map(func(r rune) rune {
+		if strings.ContainsRune("abcdefghijklmnopqrstuvwxyz234567", r) {
+			return r
+		}
+		return -1
+	}, strings.ToLower(text))
+
+	for end := size; end <= len(letters); end++ {
+		if tables.LastRevision(keyTable, IDOf(prefix+letters[end-size:end])) > 0 {
+			return true
+		}
+	}
+	return false
 }

@@ -148,17 +148,6 @@ func (k Keys) Verify(secret string) (Key, error) {
 	return key, err
 }
 
-// RemoveKnown is [Cut] for a key that this peer knows. Any other stays, because the next hop may be a
-// peer that knows it.
-func (k Keys) RemoveKnown(text string) string {
-	rest, secret := Cut(text)
-	_, err := k.Verify(secret)
-	if errors.Is(err, ErrUnknown) {
-		return text
-	}
-	return rest
-}
-
 // IsRevoked reports whether a key has been revoked. A key that this peer has not heard of yet is not.
 func (k Keys) IsRevoked(id string) bool {
 	tables, ok := k.tables()

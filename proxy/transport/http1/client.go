@@ -56,7 +56,7 @@ type Client struct {
 	Timeout time.Duration     // default of [OriginRequest.Timeout]
 	// Guarded reports whether players need permission. A query then cannot select a stream. Optional.
 	Guarded func() bool
-	// WithoutSecrets removes from a client's query or URL what no origin may learn. Optional.
+	// WithoutSecrets removes from a client's query what no origin may learn. Optional.
 	WithoutSecrets func(string) string
 
 	readers sync.Pool // *bufio.Reader, of detached connections
@@ -88,9 +88,6 @@ func (c *Client) Forward(r *Request, query string) *OriginRequest {
 	}
 	if c.WithoutSecrets != nil {
 		query = c.WithoutSecrets(query)
-		for i, page := range header["Referer"] {
-			header["Referer"][i] = c.WithoutSecrets(page)
-		}
 	}
 	out := c.newRequest(r.URL, query, header, r.Header.Get(proxy.HopHeader))
 	out.Method = r.Method
