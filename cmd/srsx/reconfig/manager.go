@@ -13,6 +13,7 @@ import (
 	"iter"
 	"log/slog"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -245,7 +246,7 @@ func (m *Manager) Reload(ctx context.Context) (result admin.Reloaded, err error)
 	}
 	m.follow(ctx) // a version that was not valid may be so now
 	s := m.state.Load()
-	result = admin.Reloaded{Restart: s.restart, Warnings: append(s.replacedSections(), own.Warnings...)}
+	result = admin.Reloaded{Restart: s.restart, Warnings: slices.Concat(s.replacedSections(), own.Warnings, fileWarnings(s.effective))}
 	for _, warning := range result.Warnings {
 		log.WarnContext(ctx, "check the configuration", "why", warning)
 	}

@@ -94,7 +94,8 @@ func (f *File) String() string {
 	return fmt.Sprintf("%s, %v", strings.Join(codecs, " and "), f.index.period.Round(time.Millisecond))
 }
 
-// Warnings says how the feed differs from what a player shows of the file. Each names the path.
+// Warnings says how the feed differs from what a player shows of the file, and what delays its
+// viewers. Each names the path.
 func (f *File) Warnings() (warnings []string) {
 	for _, w := range f.index.warnings {
 		warnings = append(warnings, explain(f.file.Name(), w).Error())

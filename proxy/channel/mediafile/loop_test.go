@@ -238,3 +238,67 @@ func TestEachSequenceHeaderPrecedesItsPictures(t *testing.T) {
 		t.Errorf("sequence headers at %v; want %v", headers, want)
 	}
 }
+
+func TestRecordingOfMediaMTXPlaysItsFirstTracks(t *testing.T) {
+	tags := play(t, openSample(t, "hevc.mp4"), 2000)
+
+	var recorded []splice.Message
+	for _, m := range tags {
+		if m.Type == splice.Video {
+			m.Data = slices.Concat([]byte{m.Data[0] & 0x8f}, m.Data[1:])
+		}
+		recorded = append(recorded, m, splice.Message{Type: splice.Audio, Timestamp: m.Timestamp, Data: []byte("\x95\x01Opus\x01sound")})
+	}
+
+	again := play(t, open(t, write(t, asFLV(recorded))), 2000)
+	if !reflect.DeepEqual(only(splice.Video, again), only(splice.Video, tags)) {
+		t.Error("the recording gives other pictures than its source")
+	}
+}
+
+func TestRareKeyFramesCauseAWarning(t *testing.T) {
+	for name, c := range map[string]struct {
+		length, slowdown uint32
+		warns            bool
+	}{
+		"4 s apart":     {2000, 4, false},
+		"5 s apart":     {2000, 5, true},
+		"one in a loop": {1000, 5, true},
+	} {
+		tags := play(t, openSample(t, "no-sound.mp4"), c.length)
+		for i := range tags {
+			tags[i].Timestamp *= c.slowdown
+		}
+
+		warnings := strings.Join(open(t, write(t, asFLV(tags))).Warnings(), "\n")
+		if strings.Contains(warnings, "key frames are up to 5") != c.warns || (warnings != "") != c.warns {
+			t.Errorf("%s: warnings %q", name, warnings)
+		}
+	}
+}
+
+func TestLoopContinuesAtAKeyFrame(t *testing.T) {
+	for _, name := range []string{"clean.mp4", "no-sound.mp4", "sound-only.m4a"} {
+		f := openSample(t, name)
+		whole := play(t, f, 9000)
+
+		for _, from := range []uint32{0, 1, 1000, 1500, 4700} {
+			start := slices.IndexFunc(whole, func(m splice.Message) bool {
+				role, _ := splice.Classify(m)
+				return m.Timestamp >= from && (role == splice.KeyFrame || (role == splice.Frame && name == "sound-only.m4a"))
+			})
+
+			loop := f.LoopFrom(from)
+			for want := whole[start:][:50]; len(want) > 0; {
+				m, err := loop.Next()
+				if role, _ := splice.Classify(m); role == splice.Header {
+					continue
+				}
+				if err != nil || !reflect.DeepEqual(m, want[0]) {
+					t.Fatalf("%s from %d ms: a frame at %d ms, %v; want the one at %d ms", name, from, m.Timestamp, err, want[0].Timestamp)
+				}
+				want = want[1:]
+			}
+		}
+	}
+}

@@ -13,6 +13,9 @@ import (
 // noticeable is the least amount of lost or added media that causes a warning.
 const noticeable = 500 * time.Millisecond
 
+// longInterval is the shortest time between key frames that causes a warning, as it does for a live stream.
+const longInterval = 4500 * time.Millisecond
+
 // prepare checks the tracks and cuts them to the part that can be repeated. Afterwards the first frame
 // is decoded at time 0, and no picture is shown before it is decoded.
 func (x *index) prepare() error {
@@ -71,7 +74,23 @@ func (x *index) prepareVideo() error {
 	if x.period < time.Duration(len(v.frames))*(time.Second/maxRate) {
 		return encodeAll.because("it has more than %d pictures a second", maxRate)
 	}
+
+	if interval := x.keyFrameInterval(); interval >= longInterval {
+		x.warn(encodeVideo.because("its key frames are up to %v apart, so a new viewer may wait that long for a picture", round(interval)))
+	}
 	return nil
+}
+
+// keyFrameInterval returns the longest time between two key frames of the loop.
+func (x *index) keyFrameInterval() (longest time.Duration) {
+	var last time.Duration
+	for _, f := range x.video.frames {
+		if f.key {
+			longest = max(longest, f.at-last)
+			last = f.at
+		}
+	}
+	return max(longest, x.period-last)
 }
 
 // checkVideoConfig checks that a configuration has parameter sets, and that the lengths of NAL units

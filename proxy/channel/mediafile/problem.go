@@ -18,6 +18,7 @@ const (
 	remux       repair = "ffmpeg -i FILE -c copy fixed.mp4"
 	shorten     repair = "ffmpeg -i FILE -t 3600 -c copy fixed.mp4"
 	encodeAudio repair = "ffmpeg -i FILE -c:v copy " + audioOptions + " fixed.mp4"
+	encodeVideo repair = "ffmpeg -i FILE " + videoOptions + " -c:a copy fixed.mp4"
 	encodeAll   repair = "ffmpeg -i FILE " + videoOptions + " " + audioOptions + " fixed.mp4"
 	fromPicture repair = "ffmpeg -stream_loop -1 -i FILE -f lavfi -i anullsrc -t 10 " + videoOptions + " " + audioOptions + " fixed.mp4"
 	holdPicture repair = "ffmpeg -i FILE -vf tpad=stop=-1:stop_mode=clone -shortest -c:v libx264 -r 30 -g 60 -c:a copy fixed.mp4"
