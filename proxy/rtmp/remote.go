@@ -16,7 +16,8 @@ import (
 )
 
 // Remote plays and publishes at servers that are no origins. Addresses have the form
-// rtmp[s]://host[:port]/app/name[?query]. Errors may quote the server, and with it a key.
+// rtmp[s]://[user:password@]host[:port]/app/name[?query]. It follows redirects, and logs in if the
+// server asks for it. Errors may quote the server, and with it a key.
 type Remote struct {
 	// Dial makes every connection, also after a redirect; required.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -26,48 +27,41 @@ type Remote struct {
 
 // Play returns once the server has accepted. ctx also bounds the feed.
 func (r Remote) Play(ctx context.Context, address string) (edge.Feed, error) {
-	at, err := parseLocation(address)
+	call, err := r.newCall(address, location.player)
 	if err != nil {
 		return nil, err
 	}
-	player, play := at.player()
-	f := &feed{timeout: player.config.StepTimeout, redirect: func(status error) (*originConn, error) {
-		player.redirects++
-		if player.redirects > maxRedirects {
-			return nil, errRedirectLoop
-		}
-		refused, _ := errors.AsType[refusedError](status)
-		at.hostPort = redirectOf(refused.info)
-		return r.connect(ctx, at, player, play)
-	}}
-	f.originConn, err = r.connect(ctx, at, player, play)
+
+	f := &feed{timeout: defaultStepTimeout, redirect: func(status error) (*originConn, error) { return call.reopen(ctx, status) }}
+	f.originConn, err = call.open(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	err = f.start()
 	if err != nil {
 		_ = f.Close()
-		return nil, remoteError{err}
+		return nil, remoteError{err, call.secrets}
 	}
 	return f, nil
 }
 
 // Publish returns once the server has accepted. ctx also bounds the publisher.
 func (r Remote) Publish(ctx context.Context, address string) (*Publisher, error) {
-	at, err := parseLocation(address)
+	call, err := r.newCall(address, location.encoder)
 	if err != nil {
 		return nil, err
 	}
-	encoder, publish := at.encoder()
-	conn, err := r.connect(ctx, at, encoder, publish)
-	if err != nil {
-		return nil, err
+
+	conn, err := call.open(ctx)
+	for err == nil {
+		p, failure := startPublisher(ctx, conn, call.at.name, defaultStepTimeout)
+		if failure == nil {
+			return p, nil
+		}
+		conn, err = call.reopen(ctx, failure)
 	}
-	p, err := startPublisher(ctx, conn, at.name, encoder.config.StepTimeout)
-	if err != nil {
-		return nil, remoteError{err}
-	}
-	return p, nil
+	return nil, err
 }
 
 // connect dials a server and sends it a client's commands.
@@ -89,23 +83,33 @@ func (r Remote) connect(ctx context.Context, at location, c *client, s start) (*
 		}
 		conn = secured
 	}
-	up, err := c.setUpOrigin(ctx, conn, lb.Origin{}, s)
-	if err != nil {
-		return nil, remoteError{err}
-	}
-	return up, nil
+	return c.setUpOrigin(ctx, conn, lb.Origin{}, s)
 }
 
 // remoteError is an error of the code that talks to origins, for a server that is none.
-type remoteError struct{ error }
+type remoteError struct {
+	error
+	secrets []string // are left out of the text
+}
 
-func (e remoteError) Error() string { return strings.ReplaceAll(e.error.Error(), "origin ", "server ") }
+func (e remoteError) Error() string {
+	const minSecret = 4 // bytes; a shorter one would match ordinary words
+
+	text := strings.ReplaceAll(e.error.Error(), "origin ", "server ")
+	for _, secret := range e.secrets {
+		if len(secret) >= minSecret {
+			text = strings.ReplaceAll(text, secret, "***")
+		}
+	}
+	return text
+}
 
 func (e remoteError) Unwrap() error { return e.error }
 
 // location is an address as RTMP sends it.
 type location struct {
 	secure    bool
+	user      *url.Userinfo // may be nil
 	hostPort  string
 	tcURL     string
 	app, name string // as written, with their parameters
@@ -118,7 +122,7 @@ func parseLocation(address string) (location, error) {
 	if err != nil { // it quotes the address
 		return location{}, errors.New("the address is not a valid URL")
 	}
-	at := location{secure: u.Scheme == "rtmps"}
+	at := location{secure: u.Scheme == "rtmps", user: u.User}
 	port := "1935"
 	if at.secure {
 		port = "443"

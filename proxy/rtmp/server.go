@@ -23,6 +23,8 @@ import (
 	"srsx/proxy/transport/relay"
 )
 
+const defaultStepTimeout = 10 * time.Second
+
 // Config of a [Server]. Zero values mean the defaults.
 type Config struct {
 	Opener  proxy.Opener      // finds origins; required
@@ -43,6 +45,9 @@ type Config struct {
 	SendProxy func(origin lb.Origin) bool
 	// TcURLPort returns the port that an origin gets in a publisher's tcUrl. Default: 0, the client's own.
 	TcURLPort func(origin lb.Origin) uint16
+	// ChoosesTracks reports whether the origins send a codec of enhanced RTMP only to a player that names it.
+	// Edge then does the same. Optional.
+	ChoosesTracks func() bool
 
 	StepTimeout  time.Duration // for each step until publish or play; default 10 s
 	SetupTimeout time.Duration // for all of them; default 30 s
@@ -62,7 +67,7 @@ func NewServer(config Config) *Server {
 	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
 	config.Engine = cmp.Or(config.Engine, relay.New(0))
 	config.Metrics = cmp.Or(config.Metrics, NewMetrics(nil))
-	config.StepTimeout = cmp.Or(config.StepTimeout, 10*time.Second)
+	config.StepTimeout = cmp.Or(config.StepTimeout, defaultStepTimeout)
 	config.SetupTimeout = cmp.Or(config.SetupTimeout, 30*time.Second)
 	config.WriteTimeout = cmp.Or(config.WriteTimeout, 10*time.Second)
 	config.IdleTimeout = cmp.Or(config.IdleTimeout, time.Minute)
