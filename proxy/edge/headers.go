@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"srsx/proxy/media/splice"
+	"srsx/proxy/media/tag"
 )
 
 // SRS does not tell a player that the encoder has changed: new headers just follow the old frames.
@@ -44,7 +45,9 @@ func (h trackHeader) fitsIn(list []trackHeader) bool {
 
 // describes reports whether a frame needs the header.
 func (h trackHeader) describes(m Message) bool {
-	return h.message.Type == m.Type && len(m.Data) > 0 && splice.CodecOf(h.message) == splice.CodecOf(m)
+	header := tag.First(h.message.Type, h.message.Data)
+	frame := tag.First(m.Type, m.Data)
+	return frame.IsFrame() && header.Type == frame.Type && header.Track == frame.Track && header.Codec == frame.Codec
 }
 
 // observe updates the headers and the run before a message is delivered.
@@ -99,6 +102,10 @@ func (s *stream) observeFrame(m Message, role splice.Kind) {
 		}
 		return needed
 	})
+	if !s.run.hasFrames() {
+		s.resetLineup()
+	}
+
 	s.frames++
 	if stopped := s.run.add(m); stopped != 0 {
 		s.withhold(func(h trackHeader) bool { return h.track.Type == stopped })

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"srsx/proxy"
+	"srsx/proxy/media/tag"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/meter"
 	"srsx/proxy/transport/listen"
@@ -20,9 +21,10 @@ import (
 // Output is a viewer's connection. Its callbacks are optional and must not block.
 type Output struct {
 	// Conn belongs to the hub from [Viewer.Serve] on.
-	Conn   net.Conn
-	Format Format
-	Head   []byte // goes before the stream
+	Conn     net.Conn
+	Format   Format
+	Receiver tag.Receiver // the tracks of FLV that the viewer takes
+	Head     []byte       // goes before the stream
 	// Begin replaces Format if that depends on the stream's tracks. Its header follows Head as soon as
 	// they are known.
 	Begin    func(Tracks) (format Format, header []byte)
@@ -105,6 +107,8 @@ func (v *Viewer) closeEarly(out Output, reason error, ended func(error)) {
 }
 
 func (v *Viewer) serve(ctx context.Context, out Output, ended func(error)) {
+	out.Format = selection{out.Format, out.Receiver, v.stream}
+
 	if out.Duration <= 0 && v.serveOnLoop(ctx, out, ended) { // a loop does not look at timestamps
 		return
 	}

@@ -3,9 +3,11 @@ package edge
 import (
 	"cmp"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"srsx/proxy/media/splice"
+	"srsx/proxy/media/tag"
 )
 
 const (
@@ -25,7 +27,8 @@ const (
 type stream struct {
 	hub      *Hub
 	name     string
-	maxGroup int64 // bytes
+	maxGroup int64                      // bytes
+	lineup   atomic.Pointer[tag.Lineup] // of the current run; stored under mu
 
 	mu        sync.Mutex // guards what follows
 	publisher *Publisher
@@ -54,13 +57,31 @@ type stream struct {
 type listener interface{ notify() }
 
 func newStream(h *Hub, name string) *stream {
-	return &stream{hub: h, name: name, maxGroup: maxGroup, latest: &segment{}, listeners: make(map[listener]struct{})}
+	s := &stream{hub: h, name: name, maxGroup: maxGroup, latest: &segment{}, listeners: make(map[listener]struct{})}
+	s.resetLineup()
+	return s
 }
 
+// add splits a message that has several tracks, since each has its own header and its own viewers.
 func (s *stream) add(m Message) {
+	if first := tag.First(m.Type, m.Data); !first.IsBatched() {
+		s.addTrack(m)
+		return
+	}
+
+	for part := range tag.Parts(m.Type, m.Data) {
+		s.addTrack(Message{Type: m.Type, Timestamp: m.Timestamp, Data: part.Alone()})
+	}
+}
+
+func (s *stream) addTrack(m Message) {
+	m.Data = tag.Marked(m.Type, m.Data)
 	role, tr := splice.Classify(m)
 	now := time.Now()
+
 	s.observe(m, role, tr, now)
+	s.lineup.Store(withTrack(s.lineup.Load(), m))
+
 	s.batch(m, role, tr)
 	if s.isDue(tr, now) {
 		s.flush()

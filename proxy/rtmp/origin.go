@@ -25,6 +25,7 @@ type originConn struct {
 	conn       *wire.Conn
 	stop       func() bool // detaches conn from the session's context
 	isSRS      bool
+	multitrack bool         // announced in the reply to connect
 	streamID   uint32       // 0 if the client sent no createStream
 	unanswered transactions // answered by this peer, so the origin's replies are dropped
 }
@@ -246,6 +247,7 @@ func (u *originConn) await(connect, create *float64) error {
 		case !connected && answer.Transaction == *connect:
 			connected = true
 			u.isSRS = isSRS(answer)
+			u.multitrack = hasMultitrack(answer.Object) || hasMultitrack(answer.Info(0))
 		case create != nil && answer.Transaction == *create:
 			id, ok := streamOf(answer)
 			if !ok {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/proxy/media/splice"
+	"srsx/proxy/media/tag"
 	"srsx/proxy/panics"
 	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/transport/listen"
@@ -20,7 +21,12 @@ var errServerClosed = errors.New("the server closed the connection")
 
 // Publisher is this peer in the role of an encoder. It is not safe for concurrent use.
 type Publisher struct {
+	// Multitrack says whether the server gets more than one track of each type. It starts as what the server
+	// has announced, and may be set before the first write.
+	Multitrack bool
+
 	up         *originConn
+	lineup     tag.Lineup
 	name       string
 	hasPicture bool
 	hasWritten atomic.Bool // in this keep-alive interval
@@ -42,7 +48,7 @@ func startPublisher(ctx context.Context, up *originConn, name string, timeout ti
 		return nil, err
 	}
 	up.conn.SetLimit(wire.MaxCommand)
-	p := &Publisher{up: up, name: name, ended: make(chan struct{})}
+	p := &Publisher{Multitrack: up.multitrack, up: up, name: name, ended: make(chan struct{})}
 	p.stop = context.AfterFunc(ctx, func() { _ = up.conn.Close() })
 	go func() {
 		p.reason = panics.Call(p.read)
@@ -90,7 +96,7 @@ func (p *Publisher) keepAlive() {
 // Write sends media. It blocks while the server takes it, and fails after 10 s without progress.
 func (p *Publisher) Write(messages []splice.Message) error {
 	const setDataFrame = "\x02\x00\x0d@setDataFrame"
-	for _, media := range messages {
+	for _, media := range p.selectTracks(messages) {
 		if !p.hasPicture && splice.IsAVCPicture(media) {
 			p.hasPicture = true
 			media.Data = splice.Unambiguous(media)
@@ -109,6 +115,23 @@ func (p *Publisher) Write(messages []splice.Message) error {
 	default:
 		return err
 	}
+}
+
+// selectTracks returns the messages as the server takes them. Each must have one track.
+func (p *Publisher) selectTracks(messages []splice.Message) []splice.Message {
+	for _, m := range messages {
+		part := tag.First(m.Type, m.Data)
+		p.lineup, _ = p.lineup.With(&part)
+	}
+
+	selected := make([]splice.Message, 0, len(messages))
+	for _, m := range messages {
+		if body, ok := p.lineup.Select(tag.Receiver{Multitrack: p.Multitrack}, m.Type, m.Data); ok {
+			m.Data = body
+			selected = append(selected, m)
+		}
+	}
+	return selected
 }
 
 // Unpublish announces the end of the stream.

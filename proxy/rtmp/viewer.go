@@ -34,6 +34,7 @@ func (c *client) serveFromEdge(ctx context.Context, session proxy.Session, s sta
 	}
 	c.handedOff = true
 	conn := c.conn.Conn
+	receiver := c.receiver() // newPlayer drops the connect command
 	p, ahead := newPlayer(c, s)
 	ended := func(reason error) {
 		if errors.Is(reason, errClientLeft) || errors.Is(reason, edge.ErrDuration) {
@@ -50,7 +51,7 @@ func (c *client) serveFromEdge(ctx context.Context, session proxy.Session, s sta
 		return
 	}
 	watcher.Serve(ctx, edge.Output{
-		Conn: conn, Format: Chunks{s.command.StreamID}, Head: head, WriteTimeout: c.config.WriteTimeout,
+		Conn: conn, Format: Chunks{s.command.StreamID}, Receiver: receiver, Head: head, WriteTimeout: c.config.WriteTimeout,
 		OnRead: p.read, Playback: &p.playback, Duration: durationOf(s.command), Meter: session.Meter(),
 		OnSent:  func(n int) { session.Count(0, int64(n)) },
 		Trailer: func(reason error) []byte { return statusOf(p.start, reason).AppendChunks(nil, wire.LargeChunkSize) },

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"srsx/proxy/edge"
+	"srsx/proxy/media/tag"
 	"srsx/proxy/rtmp"
 	"srsx/proxy/rtmp/wire"
 )
@@ -158,7 +159,8 @@ func (c *session) play(ctx context.Context, command wire.Command) error {
 	ended := make(chan error, 1)
 	v.Serve(ctx, edge.Output{
 		Conn: c.Conn.Conn, Format: rtmp.Chunks{Stream: command.StreamID}, WriteTimeout: c.origin.timeouts.write,
-		Trailer: func(error) []byte { return end.AppendChunks(nil, wire.LargeChunkSize) },
+		Receiver: tag.Receiver{Multitrack: true},
+		Trailer:  func(error) []byte { return end.AppendChunks(nil, wire.LargeChunkSize) },
 	}, func(err error) { ended <- err })
 	return cmp.Or(<-ended, io.EOF) // the player has left
 }

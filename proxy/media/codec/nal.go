@@ -93,14 +93,14 @@ func Units(b []byte) iter.Seq[[]byte] {
 	}
 }
 
-// hasKeySlice reads a picture up to its first slice.
-func hasKeySlice(name string, picture []byte) bool {
+// DecisiveUnit returns the first decisive unit of a picture of H.264 or H.265, or OtherUnit.
+func DecisiveUnit(name string, picture []byte) Unit {
 	for unit := range Units(picture) {
 		if role := UnitOf(name, unit); role.IsDecisive() {
-			return role.IsKey()
+			return role
 		}
 	}
-	return false
+	return OtherUnit
 }
 
 // HasSPS reports whether a picture of H.264 or H.265 repeats what the codec's header says.

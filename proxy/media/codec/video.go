@@ -12,7 +12,7 @@ import (
 func IsKeyFrame(name string, picture []byte) bool {
 	switch name {
 	case H264, H265:
-		return hasKeySlice(name, picture)
+		return DecisiveUnit(name, picture).IsKey()
 	case AV1:
 		return isAV1KeyFrame(picture)
 	case VP8:

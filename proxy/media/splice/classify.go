@@ -77,18 +77,3 @@ func classifyPart(messageType uint8, p *tag.Part) (Kind, Track) {
 		return Frame, tr
 	}
 }
-
-// CodecOf returns the codec ID of an audio or video message that is not empty. All codecs of
-// enhanced RTMP count as one.
-func CodecOf(m Message) uint8 {
-	const enhanced = 0x80
-	first := m.Data[0]
-	switch {
-	case m.Type == Audio:
-		return first >> 4
-	case first&enhanced != 0:
-		return enhanced
-	default:
-		return first & 0x0f
-	}
-}

@@ -136,8 +136,14 @@ func (p *Part) kind() Kind {
 
 // pictureKind trusts the sender's mark, except in H.264: when SRS converts SRT, it marks no recovery points.
 func (p *Part) pictureKind() Kind {
-	mayBeKey := p.frameType() == unmarked || p.Codec == codec.H264
-	if p.frameType() == keyFrame || (mayBeKey && codec.IsKeyFrame(p.Codec, p.Data)) {
+	isKey := p.frameType() == keyFrame
+	if p.frameType() == unmarked {
+		isKey = codec.IsKeyFrame(p.Codec, p.Data)
+	} else if !isKey && p.Codec == codec.H264 {
+		isKey = codec.DecisiveUnit(p.Codec, p.Data) == codec.OpenGOP
+	}
+
+	if isKey {
 		return KeyFrame
 	}
 	return Frame

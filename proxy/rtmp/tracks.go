@@ -1,0 +1,38 @@
+package rtmp
+
+import (
+	"srsx/proxy/media/tag"
+	"srsx/proxy/rtmp/wire"
+)
+
+// receiver returns the tracks that a player of the edge takes, by its connect command. As at MediaMTX,
+// any list of codecs stands for multitrack, because ffmpeg announces nothing else.
+func (c *client) receiver() tag.Receiver {
+	connect := c.connectObject()
+	list, _ := connect.Get("fourCcList").(wire.StrictArray)
+	r := tag.Receiver{Multitrack: len(list) > 0 || hasMultitrack(connect)}
+	if c.config.ChoosesTracks == nil || !c.config.ChoosesTracks() {
+		return r
+	}
+
+	var named tag.Codecs
+	for _, item := range list {
+		fourCC, _ := item.(string)
+		if fourCC == "*" {
+			return r
+		}
+		named |= tag.CodecsOf(tag.CodecOf(fourCC))
+	}
+	r.Refused = ^named
+	return r
+}
+
+// hasMultitrack reads capsEx in the object of connect or of its reply (enhanced RTMP v2, "Enhancing
+// NetConnection connect Command").
+func hasMultitrack(object any) bool {
+	const multitrack = 0x02
+
+	properties, _ := object.(wire.Object)
+	capabilities, _ := properties.Get("capsEx").(float64)
+	return int64(capabilities)&multitrack != 0
+}
