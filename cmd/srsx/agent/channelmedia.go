@@ -50,6 +50,10 @@ func (a *agent) channelMedia(cfg rtmp.Config, dial channel.Dialer, open func(pat
 			return channel.LoopFile(file)
 		},
 		Publish: publisher.publish,
+		AnswersEarly: func(stream lb.Stream) bool {
+			_, origin, isPlaced := a.balancer.Lookup(stream)
+			return isPlaced && a.kinds.Of(origin).AnswersEarly
+		},
 		Push: func(ctx context.Context, address channel.Address) (channel.Sink, error) {
 			return remote.Publish(ctx, address.Reveal())
 		},

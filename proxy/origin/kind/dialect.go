@@ -33,6 +33,8 @@ type Dialect struct {
 	// LocksStreams means that a publisher which comes just after the one before it has left makes the
 	// stream busy for good.
 	LocksStreams bool
+	// AnswersEarly means that an RTMP publisher gets NetStream.Publish.Start before its password is checked.
+	AnswersEarly bool
 	// TSHost, if not empty, is the Host at which the origin may serve the default vhost as HTTP-TS.
 	TSHost string
 	// SettingFor names the setting that the origin needs for a format, or returns "". It may be nil.

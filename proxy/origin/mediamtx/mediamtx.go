@@ -63,7 +63,7 @@ func controlEndpoint(e lb.Endpoints) string {
 // Dialect implements [kind.Kind].
 func (Kind) Dialect(kind.Identity) kind.Dialect {
 	return kind.Dialect{
-		OnePartPaths: true, DottedNames: true, IsFolderFile: IsFolderFile, URLLogins: true, Playlists: kind.InFolder, NoFLV: true,
+		OnePartPaths: true, DottedNames: true, IsFolderFile: IsFolderFile, URLLogins: true, AnswersEarly: true, Playlists: kind.InFolder, NoFLV: true,
 		WHIP: "/{app}/{stream}/whip", WHEP: "/{app}/{stream}/whep",
 	}
 }
