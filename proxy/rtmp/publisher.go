@@ -124,9 +124,14 @@ func (p *Publisher) selectTracks(messages []splice.Message) []splice.Message {
 		p.lineup, _ = p.lineup.With(&part)
 	}
 
+	var server tag.Receiver
+	if p.Multitrack {
+		server = tag.Receiver{Multitrack: true, Named: tag.AllCodecs}
+	}
+
 	selected := make([]splice.Message, 0, len(messages))
 	for _, m := range messages {
-		if body, ok := p.lineup.Select(tag.Receiver{Multitrack: p.Multitrack}, m.Type, m.Data); ok {
+		if body, ok := p.lineup.Select(server, m.Type, m.Data); ok {
 			m.Data = body
 			selected = append(selected, m)
 		}

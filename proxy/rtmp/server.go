@@ -45,9 +45,6 @@ type Config struct {
 	SendProxy func(origin lb.Origin) bool
 	// TcURLPort returns the port that an origin gets in a publisher's tcUrl. Default: 0, the client's own.
 	TcURLPort func(origin lb.Origin) uint16
-	// ChoosesTracks reports whether the origins send a codec of enhanced RTMP only to a player that names it.
-	// Edge then does the same. Optional.
-	ChoosesTracks func() bool
 
 	StepTimeout  time.Duration // for each step until publish or play; default 10 s
 	SetupTimeout time.Duration // for all of them; default 30 s

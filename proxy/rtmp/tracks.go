@@ -11,19 +11,17 @@ func (c *client) receiver() tag.Receiver {
 	connect := c.connectObject()
 	list, _ := connect.Get("fourCcList").(wire.StrictArray)
 	r := tag.Receiver{Multitrack: len(list) > 0 || hasMultitrack(connect)}
-	if c.config.ChoosesTracks == nil || !c.config.ChoosesTracks() {
-		return r
+	if len(list) == 0 && r.Multitrack {
+		r.Named = tag.AllCodecs
 	}
 
-	var named tag.Codecs
 	for _, item := range list {
 		fourCC, _ := item.(string)
+		r.Named |= tag.CodecsOf(tag.CodecOf(fourCC))
 		if fourCC == "*" {
-			return r
+			r.Named = tag.AllCodecs
 		}
-		named |= tag.CodecsOf(tag.CodecOf(fourCC))
 	}
-	r.Refused = ^named
 	return r
 }
 

@@ -48,19 +48,16 @@ func firstSounds(t *testing.T, p *peer, codecs wire.StrictArray) []string {
 }
 
 func TestEdgeGivesEachPlayerItsTracks(t *testing.T) {
-	p := start(t, origintest.Script{}, func(c *rtmp.Config) {
-		c.ChoosesTracks = func() bool { return true }
-		asEdge(t)(c)
-	})
+	p := start(t, origintest.Script{}, asEdge(t))
 	publishTwoSounds(t, p, func(publisher *rtmp.Publisher) { publisher.Multitrack = true })
 
 	for _, c := range []struct {
 		codecs wire.StrictArray
 		want   []string
 	}{
+		{wire.StrictArray{"Opus"}, []string{opusFrame, secondFrame}},
 		{nil, []string{secondAlone, secondAlone}},
 		{wire.StrictArray{"hvc1"}, []string{secondAlone, secondAlone}},
-		{wire.StrictArray{"Opus"}, []string{opusFrame, secondFrame}},
 	} {
 		if got := firstSounds(t, p, c.codecs); !slices.Equal(got, c.want) {
 			t.Errorf("a player of %v gets %q; want %q", c.codecs, got, c.want)

@@ -31,6 +31,8 @@ func (p *channelPublisher) publish(ctx context.Context, stream lb.Stream) (chann
 	if err != nil {
 		return nil, err
 	}
+
+	sink.Multitrack = p.kinds.Of(sink.session.Origin()).Multitrack
 	return sink, nil
 }
 

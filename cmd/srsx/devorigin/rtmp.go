@@ -159,7 +159,7 @@ func (c *session) play(ctx context.Context, command wire.Command) error {
 	ended := make(chan error, 1)
 	v.Serve(ctx, edge.Output{
 		Conn: c.Conn.Conn, Format: rtmp.Chunks{Stream: command.StreamID}, WriteTimeout: c.origin.timeouts.write,
-		Receiver: tag.Receiver{Multitrack: true},
+		Receiver: tag.Receiver{Multitrack: true, Named: tag.AllCodecs},
 		Trailer:  func(error) []byte { return end.AppendChunks(nil, wire.LargeChunkSize) },
 	}, func(err error) { ended <- err })
 	return cmp.Or(<-ended, io.EOF) // the player has left

@@ -9,6 +9,9 @@ import (
 // Codecs is a set of the codecs that only enhanced RTMP has.
 type Codecs uint16
 
+// AllCodecs has every codec.
+const AllCodecs = ^Codecs(0)
+
 // CodecsOf returns the set with one codec. It is empty for a codec of FLV 10.1, which every receiver knows.
 func CodecsOf(name string) Codecs {
 	i := slices.Index([]string{codec.H265, codec.H266, codec.AV1, codec.VP8, codec.VP9, codec.Opus, codec.FLAC, codec.AC3, codec.EAC3}, name)
@@ -21,8 +24,10 @@ func CodecsOf(name string) Codecs {
 // Receiver says which tracks a player or a server takes. The zero value takes one track of each type.
 type Receiver struct {
 	Multitrack bool   // it takes further tracks
-	Refused    Codecs // it takes no track with one of these
+	Named      Codecs // a track with another codec reaches it only if there is no better one of that type
 }
+
+func (r Receiver) knows(codecs Codecs) bool { return codecs&^r.Named == 0 }
 
 // Lineup lists the tracks of a stream, by ID. It never changes, so goroutines may share it.
 type Lineup []member
@@ -55,10 +60,8 @@ func (l Lineup) Select(to Receiver, tagType uint8, body []byte) (selected []byte
 	switch {
 	case p.Type == 0:
 		return body, true
-	case CodecsOf(p.Codec)&to.Refused != 0:
-		return nil, false
 	case !isDefault:
-		return body, to.Multitrack
+		return body, to.Multitrack && to.knows(CodecsOf(p.Codec))
 	case canStay:
 		return body, true
 	default:
@@ -67,23 +70,18 @@ func (l Lineup) Select(to Receiver, tagType uint8, body []byte) (selected []byte
 	}
 }
 
-// defaultTrack returns the first track of a type that a receiver takes. Without multitrack, a codec of
-// FLV 10.1 comes before the others, as at MediaMTX.
+// defaultTrack returns the first track of a type whose codec a receiver knows, or else 0.
 func (l Lineup) defaultTrack(to Receiver, tagType uint8) uint8 {
-	isTaken := func(m member) bool { return m.tagType == tagType && m.codecs&to.Refused == 0 }
-	isClassic := func(m member) bool { return m.tagType == tagType && m.codecs == 0 }
-
 	// Track 0 may be yet to come, and no other must take its place until then.
 	first := slices.IndexFunc(l, func(m member) bool { return m.tagType == tagType })
 	if first < 0 || l[first].id != 0 {
 		return 0
 	}
 
-	if i := slices.IndexFunc(l, isClassic); i >= 0 && !to.Multitrack {
-		return l[i].id
-	}
-	if i := slices.IndexFunc(l, isTaken); i >= 0 {
-		return l[i].id
+	for _, m := range l {
+		if m.tagType == tagType && to.knows(m.codecs) {
+			return m.id
+		}
 	}
 	return 0
 }

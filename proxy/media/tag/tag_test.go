@@ -109,9 +109,10 @@ func TestReceiversGetTheirTracks(t *testing.T) {
 	}
 
 	for receiver, want := range map[tag.Receiver][]string{
-		{}:                 {secondAlone},
-		{Multitrack: true}: {first, second},
-		{Multitrack: true, Refused: tag.CodecsOf(codec.H265)}: {secondAlone},
+		{}:                                       {secondAlone},
+		{Multitrack: true}:                       {secondAlone},
+		{Named: tag.CodecsOf(codec.H265)}:        {"\x91hvc1\xff\xff\xff" + hevcIDR},
+		{Multitrack: true, Named: tag.AllCodecs}: {first, second},
 	} {
 		var got []string
 		for _, body := range bodies {
@@ -122,6 +123,15 @@ func TestReceiversGetTheirTracks(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("%+v gets %q; want %q", receiver, got, want)
 		}
+	}
+}
+
+func TestTheOnlyTrackReachesEveryReceiver(t *testing.T) {
+	body := []byte("\x93hvc1" + hevcIDR)
+	lineup, _ := tag.Lineup{}.With(new(tag.First(tag.Video, body)))
+
+	if got, ok := lineup.Select(tag.Receiver{}, tag.Video, body); !ok || !bytes.Equal(got, body) {
+		t.Errorf("got %q, %v; want the body unchanged", got, ok)
 	}
 }
 

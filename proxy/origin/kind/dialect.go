@@ -28,6 +28,11 @@ type Dialect struct {
 	// JSONOnly means that WebRTC needs SRS's JSON API, so the peer translates WHIP and WHEP.
 	JSONOnly bool
 
+	// Multitrack means that an RTMP publisher may send several tracks of one type.
+	Multitrack bool
+	// DropsPlaylists means that a stream's HLS playlist goes with its publisher.
+	DropsPlaylists bool
+
 	// MisnamesFiles means that a stream's files get the name of its first request, such as cam.flv.
 	MisnamesFiles bool
 	// LocksStreams means that a publisher which comes just after the one before it has left makes the

@@ -65,6 +65,7 @@ func (Kind) Dialect(kind.Identity) kind.Dialect {
 	return kind.Dialect{
 		OnePartPaths: true, DottedNames: true, IsFolderFile: IsFolderFile, URLLogins: true, AnswersEarly: true, Playlists: kind.InFolder, NoFLV: true,
 		WHIP: "/{app}/{stream}/whip", WHEP: "/{app}/{stream}/whep",
+		Multitrack: true, DropsPlaylists: true,
 	}
 }
 
