@@ -81,7 +81,7 @@ func parseAddress(text string, schemes ...string) (Address, error) {
 	}
 	u, err := url.Parse(text)
 	if err != nil { // it quotes the text
-		return Address{}, errors.New("the address is not a valid URL: check its port, and write % as %25")
+		return Address{}, errors.New("the address is not a valid URL: check its port, write % as %25, and escape / ? # in a password")
 	}
 	_, portErr := strconv.ParseUint(u.Port(), 10, 16)
 	switch {
@@ -89,8 +89,6 @@ func parseAddress(text string, schemes ...string) (Address, error) {
 		return Address{}, errors.New("the address has no host")
 	case u.Port() != "" && portErr != nil:
 		return Address{}, errors.New("the address has a port above 65535")
-	case u.User != nil && strings.HasPrefix(u.Scheme, "rtmp"):
-		return Address{}, errors.New("RTMP takes no user and password before the host: put them in the parameters, as the server asks")
 	case strings.Trim(u.Path, "/") == "" && strings.HasPrefix(u.Scheme, "rtmp"):
 		return Address{}, errors.New("the address names no stream: want rtmp://host/app/name")
 	}

@@ -36,7 +36,7 @@ func TestBadAddressesAreRefusedWithoutQuotes(t *testing.T) {
 		"rtmp://h:99999/live/SECRET":  "port",
 		"rtmp://h/live/SECRET%":       "%25",
 		"rtmp://h?key=SECRET":         "names no stream",
-		"rtmp://u:SECRET@h/live/cam":  "no user and password",
+		"rtmp://u:SECRET@h/":          "names no stream",
 		"rtmp://h/live/SECRET\nmore.": "not a valid URL",
 	} {
 		_, err := channel.ParseInput(text)
