@@ -44,6 +44,7 @@ const (
 	CopyLeaving
 	CopyDropped
 	ItemChanged // written or deleted
+	ItemRemoved // without a tombstone
 )
 
 // Change is one effect of a command.
@@ -54,7 +55,7 @@ type Change struct {
 	From       OriginID // previous origin, for Replaced, Moved, Promoted and CopyJoining
 	Generation uint64   // of the placement; for OriginDrained and OriginRemoved, the upper bound of those dropped
 	Reason     string
-	Item       *Item // for ItemChanged
+	Item       *Item // for ItemChanged and ItemRemoved
 }
 
 // Apply runs the commands of the log entry at index in order and returns their results. at is the

@@ -17,7 +17,39 @@ type ItemWrite struct {
 	Expect uint64 // the revision that the item must have now; 0: it must not exist
 }
 
+// RemoveItems returns the command that removes items or tombstones without a trace, each unless it has
+// been written since. An old copy can bring them back, so it is only for those that have no effect any more.
+//
+// It is a write of revision 0. A release without removals refuses that as stale, keeps the rows, and goes
+// on following the log. An expiry therefore never stops an older peer or a downgrade.
+func RemoveItems(items ...Item) *WriteItems {
+	c := &WriteItems{}
+	for _, item := range items {
+		c.Writes = append(c.Writes, ItemWrite{Item: Item{Table: item.Table, Key: item.Key}, Expect: item.Revision})
+	}
+
+	return c
+}
+
+func (c *WriteItems) isRemoval() bool {
+	return !slices.ContainsFunc(c.Writes, func(w ItemWrite) bool { return w.Revision != 0 || !w.deleted() })
+}
+
+func (c *WriteItems) remove(s *State) {
+	for _, w := range c.Writes {
+		item := Item{Table: w.Table, Key: w.Key, Revision: w.Expect}
+		if s.tables.Remove(item) {
+			s.emit(Change{Kind: ItemRemoved, Item: &item})
+		}
+	}
+}
+
 func (c *WriteItems) apply(s *State) Result {
+	if c.isRemoval() {
+		c.remove(s)
+		return Result{}
+	}
+
 	if c.isRetry(s.tables) {
 		return Result{}
 	}
@@ -123,10 +155,13 @@ func (s *Snapshot) writeItems(bw *blockWriter) {
 func (s *State) readItems(r *reader) {
 	for r.text != "" {
 		item := r.item()
-		if item.tooLong() || s.tables.find(item.Table, item.Key) != nil {
+		before := s.tables.Len()
+		s.tables.Merge(item)
+
+		isDuplicate := s.tables.Len() == before
+		if item.tooLong() || isDuplicate {
 			r.fail("invalid item")
 			return
 		}
-		s.tables.Merge(item)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"sort"
 	"strings"
+	"time"
 
 	"github.com/tidwall/btree"
 )
@@ -24,6 +25,9 @@ type Item struct {
 	// milliseconds, so that the revisions of two logs can be compared.
 	Revision uint64
 }
+
+// Written returns about when the item was written or deleted.
+func (i *Item) Written() time.Time { return time.UnixMilli(int64(i.Revision)) }
 
 func (i *Item) deleted() bool { return i.Value == "" }
 
@@ -130,6 +134,13 @@ func (t Tables) Page(table, prefix string, start, count int) (page []Item, total
 	return page, total
 }
 
+// Rows yields the items of a table, and then its tombstones.
+func (t Tables) Rows(table string) iter.Seq[Item] {
+	return func(yield func(Item) bool) {
+		t.tree.Ascend(liveKey(table, ""), func(i *Item) bool { return i.Table == table && yield(*i) })
+	}
+}
+
 // All yields the items of all tables, including tombstones.
 func (t Tables) All() iter.Seq[Item] {
 	return func(yield func(Item) bool) {
@@ -140,8 +151,13 @@ func (t Tables) All() iter.Seq[Item] {
 // Missing yields the items and tombstones of other that Merge would accept.
 func (t Tables) Missing(other Tables) iter.Seq[Item] {
 	return func(yield func(Item) bool) {
+		var hint btree.PathHint // the two are mostly equal, so each item is next to the previous one
 		other.tree.Scan(func(i *Item) bool {
-			mine := t.find(i.Table, i.Key)
+			mine, found := t.tree.GetHint(i, &hint)
+			if !found {
+				mine = t.find(i.Table, i.Key)
+			}
+
 			known := mine != nil && !i.newerThan(mine)
 			return known || yield(*i)
 		})
@@ -150,6 +166,12 @@ func (t Tables) Missing(other Tables) iter.Seq[Item] {
 
 // Merge stores an item or a tombstone if it is newer than what t has, and reports whether it was.
 func (t Tables) Merge(item Item) bool {
+	// Files and snapshots are sorted, and appending needs no search.
+	if last, ok := t.tree.Max(); ok && !item.deleted() && lessItem(last, &item) {
+		t.tree.Load(&item)
+		return true
+	}
+
 	old := t.find(item.Table, item.Key)
 	if old != nil && !item.newerThan(old) {
 		return false
@@ -159,6 +181,27 @@ func (t Tables) Merge(item Item) bool {
 	}
 	t.tree.Set(&item)
 	return true
+}
+
+// Remove drops the item or tombstone with the table and key of item, unless its revision is higher. It
+// reports whether it did.
+func (t Tables) Remove(item Item) bool {
+	old := t.find(item.Table, item.Key)
+	if old == nil || old.Revision > item.Revision {
+		return false
+	}
+
+	t.tree.Delete(old)
+
+	return true
+}
+
+// SetTables replaces the items of a state that follows no log, such as a backup, by a copy of t.
+func (s *State) SetTables(t Tables) {
+	s.tables = t.Copy()
+	if t.Len() > 0 {
+		s.version = max(s.version, TablesVersion)
+	}
 }
 
 // Tables returns the items. The caller must not merge into them.

@@ -185,7 +185,6 @@ type Event struct {
 // Balancer finds the origins of each stream. It is safe for concurrent use. Methods with a
 // context may wait for a majority; the others are local.
 type Balancer interface {
-	Store
 	Loads
 
 	// Acquire holds the placement of w.Stream for one session. It creates one if there is none or

@@ -2,6 +2,7 @@ package lb
 
 import (
 	"context"
+	"time"
 
 	"srsx/fsm"
 )
@@ -14,6 +15,24 @@ type (
 	Tables = fsm.Tables
 )
 
+// Table tells the store how to treat the rows of a table. The functions are optional.
+type Table struct {
+	Name string
+	// RestrictsAccess means that the rows decide which clients get in. They never pass from one fleet to
+	// another unasked.
+	RestrictsAccess bool
+	// Local means that the rows name peers of their own log, so that a migration leaves them behind.
+	Local bool
+
+	// Expiry returns when a row or tombstone is removed, or zero for never, and the table and key of the
+	// rows that go with it. An old copy may bring them back, which must then admit no client.
+	Expiry func(row Item) (at time.Time, dependents []Item)
+	// Fingerprint returns a text that two fleets have in common only if one got the row or tombstone from the other.
+	Fingerprint func(row Item) string
+	// Describe names the restriction that is lost with a row, for the operator. It returns "" for none.
+	Describe func(row Item) string
+}
+
 // ItemWrite sets or deletes an item, unless it has been written in the meantime.
 type ItemWrite struct {
 	Table string
@@ -25,7 +44,7 @@ type ItemWrite struct {
 
 // Store keeps small named items that all peers share. It is safe for concurrent use.
 //
-// The newest write of an item always wins. What a peer has seen once, it keeps through a restored
+// Within a fleet, the newest write wins. What a peer has seen once, it keeps through a restored
 // backup or a loss of the log, and it gives it back to the cluster.
 type Store interface {
 	// Tables returns this peer's items as they are now. It takes no lock, and later writes do not
@@ -40,6 +59,14 @@ type Store interface {
 	// fsm.MaxItemValue, and ErrOlderPeers if the cluster has no items yet and a member cannot read
 	// them. After ErrUndecided the writes may still be committed.
 	WriteItems(ctx context.Context, writes ...ItemWrite) error
+
+	// Commit is WriteItems for a change that Tables has already. It returns ErrUndecided while neither a
+	// shared log nor the disk has it, so a repeated call never reports a success that a restart would undo.
+	Commit() error
+
+	// Save returns nil when this peer's disk has all that Tables had at the call. Only then does the peer
+	// enforce it after a restart without the others.
+	Save() error
 
 	// AllReadTables returns ErrOlderPeers while a member runs a release without tables. Check it before
 	// a write that is only safe if every member enforces it.

@@ -38,48 +38,70 @@ var errTorn = errors.New("the last write did not finish")
 // are empty. It ignores a last frame that a crash has cut off. Other damage is an error that
 // matches fsm.ErrCorrupt.
 func Read(path string) (tables fsm.Tables, owner string, err error) {
-	tables = fsm.NewTables()
+	parsed := contents{tables: fsm.NewTables()}
+
 	content, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return tables, "", nil
+		return parsed.tables, "", nil
 	}
 	if err == nil {
-		owner, err = decode(content, tables)
+		err = parsed.decode(content)
 	}
 	if err != nil {
 		return fsm.NewTables(), "", fmt.Errorf("read %s: %w", path, err)
 	}
-	return tables, owner, nil
+
+	return parsed.tables, parsed.owner, nil
 }
 
-func decode(content []byte, into fsm.Tables) (owner string, err error) {
-	name, rest, err := cutFrame(content)
-	// The first frames are written atomically, so they are never torn.
-	if err != nil || len(rest) == 0 {
-		return "", fsm.ErrCorrupt
-	}
-	for first := true; len(rest) > 0; first = false {
-		var batch []byte
-		batch, rest, err = cutFrame(rest)
-		if errors.Is(err, errTorn) && !first {
-			break
+// contents is the part of a file that has been parsed.
+type contents struct {
+	owner  string
+	tables fsm.Tables
+	frames int
+	size   int64 // bytes
+}
+
+// decode parses the bytes that follow c.size.
+func (c *contents) decode(content []byte) error {
+	const atomicFrames = 2 // the owner and a batch are written together, so they are never torn
+
+	for {
+		payload, rest, err := cutFrame(content)
+		if errors.Is(err, errTorn) && c.frames >= atomicFrames {
+			return nil
 		}
 		if err != nil {
-			return "", fsm.ErrCorrupt
+			return fsm.ErrCorrupt
 		}
-		_, commands, err := fsm.DecodeBatch(batch)
-		if err != nil {
-			return "", err
+
+		if c.frames == 0 {
+			c.owner = string(payload)
+		} else if err := c.decodeBatch(payload); err != nil {
+			return err
 		}
-		for _, c := range commands {
-			item, ok := c.(fsm.MergeItem)
-			if !ok {
-				return "", fsm.ErrCorrupt
-			}
-			into.Merge(fsm.Item(item))
-		}
+
+		c.frames++
+		c.size += int64(len(content) - len(rest))
+		content = rest
 	}
-	return string(name), nil
+}
+
+func (c *contents) decodeBatch(batch []byte) error {
+	_, commands, err := fsm.DecodeBatch(batch)
+	if err != nil {
+		return err
+	}
+
+	for _, command := range commands {
+		item, ok := command.(fsm.MergeItem)
+		if !ok {
+			return fsm.ErrCorrupt
+		}
+		c.tables.Merge(fsm.Item(item))
+	}
+
+	return nil
 }
 
 func cutFrame(b []byte) (payload, rest []byte, err error) {
@@ -142,6 +164,12 @@ func (w *Writer) Save(changed []fsm.Item, all fsm.Tables) error {
 		w.room -= len(frames)
 		return nil
 	}
+
+	return w.Rewrite(all)
+}
+
+// Rewrite replaces the file, atomically.
+func (w *Writer) Rewrite(all fsm.Tables) error {
 	w.room = 0
 	content := appendFrame(nil, []byte(w.owner))
 	content = appendItems(content, slices.Collect(all.All()))

@@ -21,6 +21,8 @@ func newFixture(tb testing.TB) fixture {
 	return fixture{NewWriter(filepath.Join(tb.TempDir(), "tables"), "redis srsx"), fsm.NewTables()}
 }
 
+func decode(content []byte, into fsm.Tables) error { return (&contents{tables: into}).decode(content) }
+
 // save writes an item and returns the content of the file.
 func (f fixture) save(tb testing.TB, key, value string) []byte {
 	tb.Helper()
@@ -62,14 +64,14 @@ func TestTornWriteIsDroppedAndDamageIsRefused(t *testing.T) {
 	}
 	for _, content := range torn {
 		tables := fsm.NewTables()
-		if _, err := decode(content, tables); err != nil || tables.Len() != 2 {
+		if err := decode(content, tables); err != nil || tables.Len() != 2 {
 			t.Errorf("%d of %d bytes: %d items, %v; want the first two", len(content), len(whole), tables.Len(), err)
 		}
 	}
 	for i := range before {
 		damaged := slices.Clone(whole)
 		damaged[i] ^= 0x10
-		if _, err := decode(damaged, fsm.NewTables()); !errors.Is(err, fsm.ErrCorrupt) {
+		if err := decode(damaged, fsm.NewTables()); !errors.Is(err, fsm.ErrCorrupt) {
 			t.Errorf("byte %d changed: %v; want ErrCorrupt", i, err)
 		}
 	}
@@ -92,7 +94,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add(file.save(f, "a", "1"))
 	f.Add(file.save(f, "a", ""))
 	f.Fuzz(func(t *testing.T, content []byte) {
-		_, err := decode(content, fsm.NewTables())
+		err := decode(content, fsm.NewTables())
 		if err != nil && !errors.Is(err, fsm.ErrCorrupt) && !errors.Is(err, fsm.ErrVersion) {
 			t.Errorf("error %q is neither ErrCorrupt nor ErrVersion", err)
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -36,6 +37,16 @@ func (s Server) String() string {
 		return "none"
 	}
 	return strings.Join(s.options.Addrs, ",")
+}
+
+// Locate names the place of a fleet's log, without secrets.
+func (s Server) Locate(fleet string) string {
+	hosts := strings.Join(slices.Sorted(slices.Values(s.options.Addrs)), ",")
+	if s.options.MasterName != "" {
+		hosts += "/" + s.options.MasterName
+	}
+
+	return fmt.Sprintf("redis %s/%d %ssrsx:{%s}", hosts, s.options.DB, s.keyPrefix, fleet)
 }
 
 // At is a single Redis at host:port.

@@ -59,6 +59,7 @@ func (n *Node) heartbeatLoop(ctx context.Context) {
 		n.noteWrite(ctx, err)
 		if err == nil {
 			renewed = began
+			async.TrySend(n.heard, struct{}{})
 		}
 		duplicate := errors.Is(err, errDuplicateID)
 		wasDuplicate := n.duplicate.Swap(duplicate)

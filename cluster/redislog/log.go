@@ -65,13 +65,13 @@ type Log struct {
 }
 
 // keys are a fleet's key and channel names. The hash tag puts them on one Redis Cluster node.
-type keys struct{ log, base, peers, leader, news, peer, receipt string }
+type keys struct{ log, base, peers, members, leader, news, peer, receipt string }
 
 func keysOf(server Server, fleet string) keys {
 	prefix := server.keyPrefix + "srsx:{" + fleet + "}:"
 	return keys{
 		log: prefix + "log", base: prefix + "base", peers: prefix + "peers", leader: prefix + "leader",
-		news: prefix + "news", peer: prefix + "peer:",
+		members: prefix + "members", news: prefix + "news", peer: prefix + "peer:",
 		receipt: prefix + "receipt:" + rand.Text(), // of this process
 	}
 }

@@ -45,6 +45,8 @@ type Config struct {
 	Self func() Peer
 	// Media answers another peer's [Node.AskOne].
 	Media func(question []byte) []byte
+	// RosterFile keeps [Node.Members] across restarts; default: none.
+	RosterFile string
 }
 
 // Node adds presence, leader election and RPC to a [Log]. It is safe for concurrent use.
@@ -59,6 +61,8 @@ type Node struct {
 	duplicate    atomic.Bool   // see errDuplicateID
 	deadLeader   chan string   // id of a leader that has no subscription
 	unsubscribed chan struct{} // signals that our own subscription is missing
+	heard        chan struct{} // signals a heartbeat that has succeeded
+	roster       roster
 }
 
 // Open returns a node that is ready for Run. It fails as [OpenLog] does.
@@ -70,9 +74,10 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	}
 	n := &Node{
 		Log: log, config: config, runID: rand.Uint64(),
-		deadLeader: make(chan string, 1), unsubscribed: make(chan struct{}, 1),
+		deadLeader: make(chan string, 1), unsubscribed: make(chan struct{}, 1), heard: make(chan struct{}, 1),
 	}
 	n.presence.Store(&presence{})
+	n.loadRoster()
 	return n, nil
 }
 
@@ -86,5 +91,6 @@ func (n *Node) Run(ctx context.Context) {
 	defer running.Wait()
 	running.Go(func() { n.follow(ctx) })
 	running.Go(func() { n.heartbeatLoop(ctx) })
+	running.Go(func() { n.rosterLoop(ctx) })
 	n.listen(ctx, subscription)
 }

@@ -7,10 +7,17 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/shared"
 	"srsx/test/waittest"
 )
 
-func itemsAreComparedAndSet(t *testing.T, b subject) {
+func itemsAreComparedAndSet(t *testing.T, balancer subject) {
+	owner, ok := balancer.Balancer.(interface{ Store() *shared.Store })
+	if !ok {
+		t.Fatal("the balancer shares its log with no store")
+	}
+	b := owner.Store()
+
 	waittest.Eventually(t, "all members read tables", func() bool { return b.AllReadTables() == nil })
 	before := b.Tables()
 	keys := b.WatchTable("keys")

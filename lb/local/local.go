@@ -15,6 +15,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/liveness"
 	"srsx/lb/replicated"
+	"srsx/lb/shared"
 )
 
 // Config of a [Balancer]. Zero values mean the defaults.
@@ -25,6 +26,7 @@ type Config struct {
 	TTL    time.Duration   // silence after which an origin is probed; default 30 s
 	Probe  liveness.Prober // default: liveness.NoProbe
 	Log    *slog.Logger    // default: none
+	Store  *shared.Store   // default: one without a disk
 	// Previous is the state that the previous process saved, or nil. Its holds are
 	// released; inherited sessions take them again.
 	Previous *fsm.State
@@ -41,6 +43,7 @@ func New(config Config) *Balancer {
 	self := fsm.Holder{Peer: config.Peer, Epoch: 1}
 	b := replicated.New(replicated.Config{
 		Holder: self, Policy: config.Policy, Limits: config.Limits, TTL: config.TTL, Probe: config.Probe, Log: config.Log,
+		Store: config.Store,
 	})
 	log := &memoryLog{balancer: b, started: time.Now(), state: cmp.Or(config.Previous, fsm.NewState())}
 	for _, stream := range log.state.HeldBy(self) {
@@ -49,11 +52,24 @@ func New(config Config) *Balancer {
 			fsm.Unpublish{Stream: stream, Generation: p.Generation},
 			fsm.Release{Stream: stream, Generation: p.Generation, Holder: self})
 	}
+
+	// The log starts with the items of the disk, and with those that the previous process could not save.
+	b.Store().Restored(log.state)
+	log.state.SetTables(b.Store().Tables())
+
 	b.StartStandalone(log)
 	return &Balancer{b, log}
 }
 
-// SaveState writes the state as a backup or, after Close, for the next process.
+// HandOver writes the state for the next process, which reads the items from the disk. Call it when the
+// balancer and its store are closed.
+func (b *Balancer) HandOver(w io.Writer) error {
+	b.log.View(func(s *fsm.State) { s.SetTables(b.Store().ForSuccessor()) })
+
+	return b.SaveState(w)
+}
+
+// SaveState writes the state as a backup.
 func (b *Balancer) SaveState(w io.Writer) error {
 	var snapshot *fsm.Snapshot
 	b.log.View(func(s *fsm.State) { snapshot = s.Snapshot() })
@@ -70,7 +86,7 @@ func (b *Balancer) Restore(backup *fsm.State) error {
 	l.state = backup
 	b.Restored(backup)
 	l.mu.Unlock()
-	return b.SaveItems()
+	return b.Store().Commit()
 }
 
 // memoryLog implements replicated.Node for one peer. It stores no entries.

@@ -20,6 +20,7 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/liveness"
+	"srsx/lb/shared"
 )
 
 // Node is this peer's access to the shared log; see node.Node.
@@ -53,6 +54,8 @@ type Config struct {
 	Probe    liveness.Prober // default: liveness.NoProbe
 	LeaseTTL time.Duration   // silence after which a peer loses its holds; default 30 s
 	Log      *slog.Logger    // for the state of origins; default: none
+	// Store shares the log: the balancer passes on its entries, and runs it. Default: one without a disk.
+	Store *shared.Store
 }
 
 // Balancer implements lb.Balancer on a shared log. It places nothing before Run.
@@ -65,8 +68,6 @@ type Balancer struct {
 	mover      *workQueue[lb.Stream, struct{}]
 	feeds      *workQueue[feed, fsm.Command] // the latest report of each feed, until it is in the log
 	heartbeats *heartbeats
-	items      *knownItems
-	saver      itemSaver
 	measured   *measurements
 	rests      rests
 	former     formerHolders
@@ -96,6 +97,10 @@ func New(config Config) *Balancer {
 	if config.Probe == nil {
 		config.Probe = liveness.NoProbe
 	}
+	if config.Store == nil {
+		config.Store = shared.New(shared.Config{Schema: Tables()})
+	}
+
 	b := &Balancer{
 		replica:    newReplica(),
 		config:     config,
@@ -105,7 +110,6 @@ func New(config Config) *Balancer {
 		feeds:      newWorkQueue[feed, fsm.Command](),
 		heartbeats: newHeartbeats(),
 		measured:   newMeasurements(),
-		items:      newKnownItems(),
 		originLog:  originLog{changed: make(chan struct{}, 1)},
 		leadership: make(chan bool, 1),
 	}
@@ -121,6 +125,7 @@ func (b *Balancer) Run(ctx context.Context, node Node) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	defer context.AfterFunc(b.ctx, stop)() //nolint:contextcheck // either context stops it
+	b.Store().Attach(node)
 	b.node.Store(&node)
 	var loops sync.WaitGroup
 	defer loops.Wait()
@@ -129,8 +134,7 @@ func (b *Balancer) Run(ctx context.Context, node Node) {
 	loops.Go(func() { b.reportLoop(ctx, node) })
 	loops.Go(func() { b.moveLoop(ctx, node) })
 	loops.Go(func() { b.feedLoop(ctx, node) })
-	loops.Go(func() { b.offerLoop(ctx, node) })
-	loops.Go(func() { b.saveLoop(ctx) })
+	loops.Go(func() { b.Store().Run(ctx, b.Leads) })
 	if b.config.Log != nil {
 		loops.Go(func() { b.originLogLoop(ctx) })
 	}
@@ -144,8 +148,11 @@ func (b *Balancer) Close() error {
 	if b.standalone != nil {
 		b.standalone.running.Wait()
 	}
-	return b.stopSaving()
+	return nil
 }
+
+// Store returns [Config.Store].
+func (b *Balancer) Store() *shared.Store { return b.config.Store }
 
 // SetPolicy replaces the policy that this peer uses while it leads, and for its publishers' copies.
 func (b *Balancer) SetPolicy(p fsm.Policy) {
@@ -183,10 +190,10 @@ func (b *Balancer) Decisive() error {
 func (b *Balancer) Leads() bool { return b.leader.Load() != nil }
 
 // Applied must be called after each log entry, in order and with exclusive access to s.
-func (b *Balancer) Applied(s *fsm.State, _ time.Time, results []fsm.Result) {
+func (b *Balancer) Applied(s *fsm.State, at time.Time, results []fsm.Result) {
 	b.noteFormerHolders(s, results) // first, so that a reader finds a holder in one place or the other
 	b.publish(s, results)
-	b.items.applied(results)
+	b.Store().Applied(s, at, results)
 	l := b.leader.Load()
 	for i := range results {
 		for _, change := range results[i].Changes {
@@ -208,7 +215,7 @@ func (b *Balancer) Restored(s *fsm.State) {
 		b.former.skipped(time.Now())
 	}
 	b.publishRestored(s)
-	b.items.restored(s)
+	b.Store().Restored(s)
 	if l := b.leader.Load(); l != nil {
 		l.reset(s)
 	}

@@ -23,6 +23,13 @@ const (
 	keptFor   = 30 * 24 * time.Hour
 )
 
+// Tables describes the balancer's own tables.
+func Tables() []lb.Table {
+	expiry := func(row lb.Item) (time.Time, []lb.Item) { return row.Written().Add(keptFor), nil }
+
+	return []lb.Table{{Name: keptTable, Expiry: expiry}}
+}
+
 // keptSettings is what an operator has set for an origin. Its JSON is stored in the log.
 type keptSettings struct {
 	Name       string    `json:"name,omitempty"`    // device id
@@ -133,9 +140,9 @@ func (b *Balancer) ForgetOrigin(ctx context.Context, id lb.OriginID) error {
 		}
 		write.Value = string(value)
 	}
-	if old, _ := b.Tables().Get(keptTable, string(id)); old.Value != write.Value {
+	if old, _ := b.Store().Tables().Get(keptTable, string(id)); old.Value != write.Value {
 		write.Revision = old.Revision
-		if err := b.WriteItems(ctx, write); err != nil {
+		if err := b.Store().WriteItems(ctx, write); err != nil {
 			return err
 		}
 	}
@@ -144,7 +151,7 @@ func (b *Balancer) ForgetOrigin(ctx context.Context, id lb.OriginID) error {
 
 func (b *Balancer) dropKept(ctx context.Context, item lb.Item) {
 	if item.Value != "" {
-		_ = b.WriteItems(ctx, lb.ItemWrite{Table: keptTable, Key: item.Key, Revision: item.Revision}) // it expires otherwise
+		_ = b.Store().WriteItems(ctx, lb.ItemWrite{Table: keptTable, Key: item.Key, Revision: item.Revision}) // it expires otherwise
 	}
 }
 
@@ -180,12 +187,6 @@ func (j *janitor) run(ctx context.Context, now time.Time) {
 		}
 		if err == nil {
 			forgotten++
-		}
-	}
-	for item := range j.balancer.Tables().Scan(keptTable, "") {
-		if now.Sub(time.UnixMilli(int64(item.Revision))) > keptFor {
-			j.balancer.dropKept(ctx, item)
-			break
 		}
 	}
 }

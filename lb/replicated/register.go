@@ -130,7 +130,7 @@ func (b *Balancer) putOrigin(ctx context.Context, l *leader, o lb.Origin) (err e
 	before := b.snapshot.Load()
 	if _, known := before.Origin(o.ID); !known {
 		var settings keptSettings
-		settings, kept = formerSettings(before, b.Tables(), &o)
+		settings, kept = formerSettings(before, b.Store().Tables(), &o)
 		commands = append(commands, settings.commands(o.ID)...)
 	}
 	results, err := l.node.Propose(ctx, commands...)

@@ -20,7 +20,8 @@ func (b *Balancer) StartStandalone(node Node) {
 	b.standalone = &standalone{}
 	b.node.Store(&node)
 	node.View(b.publishRestored)
-	node.View(b.items.restored)
+	node.View(b.Store().Restored)
+	b.Store().Attach(node)
 	signal(b.originLog.changed)
 	b.startLeading(b.ctx, node)
 	b.standalone.running.Go(func() { b.Run(b.ctx, node) })

@@ -39,6 +39,7 @@ type Token struct {
 	Role   Role
 	Secret string
 	From   identify.Networks // allowed callers; empty: all
+	Prefix string            // with the role Keys: of the short names of its streams; empty: all
 }
 
 // Role is the permission that a token grants.
@@ -49,6 +50,7 @@ const (
 	Read     Role = "read"
 	Write    Role = "write"
 	Register Role = "register"
+	Keys     Role = "keys" // creates, lists and revokes stream keys, and opens their locks
 )
 
 // thisHost names a local caller without a token in the audit log.
@@ -92,6 +94,8 @@ func (a Access) authenticate(r *http.Request) (by string, err error) {
 	switch {
 	case !ok || token.Role == Register:
 		return "", jsonapi.Refuse(http.StatusUnauthorized, "wrong token")
+	case token.Role == Keys && !isKeyRoute(r):
+		return token.Name, jsonapi.Refuse(http.StatusForbidden, "token "+token.Name+" is for stream keys")
 	case token.Role == Read && needsWrite:
 		return token.Name, jsonapi.Refuse(http.StatusForbidden, "token "+token.Name+" is for reading")
 	default:
@@ -117,7 +121,7 @@ func (a Access) find(secret string, caller netip.Addr) (found Token, ok bool) {
 // registration authenticates a registration and returns the caller's name.
 func (a Access) registration(r *http.Request) (by string, hasToken bool, err error) {
 	for _, secret := range []string{r.PathValue("token"), bearer(r)} {
-		if token, ok := a.find(secret, addrOf(r)); ok && token.Role != Read {
+		if token, ok := a.find(secret, addrOf(r)); ok && (token.Role == Register || token.Role == Write) {
 			return token.Name, true, nil
 		}
 	}

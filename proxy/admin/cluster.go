@@ -53,6 +53,10 @@ func (a *clusterAPI) leave(r *http.Request) (object, error) {
 }
 
 func (a *clusterAPI) forceLeave(r *http.Request) (object, error) {
+	if a.state.shared == nil {
+		return nil, errAlone
+	}
+
 	name, err := nodeField(r)
 	if err == nil && name == "" {
 		err = jsonapi.BadField("node", "is missing")
@@ -60,7 +64,7 @@ func (a *clusterAPI) forceLeave(r *http.Request) (object, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, a.cluster.ForceLeave(r.Context(), name)
+	return nil, a.state.shared.ForceLeave(r.Context(), name)
 }
 
 func nodeField(r *http.Request) (string, error) {

@@ -41,8 +41,19 @@ type Backups interface {
 	// SaveSnapshot writes the state. RestoreSnapshot replaces it on all peers. Learn merges in the
 	// missing entries from another cluster's snapshot.
 	SaveSnapshot(ctx context.Context, w io.Writer) error
-	RestoreSnapshot(ctx context.Context, r io.Reader) error
-	Learn(ctx context.Context, r io.Reader) (Learnt, error)
+	RestoreSnapshot(ctx context.Context, r io.Reader, options MergeOptions) (Restored, error)
+	Learn(ctx context.Context, r io.Reader, options MergeOptions) (Learnt, error)
+}
+
+// MergeOptions say what a fleet takes from a snapshot.
+type MergeOptions struct {
+	Foreign bool // also the shared configuration and stream keys of another fleet
+}
+
+// Restored is the result of a restore.
+type Restored struct {
+	Warnings    []string
+	Unconfirmed []string // names of peers, in any order and possibly repeated
 }
 
 // Shared is the state that peers share, by Raft or Redis.
@@ -51,6 +62,8 @@ type Shared interface {
 	// copy has all acknowledged changes.
 	Freshness() Freshness
 	Barrier(ctx context.Context) error
+	// ForceLeave removes another peer permanently.
+	ForceLeave(ctx context.Context, name string) error
 }
 
 // Cluster manages a Raft cluster.
@@ -59,8 +72,6 @@ type Cluster interface {
 	Join(ctx context.Context, addrs ...string) error
 	// Leave removes this peer permanently, then stops its process.
 	Leave(ctx context.Context) error
-	// ForceLeave removes another peer permanently.
-	ForceLeave(ctx context.Context, name string) error
 
 	// Servers lists the Raft members. RemoveServer and TransferLeadership take a name or an id.
 	// With an empty name, TransferLeadership picks the best voter.
@@ -78,10 +89,13 @@ type Cluster interface {
 // Config configures a [Server]. Zero values mean the defaults.
 type Config struct {
 	Balancer lb.Balancer     // required
+	Store    lb.Store        // required for stream keys
 	Sessions Sessions        // required
 	Members  func() []Member // required
 	Pulls    func() []Pull   // default: none
 	Leader   func() string   // the leader's name, or ""; required
+	// MemberNames lists the peers that must confirm a change, whether they run or not; default: none.
+	MemberNames func() []string
 	// States returns each peer's state by name, from local knowledge; default: none.
 	States   func() map[string]string
 	Node     string              // this peer's name
@@ -104,8 +118,8 @@ type Config struct {
 	// without secrets. Both are required.
 	Diagnose   func(ctx context.Context) []doctor.Finding
 	DebugFiles func() map[string][]byte
-	// Expiring names this peer's certificates that need renewal, for the doctor of every peer; default: none.
-	Expiring func() []doctor.Finding
+	// OwnFindings has what only this peer knows, such as an old certificate, for the doctor of every peer; default: none.
+	OwnFindings func() []doctor.Finding
 
 	Configuration Configuration // required for its routes
 	Channels      Channels      // default: there are none
@@ -145,8 +159,8 @@ func (c Config) withDefaults() Config {
 	if c.Pulls == nil {
 		c.Pulls = func() []Pull { return nil }
 	}
-	if c.Expiring == nil {
-		c.Expiring = func() []doctor.Finding { return nil }
+	if c.OwnFindings == nil {
+		c.OwnFindings = func() []doctor.Finding { return nil }
 	}
 	if c.OriginTTL <= 0 {
 		c.OriginTTL = 30 * time.Second

@@ -54,8 +54,9 @@ func (g *guard) action(do jsonapi.Action) http.Handler { return g.handler(do.Ser
 // handler enforces the access rules and audits each write.
 func (g *guard) handler(handle http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		by, err := g.rules.Load().admit(r)
-		g.serveAudited(w, r, by, err, handle)
+		rules := g.rules.Load()
+		by, err := rules.admit(r)
+		g.serveAudited(w, rules.withScope(r), by, err, handle)
 	})
 }
 

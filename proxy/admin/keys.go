@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -46,7 +45,6 @@ type keysAPI struct {
 	rules  ClientRules
 	state  sharedState
 	peers  *peers.Group
-	states func() map[string]string
 }
 
 func viewKey(k streamkey.Key) StreamKey {
@@ -76,6 +74,11 @@ func (a *keysAPI) create(r *http.Request) (object, error) {
 	}
 	jsonapi.AuditDetail(r, "stream", want.Stream.Short())
 	jsonapi.AuditDetail(r, "publish", want.Publish)
+	err = checkScope(r, want.Stream.Short())
+	if err != nil {
+		return nil, err
+	}
+
 	key, secret, change, err := a.issuer.Create(r.Context(), want)
 	if err != nil {
 		return nil, err
@@ -145,34 +148,26 @@ func keyedStream(text string, site Site) (lb.Stream, error) {
 	return stream, nil
 }
 
-// awaitPeers waits until the other peers have a change, and warns of those that do not.
+// awaitPeers waits until all members have saved a change, and warns of those that have not.
 func (a *keysAPI) awaitPeers(r *http.Request, change streamkey.Change, effect string) {
-	missing := a.peers.AwaitKeyChange(r.Context(), change)
-	for name, state := range a.states() {
-		if state == "failed" {
-			missing = append(missing, name)
-		}
-	}
-	slices.Sort(missing)
-	if len(missing) > 0 {
-		jsonapi.Warn(r, "not confirmed by "+firstFew(slices.Compact(missing))+": "+effect+" when the peer has caught up")
+	if missing := a.peers.AwaitKeyChange(r.Context(), change); len(missing) > 0 {
+		jsonapi.Warn(r, notConfirmed(missing, effect))
 	}
 }
 
 func (a *keysAPI) list(r *http.Request) (object, error) {
-	page, err := jsonapi.PageOf(r, defaultKeyCount)
+	query, err := keyQueryOf(r)
 	if err != nil {
 		return nil, err
 	}
-	query := streamkey.Query{Prefix: r.URL.Query().Get("prefix"), Start: page.Start, Count: page.Count}
-	if text := r.URL.Query().Get("stream"); text != "" {
-		stream, parseErr := lb.ParseStream(text)
-		if parseErr != nil {
-			return nil, jsonapi.BadField("stream", "is not app/name or vhost/app/name")
-		}
-		query.Stream = identify.Canonical(stream)
+
+	var keys []streamkey.Key
+	var total int
+	if note := r.URL.Query().Get("note"); note != "" {
+		keys, total, err = a.issuer.ListByNote(query, note)
+	} else {
+		keys, total, err = a.issuer.List(query)
 	}
-	keys, total, err := a.issuer.List(query)
 	if err != nil {
 		return nil, err
 	}
@@ -200,6 +195,10 @@ func (a *keysAPI) find(r *http.Request) (id string, key streamkey.Key, err error
 	if errors.Is(err, streamkey.ErrUnknown) || errors.Is(err, streamkey.ErrRevoked) {
 		err = fmt.Errorf("%w: %w", lb.ErrNotFound, err)
 	}
+	if err == nil {
+		err = checkScope(r, key.Stream.Short())
+	}
+
 	return id, key, err
 }
 
@@ -249,6 +248,11 @@ func (a *keysAPI) open(r *http.Request) (object, error) {
 	stream = identify.Canonical(stream)
 	jsonapi.AuditDetail(r, "stream", streamkey.Hide(stream.Short()))
 	jsonapi.AuditDetail(r, "publish", !request.Play)
+	err = checkScope(r, stream.Short())
+	if err != nil {
+		return nil, err
+	}
+
 	if _, locked := a.issuer.Lock(stream, !request.Play); !locked {
 		jsonapi.Warn(r, "the stream needed no key in this direction")
 	}

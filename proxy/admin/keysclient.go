@@ -2,8 +2,10 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -48,7 +50,11 @@ type KeyQuery struct {
 	Stream       string // only the keys of this stream
 	Prefix       string // or of the streams that start with this
 	Start, Count int
+	Note         string // only the keys with exactly this note
 }
+
+// ErrNoteIgnored means that a peer has answered a query by note with other keys.
+var ErrNoteIgnored = errors.New("this peer's release cannot list keys by their note; upgrade it")
 
 // CreateKey creates a stream key. The warnings name peers that do not have it yet, and rules that
 // would refuse its holder.
@@ -59,15 +65,25 @@ func (c *Client) CreateKey(ctx context.Context, request KeyRequest) (key Created
 
 // ListKeys returns a page of stream keys, ordered by stream, and the number on all pages.
 func (c *Client) ListKeys(ctx context.Context, q KeyQuery) (keys []StreamKey, total int, err error) {
-	query := url.Values{"stream": {q.Stream}, "prefix": {q.Prefix}, "start": {strconv.Itoa(q.Start)}}
+	query := url.Values{"start": {strconv.Itoa(q.Start)}}
+	for name, value := range map[string]string{"stream": q.Stream, "prefix": q.Prefix, "note": q.Note} {
+		if value != "" {
+			query.Set(name, value)
+		}
+	}
 	if q.Count > 0 {
 		query.Set("count", strconv.Itoa(q.Count))
 	}
+
 	var page struct {
 		Keys  []StreamKey
 		Total int
 	}
 	err = c.Get(ctx, keysPath+"?"+query.Encode(), &page)
+	if q.Note != "" && slices.ContainsFunc(page.Keys, func(k StreamKey) bool { return k.Note != q.Note }) {
+		return nil, 0, ErrNoteIgnored
+	}
+
 	return page.Keys, page.Total, err
 }
 

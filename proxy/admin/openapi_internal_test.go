@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"flag"
 	"maps"
+	"net/http"
 	"os"
 	"reflect"
 	"regexp"
@@ -86,14 +87,13 @@ func describeAPI(t *testing.T) object {
 	for route := range undescribed {
 		t.Errorf("%s needs a row in operations_internal_test.go", route)
 	}
-	s.of(reflect.TypeFor[eventView]()) // of the event stream, whose items OpenAPI 3.0 cannot describe
 	s.byName["Error"] = object{"type": "object", "required": []string{"code", "error"}, "properties": object{
 		"code": object{"type": "integer", "description": "the HTTP status"}, "error": object{"type": "string"}, "warnings": stringList(),
 	}}
 	return object{
 		"openapi": "3.0.3",
 		"info": object{
-			"title": "srsx system API", "version": "1",
+			"title": "srsx system API", "version": "1", "license": object{"name": "MIT", "url": "https://opensource.org/license/mit"},
 			"description": "Each peer serves this API at -system-api. Releases add fields, but never rename or remove one. " +
 				"A caller on the peer's own host needs no token.",
 		},
@@ -126,20 +126,24 @@ type schemas struct {
 }
 
 func (s schemas) operation(o operation, path string, row documented) object {
-	described := object{"operationId": o.id, "tags": []string{row.section}, "description": row.text}
+	described := object{"operationId": o.id, "summary": summaryOf(o.id), "tags": []string{row.section}, "description": row.text}
 	switch row.access {
 	case "public":
 		described["security"] = []object{}
 	case "write":
 		described["description"] = row.text + "\n\nNeeds the role write."
 	}
+	if isKeyRoute(&http.Request{Pattern: o.route}) {
+		described["description"] = row.text + "\n\nNeeds the role keys or " + row.access + "."
+	}
+
 	var parameters []object
 	for _, found := range regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(path, -1) {
 		parameters = append(parameters, object{"name": found[1], "in": "path", "required": true, "schema": object{"type": "string"}})
 	}
 	for name := range strings.FieldsSeq(o.query) {
 		parameter := object{"name": name, "in": "query", "schema": object{"type": queryParameters[name]}}
-		if queryParameters[name] == "boolean" {
+		if queryParameters[name] == "boolean" && name != "foreign" {
 			parameter["description"] = "Any value turns it on, so omit it for false."
 		}
 		parameters = append(parameters, parameter)
@@ -152,9 +156,19 @@ func (s schemas) operation(o operation, path string, row documented) object {
 	}
 	described["responses"] = object{
 		"200":     object{"description": "success", "content": s.response(o)},
+		"4XX":     object{"$ref": "#/components/responses/Failure"},
 		"default": object{"$ref": "#/components/responses/Failure"},
 	}
 	return described
+}
+
+// summaryOf spells an operation's id out: listKeys becomes "List keys".
+func summaryOf(id string) string {
+	words := regexp.MustCompile(`[A-Z][a-z]+`).ReplaceAllStringFunc(id, func(word string) string { return " " + strings.ToLower(word) })
+	words = regexp.MustCompile(`[A-Z]+`).ReplaceAllString(words, " $0")
+	words = strings.Replace(words, "open API", "OpenAPI", 1)
+
+	return strings.ToUpper(words[:1]) + words[1:]
 }
 
 func (m media) content() object {
@@ -178,6 +192,11 @@ func (s schemas) request(body any) object {
 }
 
 func (s schemas) response(o operation) object {
+	if o.data == media("text/event-stream") { // OpenAPI 3.0 has no field for the items of a stream
+		events := object{"schema": object{"type": "string"}, "x-itemSchema": s.of(reflect.TypeFor[eventView]())}
+		return object{"text/event-stream": events}
+	}
+
 	if m, isMedia := o.data.(media); isMedia {
 		return m.content()
 	}

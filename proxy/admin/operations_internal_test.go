@@ -26,8 +26,8 @@ type media string
 // queryParameters has the JSON type of each.
 var queryParameters = map[string]string{
 	"start": "integer", "count": "integer", "seconds": "integer", "max_moves": "integer", "consistent": "boolean", "recent": "boolean",
-	"trouble": "boolean",
-	"prefix":  "string", "origin": "string", "stream": "string", "peer": "string", "protocol": "string", "within": "string",
+	"trouble": "boolean", "foreign": "boolean", "note": "string",
+	"prefix": "string", "origin": "string", "stream": "string", "peer": "string", "protocol": "string", "within": "string",
 }
 
 // Types for the bodies that handlers build as maps. TestResponsesMatchTheOpenAPIFile holds them against real ones.
@@ -243,7 +243,7 @@ var operations = []operation{
 	{route: "GET /api/v1/events", id: "followEvents", query: "recent", data: media("text/event-stream")},
 
 	{route: "POST /api/v1/keys", id: "createKey", body: KeyRequest{}, data: CreatedKey{}},
-	{route: "GET /api/v1/keys", id: "listKeys", query: "stream prefix start count consistent", data: streamKeyList{}},
+	{route: "GET /api/v1/keys", id: "listKeys", query: "stream prefix note start count consistent", data: streamKeyList{}},
 	{route: "GET /api/v1/keys/{id}", id: "getKey", data: StreamKey{}},
 	{route: "DELETE /api/v1/keys/{id}", id: "revokeKey"},
 	{route: "POST /api/v1/locks/open", id: "openStream", body: OpenRequest{}},
@@ -270,8 +270,8 @@ var operations = []operation{
 	{route: "DELETE /api/v1/raft/peers/{name}", id: "removeRaftPeer"},
 	{route: "POST /api/v1/raft/transfer-leader", id: "transferLeader", body: nodeRequest{}},
 	{route: "GET /api/v1/snapshot", id: "saveSnapshot", data: media(snapshotType)},
-	{route: "PUT /api/v1/snapshot", id: "restoreSnapshot", body: media(snapshotType)},
-	{route: "POST /api/v1/snapshot", id: "mergeSnapshot", body: media(snapshotType), data: Learnt{}},
+	{route: "PUT /api/v1/snapshot", id: "restoreSnapshot", query: "foreign", body: media(snapshotType)},
+	{route: "POST /api/v1/snapshot", id: "mergeSnapshot", query: "foreign", body: media(snapshotType), data: Learnt{}},
 	{route: "GET /api/v1/keyring", id: "listClusterKeys", data: clusterKeyList{}},
 	{route: "POST /api/v1/keyring", id: "installClusterKey", body: clusterKeyRequest{}},
 	{route: "PUT /api/v1/keyring/{fingerprint}", id: "useClusterKey", body: none{}},

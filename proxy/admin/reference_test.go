@@ -53,7 +53,7 @@ func TestReferenceHasEveryRoute(t *testing.T) {
 
 func TestReferenceMatchesAccessRules(t *testing.T) {
 	a := start(t, func(c *admin.Config) {
-		c.Access = admin.Access{Tokens: []admin.Token{{Name: "r", Role: admin.Read, Secret: "r"}}}
+		c.Access = admin.Access{Tokens: []admin.Token{{Name: "r", Role: admin.Read, Secret: "r"}, {Name: "k", Role: admin.Keys, Secret: "k"}}}
 		c.Diagnose = func(context.Context) []doctor.Finding { return nil }
 		c.Configuration = emptyConfiguration{}
 		c.DebugFiles = func() map[string][]byte { return nil }
@@ -77,6 +77,11 @@ func TestReferenceMatchesAccessRules(t *testing.T) {
 		}
 		if refused := ask(route, "r") == http.StatusForbidden; refused != (access == "write") {
 			t.Errorf("%s is for %s, and a reader is refused: %t", route, access, refused)
+		}
+
+		isForKeys := strings.Contains(route, "/v1/keys") || strings.Contains(route, "/v1/locks")
+		if access != "public" && !isForKeys && ask(route, "k") != http.StatusForbidden {
+			t.Errorf("%s is open to the role keys", route)
 		}
 	}
 }

@@ -27,7 +27,7 @@ func (s *Server) routes() {
 	capacity := &capacityAPI{c.Balancer, s.names}
 	sessions := &sessionsAPI{s.peers, s.names, c.Pulls}
 	streamHealth := streamHealthAPI{s.monitor}
-	keys := &keysAPI{streamkey.NewIssuer(c.Balancer), c.SiteAt, c.ClientRules, state, s.peers, c.States}
+	keys := &keysAPI{streamkey.NewIssuer(c.Store), c.SiteAt, c.ClientRules, state, s.peers}
 	cluster := &clusterAPI{c.Cluster, state, c.Members, c.Leader, c.Sessions.Decisive}
 	doctor := &doctorAPI{c.Diagnose, c.Balancer, c.Sessions, s.peers, s.names, s.register.heartbeatBlock, c.Channels}
 	debugCalls := map[string]jsonapi.Action{"members.json": cluster.listMembers, "origins.json": origins.list, "doctor.json": doctor.examine}
@@ -102,7 +102,7 @@ func (s *Server) routes() {
 
 	s.mux.Handle("POST /api/v1/cluster/join", raft(cluster.join))
 	s.mux.Handle("POST /api/v1/cluster/leave", raft(cluster.leave))
-	s.mux.Handle("POST /api/v1/cluster/force-leave", raft(cluster.forceLeave))
+	s.mux.Handle("POST /api/v1/cluster/force-leave", guarded(cluster.forceLeave))
 	s.mux.Handle("GET /api/v1/raft/peers", raft(cluster.raftPeers))
 	s.mux.Handle("DELETE /api/v1/raft/peers/{name}", raft(cluster.removePeer))
 	s.mux.Handle("POST /api/v1/raft/transfer-leader", raft(cluster.transferLeader))

@@ -50,7 +50,7 @@ func NewServer(config Config) *Server {
 	s := &Server{config: c}
 	s.SetLimits(c.Limits)
 	s.guard = newGuard(c.Access, c.Balancer.Origins, c.Log)
-	s.peers = &peers.Group{Node: c.Node, Table: c.Sessions, Keys: streamkey.In(c.Balancer), Transport: c.AskPeers, OwnProblems: s.ownProblems}
+	s.peers = &peers.Group{Node: c.Node, Table: c.Sessions, Keys: streamkey.In(c.Store), Members: c.MemberNames, Transport: c.AskPeers, OwnProblems: s.ownProblems}
 	s.names = newOriginNames(c.Balancer)
 	s.views = &views{c.Balancer, s.names}
 	s.finder = discovery.New(discovery.Config{
@@ -72,7 +72,7 @@ func NewServer(config Config) *Server {
 
 func (s *Server) ownProblems() peers.Problems {
 	findings := discoveryFindings(s.finder.Statuses(), s.names)
-	findings = append(findings, s.config.Expiring()...)
+	findings = append(findings, s.config.OwnFindings()...)
 	findings = append(findings, settingFindings(s.config.Adviser.Lacks(), s.names)...)
 	return peers.Problems{Refused: s.register.refusals.Recent(), Findings: findings}
 }

@@ -3,6 +3,8 @@ package admin
 import (
 	"log/slog"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"srsx/proxy/admin/jsonapi"
@@ -72,12 +74,30 @@ func (s sharedState) saveSnapshot(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s sharedState) restoreSnapshot(w http.ResponseWriter, r *http.Request) {
-	err := s.backups.RestoreSnapshot(r.Context(), r.Body)
+	result, err := s.backups.RestoreSnapshot(r.Context(), r.Body, mergeOptionsOf(r))
 	s.log.WarnContext(r.Context(), "state restored by API", "client", r.RemoteAddr, "err", err)
-	jsonapi.Reply(w, nil, err)
+
+	if len(result.Unconfirmed) > 0 {
+		result.Warnings = append(result.Warnings, notConfirmed(result.Unconfirmed, "the backup's rules and keys apply there"))
+	}
+	jsonapi.Reply(w, nil, err, result.Warnings...)
+}
+
+func mergeOptionsOf(r *http.Request) MergeOptions {
+	return MergeOptions{Foreign: r.URL.Query().Get("foreign") == "true"}
+}
+
+// NotConfirmed starts the warning that names the peers which may lack a change.
+const NotConfirmed = "not confirmed by "
+
+// notConfirmed names every peer, because the operator must deal with each of them.
+func notConfirmed(peers []string, effect string) string {
+	names := slices.Compact(slices.Sorted(slices.Values(peers)))
+
+	return NotConfirmed + strings.Join(names, ", ") + ": " + effect + " when the peer has caught up and saved the change; srsx doctor shows the cause"
 }
 
 func (s sharedState) learn(w http.ResponseWriter, r *http.Request) {
-	learnt, err := s.backups.Learn(r.Context(), r.Body)
+	learnt, err := s.backups.Learn(r.Context(), r.Body, mergeOptionsOf(r))
 	jsonapi.Reply(w, jsonapi.WithData(learnt), err)
 }

@@ -62,6 +62,14 @@ func (b *build) withClock(tb testing.TB) {
 	b.add(tb, filepath.Join(peertest.Root(tb), "cmd", "srsx", "chaosclock.go"), clockPoller)
 }
 
+// BuildWithClock returns a binary of srsx whose clock is off by the seconds in a file, and the
+// environment variable that names this file.
+func BuildWithClock(tb testing.TB) (binary, variable string) {
+	tb.Helper()
+
+	return buildFor(tb, Setup{Clocks: true}), clockFile
+}
+
 // setClock sets the clock offset of peer i.
 func (f *Fleet) setClock(tb testing.TB, i int, by time.Duration) {
 	tb.Helper()

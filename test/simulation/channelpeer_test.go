@@ -39,7 +39,7 @@ func (s *studio) start(id string) {
 	p := &channelPeer{studio: s, id: id, host: s.net.start(id)}
 	p.balancer = replicated.New(replicated.Config{Holder: fsm.Holder{Peer: id, Epoch: uint64(time.Now().UnixNano())}})
 	p.controller = control.New(control.Config{
-		ID: id, Name: id, Store: p.balancer, Group: p,
+		ID: id, Name: id, Store: p.balancer.Store(), Group: p,
 		HasViewers:  func(lb.Stream) bool { return p.hasViewer.Load() },
 		IsPublished: func(stream lb.Stream) bool { return s.origin.publisherOf(stream) != nil },
 	})

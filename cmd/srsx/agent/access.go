@@ -21,7 +21,7 @@ func (a *agent) newGuard() *access.Guard {
 			Ask: visits.all, AskOne: visits.one, Keepers: a.group.VisitKeepers,
 		}
 	}
-	peers.StreamKeys = streamkey.In(a.balancer)
+	peers.StreamKeys = streamkey.In(a.store)
 	peers.PreviewKey = signingKey(a.group, previews, deriveKey(a.localKey, previews))
 	peers.PullQuery = a.config.UpstreamQuery
 	guard := access.New(a.config.ClientAccess, peers)

@@ -18,6 +18,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"golang.org/x/sync/errgroup"
 
+	"srsx/cluster/itemfile"
 	"srsx/cluster/node"
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
@@ -25,6 +26,7 @@ import (
 	"srsx/cmd/srsx/otlp"
 	"srsx/cmd/srsx/reconfig"
 	"srsx/lb"
+	"srsx/lb/shared"
 	"srsx/proxy/admin"
 	"srsx/proxy/channel"
 	"srsx/proxy/channel/control"
@@ -67,6 +69,7 @@ type agent struct {
 	tcp     map[string]net.Listener     // by flag
 	udp     map[string]*datagram.Socket // by flag
 
+	store       *shared.Store
 	balancer    balancer
 	group       peerGroup   // nil with -lb memory
 	raft        *raftGroup  // nil without -lb raft
@@ -147,20 +150,30 @@ func (a *agent) run(ctx context.Context) (err error) {
 		return err
 	}
 	runtime.GOMAXPROCS(netloop.Processors())
+
+	disk := itemfile.NewDisk(a.dir.Path(itemsFile))
+	defer disk.Close()
+	err = disk.Preload() // while a predecessor still serves
+	if err != nil {
+		return err
+	}
+
 	a.predecessor, a.inherited, err = a.ports.AwaitPredecessor(ctx)
 	if err != nil {
 		return err
 	}
+	err = a.openStore(disk)
+	if err != nil {
+		return err
+	}
+
 	a.kinds = newOriginKinds(a.config, func() []lb.OriginStatus { return a.balancer.Origins() }) // for the backend's probes
 	err = a.openBackend(ctx)
 	if err != nil {
 		return err
 	}
 	defer a.closeBackend(ctx) // after the sessions, which release their placements to it
-	err = a.openItems()
-	if err != nil {
-		return err
-	}
+	a.startedWithState = a.hasState()
 	a.configs = a.newConfigs()
 	a.backendOpen.Store(true)
 	traces, err := otlp.Open(ctx, a.process.Version, a.config.OTelEnv)

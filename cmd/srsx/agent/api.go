@@ -25,10 +25,10 @@ func (a *agent) newAdmin() *admin.Server {
 		Access: a.config.Access(a.config.Advertise, a.node), Origins: a.originRules(),
 		URL: a.systemURL(), Limits: a.config.Limits.State(), OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,
 		Role: a.config.Role, Sign: a.sign, Redact: a.guard.Redact, Probe: probeOrigin, Kinds: a.kinds,
-		Identify: a.kinds.Identify, Adviser: a.kinds.adviser, Expiring: a.expiryFindings, OriginWait: a.router.OriginWait,
+		Identify: a.kinds.Identify, Adviser: a.kinds.adviser, OwnFindings: a.ownFindings, OriginWait: a.router.OriginWait,
 		SiteAt: a.siteAt, ClientRules: a.guard, DroppedDatagrams: a.droppedDatagrams,
-		VHostOf:       a.vhosts.Of,
-		Configuration: a.configs, Channels: a.channels, Backups: a.backups(), Joined: a.ready,
+		VHostOf: a.vhosts.Of,
+		Store:   a.store, Configuration: a.configs, Channels: a.channels, Backups: a.backups(), Joined: a.ready,
 		Leader: func() string { return a.node },
 		States: func() map[string]string { return map[string]string{} },
 	}
@@ -36,6 +36,7 @@ func (a *agent) newAdmin() *admin.Server {
 		cfg.AskPeers = a.asker(topicAdmin, sessionMemory).each
 		cfg.Leader = g.leader
 		cfg.States = g.states
+		cfg.MemberNames = g.memberNames
 		cfg.Shared = stateAPI{g}
 	}
 	if a.raft != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -19,15 +20,12 @@ import (
 	"srsx/proxy/admin"
 )
 
-// balancer is an lb.Balancer whose policy and limits can be reloaded, and that keeps its items on disk.
+// balancer is an lb.Balancer whose policy and limits can be reloaded.
 type balancer interface {
 	lb.Balancer
 	ForgetOrigin(ctx context.Context, id lb.OriginID) error
 	SetPolicy(p fsm.Policy)
 	SetLimits(l lb.Limits)
-	KeepItemsOn(disk replicated.Disk, saved fsm.Tables)
-	AddItems(tables fsm.Tables)
-	SaveItems() error
 }
 
 // peerGroup is the set of peers that share state with this one, through Raft or Redis.
@@ -60,6 +58,10 @@ type peerGroup interface {
 	states() map[string]string // by name, from local knowledge
 	leader() string            // empty if there is none
 	otherAddrs() map[netip.Addr]bool
+
+	// memberNames has all peers that may serve clients, whether this one reaches them or not.
+	memberNames() []string
+	ForceLeave(ctx context.Context, name string) error
 }
 
 // openBackend opens the balancer that -lb selects.
@@ -98,7 +100,7 @@ func (a *agent) openLocal() error {
 	c := a.config
 	cfg := local.Config{
 		Peer: a.node, Policy: c.Policy(), TTL: c.OriginTTL, Limits: c.Limits.State(), Log: a.log,
-		Probe: a.kinds.probe,
+		Probe: a.kinds.probe, Store: a.store,
 	}
 	if len(a.inherited.Snapshot) > 0 {
 		var err error
@@ -119,7 +121,7 @@ func (a *agent) newReplicated(epoch uint64) *replicated.Balancer {
 	return replicated.New(replicated.Config{
 		Holder: fsm.Holder{Peer: a.dir.NodeID(), Epoch: a.inherited.Epoch},
 		Policy: a.config.Policy(), Limits: a.config.Limits.State(), TTL: a.config.OriginTTL, Log: a.log,
-		Probe: a.kinds.probe,
+		Probe: a.kinds.probe, Store: a.store,
 	})
 }
 
@@ -128,6 +130,10 @@ func newEpoch() uint64 { return uint64(time.Now().UnixMilli()) }
 func (a *agent) closeBackend(ctx context.Context) {
 	a.backendClosed.Do(func() {
 		_ = a.balancer.Close()
+		if err := a.store.Close(); err != nil && !errors.Is(err, lb.ErrUndecided) {
+			a.log.ErrorContext(ctx, "shared configuration and stream keys not saved", "err", err)
+		}
+
 		if a.raft == nil {
 			return
 		}

@@ -26,7 +26,7 @@ import (
 
 func (a *agent) newChannels() *control.Controller {
 	c := control.Config{
-		ID: a.dir.NodeID(), Name: a.node, Store: a.balancer, Timing: assign.DefaultTiming(a.config.RaftMultiplier),
+		ID: a.dir.NodeID(), Name: a.node, Store: a.store, Timing: assign.DefaultTiming(a.config.RaftMultiplier),
 		Reserve: a.config.Role == "edge", HasViewers: a.hasViewers, IsPublished: a.isPublished,
 		OnReserved: func() { go a.endRivals() },
 		OnEvent:    func(e admin.ChannelEvent) { a.admin.AddChannelEvent(e) },

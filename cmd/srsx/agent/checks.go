@@ -26,6 +26,10 @@ func (a *agent) runDoctor(ctx context.Context) []doctor.Finding {
 	slices.SortFunc(findings, func(a, b doctor.Finding) int { return cmp.Compare(a.Check, b.Check) })
 	findings = append(findings, doctor.Host(a.current().HostNeeds())...)
 	findings = append(findings, a.configs.Findings(ctx)...)
+	if redis, ok := a.group.(*redisGroup); ok {
+		findings = append(findings, redis.findings()...)
+	}
+
 	peers := a.doctorPeers()
 	for _, p := range peers {
 		if p.Self && p.Cluster != "" {
@@ -35,6 +39,11 @@ func (a *agent) runDoctor(ctx context.Context) []doctor.Finding {
 		}
 	}
 	return append(findings, doctor.Peers(ctx, peers)...)
+}
+
+// ownFindings returns what only this peer knows, for the doctor of every peer.
+func (a *agent) ownFindings() []doctor.Finding {
+	return append(a.expiryFindings(), a.storeFindings()...)
 }
 
 func (a *agent) doctorPeers() []doctor.Peer {

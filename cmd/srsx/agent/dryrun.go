@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"srsx/cluster/itemfile"
 	"srsx/cluster/node"
 	clusterpeer "srsx/cluster/peer"
 	clusterport "srsx/cluster/transport/port"
@@ -93,7 +94,9 @@ func checkDataFiles(c *config.Config) error {
 		_, err = hls.LoadHintKey(dir.Path(hintKeyFile))
 	}
 	if err == nil {
-		_, _, err = readItems(dir.Path(itemsFile))
+		disk := itemfile.NewDisk(dir.Path(itemsFile))
+		defer disk.Close()
+		err = disk.Preload()
 	}
 	if err == nil && c.Clustered() {
 		err = clusterpeer.CheckDir(dir)

@@ -15,13 +15,13 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/proxy/admin"
-	"srsx/proxy/channel/control"
 )
 
 // apiError wraps an error of a peer group in the lb error that selects the HTTP status.
 func apiError(err error) error {
 	switch {
-	case errors.Is(err, node.ErrUnknownMember), errors.Is(err, gossip.ErrUnknownMember), errors.Is(err, keyring.ErrUnknownKey):
+	case errors.Is(err, node.ErrUnknownMember), errors.Is(err, gossip.ErrUnknownMember), errors.Is(err, keyring.ErrUnknownKey),
+		errors.Is(err, redislog.ErrUnknownPeer):
 		return fmt.Errorf("%w: %w", lb.ErrNotFound, err)
 	case errors.Is(err, node.ErrNoLeader), errors.Is(err, node.ErrUnknownOutcome), errors.Is(err, node.ErrFenced),
 		errors.Is(err, node.ErrNotLeader), errors.Is(err, node.ErrClosed), errors.Is(err, redislog.ErrUnreachable),
@@ -29,7 +29,7 @@ func apiError(err error) error {
 		return fmt.Errorf("%w: %w", lb.ErrUndecided, err)
 	case errors.Is(err, node.ErrNotFresh), errors.Is(err, keyring.ErrPrimaryKey), errors.Is(err, clusterpeer.ErrKeysDiffer),
 		errors.Is(err, clusterpeer.ErrSelf), errors.Is(err, clusterpeer.ErrNotMember), errors.Is(err, clusterpeer.ErrLeaving),
-		errors.As(err, new(*quorum.NeededError)):
+		errors.As(err, new(*quorum.NeededError)), errors.Is(err, redislog.ErrPeerRuns):
 		return fmt.Errorf("%w: %w", lb.ErrConflict, err)
 	default:
 		return err
@@ -41,6 +41,10 @@ type stateAPI struct{ peerGroup }
 
 func (s stateAPI) Barrier(ctx context.Context) error { return apiError(s.peerGroup.Barrier(ctx)) }
 
+func (s stateAPI) ForceLeave(ctx context.Context, name string) error {
+	return apiError(s.peerGroup.ForceLeave(ctx, name))
+}
+
 // SharedLog is a log of commands, in Raft or Redis, with the state that it produces.
 type SharedLog interface {
 	View(read func(*fsm.State))
@@ -51,9 +55,11 @@ type SharedLog interface {
 func Merge(ctx context.Context, log SharedLog, other *fsm.State) (merged admin.Learnt, err error) {
 	var commands []fsm.Command
 	log.View(func(s *fsm.State) { commands, merged.Conflicts = s.ImportCommands(other) })
+
+	schema := Schema()
 	commands = slices.DeleteFunc(commands, func(c fsm.Command) bool {
 		item, isItem := c.(fsm.MergeItem)
-		return isItem && item.Table == control.AssignmentTable // it names a peer of the other log
+		return isItem && schema.IsLocal(item.Table)
 	})
 	const batchSize = 1000
 	for batch := range slices.Chunk(commands, batchSize) {
@@ -76,10 +82,6 @@ func (s clusterAPI) Join(ctx context.Context, addrs ...string) error {
 }
 
 func (s clusterAPI) Leave(ctx context.Context) error { return apiError(s.leave(ctx)) }
-
-func (s clusterAPI) ForceLeave(ctx context.Context, name string) error {
-	return apiError(s.peer.ForceLeave(ctx, name))
-}
 
 func (s clusterAPI) Servers() []admin.RaftServer {
 	leader := s.peer.Status().Leader

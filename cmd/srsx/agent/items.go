@@ -3,142 +3,124 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io/fs"
-	"os"
+	"slices"
+	"sync"
 	"time"
 
-	"srsx/cluster/itemfile"
+	"srsx/cmd/srsx/reconfig"
 	"srsx/fsm"
+	"srsx/lb"
+	"srsx/lb/replicated"
+	"srsx/lb/shared"
+	"srsx/proxy/admin/doctor"
 	"srsx/proxy/channel/control"
+	"srsx/proxy/session/streamkey"
 )
 
-// The files with the replicated items: the shared configuration and the stream keys.
-const (
-	itemsFile = "shared-state"
-	// broughtFile has the items from another backend or cluster name, until the peer knows whether its
-	// new cluster has any. unusedFile keeps them if it has.
-	broughtFile = "shared-state.previous"
-	unusedFile  = "shared-state.unused"
-)
+// itemsFile has the shared items, such as the shared configuration and the stream keys.
+const itemsFile = "shared-state"
 
-// itemOwner names the cluster whose items this peer keeps. The cluster's id would not do: a flushed
-// Redis gets a new one.
-func (a *agent) itemOwner() string {
-	switch {
-	case a.raft != nil:
-		return "raft " + a.config.ClusterName
-	case a.group != nil:
-		return "redis " + a.config.ClusterName
-	default:
-		return "memory"
-	}
+// Schema returns the tables of all parts.
+func Schema() shared.Schema {
+	return slices.Concat(reconfig.Tables(), streamkey.Tables(), control.Tables(), replicated.Tables())
 }
 
-// readItems refuses a damaged file, because a peer without its rules would admit everybody.
-func readItems(path string) (items fsm.Tables, owner string, err error) {
-	items, owner, err = itemfile.Read(path)
-	if err != nil {
-		return items, "", fmt.Errorf("%w; it has the shared configuration and the stream keys. Remove it if other peers or a backup have them", err)
+// openStore puts the items of the previous run in force.
+func (a *agent) openStore(disk shared.Disk) (err error) {
+	c := shared.Config{Schema: Schema(), Cluster: a.config.ClusterName, Log: a.log}
+	if a.config.Clustered() {
+		c.Backend = shared.Raft
+	} else if a.config.LB == "redis" {
+		c.Backend = shared.Redis
+		c.Address = a.config.RedisServer.Locate(c.Cluster)
 	}
-	return items, owner, nil
+
+	a.store, err = shared.Open(c, disk)
+
+	return err
 }
 
-// openItems puts the items of the previous run in force, and makes the balancer save new ones.
-func (a *agent) openItems() error {
+// hasState reports whether the peer has a state of its group from its previous run.
+func (a *agent) hasState() bool {
+	founded := false
 	if a.raft != nil {
-		a.raft.View(func(s *fsm.State) { _, a.startedWithState = s.Cluster() })
+		a.raft.View(func(s *fsm.State) { _, founded = s.Cluster() })
 	}
-	path := a.dir.Path(itemsFile)
-	saved, owner, err := readItems(path)
-	if err != nil {
-		return err
-	}
-	if saved.Len() > 0 && owner != a.itemOwner() {
-		saved = fsm.NewTables()
-		err = os.Rename(path, a.dir.Path(broughtFile))
-		if err != nil {
-			return err
-		}
-	}
-	a.startedWithState = a.startedWithState || saved.Len() > 0
-	a.balancer.KeepItemsOn(itemfile.NewWriter(path, a.itemOwner()), saved)
-	return nil
-}
 
-// settleBroughtItems gives the items from another backend to a cluster that has none, as when a single
-// peer becomes the first of three. It never mixes them with a cluster's own.
-func (a *agent) settleBroughtItems(ctx context.Context) error {
-	path := a.dir.Path(broughtFile)
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	brought, owner, err := readItems(path)
-	if err != nil {
-		return err
-	}
-	if restrictsAccess(a.balancer.Tables()) {
-		a.log.WarnContext(ctx, "the cluster's shared configuration and stream keys replace this peer's", "were_of", owner, "kept_in", a.dir.Path(unusedFile))
-		return os.Rename(path, a.dir.Path(unusedFile))
-	}
-	a.log.WarnContext(ctx, "the cluster has no shared configuration or stream keys, and gets this peer's", "were_of", owner)
-	a.balancer.AddItems(brought)
-	err = a.balancer.SaveItems()
-	if err != nil {
-		return err
-	}
-	return os.Remove(path)
-}
-
-// restrictsAccess reports whether tables have more than a cluster writes for the channels in its peers' files.
-func restrictsAccess(tables fsm.Tables) bool {
-	for item := range tables.All() {
-		if item.Table != control.AssignmentTable && item.Table != control.PinTable {
-			return true
-		}
-	}
-	return false
+	return (founded || a.store.Tables().Len() > 0) && !a.store.HasMoved()
 }
 
 // startConfigs puts the shared configuration in force. Clients wait until the peer knows whether there
 // is one; in a group, that takes place in the background.
 func (a *agent) startConfigs(ctx context.Context, background func(task func() error)) error {
+	const patience = time.Second // then a peer without a majority or Redis serves with the state that it has
+
 	a.configs.Start(ctx)
 	background(func() error { a.configs.Run(ctx); return nil })
-	finish := func() error {
-		if err := a.settleBroughtItems(ctx); err != nil {
-			return err
+
+	admitClients := sync.OnceFunc(func() { a.configs.CaughtUp(ctx) })
+	join := func() error {
+		err := a.store.Join(ctx)
+		if err == nil && ctx.Err() == nil {
+			admitClients()
 		}
-		a.configs.CaughtUp(ctx)
-		return nil
+
+		return err
 	}
-	isHotRestart := a.predecessor != nil && a.startedWithState
-	if a.group == nil || isHotRestart {
-		return finish()
+	if a.group == nil {
+		return join()
+	}
+
+	if a.startedWithState && a.predecessor != nil {
+		admitClients()
 	}
 	background(func() error {
-		a.awaitState(ctx)
-		if ctx.Err() != nil {
-			return nil //nolint:nilerr // the peer stops
+		if a.startedWithState {
+			defer time.AfterFunc(patience, admitClients).Stop()
 		}
-		return finish()
+		if !a.awaitState(ctx) {
+			return nil
+		}
+
+		return join()
 	})
+
 	return nil
 }
 
-// awaitState waits until this peer has the state that its group had at the start, or ctx ends. A peer
-// that has a state from its previous run serves with that one if it reaches no majority, or no Redis.
-func (a *agent) awaitState(ctx context.Context) {
-	const patience, maxPause = time.Second, 100 * time.Millisecond
-	if a.startedWithState {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, patience)
-		defer cancel()
-	}
+// awaitState waits until this peer has the state that its group had at the start. It returns false if ctx ends first.
+func (a *agent) awaitState(ctx context.Context) bool {
+	const maxPause = 100 * time.Millisecond
+
 	for pause := time.Millisecond; ctx.Err() == nil; pause = min(2*pause, maxPause) {
 		if a.group.Decisive() == nil && a.group.Barrier(ctx) == nil {
-			return
+			return true
 		}
 		sleep(ctx, pause)
 	}
+
+	return false
+}
+
+// storeFindings reports items that this peer cannot save, or has set aside.
+func (a *agent) storeFindings() (findings []doctor.Finding) {
+	const check = "shared state"
+
+	err := a.store.Save()
+	isStartingOrStopping := errors.Is(err, lb.ErrUndecided) || errors.Is(err, lb.ErrClosed)
+	if err != nil && !isStartingOrStopping {
+		findings = append(findings, doctor.Finding{
+			Check: check, Level: doctor.Bad, What: a.node + " has not saved the last changes of keys or rules: " + err.Error(),
+			Do: "free space on that disk, or repair it, before you restart the peer; it tries again by itself",
+		})
+	}
+
+	if path, lost := a.store.SetAside(); lost != "" {
+		findings = append(findings, doctor.Finding{
+			Check: check, Level: doctor.Warn, What: a.node + " came with the rules and keys of another fleet. Not in force here: " + lost,
+			Do: "remove " + path + " at that peer; to use them here, first give that file to srsx snapshot restore -foreign",
+		})
+	}
+
+	return findings
 }

@@ -69,6 +69,22 @@ func (g *raftGroup) states() map[string]string {
 	return states
 }
 
+func (g *raftGroup) memberNames() (names []string) {
+	for name, state := range g.states() {
+		if state != "left" {
+			names = append(names, name)
+		}
+	}
+
+	for _, server := range g.Servers() {
+		if g.NameOf(server.ID) == "" { // it was gone before this peer joined the gossip
+			names = append(names, server.ID)
+		}
+	}
+
+	return names
+}
+
 func (g *raftGroup) members() []admin.Member {
 	leader := g.Status().Leader
 	servers := g.Servers()

@@ -17,6 +17,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/replicated"
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/doctor"
 )
 
 // redisGroup is the peerGroup of -lb redis.
@@ -37,7 +38,7 @@ func (a *agent) openRedis(ctx context.Context) error {
 		LogConfig: redislog.LogConfig{
 			Server: c.RedisServer, Fleet: c.ClusterName, ID: a.dir.NodeID(), Log: a.log,
 		},
-		Handler: leaderHandler{b, a}, Self: a.redisPeer, Media: a.answerPeer,
+		Handler: leaderHandler{b, a}, Self: a.redisPeer, Media: a.answerPeer, RosterFile: a.dir.Path("redis-members"),
 	})
 	if err != nil {
 		return err
@@ -123,6 +124,25 @@ func (g *redisGroup) members() []admin.Member {
 		members = append(members, m)
 	}
 	return members
+}
+
+func (g *redisGroup) memberNames() []string { return g.Members() }
+
+// findings names the members that have no contact with Redis. Only a peer that has it can tell.
+func (g *redisGroup) findings() (findings []doctor.Finding) {
+	if g.Decisive() != nil {
+		return nil
+	}
+
+	for _, name := range g.Absent() {
+		findings = append(findings, doctor.Finding{
+			Check: "members", Level: doctor.Warn,
+			What: name + " has stopped or lost Redis; if it runs, it admits clients by old rules and keys",
+			Do:   "start it, or check Redis from its host; if it is gone for good, run srsx force-leave " + name,
+		})
+	}
+
+	return findings
 }
 
 func (g *redisGroup) states() map[string]string {

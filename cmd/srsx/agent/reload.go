@@ -16,7 +16,7 @@ import (
 
 func (a *agent) newConfigs() *reconfig.Manager {
 	c := reconfig.Config{
-		Node: a.node, Started: a.config, Load: a.source.Load, Store: a.balancer, Log: a.log, Resolver: net.DefaultResolver,
+		Node: a.node, Started: a.config, Load: a.source.Load, Store: a.store, Log: a.log, Resolver: net.DefaultResolver,
 		Enforce: a.putInForce, SyncOrigins: a.applyStatic, CheckOrigins: a.checkStatic,
 	}
 	if a.group != nil {
@@ -128,14 +128,6 @@ func (g configGroup) Ask(ctx context.Context, question []byte) iter.Seq2[string,
 	return g.asker.all(ctx, question)
 }
 
-func (g configGroup) Members() (names []string) {
-	for name, state := range g.group.states() {
-		if state != "left" {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
+func (g configGroup) Members() []string                 { return g.group.memberNames() }
 func (g configGroup) Barrier(ctx context.Context) error { return apiError(g.group.Barrier(ctx)) }
 func (g configGroup) Leads() bool                       { return g.leads() }

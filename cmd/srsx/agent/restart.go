@@ -69,7 +69,7 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 
 	var snapshot bytes.Buffer
 	if b, ok := a.balancer.(*local.Balancer); ok {
-		if err := b.SaveState(&snapshot); err != nil {
+		if err := b.HandOver(&snapshot); err != nil {
 			return err
 		}
 	}

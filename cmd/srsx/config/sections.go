@@ -135,10 +135,11 @@ func (h Hooks) Config() hook.Config {
 
 // Token is an entry of the section "tokens": a token of the system API with a name and a role.
 type Token struct {
-	Name  string   `yaml:"name"`
-	Role  string   `yaml:"role"`
-	Token string   `yaml:"token" secret:"file"`
-	From  []string `yaml:"from"`
+	Name   string   `yaml:"name"`
+	Role   string   `yaml:"role"`
+	Token  string   `yaml:"token" secret:"file"`
+	From   []string `yaml:"from"`
+	Prefix *string  `yaml:"prefix"` // nil: all streams
 }
 
 // read validates the entry and loads its secret. Errors never contain the secret.
@@ -147,11 +148,20 @@ func (e Token) read() (token admin.Token, err error) {
 	switch {
 	case e.Name == "":
 		return token, errors.New("name is missing")
-	case token.Role != admin.Read && token.Role != admin.Write && token.Role != admin.Register:
-		return token, fmt.Errorf("role %q is none of read, write, register", e.Role)
+	case !slices.Contains([]admin.Role{admin.Read, admin.Write, admin.Register, admin.Keys}, token.Role):
+		return token, fmt.Errorf("role %q is none of read, write, register, keys", e.Role)
 	case e.Token == "":
 		return token, errors.New("token is missing")
 	}
+
+	if e.Prefix != nil {
+		token.Prefix = strings.TrimPrefix(*e.Prefix, lb.DefaultVHost+"/")
+		err = checkPrefix(token)
+		if err != nil {
+			return token, fmt.Errorf("prefix %q %w", *e.Prefix, err)
+		}
+	}
+
 	token.From, err = identify.ParseNetworks(e.From...)
 	if err != nil {
 		return token, fmt.Errorf("from: %w", err)
@@ -165,6 +175,24 @@ func (e Token) read() (token admin.Token, err error) {
 		return token, fmt.Errorf("token %w", err)
 	}
 	return token, nil
+}
+
+// checkPrefix refuses a prefix that would give a token more streams than it seems to, or none.
+func checkPrefix(token admin.Token) error {
+	lastPart := token.Prefix[strings.LastIndexByte(token.Prefix, '/')+1:]
+
+	switch {
+	case token.Role != admin.Keys:
+		return errors.New("is only for the role keys")
+	case token.Prefix == "":
+		return errors.New("is empty; omit it to allow all streams")
+	case strings.HasPrefix(token.Prefix, "/") || strings.ContainsAny(token.Prefix, "*? "):
+		return errors.New("is not the start of a stream's name, such as live/ or live/shop-")
+	case strings.Contains(lastPart, "."):
+		return errors.New("has a dot in its last part, but cam and cam.x share a lock; end a vhost with a slash")
+	default:
+		return nil
+	}
 }
 
 func isHTTPURL(text string) bool {

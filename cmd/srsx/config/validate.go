@@ -34,6 +34,10 @@ func (c *Config) checkSections() error {
 		}
 	}
 	for i, entry := range c.Tokens {
+		if _, isWritten := c.places[fmt.Sprintf("tokens[%d]: prefix", i)]; isWritten && entry.Prefix == nil {
+			entry.Prefix = new("") // a template's empty variable must not stand for all streams
+		}
+
 		token, err := entry.read()
 		if err != nil {
 			return fmt.Errorf("tokens[%d]: %w", i, err)

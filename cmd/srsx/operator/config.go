@@ -20,11 +20,11 @@ import (
 func (b builder) configCommand() *cli.Command {
 	base := &cli.IntFlag{Name: "base", Usage: "refuse unless this is the current version", DefaultText: "any"}
 	return &cli.Command{Name: "config", Usage: "show the configuration, and change the one that all peers share", Subcommands: []*cli.Command{
-		b.command("apply FILE", "validate a file, show the difference, and put it in force at all peers", applyConfig, base, yesFlag()),
+		b.command("apply FILE", "validate a file, show the difference, and put it in force at all peers", applyConfig, base, strictFlag(), yesFlag()),
 		b.command("diff FILE", "validate a file and show the difference, without applying it", diffConfig),
 		b.command("show [VERSION]", "show what is in force at the peer and its sources, or one shared version", showConfig),
 		b.command("history", "list the versions of the shared configuration", configHistory),
-		b.command("rollback [VERSION]", "apply an earlier version again; default: the previous one, 0: none", rollBackConfig, base, yesFlag()),
+		b.command("rollback [VERSION]", "apply an earlier version again; default: the previous one, 0: none", rollBackConfig, base, strictFlag(), yesFlag()),
 	}}
 }
 
@@ -120,9 +120,15 @@ func (c call) changeConfig(ctx context.Context, request admin.ConfigRequest, fil
 		text = "no difference: " + text
 	}
 	if len(change.Unconfirmed) > 0 {
-		text += "not confirmed by " + command.Printable(strings.Join(change.Unconfirmed, ", ")) + "; a peer applies it when it reaches the cluster again\n"
+		text += "not confirmed by " + command.Printable(strings.Join(change.Unconfirmed, ", ")) + "; a peer applies it when it reaches the cluster again; srsx doctor shows the cause\n"
 	}
-	return c.printTextOrData(text, change)
+
+	err = c.printTextOrData(text, change)
+	if err == nil && len(change.Unconfirmed) > 0 && c.Bool("strict") {
+		return errUnconfirmed
+	}
+
+	return err
 }
 
 // showChange prints the difference, unless the output is JSON, and the warnings.

@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -26,14 +27,15 @@ func (b builder) keyCommand() *cli.Command {
 			&cli.BoolFlag{Name: "play", Usage: "a key to play instead of to publish"},
 			&cli.StringFlag{Name: "for", Usage: "how long the key admits new clients, such as 12h or 30d", DefaultText: "until revoked"},
 			&cli.StringFlag{Name: "note", Usage: "text to show in the list, such as the user's name"},
-			&cli.StringFlag{Name: "host", Usage: "host name in the addresses (default: the peer's)"}),
+			&cli.StringFlag{Name: "host", Usage: "host name in the addresses (default: the peer's)"}, strictFlag()),
 		b.command("list", "list the keys, without their secrets", listKeys,
 			&cli.StringFlag{Name: "stream", Usage: "only keys of this stream"},
 			&cli.StringFlag{Name: "prefix", Usage: "only keys of streams with this prefix"},
+			&cli.StringFlag{Name: "note", Usage: "only keys with exactly this note"},
 			&cli.BoolFlag{Name: "consistent", Usage: "include every committed change; needs a majority"}, startFlag(), countFlag()),
-		b.destructive("revoke ID", "revoke a key, by its ID or its secret, and end its sessions", revokeKey),
+		b.destructive("revoke ID", "revoke a key, by its ID or its secret, and end its sessions", revokeKey, strictFlag()),
 		b.destructive("open STREAM", "let a stream whose keys are all revoked admit clients without one", openStream,
-			&cli.BoolFlag{Name: "play", Usage: "open it to players instead of publishers"}),
+			&cli.BoolFlag{Name: "play", Usage: "open it to players instead of publishers"}, strictFlag()),
 	}}
 }
 
@@ -62,7 +64,8 @@ func createKey(ctx context.Context, c call) error {
 	for _, warning := range warnings {
 		c.note("srsx: warning: %s", warning)
 	}
-	return nil
+
+	return c.checkConfirmed(warnings)
 }
 
 // describeKey returns the lines that a user needs to put a new key to use.
@@ -97,8 +100,18 @@ func listKeys(ctx context.Context, c call) error {
 	if !c.IsSet("count") {
 		_ = c.Set("count", strconv.Itoa(math.MaxInt32)) // the flag exists
 	}
+
+	l, err := c.fetch(ctx, c.withQuery(keysPath, "stream", "prefix", "note", "start", "count", "consistent"), "keys")
+	if err != nil {
+		return err
+	}
+	if c.IsSet("note") && slices.ContainsFunc(l.rows, func(r row) bool { return r["note"] != c.String("note") }) {
+		return admin.ErrNoteIgnored
+	}
+	c.noteWarnings(l.body)
+
 	direction := column{header: "to", value: func(r row) string { return map[any]string{true: "play", false: "publish"}[r["play"]] }}
-	return c.printList(ctx, c.withQuery(keysPath, "stream", "prefix", "start", "count", "consistent"), "keys", layout{
+	return c.printListing(l, "keys", layout{
 		wide:  []string{"id", "stream", "play", "created", "expires", "note"},
 		short: []column{field("id"), streamName(), direction, optional(timeAgo("created", "created")), timeAgo("expires", "expires"), field("note")},
 	})

@@ -30,6 +30,7 @@ func (b builder) migrateCommand() *cli.Command {
 		&cli.StringFlag{Name: "from", Usage: "current backend: redis or raft"},
 		&cli.StringFlag{Name: "to", Usage: "new backend: raft or redis"},
 		&cli.BoolFlag{Name: "once", Usage: "sync once and exit"},
+		foreignFlag(),
 		&cli.StringFlag{Name: "config", Usage: "configuration file of the peers, for the Redis settings"},
 	}, config.Flags(redis)...)...)
 }
@@ -43,7 +44,9 @@ func migrate(ctx context.Context, c call) error {
 	if !toRaft && !toRedis {
 		return command.UsageErrorf("migrate needs -from redis -to raft, or -from raft -to redis")
 	}
-	if _, err := (raftSide{c.api}).state(ctx); err != nil {
+
+	raft := raftSide{c.api, c.mergePath()}
+	if _, err := raft.state(ctx); err != nil {
 		return err
 	}
 	log, err := openRedis(ctx, c)
@@ -55,7 +58,7 @@ func migrate(ctx context.Context, c call) error {
 	defer func() { stop(); <-ended }()
 	go func() { defer close(ended); log.Run(ctx) }()
 
-	sides := map[string]side{"redis": redisSide{log}, "raft": raftSide{c.api}}
+	sides := map[string]side{"redis": redisSide{log}, "raft": raft}
 	m := migration{call: c, names: [2]string{from, to}, sides: [2]side{sides[from], sides[to]}}
 	if err := m.sync(ctx); err != nil {
 		return err
@@ -127,6 +130,12 @@ func (m *migration) sync(ctx context.Context) error {
 	if failed != nil {
 		return failed
 	}
+
+	if !m.call.Bool("foreign") && !agent.Schema().MayMerge(states[0].Tables(), states[1].Tables()) {
+		return errors.New("the two sides have the shared configuration or stream keys of different fleets; check -addr and the Redis settings. " +
+			"With -foreign they become one fleet: the newer configuration wins, and the keys of both work")
+	}
+
 	for i, target := range m.sides {
 		other := states[1-i]
 		missing, conflicts := states[i].ImportCommands(other)
@@ -155,7 +164,10 @@ type side interface {
 }
 
 // raftSide reaches a Raft cluster through the system API of one of its peers.
-type raftSide struct{ api *admin.Client }
+type raftSide struct {
+	api       *admin.Client
+	mergePath string
+}
 
 func (s raftSide) state(ctx context.Context) (*fsm.State, error) {
 	var snapshot bytes.Buffer
@@ -171,7 +183,7 @@ func (s raftSide) merge(ctx context.Context, other *fsm.State) (merged admin.Lea
 	if err != nil {
 		return merged, err
 	}
-	answer, err := s.api.Call(ctx, "POST", snapshotPath, &snapshot)
+	answer, err := s.api.Call(ctx, "POST", s.mergePath, &snapshot)
 	if err != nil {
 		return merged, err
 	}

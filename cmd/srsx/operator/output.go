@@ -155,19 +155,27 @@ func (c call) send(ctx context.Context, method, path string, body any) error {
 	if err != nil {
 		return err
 	}
-	c.noteWarnings(answer)
+
+	warnings := c.noteWarnings(answer)
 	if c.wantsJSON() {
 		err = c.printJSON(answer)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+
+	return c.checkConfirmed(warnings)
 }
 
-func (c call) noteWarnings(answer []byte) {
+// noteWarnings prints the warnings of a response, and returns them.
+func (c call) noteWarnings(answer []byte) []string {
 	var response struct{ Warnings []string }
 	_ = json.Unmarshal(answer, &response) // the request has succeeded either way
 	for _, warning := range response.Warnings {
 		c.note("srsx: warning: %s", warning)
 	}
+
+	return response.Warnings
 }
 
 // download writes the response to a file, atomically.

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"srsx/cluster/itemfile"
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/reconfig"
 	"srsx/fsm"
@@ -26,21 +28,61 @@ func (b builder) snapshotCommand() *cli.Command {
 			}
 			return command.Print(c.Context, "", row{"file": c.Args().First()})
 		}),
-		b.destructive("restore FILE", "restore a snapshot on all peers", restoreSnapshot),
+		b.destructive("restore FILE", "restore a snapshot on all peers", restoreSnapshot, foreignFlag(), strictFlag()),
 		{Name: "inspect", Usage: "verify and summarize a snapshot file", ArgsUsage: "FILE", Action: command.WithArgs(inspectSnapshot)},
 	}}
 }
 
-func restoreSnapshot(ctx context.Context, c call) error {
-	if _, err := readSnapshot(c.Args().First()); err != nil {
-		return err // do not send a corrupt file to the cluster
+func foreignFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "foreign", Usage: "also take the shared configuration and stream keys of another fleet"}
+}
+
+// mergePath is snapshotPath with the effect of -foreign.
+func (c call) mergePath() string {
+	if c.Bool("foreign") {
+		return snapshotPath + "?foreign=true"
 	}
-	file, err := os.Open(c.Args().First())
+
+	return snapshotPath
+}
+
+func restoreSnapshot(ctx context.Context, c call) error {
+	path := c.Args().First()
+	if _, err := readSnapshot(path); err != nil {
+		items, _, _ := itemfile.Read(path)
+		if items.Len() == 0 {
+			return err // do not send a corrupt file to the cluster
+		}
+
+		return c.restoreItems(ctx, items)
+	}
+
+	file, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer file.Close() //nolint:errcheck // read-only
-	return c.send(ctx, "PUT", snapshotPath, bufio.NewReader(file))
+
+	return c.send(ctx, "PUT", c.mergePath(), bufio.NewReader(file))
+}
+
+// restoreItems restores the items from a peer's data directory, as a backup of the time of their last change.
+func (c call) restoreItems(ctx context.Context, items fsm.Tables) error {
+	var last fsm.Item
+	for item := range items.All() {
+		last.Revision = max(last.Revision, item.Revision)
+	}
+
+	state := fsm.NewState()
+	state.Apply(1, last.Written())
+	state.SetTables(items)
+
+	var backup bytes.Buffer
+	if _, err := state.Snapshot().WriteTo(&backup); err != nil {
+		return err
+	}
+
+	return c.send(ctx, "PUT", c.mergePath(), &backup)
 }
 
 func readSnapshot(path string) (*fsm.State, error) {

@@ -130,7 +130,12 @@ func (m *Manager) commit(ctx context.Context, p plan, by string) (admin.ConfigCh
 			return change, err
 		}
 	}
+
 	m.follow(ctx)
+	if err := m.config.Store.Commit(); err != nil { // an earlier call may have failed to save this version
+		return change, err
+	}
+
 	if err := m.syncOrigins(ctx); err != nil {
 		change.Warnings = append(change.Warnings, "the static origins are not all registered yet: "+err.Error())
 	}
@@ -138,12 +143,12 @@ func (m *Manager) commit(ctx context.Context, p plan, by string) (admin.ConfigCh
 	return change, nil
 }
 
-// confirmations waits for the newest version to be in force at each member.
+// confirmations waits for the newest version to be in force and saved at each member.
 func (m *Manager) confirmations(ctx context.Context) (confirmed, unconfirmed []string) {
 	newest, _ := currentVersion(m.config.Store.Tables())
 	answers := m.askAll(ctx, question{Kind: askStatus, Await: newest.revision}, confirmTimeout)
 	for _, name := range m.members(answers) {
-		if a := answers[name]; a != nil && a.Revision >= newest.revision {
+		if a := answers[name]; a != nil && a.Revision >= newest.revision && !a.Unsaved {
 			confirmed = append(confirmed, name)
 		} else {
 			unconfirmed = append(unconfirmed, name)
@@ -296,22 +301,23 @@ func fileWarnings(next *config.Config) []string {
 
 // Restore makes the shared configuration of a restored backup the current one, as a new version. A
 // backup without one changes nothing, so that it never removes all rules.
-func (m *Manager) Restore(ctx context.Context, backup lb.Tables) error {
+func (m *Manager) Restore(ctx context.Context, backup lb.Tables) (change admin.ConfigChange, err error) {
 	saved, err := currentVersion(backup)
 	if err != nil || saved.text == "" {
-		return err
+		return change, err
 	}
+
 	p, err := m.startPlan(ctx)
 	if err != nil {
-		return err
+		return change, err
 	}
 	p.next, err = saved.parse()
 	if err != nil {
-		return err
+		return change, err
 	}
 	p.note = saved.label() + " of a backup"
-	_, err = m.commit(ctx, p, "restore")
-	return err
+
+	return m.commit(ctx, p, "restore")
 }
 
 // CheckBackup returns an error if a member is too old for the items of a backup, or if a peer would

@@ -33,7 +33,7 @@ func newStore(t *testing.T) lb.Store {
 	t.Helper()
 	b := local.New(local.Config{})
 	t.Cleanup(func() { _ = b.Close() })
-	return b
+	return b.Store()
 }
 
 func start(t *testing.T, store lb.Store, group Group) *Manager {

@@ -40,6 +40,8 @@ type answer struct {
 	Digests  map[string]string `json:"digests"`
 	// RunsChannels is false in a release that cannot read the section "channels".
 	RunsChannels bool `json:"runs_channels,omitempty"`
+	// Unsaved means that the awaited revision is not on the peer's disk.
+	Unsaved bool `json:"unsaved,omitempty"`
 
 	Refusal  string   `json:"refusal,omitempty"` // check
 	Warnings []string `json:"warnings,omitempty"`
@@ -65,6 +67,8 @@ func (m *Manager) answer(ctx context.Context, q question) *answer {
 		Version: s.version.Number, Problem: textOf(s.held()), OriginError: textOf(s.originError),
 		ReloadError: reloadError, Reloaded: s.reloaded.UTC().Truncate(time.Second), Restart: s.restart,
 	}}
+	a.Unsaved = q.Await > 0 && m.config.Store.Save() != nil
+
 	if q.Kind == askCheck {
 		warnings, err := m.check(ctx, q.Text)
 		a.Warnings = warnings

@@ -22,6 +22,23 @@ const (
 	earlierKept   = 20
 )
 
+// Tables describes the table of the shared configuration.
+func Tables() []lb.Table {
+	return []lb.Table{{
+		Name: table, RestrictsAccess: true, Describe: describeCurrent,
+		Fingerprint: func(row lb.Item) string { return row.Value }, // it has a time, and stays the same in the ring
+	}}
+}
+
+func describeCurrent(row lb.Item) string {
+	v, _ := decodeVersion(row) // the text is there even after an error
+	if row.Key != currentKey || v.text == "" {
+		return ""
+	}
+
+	return fmt.Sprintf("%s of its shared configuration (%s)", v.label(), strings.Join(v.Sections, ", "))
+}
+
 // version is one version of the shared configuration. The zero value stands for none.
 type version struct {
 	Number   int       `json:"version"`

@@ -43,6 +43,7 @@ type Group struct {
 	Table       Table
 	Keys        streamkey.Keys
 	Transport   Transport                             // nil: this peer is alone
+	Members     func() []string                       // also those that Transport does not reach; nil: none
 	OwnProblems func() Problems                       // nil: none
 	OwnHealth   func(quality.Question) quality.Answer // nil: not measured
 }

@@ -22,6 +22,9 @@ const (
 	PinTable = "channel-pins"
 )
 
+// Tables describes them. The leader deletes the rows of a channel that is gone.
+func Tables() []lb.Table { return []lb.Table{{Name: AssignmentTable, Local: true}, {Name: PinTable}} }
+
 // catalog combines the configuration and the tables into snapshots.
 type catalog struct {
 	config  *Config

@@ -19,7 +19,7 @@ func newIssuer(tb testing.TB) *streamkey.Issuer {
 	tb.Helper()
 	store := local.New(local.Config{Peer: "p"})
 	tb.Cleanup(func() { _ = store.Close() })
-	return streamkey.NewIssuer(store)
+	return streamkey.NewIssuer(store.Store())
 }
 
 // issue returns the query of a new key.

@@ -11,7 +11,7 @@ import (
 	"srsx/lb"
 )
 
-// MaxKeys bounds the keys that are not revoked.
+// MaxKeys bounds the keys that are neither revoked nor removed after their expiry.
 const MaxKeys = 1_000_000
 
 // Change names a written item, so that other peers can say whether they have it.
@@ -21,10 +21,10 @@ type Change struct {
 	Revision uint64 `json:"revision"`
 }
 
-// Has reports whether this peer has a change, or a later one of that item.
+// Has reports whether this peer has saved a change, or a later one of that item.
 func (k Keys) Has(c Change) bool {
 	tables, ok := k.tables()
-	return ok && tables.LastRevision(c.Table, c.Key) >= c.Revision
+	return ok && tables.LastRevision(c.Table, c.Key) >= c.Revision && k.store.Save() == nil
 }
 
 // Issuer creates and revokes keys. It is safe for concurrent use. Its errors wrap those of
@@ -91,10 +91,17 @@ func (i *Issuer) Revoke(ctx context.Context, id string) (Change, error) {
 		}
 		entry := indexOf(key.Stream, key.Publish, id)
 		indexed, _ := i.store.Tables().Get(indexTable, entry)
-		return []lb.ItemWrite{
+		writes := []lb.ItemWrite{
 			{Table: keyTable, Key: id, Revision: key.revision},
 			{Table: indexTable, Key: entry, Revision: indexed.Revision},
-		}, nil
+		}
+
+		if !key.Expires.IsZero() {
+			remains := Key{Stream: key.Stream, Publish: key.Publish, Created: key.Created, Expires: key.Expires}
+			writes = append(writes, lb.ItemWrite{Table: revokedTable, Key: id, Value: remains.encode()})
+		}
+
+		return writes, nil
 	})
 	return i.lastChange(keyTable, id), err
 }
@@ -144,9 +151,13 @@ func (i *Issuer) write(ctx context.Context, table string, plan func() ([]lb.Item
 	for {
 		changed := i.store.WatchTable(table)
 		writes, err := plan()
-		if err != nil || len(writes) == 0 {
+		if err != nil {
 			return err
 		}
+		if len(writes) == 0 { // an earlier call may have failed to save them
+			return i.store.Commit()
+		}
+
 		err = i.store.WriteItems(ctx, writes...)
 		if !errors.Is(err, lb.ErrConflict) {
 			return err

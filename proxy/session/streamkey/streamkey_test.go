@@ -16,11 +16,11 @@ const secret = "sxk_abcdefghijklmnopqrstuvwxyz234567"
 
 var studio = lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "studio"}
 
-func newStore(t *testing.T) *local.Balancer {
+func newStore(t *testing.T) lb.Store {
 	t.Helper()
 	store := local.New(local.Config{Peer: "p"})
 	t.Cleanup(func() { _ = store.Close() })
-	return store
+	return store.Store()
 }
 
 func TestCutRemovesOnlyTheKey(t *testing.T) {

@@ -1,0 +1,149 @@
+package shared
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"srsx/fsm"
+	"srsx/lb"
+)
+
+// Disk keeps a peer's items across restarts. It is labelled with the owner and the address of their log.
+// Only HasAside and ReadAside may run concurrently with other calls.
+type Disk interface {
+	// Load returns what the previous run has saved. The address is empty if its release saved none.
+	Load() (items fsm.Tables, owner, address string, err error)
+	// Label sets the owner and the address for the following writes.
+	Label(owner, address string)
+	// Append makes the changed items durable. all includes them.
+	Append(changed []fsm.Item, all fsm.Tables) error
+	// Rewrite replaces the saved items.
+	Rewrite(all fsm.Tables) error
+	// Path names the file of the items.
+	Path() string
+
+	// SetAside moves the saved items to another file. HasAside reports whether that still exists.
+	SetAside() error
+	HasAside() (path string, exists bool)
+	ReadAside() (fsm.Tables, error)
+}
+
+// changes is what the disk lacks.
+type changes struct {
+	items   []fsm.Item
+	rewrite bool // appending the items is not enough
+}
+
+func (c changes) isEmpty() bool { return len(c.items) == 0 && !c.rewrite }
+
+type saver struct {
+	disk Disk // nil: none
+
+	mu     sync.Mutex // held during a write
+	closed bool
+}
+
+// Save implements [lb.Store]. Concurrent callers share a write.
+func (s *Store) Save() error {
+	s.saver.mu.Lock()
+	defer s.saver.mu.Unlock()
+
+	if s.saver.closed {
+		return lb.ErrClosed
+	}
+
+	unsaved, all, err := s.takeUnsaved()
+	if err != nil || unsaved.isEmpty() || s.saver.disk == nil {
+		return err
+	}
+
+	if unsaved.rewrite {
+		err = s.saver.disk.Rewrite(all)
+	} else {
+		err = s.saver.disk.Append(unsaved.items, all)
+	}
+
+	if err != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.unsaved.rewrite = true
+	}
+
+	return err
+}
+
+// takeUnsaved fails while the disk may have the items of another fleet.
+func (s *Store) takeUnsaved() (unsaved changes, all fsm.Tables, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.brought != nil && !s.unsaved.isEmpty() {
+		return unsaved, all, errStarting
+	}
+
+	unsaved = s.unsaved
+	s.unsaved = changes{}
+
+	return unsaved, s.Tables(), nil
+}
+
+// Commit implements [lb.Store].
+func (s *Store) Commit() error {
+	if s.config.Backend != Memory { // the log has a copy
+		return nil
+	}
+
+	if err := s.Save(); err != nil {
+		return undecided(fmt.Errorf("the change is in force, but a restart would lose it: %w", err))
+	}
+
+	return nil
+}
+
+// saveLoop saves each change until ctx ends.
+func (s *Store) saveLoop(ctx context.Context) {
+	const retryAfter = 10 * time.Second
+
+	for receive(ctx, s.mustSave) {
+		err := s.Save()
+		if err == nil {
+			continue
+		}
+
+		s.config.Log.ErrorContext(ctx, "shared configuration and stream keys not saved", "err", err)
+		if receive(ctx, time.After(retryAfter)) {
+			signal(s.mustSave)
+		}
+	}
+}
+
+// Close saves for the last time. The successor of a hot restart then owns the disk.
+func (s *Store) Close() error {
+	err := s.Save()
+
+	s.saver.mu.Lock()
+	defer s.saver.mu.Unlock()
+	s.saver.closed = true
+
+	return err
+}
+
+// ForSuccessor returns the items that the next process needs besides the disk. Call it after Close.
+func (s *Store) ForSuccessor() fsm.Tables {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.saver.disk == nil || !s.unsaved.isEmpty() {
+		return s.known.Copy()
+	}
+
+	// A release without tables must refuse the state, because it would not enforce them.
+	homes := fsm.NewTables()
+	for _, home := range homesOf(s.known) {
+		homes.Merge(home)
+	}
+
+	return homes
+}
