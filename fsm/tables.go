@@ -114,6 +114,18 @@ func (t Tables) Scan(table, prefix string) iter.Seq[Item] {
 	}
 }
 
+// FirstDeleted returns the first key with a prefix that has a tombstone.
+func (t Tables) FirstDeleted(table, prefix string) (key string, found bool) {
+	t.tree.Ascend(&Item{Table: table, Key: prefix}, func(i *Item) bool {
+		found = i.Table == table && strings.HasPrefix(i.Key, prefix)
+		if found {
+			key = i.Key
+		}
+		return false
+	})
+	return key, found
+}
+
 func (i *Item) matches(table, prefix string) bool {
 	return i.Table == table && !i.deleted() && strings.HasPrefix(i.Key, prefix)
 }

@@ -19,14 +19,15 @@ import (
 
 // Reasons for this peer to end a session. They become the cause of the session's context.
 var (
-	ErrMoved     = errors.New("stream moved to another origin")
-	ErrForgotten = errors.New("placement forgotten by operator")
-	ErrDrained   = errors.New("origin drained")
-	ErrRemoved   = errors.New("origin removed")
-	ErrKicked    = errors.New("session ended by operator")
-	ErrShutdown  = errors.New("peer is shutting down")
-	ErrSlow      = errors.New("client reads too slowly")
-	ErrRevoked   = fmt.Errorf("%w: its stream key was revoked", ErrKicked)
+	ErrMoved        = errors.New("stream moved to another origin")
+	ErrForgotten    = errors.New("placement forgotten by operator")
+	ErrDrained      = errors.New("origin drained")
+	ErrRemoved      = errors.New("origin removed")
+	ErrKicked       = errors.New("session ended by operator")
+	ErrShutdown     = errors.New("peer is shutting down")
+	ErrSlow         = errors.New("client reads too slowly")
+	ErrRevoked      = fmt.Errorf("%w: its stream key was revoked", ErrKicked)
+	ErrTokenRemoved = fmt.Errorf("%w: the token of its preview was removed", ErrKicked)
 )
 
 // Request asks to publish or play a stream.
@@ -70,13 +71,16 @@ type Request struct {
 	TcURL string
 	// Bearer is the token of the header "Authorization: Bearer". Never log it.
 	Bearer string
-	// KeyID names the stream key whose secret the protocol has verified and removed from the request.
+	// KeyID names the stream key whose secret the protocol has verified and removed from the request. For
+	// [Admission] it is the key that has admitted the client.
 	KeyID string
 	// Login is what a publisher shows the origin besides Query, such as a password. Never log it.
 	Login string
 	// Admitted skips [Admission] for Stream: the client has proved that a peer admitted it, or the
 	// session is a pull whose viewers are checked separately.
 	Admitted bool
+	// Resumes is the grant of an admitted client whose session began at another peer or before a restart.
+	Resumes *Grant
 	// NeverPublished tells [Admission.Left] that the origin refused this publisher, so no stream ends.
 	NeverPublished bool
 	// Continues tells [Admission.Admit] that the client was admitted in an earlier session, so only
@@ -118,6 +122,9 @@ type Session interface {
 
 	// Context is canceled when the session must end. It derives from the context of Open.
 	Context() context.Context
+
+	// Granted returns why the client was admitted.
+	Granted() Grant
 
 	// Origin returns the session's origin. Dial and Unreachable may change it until media flows,
 	// and again after Recover.

@@ -29,7 +29,7 @@ type Site interface {
 // ClientRules is the part of the clients' access rules that the API uses.
 type ClientRules interface {
 	RefusesAll(stream lb.Stream, publish bool) bool
-	SignPreview(stream lb.Stream, until time.Time) string
+	SignPreview(stream lb.Stream, until time.Time, token string) string
 }
 
 const (
@@ -286,5 +286,5 @@ func (a *keysAPI) preview(r *http.Request) (object, error) {
 	}
 	jsonapi.AuditDetail(r, "stream", streamkey.Hide(stream.Short()))
 	until := time.Now().Add(previewTTL).Round(time.Second)
-	return jsonapi.WithData(Preview{Query: a.rules.SignPreview(stream, until), Expires: until}), nil
+	return jsonapi.WithData(Preview{Query: a.rules.SignPreview(stream, until, bearer(r)), Expires: until}), nil
 }

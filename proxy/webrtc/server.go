@@ -52,9 +52,10 @@ type Config struct {
 	Finder  relay.Finder  // required
 	Secret  func() Secret // required; may change when the peer joins its cluster
 	VHosts  identify.VHosts
-	Keys    streamkey.Keys    // default: none
-	Trusted identify.Networks // may set X-Forwarded-For and clientip
-	NodeID  string            // of this peer, in the hop mark
+	Keys    streamkey.Keys                              // default: none
+	Recheck func(grant proxy.Grant, publish bool) error // see [relay.Config]
+	Trusted identify.Networks                           // may set X-Forwarded-For and clientip
+	NodeID  string                                      // of this peer, in the hop mark
 
 	ViewerID viewerid.Parameter // default: viewers have no id
 
@@ -129,7 +130,7 @@ func NewServer(config Config) *Server {
 	}
 	s.Relay = relay.New(relay.Config{
 		Opener: config.Opener, Finder: config.Finder, Key: s.routeKey, Ask: config.Ask, AskOne: config.AskOne,
-		Ended: s.endAtOrigin, Log: config.Log,
+		Keys: config.Keys, Recheck: config.Recheck, Ended: s.endAtOrigin, Log: config.Log,
 	})
 	if config.Edge != nil {
 		s.pulls = s.newPulls()

@@ -25,8 +25,9 @@ type offer struct {
 	request    *http.Request
 	client     netip.AddrPort
 	target     identify.Target
-	keyID      string // of its stream key, if it has one
-	viewer     string // its id, if it has one
+	keyID      string      // of its stream key, if it has one
+	grant      proxy.Grant // once it is admitted
+	viewer     string      // its id, if it has one
 	sdp        []byte
 	envelope   envelope        // JSON API only
 	candidates []sdp.Candidate // ours, for the answer
@@ -64,6 +65,8 @@ func (s *Server) serveOffer(w http.ResponseWriter, r *http.Request, c call) erro
 		return err
 	}
 	defer panics.Unwind(session.End)
+	o.grant = session.Granted()
+
 	answer := s.answerFromOrigin
 	if shared {
 		answer = s.answerFromEdge
@@ -175,7 +178,7 @@ func (s *Server) originTarget(o *offer, origin lb.Origin, d kind.Dialect) (endpo
 	}
 	key := s.routeKey()
 	ufrag, password := key.Make(relay.Route{
-		Origin: proxy.FingerprintOf(origin.ID, origin.Incarnation).Short(), Stream: relay.HashStream(stream), Publish: o.publish,
+		Origin: proxy.FingerprintOf(origin.ID, origin.Incarnation).Short(), Stream: relay.HashGrant(stream, o.grant), Publish: o.publish,
 	}, time.Now().Add(sessionTTL))
 	query = join(query, "ice-ufrag="+ufrag+"&ice-pwd="+password)
 	return endpoint{path, query}, checkSRSQuery(path, query, o.target.Query, o.call, append([]lb.Stream{o.target.Upstream}, o.target.Aliases...)...)
@@ -216,7 +219,7 @@ func (o *offer) ticket(credentials sdp.Credentials, origin lb.Origin) relay.Tick
 	t := relay.NewTicket(credentials, origin, o.publish)
 	t.Stream = o.target.Stream
 	t.Client = o.client
-	t.KeyID = o.keyID
+	t.Grant = o.grant
 	t.UserAgent = proxy.NewUserAgent(o.request.UserAgent())
 	t.Viewer = o.viewer
 	t.FromPeer = o.isFromPeer()

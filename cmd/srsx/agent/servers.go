@@ -162,7 +162,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 	cfg := webrtc.Config{
 		Opener: a.router, Finder: a.balancer, Secret: secret, VHosts: a.vhosts, Trusted: a.config.Trusted, NodeID: a.dir.NodeID(),
 		Candidates: a.config.Candidates(), Bound: bound, Port: a.port("rtc"), ViewerID: a.viewerID(), Keys: a.guard.Keys(),
-		Profiles: a.kinds, Adviser: a.kinds.adviser, Credentials: a.kinds.credentialsOf,
+		Recheck: a.guard.Recheck, Profiles: a.kinds, Adviser: a.kinds.adviser, Credentials: a.kinds.credentialsOf,
 		PathsOf: a.whipPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery, Guarded: a.guardsAny,
 	}
 	if a.group != nil {

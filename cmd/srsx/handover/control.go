@@ -93,7 +93,8 @@ type endRequest struct {
 // reason maps the text back to its error value.
 func (e endRequest) reason() error {
 	for _, known := range []error{
-		proxy.ErrMoved, proxy.ErrForgotten, proxy.ErrDrained, proxy.ErrRemoved, proxy.ErrKicked, proxy.ErrRevoked, proxy.ErrShutdown,
+		proxy.ErrMoved, proxy.ErrForgotten, proxy.ErrDrained, proxy.ErrRemoved, proxy.ErrKicked, proxy.ErrRevoked, proxy.ErrTokenRemoved,
+		proxy.ErrShutdown,
 		proxy.ErrOriginLost, proxy.ErrReplaced,
 	} {
 		if known.Error() == e.Reason {

@@ -226,13 +226,24 @@ func listSessions(ctx context.Context, c call) error {
 		host, _, _ := net.SplitHostPort(r.text("client"))
 		return host
 	}}
-	return c.printList(ctx, c.withQuery(sessionsPath, "stream", "start", "count"), "sessions", layout{
+
+	l, err := c.fetch(ctx, c.withQuery(sessionsPath, "stream", "start", "count"), "sessions")
+	if err != nil {
+		return err
+	}
+
+	table := layout{
 		[]string{"id", "peer", "stream", "origin", "kind", "publish", "client", "bytes_in", "bytes_out", "started"},
 		[]column{
 			field("id"), streamName(), kind, client,
 			optional(c.originNames(ctx).column("origin")), optional(field("peer")), timeAgo("started", "started"),
 		},
-	})
+	}
+	if slices.ContainsFunc(l.rows, func(r row) bool { return r["key_id"] != nil }) {
+		table.wide = append(table.wide, "key_id")
+		table.short = append(table.short, field("key_id"))
+	}
+	return c.printListing(l, "sessions", table)
 }
 
 func kick(ctx context.Context, c call) error {

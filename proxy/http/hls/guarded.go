@@ -7,8 +7,6 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/streamkey"
 )
 
 // The links of a guarded stream are the same for all viewers, so that caches share them, and cannot be
@@ -33,9 +31,12 @@ func (r *request) isLocked() bool {
 	return rules.NeedsStreamKey(r.stream) || rules.NeedsStreamKey(r.server.sourceOf(r.stream, r.URL))
 }
 
-// streamKey returns the secret in the request's query, or "".
-func (r *request) streamKey() string {
-	return streamkey.Find(identify.Parameter(r.URL.RawQuery, "key"))
+// revocable returns the request's stream key or preview, or "".
+func (r *request) revocable() string {
+	if r.server.config.Rules == nil {
+		return ""
+	}
+	return r.server.config.Rules.Revocable(r.URL.RawQuery)
 }
 
 // predatesGuard reports whether the link of a guarded segment was made while its stream was open to all.

@@ -10,6 +10,8 @@ import (
 type Rules interface {
 	// Credentials returns the part of a viewer's query that links to playlists must keep.
 	Credentials(query string) string
+	// Revocable returns the credential in a viewer's query that can be revoked, or "".
+	Revocable(query string) string
 	CheckLink(proxy.Request) error
 	// NeedsStreamKey reports whether stream keys guard the viewers of a stream.
 	NeedsStreamKey(lb.Stream) bool
@@ -20,7 +22,8 @@ type Rules interface {
 // the same address keeps the session open.
 func (r *request) checkLink() error {
 	rules := r.server.config.Rules
-	mayHaveKey := r.isPlaylist || r.streamKey() != ""
+	isRevocable := r.revocable() != ""
+	mayHaveKey := r.isPlaylist || isRevocable
 	if rules == nil || !mayHaveKey {
 		return nil
 	}
@@ -32,7 +35,7 @@ func (r *request) checkLink() error {
 		return rules.CheckLink(play)
 	}
 	switch {
-	case r.isLocked():
+	case isRevocable, r.isLocked():
 		return check()
 	case r.hinted && r.isPlaylist:
 		return r.once(r.grantFor(r.stream, byLink), check)

@@ -31,7 +31,7 @@ type marks struct {
 	id       uint64
 	agent    uint32
 	playback uint32
-	key      uint64 // of a stream key, so that its revocation ends this viewer's session and no other
+	key      uint64 // of a stream key or preview, so that its revocation ends this viewer's session and no other
 }
 
 // visitor says which session at an address a request belongs to. The zero value takes any.
@@ -128,7 +128,7 @@ func (r *request) visitor() visitor {
 	canBeAdmitted := isEntry || r.hint.fresh || !r.server.config.Guarded()
 	namesViewer := r.isPlaylist || r.viewerID != ""
 	return visitor{
-		marks:       marks{id: hash(r.viewerID), key: hash(r.streamKey()), agent: uint32(hash(r.UserAgent())), playback: uint32(hash(r.playback()))},
+		marks:       marks{id: hash(r.viewerID), key: hash(r.revocable()), agent: uint32(hash(r.UserAgent())), playback: uint32(hash(r.playback()))},
 		mayOpen:     namesViewer && canBeAdmitted,
 		isPlaylist:  r.isPlaylist,
 		followsLink: !isEntry,

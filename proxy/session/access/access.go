@@ -68,11 +68,12 @@ type Guard struct {
 	visits *visits
 	ring   ring
 	search signerSearch
+	tokens *tokens
 }
 
 // New returns a guard.
 func New(config Config, peers Peers) *Guard {
-	g := &Guard{peers: peers, visits: newVisits(), search: newSignerSearch()}
+	g := &Guard{peers: peers, visits: newVisits(), search: newSignerSearch(), tokens: newTokens()}
 	g.Configure(config)
 	return g
 }
@@ -91,61 +92,67 @@ func (g *Guard) HasRules(publish bool) bool {
 // Keys returns the stream keys.
 func (g *Guard) Keys() streamkey.Keys { return g.peers.StreamKeys }
 
-// Verdict describes an admitted client.
-type Verdict struct {
-	Authenticated bool     // it has shown a key or a signature
-	Operator      bool     // it has an operator's preview, which needs no consent of the hooks
-	KeyIDs        []string // its session must end if one of these stream keys is revoked
-}
-
-// Check returns nil if the rules and stream keys allow all that the request's [proxy.Spelling] may
+// Check returns a grant if the rules and stream keys allow all that the request's [proxy.Spelling] may
 // mean. The error wraps [proxy.ErrForbidden], names the rule, and contains no credential.
 //
 // The link of an HLS segment stands for credentials, so only its client's network counts. In a large
 // cluster, an expired address may take a second to check.
-func (g *Guard) Check(r proxy.Request) (Verdict, error) {
-	if r.Admitted && r.Kind != "hls" {
-		return Verdict{KeyIDs: g.keysOfAdmitted(r)}, nil
+func (g *Guard) Check(r proxy.Request) (proxy.Grant, error) {
+	switch {
+	case r.Resumes != nil:
+		return *r.Resumes, nil
+	case r.Admitted && r.Kind != "hls":
+		return proxy.Grant{By: proxy.ByEdge, Stream: r.Stream}, nil
+	default:
+		return g.decide(check{request: r})
 	}
-	return g.check(r, 0)
+}
+
+// Explain is [Guard.Check] for a client that does not connect, so it allows no later reconnect.
+func (g *Guard) Explain(r proxy.Request) (proxy.Grant, error) {
+	return g.decide(check{request: r, isDryRun: true})
 }
 
 // CheckLink is [Guard.Check] for a playlist that another playlist links to. Its link alone is not
 // enough, because each playlist gives new links. But it shows that a peer has admitted the viewer,
 // which may since have paused or changed networks, so an expired address is valid for longer.
 func (g *Guard) CheckLink(r proxy.Request) error {
-	_, err := g.check(r, linkGrace)
+	_, err := g.decide(check{request: r, grace: linkGrace})
 	return err
 }
 
 const linkGrace = 6 * time.Hour
 
-func (g *Guard) check(r proxy.Request, grace time.Duration) (Verdict, error) {
+// decide completes a check and runs it.
+func (g *Guard) decide(c check) (proxy.Grant, error) {
+	r := c.request
 	err := g.checkName(r)
 	if err != nil {
-		return Verdict{}, fmt.Errorf("%w: %w", proxy.ErrForbidden, err)
+		return proxy.Grant{}, fmt.Errorf("%w: %w", proxy.ErrForbidden, err)
 	}
-	current := g.policy.Load()
+
+	c.grant = proxy.Grant{By: proxy.ByDefault, Stream: r.Stream}
+	if r.Admitted {
+		c.grant.By = proxy.ByLink
+	}
 	mayBePreview := strings.Contains(r.Query, "sign=") // it also counts where only hooks decide
 	if g.isOpen() && !mayBePreview {
-		return Verdict{}, nil
+		return c.grant, nil
 	}
-	c := check{
-		guard:       g,
-		policy:      current,
-		request:     r,
-		own:         identify.Canonical(r.AsWritten()),
-		credentials: credentialsOf(r),
-		grace:       grace,
-	}
+
+	c.guard = g
+	c.policy = g.policy.Load()
+	c.own = identify.Canonical(r.AsWritten())
+	c.credentials = credentialsOf(r)
 	err = c.run()
 	if err != nil {
-		return Verdict{}, fmt.Errorf("%w: %w", proxy.ErrForbidden, err)
+		return proxy.Grant{}, fmt.Errorf("%w: %w", proxy.ErrForbidden, err)
 	}
-	if c.usedSignature && current.reconnect > 0 {
-		g.visits.begin(visitOf(r, c.signature), current.reconnect)
+
+	if c.usedSignature && c.policy.reconnect > 0 && !c.isDryRun {
+		g.visits.begin(visitOf(r, c.signature), c.policy.reconnect)
 	}
-	return c.verdict, nil
+	return c.grant, nil
 }
 
 // isOpen reports whether neither rules nor stream keys guard any stream.

@@ -23,7 +23,8 @@ type check struct {
 	grace         time.Duration // after an address has expired
 	passed        *rule         // the last rule that admitted the client for its own stream
 	usedSignature bool
-	verdict       Verdict
+	isDryRun      bool
+	grant         proxy.Grant
 
 	streamKey streamkey.Key // that the client shows, if keyErr is nil
 	keyErr    error
@@ -32,15 +33,29 @@ type check struct {
 func (c *check) run() error {
 	r := c.request
 	if !r.Publish && !r.MayReverse() && c.provesPull(c.own, c.guard.clusterKeys()) {
+		c.grant.By = proxy.ByEdge
 		return nil // an edge of this cluster has checked its viewer by the same rules and keys
 	}
-	c.verdict.Operator = c.isPreview()
+
+	err := c.applyPreview()
+	if err != nil {
+		return err
+	}
+
 	c.streamKey, c.keyErr = c.findStreamKey()
-	err := c.applyRules()
+	err = c.applyRules()
 	if err != nil {
 		return err
 	}
 	return c.applyLocks()
+}
+
+// admitBy records a proof of the client. One that can be revoked stays in the grant.
+func (c *check) admitBy(basis proxy.Basis, until time.Time) {
+	if c.grant.By != proxy.ByStreamKey && !c.isPreview() {
+		c.grant.By = basis
+		c.grant.Until = until
+	}
 }
 
 func (c *check) applyRules() error {
@@ -56,6 +71,12 @@ func (c *check) applyRules() error {
 	if err != nil {
 		return err
 	}
+
+	c.grant.Rule = ownRule.number
+	if c.grant.By == proxy.ByDefault {
+		c.grant.By = proxy.ByRule
+	}
+
 	err = c.allowOthers(list, ownRule)
 	if err != nil {
 		return fmt.Errorf("an origin may read the request as another stream: %w", err)
@@ -106,7 +127,7 @@ func (c *check) ruleFor(list *ruleList, s lb.Stream) *rule {
 
 // allow checks a stream that needs a permission of its own, and returns its rule.
 func (c *check) allow(list *ruleList, s lb.Stream) (*rule, error) {
-	if c.verdict.Operator && s == c.own {
+	if c.isPreview() && s == c.own {
 		return &rule{}, nil
 	}
 	r := c.ruleFor(list, s)
@@ -191,7 +212,7 @@ func (c *check) passesAll(list *ruleList) bool {
 
 // pass applies one rule. A signature or the proof of a pull must be for the given stream.
 func (c *check) pass(list *ruleList, r *rule, signed lb.Stream) error {
-	if signed == c.own && (r == c.passed || c.verdict.Operator) {
+	if signed == c.own && (r == c.passed || c.isPreview()) {
 		return nil
 	}
 	err := c.apply(r, signed, list.direction)
@@ -204,7 +225,6 @@ func (c *check) pass(list *ruleList, r *rule, signed lb.Stream) error {
 	if signed == c.own {
 		c.passed = r
 	}
-	c.verdict.Authenticated = c.verdict.Authenticated || r.needsCredentials()
 	return nil
 }
 
@@ -212,9 +232,13 @@ func (c *check) apply(r *rule, stream lb.Stream, direction string) error {
 	switch {
 	case r.Deny:
 		return errors.New("allows no client")
-	case !r.needsCredentials(), c.hasKey(r):
+	case !r.needsCredentials():
+		return nil
+	case c.hasKey(r):
+		c.admitBy(proxy.ByRuleKey, time.Time{})
 		return nil
 	case direction == playing && c.provesPullFor(r, stream):
+		c.admitBy(proxy.ByEdge, time.Unix(c.until, 0).UTC())
 		return nil
 	case c.signature != "" && len(r.Secrets) > 0:
 		return c.verify(r.Secrets, stream, direction)
@@ -247,6 +271,8 @@ func (c *check) verify(secrets []string, stream lb.Stream, direction string) err
 	case late > c.grace:
 		return fmt.Errorf("the address expired %s ago", late.Round(time.Second))
 	}
+
+	c.admitBy(proxy.BySignature, time.Unix(c.expires, 0).UTC())
 	return nil
 }
 

@@ -38,7 +38,7 @@ func credentialsOf(r proxy.Request) (c credentials) {
 
 // Credentials returns the parameters of a viewer's query that [Guard.CheckLink] needs, escaped.
 func (g *Guard) Credentials(query string) string {
-	if !g.HasRules(false) {
+	if !g.HasRules(false) && tokenOfPreview(identify.Parameter(query, "sign")) == "" {
 		return ""
 	}
 	found := url.Values{}
@@ -48,6 +48,12 @@ func (g *Guard) Credentials(query string) string {
 		}
 	}
 	return found.Encode()
+}
+
+// Revocable returns the stream key in a viewer's query, or the token's digest of its preview, or "". Neither
+// has been verified.
+func (*Guard) Revocable(query string) string {
+	return streamkey.Find(identify.Parameter(query, "key")) + tokenOfPreview(identify.Parameter(query, "sign"))
 }
 
 func (c credentials) hasKey(r *rule) bool {

@@ -66,9 +66,10 @@ func keepersOf(points []point, key visit) (keepers [keepersEach]string) {
 	return keepers
 }
 
-// question asks a keeper for one visit. The answer is an announcement.
+// question asks a keeper for one visit, and the answer is an announcement. Or it asks any peer for a token.
 type question struct {
 	Visit *visit `json:"find_visit"`
+	Token string `json:"has_token,omitempty"`
 }
 
 // hasVisit reports whether a visit lasts. It may wait for the keepers, up to lookupTimeout.
@@ -82,7 +83,7 @@ func (g *Guard) hasVisit(key visit) bool {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
-	message, _ := json.Marshal(question{&key}) // cannot fail
+	message, _ := json.Marshal(question{Visit: &key}) // cannot fail
 	answers := make(chan []byte, keepersEach)
 	for _, keeper := range keepersOf(points, key) {
 		go func() { answers <- g.peers.AskOne(ctx, keeper, message) }()

@@ -224,13 +224,20 @@ func encode(list []notice) []byte {
 // Save returns all visits, for [Guard.Answer] of the next process in a hot restart.
 func (g *Guard) Save() []byte { return encode(g.visits.current()) }
 
-// Answer stores the visits of another process, or looks one up for it. It returns nil for other messages.
+// Answer stores the visits of another process, or looks up a visit or a token for it.
+// It returns nil for other messages.
 func (g *Guard) Answer(message []byte) []byte {
 	if g.store(message) {
 		return []byte("{}")
 	}
 	var q question
-	if json.Unmarshal(message, &q) != nil || q.Visit == nil {
+	if json.Unmarshal(message, &q) != nil {
+		return nil
+	}
+	if q.Token != "" {
+		return g.answerToken(q.Token)
+	}
+	if q.Visit == nil {
 		return nil
 	}
 	return encode([]notice{{*q.Visit, max(0, g.visits.left(*q.Visit))}})

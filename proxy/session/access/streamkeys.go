@@ -67,8 +67,9 @@ func (c *check) useStreamKey(s lb.Stream) error {
 	case time.Since(key.Expires) > c.grace && key.IsExpired():
 		return fmt.Errorf("stream key %s expired %s ago", key.ID, time.Since(key.Expires).Round(time.Second))
 	}
-	c.verdict.Authenticated = true
-	c.verdict.KeyIDs = []string{key.ID}
+
+	c.admitBy(proxy.ByStreamKey, key.Expires)
+	c.grant.KeyID = key.ID
 	return nil
 }
 
@@ -120,7 +121,7 @@ func (c *check) applyLocks() error {
 func (c *check) unlockOwn(owner lb.Stream) error {
 	err := c.unlock(owner)
 	isLinked := c.request.Admitted && !errors.Is(err, streamkey.ErrRevoked)
-	if isLinked || c.verdict.Operator {
+	if isLinked || c.isPreview() {
 		return nil
 	}
 	return err
@@ -138,20 +139,6 @@ func (c *check) unlock(owner lb.Stream) error {
 		return nil
 	}
 	return err
-}
-
-// keysOfAdmitted returns the stream keys of WebRTC media that another peer has admitted. If that peer is
-// gone, it cannot say which key a publisher has shown, so any of the stream's keys may be the one.
-func (g *Guard) keysOfAdmitted(r proxy.Request) []string {
-	const maxKeys = 64
-	switch {
-	case r.KeyID != "":
-		return []string{r.KeyID}
-	case r.Publish:
-		return g.Keys().IDsOf(identify.Canonical(r.Stream), true, maxKeys)
-	default:
-		return nil
-	}
 }
 
 // NeedsStreamKey reports whether a stream is locked for players.

@@ -9,7 +9,6 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/local"
-	"srsx/proxy"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/streamkey"
@@ -100,17 +99,6 @@ func TestPullCarriesOnlyTheOperatorsStreamKey(t *testing.T) {
 		if got := g.SignPull(play("live/cam").Stream, query); got != want {
 			t.Errorf("SignPull(%s) = %s; want %s", query, got, want)
 		}
-	}
-}
-
-func TestWebRTCPublisherOfALostPeerEndsWithAnyKey(t *testing.T) {
-	issuer := newIssuer(t)
-	issue(t, issuer, toPublish("live/cam"))
-	issue(t, issuer, toPublish("live/cam2"))
-	g := access.New(access.Config{}, access.Peers{StreamKeys: issuer.Keys})
-	verdict, err := g.Check(proxy.Request{Stream: play("live/cam").Stream, Kind: "whip", Publish: true, Admitted: true})
-	if err != nil || len(verdict.KeyIDs) != 1 {
-		t.Errorf("Check = %v, %v; want the stream's key", verdict, err)
 	}
 }
 

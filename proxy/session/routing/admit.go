@@ -26,9 +26,8 @@ type gate struct {
 
 // permit is the result of an admission.
 type permit struct {
-	hooked        []lb.Stream // the hooks have admitted these, and hear of the end
-	authenticated bool        // by a key, a signature or a hook
-	keyIDs        []string    // see access.Verdict
+	hooked []lb.Stream // the hooks have admitted these, and hear of the end
+	grant  proxy.Grant
 }
 
 // admit checks a client for all that its request may mean. After success the caller must call leave.
@@ -49,25 +48,32 @@ func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (p permi
 	if g.guards(req.Publish) {
 		req = g.addStreamsInUse(req)
 	}
-	verdict, err := g.rules.Check(req) //nolint:contextcheck // it waits a second at most
+	grant, err := g.rules.Check(req) //nolint:contextcheck // it waits a second at most
 	if err == nil {
 		err = g.channels.CheckPublisher(req)
 	}
-	req = withoutStreamKey(req)
-	isOnlyPreview := verdict.Operator && len(req.Aliases) == 0
-	if err == nil && g.admission != nil && !isOnlyPreview {
-		p, err = g.askHooks(ctx, id, req)
+
+	if err == nil && g.needsHooks(&req, grant) {
+		p, err = g.askHooks(ctx, id, forHooks(req, grant))
 	}
 	if err != nil {
 		g.releaseSlot(&req)
 	}
-	p.authenticated = p.authenticated || verdict.Authenticated
-	p.keyIDs = verdict.KeyIDs
+
+	if p.grant.By == proxy.ByHook && !grant.IsAuthenticated() {
+		grant.By = proxy.ByHook
+	}
+	p.grant = grant
 	return p, err
 }
 
+func (g *gate) needsHooks(req *proxy.Request, grant proxy.Grant) bool {
+	isOnlyPreview := grant.By == proxy.ByPreview && len(req.Aliases) == 0
+	return g.admission != nil && !isOnlyPreview
+}
+
 func (g *gate) leave(id uint64, req proxy.Request, p permit, used proxy.Usage) {
-	g.notifyHooks(id, withoutStreamKey(req), p.hooked, used)
+	g.notifyHooks(id, forHooks(req, p.grant), p.hooked, used)
 	g.releaseSlot(&req)
 }
 
@@ -95,8 +101,9 @@ func (g *gate) releaseSlot(req *proxy.Request) {
 	}
 }
 
-// withoutStreamKey returns a request for the hooks, which get no secret.
-func withoutStreamKey(req proxy.Request) proxy.Request {
+// forHooks returns a request with the ID of its stream key in place of the secret.
+func forHooks(req proxy.Request, grant proxy.Grant) proxy.Request {
+	req.KeyID = grant.KeyID
 	req.Query = streamkey.RemoveAll(req.Query)
 	req.TcURL = streamkey.RemoveAll(req.TcURL)
 	req.Page = streamkey.RemoveAll(req.Page)

@@ -49,7 +49,7 @@ func (g *gate) admitChannel(req *proxy.Request) (permit, error) {
 		g.sessions.Inherit(req.Client.Addr())
 		return nil
 	})
-	return permit{authenticated: true}, err
+	return permit{grant: proxy.Grant{By: proxy.ByChannel, Stream: req.Stream}}, err
 }
 
 // startChannel starts a channel on demand for a viewer that has been admitted, and reports whether the

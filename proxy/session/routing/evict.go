@@ -39,7 +39,7 @@ func credentialsOf(r proxy.Request) sessions.Credentials {
 // unless this peer has authenticated it.
 func (r *Router) replaceEarlier(ctx context.Context, s *session) {
 	newcomer := s.Credentials
-	if s.permit.authenticated || s.Request.Admitted { // the origin has accepted an admitted one
+	if s.Grant.IsAuthenticated() || s.Request.Admitted { // the origin has accepted an admitted one
 		newcomer = sessions.AnyCredentials
 	}
 	r.evictSilent(ctx, s.Request.Stream, newcomer)

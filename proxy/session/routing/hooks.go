@@ -132,8 +132,8 @@ func (q *question) ask(ctx context.Context, stream lb.Stream) error {
 	if err != nil {
 		return err
 	}
-	if len(q.hooked) == 0 {
-		q.authenticated = confirmed
+	if len(q.hooked) == 0 && confirmed {
+		q.grant.By = proxy.ByHook
 	}
 	q.hooked = append(q.hooked, stream)
 	return nil

@@ -16,7 +16,17 @@ type Running struct {
 	Movable     bool                 `json:",omitempty"` // see proxy.Request
 	Protocol    lb.Protocol          `json:",omitempty"`
 	Credentials sessions.Credentials `json:",omitempty"`
-	KeyIDs      []string             `json:",omitempty"`
+	KeyIDs      []string             `json:",omitempty"` // all that earlier releases know of a grant
+}
+
+func (s *Running) grant() proxy.Grant {
+	grant := s.Grant
+	grant.Stream = s.Stream
+	if grant.By == "" && len(s.KeyIDs) == 1 { // several are a guess
+		grant.By = proxy.ByStreamKey
+		grant.KeyID = s.KeyIDs[0]
+	}
+	return grant
 }
 
 // Running returns the open sessions, including mirrors.
@@ -24,7 +34,10 @@ func (r *Router) Running() []Running {
 	all := r.All()
 	running := make([]Running, len(all))
 	for i, e := range all {
-		running[i] = Running{Info: e.Info(), Movable: e.Request.Movable, Protocol: e.Request.Protocol, Credentials: e.Credentials, KeyIDs: e.KeyIDs}
+		running[i] = Running{Info: e.Info(), Movable: e.Request.Movable, Protocol: e.Request.Protocol, Credentials: e.Credentials}
+		if e.Grant.KeyID != "" {
+			running[i].KeyIDs = []string{e.Grant.KeyID}
+		}
 		if lease, held := e.Lease(); held {
 			running[i].Placement = lease.Placement
 		}
@@ -52,7 +65,7 @@ func (r *Router) Mirror(s Running, forward func(lb.Event)) (*Mirror, error) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	m := &Mirror{
 		route: route{
-			Entry:     sessions.Entry{ID: s.ID, Request: req, Credentials: s.Credentials, KeyIDs: s.KeyIDs, Started: s.Started, Cancel: cancel},
+			Entry:     sessions.Entry{ID: s.ID, Request: req, Credentials: s.Credentials, Grant: s.grant(), Started: s.Started, Cancel: cancel},
 			connector: &r.connector,
 		},
 		ctx: ctx, router: r, forward: forward,
@@ -68,7 +81,6 @@ func (r *Router) Mirror(s Running, forward func(lb.Event)) (*Mirror, error) {
 		m.Close()
 		return nil, err
 	}
-	r.endIfRevoked(&m.Entry)
 	return m, nil
 }
 

@@ -2,17 +2,17 @@ package routing
 
 import (
 	"context"
-	"slices"
 	"time"
 
-	"srsx/proxy"
+	"srsx/proxy/session/access"
 	"srsx/proxy/session/sessions"
 )
 
 // revokeInterval is the least time between two looks at all sessions, while keys are created in bulk.
 const revokeInterval = 100 * time.Millisecond
 
-// endRevoked ends the sessions of each stream key that is revoked, until ctx ends.
+// endRevoked ends the sessions whose grants no longer hold, until ctx ends. It also looks
+// regularly, because another peer's tokens change unseen.
 func (r *Router) endRevoked(ctx context.Context) {
 	keys := r.config.Access.Keys()
 	for ctx.Err() == nil {
@@ -23,6 +23,7 @@ func (r *Router) endRevoked(ctx context.Context) {
 		sleep(ctx, revokeInterval)
 		select {
 		case <-changed:
+		case <-time.After(access.TokenInterval):
 		case <-ctx.Done():
 		}
 	}
@@ -31,7 +32,8 @@ func (r *Router) endRevoked(ctx context.Context) {
 // endIfRevoked must also follow each addition to the table, because the key may have been revoked
 // since the admission.
 func (r *Router) endIfRevoked(e *sessions.Entry) {
-	if slices.ContainsFunc(e.KeyIDs, r.config.Access.Keys().IsRevoked) {
-		r.End(e.ID, proxy.ErrRevoked)
+	err := r.config.Access.Recheck(e.Grant, e.Request.Publish)
+	if err != nil {
+		r.End(e.ID, err)
 	}
 }

@@ -132,6 +132,8 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	if err != nil {
 		return err
 	}
+	s.Grant = s.permit.grant
+
 	hasWaited := r.startChannel(unbounded, &s.Request)
 	if hasWaited {
 		ctx, cancel = context.WithTimeout(unbounded, timeout)
@@ -144,7 +146,6 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	}
 	if err == nil {
 		s.Started = time.Now()
-		s.KeyIDs = s.permit.keyIDs
 		err = r.Add(&s.Entry)
 	}
 	if err != nil {
@@ -197,6 +198,7 @@ func (r *Router) finish(s *session, used proxy.Usage, err error) {
 		"started", info.Started,
 		"seconds", float64(used.Duration.Milliseconds()) / 1000,
 	}
+	attrs = append(attrs, grantAttrs(s.Grant)...)
 	r.config.Log.Log(s.ctx, s.logLevel(), "session ended", append(attrs, clientAttrs(&s.Request)...)...)
 	endTrace(s.ctx, info, s.Origin().Name(), err)
 	r.NoteEnd(&s.Entry, err)

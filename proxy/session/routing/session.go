@@ -42,6 +42,8 @@ type session struct {
 
 func (s *session) Context() context.Context { return s.ctx }
 
+func (s *session) Granted() proxy.Grant { return s.Grant }
+
 func (s *session) Count(in, out int64) {
 	if s.Bytes() == 0 {
 		s.noteFirstByte()

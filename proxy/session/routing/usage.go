@@ -41,3 +41,14 @@ func clientAttrs(req *proxy.Request) (attrs []any) {
 	}
 	return attrs
 }
+
+// grantAttrs returns the keys and values for the log that say why a guarded stream admitted a client.
+func grantAttrs(grant proxy.Grant) (attrs []any) {
+	if grant.By != "" && grant.By != proxy.ByDefault {
+		attrs = append(attrs, "admitted_by", string(grant.By))
+	}
+	if grant.KeyID != "" {
+		attrs = append(attrs, "key_id", grant.KeyID)
+	}
+	return attrs
+}

@@ -23,7 +23,8 @@ type Info struct {
 	Started  time.Time
 	BytesIn  int64
 	BytesOut int64
-	FromPeer bool `json:",omitempty"` // see [proxy.Request]
+	Grant    proxy.Grant `json:",omitzero"`
+	FromPeer bool        `json:",omitempty"` // see [proxy.Request]
 }
 
 // Entry is an open session. Its exported fields must not change after [Table.Add].
@@ -31,7 +32,7 @@ type Entry struct {
 	ID          uint64
 	Request     proxy.Request
 	Credentials Credentials // of a publisher
-	KeyIDs      []string    // the session ends if one of these stream keys is revoked
+	Grant       proxy.Grant
 	Started     time.Time
 	Cancel      context.CancelCauseFunc // asks the session's owner to end it
 	Owner       Owner
@@ -115,6 +116,6 @@ func (e *Entry) Info() Info {
 	return Info{
 		ID: e.ID, Stream: e.Request.Stream, Origin: e.Origin().ID,
 		Kind: e.Request.Kind, Publish: e.Request.Publish, Client: e.Request.Client,
-		Started: e.Started, BytesIn: e.in.Load(), BytesOut: e.out.Load(), FromPeer: e.Request.FromPeer,
+		Started: e.Started, BytesIn: e.in.Load(), BytesOut: e.out.Load(), Grant: e.Grant, FromPeer: e.Request.FromPeer,
 	}
 }

@@ -135,6 +135,24 @@ func (k Keys) Get(id string) (Key, error) {
 	}
 }
 
+// ByPrefix returns a key of a direction whose ID starts with some digits. Of a revoked key it has only the ID.
+func (k Keys) ByPrefix(digits string, publish bool) (key Key, found bool) {
+	tables, ok := k.tables()
+	if !ok {
+		return Key{}, false
+	}
+
+	for item := range tables.Scan(keyTable, digits) {
+		live, err := decode(item)
+		if err == nil && live.Publish == publish {
+			return live, true
+		}
+	}
+
+	key.ID, found = tables.FirstDeleted(keyTable, digits)
+	return key, found
+}
+
 // Verify is [Keys.Get] for a secret.
 func (k Keys) Verify(secret string) (Key, error) {
 	if secret == "" {

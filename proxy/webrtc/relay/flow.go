@@ -223,7 +223,7 @@ func (f *flow) request() (proxy.Request, bool) {
 		client = f.paths[0].way.Remote
 	}
 	return proxy.Request{
-		Stream: t.Stream, Protocol: lb.RTC, Kind: t.Kind, Publish: t.Publish, Client: client, Origin: t.Origin, KeyID: t.KeyID,
+		Stream: t.Stream, Protocol: lb.RTC, Kind: t.Kind, Publish: t.Publish, Client: client, Origin: t.Origin, Resumes: new(t.grant()),
 		UserAgent: t.UserAgent, Viewer: t.Viewer, FromPeer: t.FromPeer,
 		Admitted: true, // it got its password from a peer that admitted it
 	}, !t.Stream.IsZero()
@@ -294,6 +294,8 @@ func (f *flow) sweep(now int64) {
 	}
 	if session != nil {
 		f.report(session)
+	} else {
+		f.endIfRevoked()
 	}
 	alertAt := f.alertAt.Load()
 	switch {

@@ -45,6 +45,8 @@ func (f *flow) tryHold() bool {
 	if t.Stream.IsZero() {
 		f.completeTicket(t)
 	}
+	f.completeGrant()
+
 	request, ok := f.request()
 	if !ok {
 		return false
@@ -78,6 +80,11 @@ func (f *flow) completeTicket(t Ticket) {
 	if routed {
 		t.Stream = r.streams.find(streamKey{t.Origin, route.Stream})
 	}
+	if routed && t.Stream.IsZero() {
+		t.Grant = r.grantOf(route)
+		t.Stream = t.Grant.Stream
+	}
+
 	full, ok := r.lookup(r.ctx, t.Ufrag, Home{Stream: t.Stream})
 	if !ok && !t.Stream.IsZero() { // the signalling peer's hold may not be committed yet
 		full, ok = r.lookup(r.ctx, t.Ufrag, Home{})
@@ -95,7 +102,7 @@ func (f *flow) completeTicket(t Ticket) {
 	f.ticket.Publish = full.Publish
 	f.ticket.Client = full.Client
 	f.ticket.Resource = full.Resource
-	f.ticket.KeyID = full.KeyID
+	f.ticket.Grant = full.Grant
 	f.ticket.Formats = full.Formats
 	f.ticket.UserAgent = full.UserAgent
 	f.ticket.Viewer = full.Viewer

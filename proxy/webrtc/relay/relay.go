@@ -17,6 +17,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/panics"
+	"srsx/proxy/session/streamkey"
 	"srsx/proxy/transport/datagram"
 )
 
@@ -59,6 +60,10 @@ type Config struct {
 	AskOne func(ctx context.Context, peer string, question []byte) (answer []byte)
 	// Ended is called for a session that this peer ended, to notify the origin. Required.
 	Ended func(t Ticket)
+
+	Keys streamkey.Keys // default: none
+	// Recheck returns why the media of a grant must end, or nil. Default: it never must.
+	Recheck func(grant proxy.Grant, publish bool) error
 
 	MaxFlows int          // at once; default 20000
 	Log      *slog.Logger // required

@@ -40,7 +40,7 @@ type Key [32]byte
 // Route is the content of a signed ICE ufrag. It lets any peer route a session's first datagram.
 type Route struct {
 	Origin  proxy.ShortFingerprint // of the incarnation that has the session
-	Stream  StreamHash
+	Stream  StreamHash             // see [HashGrant]
 	Publish bool
 }
 

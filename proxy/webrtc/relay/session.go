@@ -13,6 +13,8 @@ import (
 
 // Ticket holds everything needed to relay one session. Peers exchange it as JSON.
 type Ticket struct {
+	proxy.Grant // earlier releases read and write only its KeyID
+
 	// ID is the origin's first ufrag. It survives ICE restarts.
 	ID string `json:"id"`
 	// Ufrag and Password are the origin's current ICE credentials.
@@ -29,8 +31,6 @@ type Ticket struct {
 	Client  netip.AddrPort `json:"client"` // its address during signalling
 	// Resource is the session's path and query at the origin, if it has one.
 	Resource string `json:"resource,omitempty"`
-	// KeyID names the client's stream key, if it has one.
-	KeyID string `json:"key_id,omitempty"`
 	// Formats names the payload types of a publisher.
 	Formats describe.Formats `json:"formats,omitempty"`
 

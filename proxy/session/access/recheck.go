@@ -1,0 +1,34 @@
+package access
+
+import (
+	"slices"
+
+	"srsx/proxy"
+	"srsx/proxy/session/identify"
+)
+
+// Recheck returns why the session of a grant must end, or nil. Only a revoked stream key or a removed token
+// ends one: new rules, new locks and expiry apply to new clients. It may wait a second for other peers.
+func (g *Guard) Recheck(grant proxy.Grant, publish bool) error {
+	switch {
+	case grant.KeyID != "" && g.Keys().IsRevoked(grant.KeyID):
+		return proxy.ErrRevoked
+	case grant.Token != "" && !g.hasToken(grant.Token):
+		return proxy.ErrTokenRemoved
+	case grant.By == "" && g.hasNoKeyLeft(grant, publish):
+		return proxy.ErrRevoked
+	default:
+		return nil
+	}
+}
+
+// hasNoKeyLeft reports whether a client cannot have a valid key, whichever it has shown.
+func (g *Guard) hasNoKeyLeft(grant proxy.Grant, publish bool) bool {
+	owner, isLocked := g.Keys().Lock(identify.Canonical(grant.Stream), publish)
+	if !isLocked || len(g.Keys().IDsOf(owner, publish, 1)) > 0 {
+		return false
+	}
+
+	rules := g.policy.Load().of(publish).reachable(owner)
+	return !slices.ContainsFunc(rules, func(r *rule) bool { return len(r.Keys)+len(r.Secrets) > 0 })
+}
