@@ -145,7 +145,10 @@ func (l *Log) Await(ctx context.Context, index uint64) error {
 // Decisive returns nil if Redis is reachable and accepts writes, or else the reason.
 func (l *Log) Decisive() error {
 	if refusal := l.refusal.Load(); refusal != nil {
-		return fmt.Errorf("redis refuses writes: %w", *refusal)
+		return outageError{fmt.Errorf("redis refuses writes: %w", *refusal)}
 	}
-	return l.contact.err()
+	if err := l.contact.err(); err != nil {
+		return outageError{err}
+	}
+	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -22,17 +23,24 @@ const timeout = 30 * time.Second
 type Server struct {
 	*redis.Client // for the test itself
 
-	Addr  string // host:port
-	dir   string
-	flags []string
-	run   *peertest.Process
+	Addr    string // host:port
+	program string
+	dir     string
+	flags   []string
+	run     *peertest.Process
 }
 
 // Start runs a Redis until the test ends. It saves nothing unless asked to. Flags
 // are settings of redis-server, such as "--requirepass", "secret".
 func Start(tb testing.TB, flags ...string) *Server {
 	tb.Helper()
-	s := &Server{Addr: net.JoinHostPort("127.0.0.1", peertest.FreePort(tb)), dir: tb.TempDir(), flags: flags}
+	return StartProgram(tb, Binary(tb), flags...)
+}
+
+// StartProgram is Start for a compatible server, such as Valkey.
+func StartProgram(tb testing.TB, program string, flags ...string) *Server {
+	tb.Helper()
+	s := &Server{program: program, Addr: net.JoinHostPort("127.0.0.1", peertest.FreePort(tb)), dir: tb.TempDir(), flags: flags}
 	s.Client = redis.NewClient(&redis.Options{Addr: s.Addr, MaxRetries: -1, Password: s.flag("--requirepass")})
 	tb.Cleanup(func() { _ = s.Close() })
 	s.Restart(tb)
@@ -49,6 +57,19 @@ func Binary(tb testing.TB) string {
 	return path
 }
 
+// Valkey returns the path of valkey-server. It skips the test without one, because Debian has no package.
+func Valkey(tb testing.TB) string {
+	tb.Helper()
+	for _, name := range []string{filepath.Join(peertest.Root(tb), ".tools", "bin", "valkey-server"), "valkey-server"} {
+		if path, err := exec.LookPath(name); err == nil {
+			return path
+		}
+	}
+
+	tb.Skip("valkey-server is not installed: make deps installs it with micromamba")
+	return ""
+}
+
 func (s *Server) flag(name string) string {
 	for i, f := range s.flags {
 		if f == name {
@@ -62,7 +83,7 @@ func (s *Server) flag(name string) string {
 func (s *Server) Restart(tb testing.TB) {
 	tb.Helper()
 	_, port, _ := net.SplitHostPort(s.Addr)
-	s.run = peertest.Run(tb, peertest.Command{Path: Binary(tb), Args: append([]string{
+	s.run = peertest.Run(tb, peertest.Command{Path: s.program, Args: append([]string{
 		"--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", s.dir, "--repl-diskless-sync-delay", "0",
 	}, s.flags...)})
 	awaitPort(tb, s.Addr)

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Installs the programs that the tests use: origins, encoders, players and a
 # browser. Safe to run again, and quick when nothing is missing.
-# Debian packages are installed system-wide (as root or with sudo), Go programs
-# and MediaMTX into .tools/bin, the checkers of JavaScript into .tools/js.
+# Debian packages are installed system-wide (as root or with sudo), Go programs,
+# MediaMTX and Valkey into .tools/bin, the checkers of JavaScript into .tools/js.
 # Also downloads the Go modules of srsx and its tests.
 set -euo pipefail
 
@@ -98,30 +98,31 @@ build() {
     touch "$program"
 }
 
-# install_mediamtx is optional, because Debian has no package of it. The tests that
-# use MediaMTX say so if it is missing.
-install_mediamtx() {
-    local prefix=$root/.tools/mediamtx
-    [[ ! -x $tools/mediamtx ]] || return 0
+# install_optional PROGRAM installs the conda-forge package of that name, because
+# Debian has none. The tests that use the program say so if it is missing.
+install_optional() {
+    local prefix=$root/.tools/$1
+    [[ ! -x $tools/$1 ]] || return 0
     if ! command -v micromamba >/dev/null; then
-        echo "going on without MediaMTX: micromamba is not installed" >&2
+        echo "going on without $1: micromamba is not installed" >&2
         return 0
     fi
-    echo "installing MediaMTX"
+    echo "installing $1"
     rm -rf "$prefix" # what a failed installation has left
-    if ! micromamba create -q -y -p "$prefix" -c conda-forge mediamtx; then
-        echo "going on without MediaMTX: micromamba could not install it" >&2
+    if ! micromamba create -q -y -p "$prefix" -c conda-forge "$1"; then
+        echo "going on without $1: micromamba could not install it" >&2
         return 0
     fi
     mkdir -p "$tools"
-    ln -sf ../mediamtx/bin/mediamtx "$tools/mediamtx"
+    ln -sf "../$1/bin/$1" "$tools/$1"
 }
 
 "$again" go -C "$root" mod download
 "$again" go -C "$root" list -test all >/dev/null # go mod tidy needs these too
 "$again" go -C "$root/test/deploy" mod download
 install_packages
-install_mediamtx
+install_optional mediamtx
+install_optional valkey-server
 "$root/test/tools/js/install.sh"
 build lal github.com/q191201771/lal/app/lalserver
 build pebble github.com/letsencrypt/pebble/v2/cmd/pebble
