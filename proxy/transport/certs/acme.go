@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/tls"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/crypto/acme"
 	"golang.org/x/net/idna"
 )
 
@@ -37,8 +39,9 @@ type ACME struct {
 
 // domain is one name of the configuration.
 type domain struct {
-	name  string   // see canonicalName
-	slots [2]*slot // ECDSA, then RSA for the clients that lack ECDSA
+	name    string                // see canonicalName
+	slots   [2]*slot              // ECDSA, then RSA for the clients that lack ECDSA
+	failure atomic.Pointer[error] // why a certificate that is due has not come; nil: none is due
 
 	// Only Run uses these.
 	retryAt    time.Time // after a failure of this process
@@ -50,6 +53,8 @@ type slot struct {
 	file   string // in the folder
 	newKey func() (crypto.Signer, error)
 	cert   atomic.Pointer[tls.Certificate] // nil: none yet
+	// ofOtherCA means that cert serves only until the configured CA has issued one. Only Run changes it.
+	ofOtherCA bool
 }
 
 // NewACME loads the certificates that the folder has. It does not contact the CA.
@@ -72,18 +77,54 @@ func NewACME(config ACMEConfig) *ACME {
 	return a
 }
 
-// load takes the slot's certificate from the folder, if it lasts longer than the one in use.
+// load takes the slot's certificate from the folder, if it is better than the one in use: from the
+// configured CA, or else valid for longer.
 func (a *ACME) load(d *domain, s *slot) error {
-	stored, err := a.folder.readCertificate(s.file, d.name)
+	stored, caURL, err := a.folder.readCertificate(s.file, d.name)
 	if err != nil {
 		return err
 	}
+
+	ofOtherCA := a.isOfOtherCA(stored, caURL)
 	current := s.cert.Load()
-	if current == nil || stored.Leaf.NotAfter.After(current.Leaf.NotAfter) {
+	isBetter := current == nil || stored.Leaf.NotAfter.After(current.Leaf.NotAfter)
+	if current != nil && ofOtherCA != s.ofOtherCA {
+		isBetter = !ofOtherCA
+	}
+
+	if isBetter {
 		a.use(s, stored)
+		s.ofOtherCA = ofOtherCA
 	}
 	return nil
 }
+
+func (a *ACME) caURL() string { return cmp.Or(a.config.Directory, acme.LetsEncryptURL) }
+
+// isOfOtherCA reports whether a stored certificate is from another CA than the configured one. Without a
+// URL, it knows only a staging service, which says so in the issuer's name.
+func (a *ACME) isOfOtherCA(cert *tls.Certificate, caURL string) bool {
+	if caURL != "" {
+		return caURL != a.caURL()
+	}
+
+	isStaging := func(text string) bool { return strings.Contains(strings.ToLower(text), "staging") }
+	return isStaging(cert.Leaf.Issuer.String()) && !isStaging(a.caURL())
+}
+
+// Failures returns, by name, why the certificates that are due have not come.
+func (a *ACME) Failures() map[string]error {
+	failures := make(map[string]error)
+	for _, d := range a.domains {
+		if err := d.failure.Load(); err != nil {
+			failures[d.name] = *err
+		}
+	}
+	return failures
+}
+
+// RetryFile returns the path of the file that delays the next order for a name.
+func (a *ACME) RetryFile(name string) string { return a.folder.path(name + retrySuffix) }
 
 // use gives cert to all new clients.
 func (a *ACME) use(s *slot, cert *tls.Certificate) {

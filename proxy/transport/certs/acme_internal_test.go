@@ -363,3 +363,30 @@ func TestACMESharesAFolderWithAutocert(t *testing.T) {
 		}
 	}
 }
+
+func TestACMEReplacesTheCertificateOfAnotherCA(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca, dir := setUp(t)
+		first := newPeer(ca, dir, media)
+		first.acme.config.Directory += "?staging"
+		first.run(t).stop()
+		old := first.shown(media)
+
+		ca.setFault(down)
+		p := newPeer(ca, dir, media).run(t)
+		if old == nil || !p.shown(media).Equal(old) || p.acme.Failures()[media] == nil {
+			t.Fatalf("failures = %v; want one, and the old certificate while the new CA is down", p.acme.Failures())
+		}
+
+		ca.setFault(nil)
+		pass(minRetry + 2*checkInterval)
+		if p.shown(media).Equal(old) || len(p.acme.Failures()) > 0 {
+			t.Errorf("failures = %v; want none, and a new certificate", p.acme.Failures())
+		}
+
+		newPeer(ca, dir, media).run(t)
+		if ca.issued() != 4 {
+			t.Errorf("%d orders after a restart; want two at each CA", ca.issued())
+		}
+	})
+}

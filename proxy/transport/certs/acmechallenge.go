@@ -101,5 +101,6 @@ func (a *ACME) challengeCertificate(hello *tls.ClientHelloInfo) (*tls.Certificat
 		return nil, errors.New("challenge for a name that is not in -acme")
 	}
 	tlsconn.EndTurn(hello) // a shared folder may be slow
-	return a.folder.readCertificate(d.name+tlsAnswerSuffix, d.name)
+	cert, _, err := a.folder.readCertificate(d.name+tlsAnswerSuffix, d.name)
+	return cert, err
 }

@@ -43,24 +43,33 @@ func (f folder) write(ctx context.Context, file string, content []byte) error {
 // remove deletes an answer or a retry file. One that stays does no harm.
 func (f folder) remove(file string) { _ = os.Remove(f.path(file)) }
 
-func (f folder) readCertificate(file, name string) (*tls.Certificate, error) {
+// caLabel starts the first line of a certificate's file, which has the URL of its CA. Readers of PEM ignore
+// such text (RFC 7468 section 2).
+const caLabel = "ACME directory: "
+
+// readCertificate also returns the URL of the CA. It is empty if an older release wrote the file.
+func (f folder) readCertificate(file, name string) (cert *tls.Certificate, caURL string, err error) {
 	text, err := os.ReadFile(f.path(file))
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
-	cert, err := parseCertificate(text, name)
+	cert, err = parseCertificate(text, name)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", f.path(file), err)
+		return nil, "", fmt.Errorf("%s: %w", f.path(file), err)
 	}
-	return cert, nil
+
+	if rest, isLabelled := strings.CutPrefix(string(text), caLabel); isLabelled {
+		caURL, _, _ = strings.Cut(rest, "\n")
+	}
+	return cert, strings.TrimSpace(caURL), nil
 }
 
-func (f folder) writeCertificate(ctx context.Context, file string, cert *tls.Certificate) error {
+func (f folder) writeCertificate(ctx context.Context, file string, cert *tls.Certificate, caURL string) error {
 	text, err := encodePEM(cert.PrivateKey, cert.Certificate)
 	if err != nil {
 		return err
 	}
-	return f.write(ctx, file, text)
+	return f.write(ctx, file, append([]byte(caLabel+caURL+"\n"), text...))
 }
 
 // writeRetry notes the time before which no process may order for name at the CA with this URL.

@@ -20,6 +20,8 @@ const (
 
 // Run obtains and renews the certificates and logs each failure, until ctx ends.
 func (a *ACME) Run(ctx context.Context) error {
+	a.labelOldFiles(ctx)
+
 	for {
 		for _, d := range a.domains {
 			a.maintain(ctx, d)
@@ -32,6 +34,18 @@ func (a *ACME) Run(ctx context.Context) error {
 	}
 }
 
+// labelOldFiles adds the configured CA to the files of an older release, so that a later change shows.
+func (a *ACME) labelOldFiles(ctx context.Context) {
+	for _, d := range a.domains {
+		for _, s := range d.slots {
+			cert, caURL, err := a.folder.readCertificate(s.file, d.name)
+			if err == nil && caURL == "" && !s.isDue() {
+				_ = a.folder.writeCertificate(ctx, s.file, cert, a.caURL()) // a renewal reports a folder that cannot be written
+			}
+		}
+	}
+}
+
 // maintain makes one attempt to get the certificates of d that are due, unless it has to wait.
 func (a *ACME) maintain(ctx context.Context, d *domain) {
 	for _, s := range d.slots {
@@ -39,17 +53,22 @@ func (a *ACME) maintain(ctx context.Context, d *domain) {
 			_ = a.load(d, s) // another peer may have renewed it; if not, an order replaces the file
 		}
 	}
-	isDue := slices.ContainsFunc(d.slots[:], (*slot).isDue)
-	if !isDue || ctx.Err() != nil || a.mustWait(ctx, d) {
+	if !slices.ContainsFunc(d.slots[:], (*slot).isDue) {
+		d.failure.Store(nil)
+		return
+	}
+	if ctx.Err() != nil || a.mustWait(ctx, d) {
 		return
 	}
 
 	err := a.attempt(ctx, d)
 	if err == nil || ctx.Err() != nil { // a shutdown is no failure, so the next process need not wait
 		a.folder.remove(d.name + retrySuffix)
+		d.failure.Store(nil)
 		return
 	}
 
+	d.failure.Store(&err)
 	delay := retryDelay(err)
 	a.config.Log.ErrorContext(ctx, "no certificate from ACME", "name", d.name, "err", err, "retry", delay)
 	retryAt := time.Now().Add(delay)
@@ -58,11 +77,11 @@ func (a *ACME) maintain(ctx context.Context, d *domain) {
 	d.retryAt = retryAt.Add(checkInterval)
 }
 
-// isDue reports whether the certificate is missing, or in the last third of its life and at most
-// maxRenewBefore from its end.
+// isDue reports whether the certificate is missing, from another CA, or in the last third of its life
+// and at most maxRenewBefore from its end.
 func (s *slot) isDue() bool {
 	cert := s.cert.Load()
-	if cert == nil {
+	if cert == nil || s.ofOtherCA {
 		return true
 	}
 	lifetime := cert.Leaf.NotAfter.Sub(cert.Leaf.NotBefore)
@@ -82,8 +101,9 @@ func (a *ACME) mustWait(ctx context.Context, d *domain) bool {
 	}
 	if !until.Equal(d.loggedWait) {
 		d.loggedWait = until
+		d.failure.CompareAndSwap(nil, new(fmt.Errorf("the order waits until %s, after an attempt of another process", until.Format(time.RFC3339))))
 		a.config.Log.WarnContext(ctx, "ACME order waits for an earlier attempt", "name", d.name, "until", until,
-			"do", "to order now, remove "+a.folder.path(d.name+retrySuffix))
+			"do", "to order now, remove "+a.RetryFile(d.name))
 	}
 	return true
 }
@@ -109,7 +129,8 @@ func (a *ACME) attempt(ctx context.Context, d *domain) error {
 			return fmt.Errorf("%s: %w", s.file, err)
 		}
 		a.use(s, cert)
-		err = a.folder.writeCertificate(ctx, s.file, cert)
+		s.ofOtherCA = false
+		err = a.folder.writeCertificate(ctx, s.file, cert, a.caURL())
 		if err != nil {
 			return err
 		}

@@ -119,6 +119,15 @@ func (s *Store) Reload() {
 	s.lastError = lastError
 }
 
+// Problem says why a changed file does not load, or returns "".
+func (s *Store) Problem() string {
+	s.Reload()
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.lastError
+}
+
 func logLoaded(log *slog.Logger, cert *tls.Certificate) {
 	log.Info("certificate for clients", "names", namesOf(cert), "until", cert.Leaf.NotAfter, "issuer", cert.Leaf.Issuer.CommonName)
 }
