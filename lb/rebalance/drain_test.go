@@ -39,7 +39,7 @@ func (w *world) need(n load.Needs) {
 
 func TestDrainChoosesOrigins(t *testing.T) {
 	flv := load.Needs{NeedsKind: true, BoundToKind: true}
-	hls := load.Needs{NeedsKind: true}
+	srtEncoder := load.Needs{NeedsKind: true}
 	oneOther := map[lb.OriginID]string{"b": "other"}
 	onlyOthers := map[lb.OriginID]string{"a": "other"}
 	deadline := func(w *world) { w.origins[0].DrainUntil = time.Unix(1, 0) }
@@ -60,14 +60,14 @@ func TestDrainChoosesOrigins(t *testing.T) {
 			w.origins[2].Labels = []string{"main"}
 			w.origins[2].MaxStreams = 3
 		}},
-		"RTMP to any kind":              {kinds: oneOther, want: "bbcc"},
-		"FLV to its own kind":           {needs: flv, kinds: oneOther, want: "cccc"},
-		"HLS to its own kind":           {needs: hls, kinds: oneOther, want: "cccc"},
-		"FLV is cut as the last resort": {needs: flv, kinds: onlyOthers, want: "bbcc"},
-		"but not before a deadline":     {needs: flv, kinds: onlyOthers, change: deadline, want: "----"},
-		"HLS need not wait":             {needs: hls, kinds: onlyOthers, change: deadline, want: "bbcc"},
-		"no port for the players":       {needs: load.Needs{Plays: lb.Protocols(0).With(lb.SRT)}, change: deadline, want: "----"},
-		"no port for the publisher":     {needs: load.Needs{Source: lb.SRT}, want: "----"},
+		"RTMP to any kind":               {kinds: oneOther, want: "bbcc"},
+		"FLV to its own kind":            {needs: flv, kinds: oneOther, want: "cccc"},
+		"an SRT encoder to its own kind": {needs: srtEncoder, kinds: oneOther, want: "cccc"},
+		"FLV is cut as the last resort":  {needs: flv, kinds: onlyOthers, want: "bbcc"},
+		"but not before a deadline":      {needs: flv, kinds: onlyOthers, change: deadline, want: "----"},
+		"an SRT encoder need not wait":   {needs: srtEncoder, kinds: onlyOthers, change: deadline, want: "bbcc"},
+		"no port for the players":        {needs: load.Needs{Plays: lb.Protocols(0).With(lb.SRT)}, change: deadline, want: "----"},
+		"no port for the publisher":      {needs: load.Needs{Source: lb.SRT}, want: "----"},
 	} {
 		w := newWorld(same(4), nil, nil)
 		w.kinds = c.kinds

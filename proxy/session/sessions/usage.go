@@ -68,10 +68,10 @@ func (m *UsageMeter) Read() []lb.StreamUsage {
 	return list
 }
 
-// IsBoundToKind reports whether an origin of another product would probably cut the session. All products
-// serve RTMP alike, and HLS continues with the next playlist.
+// IsBoundToKind reports whether an origin of another product would probably cut the session. Only RTMP
+// is the same at all of them.
 func (e *Entry) IsBoundToKind() bool {
-	return !e.Request.Publish && e.Request.Protocol != lb.RTMP && !e.polls()
+	return !e.Request.Publish && e.Request.Protocol != lb.RTMP
 }
 
 // smooth averages the rate of one player and not the sum, so that a change of the audience shows at once.
