@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/urfave/cli/v2"
+	_ "golang.org/x/crypto/x509roots/fallback" // the public CAs, for a system without any, such as the image
 
 	"srsx/cmd/srsx/agent"
 	"srsx/cmd/srsx/command"

@@ -1,4 +1,4 @@
-# One static binary and nothing else. From the root of the checkout:
+# One static binary, which includes the public CA certificates. From the root of the checkout:
 #
 #   make build && docker build -f docs/deploy/Dockerfile -t srsx .
 FROM scratch

@@ -33,7 +33,6 @@ spec:
   # If your load balancer takes only one protocol, make two services and set PROXY_RTC_CANDIDATE below.
   type: LoadBalancer
   externalTrafficPolicy: Local # clients keep their addresses
-  sessionAffinity: ClientIP # SRT's packets must all reach one peer
   selector: {app: srsx}
   ports:
     - {name: rtmp, port: 1935, targetPort: rtmp}
