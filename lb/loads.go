@@ -3,6 +3,8 @@ package lb
 import (
 	"context"
 	"time"
+
+	"srsx/fsm"
 )
 
 // Loads is the part of a [Balancer] that weighs the origins. The leader keeps all of it in memory, and a
@@ -62,6 +64,9 @@ type StreamUsage struct {
 	Source      Protocol  `json:"v,omitempty"` // of the publisher
 	Plays       Protocols `json:"r,omitempty"` // of the players
 }
+
+// NearlyFull is the fullness from which an origin gets a stream only if all others are as full.
+const NearlyFull = fsm.NearlyFull
 
 // AllOrigins is the name of the pool that has every origin.
 const AllOrigins = "*"

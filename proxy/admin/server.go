@@ -74,7 +74,7 @@ func (s *Server) ownProblems() peers.Problems {
 	findings := discoveryFindings(s.finder.Statuses(), s.names)
 	findings = append(findings, s.config.OwnFindings()...)
 	findings = append(findings, settingFindings(s.config.Adviser.Lacks(), s.names)...)
-	return peers.Problems{Refused: s.register.refusals.Recent(), Findings: findings}
+	return peers.Problems{Refused: s.register.refusals.Recent(), Findings: findings, ForOthers: s.findingsForOthers()}
 }
 
 // Run records events, traffic, outages and the health of streams until ctx ends.

@@ -51,14 +51,16 @@ import (
 
 // agent is one running peer. Plain fields are set during the start and not changed afterwards.
 type agent struct {
-	process  command.Process
-	source   config.Source
-	config   *config.Config    // as at the start; a reload does not replace it
-	configs  *reconfig.Manager // knows what is in force now
-	log      *slog.Logger
-	level    slog.LevelVar
-	logTail  logTail
-	registry *prometheus.Registry
+	process   command.Process
+	source    config.Source
+	config    *config.Config    // as at the start; a reload does not replace it
+	configs   *reconfig.Manager // knows what is in force now
+	log       *slog.Logger
+	level     slog.LevelVar
+	logTail   logTail
+	incidents *incidents
+	traces    *otlp.Traces // nil without a collector
+	registry  *prometheus.Registry
 
 	dir     *node.DataDir
 	node    string
@@ -122,7 +124,8 @@ func newAgent(p command.Process, source config.Source, c *config.Config) *agent 
 		ports:     handover.Inherit(c.Inherited), successors: make(chan *handover.Successor, 1),
 	}
 	a.level.Set(c.LogLevel)
-	a.log = newLogger(p, &a.logTail, &a.level)
+	a.incidents = newIncidents()
+	a.log = slog.New(slog.NewMultiHandler(newLogger(p, &a.logTail, &a.level).Handler(), incidentHandler{incidents: a.incidents}))
 	panics.SetLog(a.log)
 	a.openRegistration.Store(c.Access().RegistrationIsOpen())
 	return a
@@ -149,6 +152,7 @@ func (a *agent) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	a.limitMemory(ctx)
 	runtime.GOMAXPROCS(netloop.Processors())
 
 	disk := itemfile.NewDisk(a.dir.Path(itemsFile))
@@ -176,14 +180,14 @@ func (a *agent) run(ctx context.Context) (err error) {
 	a.startedWithState = a.hasState()
 	a.configs = a.newConfigs()
 	a.backendOpen.Store(true)
-	traces, err := otlp.Open(ctx, a.process.Version, a.config.OTelEnv)
+	a.traces, err = otlp.Open(ctx, a.process.Version, a.config.OTelEnv)
 	if err != nil {
 		return err
 	}
 	var tracer trace.Tracer // a nil interface when tracing is off
-	if traces != nil {
-		defer a.flushTraces(ctx, traces)
-		tracer = traces
+	if a.traces != nil {
+		defer a.flushTraces(ctx, a.traces)
+		tracer = a.traces
 	}
 	a.openRouter(tracer) //nolint:contextcheck // a mirror lives as long as its session
 	return a.serve(ctx)
@@ -284,7 +288,7 @@ func (a *agent) announce(ctx context.Context) {
 	}
 	a.warnSmallBuffers(ctx)
 	for _, warning := range a.securityWarnings() {
-		a.log.WarnContext(ctx, "INSECURE", "why", warning)
+		a.log.WarnContext(ctx, "INSECURE", "why", warning.What)
 	}
 	if a.config.Dev && !a.process.JSON {
 		a.printDevHelp(a.process.Stdout)

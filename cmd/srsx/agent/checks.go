@@ -41,11 +41,6 @@ func (a *agent) runDoctor(ctx context.Context) []doctor.Finding {
 	return append(findings, doctor.Peers(ctx, peers)...)
 }
 
-// ownFindings returns what only this peer knows, for the doctor of every peer.
-func (a *agent) ownFindings() []doctor.Finding {
-	return append(a.expiryFindings(), a.storeFindings()...)
-}
-
 func (a *agent) doctorPeers() []doctor.Peer {
 	var peers []doctor.Peer
 	for _, m := range a.members() {
@@ -56,6 +51,8 @@ func (a *agent) doctorPeers() []doctor.Peer {
 			Version: m.Version,
 			Leader:  m.Leader,
 			Self:    m.Name == a.node,
+
+			Unexplained: m.Insecure && m.Serves == "",
 		}
 		if a.raft != nil {
 			peer.Cluster = m.Addr
@@ -86,23 +83,23 @@ func (a *agent) warnSmallBuffers(ctx context.Context) {
 }
 
 // securityWarnings describes what an unauthenticated host can do to this peer.
-func (a *agent) securityWarnings() []string {
-	var warnings []string
+func (a *agent) securityWarnings() (warnings []doctor.Finding) {
 	anyHostRegisters := a.openRegistration.Load() && !a.config.Access().LocalRegistration
 	if ln := a.tcp["system-api"]; ln != nil && anyHostRegisters && !identify.AddrPortOf(ln.Addr()).Addr().IsLoopback() {
-		warnings = append(warnings, "the system API listens beyond this host and -register-token is not set: "+
-			"any host that reaches it may register an origin in -origin-allow and get streams")
+		warnings = append(warnings, doctor.Warning("security",
+			"the system API listens beyond this host and -register-token is not set: "+
+				"any host that reaches it may register an origin in -origin-allow and get streams",
+			"set -register-token, and append /TOKEN to heartbeat.url in each srs.conf"))
 	}
-	switch {
-	case !a.lacksClusterKey():
-	case a.config.TLSCert == "":
-		warnings = append(warnings, "-encrypt is not set: any host that reaches -gossip and -cluster may join, "+
-			"read and change the cluster state, and remove peers")
-	default:
-		warnings = append(warnings, "-encrypt is not set: certificates do not protect -gossip, and any host that reaches it may "+
-			"list and remove peers")
+	if !a.lacksClusterKey() {
+		return warnings
 	}
-	return warnings
+
+	risk := "any host that reaches -gossip and -cluster may join, read and change the cluster state, and remove peers"
+	if a.config.TLSCert != "" {
+		risk = "certificates do not protect -gossip, and any host that reaches it may list and remove peers"
+	}
+	return append(warnings, doctor.Warning("security", "-encrypt is not set: "+risk, "make a key with srsx keygen, and restart all peers with it in -encrypt"))
 }
 
 // lacksClusterKey reports whether other hosts can use the cluster ports without a key.

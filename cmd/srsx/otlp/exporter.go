@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	sdk "go.opentelemetry.io/otel/sdk/trace"
@@ -25,8 +26,9 @@ type exporter struct {
 	client   http.Client
 	endpoint string
 	header   http.Header
-	closing  chan struct{} // closed to end the retries
-	notUntil time.Time     // by Retry-After; the SDK never exports concurrently
+	closing  chan struct{}         // closed to end the retries
+	notUntil time.Time             // by Retry-After; the SDK never exports concurrently
+	failure  atomic.Pointer[error] // the result of the last request
 }
 
 // ExportSpans implements the SDK's SpanExporter. It retries as OTLP/HTTP prescribes ("Retryable
@@ -40,6 +42,7 @@ func (e *exporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) er
 	var backoff time.Duration
 	for try, retry := 0, true; retry && try < maxTries && e.wait(ctx, backoff); try++ {
 		retry, err = e.post(ctx, body)
+		e.failure.Store(new(err))
 		if err == nil {
 			return nil
 		}

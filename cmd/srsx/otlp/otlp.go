@@ -24,6 +24,7 @@ import (
 type Traces struct {
 	trace.Tracer
 	provider    *sdk.TracerProvider
+	exporter    *exporter
 	stopRetries func()
 }
 
@@ -62,7 +63,19 @@ func Open(ctx context.Context, version string, env func(string) (string, bool)) 
 		return nil, fmt.Errorf("OTEL_RESOURCE_ATTRIBUTES: %w", err)
 	}
 	provider := sdk.NewTracerProvider(sdk.WithBatcher(e), sdk.WithResource(res))
-	return &Traces{Tracer: provider.Tracer("srsx"), provider: provider, stopRetries: sync.OnceFunc(func() { close(e.closing) })}, nil
+	return &Traces{Tracer: provider.Tracer("srsx"), provider: provider, exporter: e, stopRetries: sync.OnceFunc(func() { close(e.closing) })}, nil
+}
+
+// Failure returns the error of the last request to the collector, or nil. It omits the URL, which may hold a secret.
+func (t *Traces) Failure() error {
+	last := t.exporter.failure.Load()
+	if last == nil {
+		return nil
+	}
+	if urlErr, ok := errors.AsType[*url.Error](*last); ok {
+		return urlErr.Err
+	}
+	return *last
 }
 
 // Close flushes the remaining spans, without retries.

@@ -20,6 +20,11 @@ type Finding struct {
 	Do    string `json:"do,omitempty"` // the suggested fix
 }
 
+// Warning returns a finding of the level [Warn].
+func Warning(check, what, do string) Finding {
+	return Finding{Check: check, Level: Warn, What: what, Do: do}
+}
+
 // Needs are the host resources that a peer requires.
 type Needs struct {
 	Files  uint64 // file descriptors at the connection limit

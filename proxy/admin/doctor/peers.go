@@ -25,6 +25,8 @@ type Peer struct {
 	Voter   bool
 	Leader  bool
 	Self    bool
+	// Unexplained means that it calls itself insecure, and runs a release that does not tell why.
+	Unexplained bool
 }
 
 // Peers checks the quorum and the versions, ports and clocks of the peers.
@@ -33,6 +35,12 @@ func Peers(ctx context.Context, peers []Peer) []Finding {
 	if slices.ContainsFunc(peers, func(p Peer) bool { return p.Voter }) {
 		findings = append(findings, checkQuorum(peers))
 	}
+	for _, p := range peers {
+		if p.Unexplained {
+			findings = append(findings, Warning("security", p.Name+" lacks -register-token or -encrypt", "look for INSECURE in its log"))
+		}
+	}
+
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	start := func(check func(context.Context, Peer) Finding, p Peer) {

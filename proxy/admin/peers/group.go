@@ -162,6 +162,9 @@ func (g *Group) Problems(ctx context.Context) Problems {
 	for _, a := range answers {
 		all.Refused = append(all.Refused, a.Refused...)
 		all.Findings = append(all.Findings, a.Findings...)
+		if a.Peer != g.Node {
+			all.Findings = append(all.Findings, a.ForOthers...)
+		}
 	}
 	slices.SortFunc(all.Refused, func(a, b registration.Refusal) int { return cmp.Compare(a.String(), b.String()) })
 	return all

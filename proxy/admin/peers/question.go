@@ -123,10 +123,12 @@ type Answer struct {
 	Problems
 }
 
-// Problems is what only single peers know about origins.
+// Problems is what only single peers know.
 type Problems struct {
 	Refused  []registration.Refusal `json:"refused,omitempty"`
-	Findings []doctor.Finding       `json:"findings,omitempty"` // of discovery
+	Findings []doctor.Finding       `json:"findings,omitempty"`
+	// ForOthers has what the peer's own doctor says in more detail.
+	ForOthers []doctor.Finding `json:"for_others,omitempty"`
 }
 
 // StreamTraffic is the rate of one stream, in bytes a second.

@@ -72,8 +72,9 @@ type Config struct {
 
 // Keeper registers and removes static origins. It is safe for concurrent use.
 type Keeper struct {
-	config Config
-	claims atomic.Pointer[Claims] // nil before the first Apply
+	config   Config
+	claims   atomic.Pointer[Claims]   // nil before the first Apply
+	failures atomic.Pointer[[]string] // of the last refresh; mu is held for as long as DNS takes
 
 	mu      sync.Mutex
 	entries map[lb.OriginID]*entry // guarded by mu, with their fields
@@ -241,9 +242,12 @@ func (k *Keeper) forgetRegistrations() {
 func (k *Keeper) refresh(ctx context.Context) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	var failures []string
+	defer k.failures.Store(&failures)
 	if len(k.entries) == 0 {
 		return
 	}
+
 	k.lookUp(ctx, slices.Collect(maps.Values(k.entries)))
 	origins := k.staticOrigins()
 	for id, e := range k.entries {
@@ -256,6 +260,17 @@ func (k *Keeper) refresh(ctx context.Context) {
 			k.config.Log.WarnContext(ctx, "origin does not follow DNS", "origin", id, "err", err)
 		}
 		e.failing = err != nil
+		if e.failing {
+			failures = append(failures, fmt.Sprintf("origin %s does not follow DNS: %v", id, err))
+		}
 	}
 	k.publishClaims()
+}
+
+// Failures describes the origins whose names could not be followed at the last attempt, sorted.
+func (k *Keeper) Failures() []string {
+	if last := k.failures.Load(); last != nil {
+		return slices.Sorted(slices.Values(*last))
+	}
+	return nil
 }

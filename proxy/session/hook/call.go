@@ -62,12 +62,14 @@ type caller struct {
 	server, service string
 	client          http.Client
 	took            *prometheus.HistogramVec
+	outcomes        *outcomes
 }
 
 func newCaller(server string, registerer prometheus.Registerer, checkDial func(network, address string, c syscall.RawConn) error) caller {
 	const maxConns = 256 // to one hook server
 	return caller{
 		server: server, service: strconv.FormatInt(time.Now().UnixNano(), 36),
+		outcomes: &outcomes{last: make(map[endpoint]outcome)},
 		client: http.Client{
 			Transport: &http.Transport{
 				DialContext: (&net.Dialer{Control: checkDial}).DialContext, ForceAttemptHTTP2: true,
@@ -112,6 +114,8 @@ func (h *caller) send(ctx context.Context, timeout time.Duration, to string, c c
 		result = "failed"
 		err = fmt.Errorf("%w: %w", proxy.ErrNoDecision, err)
 	}
+
+	h.outcomes.note(ctx, endpoint{c.Action, to}, err)
 	h.took.WithLabelValues(c.Action, result).Observe(time.Since(started).Seconds())
 	return err
 }
@@ -143,7 +147,7 @@ func (h *caller) post(ctx context.Context, to string, c call) error {
 // Another code, or a 4xx status, denies. Anything else is no decision.
 func parseResponse(name string, status int, answer []byte) error {
 	if status >= http.StatusBadRequest && status < http.StatusInternalServerError {
-		return fmt.Errorf("%w: %s answers status %d", proxy.ErrForbidden, name, status)
+		return fmt.Errorf("%w: %s answers %w", proxy.ErrForbidden, name, statusError(status))
 	}
 	if status != http.StatusOK && status != http.StatusCreated {
 		return fmt.Errorf("%s answers status %d", name, status)

@@ -90,6 +90,7 @@ func (h *Hooks) Configure(config Config) {
 	}
 	h.config.Store(&config)
 	h.decisions.Purge()
+	h.outcomes.keep(&config)
 	h.client.CloseIdleConnections() // CheckAddr may refuse them now
 }
 

@@ -132,7 +132,7 @@ function sessionList({ total, sessions }) {
       (total > maxSessions || filter) && h('input', { id: 'client', type: 'search', placeholder: 'Find a client', 'aria-label': 'Find a client', oninput: draw })),
     table('Sessions', [
       ['Client', 'text', (s) => s.client],
-      ['Role', '', (s) => `${s.kind} ${s.publish ? 'publisher' : 'viewer'}`],
+      ['Role', '', roleOf],
       ['Peer', 'optional', (s) => peerLink(s.peer)],
       ['Age', 'number optional', (s) => ago(s.started)],
       ['', 'action', (s) => model.write && h('button', { id: `kick-${s.id}`, onclick: () => kick(s) }, 'Kick…')], // needs no majority
@@ -140,4 +140,11 @@ function sessionList({ total, sessions }) {
     rows.length < total && h('p', { class: 'soft' }, `${rows.length} of ${counted(total, 'session')} shown.`,
       sessions.length < total && ` The route and the search cover the oldest ${number(sessions.length)}.`),
   ];
+}
+
+/** @type {(session: API.Session) => string} */
+function roleOf({ kind, publish, from_peer: isFromPeer }) {
+  if (publish) return `${kind} publisher`;
+  if (kind === 'pull') return 'pull';
+  return `${kind} ${isFromPeer ? 'pull' : 'viewer'}`;
 }

@@ -1,0 +1,109 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"srsx/proxy/admin/doctor"
+)
+
+// incidentMemory is how long doctor shows a fault after its last log line.
+const incidentMemory = 10 * time.Minute
+
+// incidentSteps has the next step for each log message about a fault that leaves no state for doctor to read.
+func incidentSteps() map[string]string {
+	const (
+		checkDisk  = "check the free space and the permissions of -data-dir"
+		checkPeers = "give all peers the same -cluster-name, -encrypt and -tls-ca, and each its own -node and -data-dir"
+		checkHook  = "check http_hooks in that origin's srs.conf, and its token; srsx origin list must show the origin"
+		checkTLS   = "correct the files of -tls-ca, -tls-cert and -tls-key"
+	)
+	return map[string]string{
+		"accept failed":                    "raise the limit of open files, and restart the peer",
+		"cannot read the known peers":      checkDisk,
+		"cannot save the known peers":      checkDisk,
+		"origin's hook ignored":            checkHook,
+		"origin's hook refused":            checkHook,
+		"other peers will refuse this one": checkTLS,
+		"panic recovered":                  "run srsx debug there, and report the fault with that file",
+		"peer not accepted":                checkPeers,
+		"peer refused":                     checkPeers,
+		"snapshot cannot be read":          "check the disk of -data-dir",
+		"snapshot failed":                  checkDisk,
+		"systemd not notified":             "check Type=notify in the unit, and NOTIFY_SOCKET",
+
+		"not restarted, this process goes on": "correct what the new process has logged, and send SIGUSR2 again",
+
+		"changed certificates do not load; the old ones stay in use": checkTLS,
+
+		"this peer belongs to a cluster and runs without it: start it with -lb raft": "restart it with -lb raft, or with an empty -data-dir",
+	}
+}
+
+// incidents keeps the last log line of each message of [incidentSteps]. It is safe for concurrent use.
+type incidents struct {
+	steps map[string]string
+
+	mu   sync.Mutex
+	last map[string]slog.Record // guarded by mu
+}
+
+func newIncidents() *incidents {
+	return &incidents{steps: incidentSteps(), last: make(map[string]slog.Record)}
+}
+
+func (in *incidents) findings() (findings []doctor.Finding) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	for _, message := range slices.Sorted(maps.Keys(in.last)) {
+		line := in.last[message]
+		age := time.Since(line.Time)
+		if age > incidentMemory {
+			continue
+		}
+
+		what := fmt.Appendf(nil, "%s ago: %s", age.Round(time.Second), message)
+		for attr := range line.Attrs {
+			if slices.Contains([]string{"peer", "addr", "client", "err", "reason"}, attr.Key) {
+				what = fmt.Appendf(what, "; %s: %s", attr.Key, attr.Value)
+			}
+		}
+		findings = append(findings, doctor.Warning("log", string(what), in.steps[message]))
+	}
+	return findings
+}
+
+// incidentHandler is the [slog.Handler] that feeds incidents, whatever -log-level is.
+type incidentHandler struct {
+	*incidents
+
+	attrs []slog.Attr
+}
+
+func (incidentHandler) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn
+}
+
+func (h incidentHandler) WithGroup(string) slog.Handler { return h }
+
+func (h incidentHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return incidentHandler{h.incidents, slices.Concat(h.attrs, attrs)}
+}
+
+func (h incidentHandler) Handle(_ context.Context, line slog.Record) error {
+	if h.steps[line.Message] == "" {
+		return nil
+	}
+	line = line.Clone()
+	line.AddAttrs(h.attrs...)
+
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.last[line.Message] = line
+	return nil
+}
