@@ -12,7 +12,7 @@ import (
 
 const (
 	batchSize   = 1000            // commands in one proposal
-	joinTimeout = 2 * time.Second // for which a write waits for [Store.Join]
+	joinTimeout = 5 * time.Second // for which a write waits for [Store.Join]
 )
 
 var errStarting = fmt.Errorf("%w: the peer is starting", lb.ErrUndecided)

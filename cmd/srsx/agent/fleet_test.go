@@ -52,7 +52,9 @@ func TestDoctorNamesWhatWasSetAside(t *testing.T) {
 
 	a.Run("snapshot", "restore", "-foreign", file)
 	requireTexts(t, "the keys", a.MustRun(t, "key", "list"), key.ID)
-	if _, doctor, _ = a.Run("doctor"); strings.Contains(doctor, "came with") || !guardsPaid(t, a) {
+
+	_, doctor, _ = a.Run("doctor")
+	if strings.Contains(doctor, "came with") || !guardsPaid(t, a) {
 		t.Errorf("the rule is gone, or the doctor still warns:\n%s", doctor)
 	}
 }

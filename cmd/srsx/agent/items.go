@@ -92,8 +92,12 @@ func (a *agent) startConfigs(ctx context.Context, background func(task func() er
 func (a *agent) awaitState(ctx context.Context) bool {
 	const maxPause = 100 * time.Millisecond
 
+	// After a crash, Redis has the old lease for some seconds. The peer serves by then, and can read the log.
+	readingIsEnough := a.raft == nil && a.startedWithState
+
 	for pause := time.Millisecond; ctx.Err() == nil; pause = min(2*pause, maxPause) {
-		if a.group.Decisive() == nil && a.group.Barrier(ctx) == nil {
+		mayRead := readingIsEnough || a.group.Decisive() == nil
+		if mayRead && a.group.Barrier(ctx) == nil {
 			return true
 		}
 		sleep(ctx, pause)
