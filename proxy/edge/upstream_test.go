@@ -41,6 +41,7 @@ type session struct {
 }
 
 func (s session) Context() context.Context { return s.ctx }
+func (session) Granted() proxy.Grant       { return proxy.Grant{} }
 func (session) Meter() *meter.Session      { return &meter.Session{} }
 
 func (s session) Count(int64, int64) {}
