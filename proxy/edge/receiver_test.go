@@ -36,6 +36,7 @@ func bodiesForLateViewer(t *testing.T, messages ...edge.Message) (bodies []strin
 }
 
 func videoBody(body string) edge.Message { return edge.Message{Type: splice.Video, Data: []byte(body)} }
+
 func audioBody(body string) edge.Message { return edge.Message{Type: splice.Audio, Data: []byte(body)} }
 
 func TestUnmarkedKeyFramesAreCachedAndMarked(t *testing.T) {

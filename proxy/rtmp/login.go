@@ -15,7 +15,7 @@ import (
 
 // These errors quote nothing, since the server's text has the user and may have the response.
 var (
-	errNoLogin    = errors.New("the server asks for a login: write the address as rtmp://USER:PASSWORD@HOST/...")
+	errNoLogin    = errors.New("the server asks for a login: write the address as rtmp://USER:PASSWORD@HOST/APP/NAME")
 	errWrongLogin = errors.New("the server refuses the user or the password")
 )
 

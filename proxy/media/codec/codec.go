@@ -2,7 +2,10 @@
 // track, and where a decoder can start. It decodes no media, and keeps no reference to its input.
 package codec
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // Names of codecs, as operators see them.
 const (
@@ -61,10 +64,9 @@ func (f *Format) ReadHeader(record []byte) {
 	switch f.Codec {
 	case H264, H265:
 		sets, _ := ParameterSets(f.Codec, record)
-		for _, unit := range sets {
-			if f.ReadSPS(unit) {
-				return
-			}
+		first := slices.IndexFunc(sets, func(unit []byte) bool { return UnitOf(f.Codec, unit) == SPS })
+		if first >= 0 {
+			f.ReadSPS(sets[first])
 		}
 	case AV1:
 		f.readAV1(record[min(av1Head, len(record)):])

@@ -113,29 +113,26 @@ func HasSPS(name string, picture []byte) bool {
 	return false
 }
 
-// ReadSPS reads a NAL unit, and reports whether it is a valid sequence parameter set.
-func (f *Format) ReadSPS(unit []byte) bool {
-	if UnitOf(f.Codec, unit) != SPS || len(unit) > MaxHeader {
-		return false
+// ReadSPS reads a sequence parameter set of H.264 or H.265.
+func (f *Format) ReadSPS(unit []byte) {
+	if len(unit) > MaxHeader {
+		return
 	}
 
-	if f.Codec == H264 {
+	switch f.Codec {
+	case H264:
 		var sps h264.SPS
-		if sps.Unmarshal(unit) != nil {
-			return false
+		if sps.Unmarshal(unit) == nil {
+			f.setSize(sps.Width(), sps.Height())
+			f.Profile = sps.ProfileIdc
 		}
-		f.setSize(sps.Width(), sps.Height())
-		f.Profile = sps.ProfileIdc
-		return true
+	case H265:
+		var sps h265.SPS
+		if sps.Unmarshal(unit) == nil {
+			f.setSize(sps.Width(), sps.Height())
+			f.Profile = sps.ProfileTierLevel.GeneralProfileIdc
+		}
 	}
-
-	var sps h265.SPS
-	if sps.Unmarshal(unit) != nil {
-		return false
-	}
-	f.setSize(sps.Width(), sps.Height())
-	f.Profile = sps.ProfileTierLevel.GeneralProfileIdc
-	return true
 }
 
 // KeyFrameFinder recognizes a key frame in the parts of one access unit with start codes (annex B of
