@@ -94,6 +94,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		Keys:          a.guard.Keys(),
 		Guarded:       a.guardsPlaying,
 		IsStarting:    a.channels.IsStarting,
+		Visit:         a.channelVisit,
 		Audience:      a.audienceOf,
 	}
 	if c.Static == "" {

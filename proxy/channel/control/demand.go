@@ -36,7 +36,10 @@ type viewers struct {
 }
 
 // sighting is a time in which this peer has known a channel on demand to be on air.
-type sighting struct{ first, last time.Time }
+type sighting struct {
+	first, last time.Time
+	visit       visit
+}
 
 func newViewers(config *Config, c *catalog, peers *caller) *viewers {
 	return &viewers{config: config, catalog: c, peers: peers, seen: make(map[lb.Stream]sighting)}
@@ -72,6 +75,7 @@ func (c *Controller) IsStarting(name lb.Stream) bool {
 func (v *viewers) start(ctx context.Context, name lb.Stream) bool {
 	peer := v.catalog.peerOf(v.catalog.now(), name)
 	a := v.peers.ask(ctx, peer, question{Start: &name}, startTimeout+time.Second/2)
+	v.noteVisit(name, a.Visit)
 	if a.Published {
 		v.noteOnAir(name)
 	}
@@ -151,6 +155,7 @@ func (r *runs) expireDemand() {
 			r.wanted[name] = time.Now()
 		case time.Since(last) > linger:
 			delete(r.wanted, name)
+			delete(r.visits, name)
 		}
 	}
 }

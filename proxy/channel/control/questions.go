@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy"
 	"srsx/proxy/admin"
 )
 
@@ -31,6 +32,7 @@ type answer struct {
 	Input     int             `json:"input,omitempty"`   // resolve: its index
 	Refusal   string          `json:"refusal,omitempty"` // resolve
 	Published bool            `json:"published,omitempty"`
+	Visit     proxy.Visit     `json:"visit,omitzero"` // start
 	Mark      []byte          `json:"mark,omitempty"` // release
 }
 
@@ -57,7 +59,9 @@ func (c *Controller) answer(ctx context.Context, q question) (a answer) {
 	case q.Watched != nil:
 		c.runs.want(q.Watched...)
 	case q.Start != nil:
+		c.runs.beginVisit(*q.Start)
 		a.Published = c.runs.awaitPublished(ctx, *q.Start)
+		c.runs.addVisit(*q.Start, &a)
 	case q.Release != nil:
 		a.Mark = c.runs.release(ctx, *q.Release)
 	case q.Events != nil:

@@ -28,6 +28,7 @@ type runs struct {
 	mu        sync.Mutex // guards the fields below, and those of each run
 	running   map[lb.Stream]*run
 	wanted    map[lb.Stream]time.Time // when a channel on demand last had a viewer
+	visits    map[lb.Stream]visit     // of those that a viewer has started at this peer
 	released  map[lb.Stream]uint64    // the revision of the assignment that took a channel from this peer
 	inherited inheritance
 	isClosed  bool
@@ -48,6 +49,7 @@ func newRuns(config *Config, c *catalog, peers *caller, reports *reporter) *runs
 	return &runs{
 		config: config, catalog: c, peers: peers, reports: reports, takeovers: newTakeoverCounter(), wake: make(chan struct{}, 1),
 		running: make(map[lb.Stream]*run), wanted: make(map[lb.Stream]time.Time), released: make(map[lb.Stream]uint64),
+		visits: make(map[lb.Stream]visit),
 	}
 }
 

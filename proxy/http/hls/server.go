@@ -61,6 +61,8 @@ type Config struct {
 	Audience func(lb.Stream) proxy.Audience
 	// IsStarting reports whether a stream has just been started for its viewers. Optional.
 	IsStarting func(lb.Stream) bool
+	// Visit returns the visit of a channel on demand at an origin that keeps old segments; see leftovers.go. Optional.
+	Visit func(lb.Stream, lb.Origin) proxy.Visit
 	// AskPeers reaches the other peers that fetch from origins; see [continuity.Config].
 	AskPeers continuity.AskPeers
 	ViewerID viewerid.Parameter // default: viewers have no id
@@ -88,8 +90,9 @@ type Server struct {
 
 	playlistLocator, fileLocator *locator
 
-	locks   *lru.Cache[fileKey, *resource] // by folder; see login.go
-	secrets *lru.Cache[fileKey, string]    // see originsession.go
+	locks     *lru.Cache[fileKey, *resource] // by folder; see login.go
+	secrets   *lru.Cache[fileKey, string]    // see originsession.go
+	leftovers *lru.Cache[fileKey, leftovers] // by playlist and visit
 
 	readers    sync.Pool           // of *bufio.Reader with maxLine bytes
 	longMemory *semaphore.Weighted // see maxLongMemory
@@ -120,6 +123,7 @@ func NewServer(config Config) *Server {
 	}
 	s.locks, _ = lru.New[fileKey, *resource](maxLocked) // these fail only without a size
 	s.secrets, _ = lru.New[fileKey, string](maxOriginSessions)
+	s.leftovers, _ = lru.New[fileKey, leftovers](maxLeftovers)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.saved.byKey = make(map[savedKey]savedSegment)
 	s.watch(s.pulls)

@@ -58,6 +58,7 @@ type Config struct {
 	Keys          streamkey.Keys
 	Audience      func(lb.Stream) proxy.Audience
 	IsStarting    func(lb.Stream) bool
+	Visit         func(lb.Stream, lb.Origin) proxy.Visit
 	AskPeers      continuity.AskPeers
 	HoldTime      time.Duration
 	Cache         int64
@@ -93,6 +94,7 @@ func NewServer(c Config) *Server {
 	s.HLS = hls.NewServer(hls.Config{
 		Opener: c.Opener, Finder: c.Finder, VHosts: c.VHosts, Client: s.client, CORS: s.cors,
 		HintKey: c.HintKey, Authorize: c.Authorize, Rules: c.Rules, Guarded: c.Guarded, Audience: c.Audience, IsStarting: c.IsStarting,
+		Visit:    c.Visit,
 		AskPeers: c.AskPeers, HoldTime: c.HoldTime, ViewerID: c.ViewerID,
 		Cache: c.Cache, CacheDir: c.CacheDir, Upstream: c.Upstream, UpstreamQuery: c.UpstreamQuery, Metrics: c.Metrics,
 	})

@@ -2,6 +2,7 @@ package http1
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"io"
 	"net"
@@ -158,6 +159,14 @@ func (r *Response) Read(p []byte) (int, error) {
 		return n, io.EOF
 	}
 	return n, OriginFailure(err)
+}
+
+// SetBody gives a response that was read to its end another body, for [Response.Read] only.
+func (r *Response) SetBody(body []byte) {
+	r.body = bytes.NewReader(body)
+	r.Length = int64(len(body))
+	r.left = r.Length
+	r.Chunked = false
 }
 
 func (r *Response) skipTrailer() (err error) {

@@ -191,7 +191,7 @@ func (t *Tracker) advance(p *playlist, r Request, server lb.OriginID, fresh *vie
 		}
 		p.join(before.window, fresh.window, func(o proxy.Fingerprint) bool {
 			wasHandedOff := p.leftRuns == p.Run && len(p.Former) > 0 && p.Former[0].Origin == o
-			return wasHandedOff || t.config.IsUp(o)
+			return t.isRecent(before) && (wasHandedOff || t.config.IsUp(o))
 		})
 	}
 	t.store(p, r.Audience, fresh)
@@ -298,7 +298,12 @@ func (t *Tracker) Missing(ctx context.Context, r Request, origin proxy.Fingerpri
 
 // holds reports whether a playlist may still stand in for a missing one.
 func (t *Tracker) holds(v *view) bool {
-	return !v.ended() && time.Since(v.seen) <= max(t.config.Hold, v.targets(3))
+	return !v.ended() && t.isRecent(v)
+}
+
+// isRecent reports whether a playlist may still have viewers. The segments of an older one are not live.
+func (t *Tracker) isRecent(v *view) bool {
+	return time.Since(v.seen) <= max(t.config.Hold, v.targets(3))
 }
 
 // Awaits reports whether the viewer's last playlist stands in for one that an origin has yet to write.

@@ -105,6 +105,10 @@ func (p *peer) require(origin proxy.Fingerprint, text, want string, lines ...str
 
 func TestPlaylistGoesOn(t *testing.T) {
 	for name, steps := range map[string]func(*peer){
+		"a later visit at another origin": func(p *peer) {
+			time.Sleep(40 * time.Second)
+			p.require(b, playlist("b", 0, 1), "10 | b0")
+		},
 		"there and back": func(p *peer) {
 			p.require(b, "", "7 a7 a8 a9")
 			p.require(b, head, "7 a7 a8 a9")
