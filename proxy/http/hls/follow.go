@@ -57,8 +57,9 @@ func (p onPrimary) Targets() proxy.Targets {
 	if p.server.isCurrent(p.open) || p.open.recovered.Load() {
 		return proxy.Targets{{Origin: own, Role: proxy.Live}}
 	}
-	targets := p.Session.Targets() // second, so that they show the move that has just begun
-	if targets.Role(own.ID) != proxy.Leaving {
+	targets := p.Session.Targets()                       // second, so that they show the move that has just begun
+	_, isOrigin := p.server.config.Finder.Origin(own.ID) // else it is a peer, which follows the stream itself
+	if isOrigin && targets.Role(own.ID) != proxy.Leaving {
 		return nil
 	}
 	return targets
