@@ -115,7 +115,7 @@ func httpClient(ctx context.Context, c call) error {
 func follow(ctx context.Context, c call) ([]string, error) {
 	var targets []string
 	target := c.fields[1]
-	for range 4 {
+	for range 5 {
 		response, err := exchange(ctx, c.from, c.to.HTTP, "GET "+target+" HTTP/1.1\r\nHost: "+c.fields[0]+"\r\n\r\n")
 		if err != nil {
 			return nil, err
@@ -154,6 +154,10 @@ func resolve(target, uri string) string {
 		return uri
 	}
 	target, _, _ = strings.Cut(target, "?")
+	uri, leavesFolder := strings.CutPrefix(strings.TrimPrefix(uri, "./"), "../")
+	if leavesFolder {
+		target = target[:max(strings.LastIndex(target, "/"), 0)]
+	}
 	return target[:strings.LastIndex(target, "/")+1] + uri
 }
 

@@ -56,7 +56,23 @@ func (p *plan) controls() []control {
 			}
 		}
 	}
+	if p.origin.speaks(hlsPlaylist) {
+		list = append(list, p.redirectedControl())
+	}
 	return list
+}
+
+// redirectedControl asks the origin for its own playlist, and the peer for the other one.
+func (p *plan) redirectedControl() control {
+	at := func(file string) *attempt {
+		a := p.attempt(hlsPlaylist, cam, hlsPlaylist.plain[0], func(a *address) {
+			a.file = file
+			a.params = []string{"key=" + play.key()}
+		})
+		a.kinds = []string{"control"}
+		return a
+	}
+	return control{at(p.origin.playlist), at(p.origin.otherPlaylist()), at(p.origin.otherPlaylist())}
 }
 
 // succeed runs a control. The error is nil if the judge sees the client reach its stream.

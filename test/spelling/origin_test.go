@@ -144,6 +144,14 @@ func (o *origin) followPlaylist(ctx context.Context, at *peertest.Ports, s strea
 
 func (o *origin) playlistFile(s stream) string { return filepath.Join(o.HTML, s.String()+o.playlist) }
 
+// otherPlaylist returns the address that the origin lacks, and from which a peer redirects.
+func (o *origin) otherPlaylist() string {
+	if o.playlist == ".m3u8" {
+		return "/index.m3u8"
+	}
+	return ".m3u8"
+}
+
 // files returns the values of address.file for a stream. There is at least one.
 func (o *origin) files(p *protocol, s stream) []string {
 	hls := o.hls[s]
@@ -153,7 +161,7 @@ func (o *origin) files(p *protocol, s stream) []string {
 	case p == httpTS:
 		return []string{".ts"}
 	case p == hlsPlaylist:
-		return hls[:len(hls)-1]
+		return slices.Concat(hls[:len(hls)-1], []string{o.otherPlaylist()})
 	case p.segment:
 		return hls[len(hls)-1:]
 	default:

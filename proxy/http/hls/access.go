@@ -29,6 +29,9 @@ func (r *request) checkAccess() error {
 		return r.checkVHosts()
 	}
 	play := r.playByName()
+	if r.isPlaylist && play.Stream == r.stream && r.wasRedirected() {
+		play.Admitted = true // its other readings are still checked
+	}
 	if !r.isPlaylist && play.Stream == r.stream && r.isCoveredBySession() {
 		play.Admitted = true
 		play.Forms = withoutName(play.Forms, r.URL.Path) // it changes with each segment; see checkUnsized

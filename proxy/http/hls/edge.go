@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
 	"strconv"
 	"strings"
@@ -52,7 +53,7 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 		return r.bypassCache(w)
 	case found.err != nil:
 		return found.err
-	case found.status != http.StatusOK && found.location == "":
+	case found.status != http.StatusOK && found.location == "" && !found.atOther:
 		if r.session != nil && r.isPlaylist && found.status != http.StatusUnauthorized {
 			r.server.viewers.end(r.session, http1.StatusError(found.status)) // there is no stream to watch
 		}
@@ -65,6 +66,10 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 	err := r.admitToPull(w)
 	if err != nil {
 		return err
+	}
+	if found.atOther {
+		r.sendOtherAddress(w)
+		return nil
 	}
 	if found.location != "" {
 		r.sendRedirect(w, found.entry)
@@ -156,7 +161,7 @@ func (r *request) latestPlaylist(at *m3u8.Position) lookup {
 func (r *request) getShared() lookup {
 	res := r.resource
 	found := r.get(res.key, res.fill)
-	otherRefused := found.err == nil && found.status != http.StatusOK &&
+	otherRefused := found.err == nil && found.status != http.StatusOK && !found.atOther &&
 		found.viewerQuery != res.viewerQuery && r.server.config.UpstreamQuery == ""
 	otherLimited := found.hit && errors.Is(found.err, lb.ErrLimit)
 	otherDenied := res.login != "" && found.hit && found.err == nil && isDenial(found.status)
@@ -204,7 +209,12 @@ func (r *request) bypassCache(w *http1.Writer) error {
 		query = joinQuery(s.config.UpstreamQuery, r.resource.viewerQuery)
 	}
 	response, _, err := r.resource.send(r.Context(), pull, query, func(query string) *http1.OriginRequest {
-		return s.config.Client.Forward(r.Request, proxy.PullQuery(pull, query))
+		out := s.config.Client.Forward(r.Request, proxy.PullQuery(pull, query))
+		if r.hinted || r.resource.hasSession() {
+			// The edge has fetched the playlist, and the origin may bind its links to that address.
+			maps.DeleteFunc(out.Header, func(name string, _ []string) bool { return namesClient(name) })
+		}
+		return out
 	})
 	if err != nil {
 		return err

@@ -19,9 +19,10 @@ type grant struct {
 type grantKind int
 
 const (
-	byName    grantKind = iota // the viewer's parameters allow the file
-	bySession                  // no other stream has a claim to the file's series
-	byLink                     // the rules allow a playlist with a hint; the hooks were not asked
+	byName     grantKind = iota // the viewer's parameters allow the file
+	bySession                   // no other stream has a claim to the file's series
+	byLink                      // the rules allow a playlist with a hint; the hooks were not asked
+	byRedirect                  // the parameters allow the stream at its other address; see layout.go
 )
 
 // grantSet holds the hashes of a session's grants. It is safe for concurrent use.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -230,7 +231,7 @@ func (f *search) probeAll(ctx context.Context, origins []lb.Origin) (lb.Origin, 
 	for _, o := range origins {
 		probes.Go(func() error {
 			defer panics.Recover(nil)
-			if ctx.Err() == nil && f.probe(ctx, o) {
+			if ctx.Err() == nil && f.server.probe(ctx, o, f.out, *f.out.URL) {
 				first.CompareAndSwap(nil, &o)
 				stop()
 			}
@@ -244,18 +245,18 @@ func (f *search) probeAll(ctx context.Context, origins []lb.Origin) (lb.Origin, 
 	return lb.Origin{}, false
 }
 
-// probe uses GET, because MediaMTX knows no HEAD.
-func (f *search) probe(ctx context.Context, o lb.Origin) bool {
-	header := f.out.Header.Clone()
+// probe reports whether an origin has a file, with the header of another request. It uses GET,
+// because MediaMTX knows no HEAD.
+func (s *Server) probe(ctx context.Context, o lb.Origin, like *http1.OriginRequest, file url.URL) bool {
+	header := like.Header.Clone()
 	for name := range header {
 		if strings.HasPrefix(name, "If-") {
 			delete(header, name)
 		}
 	}
 	header.Set("Range", "bytes=0-0")
-	file := *f.out.URL
-	out := &http1.OriginRequest{Request: http.Request{URL: &file, Host: f.out.Host, Header: header}, Timeout: probeTimeout, Origin: o.ID}
-	response, err := f.server.config.Client.Do(ctx, nil, o.Endpoints.HTTP[0], out)
+	out := &http1.OriginRequest{Request: http.Request{URL: &file, Host: like.Host, Header: header}, Timeout: probeTimeout, Origin: o.ID}
+	response, err := s.config.Client.Do(ctx, nil, o.Endpoints.HTTP[0], out)
 	if err != nil {
 		return false
 	}

@@ -101,11 +101,18 @@ func (p *playlistProxy) relay(w *http1.Writer) error {
 	p.fingerprint = p.via.fingerprintOf(&origin)
 	s.config.CORS.Learn(p.Request, p.stream, response)
 	p.restrictCaching(&response.Header)
+
 	sections := s.fallbackForStatus(p.Context(), p.tracked, p.fingerprint, response.Status)
-	if sections != nil {
+	if sections != nil && !s.changesLayout(sections, origin) {
 		return p.writeFallback(w, sections)
 	}
+
 	switch {
+	case isAtOtherAddress(response) && !p.hinted:
+		w.CORS = s.config.CORS.For(p.Request, p.stream, p.query)
+		p.sendOtherAddress(w)
+	case sections != nil:
+		return errOtherLayout
 	case response.Status == http.StatusUnauthorized && p.session.served.Load(): // the player will answer the challenge
 		w.RelayError(response)
 	case response.Status >= http.StatusBadRequest:

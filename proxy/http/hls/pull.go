@@ -56,6 +56,7 @@ type entry struct {
 	selection   string       // the values of those fields in the request
 
 	// Playlists only.
+	atOther    bool // viewers go to the other address; see layout.go
 	media      m3u8.Summary
 	run        string // see hint
 	query      string // that upstream answered

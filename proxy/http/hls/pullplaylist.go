@@ -84,8 +84,13 @@ func (p *playlistPull) run(ctx context.Context) error {
 	}
 	if status := p.entry.status; status != http.StatusOK {
 		p.sections = s.fallbackForStatus(ctx, p.tracked, fingerprint, status)
+		if s.changesLayout(p.sections, origin) {
+			p.sections = nil
+			p.entry.status = errOtherLayout.Status
+		}
+
 		lacksLogin := status == http.StatusUnauthorized && pull.served.Load() // other viewers have one
-		if p.sections == nil && !lacksLogin {
+		if p.sections == nil && !lacksLogin && !p.entry.atOther {
 			s.pulls.end(pull, http1.StatusError(status)) // there is no stream to hold
 		}
 		return nil
@@ -135,7 +140,15 @@ func (p *playlistPull) read(ctx context.Context, pull *session) (text []byte, or
 			text, err = readPlaylist(body)
 		}
 	}
+
 	p.entry = p.newEntry(response)
+	if isAtOtherAddress(response) && p.hint.stream.IsZero() {
+		p.entry.atOther = true
+		p.entry.location = ""
+		if response.Status != http.StatusNotFound { // only a 404 may get the last playlist
+			p.entry.status = http.StatusFound
+		}
+	}
 	return p.takeSecret(text), origin, err
 }
 
@@ -149,6 +162,7 @@ func (p *playlistPull) store(item *cacheItem) (err error) {
 	e := p.entry
 	last := p.sections[len(p.sections)-1]
 	e.status = http.StatusOK
+	e.atOther = false
 	e.query = p.query
 	media := m3u8.Parse(string(text))
 	e.media = media.Summary

@@ -11,14 +11,25 @@ import (
 
 // fetch is [Server.fetchNow] that waits for the first playlist of a channel that its viewer has just
 // started. An origin has none before the first segment is complete, and players give up after a 404.
+// It also sets otherAddressField.
 func (s *Server) fetch(ctx context.Context, via *session, h hint, out *http1.OriginRequest) (*http1.Response, lb.Origin, error) {
 	const retryAfter = 250 * time.Millisecond
 	for {
 		response, origin, err := s.fetchNow(ctx, via, h, out)
-		isMissing := err == nil && response.Status == http.StatusNotFound && kindOf(out.URL.Path) == playlistFile
-		if !isMissing || s.config.IsStarting == nil || !s.config.IsStarting(via.key.stream) {
+		if err != nil || kindOf(out.URL.Path) != playlistFile {
 			return response, origin, err
 		}
+
+		if s.hasOtherAddress(ctx, via.key.stream, origin, out, response.Status) {
+			response.Header.Set(otherAddressField, "1")
+			return response, origin, nil
+		}
+
+		isMissing := response.Status == http.StatusNotFound
+		if !isMissing || s.config.IsStarting == nil || !s.config.IsStarting(via.key.stream) {
+			return response, origin, nil
+		}
+
 		response.Close()
 		select {
 		case <-ctx.Done():

@@ -66,9 +66,14 @@ func (r *request) lookUpVariant() lookup {
 
 // mayForward keeps from a shared fetch the fields that would change its range, or that a viewer could forge.
 func mayForward(name string) bool {
-	isForwarded := name == "Forwarded" || name == "X-Real-Ip" || strings.HasPrefix(name, "X-Forwarded-") || strings.HasPrefix(name, "X-Srsx-")
+	isForwarded := namesClient(name) || strings.HasPrefix(name, "X-Forwarded-") || strings.HasPrefix(name, "X-Srsx-")
 	isOfConnection := slices.Contains([]string{"Connection", "Keep-Alive", "Te", "Upgrade"}, name)
 	return !isForwarded && !isOfConnection && name != "Range" && !strings.HasPrefix(name, "If-")
+}
+
+// namesClient reports whether a field gives upstream the viewer's address.
+func namesClient(name string) bool {
+	return name == "Forwarded" || name == "X-Forwarded-For" || name == "X-Real-Ip"
 }
 
 // withHeader returns the file as upstream sends it for more request fields. variant names it in the cache.

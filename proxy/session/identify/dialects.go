@@ -33,6 +33,14 @@ func (v VHosts) fleet() kind.Fleet {
 	return v.dialects.Fleet()
 }
 
+// OriginProfile returns what is known about an origin, without waiting.
+func (v VHosts) OriginProfile(o lb.Origin) kind.Profile {
+	if v.dialects == nil {
+		return kind.Profile{}
+	}
+	return v.dialects.Of(o)
+}
+
 // PathOf returns the path of a [Target.Upstream]: app/name, or a path of one part.
 func PathOf(upstream lb.Stream) string {
 	if upstream.App == "" {
@@ -89,7 +97,8 @@ func (v VHosts) addAppAsPath(t *Target, app string) {
 }
 
 // readFolder finds the stream whose folder has the file of an HTTP target. A stream with the file's
-// own name wins only at an origin without folders: at the others, this path is not its playlist.
+// own name wins at an origin without folders. At the others, it wins only for a playlist such as
+// my_stream.m3u8 while the folder's stream is not published, and the viewer is redirected.
 func (v VHosts) readFolder(t *Target) {
 	fleet := v.fleet()
 	if fleet.Possible.IsFolderFile == nil {
@@ -103,10 +112,11 @@ func (v VHosts) readFolder(t *Target) {
 	app, name := path.Split(t.Written.App)
 	app = cmp.Or(strings.TrimSuffix(app, "/"), defaultApp)
 	owner := lb.Stream{VHost: t.Written.VHost, App: app, Name: TrimMediaExt(name)}
-	profile, _ := v.profileOf(owner)
+	profile, hasOwner := v.profileOf(owner)
 	hasFolder := profile.IsFolderFile != nil && !isPublished
 	isOwnFile := fleet.Known.IsFolderFile != nil && fleet.Known.IsFolderFile(file)
-	if hasFolder || isOwnFile {
+	isOtherAddress := isPublished && !hasOwner && t.Ext == ".m3u8" && t.Written.Name != "index"
+	if hasFolder || (isOwnFile && !isOtherAddress) {
 		t.Folder = owner
 	}
 	if hasFolder || fleet.Possible.IsFolderFile(file) {

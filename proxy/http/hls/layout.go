@@ -1,0 +1,131 @@
+package hls
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"path"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/origin/kind"
+	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/http1"
+)
+
+// A stream's playlist has two addresses, /live/cam.m3u8 and /live/cam/index.m3u8, and an origin serves
+// one. A viewer of the other is redirected. That redirect has no hint: the next request is checked by
+// its own name, and shares the cache with those that came there directly.
+const (
+	namedPlaylist  = ".m3u8"
+	folderPlaylist = "/" + mediamtx.EntryPlaylist
+
+	// otherAddressField marks a response whose playlist is at the other address. An edge gets it from
+	// upstream, and writes the Location with each viewer's own query.
+	otherAddressField = "X-Srsx-Other-Address"
+)
+
+// errOtherLayout stops a player at once. No playlist of the next origin can continue the one that it has.
+var errOtherLayout = proxy.Refusal{
+	Status: http.StatusGone, Reason: "the stream has moved to another kind of origin; load its address again",
+}
+
+// otherAddress returns the other path of a playlist, and the same as a relative reference.
+func otherAddress(file string) (absolute, relative string) {
+	if stream, isFolder := strings.CutSuffix(file, folderPlaylist); isFolder {
+		return stream + namedPlaylist, "../" + path.Base(stream) + namedPlaylist
+	}
+
+	stream := strings.TrimSuffix(file, namedPlaylist)
+	return stream + folderPlaylist, "./" + path.Base(stream) + folderPlaylist
+}
+
+// isAddressOf reports whether a path ends with a stream's app, its name and a suffix.
+func isAddressOf(stream lb.Stream, file *url.URL, suffix string) bool {
+	end := "/" + stream.App + "/" + stream.Name + suffix
+	raw := identify.RawPath(file)
+	return strings.HasSuffix(raw, end) || (strings.HasSuffix(raw, suffix) && strings.HasSuffix(file.Path, end))
+}
+
+// profileOf returns the profile of an origin, or of a peer of the cluster that stands for one.
+func (s *Server) profileOf(o lb.Origin) kind.Profile {
+	if _, isOrigin := s.config.Finder.Origin(o.ID); !isOrigin {
+		return kind.Profile{Dialect: kind.Dialect{Playlists: kind.Either}}
+	}
+	return s.config.VHosts.OriginProfile(o)
+}
+
+// hasOtherAddress reports whether an origin that has answered a request for a playlist with a status
+// has it at the other address. Two redirects never form a loop: an origin that may have either layout
+// must show the playlist in its folder.
+func (s *Server) hasOtherAddress(ctx context.Context, stream lb.Stream, o lb.Origin, out *http1.OriginRequest, status int) bool {
+	isMissing := status == http.StatusNotFound
+	if isMissing && isAddressOf(stream, out.URL, folderPlaylist) {
+		profile := s.profileOf(o)
+		return profile.Known && profile.Playlists == kind.ByName
+	}
+
+	// To MediaMTX, /live/stream.m3u8 is a file of the path "live", which this viewer must not get.
+	isWrong := status >= http.StatusBadRequest || mediamtx.IsFolderFile(path.Base(out.URL.Path))
+	if !isWrong || isEntry(out.URL.Path) || !isAddressOf(stream, out.URL, namedPlaylist) {
+		return false
+	}
+
+	profile := s.profileOf(o)
+	if profile.Playlists != kind.ByName {
+		return profile.Playlists == kind.InFolder
+	}
+	return isMissing && profile.Known && s.probeOtherAddress(ctx, o, out)
+}
+
+func (s *Server) probeOtherAddress(ctx context.Context, o lb.Origin, out *http1.OriginRequest) bool {
+	file := *out.URL
+	for _, form := range []*string{&file.Path, &file.RawPath, &file.Opaque} {
+		if *form != "" {
+			*form, _ = otherAddress(*form)
+		}
+	}
+	return s.probe(ctx, o, out, file)
+}
+
+func isAtOtherAddress(response *http1.Response) bool {
+	return response.Header.Get(otherAddressField) != ""
+}
+
+// changesLayout reports whether a stream has moved to or from an origin with folders since its last
+// playlist, which may be nil.
+func (s *Server) changesLayout(last []continuity.Section, next lb.Origin) bool {
+	if last == nil {
+		return false
+	}
+
+	former, _ := s.findOrigin(last[len(last)-1].Origin)
+	from := s.profileOf(former)
+	to := s.profileOf(next)
+	return from.Known && to.Known && (from.Playlists == kind.InFolder) != (to.Playlists == kind.InFolder)
+}
+
+// sendOtherAddress redirects an admitted viewer.
+func (r *request) sendOtherAddress(w *http1.Writer) {
+	next := r.grantFor(r.stream, byRedirect)
+	file, location := otherAddress(identify.RawPath(r.URL))
+	next.file = file
+	r.session.grants.add(next)
+
+	if r.URL.RawQuery != "" {
+		location += "?" + r.URL.RawQuery
+	}
+	w.Status = http.StatusFound
+	w.Header.Add("Location", location)
+	w.Header.Add("Cache-Control", "no-store") // the stream may move
+	w.Header.Add(otherAddressField, "1")
+}
+
+// wasRedirected reports whether the viewer was admitted to its stream at the other address, with the same
+// parameters. A hook may accept a token only once.
+func (r *request) wasRedirected() bool {
+	return r.session != nil && r.session.grants.has(r.grantFor(r.stream, byRedirect))
+}
