@@ -78,7 +78,7 @@ func (a *explainAPI) why(e lb.Explanation, want lb.Want) (why, do string) {
 		why, do = a.whyNext(e, want.Protocol)
 		return on + ", which is down; it " + why, do
 	case len(o.Endpoints.Of(want.Protocol)) == 0:
-		return on + ", which does not serve " + want.Protocol.String(), enableProtocol(want.Protocol) + ", or use srsx placement move"
+		return on + ", which does not serve " + want.Protocol.String(), a.howToServe(e.Placed, want.Protocol)
 	case slices.Contains(want.Avoid, o.ID):
 		return on + ", which is not reached from this peer", "srsx doctor"
 	case e.Placed.Found():
@@ -185,7 +185,7 @@ func (a *explainAPI) whyNoOrigin(e lb.Explanation, protocol lb.Protocol) (why, d
 		return fmt.Sprintf("rule %s wants pool %s, and no origin has that label", e.Rule, e.Pool),
 			"add the label under origins in the configuration file"
 	case none(func(o lb.OriginStatus) bool { return len(o.Endpoints.Of(protocol)) > 0 }):
-		return "no origin" + inPool(e.Pool) + " serves " + protocol.String(), enableProtocol(protocol)
+		return "no origin" + inPool(e.Pool) + " serves " + protocol.String(), a.howToServe(nil, protocol)
 	}
 	var causes []string
 	for _, o := range left {
@@ -201,6 +201,21 @@ func inPool(pool string) string {
 		return ""
 	}
 	return " in pool " + pool
+}
+
+// howToServe returns the next step for a protocol that an origin lacks. It suggests a move only if that would
+// help. placed is nil for a stream without an origin.
+func (a *explainAPI) howToServe(placed *lb.Placement, protocol lb.Protocol) string {
+	origins := a.balancer.Origins()
+	if len(origins) == 1 && origins[0].Static && origins[0].ID == "dev" {
+		return "the origin of -dev serves only RTMP, HTTP-FLV and HLS; add a real one, as docs/origins.md shows"
+	}
+
+	serves := func(o lb.OriginStatus) bool { return o.State == lb.Up && len(o.Endpoints.Of(protocol)) > 0 }
+	if placed == nil || placed.Found() || !slices.ContainsFunc(origins, serves) {
+		return enableProtocol(protocol)
+	}
+	return enableProtocol(protocol) + ", or use srsx placement move"
 }
 
 func enableProtocol(p lb.Protocol) string {
