@@ -9,13 +9,13 @@ import (
 	"srsx/proxy/transport/http1"
 )
 
-// fetch is [Server.fetchNow] that waits for the first playlist of a channel that its viewer has just
+// fetch is [Server.fetchLive] that waits for the first playlist of a channel that its viewer has just
 // started. An origin has none before the first segment is complete, and players give up after a 404.
 // It also sets otherAddressField.
 func (s *Server) fetch(ctx context.Context, via *session, h hint, out *http1.OriginRequest) (*http1.Response, lb.Origin, error) {
 	const retryAfter = 250 * time.Millisecond
 	for {
-		response, origin, err := s.fetchNow(ctx, via, h, out)
+		response, origin, err := s.fetchLive(ctx, via, h, out)
 		if err != nil || kindOf(out.URL.Path) != playlistFile {
 			return response, origin, err
 		}
