@@ -104,7 +104,9 @@ func (a Access) authenticate(r *http.Request) (by string, err error) {
 }
 
 // isWrite reports whether a request may change something.
-func isWrite(r *http.Request) bool { return r.Method != http.MethodGet && r.Method != http.MethodHead }
+func isWrite(r *http.Request) bool {
+	return r.Method != http.MethodGet && r.Method != http.MethodHead && r.URL.Path != explainPath
+}
 
 func (a Access) find(secret string, caller netip.Addr) (found Token, ok bool) {
 	all := append([]Token{{Name: "token", Role: Write, Secret: a.Token}, {Name: "register-token", Role: Register, Secret: a.RegisterToken}}, a.Tokens...)

@@ -57,6 +57,7 @@ type ConfigChange struct {
 	Version  int      `json:"version"` // the version after; Base if nothing was written
 	Diff     string   `json:"diff"`    // unified, without secrets; empty: no difference
 	Warnings []string `json:"warnings,omitempty"`
+	Closes   []string `json:"closes,omitempty"` // what becomes closed to clients; what opens is a warning
 	// After a write, Confirmed names the peers at which Version is in force, and Unconfirmed the others.
 	Confirmed   []string `json:"confirmed,omitempty"`
 	Unconfirmed []string `json:"unconfirmed,omitempty"`
@@ -79,6 +80,7 @@ type PeerConfig struct {
 
 // Reloaded is the result of a reload that has succeeded.
 type Reloaded struct {
+	Closes   []string `json:"closes,omitempty"`  // what becomes closed to clients; what opens is a warning
 	Restart  []string `json:"restart,omitempty"` // changed settings that wait for a restart
 	Warnings []string `json:"warnings,omitempty"`
 }

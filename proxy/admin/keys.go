@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
+	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/streamkey"
 )
@@ -30,6 +32,10 @@ type Site interface {
 type ClientRules interface {
 	RefusesAll(stream lb.Stream, publish bool) bool
 	SignPreview(stream lb.Stream, until time.Time, token string) string
+	// View returns what decides on clients now.
+	View() access.View
+	// Explain fails only for a URL that names no stream.
+	Explain(url string, from netip.Addr, publish bool) (AccessDecision, error)
 }
 
 const (
@@ -79,6 +85,14 @@ func (a *keysAPI) create(r *http.Request) (object, error) {
 		return nil, err
 	}
 
+	before := a.rules.View()
+	if want.Stream.VHost == lb.DefaultVHost {
+		err = a.issuer.NoteVHosts(r.Context(), before.Listed())
+		if err != nil {
+			return nil, err
+		}
+	}
+
 	key, secret, change, err := a.issuer.Create(r.Context(), want)
 	if err != nil {
 		return nil, err
@@ -94,7 +108,21 @@ func (a *keysAPI) create(r *http.Request) (object, error) {
 	if key.Publish {
 		created.Public = site.Addresses(key.Stream, false, "")
 	}
+	created.Closes = a.reportLock(r, before, key)
 	return jsonapi.WithData(created), nil
+}
+
+// reportLock warns of the sessions that a stream's first key leaves in, and returns what it closes.
+func (a *keysAPI) reportLock(r *http.Request, before access.View, key streamkey.Key) (closes []string) {
+	if _, wasLocked := before.Keys.Lock(key.Stream, key.Publish); wasLocked {
+		return nil
+	}
+
+	effect := access.Compare(before, a.rules.View(), a.peers.OpenSessions(r.Context(), key.Stream), key.Stream)
+	for _, warning := range effect.Warnings() {
+		jsonapi.Warn(r, warning)
+	}
+	return effect.Closes
 }
 
 // keyOf checks a request, and returns the key that it asks for.

@@ -43,6 +43,8 @@ type CreatedKey struct {
 	Addresses []Address `json:"addresses"`        // with the secret
 	// Public has the addresses of viewers, without a secret. It is empty for a key to play.
 	Public []Address `json:"public,omitempty"`
+	// Closes says which clients the first key of a stream keeps out.
+	Closes []string `json:"closes,omitempty"`
 }
 
 // KeyQuery selects a page of stream keys. The zero value selects the first 1000.

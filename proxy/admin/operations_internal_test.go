@@ -248,6 +248,7 @@ var operations = []operation{
 	{route: "DELETE /api/v1/keys/{id}", id: "revokeKey"},
 	{route: "POST /api/v1/locks/open", id: "openStream", body: OpenRequest{}},
 	{route: "POST /api/v1/preview", id: "previewStream", body: PreviewRequest{}, data: Preview{}},
+	{route: "POST /api/v1/access/explain", id: "explainAccess", body: AccessQuestion{}, data: AccessDecision{}},
 
 	{route: "GET /api/v1/channels", id: "listChannels", query: "start count", data: channelList{}},
 	{route: "GET /api/v1/channels/{vhost}/{app}/{name}", id: "getChannel", data: Channel{}},

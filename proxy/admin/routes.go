@@ -80,6 +80,7 @@ func (s *Server) routes() {
 	s.mux.Handle("POST /api/v1/locks/open", guarded(keys.open))
 	s.mux.Handle("GET /api/v1/pulls", guarded(sessions.listPulls))
 	s.mux.Handle("GET /api/v1/access", guarded(s.guard.checkAccess))
+	s.mux.Handle("POST /api/v1/access/explain", guarded(keys.explain))
 	s.mux.Handle("GET /api/v1/traffic", guarded(sessions.traffic))
 	s.mux.Handle("GET /api/v1/traffic/history", guarded(sessions.trafficHistory))
 	s.mux.Handle("GET /api/v1/members", guarded(cluster.listMembers))

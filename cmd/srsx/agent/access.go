@@ -45,3 +45,9 @@ func (a *agent) guardsPublishing() bool { return a.router.Guards(true) }
 func (a *agent) guardsPlaying() bool { return a.router.Guards(false) }
 
 func (a *agent) guardsAny() bool { return a.guardsPublishing() || a.guardsPlaying() }
+
+// accessView returns what decides on clients now.
+func (a *agent) accessView() access.View {
+	c := a.current()
+	return a.guard.View(c.Hooks.Config(), c.VHosts)
+}

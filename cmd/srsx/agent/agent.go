@@ -111,6 +111,8 @@ type agent struct {
 	successors  chan *handover.Successor // receives the successor when it is ready
 	restarting  atomic.Bool
 
+	listed vhostKeeper
+
 	static   *static.Keeper
 	staticMu sync.Mutex        // keeps the lists that static gets in order
 	builtIn  []lb.Registration // the origin of -dev; guarded by staticMu
@@ -203,6 +205,8 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	a.static = a.newKeeper()
 	a.vhosts, _ = identify.NewVHosts(c.VHosts...) // validated
 	a.vhosts = a.vhosts.WithDialects(a.kinds)
+	a.listed = vhostKeeper{vhosts: a.vhosts, view: access.View{Keys: a.guard.Keys()}}
+	a.listed.configure(c.VHosts)
 	limits := c.Limits.Clients()
 	limits.Exempt = a.isProxyOrPeer
 	a.channels = a.newChannels()
@@ -250,6 +254,8 @@ func (a *agent) serve(ctx context.Context) error {
 	a.tasks.Go(func() error { return a.admin.Run(ctx) })
 	a.tasks.Go(func() error { return a.hooks.Run(ctx) })
 	a.tasks.Go(func() error { return a.guard.Run(ctx, a.router.Sessions) })
+	a.goCounted(&running, func() error { a.followLocks(exclusive); return nil })
+	a.goCounted(&running, func() error { a.noteVHosts(exclusive); return nil })
 	a.goCounted(&running, func() error { return a.measure(exclusive) })
 	if a.pullsViaPeers() {
 		a.upstreams = newUpstreamPeers(a.raft.upstreams)

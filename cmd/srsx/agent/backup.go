@@ -15,6 +15,7 @@ import (
 	"srsx/lb/shared"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/peers"
+	"srsx/proxy/session/access"
 	"srsx/proxy/session/streamkey"
 )
 
@@ -25,11 +26,15 @@ type backupAPI struct {
 	store   *shared.Store
 	peers   func() *peers.Group
 	configs *reconfig.Manager
+	view    func() access.View
 }
 
 func (a *agent) backups() backupAPI {
 	alone, _ := a.balancer.(*local.Balancer)
-	return backupAPI{group: a.group, alone: alone, store: a.store, configs: a.configs, peers: func() *peers.Group { return a.admin.Peers() }}
+	return backupAPI{
+		group: a.group, alone: alone, store: a.store, configs: a.configs, view: a.accessView,
+		peers: func() *peers.Group { return a.admin.Peers() },
+	}
 }
 
 // SaveSnapshot first catches up with the log, if the log is reachable.
@@ -87,6 +92,7 @@ func (b backupAPI) RestoreSnapshot(ctx context.Context, r io.Reader, options adm
 			"Any that you revoked after %s work again: check srsx key list, and revoke them again", added, backup.Now().UTC().Format(time.RFC3339)))
 	}
 
+	view := b.view()
 	backup.SetTables(items)
 	err = b.replaceState(ctx, backup)
 	if err != nil {
@@ -98,8 +104,18 @@ func (b backupAPI) RestoreSnapshot(ctx context.Context, r io.Reader, options adm
 		return result, fmt.Errorf("restored, except for the shared configuration: %w", err)
 	}
 	result.Unconfirmed = append(b.awaitItems(ctx, before, items), change.Unconfirmed...)
+	result.Warnings = append(result.Warnings, b.effectSince(ctx, view)...)
 
 	return result, nil
+}
+
+// effectSince says what a restore has opened and closed, by this peer's rules.
+func (b backupAPI) effectSince(ctx context.Context, before access.View) []string {
+	after := b.view()
+	locks := append(after.Keys.LocksNotIn(before.Keys), before.Keys.LocksNotIn(after.Keys)...)
+	effect := access.Compare(before, after, b.peers().OpenSessions(ctx, lb.Stream{}), locks...)
+
+	return append(effect.Warnings(), effect.Closes...)
 }
 
 // itemsOf returns the items of a backup that this fleet takes.

@@ -188,6 +188,7 @@ func TestResponsesMatchTheOpenAPIFile(t *testing.T) {
 	key := firstValue(c.call("createKey", `{"stream": "live/studio", "for": "1d", "note": "n"}`), "id")
 	c.call("createKey", `{"stream": "live/film", "play": true}`)
 	c.call("signStream", `{"stream": "paid/film"}`)
+	c.call("explainAccess", `{"url": "live/cam"}`)
 	c.call("previewStream", `{"stream": "live/cam"}`)
 	c.call("startRebalance", `{"max_moves": 1}`)
 	c.call("cancelRebalance")

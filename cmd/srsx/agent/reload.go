@@ -10,7 +10,7 @@ import (
 	"srsx/cmd/srsx/config"
 	"srsx/cmd/srsx/reconfig"
 	"srsx/proxy/session/access"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/session/sessions"
 	"srsx/proxy/transport/listen"
 )
 
@@ -18,6 +18,7 @@ func (a *agent) newConfigs() *reconfig.Manager {
 	c := reconfig.Config{
 		Node: a.node, Started: a.config, Load: a.source.Load, Store: a.store, Log: a.log, Resolver: net.DefaultResolver,
 		Enforce: a.putInForce, SyncOrigins: a.applyStatic, CheckOrigins: a.checkStatic,
+		Sessions: func() []sessions.Info { return a.router.Sessions() },
 	}
 	if a.group != nil {
 		c.Group = configGroup{a.group, a.asker(topicConfig, 0), a.balancer.Leads}
@@ -35,8 +36,7 @@ func (a *agent) current() *config.Config { return a.configs.Current() }
 // both a reload and a new version of the shared configuration. own is next without the shared sections.
 func (a *agent) putInForce(next, own *config.Config) {
 	a.setAdmission(next)
-	vhosts, _ := identify.NewVHosts(next.VHosts...) // validated
-	a.vhosts.Replace(vhosts)
+	a.listed.configure(next.VHosts)
 	a.balancer.SetPolicy(next.Policy())
 	a.setLimits(next.Limits, own.Limits)
 

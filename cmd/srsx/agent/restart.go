@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"srsx/cmd/srsx/handover"
+	"srsx/cmd/srsx/reconfig"
 	"srsx/lb/local"
 	"srsx/proxy/transport/listen"
 )
@@ -41,6 +42,10 @@ func (a *agent) startSuccessor(ctx context.Context) (*handover.Successor, error)
 	if a.config.Dev {
 		return nil, errors.New("the origin of -dev runs inside this process")
 	}
+	if _, err := a.configs.Load(); errors.Is(err, reconfig.ErrEmptyFile) { // the successor judges all else
+		return nil, err
+	}
+
 	cmd := exec.Command(a.process.Args[0], a.process.Args[1:]...) //nolint:noctx // it outlives this process
 	cmd.Stdout = a.process.Stdout
 	cmd.Stderr = a.process.Stderr

@@ -138,11 +138,9 @@ func (a *agent) startSRT(ctx context.Context) {
 	}
 	server := srt.NewServer(a.udp["srt"], srt.Config{
 		Opener: a.router, VHosts: a.vhosts, NodeID: a.dir.NodeID(), Log: a.log, Metrics: srt.NewMetrics(a.registry), Exempt: a.isProxyOrPeer,
-		Keys: a.guard.Keys(),
-		Defaults: srt.Defaults{
-			StreamID: a.config.SRTDefaultStreamID, App: a.config.SRTDefaultApp, Mode: a.config.SRTDefaultMode, Guarded: a.guardsPublishing,
-		},
-		Edge: a.startEdge(ctx, lb.SRT, "srt", srt.Source{NodeID: a.dir.NodeID()}),
+		Keys:     a.guard.Keys(),
+		Defaults: a.srtDefaults(),
+		Edge:     a.startEdge(ctx, lb.SRT, "srt", srt.Source{NodeID: a.dir.NodeID()}),
 	})
 	a.tasks.Go(func() error {
 		if err := server.Serve(ctx); err != nil && !a.closing.Load() {

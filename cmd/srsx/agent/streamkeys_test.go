@@ -98,6 +98,11 @@ func TestStreamKeyStandsForItsStreamAndStaysSecret(t *testing.T) {
 				t.Errorf("%v: publish after the revocation = %v; want a refusal", form, err)
 			}
 		}
+		waittest.Eventually(t, "the key's ID in the log", func() bool { return strings.Contains(p.Log.String(), `"key_id":"`+key.ID) })
+		if strings.Count(shown, key.ID) != 2 || !strings.Contains(calls.String(), `"key_id":"`+key.ID) {
+			t.Errorf("%v: the list of sessions or the hooks lack the key's ID", form)
+		}
+
 		all := strings.ToLower(shown + atOrigin + calls.String() + p.Log.String())
 		if strings.Contains(all, key.Secret[:24]) || !strings.Contains(calls.String(), `"stream":"studio"`) {
 			t.Errorf("%v: the secret is shown, or the hooks lack the public name:\n%s", form, all)

@@ -51,9 +51,27 @@ func (c *Config) resolveAccess() (err error) {
 	if err == nil {
 		into.Play, err = readAccessRules("play", section.Play)
 	}
+
+	for _, text := range into.Unmatched() {
+		c.warn("%s", c.Locate(errors.New(text)))
+	}
 	c.warnUnlistedVHosts("publish", section.Publish)
 	c.warnUnlistedVHosts("play", section.Play)
 	return err
+}
+
+// warnLostGuards warns of a list of rules or hooks that has no value, or that replaces earlier entries.
+func (c *Config) warnLostGuards(n node, path, place string, earlier int) {
+	if !slices.Contains([]string{"access: publish", "access: play", "hooks: on_publish", "hooks: on_play"}, path) {
+		return
+	}
+
+	switch {
+	case earlier > 0:
+		c.warn("%s: %s: replaces the list of an earlier document, which then guards nothing; join them into one list", place, path)
+	case n.kind == nullNode:
+		c.warn("%s: %s: has no value, so it guards nothing; write [] if that is meant", place, path)
+	}
 }
 
 // warnUnlistedVHosts warns of patterns that seem to start with a vhost that the section vhosts lacks.

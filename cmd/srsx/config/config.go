@@ -152,7 +152,8 @@ type Config struct {
 	StateDirectory string // see systemd.exec(5)
 	OTelEnv        Env    // for OpenTelemetry's OTEL_*
 
-	Warnings []string // about input that has no effect, each with its FILE:LINE
+	HasContent bool     // its file has more than comments
+	Warnings   []string // about input that has no effect, each with its FILE:LINE
 
 	values  map[string]given // by Setting.name; includes secrets
 	places  places

@@ -37,6 +37,7 @@ func (f configFile) parse(text string) error {
 	documents, err := parseYAML(plainSpaces(text))
 	for i := 0; err == nil && i < len(documents); i++ {
 		err = f.readDocument(documents[i])
+		f.config.HasContent = f.config.HasContent || documents[i].kind != nullNode
 	}
 	if at, ok := errors.AsType[lineError](err); ok {
 		return fmt.Errorf("%s: %w", f.place(at.line), err)
@@ -145,6 +146,8 @@ func (f configFile) decodeList(n node, path string, into reflect.Value) error {
 	if into.Type().Elem().Kind() == reflect.String && len(splitList(n.text)) > 1 {
 		return errorAt(n.line, `%s: write several values as [a, b], and one with a comma or space as ["a, b"]`, path)
 	}
+	f.config.warnLostGuards(n, path, f.place(n.line), into.Len())
+
 	items := n.asList()
 	into.Set(reflect.MakeSlice(into.Type(), len(items), len(items)))
 	for i, item := range items {

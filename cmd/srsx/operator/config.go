@@ -136,6 +136,7 @@ func (c call) showChange(change admin.ConfigChange, file *config.Shared) {
 	if !c.wantsJSON() {
 		_, _ = io.WriteString(c.process.Stdout, printableLines(change.Diff))
 	}
+	c.printCloses(change.Closes)
 	c.noteNew(change.Warnings, nil, file)
 }
 

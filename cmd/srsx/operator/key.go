@@ -93,6 +93,9 @@ func describeKey(key admin.CreatedKey) []string {
 	for _, address := range key.Public {
 		lines = append(lines, row(strings.ToUpper(address.Kind), address.URL))
 	}
+	for _, line := range key.Closes {
+		lines = append(lines, "", "This first key "+line+".")
+	}
 	return lines
 }
 

@@ -26,7 +26,7 @@ func Commands(p command.Process) []*cli.Command {
 	return append([]*cli.Command{
 		b.doctorCommand(), b.command("members", "list the peers", listMembers),
 		b.originCommand(), b.placementCommand(), b.sessionCommand(), b.streamCommand(), b.channelCommand(),
-		b.planCommand(), b.keyCommand(), b.signCommand(),
+		b.planCommand(), b.keyCommand(), b.signCommand(), b.accessCommand(),
 		b.capacityCommand(), b.rebalanceCommand(), b.configCommand(), b.reloadCommand(), b.monitorCommand(), b.debugCommand(), b.completeCommand(),
 	}, b.clusterCommands()...)
 }

@@ -30,6 +30,7 @@ func reload(ctx context.Context, c call) (err error) {
 	if err != nil {
 		return err
 	}
+	c.printCloses(result.Closes)
 	for _, warning := range result.Warnings {
 		c.note("srsx: warning: %s", warning)
 	}

@@ -55,8 +55,9 @@ func (m *Manager) plan(ctx context.Context, r admin.ConfigRequest) (plan, error)
 	if err != nil {
 		return p, err
 	}
-	warnings, err := m.checkAtAllPeers(ctx, p.next)
-	p.change.Warnings = append(p.change.Warnings, warnings...)
+	found, err := m.checkAtAllPeers(ctx, p.next)
+	p.change.Warnings = append(p.change.Warnings, found.warnings...)
+	p.change.Closes = found.closes
 	return p, err
 }
 
@@ -101,6 +102,7 @@ func (p *plan) rollBack(to int) error {
 	if err != nil {
 		return err
 	}
+	p.change.Warnings = next.Warnings()
 	p.note = "rollback to " + earlier.label()
 	p.setNext(next, earlier.label())
 	return nil
@@ -157,11 +159,15 @@ func (m *Manager) confirmations(ctx context.Context) (confirmed, unconfirmed []s
 	return confirmed, unconfirmed
 }
 
+// findings are what peers say of a valid version.
+type findings struct{ warnings, closes []string }
+
 // checkAtAllPeers lets each live peer validate a version against its own release and settings.
-func (m *Manager) checkAtAllPeers(ctx context.Context, next *config.Shared) (warnings []string, err error) {
+func (m *Manager) checkAtAllPeers(ctx context.Context, next *config.Shared) (found findings, err error) {
 	answers := m.askAll(ctx, question{Kind: askCheck, Text: next.Text()}, checkTimeout)
 	var silent []string
 	refusals := make(map[string][]string) // the peers by their text
+	closes := make(map[string][]string)
 	remarks := make(map[string][]string)
 	for _, name := range slices.Sorted(maps.Keys(answers)) {
 		a := answers[name]
@@ -171,6 +177,9 @@ func (m *Manager) checkAtAllPeers(ctx context.Context, next *config.Shared) (war
 		case a.Refusal != "":
 			refusals[a.Refusal] = append(refusals[a.Refusal], name)
 		default:
+			for _, text := range a.Closes {
+				closes[text] = append(closes[text], name)
+			}
 			for _, text := range a.Warnings {
 				remarks[text] = append(remarks[text], name)
 			}
@@ -178,18 +187,18 @@ func (m *Manager) checkAtAllPeers(ctx context.Context, next *config.Shared) (war
 	}
 	err = m.checkReleases(silent)
 	if err != nil {
-		return nil, err
+		return found, err
 	}
 	if next.Has("channels") {
 		err = m.checkChannelReleases(answers)
 		if err != nil {
-			return nil, err
+			return found, err
 		}
 	}
 	if len(refusals) > 0 {
-		return nil, errors.New(withPeers(refusals)[0])
+		return found, errors.New(withPeers(refusals)[0])
 	}
-	return withPeers(remarks), nil
+	return findings{withPeers(remarks), withPeers(closes)}, nil
 }
 
 // checkChannelReleases refuses channels while a member would refuse all its clients because of them.
@@ -249,30 +258,30 @@ func someOf(names []string) string {
 }
 
 // check validates a version at this peer.
-func (m *Manager) check(ctx context.Context, text string) (warnings []string, err error) {
+func (m *Manager) check(ctx context.Context, text string) (found findings, err error) {
 	shared, err := config.ParseShared("text", text)
 	if err != nil {
-		return nil, err
+		return found, err
 	}
 	s := m.state.Load()
 	if text == "" && s.own.RequireConfig {
-		return nil, errors.New("without a shared configuration, -require-config would refuse all clients")
+		return found, errors.New("without a shared configuration, -require-config would refuse all clients")
 	}
 	next, err := s.own.With(shared)
 	if err != nil {
-		return nil, err
+		return found, err
 	}
 	if shared.Has("origins") || shared.Has("limits") {
 		err = m.config.CheckOrigins(next)
 		if err != nil {
-			return nil, err
+			return found, err
 		}
 	}
 	err = next.CheckChannels()
 	if err != nil {
-		return nil, err
+		return found, err
 	}
-	warnings, err = next.CheckSharedHosts(ctx, m.config.Resolver)
+	warnings, err := next.CheckSharedHosts(ctx, m.config.Resolver)
 	if shared.Has("channels") {
 		warnings = append(warnings, fileWarnings(next)...)
 	}
@@ -285,7 +294,9 @@ func (m *Manager) check(ctx context.Context, text string) (warnings []string, er
 			warnings = append(warnings, section.Name+" is no longer shared, so the peer's own file decides")
 		}
 	}
-	return warnings, err
+
+	effect := m.effectOf(s.effective, next)
+	return findings{append(warnings, effect.Warnings()...), effect.Closes}, err
 }
 
 // fileWarnings examines the files of the channels. One that is missing stops no version: its channel has

@@ -22,6 +22,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/admin"
+	"srsx/proxy/session/sessions"
 )
 
 // Config configures a [Manager].
@@ -39,6 +40,8 @@ type Config struct {
 	SyncOrigins func(ctx context.Context) error
 	// CheckOrigins returns an error if SyncOrigins would refuse a configuration.
 	CheckOrigins func(next *config.Config) error
+	// Sessions returns the open sessions of this peer. Optional.
+	Sessions func() []sessions.Info
 	// Resolver looks up the hosts that a new version names.
 	Resolver config.Resolver
 
@@ -236,7 +239,8 @@ func (m *Manager) Reload(ctx context.Context) (result admin.Reloaded, err error)
 		s.reloadError = err
 	})
 	log := m.config.Log
-	own, err := m.config.Load()
+	before := m.Current()
+	own, err := m.Load()
 	if err == nil {
 		m.update(func(s *state) { err = m.enforce(s, own, s.shared) })
 	}
@@ -247,6 +251,13 @@ func (m *Manager) Reload(ctx context.Context) (result admin.Reloaded, err error)
 	m.follow(ctx) // a version that was not valid may be so now
 	s := m.state.Load()
 	result = admin.Reloaded{Restart: s.restart, Warnings: slices.Concat(s.replacedSections(), own.Warnings, fileWarnings(s.effective))}
+
+	effect := m.effectOf(before, s.effective)
+	result.Warnings = slices.Concat(result.Warnings, effect.Warnings())
+	result.Closes = effect.Closes
+	for _, line := range result.Closes {
+		log.InfoContext(ctx, "access changed", "what", line)
+	}
 	for _, warning := range result.Warnings {
 		log.WarnContext(ctx, "check the configuration", "why", warning)
 	}

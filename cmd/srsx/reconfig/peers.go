@@ -45,6 +45,7 @@ type answer struct {
 
 	Refusal  string   `json:"refusal,omitempty"` // check
 	Warnings []string `json:"warnings,omitempty"`
+	Closes   []string `json:"closes,omitempty"`
 }
 
 // Answer answers another peer's question. It returns nil for any other message.
@@ -70,8 +71,9 @@ func (m *Manager) answer(ctx context.Context, q question) *answer {
 	a.Unsaved = q.Await > 0 && m.config.Store.Save() != nil
 
 	if q.Kind == askCheck {
-		warnings, err := m.check(ctx, q.Text)
-		a.Warnings = warnings
+		found, err := m.check(ctx, q.Text)
+		a.Warnings = found.warnings
+		a.Closes = found.closes
 		a.Refusal = textOf(err)
 	}
 	return a

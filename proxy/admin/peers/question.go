@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/origin/registration"
 	"srsx/proxy/session/quality"
@@ -153,12 +154,16 @@ type Session struct {
 	Started    time.Time      `json:"started"`
 	BytesIn    int64          `json:"bytes_in"`
 	BytesOut   int64          `json:"bytes_out"`
-	FromPeer   bool           `json:"from_peer,omitempty"` // another peer or a channel, and so no viewer
+
+	AdmittedBy proxy.Basis `json:"admitted_by,omitempty"`
+	KeyID      string      `json:"key_id,omitempty"`    // of its stream key
+	FromPeer   bool        `json:"from_peer,omitempty"` // another peer or a channel, and so no viewer
 }
 
 func viewSession(i sessions.Info) Session {
 	return Session{
 		ID: strconv.FormatUint(i.ID, 10), Stream: i.Stream.String(), Origin: i.Origin, Kind: i.Kind, Publish: i.Publish,
-		Client: i.Client, Started: i.Started, BytesIn: i.BytesIn, BytesOut: i.BytesOut, FromPeer: i.FromPeer,
+		Client: i.Client, Started: i.Started, BytesIn: i.BytesIn, BytesOut: i.BytesOut,
+		AdmittedBy: i.Grant.By, KeyID: i.Grant.KeyID, FromPeer: i.FromPeer,
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -34,6 +35,13 @@ const (
 type policy struct {
 	publish, play *ruleList
 	reconnect     time.Duration
+	unmatched     func() []string // see [Config.Unmatched]
+}
+
+func newPolicy(config Config) *policy {
+	p := &policy{publish: newRuleList(publishing, config.Publish), play: newRuleList(playing, config.Play), reconnect: config.Reconnect}
+	p.unmatched = sync.OnceValue(func() []string { return append(p.publish.unmatched(), p.play.unmatched()...) })
+	return p
 }
 
 func (p *policy) of(publish bool) *ruleList { //nolint:revive // the bool is a direction, not a mode
@@ -80,7 +88,7 @@ func New(config Config, peers Peers) *Guard {
 
 // Configure replaces the rules. Open sessions continue.
 func (g *Guard) Configure(config Config) {
-	g.policy.Store(&policy{newRuleList(publishing, config.Publish), newRuleList(playing, config.Play), config.Reconnect})
+	g.policy.Store(newPolicy(config))
 	g.visits.wake()
 }
 

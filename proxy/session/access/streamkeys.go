@@ -59,6 +59,12 @@ func (c *check) findStreamKey() (streamkey.Key, error) {
 // useStreamKey returns nil if the client's stream key is valid for a stream, and ties the session to it.
 func (c *check) useStreamKey(s lb.Stream) error {
 	key := c.streamKey
+	if c.keyErr == nil && key.Stream.VHost != s.VHost {
+		if owner, isLocked := c.guard.Keys().Lock(s, key.Publish); isLocked {
+			s.VHost = owner.VHost // an inherited lock takes the keys of the default vhost
+		}
+	}
+
 	switch {
 	case c.keyErr != nil:
 		return c.keyErr

@@ -36,6 +36,7 @@ type call struct {
 	StreamURL string `json:"stream_url"`
 	PageURL   string `json:"pageUrl"`
 	Clients   int    `json:"clients,omitempty"` // for a player, which it includes
+	KeyID     string `json:"key_id,omitempty"`  // of its stream key; SRS has no such field
 
 	*ending // only in on_stop and on_unpublish
 }
@@ -89,7 +90,7 @@ func (h *caller) callOf(action string, id uint64, r proxy.Request) call {
 		Action: action, Type: r.ClientType(),
 		ServerID: h.server, ServiceID: h.service, ClientID: strconv.FormatUint(id, 10), IP: r.Client.Addr().String(),
 		VHost: r.Stream.VHost, App: r.Stream.App, Stream: r.Stream.Name, PageURL: r.Page,
-		TcURL: r.TcURLOrDefault(), StreamURL: proxy.StreamURL(r.Stream),
+		TcURL: r.TcURLOrDefault(), StreamURL: proxy.StreamURL(r.Stream), KeyID: r.KeyID,
 	}
 	if r.Query != "" {
 		c.Param = "?" + r.Query

@@ -56,6 +56,7 @@ type playKey struct {
 	stream lb.Stream
 	client netip.Addr
 	query  [sha256.Size]byte // a digest, because the client chooses its length
+	keyID  string
 }
 
 type decision struct {
@@ -138,7 +139,7 @@ func (c *Config) decides(publish bool) bool { //nolint:revive // the direction, 
 
 // mayPlay calls on_play, unless the decision is cached.
 func (h *Hooks) mayPlay(ctx context.Context, config *Config, id uint64, r proxy.Request) error {
-	key := playKey{r.Stream, r.Client.Addr(), sha256.Sum256([]byte(r.Query))}
+	key := playKey{r.Stream, r.Client.Addr(), sha256.Sum256([]byte(r.Query)), r.KeyID}
 	if cached, _ := h.decisions.Get(key); config.Cache > 0 && time.Now().Before(cached.until) {
 		return cached.err
 	}

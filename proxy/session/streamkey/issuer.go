@@ -122,6 +122,10 @@ func (i *Issuer) Open(ctx context.Context, stream lb.Stream, publish bool) (Chan
 			return []lb.ItemWrite{{Table: lockTable, Key: lock.Key, Revision: lock.Revision}}, nil
 		}
 	})
+
+	if _, isInherited := inheritedLock(i.store.Tables(), stream, publish); isInherited && err == nil {
+		return i.openInherited(ctx, stream, publish)
+	}
 	return i.lastChange(lockTable, lockOf(stream, publish)), err
 }
 

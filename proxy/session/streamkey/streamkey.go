@@ -197,13 +197,16 @@ func (k Keys) HasLocks(publish bool) bool {
 }
 
 // Lock returns the stream whose key a client of a canonical stream needs, if it needs one. That is the
-// stream itself, or one that differs only after a dot.
+// stream itself, one that differs only after a dot, or one of the default vhost; see vhosts.go.
 func (k Keys) Lock(stream lb.Stream, publish bool) (owner lb.Stream, locked bool) {
 	tables, ok := k.tables()
 	if !ok {
 		return owner, false
 	}
 	item, locked := tables.Get(lockTable, lockOf(stream, publish))
+	if !locked {
+		item, locked = inheritedLock(tables, stream, publish)
+	}
 	if locked {
 		owner, _ = lb.ParseStream(item.Value) // no key fits the zero stream
 	}

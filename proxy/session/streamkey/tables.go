@@ -28,6 +28,7 @@ func Tables() []lb.Table {
 		{Name: keyTable, RestrictsAccess: true, Fingerprint: id, Expiry: keyExpiry},
 		{Name: indexTable, RestrictsAccess: true, Fingerprint: id},
 		{Name: revokedTable, RestrictsAccess: true, Expiry: keyExpiry},
+		{Name: vhostTable, RestrictsAccess: true},
 		{Name: lockTable, RestrictsAccess: true, Expiry: lockExpiry, Describe: describeLock},
 	}
 }

@@ -1,0 +1,109 @@
+package agent
+
+import (
+	"errors"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/admin"
+	"srsx/proxy/rtmp"
+	"srsx/proxy/session/access"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/srt"
+	"srsx/proxy/transport/http1"
+	"srsx/proxy/webrtc"
+)
+
+var errURL = errors.New("want rtmp://, srt://, http:// or webrtc:// with a host and a path, or app/name")
+
+// clientRules implements admin.ClientRules.
+type clientRules struct {
+	*access.Guard
+
+	agent *agent
+}
+
+func (c clientRules) View() access.View { return c.agent.accessView() }
+
+func (c clientRules) Explain(address string, from netip.Addr, publish bool) (admin.AccessDecision, error) {
+	request, err := c.agent.requestOf(address, proxy.Request{Publish: publish})
+	if err != nil {
+		return admin.AccessDecision{}, errors.New(c.Redact(err.Error()))
+	}
+	if publish && !request.Publish {
+		return admin.AccessDecision{}, errors.New("it can only play; a publisher uses RTMP, WHIP, or SRT with m=publish")
+	}
+	request.Client = netip.AddrPortFrom(from, 0)
+
+	d := admin.AccessDecision{Stream: c.RedactStream(request.Stream).Short(), Publish: request.Publish, From: from.String()}
+	d.Grant, d.Hook, err = c.agent.router.ExplainAccess(request)
+	d.Admitted = err == nil
+	d.Reason = "by " + d.Grant.Describe()
+	if err != nil {
+		d.Reason = strings.NewReplacer(proxy.ErrForbidden.Error()+": ", "", "access: ", "").Replace(err.Error())
+	}
+	return d, nil
+}
+
+// requestOf lets the protocol of an address read it. asked has the direction for one that tells none.
+func (a *agent) requestOf(address string, asked proxy.Request) (proxy.Request, error) {
+	if !strings.Contains(address, "://") {
+		name, _, _ := strings.Cut(address, "?")
+		s, err := lb.ParseStream(name)
+		if err != nil {
+			return asked, errURL
+		}
+		address = "rtmp://" + s.VHost + "/" + s.App + "/" + s.Name + address[len(name):]
+	}
+
+	switch scheme, _, _ := strings.Cut(strings.ToLower(address), "://"); scheme {
+	case "rtmp", "rtmps":
+		return rtmp.RequestOf(rtmp.Config{VHosts: a.vhosts, Keys: a.guard.Keys()}, address, asked.Direction())
+	case "srt":
+		_, id, _ := strings.Cut(address, "streamid=")
+		id, _, _ = strings.Cut(id, "&") // the caller's own options follow
+		return srt.RequestOf(srt.Config{VHosts: a.vhosts, Keys: a.guard.Keys(), Defaults: a.srtDefaults()}, identify.Unescape(id))
+	case "webrtc":
+		target, err := a.vhosts.Identify(identify.StreamURL(address))
+		request := target.Request()
+		request.Protocol = lb.RTC
+		request.Publish = asked.Publish
+		return request, err
+	case "http", "https", "ws", "wss":
+		return a.requestOfHTTP(address)
+	default:
+		return asked, errURL
+	}
+}
+
+func (a *agent) requestOfHTTP(address string) (proxy.Request, error) {
+	u, err := url.Parse(address)
+	if err != nil {
+		return proxy.Request{}, errURL // err would quote the key
+	}
+	r := &http.Request{Host: u.Host, URL: u}
+
+	request, isWebRTC, err := webrtc.RequestOf(webrtc.Config{VHosts: a.vhosts, Keys: a.guard.Keys()}, r)
+	if isWebRTC {
+		return request, err
+	}
+	if a.http != nil {
+		if play, isHLS := a.http.HLS.RequestOf(&http1.Request{Request: r}); isHLS {
+			return play, nil
+		}
+	}
+
+	target, err := a.vhosts.With(a.balancer).Identify(identify.HTTP{Host: u.Host, URL: u})
+	request = target.Request()
+	request.Protocol = lb.HTTP
+	return request, err
+}
+
+func (a *agent) srtDefaults() srt.Defaults {
+	c := a.config
+	return srt.Defaults{StreamID: c.SRTDefaultStreamID, App: c.SRTDefaultApp, Mode: c.SRTDefaultMode, Guarded: a.guardsPublishing}
+}

@@ -1,0 +1,71 @@
+package agent
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/session/access"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/session/streamkey"
+)
+
+// vhostKeeper keeps the vhosts in force: the configured ones, and those with locked streams.
+type vhostKeeper struct {
+	vhosts identify.VHosts
+
+	mu   sync.Mutex
+	view access.View // guarded by mu; has only the live keys and the configured vhosts
+}
+
+func (k *vhostKeeper) configure(names []string) {
+	k.mu.Lock()
+	k.view.VHosts = names
+	k.mu.Unlock()
+
+	k.update()
+}
+
+func (k *vhostKeeper) update() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+
+	next, err := identify.NewVHosts(k.view.Listed()...)
+	if err == nil { // each name has been validated as a part of a configuration
+		k.vhosts.Replace(next)
+	}
+}
+
+// followLocks updates the vhosts when locks change, until ctx ends.
+func (a *agent) followLocks(ctx context.Context) {
+	for ctx.Err() == nil {
+		changed := a.guard.Keys().LocksChanged()
+		a.listed.update()
+
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// noteVHosts records the vhosts for the locks of an earlier release, which has not done that.
+func (a *agent) noteVHosts(ctx context.Context) {
+	issuer := streamkey.NewIssuer(a.store)
+	for a.configs.AwaitCaughtUp(ctx) == nil && ctx.Err() == nil {
+		changed := issuer.LocksChanged()
+		hasLocks := slices.Contains(issuer.LockedVHosts(), lb.DefaultVHost)
+		if hasLocks && issuer.NoteVHosts(ctx, a.accessView().Listed()) != nil {
+			sleep(ctx, time.Second)
+			continue
+		}
+
+		select {
+		case <-changed:
+			sleep(ctx, time.Second) // a restore brings its vhosts after its locks
+		case <-ctx.Done():
+		}
+	}
+}

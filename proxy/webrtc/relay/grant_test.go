@@ -1,0 +1,55 @@
+package relay
+
+import (
+	"testing"
+	"time"
+
+	"srsx/lb/local"
+	"srsx/proxy"
+	"srsx/proxy/session/access"
+	"srsx/proxy/session/streamkey"
+	"srsx/test/waittest"
+)
+
+// No peer answers, as after a crash of the one that has signalled the sessions.
+func TestUfragAloneTellsTheStreamKey(t *testing.T) {
+	balancer := local.New(local.Config{Peer: "p"})
+	t.Cleanup(func() { _ = balancer.Close() })
+	issuer := streamkey.NewIssuer(balancer.Store())
+	guard := access.New(access.Config{}, access.Peers{StreamKeys: issuer.Keys})
+
+	for _, publish := range []bool{true, false} {
+		b := newFixture(t, "127.0.0.1:0", Config{Keys: issuer.Keys, Recheck: guard.Recheck})
+		admit := func() Ticket {
+			created, _, _, err := issuer.Create(t.Context(), streamkey.Key{Stream: stream, Publish: publish})
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			ticket := b.ticket(publish)
+			ticket.Grant = proxy.Grant{KeyID: created.ID}
+			route := Route{Origin: ticket.Incarnation.Short(), Stream: HashGrant(stream, ticket.Grant), Publish: publish}
+			ticket.Ufrag, ticket.Password = key.Make(route, time.Now().Add(time.Hour))
+			return ticket
+		}
+
+		stays := admit()
+		leaves := admit()
+		if _, err := issuer.Revoke(t.Context(), leaves.KeyID); err != nil {
+			t.Fatal(err)
+		}
+		b.join(t, b.client(t), stays)
+		b.join(t, b.client(t), leaves)
+
+		waittest.Eventually(t, "one session and one end", func() bool {
+			b.sweepNow()
+			return len(b.lb.opened()) == 1 && len(b.notified) == 1
+		})
+		if got := b.lb.opened()[0].request; got.Stream != stream || got.Resumes.KeyID != stays.KeyID {
+			t.Errorf("the session is for %s with %v; want key %s", got.Stream, got.Resumes, stays.KeyID)
+		}
+		if got := <-b.notified; got.Ufrag != leaves.Ufrag {
+			t.Error("the media of the valid key has ended")
+		}
+	}
+}
