@@ -29,7 +29,7 @@ func (s *Server) routes() {
 	streamHealth := streamHealthAPI{s.monitor}
 	keys := &keysAPI{streamkey.NewIssuer(c.Store), c.SiteAt, c.ClientRules, state, s.peers}
 	cluster := &clusterAPI{c.Cluster, state, c.Members, c.Leader, c.Sessions.Decisive}
-	doctor := &doctorAPI{c.Diagnose, c.Balancer, c.Sessions, s.peers, s.names, s.register.heartbeatBlock, c.Channels}
+	doctor := &doctorAPI{s.diagnose, c.Balancer, c.Sessions, s.peers, s.names, s.register.heartbeatBlock, c.Channels}
 	debugCalls := map[string]jsonapi.Action{"members.json": cluster.listMembers, "origins.json": origins.list, "doctor.json": doctor.examine}
 	debug := &debugAPI{c.Balancer, state, c.Gatherer, debugCalls, c.DebugFiles}
 
