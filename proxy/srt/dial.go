@@ -19,12 +19,8 @@ import (
 	"srsx/proxy/srt/wire"
 )
 
-const (
-	// resendInterval is libsrt's handshake retransmission interval.
-	resendInterval = 250 * time.Millisecond
-	// maxCollisions bounds the retries after errCollision.
-	maxCollisions = 3
-)
+// maxCollisions bounds the retries after errCollision.
+const maxCollisions = 3
 
 var (
 	errSilent    = errors.New("origin does not answer the handshake")
@@ -32,13 +28,6 @@ var (
 	errMismatch  = errors.New("origin's SRT options differ from those that the client has agreed to")
 	errCollision = errors.New("origin chose a socket id already in use for the client's address")
 )
-
-// stepResult is the outcome of one handshake step.
-type stepResult struct {
-	cookie uint32 // from the induction response
-	up     bool
-	err    error
-}
 
 // connect dials the session's origin and fails over to others until the handshake timeout.
 func (f *flow) connect(ctx context.Context) error {
@@ -116,14 +105,18 @@ func resolve(ctx context.Context, endpoints []string) ([]netip.AddrPort, error) 
 	return addrs, nil
 }
 
+func newSocketID() uint32 {
+	const maxID = 1<<30 - 1 // the next bit marks a group
+	return 1 + rand.Uint32N(maxID)
+}
+
 func (f *flow) newLeg(u *follow.Upstream) *leg {
-	l := &leg{flow: f, callerID: f.caller.id, started: time.Now(), results: make(chan stepResult, 4)}
+	l := &leg{flow: f, callerID: f.caller.id, started: time.Now(), results: newStepResults()}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	l.later = f.up.Load()
 	if l.later {
-		const maxID = 1<<30 - 1 // the next bit marks a group
-		l.callerID = 1 + rand.Uint32N(maxID)
+		l.callerID = newSocketID()
 		l.clientBase = f.clientClock.now()
 	}
 	if u != nil {
@@ -159,43 +152,11 @@ func (l *leg) handshake(ctx context.Context) error {
 	induction := l.flow.hello.InductionRequest()
 	induction.SocketID = l.callerID
 	induction.PeerIP = wire.EncodeIP(l.socket.addr.Addr())
-	request := induction.Append(nil)
-	l.socket.send(request)
-	resend := time.NewTicker(resendInterval)
-	defer resend.Stop()
-	timeout := time.NewTimer(l.flow.server.config.OriginTimeout)
-	defer timeout.Stop()
-	for sent, concluding := time.Now(), false; ; {
-		select {
-		case <-ctx.Done():
-			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return fmt.Errorf("%w: %w", proxy.ErrUnreachable, errSilent)
-			}
-			return context.Cause(ctx)
-		case <-timeout.C:
-			if len(l.results) > 0 {
-				continue // the origin answered in time; we were slow
-			}
-			return fmt.Errorf("%w: %w", proxy.ErrUnreachable, errSilent)
-		case now := <-resend.C:
-			wire.Delay(request, now.Sub(sent))
-			sent = now
-			l.socket.send(request)
-		case got := <-l.results:
-			if got.up || got.err != nil {
-				return got.err
-			}
-			if concluding {
-				continue // a duplicate: another sequence number would open a second connection
-			}
-			concluding = true
-			// The origin is alive. It may call hooks now, so only the caller's timeout applies.
-			timeout.Stop()
-			request = l.conclusion(got.cookie)
-			sent = time.Now()
-			l.socket.send(request)
-		}
-	}
+
+	return call{
+		induction: induction, conclusion: l.conclusion, send: l.socket.send,
+		results: l.results, timeout: l.flow.server.config.OriginTimeout,
+	}.run(ctx)
 }
 
 // conclusion adapts the caller's conclusion for the origin.
@@ -216,13 +177,6 @@ func (l *leg) conclusion(cookie uint32) []byte {
 	return append(h.Append(nil), f.conclusion[wire.HandshakeSize:]...)
 }
 
-func (l *leg) deliver(result stepResult) {
-	select {
-	case l.results <- result:
-	default: // duplicates filled the queue; the handshake is retransmitted
-	}
-}
-
 // handleReply runs in the socket's reader, so that media right behind the reply is not lost.
 func (l *leg) handleReply(p []byte) {
 	h, err := wire.ParseHandshake(p)
@@ -230,23 +184,19 @@ func (l *leg) handleReply(p []byte) {
 		l.flow.server.metrics.drop(dropMalformed)
 		return
 	}
-	reason, rejected := h.Kind.Rejects()
-	switch {
-	case rejected:
-		l.deliver(stepResult{err: rejectedError{reason}})
-	case h.IsInductionResponse():
-		l.deliver(stepResult{cookie: h.Cookie})
-	case h.Kind == wire.Conclusion && !h.Old() && h.SocketID != 0:
-		missed, err := l.establish(p, h)
-		if err != nil {
-			l.socket.send(wire.AppendShutdown(nil, h.SocketID))
-		} else if missed != nil {
-			l.socket.send(missed)
-		}
-		l.deliver(stepResult{up: err == nil, err: err})
-	default:
-		l.deliver(stepResult{err: errBadReply})
+
+	if result := resultOf(h); !result.up {
+		l.results.deliver(result)
+		return
 	}
+
+	missed, err := l.establish(p, h)
+	if err != nil {
+		l.socket.send(wire.AppendShutdown(nil, h.SocketID))
+	} else if missed != nil {
+		l.socket.send(missed)
+	}
+	l.results.deliver(stepResult{up: err == nil, err: err})
 }
 
 // establish starts to relay. It returns a drop request for the packets that a publisher sent during

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
@@ -16,13 +15,8 @@ import (
 	"srsx/proxy/session/identify"
 )
 
-const (
-	payloadSize = 1316 // seven MPEG-TS packets
-	// A new viewer gets a whole GOP at once. gosrt drops what it cannot queue, so pause between
-	// bursts.
-	burst      = 256 // messages
-	burstPause = 2 * time.Millisecond
-)
+// viewerIdleTimeout ends a viewer that sends nothing. It is the default of SRS's peer_idle_timeout.
+const viewerIdleTimeout = 10 * time.Second
 
 // localOrigin terminates SRT for an edge's viewers. Flows dial it like any other origin, so viewers
 // are admitted, counted and ended by the same code as all callers.
@@ -33,7 +27,10 @@ type localOrigin struct {
 }
 
 func (s *Server) listenLocal() (*localOrigin, error) {
-	listener, err := gosrt.Listen("srt", "127.0.0.1:0", gosrt.DefaultConfig())
+	config := gosrt.DefaultConfig()
+	config.PeerIdleTimeout = viewerIdleTimeout
+
+	listener, err := gosrt.Listen("srt", "127.0.0.1:0", config)
 	if err != nil {
 		return nil, fmt.Errorf("SRT for an edge's viewers: %w", err)
 	}
@@ -72,35 +69,16 @@ func (o *localOrigin) serveViewer(f *flow, request gosrt.ConnRequest) {
 		return
 	}
 	defer conn.Close() //nolint:errcheck // the shutdown packet is best effort
+
+	out := pacer{conn: conn}
 	for err == nil {
 		var batch []edge.Message
 		batch, err = watcher.Next(ctx)
 		if err == nil {
-			err = write(ctx, conn, batch)
+			err = out.write(ctx, batch)
 		}
 	}
 	if !errors.Is(err, context.Canceled) {
 		o.server.config.Log.DebugContext(ctx, "SRT viewer ended", "client", f.request.Client, "err", err)
 	}
-}
-
-// write splits messages into SRT payloads.
-func write(ctx context.Context, conn gosrt.Conn, batch []edge.Message) error {
-	sent := 0
-	for _, m := range batch {
-		for payload := range slices.Chunk(m.Data, payloadSize) {
-			sent++
-			if sent%burst == 0 {
-				select {
-				case <-ctx.Done():
-					return context.Cause(ctx)
-				case <-time.After(burstPause):
-				}
-			}
-			if _, err := conn.Write(payload); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }

@@ -26,7 +26,7 @@ type leg struct {
 	callerID   uint32
 	started    time.Time
 	clientBase uint32 // the client's timestamp at the zero of this leg's clock
-	results    chan stepResult
+	results    stepResults
 
 	// Guarded by flow.mu. The first two are constant once the leg is up.
 	originID    uint32
@@ -233,6 +233,6 @@ func (l *leg) remove(failure error) (wasRelaying bool) {
 
 // originClosed handles an ICMP port unreachable.
 func (l *leg) originClosed(err error) {
-	l.deliver(stepResult{err: fmt.Errorf("%w: %w", proxy.ErrUnreachable, err)})
+	l.results.deliver(stepResult{err: fmt.Errorf("%w: %w", proxy.ErrUnreachable, err)})
 	l.fail(errOriginGone)
 }

@@ -4,12 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
-	"strconv"
+	"io"
 	"strings"
-	"sync"
-
-	gosrt "github.com/datarhei/gosrt"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -52,27 +48,12 @@ func (s Source) dial(ctx context.Context, origin lb.Origin, ask edge.Request) (*
 	if err != nil {
 		return nil, fmt.Errorf("origin %s: %w", origin.ID, err)
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	b, err := openBridge(addrs[0], cancel)
+
+	conn, err := dialPull(ctx, addrs[0], s.streamIDOf(ask))
 	if err != nil {
-		cancel()
-		return nil, fmt.Errorf("origin %s: %w: %w", origin.ID, proxy.ErrUnreachable, err)
+		return nil, fmt.Errorf("origin %s: %w", origin.ID, err)
 	}
-	config := gosrt.DefaultConfig()
-	config.StreamId = s.streamIDOf(ask)
-	conn, err := gosrt.Dial("srt", b.local.Addr().String(), config)
-	if err != nil {
-		cancel()
-		b.close()
-		return nil, fmt.Errorf("origin %s: %w", origin.ID, dialError(err))
-	}
-	f := &feed{TSReader: splice.NewTSReader(conn), close: sync.OnceFunc(func() {
-		cancel()
-		b.shutdown(conn.PeerSocketId())
-		_ = conn.Close() // never fails
-	})}
-	context.AfterFunc(ctx, f.close)
-	return f, nil
+	return &feed{splice.NewTSReader(conn), conn}, nil
 }
 
 // streamIDOf builds a play request with the viewer's parameters.
@@ -87,38 +68,8 @@ func (s Source) streamIDOf(ask edge.Request) string {
 	return strings.Join(keys, ",")
 }
 
-// rejection matches the handshake type in gosrt's error text, in base 32.
-var rejection = regexp.MustCompile(`REJECT \(([0-9a-v]+)\)`)
-
-// dialError turns a gosrt error into the origin's rejection, or else [proxy.ErrUnreachable].
-func dialError(err error) error {
-	if found := rejection.FindStringSubmatch(err.Error()); found != nil {
-		if kind, parseErr := strconv.ParseUint(found[1], 32, 32); parseErr == nil {
-			if reason, ok := wire.Kind(kind).Rejects(); ok {
-				return rejectedError{reason}
-			}
-		}
-	}
-	return fmt.Errorf("%w: %w", proxy.ErrUnreachable, err)
-}
-
+// feed is an [edge.Feed]. SRT has no end-of-stream signal, so it never ends with io.EOF.
 type feed struct {
 	*splice.TSReader
-
-	close func() // may be called twice
-}
-
-// Next implements edge.Feed. SRT has no end-of-stream signal, so every close counts as a failure.
-func (f *feed) Next() (edge.Message, error) {
-	m, err := f.TSReader.Next()
-	if err != nil {
-		err = fmt.Errorf("%w: %v", errOriginEnded, err) //nolint:errorlint // hide io.EOF, which means a clean end
-	}
-	return m, err
-}
-
-// Close implements edge.Feed.
-func (f *feed) Close() error {
-	f.close()
-	return nil
+	io.Closer
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Types of handshake extensions (draft section 3.2.1).
@@ -22,6 +23,7 @@ const maxStreamID = 512
 const (
 	liveVersion = 0x010401 // or later
 	liveFlags   = 0x3b     // TSBPDSND, TSBPDRCV, TLPKTDROP, PERIODICNAK, REXMITFLG
+	cryptFlag   = 0x04     // always set
 	streamFlag  = 0x40     // bytes instead of messages
 	optionsSize = 12       // bytes of a request or response
 )
@@ -109,15 +111,20 @@ func HasLiveDefaults(p []byte) (live bool) {
 	return live
 }
 
-// SetLiveDefaults makes a listener's conclusion claim the default flags of live mode.
-func SetLiveDefaults(p []byte) {
-	_, list, _ := extensionsOf(p) // a malformed packet has none
-	for _, e := range list {
-		if e.kind == extensionResponse && len(e.content) >= optionsSize {
-			binary.BigEndian.PutUint32(e.content, max(binary.BigEndian.Uint32(e.content), liveVersion))
-			e.content[7] |= liveFlags
-		}
-	}
+// LiveConclusion returns the conclusion of a caller that receives in live mode. The listener keeps each
+// packet for the latency, which is at most 65 s.
+func (h Handshake) LiveConclusion(latency time.Duration) []byte {
+	h.Version = versionSRT
+	h.Kind = Conclusion
+	h.Extension = flagOptions
+
+	p := h.Append(nil)
+	p = binary.BigEndian.AppendUint16(p, extensionRequest)
+	p = binary.BigEndian.AppendUint16(p, optionsSize/4)
+	p = binary.BigEndian.AppendUint32(p, liveVersion)
+	p = binary.BigEndian.AppendUint32(p, liveFlags|cryptFlag)
+	p = binary.BigEndian.AppendUint16(p, uint16(latency.Milliseconds()))
+	return binary.BigEndian.AppendUint16(p, 0) // the latency of the unused direction
 }
 
 // IsPlain reports whether a conclusion has nothing that ties the connection to its two ends: no key,

@@ -39,6 +39,51 @@ func ParseAck(p []byte) (ack Acknowledgement, ok bool) {
 	return ack, true
 }
 
+// Packet returns a full ACK with a number. It leaves the estimates of rates at zero, since a live sender
+// does not use them.
+func (a Acknowledgement) Packet(timestamp, destination, number uint32) []byte {
+	roundTrip := Micros(a.RoundTrip)
+	variance := roundTrip / 16
+
+	p := AppendControl(nil, ControlAck, timestamp, destination, a.Next&maxSequence, roundTrip, variance, a.Free, 0, 0, 0)
+	binary.BigEndian.PutUint32(p[4:], number)
+	return p
+}
+
+// AckAck returns the answer to the ACK with a number (draft section 3.2.8).
+func AckAck(timestamp, destination, number uint32) []byte {
+	p := AppendControl(nil, ControlAckAck, timestamp, destination, 0)
+	binary.BigEndian.PutUint32(p[4:], number)
+	return p
+}
+
+// Range is a run of sequence numbers, with both ends.
+type Range struct{ First, Last uint32 }
+
+// MaxRanges fit in a NAK that is smaller than a usual data packet.
+const MaxRanges = 150
+
+// Nak requests up to [MaxRanges] ranges of packets again (draft section 3.2.5).
+func Nak(timestamp, destination uint32, missing []Range) []byte {
+	p := AppendControl(nil, ControlNak, timestamp, destination)
+	for _, r := range missing {
+		if r.First != r.Last {
+			p = binary.BigEndian.AppendUint32(p, r.First|(maxSequence+1))
+		}
+		p = binary.BigEndian.AppendUint32(p, r.Last&maxSequence)
+	}
+	return p
+}
+
+// ParseDrop returns the packets that a [Drop] names, or false if it is too short.
+func ParseDrop(p []byte) (dropped Range, ok bool) {
+	body := p[HeaderSize:]
+	if len(body) < 8 {
+		return dropped, false
+	}
+	return Range{binary.BigEndian.Uint32(body), binary.BigEndian.Uint32(body[4:])}, true
+}
+
 // Losses yields the first and the last number of each range in a NAK (draft appendix A).
 func Losses(p []byte) iter.Seq2[uint32, uint32] {
 	return func(yield func(first, last uint32) bool) {

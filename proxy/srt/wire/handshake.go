@@ -45,8 +45,9 @@ const (
 
 // Flags in the extension field of a conclusion.
 const (
-	flagKey    = 2 // key material is present
-	flagConfig = 4 // a stream ID may be present
+	flagOptions = 1 // a request or response is present
+	flagKey     = 2 // key material is present
+	flagConfig  = 4 // a stream ID may be present
 )
 
 // ErrHandshake reports a malformed handshake.
