@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pion/ice/v4"
 	"github.com/pion/interceptor"
 	"github.com/pion/rtcp"
 	pion "github.com/pion/webrtc/v4"
@@ -38,36 +36,12 @@ const (
 	// bandwidth.
 	keyFrameInterval = time.Second
 	maxPacket        = 1500 // Ethernet MTU
-	// replayWindow is in packets. The default of 64 discards retransmissions within one key frame.
-	replayWindow = 1024
 )
 
 var (
 	errUpstreamSilent = errors.New("upstream is silent")
 	errUpstreamEnded  = errors.New("upstream ended the session")
 )
-
-// newPlayerAPI configures pion for playing from upstream.
-func newPlayerAPI() (*pion.API, error) {
-	var settings pion.SettingEngine
-	settings.SetICETimeouts(upstreamTimeout, upstreamTimeout, keepaliveInterval)
-	settings.SetSRTPReplayProtectionWindow(replayWindow)
-	settings.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled)
-	settings.SetIncludeLoopbackCandidate(true) // upstream may be on this host
-	settings.SetIPFilter(func(ip net.IP) bool { return !ip.IsLinkLocalUnicast() })
-	var media pion.MediaEngine
-	if err := media.RegisterDefaultCodecs(); err != nil {
-		return nil, fmt.Errorf("codecs: %w", err)
-	}
-	// The default interceptors send NACKs and receiver reports.
-	var interceptors interceptor.Registry
-	if err := pion.RegisterDefaultInterceptors(&media, &interceptors); err != nil {
-		return nil, fmt.Errorf("interceptors: %w", err)
-	}
-	return pion.NewAPI(
-		pion.WithSettingEngine(settings), pion.WithMediaEngine(&media), pion.WithInterceptorRegistry(&interceptors),
-	), nil
-}
 
 // source is a stream that an edge plays from upstream by WHEP.
 type source struct {

@@ -34,7 +34,8 @@ type output struct {
 	credit int
 }
 
-const maxCredit = 512 // packets
+// maxCredit follows the stream's rate, as the ring does. Only the track's writer may call it.
+func (o *output) maxCredit() int { return len(o.track.ring) / 4 }
 
 // begin continues the output at an index of t.
 func (o *output) begin(t *track, index uint64) {

@@ -10,9 +10,14 @@ import (
 )
 
 const (
-	// ringSize packets are stored for retransmission and new viewers: 10 s at 2 Mbit/s. It must
-	// divide 2^16.
-	ringSize  = 2048
+	// A ring stores packets for retransmission and new viewers. It doubles until it holds repairTime, which is
+	// ten round trips of 300 ms. Its size must divide 2^16.
+	minRing    = 2048    // packets: 10 s at 2 Mbit/s
+	maxRing    = 1 << 14 // at most 25 MB
+	repairTime = 3 * time.Second
+	// maxCatchUp is the most packets that a new viewer starts behind. More would congest its line.
+	maxCatchUp = minRing
+
 	ringStart = 1 << 32 // first index; high enough that late packets cannot underflow
 
 	// batchDelay is how long packets wait for the rest of their frame, so that they leave in one
@@ -57,8 +62,12 @@ type track struct {
 	keyStamp    uint32
 	sourceStart time.Time
 
+	// Index and time at which the current pass through the ring began.
+	lap      uint64
+	lapStart time.Time
+
 	mu   sync.RWMutex // guards ring against readers other than the writer
-	ring [ringSize]packet
+	ring []packet
 }
 
 // packet is an RTP packet before the per-viewer rewrite.
@@ -67,7 +76,37 @@ type packet struct {
 	data  []byte
 }
 
-func newTrack(k Kind) *track { return &track{kind: k, next: ringStart, sent: ringStart} }
+func newTrack(k Kind) *track {
+	return &track{kind: k, next: ringStart, sent: ringStart, ring: make([]packet, minRing), lap: ringStart}
+}
+
+func (t *track) size() uint64 { return uint64(len(t.ring)) }
+
+// fitRing doubles a ring that has been filled within repairTime.
+func (t *track) fitRing(now time.Time) {
+	if t.lapStart.IsZero() {
+		t.lapStart = now
+	}
+	if t.next-t.lap < t.size() {
+		return
+	}
+	if now.Sub(t.lapStart) >= repairTime || t.size() == maxRing {
+		t.lap = t.next
+		t.lapStart = now
+		return
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	old := t.ring
+	t.ring = make([]packet, 2*len(old))
+	for _, p := range old {
+		if p.data != nil {
+			t.ring[p.index%t.size()] = p
+		}
+	}
+}
 
 // begin prepares the track for a new source.
 func (t *track) begin(codecs []Codec) {
@@ -100,9 +139,10 @@ func (t *track) write(b []byte, now time.Time) (ready bool, late uint64) {
 		return false, 0
 	}
 	t.meter.count(len(b), now)
+	t.fitRing(now)
 	index := t.number(&head, now)
-	slot := &t.ring[index%ringSize]
-	if index+ringSize <= t.next || slot.index == index {
+	slot := &t.ring[index%t.size()]
+	if index+t.size() <= t.next || slot.index == index {
 		return false, 0 // too old, or a duplicate
 	}
 	t.mu.Lock()
@@ -143,7 +183,7 @@ func (t *track) number(head *rtp.Header, now time.Time) uint64 {
 	jump := int64(index - t.next)
 	timeJump := int32(head.Timestamp + t.shift - t.stamp)
 	far := int64(t.clock) * int64(maxLag/time.Second)
-	if !t.newSource && max(jump, -jump) <= ringSize && max(int64(timeJump), -int64(timeJump)) <= far {
+	if !t.newSource && max(jump, -jump) <= int64(t.size()) && max(int64(timeJump), -int64(timeJump)) <= far {
 		return index
 	}
 	t.newSource = false
@@ -178,7 +218,7 @@ func (t *track) advance(index uint64, head *rtp.Header, payload []byte, now time
 
 // get returns nil if the packet is not in the ring.
 func (t *track) get(index uint64) []byte {
-	if p := &t.ring[index%ringSize]; p.index == index {
+	if p := &t.ring[index%t.size()]; p.index == index {
 		return p.data
 	}
 	return nil
@@ -189,7 +229,7 @@ func (t *track) start() (index uint64, ok bool) {
 	switch {
 	case t.kind == Audio:
 		return t.sent, true
-	case t.key != 0 && t.next-t.key < ringSize && t.stamp-t.keyStamp <= t.clock*uint32(maxLag/time.Second):
+	case t.key != 0 && t.next-t.key < maxCatchUp && t.stamp-t.keyStamp <= t.clock*uint32(maxLag/time.Second):
 		return t.key, true
 	default:
 		return t.sent, t.lastWrite.Sub(t.sourceStart) > keyFrameTimeout

@@ -140,7 +140,7 @@ func (v *Viewer) sendLocked(buf *sendBuffer, o *output, data []byte, index uint6
 	buf.commit(len(sealed))
 	v.send(sealed, &buf.out)
 	o.newest = binary.BigEndian.Uint32(sealed[4:])
-	o.credit = min(o.credit+1, maxCredit)
+	o.credit = min(o.credit+1, o.maxCredit())
 	o.packets++
 	o.bytes += uint32(len(data) - headerSize)
 }

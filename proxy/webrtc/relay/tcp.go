@@ -14,15 +14,17 @@ import (
 	"srsx/proxy/panics"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/datagram"
+	"srsx/proxy/transport/listen"
 )
 
 const (
 	firstCheckTimeout = 10 * time.Second // for a new connection to authenticate
-	writeTimeout      = 10 * time.Second
-	strayFrames       = 32 // allowed before authentication
-	// maxQueue bounds unsent bytes per connection: a few seconds of video. More is dropped, as on
-	// UDP.
-	maxQueue = 256 << 10
+	strayFrames       = 32               // allowed before authentication
+
+	// A connection queues minQueue bytes, or queueTime of media up to maxQueue. More is dropped, as on UDP.
+	minQueue  = 256 << 10
+	maxQueue  = 4 << 20
+	queueTime = time.Second
 )
 
 // framedConn carries length-prefixed datagrams over TCP (RFC 4571). Senders never block.
@@ -33,6 +35,7 @@ type framedConn struct {
 	mu     sync.Mutex // guards the fields below
 	more   sync.Cond  // signals new frames or Close
 	frames []byte     // queued
+	since  time.Time  // when the first of them came
 	closed bool
 }
 
@@ -60,12 +63,21 @@ func (f *framedConn) read(b []byte) (int, error) {
 func (f *framedConn) queue(b []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.closed || len(b) > maxDatagram || len(f.frames)+2+len(b) > maxQueue {
+	if f.closed || len(b) > maxDatagram || !f.hasRoom(2+len(b)) {
 		return
+	}
+
+	if len(f.frames) == 0 {
+		f.since = time.Now()
 	}
 	f.frames = binary.BigEndian.AppendUint16(f.frames, uint16(len(b)))
 	f.frames = append(f.frames, b...)
 	f.more.Signal()
+}
+
+func (f *framedConn) hasRoom(size int) bool {
+	size += len(f.frames)
+	return size <= minQueue || (size <= maxQueue && time.Since(f.since) < queueTime)
 }
 
 // startWriter runs writeLoop. stop closes the connection and waits for the loop.
@@ -86,7 +98,7 @@ func (f *framedConn) writeLoop() {
 		if len(frames) == 0 {
 			return
 		}
-		err := f.SetWriteDeadline(time.Now().Add(writeTimeout))
+		err := f.SetWriteDeadline(time.Now().Add(listen.WriteTimeout))
 		if err == nil {
 			_, err = f.Write(frames)
 		}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pion/stun/v4"
@@ -151,7 +152,7 @@ func TestStalledTCPReaderBlocksNoOtherFlow(t *testing.T) {
 			late.send(flood)
 		}
 		waiting := b.waiting()
-		return len(waiting) == 2 && min(waiting[0], waiting[1]) > maxQueue-2*maxDatagram
+		return len(waiting) == 2 && min(waiting[0], waiting[1]) > minQueue-2*maxDatagram
 	})
 	b.originSends(t, otherAt, media(1))
 	if got, _ := receive(t, other.conn); !bytes.Equal(got, media(1)) {
@@ -404,4 +405,24 @@ func FuzzFrames(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestQueueHoldsASecondOfMedia(t *testing.T) {
+	const frame = 1024 // bytes, with the length
+	for perTick, want := range map[int]int{1: minQueue, 30: 3000 * frame, 100: maxQueue} {
+		synctest.Test(t, func(t *testing.T) {
+			conn := newFramedConn(nil)
+			packet := make([]byte, frame-2)
+			for range 300 {
+				for range perTick {
+					conn.queue(packet)
+				}
+				time.Sleep(10 * time.Millisecond)
+			}
+
+			if len(conn.frames) != want {
+				t.Errorf("%d packets in 10 ms: %d bytes wait; want %d", perTick, len(conn.frames), want)
+			}
+		})
+	}
 }
