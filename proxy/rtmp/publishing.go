@@ -12,7 +12,7 @@ const (
 	// Every origin but SRS gets that time.
 	analysisTime = 2 * time.Second
 
-	maxKept = 4 << 20 // bytes of media that wait for an origin
+	maxKept = 16 << 20 // bytes of the GOP that waits for an origin: 5 s at 25 Mbit/s
 )
 
 // publishing feeds an encoder's stream to each origin. A further copy starts with a key frame. An

@@ -28,8 +28,7 @@ type Lead struct {
 	hasGOP   bool // it has reached the next frame at which a feed can take over
 	complete bool
 
-	length    int32  // ms
-	oldLatest uint32 // [Timeline.Latest] when it began
+	length int32 // ms
 }
 
 // Complete reports whether the lead is long enough. The caller then stops reading the next feed
@@ -72,8 +71,7 @@ func (t *Timeline) beginLead(l *Lead, m Message, role Kind) {
 	first := signatureOf(m, len(m.Data), role)
 	l.begun = true
 	l.signed = role != KeyFrame
-	l.oldLatest = t.latest
-	t.meeting = meeting{state: meetingOpen, first: first, stamp: m.Timestamp, inBand: hasParameterSets(m)}
+	t.meeting = meeting{state: meetingOpen, first: first, stamp: m.Timestamp, since: t.latest, inBand: hasParameterSets(m)}
 	t.estimateLead(l)
 
 	known, isKnown := t.history.newest(first)
@@ -119,8 +117,7 @@ func (t *Timeline) judgeLead(l *Lead) {
 	}
 	known, isKnown := t.history.newest(t.meeting.first)
 	hasCaughtUp := int32(t.meeting.at-known.at) <= maxPause
-	hasWaited := int32(t.latest-l.oldLatest) > maxFeedLag
-	if !isKnown || hasCaughtUp || hasWaited || l.hasGOP {
+	if !isKnown || hasCaughtUp || t.hasWaitedForLead() || l.hasGOP {
 		t.completeLead(l)
 	}
 }

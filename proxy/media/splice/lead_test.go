@@ -15,6 +15,8 @@ func TestMoveFindsTheRightGOP(t *testing.T) {
 		"a slide, next is ahead":           {looping, changing, 100, 0, 7000},
 		"a slide, next is almost a GOP on": {looping, changing, 1900, 0, 7000},
 		"a slide, next is behind":          {looping, changing, 0, 900, 7000},
+		"next is a GOP behind":             {changing, changing, 0, 2500, 7000},
+		"next is two GOPs behind":          {changing, absent, 0, 4500, 7000},
 		"a slide from a cache":             {looping, changing, 0, 0, 9800},
 		"a slide of x264":                  {alternating, changing, 100, 0, 7000},
 		"silence, next is ahead":           {looping, constant, 300, 0, 7000},

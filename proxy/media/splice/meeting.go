@@ -10,6 +10,7 @@ type meeting struct {
 	first   signature // of that frame
 	stamp   uint32    // its timestamp in its own feed
 	at      uint32    // its estimated timestamp on the player's clock
+	since   uint32    // on the player's clock: when that frame arrived
 	expires uint32    // on the player's clock, since a caller may give up the move
 	known   mark      // once it is reached
 	inBand  bool      // that frame has the parameter sets
@@ -38,11 +39,25 @@ func (t *Timeline) meet() {
 	if !found {
 		known, found = t.history.nearest(t.meeting.first, t.meeting.at, maxFeedLag)
 	}
+	if !found {
+		known, found = t.passedLongAgo()
+	}
 	if found {
 		t.meeting.state = meetingReached
 		t.meeting.known = known
 	}
 }
+
+// passedLongAgo finds the start of a lead that is far behind, as on a long line. In a loop, a lead that is
+// ahead looks the same. So the old feed first gets time to bring that frame again.
+func (t *Timeline) passedLongAgo() (mark, bool) {
+	if !t.hasWaitedForLead() || t.history.count(t.meeting.first) != 1 {
+		return mark{}, false
+	}
+	return t.history.nearest(t.meeting.first, t.meeting.since, maxGap)
+}
+
+func (t *Timeline) hasWaitedForLead() bool { return int32(t.latest-t.meeting.since) > maxFeedLag }
 
 // needsNoVideoHeader reports whether the player has the lead's key frame, with parameter sets in it.
 // A header after that frame would only reset the decoder, which then loses the rest of the GOP.

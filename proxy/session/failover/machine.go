@@ -57,6 +57,7 @@ type upstream struct {
 	// due ends the phase: the backoff, the preparation, or the overlap of an active upstream that is
 	// leaving. Zero: not known.
 	due       time.Time
+	askedAt   time.Time
 	openedAt  time.Time
 	leavingAt time.Time
 
@@ -193,6 +194,7 @@ func (m *Machine) advance(u *upstream) {
 			m.dropFallback()
 		}
 		u.phase = opening
+		u.askedAt = m.now
 		u.due = time.Time{}
 		m.do(Open{u.id, u.origin})
 	case u.phase == preparing && (isDue || !m.hasActiveBesides(u)):
@@ -214,9 +216,14 @@ func (m *Machine) opened(u *upstream) {
 }
 
 func (m *Machine) ready(u *upstream, after time.Duration) {
-	if u.phase == preparing {
-		u.dueBy(m.now.Add(after))
+	if u.phase != preparing {
+		return
 	}
+
+	if m.config.Publish { // players must not find the origin behind the live stream
+		after = max(after, u.rampUp())
+	}
+	u.dueBy(m.now.Add(after))
 }
 
 func (u *upstream) dueBy(latest time.Time) {

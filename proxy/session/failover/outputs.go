@@ -17,6 +17,8 @@ const (
 	overlapMargin = time.Second
 	// maxOverlap ends the overlap of a stream without key frames.
 	maxOverlap = KeyFrameWait + overlapMargin
+	// maxRampUp caps the estimate for an origin that is slow to answer, and not far away.
+	maxRampUp = 4 * time.Second
 	// refusalWait is how long an origin may take to refuse a publisher that it has accepted. Older
 	// versions of SRS accept before they ask their hook.
 	refusalWait = 3 * time.Second
@@ -64,9 +66,25 @@ func (m *Machine) reviewOutput(u *upstream, role proxy.Role) {
 // keyFrame ends an overlap soon after a key frame that the players can get from both origins.
 func (m *Machine) keyFrame(u *upstream) {
 	elapsed := m.now.Sub(u.leavingAt)
-	if !u.leavingAt.IsZero() && elapsed > overlapMargin {
-		u.dueBy(u.leavingAt.Add(max(elapsed+overlapMargin, m.config.MinOverlap)))
+	if u.leavingAt.IsZero() || elapsed <= overlapMargin {
+		return
 	}
+
+	var rampUp time.Duration // of the players' connections
+	for _, other := range m.upstreams {
+		rampUp = max(rampUp, other.rampUp())
+	}
+	u.dueBy(u.leavingAt.Add(max(elapsed+overlapMargin, m.config.MinOverlap) + rampUp))
+}
+
+// rampUp estimates how long a new connection to the origin lags behind the stream. TCP's slow start takes
+// about ten round trips (RFC 5681 section 3.1), and opening an RTMP stream has taken about five. It is 0
+// if that time is not known.
+func (u *upstream) rampUp() time.Duration {
+	if u.openedAt.IsZero() {
+		return 0
+	}
+	return min(2*u.openedAt.Sub(u.askedAt), maxRampUp)
 }
 
 // loseOutput replaces a publisher's upstream, which is closed.
