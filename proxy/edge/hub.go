@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"srsx/proxy/media/splice"
+	"srsx/proxy/transport/listen"
 )
 
 // ErrBusy means that a stream has a publisher already.
@@ -18,10 +19,10 @@ var ErrBusy = errors.New("stream is already being published")
 type Message = splice.Message
 
 const (
-	maxGroup    = 16 << 20        // bytes cached for late viewers
-	maxLagBytes = 4 << 20         // bytes that a viewer may lag
-	maxLag      = 8 * time.Second // time that a viewer may lag
-	maxSkips    = 3               // skips in a row before a viewer is disconnected
+	maxGroup    = 16 << 20            // bytes cached for late viewers: 5 s at 25 Mbit/s
+	maxLag      = listen.WriteTimeout // time that a viewer may lag, so that an outage costs it no frame
+	maxLagBytes = maxGroup            // caps that lag
+	maxSkips    = 3                   // skips in a row before a viewer is disconnected
 )
 
 // Hub is a set of streams by name. It is safe for concurrent use.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"os"
 	"sync"
 	"syscall"
 	"time"
@@ -39,7 +38,7 @@ type Output struct {
 	OnSent func(n int)
 	// Meter, if not nil, learns how to measure the viewer.
 	Meter *meter.Session
-	// WriteTimeout ends the output when a write makes no progress; default 10 s.
+	// WriteTimeout ends the output when a write makes no progress; default 30 s.
 	WriteTimeout time.Duration
 }
 
@@ -51,7 +50,7 @@ type Output struct {
 // cause of ctx, [panics.ErrPanic], or an error from a callback or the system.
 func (v *Viewer) Serve(ctx context.Context, out Output, ended func(error)) {
 	defer panics.Recover(func(reason error) { v.closeEarly(out, reason, ended) })
-	out.WriteTimeout = cmp.Or(out.WriteTimeout, 10*time.Second)
+	out.WriteTimeout = cmp.Or(out.WriteTimeout, listen.WriteTimeout)
 	if out.OnRead == nil {
 		out.OnRead = func([]byte) ([]byte, error) { return nil, nil }
 	}
@@ -223,7 +222,7 @@ func (v *Viewer) send(ctx context.Context, out Output, b []byte) error {
 	}
 	n, err := out.Conn.Write(b)
 	out.OnSent(n)
-	if errors.Is(err, os.ErrDeadlineExceeded) {
+	if listen.IsTimeout(err) {
 		return proxy.ErrSlow
 	}
 	return err

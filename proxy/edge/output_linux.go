@@ -263,6 +263,9 @@ func (o *output) finish(reason error) {
 	if ended == nil {
 		return
 	}
+	if errors.Is(reason, unix.ETIMEDOUT) { // the kernel has the same write timeout
+		reason = proxy.ErrSlow
+	}
 	if wantsTrailer(reason) && !errors.Is(reason, io.EOF) && !o.blocked() && len(o.unsent) == 0 {
 		_, _ = o.conn.Write(o.Trailer(reason)) // best effort
 	}

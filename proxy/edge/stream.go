@@ -205,9 +205,12 @@ func (b bounds) limitLag(c *cursor) bool {
 	if keepsUp || isInGroup {
 		return true
 	}
+
+	if !c.waiting { // else it has read nothing since the last skip, and the write timeout decides
+		c.skips++
+	}
 	c.at = b.entry()
 	c.waiting = true
 	c.waitingSince = time.Time{}
-	c.skips++
 	return c.skips <= maxSkips
 }

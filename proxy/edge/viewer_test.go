@@ -93,7 +93,7 @@ func TestViewerThatLaggedStillHasItsHeaders(t *testing.T) {
 	p := publish(t, h)
 	v := play(t, h) // its first Next comes late
 	for n := range 2*group + 5 {
-		p.Write(frame(n, 100<<10))
+		p.Write(frame(n, 400<<10))
 	}
 	batch := next(t, v)
 	for i, want := range head() {
@@ -194,14 +194,44 @@ func TestLagIsBoundedByTime(t *testing.T) {
 		p := publish(t, h)
 		v := play(t, h)
 		next(t, v)
-		for n := range 12 * 25 {
+		for n := range 34 * 25 {
 			p.Write(frame(n, 10))
 			time.Sleep(40 * time.Millisecond)
 		}
 		first := next(t, v)[0]
-		if first.Data[0] != 0x17 || first.Timestamp < 7000 {
-			t.Errorf("after 12 s the viewer goes on at %d, kind %#x; want a key frame of the last seconds", first.Timestamp, first.Data[0])
+		if first.Data[0] != 0x17 || first.Timestamp < 29_000 {
+			t.Errorf("after 34 s the viewer goes on at %d, kind %#x; want a key frame of the last seconds", first.Timestamp, first.Data[0])
 		}
 		p.Close()
 	})
+}
+
+// TCP resumes up to twice as late as the network.
+func TestViewerOutlivesAnOutage(t *testing.T) {
+	for name, test := range map[string]struct {
+		frameSize int
+		skips     bool
+	}{
+		"4 Mbit/s":  {20_000, false},
+		"25 Mbit/s": {125_000, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h := edge.NewHub(0)
+			p := publish(t, h)
+			defer p.Close()
+			v := play(t, h)
+			p.Write(frame(0, test.frameSize))
+			next(t, v)
+
+			const frames = 28 * 25
+			for n := range frames {
+				p.Write(frame(1+n, test.frameSize))
+				time.Sleep(40 * time.Millisecond)
+			}
+
+			if got := len(next(t, v)); (got < frames) != test.skips {
+				t.Errorf("%s: the viewer goes on with %d of %d frames", name, got, frames)
+			}
+		})
+	}
 }

@@ -45,7 +45,7 @@ func (l *leg) attach(conn *originConn) {
 		OnRead:       func(data []byte) { x.do(func() { l.read(data) }) },
 		OnDrain:      func() { x.do(func() {}) },
 		OnError:      func(end relay.End) { x.do(func() { l.socketFailed(end) }) },
-		WriteTimeout: x.client.config.WriteTimeout,
+		WriteTimeout: x.client.config.originWriteTimeout(),
 	})
 }
 

@@ -88,7 +88,7 @@ func (c *client) openUpstream(ctx context.Context, session proxy.Session, s star
 
 // setUpOrigin runs everything up to publish or play on a new connection, and closes it on failure.
 func (c *client) setUpOrigin(ctx context.Context, conn net.Conn, origin lb.Origin, s start) (*originConn, error) {
-	u := &originConn{conn: wire.NewConn(conn, c.config.WriteTimeout)}
+	u := &originConn{conn: wire.NewConn(conn, c.config.originWriteTimeout())}
 	u.stop = context.AfterFunc(ctx, func() { u.conn.StopReading(time.Now()) })
 	defer panics.Unwind(u.abort)
 	err := u.handshake(c, origin, s)

@@ -20,6 +20,7 @@ import (
 	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/streamkey"
+	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/relay"
 )
 
@@ -48,7 +49,7 @@ type Config struct {
 
 	StepTimeout  time.Duration // for each step until publish or play; default 10 s
 	SetupTimeout time.Duration // for all of them; default 30 s
-	WriteTimeout time.Duration // for a write without progress; default 10 s
+	WriteTimeout time.Duration // for a write without progress; default 30 s
 	IdleTimeout  time.Duration // for a publisher that sends nothing; default 60 s
 }
 
@@ -66,7 +67,7 @@ func NewServer(config Config) *Server {
 	config.Metrics = cmp.Or(config.Metrics, NewMetrics(nil))
 	config.StepTimeout = cmp.Or(config.StepTimeout, defaultStepTimeout)
 	config.SetupTimeout = cmp.Or(config.SetupTimeout, 30*time.Second)
-	config.WriteTimeout = cmp.Or(config.WriteTimeout, 10*time.Second)
+	config.WriteTimeout = cmp.Or(config.WriteTimeout, listen.WriteTimeout)
 	config.IdleTimeout = cmp.Or(config.IdleTimeout, time.Minute)
 	if config.TcURLPort == nil {
 		config.TcURLPort = func(lb.Origin) uint16 { return 0 }
@@ -115,3 +116,6 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, onClose func()) {
 	_ = conn.Close()
 	onClose()
 }
+
+// originWriteTimeout is shorter than a client's, because another origin may take over.
+func (c *Config) originWriteTimeout() time.Duration { return min(c.WriteTimeout, 10*time.Second) }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"os"
 	"sync"
 	"syscall"
 	"time"
@@ -139,7 +138,7 @@ func (v *viewer) ignore(b []byte) {
 
 func (v *viewer) clientFailed(end relay.End) {
 	switch {
-	case end.Writing && errors.Is(end.Err, os.ErrDeadlineExceeded):
+	case listen.IsTimeout(end.Err): // a read may be the first to get the kernel's error
 		v.abort(proxy.ErrSlow)
 	case errors.Is(end.Err, panics.ErrPanic):
 		v.abort(end.Err)

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"slices"
 	"sync"
 	"syscall"
@@ -270,7 +269,7 @@ func (c *clientConn) checkWrite(err error) error {
 		return nil
 	}
 	c.cancel()
-	if errors.Is(err, os.ErrDeadlineExceeded) {
+	if listen.IsTimeout(err) {
 		return proxy.ErrSlow
 	}
 	return err

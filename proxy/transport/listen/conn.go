@@ -4,7 +4,9 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"os"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/pires/go-proxyproto"
@@ -13,6 +15,10 @@ import (
 	"srsx/proxy/panics"
 	"srsx/proxy/session/ratelimit"
 )
+
+// WriteTimeout is how long a client may take no bytes. TCP doubles the time between retransmissions (RFC
+// 6298 section 5.5), so a connection stands still for up to twice as long as its network is down.
+const WriteTimeout = 30 * time.Second
 
 // KeepAlive returns the settings that detect a dead connection on which we only receive.
 func KeepAlive() net.KeepAliveConfig {
@@ -120,4 +126,9 @@ func (c *peekedConn) Read(p []byte) (int, error) {
 	n := copy(p, c.first)
 	c.first = c.first[n:]
 	return n, nil
+}
+
+// IsTimeout reports whether a deadline has passed, or the kernel has given up after [WriteTimeout].
+func IsTimeout(err error) bool {
+	return errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, syscall.ETIMEDOUT)
 }

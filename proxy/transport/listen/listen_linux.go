@@ -8,9 +8,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// userTimeout is how long sent bytes may stay unacknowledged, in milliseconds.
-const userTimeout = 30_000
-
 // listenConfig detects dead clients by keepalive while idle, and by TCP_USER_TIMEOUT (RFC 5482)
 // while sending. Connections inherit these options, which saves five system calls each.
 func listenConfig() net.ListenConfig {
@@ -20,7 +17,7 @@ func listenConfig() net.ListenConfig {
 		{unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, int(alive.Idle.Seconds())},
 		{unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, int(alive.Interval.Seconds())},
 		{unix.IPPROTO_TCP, unix.TCP_KEEPCNT, alive.Count},
-		{unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, userTimeout},
+		{unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(WriteTimeout.Milliseconds())},
 	}
 	config := net.ListenConfig{KeepAlive: -1, Control: func(_, _ string, raw syscall.RawConn) error {
 		var failed error
