@@ -141,7 +141,8 @@ func (w writeError) Unwrap() error { return w.error }
 
 // clientFailure classifies the end of the client's socket.
 func (x *exchange) clientFailure(end relay.End) error {
-	if end.Writing {
+	isStalledPlayer := !x.start.publish && isTimeout(end.Err) // a read may be the first to get the kernel's error
+	if end.Writing || isStalledPlayer {
 		return x.originError(writeError{end.Err})
 	}
 	return x.clientError(end.Err)

@@ -3,6 +3,7 @@ package rtmp
 import (
 	"net"
 	"slices"
+	"time"
 
 	"srsx/proxy/media/splice"
 	"srsx/proxy/rtmp/wire"
@@ -26,6 +27,8 @@ type leg struct {
 	ahead   []byte      // read in the command phase, and not decoded yet
 	lead    splice.Lead // of a player, while it prepares
 	attempt *attempt    // how it was opened; nil for the first leg
+
+	congestedAt time.Time // zero while it keeps up
 }
 
 // legState is what the follower has asked of a leg.
@@ -76,6 +79,20 @@ func (l *leg) close() {
 
 // isRead reports whether the leg's messages have a use now. A complete lead waits for the switch.
 func (l *leg) isRead() bool { return l.state == active || (l.state == preparing && !l.lead.Complete()) }
+
+// checkBacklog notes when a congestion begins, and reports whether the leg is too far behind to keep.
+func (l *leg) checkBacklog() (isTooLong bool) {
+	if l.backlog < congestion {
+		l.congestedAt = time.Time{}
+		return false
+	}
+	if l.congestedAt.IsZero() {
+		l.congestedAt = time.Now()
+	}
+
+	mayCatchUp := l.fed && l.backlog <= maxBacklog && time.Since(l.congestedAt) < backlogTime
+	return l.backlog > minBacklog && !mayCatchUp
+}
 
 func (l *leg) readAhead() {
 	ahead := l.ahead

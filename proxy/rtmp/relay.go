@@ -23,7 +23,11 @@ import (
 // Limits on the unwritten bytes of a connection.
 const (
 	congestion = 256 << 10 // its source pauses
-	maxBacklog = 8 << 20   // an origin that is this far behind another is dropped
+
+	// An origin that is behind another by minBacklog and for backlogTime, or by maxBacklog, is dropped.
+	minBacklog  = 8 << 20
+	maxBacklog  = 32 << 20
+	backlogTime = 10 * time.Second // lets a new connection on a long line catch up
 )
 
 // firstMediaTimeout bounds the wait for the first frame, which then skips the relay's tick.
@@ -156,7 +160,7 @@ func (x *exchange) flush() {
 	var slowest *leg
 	for _, l := range x.legs {
 		l.flush()
-		l.setReading(clientKeepsUp && l.isRead() && l.backlog < maxBacklog)
+		l.setReading(clientKeepsUp && l.isRead() && l.backlog < minBacklog)
 		if l.fed || !x.start.publish {
 			fed = true
 			keepingUp = keepingUp || l.backlog < congestion
@@ -164,7 +168,7 @@ func (x *exchange) flush() {
 		if l.fed && l.backlog == 0 {
 			l.upstream.Flowing()
 		}
-		if l.backlog > maxBacklog {
+		if l.checkBacklog() {
 			slowest = l
 		}
 	}
