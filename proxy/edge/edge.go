@@ -8,6 +8,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/transport/listen"
 )
 
 // Source fetches streams from upstream by one protocol.
@@ -51,6 +52,7 @@ type Edge struct {
 // NewEdge returns an edge. The caller must run [Edge.Run].
 func NewEdge(config Config) *Edge {
 	e := &Edge{source: config.Source, hub: NewHub(config.Merge)}
+	e.hub.MaxLag = listen.WriteTimeout // an outage that a viewer survives costs it no frame
 	e.pulls = NewPulls(PullConfig{
 		Opener: config.Opener, Protocol: config.Protocol, Query: config.Query, Kind: config.Kind, Monitor: config.Monitor,
 		HasURLLogins: config.HasURLLogins, movable: true,

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"srsx/proxy/media/splice"
-	"srsx/proxy/transport/listen"
 )
 
 // ErrBusy means that a stream has a publisher already.
@@ -19,14 +18,16 @@ var ErrBusy = errors.New("stream is already being published")
 type Message = splice.Message
 
 const (
-	maxGroup    = 16 << 20            // bytes cached for late viewers: 5 s at 25 Mbit/s
-	maxLag      = listen.WriteTimeout // time that a viewer may lag, so that an outage costs it no frame
-	maxLagBytes = maxGroup            // caps that lag
-	maxSkips    = 3                   // skips in a row before a viewer is disconnected
+	maxGroup    = 16 << 20 // bytes cached for late viewers: 5 s at 25 Mbit/s
+	maxLagBytes = maxGroup // caps [Hub.MaxLag]
+	maxSkips    = 3        // skips in a row before a viewer is disconnected
 )
 
 // Hub is a set of streams by name. It is safe for concurrent use.
 type Hub struct {
+	// MaxLag is how far a viewer may fall behind before it skips; default 8 s. Set it before any use.
+	MaxLag time.Duration
+
 	merge time.Duration
 	loops *loopGroup
 
@@ -37,7 +38,7 @@ type Hub struct {
 // NewHub returns an empty hub. It batches messages for the merge window, which costs much less than a
 // write for each. With 0 it writes them at once.
 func NewHub(merge time.Duration) *Hub {
-	return &Hub{merge: merge, loops: newLoopGroup(), streams: make(map[string]*stream)}
+	return &Hub{MaxLag: 8 * time.Second, merge: merge, loops: newLoopGroup(), streams: make(map[string]*stream)}
 }
 
 // Published reports whether a stream has a publisher.

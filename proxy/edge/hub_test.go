@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy"
 	"srsx/proxy/edge"
 )
 
@@ -87,12 +86,12 @@ func TestSecondPublisherIsRefused(t *testing.T) {
 	publish(t, h).Close()
 }
 
-func TestSlowViewerIsDroppedWithoutAffectingOthers(t *testing.T) {
+func TestStalledViewerSkipsWithoutAffectingOthers(t *testing.T) {
 	h := edge.NewHub(0)
 	p := publish(t, h)
 	slow := play(t, h)
 	fast := play(t, h)
-	const frames = 300 // 30 MB: more than a viewer may skip
+	const frames = 300 // 30 MB: more than a viewer may lag
 	got := 0
 	for n := range frames {
 		p.Write(frame(n, 100<<10))
@@ -105,8 +104,8 @@ func TestSlowViewerIsDroppedWithoutAffectingOthers(t *testing.T) {
 	if got != frames {
 		t.Errorf("the fast viewer got %d of %d frames", got, frames)
 	}
-	if _, err := slow.Next(t.Context()); !errors.Is(err, proxy.ErrSlow) {
-		t.Errorf("the viewer that never read got %v; want ErrSlow", err)
+	if kept := len(next(t, slow)); kept >= frames {
+		t.Errorf("the viewer that never read got %d messages; want it to skip some", kept)
 	}
 }
 

@@ -250,26 +250,16 @@ func TestSlowConnectionsDoNotAffectOthers(t *testing.T) {
 		slow := s.watch(longTimeout)
 		good := s.watch(longTimeout)
 		_ = idle.SetReadBuffer(4096)
-		_ = slow.SetReadBuffer(4096)
-		over := make(chan struct{})
-		var reading sync.WaitGroup
-		reading.Go(func() {
-			for {
-				select {
-				case <-over:
-					return
-				case <-time.After(time.Millisecond):
-					_, _ = slow.Read(make([]byte, 1000)) // fails once disconnected
-				}
-			}
-		})
+		_ = slow.SetReadBuffer(256 << 10)
 		cut := 0
 		for n := 0; cut < 2; n++ {
-			p.Write(checksummedFrame(n, 100<<10))
+			p.Write(checksummedFrame(n, 256<<10))                   // too large to wait for a merge window
 			_ = good.SetDeadline(time.Now().Add(proxytest.Timeout)) // for each frame
 			if got, _, err := (plain{}).nextFrame(good); err != nil || got != n {
 				s.Fatalf("the good viewer got frame %d, %v; want %d", got, err, n)
 			}
+			_ = slow.SetDeadline(time.Now().Add(proxytest.Timeout))
+			_, _ = io.CopyN(io.Discard, slow, 48<<10) // fails once disconnected
 			for _, w := range []*watcher{idle, slow} {
 				select {
 				case err := <-w.ended:
@@ -281,8 +271,6 @@ func TestSlowConnectionsDoNotAffectOthers(t *testing.T) {
 				}
 			}
 		}
-		close(over)
-		reading.Wait()
 		p.Close()
 		good.requireEnd(s.T, io.EOF)
 	})
@@ -299,8 +287,8 @@ func TestPausedViewerResumesAtAKeyFrame(t *testing.T) {
 		if err != nil {
 			s.Fatal(err)
 		}
-		const frames = 4*group + 5
-		for n := 1; n < frames; n++ { // 10 MB, of which the sockets take some
+		const frames = 9*group + 5
+		for n := 1; n < frames; n++ { // 23 MB, of which the sockets take some
 			p.Write(checksummedFrame(n, 100<<10))
 			time.Sleep(time.Millisecond)
 		}

@@ -57,11 +57,11 @@ func TestPauseHoldsTheStreamBack(t *testing.T) {
 		w.requireFrames(s.T, 25, 30)
 
 		w.press(s.T, 'p')
-		for n := 30; n < 330; n += 30 { // enough to disconnect a slow viewer
+		for n := 30; n < 330; n += 30 { // 30 MB, of which the edge keeps the last 16
 			write(n, n+30, 100<<10)
 		}
 		w.press(s.T, 'r')
-		if n, key, err := (plain{}).nextFrame(w); err != nil || !key || n < 275 {
+		if n, key, err := (plain{}).nextFrame(w); err != nil || !key || n < 165 {
 			s.Errorf("a long pause ends at frame %d, %v; want a recent key frame", n, err)
 		}
 	})

@@ -185,10 +185,10 @@ func (s *stream) end() {
 // bounds is a snapshot of the live end of a stream.
 type bounds struct {
 	latest, group *segment
-	now           time.Time
+	oldest        time.Time // a segment from before then is too late
 }
 
-func (s *stream) bounds() bounds { return bounds{s.latest, s.group, time.Now()} }
+func (s *stream) bounds() bounds { return bounds{s.latest, s.group, time.Now().Add(-s.hub.MaxLag)} }
 
 // entry returns the segment after which a new viewer starts.
 func (b bounds) entry() *segment { return cmp.Or(b.group, b.latest) }
@@ -200,7 +200,7 @@ func (b bounds) limitLag(c *cursor) bool {
 	if next == nil {
 		return true
 	}
-	keepsUp := b.latest.end-next.end <= maxLagBytes && b.now.Sub(next.sealedAt) <= maxLag
+	keepsUp := b.latest.end-next.end <= maxLagBytes && !next.sealedAt.Before(b.oldest)
 	isInGroup := b.group != nil && c.at.end >= b.group.end
 	if keepsUp || isInGroup {
 		return true

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"srsx/proxy/edge"
+	"srsx/proxy/transport/listen"
 	"srsx/test/proxytest"
 )
 
@@ -194,13 +195,13 @@ func TestLagIsBoundedByTime(t *testing.T) {
 		p := publish(t, h)
 		v := play(t, h)
 		next(t, v)
-		for n := range 34 * 25 {
+		for n := range 12 * 25 {
 			p.Write(frame(n, 10))
 			time.Sleep(40 * time.Millisecond)
 		}
 		first := next(t, v)[0]
-		if first.Data[0] != 0x17 || first.Timestamp < 29_000 {
-			t.Errorf("after 34 s the viewer goes on at %d, kind %#x; want a key frame of the last seconds", first.Timestamp, first.Data[0])
+		if first.Data[0] != 0x17 || first.Timestamp < 7000 {
+			t.Errorf("after 12 s the viewer goes on at %d, kind %#x; want a key frame of the last seconds", first.Timestamp, first.Data[0])
 		}
 		p.Close()
 	})
@@ -217,6 +218,7 @@ func TestViewerOutlivesAnOutage(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			h := edge.NewHub(0)
+			h.MaxLag = listen.WriteTimeout
 			p := publish(t, h)
 			defer p.Close()
 			v := play(t, h)

@@ -151,15 +151,18 @@ func TestPullRepeatsLostHandshakesAndRequestsLostMedia(t *testing.T) {
 
 	sent := make([]byte, 50*payloadSize)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(sent)
-	go func() {
+	var sending sync.WaitGroup
+	t.Cleanup(sending.Wait)
+	sending.Go(func() {
 		request, failed := listener.Accept2()
 		if failed != nil {
 			return
 		}
 		if conn, refused := request.Accept(); refused == nil {
 			_, _ = conn.Write(sent)
+			_, _ = io.Copy(io.Discard, conn) // until it has ended
 		}
-	}()
+	})
 
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -22,6 +22,7 @@ import (
 	"srsx/proxy/session/streamkey"
 	"srsx/proxy/session/viewerid"
 	"srsx/proxy/transport/http1"
+	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/relay"
 )
 
@@ -42,7 +43,7 @@ type Config struct {
 	OriginTimeout time.Duration // for an origin's head, and each 16 KB of a file; default 20 s
 	HeaderTimeout time.Duration // for a client's head; default 10 s
 	IdleTimeout   time.Duration // between a client's requests; default 60 s
-	WriteTimeout  time.Duration // for each 32 KB to a client; default 10 s
+	WriteTimeout  time.Duration // for each 32 KB to a client; default 30 s
 
 	// See [live.Server].
 	Engine  *relay.Engine
@@ -80,7 +81,7 @@ type Server struct {
 
 // NewServer returns a server.
 func NewServer(c Config) *Server {
-	c.WriteTimeout = cmp.Or(c.WriteTimeout, 10*time.Second)
+	c.WriteTimeout = cmp.Or(c.WriteTimeout, listen.WriteTimeout)
 	if c.Engine == nil {
 		c.Engine = relay.New(0)
 	}
