@@ -21,17 +21,13 @@ type broadcast struct {
 	outputs []*output
 }
 
-// reordering is the time in ms from the last frame of a broadcast to the first of the next. Pictures
-// may be sent that long before they are shown, and SRS closes longer gaps.
-const reordering = 200
-
 // publish starts a new broadcast with the head of a feed. The viewers of the broadcast before it wait as
 // for an encoder that returns. The caller holds the lock.
 func (c *Channel) publish(ctx context.Context, f *feed, wanted format) {
 	var at uint32 = startTime
 	if old := c.broadcast; old != nil {
 		c.log.InfoContext(ctx, "channel changed its format", "from", old.joiner.format.String(), "to", wanted.String())
-		at = old.joiner.latest() + reordering
+		at = old.joiner.nextTime(&f.queue[0])
 		old.end(errContinued)
 	} else if c.inherited != nil {
 		at = c.inherited.timeOf(&f.queue[0])

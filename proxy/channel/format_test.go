@@ -1,11 +1,13 @@
 package channel_test
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 	"time"
 
 	"srsx/proxy/channel"
+	"srsx/proxy/media/splice"
 )
 
 // Configurations of AAC-LC. The studio's default is 44.1 kHz stereo.
@@ -142,4 +144,30 @@ func TestEqualVideoHeaders(t *testing.T) {
 		time.Sleep(5 * second)
 		s.expectIn(2, "main slate")
 	})
+}
+
+// mpegts.js stops for good at a wider gap.
+func TestPictureWithANewHeaderFollowsWithoutAGap(t *testing.T) {
+	for _, sound := range []string{"", mono44} {
+		for _, phase := range []time.Duration{10 * ms, 30 * ms} { // the last frame is a picture, or sound
+			inStudio(t, []*encoder{{name: "main"}, {name: "backup", sound: sound}}, func(s *studio) {
+				s.send("main", "backup")
+				c := s.start(s.spec("main", "backup"))
+				time.Sleep(3*second + phase)
+
+				s.freeze("main")
+				time.Sleep(4 * second)
+				s.expectInput(c, 1, channel.OnAir, "")
+				s.do(func() {
+					var last uint32
+					for _, a := range s.servers[""].got {
+						if _, _, isFrame := a.label(); isFrame && a.Type == splice.Video {
+							s.atMost("step", time.Duration(a.Timestamp-cmp.Or(last, a.Timestamp))*ms, pictureTime*ms)
+							last = a.Timestamp
+						}
+					}
+				})
+			})
+		}
+	}
 }

@@ -172,3 +172,6 @@ func (j *joiner) timeOf(it *item) (timestamp uint32, ok bool) {
 
 // latest returns the highest timestamp so far.
 func (j *joiner) latest() uint32 { return j.timeline.Latest() + j.shift }
+
+// nextTime returns the timestamp at which another publication continues this one with a frame.
+func (j *joiner) nextTime(first *item) uint32 { return j.timeline.NextTime(first.Message) + j.shift }

@@ -75,6 +75,7 @@ func (t *track) inherit(m *markedTrack) {
 // timeOf returns the timestamp of the successor's first frame. Any but the marked one must also follow
 // the pictures that were sent early, and are shown late.
 func (m *mark) timeOf(first *item) uint32 {
+	const reordering = 200 // ms; SRS closes longer gaps
 	if checksumOf(first.Data) == m.Frame {
 		return m.Time
 	}

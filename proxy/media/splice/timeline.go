@@ -27,6 +27,9 @@ type Timeline struct {
 	hasKeys bool // a key frame was delivered
 	dropped bool // the last message was dropped
 
+	pictureStep  uint8 // between the last two pictures, up to frameTime
+	hasNewHeader bool  // of the video, since the last picture
+
 	tracks []trackState
 	usual  [3]trackState // backs tracks at first, which saves a cache miss for each frame
 
@@ -93,6 +96,7 @@ func (t *Timeline) Note(m Message, size int) {
 func (t *Timeline) noteHeader(m Message, tr Track) {
 	if !IsTS(m) {
 		t.track(tr).header = checksum(m.Data)
+		t.hasNewHeader = t.hasNewHeader || tr.IsVideo()
 		return
 	}
 	program := programOf(m)
@@ -110,6 +114,10 @@ func (t *Timeline) noteFrame(m Message, size int, role Kind, tr Track) {
 		t.shown = shown
 	}
 	state := t.track(tr)
+	if tr.IsVideo() {
+		t.pictureStep = uint8(min(m.Timestamp-state.last, frameTime))
+		t.hasNewHeader = false
+	}
 	state.hasFrames = true
 	state.last = m.Timestamp
 	t.started = true
@@ -197,8 +205,28 @@ func (t *Timeline) isDiscontinuity(tr Track, at uint32) bool {
 // resume shifts the feed so that m follows the latest frame. With B-frames, a feed may break off
 // after a picture that is shown much later, so m must follow that too.
 func (t *Timeline) resume(m Message) {
+	if t.hasNewHeader && m.Type == Video {
+		t.shift = t.NextTime(m) - m.Timestamp
+		return
+	}
+
 	wait := max(int32(t.shown-t.latest-compositionTime(m)), 0)
 	t.shift = t.latest + uint32(wait) + frameTime - m.Timestamp
+}
+
+// NextTime returns the timestamp at which a picture follows the last one without a gap. At a new video
+// header, mpegts.js loses the picture before it, and Chromium stops for good if the hole is any wider.
+func (t *Timeline) NextTime(m Message) uint32 {
+	step := int32(max(t.pictureStep, 1))
+	ahead := int32(1) // of the latest frame
+
+	if video := t.track(Track{Type: Video}); video.hasFrames {
+		ahead = max(ahead, int32(video.last-t.latest)+step)
+	}
+	if reordered := int32(t.shown - t.latest); reordered > 0 {
+		ahead = max(ahead, reordered+step-int32(compositionTime(m)))
+	}
+	return t.latest + uint32(ahead)
 }
 
 // retimeHeader gives a header the current time, since its own is often zero. It drops headers that a
