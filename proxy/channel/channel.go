@@ -174,6 +174,10 @@ func (c *Channel) apply(ctx context.Context, now time.Time, spec Spec) {
 			in.stop()
 		}
 	}
+
+	if c.feed != nil && spec.EqualVideoHeaders != c.spec.EqualVideoHeaders {
+		c.broadcast.joiner.applyVideoHeaders(&spec)
+	}
 	c.spec = spec
 	if c.broadcast != nil {
 		c.setOutputs(ctx, c.broadcast)

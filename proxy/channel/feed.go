@@ -25,11 +25,10 @@ const (
 // item is a message in a feed.
 type item struct {
 	splice.Message
-	role      splice.Kind
-	track     splice.Track
-	isFurther bool          // see furtherTrack
-	position  time.Duration // see clock
-	arrived   time.Time
+	role     splice.Kind
+	track    splice.Track
+	position time.Duration // see clock
+	arrived  time.Time
 
 	// When it arrived.
 	format   trackFormat // of the first track of its type
@@ -65,9 +64,8 @@ func (f *feed) add(now time.Time, m splice.Message) {
 
 	it := item{Message: m, arrived: now}
 	it.role, it.track = splice.Classify(m)
-	it.isFurther = tag.First(m.Type, m.Data).Track > 0
 	own, _ := f.first(m.Type)
-	if it.isFrame() && !it.isFurther {
+	if it.isFrame() && it.track.ID() == 0 {
 		f.arrive(now, m, own)
 	}
 	it.position = f.clock.position
@@ -181,7 +179,13 @@ func (f *feed) pop() item {
 
 func (f *feed) keepHeader(header item) {
 	const maxSize = 256 << 10 // bytes; an encoder sends a few hundred
-	f.headers = slices.DeleteFunc(f.headers, func(old item) bool { return old.track == header.track })
+
+	// The colours or the channel layout follow their codec's header, and end with it.
+	isOfCodec := tag.First(header.Type, header.Data).Kind == tag.Header
+	f.headers = slices.DeleteFunc(f.headers, func(old item) bool {
+		return old.track == header.track || (isOfCodec && old.Type == header.Type && old.track.ID() == header.track.ID())
+	})
+
 	switch {
 	case len(f.headers) == maxHeaders || len(header.Data) > maxSize:
 	case header.Type == splice.Data:

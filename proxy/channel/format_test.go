@@ -135,8 +135,13 @@ func TestEqualVideoHeaders(t *testing.T) {
 	inStudio(t, usual(), func(s *studio) {
 		s.send("main")
 		spec := s.spec("main", "slate")
-		spec.EqualVideoHeaders = true
 		c := s.start(spec)
+		for range 3 { // a change of the setting alone interrupts nothing
+			time.Sleep(3 * second)
+			spec.EqualVideoHeaders = !spec.EqualVideoHeaders
+			c.Update(spec)
+		}
+
 		time.Sleep(3 * second)
 		s.expectWarning(c, 1, "headers differ", "a recording starts a new file")
 

@@ -34,6 +34,14 @@ func newJoiner(f format, start uint32, write func(splice.Message)) *joiner {
 	return &joiner{write: write, format: f, start: start, silence: silenceIn(f)}
 }
 
+// applyVideoHeaders follows a change of [Spec.EqualVideoHeaders], for which the stream need not start again.
+func (j *joiner) applyVideoHeaders(spec *Spec) {
+	j.format.Video.Header = 0
+	if spec.EqualVideoHeaders && j.videoHeader.Data != nil {
+		j.format.Video.Header = checksumOf(tag.First(tag.Video, j.videoHeader.Data).Data)
+	}
+}
+
 // enter starts a feed with the frame at the head of its queue.
 func (j *joiner) enter(f *feed) {
 	first := &f.queue[0]
@@ -65,7 +73,7 @@ func (j *joiner) takes(f *feed, it *item) bool {
 	switch {
 	case it.Type == splice.Data:
 		return true
-	case it.isFurther:
+	case it.track.ID() > 0:
 		return f.format().Further == j.format.Further
 	case it.Type == splice.Video:
 		return j.format.Video.takes(it.format)
@@ -77,7 +85,7 @@ func (j *joiner) takes(f *feed, it *item) bool {
 // send takes the next item of the feed on air.
 func (j *joiner) send(f *feed, it *item) {
 	passes := j.takes(f, it)
-	if !it.isFrame() || it.isFurther {
+	if !it.isFrame() || it.track.ID() > 0 {
 		if passes {
 			j.pass(it.Message)
 		}

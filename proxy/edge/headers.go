@@ -47,7 +47,10 @@ func (h trackHeader) fitsIn(list []trackHeader) bool {
 func (h trackHeader) describes(m Message) bool {
 	header := tag.First(h.message.Type, h.message.Data)
 	frame := tag.First(m.Type, m.Data)
-	return frame.IsFrame() && header.Type == frame.Type && header.Track == frame.Track && header.Codec == frame.Codec
+	isSameTrack := header.Type == frame.Type && header.Track == frame.Track && header.Codec == frame.Codec
+
+	// Colours and a channel layout are optional, so the next encoder would never replace them.
+	return isSameTrack && frame.IsFrame() && header.Kind == tag.Header
 }
 
 // observe updates the headers and the run before a message is delivered.

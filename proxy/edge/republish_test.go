@@ -169,3 +169,23 @@ func TestClipThatIsPublishedAgainIsNoDuplicate(t *testing.T) {
 		}
 	})
 }
+
+func TestChannelLayoutEndsWithItsEncoder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hub := edge.NewHub(0)
+		publisher, _ := hub.Publish("s") // a new hub has no other
+		viewer := hub.Play("s")
+		defer viewer.Close()
+
+		for _, sent := range [][]string{{"\xaf\x00\x11\xb0", "\x94mp4a\x00\x06", "\xaf\x01a"}, {"\xaf\x00\x11\x88", "\xaf\x01b"}} {
+			for _, data := range sent {
+				publisher.Write(edge.Message{Type: 8, Data: []byte(data)})
+			}
+
+			if got := next(t, viewer); len(got) != len(sent) {
+				t.Errorf("the viewer got %v; want only %q", got, sent)
+			}
+			time.Sleep(time.Second)
+		}
+	})
+}

@@ -38,7 +38,7 @@ async function load() {
 /** @type {(channel: API.Channel) => number} */
 function urgency({ state: now, inputs, outputs }) {
   if (['off-air', 'unassigned', 'unknown'].includes(now)) return 2;
-  return Number([...inputs, ...outputs].some((part) => part.state === 'down' || part.state === 'skipped'));
+  return Number([...inputs, ...outputs].some((part) => ['down', 'impaired', 'skipped'].includes(part.state)));
 }
 
 function draw() {

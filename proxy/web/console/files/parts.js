@@ -17,7 +17,7 @@ export function table(caption, columns, rows, empty = 'None.') {
 const tones = {
   good: ['up', 'alive', 'live', 'on air', 'sending'],
   standby: ['ready'],
-  warn: ['draining', 'moving', 'starting', 'connecting', 'skipped'],
+  warn: ['draining', 'moving', 'starting', 'connecting', 'impaired', 'skipped'],
   bad: ['down', 'failed', 'origin down', 'off air', 'unassigned', ...Object.values(troubles)],
 };
 
