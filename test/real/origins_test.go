@@ -17,22 +17,38 @@ import (
 // stream is the app and name of every show.
 const stream = "live/cam"
 
-// With guess_has_av, SRS withholds the picture from an FLV viewer that happens to get sound first.
-// With try_annexb_first, it refuses a stream whose first picture has 256 to 511 bytes.
-const srsConfig = `
-listen {rtmp}; max_connections 500; daemon off; pid {dir}/srs.pid; srs_log_tank file; srs_log_file {log};
-http_server { enabled on; listen {http}; dir {html}; }
-http_api { enabled on; listen {api}; }
-rtc_server { enabled on; listen {rtc port}; candidate 127.0.0.1; api_as_candidates off; }
-srt_server { enabled on; listen {srt port}; }
-vhost __defaultVhost__ {
-  rtc { enabled on; rtmp_to_rtc on; rtc_to_rtmp on; stun_timeout 5; }
-  publish { try_annexb_first off; }
-  srt { enabled on; srt_to_rtmp on; }
-  http_remux { enabled on; mount [vhost]/[app]/[stream].flv; guess_has_av off; has_video on; }
-  hls { enabled on; hls_path {html}; hls_fragment 2; hls_window 30; }
+// srsConfig returns the shipped srs.conf for an origin that the peers have in their list. Viewers of the
+// origin alone need its candidate, and docs/promises.md asks for the stun_timeout.
+func (s *show) srsConfig(t *testing.T) string {
+	config := regexp.MustCompile(`(?s)heartbeat \{.*?\}`).ReplaceAllString(srsConfigFor(t, s.origin, ""), "")
+	change := func(from, to string) {
+		if !strings.Contains(config, from) {
+			t.Fatalf("srs.conf no longer has %q", from)
+		}
+		config = strings.Replace(config, from, to, 1)
+	}
+	add := func(after, more string) { change(after, after+" "+more) }
+
+	change("console;", "file; srs_log_file {log};")
+	add("rtc_server {", "candidate 127.0.0.1; api_as_candidates off;")
+	add(" rtc {", "stun_timeout 5;")
+
+	const vhost = "vhost __defaultVhost__ {"
+	if s.stockH264 {
+		config = strings.Replace(config, "try_annexb_first off", "try_annexb_first on", 1)
+	}
+	if s.mwLatency > 0 {
+		add(vhost, fmt.Sprintf("play { mw_latency %d; }", s.mwLatency))
+	}
+	if s.httpTS {
+		change("[stream].flv", "[stream].ts")
+		change("hls {\n        enabled      on", "hls { enabled off")
+	}
+	if s.hooks != "" {
+		add(vhost, "http_hooks { enabled on; on_unpublish "+s.hooks+"; }")
+	}
+	return s.origin.WithoutLaterSettings(config)
 }
-`
 
 // The judge reads MPEG-TS, so HLS does not have its default form, fMP4.
 const mediaMTXConfig = `
@@ -70,29 +86,23 @@ http {
 `
 
 func (s *show) startOrigin(t *testing.T, id string) *realorigin.Origin {
-	config := map[realorigin.Kind]string{
-		realorigin.SRS: srsConfig, realorigin.MediaMTX: mediaMTXConfig, realorigin.Nginx: nginxConfig,
-	}[s.origin.Kind]
-	if s.stockH264 {
-		config = strings.Replace(config, "try_annexb_first off", "try_annexb_first on", 1)
+	config := mediaMTXConfig
+	switch {
+	case s.is(realorigin.SRS):
+		config = s.srsConfig(t)
+	case s.is(realorigin.Nginx) && s.hooks != "":
+		config = strings.Replace(nginxConfig, "live on;", "live on; on_publish_done "+s.hooks+";", 1)
+	case s.is(realorigin.Nginx):
+		config = nginxConfig
 	}
-	if s.mwLatency > 0 {
-		config = strings.Replace(config, "  publish {", fmt.Sprintf("  play { mw_latency %d; }\n  publish {", s.mwLatency), 1)
-	}
-	if s.httpTS {
-		config = strings.NewReplacer("[stream].flv", "[stream].ts", "hls { enabled on", "hls { enabled off").Replace(config)
-	}
-	if !s.kind().HasPicture() {
-		config = strings.Replace(config, "has_video on", "has_video off", 1)
-	}
-	if s.hooks != "" {
-		config = strings.NewReplacer(
-			"  hls { enabled", "  http_hooks { enabled on; on_unpublish "+s.hooks+"; }\n  hls { enabled",
-			"live on;", "live on; on_publish_done "+s.hooks+";",
-		).Replace(config)
-	}
-	config = strings.Replace(config, "{log}", logOf(t, id), 1)
-	return realorigin.Start(t, s.origin, s.origin.WithoutLaterSettings(config))
+
+	origin := realorigin.Start(t, s.origin, strings.Replace(config, "{log}", logOf(t, id), 1))
+	t.Cleanup(func() {
+		if origin.HasDied() {
+			t.Errorf("%s has died, although no event has killed it", id)
+		}
+	})
+	return origin
 }
 
 func logOf(t *testing.T, id string) string { return filepath.Join(t.ArtifactDir(), id+".log") }

@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -13,9 +11,6 @@ import (
 	"srsx/test/realorigin"
 	"srsx/test/waittest"
 )
-
-// shippedConfig is the srs.conf that users get.
-const shippedConfig = "../../docs/deploy/srs.conf"
 
 // site is one origin behind a proxy, an edge in front of that proxy, and a peer with both roles.
 type site struct {
@@ -51,26 +46,12 @@ func newSite(t *testing.T, p realorigin.Program) *site {
 	return s
 }
 
-// sinceLine matches a line of srs.conf that needs a version: "ports on;  # since 5.0.215 and 6.0.156".
-var sinceLine = regexp.MustCompile(`(?m)^.*;.*# since (.*)\n`)
-
-// srsConfigFor returns the shipped srs.conf with free ports, and without the lines that it tells the
-// users of this version to leave out.
+// srsConfigFor returns the shipped srs.conf with free ports.
 func srsConfigFor(t *testing.T, p realorigin.Program, systemAPI string) string {
-	text, err := os.ReadFile(shippedConfig)
-	if err != nil {
-		t.Fatal(err)
-	}
-	config := sinceLine.ReplaceAllStringFunc(string(text), func(line string) string {
-		if !p.IsAtLeast(strings.Split(sinceLine.FindStringSubmatch(line)[1], " and ")...) {
-			return ""
-		}
-		return line
-	})
 	return "pid {dir}/srs.pid;\n" + strings.NewReplacer(
 		"127.0.0.1:1935;", "{rtmp};", " 1935;", " {rtmp};", " 1985;", " {api};", " 8080;", " {http};",
 		" 8000;", " {rtc port};", " 10080;", " {srt port};", "127.0.0.1:12025", systemAPI, "interval  9", "interval 1",
-	).Replace(config)
+	).Replace(p.ShippedConfig(t))
 }
 
 // portsEntry gives the ports that an old SRS does not send. Its heartbeat has another address than loopback.

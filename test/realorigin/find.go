@@ -55,6 +55,27 @@ func (p Program) WithoutLaterSettings(config string) string {
 	return sinceSRS5.ReplaceAllString(config, "")
 }
 
+// sinceLine matches a line of srs.conf that needs a version: "ports on;  # since 5.0.215 and 6.0.156".
+var sinceLine = regexp.MustCompile(`(?m)^.*;.*# since (.*)\n`)
+
+// ShippedConfig returns the srs.conf that users get, without the lines that it tells the users of this
+// version to leave out.
+func (p Program) ShippedConfig(tb testing.TB) string {
+	tb.Helper()
+
+	text, err := os.ReadFile(filepath.Join(peertest.Root(tb), "docs", "deploy", "srs.conf"))
+	if err != nil {
+		tb.Fatal(err)
+	}
+
+	return sinceLine.ReplaceAllStringFunc(string(text), func(line string) string {
+		if !p.IsAtLeast(strings.Split(sinceLine.FindStringSubmatch(line)[1], " and ")...) {
+			return ""
+		}
+		return line
+	})
+}
+
 // Find returns the origins that this machine has, and names those that it lacks. It always returns
 // nginx, because make deps installs it everywhere and a test must fail without it.
 func Find(tb testing.TB) (found []Program, missing []string) {

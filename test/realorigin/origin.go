@@ -22,6 +22,8 @@ type Origin struct {
 
 	command   peertest.Command
 	listeners []string // the TCP addresses that the configuration names
+	isKilled  bool
+	hasDied   bool // by itself, before a Kill or a Restart
 }
 
 // Start runs a program and waits until it listens. It replaces these placeholders in config:
@@ -81,15 +83,28 @@ func Start(tb testing.TB, p Program, config string) *Origin {
 // until it listens. It replaces o.Process, and the new process ends with tb.
 func (o *Origin) Restart(tb testing.TB) {
 	tb.Helper()
-	if o.running() {
-		o.Kill()
-	}
+	o.Kill()
 	o.run(tb)
 }
+
+// Kill ends the origin if it runs.
+func (o *Origin) Kill() {
+	o.hasDied = o.HasDied()
+	o.isKilled = true
+	if o.running() {
+		o.Process.Kill()
+	}
+}
+
+// HasDied reports whether the origin has ever ended without Kill or Restart.
+func (o *Origin) HasDied() bool { return o.hasDied || (!o.isKilled && !o.running()) }
 
 func (o *Origin) run(tb testing.TB) {
 	tb.Helper()
 	o.Process = peertest.Run(tb, o.command)
+	o.isKilled = false
+	tb.Cleanup(o.Kill) // before that of the process
+
 	var dialer net.Dialer
 	for _, addr := range o.listeners {
 		waittest.Eventually(tb, o.Name+" listens on "+addr, func() bool {
