@@ -123,14 +123,6 @@ func (c Checker) checkAPI(ctx context.Context, endpoint string) error {
 	return response.Body.Close()
 }
 
-func (c Checker) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	if c.Dial != nil {
-		return c.Dial(ctx, network, addr)
-	}
-	var dialer net.Dialer
-	return dialer.DialContext(ctx, network, addr)
-}
-
 // interruptAtEnd makes reads and writes fail when ctx ends, unless stop is called first.
 func interruptAtEnd(ctx context.Context, conn net.Conn) (stop func() bool) {
 	return context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })

@@ -192,7 +192,7 @@ func (m *Monitor) round(ctx context.Context, o *lb.Origin, state *originHealth, 
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	// The balancer's probe takes as long as this one, so they overlap.
-	early := time.AfterFunc(checkTimeout/2, func() { m.suspect(o.ID, errSilentOrigin) })
+	early := time.AfterFunc(checkTimeout/2, func() { m.reportSilence(ctx, o) })
 	lived, err := m.probe(ctx, o, state)
 	restarted := lived > 0
 	sessionsUnharmed := err == nil && !asked
@@ -224,6 +224,13 @@ func (m *Monitor) round(ctx context.Context, o *lb.Origin, state *originHealth, 
 	if !state.watched {
 		state.closeConn()
 	}
+}
+
+// reportSilence reports an origin as soon as its host answers, or else when ctx ends. A host that answers
+// has a hung process. One that does not may be behind a short outage, after which TCP delivers everything.
+func (m *Monitor) reportSilence(ctx context.Context, o *lb.Origin) {
+	_ = m.checker.CheckPort(ctx, KeyOf(o).endpoint)
+	m.suspect(o.ID, errSilentOrigin)
 }
 
 // probe pings the open connection, or else connects again. lived is the age of a connection that it
