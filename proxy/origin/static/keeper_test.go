@@ -290,3 +290,29 @@ func TestRemovedOriginStaysAwayUntilItsEntryChanges(t *testing.T) {
 		s.requireAfter(0, "a 10.0.0.2:1935 up")
 	})
 }
+
+func TestViewersReachTheServerThatHasLostItsName(t *testing.T) {
+	for refused, want := range map[string]string{"none": "10.0.0.1:1935", "10.0.0.1": "media:1935"} {
+		withSite(t, []string{"10.0.0.1"}, func(s *site) {
+			s.apply(entry("srs", "media"))
+			cam := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}
+			_, err := s.balancer.Acquire(s.Context(), lb.Want{Stream: cam, Publish: true, Movable: true})
+			s.must(err)
+
+			s.set(func() { s.refused = refused })
+			s.publish("10.0.0.2")
+			time.Sleep(4 * time.Second)
+
+			if _, o, _ := s.balancer.Lookup(cam); o.Endpoints.RTMP[0] != want {
+				s.Errorf("viewers go to %s; want %s", o.Endpoints.RTMP[0], want)
+			}
+
+			time.Sleep(10 * time.Second)
+
+			p, _, _ := s.balancer.Lookup(cam)
+			if moves := p.StateOn("srs@10.0.0.2") == lb.Joining; moves != (refused == "none") {
+				s.Errorf("placement = %+v; want a move only from a server that still runs", p)
+			}
+		})
+	}
+}

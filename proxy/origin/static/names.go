@@ -32,6 +32,7 @@ type name struct {
 	host   string       // empty: the entry has no name to follow
 	v4, v6 []netip.Addr // sorted; a failed lookup leaves them
 	sole   []netip.Addr // the addresses while it last stood for one server
+	former []netip.Addr // sole before the last lookup, if that has replaced all of them
 	err    error        // of the last lookup, or of one of its addresses
 }
 
@@ -83,6 +84,8 @@ func (k *Keeper) lookUpName(ctx context.Context, n *name) {
 	second.Go(func() { v6, err6 = k.config.Lookup(ctx, "ip6", n.host) })
 	v4, err4 := k.config.Lookup(ctx, "ip4", n.host)
 	second.Wait()
+
+	n.former = nil
 	if err4 != nil && err6 != nil {
 		n.err = err4
 		return
@@ -90,9 +93,16 @@ func (k *Keeper) lookUpName(ctx context.Context, n *name) {
 	n.err = nil
 	n.v4 = updated(n.v4, v4, err4)
 	n.v6 = updated(n.v6, v6, err6)
-	if n.isOneServer() {
-		n.sole = slices.Concat(n.v4, n.v6)
+	if !n.isOneServer() {
+		return
 	}
+
+	current := slices.Concat(n.v4, n.v6)
+	if !slices.ContainsFunc(n.sole, func(addr netip.Addr) bool { return slices.Contains(current, addr) }) {
+		n.former = n.sole
+	}
+
+	n.sole = current
 }
 
 // updated returns the addresses of a family after a lookup.
@@ -113,11 +123,14 @@ func (n *name) isOneServer() bool { return len(n.v4) <= 1 && len(n.v6) <= 1 }
 // wanted returns the origins that an entry stands for. members are those that the balancer has.
 //
 // A name with one server stays a name, which each peer resolves for itself at each dial. When a second
-// server appears, the first keeps its id, and with that its streams.
+// server appears, the first keeps its id, and with that its streams. So does a server that loses
+// the name while it has streams. It is wanted once more, to get its address, and the leader then drains it.
 func (k *Keeper) wanted(ctx context.Context, e *entry, members []lb.OriginStatus) (all []lb.Registration) {
 	own := e.configured.Origin.ID
 	hasReplicas := slices.ContainsFunc(members, func(o lb.OriginStatus) bool { return o.ID != own })
-	if e.name.host == "" || (e.name.isOneServer() && !hasReplicas) {
+	former := k.formerServer(ctx, e, members)
+	staysName := e.name.isOneServer() && !hasReplicas && len(former) == 0
+	if e.name.host == "" || staysName {
 		return []lb.Registration{e.configured}
 	}
 	ids := make(map[netip.Addr]lb.OriginID)
@@ -131,9 +144,9 @@ func (k *Keeper) wanted(ctx context.Context, e *entry, members []lb.OriginStatus
 			ids[addr] = o.ID
 		}
 	}
-	addrs := k.addresses(ctx, e, members)
+	addrs := slices.Concat(former, k.addresses(ctx, e, members))
 	if hasNamed {
-		keepOwnID(ids, own, addrs, e.name.sole)
+		keepOwnID(ids, own, addrs, slices.Concat(former, e.name.sole))
 	}
 	for _, addr := range addrs {
 		r := at(e.configured, cmp.Or(ids[addr], ReplicaID(own, addr.String())), addr)
@@ -144,6 +157,23 @@ func (k *Keeper) wanted(ctx context.Context, e *entry, members []lb.OriginStatus
 		}
 	}
 	return all
+}
+
+// formerServer returns the one address of a server that has just lost its name, if it still runs and
+// has streams. Otherwise it returns none.
+func (k *Keeper) formerServer(ctx context.Context, e *entry, members []lb.OriginStatus) []netip.Addr {
+	isInUse := func(o lb.OriginStatus) bool { return o.IP == e.name.host && o.Streams > 0 }
+	if !slices.ContainsFunc(members, isInUse) {
+		return nil
+	}
+
+	for one := range slices.Chunk(e.name.former, 1) {
+		if k.reachesAny(ctx, e, one) {
+			return one
+		}
+	}
+
+	return nil
 }
 
 // keepOwnID gives the configured id to an address without one, if possible to that of the sole server.
