@@ -95,6 +95,7 @@ func (w *world) play() {
 
 	w.injectFaults(faultPhase)
 	w.logf("faults end")
+	actors.Go(func() { w.checker.watchReach(acting) })
 	w.mu.Lock()
 	w.healthyAt = time.Now().Add(recoveryPhase)
 	w.mu.Unlock()
@@ -145,7 +146,7 @@ func (w *world) injectFaults(during time.Duration) {
 func (w *world) injectFault(r *rand.Rand) {
 	p := w.peers[r.IntN(len(w.peers))]
 	id := w.originIDs[r.IntN(len(w.originIDs))]
-	switch n := r.IntN(24); {
+	switch n := r.IntN(27); {
 	case n < 4:
 		ways := 1 + r.IntN(3)
 		some := w.group.ids[:1+r.IntN(len(w.peers)-1)]
@@ -190,6 +191,10 @@ func (w *world) injectFault(r *rand.Rand) {
 		if at := p.run(); at != nil {
 			at.balancer.Suspect(o.ID, lb.SilentPortError{Port: lb.RTMP})
 		}
+	case n < 25:
+		w.logf("cut off the rack of %s and origin %s", p.id, id)
+		w.cutOffRack(p.id, id)
+		time.Sleep(between(r, 0, 20*time.Second))
 	default:
 		w.logf("origin %s starts", id)
 		w.origins.start(id)

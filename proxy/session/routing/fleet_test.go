@@ -20,6 +20,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/local"
 	"srsx/proxy"
+	"srsx/proxy/origin/health"
 	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/session/routing"
 	"srsx/test/proxytest"
@@ -46,9 +47,12 @@ const (
 	restart fault = iota // so quick that no connection is refused
 	kill
 	hang
-	vanish // its host drops all packets
-	wedge  // new connections get no answer, while open ones go on
-	cutOff // it has vanished for the router, but not for the balancer's probes
+	vanish   // its host drops all packets
+	wedge    // new connections get no answer, while open ones go on
+	cutOff   // it has vanished for the router, but not for the balancer's probes
+	unseen   // the reverse
+	lineDown // all packets are lost, also those of open connections
+	mended
 )
 
 const grace, placeTimeout = 4 * time.Second, 5 * time.Second
@@ -122,7 +126,9 @@ func (f *fleet) pingCount() int {
 
 func (f *fleet) probe(ctx context.Context, o lb.Origin) error {
 	switch f.faultOf(o.ID) {
-	case kill:
+	case lineDown:
+		return health.Checker{Dial: f.dial}.CheckPort(ctx, o.Endpoints.RTMP[0])
+	case kill, unseen:
 		return syscall.ECONNREFUSED
 	case hang, vanish:
 		<-ctx.Done()
@@ -140,7 +146,7 @@ func (f *fleet) probe(ctx context.Context, o lb.Origin) error {
 
 func (f *fleet) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	id := lb.OriginID(addr[:1])
-	if fault := f.faultOf(id); fault == vanish || fault == cutOff {
+	if fault := f.faultOf(id); fault == vanish || fault == cutOff || fault == lineDown {
 		<-ctx.Done()
 	}
 	if ctx.Err() != nil {
@@ -172,7 +178,7 @@ func (f *fleet) serve(id lb.OriginID, conn net.Conn) {
 		switch {
 		case err != nil:
 			return
-		case f.faultOf(id) == hang, f.faultOf(id) == cutOff, buf[7] == 5: // it sends no acknowledgements
+		case f.faultOf(id) == hang, f.faultOf(id) == cutOff, f.faultOf(id) == lineDown, buf[7] == 5: // it sends no acknowledgements
 		default:
 			f.mu.Lock()
 			f.pings++

@@ -12,6 +12,8 @@ import (
 // Notify implements sessions.Owner.
 func (s *session) Notify(event lb.Event) {
 	s.endIfDisplaced(event)
+	s.reclaimIfStranded()
+
 	if !s.Request.Movable || s.ctx.Err() != nil {
 		return
 	}

@@ -23,6 +23,7 @@ func (r *Router) monitor(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-ticker.C:
+			r.notifyMisplaced()
 			if r.config.CheckInterval > 0 {
 				waitedAt := make(map[originPort]bool)
 				inUse = r.survey(waitedAt)

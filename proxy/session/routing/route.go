@@ -19,6 +19,7 @@ type route struct {
 	mu        sync.Mutex // guards the fields below, and those that session says
 	recovered time.Time  // last successful Recover
 	movedFrom uint64     // generation of the lease that a move without an overlap has ended
+	stranded  stranding
 }
 
 // connected returns the earliest time at which the current upstream can have connected.
@@ -93,16 +94,13 @@ func (r *route) isLost(o *lb.Origin) bool {
 }
 
 // isSuperseded reports whether the session must follow a placement on another origin. Players go
-// where the publisher is. A publisher goes where players wait after its origin has failed.
+// where the publisher is. A publisher goes where players wait, unless it can reclaim the stream.
 func (r *route) isSuperseded(p *lb.Placement, l *lb.Lease) bool {
 	if p.Generation < l.Placement.Generation {
 		return false
 	}
 	if r.Request.Publish {
-		now, _ := r.connector.Balancer().Origin(l.Origin.ID)
-		_, failedAt := r.connector.health.Status(&l.Origin)
-		hasFailed := now.State == lb.Down || !failedAt.IsZero()
-		return hasFailed && !p.Publishing
+		return strands(p, l) && (r.connector.isFailing(&l.Origin) || !time.Now().Before(r.reclaimDeadline(p)))
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -33,6 +33,8 @@ type session struct {
 	dialled   atomic.Bool // the session connects to origins itself
 	progress  progress
 
+	reclaiming atomic.Bool // see reclaimIfStranded
+
 	// Guarded by route.mu.
 	changed     func()  // see Watch
 	unsettled   bool    // at the last Notify the session's origin was not its only target
