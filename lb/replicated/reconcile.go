@@ -250,10 +250,22 @@ func (b *Balancer) proposeCorrections(ctx context.Context, node Node, commands [
 		return err
 	}
 	for i, result := range results {
-		if place, ok := commands[i].(fsm.Place); ok && result.Err == nil {
+		place, isPlace := commands[i].(fsm.Place)
+		switch {
+		case isPlace && result.Err == nil:
 			b.reconciler.unblock(place.Stream)
 			b.adoptPlacement(place.Stream)
+		case isPlace && place.Origin == "":
+			b.retryHold(place.Stream)
 		}
 	}
 	return nil
+}
+
+// retryHold repeats a hold that was refused because the stream's origin was down, once that is up.
+func (b *Balancer) retryHold(s lb.Stream) {
+	p, _, placed := b.Lookup(s)
+	if placed && b.reclaimOrigin(s, p.Origin).State != lb.Down {
+		b.reconciler.mark(s)
+	}
 }
