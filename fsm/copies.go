@@ -44,6 +44,9 @@ const (
 	UnfedTimeout = 2 * time.Second
 )
 
+// ReasonMoved is the reason of the changes of a planned move.
+const ReasonMoved = "moved"
+
 // StateOn returns the role of an origin. The primary is Live.
 func (p Placement) StateOn(id OriginID) CopyState {
 	if id == p.Origin && id != "" {
@@ -93,7 +96,7 @@ func (c AddCopy) apply(s *State) Result {
 	if !r.publishing {
 		set = set.without(c.Replaces)
 	}
-	return s.setRoles(r, set, "moved")
+	return s.setRoles(r, set, ReasonMoved)
 }
 
 // StartCopy records that a joining origin has the stream. The origin that it replaces starts to leave.
@@ -110,7 +113,7 @@ func (c StartCopy) apply(s *State) Result {
 	}
 	set := r.roles()
 	set.start(c.Origin, s.Now())
-	return s.setRoles(r, set, "moved")
+	return s.setRoles(r, set, ReasonMoved)
 }
 
 // DropCopy removes an origin from a placement that has another. Without a Failure it removes only
@@ -130,7 +133,7 @@ func (c DropCopy) apply(s *State) Result {
 	if c.Failure == "" && r.origin.copies.of(c.Origin) != Leaving {
 		return Result{}
 	}
-	return s.setRoles(r, r.roles().without(c.Origin), cmp.Or(c.Failure, "moved"))
+	return s.setRoles(r, r.roles().without(c.Origin), cmp.Or(c.Failure, ReasonMoved))
 }
 
 // copiesDue reports whether expireCopies would change r at a time in Unix ms.

@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// ReasonRestarted is the reason of the changes that end the placements of an old incarnation.
+const ReasonRestarted = "origin restarted"
+
 // PutOrigin adds or updates an origin. A new incarnation comes up and loses the placements of the
 // old one. The command's State, DrainUntil, Evacuating, UpSince and WeightPinned are ignored.
 type PutOrigin struct{ Origin Origin }
@@ -34,7 +37,7 @@ func (c PutOrigin) apply(s *State) Result {
 		s.emit(Change{Kind: OriginChanged, Origin: next.ID})
 		return Result{}
 	}
-	s.dropPlacements(old, "origin restarted")
+	s.dropPlacements(old, ReasonRestarted)
 	next.comeUp(s.Now())
 	s.putOrigin(next)
 	s.emit(Change{Kind: OriginCameUp, Origin: next.ID, Reason: "new incarnation"})

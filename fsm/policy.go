@@ -43,6 +43,7 @@ type Query struct {
 	Stream   Stream
 	Protocol Protocol
 	Avoid    []OriginID // unreachable from the requesting peer
+	Barred   []OriginID // protected from a stream that may crash them
 	Now      time.Time
 
 	// What has been measured. Each may be zero.
@@ -192,6 +193,9 @@ func (p *Policy) scan(
 	for _, o := range s.origins {
 		var own rating
 		why := o.exclusion(o.placed.records.Len(), q.Protocol, pool, q.Avoid)
+		if why == eligible && slices.Contains(q.Barred, o.ID) {
+			why = barred
+		}
 		if why == eligible {
 			p.rate(o, q, &gauge, &own)
 			all.add(&o.Origin, &own)
@@ -222,6 +226,7 @@ const (
 	noWeight
 	atCap
 	unreachable
+	barred
 )
 
 // Exclusion says why an origin that has a number of streams may not take a further one, or returns "".
@@ -263,6 +268,8 @@ func (e exclusion) reason(o *Origin, protocol Protocol, pool string) string {
 		return fmt.Sprintf("full: %d streams", o.MaxStreams)
 	case unreachable:
 		return "not reached from this peer"
+	case barred:
+		return "the stream is suspected of crashing origins"
 	default:
 		return ""
 	}

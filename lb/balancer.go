@@ -158,6 +158,7 @@ const (
 	StreamPublished EventKind = "published" // a publisher connected
 	StreamUnpublish EventKind = "unpublished"
 	StreamPromoted  EventKind = "promoted"     // Origin has taken over from From as the primary
+	StreamSuspected EventKind = "suspected"    // see SuspectStream
 	CopyJoining     EventKind = "copy-joining" // the publisher must feed Origin
 	CopyLive        EventKind = "copy-live"
 	CopyLeaving     EventKind = "copy-leaving" // players must leave Origin
@@ -272,8 +273,11 @@ type Balancer interface {
 	// ends first: the move continues. Any other stream gets a new placement and StreamMoved.
 	Move(ctx context.Context, s Stream, to OriginID) error
 
-	// Forget removes a placement, with an event that ends its sessions.
+	// Forget removes a placement, with an event that ends its sessions. It also releases a suspect.
 	Forget(ctx context.Context, s Stream) error
+
+	// SuspectStreams returns the streams that seem to crash origins, ordered by name.
+	SuspectStreams() []SuspectStream
 
 	// History returns a stream's recent events on this peer, oldest first.
 	History(s Stream) []Event

@@ -21,6 +21,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/liveness"
 	"srsx/lb/shared"
+	"srsx/lb/suspect"
 )
 
 // Node is this peer's access to the shared log; see node.Node.
@@ -70,6 +71,7 @@ type Balancer struct {
 	heartbeats *heartbeats
 	measured   *measurements
 	rests      rests
+	suspects   *suspect.Register
 	former     formerHolders
 	originLog  originLog
 	standalone *standalone // nil in a cluster
@@ -110,6 +112,7 @@ func New(config Config) *Balancer {
 		feeds:      newWorkQueue[feed, fsm.Command](),
 		heartbeats: newHeartbeats(),
 		measured:   newMeasurements(),
+		suspects:   suspect.NewRegister(),
 		originLog:  originLog{changed: make(chan struct{}, 1)},
 		leadership: make(chan bool, 1),
 	}
@@ -192,7 +195,9 @@ func (b *Balancer) Leads() bool { return b.leader.Load() != nil }
 // Applied must be called after each log entry, in order and with exclusive access to s.
 func (b *Balancer) Applied(s *fsm.State, at time.Time, results []fsm.Result) {
 	b.noteFormerHolders(s, results) // first, so that a reader finds a holder in one place or the other
+	before := b.snapshot.Load()
 	b.publish(s, results)
+	b.noteCrashes(before, s, results)
 	b.Store().Applied(s, at, results)
 	l := b.leader.Load()
 	for i := range results {

@@ -9,6 +9,7 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/load"
+	"srsx/lb/suspect"
 )
 
 // decider chooses origins and enforces the limits. It adds what the state lacks:
@@ -18,6 +19,8 @@ type decider struct {
 	policy func() *fsm.Policy
 	limits func() *lb.Limits
 	kindOf func(lb.Origin) string // see [lb.Meters]
+
+	suspects *suspect.Register
 
 	mu             sync.Mutex
 	loads          map[lb.OriginID]*lb.Load
@@ -33,7 +36,7 @@ type decider struct {
 
 func newDecider(policy func() *fsm.Policy, limits func() *lb.Limits) *decider {
 	d := &decider{
-		policy: policy, limits: limits, ledger: load.NewLedger(),
+		policy: policy, limits: limits, ledger: load.NewLedger(), suspects: suspect.NewRegister(),
 		kindOf: func(lb.Origin) string { return "" }, drains: make(map[lb.OriginID]*drainPlan),
 		loads: make(map[lb.OriginID]*lb.Load), retired: make(map[lb.OriginID]lb.Incarnation),
 	}
@@ -63,12 +66,12 @@ func (d *decider) choose(s *fsm.State, w lb.Want, holder fsm.Holder) (fsm.Place,
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	q := d.queryLocked(w, holder.Peer)
+	q := d.queryLocked(s, w, holder.Peer)
 	q.Avoid = slices.Concat(w.Avoid, d.unsuitedLocked(s, &p))
-	chosen, err := d.policy().Choose(s, q)
+	chosen, err := d.chooseApart(s, q)
 	if err != nil && len(q.Avoid) > len(w.Avoid) {
 		q.Avoid = w.Avoid
-		chosen, err = d.policy().Choose(s, q)
+		chosen, err = d.chooseApart(s, q)
 	}
 	if err == nil && !placed {
 		err = d.admitStreamLocked(s, w.Stream)
@@ -89,7 +92,7 @@ func (d *decider) chooseCopy(s *fsm.State, w lb.Want, peer string) (fsm.Candidat
 	p, _ := s.Placement(w.Stream)
 	w.Avoid = slices.Concat(w.Avoid, d.unsuitedLocked(s, &p))
 
-	chosen, err := d.policy().ChooseCopy(s, d.queryLocked(w, peer))
+	chosen, err := d.policy().ChooseCopy(s, d.queryLocked(s, w, peer))
 	if err == nil {
 		d.reserveLocked(w.Stream, chosen.Origin)
 	}
@@ -130,9 +133,9 @@ func checkProtocol(o *lb.Origin, p lb.Protocol) error {
 }
 
 // queryLocked returns a query that is valid while d.mu stays held. peer is the one that asks.
-func (d *decider) queryLocked(w lb.Want, peer string) fsm.Query {
+func (d *decider) queryLocked(s *fsm.State, w lb.Want, peer string) fsm.Query {
 	return fsm.Query{
-		Stream: w.Stream, Protocol: w.Protocol, Avoid: w.Avoid, Now: time.Now(),
+		Stream: w.Stream, Protocol: w.Protocol, Avoid: w.Avoid, Barred: d.suspects.Barred(s, w.Stream), Now: time.Now(),
 		Load: d.loadLocked, Scale: d.ledger.Scale(), Running: d.ledger.Running, RoundTrips: d.roundTripsLocked(w, peer),
 	}
 }
@@ -161,6 +164,7 @@ func (d *decider) loadLocked(id lb.OriginID) fsm.Load {
 
 func (d *decider) reserveLocked(stream lb.Stream, id lb.OriginID) {
 	d.pendingOn[id]++
+	d.suspects.Expect(stream, id)
 	d.ledger.Reserve(stream, id)
 }
 
@@ -247,7 +251,7 @@ func (d *decider) explain(node Node, r explainRequest) (e lb.Explanation) {
 	node.View(func(s *fsm.State) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		decision := d.policy().Explain(s, d.queryLocked(w, r.Peer))
+		decision := d.policy().Explain(s, d.queryLocked(s, w, r.Peer))
 		e = lb.Explanation{Stream: w.Stream, Rule: decision.Rule, Pool: decision.Pool}
 		if p, ok := s.Placement(w.Stream); ok {
 			e.Placed = &p

@@ -49,7 +49,11 @@ func (j *journal) add(c fsm.Change, at time.Time) {
 	if !visible {
 		return
 	}
-	e := lb.Event{At: at, Kind: kind, Stream: c.Stream, Origin: c.Origin, From: c.From, Generation: c.Generation, Reason: c.Reason}
+
+	j.addEvent(lb.Event{At: at, Kind: kind, Stream: c.Stream, Origin: c.Origin, From: c.From, Generation: c.Generation, Reason: c.Reason})
+}
+
+func (j *journal) addEvent(e lb.Event) {
 	if len(j.ring) < journalLength {
 		j.ring = append(j.ring, e)
 	} else {

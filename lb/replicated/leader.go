@@ -16,6 +16,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/liveness"
 	"srsx/lb/load"
+	"srsx/lb/suspect"
 )
 
 const (
@@ -38,6 +39,7 @@ type leader struct {
 	pacer       *pacer
 	silentPorts *workQueue[lb.OriginID, lb.Protocol] // as peers have reported them
 	janitor     *janitor
+	arrivals    arrivalProbes
 	polls       singleflight.Group
 	ctx         context.Context //nolint:containedctx // ends with the term
 	cancel      context.CancelFunc
@@ -80,6 +82,7 @@ func (b *Balancer) startLeading(ctx context.Context, node Node) {
 		audit: newPublisherAudit(), pacer: newPacer(), ctx: ctx, cancel: cancel, snapshot: b.snapshot.Load,
 	}
 	l.decider.kindOf = b.measured.kindOf
+	l.decider.suspects = b.suspects
 	l.rebalancer = newRebalancer(l, &b.rests, b.config.Log)
 	l.silentPorts = newWorkQueue[lb.OriginID, lb.Protocol]()
 	l.janitor = &janitor{balancer: b, leader: l}
@@ -178,6 +181,10 @@ func (l *leader) expiryLoop(ctx context.Context, interval time.Duration) {
 }
 
 func (l *leader) proposeTransition(c fsm.SetUp) {
+	if !c.Up && l.arrivals.wasGone(c.ID) {
+		c.Reason = suspect.AlreadyGone + c.Reason
+	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	_, _ = l.node.Propose(ctx, c) // retried after the next probe

@@ -3,6 +3,7 @@ package replicated
 import (
 	"cmp"
 	"context"
+	"errors"
 	"iter"
 	"slices"
 	"time"
@@ -75,7 +76,12 @@ func (b *Balancer) SetWeight(ctx context.Context, id lb.OriginID, weight uint32)
 
 // Forget implements lb.Balancer.
 func (b *Balancer) Forget(ctx context.Context, s lb.Stream) error {
-	return b.propose(ctx, fsm.Forget{Stream: s})
+	err := b.propose(ctx, fsm.Forget{Stream: s})
+	if errors.Is(err, lb.ErrNotFound) && b.suspects.IsSuspect(s) {
+		return b.releaseUnplaced(ctx, s)
+	}
+
+	return err
 }
 
 func (b *Balancer) propose(ctx context.Context, c fsm.Command) error {

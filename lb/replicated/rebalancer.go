@@ -32,6 +32,7 @@ const (
 // Why the rebalancer leaves a stream where it is, besides [load.Ledger.Obstacle].
 const (
 	skipResting  = "it has started or moved recently"
+	skipSuspect  = "it is suspected of crashing origins"
 	skipCanceled = "the rebalance was canceled"
 	skipChanged  = "it has ended or moved since the plan"
 	skipNoRoom   = "the other origin takes no streams any more"
@@ -205,6 +206,9 @@ func (r *rebalancer) settledFleet() rebalance.Fleet {
 		p, _ := snapshot.Placement(s.Name)
 		if time.Since(p.PlacedAt) < load.YoungAge || time.Since(r.rests.of(s.Name).since) < restTime {
 			s.Obstacle = skipResting
+		}
+		if r.leader.decider.suspects.IsSuspect(s.Name) {
+			s.Obstacle = skipSuspect
 		}
 	}
 	return f

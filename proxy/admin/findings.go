@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -60,6 +61,7 @@ func (a *doctorAPI) examine(r *http.Request) (object, error) {
 		findings = append(findings, a.moveFindings(origins)...)
 	}
 	findings = append(findings, channelFindings(r.Context(), a.channels)...)
+	findings = append(findings, suspectFindings(a.balancer.SuspectStreams())...)
 	body := object{"findings": append(findings, a.peerFindings(r.Context())...)}
 	if err == nil && len(origins) == 0 {
 		body["heartbeat"] = a.heartbeatBlock()
@@ -134,6 +136,19 @@ func (a *doctorAPI) moveFindings(origins []lb.OriginStatus) (findings []doctor.F
 			Check: "moves", Level: doctor.Warn, What: err.Error() + ": a drain moves no stream, and rules make no copies", Do: "upgrade all peers",
 		})
 	}
+	return findings
+}
+
+// suspectFindings names the streams that seem to crash origins.
+func suspectFindings(suspects []lb.SuspectStream) (findings []doctor.Finding) {
+	for _, s := range suspects {
+		findings = append(findings, doctor.Finding{
+			Check: "suspect streams", Level: doctor.Warn,
+			What: fmt.Sprintf("%s seems to crash origins: %s for %.0f min", s.Stream.Short(), s.Reason(), math.Ceil(s.ReleasedIn.Minutes())),
+			Do:   "read the logs of those origins and restart them; to release the stream: srsx placement forget " + s.Stream.Short(),
+		})
+	}
+
 	return findings
 }
 

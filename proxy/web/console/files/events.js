@@ -16,7 +16,7 @@ const kinds = {
   'placed': ['placed'], 'published': ['published'], 'unpublished': ['publisher left'], 'released': ['released'],
   'moved': ['moved'], 'replaced': ['placed again'], 'forgotten': ['forgotten'],
   'copy-joining': ['copy starting'], 'copy-live': ['copy live'], 'copy-leaving': ['leaving origin'], 'copy-dropped': ['copy ended'],
-  'promoted': ['copy took over', 'warn'],
+  'promoted': ['copy took over', 'warn'], 'suspected': ['seems to crash origins', 'bad'],
   'stream-health': ['health changed'], 'channel-switched': ['channel switched', 'warn'], 'channel-assigned': ['channel assigned'],
 };
 

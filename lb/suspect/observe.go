@@ -1,0 +1,177 @@
+package suspect
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"srsx/fsm"
+	"srsx/lb"
+)
+
+// AlreadyGone starts the reason of a failure that counts against no stream. It is stored in the log: do
+// not change it.
+const AlreadyGone = "lost together with another origin: "
+
+// VerdictTime bounds the time from an origin's failure to its entry in the log.
+const VerdictTime = 10 * time.Second
+
+// lostFeed is a stream that has left an origin whose failure may not be in the log yet.
+type lostFeed struct {
+	stream lb.Stream
+	origin lb.OriginID
+	at     time.Time
+}
+
+// News is what one entry of the log has shown.
+type News struct {
+	Suspects []lb.SuspectStream // new ones
+	Arrivals []lb.OriginID      // have got a stream from a failed origin
+}
+
+// Observe takes the results of each entry, with the states before and after it.
+func (r *Register) Observe(before *fsm.Snapshot, after *fsm.State, results []fsm.Result) (news News) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	r.logTime = after.Now()
+	r.appliedAt = time.Now()
+	r.sweepLocked()
+
+	for i := range results {
+		for _, change := range results[i].Changes {
+			if change.Stream.IsZero() {
+				r.observeOriginLocked(before, after, change, &news)
+			} else {
+				r.observeStreamLocked(change, &news)
+			}
+		}
+	}
+
+	return news
+}
+
+func (r *Register) observeStreamLocked(change fsm.Change, news *News) {
+	lostCopy := change.Kind == fsm.CopyDropped && change.Reason != fsm.ReasonMoved
+	if lostCopy || change.Reason == fsm.ReasonRestarted {
+		r.lost = append(r.lost, lostFeed{change.Stream, change.Origin, r.logTime})
+		return
+	}
+
+	if change.Kind == fsm.Forgotten {
+		r.releaseLocked(change.Stream)
+		return
+	}
+
+	arrives := slices.Contains([]fsm.ChangeKind{fsm.Placed, fsm.Replaced, fsm.Moved, fsm.CopyJoining, fsm.Published}, change.Kind)
+	if s := r.currentLocked(change.Stream); s != nil && arrives {
+		s.on = change.Origin
+		s.arrivedAt = r.logTime
+		news.Arrivals = append(news.Arrivals, change.Origin)
+	}
+}
+
+func (r *Register) observeOriginLocked(before *fsm.Snapshot, after *fsm.State, change fsm.Change, news *News) {
+	if change.Kind != fsm.OriginWentDown && change.Kind != fsm.OriginCameUp {
+		return
+	}
+
+	was, known := before.Origin(change.Origin)
+	is, _ := after.Origin(change.Origin)
+	restarted := was.Incarnation != is.Incarnation
+
+	if was.State == lb.Down && !restarted && !was.Static { // a static origin does not show its restarts
+		r.acquitLocked(&was)
+		return
+	}
+
+	wentDown := change.Kind == fsm.OriginWentDown && !strings.HasPrefix(change.Reason, AlreadyGone)
+	crashed := known && was.State == lb.Up && (wentDown || restarted)
+	if !crashed {
+		return
+	}
+
+	for _, stream := range r.streamsOfLocked(after, was.ID) {
+		r.blameLocked(stream, &was, news)
+	}
+}
+
+// streamsOfLocked returns the streams that were on an origin when it failed. It may name one twice.
+func (r *Register) streamsOfLocked(state *fsm.State, id lb.OriginID) (streams []lb.Stream) {
+	placements, _ := state.List(lb.ListQuery{Origin: id, Count: state.Len()})
+	for p := range placements {
+		if len(p.Holders) > 0 && !p.Found() {
+			streams = append(streams, p.Stream)
+		}
+	}
+
+	for _, feed := range r.lost {
+		if feed.origin == id {
+			streams = append(streams, feed.stream)
+		}
+	}
+
+	return streams
+}
+
+// blameLocked counts a failure against a stream. If the stream has run well for long, a new series starts.
+func (r *Register) blameLocked(stream lb.Stream, o *lb.Origin, news *News) {
+	s := r.currentLocked(stream)
+	wasSuspect := s != nil && s.isSuspect()
+	isSoon := s != nil && min(r.ageLocked(s.arrivedAt), r.ageLocked(s.crashedAt)) < soon
+	if !wasSuspect && !isSoon {
+		r.releaseLocked(stream)
+		s = &series{}
+		r.series[stream] = s
+	}
+
+	s.crashedAt = r.logTime
+	s.followed = s.followed || s.on == o.ID
+	if !s.hasCrashed(o) {
+		s.crashed = append(s.crashed, o)
+	}
+
+	if len(s.crashed) > 1 {
+		r.repeated[stream] = s
+	}
+
+	if s.isSuspect() && !wasSuspect {
+		news.Suspects = append(news.Suspects, r.describeLocked(stream, s))
+	}
+}
+
+// acquitLocked takes back the failure of a process that has survived it, as in a partition.
+func (r *Register) acquitLocked(o *lb.Origin) {
+	for stream, s := range r.series {
+		s.crashed = slices.DeleteFunc(s.crashed, func(crashed *lb.Origin) bool {
+			return crashed.ID == o.ID && crashed.Incarnation == o.Incarnation
+		})
+
+		if len(s.crashed) == 0 {
+			r.releaseLocked(stream)
+		}
+	}
+}
+
+func (r *Register) releaseLocked(stream lb.Stream) {
+	delete(r.series, stream)
+	delete(r.repeated, stream)
+}
+
+// sweepLocked drops what has expired.
+func (r *Register) sweepLocked() {
+	for len(r.lost) > 0 && r.ageLocked(r.lost[0].at) > VerdictTime {
+		r.lost = r.lost[1:]
+	}
+
+	if r.logTime.Sub(r.sweptAt) < soon {
+		return
+	}
+
+	r.sweptAt = r.logTime
+	for stream := range r.series {
+		if r.currentLocked(stream) == nil {
+			r.releaseLocked(stream)
+		}
+	}
+}
