@@ -49,6 +49,8 @@ type Part struct {
 	Held  Finding   `json:"held,omitzero"` // the verdict, if the peer is an owner
 	Since time.Time `json:"since,omitzero"`
 	Local Finding   `json:"local,omitzero"` // trouble of a peer that is no owner, or of its pull
+	// Delivered is trouble of one protocol's viewers, if the source is steady.
+	Delivered Finding `json:"delivered,omitzero"`
 
 	Published bool           `json:"published,omitempty"`
 	Protocol  string         `json:"protocol,omitempty"` // of the publisher or the pull
@@ -127,6 +129,7 @@ func (m *Monitor) list(q Question) (listed []Part, unlisted int) {
 
 func (m *Monitor) part(name lb.Stream, s *stream) Part {
 	p := Part{Stream: name.String(), Ended: s.seen != m.tick, Published: s.isPublished(), Viewers: int(s.viewers), Behind: int(s.behind)}
+	p.Delivered = s.delivered
 	switch {
 	case s.isOwner:
 		p.Held = s.status.current()

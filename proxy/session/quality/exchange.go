@@ -34,15 +34,17 @@ type concern struct {
 }
 
 // noteConcern schedules the exchange for a stream whose viewers suffer at this peer.
-func (m *Monitor) noteConcern(s *stream, now time.Time) {
+func (m *Monitor) noteConcern(name lb.Stream, s *stream, now time.Time) {
 	if m.config.Ask == nil {
 		return
 	}
 	c := s.concern
 	needsOthers := s.behind > 0 && s.isPublished()
 	needsOwner := !s.isOwner && s.isLive() && (s.behind > 0 || s.local.Verdict.IsTrouble())
+	isUndelivered := s.delivered.Verdict.IsTrouble() && m.hasPublisher(name)
+	isConcerned := needsOthers || needsOwner || isUndelivered
 	switch {
-	case !needsOthers && !needsOwner:
+	case !isConcerned:
 		if c != nil && !c.isDue && now.Sub(c.askedAt) > othersLast {
 			s.concern = nil
 		}
@@ -143,10 +145,10 @@ func (m *Monitor) judgeDelivery(s *stream, now time.Time) Finding {
 		}
 		others = s.concern.others
 	}
-	if s.behind == 0 && len(others) == 0 {
+	if s.behind == 0 && len(others) == 0 && !s.delivered.Verdict.IsTrouble() {
 		return Finding{}
 	}
-	own := Part{peer: m.config.Node, Viewers: int(s.viewers), Behind: int(s.behind)}
+	own := Part{peer: m.config.Node, Viewers: int(s.viewers), Behind: int(s.behind), Delivered: s.delivered}
 	// The others' answers may still show pauses that the encoder has caused a little earlier.
 	wasSteady := slices.Contains([]Verdict{OK, ViewersSlow, OriginSlow}, s.status.Verdict)
 	return judgeParts(append([]Part{own}, others...), wasSteady && s.source != nil && s.source.isSteady())
@@ -157,7 +159,7 @@ func (m *Monitor) judgeDelivery(s *stream, now time.Time) Finding {
 func judgeParts(all []Part, isSteady bool) Finding {
 	var viewers, behind int
 	var where []string
-	var uneven Finding
+	var uneven, ofProtocol Finding
 	for _, p := range all {
 		switch {
 		case p.Local.Verdict == PeerOverloaded, p.Local.Verdict == OriginSlow:
@@ -165,6 +167,8 @@ func judgeParts(all []Part, isSteady bool) Finding {
 		case p.Local.Verdict.IsTrouble() && isSteady:
 			uneven = findingf(OriginSlow,
 				"The origin is slow: the encoder sends steadily, but the peer %s gets the stream unevenly. Look at the origin, and at the link between the two.", p.peer)
+		case p.Delivered.Verdict.IsTrouble() && isSteady:
+			ofProtocol = p.Delivered
 		}
 		viewers += p.Viewers
 		behind += p.Behind
@@ -175,7 +179,13 @@ func judgeParts(all []Part, isSteady bool) Finding {
 	if uneven.Verdict.IsTrouble() {
 		return uneven
 	}
-	return judgeViewers(viewers, behind, nameSome(where))
+
+	ofAll := judgeViewers(viewers, behind, nameSome(where))
+	if ofProtocol.Verdict.rank() > ofAll.Verdict.rank() {
+		return ofProtocol
+	}
+
+	return ofAll
 }
 
 // nameSome lists up to three names.

@@ -15,6 +15,7 @@ const (
 type evidence struct {
 	window window // not empty
 	traits
+	cadences [2]cadence // by track
 
 	roundTrip    time.Duration // to the encoder; 0: unknown
 	peer, origin string        // names
@@ -39,10 +40,12 @@ func (t traits) hasTimestamps() bool { return t.hasSound || t.hasPictures }
 type Finding struct {
 	Verdict Verdict `json:"verdict,omitempty"`
 	Text    string  `json:"text,omitempty"`
+
+	confirmed bool // a status need not wait for more evidence
 }
 
 func findingf(v Verdict, format string, args ...any) Finding {
-	return Finding{v, fmt.Sprintf(format, args...)}
+	return Finding{Verdict: v, Text: fmt.Sprintf(format, args...)}
 }
 
 // judge names the part at fault. It is a pure function.
@@ -50,7 +53,7 @@ func findingf(v Verdict, format string, args ...any) Finding {
 // The order matters. A starved peer makes every leg look bad, and an origin that does not read makes the
 // encoder look silent.
 func judge(e *evidence) Finding {
-	for _, rule := range []func(*evidence) Finding{judgePeer, judgeOrigin, judgePauses, judgePace, judgeLoss} {
+	for _, rule := range []func(*evidence) Finding{judgePeer, judgeOrigin, judgePauses, judgePace, judgeLoss, judgeFrameRate, judgeTracks} {
 		f := rule(e)
 		if f.Verdict.IsTrouble() {
 			return f
@@ -205,13 +208,18 @@ func (e *evidence) losesPackets() bool {
 	return lossy >= 4 && e.window.totals().loss() >= heavyLoss
 }
 
-// stalls blames the encoder, unless the round trip shows a queue somewhere on the way.
+// stalls blames the encoder, unless its link loses packets, or the round trip shows a queue on the way.
 func (e *evidence) stalls(symptom string) Finding {
 	const longRoundTrip = 800 * time.Millisecond // more than by satellite
 	if e.roundTrip >= longRoundTrip && !e.indirect {
 		return findingf(CannotTell, "Cannot tell whether the encoder is at fault: %s. Its packets also wait on the way%s, so look at its network and at the load of the peer %s.",
 			symptom, e.describeLink(), e.peer)
 	}
+
+	if t := e.window.totals(); t.lost >= 2 && t.loss() >= someLoss && !e.indirect {
+		return findingf(CannotTell, "Cannot tell whether the encoder is at fault: %s. Its network also loses packets%s, so look at that first.", symptom, e.describeLink())
+	}
+
 	return findingf(EncoderStalls, "The encoder stalls: %s. Its network is fine%s, so look at the encoder's CPU and its input.", symptom, e.describeLink())
 }
 

@@ -178,7 +178,7 @@ func (m *Monitor) withoutOwner(name lb.Stream, all []Part, gaps Gaps) Finding {
 
 // conclusion returns the report's first sentences. For a stream that is well, they point to past trouble.
 func (r *Report) conclusion() string {
-	text := explain(Finding{r.Verdict, r.Text}).Text
+	text := explain(Finding{Verdict: r.Verdict, Text: r.Text}).Text
 	if r.Trouble {
 		return text
 	}

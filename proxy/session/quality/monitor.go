@@ -4,7 +4,7 @@
 // Once a second, the [Monitor] takes these steps for each stream:
 //
 //  1. It turns the meter of the stream's source into a sample (source.go), and follows each viewer (viewers.go).
-//  2. A pure function judges the last ten samples (judge.go, pauses.go).
+//  2. A pure function judges the last ten samples (judge.go, pauses.go, tracks.go).
 //  3. A status keeps those findings from flapping (status.go). Its changes are logged and announced.
 //
 // The peer with the publisher owns the verdict. Other peers alert it when their viewers suffer (exchange.go).
@@ -80,6 +80,8 @@ type Monitor struct {
 	changes  []Change     // not yet sent to the other peers
 	series   func(lb.Stream) bool
 	handover handover
+
+	reconnects reconnects
 }
 
 // stream is what this peer knows of one stream.
@@ -88,6 +90,9 @@ type stream struct {
 	history *ring[step] // nil until there is a source, or a viewer falls behind
 	status  status      // if this peer is the owner
 	concern *concern    // nil while no viewer suffers
+
+	deliveries deliveries
+	delivered  Finding // about those
 
 	local Finding // about this peer and its pull
 	seen  uint64  // the last tick at which it had a session
@@ -130,7 +135,7 @@ func New(config Config) *Monitor {
 	if config.OnChange == nil {
 		config.OnChange = func(Change) {}
 	}
-	return &Monitor{config: config, wake: make(chan struct{}, 1), streams: make(map[lb.Stream]*stream)}
+	return &Monitor{config: config, wake: make(chan struct{}, 1), streams: make(map[lb.Stream]*stream), reconnects: make(reconnects)}
 }
 
 // Run reads the meters at each full second, when an idle peer wakes anyway, until ctx ends.
@@ -220,9 +225,11 @@ func (m *Monitor) sample(at moment) (changes []Change, forward func()) {
 		return nil, m.collect(entries, at)
 	}
 	ownTimer := judgeTimer(m.timer, m.config.Node)
+	m.reconnects.expire(at.now)
 	ended := 0
 	for name, s := range m.streams {
 		if s.seen != m.tick {
+			m.reconnects.left(s.source, at.now)
 			m.retire(name, s, &ended)
 			continue
 		}
@@ -266,6 +273,7 @@ func (m *Monitor) count(e *sessions.Entry, now time.Time) {
 	}
 
 	m.readViewer(e, now)
+	s.deliveries.count(e)
 	s.viewers++
 	if e.Meter().Trend.IsBehind {
 		s.behind++
@@ -303,6 +311,7 @@ func (m *Monitor) readViewer(e *sessions.Entry, now time.Time) {
 // readSource adds the new readings of a stream's source to its window and its history.
 func (m *Monitor) readSource(s *stream, at moment) {
 	if s.source != nil && s.source.entry != s.entry {
+		m.reconnects.left(s.source, at.now)
 		s.dropSource()
 	}
 	if s.entry == nil {
@@ -311,13 +320,19 @@ func (m *Monitor) readSource(s *stream, at moment) {
 	for _, r := range m.readings(s.entry, at) {
 		if s.source == nil {
 			s.source = &source{entry: s.entry, traits: traits{isPull: !s.isPublished()}}
+			m.reconnects.returned(s.source, at.now)
 		}
 		if s.isPublished() {
 			origin := s.entry.Origin()
 			r.Origin.Unanswered = max(r.Origin.Unanswered, m.config.OriginWait(&origin))
 		}
+
+		moved := s.source.followOrigin()
 		s.source.add(&r)
 		s.source.record(s.currentStep(at.now))
+		if moved {
+			s.forgetOriginPauses()
+		}
 	}
 }
 
@@ -342,13 +357,17 @@ func (m *Monitor) judge(name lb.Stream, s *stream, ownTimer Finding, now time.Ti
 		s.local = s.source.judge(m.config.Node, lastMinute(s.history, now))
 		calm.Verdict = OK
 	}
+	s.delivered = s.deliveries.judge(m.config.Node)
 	s.isOwner = s.isLive() && (s.isPublished() || !m.hasPublisher(name))
-	m.noteConcern(s, now)
+	m.noteConcern(name, s, now)
 	if !s.isOwner {
 		s.status = status{}
 		return false
 	}
 	f := s.local
+	if !f.Verdict.IsTrouble() {
+		f = m.reconnects.judge(name, now)
+	}
 	if !f.Verdict.IsTrouble() {
 		f = m.judgeDelivery(s, now)
 	}
@@ -379,6 +398,13 @@ func (m *Monitor) retire(name lb.Stream, s *stream, ended *int) {
 func (s *stream) dropSource() {
 	s.source = nil
 	s.status = status{}
+}
+
+// forgetOriginPauses keeps the pauses of one origin out of the next one's leg.
+func (s *stream) forgetOriginPauses() {
+	for i := range s.history.steps {
+		s.history.steps[i].originPauses = 0
+	}
 }
 
 func (s *stream) currentStep(now time.Time) *step {

@@ -39,6 +39,11 @@ type source struct {
 	pauses  uint32  // in total
 	encoder linkState
 	origin  linkState
+
+	cadences [2]cadence // by track
+
+	originName, formerOrigin string
+	sinceMove                uint8 // readings, up to windowSize + settleSamples
 }
 
 // linkState is what is kept of a [meter.Link] between two readings.
@@ -103,6 +108,9 @@ func (s *source) add(r *SourceReading) {
 func (s *source) learn(r *SourceReading) {
 	for track, flow := range r.Flow.Tracks {
 		s.frames[track] = uint8(min(int(s.frames[track])+flow.Frames, paceFrames))
+		if s.age > 0 { // the first frame advances no time
+			s.cadences[track].update(flow, r.Flow.Tracks[1-track])
+		}
 	}
 	s.hasPictures = s.frames[meter.Video] > 0
 	s.hasSound = s.frames[meter.Audio] > 0
@@ -210,11 +218,37 @@ func (s *source) record(to *step) {
 // originDelay is how far the origin is behind this peer.
 func (s sample) originDelay() millis { return max(s.originQueue, s.originWait) }
 
+// followOrigin must come before each reading. It reports whether the source has changed origins.
+func (s *source) followOrigin() (moved bool) {
+	name := s.entry.Origin().Name()
+	if name == s.originName {
+		s.sinceMove = min(s.sinceMove+1, windowSize+settleSamples)
+		return false
+	}
+
+	s.formerOrigin = s.originName
+	s.originName = name
+	s.sinceMove = 0
+
+	return s.formerOrigin != ""
+}
+
+// originAtFault names the former origin while the window has samples of it, unless the new one's samples
+// show trouble by themselves. The old connection may outlast the move by some readings.
+func (s *source) originAtFault() string {
+	own := s.window().last(max(int(s.sinceMove)-settleSamples, 0))
+	if s.formerOrigin == "" || len(own) == int(s.size) || judgeOrigin(&evidence{window: own}).Verdict.IsTrouble() {
+		return s.entry.Origin().Name()
+	}
+
+	return s.formerOrigin
+}
+
 // judge needs a window that is not empty.
 func (s *source) judge(peer string, recent minute) Finding {
 	return judge(&evidence{
-		window: s.window(), traits: s.traits, roundTrip: time.Duration(s.encoder.roundTrip * float32(time.Millisecond)),
-		peer: peer, origin: s.entry.Origin().Name(), recentPauses: recent.pauses, longestPause: recent.longestPause,
+		window: s.window(), traits: s.traits, cadences: s.cadences, roundTrip: time.Duration(s.encoder.roundTrip * float32(time.Millisecond)),
+		peer: peer, origin: s.originAtFault(), recentPauses: recent.pauses, longestPause: recent.longestPause,
 	})
 }
 

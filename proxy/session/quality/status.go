@@ -49,7 +49,8 @@ func (s *status) update(f Finding, now time.Time) (changed bool) {
 	if wasTrouble && isTrouble {
 		s.calm = 0
 	}
-	if !s.accepts(f.Verdict) {
+	isCertain := f.confirmed && !wasTrouble
+	if !isCertain && !s.accepts(f.Verdict) {
 		return false
 	}
 	if isTrouble && !wasTrouble {
