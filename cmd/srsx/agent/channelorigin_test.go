@@ -42,5 +42,6 @@ func TestMissingInputsAreInDoctorAndNotInTheLog(t *testing.T) {
 
 	_, findings, _ := p.Run("doctor")
 	requireTexts(t, "doctor", findings, "channel live/show", "off-air", "slate.mp4", "correct the path")
-	requireTexts(t, "inspect", p.MustRun(t, "channel", "inspect", "-format", "short", "live/show"), "warning", "correct the path")
+	_, inspected, _ := p.Run("channel", "inspect", "-format", "short", "live/show")
+	requireTexts(t, "inspect", inspected, "warning", "correct the path")
 }
