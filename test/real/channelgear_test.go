@@ -93,6 +93,7 @@ func (p gearPlan) perform(t *testing.T, flags string) {
 	main := p.main.marked(160, 1000)
 	backup := p.backup.marked(128, 1500)
 	slate := p.slate.marked(96, 700)
+	slate.evenness = evenness{} // a file has no uplink
 
 	g := p.start(t, slate.encode(t, "slate.mp4", time.Minute))
 	g.require(slateClip, slate)

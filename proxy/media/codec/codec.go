@@ -32,13 +32,13 @@ const MaxHeader = 4096
 // Format describes a track. A zero field is not known yet. Its methods read the bytes as Codec says,
 // and change nothing if they cannot.
 type Format struct {
-	Codec   string
-	Profile uint8 // as the codec numbers it: the object type of AAC, the layer of MP3
+	Codec string
 
 	SampleRate int // Hz, of the decoder's output
 	Channels   int
 
-	Width, Height int // pixels
+	Width, Height uint16 // pixels
+	Profile       uint8  // as the codec numbers it: the object type of AAC, the layer of MP3
 }
 
 // ProfileName names the profile (H.264, annex A.2; H.265, annex A.3; ISO 14496-3, table 1.17), or returns "".
@@ -101,7 +101,7 @@ func (f *Format) ReadFrame(frame []byte) {
 
 func (f *Format) setSize(width, height int) {
 	if min(width, height) > 0 && max(width, height) <= math.MaxUint16 {
-		f.Width = width
-		f.Height = height
+		f.Width = uint16(width)
+		f.Height = uint16(height)
 	}
 }

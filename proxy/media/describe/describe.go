@@ -150,8 +150,8 @@ func (t *track) describe() Track {
 		return d
 	}
 	d.Kind = Video
-	d.Width = t.Width
-	d.Height = t.Height
+	d.Width = int(t.Width)
+	d.Height = int(t.Height)
 	d.FrameRate = t.meter.frameRate()
 	d.KeyFrameInterval = t.meter.keyFrameInterval()
 	d.BFrames = t.meter.reordered

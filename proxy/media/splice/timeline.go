@@ -199,7 +199,8 @@ func (t *Timeline) isDiscontinuity(tr Track, at uint32) bool {
 	stepsBack := state.hasFrames && int32(at-state.last) < -maxStepBack
 	ahead := int32(at - t.latest)
 	jumps := ahead < -maxSkew || ahead > maxGap
-	return t.started && (stepsBack || jumps)
+	keepsItsPace := state.hasFrames && at-state.last <= maxJitter // the clocks of two tracks may drift apart
+	return t.started && (stepsBack || (jumps && !keepsItsPace))
 }
 
 // resume shifts the feed so that m follows the latest frame. With B-frames, a feed may break off

@@ -74,3 +74,14 @@ func TestTimelineIsSmallAndDoesNotAllocate(t *testing.T) {
 		}
 	}
 }
+
+func TestTracksThatDriftApartKeepTheirTimestamps(t *testing.T) {
+	var timeline Timeline
+	for n := range uint32(2000) {
+		for _, m := range []Message{{Video, 40 * n, []byte("\x17\x01abcd")}, {Audio, 37 * n, []byte("\xaf\x01a")}} {
+			if got, ok := timeline.Retime(m); !ok || got.Timestamp != m.Timestamp {
+				t.Fatalf("the frame at %d ms is at %d, %v", m.Timestamp, got.Timestamp, ok)
+			}
+		}
+	}
+}
