@@ -287,7 +287,7 @@ func TestEncodersClockDoesNotMatter(t *testing.T) {
 	}
 }
 
-func TestFirstKeyFrameOfANewHeaderRepeatsIt(t *testing.T) {
+func TestKeyFramesRepeatTheirHeader(t *testing.T) {
 	inStudio(t, usual(), func(s *studio) {
 		s.send("main")
 		s.start(s.spec("main", "slate"))
@@ -304,8 +304,8 @@ func TestFirstKeyFrameOfANewHeaderRepeatsIt(t *testing.T) {
 				}
 			}
 		})
-		if fmt.Sprint(repeats) != "[slate0]" {
-			t.Errorf("frames with parameter sets: %v; want the slate's first", repeats)
+		if fmt.Sprint(repeats) != "[main0 main2000 slate0 slate2000 slate4000]" {
+			t.Errorf("frames with parameter sets: %v; want all key frames", repeats)
 		}
 	})
 }

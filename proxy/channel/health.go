@@ -97,8 +97,12 @@ func (f *feed) measure(now time.Time, timeout time.Duration) {
 
 	f.rhythm.sample(now)
 	f.clock.usualGap = f.rhythm.usualGap
-	if now.Sub(f.clock.heardAt) >= cmp.Or(timeout, f.clock.silenceLimit()) {
+
+	silence := now.Sub(f.clock.heardAt)
+	if silence >= cmp.Or(timeout, f.clock.silenceLimit()) {
 		f.silentUntil = f.clock.position + recoveryTime
+	}
+	if silence >= f.clock.silenceLimit() {
 		f.rhythm.restartPace()
 	}
 

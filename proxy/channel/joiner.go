@@ -1,7 +1,6 @@
 package channel
 
 import (
-	"slices"
 	"time"
 
 	"srsx/proxy/media/splice"
@@ -20,7 +19,6 @@ type joiner struct {
 	shift    uint32 // from the timeline's timestamps to the stream's
 
 	videoHeader    splice.Message // the last one
-	hasNewHeader   bool           // no key frame has followed since it changed
 	hasSoundHeader bool
 
 	// Of the feed on air.
@@ -155,18 +153,16 @@ func (j *joiner) repeatsSoundHeader(m splice.Message) bool {
 	return repeats
 }
 
-// withParameterSets returns a message's data. The first key frame after a change of the video header
-// repeats that header's parameter sets.
+// withParameterSets returns a message's data. Each key frame repeats the parameter sets of its header,
+// because a switch may come just before or after it. ffmpeg's parser sees a new header only there, and
+// mpegts.js decodes the last picture before a switch with the next header.
 func (j *joiner) withParameterSets(m splice.Message, role splice.Kind, track splice.Track) []byte {
-	switch {
-	case track != splice.Track{Type: splice.Video}:
-	case role == splice.Header:
-		isOther := j.videoHeader.Data != nil && !slices.Equal(j.videoHeader.Data, m.Data)
-		j.hasNewHeader = j.hasNewHeader || isOther
-		j.videoHeader = m
-	case role == splice.KeyFrame && j.hasNewHeader:
-		j.hasNewHeader = false
+	if role == splice.KeyFrame {
 		return splice.WithParameterSets(m, j.videoHeader)
+	}
+
+	if role == splice.Header && track == (splice.Track{Type: splice.Video}) {
+		j.videoHeader = m
 	}
 	return m.Data
 }

@@ -118,7 +118,7 @@ func (a Address) String() string {
 	u := a.URL()
 	shown := u.Scheme + "://" + u.Host + "/"
 	app, _, hasName := strings.Cut(strings.Trim(u.EscapedPath(), "/"), "/")
-	if hasName && len(app) <= maxShownApp {
+	if hasName && len(app) <= maxShownApp && !strings.Contains(app, "@") { // that may be the end of a password
 		shown += app + "/"
 	}
 	return shown + hidden

@@ -16,6 +16,7 @@ func TestInputsAreShownWithoutKeys(t *testing.T) {
 		"RTMPS://h/live/a/b?key=SECRET":                 "rtmps://h/live/***",
 		"rtmp://h/SECRET":                               "rtmp://h/***",
 		"rtmp://h/live?key=SECRET/cam":                  "rtmp://h/***",
+		"rtmp://u:12/SECRET@h/live/cam":                 "rtmp://u:12/***",
 		"https://user:SECRET@[::1]/live/cam.flv#SECRET": "https://[::1]/live/***",
 		"https://h/SECRETSECRETSECRET/cam.flv":          "https://h/***",
 	} {
