@@ -166,7 +166,8 @@ func (n *Node) VisitKeepers() (ids []string) {
 // subscribe waits for the subscription or a timeout. The client resubscribes on reconnect.
 func (n *Node) subscribe(ctx context.Context) *redis.PubSub {
 	subscription := n.client().Subscribe(ctx, n.keys.peer+n.config.ID, n.keys.news)
-	_, _ = subscription.ReceiveTimeout(ctx, dialTimeout)
+	_, err := subscription.ReceiveTimeout(ctx, dialTimeout)
+	n.denials.note(err)
 	return subscription
 }
 

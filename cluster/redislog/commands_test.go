@@ -1,7 +1,6 @@
 package redislog_test
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
@@ -28,13 +27,13 @@ func TestDocumentedCommandsAreEnough(t *testing.T) {
 			join(t, server, "c").awaitReady(t) // from the base
 			requireNothingRefused(t, s)
 
-			err = s.Do(t.Context(), "ACL", "SETUSER", "srsx", "-hset").Err()
+			err = s.Do(t.Context(), "ACL", "SETUSER", "srsx", "-publish").Err()
 			if err != nil {
 				t.Fatal(err)
 			}
 			waittest.Eventually(t, "the refusal has a next step", func() bool {
-				var outage interface{ Remedy() string }
-				return errors.As(a.Decisive(), &outage) && strings.Contains(outage.Remedy(), "permissions")
+				a.AskOne(t.Context(), "b", nil)
+				return a.Denial() != nil && strings.Contains(redislog.Remedy(a.Denial()), "permissions")
 			})
 		})
 	}

@@ -137,6 +137,7 @@ func (l *Log) client() redis.UniversalClient { return *l.redis.Load() }
 // reconnect replaces all connections. Calls in flight fail.
 func (l *Log) reconnect() {
 	next := l.config.Server.client()
+	next.AddHook(&l.denials)
 	if old := l.redis.Swap(&next); old != nil {
 		_ = (*old).Close()
 	}
@@ -183,28 +184,6 @@ func (l *Log) explain(err error) error {
 
 // ErrUnreachable means that Redis is unreachable or failing. A proposal's outcome is unknown.
 var ErrUnreachable = errors.New("redis is out of reach")
-
-// outageError is why this peer cannot use Redis.
-type outageError struct{ error }
-
-func (e outageError) Unwrap() error { return e.error }
-
-// Remedy returns the operator's next step. It reads the text, because Redis wraps the errors of scripts.
-func (e outageError) Remedy() string {
-	has := func(word string) bool { return strings.Contains(e.Error(), word) }
-	switch {
-	case has("WRONGPASS"), has("NOAUTH"):
-		return "correct the user and password in -redis-url or -redis-password, and restart the peer"
-	case has("NOPERM"), has("ACL failure"), has("user executing the script"):
-		return "give the Redis user the permissions in docs/redis.md; ACL LOG shows what it lacks"
-	case has("OOM"):
-		return "free memory in Redis, or raise its maxmemory"
-	case has("READONLY"):
-		return "this Redis is a replica: promote it, or give the peer the address of the master"
-	default:
-		return "check that Redis runs and that this peer reaches it, and read its log"
-	}
-}
 
 // contact tracks whether Redis is reachable.
 type contact struct {

@@ -51,7 +51,8 @@ type Log struct {
 	backlog    []fsm.Command // owned by follow: internal commands to propose next
 	recent     recent        // owned by follow
 	emptySince time.Time     // owned by follow: when the log was found empty
-	needsBase  atomic.Bool   // this peer should write a new base
+	denials    denials
+	needsBase  atomic.Bool // this peer should write a new base
 	contact    contact
 	refusal    atomic.Pointer[error] // non-nil while Redis refuses writes
 	conflicts  atomic.Int64
@@ -145,10 +146,7 @@ func (l *Log) Await(ctx context.Context, index uint64) error {
 // Decisive returns nil if Redis is reachable and accepts writes, or else the reason.
 func (l *Log) Decisive() error {
 	if refusal := l.refusal.Load(); refusal != nil {
-		return outageError{fmt.Errorf("redis refuses writes: %w", *refusal)}
+		return fmt.Errorf("redis refuses writes: %w", *refusal)
 	}
-	if err := l.contact.err(); err != nil {
-		return outageError{err}
-	}
-	return nil
+	return l.contact.err()
 }

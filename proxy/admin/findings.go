@@ -194,7 +194,7 @@ func discoveryFindings(statuses map[lb.OriginID]discovery.Status, names *originN
 		err := statuses[id].Err
 		switch {
 		case errors.Is(err, kind.ErrUnauthorized):
-			warn("does not list its own streams: "+err.Error(), "set -origin-api-auth")
+			warn("does not list its own streams: "+err.Error(), "correct api_auth if its entry under origins has one, or else set -origin-api-auth")
 		case errors.Is(err, kind.ErrTooLarge):
 			warn("does not list its own streams: "+err.Error(), "check what answers at its API address")
 		case errors.Is(err, lb.ErrLimit):

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"srsx/cluster/redislog"
 	"srsx/proxy/admin/doctor"
 )
 
@@ -33,6 +34,11 @@ func (a *agent) serviceFindings() (findings []doctor.Finding) {
 		warn("DNS", failure, "check its address in srsx config show, and the DNS records of that name")
 	}
 
+	if g, usesRedis := a.group.(*redisGroup); usesRedis {
+		if err := g.Denial(); err != nil {
+			warn("Redis", "a command was refused in the last minute: "+err.Error(), redislog.Remedy(err))
+		}
+	}
 	if a.traces != nil {
 		if err := a.traces.Failure(); err != nil {
 			warn("traces", "spans are not sent: "+err.Error(), "check the collector, OTEL_EXPORTER_OTLP_ENDPOINT and OTEL_EXPORTER_OTLP_HEADERS")

@@ -90,9 +90,7 @@ type redisError struct{ error }
 func (e redisError) Unwrap() error { return e.error }
 
 // Remedy returns the operator's next step.
-func (redisError) Remedy() string {
-	return "check Redis from this host (redis-cli -h HOST ping); the peer reconnects by itself"
-}
+func (e redisError) Remedy() string { return redislog.Remedy(e.error) }
 
 func (g *redisGroup) runBalancer(ctx context.Context) { g.balancer.Run(ctx, g) }
 func (g *redisGroup) writeSnapshot(w io.Writer) error { return g.SaveSnapshot(w) }

@@ -154,6 +154,9 @@ func checkPorts(ctx context.Context, p Peer) Finding {
 func checkClock(ctx context.Context, p Peer) Finding {
 	const maxSkew = 2 * time.Second // allows for whole seconds and a busy host
 	check := "clock of " + p.Name
+	if p.System == "" && p.Gossip == "" {
+		return Finding{Check: check, Level: Unknown, What: "is not compared: the address of its system API is not known"}
+	}
 	if p.System == "" {
 		return Finding{Check: check, Level: Unknown, What: "its system API is off"}
 	}
