@@ -97,6 +97,14 @@ func TestPeersFindTheOrigins(t *testing.T) {
 	}
 }
 
+func TestServicesHaveNoSessionAffinity(t *testing.T) {
+	for name, service := range decode(t).services {
+		if service.Spec.SessionAffinity == corev1.ServiceAffinityClientIP {
+			t.Errorf("service %s has session affinity, which the default controller of AWS refuses", name)
+		}
+	}
+}
+
 func TestPodsFitASmallNode(t *testing.T) {
 	m := decode(t)
 	requested := func(replicas *int32, pod corev1.PodTemplateSpec) int64 {

@@ -19,6 +19,10 @@ func TestUnitIsHardened(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if !strings.Contains(string(text), "\nReadWritePaths=-/srv/srsx-acme\n") {
+		t.Error("the documented folder for a shared -acme-dir is read-only")
+	}
+
 	unit := filepath.Join(t.TempDir(), "srsx.service")
 	installed := strings.ReplaceAll(string(text), "/usr/bin/srsx", toolPath(t, "true")) // srsx is not installed here
 	err = os.WriteFile(unit, []byte(installed), 0o600)

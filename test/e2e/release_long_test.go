@@ -136,4 +136,7 @@ func TestImageRunsWithoutRoot(t *testing.T) {
 			t.Errorf("srsx %s in the image: %v\n%s", command, err, out)
 		}
 	}
+
+	t.Run("public CAs", func(t *testing.T) { imageKnowsPublicCAs(t, root) })
+	t.Run("private CA", func(t *testing.T) { imageTrustsAPrivateCA(t, root) })
 }
