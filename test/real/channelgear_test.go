@@ -173,7 +173,7 @@ func (g *gearShow) require(clip string, want gear) {
 	g.t.Helper()
 
 	g.awaitOnAir(clip)
-	g.pass(3 * want.evenness.period) // the channel learns from the first two gaps
+	g.pass(3 * want.period()) // the channel learns from the first two gaps
 	g.awaitOnAir(clip)
 
 	file := filepath.Join(g.t.TempDir(), "seen.flv")

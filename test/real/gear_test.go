@@ -59,6 +59,14 @@ func (g gear) marked(width, hertz int) gear {
 	return g
 }
 
+// period returns the time between the gaps in which a channel gets the input. SRS sends nine frames at once.
+func (g gear) period() time.Duration {
+	if g.hertz > 0 || g.fps == 0 {
+		return g.evenness.period
+	}
+	return max(g.evenness.period, 9*time.Second/time.Duration(g.fps))
+}
+
 // encode returns a file with key frames a second apart.
 func (g gear) encode(t *testing.T, name string, length time.Duration) string {
 	var inputs, options string
