@@ -28,9 +28,18 @@ func (m *Machine) next() *upstream {
 // reviewInput makes the player's upstreams match its targets.
 func (m *Machine) reviewInput(targets proxy.Targets) {
 	current := m.current()
-	if current == nil || len(m.recoveries) > 0 || current.stall != nil {
+	if current == nil || len(m.recoveries) > 0 {
 		return
 	}
+
+	if current.stall != nil {
+		if targets.Role(current.origin.ID) != proxy.Live {
+			current.stall.shorten(m.now)
+		}
+
+		return
+	}
+
 	if targets.Role(current.origin.ID) == proxy.Gone {
 		m.doubt(current, proxy.ErrOriginLost)
 		return

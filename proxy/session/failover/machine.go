@@ -256,6 +256,7 @@ func (m *Machine) confirmJoin(u *upstream) {
 func (m *Machine) flowing(u *upstream) {
 	if u.stall != nil {
 		u.stall.passed = true
+		u.stall.shorten(m.now)
 	}
 	if !m.config.Publish && u.phase == active && !u.proven {
 		u.proven = true

@@ -269,6 +269,21 @@ func TestStalledOriginIsKeptUntilThereIsABetterOne(t *testing.T) {
 	}
 }
 
+func TestPlayerAwaitsRetransmissionWhenFailoverIsCalledOff(t *testing.T) {
+	calledOff := func() *script {
+		s := newScript(t, false)
+		s.retarget("").recovered(1, "b").want("Recover a, Open 2 b")
+		s.retarget("").want("Close 2, Recover b")
+		s.recovered(2, "a").wait(10 * time.Second).want("")
+
+		return s
+	}
+
+	calledOff().send(failover.Flowing{ID: 1}).wantRest()
+	calledOff().wait(5 * time.Second).want("Close 1, Open 3 a")
+	calledOff().retarget("").wait(time.Second).want("Close 1, Recover a")
+}
+
 func TestOriginThatNeverReadsEndsThePublisher(t *testing.T) {
 	s := newScript(t, true)
 	s.send(failover.Stalled{ID: 1, Err: os.ErrDeadlineExceeded}).recovered(1, "a").wait(time.Second)

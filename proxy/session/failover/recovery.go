@@ -76,7 +76,7 @@ func (m *Machine) recovered(e Recovered) {
 	case e.Dismissed:
 		m.dismissed(r)
 	case m.fallback != nil && isSameProcess(m.fallback.origin, e.Origin):
-		m.restoreFallback()
+		m.restoreFallback(r.from.ID)
 	default:
 		m.resume(r, e.Origin)
 	}

@@ -1,6 +1,10 @@
 package failover
 
-import "time"
+import (
+	"time"
+
+	"srsx/lb"
+)
 
 // An upstream may stall and recover: a slow disk, or a virtual machine that is being moved. Without
 // a proxy its client would only wait. So a session's last working upstream becomes its fallback, and
@@ -11,6 +15,9 @@ const (
 	stallRetry = time.Second
 	// probationTime is how long a fallback has to pass media once its origin is healthy again.
 	probationTime = time.Second
+	// retransmitWait is the probation of a player whose failover is called off. TCP doubles its timeout
+	// during an outage (RFC 6298 section 5.5), so media can stay away for as long again as the line did.
+	retransmitWait = 15 * time.Second
 	// stallMemory is how soon a second stall at a healthy origin must come to end a publisher.
 	stallMemory = time.Minute
 )
@@ -20,6 +27,13 @@ type stall struct {
 	cause  error
 	ends   time.Time
 	passed bool // media has passed during the probation
+}
+
+// shorten leaves at most probationTime of a probation.
+func (s *stall) shorten(now time.Time) {
+	if latest := now.Add(probationTime); latest.Before(s.ends) {
+		s.ends = latest
+	}
 }
 
 // doubt handles an upstream that is still connected, although it has stalled or its origin is gone.
@@ -56,12 +70,18 @@ func (m *Machine) dropFallback() {
 }
 
 // restoreFallback goes on with the fallback, because its origin is healthy again. Its connection
-// may not have survived, so it is on probation.
-func (m *Machine) restoreFallback() {
+// may not have survived, so it is on probation. from is the origin that the session has tried last.
+func (m *Machine) restoreFallback(from lb.OriginID) {
 	u := m.fallback
+
+	probation := probationTime
+	if !m.config.Publish && from != u.origin.ID {
+		probation = retransmitWait
+	}
+
 	m.fallback = nil
 	m.failures = 0
-	u.stall = &stall{cause: u.stall.cause, ends: m.now.Add(probationTime)}
+	u.stall = &stall{cause: u.stall.cause, ends: m.now.Add(probation)}
 	m.upstreams = append([]*upstream{u}, m.upstreams...)
 }
 
