@@ -129,13 +129,13 @@ func (m *Monitor) list(q Question) (listed []Part, unlisted int) {
 
 func (m *Monitor) part(name lb.Stream, s *stream) Part {
 	p := Part{Stream: name.String(), Ended: s.seen != m.tick, Published: s.isPublished(), Viewers: int(s.viewers), Behind: int(s.behind)}
-	p.Delivered = s.delivered
+	p.Delivered = s.readDetails().delivered
 	switch {
 	case s.isOwner:
 		p.Held = s.status.current()
 		p.Since = time.Unix(s.status.since, 0)
-	case s.local.Verdict.IsTrouble():
-		p.Local = s.local
+	case s.readDetails().local.Verdict.IsTrouble():
+		p.Local = s.readDetails().local
 	}
 	if s.entry != nil {
 		p.Protocol = s.entry.Request.Kind
@@ -164,7 +164,7 @@ func (m *Monitor) media(e *sessions.Entry) describe.Media {
 func (m *Monitor) detail(name lb.Stream, s *stream, now time.Time) *Detail {
 	node := m.config.Node
 	d := &Detail{Peer: Peer{Name: node, DelayMS: m.timer.totals().late.Milliseconds()}, Points: make([]Point, historyLength)}
-	d.Peer.Overloaded = s.local.Verdict == PeerOverloaded
+	d.Peer.Overloaded = s.readDetails().local.Verdict == PeerOverloaded
 	viewers := slices.DeleteFunc(m.config.Table.OfStream(name), func(e *sessions.Entry) bool { return !e.IsViewer() })
 	d.Audience, d.Worst = audienceOf(viewers, node)
 	if s.source != nil {

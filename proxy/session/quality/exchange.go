@@ -40,8 +40,8 @@ func (m *Monitor) noteConcern(name lb.Stream, s *stream, now time.Time) {
 	}
 	c := s.concern
 	needsOthers := s.behind > 0 && s.isPublished()
-	needsOwner := !s.isOwner && s.isLive() && (s.behind > 0 || s.local.Verdict.IsTrouble())
-	isUndelivered := s.delivered.Verdict.IsTrouble() && m.hasPublisher(name)
+	needsOwner := !s.isOwner && s.isLive() && (s.behind > 0 || s.readDetails().local.Verdict.IsTrouble())
+	isUndelivered := s.readDetails().delivered.Verdict.IsTrouble() && m.hasPublisher(name)
 	isConcerned := needsOthers || needsOwner || isUndelivered
 	switch {
 	case !isConcerned:
@@ -145,10 +145,10 @@ func (m *Monitor) judgeDelivery(s *stream, now time.Time) Finding {
 		}
 		others = s.concern.others
 	}
-	if s.behind == 0 && len(others) == 0 && !s.delivered.Verdict.IsTrouble() {
+	if s.behind == 0 && len(others) == 0 && !s.readDetails().delivered.Verdict.IsTrouble() {
 		return Finding{}
 	}
-	own := Part{peer: m.config.Node, Viewers: int(s.viewers), Behind: int(s.behind), Delivered: s.delivered}
+	own := Part{peer: m.config.Node, Viewers: int(s.viewers), Behind: int(s.behind), Delivered: s.readDetails().delivered}
 	// The others' answers may still show pauses that the encoder has caused a little earlier.
 	wasSteady := slices.Contains([]Verdict{OK, ViewersSlow, OriginSlow}, s.status.Verdict)
 	return judgeParts(append([]Part{own}, others...), wasSteady && s.source != nil && s.source.isSteady())

@@ -40,8 +40,6 @@ func (t traits) hasTimestamps() bool { return t.hasSound || t.hasPictures }
 type Finding struct {
 	Verdict Verdict `json:"verdict,omitempty"`
 	Text    string  `json:"text,omitempty"`
-
-	confirmed bool // a status need not wait for more evidence
 }
 
 func findingf(v Verdict, format string, args ...any) Finding {

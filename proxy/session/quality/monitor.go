@@ -74,7 +74,7 @@ type Monitor struct {
 
 	mu       sync.Mutex // guards what follows, and the Trend of each session's meter
 	streams  map[lb.Stream]*stream
-	tick     uint64
+	tick     uint32
 	timer    window       // only how late each tick was
 	delays   ring[millis] // the same, for five minutes
 	changes  []Change     // not yet sent to the other peers
@@ -90,15 +90,35 @@ type stream struct {
 	history *ring[step] // nil until there is a source, or a viewer falls behind
 	status  status      // if this peer is the owner
 	concern *concern    // nil while no viewer suffers
+	details *details    // nil until there is a viewer or a finding
 
-	deliveries deliveries
-	delivered  Finding // about those
-
-	local Finding // about this peer and its pull
-	seen  uint64  // the last tick at which it had a session
 	census
+	seen       uint32 // the last tick at which it had a session
 	isOwner    bool
 	hadTrouble bool
+}
+
+// details is the part of a stream that a healthy publisher alone does not need.
+type details struct {
+	local      Finding // about this peer and its pull
+	deliveries deliveries
+	delivered  Finding // about those
+}
+
+func (s *stream) readDetails() details {
+	if s.details == nil {
+		return details{}
+	}
+
+	return *s.details
+}
+
+func (s *stream) ensureDetails() *details {
+	if s.details == nil {
+		s.details = &details{}
+	}
+
+	return s.details
 }
 
 // census is a stream's sessions at one tick.
@@ -273,7 +293,7 @@ func (m *Monitor) count(e *sessions.Entry, now time.Time) {
 	}
 
 	m.readViewer(e, now)
-	s.deliveries.count(e)
+	s.ensureDetails().deliveries.count(e)
 	s.viewers++
 	if e.Meter().Trend.IsBehind {
 		s.behind++
@@ -298,7 +318,7 @@ func (m *Monitor) readViewer(e *sessions.Entry, now time.Time) {
 		e.Meter().Trend = m.handover.viewers[e.ID]
 		return
 	}
-	if !isDue(e, m.tick, now) {
+	if !isDue(e, uint64(m.tick), now) {
 		return
 	}
 	defer panics.Recover(e.Cancel)
@@ -351,22 +371,28 @@ func (m *Monitor) readings(e *sessions.Entry, at moment) []SourceReading {
 
 // judge updates a stream's verdict, and reports whether that is a change to announce.
 func (m *Monitor) judge(name lb.Stream, s *stream, ownTimer Finding, now time.Time) (changed bool) {
-	s.local = ownTimer
+	f := ownTimer
 	calm := Finding{Verdict: Unmeasured}
 	if s.source != nil {
-		s.local = s.source.judge(m.config.Node, lastMinute(s.history, now))
+		f = s.source.judge(m.config.Node, lastMinute(s.history, now))
 		calm.Verdict = OK
 	}
-	s.delivered = s.deliveries.judge(m.config.Node)
+
+	if s.details != nil || f.Verdict.IsTrouble() {
+		d := s.ensureDetails()
+		d.local = f
+		d.delivered = d.deliveries.judge(m.config.Node)
+	}
+
 	s.isOwner = s.isLive() && (s.isPublished() || !m.hasPublisher(name))
 	m.noteConcern(name, s, now)
 	if !s.isOwner {
 		s.status = status{}
 		return false
 	}
-	f := s.local
 	if !f.Verdict.IsTrouble() {
 		f = m.reconnects.judge(name, now)
+		s.status.certain = f.Verdict.IsTrouble()
 	}
 	if !f.Verdict.IsTrouble() {
 		f = m.judgeDelivery(s, now)
@@ -385,7 +411,7 @@ func (m *Monitor) hasPublisher(name lb.Stream) bool {
 
 // retire handles a stream without sessions. ended counts those that are kept.
 func (m *Monitor) retire(name lb.Stream, s *stream, ended *int) {
-	const keptTicks = historyLength * uint64(historyStep/time.Second)
+	const keptTicks = historyLength * uint32(historyStep/time.Second)
 	if !s.hadTrouble || m.tick-s.seen > keptTicks || *ended >= maxEnded {
 		delete(m.streams, name)
 		return

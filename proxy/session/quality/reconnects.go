@@ -68,9 +68,6 @@ func (r reconnects) judge(name lb.Stream, now time.Time) Finding {
 		return Finding{}
 	}
 
-	f := findingf(CannotTell, "The encoder has reconnected %d times in %.0f s. Look at its log and its network, and at the reasons of \"session ended\" in the peer's log.",
+	return findingf(CannotTell, "The encoder has reconnected %d times in %.0f s. Look at its log and its network, and at the reasons of \"session ended\" in the peer's log.",
 		series.count, now.Sub(series.first).Seconds())
-	f.confirmed = true
-
-	return f
 }

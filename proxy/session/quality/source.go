@@ -3,6 +3,7 @@ package quality
 import (
 	"math"
 	"time"
+	"unique"
 
 	"srsx/proxy/session/meter"
 	"srsx/proxy/session/sessions"
@@ -42,9 +43,12 @@ type source struct {
 
 	cadences [2]cadence // by track
 
-	originName, formerOrigin string
 	sinceMove                uint8 // readings, up to windowSize + settleSamples
+	originName, formerOrigin internedName
 }
+
+// internedName takes half the room of a string. The zero value is no name.
+type internedName = unique.Handle[string]
 
 // linkState is what is kept of a [meter.Link] between two readings.
 type linkState struct {
@@ -220,7 +224,7 @@ func (s sample) originDelay() millis { return max(s.originQueue, s.originWait) }
 
 // followOrigin must come before each reading. It reports whether the source has changed origins.
 func (s *source) followOrigin() (moved bool) {
-	name := s.entry.Origin().Name()
+	name := unique.Make(s.entry.Origin().Name())
 	if name == s.originName {
 		s.sinceMove = min(s.sinceMove+1, windowSize+settleSamples)
 		return false
@@ -230,18 +234,18 @@ func (s *source) followOrigin() (moved bool) {
 	s.originName = name
 	s.sinceMove = 0
 
-	return s.formerOrigin != ""
+	return s.formerOrigin != internedName{}
 }
 
 // originAtFault names the former origin while the window has samples of it, unless the new one's samples
 // show trouble by themselves. The old connection may outlast the move by some readings.
 func (s *source) originAtFault() string {
 	own := s.window().last(max(int(s.sinceMove)-settleSamples, 0))
-	if s.formerOrigin == "" || len(own) == int(s.size) || judgeOrigin(&evidence{window: own}).Verdict.IsTrouble() {
+	if s.formerOrigin == (internedName{}) || len(own) == int(s.size) || judgeOrigin(&evidence{window: own}).Verdict.IsTrouble() {
 		return s.entry.Origin().Name()
 	}
 
-	return s.formerOrigin
+	return s.formerOrigin.Value()
 }
 
 // judge needs a window that is not empty.

@@ -29,10 +29,14 @@ type status struct {
 	latest   uint8 // the rank of the last finding's verdict
 	streak   uint8 // findings in a row that had it
 	switched bool  // this trouble has followed another
+	certain  bool  // the next finding needs no more evidence
 }
 
 // update takes a finding. It reports whether trouble has begun, changed or ended.
 func (s *status) update(f Finding, now time.Time) (changed bool) {
+	certain := s.certain
+	s.certain = false
+
 	if s.Verdict == "" {
 		*s = status{Finding: Finding{Verdict: OK}, since: now.Unix()}
 	}
@@ -49,7 +53,7 @@ func (s *status) update(f Finding, now time.Time) (changed bool) {
 	if wasTrouble && isTrouble {
 		s.calm = 0
 	}
-	isCertain := f.confirmed && !wasTrouble
+	isCertain := certain && !wasTrouble
 	if !isCertain && !s.accepts(f.Verdict) {
 		return false
 	}

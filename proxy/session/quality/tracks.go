@@ -2,6 +2,7 @@ package quality
 
 import (
 	"fmt"
+	"math"
 	"time"
 
 	"srsx/proxy/session/meter"
@@ -12,11 +13,10 @@ import (
 
 // Times of a [cadence], in readings.
 const (
-	variesAfter = 3   // below the usual rate, and then back at it, make a rate variable
+	variesAfter = 3   // with few frames or none make a rate variable for good
 	steadyAfter = 5   // in a row at one rate make it the usual one
-	dropsAfter  = 8   // in a row below the usual rate are trouble
-	stopsAfter  = 10  // in a row without a frame are trouble
-	acceptAfter = 300 // at a lower rate make it the usual one
+	stopsAfter  = 30  // in a row without a frame are trouble
+	acceptAfter = 240 // at a lower rate make it the usual one
 )
 
 const (
@@ -24,18 +24,16 @@ const (
 	minSteadyRate = 5
 	// dropShare is the share of its usual rate below which a track drops frames.
 	dropShare = 0.8
-	// restShare is the share below which it looks like a screen at rest instead.
-	restShare = 0.25
 )
 
 // cadence compares the frame rate of a track with the rate that it has kept before.
 type cadence struct {
-	usual  float32 // frames a second of media time; 0: it has kept none
-	mean   float32 // of the readings that even counts
-	low    uint16  // readings in a row below the usual rate
-	absent uint16  // readings in a row with frames of the other track only
-	even   uint8   // readings in a row with evenly spaced frames
-	dips   uint16  // low readings from which it has recovered, since it was last even for a minute
+	usual  uint8  // frames a second of media time; 0: it has kept none
+	least  uint8  // the lowest rate of the readings that even counts
+	low    uint8  // readings in a row below the usual rate, up to acceptAfter
+	even   uint8  // readings in a row with evenly spaced frames, up to steadyAfter
+	absent uint16 // readings in a row with frames of the other track only
+	dips   uint16 // readings with few frames or none, up to its last frame
 }
 
 // update takes one reading of a track, and that of the other track.
@@ -49,44 +47,43 @@ func (c *cadence) update(own, other meter.TrackFlow) {
 	}
 
 	rate := float32(ratio(float64(own.Frames), own.Advance.Seconds()))
+	c.dips = saturate(int(c.dips) + int(c.absent))
 	c.absent = 0
 	c.learn(rate, own.Step)
 
-	if rate < dropShare*c.usual {
-		c.low = saturate(int(c.low) + 1)
+	if rate < max(dropShare*float32(c.usual), minSteadyRate) {
+		c.dips = saturate(int(c.dips) + 1)
+		c.low = min(c.low+1, acceptAfter)
 		return
 	}
 
-	c.dips = saturate(int(c.dips) + int(c.low))
 	c.low = 0
 }
 
 func (c *cadence) learn(rate float32, longestStep time.Duration) {
-	const maxSpacing, longEven = 5, 60 // frame times, since RTP has B-frames out of order; readings
+	const maxSpacing = 5 // frame times, since RTP has B-frames out of order
 
 	if rate < minSteadyRate || float32(longestStep.Seconds())*rate > maxSpacing {
 		c.even = 0
 		return
 	}
 
-	if min(rate, c.mean) < dropShare*max(rate, c.mean) {
+	rounded := uint8(min(rate+0.5, math.MaxUint8))
+	if least := float32(c.least); c.even == 0 || min(rate, least) < dropShare*max(rate, least) {
 		c.even = 0
+		c.least = rounded
 	}
 
-	c.even = min(c.even+1, longEven)
-	c.mean += (rate - c.mean) / float32(c.even)
+	c.even = min(c.even+1, steadyAfter)
+	c.least = min(c.least, rounded)
 
-	isAccepted := c.mean > c.usual || c.low >= acceptAfter
+	isAccepted := c.least > c.usual || c.low >= acceptAfter
 	if c.even >= steadyAfter && isAccepted {
-		c.usual = c.mean
-	}
-
-	if c.even == longEven && c.low == 0 {
-		c.dips = 0
+		c.usual = c.least
 	}
 }
 
-// isConstant is false for a variable frame rate, which leaves its usual value again and again.
+// isConstant is false for a variable frame rate.
 func (c *cadence) isConstant() bool { return c.usual > 0 && c.dips < variesAfter }
 
 // judgeTracks finds a track that has stopped while the other goes on.
@@ -110,7 +107,8 @@ func judgeTracks(e *evidence) Finding {
 	return Finding{}
 }
 
-// judgeFrameRate finds an encoder that stays in time by dropping pictures.
+// judgeFrameRate finds an encoder that stays in time on a full link by dropping pictures. On a free link,
+// fewer pictures are no evidence, because a variable frame rate looks the same.
 func judgeFrameRate(e *evidence) Finding {
 	c := &e.cadences[meter.Video]
 	t := e.window.totals()
@@ -119,18 +117,9 @@ func judgeFrameRate(e *evidence) Finding {
 		return Finding{}
 	}
 
-	symptom := fmt.Sprintf("%.0f of its usual %.0f pictures a second arrive", rate, c.usual)
-	if isLinkFull := ratio(t.partial, t.elapsed) >= 0.7; isLinkFull {
-		return e.badNetwork("is too slow", symptom)
-	}
-
-	if !c.isConstant() || c.low < dropsAfter || rate < restShare*float64(c.usual) {
+	if isLinkFull := ratio(t.partial, t.elapsed) >= 0.7; !isLinkFull {
 		return Finding{}
 	}
 
-	if e.isPull {
-		return e.unevenUpstream(symptom)
-	}
-
-	return e.stalls(symptom)
+	return e.badNetwork("is too slow", fmt.Sprintf("%.0f of its usual %d pictures a second arrive", rate, c.usual))
 }

@@ -31,27 +31,40 @@ func TestTracksAreJudgedAgainstTheirPast(t *testing.T) {
 
 		return 40 * ms
 	}
+	clipAmongSlides := func(stamp time.Duration) time.Duration {
+		if stamp >= 45*time.Second && stamp < 2*time.Minute {
+			return 40 * ms
+		}
+
+		return 45 * time.Second
+	}
 
 	for name, c := range map[string]struct {
 		scene scene
 		want  Verdict
 		text  string
 	}{
-		"frozen picture":         {scene{video: changes(40*ms, time.Hour), audio: sound}, EncoderStalls, "no picture for"},
-		"lost sound":             {scene{video: every(40 * ms), audio: changes(23*ms, time.Hour)}, EncoderStalls, "no sound for"},
-		"half of the frames":     {scene{video: changes(40*ms, 80*ms), audio: sound}, EncoderStalls, "of its usual 25"},
-		"the same without sound": {scene{video: changes(20*ms, 40*ms)}, EncoderStalls, "25 of its usual 50"},
-		"drops on a full link":   {scene{video: skips(40*ms, faultAt), audio: sound}.during(fullLink), EncoderNetwork, "of its usual 25"},
+		"frozen picture":       {scene{video: changes(40*ms, time.Hour), audio: sound}, EncoderStalls, "no picture for"},
+		"lost sound":           {scene{video: every(40 * ms), audio: changes(23*ms, time.Hour)}, EncoderStalls, "no sound for"},
+		"drops on a full link": {scene{video: skips(40*ms, faultAt), audio: sound}.during(fullLink), EncoderNetwork, "of its usual 25"},
 
 		"rare slides":        {scene{video: every(30 * time.Second), audio: sound}, OK, ""},
 		"screen at rest":     {scene{video: changes(40*ms, time.Second), audio: sound}, OK, ""},
 		"screen that varies": {scene{video: screen, audio: sound}, OK, ""},
+		"half of the rate":   {scene{video: changes(40*ms, 80*ms), audio: sound}, OK, ""},
+		"clip among slides":  {scene{video: clipAmongSlides, audio: sound}, OK, ""},
+		"first rest":         {scene{video: changes(40*ms, 25*time.Second), audio: sound}, OK, ""},
 		"higher rate":        {scene{video: changes(40*ms, 20*ms), audio: sound}, OK, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
+			delay := 12 * time.Second
+			if c.want == EncoderStalls {
+				delay = (stopsAfter + 2) * time.Second
+			}
+
 			for _, phase := range phases {
 				c.scene.play(3*time.Minute, phase, func(at time.Duration, st *status) {
-					isDue := at > faultAt+12*time.Second
+					isDue := at > faultAt+delay
 					if isDue && (st.Verdict != c.want || !strings.Contains(st.Text, c.text)) {
 						t.Fatalf("at %v: %s %q; want %s %q", at, st.Verdict, st.Text, c.want, c.text)
 					}
