@@ -92,10 +92,13 @@ func (m *Machine) loseOutput(u *upstream, cause error) {
 	hasSpare := m.hasActiveBesides(u)
 	hasOthers := len(m.recoveries) > 0 || m.find(func(other *upstream) bool { return other.phase != waiting || !other.joining }) != nil
 	wasRefused := errors.Is(cause, proxy.ErrRefused) || m.now.Sub(u.openedAt) < refusalWait
+	// MediaMTX refuses later, after it has read the tracks. While the old origin is fed, the move can be undone.
+	isMoving := m.find(func(other *upstream) bool { return other.phase == active && !other.leavingAt.IsZero() }) != nil
+
 	switch {
 	case hasSpare && !u.leavingAt.IsZero():
 		m.do(Left{u.origin})
-	case hasOthers && u.joining, hasSpare && wasRefused:
+	case hasOthers && u.joining, hasSpare && wasRefused, hasSpare && isMoving:
 		m.do(Joined{u.origin, cause})
 		m.add(u.origin, rejoinDelay).joining = true
 	case hasSpare:
