@@ -54,6 +54,8 @@ func TestListsThatGuardNothingGetAWarning(t *testing.T) {
 		"access:\n  play:\n#  - allow: none":                  ":2: access: play: has no value",
 		paidRules + "\n---\n" + paidRules:                     ":3: access: play: replaces the list",
 		"access:\n  play:\n  - {match: '^a/.+', allow: none}": `:3: access: play[0]: "^a/.+" can never match`,
+
+		"access: {play: [{match: TV.example/a/*, allow: none}]}": "can never match",
 	} {
 		requireSaid(t, p, "config apply "+agenttest.WriteFile(t, text), want)
 	}

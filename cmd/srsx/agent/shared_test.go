@@ -219,7 +219,7 @@ func TestSinglePeerKeepsItsSharedConfiguration(t *testing.T) {
 		t.Error("a restart has lost the rule")
 	}
 	applyShared(t, p, freeRule)
-	p.MustRun(t, "snapshot", "restore", backup)
+	requireSaid(t, p, "snapshot restore "+backup, "closes paid/*")
 	requireTexts(t, "history", p.MustRun(t, "config", "history"), "version 1 of a backup")
 	if !guardsPaid(t, p) {
 		t.Error("the restore has not brought the rule back")
@@ -267,7 +267,7 @@ func TestFailedReloadStaysVisible(t *testing.T) {
 		t.Errorf("after a failed reload, the rule or the metric is gone, or doctor says\n%s", doctor)
 	}
 	p.WriteConfig(t, freeRule)
-	p.MustRun(t, "reload")
+	requireSaid(t, p, "reload", "opens paid/*")
 	_, doctor, _ = p.Run("doctor")
 	if strings.Contains(doctor, "acess") || p.Metric(t, "srsx_config_reload_failed") != 0 {
 		t.Errorf("after a good reload, the metric stays, or doctor says\n%s", doctor)

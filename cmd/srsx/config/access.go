@@ -80,13 +80,27 @@ func (c *Config) warnUnlistedVHosts(direction string, entries []AccessRule) {
 	for i, entry := range entries {
 		for _, text := range entry.Match {
 			first, rest, _ := strings.Cut(strings.TrimPrefix(text, "/"), "/")
-			mayBeVHost := strings.Contains(first, ".") && strings.ContainsAny(rest, "/*")
-			if mayBeVHost && !slices.ContainsFunc(c.VHosts, access.NewPattern(first).Matches) {
-				c.warn("access: %s[%d]: match: %s is not in the section vhosts, so the rule applies only to clients that use this "+
-					"host name; add it there, spelt the same, if it is a vhost", direction, i, first)
+			isHostName := strings.Contains(first, ".") || strings.EqualFold(first, "localhost")
+			mayBeVHost := isHostName && strings.ContainsAny(rest, "/*")
+			if !mayBeVHost || slices.ContainsFunc(c.VHosts, access.NewPattern(first).Matches) {
+				continue
 			}
+
+			effect := "can never match"
+			if c.appliesUnlisted(first) {
+				effect = "applies only to clients that use this host name"
+			}
+			c.warn("access: %s[%d]: match: %s is not in the section vhosts, so the rule %s; add it there, spelt the same, if it is a vhost",
+				direction, i, first, effect)
 		}
 	}
+}
+
+// appliesUnlisted reports whether rules see a host name that is no vhost. They see it in lower case.
+func (c *Config) appliesUnlisted(host string) bool {
+	vhosts, _ := identify.NewVHosts(c.VHosts...) // checkSections reports an error
+	host = strings.ReplaceAll(host, "*", "x")
+	return host == strings.ToLower(host) && vhosts.Unlisted(host, "") != ""
 }
 
 func readAccessRules(direction string, entries []AccessRule) (rules []access.Rule, err error) {

@@ -96,6 +96,10 @@ func (c *comparison) patterns() (patterns []Pattern) {
 	var starred []Pattern
 	for _, r := range slices.Concat(c.before.policy.of(c.publish).rules, c.after.policy.of(c.publish).rules) {
 		for _, p := range r.Match {
+			if p.slip() != "" {
+				continue
+			}
+
 			patterns = append(patterns, p)
 			if len(starred) < maxPaired && strings.Contains(p.text, "*") && !slices.Contains(starred, p) {
 				starred = append(starred, p)

@@ -37,7 +37,7 @@ func (g *Guard) SignPull(stream lb.Stream, query string) string {
 	secret := streamkey.Find(query)
 	isOperators := secret != "" && strings.Contains(g.peers.PullQuery, secret)
 	if !isOperators {
-		query = streamkey.RemoveAll(query)
+		query = streamkey.RemoveAll(g.Keys().Remove(query))
 	}
 
 	if !g.HasRules(false) {

@@ -57,7 +57,7 @@ func (l *ruleList) unmatched() (found []string) {
 
 		for _, p := range patterns {
 			if why := l.whyUnmatched(r, p); why != "" && len(found) < maxLines {
-				found = append(found, fmt.Sprintf("access: %s[%d]: %+q can never match: %s", l.direction, i, p.text, why))
+				found = append(found, fmt.Sprintf("access: %s[%d]: %+q can never match a stream: %s", l.direction, i, p.text, why))
 			}
 		}
 	}
@@ -71,8 +71,8 @@ var (
 	invisible     = regexp.MustCompile(`[\pC\pZ]`)
 )
 
-// whyUnmatched returns "" for a pattern that can decide.
-func (l *ruleList) whyUnmatched(r *rule, p Pattern) string {
+// slip says why a pattern matches no name of a stream, or returns "".
+func (p Pattern) slip() string {
 	switch {
 	case foreignSyntax.MatchString(p.text):
 		return "only * is special in a pattern, and all else is taken literally; write a list such as [paid/*, gold/*]"
@@ -83,7 +83,16 @@ func (l *ruleList) whyUnmatched(r *rule, p Pattern) string {
 	case invisible.MatchString(p.text):
 		return "it has an invisible character"
 	case identify.TrimMediaExt(p.text) != p.text:
-		return "a rule is for a stream in all formats; leave out the extension"
+		return "it guards one address at most, and no other format; leave out the extension"
+	default:
+		return ""
+	}
+}
+
+// whyUnmatched returns "" for a pattern that can decide.
+func (l *ruleList) whyUnmatched(r *rule, p Pattern) string {
+	if why := p.slip(); why != "" {
+		return why
 	}
 
 	if earlier := l.shadowOf(r, p); earlier != nil {

@@ -54,7 +54,7 @@ func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (p permi
 	}
 
 	if err == nil && g.needsHooks(&req, grant) {
-		p, err = g.askHooks(ctx, id, forHooks(req, grant))
+		p, err = g.askHooks(ctx, id, g.forHooks(req, grant))
 	}
 	if err != nil {
 		g.releaseSlot(&req)
@@ -73,7 +73,7 @@ func (g *gate) needsHooks(req *proxy.Request, grant proxy.Grant) bool {
 }
 
 func (g *gate) leave(id uint64, req proxy.Request, p permit, used proxy.Usage) {
-	g.notifyHooks(id, forHooks(req, p.grant), p.hooked, used)
+	g.notifyHooks(id, g.forHooks(req, p.grant), p.hooked, used)
 	g.releaseSlot(&req)
 }
 
@@ -102,9 +102,9 @@ func (g *gate) releaseSlot(req *proxy.Request) {
 }
 
 // forHooks returns a request with the ID of its stream key in place of the secret.
-func forHooks(req proxy.Request, grant proxy.Grant) proxy.Request {
+func (g *gate) forHooks(req proxy.Request, grant proxy.Grant) proxy.Request {
 	req.KeyID = grant.KeyID
-	req.Query = streamkey.RemoveAll(req.Query)
+	req.Query = streamkey.RemoveAll(g.rules.Keys().Remove(req.Query))
 	req.TcURL = streamkey.RemoveAll(req.TcURL)
 	req.Page = streamkey.RemoveAll(req.Page)
 	return req

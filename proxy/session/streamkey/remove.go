@@ -52,6 +52,8 @@ func (s Shown) IsName(text string) bool {
 // Remove is [RemoveAll] for a text that has the secret of a known key. It returns any other text unchanged.
 func (k Keys) Remove(text string) string {
 	const maxText = 1 << 12 // bounds the hashes; no address for the next hop has so much of secrets
+
+	text = k.maskMangled(text)
 	if !mayHaveSecret(text) {
 		return text
 	}
@@ -59,6 +61,24 @@ func (k Keys) Remove(text string) string {
 	found := strings.Join(lookalike.FindAllString(text, -1), "")
 	if len(found) > maxText || k.hasKnown(found) {
 		return RemoveAll(text)
+	}
+	return text
+}
+
+// keyValue matches a parameter "key" or a bearer token that is long enough for a secret.
+var keyValue = regexp.MustCompile(`(key=|Bearer )[^&,;/?#]{32,64}`)
+
+// maskMangled replaces a known secret that has lost its prefix, where a client shows its key.
+func (k Keys) maskMangled(text string) string {
+	if !strings.Contains(text, "key=") && !strings.HasPrefix(text, "Bearer ") {
+		return text
+	}
+
+	const maxValues = 8 // bounds the hashes
+	for _, found := range keyValue.FindAllStringSubmatch(text, maxValues) {
+		if Find(found[0]) == "" && k.hasKnown(found[0]) {
+			text = strings.ReplaceAll(text, found[0], found[1]+mask)
+		}
 	}
 	return text
 }

@@ -14,6 +14,10 @@ func TestRemoveTakesOutKnownKeysOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	if got := issuer.Remove("cam?key=" + known[1:] + "&t=1"); got != "cam?key=sxk_redacted&t=1" {
+		t.Errorf("a key without its first letter becomes %s", got)
+	}
+
 	for text, want := range map[string]string{
 		"#!::r=a/b?key=K,m=publish":     "#!::r=a/b,m=publish",
 		"#!::r=a/b?t=1&key=K,m=publish": "#!::r=a/b?t=1,m=publish",
