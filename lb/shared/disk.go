@@ -95,20 +95,11 @@ func (s *Store) Commit() error {
 	}
 
 	if err := s.Save(); err != nil {
-		return unsavedError{err}
+		return undecidedError{"the change is in force, but a restart would lose it", err}
 	}
 
 	return nil
 }
-
-// unsavedError matches [lb.ErrUndecided], whose own text is about placements.
-type unsavedError struct{ cause error }
-
-func (e unsavedError) Error() string {
-	return "the change is in force, but a restart would lose it: " + e.cause.Error()
-}
-
-func (e unsavedError) Unwrap() []error { return []error{e.cause, lb.ErrUndecided} }
 
 // saveLoop saves each change until ctx ends.
 func (s *Store) saveLoop(ctx context.Context) {

@@ -1,13 +1,17 @@
 package shared_test
 
 import (
+	"context"
 	"errors"
 	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"srsx/cluster/itemfile"
+	"srsx/fsm"
+	"srsx/lb"
 	"srsx/lb/shared"
 )
 
@@ -38,6 +42,25 @@ func TestRepeatedChangeFailsUntilItIsSaved(t *testing.T) {
 		}
 		if n := p.ForSuccessor().Len(); n != 1 {
 			t.Errorf("a hot restart passes %d saved items; want only the identity", n)
+		}
+	})
+}
+
+type lostLog struct{ *site }
+
+func (lostLog) Propose(context.Context, ...fsm.Command) ([]fsm.Result, error) {
+	return nil, context.DeadlineExceeded
+}
+
+func TestRevocationWithoutTheLogSaysThatTheKeyWorks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newSite(shared.Redis, "a").newPeer(t)
+		id := p.create("cam")
+		p.Attach(lostLog{p.site})
+
+		_, err := p.keys.Revoke(t.Context(), id)
+		if !errors.Is(err, lb.ErrUndecided) || !strings.Contains(err.Error(), "still works") || strings.Contains(err.Error(), "placement") {
+			t.Errorf("Revoke = %v", err)
 		}
 	})
 }

@@ -2,6 +2,7 @@ package shared
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -15,9 +16,20 @@ const (
 	joinTimeout = 5 * time.Second // for which a write waits for [Store.Join]
 )
 
-var errStarting = fmt.Errorf("%w: the peer is starting", lb.ErrUndecided)
+var errStarting = undecided(errors.New("the peer is starting"))
 
-func undecided(err error) error { return fmt.Errorf("%w: %w", lb.ErrUndecided, err) }
+// undecidedError matches [lb.ErrUndecided], whose own text is about placements.
+type undecidedError struct {
+	effect string
+	cause  error
+}
+
+func (e undecidedError) Error() string   { return e.effect + ": " + e.cause.Error() }
+func (e undecidedError) Unwrap() []error { return []error{e.cause, lb.ErrUndecided} }
+
+func undecided(cause error) error {
+	return undecidedError{"the change may not be in force, so repeat it", cause}
+}
 
 // AllReadTables implements [lb.Store].
 func (s *Store) AllReadTables() error {

@@ -56,8 +56,9 @@ func keyQueryOf(r *http.Request) (query streamkey.Query, err error) {
 	}
 
 	values := r.URL.Query()
-	query = streamkey.Query{
-		Prefix: strings.TrimPrefix(values.Get("prefix"), lb.DefaultVHost+"/"), Start: page.Start, Count: page.Count,
+	query = streamkey.Query{Prefix: strings.TrimPrefix(values.Get("prefix"), lb.DefaultVHost+"/"), Start: page.Start, Count: page.Count}
+	if strings.HasPrefix(query.Prefix, "/") || strings.Contains(query.Prefix, "*") {
+		jsonapi.Warn(r, "no stream can match this prefix; write the start of a name, such as live/, without * or a leading slash")
 	}
 	if values.Has("note") && values.Get("note") == "" {
 		return query, jsonapi.BadField("note", "is empty; omit it to list all keys")
@@ -93,7 +94,7 @@ func warnOfIgnoredFilters(r *http.Request) {
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if slices.Contains(others, name) || len(jsonapi.Warnings(r)) == maxWarnings {
+		if slices.Contains(others, name) || len(jsonapi.Warnings(r)) >= maxWarnings {
 			continue
 		}
 

@@ -71,6 +71,10 @@ func TestNoFilterOfKeysIsIgnoredSilently(t *testing.T) {
 		code, _, errs := p.Run("key", "list", flag, "")
 		agenttest.RequireOneLine(t, flag, code, want, errs, "is empty")
 	}
+	for _, prefix := range []string{"/live/", "live/*"} {
+		code, _, errs := p.Run("key", "list", "-prefix", prefix)
+		agenttest.RequireOneLine(t, prefix, code, command.ExitOK, errs, "no stream can match")
+	}
 	for _, query := range []string{"user=1", "note=100%", "note=a;b"} {
 		_, answer := p.Local().Call(t, "GET", "/api/v1/keys?"+query, "")
 		requireTexts(t, query, answer, "does not narrow the list")

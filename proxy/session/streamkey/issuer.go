@@ -103,6 +103,10 @@ func (i *Issuer) Revoke(ctx context.Context, id string) (Change, error) {
 
 		return writes, nil
 	})
+	if errors.Is(err, lb.ErrUndecided) && !i.IsRevoked(id) {
+		err = fmt.Errorf("the key still works here; %w", err)
+	}
+
 	return i.lastChange(keyTable, id), err
 }
 
