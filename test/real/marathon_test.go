@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"flag"
-	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -157,21 +156,10 @@ const observePage = `{
 }`
 
 func openPage(t *testing.T, name string, at server, via string) *page {
-	options := append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.Flag("no-sandbox", os.Geteuid() == 0), chromedp.DisableGPU, chromedp.Flag("autoplay-policy", "no-user-gesture-required"),
-		chromedp.Flag("disable-features", "Translate,WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,SpareRendererForSitePerProcess"),
-		chromedp.UserDataDir(t.TempDir()), chromedp.WindowSize(320, 480), chromedp.WSURLReadTimeout(time.Minute),
-	)
-	ctx, stop := chromedp.NewExecAllocator(t.Context(), options...)
-	t.Cleanup(stop)
-	ctx, stop = chromedp.NewContext(ctx)
-	t.Cleanup(stop)
-	err := chromedp.Do(ctx, chromedp.Navigate("http://"+at.HTTP+"/?stream="+at.stream()+"&via="+via))
-	if err == nil {
-		_, err = chromedp.Run(ctx, chromedp.Evaluate[bool](observePage))
-	}
+	ctx := startBrowser(t, "http://"+at.HTTP+"/?stream="+at.stream()+"&via="+via)
+	_, err := chromedp.Run(ctx, chromedp.Evaluate[bool](observePage))
 	if err != nil {
-		t.Fatalf("open the player page in Chromium (make deps installs it): %v", err)
+		t.Fatalf("observe the player page: %v", err)
 	}
 	return &page{name: name, via: via, ctx: ctx}
 }

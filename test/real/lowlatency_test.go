@@ -1,0 +1,115 @@
+package real
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"srsx/test/clips"
+	"srsx/test/realorigin"
+	"srsx/test/waittest"
+)
+
+var lowLatencyGOP = flag.Duration("low-latency-gop", time.Second, "time between key frames in the test of low-latency HLS")
+
+// lowLatencyConfig leaves MediaMTX its own defaults for HLS.
+func lowLatencyConfig() string {
+	return regexp.MustCompile(`hls(Variant|AlwaysRemux|SegmentDuration):.*\n`).ReplaceAllString(mediaMTXConfig, "")
+}
+
+// hlsPlayer starts hls.js with its defaults. Unlike the player page, it does not reconnect.
+const hlsPlayer = `(() => {
+	const video = Object.assign(document.createElement('video'), {muted: true, autoplay: true, width: 96});
+	const player = {url: %q, video, errors: [], run: -1};
+	const hls = new Hls();
+	hls.on(Hls.Events.ERROR, (_, e) => player.errors.push((e.fatal ? 'fatal ' : '') + e.details));
+	hls.on(Hls.Events.FRAG_CHANGED, (_, {frag}) => {
+		if (frag.cc > player.run) Object.assign(player, {run: frag.cc, before: video.getVideoPlaybackQuality().totalVideoFrames});
+	});
+	document.body.prepend(video);
+	hls.loadSource(player.url);
+	hls.attachMedia(video);
+	(window.players ??= []).push(player);
+})()`
+
+func TestLowLatencyHLSSurvivesADrainAndACrash(t *testing.T) {
+	t.Parallel()
+	for _, p := range origins(t) {
+		if p.Kind == realorigin.MediaMTX {
+			t.Run(p.Name, func(t *testing.T) { watchLowLatency(t, p) })
+		}
+	}
+}
+
+func watchLowLatency(t *testing.T, p realorigin.Program) {
+	var config strings.Builder
+	running := make(map[string]*realorigin.Origin)
+	for _, id := range []string{"a", "b", "c"} {
+		running[id] = realorigin.Start(t, p, strings.Replace(lowLatencyConfig(), "{log}", logOf(t, id), 1))
+		config.WriteString(entry(id, p.Kind, running[id].Ports))
+	}
+	proxy, edge := startProxyAndEdge(t, config.String(), clips.Kind{Name: "low-latency", GOP: *lowLatencyGOP})
+
+	page := startBrowser(t, "http://"+proxy.HTTP)
+	for _, host := range []string{proxy.HTTP, edge.HTTP} {
+		url := "http://" + host + "/" + stream + ".m3u8"
+		awaitHLS(t, url)
+		evaluate(page, t, fmt.Sprintf(hlsPlayer, url))
+	}
+	requireRun(page, t, 0)
+
+	if _, problem, code := proxy.CLI(t, "origin", "drain", proxy.Placements(t)[stream].Origin, "-wait", "-yes"); code != 0 {
+		t.Fatalf("drain: %s", problem)
+	}
+	requireRun(page, t, 1)
+
+	running[proxy.Placements(t)[stream].Origin].Kill()
+	requireRun(page, t, 2)
+}
+
+// requireRun waits until each player has decoded three seconds after a number of discontinuities.
+func requireRun(page context.Context, t *testing.T, run int) {
+	t.Helper()
+	plays := fmt.Sprintf("players.every((p) => p.run >= %d && p.video.getVideoPlaybackQuality().totalVideoFrames > p.before + 75)", run)
+	hasPlayed := waittest.Poll(patience+2**lowLatencyGOP, func() bool { return evaluate(page, t, plays) == "true" })
+
+	state := evaluate(page, t, "JSON.stringify(players)")
+	if !hasPlayed || strings.Contains(state, "fatal") || strings.Contains(state, "ParsingError") {
+		t.Fatalf("after %d changes of origins: %s", run, state)
+	}
+	t.Log(state)
+}
+
+func startBrowser(t *testing.T, url string) context.Context {
+	t.Helper()
+	options := append(chromedp.DefaultExecAllocatorOptions[:],
+		chromedp.Flag("no-sandbox", os.Geteuid() == 0), chromedp.DisableGPU, chromedp.Flag("autoplay-policy", "no-user-gesture-required"),
+		chromedp.Flag("disable-features", "Translate,WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,SpareRendererForSitePerProcess"),
+		chromedp.UserDataDir(t.TempDir()), chromedp.WindowSize(320, 480), chromedp.WSURLReadTimeout(time.Minute),
+	)
+	ctx, stop := chromedp.NewExecAllocator(t.Context(), options...)
+	t.Cleanup(stop)
+	ctx, stop = chromedp.NewContext(ctx)
+	t.Cleanup(stop)
+
+	if err := chromedp.Do(ctx, chromedp.Navigate(url)); err != nil {
+		t.Fatalf("open %s in Chromium (make deps installs it): %v", url, err)
+	}
+	return ctx
+}
+
+func evaluate(page context.Context, t *testing.T, expression string) string {
+	t.Helper()
+	text, err := chromedp.Run(page, chromedp.Evaluate[string]("String("+expression+")"))
+	if err != nil {
+		t.Fatalf("%s: %v", expression, err)
+	}
+	return text
+}
