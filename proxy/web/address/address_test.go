@@ -87,6 +87,13 @@ func TestSpellingOfNames(t *testing.T) {
 	}
 }
 
+func TestStreamNamedIndexGetsItsFolder(t *testing.T) {
+	list := bookOf(t, "nginx-rtmp").Lasting(address.Request{Stream: live("index")})
+	if got := list[len(list)-1].Rest; got != "/live/index/index.m3u8" {
+		t.Errorf("HLS is at %s; want the stream's folder", got)
+	}
+}
+
 func TestOnlyOperatorsLearnThatAStreamIsLive(t *testing.T) {
 	book := bookOf(t, "srs", "mediamtx")
 	ask := func(serve http.HandlerFunc) string {

@@ -38,11 +38,7 @@ func (b Book) servedBy(origins []lb.Origin, r Request) []Address {
 		return Of(r)
 	}
 
-	// MediaMTX would take /live/my_stream.m3u8 for a file of the path "live".
-	needsFolder := slices.ContainsFunc(origins, func(o lb.Origin) bool {
-		isFolderFile := b.ProfileOf(o).IsFolderFile
-		return isFolderFile != nil && isFolderFile(r.Stream.Name+".m3u8")
-	})
+	needsFolder := slices.ContainsFunc(origins, func(o lb.Origin) bool { return b.isFileName(o, r.Stream.Name) })
 
 	served := []Address{}
 	for _, a := range Of(r) {
@@ -56,6 +52,14 @@ func (b Book) servedBy(origins []lb.Origin, r Request) []Address {
 		served = append(served, a)
 	}
 	return served
+}
+
+// isFileName reports whether an origin may take /live/NAME.m3u8 for a file in the folder of the path "live".
+func (b Book) isFileName(o lb.Origin, name string) bool {
+	if isFolderFile := b.ProfileOf(o).IsFolderFile; isFolderFile != nil {
+		return isFolderFile(name + ".m3u8")
+	}
+	return name == "index" && !b.isSRS(o)
 }
 
 func (b Book) serves(o lb.Origin, a Address) bool {
