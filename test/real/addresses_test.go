@@ -64,11 +64,10 @@ func TestBothPlaylistsPlayAfterAMoveToAnotherKind(t *testing.T) {
 	programs := origins(t)
 	var config strings.Builder
 	for _, p := range programs {
-		text := map[realorigin.Kind]string{realorigin.SRS: srsConfig, realorigin.MediaMTX: lowLatencyConfig(), realorigin.Nginx: nginxConfig}[p.Kind]
-		o := realorigin.Start(t, p, p.WithoutLaterSettings(strings.Replace(text, "{log}", logOf(t, p.Name), 1)))
+		o := (&show{origin: p, clip: "plain"}).startOrigin(t, p.Name)
 		config.WriteString(entry(p.Name, p.Kind, o.Ports))
 	}
-	proxy, edge := startProxyAndEdge(t, config.String(), clips.Plain())
+	proxy, edge := startProxyAndEdge(t, config.String())
 
 	for _, p := range programs {
 		if _, problem, code := proxy.CLI(t, "placement", "move", stream, "-to", p.Name, "-yes"); code != 0 {
@@ -84,12 +83,12 @@ func TestBothPlaylistsPlayAfterAMoveToAnotherKind(t *testing.T) {
 }
 
 // startProxyAndEdge also publishes a clip. entries are the proxy's origins.
-func startProxyAndEdge(t *testing.T, entries string, kind clips.Kind) (proxy, edge *peertest.Peer) {
+func startProxyAndEdge(t *testing.T, entries string) (proxy, edge *peertest.Peer) {
 	t.Helper()
 	proxy = peertest.Start(t, peertest.Options{Node: "proxy", Config: "origins:\n" + entries})
 	edge = peertest.Start(t, peertest.Options{Node: "edge", Config: "role: edge\norigins:\n" + entry("proxy", realorigin.SRS, proxy.Ports)})
 
-	publish(t, server{Ports: proxy.Ports, name: "proxy"}, rtmp, kind)
+	publish(t, server{Ports: proxy.Ports, name: "proxy"}, rtmp, clips.Plain())
 	waittest.Eventually(t, "the stream is published", func() bool { return proxy.Placements(t)[stream].Publishing })
 	return proxy, edge
 }

@@ -2,7 +2,6 @@ package real
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"os"
 	"regexp"
@@ -12,12 +11,9 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"srsx/test/clips"
 	"srsx/test/realorigin"
 	"srsx/test/waittest"
 )
-
-var lowLatencyGOP = flag.Duration("low-latency-gop", time.Second, "time between key frames in the test of low-latency HLS")
 
 // lowLatencyConfig leaves MediaMTX its own defaults for HLS.
 func lowLatencyConfig() string {
@@ -39,7 +35,8 @@ const hlsPlayer = `(() => {
 	(window.players ??= []).push(player);
 })()`
 
-func TestLowLatencyHLSSurvivesADrainAndACrash(t *testing.T) {
+// A browser at the live edge needs an idle machine, so only make real runs this test.
+func TestHardChangesOfLowLatencyHLS(t *testing.T) {
 	t.Parallel()
 	for _, p := range origins(t) {
 		if p.Kind == realorigin.MediaMTX {
@@ -55,7 +52,7 @@ func watchLowLatency(t *testing.T, p realorigin.Program) {
 		running[id] = realorigin.Start(t, p, strings.Replace(lowLatencyConfig(), "{log}", logOf(t, id), 1))
 		config.WriteString(entry(id, p.Kind, running[id].Ports))
 	}
-	proxy, edge := startProxyAndEdge(t, config.String(), clips.Kind{Name: "low-latency", GOP: *lowLatencyGOP})
+	proxy, edge := startProxyAndEdge(t, config.String())
 
 	page := startBrowser(t, "http://"+proxy.HTTP)
 	for _, host := range []string{proxy.HTTP, edge.HTTP} {
@@ -78,7 +75,7 @@ func watchLowLatency(t *testing.T, p realorigin.Program) {
 func requireRun(page context.Context, t *testing.T, run int) {
 	t.Helper()
 	plays := fmt.Sprintf("players.every((p) => p.run >= %d && p.video.getVideoPlaybackQuality().totalVideoFrames > p.before + 75)", run)
-	hasPlayed := waittest.Poll(patience+2**lowLatencyGOP, func() bool { return evaluate(page, t, plays) == "true" })
+	hasPlayed := waittest.Poll(patience, func() bool { return evaluate(page, t, plays) == "true" })
 
 	state := evaluate(page, t, "JSON.stringify(players)")
 	if !hasPlayed || strings.Contains(state, "fatal") || strings.Contains(state, "ParsingError") {
