@@ -107,6 +107,31 @@ func TestPlayerIsToldOfAMoveToAnotherLayout(t *testing.T) {
 	p.Read(t, "/live/cam/index.m3u8")
 }
 
+func TestLastPlaylistDoesNotHideAMoveIntoAFolder(t *testing.T) {
+	t.Parallel()
+	first := origintest.Start(t, origintest.Config{Script: playtest.Answer(playtest.Playlist(playtest.Listing("old-1.ts")))})
+	next := origintest.Start(t, origintest.Config{Script: playtest.Answer(playlistAt("/live/cam/index.m3u8"))})
+	byID := map[lb.OriginID]kind.Layout{playtest.Static(next).ID: kind.InFolder}
+	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{first}, Change: func(c *httpstream.Config) {
+		c.VHosts = c.VHosts.WithDialects(layouts(func(o lb.Origin) kind.Layout { return byID[o.ID] }))
+	}})
+	p.Read(t, "/live/cam.m3u8?hls_ctx=abc")
+
+	p.Register(t, next)
+	if err := p.Balancer.Move(t.Context(), lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}, playtest.Static(next).ID); err != nil {
+		t.Fatal(err)
+	}
+
+	// Without a publisher, a search would find the old file.
+	if err := p.Balancer.Remove(t.Context(), playtest.Static(first).ID); err != nil {
+		t.Fatal(err)
+	}
+
+	if text := p.Read(t, "/live/cam.m3u8"); !strings.Contains(text, "cam-1.ts") {
+		t.Errorf("a new viewer gets %q; want the next origin's playlist", text)
+	}
+}
+
 func TestLinksThatAreBoundToTheClientsAddress(t *testing.T) {
 	t.Parallel()
 	serve := func(w http.ResponseWriter, r *http.Request) {

@@ -103,7 +103,8 @@ func (p *playlistProxy) relay(w *http1.Writer) error {
 	p.restrictCaching(&response.Header)
 
 	sections := s.fallbackForStatus(p.Context(), p.tracked, p.fingerprint, response.Status)
-	if sections != nil && !s.changesLayout(sections, origin) {
+	isInFolderNow := isAtOtherAddress(response) && !isEntry(p.URL.Path)
+	if sections != nil && !isInFolderNow && !s.changesLayout(sections, origin) {
 		return p.writeFallback(w, sections)
 	}
 
