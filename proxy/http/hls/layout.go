@@ -91,6 +91,12 @@ func (s *Server) probeOtherAddress(ctx context.Context, o lb.Origin, out *http1.
 	return s.probe(ctx, o, out, file)
 }
 
+// hasLeftAddress confirms otherAddressField before the last playlist is given up. A playlist that is missing
+// in its folder may only be waiting for the next origin's first segment.
+func (s *Server) hasLeftAddress(ctx context.Context, o lb.Origin, out *http1.OriginRequest) bool {
+	return !isEntry(out.URL.Path) || s.probeOtherAddress(ctx, o, out)
+}
+
 func isAtOtherAddress(response *http1.Response) bool {
 	return response.Header.Get(otherAddressField) != ""
 }

@@ -103,8 +103,8 @@ func (p *playlistProxy) relay(w *http1.Writer) error {
 	p.restrictCaching(&response.Header)
 
 	sections := s.fallbackForStatus(p.Context(), p.tracked, p.fingerprint, response.Status)
-	isInFolderNow := isAtOtherAddress(response) && !isEntry(p.URL.Path)
-	if sections != nil && !isInFolderNow && !s.changesLayout(sections, origin) {
+	hasLeft := sections != nil && isAtOtherAddress(response) && s.hasLeftAddress(p.Context(), origin, p.originRequest(p.query))
+	if sections != nil && !hasLeft && !s.changesLayout(sections, origin) {
 		return p.writeFallback(w, sections)
 	}
 

@@ -84,8 +84,8 @@ func (p *playlistPull) run(ctx context.Context) error {
 	}
 	if status := p.entry.status; status != http.StatusOK {
 		p.sections = s.fallbackForStatus(ctx, p.tracked, fingerprint, status)
-		isInFolderNow := p.entry.atOther && !isEntry(p.file.Path)
-		if isInFolderNow || s.changesLayout(p.sections, origin) {
+		hasLeft := p.sections != nil && p.entry.atOther && s.hasLeftAddress(ctx, origin, p.originRequest(pull, p.query))
+		if hasLeft || s.changesLayout(p.sections, origin) {
 			p.sections = nil
 			p.entry.status = errOtherLayout.Status
 		}
