@@ -22,6 +22,7 @@ func TestPeerOfAnotherFleetIsSetAside(t *testing.T) {
 		"a cluster with rules only in file": {backend: shared.Raft, isBlank: true},
 	} {
 		inBubble(t, name, func(t *testing.T) {
+			t.Helper()
 			spare := newSite(c.backend, c.from).newPeer(t)
 			foreign := spare.create("test")
 			if c.isLegacy {
@@ -65,6 +66,7 @@ func TestFleetOutlivesItsLog(t *testing.T) {
 		"another backend": func(_, _ *peer) *site { return newSite(shared.Raft, "") },
 	} {
 		inBubble(t, name, func(t *testing.T) {
+			t.Helper()
 			stale := newSite(shared.Redis, "a").newPeer(t)
 			current := stale.site.newPeer(t)
 			revoked := current.create("cam")

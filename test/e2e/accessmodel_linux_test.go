@@ -79,8 +79,14 @@ type modelStep struct {
 // run has a round for each lasting fault. A round draws the order of all steps, and then repairs the fault.
 func (m *accessModel) run() {
 	steps := []modelStep{
-		{"create", m.create}, {"revoke", m.revoke}, {"apply", m.apply}, {"rollback", m.rollBack}, {"restore", m.restore},
-		{"restart", func() { m.restart(m.random.IntN(len(m.peers))) }}, {"flush", m.flush}, {"clock", m.shiftClock},
+		{"create", m.create},
+		{"revoke", m.revoke},
+		{"apply", m.apply},
+		{"rollback", m.rollBack},
+		{"restore", m.restore},
+		{"restart", func() { m.restart(m.random.IntN(len(m.peers))) }},
+		{"flush", m.flush},
+		{"clock", m.shiftClock},
 	}
 	faults := []modelStep{{"full disk", m.fillDisk}, {"partition", m.cutOff}, {"foreign fleet", m.meetForeignFleet}}
 

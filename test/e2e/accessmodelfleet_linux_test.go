@@ -232,7 +232,7 @@ func (f *modelFleet) flush() {
 	}
 
 	client := redis.NewClient(&redis.Options{Addr: f.redis.Addr})
-	defer client.Close()
+	defer func() { _ = client.Close() }()
 	if err := client.FlushAll(f.t.Context()).Err(); err != nil {
 		f.t.Fatal(err)
 	}

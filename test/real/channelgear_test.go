@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -69,7 +70,7 @@ func TestChannelGearSeeds(t *testing.T) {
 			continue
 		}
 
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			t.Parallel()
 			r := rand.New(rand.NewPCG(seed, 3))
 			p := gearPlan{origin: origins[seed/channelSeeds%uint64(len(origins))], main: drawGear(r), backup: drawGear(r), slate: drawGear(r)}

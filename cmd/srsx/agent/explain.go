@@ -29,7 +29,7 @@ type clientRules struct {
 
 func (c clientRules) View() access.View { return c.agent.accessView() }
 
-func (c clientRules) Explain(address string, from netip.Addr, publish bool) (admin.AccessDecision, error) {
+func (c clientRules) Explain(address string, from netip.Addr, publish bool) (admin.AccessDecision, error) { //nolint:revive // publish is the direction
 	request, err := c.agent.requestOf(address, proxy.Request{Publish: publish})
 	if err != nil {
 		return admin.AccessDecision{}, errors.New(c.Redact(err.Error()))

@@ -3,10 +3,10 @@ package agent_test
 import (
 	"encoding/json"
 	"io"
-	"testing"
-
 	"net/http"
 	"net/http/httptest"
+	"testing"
+
 	"srsx/proxy/admin"
 	"srsx/test/agenttest"
 	"srsx/test/origintest"

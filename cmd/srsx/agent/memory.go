@@ -24,7 +24,7 @@ func (a *agent) limitMemory(ctx context.Context) {
 
 	goal := limit / 10 * 9
 	debug.SetMemoryLimit(goal)
-	a.log.InfoContext(ctx, "memory limit", "cgroup", limit, "GOMEMLIMIT", goal)
+	a.log.InfoContext(ctx, "memory limit", "cgroup", limit, "go_limit", goal)
 }
 
 // cgroupMemoryLimit returns the lowest limit of this process's cgroup and its ancestors in bytes, or 0 without

@@ -70,8 +70,16 @@ func TestStreamKeyStandsForItsStreamAndStaysSecret(t *testing.T) {
 	}))
 	t.Cleanup(hooks.Close)
 	for _, form := range [][2]string{
-		{"live", "KEY"}, {"live/", " KEY "}, {"app?token=t", "KEY"}, {"live", "KEY?token=t"}, {"live", "studio?key=KEY&token=t"}, {"live?key=KEY", "studio"},
-		{"live/KEY", ""}, {"live/KEY/?token=t", ""}, {"live", "live/KEY"}, {"live", "studio?KEY"},
+		{"live", "KEY"},
+		{"live/", " KEY "},
+		{"app?token=t", "KEY"},
+		{"live", "KEY?token=t"},
+		{"live", "studio?key=KEY&token=t"},
+		{"live?key=KEY", "studio"},
+		{"live/KEY", ""},
+		{"live/KEY/?token=t", ""},
+		{"live", "live/KEY"},
+		{"live", "studio?KEY"},
 	} {
 		p := agenttest.Start(t, agenttest.Options{
 			Flags: []string{"-log-level", "debug"}, Config: fmt.Sprintf("hooks: {on_publish: [%q], on_unpublish: [%[1]q]}", hooks.URL),

@@ -56,6 +56,7 @@ func TestPlaylistIsFoundAtItsOtherAddress(t *testing.T) {
 		}
 
 		playtest.InEachRole(t, playlistAt(c.has), change, func(t *testing.T, p *playtest.Peer) {
+			t.Helper()
 			questions.Store(0)
 			if text := p.Read(t, c.asked+"?token=first"); !strings.Contains(text, "cam-1.ts") || questions.Load() > 0 {
 				t.Errorf("%s = %q after %d more questions; want the playlist, and the token used once", c.asked, text, questions.Load())
@@ -145,6 +146,7 @@ func TestLinksThatAreBoundToTheClientsAddress(t *testing.T) {
 	}
 
 	playtest.InEachRole(t, serve, nil, func(t *testing.T, p *playtest.Peer) {
+		t.Helper()
 		p.Read(t, "/live/"+playtest.LastLine(p.Read(t, "/live/cam.m3u8")))
 	})
 }

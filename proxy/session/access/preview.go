@@ -51,7 +51,7 @@ func (c *check) applyPreview() error {
 	r := c.request
 	isCurrent := time.Since(time.Unix(c.expires, 0)) <= c.grace
 	if r.Publish || r.Unclear != nil || c.signature == "" || !isCurrent {
-		return nil
+		return nil //nolint:nilerr // such a request is no preview, and the rules decide on it
 	}
 
 	token := tokenOfPreview(c.signature)

@@ -23,7 +23,7 @@ func (g *Guard) Recheck(grant proxy.Grant, publish bool) error {
 }
 
 // hasNoKeyLeft reports whether a client cannot have a valid key, whichever it has shown.
-func (g *Guard) hasNoKeyLeft(grant proxy.Grant, publish bool) bool {
+func (g *Guard) hasNoKeyLeft(grant proxy.Grant, publish bool) bool { //nolint:revive // publish is the direction
 	owner, isLocked := g.Keys().Lock(identify.Canonical(grant.Stream), publish)
 	if !isLocked || len(g.Keys().IDsOf(owner, publish, 1)) > 0 {
 		return false

@@ -18,7 +18,7 @@ func (r *Router) endRevoked(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := keys.Changed()
 		for _, e := range r.All() {
-			r.endIfRevoked(e)
+			r.endIfRevoked(e) //nolint:contextcheck // it waits a second at most
 		}
 		sleep(ctx, revokeInterval)
 		select {

@@ -154,7 +154,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 		return err
 	}
 	s.endIfMoved()
-	r.endIfRevoked(&s.Entry)
+	r.endIfRevoked(&s.Entry) //nolint:contextcheck // it waits a second at most
 	return nil
 }
 

@@ -75,7 +75,7 @@ func (e *Entry) IsBoundToKind() bool {
 }
 
 // smooth averages the rate of one player and not the sum, so that a change of the audience shows at once.
-func (m *UsageMeter) smooth(list []lb.StreamUsage, isEarly bool) {
+func (m *UsageMeter) smooth(list []lb.StreamUsage, isEarly bool) { //nolint:revive // the flag is a fact about the reading
 	average := func(before, now float64) float64 {
 		const gain = 0.3
 		if before == 0 {

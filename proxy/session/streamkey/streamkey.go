@@ -136,7 +136,7 @@ func (k Keys) Get(id string) (Key, error) {
 }
 
 // ByPrefix returns a key of a direction whose ID starts with some digits. Of a revoked key it has only the ID.
-func (k Keys) ByPrefix(digits string, publish bool) (key Key, found bool) {
+func (k Keys) ByPrefix(digits string, publish bool) (key Key, found bool) { //nolint:revive // publish is the direction
 	tables, ok := k.tables()
 	if !ok {
 		return Key{}, false
