@@ -108,8 +108,8 @@ func (t *track) formatAs(messageType uint8) trackFormat {
 	}
 
 	f.Profile = t.details.Profile
-	f.SampleRate = t.details.SampleRate
-	f.Channels = t.details.Channels
+	f.SampleRate = int(t.details.SampleRate)
+	f.Channels = int(t.details.Channels)
 	if f.Channels > 0 && f.Codec != codec.FLAC { // these fields then say all that a decoder needs
 		f.Header = 0
 	}

@@ -36,14 +36,14 @@ func (f *Format) readAAC(b []byte) {
 	}
 
 	f.Profile = objectType
-	f.SampleRate = max(config.SampleRate, config.ExtensionSampleRate)
+	f.SampleRate = int32(max(config.SampleRate, config.ExtensionSampleRate))
 	switch {
 	case config.ExtensionType == mpeg4audio.ObjectTypePS:
 		f.Channels = 2
 	case config.ChannelConfig == sevenPointOne:
 		f.Channels = 8
 	default:
-		f.Channels = int(config.ChannelConfig)
+		f.Channels = config.ChannelConfig
 	}
 }
 
@@ -53,7 +53,7 @@ func (f *Format) readOpus(b []byte) {
 
 	f.SampleRate = opusRate
 	if len(b) > atChannels && bytes.HasPrefix(b, []byte("OpusHead")) {
-		f.Channels = int(b[atChannels])
+		f.Channels = b[atChannels]
 	}
 }
 
@@ -69,8 +69,8 @@ func (f *Format) readFLAC(b []byte) {
 	}
 
 	fields := binary.BigEndian.Uint32(b[atRate:])
-	f.SampleRate = int(fields >> 12)
-	f.Channels = int(fields>>9&7) + 1
+	f.SampleRate = int32(fields >> 12)
+	f.Channels = uint8(fields>>9&7) + 1
 }
 
 // readMP3 reads the header of a frame (ISO 11172-3, section 2.4.1.3).
@@ -87,7 +87,7 @@ func (f *Format) readMP3(b []byte) {
 	}
 
 	f.Profile = header.Layer
-	f.SampleRate = header.SampleRate
+	f.SampleRate = int32(header.SampleRate)
 	if b[1]&fullRate == 0 {
 		f.SampleRate /= 2
 	}
@@ -104,15 +104,15 @@ func (f *Format) readAC3(b []byte) {
 	var info ac3.SyncInfo
 	var stream ac3.BSI
 	if info.Unmarshal(b) == nil && stream.Unmarshal(b[syncInfo:]) == nil {
-		f.SampleRate = info.SampleRate()
-		f.Channels = stream.ChannelCount()
+		f.SampleRate = int32(info.SampleRate())
+		f.Channels = uint8(stream.ChannelCount())
 	}
 }
 
 func (f *Format) readEAC3(b []byte) {
 	var info eac3.SyncInfo
 	if info.Unmarshal(b) == nil {
-		f.SampleRate = info.SampleRate()
-		f.Channels = info.ChannelCount()
+		f.SampleRate = int32(info.SampleRate())
+		f.Channels = uint8(info.ChannelCount())
 	}
 }

@@ -34,8 +34,8 @@ const MaxHeader = 4096
 type Format struct {
 	Codec string
 
-	SampleRate int // Hz, of the decoder's output
-	Channels   int
+	SampleRate int32 // Hz, of the decoder's output
+	Channels   uint8
 
 	Width, Height uint16 // pixels
 	Profile       uint8  // as the codec numbers it: the object type of AAC, the layer of MP3

@@ -124,9 +124,9 @@ type Reader struct {
 // track is what a [Reader] knows of one track.
 type track struct {
 	codec.Format
-	sum     uint32 // of the last header, which streams repeat
 	meter   meter
 	id      uint32
+	sum     uint16 // of the last header, which streams repeat
 	isVideo bool
 }
 
@@ -145,8 +145,8 @@ func (r *Reader) Media() Media {
 func (t *track) describe() Track {
 	d := Track{Kind: Audio, ID: int(t.id), Codec: t.Codec, Profile: t.ProfileName(), BitRate: t.meter.bitRate()}
 	if !t.isVideo {
-		d.SampleRate = t.SampleRate
-		d.Channels = t.Channels
+		d.SampleRate = int(t.SampleRate)
+		d.Channels = int(t.Channels)
 		return d
 	}
 	d.Kind = Video
@@ -205,11 +205,11 @@ func (t *track) setCodec(name string) {
 func (t *track) noteHeader(header []byte) (isNew bool) {
 	hash := fnv.New32a() // unlike CRC-32, it lets the header stay on the stack
 	_, _ = hash.Write(header[:min(len(header), codec.MaxHeader)])
-	if hash.Sum32() == t.sum {
+	if uint16(hash.Sum32()) == t.sum {
 		return false
 	}
 
-	t.sum = hash.Sum32()
+	t.sum = uint16(hash.Sum32())
 	t.meter.reordered = false
 	return true
 }

@@ -218,8 +218,8 @@ func (r *Reader) setFormat(s *rtpSource, id uint32) {
 	s.clock = format.clock
 	s.isVideo = t.isVideo
 	t.setCodec(format.codec)
-	t.SampleRate = int(format.clock)
-	t.Channels = int(format.channels)
+	t.SampleRate = int32(format.clock)
+	t.Channels = format.channels
 	if format.codec == "G.722" {
 		t.SampleRate = 16_000 // twice its clock (RFC 3551, section 4.5.2)
 	}

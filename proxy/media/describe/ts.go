@@ -162,7 +162,7 @@ func (t *track) readADTS(b []byte) {
 	objectType := b[2]>>6 + 1
 	rate := b[2] >> 2 & 0x0f
 	channels := b[2]&1<<2 | b[3]>>6
-	sum := uint32(objectType)<<8 | uint32(rate)<<4 | uint32(channels)
+	sum := uint16(objectType)<<8 | uint16(rate)<<4 | uint16(channels)
 	if sum != t.sum {
 		t.ReadHeader([]byte{objectType<<3 | rate>>1, rate<<7 | channels<<3})
 		t.sum = sum
@@ -196,7 +196,7 @@ func (r *Reader) addStream(s ts.Stream) {
 		t.ReadHeader(nil)
 		config := ts.Descriptor(s.Descriptors, extension)
 		if len(config) >= 2 && config[0] == opus && config[1] <= maxChannels {
-			t.Channels = int(config[1])
+			t.Channels = config[1]
 		}
 	}
 }

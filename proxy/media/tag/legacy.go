@@ -62,7 +62,7 @@ func (p *Part) readSoundFlags(f *codec.Format) {
 		return
 	}
 
-	f.Channels = 1 + int(p.first&1)
+	f.Channels = 1 + p.first&1
 }
 
 func videoCodec(id byte) string {

@@ -101,7 +101,7 @@ func (p *Part) Update(f *codec.Format) {
 		p.readSoundFlags(f)
 		f.ReadFrame(p.Data)
 	case p.Type == Audio && len(p.Data) > atChannelCount:
-		f.Channels = int(p.Data[atChannelCount])
+		f.Channels = p.Data[atChannelCount]
 	}
 }
 
