@@ -71,10 +71,21 @@ func (m *Machine) keyFrame(u *upstream) {
 	}
 
 	var rampUp time.Duration // of the players' connections
+	least := m.config.MinOverlap
 	for _, other := range m.upstreams {
 		rampUp = max(rampUp, other.rampUp())
+		least = max(least, other.lateRefusalWait(u.leavingAt))
 	}
-	u.dueBy(u.leavingAt.Add(max(elapsed+overlapMargin, m.config.MinOverlap) + rampUp))
+	u.dueBy(u.leavingAt.Add(max(elapsed+overlapMargin, least) + rampUp))
+}
+
+// lateRefusalWait returns how long an origin may still refuse a publisher after it took over at some time.
+// MediaMTX first reads media for the time that it takes to join, and then pauses as long before it closes.
+func (u *upstream) lateRefusalWait(tookOver time.Time) time.Duration {
+	if u.openedAt.IsZero() || !u.leavingAt.IsZero() {
+		return 0
+	}
+	return min(tookOver.Sub(u.openedAt)*3/2, refusalWait)
 }
 
 // rampUp estimates how long a new connection to the origin lags behind the stream. TCP's slow start takes
