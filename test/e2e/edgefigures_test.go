@@ -13,7 +13,7 @@ import (
 
 func TestEdgeIsNamedAndItsPullIsNoViewer(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startFleet(t, 3)
 	origin := origintest.Start(t, origintest.Config{Register: f.peers[0].Register(), Interval: time.Second})
 	edge := edgeOf(t, f)
 	edge.AwaitOrigins(t, 1)

@@ -12,6 +12,7 @@ import (
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/origin/srs"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/http1"
 )
@@ -78,7 +79,13 @@ func (s *Server) hasOtherAddress(ctx context.Context, stream lb.Stream, o lb.Ori
 	if profile.Playlists != kind.ByName {
 		return profile.Playlists == kind.InFolder
 	}
-	return isMissing && profile.Known && s.probeOtherAddress(ctx, o, out)
+
+	// A second request for every unknown name would double the load of a flood. SRS reports its publishers,
+	// but a stream may have come to another origin unseen.
+	placement, _, _ := s.config.Finder.Lookup(stream)
+	_, isSRS := profile.Kind.(srs.Kind)
+	mayExist := placement.Publishing || !isSRS
+	return isMissing && profile.Known && mayExist && s.probeOtherAddress(ctx, o, out)
 }
 
 func (s *Server) probeOtherAddress(ctx context.Context, o lb.Origin, out *http1.OriginRequest) bool {
