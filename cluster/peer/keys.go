@@ -122,6 +122,11 @@ func (k *keys) changeRing(ctx context.Context, m gossip.Member, change ringChang
 		if listErr == nil && !slices.Contains(now, change.Remove) {
 			return now, nil
 		}
+
+		// Or this peer's own removal has closed the one for the request.
+		if listErr == nil {
+			answer, err = k.calls.Call(ctx, port.Target{ID: m.ID}, kindRing, request)
+		}
 	}
 	if err != nil {
 		return nil, err
