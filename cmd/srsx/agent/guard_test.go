@@ -40,7 +40,7 @@ func startGuardedPeer(t *testing.T, config string, flags ...string) *guardedPeer
 		w.Header().Set("Set-Cookie", "session="+r.URL.RawQuery)
 		name, isPlaylist := strings.CutSuffix(filepath.Base(r.URL.Path), ".m3u8")
 		switch {
-		case strings.HasPrefix(name, "none"):
+		case strings.Contains(r.URL.Path, "/none"):
 			w.WriteHeader(http.StatusNotFound)
 		case isPlaylist:
 			_, _ = fmt.Fprintf(w, "#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\n%[1]s-1.ts\n#EXTINF:2,\n%[1]s-1767225600-2.ts\n", name)
