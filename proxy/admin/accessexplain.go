@@ -43,6 +43,10 @@ func (a *keysAPI) explain(r *http.Request) (object, error) {
 		return nil, err
 	}
 
+	if strings.TrimSpace(question.URL) == "" {
+		return nil, jsonapi.BadField("url", "is missing; it is the address that the client uses, or app/name")
+	}
+
 	from, err := netip.ParseAddr(cmp.Or(question.From, anyClient))
 	if err != nil {
 		return nil, jsonapi.BadField("from", "is not an IP address")
