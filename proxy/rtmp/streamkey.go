@@ -72,7 +72,7 @@ func (c *client) removeKeyFromConnect() {
 
 	properties := c.connectObject().Props
 	for i, p := range properties {
-		if text, isText := p.Value.(string); isText {
+		if text, isText := p.Value.(string); isText && keys.Remove(text) != text {
 			properties[i].Value = keys.Remove(text)
 		}
 	}

@@ -148,11 +148,17 @@ func (g *Guard) decide(c check) (proxy.Grant, error) {
 		return c.grant, nil
 	}
 
+	return g.apply(c)
+}
+
+// apply is a function of its own, so that a peer without rules and keys allocates no check.
+func (g *Guard) apply(c check) (proxy.Grant, error) {
+	r := c.request
 	c.guard = g
 	c.policy = g.policy.Load()
 	c.own = identify.Canonical(r.AsWritten())
 	c.credentials = credentialsOf(r)
-	err = c.run()
+	err := c.run()
 	if err != nil {
 		return proxy.Grant{}, fmt.Errorf("%w: %w", proxy.ErrForbidden, err)
 	}

@@ -29,6 +29,10 @@ type Shown struct {
 // Show returns the first known key in the parts of a client's address.
 func (k Keys) Show(texts ...string) Shown {
 	for _, text := range texts {
+		if !mayHaveSecret(text) {
+			continue
+		}
+
 		secret := Find(escapedPrefix.ReplaceAllLiteralString(text, prefix))
 		key, err := k.Verify(secret)
 		if !errors.Is(err, ErrUnknown) {
@@ -44,9 +48,13 @@ var escapedPrefix = regexp.MustCompile(`sxk%5[fF]`)
 // IsName reports whether the secret is the last part of a path, and so stands for the key's stream. The
 // path may have a query.
 func (s Shown) IsName(text string) bool {
+	if s.Stream.IsZero() {
+		return false
+	}
+
 	text, _, _ = strings.Cut(escapedPrefix.ReplaceAllLiteralString(text, prefix), "?")
 	name := path.Base(strings.TrimSpace(text))
-	return !s.Stream.IsZero() && strings.TrimSpace(name) == s.secret
+	return strings.TrimSpace(name) == s.secret
 }
 
 // Remove is [RemoveAll] for a text that has the secret of a known key. It returns any other text unchanged.
