@@ -40,7 +40,10 @@ func TestHardChangesOfLowLatencyHLS(t *testing.T) {
 	t.Parallel()
 	for _, p := range origins(t) {
 		if p.Kind == realorigin.MediaMTX {
-			t.Run(p.Name, func(t *testing.T) { watchLowLatency(t, p) })
+			t.Run(p.Name, func(t *testing.T) {
+				t.Parallel()
+				watchLowLatency(t, p)
+			})
 		}
 	}
 }
