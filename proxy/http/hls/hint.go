@@ -49,7 +49,7 @@ const (
 	macSize    = 16            // bytes
 	hintHead   = 1 + 8 + 4     // bytes of key id, origin and expiry
 	strictMark = 1             // in the last byte of the expiry, which is a multiple of 32 otherwise
-	publicMark = 2             // likewise
+	publicMark = 2             // in the same byte
 	separator  = "\n"          // occurs in no stream name, run or query
 )
 
