@@ -123,6 +123,7 @@ func TestDrainAndFailureGiveEvenShares(t *testing.T) {
 			return a.leader().balancer.Evacuate(a.t.Context(), o.ID, time.Time{})
 		},
 		"failure": func(a *audience, o lb.Origin) error {
+			a.dead.Store(o.ID, true)
 			_, err := a.leader().node.Propose(a.t.Context(), fsm.SetUp{ID: o.ID, Incarnation: o.Incarnation})
 			time.Sleep(keyFrameInterval)
 			return err

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -30,6 +31,7 @@ type fleet struct {
 	t     *testing.T
 	net   *fleetNetwork
 	peers []*fleetPeer // the voters first
+	dead  sync.Map     // has the ids of origins that answer no probe
 }
 
 type fleetPeer struct {
@@ -89,7 +91,7 @@ func startFleet(t *testing.T, peers int, roundTrip time.Duration, multiplier int
 func (f *fleet) start(p *fleetPeer, multiplier int) {
 	f.t.Helper()
 	b := replicated.New(replicated.Config{
-		Holder: fsm.Holder{Peer: p.id, Epoch: 1}, TTL: time.Hour, Probe: func(context.Context, lb.Origin) error { return nil },
+		Holder: fsm.Holder{Peer: p.id, Epoch: 1}, TTL: time.Hour, Probe: f.probe,
 	})
 	logs := &countingLog{InmemCommitTrackingStore: raft.NewInmemCommitTrackingStore()}
 	opened, err := node.Open(f.t.Context(), node.Config{
@@ -112,6 +114,14 @@ func (f *fleet) start(p *fleetPeer, multiplier int) {
 		}
 		running.Wait()
 	})
+}
+
+func (f *fleet) probe(_ context.Context, o lb.Origin) error {
+	if _, isDead := f.dead.Load(o.ID); isDead {
+		return errors.New("connection refused")
+	}
+
+	return nil
 }
 
 // each calls do for all peers at once.
