@@ -114,16 +114,27 @@ func (t Tables) Scan(table, prefix string) iter.Seq[Item] {
 	}
 }
 
-// FirstDeleted returns the first key with a prefix that has a tombstone.
-func (t Tables) FirstDeleted(table, prefix string) (key string, found bool) {
-	t.tree.Ascend(&Item{Table: table, Key: prefix}, func(i *Item) bool {
-		found = i.Table == table && strings.HasPrefix(i.Key, prefix)
+// ScanDeleted is [Tables.Scan] for tombstones.
+func (t Tables) ScanDeleted(table, prefix string) iter.Seq[Item] {
+	return func(yield func(Item) bool) {
+		t.tree.Ascend(&Item{Table: table, Key: prefix}, func(i *Item) bool {
+			return i.Table == table && strings.HasPrefix(i.Key, prefix) && yield(*i)
+		})
+	}
+}
+
+// Seek returns the first item of a table whose key is not less than from. It costs one lookup.
+func (t Tables) Seek(table, from string) (item Item, found bool) {
+	t.tree.Ascend(liveKey(table, from), func(i *Item) bool {
+		found = i.matches(table, "")
 		if found {
-			key = i.Key
+			item = *i
 		}
+
 		return false
 	})
-	return key, found
+
+	return item, found
 }
 
 func (i *Item) matches(table, prefix string) bool {

@@ -144,7 +144,8 @@ func (c *comparison) compareStream(s lb.Stream) {
 		return
 	}
 
-	name := strings.NewReplacer(anyText, "*", lb.DefaultVHost+"/", "").Replace(s.VHost + "/" + s.App + "/" + s.Name)
+	name := strings.TrimPrefix(s.VHost+"/"+s.App+"/"+s.Name, lb.DefaultVHost+"/")
+	name = strings.ReplaceAll(name, anyText, "*")
 	if name == "*/*" {
 		name = "all streams without a narrower rule"
 	}

@@ -149,8 +149,11 @@ func (k Keys) ByPrefix(digits string, publish bool) (key Key, found bool) { //no
 		}
 	}
 
-	key.ID, found = tables.FirstDeleted(keyTable, digits)
-	return key, found
+	for tombstone := range tables.ScanDeleted(keyTable, digits) {
+		return Key{ID: tombstone.Key}, true
+	}
+
+	return Key{}, false
 }
 
 // Verify is [Keys.Get] for a secret.

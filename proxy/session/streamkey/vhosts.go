@@ -56,18 +56,15 @@ func (k Keys) LockedVHosts() (vhosts []string) {
 		return nil
 	}
 
-	for start := 0; ; {
-		page, _ := tables.Page(lockTable, "", start, 1)
-		if len(page) == 0 {
-			break
-		}
+	const afterSlash = string('/' + 1)
 
-		group, _, _ := strings.Cut(page[0].Key, "/")
+	lock, found := tables.Seek(lockTable, "")
+	for found {
+		group, _, _ := strings.Cut(lock.Key, "/")
 		_, vhost, _ := strings.Cut(group, " ")
 		vhosts = append(vhosts, vhost)
 
-		_, count := tables.Page(lockTable, group+"/", 0, 0)
-		start += max(count, 1)
+		lock, found = tables.Seek(lockTable, group+afterSlash)
 	}
 
 	slices.Sort(vhosts)
@@ -83,10 +80,13 @@ func (i *Issuer) NoteVHosts(ctx context.Context, listed []string) error {
 	value := " " + strings.Join(slices.Sorted(slices.Values(listed)), " ") + " "
 	plan := func() []lb.ItemWrite {
 		row, found := i.store.Tables().Get(vhostTable, separateRow)
-		isFinal := found && slices.Contains(i.LockedVHosts(), lb.DefaultVHost)
-		if isFinal || row.Value == value {
+		if row.Value == value {
 			return nil
 		}
+		if found && slices.Contains(i.LockedVHosts(), lb.DefaultVHost) {
+			return nil
+		}
+
 		return []lb.ItemWrite{{Table: vhostTable, Key: separateRow, Value: value, Revision: row.Revision}}
 	}
 

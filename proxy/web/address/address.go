@@ -23,6 +23,12 @@ const (
 	SRT  = "srt"
 )
 
+//nolint:gochecknoglobals // constants that are slow to build
+var (
+	srtKeys         = strings.NewReplacer("&vhost=", ",h=", "&", ",")
+	needlessEscapes = strings.NewReplacer("%21", "!", "%25", "%", "%27", "'", "%28", "(", "%29", ")", "%2A", "*", "%5B", "[", "%5D", "]")
+)
+
 // Request names a stream and a direction.
 type Request struct {
 	Stream  lb.Stream
@@ -82,7 +88,7 @@ func webRTC(kind string, s lb.Stream, query string) Address {
 }
 
 func srt(mode string, s lb.Stream, query string) Address {
-	keys := strings.NewReplacer("&vhost=", ",h=", "&", ",").Replace(prefixed("&", query))
+	keys := srtKeys.Replace(prefixed("&", query))
 	return Address{Kind: SRT, Listener: "srt", Rest: "?streamid=#!::r=" + pathOf(s) + keys + ",m=" + mode}
 }
 
@@ -104,8 +110,7 @@ func canSpell(kind, path string) bool {
 // escape escapes only what a URL's path cannot hold, because SRS decodes nothing. So a name that was
 // published with escapes keeps them as they are.
 func escape(path string) string {
-	needless := strings.NewReplacer("%21", "!", "%25", "%", "%27", "'", "%28", "(", "%29", ")", "%2A", "*", "%5B", "[", "%5D", "]")
-	return needless.Replace((&url.URL{Path: path}).EscapedPath())
+	return needlessEscapes.Replace((&url.URL{Path: path}).EscapedPath())
 }
 
 func pathOf(s lb.Stream) string { return s.App + "/" + s.Name }
