@@ -27,6 +27,9 @@ type Table struct {
 	// Expiry returns when a row or tombstone is removed, or zero for never, and the table and key of the
 	// rows that go with it. An old copy may bring them back, which must then admit no client.
 	Expiry func(row Item) (at time.Time, dependents []Item)
+	// Compact returns rows that say in less space what others say, and the table and key of those others.
+	// Each group of them is removed at once, after the summaries are written.
+	Compact func(tables Tables, now time.Time) (summaries []Item, needless [][]Item)
 	// Fingerprint returns a text that two fleets have in common only if one got the row or tombstone from the other.
 	Fingerprint func(row Item) string
 	// Describe names the restriction that is lost with a row, for the operator. It returns "" for none.

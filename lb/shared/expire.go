@@ -27,6 +27,7 @@ func (s *Store) expireLoop(ctx context.Context, log Log, leads func() bool) {
 
 		_, logged := s.both()
 		_ = proposeAll(ctx, log, s.config.Schema.removals(logged.tables, now)) // the next pass tries again
+		_ = s.config.Schema.compact(ctx, log, logged.tables, now)
 	}
 }
 
@@ -43,12 +44,45 @@ func (schema Schema) removals(tables fsm.Tables, now time.Time) (commands []fsm.
 				continue
 			}
 
-			for i, d := range dependents {
-				dependents[i].Revision = tables.LastRevision(d.Table, d.Key)
-			}
-			commands = append(commands, fsm.RemoveItems(append(dependents, row)...))
+			commands = append(commands, removalOf(tables, append(dependents, row)))
 		}
 	}
 
 	return commands
+}
+
+// compact replaces rows by their summaries.
+func (schema Schema) compact(ctx context.Context, log Log, tables fsm.Tables, now time.Time) error {
+	var removals []fsm.Command
+	for _, table := range schema {
+		if table.Compact == nil {
+			continue
+		}
+
+		summaries, needless := table.Compact(tables, now)
+		for _, summary := range summaries { // one may be large
+			results, err := log.Propose(ctx, fsm.MergeItem(summary))
+			if err == nil {
+				err = results[0].Err
+			}
+			if err != nil {
+				return err
+			}
+		}
+
+		for _, rows := range needless {
+			removals = append(removals, removalOf(tables, rows))
+		}
+	}
+
+	return proposeAll(ctx, log, removals)
+}
+
+// removalOf returns the command that removes rows, unless they are newer by then than in tables.
+func removalOf(tables fsm.Tables, rows []fsm.Item) fsm.Command {
+	for i, row := range rows {
+		rows[i].Revision = tables.LastRevision(row.Table, row.Key)
+	}
+
+	return fsm.RemoveItems(rows...)
 }

@@ -3,7 +3,9 @@ package shared_test
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,6 +15,7 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/shared"
+	"srsx/proxy/session/streamkey"
 )
 
 const day = 24 * time.Hour
@@ -80,6 +83,7 @@ func TestShortLivedKeysTakeBoundedSpace(t *testing.T) {
 			for range days {
 				p.createUntil("cam", time.Now().Add(time.Hour))
 				p.revoke(p.createUntil("cam", time.Now().Add(time.Hour)))
+				p.revoke(p.createUntil("cam", time.Time{}))
 				time.Sleep(day)
 			}
 
@@ -101,6 +105,72 @@ func TestShortLivedKeysTakeBoundedSpace(t *testing.T) {
 			if p.accepts(id) {
 				t.Errorf("an old backup revives key %d", i)
 			}
+		}
+	})
+}
+
+func TestNoOldCopyRevivesAKeyWithoutATombstone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		random := rand.New(rand.NewPCG(1, 0))
+		p := newSite(shared.Redis, "a").newPeer(t)
+
+		var valid, revoked []string
+		var backups []*fsm.State
+		for round := range 12 {
+			for range 10 {
+				valid = append(valid, p.create("cam"))
+			}
+			backups = append(backups, p.site.backup())
+
+			random.Shuffle(len(valid), func(i, j int) { valid[i], valid[j] = valid[j], valid[i] })
+			for _, id := range valid[:8] {
+				p.revoke(id)
+			}
+			revoked = append(revoked, valid[:8]...)
+			valid = valid[8:]
+
+			time.Sleep(4 * day)
+			if round%4 == 3 {
+				p = p.moveTo(p.site.flushed())
+			}
+
+			backup := backups[random.IntN(len(backups))]
+			if n := streamkey.CountAdded(p.Tables(), streamkey.WithoutRevoked(p.Tables(), backup.Tables())); n > 0 {
+				t.Errorf("round %d: a restore would add %d keys", round, n)
+			}
+			must(t, p.restore(backup))
+			requireOnly(p, valid, revoked)
+		}
+
+		time.Sleep(8 * day)
+		if n := p.Tables().Len(); n > 2*len(valid)+10 {
+			t.Errorf("%d rows for %d keys", n, len(valid))
+		}
+	})
+}
+
+func requireOnly(p *peer, valid, revoked []string) {
+	p.t.Helper()
+
+	listed, _, _ := p.keys.List(streamkey.Query{Count: 1000})
+	if len(listed) != len(valid) || len(p.keys.IDsOf(stream("cam"), false, 1000)) != len(valid) {
+		p.t.Fatalf("%d keys are listed; want %d", len(listed), len(valid))
+	}
+
+	if slices.ContainsFunc(revoked, p.accepts) || slices.ContainsFunc(valid, func(id string) bool { return !p.accepts(id) }) {
+		p.t.Fatal("a revoked key works, or a valid one does not")
+	}
+}
+
+func TestCreationOnAFullDiskNamesItsLockAndKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newSite(shared.Memory, "").newPeer(t)
+		p.disk.isFull.Store(true)
+
+		_, _, _, err := p.keys.Create(t.Context(), streamkey.Key{Stream: stream("cam")})
+		id := p.keys.IDsOf(stream("cam"), false, 1)[0]
+		if !errors.Is(err, errFull) || !strings.Contains(err.Error(), "live/cam now needs a key") || !strings.Contains(err.Error(), id) {
+			t.Errorf("Create = %v", err)
 		}
 	})
 }

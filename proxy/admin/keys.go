@@ -253,44 +253,6 @@ func (a *keysAPI) revoke(r *http.Request) (object, error) {
 	return nil, nil
 }
 
-// OpenRequest is the body of POST /api/v1/locks/open.
-type OpenRequest struct {
-	Stream string `json:"stream"`
-	Play   bool   `json:"play,omitempty"` // else for publishers
-}
-
-// open lets the rules alone decide again on a stream whose keys are all revoked.
-func (a *keysAPI) open(r *http.Request) (object, error) {
-	var request OpenRequest
-	err := jsonapi.Decode(r, &request)
-	if err != nil {
-		return nil, err
-	}
-	if len(jsonapi.Warnings(r)) > 0 { // a mistyped "play" would open the stream to publishers
-		return nil, jsonapi.Refuse(http.StatusBadRequest, "nothing was opened, because the request has a field that would be ignored")
-	}
-	stream, err := lb.ParseStream(request.Stream)
-	if err != nil {
-		return nil, jsonapi.BadField("stream", "is not app/name or vhost/app/name")
-	}
-	stream = identify.Canonical(stream)
-	jsonapi.AuditDetail(r, "stream", streamkey.Hide(stream.Short()))
-	jsonapi.AuditDetail(r, "publish", !request.Play)
-	err = checkScope(r, stream.Short())
-	if err != nil {
-		return nil, err
-	}
-
-	if _, locked := a.issuer.Lock(stream, !request.Play); !locked {
-		jsonapi.Warn(r, "the stream needed no key in this direction")
-	}
-	change, err := a.issuer.Open(r.Context(), stream, !request.Play)
-	if err == nil && change.Revision > 0 {
-		a.awaitPeers(r, change, "the stream opens there")
-	}
-	return nil, err
-}
-
 // PreviewRequest is the body of POST /api/v1/preview.
 type PreviewRequest struct {
 	Stream string `json:"stream"`

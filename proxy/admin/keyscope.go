@@ -19,7 +19,7 @@ import (
 func isKeyRoute(r *http.Request) bool {
 	_, route, _ := strings.Cut(r.Pattern, " ")
 
-	return route == keysPath || route == keysPath+"/{id}" || route == "/api/v1/locks/open"
+	return route == keysPath || route == keysPath+"/{id}" || strings.HasPrefix(route, "/api/v1/locks/")
 }
 
 // scopeKey is where [Access.withScope] keeps the [Token.Prefix] of the caller.
@@ -56,10 +56,7 @@ func keyQueryOf(r *http.Request) (query streamkey.Query, err error) {
 	}
 
 	values := r.URL.Query()
-	query = streamkey.Query{Prefix: strings.TrimPrefix(values.Get("prefix"), lb.DefaultVHost+"/"), Start: page.Start, Count: page.Count}
-	if strings.HasPrefix(query.Prefix, "/") || strings.Contains(query.Prefix, "*") {
-		jsonapi.Warn(r, "no stream can match this prefix; write the start of a name, such as live/, without * or a leading slash")
-	}
+	query = streamkey.Query{Prefix: readPrefix(r, values.Get("prefix")), Start: page.Start, Count: page.Count}
 	if values.Has("note") && values.Get("note") == "" {
 		return query, jsonapi.BadField("note", "is empty; omit it to list all keys")
 	}
@@ -80,6 +77,16 @@ func keyQueryOf(r *http.Request) (query streamkey.Query, err error) {
 	}
 
 	return query, checkScope(r, query.Prefix)
+}
+
+// readPrefix returns the start of short names, and warns of one that no stream can have.
+func readPrefix(r *http.Request, text string) string {
+	prefix := strings.TrimPrefix(text, lb.DefaultVHost+"/")
+	if strings.HasPrefix(prefix, "/") || strings.Contains(prefix, "*") {
+		jsonapi.Warn(r, "no stream can match this prefix; write the start of a name, such as live/, without * or a leading slash")
+	}
+
+	return prefix
 }
 
 // warnOfIgnoredFilters does not refuse them, because the clients of earlier releases send empty ones.

@@ -247,6 +247,7 @@ var operations = []operation{
 	{route: "GET /api/v1/keys/{id}", id: "getKey", data: StreamKey{}},
 	{route: "DELETE /api/v1/keys/{id}", id: "revokeKey"},
 	{route: "POST /api/v1/locks/open", id: "openStream", body: OpenRequest{}},
+	{route: "POST /api/v1/locks/open-unused", id: "openUnusedLocks", body: UnusedLocksRequest{}, data: UnusedLocks{}},
 	{route: "POST /api/v1/preview", id: "previewStream", body: PreviewRequest{}, data: Preview{}},
 	{route: "POST /api/v1/access/explain", id: "explainAccess", body: AccessQuestion{}, data: AccessDecision{}},
 

@@ -78,6 +78,7 @@ func (s *Server) routes() {
 	s.mux.Handle("GET /api/v1/keys/{id}", guarded(keys.get))
 	s.mux.Handle("DELETE /api/v1/keys/{id}", guarded(keys.revoke))
 	s.mux.Handle("POST /api/v1/locks/open", guarded(keys.open))
+	s.mux.Handle("POST /api/v1/locks/open-unused", guarded(keys.openUnused))
 	s.mux.Handle("GET /api/v1/pulls", guarded(sessions.listPulls))
 	s.mux.Handle("GET /api/v1/access", guarded(s.guard.checkAccess))
 	s.mux.Handle("POST /api/v1/access/explain", guarded(keys.explain))

@@ -87,6 +87,7 @@ func (b backupAPI) RestoreSnapshot(ctx context.Context, r io.Reader, options adm
 	}
 
 	before := b.store.Tables()
+	items = streamkey.WithoutRevoked(before, items)
 	if added := streamkey.CountAdded(before, items); added > 0 {
 		result.Warnings = append(result.Warnings, fmt.Sprintf("the backup adds stream keys of which this fleet has no record (%d). "+
 			"Any that you revoked after %s work again: check srsx key list, and revoke them again", added, backup.Now().UTC().Format(time.RFC3339)))

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -106,9 +107,10 @@ func (a *agent) awaitState(ctx context.Context) bool {
 	return false
 }
 
-// storeFindings reports items that this peer cannot save, or has set aside.
+// storeFindings reports items that this peer cannot save, has set aside, or keeps in vain.
 func (a *agent) storeFindings() (findings []doctor.Finding) {
 	const check = "shared state"
+	const manyLocks = 100_000
 
 	err := a.store.Save()
 	isStartingOrStopping := errors.Is(err, lb.ErrUndecided) || errors.Is(err, lb.ErrClosed)
@@ -123,6 +125,13 @@ func (a *agent) storeFindings() (findings []doctor.Finding) {
 		findings = append(findings, doctor.Finding{
 			Check: check, Level: doctor.Warn, What: a.node + " came with the rules and keys of another fleet. Not in force here: " + lost,
 			Do: "remove " + path + " at that peer; to use them here, first give that file to srsx snapshot restore -foreign",
+		})
+	}
+
+	if surplus := a.guard.Keys().SurplusLocks(); surplus > manyLocks {
+		findings = append(findings, doctor.Finding{
+			Check: check, Level: doctor.Warn, What: fmt.Sprintf("at least %d locks have no key any more; they take memory, and slow down restarts", surplus),
+			Do: "guard those streams by a rule with allow: keys, and run srsx key open -unused PREFIX daily, with -play for viewers' locks",
 		})
 	}
 

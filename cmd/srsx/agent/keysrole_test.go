@@ -30,6 +30,8 @@ func TestRoleKeysManagesOnlyTheKeysUnderItsPrefix(t *testing.T) {
 		{"GET", "keys/" + other.ID, "", http.StatusForbidden, ""},
 		{"DELETE", "keys/" + other.ID, "", http.StatusForbidden, ""},
 		{"POST", "keys", `{"stream": "live/news"}`, http.StatusForbidden, ""},
+		{"POST", "locks/open-unused", `{"prefix": "live/"}`, http.StatusForbidden, ""},
+		{"POST", "locks/open-unused", `{"prefix": "live/shop-"}`, http.StatusOK, ""},
 		{"POST", "locks/open", `{"stream": "live/news"}`, http.StatusForbidden, ""},
 		{"GET", "snapshot", "", http.StatusForbidden, "is for stream keys"},
 		{"POST", "srs/register", agenttest.Heartbeat("o", "1", "127.0.0.1", "1"), http.StatusUnauthorized, ""},

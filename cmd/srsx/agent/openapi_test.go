@@ -219,6 +219,7 @@ func TestResponsesMatchTheOpenAPIFile(t *testing.T) {
 
 	c.call("revokeKey", key)
 	c.call("openStream", `{"stream": "live/studio"}`)
+	c.call("openUnusedLocks", `{"prefix": "live/"}`)
 	c.call("setOriginWeight", "o2", `{"weight": 50}`)
 	c.call("movePlacement", vhost, "live", "cam", `{"origin": "o2"}`)
 	c.call("drainOrigin", "o1", `{"deadline": "1h"}`)

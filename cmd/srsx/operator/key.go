@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"math"
 	"net/http"
@@ -35,7 +36,8 @@ func (b builder) keyCommand() *cli.Command {
 			&cli.BoolFlag{Name: "consistent", Usage: "include every committed change; needs a majority"}, startFlag(), countFlag()),
 		b.destructive("revoke ID", "revoke a key, by its ID or its secret, and end its sessions", revokeKey, strictFlag()),
 		b.destructive("open STREAM", "let a stream whose keys are all revoked admit clients without one", openStream,
-			&cli.BoolFlag{Name: "play", Usage: "open it to players instead of publishers"}, strictFlag()),
+			&cli.BoolFlag{Name: "play", Usage: "open it to players instead of publishers"},
+			&cli.BoolFlag{Name: "unused", Usage: "take STREAM as a prefix, and end all locks without keys where a rule asks for a key anyway"}, strictFlag()),
 	}}
 }
 
@@ -132,5 +134,32 @@ func revokeKey(ctx context.Context, c call) error {
 }
 
 func openStream(ctx context.Context, c call) error {
+	if c.Bool("unused") {
+		return openUnused(ctx, c)
+	}
+
 	return c.send(ctx, http.MethodPost, "/api/v1/locks/open", admin.OpenRequest{Stream: c.Args().First(), Play: c.Bool("play")})
+}
+
+func openUnused(ctx context.Context, c call) error {
+	const path = "/api/v1/locks/open-unused"
+
+	request := admin.UnusedLocksRequest{Prefix: c.Args().First(), Play: c.Bool("play")}
+	if c.wantsJSON() {
+		return c.send(ctx, http.MethodPost, path, request)
+	}
+
+	answer, err := c.api.Call(ctx, http.MethodPost, path, request)
+	if err != nil {
+		return err
+	}
+
+	var locks struct{ Data admin.UnusedLocks }
+	_ = json.Unmarshal(answer, &locks) // the request has succeeded either way
+	err = c.printLine(fmt.Sprintf("locks without keys: %d ended, %d kept", locks.Data.Ended, locks.Data.Kept))
+	if err != nil {
+		return err
+	}
+
+	return c.checkConfirmed(c.noteWarnings(answer))
 }

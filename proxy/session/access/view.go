@@ -52,6 +52,39 @@ func (v View) inForce(s lb.Stream) lb.Stream {
 	return s
 }
 
+// ReliesOnLock reports whether the end of a stream's lock could admit a client that is refused now.
+func (v View) ReliesOnLock(s lb.Stream, publish bool) bool {
+	vhosts := []string{s.VHost}
+	if s.VHost == lb.DefaultVHost {
+		vhosts = append(vhosts, slices.DeleteFunc(v.Listed(), func(vhost string) bool { return !v.Keys.Inherits(vhost) })...)
+	} else if !slices.Contains(v.VHosts, s.VHost) {
+		return true // only locks keep this vhost in force
+	}
+
+	list := v.policy.of(publish)
+	stem := s // its rule also guards the other names that share the lock
+	stem.Name, _, _ = strings.Cut(s.Name, ".")
+
+	return slices.ContainsFunc(vhosts, func(vhost string) bool {
+		s.VHost = vhost
+		stem.VHost = vhost
+
+		return list.admitsWithoutCredentials(s) || list.admitsWithoutCredentials(stem)
+	})
+}
+
+// admitsWithoutCredentials reports whether the clients of any network need neither a key nor a signature.
+func (l *ruleList) admitsWithoutCredentials(s lb.Stream) bool {
+	isOpen := func(r *rule) bool { return !r.Deny && !r.needsCredentials() }
+
+	decisive := l.find(s, func(r *rule) bool { return isOpen(r) || len(r.From) == 0 })
+	if decisive == nil {
+		return len(l.rules) == 0
+	}
+
+	return isOpen(decisive)
+}
+
 // demand is what a client must do to be admitted.
 type demand struct {
 	rule       *rule // never nil

@@ -36,6 +36,8 @@ type Issuer struct {
 	// this peer's own writes to a lock from conflicting with each other.
 	turns [256]sync.Mutex
 	seed  maphash.Seed
+
+	serials serials
 }
 
 // NewIssuer returns an issuer that writes to a store.
@@ -55,11 +57,16 @@ func (i *Issuer) Create(ctx context.Context, want Key) (key Key, secret string, 
 	if total >= MaxKeys {
 		return key, "", change, fmt.Errorf("%w: there are %d keys; revoke some", lb.ErrLimit, total)
 	}
+
 	secret = newSecret()
 	key = want
 	key.hash = hashOf(secret)
 	key.ID = key.hash[:idSize]
 	key.Created = time.Now().Truncate(time.Second).UTC()
+	if key.Expires.IsZero() {
+		key.serial = i.serials.next()
+	}
+
 	err = i.withLock(ctx, key.Stream, key.Publish, func(lock lb.Item) ([]lb.ItemWrite, error) {
 		if lock.Value != "" && lock.Value != key.Stream.String() {
 			owner, _ := lb.ParseStream(lock.Value)
@@ -73,13 +80,24 @@ func (i *Issuer) Create(ctx context.Context, want Key) (key Key, secret string, 
 		}, nil
 	})
 	if err != nil {
-		return Key{}, "", change, err
+		return Key{}, "", change, i.withLeftover(err, key)
 	}
+
 	return key, secret, i.lastChange(keyTable, key.ID), nil
 }
 
+// withLeftover adds to an error what a failed creation has put in force all the same, as on a full disk.
+func (i *Issuer) withLeftover(err error, key Key) error {
+	if _, found := i.store.Tables().Get(keyTable, key.ID); !found {
+		return err
+	}
+
+	return fmt.Errorf("%w; %s now needs a key to %s, and the secret of key %s is lost: revoke it, and create another or run srsx key open",
+		err, key.Stream.Short(), directionOf(key.Publish), key.ID)
+}
+
 // Revoke removes a key for ever. Its stream stays locked. It returns [ErrUnknown] for an ID that never
-// existed, and nil for a key that is revoked already.
+// existed or has no tombstone any more, and nil for a key that is revoked already.
 func (i *Issuer) Revoke(ctx context.Context, id string) (Change, error) {
 	err := i.write(ctx, keyTable, func() ([]lb.ItemWrite, error) {
 		key, err := i.Get(id)
@@ -96,8 +114,8 @@ func (i *Issuer) Revoke(ctx context.Context, id string) (Change, error) {
 			{Table: indexTable, Key: entry, Revision: indexed.Revision},
 		}
 
-		if !key.Expires.IsZero() {
-			remains := Key{Stream: key.Stream, Publish: key.Publish, Created: key.Created, Expires: key.Expires}
+		if !key.Expires.IsZero() || key.serial != "" {
+			remains := Key{Stream: key.Stream, Publish: key.Publish, Created: key.Created, Expires: key.Expires, serial: key.serial}
 			writes = append(writes, lb.ItemWrite{Table: revokedTable, Key: id, Value: remains.encode()})
 		}
 

@@ -27,7 +27,7 @@ func (k Keys) ListByNote(q Query, note string) (page []Key, total int, err error
 		if err != nil {
 			return nil, 0, err
 		}
-		if key.Note == note && q.selects(key) {
+		if key.Note == note && q.selects(key) && !isInRanges(tables, item) {
 			found[indexOf(key.Stream, key.Publish, key.ID)] = key
 		}
 	}

@@ -36,6 +36,7 @@ type Key struct {
 	Note    string
 
 	hash     string
+	serial   string // only without an expiry; see serial.go
 	revision uint64
 }
 
@@ -46,11 +47,12 @@ type record struct {
 	Hash    string `json:"sha256"`
 	Created int64  `json:"created"`
 	Expires int64  `json:"expires,omitempty"`
+	Serial  string `json:"serial,omitempty"`
 	Note    string `json:"note,omitempty"`
 }
 
 func (k Key) encode() string {
-	r := record{Stream: k.Stream.String(), Publish: k.Publish, Hash: k.hash, Created: k.Created.Unix(), Note: k.Note}
+	r := record{Stream: k.Stream.String(), Publish: k.Publish, Hash: k.hash, Created: k.Created.Unix(), Serial: k.serial, Note: k.Note}
 	if !k.Expires.IsZero() {
 		r.Expires = k.Expires.Unix()
 	}
@@ -70,7 +72,7 @@ func decode(item lb.Item) (Key, error) {
 	}
 	k := Key{
 		ID: item.Key, Stream: stream, Publish: r.Publish, Created: time.Unix(r.Created, 0).UTC(), Note: r.Note,
-		hash: r.Hash, revision: item.Revision,
+		hash: r.Hash, serial: r.Serial, revision: item.Revision,
 	}
 	if r.Expires != 0 {
 		k.Expires = time.Unix(r.Expires, 0).UTC()
@@ -126,7 +128,7 @@ func (k Keys) Get(id string) (Key, error) {
 	}
 	item, found := tables.Get(keyTable, id)
 	switch {
-	case found:
+	case found && !isInRanges(tables, item):
 		return decode(item)
 	case tables.LastRevision(keyTable, id) > 0:
 		return Key{}, ErrRevoked
@@ -175,8 +177,12 @@ func (k Keys) IsRevoked(id string) bool {
 	if !ok {
 		return false
 	}
-	_, found := tables.Get(keyTable, id)
-	return !found && tables.LastRevision(keyTable, id) > 0
+
+	if item, found := tables.Get(keyTable, id); found {
+		return isInRanges(tables, item)
+	}
+
+	return tables.LastRevision(keyTable, id) > 0
 }
 
 // Changed returns a channel that is closed when the next key is created or revoked.
@@ -226,7 +232,9 @@ func (k Keys) IDsOf(stream lb.Stream, publish bool, limit int) (ids []string) {
 		if len(ids) == limit {
 			break
 		}
-		ids = append(ids, item.Value)
+		if !k.IsRevoked(item.Value) {
+			ids = append(ids, item.Value)
+		}
 	}
 	return ids
 }
@@ -255,6 +263,10 @@ func (k Keys) List(q Query) (page []Key, total int, err error) {
 		if !found {
 			continue // an import that is under way has brought only the index
 		}
+		if isInRanges(tables, item) {
+			continue
+		}
+
 		key, err := decode(item)
 		if err != nil {
 			return nil, 0, err

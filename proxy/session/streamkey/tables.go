@@ -7,20 +7,19 @@ import (
 	"srsx/lb"
 )
 
-// revokedTable has the record of each revoked key that has an expiry, by ID. A tombstone has no value,
-// so this row tells when it may go. Its name and format are stored.
+// revokedTable has the record of each revoked key that has an expiry or a serial, by ID. A tombstone has no
+// value, so this row tells when it may go. Its name and format are stored.
 const revokedTable = "key-revoked"
 
 const (
-	// keepExpired is how long an expired key can still be listed, and revoked to end its sessions. It also
-	// covers clocks that differ.
-	keepExpired = 7 * 24 * time.Hour
+	// keepEnded is how long an expired key can still be listed, and revoked to end its sessions, and how long a
+	// revoked one has its tombstone. It also covers clocks that differ.
+	keepEnded = 7 * 24 * time.Hour
 	// keepOpened is how long the tombstone of a lock stays. An older copy then locks the stream again.
 	keepOpened = 30 * 24 * time.Hour
 )
 
-// Tables describes the tables of the keys. The tombstone of a key without an expiry stays for ever,
-// because any old backup would revive that key.
+// Tables describes the tables of the keys.
 func Tables() []lb.Table {
 	id := func(row lb.Item) string { return row.Key }
 
@@ -28,6 +27,7 @@ func Tables() []lb.Table {
 		{Name: keyTable, RestrictsAccess: true, Fingerprint: id, Expiry: keyExpiry},
 		{Name: indexTable, RestrictsAccess: true, Fingerprint: id},
 		{Name: revokedTable, RestrictsAccess: true, Expiry: keyExpiry},
+		{Name: rangeTable, RestrictsAccess: true, Compact: compactRevoked},
 		{Name: vhostTable, RestrictsAccess: true},
 		{Name: lockTable, RestrictsAccess: true, Expiry: lockExpiry, Describe: describeLock},
 	}
@@ -44,10 +44,26 @@ func keyExpiry(row lb.Item) (at time.Time, dependents []lb.Item) {
 		return at, nil
 	}
 
-	return key.Expires.Add(keepExpired), []lb.Item{
-		{Table: keyTable, Key: key.ID},
-		{Table: indexTable, Key: indexOf(key.Stream, key.Publish, key.ID)},
+	return key.Expires.Add(keepEnded), key.rows()
+}
+
+// rows returns the table and key of each row that a key may have.
+func (k Key) rows() []lb.Item {
+	return []lb.Item{
+		{Table: keyTable, Key: k.ID},
+		{Table: indexTable, Key: indexOf(k.Stream, k.Publish, k.ID)},
+		{Table: revokedTable, Key: k.ID},
 	}
+}
+
+// rowsOf is [Key.rows] for a stored record.
+func rowsOf(row lb.Item) []lb.Item {
+	key, err := decode(row)
+	if err != nil {
+		return []lb.Item{row}
+	}
+
+	return key.rows()
 }
 
 func lockExpiry(row lb.Item) (at time.Time, dependents []lb.Item) {
