@@ -8,6 +8,9 @@ type Kind struct {
 	Name string
 	GOP  time.Duration // time between key frames; 0: no picture
 
+	// Bitrate in bit/s is reached by [Kind.Fill]. 0 leaves the pictures as small as they are.
+	Bitrate int
+
 	BFrames bool
 	HEVC    bool
 	Opus    bool // instead of AAC, as WebRTC needs

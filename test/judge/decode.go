@@ -21,6 +21,7 @@ import (
 type frame struct {
 	dts, pts time.Duration
 	offset   int // in the file
+	size     int // bytes
 	// sum is the checksum of the decoded picture. For sound it is that of the coded frame, because
 	// decoded AAC depends on where the decoder started. It is empty if the frame did not decode.
 	sum string
@@ -47,6 +48,7 @@ type probed struct {
 		Stream int     `json:"stream_index"`
 		PTS    float64 `json:"pts_time,string"`
 		DTS    float64 `json:"dts_time,string"`
+		Size   int     `json:"size,string"`
 		Offset string  `json:"pos"` // only the first frame of a PES packet has one
 	} `json:"packets_and_frames"`
 }
@@ -55,12 +57,12 @@ type probed struct {
 func decode(tb testing.TB, data []byte) media {
 	tb.Helper()
 	file := filepath.Join(tb.TempDir(), "media")
-	if err := os.WriteFile(file, withoutTimesBelowZero(data), 0o600); err != nil {
+	if err := os.WriteFile(file, forFFprobe(data), 0o600); err != nil {
 		tb.Fatal(err)
 	}
 	input := []string{"-v", "quiet", "-threads", "1", "-analyzeduration", "30M", "-probesize", "30M", "-i", file}
 	list := run(tb, "ffprobe", input, "-of json=compact=1 -show_entries "+
-		"stream=index,codec_type,codec_name:packet=stream_index,pts_time,dts_time,pos:frame=stream_index,pts_time")
+		"stream=index,codec_type,codec_name:packet=stream_index,pts_time,dts_time,size,pos:frame=stream_index,pts_time")
 	var p probed
 	if err := json.Unmarshal(list, &p); err != nil {
 		tb.Fatalf("read the output of ffprobe: %v", err)
@@ -95,10 +97,16 @@ func decode(tb testing.TB, data []byte) media {
 	return media{picture: picture, sound: sound}
 }
 
-// withoutTimesBelowZero returns a copy of a recording in which no FLV tag is stamped up to 1 s below
-// zero. MediaMTX stamps its first key frame so if the sound began a little later. RTMP's clock wraps
-// (RTMP 1.0, section 4), but ffprobe reads a step of 49 days.
-func withoutTimesBelowZero(data []byte) []byte {
+// forFFprobe returns a copy of a recording without two things in FLV that ffprobe cannot read:
+//   - Tags that are stamped up to 1 s below zero. MediaMTX stamps its first key frame so if the sound began a
+//     little later. RTMP's clock wraps (RTMP 1.0, section 4), but ffprobe reads a step of 49 days.
+//   - Data tags. ffprobe 5.1 crashes if the first one that is no metadata comes late.
+func forFFprobe(data []byte) []byte {
+	const (
+		dataType     = 18
+		reservedType = 31 // readers skip it
+	)
+
 	data = bytes.Clone(data)
 	var tags flv.Splitter
 	for rest := data; ; {
@@ -109,6 +117,9 @@ func withoutTimesBelowZero(data []byte) []byte {
 		if m.Type != flv.Preamble && m.Timestamp > math.MaxUint32-1000 {
 			flv.SetTime(rest, 0)
 		}
+		if rest[0] == dataType {
+			rest[0] = reservedType
+		}
 		rest = rest[size:]
 	}
 }
@@ -117,10 +128,17 @@ func withoutTimesBelowZero(data []byte) []byte {
 // the output then counts as undecodable.
 func run(tb testing.TB, program string, input []string, options string) []byte {
 	tb.Helper()
-	output, err := exec.CommandContext(tb.Context(), program, slices.Concat(input, strings.Fields(options))...).Output()
+
+	path, err := exec.LookPath(program)
+	if err != nil {
+		tb.Fatalf("%v (make deps installs it)", err)
+	}
+
+	// Other shows still run, and must get the CPU first.
+	output, err := exec.CommandContext(tb.Context(), "nice", slices.Concat([]string{path}, input, strings.Fields(options))...).Output()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
-		tb.Fatalf("run %s (make deps installs it): %v", program, err)
+		tb.Fatalf("run %s: %v", program, err)
 	}
 	return output
 }
@@ -146,7 +164,7 @@ func (p *probed) track(kind string) (t track, index string, order []int) {
 				offset = n
 			}
 			undecoded[e.PTS] = append(waiting, len(t.frames))
-			t.frames = append(t.frames, frame{dts: seconds(e.DTS), pts: seconds(e.PTS), offset: offset})
+			t.frames = append(t.frames, frame{dts: seconds(e.DTS), pts: seconds(e.PTS), offset: offset, size: e.Size})
 		case len(waiting) == 0:
 			order = append(order, -1)
 		default:

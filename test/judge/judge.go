@@ -55,6 +55,7 @@ type Track struct {
 
 	// Pause is the longest time by the clock in which no new good frame arrived.
 	Pause       time.Duration
+	PauseEnd    time.Time // of the longest pause between two frames
 	First, Last time.Time // arrivals of new good frames; zero if there was none
 }
 
@@ -108,6 +109,12 @@ func (j *Judge) Watch(tb testing.TB, recording *Recording) Report {
 		return Report{}
 	}
 	got := decode(tb, r.data)
+	for i, f := range got.picture.frames {
+		if f.size < j.clip.PictureSize() { // the decoder does not miss filler
+			got.picture.frames[i].sum = ""
+		}
+	}
+
 	var report Report
 	sound := watched(place(j.source.sound, got.sound))
 	report.Sound = measure(sound, j.source.sound.frameTime(), r)
@@ -190,8 +197,9 @@ func (t *Track) checkTimestamp(before, f placed, frameTime time.Duration) {
 func (t *Track) arrived(at time.Time) {
 	if t.First.IsZero() {
 		t.First = at
-	} else {
-		t.Pause = max(t.Pause, at.Sub(t.Last))
+	} else if at.Sub(t.Last) > t.Pause {
+		t.Pause = at.Sub(t.Last)
+		t.PauseEnd = at
 	}
 	t.Last = at
 }

@@ -209,6 +209,32 @@ func TestFirstKeyFrameMayBeStampedBelowZero(t *testing.T) {
 	}
 }
 
+func TestLateDataTagIsNoObstacle(t *testing.T) {
+	t.Parallel()
+	clip := clips.Make(t, clips.Plain(), length)
+	nameless := mediatest.Tag{Type: mediatest.TypeData, Timestamp: uint32(length.Milliseconds()), Data: []byte{8, 0, 0, 0, 0, 0, 0, 9}}
+
+	report := judge.New(t, clip).Watch(t, recordingOf(mediatest.AppendTag(clip.FLV(), nameless)))
+	if !report.Flawless() || report.Picture.Played != length {
+		t.Errorf("report = %s; want the whole clip", report)
+	}
+}
+
+func TestPictureWithoutItsFillerIsDamaged(t *testing.T) {
+	t.Parallel()
+	kind := clips.Plain()
+	kind.Bitrate = 2e6
+	clip := clips.Make(t, kind, length)
+
+	fill := func(f clips.Frame) []clips.Frame { return keep(kind.Fill(f)) }
+	file := edited(clip, during(0, 3*time.Second, fill, clips.Picture), during(4*time.Second, length, fill, clips.Picture)).FLV()
+
+	report := judge.New(t, clip).Watch(t, recordingOf(file))
+	if report.Picture.Undecodable != time.Second || report.Picture.Played != length-time.Second {
+		t.Errorf("report = %s; want one second of damage", report)
+	}
+}
+
 func TestTranscodedSoundIsJudgedByItsTimestamps(t *testing.T) {
 	t.Parallel()
 	kind := clips.Plain()
