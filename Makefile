@@ -121,7 +121,7 @@ judge: ## test the judge of media with damaged recordings
 	go test ./test/judge
 
 shows: ## a few fixed shows on the real origins of this machine
-	go test -C test/real -count=1 -timeout 20m -parallel $(PARALLEL) -skip 'Seeds|HardChanges|KnownFailures|Verdict|ChannelEvents|Marathon'
+	go test -C test/real -count=1 -timeout 20m -parallel $(PARALLEL) -busy -skip 'Seeds|DrawnLines|HardLines|HardChanges|KnownFailures|Verdict|ChannelEvents|Marathon'
 
 spellings: ## other spellings of guarded streams at real origins; SPELLINGS=n of each kind (40), SEED=n, SRSX=PATH or COMMIT
 	go test -C test/spelling -count=1 -timeout 3h -parallel 4 -spellings $(SPELLINGS) -seed $(SEED) -srsx '$(SRSX)'

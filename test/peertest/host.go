@@ -22,7 +22,8 @@ func start(at Host, cmd *exec.Cmd) error {
 	return at.Start(cmd)
 }
 
-func portsAt(h Host) *Ports {
+// PortsAt returns the default ports at a host.
+func PortsAt(h Host) *Ports {
 	addr := func(port string) string { return net.JoinHostPort(h.IP(), port) }
 	return &Ports{
 		RTMP: addr("11935"), HTTP: addr("18080"), API: addr("11985"), RTC: addr("18000"), SRT: addr("20080"),

@@ -147,7 +147,7 @@ func Start(tb testing.TB, o Options) *Peer {
 	tb.Helper()
 	p := &Peer{Ports: o.Ports, Node: o.Node, DataDir: o.DataDir, Host: o.Host}
 	if p.Ports == nil && p.Host != nil {
-		p.Ports = portsAt(p.Host)
+		p.Ports = PortsAt(p.Host)
 	} else if p.Ports == nil {
 		p.Ports = FreePorts(tb)
 	}

@@ -78,5 +78,5 @@ func (d Terminal) Unready(tb testing.TB, node, line string) *Peer {
 		Dir: d.Dir, Host: d.Host,
 		Env: append(d.environment(), "PROXY_NODE="+node, "PROXY_DRAIN_DELAY=0"),
 	})
-	return &Peer{Process: run, Ports: portsAt(d.Host), Node: node, DataDir: filepath.Join(d.Dir, "srsx-data"), Host: d.Host}
+	return &Peer{Process: run, Ports: PortsAt(d.Host), Node: node, DataDir: filepath.Join(d.Dir, "srsx-data"), Host: d.Host}
 }

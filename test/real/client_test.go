@@ -3,6 +3,8 @@ package real
 import (
 	"context"
 	"fmt"
+	"net"
+	"reflect"
 	"sync"
 	"time"
 
@@ -11,6 +13,9 @@ import (
 
 // reconnectDelay is the time between two attempts of a client.
 const reconnectDelay = 200 * time.Millisecond
+
+// socketBuffer has room for the datagrams of a key frame.
+const socketBuffer = 4 << 20
 
 // client is what encoders and viewers share: they reconnect until the show ends.
 type client struct {
@@ -61,12 +66,20 @@ func callSRT(ctx context.Context, to server, streamID string) (gosrt.Conn, error
 	config := gosrt.DefaultConfig()
 	config.StreamId = streamID
 	config.PeerIdleTimeout = 5 * time.Second // as in libsrt
-	config.ReceiverLatency = 500 * time.Millisecond
+	config.ReceiverLatency = seatOf(ctx).repairTime
 	config.PeerLatency = config.ReceiverLatency
-	conn, err := gosrt.Dial("srt", to.SRT, config)
+
+	var conn gosrt.Conn
+	err := seatOf(ctx).at(func() (err error) {
+		conn, err = gosrt.Dial("srt", to.SRT, config)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
-	return conn, nil
+
+	// Unlike libsrt, gosrt keeps the system's socket buffer, and has no setting for it.
+	socket := (*net.UDPConn)(reflect.ValueOf(conn).Elem().FieldByName("pc").UnsafePointer())
+	return conn, socket.SetReadBuffer(socketBuffer)
 }

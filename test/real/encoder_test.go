@@ -2,6 +2,7 @@ package real
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -74,7 +75,7 @@ func (e *encoder) publish(ctx context.Context, send sender) error {
 		if e.leaving.Swap(false) {
 			return errLeft
 		}
-		if err := send(f); err != nil {
+		if err := send(e.clip.Fill(f)); err != nil {
 			return err
 		}
 	}
@@ -94,7 +95,7 @@ func (e *encoder) connect(ctx context.Context, to server) (sender, error) {
 
 func dialRTMP(ctx context.Context, to server, kind clips.Kind) (*mediatest.Client, error) {
 	app, _ := to.appAndName()
-	target := mediatest.Target{Addr: to.RTMP, From: to.link, App: app}
+	target := mediatest.Target{Addr: to.RTMP, From: cmp.Or(to.link, seatOf(ctx).dialer), App: app}
 	if kind.HEVC {
 		target.Connect = amf0.Object{{Key: "fourCcList", Value: amf0.StrictArray{"hvc1"}}}
 	}

@@ -59,6 +59,8 @@ func (p *performance) await(what string, holds func() bool) {
 func (p *performance) trigger(e event) {
 	p.note("%s %s %s", clock(), e.action, e.peer)
 	switch e.action {
+	case outage:
+		p.triggerOutage(e)
 	case encoderReturns:
 		p.encoder.leaving.Store(true)
 		p.encoderIsCut(encoderRow)
@@ -69,6 +71,20 @@ func (p *performance) trigger(e event) {
 		if p.show.encoder == webRTC { // it cannot change origins
 			p.encoderIsCut(encoderRow)
 		}
+	}
+}
+
+// blip is the longest outage of an origin's line that moves no stream.
+const blip = 3 * time.Second
+
+func (p *performance) triggerOutage(e event) {
+	id := p.currentOrigin()
+	time.AfterFunc(e.length, p.down(e.leg, id))
+	promise(p.allViewers(), undisturbedRow)
+
+	if e.leg == originsLine && e.length > blip {
+		p.spent[id] = true
+		promise(p.viewers, hangRow)
 	}
 }
 

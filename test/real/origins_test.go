@@ -3,9 +3,9 @@ package real
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -81,11 +81,15 @@ http {
   access_log off; root {html};
   client_body_temp_path {dir}/b; proxy_temp_path {dir}/p; fastcgi_temp_path {dir}/f;
   uwsgi_temp_path {dir}/u; scgi_temp_path {dir}/s;
-  server { listen {http}; add_header Cache-Control no-cache; }
+  server { listen {http}; add_header Cache-Control no-cache; add_header Access-Control-Allow-Origin *; }
 }
 `
 
 func (s *show) startOrigin(t *testing.T, id string) *realorigin.Origin {
+	return s.startOriginAt(t, nil, id)
+}
+
+func (s *show) startOriginAt(t *testing.T, at host, id string) *realorigin.Origin {
 	config := mediaMTXConfig
 	switch {
 	case s.is(realorigin.SRS):
@@ -96,7 +100,7 @@ func (s *show) startOrigin(t *testing.T, id string) *realorigin.Origin {
 		config = nginxConfig
 	}
 
-	origin := realorigin.Start(t, s.origin, strings.Replace(config, "{log}", logOf(t, id), 1))
+	origin := realorigin.StartAt(t, at, s.origin, strings.Replace(config, "{log}", logOf(t, id), 1))
 	t.Cleanup(func() {
 		if origin.HasDied() {
 			t.Errorf("%s has died, although no event has killed it", id)
@@ -106,21 +110,6 @@ func (s *show) startOrigin(t *testing.T, id string) *realorigin.Origin {
 }
 
 func logOf(t *testing.T, id string) string { return filepath.Join(t.ArtifactDir(), id+".log") }
-
-// srsLocksStream matches a fault of SRS 7.0.18. If an SRT encoder arrives while SRS still removes the
-// one before it, SRS calls the stream busy from then on. It happens without srsx too, but rarely.
-var srsLocksStream = regexp.MustCompile(`srt source publish : .*stream is disposing`)
-
-// hasLockedStream reports whether an origin behind the peers has logged that fault.
-func (st *stage) hasLockedStream(t *testing.T) bool {
-	for id := range st.origins {
-		log, _ := os.ReadFile(logOf(t, id))
-		if srsLocksStream.Match(log) {
-			return true
-		}
-	}
-	return false
-}
 
 // entry returns a member of the list origins in a peer's configuration.
 func entry(id string, kind realorigin.Kind, at *peertest.Ports) string {
@@ -132,6 +121,19 @@ func entry(id string, kind realorigin.Kind, at *peertest.Ports) string {
 }
 
 func (s *show) is(kind realorigin.Kind) bool { return s.origin.Kind == kind }
+
+func (s *show) isMixed() bool { return s.otherOrigin.Kind != "" }
+
+// uses reports whether any origin is of a kind.
+func (s *show) uses(kind realorigin.Kind) bool { return s.is(kind) || s.otherOrigin.Kind == kind }
+
+// atOtherOrigin returns the show as all origins but the first see it.
+func (s *show) atOtherOrigin() *show {
+	other := *s
+	other.origin = cmp.Or(s.otherOrigin, s.origin)
+
+	return &other
+}
 
 // originTakesClip is false for HEVC at nginx-rtmp and at SRS before version 6.
 func (s *show) originTakesClip() bool {
@@ -164,8 +166,21 @@ func (s *show) encoders() []protocol {
 	return list
 }
 
-// viewers returns the protocols by which the origin serves the stream.
+// viewers returns the protocols that watch the show.
 func (s *show) viewers() []protocol {
+	if s.only != nil {
+		return s.only
+	}
+
+	if s.isMixed() && s.uses(realorigin.MediaMTX) {
+		return []protocol{rtmp} // the others may have to reconnect
+	}
+
+	return slices.DeleteFunc(s.served(), func(p protocol) bool { return !slices.Contains(s.atOtherOrigin().served(), p) })
+}
+
+// served returns the protocols by which the origin serves the stream.
+func (s *show) served() []protocol {
 	list := []protocol{rtmp}
 	add := func(p protocol, served bool) {
 		if served {

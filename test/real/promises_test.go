@@ -100,7 +100,7 @@ func (p promises) to(v *viewer, s *show) (sum limits) {
 			sum.rewinds++
 			sum.repeated += 250 * time.Millisecond
 		}
-		if s.is(realorigin.MediaMTX) && slices.Contains([]string{crashRow, hangRow, encoderRow, udpEncoderRow}, row) {
+		if s.uses(realorigin.MediaMTX) && slices.Contains([]string{crashRow, hangRow, encoderRow, udpEncoderRow}, row) {
 			sum.loss += analysisTime
 			sum.pause += analysisTime
 			sum.reconnects = sum.reconnects || (v.protocol == srt && s.encoder == webRTC)
@@ -113,6 +113,8 @@ func (p promises) to(v *viewer, s *show) (sum limits) {
 			sum.rewinds++
 		}
 	}
+
+	sum.pause += 2 * s.downtime(s.legs()...) // TCP doubles the time between its attempts
 	return sum
 }
 

@@ -96,6 +96,11 @@ func run(t *testing.T, s show, flags string) (*performance, map[string]bool) {
 	summarize(t, s.origin, flags)
 	p := perform(t, &s)
 	p.watchAll()
+	for _, text := range p.wrongVerdicts() {
+		p.note("WRONG VERDICT: %s", text)
+		t.Fail()
+	}
+
 	known := make(map[string]bool)
 	summary.Lock()
 	defer summary.Unlock()
@@ -127,7 +132,7 @@ func TestSeeds(t *testing.T) {
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			t.Parallel()
-			run(t, draw(seed, origins[seed%uint64(len(origins))]), fmt.Sprintf("-run Seeds -seed %d -seeds 1", seed))
+			run(t, draw(seed, origins[seed%uint64(len(origins))]), fmt.Sprintf("-run TestSeeds -seed %d -seeds 1", seed))
 		})
 	}
 }
@@ -161,15 +166,19 @@ func TestFixedShows(t *testing.T) {
 					s.encoder = rtmp
 				}
 				p, _ := run(t, s, "-run "+t.Name())
-				for _, v := range p.viewers {
-					if len(playedTracks(v.reports)) == 0 {
-						t.Errorf("%s played nothing", v)
-					}
-				}
+				p.requireAllPlayed()
 				if s.has(killOrigin) {
 					requireCrashIsSeen(t, p)
 				}
 			})
+		}
+	}
+}
+
+func (p *performance) requireAllPlayed() {
+	for _, v := range p.viewers {
+		if len(playedTracks(v.reports)) == 0 {
+			p.t.Errorf("%s played nothing", v)
 		}
 	}
 }
@@ -213,12 +222,14 @@ func TestKnownFailuresStillFail(t *testing.T) {
 func TestEveryChoiceIsDrawn(t *testing.T) {
 	var drawn strings.Builder
 	for seed := range uint64(200) {
-		s := draw(seed, realorigin.Program{Kind: realorigin.SRS, Name: "srs-7.0.18"})
+		others := []realorigin.Program{{Kind: realorigin.Nginx, Name: "nginx"}}
+		s := drawOnLines(seed, realorigin.Program{Kind: realorigin.SRS, Name: "srs-7.0.18"}, others)
 		fmt.Fprintln(&drawn, &s, s.viewers())
 	}
 	for _, choice := range []any{
 		onePeer, raft, redis, "an edge", "early viewers", "hevc", "resized", "by RTMP", "by SRT", "by WebRTC", flv, ts, hls,
 		drain, move, killOrigin, hangOrigin, restartOrigin, "stop peer1", "kill peer2", "hot restart edge", encoderReturns,
+		"25 Mbit/s", "GOP 4s", "300ms", "3 %", "times the bit rate", "for 1s", "for 15s", "of " + edgesLine, "also nginx", "Chromium",
 	} {
 		if !strings.Contains(drawn.String(), fmt.Sprint(choice)) {
 			t.Errorf("no seed has %s", choice)

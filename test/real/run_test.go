@@ -15,6 +15,9 @@ import (
 // clipLength outlasts the longest show.
 const clipLength = 120 * time.Second
 
+// startTrips is the round trips that the encoder and then a viewer take to connect and to reach full speed.
+const startTrips = 20
+
 // performance is one run of a show, through the peers and at an origin alone.
 type performance struct {
 	*show
@@ -30,6 +33,7 @@ type performance struct {
 	followUps []followUp
 	// The viewers must play from the first event to the end.
 	began, ended time.Time
+	inspections  []inspection
 	notes        []string
 }
 
@@ -50,22 +54,34 @@ func perform(t *testing.T, s *show) *performance {
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	defer cancel()
+
+	atEncoder := withSeat(ctx, p.hosts[encodersHost], s.encodersWay())
+	atViewers := withSeat(ctx, p.hosts[viewersHost], s.viewersWay())
+	clients.Go(func() { p.inspect(ctx) })
+
 	var late []*viewer
 	for _, v := range p.allViewers() {
 		if slices.Contains(s.early, v.protocol) {
-			clients.Go(func() { v.run(ctx) })
+			clients.Go(func() { v.run(atViewers) })
 		} else {
 			late = append(late, v)
 		}
 	}
 	time.Sleep(time.Second)
-	clients.Go(func() { p.encoder.run(ctx) })
-	clients.Go(func() { p.control.run(ctx) })
+	clients.Go(func() { p.encoder.run(atEncoder) })
+	clients.Go(func() { p.control.run(atEncoder) })
 	time.Sleep(2500 * time.Millisecond) // so that the others join in the middle of a GOP
 	for _, v := range late {
-		clients.Go(func() { v.run(ctx) })
+		clients.Go(func() { v.run(atViewers) })
 	}
-	time.Sleep(s.gop() + 3*time.Second)
+	time.Sleep(s.gop() + 3*time.Second + startTrips*max(s.encodersWay().roundTrip, s.viewersWay().roundTrip))
+
+	if s.browser {
+		time.Sleep(s.gop()) // hls.js gives up without a playlist
+		b := p.openScreens()
+		clients.Go(func() { p.followScreens(ctx, b) })
+		time.Sleep(2 * s.gop())
+	}
 
 	p.began = time.Now()
 	for _, e := range s.events {
@@ -73,13 +89,17 @@ func perform(t *testing.T, s *show) *performance {
 		p.trigger(e)
 	}
 	p.pass(p.longestPause() + 2*time.Second) // a viewer that never returns must exceed its limit
+	if s.lines != nil && s.has(drain, move) {
+		p.pass(s.gop() + analysisTime + startTrips*s.lines[originsLine].roundTrip) // until the move has ended
+	}
+
 	p.ended = time.Now()
 	return p
 }
 
 // cast creates the clients.
 func (p *performance) cast(clip *clips.Clip) {
-	alone := []server{{Ports: p.startOrigin(p.t, "alone").Ports, name: "origin", kind: p.origin.Kind}}
+	alone := []server{{Ports: p.startOriginAt(p.t, p.hosts[aloneHost], aloneHost).Ports, name: "origin", kind: p.origin.Kind}}
 	newViewer := func(by protocol, at place, servers []server) *viewer {
 		return &viewer{client: client{servers: servers}, protocol: by, place: at, kind: clip.Kind}
 	}
@@ -88,7 +108,9 @@ func (p *performance) cast(clip *clips.Clip) {
 	p.controls = make(map[protocol]*viewer)
 	for _, by := range p.show.viewers() {
 		p.controls[by] = newViewer(by, atOrigin, alone)
-		p.viewers = append(p.viewers, newViewer(by, atProxy, p.startingAt(viewersPeer)))
+		if !p.edge || p.lines == nil { // the viewers' line leads to one place
+			p.viewers = append(p.viewers, newViewer(by, atProxy, p.startingAt(viewersPeer)))
+		}
 		if p.edge {
 			edge := server{Ports: p.stage.peers[edgePeer].Ports, name: edgePeer, kind: p.origin.Kind}
 			p.viewers = append(p.viewers, newViewer(by, atEdge, []server{edge}))

@@ -1,6 +1,7 @@
 package real
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -43,6 +44,7 @@ const (
 	killPeer       action = "kill"
 	hotRestart     action = "hot restart"
 	encoderReturns action = "encoder returns"
+	outage         action = "outage"
 )
 
 // The peers of a show. The encoder starts at the first and the viewers at the second, unless there
@@ -58,6 +60,10 @@ type event struct {
 	after  time.Duration // since the event before it
 	action action
 	peer   string // for an action on a peer
+
+	// For an outage:
+	leg    leg
+	length time.Duration
 }
 
 // show is all that decides a run.
@@ -74,6 +80,13 @@ type show struct {
 	encoder    protocol
 	early      []protocol // these viewers connect before the encoder
 	events     []event
+
+	lines       map[leg]line       // nil: all is on loopback
+	mbit        int                // the bit rate of the picture; 0: as low as it comes
+	keyInterval time.Duration      // 0: that of the clip
+	otherOrigin realorigin.Program // optional; the kind of all origins but the first
+	only        []protocol         // optional; leaves out the other viewers
+	browser     bool               // Chromium watches too
 
 	channels string // more configuration for the first two peers
 	hooks    string // the URL that the origins call when a stream is unpublished
@@ -127,6 +140,8 @@ func (s *show) peers() []string {
 func (s *show) kind() clips.Kind {
 	kind := clips.Named(s.clip)
 	kind.Opus = s.encoder == webRTC
+	kind.Bitrate = s.mbit * 1e6
+	kind.GOP = cmp.Or(s.keyInterval, kind.GOP)
 	return kind
 }
 
@@ -145,11 +160,37 @@ func (s *show) count(actions ...action) (n int) {
 
 func (s *show) has(actions ...action) bool { return s.count(actions...) > 0 }
 
-func (s *show) origins() int {
-	if s.oneOrigin {
-		return 1
+// downtime sums up the outages of some legs.
+func (s *show) downtime(legs ...leg) (sum time.Duration) {
+	for _, e := range s.events {
+		if slices.Contains(legs, e.leg) {
+			sum += e.length
+		}
 	}
-	return 1 + max(1, s.count(drain, move, killOrigin, hangOrigin))
+
+	return sum
+}
+
+func (s *show) originIDs() []string {
+	ids := []string{"origin1"}
+	if s.oneOrigin {
+		return ids
+	}
+
+	for range max(1, s.count(drain, move, killOrigin, hangOrigin, outage)) {
+		ids = append(ids, fmt.Sprint("origin", len(ids)+1))
+	}
+
+	return ids
+}
+
+func (e event) String() string {
+	text := fmt.Sprintf("+%.1f s %s", e.after.Seconds(), e.action)
+	if e.action == outage {
+		return fmt.Sprintf("%s of %s for %v", text, e.leg, e.length)
+	}
+
+	return strings.TrimSpace(text + " " + e.peer)
 }
 
 func (s *show) String() string {
@@ -165,7 +206,21 @@ func (s *show) String() string {
 		parts = append(parts, fmt.Sprintf("early viewers %v", s.early))
 	}
 	for _, e := range s.events {
-		parts = append(parts, strings.TrimSpace(fmt.Sprintf("+%.1f s %s %s", e.after.Seconds(), e.action, e.peer)))
+		parts = append(parts, e.String())
+	}
+	if s.isMixed() {
+		parts = append(parts, "also "+s.otherOrigin.Name)
+	}
+	if s.browser {
+		parts = append(parts, "Chromium")
+	}
+	if s.lines != nil {
+		parts = append(parts, fmt.Sprintf("%d Mbit/s, GOP %v", s.mbit, s.kind().GOP))
+	}
+	for _, name := range s.legs() {
+		if s.lines[name] != (line{}) {
+			parts = append(parts, fmt.Sprintf("%s (%s)", name, s.lines[name]))
+		}
 	}
 	return strings.Join(parts, ", ")
 }

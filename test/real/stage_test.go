@@ -1,7 +1,7 @@
 package real
 
 import (
-	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +15,8 @@ import (
 
 // stage holds the running origins and peers of a show.
 type stage struct {
+	network
+
 	origins map[string]*realorigin.Origin // by id
 	peers   map[string]*peer
 	proxies []server // all peers but the edge
@@ -35,14 +37,19 @@ func (p *peer) start(t *testing.T) {
 
 func (s *show) setUp(t *testing.T) *stage {
 	st := &stage{origins: make(map[string]*realorigin.Origin), peers: make(map[string]*peer)}
+	if s.lines != nil {
+		st.network = s.newNetwork(t)
+	}
+
 	var origins, upstreams, seeds []string
-	for i := range s.origins() {
-		id := fmt.Sprint("origin", i+1)
-		st.origins[id] = s.startOrigin(t, id)
-		origins = append(origins, entry(id, s.origin.Kind, st.origins[id].Ports))
+	at := s
+	for _, id := range s.originIDs() {
+		st.origins[id] = at.startOriginAt(t, st.hosts[id], id)
+		origins = append(origins, entry(id, at.origin.Kind, st.origins[id].Ports))
+		at = s.atOtherOrigin()
 	}
 	for _, name := range s.peers() {
-		st.peers[name] = newPeer(t, name)
+		st.peers[name] = newPeer(t, name, st.hosts[name])
 		if name != edgePeer {
 			ports := st.peers[name].options.Ports
 			st.proxies = append(st.proxies, server{Ports: ports, name: name, kind: s.origin.Kind})
@@ -56,7 +63,7 @@ func (s *show) setUp(t *testing.T) *stage {
 	case raft:
 		flags = []string{"-bootstrap-expect", "3", "-retry-join", strings.Join(seeds, ",")}
 	case redis:
-		flags = []string{"-lb", "redis", "-redis-url", "redis://" + redistest.Start(t).Addr}
+		flags = []string{"-lb", "redis", "-redis-url", "redis://" + st.startRedis(t)}
 	}
 	for name, p := range st.peers {
 		if name == edgePeer {
@@ -87,7 +94,17 @@ func (s *show) setUp(t *testing.T) *stage {
 	return st
 }
 
-func newPeer(t *testing.T, name string) *peer {
+// startRedis returns an address that all peers reach.
+func (st *stage) startRedis(t *testing.T) string {
+	addr := redistest.Start(t).Addr
+	if h := st.hosts[thirdPeer]; h != nil {
+		return forward(t, h, h.IP(), &net.Dialer{}, addr)
+	}
+
+	return addr
+}
+
+func newPeer(t *testing.T, name string, at host) *peer {
 	script, err := filepath.Abs("testdata/peer.sh")
 	if err != nil {
 		t.Fatal(err)
@@ -99,8 +116,14 @@ func newPeer(t *testing.T, name string) *peer {
 			t.Errorf("%s had a panic:\n%s", name, text)
 		}
 	})
+
+	ports := peertest.FreePorts(t)
+	if at != nil {
+		ports = peertest.PortsAt(at)
+	}
+
 	return &peer{options: peertest.Options{
-		Binary: script, Node: name, Ports: peertest.FreePorts(t), DataDir: filepath.Join(t.TempDir(), "data"), NotReady: true,
+		Binary: script, Node: name, Host: at, Ports: ports, DataDir: filepath.Join(t.TempDir(), "data"), NotReady: true,
 		Env: []string{"PEER_BINARY=" + peertest.Binary(), "PEER_LOG=" + log, "PROXY_GRACE_QUIT_TIMEOUT=" + gracePeriod.String()},
 	}}
 }

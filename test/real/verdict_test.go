@@ -26,6 +26,7 @@ const (
 	lostCues measure = "cue points lost"
 	drift    measure = "seconds of drift"
 	pause    measure = "seconds of pause"
+	still    measure = "seconds of a still picture in Chromium"
 )
 
 // experience holds a viewer's figures. Those of picture and sound are the worse of the two.
@@ -62,7 +63,6 @@ func judgeOf(t *testing.T, clip *clips.Clip) *judge.Judge {
 
 // faults judges all viewers. A track that the origin alone does not serve is not missed.
 func (p *performance) faults() (all []fault) {
-	locked := p.hasLockedStream(p.t)
 	for _, by := range p.show.viewers() {
 		control := p.controls[by]
 		tracks := playedTracks(control.reports)
@@ -73,19 +73,41 @@ func (p *performance) faults() (all []fault) {
 				continue
 			}
 			got := p.experience(v, tracks)
-			for m, limit := range p.limits(v) {
+			for m, limit := range p.afterOutage(p.limits(v), alone) {
 				if got[m] <= limit {
 					continue
 				}
 				// An origin alone cuts its viewers when the encoder leaves, and srsx promises more.
 				explained := m != cuts && got[m]-limit <= originTolerance*(alone[m]-aloneLimits[m])
-				explained = explained || (locked && (m == pause || m == cuts))
 				all = append(all, fault{viewer: v, measure: m, got: got[m], limit: limit, ofOrigin: explained})
 			}
 		}
 	}
 	slices.SortFunc(all, func(a, b fault) int { return strings.Compare(a.String(), b.String()) })
 	return all
+}
+
+// afterOutage adds what an outage has also cost the viewer of the origin alone. If that one has lost
+// nothing, no viewer may.
+func (p *performance) afterOutage(limits, alone experience) experience {
+	if !p.has(outage) {
+		return limits
+	}
+
+	wasCut := alone[cuts] > 0 || len(p.control.cuts) > 0
+	if wasCut || alone[lost] > 0 {
+		limits[lost] += (2*p.downtime(p.legs()...) + p.gop()).Seconds()
+		limits[lostCues] = limits[lost]
+		limits[pause] += p.gop().Seconds()
+	}
+
+	if alone[cuts] > 0 {
+		limits[rewinds] += alone[cuts]
+		delete(limits, cuts)
+		delete(limits, still)
+	}
+
+	return limits
 }
 
 // originTolerance allows for two runs of one origin, which never fail by exactly the same amount.
@@ -100,6 +122,7 @@ func (p *performance) limits(v *viewer) experience {
 	}
 	if !promised.reconnects {
 		e[cuts] = 0
+		e[still] = e[pause] // the players in Chromium do not reconnect
 	}
 	if v.protocol != webRTC {
 		e[drift] = judge.MaxDrift.Seconds()
@@ -111,6 +134,9 @@ func (p *performance) limits(v *viewer) experience {
 func (p *performance) watchAll() {
 	for _, cut := range p.encoder.cuts {
 		p.note("encoder: %v", cut)
+	}
+	for _, cut := range p.control.cuts {
+		p.note("encoder of the origin alone: %v", cut)
 	}
 	viewers := p.allViewers()
 	slices.SortFunc(viewers, func(a, b *viewer) int { return strings.Compare(a.String(), b.String()) })
@@ -125,6 +151,11 @@ func (p *performance) watchAll() {
 // watch also keeps the recordings for go test -artifacts.
 func (p *performance) watch(v *viewer) {
 	for i, c := range v.connections {
+		name := fmt.Sprintf("%s-%d", strings.ReplaceAll(v.String(), " ", "-"), i+1)
+		if err := os.WriteFile(filepath.Join(p.t.ArtifactDir(), name), c.recording.Bytes(), 0o600); err != nil {
+			p.t.Error(err)
+		}
+
 		report := p.judge().Watch(p.t, c.recording)
 		v.reports = append(v.reports, report)
 		line := fmt.Sprintf("%s: %s", v, report)
@@ -132,10 +163,10 @@ func (p *performance) watch(v *viewer) {
 			line += fmt.Sprintf("; %v", c.cut)
 		}
 		p.note("%s", line)
-		name := fmt.Sprintf("%s-%d", strings.ReplaceAll(v.String(), " ", "-"), i+1)
-		if err := os.WriteFile(filepath.Join(p.t.ArtifactDir(), name), c.recording.Bytes(), 0o600); err != nil {
-			p.t.Error(err)
-		}
+	}
+
+	if v.screen != nil {
+		p.note("%s in Chromium: still for %.2f s %s", v, p.stillTime(v.screen).Seconds(), v.screen.last.Error)
 	}
 }
 
@@ -167,6 +198,9 @@ func (p *performance) experience(v *viewer, tracks []track) experience {
 		for m, value := range p.trackExperience(reports, of) {
 			e[m] = max(e[m], value)
 		}
+	}
+	if v.screen != nil {
+		e[still] = p.stillTime(v.screen).Seconds()
 	}
 	for i, r := range reports {
 		e[lostCues] += float64(r.LostData)

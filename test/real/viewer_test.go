@@ -24,6 +24,7 @@ type viewer struct {
 	connections []connection   // those that brought something
 	reports     []judge.Report // one for each of them, after the show
 	lastError   error
+	screen      *screen // optional
 }
 
 // place tells where a viewer plays.
@@ -151,7 +152,7 @@ func get(ctx context.Context, url string) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	response, err := http.DefaultClient.Do(request)
+	response, err := seatOf(ctx).http.Do(request)
 	if err != nil {
 		return nil, err
 	}

@@ -33,12 +33,11 @@ type rtcSession struct {
 
 // newRTCSession returns a session that closes when ctx ends.
 func newRTCSession(ctx context.Context) (*rtcSession, error) {
-	var settings webrtc.SettingEngine
-	settings.SetIncludeLoopbackCandidate(true)
-	settings.SetInterfaceFilter(func(name string) bool { return name == "lo" })
-	settings.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4})
-	settings.SetICETimeouts(iceTimeout, time.Second, 500*time.Millisecond)
-	pc, err := webrtc.NewAPI(webrtc.WithSettingEngine(settings)).NewPeerConnection(webrtc.Configuration{})
+	api, err := newRTCAPI(ctx)
+	if err != nil {
+		return nil, err
+	}
+	pc, err := api.NewPeerConnection(webrtc.Configuration{})
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +105,7 @@ func postOffer(ctx context.Context, url, offer string) (string, error) {
 		return "", err
 	}
 	request.Header.Set("Content-Type", "application/sdp")
-	response, err := http.DefaultClient.Do(request)
+	response, err := seatOf(ctx).http.Do(request)
 	if err != nil {
 		return "", err
 	}
@@ -198,7 +197,7 @@ func playWHEP(ctx context.Context, from server, kind clips.Kind, to io.Writer) e
 	defer silence.Stop()
 	s.OnTrack(func(track *webrtc.TrackRemote, _ *webrtc.RTPReceiver) {
 		silence.Stop()
-		s.end(receive(track, func(f clips.Frame) error {
+		s.end(receiveWithin(seatOf(ctx).repairTime, track, func(f clips.Frame) error {
 			writing.Lock()
 			defer writing.Unlock()
 			return writer.Write(f)
@@ -213,13 +212,17 @@ func playWHEP(ctx context.Context, from server, kind clips.Kind, to io.Writer) e
 
 // receive assembles the frames of a track until it ends.
 func receive(track *webrtc.TrackRemote, send sender) error {
+	return receiveWithin(minRepairTime, track, send)
+}
+
+// receiveWithin is receive with the time for which it waits for a lost packet.
+func receiveWithin(repairTime time.Duration, track *webrtc.TrackRemote, send sender) error {
 	var depacketizer rtp.Depacketizer = &codecs.H264Packet{}
 	if track.Kind() == webrtc.RTPCodecTypeAudio {
 		depacketizer = &codecs.OpusPacket{}
 	}
-	const reorder = 20 // packets
 	rate := track.Codec().ClockRate
-	builder := samplebuilder.New(reorder, depacketizer, rate)
+	builder := samplebuilder.New(repairWindow, depacketizer, rate, samplebuilder.WithMaxTimeDelay(repairTime))
 	var first *media.Sample
 	for {
 		packet, _, err := track.ReadRTP()

@@ -35,10 +35,25 @@ type Origin struct {
 // The configuration must keep the program in the foreground.
 func Start(tb testing.TB, p Program, config string) *Origin {
 	tb.Helper()
+	return StartAt(tb, nil, p, config)
+}
+
+// StartAt is Start at a host, whose address replaces 127.0.0.1 in config. nil is this machine.
+func StartAt(tb testing.TB, host peertest.Host, p Program, config string) *Origin {
+	tb.Helper()
+
+	ip := "127.0.0.1"
+	ports := peertest.FreePorts(tb)
+	if host != nil {
+		config = strings.ReplaceAll(config, ip, host.IP())
+		ip = host.IP()
+		ports = peertest.PortsAt(host)
+	}
+
 	dir := tb.TempDir()
 	o := &Origin{
 		Program: p,
-		Ports:   peertest.FreePorts(tb),
+		Ports:   ports,
 		Dir:     dir,
 		// A stream's name can lead up to three folders up. The origin's files must stay inside dir.
 		HTML: filepath.Join(dir, "1", "2", "3", "html"),
@@ -56,7 +71,7 @@ func Start(tb testing.TB, p Program, config string) *Origin {
 	config = strings.NewReplacer(
 		"{dir}", o.Dir, "{html}", o.HTML,
 		"{rtmp}", o.RTMP, "{http}", o.HTTP, "{api}", o.API,
-		"{rtc port}", strings.TrimPrefix(o.RTC, "127.0.0.1:"), "{srt port}", strings.TrimPrefix(o.SRT, "127.0.0.1:"),
+		"{rtc port}", strings.TrimPrefix(o.RTC, ip+":"), "{srt port}", strings.TrimPrefix(o.SRT, ip+":"),
 	).Replace(config)
 	file := filepath.Join(dir, "origin.conf")
 	err = os.WriteFile(file, []byte(config), 0o600)
@@ -64,7 +79,7 @@ func Start(tb testing.TB, p Program, config string) *Origin {
 		tb.Fatal(err)
 	}
 
-	o.command = peertest.Command{Path: p.Path, Dir: dir}
+	o.command = peertest.Command{Path: p.Path, Dir: dir, Host: host}
 	switch p.Kind {
 	case SRS:
 		o.command.Args = []string{"-c", file}
@@ -105,13 +120,17 @@ func (o *Origin) run(tb testing.TB) {
 	o.isKilled = false
 	tb.Cleanup(o.Kill) // before that of the process
 
-	var dialer net.Dialer
+	dial := (&net.Dialer{}).DialContext
+	if o.command.Host != nil {
+		dial = o.command.Host.DialContext
+	}
+
 	for _, addr := range o.listeners {
 		waittest.Eventually(tb, o.Name+" listens on "+addr, func() bool {
 			if !o.running() {
 				tb.Fatalf("%s has ended before it listened on %s", o.Name, addr)
 			}
-			conn, err := dialer.DialContext(tb.Context(), "tcp", addr)
+			conn, err := dial(tb.Context(), "tcp", addr)
 			if err != nil {
 				return false
 			}

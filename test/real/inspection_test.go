@@ -1,0 +1,150 @@
+package real
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"srsx/test/peertest"
+)
+
+var isBusy = flag.Bool("busy", false, "the machine has other work, so any leg of a show may be slow")
+
+// lastingDamage is the ten seconds on which a verdict rests, and the time in which it reaches all peers.
+const lastingDamage = 12 * time.Second
+
+// inspection is what srsx stream inspect has said at one moment.
+type inspection struct {
+	Code    string `json:"verdict"`
+	Summary string `json:"text"`
+
+	at     time.Time
+	atEdge bool
+}
+
+// inspect asks the cluster and the edge each second, until ctx ends.
+func (p *performance) inspect(ctx context.Context) {
+	ask := func(name string) bool {
+		// The show replaces a peer when it starts it again, but keeps its options.
+		options := p.stage.peers[name].options
+		at := peer{Peer: &peertest.Peer{Ports: options.Ports, Host: options.Host}}
+
+		var reply struct{ Data inspection }
+		if !at.ask(ctx, "/api/v1/health/streams/__defaultVhost__/"+stream, &reply) {
+			return false
+		}
+
+		reply.Data.at = time.Now()
+		reply.Data.atEdge = name == edgePeer
+		p.inspections = append(p.inspections, reply.Data)
+
+		return true
+	}
+
+	for sleep(ctx, time.Second) {
+		for _, proxy := range p.proxies {
+			if ask(proxy.name) {
+				break
+			}
+		}
+
+		if p.edge {
+			ask(edgePeer)
+		}
+	}
+}
+
+// wrongVerdicts also notes each change of the verdict.
+func (p *performance) wrongVerdicts() (wrong []string) {
+	if len(p.inspections) == 0 {
+		return []string{"no peer has given a verdict"}
+	}
+
+	before := make(map[bool]string)
+	for _, i := range p.inspections {
+		if i.Code == before[i.atEdge] {
+			continue
+		}
+
+		before[i.atEdge] = i.Code
+		p.note("%s verdict (edge: %t): %s: %s", i.at.Format(time.TimeOnly), i.atEdge, i.Code, i.Summary)
+		if !*isBusy && !p.hasCauseFor(i) {
+			wrong = append(wrong, i.Code+" blames a leg that had no fault")
+		}
+	}
+
+	for _, v := range p.viewers {
+		if p.missesDamage(v) {
+			wrong = append(wrong, fmt.Sprintf("ok, although %s had lasting damage", v))
+		}
+	}
+
+	return wrong
+}
+
+// hasCauseFor reports whether the show has a fault in the leg that a verdict names.
+func (s *show) hasCauseFor(i inspection) bool {
+	atEncoder := s.isFaulty(encodersLine) || s.has(encoderReturns)
+	atOrigin := s.isFaulty(originsLine) || s.has(killOrigin, hangOrigin, restartOrigin)
+
+	switch blamed, _, _ := strings.Cut(i.Code, "-"); {
+	case blamed == "encoder":
+		return atEncoder
+	case blamed == "origin" && i.atEdge: // all that is upstream
+		return atOrigin || atEncoder || s.isFaulty(edgesLine) || s.has(stopPeer, killPeer)
+	case blamed == "origin":
+		return atOrigin
+	case blamed == "viewers":
+		return s.isFaulty(viewersLine) || (!i.atEdge && s.isFaulty(edgesLine))
+	default:
+		return true
+	}
+}
+
+// isFaulty is false for a line that is only long.
+func (s *show) isFaulty(name leg) bool {
+	return s.lines[name].loss > 0 || s.lines[name].room > 0 || s.downtime(name) > 0
+}
+
+// missesDamage reports whether the verdict was ok at the end of a long pause in a connection, or for all of a
+// connection that has lost as much.
+func (p *performance) missesDamage(v *viewer) bool {
+	lasting := lastingDamage + p.gop() // media may flow before the viewer can decode it
+	if v.protocol == hls {
+		if p.downtime(viewersLine) > 0 {
+			return false // to a peer, this viewer has left
+		}
+
+		lasting += p.gop()
+	}
+
+	for _, r := range v.reports {
+		for _, of := range playedTracks(v.reports) {
+			t := of(r)
+			if t.Pause > lasting && p.wasOK(t.PauseEnd.Add(lastingDamage-t.Pause), t.PauseEnd) {
+				return true
+			}
+
+			if t.Lost+t.Undecodable > lasting && p.wasOK(t.First, t.Last) {
+				return true
+			}
+		}
+	}
+
+	return false
+}
+
+// wasOK reports whether there were verdicts in a time, and all of them were ok.
+func (p *performance) wasOK(from, to time.Time) bool {
+	var codes []string
+	for _, i := range p.inspections {
+		if i.at.After(from) && i.at.Before(to) {
+			codes = append(codes, i.Code)
+		}
+	}
+
+	return slices.Equal(slices.Compact(codes), []string{"ok"})
+}

@@ -1,0 +1,224 @@
+package real
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"srsx/test/realorigin"
+)
+
+// leg names a line of a show. The peers are at one site, and each leg leads away from it.
+type leg string
+
+const (
+	encodersLine leg = "the encoder's line"
+	originsLine  leg = "the origin's line" // each origin has its own
+	edgesLine    leg = "the edge's line"
+	viewersLine  leg = "the viewers' line" // to the edge, if there is one
+)
+
+// line is the quality of a leg.
+type line struct {
+	roundTrip time.Duration
+	loss      float64 // percent of the datagrams; TCP loses a tenth of that
+	room      int     // limits each connection to this multiple of the stream's bit rate; 0: no limit
+}
+
+// The range in which docs/promises.md holds, from a client to the origin.
+const (
+	maxMbit      = 25
+	maxRoundTrip = 300 * time.Millisecond
+	maxLoss      = 3.0
+)
+
+func (l line) String() string {
+	text := fmt.Sprintf("%v, %g %%", l.roundTrip, l.loss)
+	if l.room > 0 {
+		text += fmt.Sprintf(", %d times the bit rate", l.room)
+	}
+
+	return text
+}
+
+// way returns one line that is as bad as several in a row.
+func (s *show) way(legs ...leg) (sum line) {
+	for _, name := range legs {
+		l := s.lines[name]
+		sum.roundTrip += l.roundTrip
+		sum.loss += l.loss
+		if l.room > 0 && (sum.room == 0 || l.room < sum.room) {
+			sum.room = l.room
+		}
+	}
+
+	return sum
+}
+
+func (s *show) encodersWay() line { return s.way(encodersLine, originsLine) }
+func (s *show) viewersWay() line  { return s.way(viewersLine, edgesLine, originsLine) }
+
+func (s *show) legs() []leg {
+	if s.edge {
+		return []leg{encodersLine, originsLine, edgesLine, viewersLine}
+	}
+
+	return []leg{encodersLine, originsLine, viewersLine}
+}
+
+// drawOnLines takes the show of a seed to a real network. Its fleet may also have one of the others.
+func drawOnLines(seed uint64, origin realorigin.Program, others []realorigin.Program) show {
+	r := rand.New(rand.NewPCG(seed, 2))
+	s := draw(seed, origin)
+
+	s.mbit = pick(r, 1, 2, 2, 4, 6, 6, 15, maxMbit)
+	if s.kind().GOP == 2*time.Second && r.IntN(4) == 0 {
+		s.keyInterval = 4 * time.Second
+	}
+
+	if s.gop() > 4*time.Second {
+		s.mbit = min(s.mbit, 6)
+	}
+
+	s.drawLines(r)
+
+	s.events = s.events[:min(len(s.events), 2)] // the clip must outlast the allowed pauses
+	if r.IntN(5) < 2 {
+		s.events[0] = event{action: outage, leg: pick(r, s.legs()...), length: time.Duration(1+r.IntN(15)) * time.Second}
+	}
+
+	wantsMixed := r.IntN(3) == 0
+	wantsBrowser := r.IntN(3) == 0
+	other := others[r.Uint32()%uint32(len(others))]
+	if wantsMixed && !s.is(other.Kind) && s.encoder == rtmp && !s.kind().HEVC && !s.kind().Cues {
+		s.otherOrigin = other
+	}
+
+	// In MPEG-TS, SRS sends parameter sets only with an IDR picture. So only the very first viewers get them.
+	lacksParameterSets := s.clip == "intra-refresh" && s.uses(realorigin.SRS)
+	watched := slices.DeleteFunc(s.viewers(), func(p protocol) bool { return lacksParameterSets && (p == ts || p == hls) })
+
+	// Two cores cannot carry every protocol at a high bit rate.
+	r.Shuffle(len(watched), func(i, j int) { watched[i], watched[j] = watched[j], watched[i] })
+	s.only = watched[:min(len(watched), max(1, 12/s.mbit))]
+	s.browser = wantsBrowser && s.mbit <= 6 && s.fitsBrowser()
+
+	return s
+}
+
+func (s *show) drawLines(r *rand.Rand) {
+	isBeyond := func(l line) bool { return l.roundTrip > maxRoundTrip || l.loss > maxLoss }
+
+	for s.lines == nil || isBeyond(s.encodersWay()) || isBeyond(s.viewersWay()) {
+		s.lines = make(map[leg]line)
+		for _, name := range s.legs() {
+			s.lines[name] = line{
+				roundTrip: pick[time.Duration](r, 0, 0, 20, 100, 200, 300) * time.Millisecond,
+				loss:      pick(r, 0, 0, 0, 0.5, 1, maxLoss),
+				room:      pick(r, 0, 0, 3, 5),
+			}
+		}
+	}
+}
+
+// capacity is the Mbit/s that the encoders and viewers of all running shows may have.
+const capacity = 2 * maxMbit
+
+var traffic = semaphore.NewWeighted(capacity)
+
+// runOnLines is run, once the machine has room for the show.
+func runOnLines(t *testing.T, s show, flags string) *performance {
+	weight := s.mbit * (1 + len(s.viewers()))
+	if s.browser {
+		weight += capacity / 3
+	}
+
+	needed := int64(min(weight, capacity))
+	if err := traffic.Acquire(t.Context(), needed); err != nil {
+		t.Fatal(err)
+	}
+
+	t.Cleanup(func() { traffic.Release(needed) })
+
+	p, _ := run(t, s, flags)
+	return p
+}
+
+func TestDrawnLines(t *testing.T) {
+	t.Parallel()
+	origins := origins(t)
+	others, _ := realorigin.Find(t)
+
+	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
+			t.Parallel()
+			s := drawOnLines(seed, origins[seed%uint64(len(origins))], others)
+			runOnLines(t, s, fmt.Sprintf("-run DrawnLines -seed %d -seeds 1", seed))
+		})
+	}
+}
+
+// far returns a show at one peer with one long leg.
+func far(name leg, l line, mbit int, encoder, viewer protocol, events ...event) show {
+	s := simple("plain", encoder, events...)
+	s.lines = map[leg]line{name: l}
+	s.edge = name == edgesLine
+	s.mbit = mbit
+	s.only = []protocol{viewer}
+
+	return s
+}
+
+func TestFixedLines(t *testing.T) {
+	t.Parallel()
+	long := line{roundTrip: 200 * time.Millisecond}
+	lossy := line{roundTrip: 200 * time.Millisecond, loss: 0.5}
+	tunnel := event{action: outage, leg: viewersLine, length: 11 * time.Second}
+
+	runEach(t, map[realorigin.Kind]map[string]show{
+		realorigin.Nginx: {
+			"far-drain": far(originsLine, long, 6, rtmp, rtmp, event{action: drain}),
+			"tunnel":    far(viewersLine, line{}, 4, rtmp, rtmp, tunnel),
+		},
+		realorigin.MediaMTX: {"far-edge": far(edgesLine, lossy, 2, rtmp, srt)},
+	})
+}
+
+// Seeds rarely draw all limits of the range at once.
+func TestHardLines(t *testing.T) {
+	t.Parallel()
+	worst := line{roundTrip: maxRoundTrip, loss: maxLoss}
+
+	shows := make(map[string]show)
+	for place, name := range map[string]leg{"origin": originsLine, "edge": edgesLine} {
+		for _, by := range []protocol{rtmp, hls, srt, webRTC} {
+			s := far(name, worst, maxMbit, rtmp, by, event{action: drain})
+			s.keyInterval = 4 * time.Second
+			if by == srt {
+				s.encoder = srt
+			}
+
+			shows[fmt.Sprintf("far-%s-%s", place, by)] = s
+		}
+	}
+
+	runEach(t, map[realorigin.Kind]map[string]show{realorigin.SRS: shows})
+}
+
+// runEach runs shows on the first origin of their kind.
+func runEach(t *testing.T, shows map[realorigin.Kind]map[string]show) {
+	for _, origin := range slices.CompactFunc(origins(t), func(a, b realorigin.Program) bool { return a.Kind == b.Kind }) {
+		for name, s := range shows[origin.Kind] {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				s.origin = origin
+				runOnLines(t, s, "-run "+t.Name()).requireAllPlayed()
+			})
+		}
+	}
+}

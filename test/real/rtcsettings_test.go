@@ -1,0 +1,70 @@
+package real
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"github.com/pion/ice/v4"
+	"github.com/pion/interceptor"
+	"github.com/pion/interceptor/pkg/nack"
+	"github.com/pion/webrtc/v4"
+)
+
+// repairWindow is how many packets may follow a lost one before it is repeated: 3 s at 25 Mbit/s.
+const repairWindow = 8192
+
+// newRTCAPI sets pion up for one connection from the seat of ctx. Its defaults repair no loss at a real bit rate.
+func newRTCAPI(ctx context.Context) (*webrtc.API, error) {
+	socket, err := seatOf(ctx).listenUDP()
+	if err != nil {
+		return nil, err
+	}
+
+	mux := webrtc.NewICEUDPMux(nil, socket)
+	context.AfterFunc(ctx, func() {
+		time.Sleep(time.Second) // the connection says goodbye first
+		_ = mux.Close()
+	})
+
+	var settings webrtc.SettingEngine
+	settings.SetICEUDPMux(mux)
+	settings.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled)
+	settings.SetIncludeLoopbackCandidate(true)
+	settings.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4})
+	settings.SetICETimeouts(iceTimeout, time.Second, 500*time.Millisecond)
+	settings.SetSRTPReplayProtectionWindow(repairWindow)
+
+	var codecs webrtc.MediaEngine
+	err = codecs.RegisterDefaultCodecs()
+	if err != nil {
+		return nil, err
+	}
+
+	var interceptors interceptor.Registry
+	err = webrtc.RegisterDefaultInterceptorsWithOptions(&codecs, &interceptors,
+		webrtc.WithNackGeneratorOptions(nack.GeneratorSize(repairWindow), nack.GeneratorMaxNacksPerPacket(10)),
+		webrtc.WithNackResponderOptions(nack.ResponderSize(repairWindow)))
+	if err != nil {
+		return nil, err
+	}
+
+	return webrtc.NewAPI(webrtc.WithSettingEngine(settings), webrtc.WithMediaEngine(&codecs), webrtc.WithInterceptorRegistry(&interceptors)), nil
+}
+
+func (s seat) listenUDP() (socket *net.UDPConn, err error) {
+	ip := "127.0.0.1"
+	if s.host != nil {
+		ip = s.host.IP()
+	}
+
+	err = s.at(func() error {
+		socket, err = net.ListenUDP("udp4", &net.UDPAddr{IP: net.ParseIP(ip)})
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	return socket, socket.SetReadBuffer(socketBuffer)
+}
