@@ -152,13 +152,18 @@ func (o *publisherObserver) Media() describe.Media {
 	return o.tap.Reader.Media()
 }
 
-// gapWindow is how many of the newest packets [gaps] remembers.
-const gapWindow = 512
+// gapWindow is how many of the newest packets [gaps] remembers. It is libsrt's default buffer, beyond which
+// no packet is repaired: 3.4 s at 25 Mbit/s.
+const gapWindow = 8192
 
 // gaps has a bit for each recent packet, which is set while the packet is missing.
-type gaps [gapWindow / 64]uint64
+type gaps struct {
+	bits *[gapWindow / 64]uint64 // nil until the first loss
+}
 
-func (g *gaps) has(sequence uint32) bool { return g[sequence%gapWindow/64]>>(sequence%64)&1 != 0 }
+func (g *gaps) has(sequence uint32) bool {
+	return g.bits != nil && g.bits[sequence%gapWindow/64]>>(sequence%64)&1 != 0
+}
 
 // note takes a data packet, when next is the number that should come. It returns how many packets were
 // skipped, and false if the packet has come before or is too old to tell.
@@ -167,11 +172,20 @@ func (g *gaps) note(sequence, next uint32) (skipped int, isNew bool) {
 	if distance < 0 && (distance < -gapWindow || !g.has(sequence)) {
 		return 0, false
 	}
+
+	if g.bits == nil {
+		if distance == 0 {
+			return 0, true
+		}
+
+		g.bits = new([gapWindow / 64]uint64)
+	}
+
 	for i := 1; i <= min(distance, gapWindow); i++ {
 		lost := sequence - uint32(i)
-		g[lost%gapWindow/64] |= 1 << (lost % 64)
+		g.bits[lost%gapWindow/64] |= 1 << (lost % 64)
 	}
-	g[sequence%gapWindow/64] &^= 1 << (sequence % 64)
+	g.bits[sequence%gapWindow/64] &^= 1 << (sequence % 64)
 	return max(distance, 0), true
 }
 

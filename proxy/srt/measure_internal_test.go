@@ -129,6 +129,32 @@ func TestPublishersLegsAreToldApart(t *testing.T) {
 	})
 }
 
+func TestLossOnALongLineIsNotTheOriginsBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const packets = 2400 // a second of 25 Mbit/s, in which a repair over 300 ms may fail twice
+
+		f := newObservedFlow(proxy.Request{Publish: true}, 120*time.Millisecond)
+		publisher, _ := f.session.Meter().Get()
+		payload := make([]byte, payloadSize)
+
+		for n := 1; n < packets; n++ {
+			f.noteFromClient(f.data(n, payload))
+		}
+
+		time.Sleep(time.Second)
+
+		if _, origin := publisher.Links(); origin.Backlog != 0 {
+			t.Errorf("%d bytes wait for the origin; want none, since it waits for the encoder", origin.Backlog)
+		}
+
+		f.noteFromClient(f.data(0, payload))
+
+		if got := publisher.Take(time.Now()).Bytes; got != packets*payloadSize {
+			t.Errorf("%d bytes; want %d, with the repair", got, packets*payloadSize)
+		}
+	})
+}
+
 func TestPublishersMediaIsReadUnlessEncrypted(t *testing.T) {
 	file := clips.Make(t, clips.Plain(), 4*time.Second).TS(t)
 	for keyBits, want := range map[byte]string{0: "H.264 160x90 25 fps, AAC 48 kHz stereo", 0x08: ""} {
