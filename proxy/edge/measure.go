@@ -74,7 +74,7 @@ type pumpProbe struct {
 func (p pumpProbe) ViewerLink() (meter.Link, time.Duration) {
 	v := p.viewer
 	if v.paused.Load() {
-		return meter.Link{}, 0
+		return meter.Link{Resting: true}, 0
 	}
 	v.stream.mu.Lock()
 	queued := v.stream.unwritten(v.pos)

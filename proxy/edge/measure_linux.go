@@ -12,7 +12,7 @@ func (o *output) ViewerLink() (meter.Link, time.Duration) {
 	o.loop.State.mu.Lock()
 	defer o.loop.State.mu.Unlock()
 	if o.ended == nil || o.Playback.Paused {
-		return meter.Link{}, 0
+		return meter.Link{Resting: true}, 0
 	}
 	o.slot().reportSent() // the reader compares the backlog with the bytes written so far
 	queued := len(o.unsent)

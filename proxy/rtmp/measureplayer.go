@@ -13,7 +13,7 @@ func (p *playing) ViewerLink() (meter.Link, time.Duration) {
 	defer p.mu.Unlock()
 	socket := p.toClient.socket
 	if socket == nil || p.toClient.closed || p.paused {
-		return meter.Link{}, 0
+		return meter.Link{Resting: true}, 0
 	}
 	return meter.Sending(socket.Info(), socket.Backlog()), 0
 }

@@ -28,15 +28,51 @@ type downloads struct {
 	length   time.Duration // of a segment; 0: unknown
 	requests int32         // running
 	isBusy   bool          // at the last update
+
+	// Of the playlist.
+	next      int           // the number after its last segment
+	grewAt    time.Time     // when the viewer first got that
+	unchanged time.Duration // from then to the last reload
 }
 
 // maxDebt bounds the debt and the credit, in segments. A player buffers about as many.
 const maxDebt = 3
 
-func (d *downloads) setLength(length time.Duration) {
+// notePlaylist notes a media playlist that the viewer gets, with its longest segment and the number after its last.
+func (s *session) notePlaylist(length time.Duration, next int) {
+	s.downloads.notePlaylist(length, next)
+	s.Meter().MeasureViewer(&s.downloads)
+}
+
+func (d *downloads) notePlaylist(length time.Duration, next int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
+	if next != d.next || d.grewAt.IsZero() {
+		d.next = next
+		d.grewAt = time.Now()
+	}
+
 	d.length = min(length, time.Hour)
+	d.unchanged = time.Since(d.grewAt)
+}
+
+// noteNotModified notes a reload that has got 304.
+func (d *downloads) noteNotModified() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	d.unchanged = time.Since(d.grewAt)
+}
+
+// isStale reports whether the viewer still reloads a playlist that should have grown. RFC 8216, section
+// 6.2.1, allows 1.5 target durations.
+func (d *downloads) isStale() bool {
+	const slowestReload = 5 * time.Second // beyond a segment's length
+
+	sinceReload := time.Since(d.grewAt) - d.unchanged
+
+	return d.length > 0 && d.unchanged > d.length*3/2 && sinceReload < d.length+slowestReload
 }
 
 // begin notes a request for a segment. end must follow.
@@ -98,5 +134,9 @@ func (d *downloads) ViewerLink() (link meter.Link, behind time.Duration) {
 		d.credit = 0
 		d.debt = 0
 	}
+
+	link.Resting = true
+	link.Stale = d.isStale()
+
 	return link, d.debt
 }

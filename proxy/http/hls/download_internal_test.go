@@ -12,7 +12,7 @@ import (
 func TestViewerFallsBehindWhenSegmentsTakeTooLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var d downloads
-		d.setLength(2 * time.Second)
+		d.notePlaylist(2*time.Second, 1)
 		requireBehind := func(when string, want time.Duration) {
 			t.Helper()
 			if _, got := d.ViewerLink(); got != want {
@@ -56,5 +56,38 @@ func TestViewerFallsBehindWhenSegmentsTakeTooLong(t *testing.T) {
 func TestMeasuringAViewerTakesLittleMemory(t *testing.T) {
 	if size := unsafe.Sizeof(downloads{}) + unsafe.Sizeof(meter.Session{}); size > 200 {
 		t.Errorf("%d bytes; want at most 200", size)
+	}
+}
+
+func TestPlaylistIsStaleWhileItIsReloadedInVain(t *testing.T) {
+	for name, c := range map[string]struct {
+		reload func(d *downloads, second int)
+		want   bool
+	}{
+		"grows":         {func(d *downloads, second int) { d.notePlaylist(2*time.Second, second/2) }, false},
+		"long segments": {func(d *downloads, _ int) { d.notePlaylist(10*time.Second, 0) }, false},
+		"viewer left":   {func(*downloads, int) {}, false},
+		"stands still":  {func(d *downloads, _ int) { d.notePlaylist(2*time.Second, 0) }, true},
+		"not modified":  {func(d *downloads, _ int) { d.noteNotModified() }, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var d downloads
+			d.notePlaylist(2*time.Second, 0)
+
+			for second := range 10 {
+				time.Sleep(time.Second)
+				c.reload(&d, second)
+			}
+
+			if link, _ := d.ViewerLink(); link.Stale != c.want {
+				t.Errorf("%s: stale = %t; want %t", name, link.Stale, c.want)
+			}
+
+			time.Sleep(10 * time.Second)
+
+			if link, _ := d.ViewerLink(); link.Stale {
+				t.Errorf("%s: stale after the viewer has left", name)
+			}
+		})
 	}
 }

@@ -228,7 +228,7 @@ func (r *request) bypassCache(w *http1.Writer) error {
 
 func (r *request) sendPlaylist(w *http1.Writer, found lookup) error {
 	r.server.viewers.setTarget(r.session, found.media.Target)
-	r.session.downloads.setLength(cmp.Or(found.media.Longest, found.media.Target))
+	r.session.notePlaylist(cmp.Or(found.media.Longest, found.media.Target), found.media.Next.Segment)
 	if found.templates != nil {
 		return r.sendPersonal(w, found)
 	}

@@ -121,6 +121,9 @@ func (p *playlistProxy) relay(w *http1.Writer) error {
 		w.RelayError(response)
 	case isRedirect(response.Status):
 		p.relayRedirect(w, response, origin)
+	case response.Status == http.StatusNotModified:
+		p.session.downloads.noteNotModified()
+		return w.Relay(response)
 	case response.Status != http.StatusOK:
 		return w.Relay(response)
 	case p.Method == http.MethodHead:
@@ -266,8 +269,12 @@ func (p *playlistProxy) writeSections(w *http1.Writer, sections []continuity.Sec
 		if err != nil {
 			return err
 		}
+	}
+
+	if with != nil {
 		p.noteTarget(with)
 	}
+
 	return nil
 }
 
@@ -278,7 +285,7 @@ func (p *playlistProxy) noteTarget(with *rewriter) {
 	}
 	p.server.viewers.setTarget(p.session, with.target)
 	p.server.viewers.setTarget(p.via, with.target)
-	p.session.downloads.setLength(cmp.Or(with.longest, with.target))
+	p.session.notePlaylist(cmp.Or(with.longest, with.target), with.next)
 	p.session.noteContext(with.context)
 }
 

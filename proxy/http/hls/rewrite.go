@@ -51,6 +51,7 @@ type rewriter struct {
 	lastParams string        // added to that name
 	target     time.Duration // EXT-X-TARGETDURATION, once it has been read
 	longest    time.Duration // of the values of EXTINF so far
+	next       int           // the media sequence number after the segments so far
 }
 
 // newRewriter returns a rewriter without sign and seal. The playlist was fetched from hosts.
@@ -68,6 +69,10 @@ func (r *rewriter) after(previous *rewriter) *rewriter {
 		r.viewer = previous.viewer
 		r.upstream = previous.upstream
 		r.marker = previous.marker
+		r.context = previous.context
+		r.target = previous.target
+		r.longest = previous.longest
+		r.next = previous.next
 	}
 	return r
 }
@@ -132,6 +137,7 @@ func (r *rewriter) appendLine(to []byte, line m3u8.Line) []byte {
 	switch {
 	case line.IsURI():
 		to = r.appendURI(to, line.Text)
+		r.next++
 		r.sequence++
 		if r.sequence == longPlaylist {
 			r.lastSeries = series{}
@@ -180,8 +186,15 @@ func (r *rewriter) note(line m3u8.Line) {
 	case "#EXT-X-TARGETDURATION":
 		r.target = m3u8.TargetDuration(line.Value)
 	case "#EXT-X-MEDIA-SEQUENCE":
+		r.next = m3u8.Number(line.Value)
 		if r.long {
-			r.sequence = m3u8.Number(line.Value)
+			r.sequence = r.next
+		}
+	case "#EXT-X-SKIP":
+		for a := range m3u8.Attributes(line.Value) {
+			if a.Name == "SKIPPED-SEGMENTS" {
+				r.next += m3u8.Number(a.Value)
+			}
 		}
 	case "#EXT-X-SERVER-CONTROL":
 		r.long = false // a delta update is short, and must have the same URIs

@@ -36,6 +36,11 @@ type Link struct {
 	Blocked bool
 	// Absent means that there is no connection at the moment, as between two origins.
 	Absent bool
+
+	// Resting means that a viewer expects no media unless it asks, as in a pause or by HLS.
+	Resting bool
+	// Stale means that a viewer keeps asking for a playlist whose next segment is overdue.
+	Stale bool
 }
 
 // Sending describes a TCP connection that this peer writes media to. queued is the bytes that the kernel

@@ -40,7 +40,18 @@ type Trend struct {
 	Readings uint8 // 0, 1, or 2 for more
 	Score    uint8 // rises with each bad reading, and falls with each good one
 	IsBehind bool
+	Supply   Supply
 }
+
+// Supply says whether a viewer got media between two readings.
+type Supply uint8
+
+// The states of a viewer's supply.
+const (
+	Resting Supply = iota // it asked for none, could take none, or has not been read yet
+	Fed
+	Waiting
+)
 
 // PublisherProbe is a protocol's view of a session that brings media in: a publisher, or an edge's pull.
 // Its methods are called without any lock, on any goroutine, and also just after the session's end.

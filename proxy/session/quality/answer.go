@@ -18,7 +18,7 @@ const (
 	parts    = "parts"    // the parts of Streams, without media
 	inspect  = "inspect"  // the parts of Streams, with details
 	alert    = "alert"    // viewers of Streams suffer at the asking peer
-	announce = "announce" // Changes have happened
+	announce = "announce" // Changes have happened, and the encoders of Streams have left soon after they came
 )
 
 // Question is what one monitor asks another. Its JSON keys are part of the cluster protocol, like those of
@@ -78,9 +78,7 @@ type Detail struct {
 func (m *Monitor) Answer(q Question) (a Answer) {
 	a.Peer = m.config.Node
 	if q.Kind == announce {
-		for _, c := range q.Changes {
-			m.config.OnChange(c)
-		}
+		m.hear(q)
 		return a
 	}
 	now := time.Now()
@@ -106,6 +104,20 @@ func (m *Monitor) Answer(q Question) (a Answer) {
 		}
 	}
 	return a
+}
+
+// hear takes another peer's announcement.
+func (m *Monitor) hear(news Question) {
+	for _, c := range news.Changes {
+		m.config.OnChange(c)
+	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	for _, name := range news.Streams {
+		m.reconnects.left(name, time.Now())
+	}
 }
 
 func (m *Monitor) list(q Question) (listed []Part, unlisted int) {

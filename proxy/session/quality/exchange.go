@@ -87,13 +87,13 @@ func (m *Monitor) exchange(ctx context.Context) {
 			return
 		case <-m.wake:
 		}
-		owned, foreign, changes := m.takeDue(time.Now())
+		owned, foreign, news := m.takeDue(time.Now())
 		var calls sync.WaitGroup
 		if len(foreign) > 0 {
 			calls.Go(func() { m.config.Ask(ctx, Question{Kind: alert, Streams: foreign}, foreign...) })
 		}
-		if len(changes) > 0 {
-			calls.Go(func() { m.config.Ask(ctx, Question{Kind: announce, Changes: changes}) })
+		if len(news.Changes)+len(news.Streams) > 0 {
+			calls.Go(func() { m.config.Ask(ctx, news) })
 		}
 		if len(owned) > 0 {
 			answers, _ := m.config.Ask(ctx, Question{Kind: parts, Streams: owned}, owned...)
@@ -103,7 +103,7 @@ func (m *Monitor) exchange(ctx context.Context) {
 	}
 }
 
-func (m *Monitor) takeDue(now time.Time) (owned, foreign []lb.Stream, changes []Change) {
+func (m *Monitor) takeDue(now time.Time) (owned, foreign []lb.Stream, news Question) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for name, s := range m.streams {
@@ -120,9 +120,12 @@ func (m *Monitor) takeDue(now time.Time) (owned, foreign []lb.Stream, changes []
 			foreign = append(foreign, name)
 		}
 	}
-	changes = m.changes
-	m.changes = nil
-	return owned, foreign, changes
+
+	news = m.news
+	news.Kind = announce
+	m.news = Question{}
+
+	return owned, foreign, news
 }
 
 func (m *Monitor) keepOthers(asked []lb.Stream, found map[string][]Part) {

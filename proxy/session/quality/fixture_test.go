@@ -65,7 +65,7 @@ func newFleet(t *testing.T, names ...string) *fleet {
 func (f *fleet) placement(s lb.Stream) (lb.Placement, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return lb.Placement{Stream: s, Publishing: f.published[s]}, f.published[s]
+	return lb.Placement{Stream: s, Origin: "origin1", Publishing: f.published[s]}, f.published[s]
 }
 
 // locked runs a change or a look at what the fleet's lock guards.

@@ -77,7 +77,7 @@ type Monitor struct {
 	tick     uint32
 	timer    window       // only how late each tick was
 	delays   ring[millis] // the same, for five minutes
-	changes  []Change     // not yet sent to the other peers
+	news     Question     // not yet announced to the other peers
 	series   func(lb.Stream) bool
 	handover handover
 
@@ -249,7 +249,7 @@ func (m *Monitor) sample(at moment) (changes []Change, forward func()) {
 	ended := 0
 	for name, s := range m.streams {
 		if s.seen != m.tick {
-			m.reconnects.left(s.source, at.now)
+			m.noteEnd(s.source, at.now)
 			m.retire(name, s, &ended)
 			continue
 		}
@@ -263,8 +263,8 @@ func (m *Monitor) sample(at moment) (changes []Change, forward func()) {
 	}
 	clear(m.handover.sources)
 	if m.config.Ask != nil && len(changes) > 0 {
-		m.changes = append(m.changes, changes...)
-		m.changes = m.changes[:min(len(m.changes), maxChanges)]
+		m.news.Changes = append(m.news.Changes, changes...)
+		m.news.Changes = m.news.Changes[:min(len(m.news.Changes), maxChanges)]
 		m.wakeExchange()
 	}
 	return changes, nil
@@ -293,7 +293,7 @@ func (m *Monitor) count(e *sessions.Entry, now time.Time) {
 	}
 
 	m.readViewer(e, now)
-	s.ensureDetails().deliveries.count(e)
+	s.ensureDetails().deliveries.count(e, now)
 	s.viewers++
 	if e.Meter().Trend.IsBehind {
 		s.behind++
@@ -331,7 +331,7 @@ func (m *Monitor) readViewer(e *sessions.Entry, now time.Time) {
 // readSource adds the new readings of a stream's source to its window and its history.
 func (m *Monitor) readSource(s *stream, at moment) {
 	if s.source != nil && s.source.entry != s.entry {
-		m.reconnects.left(s.source, at.now)
+		m.noteEnd(s.source, at.now)
 		s.dropSource()
 	}
 	if s.entry == nil {
@@ -340,7 +340,6 @@ func (m *Monitor) readSource(s *stream, at moment) {
 	for _, r := range m.readings(s.entry, at) {
 		if s.source == nil {
 			s.source = &source{entry: s.entry, traits: traits{isPull: !s.isPublished()}}
-			m.reconnects.returned(s.source, at.now)
 		}
 		if s.isPublished() {
 			origin := s.entry.Origin()
@@ -390,7 +389,7 @@ func (m *Monitor) judge(name lb.Stream, s *stream, ownTimer Finding, now time.Ti
 		s.status = status{}
 		return false
 	}
-	if !f.Verdict.IsTrouble() {
+	if !f.Verdict.IsTrouble() && s.isPublished() {
 		f = m.reconnects.judge(name, now)
 		s.status.certain = f.Verdict.IsTrouble()
 	}

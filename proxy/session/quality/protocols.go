@@ -2,12 +2,14 @@ package quality
 
 import (
 	"slices"
+	"time"
 
+	"srsx/proxy/session/meter"
 	"srsx/proxy/session/sessions"
 )
 
 const (
-	// starvedAfter is the ticks without a byte after which a protocol delivers nothing. A new viewer of a
+	// starvedAfter is the ticks without media after which a protocol delivers nothing. A new viewer of a
 	// stream without sound may wait 10 s for a key frame.
 	starvedAfter = 15
 	// minCrowd is how many viewers of one protocol must be behind to show a fault of that protocol.
@@ -21,16 +23,15 @@ type delivery struct {
 
 	// Of the current tick.
 	viewers, behind int32
-	bytes           int64
+	isFed, waits    bool // at least one of them
 
-	bytesBefore int64
-	idle        uint16 // ticks in a row without a byte
+	idle uint16 // ticks in a row in which viewers waited, and none was fed
 }
 
 type deliveries []delivery
 
 // count adds a viewer to the current tick.
-func (all *deliveries) count(e *sessions.Entry) {
+func (all *deliveries) count(e *sessions.Entry, now time.Time) {
 	i := slices.IndexFunc(*all, func(d delivery) bool { return d.protocol == e.Request.Kind })
 	if i < 0 {
 		i = len(*all)
@@ -39,9 +40,34 @@ func (all *deliveries) count(e *sessions.Entry) {
 
 	d := &(*all)[i]
 	d.viewers++
-	d.bytes += e.Bytes()
 	if e.Meter().Trend.IsBehind {
 		d.behind++
+	}
+
+	supply := e.Meter().Trend.Supply
+	waitsForStart := e.Bytes() == 0 && now.Sub(e.Started) >= minPause && d.protocol != "hls" // whose sessions outlast them
+	d.isFed = d.isFed || supply == meter.Fed
+	d.waits = d.waits || supply == meter.Waiting || waitsForStart
+}
+
+// supplyOf compares a viewer's reading with its last one.
+func supplyOf(t *meter.Trend, r *viewerReading) meter.Supply {
+	hasMore := r.Written != t.Written
+	if r.Link.Datagrams { // the bytes include handshakes and keepalives
+		hasMore = r.Link.Packets != t.Packets
+	}
+
+	switch {
+	case r.Link.Stale:
+		return meter.Waiting
+	case r.Link.Resting:
+		return meter.Resting
+	case hasMore:
+		return meter.Fed
+	case r.Link.Backlog > 0, r.Link.Blocked:
+		return meter.Resting
+	default:
+		return meter.Waiting
 	}
 }
 
@@ -51,29 +77,24 @@ func (all *deliveries) judge(peer string) (f Finding) {
 
 	for i, d := range *all {
 		d.idle = saturate(int(d.idle) + 1)
-		if d.bytes != d.bytesBefore || d.mayRest() {
+		if d.isFed || !d.waits {
 			d.idle = 0
 		}
 
 		switch {
+		case d.idle >= starvedAfter && d.protocol == "hls":
+			f = findingf(OriginSlow, "The encoder sends steadily, but the viewers by hls at %s have got no new segment for over %d s. Check the origin's disk, and that the encoder sends key frames.",
+				peer, d.idle)
 		case d.idle >= starvedAfter:
-			f = findingf(OriginSlow, "The encoder sends steadily, but the viewers by %s at %s have got nothing for %d s. Check that the origin serves the stream by that protocol.",
+			f = findingf(OriginSlow, "The encoder sends steadily, but the viewers by %s at %s have got no media for %d s. Check that the origin serves the stream by that protocol.",
 				d.protocol, peer, d.idle)
 		case d.behind >= minCrowd && 2*d.behind > d.viewers:
 			f = findingf(ViewersSlow, "%d of %d viewers by %s do not keep up, at %s. Look at what they share, such as that protocol's port and latency.",
 				d.behind, d.viewers, d.protocol, peer)
 		}
 
-		(*all)[i] = delivery{protocol: d.protocol, bytesBefore: d.bytes, idle: d.idle}
+		(*all)[i] = delivery{protocol: d.protocol, idle: d.idle}
 	}
 
 	return f
-}
-
-// mayRest reports whether the viewers themselves may be why they get nothing: their queues are full, their
-// HLS sessions outlast them, or the only RTMP player has paused.
-func (d *delivery) mayRest() bool {
-	mayHavePaused := d.protocol == "rtmp" && d.viewers == 1 && d.bytes > 0
-
-	return d.behind > 0 || d.protocol == "hls" || mayHavePaused
 }

@@ -8,8 +8,7 @@ import (
 )
 
 const (
-	// reconnectGap is the longest absence of an encoder that counts as a reconnect. A connection that lasts
-	// as long ends the series.
+	// reconnectGap is the longest time between the ends of two connections of one series.
 	reconnectGap = time.Minute
 	// manyReconnects in one series are trouble. A single one may be a change of the encoder's settings.
 	manyReconnects = 2
@@ -21,17 +20,33 @@ type reconnects map[lb.Stream]reconnectSeries
 
 type reconnectSeries struct {
 	count       int
-	origin      lb.OriginID // of the last connection
-	first, last time.Time   // at which the encoder left or returned
+	first, last time.Time // at which the encoder left
 }
 
-// left notes the end of a source, which may be nil.
-func (r reconnects) left(s *source, now time.Time) {
-	if s == nil || s.isPull {
+// noteEnd counts the end of a source, which may be nil. The other peers hear of a short connection, since
+// a load balancer may send the next one to any of them.
+func (m *Monitor) noteEnd(s *source, now time.Time) {
+	if s == nil || s.isPull || s.rate == 0 {
 		return
 	}
 
-	series, known := r[s.entry.Request.Stream]
+	// An encoder that cannot move reconnects with each change of origins, which is not its fault.
+	name := s.entry.Request.Stream
+	if p, placed := m.config.Placement(name); placed && p.StateOn(s.entry.Origin().ID) == lb.Absent {
+		return
+	}
+
+	m.reconnects.left(name, now)
+
+	isShort := now.Sub(s.entry.Started) < reconnectGap
+	if isShort && m.config.Ask != nil && len(m.news.Streams) < maxAsked {
+		m.news.Streams = append(m.news.Streams, name)
+		m.wakeExchange()
+	}
+}
+
+func (r reconnects) left(name lb.Stream, now time.Time) {
+	series, known := r[name]
 	if !known && len(r) >= maxEnded {
 		return
 	}
@@ -40,28 +55,16 @@ func (r reconnects) left(s *source, now time.Time) {
 		series.first = now
 	}
 
-	series.origin = s.entry.Origin().ID
-	series.last = now
-	r[s.entry.Request.Stream] = series
-}
-
-// returned notes a new source. An encoder that cannot move reconnects with each change of origins, which is
-// not its fault.
-func (r reconnects) returned(s *source, now time.Time) {
-	series, known := r[s.entry.Request.Stream]
-	if !known || s.isPull || series.origin != s.entry.Origin().ID {
-		return
-	}
-
 	series.count++
 	series.last = now
-	r[s.entry.Request.Stream] = series
+	r[name] = series
 }
 
 func (r reconnects) expire(now time.Time) {
 	maps.DeleteFunc(r, func(_ lb.Stream, series reconnectSeries) bool { return now.Sub(series.last) > reconnectGap })
 }
 
+// judge is for a stream that has a publisher.
 func (r reconnects) judge(name lb.Stream, now time.Time) Finding {
 	series := r[name]
 	if series.count < manyReconnects {

@@ -111,10 +111,10 @@ func (s *source) add(r *SourceReading) {
 // learn updates the traits and the rate.
 func (s *source) learn(r *SourceReading) {
 	for track, flow := range r.Flow.Tracks {
-		s.frames[track] = uint8(min(int(s.frames[track])+flow.Frames, paceFrames))
-		if s.age > 0 { // the first frame advances no time
+		if s.frames[track] > 0 { // the first frame advances no time
 			s.cadences[track].update(flow, r.Flow.Tracks[1-track])
 		}
+		s.frames[track] = uint8(min(int(s.frames[track])+flow.Frames, paceFrames))
 	}
 	s.hasPictures = s.frames[meter.Video] > 0
 	s.hasSound = s.frames[meter.Audio] > 0
@@ -256,11 +256,14 @@ func (s *source) judge(peer string, recent minute) Finding {
 	})
 }
 
-// isSteady reports whether media has come without any silence that could reach the viewers as a pause.
+// isSteady reports whether media has come without any silence that could reach the viewers as a pause. A
+// picture at rest counts as one, since segments and new viewers wait for a key frame.
 func (s *source) isSteady() bool {
 	w := s.window()
 	t := w.totals()
-	return len(w) == windowSize && t.gap < minPause/2 && t.speed() > 0.95
+	isMoving := !s.hasPictures || s.cadences[meter.Video].keepsItsRate()
+
+	return len(w) == windowSize && isMoving && t.gap < minPause/2 && t.speed() > 0.95
 }
 
 // lag leaves out what a still picture explains, since an encoder may send the next one early or late.

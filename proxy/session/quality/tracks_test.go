@@ -1,12 +1,14 @@
 package quality
 
 import (
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/session/meter"
 	"srsx/proxy/session/sessions"
 )
 
@@ -38,6 +40,9 @@ func TestTracksAreJudgedAgainstTheirPast(t *testing.T) {
 
 		return 45 * time.Second
 	}
+	wanders := func(stamp time.Duration) time.Duration { // another rate every 3 s
+		return time.Duration(30+rand.NewPCG(1, uint64(stamp/(3*time.Second))).Uint64()%200) * ms
+	}
 
 	for name, c := range map[string]struct {
 		scene scene
@@ -47,11 +52,16 @@ func TestTracksAreJudgedAgainstTheirPast(t *testing.T) {
 		"frozen picture":       {scene{video: changes(40*ms, time.Hour), audio: sound}, EncoderStalls, "no picture for"},
 		"lost sound":           {scene{video: every(40 * ms), audio: changes(23*ms, time.Hour)}, EncoderStalls, "no sound for"},
 		"drops on a full link": {scene{video: skips(40*ms, faultAt), audio: sound}.during(fullLink), EncoderNetwork, "of its usual 25"},
+		"drops from the start": {scene{video: skips(40*ms, 0), audio: sound}.during(fullLink), EncoderNetwork, "pictures are missing"},
+		"drops on a free link": {scene{video: skips(40*ms, faultAt), audio: sound}, EncoderStalls, "of its usual 25"},
+		"half of the rate":     {scene{video: changes(40*ms, 80*ms), audio: sound}, EncoderStalls, "of its usual 25"},
+		"the same, no sound":   {scene{video: changes(40*ms, 80*ms)}, EncoderStalls, "of its usual 25"},
+		"lost sound of TS":     {scene{video: every(40 * ms), audio: changes(350*ms, time.Hour)}, EncoderStalls, "no sound for"},
 
 		"rare slides":        {scene{video: every(30 * time.Second), audio: sound}, OK, ""},
 		"screen at rest":     {scene{video: changes(40*ms, time.Second), audio: sound}, OK, ""},
 		"screen that varies": {scene{video: screen, audio: sound}, OK, ""},
-		"half of the rate":   {scene{video: changes(40*ms, 80*ms), audio: sound}, OK, ""},
+		"rate that wanders":  {scene{video: wanders, audio: sound}, OK, ""},
 		"clip among slides":  {scene{video: clipAmongSlides, audio: sound}, OK, ""},
 		"first rest":         {scene{video: changes(40*ms, 25*time.Second), audio: sound}, OK, ""},
 		"higher rate":        {scene{video: changes(40*ms, 20*ms), audio: sound}, OK, ""},
@@ -71,6 +81,19 @@ func TestTracksAreJudgedAgainstTheirPast(t *testing.T) {
 				})
 			}
 		})
+	}
+}
+
+func TestEarlierHiccupDoesNotHideAFrozenPicture(t *testing.T) {
+	video := func(stamp time.Duration) time.Duration {
+		return max(map[time.Duration]time.Duration{faultAt: 8 * time.Second, 3 * time.Minute: time.Hour}[stamp], 40*ms)
+	}
+
+	var last Finding
+	scene{video: video, audio: every(23 * ms)}.play(4*time.Minute, 10*ms, func(_ time.Duration, st *status) { last = st.Finding })
+
+	if !strings.Contains(last.Text, "no picture for") {
+		t.Errorf("finding = %+v; want the frozen picture", last)
 	}
 }
 
@@ -104,30 +127,70 @@ func TestEachOriginIsBlamedForItsOwnTime(t *testing.T) {
 }
 
 func TestEncoderThatKeepsReconnectingIsNotHealthy(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := newFleet(t, "peer1").peers[0]
-		pass(500 * ms)
+	for _, names := range [][]string{{"alone"}, {"peer1", "peer2", "peer3", "peer4"}} {
+		synctest.Test(t, func(t *testing.T) {
+			peers := newFleet(t, names...).peers
+			pass(500 * ms)
 
-		for _, want := range []Verdict{OK, OK, CannotTell, CannotTell} {
-			enc := p.publish("cam", "rtmp")
-			for range 10 {
-				pass(time.Second)
-				if r := p.inspect("cam"); r.Verdict != want {
-					t.Fatalf("%s %q; want %s", r.Verdict, r.Text, want)
+			for i, want := range []Verdict{OK, OK, CannotTell, CannotTell} {
+				p := peers[i%len(peers)]
+				enc := p.publish("cam", "rtmp")
+				for range 10 {
+					pass(time.Second)
+					if r := p.inspect("cam"); r.Verdict != want {
+						t.Fatalf("%s %q; want %s", r.Verdict, r.Text, want)
+					}
 				}
+
+				p.table.Remove(enc.entry)
+				pass(4 * time.Second)
 			}
 
-			p.table.Remove(enc.entry)
-			pass(4 * time.Second)
-		}
+			peers[0].publish("cam", "rtmp")
+			pass(90 * time.Second)
 
-		p.publish("cam", "rtmp")
-		pass(90 * time.Second)
+			if r := peers[0].inspect("cam"); r.Verdict != OK {
+				t.Errorf("%q; want ok once the encoder stays", r.Text)
+			}
+		})
+	}
+}
 
-		if r := p.inspect("cam"); r.Verdict != OK {
-			t.Errorf("%q; want ok once the encoder stays", r.Text)
-		}
-	})
+// fixedLink is a viewer whose link does not change.
+type fixedLink meter.Link
+
+func (l fixedLink) ViewerLink() (meter.Link, time.Duration) { return meter.Link(l), 0 }
+
+func TestOnlyMediaCountsAsDelivered(t *testing.T) {
+	for name, c := range map[string]struct {
+		kind  string
+		link  fixedLink
+		bytes int64 // a second
+		want  Verdict
+	}{
+		"only keepalives": {"whep", fixedLink{Datagrams: true}, 100, OriginSlow},
+		"stuck playlist":  {"hls", fixedLink{Resting: true, Stale: true}, 300, OriginSlow},
+		"only the header": {"flv", fixedLink{}, 0, OriginSlow},
+		"paused":          {"flv", fixedLink{Resting: true}, 0, OK},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			peers := newFleet(t, "peer1", "peer2").peers
+			peers[0].publish("cam", "rtmp")
+
+			e := peers[1].open("cam", c.kind)
+			e.Count(0, 1)
+			e.Meter().MeasureViewer(c.link)
+
+			for range 25 {
+				e.Count(0, c.bytes)
+				pass(time.Second)
+			}
+
+			if r := peers[0].inspect("cam"); r.Verdict != c.want {
+				t.Errorf("%s: %s %q; want %s", name, r.Verdict, r.Text, c.want)
+			}
+		})
+	}
 }
 
 func TestCrowdDoesNotHideAProtocolThatFails(t *testing.T) {

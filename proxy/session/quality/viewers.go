@@ -62,6 +62,7 @@ func follow(t *meter.Trend, r *viewerReading, now uint32) {
 		t.Lag = float32(r.Behind.Seconds())
 		t.FirstBacklog = int32(min(r.Link.Backlog, math.MaxInt32))
 	} else {
+		t.Supply = supplyOf(t, r)
 		followLag(t, r, elapsed)
 		loses := r.Link.Datagrams && lost >= 3 && ratio(int64(lost), int64(packets)) >= viewerLoss
 		score(t, loses || (lags(t, r.Link) && !hasOnlyNewMedia(t, r)))
