@@ -195,10 +195,20 @@ func (e *evidence) fallsBehind() bool {
 }
 
 func judgeLoss(e *evidence) Finding {
-	if !e.losesPackets() {
+	if !e.losesPackets() || e.linkLoss() < heavyLoss {
 		return Finding{}
 	}
 	return e.badNetwork("loses packets", "they go missing or come out of order")
+}
+
+// linkLoss is the share of packets that the link has lost.
+func (e *evidence) linkLoss() float64 {
+	t := e.window.totals()
+	if e.datagrams {
+		return t.loss()
+	}
+
+	return t.lossOfTCP(e.roundTrip)
 }
 
 func (e *evidence) losesPackets() bool {
@@ -255,7 +265,7 @@ func (e *evidence) describeLink() string {
 	t := e.window.totals()
 	loss := "no loss"
 	if t.lost > 0 {
-		loss = fmt.Sprintf("%.1f %% loss", 100*t.loss())
+		loss = fmt.Sprintf("%.1f %% loss", max(100*e.linkLoss(), 0.1))
 	}
 	switch {
 	case e.indirect, t.packets == 0 && e.roundTrip == 0, t.signs&unanswered != 0 && t.lost == 0:

@@ -117,7 +117,19 @@ func (w window) totals() (t totals) {
 	return t
 }
 
+// loss includes the segments of TCP that have only waited for a lost one.
 func (t totals) loss() float64 { return min(ratio(t.lost, t.packets), 1) }
+
+// lossOfTCP estimates the share of lost segments from that of the segments out of order. One loss puts the
+// rest of its frame out of order, and all that comes in the round trip of its repair.
+func (t totals) lossOfTCP(roundTrip time.Duration) float64 {
+	const saturated = 0.95 // more says nothing about the loss
+
+	restOfFrame := min(ratio(t.packets, t.pictures), t.perSecond(t.packets)/25) / 2
+	behindEach := max(t.perSecond(t.packets)*roundTrip.Seconds(), restOfFrame, 1)
+
+	return 1 - math.Pow(1-min(t.loss(), saturated), 1/behindEach)
+}
 
 // speed is media time by wall time.
 func (t totals) speed() float64 { return ratio(t.advance, t.elapsed) }

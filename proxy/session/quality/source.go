@@ -199,7 +199,7 @@ func (s *source) record(to *step) {
 	if !s.indirect {
 		to.roundTrip = max(to.roundTrip, millis(saturate(int(math.Ceil(float64(s.encoder.roundTrip))))))
 		if s.encoder.packets > 0 {
-			to.loss = max(to.loss, uint8(1.5+200*s.encoder.loss))
+			to.loss = max(to.loss, uint8(1.5+200*s.evidence().linkLoss()))
 		}
 	}
 	e := evidence{window: w, traits: s.traits}
@@ -250,10 +250,18 @@ func (s *source) originAtFault() string {
 
 // judge needs a window that is not empty.
 func (s *source) judge(peer string, recent minute) Finding {
-	return judge(&evidence{
-		window: s.window(), traits: s.traits, cadences: s.cadences, roundTrip: time.Duration(s.encoder.roundTrip * float32(time.Millisecond)),
-		peer: peer, origin: s.originAtFault(), recentPauses: recent.pauses, longestPause: recent.longestPause,
-	})
+	e := s.evidence()
+	e.peer = peer
+	e.origin = s.originAtFault()
+	e.recentPauses = recent.pauses
+	e.longestPause = recent.longestPause
+
+	return judge(e)
+}
+
+// evidence leaves out the names and the last minute.
+func (s *source) evidence() *evidence {
+	return &evidence{window: s.window(), traits: s.traits, cadences: s.cadences, roundTrip: time.Duration(s.encoder.roundTrip * float32(time.Millisecond))}
 }
 
 // isSteady reports whether media has come without any silence that could reach the viewers as a pause. A
@@ -294,7 +302,7 @@ func (s *source) legs(recent minute) (encoder, origin *Leg) {
 	if !s.indirect {
 		s.encoder.describe(encoder)
 		if t.packets > 0 {
-			encoder.Loss = rounded(t.loss(), 4)
+			encoder.Loss = rounded(s.evidence().linkLoss(), 4)
 		}
 	}
 	encoder.BacklogBytes = new(int64(s.encoder.backlog))

@@ -2,6 +2,7 @@ package quality
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -101,6 +102,25 @@ func TestLossyNetworkIsNotCalledFine(t *testing.T) {
 	e := evidence{window: window{{packets: 1000, lost: 33}}}
 	if f := e.stalls("a pause"); f.Verdict != CannotTell || !strings.Contains(f.Text, "3.3 % loss") {
 		t.Errorf("finding = %+v; want no blame on the encoder", f)
+	}
+}
+
+func TestSegmentsBehindALostOneAreNotLost(t *testing.T) {
+	for _, c := range []struct {
+		packets, outOfOrder uint16 // a second
+		roundTrip           time.Duration
+		text                string
+		want                Verdict
+	}{
+		{500, 42, 133 * ms, "0.1 % loss", OK},
+		{100, 19, 62 * ms, "3.3 % loss", EncoderNetwork},
+	} {
+		second := sample{elapsed: 1000, pictures: 25, packets: c.packets, lost: c.outOfOrder}
+		e := &evidence{window: slices.Repeat(window{second}, windowSize), roundTrip: c.roundTrip}
+
+		if got := judge(e).Verdict; got != c.want || !strings.Contains(e.describeLink(), c.text) {
+			t.Errorf("%+v: %s%s", c, got, e.describeLink())
+		}
 	}
 }
 
