@@ -50,7 +50,32 @@ func (j *journal) add(c fsm.Change, at time.Time) {
 		return
 	}
 
+	if c.Kind == fsm.Moved && j.undoesFailover(c) {
+		c.Reason = "failover called off"
+	}
+
 	j.addEvent(lb.Event{At: at, Kind: kind, Stream: c.Stream, Origin: c.Origin, From: c.From, Generation: c.Generation, Reason: c.Reason})
+}
+
+// undoesFailover reports whether a move returns a stream to an origin from which it has failed over without
+// its publisher. The command that all releases can read has no reason of its own.
+func (j *journal) undoesFailover(move fsm.Change) bool {
+	for i := len(j.ring) - 1; i >= 0; i-- {
+		e := &j.ring[(j.oldest+i)%len(j.ring)]
+		if e.Stream != move.Stream {
+			continue
+		}
+
+		if e.Kind == lb.StreamReplaced && e.From == move.Origin {
+			return true
+		}
+
+		if e.Kind == lb.StreamPublished || e.Kind == lb.StreamMoved {
+			return false
+		}
+	}
+
+	return false
 }
 
 func (j *journal) addEvent(e lb.Event) {

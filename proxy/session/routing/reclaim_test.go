@@ -3,6 +3,7 @@ package routing_test
 import (
 	"context"
 	"io"
+	"slices"
 	"testing"
 	"time"
 
@@ -40,6 +41,11 @@ func TestStrandedPublisherReclaimsItsStream(t *testing.T) {
 			requireErr(t, "publisher", context.Cause(publisher.Context()), nil)
 			if p, _, _ := f.balancer.Lookup(stream); p.Origin != fed || !p.Publishing || publisher.changes.Load() > 0 {
 				t.Errorf("placement = %+v; want it published on %s, without a change for the publisher", p, fed)
+			}
+
+			history := f.balancer.History(stream)
+			if !slices.ContainsFunc(history, func(e lb.Event) bool { return e.Reason == "failover called off" }) {
+				t.Errorf("history = %+v; want the move's true reason", history)
 			}
 
 			if viewer.Targets() != nil {
