@@ -33,7 +33,7 @@ type service struct {
 func newService(f *fleet, records []netip.Addr) *service {
 	s := &service{fleet: f, records: records}
 	for i, p := range f.peers {
-		cached := time.Duration(i) * 2 * time.Second
+		cached := cacheTime(i)
 		s.keepers = append(s.keepers, static.New(static.Config{
 			Balancer: p.balancer, Peers: s, Log: slog.New(slog.DiscardHandler),
 			Lookup:       func(_ context.Context, network, _ string) ([]netip.Addr, error) { return s.lookUp(network, cached) },
@@ -58,6 +58,9 @@ func newService(f *fleet, records []netip.Addr) *service {
 	return s
 }
 
+// cacheTime is how late a peer sees a change in DNS.
+func cacheTime(peer int) time.Duration { return time.Duration(peer) * 2 * time.Second }
+
 // lookUp answers a peer that sees a change only after the time cached.
 func (s *service) lookUp(network string, cached time.Duration) ([]netip.Addr, error) {
 	s.mu.Lock()
@@ -65,7 +68,7 @@ func (s *service) lookUp(network string, cached time.Duration) ([]netip.Addr, er
 	switch {
 	case s.broken:
 		return nil, &net.DNSError{Err: "server misbehaving", IsTemporary: true}
-	case network != "ip4":
+	case network == "ip6":
 		return nil, &net.DNSError{Err: "no such host", IsNotFound: true}
 	case time.Since(s.changed) < cached:
 		return slices.Clone(s.former), nil

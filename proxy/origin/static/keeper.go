@@ -76,6 +76,9 @@ type Keeper struct {
 	claims   atomic.Pointer[Claims]   // nil before the first Apply
 	failures atomic.Pointer[[]string] // of the last refresh; mu is held for as long as DNS takes
 
+	followed atomic.Pointer[map[string][]netip.Addr] // by name, as of the last refresh
+	urgent   chan func()                             // see Confirm
+
 	mu      sync.Mutex
 	entries map[lb.OriginID]*entry // guarded by mu, with their fields
 }
@@ -93,7 +96,7 @@ func New(config Config) *Keeper {
 	if config.Lookup == nil {
 		config.Lookup = net.DefaultResolver.LookupNetIP
 	}
-	return &Keeper{config: config, entries: make(map[lb.OriginID]*entry)}
+	return &Keeper{config: config, urgent: make(chan func()), entries: make(map[lb.OriginID]*entry)}
 }
 
 // Claims returns nil until a call of Apply has succeeded.
@@ -180,6 +183,11 @@ func (k *Keeper) register(ctx context.Context, e *entry, members []lb.OriginStat
 		}
 		e.registered[id] = r
 	}
+
+	if failure == nil {
+		e.name.former = nil
+	}
+
 	return failure
 }
 
@@ -194,9 +202,13 @@ func (k *Keeper) remove(ctx context.Context, origins []lb.OriginStatus) {
 
 func (k *Keeper) publishClaims() {
 	claims := make(Claims, len(k.entries))
+	followed := make(map[string][]netip.Addr)
 	for id, e := range k.entries {
 		claims[string(id)] = slices.Sorted(maps.Keys(e.registered))
+		followed[e.name.host] = slices.Concat(e.name.v4, e.name.v6)
 	}
+
+	k.followed.Store(&followed)
 	k.claims.Store(&claims)
 }
 
@@ -211,6 +223,9 @@ func (k *Keeper) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
+		case done := <-k.urgent:
+			k.refreshUrgently(ctx, done)
+			continue
 		case <-ticker.C:
 		}
 		if k.Claims() == nil || k.config.Balancer.Decisive() != nil {

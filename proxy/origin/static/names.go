@@ -32,7 +32,7 @@ type name struct {
 	host   string       // empty: the entry has no name to follow
 	v4, v6 []netip.Addr // sorted; a failed lookup leaves them
 	sole   []netip.Addr // the addresses while it last stood for one server
-	former []netip.Addr // sole before the last lookup, if that has replaced all of them
+	former []netip.Addr // what sole was before all of it was replaced, until that is registered
 	err    error        // of the last lookup, or of one of its addresses
 }
 
@@ -85,7 +85,6 @@ func (k *Keeper) lookUpName(ctx context.Context, n *name) {
 	v4, err4 := k.config.Lookup(ctx, "ip4", n.host)
 	second.Wait()
 
-	n.former = nil
 	if err4 != nil && err6 != nil {
 		n.err = err4
 		return
@@ -124,7 +123,7 @@ func (n *name) isOneServer() bool { return len(n.v4) <= 1 && len(n.v6) <= 1 }
 //
 // A name with one server stays a name, which each peer resolves for itself at each dial. When a second
 // server appears, the first keeps its id, and with that its streams. So does a server that loses
-// the name while it has streams. It is wanted once more, to get its address, and the leader then drains it.
+// the name while it runs. It is wanted once more, to get its address, and the leader then drains it.
 func (k *Keeper) wanted(ctx context.Context, e *entry, members []lb.OriginStatus) (all []lb.Registration) {
 	own := e.configured.Origin.ID
 	hasReplicas := slices.ContainsFunc(members, func(o lb.OriginStatus) bool { return o.ID != own })
@@ -160,9 +159,9 @@ func (k *Keeper) wanted(ctx context.Context, e *entry, members []lb.OriginStatus
 }
 
 // formerServer returns the one address of a server that has just lost its name, if it still runs and
-// has streams. Otherwise it returns none.
+// may be in use. Otherwise it returns none. Another peer's DNS cache can still lead new streams there.
 func (k *Keeper) formerServer(ctx context.Context, e *entry, members []lb.OriginStatus) []netip.Addr {
-	isInUse := func(o lb.OriginStatus) bool { return o.IP == e.name.host && o.Streams > 0 }
+	isInUse := func(o lb.OriginStatus) bool { return o.IP == e.name.host && (o.Streams > 0 || k.config.Peers != nil) }
 	if !slices.ContainsFunc(members, isInUse) {
 		return nil
 	}

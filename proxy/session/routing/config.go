@@ -52,6 +52,9 @@ type Config struct {
 	PlaceTimeout time.Duration
 	// Dial connects to an origin; default: TCP with keepalive.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// ConfirmAddress runs before a publisher dials an origin, and reports whether the origin's address may have
+	// changed meanwhile. It must have a timeout. Optional.
+	ConfirmAddress func(ctx context.Context, origin lb.Origin) bool
 	// BeforeRequest runs when a session has connected to an origin by TCP. It must have a timeout. Optional.
 	BeforeRequest func(ctx context.Context, origin lb.Origin, r proxy.Request)
 	// Probes return nil when an ejected endpoint works again. The default is a TCP connect.

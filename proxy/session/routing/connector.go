@@ -95,9 +95,25 @@ func (c *connector) acquire(ctx context.Context, req proxy.Request) (lb.Lease, e
 				lease.Origin = o.Origin
 			}
 		}
+		if err == nil && req.Publish {
+			lease.Origin = c.confirmed(ctx, lease.Origin)
+		}
 		c.metrics.placed(req.Protocol, time.Since(started), err)
 		return lease, err
 	}
+}
+
+// confirmed returns an origin with the address that its viewers will dial.
+func (c *connector) confirmed(ctx context.Context, origin lb.Origin) lb.Origin {
+	if c.config.ConfirmAddress == nil || !c.config.ConfirmAddress(ctx, origin) {
+		return origin
+	}
+
+	if current, known := c.Balancer().Origin(origin.ID); known {
+		return current.Origin
+	}
+
+	return origin
 }
 
 // release releases a session's lease if the session holds it. Calls for one session must not overlap.
