@@ -68,7 +68,7 @@ func TestMixFindsTheFaultsOfEachSwitch(t *testing.T) {
 	if p := between(5*s, 9*s); p.Pause < 2*s || p.Gap < 2*s || (p.Drift-s/5).Abs() > s/100 {
 		t.Errorf("a pause, and then late sound: %s", p)
 	}
-	if p := between(9*s, 12*s); p.Damaged < 20 {
+	if p := between(9*s, 12*s); p.Damaged < 20 || p.Gap < 2*s {
 		t.Errorf("a switch in the middle of a GOP: %s", p)
 	}
 	if p := between(11*s, 15*s); p.Pause < 3*s {

@@ -14,7 +14,7 @@ type Period struct {
 	Clips   []string      // of the pictures, in order
 	Damaged int           // frames
 	Pause   time.Duration // the longest time by the clock without a good frame
-	Gap     time.Duration // the longest step of the timestamps, which a player shows as a still picture
+	Gap     time.Duration // the longest media time between two good frames, by their timestamps or within their clip
 	Rewind  time.Duration // the longest step back
 	Repeat  time.Duration // the longest step back within a clip
 	Drift   time.Duration // the largest offset between picture and sound that lasts for a second
@@ -45,8 +45,10 @@ func (l *Log) Between(from, to time.Time) Period {
 
 // add counts the frames of a track that arrived in the time, and returns them.
 func (p *Period) add(track []Seen, from, to time.Time) (within []Seen) {
-	last := from // when the last good frame arrived
+	last := from          // when the last good frame arrived
+	var gap time.Duration // since that frame
 	for _, s := range track {
+		gap += max(s.Step, s.Moved, 0)
 		if !s.Arrived.Before(to) {
 			if len(within) == 0 {
 				p.Pause = max(p.Pause, to.Sub(last))
@@ -56,9 +58,11 @@ func (p *Period) add(track []Seen, from, to time.Time) (within []Seen) {
 		if !s.Arrived.Before(from) {
 			within = append(within, s)
 			p.count(s, last)
+			p.Gap = max(p.Gap, gap)
 		}
 		if !s.Damaged {
 			last = s.Arrived
+			gap = 0
 		}
 	}
 	p.Pause = max(p.Pause, to.Sub(last))
@@ -66,7 +70,6 @@ func (p *Period) add(track []Seen, from, to time.Time) (within []Seen) {
 }
 
 func (p *Period) count(s Seen, lastGood time.Time) {
-	p.Gap = max(p.Gap, s.Step)
 	p.Rewind = max(p.Rewind, -s.Step)
 	p.Repeat = max(p.Repeat, -s.Moved)
 	if s.Damaged {

@@ -7,19 +7,18 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"srsx/test/realorigin"
 )
 
 // runPlan performs a channel show. flags select it again.
-func runPlan(t *testing.T, p plan, slack time.Duration, flags string) *channelShow {
+func runPlan(t *testing.T, p plan, flags string) *channelShow {
 	summarize(t, p.origin, flags)
 	b := startChannelShow(t, p)
 	for _, m := range p.events {
 		b.play(m)
 	}
-	b.finish(slack)
+	b.finish()
 	return b
 }
 
@@ -44,7 +43,7 @@ func bestOrigin(t *testing.T) realorigin.Program {
 func TestFixedChannelShow(t *testing.T) {
 	t.Parallel()
 	p := plan{origin: bestOrigin(t), deployment: onePeer, encoder: rtmp, events: []mishap{mainKilled, backupKilled}}
-	runPlan(t, p, untimed, "-run "+t.Name())
+	runPlan(t, p, "-run "+t.Name())
 }
 
 // TestChannelEvents has each row of the table in docs/channels.md on each kind of origin.
@@ -66,7 +65,7 @@ func TestChannelEvents(t *testing.T) {
 			t.Run(origin.Name+"-"+name, func(t *testing.T) {
 				t.Parallel()
 				p.origin = origin
-				b := runPlan(t, p, *slack, "-run "+t.Name())
+				b := runPlan(t, p, "-run "+t.Name())
 				// The hook must be heard when it is due, or its silence at a switch proves nothing.
 				hasHook := origin.Kind != realorigin.MediaMTX
 				if hasHook && slices.Contains(p.events, runnerKilled) && len(b.unpublished) == 0 {
@@ -87,7 +86,7 @@ func TestChannelSeeds(t *testing.T) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			t.Parallel()
 			origin := origins[seed/channelSeeds%uint64(len(origins))]
-			runPlan(t, drawPlan(seed, origin), *slack, fmt.Sprintf("-run ChannelSeeds -seed %d -seeds 1", seed))
+			runPlan(t, drawPlan(seed, origin), fmt.Sprintf("-run ChannelSeeds -seed %d -seeds 1", seed))
 		})
 	}
 }

@@ -113,6 +113,7 @@ func startChannelShow(t *testing.T, p plan) *channelShow {
 	clients.Go(func() { b.main.run(ctx) })
 	b.awaitOnAir(mainClip)
 	clients.Go(func() { b.backup.run(ctx) })
+	clients.Go(func() { b.inspect(ctx, channelName) })
 	for _, w := range b.allWatchers() {
 		clients.Go(func() { w.run(ctx) })
 	}

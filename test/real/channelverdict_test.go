@@ -1,22 +1,17 @@
 package real
 
 import (
-	"flag"
 	"fmt"
 	"slices"
 	"time"
 
+	"srsx/test/clips"
 	"srsx/test/judge"
 	"srsx/test/realorigin"
 )
 
-var slack = flag.Duration("slack", 0, "how much longer than promised a pause of a channel may be, on a busy machine")
-
-// untimed is the slack of a channel show that must pass on any machine.
-const untimed = time.Minute
-
-// finish ends a channel show, and fails for each broken promise. A pause may be longer by the slack.
-func (b *channelShow) finish(slack time.Duration) {
+// finish ends a channel show, and fails for each broken promise.
+func (b *channelShow) finish() {
 	b.requireSecretIsHidden()
 	b.linger(0)
 	b.pass(time.Second) // a decoder holds back the last pictures
@@ -28,10 +23,30 @@ func (b *channelShow) finish(slack time.Duration) {
 	for _, a := range b.acts {
 		b.note("%s %s (%v promised)", a.from.Format("15:04:05.000"), a.mishap, a.pause)
 		for _, w := range b.allWatchers() {
-			b.judgeAct(a, w.name, logs[w], b.pauseLimit(a, w)+slack)
+			b.judgeAct(a, w.name, logs[w], b.pauseLimit(a, w))
 			b.requireConnection(a, w)
 		}
 		b.requireNoUnpublish(a)
+	}
+
+	b.judgeInspections()
+}
+
+// judgeInspections requires that no verdict blames a leg without a fault. The channel's own encoder is a peer,
+// which pauses with its inputs. No promised pause is long enough to be lasting damage.
+func (b *channelShow) judgeInspections() {
+	if !slices.ContainsFunc(b.inspections, func(i inspection) bool { return i.Code == "ok" }) && !*isBusy {
+		b.broken("the verdict was never ok")
+	}
+
+	for _, i := range slices.CompactFunc(b.inspections, func(a, b inspection) bool { return a.Code == b.Code }) {
+		b.note("%s verdict: %s: %s", i.at.Format(time.TimeOnly), i.Code, i.Summary)
+
+		hasLostOrigin := slices.ContainsFunc(b.acts, func(a act) bool { return a.mishap == channelOriginKilled && a.from.Before(i.at) })
+		isWrong := i.Code == "viewers-slow" || i.Code == "encoder-network" || (i.Code == "origin-slow" && !hasLostOrigin)
+		if isWrong && !*isBusy {
+			b.broken("WRONG VERDICT: %s blames a leg that had no fault", i.Code)
+		}
 	}
 }
 
@@ -50,6 +65,15 @@ func (b *channelShow) pauseLimit(a act, w *watcher) time.Duration {
 	}
 }
 
+// damageLimit is in frames. The next origin starts within a GOP, and a peer passes its MPEG-TS on unchanged.
+func damageLimit(a act, viewer string) int {
+	if a.mishap == channelOriginKilled && (viewer == string(hls) || viewer == string(srt)) {
+		return int(channelGOP/clips.PictureTime) - 1
+	}
+
+	return 0
+}
+
 func mayCutOutput(a act) bool { return a.changesPeer() || a.mishap == outputKilled }
 
 func (b *channelShow) broken(format string, args ...any) {
@@ -60,13 +84,16 @@ func (b *channelShow) broken(format string, args ...any) {
 func (b *channelShow) judgeAct(a act, viewer string, log *judge.Log, longestPause time.Duration) {
 	p := log.Between(a.from, a.to)
 	b.note("    %s: %s", viewer, p)
-	if max(p.Pause, p.Gap) > longestPause {
+	if p.Gap > longestPause {
+		b.broken("%s: more than %v of media are lost", viewer, longestPause)
+	}
+	if p.Pause > longestPause && !*isBusy {
 		b.broken("%s: a pause of more than %v", viewer, longestPause)
 	}
 	if !slices.Contains(p.Clips, a.clip) {
 		b.broken("%s: the clip %s does not come", viewer, a.clip)
 	}
-	if p.Damaged > 0 && a.mishap != channelOriginKilled { // the next origin may start within a GOP
+	if p.Damaged > damageLimit(a, viewer) {
 		b.broken("%s: frames are damaged", viewer)
 	}
 	startsAgain := a.mishap == runnerKilled && viewer == string(srt) // a peer does not rewrite MPEG-TS

@@ -25,15 +25,15 @@ type inspection struct {
 	atEdge bool
 }
 
-// inspect asks the cluster and the edge each second, until ctx ends.
-func (p *performance) inspect(ctx context.Context) {
+// inspect asks the cluster and the edge about a stream each second, until ctx ends.
+func (p *performance) inspect(ctx context.Context, path string) {
 	ask := func(name string) bool {
 		// The show replaces a peer when it starts it again, but keeps its options.
 		options := p.stage.peers[name].options
 		at := peer{Peer: &peertest.Peer{Ports: options.Ports, Host: options.Host}}
 
 		var reply struct{ Data inspection }
-		if !at.ask(ctx, "/api/v1/health/streams/__defaultVhost__/"+stream, &reply) {
+		if !at.ask(ctx, "/api/v1/health/streams/__defaultVhost__/"+path, &reply) {
 			return false
 		}
 

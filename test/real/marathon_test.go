@@ -57,15 +57,15 @@ func TestMarathon(t *testing.T) {
 		}
 		b.linger(time.Until(next))
 		for _, pg := range pages {
-			pg.check(t, events, longest+*slack)
+			pg.check(t, events, longest)
 		}
 	}
 
 	log := ffmpeg.stop(t)
-	b.finish(*slack)
+	b.finish()
 	for _, a := range b.acts {
 		b.note("%s %s", a.from.Format("15:04:05.000"), a.mishap)
-		b.judgeAct(a, "ffmpeg", log, a.pause+playerDelay+*slack)
+		b.judgeAct(a, "ffmpeg", log, a.pause+playerDelay)
 	}
 }
 

@@ -57,7 +57,7 @@ func perform(t *testing.T, s *show) *performance {
 
 	atEncoder := withSeat(ctx, p.hosts[encodersHost], s.encodersWay())
 	atViewers := withSeat(ctx, p.hosts[viewersHost], s.viewersWay())
-	clients.Go(func() { p.inspect(ctx) })
+	clients.Go(func() { p.inspect(ctx, stream) })
 
 	var late []*viewer
 	for _, v := range p.allViewers() {
