@@ -92,17 +92,32 @@ func (v *views) cannotMove(p lb.Placement, u peers.Usage) string {
 
 // lastFailure describes the failure of a stream's latest move or copy, or returns "".
 func (v *views) lastFailure(p lb.Placement) (failure string) {
+	const lateRefusal = 15 * time.Second // MediaMTX checks a password only after it has read the tracks
 	var joining lb.OriginID
+	var taken time.Time // by that origin; zero: not yet
+
 	for _, e := range v.balancer.History(p.Stream) {
+		if e.Generation != p.Generation {
+			continue
+		}
+
+		isDropped := e.Kind == lb.CopyDropped
 		switch {
-		case e.Generation != p.Generation:
 		case e.Kind == lb.CopyJoining:
 			joining = e.Origin
-		case e.Kind == lb.CopyDropped && e.Origin == joining:
-			failure = v.names.of(e.Origin) + " did not take it: " + e.Reason
-		case e.Kind == lb.CopyLive, e.Kind == lb.StreamPromoted, e.Kind == lb.StreamPublished:
+			taken = time.Time{}
+		case e.Kind == lb.StreamPublished, isDropped && e.Reason == "moved" && !taken.IsZero():
 			joining = ""
 			failure = ""
+		case e.Origin != joining:
+			continue
+		case e.Kind == lb.CopyLive, e.Kind == lb.StreamPromoted:
+			taken = e.At
+			failure = ""
+		case isDropped && taken.IsZero():
+			failure = v.names.of(e.Origin) + " did not take it: " + e.Reason
+		case isDropped && e.At.Sub(taken) < lateRefusal:
+			failure = v.names.of(e.Origin) + " did not keep it, and may have refused its publisher: " + e.Reason
 		}
 	}
 	return failure

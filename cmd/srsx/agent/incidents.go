@@ -22,11 +22,17 @@ func incidentSteps() map[string]string {
 		checkPeers = "give all peers the same -cluster-name, -encrypt and -tls-ca, and each its own -node and -data-dir"
 		checkHook  = "check http_hooks in that origin's srs.conf, and its token; srsx origin list must show the origin"
 		checkTLS   = "correct the files of -tls-ca, -tls-cert and -tls-key"
+		checkRedis = "turn on persistence in Redis, and set maxmemory-policy noeviction"
 	)
 	return map[string]string{
 		"accept failed":                    "raise the limit of open files, and restart the peer",
 		"cannot read the known peers":      checkDisk,
 		"cannot save the known peers":      checkDisk,
+		"cannot commit the cluster id":     "srsx members shows missing peers",
+		"heartbeat has an unknown key":     "correct heartbeat.device_id in that origin's srs.conf",
+		"origin not removed yet":           "run srsx reload there, or srsx origin remove",
+		"peer is left as it is":            "srsx members shows its state; srsx force-leave removes a peer that is lost for good",
+		"result of the reload not saved":   checkDisk,
 		"origin's hook ignored":            checkHook,
 		"origin's hook refused":            checkHook,
 		"other peers will refuse this one": checkTLS,
@@ -42,6 +48,18 @@ func incidentSteps() map[string]string {
 		"changed certificates do not load; the old ones stay in use": checkTLS,
 
 		"this peer belongs to a cluster and runs without it: start it with -lb raft": "restart it with -lb raft, or with an empty -data-dir",
+
+		"origin did not take a moved or copied stream": "read that origin's log: it must accept the encoder's password, token and codecs",
+
+		"Redis had lost entries of the log: this peer restored them":   checkRedis,
+		"the log in Redis has diverged: proposing lost commands again": checkRedis,
+		"the Raft log is missing: this peer joins as an empty one":     "keep -data-dir on a disk that outlives a restart",
+
+		"log entry cannot be read; this peer's state stays as it was before it": "upgrade this peer to the release of the others",
+		"the process that had taken over has ended: sessions over TCP go on":    "read why it has ended in the log, and restart the peer",
+		"this peer was declared gone; start it again to rejoin":                 "restart it",
+
+		"a peer wants to join, but this one runs without a cluster: start it with -bootstrap-expect 1": "do so, or correct -join at that peer",
 	}
 }
 
@@ -69,7 +87,7 @@ func (in *incidents) findings() (findings []doctor.Finding) {
 
 		what := fmt.Appendf(nil, "%s ago: %s", age.Round(time.Second), message)
 		for attr := range line.Attrs {
-			if slices.Contains([]string{"peer", "addr", "client", "err", "reason"}, attr.Key) {
+			if slices.Contains([]string{"peer", "addr", "client", "origin_name", "stream", "err", "reason", "warning"}, attr.Key) {
 				what = fmt.Appendf(what, "; %s: %s", attr.Key, attr.Value)
 			}
 		}

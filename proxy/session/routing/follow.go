@@ -55,21 +55,29 @@ func (s *session) DialOrigin(ctx context.Context, origin lb.Origin) (net.Conn, e
 
 func (s *session) Joined(origin lb.Origin, err error) {
 	lease, held := s.Lease()
-	switch {
-	case !held:
-	case !s.Request.Publish && err == nil:
-		if lease.Origin.ID != origin.ID {
+	if !held {
+		return
+	}
+
+	if !s.Request.Publish {
+		if err == nil && lease.Origin.ID != origin.ID {
 			s.SetOrigin(origin)
 			s.record(planned, lease.Origin)
 		}
-	case !s.Request.Publish:
-	case err == nil:
-		s.connector.Balancer().FeedStarted(lease, origin.ID)
-	case errors.Is(err, proxy.ErrRefused):
-		s.connector.Balancer().FeedEnded(lease, origin.ID, lb.ErrRefused)
-	default: // operators see the text, which must not have the client's parameters
-		s.connector.Balancer().FeedEnded(lease, origin.ID, errors.New(proxy.ReasonText(err)))
+		return
 	}
+	if err == nil {
+		s.connector.Balancer().FeedStarted(lease, origin.ID)
+		return
+	}
+
+	cause := errors.New(proxy.ReasonText(err)) // operators see the text, which must not have the client's parameters
+	if errors.Is(err, proxy.ErrRefused) {
+		cause = lb.ErrRefused
+	}
+	s.connector.config.Log.Warn("origin did not take a moved or copied stream",
+		"origin_name", origin.Name(), "origin", origin.ID, "stream", s.connector.config.Access.RedactStream(s.Request.Stream), "reason", cause)
+	s.connector.Balancer().FeedEnded(lease, origin.ID, cause)
 }
 
 func (s *session) Left(origin lb.Origin) {
