@@ -45,8 +45,15 @@ type Meters struct {
 	// Load asks an origin how busy it is, within a timeout. Only the leader calls it. The error matches
 	// [errors.ErrUnsupported] if the origin cannot tell.
 	Load func(ctx context.Context, o Origin) (Load, error)
-	// Kind names an origin's product, without waiting.
-	Kind func(Origin) string
+	// Kind describes an origin's product, without waiting.
+	Kind func(Origin) Kind
+}
+
+// Kind is what decides whether players can follow a stream from one origin to another.
+type Kind struct {
+	Product string
+	// FragmentedHLS means that HLS may have fMP4 segments. A player cannot change between those and MPEG-TS.
+	FragmentedHLS bool
 }
 
 // StreamUsage is what one peer's sessions of a stream take from its origins. Peers exchange it as JSON.
@@ -61,6 +68,7 @@ type StreamUsage struct {
 	NeedsKind bool `json:"k,omitempty"`
 	// BoundToKind means that an origin of another product would probably cut a player.
 	BoundToKind bool      `json:"b,omitempty"`
+	PlaysHLS    bool      `json:"h,omitempty"`
 	Source      Protocol  `json:"v,omitempty"` // of the publisher
 	Plays       Protocols `json:"r,omitempty"` // of the players
 }

@@ -59,6 +59,16 @@ func (t Targets) Role(id lb.OriginID) Role {
 	return Gone
 }
 
+// Changeover is how far a player that polls has followed its session to another origin.
+type Changeover int
+
+// The states of a changeover.
+const (
+	ChangedOver  Changeover = iota // or it is expected to
+	ChangingOver                   // its next requests will tell
+	Stranded                       // the origin has nothing that continues its media, so it must start again
+)
+
 // Follower is the part of a [Session] that outlives an origin. It needs [Request.Movable]. The
 // session keeps its id and admission throughout. All methods are safe for concurrent use.
 type Follower interface {
@@ -86,6 +96,10 @@ type Follower interface {
 	// it a key frame, or that a player has changed over, which makes it the session's Origin. A
 	// publisher reports an error if it cannot feed the origin, with [ErrRefused] if that said no.
 	Joined(origin lb.Origin, err error)
+
+	// NoteChangeover reports on a player that polls, after Joined or Recover. [Stranded] is final for that
+	// change of origins, and a drain reports the player as cut.
+	NoteChangeover(state Changeover)
 
 	// Left reports that a publisher has closed a Leaving target. It does not block.
 	Left(origin lb.Origin)

@@ -223,6 +223,7 @@ func (l *Ledger) Obstacle(p *lb.Placement) string {
 // Needs is what the sessions of a stream need of its next origin. See [lb.StreamUsage] for the fields.
 type Needs struct {
 	NeedsKind, BoundToKind bool
+	PlaysHLS               bool
 	Source                 lb.Protocol
 	Plays                  lb.Protocols
 }
@@ -238,6 +239,7 @@ func (l *Ledger) Needs(name lb.Stream) (n Needs) {
 		lacksDetails := u.NeedsKind && u.Plays == 0 && u.Players > 0 // from an older release
 		n.NeedsKind = n.NeedsKind || u.NeedsKind
 		n.BoundToKind = n.BoundToKind || u.BoundToKind || lacksDetails
+		n.PlaysHLS = n.PlaysHLS || u.PlaysHLS
 		n.Plays |= u.Plays
 		if u.Published {
 			n.Source = u.Source

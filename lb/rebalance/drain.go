@@ -178,5 +178,7 @@ func (d *drain) spares(it item, to *origin) bool {
 
 // keepsPlayers is false if a move would probably cut a player. It asks for less than [item.suits].
 func (it item) keepsPlayers(to *origin) bool {
-	return to.serves(it.Plays) && (!it.BoundToKind || it.on.kind == to.kind)
+	cutsHLS := it.PlaysHLS && it.on.kind.FragmentedHLS != to.kind.FragmentedHLS
+	cutsOthers := it.BoundToKind && it.on.kind.Product != to.kind.Product
+	return to.serves(it.Plays) && !cutsHLS && !cutsOthers
 }

@@ -40,13 +40,15 @@ func (w *world) need(n load.Needs) {
 func TestDrainChoosesOrigins(t *testing.T) {
 	flv := load.Needs{NeedsKind: true, BoundToKind: true}
 	srtEncoder := load.Needs{NeedsKind: true}
-	oneOther := map[lb.OriginID]string{"b": "other"}
-	onlyOthers := map[lb.OriginID]string{"a": "other"}
+	oneOther := map[lb.OriginID]lb.Kind{"b": {Product: "other"}}
+	onlyOthers := map[lb.OriginID]lb.Kind{"a": {Product: "other"}}
+	hls := load.Needs{NeedsKind: true, PlaysHLS: true}
+	oneFragmented := map[lb.OriginID]lb.Kind{"a": {Product: "other"}, "b": {FragmentedHLS: true}}
 	deadline := func(w *world) { w.origins[0].DrainUntil = time.Unix(1, 0) }
 
 	for name, c := range map[string]struct {
 		needs  load.Needs
-		kinds  map[lb.OriginID]string
+		kinds  map[lb.OriginID]lb.Kind
 		change func(w *world)
 		want   string
 	}{
@@ -66,6 +68,7 @@ func TestDrainChoosesOrigins(t *testing.T) {
 		"FLV is cut as the last resort":  {needs: flv, kinds: onlyOthers, want: "bbcc"},
 		"but not before a deadline":      {needs: flv, kinds: onlyOthers, change: deadline, want: "----"},
 		"an SRT encoder need not wait":   {needs: srtEncoder, kinds: onlyOthers, change: deadline, want: "bbcc"},
+		"HLS to any kind with MPEG-TS":   {needs: hls, kinds: oneFragmented, change: deadline, want: "cccc"},
 		"no port for the players":        {needs: load.Needs{Plays: lb.Protocols(0).With(lb.SRT)}, change: deadline, want: "----"},
 		"no port for the publisher":      {needs: load.Needs{Source: lb.SRT}, want: "----"},
 	} {

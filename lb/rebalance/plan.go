@@ -33,7 +33,7 @@ type Fleet struct {
 	// Closed has the origins that must not get a stream.
 	Closed map[lb.OriginID]bool
 	// Kinds names the product of each origin.
-	Kinds map[lb.OriginID]string
+	Kinds map[lb.OriginID]lb.Kind
 	// Confirm is asked before an origin that is off the mean or short of a resource is treated. It may be nil.
 	Confirm func(lb.OriginID) bool
 	// RoundTrips has those from each publisher's peer to the origins.
@@ -61,7 +61,7 @@ type origin struct {
 	load.Origin
 
 	closed    bool
-	kind      string
+	kind      lb.Kind
 	protocols lb.Protocols
 	level     float64   // demand per weight
 	fullness  float64   // see [fsm.Gauge.Fullness]

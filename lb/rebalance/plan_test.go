@@ -23,7 +23,7 @@ type world struct {
 	streams    []rebalance.Stream
 	cpu        map[lb.OriginID]float64
 	closed     map[lb.OriginID]bool
-	kinds      map[lb.OriginID]string
+	kinds      map[lb.OriginID]lb.Kind
 	roundTrips map[string]map[lb.OriginID]time.Duration
 }
 
@@ -142,7 +142,7 @@ func TestPlan(t *testing.T) {
 		"to another kind only with RTMP": {
 			world: newWorld(same(6), nil), want: "[5 1]", moves: 1,
 			change: func(w *world) {
-				w.kinds = map[lb.OriginID]string{"a": "one", "b": "other"}
+				w.kinds = map[lb.OriginID]lb.Kind{"a": {Product: "one"}, "b": {Product: "other"}}
 				for i := range 5 {
 					w.streams[i].NeedsKind = true
 				}

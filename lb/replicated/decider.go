@@ -18,7 +18,7 @@ import (
 type decider struct {
 	policy func() *fsm.Policy
 	limits func() *lb.Limits
-	kindOf func(lb.Origin) string // see [lb.Meters]
+	kindOf func(lb.Origin) lb.Kind // see [lb.Meters]
 
 	suspects *suspect.Register
 
@@ -37,7 +37,7 @@ type decider struct {
 func newDecider(policy func() *fsm.Policy, limits func() *lb.Limits) *decider {
 	d := &decider{
 		policy: policy, limits: limits, ledger: load.NewLedger(), suspects: suspect.NewRegister(),
-		kindOf: func(lb.Origin) string { return "" }, drains: make(map[lb.OriginID]*drainPlan),
+		kindOf: func(lb.Origin) lb.Kind { return lb.Kind{} }, drains: make(map[lb.OriginID]*drainPlan),
 		loads: make(map[lb.OriginID]*lb.Load), retired: make(map[lb.OriginID]lb.Incarnation),
 	}
 	d.resetPending()

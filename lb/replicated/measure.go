@@ -80,11 +80,11 @@ func (m *measurements) noteSession(l *lb.Lease) {
 	}
 }
 
-func (m *measurements) kindOf(o lb.Origin) string {
+func (m *measurements) kindOf(o lb.Origin) lb.Kind {
 	if meters := m.meters.Load(); meters != nil && meters.Kind != nil {
 		return meters.Kind(o)
 	}
-	return ""
+	return lb.Kind{}
 }
 
 // roundTrip returns the one from this peer to an origin, or 0.

@@ -30,7 +30,7 @@ type drainPlan struct {
 func (d *decider) fleetLocked(s *fsm.State) rebalance.Fleet {
 	f := rebalance.Fleet{
 		Policy: d.policy(), Scale: d.ledger.Scale(), Origins: d.gaugesLocked(s), Closed: d.ledger.Ejected(),
-		Kinds: make(map[lb.OriginID]string), RoundTrips: make(map[string]map[lb.OriginID]time.Duration),
+		Kinds: make(map[lb.OriginID]lb.Kind), RoundTrips: make(map[string]map[lb.OriginID]time.Duration),
 	}
 	for _, o := range f.Origins {
 		f.Kinds[o.ID] = d.kindOf(o.Origin)

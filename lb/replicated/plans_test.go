@@ -43,7 +43,7 @@ func newBusyOrigin(t *testing.T) *busyOrigin {
 	for i, p := range f.peers {
 		random := rand.New(rand.NewPCG(1, uint64(i)))
 		p.measure(t, lb.Meters{
-			Kind: func(o lb.Origin) string { return strconv.FormatBool(o.ID == "c") },
+			Kind: func(o lb.Origin) lb.Kind { return lb.Kind{Product: strconv.FormatBool(o.ID == "c")} },
 			Usage: func() (usage []lb.StreamUsage) {
 				hasFLV := f.hasFLV.Load()
 				for _, l := range f.leases[i] {

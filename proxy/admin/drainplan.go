@@ -138,6 +138,9 @@ func (a *drainsAPI) fixedClients(ctx context.Context, from lb.OriginID, streams 
 		if a.profile(next.Origin).Kind != a.profile(current.Origin).Kind {
 			moves[s.Stream] = append(moves[s.Stream], peers.OtherKind)
 		}
+		if a.profile(next.Origin).FragmentedHLS != a.profile(current.Origin).FragmentedHLS {
+			moves[s.Stream] = append(moves[s.Stream], peers.OtherHLS)
+		}
 	}
 	if len(moves) == 0 {
 		return peers.Clients{Listed: []peers.Client{}}, []string{}

@@ -77,6 +77,8 @@ func (s session) Targets() (targets proxy.Targets) {
 	return targets
 }
 
+func (session) NoteChangeover(proxy.Changeover) {}
+
 func (s session) Joined(origin lb.Origin, err error) {
 	if err == nil {
 		s.up.locked(func() {

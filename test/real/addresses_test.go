@@ -62,23 +62,33 @@ func printedBy(t *testing.T, peer *peertest.Peer, want int) []string {
 func TestBothPlaylistsPlayAfterAMoveToAnotherKind(t *testing.T) {
 	t.Parallel()
 	programs := origins(t)
-	var config strings.Builder
-	for _, p := range programs {
-		o := (&show{origin: p, clip: "plain"}).startOrigin(t, p.Name)
-		config.WriteString(entry(p.Name, p.Kind, o.Ports))
-	}
-	proxy, edge := startProxyAndEdge(t, config.String())
+	proxy, edge := startMixedFleet(t, programs)
 
 	for _, p := range programs {
-		if _, problem, code := proxy.CLI(t, "placement", "move", stream, "-to", p.Name, "-yes"); code != 0 {
-			t.Fatalf("move to %s: %s", p.Name, problem)
-		}
-
+		moveTo(t, proxy, p.Name)
 		for _, peer := range []*peertest.Peer{proxy, edge} {
 			for _, suffix := range []string{".m3u8", "/index.m3u8"} {
 				awaitHLS(t, "http://"+peer.HTTP+"/"+stream+suffix)
 			}
 		}
+	}
+}
+
+// startMixedFleet runs one origin of each program, which has the program's name.
+func startMixedFleet(t *testing.T, programs []realorigin.Program) (proxy, edge *peertest.Peer) {
+	t.Helper()
+	var config strings.Builder
+	for _, p := range programs {
+		o := (&show{origin: p, clip: "plain"}).startOrigin(t, p.Name)
+		config.WriteString(entry(p.Name, p.Kind, o.Ports))
+	}
+	return startProxyAndEdge(t, config.String())
+}
+
+func moveTo(t *testing.T, proxy *peertest.Peer, origin string) {
+	t.Helper()
+	if _, problem, code := proxy.CLI(t, "placement", "move", stream, "-to", origin, "-yes"); code != 0 {
+		t.Fatalf("move to %s: %s", origin, problem)
 	}
 }
 

@@ -3,14 +3,13 @@ package real
 import (
 	"context"
 	"fmt"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/chromedp/chromedp"
 
+	"srsx/test/peertest"
 	"srsx/test/realorigin"
 	"srsx/test/waittest"
 )
@@ -23,7 +22,7 @@ func lowLatencyConfig() string {
 // hlsPlayer starts hls.js with its defaults. Unlike the player page, it does not reconnect.
 const hlsPlayer = `(() => {
 	const video = Object.assign(document.createElement('video'), {muted: true, autoplay: true, width: 96});
-	const player = {url: %q, video, errors: [], run: -1};
+	const player = {url: %q, video, errors: [], run: -1, checked: -1};
 	const hls = new Hls();
 	hls.on(Hls.Events.ERROR, (_, e) => player.errors.push((e.fatal ? 'fatal ' : '') + e.details));
 	hls.on(Hls.Events.FRAG_CHANGED, (_, {frag}) => {
@@ -32,7 +31,7 @@ const hlsPlayer = `(() => {
 	document.body.prepend(video);
 	hls.loadSource(player.url);
 	hls.attachMedia(video);
-	(window.players ??= []).push(player);
+	(window.viewers ??= []).push(player);
 })()`
 
 // A browser at the live edge needs an idle machine, so only make real runs this test.
@@ -74,35 +73,27 @@ func watchLowLatency(t *testing.T, p realorigin.Program) {
 	requireRun(page, t, 2)
 }
 
-// requireRun waits until each player has decoded three seconds after a number of discontinuities.
-func requireRun(page context.Context, t *testing.T, run int) {
+// requireRun waits until each player has decoded three seconds after a discontinuity that it had not
+// reached at the last call. changes counts the changes of origins so far.
+func requireRun(page context.Context, t *testing.T, changes int) {
 	t.Helper()
-	plays := fmt.Sprintf("players.every((p) => p.run >= %d && p.video.getVideoPlaybackQuality().totalVideoFrames > p.before + 75)", run)
+	const plays = "viewers.every((p) => p.run > p.checked && p.video.getVideoPlaybackQuality().totalVideoFrames > p.before + 75)"
 	hasPlayed := waittest.Poll(patience, func() bool { return evaluate(page, t, plays) == "true" })
 
-	state := evaluate(page, t, "JSON.stringify(players)")
+	state := evaluate(page, t, "JSON.stringify(viewers)")
 	if !hasPlayed || strings.Contains(state, "fatal") || strings.Contains(state, "ParsingError") {
-		t.Fatalf("after %d changes of origins: %s", run, state)
+		t.Fatalf("after %d changes of origins: %s", changes, state)
 	}
 	t.Log(state)
+	evaluate(page, t, "viewers.forEach((p) => { p.checked = p.run; })")
 }
 
+// startBrowser opens a page.
 func startBrowser(t *testing.T, url string) context.Context {
-	t.Helper()
-	options := append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.Flag("no-sandbox", os.Geteuid() == 0), chromedp.DisableGPU, chromedp.Flag("autoplay-policy", "no-user-gesture-required"),
-		chromedp.Flag("disable-features", "Translate,WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,SpareRendererForSitePerProcess"),
-		chromedp.UserDataDir(t.TempDir()), chromedp.WindowSize(320, 480), chromedp.WSURLReadTimeout(time.Minute),
-	)
-	ctx, stop := chromedp.NewExecAllocator(t.Context(), options...)
-	t.Cleanup(stop)
-	ctx, stop = chromedp.NewContext(ctx)
-	t.Cleanup(stop)
-
-	if err := chromedp.Do(ctx, chromedp.Navigate(url)); err != nil {
-		t.Fatalf("open %s in Chromium (make deps installs it): %v", url, err)
-	}
-	return ctx
+	b := newBrowser(t, server{Ports: new(peertest.Ports)})
+	b.page = url
+	b.load()
+	return b.ctx
 }
 
 func evaluate(page context.Context, t *testing.T, expression string) string {

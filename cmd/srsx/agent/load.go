@@ -19,7 +19,10 @@ func (a *agent) measure(ctx context.Context) error {
 	}
 	a.balancer.Measure(ctx, lb.Meters{
 		Usage: sessions.NewUsageMeter(a.router.Table).Read, Ejected: a.router.Ejected, RoundTrip: roundTrip, Load: a.askLoad,
-		Kind: func(o lb.Origin) string { return a.kinds.Of(o).Kind.Name() },
+		Kind: func(o lb.Origin) lb.Kind {
+			profile := a.kinds.Of(o)
+			return lb.Kind{Product: profile.Kind.Name(), FragmentedHLS: profile.FragmentedHLS}
+		},
 	})
 	return nil
 }

@@ -33,6 +33,8 @@ func describeClient(client row) string {
 		who = client.text("kind") + " publisher " + client.text("client")
 	case client.text("kind") == "pull":
 		who = "the pull for all viewers"
+	case client["from_peer"] == true:
+		who += " (an edge or a channel)"
 	}
 	return who + " of " + client.text("display") + " at " + client.text("peer")
 }

@@ -22,20 +22,47 @@ type Clients struct {
 	Total   int      `json:"total"`
 	Listed  []Client `json:"listed,omitempty"`
 	Pending int      `json:"pending,omitempty"` // see [sessions.Table.Cuts]
+	// Indirect has the ids of the listed pulls that may go through another peer, which lists them too.
+	Indirect []string `json:"indirect,omitempty"`
 }
 
 func (c *Clients) add(session sessions.Info, reason string, limit int) {
 	c.Total++
 	if len(c.Listed) < limit {
 		c.Listed = append(c.Listed, Client{viewSession(session), reason})
+		if session.Indirect {
+			c.Indirect = append(c.Indirect, c.Listed[len(c.Listed)-1].ID)
+		}
 	}
+}
+
+// dropDuplicates lists an edge's pull only at the peer that it goes through.
+func (c *Clients) dropDuplicates() {
+	relayed := make(map[string]int) // by stream
+	for _, client := range c.Listed {
+		if client.FromPeer && !client.Publish {
+			relayed[client.Stream]++
+		}
+	}
+
+	c.Listed = slices.DeleteFunc(c.Listed, func(client Client) bool {
+		isDuplicate := relayed[client.Stream] > 0 && slices.Contains(c.Indirect, client.ID)
+		if isDuplicate {
+			relayed[client.Stream]--
+			c.Total--
+		}
+		return isDuplicate
+	})
 }
 
 // Moves names the streams that would move. Each has the protocols that its next origin does not serve.
 type Moves map[string][]string
 
-// OtherKind among the protocols of a move means that the next origin is another product.
-const OtherKind = "other-kind"
+// Marks among the protocols of a move.
+const (
+	OtherKind = "other-kind" // the next origin is another product
+	OtherHLS  = "other-hls"  // only one of the two origins may write HLS as fMP4
+)
 
 // FixedClients lists up to limit clients of an origin that cannot follow the moves. Without moves, it
 // lists those of all streams that any move cuts.
@@ -59,11 +86,14 @@ func (g *Group) clients(ctx context.Context, q Question) (all Clients, silent []
 		}
 		all.Total += a.Clients.Total
 		all.Pending += a.Clients.Pending
+		all.Indirect = append(all.Indirect, a.Clients.Indirect...)
 		for _, client := range a.Clients.Listed {
 			client.Peer = a.Peer
 			all.Listed = append(all.Listed, client)
 		}
 	}
+
+	all.dropDuplicates()
 	all.Listed = all.Listed[:min(len(all.Listed), q.limitUpTo(maxClients))]
 	slices.Sort(silent)
 	return all, silent
@@ -93,6 +123,8 @@ func whyFixed(e *sessions.Entry, lease *lb.Lease, unserved []string) string {
 	switch {
 	case !e.Request.Publish && slices.Contains(unserved, protocol): // a publisher gets an origin that serves it
 		return "the next origin does not serve " + protocol
+	case e.PlaysHLS() && slices.Contains(unserved, OtherHLS):
+		return "it must load its address again, unless MediaMTX has hlsVariant: mpegts"
 	case !lease.Movable && e.Resumes():
 		return "it starts again at the next origin, so its viewers pause"
 	case !lease.Movable:

@@ -48,6 +48,11 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 		found = r.lookUpVariant()
 	}
 	defer found.item.Release()
+
+	if errors.Is(found.err, errOtherFormat) || (found.err == nil && found.status == errOtherFormat.Status) {
+		r.expireMaster()
+	}
+
 	switch {
 	case r.mustBypass(found):
 		return r.bypassCache(w)

@@ -69,6 +69,7 @@ func (p onPrimary) Recover(ctx context.Context, from lb.Origin, cause error) err
 	p.leave(from)
 	err := p.Session.Recover(ctx, from, cause)
 	p.open.recovered.Store(true)
+	p.arrive()
 	return err
 }
 
@@ -79,6 +80,22 @@ func (p onPrimary) Joined(origin lb.Origin, err error) {
 		p.server.startHandoff(source, from)
 	}
 	p.Session.Joined(origin, err)
+	p.arrive()
+}
+
+// arrive makes a drain wait for the player's next request, if that may be its last.
+func (p onPrimary) arrive() {
+	if len(p.open.sources.all()) > 0 && p.server.hasChangedFormat(p.open) {
+		p.NoteChangeover(proxy.ChangingOver)
+	}
+}
+
+// noteSource records that a session has got a media playlist from an origin.
+func (s *session) noteSource(from source, origin lb.OriginID) {
+	s.sources.add(from)
+	if left := s.left.Load(); left != nil && left.id != origin {
+		s.NoteChangeover(proxy.ChangedOver)
+	}
 }
 
 func (p onPrimary) leave(from lb.Origin) {
@@ -88,7 +105,7 @@ func (p onPrimary) leave(from lb.Origin) {
 // outlasts reports whether a session goes on after an error. It does if it plays a stream that may
 // be about to change origins.
 func (s *Server) outlasts(open *session, err error) bool {
-	if errors.Is(err, errSegmentLost) {
+	if errors.Is(err, errSegmentLost) || errors.Is(err, errOtherFormat) {
 		return true
 	}
 	return isOutage(err) && (!s.isCurrent(open) || open.published.Load())

@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"srsx/lb"
-	"srsx/proxy"
-	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/origin/srs"
@@ -28,11 +26,6 @@ const (
 	// upstream, and writes the Location with each viewer's own query.
 	otherAddressField = "X-Srsx-Other-Address"
 )
-
-// errOtherLayout stops a player at once. No playlist of the next origin can continue the one that it has.
-var errOtherLayout = proxy.Refusal{
-	Status: http.StatusGone, Reason: "the stream has moved to another kind of origin; load its address again",
-}
 
 // otherAddress returns the other path of a playlist, and the same as a relative reference.
 func otherAddress(file string) (absolute, relative string) {
@@ -89,13 +82,20 @@ func (s *Server) hasOtherAddress(ctx context.Context, stream lb.Stream, o lb.Ori
 }
 
 func (s *Server) probeOtherAddress(ctx context.Context, o lb.Origin, out *http1.OriginRequest) bool {
-	file := *out.URL
+	if isEntry(out.URL.Path) {
+		return s.probe(ctx, o, out, replaceSuffix(*out.URL, folderPlaylist, namedPlaylist))
+	}
+	return s.probe(ctx, o, out, replaceSuffix(*out.URL, namedPlaylist, folderPlaylist))
+}
+
+// replaceSuffix changes the end of a path, and keeps the spelling of the rest.
+func replaceSuffix(file url.URL, from, to string) url.URL {
 	for _, form := range []*string{&file.Path, &file.RawPath, &file.Opaque} {
 		if *form != "" {
-			*form, _ = otherAddress(*form)
+			*form = strings.TrimSuffix(*form, from) + to
 		}
 	}
-	return s.probe(ctx, o, out, file)
+	return file
 }
 
 // hasLeftAddress confirms otherAddressField before the last playlist is given up. A playlist that is missing
@@ -106,19 +106,6 @@ func (s *Server) hasLeftAddress(ctx context.Context, o lb.Origin, out *http1.Ori
 
 func isAtOtherAddress(response *http1.Response) bool {
 	return response.Header.Get(otherAddressField) != ""
-}
-
-// changesLayout reports whether a stream has moved to or from an origin with folders since its last
-// playlist, which may be nil.
-func (s *Server) changesLayout(last []continuity.Section, next lb.Origin) bool {
-	if last == nil {
-		return false
-	}
-
-	former, _ := s.findOrigin(last[len(last)-1].Origin)
-	from := s.profileOf(former)
-	to := s.profileOf(next)
-	return from.Known && to.Known && (from.Playlists == kind.InFolder) != (to.Playlists == kind.InFolder)
 }
 
 // sendOtherAddress redirects an admitted viewer.

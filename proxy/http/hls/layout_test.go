@@ -12,7 +12,6 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/origin/kind"
-	"srsx/test/origintest"
 	"srsx/test/playtest"
 )
 
@@ -79,57 +78,6 @@ func TestPlaylistIsFoundAtItsOtherAddress(t *testing.T) {
 				t.Errorf("%s leads to %q; want %s with only the viewer's own query", c.asked, got, c.location)
 			}
 		})
-	}
-}
-
-func TestPlayerIsToldOfAMoveToAnotherLayout(t *testing.T) {
-	t.Parallel()
-	const media = "/live/cam/video1_stream.m3u8"
-	mux := http.NewServeMux()
-	mux.Handle("/live/cam/index.m3u8", playtest.Playlist("#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\n"+media+"\n"))
-	mux.Handle(media, playlistAt(media))
-	first := origintest.Start(t, origintest.Config{Script: playtest.Answer(mux.ServeHTTP)})
-	next := origintest.Start(t, origintest.Config{Script: playtest.Answer(playlistAt("/live/cam.m3u8"))})
-	byID := map[lb.OriginID]kind.Layout{playtest.Static(first).ID: kind.InFolder}
-	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{first}, Change: func(c *httpstream.Config) {
-		c.VHosts = c.VHosts.WithDialects(layouts(func(o lb.Origin) kind.Layout { return byID[o.ID] }))
-	}})
-	link := playtest.LastLine(p.Read(t, "/live/cam/index.m3u8"))
-	p.Read(t, link)
-
-	p.Register(t, next)
-	if err := p.Balancer.Move(t.Context(), lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}, playtest.Static(next).ID); err != nil {
-		t.Fatal(err)
-	}
-
-	if response, body := p.Do(t, http.MethodGet, link); response.StatusCode != http.StatusGone {
-		t.Errorf("the old playlist: status %d, %s; want 410", response.StatusCode, body)
-	}
-	p.Read(t, "/live/cam/index.m3u8")
-}
-
-func TestLastPlaylistDoesNotHideAMoveIntoAFolder(t *testing.T) {
-	t.Parallel()
-	first := origintest.Start(t, origintest.Config{Script: playtest.Answer(playtest.Playlist(playtest.Listing("old-1.ts")))})
-	next := origintest.Start(t, origintest.Config{Script: playtest.Answer(playlistAt("/live/cam/index.m3u8"))})
-	byID := map[lb.OriginID]kind.Layout{playtest.Static(next).ID: kind.InFolder}
-	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{first}, Change: func(c *httpstream.Config) {
-		c.VHosts = c.VHosts.WithDialects(layouts(func(o lb.Origin) kind.Layout { return byID[o.ID] }))
-	}})
-	p.Read(t, "/live/cam.m3u8?hls_ctx=abc")
-
-	p.Register(t, next)
-	if err := p.Balancer.Move(t.Context(), lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}, playtest.Static(next).ID); err != nil {
-		t.Fatal(err)
-	}
-
-	// Without a publisher, a search would find the old file.
-	if err := p.Balancer.Remove(t.Context(), playtest.Static(first).ID); err != nil {
-		t.Fatal(err)
-	}
-
-	if text := p.Read(t, "/live/cam.m3u8"); !strings.Contains(text, "cam-1.ts") {
-		t.Errorf("a new viewer gets %q; want the next origin's playlist", text)
 	}
 }
 

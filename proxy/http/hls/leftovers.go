@@ -83,15 +83,10 @@ func (s *Server) hideLeftovers(response *http1.Response, key fileKey, onAir time
 		return nil
 	}
 
-	body, err := playlistBody(response)
+	text, err := peekPlaylist(response)
 	if err != nil {
 		return err
 	}
-	text, err := readPlaylist(body)
-	if err != nil {
-		return err
-	}
-	response.SetBody(text)
 
 	playlist := m3u8.Parse(string(text))
 	if playlist.Target == 0 { // such as a master playlist

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -12,6 +13,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/media/m3u8"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/panics"
 	"srsx/proxy/transport/http1"
 )
@@ -23,7 +26,8 @@ type originReader struct {
 
 	server *Server
 	origin lb.Origin
-	run    int // in which players get these segments; see [continuity.Section]
+	run    int        // in which players get these segments; see [continuity.Section]
+	client netip.Addr // zero unless it reads for one viewer
 }
 
 // playlistChange is a new state of an origin's playlist.
@@ -51,6 +55,9 @@ func (r *originReader) watch(ctx context.Context, last *listing) <-chan playlist
 				return
 			}
 			l, err := r.list(ctx, r.server.config.Client.Timeout)
+			if errors.Is(err, errOtherFormat) {
+				return // each poll would open a session there
+			}
 			if errors.Is(err, http1.ErrTimeout) || l.next() == last.next() {
 				continue
 			}
@@ -66,17 +73,35 @@ func (r *originReader) watch(ctx context.Context, last *listing) <-chan playlist
 
 // list returns the origin's playlist, or nil if it has none that a handoff can use.
 func (r *originReader) list(ctx context.Context, timeout time.Duration) (*listing, error) {
-	text, err := r.readPlaylist(ctx, timeout)
-	if contextQuery(text, r.url.Path) != "" { // see errNewContext
-		text, err = r.readPlaylist(ctx, timeout)
+	substitute := r.reopenSubstitute(ctx, timeout)
+	if substitute == nil {
+		text, err := r.readPlaylist(ctx, timeout)
+		if contextQuery(text, r.url.Path) != "" && r.url.Query().Has(paramContext) { // see errNewContext
+			text, err = r.readPlaylist(ctx, timeout)
+		}
+		if errors.Is(err, http1.ErrTimeout) {
+			return nil, err
+		}
+		if err == nil && !m3u8.IsMaster(text) {
+			return parseListing(string(text)), nil
+		}
+
+		substitute, err = r.openSubstitute(ctx, nil, timeout)
+		if err != nil {
+			return nil, err
+		}
 	}
-	if err != nil {
-		return nil, err
-	}
-	return parseListing(string(text)), nil
+	defer substitute.Close()
+
+	text, err := readPlaylist(substitute)
+	return parseListing(string(text)), err
 }
 
 func (r *originReader) readPlaylist(ctx context.Context, timeout time.Duration) ([]byte, error) {
+	if isAddressOf(r.tracked.Stream, &r.url, namedPlaylist) && r.server.profileOf(r.origin).Playlists == kind.InFolder {
+		return nil, http1.StatusError(http.StatusNotFound) // it would be a file of another stream
+	}
+
 	response, err := r.get(ctx, r.url, timeout)
 	if err != nil {
 		return nil, err
@@ -97,15 +122,7 @@ func (r *originReader) saveRecent(ctx context.Context, l *listing, saved int) {
 
 // get returns the origin's response if that is 200. The caller must close it.
 func (r *originReader) get(ctx context.Context, file url.URL, timeout time.Duration, omit ...string) (*http1.Response, error) {
-	if len(r.origin.Endpoints.HTTP) == 0 {
-		return nil, proxy.ErrNotServed
-	}
-	header := r.header.Clone()
-	maps.DeleteFunc(header, func(name string, _ []string) bool {
-		return strings.HasPrefix(name, "If-") || slices.Contains(omit, name)
-	})
-	out := &http1.OriginRequest{Request: http.Request{URL: &file, Host: r.host, Header: header}, Timeout: timeout, Origin: r.origin.ID}
-	response, err := r.server.config.Client.Do(ctx, nil, r.origin.Endpoints.HTTP[0], out)
+	response, err := r.do(ctx, file, timeout, omit...)
 	if err != nil {
 		return nil, err
 	}
@@ -114,6 +131,19 @@ func (r *originReader) get(ctx context.Context, file url.URL, timeout time.Durat
 		return nil, http1.StatusError(response.Status)
 	}
 	return response, nil
+}
+
+// do sends a request without conditions and without the header fields in omit.
+func (r *originReader) do(ctx context.Context, file url.URL, timeout time.Duration, omit ...string) (*http1.Response, error) {
+	if len(r.origin.Endpoints.HTTP) == 0 {
+		return nil, proxy.ErrNotServed
+	}
+	header := r.header.Clone()
+	maps.DeleteFunc(header, func(name string, _ []string) bool {
+		return strings.HasPrefix(name, "If-") || slices.Contains(omit, name)
+	})
+	out := &http1.OriginRequest{Request: http.Request{URL: &file, Host: r.host, Header: header}, Timeout: timeout, Origin: r.origin.ID}
+	return r.server.config.Client.Do(ctx, nil, r.origin.Endpoints.HTTP[0], out)
 }
 
 // download fetches a segment if all viewers may have it and it fits within limit. Otherwise the

@@ -82,11 +82,15 @@ func (o originSession) send(ctx context.Context, query string, build requestFor)
 
 func (o originSession) sendEntry(ctx context.Context, query string, build requestFor) (*http1.Response, lb.Origin, error) {
 	response, origin, err := o.fetch(ctx, build(query))
-	if err != nil || !isRedirect(response.Status) || !mediamtx.IsCookieCheck(response.Header.Get("Location")) {
+	if err != nil || !isCookieCheck(response) {
 		return response, origin, err
 	}
 	response.Close()
 	return o.fetch(ctx, build(joinQuery(query, mediamtx.CookieCheck)))
+}
+
+func isCookieCheck(response *http1.Response) bool {
+	return isRedirect(response.Status) && mediamtx.IsCookieCheck(response.Header.Get("Location"))
 }
 
 func (o originSession) fetch(ctx context.Context, out *http1.OriginRequest) (*http1.Response, lb.Origin, error) {
@@ -141,8 +145,10 @@ func (r *resource) sessionKey() fileKey {
 	return digest(r.stream.String(), r.vhost, path.Dir(r.file.Path), r.login, r.header.Get("Cookie"))
 }
 
-// hasSession reports whether the edge has a session for the file.
-func (r *resource) hasSession() bool { return r.server.secretOf(r.sessionKey()) != "" }
+// hasSession reports whether the edge has a session for the file. That of a substitute is sealed in its links.
+func (r *resource) hasSession() bool {
+	return r.server.secretOf(r.sessionKey()) != "" || mediamtx.HasSession(r.hint.query)
+}
 
 // send sends an edge's request. The caller must close the response.
 func (r *resource) send(ctx context.Context, pull *session, query string, build requestFor) (*http1.Response, lb.Origin, error) {

@@ -85,14 +85,28 @@ func (p *playlistProxy) serve(w *http1.Writer) error {
 	return p.writeFallback(w, sections)
 }
 
-func (p *playlistProxy) relay(w *http1.Writer) error {
+// fetch returns the origin's response, which the caller must close.
+func (p *playlistProxy) fetch() (*http1.Response, lb.Origin, error) {
 	s := p.server
-	response, origin, err := p.forward(hint{}, s.renumberQuery(p.tracked, p.via, p.query), func(query string) *http1.OriginRequest {
+	build := func(query string) *http1.OriginRequest {
 		out := p.originRequest(query)
 		p.source = newSource(p.tracked, out)
 		s.catchUp(p.source)
 		return out
+	}
+
+	next := poll{
+		server: s, via: p.via, tracked: p.tracked, client: p.Client.Addr(), hinted: p.hinted,
+		request: func() *http1.OriginRequest { return build(p.query) },
+	}
+	return next.fetch(p.Context(), func() (*http1.Response, lb.Origin, error) {
+		return p.forward(hint{}, s.renumberQuery(p.tracked, p.via, p.query), build)
 	})
+}
+
+func (p *playlistProxy) relay(w *http1.Writer) error {
+	s := p.server
+	response, origin, err := p.fetch()
 	if err != nil {
 		return err
 	}
@@ -103,8 +117,7 @@ func (p *playlistProxy) relay(w *http1.Writer) error {
 	p.restrictCaching(&response.Header)
 
 	sections := s.fallbackForStatus(p.Context(), p.tracked, p.fingerprint, response.Status)
-	hasLeft := sections != nil && isAtOtherAddress(response) && s.hasLeftAddress(p.Context(), origin, p.originRequest(p.query))
-	if sections != nil && !hasLeft && !s.changesLayout(sections, origin) {
+	if sections != nil {
 		return p.writeFallback(w, sections)
 	}
 
@@ -112,8 +125,6 @@ func (p *playlistProxy) relay(w *http1.Writer) error {
 	case isAtOtherAddress(response) && !p.hinted:
 		w.CORS = s.config.CORS.For(p.Request, p.stream, p.query)
 		p.sendOtherAddress(w)
-	case sections != nil:
-		return errOtherLayout
 	case response.Status == http.StatusUnauthorized && p.session.served.Load(): // the player will answer the challenge
 		w.RelayError(response)
 	case response.Status >= http.StatusBadRequest:
@@ -220,6 +231,20 @@ func readPlaylist(body io.Reader) ([]byte, error) {
 	return text, http1.OriginFailure(err)
 }
 
+// peekPlaylist returns the text of a response, which can then be read again.
+func peekPlaylist(response *http1.Response) ([]byte, error) {
+	body, err := playlistBody(response)
+	if err != nil {
+		return nil, err
+	}
+
+	text, err := readPlaylist(body)
+	if err == nil {
+		response.SetBody(text)
+	}
+	return text, err
+}
+
 // writeStreamed sends a playlist of at most size bytes. Its start shows whether it is long.
 func (p *playlistProxy) writeStreamed(w *http1.Writer, in *bufio.Reader, size int64) error {
 	start, _ := in.Peek(in.Size())
@@ -239,7 +264,7 @@ func (p *playlistProxy) write(w *http1.Writer, text []byte) error {
 		return errNewContext // a player rejects a master in place of a media playlist
 	}
 	if !m3u8.IsMaster(text) {
-		p.via.sources.add(p.source)
+		p.via.noteSource(p.source, p.origin.ID)
 	}
 	sections := p.server.playlists.Continue(p.Context(), p.tracked, p.origin.ID, p.fingerprint, text)
 	if sections != nil {

@@ -84,12 +84,6 @@ func (p *playlistPull) run(ctx context.Context) error {
 	}
 	if status := p.entry.status; status != http.StatusOK {
 		p.sections = s.fallbackForStatus(ctx, p.tracked, fingerprint, status)
-		hasLeft := p.sections != nil && p.entry.atOther && s.hasLeftAddress(ctx, origin, p.originRequest(pull, p.query))
-		if hasLeft || s.changesLayout(p.sections, origin) {
-			p.sections = nil
-			p.entry.status = errOtherLayout.Status
-		}
-
 		lacksLogin := status == http.StatusUnauthorized && pull.served.Load() // other viewers have one
 		if p.sections == nil && !lacksLogin && !p.entry.atOther {
 			s.pulls.end(pull, http1.StatusError(status)) // there is no stream to hold
@@ -97,7 +91,9 @@ func (p *playlistPull) run(ctx context.Context) error {
 		return nil
 	}
 	pull.noteServed()
-	pull.sources.add(newSource(p.tracked, p.originRequest(pull, p.query)))
+	if !m3u8.IsMaster(text) {
+		pull.noteSource(newSource(p.tracked, p.originRequest(pull, p.query)), origin.ID)
+	}
 	s.pulls.setTarget(pull, m3u8.Parse(string(text)).Target)
 	p.sections = s.playlists.Continue(ctx, p.tracked, origin.ID, fingerprint, text)
 	if p.sections == nil {
@@ -120,16 +116,28 @@ func (p *playlistPull) followContext(ctx context.Context, pull *session) ([]byte
 	}
 }
 
-// read makes one request and sets p.entry.
-func (p *playlistPull) read(ctx context.Context, pull *session) (text []byte, origin lb.Origin, err error) {
-	query := p.server.renumberQuery(p.tracked, pull, withReload(p.query, p.reload))
-	response, origin, err := p.send(ctx, pull, query, func(query string) *http1.OriginRequest {
+// fetch returns upstream's response, which the caller must close.
+func (p *playlistPull) fetch(ctx context.Context, pull *session) (*http1.Response, lb.Origin, error) {
+	build := func(query string) *http1.OriginRequest {
 		out := p.originRequest(pull, query)
 		if p.server.hasFallback(p.tracked, pull) {
 			out.Timeout = firstPlaylistTimeout
 		}
 		return out
+	}
+
+	next := poll{
+		server: p.server, via: pull, tracked: p.tracked, hinted: !p.hint.stream.IsZero(),
+		request: func() *http1.OriginRequest { return build(p.query) },
+	}
+	return next.fetch(ctx, func() (*http1.Response, lb.Origin, error) {
+		return p.send(ctx, pull, p.server.renumberQuery(p.tracked, pull, withReload(p.query, p.reload)), build)
 	})
+}
+
+// read makes one request and sets p.entry.
+func (p *playlistPull) read(ctx context.Context, pull *session) (text []byte, origin lb.Origin, err error) {
+	response, origin, err := p.fetch(ctx, pull)
 	if err != nil {
 		return nil, origin, err
 	}

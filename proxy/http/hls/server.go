@@ -11,7 +11,8 @@
 // An edge without rules and hooks does step 2 after the lookup, so that a missing file costs no session.
 // Sessions follow their stream to other origins (follow.go). In a planned move, a handoff joins the
 // segments of both origins (handoff.go). A rendition may be a stream at another origin (rendition.go), and a
-// file without a publisher is searched for (locate.go).
+// file without a publisher is searched for (locate.go). Kinds of origins name their playlists differently, so
+// new viewers are redirected (layout.go), and connected ones get a substitute (substitute.go).
 package hls
 
 import (
@@ -31,6 +32,7 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/http/hls/cache"
 	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/origin/advice"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/viewerid"
 	"srsx/proxy/transport/http1"
@@ -54,7 +56,8 @@ type Config struct {
 	HintKey func() HintKey // may change when the peer joins its cluster
 	// Authorize decides on requests beyond what their session was admitted for; nil allows them.
 	Authorize func(context.Context, proxy.Request) error
-	Rules     Rules // may be nil
+	Rules     Rules           // may be nil
+	Adviser   *advice.Adviser // may be nil
 	// Guarded reports whether viewers need permission. Default: they do not.
 	Guarded func() bool
 	// Audience says which viewers may play a stream while Guarded is true. Default: [proxy.Admitted].
@@ -94,6 +97,8 @@ type Server struct {
 	secrets   *lru.Cache[fileKey, string]    // see originsession.go
 	leftovers *lru.Cache[fileKey, leftovers] // by playlist and visit
 
+	substitutes *lru.Cache[fileKey, playlistLink] // see substituteKey
+
 	readers    sync.Pool           // of *bufio.Reader with maxLine bytes
 	longMemory *semaphore.Weighted // see maxLongMemory
 }
@@ -123,6 +128,7 @@ func NewServer(config Config) *Server {
 	}
 	s.locks, _ = lru.New[fileKey, *resource](maxLocked) // these fail only without a size
 	s.secrets, _ = lru.New[fileKey, string](maxOriginSessions)
+	s.substitutes, _ = lru.New[fileKey, playlistLink](maxOriginSessions)
 	s.leftovers, _ = lru.New[fileKey, leftovers](maxLeftovers)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.saved.byKey = make(map[savedKey]savedSegment)

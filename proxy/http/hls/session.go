@@ -56,6 +56,8 @@ type session struct {
 	follower  *follow.Follower
 	recovered atomic.Bool // the router has just chosen its origin
 
+	substituted atomic.Bool // it has had a substitute for a playlist
+
 	// Viewers only.
 	context   atomic.Pointer[string] // the last hls_ctx that was removed from its segments' URIs
 	grants    grantSet

@@ -24,6 +24,10 @@ func newSource(tracked continuity.Request, out *http1.OriginRequest) source {
 	return source{tracked, *out.URL, out.Host, out.Header}
 }
 
+func (s source) isOf(r continuity.Request) bool {
+	return s.tracked.Playlist == r.Playlist && (s.tracked.Context == "") == (r.Context == "")
+}
+
 // sourceSet holds a session's sources. It is safe for concurrent use.
 type sourceSet struct {
 	mu   sync.Mutex
@@ -43,4 +47,26 @@ func (s *sourceSet) all() []source {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.list)
+}
+
+// find returns the source of a playlist. At SRS, a request without an hls_ctx is a new viewer's.
+func (s *sourceSet) find(r continuity.Request) (source, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	at := slices.IndexFunc(s.list, func(known source) bool { return known.isOf(r) })
+	if at < 0 {
+		return source{}, false
+	}
+	return s.list[at], true
+}
+
+// remove forgets what find returns, and reports whether there was such a source.
+func (s *sourceSet) remove(r continuity.Request) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	before := len(s.list)
+	s.list = slices.DeleteFunc(s.list, func(known source) bool { return known.isOf(r) })
+	return len(s.list) < before
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/transport/http1"
 )
 
@@ -25,6 +26,8 @@ func (s *Server) fetch(ctx context.Context, via *session, h hint, out *http1.Ori
 			return response, origin, nil
 		}
 
+		s.advise(ctx, via.key.stream, origin, out, response.Status)
+
 		isMissing := response.Status == http.StatusNotFound
 		if !isMissing || s.config.IsStarting == nil || !s.config.IsStarting(via.key.stream) {
 			return response, origin, nil
@@ -36,5 +39,15 @@ func (s *Server) fetch(ctx context.Context, via *session, h hint, out *http1.Ori
 			return nil, origin, context.Cause(ctx)
 		case <-time.After(retryAfter):
 		}
+	}
+}
+
+// advise tells the adviser whether an origin has a playlist at a stream's usual address.
+func (s *Server) advise(ctx context.Context, stream lb.Stream, o lb.Origin, out *http1.OriginRequest, status int) {
+	if status == http.StatusOK {
+		s.config.Adviser.Served(o, stream, kind.HLS)
+	}
+	if status == http.StatusNotFound && isOwnFile(stream, out.URL.Path) && isAddressOf(stream, out.URL, namedPlaylist) {
+		s.config.Adviser.LacksPlaylist(ctx, o, stream)
 	}
 }

@@ -10,12 +10,17 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"srsx/lb"
 	"srsx/proxy/origin/kind"
 )
 
 // memory is how long a refusal counts, unless the origin serves that stream in that format earlier.
 const memory = time.Hour
+
+// firstSegmentTime is how long a stream may be at an origin without a playlist. SRS's segments have 10 s by default.
+const firstSegmentTime = 25 * time.Second
 
 // Lack is a format that an origin has refused for a stream that it has.
 type Lack struct {
@@ -32,6 +37,7 @@ type Lack struct {
 type Placements interface {
 	Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool)
 	Origin(id lb.OriginID) (lb.OriginStatus, bool)
+	History(s lb.Stream) []lb.Event
 }
 
 type key struct {
@@ -43,6 +49,7 @@ type key struct {
 type Adviser struct {
 	profiles   kind.Profiles
 	placements Placements
+	histories  *rate.Limiter // each reads the whole journal
 
 	mu    sync.Mutex
 	lacks map[key]Lack // guarded by mu
@@ -50,7 +57,7 @@ type Adviser struct {
 
 // New returns an adviser.
 func New(profiles kind.Profiles, placements Placements) *Adviser {
-	return &Adviser{profiles: profiles, placements: placements, lacks: make(map[key]Lack)}
+	return &Adviser{profiles: profiles, placements: placements, histories: rate.NewLimiter(5, 5), lacks: make(map[key]Lack)}
 }
 
 // dialectFor returns the dialect of an origin if it has a stream, and else the zero value.
@@ -89,6 +96,20 @@ func (a *Adviser) Refused(ctx context.Context, o lb.Origin, stream lb.Stream, fo
 	}
 	a.lacks[key{o.ID, format}] = lack
 	return fmt.Sprintf("the origin has the stream, but does not serve it as %s: %s", format, lack.Setting)
+}
+
+// LacksPlaylist is Refused for HLS. It allows for the time that the first segment takes.
+func (a *Adviser) LacksPlaylist(ctx context.Context, o lb.Origin, stream lb.Stream) {
+	if a.dialectFor(ctx, o, stream).SettingFor == nil || !a.histories.Allow() {
+		return
+	}
+
+	isNew := slices.ContainsFunc(a.placements.History(stream), func(e lb.Event) bool {
+		return e.Origin == o.ID && time.Since(e.At) < firstSegmentTime
+	})
+	if !isNew {
+		a.Refused(ctx, o, stream, kind.HLS)
+	}
 }
 
 // Served notes that an origin has served a stream in a format. Another stream proves nothing: SRS plays

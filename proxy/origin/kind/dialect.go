@@ -18,6 +18,8 @@ type Dialect struct {
 	IsFolderFile func(name string) bool
 	// Playlists says where the origin has a stream's playlist.
 	Playlists Layout
+	// FragmentedHLS means that HLS has fMP4 segments and a playlist for each track, or may have.
+	FragmentedHLS bool
 	// NoFLV means that the product has no HTTP-FLV.
 	NoFLV bool
 	// URLLogins means that a player's RTMP address or SRT stream id may have a user and a password.
@@ -62,6 +64,7 @@ type Format string
 // The formats, as messages name them.
 const (
 	FLV    Format = "HTTP-FLV"
+	HLS    Format = "HLS"
 	TS     Format = "HTTP-TS"
 	WebRTC Format = "WebRTC"
 )

@@ -54,6 +54,8 @@ type Identity struct {
 	Server, Service, PID string
 	// Features are those of the origins behind a peer; see [Fleet.Features].
 	Features []string
+	// HLSVariant is MediaMTX's setting hlsVariant; empty: unknown.
+	HLSVariant string
 }
 
 // Profile is what a peer knows about an origin.

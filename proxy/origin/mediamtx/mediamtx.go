@@ -27,16 +27,18 @@ type Kind struct{}
 // Name implements [kind.Kind].
 func (Kind) Name() string { return "mediamtx" }
 
-// Identify implements [kind.Kind]. Only the Control API tells the version.
+// Identify implements [kind.Kind]. Only the Control API tells the version and the variant of HLS.
 func (Kind) Identify(ctx context.Context, c kind.Client, g kind.Greeting) (kind.Identity, bool) {
 	if g.Header.Get("Server") != "mediamtx" && g.Connect["fmsVer"] != fmsVersion {
 		return kind.Identity{}, false
 	}
 	var info struct{ Version string }
+	var settings struct{ HLSVariant string }
 	if endpoint := controlEndpoint(c.Origin.Endpoints); endpoint != "" {
 		_ = c.JSON(ctx, endpoint, "/v3/info", &info) // that API is off by default
+		_ = c.JSON(ctx, endpoint, "/v3/config/global/get", &settings)
 	}
-	return kind.Identity{Version: kind.ParseVersion(info.Version)}, true
+	return kind.Identity{Version: kind.ParseVersion(info.Version), HLSVariant: settings.HLSVariant}, true
 }
 
 // controlEndpoint returns where the Control API should be, or "". An origin with other ports than the
@@ -61,11 +63,11 @@ func controlEndpoint(e lb.Endpoints) string {
 }
 
 // Dialect implements [kind.Kind].
-func (Kind) Dialect(kind.Identity) kind.Dialect {
+func (Kind) Dialect(id kind.Identity) kind.Dialect {
 	return kind.Dialect{
 		OnePartPaths: true, DottedNames: true, IsFolderFile: IsFolderFile, URLLogins: true, AnswersEarly: true, Playlists: kind.InFolder, NoFLV: true,
 		WHIP: "/{app}/{stream}/whip", WHEP: "/{app}/{stream}/whep",
-		Multitrack: true, DropsPlaylists: true,
+		Multitrack: true, DropsPlaylists: true, FragmentedHLS: id.HLSVariant != "mpegts",
 	}
 }
 

@@ -10,6 +10,8 @@ func settingFor(format kind.Format) string {
 	switch format {
 	case kind.FLV:
 		return "srs.conf needs http_remux { enabled on; mount [vhost]/[app]/[stream].flv; }"
+	case kind.HLS:
+		return "srs.conf needs hls { enabled on; } with hls_path at the dir of http_server, and the stream needs regular key frames"
 	case kind.TS:
 		return "srs.conf needs http_remux with mount [vhost]/[app]/[stream].ts, or beside FLV the vhost " + tsVHost + " of srsx's own srs.conf"
 	case kind.WebRTC:

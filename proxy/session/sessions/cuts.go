@@ -3,7 +3,9 @@ package sessions
 import (
 	"errors"
 	"io"
+	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,12 +25,14 @@ type departure struct {
 	from  lb.OriginID
 	at    time.Time
 	bytes int64 // of the session at that time
+	state proxy.Changeover
 }
 
 // noteDeparture precedes a change of the lease. The caller holds e.mu. A session that tries several
 // origins has still left the one that gave it media.
 func (e *Entry) noteDeparture(next lb.OriginID) {
-	if next == e.lease.Origin.ID || e.Bytes() == 0 || e.isBetweenOrigins() {
+	hadMedia := e.Bytes() > 0 || (e.IsPull() && e.PlaysHLS()) // such a pull counts no bytes
+	if next == e.lease.Origin.ID || !hadMedia || e.isBetweenOrigins() {
 		return
 	}
 	e.left = &departure{from: e.lease.Origin.ID, at: time.Now(), bytes: e.Bytes()}
@@ -37,7 +41,7 @@ func (e *Entry) noteDeparture(next lb.OriginID) {
 // isBetweenOrigins reports whether the session has left an origin and has had no media since. The
 // caller holds e.mu.
 func (e *Entry) isBetweenOrigins() bool {
-	return e.left != nil && e.left.bytes == e.Bytes() && time.Since(e.left.at) < departureMemory
+	return e.left != nil && e.left.bytes > 0 && e.left.bytes == e.Bytes() && time.Since(e.left.at) < departureMemory
 }
 
 // lastSource returns the origin of the session's last media, and whether the session has left it.
@@ -50,22 +54,55 @@ func (e *Entry) lastSource() (origin lb.OriginID, hasLeft bool) {
 	return e.lease.Origin.ID, false
 }
 
-// polls reports whether the client asks for each piece of media. Its session outlasts it, so a lack of
+// NoteChangeover implements [proxy.Follower].
+func (e *Entry) NoteChangeover(state proxy.Changeover) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.left != nil && e.left.state != proxy.Stranded {
+		e.left.state = state
+	}
+}
+
+// lastDeparture returns the zero value for a session that has never changed origins.
+func (e *Entry) lastDeparture() departure {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.left == nil {
+		return departure{}
+	}
+	return *e.left
+}
+
+// strandedCut returns the cut of a player that had to start again. Its session may go on.
+func (e *Entry) strandedCut() (cut Cut, isStranded bool) {
+	left := e.lastDeparture()
+	if left.state != proxy.Stranded {
+		return cut, false
+	}
+
+	cut = Cut{Info: e.Info(), ended: left.at, isFinal: true}
+	cut.Origin = left.from
+	cut.Reason = "the next origin, " + e.Origin().Name() + ", cannot continue its playlist, so it must load its address again"
+	return cut, true
+}
+
+// PlaysHLS reports whether the client asks for each piece of media. Its session outlasts it, so a lack of
 // media says nothing about the origin.
-func (e *Entry) polls() bool { return e.Request.Kind == "hls" || e.Request.Primary }
+func (e *Entry) PlaysHLS() bool { return e.Request.Kind == "hls" || e.Request.Primary }
 
 // Resumes reports whether the client opens another session by itself if this one loses its origin. An HLS
 // player does so with its next request, and a pull or a channel keeps its viewers meanwhile.
 func (e *Entry) Resumes() bool {
-	return e.polls() || e.IsPull() || (e.Request.FromPeer && !e.Request.Publish)
+	return e.PlaysHLS() || e.IsPull() || (e.Request.FromPeer && !e.Request.Publish)
 }
 
 // Cut is a session that ended because it lost its origin. Info.Origin is that origin.
 type Cut struct {
 	Info
 
-	Reason string
-	ended  time.Time
+	Reason  string
+	ended   time.Time
+	isFinal bool // a later session of the client does not undo it
 }
 
 // cutLog keeps the latest cuts, so that a drain can report them.
@@ -76,12 +113,16 @@ type cutLog struct {
 
 // NoteEnd records the end of a session if it is a [Cut]. Call it before Remove.
 func (t *Table) NoteEnd(e *Entry, cause error) {
-	from, reason := e.whyCut(cause)
-	if reason == "" {
-		return
+	cut, isStranded := e.strandedCut()
+	if !isStranded {
+		from, reason := e.whyCut(cause)
+		if reason == "" {
+			return
+		}
+		cut = Cut{Info: e.Info(), Reason: reason, ended: time.Now()}
+		cut.Origin = from
 	}
-	cut := Cut{Info: e.Info(), Reason: reason, ended: time.Now()}
-	cut.Origin = from
+
 	l := &t.cuts
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,8 +149,8 @@ func (e *Entry) whyCut(cause error) (from lb.OriginID, reason string) {
 	case hasLeft && errors.Is(cause, proxy.ErrRefused):
 		return from, "the next origin, " + next + ", refused it"
 	case hasLeft && !isNormalEnd:
-		return from, noMedia + " (" + proxy.ReasonText(cause) + ")"
-	case hasLeft && !e.polls():
+		return from, "the next origin, " + next + ", did not serve it (" + proxy.ReasonText(cause) + ")"
+	case hasLeft && !e.PlaysHLS():
 		return from, noMedia
 	case errors.Is(cause, proxy.ErrOriginLost):
 		return from, proxy.ReasonText(cause)
@@ -130,11 +171,14 @@ func clientOf(i Info) client { return client{i.Stream, i.Kind, i.Client.Addr()} 
 // Cuts returns the sessions that have lost an origin within some time, oldest first. pending counts the
 // open sessions that may still be cut, because their last media came from that origin.
 func (t *Table) Cuts(from lb.OriginID, within time.Duration) (cuts []Cut, pending int) {
+	open := make(map[uint64]Cut)
 	resumed := make(map[client]time.Time) // the start of its newest session that has media
 	for _, e := range t.All() {           // first, so that a session that ends meanwhile is in one of the results
-		source, _ := e.lastSource()
-		if source == from && e.Bytes() > 0 && !e.polls() {
+		if e.mayLose(from) {
 			pending++
+		}
+		if cut, isStranded := e.strandedCut(); isStranded {
+			open[e.ID] = cut
 		}
 		if key := clientOf(e.Info()); e.Resumes() && e.Bytes() > 0 && e.Started.After(resumed[key]) {
 			resumed[key] = e.Started
@@ -144,10 +188,26 @@ func (t *Table) Cuts(from lb.OriginID, within time.Duration) (cuts []Cut, pendin
 	t.cuts.mu.Lock()
 	defer t.cuts.mu.Unlock()
 	for _, cut := range t.cuts.cuts {
-		hasResumed := resumed[clientOf(cut.Info)].After(cut.ended)
+		delete(open, cut.ID)
+	}
+
+	for _, cut := range slices.AppendSeq(slices.Clip(t.cuts.cuts), maps.Values(open)) {
+		hasResumed := !cut.isFinal && resumed[clientOf(cut.Info)].After(cut.ended)
 		if cut.Origin == from && time.Since(cut.ended) <= within && !hasResumed {
 			cuts = append(cuts, cut)
 		}
 	}
+	slices.SortStableFunc(cuts, func(a, b Cut) int { return a.ended.Compare(b.ended) })
 	return cuts, pending
+}
+
+// mayLose reports whether the session's last media came from an origin, and it may yet be cut.
+func (e *Entry) mayLose(origin lb.OriginID) bool {
+	if e.PlaysHLS() {
+		left := e.lastDeparture()
+		return left.from == origin && left.state == proxy.ChangingOver
+	}
+
+	source, _ := e.lastSource()
+	return source == origin && e.Bytes() > 0
 }

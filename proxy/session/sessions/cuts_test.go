@@ -54,7 +54,7 @@ func TestOnlySessionsThatLoseTheirOriginAreCuts(t *testing.T) {
 		"origin lost":           {"flv", stay, 1, proxy.ErrOriginLost, "origin lost"},
 		"refused":               {"rtmp", leave, 1, proxy.ErrRefused, "the next origin, b, refused it"},
 		"closed without a word": {"flv", leave, 1, io.EOF, "no media at the next origin, b, which may have refused it"},
-		"two origins fail":      {"flv", tryTwo, 1, proxy.ErrUnreachable, "no media at the next origin, c, which may have refused it (origin unreachable)"},
+		"two origins fail":      {"flv", tryTwo, 1, proxy.ErrUnreachable, "the next origin, c, did not serve it (origin unreachable)"},
 		"kicked on the way":     {"flv", leave, 1, proxy.ErrKicked, ""},
 		"leaves after the move": {"flv", arrive, 0, io.ErrClosedPipe, ""},
 		"leaves after a pause":  {"rtmp", pause, 0, nil, ""},

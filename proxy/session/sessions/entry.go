@@ -25,6 +25,7 @@ type Info struct {
 	BytesOut int64
 	Grant    proxy.Grant `json:",omitzero"`
 	FromPeer bool        `json:",omitempty"` // see [proxy.Request]
+	Indirect bool        `json:"-"`          // likewise
 }
 
 // Entry is an open session. Its exported fields must not change after [Table.Add].
@@ -116,6 +117,6 @@ func (e *Entry) Info() Info {
 	return Info{
 		ID: e.ID, Stream: e.Request.Stream, Origin: e.Origin().ID,
 		Kind: e.Request.Kind, Publish: e.Request.Publish, Client: e.Request.Client,
-		Started: e.Started, BytesIn: e.in.Load(), BytesOut: e.out.Load(), Grant: e.Grant, FromPeer: e.Request.FromPeer,
+		Started: e.Started, BytesIn: e.in.Load(), BytesOut: e.out.Load(), Grant: e.Grant, FromPeer: e.Request.FromPeer, Indirect: e.Request.Indirect,
 	}
 }

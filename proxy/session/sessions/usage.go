@@ -54,6 +54,7 @@ func (m *UsageMeter) Read() []lb.StreamUsage {
 			u.Players++
 			u.Plays = u.Plays.With(r.Protocol)
 			u.BoundToKind = u.BoundToKind || e.IsBoundToKind()
+			u.PlaysHLS = u.PlaysHLS || e.PlaysHLS()
 			u.Sent += rate
 		}
 		streams[r.Stream] = u
@@ -69,9 +70,9 @@ func (m *UsageMeter) Read() []lb.StreamUsage {
 }
 
 // IsBoundToKind reports whether an origin of another product would probably cut the session. Only RTMP
-// is the same at all of them.
+// and HLS go on at all of them.
 func (e *Entry) IsBoundToKind() bool {
-	return !e.Request.Publish && e.Request.Protocol != lb.RTMP
+	return !e.Request.Publish && e.Request.Protocol != lb.RTMP && !e.PlaysHLS()
 }
 
 // smooth averages the rate of one player and not the sum, so that a change of the audience shows at once.

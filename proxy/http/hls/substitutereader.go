@@ -1,0 +1,215 @@
+package hls
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/media/m3u8"
+	"srsx/proxy/origin/kind"
+	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/transport/http1"
+)
+
+var errNoSubstitute = errors.New("the origin has no other playlist of the stream")
+
+// playlistLink leads to one of a stream's playlists at an origin.
+type playlistLink struct {
+	suffix string // what follows /app/name
+	query  string // it may hold the origin's session
+}
+
+// suffixOf returns what follows /app/name in the path of a playlist, or "" if no kind of origin has that name.
+func suffixOf(stream lb.Stream, file *url.URL) string {
+	if isAddressOf(stream, file, namedPlaylist) {
+		return namedPlaylist
+	}
+
+	name := path.Base(file.Path)
+	if mediamtx.IsFolderFile(name) && isAddressOf(stream, file, "/"+name) {
+		return "/" + name
+	}
+	return ""
+}
+
+// substituteKey keeps viewers apart, because each has its own session at the origin.
+func (r *originReader) substituteKey() fileKey {
+	origin := fingerprintOf(r.origin)
+	return digest(string(origin[:]), r.tracked.Playlist, r.tracked.Audience, r.tracked.Context, r.client.String())
+}
+
+// reopenSubstitute reads the playlist that openSubstitute has found. It returns nil if that fails.
+func (r *originReader) reopenSubstitute(ctx context.Context, timeout time.Duration) *http1.Response {
+	link, known := r.server.substitutes.Get(r.substituteKey())
+	if !known {
+		return nil
+	}
+
+	response, err := r.followLink(ctx, link, nil, timeout)
+	if err != nil {
+		r.server.substitutes.Remove(r.substituteKey())
+	}
+	return response
+}
+
+// openSubstitute finds the origin's media playlist as a new viewer does, and returns it with URIs that are
+// relative to the reader's address. The error is errOtherFormat if it cannot follow the playlist last.
+// The timeout is for each request. The caller must close the response.
+func (r *originReader) openSubstitute(ctx context.Context, last []byte, timeout time.Duration) (*http1.Response, error) {
+	query := without(r.url.RawQuery, paramContext+"=", directivePrefix)
+	if mediamtx.HasSession(query) {
+		query = without(query, secretParam)
+	}
+
+	for _, suffix := range r.entries() {
+		response, err := r.followLink(ctx, playlistLink{suffix, query}, last, timeout)
+		if !errors.Is(err, errNoSubstitute) {
+			return response, err
+		}
+	}
+	return nil, errNoSubstitute
+}
+
+// entries returns the suffixes at which a new viewer may start.
+func (r *originReader) entries() []string {
+	stream := r.tracked.Stream
+	profile := r.server.profileOf(r.origin)
+	if !profile.Known || profile.Playlists == kind.Either || suffixOf(stream, &r.url) == "" {
+		return nil
+	}
+	if profile.Playlists == kind.InFolder {
+		return []string{folderPlaylist}
+	}
+
+	// The playlist in the folder may be that of a stream called "index", for which the viewer has no permission.
+	namesake := lb.Stream{VHost: stream.VHost, App: stream.App + "/" + stream.Name, Name: "index"}
+	if r.server.isPlaced(namesake) || len(r.server.config.Finder.History(namesake)) > 0 {
+		return []string{namedPlaylist}
+	}
+	return []string{namedPlaylist, folderPlaylist}
+}
+
+func (r *originReader) followLink(ctx context.Context, link playlistLink, last []byte, timeout time.Duration) (*http1.Response, error) {
+	const maxSteps = 3 // the cookie check, the master playlist and the media playlist
+	own := suffixOf(r.tracked.Stream, &r.url)
+
+	for range maxSteps {
+		file := replaceSuffix(r.url, own, link.suffix)
+		file.RawQuery = link.query
+		response, err := r.do(ctx, file, timeout)
+		if err != nil {
+			return nil, err
+		}
+		if isCookieCheck(response) {
+			response.Close()
+			link.query = joinQuery(link.query, mediamtx.CookieCheck)
+			continue
+		}
+
+		text, err := textOfSubstitute(response)
+		if err != nil {
+			response.Close()
+			return nil, err
+		}
+		if m3u8.IsMaster(text) {
+			response.Close()
+			link, err = link.onlyRendition(text, file.Path, own)
+			if err != nil {
+				return nil, err
+			}
+			continue
+		}
+		if isFragmented(text) || isFragmented(last) {
+			response.Close()
+			return nil, errOtherFormat
+		}
+
+		r.server.substitutes.Add(r.substituteKey(), link)
+		response.SetBody(prefixURIs(text, r.pathTo(link, own)))
+		return response, nil
+	}
+	return nil, errNoSubstitute
+}
+
+func textOfSubstitute(response *http1.Response) ([]byte, error) {
+	if isDenial(response.Status) { // only a player that starts again can answer the challenge
+		return nil, errOtherFormat
+	}
+	if response.Status != http.StatusOK {
+		return nil, errNoSubstitute
+	}
+	return peekPlaylist(response)
+}
+
+// onlyRendition returns the link in the master playlist that l leads to, at the path file. own is the
+// suffix that the player polls.
+func (l playlistLink) onlyRendition(master []byte, file, own string) (playlistLink, error) {
+	if query := contextQuery(master, file); query != "" {
+		return playlistLink{l.suffix, query}, nil
+	}
+
+	var links []playlistLink
+	for line := range m3u8.Lines(string(master)) {
+		if uri, _ := uriOf(line); uri != "" {
+			name, query, _ := strings.Cut(uri, "?")
+			links = append(links, playlistLink{"/" + name, query})
+		}
+	}
+
+	if slices.ContainsFunc(links, func(next playlistLink) bool { return next.suffix == own }) {
+		return l, errNoSubstitute // the origin is about to have the playlist itself
+	}
+	if len(links) != 1 || l.suffix != folderPlaylist || !plainName.MatchString(links[0].suffix[1:]) {
+		return l, errOtherFormat
+	}
+	return links[0], nil
+}
+
+// pathTo returns the relative path from the folder of the suffix own to that of a link.
+func (r *originReader) pathTo(link playlistLink, own string) string {
+	if (own == namedPlaylist) == (link.suffix == namedPlaylist) {
+		return ""
+	}
+	if own != namedPlaylist {
+		return "../"
+	}
+	return "./" + strings.TrimSuffix(path.Base(r.url.EscapedPath()), namedPlaylist) + "/"
+}
+
+// prefixURIs puts a folder before each relative URI of a playlist.
+func prefixURIs(text []byte, folder string) (out []byte) {
+	for line := range m3u8.Lines(string(text)) {
+		uri, at := uriOf(line)
+		out = append(out, line.Raw[:at]...)
+
+		u, err := parseURI(uri)
+		if uri != "" && err == nil && !u.IsAbs() && !strings.HasPrefix(uri, "/") {
+			out = append(out, folder...)
+		}
+		out = append(out, line.Raw[at:]...)
+	}
+	return out
+}
+
+// uriOf returns the URI in a line and its offset in line.Raw, or "".
+func uriOf(line m3u8.Line) (uri string, offset int) {
+	if line.IsURI() {
+		return line.Text, line.Start
+	}
+
+	for a := range m3u8.Attributes(line.Value) {
+		if a.Name == "URI" && a.Quoted {
+			return a.Value, line.Start + len(line.Text) - len(line.Value) + a.Start
+		}
+	}
+	return "", 0
+}
+
+func isFragmented(playlist []byte) bool { return bytes.Contains(playlist, []byte("#EXT-X-MAP:")) }
