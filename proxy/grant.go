@@ -15,7 +15,7 @@ type Grant struct {
 	Stream lb.Stream `json:"-"`                // a message has it beside the grant
 	Rule   int       `json:"rule,omitempty"`   // that decided on the stream, from 1 in the list of that time
 	KeyID  string    `json:"key_id,omitempty"` // of a stream key
-	Token  string    `json:"token,omitempty"`  // digest of the API token that has made a preview
+	Token  string    `json:"token,omitempty"`  // digest of the API token of an event stream or a preview, or the start of that
 	Until  time.Time `json:"until,omitzero"`   // when it stops admitting new clients; zero: never
 }
 
@@ -31,6 +31,7 @@ const (
 	ByStreamKey Basis = "stream key" // see package streamkey
 	ByHook      Basis = "hook"       // only a hook has authenticated the client
 	ByPreview   Basis = "preview"    // it needs no consent of the hooks
+	ByToken     Basis = "token"      // a caller of the system API
 	ByEdge      Basis = "edge"       // a pull whose edge checks its own viewers
 	ByLink      Basis = "link"       // from an HLS playlist
 	ByChannel   Basis = "channel"    // the configuration has this input or output

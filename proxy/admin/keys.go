@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"srsx/lb"
+	"srsx/proxy"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/session/access"
@@ -32,6 +33,9 @@ type Site interface {
 type ClientRules interface {
 	RefusesAll(stream lb.Stream, publish bool) bool
 	SignPreview(stream lb.Stream, until time.Time, token string) string
+	// Recheck returns why a grant has ended, or nil. TokensChanged is closed when that may have changed for a token.
+	Recheck(grant proxy.Grant, publish bool) error
+	TokensChanged() <-chan struct{}
 	// View returns what decides on clients now.
 	View() access.View
 	// Explain fails only for a URL that names no stream.

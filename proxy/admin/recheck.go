@@ -3,40 +3,55 @@ package admin
 import (
 	"context"
 	"net/http"
-	"time"
+
+	"srsx/proxy"
+	"srsx/proxy/session/access"
 )
 
-// WriteSecrets returns the secrets of the tokens with the role Write.
-func (a Access) WriteSecrets() (secrets []string) {
+// Secrets returns the secrets of the tokens with the role Write, and with the role Read.
+func (a Access) Secrets() (writers, readers []string) {
+	byRole := make(map[Role][]string)
 	if a.Token != "" {
-		secrets = append(secrets, a.Token)
+		byRole[Write] = []string{a.Token}
 	}
 	for _, token := range a.Tokens {
-		if token.Role == Write {
-			secrets = append(secrets, token.Secret)
-		}
+		byRole[token.Role] = append(byRole[token.Role], token.Secret)
 	}
-	return secrets
+
+	return byRole[Write], byRole[Read]
 }
 
-// whileAdmitted ends a response without an end within a second after the API would refuse its request, as
-// when its token is removed.
-func (s *Server) whileAdmitted(handle http.HandlerFunc) http.HandlerFunc {
+// whileGranted ends a response without an end when the grant of its caller's token ends. rules may be nil.
+func whileGranted(rules ClientRules, handle http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		if rules == nil || bearer(r) == "" {
+			handle(w, r)
+			return
+		}
+
+		grant := access.GrantOfCaller(bearer(r))
 		ctx, cancel := context.WithCancel(r.Context())
 		defer cancel()
 
 		go func() {
 			defer cancel()
-			for s.Admits(r) {
-				select {
-				case <-ctx.Done():
-					return
-				case <-time.After(time.Second):
-				}
-			}
+			awaitEndOf(ctx, rules, grant)
 		}()
 
 		handle(w, r.WithContext(ctx))
+	}
+}
+
+func awaitEndOf(ctx context.Context, rules ClientRules, grant proxy.Grant) {
+	for ctx.Err() == nil {
+		changed := rules.TokensChanged()
+		if rules.Recheck(grant, false) != nil {
+			return
+		}
+
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
 	}
 }

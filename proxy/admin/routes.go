@@ -86,7 +86,7 @@ func (s *Server) routes() {
 	s.mux.Handle("GET /api/v1/traffic/history", guarded(sessions.trafficHistory))
 	s.mux.Handle("GET /api/v1/members", guarded(cluster.listMembers))
 	s.mux.Handle("GET /api/v1/status/leader", guarded(cluster.getLeader))
-	s.mux.Handle("GET /api/v1/events", s.guard.handler(s.whileAdmitted(s.events.serve)))
+	s.mux.Handle("GET /api/v1/events", s.guard.handler(whileGranted(c.ClientRules, s.events.serve)))
 	s.mux.Handle("GET /api/v1/doctor", guarded(doctor.examine))
 	s.mux.Handle("GET /api/v1/debug", s.guard.handler(debug.serve))
 

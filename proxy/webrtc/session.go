@@ -177,9 +177,8 @@ func (s *Server) originTarget(o *offer, origin lb.Origin, d kind.Dialect) (endpo
 		path, query = pathOfSRS(direction, o.target.Upstream, query)
 	}
 	key := s.routeKey()
-	ufrag, password := key.Make(relay.Route{
-		Origin: proxy.FingerprintOf(origin.ID, origin.Incarnation).Short(), Stream: relay.HashGrant(stream, o.grant), Publish: o.publish,
-	}, time.Now().Add(sessionTTL))
+	route := relay.RouteOf(proxy.FingerprintOf(origin.ID, origin.Incarnation).Short(), stream, o.publish, o.grant)
+	ufrag, password := key.Make(route, time.Now().Add(sessionTTL))
 	query = join(query, "ice-ufrag="+ufrag+"&ice-pwd="+password)
 	return endpoint{path, query}, checkSRSQuery(path, query, o.target.Query, o.call, append([]lb.Stream{o.target.Upstream}, o.target.Aliases...)...)
 }

@@ -25,7 +25,7 @@ func (a *agent) newGuard() *access.Guard {
 	peers.PreviewKey = signingKey(a.group, previews, deriveKey(a.localKey, previews))
 	peers.PullQuery = a.config.UpstreamQuery
 	guard := access.New(a.config.ClientAccess, peers)
-	guard.SetTokens(a.config.Access().WriteSecrets())
+	guard.SetTokens(a.config.Access().Secrets())
 	guard.Answer(a.inherited.Visits)
 	return guard
 }

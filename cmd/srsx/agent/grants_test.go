@@ -62,3 +62,17 @@ func TestRemovedTokenEndsItsPreviewsAndEventStreams(t *testing.T) {
 		t.Error("the other token has lost its preview or its events")
 	}
 }
+
+func TestEventStreamLastsWhileItsTokenMayRead(t *testing.T) {
+	t.Parallel()
+
+	p := agenttest.Start(t, agenttest.Options{Config: "tokens: [{name: a, role: write, token: stays}, {name: b, role: read, token: leaves}]"})
+	stays := follow(t, "http://"+p.System+"/api/v1/events", "stays")
+	leaves := follow(t, "http://"+p.System+"/api/v1/events", "leaves")
+
+	p.ReloadWith(t, "tokens: [{name: a, role: read, token: stays}, {name: b, role: keys, token: leaves}]", "configuration reloaded")
+	waittest.Eventually(t, "the event stream's end", isClosed(leaves))
+	if isClosed(stays)() {
+		t.Error("a token that may still read has lost its events")
+	}
+}

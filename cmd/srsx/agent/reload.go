@@ -48,7 +48,7 @@ func (a *agent) putInForce(next, own *config.Config) {
 	a.admin.Monitor().SelectSeries(access.MatchAny(next.HealthSeries))
 
 	apiAccess := next.Access(a.config.Advertise, a.node)
-	a.guard.SetTokens(apiAccess.WriteSecrets())
+	a.guard.SetTokens(apiAccess.Secrets())
 	a.admin.SetAccess(apiAccess)
 	a.openRegistration.Store(apiAccess.RegistrationIsOpen())
 	if a.certs != nil {

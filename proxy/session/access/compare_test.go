@@ -58,7 +58,7 @@ func TestPreviewFollowsTheTokenOfAnotherPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		peers := access.Peers{PreviewKey: func() [32]byte { return [32]byte{1} }}
 		issuer := access.New(access.Config{}, peers)
-		issuer.SetTokens([]string{"t"})
+		issuer.SetTokens([]string{"t"}, nil)
 		peers.Ask = func(_ context.Context, message []byte) iter.Seq2[string, []byte] {
 			return maps.All(map[string][]byte{"issuer": issuer.Answer(message)})
 		}
@@ -70,7 +70,7 @@ func TestPreviewFollowsTheTokenOfAnotherPeer(t *testing.T) {
 			t.Fatalf("Check = %v, %v; want a grant that holds", grant, err)
 		}
 
-		issuer.SetTokens(nil)
+		issuer.SetTokens(nil, []string{"t"})
 		time.Sleep(access.TokenInterval)
 		expect(t, g, viewer, "was removed")
 		if g.Recheck(grant, false) == nil {

@@ -13,7 +13,7 @@ func (g *Guard) Recheck(grant proxy.Grant, publish bool) error {
 	switch {
 	case grant.KeyID != "" && g.Keys().IsRevoked(grant.KeyID):
 		return proxy.ErrRevoked
-	case grant.Token != "" && !g.hasToken(grant.Token):
+	case grant.Token != "" && !g.hasTokenOf(grant):
 		return proxy.ErrTokenRemoved
 	case grant.By == "" && g.hasNoKeyLeft(grant, publish):
 		return proxy.ErrRevoked

@@ -3,11 +3,14 @@ package access
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy"
 )
 
 // Each peer has its own API tokens, but a preview plays at all peers. A peer decides alone on a token that it
@@ -20,11 +23,13 @@ const (
 	TokenInterval = 2 * time.Second
 )
 
-// tokens are the API tokens that may make previews. Only a valid signature adds to answers.
+// tokens are the API tokens. Only a valid signature adds to answers.
 type tokens struct {
-	mu      sync.Mutex
-	own     map[string]bool        // guarded by mu; by secret; false: it was removed
-	answers map[string]tokenAnswer // guarded by mu; by digest
+	mu      sync.Mutex             // guards the rest
+	own     map[string]bool        // those that may make previews, by secret; false: it was removed
+	readers map[string]bool        // those that may read, by digestOfCaller
+	answers map[string]tokenAnswer // by digest
+	changed chan struct{}
 }
 
 type tokenAnswer struct {
@@ -33,20 +38,56 @@ type tokenAnswer struct {
 }
 
 func newTokens() *tokens {
-	return &tokens{own: make(map[string]bool), answers: make(map[string]tokenAnswer)}
+	return &tokens{own: make(map[string]bool), answers: make(map[string]tokenAnswer), changed: make(chan struct{})}
 }
 
-// SetTokens replaces the secrets of the API tokens that may make previews.
-func (g *Guard) SetTokens(secrets []string) {
+// SetTokens replaces the secrets of the API tokens that may make previews, and of those that may only read.
+func (g *Guard) SetTokens(writers, readers []string) {
 	g.tokens.mu.Lock()
 	defer g.tokens.mu.Unlock()
 
 	for secret := range g.tokens.own {
 		g.tokens.own[secret] = false
 	}
-	for _, secret := range secrets {
+	for _, secret := range writers {
 		g.tokens.own[secret] = true
 	}
+
+	g.tokens.readers = make(map[string]bool)
+	for _, secret := range slices.Concat(writers, readers) {
+		g.tokens.readers[digestOfCaller(secret)] = true
+	}
+
+	close(g.tokens.changed)
+	g.tokens.changed = make(chan struct{})
+}
+
+// TokensChanged returns a channel that is closed at the next [Guard.SetTokens].
+func (g *Guard) TokensChanged() <-chan struct{} {
+	g.tokens.mu.Lock()
+	defer g.tokens.mu.Unlock()
+
+	return g.tokens.changed
+}
+
+// GrantOfCaller returns the grant of a caller that the API has admitted by a token. It is only for this process.
+func GrantOfCaller(secret string) proxy.Grant {
+	return proxy.Grant{By: proxy.ByToken, Token: digestOfCaller(secret)}
+}
+
+// digestOfCaller does not depend on the cluster's secret, which changes when the peer joins.
+func digestOfCaller(secret string) string { return signatureOf(secret, "caller", 0, lb.Stream{}) }
+
+// hasTokenOf reports whether the token of a grant may still do what it was admitted for.
+func (g *Guard) hasTokenOf(grant proxy.Grant) bool {
+	if grant.By != proxy.ByToken {
+		return g.hasToken(grant.Token)
+	}
+
+	g.tokens.mu.Lock()
+	defer g.tokens.mu.Unlock()
+
+	return g.tokens.readers[grant.Token]
 }
 
 // digestOfToken is keyed, so that a preview's address does not help to guess a weak token.
@@ -54,12 +95,13 @@ func (g *Guard) digestOfToken(secret string) string {
 	return signatureOf(g.previewSecret(), "token "+secret, 0, lb.Stream{})[:tokenDigestSize]
 }
 
+// findOwnToken also takes the start of a digest.
 func (g *Guard) findOwnToken(digest string) (isValid, found bool) {
 	g.tokens.mu.Lock()
 	defer g.tokens.mu.Unlock()
 
 	for secret, isValid := range g.tokens.own {
-		if g.digestOfToken(secret) == digest {
+		if strings.HasPrefix(g.digestOfToken(secret), digest) {
 			return isValid, true
 		}
 	}

@@ -9,24 +9,36 @@ import (
 
 // Media outlives the peer that has admitted it, and then the ufrag is all that is left. It has no room for a
 // grant. But a stream key names its stream, so the start of the key's ID takes the place of the stream's hash.
-// Earlier releases find no stream by it, and ask their peers.
+// A preview has the inverse of that hash, and the start of its token's digest. Earlier releases find no stream by
+// either, and ask their peers.
 
-// HashGrant returns what a [Route] holds of an admitted client's stream.
-func HashGrant(stream lb.Stream, grant proxy.Grant) StreamHash {
-	id, _ := hex.DecodeString(grant.KeyID) // empty without a key
-	if len(id) < len(StreamHash{}) {
-		return HashStream(stream)
+// RouteOf returns the route of an admitted client.
+func RouteOf(origin proxy.ShortFingerprint, stream lb.Stream, publish bool, grant proxy.Grant) Route {
+	route := Route{Origin: origin, Stream: HashStream(stream), Publish: publish}
+
+	if id, _ := hex.DecodeString(grant.KeyID); len(id) >= len(route.Stream) {
+		route.Stream = StreamHash(id)
+	} else if digest, _ := hex.DecodeString(grant.Token); len(digest) > 0 {
+		route.Stream = route.Stream.inverse()
+		route.token = string(digest)
 	}
-	return StreamHash(id)
+
+	return route
 }
 
-// grantOf returns the grant of a route's stream key, or zero. That of a revoked key has no stream.
-func (r *Relay) grantOf(route Route) proxy.Grant {
-	key, found := r.config.Keys.ByPrefix(hex.EncodeToString(route.Stream[:]), route.Publish)
-	if !found {
-		return proxy.Grant{}
+func (h StreamHash) inverse() StreamHash { return StreamHash{^h[0], ^h[1], ^h[2], ^h[3]} }
+
+// grantOf returns the grant of a route's stream key or preview, or zero. That of a revoked key has no stream.
+func (r *Relay) grantOf(t Ticket, route Route) proxy.Grant {
+	if key, found := r.config.Keys.ByPrefix(hex.EncodeToString(route.Stream[:]), route.Publish); found {
+		return proxy.Grant{By: proxy.ByStreamKey, Stream: key.Stream, KeyID: key.ID, Until: key.Expires}
 	}
-	return proxy.Grant{By: proxy.ByStreamKey, Stream: key.Stream, KeyID: key.ID, Until: key.Expires}
+
+	if stream := r.streams.find(streamKey{t.Origin, route.Stream.inverse()}); !stream.IsZero() {
+		return proxy.Grant{By: proxy.ByPreview, Stream: stream, Token: tokenOf(t.Ufrag)}
+	}
+
+	return proxy.Grant{}
 }
 
 // grant adds what the ticket's JSON form omits.

@@ -28,7 +28,7 @@ func TestUfragAloneTellsTheStreamKey(t *testing.T) {
 
 			ticket := b.ticket(publish)
 			ticket.Grant = proxy.Grant{KeyID: created.ID}
-			route := Route{Origin: ticket.Incarnation.Short(), Stream: HashGrant(stream, ticket.Grant), Publish: publish}
+			route := RouteOf(ticket.Incarnation.Short(), stream, publish, ticket.Grant)
 			ticket.Ufrag, ticket.Password = key.Make(route, time.Now().Add(time.Hour))
 			return ticket
 		}
@@ -51,5 +51,32 @@ func TestUfragAloneTellsTheStreamKey(t *testing.T) {
 		if got := <-b.notified; got.Ufrag != leaves.Ufrag {
 			t.Error("the media of the valid key has ended")
 		}
+	}
+}
+
+func TestUfragAloneTellsTheTokenOfAPreview(t *testing.T) {
+	guard := access.New(access.Config{Play: []access.Rule{{Deny: true}}}, access.Peers{PreviewKey: func() [32]byte { return [32]byte{1} }})
+	guard.SetTokens([]string{"leaves", "stays"}, nil)
+
+	until := time.Now().Add(time.Hour)
+	grant, err := guard.Check(proxy.Request{Stream: stream, Query: guard.SignPreview(stream, until, "leaves")})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	b := newFixture(t, "127.0.0.1:0", Config{Recheck: guard.Recheck})
+	ticket := b.ticket(false)
+	ticket.Ufrag, ticket.Password = key.Make(RouteOf(ticket.Incarnation.Short(), stream, false, grant), until)
+	b.join(t, b.client(t), ticket)
+	waittest.Eventually(t, "a session", func() bool { return len(b.lb.opened()) == 1 })
+
+	resumed := *b.lb.opened()[0].request.Resumes
+	if err := guard.Recheck(resumed, false); err != nil || resumed.By != proxy.ByPreview {
+		t.Errorf("Recheck(%v) = %v; want a preview that holds", resumed, err)
+	}
+
+	guard.SetTokens([]string{"stays"}, nil)
+	if guard.Recheck(resumed, false) == nil {
+		t.Error("the preview outlives its token")
 	}
 }

@@ -81,7 +81,7 @@ func (f *flow) completeTicket(t Ticket) {
 		t.Stream = r.streams.find(streamKey{t.Origin, route.Stream})
 	}
 	if routed && t.Stream.IsZero() {
-		t.Grant = r.grantOf(route)
+		t.Grant = r.grantOf(t, route)
 		t.Stream = t.Grant.Stream
 	}
 

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/base32"
 	"encoding/binary"
+	"encoding/hex"
 	"time"
 
 	"srsx/lb"
@@ -22,6 +23,7 @@ const (
 	atExpiry    = 6    // 16 bits, in steps
 	atStream    = 8    // hash
 	atNonce     = 12
+	tokenSize   = 2
 	atMAC       = 16
 	routeSize   = 20
 	passwordLen = 20
@@ -40,8 +42,11 @@ type Key [32]byte
 // Route is the content of a signed ICE ufrag. It lets any peer route a session's first datagram.
 type Route struct {
 	Origin  proxy.ShortFingerprint // of the incarnation that has the session
-	Stream  StreamHash             // see [HashGrant]
+	Stream  StreamHash             // see [RouteOf]
 	Publish bool
+
+	// token is the digest of a preview's token, as bytes. Its start replaces that of the nonce, and only [tokenOf] reads it.
+	token string
 }
 
 // StreamHash identifies a stream within one origin.
@@ -64,6 +69,8 @@ func (k *Key) Make(r Route, expiry time.Time) (ufrag, password string) {
 	binary.BigEndian.PutUint16(b[atExpiry:], steps(expiry))
 	copy(b[atStream:], r.Stream[:])
 	_, _ = rand.Read(b[atNonce:atMAC]) // never fails
+	copy(b[atNonce:atNonce+tokenSize], r.token)
+
 	sum := k.sum(b[:atMAC])
 	copy(b[atMAC:], sum[:])
 	return ufragEncoding.EncodeToString(b[:]), password32(sum)
@@ -89,6 +96,12 @@ func (k *Key) Read(ufrag []byte, now time.Time) (r Route, password string, ok bo
 	return Route{
 		Origin: proxy.ShortFingerprint(b[atOrigin:]), Stream: StreamHash(b[atStream:]), Publish: b[0]&publishBit != 0,
 	}, password32(sum), true
+}
+
+// tokenOf returns the start of the token's digest in the valid ufrag of a preview.
+func tokenOf(ufrag string) string {
+	b, _ := ufragEncoding.DecodeString(ufrag) // Read has checked it
+	return hex.EncodeToString(b[atNonce:][:tokenSize])
 }
 
 func steps(t time.Time) uint16 { return uint16(t.Unix() / int64(expiryStep/time.Second)) }
