@@ -1,20 +1,28 @@
 package agent_test
 
 import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"srsx/test/agenttest"
+	"srsx/test/waittest"
 )
 
 // startWithPlaylist starts a peer whose origin has every segment of live/cam, but lists only those up to
 // last. get requires a status for a file of the folder, and returns the last line.
-func startWithPlaylist(t *testing.T, role string, last int) (p *agenttest.Peer, get func(want int, file string) string) {
+func startWithPlaylist(t *testing.T, role string, last int, flags ...string) (p *agenttest.Peer, get func(want int, file string) string) {
 	t.Helper()
 	origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if path.Ext(r.URL.Path) != ".m3u8" {
@@ -30,7 +38,7 @@ func startWithPlaylist(t *testing.T, role string, last int) (p *agenttest.Peer, 
 	t.Cleanup(origin.Close)
 
 	config := fmt.Sprintf("role: %s\norigins: [{id: o, rtmp: [%q], http: [%[2]q]}]", role, origin.Listener.Addr())
-	p = agenttest.Start(t, agenttest.Options{Config: config})
+	p = agenttest.Start(t, agenttest.Options{Config: config, Flags: flags})
 	return p, func(want int, file string) string {
 		t.Helper()
 		lines := strings.Fields(requireHTTP(t, want, "GET", p.HTTP+"/live/"+file, ""))
@@ -75,4 +83,51 @@ func TestLinkOfAnOpenStreamDoesNotPassALaterLock(t *testing.T) {
 			get(403, "cam-5001.ts?"+query)
 		}
 	}
+}
+
+// asOfEarlierRelease removes the public mark from the query of an open stream's link, and signs it again.
+func asOfEarlierRelease(t *testing.T, query, dataDir string) string {
+	t.Helper()
+	const marks, publicMark, macSize = 12, 2, 16
+
+	key, err := os.ReadFile(filepath.Join(dataDir, "hls-hint.key"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	name, encoded, _ := strings.Cut(query, "=")
+	hint, err := base64.RawURLEncoding.DecodeString(encoded)
+	if err != nil {
+		t.Fatal(err)
+	}
+	hint = hint[:len(hint)-macSize]
+	hint[marks] &^= publicMark
+
+	mac := hmac.New(sha256.New, key)
+	_, _ = mac.Write(slices.Concat(binary.BigEndian.AppendUint32(nil, uint32(len(hint))), hint, []byte("/live")))
+
+	return name + "=" + base64.RawURLEncoding.EncodeToString(append(hint, mac.Sum(nil)[:macSize]...))
+}
+
+func TestLinkOfAnEarlierReleaseEndsWithARevocation(t *testing.T) {
+	t.Parallel()
+
+	dir := t.TempDir()
+	p, get := startWithPlaylist(t, "proxy", 3, "-data-dir", dir)
+	_, query, _ := strings.Cut(get(200, "cam.m3u8"), "?")
+	link := "cam-5000.ts?" + asOfEarlierRelease(t, query, dir)
+	leaves := createKey(t, p, "live/cam", "-play")
+	stays := createKey(t, p, "live/cam", "-play")
+	stopPeer(t, p)
+
+	p, get = startWithPlaylist(t, "proxy", 3, "-data-dir", dir)
+	p.MustRun(t, "key", "revoke", createKey(t, p, "live/other", "-play").ID)
+	get(200, link)
+	get(200, "cam.m3u8?key="+leaves.Secret)
+
+	p.MustRun(t, "key", "revoke", leaves.ID)
+	waittest.Eventually(t, "the link's end", func() bool { return p.HTTPStatus(t, "/live/"+link) == http.StatusForbidden })
+
+	get(200, "cam.m3u8?key="+stays.Secret)
+	get(200, link)
 }

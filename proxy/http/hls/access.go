@@ -47,7 +47,7 @@ func (r *request) isLinked() bool {
 	switch {
 	case !r.hinted:
 		return false
-	case r.predatesGuard() && !r.mayUseSession():
+	case r.predatesGuard() && !r.mayUseSession(), r.predatesRevocation():
 		return false
 	case r.isListed(), isOwnFile(r.stream, r.URL.Path):
 		return true

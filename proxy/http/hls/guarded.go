@@ -42,6 +42,20 @@ func (r *request) revocable() string {
 // predatesGuard reports whether the link of a guarded segment was made while its stream was open to all.
 func (r *request) predatesGuard() bool { return r.hint.public && !r.isPlaylist && r.isGuarded() }
 
+// predatesRevocation reports whether a segment's link may be that of a revoked viewer, and is for a whole
+// folder, as earlier releases make them. It then counts only for a viewer that has got a playlist here.
+func (r *request) predatesRevocation() bool {
+	rules := r.server.config.Rules
+	if rules == nil || r.isPlaylist || !r.hint.ofFolder || r.hint.public {
+		return false
+	}
+	if r.session != nil && r.session.admitted.Load() {
+		return false
+	}
+
+	return rules.RevokedWithin(r.stream, 2*hintTTL)
+}
+
 // mayUseSession reports whether the session can stand for a link. Under a lock it cannot: a revoked viewer
 // may share its address with others.
 func (r *request) mayUseSession() bool {

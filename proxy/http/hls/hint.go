@@ -36,8 +36,10 @@ type hint struct {
 	// without a proof. Earlier releases add none for the other files of [isNamedAfter].
 	strict bool
 	// public means that the stream was open to all viewers when the hint was made, so the hint shows no
-	// admission. Earlier releases do not mark it, so their hints count until they expire.
+	// admission. Earlier releases do not mark it; see [request.predatesRevocation].
 	public bool
+	// ofFolder is set by verify for a hint that is not sealed for one file.
+	ofFolder bool
 
 	// Only in the sealed hints of an edge.
 	run   string // changes when the stream restarts and reuses its file names
@@ -203,6 +205,7 @@ func (k HintKey) verify(encoded, file string, now time.Time) (h hint, ok bool) {
 	switch b[0] {
 	case id:
 		scope = path.Dir(file)
+		h.ofFolder = true
 	case ^id:
 		k.crypt(text, mac)
 	default:

@@ -20,7 +20,7 @@ func TestHintsAreBoundToKeyAndPath(t *testing.T) {
 	stream := lb.Stream{VHost: lb.DefaultVHost, App: "a/b", Name: "s"}
 	now := time.Now()
 	encoded := key.sign(hint{origin: print, stream: stream}, "/live", now)
-	if got, ok := key.verify(encoded, "/live/x", now); !ok || got != (hint{origin: print, stream: stream, fresh: true}) {
+	if got, ok := key.verify(encoded, "/live/x", now); !ok || got != (hint{origin: print, stream: stream, fresh: true, ofFolder: true}) {
 		t.Errorf("verify = %+v, %v; want %x, %v, fresh", got, ok, print, stream)
 	}
 	changed := []byte(encoded)

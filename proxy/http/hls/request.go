@@ -198,7 +198,7 @@ func (r *request) firstRequest() (play proxy.Request, coversFile bool) {
 	if r.hinted {
 		// A fresh hint proves that a peer has admitted the viewer. Its URL may have no token.
 		play = r.playRequest(r.stream)
-		play.Admitted = r.hint.fresh && !r.predatesGuard()
+		play.Admitted = r.hint.fresh && !r.predatesGuard() && !r.predatesRevocation()
 		return play, false
 	}
 	play = r.playByName()

@@ -1,6 +1,8 @@
 package hls
 
 import (
+	"time"
+
 	"srsx/lb"
 	"srsx/proxy"
 )
@@ -15,6 +17,8 @@ type Rules interface {
 	CheckLink(proxy.Request) error
 	// NeedsStreamKey reports whether stream keys guard the viewers of a stream.
 	NeedsStreamKey(lb.Stream) bool
+	// RevokedWithin reports whether one of those keys was revoked that long ago or later.
+	RevokedWithin(lb.Stream, time.Duration) bool
 }
 
 // checkLink applies the rules to a playlist with a hint, once per session. Where stream keys guard the

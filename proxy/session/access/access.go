@@ -71,17 +71,18 @@ type Peers struct {
 
 // Guard applies the rules. It is safe for concurrent use, and needs [Guard.Run].
 type Guard struct {
-	policy atomic.Pointer[policy]
-	peers  Peers
-	visits *visits
-	ring   ring
-	search signerSearch
-	tokens *tokens
+	started time.Time
+	policy  atomic.Pointer[policy]
+	peers   Peers
+	visits  *visits
+	ring    ring
+	search  signerSearch
+	tokens  *tokens
 }
 
 // New returns a guard.
 func New(config Config, peers Peers) *Guard {
-	g := &Guard{peers: peers, visits: newVisits(), search: newSignerSearch(), tokens: newTokens()}
+	g := &Guard{started: time.Now(), peers: peers, visits: newVisits(), search: newSignerSearch(), tokens: newTokens()}
 	g.Configure(config)
 	return g
 }
