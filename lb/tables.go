@@ -21,6 +21,8 @@ type Table struct {
 	// RestrictsAccess means that the rows decide which clients get in. They never pass from one fleet to
 	// another unasked.
 	RestrictsAccess bool
+	// Exempts means that the rows are exceptions to the restrictions of other tables. Those of another fleet are never taken.
+	Exempts bool
 	// Local means that the rows name peers of their own log, so that a migration leaves them behind.
 	Local bool
 
@@ -32,6 +34,8 @@ type Table struct {
 	Compact func(tables Tables, now time.Time) (summaries []Item, needless [][]Item)
 	// Fingerprint returns a text that two fleets have in common only if one got the row or tombstone from the other.
 	Fingerprint func(row Item) string
+	// Content returns what a row restricts, without its time and author, if two fleets can be set up with equal rows.
+	Content func(row Item) string
 	// Describe names the restriction that is lost with a row, for the operator. It returns "" for none.
 	Describe func(row Item) string
 }

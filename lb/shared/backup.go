@@ -13,7 +13,7 @@ import (
 var ErrForeign = fmt.Errorf("%w: the shared configuration and stream keys are those of another fleet", lb.ErrConflict)
 
 // ItemsOf returns the items of a backup that a restore merges into this fleet's. A fleet without any
-// becomes their new home. It returns [ErrForeign] for the backup of another fleet.
+// of its own becomes their new home. It returns [ErrForeign] for the backup of another fleet.
 func (s *Store) ItemsOf(ctx context.Context, backup *fsm.State) (fsm.Tables, error) {
 	schema := s.config.Schema
 	items := backup.Tables()
@@ -26,10 +26,10 @@ func (s *Store) ItemsOf(ctx context.Context, backup *fsm.State) (fsm.Tables, err
 	known, logged := s.both()
 	cluster, founded := backup.Cluster()
 	isOfThisLog := founded && cluster.ID == logged.id && len(homesOf(items)) == 0
-	if isOfThisLog || schema.isBlank(items) || schema.continues(known, items) {
+	if isOfThisLog || schema.isBlank(items) || isSeededFrom(known, items) || schema.continues(known, items) {
 		return items, nil
 	}
-	if !schema.isBlank(known) {
+	if !schema.isPreparedFor(known, items) {
 		return items, ErrForeign
 	}
 
@@ -49,9 +49,14 @@ func (s *Store) ForeignItems(items fsm.Tables) fsm.Tables {
 	taken := fsm.NewTables()
 
 	for item := range s.config.Schema.portable(items) {
+		table := s.config.Schema.table(item.Table)
+		if table.Name == homeTable || table.Exempts {
+			continue
+		}
+
 		isNew := known.LastRevision(item.Table, item.Key) == 0
-		deletesCommonRow := item.Value == "" && s.config.Schema.table(item.Table).Fingerprint != nil
-		if item.Table != homeTable && (isNew || deletesCommonRow) {
+		deletesCommonRow := item.Value == "" && table.Fingerprint != nil
+		if isNew || deletesCommonRow {
 			taken.Merge(item)
 		}
 	}

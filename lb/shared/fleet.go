@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"iter"
+	"math"
 	"slices"
 	"time"
 
@@ -73,6 +74,16 @@ func (schema Schema) lastChange(tables fsm.Tables) (revision uint64) {
 	return revision
 }
 
+// firstChange returns the oldest revision that restricts access.
+func (schema Schema) firstChange(tables fsm.Tables) uint64 {
+	revision := uint64(math.MaxUint64)
+	for _, row := range schema.restricting(tables) {
+		revision = min(revision, row.Revision)
+	}
+
+	return revision
+}
+
 // homesOf returns the rows of homeTable, the oldest first. An older release has written none.
 func homesOf(tables fsm.Tables) []fsm.Item {
 	return slices.SortedFunc(tables.Scan(homeTable, ""), func(a, b fsm.Item) int { return cmp.Compare(a.Revision, b.Revision) })
@@ -93,9 +104,36 @@ func (s *Store) newHome(logged logState, items fsm.Tables, now time.Time) fsm.It
 	return fsm.Item{Table: homeTable, Key: cmp.Or(logged.id, rand.Text()), Value: s.owner(), Revision: revision}
 }
 
-// MayMerge reports whether two logs have a common past, or one of them belongs to no fleet yet.
+// MayMerge reports whether two logs have a common past, or one of them is a new home for the other.
 func (schema Schema) MayMerge(a, b fsm.Tables) bool {
-	return schema.isBlank(a) || schema.isBlank(b) || schema.areRelated(a, b)
+	return schema.areRelated(a, b) || schema.isPreparedFor(a, b) || schema.isPreparedFor(b, a)
+}
+
+// isPreparedFor reports whether a fleet has nothing of its own that the items of other could replace. It is
+// blank, or it was set up later with the same restrictions, as by a script that provisions a new cluster.
+func (schema Schema) isPreparedFor(fleet, other fsm.Tables) bool {
+	if schema.isBlank(fleet) {
+		return true
+	}
+
+	for table, row := range schema.restricting(fleet) {
+		theirs, _ := other.Get(row.Table, row.Key)
+		if table.Content == nil || table.Content(row) != table.Content(theirs) {
+			return false
+		}
+	}
+
+	return schema.firstChange(other) < schema.firstChange(fleet)
+}
+
+// isSeededFrom reports whether a fleet has once adopted the items of other, as a standby does.
+func isSeededFrom(fleet, other fsm.Tables) bool {
+	return len(homesOf(other)) > 0 && len(homesNotIn(fleet, other)) == 0
+}
+
+// homesNotIn returns the homes of other that a fleet does not have.
+func homesNotIn(fleet, other fsm.Tables) []fsm.Item {
+	return slices.DeleteFunc(homesOf(other), func(home fsm.Item) bool { return hasHome(fleet, home.Key) })
 }
 
 // areRelated reports whether two sets of items have a common past.
@@ -117,7 +155,7 @@ func (schema Schema) continues(fleet, other fsm.Tables) bool {
 		return schema.shareARow(fleet, other)
 	}
 
-	if slices.ContainsFunc(theirs, func(home fsm.Item) bool { return !hasHome(fleet, home.Key) }) {
+	if !isSeededFrom(fleet, other) {
 		return false
 	}
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"srsx/lb"
 	"srsx/lb/shared"
 )
 
@@ -114,13 +115,11 @@ func TestCloneIsAnotherFleet(t *testing.T) {
 
 		test := staging.create("news")
 		production.revoke(common)
-		for _, err := range []error{production.restore(staging.site.backup()), staging.restore(production.site.backup())} {
-			if !errors.Is(err, shared.ErrForeign) {
-				t.Errorf("restore = %v; want ErrForeign", err)
-			}
+		if err := production.restore(staging.site.backup()); !errors.Is(err, shared.ErrForeign) {
+			t.Errorf("restore = %v; want ErrForeign", err)
 		}
 
-		staging.merge(staging.ForeignItems(production.Tables()))
+		must(t, staging.restore(production.site.backup())) // as a nightly script does
 		if staging.accepts(common) || !staging.accepts(test) {
 			t.Error("the requested merge lacks the revocation, or has lost a key")
 		}
@@ -160,7 +159,15 @@ func TestForeignItemsOpenNoLock(t *testing.T) {
 		_, err := other.keys.Open(t.Context(), stream("cam"), false)
 		must(t, err)
 
+		inheriting := stream("cam")
+		inheriting.VHost = "a.example"
+		must(t, own.keys.NoteVHosts(t.Context(), nil))
+		must(t, other.WriteItems(t.Context(), lb.ItemWrite{Table: "key-vhost", Key: "play a.example/live/cam", Value: "open"}))
+
 		own.merge(own.ForeignItems(other.Tables()))
+		if _, locked := own.keys.Lock(inheriting, false); !locked {
+			t.Error("the stream is open in another vhost")
+		}
 		if _, locked := own.keys.Lock(stream("cam"), false); !locked {
 			t.Error("the stream is open")
 		}

@@ -34,6 +34,32 @@ func TestRestoreAsksBeforeItMixesFleets(t *testing.T) {
 	}
 }
 
+func TestRestoreNeedsNoFlagAtAFleetThatWasSetUpForIt(t *testing.T) {
+	t.Parallel()
+
+	earlier := startWithoutOrigin(t, "")
+	applyShared(t, earlier, paidRule)
+	original := startWithoutOrigin(t, "")
+	applyShared(t, original, paidRule)
+	standby := startWithoutOrigin(t, "")
+	applyShared(t, standby, paidRule)
+	different := startWithoutOrigin(t, "")
+	applyShared(t, different, freeRule)
+
+	backup := filepath.Join(t.TempDir(), "backup")
+	for range 2 {
+		key := createKey(t, original, "live/cam")
+		original.MustRun(t, "snapshot", "save", backup)
+		requireSaid(t, standby, "snapshot restore "+backup, "no record (1)")
+		requireSaid(t, standby, "key list", key.ID)
+	}
+
+	for name, p := range map[string]*agenttest.Peer{"an earlier fleet": earlier, "other rules": different} {
+		code, _, errs := p.Run("snapshot", "restore", backup)
+		agenttest.RequireOneLine(t, name, code, command.ExitFailed, errs, "-foreign")
+	}
+}
+
 func TestDoctorNamesWhatWasSetAside(t *testing.T) {
 	t.Parallel()
 

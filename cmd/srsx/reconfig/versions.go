@@ -25,9 +25,19 @@ const (
 // Tables describes the table of the shared configuration.
 func Tables() []lb.Table {
 	return []lb.Table{{
-		Name: table, RestrictsAccess: true, Describe: describeCurrent,
+		Name: table, RestrictsAccess: true, Describe: describeCurrent, Content: currentText,
 		Fingerprint: func(row lb.Item) string { return row.Value }, // it has a time, and stays the same in the ring
 	}}
+}
+
+func currentText(row lb.Item) string {
+	if row.Key != currentKey {
+		return ""
+	}
+
+	v, _ := decodeVersion(row) // the text is there even after an error
+
+	return v.text
 }
 
 func describeCurrent(row lb.Item) string {

@@ -28,7 +28,7 @@ func Tables() []lb.Table {
 		{Name: indexTable, RestrictsAccess: true, Fingerprint: id},
 		{Name: revokedTable, RestrictsAccess: true, Expiry: keyExpiry},
 		{Name: rangeTable, RestrictsAccess: true, Compact: compactRevoked},
-		{Name: vhostTable, RestrictsAccess: true},
+		{Name: vhostTable, RestrictsAccess: true, Exempts: true},
 		{Name: lockTable, RestrictsAccess: true, Expiry: lockExpiry, Describe: describeLock},
 	}
 }
