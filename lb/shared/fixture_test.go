@@ -114,10 +114,7 @@ func (s *site) start(t *testing.T, path string) *peer {
 	p.Store = store
 	p.keys = streamkey.NewIssuer(store)
 
-	s.mu.Lock()
-	s.stores[store] = true
-	store.Restored(s.state)
-	s.mu.Unlock()
+	s.follow(store)
 
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -136,6 +133,15 @@ func (s *site) start(t *testing.T, path string) *peer {
 	time.Sleep(time.Second)
 
 	return p
+}
+
+// follow gives a store the state and all later entries.
+func (s *site) follow(store *shared.Store) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.stores[store] = true
+	store.Restored(s.state)
 }
 
 func (p *peer) moveTo(s *site) *peer {

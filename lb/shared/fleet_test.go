@@ -104,6 +104,36 @@ func TestPeerStopsIfAnotherFleetHasTakenItsRedis(t *testing.T) {
 	})
 }
 
+func TestRunningPeerTakesNothingFromAFleetThatHasFilledItsRedis(t *testing.T) {
+	for _, kind := range []string{"stranger", "clone"} {
+		inBubble(t, kind, func(t *testing.T) {
+			t.Helper()
+			production := newSite(shared.Redis, "production").newPeer(t)
+			own := production.create("news")
+			spare := newSite(shared.Redis, "staging").newPeer(t)
+			if kind == "clone" {
+				must(t, spare.restore(production.site.backup()))
+			}
+			foreign := spare.create("news")
+
+			spare = spare.moveTo(production.site.flushed())
+			spare.site.follow(production.Store)
+			spare.merge(production.Tables()) // as the log's own recovery does
+			later := spare.create("news")
+
+			if production.accepts(foreign) || production.accepts(later) || !production.accepts(own) {
+				t.Error("the fleets are mixed")
+			}
+			if _, err := production.keys.Revoke(t.Context(), own); !errors.Is(err, shared.ErrTaken) {
+				t.Errorf("Revoke = %v; want ErrTaken", err)
+			}
+			if production.moveTo(spare.site).joined == nil {
+				t.Error("a restart mixes the fleets")
+			}
+		})
+	}
+}
+
 func TestCloneIsAnotherFleet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		production := newSite(shared.Redis, "production").newPeer(t)

@@ -119,6 +119,9 @@ func (s *Store) judge(b *brought) verdict {
 	if !b.moved && (isOwnLog || schema.isBlank(b.items)) {
 		return merge
 	}
+	if !b.moved && s.isTakenFrom(b.items, logged) {
+		return refuse
+	}
 	if schema.isBlank(logged.tables) {
 		return s.judgeAtBlankLog(b, logged)
 	}
@@ -172,7 +175,9 @@ func (s *Store) settle(b *brought, v verdict) {
 	defer s.mu.Unlock()
 
 	if v == adopt && !s.config.Schema.isBlank(b.items) {
-		b.items.Merge(s.newHome(s.logged, b.items, time.Now()))
+		home := s.newHome(s.logged, b.items, time.Now())
+		home.Value += broughtMark
+		b.items.Merge(home)
 	}
 
 	isInForce := v == merge && !b.moved

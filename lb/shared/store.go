@@ -3,8 +3,8 @@
 //
 // A [Store] has the newest write of every item that its peer has seen. That is usually what the log has.
 // It is more after the log has lost writes, until the store has proposed them again (write.go). The store
-// saves its items (disk.go), keeps those of other fleets out (fleet.go, join.go, backup.go), and removes
-// the expired ones (expire.go).
+// saves its items (disk.go), keeps those of other fleets out (fleet.go, join.go, taken.go, backup.go), and
+// removes the expired ones (expire.go).
 package shared
 
 import (
@@ -158,6 +158,9 @@ func (s *Store) Applied(state *fsm.State, at time.Time, results []fsm.Result) {
 	if founded {
 		s.logged.founded = at
 	}
+	if s.isTakenFrom(s.known, s.logged) {
+		return
+	}
 
 	for _, item := range removed {
 		s.known.Remove(item)
@@ -172,6 +175,10 @@ func (s *Store) Restored(state *fsm.State) {
 	defer s.mu.Unlock()
 
 	s.follow(state)
+	if s.isTakenFrom(s.known, s.logged) {
+		return
+	}
+
 	s.learn(s.Tables().Missing(state.Tables()))
 	signal(s.mayBeLost)
 }

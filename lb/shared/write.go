@@ -67,7 +67,7 @@ func (s *Store) joinedLog(ctx context.Context) (Log, error) {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	if receive(ctx, s.joined) {
-		return *log, nil
+		return *log, s.CheckFleet()
 	}
 
 	if err := (*log).Decisive(); err != nil {

@@ -42,6 +42,10 @@ func (b backupAPI) SaveSnapshot(ctx context.Context, w io.Writer) error {
 	if b.alone != nil {
 		return b.saveWithItems(w, b.alone.SaveState)
 	}
+	if err := b.store.CheckFleet(); err != nil { // the log has the items of both fleets
+		return err
+	}
+
 	if b.group.Decisive() == nil {
 		if err := b.group.Barrier(ctx); err != nil {
 			return apiError(err)

@@ -121,6 +121,13 @@ func (a *agent) storeFindings() (findings []doctor.Finding) {
 		})
 	}
 
+	if err := a.store.CheckFleet(); err != nil {
+		findings = append(findings, doctor.Finding{
+			Check: check, Level: doctor.Bad, What: a.node + ": " + err.Error(),
+			Do: "stop all peers, remove " + itemsFile + " at those that this finding does not name, delete the fleet's keys in Redis, and start " + a.node + " first",
+		})
+	}
+
 	if path, lost := a.store.SetAside(); lost != "" {
 		findings = append(findings, doctor.Finding{
 			Check: check, Level: doctor.Warn, What: a.node + " came with the rules and keys of another fleet. Not in force here: " + lost,
