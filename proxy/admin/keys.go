@@ -106,6 +106,10 @@ func (a *keysAPI) create(r *http.Request) (object, error) {
 	if a.rules.RefusesAll(key.Stream, key.Publish) {
 		jsonapi.Warn(r, "the access rules refuse all clients of "+key.Stream.Short()+", even with this key; a rule with allow: keys admits it")
 	}
+	if _, isChannel := before.Channels[key.Stream]; isChannel && key.Publish {
+		jsonapi.Warn(r, key.Stream.Short()+" is a channel, which refuses all publishers; create the key for one of its inputs")
+	}
+
 	created := CreatedKey{
 		StreamKey: viewKey(key), Secret: secret, Server: site.Server(key.Stream), Addresses: site.Addresses(key.Stream, key.Publish, "key="+secret),
 	}

@@ -49,5 +49,8 @@ func (a *agent) guardsAny() bool { return a.guardsPublishing() || a.guardsPlayin
 // accessView returns what decides on clients now.
 func (a *agent) accessView() access.View {
 	c := a.current()
-	return a.guard.View(c.Hooks.Config(), c.VHosts)
+	view := a.guard.View(c.Hooks.Config(), c.VHosts)
+	view.Channels = c.ChannelStreams()
+
+	return view
 }

@@ -47,6 +47,20 @@ func TestEveryChangeSaysWhatItOpensAndCloses(t *testing.T) {
 	requireSaid(t, p, "key create live/cam", "closes live/cam to publish", "stay on air (1)")
 }
 
+func TestChangesSayWhatChannelsShowAndRefuse(t *testing.T) {
+	t.Parallel()
+
+	p := startWithoutOrigin(t, "")
+	createKey(t, p, "paid/film", "-play")
+	createKey(t, p, "live/show")
+
+	file := agenttest.WriteFile(t, "channels: [{name: live/show, inputs: [paid/film, in/main]}]")
+	requireSaid(t, p, "config apply "+file, "live/show (open) shows its input paid/film (needs a key)", "closes live/show to publish")
+	requireSaid(t, p, "key create in/main -play", "shows its input in/main")
+	requireSaid(t, p, "key create live/show", "is a channel")
+	requireSaid(t, p, "config rollback 0", "opens live/show to publish (before: refused; now: needs a key)")
+}
+
 func TestListsThatGuardNothingGetAWarning(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})

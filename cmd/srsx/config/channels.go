@@ -14,6 +14,7 @@ import (
 	"srsx/proxy/channel"
 	"srsx/proxy/channel/assign"
 	"srsx/proxy/channel/control"
+	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/streamkey"
 )
@@ -43,6 +44,25 @@ type ChannelInput struct {
 // Definitions returns the channels in force. Do not change the result.
 func (c *Config) Definitions() []control.Definition { return c.definitions }
 
+// ChannelStreams returns the inputs of each channel that are streams. Do not change the result.
+func (c *Config) ChannelStreams() access.Channels { return c.channelStreams }
+
+func streamsOf(definitions []control.Definition) access.Channels {
+	channels := make(access.Channels)
+	for _, d := range definitions {
+		var streams []lb.Stream
+		for _, input := range d.Inputs {
+			if !input.Stream.IsZero() {
+				streams = append(streams, input.Stream)
+			}
+		}
+
+		channels[d.Name] = streams
+	}
+
+	return channels
+}
+
 // resolveChannels validates the section "channels". Its errors quote no address.
 func (c *Config) resolveChannels() error {
 	if len(c.Channels) > maxChannels {
@@ -67,6 +87,8 @@ func (c *Config) resolveChannels() error {
 			}
 		}
 	}
+	c.channelStreams = streamsOf(c.definitions)
+
 	return c.checkChannelLoops()
 }
 

@@ -138,11 +138,12 @@ type Config struct {
 	Sections
 
 	// Derived during validation.
-	StaticOrigins []lb.Registration
-	ClientAccess  access.Config
-	RedisServer   redislog.Server
-	tokens        []admin.Token
-	definitions   []control.Definition
+	StaticOrigins  []lb.Registration
+	ClientAccess   access.Config
+	RedisServer    redislog.Server
+	tokens         []admin.Token
+	definitions    []control.Definition
+	channelStreams access.Channels
 
 	registersLocally bool // see keepDemoLocal
 

@@ -184,6 +184,7 @@ func (c *Config) With(s *Shared) (*Config, error) {
 	}
 	if s.Has("channels") {
 		next.definitions = s.config.definitions
+		next.channelStreams = s.config.channelStreams
 	}
 	if !s.Has("origins") {
 		return &next, nil

@@ -14,7 +14,10 @@ import (
 func (m *Manager) effectOf(before, after *config.Config) access.Effect {
 	keys := streamkey.In(m.config.Store).Snapshot()
 	view := func(c *config.Config) access.View {
-		return access.NewView(c.ClientAccess, c.Hooks.Config(), c.VHosts, keys)
+		v := access.NewView(c.ClientAccess, c.Hooks.Config(), c.VHosts, keys)
+		v.Channels = c.ChannelStreams()
+
+		return v
 	}
 
 	var open []sessions.Info

@@ -43,6 +43,8 @@ func Compare(before, after View, open []sessions.Info, locks ...lb.Stream) Effec
 		}
 	}
 
+	c.opens = append(c.opens, c.shownInputs(locks)...)
+
 	effect := Effect{Opens: firstLines(c.opens, "opens"), Closes: firstLines(c.closes, "closes"), Unmatched: after.policy.unmatched()}
 	if c.steps > maxSteps {
 		effect.Opens = append(effect.Opens, "may open more: there are too many patterns and networks to compare them all; use srsx access explain")
@@ -69,7 +71,7 @@ type comparison struct {
 
 // samples returns the streams to try, sorted.
 func (c *comparison) samples(locks []lb.Stream) []lb.Stream {
-	streams := slices.Clone(locks)
+	streams := slices.Concat(locks, c.changedChannels())
 	for _, p := range c.patterns() {
 		s := p.sample()
 		streams = append(streams, s)

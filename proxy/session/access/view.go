@@ -13,8 +13,9 @@ import (
 
 // View is all that decides on the clients of one peer at one time. It is immutable.
 type View struct {
-	Keys   streamkey.Keys
-	VHosts []string // as configured
+	Keys     streamkey.Keys
+	VHosts   []string // as configured
+	Channels Channels // optional
 
 	policy *policy
 	hooks  hook.Config
@@ -103,7 +104,8 @@ func (v View) demandOf(s lb.Stream, publish bool, network netip.Prefix) demand {
 		d.rule = &rule{Rule: Rule{Deny: len(list.rules) > 0}}
 	}
 
-	d.refused = d.rule.Deny
+	_, isChannel := v.Channels[s]
+	d.refused = d.rule.Deny || (publish && isChannel)
 	_, d.locked = v.Keys.Lock(s, publish)
 	d.credential = d.locked || d.rule.needsCredentials()
 	d.hook = len(map[bool][]string{true: v.hooks.OnPublish, false: v.hooks.OnPlay}[publish]) > 0
