@@ -17,8 +17,8 @@ import (
 // peer that is absent, long after its lease has ended. The roster remembers them. Each peer has a copy in
 // memory and on its disk, and merges it with a hash in Redis.
 const (
-	// rosterTTL is how long an absent peer stays, as in a Raft cluster.
-	rosterTTL = 72 * time.Hour
+	// RosterTTL is how long an absent peer stays, as in a Raft cluster.
+	RosterTTL = 72 * time.Hour
 	// rosterRenewal is the age at which the entry of a live peer is written again.
 	rosterRenewal = time.Hour
 	// rosterInterval is the time between two merges while all peers are present.
@@ -180,7 +180,7 @@ func (n *Node) mergeRoster(ctx context.Context, leaving ...string) error {
 	for _, name := range leaving {
 		entries[name] = rosterEntry{At: now, Left: true}
 	}
-	maps.DeleteFunc(entries, func(_ string, entry rosterEntry) bool { return now.Sub(entry.At) > rosterTTL })
+	maps.DeleteFunc(entries, func(_ string, entry rosterEntry) bool { return now.Sub(entry.At) > RosterTTL })
 
 	n.roster.set(entries)
 	err = n.writeRoster(ctx, stored, entries)
@@ -192,8 +192,30 @@ func (n *Node) mergeRoster(ctx context.Context, leaving ...string) error {
 	return err
 }
 
-func (n *Node) readRoster(ctx context.Context) (entries map[string]rosterEntry, now time.Time, err error) {
-	fields, err := n.client().HGetAll(ctx, n.keys.members).Result()
+// Roster returns about when each member was last seen, and when each former one was removed.
+func (l *Log) Roster(ctx context.Context) (members, removed map[string]time.Time, err error) {
+	entries, now, err := l.readRoster(ctx)
+	if err != nil {
+		return nil, nil, l.explain(err)
+	}
+
+	maps.DeleteFunc(entries, func(_ string, entry rosterEntry) bool { return now.Sub(entry.At) > RosterTTL })
+
+	members = make(map[string]time.Time)
+	removed = make(map[string]time.Time)
+	for name, entry := range entries {
+		if entry.Left {
+			removed[name] = entry.At
+		} else {
+			members[name] = entry.At
+		}
+	}
+
+	return members, removed, nil
+}
+
+func (l *Log) readRoster(ctx context.Context) (entries map[string]rosterEntry, now time.Time, err error) {
+	fields, err := l.client().HGetAll(ctx, l.keys.members).Result()
 	if err != nil {
 		return nil, now, err
 	}
@@ -205,7 +227,7 @@ func (n *Node) readRoster(ctx context.Context) (entries map[string]rosterEntry, 
 		entries[name] = entry
 	}
 
-	now, err = n.client().Time(ctx).Result()
+	now, err = l.client().Time(ctx).Result()
 
 	return entries, now.UTC(), err
 }

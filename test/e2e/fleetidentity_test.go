@@ -58,3 +58,28 @@ func TestMigrateAsksBeforeItMixesFleets(t *testing.T) {
 		}
 	}
 }
+
+func TestClusterNamesThePeersThatAreStillInRedis(t *testing.T) {
+	t.Parallel()
+
+	server := redistest.Start(t)
+	behind := startRedisFleet(t, server, 1).peers[0]
+	raft := peertest.Start(t, peertest.Options{Node: "raft", Flags: []string{"-bootstrap-expect", "1"}})
+	for _, p := range []*peertest.Peer{behind, raft} { // equal rules need no -foreign
+		must(t, p, "config", "apply", yamlFile(t, "access: {publish: [{allow: keys}]}"))
+	}
+	key := createKey(t, behind, admin.KeyRequest{Stream: "live/test"})
+
+	waittest.Eventually(t, "the doctor names the peer", func() bool {
+		must(t, raft, "migrate", "-from", "redis", "-to", "raft", "-once", "-redis-host", server.Addr)
+		out, _, _ := raft.CLI(t, "doctor")
+
+		return strings.Contains(out, behind.Node+" was last seen in Redis")
+	})
+	if _, errs, code := raft.CLI(t, "key", "revoke", key.ID, "-strict"); code != 1 || !strings.Contains(errs, admin.NotConfirmed+behind.Node) {
+		t.Errorf("revoke = %d, %s; want the peer's name", code, errs)
+	}
+
+	must(t, raft, "force-leave", behind.Node)
+	must(t, raft, "key", "revoke", key.ID, "-strict")
+}

@@ -29,6 +29,9 @@ func (a *agent) runDoctor(ctx context.Context) []doctor.Finding {
 	if redis, ok := a.group.(*redisGroup); ok {
 		findings = append(findings, redis.findings()...)
 	}
+	if a.raft != nil {
+		findings = append(findings, a.raft.migrationFindings()...)
+	}
 
 	peers := a.doctorPeers()
 	for _, p := range peers {

@@ -23,7 +23,7 @@ const itemsFile = "shared-state"
 
 // Schema returns the tables of all parts.
 func Schema() shared.Schema {
-	return slices.Concat(reconfig.Tables(), streamkey.Tables(), control.Tables(), replicated.Tables())
+	return slices.Concat(reconfig.Tables(), streamkey.Tables(), control.Tables(), replicated.Tables(), redisPeerTables())
 }
 
 // openStore puts the items of the previous run in force.
@@ -124,7 +124,8 @@ func (a *agent) storeFindings() (findings []doctor.Finding) {
 	if err := a.store.CheckFleet(); err != nil {
 		findings = append(findings, doctor.Finding{
 			Check: check, Level: doctor.Bad, What: a.node + ": " + err.Error(),
-			Do: "stop all peers, remove " + itemsFile + " at those that this finding does not name, delete the fleet's keys in Redis, and start " + a.node + " first",
+			Do: "stop all peers, move " + itemsFile + " away at the foreign peer and at any that was added since, " +
+				"delete the fleet's keys in Redis, and start " + a.node + " first",
 		})
 	}
 

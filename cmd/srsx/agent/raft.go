@@ -19,6 +19,7 @@ type raftGroup struct {
 	*clusterpeer.Peer
 
 	balancer *replicated.Balancer
+	store    lb.Store
 }
 
 func (a *agent) openRaft(ctx context.Context) error {
@@ -37,7 +38,7 @@ func (a *agent) openRaft(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	a.raft = &raftGroup{Peer: opened, balancer: b}
+	a.raft = &raftGroup{Peer: opened, balancer: b, store: a.store}
 	a.balancer = b
 	a.group = a.raft
 	return nil
@@ -82,7 +83,7 @@ func (g *raftGroup) memberNames() (names []string) {
 		}
 	}
 
-	return names
+	return append(names, g.redisPeers()...)
 }
 
 func (g *raftGroup) members() []admin.Member {

@@ -204,7 +204,13 @@ func (s redisSide) state(ctx context.Context) (*fsm.State, error) {
 	if err := s.log.SaveSnapshot(&snapshot); err != nil {
 		return nil, err
 	}
-	return fsm.Restore(&snapshot)
+
+	state, err := fsm.Restore(&snapshot)
+	if err != nil {
+		return nil, err
+	}
+
+	return state, agent.AddRedisPeers(ctx, s.log, state)
 }
 
 func (s redisSide) merge(ctx context.Context, other *fsm.State) (admin.Learnt, error) {
