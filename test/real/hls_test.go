@@ -69,7 +69,17 @@ func playHLS(ctx context.Context, from server, to *judge.Recording) error {
 	}
 }
 
+// load tries again after a timeout on a line, as hls.js does. On loopback, only the server can cause one.
 func load(ctx context.Context, address *url.URL) ([]byte, error) {
+	data, err := loadOnce(ctx, address)
+	if errors.Is(err, context.DeadlineExceeded) && seatOf(ctx).host != nil {
+		return loadOnce(ctx, address)
+	}
+
+	return data, err
+}
+
+func loadOnce(ctx context.Context, address *url.URL) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
 	body, err := get(ctx, address.String())
