@@ -229,6 +229,10 @@ func (l *leg) establish(p []byte, h wire.Handshake) (missed []byte, err error) {
 	} else if !f.request.Publish {
 		l.shift = f.next - l.next // the old leg may have failed during the handshake
 	}
+	l.acked = l.next
+	if f.request.Publish {
+		l.acked = f.next
+	}
 	l.originID = h.SocketID
 	l.state = relaying
 	l.established = time.Now()

@@ -17,7 +17,7 @@ import (
 )
 
 // A flow is the [follow.Protocol] of its session, and each leg a [follow.Conn]. A leg relays from
-// its handshake on, so time alone decides when a leg is ready.
+// its handshake on; repair.go says when it is ready.
 
 // startFollowing lets an established flow change origins.
 func (f *flow) startFollowing() {
@@ -28,7 +28,7 @@ func (f *flow) startFollowing() {
 	if f.closed {
 		return
 	}
-	config := failover.Config{Publish: f.request.Publish, MinOverlap: f.server.config.Overlap, StallLimit: follow.StallLimit}
+	config := failover.Config{Publish: f.request.Publish, MinOverlap: f.server.config.Overlap + f.latency(), StallLimit: follow.StallLimit}
 	f.follower = follow.Start(f.session, config, f, first)
 	first.upstream = f.follower.First()
 	first.followed = true
@@ -64,9 +64,6 @@ func (f *flow) End(err error) {
 // KeepWaiting implements [follow.Waiter]. SRT cannot announce the end of a stream, so a player stays
 // for as long as its origin keeps it.
 func (*flow) KeepWaiting() bool { return true }
-
-// Prepare implements [follow.Conn].
-func (l *leg) Prepare() { l.upstream.Ready(l.flow.server.config.JoinTime) }
 
 // Switch implements [follow.Conn]. The client hears the first leg, so closing the old one switches.
 func (*leg) Switch() {}

@@ -33,7 +33,9 @@ type leg struct {
 	originShift uint32 // added to the origin's timestamps
 	next        uint32 // the origin's sequence number after the newest media that it has sent
 	shift       uint32 // added to those numbers
+	acked       uint32 // the first packet that a publisher's origin lacks, or that a player's has sent
 	state       legState
+	prepared    bool          // it waits to take over
 	idle        time.Duration // since the last packet, in whole ticks
 	err         error         // why it has failed
 	established time.Time
@@ -109,6 +111,9 @@ func (f *flow) noteFromClient(p []byte) []*leg {
 	if f.request.Publish || len(f.legs) == 0 {
 		return f.legs
 	}
+	if len(f.legs) > 1 && wire.IsA(p, wire.ControlAck) {
+		f.legs[1].notePlayersAck(p)
+	}
 	if first := f.legs[0]; first.later {
 		wire.ShiftFeedback(p, -first.shift, first.next)
 	}
@@ -172,6 +177,9 @@ func (l *leg) accept(p []byte) bool {
 	}
 	if l == f.legs[0] && f.observer != nil {
 		f.observer.fromOrigin(p)
+	}
+	if f.request.Publish && wire.IsA(p, wire.ControlAck) {
+		l.holdBackAck(p)
 	}
 	switch {
 	case l != f.legs[0]: // only one origin paces a publisher, but each may ask for lost packets

@@ -7,8 +7,8 @@ import (
 	"srsx/proxy/srt/wire"
 )
 
-// maxMeeting bounds the packets that a meeting remembers: a second of 20 Mbit/s from each origin.
-const maxMeeting = 4096
+// maxMeeting bounds the packets that a meeting remembers: 3 s of 25 Mbit/s from each origin. It then starts again.
+const maxMeeting = 16384
 
 // meeting aligns the two legs of a player in a planned move. Origins pass a publisher's payloads on
 // unchanged, so one that both have sent gives the offset between their sequence numbers. Nothing is
@@ -28,12 +28,17 @@ func (m meeting) see(p []byte, fromNext bool) (shift uint32, met bool) {
 	payload := p[wire.HeaderSize:]
 	sum := crc32.ChecksumIEEE(payload)
 	sequence := wire.Sequence(p)
+
+	if len(m) == maxMeeting {
+		clear(m)
+	}
+
 	switch other, seen := m[sum]; {
 	case seen && fromNext && !other.fromNext:
 		return other.sequence - sequence, true
 	case seen && !fromNext && other.fromNext:
 		return sequence - other.sequence, true
-	case len(m) < maxMeeting && !bytes.HasPrefix(payload, []byte(stuffing)):
+	case !bytes.HasPrefix(payload, []byte(stuffing)):
 		m[sum] = sighting{fromNext, sequence}
 	}
 	return 0, false

@@ -46,8 +46,8 @@ type Config struct {
 	// JoinTime is how long a flow is connected to a further origin before it relies on it. SRS refuses
 	// only after the handshake. Default 1 s.
 	JoinTime time.Duration
-	// Overlap is the least time for which a publisher then feeds the origin that it leaves. Default 4 s,
-	// which allows for SRT's latency. It also waits for a key frame.
+	// Overlap is the least time for which a publisher then feeds the origin that it leaves. Default 4 s.
+	// The publisher's latency adds to both times, and the overlap also waits for a key frame.
 	Overlap time.Duration
 
 	// Limits on handshakes in progress. Default 10000, and 3000 per IPv4 address or IPv6 /64.

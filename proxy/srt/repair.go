@@ -1,0 +1,69 @@
+package srt
+
+import (
+	"time"
+
+	"srsx/proxy/session/failover"
+	"srsx/proxy/srt/wire"
+)
+
+// The peer keeps no packets, so only their sender can repeat a lost one. This file keeps that possible
+// while a flow has several legs.
+
+// maxLatency caps what a caller's latency adds to a move, so that the move ends within its time limits.
+const maxLatency = 8 * time.Second
+
+// latency returns how long the flow's receiver waits for a lost packet. An origin serves a publisher's
+// media that much later. f.mu is held.
+func (f *flow) latency() time.Duration { return min(wire.Latency(f.reply), maxLatency) }
+
+// holdBackAck lowers an origin's ACK to what every origin has, because a publisher forgets a packet once it
+// is acknowledged. An origin that is far behind must not fill the publisher's window. flow.mu is held.
+func (l *leg) holdBackAck(p []byte) {
+	ack, ok := wire.ParseAck(p)
+	if !ok {
+		return
+	}
+
+	if wire.Distance(l.acked, ack.Next) > 0 {
+		l.acked = ack.Next
+	}
+
+	lowest := ack.Next
+	for _, other := range l.flow.legs {
+		keepsUp := wire.Distance(other.acked, ack.Next) < int(l.flow.hello.Window/2)
+		if keepsUp && wire.Distance(other.acked, lowest) > 0 {
+			lowest = other.acked
+		}
+	}
+
+	wire.SetAck(p, lowest)
+}
+
+// Prepare implements [follow.Conn].
+func (l *leg) Prepare() {
+	f := l.flow
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	l.prepared = true
+	wait := f.server.config.JoinTime + f.latency()
+	if !f.request.Publish { // the origin hears nothing from a player until then
+		wait = min(wait, max(f.server.config.JoinTime, failover.MeetingWait))
+	}
+
+	l.upstream.Ready(wait)
+}
+
+// notePlayersAck ends the preparation of a player's next leg early, once the player lacks only packets that
+// this leg can repeat. flow.mu is held.
+func (l *leg) notePlayersAck(p []byte) {
+	ack, ok := wire.ParseAck(p)
+	hasMet := l.flow.meeting == nil
+	if !ok || !l.prepared || !hasMet || wire.Distance(l.acked+l.shift, ack.Next) < 0 {
+		return
+	}
+
+	l.prepared = false
+	l.upstream.Ready(max(0, l.flow.server.config.JoinTime-time.Since(l.established)))
+}
