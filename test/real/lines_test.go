@@ -195,12 +195,18 @@ func TestHardLines(t *testing.T) {
 	worst := line{roundTrip: maxRoundTrip, loss: maxLoss}
 
 	shows := make(map[string]show)
-	for place, name := range map[string]leg{"origin": originsLine, "edge": edgesLine} {
-		for _, by := range []protocol{rtmp, hls, srt, webRTC} {
+	for place, name := range map[string]leg{"origin": originsLine, "edge": edgesLine, "viewer": viewersLine} {
+		for _, by := range []protocol{rtmp, flv, hls, srt, webRTC} {
 			s := far(name, worst, maxMbit, rtmp, by, event{action: drain})
 			s.keyInterval = 4 * time.Second
 			if by == srt {
 				s.encoder = srt
+			}
+
+			// SRS can repeat only its last 1,000 packets of WebRTC, so a peer near it must do that.
+			s.bothRoles = name == viewersLine || by == webRTC
+			if name == originsLine && (by == webRTC || by == rtmp) {
+				continue // beyond SRS itself; see docs/promises.md
 			}
 
 			shows[fmt.Sprintf("far-%s-%s", place, by)] = s

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"srsx/test/judge"
 	"srsx/test/peertest"
 	"srsx/test/realorigin"
 )
@@ -177,8 +178,8 @@ func TestFixedShows(t *testing.T) {
 
 func (p *performance) requireAllPlayed() {
 	for _, v := range p.viewers {
-		if len(playedTracks(v.reports)) == 0 {
-			p.t.Errorf("%s played nothing", v)
+		if !slices.ContainsFunc(v.reports, func(r judge.Report) bool { return r.Picture.Played > 0 }) {
+			p.t.Errorf("%s played no picture", v)
 		}
 	}
 }

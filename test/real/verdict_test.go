@@ -26,6 +26,7 @@ const (
 	lostCues measure = "cue points lost"
 	drift    measure = "seconds of drift"
 	pause    measure = "seconds of pause"
+	behind   measure = "seconds fallen behind"
 	still    measure = "seconds of a still picture in Chromium"
 )
 
@@ -117,7 +118,7 @@ func (p *performance) limits(v *viewer) experience {
 	promised := p.promises.to(v, p.show)
 	e := experience{
 		noMedia: 0, repeated: promised.repeated.Seconds(), rewinds: float64(promised.rewinds),
-		lost: promised.loss.Seconds(), pause: promised.pause.Seconds(),
+		lost: promised.loss.Seconds(), pause: promised.pause.Seconds(), behind: promised.pause.Seconds(),
 		lostCues: promised.loss.Seconds(), // there is one in each second
 	}
 	if !promised.reconnects {
@@ -228,6 +229,7 @@ func (p *performance) trackExperience(reports []judge.Report, of track) experien
 			continue
 		}
 		e[lost] += (t.Lost + t.Undecodable).Seconds()
+		e[behind] = max(e[behind], (t.Last.Sub(t.First) - t.Played - t.Lost - t.Undecodable).Seconds())
 		e[repeated] += t.Repeated.Seconds()
 		if t.Back > originJitter {
 			e[rewinds] += float64(t.Rewinds)
