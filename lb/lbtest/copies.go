@@ -229,12 +229,27 @@ func copyTakesOverAndIsRepaired(t *testing.T, b subject) {
 	register(t, b, second)
 	awaitOrigins(t, b, "s", "c b:live", l)
 
+	requireSamePublication(t, b, l)
+}
+
+func failedFeedIsReplaced(t *testing.T, b subject) {
+	setCopies(t, b, 2)
+	addOrigins(t, b, "c")
+	l := publish(t, b, "s")
+	addOrigins(t, b, "b")
+	awaitOrigins(t, b, "s", "c b:live", l)
+
 	addOrigins(t, b, "d")
 	b.FeedEnded(l, "c", errors.New("write timeout"))
 	awaitOrigins(t, b, "s", "b d:live", l)
 
 	must(t, b.Remove(t.Context(), "b"))
 	awaitOrigins(t, b, "s", "d c:live", l)
+	requireSamePublication(t, b, l)
+}
+
+func requireSamePublication(t *testing.T, b subject, l lb.Lease) {
+	t.Helper()
 	if p, _, _ := b.Lookup(stream("s")); p.Generation != l.Placement.Generation || !p.Publishing {
 		t.Errorf("placement = %+v; want generation %d, still published", p, l.Placement.Generation)
 	}

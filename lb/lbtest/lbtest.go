@@ -85,6 +85,7 @@ func forEachTest(t *testing.T, run func(*testing.T, contractTest)) {
 		"DeadlineProtectsFixedSessions":       deadlineProtectsFixedSessions,
 		"CopiesSharePlayers":                  copiesSharePlayers,
 		"CopyTakesOverAndIsRepaired":          copyTakesOverAndIsRepaired,
+		"FailedFeedIsReplaced":                failedFeedIsReplaced,
 		"ItemsAreComparedAndSet":              itemsAreComparedAndSet,
 		"RebalanceFillsANewOrigin":            rebalanceFillsANewOrigin,
 		"RebalanceSparesFixedClient":          rebalanceSparesAClientThatCannotMove,

@@ -165,6 +165,9 @@ func (d *drain) exclusion(it item, to *origin, rule fsm.Rule) string {
 	}
 
 	reason := to.Exclusion(to.Streams, it.Source, pool)
+	if reason == "" && slices.Contains(it.Barred, to.ID) {
+		return "the stream is suspected of crashing origins"
+	}
 	if reason == "" && d.spares(it, to) {
 		return "a player could not follow there"
 	}

@@ -112,10 +112,10 @@ func New(config Config) *Balancer {
 		feeds:      newWorkQueue[feed, fsm.Command](),
 		heartbeats: newHeartbeats(),
 		measured:   newMeasurements(),
-		suspects:   suspect.NewRegister(),
 		originLog:  originLog{changed: make(chan struct{}, 1)},
 		leadership: make(chan bool, 1),
 	}
+	b.suspects = suspect.NewRegister(b.policy.Load)
 	b.firstTurn = crc32.ChecksumIEEE([]byte(config.Holder.Peer))
 	b.policy.Store(&config.Policy)
 	b.limits.Store(&config.Limits)

@@ -36,7 +36,7 @@ type decider struct {
 
 func newDecider(policy func() *fsm.Policy, limits func() *lb.Limits) *decider {
 	d := &decider{
-		policy: policy, limits: limits, ledger: load.NewLedger(), suspects: suspect.NewRegister(),
+		policy: policy, limits: limits, ledger: load.NewLedger(), suspects: suspect.NewRegister(policy),
 		kindOf: func(lb.Origin) lb.Kind { return lb.Kind{} }, drains: make(map[lb.OriginID]*drainPlan),
 		loads: make(map[lb.OriginID]*lb.Load), retired: make(map[lb.OriginID]lb.Incarnation),
 	}

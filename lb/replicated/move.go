@@ -34,6 +34,11 @@ func (b *Balancer) Move(ctx context.Context, s lb.Stream, to lb.OriginID) error 
 	if p, _, _ := b.Lookup(s); p.Found() && p.Origin != to {
 		return translate(fsm.ErrFound)
 	}
+
+	if err := b.checkConfinement(s, to); err != nil {
+		return err
+	}
+
 	for {
 		command := b.moveCommand(s, to)
 		err := b.propose(ctx, command)

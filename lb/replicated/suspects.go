@@ -3,6 +3,7 @@ package replicated
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -16,6 +17,22 @@ import (
 
 // SuspectStreams implements lb.Balancer.
 func (b *Balancer) SuspectStreams() []lb.SuspectStream { return b.suspects.Suspects() }
+
+// checkConfinement refuses to move a suspect to an origin that it has not crashed. The error wraps [lb.ErrConflict].
+func (b *Balancer) checkConfinement(stream lb.Stream, to lb.OriginID) error {
+	node, err := b.runningNode()
+	if err != nil {
+		return err
+	}
+
+	var barred []lb.OriginID
+	node.View(func(s *fsm.State) { barred = b.suspects.Confinement(s, stream) })
+	if slices.Contains(barred, to) {
+		return fmt.Errorf("%w: the stream is suspected of crashing origins; to release it: srsx placement forget %s", lb.ErrConflict, stream.Short())
+	}
+
+	return nil
+}
 
 // releaseUnplaced places a suspect and forgets it at once, because peers see only commands that change
 // the state.

@@ -1,6 +1,7 @@
 package suspect
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -16,9 +17,8 @@ const AlreadyGone = "lost together with another origin: "
 // VerdictTime bounds the time from an origin's failure to its entry in the log.
 const VerdictTime = 10 * time.Second
 
-// lostFeed is a stream that has left an origin whose failure may not be in the log yet.
+// lostFeed is an origin that a stream has left, and whose failure may not be in the log yet.
 type lostFeed struct {
-	stream lb.Stream
 	origin lb.OriginID
 	at     time.Time
 }
@@ -52,23 +52,45 @@ func (r *Register) Observe(before *fsm.Snapshot, after *fsm.State, results []fsm
 }
 
 func (r *Register) observeStreamLocked(change fsm.Change, news *News) {
-	lostCopy := change.Kind == fsm.CopyDropped && change.Reason != fsm.ReasonMoved
+	lostCopy := change.Kind == fsm.CopyDropped && change.Reason != fsm.ReasonMoved && change.Reason != lb.ErrRefused.Error()
 	if lostCopy || change.Reason == fsm.ReasonRestarted {
-		r.lost = append(r.lost, lostFeed{change.Stream, change.Origin, r.logTime})
+		r.lost[change.Stream] = append(slices.DeleteFunc(r.lost[change.Stream], r.isOverLocked), lostFeed{change.Origin, r.logTime})
 		return
 	}
 
 	if change.Kind == fsm.Forgotten {
 		r.releaseLocked(change.Stream)
+		delete(r.lost, change.Stream)
 		return
 	}
 
 	arrives := slices.Contains([]fsm.ChangeKind{fsm.Placed, fsm.Replaced, fsm.Moved, fsm.CopyJoining, fsm.Published}, change.Kind)
-	if s := r.currentLocked(change.Stream); s != nil && arrives {
+	if !arrives {
+		return
+	}
+
+	s := r.currentLocked(change.Stream)
+	if s != nil {
 		s.on = change.Origin
 		s.arrivedAt = r.logTime
+	}
+
+	if s != nil || len(r.lostByLocked(change.Stream)) > 0 {
 		news.Arrivals = append(news.Arrivals, change.Origin)
 	}
+}
+
+func (r *Register) isOverLocked(feed lostFeed) bool { return r.ageLocked(feed.at) > VerdictTime }
+
+// lostByLocked returns the origins that a stream has lost within [VerdictTime]. It may name one twice.
+func (r *Register) lostByLocked(stream lb.Stream) (origins []lb.OriginID) {
+	for _, feed := range r.lost[stream] {
+		if !r.isOverLocked(feed) {
+			origins = append(origins, feed.origin)
+		}
+	}
+
+	return origins
 }
 
 func (r *Register) observeOriginLocked(before *fsm.Snapshot, after *fsm.State, change fsm.Change, news *News) {
@@ -105,9 +127,9 @@ func (r *Register) streamsOfLocked(state *fsm.State, id lb.OriginID) (streams []
 		}
 	}
 
-	for _, feed := range r.lost {
-		if feed.origin == id {
-			streams = append(streams, feed.stream)
+	for stream := range r.lost {
+		if slices.Contains(r.lostByLocked(stream), id) {
+			streams = append(streams, stream)
 		}
 	}
 
@@ -121,12 +143,11 @@ func (r *Register) blameLocked(stream lb.Stream, o *lb.Origin, news *News) {
 	isSoon := s != nil && min(r.ageLocked(s.arrivedAt), r.ageLocked(s.crashedAt)) < soon
 	if !wasSuspect && !isSoon {
 		r.releaseLocked(stream)
-		s = &series{}
+		s = r.newSeries(stream)
 		r.series[stream] = s
 	}
 
 	s.crashedAt = r.logTime
-	s.followed = s.followed || s.on == o.ID
 	if !s.hasCrashed(o) {
 		s.crashed = append(s.crashed, o)
 	}
@@ -160,15 +181,13 @@ func (r *Register) releaseLocked(stream lb.Stream) {
 
 // sweepLocked drops what has expired.
 func (r *Register) sweepLocked() {
-	for len(r.lost) > 0 && r.ageLocked(r.lost[0].at) > VerdictTime {
-		r.lost = r.lost[1:]
-	}
-
 	if r.logTime.Sub(r.sweptAt) < soon {
 		return
 	}
 
 	r.sweptAt = r.logTime
+	maps.DeleteFunc(r.lost, func(_ lb.Stream, feeds []lostFeed) bool { return r.isOverLocked(feeds[len(feeds)-1]) })
+
 	for stream := range r.series {
 		if r.currentLocked(stream) == nil {
 			r.releaseLocked(stream)

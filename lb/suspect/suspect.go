@@ -29,13 +29,13 @@ const (
 type series struct {
 	crashed   []*lb.Origin // each server once
 	crashedAt time.Time    // the last time
-	followed  bool         // one has failed after the stream had failed over; copies may all fail at once
+	limit     int          // of crashed, which makes a suspect
 
 	on        lb.OriginID // where it last arrived, or is about to
 	arrivedAt time.Time   // zero: nowhere since the first failure
 }
 
-func (s *series) isSuspect() bool { return s.followed && len(s.crashed) >= maxCrashes }
+func (s *series) isSuspect() bool { return len(s.crashed) >= s.limit }
 
 // hasCrashed knows a server by its address too, since a container may return with a new id.
 func (s *series) hasCrashed(o *lb.Origin) bool {
@@ -47,10 +47,12 @@ func (s *series) hasCrashed(o *lb.Origin) bool {
 
 // Register holds the series of all streams. It is safe for concurrent use. Its times are those of the log.
 type Register struct {
+	policy func() *fsm.Policy
+
 	mu       sync.Mutex // guards what follows
 	series   map[lb.Stream]*series
 	repeated map[lb.Stream]*series // those that have had more than one failure
-	lost     []lostFeed            // oldest first
+	lost     map[lb.Stream][]lostFeed
 
 	logTime   time.Time // of the last entry
 	appliedAt time.Time // the same moment by this peer's clock
@@ -58,8 +60,15 @@ type Register struct {
 }
 
 // NewRegister returns a register without suspects.
-func NewRegister() *Register {
-	return &Register{series: make(map[lb.Stream]*series), repeated: make(map[lb.Stream]*series)}
+func NewRegister(policy func() *fsm.Policy) *Register {
+	return &Register{
+		policy: policy, series: make(map[lb.Stream]*series), repeated: make(map[lb.Stream]*series), lost: make(map[lb.Stream][]lostFeed),
+	}
+}
+
+// newSeries allows one failure beyond a stream's copies, since the loss of a rack may take all of those.
+func (r *Register) newSeries(stream lb.Stream) *series {
+	return &series{limit: max(maxCrashes, r.policy().Copies(stream)+1)}
 }
 
 func (r *Register) ageLocked(t time.Time) time.Duration {
@@ -111,35 +120,51 @@ func (r *Register) IsSuspect(stream lb.Stream) bool {
 	return s != nil && s.isSuspect()
 }
 
-// Barred returns the origins that a stream must not get. One failure short of a suspect, a stream may
-// have only one origin that it has not crashed, so its copies wait while the crashed ones are down.
+// Barred returns the origins that a stream must not get. A suspect gets only those that it has crashed.
+// Another stream that has just lost two origins risks one more at a time, so its copies wait.
 func (r *Register) Barred(state *fsm.State, stream lb.Stream) (barred []lb.OriginID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	s := r.currentLocked(stream)
-	if s == nil || len(s.crashed) < maxCrashes-1 {
+	if s == nil || (!s.isSuspect() && r.ageLocked(s.crashedAt) >= soon) {
+		s = r.newSeries(stream)
+	}
+
+	lost := r.lostByLocked(stream)
+	if len(s.crashed)+len(lost) < maxCrashes-1 {
 		return nil
 	}
 
 	p, _ := state.Placement(stream)
-	risksAnother := false
-	stillDown := 0
+	atRisk := 0
 	for _, o := range state.Origins() {
-		if !s.hasCrashed(&o) {
+		if s.hasCrashed(&o) {
+			continue
+		}
+
+		hasHadIt := p.StateOn(o.ID) != lb.Absent || slices.Contains(lost, o.ID)
+		if hasHadIt && o.State != lb.Down && !s.isSuspect() {
+			atRisk++
+		} else {
 			barred = append(barred, o.ID)
-			risksAnother = risksAnother || (o.State != lb.Down && p.StateOn(o.ID) != lb.Absent)
-		} else if o.State == lb.Down {
-			stillDown++
 		}
 	}
 
-	copiesWait := risksAnother && stillDown >= maxCrashes-1 && r.ageLocked(s.crashedAt) < soon
-	if s.isSuspect() || copiesWait {
+	if mustWait := atRisk > 0 && len(s.crashed)+atRisk >= s.limit; s.isSuspect() || mustWait {
 		return barred
 	}
 
 	return nil
+}
+
+// Confinement is [Register.Barred] for a planned move, which only a suspect is refused.
+func (r *Register) Confinement(state *fsm.State, stream lb.Stream) (barred []lb.OriginID) {
+	if !r.IsSuspect(stream) {
+		return nil
+	}
+
+	return r.Barred(state, stream)
 }
 
 // Threats counts, for each origin, the streams that a stream should keep away from. Those are the suspects

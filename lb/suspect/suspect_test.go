@@ -200,3 +200,73 @@ func TestOriginThatWasOnlyCutOffDoesNotCount(t *testing.T) {
 		}
 	})
 }
+
+func TestStreamWithCopiesCostsThreeOrigins(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		withFleet(t, func(f *fleet) {
+			killed := make(map[lb.OriginID]bool)
+
+			for range 8 {
+				_, _ = f.publish("copied") // it is refused while its origins are down
+				time.Sleep(time.Second)
+				lbtest.Feed(f, f.leases["copied"])
+				time.Sleep(time.Second)
+
+				for _, id := range f.crashAll("copied") {
+					killed[id] = true
+					f.kill(id)
+					if restarts {
+						f.start(id)
+					}
+				}
+			}
+
+			if len(killed) != 3 {
+				f.t.Errorf("with restarts = %t, it killed %v; want three origins", restarts, killed)
+			}
+		})
+	}
+}
+
+// crashAll ends all origins of a stream at once. Only its encoder has noticed that yet.
+func (f *fleet) crashAll(name string) (crashed []lb.OriginID) {
+	p, _, _ := f.Lookup(named(name))
+	for _, o := range f.Origins() {
+		if p.StateOn(o.ID) != lb.Absent {
+			crashed = append(crashed, o.ID)
+			f.dead.Store(o.ID, true)
+			f.FeedEnded(f.leases[name], o.ID, io.EOF)
+		}
+	}
+
+	return crashed
+}
+
+func TestSuspectIsNeitherMovedNorDrainedToAnotherOrigin(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		killed := f.rampage("bad", time.Second)
+		f.start(killed[0])
+		f.start("spare")
+		_, err := f.publish("bad")
+		f.must(err)
+
+		if err := f.Move(f.t.Context(), named("bad"), "spare"); err == nil || !strings.Contains(err.Error(), "placement forget") {
+			f.t.Errorf("move: %v; want a refusal with the way out", err)
+		}
+
+		f.must(f.Evacuate(f.t.Context(), killed[0], time.Time{}))
+		time.Sleep(5 * time.Second)
+
+		plan, err := f.PlanDrain(f.t.Context(), killed[0], 1)
+		if err != nil || plan[0].To != "" || !strings.Contains(plan[0].Reason, "suspected") {
+			f.t.Errorf("plan = %+v, %v; want it to stay, with the reason", plan, err)
+		}
+
+		f.start(killed[1])
+		time.Sleep(5 * time.Second)
+
+		if p, _, _ := f.Lookup(named("bad")); p.StateOn(killed[1]) != lb.Joining {
+			f.t.Errorf("placement = %+v; want a move to %s", p, killed[1])
+		}
+	})
+}

@@ -45,6 +45,11 @@ func (s *session) Watch(changed func()) {
 func (s *session) DialOrigin(ctx context.Context, origin lb.Origin) (net.Conn, error) {
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
+
+	if s.Request.Publish {
+		origin = s.connector.confirmed(ctx, origin)
+	}
+
 	s.dialled.Store(true)
 	conn, err := s.dial(ctx, origin)
 	if errors.Is(err, proxy.ErrUnreachable) && ctx.Err() == nil {
