@@ -22,6 +22,10 @@ func hardChanges() map[string]map[string]show {
 			"crash-with-flv": simple("plain", srt, killed),
 		},
 		"srs": {
+			"peer-stops-after-move": { // it forgets the numbers of HLS just after the edge has had the next origin's first segment
+				deployment: onePeer, edge: true, clip: "small-slices", encoder: rtmp, early: []protocol{rtmp, hls},
+				events: []event{{after: 6600 * time.Millisecond, action: move}, {after: 1700 * time.Millisecond, action: stopPeer, peer: encodersPeer}},
+			},
 			"loop":           simple("loop", rtmp, moved, later(moved)),
 			"slide":          simple("slide", rtmp, moved, later(moved)),
 			"small-slices":   {deployment: onePeer, stockH264: true, clip: "small-slices", encoder: rtmp, events: []event{moved, later(killed)}},

@@ -210,9 +210,6 @@ func (v *view) stored() *window {
 
 func (v *view) isInterrupted() bool { return v.failed || v.dropped }
 
-// isRelayed reports whether a peer has written the playlist: it has our hints.
-func (v *view) isRelayed() bool { return strings.Contains(v.last().URI, "srsx=") }
-
 func (w *window) targets(n int) time.Duration { return time.Duration(n*w.Target) * time.Second }
 
 func (p *playlist) hasMoved(fresh *view) bool {
@@ -237,6 +234,9 @@ func (p *playlist) hasRestarted(r Request, fresh *view) bool {
 	}
 	if before == nil || r.Sent.Before(before.advanced) {
 		return false
+	}
+	if _, hasForgotten := p.afterForgottenRun(before.window, fresh.window); hasForgotten {
+		return true
 	}
 	if next >= before.next() {
 		// MediaMTX starts again at 0 under new names, and may have reached the old number by now.

@@ -1,11 +1,14 @@
 package continuity_test
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/base64"
 	"fmt"
 	"iter"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -228,6 +231,41 @@ func TestPlaylistGoesOn(t *testing.T) {
 				p.require(a, playlist("a", 7, 10), "7 a7 a8 a9", playlist("a", 7, 10))
 				steps(p)
 			})
+		})
+	}
+}
+
+// relayed lists segments as a peer does, with a hint to their origin and the number of their run.
+func relayed(origin byte, run, first, next int) string {
+	query := "?srsx=" + base64.RawURLEncoding.EncodeToString(bytes.Repeat([]byte{origin}, 30))
+	if run > 0 {
+		query += "&srsxrun=" + strconv.Itoa(run)
+	}
+	return strings.ReplaceAll(playlist("s", first, next), ".ts", query)
+}
+
+// Upstream had moved the stream and given the next origin's first segment the number 10. Then it restarts.
+func TestEdgeRepeatsNothingWhenUpstreamForgetsItsNumbers(t *testing.T) {
+	for name, c := range map[string]struct {
+		first       int
+		after, want string
+	}{
+		"lower numbers":     {0, relayed('b', 0, 0, 2), "11 | s1"},
+		"nearly the same":   {8, relayed('b', 0, 8, 10), "11 | s9"},
+		"higher numbers":    {50, relayed('b', 0, 49, 52), "11 | s51"},
+		"nothing new":       {0, relayed('b', 0, 0, 1), "10 | s0"},
+		"at a third origin": {0, relayed('c', 0, 0, 2), "11 | s0 s1"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := cluster(t, 1)[0]
+			p.get(a, regexp.MustCompile(`SEQUENCE:\d+`).ReplaceAllString(relayed('b', 1, c.first, c.first+1), "SEQUENCE:10"))
+
+			for range 2 {
+				got := regexp.MustCompile(`\?\S+`).ReplaceAllString(outline(p.get(a, c.after)), "")
+				if got != c.want {
+					t.Errorf("%s: playlist = %q; want %q", name, got, c.want)
+				}
+			}
 		})
 	}
 }
