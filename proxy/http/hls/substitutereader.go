@@ -113,7 +113,7 @@ func (r *originReader) followLink(ctx context.Context, link playlistLink, last [
 			continue
 		}
 
-		text, err := textOfSubstitute(response)
+		text, err := r.textOfSubstitute(response)
 		if err != nil {
 			response.Close()
 			return nil, err
@@ -138,14 +138,23 @@ func (r *originReader) followLink(ctx context.Context, link playlistLink, last [
 	return nil, errNoSubstitute
 }
 
-func textOfSubstitute(response *http1.Response) ([]byte, error) {
-	if isDenial(response.Status) { // only a player that starts again can answer the challenge
+func (r *originReader) textOfSubstitute(response *http1.Response) ([]byte, error) {
+	// Only a player that starts again can answer a challenge. But an origin that refuses the publisher too
+	// undoes the move, and then the player must still be there.
+	if isDenial(response.Status) && r.hasTakenOver() {
 		return nil, errOtherFormat
 	}
 	if response.Status != http.StatusOK {
 		return nil, errNoSubstitute
 	}
 	return peekPlaylist(response)
+}
+
+// hasTakenOver reports whether the origin is the stream's primary, and the move there is over.
+func (r *originReader) hasTakenOver() bool {
+	placement, _, _ := r.server.config.Finder.Lookup(r.tracked.Stream)
+	isMoving := slices.ContainsFunc(placement.Copies, func(c lb.Copy) bool { return c.State == lb.Leaving })
+	return placement.Origin == r.origin.ID && !isMoving
 }
 
 // onlyRendition returns the link in the master playlist that l leads to, at the path file. own is the
