@@ -73,7 +73,7 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 		return err
 	}
 	if found.atOther {
-		r.sendOtherAddress(w)
+		r.sendOtherAddress(w, found.otherForm)
 		return nil
 	}
 	if found.location != "" {

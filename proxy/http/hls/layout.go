@@ -2,6 +2,7 @@ package hls
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"path"
@@ -25,10 +26,17 @@ const (
 	// otherAddressField marks a response whose playlist is at the other address. An edge gets it from
 	// upstream, and writes the Location with each viewer's own query.
 	otherAddressField = "X-Srsx-Other-Address"
+	// Its values. To srsx, MediaMTX's path "cam" is live/cam, but its playlist is /cam/index.m3u8.
+	otherSuffix = "1"
+	withoutApp  = "without-app"
 )
 
 // otherAddress returns the other path of a playlist, and the same as a relative reference.
-func otherAddress(file string) (absolute, relative string) {
+func otherAddress(file, form string) (absolute, relative string) {
+	if form == withoutApp {
+		absolute = "/" + path.Base(path.Dir(file)) + folderPlaylist
+		return absolute, "../.." + absolute
+	}
 	if stream, isFolder := strings.CutSuffix(file, folderPlaylist); isFolder {
 		return stream + namedPlaylist, "../" + path.Base(stream) + namedPlaylist
 	}
@@ -81,6 +89,27 @@ func (s *Server) hasOtherAddress(ctx context.Context, stream lb.Stream, o lb.Ori
 	return isMissing && profile.Known && mayExist && s.probeOtherAddress(ctx, o, out)
 }
 
+// hasOnePartPath reports whether an origin that has answered a request for /live/cam/index.m3u8 with a status
+// has the stream as "cam".
+func (s *Server) hasOnePartPath(ctx context.Context, stream lb.Stream, o lb.Origin, out *http1.OriginRequest, status int) bool {
+	isMissing := status >= http.StatusBadRequest && !isDenial(status)
+	if !isMissing || out.URL.Path != "/live/"+stream.Name+folderPlaylist || !s.isPublished(stream) {
+		return false
+	}
+	if profile := s.profileOf(o); !profile.OnePartPaths || profile.Playlists != kind.InFolder {
+		return false
+	}
+
+	file := url.URL{Path: "/" + stream.Name + folderPlaylist, RawQuery: out.URL.RawQuery}
+	reader := originReader{source: source{host: out.Host, header: out.Header}, server: s, origin: o}
+	response, err := reader.get(ctx, file, probeTimeout)
+	if err != nil {
+		return errors.Is(err, http1.ErrTimeout) // MediaMTX holds the request until its first segment is complete
+	}
+	response.Close()
+	return true
+}
+
 func (s *Server) probeOtherAddress(ctx context.Context, o lb.Origin, out *http1.OriginRequest) bool {
 	if isEntry(out.URL.Path) {
 		return s.probe(ctx, o, out, replaceSuffix(*out.URL, folderPlaylist, namedPlaylist))
@@ -108,10 +137,10 @@ func isAtOtherAddress(response *http1.Response) bool {
 	return response.Header.Get(otherAddressField) != ""
 }
 
-// sendOtherAddress redirects an admitted viewer.
-func (r *request) sendOtherAddress(w *http1.Writer) {
+// sendOtherAddress redirects an admitted viewer. form is a value of otherAddressField.
+func (r *request) sendOtherAddress(w *http1.Writer, form string) {
 	next := r.grantFor(r.stream, byRedirect)
-	file, location := otherAddress(identify.RawPath(r.URL))
+	file, location := otherAddress(identify.RawPath(r.URL), form)
 	next.file = file
 	r.session.grants.add(next)
 
@@ -121,7 +150,7 @@ func (r *request) sendOtherAddress(w *http1.Writer) {
 	w.Status = http.StatusFound
 	w.Header.Add("Location", location)
 	w.Header.Add("Cache-Control", "no-store") // the stream may move
-	w.Header.Add(otherAddressField, "1")
+	w.Header.Add(otherAddressField, form)
 }
 
 // wasRedirected reports whether the viewer was admitted to its stream at the other address, with the same

@@ -12,6 +12,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/origin/kind"
+	"srsx/test/origintest"
 	"srsx/test/playtest"
 )
 
@@ -24,7 +25,7 @@ func (l layouts) Of(o lb.Origin) kind.Profile {
 	if o.ID == "upstream" {
 		return kind.Profile{Known: true, Dialect: kind.Dialect{Playlists: kind.Either}}
 	}
-	return kind.Profile{Known: true, Dialect: kind.Dialect{Playlists: l(o)}}
+	return kind.Profile{Known: true, Dialect: kind.Dialect{Playlists: l(o), OnePartPaths: l(o) == kind.InFolder}}
 }
 
 func playlistAt(file string) http.HandlerFunc {
@@ -78,6 +79,23 @@ func TestPlaylistIsFoundAtItsOtherAddress(t *testing.T) {
 				t.Errorf("%s leads to %q; want %s with only the viewer's own query", c.asked, got, c.location)
 			}
 		})
+	}
+}
+
+func TestPrintedAddressLeadsToAPathOfOnePart(t *testing.T) {
+	t.Parallel()
+	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(playlistAt("/cam/index.m3u8"))})
+	with := playtest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) {
+		c.VHosts = c.VHosts.WithDialects(layouts(func(lb.Origin) kind.Layout { return kind.InFolder }))
+	}}
+	with.Upstream = playtest.StartWith(t, with)
+	openPublisher(t, with.Upstream, lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"})
+	with.Change = asEdge
+
+	for _, p := range []*playtest.Peer{with.Upstream, playtest.StartWith(t, with)} {
+		if text := p.Read(t, "/live/cam.m3u8"); !strings.Contains(text, "cam-1.ts") {
+			t.Errorf("playlist = %q; want that of the path cam", text)
+		}
 	}
 }
 

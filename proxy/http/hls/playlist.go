@@ -121,10 +121,11 @@ func (p *playlistProxy) relay(w *http1.Writer) error {
 		return p.writeFallback(w, sections)
 	}
 
+	other := response.Header.Get(otherAddressField)
 	switch {
-	case isAtOtherAddress(response) && !p.hinted:
+	case other != "" && !p.hinted, other == withoutApp: // MediaMTX's cookie check has added a hint
 		w.CORS = s.config.CORS.For(p.Request, p.stream, p.query)
-		p.sendOtherAddress(w)
+		p.sendOtherAddress(w, other)
 	case response.Status == http.StatusUnauthorized && p.session.served.Load(): // the player will answer the challenge
 		w.RelayError(response)
 	case response.Status >= http.StatusBadRequest:

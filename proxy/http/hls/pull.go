@@ -56,7 +56,8 @@ type entry struct {
 	selection   string       // the values of those fields in the request
 
 	// Playlists only.
-	atOther    bool // viewers go to the other address; see layout.go
+	atOther    bool   // viewers go to the other address; see layout.go
+	otherForm  string // the value of otherAddressField
 	media      m3u8.Summary
 	run        string // see hint
 	query      string // that upstream answered

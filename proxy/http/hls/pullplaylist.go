@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"srsx/lb"
@@ -153,6 +154,7 @@ func (p *playlistPull) read(ctx context.Context, pull *session) (text []byte, or
 	p.entry = p.newEntry(response)
 	if isAtOtherAddress(response) && p.hint.stream.IsZero() {
 		p.entry.atOther = true
+		p.entry.otherForm = strings.Clone(response.Header.Get(otherAddressField))
 		p.entry.location = ""
 		if response.Status != http.StatusNotFound { // only a 404 may get the last playlist
 			p.entry.status = http.StatusFound

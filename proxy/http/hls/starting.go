@@ -22,7 +22,11 @@ func (s *Server) fetch(ctx context.Context, via *session, h hint, out *http1.Ori
 		}
 
 		if s.hasOtherAddress(ctx, via.key.stream, origin, out, response.Status) {
-			response.Header.Set(otherAddressField, "1")
+			response.Header.Set(otherAddressField, otherSuffix)
+			return response, origin, nil
+		}
+		if s.hasOnePartPath(ctx, via.key.stream, origin, out, response.Status) {
+			response.Header.Set(otherAddressField, withoutApp)
 			return response, origin, nil
 		}
 

@@ -113,16 +113,21 @@ func startMixedMove(t *testing.T, from, to string, cache int64) mixedMove {
 	if err := m.Balancer.Move(t.Context(), stream, playtest.Static(m.next.Origin).ID); err != nil {
 		t.Fatal(err)
 	}
-	publisher, err := m.Router.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: true})
+	openPublisher(t, m.Peer, stream)
+	return m
+}
+
+func openPublisher(t *testing.T, p *playtest.Peer, stream lb.Stream) {
+	t.Helper()
+	publisher, err := p.Router.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { publisher.End(nil) })
 	waittest.Eventually(t, "the stream is published", func() bool {
-		placement, _, _ := m.Balancer.Lookup(stream)
+		placement, _, _ := p.Balancer.Lookup(stream)
 		return placement.Publishing
 	})
-	return m
 }
 
 // start returns the media playlist to which an address leads a new viewer.
@@ -184,6 +189,10 @@ func TestPlayerFollowsToAnotherKindWithMPEGTS(t *testing.T) {
 		}
 		if got := m.next.sessions.Load(); got > 2 {
 			t.Errorf("%d sessions at the next origin; want none for each poll", got)
+		}
+
+		if cuts, pending := m.Router.Cuts(playtest.Static(m.first.Origin).ID, time.Hour); len(cuts)+pending > 0 {
+			t.Errorf("cuts = %+v, and %d pending; want none", cuts, pending)
 		}
 
 		if strings.HasSuffix(t.Name(), "edge") {

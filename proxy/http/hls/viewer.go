@@ -114,9 +114,6 @@ func (r *request) findViewerID() string {
 
 // visitor describes the request for the table of viewers.
 func (r *request) visitor() visitor {
-	if r.isFromPeer() {
-		return visitor{}
-	}
 	hash := func(text string) uint64 {
 		if text == "" {
 			return 0
@@ -126,6 +123,10 @@ func (r *request) visitor() visitor {
 	// Without a fresh link, only a playlist's own address has the token that a new session needs.
 	isEntry := r.isPlaylist && !r.hinted
 	canBeAdmitted := isEntry || r.hint.fresh || !r.server.config.Guarded()
+	if r.isFromPeer() { // one session for its pull, which no viewer on its host shares
+		return visitor{marks: marks{agent: uint32(hash(proxy.HopHeader))}, mayOpen: r.isPlaylist && canBeAdmitted}
+	}
+
 	namesViewer := r.isPlaylist || r.viewerID != ""
 	return visitor{
 		marks:       marks{id: hash(r.viewerID), key: hash(r.revocable()), agent: uint32(hash(r.UserAgent())), playback: uint32(hash(r.playback()))},

@@ -142,3 +142,16 @@ func TestContextsOfSRSTellViewersApartWithinOneLimit(t *testing.T) {
 	}
 	lastLink(t, p, "/live/other.m3u8")
 }
+
+func TestEdgeSharesNoSessionWithAViewerOnItsHost(t *testing.T) {
+	t.Parallel()
+	p := playtest.Start(t, playtest.Answer(playlistAt("/live/cam.m3u8")))
+	for range 2 {
+		p.Read(t, "/live/cam.m3u8")
+		p.Do(t, http.MethodGet, "/live/cam.m3u8", proxy.HopHeader, "edge")
+	}
+
+	if all := p.Router.All(); len(all) != 2 || all[0].IsViewer() == all[1].IsViewer() {
+		t.Errorf("%d sessions; want one of the viewer and one of the edge", len(all))
+	}
+}
