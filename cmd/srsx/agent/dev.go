@@ -18,6 +18,7 @@ import (
 	"srsx/proxy/channel"
 	"srsx/proxy/channel/control"
 	"srsx/proxy/transport/hostnet"
+	"srsx/proxy/web/address"
 )
 
 // startDev runs the built-in origin on loopback and returns its registration.
@@ -73,13 +74,13 @@ func (a *agent) printDevHelp(w io.Writer) {
 	_, _ = fmt.Fprint(w, "\nsrsx is running with a built-in origin and a test clip. Ctrl-C stops it.\n\n")
 	line(web, "  player    "+web+"/")
 	line(system, "  console   "+system+"/")
-	line(rtmp, "  RTMP      "+rtmp+"/live/demo")
-	line(web, "  HTTP-FLV  "+web+"/live/demo.flv")
-	line(web, "  HLS       "+web+"/live/demo.m3u8")
+	line(rtmp, "  RTMP      "+rtmp+devAddress(address.RTMP, "demo"))
+	line(web, "  HTTP-FLV  "+web+devAddress(address.FLV, "demo"))
+	line(web, "  HLS       "+web+devAddress(address.HLS, "demo"))
 	line(rtmp, "\nPublish your own stream:\n  ffmpeg -re -f lavfi -i testsrc2=s=640x360:r=25 -f lavfi -i sine=440"+
-		" -c:v libx264 -g 25 -pix_fmt yuv420p -c:a aac -f flv "+rtmp+"/live/mine")
+		" -c:v libx264 -g 25 -pix_fmt yuv420p -c:a aac -f flv "+rtmp+devAddress(address.RTMP, "mine"))
 	if a.hasDevChannel(a.config) {
-		line(web, "\nThe channel live/channel shows that stream, and the clip when you stop it:\n  "+web+"/live/channel.flv")
+		line(web, "\nThe channel live/channel shows that stream, and the clip when you stop it:\n  "+web+devAddress(address.FLV, "channel"))
 	}
 
 	srsx := commandName(a.process.Args[0])
@@ -88,6 +89,12 @@ func (a *agent) printDevHelp(w io.Writer) {
 		addr = " -addr " + shellQuote(system)
 	}
 	line(system, "\nList the origins and the streams:\n  "+srsx+" origin list"+addr+"\n  "+srsx+" placement list"+addr+"\n")
+}
+
+// devAddress returns what follows the port in one kind of address of live/NAME.
+func devAddress(kind, name string) string {
+	all := address.Of(address.Request{Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: name}})
+	return all[slices.IndexFunc(all, func(a address.Address) bool { return a.Kind == kind })].Rest
 }
 
 // localURL returns a listener's URL for clients on this host, or "" if the listener is off.
