@@ -106,6 +106,8 @@ func (e everyStreamAt) Origin(lb.OriginID) (lb.OriginStatus, bool) {
 	return lb.OriginStatus{Origin: e.origin}, true
 }
 
+func (everyStreamAt) History(lb.Stream) []lb.Event { return nil }
+
 func TestARefusedPlayerLearnsTheSetting(t *testing.T) {
 	for status, refuse := range map[int]http.HandlerFunc{
 		http.StatusBadGateway:          func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },

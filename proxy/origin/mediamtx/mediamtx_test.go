@@ -24,9 +24,10 @@ func (c controlAPI) RoundTrip(r *http.Request) (*http.Response, error) {
 			{"name":"slate","ready":true,"available":true,"online":false,"source":null},
 			{"name":"broken","ready":false,"source":{"type":"rtspSource","id":""}},
 			{"name":"door","ready":false,"source":null}]}`,
+		"/v3/config/global/get": `{"hls":true,"hlsVariant":"mpegts"}`,
 		"/v3/config/paths/list": `{"items":[{"name":"broken"},{"name":"door","sourceOnDemand":true},{"name":"~^x","runOnDemand":"a"}]}`,
 	}[r.URL.Path]
-	if r.URL.Host != c.at || r.URL.Query().Get("itemsPerPage") == "" {
+	if r.URL.Host != c.at || (strings.HasSuffix(r.URL.Path, "/list") && r.URL.Query().Get("itemsPerPage") == "") {
 		return &http.Response{StatusCode: http.StatusFound, Body: http.NoBody}, nil
 	}
 	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(body))}, nil
@@ -52,6 +53,18 @@ func TestStreamsComeFromTheControlAPI(t *testing.T) {
 		})
 		if !slices.Equal(got, c.want) || errors.Is(err, kind.ErrUnsupported) != (c.want == nil) {
 			t.Errorf("%s: streams = %v, %v; want %v", name, got, err, c.want)
+		}
+	}
+}
+
+func TestHLSCountsAsFragmentedUnlessTheControlAPISaysOtherwise(t *testing.T) {
+	origin := lb.Origin{Endpoints: lb.Endpoints{API: []string{"m:2", "m:3"}}}
+	greeting := kind.Greeting{Header: http.Header{"Server": {"mediamtx"}}}
+
+	for control, want := range map[string]bool{"m:3": false, "off": true} {
+		id, _ := mediamtx.Kind{}.Identify(t.Context(), kind.Client{Origin: origin, Transport: controlAPI{control}}, greeting)
+		if got := (mediamtx.Kind{}).Dialect(id).FragmentedHLS; got != want {
+			t.Errorf("Control API %s: fragmented = %t; want %t", control, got, want)
 		}
 	}
 }

@@ -200,6 +200,9 @@ func TestFailedLookupRemovesNothing(t *testing.T) {
 		for _, broken := range []string{"", "ip4", "ip6", "ip"} {
 			s.set(func() { s.broken = broken })
 			s.requireAfter(time.Minute, both...)
+			if failures := s.keeper.Failures(); (broken == "" && len(failures) > 0) || (broken == "ip" && len(failures) != 1) {
+				s.Errorf("with %q broken, doctor gets %q", broken, failures)
+			}
 		}
 		s.set(func() { s.broken = "" })
 		s.publish()
