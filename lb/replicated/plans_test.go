@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/lbtest"
 )
@@ -104,4 +105,38 @@ func TestDrainKeepsPlayersThatHaveJustCome(t *testing.T) {
 			t.Errorf("%d streams went to the origin of the same kind; want 12", b.Streams)
 		}
 	})
+}
+
+func TestCopiesAndFailoversPreferTheKindThatPlayersNeed(t *testing.T) {
+	for name, act := range map[string]func(*testing.T, *peer, lb.Lease){
+		"copy": func(_ *testing.T, p *peer, _ lb.Lease) { p.SetPolicy(twoCopies()) },
+		"failover": func(t *testing.T, p *peer, l lb.Lease) {
+			t.Helper()
+			if _, err := p.Acquire(t.Context(), lb.Want{Stream: l.Placement.Stream, Publish: true, Movable: true}); err != nil {
+				t.Fatal(err)
+			}
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newBusyOrigin(t)
+			f.hasFLV.Store(true)
+			time.Sleep(5 * time.Second)
+			if name == "failover" {
+				_, err := f.peers[0].Propose(t.Context(), fsm.SetUp{ID: "a", Incarnation: f.leases[0][0].Origin.Incarnation})
+				must(t, err)
+			}
+
+			for i, p := range f.peers {
+				for _, l := range f.leases[i] {
+					act(t, p, l)
+				}
+			}
+			time.Sleep(5 * time.Second)
+
+			b, _ := f.peers[0].Origin("b")
+			if c, _ := f.peers[0].Origin("c"); b.Streams == 0 || c.Streams > 0 {
+				t.Errorf("%s: %d streams at the same kind, and %d at the other; want none there", name, b.Streams, c.Streams)
+			}
+		})
+	}
 }

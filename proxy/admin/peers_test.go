@@ -14,6 +14,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/doctor"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
@@ -126,4 +127,23 @@ func TestTrafficSaysHowManyStreamsItLeavesOut(t *testing.T) {
 	if got, _ := body["data"].(map[string]any); got["unlisted"] != 3.0 {
 		t.Errorf("unlisted = %v; want 3", got["unlisted"])
 	}
+}
+
+type withoutMajority struct{ lb.Balancer }
+
+func (withoutMajority) Decisive() error { return fmt.Errorf("%w: no majority", lb.ErrUndecided) }
+
+func TestDoctorNamesTheOutageOfAnotherPeer(t *testing.T) {
+	q := start(t, func(c *admin.Config) {
+		c.Node = "q"
+		c.Balancer = withoutMajority{c.Balancer}
+	})
+	p := start(t, func(c *admin.Config) {
+		c.Diagnose = func(context.Context) []doctor.Finding { return nil }
+		c.AskPeers = func(_ context.Context, question []byte, _ ...lb.Stream) iter.Seq2[string, []byte] {
+			return func(yield func(string, []byte) bool) { yield("q", q.Server.Peers().Answer(question)) }
+		}
+	})
+
+	p.awaitAnswer(t, "GET", "/api/v1/doctor", "", "do:run srsx doctor at q level:warn what:places no new stream: no majority")
 }

@@ -4,12 +4,15 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"srsx/proxy/admin/doctor"
 	"srsx/test/agenttest"
+	"srsx/test/mediatest"
+	"srsx/test/origintest"
 	"srsx/test/waittest"
 )
 
@@ -72,6 +75,59 @@ func TestDoctorShowsWhatThePeerKnows(t *testing.T) {
 	for check, want := range map[string]string{"certificate": "from ACME", "traces": "401", "log": "systemd not notified", "capacity": "connections"} {
 		waittest.Eventually(t, "a finding about "+check, func() bool { return strings.Contains(warningsOf(t, p, check), want) })
 	}
+}
+
+func awaitWarning(t *testing.T, p *agenttest.Peer, check, want string) {
+	t.Helper()
+	waittest.Eventually(t, "a finding about "+check, func() bool { return strings.Contains(warningsOf(t, p, check), want) })
+}
+
+func TestDoctorNamesACertificateThatNoLongerLoads(t *testing.T) {
+	t.Parallel()
+	p := startTLSPeer(t)
+	if err := os.WriteFile(p.file, []byte("half written"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	awaitWarning(t, p.Peer, "certificate", "the old one stays in use")
+}
+
+func TestDoctorNamesAnOriginThatRefusesAMovedStream(t *testing.T) {
+	t.Parallel()
+	p := agenttest.Start(t, agenttest.Options{})
+	first := p.StartOrigin(t, origintest.Config{})
+	p.Publish(t, "cam")
+	p.StartOrigin(t, origintest.Config{DeviceID: "strict", Script: origintest.Script{RefusePublish: &origintest.Status{Code: "NetStream.Publish.Denied"}}})
+
+	p.MustRun(t, "origin", "drain", first.Server(), "-yes")
+	awaitWarning(t, p, "log", "did not take a moved or copied stream; origin_name: strict")
+}
+
+func TestDoctorNamesAStreamInTrouble(t *testing.T) {
+	t.Parallel()
+	p := agenttest.Start(t, agenttest.Options{})
+	p.StartOrigin(t, origintest.Config{})
+	silent, err := p.Connect(t, "")
+	if err == nil {
+		err = silent.Publish("cam")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+
+	pattern := mediatest.NewPattern("cam")
+	tags := pattern.Head()
+	for range 50 {
+		tags = append(tags, pattern.Next())
+	}
+	for _, tag := range tags {
+		if err := silent.WriteTag(tag); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	awaitWarning(t, p, "streams", "in trouble: live/cam")
 }
 
 func TestDoctorSaysWhyAPeerIsInsecure(t *testing.T) {
