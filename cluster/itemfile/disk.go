@@ -49,6 +49,21 @@ func (d *Disk) Preload() error {
 	return nil
 }
 
+// Poll is Preload for a process that follows the file. It reports whether there may be new items since the last call.
+func (d *Disk) Poll() (items fsm.Tables, changed bool, err error) {
+	file := d.file
+	size := d.parsed.size
+	if err := d.readOn(); err != nil {
+		return items, false, err
+	}
+
+	return d.parsed.tables.Copy(), d.file != file || d.parsed.size != size, nil
+}
+
+// IsTorn reports whether the last Preload or Poll has ignored the end of the file. After a crash, that is a
+// change which was never confirmed. It cannot be told from a file that was cut or damaged later.
+func (d *Disk) IsTorn() bool { return d.parsed.isTorn }
+
 // readOn parses what was appended since the last call, or the whole file if it was replaced.
 func (d *Disk) readOn() error {
 	if !d.isCurrent() {

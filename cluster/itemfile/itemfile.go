@@ -60,6 +60,7 @@ type contents struct {
 	tables fsm.Tables
 	frames int
 	size   int64 // bytes
+	isTorn bool  // an incomplete or damaged frame follows
 }
 
 // decode parses the bytes that follow c.size.
@@ -69,6 +70,7 @@ func (c *contents) decode(content []byte) error {
 	for {
 		payload, rest, err := cutFrame(content)
 		if errors.Is(err, errTorn) && c.frames >= atomicFrames {
+			c.isTorn = len(content) > 0
 			return nil
 		}
 		if err != nil {

@@ -2,6 +2,7 @@ package shared
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,6 +15,8 @@ import (
 type Disk interface {
 	// Load returns what the previous run has saved. The address is empty if its release saved none.
 	Load() (items fsm.Tables, owner, address string, err error)
+	// Poll returns what another process has saved, and whether that may have changed since the last call.
+	Poll() (items fsm.Tables, changed bool, err error)
 	// Label sets the owner and the address for the following writes.
 	Label(owner, address string)
 	// Append makes the changed items durable. all includes them.
@@ -127,6 +130,29 @@ func (s *Store) Close() error {
 	s.saver.closed = true
 
 	return err
+}
+
+// FollowDisk takes the deletions that another process saves, until ctx ends. Revocations then still reach the
+// sessions of a process that has lost its successor. Call it after Close, for a store with a disk.
+func (s *Store) FollowDisk(ctx context.Context) {
+	for receive(ctx, time.After(time.Second)) {
+		saved, changed, err := s.saver.disk.Poll()
+		if err != nil || !changed { // the process that owns the disk reports its faults
+			continue
+		}
+
+		var tombstones []fsm.Item
+		known := s.Tables()
+		for item := range known.Missing(saved) {
+			if _, exists := known.Get(item.Table, item.Key); exists && item.Value == "" {
+				tombstones = append(tombstones, item)
+			}
+		}
+
+		s.mu.Lock()
+		s.learn(slices.Values(tombstones))
+		s.mu.Unlock()
+	}
 }
 
 // ForSuccessor returns the items that the next process needs besides the disk. Call it after Close.

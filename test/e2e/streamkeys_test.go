@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"srsx/proxy/admin"
@@ -114,9 +115,11 @@ func TestStreamKeyIsAWholeSRTStreamID(t *testing.T) {
 	}
 }
 
-func TestRevocationEndsASessionOfTheOldProcess(t *testing.T) {
-	t.Parallel()
-	p := install(t, peertest.Options{})
+// restartUnderAKeyedEncoder returns the ID of the encoder's key, and the old process, which still serves it.
+func restartUnderAKeyedEncoder(t *testing.T) (p *installed, id string, old int) {
+	t.Helper()
+
+	p = install(t, peertest.Options{})
 	origin := origintest.Start(t, origintest.Config{Register: p.Register()})
 	p.AwaitOrigins(t, 1)
 	key := createKey(t, p.Peer, admin.KeyRequest{Stream: "live/studio"})
@@ -129,12 +132,39 @@ func TestRevocationEndsASessionOfTheOldProcess(t *testing.T) {
 	}
 	t.Cleanup(encoder.Close)
 	go func() { _ = encoder.Send(t.Context(), mediatest.NewPattern("studio")) }()
-	old := p.restart(t)
+	old = p.restart(t)
 	if origin.Streams() != 1 {
 		t.Fatal("the restart has ended the stream")
 	}
-	revokeKey(t, p.Peer, key.ID)
+
+	return p, key.ID, old
+}
+
+func TestRevocationEndsASessionOfTheOldProcess(t *testing.T) {
+	t.Parallel()
+
+	p, id, old := restartUnderAKeyedEncoder(t)
+	revokeKey(t, p.Peer, id)
 	requireGone(t, old)
+}
+
+func TestRevocationReachesAProcessThatHasLostItsSuccessor(t *testing.T) {
+	t.Parallel()
+
+	p, id, old := restartUnderAKeyedEncoder(t)
+	if err := syscall.Kill(p.pid, syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	requireGone(t, p.pid)
+	waittest.Eventually(t, "the old process knows", func() bool { return strings.Contains(p.log(t), "sessions over TCP go on") })
+
+	next := peertest.Start(t, peertest.Options{DataDir: p.DataDir})
+	if !runs(old) {
+		t.Fatal("the crash has ended the stream")
+	}
+
+	revokeKey(t, next, id)
+	waittest.Eventually(t, "the old process ends", func() bool { return !runs(old) })
 }
 
 func TestConsoleManagesKeysAndPlaysALockedStream(t *testing.T) {

@@ -168,7 +168,7 @@ func (a *agent) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	err = a.openStore(disk)
+	err = a.openStore(ctx, disk)
 	if err != nil {
 		return err
 	}

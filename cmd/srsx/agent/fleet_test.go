@@ -113,3 +113,31 @@ func TestMemberThatCannotSaveIsNamed(t *testing.T) {
 		t.Errorf("after the repair: exit %d, %s", code, errs)
 	}
 }
+
+func TestFileOfItemsThatIsCutOffGetsAWarning(t *testing.T) {
+	t.Parallel()
+
+	dir := t.TempDir()
+	p := startWithoutOrigin(t, "", "-data-dir", dir)
+	createKey(t, p, "live/cam")
+	stopPeer(t, p)
+
+	p = startWithoutOrigin(t, "", "-data-dir", dir)
+	if _, doctor, _ := p.Run("doctor", "-format", "wide"); strings.Contains(doctor, "may be lost") {
+		t.Errorf("a whole file gets a warning:\n%s", doctor)
+	}
+	stopPeer(t, p)
+
+	file := filepath.Join(dir, "shared-state")
+	info, err := os.Stat(file)
+	if err == nil {
+		err = os.Truncate(file, info.Size()-1)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	requireSaid(t, startWithoutOrigin(t, ""), "snapshot restore "+file, "is cut off")
+	_, doctor, _ := startWithoutOrigin(t, "", "-data-dir", dir).Run("doctor", "-format", "wide")
+	requireTexts(t, "doctor", doctor, "may be lost")
+}

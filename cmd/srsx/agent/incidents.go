@@ -45,6 +45,8 @@ func incidentSteps() map[string]string {
 
 		"not restarted, this process goes on": "correct what the new process has logged, and send SIGUSR2 again",
 
+		"the last changes of keys or rules may be lost": "check srsx key list and srsx config history, and repeat what is missing",
+
 		"changed certificates do not load; the old ones stay in use": checkTLS,
 
 		"this peer belongs to a cluster and runs without it: start it with -lb raft": "restart it with -lb raft, or with an empty -data-dir",

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"srsx/cluster/itemfile"
 	"srsx/cmd/srsx/reconfig"
 	"srsx/fsm"
 	"srsx/lb"
@@ -27,13 +28,18 @@ func Schema() shared.Schema {
 }
 
 // openStore puts the items of the previous run in force.
-func (a *agent) openStore(disk shared.Disk) (err error) {
+func (a *agent) openStore(ctx context.Context, disk *itemfile.Disk) (err error) {
 	c := shared.Config{Schema: Schema(), Cluster: a.config.ClusterName, Log: a.log}
 	if a.config.Clustered() {
 		c.Backend = shared.Raft
 	} else if a.config.LB == "redis" {
 		c.Backend = shared.Redis
 		c.Address = a.config.RedisServer.Locate(c.Cluster)
+	}
+
+	isOnlyCopy := c.Backend == ""
+	if disk.IsTorn() && isOnlyCopy && a.predecessor == nil { // a predecessor may have been writing
+		a.log.WarnContext(ctx, "the last changes of keys or rules may be lost", "err", "the end of "+disk.Path()+" is cut off or damaged")
 	}
 
 	a.store, err = shared.Open(c, disk)

@@ -109,6 +109,7 @@ func (a *agent) drainAfterHandover(ctx context.Context, next *handover.Successor
 		if ctx.Err() == nil {
 			a.log.WarnContext(ctx, "the process that had taken over has ended: sessions over TCP go on", "pid", next.PID)
 			a.closeUDP() // no process reads these ports now, and a fresh one needs them
+			a.store.FollowDisk(ctx)
 		}
 		return nil
 	})

@@ -49,9 +49,15 @@ func (c call) mergePath() string {
 func restoreSnapshot(ctx context.Context, c call) error {
 	path := c.Args().First()
 	if _, err := readSnapshot(path); err != nil {
-		items, _, _ := itemfile.Read(path)
-		if items.Len() == 0 {
+		disk := itemfile.NewDisk(path)
+		defer disk.Close()
+
+		items, _, itemsErr := disk.Poll()
+		if itemsErr != nil || items.Len() == 0 {
 			return err // do not send a corrupt file to the cluster
+		}
+		if disk.IsTorn() {
+			c.note("srsx: warning: the end of %s is cut off or damaged, so the last changes of keys or rules may be missing", path)
 		}
 
 		return c.restoreItems(ctx, items)
