@@ -259,13 +259,18 @@ func (m *accessModel) recover() {
 	m.repair()
 	waittest.Within(m.t, time.Minute, "all peers confirm a change", func() bool { return m.createAt("live/cam0") })
 
+	if wrong := m.violation(); wrong != "" {
+		m.t.Fatalf("after the repair, %s", wrong)
+	}
+
+	// A peer may confirm the new key before it has put older rules in force, or got back what a flush has lost.
 	for viewer := range m.refused {
 		m.refused[viewer] = nil
 	}
+	waittest.Eventually(m.t, "the named peers catch up", func() bool { return m.violation() == "" })
 
 	for _, p := range m.peers {
-		if viewer := m.valid[m.random.IntN(len(m.valid))]; !m.admits(p, viewer) {
-			m.t.Fatalf("%s refuses the valid key %+v", p.Node, viewer)
-		}
+		viewer := m.valid[m.random.IntN(len(m.valid))]
+		waittest.Eventually(m.t, fmt.Sprintf("%s admits the valid key %+v", p.Node, viewer), func() bool { return m.admits(p, viewer) })
 	}
 }
