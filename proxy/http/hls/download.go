@@ -119,12 +119,16 @@ func (d *downloads) ViewerLink() (link meter.Link, behind time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	isBusy := d.requests > 0
+	isKnown := false
+	unsent := 0
 	for i, conn := range d.conns {
 		info := tcpinfo.Of(conn)
 		if !info.Known {
 			d.conns[i] = nil
 		}
 		isBusy = isBusy || info.Unsent > 0 || info.InFlight > 0
+		isKnown = isKnown || info.Known
+		unsent += info.Unsent
 		link.RoundTrip = cmp.Or(link.RoundTrip, info.RoundTrip)
 		link.Packets += info.Sent
 		link.Lost += info.Retransmitted
@@ -137,6 +141,11 @@ func (d *downloads) ViewerLink() (link meter.Link, behind time.Duration) {
 
 	link.Resting = true
 	link.Stale = d.isStale()
+
+	if waitsForUpstream := isKnown && unsent == 0 && d.requests > 0; waitsForUpstream {
+		link.Stale = link.Stale || d.debt > d.length
+		return link, 0
+	}
 
 	return link, d.debt
 }

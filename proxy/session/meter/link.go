@@ -39,7 +39,7 @@ type Link struct {
 
 	// Resting means that a viewer expects no media unless it asks, as in a pause or by HLS.
 	Resting bool
-	// Stale means that a viewer keeps asking for a playlist whose next segment is overdue.
+	// Stale means that a viewer asks for a segment that upstream should have listed or sent by now.
 	Stale bool
 }
 

@@ -83,7 +83,7 @@ func (all *deliveries) judge(peer string) (f Finding) {
 
 		switch {
 		case d.idle >= starvedAfter && d.protocol == "hls":
-			f = findingf(OriginSlow, "The encoder sends steadily, but the viewers by hls at %s have got no new segment for over %d s. Check the origin's disk, and that the encoder sends key frames.",
+			f = findingf(OriginSlow, "The encoder sends steadily, but the viewers by hls at %s have waited for segments for over %d s. Check the origin's disk and network, and that the encoder sends key frames.",
 				peer, d.idle)
 		case d.idle >= starvedAfter:
 			f = findingf(OriginSlow, "The encoder sends steadily, but the viewers by %s at %s have got no media for %d s. Check that the origin serves the stream by that protocol.",

@@ -127,8 +127,8 @@ func (s *source) learn(r *SourceReading) {
 	rate := float32(ratio(float64(r.Flow.Bytes), r.Elapsed.Seconds()))
 	switch {
 	case s.age < settleSamples:
-		s.rate = rate
-	case rate > 0:
+		s.rate = max(s.rate, rate)
+	case rate > 0 && !r.Encoder.Blocked: // otherwise the origin sets the pace
 		s.rate = smooth(s.rate, rate)
 	}
 }

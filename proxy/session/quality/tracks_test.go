@@ -124,6 +124,18 @@ func TestSegmentsBehindALostOneAreNotLost(t *testing.T) {
 	}
 }
 
+func TestQueueKeepsItsLengthWhileTheEncoderIsHeldBack(t *testing.T) {
+	var src source
+
+	for _, bytes := range []int64{3e6, 0, 1000, 1000} {
+		src.add(&SourceReading{Elapsed: time.Second, Flow: meter.Flow{Bytes: bytes}, Encoder: meter.Link{Blocked: true}, Origin: meter.Link{Backlog: 3e6}})
+	}
+
+	if got := src.window().totals().originQueue; got != time.Second {
+		t.Errorf("%s of media wait; want the second that has come", got)
+	}
+}
+
 func TestEachOriginIsBlamedForItsOwnTime(t *testing.T) {
 	src := &source{entry: &sessions.Entry{}}
 
