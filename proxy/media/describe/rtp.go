@@ -135,7 +135,6 @@ func IsRTP(b []byte) bool {
 // RTP reads the header of a packet (RFC 3550, section 5.1), which SRTP does not encrypt. The size of the
 // picture and its key frames are in the payload, and stay unknown.
 func (r *Reader) RTP(b []byte) (p RTPPacket) {
-	const maxDropout, maxMisorder = 3000, 1000 // packets; beyond them, the source has started again (annex A.1)
 	if !IsRTP(b) {
 		return p
 	}
@@ -146,10 +145,11 @@ func (r *Reader) RTP(b []byte) (p RTPPacket) {
 	sequence := binary.BigEndian.Uint16(b[2:])
 	timestamp := binary.BigEndian.Uint32(b[4:])
 	gap := int(int16(sequence - s.next))
-	if gap < 0 && gap > -maxMisorder {
+	isSameRun := s.continuesWith(gap, timestamp)
+	if gap < 0 && isSameRun {
 		return p
 	}
-	if gap > 0 && gap < maxDropout {
+	if gap > 0 && isSameRun {
 		p.Missing = gap
 	}
 	p.Continues = timestamp == s.last && !isNew
@@ -170,6 +170,20 @@ func (r *Reader) RTP(b []byte) (p RTPPacket) {
 	}
 	t.meter.addBytes(payloadSize(b))
 	return p
+}
+
+// continuesWith is false if the source has started again. The bounds of RFC 3550, annex A.1, are in packets,
+// and less than a long line's round trip at a high bit rate. So a timestamp nearby counts too.
+func (s *rtpSource) continuesWith(gap int, timestamp uint32) bool {
+	const maxDropout, maxMisorder, maxSeconds = 3000, 1000, 10
+
+	elapsed := int64(int32(timestamp - s.last))
+	limit := maxSeconds * int64(s.clock)
+	if gap < 0 {
+		return gap > -maxMisorder || (elapsed < 0 && elapsed > -limit)
+	}
+
+	return gap < maxDropout || (elapsed > 0 && elapsed < limit)
 }
 
 func kindOf(isVideo bool) string { //nolint:revive // the flag is the value to name

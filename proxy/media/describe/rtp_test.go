@@ -61,6 +61,20 @@ func TestRTPIsDescribedByItsHeaders(t *testing.T) {
 	}
 }
 
+func TestLossIsCountedAtAHighBitRate(t *testing.T) {
+	var r describe.Reader
+	r.SetFormats(describe.FormatsOf([]byte(answer)))
+
+	missing := 0
+	for _, sequence := range []uint16{0, 5000, 3000, 5001} { // an outage of 2 s, and a late repair
+		missing += r.RTP(rtpPacket(96, sequence, 36*uint32(sequence), 1200)).Missing
+	}
+
+	if missing != 4999 {
+		t.Errorf("%d packets are missing; want 4999", missing)
+	}
+}
+
 func FuzzRTP(f *testing.F) {
 	f.Add([]byte(answer), rtpPacket(96, 1, 0, 10), rtpPacket(96, 2, 90_000, 10))
 	f.Add([]byte("a=rtpmap:8 PCMA/1"), rtpPacket(8, 1, 0, 0), rtpPacket(8, 9, 1<<31, 0))

@@ -217,7 +217,6 @@ func (v *Viewer) repairLocked(lost *rtcp.TransportLayerNack, out *datagram.Sende
 		pair.Range(func(sequence uint16) bool {
 			if index, ok := o.find(sequence); ok && o.credit > 0 {
 				o.credit--
-				v.feedback.requested++
 				if k == Video {
 					v.selector.resent++
 				}
@@ -232,6 +231,8 @@ func (v *Viewer) resendLocked(o *output, b []byte, index uint64, out *datagram.S
 	if b == nil || !o.rewriteHeader(b, index) {
 		return
 	}
+
+	v.feedback.requested++ // a packet that the pull lacks too says nothing of the viewer's link
 	if sealed, err := v.out.EncryptRTP(nil, b, nil); err == nil {
 		v.send(sealed, out)
 	}
