@@ -18,7 +18,7 @@ func (k Keys) SurplusLocks() int {
 
 // UnusedLocks returns the streams with a prefix of their short names that have a lock but no key in a
 // direction. It reads all locks of that direction.
-func (k Keys) UnusedLocks(prefix string, publish bool) (streams []lb.Stream) {
+func (k Keys) UnusedLocks(prefix string, publish bool) (streams []lb.Stream) { //nolint:revive // publish is the direction
 	for lock := range k.store.Tables().Scan(lockTable, directionOf(publish)) {
 		stream, _ := lb.ParseStream(lock.Value) // Create has written it
 		if strings.HasPrefix(stream.Short(), prefix) && len(k.IDsOf(stream, publish, 1)) == 0 {
@@ -53,7 +53,7 @@ func (i *Issuer) OpenUnused(ctx context.Context, streams []lb.Stream, publish bo
 	return opened, last, i.store.Commit() // an earlier call may have failed to save them
 }
 
-func (k Keys) planOpen(streams []lb.Stream, publish bool) (writes []lb.ItemWrite) {
+func (k Keys) planOpen(streams []lb.Stream, publish bool) (writes []lb.ItemWrite) { //nolint:revive // publish is the direction
 	for _, stream := range streams {
 		lock, _ := k.store.Tables().Get(lockTable, lockOf(stream, publish))
 		if lock.Value == stream.String() && len(k.IDsOf(stream, publish, 1)) == 0 {
