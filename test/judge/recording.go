@@ -12,6 +12,8 @@ import (
 type Recording struct {
 	mu       sync.Mutex // guards the fields below
 	data     []byte
+	pending  [][]byte // after data; copying a long recording as it grows would stall its viewer
+	size     int
 	arrivals []arrival
 	seams    []int // offsets of announced discontinuities
 	stopped  time.Time
@@ -33,8 +35,9 @@ func (r *Recording) Write(p []byte) (int, error) {
 func (r *Recording) Add(p []byte, at time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.data = append(r.data, p...)
-	r.arrivals = append(r.arrivals, arrival{end: len(r.data), at: at})
+	r.pending = append(r.pending, slices.Clone(p))
+	r.size += len(p)
+	r.arrivals = append(r.arrivals, arrival{end: r.size, at: at})
 }
 
 // Discontinuity notes that timestamps may start again with the next bytes, as after
@@ -42,7 +45,7 @@ func (r *Recording) Add(p []byte, at time.Time) {
 func (r *Recording) Discontinuity() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.seams = append(r.seams, len(r.data))
+	r.seams = append(r.seams, r.size)
 }
 
 // Stop notes until when the viewer watched. The time since its last frame then counts as a pause.
@@ -59,6 +62,13 @@ func (r *Recording) Bytes() []byte { return r.snapshot().data }
 func (r *Recording) snapshot() *Recording {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
+	r.data = slices.Grow(r.data, r.size-len(r.data))
+	for _, p := range r.pending {
+		r.data = append(r.data, p...)
+	}
+	r.pending = nil
+
 	return &Recording{data: slices.Clip(r.data), arrivals: slices.Clip(r.arrivals), seams: slices.Clip(r.seams), stopped: r.stopped}
 }
 

@@ -134,6 +134,10 @@ var traffic = semaphore.NewWeighted(capacity)
 // runOnLines is run, once the machine has room for the show.
 func runOnLines(t *testing.T, s show, flags string) *performance {
 	weight := s.mbit * (1 + len(s.viewers()))
+	if s.uses(realorigin.SRS) {
+		weight += capacity / 8 // it transcodes the sound
+	}
+
 	if s.browser {
 		weight += capacity / 3
 	}
@@ -210,6 +214,27 @@ func TestHardLines(t *testing.T) {
 			}
 
 			shows[fmt.Sprintf("far-%s-%s", place, by)] = s
+		}
+	}
+
+	runEach(t, map[realorigin.Kind]map[string]show{realorigin.SRS: shows})
+}
+
+// Each outage ends just after an attempt of TCP, so media stays away for almost twice as long.
+func TestHardLinesWithOutages(t *testing.T) {
+	t.Parallel()
+
+	shows := make(map[string]show)
+	for place, name := range map[string]leg{"encoder": encodersLine, "origin": originsLine, "edge": edgesLine, "viewer": viewersLine} {
+		for _, length := range []time.Duration{4 * time.Second, 8 * time.Second, 15 * time.Second} {
+			s := far(name, line{}, 2, rtmp, rtmp, event{action: outage, leg: name, length: length})
+			s.edge = true
+			s.only = []protocol{flv, hls, webRTC}
+			shows[fmt.Sprintf("%s-%v", place, length)] = s
+
+			s.httpTS = true
+			s.only = []protocol{ts}
+			shows[fmt.Sprintf("%s-%v-TS", place, length)] = s
 		}
 	}
 

@@ -48,6 +48,10 @@ func (s *show) setUp(t *testing.T) *stage {
 		origins = append(origins, entry(id, at.origin.Kind, st.origins[id].Ports))
 		at = s.atOtherOrigin()
 	}
+	if s.isMixed() { // the stream must start at the same kind as at the origin alone
+		origins[0] = strings.Replace(origins[0], "{", "{weight: 1000, ", 1)
+	}
+
 	for _, name := range s.peers() {
 		st.peers[name] = newPeer(t, name, st.hosts[name])
 		if name != edgePeer {
