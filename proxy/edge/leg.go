@@ -222,4 +222,7 @@ func (l *leg) reportSilence() {
 	defer l.mu.Unlock()
 	l.silenceLimit = min(2*l.silenceLimit, maxSilence)
 	l.upstream.Stalled(errSilent)
+	if !l.closed {
+		l.silent.Reset(l.silenceLimit) // its replacement may be silent too
+	}
 }

@@ -71,7 +71,7 @@ func (w *world) send(event failover.Event) {
 	switched := 0
 	for _, c := range w.conns {
 		perOrigin[c.origin.ID]++
-		w.require(perOrigin[c.origin.ID] == 1, "an origin has one connection")
+		w.require(!w.publish || perOrigin[c.origin.ID] == 1, "a publisher has one connection to an origin")
 		if c.switched {
 			switched++
 		}

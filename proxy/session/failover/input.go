@@ -10,7 +10,7 @@ import (
 	"srsx/proxy"
 )
 
-// A player has at most two upstreams: the current one, and in a planned move the next one.
+// A player has at most two upstreams: the current one, and the next one in a planned move or after a silence.
 
 // MeetingWait bounds the wait for a player's current upstream to reach the frame at which the next
 // one starts. Protocols pass it to [Ready].
@@ -41,6 +41,10 @@ func (m *Machine) reviewInput(targets proxy.Targets) {
 	}
 
 	if targets.Role(current.origin.ID) == proxy.Gone {
+		if next := m.next(); next != nil && next.origin.ID == current.origin.ID {
+			m.close(next)
+		}
+
 		m.doubt(current, proxy.ErrOriginLost)
 		return
 	}

@@ -251,7 +251,13 @@ func TestStalledOriginIsKeptUntilThereIsABetterOne(t *testing.T) {
 		s.recovered(1, "a").send(failover.Flowing{ID: 1}).wantRest()
 
 		s = stall()
-		s.recovered(1, "a").wait(time.Second).want("Close 1, Open 2 a") // its connection has not survived
+		s.recovered(1, "a").wait(time.Second) // its connection has not survived
+		if publish {
+			s.want("Close 1, Open 2 a")
+		} else {
+			s.want("")
+			s.wait(6 * time.Second).want("Open 2 a") // as long again as the origin was away
+		}
 
 		s = stall()
 		s.recovered(1, "b").want("Open 2 b")
@@ -269,6 +275,19 @@ func TestStalledOriginIsKeptUntilThereIsABetterOne(t *testing.T) {
 	}
 }
 
+func TestPlayerKeepsASilentConnectionUntilTheNextOneIsReady(t *testing.T) {
+	silent := func() *script {
+		s := newScript(t, false)
+		s.send(failover.Stalled{ID: 1, Err: errReset}).recovered(1, "a").wait(time.Second)
+		s.send(failover.Opened{ID: 2}).want("Recover a, Open 2 a, Prepare 2")
+
+		return s
+	}
+
+	silent().send(failover.Ready{ID: 2}).want("Switch 2, Close 1, Joined a")
+	silent().send(failover.Stalled{ID: 1, Err: errReset}).want("Close 1, Joined a, Switch 2")
+}
+
 func TestPlayerAwaitsRetransmissionWhenFailoverIsCalledOff(t *testing.T) {
 	calledOff := func() *script {
 		s := newScript(t, false)
@@ -280,8 +299,8 @@ func TestPlayerAwaitsRetransmissionWhenFailoverIsCalledOff(t *testing.T) {
 	}
 
 	calledOff().send(failover.Flowing{ID: 1}).wantRest()
-	calledOff().wait(5 * time.Second).want("Close 1, Open 3 a")
-	calledOff().retarget("").wait(time.Second).want("Close 1, Recover a")
+	calledOff().wait(5 * time.Second).want("Open 3 a")
+	calledOff().retarget("").wait(time.Second).want("Recover a")
 }
 
 func TestOriginThatNeverReadsEndsThePublisher(t *testing.T) {

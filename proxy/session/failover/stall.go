@@ -15,7 +15,7 @@ const (
 	stallRetry = time.Second
 	// probationTime is how long a fallback has to pass media once its origin is healthy again.
 	probationTime = time.Second
-	// retransmitWait is the probation of a player whose failover is called off. TCP doubles its timeout
+	// retransmitWait is the longest probation of a player. TCP doubles its timeout
 	// during an outage (RFC 6298 section 5.5), so media can stay away for as long again as the line did.
 	retransmitWait = 15 * time.Second
 	// stallMemory is how soon a second stall at a healthy origin must come to end a publisher.
@@ -25,6 +25,7 @@ const (
 // stall is why an upstream is the fallback, or is on probation after that.
 type stall struct {
 	cause  error
+	began  time.Time
 	ends   time.Time
 	passed bool // media has passed during the probation
 }
@@ -45,7 +46,7 @@ func (m *Machine) doubt(u *upstream, cause error) {
 		m.lose(u, cause)
 	default:
 		m.remove(u)
-		u.stall = &stall{cause: cause, ends: m.now.Add(m.config.StallLimit)}
+		u.stall = &stall{cause: cause, began: m.now, ends: m.now.Add(m.config.StallLimit)}
 		u.leavingAt = time.Time{}
 		u.due = time.Time{}
 		m.fallback = u
@@ -75,8 +76,11 @@ func (m *Machine) restoreFallback(from lb.OriginID) {
 	u := m.fallback
 
 	probation := probationTime
-	if !m.config.Publish && from != u.origin.ID {
-		probation = retransmitWait
+	if !m.config.Publish {
+		probation = min(probationTime+m.now.Sub(u.stall.began), retransmitWait)
+		if from != u.origin.ID {
+			probation = retransmitWait
+		}
 	}
 
 	m.fallback = nil
@@ -89,9 +93,14 @@ func (m *Machine) restoreFallback(from lb.OriginID) {
 func (m *Machine) endProbation(u *upstream) {
 	s := u.stall
 	u.stall = nil
+	if s.passed {
+		return
+	}
+
 	switch {
-	case s.passed:
-	case m.config.Publish && u.replacesStall && m.now.Sub(u.openedAt) < stallMemory:
+	case !m.config.Publish: // the media may only be late, so the player changes connections as in a move
+		m.add(u.origin, 0).joining = true
+	case u.replacesStall && m.now.Sub(u.openedAt) < stallMemory:
 		m.end(s.cause) // this origin accepts the stream but never reads it
 	default:
 		m.close(u)
