@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
@@ -69,14 +70,18 @@ func playHLS(ctx context.Context, from server, to *judge.Recording) error {
 	}
 }
 
-// load tries again after a timeout on a line, as hls.js does. On loopback, only the server can cause one.
+// load tries twice more after a timeout or a 5xx on a line, as hls.js does. On loopback, those are the server's fault.
 func load(ctx context.Context, address *url.URL) ([]byte, error) {
-	data, err := loadOnce(ctx, address)
-	if errors.Is(err, context.DeadlineExceeded) && seatOf(ctx).host != nil {
-		return loadOnce(ctx, address)
-	}
+	for retries := 2; ; retries-- {
+		data, err := loadOnce(ctx, address)
+		status, _ := errors.AsType[statusError](err)
+		mayPass := errors.Is(err, context.DeadlineExceeded) || status >= http.StatusInternalServerError
+		if !mayPass || retries == 0 || seatOf(ctx).host == nil {
+			return data, err
+		}
 
-	return data, err
+		sleep(ctx, time.Second)
+	}
 }
 
 func loadOnce(ctx context.Context, address *url.URL) ([]byte, error) {
