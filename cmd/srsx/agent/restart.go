@@ -79,6 +79,7 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 		}
 	}
 	state := handover.State{Epoch: a.inherited.Epoch, Snapshot: snapshot.Bytes(), Sessions: a.router.Running(), Visits: a.guard.Save()}
+	state.Cuts = a.router.SaveCuts()
 	state.Channels = a.channels.Running()
 	if a.http != nil {
 		saved := a.http.HLS.Save()
@@ -129,6 +130,8 @@ func (a *agent) startServing(ctx context.Context) error {
 	if a.predecessor == nil {
 		return a.startServers(ctx)
 	}
+
+	a.router.LoadCuts(a.inherited.Cuts)
 	if err := a.predecessor.TakeOver(ctx); err != nil {
 		return err
 	}

@@ -35,6 +35,7 @@ type State struct {
 	Segments  []byte            `json:"segments,omitempty"`  // HLS segments from around a move
 	Visits    []byte            `json:"visits,omitempty"`    // clients that may reconnect with an expired address
 	Channels  []lb.Stream       `json:"channels,omitempty"`  // that the predecessor runs until the successor asks for them
+	Cuts      []byte            `json:"cuts,omitempty"`      // the clients that a drain under way has yet to report
 }
 
 // message is one line of JSON with one field set. Unknown fields are ignored.

@@ -122,6 +122,10 @@ func (m *Mirror) Close() {
 	if held && m.Request.Publish && errors.Is(context.Cause(m.ctx), proxy.ErrShutdown) {
 		m.router.startGrace(lease, m.Credentials) // this process may exit before the old one reports the loss
 	}
+	if cause := context.Cause(m.ctx); cause != nil {
+		m.router.NoteEnd(&m.Entry, cause)
+	}
+
 	m.Cancel(context.Canceled)
 	m.router.release(&m.Entry)
 	m.router.Remove(&m.Entry)

@@ -1,6 +1,7 @@
 package sessions
 
 import (
+	"encoding/json"
 	"errors"
 	"io"
 	"maps"
@@ -80,7 +81,7 @@ func (e *Entry) strandedCut() (cut Cut, isStranded bool) {
 		return cut, false
 	}
 
-	cut = Cut{Info: e.Info(), ended: left.at, isFinal: true}
+	cut = Cut{Info: e.Info(), Ended: left.at, Final: true}
 	cut.Origin = left.from
 	cut.Reason = "the next origin, " + e.Origin().Name() + ", cannot continue its playlist, so it must load its address again"
 	return cut, true
@@ -100,9 +101,9 @@ func (e *Entry) Resumes() bool {
 type Cut struct {
 	Info
 
-	Reason  string
-	ended   time.Time
-	isFinal bool // a later session of the client does not undo it
+	Reason string
+	Ended  time.Time
+	Final  bool // a later session of the client does not undo it
 }
 
 // cutLog keeps the latest cuts, so that a drain can report them.
@@ -119,7 +120,7 @@ func (t *Table) NoteEnd(e *Entry, cause error) {
 		if reason == "" {
 			return
 		}
-		cut = Cut{Info: e.Info(), Reason: reason, ended: time.Now()}
+		cut = Cut{Info: e.Info(), Reason: reason, Ended: time.Now()}
 		cut.Origin = from
 	}
 
@@ -128,6 +129,26 @@ func (t *Table) NoteEnd(e *Entry, cause error) {
 	defer l.mu.Unlock()
 	l.cuts = append(l.cuts, cut)
 	l.cuts = l.cuts[max(len(l.cuts)-maxCuts, 0):]
+}
+
+// SaveCuts returns the latest cuts, for the process that takes over from this one.
+func (t *Table) SaveCuts() []byte {
+	t.cuts.mu.Lock()
+	defer t.cuts.mu.Unlock()
+	text, _ := json.Marshal(t.cuts.cuts) // cannot fail
+	return text
+}
+
+// LoadCuts restores the result of SaveCuts. It ignores invalid data.
+func (t *Table) LoadCuts(text []byte) {
+	var earlier []Cut
+	if json.Unmarshal(text, &earlier) != nil {
+		return
+	}
+
+	t.cuts.mu.Lock()
+	defer t.cuts.mu.Unlock()
+	t.cuts.cuts = append(earlier, t.cuts.cuts...)
 }
 
 // whyCut returns the origin that the session has lost. reason is empty if it ended for another cause.
@@ -141,6 +162,8 @@ func (e *Entry) whyCut(cause error) (from lb.OriginID, reason string) {
 	case errors.Is(cause, proxy.ErrKicked), errors.Is(cause, proxy.ErrShutdown), errors.Is(cause, proxy.ErrForgotten):
 		return from, ""
 	case e.Resumes() && (errors.Is(cause, proxy.ErrMoved) || errors.Is(cause, proxy.ErrDrained)):
+		return from, ""
+	case hasLeft && e.PlaysHLS() && errors.Is(cause, proxy.ErrOriginLost): // between requests, so none has failed
 		return from, ""
 	case errors.Is(cause, proxy.ErrMoved):
 		return from, "it cannot follow its stream to another origin"
@@ -192,12 +215,12 @@ func (t *Table) Cuts(from lb.OriginID, within time.Duration) (cuts []Cut, pendin
 	}
 
 	for _, cut := range slices.AppendSeq(slices.Clip(t.cuts.cuts), maps.Values(open)) {
-		hasResumed := !cut.isFinal && resumed[clientOf(cut.Info)].After(cut.ended)
-		if cut.Origin == from && time.Since(cut.ended) <= within && !hasResumed {
+		hasResumed := !cut.Final && resumed[clientOf(cut.Info)].After(cut.Ended)
+		if cut.Origin == from && time.Since(cut.Ended) <= within && !hasResumed {
 			cuts = append(cuts, cut)
 		}
 	}
-	slices.SortStableFunc(cuts, func(a, b Cut) int { return a.ended.Compare(b.ended) })
+	slices.SortStableFunc(cuts, func(a, b Cut) int { return a.Ended.Compare(b.Ended) })
 	return cuts, pending
 }
 

@@ -48,20 +48,21 @@ func TestOnlySessionsThatLoseTheirOriginAreCuts(t *testing.T) {
 		cause   error
 		want    string
 	}{
-		"client leaves":         {"flv", stay, 1, nil, ""},
-		"cannot move":           {"whep", stay, 1, proxy.ErrMoved, "it cannot follow its stream to another origin"},
-		"deadline":              {"flv", stay, 1, proxy.ErrDrained, "the deadline of the drain has passed"},
-		"origin lost":           {"flv", stay, 1, proxy.ErrOriginLost, "origin lost"},
-		"refused":               {"rtmp", leave, 1, proxy.ErrRefused, "the next origin, b, refused it"},
-		"closed without a word": {"flv", leave, 1, io.EOF, "no media at the next origin, b, which may have refused it"},
-		"two origins fail":      {"flv", tryTwo, 1, proxy.ErrUnreachable, "the next origin, c, did not serve it (origin unreachable)"},
-		"kicked on the way":     {"flv", leave, 1, proxy.ErrKicked, ""},
-		"leaves after the move": {"flv", arrive, 0, io.ErrClosedPipe, ""},
-		"leaves after a pause":  {"rtmp", pause, 0, nil, ""},
-		"HLS viewer asks again": {"hls", stay, 0, proxy.ErrMoved, ""},
-		"pull starts again":     {"pull", stay, 1, proxy.ErrMoved, ""},
-		"HLS viewer has gone":   {"hls", leave, 0, nil, ""},
-		"HLS viewer is refused": {"hls", leave, 0, proxy.ErrRefused, "the next origin, b, refused it"},
+		"client leaves":          {"flv", stay, 1, nil, ""},
+		"cannot move":            {"whep", stay, 1, proxy.ErrMoved, "it cannot follow its stream to another origin"},
+		"deadline":               {"flv", stay, 1, proxy.ErrDrained, "the deadline of the drain has passed"},
+		"origin lost":            {"flv", stay, 1, proxy.ErrOriginLost, "origin lost"},
+		"refused":                {"rtmp", leave, 1, proxy.ErrRefused, "the next origin, b, refused it"},
+		"closed without a word":  {"flv", leave, 1, io.EOF, "no media at the next origin, b, which may have refused it"},
+		"two origins fail":       {"flv", tryTwo, 1, proxy.ErrUnreachable, "the next origin, c, did not serve it (origin unreachable)"},
+		"kicked on the way":      {"flv", leave, 1, proxy.ErrKicked, ""},
+		"leaves after the move":  {"flv", arrive, 0, io.ErrClosedPipe, ""},
+		"leaves after a pause":   {"rtmp", pause, 0, nil, ""},
+		"HLS viewer asks again":  {"hls", stay, 0, proxy.ErrMoved, ""},
+		"pull starts again":      {"pull", stay, 1, proxy.ErrMoved, ""},
+		"HLS viewer has gone":    {"hls", leave, 0, nil, ""},
+		"and its move is undone": {"hls", leave, 0, proxy.ErrOriginLost, ""},
+		"HLS viewer is refused":  {"hls", leave, 0, proxy.ErrRefused, "the next origin, b, refused it"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			table, e := onA(t, c.kind)
@@ -114,5 +115,33 @@ func TestHLSViewerThatPlaysOnWasNotCut(t *testing.T) {
 
 	if len(before) != 1 || len(after) != 0 {
 		t.Errorf("%d cuts before the next session has media, and %d after; want 1 and 0", len(before), len(after))
+	}
+}
+
+func TestDrainWaitsForAnHLSViewerThatMayNotFollow(t *testing.T) {
+	table, e := onA(t, "hls")
+	e.SetOrigin(lb.Origin{ID: "b"})
+	e.NoteChangeover(proxy.ChangingOver)
+	e.Count(0, 1) // the last playlist
+	if cuts, pending := table.Cuts("a", time.Hour); len(cuts) > 0 || pending != 1 {
+		t.Errorf("cuts = %+v, and %d pending; want one pending", cuts, pending)
+	}
+
+	e.NoteChangeover(proxy.Stranded)
+	e.NoteChangeover(proxy.ChangedOver) // it has started again
+	table.NoteEnd(e, nil)
+	if cuts, pending := table.Cuts("a", time.Hour); len(cuts) != 1 || pending > 0 {
+		t.Errorf("cuts = %+v, and %d pending; want one cut", cuts, pending)
+	}
+}
+
+func TestCutsOutliveAHotRestart(t *testing.T) {
+	table, e := onA(t, "whep")
+	table.NoteEnd(e, proxy.ErrMoved)
+
+	next := sessions.NewTable(prometheus.NewRegistry())
+	next.LoadCuts(table.SaveCuts())
+	if cuts, _ := next.Cuts("a", time.Hour); len(cuts) != 1 || cuts[0].Kind != "whep" {
+		t.Errorf("cuts = %+v; want the viewer", cuts)
 	}
 }
