@@ -35,7 +35,7 @@ func watchTour(t *testing.T, tour []realorigin.Program) {
 	proxy, edge := startMixedFleet(t, tour)
 	moveTo(t, proxy, tour[0].Name)
 
-	page := startBrowser(t, "http://"+proxy.HTTP)
+	page := emptyPage(t, proxy)
 	decoders := make(map[string]*atomic.Int64)
 	for _, peer := range []*peertest.Peer{proxy, edge} {
 		for _, suffix := range []string{".m3u8", "/index.m3u8"} {

@@ -24,7 +24,7 @@ const hlsPlayer = `(() => {
 	const video = Object.assign(document.createElement('video'), {muted: true, autoplay: true, width: 96});
 	const player = {url: %q, video, errors: [], run: -1, checked: -1};
 	const hls = new Hls();
-	hls.on(Hls.Events.ERROR, (_, e) => player.errors.push((e.fatal ? 'fatal ' : '') + e.details));
+	hls.on(Hls.Events.ERROR, (_, e) => player.errors.push((e.fatal ? 'fatal ' : '') + e.details + (e.response?.code ?? '')));
 	hls.on(Hls.Events.FRAG_CHANGED, (_, {frag}) => {
 		if (frag.cc > player.run) Object.assign(player, {run: frag.cc, before: video.getVideoPlaybackQuality().totalVideoFrames});
 	});
@@ -56,7 +56,7 @@ func watchLowLatency(t *testing.T, p realorigin.Program) {
 	}
 	proxy, edge := startProxyAndEdge(t, config.String())
 
-	page := startBrowser(t, "http://"+proxy.HTTP)
+	page := emptyPage(t, proxy)
 	for _, host := range []string{proxy.HTTP, edge.HTTP} {
 		url := "http://" + host + "/" + stream + ".m3u8"
 		awaitHLS(t, url)
@@ -86,6 +86,13 @@ func requireRun(page context.Context, t *testing.T, changes int) {
 	}
 	t.Log(state)
 	evaluate(page, t, "viewers.forEach((p) => { p.checked = p.run; })")
+}
+
+// emptyPage has only the players' libraries of a peer.
+func emptyPage(t *testing.T, peer *peertest.Peer) context.Context {
+	b := newBrowser(t, server{Ports: peer.Ports})
+	b.load()
+	return b.ctx
 }
 
 // startBrowser opens a page.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/transport/http1"
 )
 
@@ -76,6 +78,28 @@ const firstPlaylistTimeout = 2 * time.Second
 // to write.
 func (s *Server) hasFallback(r continuity.Request, via *session) bool {
 	return s.playlists.Awaits(r, via.fingerprintOf(new(via.Origin())))
+}
+
+// isTrackSegment reports whether a file is fMP4 from MediaMTX, which has a playlist for each track.
+func isTrackSegment(file string) bool {
+	return path.Ext(file) == ".mp4" && mediamtx.IsFolderFile(path.Base(file))
+}
+
+// awaitNextPlaylist delays the refusal of a lost segment until a session's new origin has a playlist, for
+// up to firstPlaylistTimeout. hls.js skips any number of segments that have a successor, but stops for good
+// if its seventh error in a row is at the playlist's end. With two tracks, that takes only four segments.
+func (s *Server) awaitNextPlaylist(ctx context.Context, via *session) {
+	ctx, cancel := context.WithTimeout(ctx, firstPlaylistTimeout)
+	defer cancel()
+
+	isAwaited := func(playlist source) bool { return s.hasFallback(playlist.tracked, via) }
+	for slices.ContainsFunc(via.sources.all(), isAwaited) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(handoffPoll):
+		}
+	}
 }
 
 // renumberQuery translates delivery directives into the sequence numbers of a session's origin.

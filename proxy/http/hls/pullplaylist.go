@@ -42,6 +42,9 @@ func (r *resource) fillPlaylist(ctx context.Context, item *cacheItem, previous *
 	if mayHaveDied(err) && ctx.Err() == nil { // the stream may be elsewhere now
 		err = p.run(ctx)
 	}
+	if err == nil && p.entry.status == errOtherFormat.Status && p.previous.status == http.StatusOK { // perhaps only that context is gone
+		return r.fillPlaylist(ctx, item, nil, reload)
+	}
 	if err != nil {
 		p.tracked.Sent = time.Now()
 		p.sections = p.server.fallbackForError(ctx, p.tracked, err)

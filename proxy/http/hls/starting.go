@@ -2,6 +2,7 @@ package hls
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"time"
 
@@ -17,6 +18,9 @@ func (s *Server) fetch(ctx context.Context, via *session, h hint, out *http1.Ori
 	const retryAfter = 250 * time.Millisecond
 	for {
 		response, origin, err := s.fetchLive(ctx, via, h, out)
+		if errors.Is(err, errSegmentLost) && isTrackSegment(out.URL.Path) {
+			s.awaitNextPlaylist(ctx, via)
+		}
 		if err != nil || kindOf(out.URL.Path) != playlistFile {
 			return response, origin, err
 		}

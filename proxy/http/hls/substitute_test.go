@@ -99,6 +99,13 @@ type mixedMove struct {
 
 func startMixedMove(t *testing.T, from, to string, cache int64) mixedMove {
 	t.Helper()
+	m := startBeforeMove(t, from, to, cache)
+	m.move(t)
+	return m
+}
+
+func startBeforeMove(t *testing.T, from, to string, cache int64) mixedMove {
+	t.Helper()
 	m := mixedMove{first: startProduct(t, from), next: startProduct(t, to)}
 	m.Peer = playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{m.first.Origin}, Change: func(c *httpstream.Config) {
 		c.VHosts = c.VHosts.WithDialects(products{m.first, m.next})
@@ -107,14 +114,17 @@ func startMixedMove(t *testing.T, from, to string, cache int64) mixedMove {
 	}})
 	m.Client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	m.polled = m.start(t, "/live/cam.m3u8?token=good")
+	return m
+}
 
+func (m mixedMove) move(t *testing.T) {
+	t.Helper()
 	stream := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}
 	m.Register(t, m.next.Origin)
 	if err := m.Balancer.Move(t.Context(), stream, playtest.Static(m.next.Origin).ID); err != nil {
 		t.Fatal(err)
 	}
 	openPublisher(t, m.Peer, stream)
-	return m
 }
 
 func openPublisher(t *testing.T, p *playtest.Peer, stream lb.Stream) {
@@ -223,4 +233,30 @@ func TestPlayerThatCannotFollowIsCutAndCanStartAgain(t *testing.T) {
 			t.Errorf("cuts = %+v, and %d pending; want this player", cuts, pending)
 		}
 	})
+}
+
+func TestEdgeRedirectsANewViewerWhenItsOwnContextIsGone(t *testing.T) {
+	t.Parallel()
+	const address = "/live/cam.m3u8?token=good"
+	m := startBeforeMove(t, "srs", "fmp4", 0)
+	edge := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{m.first.Origin}, Upstream: m.Peer, Change: asEdge})
+	edge.Read(t, address)
+
+	m.move(t)
+	waittest.Eventually(t, "the edge has the next origin's master", func() bool { return strings.Contains(edge.Read(t, address), "video1_stream") })
+}
+
+func TestLostSegmentOfOneTrackWaitsForTheNextPlaylist(t *testing.T) {
+	t.Parallel()
+	m := startBeforeMove(t, "fmp4", "fmp4", 0)
+	_, link, _ := strings.Cut(m.Read(t, m.polled), `URI="`)
+	link, _, _ = strings.Cut(link, `"`)
+	m.move(t)
+	m.first.Kill()
+
+	asked := time.Now()
+	response, _ := m.Do(t, http.MethodGet, resolveLink(t, m.polled, link))
+	if waited := time.Since(asked); response.StatusCode != http.StatusNotFound || waited < time.Second {
+		t.Errorf("status %d after %s; want 404, but not at once", response.StatusCode, waited)
+	}
 }
