@@ -85,7 +85,7 @@ func TestLinkOfAnOpenStreamDoesNotPassALaterLock(t *testing.T) {
 	}
 }
 
-// asOfEarlierRelease removes the public mark from the query of an open stream's link, and signs it again.
+// asOfEarlierRelease removes the public mark from the query of an open stream's link, and signs it with a peer's key.
 func asOfEarlierRelease(t *testing.T, query, dataDir string) string {
 	t.Helper()
 	const marks, publicMark, macSize = 12, 2, 16
@@ -101,6 +101,7 @@ func asOfEarlierRelease(t *testing.T, query, dataDir string) string {
 		t.Fatal(err)
 	}
 	hint = hint[:len(hint)-macSize]
+	hint[0] = sha256.Sum256(key)[0] // the key's ID
 	hint[marks] &^= publicMark
 
 	mac := hmac.New(sha256.New, key)
@@ -112,15 +113,15 @@ func asOfEarlierRelease(t *testing.T, query, dataDir string) string {
 func TestLinkOfAnEarlierReleaseEndsWithARevocation(t *testing.T) {
 	t.Parallel()
 
+	_, getElsewhere := startWithPlaylist(t, "proxy", 3) // so that the viewer has no session at p
+	_, query, _ := strings.Cut(getElsewhere(200, "cam.m3u8"), "?")
+
 	dir := t.TempDir()
 	p, get := startWithPlaylist(t, "proxy", 3, "-data-dir", dir)
-	_, query, _ := strings.Cut(get(200, "cam.m3u8"), "?")
 	link := "cam-5000.ts?" + asOfEarlierRelease(t, query, dir)
 	leaves := createKey(t, p, "live/cam", "-play")
 	stays := createKey(t, p, "live/cam", "-play")
-	stopPeer(t, p)
 
-	p, get = startWithPlaylist(t, "proxy", 3, "-data-dir", dir)
 	p.MustRun(t, "key", "revoke", createKey(t, p, "live/other", "-play").ID)
 	get(200, link)
 	get(200, "cam.m3u8?key="+leaves.Secret)
