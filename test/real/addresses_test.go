@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -38,7 +40,25 @@ func TestPrintedAddressesPlay(t *testing.T) {
 			atProxy := map[realorigin.Kind]int{realorigin.SRS: 5, realorigin.MediaMTX: 4, realorigin.Nginx: 2}[origin.Kind]
 			withFLV := min(atProxy+1, 5)
 			requireAllPlay(t, append(printedBy(t, s.proxy, atProxy), printedBy(t, s.both, withFLV)...))
+
+			if origin.Kind == realorigin.MediaMTX {
+				requireAdviceAboutFLV(t, s.proxy)
+			}
 		})
+	}
+}
+
+func requireAdviceAboutFLV(t *testing.T, proxy *peertest.Peer) {
+	t.Helper()
+	request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+proxy.HTTP+"/live/open.flv", http.NoBody)
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+
+	if text, _ := io.ReadAll(response.Body); !strings.Contains(string(text), "-role edge") {
+		t.Errorf("HTTP-FLV at a proxy: %s, %s; want the advice to use an edge", response.Status, text)
 	}
 }
 

@@ -92,6 +92,7 @@ func (p onPrimary) arrive() {
 
 // noteSource records that a session has got a media playlist from an origin.
 func (s *session) noteSource(from source, origin lb.OriginID) {
+	from.servedBy = origin
 	s.sources.add(from)
 	if left := s.left.Load(); left != nil && left.id != origin {
 		s.NoteChangeover(proxy.ChangedOver)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"srsx/lb"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/transport/http1"
 )
@@ -18,10 +19,12 @@ type source struct {
 	url     url.URL
 	host    string
 	header  http.Header // read only
+
+	servedBy lb.OriginID // set by noteSource
 }
 
 func newSource(tracked continuity.Request, out *http1.OriginRequest) source {
-	return source{tracked, *out.URL, out.Host, out.Header}
+	return source{tracked: tracked, url: *out.URL, host: out.Host, header: out.Header}
 }
 
 func (s source) isOf(r continuity.Request) bool {

@@ -54,7 +54,18 @@ func (p *poll) fetch(ctx context.Context, direct func() (*http1.Response, lb.Ori
 	if next != response {
 		response.Close()
 	}
+	if err == nil && next.Status == http.StatusNotFound {
+		p.noteWaiting(origin)
+	}
 	return next, origin, err
+}
+
+// noteWaiting tells a drain that the player has had no playlist from its new origin yet.
+func (p *poll) noteWaiting(at lb.Origin) {
+	last, hasPlayed := p.via.sources.find(p.tracked)
+	if hasPlayed && p.via.left.Load() != nil && last.servedBy != at.ID {
+		p.via.NoteChangeover(proxy.ChangingOver)
+	}
 }
 
 func (p *poll) reader(o lb.Origin) *originReader {

@@ -260,3 +260,15 @@ func TestLostSegmentOfOneTrackWaitsForTheNextPlaylist(t *testing.T) {
 		t.Errorf("status %d after %s; want 404, but not at once", response.StatusCode, waited)
 	}
 }
+
+func TestDrainKnowsOfAPlayerThatGetsOnlyTheLastPlaylist(t *testing.T) {
+	t.Parallel()
+	inEachMixedMove(t, []string{"srs to none"}, func(t *testing.T, m mixedMove) {
+		t.Helper()
+		waittest.Eventually(t, "the player is pending", func() bool {
+			m.Read(t, m.polled)
+			_, pending := m.Router.Cuts(playtest.Static(m.first.Origin).ID, time.Hour)
+			return pending == 1
+		})
+	})
+}

@@ -11,6 +11,11 @@ import (
 	"srsx/proxy/transport/http1"
 )
 
+// errNoFLV replaces MediaMTX's permanent redirect to a page, which a browser would keep after a move.
+var errNoFLV = proxy.Refusal{
+	Status: http.StatusNotFound, Reason: "this kind of origin has no HTTP-FLV; play HLS, or use a peer with -role edge or both",
+}
+
 // wanted is a stream in one format. The zero value is for a request that is repeated.
 type wanted struct {
 	adviser *advice.Adviser // may be nil
@@ -29,6 +34,13 @@ func (b wanted) request(ctx context.Context, client *http1.Client, session proxy
 	if err != nil || b.format() == "" {
 		return response, err
 	}
+
+	isRedirect := response.Status == http.StatusMovedPermanently || response.Status == http.StatusFound
+	if isRedirect && b.format() == kind.FLV && b.adviser.LacksFLV(ctx, session.Origin()) {
+		response.Close()
+		return nil, errNoFLV
+	}
+
 	if response.Status == http.StatusNotFound && b.format() == kind.TS {
 		if host := b.adviser.TSHost(ctx, session.Origin(), b.stream); host != "" {
 			response.Close()

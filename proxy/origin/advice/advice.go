@@ -81,6 +81,11 @@ func (a *Adviser) TSHost(ctx context.Context, o lb.Origin, stream lb.Stream) str
 	return a.dialectFor(ctx, o, stream).TSHost
 }
 
+// LacksFLV reports whether an origin's product has no HTTP-FLV, whatever its settings.
+func (a *Adviser) LacksFLV(ctx context.Context, o lb.Origin) bool {
+	return a != nil && a.profiles.Await(ctx, o).NoFLV
+}
+
 // Refused notes that an origin has refused a player. It returns a sentence for the player if a setting
 // is the likely cause, else "".
 func (a *Adviser) Refused(ctx context.Context, o lb.Origin, stream lb.Stream, format kind.Format) string {

@@ -42,7 +42,10 @@ func (e *Entry) noteDeparture(next lb.OriginID) {
 // isBetweenOrigins reports whether the session has left an origin and has had no media since. The
 // caller holds e.mu.
 func (e *Entry) isBetweenOrigins() bool {
-	return e.left != nil && e.left.bytes > 0 && e.left.bytes == e.Bytes() && time.Since(e.left.at) < departureMemory
+	if e.left == nil || time.Since(e.left.at) >= departureMemory {
+		return false
+	}
+	return e.left.state == proxy.ChangingOver || (e.left.bytes > 0 && e.left.bytes == e.Bytes())
 }
 
 // lastSource returns the origin of the session's last media, and whether the session has left it.
