@@ -65,6 +65,8 @@ type publisherObserver struct {
 	// The encoder's link.
 	packets, lost, replies uint32
 	flushedAt              uint32 // by the encoder's clock
+	unrepaired             bool   // since the last reading
+	hasFEC                 bool   // so the origin may have rebuilt what is missing here
 	missing                gaps
 	roundTrip              ackTimer
 	tap                    meter.Tap
@@ -89,6 +91,7 @@ func (o *publisherObserver) fromClient(p []byte) {
 	}
 	o.lost += uint32(skipped)
 	if !isNew {
+		o.hasFEC = o.hasFEC || wire.IsParity(p)
 		return
 	}
 	o.origin.noteData(p)
@@ -117,7 +120,9 @@ func (o *publisherObserver) fromOrigin(p []byte) {
 	next := o.flow.next
 	switch {
 	case wire.IsA(p, wire.ControlAck):
+		before := o.origin.acknowledged
 		o.origin.noteAck(p, next)
+		o.unrepaired = o.unrepaired || o.missing.isAny(before, o.origin.acknowledged, next)
 		o.roundTrip.start(wire.AckNumber(p))
 	case wire.IsA(p, wire.ControlNak):
 		o.origin.noteNak(p, next, func(first uint32, count int) int { return o.missing.arrived(first, count, next) })
@@ -131,10 +136,13 @@ func (o *publisherObserver) Links() (encoder, origin meter.Link) {
 	defer f.mu.Unlock()
 	now := time.Now()
 	encoder = meter.Link{Datagrams: true, RoundTrip: o.roundTrip.take(), Packets: o.packets, Lost: o.lost, Replies: o.replies}
+	encoder.Unrepaired = o.unrepaired && !o.hasFEC
+	o.unrepaired = false
+
 	origin = o.origin.link(f.next, now)
 	origin.Absent = len(f.legs) == 0
 	origin.RoundTrip = max(origin.RoundTrip-encoder.RoundTrip, 0)
-	if o.missing.isAny(o.origin.acknowledged, f.next) { // the origin waits for the encoder, not the other way round
+	if o.missing.isAny(o.origin.acknowledged, f.next, f.next) { // the origin waits for the encoder, not the other way round
 		origin.Backlog = 0
 	}
 	// A receiver acknowledges every 10 ms, unless it waits for a lost packet.
@@ -200,10 +208,16 @@ func (g *gaps) arrived(first uint32, count int, next uint32) (n int) {
 	return n
 }
 
-// isAny reports whether a packet from first on may still be missing.
-func (g *gaps) isAny(first, next uint32) bool {
-	count := min(wire.Distance(first, next), gapWindow)
-	return g.arrived(next-uint32(count), count, next) < count
+// isAny reports whether a packet from first on, and before end, is known to be missing.
+func (g *gaps) isAny(first, end, next uint32) bool {
+	if g.bits == nil {
+		return false
+	}
+
+	tooOld := max(wire.Distance(first, next)-gapWindow, 0)
+	count := wire.Distance(first, end)
+
+	return g.arrived(first, count, next) < count-tooOld
 }
 
 // ackTimer measures the round trip to an encoder, from an ACK that passes this peer to its ACKACK. The

@@ -155,6 +155,25 @@ func TestLossOnALongLineIsNotTheOriginsBacklog(t *testing.T) {
 	})
 }
 
+func TestPacketThatTheOriginGivesUpOnIsReported(t *testing.T) {
+	for name, c := range map[string]struct {
+		arrivals []int
+		want     bool
+	}{"repaired": {[]int{0, 2, 1, 4}, false}, "given up": {[]int{0, 2, 4}, true}, "with parity": {[]int{0, 2, 2}, false}} {
+		f := newObservedFlow(proxy.Request{Publish: true}, 0)
+		for _, n := range c.arrivals {
+			f.noteFromClient(f.data(n, nil))
+		}
+
+		f.originSends(f.ack(3, 0))
+
+		publisher, _ := f.session.Meter().Get()
+		if encoder, _ := publisher.Links(); encoder.Unrepaired != c.want {
+			t.Errorf("%s: unrepaired = %t; want %t", name, encoder.Unrepaired, c.want)
+		}
+	}
+}
+
 func TestPublishersMediaIsReadUnlessEncrypted(t *testing.T) {
 	file := clips.Make(t, clips.Plain(), 4*time.Second).TS(t)
 	for keyBits, want := range map[byte]string{0: "H.264 160x90 25 fps, AAC 48 kHz stereo", 0x08: ""} {

@@ -17,6 +17,8 @@ type Link struct {
 	// Packets counts the packets of media, and Lost those that were missing, came out of order or were
 	// sent again. With no Packets, the loss is unknown.
 	Packets, Lost uint32
+	// Unrepaired means that the receiver has given up on a lost packet since the last reading.
+	Unrepaired bool
 	// Datagrams means that an outage shows in Lost, as with the sequence numbers of SRT and RTP. TCP hides it.
 	Datagrams bool
 	// Indirect means that the connection ends at a load balancer, so it says nothing about the client's network.

@@ -2,6 +2,7 @@ package quality
 
 import (
 	"fmt"
+	"math/bits"
 	"time"
 )
 
@@ -32,6 +33,8 @@ type traits struct {
 	paceUnknown           bool // there have been too few frames to know how often they come
 	datagrams, indirect   bool // see meter.Link
 	isPull                bool
+
+	unrepaired uint16 // a bit for each sample of the window in which a packet stayed lost
 }
 
 func (t traits) hasTimestamps() bool { return t.hasSound || t.hasPictures }
@@ -195,6 +198,11 @@ func (e *evidence) fallsBehind() bool {
 }
 
 func judgeLoss(e *evidence) Finding {
+	// Each packet that stays lost spoils the rest of a GOP, however small their share is.
+	if bits.OnesCount16(e.unrepaired) >= 3 {
+		return e.badNetwork("loses packets", "SRT's latency is too short to repair them")
+	}
+
 	if !e.losesPackets() || e.linkLoss() < heavyLoss {
 		return Finding{}
 	}

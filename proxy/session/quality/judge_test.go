@@ -166,10 +166,15 @@ func TestEachCauseIsNamedInTenSecondsAndStays(t *testing.T) {
 		"frozen SRT encoder": {frozen.during(datagrams), EncoderStalls, "pauses"},
 		"slow encoder":       {camera().arriving(slowed(0.7)), EncoderStalls, "0.70 times real time"},
 
-		"narrow link":   {camera().arriving(slowed(0.7)).during(withinFrames(0.95)), EncoderNetwork, "too slow"},
-		"outages":       {frozen.during(noAnswer), EncoderNetwork, "drops out"},
-		"link for good": {dead.during(noAnswer), EncoderNetwork, "no media for"},
-		"lossy link":    {camera().during(func(_ time.Duration, r *SourceReading) { r.Encoder.Lost += 6 }), EncoderNetwork, "% loss"},
+		"narrow link":         {camera().arriving(slowed(0.7)).during(withinFrames(0.95)), EncoderNetwork, "too slow"},
+		"outages":             {frozen.during(noAnswer), EncoderNetwork, "drops out"},
+		"link for good":       {dead.during(noAnswer), EncoderNetwork, "no media for"},
+		"lossy link":          {camera().during(func(_ time.Duration, r *SourceReading) { r.Encoder.Lost += 6 }), EncoderNetwork, "% loss"},
+		"loss without repair": {camera().during(func(_ time.Duration, r *SourceReading) { r.Encoder.Unrepaired = true }), EncoderNetwork, "latency"},
+		"outages, whose backlog queues for the origin": {camera().arriving(freezes(7*time.Second, 15*time.Second)).during(func(at time.Duration, r *SourceReading) {
+			noAnswer(at, r)
+			r.Origin.Blocked = at%(15*time.Second) > 7*time.Second
+		}), EncoderNetwork, "drops out"},
 		"outages of SRT": {frozen.during(func(at time.Duration, r *SourceReading) {
 			datagrams(at, r)
 			if r.Flow.Gap > time.Second {

@@ -35,6 +35,13 @@ func (e *evidence) markPause() bool {
 	return true
 }
 
+// endsOutage reports whether a long pause that came from the encoder's side has ended in a sample.
+func (s sample) endsOutage() bool {
+	cause := verdicts[s.pauseCause]
+
+	return s.gap.duration() >= longPause && (cause == EncoderNetwork || cause == EncoderStalls || cause == CannotTell)
+}
+
 // pauses returns the marked pauses of the window, and one that lasts.
 func (e *evidence) pauses() (found []pause) {
 	for _, s := range e.window {

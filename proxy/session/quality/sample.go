@@ -53,12 +53,15 @@ const (
 	originAbsent                   // no origin got the stream
 	droppedHere                    // this peer has dropped enough datagrams to explain the loss
 	soundSkipped                   // the timestamps of the sound skipped a pause
+	catchingUp                     // the encoder sends what an outage has held up
 )
 
 func (s sample) has(sign signs) bool { return s.signs&sign != 0 }
 
-// rushes reports whether media came much faster than it plays. Queues are normal then.
-func (s sample) rushes() bool { return s.advance.duration() > 2*s.elapsed.duration() }
+// rushes reports whether media came much faster than it plays, or has just done so. Queues are normal then.
+func (s sample) rushes() bool {
+	return s.has(catchingUp) || s.advance.duration() > 2*s.elapsed.duration()
+}
 
 // window is consecutive samples, oldest first.
 type window []sample

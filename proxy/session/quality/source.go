@@ -106,6 +106,10 @@ func (s *source) add(r *SourceReading) {
 	if isPause {
 		s.pauses++
 	}
+
+	if e.window.count(sample.endsOutage) > 0 {
+		s.samples[s.size-1].signs |= catchingUp
+	}
 }
 
 // learn updates the traits and the rate.
@@ -121,6 +125,12 @@ func (s *source) learn(r *SourceReading) {
 	s.paceUnknown = s.frames[meter.Video] < paceFrames && (s.hasPictures || s.frames[meter.Audio] < paceFrames)
 	s.datagrams = r.Encoder.Datagrams
 	s.indirect = r.Encoder.Indirect
+
+	s.unrepaired = (s.unrepaired << 1) % (1 << windowSize)
+	if r.Encoder.Unrepaired {
+		s.unrepaired |= 1
+	}
+
 	if r.Flow.Tracks[meter.Audio].Step < minPause {
 		s.longestStill = max(s.longestStill, r.Flow.Tracks[meter.Video].Step)
 	}

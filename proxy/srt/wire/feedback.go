@@ -9,6 +9,9 @@ import (
 // Distance returns how many packets the sequence number to is after from. It is negative if to is earlier.
 func Distance(from, to uint32) int { return int(int32((to-from)<<1) >> 1) }
 
+// IsParity reports whether a data packet belongs to a packet filter (FEC), which has the message number 0.
+func IsParity(p []byte) bool { return binary.BigEndian.Uint32(p[4:])&(1<<26-1) == 0 }
+
 // IsEncrypted reports whether the payload of a data packet is encrypted (draft section 3.1).
 func IsEncrypted(p []byte) bool { return p[4]&0x18 != 0 }
 
