@@ -235,6 +235,33 @@ func TestPlayersLatencyIsNoBacklog(t *testing.T) {
 	})
 }
 
+func TestBurstWithinALongLatencyIsNoBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const latency = 4 // seconds
+
+		f := newObservedFlow(proxy.Request{}, latency*time.Second)
+		_, probe := f.session.Meter().Get()
+		f.noteFromClient(f.ack(0, 0))
+
+		sent := 0
+		sentBy := make(map[int]int) // by second
+		for second, count := range []int{0, 0, 0, 100, 400, 100, 100, 0, 0, 300, 100, 100} {
+			for range count {
+				f.originSends(f.data(sent, make([]byte, payloadSize)))
+				sent++
+			}
+
+			sentBy[second] = sent
+			time.Sleep(time.Second)
+			f.noteFromClient(f.ack(sent, sent-sentBy[second-latency]))
+
+			if link, _ := probe.ViewerLink(); link.Backlog != 0 {
+				t.Errorf("backlog = %d after %d s; want none", link.Backlog, second+1)
+			}
+		}
+	})
+}
+
 func TestMeasuringAPlayerTakesLittleMemory(t *testing.T) {
 	if size := unsafe.Sizeof(playerObserver{}) + unsafe.Sizeof(flow{}.observer) + unsafe.Sizeof(meter.Session{}); size > 200 {
 		t.Errorf("a player takes %d bytes; want at most 200", size)

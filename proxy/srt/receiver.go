@@ -91,6 +91,9 @@ func (r *receiver) link(next uint32, now time.Time) meter.Link {
 		waiting += int(r.capacity - r.free)
 	}
 	held := int(float64(r.rate) * r.latency.Seconds())
+	if r.latency >= time.Second { // a burst stays in the buffer for that long, and is not in the rate yet
+		held += int(r.packets - r.counted)
+	}
 	link.Backlog = max(waiting-held, 0) * int(r.size)
 	return link
 }

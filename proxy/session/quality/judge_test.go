@@ -203,8 +203,12 @@ func TestEachCauseIsNamedInTenSecondsAndStays(t *testing.T) {
 		"peer whose UDP port overflows":         {losesWhileDropping(500), PeerOverloaded, "UDP ports"},
 		"lossy link beside a rare drop at ours": {losesWhileDropping(1), EncoderNetwork, "% loss"},
 
-		"behind a load balancer":       {frozen.during(func(_ time.Duration, r *SourceReading) { r.Encoder.Indirect = true }), CannotTell, "load balancer"},
-		"long round trip":              {frozen.during(func(_ time.Duration, r *SourceReading) { r.Encoder.RoundTrip = 1340 * ms }), CannotTell, "1340 ms"},
+		"behind a load balancer": {frozen.during(func(_ time.Duration, r *SourceReading) { r.Encoder.Indirect = true }), CannotTell, "load balancer"},
+		"long round trip":        {frozen.during(func(_ time.Duration, r *SourceReading) { r.Encoder.RoundTrip = 1340 * ms }), CannotTell, "1340 ms"},
+		"SRT link for good": {dead.during(func(_ time.Duration, r *SourceReading) {
+			r.Encoder.Datagrams = true
+			r.Encoder.Replies = 1 // for the last media
+		}), CannotTell, "no media for"},
 		"silent SRT encoder":           {dead.during(datagrams), CannotTell, "no media for"},
 		"encrypted":                    {encrypted.during(datagrams), CannotTell, "timestamps"},
 		"slow, and half within frames": {camera().arriving(slowed(0.7)).during(withinFrames(0.55)), CannotTell, "fits both"},

@@ -109,6 +109,9 @@ func (e *evidence) causeOf(p pause, during window) Verdict {
 	trickles := during.count(func(s sample) bool { return s.bytes == 0 && s.packets > 0 }) > 0
 	lossy := t.lost >= 2 && t.loss() >= someLoss
 	hostAnswers := t.signs&replied != 0
+	if e.datagrams && p.lasts { // replies also accompany the last media
+		hostAnswers = during.count(func(s sample) bool { return s.has(replied) && s.silence.duration() >= longPause }) > 0
+	}
 	// Sequence numbers show an outage only when packets come again.
 	nothingLost := e.datagrams && !p.lasts && t.packets > 0
 	switch {
