@@ -60,7 +60,7 @@ func (p *playing) note(m *wire.Message) {
 	p.session.Count(0, int64(len(m.Body)))
 	for part := range m.Parts {
 		if media, ok := viewOf(&part); ok {
-			p.timeline.Note(media, len(media.Data))
+			p.timeline.Note(media)
 			p.played = p.played || media.Type != splice.Data
 		}
 	}

@@ -116,7 +116,7 @@ func (o *output) admit(d *body, m splice.Message, raw []byte) bool {
 		o.flowing = role != splice.Header && m.Type != splice.Data
 	}
 	if !o.spliced {
-		o.timeline.Note(m, len(m.Data))
+		o.timeline.Note(m)
 		return true
 	}
 	m, ok := o.timeline.Retime(m)

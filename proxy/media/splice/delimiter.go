@@ -51,13 +51,3 @@ func hasLengths(b []byte) bool {
 	}
 	return len(b) == 0
 }
-
-// sumAVC returns the checksum of an H.264 picture of size bytes. A delimiter does not change it.
-func sumAVC(data []byte, size int) uint32 {
-	units, delimited := bytes.CutPrefix(data[avcHeaderSize:], []byte(delimiter))
-	if delimited {
-		size -= len(delimiter)
-	}
-	units = units[:min(len(units), HeadSize-avcHeaderSize-len(delimiter))]
-	return checksum(data[:avcHeaderSize]) + checksum(units) + uint32(size)
-}

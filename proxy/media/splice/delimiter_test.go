@@ -31,16 +31,18 @@ func TestOnlyAPictureThatLooksLikeAnnexBGetsADelimiter(t *testing.T) {
 	}
 }
 
-func TestADelimiterDoesNotHideAPictureFromTheOtherFeed(t *testing.T) {
+func TestAddedUnitsDoNotHideAPictureFromTheOtherFeed(t *testing.T) {
 	plain := pictureWithUnits(400)
-	delimited := Unambiguous(plain)
-	head := Message{Type: Video, Data: delimited[:HeadSize]}
-	if signatureOf(head, len(delimited), KeyFrame) != signatureOf(plain, len(plain.Data), KeyFrame) {
-		t.Error("the signatures differ")
+	withSets := slices.Concat(plain.Data[:avcHeaderSize], []byte("\x00\x00\x00\x02\x67S\x00\x00\x00\x02\x68P"), plain.Data[avcHeaderSize:])
+	for name, data := range map[string][]byte{"a delimiter": Unambiguous(plain), "parameter sets": withSets} {
+		if signatureOf(Message{Type: Video, Data: data}, KeyFrame) != signatureOf(plain, KeyFrame) {
+			t.Errorf("with %s, the signature differs", name)
+		}
 	}
+
 	other := pictureWithUnits(400)
 	other.Data[20]++
-	if signatureOf(other, len(other.Data), KeyFrame) == signatureOf(plain, len(plain.Data), KeyFrame) {
+	if signatureOf(other, KeyFrame) == signatureOf(plain, KeyFrame) {
 		t.Error("another picture has the same signature")
 	}
 }

@@ -38,6 +38,19 @@ func TestWithParameterSets(t *testing.T) {
 	}
 }
 
+func TestNewFeedsHeaderCountsOnlyByItsParameterSets(t *testing.T) {
+	for header, want := range map[string]bool{avcRecord + "\xfd\xf8\xf8\x00": false, strings.Replace(avcRecord, "S", "T", 1): true} {
+		var timeline splice.Timeline
+		timeline.Note(splice.Message{Type: splice.Video, Data: []byte(avcRecord)})
+		timeline.Note(splice.Message{Type: splice.Video, Data: []byte(avcKeyHead + avcSlice)})
+		timeline.Switch()
+
+		if _, isSent := timeline.Retime(splice.Message{Type: splice.Video, Data: []byte(header)}); isSent != want {
+			t.Errorf("%q is sent: %t; want %t", header, isSent, want)
+		}
+	}
+}
+
 func FuzzWithParameterSets(f *testing.F) {
 	f.Add(avcKeyHead+avcSlice, avcRecord)
 	f.Add("\x93hvc1\xff\xff\xff\xff\x46\x01", "\x90hvc1"+strings.Repeat("\xff", 30))

@@ -68,7 +68,7 @@ func (t *Timeline) Preview(l *Lead, m Message) {
 }
 
 func (t *Timeline) beginLead(l *Lead, m Message, role Kind) {
-	first := signatureOf(m, len(m.Data), role)
+	first := signatureOf(m, role)
 	l.begun = true
 	l.signed = role != KeyFrame
 	t.meeting = meeting{state: meetingOpen, first: first, stamp: m.Timestamp, since: t.latest, inBand: hasParameterSets(m)}
@@ -95,7 +95,7 @@ func (t *Timeline) extendLead(l *Lead, m Message, role Kind, tr Track) {
 	}
 	isSound := !tr.IsVideo()
 	if isSound {
-		t.meeting.first.sound = signatureOf(m, len(m.Data), role).asSound()
+		t.meeting.first.sound = signatureOf(m, role).asSound()
 	}
 	l.signed = isSound || role == KeyFrame || l.length > soundWait
 }

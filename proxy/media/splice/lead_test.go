@@ -150,11 +150,11 @@ func TestHeaderDoesNotFollowTheKeyFrameThatImpliesIt(t *testing.T) {
 		keyFrame := Message{Type: Video, Timestamp: 2000, Data: []byte("\x17\x01\x00\x00\x00" + key)}
 		var timeline Timeline
 		var lead Lead
-		timeline.Note(Message{Type: Video, Data: []byte("\x17\x00old")}, 5)
-		timeline.Note(Message{Type: Video, Data: []byte("\x17\x01first")}, 7)
+		timeline.Note(Message{Type: Video, Data: []byte("\x17\x00old")})
+		timeline.Note(Message{Type: Video, Data: []byte("\x17\x01first")})
 		timeline.Preview(&lead, Message{Type: Video, Data: []byte("\x17\x00new")})
 		timeline.Preview(&lead, keyFrame)
-		timeline.Note(keyFrame, len(keyFrame.Data))
+		timeline.Note(keyFrame)
 		timeline.Switch()
 		passes := slices.ContainsFunc(lead.Take(), func(m Message) bool {
 			_, ok := timeline.Retime(m)

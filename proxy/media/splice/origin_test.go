@@ -211,7 +211,7 @@ type player struct {
 
 func (p *player) note(feed ...arrival) {
 	for _, a := range feed {
-		p.line.Note(a.Message, len(a.Data))
+		p.line.Note(a.Message)
 		p.got = append(p.got, a)
 	}
 }

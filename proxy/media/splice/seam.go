@@ -76,7 +76,7 @@ func (t *Timeline) awaitsKeyFrame() bool { return t.seeking && int32(t.position-
 
 // align sets the shift at the first frame of a feed that the player can use.
 func (t *Timeline) align(m Message, role Kind) {
-	first := signatureOf(m, len(m.Data), role)
+	first := signatureOf(m, role)
 	var known mark
 	var found bool
 	switch {
@@ -121,7 +121,7 @@ func (t *Timeline) checkGuess(m Message) {
 	guess := t.guess
 	t.guess = mark{}
 	first := guess.signature
-	first.sound = signatureOf(m, len(m.Data), Frame).asSound()
+	first.sound = signatureOf(m, Frame).asSound()
 	known, found := t.history.find(first, t.latest)
 	if !found {
 		t.joining = true
@@ -138,7 +138,7 @@ func (t *Timeline) checkGuess(m Message) {
 // alignPicture takes the first picture of a feed whose sound has set the shift. Both tracks keep
 // one shift, so they stay in sync.
 func (t *Timeline) alignPicture(m Message, role Kind) {
-	first := signatureOf(m, len(m.Data), role)
+	first := signatureOf(m, role)
 	at := m.Timestamp + t.shift
 	tolerance := int32(maxJitter)
 	if t.history.count(first) == 1 {
@@ -183,6 +183,6 @@ func (t *Timeline) takeRepeat(m Message, tr Track) bool {
 	case !isCounted || ahead > maxJitter:
 		return false
 	default:
-		return tr.IsVideo() || t.history.count(signatureOf(m, len(m.Data), Frame)) > 0
+		return tr.IsVideo() || t.history.count(signatureOf(m, Frame)) > 0
 	}
 }

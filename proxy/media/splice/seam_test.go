@@ -113,7 +113,7 @@ func TestCuesAtTheSeamArriveOnce(t *testing.T) {
 		var line Timeline
 		for _, c := range test.old {
 			m := message(c, 7000)
-			line.Note(m, len(m.Data))
+			line.Note(m)
 		}
 		line.Switch()
 		got := []rune(test.old)

@@ -1,9 +1,14 @@
 package splice
 
-import "encoding/binary"
+import (
+	"encoding/binary"
 
-// HeadSize is how many bytes of a frame identify it, together with its size.
-const HeadSize = 128
+	"srsx/proxy/media/codec"
+	"srsx/proxy/media/tag"
+)
+
+// headSize is how many bytes of a frame identify it, together with its size.
+const headSize = 128
 
 // signature recognizes a frame in another feed. Timestamps cannot: SRS rewrites them for each player.
 type signature struct {
@@ -20,8 +25,8 @@ const (
 	otherClass
 )
 
-// signatureOf returns the signature of a frame of size bytes.
-func signatureOf(m Message, size int, role Kind) signature {
+// signatureOf returns the signature of a frame.
+func signatureOf(m Message, role Kind) signature {
 	s := signature{class: otherClass}
 	if role == KeyFrame {
 		s.class = keyClass
@@ -29,14 +34,48 @@ func signatureOf(m Message, size int, role Kind) signature {
 	switch {
 	case IsTS(m):
 		s.sum = sumTS(m.Data)
-	case IsAVCPicture(m):
-		s.sum = sumAVC(m.Data, size)
-	case m.Type == Video && len(m.Data) > 0: // without the frame type, which an edge may have added
-		s.sum = checksum(m.Data[1:min(len(m.Data), HeadSize)]) + uint32(size)
+	case m.Type == Video && len(m.Data) > 0:
+		s.sum = sumHead(pictureOf(m))
 	default:
-		s.sum = checksum(m.Data[:min(len(m.Data), HeadSize)]) + uint32(size)
+		s.sum = sumHead(m.Data)
 	}
 	return s
+}
+
+func sumHead(b []byte) uint32 { return checksum(b[:min(len(b), headSize)]) + uint32(len(b)) }
+
+// pictureOf leaves out what servers change on the way. An edge adds the frame type, and MediaMTX adds
+// parameter sets and drops delimiters.
+func pictureOf(m Message) []byte {
+	p := tag.First(m.Type, m.Data)
+
+	rest := p.Data
+	for unit := range codec.Units(p.Data) {
+		if codec.UnitOf(p.Codec, unit).IsDecisive() {
+			return rest
+		}
+
+		rest = rest[codec.LengthSize+len(unit):]
+	}
+
+	return m.Data[1:]
+}
+
+// sumHeader counts only the parameter sets of a header that has some, because MediaMTX writes its own record
+// around them. A needless header within a GOP costs the pictures that the decoder holds.
+func sumHeader(m Message) uint32 {
+	p := tag.First(m.Type, m.Data)
+	sets, lengthSize := codec.ParameterSets(p.Codec, p.Data)
+	if len(sets) == 0 || p.IsBatched() {
+		return checksum(m.Data)
+	}
+
+	sum := uint32(lengthSize)
+	for _, set := range sets {
+		sum += checksum(set)
+	}
+
+	return sum
 }
 
 // asSound returns the value that a frame of sound adds to the signature of the key frame before it.

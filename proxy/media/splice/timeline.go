@@ -74,10 +74,8 @@ func (t *Timeline) track(tr Track) *trackState {
 	return &t.tracks[len(t.tracks)-1]
 }
 
-// Note records a message of size bytes that the player got without Retime, with the timestamp that
-// it got. If m.Data is cut short, it must hold at least [HeadSize] bytes, and a header or a data
-// message may be sent again after a switch.
-func (t *Timeline) Note(m Message, size int) {
+// Note records a message that the player got without Retime, with the timestamp that it got.
+func (t *Timeline) Note(m Message) {
 	if IsTS(m) {
 		t.counters.note(m.Data)
 	}
@@ -89,13 +87,13 @@ func (t *Timeline) Note(m Message, size int) {
 	case m.Type == Data:
 		t.cues.add(checksum(m.Data), t.latest)
 	default:
-		t.noteFrame(m, size, role, tr)
+		t.noteFrame(m, role, tr)
 	}
 }
 
 func (t *Timeline) noteHeader(m Message, tr Track) {
 	if !IsTS(m) {
-		t.track(tr).header = checksum(m.Data)
+		t.track(tr).header = sumHeader(m)
 		t.hasNewHeader = t.hasNewHeader || tr.IsVideo()
 		return
 	}
@@ -105,7 +103,7 @@ func (t *Timeline) noteHeader(m Message, tr Track) {
 	}
 }
 
-func (t *Timeline) noteFrame(m Message, size int, role Kind, tr Track) {
+func (t *Timeline) noteFrame(m Message, role Kind, tr Track) {
 	if !t.started || int32(m.Timestamp-t.latest) > 0 {
 		t.latest = m.Timestamp
 	}
@@ -123,7 +121,7 @@ func (t *Timeline) noteFrame(m Message, size int, role Kind, tr Track) {
 	t.started = true
 	t.hasKeys = t.hasKeys || role == KeyFrame
 	if t.isEntry(role) || !tr.IsVideo() {
-		t.history.add(mark{signatureOf(m, size, role), m.Timestamp, t.frames})
+		t.history.add(mark{signatureOf(m, role), m.Timestamp, t.frames})
 		if t.meeting.state == meetingAwaited {
 			t.meet()
 		}
@@ -190,7 +188,7 @@ func (t *Timeline) retimeFrame(m Message, role Kind, tr Track) (Message, bool) {
 		t.resume(m)
 	}
 	m.Timestamp += t.shift
-	t.noteFrame(m, len(m.Data), role, tr)
+	t.noteFrame(m, role, tr)
 	return m, true
 }
 
@@ -251,7 +249,7 @@ func (t *Timeline) retimeHeader(m Message, tr Track) (Message, bool) {
 func (t *Timeline) isRedundant(m Message, tr Track) bool {
 	if !IsTS(m) {
 		isImplied := tr == Track{Type: Video} && t.needsNoVideoHeader()
-		return isImplied || t.track(tr).header == checksum(m.Data)
+		return isImplied || t.track(tr).header == sumHeader(m)
 	}
 	program := programOf(m)
 	return program != nil && len(program) < len(t.program) && bytes.Contains(t.program, program)

@@ -29,7 +29,7 @@ func TestSwitchNeitherRepeatsNorDropsNewFrames(t *testing.T) {
 	} {
 		var line Timeline
 		for n := range 110 {
-			line.Note(picture(n, test.period, 0), 3)
+			line.Note(picture(n, test.period, 0))
 		}
 		line.Switch()
 		for n, clock := test.from, uint32(5000); n < 250; n, clock = n+1, 5000+test.drift {
@@ -46,7 +46,7 @@ func TestSwitchNeitherRepeatsNorDropsNewFrames(t *testing.T) {
 
 func TestNewFeedIsShownAfterTheLastPicture(t *testing.T) {
 	var line Timeline
-	line.Note(Message{Type: Video, Timestamp: 1000, Data: []byte{0x27, 1, 0, 0, 160, 0, 0, 0}}, 8)
+	line.Note(Message{Type: Video, Timestamp: 1000, Data: []byte{0x27, 1, 0, 0, 160, 0, 0, 0}})
 	line.Switch()
 	if m, _ := line.Retime(Message{Type: Video, Data: []byte{0x17, 1, 0, 0, 80, 0, 0, 0}}); m.Timestamp+80 != 1200 {
 		t.Errorf("the key frame is shown at %d; want 40 ms after 1160", m.Timestamp+80)
@@ -62,7 +62,7 @@ func TestTimelineIsSmallAndDoesNotAllocate(t *testing.T) {
 		var line Timeline
 		allocations := testing.AllocsPerRun(10, func() {
 			for _, a := range feed {
-				line.Note(a.Message, len(a.Data))
+				line.Note(a.Message)
 			}
 			line.Switch()
 			for _, a := range feed {

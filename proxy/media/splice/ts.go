@@ -82,7 +82,7 @@ func shiftPCR(pcr []byte, ticks uint64) {
 // sumTS returns the sum in the [signature] of a PES packet. It leaves out counters and timestamps,
 // which differ between feeds, and reads the end of the frame, since parameter sets fill its start.
 func sumTS(b []byte) uint32 {
-	var tail [HeadSize]byte
+	var tail [headSize]byte
 	free := len(tail)
 	size := 0
 	pid := ts.PID(b)

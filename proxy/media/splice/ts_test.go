@@ -200,7 +200,7 @@ func TestSwitchKeepsTheSoundInThePMT(t *testing.T) {
 	for codec, want := range map[codecs.Codec]bool{&codecs.H264{}: false, &codecs.H265{}: true} {
 		var line Timeline
 		for _, m := range readAll(t, muxTS(t, 0, 2)) {
-			line.Note(m, len(m.Data))
+			line.Note(m)
 		}
 		var b bytes.Buffer
 		w := &mpegts.Writer{W: &b, Tracks: []*mpegts.Track{{Codec: codec}}}
