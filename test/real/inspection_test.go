@@ -104,9 +104,12 @@ func (s *show) hasCauseFor(i inspection) bool {
 	}
 }
 
-// isFaulty is false for a line that is only long.
+// isFaulty is false for a line that is only long, unless TCP takes seconds to reach the bit rate on it.
 func (s *show) isFaulty(name leg) bool {
-	return s.lines[name].loss > 0 || s.lines[name].room > 0 || s.downtime(name) > 0
+	l := s.lines[name]
+	startsSlowly := float64(s.mbit)*l.roundTrip.Seconds() >= 3
+
+	return l.loss > 0 || l.room > 0 || startsSlowly || s.downtime(name) > 0
 }
 
 // missesDamage reports whether the verdict was ok at the end of a long pause in a connection, or for all of a

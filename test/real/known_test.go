@@ -2,8 +2,12 @@ package real
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"srsx/test/realorigin"
 )
 
 // knownFailure is a broken promise that waits for its fix.
@@ -22,7 +26,32 @@ func simple(clip string, encoder protocol, events ...event) show {
 	return show{deployment: onePeer, clip: clip, encoder: encoder, events: events}
 }
 
-func knownFailures() []knownFailure { return nil }
+func knownFailures() []knownFailure {
+	cutOffEdge := far(edgesLine, line{}, 1, rtmp, rtmp, event{action: outage, leg: edgesLine, length: 8 * time.Second})
+	cutOffEdge.deployment = raft
+
+	farSRS := far(originsLine, line{roundTrip: maxRoundTrip}, 6, rtmp, flv)
+	farSRS.edge = true
+
+	return []knownFailure{{
+		id: "cut-off-edge", origin: "nginx", example: cutOffEdge,
+		name: "An edge with several proxies fails over if its line to all of them is down for more than 3 s. " +
+			"Its viewers then lose that time, instead of getting it late.",
+		covers: func(s *show, f fault) bool {
+			away := s.downtime(edgesLine)
+			isLoss := f.measure == lost || f.measure == lostCues
+			return isLoss && s.deployment != onePeer && away > blip && f.got <= f.limit+(away+blip+s.gop()).Seconds()
+		},
+	}, {
+		id: "far-srs", origin: "srs", example: farSRS,
+		name: "An edge pulls HTTP-FLV by RTMP, so its FLV viewers also fall behind if SRS is too far from the proxy for RTMP.",
+		covers: func(s *show, f fault) bool {
+			const mbitInFlight = 0.6 // that SRS allows an RTMP player
+			isTooFar := float64(s.mbit)*s.lines[originsLine].roundTrip.Seconds() > mbitInFlight
+			return s.is(realorigin.SRS) && f.protocol == flv && f.place == atEdge && isTooFar && slices.Contains([]measure{behind, lost, still}, f.measure)
+		},
+	}}
+}
 
 // knownFailuresOf returns the names of the entries that cover a fault.
 func knownFailuresOf(s *show, f fault) (names []string) {

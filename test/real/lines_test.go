@@ -95,7 +95,8 @@ func drawOnLines(seed uint64, origin realorigin.Program, others []realorigin.Pro
 	wantsMixed := r.IntN(3) == 0
 	wantsBrowser := r.IntN(3) == 0
 	other := others[r.Uint32()%uint32(len(others))]
-	if wantsMixed && !s.is(other.Kind) && s.encoder == rtmp && !s.kind().HEVC && !s.kind().Cues {
+	playsEverywhere := !slices.Contains([]string{"hevc", "cue-points", "open-gop", "intra-refresh"}, s.clip) // MediaMTX waits for an IDR picture
+	if wantsMixed && !s.is(other.Kind) && s.encoder == rtmp && playsEverywhere {
 		s.otherOrigin = other
 	}
 
@@ -218,6 +219,18 @@ func TestHardLines(t *testing.T) {
 	}
 
 	runEach(t, map[realorigin.Kind]map[string]show{realorigin.SRS: shows})
+}
+
+// MediaMTX rewrites the headers and key frames that nginx passes on.
+func TestFixedMoveBetweenKinds(t *testing.T) {
+	t.Parallel()
+	all, _ := realorigin.Find(t)
+
+	s := far(originsLine, line{}, 1, rtmp, rtmp, event{action: drain})
+	s.clip = "b-frames"
+	s.otherOrigin = all[slices.IndexFunc(all, func(p realorigin.Program) bool { return p.Kind == realorigin.Nginx })]
+
+	runEach(t, map[realorigin.Kind]map[string]show{realorigin.MediaMTX: {"to-nginx": s}})
 }
 
 // Each outage ends just after an attempt of TCP, so media stays away for almost twice as long.

@@ -68,11 +68,12 @@ srtAddress: 127.0.0.1:{srt port}
 paths: {all_others: {}}
 `
 
+// With its default out_queue, nginx drops frames in each outage, and would excuse any loss.
 const nginxConfig = `
 load_module /usr/lib/nginx/modules/ngx_rtmp_module.so;
 daemon off; master_process off; pid {dir}/nginx.pid; error_log {log} info;
 events { worker_connections 500; }
-rtmp { access_log off; server {
+rtmp { access_log off; out_queue 4096; server {
   listen {rtmp};
   application live { live on; meta copy; hls on; hls_path {html}/live; hls_fragment 1900ms; }
 } }
