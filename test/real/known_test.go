@@ -35,7 +35,7 @@ func knownFailures() []knownFailure {
 
 	return []knownFailure{{
 		id: "cut-off-edge", origin: "nginx", example: cutOffEdge,
-		name: "An edge with several proxies fails over if its line to all of them is down for more than 3 s. " +
+		name: "An edge in a cluster, or with several proxies, fails over if its own line is down for more than 3 s. " +
 			"Its viewers then lose that time, instead of getting it late.",
 		covers: func(s *show, f fault) bool {
 			away := s.downtime(edgesLine)
