@@ -32,8 +32,9 @@ func (f *flow) startMeasuring() {
 
 // playerObserver is the [meter.ViewerProbe] of a player.
 type playerObserver struct {
-	flow   *flow
-	player receiver
+	flow    *flow
+	player  receiver
+	missing gaps // lost on the way from the origin
 }
 
 func (o *playerObserver) fromClient(p []byte) {
@@ -41,12 +42,16 @@ func (o *playerObserver) fromClient(p []byte) {
 	case wire.IsA(p, wire.ControlAck):
 		o.player.noteAck(p, o.flow.next)
 	case wire.IsA(p, wire.ControlNak):
-		o.player.noteNak(p, o.flow.next, func(_ uint32, count int) int { return count })
+		o.player.noteNak(p, o.flow.next, func(first uint32, count int) int { return o.missing.arrived(first, count, o.flow.next) })
 	}
 }
 
 func (o *playerObserver) fromOrigin(p []byte) {
-	if !wire.IsControl(p) && wire.Distance(o.flow.next, wire.Sequence(p)) >= 0 {
+	if wire.IsControl(p) {
+		return
+	}
+
+	if _, isNew := o.missing.note(wire.Sequence(p), o.flow.next); isNew {
 		o.player.noteData(p)
 	}
 }
@@ -55,7 +60,14 @@ func (o *playerObserver) fromOrigin(p []byte) {
 func (o *playerObserver) ViewerLink() (meter.Link, time.Duration) {
 	o.flow.mu.Lock()
 	defer o.flow.mu.Unlock()
-	return o.player.link(o.flow.next, time.Now()), 0
+
+	next := o.flow.next
+	link := o.player.link(next, time.Now())
+	if o.missing.isAny(o.player.acknowledged, next, next) && !link.Blocked { // it waits for the origin
+		link.Backlog = 0
+	}
+
+	return link, 0
 }
 
 // publisherObserver is the [meter.PublisherProbe] of a publisher.

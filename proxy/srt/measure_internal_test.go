@@ -227,10 +227,13 @@ func TestPlayersLatencyIsNoBacklog(t *testing.T) {
 		if link, _ := probe.ViewerLink(); link.Backlog != 0 {
 			t.Errorf("backlog = %d a second after the last ACK; want none", link.Backlog)
 		}
-		f.originSends(f.data(sent+9, nil))
-		f.noteFromClient(nakOf(sent, sent+8))
-		if link, _ := probe.ViewerLink(); link.Lost != 9 {
-			t.Errorf("lost = %d; want 9", link.Lost)
+		for n := range 9 {
+			f.originSends(f.data(sent+n, make([]byte, payloadSize)))
+		}
+		f.originSends(f.data(sent+1000, nil)) // after an outage of the origin's line
+		f.noteFromClient(nakOf(sent, sent+999))
+		if link, _ := probe.ViewerLink(); link.Lost != 9 || link.Backlog != 0 {
+			t.Errorf("link = %+v; want only the 9 packets lost that have passed this peer", link)
 		}
 	})
 }
