@@ -112,7 +112,7 @@ func describeTrack(t describe.Track) string {
 	return strings.Join(facts, ", ")
 }
 
-// printLegs prints the encoder's leg, the origin's, and those of the worst viewers.
+// printLegs prints the encoder's leg, the origin's, and those of the edges and the worst viewers.
 func (c call) printLegs(r *quality.Report) {
 	var rows []row
 	switch {
@@ -124,6 +124,11 @@ func (c call) printLegs(r *quality.Report) {
 	}
 	if r.Origin != nil {
 		rows = append(rows, legRow("origin", r.Origin))
+	}
+	for _, p := range r.Peers {
+		if p.Upstream != nil {
+			rows = append(rows, legRow("upstream of "+p.Name, p.Upstream))
+		}
 	}
 	for _, v := range r.WorstViewers {
 		viewer := legRow(v.Protocol+" viewer", &v.Leg)

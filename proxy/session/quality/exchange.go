@@ -169,7 +169,7 @@ func judgeParts(all []Part, isSteady bool) Finding {
 			return p.Local
 		case p.Local.Verdict.IsTrouble() && isSteady:
 			uneven = findingf(OriginSlow,
-				"The origin is slow: the encoder sends steadily, but the peer %s gets the stream unevenly. Look at the origin, and at the link between the two.", p.peer)
+				"The origin or the line to an edge is slow: the encoder sends steadily, but the peer %s gets the stream unevenly. Look at that peer's upstream leg, and at the origin.", p.peer)
 		case p.Delivered.Verdict.IsTrouble() && isSteady:
 			ofProtocol = p.Delivered
 		}

@@ -253,6 +253,10 @@ func (e *evidence) badNetwork(fault, symptom string) Finding {
 }
 
 func (e *evidence) unevenUpstream(symptom string) Finding {
+	if e.losesPackets() && e.linkLoss() >= someLoss/2 {
+		return e.badNetwork("loses packets", symptom)
+	}
+
 	return findingf(CannotTell, "The peer %s gets the stream unevenly from %s: %s. It cannot tell why, so inspect the stream where it is published.",
 		e.peer, e.origin, symptom)
 }

@@ -65,9 +65,12 @@ func (m *Monitor) Inspect(ctx context.Context, name lb.Stream) (Report, error) {
 		Summary: m.summarize(name, all, gaps), Gaps: gaps, Live: placement.Publishing,
 		Peers: []Peer{}, Audience: []Audience{}, WorstViewers: []Viewer{}, History: mergeHistory(all),
 	}
-	for _, p := range all {
+	for i, p := range all {
 		if p.Ended {
 			continue
+		}
+		if i > 0 && !p.Published {
+			p.Detail.Peer.Upstream = p.Detail.Encoder
 		}
 		r.Live = true
 		r.Peers = append(r.Peers, p.Detail.Peer)

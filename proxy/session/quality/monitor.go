@@ -103,6 +103,7 @@ type details struct {
 	local      Finding // about this peer and its pull
 	deliveries deliveries
 	delivered  Finding // about those
+	pullLost   uint8   // ticks for which the loss of a silent pull still counts
 }
 
 func (s *stream) readDetails() details {
@@ -377,6 +378,13 @@ func (m *Monitor) judge(name lb.Stream, s *stream, ownTimer Finding, now time.Ti
 		calm.Verdict = OK
 	}
 
+	if s.readDetails().pullLost > 0 {
+		s.details.pullLost--
+		if !f.Verdict.IsTrouble() {
+			f = findingf(CannotTell, "The peer %s has lost its pull after a silence. Look at its line upstream, and inspect the stream where it is published.", m.config.Node)
+		}
+	}
+
 	if s.details != nil || f.Verdict.IsTrouble() {
 		d := s.ensureDetails()
 		d.local = f
@@ -419,8 +427,14 @@ func (m *Monitor) retire(name lb.Stream, s *stream, ended *int) {
 	*s = stream{history: s.history, seen: s.seen, hadTrouble: true}
 }
 
-// dropSource forgets a source that has ended. Its verdict ends with it.
+// dropSource forgets a source that has ended. Its verdict ends with it, but the viewers of a pull stay, and
+// have had its last pause.
 func (s *stream) dropSource() {
+	e := s.source.evidence()
+	if e.isPull && s.viewers > 0 && e.window[len(e.window)-1].silence.duration() >= longPause+e.longestStill {
+		s.ensureDetails().pullLost = windowSize
+	}
+
 	s.source = nil
 	s.status = status{}
 }

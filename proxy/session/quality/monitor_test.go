@@ -163,6 +163,32 @@ func TestEdgeBlamesTheOriginOnlyIfTheEncoderIsSteady(t *testing.T) {
 	})
 }
 
+func TestNewPullDoesNotHideTheOutageOfAnEdge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, "a", "edge")
+		edge := f.peers[1]
+		f.peers[0].publish("cam", "rtmp")
+		pull := edge.publish("cam", "pull")
+		edge.watch("cam", "flv", 1)
+		pass(15700 * ms)
+
+		go pull.stutter(1)
+		pass(2400 * ms)
+		edge.table.Remove(pull.entry)
+		edge.publish("cam", "pull")
+		pass(5 * time.Second)
+
+		r := edge.inspect("cam")
+		requireVerdict(t, r, OriginSlow, "the line to an edge")
+		if r.Peers[0].Upstream != nil || r.Peers[1].Upstream == nil {
+			t.Errorf("peers = %+v; want a leg for the edge's pull", r.Peers)
+		}
+
+		pass(time.Minute)
+		requireVerdict(t, edge.inspect("cam"), OK, "healthy")
+	})
+}
+
 func TestLateTimerAtAViewersPeerIsItsOverload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, "a", "b")
@@ -174,7 +200,7 @@ func TestLateTimerAtAViewersPeerIsItsOverload(t *testing.T) {
 		pass(2 * time.Second)
 		r := b.inspect("cam")
 		requireVerdict(t, r, PeerOverloaded, "The peer b is overloaded")
-		if want := []Peer{{"a", 0, false}, {"b", 2000, true}}; !slices.Equal(r.Peers, want) {
+		if want := []Peer{{Name: "a"}, {Name: "b", DelayMS: 2000, Overloaded: true}}; !slices.Equal(r.Peers, want) {
 			t.Errorf("peers = %v; want %v", r.Peers, want)
 		}
 	})

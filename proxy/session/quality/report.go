@@ -99,6 +99,7 @@ type Peer struct {
 	Name       string `json:"name"`
 	DelayMS    int64  `json:"delay_ms"` // the most that its timer was late in the last 10 s
 	Overloaded bool   `json:"overloaded"`
+	Upstream   *Leg   `json:"upstream,omitempty"` // of an edge's pull, unless that is the report's Encoder
 }
 
 // Audience counts the viewers of one protocol at one peer.
