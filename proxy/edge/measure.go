@@ -16,6 +16,12 @@ type ConnFeed interface {
 	Conn() net.Conn
 }
 
+// LinkFeed is a [Feed] that measures its own connection.
+type LinkFeed interface {
+	// Link may be called on any goroutine.
+	Link() meter.Link
+}
+
 // Links implements [meter.PublisherProbe].
 func (f *fetch) Links() (upstream, _ meter.Link) {
 	f.mu.Lock()
@@ -23,6 +29,11 @@ func (f *fetch) Links() (upstream, _ meter.Link) {
 	if f.current == nil {
 		return meter.Link{Absent: true}, meter.Link{}
 	}
+
+	if feed, ok := f.current.feed.(LinkFeed); ok {
+		return feed.Link(), meter.Link{}
+	}
+
 	return meter.Receiving(tcpinfo.Of(f.current.conn), tcpinfo.UnreadOf(f.current.conn)), meter.Link{}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/panics"
+	"srsx/proxy/session/meter"
 	"srsx/proxy/srt/wire"
 	"srsx/proxy/transport/datagram"
 )
@@ -126,6 +127,14 @@ func (c *pullConn) Read(p []byte) (int, error) {
 		}
 		c.changed.Wait()
 	}
+}
+
+// Link implements edge.LinkFeed.
+func (c *pullConn) Link() meter.Link {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	return meter.Link{Datagrams: true, RoundTrip: c.roundTrip, Packets: c.buffer.packets, Lost: c.buffer.lost}
 }
 
 // Close returns when the origin has been told. It never fails, and may be called twice.

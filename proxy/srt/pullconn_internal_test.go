@@ -85,6 +85,10 @@ func TestPullGivesUpWhatCannotBeRepaired(t *testing.T) {
 	buffer.add(receiveWindow, []byte("x"), now)
 	want("two gaps", "a")
 
+	if link := (&pullConn{buffer: buffer}).Link(); link.Packets != 5 || link.Lost != 2 {
+		t.Errorf("link = %+v; want 2 of 5 packets lost", link)
+	}
+
 	buffer.expire(now)
 	buffer.add(1, []byte("b"), now)
 	want("the first has expired", "c")

@@ -17,6 +17,8 @@ type receiveBuffer struct {
 	first    uint32 // sequence number of slots[0]
 	slots    []slot // up to the newest packet
 	readable int    // slots before the first missing packet
+
+	packets, lost uint32 // totals; a repaired packet counts as lost
 }
 
 // slot is a packet that has arrived, is missing, or was given up.
@@ -36,6 +38,11 @@ func (b *receiveBuffer) add(sequence uint32, payload []byte, now time.Time) {
 	}
 	if i < b.readable || i >= receiveWindow {
 		return
+	}
+
+	if skipped := i - len(b.slots); skipped >= 0 {
+		b.packets += uint32(skipped) + 1
+		b.lost += uint32(skipped)
 	}
 
 	for len(b.slots) < i {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 
 	"srsx/lb"
@@ -68,8 +67,8 @@ func (s Source) streamIDOf(ask edge.Request) string {
 	return strings.Join(keys, ",")
 }
 
-// feed is an [edge.Feed]. SRT has no end-of-stream signal, so it never ends with io.EOF.
+// feed is an [edge.Feed] and an [edge.LinkFeed]. SRT has no end-of-stream signal, so it never ends with io.EOF.
 type feed struct {
 	*splice.TSReader
-	io.Closer
+	*pullConn
 }
