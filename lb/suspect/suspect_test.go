@@ -250,7 +250,8 @@ func TestSuspectIsNeitherMovedNorDrainedToAnotherOrigin(t *testing.T) {
 		_, err := f.publish("bad")
 		f.must(err)
 
-		if err := f.Move(f.t.Context(), named("bad"), "spare"); err == nil || !strings.Contains(err.Error(), "placement forget") {
+		err = f.Move(f.t.Context(), named("bad"), "spare")
+		if err == nil || !strings.Contains(err.Error(), "placement forget") {
 			f.t.Errorf("move: %v; want a refusal with the way out", err)
 		}
 

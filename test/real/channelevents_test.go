@@ -170,7 +170,7 @@ func (b *channelShow) killAndRestart(p *peer) {
 }
 
 func (b *channelShow) originOf(name string) *realorigin.Origin {
-	return b.stage.origins[b.stage.peers[b.safeServer().name].Placements(b.t)[name].Origin]
+	return b.origins[b.stage.peers[b.safeServer().name].Placements(b.t)[name].Origin]
 }
 
 func (b *channelShow) killOriginOf(name string) {

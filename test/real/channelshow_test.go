@@ -218,7 +218,7 @@ func (b *channelShow) settle() {
 			status, _, err := p.Try(b.t.Context(), http.MethodGet, "/readyz", nil)
 			return err == nil && status == http.StatusOK
 		})
-		p.AwaitOrigins(b.t, len(b.stage.origins))
+		p.AwaitOrigins(b.t, len(b.origins))
 	}
 	b.awaitStatus("the inputs and the output work", func(s channelStatus) bool {
 		works := func(input int) bool { return s.Inputs[input].State == "ready" || s.Inputs[input].State == "on-air" }

@@ -101,7 +101,7 @@ func promise(viewers []*viewer, row string) {
 }
 
 func (p *performance) triggerAtOrigin(a action, id string) {
-	origin := p.stage.origins[id]
+	origin := p.origins[id]
 	row := crashRow
 	switch a {
 	case drain:
@@ -110,7 +110,7 @@ func (p *performance) triggerAtOrigin(a action, id string) {
 		p.command("origin", "drain", id)
 	case move:
 		row = moveRow
-		ids := slices.Sorted(maps.Keys(p.stage.origins))
+		ids := slices.Sorted(maps.Keys(p.origins))
 		to := slices.IndexFunc(ids, func(other string) bool { return other != id && !p.spent[other] })
 		p.command("placement", "move", stream, "-to", ids[to])
 	case hangOrigin:

@@ -119,7 +119,7 @@ func (s *show) drawLines(r *rand.Rand) {
 		s.lines = make(map[leg]line)
 		for _, name := range s.legs() {
 			s.lines[name] = line{
-				roundTrip: pick[time.Duration](r, 0, 0, 20, 100, 200, 300) * time.Millisecond,
+				roundTrip: time.Duration(pick(r, 0, 0, 20, 100, 200, 300)) * time.Millisecond,
 				loss:      pick(r, 0, 0, 0, 0.5, 1, maxLoss),
 				room:      pick(r, 0, 0, 3, 5),
 			}

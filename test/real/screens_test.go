@@ -62,7 +62,7 @@ func (p *performance) followScreens(ctx context.Context, b *browser) {
 				continue
 			}
 
-			now, err := chromedp.Run(b.ctx, chromedp.Evaluate[sight](fmt.Sprintf("look(%q)", v.screen.url)))
+			now, err := chromedp.Run(b.ctx, chromedp.Evaluate[sight](fmt.Sprintf("look(%q)", v.screen.url))) //nolint:contextcheck // the handle of the page
 			if err != nil {
 				p.t.Errorf("look at Chromium: %v", err)
 				return
