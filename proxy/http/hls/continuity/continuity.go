@@ -235,7 +235,7 @@ func (p *playlist) hasRestarted(r Request, fresh *view) bool {
 	if before == nil || r.Sent.Before(before.advanced) {
 		return false
 	}
-	if _, hasForgotten := p.afterForgottenRun(before.window, fresh.window); hasForgotten {
+	if p.hasForgottenRun(before.window, fresh.window) && fresh.indexOf(before.last()) >= 0 {
 		return true
 	}
 	if next >= before.next() {

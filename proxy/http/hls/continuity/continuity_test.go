@@ -270,6 +270,20 @@ func TestEdgeRepeatsNothingWhenUpstreamForgetsItsNumbers(t *testing.T) {
 	}
 }
 
+// The old origin's segment 8 has the media of the next one's first.
+func TestEdgeRepeatsNothingWhenUpstreamRestartsAtTheOldOrigin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := cluster(t, 1)[0]
+		_, moved, _ := strings.Cut(relayed('b', 1, 0, 1), "SEQUENCE:0\n")
+		p.get(a, relayed('a', 0, 0, 8)+moved)
+		time.Sleep(3 * time.Second) // of the bubble
+
+		if got, _, _ := strings.Cut(outline(p.get(a, relayed('a', 0, 0, 10))), "?"); got != "9 | s9" {
+			t.Errorf("playlist starts with %q; want the segment after the overlap", got)
+		}
+	})
+}
+
 // Whichever peer a player asks, a number means one segment, and the numbers never go back.
 func TestPeersAgreeOnTheNumbers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

@@ -55,8 +55,10 @@ func (p *playlist) firstOfRun(w, before *window, server lb.OriginID) int {
 	if a := p.arrival; a.Origin == origin && a.Sequence >= w.first() && a.Sequence <= w.next() {
 		return a.Sequence
 	}
-	if next, hasForgotten := p.afterForgottenRun(before, w); hasForgotten {
-		return next
+	if p.hasForgottenRun(before, w) {
+		if next, found := w.firstUnplayed(before); found {
+			return next
+		}
 	}
 
 	first := max(w.firstAfter(p.edge), w.firstWithMedia())

@@ -2,7 +2,9 @@ package continuity
 
 import (
 	"encoding/base64"
+	"slices"
 	"strings"
+	"time"
 
 	"srsx/proxy"
 )
@@ -28,21 +30,43 @@ func (s segment) writer() (origin proxy.Fingerprint) {
 	return origin
 }
 
-// afterForgottenRun handles an upstream peer that had changed the numbers, has restarted, and now lists the
-// same segments under those of the origin. It returns the number in w that follows before, which may be nil.
-func (n *numbering) afterForgottenRun(before, w *window) (next int, found bool) {
-	if before == nil || w.last().isRenumbered() {
-		return 0, false
-	}
-	last := before.last()
-	if last.Run != n.Run || !last.isRenumbered() {
-		return 0, false
-	}
+// hasForgottenRun reports whether an upstream peer had changed the numbers of before, which may be nil, but
+// lists w under those of the origin. It does so after a restart.
+func (n *numbering) hasForgottenRun(before, w *window) bool {
+	return before != nil && before.last().Run == n.Run && before.last().isRenumbered() && !w.last().isRenumbered()
+}
 
-	for _, s := range w.Segments {
-		if s.name() == last.name() && s.Range == last.Range && s.writer() == last.writer() {
-			return s.Sequence + 1, true
+// indexOf finds a relayed segment whatever its number is, or returns -1.
+func (w *window) indexOf(want segment) int {
+	return slices.IndexFunc(w.Segments, func(s segment) bool {
+		return s.name() == want.name() && s.Range == want.Range && s.writer() == want.writer()
+	})
+}
+
+// firstUnplayed returns the number of the first segment whose media before does not have. It counts from the
+// newest segment of both, because an origin that was left went on writing during the overlap.
+func (w *window) firstUnplayed(before *window) (next int, found bool) {
+	const (
+		maxSearched = 32 // segments; an overlap is far shorter
+		rounding    = 200 * time.Millisecond
+	)
+
+	var played time.Duration
+	for _, common := range slices.Backward(before.between(before.next()-maxSearched, before.next())) {
+		played += common.Duration()
+		at := w.indexOf(common)
+		if at < 0 {
+			continue
 		}
+
+		played -= w.Segments[at].Duration()
+		for _, s := range w.Segments[at+1:] {
+			if played < rounding || s.Marked { // a mark starts the next publisher's media
+				return s.Sequence, true
+			}
+			played -= s.Duration()
+		}
+		return w.next(), true
 	}
 	return 0, false
 }
