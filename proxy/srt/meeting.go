@@ -1,14 +1,14 @@
 package srt
 
 import (
-	"bytes"
 	"hash/crc32"
 
+	"srsx/proxy/media/ts"
 	"srsx/proxy/srt/wire"
 )
 
-// maxMeeting bounds the packets that a meeting remembers: 3 s of 25 Mbit/s from each origin. It then starts again.
-const maxMeeting = 16384
+// maxMeeting bounds the packets that a meeting remembers: half a minute of frames. It then starts again.
+const maxMeeting = 4096
 
 // meeting aligns the two legs of a player in a planned move. Origins pass a publisher's payloads on
 // unchanged, so one that both have sent gives the offset between their sequence numbers. Nothing is
@@ -24,8 +24,11 @@ type sighting struct {
 
 // see notes a data packet. Once the legs have met, it returns what to add to the next leg's numbers.
 func (m meeting) see(p []byte, fromNext bool) (shift uint32, met bool) {
-	const stuffing = "\x47\x1f\xff" // starts an MPEG-TS null packet; all are alike
 	payload := p[wire.HeaderSize:]
+	if mayRecur(payload) {
+		return 0, false
+	}
+
 	sum := crc32.ChecksumIEEE(payload)
 	sequence := wire.Sequence(p)
 
@@ -38,10 +41,26 @@ func (m meeting) see(p []byte, fromNext bool) (shift uint32, met bool) {
 		return other.sequence - sequence, true
 	case seen && !fromNext && other.fromNext:
 		return sequence - other.sequence, true
-	case !bytes.HasPrefix(payload, []byte(stuffing)):
+	default:
 		m[sum] = sighting{fromNext, sequence}
 	}
 	return 0, false
+}
+
+// mayRecur reports whether a payload is MPEG-TS without a timestamp. Tables, null packets and the filler of a
+// constant bit rate come again and again.
+func mayRecur(payload []byte) bool {
+	if len(payload) == 0 || payload[0] != ts.SyncByte {
+		return false
+	}
+
+	for ; len(payload) >= ts.PacketSize; payload = payload[ts.PacketSize:] {
+		if _, _, isStamped := ts.Times(payload[:ts.PacketSize]); isStamped {
+			return false
+		}
+	}
+
+	return true
 }
 
 // renumber gives a packet for a player the numbers that the player knows. flow.mu is held.

@@ -3,10 +3,23 @@ package srt
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 	"testing"
 
 	"srsx/proxy/srt/wire"
 )
+
+func TestLegsDoNotMeetAtFiller(t *testing.T) {
+	for start, want := range map[string]bool{"\x47\x01\x00\x10": false, "\x47\x41\x00\x10\x00\x00\x01\xe0\x00\x00\x80\x80\x05": true} {
+		p := slices.Concat(make([]byte, wire.HeaderSize), []byte(start), bytes.Repeat([]byte{0xff}, 188-len(start)))
+
+		m := make(meeting)
+		m.see(p, false)
+		if _, met := m.see(p, true); met != want {
+			t.Errorf("packets that start with %x: met = %t; want %t", start, met, want)
+		}
+	}
+}
 
 func TestPlayersLegsMeetAtEqualPayloads(t *testing.T) {
 	const last = 1<<31 - 1
