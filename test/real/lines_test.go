@@ -128,7 +128,7 @@ func (s *show) drawLines(r *rand.Rand) {
 }
 
 // capacity is the Mbit/s that the encoders and viewers of all running shows may have.
-const capacity = 2 * maxMbit
+const capacity = 4 * maxMbit
 
 var traffic = semaphore.NewWeighted(capacity)
 
@@ -136,11 +136,11 @@ var traffic = semaphore.NewWeighted(capacity)
 func runOnLines(t *testing.T, s show, flags string) *performance {
 	weight := s.mbit * (1 + len(s.viewers()))
 	if s.uses(realorigin.SRS) {
-		weight += capacity / 8 // it transcodes the sound
+		weight += 6 // it transcodes the sound
 	}
 
 	if s.browser {
-		weight += capacity / 3
+		weight += 16
 	}
 
 	needed := int64(min(weight, capacity))
