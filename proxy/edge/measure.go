@@ -70,7 +70,8 @@ func connOf(feed Feed) *net.TCPConn {
 // unwritten returns the bytes of media that follow a viewer's position. The caller holds s.mu.
 func (s *stream) unwritten(c cursor) int {
 	hasLeft := c.at == nil || (c.at.next.Load() == nil && c.at != s.latest)
-	if hasLeft {
+	hasNotStarted := c.waiting && c.skips == 0 // it gets nothing from before its first key frame
+	if hasLeft || hasNotStarted {
 		return 0
 	}
 	return int(s.latest.payload - c.at.payload)
