@@ -2,6 +2,7 @@ package real
 
 import (
 	"context"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"slices"
@@ -18,8 +19,9 @@ const lastingDamage = 12 * time.Second
 
 // inspection is what srsx stream inspect has said at one moment.
 type inspection struct {
-	Code    string `json:"verdict"`
-	Summary string `json:"text"`
+	Code    string          `json:"verdict"`
+	Summary string          `json:"text"`
+	Worst   json.RawMessage `json:"worst_viewers"`
 
 	at     time.Time
 	atEdge bool
@@ -45,10 +47,8 @@ func (p *performance) inspect(ctx context.Context, path string) {
 	}
 
 	for sleep(ctx, time.Second) {
-		for _, proxy := range p.proxies {
-			if ask(proxy.name) {
-				break
-			}
+		if !slices.ContainsFunc(p.proxies, func(proxy server) bool { return ask(proxy.name) }) {
+			p.inspections = append(p.inspections, inspection{at: time.Now(), Summary: "no peer knows the stream"})
 		}
 
 		if p.edge {
@@ -59,7 +59,7 @@ func (p *performance) inspect(ctx context.Context, path string) {
 
 // wrongVerdicts also notes each change of the verdict.
 func (p *performance) wrongVerdicts() (wrong []string) {
-	if len(p.inspections) == 0 {
+	if !slices.ContainsFunc(p.inspections, func(i inspection) bool { return i.Code != "" }) {
 		return []string{"no peer has given a verdict"}
 	}
 
@@ -72,7 +72,7 @@ func (p *performance) wrongVerdicts() (wrong []string) {
 		before[i.atEdge] = i.Code
 		p.note("%s verdict (edge: %t): %s: %s", i.at.Format(time.TimeOnly), i.atEdge, i.Code, i.Summary)
 		if !*isBusy && !p.hasCauseFor(i) {
-			wrong = append(wrong, i.Code+" blames a leg that had no fault")
+			wrong = append(wrong, fmt.Sprintf("%s blames a leg that had no fault; the worst viewers: %s", i.Code, i.Worst))
 		}
 	}
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"srsx/test/judge"
 	"srsx/test/realorigin"
 )
 
@@ -14,7 +15,7 @@ import (
 type knownFailure struct {
 	id   string
 	name string // its line in docs/promises.md
-	// The example must show it with this kind or version of origin.
+	// The example must show it with this kind or version of origin. Empty: no show brings it about at will.
 	origin  string
 	example show
 	// covers must be as narrow as the cause allows, because it hides every other fault that it matches.
@@ -50,7 +51,24 @@ func knownFailures() []knownFailure {
 			isTooFar := float64(s.mbit)*s.lines[originsLine].roundTrip.Seconds() > mbitInFlight
 			return s.is(realorigin.SRS) && f.protocol == flv && f.place == atEdge && isTooFar && slices.Contains([]measure{behind, lost, still}, f.measure)
 		},
+	}, {
+		name: "With a WebRTC encoder on a line with loss, SRS and MediaMTX drop whole GOPs at random, also without srsx.",
+		covers: func(s *show, f fault) bool {
+			return s.encoder == webRTC && s.encodersWay().loss > 0 && f.measure == lost
+		},
+	}, {
+		name: "SRS at times leaves a track out of the FLV header for a viewer that comes with the encoder, also without srsx.",
+		covers: func(s *show, f fault) bool {
+			return s.is(realorigin.SRS) && f.protocol == flv && f.place == atProxy && f.measure == pause && s.kind().HasPicture() &&
+				slices.ContainsFunc(f.reports, lacksTrack)
+		},
 	}}
+}
+
+// lacksTrack reports whether an FLV connection has brought only picture, or only sound.
+func lacksTrack(r judge.Report) bool {
+	return (r.Picture.Played == 0) != (r.Sound.Played == 0)
+
 }
 
 // knownFailuresOf returns the names of the entries that cover a fault.

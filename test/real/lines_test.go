@@ -100,8 +100,8 @@ func drawOnLines(seed uint64, origin realorigin.Program, others []realorigin.Pro
 		s.otherOrigin = other
 	}
 
-	// In MPEG-TS, SRS sends parameter sets only with an IDR picture. So only the very first viewers get them.
-	lacksParameterSets := s.clip == "intra-refresh" && s.uses(realorigin.SRS)
+	// In MPEG-TS, the origins send parameter sets only with an IDR picture. So only the very first viewers get them.
+	lacksParameterSets := s.clip == "intra-refresh" || s.clip == "open-gop"
 	watched := slices.DeleteFunc(s.viewers(), func(p protocol) bool { return lacksParameterSets && (p == ts || p == hls) })
 
 	// Two cores cannot carry every protocol at a high bit rate.

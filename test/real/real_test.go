@@ -1,6 +1,7 @@
 package real
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -202,7 +203,7 @@ func TestKnownFailuresStillFail(t *testing.T) {
 	for _, k := range knownFailures() {
 		i := slices.IndexFunc(origins, func(p realorigin.Program) bool { return matches(p, k.origin) })
 		if i < 0 {
-			fmt.Printf("not checked without %s: %s\n", k.origin, k.name)
+			fmt.Printf("not checked without %s: %s\n", cmp.Or(k.origin, "an example"), k.name)
 			continue
 		}
 		t.Run(k.id, func(t *testing.T) {
