@@ -124,6 +124,11 @@ func originNumber(n int) lb.OriginID { return lb.OriginID(fmt.Sprintf("origin-%0
 
 // start publishes streams together, without viewers.
 func (a *audience) start(count int, peerOf func(i int) int) []*show {
+	return a.startAvoiding(count, peerOf, func(int) []lb.OriginID { return nil })
+}
+
+// startAvoiding is start with the origins that each stream must not start on.
+func (a *audience) startAvoiding(count int, peerOf func(i int) int, avoid func(i int) []lb.OriginID) []*show {
 	started := make([]*show, count)
 	var publishers sync.WaitGroup
 	for i := range started {
@@ -131,7 +136,7 @@ func (a *audience) start(count int, peerOf func(i int) int) []*show {
 		publishers.Go(func() {
 			s := &show{at: peerOf(i)}
 			var err error
-			s.lease, err = a.peers[s.at].balancer.Acquire(a.t.Context(), lb.Want{Stream: stream, Publish: true, Movable: true})
+			s.lease, err = a.peers[s.at].balancer.Acquire(a.t.Context(), lb.Want{Stream: stream, Publish: true, Movable: true, Avoid: avoid(i)})
 			if err != nil {
 				a.t.Errorf("publish %s: %v", stream, err)
 			}

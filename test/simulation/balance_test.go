@@ -19,7 +19,16 @@ func unevenFleet(t *testing.T, seed uint64) *audience {
 	t.Helper()
 	a := newAudience(startFleet(t, fleetVoters, 2*time.Millisecond, 5), nil)
 	a.addOrigins(90)
-	a.start(1000, a.anyPeer)
+
+	// Otherwise the order of goroutines, and not the seed, would decide which streams share an origin.
+	a.startAvoiding(1000, a.anyPeer, func(i int) (others []lb.OriginID) {
+		for n := 1; n < 90; n++ {
+			others = append(others, originNumber((i*90/1000+n)%90))
+		}
+
+		return others
+	})
+
 	a.addOrigins(10)
 	r := rand.New(rand.NewPCG(seed, 0))
 	a.change(func(_ int, s *show) { s.viewers = paretoViewers(r, 2000) })
