@@ -89,14 +89,19 @@ func (f *oldFleet) requireNewStreams(t *testing.T, prefix string) {
 	}
 }
 
-// requireHealthBesideOlderPeers needs a fleet in which only the first peer measures streams.
-func (f *oldFleet) requireHealthBesideOlderPeers(t *testing.T) {
+// requireHealthBesideOlderPeers needs a fleet in which only the first peer is newer than the release.
+func (f *oldFleet) requireHealthBesideOlderPeers(t *testing.T, release string) {
 	t.Helper()
 	for i, name := range []string{"at-new", "at-old"} {
 		awaitPublishing(t, []*encoder{startEncoder(t, live(f.peers[i].RTMP), name)})
 	}
 	awaitReport(t, f.peers[0], "live/at-new", func(r admin.HealthReport) bool { return r.BitRate > 0 })
 	awaitReport(t, f.peers[0], "live/at-old", func(r admin.HealthReport) bool {
+		releases := peertest.Releases()
+		if measures := slices.Index(releases, release) >= slices.Index(releases, "c0983238"); measures {
+			return r.BitRate > 0 && r.Peer == f.peers[1].Node
+		}
+
 		return r.Verdict == "unmeasured" && slices.Contains(slices.Concat(r.Outdated, r.Silent), f.peers[1].Node)
 	})
 }
@@ -171,7 +176,7 @@ func eitherReleaseLeads(t *testing.T, release string) {
 	f.awaitMembers(t, 3)
 	requireWebRTCAtThreePeers(t, f.fleet)
 	register(t, f.fleet, "o1", "o2")
-	f.requireHealthBesideOlderPeers(t)
+	f.requireHealthBesideOlderPeers(t, release)
 	for i, leader := range f.peers[:2] {
 		if f.leader(t, i) != i {
 			must(t, leader, "raft", "transfer-leader", "-to", leader.Node)
