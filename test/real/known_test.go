@@ -68,7 +68,6 @@ func knownFailures() []knownFailure {
 // lacksTrack reports whether an FLV connection has brought only picture, or only sound.
 func lacksTrack(r judge.Report) bool {
 	return (r.Picture.Played == 0) != (r.Sound.Played == 0)
-
 }
 
 // knownFailuresOf returns the names of the entries that cover a fault.
