@@ -108,7 +108,10 @@ func aboveTransport(f file, imported string) bool {
 	}
 }
 
-func belowLB(_ file, imported string) bool { return strings.HasPrefix(imported, "srsx/lb/") }
+// belowLB reports whether a package is part of a backend. Jobs and the group serve every feature.
+func belowLB(f file, imported string) bool {
+	return strings.HasPrefix(imported, "srsx/lb/") && !denies("srsx/lb/jobs", "srsx/lb/group")(f, imported)
+}
 
 func forTests(_ file, imported string) bool {
 	dir, ours := strings.CutPrefix(imported, module+"/")
