@@ -9,12 +9,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
-	"net/netip"
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 )
 
 // Reasons for this peer to end a session. They become the cause of the session's context.
@@ -30,91 +30,23 @@ var (
 	ErrTokenRemoved = fmt.Errorf("%w: the token of its preview was removed", ErrKicked)
 )
 
-// Request asks to publish or play a stream.
-type Request struct {
-	Spelling
-
-	Stream   lb.Stream
-	Protocol lb.Protocol // the origin must serve it
-	Kind     string      // for logs and metrics: rtmp, flv, ts, mp3, aac, hls, whip, whep, srt, pull
-	Publish  bool
-	Client   netip.AddrPort // the real client, behind PROXY protocol or a trusted header
-	// Shared means that another session of this peer fetches the stream and holds its placement.
-	// This session has no origin.
-	Shared bool
-	// Movable means that the protocol uses the session's [Follower]. Other sessions are canceled
-	// when their stream leaves their origin.
-	Movable bool
-	// Primary keeps a player off the stream's further copies, as HLS needs.
-	Primary bool
-	// Indirect means that the player will connect through another peer; see [lb.Want].
-	Indirect bool
-	// Origin, if not empty, is the copy that the client is connected to already.
-	Origin lb.OriginID
-	// MaxWait, if not 0, shortens the place timeout for clients that give up sooner.
-	MaxWait time.Duration
-	// Connected is when the client connected, for traces; zero: just now.
-	Connected time.Time
-	// Slot, if not nil, makes the limits count this session and the others with that slot as one.
-	Slot *Slot
-
-	// What the client says of itself, for the log and the hooks.
-	UserAgent UserAgent
-	Viewer    string // its id; default: the one in Query
-
-	// Details for [Admission].
-	Host  string // without port
-	Query string // raw, without the question mark; may hold secrets, so never log it
-	Page  string // URL of the page that embeds the player
-	// TcURL is the tcUrl that SRS would give its hooks: for RTMP the client's own, with port and
-	// query. Empty: the hooks get one made of Host and the app. Never log it.
-	TcURL string
-	// Bearer is the token of the header "Authorization: Bearer". Never log it.
-	Bearer string
-	// KeyID names the stream key whose secret the protocol has verified and removed from the request. For
-	// [Admission] it is the key that has admitted the client.
-	KeyID string
-	// Login is what a publisher shows the origin besides Query, such as a password. Never log it.
-	Login string
-	// Admitted skips [Admission] for Stream: the client has proved that a peer admitted it, or the
-	// session is a pull whose viewers are checked separately.
-	Admitted bool
-	// Resumes is the grant of an admitted client whose session began at another peer or before a restart.
-	Resumes *Grant
-	// NeverPublished tells [Admission.Left] that the origin refused this publisher, so no stream ends.
-	NeverPublished bool
-	// Continues tells [Admission.Admit] that the client was admitted in an earlier session, so only
-	// its end is reported.
-	Continues bool
-	// FromPeer means that the client says it is another peer, which counts its viewers itself. It is no proof.
-	FromPeer bool
-}
-
-// Direction returns "publish" or "play", as metrics and traces name it.
-func (r Request) Direction() string {
-	if r.Publish {
-		return "publish"
-	}
-	return "play"
-}
-
-// Admission decides which clients may publish and play. It runs before a stream is placed.
-type Admission interface {
-	// Decides reports whether Admit may refuse publishers, or else players.
-	Decides(publish bool) bool
-	// Admit returns nil, or an error that wraps [ErrForbidden] or [ErrNoDecision]. confirmed is
-	// false if the client passes unchecked.
-	Admit(ctx context.Context, id uint64, r Request) (confirmed bool, err error)
-	// Left is called once when an admitted session ends. It must not block.
-	Left(id uint64, r Request, used Usage)
-}
-
 // Opener opens sessions for a protocol server.
 type Opener interface {
 	// Open admits the client, picks the stream's origin and registers the session. The caller must
 	// End the session. Use [RefusalOf] to report an error to the client.
 	Open(ctx context.Context, r Request) (Session, error)
 }
+
+// OpenError is the error of [Opener.Open]. ID is the session id that the hooks were given.
+type OpenError struct {
+	ID     uint64
+	Stream lb.Stream
+	Err    error
+}
+
+func (e *OpenError) Error() string { return fmt.Sprintf("open %s: %v", e.Stream, e.Err) }
+
+func (e *OpenError) Unwrap() error { return e.Err }
 
 // Session is one client's use of one stream, from Open until End.
 type Session interface {
@@ -149,3 +81,12 @@ type Session interface {
 	// first call counts.
 	End(err error)
 }
+
+// IdleError is the normal end of a session that has outlived its client's last request by this time,
+// as those of HLS do. That time is no part of the session's duration.
+type IdleError time.Duration
+
+func (e IdleError) Error() string { return "no request for " + time.Duration(e).String() }
+
+// Unwrap returns [io.EOF].
+func (IdleError) Unwrap() error { return io.EOF }

@@ -19,12 +19,16 @@ import (
 var (
 	ErrStreamName  = errors.New("not a stream name")
 	ErrAmbiguous   = errors.New("ambiguous request: name the stream and the direction once")
+	ErrLoop        = errors.New("relay loop") // the request has been here already, or at too many peers
 	ErrForbidden   = errors.New("not allowed")
 	ErrNoDecision  = errors.New("nobody can say whether this is allowed") // a hook failed
 	ErrUnreachable = errors.New("origin unreachable")
 	ErrNotServed   = errors.New("origin does not serve the protocol")
 	ErrRefused     = errors.New("refused by the origin")
 )
+
+// NoAnswer is the reason of the [Refusal] for an origin that has taken a connection and ignores the request.
+const NoAnswer = "origin does not answer"
 
 // LimitError names the limit that refused a client. It matches lb.ErrLimit.
 type LimitError struct {
@@ -168,7 +172,7 @@ func AcquireResult(err error) string {
 
 // ReasonClass returns the metric label for why a session ended.
 func ReasonClass(err error) string {
-	if isNormalEnd(err) {
+	if IsNormalEnd(err) {
 		return "done"
 	}
 	fallback := "error"
@@ -178,14 +182,15 @@ func ReasonClass(err error) string {
 	return cmp.Or(translate(err).class, fallback)
 }
 
-func isNormalEnd(err error) bool { return err == nil || errors.Is(err, io.EOF) }
+// IsNormalEnd reports whether a session that ends with err has not failed.
+func IsNormalEnd(err error) bool { return err == nil || errors.Is(err, io.EOF) }
 
 // urlQuery matches the parameters of URLs inside error texts.
 var urlQuery = regexp.MustCompile(`\?[^\s"]*`)
 
 // ReasonText returns an error's text for the log, without URL parameters, which may hold tokens.
 func ReasonText(err error) string {
-	if isNormalEnd(err) {
+	if IsNormalEnd(err) {
 		return "client done"
 	}
 	if urlErr := (*url.Error)(nil); errors.As(err, &urlErr) {

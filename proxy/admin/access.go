@@ -15,19 +15,20 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
+	"srsx/proxy/inet"
+	"srsx/proxy/inet/hostnet"
+	"srsx/proxy/inet/urltext"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/transport/hostnet"
 	"srsx/proxy/transport/listen"
 )
 
 // Access holds the API's access rules.
 type Access struct {
-	Token         string            // has the role Write; may be empty
-	RegisterToken string            // has the role Register; may be empty
-	Tokens        []Token           // further, named tokens
-	Hosts         []string          // allowed Host names, besides localhost and IP addresses
-	From          identify.Networks // allowed callers, besides this host; empty: all
+	Token         string        // has the role Write; may be empty
+	RegisterToken string        // has the role Register; may be empty
+	Tokens        []Token       // further, named tokens
+	Hosts         []string      // allowed Host names, besides localhost and IP addresses
+	From          inet.Networks // allowed callers, besides this host; empty: all
 	Origins       OriginAuth
 	// LocalRegistration limits a registration without a token to callers on this host.
 	LocalRegistration bool
@@ -38,8 +39,8 @@ type Token struct {
 	Name   string // for the log; two tokens share it during rotation
 	Role   Role
 	Secret string
-	From   identify.Networks // allowed callers; empty: all
-	Prefix string            // with the role Keys: of the short names of its streams; empty: all
+	From   inet.Networks // allowed callers; empty: all
+	Prefix string        // with the role Keys: of the short names of its streams; empty: all
 }
 
 // Role is the permission that a token grants.
@@ -170,7 +171,7 @@ func fromThisHost(r *http.Request) bool { return comesFrom(r, netip.Addr.IsLoopb
 func comesFrom(r *http.Request, matches func(netip.Addr) bool) bool {
 	peer, known := r.Context().Value(peerKey{}).(netip.Addr)
 	connectionMatches := !known || matches(peer)
-	return !identify.IsForwarded(r) && matches(addrOf(r)) && connectionMatches
+	return !inet.IsForwarded(r) && matches(addrOf(r)) && connectionMatches
 }
 
 // peerKey is where [withPeer] keeps the address that connected.
@@ -179,13 +180,13 @@ type peerKey struct{}
 // withPeer stores the TCP peer's address. A PROXY header may claim loopback only from loopback.
 func withPeer(ctx context.Context, conn net.Conn) context.Context {
 	if tcp, ok := listen.TCPConn(conn); ok {
-		return context.WithValue(ctx, peerKey{}, identify.AddrPortOf(tcp.RemoteAddr()).Addr())
+		return context.WithValue(ctx, peerKey{}, inet.AddrPortOf(tcp.RemoteAddr()).Addr())
 	}
 	return ctx
 }
 
 func (a Access) knownHost(host string) bool {
-	name := identify.BareHost(host)
+	name := urltext.BareHost(host)
 	if _, err := netip.ParseAddr(name); err == nil {
 		return true
 	}
@@ -201,7 +202,7 @@ func (a Access) sameOrigin(r *http.Request) bool {
 	return err == nil && strings.EqualFold(u.Host, r.Host) && a.knownHost(u.Host)
 }
 
-func addrOf(r *http.Request) netip.Addr { return identify.PeerOf(r).Addr() }
+func addrOf(r *http.Request) netip.Addr { return inet.PeerOf(r).Addr() }
 
 // OriginAuth holds the [kind.Credentials] for origins whose API wants any.
 type OriginAuth struct {

@@ -18,9 +18,9 @@ import (
 	"srsx/lb/liveness"
 	"srsx/lb/local"
 	"srsx/proxy/admin"
+	"srsx/proxy/inet"
 	"srsx/proxy/origin/health"
 	"srsx/proxy/origin/registration"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/session/routing"
 	"srsx/test/proxytest"
 )
@@ -43,7 +43,7 @@ func startWith(t *testing.T, probe liveness.Prober, change func(*admin.Config)) 
 	t.Helper()
 	b := local.New(local.Config{Peer: "p", Probe: probe})
 	t.Cleanup(func() { _ = b.Close() })
-	allow, err := identify.ParseNetworks("127.0.0.0/8", "::1", "10.0.0.0/8")
+	allow, err := inet.ParseNetworks("127.0.0.0/8", "::1", "10.0.0.0/8")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -212,7 +212,7 @@ func TestLogHasNoRegisterToken(t *testing.T) {
 	var log bytes.Buffer
 	a := start(t, func(c *admin.Config) {
 		c.Log = slog.New(slog.NewTextHandler(&log, nil))
-		c.Access = admin.Access{RegisterToken: "hidden", From: identify.Networks{netip.MustParsePrefix("10.0.0.0/8")}}
+		c.Access = admin.Access{RegisterToken: "hidden", From: inet.Networks{netip.MustParsePrefix("10.0.0.0/8")}}
 	})
 	srs := api{a.Server, a.SRS(), a.balancer}
 	for _, path := range []string{"/hidden", "//hidden", "/hidden/"} {

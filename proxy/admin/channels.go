@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
@@ -34,23 +33,6 @@ func (noChannels) Describe(_ context.Context, names ...lb.Stream) ([]Channel, er
 
 func (noChannels) Switch(context.Context, lb.Stream, string) (Channel, error) {
 	return Channel{}, lb.ErrNotFound
-}
-
-// The kinds of a [ChannelEvent].
-const (
-	ChannelSwitched = "channel-switched" // another input is on air, or none
-	ChannelAssigned = "channel-assigned" // another peer runs the channel
-)
-
-// ChannelEvent is a change of a channel. Peers exchange it, so it may only gain fields.
-type ChannelEvent struct {
-	At       time.Time `json:"at"`
-	Kind     string    `json:"kind"`
-	Channel  lb.Stream `json:"channel"`
-	Peer     string    `json:"peer"`
-	Input    string    `json:"input,omitempty"`
-	Previous string    `json:"previous,omitempty"` // input
-	Reason   string    `json:"reason,omitempty"`
 }
 
 // AddChannelEvent sends an event to the clients of /api/v1/events. It does not block.

@@ -4,69 +4,43 @@ import (
 	"context"
 	"net/http"
 	"strconv"
-	"time"
 
 	"srsx/lb"
+	"srsx/proxy/channel/channelview"
 )
 
 const channelsPath = "/api/v1/channels"
 
+// Channel describes a channel, without the keys in its addresses.
+type Channel = channelview.Channel
+
+// ChannelInput is the state of an input.
+type ChannelInput = channelview.ChannelInput
+
+// ChannelOutput is the state of an output.
+type ChannelOutput = channelview.ChannelOutput
+
+// ChannelEvent is a change of a channel.
+type ChannelEvent = channelview.ChannelEvent
+
 // The states of a [Channel].
 const (
-	ChannelOnAir      = "on-air"
-	ChannelOffAir     = "off-air"    // no input is healthy, or no origin takes the stream
-	ChannelStarting   = "starting"   // its peer is taking it over
-	ChannelIdle       = "idle"       // it runs on demand, and has no viewers
-	ChannelUnassigned = "unassigned" // no peer has been chosen
-	ChannelUnknown    = "unknown"    // its peer does not answer
+	ChannelOnAir      = channelview.ChannelOnAir
+	ChannelOffAir     = channelview.ChannelOffAir
+	ChannelStarting   = channelview.ChannelStarting
+	ChannelIdle       = channelview.ChannelIdle
+	ChannelUnassigned = channelview.ChannelUnassigned
+	ChannelUnknown    = channelview.ChannelUnknown
+)
+
+// The kinds of a [ChannelEvent].
+const (
+	ChannelSwitched = channelview.ChannelSwitched
+	ChannelAssigned = channelview.ChannelAssigned
 )
 
 // AutoInput ends a pin, so that the channel chooses its input again.
-const AutoInput = "auto"
-
-// Channel describes a channel, without the keys in its addresses.
-type Channel struct {
-	Stream     string          `json:"stream"`
-	Display    string          `json:"display"`
-	State      string          `json:"state"`
-	Input      string          `json:"input"`          // that is on air; may be empty
-	Reason     string          `json:"reason"`         // why that input is on air, or why none is
-	Since      time.Time       `json:"since,omitzero"` // of the last switch
-	Pinned     string          `json:"pinned"`         // the input that an operator has chosen; may be empty
-	Switches   int             `json:"switches"`       // since its peer started it
-	Peer       string          `json:"peer"`           // that runs it; may be empty
-	PeerReason string          `json:"peer_reason"`    // why it came to that peer; may be empty
-	OnDemand   bool            `json:"on_demand"`
-	Inputs     []ChannelInput  `json:"inputs"` // the best first
-	Outputs    []ChannelOutput `json:"outputs"`
-}
-
-// ChannelInput is the state of an input: on-air, ready, impaired, connecting or down. It is idle or unknown if its
-// channel is. Older peers call an input with other codecs skipped.
-type ChannelInput struct {
-	Name   string    `json:"name"`
-	State  string    `json:"state"`
-	Reason string    `json:"reason"`
-	Since  time.Time `json:"since,omitzero"`
-	Pinned bool      `json:"pinned"`
-	Codecs string    `json:"codecs"`           // empty while they are unknown
-	Format string    `json:"format,omitempty"` // the last known, such as "H.264, AAC 48 kHz stereo"
-
-	// Warning says what viewers will notice when this input is on air, and Advice what to change.
-	Warning string `json:"warning,omitempty"`
-	Advice  string `json:"advice,omitempty"`
-}
-
-// ChannelOutput is the state of an output: sending, waiting, connecting or down. It is idle or unknown
-// if its channel is.
-type ChannelOutput struct {
-	Name     string    `json:"name"`
-	State    string    `json:"state"`
-	Reason   string    `json:"reason"`
-	Since    time.Time `json:"since,omitzero"`
-	Bytes    int64     `json:"bytes"`
-	Failures int       `json:"failures"` // attempts and connections that have failed
-}
+const AutoInput = channelview.AutoInput
 
 // SwitchRequest is the body of PUT /api/v1/channels/{vhost}/{app}/{name}/input.
 type SwitchRequest struct {

@@ -139,8 +139,8 @@ type Config struct {
 	Identify func(context.Context, lb.Origin) (kind.Profile, error)
 	// Adviser has the settings that origins lack. Optional.
 	Adviser *advice.Adviser
-	// VHostOf maps a host to its configured vhost; default: there are none.
-	VHostOf func(host string) string
+	// StreamOf returns the key of a stream that an origin lists; default: no vhosts are configured.
+	StreamOf func(vhost, path string) (s lb.Stream, ok bool)
 	// OriginWait returns for how long an origin has left a health check without an answer. Optional.
 	OriginWait func(*lb.Origin) time.Duration
 	// DroppedDatagrams counts those that this peer has not read in time. Optional.
@@ -174,8 +174,8 @@ func (c Config) withDefaults() Config {
 	if c.Channels == nil {
 		c.Channels = noChannels{}
 	}
-	if c.VHostOf == nil {
-		c.VHostOf = identify.VHosts{}.Of
+	if c.StreamOf == nil {
+		c.StreamOf = identify.VHosts{}.StreamOf
 	}
 	return c
 }

@@ -17,8 +17,8 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/srsapi"
+	"srsx/proxy/inet/urltext"
 	"srsx/proxy/origin/registration"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/session/streamkey"
 )
 
@@ -144,7 +144,7 @@ func (g *guard) allowsPage(r *http.Request, by string) bool {
 	if err != nil || u.Host == "" {
 		return false
 	}
-	onThisPeer := strings.EqualFold(u.Hostname(), identify.BareHost(r.Host))
+	onThisPeer := strings.EqualFold(u.Hostname(), urltext.BareHost(r.Host))
 	return onThisPeer || slices.ContainsFunc(g.origins(), func(o lb.OriginStatus) bool { return o.IP == u.Hostname() })
 }
 

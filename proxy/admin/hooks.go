@@ -11,7 +11,7 @@ import (
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/origin/discovery"
 	"srsx/proxy/origin/registration"
-	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/ratelimit"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet"
 	"srsx/test/proxytest"
 	"srsx/test/waittest"
 )
@@ -85,7 +85,7 @@ func TestHooksSucceedButCountOnlyFromTheOrigin(t *testing.T) {
 }
 
 func TestHooksNeedTheRegisterToken(t *testing.T) {
-	allowed, _ := identify.ParseNetworks("10.0.0.0/24")
+	allowed, _ := inet.ParseNetworks("10.0.0.0/24")
 	a, log := startForHooks(t, admin.Access{RegisterToken: "s3cret", From: allowed})
 	a.addStatic(t, "o1", "10.0.0.5")
 	for _, test := range []struct {

@@ -14,6 +14,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
+	"srsx/proxy/inet/urltext"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/streamkey"
@@ -77,7 +78,7 @@ func (a *keysAPI) create(r *http.Request) (object, error) {
 	if err != nil {
 		return nil, err
 	}
-	site := a.siteAt(request.Host, identify.BareHost(r.Host))
+	site := a.siteAt(request.Host, urltext.BareHost(r.Host))
 	want, err := keyOf(request, site)
 	if err != nil {
 		return nil, err

@@ -13,9 +13,9 @@ import (
 
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
+	"srsx/proxy/inet/hostnet"
 	"srsx/proxy/origin/registration"
-	"srsx/proxy/session/ratelimit"
-	"srsx/proxy/transport/hostnet"
+	"srsx/proxy/ratelimit"
 )
 
 // registerPath may be followed by a token.

@@ -54,7 +54,7 @@ func NewServer(config Config) *Server {
 	s.names = newOriginNames(c.Balancer)
 	s.views = &views{c.Balancer, s.names}
 	s.finder = discovery.New(discovery.Config{
-		Balancer: c.Balancer, VHostOf: c.VHostOf, Relayed: s.peers.Relayed, Profile: c.Kinds.Of,
+		Balancer: c.Balancer, StreamOf: c.StreamOf, Relayed: s.peers.Relayed, Profile: c.Kinds.Of,
 		Credentials: func(o lb.Origin) string { return s.guard.rules.Load().Origins.of(o) },
 	})
 	s.register = newRegisterAPI(c, s.guard, s.peers)

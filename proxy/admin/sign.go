@@ -7,7 +7,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet/urltext"
 )
 
 // SignRequest is the body of POST /api/v1/sign.
@@ -57,12 +57,12 @@ func (sign Signer) serve(r *http.Request) (object, error) {
 	jsonapi.AuditDetail(r, "stream", stream.Short())
 	jsonapi.AuditDetail(r, "publish", request.Publish)
 	jsonapi.AuditDetail(r, "for", request.For)
-	signed, err := sign(request, stream, time.Now().Add(valid).Round(time.Second), identify.BareHost(r.Host))
+	signed, err := sign(request, stream, time.Now().Add(valid).Round(time.Second), urltext.BareHost(r.Host))
 	return jsonapi.WithData(signed), err
 }
 
 func checkHostField(host string) error {
-	if strings.Contains(host, "/") || identify.BareHost(host) != host {
+	if strings.Contains(host, "/") || urltext.BareHost(host) != host {
 		return jsonapi.BadField("host", "is not a name or an IP address without scheme and port")
 	}
 	return nil

@@ -6,7 +6,7 @@ import (
 
 	"srsx/proxy/media/splice"
 	"srsx/proxy/media/tag"
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 )
 
 const (

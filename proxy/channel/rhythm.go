@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 	"srsx/proxy/session/quality"
 )
 

@@ -13,10 +13,11 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/media/splice"
+	"srsx/proxy/meter"
 	"srsx/proxy/panics"
+	"srsx/proxy/session/access"
 	"srsx/proxy/session/failover"
 	"srsx/proxy/session/follow"
-	"srsx/proxy/session/meter"
 )
 
 // A hung upstream and a paused encoder look the same, so silence causes a reconnect. The limit
@@ -128,7 +129,7 @@ func (f *fetch) Open(ctx context.Context, origin lb.Origin, u follow.Upstream) (
 // open requests the stream at the origin of a session. ctx also bounds the leg.
 func (f *fetch) open(ctx context.Context, session proxy.Session) (*leg, error) {
 	req := f.req
-	req.Query = proxy.PullQuery(session, req.Query)
+	req.Query = access.PullQuery(session, req.Query)
 	ctx, cancel := context.WithCancel(ctx)
 	feed, err := f.source.Open(ctx, session, req)
 	if err != nil {

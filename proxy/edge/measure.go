@@ -4,10 +4,10 @@ import (
 	"net"
 	"time"
 
+	"srsx/proxy/inet/tcpinfo"
 	"srsx/proxy/media/describe"
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 	"srsx/proxy/transport/listen"
-	"srsx/proxy/transport/tcpinfo"
 )
 
 // ConnFeed is a [Feed] whose connection can be measured.

@@ -3,8 +3,8 @@ package edge
 import (
 	"time"
 
-	"srsx/proxy/session/meter"
-	"srsx/proxy/transport/tcpinfo"
+	"srsx/proxy/inet/tcpinfo"
+	"srsx/proxy/meter"
 )
 
 // ViewerLink implements [meter.ViewerProbe]. A viewer that has asked for a pause is not behind.

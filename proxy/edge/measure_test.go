@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"srsx/proxy/edge"
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 	"srsx/test/proxytest"
 	"srsx/test/waittest"
 )

@@ -12,8 +12,8 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/media/tag"
+	"srsx/proxy/meter"
 	"srsx/proxy/panics"
-	"srsx/proxy/session/meter"
 	"srsx/proxy/transport/listen"
 )
 

@@ -9,6 +9,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/panics"
+	"srsx/proxy/session/access"
 )
 
 // pull fetches one stream, with a new session each time that one has lost it.
@@ -221,7 +222,7 @@ func (p *pull[S]) receive(ctx context.Context, cancel context.CancelCauseFunc, s
 	}
 	defer stopTimer()
 	req := p.req
-	req.Query = proxy.PullQuery(session, req.Query)
+	req.Query = access.PullQuery(session, req.Query)
 	err := p.stream.Fetch(ctx, session, req, Progress{
 		Accepted: func() {
 			if !p.accepted {

@@ -9,7 +9,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 )
 
 // upstream is a fake opener and source.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // A client is admitted for one stream and one direction. Origins take these from more commands
@@ -17,7 +17,7 @@ func isAnnouncement(name string) bool {
 }
 
 // isAdmitted reports whether a command names the stream and the direction of a session.
-func (c *client) isAdmitted(s start, command wire.Command) bool {
+func (c *client) isAdmitted(s start, command rtmpwire.Command) bool {
 	if s.publish != (command.Name == "publish" || isAnnouncement(command.Name)) || command.Name == "play2" {
 		return false
 	}

@@ -15,7 +15,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/rtmp"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
@@ -66,7 +66,7 @@ func badClients() map[string]struct {
 	}
 	commandOf := func(values []byte) []byte {
 		s := newSession()
-		s.Send(0, 0, mediatest.Message{CSID: 3, Type: wire.TypeCommand, Body: values})
+		s.Send(0, 0, mediatest.Message{CSID: 3, Type: rtmpwire.TypeCommand, Body: values})
 		return s.Bytes()
 	}
 	connect := amf("connect", 1.0)
@@ -74,7 +74,7 @@ func badClients() map[string]struct {
 		return commandOf(append(bytes.Clone(connect), bytes.Repeat([]byte{3, 0, 1, 'a'}, levels)...))
 	}
 	chunkSize := func(n uint32) []byte { s := newSession(); s.SetChunkSize(n); return s.Bytes() }
-	announced := []byte{6, 0, 0, 0, 0xff, 0xff, 0xff, wire.TypeVideo, 1, 0, 0, 0, 0x17}
+	announced := []byte{6, 0, 0, 0, 0xff, 0xff, 0xff, rtmpwire.TypeVideo, 1, 0, 0, 0, 0x17}
 	return map[string]struct {
 		act func(*testing.T, net.Conn)
 		log string
@@ -157,7 +157,7 @@ func TestChunkStreamsAreBounded(t *testing.T) {
 	streams := newSession()
 	session := newSession()
 	for csid := uint32(3); csid <= 65599; csid++ {
-		streams.Start(0, 0, mediatest.Message{CSID: csid, Type: wire.TypeVideo, StreamID: 1, Body: make([]byte, 129)})
+		streams.Start(0, 0, mediatest.Message{CSID: csid, Type: rtmpwire.TypeVideo, StreamID: 1, Body: make([]byte, 129)})
 	}
 	session.begin(nil)
 	for _, first := range [][]byte{nil, session.Bytes()} {
@@ -233,7 +233,7 @@ func TestStalledPlayerIsDisconnected(t *testing.T) {
 		s.status("NetStream.Play.Start")
 		frame := newSession()
 		frame.SetChunkSize(1 << 20)
-		frame.media(0, 0, 6, wire.TypeVideo, frame.body(1<<20, 0x27))
+		frame.media(0, 0, 6, rtmpwire.TypeVideo, frame.body(1<<20, 0x27))
 		total := 0
 		_, err := conn.Write(s.Bytes())
 		for err == nil {
@@ -264,7 +264,7 @@ func TestPublisherThatDoesNotReadIsDisconnected(t *testing.T) {
 		talk := newSession()
 		s.status("NetStream.Publish.Start")
 		for talk.Len() < 64<<10 {
-			talk.event(wire.EventStreamBegin, 0)
+			talk.event(rtmpwire.EventStreamBegin, 0)
 		}
 		_, err := conn.Write(s.Bytes())
 		for err == nil {

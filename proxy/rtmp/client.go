@@ -14,17 +14,19 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/inet"
 	"srsx/proxy/panics"
-	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/streamkey"
+	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/listen"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // client is a connection in its command phase, before publish or play.
 type client struct {
 	config     *Config
-	conn       *wire.Conn
+	conn       *rtmpwire.Conn
 	addr       netip.AddrPort // the real client, if a trusted proxy named it
 	acceptedAt time.Time
 
@@ -32,7 +34,7 @@ type client struct {
 	app            string           // from connect
 	keyID          string           // of its stream key, if it has one
 	keyAsName      *streamkey.Shown // nil unless the key stands for the name
-	connect        wire.Command
+	connect        rtmpwire.Command
 	prelude        []rawCommand // commands to replay at the origin
 	preludeSize    int          // bytes of the prelude
 	maxTransaction float64      // highest transaction ID so far
@@ -45,8 +47,8 @@ type client struct {
 
 // rawCommand is a command and the message that it came in.
 type rawCommand struct {
-	command wire.Command
-	message *wire.Message
+	command rtmpwire.Command
+	message *rtmpwire.Message
 }
 
 // start is a publish or play command.
@@ -79,7 +81,7 @@ func (c *client) handshake() error {
 	if err := c.startStep(); err != nil {
 		return err
 	}
-	c.addr = identify.AddrPortOf(c.conn.RemoteAddr())
+	c.addr = inet.AddrPortOf(c.conn.RemoteAddr())
 	claimed, err := readClientAddress(c.conn)
 	if err != nil {
 		return err
@@ -90,8 +92,8 @@ func (c *client) handshake() error {
 	if c.sendsProxyHeader() {
 		return errUntrustedProxy
 	}
-	c.conn.SetLimit(wire.MaxCommand)
-	return wire.Accept(c.conn)
+	c.conn.SetLimit(rtmpwire.MaxCommand)
+	return rtmpwire.Accept(c.conn)
 }
 
 // serveCommands answers commands until publish or play, then starts the session.
@@ -104,15 +106,15 @@ func (c *client) serveCommands(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("read command: %w", err)
 		}
-		command, err := wire.ParseCommand(m)
-		if errors.Is(err, wire.ErrNotCommand) {
+		command, err := rtmpwire.ParseCommand(m)
+		if errors.Is(err, rtmpwire.ErrNotCommand) {
 			continue // user control, or data too early
 		}
 		if err != nil {
 			return err
 		}
-		if wire.IsDisguised(m) {
-			return wire.ErrDisguised
+		if rtmpwire.IsDisguised(m) {
+			return rtmpwire.ErrDisguised
 		}
 		if c.connected() && isStart(command.Name) {
 			return c.startSession(ctx, rawCommand{command, m}) // m stays valid until the next read
@@ -127,7 +129,7 @@ func (c *client) serveCommands(ctx context.Context) error {
 func isStart(name string) bool { return name == "publish" || name == "play" }
 
 // clone copies a message, which the next read would overwrite.
-func clone(m *wire.Message) *wire.Message {
+func clone(m *rtmpwire.Message) *rtmpwire.Message {
 	copied := *m
 	copied.Body = bytes.Clone(m.Body)
 	return &copied
@@ -154,7 +156,7 @@ func (c *client) answer(s rawCommand) error {
 	case "getStreamLength":
 		result = 0.0 // live
 	default: // releaseStream, FCPublish, FCSubscribe, _checkbw and others
-		result = wire.Undefined{}
+		result = rtmpwire.Undefined{}
 	}
 	c.preludeSize += len(s.message.Body)
 	if c.preludeSize > maxPrelude {
@@ -172,7 +174,7 @@ func (c *client) answer(s rawCommand) error {
 
 func (s rawCommand) isCreateStream() bool { return s.command.Name == "createStream" }
 
-func (c *client) identify(command wire.Command) (identify.Target, error) {
+func (c *client) identify(command rtmpwire.Command) (identify.Target, error) {
 	return c.config.VHosts.Identify(identify.RTMP{TcURL: c.tcURL, App: c.app, Name: command.Text(0)})
 }
 
@@ -196,7 +198,7 @@ func (c *client) startSession(ctx context.Context, first rawCommand) error {
 
 // open identifies the stream and admits the client.
 func (c *client) open(ctx context.Context, s *start) (proxy.Session, error) {
-	if err := proxy.CheckHops(c.hops(), c.config.NodeID); err != nil {
+	if err := hop.Check(c.hops(), c.config.NodeID); err != nil {
 		return nil, err
 	}
 	var err error
@@ -240,7 +242,7 @@ func (c *client) login() string {
 }
 
 // hops returns the hop mark that the client sent.
-func (c *client) hops() string { return c.connectObject().Text(proxy.HopProperty) }
+func (c *client) hops() string { return c.connectObject().Text(hop.Property) }
 
 // isShared reports whether the edge serves this client.
 func (c *client) isShared(s start) bool { return !s.publish && c.config.Edge != nil }
@@ -294,7 +296,7 @@ func (c *client) fail(session proxy.Session, s start, err error) {
 	session.End(err)
 }
 
-func (c *client) refuse(status *wire.Message) {
+func (c *client) refuse(status *rtmpwire.Message) {
 	if c.conn.Send(status) == nil {
 		linger(c.conn.Conn, lingerTimeout)
 	}

@@ -11,14 +11,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"srsx/proxy/rtmp"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/waittest"
 )
 
 // startStream connects, creates a stream and publishes or plays on it.
-func (p *peer) startStream(t *testing.T, verb, name string) *wire.Conn {
+func (p *peer) startStream(t *testing.T, verb, name string) *rtmpwire.Conn {
 	t.Helper()
 	c := p.dialWire(t)
 	send(t, c, connectCommand(), command("createStream", 2, 0), command(verb, 3, 1, name))
@@ -31,7 +31,7 @@ func (p *peer) startStream(t *testing.T, verb, name string) *wire.Conn {
 // Some encoders reuse their connection after a break.
 func TestStreamIsPublishedAgainOnItsConnection(t *testing.T) {
 	t.Parallel()
-	for name, again := range map[string][]wire.Command{
+	for name, again := range map[string][]rtmpwire.Command{
 		"close, publish": {command("closeStream", 0, 1), command("publish", 4, 1, "s")},
 		"delete, create, publish": {
 			command("FCUnpublish", 4, 0, "s"), command("deleteStream", 5, 0, 1.0),
@@ -66,7 +66,7 @@ func TestLateCommandsOfPlayersReachTheOrigin(t *testing.T) {
 	c := p.dialWire(t)
 	send(t, c, connectCommand(), command("createStream", 2, 0), command("play", 3, 1, "s"))
 	receiveStatus(t, c)
-	late := []wire.Command{
+	late := []rtmpwire.Command{
 		command("pause", 0, 1, true, 1000.0), command("seek", 0, 1, 5000.0), command("receiveAudio", 0, 1, false),
 		command("receiveVideo", 0, 1, true), command("play", 0, 1, "s"), command("closeStream", 0, 1),
 	}
@@ -93,8 +93,8 @@ func TestMessageStreamsAreTranslated(t *testing.T) {
 		t.Errorf("status on stream %d; want the client's 2", status.StreamID)
 	}
 	requireCarried(t, registry, "messages")
-	frame := &wire.Message{Type: wire.TypeVideo, CSID: 6, StreamID: 2, Body: []byte{0x27}}
-	buffer := &wire.Message{Type: wire.TypeUserControl, CSID: 2, Body: binary.BigEndian.AppendUint32([]byte{0, 3, 0, 0, 0, 2}, 100)}
+	frame := &rtmpwire.Message{Type: rtmpwire.TypeVideo, CSID: 6, StreamID: 2, Body: []byte{0x27}}
+	buffer := &rtmpwire.Message{Type: rtmpwire.TypeUserControl, CSID: 2, Body: binary.BigEndian.AppendUint32([]byte{0, 3, 0, 0, 0, 2}, 100)}
 	if err := c.Send(frame, buffer); err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +123,7 @@ func TestMessageStreamsAreTranslated(t *testing.T) {
 	for i, want := range []struct {
 		kind   uint8
 		stream uint32
-	}{{wire.TypeCommand, 1}, {wire.TypeVideo, 1}, {wire.TypeUserControl, 0}, {wire.TypeCommand, 0}, {wire.TypeCommand, 2}} {
+	}{{rtmpwire.TypeCommand, 1}, {rtmpwire.TypeVideo, 1}, {rtmpwire.TypeUserControl, 0}, {rtmpwire.TypeCommand, 0}, {rtmpwire.TypeCommand, 2}} {
 		if got[i].Type != want.kind || got[i].StreamID != want.stream {
 			t.Errorf("message %d is of type %d on stream %d; want %d on %d", i, got[i].Type, got[i].StreamID, want.kind, want.stream)
 		}
@@ -195,7 +195,7 @@ func TestOneConnectionServesOneStream(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		verb  string
-		other wire.Command
+		other rtmpwire.Command
 		want  string
 	}{
 		"publish another": {"publish", command("publish", 4, 1, "other"), "NetStream.Publish.Rejected"},

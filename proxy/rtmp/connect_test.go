@@ -12,7 +12,7 @@ import (
 	"github.com/bluenviron/gortmplib/pkg/handshake"
 
 	"srsx/proxy/rtmp"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
@@ -23,8 +23,8 @@ func TestOnlyEnhancedClientsGetTheListOfCodecs(t *testing.T) {
 	p := start(t, origintest.Script{}, nil)
 	for offered, want := range map[string]bool{"flashVer": false, "fourCcList": true, "videoFourCcInfoMap": true, "capsEx": true} {
 		c := p.dialWire(t)
-		send(t, c, connectCommand(wire.Property{Name: offered, Value: 1.0}))
-		properties, _ := receive(t, c, "_result").Object.(wire.Object)
+		send(t, c, connectCommand(rtmpwire.Property{Name: offered, Value: 1.0}))
+		properties, _ := receive(t, c, "_result").Object.(rtmpwire.Object)
 		if got := properties.Get("fourCcList") != nil; got != want {
 			t.Errorf("a client with %s gets %v", offered, properties)
 		}
@@ -66,15 +66,15 @@ func sizedOrigin(t *testing.T, size uint32) (addr string, sizes <-chan []uint32)
 		out.SetChunkSize(size)
 		for m, err := in.Next(); err == nil; m, err = in.Next() {
 			switch c, _ := m.Command(); {
-			case m.Type == wire.TypeSetChunkSize:
+			case m.Type == rtmpwire.TypeSetChunkSize:
 				got = append(got, binary.BigEndian.Uint32(m.Body))
-			case m.Type == wire.TypeVideo:
+			case m.Type == rtmpwire.TypeVideo:
 				result <- got
 				return
 			case c.Name == "publish":
-				out.send(wire.TypeCommand, 1, amf("onStatus", 0.0, nil, amf0.Object{{Key: "code", Value: "NetStream.Publish.Start"}}))
+				out.send(rtmpwire.TypeCommand, 1, amf("onStatus", 0.0, nil, amf0.Object{{Key: "code", Value: "NetStream.Publish.Start"}}))
 			case c.Name != "":
-				out.send(wire.TypeCommand, 0, amf("_result", c.Transaction, nil, 1.0))
+				out.send(rtmpwire.TypeCommand, 0, amf("_result", c.Transaction, nil, 1.0))
 			}
 		}
 	}()
@@ -95,14 +95,14 @@ func publishFrame(t *testing.T, p *peer, size uint32) {
 		out.SetChunkSize(size)
 	}
 	ask := func(stream uint32, values ...any) (answer []byte) {
-		out.send(wire.TypeCommand, stream, amf(values...))
+		out.send(rtmpwire.TypeCommand, stream, amf(values...))
 		for {
 			switch m, err := in.Next(); {
 			case err != nil:
 				t.Fatalf("answer to %s: %v", values[0], err)
-			case m.Type == wire.TypeCommand:
+			case m.Type == rtmpwire.TypeCommand:
 				return m.Body
-			case m.Type == wire.TypeSetChunkSize:
+			case m.Type == rtmpwire.TypeSetChunkSize:
 				theirs = binary.BigEndian.Uint32(m.Body)
 				if size == 0 {
 					out.SetChunkSize(theirs)
@@ -115,7 +115,7 @@ func publishFrame(t *testing.T, p *peer, size uint32) {
 	}
 	ask(0, "createStream", 2.0, nil)
 	ask(1, "publish", 3.0, nil, "cam")
-	out.send(wire.TypeVideo, 1, make([]byte, 10_000))
+	out.send(rtmpwire.TypeVideo, 1, make([]byte, 10_000))
 }
 
 func TestChunkSizeNeverShrinksAtTheOrigin(t *testing.T) {

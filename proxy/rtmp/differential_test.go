@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy"
+	"srsx/proxy/transport/hop"
 	"srsx/test/mediatest"
 )
 
@@ -87,7 +87,7 @@ func playAll(t *testing.T, addr string) []mediatest.Message {
 // requireSame compares two sessions. A peer marks the connect that it passes on.
 func requireSame(t *testing.T, straight, through []mediatest.Message) {
 	t.Helper()
-	if err := mediatest.Compare(straight, through, proxy.HopProperty); err != nil {
+	if err := mediatest.Compare(straight, through, hop.Property); err != nil {
 		t.Error(err)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/rtmp"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
@@ -34,7 +34,7 @@ func asEdge(t *testing.T) func(*rtmp.Config) {
 }
 
 // play sends play with arguments and waits for its start.
-func (p *peer) play(t *testing.T, connect wire.Command, args ...any) *wire.Conn {
+func (p *peer) play(t *testing.T, connect rtmpwire.Command, args ...any) *rtmpwire.Conn {
 	t.Helper()
 	c := p.dialWire(t)
 	send(t, c, connect, command("createStream", 2, 0), command("play", 0, 1, args...))
@@ -42,7 +42,7 @@ func (p *peer) play(t *testing.T, connect wire.Command, args ...any) *wire.Conn 
 	return c
 }
 
-func requireStatuses(t *testing.T, c *wire.Conn, codes ...string) {
+func requireStatuses(t *testing.T, c *rtmpwire.Conn, codes ...string) {
 	t.Helper()
 	for _, want := range codes {
 		if got := receiveStatus(t, c); got != "NetStream."+want {
@@ -52,7 +52,7 @@ func requireStatuses(t *testing.T, c *wire.Conn, codes ...string) {
 }
 
 // skipTo returns the body of the next message of a type.
-func skipTo(t *testing.T, c *wire.Conn, kind uint8) []byte {
+func skipTo(t *testing.T, c *rtmpwire.Conn, kind uint8) []byte {
 	t.Helper()
 	for {
 		m, err := c.ReadMessage()
@@ -82,16 +82,16 @@ func TestEdgeAnswersAPlayersCommands(t *testing.T) {
 	p := start(t, origintest.Script{}, asEdge(t))
 	p.publish(t, "s")
 	c := p.play(t, connectCommand(), "s", -2000.0, -1.0)
-	skipTo(t, c, wire.TypeVideo)
-	_ = c.Send(wire.Event(wire.EventPing, 9))
-	if got := skipTo(t, c, wire.TypeUserControl); !bytes.Equal(got, []byte{0, 7, 0, 0, 0, 9}) {
+	skipTo(t, c, rtmpwire.TypeVideo)
+	_ = c.Send(rtmpwire.Event(rtmpwire.EventPing, 9))
+	if got := skipTo(t, c, rtmpwire.TypeUserControl); !bytes.Equal(got, []byte{0, 7, 0, 0, 0, 9}) {
 		t.Errorf("a ping is answered by % x", got)
 	}
 	send(t, c, command("pause", 0, 1, true, 0.0))
 	requireStatuses(t, c, "Pause.Notify")
 	send(t, c, command("pause", 0, 1, false, 0.0))
 	requireStatuses(t, c, "Unpause.Notify")
-	skipTo(t, c, wire.TypeVideo)
+	skipTo(t, c, rtmpwire.TypeVideo)
 	send(t, c, command("seek", 7, 1, 0.0))
 	if got := receive(t, c, "_result").Transaction; got != 7 {
 		t.Errorf("a reply to transaction %v; want 7", got)
@@ -103,7 +103,7 @@ func TestEdgeAnswersAPlayersCommands(t *testing.T) {
 	}
 	send(t, c, command("play", 0, 1, "s"))
 	requireStatuses(t, c, "Play.Reset", "Play.Start")
-	if got := skipTo(t, c, wire.TypeVideo); got[1] != 0 {
+	if got := skipTo(t, c, rtmpwire.TypeVideo); got[1] != 0 {
 		t.Error("the second play does not begin with the codec header")
 	}
 
@@ -179,7 +179,7 @@ func TestPullAsksForWhatThePlayerNamed(t *testing.T) {
 		{"rtmp://h/live", "room?x=/cam", "", "rtmp://h/live room?x=%2Fcam "},
 	} {
 		connect := connectCommand()
-		connect.Object = wire.Object{Props: []wire.Property{{Name: "tcUrl", Value: test.tcURL}, {Name: "pageUrl", Value: test.page}}}
+		connect.Object = rtmpwire.Object{Props: []rtmpwire.Property{{Name: "tcUrl", Value: test.tcURL}, {Name: "pageUrl", Value: test.page}}}
 		p.play(t, connect, test.name)
 		seen := p.origin.Seen("play")
 		if len(seen) != i+1 {

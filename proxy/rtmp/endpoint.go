@@ -4,25 +4,25 @@ import (
 	"time"
 
 	"srsx/proxy/panics"
-	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/transport/relay"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // endpoint is one connection of an [exchange] on an event loop. The exchange's lock guards it.
 type endpoint struct {
 	socket  relay.Socket
-	out     wire.Encoder
+	out     rtmpwire.Encoder
 	backlog int // bytes that the connection had not taken at the last flush
 	reading bool
 	closed  bool
-	in      wire.Decoder
+	in      rtmpwire.Decoder
 }
 
 // attach takes over a connection from the command phase. It returns the bytes that were read ahead.
 // maxMessage bounds what the other end may send, in bytes.
-func (e *endpoint) attach(engine *relay.Engine, conn *wire.Conn, maxMessage int, config relay.SocketConfig) (ahead []byte) {
+func (e *endpoint) attach(engine *relay.Engine, conn *rtmpwire.Conn, maxMessage int, config relay.SocketConfig) (ahead []byte) {
 	_ = conn.Flush() // the socket gets any error again
-	e.out = wire.NewEncoder(conn.ChunkSize())
+	e.out = rtmpwire.NewEncoder(conn.ChunkSize())
 	e.in, ahead = conn.Detach(maxMessage)
 	e.socket = engine.Attach(conn.Conn, config)
 	return ahead

@@ -12,10 +12,10 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/panics"
-	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/relay"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 var (
@@ -125,7 +125,7 @@ func (x *exchange) forwardOne() error {
 		p.note(m)
 	}
 	x.recordStatus(statusInfo(m))
-	name := wire.CommandName(m)
+	name := rtmpwire.CommandName(m)
 	x.answered = x.answered || m.IsMedia() || isReply(name) || name == "onStatus"
 	err = client.Send(m)
 	if err != nil {
@@ -197,7 +197,7 @@ func isUnreachable(err error) bool {
 }
 
 // lastStatus returns what tells the client about err, or nil if the origin has done that.
-func (x *exchange) lastStatus(err error) *wire.Message {
+func (x *exchange) lastStatus(err error) *rtmpwire.Message {
 	knowsEnd := errors.Is(err, errOriginEnded) && x.streamEnded
 	if x.refusal != "" || knowsEnd {
 		return nil

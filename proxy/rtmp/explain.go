@@ -5,7 +5,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // RequestOf returns the request of a client that takes the last part of a URL's path for the name. command is
@@ -19,7 +19,7 @@ func RequestOf(config Config, url, command string) (proxy.Request, error) {
 		name = url[len(c.tcURL)+1:]
 	}
 
-	first := c.takeStreamKey(rawCommand{wire.Command{Name: command, Args: []any{name}}, &wire.Message{}})
+	first := c.takeStreamKey(rawCommand{rtmpwire.Command{Name: command, Args: []any{name}}, &rtmpwire.Message{}})
 	target, err := c.identify(first.command)
 
 	request := target.Request()

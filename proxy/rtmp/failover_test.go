@@ -14,9 +14,9 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/rtmp"
-	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/transport/listen"
+	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
@@ -94,17 +94,17 @@ func TestClientsAreToldWhenNoOriginIsLeft(t *testing.T) {
 func TestEncoderIsAcknowledgedWithoutAnOrigin(t *testing.T) {
 	t.Parallel()
 	s := newShow(t, variant{}, routing.Config{})
-	_ = s.encoder.Send(&wire.Message{Type: wire.TypeWindowAckSize, CSID: 2, Body: u32(100_000)})
+	_ = s.encoder.Send(&rtmpwire.Message{Type: rtmpwire.TypeWindowAckSize, CSID: 2, Body: u32(100_000)})
 	s.step()
 	own, other := s.placed()
 	s.origins[other].Kill()
 	s.origins[own].Kill()
 	waittest.Eventually(t, "the loss is seen", func() bool { return len(s.Log.Lines("origin ejected")) > 0 })
-	_ = s.encoder.Send(s.message(wire.TypeVideo, make([]byte, 200_000)))
-	for reader := wire.NewReader(bufio.NewReader(s.encoder)); ; {
+	_ = s.encoder.Send(s.message(rtmpwire.TypeVideo, make([]byte, 200_000)))
+	for reader := rtmpwire.NewReader(bufio.NewReader(s.encoder)); ; {
 		if m, err := reader.Read(); err != nil {
 			t.Fatal(err)
-		} else if m.Type == wire.TypeAck && binary.BigEndian.Uint32(m.Body) > 100_000 {
+		} else if m.Type == rtmpwire.TypeAck && binary.BigEndian.Uint32(m.Body) > 100_000 {
 			return
 		}
 	}
@@ -126,7 +126,7 @@ func TestHungCopyDoesNotStallTheOther(t *testing.T) {
 		deadline := time.Now().Add(testTimeout) // for each frame, since the race detector makes them slow
 		_ = s.encoder.SetDeadline(deadline)
 		_ = s.player.SetDeadline(deadline)
-		_ = s.encoder.Send(s.message(wire.TypeVideo, make([]byte, 512<<10)))
+		_ = s.encoder.Send(s.message(rtmpwire.TypeVideo, make([]byte, 512<<10)))
 		if _, err := s.player.ReadMessage(); err != nil {
 			t.Fatal(err)
 		}
@@ -159,7 +159,7 @@ func TestPlayerGetsNoTornFrame(t *testing.T) {
 	origin := record(t, func(conn net.Conn, _ string) {
 		s := newSession()
 		s.status("NetStream.Play.Start")
-		s.media(0, 0, 6, wire.TypeVideo, s.body(1000, 0x17, 1))
+		s.media(0, 0, 6, rtmpwire.TypeVideo, s.body(1000, 0x17, 1))
 		_, _ = conn.Write(s.Bytes()[:s.Len()-10])
 		_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // always TCP
 	})
@@ -189,16 +189,16 @@ func TestEndIsWithheldDuringThePublisherGrace(t *testing.T) {
 	upstream := <-players
 	run := func(want uint32) { // of one encoder
 		s := newSession()
-		s.media(0, 0, 6, wire.TypeVideo, s.body(100, 0x17, 1))
-		s.event(wire.EventStreamEOF, 1)
+		s.media(0, 0, 6, rtmpwire.TypeVideo, s.body(100, 0x17, 1))
+		s.event(rtmpwire.EventStreamEOF, 1)
 		s.status("NetStream.Play.UnpublishNotify")
 		_, _ = upstream.Write(s.Bytes())
-		if m, err := player.ReadMessage(); err != nil || m.Type != wire.TypeVideo || m.Timestamp != want {
+		if m, err := player.ReadMessage(); err != nil || m.Type != rtmpwire.TypeVideo || m.Timestamp != want {
 			t.Fatalf("got %v, %v; want a frame at %d", m, err, want)
 		}
 	}
-	_ = encoder.Send(&wire.Message{Type: wire.TypeVideo, CSID: 6, StreamID: 1, Body: []byte{0x17, 1}})
-	waittest.Eventually(t, "published", func() bool { return origin.CountOfType(wire.TypeVideo) == 1 })
+	_ = encoder.Send(&rtmpwire.Message{Type: rtmpwire.TypeVideo, CSID: 6, StreamID: 1, Body: []byte{0x17, 1}})
+	waittest.Eventually(t, "published", func() bool { return origin.CountOfType(rtmpwire.TypeVideo) == 1 })
 	_ = encoder.Close()
 	run(0)
 	waittest.Eventually(t, "the encoder is gone", func() bool { return p.Sessions() == 1 })
@@ -252,7 +252,7 @@ func TestSoundDoesNotWaitForAKeyFrameAfterACrash(t *testing.T) {
 			case <-done:
 				return
 			default:
-				_ = s.encoder.Send(s.message(wire.TypeAudio, sound)) // the player's read fails too
+				_ = s.encoder.Send(s.message(rtmpwire.TypeAudio, sound)) // the player's read fails too
 			}
 		}
 	}()
@@ -270,7 +270,7 @@ func TestFirstPictureAtTheNextOriginCannotBeTakenForAnnexB(t *testing.T) {
 	waittest.Eventually(t, "the encoder is at the next origin", func() bool { return s.origins[other].Publishing("live/s") })
 	header := []byte{0x17, 1, 0, 0, 0}
 	units := slices.Concat(u32(300), bytes.Repeat([]byte{0x65}, 300))
-	_ = s.encoder.Send(s.message(wire.TypeVideo, slices.Concat(header, units))) // the player's read fails too
+	_ = s.encoder.Send(s.message(rtmpwire.TypeVideo, slices.Concat(header, units))) // the player's read fails too
 	m, err := s.player.ReadMessage()
 	if want := slices.Concat(header, []byte{0, 0, 0, 2, 9, 0xf0}, units); err != nil || !bytes.Equal(m.Body, want) {
 		t.Fatalf("got %v, %v; want the picture after a delimiter", m, err)
@@ -287,7 +287,7 @@ func TestPlayerAsksAnOriginAgainThatClosesEarlyPlayers(t *testing.T) {
 		s := newSession()
 		s.status("NetStream.Play.Start")
 		if plays.Add(1) > closes {
-			s.media(0, 0, 6, wire.TypeVideo, []byte{0x17, 1, 'n', 'e', 'x', 't'})
+			s.media(0, 0, 6, rtmpwire.TypeVideo, []byte{0x17, 1, 'n', 'e', 'x', 't'})
 		} else {
 			defer conn.Close()
 		}

@@ -10,7 +10,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/panics"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // feed is a stream that this peer plays at upstream.
@@ -80,11 +80,11 @@ func (f *feed) awaitStart() error {
 }
 
 // playStatus interprets an onStatus message. It returns io.EOF at the end of the stream.
-func playStatus(m *wire.Message) (started bool, err error) {
-	if wire.CommandName(m) != "onStatus" {
+func playStatus(m *rtmpwire.Message) (started bool, err error) {
+	if rtmpwire.CommandName(m) != "onStatus" {
 		return false, nil
 	}
-	command, err := wire.ParseCommand(m)
+	command, err := rtmpwire.ParseCommand(m)
 	if err != nil {
 		return false, err
 	}
@@ -114,7 +114,7 @@ func (f *feed) Next() (edge.Message, error) {
 			f.probe.heard.Store(true)
 			break
 		}
-		if isReply(wire.CommandName(m)) && f.probe.pending.Swap(false) {
+		if isReply(rtmpwire.CommandName(m)) && f.probe.pending.Swap(false) {
 			return edge.Message{}, nil
 		}
 		_, err = playStatus(m)
@@ -130,7 +130,7 @@ func (f *feed) Next() (edge.Message, error) {
 }
 
 // enqueue keeps the media of a message. An aggregate has several messages in it.
-func (f *feed) enqueue(m *wire.Message) {
+func (f *feed) enqueue(m *rtmpwire.Message) {
 	for part := range m.Parts {
 		if media, ok := MediaOf(&part); ok {
 			f.queue = append(f.queue, media)
@@ -160,22 +160,22 @@ const sampleAccess = "\x02\x00\x11|RtmpSampleAccess"
 
 // MediaOf copies a media message for viewers. It strips @setDataFrame from metadata and drops
 // |RtmpSampleAccess, which only Flash uses.
-func MediaOf(m *wire.Message) (edge.Message, bool) {
+func MediaOf(m *rtmpwire.Message) (edge.Message, bool) {
 	media, ok := viewOf(m)
 	media.Data = bytes.Clone(media.Data)
 	return media, ok
 }
 
 // viewOf is [MediaOf] without the copy.
-func viewOf(m *wire.Message) (edge.Message, bool) {
+func viewOf(m *rtmpwire.Message) (edge.Message, bool) {
 	const verb = "\x02\x00\x0d@setDataFrame"
 	kind := m.Type
 	body := m.Body
 	switch m.Type {
-	case wire.TypeAudio, wire.TypeVideo:
-	case wire.TypeData, wire.TypeDataAMF3:
-		if kind == wire.TypeDataAMF3 { // AMF0 after an optional zero byte
-			kind = wire.TypeData
+	case rtmpwire.TypeAudio, rtmpwire.TypeVideo:
+	case rtmpwire.TypeData, rtmpwire.TypeDataAMF3:
+		if kind == rtmpwire.TypeDataAMF3 { // AMF0 after an optional zero byte
+			kind = rtmpwire.TypeData
 			body = bytes.TrimPrefix(body, []byte{0})
 		}
 		body = bytes.TrimPrefix(body, []byte(verb))

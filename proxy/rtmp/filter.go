@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 var errTooManyStarts = errors.New("too many starts of other streams")
@@ -14,16 +14,16 @@ var errTooManyStarts = errors.New("too many starts of other streams")
 const maxOtherStarts = 16
 
 // admit checks a client's message and notes what it asks for.
-func (x *exchange) admit(m *wire.Message) (pass bool, err error) {
-	if wire.IsDisguised(m) {
-		return false, wire.ErrDisguised
+func (x *exchange) admit(m *rtmpwire.Message) (pass bool, err error) {
+	if rtmpwire.IsDisguised(m) {
+		return false, rtmpwire.ErrDisguised
 	}
 	if m.IsMedia() {
 		return true, nil
 	}
-	name := wire.CommandName(m)
+	name := rtmpwire.CommandName(m)
 	namesStream := isStart(name) || isAnnouncement(name) || name == "play2"
-	command, err := wire.ParseCommand(m)
+	command, err := rtmpwire.ParseCommand(m)
 	if err == nil {
 		public := x.client.withoutKey(rawCommand{command, m})
 		command = public.command
@@ -66,16 +66,16 @@ func (x *exchange) recordCommand(s rawCommand) {
 }
 
 // statusInfo returns the info object of an onStatus command, which is empty for anything else.
-func statusInfo(m *wire.Message) wire.Object {
-	if m.IsMedia() || wire.CommandName(m) != "onStatus" {
-		return wire.Object{}
+func statusInfo(m *rtmpwire.Message) rtmpwire.Object {
+	if m.IsMedia() || rtmpwire.CommandName(m) != "onStatus" {
+		return rtmpwire.Object{}
 	}
-	command, _ := wire.ParseCommand(m)
+	command, _ := rtmpwire.ParseCommand(m)
 	return command.Info(0)
 }
 
 // recordStatus notes a status that the client gets.
-func (x *exchange) recordStatus(info wire.Object) {
+func (x *exchange) recordStatus(info rtmpwire.Object) {
 	code := info.Text("code")
 	switch {
 	case info.Text("level") == "error" && !x.answered:
@@ -92,7 +92,7 @@ func isEndOfPlay(code string) bool {
 }
 
 // announcesEnd reports whether an origin tells a player, unasked, that the publisher has left.
-func (x *exchange) announcesEnd(m *wire.Message) bool {
+func (x *exchange) announcesEnd(m *rtmpwire.Message) bool {
 	return !x.start.publish && !x.stopped && !x.paused &&
-		(m.IsEvent(wire.EventStreamEOF) || isEndOfPlay(statusInfo(m).Text("code")))
+		(m.IsEvent(rtmpwire.EventStreamEOF) || isEndOfPlay(statusInfo(m).Text("code")))
 }

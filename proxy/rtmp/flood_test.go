@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"srsx/proxy/rtmp"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
@@ -36,10 +36,10 @@ func TestFloodingClientsAreEnded(t *testing.T) {
 			repeat: func(s *session) { s.command(3, 0, "custom", 0.0, nil, strings.Repeat("x", 30_000)) },
 			reads:  true, log: "are too long",
 		},
-		"tiny messages":               {repeat: func(s *session) { s.media(0, 0, 4, wire.TypeAudio, nil) }, log: "too many commands"},
+		"tiny messages":               {repeat: func(s *session) { s.media(0, 0, 4, rtmpwire.TypeAudio, nil) }, log: "too many commands"},
 		"chunk sizes":                 {repeat: func(s *session) { s.SetChunkSize(128) }, log: deadline},
-		"pings":                       {repeat: event(wire.EventPing), reads: true, log: deadline},
-		"pings without reading pongs": {repeat: event(wire.EventPing), log: deadline},
+		"pings":                       {repeat: event(rtmpwire.EventPing), reads: true, log: deadline},
+		"pings without reading pongs": {repeat: event(rtmpwire.EventPing), log: deadline},
 		"starts of other streams": {
 			begin:  func(s *session) { s.begin(nil) },
 			repeat: func(s *session) { s.command(3, 1, "publish", 0.0, nil, "other") },

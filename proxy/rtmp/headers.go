@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"srsx/proxy/media/splice"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // Limits of a headerCache, far above what encoders send.
@@ -24,13 +24,13 @@ type headerCache struct {
 
 type cachedHeader struct {
 	track   splice.Track
-	message wire.Message
+	message rtmpwire.Message
 }
 
 // observe notes an encoder's media message.
-func (h *headerCache) observe(m *wire.Message) {
+func (h *headerCache) observe(m *rtmpwire.Message) {
 	h.latest = m.Timestamp
-	if m.Type == wire.TypeVideo {
+	if m.Type == rtmpwire.TypeVideo {
 		h.hasVideo = true
 		h.lastVideo = m.Timestamp
 	}
@@ -41,12 +41,12 @@ func (h *headerCache) observe(m *wire.Message) {
 	}
 }
 
-func classify(m *wire.Message) (splice.Kind, splice.Track) {
+func classify(m *rtmpwire.Message) (splice.Kind, splice.Track) {
 	media, _ := viewOf(m)
 	return splice.Classify(media)
 }
 
-func (h *headerCache) put(track splice.Track, m wire.Message) {
+func (h *headerCache) put(track splice.Track, m rtmpwire.Message) {
 	h.all = slices.DeleteFunc(h.all, func(old cachedHeader) bool { return old.track == track })
 	size := len(m.Body)
 	for _, other := range h.all {
@@ -59,7 +59,7 @@ func (h *headerCache) put(track splice.Track, m wire.Message) {
 }
 
 // messages returns the headers to send before a frame with a timestamp. Metadata comes first, at 0.
-func (h *headerCache) messages(timestamp uint32) (all []*wire.Message) {
+func (h *headerCache) messages(timestamp uint32) (all []*rtmpwire.Message) {
 	for _, header := range h.all {
 		m := header.message
 		m.Timestamp = timestamp
@@ -74,12 +74,12 @@ func (h *headerCache) messages(timestamp uint32) (all []*wire.Message) {
 }
 
 // isEntry reports whether an origin can start with m: a key frame, or audio without recent video.
-func (h *headerCache) isEntry(m *wire.Message) bool {
+func (h *headerCache) isEntry(m *rtmpwire.Message) bool {
 	const videoTimeout = 3000 // ms
 	for part := range m.Parts {
 		kind, _ := classify(&part)
 		alone := !h.hasVideo || int32(part.Timestamp-h.lastVideo) > videoTimeout
-		isSoundAlone := kind == splice.Frame && part.Type == wire.TypeAudio && alone
+		isSoundAlone := kind == splice.Frame && part.Type == rtmpwire.TypeAudio && alone
 		if kind == splice.KeyFrame || isSoundAlone {
 			return true
 		}

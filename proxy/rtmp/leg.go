@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"srsx/proxy/media/splice"
-	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/transport/relay"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // leg is an exchange's connection to one origin. Its methods need the exchange's lock.
@@ -44,7 +44,7 @@ const (
 func (l *leg) attach(conn *originConn) {
 	x := l.x
 	l.isSRS = conn.isSRS
-	l.ahead = l.endpoint.attach(x.client.config.Engine, conn.conn, wire.MaxMessage, relay.SocketConfig{
+	l.ahead = l.endpoint.attach(x.client.config.Engine, conn.conn, rtmpwire.MaxMessage, relay.SocketConfig{
 		OnRead:       func(data []byte) { x.do(func() { l.read(data) }) },
 		OnDrain:      func() { x.do(func() {}) },
 		OnError:      func(end relay.End) { x.do(func() { l.socketFailed(end) }) },
@@ -104,7 +104,7 @@ func (l *leg) read(data []byte) {
 	if l.closed {
 		return
 	}
-	err := l.in.Decode(data, &l.out, func(m *wire.Message) error {
+	err := l.in.Decode(data, &l.out, func(m *rtmpwire.Message) error {
 		if l.closed {
 			return net.ErrClosed
 		}
@@ -125,7 +125,7 @@ func (l *leg) read(data []byte) {
 }
 
 // sendMedia queues a client's audio, video or data.
-func (l *leg) sendMedia(m wire.Message) {
+func (l *leg) sendMedia(m rtmpwire.Message) {
 	m.StreamID = l.ids.streams.atOrigin(m.StreamID)
 	startsInMidStream := l.attempt != nil
 	if startsInMidStream && l.isSRS && !l.hasPicture {
@@ -136,7 +136,7 @@ func (l *leg) sendMedia(m wire.Message) {
 
 // markFirstPicture keeps SRS from guessing the wrong format of H.264 from its first picture. The
 // encoder chooses that picture for the first origin only.
-func (l *leg) markFirstPicture(m *wire.Message) {
+func (l *leg) markFirstPicture(m *rtmpwire.Message) {
 	media, _ := viewOf(m)
 	if splice.IsAVCPicture(media) {
 		l.hasPicture = true
@@ -145,7 +145,7 @@ func (l *leg) markFirstPicture(m *wire.Message) {
 }
 
 // send queues any message of the client.
-func (l *leg) send(m *wire.Message) error {
+func (l *leg) send(m *rtmpwire.Message) error {
 	if m.IsMedia() {
 		l.sendMedia(*m)
 		return nil

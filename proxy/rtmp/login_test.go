@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/origintest"
 )
 
@@ -24,23 +24,23 @@ func startGate(t *testing.T, verdict func(app string) string) (addr string) {
 
 	go func() {
 		for conn, acceptErr := ln.Accept(); acceptErr == nil; conn, acceptErr = ln.Accept() {
-			refuseConnect(wire.NewConn(conn, testTimeout), verdict)
+			refuseConnect(rtmpwire.NewConn(conn, testTimeout), verdict)
 		}
 	}()
 	return ln.Addr().String()
 }
 
-func refuseConnect(conn *wire.Conn, verdict func(app string) string) {
+func refuseConnect(conn *rtmpwire.Conn, verdict func(app string) string) {
 	defer func() { _ = conn.Close() }()
-	if wire.Accept(conn) != nil {
+	if rtmpwire.Accept(conn) != nil {
 		return
 	}
 
 	for m, err := conn.ReadMessage(); err == nil; m, err = conn.ReadMessage() {
-		command, _ := wire.ParseCommand(m)
-		if object, ok := command.Object.(wire.Object); ok {
-			info := wire.StatusInfo("error", "NetConnection.Connect.Rejected", verdict(object.Text("app")))
-			conn.QueueCommand(wire.Command{Name: "_error", Transaction: command.Transaction, Args: []any{info}})
+		command, _ := rtmpwire.ParseCommand(m)
+		if object, ok := command.Object.(rtmpwire.Object); ok {
+			info := rtmpwire.StatusInfo("error", "NetConnection.Connect.Rejected", verdict(object.Text("app")))
+			conn.QueueCommand(rtmpwire.Command{Name: "_error", Transaction: command.Transaction, Args: []any{info}})
 			_ = conn.Flush()
 		}
 	}

@@ -3,12 +3,12 @@ package rtmp
 import (
 	"time"
 
+	"srsx/proxy/inet"
 	"srsx/proxy/media/describe"
 	"srsx/proxy/media/splice"
-	"srsx/proxy/rtmp/wire"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 	"srsx/proxy/transport/listen"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // measurement is what a publisher reports for its stream's health. The exchange's lock guards it.
@@ -24,9 +24,9 @@ func (p *publishing) startMeasuring() {
 	conn := p.client.conn.Conn
 	listen.ProbeSilence(conn)
 	if tcp, ok := listen.TCPConn(conn); ok {
-		p.measured.indirect = identify.AddrPortOf(tcp.RemoteAddr()).Addr() != p.client.addr.Addr()
+		p.measured.indirect = inet.AddrPortOf(tcp.RemoteAddr()).Addr() != p.client.addr.Addr()
 	}
-	properties, _ := p.client.connect.Object.(wire.Object)
+	properties, _ := p.client.connect.Object.(rtmpwire.Object)
 	p.measured.media.SetEncoder(properties.Text("flashVer"))
 	p.session.Meter().MeasurePublisher(&p.measured.meter, p)
 }
@@ -40,7 +40,7 @@ func (p *publishing) read(data []byte) {
 }
 
 // observe notes an encoder's media message.
-func (s *measurement) observe(m *wire.Message) {
+func (s *measurement) observe(m *rtmpwire.Message) {
 	for part := range m.Parts {
 		media, _ := viewOf(&part)
 		s.media.FLV(media)

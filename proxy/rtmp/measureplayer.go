@@ -4,7 +4,7 @@ import (
 	"net"
 	"time"
 
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 )
 
 // ViewerLink implements [meter.ViewerProbe]. A player that has asked for a pause is not behind.

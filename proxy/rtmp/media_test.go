@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"srsx/proxy/rtmp"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/waittest"
@@ -23,22 +23,22 @@ func TestPartialMessageDoesNotDelayCompleteOnes(t *testing.T) {
 	}
 	s := newSession()
 	s.begin(nil)
-	s.media(0, 7, 6, wire.TypeVideo, s.body(100, 0x17))
-	s.Start(0, 8, mediatest.Message{CSID: 6, Type: wire.TypeVideo, StreamID: 1, Body: s.body(100_000, 0x27)})
+	s.media(0, 7, 6, rtmpwire.TypeVideo, s.body(100, 0x17))
+	s.Start(0, 8, mediatest.Message{CSID: 6, Type: rtmpwire.TypeVideo, StreamID: 1, Body: s.body(100_000, 0x27)})
 	if _, err := conn.Write(s.Bytes()); err != nil {
 		t.Fatal(err)
 	}
-	waittest.Eventually(t, "the whole one is at the origin", func() bool { return origin.CountOfType(wire.TypeVideo) == 1 })
+	waittest.Eventually(t, "the whole one is at the origin", func() bool { return origin.CountOfType(rtmpwire.TypeVideo) == 1 })
 	whole := newSession()
 	half := newSession()
-	whole.media(0, 9, 8, wire.TypeAudio, whole.body(100, 0xaf))
-	half.Start(0, 10, mediatest.Message{CSID: 9, Type: wire.TypeAudio, StreamID: 1, Body: half.body(500, 0xaf)})
+	whole.media(0, 9, 8, rtmpwire.TypeAudio, whole.body(100, 0xaf))
+	half.Start(0, 10, mediatest.Message{CSID: 9, Type: rtmpwire.TypeAudio, StreamID: 1, Body: half.body(500, 0xaf)})
 	if _, err := conn.Write(append(whole.Bytes(), half.Bytes()...)); err != nil {
 		t.Fatal(err)
 	}
 	_ = conn.Close()
 	received := origin.Next(t)
-	if last := received[len(received)-1]; last.Timestamp != 9 || last.Type != wire.TypeAudio {
+	if last := received[len(received)-1]; last.Timestamp != 9 || last.Type != rtmpwire.TypeAudio {
 		t.Errorf("the last message at the origin is %v; want the last whole one", last)
 	}
 }
@@ -49,7 +49,7 @@ func TestWholeMessageBeforeABrokenOneIsNotLost(t *testing.T) {
 	p := startPeer(t, nil, origin.origin())
 	s := newSession()
 	s.begin(nil)
-	s.media(0, 7, 6, wire.TypeVideo, s.body(100, 0x17))
+	s.media(0, 7, 6, rtmpwire.TypeVideo, s.body(100, 0x17))
 	s.Write([]byte{3<<6 | 9}) // on a chunk stream that has not begun
 	replay(t, p.addr, s.Bytes())
 	received := origin.Next(t)
@@ -75,7 +75,7 @@ func TestBusyPublisherIsNotIdle(t *testing.T) {
 	s := newSession()
 	flood := newSession()
 	s.begin(nil)
-	flood.media(0, 1, 6, wire.TypeVideo, flood.body(5000, 0x27))
+	flood.media(0, 1, 6, rtmpwire.TypeVideo, flood.body(5000, 0x27))
 	head := flood.Bytes()[:1000]
 	tail := flood.Bytes()[1000:]
 	s.Write(head)

@@ -15,14 +15,15 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/panics"
-	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/listen"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // originConn is a connection to an origin that a goroutine reads.
 type originConn struct {
-	conn       *wire.Conn
+	conn       *rtmpwire.Conn
 	stop       func() bool // detaches conn from the session's context
 	isSRS      bool
 	multitrack bool         // announced in the reply to connect
@@ -33,7 +34,7 @@ type originConn struct {
 // refusedError is an origin's error status.
 type refusedError struct {
 	command string
-	info    wire.Object
+	info    rtmpwire.Object
 }
 
 func (e refusedError) Error() string {
@@ -88,7 +89,7 @@ func (c *client) openUpstream(ctx context.Context, session proxy.Session, s star
 
 // setUpOrigin runs everything up to publish or play on a new connection, and closes it on failure.
 func (c *client) setUpOrigin(ctx context.Context, conn net.Conn, origin lb.Origin, s start) (*originConn, error) {
-	u := &originConn{conn: wire.NewConn(conn, c.config.originWriteTimeout())}
+	u := &originConn{conn: rtmpwire.NewConn(conn, c.config.originWriteTimeout())}
 	u.stop = context.AfterFunc(ctx, func() { u.conn.StopReading(time.Now()) })
 	defer panics.Unwind(u.abort)
 	err := u.handshake(c, origin, s)
@@ -129,7 +130,7 @@ func (u *originConn) handshake(c *client, origin lb.Origin, s start) error {
 	if send := c.config.SendClientAddress; send != nil && send(origin) && readsAddress(origin, c.addr.Addr()) {
 		_, _ = u.conn.Write(appendClientAddress(nil, c.addr.Addr()))
 	}
-	if err := wire.Connect(u.conn); err != nil {
+	if err := rtmpwire.Connect(u.conn); err != nil {
 		return handshakeError{fmt.Errorf("handshake with origin: %w", originEOF(err))}
 	}
 	return nil
@@ -148,8 +149,8 @@ func originEOF(err error) error {
 func (u *originConn) replay(c *client, origin lb.Origin, s start) error {
 	connect := c.connect
 	object := c.connectObject()
-	object.Props = append(make([]wire.Property, 0, len(object.Props)+1), object.Props...)
-	object.Set(proxy.HopProperty, proxy.AppendHop(c.hops(), c.config.NodeID))
+	object.Props = append(make([]rtmpwire.Property, 0, len(object.Props)+1), object.Props...)
+	object.Set(hop.Property, hop.Append(c.hops(), c.config.NodeID))
 	if port := c.config.TcURLPort(origin); s.publish && port != 0 && c.tcURL != "" {
 		object.Set("tcUrl", identify.WithPort(c.tcURL, port))
 	}
@@ -194,7 +195,7 @@ func (u *originConn) queueStart(s start, stream uint32) {
 }
 
 // onStream returns the command for an origin's message stream.
-func (s start) onStream(id uint32) *wire.Message {
+func (s start) onStream(id uint32) *rtmpwire.Message {
 	m := *s.message
 	if id != 0 && m.StreamID != 0 { // some encoders publish on stream 0
 		m.StreamID = id
@@ -223,7 +224,7 @@ func (u *originConn) queuePrelude(c *client) (create *float64) {
 }
 
 // streamOf parses the reply to createStream; ok is false for a refusal.
-func streamOf(answer wire.Command) (id uint32, ok bool) {
+func streamOf(answer rtmpwire.Command) (id uint32, ok bool) {
 	if answer.Name != "_result" || len(answer.Args) == 0 {
 		return 0, false
 	}
@@ -268,14 +269,14 @@ func (u *originConn) await(connect, create *float64) error {
 	return nil
 }
 
-func (u *originConn) readReply() (wire.Command, error) {
+func (u *originConn) readReply() (rtmpwire.Command, error) {
 	for {
 		m, err := u.conn.ReadMessage()
 		if err != nil {
-			return wire.Command{}, fmt.Errorf("await answer: %w", originEOF(err))
+			return rtmpwire.Command{}, fmt.Errorf("await answer: %w", originEOF(err))
 		}
-		if isReply(wire.CommandName(m)) {
-			return wire.ParseCommand(m)
+		if isReply(rtmpwire.CommandName(m)) {
+			return rtmpwire.ParseCommand(m)
 		}
 	}
 }

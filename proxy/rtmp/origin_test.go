@@ -15,10 +15,10 @@ import (
 	"github.com/bluenviron/gortmplib/pkg/handshake"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/inet"
 	"srsx/proxy/rtmp"
-	"srsx/proxy/rtmp/wire"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/hop"
+	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
@@ -292,13 +292,13 @@ func TestRedirectToARegisteredOriginIsFollowed(t *testing.T) {
 
 func TestClientsAddressIsTakenFromTrustedProxies(t *testing.T) {
 	t.Parallel()
-	trusted, err := identify.ParseNetworks("127.0.0.0/8")
+	trusted, err := inet.ParseNetworks("127.0.0.0/8")
 	if err != nil {
 		t.Fatal(err)
 	}
 	tell := func(lb.Origin) bool { return true }
 	for name, test := range map[string]struct {
-		trusted identify.Networks
+		trusted inet.Networks
 		prefix  []byte
 		want    string
 	}{
@@ -393,7 +393,7 @@ func TestEdgeCanTellADeadOriginFromTheEndOfTheStream(t *testing.T) {
 			})
 			p := startPeer(t, nil, origin.origin())
 			c := p.dialWire(t)
-			send(t, c, connectCommand(wire.Property{Name: proxy.HopProperty, Value: "edge"}), command("createStream", 2, 0), command("play", 3, 1, "s"))
+			send(t, c, connectCommand(rtmpwire.Property{Name: hop.Property, Value: "edge"}), command("createStream", 2, 0), command("play", 3, 1, "s"))
 			var code string
 			for code == "" || code == "NetStream.Play.Start" {
 				code = receiveStatus(t, c)

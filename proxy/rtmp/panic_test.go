@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"srsx/proxy/rtmp"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
 )
@@ -30,7 +30,7 @@ func startFaulty(t *testing.T, change func(*rtmp.Config)) (p *peer, faulty *prox
 	}
 }
 
-func requireClosed(t *testing.T, c *wire.Conn) {
+func requireClosed(t *testing.T, c *rtmpwire.Conn) {
 	t.Helper()
 	if _, err := io.Copy(io.Discard, c.Conn); isTimeout(err) {
 		t.Error("the victim's connection stays open")
@@ -57,7 +57,7 @@ func TestPanicEndsOneRelayedSession(t *testing.T) {
 			send(t, c, connectCommand(), command("createStream", 2, 0))
 			send(t, c, command("publish", 4, 1, proxytest.Victim))
 			requireStatuses(t, c, "Publish.Start")
-			frame := &wire.Message{Type: wire.TypeVideo, CSID: wire.CSIDVideo, StreamID: 1, Body: []byte{0x17, 1, 0, 0, 0}}
+			frame := &rtmpwire.Message{Type: rtmpwire.TypeVideo, CSID: rtmpwire.CSIDVideo, StreamID: 1, Body: []byte{0x17, 1, 0, 0, 0}}
 			_ = c.Send(frame)
 			faulty.AwaitWatch(t)
 

@@ -11,9 +11,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/rtmp"
-	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/transport/listen"
+	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
@@ -114,35 +114,35 @@ func (p *peer) dialTCP(t *testing.T) net.Conn {
 }
 
 // dialWire connects and does the handshake with package wire.
-func (p *peer) dialWire(t *testing.T) *wire.Conn {
+func (p *peer) dialWire(t *testing.T) *rtmpwire.Conn {
 	t.Helper()
 	conn := p.dialTCP(t)
-	if err := wire.Connect(conn); err != nil {
+	if err := rtmpwire.Connect(conn); err != nil {
 		t.Fatalf("handshake: %v", err)
 	}
-	return wire.NewConn(conn, testTimeout)
+	return rtmpwire.NewConn(conn, testTimeout)
 }
 
 // send sends commands on chunk stream 3.
-func send(t *testing.T, c *wire.Conn, commands ...wire.Command) {
+func send(t *testing.T, c *rtmpwire.Conn, commands ...rtmpwire.Command) {
 	t.Helper()
 	for _, command := range commands {
-		if err := c.Send(command.Message(wire.CSIDCommand)); err != nil {
+		if err := c.Send(command.Message(rtmpwire.CSIDCommand)); err != nil {
 			t.Fatalf("send %s: %v", command.Name, err)
 		}
 	}
 }
 
 // receive skips ahead to the next command with the given name.
-func receive(t *testing.T, c *wire.Conn, name string) wire.Command {
+func receive(t *testing.T, c *rtmpwire.Conn, name string) rtmpwire.Command {
 	t.Helper()
 	for {
 		m, err := c.ReadMessage()
 		if err != nil {
 			t.Fatalf("await %s: %v", name, err)
 		}
-		if wire.CommandName(m) == name {
-			command, err := wire.ParseCommand(m)
+		if rtmpwire.CommandName(m) == name {
+			command, err := rtmpwire.ParseCommand(m)
 			if err != nil {
 				t.Fatalf("read %s: %v", name, err)
 			}
@@ -152,19 +152,19 @@ func receive(t *testing.T, c *wire.Conn, name string) wire.Command {
 }
 
 // receiveStatus returns the code of the next status.
-func receiveStatus(t *testing.T, c *wire.Conn) string {
+func receiveStatus(t *testing.T, c *rtmpwire.Conn) string {
 	t.Helper()
 	return receive(t, c, "onStatus").Info(0).Text("code")
 }
 
-func connectCommand(more ...wire.Property) wire.Command {
-	return wire.Command{Name: "connect", Transaction: 1, Object: wire.Object{Props: append([]wire.Property{
+func connectCommand(more ...rtmpwire.Property) rtmpwire.Command {
+	return rtmpwire.Command{Name: "connect", Transaction: 1, Object: rtmpwire.Object{Props: append([]rtmpwire.Property{
 		{Name: "app", Value: "live"}, {Name: "tcUrl", Value: "rtmp://h/live"},
 	}, more...)}}
 }
 
-func command(name string, transaction float64, stream uint32, args ...any) wire.Command {
-	return wire.Command{Name: name, Transaction: transaction, StreamID: stream, Args: args}
+func command(name string, transaction float64, stream uint32, args ...any) rtmpwire.Command {
+	return rtmpwire.Command{Name: name, Transaction: transaction, StreamID: stream, Args: args}
 }
 
 func isTimeout(err error) bool {

@@ -4,15 +4,15 @@ import (
 	"bytes"
 
 	"srsx/proxy/edge"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // player answers the commands of an edge's viewer as SRS does (RTMP 1.0 section 7.2.2).
 type player struct {
 	client *client
 	start  start
-	in     wire.Decoder
-	out    wire.Encoder // replies to the current read
+	in     rtmpwire.Decoder
+	out    rtmpwire.Encoder // replies to the current read
 
 	playback edge.Playback
 	closed   bool // by closeStream, which some players use to pause
@@ -20,8 +20,8 @@ type player struct {
 
 // newPlayer takes over reading from the client. It must read the bytes ahead first.
 func newPlayer(c *client, s start) (p *player, ahead []byte) {
-	p = &player{client: c, start: s, out: wire.NewEncoder(wire.LargeChunkSize)}
-	p.in, ahead = c.conn.Detach(wire.MaxCommand)
+	p = &player{client: c, start: s, out: rtmpwire.NewEncoder(rtmpwire.LargeChunkSize)}
+	p.in, ahead = c.conn.Detach(rtmpwire.MaxCommand)
 	c.dropSetupState(&p.start)
 	return p, ahead
 }
@@ -33,14 +33,14 @@ func (p *player) read(b []byte) (replies []byte, err error) {
 	return replies, err
 }
 
-func (p *player) reply(messages ...*wire.Message) {
+func (p *player) reply(messages ...*rtmpwire.Message) {
 	for _, m := range messages {
 		p.out.Queue(m)
 	}
 }
 
-func (p *player) handle(m *wire.Message) error {
-	command, _ := wire.ParseCommand(m) // anything else has no name and gets no reply
+func (p *player) handle(m *rtmpwire.Message) error {
+	command, _ := rtmpwire.ParseCommand(m) // anything else has no name and gets no reply
 	switch command.Name {
 	case "pause":
 		p.pause(command)
@@ -52,32 +52,32 @@ func (p *player) handle(m *wire.Message) error {
 			return errClientLeft
 		}
 	case "createStream":
-		p.reply(command.Result(float64(p.start.command.StreamID)).Message(wire.CSIDCommand))
+		p.reply(command.Result(float64(p.start.command.StreamID)).Message(rtmpwire.CSIDCommand))
 	case "play", "play2", "publish":
 		p.play(command)
 	default: // seek, receiveAudio, receiveVideo and others have no effect
 		if command.Transaction > 0 && !isReply(command.Name) {
-			p.reply(command.Result(nil).Message(wire.CSIDCommand))
+			p.reply(command.Result(nil).Message(rtmpwire.CSIDCommand))
 		}
 	}
 	return nil
 }
 
-func (p *player) pause(command wire.Command) {
+func (p *player) pause(command rtmpwire.Command) {
 	if p.closed {
 		return
 	}
 	play := p.start.command
 	p.playback.Paused = command.Bool(0)
 	if p.playback.Paused {
-		p.reply(play.Status("status", "NetStream.Pause.Notify", "paused"), wire.Event(wire.EventStreamEOF, play.StreamID))
+		p.reply(play.Status("status", "NetStream.Pause.Notify", "paused"), rtmpwire.Event(rtmpwire.EventStreamEOF, play.StreamID))
 	} else {
-		p.reply(play.Status("status", "NetStream.Unpause.Notify", "unpaused"), wire.Event(wire.EventStreamBegin, play.StreamID))
+		p.reply(play.Status("status", "NetStream.Unpause.Notify", "unpaused"), rtmpwire.Event(rtmpwire.EventStreamBegin, play.StreamID))
 	}
 }
 
-func (p *player) play(command wire.Command) {
-	command = p.client.withoutKey(rawCommand{command, &wire.Message{}}).command
+func (p *player) play(command rtmpwire.Command) {
+	command = p.client.withoutKey(rawCommand{command, &rtmpwire.Message{}}).command
 	target, _ := p.client.identify(command) // isAdmitted reports the error
 	if !p.client.isAdmitted(p.start, command) || target.Upstream != p.start.target.Upstream {
 		p.reply(otherStreamStatus(command))

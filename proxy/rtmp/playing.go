@@ -7,8 +7,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/media/splice"
-	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/session/failover"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // maxNotices bounds the messages with which an origin announces the end.
@@ -23,23 +23,23 @@ type playing struct {
 	played   bool // the player has got audio or video
 	waiting  bool // for the first frame of a further leg, or of a publisher that returns
 	timeline splice.Timeline
-	notices  []*wire.Message // of the end, withheld while the publisher may come back
+	notices  []*rtmpwire.Message // of the end, withheld while the publisher may come back
 }
 
 // fromClient answers an edge's probe itself. This peer watches the origins, so the edge need not
 // reconnect while one of them stalls.
-func (p *playing) fromClient(m *wire.Message) error {
-	if !p.start.forEdge || wire.CommandName(m) != probeCommand {
+func (p *playing) fromClient(m *rtmpwire.Message) error {
+	if !p.start.forEdge || rtmpwire.CommandName(m) != probeCommand {
 		return p.broadcast(m)
 	}
-	probe, err := wire.ParseCommand(m)
+	probe, err := rtmpwire.ParseCommand(m)
 	if err == nil {
-		p.toClient.out.Queue(probe.Result(0.0).Message(wire.CSIDCommand))
+		p.toClient.out.Queue(probe.Result(0.0).Message(rtmpwire.CSIDCommand))
 	}
 	return err
 }
 
-func (p *playing) fromOrigin(l *leg, m *wire.Message) {
+func (p *playing) fromOrigin(l *leg, m *rtmpwire.Message) {
 	switch {
 	case l.state != active:
 		p.preview(l, m)
@@ -56,7 +56,7 @@ func (p *playing) fromOrigin(l *leg, m *wire.Message) {
 }
 
 // note records media that the player gets unchanged.
-func (p *playing) note(m *wire.Message) {
+func (p *playing) note(m *rtmpwire.Message) {
 	p.session.Count(0, int64(len(m.Body)))
 	for part := range m.Parts {
 		if media, ok := viewOf(&part); ok {
@@ -66,7 +66,7 @@ func (p *playing) note(m *wire.Message) {
 	}
 }
 
-func (p *playing) play(l *leg, m *wire.Message) {
+func (p *playing) play(l *leg, m *rtmpwire.Message) {
 	if l.unpublished { // the publisher is back, and repeats no frame
 		l.unpublished = false
 		p.timeline.Forget()
@@ -112,7 +112,7 @@ func (p *playing) splice(l *leg, media splice.Message) {
 }
 
 // preview adds to the lead of the next leg.
-func (p *playing) preview(l *leg, m *wire.Message) {
+func (p *playing) preview(l *leg, m *rtmpwire.Message) {
 	wasComplete := l.lead.Complete()
 	for part := range m.Parts {
 		if media, ok := viewOf(&part); ok {
@@ -126,8 +126,8 @@ func (p *playing) preview(l *leg, m *wire.Message) {
 
 func (p *playing) opened(l *leg) {
 	if p.paused {
-		pause := wire.Command{Name: "pause", StreamID: p.start.command.StreamID, Args: []any{true, 0.0}}
-		_ = l.send(pause.Message(wire.CSIDCommand)) // fails for createStream only
+		pause := rtmpwire.Command{Name: "pause", StreamID: p.start.command.StreamID, Args: []any{true, 0.0}}
+		_ = l.send(pause.Message(rtmpwire.CSIDCommand)) // fails for createStream only
 	}
 }
 
@@ -174,8 +174,8 @@ func (p *playing) lost(l *leg, err error) {
 }
 
 // withhold keeps the end of the stream from the player while the publisher may come back.
-func (p *playing) withhold(l *leg, notice *wire.Message) {
-	if len(p.notices) < maxNotices && len(notice.Body) <= wire.MaxCommand {
+func (p *playing) withhold(l *leg, notice *rtmpwire.Message) {
+	if len(p.notices) < maxNotices && len(notice.Body) <= rtmpwire.MaxCommand {
 		p.notices = append(p.notices, clone(notice))
 	}
 	p.waiting = true

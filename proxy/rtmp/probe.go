@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // probe asks a silent upstream for a sign of life, so that the edge need not reconnect, which would
@@ -22,18 +22,18 @@ const (
 	probeInterval = time.Second
 )
 
-func startProbe(conn *wire.Conn) *probe {
+func startProbe(conn *rtmpwire.Conn) *probe {
 	stopped := make(chan struct{})
 	p := &probe{stop: sync.OnceFunc(func() { close(stopped) })}
 	go func() {
-		command := wire.Command{Name: probeCommand, Transaction: 4, Args: []any{""}}
+		command := rtmpwire.Command{Name: probeCommand, Transaction: 4, Args: []any{""}}
 		for tick := time.Tick(probeInterval); ; {
 			select {
 			case <-stopped:
 				return
 			case <-tick:
 				if !p.heard.Swap(false) && !p.pending.Swap(true) {
-					_ = conn.Send(command.Message(wire.CSIDCommand)) // the feed's next read fails too
+					_ = conn.Send(command.Message(rtmpwire.CSIDCommand)) // the feed's next read fails too
 				}
 			}
 		}

@@ -10,8 +10,8 @@ import (
 	"srsx/proxy/media/splice"
 	"srsx/proxy/media/tag"
 	"srsx/proxy/panics"
-	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/transport/listen"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // keepAliveInterval is well below the 5 s after which SRS drops a publisher that sends nothing.
@@ -47,7 +47,7 @@ func startPublisher(ctx context.Context, up *originConn, name string, timeout ti
 		_ = up.Close()
 		return nil, err
 	}
-	up.conn.SetLimit(wire.MaxCommand)
+	up.conn.SetLimit(rtmpwire.MaxCommand)
 	p := &Publisher{Multitrack: up.multitrack, up: up, name: name, ended: make(chan struct{})}
 	p.stop = context.AfterFunc(ctx, func() { _ = up.conn.Close() })
 	go func() {
@@ -79,7 +79,7 @@ func (p *Publisher) read() error {
 // it as a message and passes it to no player. A peer would answer a ping itself.
 func (p *Publisher) keepAlive() {
 	const setBufferLength, milliseconds = 3, 1000
-	event := wire.Event(setBufferLength, p.up.streamID)
+	event := rtmpwire.Event(setBufferLength, p.up.streamID)
 	event.Body = binary.BigEndian.AppendUint32(event.Body, milliseconds)
 	for tick := time.Tick(keepAliveInterval); ; {
 		select {
@@ -141,8 +141,8 @@ func (p *Publisher) selectTracks(messages []splice.Message) []splice.Message {
 
 // Unpublish announces the end of the stream.
 func (p *Publisher) Unpublish() error {
-	p.up.conn.QueueCommand(wire.Command{Name: "FCUnpublish", Transaction: 6, Args: []any{p.name}})
-	p.up.conn.QueueCommand(wire.Command{Name: "deleteStream", Transaction: 7, Args: []any{float64(p.up.streamID)}})
+	p.up.conn.QueueCommand(rtmpwire.Command{Name: "FCUnpublish", Transaction: 6, Args: []any{p.name}})
+	p.up.conn.QueueCommand(rtmpwire.Command{Name: "deleteStream", Transaction: 7, Args: []any{float64(p.up.streamID)}})
 	return p.up.conn.Flush()
 }
 

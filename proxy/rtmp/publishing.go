@@ -3,8 +3,8 @@ package rtmp
 import (
 	"time"
 
-	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/session/failover"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 const (
@@ -22,11 +22,11 @@ type publishing struct {
 	measured measurement
 
 	// While no origin is fed: the media since the last one was, or since the last key frame.
-	kept     []*wire.Message
+	kept     []*rtmpwire.Message
 	keptSize int
 }
 
-func (p *publishing) fromClient(m *wire.Message) error {
+func (p *publishing) fromClient(m *rtmpwire.Message) error {
 	if !m.IsMedia() {
 		return p.broadcast(m)
 	}
@@ -67,9 +67,9 @@ func (l *leg) warmUp() time.Duration {
 }
 
 // keep saves media for the next origin.
-func (p *publishing) keep(m *wire.Message) {
+func (p *publishing) keep(m *rtmpwire.Message) {
 	const overhead = 64 // bytes for each message
-	isKeyFrame := p.headers.isEntry(m) && m.Type != wire.TypeAudio
+	isKeyFrame := p.headers.isEntry(m) && m.Type != rtmpwire.TypeAudio
 	if isKeyFrame || p.keptSize > maxKept {
 		p.dropKept()
 	}
@@ -95,7 +95,7 @@ func (p *publishing) feed(l *leg, timestamp uint32) {
 	l.fed = true
 }
 
-func (p *publishing) fromOrigin(l *leg, m *wire.Message) { p.relayAnswer(l, m) }
+func (p *publishing) fromOrigin(l *leg, m *rtmpwire.Message) { p.relayAnswer(l, m) }
 
 func (*publishing) opened(*leg) {}
 

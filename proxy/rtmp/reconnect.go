@@ -9,8 +9,8 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/panics"
-	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/session/follow"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // attempt repeats a client's commands at a further origin.
@@ -20,7 +20,7 @@ type attempt struct {
 	upstream follow.Upstream
 	client   *client // a copy, without a connection
 	start    start
-	restart  *wire.Message // see [script]
+	restart  *rtmpwire.Message // see [script]
 	openedAt time.Time
 	legHandle
 }
@@ -79,7 +79,7 @@ func (u *originConn) awaitPublish(timeout time.Duration) error {
 		if err != nil {
 			return fmt.Errorf("publish at origin: %w", err)
 		}
-		command, _ := wire.ParseCommand(m) // anything else has no name
+		command, _ := rtmpwire.ParseCommand(m) // anything else has no name
 		switch {
 		case isReply(command.Name) && u.unanswered.remove(command.Transaction):
 		case command.Info(0).Text("level") == "error":

@@ -12,7 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/panics"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 const (
@@ -29,8 +29,8 @@ func isRedirect(err error) bool {
 }
 
 // redirectOf returns the address of a 302 redirect, or "".
-func redirectOf(info wire.Object) string {
-	ex, ok := info.Get("ex").(wire.Object)
+func redirectOf(info rtmpwire.Object) string {
+	ex, ok := info.Get("ex").(rtmpwire.Object)
 	if !ok || ex.Get("code") != 302.0 {
 		return ""
 	}
@@ -86,9 +86,9 @@ func (c *client) dialRegistered(ctx context.Context, addr string) (net.Conn, lb.
 }
 
 // isSRS reports whether SRS sent this reply to connect.
-func isSRS(reply wire.Command) bool {
-	data, _ := reply.Info(0).Get("data").(wire.ECMAArray)
-	return wire.Object{Props: data}.Text("srs_version") != ""
+func isSRS(reply rtmpwire.Command) bool {
+	data, _ := reply.Info(0).Get("data").(rtmpwire.ECMAArray)
+	return rtmpwire.Object{Props: data}.Text("srs_version") != ""
 }
 
 // awaitMedia forwards the origin's messages until a player's media begins, since a redirect may
@@ -102,8 +102,8 @@ func (x *exchange) awaitMedia() error {
 	for time.Now().Before(deadline) {
 		_ = x.setup.conn.SetReadDeadline(deadline) // the read reports a closed connection
 		kind, length, err := x.setup.conn.PeekHeader()
-		isSampleAccess := kind == wire.TypeData && length == len(sampleAccess)+4 // with two booleans
-		beforeMedia := kind == wire.TypeCommand || isSampleAccess
+		isSampleAccess := kind == rtmpwire.TypeData && length == len(sampleAccess)+4 // with two booleans
+		beforeMedia := kind == rtmpwire.TypeCommand || isSampleAccess
 		if err != nil || !beforeMedia {
 			return nil // the relay gets any error but the timeout again
 		}

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"srsx/proxy/panics"
-	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/session/failover"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/transport/relay"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // An exchange carries its session message by message between the client and any number of origins
@@ -36,8 +36,8 @@ const firstMediaTimeout = 50 * time.Millisecond
 // direction is what differs between a publisher and a player.
 type direction interface {
 	// fromClient and fromOrigin carry a message. An error ends that side.
-	fromClient(m *wire.Message) error
-	fromOrigin(l *leg, m *wire.Message)
+	fromClient(m *rtmpwire.Message) error
+	fromOrigin(l *leg, m *rtmpwire.Message)
 	// opened reports that a further origin has accepted publish or play.
 	opened(l *leg)
 	// prepare starts the wait for the moment at which a further leg can take over.
@@ -50,10 +50,10 @@ type direction interface {
 
 // run hands both connections to the relay's engine, and returns.
 func (x *exchange) run(ctx context.Context) {
-	maxMessage := 2 * wire.MaxCommand
+	maxMessage := 2 * rtmpwire.MaxCommand
 	var idleTimeout time.Duration
 	if x.start.publish {
-		maxMessage = wire.MaxMessage
+		maxMessage = rtmpwire.MaxMessage
 		idleTimeout = x.client.config.IdleTimeout
 		x.client.conn.Await(firstMediaTimeout) // awaitMedia has done this for a player
 	}
@@ -103,7 +103,7 @@ func (x *exchange) readClient(data []byte) {
 	if x.toClient.closed {
 		return
 	}
-	err := x.toClient.in.Decode(data, &x.toClient.out, func(m *wire.Message) error {
+	err := x.toClient.in.Decode(data, &x.toClient.out, func(m *rtmpwire.Message) error {
 		if x.toClient.closed {
 			return net.ErrClosed
 		}
@@ -119,26 +119,26 @@ func (x *exchange) readClient(data []byte) {
 }
 
 // sendStatus queues an origin's message for the client, and notes what it says.
-func (x *exchange) sendStatus(m *wire.Message) {
+func (x *exchange) sendStatus(m *rtmpwire.Message) {
 	x.recordStatus(statusInfo(m))
 	x.toClient.out.Queue(m)
 }
 
 // relayAnswer passes on what the first origin says, but not how a further one starts.
-func (x *exchange) relayAnswer(l *leg, m *wire.Message) {
-	if l == x.legs[0] && (l.forwardsStatus || isReply(wire.CommandName(m))) {
+func (x *exchange) relayAnswer(l *leg, m *rtmpwire.Message) {
+	if l == x.legs[0] && (l.forwardsStatus || isReply(rtmpwire.CommandName(m))) {
 		x.sendStatus(m)
 	}
 }
 
 // broadcast sends a client's message to every origin. Between two origins this peer answers it.
-func (x *exchange) broadcast(m *wire.Message) error {
+func (x *exchange) broadcast(m *rtmpwire.Message) error {
 	for _, l := range x.legs {
 		if err := l.send(m); err != nil {
 			return err
 		}
 	}
-	command, _ := wire.ParseCommand(m) // anything else has no name
+	command, _ := rtmpwire.ParseCommand(m) // anything else has no name
 	switch {
 	case len(x.legs) > 0:
 		first := x.legs[0]
@@ -146,7 +146,7 @@ func (x *exchange) broadcast(m *wire.Message) error {
 	case x.stopped:
 		x.end(errClientLeft)
 	case command.Transaction > 0 && !isReply(command.Name):
-		x.sendStatus(command.Result(nil).Message(wire.CSIDCommand))
+		x.sendStatus(command.Result(nil).Message(rtmpwire.CSIDCommand))
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/edge"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // Remote plays and publishes at servers that are no origins. Addresses have the form
@@ -146,7 +146,7 @@ func parseLocation(address string) (location, error) {
 
 // player returns a client without a connection, as if it had just sent play.
 func (at location) player() (*client, start) {
-	connect := []wire.Property{
+	connect := []rtmpwire.Property{
 		{Name: "flashVer", Value: "LNX 9,0,124,2"},
 		{Name: "fpad", Value: false},
 		{Name: "capabilities", Value: 15.0},
@@ -155,39 +155,39 @@ func (at location) player() (*client, start) {
 		{Name: "videoFunction", Value: 1.0},
 		{Name: "fourCcList", Value: allCodecs()},
 	}
-	return at.client(connect, wire.Command{Name: "createStream"}, wire.Command{Name: "play", Args: []any{at.name}})
+	return at.client(connect, rtmpwire.Command{Name: "createStream"}, rtmpwire.Command{Name: "play", Args: []any{at.name}})
 }
 
 // encoder returns a client without a connection, as if it had just sent publish. It talks as ffmpeg
 // and OBS do, which every service accepts.
 func (at location) encoder() (*client, start) {
-	connect := []wire.Property{
+	connect := []rtmpwire.Property{
 		{Name: "type", Value: "nonprivate"},
 		{Name: "flashVer", Value: "FMLE/3.0 (compatible; srsx)"},
 	}
 	return at.client(connect,
-		wire.Command{Name: "releaseStream", Args: []any{at.name}},
-		wire.Command{Name: "FCPublish", Args: []any{at.name}},
-		wire.Command{Name: "createStream"},
-		wire.Command{Name: "publish", Args: []any{at.name, "live"}},
+		rtmpwire.Command{Name: "releaseStream", Args: []any{at.name}},
+		rtmpwire.Command{Name: "FCPublish", Args: []any{at.name}},
+		rtmpwire.Command{Name: "createStream"},
+		rtmpwire.Command{Name: "publish", Args: []any{at.name, "live"}},
 	)
 }
 
 // client numbers the commands that follow connect. The last one is publish or play.
-func (at location) client(properties []wire.Property, commands ...wire.Command) (*client, start) {
-	connect := wire.Object{Props: append([]wire.Property{{Name: "app", Value: at.app}, {Name: "tcUrl", Value: at.tcURL}}, properties...)}
+func (at location) client(properties []rtmpwire.Property, commands ...rtmpwire.Command) (*client, start) {
+	connect := rtmpwire.Object{Props: append([]rtmpwire.Property{{Name: "app", Value: at.app}, {Name: "tcUrl", Value: at.tcURL}}, properties...)}
 	c := &client{
 		config: &NewServer(Config{}).config, app: at.app, tcURL: at.tcURL, maxTransaction: 1,
-		connect: wire.Command{Name: "connect", Transaction: 1, Object: connect},
+		connect: rtmpwire.Command{Name: "connect", Transaction: 1, Object: connect},
 	}
 	for _, command := range commands[:len(commands)-1] {
 		c.maxTransaction++
 		command.Transaction = c.maxTransaction
-		c.prelude = append(c.prelude, rawCommand{command, command.Message(wire.CSIDCommand)})
+		c.prelude = append(c.prelude, rawCommand{command, command.Message(rtmpwire.CSIDCommand)})
 	}
 	last := commands[len(commands)-1]
 	c.maxTransaction++
 	last.Transaction = c.maxTransaction
 	last.StreamID = 1
-	return c, start{rawCommand: rawCommand{last, last.Message(wire.CSIDStatus)}, publish: last.Name == "publish"}
+	return c, start{rawCommand: rawCommand{last, last.Message(rtmpwire.CSIDStatus)}, publish: last.Name == "publish"}
 }

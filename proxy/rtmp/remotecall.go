@@ -6,7 +6,7 @@ import (
 	"errors"
 	"strings"
 
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 var (
@@ -70,13 +70,13 @@ func (c *remoteCall) reopen(ctx context.Context, failure error) (conn *originCon
 }
 
 // redirect moves the call to the address in a status. The login starts again there.
-func (c *remoteCall) redirect(info wire.Object) error {
+func (c *remoteCall) redirect(info rtmpwire.Object) error {
 	c.redirects++
 	if c.redirects > maxRedirects {
 		return errRedirectLoop
 	}
 
-	ex, _ := info.Get("ex").(wire.Object)
+	ex, _ := info.Get("ex").(rtmpwire.Object)
 	target := cmp.Or(ex.Text("redirect"), ex.Text("redirect2"))
 	next, err := c.at.redirected(target)
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/hop"
+	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/waittest"
@@ -62,7 +63,7 @@ func TestOriginSeesTheClientsParameters(t *testing.T) {
 	if want := "rtmp://" + p.addr + "/live"; seen.TCURL != want {
 		t.Errorf("origin saw tcUrl %q; want %q", seen.TCURL, want)
 	}
-	if mark, _ := seen.Connect.Get(proxy.HopProperty); mark != "n1" {
+	if mark, _ := seen.Connect.Get(hop.Property); mark != "n1" {
 		t.Errorf("hop mark = %v; want n1", mark)
 	}
 	stop()
@@ -99,7 +100,7 @@ func TestMovedStreamEndsItsSessions(t *testing.T) {
 
 func TestInjectedStatusDoesNotCorruptFrames(t *testing.T) {
 	t.Parallel()
-	frame := mediatest.Message{CSID: 6, Type: wire.TypeVideo, StreamID: 1}
+	frame := mediatest.Message{CSID: 6, Type: rtmpwire.TypeVideo, StreamID: 1}
 	origin := record(t, func(conn net.Conn, _ string) {
 		s := newSession()
 		s.status("NetStream.Play.Start")
@@ -128,9 +129,9 @@ func TestInjectedStatusDoesNotCorruptFrames(t *testing.T) {
 				t.Fatal(err)
 			}
 			switch {
-			case wire.CommandName(m) == "onStatus":
+			case rtmpwire.CommandName(m) == "onStatus":
 				refused++
-			case m.Type != wire.TypeVideo:
+			case m.Type != rtmpwire.TypeVideo:
 			case len(m.Body) != 50_004 || binary.BigEndian.Uint32(m.Body[50_000:]) != next || m.Timestamp != 40*(next+1):
 				t.Fatalf("frame %d is of %d bytes at %d", next, len(m.Body), m.Timestamp)
 			default:
@@ -150,14 +151,14 @@ func TestLoopIsRefused(t *testing.T) {
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(testTimeout))
-	if err := wire.Connect(conn); err != nil {
+	if err := rtmpwire.Connect(conn); err != nil {
 		t.Fatal(err)
 	}
-	c := wire.NewConn(conn, 0)
-	connect := wire.Command{Name: "connect", Transaction: 1, Object: wire.Object{Props: []wire.Property{
-		{Name: "app", Value: "live"}, {Name: "tcUrl", Value: "rtmp://h/live"}, {Name: proxy.HopProperty, Value: "n0,n1"},
+	c := rtmpwire.NewConn(conn, 0)
+	connect := rtmpwire.Command{Name: "connect", Transaction: 1, Object: rtmpwire.Object{Props: []rtmpwire.Property{
+		{Name: "app", Value: "live"}, {Name: "tcUrl", Value: "rtmp://h/live"}, {Name: hop.Property, Value: "n0,n1"},
 	}}}
-	play := wire.Command{Name: "play", Transaction: 2, StreamID: 1, Args: []any{"s"}}
+	play := rtmpwire.Command{Name: "play", Transaction: 2, StreamID: 1, Args: []any{"s"}}
 	if err := c.Send(connect.Message(3), play.Message(8)); err != nil {
 		t.Fatal(err)
 	}
@@ -166,7 +167,7 @@ func TestLoopIsRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		command, err := wire.ParseCommand(m)
+		command, err := rtmpwire.ParseCommand(m)
 		if err == nil && command.Name == "onStatus" {
 			if d := command.Info(0).Text("description"); !strings.Contains(d, "loop") {
 				t.Errorf("description = %q; want it to name the loop", d)

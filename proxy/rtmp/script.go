@@ -6,22 +6,22 @@ import (
 	"cmp"
 	"fmt"
 
-	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // script holds a client's commands up to publish or play, to repeat them at another origin. They
 // are encoded, which takes a fraction of the memory.
 type script struct {
 	chunks  []byte
-	restart *wire.Message // a later publish or play, which replaces the last command
+	restart *rtmpwire.Message // a later publish or play, which replaces the last command
 }
 
-// scriptChunkSize is what a [wire.Reader] starts with.
+// scriptChunkSize is what a [rtmpwire.Reader] starts with.
 const scriptChunkSize = 128
 
 func newScript(c *client, s start) script {
-	b := c.connect.Message(wire.CSIDCommand).AppendChunks(make([]byte, 0, 1024), scriptChunkSize)
+	b := c.connect.Message(rtmpwire.CSIDCommand).AppendChunks(make([]byte, 0, 1024), scriptChunkSize)
 	for _, before := range c.prelude {
 		b = before.message.AppendChunks(b, scriptChunkSize)
 	}
@@ -31,17 +31,17 @@ func newScript(c *client, s start) script {
 // restore undoes [client.dropSetupState] on copies. The client has no connection.
 func (r script) restore(c client, s start) (*client, start, error) {
 	var commands []rawCommand
-	for reader := wire.NewReader(bufio.NewReader(bytes.NewReader(r.chunks))); ; {
+	for reader := rtmpwire.NewReader(bufio.NewReader(bytes.NewReader(r.chunks))); ; {
 		m, err := reader.Read()
 		if err != nil {
 			return nil, s, fmt.Errorf("read saved commands: %w", err)
 		}
-		last := isStart(wire.CommandName(m))
+		last := isStart(rtmpwire.CommandName(m))
 		if last {
 			m = cmp.Or(r.restart, m)
 		}
 		m = clone(m)
-		command, err := wire.ParseCommand(m)
+		command, err := rtmpwire.ParseCommand(m)
 		if err != nil {
 			return nil, s, fmt.Errorf("read saved commands: %w", err)
 		}
@@ -59,8 +59,8 @@ func (r script) restore(c client, s start) (*client, start, error) {
 func (c *client) dropSetupState(s *start) {
 	c.conn = nil
 	c.prelude = nil
-	c.connect = wire.Command{}
+	c.connect = rtmpwire.Command{}
 	c.redirects = 0
-	s.rawCommand = rawCommand{command: wire.Command{StreamID: s.command.StreamID, AMF3: s.command.AMF3}}
+	s.rawCommand = rawCommand{command: rtmpwire.Command{StreamID: s.command.StreamID, AMF3: s.command.AMF3}}
 	s.target = identify.Target{Stream: s.target.Stream, Upstream: s.target.Upstream, Spelling: s.target.Spelling}
 }

@@ -16,27 +16,29 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/inet"
 	"srsx/proxy/panics"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/streamkey"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/relay"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 const defaultStepTimeout = 10 * time.Second
 
 // Config of a [Server]. Zero values mean the defaults.
 type Config struct {
-	Opener  proxy.Opener      // finds origins; required
-	VHosts  identify.VHosts   // configured virtual hosts
-	Keys    streamkey.Keys    // default: none
-	Trusted identify.Networks // may send a client address in an F3 header
-	NodeID  string            // of this peer, in the hop mark
-	Log     *slog.Logger      // default: none
-	Engine  *relay.Engine     // moves the media; default: one without a tick
-	Metrics *Metrics          // default: registered nowhere
-	Edge    *edge.Edge        // serves players; default: each connects to the origin
+	Opener  proxy.Opener    // finds origins; required
+	VHosts  identify.VHosts // configured virtual hosts
+	Keys    streamkey.Keys  // default: none
+	Trusted inet.Networks   // may send a client address in an F3 header
+	NodeID  string          // of this peer, in the hop mark
+	Log     *slog.Logger    // default: none
+	Engine  *relay.Engine   // moves the media; default: one without a tick
+	Metrics *Metrics        // default: registered nowhere
+	Edge    *edge.Edge      // serves players; default: each connects to the origin
 
 	// Registered finds the origin at a redirect's address. Default: no redirect is followed.
 	Registered func(addr string) (origin lb.Origin, ok bool)
@@ -56,7 +58,7 @@ type Config struct {
 // Server serves RTMP on one listener.
 type Server struct {
 	config    Config
-	refusals  *proxy.RefusalLog
+	refusals  *ratelimit.RefusalLog
 	proxyHint *rate.Limiter // for errUntrustedProxy
 }
 
@@ -75,7 +77,7 @@ func NewServer(config Config) *Server {
 	if config.Registered == nil {
 		config.Registered = func(string) (lb.Origin, bool) { return lb.Origin{}, false }
 	}
-	return &Server{config: config, refusals: proxy.NewRefusalLog(config.Log, "rtmp"), proxyHint: rate.NewLimiter(rate.Every(time.Hour), 1)}
+	return &Server{config: config, refusals: ratelimit.NewRefusalLog(config.Log, "rtmp"), proxyHint: rate.NewLimiter(rate.Every(time.Hour), 1)}
 }
 
 // Serve accepts clients until ln is closed, then waits for them. Ending ctx disconnects them.
@@ -102,7 +104,7 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, onClose func()) {
 		_ = conn.Close()
 		onClose()
 	})
-	c := &client{config: &s.config, conn: wire.NewConn(conn, s.config.WriteTimeout), acceptedAt: time.Now(), onClose: onClose}
+	c := &client{config: &s.config, conn: rtmpwire.NewConn(conn, s.config.WriteTimeout), acceptedAt: time.Now(), onClose: onClose}
 	err := c.handshake()
 	if err == nil {
 		err = c.serveCommands(ctx)
@@ -111,7 +113,7 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, onClose func()) {
 		return
 	}
 	if err != nil && ctx.Err() == nil && s.isWorthLogging(c, err) {
-		s.refusals.Log(identify.AddrPortOf(conn.RemoteAddr()), err)
+		s.refusals.Log(inet.AddrPortOf(conn.RemoteAddr()), err)
 	}
 	_ = conn.Close()
 	onClose()

@@ -12,9 +12,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/rtmp"
-	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/transport/listen"
+	"srsx/proxy/transport/rtmpwire"
 	"srsx/proxy/transport/tlsconn"
 	"srsx/test/certtest"
 	"srsx/test/mediatest"
@@ -31,7 +31,7 @@ type show struct {
 	trust   *tls.Config
 	variant variant
 
-	encoder, player *wire.Conn
+	encoder, player *rtmpwire.Conn
 	sent            uint32 // frames
 	played          uint32 // the last frame
 	playedAt        uint32
@@ -78,15 +78,15 @@ func newShow(t *testing.T, v variant, config routing.Config) *show {
 	return s
 }
 
-func (s *show) connect(verb string) *wire.Conn {
+func (s *show) connect(verb string) *rtmpwire.Conn {
 	conn := s.dialTCP(s.t)
 	if s.trust != nil {
 		conn = tls.Client(conn, s.trust)
 	}
-	if err := wire.Connect(conn); err != nil {
+	if err := rtmpwire.Connect(conn); err != nil {
 		s.t.Fatal(err)
 	}
-	c := wire.NewConn(conn, testTimeout)
+	c := rtmpwire.NewConn(conn, testTimeout)
 	send(s.t, c, connectCommand())
 	for range s.variant.spareIDs + 1 {
 		send(s.t, c, command("createStream", 2, 0))
@@ -101,22 +101,22 @@ func (s *show) connect(verb string) *wire.Conn {
 func (s *show) startEncoder() {
 	s.encoder = s.connect("publish")
 	for _, tag := range mediatest.NewPattern("s").Head() {
-		if tag.Type != wire.TypeVideo || !s.variant.audioOnly {
+		if tag.Type != rtmpwire.TypeVideo || !s.variant.audioOnly {
 			s.encoder.Queue(s.message(tag.Type, tag.Data))
 		}
 	}
 }
 
-func (s *show) message(kind uint8, body []byte) *wire.Message {
-	return &wire.Message{Type: kind, CSID: 4, StreamID: s.variant.spareIDs + 1, Timestamp: s.variant.firstStamp + 40*s.sent, Body: body}
+func (s *show) message(kind uint8, body []byte) *rtmpwire.Message {
+	return &rtmpwire.Message{Type: kind, CSID: 4, StreamID: s.variant.spareIDs + 1, Timestamp: s.variant.firstStamp + 40*s.sent, Body: body}
 }
 
 // frame returns the next frame, which has its number and takes several chunks.
-func (s *show) frame() *wire.Message {
-	kind := uint8(wire.TypeVideo)
+func (s *show) frame() *rtmpwire.Message {
+	kind := uint8(rtmpwire.TypeVideo)
 	first := byte(0x27)
 	if s.variant.audioOnly {
-		kind = wire.TypeAudio
+		kind = rtmpwire.TypeAudio
 		first = 0xaf
 	} else if s.sent%group == 0 {
 		first = 0x17
@@ -139,7 +139,7 @@ func (s *show) step() {
 		switch {
 		case err != nil:
 			s.t.Fatalf("the player lacks frame %d: %v", s.sent, err)
-		case s.played == 0 && (m.Type == wire.TypeData || len(m.Body) != 506): // the start
+		case s.played == 0 && (m.Type == rtmpwire.TypeData || len(m.Body) != 506): // the start
 		case len(m.Body) != 506 || binary.BigEndian.Uint32(m.Body[2:]) != s.sent || m.StreamID != s.variant.spareIDs+1:
 			s.t.Fatalf("got type %d on stream %d, %.80q; want frame %d", m.Type, m.StreamID, m.Body, s.sent)
 		case s.played > 0 && m.Timestamp-s.playedAt-1 > 40*group:
@@ -192,8 +192,8 @@ func (s *show) move(to lb.OriginID) error {
 // requireQuietEncoder checks that the encoder has got no status, and that its ping is answered.
 func (s *show) requireQuietEncoder() {
 	s.t.Helper()
-	_ = s.encoder.Send(wire.Event(wire.EventPing, 7)) // the read fails too
-	if m, err := s.encoder.ReadMessage(); err != nil || !m.IsEvent(wire.EventPong) {
+	_ = s.encoder.Send(rtmpwire.Event(rtmpwire.EventPing, 7)) // the read fails too
+	if m, err := s.encoder.ReadMessage(); err != nil || !m.IsEvent(rtmpwire.EventPong) {
 		s.t.Fatalf("the encoder got %v, %v; want only a pong", m, err)
 	}
 }

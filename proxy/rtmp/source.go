@@ -6,8 +6,9 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
-	"srsx/proxy/rtmp/wire"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet/urltext"
+	"srsx/proxy/transport/hop"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // Source is the [edge.Source] that plays streams over RTMP.
@@ -40,8 +41,8 @@ func (s *Source) Open(ctx context.Context, session proxy.Session, ask edge.Reque
 
 // allCodecs lists the codecs of enhanced RTMP v2. An edge decodes none, so it takes any. The wildcard
 // says so too, but MediaMTX looks only for the names.
-func allCodecs() wire.StrictArray {
-	return wire.StrictArray{"av01", "vp08", "vp09", "avc1", "hvc1", "vvc1", "ac-3", "ec-3", "Opus", ".mp3", "fLaC", "mp4a", "*"}
+func allCodecs() rtmpwire.StrictArray {
+	return rtmpwire.StrictArray{"av01", "vp08", "vp09", "avc1", "hvc1", "vvc1", "ac-3", "ec-3", "Opus", ".mp3", "fLaC", "mp4a", "*"}
 }
 
 // player returns a client without a connection, as if it had just sent play.
@@ -51,7 +52,7 @@ func (s *Source) player(origin lb.Origin, ask edge.Request) (*client, start) {
 		host = origin.Endpoints.RTMP[0]
 	}
 	app, name := appAndName(ask)
-	connect := wire.Object{Props: []wire.Property{
+	connect := rtmpwire.Object{Props: []rtmpwire.Property{
 		{Name: "app", Value: app},
 		{Name: "flashVer", Value: "LNX 9,0,124,2"},
 		{Name: "tcUrl", Value: "rtmp://" + host + "/" + app},
@@ -66,23 +67,23 @@ func (s *Source) player(origin lb.Origin, ask edge.Request) (*client, start) {
 		connect.Set("pageUrl", ask.Page)
 	}
 	if ask.Hops != "" {
-		connect.Set(proxy.HopProperty, ask.Hops)
+		connect.Set(hop.Property, ask.Hops)
 	}
-	create := wire.Command{Name: "createStream", Transaction: 2}
-	play := wire.Command{Name: "play", Transaction: 3, StreamID: 1, Args: []any{name}}
+	create := rtmpwire.Command{Name: "createStream", Transaction: 2}
+	play := rtmpwire.Command{Name: "play", Transaction: 3, StreamID: 1, Args: []any{name}}
 	player := &client{
 		config: &s.config, addr: ask.Client, maxTransaction: play.Transaction, app: app, tcURL: connect.Text("tcUrl"),
-		connect: wire.Command{Name: "connect", Transaction: 1, Object: connect},
-		prelude: []rawCommand{{create, create.Message(wire.CSIDCommand)}},
+		connect: rtmpwire.Command{Name: "connect", Transaction: 1, Object: connect},
+		prelude: []rawCommand{{create, create.Message(rtmpwire.CSIDCommand)}},
 	}
-	return player, start{rawCommand: rawCommand{play, play.Message(wire.CSIDStatus)}, forEdge: true}
+	return player, start{rawCommand: rawCommand{play, play.Message(rtmpwire.CSIDStatus)}, forEdge: true}
 }
 
 // appAndName returns what a pull sends in connect and in play. A path of one part is an app without a name.
 func appAndName(ask edge.Request) (app, name string) {
 	name = ask.Upstream.Name
-	if query := identify.PullQuery(ask.Query, ask.Upstream.VHost); query != "" {
-		name += "?" + identify.WithoutSlashes(query)
+	if query := urltext.PullQuery(ask.Query, ask.Upstream.VHost); query != "" {
+		name += "?" + urltext.WithoutSlashes(query)
 	}
 	if ask.Upstream.App == "" {
 		return name, ""

@@ -13,7 +13,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/rtmp"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 )
@@ -22,17 +22,17 @@ func TestPullSplitsAggregates(t *testing.T) {
 	t.Parallel()
 	var aggregate []byte
 	for _, tag := range []mediatest.Tag{
-		{Type: wire.TypeVideo, Timestamp: 7000, Data: []byte("picture")},
-		{Type: wire.TypeCommand, Timestamp: 7010, Data: []byte("no media")},
-		{Type: wire.TypeAudio, Timestamp: 7020, Data: []byte("sound")},
+		{Type: rtmpwire.TypeVideo, Timestamp: 7000, Data: []byte("picture")},
+		{Type: rtmpwire.TypeCommand, Timestamp: 7010, Data: []byte("no media")},
+		{Type: rtmpwire.TypeAudio, Timestamp: 7020, Data: []byte("sound")},
 	} {
 		aggregate = mediatest.AppendTag(aggregate, tag)
 	}
 	origin := record(t, func(conn net.Conn, _ string) {
 		s := newSession()
-		s.media(0, 100, 4, wire.TypeAggregate, aggregate) // before any status
-		s.media(0, 200, 4, wire.TypeAggregate, aggregate)
-		s.media(0, 300, 4, wire.TypeAudio, []byte("alone"))
+		s.media(0, 100, 4, rtmpwire.TypeAggregate, aggregate) // before any status
+		s.media(0, 200, 4, rtmpwire.TypeAggregate, aggregate)
+		s.media(0, 300, 4, rtmpwire.TypeAudio, []byte("alone"))
 		_, _ = conn.Write(s.Bytes())
 		<-t.Context().Done()
 	})
@@ -50,11 +50,11 @@ func TestPullSplitsAggregates(t *testing.T) {
 	}
 	defer feed.Close() //nolint:errcheck // only read from
 	for _, want := range []edge.Message{
-		{Type: wire.TypeVideo, Timestamp: 100, Data: []byte("picture")},
-		{Type: wire.TypeAudio, Timestamp: 120, Data: []byte("sound")},
-		{Type: wire.TypeVideo, Timestamp: 200, Data: []byte("picture")},
-		{Type: wire.TypeAudio, Timestamp: 220, Data: []byte("sound")},
-		{Type: wire.TypeAudio, Timestamp: 300, Data: []byte("alone")},
+		{Type: rtmpwire.TypeVideo, Timestamp: 100, Data: []byte("picture")},
+		{Type: rtmpwire.TypeAudio, Timestamp: 120, Data: []byte("sound")},
+		{Type: rtmpwire.TypeVideo, Timestamp: 200, Data: []byte("picture")},
+		{Type: rtmpwire.TypeAudio, Timestamp: 220, Data: []byte("sound")},
+		{Type: rtmpwire.TypeAudio, Timestamp: 300, Data: []byte("alone")},
 	} {
 		got, err := feed.Next()
 		if err != nil || !reflect.DeepEqual(got, want) {

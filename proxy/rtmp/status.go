@@ -7,7 +7,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/edge"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // Errors that a client reads in the description of a status.
@@ -25,7 +25,7 @@ func badOrigin(reason string) proxy.Refusal {
 	return proxy.Refusal{Status: http.StatusBadGateway, Retryable: true, Reason: reason}
 }
 
-func refusalStatus(s start, reason string) *wire.Message {
+func refusalStatus(s start, reason string) *rtmpwire.Message {
 	if s.publish {
 		return s.command.Status("error", "NetStream.Publish.Rejected", reason)
 	}
@@ -33,13 +33,13 @@ func refusalStatus(s start, reason string) *wire.Message {
 }
 
 // otherStreamStatus refuses a second stream or direction on a connection.
-func otherStreamStatus(command wire.Command) *wire.Message {
+func otherStreamStatus(command rtmpwire.Command) *rtmpwire.Message {
 	other := start{rawCommand: rawCommand{command: command}, publish: command.Name == "publish"}
 	return refusalStatus(other, "a connection publishes or plays one stream: use another for this one")
 }
 
 // statusOf returns the status for a session that ended or failed to start.
-func statusOf(s start, err error) *wire.Message {
+func statusOf(s start, err error) *rtmpwire.Message {
 	ended := errors.Is(err, errOriginEnded) || errors.Is(err, proxy.ErrOriginLost)
 	switch refused, byOrigin := errors.AsType[refusedError](err); {
 	case byOrigin && refused.info.Text("code") != "":

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"srsx/lb"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // A stream key comes as the parameter "key", or in place of the stream's name. This peer takes it out
@@ -56,7 +56,7 @@ func (c *client) connectTo(s lb.Stream) {
 		query, _, _ = strings.Cut(rest[at:], "/")
 	}
 	object := c.connectObject()
-	object.Props = slices.DeleteFunc(slices.Clone(object.Props), func(p wire.Property) bool { return p.Name == "tcurl" })
+	object.Props = slices.DeleteFunc(slices.Clone(object.Props), func(p rtmpwire.Property) bool { return p.Name == "tcurl" })
 	c.app = s.App + query
 	c.tcURL = scheme + "://" + authority + "/" + c.app
 	object.Set("app", c.app)

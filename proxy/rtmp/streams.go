@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // streamTable translates message stream IDs. They can differ, because this peer assigns the client's
@@ -105,9 +105,9 @@ func (s *streamTable) remove(client uint32) {
 }
 
 // translateEvent translates the stream ID of a user control event (RTMP 1.0 section 7.1.7).
-func translateEvent(m *wire.Message, translate func(uint32) uint32) {
+func translateEvent(m *rtmpwire.Message, translate func(uint32) uint32) {
 	const head = 2 // bytes of the event's type
-	if len(m.Body) >= head+4 && binary.BigEndian.Uint16(m.Body) <= wire.EventLastOfStream {
+	if len(m.Body) >= head+4 && binary.BigEndian.Uint16(m.Body) <= rtmpwire.EventLastOfStream {
 		id := m.Body[head : head+4]
 		binary.BigEndian.PutUint32(id, translate(binary.BigEndian.Uint32(id)))
 	}

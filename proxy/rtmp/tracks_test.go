@@ -6,7 +6,7 @@ import (
 
 	"srsx/proxy/media/splice"
 	"srsx/proxy/rtmp"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 )
@@ -38,13 +38,13 @@ func publishTwoSounds(t *testing.T, p *peer, change func(*rtmp.Publisher)) {
 }
 
 // firstSounds returns the first two audio messages of a player that names some codecs.
-func firstSounds(t *testing.T, p *peer, codecs wire.StrictArray) []string {
+func firstSounds(t *testing.T, p *peer, codecs rtmpwire.StrictArray) []string {
 	t.Helper()
-	connect := wire.Object{Props: []wire.Property{{Name: "app", Value: "live"}, {Name: "fourCcList", Value: codecs}}}
-	player := p.play(t, wire.Command{Name: "connect", Transaction: 1, Object: connect}, "cam")
+	connect := rtmpwire.Object{Props: []rtmpwire.Property{{Name: "app", Value: "live"}, {Name: "fourCcList", Value: codecs}}}
+	player := p.play(t, rtmpwire.Command{Name: "connect", Transaction: 1, Object: connect}, "cam")
 
-	first := string(skipTo(t, player, wire.TypeAudio))
-	return []string{first, string(skipTo(t, player, wire.TypeAudio))}
+	first := string(skipTo(t, player, rtmpwire.TypeAudio))
+	return []string{first, string(skipTo(t, player, rtmpwire.TypeAudio))}
 }
 
 func TestEdgeGivesEachPlayerItsTracks(t *testing.T) {
@@ -52,12 +52,12 @@ func TestEdgeGivesEachPlayerItsTracks(t *testing.T) {
 	publishTwoSounds(t, p, func(publisher *rtmp.Publisher) { publisher.Multitrack = true })
 
 	for _, c := range []struct {
-		codecs wire.StrictArray
+		codecs rtmpwire.StrictArray
 		want   []string
 	}{
-		{wire.StrictArray{"Opus"}, []string{opusFrame, secondFrame}},
+		{rtmpwire.StrictArray{"Opus"}, []string{opusFrame, secondFrame}},
 		{nil, []string{secondAlone, secondAlone}},
-		{wire.StrictArray{"hvc1"}, []string{secondAlone, secondAlone}},
+		{rtmpwire.StrictArray{"hvc1"}, []string{secondAlone, secondAlone}},
 	} {
 		if got := firstSounds(t, p, c.codecs); !slices.Equal(got, c.want) {
 			t.Errorf("a player of %v gets %q; want %q", c.codecs, got, c.want)
@@ -72,7 +72,7 @@ func TestServerWithoutMultitrackGetsOneSound(t *testing.T) {
 	p := start(t, origintest.Script{}, asEdge(t))
 	publishTwoSounds(t, p, func(*rtmp.Publisher) {})
 
-	if got := firstSounds(t, p, wire.StrictArray{"*"}); !slices.Equal(got, []string{secondAlone, secondAlone}) {
+	if got := firstSounds(t, p, rtmpwire.StrictArray{"*"}); !slices.Equal(got, []string{secondAlone, secondAlone}) {
 		t.Errorf("the server has got %q; want only plain AAC", got)
 	}
 }

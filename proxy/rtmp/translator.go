@@ -3,7 +3,7 @@ package rtmp
 import (
 	"bytes"
 
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // translator adapts stream and transaction IDs between a client and one origin.
@@ -24,13 +24,13 @@ func newTranslator(c *client, up *originConn, s start) translator {
 
 // toOrigin translates a client's message other than media. It leaves the bytes of the body alone, since other
 // origins get them too.
-func (t *translator) toOrigin(m *wire.Message) (err error) {
+func (t *translator) toOrigin(m *rtmpwire.Message) (err error) {
 	m.StreamID = t.streams.atOrigin(m.StreamID)
-	if m.Type == wire.TypeUserControl {
+	if m.Type == rtmpwire.TypeUserControl {
 		m.Body = bytes.Clone(m.Body)
 		translateEvent(m, t.streams.atOrigin)
 	}
-	switch command, _ := wire.ParseCommand(m); command.Name { // anything else has no name
+	switch command, _ := rtmpwire.ParseCommand(m); command.Name { // anything else has no name
 	case "createStream":
 		return t.streams.create(command.Transaction)
 	case "deleteStream":
@@ -45,15 +45,15 @@ func (t *translator) toOrigin(m *wire.Message) (err error) {
 }
 
 // toClient translates an origin's message, and reports whether the client should get it.
-func (t *translator) toClient(m *wire.Message) (pass bool) {
+func (t *translator) toClient(m *rtmpwire.Message) (pass bool) {
 	m.StreamID = t.streams.atClient(m.StreamID)
-	if m.Type == wire.TypeUserControl {
+	if m.Type == rtmpwire.TypeUserControl {
 		translateEvent(m, t.streams.atClient)
 	}
-	if m.IsMedia() || !isReply(wire.CommandName(m)) {
+	if m.IsMedia() || !isReply(rtmpwire.CommandName(m)) {
 		return true
 	}
-	command, err := wire.ParseCommand(m)
+	command, err := rtmpwire.ParseCommand(m)
 	if err != nil {
 		return true // the client may understand it
 	}

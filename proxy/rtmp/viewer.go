@@ -10,7 +10,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/panics"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // serveFromEdge hands a player to the edge, or refuses it.
@@ -54,7 +54,7 @@ func (c *client) serveFromEdge(ctx context.Context, session proxy.Session, s sta
 		Conn: conn, Format: Chunks{s.command.StreamID}, Receiver: receiver, Head: head, WriteTimeout: c.config.WriteTimeout,
 		OnRead: p.read, Playback: &p.playback, Duration: durationOf(s.command), Meter: session.Meter(),
 		OnSent:  func(n int) { session.Count(0, int64(n)) },
-		Trailer: func(reason error) []byte { return statusOf(p.start, reason).AppendChunks(nil, wire.LargeChunkSize) },
+		Trailer: func(reason error) []byte { return statusOf(p.start, reason).AppendChunks(nil, rtmpwire.LargeChunkSize) },
 	}, ended)
 }
 
@@ -68,7 +68,7 @@ func siteOf(page string) string {
 
 // durationOf returns the duration that play asks for, or 0. Clients send it in ms. The start before
 // it means nothing for a live stream.
-func durationOf(play wire.Command) time.Duration {
+func durationOf(play rtmpwire.Command) time.Duration {
 	if ms := play.Number(2); ms >= 1 && ms <= math.MaxInt32 {
 		return time.Duration(ms) * time.Millisecond
 	}

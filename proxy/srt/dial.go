@@ -17,6 +17,7 @@ import (
 	"srsx/proxy/panics"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/srt/wire"
+	"srsx/proxy/tracing"
 )
 
 // maxCollisions bounds the retries after errCollision.
@@ -61,7 +62,7 @@ func (f *flow) dialOrigin(ctx context.Context, origin lb.Origin, u *follow.Upstr
 	if err != nil {
 		return nil, fmt.Errorf("origin %s: %w", origin.ID, err)
 	}
-	dialled := proxy.Step(f.session.Context(), "dial") //nolint:contextcheck // the session's context carries the trace
+	dialled := tracing.Step(f.session.Context(), "dial") //nolint:contextcheck // the session's context carries the trace
 	defer func() { dialled(err) }()
 	for _, addr := range addrs {
 		l = f.newLeg(u)

@@ -11,8 +11,8 @@ import (
 	gosrt "github.com/datarhei/gosrt"
 
 	"srsx/proxy/edge"
+	"srsx/proxy/inet"
 	"srsx/proxy/panics"
-	"srsx/proxy/session/identify"
 )
 
 // viewerIdleTimeout ends a viewer that sends nothing. It is the default of SRS's peer_idle_timeout.
@@ -34,7 +34,7 @@ func (s *Server) listenLocal() (*localOrigin, error) {
 	if err != nil {
 		return nil, fmt.Errorf("SRT for an edge's viewers: %w", err)
 	}
-	return &localOrigin{server: s, listener: listener, addr: identify.AddrPortOf(listener.Addr())}, nil
+	return &localOrigin{server: s, listener: listener, addr: inet.AddrPortOf(listener.Addr())}, nil
 }
 
 func (o *localOrigin) serve(ctx context.Context) {
@@ -46,7 +46,7 @@ func (o *localOrigin) serve(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		f := o.server.origins.find(o.addr, identify.AddrPortOf(request.RemoteAddr()), request.PeerSocketId())
+		f := o.server.origins.find(o.addr, inet.AddrPortOf(request.RemoteAddr()), request.PeerSocketId())
 		if f == nil {
 			request.Reject(gosrt.REJ_PEER) // another process on this host
 			continue

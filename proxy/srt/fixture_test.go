@@ -18,7 +18,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/edge"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
@@ -132,7 +132,7 @@ type udp struct {
 	conn *net.UDPConn
 }
 
-func (u udp) addr() netip.AddrPort { return identify.AddrPortOf(u.conn.LocalAddr()) }
+func (u udp) addr() netip.AddrPort { return inet.AddrPortOf(u.conn.LocalAddr()) }
 
 // next returns the next datagram, nil when there is none in time.
 func (u udp) next(within time.Duration) ([]byte, netip.AddrPort) {

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"

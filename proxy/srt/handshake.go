@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"srsx/proxy"
 	"srsx/proxy/srt/wire"
 	"srsx/proxy/transport/datagram"
+	"srsx/proxy/transport/hop"
 )
 
 // handshake handles a packet for the listener. Its source may be spoofed, so no reply is longer
@@ -88,7 +88,7 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Path, at time
 	if err != nil {
 		return nil, err
 	}
-	err = proxy.CheckHops(id.pull.Hops, s.config.NodeID)
+	err = hop.Check(id.pull.Hops, s.config.NodeID)
 	if err != nil {
 		return nil, err
 	}

@@ -9,8 +9,10 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/inet/urltext"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/srt/wire"
+	"srsx/proxy/transport/hop"
 )
 
 // identity is what a stream ID says about a caller.
@@ -41,7 +43,7 @@ func identifyCaller(vhosts identify.VHosts, text string) (c identity, err error)
 		c.request.Unclear = identify.ErrParameters
 	}
 	c.pull = edge.Request{
-		Stream: target.Stream, Upstream: target.Upstream, Query: identify.PullQuery(target.Query, target.Upstream.VHost), Hops: hops,
+		Stream: target.Stream, Upstream: target.Upstream, Query: urltext.PullQuery(target.Query, target.Upstream.VHost), Hops: hops,
 	}
 	return c, nil
 }
@@ -56,7 +58,7 @@ func hasPlainKeys(text string) bool {
 // sign, shifts all that follows.
 func hidesPublish(text string) bool {
 	keys, isLong := strings.CutPrefix(text, wire.KeysMark)
-	return isLong && strings.EqualFold(identify.SRSPairs(strings.ReplaceAll(keys, "?", ","))["m"], "publish")
+	return isLong && strings.EqualFold(urltext.SRSPairs(strings.ReplaceAll(keys, "?", ","))["m"], "publish")
 }
 
 // playsOnly reports whether every origin reads text as playing the stream. A viewer could
@@ -82,5 +84,5 @@ func cutHopMark(query string) (mark, rest string) {
 }
 
 func hopParameter(mark, self string) string {
-	return hopKey + "=" + strings.ReplaceAll(proxy.AppendHop(mark, self), ",", "+")
+	return hopKey + "=" + strings.ReplaceAll(hop.Append(mark, self), ",", "+")
 }

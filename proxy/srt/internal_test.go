@@ -12,6 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/inet"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/srt/wire"
 	"srsx/proxy/transport/datagram"
@@ -127,7 +128,7 @@ func FuzzPort(f *testing.F) {
 		_ = port.Close()
 		_ = received.Close()
 	})
-	from := datagram.Path{Remote: identify.AddrPortOf(received.LocalAddr())}
+	from := datagram.Path{Remote: inet.AddrPortOf(received.LocalAddr())}
 	s := NewServer(port, Config{})
 	hello := wire.Handshake{Version: 5, Extension: 5, FirstPacket: 1, MTU: 1500, Window: 8192, Kind: wire.Conclusion, SocketID: 7}
 	valid := s.cookies.compute(caller{from.Remote, 7}, period(time.Now()))

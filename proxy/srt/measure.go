@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"srsx/proxy/media/describe"
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 	"srsx/proxy/srt/wire"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 	"srsx/proxy/session/quality"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/srt/wire"

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"srsx/proxy"
+	"srsx/proxy/meter"
 	"srsx/proxy/panics"
-	"srsx/proxy/session/meter"
 	"srsx/proxy/srt/wire"
 	"srsx/proxy/transport/datagram"
 )

@@ -14,7 +14,7 @@ import (
 
 	gosrt "github.com/datarhei/gosrt"
 
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet"
 	"srsx/proxy/srt/wire"
 )
 
@@ -143,7 +143,7 @@ func startLossyLine(t *testing.T, listener netip.AddrPort) netip.AddrPort {
 	})
 	t.Cleanup(relaying.Wait)
 	t.Cleanup(func() { _ = conn.Close() })
-	return identify.AddrPortOf(conn.LocalAddr())
+	return inet.AddrPortOf(conn.LocalAddr())
 }
 
 func TestPullRepeatsLostHandshakesAndRequestsLostMedia(t *testing.T) {
@@ -170,7 +170,7 @@ func TestPullRepeatsLostHandshakesAndRequestsLostMedia(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	pull, err := dialPull(ctx, startLossyLine(t, identify.AddrPortOf(listener.Addr())), "live/cam")
+	pull, err := dialPull(ctx, startLossyLine(t, inet.AddrPortOf(listener.Addr())), "live/cam")
 	if err != nil {
 		t.Fatal(err)
 	}

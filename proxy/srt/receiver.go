@@ -3,7 +3,7 @@ package srt
 import (
 	"time"
 
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 	"srsx/proxy/srt/wire"
 )
 

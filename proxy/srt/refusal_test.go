@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"

@@ -16,6 +16,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/streamkey"
 	"srsx/proxy/srt/wire"
@@ -78,7 +79,7 @@ type Server struct {
 	port     *datagram.Socket
 	config   Config
 	metrics  *Metrics
-	refusals *proxy.RefusalLog
+	refusals *ratelimit.RefusalLog
 	cookies  cookies
 	table    *table
 	origins  *originSockets
@@ -93,7 +94,7 @@ func NewServer(port *datagram.Socket, config Config) *Server {
 	config = config.withDefaults()
 	return &Server{
 		port: port, config: config, metrics: config.Metrics,
-		refusals: proxy.NewRefusalLog(config.Log, "srt"),
+		refusals: ratelimit.NewRefusalLog(config.Log, "srt"),
 		cookies:  newCookies(),
 		table:    newTable(config.HalfOpen, config.HalfOpenPerClient, config.Metrics.halfOpen),
 		origins:  newOriginSockets(config.Metrics),

@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/ratelimit"
 )
 
 // table holds a port's flows. It limits half-open flows; the session limits bound the others.

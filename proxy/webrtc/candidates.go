@@ -15,8 +15,8 @@ import (
 	"sync"
 	"time"
 
-	"srsx/proxy/session/identify"
-	"srsx/proxy/transport/hostnet"
+	"srsx/proxy/inet"
+	"srsx/proxy/inet/hostnet"
 	"srsx/proxy/webrtc/sdp"
 )
 
@@ -221,7 +221,7 @@ func (s *Server) discover(ctx context.Context, r *http.Request) []netip.Addr {
 		return append([]netip.Addr{bound}, slices.DeleteFunc(addrs, hostnet.Has)...)
 	}
 	conn, _ := ctx.Value(http.LocalAddrContextKey).(net.Addr)
-	local := identify.AddrPortOf(conn).Addr()
+	local := inet.AddrPortOf(conn).Addr()
 	bothAreLoopback := local.IsLoopback() && client.IsLoopback()
 	if local.IsGlobalUnicast() || bothAreLoopback {
 		addrs = append(addrs, local)

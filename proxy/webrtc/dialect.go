@@ -10,6 +10,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/inet/urltext"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/webrtc/relay"
@@ -54,7 +55,7 @@ func isSRSOffer(path, query string) (publish, ok bool) {
 	if !ok || c.jsonAPI || c.streamPath != "" {
 		return false, false
 	}
-	return c.publish && publishesAtSRS(identify.SRSQuery(query)), true
+	return c.publish && publishesAtSRS(urltext.SRSQuery(query)), true
 }
 
 // forwardOffer forwards an offer. For an SRS without WHEP, it turns WHIP and WHEP into calls of the
@@ -93,7 +94,7 @@ func streamURLOf(host, query string) (string, error) {
 		return "", err
 	}
 	path := "webrtc://" + host + "/" + identify.PathOf(admitted.Upstream)
-	text := targetText(path, identify.WithoutSlashes(without(query, "app", "stream")))
+	text := targetText(path, urltext.WithoutSlashes(without(query, "app", "stream")))
 	read, err := identify.VHosts{}.Identify(identify.StreamURL(text))
 	if err != nil || read.Upstream != admitted.Upstream || !read.IsWithin(admitted.Spelling) {
 		return "", proxy.ErrAmbiguous

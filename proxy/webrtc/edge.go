@@ -13,10 +13,11 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/inet/urltext"
 	"srsx/proxy/panics"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/session/streamkey"
 	"srsx/proxy/transport/datagram"
+	"srsx/proxy/transport/hop"
 	"srsx/proxy/webrtc/fanout"
 	"srsx/proxy/webrtc/sdp"
 )
@@ -69,7 +70,7 @@ func (v viewer) Close() {
 // canShare reports whether a pull can serve the client. An edge always encrypts and never starts
 // DTLS, and a WHEP query cannot name every stream.
 func (o *offer) canShare() bool {
-	query := identify.SRSQuery(o.request.URL.RawQuery)
+	query := urltext.SRSQuery(o.request.URL.RawQuery)
 	return !o.publish && query["encrypt"] != "false" && query["dtls"] != "false" &&
 		!bytes.Contains(o.sdp, []byte("a=setup:passive")) &&
 		o.fitsQuery()
@@ -90,13 +91,13 @@ func (o *offer) pullRequest() edge.Request {
 	codecs := ""
 	own := []string{"codec", "vcodec", "acodec"}
 	for _, name := range own {
-		if value := identify.SRSQuery(r.URL.RawQuery)[name]; value != "" {
+		if value := urltext.SRSQuery(r.URL.RawQuery)[name]; value != "" {
 			codecs = join(codecs, name+"="+value)
 		}
 	}
 	own = append(own, "eip", "candidate", "encrypt", "dtls")
 	query := without(withoutReserved(o.target.Query), append(own, "app", "stream", layerParameter)...)
-	if hidden := identify.SRSQuery(query); slices.ContainsFunc(own, func(name string) bool { return hidden[name] != "" }) {
+	if hidden := urltext.SRSQuery(query); slices.ContainsFunc(own, func(name string) bool { return hidden[name] != "" }) {
 		query = "" // as in a=b;dtls=false, which would break the pull for all viewers
 	}
 	authorization := r.Header.Get("Authorization")
@@ -105,8 +106,8 @@ func (o *offer) pullRequest() edge.Request {
 	}
 	return edge.Request{
 		Stream: o.target.Stream, Upstream: o.target.Upstream, Variant: codecs, Client: o.client,
-		Query: identify.PullQuery(query, o.target.Upstream.VHost),
-		Hops:  r.Header.Get(proxy.HopHeader), Authorization: authorization,
+		Query: urltext.PullQuery(query, o.target.Upstream.VHost),
+		Hops:  r.Header.Get(hop.Header), Authorization: authorization,
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/inet/urltext"
 	"srsx/proxy/session/identify"
 )
 
@@ -16,7 +17,7 @@ func RequestOf(config Config, r *http.Request) (request proxy.Request, isWebRTC 
 		return request, false, nil
 	}
 	if c.publish && c.streamPath == "" {
-		c.publish = publishesAtSRS(identify.SRSQuery(r.URL.RawQuery))
+		c.publish = publishesAtSRS(urltext.SRSQuery(r.URL.RawQuery))
 	}
 
 	o := offer{request: r}

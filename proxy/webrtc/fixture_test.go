@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/webrtc"
 	"srsx/test/proxytest"
@@ -124,7 +124,7 @@ func serve(t *testing.T, change func(*webrtc.Config), origins ...*origin) *fixtu
 		place = 200 * time.Millisecond
 	}
 	f := proxytest.New(t, routing.Config{PlaceTimeout: place}, list...)
-	trusted, err := identify.ParseNetworks("127.0.0.1/32")
+	trusted, err := inet.ParseNetworks("127.0.0.1/32")
 	if err != nil {
 		t.Fatal(err)
 	}

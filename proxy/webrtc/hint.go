@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet/urltext"
+	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/webrtc/relay"
 )
 
@@ -30,14 +30,14 @@ const (
 
 // resource is the session behind a Location.
 type resource struct {
-	origin  proxy.Fingerprint // zero: an edge's viewer
-	id      string            // see relay.Ticket
+	origin  fingerprint.Full // zero: an edge's viewer
+	id      string           // see relay.Ticket
 	stream  lb.Stream
 	publish bool
 	ownICE  bool // the peers handle PATCH, not the origin; see [Server.setOwnLocation]
 }
 
-func (r resource) atEdge() bool { return r.origin == proxy.Fingerprint{} }
+func (r resource) atEdge() bool { return r.origin == fingerprint.Full{} }
 
 // homeParameter names the edge that has a viewer. Earlier releases neither set nor read it.
 const homeParameter = "peer"
@@ -48,7 +48,7 @@ func (r resource) home(target string) relay.Home {
 		return relay.Home{Stream: r.stream}
 	}
 	_, query, _ := strings.Cut(target, "?")
-	return relay.Home{Peer: identify.SRSQuery(query)[homeParameter]}
+	return relay.Home{Peer: urltext.SRSQuery(query)[homeParameter]}
 }
 
 // sign returns a resource's hint. The MAC also covers target, the path and query at the origin.
@@ -96,7 +96,7 @@ func (k Secret) verify(hint, target string, now time.Time) (r resource, ok bool)
 	}
 	stream, err := lb.ParseStream(string(b[end:]))
 	return resource{
-		origin: proxy.Fingerprint(b[1:9]), id: string(b[hintHead:end]), stream: stream,
+		origin: fingerprint.Full(b[1:9]), id: string(b[hintHead:end]), stream: stream,
 		publish: b[0]&publishFlag != 0, ownICE: b[0]&ownICEFlag != 0,
 	}, err == nil
 }

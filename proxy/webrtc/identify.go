@@ -9,6 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/inet/urltext"
 	"srsx/proxy/session/identify"
 )
 
@@ -70,10 +71,10 @@ func (s *Server) targetOf(r *http.Request, c call) (identify.Target, error) {
 // namesTwoStreams reports an app or stream parameter that SRS overrides with another. Other origins
 // take the first.
 func namesTwoStreams(query string) bool {
-	read := identify.SRSQuery(query)
+	read := urltext.SRSQuery(query)
 	return slices.ContainsFunc(strings.Split(query, "&"), func(pair string) bool {
 		key, _, _ := strings.Cut(pair, "=")
-		return (key == "app" || key == "stream") && read[key] != "" && identify.SRSPairs(pair)[key] != read[key]
+		return (key == "app" || key == "stream") && read[key] != "" && urltext.SRSPairs(pair)[key] != read[key]
 	})
 }
 
@@ -85,8 +86,8 @@ func publishesAtSRS(query map[string]string) bool {
 // checkSRSQuery returns [proxy.ErrAmbiguous] unless SRS would find an admitted stream and the
 // direction in the query that is about to go to it, and the vhost of the client's own query.
 func checkSRSQuery(path, query, own string, c call, admitted ...lb.Stream) error {
-	pairs := identify.SRSQuery(query)
-	ownPairs := identify.SRSQuery(own)
+	pairs := urltext.SRSQuery(query)
+	ownPairs := urltext.SRSQuery(own)
 	read, err := identify.VHosts{}.Identify(identify.WHIP{Query: "app=" + pairs["app"] + "&stream=" + pairs["stream"]})
 	isRead := func(s lb.Stream) bool {
 		s = identify.WithApp(s)

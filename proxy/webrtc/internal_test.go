@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/origin/fingerprint"
 )
 
 func TestCandidateNamesAreResolvedAndCached(t *testing.T) {
@@ -60,7 +60,7 @@ func TestUnreachableCandidatesAreRefused(t *testing.T) {
 }
 
 var someResource = resource{
-	origin: proxy.Fingerprint{1, 2, 3}, id: "oooo", stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}, publish: true,
+	origin: fingerprint.Full{1, 2, 3}, id: "oooo", stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}, publish: true,
 }
 
 func TestHintExpires(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/media/describe"
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 )
 
 // pullObserver is the [meter.PublisherProbe] of an edge's pull. It is safe for concurrent use.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"srsx/proxy"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet/urltext"
 	"srsx/proxy/webrtc/relay"
 	"srsx/proxy/webrtc/sdp"
 )
@@ -46,7 +46,7 @@ func (s *Server) setOwnLocation(h http.Header, r *http.Request, res resource, ta
 // firstUfrag returns the client's half of session=SERVER:CLIENT in a resource URL, or "".
 func firstUfrag(target string) string {
 	_, query, _ := strings.Cut(target, "?")
-	_, client, _ := strings.Cut(identify.SRSQuery(query)["session"], ":")
+	_, client, _ := strings.Cut(urltext.SRSQuery(query)["session"], ":")
 	return client
 }
 

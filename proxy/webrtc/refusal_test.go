@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy"
+	"srsx/proxy/transport/hop"
 	"srsx/proxy/webrtc"
 	"srsx/test/proxytest"
 )
@@ -132,7 +132,7 @@ func TestBadOriginsGetOneClearError(t *testing.T) {
 func TestRelayLoopIsRefused(t *testing.T) {
 	o := startOrigin(t, "o")
 	s := serve(t, nil, o)
-	got := s.call(t, http.MethodPost, whip, offer, proxy.HopHeader, "this-peer")
+	got := s.call(t, http.MethodPost, whip, offer, hop.Header, "this-peer")
 	if got.status < 400 || o.requests() != 0 {
 		t.Errorf("a looping request = %d, and %d reached the origin", got.status, o.requests())
 	}

@@ -9,7 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet/urltext"
 	"srsx/proxy/webrtc/relay"
 	"srsx/proxy/webrtc/sdp"
 )
@@ -54,7 +54,7 @@ func (s *Server) serveResource(w http.ResponseWriter, r *http.Request) error {
 // isAtSRS reports whether a resource URL has SRS's form.
 func isAtSRS(target string) bool {
 	_, query, _ := strings.Cut(target, "?")
-	return identify.SRSQuery(query)["action"] != ""
+	return urltext.SRSQuery(query)["action"] != ""
 }
 
 // lacksMethod reports whether an origin does not implement a request's method.

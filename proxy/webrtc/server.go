@@ -19,11 +19,16 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/inet"
+	"srsx/proxy/inet/urltext"
 	"srsx/proxy/origin/advice"
+	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/origin/kind"
+	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/streamkey"
 	"srsx/proxy/session/viewerid"
+	"srsx/proxy/transport/hop"
 	"srsx/proxy/webrtc/relay"
 )
 
@@ -54,7 +59,7 @@ type Config struct {
 	VHosts  identify.VHosts
 	Keys    streamkey.Keys                              // default: none
 	Recheck func(grant proxy.Grant, publish bool) error // see [relay.Config]
-	Trusted identify.Networks                           // may set X-Forwarded-For and clientip
+	Trusted inet.Networks                               // may set X-Forwarded-For and clientip
 	NodeID  string                                      // of this peer, in the hop mark
 
 	ViewerID viewerid.Parameter // default: viewers have no id
@@ -99,9 +104,9 @@ type Server struct {
 	config     Config
 	transport  *http.Transport
 	candidates *candidates
-	origins    proxy.OriginIndex
+	origins    fingerprint.Index
 	policies   *policyCache
-	refusals   *proxy.RefusalLog
+	refusals   *ratelimit.RefusalLog
 
 	pulls *edge.Pulls[*source] // nil unless this is an edge
 }
@@ -126,7 +131,7 @@ func NewServer(config Config) *Server {
 		config: config, transport: newTransport(),
 		candidates: newCandidates(config.Candidates, config.Port),
 		policies:   newPolicyCache(),
-		refusals:   proxy.NewRefusalLog(config.Log, "webrtc"),
+		refusals:   ratelimit.NewRefusalLog(config.Log, "webrtc"),
 	}
 	s.Relay = relay.New(relay.Config{
 		Opener: config.Opener, Finder: config.Finder, Key: s.routeKey, Ask: config.Ask, AskOne: config.AskOne,
@@ -158,7 +163,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		serveOptions(w, r)
 		return
 	}
-	err := proxy.CheckHops(r.Header.Get(proxy.HopHeader), s.config.NodeID)
+	err := hop.Check(r.Header.Get(hop.Header), s.config.NodeID)
 	if err == nil {
 		err = s.serve(w, r)
 	}
@@ -175,7 +180,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	c, ok := callOf(identify.RawPath(r.URL))
 	if c.publish && !c.jsonAPI && c.streamPath == "" {
-		c.publish = publishesAtSRS(identify.SRSQuery(r.URL.RawQuery))
+		c.publish = publishesAtSRS(urltext.SRSQuery(r.URL.RawQuery))
 	}
 	switch {
 	case !ok:

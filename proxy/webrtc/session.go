@@ -10,10 +10,13 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/inet"
 	"srsx/proxy/media/describe"
+	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/hop"
 	"srsx/proxy/webrtc/relay"
 	"srsx/proxy/webrtc/sdp"
 )
@@ -119,7 +122,7 @@ func (s *Server) readOffer(w http.ResponseWriter, r *http.Request, c call) (*off
 	return o, err
 }
 
-func (o *offer) isFromPeer() bool { return o.request.Header.Get(proxy.HopHeader) != "" }
+func (o *offer) isFromPeer() bool { return o.request.Header.Get(hop.Header) != "" }
 
 // answerFromOrigin forwards the offer, and returns the origin's answer with our candidates.
 func (s *Server) answerFromOrigin(w http.ResponseWriter, o *offer, session proxy.Session) error {
@@ -153,7 +156,7 @@ func (s *Server) originBody(o *offer) []byte {
 	}
 	// Accept clientip only from a direct, trusted caller: a proxy forwards whatever its client wrote.
 	r := o.request
-	if o.envelope.text("clientip") == "" || identify.IsForwarded(r) || !s.config.Trusted.Contains(identify.PeerOf(r).Addr()) {
+	if o.envelope.text("clientip") == "" || inet.IsForwarded(r) || !s.config.Trusted.Contains(inet.PeerOf(r).Addr()) {
 		o.envelope.set("clientip", o.client.Addr().String())
 	}
 	return o.envelope.withSDP(body)
@@ -177,7 +180,7 @@ func (s *Server) originTarget(o *offer, origin lb.Origin, d kind.Dialect) (endpo
 		path, query = pathOfSRS(direction, o.target.Upstream, query)
 	}
 	key := s.routeKey()
-	route := relay.RouteOf(proxy.FingerprintOf(origin.ID, origin.Incarnation).Short(), stream, o.publish, o.grant)
+	route := relay.RouteOf(fingerprint.Of(origin.ID, origin.Incarnation).Short(), stream, o.publish, o.grant)
 	ufrag, password := key.Make(route, time.Now().Add(sessionTTL))
 	query = join(query, "ice-ufrag="+ufrag+"&ice-pwd="+password)
 	return endpoint{path, query}, checkSRSQuery(path, query, o.target.Query, o.call, append([]lb.Stream{o.target.Upstream}, o.target.Aliases...)...)

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/transport/hop"
 	"srsx/proxy/webrtc"
 	"srsx/test/proxytest"
 )
@@ -63,7 +63,7 @@ func TestOfferGoesToTheOriginAndItsAnswerComesBack(t *testing.T) {
 		}
 		h := seen.header
 		if h.Get("Authorization") != "Bearer secret" || !strings.HasPrefix(h.Get("X-Forwarded-For"), "192.0.2.44") ||
-			!strings.Contains(h.Get(proxy.HopHeader), "this-peer") {
+			!strings.Contains(h.Get(hop.Header), "this-peer") {
 			t.Errorf("the origin got the header %v; want the token, the client and the mark of this peer", h)
 		}
 		if p, _, placed := s.Balancer.Lookup(lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}); !placed || p.Publishing != c.publish {

@@ -23,6 +23,7 @@ import (
 	"srsx/proxy/media/describe"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/panics"
+	"srsx/proxy/transport/hop"
 	"srsx/proxy/webrtc/fanout"
 	"srsx/proxy/webrtc/sdp"
 )
@@ -263,7 +264,7 @@ func requestOf(ctx context.Context, ask edge.Request) (*http.Request, error) {
 	}
 	r.RemoteAddr = ask.Client.String()
 	r.Header.Set("Content-Type", "application/sdp")
-	for name, value := range map[string]string{"Authorization": ask.Authorization, proxy.HopHeader: ask.Hops} {
+	for name, value := range map[string]string{"Authorization": ask.Authorization, hop.Header: ask.Hops} {
 		if value != "" {
 			r.Header.Set(name, value)
 		}

@@ -16,9 +16,13 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/inet"
+	"srsx/proxy/inet/urltext"
+	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/tracing"
 	"srsx/proxy/transport/cors"
+	"srsx/proxy/transport/hop"
 	"srsx/proxy/webrtc/relay"
 )
 
@@ -31,7 +35,7 @@ func newTransport() *http.Transport {
 	dialer := net.Dialer{Timeout: 3 * time.Second, KeepAlive: 15 * time.Second}
 	return &http.Transport{
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			dialled := proxy.Step(ctx, "dial")
+			dialled := tracing.Step(ctx, "dial")
 			conn, err := dialer.DialContext(ctx, network, addr)
 			dialled(err)
 			return conn, err
@@ -69,13 +73,13 @@ func (s *Server) forward(ctx context.Context, r *http.Request, o lb.Origin, path
 		return nil, fmt.Errorf("%w: %w", proxy.ErrStreamName, err)
 	}
 	if s.config.Guarded() {
-		query = identify.WithoutURLs(query)
+		query = urltext.WithoutURLs(query)
 	}
 	// Build the URL directly: parsing it again would change the query.
 	out.URL = &url.URL{Scheme: "http", Host: o.Endpoints.API[0], Path: plain, RawPath: path, RawQuery: query}
 	out.Host = r.Host
 	out.Header = r.Header.Clone()
-	identify.DropHopByHop(out.Header)
+	inet.DropHopByHop(out.Header)
 	s.config.Keys.RemoveFromHeader(out.Header) // PATCH and DELETE repeat the token (RFC 9725 section 4.7)
 	out.Header.Del("Content-Length")
 	out.Header.Del("Expect")
@@ -84,7 +88,7 @@ func (s *Server) forward(ctx context.Context, r *http.Request, o lb.Origin, path
 		out.Header.Set("User-Agent", "") // suppress net/http's default
 	}
 	out.Header.Set("Accept-Encoding", "identity")
-	out.Header.Set(proxy.HopHeader, proxy.AppendHop(r.Header.Get(proxy.HopHeader), s.config.NodeID))
+	out.Header.Set(hop.Header, hop.Append(r.Header.Get(hop.Header), s.config.NodeID))
 	return s.exchange(out)
 }
 
@@ -116,7 +120,7 @@ type targetFunc func(lb.Origin, kind.Dialect) (endpoint, error)
 // sendOffer forwards a request to the session's origin, and fails over if the dial fails.
 func (s *Server) sendOffer(r *http.Request, session proxy.Session, body []byte, target targetFunc) (*response, error) {
 	const tries = 3
-	ctx, cancel := context.WithCancel(proxy.Traced(r.Context(), session))
+	ctx, cancel := context.WithCancel(tracing.WithSession(r.Context(), session))
 	defer cancel()
 	defer context.AfterFunc(session.Context(), cancel)() //nolint:contextcheck // either context ends the wait for a hung origin
 	for try := 1; ; try++ {
@@ -177,7 +181,7 @@ func (resp *response) refusal() proxy.Refusal {
 
 // write sends the response to the client without revealing the origin. The caller sets Location.
 func (resp *response) write(w http.ResponseWriter) {
-	reveals := func(text string) bool { return identify.RevealsAddress(text, resp.request.URL.Host) }
+	reveals := func(text string) bool { return inet.RevealsAddress(text, resp.request.URL.Host) }
 	if policy := policyOf(resp.header); policy.site != "" {
 		policy.apply(w.Header())
 	}
@@ -185,7 +189,7 @@ func (resp *response) write(w http.ResponseWriter) {
 		resp.refusal().Write(w)
 		return
 	}
-	identify.DropHopByHop(resp.header)
+	inet.DropHopByHop(resp.header)
 	for _, name := range []string{"Server", "Via", "X-Powered-By", "Alt-Svc", "Location", "Content-Location", cors.AllowOrigin, cors.AllowCredentials} {
 		resp.header.Del(name)
 	}
@@ -204,7 +208,7 @@ func (resp *response) write(w http.ResponseWriter) {
 // endAtOrigin deletes the resource of a session that this peer ended. It is best effort.
 func (s *Server) endAtOrigin(t relay.Ticket) {
 	o, known := s.config.Finder.Origin(t.Origin)
-	if !known || o.State == lb.Down || t.Resource == "" || len(o.Endpoints.API) == 0 || proxy.FingerprintOf(o.ID, o.Incarnation) != t.Incarnation {
+	if !known || o.State == lb.Down || t.Resource == "" || len(o.Endpoints.API) == 0 || fingerprint.Of(o.ID, o.Incarnation) != t.Incarnation {
 		return
 	}
 	authorization := ""

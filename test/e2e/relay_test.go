@@ -13,7 +13,7 @@ import (
 
 	"github.com/bluenviron/gortmplib/pkg/amf0"
 
-	"srsx/proxy"
+	"srsx/proxy/transport/hop"
 	"srsx/test/mediatest"
 	"srsx/test/peertest"
 	"srsx/test/waittest"
@@ -130,7 +130,7 @@ func TestEncodersAreRelayedMessageForMessage(t *testing.T) {
 			waittest.Within(t, 60*time.Second, "some seconds of media", func() bool { return len(tap.messages()) >= enough })
 			encoder.Kill()
 			<-tap.ended
-			if err := mediatest.Compare(tap.messages(), origin.Next(t), proxy.HopProperty); err != nil {
+			if err := mediatest.Compare(tap.messages(), origin.Next(t), hop.Property); err != nil {
 				t.Error(err)
 			}
 		})

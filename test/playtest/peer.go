@@ -18,7 +18,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/http/hls"
 	"srsx/proxy/http/httpstream"
-	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/transport/listen"
 	"srsx/test/mediatest"

@@ -11,7 +11,7 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/replicated"
-	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
 )

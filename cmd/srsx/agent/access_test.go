@@ -14,7 +14,7 @@ import (
 	"github.com/bluenviron/gortmplib/pkg/amf0"
 
 	"srsx/cluster/transport/keyring"
-	"srsx/proxy"
+	"srsx/proxy/transport/hop"
 	"srsx/test/agenttest"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
@@ -210,7 +210,7 @@ func TestARelayLoopIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Header.Set(proxy.HopHeader, mark)
+	r.Header.Set(hop.Header, mark)
 	client := p.Local().Client
 	response, err := client.Do(r)
 	if err != nil {
@@ -221,7 +221,7 @@ func TestARelayLoopIsRefused(t *testing.T) {
 		t.Errorf("HTTP with our own mark = %s; want 508", response.Status)
 	}
 	relay, err := mediatest.Dial(t.Context(), mediatest.Target{
-		Addr: p.RTMP, TCURL: "rtmp://h/live", Connect: amf0.Object{{Key: proxy.HopProperty, Value: mark}},
+		Addr: p.RTMP, TCURL: "rtmp://h/live", Connect: amf0.Object{{Key: hop.Property, Value: mark}},
 	})
 	if err == nil {
 		err = relay.Play("one")

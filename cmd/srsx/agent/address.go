@@ -10,8 +10,8 @@ import (
 
 	"srsx/cluster/membership/gossip"
 	clusterpeer "srsx/cluster/peer"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/transport/hostnet"
+	"srsx/proxy/inet"
+	"srsx/proxy/inet/hostnet"
 )
 
 // chooseAddress returns the host to advertise for listeners that are bound to all addresses. It
@@ -73,7 +73,7 @@ func (a *agent) advertisedHost(listener string) string {
 // port returns the port of a listener, or 0 if it is off.
 func (a *agent) port(flag string) uint16 {
 	if ln := a.tcp[flag]; ln != nil {
-		return identify.AddrPortOf(ln.Addr()).Port()
+		return inet.AddrPortOf(ln.Addr()).Port()
 	}
 	if s := a.udp[flag]; s != nil {
 		return s.Addr().Port()

@@ -27,8 +27,8 @@ func (a *agent) newAdmin() *admin.Server {
 		Role: a.config.Role, Sign: a.sign, Redact: a.guard.Redact, Probe: probeOrigin, Kinds: a.kinds,
 		Identify: a.kinds.Identify, Adviser: a.kinds.adviser, OwnFindings: a.ownFindings, OriginWait: a.router.OriginWait,
 		SiteAt: a.siteAt, ClientRules: clientRules{a.guard, a}, DroppedDatagrams: a.droppedDatagrams,
-		VHostOf: a.vhosts.Of,
-		Store:   a.store, Configuration: a.configs, Channels: a.channels, Backups: a.backups(), Joined: a.ready,
+		StreamOf: a.vhosts.StreamOf,
+		Store:    a.store, Configuration: a.configs, Channels: a.channels, Backups: a.backups(), Joined: a.ready,
 		Leader: func() string { return a.node },
 		States: func() map[string]string { return map[string]string{} },
 	}

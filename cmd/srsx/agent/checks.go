@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"srsx/proxy/admin/doctor"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet"
 	"srsx/proxy/transport/datagram"
 )
 
@@ -88,7 +88,7 @@ func (a *agent) warnSmallBuffers(ctx context.Context) {
 // securityWarnings describes what an unauthenticated host can do to this peer.
 func (a *agent) securityWarnings() (warnings []doctor.Finding) {
 	anyHostRegisters := a.openRegistration.Load() && !a.config.Access().LocalRegistration
-	if ln := a.tcp["system-api"]; ln != nil && anyHostRegisters && !identify.AddrPortOf(ln.Addr()).Addr().IsLoopback() {
+	if ln := a.tcp["system-api"]; ln != nil && anyHostRegisters && !inet.AddrPortOf(ln.Addr()).Addr().IsLoopback() {
 		warnings = append(warnings, doctor.Warning("security",
 			"the system API listens beyond this host and -register-token is not set: "+
 				"any host that reaches it may register an origin in -origin-allow and get streams",

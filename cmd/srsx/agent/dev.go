@@ -17,7 +17,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/channel"
 	"srsx/proxy/channel/control"
-	"srsx/proxy/transport/hostnet"
+	"srsx/proxy/inet/hostnet"
 	"srsx/proxy/web/address"
 )
 

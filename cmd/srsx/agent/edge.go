@@ -11,7 +11,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/edge"
-	"srsx/proxy/transport/hostnet"
+	"srsx/proxy/inet/hostnet"
 )
 
 // startEdge starts an edge for one source. It returns nil for role proxy.

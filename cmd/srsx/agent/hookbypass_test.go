@@ -21,7 +21,7 @@ import (
 	"github.com/datarhei/gosrt/packet"
 
 	"srsx/lb"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/agenttest"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
@@ -169,25 +169,25 @@ func TestSRTDoesNotGetPastTheHooks(t *testing.T) {
 	}
 }
 
-func rtmpCommand(name string, args ...any) *wire.Message {
-	return wire.Command{Name: name, Transaction: 2, Args: args}.Message(wire.CSIDCommand)
+func rtmpCommand(name string, args ...any) *rtmpwire.Message {
+	return rtmpwire.Command{Name: name, Transaction: 2, Args: args}.Message(rtmpwire.CSIDCommand)
 }
 
 // sendRTMP connects with the properties (name, value, ...), sends the messages and returns
 // everything the peer sends.
-func (p hookedPeer) sendRTMP(t *testing.T, properties []string, messages ...*wire.Message) string {
+func (p hookedPeer) sendRTMP(t *testing.T, properties []string, messages ...*rtmpwire.Message) string {
 	t.Helper()
 	conn, err := net.Dial("tcp", p.RTMP)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	var object wire.Object
+	var object rtmpwire.Object
 	for pair := range slices.Chunk(properties, 2) {
-		object.Props = append(object.Props, wire.Property{Name: pair[0], Value: pair[1]})
+		object.Props = append(object.Props, rtmpwire.Property{Name: pair[0], Value: pair[1]})
 	}
-	messages = slices.Insert(messages, 0, wire.Command{Name: "connect", Transaction: 1, Object: object}.Message(wire.CSIDCommand))
-	err = errors.Join(conn.SetDeadline(time.Now().Add(agenttest.Timeout)), wire.Connect(conn), wire.NewConn(conn, agenttest.Timeout).Send(messages...))
+	messages = slices.Insert(messages, 0, rtmpwire.Command{Name: "connect", Transaction: 1, Object: object}.Message(rtmpwire.CSIDCommand))
+	err = errors.Join(conn.SetDeadline(time.Now().Add(agenttest.Timeout)), rtmpwire.Connect(conn), rtmpwire.NewConn(conn, agenttest.Timeout).Send(messages...))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -225,24 +225,24 @@ func TestRTMPCommandsDoNotGetPastTheHooks(t *testing.T) {
 	publish := rtmpCommand("publish", "mine")
 	play := rtmpCommand("play", "cam?pass=yes")
 	secret := rtmpCommand("play", "secret").Body
-	as := func(kind uint8, body ...[]byte) *wire.Message {
-		return &wire.Message{Type: kind, CSID: 8, Body: slices.Concat(body...)}
+	as := func(kind uint8, body ...[]byte) *rtmpwire.Message {
+		return &rtmpwire.Message{Type: kind, CSID: 8, Body: slices.Concat(body...)}
 	}
 	create := rtmpCommand("createStream")
-	for name, messages := range map[string][]*wire.Message{
+	for name, messages := range map[string][]*rtmpwire.Message{
 		"announced first":       {rtmpCommand("releaseStream", "secret"), rtmpCommand("FCPublish", "secret"), publish},
 		"announced by a player": {rtmpCommand("FCPublish", "cam?secret"), play},
 		"announced later":       {publish, rtmpCommand("FCUnpublish", "secret"), rtmpCommand("releaseStream", "secret")},
 		"play2":                 {rtmpCommand("play2", "secret"), play, rtmpCommand("play2", "secret")},
 		"upper case":            {play, rtmpCommand("PUBLISH", "secret")},
 		"zero byte":             {play, rtmpCommand("play\x00", "secret")},
-		"data":                  {play, as(wire.TypeData, secret, make([]byte, 1000))},
-		"AMF3 data":             {play, as(wire.TypeDataAMF3, []byte{0}, secret)},
+		"data":                  {play, as(rtmpwire.TypeData, secret, make([]byte, 1000))},
+		"AMF3 data":             {play, as(rtmpwire.TypeDataAMF3, []byte{0}, secret)},
 		"shared object":         {play, as(19, secret[1:])},
-		"aggregate":             {publish, as(wire.TypeAggregate, mediatest.AppendTag(nil, mediatest.Tag{Type: wire.TypeCommand, Data: secret}))},
+		"aggregate":             {publish, as(rtmpwire.TypeAggregate, mediatest.AppendTag(nil, mediatest.Tag{Type: rtmpwire.TypeCommand, Data: secret}))},
 	} {
 		// With two streams the peer relays messages, else chunks.
-		for _, first := range [][]*wire.Message{nil, {create, create}} {
+		for _, first := range [][]*rtmpwire.Message{nil, {create, create}} {
 			p.sendRTMP(t, []string{"tcUrl", "rtmp://h/live"}, slices.Concat(first, messages)...)
 			for _, m := range p.recorder.Next(t) {
 				if bytes.Contains(m.Body, []byte("secret")) && !bytes.Contains(m.Body, []byte("----")) { // a command without its name

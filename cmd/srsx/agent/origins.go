@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/inet"
 	"srsx/proxy/origin/registration"
-	"srsx/proxy/session/identify"
 )
 
 // registerStatic registers the configured origins, and starts and registers the one of -dev. A
@@ -72,7 +72,7 @@ func (a *agent) originRules() registration.Rules {
 		rules.OwnNames = append(rules.OwnNames, name)
 	}
 	for _, ln := range a.tcp {
-		rules.Own = append(rules.Own, identify.AddrPortOf(ln.Addr()))
+		rules.Own = append(rules.Own, inet.AddrPortOf(ln.Addr()))
 	}
 	for _, s := range a.udp {
 		rules.OwnUDP = append(rules.OwnUDP, s.Addr())

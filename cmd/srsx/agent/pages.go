@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"strconv"
 
-	"srsx/proxy/transport/hostnet"
+	"srsx/proxy/inet/hostnet"
 	"srsx/proxy/web/console"
 	"srsx/proxy/web/player"
 )

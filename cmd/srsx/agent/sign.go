@@ -9,8 +9,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin"
+	"srsx/proxy/inet/hostnet"
 	"srsx/proxy/session/identify"
-	"srsx/proxy/transport/hostnet"
 	"srsx/proxy/web/address"
 )
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/proxy/admin"
+	"srsx/proxy/inet"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
@@ -152,7 +153,7 @@ func (e AccessRule) read() (rule access.Rule, err error) {
 		}
 		rule.Match = append(rule.Match, access.NewPattern(text))
 	}
-	rule.From, err = identify.ParseNetworks(e.From...)
+	rule.From, err = inet.ParseNetworks(e.From...)
 	if err != nil {
 		return rule, fmt.Errorf("from: %w", err)
 	}

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"srsx/cluster/membership/gossip"
-	"srsx/proxy/transport/hostnet"
+	"srsx/proxy/inet/hostnet"
 )
 
 // parseListener returns host:port, or an empty string for off.

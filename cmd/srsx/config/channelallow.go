@@ -8,8 +8,8 @@ import (
 	"syscall"
 
 	"srsx/proxy/channel"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/transport/hostnet"
+	"srsx/proxy/inet"
+	"srsx/proxy/inet/hostnet"
 )
 
 // The limits of channels follow the rule in allow.go: they bind the shared configuration, and not what
@@ -18,13 +18,13 @@ import (
 // Reach is a set of networks that may include all public addresses.
 type Reach struct {
 	Public   bool
-	Networks identify.Networks
+	Networks inet.Networks
 }
 
 func parseReach(text string) (any, error) {
 	words := splitList(text)
 	others := slices.DeleteFunc(slices.Clone(words), func(word string) bool { return word == "public" || word == "none" })
-	networks, err := identify.ParseNetworks(others...)
+	networks, err := inet.ParseNetworks(others...)
 	return Reach{Public: slices.Contains(words, "public"), Networks: networks}, err
 }
 
@@ -34,7 +34,7 @@ func isPublic(addr netip.Addr) bool {
 	if netip.MustParsePrefix("64:ff9b::/96").Contains(addr) {
 		addr, _ = netip.AddrFromSlice(addr.AsSlice()[embedded:])
 	}
-	special, _ := identify.ParseNetworks( // RFC 6890, and the address at which Azure serves each host
+	special, _ := inet.ParseNetworks( // RFC 6890, and the address at which Azure serves each host
 		"0.0.0.0/8", "100.64.0.0/10", "192.0.0.0/24", "198.18.0.0/15", "240.0.0.0/4", "168.63.129.16", "2001::/32", "2002::/16")
 	isAllocated := addr.Is4() || netip.MustParsePrefix("2000::/3").Contains(addr)
 	return isAllocated && addr.IsGlobalUnicast() && !addr.IsPrivate() && !special.Contains(addr) && !hostnet.Has(addr)

@@ -17,11 +17,11 @@ import (
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/channel/control"
+	"srsx/proxy/inet"
+	"srsx/proxy/inet/hostnet"
 	"srsx/proxy/session/access"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/certs"
 	"srsx/proxy/transport/datagram"
-	"srsx/proxy/transport/hostnet"
 )
 
 // Config is the validated configuration of a peer.
@@ -51,10 +51,10 @@ type Config struct {
 	RTCCandidates []string `flag:"rtc-candidate" env:"PROXY_RTC_CANDIDATE" as:"candidates" help:"comma-separated host[:port] at which WebRTC clients reach -rtc (default: -advertise, else the address the client used and this host's addresses)"`
 	DataDir       string   `flag:"data-dir" env:"PROXY_DATA_DIR" default:"./srsx-data" help:"directory for the peer's identity, keys and Raft log"`
 
-	OriginAllow identify.Networks `flag:"origin-allow" env:"PROXY_ORIGIN_ALLOW" default:"127.0.0.0/8,::1,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7" as:"networks" help:"networks allowed for the addresses that origins register, and that the shared configuration gives them"`
-	HookAllow   identify.Networks `flag:"hook-allow" env:"PROXY_HOOK_ALLOW" as:"networks" reload:"true" help:"networks allowed for the hooks of the shared configuration (default: all but link-local and multicast)"`
-	Trusted     identify.Networks `flag:"trusted" env:"PROXY_TRUSTED" default:"127.0.0.0/8,::1" as:"networks" help:"networks trusted to send PROXY protocol, X-Forwarded-For and F3 headers"`
-	SystemAllow identify.Networks `flag:"system-allow" env:"PROXY_SYSTEM_ALLOW" as:"networks" reload:"true" help:"networks that may use the system API, besides this host (default: all)"`
+	OriginAllow inet.Networks `flag:"origin-allow" env:"PROXY_ORIGIN_ALLOW" default:"127.0.0.0/8,::1,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7" as:"networks" help:"networks allowed for the addresses that origins register, and that the shared configuration gives them"`
+	HookAllow   inet.Networks `flag:"hook-allow" env:"PROXY_HOOK_ALLOW" as:"networks" reload:"true" help:"networks allowed for the hooks of the shared configuration (default: all but link-local and multicast)"`
+	Trusted     inet.Networks `flag:"trusted" env:"PROXY_TRUSTED" default:"127.0.0.0/8,::1" as:"networks" help:"networks trusted to send PROXY protocol, X-Forwarded-For and F3 headers"`
+	SystemAllow inet.Networks `flag:"system-allow" env:"PROXY_SYSTEM_ALLOW" as:"networks" reload:"true" help:"networks that may use the system API, besides this host (default: all)"`
 
 	ChannelAllow Reach    `flag:"channel-allow" env:"PROXY_CHANNEL_ALLOW" default:"public" as:"reach" reload:"true" help:"networks allowed for the inputs and outputs of shared channels; public: the internet, without this host; none: no network"`
 	ChannelDirs  []string `flag:"channel-dirs" env:"PROXY_CHANNEL_DIRS" as:"files" reload:"true" help:"folders whose files shared channels may play (default: none)"`
@@ -81,8 +81,8 @@ type Config struct {
 	OriginMaxMbps        int           `flag:"origin-max-mbps" env:"PROXY_ORIGIN_MAX_MBPS" default:"0" as:"range 0 100000000" reload:"true" help:"Mbit/s that an origin can carry, in and out together; 0: unknown"`
 	RebalanceInterval    time.Duration `flag:"rebalance-interval" env:"PROXY_REBALANCE_INTERVAL" default:"0s" reload:"true" help:"how often the leader evens out the origins by itself, such as 1m; 0: never"`
 
-	PlayerList  identify.Networks `flag:"player-list" env:"PROXY_PLAYER_LIST" as:"networks" help:"networks to which the player page lists the live streams, besides this host; 0.0.0.0/0,::/0: all"`
-	ViewerParam string            `flag:"viewer-param" env:"PROXY_VIEWER_PARAM" help:"parameter of a client's address that has its id for the log and the hooks, such as uid; sha256:NAME: only its digest"`
+	PlayerList  inet.Networks `flag:"player-list" env:"PROXY_PLAYER_LIST" as:"networks" help:"networks to which the player page lists the live streams, besides this host; 0.0.0.0/0,::/0: all"`
+	ViewerParam string        `flag:"viewer-param" env:"PROXY_VIEWER_PARAM" help:"parameter of a client's address that has its id for the log and the hooks, such as uid; sha256:NAME: only its digest"`
 
 	HealthSeries []string `flag:"health-series" env:"PROXY_HEALTH_SERIES" reload:"true" help:"comma-separated patterns, such as live/main*, of the streams that get metrics of their own"`
 

@@ -12,9 +12,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin"
+	"srsx/proxy/inet"
+	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/hook"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/ratelimit"
 )
 
 // Defaults of the limits. They keep a scanner from filling the memory.
@@ -162,7 +162,7 @@ func (e Token) read() (token admin.Token, err error) {
 		}
 	}
 
-	token.From, err = identify.ParseNetworks(e.From...)
+	token.From, err = inet.ParseNetworks(e.From...)
 	if err != nil {
 		return token, fmt.Errorf("from: %w", err)
 	}

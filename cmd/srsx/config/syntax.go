@@ -13,7 +13,7 @@ import (
 
 	"srsx/cluster/textfile"
 	"srsx/cluster/transport/keyring"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet"
 	"srsx/proxy/srt"
 	"srsx/proxy/transport/certs"
 	"srsx/proxy/webrtc"
@@ -194,7 +194,7 @@ func checkCandidate(text string) error {
 	return err
 }
 
-func parseNetworks(text string) (any, error) { return identify.ParseNetworks(splitList(text)...) }
+func parseNetworks(text string) (any, error) { return inet.ParseNetworks(splitList(text)...) }
 
 func inRange(bounds string) func(string) (any, error) {
 	return func(text string) (any, error) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/mediatest"
 	"srsx/test/proxytest"
 	"srsx/test/waittest"
@@ -43,27 +43,27 @@ func awaitEnd(t *testing.T, conn net.Conn) {
 	_ = conn.Close()
 }
 
-func connect() wire.Command {
-	return wire.Command{Name: "connect", Transaction: 1, Object: wire.Object{Props: []wire.Property{{Name: "app", Value: "live"}}}}
+func connect() rtmpwire.Command {
+	return rtmpwire.Command{Name: "connect", Transaction: 1, Object: rtmpwire.Object{Props: []rtmpwire.Property{{Name: "app", Value: "live"}}}}
 }
 
 func TestBadClientsAreEnded(t *testing.T) {
 	r := serve(t, shortTimeouts)
 	waittest.Eventually(t, "the clip is published", func() bool { return r.hub.Published(clipName) })
 	sends := func(b []byte) func(net.Conn) { return func(conn net.Conn) { _, _ = conn.Write(b) } }
-	sendsCommands := func(commands ...wire.Command) func(net.Conn) {
+	sendsCommands := func(commands ...rtmpwire.Command) func(net.Conn) {
 		return func(conn net.Conn) {
-			if wire.Connect(conn) != nil {
+			if rtmpwire.Connect(conn) != nil {
 				return
 			}
-			c := wire.NewConn(conn, time.Second)
+			c := rtmpwire.NewConn(conn, time.Second)
 			for _, command := range commands {
-				_ = c.Send(command.Message(wire.CSIDCommand))
+				_ = c.Send(command.Message(rtmpwire.CSIDCommand))
 			}
 		}
 	}
-	publish := func(name string) wire.Command {
-		return wire.Command{Name: "publish", Transaction: 2, StreamID: 1, Args: []any{name}}
+	publish := func(name string) rtmpwire.Command {
+		return rtmpwire.Command{Name: "publish", Transaction: 2, StreamID: 1, Args: []any{name}}
 	}
 	baseline := proxytest.Measure(t)
 	var clients sync.WaitGroup // all at once, since most only wait for a timeout
@@ -86,13 +86,13 @@ func TestBadClientsAreEnded(t *testing.T) {
 		},
 		"endless commands": func(conn net.Conn) {
 			sendsCommands(connect())(conn)
-			c := wire.NewConn(conn, time.Second)
-			for c.Send((wire.Command{Name: "anything"}).Message(3)) == nil { // until it is ended
+			c := rtmpwire.NewConn(conn, time.Second)
+			for c.Send((rtmpwire.Command{Name: "anything"}).Message(3)) == nil { // until it is ended
 			}
 		},
 		"a command of 16 MB": func(conn net.Conn) {
 			sendsCommands(connect())(conn)
-			_, _ = conn.Write([]byte{4, 0, 0, 0, 0xff, 0xff, 0xff, wire.TypeCommand, 0, 0, 0, 0})
+			_, _ = conn.Write([]byte{4, 0, 0, 0, 0xff, 0xff, 0xff, rtmpwire.TypeCommand, 0, 0, 0, 0})
 		},
 	} {
 		clients.Go(func() {

@@ -14,7 +14,7 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/media/tag"
 	"srsx/proxy/rtmp"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 func (o *Origin) serveRTMP(ctx context.Context, ln net.Listener) error {
@@ -40,7 +40,7 @@ func (o *Origin) serveRTMP(ctx context.Context, ln net.Listener) error {
 
 // session is one client's connection.
 type session struct {
-	*wire.Conn
+	*rtmpwire.Conn
 
 	origin    *Origin
 	app       string
@@ -57,17 +57,17 @@ func (o *Origin) serveClient(ctx context.Context, conn net.Conn) error {
 	if err := conn.SetDeadline(time.Now().Add(o.timeouts.step)); err != nil {
 		return err
 	}
-	if err := wire.Accept(conn); err != nil {
+	if err := rtmpwire.Accept(conn); err != nil {
 		return err
 	}
-	c := &session{Conn: wire.NewConn(conn, o.timeouts.write), origin: o}
+	c := &session{Conn: rtmpwire.NewConn(conn, o.timeouts.write), origin: o}
 	defer c.unpublish()
 	for idle := 0; idle < maxIdleMessages; {
 		wait := o.timeouts.step
-		limit := wire.MaxCommand
+		limit := rtmpwire.MaxCommand
 		if c.publisher != nil {
 			wait = o.timeouts.idle
-			limit = wire.MaxMessage
+			limit = rtmpwire.MaxMessage
 			idle = 0
 		}
 		c.SetLimit(limit)
@@ -86,24 +86,24 @@ func (o *Origin) serveClient(ctx context.Context, conn net.Conn) error {
 	return errTooManyMessages
 }
 
-func (c *session) handle(ctx context.Context, m *wire.Message) error {
+func (c *session) handle(ctx context.Context, m *rtmpwire.Message) error {
 	if media, ok := rtmp.MediaOf(m); ok && c.publisher != nil {
 		c.publisher.Write(media)
 	}
-	command, err := wire.ParseCommand(m)
-	if errors.Is(err, wire.ErrNotCommand) {
+	command, err := rtmpwire.ParseCommand(m)
+	if errors.Is(err, rtmpwire.ErrNotCommand) {
 		return nil
 	} else if err != nil {
 		return err
 	}
 	switch command.Name {
 	case "connect":
-		object, _ := command.Object.(wire.Object)
+		object, _ := command.Object.(rtmpwire.Object)
 		app, _, _ := strings.Cut(object.Text("app"), "?")
 		c.app = strings.TrimSuffix(app, "/_definst_")
 		c.AnnounceServer()
 		c.UseLargeChunks()
-		c.QueueCommand(command.Result(wire.StatusInfo("status", "NetConnection.Connect.Success", "welcome")))
+		c.QueueCommand(command.Result(rtmpwire.StatusInfo("status", "NetConnection.Connect.Success", "welcome")))
 	case "createStream":
 		c.streams++
 		c.QueueCommand(command.Result(c.streams))
@@ -118,18 +118,18 @@ func (c *session) handle(ctx context.Context, m *wire.Message) error {
 		}
 	default:
 		if command.Transaction != 0 {
-			c.QueueCommand(command.Result(wire.Undefined{}))
+			c.QueueCommand(command.Result(rtmpwire.Undefined{}))
 		}
 	}
 	return c.Flush()
 }
 
-func (c *session) streamName(command wire.Command) string {
+func (c *session) streamName(command rtmpwire.Command) string {
 	name, _, _ := strings.Cut(command.Text(0), "?")
 	return c.app + "/" + name
 }
 
-func (c *session) publish(command wire.Command) error {
+func (c *session) publish(command rtmpwire.Command) error {
 	if c.publisher != nil {
 		return c.Send(command.Status("error", "NetStream.Publish.BadName", "this connection publishes already"))
 	}
@@ -149,7 +149,7 @@ func (c *session) unpublish() {
 }
 
 // play sends a stream until it ends, then ends the connection.
-func (c *session) play(ctx context.Context, command wire.Command) error {
+func (c *session) play(ctx context.Context, command rtmpwire.Command) error {
 	v := c.origin.hub.Play(c.streamName(command))
 	if err := c.Send(rtmp.PlayResponse(command)...); err != nil {
 		v.Close()
@@ -160,7 +160,7 @@ func (c *session) play(ctx context.Context, command wire.Command) error {
 	v.Serve(ctx, edge.Output{
 		Conn: c.Conn.Conn, Format: rtmp.Chunks{Stream: command.StreamID}, WriteTimeout: c.origin.timeouts.write,
 		Receiver: tag.Receiver{Multitrack: true, Named: tag.AllCodecs},
-		Trailer:  func(error) []byte { return end.AppendChunks(nil, wire.LargeChunkSize) },
+		Trailer:  func(error) []byte { return end.AppendChunks(nil, rtmpwire.LargeChunkSize) },
 	}, func(err error) { ended <- err })
 	return cmp.Or(<-ended, io.EOF) // the player has left
 }

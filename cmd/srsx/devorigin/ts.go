@@ -9,7 +9,7 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 
 	"srsx/proxy/edge"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // muxer converts FLV messages to MPEG-TS. The headers before the first frame decide its tracks.
@@ -25,9 +25,9 @@ type muxer struct {
 func (m *muxer) append(b []byte, message edge.Message) []byte {
 	m.out.Reset()
 	switch message.Type {
-	case wire.TypeVideo:
+	case rtmpwire.TypeVideo:
 		m.writeVideo(message)
-	case wire.TypeAudio:
+	case rtmpwire.TypeAudio:
 		m.writeAudio(message)
 	}
 	return append(b, m.out.Bytes()...)
@@ -36,10 +36,10 @@ func (m *muxer) append(b []byte, message edge.Message) []byte {
 // isRandomAccess reports whether a message is a key frame, or audio in a stream without video.
 func (m *muxer) isRandomAccess(message edge.Message) bool {
 	d := message.Data
-	if message.Type == wire.TypeVideo {
+	if message.Type == rtmpwire.TypeVideo {
 		return len(d) > 1 && d[0] == 0x17 && d[1] == 1
 	}
-	return message.Type == wire.TypeAudio && len(d) > 1 && d[0]>>4 == 10 && d[1] == 1 && m.params == nil
+	return message.Type == rtmpwire.TypeAudio && len(d) > 1 && d[0]>>4 == 10 && d[1] == 1 && m.params == nil
 }
 
 // tables returns PAT and PMT.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"srsx/proxy/transport/hostnet"
+	"srsx/proxy/inet/hostnet"
 )
 
 // Peer is a member of the peer group, possibly this one.

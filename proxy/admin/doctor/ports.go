@@ -9,7 +9,7 @@ import (
 	"net"
 	"time"
 
-	"srsx/proxy/transport/hostnet"
+	"srsx/proxy/inet/hostnet"
 )
 
 // Listener checks that a TCP listener on this host accepts connections.

@@ -14,6 +14,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/session/sessions"
+	"srsx/proxy/transport/hop"
 )
 
 type object = jsonapi.Object
@@ -90,7 +91,7 @@ func (a *API) routes(guard func(http.HandlerFunc) http.Handler) http.Handler {
 }
 
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	err := proxy.CheckHops(r.Header.Get(proxy.HopHeader), "") // edges may list each other
+	err := hop.Check(r.Header.Get(hop.Header), "") // edges may list each other
 	if err != nil {
 		jsonapi.Reply(w, nil, proxy.RefusalOf(err))
 		return

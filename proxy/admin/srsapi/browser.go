@@ -9,9 +9,9 @@ import (
 	"regexp"
 	"time"
 
-	"srsx/proxy"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/transport/cors"
+	"srsx/proxy/transport/hop"
 )
 
 // apiCORS repeats the CORS headers that an origin sends to a page. Anonymous clients cause its
@@ -46,7 +46,7 @@ func (c *apiCORS) add(w http.ResponseWriter, r *http.Request) {
 		site:             r.Header.Get("Origin"),
 		requestedMethod:  r.Header.Get(cors.RequestMethod),
 		requestedHeaders: r.Header.Get(cors.RequestHeaders),
-		hops:             r.Header.Get(proxy.HopHeader),
+		hops:             r.Header.Get(hop.Header),
 	}
 	shared := r.WithContext(context.WithoutCancel(r.Context())) // other requests wait for the answer
 	policy := c.policies.GetAnonymous(question, func() (http.Header, bool) {

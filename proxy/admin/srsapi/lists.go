@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
 	"srsx/proxy/admin/jsonapi"
+	"srsx/proxy/origin/srs"
 	"srsx/proxy/session/sessions"
 )
 
@@ -159,7 +159,7 @@ func (a *API) entriesWithViewers(r *http.Request, name string) ([]object, []orig
 		return a.replacePulls(entries), answers
 	}
 	field := "url"
-	keyOf := proxy.StreamURL
+	keyOf := srs.StreamURL
 	if name == "vhosts" {
 		field = "name"
 		keyOf = func(s lb.Stream) string { return s.VHost }
@@ -190,7 +190,7 @@ func (a *API) replacePulls(clients []object) []object {
 	}
 	ages := make(map[string][]float64)
 	for _, pull := range a.local.list(isPull) {
-		streamURL := proxy.StreamURL(pull.Request.Stream)
+		streamURL := srs.StreamURL(pull.Request.Stream)
 		ages[streamURL] = append(ages[streamURL], time.Since(pull.Started).Seconds())
 	}
 	return append(slices.DeleteFunc(clients, func(client object) bool {

@@ -11,6 +11,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/srs"
 	"srsx/proxy/session/sessions"
 )
 
@@ -38,8 +39,8 @@ func (l *localSessions) clients(keep func(*sessions.Entry) bool) []object {
 		client := trafficOf(e)
 		maps.Copy(client, object{
 			"id": strconv.FormatUint(e.ID, 10), "vhost": srsID(r.Stream.VHost), "stream": srsID(r.Stream.String()),
-			"ip": r.Client.Addr().String(), "pageUrl": r.Page, "swfUrl": "", "tcUrl": r.TcURLOrDefault(),
-			"url": proxy.StreamURL(r.Stream), "name": r.Stream.Name, "type": clientType(r), "publish": r.Publish,
+			"ip": r.Client.Addr().String(), "pageUrl": r.Page, "swfUrl": "", "tcUrl": srs.TcURL(r),
+			"url": srs.StreamURL(r.Stream), "name": r.Stream.Name, "type": clientType(r), "publish": r.Publish,
 			"alive": float64(time.Since(e.Started).Milliseconds()) / 1000,
 		})
 		l.redactor.redact(client)
@@ -108,7 +109,7 @@ func (l *localSessions) streams() (vhosts, streams []object) {
 func (l *localSessions) newStreamEntry(r proxy.Request) object {
 	entry := object{
 		"id": srsID(r.Stream.String()), "name": r.Stream.Name, "vhost": srsID(r.Stream.VHost), "app": r.Stream.App,
-		"tcUrl": r.TcURLOrDefault(), "url": proxy.StreamURL(r.Stream), "live_ms": time.Now().UnixMilli(),
+		"tcUrl": srs.TcURL(r), "url": srs.StreamURL(r.Stream), "live_ms": time.Now().UnixMilli(),
 		"clients": 0.0, "frames": 0.0, "publish": object{"active": false}, "video": nil, "audio": nil,
 	}
 	l.redactor.redact(entry)

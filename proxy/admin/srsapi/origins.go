@@ -12,9 +12,9 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"srsx/lb"
-	"srsx/proxy"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/origin/kind"
+	"srsx/proxy/transport/hop"
 )
 
 const (
@@ -175,7 +175,7 @@ func (c *originClient) fetch(r *http.Request, origin lb.Origin, method, path str
 }
 
 func (c *originClient) originHeader(r *http.Request, origin lb.Origin, path string) http.Header {
-	header := http.Header{proxy.HopHeader: {proxy.AppendHop(r.Header.Get(proxy.HopHeader), "api")}}
+	header := http.Header{hop.Header: {hop.Append(r.Header.Get(hop.Header), "api")}}
 	kind.Credentials(c.credentials(origin, r)).Authorize(header)
 	const maxValue = 1024 // bytes; an origin may repeat them, and apiCORS stores its answer
 	for _, name := range []string{"Origin", "Access-Control-Request-Method", "Access-Control-Request-Headers"} {

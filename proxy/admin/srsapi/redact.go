@@ -2,7 +2,6 @@ package srsapi
 
 import (
 	"srsx/lb"
-	"srsx/proxy"
 	"srsx/proxy/origin/srs"
 )
 
@@ -37,7 +36,7 @@ func (r *redactor) redactSplitName(entry object) {
 	if !isSplit {
 		return
 	}
-	entry["url"] = proxy.StreamURL(stream)
+	entry["url"] = srs.StreamURL(stream)
 	entry["name"] = stream.Name
 	if entry["app"] != nil {
 		entry["app"] = stream.App

@@ -18,9 +18,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"srsx/lb"
-	"srsx/proxy/admin"
 	"srsx/proxy/channel"
 	"srsx/proxy/channel/assign"
+	"srsx/proxy/channel/channelview"
 )
 
 // Definition is a channel as the configuration has it.
@@ -73,7 +73,7 @@ type Config struct {
 	// OnReserved is called when a name becomes a channel's. It must not block. Optional.
 	OnReserved func()
 	// OnEvent gets the events of all peers' channels. It must not block. Optional.
-	OnEvent func(admin.ChannelEvent)
+	OnEvent func(channelview.ChannelEvent)
 
 	Metrics prometheus.Registerer // default: registered nowhere
 	Log     *slog.Logger          // default: none
@@ -102,7 +102,7 @@ func New(config Config) *Controller {
 		config.OnReserved = func() {}
 	}
 	if config.OnEvent == nil {
-		config.OnEvent = func(admin.ChannelEvent) {}
+		config.OnEvent = func(channelview.ChannelEvent) {}
 	}
 	c := &Controller{config: config}
 	c.events = newEvents(&c.config)

@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"srsx/lb"
-	"srsx/proxy/admin"
 	"srsx/proxy/channel"
+	"srsx/proxy/channel/channelview"
 )
 
 // events makes the events of channels known at every peer. Each peer reads the changes of peers from
@@ -16,15 +16,15 @@ import (
 type events struct {
 	config   *Config
 	switches *prometheus.CounterVec
-	unsent   chan admin.ChannelEvent
+	unsent   chan channelview.ChannelEvent
 }
 
 func newEvents(config *Config) *events {
 	const maxUnsent = 1024
-	return &events{config: config, switches: newSwitchCounter(), unsent: make(chan admin.ChannelEvent, maxUnsent)}
+	return &events{config: config, switches: newSwitchCounter(), unsent: make(chan channelview.ChannelEvent, maxUnsent)}
 }
 
-func (e *events) show(list ...admin.ChannelEvent) {
+func (e *events) show(list ...channelview.ChannelEvent) {
 	for _, event := range list {
 		e.config.OnEvent(event)
 	}
@@ -32,8 +32,8 @@ func (e *events) show(list ...admin.ChannelEvent) {
 
 func (e *events) switched(name lb.Stream, s channel.Switch) {
 	e.switches.WithLabelValues(string(s.Cause)).Inc()
-	event := admin.ChannelEvent{
-		At: time.Now(), Kind: admin.ChannelSwitched, Channel: name, Peer: e.config.Name, Input: s.To, Previous: s.From, Reason: s.Reason,
+	event := channelview.ChannelEvent{
+		At: time.Now(), Kind: channelview.ChannelSwitched, Channel: name, Peer: e.config.Name, Input: s.To, Previous: s.From, Reason: s.Reason,
 	}
 	e.show(event)
 	if e.config.Group == nil {
@@ -48,7 +48,7 @@ func (e *events) switched(name lb.Stream, s channel.Switch) {
 // spread sends the switches to the other peers in batches, until ctx ends.
 func (e *events) spread(ctx context.Context) {
 	for {
-		var batch []admin.ChannelEvent
+		var batch []channelview.ChannelEvent
 		select {
 		case <-ctx.Done():
 			return
@@ -69,7 +69,7 @@ func (e *events) spread(ctx context.Context) {
 func (e *events) compare(old, next *snapshot) {
 	for name, a := range next.assignments {
 		if a.Peer != old.assignments[name].Peer {
-			e.show(admin.ChannelEvent{At: time.Now(), Kind: admin.ChannelAssigned, Channel: name, Peer: a.Name, Reason: a.Reason})
+			e.show(channelview.ChannelEvent{At: time.Now(), Kind: channelview.ChannelAssigned, Channel: name, Peer: a.Name, Reason: a.Reason})
 		}
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"srsx/lb"
-	"srsx/proxy/admin"
 	"srsx/proxy/channel"
+	"srsx/proxy/channel/channelview"
 )
 
 // The kinds of takeovers.
@@ -44,7 +44,7 @@ func (c *Controller) collect(metrics chan<- prometheus.Metric) {
 			own = append(own, name)
 		}
 	}
-	channels := map[string]int{admin.ChannelOnAir: 0, admin.ChannelOffAir: 0}
+	channels := map[string]int{channelview.ChannelOnAir: 0, channelview.ChannelOffAir: 0}
 	inputs := map[string]int{string(channel.Down): 0}
 	outputs := map[string]int{string(channel.Down): 0}
 	for _, status := range c.ownStatus(own) {

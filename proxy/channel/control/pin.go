@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/admin"
 	"srsx/proxy/channel"
+	"srsx/proxy/channel/channelview"
 )
 
 // digestOf names an input in the table of pins. The pin thus follows its input when the order changes,
@@ -29,23 +29,23 @@ type resolveQuestion struct {
 	Input   string    `json:"input"`
 }
 
-// Switch implements [admin.Channels].
-func (c *Controller) Switch(ctx context.Context, name lb.Stream, input string) (admin.Channel, error) {
+// Switch implements admin.Channels.
+func (c *Controller) Switch(ctx context.Context, name lb.Stream, input string) (channelview.Channel, error) {
 	s := c.catalog.now()
 	if !s.has(name) {
-		return admin.Channel{}, fmt.Errorf("channel %s: %w", name.Short(), lb.ErrNotFound)
+		return channelview.Channel{}, fmt.Errorf("channel %s: %w", name.Short(), lb.ErrNotFound)
 	}
 	chosen := answer{Input: -1}
-	if !strings.EqualFold(strings.TrimSpace(input), admin.AutoInput) {
+	if !strings.EqualFold(strings.TrimSpace(input), channelview.AutoInput) {
 		var err error
 		chosen, err = c.choose(ctx, s, resolveQuestion{name, input})
 		if err != nil {
-			return admin.Channel{}, err
+			return channelview.Channel{}, err
 		}
 	}
 	err := c.writePin(ctx, name, chosen.Pin)
 	if err != nil {
-		return admin.Channel{}, err
+		return channelview.Channel{}, err
 	}
 	return c.awaitPin(ctx, name, chosen.Input)
 }
@@ -89,7 +89,7 @@ func (c *Controller) resolve(q resolveQuestion) answer {
 	if len(matches) > 1 {
 		problem = "has several inputs that are shown alike"
 	}
-	return answer{Refusal: fmt.Sprintf("channel %s %s; choose %s or %s", q.Channel.Short(), problem, strings.Join(choices, ", "), admin.AutoInput)}
+	return answer{Refusal: fmt.Sprintf("channel %s %s; choose %s or %s", q.Channel.Short(), problem, strings.Join(choices, ", "), channelview.AutoInput)}
 }
 
 // writePin sets a pin, or deletes it if it is empty. Of two switches at once, the later one wins.
@@ -119,15 +119,15 @@ func (c *Controller) writePin(ctx context.Context, name lb.Stream, pin string) (
 
 // awaitPin describes a channel once its peer has the pin of an input's index, or none for -1. It waits
 // for a second at most.
-func (c *Controller) awaitPin(ctx context.Context, name lb.Stream, index int) (admin.Channel, error) {
+func (c *Controller) awaitPin(ctx context.Context, name lb.Stream, index int) (channelview.Channel, error) {
 	const poll = 20 * time.Millisecond
 	deadline := time.Now().Add(time.Second)
 	for {
 		described, err := c.Describe(ctx, name)
 		if err != nil {
-			return admin.Channel{}, err
+			return channelview.Channel{}, err
 		}
-		pinned := slices.IndexFunc(described[0].Inputs, func(in admin.ChannelInput) bool { return in.Pinned })
+		pinned := slices.IndexFunc(described[0].Inputs, func(in channelview.ChannelInput) bool { return in.Pinned })
 		if pinned == index || time.Now().After(deadline) || !sleep(ctx, poll) {
 			return described[0], nil
 		}

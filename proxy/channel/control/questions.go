@@ -6,8 +6,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
-	"srsx/proxy/admin"
+	"srsx/proxy/channel/channelview"
 )
 
 // askTimeout bounds a question that needs no waiting.
@@ -16,24 +15,24 @@ const askTimeout = 2 * time.Second
 // question and answer are part of the cluster protocol and of a hot restart, so they may only gain
 // fields. One field of a question is set.
 type question struct {
-	Status  []lb.Stream          `json:"status,omitempty"`
-	Resolve *resolveQuestion     `json:"resolve,omitempty"`
-	Watched []lb.Stream          `json:"watched,omitempty"` // these channels have viewers
-	Start   *lb.Stream           `json:"start,omitempty"`   // a viewer waits for this one
-	Release *releaseQuestion     `json:"release,omitempty"`
-	Events  []admin.ChannelEvent `json:"events,omitempty"`
+	Status  []lb.Stream                `json:"status,omitempty"`
+	Resolve *resolveQuestion           `json:"resolve,omitempty"`
+	Watched []lb.Stream                `json:"watched,omitempty"` // these channels have viewers
+	Start   *lb.Stream                 `json:"start,omitempty"`   // a viewer waits for this one
+	Release *releaseQuestion           `json:"release,omitempty"`
+	Events  []channelview.ChannelEvent `json:"events,omitempty"`
 }
 
 type answer struct {
 	Understood bool `json:"understood"` // always true, unlike in what an older release answers
 
-	Status    []admin.Channel `json:"status,omitempty"`
-	Pin       string          `json:"pin,omitempty"`     // resolve
-	Input     int             `json:"input,omitempty"`   // resolve: its index
-	Refusal   string          `json:"refusal,omitempty"` // resolve
-	Published bool            `json:"published,omitempty"`
-	Visit     proxy.Visit     `json:"visit,omitzero"` // start
-	Mark      []byte          `json:"mark,omitempty"` // release
+	Status    []channelview.Channel `json:"status,omitempty"`
+	Pin       string                `json:"pin,omitempty"`     // resolve
+	Input     int                   `json:"input,omitempty"`   // resolve: its index
+	Refusal   string                `json:"refusal,omitempty"` // resolve
+	Published bool                  `json:"published,omitempty"`
+	Visit     channelview.Visit     `json:"visit,omitzero"` // start
+	Mark      []byte                `json:"mark,omitempty"` // release
 }
 
 // Answer answers the question of another peer, or of the successor in a hot restart. It returns nil for

@@ -6,17 +6,17 @@ import (
 	"sync"
 
 	"srsx/lb"
-	"srsx/proxy/admin"
 	"srsx/proxy/channel"
+	"srsx/proxy/channel/channelview"
 )
 
-// Names implements [admin.Channels].
+// Names implements admin.Channels.
 func (c *Controller) Names() []lb.Stream { return c.catalog.now().names() }
 
-// Describe implements [admin.Channels]. It asks the peer of each channel.
-func (c *Controller) Describe(ctx context.Context, names ...lb.Stream) ([]admin.Channel, error) {
+// Describe implements admin.Channels. It asks the peer of each channel.
+func (c *Controller) Describe(ctx context.Context, names ...lb.Stream) ([]channelview.Channel, error) {
 	s := c.catalog.now()
-	described := make([]admin.Channel, len(names))
+	described := make([]channelview.Channel, len(names))
 	positions := make(map[string][]int) // by peer
 	for i, name := range names {
 		if !s.has(name) {
@@ -24,10 +24,10 @@ func (c *Controller) Describe(ctx context.Context, names ...lb.Stream) ([]admin.
 		}
 		peer := c.catalog.peerOf(s, name)
 		if peer == "" {
-			described[i] = c.outline(s, name, admin.ChannelUnassigned, c.reports.whyUnassigned(name))
+			described[i] = c.outline(s, name, channelview.ChannelUnassigned, c.reports.whyUnassigned(name))
 			continue
 		}
-		described[i] = c.outline(s, name, admin.ChannelUnknown, s.assignments[name].Name+" does not answer")
+		described[i] = c.outline(s, name, channelview.ChannelUnknown, s.assignments[name].Name+" does not answer")
 		positions[peer] = append(positions[peer], i)
 	}
 	var calls sync.WaitGroup
@@ -48,9 +48,9 @@ func (c *Controller) Describe(ctx context.Context, names ...lb.Stream) ([]admin.
 }
 
 // ownStatus describes channels as this peer runs them, in their order.
-func (c *Controller) ownStatus(names []lb.Stream) []admin.Channel {
+func (c *Controller) ownStatus(names []lb.Stream) []channelview.Channel {
 	s := c.catalog.now()
-	described := make([]admin.Channel, len(names))
+	described := make([]channelview.Channel, len(names))
 	for i, name := range names {
 		runner := c.runs.find(name)
 		definition, isDefined := s.definitions[name]
@@ -58,49 +58,49 @@ func (c *Controller) ownStatus(names []lb.Stream) []admin.Channel {
 		case runner != nil:
 			described[i] = withStatus(c.outline(s, name, "", ""), runner.Status())
 		case !isDefined:
-			described[i] = c.outline(s, name, admin.ChannelOffAir, "the configuration of "+c.config.Name+" no longer has it")
+			described[i] = c.outline(s, name, channelview.ChannelOffAir, "the configuration of "+c.config.Name+" no longer has it")
 		case definition.OnDemand:
-			described[i] = c.outline(s, name, admin.ChannelIdle, "it has no viewers")
+			described[i] = c.outline(s, name, channelview.ChannelIdle, "it has no viewers")
 		default:
-			described[i] = c.outline(s, name, admin.ChannelStarting, "its peer has not started it yet")
+			described[i] = c.outline(s, name, channelview.ChannelStarting, "its peer has not started it yet")
 		}
 	}
 	return described
 }
 
 // outline describes a channel from the configuration and the tables.
-func (c *Controller) outline(s *snapshot, name lb.Stream, state, reason string) admin.Channel {
+func (c *Controller) outline(s *snapshot, name lb.Stream, state, reason string) channelview.Channel {
 	a := s.assignments[name]
-	view := admin.Channel{
+	view := channelview.Channel{
 		Stream: name.String(), Display: name.Short(), State: state, Reason: reason, Peer: a.Name, PeerReason: a.Reason,
-		OnDemand: s.isOnDemand(name), Inputs: []admin.ChannelInput{}, Outputs: []admin.ChannelOutput{},
+		OnDemand: s.isOnDemand(name), Inputs: []channelview.ChannelInput{}, Outputs: []channelview.ChannelOutput{},
 	}
 	if c.config.Group == nil {
 		view.Peer = c.config.Name
 	}
-	partState := admin.ChannelIdle
-	if state == admin.ChannelUnknown {
+	partState := channelview.ChannelIdle
+	if state == channelview.ChannelUnknown {
 		partState = state
 	}
 	spec := s.specOf(name)
 	view.Pinned = spec.Pin.String()
 	for _, input := range spec.Inputs {
-		view.Inputs = append(view.Inputs, admin.ChannelInput{Name: input.String(), State: partState, Pinned: input == spec.Pin})
+		view.Inputs = append(view.Inputs, channelview.ChannelInput{Name: input.String(), State: partState, Pinned: input == spec.Pin})
 	}
 	for _, output := range spec.Outputs {
-		view.Outputs = append(view.Outputs, admin.ChannelOutput{Name: output.String(), State: partState})
+		view.Outputs = append(view.Outputs, channelview.ChannelOutput{Name: output.String(), State: partState})
 	}
 	return view
 }
 
-func withStatus(view admin.Channel, status channel.Status) admin.Channel {
+func withStatus(view channelview.Channel, status channel.Status) channelview.Channel {
 	switch status.State {
 	case channel.OnAir:
-		view.State = admin.ChannelOnAir
+		view.State = channelview.ChannelOnAir
 	case channel.Standby:
-		view.State = admin.ChannelStarting
+		view.State = channelview.ChannelStarting
 	default:
-		view.State = admin.ChannelOffAir
+		view.State = channelview.ChannelOffAir
 	}
 	view.Input = status.Input
 	view.Reason = status.Reason
@@ -109,7 +109,7 @@ func withStatus(view admin.Channel, status channel.Status) admin.Channel {
 	view.Pinned = ""
 	view.Inputs = view.Inputs[:0]
 	for _, in := range status.Inputs {
-		view.Inputs = append(view.Inputs, admin.ChannelInput{
+		view.Inputs = append(view.Inputs, channelview.ChannelInput{
 			Name: in.Name, State: string(in.State), Reason: in.Reason, Since: in.Since, Pinned: in.Pinned, Codecs: in.Codecs,
 			Format: in.Format, Warning: in.Warning, Advice: in.Advice,
 		})
@@ -119,7 +119,7 @@ func withStatus(view admin.Channel, status channel.Status) admin.Channel {
 	}
 	view.Outputs = view.Outputs[:0]
 	for _, out := range status.Outputs {
-		view.Outputs = append(view.Outputs, admin.ChannelOutput{
+		view.Outputs = append(view.Outputs, channelview.ChannelOutput{
 			Name: out.Name, State: string(out.State), Reason: out.Reason, Since: out.Since, Bytes: out.Bytes, Failures: out.Failures,
 		})
 	}

@@ -4,33 +4,33 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/channel/channelview"
 )
 
-// visit is a [proxy.Visit] on this peer's clock.
+// visit is a [channelview.Visit] on this peer's clock.
 type visit struct {
 	id    int64
 	since time.Time // when it was first known to be on air; zero: not yet
 }
 
-func (v visit) now() proxy.Visit {
+func (v visit) now() channelview.Visit {
 	if v.since.IsZero() {
-		return proxy.Visit{ID: v.id}
+		return channelview.Visit{ID: v.id}
 	}
-	return proxy.Visit{ID: v.id, OnAir: time.Since(v.since)}
+	return channelview.Visit{ID: v.id, OnAir: time.Since(v.since)}
 }
 
 // Visit returns the visit that the last viewer at this peer has started or joined. It is zero for a stream
 // that is no channel on demand.
-func (c *Controller) Visit(name lb.Stream) proxy.Visit {
+func (c *Controller) Visit(name lb.Stream) channelview.Visit {
 	if !c.IsOnDemand(name) {
-		return proxy.Visit{}
+		return channelview.Visit{}
 	}
 	return c.viewers.sightingOf(name).visit.now()
 }
 
 // noteVisit keeps what the channel's peer has said. A peer that has taken over knows no visit.
-func (v *viewers) noteVisit(name lb.Stream, told proxy.Visit) {
+func (v *viewers) noteVisit(name lb.Stream, told channelview.Visit) {
 	if told.ID == 0 {
 		return
 	}

@@ -3,7 +3,7 @@ package hls
 import (
 	"slices"
 
-	"srsx/proxy"
+	"srsx/proxy/session/access"
 	"srsx/proxy/transport/http1"
 )
 
@@ -22,9 +22,9 @@ func (r *request) isPrivate() bool {
 	}
 	audience := config.Audience(r.stream)
 	switch {
-	case hasLogin, audience == proxy.SomeNetworks:
+	case hasLogin, audience == access.SomeNetworks:
 		return true
-	case audience == proxy.Everyone:
+	case audience == access.Everyone:
 		return false
 	default:
 		return r.isPlaylist || r.hint.public || !r.isLinked()

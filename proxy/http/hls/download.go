@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"srsx/proxy/session/meter"
+	"srsx/proxy/inet/tcpinfo"
+	"srsx/proxy/meter"
 	"srsx/proxy/transport/listen"
-	"srsx/proxy/transport/tcpinfo"
 )
 
 // downloads is the [meter.ViewerProbe] of an HLS viewer. A player chooses its own distance from the live

@@ -6,7 +6,7 @@ import (
 	"time"
 	"unsafe"
 
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 )
 
 func TestViewerFallsBehindWhenSegmentsTakeTooLong(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/http/hls/cache"
 	"srsx/proxy/media/m3u8"
+	"srsx/proxy/session/access"
 	"srsx/proxy/transport/http1"
 )
 
@@ -214,7 +215,7 @@ func (r *request) bypassCache(w *http1.Writer) error {
 		query = joinQuery(s.config.UpstreamQuery, r.resource.viewerQuery)
 	}
 	response, _, err := r.resource.send(r.Context(), pull, query, func(query string) *http1.OriginRequest {
-		out := s.config.Client.Forward(r.Request, proxy.PullQuery(pull, query))
+		out := s.config.Client.Forward(r.Request, access.PullQuery(pull, query))
 		if r.hinted || r.resource.hasSession() {
 			// The edge has fetched the playlist, and the origin may bind its links to that address.
 			maps.DeleteFunc(out.Header, func(name string, _ []string) bool { return namesClient(name) })

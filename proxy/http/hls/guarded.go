@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/session/access"
 )
 
 // The links of a guarded stream are the same for all viewers, so that caches share them, and cannot be
@@ -17,7 +17,7 @@ func (s *Server) guards(stream lb.Stream, file *url.URL) bool {
 	if !s.config.Guarded() {
 		return false
 	}
-	return s.config.Audience(stream) != proxy.Everyone || s.config.Audience(s.sourceOf(stream, file)) != proxy.Everyone
+	return s.config.Audience(stream) != access.Everyone || s.config.Audience(s.sourceOf(stream, file)) != access.Everyone
 }
 
 func (r *request) isGuarded() bool { return r.server.guards(r.stream, r.URL) }

@@ -19,14 +19,14 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/origin/fingerprint"
 )
 
 // A hint is a signed query parameter that names the stream of a listed file and the origin that
 // wrote it. Any peer can route by it without a table. Peers of all versions share the format:
 // key id, origin, expiry, text and MAC, in base64.
 type hint struct {
-	origin proxy.Fingerprint
+	origin fingerprint.Full
 	stream lb.Stream
 	fresh  bool // it has not expired
 	short  bool // see shorthint.go
@@ -220,7 +220,7 @@ func (k HintKey) verify(encoded, file string, now time.Time) (h hint, ok bool) {
 		return hint{}, false
 	}
 	h.run, h.query, _ = strings.Cut(rest, separator)
-	h.origin = proxy.Fingerprint(b[1:9])
+	h.origin = fingerprint.Full(b[1:9])
 	h.fresh = now.Unix() <= int64(binary.BigEndian.Uint32(b[9:]))
 	h.strict = head[hintHead-1]&strictMark != 0
 	h.public = head[hintHead-1]&publicMark != 0

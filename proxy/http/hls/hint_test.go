@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/origin/fingerprint"
 )
 
 func TestHintsAreBoundToKeyAndPath(t *testing.T) {
 	key := HintKey{1}
 	foreign := HintKey{2}
-	print := proxy.FingerprintOf("o", lb.Incarnation{Server: "o", Service: "s", PID: "1"})
+	print := fingerprint.Of("o", lb.Incarnation{Server: "o", Service: "s", PID: "1"})
 	stream := lb.Stream{VHost: lb.DefaultVHost, App: "a/b", Name: "s"}
 	now := time.Now()
 	encoded := key.sign(hint{origin: print, stream: stream}, "/live", now)
@@ -39,7 +39,7 @@ func TestHintsAreBoundToKeyAndPath(t *testing.T) {
 			t.Errorf("a hint with %s is accepted", name)
 		}
 	}
-	if proxy.FingerprintOf("o", lb.Incarnation{Server: "o", Service: "s", PID: "2"}) == print {
+	if fingerprint.Of("o", lb.Incarnation{Server: "o", Service: "s", PID: "2"}) == print {
 		t.Error("two incarnations have one fingerprint")
 	}
 }
@@ -50,14 +50,14 @@ func TestHintsAreStable(t *testing.T) {
 	key := HintKey{1}
 	stream := lb.Stream{VHost: "v", App: "a", Name: "n"}
 	start := time.Unix(0, 0).Add(1000 * hintTTL)
-	first := key.sign(hint{origin: proxy.Fingerprint{}, stream: stream}, "/a", start)
+	first := key.sign(hint{origin: fingerprint.Full{}, stream: stream}, "/a", start)
 	for _, later := range []time.Duration{time.Second, time.Hour, hintTTL - time.Second} {
-		if key.sign(hint{origin: proxy.Fingerprint{}, stream: stream}, "/a", start.Add(later)) != first {
+		if key.sign(hint{origin: fingerprint.Full{}, stream: stream}, "/a", start.Add(later)) != first {
 			t.Errorf("the hint differs %s later", later)
 		}
 	}
 	end := start.Add(hintTTL - time.Second)
-	if r, ok := key.verify(key.sign(hint{origin: proxy.Fingerprint{}, stream: stream}, "/a", end), "/a/x", end.Add(hintTTL)); !ok || !r.fresh {
+	if r, ok := key.verify(key.sign(hint{origin: fingerprint.Full{}, stream: stream}, "/a", end), "/a/x", end.Add(hintTTL)); !ok || !r.fresh {
 		t.Error("a hint made at the end of a step lives shorter than hintTTL")
 	}
 }
@@ -67,7 +67,7 @@ func TestExpiredHintStillNamesItsStream(t *testing.T) {
 	key := HintKey{1}
 	stream := lb.Stream{VHost: "v", App: "a", Name: "n"}
 	now := time.Now()
-	r, ok := key.verify(key.sign(hint{origin: proxy.Fingerprint{1}, stream: stream}, "/a", now), "/a/x", now.Add(100*hintTTL))
+	r, ok := key.verify(key.sign(hint{origin: fingerprint.Full{1}, stream: stream}, "/a", now), "/a/x", now.Add(100*hintTTL))
 	if !ok || r.fresh || r.stream != stream {
 		t.Errorf("verify = %+v, %v; want the stream, not fresh", r, ok)
 	}
@@ -99,7 +99,7 @@ func TestHintKeyIsPersisted(t *testing.T) {
 
 func FuzzHint(f *testing.F) {
 	key := HintKey{1}
-	signed := key.sign(hint{origin: proxy.Fingerprint{}, stream: lb.Stream{VHost: "v", App: "a", Name: "n"}}, "/", time.Unix(1, 0))
+	signed := key.sign(hint{origin: fingerprint.Full{}, stream: lb.Stream{VHost: "v", App: "a", Name: "n"}}, "/", time.Unix(1, 0))
 	f.Add(signed, "/x")
 	f.Add(signed+"\n", "/x")
 	f.Add(key.seal(hint{stream: lb.Stream{VHost: "v", App: "a", Name: "n"}, run: "1", query: "a=b"}, "/x", time.Unix(1, 0)), "/x")
@@ -124,7 +124,7 @@ func TestSealedHintsAreForOneURI(t *testing.T) {
 	key := HintKey{1}
 	stream := lb.Stream{VHost: "v", App: "a", Name: "n"}
 	now := time.Now()
-	want := hint{origin: proxy.Fingerprint{1}, stream: stream, fresh: true, run: "7", query: "hls_ctx=x&id=1"}
+	want := hint{origin: fingerprint.Full{1}, stream: stream, fresh: true, run: "7", query: "hls_ctx=x&id=1"}
 	encoded := key.seal(want, "/a/n-1.ts", now)
 	if got, ok := key.verify(encoded, "/a/n-1.ts", now); !ok || got != want {
 		t.Errorf("verify = %+v, %v; want what was sealed", got, ok)
@@ -145,7 +145,7 @@ func TestSealedHintsAreForOneURI(t *testing.T) {
 func TestHintFormatIsStable(t *testing.T) {
 	key := HintKey{1}
 	now := time.Unix(1e9, 0)
-	h := hint{origin: proxy.Fingerprint{2}, stream: lb.Stream{VHost: "v", App: "a", Name: "n"}, run: "7", query: "q=1"}
+	h := hint{origin: fingerprint.Full{2}, stream: lb.Stream{VHost: "v", App: "a", Name: "n"}, run: "7", query: "q=1"}
 	signed := key.sign(hint{origin: h.origin, stream: h.stream}, "/a", now)
 	for got, want := range map[string]string{
 		signed:                        "AQIAAAAAAAAAO5tZwHYvYS9uXJjgR2VxnUCgClpkFXfVGA",

@@ -15,6 +15,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/transport/http1"
 )
@@ -52,7 +53,7 @@ func mayHaveDied(err error) bool {
 }
 
 // fallbackForStatus returns the last playlist if a move can explain an origin's status, else nil.
-func (s *Server) fallbackForStatus(ctx context.Context, r continuity.Request, origin proxy.Fingerprint,
+func (s *Server) fallbackForStatus(ctx context.Context, r continuity.Request, origin fingerprint.Full,
 	status int,
 ) []continuity.Section {
 	switch status {

@@ -11,6 +11,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/transport/http1"
 )
 
@@ -72,7 +73,7 @@ func (r *request) endIfMissing(status int) {
 
 // isLost reports whether a 404 comes from another origin than the one that wrote the segment.
 func isLost(h hint, asked lb.Origin, status int) bool {
-	return status == http.StatusNotFound && h.origin != proxy.Fingerprint{} && h.origin != fingerprintOf(asked)
+	return status == http.StatusNotFound && h.origin != fingerprint.Full{} && h.origin != fingerprintOf(asked)
 }
 
 // fetchNow sends a request to the origin that a hint names, else to that of the session. If the dial
@@ -133,14 +134,14 @@ func (s *Server) originFor(via *session, h hint) (origin lb.Origin, hinted bool)
 	return origin, false
 }
 
-func fingerprintOf(o lb.Origin) proxy.Fingerprint { return proxy.FingerprintOf(o.ID, o.Incarnation) }
+func fingerprintOf(o lb.Origin) fingerprint.Full { return fingerprint.Of(o.ID, o.Incarnation) }
 
-func (s *Server) findOrigin(f proxy.Fingerprint) (lb.Origin, bool) {
+func (s *Server) findOrigin(f fingerprint.Full) (lb.Origin, bool) {
 	return s.origins.Find(f, s.config.Finder, time.Now())
 }
 
 // isUp reports whether an incarnation of an origin is registered and not down.
-func (s *Server) isUp(f proxy.Fingerprint) bool {
+func (s *Server) isUp(f fingerprint.Full) bool {
 	o, found := s.findOrigin(f)
 	status, _ := s.config.Finder.Origin(o.ID)
 	return found && status.State != lb.Down

@@ -11,7 +11,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/http/httpstream"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet/urltext"
 	"srsx/test/playtest"
 )
 
@@ -124,7 +124,7 @@ func TestRenditionReportStartsTheURIOfTheMaster(t *testing.T) {
 
 func TestUnlistedVHostsStayApart(t *testing.T) {
 	playtest.InEachRole(t, func(w http.ResponseWriter, r *http.Request) {
-		vhost := cmp.Or(identify.SRSQuery(r.URL.RawQuery)["vhost"], r.Host)
+		vhost := cmp.Or(urltext.SRSQuery(r.URL.RawQuery)["vhost"], r.Host)
 		_, _ = io.WriteString(w, playtest.Listing("cam-1.ts", "#of "+vhost))
 	}, nil, func(t *testing.T, p *playtest.Peer) {
 		t.Helper()

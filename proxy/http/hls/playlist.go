@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/media/m3u8"
+	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/http1"
 )
@@ -46,7 +46,7 @@ type playlistProxy struct {
 	// Of the last request to an origin.
 	source      source
 	origin      lb.Origin
-	fingerprint proxy.Fingerprint
+	fingerprint fingerprint.Full
 }
 
 func newPlaylistProxy(r *request) *playlistProxy {

@@ -18,11 +18,13 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
 	"srsx/proxy/http/hls/cache"
 	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/inet/urltext"
 	"srsx/proxy/media/m3u8"
+	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/http1"
 )
 
@@ -101,11 +103,11 @@ func newResource(r *request) *resource {
 	res := &resource{
 		server: r.server, stream: r.stream, file: &url.URL{Path: r.URL.Path, RawPath: r.URL.RawPath},
 		hint: r.hint, query: r.hint.query, guess: r.hint.short, vhost: r.upstreamVHost(),
-		client: r.Client, hops: r.Header.Get(proxy.HopHeader), viewerQuery: viewerQuery(r.URL.RawQuery),
+		client: r.Client, hops: r.Header.Get(hop.Header), viewerQuery: viewerQuery(r.URL.RawQuery),
 	}
 	res.key = res.cacheKey(r.hint.run, r.URL, r.hint.query)
 	res.host = res.vhost
-	if identify.BareHost(r.Host) == res.vhost {
+	if urltext.BareHost(r.Host) == res.vhost {
 		res.host = r.Host
 	}
 	if !r.hinted {
@@ -191,7 +193,7 @@ func (s *Server) notePulled(pull *session, status int) {
 
 // originRequest allows for the time that upstream may hold a blocking reload or an announced part.
 func (r *resource) originRequest(pull *session, query string) *http1.OriginRequest {
-	out := r.server.config.Client.Pull(lb.Stream{VHost: r.vhost}, r.file, proxy.PullQuery(pull, withoutVariables(query)), r.hops)
+	out := r.server.config.Client.Pull(lb.Stream{VHost: r.vhost}, r.file, access.PullQuery(pull, withoutVariables(query)), r.hops)
 	maps.Copy(out.Header, r.header)
 	if r.hint.run != "" || strings.Contains(query, paramSegment+"=") {
 		pull.allowBlocking(out)

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"srsx/proxy"
 	"srsx/proxy/media/m3u8"
+	"srsx/proxy/session/access"
 )
 
 // Query parameters.
@@ -16,7 +16,7 @@ const (
 	paramRun     = "srsxrun"    // keeps the URIs of a stream's runs apart; see [continuity.Section]
 	paramViewer  = "srsxviewer" // the viewer's id; see viewer.go
 	paramContext = "hls_ctx"    // SRS's session id
-	paramPull    = proxy.PullParameter
+	paramPull    = access.PullParameter
 
 	// Delivery directives of low-latency HLS (rfc8216bis section 6.2.5).
 	directivePrefix = "_HLS_"

@@ -3,7 +3,7 @@ package hls
 import (
 	"encoding/json"
 
-	"srsx/proxy"
+	"srsx/proxy/origin/fingerprint"
 )
 
 // maxHandedOver bounds the saved segments that a hot restart passes on, in bytes. Viewers wait meanwhile.
@@ -16,12 +16,12 @@ type State struct {
 }
 
 type handedSegment struct {
-	Origin      proxy.Fingerprint `json:"origin"`
-	VHost       string            `json:"vhost"`
-	Path        string            `json:"path"`
-	Query       string            `json:"query"`
-	ContentType string            `json:"content_type"`
-	Body        []byte            `json:"body"`
+	Origin      fingerprint.Full `json:"origin"`
+	VHost       string           `json:"vhost"`
+	Path        string           `json:"path"`
+	Query       string           `json:"query"`
+	ContentType string           `json:"content_type"`
+	Body        []byte           `json:"body"`
 }
 
 // Save returns the state for the process that takes over from this one.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/transport/http1"
 )
 
@@ -32,7 +32,7 @@ type savedSegments struct {
 }
 
 type savedKey struct {
-	origin             proxy.Fingerprint
+	origin             fingerprint.Full
 	vhost, path, query string
 }
 
@@ -44,7 +44,7 @@ type savedSegment struct {
 	expires     time.Time
 }
 
-func (s *Server) savedKey(origin proxy.Fingerprint, host, path, query string) savedKey {
+func (s *Server) savedKey(origin fingerprint.Full, host, path, query string) savedKey {
 	vhosts := s.config.VHosts
 	if host == lb.DefaultVHost {
 		host = ""

@@ -29,10 +29,13 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/channel/channelview"
 	"srsx/proxy/edge"
 	"srsx/proxy/http/hls/cache"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/origin/advice"
+	"srsx/proxy/origin/fingerprint"
+	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/viewerid"
 	"srsx/proxy/transport/http1"
@@ -40,7 +43,7 @@ import (
 
 // Finder looks up placements and origins without placing a stream.
 type Finder interface {
-	proxy.Origins
+	fingerprint.Origins
 	Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool)
 	History(s lb.Stream) []lb.Event
 	Explain(ctx context.Context, w lb.Want) (lb.Explanation, error)
@@ -60,12 +63,12 @@ type Config struct {
 	Adviser   *advice.Adviser // may be nil
 	// Guarded reports whether viewers need permission. Default: they do not.
 	Guarded func() bool
-	// Audience says which viewers may play a stream while Guarded is true. Default: [proxy.Admitted].
-	Audience func(lb.Stream) proxy.Audience
+	// Audience says which viewers may play a stream while Guarded is true. Default: [access.Admitted].
+	Audience func(lb.Stream) access.Audience
 	// IsStarting reports whether a stream has just been started for its viewers. Optional.
 	IsStarting func(lb.Stream) bool
 	// Visit returns the visit of a channel on demand at an origin that keeps old segments; see leftovers.go. Optional.
-	Visit func(lb.Stream, lb.Origin) proxy.Visit
+	Visit func(lb.Stream, lb.Origin) channelview.Visit
 	// AskPeers reaches the other peers that fetch from origins; see [continuity.Config].
 	AskPeers continuity.AskPeers
 	ViewerID viewerid.Parameter // default: viewers have no id
@@ -86,7 +89,7 @@ type Server struct {
 	pulls     *sessionTable        // one for each stream: at an edge, and for renditions at a proxy
 	cache     *cache.Cache[*entry] // nil at a proxy
 	playlists *continuity.Tracker
-	origins   proxy.OriginIndex
+	origins   fingerprint.Index
 	saved     savedSegments
 	ctx       context.Context //nolint:containedctx // of handoffs, which outlive requests and sessions
 	cancel    context.CancelFunc
@@ -112,7 +115,7 @@ func NewServer(config Config) *Server {
 		config.Guarded = func() bool { return false }
 	}
 	if config.Audience == nil {
-		config.Audience = func(lb.Stream) proxy.Audience { return proxy.Admitted }
+		config.Audience = func(lb.Stream) access.Audience { return access.Admitted }
 	}
 	if config.Upstream == nil {
 		config.Upstream = config.Opener

@@ -12,6 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/transport/http1"
@@ -353,11 +354,11 @@ func (s *session) hasEnded() bool { return s.isOpened() && s.Context().Err() != 
 type hashedOrigin struct {
 	id          lb.OriginID
 	incarnation lb.Incarnation
-	fingerprint proxy.Fingerprint
+	fingerprint fingerprint.Full
 }
 
 // fingerprintOf saves hashing the session's origin for each request.
-func (s *session) fingerprintOf(o *lb.Origin) proxy.Fingerprint {
+func (s *session) fingerprintOf(o *lb.Origin) fingerprint.Full {
 	last := s.lastOrigin.Load()
 	if last == nil || last.id != o.ID || last.incarnation != o.Incarnation {
 		last = &hashedOrigin{o.ID, o.Incarnation, fingerprintOf(*o)}

@@ -12,7 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 	"srsx/proxy/transport/http1"
 )
 

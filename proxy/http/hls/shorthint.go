@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/origin/fingerprint"
 )
 
 // A short hint takes the place of a hint in a long playlist. It is valid for one series of segments
@@ -23,7 +23,7 @@ import (
 // Its bytes: the period of hintTTL, the length of /app/name, the origin, the MAC, and then the
 // encrypted run, query and vhost, if there are any.
 const (
-	shortHead = 2 + len(proxy.ShortFingerprint{})
+	shortHead = 2 + len(fingerprint.Short{})
 	shortMAC  = 8 // each guess takes a request
 	shortRun  = 4 // the last characters of a run, which change fastest
 

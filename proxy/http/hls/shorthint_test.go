@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/origin/fingerprint"
 )
 
 func TestShortHintCoversOneSeriesUntilItExpires(t *testing.T) {
 	key := HintKey{1}
 	now := time.Unix(1<<31, 0)
-	want := hint{origin: proxy.Fingerprint{1, 2}, stream: lb.Stream{VHost: "v", App: "a/b", Name: "cam"}, run: "r", query: "k=v", short: true, public: true}
+	want := hint{origin: fingerprint.Full{1, 2}, stream: lb.Stream{VHost: "v", App: "a/b", Name: "cam"}, run: "r", query: "k=v", short: true, public: true}
 	encoded := key.shorten(want, "/a/b/cam-1.ts", now)
 	for age, fresh := range map[time.Duration]bool{0: true, hintTTL: true, 2 * hintTTL: false} {
 		want.fresh = fresh

@@ -15,8 +15,9 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/http/hls"
 	"srsx/proxy/http/httpstream"
+	"srsx/proxy/inet"
 	"srsx/proxy/session/access"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/hop"
 	"srsx/test/origintest"
 	"srsx/test/playtest"
 )
@@ -207,7 +208,7 @@ func TestGuardedStreamIsPrivateToCachesInFront(t *testing.T) {
 			link := "/live/" + playtest.LastLine(p.Read(t, "/live/"+name+".m3u8?key=k"))
 			var got []bool
 			for _, file := range []string{link, "/live/" + name + ".mpd?key=k", "/live/" + name + "/video-1.m4s"} {
-				response, _ := p.Do(t, http.MethodGet, file, proxy.HopHeader, "a-viewer-may-send-it")
+				response, _ := p.Do(t, http.MethodGet, file, hop.Header, "a-viewer-may-send-it")
 				if response.StatusCode != http.StatusOK || response.Header.Get("X-Cache") == "BYPASS" {
 					t.Errorf("%s: status %d, %v", file, response.StatusCode, response.Header)
 				}
@@ -249,4 +250,4 @@ func (pooled) Explain(context.Context, lb.Want) (lb.Explanation, error) {
 	return lb.Explanation{Pool: "ours"}, nil
 }
 
-func loopback() identify.Networks { return identify.Networks{netip.MustParsePrefix("127.0.0.0/8")} }
+func loopback() inet.Networks { return inet.Networks{netip.MustParsePrefix("127.0.0.0/8")} }

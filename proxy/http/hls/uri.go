@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet/urltext"
 	"srsx/proxy/transport/http1"
 )
 
@@ -56,7 +56,7 @@ type originURI struct {
 // parseURI is [url.Parse] that accepts a bare percent sign.
 func parseURI(text string) (*url.URL, error) {
 	name, query, hasQuery := strings.Cut(text, "?")
-	name = identify.EscapeBarePercent(name)
+	name = urltext.EscapeBarePercent(name)
 	if hasQuery {
 		name += "?" + query
 	}

@@ -10,8 +10,8 @@ import (
 	"net/url"
 	"strings"
 
-	"srsx/proxy"
 	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/http1"
 )
 
@@ -101,7 +101,7 @@ func (v visitor) choose(first *session) (best *session) {
 }
 
 // isFromPeer reports whether the client is another peer, which counts its viewers itself.
-func (r *request) isFromPeer() bool { return r.Header.Get(proxy.HopHeader) != "" }
+func (r *request) isFromPeer() bool { return r.Header.Get(hop.Header) != "" }
 
 // findViewerID returns the id in the request's own parameters or in its link, or "".
 func (r *request) findViewerID() string {
@@ -124,7 +124,7 @@ func (r *request) visitor() visitor {
 	isEntry := r.isPlaylist && !r.hinted
 	canBeAdmitted := isEntry || r.hint.fresh || !r.server.config.Guarded()
 	if r.isFromPeer() { // one session for its pull, which no viewer on its host shares
-		return visitor{marks: marks{agent: uint32(hash(proxy.HopHeader))}, mayOpen: r.isPlaylist && canBeAdmitted}
+		return visitor{marks: marks{agent: uint32(hash(hop.Header))}, mayOpen: r.isPlaylist && canBeAdmitted}
 	}
 
 	namesViewer := r.isPlaylist || r.viewerID != ""

@@ -13,8 +13,9 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/http/httpstream"
-	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/viewerid"
+	"srsx/proxy/transport/hop"
 	"srsx/test/origintest"
 	"srsx/test/playtest"
 	"srsx/test/waittest"
@@ -148,7 +149,7 @@ func TestEdgeSharesNoSessionWithAViewerOnItsHost(t *testing.T) {
 	p := playtest.Start(t, playtest.Answer(playlistAt("/live/cam.m3u8")))
 	for range 2 {
 		p.Read(t, "/live/cam.m3u8")
-		p.Do(t, http.MethodGet, "/live/cam.m3u8", proxy.HopHeader, "edge")
+		p.Do(t, http.MethodGet, "/live/cam.m3u8", hop.Header, "edge")
 	}
 
 	if all := p.Router.All(); len(all) != 2 || all[0].IsViewer() == all[1].IsViewer() {

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"srsx/proxy/http/httpstream"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/inet"
+	"srsx/proxy/ratelimit"
 	"srsx/proxy/transport/listen"
 	"srsx/test/origintest"
 	"srsx/test/playtest"
@@ -111,10 +111,10 @@ func TestOriginSeesTheRealClient(t *testing.T) {
 // startTrusting runs a peer that trusts the proxies of one network.
 func startTrusting(t *testing.T, network string, limits ratelimit.Limits) *playtest.Peer {
 	t.Helper()
-	var trusted identify.Networks
+	var trusted inet.Networks
 	if network != "" {
 		var err error
-		trusted, err = identify.ParseNetworks(network)
+		trusted, err = inet.ParseNetworks(network)
 		if err != nil {
 			t.Fatal(err)
 		}

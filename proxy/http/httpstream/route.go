@@ -9,6 +9,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/http/hls"
 	"srsx/proxy/transport/cors"
+	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/http1"
 )
 
@@ -39,7 +40,7 @@ func (s *Server) route(r *http1.Request) http1.Handler {
 	if handler == nil || s.isFile(r.URL.Path) { // a file wins over a stream
 		return s.routeStatic(r)
 	}
-	if err := proxy.CheckHops(r.Header.Get(proxy.HopHeader), s.config.NodeID); err != nil {
+	if err := hop.Check(r.Header.Get(hop.Header), s.config.NodeID); err != nil {
 		return http1.Refuse(err)
 	}
 	return handler
@@ -82,7 +83,7 @@ func corsHeader() http1.Header {
 
 func (s *Server) preflight(r *http1.Request) http1.Handler {
 	var stream lb.Stream
-	if !s.isFile(r.URL.Path) && proxy.CheckHops(r.Header.Get(proxy.HopHeader), s.config.NodeID) == nil {
+	if !s.isFile(r.URL.Path) && hop.Check(r.Header.Get(hop.Header), s.config.NodeID) == nil {
 		stream = s.HLS.StreamOf(r)
 	}
 	return http1.HandlerFunc(func(w *http1.Writer) { s.cors.Preflight(w, r, stream) })

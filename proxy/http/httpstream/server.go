@@ -13,11 +13,14 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/channel/channelview"
 	"srsx/proxy/edge"
 	"srsx/proxy/http/hls"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/live"
+	"srsx/proxy/inet"
 	"srsx/proxy/origin/advice"
+	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/streamkey"
 	"srsx/proxy/session/viewerid"
@@ -31,8 +34,8 @@ type Config struct {
 	Opener  proxy.Opener
 	Finder  hls.Finder
 	VHosts  identify.VHosts
-	Trusted identify.Networks // proxies that may name the client
-	NodeID  string            // of this peer, for the hop mark
+	Trusted inet.Networks // proxies that may name the client
+	NodeID  string        // of this peer, for the hop mark
 	Log     *slog.Logger
 
 	Static     fs.FS
@@ -57,9 +60,9 @@ type Config struct {
 	ViewerID      viewerid.Parameter
 	Guarded       func() bool
 	Keys          streamkey.Keys
-	Audience      func(lb.Stream) proxy.Audience
+	Audience      func(lb.Stream) access.Audience
 	IsStarting    func(lb.Stream) bool
-	Visit         func(lb.Stream, lb.Origin) proxy.Visit
+	Visit         func(lb.Stream, lb.Origin) channelview.Visit
 	AskPeers      continuity.AskPeers
 	HoldTime      time.Duration
 	Cache         int64

@@ -14,6 +14,7 @@ import (
 	"srsx/proxy/origin/advice"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/http1"
 	"srsx/proxy/transport/relay"
 )
@@ -51,7 +52,7 @@ func (s *Server) Serve(w *http1.Writer, r *http1.Request, originQuery string) {
 	request.Client = r.Client
 	request.Page = r.Referer()
 	request.UserAgent = proxy.NewUserAgent(r.UserAgent())
-	request.FromPeer = r.Header.Get(proxy.HopHeader) != ""
+	request.FromPeer = r.Header.Get(hop.Header) != ""
 	if s.Edges[target.Ext] != nil {
 		request.Shared = true
 		request.Host = r.Host

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/transport/hop"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/playtest"
@@ -60,7 +60,7 @@ func TestLiveFLVPassesTagByTag(t *testing.T) {
 	if got := seen.Header.Get("X-Forwarded-For"); got != "127.0.0.1" {
 		t.Errorf("origin saw X-Forwarded-For %q; want the client's, not what a stranger claims", got)
 	}
-	if got := seen.Header.Get(proxy.HopHeader); got != "n1" {
+	if got := seen.Header.Get(hop.Header); got != "n1" {
 		t.Errorf("hop mark = %q; want n1", got)
 	}
 	if seen.Host != strings.TrimPrefix(p.URL, "http://") {

@@ -12,6 +12,7 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/http1"
 )
 
@@ -53,7 +54,7 @@ func (s *Server) serveShared(w *http1.Writer, r *http1.Request, session proxy.Se
 func (s *Server) watch(ctx context.Context, r *http1.Request, target identify.Target) (*edge.Watcher, error) {
 	literal := edge.Request{
 		Stream: target.Stream, Upstream: target.Upstream, Client: r.Client, Query: target.Query,
-		Hops: r.Header.Get(proxy.HopHeader), Page: r.Referer(),
+		Hops: r.Header.Get(hop.Header), Page: r.Referer(),
 	}
 	// FLV is pulled by RTMP, where no origin decodes the escapes that a browser has to use.
 	decoded := literal

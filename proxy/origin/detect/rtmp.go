@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // maxBeforeResult bounds the messages that an origin sends before it answers connect.
@@ -24,15 +24,15 @@ func greetRTMP(ctx context.Context, endpoint string) (kind.Greeting, error) {
 	defer tcp.Close()
 	stop := context.AfterFunc(ctx, func() { _ = tcp.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
-	result, err := connect(wire.NewConn(tcp, askTimeout), endpoint)
+	result, err := connect(rtmpwire.NewConn(tcp, askTimeout), endpoint)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return kind.Greeting{}, err
 	}
-	properties, _ := result.Object.(wire.Object)
+	properties, _ := result.Object.(rtmpwire.Object)
 	texts := map[string]string{"fmsVer": properties.Text("fmsVer")}
 	for _, arg := range result.Args {
-		info, _ := arg.(wire.Object)
-		data, _ := info.Get("data").(wire.ECMAArray)
+		info, _ := arg.(rtmpwire.Object)
+		data, _ := info.Get("data").(rtmpwire.ECMAArray)
 		for _, p := range data {
 			texts[p.Name], _ = p.Value.(string)
 		}
@@ -41,22 +41,22 @@ func greetRTMP(ctx context.Context, endpoint string) (kind.Greeting, error) {
 }
 
 // connect returns the answer to the command connect (RTMP 1.0 section 7.2.1.1).
-func connect(conn *wire.Conn, endpoint string) (wire.Command, error) {
-	conn.SetLimit(wire.MaxCommand)
-	err := wire.Connect(conn)
+func connect(conn *rtmpwire.Conn, endpoint string) (rtmpwire.Command, error) {
+	conn.SetLimit(rtmpwire.MaxCommand)
+	err := rtmpwire.Connect(conn)
 	if err != nil {
-		return wire.Command{}, err
+		return rtmpwire.Command{}, err
 	}
-	app := wire.Object{Props: []wire.Property{{Name: "app", Value: "live"}, {Name: "tcUrl", Value: "rtmp://" + endpoint + "/live"}}}
-	conn.QueueCommand(wire.Command{Name: "connect", Transaction: 1, Object: app})
+	app := rtmpwire.Object{Props: []rtmpwire.Property{{Name: "app", Value: "live"}, {Name: "tcUrl", Value: "rtmp://" + endpoint + "/live"}}}
+	conn.QueueCommand(rtmpwire.Command{Name: "connect", Transaction: 1, Object: app})
 	for range maxBeforeResult {
 		m, err := conn.ReadMessage()
 		if err != nil {
-			return wire.Command{}, err
+			return rtmpwire.Command{}, err
 		}
-		if reply, _ := wire.ParseCommand(m); reply.Transaction == 1 { // anything else has none
+		if reply, _ := rtmpwire.ParseCommand(m); reply.Transaction == 1 { // anything else has none
 			return reply, nil
 		}
 	}
-	return wire.Command{}, nil
+	return rtmpwire.Command{}, nil
 }

@@ -30,8 +30,8 @@ const (
 // Config configures a [Finder]. All fields but Profile and Transport are required.
 type Config struct {
 	Balancer lb.Balancer
-	// VHostOf maps an origin's vhost to the one that placements use.
-	VHostOf func(vhost string) string
+	// StreamOf returns the key that players of an origin's stream get. ok is false if they cannot name it.
+	StreamOf func(vhost, path string) (s lb.Stream, ok bool)
 	// Credentials returns the [kind.Credentials] of an origin.
 	Credentials func(lb.Origin) string
 	// Profile returns the kind of an origin; default: SRS.

@@ -51,7 +51,7 @@ func run(t *testing.T, test func(*fleet)) {
 		f.add("b", "static")
 		vhosts, _ := identify.NewVHosts("tv.example")
 		f.finder = discovery.New(discovery.Config{
-			Balancer: f, VHostOf: vhosts.Of, Transport: f, Credentials: func(lb.Origin) string { return "user:pass:word" },
+			Balancer: f, StreamOf: vhosts.StreamOf, Transport: f, Credentials: func(lb.Origin) string { return "user:pass:word" },
 			Profile: func(lb.Origin) kind.Profile {
 				if f.areMediaMTX.Load() {
 					return kind.Profile{Kind: mediamtx.Kind{}}

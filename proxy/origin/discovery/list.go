@@ -85,7 +85,7 @@ func (f *Finder) list(ctx context.Context, o lb.Origin, keepAlive bool) (Listing
 	}
 	var publishers []publisher
 	id, err := f.config.Profile(o).Kind.Streams(ctx, client, func(s kind.Stream) {
-		if stream, ok := f.streamOf(s.VHost, s.Path); ok {
+		if stream, ok := f.config.StreamOf(s.VHost, s.Path); ok {
 			publishers = append(publishers, publisher{stream, s.Publisher, s.Idle})
 		}
 	})

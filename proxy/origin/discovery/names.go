@@ -7,30 +7,22 @@ import (
 	"srsx/lb"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/srs"
-	"srsx/proxy/session/identify"
 )
 
 // Text is a name as an origin wrote it.
 type Text = kind.Text
 
-// streamOf returns the key that players of an origin's stream get. ok is false if they cannot name it.
-func (f *Finder) streamOf(vhost, written string) (s lb.Stream, ok bool) {
-	target, err := identify.VHosts{}.Identify(identify.Parts{Path: written})
-	target.Stream.VHost = f.config.VHostOf(vhost)
-	return target.Stream, err == nil
-}
-
-// streamOfSRS is streamOf for the names in SRS's hooks and API.
+// streamOfSRS is [Config.StreamOf] for the names in SRS's hooks and API.
 func (f *Finder) streamOfSRS(vhost, app, name Text) (s lb.Stream, ok bool) {
 	written, ok := srs.PathOf(app, name)
 	if !ok {
 		return lb.Stream{}, false
 	}
-	return f.streamOf(string(vhost), written)
+	return f.config.StreamOf(string(vhost), written)
 }
 
 // keyAt is equal for the names that an origin takes for one stream. It is also equal for one of our
-// streams and what [Finder.streamOf] makes of its name.
+// streams and what [Config.StreamOf] makes of its name.
 func keyAt(d kind.Dialect, s lb.Stream) lb.Stream {
 	s.App = srs.WithoutQuery(s.App)
 	s.Name = srs.WithoutQuery(s.Name)

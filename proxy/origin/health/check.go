@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // Checker checks origins. The zero value is ready to use. Each context must have a deadline.
@@ -84,7 +84,7 @@ func (c Checker) checkRTMP(ctx context.Context, o lb.Origin) error {
 	defer conn.Close()
 	stop := interruptAtEnd(ctx, conn)
 	defer stop()
-	_ = wire.Greet(conn) // the read fails too
+	_ = rtmpwire.Greet(conn) // the read fails too
 	if tcp, ok := conn.(*net.TCPConn); ok && !lb.IsOnlyPort(o) {
 		_ = tcp.CloseWrite()
 	}

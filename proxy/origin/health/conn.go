@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 const (
@@ -42,7 +42,7 @@ type healthConn struct {
 func newHealthConn(ctx context.Context, conn net.Conn) (*healthConn, error) {
 	stop := interruptAtEnd(ctx, conn)
 	defer stop()
-	err := wire.Connect(conn)
+	err := rtmpwire.Connect(conn)
 	if err != nil {
 		_ = conn.Close()
 		return nil, fmt.Errorf("RTMP handshake: %w", err)

@@ -11,13 +11,13 @@ import (
 	"strings"
 
 	"srsx/lb"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/transport/hostnet"
+	"srsx/proxy/inet"
+	"srsx/proxy/inet/hostnet"
 )
 
 // Rules restrict and complete the registrations of origins.
 type Rules struct {
-	Allow     identify.Networks   // allowed origin addresses
+	Allow     inet.Networks       // allowed origin addresses
 	Own       []netip.AddrPort    // this peer's TCP listeners
 	OwnUDP    []netip.AddrPort    // and its UDP ports
 	OwnNames  []string            // this peer's names and addresses, besides localhost

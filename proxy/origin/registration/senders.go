@@ -10,8 +10,8 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"srsx/lb"
+	"srsx/proxy/inet/hostnet"
 	"srsx/proxy/origin/discovery"
-	"srsx/proxy/transport/hostnet"
 )
 
 const maxServerIDs = 4096

@@ -8,9 +8,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/inet/urltext"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/rtmp/wire"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 const (
@@ -60,7 +60,7 @@ func (n *Namer) BeforeRequest(ctx context.Context, o lb.Origin, r proxy.Request)
 	ctx = context.WithoutCancel(ctx) // other viewers wait for the same result
 	host := r.Stream.VHost
 	if host == lb.DefaultVHost {
-		host = cmp.Or(identify.SRSQuery(r.Query)["vhost"], r.Host, host)
+		host = cmp.Or(urltext.SRSQuery(r.Query)["vhost"], r.Host, host)
 	}
 	a := announcement{process{o.ID, o.Incarnation}, host, r.Stream.App, r.Stream.Name}
 	n.announced.get(a, func() (struct{}, bool) { return struct{}{}, a.send(ctx, o.Endpoints.RTMP[0]) == nil })
@@ -74,23 +74,23 @@ func (a announcement) send(ctx context.Context, endpoint string) error {
 		return err
 	}
 	defer tcp.Close()
-	conn := wire.NewConn(tcp, stepTimeout)
+	conn := rtmpwire.NewConn(tcp, stepTimeout)
 	_ = conn.SetReadDeadline(deadline) // the read reports a closed connection
-	err = wire.Connect(conn)
+	err = rtmpwire.Connect(conn)
 	if err != nil {
 		return err
 	}
-	app := wire.Object{Props: []wire.Property{{Name: "app", Value: a.app}, {Name: "tcUrl", Value: "rtmp://" + a.host + "/" + a.app}}}
+	app := rtmpwire.Object{Props: []rtmpwire.Property{{Name: "app", Value: a.app}, {Name: "tcUrl", Value: "rtmp://" + a.host + "/" + a.app}}}
 	const last = 3 // transaction
-	conn.QueueCommand(wire.Command{Name: "connect", Transaction: 1, Object: app})
-	conn.QueueCommand(wire.Command{Name: "releaseStream", Transaction: 2, Args: []any{a.name}})
-	conn.QueueCommand(wire.Command{Name: "FCPublish", Transaction: last, Args: []any{a.name}})
+	conn.QueueCommand(rtmpwire.Command{Name: "connect", Transaction: 1, Object: app})
+	conn.QueueCommand(rtmpwire.Command{Name: "releaseStream", Transaction: 2, Args: []any{a.name}})
+	conn.QueueCommand(rtmpwire.Command{Name: "FCPublish", Transaction: last, Args: []any{a.name}})
 	for {
 		m, err := conn.ReadMessage()
 		if err != nil {
 			return err
 		}
-		if reply, _ := wire.ParseCommand(m); reply.Transaction == last { // anything else has none
+		if reply, _ := rtmpwire.ParseCommand(m); reply.Transaction == last { // anything else has none
 			return nil
 		}
 	}

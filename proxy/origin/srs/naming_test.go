@@ -14,7 +14,7 @@ import (
 	"srsx/proxy/origin/detect"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/srs"
-	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 // fakeOrigin reports a version, and records the RTMP commands that it gets.
@@ -39,20 +39,20 @@ func startOrigin(t *testing.T, major, revision int) *fakeOrigin {
 	o.Endpoints = lb.Endpoints{RTMP: []string{ln.Addr().String()}, HTTP: []string{api.Listener.Addr().String()}}
 	go func() {
 		for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
-			o.serve(wire.NewConn(conn, 0))
+			o.serve(rtmpwire.NewConn(conn, 0))
 		}
 	}()
 	return o
 }
 
-func (o *fakeOrigin) serve(conn *wire.Conn) {
+func (o *fakeOrigin) serve(conn *rtmpwire.Conn) {
 	defer conn.Close()
-	if wire.Accept(conn) != nil {
+	if rtmpwire.Accept(conn) != nil {
 		return
 	}
 	for m, err := conn.ReadMessage(); err == nil; m, err = conn.ReadMessage() {
-		command, _ := wire.ParseCommand(m)
-		object, _ := command.Object.(wire.Object)
+		command, _ := rtmpwire.ParseCommand(m)
+		object, _ := command.Object.(rtmpwire.Object)
 		o.mu.Lock()
 		o.heard = append(o.heard, command.Name+" "+object.Text("tcUrl")+command.Text(0))
 		o.mu.Unlock()

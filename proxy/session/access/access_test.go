@@ -14,6 +14,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/inet"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/sessions"
@@ -21,7 +22,7 @@ import (
 
 func match(text string) []access.Pattern { return []access.Pattern{access.NewPattern(text)} }
 
-func from(text string) identify.Networks { return identify.Networks{netip.MustParsePrefix(text)} }
+func from(text string) inet.Networks { return inet.Networks{netip.MustParsePrefix(text)} }
 
 // play returns the request for [vhost/]app/name?query.
 func play(address string, changes ...func(*proxy.Request)) proxy.Request {

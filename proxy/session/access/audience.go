@@ -2,32 +2,41 @@ package access
 
 import (
 	"srsx/lb"
-	"srsx/proxy"
 	"srsx/proxy/session/identify"
 )
 
+// Audience says which viewers may play a stream, as far as a shared cache must know.
+type Audience int
+
+// The audiences, from the widest to the narrowest.
+const (
+	Everyone     Audience = iota
+	Admitted              // clients with a key, a signature or a hook's consent, from any network
+	SomeNetworks          // some networks are refused whatever they show
+)
+
 // Audience returns which viewers may play a stream, by the rules and the stream keys.
-func (g *Guard) Audience(stream lb.Stream) proxy.Audience {
+func (g *Guard) Audience(stream lb.Stream) Audience {
 	stream = identify.Canonical(stream)
 	audience := g.policy.Load().play.audience(stream)
 	if _, isLocked := g.Keys().Lock(stream, false); isLocked {
-		return max(audience, proxy.Admitted)
+		return max(audience, Admitted)
 	}
 	return audience
 }
 
-func (l *ruleList) audience(stream lb.Stream) proxy.Audience {
+func (l *ruleList) audience(stream lb.Stream) Audience {
 	if len(l.rules) == 0 {
-		return proxy.Everyone
+		return Everyone
 	}
 	// A rule that admits a network is an exception to the later ones, which decide on all other clients.
 	r := l.find(stream, func(r *rule) bool { return len(r.From) == 0 || r.Deny })
 	switch {
 	case r == nil, r.Deny:
-		return proxy.SomeNetworks
+		return SomeNetworks
 	case r.selects():
-		return proxy.Admitted
+		return Admitted
 	default:
-		return proxy.Everyone
+		return Everyone
 	}
 }

@@ -3,7 +3,6 @@ package access_test
 import (
 	"testing"
 
-	"srsx/proxy"
 	"srsx/proxy/session/access"
 )
 
@@ -14,14 +13,14 @@ func TestAudienceOfAStream(t *testing.T) {
 	other := access.Rule{Match: match("paid/*"), Keys: []string{"k"}}
 	for name, c := range map[string]struct {
 		rules []access.Rule
-		want  proxy.Audience
+		want  access.Audience
 	}{
-		"no rules":                {nil, proxy.Everyone},
-		"beside a guarded stream": {[]access.Rule{other, {}}, proxy.Everyone},
-		"a key":                   {[]access.Rule{keyed, {}}, proxy.Admitted},
-		"a key, or the studio":    {[]access.Rule{studio, keyed}, proxy.Admitted},
-		"only the studio":         {[]access.Rule{studio}, proxy.SomeNetworks},
-		"all but one network":     {[]access.Rule{banned, {}}, proxy.SomeNetworks},
+		"no rules":                {nil, access.Everyone},
+		"beside a guarded stream": {[]access.Rule{other, {}}, access.Everyone},
+		"a key":                   {[]access.Rule{keyed, {}}, access.Admitted},
+		"a key, or the studio":    {[]access.Rule{studio, keyed}, access.Admitted},
+		"only the studio":         {[]access.Rule{studio}, access.SomeNetworks},
+		"all but one network":     {[]access.Rule{banned, {}}, access.SomeNetworks},
 	} {
 		if got := access.New(access.Config{Play: c.rules}, access.Peers{}).Audience(play("live/cam").Stream); got != c.want {
 			t.Errorf("%s: audience %d; want %d", name, got, c.want)

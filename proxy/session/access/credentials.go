@@ -31,7 +31,7 @@ func credentialsOf(r proxy.Request) (c credentials) {
 	}
 	c.expires, _ = strconv.ParseInt(identify.Parameter(r.Query, "expires"), 10, 64) // if invalid, the signature does not match
 	c.signature = strings.ToLower(identify.Parameter(r.Query, "sign"))
-	c.pull = identify.Parameter(r.Query, proxy.PullParameter)
+	c.pull = identify.Parameter(r.Query, PullParameter)
 	c.proof = parseProof(c.pull)
 	return c
 }
@@ -61,7 +61,7 @@ func (c credentials) hasKey(r *rule) bool {
 }
 
 // credentialPattern matches a credential in a URL, also in one that is escaped or mistyped.
-var credentialPattern = regexp.MustCompile(`(?i)((?:key|sign|` + proxy.PullParameter + `)(?:=|%3D))[^&,/\s"]+`)
+var credentialPattern = regexp.MustCompile(`(?i)((?:key|sign|` + PullParameter + `)(?:=|%3D))[^&,/\s"]+`)
 
 const redacted = "..."
 

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"context"
 	"crypto/subtle"
 	"net/netip"
 	"slices"
@@ -63,12 +64,12 @@ func (g *Guard) SignPull(stream lb.Stream, query string) string {
 		return query
 	}
 	expires := time.Now().Truncate(pullTTL).Add(2 * pullTTL).Unix() // in steps, so that upstream's caches work
-	proof := []string{proxy.PullParameter + "=" + strconv.FormatInt(expires, 10)}
+	proof := []string{PullParameter + "=" + strconv.FormatInt(expires, 10)}
 	for _, secret := range secrets {
 		proof = append(proof, pullMAC(secret, expires, stream))
 	}
 	pairs := slices.DeleteFunc(strings.Split(query, "&"), func(pair string) bool {
-		return pair == "" || strings.HasPrefix(pair, proxy.PullParameter+"=") // of an edge further down
+		return pair == "" || strings.HasPrefix(pair, PullParameter+"=") // of an edge further down
 	})
 	return strings.Join(append(pairs, strings.Join(proof, "-")), "&")
 }
@@ -180,4 +181,23 @@ func (c *check) provesPullFor(r *rule, stream lb.Stream) bool {
 		search.signers.Add(secret, struct{}{})
 	}
 	return found
+}
+
+// PullParameter holds the proof that an edge has applied the access rules to its viewers.
+const PullParameter = "srsxpull"
+
+type pullSignerKey struct{}
+
+// WithPullSigner returns a context for a session whose [PullQuery] calls sign.
+func WithPullSigner(ctx context.Context, sign func(query string) string) context.Context {
+	return context.WithValue(ctx, pullSignerKey{}, sign)
+}
+
+// PullQuery returns the query that a pull sends upstream. Call it for each request, because the
+// proof that it may add expires.
+func PullQuery(pull proxy.Session, query string) string {
+	if sign, ok := pull.Context().Value(pullSignerKey{}).(func(string) string); ok {
+		return sign(query)
+	}
+	return query
 }

@@ -6,17 +6,17 @@ import (
 	"slices"
 
 	"srsx/lb"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet"
 )
 
 // Rule decides for the streams of Match and the clients of From. Without Keys, Secrets and
 // NeedsKey it admits them all. Otherwise a key, a signature or a stream key is enough.
 type Rule struct {
-	Match   []Pattern         // empty: all streams
-	From    identify.Networks // empty: all clients
-	Deny    bool              // refuse them all
-	Keys    []string          // valid values of the parameter "key"
-	Secrets []string          // verify signed addresses; the first one signs
+	Match   []Pattern     // empty: all streams
+	From    inet.Networks // empty: all clients
+	Deny    bool          // refuse them all
+	Keys    []string      // valid values of the parameter "key"
+	Secrets []string      // verify signed addresses; the first one signs
 	// NeedsKey admits only clients with a stream key, also to streams that have none.
 	NeedsKey bool
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/origin/srs"
 	"srsx/proxy/session/identify"
 )
 
@@ -20,7 +20,7 @@ const maxExpires = 100_000_000_000
 // Operators' programs compute it too: do not change it.
 func signatureOf(secret, purpose string, expires int64, s lb.Stream) string {
 	mac := hmac.New(sha256.New, []byte(secret))
-	_, _ = fmt.Fprintf(mac, "%s:%d:%s", purpose, expires, proxy.StreamURL(s)) // never fails
+	_, _ = fmt.Fprintf(mac, "%s:%d:%s", purpose, expires, srs.StreamURL(s)) // never fails
 	return hex.EncodeToString(mac.Sum(nil))
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"srsx/lb"
+	"srsx/proxy/inet"
 	"srsx/proxy/session/identify"
 )
 
@@ -110,7 +111,7 @@ func (l *ruleList) shadowOf(r *rule, p Pattern) (earlier *rule) {
 
 	networks := r.From
 	if len(networks) == 0 {
-		networks = identify.Networks{netip.PrefixFrom(netip.IPv4Unspecified(), 0), netip.PrefixFrom(netip.IPv6Unspecified(), 0)}
+		networks = inet.Networks{netip.PrefixFrom(netip.IPv4Unspecified(), 0), netip.PrefixFrom(netip.IPv6Unspecified(), 0)}
 	}
 
 	for _, network := range networks {

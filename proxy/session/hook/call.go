@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"srsx/proxy"
+	"srsx/proxy/origin/srs"
 )
 
 // call is the body of a callback, in SRS's format.
@@ -87,10 +88,10 @@ func newCaller(server string, registerer prometheus.Registerer, checkDial func(n
 
 func (h *caller) callOf(action string, id uint64, r proxy.Request) call {
 	c := call{
-		Action: action, Type: r.ClientType(),
+		Action: action, Type: srs.ClientType(r),
 		ServerID: h.server, ServiceID: h.service, ClientID: strconv.FormatUint(id, 10), IP: r.Client.Addr().String(),
 		VHost: r.Stream.VHost, App: r.Stream.App, Stream: r.Stream.Name, PageURL: r.Page,
-		TcURL: r.TcURLOrDefault(), StreamURL: proxy.StreamURL(r.Stream), KeyID: r.KeyID,
+		TcURL: srs.TcURL(r), StreamURL: srs.StreamURL(r.Stream), KeyID: r.KeyID,
 	}
 	if r.Query != "" {
 		c.Param = "?" + r.Query

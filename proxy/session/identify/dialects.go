@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"srsx/lb"
+	"srsx/proxy/inet/urltext"
 	"srsx/proxy/origin/kind"
 )
 
@@ -79,7 +80,7 @@ func (v VHosts) checkLoose(t Target) error {
 	for pair := range strings.SplitSeq(t.Query, "&") {
 		key, value, _ := strings.Cut(pair, "=")
 		namesVHost := strings.Contains(pair, "vhost") || strings.Contains(pair, "domain")
-		isPlain := isVHostKey(key) && isHostName(value) && !strings.Contains(value, "...")
+		isPlain := urltext.IsVHostKey(key) && isHostName(value) && !strings.Contains(value, "...")
 		if namesVHost && !isPlain {
 			return ErrParameters
 		}

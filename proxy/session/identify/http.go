@@ -1,7 +1,6 @@
 package identify
 
 import (
-	"cmp"
 	"fmt"
 	"net/url"
 	"path"
@@ -29,16 +28,6 @@ func RawPath(u *url.URL) string {
 	}
 	return u.EscapedPath()
 }
-
-// EscapeBarePercent escapes each percent sign that starts no escape, so that net/url can parse text.
-func EscapeBarePercent(text string) string {
-	if _, err := url.PathUnescape(text); err == nil {
-		return text
-	}
-	return percentSign.ReplaceAllStringFunc(text, func(found string) string { return "%" + cmp.Or(found[1:], "25") })
-}
-
-var percentSign = regexp.MustCompile(`%([[:xdigit:]]{2})?`)
 
 func (a HTTP) read(v VHosts) (Target, error) {
 	raw := RawPath(a.URL)

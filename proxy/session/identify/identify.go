@@ -1,4 +1,4 @@
-// Package identify finds the stream and the client of a request. All protocols and host names give
+// Package identify finds the stream of a request. All protocols and host names give
 // the same key for one stream: the one that SRS reads.
 //
 // Origins parse requests in different ways. So this package also defines the plain forms of a
@@ -14,6 +14,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/inet/urltext"
 )
 
 const (
@@ -69,7 +70,7 @@ func (p Parts) read(v VHosts) (Target, error) {
 	if len(app)+len(name) > 3*maxStreamName { // escaped spaces vanish when decoded
 		return Target{}, tooLong(maxStreamName)
 	}
-	t := Target{Host: BareHost(p.Host), Query: p.Query}
+	t := Target{Host: urltext.BareHost(p.Host), Query: p.Query}
 	isOnePart := app == ""
 	app = cmp.Or(app, defaultApp)
 	vhost := cmp.Or(queryVHost(p.Query), t.Host)
@@ -107,7 +108,7 @@ func tooLong(limit int) error {
 type WHIP struct{ Host, Query string }
 
 func (a WHIP) read(v VHosts) (Target, error) {
-	pairs := SRSQuery(a.Query)
+	pairs := urltext.SRSQuery(a.Query)
 	app := cmp.Or(pairs["app"], firstValue(a.Query, "app"), defaultApp)
 	name := cmp.Or(pairs["stream"], firstValue(a.Query, "stream"), defaultName)
 	t, err := Parts{a.Host, app + "/" + name, a.Query}.read(v)

@@ -4,18 +4,17 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/inet/urltext"
 )
 
-const (
-	instanceApp = "_definst_"   // Flash Media Server's default application instance
-	dottedVHost = "...vhost..." // for encoders that allow no question mark in an app
-)
+const instanceApp = "_definst_" // Flash Media Server's default application instance
 
 // Target is a client's request in canonical form.
 type Target struct {
@@ -107,7 +106,7 @@ func WithPort(tcURL string, port uint16) string {
 		return tcURL
 	}
 	start := tcURL[:len(tcURL)-len(rest)-len(host)]
-	return start + net.JoinHostPort(BareHost(host), strconv.Itoa(int(port))) + rest
+	return start + net.JoinHostPort(urltext.BareHost(host), strconv.Itoa(int(port))) + rest
 }
 
 // splitQuery splits at the first ? or #, which SRS treats alike.
@@ -123,7 +122,7 @@ func Unescape(text string) string {
 	if !strings.Contains(text, "%") {
 		return text
 	}
-	plain, _ := url.PathUnescape(EscapeBarePercent(text)) // all its escapes are valid
+	plain, _ := url.PathUnescape(urltext.EscapeBarePercent(text)) // all its escapes are valid
 	return plain
 }
 
@@ -132,26 +131,18 @@ func Decoded(s lb.Stream) lb.Stream {
 	return lb.Stream{VHost: s.VHost, App: Unescape(s.App), Name: Unescape(s.Name)}
 }
 
+var percentEscape = regexp.MustCompile(`%[[:xdigit:]]{2}`)
+
 // hasNeedlessEscape reports whether a letter, a digit or the like is escaped. No ordinary client
 // does that (RFC 3986, section 2.3).
 func hasNeedlessEscape(text string) bool {
 	return strings.Contains(text, "%") &&
-		slices.ContainsFunc(percentSign.FindAllString(text, -1), func(escape string) bool { return isHostName(Unescape(escape)) })
-}
-
-// BareHost removes port and brackets.
-func BareHost(host string) string {
-	if strings.Contains(host, ":") { // the error for a missing port would cost an allocation
-		if h, _, err := net.SplitHostPort(host); err == nil {
-			return h
-		}
-	}
-	return strings.TrimSuffix(strings.TrimPrefix(host, "["), "]")
+		slices.ContainsFunc(percentEscape.FindAllString(text, -1), func(escape string) bool { return isHostName(Unescape(escape)) })
 }
 
 // canonicalHost normalizes a host for comparison: DNS ignores case and a final dot.
 func canonicalHost(host string) string {
-	return strings.ToLower(strings.TrimSuffix(BareHost(host), "."))
+	return strings.ToLower(strings.TrimSuffix(urltext.BareHost(host), "."))
 }
 
 func cutLast(text, sep string) (before, after string, found bool) {

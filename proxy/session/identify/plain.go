@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"srsx/proxy"
+	"srsx/proxy/inet/urltext"
 )
 
 // A request is plain if every origin finds the same host, path and parameters in it. This file
@@ -87,7 +88,7 @@ func checkFolders(app string) error {
 
 // hasReservedWord reports whether text has a word that SRS removes, replaces or fills in.
 func hasReservedWord(text string) bool {
-	return strings.Contains(text, dottedVHost) || strings.Contains(text, instanceApp) || strings.Contains(text, "__defaultApp__")
+	return strings.Contains(text, urltext.DottedVHost) || strings.Contains(text, instanceApp) || strings.Contains(text, "__defaultApp__")
 }
 
 // checkHost returns nil for a host name or an IP address, with or without a port, and for "".

@@ -3,7 +3,6 @@ package identify
 import (
 	"cmp"
 	"net/url"
-	"slices"
 	"strings"
 )
 
@@ -55,58 +54,3 @@ func firstValue(query, key string) string {
 	}
 	return ""
 }
-
-// SRSPairs splits parameters as SRS does. Each of = , ; & and && ends a field, the fields are
-// key and value in turn, nothing is decoded, and the last of equal keys counts.
-func SRSPairs(text string) map[string]string {
-	if text == "" {
-		return nil
-	}
-	pairs := make(map[string]string)
-	next := func() (field string) {
-		end := strings.IndexAny(text, "=,;&")
-		switch {
-		case end < 0:
-			field = text
-			text = ""
-		case strings.HasPrefix(text[end:], "&&"):
-			field = text[:end]
-			text = text[end+2:]
-		default:
-			field = text[:end]
-			text = text[end+1:]
-		}
-		return field
-	}
-	for text != "" {
-		key := next()
-		pairs[key] = next()
-	}
-	return pairs
-}
-
-// SRSQuery reads the query of a URL as SRS does.
-func SRSQuery(query string) map[string]string {
-	query, _, _ = strings.Cut(query, "#")
-	return SRSPairs(query)
-}
-
-func isVHostKey(field string) bool { return field == "vhost" || field == "domain" }
-
-// PullQuery returns a viewer's query for a pull that others share. It drops each parameter that
-// could select another vhost than the given one at SRS.
-func PullQuery(query, vhost string) string {
-	return strings.Join(slices.DeleteFunc(strings.Split(query, "&"), func(pair string) bool {
-		fields := strings.FieldsFunc(pair, func(r rune) bool { return strings.ContainsRune("=,;?#", r) })
-		selects := slices.ContainsFunc(fields, isVHostKey) || strings.Contains(pair, dottedVHost)
-		return selects && pair != "vhost="+vhost && pair != "domain="+vhost
-	}), "&")
-}
-
-// WithoutURLs escapes each :// in a query. SRS takes an HTTP request that has one for an absolute URL.
-// It then ignores Host, and since 7.0.72 it serves the path of that URL.
-func WithoutURLs(query string) string { return strings.ReplaceAll(query, "://", "%3A//") }
-
-// WithoutSlashes escapes each slash in a query. For RTMP and live HTTP bodies, SRS takes the stream's
-// name from behind the last slash, also within parameters.
-func WithoutSlashes(query string) string { return strings.ReplaceAll(query, "/", "%2F") }

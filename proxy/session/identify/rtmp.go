@@ -6,6 +6,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/inet/urltext"
 )
 
 // RTMP is the tcUrl and app of connect, and the name of publish or play. App is used only if TcURL
@@ -51,7 +52,7 @@ func (a RTMP) read(v VHosts) (Target, error) {
 
 // readAppAndName reads an app and a name, each with its parameters.
 func (v VHosts) readAppAndName(host, writtenApp, writtenName string) (Target, error) {
-	writtenApp = strings.ReplaceAll(writtenApp, dottedVHost, "?vhost=")
+	writtenApp = strings.ReplaceAll(writtenApp, urltext.DottedVHost, "?vhost=")
 	app, writtenQuery := splitQuery(writtenApp)
 	appQuery := strings.TrimRight(writtenQuery, "/")
 	name, nameQuery := splitQuery(writtenName)
@@ -159,7 +160,7 @@ func checkTcURL(tcURL string) error {
 	user, _, _ := cutLast(rest[:end], "@")
 	isOddUser := strings.Contains(rest[:end], "@") && (strings.Contains(user, "@") || strings.Contains(user, lb.DefaultVHost))
 	startsPath := strings.HasPrefix(rest[end:]+"/", "/")
-	if !found || !isMadeOf(scheme, "", onlyASCII) || isOddUser || !startsPath || strings.Contains(rest[:end], dottedVHost) {
+	if !found || !isMadeOf(scheme, "", onlyASCII) || isOddUser || !startsPath || strings.Contains(rest[:end], urltext.DottedVHost) {
 		return errTcURL
 	}
 	return nil
@@ -169,7 +170,7 @@ func checkTcURL(tcURL string) error {
 type StreamURL string
 
 func (a StreamURL) read(v VHosts) (Target, error) {
-	text := strings.ReplaceAll(string(a), dottedVHost, "?vhost=")
+	text := strings.ReplaceAll(string(a), urltext.DottedVHost, "?vhost=")
 	host, rest := splitTcURL(text)
 	isPath := strings.HasPrefix(text, "/") && !strings.Contains(text, "://")
 	if host == "" && !isPath {

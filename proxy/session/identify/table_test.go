@@ -154,10 +154,3 @@ func TestCompleteListOfVHostsSharesPulls(t *testing.T) {
 		t.Errorf("upstream %v, %v; want %v", got.Upstream, err, got.Stream)
 	}
 }
-
-func TestPullQueryNamesNoOtherVHost(t *testing.T) {
-	const query, want = "k=v&vhost=a&vhost=b&x=y,vhost,b&z?domain=b&myvhost=b", "k=v&vhost=a&myvhost=b"
-	if got := identify.PullQuery(query, "a"); got != want {
-		t.Errorf("PullQuery = %q; want %q", got, want)
-	}
-}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"srsx/lb"
+	"srsx/proxy/inet/urltext"
 )
 
 // A request names its vhost plainly by the host, or by one parameter that all parsers find.
@@ -72,7 +73,7 @@ func namedHosts(host, query string) (hosts []string) {
 	}
 	previous := ""
 	for field := range strings.FieldsFuncSeq(query, func(r rune) bool { return strings.ContainsRune(fieldEnds, r) }) {
-		if isVHostKey(previous) && !slices.Contains(hosts, field) && len(hosts) <= maxVHosts {
+		if urltext.IsVHostKey(previous) && !slices.Contains(hosts, field) && len(hosts) <= maxVHosts {
 			hosts = append(hosts, field)
 		}
 		previous = field
@@ -95,7 +96,7 @@ func (v VHosts) isPlainChoice(host, query string) bool {
 
 // PossibleVHosts returns the vhosts that an origin may choose for an HTTP request.
 func (v VHosts) PossibleVHosts(host, query string) []string {
-	host = BareHost(host)
+	host = urltext.BareHost(host)
 	if v.isPlainChoice(host, query) {
 		return []string{v.Of(cmp.Or(queryVHost(query), host))}
 	}

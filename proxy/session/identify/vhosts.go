@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"srsx/lb"
+	"srsx/proxy/inet/urltext"
 )
 
 // VHosts is the set of configured virtual hosts. Any other host belongs to the default vhost, as in
@@ -79,7 +80,7 @@ func (v VHosts) isPublished(s lb.Stream) bool {
 // vhosts. An IP address or localhost counts only if it is listed.
 func (v VHosts) upstreamOf(host string) string {
 	vhost := v.Of(host)
-	host = BareHost(host)
+	host = urltext.BareHost(host)
 	if vhost != lb.DefaultVHost || v.current().complete || host == "localhost" || !isHostName(host) || net.ParseIP(host) != nil {
 		return vhost
 	}
@@ -102,3 +103,12 @@ func isHostName(text string) bool {
 
 // Listed returns the configured vhosts, without the default one.
 func (v VHosts) Listed() []string { return slices.Collect(maps.Values(v.current().byHost)) }
+
+// StreamOf returns the key that players get for a stream that an origin lists under a vhost and a
+// path. ok is false if they cannot name it.
+func (v VHosts) StreamOf(vhost, path string) (s lb.Stream, ok bool) {
+	target, err := VHosts{}.Identify(Parts{Path: path})
+	target.Stream.VHost = v.Of(vhost)
+
+	return target.Stream, err == nil
+}

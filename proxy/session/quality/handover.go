@@ -2,7 +2,7 @@ package quality
 
 import (
 	"srsx/proxy/media/describe"
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 	"srsx/proxy/session/sessions"
 )
 

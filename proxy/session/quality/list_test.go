@@ -11,7 +11,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/media/describe"
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 	"srsx/proxy/session/sessions"
 )
 

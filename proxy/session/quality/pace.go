@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 )
 
 // Pace compares media time with wall time for a flow that is no session, such as a channel's input. It

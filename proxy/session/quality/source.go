@@ -5,7 +5,7 @@ import (
 	"time"
 	"unique"
 
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 	"srsx/proxy/session/sessions"
 )
 

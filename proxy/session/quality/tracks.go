@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 )
 
 // Each track is judged against its own past. One that has never kept a frame rate, such as a slide or a

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 	"srsx/proxy/session/sessions"
 )
 

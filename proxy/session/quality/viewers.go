@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 	"srsx/proxy/session/sessions"
 )
 

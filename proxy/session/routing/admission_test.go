@@ -14,6 +14,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
 )
@@ -71,7 +72,7 @@ func TestAdmissionComesBeforePlacement(t *testing.T) {
 	}
 	var log bytes.Buffer
 	_, err := r.Open(t.Context(), request())
-	proxy.NewRefusalLog(slog.New(slog.NewTextHandler(&log, nil)), "rtmp").Log(netip.AddrPort{}, err)
+	ratelimit.NewRefusalLog(slog.New(slog.NewTextHandler(&log, nil)), "rtmp").Log(netip.AddrPort{}, err)
 	if !strings.Contains(log.String(), fmt.Sprintf("id=%d ", a.id)) || a.id == 0 {
 		t.Errorf("log = %s; want the id %d that the admission was given", &log, a.id)
 	}

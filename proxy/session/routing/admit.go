@@ -8,9 +8,9 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/panics"
+	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
-	"srsx/proxy/session/ratelimit"
 	"srsx/proxy/session/streamkey"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/access"
-	"srsx/proxy/session/ratelimit"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/session/viewerid"
 	"srsx/proxy/transport/listen"

@@ -21,8 +21,8 @@ import (
 	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/origin/health"
-	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/session/routing"
+	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/proxytest"
 )
 
@@ -169,7 +169,7 @@ func (f *fleet) serve(id lb.OriginID, conn net.Conn) {
 		_, _ = io.Copy(io.Discard, conn)
 		return
 	}
-	if f.faultOf(id) != hang && wire.Accept(conn) != nil {
+	if f.faultOf(id) != hang && rtmpwire.Accept(conn) != nil {
 		return
 	}
 	buf := make([]byte, 4096)

@@ -10,6 +10,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/tracing"
 )
 
 // question is one admission by the hooks, which know one stream at a time.
@@ -26,7 +27,7 @@ func (g *gate) askHooks(ctx context.Context, id uint64, req proxy.Request) (_ pe
 	if req.Admitted && !continuesViewer(&req) && len(req.Aliases)+len(req.Forms) == 0 && req.Unclear == nil {
 		return permit{}, nil
 	}
-	done := proxy.Step(ctx, "hooks")
+	done := tracing.Step(ctx, "hooks")
 	defer func() { done(err) }()
 	q := question{gate: g, id: id, request: req}
 	err = q.askAll(ctx)

@@ -10,7 +10,7 @@ import (
 
 	"srsx/lb/local"
 	"srsx/proxy"
-	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/routing"
 )
 

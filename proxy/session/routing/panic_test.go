@@ -7,7 +7,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/panics"
-	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/routing"
 	"srsx/test/proxytest"
 )

@@ -13,9 +13,11 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/origin/health"
+	"srsx/proxy/ratelimit"
+	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
-	"srsx/proxy/session/ratelimit"
 	"srsx/proxy/session/sessions"
+	"srsx/proxy/tracing"
 )
 
 // Router opens sessions and keeps them in its table. It needs [Router.Run].
@@ -95,7 +97,7 @@ func (r *Router) Open(ctx context.Context, req proxy.Request) (proxy.Session, er
 	req = r.config.describeClient(identify.Resolve(req, r.Balancer()))
 	if req.Kind == "pull" {
 		stream := req.Stream
-		ctx = proxy.WithPullSigner(ctx, func(query string) string { return r.config.Access.SignPull(stream, query) })
+		ctx = access.WithPullSigner(ctx, func(query string) string { return r.config.Access.SignPull(stream, query) })
 	}
 	ctx, cancel := context.WithCancelCause(startTrace(ctx, r.config.Tracer, req))
 	s := &session{
@@ -166,7 +168,7 @@ func (r *Router) place(ctx context.Context, s *session) error {
 	if err != nil {
 		return err
 	}
-	done := proxy.Step(ctx, "place")
+	done := tracing.Step(ctx, "place")
 	lease, err := r.acquire(ctx, s.Request)
 	done(err)
 	s.SetLease(lease, err == nil)

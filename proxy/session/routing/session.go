@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,6 +14,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/tracing"
 )
 
 // redialInterval is the time between dials of an origin that the balancer still considers up.
@@ -69,14 +71,14 @@ func (s *session) noteFirstByte() {
 }
 
 func (s *session) Dial(ctx context.Context) (net.Conn, error) {
-	ctx, cancel := s.bounded(proxy.Traced(ctx, s))
+	ctx, cancel := s.bounded(tracing.WithSession(ctx, s))
 	defer cancel()
 	s.dialled.Store(true)
 	s.leaveOutlier(ctx)
 	for {
 		origin := s.Origin()
 		began := time.Now()
-		done := proxy.Step(ctx, "dial")
+		done := tracing.Step(ctx, "dial")
 		conn, err := s.dial(ctx, origin)
 		done(err)
 		if err == nil {
@@ -261,9 +263,18 @@ func (s *session) End(err error) {
 		}
 		s.connector.release(&s.Entry)
 		s.leaseMu.Unlock()
-		if held && s.Bytes() == 0 && proxy.IsNoAnswer(err) {
+		if held && s.Bytes() == 0 && isNoAnswer(err) {
 			s.noteFailure(lease.Origin, err)
 		}
 		s.router.finish(s, used, err)
 	})
+}
+
+// isNoAnswer reports whether a session that has had no media ends because its origin kept silent. The
+// silence of a client has errors of its own.
+func isNoAnswer(err error) bool {
+	if refusal, ok := errors.AsType[proxy.Refusal](err); ok {
+		return refusal.Reason == proxy.NoAnswer || refusal.Status == http.StatusGatewayTimeout
+	}
+	return proxy.ReasonClass(err) == "timeout"
 }

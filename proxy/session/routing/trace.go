@@ -10,6 +10,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/session/sessions"
+	"srsx/proxy/tracing"
 )
 
 // startTrace starts a session's root span at the time that its client connected. tracer may be nil.
@@ -32,7 +33,7 @@ func endTrace(ctx context.Context, info sessions.Info, originName string, err er
 			attribute.String("srsx.origin_name", originName),
 			attribute.String("srsx.origin", string(info.Origin)), attribute.String("srsx.session", strconv.FormatUint(info.ID, 10)),
 			attribute.Int64("srsx.bytes_in", info.BytesIn), attribute.Int64("srsx.bytes_out", info.BytesOut))
-		proxy.EndSpan(span, err)
+		tracing.EndSpan(span, err)
 	}
 }
 
@@ -40,5 +41,5 @@ func endTrace(ctx context.Context, info sessions.Info, originName string, err er
 func endRefusedTrace(ctx context.Context, redacted lb.Stream, err error) {
 	span := trace.SpanFromContext(ctx)
 	span.SetAttributes(attribute.String("srsx.stream", redacted.String()))
-	proxy.EndSpan(span, err)
+	tracing.EndSpan(span, err)
 }

@@ -10,6 +10,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/session/routing"
+	"srsx/proxy/tracing"
 )
 
 func TestEachSessionHasItsOwnTrace(t *testing.T) {
@@ -22,7 +23,7 @@ func TestEachSessionHasItsOwnTrace(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustDial(t, s)
-	proxy.Step(proxy.Traced(t.Context(), s), "handshake")(nil)
+	tracing.Step(tracing.WithSession(t.Context(), s), "handshake")(nil)
 	s.Count(1, 0)
 	s.Count(1, 0)
 	s.End(proxy.ErrSlow)

@@ -9,7 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 )
 
 // Info describes an open session. Its field names are part of the hot restart protocol.

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/crypto/acme"
 	"golang.org/x/crypto/acme/autocert"
 
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet/urltext"
 	"srsx/proxy/transport/tlsconn"
 )
 
@@ -76,7 +76,7 @@ func answerTo(client *acme.Client, challenge *acme.Challenge, name string) (file
 func (a *ACME) Challenges() http.Handler {
 	a.answersHTTP.Store(true)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !a.has(identify.BareHost(r.Host)) {
+		if !a.has(urltext.BareHost(r.Host)) {
 			http.Error(w, "this host is not in -acme", http.StatusForbidden)
 			return
 		}

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet"
 )
 
 // Socket is a UDP socket. Its methods are safe for concurrent use.
@@ -57,7 +57,7 @@ func (s *Socket) Control(use func(fd uintptr)) error {
 }
 
 // Addr returns the socket's own address.
-func (s *Socket) Addr() netip.AddrPort { return identify.AddrPortOf(s.conn.LocalAddr()) }
+func (s *Socket) Addr() netip.AddrPort { return inet.AddrPortOf(s.conn.LocalAddr()) }
 
 // Start begins to deliver datagrams. Call it at most once.
 func (s *Socket) Start(handler Handler) error {

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet"
 	"srsx/proxy/transport/netloop"
 )
 
@@ -45,7 +45,7 @@ func New(conn *net.UDPConn, refused func(error)) (*Socket, error) {
 		return nil, err
 	}
 	s := &Socket{
-		fd: fd, addr: identify.AddrPortOf(conn.LocalAddr()), connected: conn.RemoteAddr() != nil,
+		fd: fd, addr: inet.AddrPortOf(conn.LocalAddr()), connected: conn.RemoteAddr() != nil,
 		refused: refused, done: make(chan struct{}), started: make(chan struct{}),
 	}
 	s.setOptions()

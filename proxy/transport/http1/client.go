@@ -18,7 +18,10 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet"
+	"srsx/proxy/inet/urltext"
+	"srsx/proxy/tracing"
+	"srsx/proxy/transport/hop"
 )
 
 // Failures of an origin after it has accepted the connection.
@@ -50,10 +53,10 @@ const (
 
 // Client sends requests to origins and pools their connections. It is safe for concurrent use.
 type Client struct {
-	NodeID  string            // of this peer, for the hop mark
-	Trusted identify.Networks // proxies whose X-Forwarded-For is passed on
-	Origins proxy.Origins     // their addresses are removed from redirects
-	Timeout time.Duration     // default of [OriginRequest.Timeout]
+	NodeID  string        // of this peer, for the hop mark
+	Trusted inet.Networks // proxies whose X-Forwarded-For is passed on
+	Origins Origins       // their addresses are removed from redirects
+	Timeout time.Duration // default of [OriginRequest.Timeout]
 	// Guarded reports whether players need permission. A query then cannot select a stream. Optional.
 	Guarded func() bool
 	// WithoutSecrets removes from a client's query what no origin may learn. Optional.
@@ -81,7 +84,7 @@ type OriginRequest struct {
 // Forward returns a client's request with another query, and with the client's real address.
 func (c *Client) Forward(r *Request, query string) *OriginRequest {
 	header := r.Header.Clone()
-	identify.DropHopByHop(header)
+	inet.DropHopByHop(header)
 	c.Trusted.SetForwarded(header, r.Request)
 	if header.Get("User-Agent") == "" {
 		header.Set("User-Agent", "") // else net/http names itself
@@ -89,7 +92,7 @@ func (c *Client) Forward(r *Request, query string) *OriginRequest {
 	if c.WithoutSecrets != nil {
 		query = c.WithoutSecrets(query)
 	}
-	out := c.newRequest(r.URL, query, header, r.Header.Get(proxy.HopHeader))
+	out := c.newRequest(r.URL, query, header, r.Header.Get(hop.Header))
 	out.Method = r.Method
 	out.Host = r.Host
 	return out
@@ -98,8 +101,8 @@ func (c *Client) Forward(r *Request, query string) *OriginRequest {
 // Pull returns a request that this peer makes for all viewers of a stream. The query cannot change
 // its vhost or its path.
 func (c *Client) Pull(stream lb.Stream, file *url.URL, query, hops string) *OriginRequest {
-	query = identify.PullQuery(query, stream.VHost)
-	query = identify.WithoutURLs(query)
+	query = urltext.PullQuery(query, stream.VHost)
+	query = urltext.WithoutURLs(query)
 	out := c.newRequest(file, query, http.Header{"User-Agent": {"srsx"}}, hops)
 	if stream.VHost != lb.DefaultVHost {
 		out.Host = stream.VHost
@@ -109,7 +112,7 @@ func (c *Client) Pull(stream lb.Stream, file *url.URL, query, hops string) *Orig
 
 func (c *Client) newRequest(file *url.URL, query string, header http.Header, hops string) *OriginRequest {
 	header.Set("Accept-Encoding", "identity") // playlists are rewritten, and media is compressed
-	header.Set(proxy.HopHeader, proxy.AppendHop(hops, c.NodeID))
+	header.Set(hop.Header, hop.Append(hops, c.NodeID))
 	if c.Guarded != nil && c.Guarded() {
 		query = confine(query, file.Path)
 	}
@@ -125,9 +128,9 @@ func (c *Client) newRequest(file *url.URL, query string, header http.Header, hop
 func confine(query, file string) string {
 	switch file[strings.LastIndexByte(file, '.')+1:] {
 	case "flv", "ts", "aac", "mp3": // it may be a live body
-		return identify.WithoutSlashes(query)
+		return urltext.WithoutSlashes(query)
 	default:
-		return identify.WithoutURLs(query)
+		return urltext.WithoutURLs(query)
 	}
 }
 
@@ -176,9 +179,9 @@ func (c *Client) Do(ctx context.Context, session proxy.Session, addr string, r *
 	dialer := net.Dialer{Timeout: 3 * time.Second, KeepAlive: 15 * time.Second}
 	traced := ctx
 	if session != nil {
-		traced = proxy.Traced(ctx, session)
+		traced = tracing.WithSession(ctx, session)
 	}
-	dialed := proxy.Step(traced, "dial")
+	dialed := tracing.Step(traced, "dial")
 	conn, err := dialer.DialContext(ctx, "tcp", addr)
 	dialed(err)
 	if err != nil {
@@ -255,3 +258,9 @@ func (c *Client) Sweep(now time.Time) {
 
 // CloseIdle closes all idle connections.
 func (c *Client) CloseIdle() { c.Sweep(time.Now().Add(maxIdleTime)) }
+
+// Origins lists the registered origins.
+type Origins interface {
+	Origin(id lb.OriginID) (lb.OriginStatus, bool)
+	Origins() []lb.OriginStatus
+}

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"srsx/proxy"
+	"srsx/proxy/inet"
 	"srsx/proxy/panics"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/tlsconn"
 )
@@ -99,7 +99,7 @@ func (c *clientConn) run() {
 		return
 	}
 	if c.state == stateReading && len(bytes.TrimSpace(c.in)) > 0 { // a health check may send an empty line
-		s.refusals.Log(identify.AddrPortOf(c.RemoteAddr()), errMalformed)
+		s.refusals.Log(inet.AddrPortOf(c.RemoteAddr()), errMalformed)
 	}
 	if c.unread || len(c.in) > 0 {
 		c.linger()

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/cors"
 )
 
@@ -24,8 +23,13 @@ const (
 // the request's Origin header. It is safe for concurrent use.
 type CORS struct {
 	client     *Client
-	placements identify.Placements
+	placements Placements
 	policies   *cors.Cache[policyKey, Header] // nil: the origin has none
+}
+
+// Placements finds the origin to ask for a policy.
+type Placements interface {
+	Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool)
 }
 
 type policyKey struct {
@@ -41,7 +45,7 @@ func policyKeyOf(r *Request, stream lb.Stream) policyKey {
 func hasSite(r *Request) bool { return r.Header["Origin"] != nil }
 
 // NewCORS returns a CORS that asks origins through client.
-func NewCORS(client *Client, placements identify.Placements) *CORS {
+func NewCORS(client *Client, placements Placements) *CORS {
 	config := cors.Config{Size: 1 << 13, TTL: time.Minute, Retry: 10 * time.Second, Rate: 200, Burst: 200}
 	return &CORS{client: client, placements: placements, policies: cors.NewCache[policyKey, Header](config)}
 }

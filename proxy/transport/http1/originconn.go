@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet"
 )
 
 const (
@@ -44,7 +44,7 @@ type originConn struct {
 
 func newOriginConn(client *Client, conn net.Conn, addr string) *originConn {
 	c := &originConn{Conn: conn, client: client, addr: addr, secret: addr, socket: socketOf(conn)}
-	if host, _, err := net.SplitHostPort(addr); err == nil && identify.RevealsAddress(host, addr) {
+	if host, _, err := net.SplitHostPort(addr); err == nil && inet.RevealsAddress(host, addr) {
 		c.secret = host
 	}
 	c.in, _ = client.readers.Get().(*bufio.Reader)

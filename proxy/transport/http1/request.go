@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"srsx/proxy"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet/urltext"
 	"srsx/proxy/transport/tlsconn"
 )
 
@@ -132,7 +132,7 @@ func parseRequestLine(r *http.Request, line string) (ok bool) {
 	}
 	target := r.RequestURI
 	path, _, _ := strings.Cut(target, "?")
-	escaped := identify.EscapeBarePercent(path)
+	escaped := urltext.EscapeBarePercent(path)
 	isBare := escaped != path && strings.HasPrefix(path, "/")
 	if isBare {
 		target = escaped + target[len(path):]

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet"
+	"srsx/proxy/ratelimit"
 )
 
 // Handler serves the request that it was routed for.
@@ -38,15 +38,15 @@ func Refuse(err error) Handler { return HandlerFunc(func(w *Writer) { w.RefuseAn
 // Server serves one listener. Set its fields before Serve.
 type Server struct {
 	Route   func(*Request) Handler
-	Header  Header            // each field goes into every response that lacks it
-	Trusted identify.Networks // proxies that may name the client
+	Header  Header        // each field goes into every response that lacks it
+	Trusted inet.Networks // proxies that may name the client
 	Log     *slog.Logger
 
 	HeaderTimeout time.Duration // for a request's head
 	IdleTimeout   time.Duration // between requests
 	WriteTimeout  time.Duration // for each 32 KB of a response
 
-	refusals *proxy.RefusalLog
+	refusals *ratelimit.RefusalLog
 	writers  sync.Pool      // of *Writer
 	inputs   sync.Pool      // of *[minSpace]byte
 	conns    sync.Map       // set of *clientConn, without hijacked ones
@@ -57,7 +57,7 @@ type Server struct {
 // Serve accepts clients until ln is closed. Then it closes idle connections, and returns when
 // the others have their response. The end of ctx closes ln and all connections.
 func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
-	s.refusals = proxy.NewRefusalLog(s.Log, "http")
+	s.refusals = ratelimit.NewRefusalLog(s.Log, "http")
 	s.writers.New = func() any { return new(Writer) }
 	s.inputs.New = func() any { return new([minSpace]byte) }
 	defer context.AfterFunc(ctx, func() { _ = ln.Close() })()

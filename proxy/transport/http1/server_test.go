@@ -16,7 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet/urltext"
 )
 
 // pipeListener accepts in-memory connections, so that tests can use a fake clock.
@@ -207,7 +207,7 @@ func FuzzRequest(f *testing.F) {
 			return
 		}
 		path, _, _ := strings.Cut(r.RequestURI, "?")
-		isBare := identify.EscapeBarePercent(path) != path
+		isBare := urltext.EscapeBarePercent(path) != path
 		if isBare || r.Method == http.MethodConnect || r.ContentLength < 0 {
 			return // net/http refuses the first, and the server refuses the others
 		}

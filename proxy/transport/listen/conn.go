@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"srsx/proxy/panics"
-	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/ratelimit"
 )
 
 // WriteTimeout is how long a client may take no bytes. TCP doubles the time between retransmissions (RFC

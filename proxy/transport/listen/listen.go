@@ -18,15 +18,15 @@ import (
 	proxyproto "github.com/pires/go-proxyproto"
 
 	"srsx/proxy"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/inet"
+	"srsx/proxy/ratelimit"
 	"srsx/proxy/transport/tlsconn"
 )
 
 // Config configures a listener. Zero values mean the defaults, and a negative limit means none.
 type Config struct {
-	Name    string            // in errors, logs and metrics: rtmp, http, ...
-	Trusted identify.Networks // may send a PROXY protocol header, version 1 or 2
+	Name    string        // in errors, logs and metrics: rtmp, http, ...
+	Trusted inet.Networks // may send a PROXY protocol header, version 1 or 2
 
 	// TLS, if set, allows TLS clients. Accept returns their [tlsconn.Conn] after the handshake.
 	TLS     *tlsconn.Server
@@ -206,7 +206,7 @@ func (l *listener) admit(raw net.Conn) net.Conn {
 		_ = raw.Close()
 		return nil
 	}
-	from := identify.AddrPortOf(tcp.RemoteAddr()).Addr()
+	from := inet.AddrPortOf(tcp.RemoteAddr()).Addr()
 	err := l.limiter.Acquire(context.Background(), from) // no deadline, so it does not wait
 	if over, refused := errors.AsType[*proxy.LimitError](err); refused {
 		l.config.Metrics.rejectedConns.WithLabelValues(l.config.Name, over.Limit).Inc()

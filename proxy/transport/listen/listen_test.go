@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet"
 	"srsx/proxy/transport/listen"
 	"srsx/test/proxytest"
 )
@@ -26,9 +26,9 @@ func newListener(t *testing.T, config listen.Config) net.Listener {
 	return ln
 }
 
-func networks(t *testing.T, texts ...string) identify.Networks {
+func networks(t *testing.T, texts ...string) inet.Networks {
 	t.Helper()
-	n, err := identify.ParseNetworks(texts...)
+	n, err := inet.ParseNetworks(texts...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func TestTrustedPeerNamesTheClient(t *testing.T) {
 	for name, header := range map[string]string{"v1": headerV1, "v2": headerV2} {
 		t.Run(name, func(t *testing.T) {
 			_, conn := connect(t, ln, header+"hello")
-			if got := identify.AddrPortOf(conn.RemoteAddr()); got != netip.MustParseAddrPort("203.0.113.7:5555") {
+			if got := inet.AddrPortOf(conn.RemoteAddr()); got != netip.MustParseAddrPort("203.0.113.7:5555") {
 				t.Errorf("RemoteAddr = %v; want 203.0.113.7:5555", got)
 			}
 			expect(t, conn, "hello")

@@ -4,7 +4,7 @@ import (
 	"net"
 	"time"
 
-	"srsx/proxy/transport/tcpinfo"
+	"srsx/proxy/inet/tcpinfo"
 )
 
 // ProbeSilence makes the kernel send a keepalive probe in each second in which the other end is silent.

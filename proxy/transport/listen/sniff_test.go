@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet"
 	"srsx/proxy/transport/certs"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/tlsconn"
@@ -44,7 +44,7 @@ func echo(t *testing.T, ln net.Listener) {
 	data := make([]byte, 5)
 	_, err = io.ReadFull(conn, data)
 	if err == nil {
-		_, err = io.WriteString(conn, string(data)+" from "+identify.AddrPortOf(conn.RemoteAddr()).Addr().String())
+		_, err = io.WriteString(conn, string(data)+" from "+inet.AddrPortOf(conn.RemoteAddr()).Addr().String())
 	}
 	if err != nil {
 		t.Errorf("echo: %v", err)
@@ -53,7 +53,7 @@ func echo(t *testing.T, ln net.Listener) {
 
 func TestOnePortTakesPlainAndEncryptedClients(t *testing.T) {
 	server, client := tlsConfigs(t)
-	for name, trusted := range map[string]identify.Networks{"PROXY header": networks(t, "127.0.0.1"), "direct": nil} {
+	for name, trusted := range map[string]inet.Networks{"PROXY header": networks(t, "127.0.0.1"), "direct": nil} {
 		ln := newListener(t, listen.Config{Trusted: trusted, TLS: server})
 		for _, encrypt := range []bool{false, true, false} {
 			done := make(chan struct{})

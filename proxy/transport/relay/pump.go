@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"srsx/proxy/inet/tcpinfo"
 	"srsx/proxy/panics"
 	"srsx/proxy/transport/listen"
-	"srsx/proxy/transport/tcpinfo"
 )
 
 const recordSize = 16 << 10 // bytes of a TLS record, the most that a read returns

@@ -8,8 +8,8 @@ import (
 	"net"
 	"time"
 
+	"srsx/proxy/inet/tcpinfo"
 	"srsx/proxy/panics"
-	"srsx/proxy/transport/tcpinfo"
 )
 
 // End says why a socket has stopped reading or writing.

@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"srsx/proxy/inet/tcpinfo"
 	"srsx/proxy/transport/netloop"
-	"srsx/proxy/transport/tcpinfo"
 )
 
 // loopSocket is a socket on an event loop. It calls back without its lock.

@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"strings"
 
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet/urltext"
 	"srsx/proxy/web/player"
 )
 
@@ -65,7 +65,7 @@ var plainName = regexp.MustCompile(`^[A-Za-z0-9.-]+$`)
 
 // hostname returns the host in URL form, or "" if it is unsafe to put into the policy.
 func hostname(host string) string {
-	host = identify.BareHost(host)
+	host = urltext.BareHost(host)
 	if addr, err := netip.ParseAddr(host); err == nil && addr.Is6() {
 		return "[" + addr.WithZone("").String() + "]"
 	}

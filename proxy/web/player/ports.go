@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"net/netip"
 
-	"srsx/proxy/transport/hostnet"
+	"srsx/proxy/inet/hostnet"
 )
 
 // Ports are this peer's media ports, from which the pages build addresses. An empty port is disabled.

@@ -11,7 +11,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet"
 	"srsx/proxy/web/address"
 )
 
@@ -28,10 +28,10 @@ type Page struct {
 	Addresses address.Book
 	Pulls     func() []admin.Pull
 	Ports     Ports
-	System    string            // port of the system API; empty: disabled
-	Dev       bool              // the built-in origin runs
-	ListTo    identify.Networks // visitors that see the live streams at the public port
-	Trusted   identify.Networks // proxies that may name the visitor
+	System    string        // port of the system API; empty: disabled
+	Dev       bool          // the built-in origin runs
+	ListTo    inet.Networks // visitors that see the live streams at the public port
+	Trusted   inet.Networks // proxies that may name the visitor
 }
 
 type status struct {

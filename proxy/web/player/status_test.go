@@ -13,7 +13,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/local"
 	"srsx/proxy/admin"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet"
 	"srsx/proxy/web/player"
 )
 
@@ -33,7 +33,7 @@ func TestListHasOnlyLiveStreamsAndSaysWhenCut(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	all, _ := identify.ParseNetworks("0.0.0.0/0")
+	all, _ := inet.ParseNetworks("0.0.0.0/0")
 	page := player.Page{
 		Balancer: b, ListTo: all, Ports: player.Ports{Hosts: map[string]netip.Addr{"rtmp": netip.MustParseAddr("10.0.0.7")}},
 		Pulls: func() []admin.Pull { return []admin.Pull{{Stream: lb.DefaultVHost + "/live/pulled", Buffer: 1}} },

@@ -5,7 +5,7 @@ import (
 
 	"github.com/pion/rtcp"
 
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 )
 
 // feedback is what a viewer's reports say about its link.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/pion/rtcp"
 
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 )
 
 func TestReportsTellRoundTripAndLoss(t *testing.T) {

@@ -17,7 +17,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
+	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/transport/datagram"
 	"srsx/test/proxytest"
 )
@@ -235,7 +236,7 @@ func (b *fixture) sweepNow() { b.sweep(time.Unix(0, b.clock.Load())) }
 
 // ticket makes a session with a routing ufrag.
 func (b *fixture) ticket(publish bool) Ticket {
-	print := proxy.FingerprintOf(b.lb.origin.ID, b.lb.origin.Incarnation)
+	print := fingerprint.Of(b.lb.origin.ID, b.lb.origin.Incarnation)
 	name, password := key.Make(Route{Origin: print.Short(), Stream: HashStream(stream), Publish: publish}, time.Now().Add(time.Hour))
 	return Ticket{
 		ID: name, Ufrag: name, Password: password, Origin: "o", Incarnation: print,

@@ -5,6 +5,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/fingerprint"
 )
 
 // Media outlives the peer that has admitted it, and then the ufrag is all that is left. It has no room for a
@@ -13,7 +14,7 @@ import (
 // either, and ask their peers.
 
 // RouteOf returns the route of an admitted client.
-func RouteOf(origin proxy.ShortFingerprint, stream lb.Stream, publish bool, grant proxy.Grant) Route {
+func RouteOf(origin fingerprint.Short, stream lb.Stream, publish bool, grant proxy.Grant) Route {
 	route := Route{Origin: origin, Stream: HashStream(stream), Publish: publish}
 
 	if id, _ := hex.DecodeString(grant.KeyID); len(id) >= len(route.Stream) {

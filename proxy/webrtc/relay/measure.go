@@ -8,7 +8,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/media/describe"
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 )
 
 // A relayed session is encrypted from end to end. SRTP leaves the header of each packet readable, with

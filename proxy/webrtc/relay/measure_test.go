@@ -6,7 +6,7 @@ import (
 	"time"
 	"unsafe"
 
-	"srsx/proxy/session/meter"
+	"srsx/proxy/meter"
 )
 
 func rtpOf(ssrc uint32, sequence uint16) []byte {

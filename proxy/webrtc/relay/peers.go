@@ -10,7 +10,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"srsx/lb"
-	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/ratelimit"
 )
 
 // Limits on ufrag lookups. Unauthenticated datagrams trigger them, and each goes to every peer.

@@ -16,6 +16,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/streamkey"
 	"srsx/proxy/transport/datagram"
@@ -42,7 +43,7 @@ func (timeoutError) Temporary() bool { return false }
 
 // Finder is the part of the balancer that the relay reads.
 type Finder interface {
-	proxy.Origins
+	fingerprint.Origins
 	Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool)
 	List(q lb.ListQuery) (page []lb.Placement, total int)
 }
@@ -76,7 +77,7 @@ type Relay struct {
 
 	// clock is the last tick in Unix nanoseconds. time.Now is too slow for every datagram.
 	clock   atomic.Int64
-	origins proxy.OriginIndex
+	origins fingerprint.Index
 	lookups lookupLimiter
 	streams streamFinder
 	holding chan struct{} // semaphore for tryHold

@@ -10,8 +10,8 @@ import (
 
 	"github.com/pion/stun/v4"
 
-	"srsx/proxy"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet"
+	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/transport/datagram"
 	"srsx/test/waittest"
 )
@@ -59,7 +59,7 @@ func invalidDatagrams(t *testing.T, ticket Ticket) map[string][]byte {
 		forged.Ufrag = "b" + ticket.Ufrag[1:]
 	}
 	elsewhere := ticket
-	name, password := key.Make(Route{Origin: proxy.ShortFingerprint{9}}, time.Now().Add(time.Hour))
+	name, password := key.Make(Route{Origin: fingerprint.Short{9}}, time.Now().Add(time.Hour))
 	elsewhere.Ufrag = name
 	elsewhere.Password = password
 	expired := ticket
@@ -210,7 +210,7 @@ func TestOriginsPortMayCloseForAMoment(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
 	c := b.client(t)
 	at := b.join(t, c, b.ticket(true))
-	addr := net.UDPAddrFromAddrPort(identify.AddrPortOf(b.origin.LocalAddr()))
+	addr := net.UDPAddrFromAddrPort(inet.AddrPortOf(b.origin.LocalAddr()))
 	_ = b.origin.Close()
 	for range 20 { // each is refused by ICMP
 		c.send(media(1))

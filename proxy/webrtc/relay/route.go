@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/origin/fingerprint"
 )
 
 // ufragSize is the length of a ufrag and of its password. SRS accepts up to 32 characters.
@@ -41,8 +41,8 @@ type Key [32]byte
 
 // Route is the content of a signed ICE ufrag. It lets any peer route a session's first datagram.
 type Route struct {
-	Origin  proxy.ShortFingerprint // of the incarnation that has the session
-	Stream  StreamHash             // see [RouteOf]
+	Origin  fingerprint.Short // of the incarnation that has the session
+	Stream  StreamHash        // see [RouteOf]
 	Publish bool
 
 	// token is the digest of a preview's token, as bytes. Its start replaces that of the nonce, and only [tokenOf] reads it.
@@ -94,7 +94,7 @@ func (k *Key) Read(ufrag []byte, now time.Time) (r Route, password string, ok bo
 		return Route{}, "", false
 	}
 	return Route{
-		Origin: proxy.ShortFingerprint(b[atOrigin:]), Stream: StreamHash(b[atStream:]), Publish: b[0]&publishBit != 0,
+		Origin: fingerprint.Short(b[atOrigin:]), Stream: StreamHash(b[atStream:]), Publish: b[0]&publishBit != 0,
 	}, password32(sum), true
 }
 

@@ -5,12 +5,12 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy"
+	"srsx/proxy/origin/fingerprint"
 )
 
 var (
 	routeTime = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
-	testRoute = Route{Origin: proxy.ShortFingerprint{1, 2, 3, 4, 5}, Stream: HashStream(stream), Publish: true}
+	testRoute = Route{Origin: fingerprint.Short{1, 2, 3, 4, 5}, Stream: HashStream(stream), Publish: true}
 )
 
 func TestRouteIsReadBackUntilItExpires(t *testing.T) {

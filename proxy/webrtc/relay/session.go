@@ -8,6 +8,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/media/describe"
+	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/webrtc/sdp"
 )
 
@@ -21,8 +22,8 @@ type Ticket struct {
 	Ufrag    string `json:"ufrag"`
 	Password string `json:"password"`
 
-	Origin      lb.OriginID       `json:"origin"`
-	Incarnation proxy.Fingerprint `json:"incarnation"`
+	Origin      lb.OriginID      `json:"origin"`
+	Incarnation fingerprint.Full `json:"incarnation"`
 
 	// Stream is zero if only the ufrag is known.
 	Stream  lb.Stream      `json:"stream"`
@@ -44,7 +45,7 @@ type Ticket struct {
 func NewTicket(c sdp.Credentials, o lb.Origin, publish bool) Ticket {
 	return Ticket{
 		ID: c.Ufrag, Ufrag: c.Ufrag, Password: c.Password,
-		Origin: o.ID, Incarnation: proxy.FingerprintOf(o.ID, o.Incarnation),
+		Origin: o.ID, Incarnation: fingerprint.Of(o.ID, o.Incarnation),
 		Publish: publish, Kind: SessionKind(publish),
 	}
 }

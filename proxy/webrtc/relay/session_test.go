@@ -11,6 +11,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/fingerprint"
 	"srsx/test/waittest"
 )
 
@@ -329,7 +330,7 @@ func TestRestartKeepsTheFlow(t *testing.T) {
 func TestOnlyRegisteredOriginsGetMedia(t *testing.T) {
 	for name, change := range map[string]func(t *Ticket){
 		"unknown":   func(t *Ticket) { t.Origin = "other" },
-		"restarted": func(t *Ticket) { t.Incarnation = proxy.Fingerprint{1} },
+		"restarted": func(t *Ticket) { t.Incarnation = fingerprint.Full{1} },
 	} {
 		b := newFixture(t, "127.0.0.1:0", Config{})
 		ticket := b.unroutedTicket(true)

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"srsx/proxy/inet"
 	"srsx/proxy/panics"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/datagram"
 	"srsx/proxy/transport/listen"
 )
@@ -158,7 +158,7 @@ func (r *Relay) serveClient(ctx context.Context, conn net.Conn) {
 	if conn.SetReadDeadline(time.Now().Add(firstCheckTimeout)) != nil {
 		return
 	}
-	from := source{conn: frames, way: datagram.Path{Remote: identify.AddrPortOf(conn.RemoteAddr())}}
+	from := source{conn: frames, way: datagram.Path{Remote: inet.AddrPortOf(conn.RemoteAddr())}}
 	var known *path
 	defer func() {
 		if known != nil {

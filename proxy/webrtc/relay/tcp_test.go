@@ -16,7 +16,7 @@ import (
 
 	"github.com/pion/stun/v4"
 
-	"srsx/proxy/session/identify"
+	"srsx/proxy/inet"
 	"srsx/proxy/transport/datagram"
 	"srsx/test/waittest"
 )
@@ -200,7 +200,7 @@ func fromOnePort(tb testing.TB, addr string) (*framedConn, *net.UDPConn) {
 	tb.Helper()
 	for {
 		c := dial(tb, addr)
-		conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(identify.AddrPortOf(c.LocalAddr())))
+		conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(inet.AddrPortOf(c.LocalAddr())))
 		if err == nil {
 			tb.Cleanup(func() { _ = conn.Close() })
 			return c, conn
@@ -353,7 +353,7 @@ func FuzzDatagrams(f *testing.F) {
 	for _, known = range b.paths {
 	}
 	b.mu.RUnlock()
-	sink := identify.AddrPortOf(newClient(f, "0.0.0.0", b.front).conn.LocalAddr()).Port() // receives replies to new paths
+	sink := inet.AddrPortOf(newClient(f, "0.0.0.0", b.front).conn.LocalAddr()).Port() // receives replies to new paths
 	port := uint16(0)
 	f.Fuzz(func(t *testing.T, what []byte, isKnown bool) {
 		if len(what) > maxDatagram {

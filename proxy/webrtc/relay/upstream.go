@@ -12,6 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/panics"
 	"srsx/proxy/transport/datagram"
 )
@@ -81,7 +82,7 @@ func (f *flow) startUpstream() error {
 func (r *Relay) openFlow(t Ticket) *flow {
 	o, known := r.config.Finder.Origin(t.Origin)
 	network, addr, served := mediaEndpoint(o.Origin)
-	if !known || !served || proxy.FingerprintOf(o.ID, o.Incarnation) != t.Incarnation {
+	if !known || !served || fingerprint.Of(o.ID, o.Incarnation) != t.Incarnation {
 		r.drops.count(dropOrigin)
 		return nil
 	}

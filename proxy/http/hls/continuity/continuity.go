@@ -18,8 +18,8 @@ import (
 	"golang.org/x/time/rate"
 
 	"srsx/lb"
-	"srsx/proxy"
 	"srsx/proxy/media/m3u8"
+	"srsx/proxy/origin/fingerprint"
 )
 
 // Config configures a [Tracker].
@@ -27,7 +27,7 @@ type Config struct {
 	// Hold is how long the last playlist replaces a missing one; at least three target durations.
 	Hold time.Duration
 	// IsUp reports whether an origin is up, so that its segments may stay listed; required.
-	IsUp     func(proxy.Fingerprint) bool
+	IsUp     func(fingerprint.Full) bool
 	AskPeers AskPeers // nil: this peer is alone
 }
 
@@ -79,11 +79,11 @@ type playlist struct {
 type view struct {
 	*window
 
-	text           string            // as the origin wrote it; empty: it came from another peer
-	seen, advanced time.Time         // when it last arrived, and last had a new segment
-	failed         bool              // an origin has failed since
-	failedAt       proxy.Fingerprint // the last that did
-	dropped        bool              // its own origin has had no playlist since, while the stream was published
+	text           string           // as the origin wrote it; empty: it came from another peer
+	seen, advanced time.Time        // when it last arrived, and last had a new segment
+	failed         bool             // an origin has failed since
+	failedAt       fingerprint.Full // the last that did
+	dropped        bool             // its own origin has had no playlist since, while the stream was published
 }
 
 // New returns an empty tracker.
@@ -93,7 +93,7 @@ func New(config Config) *Tracker {
 
 // Continue records an origin's playlist and returns the viewer's version, or nil if that is the
 // same.
-func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, origin proxy.Fingerprint, text []byte) []Section {
+func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, origin fingerprint.Full, text []byte) []Section {
 	p := t.find(r.Playlist)
 	if p != nil && p.isUnchanged(r, origin, text) {
 		return nil
@@ -136,7 +136,7 @@ func hasNoSegmentYet(text string) bool {
 }
 
 // isUnchanged spares most requests the parsing.
-func (p *playlist) isUnchanged(r Request, origin proxy.Fingerprint, text []byte) bool {
+func (p *playlist) isUnchanged(r Request, origin fingerprint.Full, text []byte) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	v := p.views[r.Audience]
@@ -189,7 +189,7 @@ func (t *Tracker) advance(p *playlist, r Request, server lb.OriginID, fresh *vie
 		if fresh.next() == before.next() {
 			fresh.advanced = before.advanced
 		}
-		p.join(before.window, fresh.window, func(o proxy.Fingerprint) bool {
+		p.join(before.window, fresh.window, func(o fingerprint.Full) bool {
 			wasHandedOff := p.leftRuns == p.Run && len(p.Former) > 0 && p.Former[0].Origin == o
 			return t.isRecent(before) && (wasHandedOff || t.config.IsUp(o))
 		})
@@ -219,7 +219,7 @@ func (p *playlist) hasMoved(fresh *view) bool {
 
 // isLate reports whether the former origin answers a request from the time of the move. A peer
 // may hear of a move a moment after the others.
-func (p *playlist) isLate(r Request, origin proxy.Fingerprint) bool {
+func (p *playlist) isLate(r Request, origin fingerprint.Full) bool {
 	const lag = 250 * time.Millisecond
 	return len(p.Former) > 0 && origin == p.Former[0].Origin && r.Sent.Before(p.began.Add(lag))
 }
@@ -251,7 +251,7 @@ func (p *playlist) hasRestarted(r Request, fresh *view) bool {
 
 // Missing returns the last playlist in place of one that an origin does not have yet. It
 // returns nil if the stream has ended: it was on that origin all along, and is not published.
-func (t *Tracker) Missing(ctx context.Context, r Request, origin proxy.Fingerprint) []Section {
+func (t *Tracker) Missing(ctx context.Context, r Request, origin fingerprint.Full) []Section {
 	p := t.find(r.Playlist)
 	if p == nil && t.config.AskPeers != nil {
 		p = t.add(r.Playlist)
@@ -307,7 +307,7 @@ func (t *Tracker) isRecent(v *view) bool {
 }
 
 // Awaits reports whether the viewer's last playlist stands in for one that an origin has yet to write.
-func (t *Tracker) Awaits(r Request, origin proxy.Fingerprint) bool {
+func (t *Tracker) Awaits(r Request, origin fingerprint.Full) bool {
 	p := t.find(r.Playlist)
 	if p == nil {
 		return false
@@ -320,7 +320,7 @@ func (t *Tracker) Awaits(r Request, origin proxy.Fingerprint) bool {
 
 // isWrittenBy reports whether an origin has written the present run, and v since its last failure.
 // v may be nil.
-func (p *playlist) isWrittenBy(origin proxy.Fingerprint, v *view) bool {
+func (p *playlist) isWrittenBy(origin fingerprint.Full, v *view) bool {
 	if p.Origin != origin && !p.Relayed {
 		return false
 	}
@@ -329,12 +329,12 @@ func (p *playlist) isWrittenBy(origin proxy.Fingerprint, v *view) bool {
 
 // Failed returns the last playlist when no origin is reachable, or nil.
 func (t *Tracker) Failed(ctx context.Context, r Request) []Section {
-	return t.Missing(ctx, r, proxy.Fingerprint{})
+	return t.Missing(ctx, r, fingerprint.Full{})
 }
 
 // Offset returns our sequence numbers minus an origin's. renumbered is true once the stream has
 // moved. known is false until that origin has written the viewer's playlist.
-func (t *Tracker) Offset(r Request, origin proxy.Fingerprint) (offset int, renumbered, known bool) {
+func (t *Tracker) Offset(r Request, origin fingerprint.Full) (offset int, renumbered, known bool) {
 	p := t.find(r.Playlist)
 	if p == nil {
 		return 0, false, true

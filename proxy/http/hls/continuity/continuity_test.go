@@ -19,11 +19,11 @@ import (
 	"pgregory.net/rapid"
 
 	"srsx/lb"
-	"srsx/proxy"
 	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/origin/fingerprint"
 )
 
-var a, b = proxy.Fingerprint{'a'}, proxy.Fingerprint{'b'}
+var a, b = fingerprint.Full{'a'}, fingerprint.Full{'b'}
 
 const head = "#EXTM3U\n#EXT-X-TARGETDURATION:2\n"
 
@@ -44,7 +44,7 @@ type peer struct {
 
 	t       rapid.TB
 	request continuity.Request
-	dead    proxy.Fingerprint
+	dead    fingerprint.Full
 }
 
 // cluster returns peers that ask each other.
@@ -53,7 +53,7 @@ func cluster(t rapid.TB, n int) []*peer {
 	for i := range peers {
 		p := &peer{t: t, request: continuity.Request{Playlist: "cam", Audience: "all"}}
 		p.Tracker, peers[i] = continuity.New(continuity.Config{
-			Hold: 30 * time.Second, IsUp: func(origin proxy.Fingerprint) bool { return origin != p.dead },
+			Hold: 30 * time.Second, IsUp: func(origin fingerprint.Full) bool { return origin != p.dead },
 			AskPeers: func(_ context.Context, question []byte, _ ...lb.Stream) iter.Seq2[string, []byte] {
 				answers := make(map[string][]byte)
 				for j, other := range peers {
@@ -69,7 +69,7 @@ func cluster(t rapid.TB, n int) []*peer {
 }
 
 // get returns what a viewer gets a second later if an origin answers a text; empty: 404.
-func (p *peer) get(origin proxy.Fingerprint, text string) string {
+func (p *peer) get(origin fingerprint.Full, text string) string {
 	time.Sleep(time.Second) // of the bubble
 	p.request.Sent = time.Now()
 	if text == "" {
@@ -98,7 +98,7 @@ func outline(text string) string {
 	return strings.Join(words, " ")
 }
 
-func (p *peer) require(origin proxy.Fingerprint, text, want string, lines ...string) {
+func (p *peer) require(origin fingerprint.Full, text, want string, lines ...string) {
 	p.t.Helper()
 	got := p.get(origin, text)
 	if outline(got) != want || slices.ContainsFunc(lines, func(line string) bool { return !strings.Contains(got, line) }) {
@@ -158,9 +158,9 @@ func TestPlaylistGoesOn(t *testing.T) {
 		"under new names from 0, at the same origin": func(p *peer) { p.require(a, playlist("x", 0, 10), "10 | x9") },
 		"under new names from 0, at a former origin": func(p *peer) {
 			p.require(b, playlist("b", 0, 1), "8 a8 a9 | b0")
-			p.require(proxy.Fingerprint{'c'}, playlist("c", 0, 1), "9 a9 | b0 | c0")
+			p.require(fingerprint.Full{'c'}, playlist("c", 0, 1), "9 a9 | b0 | c0")
 			p.dead = b
-			p.require(proxy.Fingerprint{'b', 2}, playlist("x", 0, 1), "11 | c0 | x0")
+			p.require(fingerprint.Full{'b', 2}, playlist("x", 0, 1), "11 | c0 | x0")
 		},
 		"while the stream is published": func(p *peer) {
 			p.request.Published = true
@@ -181,7 +181,7 @@ func TestPlaylistGoesOn(t *testing.T) {
 		},
 		"at the same origin": func(p *peer) { p.require(a, playlist("a", 0, 1), "10 | a0") },
 		"at an origin that has restarted with its files": func(p *peer) {
-			again := proxy.Fingerprint{'a', 2}
+			again := fingerprint.Full{'a', 2}
 			p.dead = a
 			p.require(again, playlist("a", 7, 10), "7 a7 a8 a9")
 			p.require(again, playlist("a", 0, 1), "10 | a0")
@@ -210,8 +210,8 @@ func TestPlaylistGoesOn(t *testing.T) {
 			const key = `#EXT-X-KEY:METHOD=AES-128,URI="k"`
 			p.require(b, head+key+"\n#EXTINF:2,\n#EXT-X-BYTERANGE:5@0\nb.ts\n#EXTINF:2,\n#EXT-X-BYTERANGE:7\nb.ts\n", "9 a9 | b b",
 				key+",IV=0x00000000000000000000000000000001\n#EXT-X-BYTERANGE:7@5\n")
-			p.require(proxy.Fingerprint{'c'}, head+"#EXT-X-MAP:URI=\"i\"\n#EXTINF:2,\nc0\n#EXTINF:2,\nc1\n", "11 b | c0 c1", key+"\n", "METHOD=NONE")
-			p.require(proxy.Fingerprint{'d'}, playlist("d", 0, 1), "14 | d0")
+			p.require(fingerprint.Full{'c'}, head+"#EXT-X-MAP:URI=\"i\"\n#EXTINF:2,\nc0\n#EXTINF:2,\nc1\n", "11 b | c0 c1", key+"\n", "METHOD=NONE")
+			p.require(fingerprint.Full{'d'}, playlist("d", 0, 1), "14 | d0")
 		},
 		"without the gaps that pad a new playlist": func(p *peer) {
 			gaps := head + strings.Repeat("#EXT-X-GAP\n#EXTINF:2,\ngap\n", 2)
@@ -303,7 +303,7 @@ func TestPeersAgreeOnTheNumbers(t *testing.T) {
 				if next > 0 {
 					text = playlist(fmt.Sprint("o", origin, "-"), max(0, next-4), next)
 				}
-				got := outline(peers[rapid.IntRange(0, 2).Draw(t, "peer")].get(proxy.Fingerprint{origin}, text))
+				got := outline(peers[rapid.IntRange(0, 2).Draw(t, "peer")].get(fingerprint.Full{origin}, text))
 				words := strings.Fields(strings.ReplaceAll(cmp.Or(got, "-1"), "|", ""))
 				first, _ := strconv.Atoi(words[0])
 				if first < sequence {
@@ -344,7 +344,7 @@ func FuzzContinue(f *testing.F) {
 		synctest.Test(t, func(t *testing.T) {
 			p := cluster(t, 1)[0]
 			for i, text := range []string{one, two, one, two, two, one} {
-				if got := p.get(proxy.Fingerprint{byte(1 + i/2%2)}, text); got != text && !strings.Contains(got, "#EXTM3U") {
+				if got := p.get(fingerprint.Full{byte(1 + i/2%2)}, text); got != text && !strings.Contains(got, "#EXTM3U") {
 					t.Fatalf("%q became %q", text, got)
 				}
 			}

@@ -1,11 +1,11 @@
 package continuity
 
-import "srsx/proxy"
+import "srsx/proxy/origin/fingerprint"
 
 // Cut returns a media playlist without the segments before a sequence number, or nil if none is left.
 // The others keep their numbers, keys and maps.
 func Cut(text string, from int) []byte {
-	w := parse(text, proxy.Fingerprint{})
+	w := parse(text, fingerprint.Full{})
 	if w == nil || from >= w.next() {
 		return nil
 	}

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"time"
 
-	"srsx/proxy"
+	"srsx/proxy/origin/fingerprint"
 )
 
 // Departure is a planned move of a playlist away from an origin. Until it ends, viewers get the last
@@ -22,14 +22,14 @@ type Departure struct {
 
 // Arrival says with which segment the next origin's run starts.
 type Arrival struct {
-	Origin   proxy.Fingerprint
+	Origin   fingerprint.Full
 	Sequence int           // in its own numbers
 	Duration time.Duration // of that segment if it was cut, else 0
 }
 
 // Leave starts a departure, which the caller must end. It returns nil if the playlist does not come
 // from that origin, or has left it before.
-func (t *Tracker) Leave(r Request, origin proxy.Fingerprint) *Departure {
+func (t *Tracker) Leave(r Request, origin fingerprint.Full) *Departure {
 	p := t.find(r.Playlist)
 	if p == nil {
 		return nil
@@ -92,7 +92,7 @@ func (p *playlist) awaitDeparture(ctx context.Context, r Request) *window {
 
 // Extend records a playlist of the origin that is being left. Each audience gets it whose segments
 // have the same URIs, since those hold no token of another viewer.
-func (t *Tracker) Extend(ctx context.Context, r Request, origin proxy.Fingerprint, text []byte) {
+func (t *Tracker) Extend(ctx context.Context, r Request, origin fingerprint.Full, text []byte) {
 	p := t.find(r.Playlist)
 	fresh := parse(string(text), origin)
 	if p == nil || fresh == nil {

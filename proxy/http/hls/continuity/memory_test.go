@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy"
 	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/origin/fingerprint"
 	"srsx/test/proxytest"
 )
 
@@ -24,7 +24,7 @@ func TestPaddedPlaylistsCountWithAllTheirMemory(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			tracker := continuity.New(continuity.Config{IsUp: func(proxy.Fingerprint) bool { return true }})
+			tracker := continuity.New(continuity.Config{IsUp: func(fingerprint.Full) bool { return true }})
 			proxytest.RetainsAtMost(t, 128<<20, tracker, func() {
 				for n := range 50 {
 					audience, text := textOf(n)

@@ -7,16 +7,16 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/origin/fingerprint"
 )
 
 // numbering maps the sequence numbers of a playlist's present run to those that players see. A
 // run is what one origin writes until the stream moves or starts again. All viewers and all
 // peers share it.
 type numbering struct {
-	Run    int               `json:"run"` // 0: the first, whose numbers stay as they are
-	Origin proxy.Fingerprint `json:"origin"`
-	Server lb.OriginID       `json:"server"` // of Origin; it stays when that restarts
+	Run    int              `json:"run"` // 0: the first, whose numbers stay as they are
+	Origin fingerprint.Full `json:"origin"`
+	Server lb.OriginID      `json:"server"` // of Origin; it stays when that restarts
 	// Relayed is true if Origin is a peer. All peers use the same numbers.
 	Relayed bool `json:"relayed"`
 
@@ -37,10 +37,10 @@ type numbering struct {
 // formerRun is where an origin was left. It may still list those segments when the stream
 // comes back, or when it has restarted.
 type formerRun struct {
-	Origin proxy.Fingerprint `json:"origin"`
-	Server lb.OriginID       `json:"server"`
-	Next   int               `json:"next"`           // in its own numbers
-	Last   string            `json:"last,omitempty"` // name of the segment before Next, if it is known
+	Origin fingerprint.Full `json:"origin"`
+	Server lb.OriginID      `json:"server"`
+	Next   int              `json:"next"`           // in its own numbers
+	Last   string           `json:"last,omitempty"` // name of the segment before Next, if it is known
 }
 
 // isAhead reports whether n knows more than other.
@@ -74,7 +74,7 @@ func (p *playlist) firstOfRun(w, before *window, server lb.OriginID) int {
 }
 
 // restart begins a run with an origin's segment. before is the last window of the present run, or nil.
-func (n *numbering) restart(origin proxy.Fingerprint, first int, before *window) {
+func (n *numbering) restart(origin fingerprint.Full, first int, before *window) {
 	*n = numbering{
 		Run: n.Run + 1, Origin: origin, Start: n.Next, Offset: n.Next - first, Next: n.Next,
 		FirstDiscontinuity: n.LastDiscontinuity + 1, LastDiscontinuity: n.LastDiscontinuity + 1,
@@ -137,7 +137,7 @@ func (n *numbering) renumber(w *window) {
 
 // join prepends the segments of the previous window that players still need: those that a delta
 // update skips, and those of former runs until the new origin has filled its playlist.
-func (n *numbering) join(before, w *window, isUp func(proxy.Fingerprint) bool) {
+func (n *numbering) join(before, w *window, isUp func(fingerprint.Full) bool) {
 	if n.Run > 0 {
 		w.Target = max(w.Target, before.Target)
 		w.Version = max(w.Version, before.Version)

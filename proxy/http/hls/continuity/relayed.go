@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"srsx/proxy"
+	"srsx/proxy/origin/fingerprint"
 )
 
 // The parameters that a peer adds to each URI. An edge reads them in the playlists of its upstream.
@@ -21,7 +21,7 @@ func (v *view) isRelayed() bool { return strings.Contains(v.last().URI, hintPara
 func (s segment) isRenumbered() bool { return strings.Contains(s.URI, runParameter) }
 
 // writer returns the origin in the hint of a relayed segment, or the zero value.
-func (s segment) writer() (origin proxy.Fingerprint) {
+func (s segment) writer() (origin fingerprint.Full) {
 	_, hint, _ := strings.Cut(s.URI, hintParameter)
 	head, _ := base64.RawURLEncoding.DecodeString(hint) // it stops at the next parameter
 	if len(head) > len(origin) {

@@ -7,14 +7,14 @@ import (
 	"slices"
 	"strings"
 
-	"srsx/proxy"
 	"srsx/proxy/media/m3u8"
+	"srsx/proxy/origin/fingerprint"
 )
 
 // Section is a range of lines in a playlist whose URIs lead to one origin.
 type Section struct {
 	Text   []byte
-	Origin proxy.Fingerprint
+	Origin fingerprint.Full
 	// Run counts how often the stream had started again; 0: never. Each run uses the same
 	// names, so the URIs need it to keep caches from mixing them up.
 	Run int

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"srsx/proxy"
 	"srsx/proxy/media/m3u8"
+	"srsx/proxy/origin/fingerprint"
 )
 
 // window is a media playlist at one moment (RFC 8216 section 4.3). It does not change once it
@@ -27,8 +27,8 @@ type window struct {
 type segment struct {
 	m3u8.Segment
 
-	Origin proxy.Fingerprint `json:"origin"`
-	Run    int               `json:"run"`
+	Origin fingerprint.Full `json:"origin"`
+	Run    int              `json:"run"`
 }
 
 func (w *window) first() int    { return w.Segments[0].Sequence }
@@ -86,7 +86,7 @@ func (w *window) size() int {
 const maxWindow = 40 << 20
 
 // parse returns nil for a text that is no media playlist, has no segment or is out of bounds.
-func parse(text string, origin proxy.Fingerprint) *window {
+func parse(text string, origin fingerprint.Full) *window {
 	m := m3u8.Parse(text)
 	if m.Target == 0 || len(m.Segments) == 0 {
 		return nil

@@ -1,0 +1,78 @@
+package proxy
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"srsx/lb"
+)
+
+// Admission decides which clients may publish and play. It runs before a stream is placed.
+type Admission interface {
+	// Decides reports whether Admit may refuse publishers, or else players.
+	Decides(publish bool) bool
+	// Admit returns nil, or an error that wraps [ErrForbidden] or [ErrNoDecision]. confirmed is
+	// false if the client passes unchecked.
+	Admit(ctx context.Context, id uint64, r Request) (confirmed bool, err error)
+	// Left is called once when an admitted session ends. It must not block.
+	Left(id uint64, r Request, used Usage)
+}
+
+// Usage is what a session has used when it ends.
+type Usage struct {
+	BytesIn  int64 // of media, from a publisher
+	BytesOut int64 // of media, to a player
+	Duration time.Duration
+}
+
+// Grant says why a client was admitted. It holds no secret. Its JSON form is part of the API, and of the
+// messages between peers and in a hot restart. The zero value means that the reason is not known: an earlier
+// release has admitted the client, or a peer that has since died.
+type Grant struct {
+	By     Basis     `json:"by,omitempty"`
+	Stream lb.Stream `json:"-"`                // a message has it beside the grant
+	Rule   int       `json:"rule,omitempty"`   // that decided on the stream, from 1 in the list of that time
+	KeyID  string    `json:"key_id,omitempty"` // of a stream key
+	Token  string    `json:"token,omitempty"`  // digest of the API token of an event stream or a preview, or the start of that
+	Until  time.Time `json:"until,omitzero"`   // when it stops admitting new clients; zero: never
+}
+
+// Basis is a way to be admitted.
+type Basis string
+
+// The ways to be admitted.
+const (
+	ByDefault   Basis = "default"    // nothing guards the stream
+	ByRule      Basis = "rule"       // it admits the client's network, or all clients
+	ByRuleKey   Basis = "rule key"   // one of a rule's keys
+	BySignature Basis = "signature"  // a signed address
+	ByStreamKey Basis = "stream key" // see package streamkey
+	ByHook      Basis = "hook"       // only a hook has authenticated the client
+	ByPreview   Basis = "preview"    // it needs no consent of the hooks
+	ByToken     Basis = "token"      // a caller of the system API
+	ByEdge      Basis = "edge"       // a pull whose edge checks its own viewers
+	ByLink      Basis = "link"       // from an HLS playlist
+	ByChannel   Basis = "channel"    // the configuration has this input or output
+)
+
+// IsAuthenticated reports whether the client has proved more than its address.
+func (g Grant) IsAuthenticated() bool { return g.By != "" && g.By != ByDefault && g.By != ByRule }
+
+// Describe completes the words "admitted by".
+func (g Grant) Describe() string {
+	switch {
+	case g.By == ByDefault:
+		return "default, since no rule or stream key guards the stream"
+	case g.By == ByStreamKey:
+		return "stream key " + g.KeyID
+	case g.By == ByRule:
+		return fmt.Sprintf("rule %d", g.Rule)
+	case g.By == ByRuleKey:
+		return fmt.Sprintf("a key of rule %d", g.Rule)
+	case g.Rule > 0:
+		return fmt.Sprintf("%s, under rule %d", g.By, g.Rule)
+	default:
+		return string(g.By)
+	}
+}

@@ -1,0 +1,115 @@
+package proxy
+
+import (
+	"net/netip"
+	"sync"
+	"time"
+
+	"srsx/lb"
+)
+
+// ChannelKind is the [Request.Kind] of a channel's own sessions.
+const ChannelKind = "channel"
+
+// Request asks to publish or play a stream.
+type Request struct {
+	Spelling
+
+	Stream   lb.Stream
+	Protocol lb.Protocol // the origin must serve it
+	Kind     string      // for logs and metrics: rtmp, flv, ts, mp3, aac, hls, whip, whep, srt, pull
+	Publish  bool
+	Client   netip.AddrPort // the real client, behind PROXY protocol or a trusted header
+	// Shared means that another session of this peer fetches the stream and holds its placement.
+	// This session has no origin.
+	Shared bool
+	// Movable means that the protocol uses the session's [Follower]. Other sessions are canceled
+	// when their stream leaves their origin.
+	Movable bool
+	// Primary keeps a player off the stream's further copies, as HLS needs.
+	Primary bool
+	// Indirect means that the player will connect through another peer; see [lb.Want].
+	Indirect bool
+	// Origin, if not empty, is the copy that the client is connected to already.
+	Origin lb.OriginID
+	// MaxWait, if not 0, shortens the place timeout for clients that give up sooner.
+	MaxWait time.Duration
+	// Connected is when the client connected, for traces; zero: just now.
+	Connected time.Time
+	// Slot, if not nil, makes the limits count this session and the others with that slot as one.
+	Slot *Slot
+
+	// What the client says of itself, for the log and the hooks.
+	UserAgent UserAgent
+	Viewer    string // its id; default: the one in Query
+
+	// Details for [Admission].
+	Host  string // without port
+	Query string // raw, without the question mark; may hold secrets, so never log it
+	Page  string // URL of the page that embeds the player
+	// TcURL is the tcUrl that SRS would give its hooks: for RTMP the client's own, with port and
+	// query. Empty: the hooks get one made of Host and the app. Never log it.
+	TcURL string
+	// Bearer is the token of the header "Authorization: Bearer". Never log it.
+	Bearer string
+	// KeyID names the stream key whose secret the protocol has verified and removed from the request. For
+	// [Admission] it is the key that has admitted the client.
+	KeyID string
+	// Login is what a publisher shows the origin besides Query, such as a password. Never log it.
+	Login string
+	// Admitted skips [Admission] for Stream: the client has proved that a peer admitted it, or the
+	// session is a pull whose viewers are checked separately.
+	Admitted bool
+	// Resumes is the grant of an admitted client whose session began at another peer or before a restart.
+	Resumes *Grant
+	// NeverPublished tells [Admission.Left] that the origin refused this publisher, so no stream ends.
+	NeverPublished bool
+	// Continues tells [Admission.Admit] that the client was admitted in an earlier session, so only
+	// its end is reported.
+	Continues bool
+	// FromPeer means that the client says it is another peer, which counts its viewers itself. It is no proof.
+	FromPeer bool
+}
+
+// Direction returns "publish" or "play", as metrics and traces name it.
+func (r Request) Direction() string {
+	if r.Publish {
+		return "publish"
+	}
+	return "play"
+}
+
+// Slot is one place within the limits on sessions, which several sessions of one address share. A nil
+// Slot is shared with none. It is safe for concurrent use.
+type Slot struct {
+	mu    sync.Mutex
+	users int // guarded by mu
+}
+
+// Enter adds a session. The first one calls acquire, and is not added if that fails.
+func (s *Slot) Enter(acquire func() error) error {
+	if s == nil {
+		return acquire()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.users == 0 {
+		err := acquire()
+		if err != nil {
+			return err
+		}
+	}
+	s.users++
+	return nil
+}
+
+// Leave removes a session, and reports whether it was the last, which must release the place.
+func (s *Slot) Leave() (wasLast bool) {
+	if s == nil {
+		return true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.users--
+	return s.users == 0
+}
