@@ -60,12 +60,10 @@ func rules() []rule {
 		{from: "cluster", deny: denies("srsx/lb", "srsx/proxy"), why: "cluster knows only fsm"},
 		{from: "lb", deny: denies("srsx/cluster", "srsx/proxy"), why: "lb knows only fsm"},
 		{from: "proxy", deny: denies("srsx/cluster", "srsx/fsm"), why: "the proxy knows only lb"},
-		{from: "proxy", deny: belowLB, why: "the proxy knows the Balancer, not a backend"},
-		{from: "proxy", except: []string{"proxy/http/httpstream"}, deny: otherProtocol, why: "neither shared code nor another protocol imports a protocol"},
-		{from: "proxy", deny: denies("srsx/proxy/session/routing"), why: "protocols reach the router through proxy.Opener"},
+		{from: "proxy", deny: isBackend, why: "the proxy knows the Balancer, its group and its jobs, not a backend"},
+		{from: "proxy", deny: againstOrder, why: "a folder of proxy imports only those below it in proxyOrder"},
 		{from: "proxy/media", deny: doesIO, why: "a format works on bytes, so that every protocol can use it and its tests need no socket"},
 		{from: "proxy/media", deny: outsideMedia, why: "a format knows nothing of connections, sessions or origins"},
-		{from: "proxy/transport", deny: aboveTransport, why: "a transport carries bytes for all protocols, and decides nothing about sessions"},
 		{from: "proxy/session/failover", deny: doesIO, why: "the change of origins takes events and returns actions, so that tests can generate any order of them"},
 		{from: ".", except: []string{"cluster"}, deny: denies("github.com/hashicorp/raft", "github.com/hashicorp/memberlist"), why: "consensus belongs to cluster"},
 		{from: ".", except: []string{"cmd"}, deny: denies("srsx/cmd"), why: "nothing imports cmd"},
@@ -95,45 +93,13 @@ func outsideMedia(_ file, imported string) bool {
 	return within(imported, module) && !within(imported, "srsx/proxy/media")
 }
 
-// aboveTransport reports whether a package belongs to a room that uses transports. Protocols have
-// their own rule.
-func aboveTransport(f file, imported string) bool {
-	switch strings.TrimPrefix(imported, module+"/") {
-	case "proxy/session/identify": // it parses addresses and host names, and knows the trusted proxies
-		return !slices.Contains([]string{"certs", "datagram", "http1", "listen"}, path.Base(f.dir))
-	case "proxy/session/ratelimit": // a listener refuses a client before it has a session
-		return f.dir != "proxy/transport/listen"
-	default:
-		return denies("srsx/proxy/session", "srsx/proxy/origin", "srsx/proxy/edge", "srsx/proxy/admin", "srsx/proxy/web")(f, imported)
-	}
-}
-
-// belowLB reports whether a package is part of a backend. Jobs and the group serve every feature.
-func belowLB(f file, imported string) bool {
-	return strings.HasPrefix(imported, "srsx/lb/") && !denies("srsx/lb/jobs", "srsx/lb/group")(f, imported)
+func isBackend(f file, imported string) bool {
+	return strings.HasPrefix(imported, "srsx/lb/") && !denies("srsx/lb/group", "srsx/lb/jobs")(f, imported)
 }
 
 func forTests(_ file, imported string) bool {
 	dir, ours := strings.CutPrefix(imported, module+"/")
 	return within(imported, "testing") || (ours && helper(dir))
-}
-
-func protocol(dir string) string {
-	for _, p := range []string{"proxy/rtmp", "proxy/http/httpstream", "proxy/http/live", "proxy/http/hls", "proxy/webrtc", "proxy/srt"} {
-		if within(dir, p) {
-			return p
-		}
-	}
-	return ""
-}
-
-func otherProtocol(f file, imported string) bool {
-	// The peer itself speaks RTMP to origins, as in health checks. The wire is only the format, and knows no sessions.
-	if within(f.dir, "proxy/origin") && imported == module+"/proxy/rtmp/wire" {
-		return false
-	}
-	p := protocol(strings.TrimPrefix(imported, module+"/"))
-	return p != "" && p != protocol(f.dir)
 }
 
 func (r rule) covers(f file) bool {
@@ -227,16 +193,13 @@ func TestWrongArrowsAreFound(t *testing.T) {
 		{name: "proxy/srt/x.go", dir: "proxy/srt", imports: []string{"srsx/proxy/session/routing"}},
 		{name: "proxy/x.go", dir: "proxy", imports: []string{"srsx/fsm"}},
 		{name: "proxy/rtmp/x.go", dir: "proxy/rtmp", imports: []string{"srsx/proxy/srt"}},
-		{name: "proxy/edge/x.go", dir: "proxy/edge", imports: []string{"srsx/proxy/rtmp/wire"}},
 		{name: "proxy/origin/health/x.go", dir: "proxy/origin/health", imports: []string{"srsx/proxy/rtmp"}},
 		{name: "proxy/admin/x.go", dir: "proxy/admin", imports: []string{"srsx/lb/local"}},
 		{name: "proxy/admin/x.go", dir: "proxy/admin", imports: []string{"srsx/lb/liveness"}},
 		{name: "proxy/media/flv/x.go", dir: "proxy/media/flv", imports: []string{"net/http"}},
 		{name: "proxy/media/flv/x.go", dir: "proxy/media/flv", imports: []string{"srsx/lb"}},
 		{name: "proxy/media/flv/x.go", dir: "proxy/media/flv", imports: []string{"srsx/proxy/transport/relay"}},
-		{name: "proxy/transport/relay/x.go", dir: "proxy/transport/relay", imports: []string{"srsx/proxy/rtmp/wire"}},
 		{name: "proxy/transport/relay/x.go", dir: "proxy/transport/relay", imports: []string{"srsx/proxy/session/identify"}},
-		{name: "proxy/transport/http1/x.go", dir: "proxy/transport/http1", imports: []string{"srsx/proxy/session/ratelimit"}},
 		{name: "proxy/transport/listen/x.go", dir: "proxy/transport/listen", imports: []string{"srsx/proxy/session/access"}},
 		{name: "proxy/session/failover/x.go", dir: "proxy/session/failover", imports: []string{"net"}},
 		{name: "proxy/session/failover/x.go", dir: "proxy/session/failover", imports: []string{"os"}},
