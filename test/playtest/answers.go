@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"slices"
 	"strings"
 	"time"
 
@@ -58,4 +59,9 @@ func LocalAddr(r *http.Request) string {
 func LastLine(text string) string {
 	lines := strings.Split(strings.TrimSpace(text), "\n")
 	return lines[len(lines)-1]
+}
+
+// URIs returns the lines of a playlist that are URIs.
+func URIs(text string) []string {
+	return slices.DeleteFunc(strings.Fields(text), func(line string) bool { return line[0] == '#' })
 }

@@ -279,3 +279,9 @@ func Ask(t *testing.T, conn net.Conn, in *bufio.Reader, path string) (status int
 	}
 	return response.StatusCode, string(text)
 }
+
+// AsEdge makes a peer an edge that can fetch from another peer of the test.
+func AsEdge(c *httpstream.Config) {
+	c.NodeID = "edge"
+	Caching(c)
+}

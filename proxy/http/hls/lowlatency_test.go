@@ -338,3 +338,34 @@ func TestForeignHintIsIgnored(t *testing.T) {
 		}
 	}
 }
+
+func TestBlockingReloadsAreCoalesced(t *testing.T) {
+	t.Parallel()
+	origin := lowLatency(t)
+	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Change: playtest.Caching})
+	playlist := variant(t, p)
+	media := reloadPlaylist(t, p, playlist, "")
+	next := media.MediaSequence + len(media.Segments) + 1
+	reload := fmt.Sprintf("&_HLS_msn=%d&_HLS_part=2", next)
+	before := len(origin.Seen("http"))
+	var watching sync.WaitGroup
+	for range 50 {
+		watching.Go(func() {
+			media := reloadPlaylist(t, p, playlist, reload)
+			if last := media.MediaSequence + len(media.Segments); last < next || (last == next && len(media.Parts) < 3) {
+				t.Errorf("playlist ends with segment %d and %d parts; want part 2 of %d", last, len(media.Parts), next)
+			}
+		})
+	}
+	watching.Wait()
+	if n := len(origin.Seen("http")) - before; n > 2 {
+		t.Errorf("50 viewers that wait for one version asked upstream %d times", n)
+	}
+	if response, _ := p.Do(t, http.MethodGet, playlist+"&_HLS_msn=100000"); response.StatusCode != http.StatusBadRequest {
+		t.Errorf("reload of a far future: status %d; want 400", response.StatusCode)
+	}
+	delta := reloadPlaylist(t, p, playlist, "&_HLS_skip=YES")
+	if whole := reloadPlaylist(t, p, playlist, ""); whole.ServerControl.CanSkipUntil != nil && len(whole.Segments) > 6 && delta.Skip == nil {
+		t.Errorf("a delta of %d segments skips none", len(whole.Segments))
+	}
+}

@@ -102,11 +102,6 @@ func hasSession(p *playtest.Peer, kind, name string) bool {
 	return false
 }
 
-// uris returns the lines of a playlist that are URIs.
-func uris(text string) []string {
-	return slices.DeleteFunc(strings.Fields(text), func(line string) bool { return line[0] == '#' })
-}
-
 // lastSegment follows a playlist in /live to the body of its newest segment.
 func lastSegment(t *testing.T, p *playtest.Peer, playlist string) string {
 	t.Helper()
@@ -138,7 +133,7 @@ func TestRenditionsComeFromTheirOwnOrigins(t *testing.T) {
 		t.Helper()
 		publishAt(t, inner, "cam_low", stores[0])
 		publishAt(t, inner, "cam_high", stores[1])
-		links := uris(p.Read(t, "/live/cam.m3u8"))
+		links := playtest.URIs(p.Read(t, "/live/cam.m3u8"))
 		for i, want := range []string{"low", "high"} {
 			if got := lastSegment(t, p, links[i]); got != want {
 				t.Errorf("%s leads to %q; want %q", links[i], got, want)
@@ -176,7 +171,7 @@ func TestRenditionKeepsARuleOfItsOwn(t *testing.T) {
 	publishAt(t, p, "cam_low", stores[0])
 	publishAt(t, p, "cam_high", stores[1])
 	for key, want := range map[string][]int{"basic": {200, 403}, "premium": {200, 200}} {
-		for i, link := range uris(p.Read(t, "/live/cam.m3u8?key="+key)) {
+		for i, link := range playtest.URIs(p.Read(t, "/live/cam.m3u8?key="+key)) {
 			if response, _ := p.Do(t, http.MethodGet, "/live/"+link); response.StatusCode != want[i] {
 				t.Errorf("%s: status %d; want %d", link, response.StatusCode, want[i])
 			}
@@ -202,7 +197,7 @@ func TestPlaylistsWithoutAPublisherAreFound(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		links := uris(p.Read(t, "/live/cam.m3u8"))
+		links := playtest.URIs(p.Read(t, "/live/cam.m3u8"))
 		for i, name := range []string{"low", "high"} {
 			if got := lastSegment(t, p, links[i]); got != name {
 				t.Errorf("%s leads to %q; want %q", links[i], got, name)

@@ -1,194 +1,108 @@
 // Package hls serves HLS playlists and the files that they list.
 //
-// Every request takes the same path:
+// Every request takes the same four steps. Each has a folder, and this package only connects them:
 //
-//  1. [Server.Route] identifies its stream, by a signed hint or by its name (identify.go).
-//  2. It joins the viewer's session (session.go, viewer.go) and is authorized (access.go).
-//  3. A proxy fetches the file from the origin (origin.go, playlist.go). An edge reads it from
-//     the cache (edge.go), which one pull fills for all viewers (pull.go, pullplaylist.go).
-//  4. A playlist is renumbered if its stream has moved (move.go), and gets hints (rewrite.go).
+//  1. route identifies its stream, by a signed hint or by its name.
+//  2. admit joins it to the viewer's session (admit/session) and authorizes it.
+//  3. fetch gets the file from an origin. A proxy does so for each request (fetch/relay). An edge
+//     reads it from a cache, which one pull fills for all viewers (fetch/cached).
+//  4. rewrite puts hints into a playlist, after continuity has renumbered it if its stream has moved.
 //
 // An edge without rules and hooks does step 2 after the lookup, so that a missing file costs no session.
-// Sessions follow their stream to other origins (follow.go). In a planned move, a handoff joins the
-// segments of both origins (handoff.go). A rendition may be a stream at another origin (rendition.go), and a
-// file without a publisher is searched for (locate.go). Kinds of origins name their playlists differently, so
-// new viewers are redirected (layout.go), and connected ones get a substitute (substitute.go).
+// In a planned move, handoff joins the segments of both origins. All steps share the parts of a URI
+// (link) and the limits of a playlist (playlist).
 package hls
 
 import (
-	"bufio"
-	"cmp"
-	"context"
-	"hash/maphash"
-	"sync"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/sync/semaphore"
-
-	"srsx/lb"
-	"srsx/proxy"
-	"srsx/proxy/channel/channelview"
 	"srsx/proxy/edge"
-	"srsx/proxy/http/hls/cache"
+	"srsx/proxy/http/hls/admit"
+	"srsx/proxy/http/hls/admit/session"
 	"srsx/proxy/http/hls/continuity"
-	"srsx/proxy/origin/advice"
-	"srsx/proxy/origin/fingerprint"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/viewerid"
-	"srsx/proxy/transport/http1"
+	"srsx/proxy/http/hls/fetch"
+	"srsx/proxy/http/hls/fetch/cached"
+	"srsx/proxy/http/hls/fetch/cached/cache"
+	"srsx/proxy/http/hls/fetch/relay"
+	"srsx/proxy/http/hls/handoff"
+	"srsx/proxy/http/hls/route"
 )
-
-// Finder looks up placements and origins without placing a stream.
-type Finder interface {
-	fingerprint.Origins
-	Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool)
-	History(s lb.Stream) []lb.Event
-	Explain(ctx context.Context, w lb.Want) (lb.Explanation, error)
-}
-
-// Config configures a [Server]. Opener, Finder, Client, CORS and HintKey are required.
-type Config struct {
-	Opener  proxy.Opener
-	Finder  Finder
-	VHosts  identify.VHosts
-	Client  *http1.Client
-	CORS    *http1.CORS
-	HintKey func() HintKey // may change when the peer joins its cluster
-	// Authorize decides on requests beyond what their session was admitted for; nil allows them.
-	Authorize func(context.Context, proxy.Request) error
-	Rules     Rules           // may be nil
-	Adviser   *advice.Adviser // may be nil
-	// Guarded reports whether viewers need permission. Default: they do not.
-	Guarded func() bool
-	// Audience says which viewers may play a stream while Guarded is true. Default: [access.Admitted].
-	Audience func(lb.Stream) access.Audience
-	// IsStarting reports whether a stream has just been started for its viewers. Optional.
-	IsStarting func(lb.Stream) bool
-	// Visit returns the visit of a channel on demand at an origin that keeps old segments; see leftovers.go. Optional.
-	Visit func(lb.Stream, lb.Origin) channelview.Visit
-	// AskPeers reaches the other peers that fetch from origins; see [continuity.Config].
-	AskPeers continuity.AskPeers
-	ViewerID viewerid.Parameter // default: viewers have no id
-	HoldTime time.Duration      // least life of a session after its last request; default 30 s
-
-	Cache         int64        // bytes; 0: each request goes to the origin
-	CacheDir      string       // for long segments; default: memory
-	Upstream      proxy.Opener // opens the sessions that fill the cache; default: Opener
-	UpstreamQuery string       // sent by those sessions; default: the first viewer's query
-	Metrics       *Metrics
-}
 
 // Server serves HLS. Call Sweep regularly, and Close at the end.
 type Server struct {
-	config    Config
-	viewers   *sessionTable
-	seed      maphash.Seed         // for the marks of viewers
-	pulls     *sessionTable        // one for each stream: at an edge, and for renditions at a proxy
-	cache     *cache.Cache[*entry] // nil at a proxy
+	streams   *route.Streams
+	sessions  *session.Registry
+	gate      *admit.Gate
+	relay     *relay.Server
+	cached    *cached.Server // nil at a proxy
 	playlists *continuity.Tracker
-	origins   fingerprint.Index
-	saved     savedSegments
-	ctx       context.Context //nolint:containedctx // of handoffs, which outlive requests and sessions
-	cancel    context.CancelFunc
-
-	playlistLocator, fileLocator *locator
-
-	locks     *lru.Cache[fileKey, *resource] // by folder; see login.go
-	secrets   *lru.Cache[fileKey, string]    // see originsession.go
-	leftovers *lru.Cache[fileKey, leftovers] // by playlist and visit
-
-	substitutes *lru.Cache[fileKey, playlistLink] // see substituteKey
-
-	readers    sync.Pool           // of *bufio.Reader with maxLine bytes
-	longMemory *semaphore.Weighted // see maxLongMemory
+	handoffs  *handoff.Manager
 }
 
 // NewServer returns a server.
 func NewServer(config Config) *Server {
-	if config.Metrics == nil {
-		config.Metrics = NewMetrics(prometheus.NewRegistry())
+	config.setDefaults()
+
+	s := &Server{}
+	s.streams = &route.Streams{
+		Finder: config.Finder, VHosts: config.VHosts, HintKey: config.HintKey, Guarded: config.Guarded, IsEdge: config.Cache > 0,
 	}
-	if config.Guarded == nil {
-		config.Guarded = func() bool { return false }
+	s.playlists = continuity.New(continuity.Config{Hold: config.HoldTime, IsUp: s.streams.IsUp, AskPeers: config.AskPeers})
+
+	fetcher := fetch.New(fetch.Config{
+		Streams: s.streams, Client: config.Client, Playlists: s.playlists,
+		Adviser: config.Adviser, IsStarting: config.IsStarting, Visit: config.Visit,
+	})
+	s.handoffs = handoff.New(handoff.Config{Streams: s.streams, Fetcher: fetcher, Client: config.Client, Playlists: s.playlists})
+
+	s.sessions = session.NewRegistry(session.Config{
+		Streams: s.streams, Upstream: config.Upstream, Hold: config.HoldTime, OnMove: s.handoffs.Start,
+	})
+	s.gate = &admit.Gate{
+		Streams: s.streams, Sessions: s.sessions, Opener: config.Opener, CORS: config.CORS,
+		Authorize: config.Authorize, Rules: config.Rules, Audience: config.Audience, ViewerID: config.ViewerID,
 	}
-	if config.Audience == nil {
-		config.Audience = func(lb.Stream) access.Audience { return access.Admitted }
-	}
-	if config.Upstream == nil {
-		config.Upstream = config.Opener
-	}
-	if config.UpstreamQuery == edge.ViewersQuery {
-		config.UpstreamQuery = ""
-	}
-	hold := cmp.Or(config.HoldTime, 30*time.Second)
-	s := &Server{
-		config: config, viewers: newSessionTable(hold), pulls: newSessionTable(hold),
-		seed:       maphash.MakeSeed(),
-		longMemory: semaphore.NewWeighted(maxLongMemory), playlistLocator: newLocator(), fileLocator: newLocator(),
-	}
-	s.locks, _ = lru.New[fileKey, *resource](maxLocked) // these fail only without a size
-	s.secrets, _ = lru.New[fileKey, string](maxOriginSessions)
-	s.substitutes, _ = lru.New[fileKey, playlistLink](maxOriginSessions)
-	s.leftovers, _ = lru.New[fileKey, leftovers](maxLeftovers)
-	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.saved.byKey = make(map[savedKey]savedSegment)
-	s.watch(s.pulls)
-	if config.Cache <= 0 {
-		s.watch(s.viewers)
-	}
-	s.readers.New = func() any { return bufio.NewReaderSize(nil, maxLine) }
-	s.playlists = continuity.New(continuity.Config{Hold: hold, IsUp: s.isUp, AskPeers: config.AskPeers})
-	if config.Cache > 0 {
-		s.cache = cache.New[*entry](cache.Config{Size: config.Cache, Dir: config.CacheDir})
-		config.Metrics.cache.Store(s.cache)
+
+	s.relay = relay.New(relay.Config{
+		Streams: s.streams, Sessions: s.sessions, Gate: s.gate, Fetcher: fetcher, Handoffs: s.handoffs,
+		Playlists: s.playlists, Client: config.Client, CORS: config.CORS,
+	})
+	if s.streams.IsEdge {
+		s.cached = cached.New(cached.Config{
+			Streams: s.streams, Sessions: s.sessions, Gate: s.gate, Fetcher: fetcher, Handoffs: s.handoffs,
+			Playlists: s.playlists, Client: config.Client, CORS: config.CORS, Metrics: config.Metrics,
+			Cache: cache.Config{Size: config.Cache, Dir: config.CacheDir}, UpstreamQuery: config.UpstreamQuery,
+		})
 	}
 	return s
 }
 
 // Sweep ends expired sessions and forgets unused playlists.
 func (s *Server) Sweep(now time.Time) {
-	s.viewers.sweep(now)
-	s.pulls.sweep(now)
+	s.sessions.Sweep(now)
 	s.playlists.Sweep(now)
-	s.saved.sweep(now)
+	s.handoffs.Sweep(now)
 }
 
 // Close ends all sessions and frees the cache. No request may be running.
 func (s *Server) Close() {
-	s.cancel()
-	if s.cache != nil {
-		s.cache.Close()
+	s.handoffs.Close()
+	if s.cached != nil {
+		s.cached.Close()
 	}
-	s.viewers.close()
-	s.pulls.close()
+	s.sessions.Close()
 }
 
 // Playlists returns the tracker that renumbers playlists when their streams move.
 func (s *Server) Playlists() *continuity.Tracker { return s.playlists }
 
 // HasViewers reports whether any viewer has a session.
-func (s *Server) HasViewers() bool { return len(s.viewers.all()) > 0 }
+func (s *Server) HasViewers() bool { return s.sessions.HasViewers() }
 
 // Pulls lists the streams that fill the cache.
-func (s *Server) Pulls() (infos []edge.PullInfo) {
-	pulls := s.pulls.all()
-	if len(pulls) == 0 || s.cache == nil {
+func (s *Server) Pulls() []edge.PullInfo {
+	if s.cached == nil {
 		return nil
 	}
-	viewers := make(map[lb.Stream]int)
-	for _, viewer := range s.viewers.all() {
-		viewers[viewer.key.stream]++
-	}
-	sizes := cache.Costs(s.cache, func(e *entry) lb.Stream { return e.stream })
-	for _, pull := range pulls {
-		stream := pull.key.stream
-		infos = append(infos, edge.PullInfo{
-			Stream: stream, Kind: "hls", Started: pull.started, Buffer: sizes[stream],
-			Viewers: viewers[stream], Joined: max(int(pull.joined.Load()), viewers[stream], 1),
-		})
-	}
-	return infos
+	return s.cached.Pulls()
 }

@@ -163,18 +163,13 @@ func TestRuleOfAStreamGuardsItsRecordings(t *testing.T) {
 		})
 }
 
-func asEdge(c *httpstream.Config) {
-	c.NodeID = "edge"
-	playtest.Caching(c)
-}
-
 func TestEdgeServesSegmentsThatAnotherHasListed(t *testing.T) {
 	t.Parallel()
 	origin := startStore(t, "/live/cam.m3u8", playtest.Listing("cam-1.ts"), "/live/cam-1.ts", "media", "/live/cam/video-7.m4s", "dash")
 	with := playtest.Setup{Origins: []*origintest.Origin{origin.Origin}}
 	with.Upstream = playtest.StartWith(t, with)
 	publishAt(t, with.Upstream, "cam", origin)
-	with.Change = asEdge
+	with.Change = playtest.AsEdge
 	listed := "/live/" + playtest.LastLine(playtest.StartWith(t, with).Read(t, "/live/cam.m3u8"))
 	for file, want := range map[string]string{listed: "media", "/live/cam/video-7.m4s": "dash"} {
 		cold := playtest.StartWith(t, with)

@@ -1,0 +1,173 @@
+package admit
+
+import (
+	"crypto/hmac"
+	"slices"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/http/hls/admit/session"
+	"srsx/proxy/http/hls/link/filename"
+	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/http/hls/route"
+	"srsx/proxy/session/identify"
+)
+
+// A session covers an address and a stream, and a hint covers a folder. Both are too coarse for
+// access: viewers share addresses, and streams share folders. So a request passes in one of two ways:
+//
+//   - Its link shows that a playlist of its stream lists the file. The link is signed over the path,
+//     so only the vhost is left to check.
+//   - The rules and hooks allow every stream that the file may belong to by its name.
+
+// checkAccess authorizes what a request asks beyond its session.
+func (r *Viewer) checkAccess() error {
+	err := r.checkLink()
+	if err != nil {
+		return err
+	}
+	if r.isLinked() {
+		return r.checkVHosts()
+	}
+	play := r.PlayByName()
+	if r.IsPlaylist && play.Stream == r.Stream && r.wasRedirected() {
+		play.Admitted = true // its other readings are still checked
+	}
+	if !r.IsPlaylist && play.Stream == r.Stream && r.isCoveredBySession() {
+		play.Admitted = true
+		play.Forms = route.WithoutName(play.Forms, r.URL.Path) // it changes with each segment; see CheckUnsized
+		if len(play.Aliases)+len(play.Forms) == 0 && play.Unclear == nil {
+			return nil
+		}
+	}
+	return r.authorize(play)
+}
+
+// isLinked reports whether the request's hint is for this very file or series.
+func (r *Viewer) isLinked() bool {
+	switch {
+	case !r.Hinted:
+		return false
+	case r.predatesGuard() && !r.mayUseSession(), r.predatesRevocation():
+		return false
+	case r.isListed(), filename.IsOwnFile(r.Stream, r.URL.Path):
+		return true
+	default:
+		return r.Hint.Opens(r.URL.Path) && r.PlayByName().Stream == r.Stream
+	}
+}
+
+// isListed reports whether the request proves that a playlist of its stream lists such a file.
+func (r *Viewer) isListed() bool {
+	if r.Hint.Run != "" || r.Hint.Short {
+		return true // it is for one file or series
+	}
+	values := r.Params[params.Hint]
+	return r.Hinted && len(values) > 1 && hmac.Equal([]byte(values[1]), []byte(r.Key.Prove(values[0], r.URL.Path)))
+}
+
+// isCoveredBySession reports whether a segment needs no link and no token, because it is named after the
+// stream of an admitted viewer at this address. A wrong link or a lock ends that, unless the viewer got no links.
+func (r *Viewer) isCoveredBySession() bool {
+	named, err := r.Named()
+	if err != nil || r.Session == nil {
+		return false
+	}
+
+	isBare := !r.Params.Has(params.Hint) && r.mayUseSession()
+	if r.IsGuarded() && !isBare && !r.Session.Unlinked.Load() {
+		return false
+	}
+
+	return named.Folder == r.Stream || slices.ContainsFunc(route.ReadingsOf(named), func(s lb.Stream) bool {
+		file := "/" + s.App + "/" + s.Name + named.Ext
+		return filename.IsOwnFile(r.Stream, file) || filename.IsInFolder(r.Stream, file)
+	})
+}
+
+// checkVHosts authorizes a link that is used in another vhost than its own. The URIs in a playlist
+// lose ?vhost=, so the default vhost counts only if it has a stream of that name.
+func (r *Viewer) checkVHosts() error {
+	for _, vhost := range r.gate.Streams.VHosts.PossibleVHosts(r.Host, r.URL.RawQuery) {
+		other := r.Stream
+		other.VHost = vhost
+		if other == r.Stream {
+			continue
+		}
+		if vhost == lb.DefaultVHost && !r.mayMeanDefault(other) {
+			continue
+		}
+		err := r.authorize(r.PlayRequest(other))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mayMeanDefault reports whether a link without a vhost may reach the default vhost's stream. An edge
+// names the link's vhost to upstream, and so does a path that starts with it.
+func (r *Viewer) mayMeanDefault(other lb.Stream) bool {
+	isInPath := strings.HasPrefix(r.URL.Path, "/"+r.Stream.VHost+"/")
+	namesVHost := r.gate.Streams.IsEdge || isInPath
+	return !namesVHost && r.gate.Streams.IsPublished(other)
+}
+
+// CheckUnsized authorizes a segment without a length: cam-2.ts may be the live stream cam-2.
+func (r *Viewer) CheckUnsized() error {
+	named, err := r.Named()
+	mayBeLive := err == nil && filename.KindOf(named.Ext) == filename.LiveOrSegment
+	isKnownSegment := r.Hinted && !r.gate.Streams.IsPlaced(named.Stream)
+	if mayBeLive && !isKnownSegment {
+		return r.authorize(r.PlayRequest(named.Stream))
+	}
+	return nil
+}
+
+// grantFor returns the grant that this request needs to play a stream.
+func (r *Viewer) grantFor(stream lb.Stream, kind session.GrantKind) session.Grant {
+	file := identify.RawPath(r.URL)
+	if kind == session.BySession {
+		file = filename.SeriesOf(file).Scope()
+	}
+	return session.Grant{Stream: stream, Host: r.Host, File: file, Query: params.OfViewer(r.URL.RawQuery), Kind: kind}
+}
+
+// authorize asks the rules and hooks, once per session.
+func (r *Viewer) authorize(play proxy.Request) error {
+	ask := r.gate.Authorize
+	if ask == nil {
+		return nil
+	}
+	kind := session.ByName
+	if play.Admitted {
+		kind = session.BySession
+	}
+	return r.once(r.grantFor(play.Stream, kind), func() error { return ask(r.Context(), r.withClient(play)) })
+}
+
+// once runs a check unless the session has passed it. A static file has no session.
+func (r *Viewer) once(key session.Grant, check func() error) error {
+	if r.Session != nil && r.Session.Grants.Has(key) {
+		return nil
+	}
+	err := check()
+	if err == nil && r.Session != nil {
+		r.Session.Grants.Add(key)
+	}
+	return err
+}
+
+// CheckFile is the admission of a request without a session.
+func (r *Viewer) CheckFile() error {
+	if r.isLinked() {
+		play := r.PlayRequest(r.Stream)
+		play.Admitted = true // the rules still check the viewer's network
+		err := r.authorize(play)
+		if err != nil {
+			return err
+		}
+	}
+	return r.checkAccess()
+}

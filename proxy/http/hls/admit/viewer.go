@@ -1,0 +1,155 @@
+package admit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+
+	"srsx/proxy"
+	"srsx/proxy/http/hls/admit/session"
+	"srsx/proxy/http/hls/route"
+	"srsx/proxy/transport/http1"
+)
+
+// Viewer is one request of a viewer. Call Admit before the response, Finish after it, and always Leave.
+type Viewer struct {
+	route.File
+
+	ViewerID string           // may be empty
+	Session  *session.Session // from Admit to Leave
+
+	gate    *Gate
+	isTimed bool // the session's downloads count it
+}
+
+// refuseMissing tells only a viewer with permission that no stream has a segment.
+func (r *Viewer) refuseMissing(w *http1.Writer) {
+	w.RefuseAndLog(cmp.Or(r.authorize(r.PlayByName()), error(route.ErrNoSegment)))
+}
+
+// Finish ends the response, or refuses the request if serving it has failed with err.
+func (r *Viewer) Finish(w *http1.Writer, err error) {
+	if err == nil {
+		err = w.End()
+	}
+	if err != nil {
+		r.fail(w, err)
+	} else if r.Session != nil && w.Status < http.StatusBadRequest {
+		r.Session.NoteServed()
+	}
+}
+
+// fail refuses the request. The reason goes to the log by ending the session, if there is one.
+// A player that drops one request keeps its session.
+func (r *Viewer) fail(w *http1.Writer, err error) {
+	w.CORS = r.gate.CORS.Known(r.Request, r.Stream)
+	if r.Session == nil {
+		w.RefuseAndLog(err)
+		return
+	}
+	isDropped := r.Context().Err() != nil
+	keepsSession := isDropped || r.gate.Sessions.Outlasts(r.Session, err)
+	if !keepsSession || errors.Is(err, proxy.ErrSlow) {
+		r.gate.Sessions.Viewers.End(r.Session, err)
+	}
+	w.Refuse(err)
+}
+
+// Admit joins or opens the viewer's session and checks access. It must precede the response.
+func (r *Viewer) Admit(w *http1.Writer) error {
+	if r.Session != nil {
+		return nil
+	}
+	g := r.gate
+	shared := r.gate.Streams.IsEdge
+	isGranted := false
+	viewer, err := g.Sessions.Viewers.EnterAs(r.Context(), r.sessionKey(), r.visitor(),
+		func(open *session.Session) bool { return shared || g.Sessions.IsUsable(open) },
+		func(ctx context.Context, slot *proxy.Slot) (proxy.Session, error) {
+			var play proxy.Request
+			play, isGranted = r.firstRequest()
+			return r.open(ctx, play, slot)
+		})
+	if err != nil {
+		return err
+	}
+	r.Session = viewer
+	if isGranted {
+		viewer.Grants.Add(r.grantFor(r.Stream, session.ByName))
+		viewer.Admitted.Store(true)
+	}
+	err = r.checkAccess()
+	if err != nil {
+		r.Leave() // the session stays: other viewers may share it
+		return err
+	}
+	r.noteAdmitted()
+
+	w.Session = viewer.Session
+	r.isTimed = !r.IsPlaylist && !r.IsRecording && !r.IsFile
+	if r.isTimed {
+		viewer.BeginDownload(w.Conn())
+	}
+	return nil
+}
+
+func (r *Viewer) sessionKey() session.Key {
+	return session.Key{Stream: r.Stream, Client: r.Client.Addr()}
+}
+
+// open opens a viewer's session.
+func (r *Viewer) open(ctx context.Context, play proxy.Request, slot *proxy.Slot) (proxy.Session, error) {
+	play.Shared = r.gate.Streams.IsEdge
+	play.Movable = !play.Shared
+	play.Primary = true
+	play.Slot = slot
+	opener := r.gate.Opener
+	opened, err := opener.Open(ctx, r.withClient(play))
+	isRefused := errors.Is(err, proxy.ErrForbidden) || errors.Is(err, proxy.ErrNoDecision)
+	if !isRefused || !r.gate.Sessions.Viewers.HasGrant(r.sessionKey(), r.grantFor(r.Stream, session.ByName)) {
+		return opened, err
+	}
+	// The address was admitted with these very parameters, and a hook may accept a token only once.
+	// Safari, for one, loads a playlist and then hands it to a player with another user agent.
+	play.Spelling = proxy.Spelling{}
+	play.Admitted = true
+	return opener.Open(ctx, r.withClient(play))
+}
+
+// withClient adds what the client says of itself.
+func (r *Viewer) withClient(play proxy.Request) proxy.Request {
+	play.UserAgent = proxy.NewUserAgent(r.UserAgent())
+	play.Viewer = r.ViewerID
+	play.FromPeer = r.isFromPeer()
+	return play
+}
+
+// firstRequest returns the request that opens a session. coversFile means that it has all that
+// checkAccess would ask.
+func (r *Viewer) firstRequest() (play proxy.Request, coversFile bool) {
+	if r.Hinted {
+		// A fresh hint proves that a peer has admitted the viewer. Its URL may have no token.
+		play = r.PlayRequest(r.Stream)
+		play.Admitted = r.Hint.Fresh && !r.predatesGuard() && !r.predatesRevocation()
+		return play, false
+	}
+	play = r.PlayByName()
+	coversFile = play.Stream == r.Stream // else the placements have just changed
+	if !coversFile {
+		play = r.PlayRequest(r.Stream)
+	}
+	return play, coversFile
+}
+
+// Leave releases the session, if the request has one.
+func (r *Viewer) Leave() {
+	if r.isTimed {
+		r.Session.EndDownload()
+		r.isTimed = false
+	}
+	if r.Session != nil {
+		r.gate.Sessions.Viewers.Leave(r.Session)
+		r.Session = nil
+	}
+}

@@ -1,0 +1,63 @@
+package admit
+
+import (
+	"cmp"
+	"net/url"
+	"strings"
+
+	"srsx/proxy/http/hls/admit/session"
+	"srsx/proxy/http/hls/link/filename"
+	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/transport/hop"
+)
+
+// isFromPeer reports whether the client is another peer, which counts its viewers itself.
+func (r *Viewer) isFromPeer() bool { return r.Header.Get(hop.Header) != "" }
+
+// findViewerID returns the id in the request's own parameters or in its link, or "".
+func (r *Viewer) findViewerID() string {
+	parameter := r.gate.ViewerID
+	if !parameter.IsSet() || r.isFromPeer() {
+		return ""
+	}
+	return cmp.Or(parameter.Find(r.URL.RawQuery), parameter.Clean(r.Params.Get(params.Viewer)))
+}
+
+// visitor describes the request for the table of viewers.
+func (r *Viewer) visitor() session.Visitor {
+	hash := r.gate.Sessions.Mark
+
+	// Without a fresh link, only a playlist's own address has the token that a new session needs.
+	isEntry := r.IsPlaylist && !r.Hinted
+	canBeAdmitted := isEntry || r.Hint.Fresh || !r.gate.Streams.Guarded()
+	if r.isFromPeer() { // one session for its pull, which no viewer on its host shares
+		return session.Visitor{Marks: session.Marks{Agent: uint32(hash(hop.Header))}, MayOpen: r.IsPlaylist && canBeAdmitted}
+	}
+
+	namesViewer := r.IsPlaylist || r.ViewerID != ""
+	return session.Visitor{
+		Marks:       session.Marks{ID: hash(r.ViewerID), Key: hash(r.revocable()), Agent: uint32(hash(r.UserAgent())), Playback: uint32(hash(r.playback()))},
+		MayOpen:     namesViewer && canBeAdmitted,
+		IsPlaylist:  r.IsPlaylist,
+		FollowsLink: !isEntry,
+	}
+}
+
+// playback returns the id that the player or the origin has given to this playback, or "".
+func (r *Viewer) playback() string {
+	id := cmp.Or(r.Header.Get("X-Playback-Session-Id"), r.Params.Get(mediamtx.SessionParameter))
+	// SRS makes another context for each rendition, and one viewer may play two at once.
+	if id == "" && r.Params.Has(params.Context) && filename.IsOwnFile(r.Stream, r.URL.Path) {
+		return r.Params.Get(params.Context)
+	}
+	return id
+}
+
+// ViewerTag returns the parameter that the viewer's links get, with its separator, or "".
+func (r *Viewer) ViewerTag() string {
+	if r.ViewerID == "" {
+		return ""
+	}
+	return "&" + params.Viewer + "=" + strings.ReplaceAll(url.QueryEscape(r.ViewerID), "+", "%20")
+}

@@ -1,0 +1,99 @@
+package cached
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/http/hls/fetch"
+	"srsx/proxy/http/hls/fetch/cached/cache"
+	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/media/m3u8"
+)
+
+// errTooFarAhead refuses a blocking reload (rfc8216bis section 6.2.5.2).
+var errTooFarAhead = proxy.Refusal{Status: http.StatusBadRequest, Reason: "the playlist is far from there"}
+
+// lookup is the result of a cache lookup. The caller must release the item, also after an error.
+type lookup struct {
+	*entry // nil after an error
+
+	item *cacheItem
+	hit  bool
+	err  error
+}
+
+// lookUp finds the file or fetches it. Blocking reloads for one position share one request,
+// which upstream holds until it has that position.
+func (r *request) lookUp() lookup {
+	if !r.IsPlaylist {
+		return r.getShared()
+	}
+	at := r.reload
+	found := r.latestPlaylist(at)
+	switch {
+	case found.err != nil, !mustWait(found.media, at):
+		return found
+	case isTooFarAhead(found.media, at):
+		return lookup{item: found.item, err: errTooFarAhead}
+	}
+	found.item.Release()
+	res := r.resource
+	previous := found.entry
+	return r.get(res.key+params.Separator+params.WithReload("", at), func(ctx context.Context, item *cacheItem, _ *entry) error {
+		return res.fillPlaylist(ctx, item, previous, at)
+	})
+}
+
+// latestPlaylist returns a fresh playlist. For a blocking reload a recent one is enough: if it
+// has the position already, the viewer lags and will reload at once.
+func (r *request) latestPlaylist(at *m3u8.Position) lookup {
+	if at != nil {
+		item, ok := r.server.cache.Find(r.resource.key)
+		if ok {
+			e, _ := item.Wait(r.Context()) // it is complete
+			if e.isRecent() && !isTooFarAhead(e.media, at) {
+				return lookup{entry: e, item: item, hit: true}
+			}
+			item.Release()
+		}
+	}
+	found := r.getShared()
+	if found.err != nil || found.preloadKey == "" {
+		return found
+	}
+	// Once the announced part is complete, some players reload to learn the next one.
+	part, complete := r.server.cache.Find(found.preloadKey)
+	if !complete {
+		return found
+	}
+	part.Release()
+	found.item.Expire()
+	found.item.Release()
+	return r.getShared()
+}
+
+// getShared returns the item that all viewers share. If its fetch failed because of another
+// viewer's token or limits, this viewer gets a fetch of its own. So it does after a redirect, which
+// may repeat that token.
+func (r *request) getShared() lookup {
+	res := r.resource
+	found := r.get(res.key, res.fill)
+	otherRefused := found.err == nil && found.status != http.StatusOK && !found.atOther &&
+		found.viewerQuery != res.viewerQuery && r.server.UpstreamQuery == ""
+	otherLimited := found.hit && errors.Is(found.err, lb.ErrLimit)
+	otherDenied := res.login != "" && found.hit && found.err == nil && fetch.IsDenial(found.status)
+	if !otherRefused && !otherLimited && !otherDenied {
+		return found
+	}
+	found.item.Release()
+	return r.get(res.key+params.Separator+res.viewerQuery+params.Separator+r.Client.Addr().String(), res.fill)
+}
+
+func (r *request) get(key string, fill cache.Fetch[*entry]) (found lookup) {
+	found.item, found.hit = r.server.cache.Get(r.Context(), key, fill)
+	found.entry, found.err = found.item.Wait(r.Context())
+	return found
+}

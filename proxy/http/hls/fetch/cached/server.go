@@ -1,0 +1,77 @@
+// Package cached serves HLS at an edge: one pull for each stream fills a cache that all viewers share.
+package cached
+
+import (
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"srsx/lb"
+	"srsx/proxy/edge"
+	"srsx/proxy/http/hls/admit"
+	"srsx/proxy/http/hls/admit/session"
+	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/http/hls/fetch"
+	"srsx/proxy/http/hls/fetch/cached/cache"
+	"srsx/proxy/http/hls/handoff"
+	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/http/hls/playlist"
+	"srsx/proxy/http/hls/route"
+	"srsx/proxy/transport/http1"
+)
+
+// Config configures a [Server]. All pointers are required.
+type Config struct {
+	Streams   *route.Streams
+	Sessions  *session.Registry
+	Gate      *admit.Gate
+	Fetcher   *fetch.Fetcher
+	Handoffs  *handoff.Manager
+	Playlists *continuity.Tracker
+	Client    *http1.Client
+	CORS      *http1.CORS
+	Metrics   *Metrics
+
+	Cache         cache.Config
+	UpstreamQuery string // sent by pulls; default: the first viewer's query
+}
+
+// Server serves requests from a cache. It is safe for concurrent use.
+type Server struct {
+	Config
+
+	cache   *cache.Cache[*entry]
+	locks   *lru.Cache[fetch.Key, *resource] // by folder; see login.go
+	readers playlist.Readers
+}
+
+// New returns a server. Call Close at the end.
+func New(config Config) *Server {
+	s := &Server{Config: config, cache: cache.New[*entry](config.Cache)}
+	s.locks, _ = lru.New[fetch.Key, *resource](maxLocked) // it fails only without a size
+
+	config.Metrics.cache.Store(s.cache)
+	return s
+}
+
+// Handler returns the handler of one request.
+func (s *Server) Handler(file route.File) http1.Handler {
+	r := &request{Viewer: s.Gate.Viewer(file), server: s, reload: params.ReloadPosition(file.Params)}
+	r.resource = newResource(r)
+	return r
+}
+
+// Pulls lists the streams that fill the cache.
+func (s *Server) Pulls() []edge.PullInfo {
+	pulls := s.Sessions.ListPulls()
+	if len(pulls) == 0 {
+		return nil
+	}
+
+	sizes := cache.Costs(s.cache, func(e *entry) lb.Stream { return e.stream })
+	for i, pull := range pulls {
+		pulls[i].Buffer = sizes[pull.Stream]
+	}
+	return pulls
+}
+
+// Close frees the cache. No request may be running.
+func (s *Server) Close() { s.cache.Close() }

@@ -1,0 +1,96 @@
+package fetch
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"path"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy/http/hls/admit/session"
+	"srsx/proxy/http/hls/link/filename"
+	"srsx/proxy/origin/kind"
+	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/origin/srs"
+	"srsx/proxy/transport/http1"
+)
+
+// hasOtherAddress reports whether an origin that has answered a request for a playlist with a status
+// has it at the other address. Two redirects never form a loop: an origin that may have either layout
+// must show the playlist in its folder.
+func (f *Fetcher) hasOtherAddress(ctx context.Context, stream lb.Stream, o lb.Origin, out *http1.OriginRequest, status int) bool {
+	isMissing := status == http.StatusNotFound
+	if isMissing && filename.IsAddressOf(stream, out.URL, filename.FolderPlaylist) {
+		profile := f.Streams.ProfileOf(o)
+		return profile.Known && profile.Playlists == kind.ByName
+	}
+
+	// To MediaMTX, /live/stream.m3u8 is a file of the path "live", which this viewer must not get.
+	isWrong := status >= http.StatusBadRequest || mediamtx.IsFolderFile(path.Base(out.URL.Path))
+	if !isWrong || filename.IsEntry(out.URL.Path) || !filename.IsAddressOf(stream, out.URL, filename.NamedPlaylist) {
+		return false
+	}
+
+	profile := f.Streams.ProfileOf(o)
+	if profile.Playlists != kind.ByName {
+		return profile.Playlists == kind.InFolder
+	}
+
+	// A second request for every unknown name would double the load of a flood. SRS reports its publishers,
+	// but a stream may have come to another origin unseen.
+	placement, _, _ := f.Streams.Finder.Lookup(stream)
+	_, isSRS := profile.Kind.(srs.Kind)
+	mayExist := placement.Publishing || !isSRS
+	return isMissing && profile.Known && mayExist && f.probeOtherAddress(ctx, o, out)
+}
+
+// hasOnePartPath reports whether an origin that has answered a request for /live/cam/index.m3u8 with a status
+// has the stream as "cam".
+func (f *Fetcher) hasOnePartPath(ctx context.Context, stream lb.Stream, o lb.Origin, out *http1.OriginRequest, status int) bool {
+	isMissing := status >= http.StatusBadRequest && !IsDenial(status)
+	if !isMissing || out.URL.Path != "/live/"+stream.Name+filename.FolderPlaylist || !f.Streams.IsPublished(stream) {
+		return false
+	}
+	if profile := f.Streams.ProfileOf(o); !profile.OnePartPaths || profile.Playlists != kind.InFolder {
+		return false
+	}
+
+	file := url.URL{Path: "/" + stream.Name + filename.FolderPlaylist, RawQuery: out.URL.RawQuery}
+	reader := Reader{Source: session.Source{Host: out.Host, Header: out.Header}, fetcher: f, Origin: o}
+	response, err := reader.Get(ctx, file, probeTimeout)
+	if err != nil {
+		return errors.Is(err, http1.ErrTimeout) // MediaMTX holds the request until its first segment is complete
+	}
+	response.Close()
+	return true
+}
+
+func (f *Fetcher) probeOtherAddress(ctx context.Context, o lb.Origin, out *http1.OriginRequest) bool {
+	if filename.IsEntry(out.URL.Path) {
+		return f.probe(ctx, o, out, replaceSuffix(*out.URL, filename.FolderPlaylist, filename.NamedPlaylist))
+	}
+	return f.probe(ctx, o, out, replaceSuffix(*out.URL, filename.NamedPlaylist, filename.FolderPlaylist))
+}
+
+// replaceSuffix changes the end of a path, and keeps the spelling of the rest.
+func replaceSuffix(file url.URL, from, to string) url.URL {
+	for _, form := range []*string{&file.Path, &file.RawPath, &file.Opaque} {
+		if *form != "" {
+			*form = strings.TrimSuffix(*form, from) + to
+		}
+	}
+	return file
+}
+
+// hasLeftAddress confirms filename.OtherAddressField before the last playlist is given up. A playlist that is missing
+// in its folder may only be waiting for the next origin's first segment.
+func (f *Fetcher) hasLeftAddress(ctx context.Context, o lb.Origin, out *http1.OriginRequest) bool {
+	return !filename.IsEntry(out.URL.Path) || f.probeOtherAddress(ctx, o, out)
+}
+
+// IsAtOtherAddress reports whether a response says that its playlist is at the stream's other address.
+func IsAtOtherAddress(response *http1.Response) bool {
+	return response.Header.Get(filename.OtherAddressField) != ""
+}

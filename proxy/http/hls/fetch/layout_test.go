@@ -1,0 +1,121 @@
+package fetch_test
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/http/httpstream"
+	"srsx/proxy/origin/kind"
+	"srsx/test/origintest"
+	"srsx/test/playtest"
+	"srsx/test/proxytest"
+)
+
+func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
+
+// layouts gives each origin a layout.
+type layouts func(lb.Origin) kind.Layout
+
+func (layouts) Fleet() kind.Fleet { return kind.Fleet{} }
+
+func (l layouts) Of(o lb.Origin) kind.Profile {
+	if o.ID == "upstream" {
+		return kind.Profile{Known: true, Dialect: kind.Dialect{Playlists: kind.Either}}
+	}
+	return kind.Profile{Known: true, Dialect: kind.Dialect{Playlists: l(o), OnePartPaths: l(o) == kind.InFolder}}
+}
+
+func playlistAt(file string) http.HandlerFunc {
+	mux := http.NewServeMux()
+	mux.Handle(file, playtest.Playlist(playtest.Listing("cam-1.ts")))
+	return mux.ServeHTTP
+}
+
+func TestPlaylistIsFoundAtItsOtherAddress(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		layout               kind.Layout
+		has, asked, location string
+	}{
+		{kind.ByName, "/live/cam.m3u8", "/live/cam/index.m3u8", "../cam.m3u8"},
+		{kind.ByName, "/live/cam/index.m3u8", "/live/cam.m3u8", "./cam/index.m3u8"},
+		{kind.InFolder, "/live/cam/index.m3u8", "/live/cam.m3u8", "./cam/index.m3u8"},
+	} {
+		var questions atomic.Int32 // beyond the one that opens the session
+		change := func(config *httpstream.Config) {
+			config.VHosts = config.VHosts.WithDialects(layouts(func(lb.Origin) kind.Layout { return c.layout }))
+			config.Authorize = func(_ context.Context, r proxy.Request) error {
+				if !r.Admitted {
+					questions.Add(1)
+				}
+				return nil
+			}
+		}
+
+		playtest.InEachRole(t, playlistAt(c.has), change, func(t *testing.T, p *playtest.Peer) {
+			t.Helper()
+			questions.Store(0)
+			if text := p.Read(t, c.asked+"?token=first"); !strings.Contains(text, "cam-1.ts") || questions.Load() > 0 {
+				t.Errorf("%s = %q after %d more questions; want the playlist, and the token used once", c.asked, text, questions.Load())
+			}
+
+			p.Read(t, c.has+"?token=other")
+			if questions.Load() == 0 {
+				t.Error("the redirect has admitted another token")
+			}
+
+			for _, missing := range []string{"/live/none.m3u8", "/live/none/index.m3u8"} {
+				if response, _ := p.Do(t, http.MethodGet, missing); response.StatusCode != http.StatusNotFound {
+					t.Errorf("%s: status %d; want 404", missing, response.StatusCode)
+				}
+			}
+
+			p.Client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+			response, _ := p.Do(t, http.MethodGet, c.asked+"?token=second")
+			if got := response.Header.Get("Location"); got != c.location+"?token=second" {
+				t.Errorf("%s leads to %q; want %s with only the viewer's own query", c.asked, got, c.location)
+			}
+		})
+	}
+}
+
+func TestPrintedAddressLeadsToAPathOfOnePart(t *testing.T) {
+	t.Parallel()
+	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(playlistAt("/cam/index.m3u8"))})
+	with := playtest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) {
+		c.VHosts = c.VHosts.WithDialects(layouts(func(lb.Origin) kind.Layout { return kind.InFolder }))
+	}}
+	with.Upstream = playtest.StartWith(t, with)
+	openPublisher(t, with.Upstream, lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"})
+	with.Change = playtest.AsEdge
+
+	for _, p := range []*playtest.Peer{with.Upstream, playtest.StartWith(t, with)} {
+		if text := p.Read(t, "/live/cam.m3u8"); !strings.Contains(text, "cam-1.ts") {
+			t.Errorf("playlist = %q; want that of the path cam", text)
+		}
+	}
+}
+
+func TestLinksThatAreBoundToTheClientsAddress(t *testing.T) {
+	t.Parallel()
+	serve := func(w http.ResponseWriter, r *http.Request) {
+		client := r.Header.Get("X-Forwarded-For")
+		w.Header().Set("Cache-Control", "private")
+		if strings.HasSuffix(r.URL.Path, ".m3u8") {
+			_, _ = io.WriteString(w, playtest.Listing("cam-1.m4s?bound="+client))
+		} else if r.URL.Query().Get("bound") != client {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}
+
+	playtest.InEachRole(t, serve, nil, func(t *testing.T, p *playtest.Peer) {
+		t.Helper()
+		p.Read(t, "/live/"+playtest.LastLine(p.Read(t, "/live/cam.m3u8")))
+	})
+}

@@ -1,0 +1,298 @@
+package relay
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy/http/hls/admit/session"
+	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/http/hls/fetch"
+	"srsx/proxy/http/hls/link/filename"
+	"srsx/proxy/http/hls/link/hint"
+	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/http/hls/playlist"
+	"srsx/proxy/http/hls/rewrite"
+	"srsx/proxy/media/m3u8"
+	"srsx/proxy/origin/fingerprint"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/http1"
+)
+
+const maxLongMemory = 6 << 20 // bytes for all long playlists of streams that have not moved
+
+// errNewContext means that SRS did not know the viewer's hls_ctx. It does now, so retry.
+var errNewContext = errors.New("origin answers a context with a master playlist")
+
+// playlistProxy serves a playlist from the stream's current origin.
+type playlistProxy struct {
+	*request
+
+	query   string // for the origin, with the viewer's sequence numbers
+	tracked continuity.Request
+	retried bool // after errNewContext
+
+	// Of the last request to an origin.
+	source      session.Source
+	origin      lb.Origin
+	fingerprint fingerprint.Full
+}
+
+func newPlaylistProxy(r *request) *playlistProxy {
+	own := params.OfResource(params.OfViewer(r.URL.RawQuery))
+	unlisted := r.server.Streams.VHosts.Unlisted(r.Host, r.URL.RawQuery)
+	tracked := fetch.TrackedRequest(r.sourceStream(), r.URL, unlisted, own, r.Header.Get("Authorization"), r.Header.Get("Cookie"))
+	tracked.Context = r.Params.Get(params.Context)
+	tracked.Self = identify.RawPath(r.URL) + "?"
+	if own != "" {
+		tracked.Self += own + "&"
+	}
+	return &playlistProxy{request: r, query: params.ForOrigin(r.URL.RawQuery), tracked: tracked}
+}
+
+func (p *playlistProxy) serve(w *http1.Writer) error {
+	err := p.admitAtProxy(w, p.tracked.Stream)
+	if err == nil {
+		err = p.relay(w)
+	}
+	if errors.Is(err, errNewContext) {
+		w.Reset() // nothing has been sent
+		p.retried = true
+		err = p.relay(w)
+	}
+	if err == nil {
+		return nil
+	}
+	isUnsent := w.Reset()
+	if !isUnsent {
+		return err
+	}
+	sections := p.server.Fetcher.FallbackForError(p.Context(), p.tracked, err)
+	if sections == nil {
+		return err
+	}
+	return p.writeFallback(w, sections)
+}
+
+// fetch returns the origin's response, which the caller must close.
+func (p *playlistProxy) fetch() (*http1.Response, lb.Origin, error) {
+	s := p.server
+	build := func(query string) *http1.OriginRequest {
+		out := p.originRequest(query)
+		p.source = session.NewSource(p.tracked, out)
+		s.Handoffs.CatchUp(p.source)
+		return out
+	}
+
+	next := fetch.Poll{
+		Fetcher: s.Fetcher, Via: p.via, Tracked: p.tracked, Client: p.Client.Addr(), Hinted: p.Hinted,
+		Request: func() *http1.OriginRequest { return build(p.query) },
+	}
+	return next.Fetch(p.Context(), func() (*http1.Response, lb.Origin, error) {
+		return p.forward(hint.Hint{}, s.Fetcher.RenumberQuery(p.tracked, p.via, p.query), build)
+	})
+}
+
+func (p *playlistProxy) relay(w *http1.Writer) error {
+	s := p.server
+	response, origin, err := p.fetch()
+	if err != nil {
+		return err
+	}
+	defer response.Close()
+	p.origin = origin
+	p.fingerprint = p.via.FingerprintOf(&origin)
+	s.CORS.Learn(p.Request, p.Stream, response)
+	p.RestrictCaching(&response.Header)
+
+	sections := s.Fetcher.FallbackForStatus(p.Context(), p.tracked, p.fingerprint, response.Status)
+	if sections != nil {
+		return p.writeFallback(w, sections)
+	}
+
+	other := response.Header.Get(filename.OtherAddressField)
+	switch {
+	case other != "" && !p.Hinted, other == filename.WithoutApp: // MediaMTX's cookie check has added a hint
+		w.CORS = s.CORS.For(p.Request, p.Stream, p.query)
+		p.SendOtherAddress(w, other)
+	case response.Status == http.StatusUnauthorized && p.Session.HasServed(): // the player will answer the challenge
+		w.RelayError(response)
+	case response.Status >= http.StatusBadRequest:
+		s.Sessions.Viewers.End(p.Session, http1.StatusError(response.Status)) // there is no stream to hold
+		w.RelayError(response)
+	case fetch.IsRedirect(response.Status):
+		p.relayRedirect(w, response, origin)
+	case response.Status == http.StatusNotModified:
+		p.Session.NoteNotModified()
+		return w.Relay(response)
+	case response.Status != http.StatusOK:
+		return w.Relay(response)
+	case p.Method == http.MethodHead:
+		w.Header = rewrittenHeader(response.AppendHeader(w.Header))
+	default:
+		return p.relayBody(w, response)
+	}
+	return nil
+}
+
+func (p *playlistProxy) originRequest(query string) *http1.OriginRequest {
+	out := p.server.Client.Forward(p.Request, query)
+	out.Header.Del("Range") // hints move the bytes
+	out.Header.Del("If-Range")
+	switch {
+	case p.server.Fetcher.HasFallback(p.tracked, p.via):
+		out.Timeout = fetch.FirstPlaylistTimeout
+	case p.Params.Has(params.Segment):
+		p.via.AllowBlocking(out)
+	}
+	return out
+}
+
+// newRewriter returns a proxy's rewriter for a response of an origin.
+func (r *request) newRewriter(section continuity.Section, from lb.Origin) *rewrite.Rewriter {
+	s := r.server
+	in := rewrite.Input{
+		Section: section, Path: r.URL.Path, Stream: r.Stream, Key: r.Key, IsGuarded: r.IsGuarded(),
+		Hosts: slices.Concat([]string{r.Host}, from.Endpoints.HTTP, s.Streams.HostsOf(section.Origin)),
+	}
+
+	with := rewrite.ForProxy(in, s.Streams.Guarded(), s.Gate.Rules)
+	with.SetViewer(r.URL.RawQuery, r.ViewerTag())
+	with.OnUnlinked = r.NoteUnlinked
+	return with
+}
+
+func (p *playlistProxy) relayBody(w *http1.Writer, response *http1.Response) error {
+	body, err := playlist.Body(response)
+	if err != nil {
+		return err
+	}
+	in := p.server.readers.Get()
+	defer p.server.readers.Put(in)
+	in.Reset(body)
+	w.Header = response.AppendHeader(w.Header)
+	start, _ := in.Peek(m3u8.MagicSize)
+	if !m3u8.IsPlaylist(start) { // such as a DASH manifest
+		w.Length = response.Length
+		return w.Copy(in)
+	}
+	w.Header = rewrittenHeader(w.Header)
+	text, err := in.Peek(in.Size())
+	switch {
+	case errors.Is(err, io.EOF):
+		return p.write(w, text)
+	case err != nil:
+		return http1.OriginFailure(err)
+	}
+	return p.relayLong(w, in, response.Length)
+}
+
+// relayLong sends a playlist that exceeds the buffer. It reads all of it if it needs renumbering,
+// or if there is memory. Otherwise it streams it, and leaves the tracking to other requests.
+func (p *playlistProxy) relayLong(w *http1.Writer, in *bufio.Reader, size int64) error {
+	s := p.server
+	if size < 0 || size > maxLongMemory {
+		size = maxLongMemory
+	}
+	if _, renumbered, known := s.Playlists.Offset(p.tracked, p.fingerprint); known && !renumbered {
+		acquired := s.longMemory.TryAcquire(size)
+		if !acquired {
+			return p.writeStreamed(w, in, size)
+		}
+		defer s.longMemory.Release(size)
+	}
+	text, err := playlist.Read(in)
+	if errors.Is(err, playlist.ErrTooLong) {
+		return cmp.Or(p.writeUnchanged(w, text), err) // it breaks off as a streamed one does
+	}
+	if err != nil {
+		return err
+	}
+	return p.write(w, text)
+}
+
+// writeStreamed sends a playlist of at most size bytes. Its start shows whether it is long.
+func (p *playlistProxy) writeStreamed(w *http1.Writer, in *bufio.Reader, size int64) error {
+	start, _ := in.Peek(in.Size())
+	with := p.newRewriter(continuity.Section{Origin: p.fingerprint}, p.origin)
+	with.Expect(start, size)
+	err := with.Stream(w, in)
+	if err != nil {
+		return err
+	}
+	p.noteTarget(with)
+	return nil
+}
+
+// write sends the origin's playlist, renumbered if the stream has moved.
+func (p *playlistProxy) write(w *http1.Writer, text []byte) error {
+	if p.tracked.Context != "" && !p.retried && playlist.ContextQuery(text, p.URL.Path) != "" {
+		return errNewContext // a player rejects a master in place of a media playlist
+	}
+	if !m3u8.IsMaster(text) {
+		p.via.NoteSource(p.source, p.origin.ID)
+	}
+	sections := p.server.Playlists.Continue(p.Context(), p.tracked, p.origin.ID, p.fingerprint, text)
+	if sections != nil {
+		w.Header.Del("Etag", "Last-Modified")
+		return p.writeSections(w, sections)
+	}
+	return p.writeUnchanged(w, text)
+}
+
+// writeUnchanged sends the origin's playlist with its own numbers.
+func (p *playlistProxy) writeUnchanged(w *http1.Writer, text []byte) error {
+	return p.writeSections(w, []continuity.Section{{Text: text, Origin: p.fingerprint}})
+}
+
+func (p *playlistProxy) writeFallback(w *http1.Writer, sections []continuity.Section) error {
+	w.CORS = p.server.CORS.Known(p.Request, p.Stream)
+	w.Header.Add("Content-Type", playlist.ContentType)
+	w.Header.Add("Cache-Control", playlist.PrivateCache)
+	return p.writeSections(w, sections)
+}
+
+func (p *playlistProxy) writeSections(w *http1.Writer, sections []continuity.Section) error {
+	var with *rewrite.Rewriter
+	for _, section := range sections {
+		with = p.newRewriter(section, p.origin).After(with)
+		err := with.Write(w, section.Text)
+		if err != nil {
+			return err
+		}
+	}
+
+	if with != nil {
+		p.noteTarget(with)
+	}
+
+	return nil
+}
+
+// noteTarget gives the sessions the durations and the hls_ctx that a rewriter has read.
+func (p *playlistProxy) noteTarget(with *rewrite.Rewriter) {
+	if p.via == nil || with.Target == 0 { // a fallback may have no session
+		return
+	}
+	p.server.Sessions.Viewers.SetTarget(p.Session, with.Target)
+	p.server.Sessions.Viewers.SetTarget(p.via, with.Target)
+	p.Session.NotePlaylist(cmp.Or(with.Longest, with.Target), with.Next)
+	p.Session.NoteContext(with.Context)
+}
+
+// rewrittenHeader adapts an origin's header to a playlist with hints.
+func rewrittenHeader(h http1.Header) http1.Header {
+	h.Del("Content-Md5", "Digest", "Accept-Ranges")
+	if tag := h.Get("Etag"); tag != "" && !strings.HasPrefix(tag, "W/") {
+		h.Set("Etag", "W/"+tag) // same meaning, other bytes
+	}
+	if h.Get("Cache-Control") == "" && h.Get("Expires") == "" {
+		h.Add("Cache-Control", playlist.PrivateCache)
+	}
+	return h
+}

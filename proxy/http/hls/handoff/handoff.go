@@ -1,0 +1,194 @@
+package handoff
+
+import (
+	"bytes"
+	"context"
+	"sync"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/http/hls/admit/session"
+	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/http/hls/fetch"
+	"srsx/proxy/http/hls/handoff/seam"
+	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/http/hls/route"
+	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/panics"
+)
+
+// A player stays about three segments behind the end (RFC 8216 section 6.3.3).
+const segmentsBehind = 3
+
+// handoff takes a playlist from one origin to the next in a planned move.
+//
+// Both origins get the stream for a while. The handoff reads their playlists and segments until it
+// finds a key frame in both (package seam). The old origin's part ends before that frame, and the
+// next one's starts with it. Until then the tracker serves the last playlist.
+//
+// The handoff also saves the segments that players have yet to fetch. The old origin may be restarted
+// at once, and MediaMTX drops its segments when the publisher leaves.
+type handoff struct {
+	session.Source
+
+	manager   *Manager
+	departure *continuity.Departure
+	old       *recording
+	listed    int // segments of old that the tracker has
+}
+
+// Start starts the handoff of a playlist when its stream moves, unless another session has
+// done so.
+func (m *Manager) Start(of session.Source, from lb.Origin) { m.run(of, from, 0) }
+
+// CatchUp starts the handoff of a move that no session has seen begin, as after a hot restart. The
+// old origin's newest segment may reach beyond the seam by now.
+func (m *Manager) CatchUp(of session.Source) {
+	placement, _, _ := m.Streams.Finder.Lookup(of.Tracked.Stream)
+	for _, c := range placement.Copies {
+		from, known := m.Streams.Finder.Origin(c.Origin)
+		if known && c.State == lb.Leaving {
+			m.run(of, from.Origin, 1)
+		}
+	}
+}
+
+// run starts a handoff that lists the old origin's segments at once, except the newest withheld.
+func (m *Manager) run(of session.Source, from lb.Origin, withheld int) {
+	if mediamtx.HasSession(of.URL.RawQuery) {
+		return // the next origin does not know it, and the old one's segments are private
+	}
+	departure := m.Playlists.Leave(of.Tracked, route.FingerprintOf(from))
+	if departure == nil {
+		return
+	}
+	of.URL.RawQuery = params.Without(of.URL.RawQuery, params.DirectivePrefix)
+	h := &handoff{Source: of, manager: m, departure: departure}
+	h.old = &recording{reader: m.newReader(of, from, departure.Run)}
+	go func() {
+		defer panics.Recover(nil) // the playlist continues as after a failover
+		ctx, cancel := context.WithCancel(m.ctx)
+		defer cancel()
+		var tasks sync.WaitGroup
+		defer tasks.Wait()
+		defer departure.End()
+		l, _ := h.old.reader.list(ctx, m.Client.Timeout)
+		if l == nil {
+			return
+		}
+		defer h.old.close()
+		h.begin(ctx, l, withheld)
+		tasks.Go(func() { h.old.reader.saveRecent(ctx, l, h.old.first) })
+		h.follow(ctx)
+	}()
+}
+
+// begin lists the segments that end before the move, and records the old origin from the last of them on.
+func (h *handoff) begin(ctx context.Context, l *listing, withheld int) {
+	last := max(l.Next.Segment-withheld, h.departure.Next) - 1
+	last = min(max(last, l.Segments[0].Sequence), l.Next.Segment-1)
+	h.old.add(ctx, l, last)
+	age := time.Since(h.departure.Edge)
+	for _, s := range l.Segments {
+		if s.Sequence >= h.departure.Next {
+			age -= s.Duration()
+		}
+	}
+	h.old.end = time.Now().Add(-max(age, 0))
+	h.list(ctx, h.old.segments()[:1])
+}
+
+// follow joins the old origin to the stream's primary, which may change again meanwhile.
+func (h *handoff) follow(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, h.patience())
+	defer cancel()
+	for {
+		_, primary, placed := h.manager.Streams.Finder.Lookup(h.Tracked.Stream)
+		if !placed || primary.ID == h.old.reader.Origin.ID {
+			h.departure.Cancel()
+			return
+		}
+		done := h.join(ctx, primary)
+		if done {
+			return
+		}
+	}
+}
+
+// patience is shorter than the time for which the tracker serves the last playlist.
+func (h *handoff) patience() time.Duration {
+	return max(minHandoff, 2*h.old.listing.Target+startup)
+}
+
+// join reads both origins until it has the seam. It reports false if to stops being the primary.
+func (h *handoff) join(ctx context.Context, to lb.Origin) (done bool) {
+	next := &recording{reader: h.manager.newReader(h.Source, to, h.departure.Run+1)}
+	defer next.close()
+	polling, stop := context.WithCancel(ctx)
+	defer stop()
+	oldChanges := h.old.reader.watch(polling, h.old.listing)
+	nextChanges := next.reader.watch(polling, nil)
+	check := time.NewTicker(fetch.PollInterval)
+	defer check.Stop()
+	silence := h.old.listing.Target + originDelay
+	stopped := time.NewTimer(silence)
+	defer stopped.Stop()
+
+	oldHasStopped := false
+	for {
+		select {
+		case change := <-oldChanges:
+			h.old.update(ctx, change, 0)
+			oldHasStopped = change.listing == nil
+			stopped.Reset(silence)
+		case <-stopped.C:
+			oldHasStopped = true
+		case change := <-nextChanges:
+			next.update(ctx, change, time.Since(h.old.endOf(h.listed)))
+		case <-check.C:
+			if placement, _, _ := h.manager.Streams.Finder.Lookup(h.Tracked.Stream); placement.Origin != to.ID {
+				return false
+			}
+			continue
+		case <-ctx.Done():
+		}
+
+		old := h.old.segments()
+		found := seam.Find(old, h.listed, next.segments())
+		isLastChance := oldHasStopped && len(found.Next) > 0
+		if found.Final || isLastChance || ctx.Err() != nil {
+			h.finish(ctx, next, found)
+			return true
+		}
+		h.list(ctx, old[:found.Settled])
+	}
+}
+
+// finish saves the segments on both sides of the seam, and tells the tracker of them.
+func (h *handoff) finish(ctx context.Context, next *recording, found seam.Seam) {
+	h.list(ctx, found.Old)
+	if len(next.files) == 0 {
+		return
+	}
+	arrival := continuity.Arrival{Origin: route.FingerprintOf(next.reader.Origin), Sequence: next.first + found.Skipped}
+	if len(found.Next) > 0 && !bytes.Equal(found.Next[0].Body, next.files[found.Skipped].Body) {
+		next.save(found.Skipped, found.Next[0].Body)
+		arrival.Duration = found.Next[0].Duration
+	}
+	h.departure.Arrive(arrival)
+}
+
+// list saves the first segments of the old origin's recording, and gives them to the tracker.
+func (h *handoff) list(ctx context.Context, segments []seam.Segment) {
+	if len(segments) <= h.listed {
+		return
+	}
+	for i := h.listed; i < len(segments); i++ {
+		h.old.save(i, segments[i].Body)
+	}
+	h.listed = len(segments)
+	text := h.old.listing.endWith(h.old.first+h.listed-1, segments[h.listed-1].Duration)
+	r := h.Tracked
+	r.Sent = time.Now()
+	h.manager.Playlists.Extend(ctx, r, route.FingerprintOf(h.old.reader.Origin), text)
+}

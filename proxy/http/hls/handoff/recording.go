@@ -1,0 +1,89 @@
+package handoff
+
+import (
+	"context"
+	"time"
+
+	"srsx/proxy/http/hls/handoff/seam"
+)
+
+// recording holds the consecutive segments that a [handoff] has read from one origin.
+type recording struct {
+	reader segmentReader
+
+	listing *listing // the latest
+	first   int      // the origin's number of the first file
+	files   []recordedFile
+	end     time.Time // when the last file ended
+	timed   bool      // end is from a segment that was seen to appear
+}
+
+type recordedFile struct {
+	Segment
+
+	duration time.Duration
+}
+
+// update takes an origin's new segments. An empty recording starts with those of the last period.
+func (r *recording) update(ctx context.Context, change playlistChange, period time.Duration) {
+	l := change.listing
+	if l == nil {
+		return
+	}
+	from := r.first + len(r.files)
+	if len(r.files) == 0 {
+		from = l.startOfLast(period)
+	}
+	if from < l.Segments[0].Sequence || from >= l.Next.Segment { // the origin has started again
+		return
+	}
+	r.add(ctx, l, from)
+	if !r.timed || change.seen.Before(r.end) { // a poll is never early
+		r.end = change.seen
+	}
+	r.timed = true
+}
+
+// add downloads the segments of a playlist from a number on.
+func (r *recording) add(ctx context.Context, l *listing, from int) {
+	r.listing = l
+	if len(r.files) == 0 {
+		r.first = from
+	}
+	for _, s := range l.Segments[from-l.Segments[0].Sequence:] {
+		r.files = append(r.files, recordedFile{r.reader.download(ctx, s.URI, maxSaved), s.Duration()})
+		r.end = r.end.Add(s.Duration())
+	}
+}
+
+// endOf returns when the first count files ended.
+func (r *recording) endOf(count int) time.Time {
+	end := r.end
+	for _, f := range r.files[count:] {
+		end = end.Add(-f.duration)
+	}
+	return end
+}
+
+func (r *recording) segments() []seam.Segment {
+	segments := make([]seam.Segment, len(r.files))
+	for i, f := range r.files {
+		segments[i] = seam.Segment{Body: f.Body, Start: time.Duration(r.endOf(i).UnixNano()), Duration: f.duration}
+	}
+	return segments
+}
+
+// save makes players get a body in place of a file. Call it once for a file.
+func (r *recording) save(index int, body []byte) {
+	file := r.files[index].Segment
+	file.Body = body
+	r.reader.manager.saved.put(file)
+	r.files[index].size = 0
+}
+
+// close frees the memory of the files that were not saved.
+func (r *recording) close() {
+	for _, f := range r.files {
+		r.reader.manager.saved.release(f.size)
+	}
+}

@@ -1,0 +1,15 @@
+package handoff
+
+import "time"
+
+const (
+	// originDelay is how long an origin may take to show a segment that it has.
+	originDelay = time.Second
+	// startup is how long an origin may probe a new stream before it cuts segments.
+	startup = 5 * time.Second
+	// minHandoff is the least wait for the next origin's first segment; see patience.
+	minHandoff = 4 * startup
+
+	// SavedTTL is how long a saved segment is kept: SRS's default hls_window.
+	SavedTTL = time.Minute
+)

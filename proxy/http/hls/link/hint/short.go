@@ -1,0 +1,80 @@
+package hint
+
+import (
+	"cmp"
+	"crypto/hmac"
+	"encoding/base64"
+	"math"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/http/hls/link/filename"
+	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/origin/fingerprint"
+)
+
+// A short hint takes the place of a hint in a long playlist. It is valid for one series of segments
+// that are named after their stream, so the path supplies the stream's name. Earlier releases ignore
+// it and find the stream by that name. A guarded stream has none.
+//
+// Its bytes: the period of ttl, the length of /app/name, the origin, the MAC, and then the
+// encrypted run, query and vhost, if there are any.
+const (
+	shortHead = 2 + len(fingerprint.Short{})
+	shortMAC  = 8 // each guess takes a request
+	shortRun  = 4 // the last characters of a run, which change fastest
+
+)
+
+func periodOf(now time.Time) int64 { return now.Unix() / int64(ttl/time.Second) }
+
+// Shorten returns the short hint of a file, or "" if it can have none.
+func (k Key) Shorten(h Hint, file string, now time.Time) string {
+	size := len(h.Stream.App) + len(h.Stream.Name) + len("//")
+	if size > math.MaxUint8 || size >= len(filename.SeriesOf(file).Stem) || !filename.IsNamedAfter(h.Stream, file) {
+		return ""
+	}
+	if h.Stream.VHost == lb.DefaultVHost {
+		h.Stream.VHost = ""
+	}
+	fields := []string{h.Run[max(len(h.Run)-shortRun, 0):], params.Without(h.Query, params.Context+"="), h.Stream.VHost}
+	text := []byte(strings.TrimRight(strings.Join(fields, params.Separator), params.Separator))
+	period := periodOf(now)
+	origin := h.Origin.Short()
+	head := append([]byte{byte(period), byte(size)}, origin[:]...)
+	head = append(head, k.shortMAC(head, text, file, period)...)
+	k.crypt(text, shortIV(head))
+	return encodeHint(head, text, nil)
+}
+
+func (k Key) shortMAC(head, text []byte, file string, period int64) []byte {
+	return k.mac(head, text, "short"+strconv.FormatInt(period, 10)+filename.SeriesOf(file).Scope())[:shortMAC]
+}
+
+func shortIV(hint []byte) []byte { return slices.Concat(hint[:shortHead+shortMAC], []byte{0}) }
+
+// VerifyShort is verify for a short hint. It sets only the start of the origin's fingerprint.
+func (k Key) VerifyShort(encoded, file string, now time.Time) (h Hint, ok bool) {
+	b, err := base64.RawURLEncoding.Strict().DecodeString(encoded)
+	if err != nil || len(b) < shortHead+shortMAC {
+		return Hint{}, false
+	}
+	head := b[:shortHead]
+	mac := b[shortHead:][:shortMAC]
+	text := b[shortHead+shortMAC:]
+	age := int64(int8(byte(periodOf(now)) - head[0])) // negative if the signer's clock is ahead
+	k.crypt(text, shortIV(b))
+	if !hmac.Equal(mac, k.shortMAC(head, text, file, periodOf(now)-age)) {
+		return Hint{}, false
+	}
+	fields := append(strings.Split(string(text), params.Separator), "", "")
+	app, name := path.Split(file[:head[1]])
+	h = Hint{Short: true, Public: true, Fresh: age <= 1, Run: fields[0], Query: fields[1]}
+	h.Stream = lb.Stream{VHost: cmp.Or(fields[2], lb.DefaultVHost), App: strings.Trim(app, "/"), Name: name}
+	copy(h.Origin[:], head[2:])
+	return h, true
+}

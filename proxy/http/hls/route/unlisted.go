@@ -1,0 +1,106 @@
+package route
+
+import (
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/http/hls/link/filename"
+	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/session/identify"
+)
+
+// An unlisted file has no valid hint, and maybe no placed stream: a recording, or a segment whose
+// playlist came from another edge. Only its name tells its stream.
+
+var (
+	// recordingName matches the variables [timestamp] and [15].[04].[05].[999] of SRS's dvr_path. No live
+	// stream is expected to have such a name.
+	recordingName = regexp.MustCompile(`(\.\d{13}|\d\d\.\d\d\.\d\d\.\d{3})\.(flv|mp4)$`)
+	timestamped   = regexp.MustCompile(`^(.+)[-_.]\d{10,}$`)
+	dateOrTime    = regexp.MustCompile(`^[-_.\d]+$`)
+	// dashName matches the names that SRS and FFmpeg give to the files in a stream's folder.
+	dashName = regexp.MustCompile(`^(video|audio|init|chunk)[-_]`)
+)
+
+// identifyUnlisted has the last word on a file without a hint. err is the result of the placements.
+func (r *File) identifyUnlisted(err error) error {
+	s := r.streams
+	named, nameErr := r.Named()
+	if nameErr != nil {
+		return err
+	}
+	file := r.URL.Path
+	isUpgrade := r.Header.Get("Upgrade") != ""
+	r.IsRecording = recordingName.MatchString(file) && !isUpgrade && !s.IsPublished(named.Stream)
+	isSegment := errors.Is(err, ErrNoSegment) || (errors.Is(err, ErrNotHLS) && r.cannotBeLive(named))
+	_, isPlaced := s.guessStream(named)
+
+	if !r.IsRecording && !isSegment {
+		return err
+	}
+
+	mayExist := r.IsRecording || s.IsEdge || isPlaced || filename.MayBeRecording(file)
+	if !mayExist {
+		return ErrNoSegment
+	}
+
+	r.Stream = s.ownerOfSegment(named)
+	return nil
+}
+
+// cannotBeLive reports whether a name with the extension of a live stream is surely a segment's.
+func (r *File) cannotBeLive(named identify.Target) bool {
+	if filename.KindOf(r.URL.Path) != filename.LiveOrSegment {
+		return false
+	}
+	hasForeignHint := r.Params.Has(params.Hint) && filename.SeriesOf(r.URL.Path).Numbered // a peer with another key has listed it
+	return r.IsFile || hasForeignHint || !named.Folder.IsZero()
+}
+
+// ownerOfRecording returns the stream of app/name.mp4, app/name.1700000000000.mp4 or
+// app/name/2026/12/24/20.15.00.000.mp4. Other forms do not show where the stream's name begins and ends.
+func ownerOfRecording(named identify.Target) (owner lb.Stream, ok bool) {
+	owner = named.Stream
+	folders := strings.Split(owner.App, "/")
+	hasDatedFolder := slices.ContainsFunc(folders[1:], dateOrTime.MatchString)
+	if match := timestamped.FindStringSubmatch(owner.Name); match != nil && !hasDatedFolder {
+		owner.Name = match[1]
+		return owner, true
+	}
+	if !dateOrTime.MatchString(owner.Name) {
+		return owner, len(folders) == 1 && !filename.SegmentSuffix.MatchString(owner.Name)
+	}
+	for len(folders) > 0 && dateOrTime.MatchString(folders[len(folders)-1]) {
+		folders = folders[:len(folders)-1]
+	}
+	owner.App = strings.Join(folders, "/")
+	return folderOf(owner)
+}
+
+// guardRecording widens the request for a recording to all streams that may have made it.
+func (r *File) guardRecording(play proxy.Request, named identify.Target) proxy.Request {
+	s := r.streams
+	if !filename.MayBeRecording(r.URL.Path) || !named.Folder.IsZero() || r.isStatic {
+		return play
+	}
+	_, isTold := ownerOfRecording(named)
+	_, isPlaced := s.guessStream(named)
+	mayBeSegment := isPlaced && !recordingName.MatchString(r.URL.Path)
+	if !isTold && !mayBeSegment {
+		play.Unclear = errUnknownOwner
+	}
+	namesVHost := strings.HasPrefix(r.URL.Path, "/"+play.Stream.VHost+"/")
+	if namesVHost || mayBeSegment || s.IsPublished(play.Stream) {
+		return play
+	}
+	for _, vhost := range append(s.VHosts.Listed(), lb.DefaultVHost) { // by default they share a folder
+		if vhost != play.Stream.VHost {
+			play.Forms = append(play.Forms, lb.Stream{VHost: vhost, App: play.Stream.App, Name: play.Stream.Name})
+		}
+	}
+	return play
+}
