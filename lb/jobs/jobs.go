@@ -31,6 +31,9 @@ type Job struct {
 	Next func() time.Duration
 	// Wake makes a run due with each value; see Signal. It must not be closed.
 	Wake <-chan struct{}
+	// Watch is called before each run. The next run is due when its result is closed, so no change
+	// is missed. It needs AtStart.
+	Watch func() <-chan struct{}
 
 	// Pause is the least time between two runs, so that a burst of wake-ups shares one.
 	Pause time.Duration
@@ -118,14 +121,16 @@ func (j *Job) loop(ctx context.Context) {
 	}
 
 	if !j.AtStart {
-		j.awaitDue(ctx, ticks)
+		j.awaitDue(ctx, ticks, nil)
 	}
 
 	for ctx.Err() == nil {
-		listed.begin()
-		err := j.Do(ctx)
-		listed.end(err)
+		var changed <-chan struct{}
+		if j.Watch != nil {
+			changed = j.Watch()
+		}
 
+		err := listed.record(func() error { return j.Do(ctx) })
 		if err != nil && j.Backoff.Min > 0 {
 			Sleep(ctx, max(j.Backoff.Next(), j.Pause))
 			continue
@@ -133,12 +138,12 @@ func (j *Job) loop(ctx context.Context) {
 
 		j.Backoff.Reset()
 		Sleep(ctx, j.Pause)
-		j.awaitDue(ctx, ticks)
+		j.awaitDue(ctx, ticks, changed)
 	}
 }
 
 // awaitDue returns when a run is due, or ctx ends.
-func (j *Job) awaitDue(ctx context.Context, ticks <-chan time.Time) {
+func (j *Job) awaitDue(ctx context.Context, ticks <-chan time.Time, changed <-chan struct{}) {
 	var due <-chan time.Time
 	if j.Next != nil {
 		if wait := j.Next(); wait != Never {
@@ -151,6 +156,7 @@ func (j *Job) awaitDue(ctx context.Context, ticks <-chan time.Time) {
 	case <-ticks:
 	case <-due:
 	case <-j.Wake:
+	case <-changed:
 	}
 }
 

@@ -81,6 +81,47 @@ func TestJobThatStartsOnABoundaryKeepsItsFirstTick(t *testing.T) {
 	})
 }
 
+func TestChangeDuringARunIsNotMissed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		changed := make(chan struct{})
+		runs := 0
+		changeOnce := func(context.Context) {
+			runs++
+			if runs == 1 {
+				close(changed)
+				changed = make(chan struct{})
+			}
+		}
+
+		stop := jobs.Start(t.Context(), jobs.Job{AtStart: true, Watch: func() <-chan struct{} { return changed }, Do: jobs.Func(changeOnce)})
+		synctest.Wait()
+		stop()
+
+		if runs != 2 {
+			t.Errorf("%d runs; want 2", runs)
+		}
+	})
+}
+
+func TestTrackedLoopIsListedUntilItsContextEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var registry jobs.Registry
+		ctx, cancel := context.WithCancel(jobs.WithRegistry(t.Context(), &registry))
+
+		err := jobs.Track(ctx, "loop")(func() error { return errBusy })
+		if got := registry.List(); !errors.Is(err, errBusy) || len(got) != 1 || got[0].LastError != "busy" {
+			t.Errorf("err = %v, list = %+v; want the failure in both", err, got)
+		}
+
+		cancel()
+		synctest.Wait()
+
+		if got := registry.List(); len(got) > 0 {
+			t.Errorf("list = %+v; want none", got)
+		}
+	})
+}
+
 // slowToEnd runs until a second after the end of ctx.
 func slowToEnd(ctx context.Context) {
 	<-ctx.Done()

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"strings"
 	"sync"
@@ -36,6 +37,29 @@ type Status struct {
 	LastError   string // stays after a success
 }
 
+// MarshalJSON writes the form of the debug bundle, in which durations are text such as "1.5s".
+func (s Status) MarshalJSON() ([]byte, error) {
+	text := func(d time.Duration) string {
+		if d == 0 {
+			return ""
+		}
+		return d.String()
+	}
+
+	return json.Marshal(struct {
+		Name        string    `json:"name"`
+		Leader      bool      `json:"leader,omitempty"`
+		Every       string    `json:"every,omitempty"`
+		Runs        int       `json:"runs"`
+		Running     bool      `json:"running"`
+		LastRun     time.Time `json:"last_run,omitzero"`
+		Duration    string    `json:"duration,omitempty"`
+		Failures    int       `json:"failures"`
+		LastFailure time.Time `json:"last_failure,omitzero"`
+		LastError   string    `json:"last_error,omitempty"`
+	}{s.Name, s.Leader, text(s.Every), s.Runs, s.Running, s.LastRun, text(s.Duration), s.Failures, s.LastFailure, s.LastError})
+}
+
 // WithRegistry returns a context whose jobs r lists.
 func WithRegistry(ctx context.Context, r *Registry) context.Context {
 	return context.WithValue(ctx, registryKey{}, r)
@@ -54,6 +78,15 @@ func (r *Registry) List() []Status {
 	slices.SortStableFunc(list, func(a, b Status) int { return strings.Compare(a.Name, b.Name) })
 
 	return list
+}
+
+// Track lists a loop that keeps its own time, until ctx ends. The loop passes each run to record, which
+// returns its error. It is for the packages of cluster, which lie below this one and get it as a function.
+func Track(ctx context.Context, name string) (record func(run func() error) error) {
+	listed, unlist := register(ctx, &Job{Name: name})
+	context.AfterFunc(ctx, unlist)
+
+	return listed.record
 }
 
 // register adds a job to the registry of ctx, if there is one.
@@ -83,6 +116,14 @@ func (r *Registry) remove(e *entry) {
 type entry struct {
 	mu     sync.Mutex
 	status Status
+}
+
+func (e *entry) record(run func() error) error {
+	e.begin()
+	err := run()
+	e.end(err)
+
+	return err
 }
 
 func (e *entry) begin() {
