@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"srsx/cluster/internal/async"
 )
 
 // Fast failover. When a leader's process dies, its kernel closes and refuses connections at once,
@@ -128,7 +130,7 @@ func (f *failover) watchLeader(ctx context.Context) {
 		leader, changed := f.leaders.get()
 		var promoted <-chan time.Time // raft does not report a change of suffrage
 		if !hasSuffrage(f.raft, f.self, raft.Voter) {
-			promoted = time.After(untilNext(f.scale(renewInterval)))
+			promoted = time.After(async.UntilNext(f.scale(renewInterval)))
 		} else if leader.Leader != "" && leader.Leader != f.self {
 			watch, done := cancelOn(ctx, changed, errLeaderChanged)
 			died := f.processes.AwaitDeath(watch, leader.Leader) == nil && watch.Err() == nil
@@ -167,7 +169,7 @@ func (f *failover) campaign(ctx context.Context, dead Leadership) {
 			f.startElection(ctx, dead)
 			return
 		}
-		if !sleep(ctx, failoverRetry) {
+		if !async.Sleep(ctx, failoverRetry) {
 			return
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"srsx/cluster/internal/async"
 )
 
 // Leadership is this peer's view of the leader.
@@ -131,7 +133,7 @@ func (l *leaderTracker) establish(ctx context.Context) {
 			l.refresh(term)
 			return
 		}
-		if !sleep(ctx, retryPause) {
+		if !async.Sleep(ctx, retryPause) {
 			return
 		}
 	}
@@ -148,7 +150,9 @@ const maxRetryPause = 250 * time.Millisecond
 func (l *leaderTracker) withLeader(ctx context.Context, do func(ctx context.Context, leader string) error, retryable func(error) bool) error {
 	retrying, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
+
+	backoff := async.Backoff{Min: retryPause, Max: maxRetryPause}
+	for {
 		leader, changed, err := l.await(retrying, hasLeader)
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrNoLeader, context.Cause(retrying))
@@ -161,8 +165,8 @@ func (l *leaderTracker) withLeader(ctx context.Context, do func(ctx context.Cont
 		}
 		select {
 		case <-changed:
-			pause = retryPause / 2
-		case <-time.After(pause):
+			backoff.Reset()
+		case <-time.After(backoff.Next()):
 		case <-retrying.Done():
 			return fmt.Errorf("%w: %w", ErrNoLeader, err)
 		}

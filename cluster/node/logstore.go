@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"srsx/cluster/internal/async"
 )
 
 // logStore is the log that raft uses. It hides the stored commit index from raft.
@@ -86,7 +88,7 @@ func (s *logStore) saveCommitIndex(ctx context.Context, m *machine, futures *pen
 	saved, _ := m.position()
 	for {
 		_ = m.await(ctx, saved+1) // an idle peer sleeps here, a halted one polls
-		if !sleep(ctx, saveCommitInterval) {
+		if !async.Sleep(ctx, saveCommitInterval) {
 			return
 		}
 		applied, _ := m.position()

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"srsx/cluster/internal/async"
 )
 
 // Node is one peer's part in consensus. It proposes commands to the leader, applies committed
@@ -51,7 +53,7 @@ type Node struct {
 // maintain does the periodic work.
 func (n *Node) maintain(ctx context.Context) {
 	var repeated uint64 // the last term in which this peer repeated the configuration
-	for sleep(ctx, snapshotInterval) {
+	for async.Sleep(ctx, snapshotInterval) {
 		n.clock.now() // fsm.LogClock needs regular samples
 		n.snapshotIfLarge(ctx)
 		n.stepDownIfHalted(ctx)

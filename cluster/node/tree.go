@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"srsx/cluster/internal/async"
 )
 
 // The replica tree. Raft's leader sends every entry and heartbeat to every member. In a large
@@ -85,7 +87,7 @@ func (t *treeFollower) parents() []string {
 
 // run fetches the log from a random parent whenever this peer has one, until ctx ends.
 func (t *treeFollower) run(ctx context.Context) {
-	for sleep(ctx, untilNext(t.scale(renewInterval))) {
+	for async.Sleep(ctx, async.UntilNext(t.scale(renewInterval))) {
 		parents := t.parents()
 		if len(parents) == 0 {
 			continue
@@ -115,7 +117,7 @@ func (t *treeFollower) followParent(ctx context.Context, leader Leadership, pare
 	var parts sync.WaitGroup
 	parts.Go(func() { stop(t.fetchLoop(following, leader, parent)) })
 	parts.Go(func() { stop(t.heartbeatLoop(following, leader)) })
-	for sleep(following, untilNext(t.scale(renewInterval))) {
+	for async.Sleep(following, async.UntilNext(t.scale(renewInterval))) {
 		if !slices.Contains(t.parents(), parent) {
 			stop(errOtherLevel)
 		} else if err := t.renewSuspension(following, leader); err != nil {
@@ -134,7 +136,7 @@ func (t *treeFollower) heartbeatLoop(ctx context.Context, leader Leadership) err
 		if err := t.appendLocally(ctx, leader, &raft.AppendEntriesRequest{}); err != nil {
 			return err
 		}
-		if !sleep(ctx, untilNext(interval)) {
+		if !async.Sleep(ctx, async.UntilNext(interval)) {
 			return context.Cause(ctx)
 		}
 	}

@@ -8,16 +8,6 @@ import (
 // retryPause is the wait before a retry when raft offers no event to wait for.
 const retryPause = 10 * time.Millisecond
 
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // cancelOn returns a context that is also cancelled, with cause, when done is closed.
 func cancelOn(ctx context.Context, done <-chan struct{}, cause error) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -53,10 +43,4 @@ func sendLatest[T any](c chan T, v T) {
 	default:
 	}
 	c <- v
-}
-
-// untilNext returns the time until the next multiple of an interval, at which other periodic work wakes
-// the process too.
-func untilNext(interval time.Duration) time.Duration {
-	return interval - time.Duration(time.Now().UnixNano())%interval
 }

@@ -28,12 +28,6 @@ const (
 	diskSettling = 3 * time.Second
 )
 
-// sleepAligned sleeps until the next multiple of pollInterval, so that the pollers of an idle peer
-// share one wake-up. It returns false if ctx ends.
-func sleepAligned(ctx context.Context) bool {
-	return async.Sleep(ctx, pollInterval-time.Duration(time.Now().UnixNano())%pollInterval)
-}
-
 // eventLog logs each change of the members, the majority and the disk once, and its end. It
 // compares states, so every peer logs the same events, however it learned of them.
 type eventLog struct {
@@ -61,7 +55,7 @@ type memberState struct {
 }
 
 func (l *eventLog) run(ctx context.Context) error {
-	for sleepAligned(ctx) {
+	for async.Sleep(ctx, async.UntilNext(pollInterval)) {
 		if l.gossip.Removed() { // gossip has logged it
 			MarkLeft(l.config.Dir)
 			break

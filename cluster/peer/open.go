@@ -78,7 +78,7 @@ func (p *Peer) assemble() {
 		wasMember: p.members.isServer(p.id),
 	}
 	p.leading = &leading{
-		self: p.id, scale: c.scale, log: p.log, node: p.Node, gossip: p.gossip, port: p.port,
+		self: p.id, scale: c.scale, log: p.log, jobs: c.Jobs, node: p.Node, gossip: p.gossip, port: p.port,
 		members: p.members, versions: p.versions, founding: p.founder.participant, leadership: p.leadership,
 	}
 	p.remover = &remover{

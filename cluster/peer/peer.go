@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"srsx/cluster/internal/async"
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/node"
 	"srsx/cluster/store"
@@ -63,6 +64,9 @@ type Config struct {
 	Log *slog.Logger // default: none
 
 	maxVersion uint16 // newest command version supported; tests override it
+
+	// Jobs lists the reconciler of the voters while this peer leads; optional.
+	Jobs async.Tracker
 }
 
 func (c Config) withDefaults() Config {

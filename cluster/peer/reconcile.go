@@ -33,6 +33,7 @@ type leading struct {
 	self       string
 	scale      func(time.Duration) time.Duration
 	log        *slog.Logger
+	jobs       async.Tracker
 	node       *node.Node
 	gossip     *gossip.Gossip
 	port       *port.Port
@@ -78,7 +79,7 @@ func (l *leading) lead(ctx context.Context) {
 	reconciler := quorum.NewReconciler(quorum.Config{
 		Self: raft.ServerID(l.self), Raft: l.node.Raft(), Await: l.node.AwaitFuture,
 		Cluster: l.members.clusterID, Commands: l.versions.requiredVersion,
-		Peers: l.quorumPeers, Contacts: l.contacts, Changed: l.gossip.Changed(), Log: l.log,
+		Peers: l.quorumPeers, Contacts: l.contacts, Changed: l.gossip.Changed(), Log: l.log, Jobs: l.jobs,
 	})
 	l.reconciler.Store(reconciler)
 	defer l.reconciler.Store(nil)

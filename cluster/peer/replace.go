@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"srsx/cluster/internal/async"
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/transport/port"
 )
@@ -25,7 +26,7 @@ func superseded(m gossip.Member, members []gossip.Member) bool {
 // replaceDead declares superseded members gone, until ctx ends. It runs on the leader, whose
 // reconciler then removes them.
 func (l *leading) replaceDead(ctx context.Context) {
-	for sleepAligned(ctx) {
+	for async.Sleep(ctx, async.UntilNext(pollInterval)) {
 		members := l.gossip.Members()
 		for _, m := range members {
 			if superseded(m, members) && l.confirmDead(ctx, m) && ctx.Err() == nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/url"
 	"slices"
 	"strings"
@@ -212,9 +211,3 @@ const (
 	minPause = 50 * time.Millisecond
 	maxPause = 2 * time.Second
 )
-
-// backoff doubles a pause and adds jitter.
-func backoff(pause time.Duration) time.Duration {
-	pause = min(max(2*pause, minPause), maxPause)
-	return pause/2 + rand.N(pause/2)
-}

@@ -64,19 +64,22 @@ func (l *Log) Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Resul
 func (l *Log) follow(ctx context.Context) {
 	ticker := time.NewTicker(l.config.PollInterval)
 	defer ticker.Stop()
-	var pause time.Duration
+
+	record := l.config.Jobs.Track(ctx, "redis.follow")
+	backoff := async.Backoff{Min: minPause, Max: maxPause, Jitter: true}
+
 	for {
 		batch := l.nextBatch(ctx, ticker.C)
 		if ctx.Err() != nil && len(batch) == 0 {
 			return
 		}
-		err := l.exchange(ctx, batch)
+		err := record(func() error { return l.exchange(ctx, batch) })
 		if err == nil && l.needsBase.Swap(false) {
 			batch = nil // already settled
 			_, err = l.rebase(ctx, l.position)
 		}
 		if err == nil {
-			pause = 0
+			backoff.Reset()
 			if l.contact.made() && l.refusal.Load() == nil {
 				l.config.Log.InfoContext(ctx, "Redis is in reach", "log", l.keys.log)
 			}
@@ -95,8 +98,7 @@ func (l *Log) follow(ctx context.Context) {
 			l.config.Log.WarnContext(ctx, "Redis is out of reach: new streams wait, placed ones continue", "err", err)
 		}
 		l.emptySince = time.Time{}
-		pause = backoff(pause)
-		async.Sleep(ctx, pause)
+		async.Sleep(ctx, backoff.Next())
 	}
 }
 

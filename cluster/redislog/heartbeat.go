@@ -50,12 +50,20 @@ func (n *Node) Peers() []Peer { return slices.Clone(n.presence.Load().peers) }
 func (n *Node) heartbeatLoop(ctx context.Context) {
 	ticker := time.NewTicker(heartbeatInterval)
 	defer ticker.Stop()
+
+	record := n.config.Jobs.Track(ctx, "redis.heartbeat")
 	var renewed time.Time
 	leads := false
 	deadLeader := ""
 	for {
 		began := time.Now()
-		leader, length, err := n.heartbeat(ctx, deadLeader)
+		var leader string
+		var length int64
+		err := record(func() (err error) {
+			leader, length, err = n.heartbeat(ctx, deadLeader)
+			return err
+		})
+
 		n.noteWrite(ctx, err)
 		if err == nil {
 			renewed = began

@@ -4,6 +4,7 @@ package async
 import (
 	"context"
 	"iter"
+	"math/rand/v2"
 	"time"
 )
 
@@ -15,6 +16,47 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	case <-ctx.Done():
 		return false
 	}
+}
+
+// UntilNext returns the time until the next multiple of an interval, at which other periodic work wakes
+// the process too.
+func UntilNext(interval time.Duration) time.Duration {
+	return interval - time.Duration(time.Now().UnixNano())%interval
+}
+
+// Backoff yields the pauses between attempts, which double from Min to Max.
+type Backoff struct {
+	Min, Max time.Duration
+	// Jitter takes up to half off each pause. The next one doubles what is left.
+	Jitter bool
+
+	last time.Duration
+}
+
+// Next counts a failed attempt, and returns the pause until the next one.
+func (b *Backoff) Next() time.Duration {
+	b.last = min(max(2*b.last, b.Min), b.Max)
+	if b.Jitter {
+		b.last -= rand.N(b.last / 2)
+	}
+
+	return b.last
+}
+
+// Reset starts again at Min.
+func (b *Backoff) Reset() { b.last = 0 }
+
+// Tracker lists a loop among the peer's jobs until ctx ends. The loop passes each run to record, which
+// returns its error.
+type Tracker func(ctx context.Context, name string) (record func(run func() error) error)
+
+// Track calls t. A nil Tracker lists nothing.
+func (t Tracker) Track(ctx context.Context, name string) (record func(run func() error) error) {
+	if t == nil {
+		return func(run func() error) error { return run() }
+	}
+
+	return t(ctx, name)
 }
 
 // TrySend sends v unless that would block.

@@ -67,7 +67,7 @@ func (g *Gossip) Join(ctx context.Context, seeds ...string) error {
 // rejoinLoop runs until ctx ends. It is needed because memberlist forgets failed peers, so gossip
 // alone cannot heal a long partition or a restart of the whole cluster.
 func (g *Gossip) rejoinLoop(ctx context.Context) {
-	backoff := firstPause
+	backoff := async.Backoff{Min: firstPause, Max: max(firstPause, g.cfg.Rejoin)}
 	tried := sync.OnceFunc(func() { close(g.tried) })
 	for {
 		if err := g.rejoin(ctx); ctx.Err() == nil && !errors.As(err, new(refusedError)) {
@@ -86,10 +86,9 @@ func (g *Gossip) rejoinLoop(ctx context.Context) {
 		case moved, contested:
 			pause = min(pause, movedPause)
 		case len(g.live()) == 0:
-			pause = min(pause, jittered(backoff))
-			backoff = min(2*backoff, g.cfg.Rejoin)
+			pause = min(pause, jittered(backoff.Next()))
 		default:
-			backoff = firstPause
+			backoff.Reset()
 			if len(g.roster.others(recentlyFailed)) > 0 {
 				pause = min(pause, jittered(recentFailurePause))
 			}

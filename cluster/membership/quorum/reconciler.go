@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"srsx/cluster/internal/async"
 	"srsx/cluster/internal/throttle"
 )
 
@@ -46,7 +47,8 @@ type Config struct {
 	// Changed signals that Peers has changed.
 	Changed <-chan struct{}
 
-	Log *slog.Logger
+	Log  *slog.Logger
+	Jobs async.Tracker // optional
 }
 
 // Reconciler keeps the Raft configuration in line with gossip while this peer leads. It serializes
@@ -69,8 +71,15 @@ func NewReconciler(cfg Config) *Reconciler {
 func (r *Reconciler) Run(ctx context.Context) {
 	ticks := time.NewTicker(reconcileInterval)
 	defer ticks.Stop()
+
+	record := r.cfg.Jobs.Track(ctx, "raft.voters")
 	for ctx.Err() == nil {
-		changed, err := r.reconcile(ctx)
+		var changed bool
+		err := record(func() (err error) {
+			changed, err = r.reconcile(ctx)
+			return err
+		})
+
 		switch {
 		case err != nil && ctx.Err() == nil:
 			r.cfg.Log.WarnContext(ctx, "membership is not up to date", "err", err)

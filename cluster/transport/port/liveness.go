@@ -36,17 +36,19 @@ func serveLiveness(ctx context.Context, c *Conn) {
 // election timeout. Any other failure, including a refused first dial, is inconclusive and
 // retried. The only other results are the cause of ctx and, after Close, net.ErrClosed.
 func (p *Port) WatchProcess(ctx context.Context, to Target) error {
-	pause := minRewatchPause
+	backoff := async.Backoff{Min: minRewatchPause, Max: maxRewatchPause}
 	for {
 		conn, err := p.Dial(ctx, KindLiveness, to)
 		for err == nil {
-			pause = minRewatchPause
+			backoff.Reset()
 			p.config.Log.DebugContext(ctx, "liveness link begins", "peer", conn.peer.ID, "addr", conn.peer.Addr)
 			conn, err = p.awaitClose(ctx, conn)
 		}
 		if errors.Is(err, ErrProcessDied) {
 			return err
 		}
+
+		pause := backoff.Next()
 		p.config.Log.DebugContext(ctx, "liveness link ends", "peer", to.String(), "err", err, "pause", pause)
 		select {
 		case <-ctx.Done():
@@ -55,7 +57,6 @@ func (p *Port) WatchProcess(ctx context.Context, to Target) error {
 			return net.ErrClosed
 		case <-time.After(pause):
 		}
-		pause = min(2*pause, maxRewatchPause)
 	}
 }
 
@@ -87,14 +88,16 @@ func endedByPeer(err error) bool {
 func (p *Port) confirm(ctx context.Context, to Target) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
-	for pause := time.Millisecond; ; pause *= 2 {
+
+	backoff := async.Backoff{Min: time.Millisecond, Max: confirmTimeout}
+	for {
 		conn, err := p.Dial(ctx, KindLiveness, to)
 		switch {
 		case err == nil:
 			return conn, nil
 		case errors.Is(err, syscall.ECONNREFUSED):
 			return nil, fmt.Errorf("%w: %w", ErrProcessDied, err)
-		case !endedByPeer(err) || !async.Sleep(ctx, pause):
+		case !endedByPeer(err) || !async.Sleep(ctx, backoff.Next()):
 			return nil, err
 		}
 	}

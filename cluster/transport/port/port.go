@@ -233,19 +233,20 @@ func (p *Port) Serve(ctx context.Context) error {
 		handlers.Go(func() { (&certMonitor{port: p}).run(ctx) })
 	}
 
-	pause := 5 * time.Millisecond
+	backoff := async.Backoff{Min: 5 * time.Millisecond, Max: maxAcceptPause}
 	for {
 		conn, err := p.listener.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return nil
 		}
 		if err != nil {
+			pause := backoff.Next()
 			p.config.Log.WarnContext(ctx, "accept failed", "listener", "cluster", "err", err, "pause", pause)
 			async.Sleep(ctx, pause)
-			pause = min(2*pause, maxAcceptPause)
 			continue
 		}
-		pause = 5 * time.Millisecond
+
+		backoff.Reset()
 		tcp := conn.(*net.TCPConn) //nolint:errcheck // from a TCP listener
 		p.pending.add(tcp, p.config.Limits)
 		handlers.Go(func() { p.serveConn(ctx, tcp) })
