@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/fsm"
+	"srsx/lb/jobs"
 )
 
 // RoundTripMeter measures the round trip to host:port.
@@ -35,7 +36,7 @@ type Distances struct {
 type path struct {
 	samples  []time.Duration // the latest last
 	due      time.Time
-	backoff  time.Duration // after the next failure
+	backoff  jobs.Backoff
 	sampling bool
 }
 
@@ -64,7 +65,7 @@ func (d *Distances) Track(ctx context.Context, running *sync.WaitGroup, endpoint
 	for _, endpoint := range endpoints {
 		d.paths[endpoint] = before[endpoint]
 		if before[endpoint] == nil {
-			d.paths[endpoint] = &path{backoff: secondSample}
+			d.paths[endpoint] = &path{backoff: jobs.Backoff{Min: secondSample, Max: sampleInterval}}
 		}
 	}
 	if len(d.paths) < 2 {
@@ -91,8 +92,7 @@ func (d *Distances) sample(ctx context.Context, endpoint string, p *path) {
 	if err == nil {
 		p.add(roundTrip)
 	} else { // a failure says nothing about the distance, so earlier samples stay
-		p.due = time.Now().Add(p.backoff)
-		p.backoff = min(2*p.backoff, sampleInterval)
+		p.due = time.Now().Add(p.backoff.Next())
 	}
 	d.mu.Unlock()
 	if isFirst {
@@ -103,7 +103,7 @@ func (d *Distances) sample(ctx context.Context, endpoint string, p *path) {
 func (p *path) add(roundTrip time.Duration) {
 	p.samples = append(p.samples, max(roundTrip, time.Microsecond)) // 0 would mean unknown
 	p.samples = p.samples[max(len(p.samples)-keptSamples, 0):]
-	p.backoff = secondSample
+	p.backoff.Reset()
 	p.due = time.Now().Add(sampleInterval)
 	if len(p.samples) == 1 {
 		p.due = time.Now().Add(secondSample)

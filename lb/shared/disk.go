@@ -8,6 +8,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 // Disk keeps a peer's items across restarts. It is labelled with the owner and the address of their log.
@@ -104,21 +105,18 @@ func (s *Store) Commit() error {
 	return nil
 }
 
-// saveLoop saves each change until ctx ends.
-func (s *Store) saveLoop(ctx context.Context) {
-	const retryAfter = 10 * time.Second
-
-	for receive(ctx, s.mustSave) {
+// saveJob saves each change.
+func (s *Store) saveJob() jobs.Job {
+	save := func(ctx context.Context) error {
 		err := s.Save()
-		if err == nil {
-			continue
+		if err != nil {
+			s.config.Log.ErrorContext(ctx, "shared configuration and stream keys not saved", "err", err)
 		}
 
-		s.config.Log.ErrorContext(ctx, "shared configuration and stream keys not saved", "err", err)
-		if receive(ctx, time.After(retryAfter)) {
-			signal(s.mustSave)
-		}
+		return err
 	}
+
+	return jobs.Job{Name: "shared.save", Wake: s.mustSave, Backoff: jobs.Backoff{Min: 10 * time.Second}, Do: save}
 }
 
 // Close saves for the last time. The successor of a hot restart then owns the disk.
@@ -135,24 +133,28 @@ func (s *Store) Close() error {
 // FollowDisk takes the deletions that another process saves, until ctx ends. Revocations then still reach the
 // sessions of a process that has lost its successor. Call it after Close, for a store with a disk.
 func (s *Store) FollowDisk(ctx context.Context) {
-	for receive(ctx, time.After(time.Second)) {
-		saved, changed, err := s.saver.disk.Poll()
-		if err != nil || !changed { // the process that owns the disk reports its faults
-			continue
-		}
+	jobs.Run(ctx, jobs.Job{Name: "shared.follow-disk", Every: time.Second, AtStart: true, Do: s.takeDeletions})
+}
 
-		var tombstones []fsm.Item
-		known := s.Tables()
-		for item := range known.Missing(saved) {
-			if _, exists := known.Get(item.Table, item.Key); exists && item.Value == "" {
-				tombstones = append(tombstones, item)
-			}
-		}
-
-		s.mu.Lock()
-		s.learn(slices.Values(tombstones))
-		s.mu.Unlock()
+func (s *Store) takeDeletions(context.Context) error {
+	saved, changed, err := s.saver.disk.Poll()
+	if err != nil || !changed { // the process that owns the disk reports its faults
+		return err
 	}
+
+	var tombstones []fsm.Item
+	known := s.Tables()
+	for item := range known.Missing(saved) {
+		if _, exists := known.Get(item.Table, item.Key); exists && item.Value == "" {
+			tombstones = append(tombstones, item)
+		}
+	}
+
+	s.mu.Lock()
+	s.learn(slices.Values(tombstones))
+	s.mu.Unlock()
+
+	return nil
 }
 
 // ForSuccessor returns the items that the next process needs besides the disk. Call it after Close.

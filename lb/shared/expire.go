@@ -2,9 +2,11 @@ package shared
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"srsx/fsm"
+	"srsx/lb/jobs"
 )
 
 const (
@@ -12,11 +14,14 @@ const (
 	expiryInterval = time.Hour
 )
 
-// expireLoop removes the expired rows while this peer leads, until ctx ends.
-func (s *Store) expireLoop(ctx context.Context, log Log, leads func() bool) {
-	for pause := firstExpiry; receive(ctx, time.After(pause)); pause = expiryInterval {
+// expireJob removes the expired rows while this peer leads. After a failure the next run tries again.
+func (s *Store) expireJob(log Log, leads func() bool) jobs.Job {
+	wait := firstExpiry
+
+	expire := func(ctx context.Context) error {
+		wait = expiryInterval
 		if !leads() {
-			continue
+			return nil
 		}
 
 		// The log keeps the time of the fastest clock that has ever led, so both clocks must agree.
@@ -26,9 +31,12 @@ func (s *Store) expireLoop(ctx context.Context, log Log, leads func() bool) {
 		}
 
 		_, logged := s.both()
-		_ = proposeAll(ctx, log, s.config.Schema.removals(logged.tables, now)) // the next pass tries again
-		_ = s.config.Schema.compact(ctx, log, logged.tables, now)
+		err := proposeAll(ctx, log, s.config.Schema.removals(logged.tables, now))
+
+		return errors.Join(err, s.config.Schema.compact(ctx, log, logged.tables, now))
 	}
+
+	return jobs.Job{Name: "shared.expire", Next: func() time.Duration { return wait }, Do: expire}
 }
 
 // removals returns a command for each expired row. It also removes the rows that depend on it.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/fsm"
+	"srsx/lb/jobs"
 )
 
 // brought is what a peer has saved in its previous run.
@@ -88,7 +89,7 @@ func (s *Store) Join(ctx context.Context) error {
 
 	v := s.judge(b)
 	if v == adopt && s.config.Backend == Redis {
-		if !receive(ctx, time.After(writeBackWait)) {
+		if !jobs.Sleep(ctx, writeBackWait) {
 			return nil
 		}
 		v = s.judge(b)
@@ -192,8 +193,8 @@ func (s *Store) settle(b *brought, v verdict) {
 	}
 	s.brought = nil
 	close(s.joined)
-	signal(s.mustSave)
-	signal(s.mayBeLost)
+	jobs.Signal(s.mustSave)
+	jobs.Signal(s.mayBeLost)
 }
 
 func (s *Store) logVerdict(ctx context.Context, b *brought, v verdict) {

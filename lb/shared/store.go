@@ -19,6 +19,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 // Log is this peer's access to the shared log. See replicated.Node for the methods.
@@ -110,11 +111,7 @@ func (s *Store) Run(ctx context.Context, leads func() bool) {
 	}
 
 	log := *s.log.Load()
-	var loops sync.WaitGroup
-	loops.Go(func() { s.offerLoop(ctx, log) })
-	loops.Go(func() { s.saveLoop(ctx) })
-	loops.Go(func() { s.expireLoop(ctx, log, leads) })
-	loops.Wait()
+	jobs.Run(ctx, s.offerJob(log), s.saveJob(), s.expireJob(log, leads))
 }
 
 // Tables implements [lb.Store].
@@ -180,7 +177,7 @@ func (s *Store) Restored(state *fsm.State) {
 	}
 
 	s.learn(s.Tables().Missing(state.Tables()))
-	signal(s.mayBeLost)
+	jobs.Signal(s.mayBeLost)
 }
 
 // follow updates s.logged. The caller holds s.mu.
@@ -204,7 +201,7 @@ func (s *Store) learn(items iter.Seq[fsm.Item]) {
 	}
 
 	s.current.Store(new(s.known.Copy()))
-	signal(s.mustSave)
+	jobs.Signal(s.mustSave)
 	for table := range changed {
 		s.notify(table)
 	}
@@ -235,16 +232,8 @@ func (s *Store) both() (known fsm.Tables, logged logState) {
 	return s.Tables(), s.logged
 }
 
-// signal wakes the receiver of a channel of capacity 1 without blocking.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 // receive reports whether c yields before ctx ends.
-func receive[T any](ctx context.Context, c <-chan T) bool {
+func receive(ctx context.Context, c <-chan struct{}) bool {
 	select {
 	case <-c:
 		return true

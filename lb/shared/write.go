@@ -9,6 +9,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 const (
@@ -137,14 +138,11 @@ func planWrite(known fsm.Tables, now time.Time, writes []lb.ItemWrite) (*fsm.Wri
 
 func revisionAt(t time.Time) uint64 { return uint64(max(t.UnixMilli(), 0)) }
 
-// offerLoop proposes the items that this peer knows and the log lacks, until ctx ends.
-func (s *Store) offerLoop(ctx context.Context, log Log) {
-	const retryAfter = 500 * time.Millisecond
-
-	for receive(ctx, s.mayBeLost) {
-		if s.offer(ctx, log) != nil && receive(ctx, time.After(retryAfter)) {
-			signal(s.mayBeLost)
-		}
+// offerJob proposes the items that this peer knows and the log lacks.
+func (s *Store) offerJob(log Log) jobs.Job {
+	return jobs.Job{
+		Name: "shared.offer", Wake: s.mayBeLost, Backoff: jobs.Backoff{Min: 500 * time.Millisecond},
+		Do: func(ctx context.Context) error { return s.offer(ctx, log) },
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/admin/jsonapi"
 )
 
@@ -112,10 +113,7 @@ func profileCPU(ctx context.Context, w io.Writer, duration time.Duration) error 
 		return err // another profile is running
 	}
 	defer pprof.StopCPUProfile()
-	select {
-	case <-ctx.Done():
-	case <-time.After(duration):
-	}
+	jobs.Sleep(ctx, duration)
 	return ctx.Err()
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 // eventsAPI records the events of streams, origins and peers, and streams them to clients.
@@ -22,44 +23,56 @@ type eventsAPI struct {
 	timeline timeline
 }
 
-// record records events until ctx ends. It polls local state for changes of the leader and the peers.
+// record records the balancer's events until ctx ends.
 func (a *eventsAPI) record(ctx context.Context) {
-	ticker := lb.NewAlignedTicker(pollInterval)
-	defer ticker.Stop()
-	events, cancel := a.balancer.Events()
-	defer func() { cancel() }()
-	a.names.remember()
-	var leader string
-	var states map[string]string // nil before the first poll
+	for isFirst := true; ctx.Err() == nil; isFirst = false {
+		events, cancel := a.balancer.Events()
+		a.names.remember()
+		if !isFirst {
+			a.timeline.dropAll() // the subscribers have missed events too
+		}
+
+		a.recordUntilLost(ctx, events)
+		cancel()
+		jobs.Sleep(ctx, pollInterval)
+	}
+}
+
+// recordUntilLost returns when ctx ends, the balancer closes, or this reader has been too slow.
+func (a *eventsAPI) recordUntilLost(ctx context.Context, events <-chan lb.Event) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case e, ok := <-events:
-			if ok {
-				a.timeline.add(a.views.liveEvent(e))
-				continue
+			if !ok {
+				return
 			}
-			events = nil // we were too slow, or the balancer is closing
-		case <-ticker.C:
-			oldLeader := leader
-			oldStates := states
-			leader = a.leader()
-			states = a.states()
-			if leader != oldLeader {
-				a.timeline.add(leaderEvent(leader))
-			}
-			if oldStates != nil {
-				a.timeline.add(peerEvents(oldStates, states)...)
-			}
-			if events == nil {
-				cancel()
-				events, cancel = a.balancer.Events()
-				a.names.remember()
-				a.timeline.dropAll() // the subscribers have missed events too
-			}
+			a.timeline.add(a.views.liveEvent(e))
 		}
 	}
+}
+
+// peersJob polls local state for changes of the leader and the peers.
+func (a *eventsAPI) peersJob() jobs.Job {
+	var lastLeader string
+	var lastStates map[string]string // nil before the first poll
+
+	poll := func(context.Context) {
+		leader := a.leader()
+		if leader != lastLeader {
+			a.timeline.add(leaderEvent(leader))
+		}
+		lastLeader = leader
+
+		states := a.states()
+		if lastStates != nil {
+			a.timeline.add(peerEvents(lastStates, states)...)
+		}
+		lastStates = states
+	}
+
+	return jobs.Job{Name: "events.peers", Every: pollInterval, Do: jobs.Func(poll)}
 }
 
 // peerEvents compares two maps of peer states.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/admin/srsapi"
@@ -83,17 +84,16 @@ func (s *Server) Run(ctx context.Context) error {
 	defer recording.Wait()
 	recording.Go(func() { s.events.record(ctx) })
 	recording.Go(func() { s.monitor.Run(ctx) })
-	ticker := lb.NewAlignedTicker(pollInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-			s.config.Sessions.Sample(time.Now())
-			_, _ = s.health.undecidedFor()
-		}
-	}
+
+	jobs.Run(ctx, s.events.peersJob(), jobs.Job{Name: "sessions.sample", Every: pollInterval, Do: jobs.Func(s.sample)})
+
+	return nil
+}
+
+// sample notes the traffic, and the start or end of an outage.
+func (s *Server) sample(context.Context) {
+	s.config.Sessions.Sample(time.Now())
+	_, _ = s.health.undecidedFor()
 }
 
 // Discover finds the origins' own streams until ctx ends. It returns at once on an edge outside a

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/srt/wire"
 )
 
@@ -18,18 +18,14 @@ const (
 func (s *Server) expire(ctx context.Context) {
 	const minTicks = 10 // in the idle timeout
 	interval := min(s.config.IdleTimeout/minTicks, keepaliveInterval)
-	ticker := lb.NewAlignedTicker(interval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+
+	tick := func(context.Context) {
 		for _, f := range s.table.flows() {
 			f.tick(interval)
 		}
 	}
+
+	jobs.Run(ctx, jobs.Job{Name: "srt.expire", Every: interval, Do: jobs.Func(tick)})
 }
 
 func (f *flow) tick(interval time.Duration) {

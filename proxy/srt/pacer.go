@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"srsx/lb/jobs"
 	"srsx/proxy/edge"
 )
 
@@ -39,8 +40,8 @@ type pacer struct {
 func (p *pacer) write(ctx context.Context, batch []edge.Message) error {
 	start := time.Now()
 	for i, offset := range schedule(batch) {
-		if err := sleep(ctx, offset-time.Since(start)); err != nil {
-			return err
+		if wait := offset - time.Since(start); wait > 0 && !jobs.Sleep(ctx, wait) {
+			return context.Cause(ctx)
 		}
 
 		for payload := range slices.Chunk(batch[i].Data, payloadSize) {
@@ -96,21 +97,8 @@ func (p *pacer) send(ctx context.Context, payload []byte) error {
 			}
 		}
 
-		if err := sleep(ctx, time.Until(p.tickEnd)); err != nil {
-			return err
+		if !jobs.Sleep(ctx, time.Until(p.tickEnd)) {
+			return context.Cause(ctx)
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	if d <= 0 {
-		return nil
-	}
-
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
 	}
 }

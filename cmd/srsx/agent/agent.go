@@ -26,6 +26,7 @@ import (
 	"srsx/cmd/srsx/otlp"
 	"srsx/cmd/srsx/reconfig"
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/lb/shared"
 	"srsx/proxy/admin"
 	"srsx/proxy/channel"
@@ -61,6 +62,7 @@ type agent struct {
 	incidents *incidents
 	traces    *otlp.Traces // nil without a collector
 	registry  *prometheus.Registry
+	jobs      jobs.Registry
 
 	dir     *node.DataDir
 	node    string
@@ -135,7 +137,7 @@ func newAgent(p command.Process, source config.Source, c *config.Config) *agent 
 
 // run opens the peer's resources, serves until a signal or an error, and closes them in reverse.
 func (a *agent) run(ctx context.Context) (err error) {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(jobs.WithRegistry(ctx, &a.jobs))
 	defer cancel()
 	a.warnIgnored(ctx, a.config)
 	err = a.openDataDir()

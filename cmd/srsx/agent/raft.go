@@ -10,6 +10,7 @@ import (
 	"srsx/cluster/node"
 	clusterpeer "srsx/cluster/peer"
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/lb/replicated"
 	"srsx/proxy/admin"
 )
@@ -27,7 +28,7 @@ func (a *agent) openRaft(ctx context.Context) error {
 	epoch := newEpoch()
 	b := a.newReplicated(epoch)
 	opened, err := clusterpeer.Open(ctx, clusterpeer.Config{
-		Dir: a.dir, Name: a.node, ClusterName: c.ClusterName, Version: a.process.Version, Epoch: epoch,
+		Dir: a.dir, Name: a.node, ClusterName: c.ClusterName, Version: a.process.Version, Epoch: epoch, Jobs: jobs.Track,
 		Listen: c.Cluster, GossipListen: c.Gossip, Advertise: a.advertisedHost(c.Cluster), GossipAdvertise: a.advertisedHost(c.Gossip),
 		SystemAddr: a.systemAddress(), MediaPorts: a.mediaPorts(), MediaHosts: a.mediaHosts(),
 		Join: c.Join, RetryJoin: c.RetryJoin, Expect: c.BootstrapExpect, NonVoter: c.NonVoter,

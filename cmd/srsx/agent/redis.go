@@ -15,6 +15,7 @@ import (
 	"srsx/cluster/redislog"
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/lb/replicated"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
@@ -36,7 +37,7 @@ func (a *agent) openRedis(ctx context.Context) error {
 	b := a.newReplicated(newEpoch())
 	node, err := redislog.Open(ctx, redislog.Config{
 		LogConfig: redislog.LogConfig{
-			Server: c.RedisServer, Fleet: c.ClusterName, ID: a.dir.NodeID(), Log: a.log,
+			Server: c.RedisServer, Fleet: c.ClusterName, ID: a.dir.NodeID(), Log: a.log, Jobs: jobs.Track,
 		},
 		Handler: leaderHandler{b, a}, Self: a.redisPeer, Media: a.answerPeer, RosterFile: a.dir.Path("redis-members"),
 	})

@@ -66,7 +66,14 @@ func (l *logTail) text() []byte {
 // debugFiles returns the agent's part of the debug bundle.
 func (a *agent) debugFiles() map[string][]byte {
 	effective, _ := json.MarshalIndent(a.configs.Effective(), "", "  ") // cannot fail
-	return map[string][]byte{"log.txt": a.logTail.text(), "settings.json": a.current().Redacted(a.config), "config.json": effective}
+	listed, _ := json.MarshalIndent(a.jobs.List(), "", "  ")            // cannot fail
+
+	return map[string][]byte{
+		"log.txt":       a.logTail.text(),
+		"settings.json": a.current().Redacted(a.config),
+		"config.json":   effective,
+		"jobs.json":     listed,
+	}
 }
 
 func newRegistry(version string) *prometheus.Registry {

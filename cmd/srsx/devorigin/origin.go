@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"srsx/lb/jobs"
 	"srsx/proxy/edge"
 	"srsx/proxy/media/flv"
 )
@@ -86,10 +87,8 @@ func loopClip(ctx context.Context, p *edge.Publisher, tags []edge.Message) {
 		for _, tag := range tags {
 			tag.Timestamp += round * length
 			due := start.Add(time.Duration(tag.Timestamp) * time.Millisecond)
-			select {
-			case <-ctx.Done():
+			if !jobs.Sleep(ctx, time.Until(due)) {
 				return
-			case <-time.After(time.Until(due)):
 			}
 			p.Write(tag)
 		}

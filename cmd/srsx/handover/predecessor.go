@@ -7,9 +7,9 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/session/quality"
 	"srsx/proxy/session/routing"
 )
@@ -163,8 +163,5 @@ func (p *Predecessor) acquire(ctx context.Context, router *routing.Router, w *ac
 	if p.send(message{Reply: &acquireReply{ID: w.ID, Lease: remote}}) != nil {
 		return
 	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(4 * updateInterval):
-	}
+	jobs.Sleep(ctx, 4*updateInterval)
 }

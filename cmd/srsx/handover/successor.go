@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/session/quality"
 	"srsx/proxy/session/routing"
 )
@@ -166,13 +166,9 @@ func (s *Successor) SendReadings(r quality.Readings) {
 }
 
 func (s *Successor) sendUpdates(ctx context.Context, router *routing.Router) {
-	ticker := time.NewTicker(updateInterval)
-	defer ticker.Stop()
 	for s.sendUpdate(router) == nil {
-		select {
-		case <-ctx.Done():
+		if !jobs.Sleep(ctx, updateInterval) {
 			return
-		case <-ticker.C:
 		}
 	}
 }

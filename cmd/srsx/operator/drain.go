@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"srsx/cmd/srsx/command"
+	"srsx/lb/jobs"
 	"srsx/proxy/admin"
 )
 
@@ -116,10 +117,8 @@ func (c call) await(ctx context.Context, step func(context.Context) (pending str
 		if timeout > 0 && time.Since(started) >= timeout {
 			return fmt.Errorf("after %s, origin %s %s", timeout, c.Args().First(), pending)
 		}
-		select {
-		case <-ctx.Done():
+		if !jobs.Sleep(ctx, pollInterval) {
 			return ctx.Err()
-		case <-time.After(pollInterval):
 		}
 	}
 }

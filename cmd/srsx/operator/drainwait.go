@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/cmd/srsx/command"
+	"srsx/lb/jobs"
 	"srsx/proxy/admin"
 )
 
@@ -142,10 +143,8 @@ func (p *drainProgress) awaitCuts(ctx context.Context) *clientList {
 		if cut.Pending == 0 || time.Now().After(giveUp) {
 			return cut
 		}
-		select {
-		case <-ctx.Done():
+		if !jobs.Sleep(ctx, pollInterval) {
 			return cut
-		case <-time.After(pollInterval):
 		}
 	}
 }

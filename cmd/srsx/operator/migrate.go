@@ -19,6 +19,7 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
 	"srsx/fsm"
+	"srsx/lb/jobs"
 	"srsx/proxy/admin"
 )
 
@@ -108,10 +109,8 @@ func (m *migration) run(ctx context.Context) error {
 			_, _ = fmt.Fprintf(m.call.process.Stderr, "srsx: %v; trying again\n", err)
 		}
 		failing = err != nil
-		select {
-		case <-ctx.Done():
+		if !jobs.Sleep(ctx, max(pause, 4*time.Since(began))) { // limits the load that a large state puts on the peers
 			return nil
-		case <-time.After(max(pause, 4*time.Since(began))): // limits the load that a large state puts on the peers
 		}
 	}
 }

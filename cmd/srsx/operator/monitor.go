@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"srsx/cmd/srsx/command"
+	"srsx/lb/jobs"
 )
 
 func watch(ctx context.Context, c call) error {
@@ -62,9 +63,9 @@ func monitor(ctx context.Context, c call) error {
 	if interval <= 0 {
 		return command.UsageErrorf("-interval %s is not above zero", interval)
 	}
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
+
 	for n := 1; ; n++ {
+		next := time.Now().Add(interval)
 		err := refresh(ctx, c)
 		if ctx.Err() != nil {
 			return nil // an interrupt is the normal way to exit
@@ -72,10 +73,8 @@ func monitor(ctx context.Context, c call) error {
 		if err != nil || n == c.Int("count") {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !jobs.Sleep(ctx, time.Until(next)) {
 			return nil
-		case <-ticker.C:
 		}
 	}
 }

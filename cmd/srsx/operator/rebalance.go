@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"srsx/cmd/srsx/command"
+	"srsx/lb/jobs"
 	"srsx/proxy/admin"
 )
 
@@ -112,11 +113,9 @@ func (c call) awaitRebalance(ctx context.Context, id uint64) (admin.Rebalance, e
 			noted = time.Now()
 			c.note("waiting: %d moved, %d to go", progress.Moved, progress.Pending)
 		}
-		select {
-		case <-ctx.Done():
+		if !jobs.Sleep(ctx, pollInterval) {
 			c.note("the rebalance goes on; srsx rebalance -cancel stops it")
 			return progress, ctx.Err()
-		case <-time.After(pollInterval):
 		}
 	}
 }

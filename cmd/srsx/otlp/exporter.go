@@ -7,13 +7,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"strconv"
 	"sync/atomic"
 	"time"
 
 	sdk "go.opentelemetry.io/otel/sdk/trace"
+
+	"srsx/lb/jobs"
 )
 
 const (
@@ -39,14 +40,16 @@ func (e *exporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) er
 		return fmt.Errorf("encode spans: %w", err)
 	}
 	err = errors.New("collector has asked for a pause")
-	var backoff time.Duration
-	for try, retry := 0, true; retry && try < maxTries && e.wait(ctx, backoff); try++ {
+	backoff := jobs.Backoff{Min: minBackoff, Max: minBackoff << maxTries, Jitter: 0.5}
+	var delay time.Duration
+
+	for try, retry := 0, true; retry && try < maxTries && e.wait(ctx, delay); try++ {
 		retry, err = e.post(ctx, body)
 		e.failure.Store(new(err))
 		if err == nil {
 			return nil
 		}
-		backoff = (minBackoff/2 + rand.N(minBackoff/2)) << try
+		delay = backoff.Next()
 	}
 	return fmt.Errorf("send spans: %w", err)
 }

@@ -126,7 +126,7 @@ func newClient(c Config) *http1.Client {
 func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	defer s.client.CloseIdle()
 	defer s.HLS.Close()
-	defer http1.StartSweep(func(now time.Time) {
+	defer http1.StartSweep(ctx, "http.sweep", func(now time.Time) {
 		s.HLS.Sweep(now)
 		s.client.Sweep(now)
 	})()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/peer"
 	"srsx/proxy/panics"
@@ -125,16 +126,8 @@ func (d *Detector) client(o lb.Origin) kind.Client {
 
 // Run asks the origins that are new or due, until ctx ends.
 func (d *Detector) Run(ctx context.Context) error {
-	ticker := lb.NewAlignedTicker(tick)
-	defer ticker.Stop()
-	for {
-		d.scan(ctx)
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
-	}
+	jobs.Run(ctx, jobs.Job{Name: "origins.detect", Every: tick, AtStart: true, Do: jobs.Func(d.scan)})
+	return nil
 }
 
 func (d *Detector) scan(ctx context.Context) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/srs"
 	"srsx/proxy/panics"
@@ -87,19 +88,14 @@ func New(config Config) *Finder {
 // Run applies hooks, and polls the origins while this peer leads, until ctx ends.
 func (f *Finder) Run(ctx context.Context) {
 	defer (&http.Client{Transport: f.config.Transport}).CloseIdleConnections()
-	var tasks sync.WaitGroup
-	defer tasks.Wait()
-	tasks.Go(func() { f.applyHooks(ctx) })
-	ticker := lb.NewAlignedTicker(tick)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			f.startPolls(ctx, &tasks)
-		}
-	}
+
+	var polls sync.WaitGroup
+	defer polls.Wait()
+
+	jobs.Run(ctx,
+		jobs.Job{Name: "discovery.hooks", Wake: f.hooked, Backoff: jobs.Backoff{Min: tick}, Do: f.applyHooks},
+		jobs.Job{Name: "discovery.poll", Every: tick, Do: jobs.Func(func(ctx context.Context) { f.startPolls(ctx, &polls) })},
+	)
 }
 
 // startPolls gives each origin that is due a goroutine, so that a hung one delays no other.
@@ -193,14 +189,4 @@ func setOf[T comparable](list []T) map[T]bool {
 		set[item] = true
 	}
 	return set
-}
-
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

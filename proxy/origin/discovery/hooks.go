@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 const (
@@ -56,24 +57,21 @@ func (f *Finder) queueLocked(h hook, published bool) error {
 	return nil
 }
 
-// applyHooks applies the last callback of each stream, in batches.
-func (f *Finder) applyHooks(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-f.hooked:
-		}
-		sleep(ctx, hookDelay)
-		f.mu.Lock()
-		batch := f.pending
-		f.pending = make(map[hook]bool)
-		f.mu.Unlock()
-		if !f.applyBatch(ctx, batch) {
-			f.requeue(batch)
-			sleep(ctx, tick)
-		}
+// applyHooks applies the last callback of each stream, as one batch.
+func (f *Finder) applyHooks(ctx context.Context) error {
+	jobs.Sleep(ctx, hookDelay)
+
+	f.mu.Lock()
+	batch := f.pending
+	f.pending = make(map[hook]bool)
+	f.mu.Unlock()
+
+	if !f.applyBatch(ctx, batch) {
+		f.requeue(batch)
+		return lb.ErrUndecided
 	}
+
+	return nil
 }
 
 // applyBatch returns false if a retry is needed, as during an election. Ends come first, since they

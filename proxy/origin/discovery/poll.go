@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/origin/kind"
 )
 
@@ -21,7 +22,7 @@ type difference struct {
 // read at different times.
 func (f *Finder) poll(ctx context.Context, o lb.Origin, w *watch) Status {
 	first, err := f.compare(ctx, o, w)
-	if len(first.started)+len(first.ended) == 0 || !sleep(ctx, settleTime) {
+	if len(first.started)+len(first.ended) == 0 || !jobs.Sleep(ctx, settleTime) {
 		return Status{Err: err, Shadowed: first.shadowed}
 	}
 	second, err := f.compare(ctx, o, w)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/origin/kind"
 )
 
@@ -21,7 +22,7 @@ const disposalTime = 110 * time.Millisecond
 // before it. While that one is still there, SRS refuses without harm, so there is no wait.
 func AwaitDisposal(ctx context.Context, c kind.Client, stream lb.Stream) {
 	if !isPublished(ctx, c, stream) {
-		sleep(ctx, disposalTime)
+		jobs.Sleep(ctx, disposalTime)
 	}
 }
 
@@ -62,12 +63,5 @@ func (d *Disposals) Add(origin lb.OriginID) (awaitTurn func(context.Context)) {
 	wait := max(pending[origin].Sub(now), 0)
 	pending[origin] = now.Add(wait + disposalTime)
 	d.doneAt = pending
-	return func(ctx context.Context) { sleep(ctx, wait) }
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
+	return func(ctx context.Context) { jobs.Sleep(ctx, wait) }
 }

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 const (
@@ -215,34 +216,48 @@ func (k *Keeper) publishClaims() {
 // Run follows DNS and, while this peer leads, removes the origins that no peer wants. It returns when
 // ctx ends.
 func (k *Keeper) Run(ctx context.Context) error {
-	ticker := lb.NewAlignedTicker(tick)
-	defer ticker.Stop()
-	strays := newSweeper(k)
-	decisive := time.Now()
-	for round := 0; ; round++ {
+	stop := jobs.Start(ctx, k.job())
+	defer stop()
+
+	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case done := <-k.urgent:
 			k.refreshUrgently(ctx, done)
-			continue
-		case <-ticker.C:
 		}
+	}
+}
+
+// job is the periodic part of Run.
+func (k *Keeper) job() jobs.Job {
+	strays := newSweeper(k)
+	decisive := time.Now()
+	round := 0
+
+	keep := func(ctx context.Context) {
+		isLookupDue := round%lookupEvery == 0
+		round++
 		if k.Claims() == nil || k.config.Balancer.Decisive() != nil {
-			continue
+			return
 		}
+
+		ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+		defer cancel()
+
 		wasAway := time.Since(decisive) > absenceLimit/2
-		step, cancel := context.WithTimeout(ctx, stepTimeout)
 		if wasAway {
 			k.forgetRegistrations() // the leader may have stopped waiting for this peer's claims
 		}
-		if wasAway || round%lookupEvery == 0 {
-			k.refresh(step)
+		if wasAway || isLookupDue {
+			k.refresh(ctx)
 		}
-		strays.sweep(step)
-		cancel()
+
+		strays.sweep(ctx)
 		decisive = time.Now()
 	}
+
+	return jobs.Job{Name: "origins.static", Every: tick, Do: jobs.Func(keep)}
 }
 
 func (k *Keeper) forgetRegistrations() {

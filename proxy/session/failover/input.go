@@ -54,7 +54,7 @@ func (m *Machine) reviewInput(targets proxy.Targets) {
 	}
 	if next := m.next(); next != nil && next.origin.ID != best.ID {
 		m.close(next)
-		m.failures = 0
+		m.backoff.Reset()
 		m.refusals = 0
 	}
 	if best.ID != current.origin.ID && m.next() == nil {
@@ -78,11 +78,11 @@ func (m *Machine) loseInput(u *upstream, cause error) {
 		if !lacksStream(cause) {
 			m.refusals++
 		}
-		m.add(u.origin, m.backoff()).joining = true
+		m.add(u.origin, m.backoff.Next()).joining = true
 	case next != nil:
 		m.confirmJoin(next)
 	case lacksStream(cause):
-		m.add(u.origin, m.backoff())
+		m.add(u.origin, m.backoff.Next())
 		m.awaitPublisher(cause)
 	default:
 		m.recover(u, cause, 0)
@@ -119,7 +119,7 @@ func (m *Machine) endOutage() {
 	}
 	m.awaiting = false
 	m.outage = nil
-	m.failures = 0
+	m.backoff.Reset()
 	m.refusals = 0
 }
 

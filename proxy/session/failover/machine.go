@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 // The time before an origin is asked again doubles from minBackoff to maxBackoff.
@@ -72,7 +73,7 @@ type Machine struct {
 	fallback   *upstream   // not among them; may be nil
 	recoveries []*recovery
 	lastID     ID
-	failures   int // attempts in a row, for the backoff
+	backoff    jobs.Backoff // without jitter, so that the events alone decide the actions
 	ended      bool
 
 	// Of a player.
@@ -89,7 +90,7 @@ type Machine struct {
 // New returns the machine of a session whose upstream [First] is active at an origin.
 func New(config Config, origin lb.Origin) *Machine {
 	first := &upstream{id: First, origin: origin, phase: active, proven: true}
-	return &Machine{config: config, upstreams: []*upstream{first}, lastID: First}
+	return &Machine{backoff: jobs.Backoff{Min: minBackoff, Max: maxBackoff}, config: config, upstreams: []*upstream{first}, lastID: First}
 }
 
 // Handle takes an event and returns what to do. now must not go back.
@@ -239,7 +240,7 @@ func (m *Machine) activate(u *upstream) {
 	m.do(Switch{u.id})
 	m.dropFallback()
 	if m.config.Publish {
-		m.failures = 0
+		m.backoff.Reset()
 	} else if old := m.current(); old != u {
 		m.close(old)
 	}
@@ -280,14 +281,6 @@ func (m *Machine) add(origin lb.Origin, delay time.Duration) *upstream {
 	u := &upstream{id: m.lastID, origin: origin, due: m.now.Add(delay)}
 	m.upstreams = append(m.upstreams, u)
 	return u
-}
-
-// backoff counts a failed attempt, and returns the time until the next one.
-func (m *Machine) backoff() time.Duration {
-	const maxDoublings = 8 // far past maxBackoff
-	delay := minBackoff << min(m.failures, maxDoublings)
-	m.failures++
-	return min(delay, maxBackoff)
 }
 
 func (m *Machine) remove(u *upstream) {

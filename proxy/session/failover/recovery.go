@@ -93,12 +93,15 @@ func (m *Machine) resume(r *recovery, origin lb.Origin) {
 	if u != nil {
 		m.close(u)
 	}
+
+	delay := m.backoff.Next()
+	isFirstAttempt := delay == minBackoff
+
 	// A player that returns to its origin waits for the publisher, so it need not hurry.
-	atOnce := m.failures == 0 && (m.config.Publish || origin.ID != r.from.ID)
-	delay := m.backoff()
-	if atOnce {
+	if isFirstAttempt && (m.config.Publish || origin.ID != r.from.ID) {
 		delay = 0
 	}
+
 	m.add(origin, delay)
 	if !m.config.Publish {
 		m.awaitPublisher(r.cause)
@@ -113,6 +116,6 @@ func (m *Machine) dismissed(r *recovery) {
 		m.end(r.cause)
 		return
 	}
-	m.add(r.from, m.backoff())
+	m.add(r.from, m.backoff.Next())
 	m.awaitPublisher(r.cause)
 }

@@ -84,7 +84,7 @@ func (m *Machine) restoreFallback(from lb.OriginID) {
 	}
 
 	m.fallback = nil
-	m.failures = 0
+	m.backoff.Reset()
 	u.stall = &stall{cause: u.stall.cause, ends: m.now.Add(probation)}
 	m.upstreams = append([]*upstream{u}, m.upstreams...)
 }

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 )
 
@@ -233,7 +234,7 @@ func (h *Hooks) Run(ctx context.Context) error {
 func (h *Hooks) awaitLast(ctx context.Context) {
 	const pollInterval = 5 * time.Millisecond
 	for h.active.Load() > 0 && len(h.urlsOf("on_unpublish"))+len(h.urlsOf("on_stop")) > 0 && ctx.Err() == nil {
-		time.Sleep(pollInterval)
+		jobs.Sleep(ctx, pollInterval)
 	}
 }
 

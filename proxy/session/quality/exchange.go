@@ -79,28 +79,23 @@ func (m *Monitor) wakeExchange() {
 	}
 }
 
-// exchange sends the alerts, questions and changes that are due, until ctx ends.
+// exchange sends the alerts, questions and changes that are due.
 func (m *Monitor) exchange(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-m.wake:
-		}
-		owned, foreign, news := m.takeDue(time.Now())
-		var calls sync.WaitGroup
-		if len(foreign) > 0 {
-			calls.Go(func() { m.config.Ask(ctx, Question{Kind: alert, Streams: foreign}, foreign...) })
-		}
-		if len(news.Changes)+len(news.Streams) > 0 {
-			calls.Go(func() { m.config.Ask(ctx, news) })
-		}
-		if len(owned) > 0 {
-			answers, _ := m.config.Ask(ctx, Question{Kind: parts, Streams: owned}, owned...)
-			m.keepOthers(owned, byStream(answers))
-		}
-		calls.Wait()
+	owned, foreign, news := m.takeDue(time.Now())
+
+	var calls sync.WaitGroup
+	if len(foreign) > 0 {
+		calls.Go(func() { m.config.Ask(ctx, Question{Kind: alert, Streams: foreign}, foreign...) })
 	}
+	if len(news.Changes)+len(news.Streams) > 0 {
+		calls.Go(func() { m.config.Ask(ctx, news) })
+	}
+	if len(owned) > 0 {
+		answers, _ := m.config.Ask(ctx, Question{Kind: parts, Streams: owned}, owned...)
+		m.keepOthers(owned, byStream(answers))
+	}
+
+	calls.Wait()
 }
 
 func (m *Monitor) takeDue(now time.Time) (owned, foreign []lb.Stream, news Question) {

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/sessions"
 )
@@ -161,48 +162,14 @@ func New(config Config) *Monitor {
 
 // Run reads the meters at each full second, when an idle peer wakes anyway, until ctx ends.
 func (m *Monitor) Run(ctx context.Context) {
-	var exchange sync.WaitGroup
-	defer exchange.Wait()
-	if m.config.Ask != nil {
-		exchange.Go(func() { m.exchange(ctx) })
-	}
-	last := time.Now()
-	droppedBefore := m.config.DroppedDatagrams()
-	for {
-		late := m.sleep(ctx, nextSecond(last))
-		if ctx.Err() != nil {
-			return
-		}
-		now := time.Now()
-		dropped := m.config.DroppedDatagrams()
-		m.step(ctx, moment{now: now, elapsed: now.Sub(last), late: late, dropped: growth(droppedBefore, dropped)})
-		last = now
-		droppedBefore = dropped
-	}
-}
+	s := &sampler{monitor: m, last: time.Now(), dropped: m.config.DroppedDatagrams()}
 
-// sleep waits until a time, and returns the most that its timer was late. While there are streams it wakes
-// several times, since a peer that is stopped for a part of each second may still run at the full second.
-func (m *Monitor) sleep(ctx context.Context, until time.Time) (late time.Duration) {
-	m.mu.Lock()
-	nap := time.Hour
-	if len(m.streams) > 0 {
-		nap = time.Second / 4
+	work := []jobs.Job{{Name: "health.sample", Next: s.next, Do: jobs.Func(s.wake)}}
+	if m.config.Ask != nil {
+		work = append(work, jobs.Job{Name: "health.exchange", Wake: m.wake, Do: jobs.Func(m.exchange)})
 	}
-	m.mu.Unlock()
-	for {
-		laterNaps := max(time.Until(until)-time.Millisecond, 0).Truncate(nap)
-		due := until.Add(-laterNaps)
-		select {
-		case <-ctx.Done():
-			return 0
-		case <-time.After(time.Until(due)):
-		}
-		late = max(late, time.Since(due))
-		if !time.Now().Before(until) {
-			return late
-		}
-	}
+
+	jobs.Run(ctx, work...)
 }
 
 // nextSecond returns a full second that is at least half a second away. It keeps the monotonic reading, so

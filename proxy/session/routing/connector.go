@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/origin/health"
 	"srsx/proxy/session/sessions"
@@ -172,8 +173,6 @@ func (c *connector) eject(origin lb.Origin, protocol lb.Protocol, cause error) {
 
 // awaitFailover waits until the lease's origin is down, removed or restarted, or the stream has moved.
 func (c *connector) awaitFailover(ctx context.Context, lease lb.Lease) bool {
-	ticker := time.NewTicker(failoverPoll)
-	defer ticker.Stop()
 	for {
 		origin, known := c.Balancer().Origin(lease.Origin.ID)
 		if !known || origin.State == lb.Down || origin.Incarnation != lease.Origin.Incarnation {
@@ -183,29 +182,22 @@ func (c *connector) awaitFailover(ctx context.Context, lease lb.Lease) bool {
 		if !placed || placement.StateOn(lease.Origin.ID) != lb.Live {
 			return true
 		}
-		select {
-		case <-ctx.Done():
+
+		if !jobs.Sleep(ctx, failoverPoll) {
 			return false
-		case <-ticker.C:
 		}
 	}
 }
 
-func (c *connector) probeEjected(ctx context.Context) {
-	ticker := lb.NewAlignedTicker(probeTick)
-	defer ticker.Stop()
-	var probes sync.WaitGroup
-	defer probes.Wait()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-ticker.C:
-			for key, endpoint := range c.ejected.due(now) {
-				probes.Go(func() { c.probe(ctx, key, endpoint) })
-			}
+// probeJob starts the probes of ejected origins that are due, as tasks of probes.
+func (c *connector) probeJob(probes *sync.WaitGroup) jobs.Job {
+	start := func(ctx context.Context) {
+		for key, endpoint := range c.ejected.due(time.Now()) {
+			probes.Go(func() { c.probe(ctx, key, endpoint) })
 		}
 	}
+
+	return jobs.Job{Name: "origins.probe-ejected", Every: probeTick, Do: jobs.Func(start)}
 }
 
 func (c *connector) probe(ctx context.Context, key ejectionKey, endpoint string) {

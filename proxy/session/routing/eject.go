@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 const (
@@ -31,7 +32,7 @@ type ejectionKey struct {
 type ejection struct {
 	endpoint  string
 	nextProbe time.Time
-	backoff   time.Duration
+	backoff   jobs.Backoff
 }
 
 // anyTCP stands for all protocols over TCP, which fail together. Each UDP port fails by itself.
@@ -51,7 +52,11 @@ func (e *ejections) eject(key ejectionKey, endpoint string) bool {
 	if e.byKey[key] != nil {
 		return false
 	}
-	e.byKey[key] = &ejection{endpoint: endpoint, nextProbe: time.Now().Add(minBackoff), backoff: minBackoff}
+
+	ejected := &ejection{endpoint: endpoint, backoff: jobs.Backoff{Min: minBackoff, Max: maxBackoff}}
+	ejected.nextProbe = time.Now().Add(ejected.backoff.Next())
+	e.byKey[key] = ejected
+
 	return true
 }
 
@@ -93,8 +98,8 @@ func (e *ejections) due(now time.Time) map[ejectionKey]string {
 		if now.Before(ejected.nextProbe) {
 			continue
 		}
-		ejected.backoff = min(2*ejected.backoff, maxBackoff)
-		ejected.nextProbe = now.Add(probeTimeout + ejected.backoff)
+
+		ejected.nextProbe = now.Add(probeTimeout + ejected.backoff.Next())
 		due[key] = ejected.endpoint
 	}
 	return due

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/session/sessions"
 )
@@ -62,6 +63,6 @@ func (r *Router) evictSilent(ctx context.Context, stream lb.Stream, newcomer ses
 			return
 		}
 		previous = silence
-		sleep(ctx, evictionPoll)
+		jobs.Sleep(ctx, evictionPoll)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/session/sessions"
 )
@@ -108,7 +109,7 @@ func (s *session) lostPublisher(ctx context.Context) bool {
 	}
 	// The publisher's session may end a moment after its upstream, and its mirror later still.
 	for _, delay := range []time.Duration{publisherPoll, 6 * publisherPoll} {
-		sleep(ctx, delay)
+		jobs.Sleep(ctx, delay)
 		p, _, _ := s.connector.Balancer().Lookup(s.Request.Stream)
 		if !p.Publishing || p.Found() || ctx.Err() != nil {
 			return false
@@ -131,7 +132,7 @@ func (s *session) awaitChannel(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 10*publisherPoll)
 	defer cancel()
 	for isBack := false; !isBack && ctx.Err() == nil; {
-		sleep(ctx, publisherPoll)
+		jobs.Sleep(ctx, publisherPoll)
 		isBack, _ = s.router.hasPublisher(ctx, s.Request.Stream, time.Now().Add(-publisherPoll))
 	}
 }
@@ -160,7 +161,7 @@ func (s *session) AwaitPublisher(ended func()) (stop func()) {
 		defer cancel()
 		began := time.Now()
 		for ctx.Err() == nil {
-			sleep(ctx, publisherPoll)
+			jobs.Sleep(ctx, publisherPoll)
 			expected := s.expectsMedia(ctx, time.Since(began))
 			if !expected && ctx.Err() == nil {
 				ended()

@@ -7,32 +7,29 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/origin/health"
 )
 
-// monitor does the periodic work of all sessions, so that none needs a timer.
-func (r *Router) monitor(ctx context.Context) {
-	ticker := lb.NewAlignedTicker(cmp.Or(r.config.CheckInterval, time.Second))
-	defer ticker.Stop()
-	defer r.health.Watch(ctx, nil) // closes the connections, also if ctx has ended during a tick
-	var checks sync.WaitGroup
-	defer checks.Wait()
-	for ctx.Err() == nil {
+// monitorJob does the periodic work of all sessions, so that none needs a timer. It starts checks of ports
+// as tasks of checks.
+func (r *Router) monitorJob(checks *sync.WaitGroup) jobs.Job {
+	monitor := func(ctx context.Context) {
+		r.notifyMisplaced()
+
 		var inUse map[health.Key]lb.Origin
-		select {
-		case <-ctx.Done():
-		case <-ticker.C:
-			r.notifyMisplaced()
-			if r.config.CheckInterval > 0 {
-				waitedAt := make(map[originPort]bool)
-				inUse = r.survey(waitedAt)
-				r.checkPorts(ctx, waitedAt, &checks)
-			}
+		if r.config.CheckInterval > 0 {
+			waitedAt := make(map[originPort]bool)
+			inUse = r.survey(waitedAt)
+			r.checkPorts(ctx, waitedAt, checks)
 		}
+
 		r.health.Watch(ctx, inUse)
 		r.moves.flush(ctx, r.config.Log)
 	}
+
+	return jobs.Job{Name: "sessions.monitor", Every: cmp.Or(r.config.CheckInterval, time.Second), Do: jobs.Func(monitor)}
 }
 
 // survey returns the origins that sessions are connected to. It also samples the sessions'

@@ -3,6 +3,8 @@ package routing
 import (
 	"context"
 	"time"
+
+	"srsx/lb/jobs"
 )
 
 // unpublishDelay is the most time between a clean unpublish in the shared state and the last media.
@@ -82,7 +84,7 @@ func (s *session) streamMayReturn(ctx context.Context) bool {
 	}
 	seen := s.observePublication()
 	for seen.rendition && seen.isPublished() {
-		sleep(ctx, publisherPoll)
+		jobs.Sleep(ctx, publisherPoll)
 		if ctx.Err() != nil {
 			return false
 		}

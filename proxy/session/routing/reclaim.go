@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 // A publisher is stranded when its stream is placed on an origin that no publisher feeds. That happens
@@ -79,7 +80,7 @@ func (s *session) reclaimIfStranded() {
 		defer cancel()
 
 		for ctx.Err() == nil && !s.reclaim(ctx) {
-			sleep(ctx, recheckInterval)
+			jobs.Sleep(ctx, recheckInterval)
 		}
 
 		s.reclaiming.Store(false)

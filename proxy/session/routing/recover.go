@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/origin/health"
 	"srsx/proxy/session/sessions"
@@ -51,7 +52,7 @@ func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) erro
 	ctx, stop := context.WithDeadline(ctx, deadline)
 	defer stop()
 	if !first {
-		sleep(ctx, failoverPoll) // the caller retries at once
+		jobs.Sleep(ctx, failoverPoll) // the caller retries at once
 	}
 	err := s.relocate(ctx, &from)
 	if ended := s.endCause(); ended != nil {
@@ -170,20 +171,13 @@ func (s *session) awaitHealth(ctx context.Context, origin *lb.Origin) bool {
 	defer cancel()
 	go func() {
 		defer cancel()
-		sleep(undecided, health.CheckDelay)
+		jobs.Sleep(undecided, health.CheckDelay)
 		s.connector.awaitFailover(undecided, lease)
 	}()
 	failing, _ := s.connector.health.Check(undecided, origin)
 	if !failing {
 		return true
 	}
-	sleep(undecided, recheckInterval)
+	jobs.Sleep(undecided, recheckInterval)
 	return false
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

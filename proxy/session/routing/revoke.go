@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"srsx/lb/jobs"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/sessions"
 )
@@ -11,21 +12,19 @@ import (
 // revokeInterval is the least time between two looks at all sessions, while keys are created in bulk.
 const revokeInterval = 100 * time.Millisecond
 
-// endRevoked ends the sessions whose grants no longer hold, until ctx ends. It also looks
-// regularly, because another peer's tokens change unseen.
-func (r *Router) endRevoked(ctx context.Context) {
-	keys := r.config.Access.Keys()
-	for ctx.Err() == nil {
-		changed := keys.Changed()
+// revokeJob ends the sessions whose grants no longer hold. It also looks regularly, because another
+// peer's tokens change unseen.
+func (r *Router) revokeJob() jobs.Job {
+	endRevoked := func(context.Context) { //nolint:contextcheck // it waits a second at most
 		for _, e := range r.All() {
-			r.endIfRevoked(e) //nolint:contextcheck // it waits a second at most
+			r.endIfRevoked(e)
 		}
-		sleep(ctx, revokeInterval)
-		select {
-		case <-changed:
-		case <-time.After(access.TokenInterval):
-		case <-ctx.Done():
-		}
+	}
+
+	return jobs.Job{
+		Name: "sessions.revoke", AtStart: true, Watch: r.config.Access.Keys().Changed, Pause: revokeInterval,
+		Next: func() time.Duration { return access.TokenInterval },
+		Do:   jobs.Func(endRevoked),
 	}
 }
 

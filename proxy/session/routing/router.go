@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/origin/health"
 	"srsx/proxy/ratelimit"
@@ -55,19 +56,19 @@ func New(balancer lb.Balancer, config Config) *Router {
 
 // Run follows the balancer's events and checks origins until ctx ends.
 func (r *Router) Run(ctx context.Context) error {
-	var prober sync.WaitGroup
-	defer prober.Wait()
-	prober.Go(func() { r.probeEjected(ctx) })
-	prober.Go(func() { r.monitor(ctx) })
-	prober.Go(func() { r.endRevoked(ctx) })
+	var checks sync.WaitGroup
+	stopJobs := jobs.Start(ctx, r.probeJob(&checks), r.monitorJob(&checks), r.revokeJob())
+
 	for ctx.Err() == nil {
 		followEvents(ctx, &r.connector, r.Table)
-		// The subscription was lost or the balancer is closing.
-		select {
-		case <-ctx.Done():
-		case <-time.After(100 * time.Millisecond):
-		}
+		jobs.Sleep(ctx, 100*time.Millisecond) // the subscription was lost, or the balancer is closing
 	}
+
+	stopJobs()
+	r.moves.flush(ctx, r.config.Log)
+	checks.Wait()
+	r.health.Watch(ctx, nil) // closes the connections
+
 	return nil
 }
 

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/acme"
+
+	"srsx/lb/jobs"
 )
 
 const (
@@ -22,16 +24,16 @@ const (
 func (a *ACME) Run(ctx context.Context) error {
 	a.labelOldFiles(ctx)
 
-	for {
+	renew := func(ctx context.Context) {
 		for _, d := range a.domains {
 			a.maintain(ctx, d)
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(checkInterval):
-		}
 	}
+
+	// Not aligned, or the peers that share a folder would all order at the same instant.
+	jobs.Run(ctx, jobs.Job{Name: "acme.renew", AtStart: true, Next: func() time.Duration { return checkInterval }, Do: jobs.Func(renew)})
+
+	return nil
 }
 
 // labelOldFiles adds the configured CA to the files of an older release, so that a later change shows.

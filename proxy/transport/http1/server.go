@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/inet"
 	"srsx/proxy/ratelimit"
 )
@@ -61,7 +61,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	s.writers.New = func() any { return new(Writer) }
 	s.inputs.New = func() any { return new([minSpace]byte) }
 	defer context.AfterFunc(ctx, func() { _ = ln.Close() })()
-	defer StartSweep(s.sweep)()
+	defer StartSweep(ctx, "http.timeouts", s.sweep)()
 
 	err := s.accept(ctx, ln)
 	s.draining.Store(true)
@@ -93,20 +93,11 @@ func (s *Server) sweep(now time.Time) {
 	}
 }
 
-// StartSweep calls sweep twice a second until stop is called. All sweeps wake together.
-func StartSweep(sweep func(now time.Time)) (stop func()) {
-	done := make(chan struct{})
-	go func() {
-		ticker := lb.NewAlignedTicker(500 * time.Millisecond)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-done:
-				return
-			case now := <-ticker.C:
-				sweep(now)
-			}
-		}
-	}()
-	return func() { done <- struct{}{} }
+// StartSweep runs sweep twice a second, as a job of that name. It goes on after ctx has ended, until stop
+// is called, so that the last connections still time out.
+func StartSweep(ctx context.Context, name string, sweep func(now time.Time)) (stop func()) {
+	return jobs.Start(context.WithoutCancel(ctx), jobs.Job{
+		Name: name, Every: 500 * time.Millisecond,
+		Do: jobs.Func(func(context.Context) { sweep(time.Now()) }),
+	})
 }

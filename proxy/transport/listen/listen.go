@@ -17,6 +17,7 @@ import (
 
 	proxyproto "github.com/pires/go-proxyproto"
 
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/inet"
 	"srsx/proxy/ratelimit"
@@ -161,7 +162,8 @@ type listener struct {
 const maxAcceptPause = time.Second
 
 func (l *listener) Accept() (net.Conn, error) {
-	pause := 5 * time.Millisecond
+	backoff := jobs.Backoff{Min: 5 * time.Millisecond, Max: maxAcceptPause}
+
 	for {
 		conn, err := l.Listener.Accept()
 		if err == nil {
@@ -173,6 +175,8 @@ func (l *listener) Accept() (net.Conn, error) {
 		if !isTemporary(err) {
 			return nil, err
 		}
+
+		pause := backoff.Next()
 		l.config.Metrics.acceptErrors.WithLabelValues(l.config.Name).Inc()
 		l.config.Log.Warn("accept failed", "listener", l.config.Name, "err", err, "pause", pause)
 		select {
@@ -180,7 +184,6 @@ func (l *listener) Accept() (net.Conn, error) {
 			return nil, net.ErrClosed
 		case <-time.After(pause):
 		}
-		pause = min(2*pause, maxAcceptPause)
 	}
 }
 

@@ -75,7 +75,7 @@ func newSweptTable(t *testing.T) (*Table, *fakeOpener) {
 	t.Helper()
 	v := newTable(30 * time.Second)
 	t.Cleanup(v.close)
-	t.Cleanup(http1.StartSweep(v.sweep))
+	t.Cleanup(http1.StartSweep(t.Context(), "sweep", v.sweep))
 	return v, &fakeOpener{}
 }
 
