@@ -2,9 +2,6 @@ package redislog
 
 import "github.com/redis/go-redis/v9"
 
-// Backoff exposes backoff.
-var Backoff = backoff
-
 // Rebase requests a new base after the next exchange.
 func (l *Log) Rebase() { l.needsBase.Store(true) }
 

@@ -194,21 +194,6 @@ func TestFleetIsInItsDatabase(t *testing.T) {
 	}
 }
 
-func TestBackoffGrowsToTwoSeconds(t *testing.T) {
-	const limit = 2 * time.Second
-	var pause time.Duration
-	for range 1000 {
-		next := redislog.Backoff(pause)
-		if next <= 0 || next < min(pause, limit/2) || next > min(max(2*pause, limit/40), limit) {
-			t.Fatalf("pause after %s = %s; want up to twice as long", pause, next)
-		}
-		pause = next
-	}
-	if pause < limit/2 {
-		t.Errorf("pause in the end = %s; want more than %s", pause, limit/2)
-	}
-}
-
 // Calls and failure detection must work whichever master a client contacts.
 func TestRedisClusterOfThreeMasters(t *testing.T) {
 	t.Parallel()

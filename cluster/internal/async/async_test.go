@@ -66,3 +66,20 @@ func TestFanOutYieldsInOrderOfArrival(t *testing.T) {
 		time.Sleep(time.Second)
 	})
 }
+
+func TestBackoffGrowsToItsLimit(t *testing.T) {
+	const limit = 2 * time.Second
+	backoff := Backoff{Min: limit / 40, Max: limit, Jitter: true}
+
+	var pause time.Duration
+	for range 1000 {
+		next := backoff.Next()
+		if next <= 0 || next < min(pause, limit/2) || next > min(max(2*pause, limit/40), limit) {
+			t.Fatalf("pause after %s = %s; want up to twice as long", pause, next)
+		}
+		pause = next
+	}
+	if pause < limit/2 {
+		t.Errorf("pause in the end = %s; want more than %s", pause, limit/2)
+	}
+}
