@@ -14,12 +14,15 @@ import (
 )
 
 const (
+	// DefaultTTL is the default of [Config.TTL]: three heartbeats of SRS.
+	DefaultTTL = 30 * time.Second
+	// ProbeTimeout bounds one probe.
+	ProbeTimeout = 2 * time.Second
+
 	tick         = 500 * time.Millisecond // long, because wakeups dominate the CPU use of an idle leader
-	probeTimeout = 2 * time.Second
-	minBackoff   = 500 * time.Millisecond // backoff between probes of a down origin; doubles
-	maxBackoff   = 5 * time.Second
-	pollBackoff  = 5 * time.Second        // after an inconclusive poll of an origin that is up
-	suspectPause = 100 * time.Millisecond // between probes of an origin that peers keep reporting
+	minBackoff   = tick                   // between probes of a down origin; doubles
+	maxBackoff   = 10 * tick              // also after an inconclusive poll of an origin that is up
+	suspectPause = tick / 5               // between probes of an origin that peers keep reporting
 )
 
 // Prober returns nil when an origin is alive.
@@ -28,9 +31,9 @@ type Prober func(ctx context.Context, o lb.Origin) error
 // NoProbe is a [Prober] that reaches no origin, so that only heartbeats keep one up.
 func NoProbe(context.Context, lb.Origin) error { return lb.ErrNothingToProbe }
 
-// Check probes an origin with a timeout of two seconds.
+// Check probes an origin for at most [ProbeTimeout].
 func (p Prober) Check(ctx context.Context, o lb.Origin) error {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
 	defer cancel()
 	return p(ctx, o)
 }
@@ -80,7 +83,7 @@ type watch struct {
 // transition with no lock held.
 func New(propose func(fsm.SetUp), config Config) *Tracker {
 	if config.TTL <= 0 {
-		config.TTL = 30 * time.Second
+		config.TTL = DefaultTTL
 	}
 	if config.Probe == nil {
 		config.Probe = NoProbe
@@ -307,10 +310,10 @@ func (t *Tracker) recordResult(task probeTask, err error) bool {
 		w.nextTry = now.Add(w.backoff)
 		return false
 	case errors.Is(err, ErrInconclusive) && task.early: // this peer's own probes say nothing
-		w.nextEarly = now.Add(pollBackoff)
+		w.nextEarly = now.Add(maxBackoff)
 		return false
 	case errors.Is(err, ErrInconclusive):
-		w.nextTry = now.Add(pollBackoff)
+		w.nextTry = now.Add(maxBackoff)
 		return false
 	default:
 		return true

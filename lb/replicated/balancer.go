@@ -10,7 +10,6 @@ package replicated
 
 import (
 	"context"
-	"fmt"
 	"hash/crc32"
 	"log/slog"
 	"sync"
@@ -23,28 +22,6 @@ import (
 	"srsx/lb/shared"
 	"srsx/lb/suspect"
 )
-
-// Node is this peer's access to the shared log; see node.Node.
-type Node interface {
-	// Propose returns the results of commands once they are committed and
-	// applied on this peer.
-	Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Result, error)
-	// Ask sends a request to the leader's [Balancer.HandleRequest].
-	Ask(ctx context.Context, request []byte) (reply []byte, err error)
-	// Majority returns nil once [Balancer.HandlePoll] has confirmed a request on a
-	// majority of the voters.
-	Majority(ctx context.Context, request []byte) error
-	// Await returns when this peer has applied the entry at index.
-	Await(ctx context.Context, index uint64) error
-	// View calls read with this peer's state. No entry is applied during the call.
-	View(read func(*fsm.State))
-	// Now returns the timestamp that an entry would get now.
-	Now() time.Time
-	// Decisive returns nil if a leader is reachable, or the reason why not.
-	Decisive() error
-	// CommonVersion returns the newest batch version that every member reads.
-	CommonVersion() uint8
-}
 
 // Config of a [Balancer]. Zero values mean the defaults.
 type Config struct {
@@ -59,98 +36,167 @@ type Config struct {
 	Store *shared.Store
 }
 
+// settings is the part of the [Config] that a reload can replace.
+type settings struct {
+	policy atomic.Pointer[fsm.Policy]
+	limits atomic.Pointer[lb.Limits]
+}
+
 // Balancer implements lb.Balancer on a shared log. It places nothing before Run.
+//
+// It only builds its parts, runs them, and passes the log's entries on. Each embedded part implements
+// some of lb.Balancer, and uses only parts that are listed before it.
 type Balancer struct {
-	*replica
+	*sharedLog   // writes the state
+	*replica     // reads the state, and counts the local sessions
+	*leadership  // has the [leader] while this peer leads
+	*holderIndex // tells which peers have held a stream
+	*archive     // keeps the settings of forgotten origins
+	*meter       // tells the leader what the sessions use
+	*reporter    // exchanges heartbeats with the leader
+	*prober      // checks origins for the leader
+	*mover       // gets publishers their copies and moves
+	*broker      // gives sessions their origins
+	*registry    // registers and lists origins
+	*planner     // asks the leader what it would do
+	*operator    // carries out commands
 
 	config     Config
-	batcher    *batcher
+	settings   *settings
 	reconciler *reconciler
-	mover      *workQueue[lb.Stream, struct{}]
-	feeds      *workQueue[feed, fsm.Command] // the latest report of each feed, until it is in the log
-	heartbeats *heartbeats
-	measured   *measurements
-	rests      rests
+	batcher    *batcher
+	originLog  *originLog
 	suspects   *suspect.Register
-	former     formerHolders
-	originLog  originLog
-	standalone *standalone // nil in a cluster
+	rests      rests
 
-	policy     atomic.Pointer[fsm.Policy]
-	limits     atomic.Pointer[lb.Limits]
-	node       atomic.Pointer[Node]   // set by Run
-	leader     atomic.Pointer[leader] // nil unless this peer leads
-	leadership chan bool              // the latest argument of SetLeader
-
-	ctx    context.Context //nolint:containedctx // the balancer's lifetime
-	cancel context.CancelFunc
+	cancel     context.CancelFunc // ends sharedLog.lifetime
+	background sync.WaitGroup     // the Run of a standalone peer
 }
 
 var _ lb.Balancer = (*Balancer)(nil)
 
 // New returns a balancer with an empty state.
 func New(config Config) *Balancer {
-	if config.LeaseTTL <= 0 {
-		config.LeaseTTL = 30 * time.Second
-	}
-	if config.TTL <= 0 {
-		config.TTL = 30 * time.Second
-	}
-	if config.Probe == nil {
-		config.Probe = liveness.NoProbe
-	}
-	if config.Store == nil {
-		config.Store = shared.New(shared.Config{Schema: Tables()})
+	config.setDefaults()
+	self := config.Holder
+	lifetime, cancel := context.WithCancel(context.Background())
+	log := &sharedLog{lifetime: lifetime}
+
+	b := &Balancer{sharedLog: log, replica: newReplica(), config: config, settings: &settings{}, cancel: cancel}
+	b.firstTurn = crc32.ChecksumIEEE([]byte(self.Peer))
+	b.settings.policy.Store(&config.Policy)
+	b.settings.limits.Store(&config.Limits)
+
+	b.leadership = newLeadership(log, b.replica)
+	b.holderIndex = &holderIndex{self: self, log: log, replica: b.replica}
+	b.archive = &archive{log: log, replica: b.replica, store: config.Store}
+	b.suspects = suspect.NewRegister(b.settings.policy.Load)
+	b.originLog = newOriginLog(config.Log, b.replica)
+
+	b.meter = newMeter(self, log, b.replica, b.leadership)
+	b.reporter = &reporter{self: self, log: log, replica: b.replica, meter: b.meter, heartbeats: newHeartbeats()}
+	b.prober = &prober{
+		dial: config.Probe, ttl: config.TTL, log: log, replica: b.replica, settings: b.settings,
+		reporter: b.reporter, whyDown: b.originLog.whyDown,
 	}
 
-	b := &Balancer{
-		replica:    newReplica(),
-		config:     config,
-		batcher:    newBatcher(),
-		reconciler: newReconciler(),
-		mover:      newWorkQueue[lb.Stream, struct{}](),
-		feeds:      newWorkQueue[feed, fsm.Command](),
-		heartbeats: newHeartbeats(),
-		measured:   newMeasurements(),
-		originLog:  originLog{changed: make(chan struct{}, 1)},
-		leadership: make(chan bool, 1),
+	b.reconciler = newReconciler(self, log, b.replica)
+	b.batcher = newBatcher(self, b.leadership)
+	b.mover = newMover(self, log, b.replica, b.settings)
+	b.broker = &broker{self: self, log: log, replica: b.replica, reconciler: b.reconciler, batcher: b.batcher, mover: b.mover, meter: b.meter}
+
+	b.registry = &registry{
+		log: log, replica: b.replica, reconciler: b.reconciler, heartbeats: b.reporter.heartbeats,
+		whyDown: b.originLog.whyDown, roundTrip: b.meter.roundTrip,
 	}
-	b.suspects = suspect.NewRegister(b.policy.Load)
-	b.firstTurn = crc32.ChecksumIEEE([]byte(config.Holder.Peer))
-	b.policy.Store(&config.Policy)
-	b.limits.Store(&config.Limits)
-	b.ctx, b.cancel = context.WithCancel(context.Background())
+	b.planner = &planner{self: self, log: log, replica: b.replica, settings: b.settings}
+	b.operator = &operator{self: self, log: log, replica: b.replica, settings: b.settings, suspects: b.suspects}
+
 	return b
+}
+
+func (c *Config) setDefaults() {
+	if c.LeaseTTL <= 0 {
+		c.LeaseTTL = defaultLeaseTTL
+	}
+
+	if c.TTL <= 0 {
+		c.TTL = liveness.DefaultTTL
+	}
+
+	if c.Probe == nil {
+		c.Probe = liveness.NoProbe
+	}
+
+	if c.Store == nil {
+		c.Store = shared.New(shared.Config{Schema: Tables()})
+	}
+}
+
+// newLeader builds the parts for one term, which ends with ctx.
+func (b *Balancer) newLeader(ctx context.Context, node Node) *leader {
+	d := newDecider(b.settings.policy.Load, b.settings.limits.Load)
+	d.kindOf = b.kindOf
+	d.suspects = b.suspects
+
+	l := &leader{node: node, replica: b.replica, standalone: b.standalone, decider: d}
+	l.leases = newLeases(b.config.LeaseTTL)
+	l.audit = newPublisherAudit()
+	l.pacer = newPacer(node, d)
+	l.rebalancer = newRebalancer(node, b.snapshot.Load, d, &b.rests, b.config.Log)
+
+	l.detector = newDetector(ctx, node, b.prober)
+	l.registrar = &registrar{node: node, replica: b.replica, decider: d, tracker: l.detector.tracker, archive: b.archive}
+	l.janitor = &janitor{node: node, replica: b.replica, ttl: b.config.TTL, tracker: l.detector.tracker, archive: b.archive}
+
+	return l
 }
 
 // Run does the background work until ctx ends or Close is called. Call it once.
 func (b *Balancer) Run(ctx context.Context, node Node) {
-	ctx, stop := context.WithCancel(ctx)
+	ctx, stop := b.untilClosed(ctx)
 	defer stop()
-	defer context.AfterFunc(b.ctx, stop)() //nolint:contextcheck // either context stops it
+
 	b.Store().Attach(node)
 	b.node.Store(&node)
+
 	var loops sync.WaitGroup
 	defer loops.Wait()
-	loops.Go(func() { b.batchLoop(ctx, node) })
-	loops.Go(func() { b.reconcileLoop(ctx, node) })
+
+	loops.Go(func() { b.batcher.run(ctx, node) })
+	loops.Go(func() { b.reconciler.reconcileLoop(ctx, node) })
 	loops.Go(func() { b.reportLoop(ctx, node) })
 	loops.Go(func() { b.moveLoop(ctx, node) })
 	loops.Go(func() { b.feedLoop(ctx, node) })
 	loops.Go(func() { b.Store().Run(ctx, b.Leads) })
 	if b.config.Log != nil {
-		loops.Go(func() { b.originLogLoop(ctx) })
+		loops.Go(func() { b.originLog.run(ctx) })
 	}
-	b.leadershipLoop(ctx, node)
+
+	b.followElections(ctx, node, b.newLeader)
+}
+
+// StartStandalone replaces Run and SetLeader for a peer that has the log to itself. Call
+// it before b is shared. Close waits for the background work to end.
+func (b *Balancer) StartStandalone(node Node) {
+	b.standalone = true
+	b.node.Store(&node)
+
+	node.View(b.publishRestored)
+	node.View(b.Store().Restored)
+	b.Store().Attach(node)
+	signal(b.originLog.changed)
+
+	b.startTerm(b.lifetime, node, b.newLeader)
+	b.background.Go(func() { b.Run(b.lifetime, node) })
 }
 
 // Close stops Run and fails the waiting calls.
 func (b *Balancer) Close() error {
 	b.cancel()
 	b.closeEvents()
-	if b.standalone != nil {
-		b.standalone.running.Wait()
-	}
+	b.background.Wait()
+
 	return nil
 }
 
@@ -159,56 +205,40 @@ func (b *Balancer) Store() *shared.Store { return b.config.Store }
 
 // SetPolicy replaces the policy that this peer uses while it leads, and for its publishers' copies.
 func (b *Balancer) SetPolicy(p fsm.Policy) {
-	b.policy.Store(&p)
-	b.mover.markAll()
+	b.settings.policy.Store(&p)
+	b.mover.queue.markAll()
 	b.wakeWaiters()
 }
 
 // SetLimits replaces the limits that this peer enforces while it leads. What exceeds them stays.
-func (b *Balancer) SetLimits(l lb.Limits) { b.limits.Store(&l) }
-
-func (b *Balancer) runningNode() (Node, error) {
-	if b.ctx.Err() != nil {
-		return nil, lb.ErrClosed
-	}
-	if n := b.node.Load(); n != nil {
-		return *n, nil
-	}
-	return nil, fmt.Errorf("%w: the peer is starting", lb.ErrUndecided)
-}
-
-// Decisive implements lb.Balancer.
-func (b *Balancer) Decisive() error {
-	node, err := b.runningNode()
-	if err != nil {
-		return err
-	}
-	if err := node.Decisive(); err != nil {
-		return undecided(err)
-	}
-	return nil
-}
-
-// Leads implements lb.Balancer.
-func (b *Balancer) Leads() bool { return b.leader.Load() != nil }
+func (b *Balancer) SetLimits(l lb.Limits) { b.settings.limits.Store(&l) }
 
 // Applied must be called after each log entry, in order and with exclusive access to s.
 func (b *Balancer) Applied(s *fsm.State, at time.Time, results []fsm.Result) {
 	b.noteFormerHolders(s, results) // first, so that a reader finds a holder in one place or the other
 	before := b.snapshot.Load()
 	b.publish(s, results)
-	b.noteCrashes(before, s, results)
+
+	crashes := b.suspects.Observe(before, s, results)
+	b.announceSuspects(crashes.Suspects, s.Now())
+
+	l := b.term.Load()
+	if l != nil {
+		l.detector.probeAtArrival(s, crashes.Arrivals)
+	}
+
 	b.Store().Applied(s, at, results)
-	l := b.leader.Load()
+
 	for i := range results {
 		for _, change := range results[i].Changes {
 			if l != nil {
 				l.observe(s, change)
 			}
+
 			b.originLog.observe(change)
-			b.checkChange(s, &results[i], change)
-			b.checkMove(change)
-			b.measured.observe(change)
+			b.reconciler.observe(s, &results[i], change)
+			b.mover.observe(change)
+			b.meter.observe(change)
 			b.rests.observe(s, change)
 		}
 	}
@@ -219,31 +249,14 @@ func (b *Balancer) Restored(s *fsm.State) {
 	if s.Index() > 0 {
 		b.former.skipped(time.Now())
 	}
+
 	b.publishRestored(s)
 	b.Store().Restored(s)
-	if l := b.leader.Load(); l != nil {
+	if l := b.term.Load(); l != nil {
 		l.reset(s)
 	}
+
 	signal(b.originLog.changed)
-	b.reconciler.markAll()
-	b.mover.markAll()
-}
-
-// signal wakes the receiver of a channel of capacity 1 without blocking.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
-// wait receives from c. It returns false if ctx ends or b is closed first.
-func wait[T any](ctx context.Context, b *Balancer, c <-chan T) bool {
-	select {
-	case <-c:
-		return true
-	case <-ctx.Done():
-	case <-b.ctx.Done():
-	}
-	return false
+	b.reconciler.queue.markAll()
+	b.mover.queue.markAll()
 }

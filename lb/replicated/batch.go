@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"srsx/fsm"
 	"srsx/lb"
 )
 
@@ -16,7 +17,10 @@ const (
 
 // batcher collects the wants that arrive while earlier requests are in flight.
 type batcher struct {
-	wake chan struct{}
+	self       fsm.Holder
+	leadership *leadership
+	wake       chan struct{}
+	placing    sync.Mutex // held by placeNow, so that each choice sees the previous placement
 
 	mu    sync.Mutex
 	queue []*batch // oldest first; new wants join the last
@@ -37,7 +41,9 @@ type placeResult struct {
 	err        error
 }
 
-func newBatcher() *batcher { return &batcher{wake: make(chan struct{}, 1)} }
+func newBatcher(self fsm.Holder, leadership *leadership) *batcher {
+	return &batcher{self: self, leadership: leadership, wake: make(chan struct{}, 1)}
+}
 
 // submit returns the leader's reply once this peer has applied the placement.
 func (q *batcher) submit(ctx context.Context, w lb.Want) placeResult {
@@ -45,27 +51,33 @@ func (q *batcher) submit(ctx context.Context, w lb.Want) placeResult {
 	if err != nil {
 		return placeResult{err: undecided(err)}
 	}
+
 	select {
 	case <-joined.done:
 	case <-ctx.Done():
 		return placeResult{err: undecided(context.Cause(ctx))}
 	}
+
 	if joined.err != nil {
 		return placeResult{err: undecided(joined.err)}
 	}
+
 	return joined.results[position]
 }
 
 func (q *batcher) enqueue(w lb.Want) (last *batch, position int, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	if q.err != nil {
 		return nil, 0, q.err
 	}
+
 	if len(q.queue) == 0 || len(q.queue[len(q.queue)-1].wants) == maxBatch {
 		q.queue = append(q.queue, &batch{done: make(chan struct{})})
 		signal(q.wake)
 	}
+
 	last = q.queue[len(q.queue)-1]
 	last.wants = append(last.wants, w)
 	return last, len(last.wants) - 1, nil
@@ -75,14 +87,17 @@ func (q *batcher) enqueue(w lb.Want) (last *batch, position int, err error) {
 func (q *batcher) dequeue() *batch {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	if len(q.queue) == 0 {
 		return nil
 	}
+
 	first := q.queue[0]
 	q.queue = slices.Delete(q.queue, 0, 1)
 	if len(q.queue) > 0 {
 		signal(q.wake)
 	}
+
 	return first
 }
 
@@ -90,50 +105,78 @@ func (q *batcher) dequeue() *batch {
 func (q *batcher) stop(err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	for _, queued := range q.queue {
 		queued.err = err
 		close(queued.done)
 	}
+
 	q.queue = nil
 	q.err = err
 }
 
-func (b *Balancer) batchLoop(ctx context.Context, node Node) {
+func (q *batcher) run(ctx context.Context, node Node) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
+
 	inFlight := make(chan struct{}, maxInFlight)
-	for wait(ctx, b, b.batcher.wake) {
+	for wait(ctx, q.wake) {
 		inFlight <- struct{}{} // before dequeue, so that the batch keeps growing
-		next := b.batcher.dequeue()
+		next := q.dequeue()
 		if next == nil {
 			<-inFlight
 			continue
 		}
+
 		requests.Go(func() {
-			next.results, next.err = b.sendBatch(ctx, node, next.wants, func() { <-inFlight })
+			next.results, next.err = q.sendBatch(ctx, node, next.wants, func() { <-inFlight })
 			close(next.done)
 		})
 	}
-	b.batcher.stop(cmp.Or(context.Cause(ctx), lb.ErrClosed))
+
+	q.stop(cmp.Or(context.Cause(ctx), lb.ErrClosed))
 }
 
 // sendBatch returns the leader's results once this peer has applied them. It calls
 // replied before it waits for that, so that the next request can start.
-func (b *Balancer) sendBatch(ctx context.Context, node Node, wants []lb.Want, replied func()) ([]placeResult, error) {
+func (q *batcher) sendBatch(ctx context.Context, node Node, wants []lb.Want, replied func()) ([]placeResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if l := b.leader.Load(); l != nil {
+
+	if l := q.leadership.term.Load(); l != nil {
 		defer replied()
-		return l.place(ctx, b.config.Holder, wants)
+
+		return l.place(ctx, q.self, wants)
 	}
-	reply, err := node.Ask(ctx, appendWants([]byte{requestPlace}, b.config.Holder, wants))
+
+	reply, err := node.Ask(ctx, appendWants([]byte{requestPlace}, q.self, wants))
 	replied()
 	if err != nil {
 		return nil, err
 	}
+
 	index, results, err := readPlaceResults(reply, len(wants))
 	if err != nil {
 		return nil, err
 	}
+
 	return results, node.Await(ctx, index)
+}
+
+// placeNow replaces submit for a standalone peer.
+func (q *batcher) placeNow(ctx context.Context, w lb.Want) placeResult {
+	q.placing.Lock()
+	defer q.placing.Unlock()
+
+	l := q.leadership.term.Load()
+	if l == nil {
+		return placeResult{err: lb.ErrClosed}
+	}
+
+	results, err := l.place(ctx, q.self, []lb.Want{w})
+	if err != nil {
+		return placeResult{err: undecided(err)}
+	}
+
+	return results[0]
 }

@@ -2,8 +2,6 @@ package replicated
 
 import (
 	"context"
-	"fmt"
-	"strings"
 	"time"
 
 	"srsx/fsm"
@@ -11,42 +9,19 @@ import (
 	"srsx/lb/load"
 )
 
-// refreshInterval is how often the leader renews the averages and the pools that it tells the peers.
-const refreshInterval = time.Second
-
-// Capacity implements lb.Balancer. It does not wait for an election, because the console polls it.
-func (b *Balancer) Capacity(ctx context.Context) (c lb.Capacity, err error) {
-	err = b.Decisive()
-	if err != nil {
-		return c, err
-	}
-	err = b.askAboutLoads(ctx, requestCapacity, nil, &c)
-	return c, err
-}
-
-// askAboutLoads is call for the requests that the leader of an older release refuses.
-func (b *Balancer) askAboutLoads(ctx context.Context, kind byte, request, reply any) error {
-	node, err := b.runningNode()
-	if err != nil {
-		return err
-	}
-	err = call(ctx, node, kind, request, reply)
-	if err != nil && strings.Contains(err.Error(), fmt.Sprintf("%s: kind %d", errMalformed, kind)) {
-		return fmt.Errorf("%w: the leader does not measure loads", lb.ErrOlderPeers)
-	}
-	return err
-}
-
 func (l *leader) handleUsage(ctx context.Context, r load.Report) usageReply {
 	d := l.decider
+
 	d.mu.Lock()
-	d.ledger.Record(l.snapshot(), r, time.Now())
+	d.ledger.Record(l.replica.snapshot.Load(), r, time.Now())
 	reply := usageReply{IdleInterval: time.Duration(d.ledger.Peers()) * timePerIdlePeer}
 	d.mu.Unlock()
+
 	l.rebalancer.spareFixed(ctx)
 	if pools := l.pools.Load(); pools != nil {
 		reply.Pools = *pools
 	}
+
 	return reply
 }
 
@@ -54,33 +29,40 @@ func (l *leader) handleUsage(ctx context.Context, r load.Report) usageReply {
 func (l *leader) lacksUsage(peer string) bool {
 	l.decider.mu.Lock()
 	defer l.decider.mu.Unlock()
+
 	return l.decider.ledger.RoundTrips(peer) == nil
 }
 
 func (l *leader) handleFixed(ctx context.Context, r fixedReport) struct{} {
 	d := l.decider
+
 	d.mu.Lock()
 	for _, stream := range r.Streams {
 		d.ledger.RecordFixed(r.Peer, stream)
 	}
+
 	d.mu.Unlock()
+
 	l.rebalancer.spareFixed(ctx)
 	return struct{}{}
 }
 
 // loadLoop keeps the ledger and the pools up to date, and drives the rebalancer.
 func (l *leader) loadLoop(ctx context.Context) {
-	ticker := lb.NewAlignedTicker(refreshInterval)
+	ticker := lb.NewAlignedTicker(time.Second)
 	defer ticker.Stop()
+
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
 		}
+
 		l.decider.mu.Lock()
-		l.decider.ledger.Refresh(l.snapshot(), time.Now())
+		l.decider.ledger.Refresh(l.replica.snapshot.Load(), time.Now())
 		l.decider.mu.Unlock()
+
 		l.pools.Store(new(l.capacity().Pools))
 		l.rebalancer.tick(ctx)
 	}
@@ -91,8 +73,10 @@ func (l *leader) capacity() lb.Capacity {
 	l.node.View(func(s *fsm.State) {
 		l.decider.mu.Lock()
 		defer l.decider.mu.Unlock()
+
 		origins = l.decider.gaugesLocked(s)
 	})
+
 	return load.Capacity(origins, l.decider.policy().Rules)
 }
 
@@ -104,5 +88,6 @@ func (d *decider) gaugesLocked(s *fsm.State) []load.Origin {
 		o := &known[i]
 		origins[i] = load.Origin{Origin: *o, Gauge: d.policy().Gauge(o, s.StreamsOn(o.ID), d.loadLocked(o.ID), d.ledger.Scale())}
 	}
+
 	return origins
 }

@@ -40,6 +40,7 @@ func newDecider(policy func() *fsm.Policy, limits func() *lb.Limits) *decider {
 		kindOf: func(lb.Origin) lb.Kind { return lb.Kind{} }, drains: make(map[lb.OriginID]*drainPlan),
 		loads: make(map[lb.OriginID]*lb.Load), retired: make(map[lb.OriginID]lb.Incarnation),
 	}
+
 	d.resetPending()
 	return d
 }
@@ -47,6 +48,7 @@ func newDecider(policy func() *fsm.Policy, limits func() *lb.Limits) *decider {
 func (d *decider) resetPending() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	d.pendingOn = make(map[lb.OriginID]int)
 	d.pendingIn = make(map[string]int)
 	d.pendingStreams = make(map[lb.Stream]bool)
@@ -64,8 +66,10 @@ func (d *decider) choose(s *fsm.State, w lb.Want, holder fsm.Holder) (fsm.Place,
 			return place, checkProtocol(&o, w.Protocol)
 		}
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	q := d.queryLocked(s, w, holder.Peer)
 	q.Avoid = slices.Concat(w.Avoid, d.unsuitedLocked(s, &p))
 	chosen, err := d.chooseApart(s, q)
@@ -73,12 +77,15 @@ func (d *decider) choose(s *fsm.State, w lb.Want, holder fsm.Holder) (fsm.Place,
 		q.Avoid = w.Avoid
 		chosen, err = d.chooseApart(s, q)
 	}
+
 	if err == nil && !placed {
 		err = d.admitStreamLocked(s, w.Stream)
 	}
+
 	if err != nil {
 		return place, err
 	}
+
 	place.Origin = chosen.Origin
 	place.Incarnation = chosen.Incarnation
 	d.reserveLocked(w.Stream, place.Origin)
@@ -121,6 +128,7 @@ func (d *decider) unsuitedLocked(s *fsm.State, p *lb.Placement) (unsuited []lb.O
 func (d *decider) reserveMove(stream lb.Stream, to lb.OriginID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	d.pendingMoves[stream] = to
 	d.reserveLocked(stream, to)
 }
@@ -129,6 +137,7 @@ func checkProtocol(o *lb.Origin, p lb.Protocol) error {
 	if len(o.Endpoints.Of(p)) > 0 {
 		return nil
 	}
+
 	return fmt.Errorf("%w: the stream is on %s, which does not serve %s", lb.ErrNoOrigin, o.ID, p)
 }
 
@@ -145,6 +154,7 @@ func (d *decider) roundTripsLocked(w lb.Want, peer string) map[lb.OriginID]time.
 	if publisher, known := d.ledger.Publisher(w.Stream); known && !w.Publish {
 		peer = publisher
 	}
+
 	return d.ledger.RoundTrips(peer)
 }
 
@@ -153,6 +163,7 @@ func firstHolder(p *lb.Placement) string {
 	if len(p.Holders) == 0 {
 		return ""
 	}
+
 	return p.Holders[0].Peer
 }
 
@@ -173,12 +184,14 @@ func (d *decider) releaseLocked(stream lb.Stream, id lb.OriginID) {
 	if d.pendingMoves[stream] == id {
 		delete(d.pendingMoves, stream)
 	}
+
 	d.ledger.Release(stream, id)
 }
 
 func (d *decider) restore(s *fsm.State) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	d.ledger.Restore(s, time.Now())
 }
 
@@ -186,6 +199,7 @@ func (d *decider) restore(s *fsm.State) {
 func (d *decider) finish(commands ...fsm.Command) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	for _, c := range commands {
 		switch c := c.(type) {
 		case fsm.Place:
@@ -206,6 +220,7 @@ func (d *decider) finish(commands ...fsm.Command) {
 func (d *decider) observe(s *fsm.State, change fsm.Change) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	d.ledger.Observe(s, change, time.Now())
 	switch change.Kind {
 	case fsm.Placed:
@@ -222,6 +237,7 @@ func (d *decider) observe(s *fsm.State, change fsm.Change) {
 func (d *decider) setLoad(id lb.OriginID, reported *lb.Load) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	if reported != nil {
 		d.loads[id] = reported
 		d.ledger.RecordOrigin(id, *reported, time.Now())
@@ -231,18 +247,21 @@ func (d *decider) setLoad(id lb.OriginID, reported *lb.Load) {
 func (d *decider) load(id lb.OriginID) *lb.Load {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	return d.loads[id]
 }
 
 func (d *decider) retire(o lb.Origin) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	d.retired[o.ID] = o.Incarnation
 }
 
 func (d *decider) isRetired(o lb.Origin) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	return d.retired[o.ID] == o.Incarnation
 }
 
@@ -251,11 +270,13 @@ func (d *decider) explain(node Node, r explainRequest) (e lb.Explanation) {
 	node.View(func(s *fsm.State) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
+
 		decision := d.policy().Explain(s, d.queryLocked(s, w, r.Peer))
 		e = lb.Explanation{Stream: w.Stream, Rule: decision.Rule, Pool: decision.Pool}
 		if p, ok := s.Placement(w.Stream); ok {
 			e.Placed = &p
 		}
+
 		for _, c := range decision.Candidates {
 			e.Candidates = append(e.Candidates, lb.Candidate{
 				Origin: c.Origin, Score: c.Score, Reason: c.Reason, Chosen: c.Chosen,
@@ -264,6 +285,7 @@ func (d *decider) explain(node Node, r explainRequest) (e lb.Explanation) {
 			})
 		}
 	})
+
 	return e
 }
 

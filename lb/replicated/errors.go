@@ -35,6 +35,7 @@ func codeOf(err error) byte {
 			return kind.code
 		}
 	}
+
 	return codeOther
 }
 
@@ -60,6 +61,7 @@ func translate(err error) error {
 	if err == nil {
 		return nil
 	}
+
 	return &codedError{Code: codeOf(err), Text: err.Error(), cause: err}
 }
 
@@ -68,5 +70,6 @@ func undecided(err error) error {
 	if errors.Is(err, lb.ErrClosed) || errors.Is(err, lb.ErrUndecided) {
 		return err
 	}
+
 	return fmt.Errorf("%w: %w", lb.ErrUndecided, err)
 }

@@ -85,6 +85,7 @@ func (j *journal) addEvent(e lb.Event) {
 		j.ring[j.oldest] = e
 		j.oldest = (j.oldest + 1) % journalLength
 	}
+
 	j.addEnding(e)
 	for events := range j.subscribers {
 		select {
@@ -102,6 +103,7 @@ func (j *journal) addEnding(e lb.Event) {
 		if len(j.endings) >= maxEndings {
 			j.endings = j.endings[1:]
 		}
+
 		e.At = time.Time{}
 		e.Reason = ""
 		j.endings = append(j.endings, e)
@@ -126,14 +128,17 @@ func (j *journal) unsubscribeAll() {
 func (r *replica) Events() (events <-chan lb.Event, cancel func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	c := make(chan lb.Event, eventBuffer)
 	r.journal.subscribers[c] = true
 	if r.journal.closed {
 		r.journal.unsubscribe(c)
 	}
+
 	return c, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
+
 		r.journal.unsubscribe(c)
 	}
 }
@@ -141,6 +146,7 @@ func (r *replica) Events() (events <-chan lb.Event, cancel func()) {
 func (r *replica) closeEvents() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.journal.closed = true
 	r.journal.unsubscribeAll()
 }
@@ -149,12 +155,14 @@ func (r *replica) closeEvents() {
 func (r *replica) History(s lb.Stream) (events []lb.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	j := &r.journal
 	for i := range j.ring {
 		if e := j.ring[(j.oldest+i)%len(j.ring)]; e.Stream == s {
 			events = append(events, e)
 		}
 	}
+
 	return events
 }
 
@@ -162,6 +170,7 @@ func (r *replica) History(s lb.Stream) (events []lb.Event) {
 func (r *replica) Endings() []lb.Event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	return slices.Clone(r.journal.endings)
 }
 
@@ -170,24 +179,36 @@ func (r *replica) Endings() []lb.Event {
 func (r *replica) mergeEndings(endings []lb.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	known := make(map[lb.Event]bool)
 	for _, e := range r.journal.endings {
 		known[e] = true
 	}
+
 	for _, e := range endings {
 		e.At = (time.Time{})
 		if known[e] {
 			continue
 		}
+
 		r.journal.addEnding(e)
 		r.journal.unsubscribeAll()
 		s := r.sessions[e.Stream]
 		if e.Kind != lb.StreamForgotten || s == nil || s.generation > e.Generation {
 			continue
 		}
+
 		// As in publish, unless a backup has restored the placement since.
 		if p, _, _ := r.Lookup(e.Stream); p.Generation != s.generation {
 			delete(r.sessions, e.Stream)
 		}
+	}
+}
+
+func (r *replica) announceSuspects(suspects []lb.SuspectStream, at time.Time) {
+	for _, found := range suspects {
+		r.mu.Lock()
+		r.journal.addEvent(lb.Event{At: at, Kind: lb.StreamSuspected, Stream: found.Stream, Reason: found.Reason()})
+		r.mu.Unlock()
 	}
 }

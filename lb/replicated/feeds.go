@@ -27,58 +27,55 @@ func (f feed) compare(o feed) int {
 }
 
 // FeedStarted implements lb.Balancer.
-func (b *Balancer) FeedStarted(l lb.Lease, id lb.OriginID) {
-	if p, ok := b.copiedTo(&l, id); ok {
-		b.feeds.put(feed{p.Stream, id}, fsm.StartCopy{Stream: p.Stream, Generation: p.Generation, Origin: id})
+func (m *mover) FeedStarted(l lb.Lease, id lb.OriginID) {
+	if p, ok := m.copiedTo(&l, id); ok {
+		m.feeds.put(feed{p.Stream, id}, fsm.StartCopy{Stream: p.Stream, Generation: p.Generation, Origin: id})
 	}
 }
 
 // FeedEnded implements lb.Balancer.
-func (b *Balancer) FeedEnded(l lb.Lease, id lb.OriginID, cause error) {
-	p, ok := b.copiedTo(&l, id)
+func (m *mover) FeedEnded(l lb.Lease, id lb.OriginID, cause error) {
+	p, ok := m.copiedTo(&l, id)
 	if !ok {
 		return
 	}
+
 	drop := fsm.DropCopy{Stream: p.Stream, Generation: p.Generation, Origin: id}
 	if cause != nil {
 		drop.Failure = fmt.Sprintf("%.*s", maxFailure, cause)
-		b.noteFailure(feed{p.Stream, id}, cause)
+		m.replica.noteFailure(feed{p.Stream, id}, cause)
 	}
-	b.feeds.put(feed{p.Stream, id}, drop)
+
+	m.feeds.put(feed{p.Stream, id}, drop)
 }
 
 // copiedTo returns the current placement of a lease, if it has this origin and another.
-func (b *Balancer) copiedTo(l *lb.Lease, id lb.OriginID) (lb.Placement, bool) {
-	p, _, local := b.adoptPlacement(l.Placement.Stream)
+func (m *mover) copiedTo(l *lb.Lease, id lb.OriginID) (lb.Placement, bool) {
+	p, _, local := m.replica.adoptPlacement(l.Placement.Stream)
 	current := local.generation == p.Generation && local.covers(l.Placement.Generation)
 	return p, current && len(p.Copies) > 0 && p.StateOn(id) != lb.Absent
 }
 
 // feedLoop proposes the latest report of each feed.
-func (b *Balancer) feedLoop(ctx context.Context, node Node) {
-	for wait(ctx, b, b.feeds.wake) {
-		reports, _ := b.feeds.take()
+func (m *mover) feedLoop(ctx context.Context, node Node) {
+	for m.log.wait(ctx, m.feeds.wake) {
+		reports, _ := m.feeds.take()
 		var commands []fsm.Command
 		for _, f := range slices.SortedFunc(maps.Keys(reports), feed.compare) {
 			commands = append(commands, reports[f])
 		}
+
 		if len(commands) == 0 {
 			continue
 		}
-		err := b.proposeCorrections(ctx, node, commands)
+
+		_, err := proposeWithTimeout(ctx, node, commands...)
 		if err != nil {
-			b.feeds.putBack(reports)
-			wait(ctx, b, time.After(reconcileBackoff))
+			m.feeds.putBack(reports)
+			m.log.sleep(ctx, reconcileBackoff)
 		}
 	}
 }
-
-// Backoff of a stream's next copy or move. The first failure has none, unless it is a refusal.
-const (
-	minFeedBackoff = time.Second
-	refusalBackoff = 10 * time.Second
-	maxFeedBackoff = time.Minute
-)
 
 // feedBackoff records the recent failures of a stream's feeds. It is immutable.
 type feedBackoff struct {
@@ -92,19 +89,23 @@ type feedBackoff struct {
 func (r *replica) noteFailure(f feed, cause error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	s := r.sessions[f.stream]
 	if s == nil {
 		return
 	}
+
 	var next feedBackoff
 	if s.backoff != nil && time.Since(s.backoff.until) < maxFeedBackoff {
 		next = *s.backoff
 	}
+
 	if errors.Is(cause, lb.ErrRefused) {
 		next.delay = max(next.delay, refusalBackoff)
 	} else if !slices.Contains(next.avoid, f.origin) {
 		next.avoid = slices.Concat(next.avoid, []lb.OriginID{f.origin})
 	}
+
 	next.until = time.Now().Add(next.delay)
 	next.delay = min(max(2*next.delay, minFeedBackoff), maxFeedBackoff)
 	s.backoff = &next

@@ -3,25 +3,22 @@ package replicated
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"slices"
 	"time"
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/shared"
 )
 
-const (
-	// forgetAfterTTLs is how many times Config.TTL an origin is down before the leader forgets it.
-	forgetAfterTTLs = 20
-	// maxDown bounds the origins that wait for that. They do not count against lb.Limits.
-	maxDown       = 1000
-	forgetEvery   = 2 * time.Second
-	forgetPerPass = 100
-	// keptTable has the keptSettings of forgotten origins, by id.
-	keptTable = "forgotten-origins"
-	keptFor   = 30 * 24 * time.Hour
-)
+// keptTable has the keptSettings of forgotten origins, by id.
+const keptTable = "forgotten-origins"
+
+// archive keeps what an operator has set for an origin while that origin is not in the state.
+type archive struct {
+	log     *sharedLog
+	replica *replica
+	store   *shared.Store
+}
 
 // Tables describes the balancer's own tables.
 func Tables() []lb.Table {
@@ -45,9 +42,11 @@ func settingsOf(o lb.Origin) keptSettings {
 	if o.WeightPinned {
 		k.Weight = &o.Weight
 	}
+
 	if o.HasDeadline() {
 		k.Deadline = o.DrainUntil
 	}
+
 	return k
 }
 
@@ -56,12 +55,14 @@ func (k keptSettings) commands(id lb.OriginID) (commands []fsm.Command) {
 	if k.Weight != nil {
 		commands = append(commands, fsm.Weigh{ID: id, Weight: *k.Weight})
 	}
+
 	switch {
 	case k.Evacuating:
 		commands = append(commands, fsm.Evacuate{ID: id, Until: k.Deadline})
 	case k.Drained:
 		commands = append(commands, fsm.Drain{ID: id, Until: k.Deadline})
 	}
+
 	return commands
 }
 
@@ -72,18 +73,22 @@ func formerSettings(state *fsm.Snapshot, tables lb.Tables, o *lb.Origin) (settin
 		_ = json.Unmarshal([]byte(item.Value), &settings) // unreadable: no settings
 		return settings, item
 	}
+
 	if !hasOwnName(state, o) {
 		return keptSettings{}, lb.Item{}
 	}
+
 	var predecessor *lb.Origin
 	for old := range state.EachOrigin() {
 		if isSuccessor(old, o) && (predecessor == nil || old.UpSince.After(predecessor.UpSince)) {
 			predecessor = old
 		}
 	}
+
 	if predecessor != nil {
 		return settingsOf(*predecessor), lb.Item{}
 	}
+
 	for item := range tables.Scan(keptTable, "") {
 		var kept keptSettings
 		readable := json.Unmarshal([]byte(item.Value), &kept) == nil
@@ -91,6 +96,7 @@ func formerSettings(state *fsm.Snapshot, tables lb.Tables, o *lb.Origin) (settin
 			return kept, item
 		}
 	}
+
 	return keptSettings{}, lb.Item{}
 }
 
@@ -100,11 +106,13 @@ func hasOwnName(state *fsm.Snapshot, o *lb.Origin) bool {
 	if o.DeviceID == "" {
 		return false
 	}
+
 	for other := range state.EachOrigin() {
 		if other.ID != o.ID && other.DeviceID == o.DeviceID && !sharesAddress(o, other) {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -122,108 +130,40 @@ func isReplaced(state *fsm.Snapshot, o *lb.Origin) bool {
 
 // ForgetOrigin is Remove for an origin that may return. It then gets its drain and its weight back.
 // If it has either, ForgetOrigin returns lb.ErrOlderPeers while a member could not store them.
-func (b *Balancer) ForgetOrigin(ctx context.Context, id lb.OriginID) error {
-	state := b.snapshot.Load()
+func (a *archive) ForgetOrigin(ctx context.Context, id lb.OriginID) error {
+	state := a.replica.snapshot.Load()
 	o, known := state.Origin(id)
 	if !known {
 		return lb.ErrNotFound
 	}
+
 	write := lb.ItemWrite{Table: keptTable, Key: string(id)}
 	settings := settingsOf(o)
 	if isReplaced(state, &o) || !hasOwnName(state, &o) {
 		settings.Address = "" // they are only for its id
 	}
+
 	if len(settings.commands(id)) > 0 {
 		value, err := json.Marshal(settings)
 		if err != nil {
 			return err
 		}
+
 		write.Value = string(value)
 	}
-	if old, _ := b.Store().Tables().Get(keptTable, string(id)); old.Value != write.Value {
+
+	if old, _ := a.store.Tables().Get(keptTable, string(id)); old.Value != write.Value {
 		write.Revision = old.Revision
-		if err := b.Store().WriteItems(ctx, write); err != nil {
+		if err := a.store.WriteItems(ctx, write); err != nil {
 			return err
 		}
 	}
-	return b.Remove(ctx, id)
+
+	return a.log.propose(ctx, fsm.RemoveOrigin{ID: id})
 }
 
-func (b *Balancer) dropKept(ctx context.Context, item lb.Item) {
+func (a *archive) dropKept(ctx context.Context, item lb.Item) {
 	if item.Value != "" {
-		_ = b.Store().WriteItems(ctx, lb.ItemWrite{Table: keptTable, Key: item.Key, Revision: item.Revision}) // it expires otherwise
+		_ = a.store.WriteItems(ctx, lb.ItemWrite{Table: keptTable, Key: item.Key, Revision: item.Revision}) // it expires otherwise
 	}
-}
-
-// janitor forgets the origins that are gone. Each leader counts their time from its own election.
-type janitor struct {
-	balancer  *Balancer
-	leader    *leader
-	downSince map[lb.OriginID]time.Time
-	next      time.Time // of a pass
-}
-
-// run makes a pass, if one is due. Failed steps are repeated by the next one.
-func (j *janitor) run(ctx context.Context, now time.Time) {
-	if now.Before(j.next) {
-		return
-	}
-	j.next = now.Add(forgetEvery)
-	state := j.balancer.snapshot.Load()
-	down := j.observe(state, now)
-	forgotten := 0
-	for i, o := range down {
-		if forgotten == forgetPerPass {
-			break
-		}
-		overdue := now.Sub(j.downSince[o.ID]) > forgetAfterTTLs*j.balancer.config.TTL
-		tooMany := len(down)-i > maxDown
-		if !overdue && !tooMany && !isReplaced(state, o) {
-			continue
-		}
-		err := j.forget(ctx, o.ID)
-		if errors.Is(err, lb.ErrUndecided) {
-			return
-		}
-		if err == nil {
-			forgotten++
-		}
-	}
-}
-
-// observe returns the registered origins that are down, the longest first.
-func (j *janitor) observe(state *fsm.Snapshot, now time.Time) (down []*lb.Origin) {
-	before := j.downSince
-	j.downSince = make(map[lb.OriginID]time.Time)
-	for o := range state.EachOrigin() {
-		if o.State != lb.Down || o.Static {
-			continue
-		}
-		since, seen := before[o.ID]
-		if !seen {
-			since = now
-		}
-		// An origin that is down for a silent port still sends heartbeats, and would only register again.
-		for _, signOfLife := range []time.Time{o.UpSince, j.leader.tracker.LastBeat(o.ID)} {
-			if signOfLife.After(since) && !signOfLife.After(now) {
-				since = signOfLife
-			}
-		}
-		j.downSince[o.ID] = since
-		down = append(down, o)
-	}
-	slices.SortStableFunc(down, func(a, b *lb.Origin) int { return j.downSince[a.ID].Compare(j.downSince[b.ID]) })
-	return down
-}
-
-var errInUse = errors.New("the origin is in use")
-
-// forget removes an origin, unless that would end sessions.
-func (j *janitor) forget(ctx context.Context, id lb.OriginID) error {
-	if o, _ := j.balancer.Origin(id); o.State != lb.Down || o.Streams > 0 {
-		return errInUse
-	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	return j.balancer.ForgetOrigin(ctx, id)
 }

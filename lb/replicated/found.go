@@ -10,13 +10,14 @@ import (
 )
 
 // Adopt implements lb.Balancer. It skips streams beyond this peer's limits and returns ErrLimit.
-func (b *Balancer) Adopt(ctx context.Context, id lb.OriginID, streams ...lb.Stream) (refused error) {
-	node, err := b.runningNode()
+func (op *operator) Adopt(ctx context.Context, id lb.OriginID, streams ...lb.Stream) (refused error) {
+	node, err := op.log.running()
 	if err != nil {
 		return err
 	}
+
 	var commands []fsm.Command
-	limits := newDecider(b.policy.Load, b.limits.Load)
+	limits := newDecider(op.settings.policy.Load, op.settings.limits.Load)
 	version := node.CommonVersion()
 	node.View(func(s *fsm.State) {
 		o, known := s.Origin(id)
@@ -24,6 +25,7 @@ func (b *Balancer) Adopt(ctx context.Context, id lb.OriginID, streams ...lb.Stre
 			refused = fsm.ErrUnknownOrigin
 			return
 		}
+
 		for _, stream := range streams {
 			if _, placed := s.Placement(stream); !placed {
 				if full := limits.admitStreamLocked(s, stream); full != nil { // limits is not shared
@@ -31,27 +33,31 @@ func (b *Balancer) Adopt(ctx context.Context, id lb.OriginID, streams ...lb.Stre
 					continue
 				}
 			}
-			if b.sessionsOn(stream).publishers == 0 {
+
+			if op.replica.sessionsOn(stream).publishers == 0 {
 				commands = append(commands, s.AdoptCommands(stream, o, version)...)
 			}
 		}
 	})
+
 	return cmp.Or(proposeAll(ctx, node, commands), translate(refused))
 }
 
 // Disown implements lb.Balancer. The placements expire as after any last session.
-func (b *Balancer) Disown(ctx context.Context, id lb.OriginID, streams ...lb.Stream) error {
-	node, err := b.runningNode()
+func (op *operator) Disown(ctx context.Context, id lb.OriginID, streams ...lb.Stream) error {
+	node, err := op.log.running()
 	if err != nil {
 		return err
 	}
+
 	var commands []fsm.Command
 	for _, s := range streams {
-		if p, _, _ := b.Lookup(s); p.Found() && p.Origin == id {
+		if p, _, _ := op.replica.Lookup(s); p.Found() && p.Origin == id {
 			commands = append(commands,
 				fsm.Unpublish{Stream: s, Generation: p.Generation}, fsm.Release{Stream: s, Generation: p.Generation, Holder: fsm.FoundHolder})
 		}
 	}
+
 	return proposeAll(ctx, node, commands)
 }
 
@@ -62,5 +68,6 @@ func proposeAll(ctx context.Context, node Node, commands []fsm.Command) error {
 			return undecided(err)
 		}
 	}
+
 	return nil
 }

@@ -2,134 +2,59 @@ package replicated
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/singleflight"
-
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/liveness"
-	"srsx/lb/load"
-	"srsx/lb/suspect"
 )
 
 const (
-	requestTimeout     = 2 * time.Second
-	leaderStartTimeout = time.Second
-	expiryInterval     = 500 * time.Millisecond
-	expiryBatch        = 1000 // commands per interval
-	placeAttempts      = 3
+	expiryBatch   = 1000 // commands per expiryInterval
+	placeAttempts = 3
 )
-
-var errNotLeader = errors.New("this peer does not lead")
 
 // leader is the state of one term of leadership. None of it is replicated.
 type leader struct {
-	node        Node
-	decider     *decider
-	tracker     *liveness.Tracker
-	leases      *leases
-	audit       *publisherAudit
-	pacer       *pacer
-	silentPorts *workQueue[lb.OriginID, lb.Protocol] // as peers have reported them
-	janitor     *janitor
-	arrivals    arrivalProbes
-	polls       singleflight.Group
-	ctx         context.Context //nolint:containedctx // ends with the term
-	cancel      context.CancelFunc
-	running     sync.WaitGroup
+	node       Node
+	replica    *replica
+	standalone bool
 
-	snapshot   func() *fsm.Snapshot // the latest
-	pools      atomic.Pointer[[]lb.Pool]
+	decider    *decider
+	leases     *leases
+	audit      *publisherAudit
+	pacer      *pacer
 	rebalancer *rebalancer
+	detector   *detector
+	registrar  *registrar
+	janitor    *janitor
+
+	pools atomic.Pointer[[]lb.Pool] // for the replies to reports of usage
 }
 
-// SetLeader reports a change of leadership. A new leader must have applied all earlier
-// entries. Calls must not be concurrent.
-func (b *Balancer) SetLeader(leads bool) {
-	select {
-	case <-b.leadership: // drop an outdated value
-	default:
-	}
-	b.leadership <- leads
-}
-
-func (b *Balancer) leadershipLoop(ctx context.Context, node Node) {
-	defer b.stopLeading()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case leads := <-b.leadership:
-			b.stopLeading()
-			if leads {
-				b.startLeading(ctx, node)
-			}
-		}
-	}
-}
-
-func (b *Balancer) startLeading(ctx context.Context, node Node) {
-	ctx, cancel := context.WithCancel(ctx)
-	l := &leader{
-		node: node, decider: newDecider(b.policy.Load, b.limits.Load), leases: newLeases(b.config.LeaseTTL),
-		audit: newPublisherAudit(), pacer: newPacer(), ctx: ctx, cancel: cancel, snapshot: b.snapshot.Load,
-	}
-	l.decider.kindOf = b.measured.kindOf
-	l.decider.suspects = b.suspects
-	l.rebalancer = newRebalancer(l, &b.rests, b.config.Log)
-	l.silentPorts = newWorkQueue[lb.OriginID, lb.Protocol]()
-	l.janitor = &janitor{balancer: b, leader: l}
-	config := liveness.Config{TTL: b.config.TTL, Probe: b.probe, Poll: l.poll}
+// run does the term's background work until ctx ends.
+func (l *leader) run(ctx context.Context) {
 	interval := expiryInterval
-	if b.standalone != nil { // no voters to poll, and entries are cheap
-		config.Poll = nil
-		interval = expiryInterval / 2
+	if l.standalone { // entries are cheap
+		interval /= 2
 	}
-	l.tracker = liveness.New(func(c fsm.SetUp) { b.proposeTransition(l, c) }, config) //nolint:contextcheck // it has its own timeout
-	node.View(func(s *fsm.State) {                                                    // inside View, so that l misses no entry
-		l.reset(s)
-		l.leases.reset(s, time.Now())
-		b.leader.Store(l)
-	})
-	l.running.Go(func() { l.tracker.Run(ctx) })
-	l.running.Go(func() { b.silentPortLoop(ctx, l) })
-	l.running.Go(func() { l.expiryLoop(ctx, interval) })
-	l.running.Go(func() { l.loadLoop(ctx) })
-	b.wakeWaiters()
-}
 
-func (b *Balancer) stopLeading() {
-	if l := b.leader.Swap(nil); l != nil {
-		l.cancel()
-		l.running.Wait()
-	}
-}
-
-// awaitLeader returns nil unless this peer leads. It waits briefly, because requests
-// can arrive between the election and startLeading.
-func (b *Balancer) awaitLeader(ctx context.Context) *leader {
-	ctx, cancel := context.WithTimeout(ctx, leaderStartTimeout)
-	defer cancel()
-	for {
-		changed := b.changed()
-		if l := b.leader.Load(); l != nil || !wait(ctx, b, changed) {
-			return l
-		}
-	}
+	var loops sync.WaitGroup
+	loops.Go(func() { l.detector.tracker.Run(ctx) })
+	loops.Go(func() { l.detector.silentPortLoop(ctx) })
+	loops.Go(func() { l.expiryLoop(ctx, interval) })
+	loops.Go(func() { l.loadLoop(ctx) })
+	loops.Wait()
 }
 
 func (l *leader) reset(s *fsm.State) {
 	l.decider.resetPending()
 	l.decider.restore(s)
 	for _, o := range s.Origins() {
-		l.tracker.Watch(o)
+		l.detector.tracker.Watch(o)
 	}
 }
 
@@ -139,20 +64,17 @@ func (l *leader) observe(s *fsm.State, change fsm.Change) {
 	if change.Origin == "" || !change.Stream.IsZero() {
 		return
 	}
+
 	l.decider.outdatePlans()
 	if change.Kind == fsm.OriginDrains {
 		l.pacer.restart()
 	}
-	if o, known := s.Origin(change.Origin); known {
-		l.tracker.Watch(o)
-	} else {
-		l.tracker.Forget(change.Origin)
-	}
-}
 
-func (l *leader) index() (index uint64) {
-	l.node.View(func(s *fsm.State) { index = s.Index() })
-	return index
+	if o, known := s.Origin(change.Origin); known {
+		l.detector.tracker.Watch(o)
+	} else {
+		l.detector.tracker.Forget(change.Origin)
+	}
 }
 
 // expiryLoop ends overdue drains and copies, idle placements, lost publications and leases. It also
@@ -160,6 +82,7 @@ func (l *leader) index() (index uint64) {
 func (l *leader) expiryLoop(ctx context.Context, interval time.Duration) {
 	ticker := lb.NewAlignedTicker(interval)
 	defer ticker.Stop()
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -169,65 +92,16 @@ func (l *leader) expiryLoop(ctx context.Context, interval time.Duration) {
 			logTime := l.node.Now()
 			l.node.View(func(s *fsm.State) {
 				expired := l.leases.due(s, now)
-				commands = slices.Concat(s.Due(now, logTime, expiryBatch), l.audit.due(s, now, expired), expired, l.moveUnpublished(s, now))
+				commands = slices.Concat(s.Due(now, logTime, expiryBatch), l.audit.due(s, now, expired), expired, l.pacer.moveUnpublished(s, now))
 			})
+
 			if len(commands) > 0 {
 				_, _ = l.node.Propose(ctx, commands...) // retried at the next tick
 				l.decider.finish(commands...)
 			}
+
 			l.janitor.run(ctx, now)
 		}
-	}
-}
-
-func (l *leader) proposeTransition(c fsm.SetUp) {
-	if !c.Up && l.arrivals.wasGone(c.ID) {
-		c.Reason = suspect.AlreadyGone + c.Reason
-	}
-
-	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
-	defer cancel()
-	_, _ = l.node.Propose(ctx, c) // retried after the next probe
-}
-
-// HandleRequest handles a peer's request to the leader.
-func (b *Balancer) HandleRequest(ctx context.Context, _ string, request []byte) ([]byte, error) {
-	l := b.awaitLeader(ctx)
-	if l == nil {
-		return nil, errNotLeader
-	}
-	if len(request) == 0 {
-		return nil, errMalformed
-	}
-	kind := request[0]
-	body := request[1:]
-	switch kind {
-	case requestPlace:
-		return l.handlePlace(ctx, body)
-	case requestExplain:
-		return serveJSON(body, l.explain)
-	case requestPlan:
-		return serveJSON(body, func(r planRequest) []lb.Shift { return l.decider.planDrain(l.node, r) })
-	case requestRegister:
-		return serveJSON(body, func(r lb.Registration) registerReply { return b.handleRegister(ctx, l, r) })
-	case requestReport:
-		return serveJSON(body, l.handleReport)
-	case requestMoves:
-		return serveJSON(body, func(r moveRequest) uint64 { return l.handleMoves(ctx, r) })
-	case requestEndings:
-		return json.Marshal(b.Endings())
-	case requestUsage:
-		return serveJSON(body, func(r load.Report) usageReply { return l.handleUsage(ctx, r) })
-	case requestFixed:
-		return serveJSON(body, func(r fixedReport) struct{} { return l.handleFixed(ctx, r) })
-	case requestCapacity:
-		return json.Marshal(l.capacity())
-	case requestRebalance:
-		return serveJSON(body, func(r rebalanceRequest) lb.RebalancePlan { return l.handleRebalance(ctx, r) })
-	case requestProgress:
-		return serveJSON(body, l.rebalancer.handleProgress)
-	default:
-		return nil, fmt.Errorf("%w: kind %d", errMalformed, kind)
 	}
 }
 
@@ -243,11 +117,13 @@ func (l *leader) handlePlace(ctx context.Context, body []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	results, err := l.place(ctx, holder, wants)
 	if err != nil {
 		return nil, err
 	}
-	return appendPlaceResults(nil, l.index(), results), nil
+
+	return appendPlaceResults(nil, appliedIndex(l.node), results), nil
 }
 
 // place chooses origins for a peer's wants and proposes them together.
@@ -257,9 +133,11 @@ func (l *leader) place(ctx context.Context, holder fsm.Holder, wants []lb.Want) 
 	for i := range todo {
 		todo[i] = i
 	}
+
 	for attempt := 0; attempt < placeAttempts && len(todo) > 0 && err == nil; attempt++ {
 		todo, err = l.tryPlace(ctx, holder, wants, results, todo)
 	}
+
 	return results, err
 }
 
@@ -277,14 +155,17 @@ func (l *leader) tryPlace(ctx context.Context, holder fsm.Holder, wants []lb.Wan
 			}
 		}
 	})
+
 	if len(commands) == 0 {
 		return nil, nil
 	}
+
 	applied, err := l.node.Propose(ctx, commands...)
 	l.decider.finish(commands...)
 	if err != nil {
 		return nil, err
 	}
+
 	for n, i := range positions {
 		r := &applied[n]
 		results[i] = placeResult{generation: r.Placement.Generation, created: r.Created, err: translate(r.Err)}
@@ -292,6 +173,7 @@ func (l *leader) tryPlace(ctx context.Context, holder fsm.Holder, wants []lb.Wan
 			retry = append(retry, i)
 		}
 	}
+
 	return retry, nil
 }
 

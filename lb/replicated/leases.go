@@ -16,9 +16,6 @@ type leases struct {
 	until map[string]map[fsm.Holder]time.Time // by peer, so that a renewal visits only its runs
 }
 
-// newLeaderGrace extends the first lease, since peers must find the new leader first.
-const newLeaderGrace = 30 * time.Second
-
 func newLeases(ttl time.Duration) *leases {
 	return &leases{ttl: ttl, until: make(map[string]map[fsm.Holder]time.Time)}
 }
@@ -28,6 +25,7 @@ func (l *leases) runsLocked(h fsm.Holder) map[fsm.Holder]time.Time {
 	if l.until[h.Peer] == nil {
 		l.until[h.Peer] = make(map[fsm.Holder]time.Time)
 	}
+
 	return l.until[h.Peer]
 }
 
@@ -35,8 +33,9 @@ func (l *leases) runsLocked(h fsm.Holder) map[fsm.Holder]time.Time {
 func (l *leases) reset(s *fsm.State, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for _, h := range s.Holders() {
-		l.runsLocked(h)[h] = now.Add(l.ttl + newLeaderGrace)
+		l.runsLocked(h)[h] = now.Add(l.ttl + defaultLeaseTTL)
 	}
 }
 
@@ -45,6 +44,7 @@ func (l *leases) reset(s *fsm.State, now time.Time) {
 func (l *leases) renew(h fsm.Holder, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	runs := l.runsLocked(h)
 	runs[h] = now.Add(l.ttl)
 	for other := range runs {
@@ -58,6 +58,7 @@ func (l *leases) renew(h fsm.Holder, now time.Time) {
 func (l *leases) due(s *fsm.State, now time.Time) []fsm.Command {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	var commands []fsm.Command
 	for _, h := range s.Holders() {
 		runs := l.runsLocked(h)
@@ -66,15 +67,18 @@ func (l *leases) due(s *fsm.State, now time.Time) []fsm.Command {
 			runs[h] = now.Add(l.ttl)
 			continue
 		}
+
 		if now.After(until) {
 			commands = append(commands, fsm.PeerGone{Holder: h})
 		}
 	}
+
 	for peer, runs := range l.until {
 		maps.DeleteFunc(runs, func(h fsm.Holder, until time.Time) bool { return now.After(until) && !s.Holds(h) })
 		if len(runs) == 0 {
 			delete(l.until, peer)
 		}
 	}
+
 	return commands
 }

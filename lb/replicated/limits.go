@@ -28,6 +28,7 @@ func (d *decider) admitStreamLocked(s *fsm.State, stream lb.Stream) error {
 	case perVHost > 0 && inVHost+d.pendingIn[stream.VHost] >= perVHost:
 		return fmt.Errorf("%w: %d placements in vhost %s", fsm.ErrFull, perVHost, stream.VHost)
 	}
+
 	d.pendingStreams[stream] = true
 	d.pendingIn[stream.VHost]++
 	return nil
@@ -45,12 +46,15 @@ func (d *decider) finishStreamLocked(stream lb.Stream) {
 func (d *decider) admitOrigin(s *fsm.State, id lb.OriginID) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	if _, known := s.Origin(id); known || d.pendingOrigins[id] {
 		return nil
 	}
+
 	if limit := d.limits().Origins; limit > 0 && countLimited(s)+len(d.pendingOrigins) >= limit {
 		return fmt.Errorf("%w: %d origins", fsm.ErrFull, limit)
 	}
+
 	d.pendingOrigins[id] = true
 	return nil
 }
@@ -62,5 +66,6 @@ func countLimited(s *fsm.State) (n int) {
 			n++
 		}
 	}
+
 	return n
 }

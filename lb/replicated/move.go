@@ -11,41 +11,33 @@ import (
 	"srsx/lb"
 )
 
-// CanMove implements lb.Balancer.
-func (b *Balancer) CanMove() error {
-	node, err := b.runningNode()
-	if err == nil && node.CommonVersion() < fsm.CopiesVersion {
-		return lb.ErrOlderPeers
-	}
-	return err
-}
-
 // Evacuate implements lb.Balancer.
-func (b *Balancer) Evacuate(ctx context.Context, id lb.OriginID, deadline time.Time) error {
-	if b.CanMove() != nil {
-		return b.Drain(ctx, id, deadline)
+func (op *operator) Evacuate(ctx context.Context, id lb.OriginID, deadline time.Time) error {
+	if op.log.CanMove() != nil {
+		return op.Drain(ctx, id, deadline)
 	}
-	return b.propose(ctx, fsm.Evacuate{ID: id, Until: deadline})
+
+	return op.log.propose(ctx, fsm.Evacuate{ID: id, Until: deadline})
 }
 
 // Move implements lb.Balancer. A lagging peer may base its command on outdated state. It
 // catches up while the command is refused, and then retries.
-func (b *Balancer) Move(ctx context.Context, s lb.Stream, to lb.OriginID) error {
-	if p, _, _ := b.Lookup(s); p.Found() && p.Origin != to {
+func (op *operator) Move(ctx context.Context, s lb.Stream, to lb.OriginID) error {
+	if p, _, _ := op.replica.Lookup(s); p.Found() && p.Origin != to {
 		return translate(fsm.ErrFound)
 	}
 
-	if err := b.checkConfinement(s, to); err != nil {
+	if err := op.checkConfinement(s, to); err != nil {
 		return err
 	}
 
 	for {
-		command := b.moveCommand(s, to)
-		err := b.propose(ctx, command)
+		command := op.moveCommand(s, to)
+		err := op.log.propose(ctx, command)
 		if _, joins := command.(fsm.AddCopy); joins && err == nil {
-			return b.awaitMove(ctx, s, to)
+			return op.awaitMove(ctx, s, to)
 		}
-		if !errors.Is(err, lb.ErrConflict) || b.moveCommand(s, to) == command {
+		if !errors.Is(err, lb.ErrConflict) || op.moveCommand(s, to) == command {
 			return err
 		}
 	}
@@ -53,38 +45,43 @@ func (b *Balancer) Move(ctx context.Context, s lb.Stream, to lb.OriginID) error 
 
 // moveCommand assumes that a publisher at another peer is movable. If it is not, that peer's mover
 // completes the move with fsm.Move.
-func (b *Balancer) moveCommand(s lb.Stream, to lb.OriginID) fsm.Command {
-	target, _ := b.snapshot.Load().Origin(to)
-	p, from, _ := b.Lookup(s)
+func (op *operator) moveCommand(s lb.Stream, to lb.OriginID) fsm.Command {
+	target, _ := op.replica.snapshot.Load().Origin(to)
+	p, from, _ := op.replica.Lookup(s)
 	if i := slices.IndexFunc(p.Copies, func(c lb.Copy) bool { return c.Replaces == to }); i >= 0 && p.Origin == to {
 		return fsm.DropCopy{Stream: s, Generation: p.Generation, Origin: p.Copies[i].Origin, Failure: "move canceled"}
 	}
-	local := b.sessionsOn(s)
+
+	local := op.replica.sessionsOn(s)
 	unpublished := !p.Publishing && local.publishers == 0
 	unmovable := local.publishers > 0 && local.feeders == 0
-	if unpublished || unmovable || p.Origin == to || from.State == lb.Down || b.CanMove() != nil {
+	if unpublished || unmovable || p.Origin == to || from.State == lb.Down || op.log.CanMove() != nil {
 		return fsm.Move{Stream: s, To: to, Incarnation: target.Incarnation}
 	}
+
 	return fsm.AddCopy{Stream: s, Generation: p.Generation, To: to, Incarnation: target.Incarnation, Replaces: p.Origin}
 }
 
 // awaitMove waits while an origin is joining, and returns an error if it was dropped.
-func (b *Balancer) awaitMove(ctx context.Context, s lb.Stream, to lb.OriginID) error {
+func (op *operator) awaitMove(ctx context.Context, s lb.Stream, to lb.OriginID) error {
 	for {
-		changed := b.changed()
-		p, _, _ := b.Lookup(s)
+		changed := op.replica.changed()
+		p, _, _ := op.replica.Lookup(s)
 		if p.StateOn(to) == lb.Absent {
 			break
 		}
-		if p.StateOn(to) != lb.Joining || !wait(ctx, b, changed) {
+
+		if p.StateOn(to) != lb.Joining || !op.log.wait(ctx, changed) {
 			return nil
 		}
 	}
+
 	reason := "the placement has ended"
-	for _, e := range b.History(s) {
+	for _, e := range op.replica.History(s) {
 		if e.Kind == lb.CopyDropped && e.Origin == to {
 			reason = e.Reason
 		}
 	}
+
 	return fmt.Errorf("%w: move to %s: %s", lb.ErrConflict, to, reason)
 }

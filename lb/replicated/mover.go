@@ -11,27 +11,48 @@ import (
 	"srsx/lb"
 )
 
-const (
-	// moveInterval is the time between the mover's passes while a stream needs something.
-	moveInterval = 250 * time.Millisecond
-	// contestTime is how long a publisher may be a second one that the origin is about to refuse.
-	contestTime = 2 * time.Second
-)
+// mover gets this peer's publishers their copies and moves. Only this peer knows whether they are movable,
+// so the log need not record that.
+type mover struct {
+	self     fsm.Holder
+	log      *sharedLog
+	replica  *replica
+	settings *settings
 
-// checkMove queues the streams that may need a copy or a move after an applied change.
-func (b *Balancer) checkMove(change fsm.Change) {
+	queue *workQueue[lb.Stream, struct{}]
+	feeds *workQueue[feed, fsm.Command] // the latest report of each feed, until it is in the log
+}
+
+func newMover(self fsm.Holder, log *sharedLog, replica *replica, settings *settings) *mover {
+	return &mover{
+		self: self, log: log, replica: replica, settings: settings,
+		queue: newWorkQueue[lb.Stream, struct{}](), feeds: newWorkQueue[feed, fsm.Command](),
+	}
+}
+
+// noteSession queues the stream of a new session, if it may need a copy or a move.
+func (m *mover) noteSession(l *lb.Lease) {
+	p := &l.Placement
+	publisherHasWork := l.Publish && (len(p.Copies) > 0 || p.Found() || m.settings.policy.Load().Copies(p.Stream) > 1)
+	if l.Origin.Evacuating || publisherHasWork {
+		m.queue.mark(p.Stream)
+	}
+}
+
+// observe queues the streams that may need a copy or a move after an applied change.
+func (m *mover) observe(change fsm.Change) {
 	switch change.Kind {
 	case fsm.OriginDrains, fsm.OriginCameUp:
-		b.mover.markAll()
+		m.queue.markAll()
 	case fsm.Promoted, fsm.CopyJoining, fsm.CopyLive, fsm.CopyDropped:
-		b.mover.mark(change.Stream)
+		m.queue.mark(change.Stream)
 	case fsm.Held:
 		if change.Reason == fsm.ReasonFound {
-			b.mover.mark(change.Stream)
+			m.queue.mark(change.Stream)
 		}
 	case fsm.Published: // perhaps a placement that this peer has reclaimed
-		if b.policy.Load().Copies(change.Stream) > 1 {
-			b.mover.mark(change.Stream)
+		if m.settings.policy.Load().Copies(change.Stream) > 1 {
+			m.queue.mark(change.Stream)
 		}
 	default:
 	}
@@ -51,27 +72,31 @@ func (pass *movePass) hasSpare(p *lb.Placement) bool {
 
 // moveLoop is the mover. It gets this peer's publishers their copies and moves. Only this peer knows
 // whether they are movable, so the log need not record that.
-func (b *Balancer) moveLoop(ctx context.Context, node Node) {
-	for wait(ctx, b, b.mover.wake) {
-		queued, all := b.mover.take()
+func (m *mover) moveLoop(ctx context.Context, node Node) {
+	for m.log.wait(ctx, m.queue.wake) {
+		queued, all := m.queue.take()
 		streams := slices.Collect(maps.Keys(queued))
 		if all {
-			streams = b.streamsInUse()
+			streams = m.replica.streamsInUse()
 		}
+
 		slices.SortFunc(streams, lb.Stream.Compare)
-		pass := movePass{origins: b.snapshot.Load().Origins(), request: moveRequest{Peer: b.config.Holder.Peer}}
+		pass := movePass{origins: m.replica.snapshot.Load().Origins(), request: moveRequest{Peer: m.self.Peer}}
 		for _, s := range streams {
-			if settled := b.planMove(&pass, s); !settled {
-				b.mover.mark(s) // so a failure below is retried
+			if settled := m.planMove(&pass, s); !settled {
+				m.queue.mark(s) // so a failure below is retried
 			}
 		}
+
 		if len(pass.commands) > 0 {
-			_ = b.proposeCorrections(ctx, node, pass.commands)
+			_, _ = proposeWithTimeout(ctx, node, pass.commands...)
 		}
-		if len(pass.request.Needs)+len(pass.request.Fixed) > 0 && b.CanMove() == nil {
+
+		if len(pass.request.Needs)+len(pass.request.Fixed) > 0 && m.log.CanMove() == nil {
 			requestFromLeader(ctx, node, pass.request)
 		}
-		wait(ctx, b, time.After(moveInterval))
+
+		m.log.sleep(ctx, moveInterval)
 	}
 }
 
@@ -79,10 +104,12 @@ func (b *Balancer) moveLoop(ctx context.Context, node Node) {
 func requestFromLeader(ctx context.Context, node Node, r moveRequest) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	if len(r.Needs) > maxBatch { // take turns, because the first ones may have no origin to go to
 		chunks := slices.Collect(slices.Chunk(r.Needs, maxBatch))
 		r.Needs = chunks[rand.IntN(len(chunks))]
 	}
+
 	var index uint64
 	if call(ctx, node, requestMoves, r, &index) == nil {
 		_ = node.Await(ctx, index)
@@ -91,64 +118,96 @@ func requestFromLeader(ctx context.Context, node Node, r moveRequest) {
 
 // planMove adds the next step of a stream to the pass. It returns true if there is nothing to do
 // until the stream is queued again.
-func (b *Balancer) planMove(pass *movePass, s lb.Stream) (settled bool) {
-	p, placed, local := b.adoptPlacement(s)
+func (m *mover) planMove(pass *movePass, s lb.Stream) (settled bool) {
+	p, placed, local := m.replica.adoptPlacement(s)
 	if !placed || local.generation != p.Generation {
 		return true
 	}
-	live := liveOrigins(&p)
-	wanted := b.policy.Load().Copies(s)
-	from := b.firstEvacuating(live)
+
+	from := m.firstEvacuating(liveOrigins(&p))
 	fixed := local.fixed > 0 && from.HasDeadline()
 	if fixed {
 		pass.request.Fixed = append(pass.request.Fixed, p.Generation)
 	}
-	need := moveNeed{Want: lb.Want{Stream: s, Protocol: local.protocol, Movable: local.feeders > 0}, Generation: p.Generation, Replaces: from.ID}
-	if local.backoff != nil {
-		need.Avoid = local.backoff.avoid
-	}
-	evacuates := from.ID != ""
-	needsOrigin := !evacuates || len(live) == 1
-	contested := !slices.Equal(p.Holders, []lb.Holder{b.config.Holder}) && time.Since(local.since) < contestTime
-	switch {
-	case local.publishers == 0:
+
+	if local.publishers == 0 {
 		return !fixed
-	case contested && !need.Movable, contested && p.Found():
-	case p.Found(): // the origin has accepted our publisher, so the found stream has ended
-		pass.commands = append(pass.commands, fsm.Release{Stream: s, Generation: p.Generation, Holder: fsm.FoundHolder})
-	case !need.Movable && len(p.Copies) > 0:
-		pass.commands = append(pass.commands, b.withoutFeeder(&p))
-	case !evacuates && len(live) == wanted, !evacuates && !need.Movable:
-		return true
-	case isJoining(&p), local.backoff != nil && time.Now().Before(local.backoff.until):
-	case !evacuates && len(live) > wanted:
-		pass.commands = append(pass.commands, fsm.AddCopy{Stream: s, Generation: p.Generation, To: p.Origin, Replaces: live[len(live)-1]})
-	case needsOrigin && !pass.hasSpare(&p):
-		return !fixed // until an origin comes up
-	default:
-		need.Live = len(live)
-		pass.request.Needs = append(pass.request.Needs, need)
 	}
+
+	movable := local.feeders > 0
+	contested := !slices.Equal(p.Holders, []lb.Holder{m.self}) && time.Since(local.since) < contestTime
+	if contested && (!movable || p.Found()) {
+		return false
+	}
+
+	if p.Found() { // the origin has accepted our publisher, so the found stream has ended
+		pass.commands = append(pass.commands, fsm.Release{Stream: s, Generation: p.Generation, Holder: fsm.FoundHolder})
+		return false
+	}
+
+	if !movable && len(p.Copies) > 0 {
+		pass.commands = append(pass.commands, m.withoutFeeder(&p))
+		return false
+	}
+
+	return m.planOrigins(pass, &p, &local, from.ID) && !fixed
+}
+
+// planOrigins is the part of planMove that replaces an evacuating origin, or else makes the number of copies
+// match the policy.
+func (m *mover) planOrigins(pass *movePass, p *lb.Placement, local *sessions, evacuating lb.OriginID) (settled bool) {
+	live := liveOrigins(p)
+	wanted := m.settings.policy.Load().Copies(p.Stream)
+	movable := local.feeders > 0
+	stays := evacuating == ""
+	if stays && (len(live) == wanted || !movable) {
+		return true
+	}
+
+	backsOff := local.backoff != nil && time.Now().Before(local.backoff.until)
+	if isJoining(p) || backsOff {
+		return false
+	}
+
+	if stays && len(live) > wanted {
+		pass.commands = append(pass.commands, fsm.AddCopy{Stream: p.Stream, Generation: p.Generation, To: p.Origin, Replaces: live[len(live)-1]})
+		return false
+	}
+
+	needsOrigin := stays || len(live) == 1
+	if needsOrigin && !pass.hasSpare(p) {
+		return true // until an origin comes up
+	}
+
+	w := lb.Want{Stream: p.Stream, Protocol: local.protocol, Movable: movable}
+	if local.backoff != nil {
+		w.Avoid = local.backoff.avoid
+	}
+
+	pass.request.Needs = append(pass.request.Needs, moveNeed{Want: w, Generation: p.Generation, Live: len(live), Replaces: evacuating})
+
 	return false
 }
 
 // firstEvacuating returns the zero origin if none of the origins is evacuating.
-func (b *Balancer) firstEvacuating(ids []lb.OriginID) lb.Origin {
+func (m *mover) firstEvacuating(ids []lb.OriginID) lb.Origin {
 	for _, id := range ids {
-		if o, _ := b.snapshot.Load().Origin(id); o.Evacuating {
+		if o, _ := m.replica.snapshot.Load().Origin(id); o.Evacuating {
 			return o
 		}
 	}
+
 	return lb.Origin{}
 }
 
 // withoutFeeder returns a command that removes a copy which the publisher cannot feed. An
 // operator's move then ends the sessions, so that their clients reconnect.
-func (b *Balancer) withoutFeeder(p *lb.Placement) fsm.Command {
+func (m *mover) withoutFeeder(p *lb.Placement) fsm.Command {
 	c := p.Copies[0]
-	if to, _ := b.snapshot.Load().Origin(c.Origin); c.Replaces == p.Origin {
+	if to, _ := m.replica.snapshot.Load().Origin(c.Origin); c.Replaces == p.Origin {
 		return fsm.Move{Stream: p.Stream, To: to.ID, Incarnation: to.Incarnation}
 	}
+
 	return fsm.DropCopy{Stream: p.Stream, Generation: p.Generation, Origin: c.Origin, Failure: "the publisher cannot feed a copy"}
 }
 

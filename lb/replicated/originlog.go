@@ -15,20 +15,35 @@ import (
 	"srsx/lb"
 )
 
-// originLogDelay lets a peer that catches up skip the states that origins had in the past.
-const originLogDelay = 100 * time.Millisecond
-
 // originLog logs each change of an origin's state once. It compares snapshots, so replaying the
 // log at a start does not repeat old events.
 type originLog struct {
+	logger  *slog.Logger
+	replica *replica
 	changed chan struct{} // capacity 1
 	reasons sync.Map      // lb.OriginID to the reason of its latest failure
+}
+
+func newOriginLog(logger *slog.Logger, replica *replica) *originLog {
+	return &originLog{logger: logger, replica: replica, changed: make(chan struct{}, 1)}
+}
+
+// whyDown returns the reason of an origin's failure. It is "" after a snapshot has skipped that.
+func (l *originLog) whyDown(o lb.Origin) string {
+	if o.State != lb.Down {
+		return ""
+	}
+
+	reason, _ := l.reasons.Load(o.ID)
+	text, _ := reason.(string)
+	return text
 }
 
 func (l *originLog) observe(change fsm.Change) {
 	if !change.Stream.IsZero() {
 		return
 	}
+
 	switch change.Kind {
 	case fsm.OriginWentDown:
 		l.reasons.Store(change.Origin, change.Reason)
@@ -36,13 +51,14 @@ func (l *originLog) observe(change fsm.Change) {
 		l.reasons.Delete(change.Origin)
 	default:
 	}
+
 	signal(l.changed)
 }
 
-func (b *Balancer) originLogLoop(ctx context.Context) {
+func (l *originLog) run(ctx context.Context) {
 	logged := make(map[lb.OriginID]lb.Origin)
-	for wait(ctx, b, b.originLog.changed) && wait(ctx, b, time.After(originLogDelay)) {
-		origins := b.snapshot.Load().Origins()
+	for wait(ctx, l.changed) && wait(ctx, time.After(originLogDelay)) {
+		origins := l.replica.snapshot.Load().Origins()
 		count := originCount{total: len(origins)}
 		current := make(map[lb.OriginID]lb.Origin, len(origins))
 		for _, o := range origins {
@@ -51,15 +67,19 @@ func (b *Balancer) originLogLoop(ctx context.Context) {
 				count.up++
 			}
 		}
+
 		for _, o := range origins {
-			if kind, what := b.originLog.describe(logged[o.ID], o); what != "" {
-				b.logOrigin(ctx, o, kind, what, count)
+			if kind, what := l.describe(logged[o.ID], o); what != "" {
+				l.logOrigin(ctx, o, kind, what, count)
 			}
+
 			delete(logged, o.ID)
 		}
+
 		for _, o := range logged {
-			b.logOrigin(ctx, o, lb.OriginRemoved, "removed", count)
+			l.logOrigin(ctx, o, lb.OriginRemoved, "removed", count)
 		}
+
 		logged = current
 	}
 }
@@ -73,9 +93,7 @@ func (l *originLog) describe(was, o lb.Origin) (kind lb.EventKind, what string) 
 	case same && was.Incarnation == o.Incarnation:
 		return kind, ""
 	case o.State == lb.Down:
-		reason, _ := l.reasons.Load(o.ID)
-		text, _ := reason.(string)
-		return lb.OriginDown, "down: " + rootCause(text)
+		return lb.OriginDown, "down: " + rootCause(l.whyDown(o))
 	case same:
 		return lb.OriginUp, "restarted"
 	case o.State == lb.Draining:
@@ -93,6 +111,7 @@ func rootCause(reason string) string {
 	if i := strings.LastIndex(reason, ": "); i >= 0 {
 		reason = reason[i+2:]
 	}
+
 	switch reason {
 	case "", context.DeadlineExceeded.Error(), os.ErrDeadlineExceeded.Error():
 		return "no answer"
@@ -103,7 +122,7 @@ func rootCause(reason string) string {
 	}
 }
 
-func (b *Balancer) logOrigin(ctx context.Context, o lb.Origin, kind lb.EventKind, what string, count originCount) {
+func (l *originLog) logOrigin(ctx context.Context, o lb.Origin, kind lb.EventKind, what string, count originCount) {
 	level := slog.LevelInfo
 	rest := "left"
 	switch {
@@ -114,7 +133,8 @@ func (b *Balancer) logOrigin(ctx context.Context, o lb.Origin, kind lb.EventKind
 	case kind == lb.OriginDown:
 		level = slog.LevelWarn
 	}
+
 	// The origin chose its name, and a terminal gets the message as it is.
 	text := strconv.Quote(fmt.Sprintf("origin %s %s; %d of %d %s", o.Name(), what, count.up, count.total, rest))
-	b.config.Log.Log(ctx, level, text[1:len(text)-1], "event", kind, "origin", o.ID, "ip", o.IP) //nolint:sloglint // scripts match the event
+	l.logger.Log(ctx, level, text[1:len(text)-1], "event", kind, "origin", o.ID, "ip", o.IP) //nolint:sloglint // scripts match the event
 }

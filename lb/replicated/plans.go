@@ -12,9 +12,6 @@ import (
 	"srsx/lb/rebalance"
 )
 
-// planTTL is how long the leader remembers the plan of a drain after its last use.
-const planTTL = time.Hour
-
 // drainPlan is the latest plan for the streams of one origin. The operator's preview and the drain itself
 // both read it, and each new one starts from it; see [rebalance.Fleet.Earlier].
 type drainPlan struct {
@@ -32,9 +29,11 @@ func (d *decider) fleetLocked(s *fsm.State) rebalance.Fleet {
 		Policy: d.policy(), Scale: d.ledger.Scale(), Origins: d.gaugesLocked(s), Closed: d.ledger.Ejected(),
 		Kinds: make(map[lb.OriginID]lb.Kind), RoundTrips: make(map[string]map[lb.OriginID]time.Duration),
 	}
+
 	for _, o := range f.Origins {
 		f.Kinds[o.ID] = d.kindOf(o.Origin)
 	}
+
 	return f
 }
 
@@ -79,6 +78,7 @@ func (d *decider) drainPlanLocked(from lb.OriginID) *drainPlan {
 	if d.drains[from] == nil {
 		d.drains[from] = &drainPlan{needs: make(map[uint64]moveNeed)}
 	}
+
 	return d.drains[from]
 }
 
@@ -86,6 +86,7 @@ func (d *decider) drainPlanLocked(from lb.OriginID) *drainPlan {
 func (d *decider) noteNeeds(needs []moveNeed) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	for _, need := range needs {
 		if need.Replaces != "" {
 			d.drainPlanLocked(need.Replaces).needs[need.Generation] = need
@@ -158,6 +159,7 @@ func (plan *drainPlan) placements(s *fsm.State, from lb.OriginID) []lb.Placement
 func (d *decider) outdatePlans() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	maps.DeleteFunc(d.drains, func(_ lb.OriginID, plan *drainPlan) bool { return time.Since(plan.madeAt) > planTTL })
 	for _, plan := range d.drains {
 		plan.outdated = true

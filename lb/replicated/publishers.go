@@ -10,16 +10,9 @@ import (
 	"srsx/lb"
 )
 
-const (
-	// doubtAfter is the silence after which a peer's publishers are in doubt. It is far shorter
-	// than its lease, because a mistake is harmless: the peer marks its streams as published again.
-	doubtAfter = 5 * reportInterval
-	// claimWindow covers one report that learns of an audit, and one that answers it.
-	claimWindow = 3 * reportInterval
-	// auditKey in the reply to a report asks for report.Publishing. No origin has this id, so
-	// older peers ignore it.
-	auditKey lb.OriginID = ""
-)
+// auditKey in the reply to a report asks for report.Publishing. No origin has this id, so
+// older peers ignore it.
+const auditKey lb.OriginID = ""
 
 // publisherAudit finds the publishers that died with their peer. The state does not record which
 // holder of a placement publishes, so the leader asks the remaining peers.
@@ -43,10 +36,12 @@ func newPublisherAudit() *publisherAudit {
 func (a *publisherAudit) record(r report, now time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	a.heard[r.Holder] = now
 	for _, generation := range r.Publishing {
 		delete(a.doubts, generation)
 	}
+
 	return len(a.doubts) > 0
 }
 
@@ -55,6 +50,7 @@ func (a *publisherAudit) record(r report, now time.Time) bool {
 func (a *publisherAudit) due(s *fsm.State, now time.Time, expired []fsm.Command) (commands []fsm.Command) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	maps.DeleteFunc(a.heard, func(h fsm.Holder, _ time.Time) bool { return !s.Holds(h) })
 	for _, h := range s.Holders() {
 		heard, known := a.heard[h]
@@ -65,20 +61,24 @@ func (a *publisherAudit) due(s *fsm.State, now time.Time, expired []fsm.Command)
 			a.heard[h] = now
 		}
 	}
+
 	for _, generation := range slices.Sorted(maps.Keys(a.doubts)) {
 		d := a.doubts[generation]
 		if len(commands) == expiryBatch {
 			break
 		}
+
 		if now.Before(d.deadline) {
 			continue
 		}
+
 		if p, _ := s.Placement(d.stream); p.Generation == generation && p.Publishing {
 			commands = append(commands, fsm.Unpublish{Stream: d.stream, Generation: generation})
 		} else {
 			delete(a.doubts, generation)
 		}
 	}
+
 	return commands
 }
 
@@ -96,6 +96,7 @@ func (a *publisherAudit) observe(change fsm.Change) {
 	if change.Kind == fsm.Unpublished {
 		a.mu.Lock()
 		defer a.mu.Unlock()
+
 		delete(a.doubts, change.Generation)
 	}
 }
@@ -104,11 +105,13 @@ func (a *publisherAudit) observe(change fsm.Change) {
 func (r *replica) published() (generations []uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, s := range r.sessions {
 		if s.publishers > 0 {
 			generations = append(generations, s.generation)
 		}
 	}
+
 	slices.Sort(generations) // simulations must be repeatable
 	return generations
 }

@@ -22,6 +22,7 @@ func newWorkQueue[K, V comparable]() *workQueue[K, V] {
 func (q *workQueue[K, V]) put(key K, value V) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	q.pending[key] = cmp.Or(value, q.pending[key])
 	signal(q.wake)
 }
@@ -36,6 +37,7 @@ func (q *workQueue[K, V]) mark(key K) {
 func (q *workQueue[K, V]) markAll() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	q.all = true
 	signal(q.wake)
 }
@@ -44,9 +46,11 @@ func (q *workQueue[K, V]) markAll() {
 func (q *workQueue[K, V]) take() (pending map[K]V, all bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	if len(q.pending) == 0 && !q.all {
 		return nil, false
 	}
+
 	pending = q.pending
 	all = q.all
 	q.pending = make(map[K]V)
@@ -58,8 +62,10 @@ func (q *workQueue[K, V]) take() (pending map[K]V, all bool) {
 func (q *workQueue[K, V]) putBack(taken map[K]V) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	for key, value := range taken {
 		q.pending[key] = cmp.Or(q.pending[key], value)
 	}
+
 	signal(q.wake)
 }

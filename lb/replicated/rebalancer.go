@@ -1,6 +1,7 @@
 package replicated
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -23,7 +24,6 @@ const (
 	// An automatic rebalance treats an origin only if it was uneven in this many looks in a row, lookInterval
 	// apart. A short peak of viewers or CPU then moves nothing.
 	automaticLooks = 3
-	lookInterval   = 5 * time.Second
 	// flightTime bounds the moves under way, in seconds at the pace. A move waits for a key frame.
 	flightTime = 5
 	maxSkips   = 20 // listed in the progress
@@ -42,9 +42,11 @@ const (
 // rebalancer carries out one plan after the other during a leader's term. It only starts moves that overlap,
 // as [fsm.AddCopy] makes them, so a move that fails leaves the stream as it was.
 type rebalancer struct {
-	leader *leader
-	rests  *rests
-	log    *slog.Logger
+	node     Node
+	snapshot func() *fsm.Snapshot // the latest
+	decider  *decider
+	rests    *rests
+	log      *slog.Logger
 
 	// step is held while a plan is made or moves are started, so that each sees the effects of the last.
 	step         sync.Mutex
@@ -68,16 +70,47 @@ type transfer struct {
 	stream lb.Stream
 }
 
-func newRebalancer(l *leader, rests *rests, log *slog.Logger) *rebalancer {
+func newRebalancer(node Node, snapshot func() *fsm.Snapshot, decider *decider, rests *rests, log *slog.Logger) *rebalancer {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &rebalancer{leader: l, rests: rests, log: log, termStarted: time.Now(), lastActivity: time.Now()}
+
+	return &rebalancer{node: node, snapshot: snapshot, decider: decider, rests: rests, log: log, termStarted: time.Now(), lastActivity: time.Now()}
+}
+
+func (r *rebalancer) handleRebalance(ctx context.Context, q rebalanceRequest) lb.RebalancePlan {
+	maxMoves := min(cmp.Or(max(q.MaxMoves, 0), lb.MaxMoves), lb.MaxMoves)
+	if !q.Start {
+		return r.preview(maxMoves)
+	}
+
+	return r.startManual(ctx, maxMoves)
+}
+
+// fleet returns the input of a plan. It reads the streams from a snapshot and takes the lock for one at a
+// time, so that new streams need not wait for it.
+func (r *rebalancer) fleet() rebalance.Fleet {
+	d := r.decider
+	var f rebalance.Fleet
+	var snapshot *fsm.Snapshot
+	r.node.View(func(s *fsm.State) {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		snapshot = r.snapshot()
+		f = d.fleetLocked(s)
+	})
+
+	for p := range snapshot.Placements() {
+		d.mu.Lock()
+		d.addStreamLocked(&f, &p)
+		d.mu.Unlock()
+	}
+	return f
 }
 
 // preview returns the plan for an operator. It keeps the moves of the last one while they are good.
 func (r *rebalancer) preview(maxMoves int) lb.RebalancePlan {
-	f := r.leader.fleet()
+	f := r.fleet()
 	r.mu.Lock()
 	f.Earlier = r.shown
 	r.mu.Unlock()
@@ -93,6 +126,7 @@ func (r *rebalancer) preview(maxMoves int) lb.RebalancePlan {
 func (r *rebalancer) startManual(ctx context.Context, maxMoves int) lb.RebalancePlan {
 	r.step.Lock()
 	defer r.step.Unlock()
+
 	plan := r.preview(maxMoves)
 	plan.ID = r.begin(ctx, plan, lb.Rebalance{})
 	return plan
@@ -102,6 +136,7 @@ func (r *rebalancer) startManual(ctx context.Context, maxMoves int) lb.Rebalance
 func (r *rebalancer) begin(ctx context.Context, plan lb.RebalancePlan, progress lb.Rebalance) (id uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	progress.Started = time.Now()
 	progress.ID = max(uint64(progress.Started.UnixMilli()), r.progress.ID+1)
 	r.progress = progress
@@ -110,21 +145,26 @@ func (r *rebalancer) begin(ctx context.Context, plan lb.RebalancePlan, progress 
 		stream, _ := lb.ParseStream(m.Stream) // a name that does not parse is skipped as unknown
 		r.waiting[i] = transfer{m, stream}
 	}
+
 	if len(plan.Moves) > 0 {
 		r.log.InfoContext(ctx, "rebalance started", "moves", len(plan.Moves), "automatic", progress.Automatic)
 	}
+
 	return progress.ID
 }
 
 func (r *rebalancer) handleProgress(q progressRequest) lb.Rebalance {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if q.Cancel {
 		for _, t := range r.waiting {
 			r.skipLocked(t, skipCanceled)
 		}
+
 		r.waiting = nil
 	}
+
 	progress := r.progress
 	progress.Pending = len(r.waiting) + len(r.moving)
 	progress.Skips = append([]lb.PlannedMove{}, progress.Skips...)
@@ -143,10 +183,12 @@ func (r *rebalancer) skipLocked(t transfer, reason string) {
 func (r *rebalancer) tick(ctx context.Context) {
 	r.step.Lock()
 	defer r.step.Unlock()
+
 	if r.handleProgress(progressRequest{}).Pending == 0 {
 		r.planAutomatic(ctx)
 		return
 	}
+
 	r.lastActivity = time.Now()
 	r.looks = 0
 	r.settle()
@@ -158,19 +200,22 @@ func (r *rebalancer) tick(ctx context.Context) {
 
 // planAutomatic takes the next look, if it is due. The last one of a round starts the moves.
 func (r *rebalancer) planAutomatic(ctx context.Context) {
-	interval := r.leader.decider.policy().RebalanceInterval
+	interval := r.decider.policy().RebalanceInterval
 	hasReports := time.Since(r.termStarted) >= lookInterval
-	if interval == 0 || !hasReports || r.leader.node.CommonVersion() < fsm.CopiesVersion {
+	if interval == 0 || !hasReports || r.node.CommonVersion() < fsm.CopiesVersion {
 		r.looks = 0
 		return
 	}
+
 	untilFirstLook := max(interval-(automaticLooks-1)*lookInterval, 0)
 	if time.Since(r.lastActivity) < untilFirstLook || time.Since(r.lastLook) < lookInterval {
 		return
 	}
+
 	if r.looks == 0 {
 		r.uneven = make(map[lb.OriginID]int)
 	}
+
 	r.looks++
 	r.lastLook = time.Now()
 	f := r.settledFleet()
@@ -178,13 +223,16 @@ func (r *rebalancer) planAutomatic(ctx context.Context) {
 		if r.uneven[id] == r.looks-1 {
 			r.uneven[id]++
 		}
+
 		return r.uneven[id] == automaticLooks
 	}
+
 	progress := lb.Rebalance{Automatic: true}
 	plan := rebalance.Plan(f, automaticRound*paceOf(progress, len(f.Origins)))
 	if r.looks < automaticLooks {
 		return
 	}
+
 	r.looks = 0
 	r.lastActivity = time.Now()
 	if len(plan.Moves) > 0 {
@@ -194,23 +242,26 @@ func (r *rebalancer) planAutomatic(ctx context.Context) {
 
 // settledFleet leaves out the streams that have started or moved recently, and the origins in their slow start.
 func (r *rebalancer) settledFleet() rebalance.Fleet {
-	f := r.leader.fleet()
+	f := r.fleet()
 	for _, o := range f.Origins {
 		if time.Since(o.UpSince) < f.Policy.SlowStart {
 			f.Closed[o.ID] = true
 		}
 	}
-	snapshot := r.leader.snapshot()
+
+	snapshot := r.snapshot()
 	for i := range f.Streams {
 		s := &f.Streams[i]
 		p, _ := snapshot.Placement(s.Name)
 		if time.Since(p.PlacedAt) < load.YoungAge || time.Since(r.rests.of(s.Name).since) < restTime {
 			s.Obstacle = skipResting
 		}
-		if r.leader.decider.suspects.IsSuspect(s.Name) {
+
+		if r.decider.suspects.IsSuspect(s.Name) {
 			s.Obstacle = skipSuspect
 		}
 	}
+
 	return f
 }
 
@@ -218,14 +269,17 @@ func paceOf(r lb.Rebalance, origins int) int {
 	if r.Automatic {
 		return min(automaticPace+origins/originsPerAutomaticMove, movesPerSecond/4)
 	}
+
 	return min(manualPace+origins/originsPerManualMove, movesPerSecond/2)
 }
 
 // settle counts the moves that have ended.
 func (r *rebalancer) settle() {
-	snapshot := r.leader.snapshot()
+	snapshot := r.snapshot()
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.moving = slices.DeleteFunc(r.moving, func(t transfer) bool {
 		p, _ := snapshot.Placement(t.stream)
 		switch {
@@ -238,13 +292,15 @@ func (r *rebalancer) settle() {
 		default:
 			r.progress.Moved++
 		}
+
 		return true
 	})
 }
 
 // startMoves checks each move again, because the plan may be minutes old.
 func (r *rebalancer) startMoves(ctx context.Context) {
-	snapshot := r.leader.snapshot()
+	snapshot := r.snapshot()
+
 	r.mu.Lock()
 	pace := paceOf(r.progress, snapshot.OriginCount())
 	var commands []fsm.Command
@@ -257,18 +313,23 @@ func (r *rebalancer) startMoves(ctx context.Context) {
 			r.skipLocked(t, obstacle)
 			continue
 		}
+
 		commands = append(commands, fsm.AddCopy{Stream: t.stream, Generation: t.Generation, To: t.To, Incarnation: to.Incarnation, Replaces: t.From})
 		started = append(started, t)
 		r.moving = append(r.moving, t)
 	}
+
 	r.mu.Unlock()
+
 	if len(commands) == 0 {
 		return
 	}
-	r.propose(ctx, commands)
+
+	_, _ = proposeWithTimeout(ctx, r.node, commands...) // settle reads the results from the state
 	for _, t := range started {
 		r.rests.put(t.stream, rest{since: time.Now(), origin: t.To, rebalanced: true})
 	}
+
 	r.spareFixed(ctx) // for reports that came during the proposal
 }
 
@@ -281,21 +342,26 @@ func (r *rebalancer) obstacleTo(t transfer, snapshot *fsm.Snapshot) string {
 	case !known, to.State != lb.Up, to.Weight == 0:
 		return skipNoRoom
 	}
-	d := r.leader.decider
+
+	d := r.decider
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	from, _ := snapshot.Origin(t.From)
 	if d.ledger.Needs(t.stream).NeedsKind && d.kindOf(from) != d.kindOf(to) {
 		return load.Fixed
 	}
+
 	return d.ledger.Obstacle(&p)
 }
 
 // spareFixed cancels the moves that wait for a key frame, if their stream has got a client that they would cut.
 func (r *rebalancer) spareFixed(ctx context.Context) {
-	snapshot := r.leader.snapshot()
-	d := r.leader.decider
+	snapshot := r.snapshot()
+	d := r.decider
 	var commands []fsm.Command
+
 	r.mu.Lock()
 	d.mu.Lock()
 	r.moving = slices.DeleteFunc(r.moving, func(t transfer) bool {
@@ -303,20 +369,15 @@ func (r *rebalancer) spareFixed(ctx context.Context) {
 		if p.StateOn(t.To) != lb.Joining || !d.ledger.IsFixed(t.stream) {
 			return false
 		}
+
 		commands = append(commands, fsm.DropCopy{Stream: t.stream, Generation: t.Generation, Origin: t.To, Failure: load.Fixed})
 		r.skipLocked(t, load.Fixed)
 		return true
 	})
-	d.mu.Unlock()
-	r.mu.Unlock()
-	if len(commands) > 0 {
-		r.propose(ctx, commands)
-	}
-}
 
-// propose needs no results, because settle reads them from the state.
-func (r *rebalancer) propose(ctx context.Context, commands []fsm.Command) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	_, _ = r.leader.node.Propose(ctx, commands...)
+	d.mu.Unlock()
+
+	r.mu.Unlock()
+
+	_, _ = proposeWithTimeout(ctx, r.node, commands...)
 }

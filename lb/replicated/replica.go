@@ -30,6 +30,7 @@ func newReplica() *replica {
 		journal:  journal{subscribers: make(map[chan lb.Event]bool)},
 		wakeup:   make(chan struct{}),
 	}
+
 	r.snapshot.Store(fsm.NewState().Snapshot())
 	return r
 }
@@ -38,6 +39,7 @@ func newReplica() *replica {
 func (r *replica) publish(s *fsm.State, results []fsm.Result) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.snapshot.Store(s.Snapshot())
 	wake := false
 	for i := range results {
@@ -45,13 +47,16 @@ func (r *replica) publish(s *fsm.State, results []fsm.Result) {
 			if change.Kind == fsm.Forgotten {
 				delete(r.sessions, change.Stream) // they will be closed and must not reclaim it
 			}
+
 			if change.Kind == fsm.Promoted {
 				r.sessions[change.Stream].follow(change)
 			}
+
 			r.journal.add(change, s.Now())
 			wake = wake || mayUnblockAcquire(change.Kind)
 		}
 	}
+
 	if wake {
 		r.wakeLocked()
 	}
@@ -72,6 +77,7 @@ func mayUnblockAcquire(kind fsm.ChangeKind) bool {
 func (r *replica) publishRestored(s *fsm.State) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.snapshot.Store(s.Snapshot())
 	r.journal.unsubscribeAll()
 	r.wakeLocked()
@@ -81,12 +87,14 @@ func (r *replica) publishRestored(s *fsm.State) {
 func (r *replica) changed() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	return r.wakeup
 }
 
 func (r *replica) wakeWaiters() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.wakeLocked()
 }
 
@@ -102,6 +110,7 @@ func (r *replica) Lookup(s lb.Stream) (p lb.Placement, o lb.Origin, ok bool) {
 	if ok {
 		o, _ = snapshot.Origin(p.Origin)
 	}
+
 	return p, o, ok
 }
 
@@ -113,6 +122,7 @@ func (r *replica) Placements() iter.Seq[lb.PlacementStatus] {
 			if local := r.sessionsOn(p.Stream); local.covers(p.Generation) {
 				status.Sessions = local.count
 			}
+
 			if !yield(status) {
 				return
 			}

@@ -33,9 +33,11 @@ func (s *sessions) add(l *lb.Lease, n int) {
 	if l.Publish {
 		s.publishers += n
 	}
+
 	if l.Indirect {
 		s.indirect += n
 	}
+
 	if !l.Movable {
 		s.fixed += n
 	} else if l.Publish {
@@ -48,6 +50,7 @@ func (s *sessions) needHold(p *lb.Placement) bool {
 	if len(p.Holders) == 0 {
 		return s.count > 0
 	}
+
 	return s.count > s.indirect
 }
 
@@ -71,6 +74,7 @@ func (s *sessions) adopt(p *lb.Placement) {
 	if p.Generation != s.generation && !slices.Contains(s.earlier, s.generation) {
 		s.earlier = append(s.earlier, s.generation)
 	}
+
 	s.origin = p.Origin
 	s.generation = p.Generation
 }
@@ -83,14 +87,17 @@ var errNotPlaced = fmt.Errorf("%w: the placement is gone again", lb.ErrUndecided
 func (r *replica) addSession(w lb.Want, l *lb.Lease, roundTrip func(*lb.Origin) time.Duration) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	var placed bool
 	l.Placement, l.Origin, placed = r.Lookup(w.Stream)
 	if !placed || l.Origin.State == lb.Down {
 		return errNotPlaced
 	}
+
 	if err := checkProtocol(&l.Origin, w.Protocol); err != nil {
 		return err
 	}
+
 	l.Publish = w.Publish
 	l.Movable = w.Movable
 	l.Indirect = w.Indirect
@@ -103,6 +110,7 @@ func (r *replica) addSession(w lb.Want, l *lb.Lease, roundTrip func(*lb.Origin) 
 		s.turn++
 		r.spread(w, l, r.firstTurn+s.turn, roundTrip)
 	}
+
 	return nil
 }
 
@@ -114,6 +122,7 @@ func (r *replica) spread(w lb.Want, l *lb.Lease, turn uint32, roundTrip func(*lb
 			usable = append(usable, o)
 		}
 	}
+
 	usable = lb.Nearest(usable, func(o lb.Origin) time.Duration { return roundTrip(&o) })
 	if len(usable) > 0 {
 		l.Origin = usable[turn%uint32(len(usable))]
@@ -128,6 +137,7 @@ func liveOrigins(p *lb.Placement) []lb.OriginID {
 			live = append(live, c.Origin)
 		}
 	}
+
 	return live
 }
 
@@ -136,6 +146,7 @@ func liveOrigins(p *lb.Placement) []lb.OriginID {
 func (r *replica) inheritSession(l *lb.Lease) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	current, _, _ := r.Lookup(l.Placement.Stream)
 	if s := r.sessions[l.Placement.Stream]; s == nil || s.belongTo(&l.Placement) || s.origin != current.Origin {
 		r.countLocked(l)
@@ -150,6 +161,7 @@ func (r *replica) countLocked(l *lb.Lease) *sessions {
 		s = &sessions{origin: p.Origin, generation: p.Generation}
 		r.sessions[p.Stream] = s
 	}
+
 	s.adopt(p)
 	s.add(l, 1)
 	return s
@@ -160,23 +172,28 @@ func (r *replica) countLocked(l *lb.Lease) *sessions {
 func (r *replica) removeSession(l *lb.Lease) (remaining sessions, counted bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	s := r.sessions[l.Placement.Stream]
 	if s == nil || !s.covers(l.Placement.Generation) {
 		return sessions{}, false
 	}
+
 	s.add(l, -1)
 	if s.count == 0 {
 		delete(r.sessions, l.Placement.Stream)
 	}
+
 	return *s, true
 }
 
 func (r *replica) sessionsOn(stream lb.Stream) sessions {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if s := r.sessions[stream]; s != nil {
 		return *s
 	}
+
 	return sessions{}
 }
 
@@ -185,18 +202,22 @@ func (r *replica) sessionsOn(stream lb.Stream) sessions {
 func (r *replica) adoptPlacement(stream lb.Stream) (p lb.Placement, placed bool, local sessions) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	p, placed = r.snapshot.Load().Placement(stream)
 	if s := r.sessions[stream]; s != nil {
 		if placed && s.belongTo(&p) {
 			s.adopt(&p)
 		}
+
 		local = *s
 	}
+
 	return p, placed, local
 }
 
 func (r *replica) streamsInUse() []lb.Stream {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	return slices.Collect(maps.Keys(r.sessions))
 }

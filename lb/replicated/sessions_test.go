@@ -42,7 +42,7 @@ func (p *replicaFixture) apply(commands ...fsm.Command) []fsm.Result {
 func (p *replicaFixture) hold(t *testing.T, w lb.Want) *lb.Lease {
 	t.Helper()
 	l := new(lb.Lease)
-	if err := p.addSession(w, l, newMeasurements().roundTrip); err != nil {
+	if err := p.addSession(w, l, new(meter).roundTrip); err != nil {
 		t.Fatal(err)
 	}
 	elsewhere := func(other *lb.Lease) bool { return other.Origin.ID != l.Origin.ID }

@@ -16,17 +16,17 @@ import (
 )
 
 // SuspectStreams implements lb.Balancer.
-func (b *Balancer) SuspectStreams() []lb.SuspectStream { return b.suspects.Suspects() }
+func (op *operator) SuspectStreams() []lb.SuspectStream { return op.suspects.Suspects() }
 
 // checkConfinement refuses to move a suspect to an origin that it has not crashed. The error wraps [lb.ErrConflict].
-func (b *Balancer) checkConfinement(stream lb.Stream, to lb.OriginID) error {
-	node, err := b.runningNode()
+func (op *operator) checkConfinement(stream lb.Stream, to lb.OriginID) error {
+	node, err := op.log.running()
 	if err != nil {
 		return err
 	}
 
 	var barred []lb.OriginID
-	node.View(func(s *fsm.State) { barred = b.suspects.Confinement(s, stream) })
+	node.View(func(s *fsm.State) { barred = op.suspects.Confinement(s, stream) })
 	if slices.Contains(barred, to) {
 		return fmt.Errorf("%w: the stream is suspected of crashing origins; to release it: srsx placement forget %s", lb.ErrConflict, stream.Short())
 	}
@@ -36,8 +36,8 @@ func (b *Balancer) checkConfinement(stream lb.Stream, to lb.OriginID) error {
 
 // releaseUnplaced places a suspect and forgets it at once, because peers see only commands that change
 // the state.
-func (b *Balancer) releaseUnplaced(ctx context.Context, stream lb.Stream) error {
-	node, err := b.runningNode()
+func (op *operator) releaseUnplaced(ctx context.Context, stream lb.Stream) error {
+	node, err := op.log.running()
 	if err != nil {
 		return err
 	}
@@ -48,34 +48,9 @@ func (b *Balancer) releaseUnplaced(ctx context.Context, stream lb.Stream) error 
 		return translate(err)
 	}
 
-	place := fsm.Place{Stream: stream, Origin: to.Origin, Incarnation: to.Incarnation, Holder: b.config.Holder}
-	results, err := node.Propose(ctx, place, fsm.Forget{Stream: stream})
-	if err != nil {
-		return undecided(err)
-	}
+	place := fsm.Place{Stream: stream, Origin: to.Origin, Incarnation: to.Incarnation, Holder: op.self}
 
-	return translate(results[0].Err)
-}
-
-// noteCrashes passes an entry to the register of suspects, and announces new ones.
-func (b *Balancer) noteCrashes(before *fsm.Snapshot, s *fsm.State, results []fsm.Result) {
-	news := b.suspects.Observe(before, s, results)
-
-	for _, found := range news.Suspects {
-		b.mu.Lock()
-		b.journal.addEvent(lb.Event{At: s.Now(), Kind: lb.StreamSuspected, Stream: found.Stream, Reason: found.Reason()})
-		b.mu.Unlock()
-	}
-
-	l := b.leader.Load()
-	if l == nil {
-		return
-	}
-
-	for _, id := range news.Arrivals {
-		o, _ := s.Origin(id)
-		l.probeAtArrival(b.config.Probe, o)
-	}
+	return op.log.propose(ctx, place, fsm.Forget{Stream: stream})
 }
 
 // arrivalProbes tell whether an origin still ran when streams failed over to it. When a rack is lost,
@@ -90,9 +65,8 @@ type arrivalProbe struct {
 	answered bool
 }
 
-// probeAtArrival probes in the background, and only for the first of a crowd: that one may crash the origin.
-func (l *leader) probeAtArrival(probe liveness.Prober, o lb.Origin) {
-	a := &l.arrivals
+// start probes in the background, and only for the first of a crowd: that one may crash the origin.
+func (a *arrivalProbes) start(ctx context.Context, probe liveness.Prober, o lb.Origin) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
@@ -109,7 +83,7 @@ func (l *leader) probeAtArrival(probe liveness.Prober, o lb.Origin) {
 	a.latest[o.ID] = p
 
 	go func() {
-		err := probe.Check(l.ctx, o)
+		err := probe.Check(ctx, o)
 
 		a.mu.Lock()
 		defer a.mu.Unlock()

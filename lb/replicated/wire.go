@@ -41,13 +41,16 @@ func call(ctx context.Context, node Node, kind byte, request, reply any) error {
 	if err != nil {
 		return fmt.Errorf("ask leader: %w", err)
 	}
+
 	encoded, err := node.Ask(ctx, append([]byte{kind}, body...))
 	if err != nil {
 		return undecided(err)
 	}
+
 	if err := json.Unmarshal(encoded, reply); err != nil {
 		return fmt.Errorf("%w: %w", errMalformed, err)
 	}
+
 	return nil
 }
 
@@ -64,8 +67,10 @@ func appendWants(b []byte, holder fsm.Holder, wants []lb.Want) []byte {
 		for _, id := range w.Avoid {
 			b = appendText(b, string(id))
 		}
+
 		places[i] = fsm.Place{Stream: w.Stream, Holder: holder, Publish: w.Publish}
 	}
+
 	return fsm.AppendBatch(b, fsm.FirstVersion, time.Time{}, places)
 }
 
@@ -79,22 +84,27 @@ func readWants(b []byte) (holder fsm.Holder, wants []lb.Want, err error) {
 			wants[i].Avoid = append(wants[i].Avoid, lb.OriginID(r.text()))
 		}
 	}
+
 	if r.bad {
 		return holder, nil, errMalformed
 	}
+
 	_, places, err := fsm.DecodeBatch(r.b)
 	if err != nil || len(places) != count {
 		return holder, nil, errors.Join(errMalformed, err)
 	}
+
 	for i, c := range places {
 		place, ok := c.(fsm.Place)
 		if !ok {
 			return holder, nil, errMalformed
 		}
+
 		holder = place.Holder
 		wants[i].Stream = place.Stream
 		wants[i].Publish = place.Publish
 	}
+
 	return holder, wants, nil
 }
 
@@ -108,12 +118,15 @@ func appendPlaceResults(b []byte, index uint64, results []placeResult) []byte {
 			b = appendText(append(b, codeOf(p.err)), p.err.Error())
 			continue
 		}
+
 		created := byte(0)
 		if p.created {
 			created = 1
 		}
+
 		b = binary.AppendUvarint(append(b, 0, created), p.generation)
 	}
+
 	return b
 }
 
@@ -127,12 +140,15 @@ func readPlaceResults(b []byte, count int) (index uint64, results []placeResult,
 			p.err = &codedError{Code: code, Text: r.text()}
 			continue
 		}
+
 		p.created = r.byte() == 1
 		p.generation = r.uint()
 	}
+
 	if r.bad || len(r.b) > 0 {
 		return 0, nil, errMalformed
 	}
+
 	return index, results, nil
 }
 
@@ -142,6 +158,7 @@ func serveJSON[Request, Reply any](body []byte, handle func(Request) Reply) ([]b
 	if err := json.Unmarshal(body, &request); err != nil {
 		return nil, fmt.Errorf("%w: %w", errMalformed, err)
 	}
+
 	return json.Marshal(handle(request))
 }
 
@@ -160,6 +177,7 @@ func (r *reader) byte() byte {
 		r.bad = true
 		return 0
 	}
+
 	x := r.b[0]
 	r.b = r.b[1:]
 	return x
@@ -172,6 +190,7 @@ func (r *reader) uint() uint64 {
 		r.bad = true
 		return 0
 	}
+
 	r.b = r.b[n:]
 	return x
 }
@@ -183,6 +202,7 @@ func (r *reader) count(limit int) int {
 		r.bad = true
 		return 0
 	}
+
 	return int(n)
 }
 
@@ -192,6 +212,7 @@ func (r *reader) text() string {
 		r.bad = true
 		return ""
 	}
+
 	s := string(r.b[:n])
 	r.b = r.b[n:]
 	return s

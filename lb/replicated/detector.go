@@ -1,0 +1,147 @@
+package replicated
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"golang.org/x/sync/singleflight"
+
+	"srsx/fsm"
+	"srsx/lb"
+	"srsx/lb/liveness"
+	"srsx/lb/suspect"
+)
+
+// probeRequest asks a voter to confirm that an incarnation is alive, or dead. The field names are
+// part of the wire format.
+type probeRequest struct {
+	Origin      lb.OriginID
+	Incarnation lb.Incarnation
+	Alive       bool   // the claim to confirm
+	Index       uint64 // log index that the voter must have applied
+	// SilentPort, if set, is the claim instead: that port answers nothing. An older release probes as usual.
+	SilentPort *lb.Protocol `json:",omitempty"`
+}
+
+var errSeenDead = errors.New("a majority of the voters does not reach it")
+
+// detector takes origins down and brings them up during a term, when a majority of the voters agrees.
+type detector struct {
+	term   context.Context //nolint:containedctx // polls and probes outlive their callers, but not the term
+	node   Node
+	prober *prober
+
+	tracker     *liveness.Tracker
+	silentPorts *workQueue[lb.OriginID, lb.Protocol] // as peers have reported them
+	arrivals    arrivalProbes
+	polls       singleflight.Group
+}
+
+func newDetector(term context.Context, node Node, prober *prober) *detector {
+	d := &detector{term: term, node: node, prober: prober, silentPorts: newWorkQueue[lb.OriginID, lb.Protocol]()}
+
+	config := liveness.Config{TTL: prober.ttl, Probe: prober.probe}
+	if !prober.log.standalone {
+		config.Poll = d.poll
+	}
+
+	d.tracker = liveness.New(d.proposeTransition, config)
+
+	return d
+}
+
+// suspect passes a peer's report on to the check that can confirm it.
+func (d *detector) suspect(id lb.OriginID, reason string) {
+	if port, silent := lb.SilentPort(reason); silent {
+		d.silentPorts.put(id, port)
+		return
+	}
+
+	d.tracker.Suspect(id, reason)
+}
+
+// poll implements liveness.Config.Poll. A peer with a broken network sees healthy origins as dead,
+// so a majority of the voters must confirm each transition. Concurrent polls of the same origin are
+// coalesced.
+func (d *detector) poll(_ context.Context, o lb.Origin) error {
+	down := o.State == lb.Down
+	q := probeRequest{Origin: o.ID, Incarnation: o.Incarnation, Alive: down}
+	_, err, _ := d.polls.Do(fmt.Sprint(q), func() (any, error) { //nolint:contextcheck // shared with other callers
+		q.Index = appliedIndex(d.node)
+		return nil, d.askVoters(q)
+	})
+
+	switch {
+	case err != nil:
+		return fmt.Errorf("%w: %w", liveness.ErrInconclusive, err)
+	case down:
+		return nil
+	default:
+		return errSeenDead
+	}
+}
+
+func (d *detector) askVoters(q probeRequest) error {
+	ctx, cancel := context.WithTimeout(d.term, pollTimeout)
+	defer cancel()
+
+	request, err := json.Marshal(q)
+	if err != nil {
+		return err
+	}
+
+	return d.node.Majority(ctx, request)
+}
+
+// proposeTransition takes an origin down or brings it up. Heartbeats say nothing about a silent port, so
+// only a probe ends that failure.
+func (d *detector) proposeTransition(c fsm.SetUp) {
+	o, _ := d.prober.replica.snapshot.Load().Origin(c.ID)
+	if _, silent := d.prober.downForSilence(o); silent && c.Reason == liveness.ReasonHeartbeat {
+		return
+	}
+
+	if !c.Up && d.arrivals.wasGone(c.ID) {
+		c.Reason = suspect.AlreadyGone + c.Reason
+	}
+
+	_, _ = proposeWithTimeout(context.Background(), d.node, c) // retried after the next probe
+}
+
+// silentPortLoop checks the silent ports that peers report, until ctx ends. It takes one origin down
+// at a time, so that two cannot each count as the other's substitute.
+func (d *detector) silentPortLoop(ctx context.Context) {
+	for wait(ctx, d.silentPorts.wake) {
+		reports, _ := d.silentPorts.take()
+		for _, o := range d.prober.replica.snapshot.Load().Origins() {
+			port, reported := reports[o.ID]
+			if !reported || o.State == lb.Down || !d.prober.hasSubstitute(o) {
+				continue
+			}
+
+			if d.confirmSilence(ctx, o, port) {
+				down := fsm.SetUp{ID: o.ID, Incarnation: o.Incarnation, Reason: lb.SilentPortError{Port: port}.Error()}
+				d.proposeTransition(down) //nolint:contextcheck // it has its own timeout
+			}
+		}
+	}
+}
+
+func (d *detector) confirmSilence(ctx context.Context, o lb.Origin, port lb.Protocol) bool {
+	if d.prober.log.standalone {
+		return d.prober.isSilent(ctx, o, port)
+	}
+
+	request := probeRequest{Origin: o.ID, Incarnation: o.Incarnation, Index: appliedIndex(d.node), SilentPort: &port}
+	return d.askVoters(request) == nil //nolint:contextcheck // it ends with the term
+}
+
+// probeAtArrival probes the origins to which streams have just failed over.
+func (d *detector) probeAtArrival(s *fsm.State, origins []lb.OriginID) {
+	for _, id := range origins {
+		o, _ := s.Origin(id)
+		d.arrivals.start(d.term, d.prober.dial, o)
+	}
+}

@@ -1,0 +1,113 @@
+package replicated
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"srsx/fsm"
+	"srsx/lb"
+	"srsx/lb/liveness"
+)
+
+const (
+	// forgetAfterTTLs is how many times Config.TTL an origin is down before the leader forgets it.
+	forgetAfterTTLs = 20
+	// maxDown bounds the origins that wait for that. They do not count against lb.Limits.
+	maxDown       = 1000
+	forgetPerPass = 100
+)
+
+// janitor forgets the origins that are gone. Each leader counts their time from its own election.
+type janitor struct {
+	node    Node
+	replica *replica
+	tracker *liveness.Tracker
+	archive *archive
+	ttl     time.Duration // see [Config.TTL]
+
+	downSince map[lb.OriginID]time.Time
+	next      time.Time // of a pass
+}
+
+// run makes a pass, if one is due. Failed steps are repeated by the next one.
+func (j *janitor) run(ctx context.Context, now time.Time) {
+	if now.Before(j.next) {
+		return
+	}
+
+	j.next = now.Add(forgetEvery)
+	state := j.replica.snapshot.Load()
+	down := j.observe(state, now)
+	forgotten := 0
+	for i, o := range down {
+		if forgotten == forgetPerPass {
+			break
+		}
+
+		overdue := now.Sub(j.downSince[o.ID]) > forgetAfterTTLs*j.ttl
+		tooMany := len(down)-i > maxDown
+		if !overdue && !tooMany && !isReplaced(state, o) {
+			continue
+		}
+
+		err := j.forget(ctx, o.ID)
+		if errors.Is(err, lb.ErrUndecided) {
+			return
+		}
+
+		if err == nil {
+			forgotten++
+		}
+	}
+}
+
+// observe returns the registered origins that are down, the longest first.
+func (j *janitor) observe(state *fsm.Snapshot, now time.Time) (down []*lb.Origin) {
+	before := j.downSince
+	j.downSince = make(map[lb.OriginID]time.Time)
+	for o := range state.EachOrigin() {
+		if o.State != lb.Down || o.Static {
+			continue
+		}
+
+		since, seen := before[o.ID]
+		if !seen {
+			since = now
+		}
+
+		// An origin that is down for a silent port still sends heartbeats, and would only register again.
+		for _, signOfLife := range []time.Time{o.UpSince, j.tracker.LastBeat(o.ID)} {
+			if signOfLife.After(since) && !signOfLife.After(now) {
+				since = signOfLife
+			}
+		}
+
+		j.downSince[o.ID] = since
+		down = append(down, o)
+	}
+
+	slices.SortStableFunc(down, func(a, b *lb.Origin) int { return j.downSince[a.ID].Compare(j.downSince[b.ID]) })
+	return down
+}
+
+var errInUse = errors.New("the origin is in use")
+
+// forget removes an origin, unless that would end sessions.
+func (j *janitor) forget(ctx context.Context, id lb.OriginID) error {
+	var inUse bool
+	j.node.View(func(s *fsm.State) {
+		o, _ := s.Origin(id)
+		inUse = o.State != lb.Down || s.StreamsOn(id) > 0
+	})
+
+	if inUse {
+		return errInUse
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+
+	return j.archive.ForgetOrigin(ctx, id)
+}

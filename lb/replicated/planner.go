@@ -1,0 +1,166 @@
+package replicated
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"srsx/fsm"
+	"srsx/lb"
+)
+
+// planner asks the leader for what needs the loads: choices, plans and rebalances.
+type planner struct {
+	self     fsm.Holder
+	log      *sharedLog
+	replica  *replica
+	settings *settings
+}
+
+type explainRequest struct {
+	lb.Want
+
+	Peer string `json:",omitempty"` // that asks
+}
+
+// Explain implements lb.Balancer. It asks the leader, which knows the loads, and
+// falls back to the local state.
+func (pl *planner) Explain(ctx context.Context, w lb.Want) (e lb.Explanation, err error) {
+	node, err := pl.log.running()
+	if err != nil {
+		return e, err
+	}
+
+	request := explainRequest{w, pl.self.Peer}
+	if call(ctx, node, requestExplain, request, &e) != nil {
+		e = newDecider(pl.settings.policy.Load, noLimits).explain(node, request)
+	}
+
+	return e, nil
+}
+
+// Displace implements lb.Balancer.
+func (pl *planner) Displace(ctx context.Context, l lb.Lease, w lb.Want) error {
+	w.Avoid = slices.Concat(w.Avoid, []lb.OriginID{l.Origin.ID})
+	explanation, err := pl.Explain(ctx, w)
+	if err != nil {
+		return err
+	}
+
+	p := explanation.Placed
+	if p == nil || p.Origin != l.Origin.ID {
+		return translate(fsm.ErrStale)
+	}
+
+	if p.Found() {
+		return translate(fsm.ErrFound)
+	}
+
+	chosen := slices.IndexFunc(explanation.Candidates, func(c lb.Candidate) bool { return c.Chosen })
+	if chosen < 0 {
+		return lb.ErrNoOrigin
+	}
+
+	to, _ := pl.replica.snapshot.Load().Origin(explanation.Candidates[chosen].Origin)
+	return pl.log.propose(ctx, fsm.Move{Stream: w.Stream, To: to.ID, Incarnation: to.Incarnation})
+}
+
+type planRequest struct {
+	Origin lb.OriginID
+	Limit  int `json:"Most"`
+}
+
+// PlanDrain implements lb.Balancer, with the same fallback as Explain.
+func (pl *planner) PlanDrain(ctx context.Context, id lb.OriginID, limit int) (shifts []lb.Shift, err error) {
+	node, err := pl.log.running()
+	if err != nil {
+		return nil, err
+	}
+
+	if _, known := pl.replica.snapshot.Load().Origin(id); !known {
+		return nil, lb.ErrNotFound
+	}
+
+	request := planRequest{id, limit}
+	if call(ctx, node, requestPlan, request, &shifts) != nil {
+		shifts = newDecider(pl.settings.policy.Load, noLimits).planDrain(node, request)
+	}
+
+	return shifts, nil
+}
+
+// Capacity implements lb.Balancer. It does not wait for an election, because the console polls it.
+func (pl *planner) Capacity(ctx context.Context) (c lb.Capacity, err error) {
+	err = pl.log.Decisive()
+	if err != nil {
+		return c, err
+	}
+
+	err = pl.askAboutLoads(ctx, requestCapacity, nil, &c)
+	return c, err
+}
+
+// rebalanceRequest asks the leader for a plan.
+type rebalanceRequest struct {
+	MaxMoves int
+	Start    bool
+}
+
+// progressRequest asks the leader for the progress of its rebalance.
+type progressRequest struct{ Cancel bool }
+
+// PlanRebalance implements lb.Balancer.
+func (pl *planner) PlanRebalance(ctx context.Context, maxMoves int) (plan lb.RebalancePlan, err error) {
+	err = pl.askAboutLoads(ctx, requestRebalance, rebalanceRequest{MaxMoves: maxMoves}, &plan)
+	if err != nil || plan.Unmeasured == 0 || !pl.log.sleep(ctx, usageInterval+reportInterval/2) {
+		return plan, err
+	}
+
+	plan = lb.RebalancePlan{}
+	err = pl.askAboutLoads(ctx, requestRebalance, rebalanceRequest{MaxMoves: maxMoves}, &plan)
+	return plan, err
+}
+
+// StartRebalance implements lb.Balancer.
+func (pl *planner) StartRebalance(ctx context.Context, maxMoves int) (plan lb.RebalancePlan, err error) {
+	err = pl.log.CanMove()
+	if err != nil {
+		return plan, err
+	}
+
+	_, err = pl.PlanRebalance(ctx, maxMoves) // it waits for the audiences of new streams
+	if err != nil {
+		return plan, err
+	}
+
+	err = pl.askAboutLoads(ctx, requestRebalance, rebalanceRequest{MaxMoves: maxMoves, Start: true}, &plan)
+	return plan, err
+}
+
+// Rebalance implements lb.Balancer.
+func (pl *planner) Rebalance(ctx context.Context) (r lb.Rebalance, err error) {
+	err = pl.askAboutLoads(ctx, requestProgress, progressRequest{}, &r)
+	return r, err
+}
+
+// CancelRebalance implements lb.Balancer.
+func (pl *planner) CancelRebalance(ctx context.Context) (r lb.Rebalance, err error) {
+	err = pl.askAboutLoads(ctx, requestProgress, progressRequest{Cancel: true}, &r)
+	return r, err
+}
+
+// askAboutLoads is call for the requests that the leader of an older release refuses.
+func (pl *planner) askAboutLoads(ctx context.Context, kind byte, request, reply any) error {
+	node, err := pl.log.running()
+	if err != nil {
+		return err
+	}
+
+	err = call(ctx, node, kind, request, reply)
+	if err != nil && strings.Contains(err.Error(), fmt.Sprintf("%s: kind %d", errMalformed, kind)) {
+		return fmt.Errorf("%w: the leader does not measure loads", lb.ErrOlderPeers)
+	}
+
+	return err
+}
