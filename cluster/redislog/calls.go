@@ -95,7 +95,7 @@ func (n *Node) Ask(ctx context.Context, question []byte) ([]byte, error) {
 	case "":
 		return nil, errNoLeader
 	case n.config.ID:
-		return n.config.Handler.HandleRequest(ctx, leader, question)
+		return n.config.Handler.AnswerAsLeader(ctx, leader, question)
 	}
 	answer, err := n.call(ctx, leader, kindAsk, question)
 	if errors.Is(err, errNoPeer) {
@@ -104,7 +104,7 @@ func (n *Node) Ask(ctx context.Context, question []byte) ([]byte, error) {
 	return answer, err
 }
 
-// Majority returns nil once [Handler.HandlePoll] has returned true on a majority of the peers.
+// Majority returns nil once [Handler.AnswerAsVoter] has returned true on a majority of the peers.
 func (n *Node) Majority(ctx context.Context, question []byte) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -112,7 +112,7 @@ func (n *Node) Majority(ctx context.Context, question []byte) error {
 	votes := 0
 	for _, yes := range async.FanOut(peers, func(p Peer) (string, bool) {
 		if p.ID == n.config.ID {
-			return p.ID, n.config.Handler.HandlePoll(ctx, p.ID, question)
+			return p.ID, n.config.Handler.AnswerAsVoter(ctx, p.ID, question)
 		}
 		answer, _ := n.call(ctx, p.ID, kindPoll, question) // a failure counts as no
 		return p.ID, len(answer) > 0
@@ -225,9 +225,9 @@ func (n *Node) answer(ctx context.Context, m message) {
 	switch m.Kind {
 	case kindAsk:
 		n.catchUp(ctx, m.Applied)
-		reply.Body, err = n.config.Handler.HandleRequest(ctx, m.From, m.Body)
+		reply.Body, err = n.config.Handler.AnswerAsLeader(ctx, m.From, m.Body)
 	case kindPoll:
-		if n.config.Handler.HandlePoll(ctx, m.From, m.Body) {
+		if n.config.Handler.AnswerAsVoter(ctx, m.From, m.Body) {
 			reply.Body = []byte("yes")
 		}
 	case kindMedia:

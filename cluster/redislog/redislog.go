@@ -15,9 +15,9 @@ type Handler interface {
 	Observer
 	// SetLeader reports that this peer gained or lost leadership.
 	SetLeader(leads bool)
-	// HandleRequest serves [Node.Ask] on the leader. HandlePoll serves [Node.Majority] on each peer.
-	HandleRequest(ctx context.Context, from string, question []byte) ([]byte, error)
-	HandlePoll(ctx context.Context, from string, question []byte) bool
+	// AnswerAsLeader serves [Node.Ask] on the leader. AnswerAsVoter serves [Node.Majority] on each peer.
+	AnswerAsLeader(ctx context.Context, from string, question []byte) ([]byte, error)
+	AnswerAsVoter(ctx context.Context, from string, question []byte) bool
 }
 
 // Peer is the information that a peer publishes with its heartbeat.

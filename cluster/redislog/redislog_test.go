@@ -12,6 +12,7 @@ import (
 	"srsx/cluster/redislog"
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/lb/lbtest"
 	"srsx/lb/replicated"
 	"srsx/proxy/origin/health"
@@ -69,14 +70,19 @@ func joinWith(t *testing.T, c redislog.Config) *peer {
 	t.Helper()
 	p := &peer{log: &proxytest.Log{}}
 	epoch := uint64(time.Now().UnixMilli())
-	p.Balancer = replicated.New(replicated.Config{Holder: fsm.Holder{Peer: c.ID, Epoch: epoch}, TTL: time.Second, Probe: health.Checker{}.Check})
+	g := group.New(c.ID, c.ID)
+	p.Balancer = replicated.New(replicated.Config{Group: g, Holder: fsm.Holder{Peer: c.ID, Epoch: epoch}, TTL: time.Second, Probe: health.Checker{}.Check})
 	var err error
-	c.Handler = p.Balancer
+	c.Handler = struct {
+		*replicated.Balancer
+		*group.Group
+	}{p.Balancer, g}
 	c.Log = slog.New(slog.NewTextHandler(p.log, nil))
 	p.Node, err = redislog.Open(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
 	}
+	g.Connect(group.Backend{AskLeader: p.Ask, AskVoters: p.Majority})
 	p.Hook(&p.hook)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

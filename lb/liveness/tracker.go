@@ -11,6 +11,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 const (
@@ -35,6 +36,7 @@ func NoProbe(context.Context, lb.Origin) error { return lb.ErrNothingToProbe }
 func (p Prober) Check(ctx context.Context, o lb.Origin) error {
 	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
 	defer cancel()
+
 	return p(ctx, o)
 }
 
@@ -72,8 +74,8 @@ type watch struct {
 	down    bool
 	suspect string // reason for an immediate probe, or empty
 	probing bool
-	backoff time.Duration
-	nextTry time.Time // earliest time of the next probe
+	backoff jobs.Backoff // after a failed probe of a down origin
+	nextTry time.Time    // earliest time of the next probe
 	// A report before nextTry gets an early probe, so that a false alarm cannot hide a crash.
 	reported  bool // since the last probe started
 	nextEarly time.Time
@@ -85,9 +87,11 @@ func New(propose func(fsm.SetUp), config Config) *Tracker {
 	if config.TTL <= 0 {
 		config.TTL = DefaultTTL
 	}
+
 	if config.Probe == nil {
 		config.Probe = NoProbe
 	}
+
 	return &Tracker{
 		config: config, propose: propose, suspected: make(chan struct{}, 1), watched: make(map[lb.OriginID]*watch),
 	}
@@ -97,17 +101,20 @@ func New(propose func(fsm.SetUp), config Config) *Tracker {
 func (t *Tracker) Watch(o lb.Origin) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	w := t.watched[o.ID]
 	if w == nil || w.origin.Incarnation != o.Incarnation {
-		w = &watch{seen: time.Now()}
+		w = &watch{seen: time.Now(), backoff: jobs.Backoff{Min: 2 * minBackoff, Max: maxBackoff}}
 		t.watched[o.ID] = w
 	}
+
 	if down := o.State == lb.Down; down != w.down {
 		w.down = down
-		w.backoff = minBackoff
+		w.backoff.Reset()
 		w.nextTry = time.Now().Add(minBackoff)
 		w.seen = time.Now()
 	}
+
 	w.origin = o
 }
 
@@ -115,6 +122,7 @@ func (t *Tracker) Watch(o lb.Origin) {
 func (t *Tracker) Forget(id lb.OriginID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	delete(t.watched, id)
 }
 
@@ -125,18 +133,23 @@ func (t *Tracker) Beat(id lb.OriginID, at time.Time) {
 	w := t.watched[id]
 	if w == nil {
 		t.mu.Unlock()
+
 		return
 	}
+
 	if at.After(w.beat) {
 		w.beat = at
 	}
+
 	newer := at.After(w.seen)
 	if newer {
 		w.seen = at
 	}
+
 	back := w.down && newer
 	inc := w.origin.Incarnation
 	t.mu.Unlock()
+
 	if back {
 		t.propose(fsm.SetUp{ID: id, Incarnation: inc, Up: true, Reason: ReasonHeartbeat})
 	}
@@ -146,9 +159,11 @@ func (t *Tracker) Beat(id lb.OriginID, at time.Time) {
 func (t *Tracker) LastBeat(id lb.OriginID) time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if w := t.watched[id]; w != nil {
 		return w.beat
 	}
+
 	return time.Time{}
 }
 
@@ -156,6 +171,7 @@ func (t *Tracker) LastBeat(id lb.OriginID) time.Time {
 func (t *Tracker) Suspect(id lb.OriginID, reason string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if w := t.watched[id]; w != nil && !w.down {
 		w.suspect = reason
 		w.reported = true
@@ -163,12 +179,7 @@ func (t *Tracker) Suspect(id lb.OriginID, reason string) {
 	}
 }
 
-func (t *Tracker) wake() {
-	select {
-	case t.suspected <- struct{}{}:
-	default:
-	}
-}
+func (t *Tracker) wake() { jobs.Signal(t.suspected) }
 
 // Check probes an origin now. An inconclusive result counts as alive.
 func (t *Tracker) Check(ctx context.Context, o lb.Origin) error {
@@ -176,6 +187,7 @@ func (t *Tracker) Check(ctx context.Context, o lb.Origin) error {
 	if errors.Is(err, ErrInconclusive) {
 		return nil
 	}
+
 	return err
 }
 
@@ -183,25 +195,21 @@ func (t *Tracker) Check(ctx context.Context, o lb.Origin) error {
 func (t *Tracker) Run(ctx context.Context) {
 	var probes sync.WaitGroup
 	defer probes.Wait()
-	ticker := lb.NewAlignedTicker(tick)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		case <-t.suspected:
-		}
+
+	startProbes := func(ctx context.Context) {
 		for _, task := range t.due(time.Now()) {
 			probes.Go(func() {
 				t.probe(ctx, task)
-				contested := task.contested && task.origin.State != lb.Down
-				if task.early || contested {
-					time.AfterFunc(suspectPause, t.wake) // for the reports that have arrived since
+
+				wasReported := task.early || (task.contested && task.origin.State != lb.Down)
+				if wasReported && jobs.Sleep(ctx, suspectPause) {
+					t.wake() // for the reports that have arrived since
 				}
 			})
 		}
 	}
+
+	jobs.Run(ctx, jobs.Job{Name: "balancer.probe-origins", Every: tick, Wake: t.suspected, Do: jobs.Func(startProbes)})
 }
 
 type probeTask struct {
@@ -217,11 +225,15 @@ type probeTask struct {
 func (t *Tracker) due(now time.Time) []probeTask {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	var list []probeTask
 	for _, w := range t.watched {
+		if w.probing {
+			continue
+		}
+
 		reason := w.due(now, t.config.TTL)
 		switch {
-		case w.probing:
 		case reason != "":
 			list = append(list, probeTask{origin: w.origin, reason: reason, contested: w.down || w.suspect != ""})
 			w.probing = true
@@ -234,6 +246,7 @@ func (t *Tracker) due(now time.Time) []probeTask {
 			w.nextEarly = now.Add(suspectPause)
 		}
 	}
+
 	return list
 }
 
@@ -261,13 +274,16 @@ func (t *Tracker) probe(ctx context.Context, task probeTask) {
 	if ctx.Err() != nil {
 		return
 	}
+
 	if !t.recordResult(task, err) {
 		return
 	}
+
 	reason := "probe answered"
 	if err != nil {
 		reason = task.reason + "; " + err.Error()
 	}
+
 	t.propose(fsm.SetUp{ID: task.origin.ID, Incarnation: task.origin.Incarnation, Up: err == nil, Reason: reason})
 }
 
@@ -276,6 +292,7 @@ func (t *Tracker) evaluate(ctx context.Context, task probeTask) error {
 	if task.contested && t.config.Poll != nil {
 		return t.config.Poll(ctx, task.origin)
 	}
+
 	err := t.config.Probe.Check(ctx, task.origin)
 	suspected := task.contested || task.early
 	switch {
@@ -284,9 +301,11 @@ func (t *Tracker) evaluate(ctx context.Context, task probeTask) error {
 	case err == nil, t.config.Poll == nil, errors.Is(err, lb.ErrNothingToProbe):
 		return err
 	}
+
 	if polled := t.config.Poll(ctx, task.origin); polled != nil {
 		return fmt.Errorf("%w; %w", err, polled)
 	}
+
 	return nil
 }
 
@@ -294,20 +313,21 @@ func (t *Tracker) evaluate(ctx context.Context, task probeTask) error {
 func (t *Tracker) recordResult(task probeTask, err error) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	w := t.watched[task.origin.ID]
 	if w == nil || w.origin.Incarnation != task.origin.Incarnation {
 		return false
 	}
+
 	w.probing = false
 	now := time.Now()
 	switch {
 	case err == nil:
 		w.seen = now
-		w.backoff = minBackoff
+		w.backoff.Reset()
 		return w.down
 	case w.down:
-		w.backoff = min(w.backoff*2, maxBackoff)
-		w.nextTry = now.Add(w.backoff)
+		w.nextTry = now.Add(w.backoff.Next())
 		return false
 	case errors.Is(err, ErrInconclusive) && task.early: // this peer's own probes say nothing
 		w.nextEarly = now.Add(maxBackoff)

@@ -10,6 +10,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/group"
 )
 
 // YoungAge is how long a new stream counts as at least a typical one, because its audience is still arriving.
@@ -24,7 +25,7 @@ type State interface {
 type Ledger struct {
 	streams map[lb.Stream]*stream
 	origins map[lb.OriginID]*origin
-	peers   map[string]*peer
+	peers   *group.Reports[*peer]
 	scale   fsm.Scale
 }
 
@@ -58,7 +59,7 @@ type origin struct {
 
 // NewLedger returns an empty ledger.
 func NewLedger() *Ledger {
-	return &Ledger{streams: make(map[lb.Stream]*stream), origins: make(map[lb.OriginID]*origin), peers: make(map[string]*peer)}
+	return &Ledger{streams: make(map[lb.Stream]*stream), origins: make(map[lb.OriginID]*origin), peers: group.NewReports[*peer](time.Time{})}
 }
 
 // Of returns the load of an origin, without [fsm.Load.Pending].
@@ -146,9 +147,9 @@ func (l *Ledger) Observe(state State, change fsm.Change, now time.Time) {
 		delete(l.origins, change.Origin)
 	case fsm.OriginWentDown:
 		l.origin(change.Origin).forgetReport()
-	case fsm.Held, fsm.Published, fsm.Unpublished:
 	default:
-		if !change.Stream.IsZero() {
+		keepsOrigins := change.Kind == fsm.Held || change.Kind == fsm.Published || change.Kind == fsm.Unpublished
+		if !change.Stream.IsZero() && !keepsOrigins {
 			l.observeStream(state, change, now)
 		}
 	}

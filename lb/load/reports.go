@@ -24,7 +24,7 @@ type Report struct {
 }
 
 type peer struct {
-	until      time.Time
+	id         string
 	reports    uint64
 	streams    []lb.Stream
 	ejected    []lb.OriginID
@@ -33,31 +33,39 @@ type peer struct {
 
 // Record replaces a peer's earlier report.
 func (l *Ledger) Record(state State, r Report, now time.Time) {
-	p := l.peers[r.Peer]
+	p := l.peers.Of(r.Peer)
 	if p == nil {
-		p = &peer{}
-		l.peers[r.Peer] = p
+		p = &peer{id: r.Peer}
 	}
-	p.until = now.Add(r.TTL)
-	p.reports++
+
+	l.peers.Hear(r.Peer, p, now.Add(r.TTL))
 	p.ejected = r.Ejected
 	if r.RoundTrips != nil {
 		p.roundTrips = r.RoundTrips
 	}
+
+	l.replaceUses(state, p, r.Streams, now)
+}
+
+// replaceUses books the sessions of a peer in place of those that it has reported before.
+func (l *Ledger) replaceUses(state State, p *peer, usages []lb.StreamUsage, now time.Time) {
+	p.reports++
 	earlier := p.streams
-	p.streams = make([]lb.Stream, len(r.Streams))
-	for i, usage := range r.Streams {
+	p.streams = make([]lb.Stream, len(usages))
+	for i, usage := range usages {
 		p.streams[i] = usage.Stream
 		s := l.streams[usage.Stream]
 		if s == nil {
 			s = &stream{}
 			l.streams[usage.Stream] = s
 		}
-		s.uses = slices.DeleteFunc(s.uses, func(u use) bool { return u.peer == r.Peer })
-		s.uses = append(s.uses, use{usage, r.Peer, p.reports})
+
+		s.uses = slices.DeleteFunc(s.uses, func(u use) bool { return u.peer == p.id })
+		s.uses = append(s.uses, use{usage, p.id, p.reports})
 		l.rebook(state, usage.Stream, s, now)
 	}
-	isOutdated := func(u use) bool { return u.peer == r.Peer && u.report != p.reports }
+
+	isOutdated := func(u use) bool { return u.peer == p.id && u.report != p.reports }
 	for _, name := range earlier {
 		if s := l.streams[name]; s != nil && slices.ContainsFunc(s.uses, isOutdated) {
 			s.uses = slices.DeleteFunc(s.uses, isOutdated)
@@ -68,17 +76,19 @@ func (l *Ledger) Record(state State, r Report, now time.Time) {
 
 // RecordFixed notes that a peer has got a session that cannot move, until its next report.
 func (l *Ledger) RecordFixed(peerID string, name lb.Stream) {
-	p := l.peers[peerID]
+	p := l.peers.Of(peerID)
 	s := l.streams[name]
 	if p == nil || s == nil {
 		return // without these reports the stream does not move anyway
 	}
+
 	i := slices.IndexFunc(s.uses, func(u use) bool { return u.peer == peerID })
 	if i < 0 {
 		i = len(s.uses)
 		s.uses = append(s.uses, use{lb.StreamUsage{Stream: name}, peerID, p.reports})
 		p.streams = append(p.streams, name)
 	}
+
 	s.uses[i].Fixed = true
 }
 
@@ -93,6 +103,7 @@ func (l *Ledger) RecordOrigin(id lb.OriginID, reported lb.Load, now time.Time) {
 	if reported.DefaultMaxConnections > 0 && reported.Connections > reported.DefaultMaxConnections {
 		o.exceeded = true
 	}
+
 	o.MaxConnections = float64(reported.DefaultMaxConnections)
 	if o.exceeded {
 		o.MaxConnections = 0
@@ -106,12 +117,10 @@ func (o *origin) forgetReport() {
 
 // Refresh drops the reports that are too old, and renews the [Ledger.Scale]. Call it every few seconds.
 func (l *Ledger) Refresh(state State, now time.Time) {
-	for id, p := range l.peers {
-		if now.After(p.until) {
-			l.Record(state, Report{Peer: id}, now)
-			delete(l.peers, id)
-		}
+	for _, p := range l.peers.Forget(now, 0) {
+		l.replaceUses(state, p, nil, now)
 	}
+
 	const minDemand = 10 // below it, an origin's CPU says little about its streams
 	var total fsm.Usage
 	var cpu, demand float64
@@ -120,12 +129,14 @@ func (l *Ledger) Refresh(state State, now time.Time) {
 		if now.Sub(o.reportedAt) > originReportTTL {
 			o.forgetReport()
 		}
+
 		total = total.Plus(o.Usage)
 		if reported := l.scale.Demand(o.Usage.Plus(o.Shifted.Times(-1))); reported >= minDemand && o.CPUPercent > 0 {
 			cpu += min(o.CPUPercent, 100)
 			demand += reported
 		}
 	}
+
 	l.scale = fsm.Scale{Typical: l.medianConnections(), Bitrate: total.Bandwidth / max(total.Connections, 1), CPUCost: cpu / max(demand, 1)}
 }
 
@@ -137,22 +148,26 @@ func (l *Ledger) medianConnections() float64 {
 		if len(sample) == sampleSize {
 			break
 		}
+
 		if len(s.uses) > 0 && len(s.shares) > 0 && !s.young {
 			sample = append(sample, s.shares[0].usage.Connections)
 		}
 	}
+
 	if len(sample) == 0 {
 		return 1
 	}
+
 	slices.Sort(sample)
 	return max(sample[(len(sample)-1)/2], 1)
 }
 
 // RoundTrips returns those from a peer to the origins, or nil. The caller must not change them.
 func (l *Ledger) RoundTrips(peerID string) map[lb.OriginID]time.Duration {
-	if p := l.peers[peerID]; p != nil {
+	if p := l.peers.Of(peerID); p != nil {
 		return p.roundTrips
 	}
+
 	return nil
 }
 
@@ -165,17 +180,19 @@ func (l *Ledger) Publisher(name lb.Stream) (peerID string, known bool) {
 			}
 		}
 	}
+
 	return "", false
 }
 
 // Ejected returns the origins that at least one peer avoids.
 func (l *Ledger) Ejected() map[lb.OriginID]bool {
 	ejected := make(map[lb.OriginID]bool)
-	for _, p := range l.peers {
+	for _, p := range l.peers.All() {
 		for _, id := range p.ejected {
 			ejected[id] = true
 		}
 	}
+
 	return ejected
 }
 
@@ -188,6 +205,7 @@ func (l *Ledger) ShareOn(name lb.Stream, id lb.OriginID) fsm.Usage {
 			}
 		}
 	}
+
 	return fsm.Usage{Connections: 1}
 }
 
@@ -203,7 +221,7 @@ const (
 // Obstacle says why a stream cannot move now without the risk of a cut, or returns "".
 func (l *Ledger) Obstacle(p *lb.Placement) string {
 	_, hasPublisher := l.Publisher(p.Stream)
-	isSilent := func(h lb.Holder) bool { return l.peers[h.Peer] == nil } // an older release sends no reports
+	isSilent := func(h lb.Holder) bool { return l.peers.Of(h.Peer) == nil } // an older release sends no reports
 	switch {
 	case p.Found():
 		return Found
@@ -249,7 +267,7 @@ func (l *Ledger) Needs(name lb.Stream) (n Needs) {
 }
 
 // Peers returns the number of peers that report.
-func (l *Ledger) Peers() int { return len(l.peers) }
+func (l *Ledger) Peers() int { return l.peers.Len() }
 
 // IsFixed reports whether a stream has a session that cannot follow it to another origin.
 func (l *Ledger) IsFixed(name lb.Stream) bool {

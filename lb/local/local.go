@@ -5,7 +5,6 @@ package local
 import (
 	"cmp"
 	"context"
-	"errors"
 	"io"
 	"log/slog"
 	"sync"
@@ -13,6 +12,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/lb/liveness"
 	"srsx/lb/replicated"
 	"srsx/lb/shared"
@@ -27,6 +27,7 @@ type Config struct {
 	Probe  liveness.Prober // default: liveness.NoProbe
 	Log    *slog.Logger    // default: none
 	Store  *shared.Store   // default: one without a disk
+	Group  *group.Group    // default: one of its own
 	// Previous is the state that the previous process saved, or nil. Its holds are
 	// released; inherited sessions take them again.
 	Previous *fsm.State
@@ -39,11 +40,14 @@ type Balancer struct {
 }
 
 // New returns a running balancer. Close stops it.
-func New(config Config) *Balancer {
+func New(config Config) *Balancer { return Start(context.Background(), config) }
+
+// Start is [New] with a context whose registry lists the jobs. Only Close stops them.
+func Start(ctx context.Context, config Config) *Balancer {
 	self := fsm.Holder{Peer: config.Peer, Epoch: 1}
 	b := replicated.New(replicated.Config{
 		Holder: self, Policy: config.Policy, Limits: config.Limits, TTL: config.TTL, Probe: config.Probe, Log: config.Log,
-		Store: config.Store,
+		Store: config.Store, Group: config.Group,
 	})
 	log := &memoryLog{balancer: b, started: time.Now(), state: cmp.Or(config.Previous, fsm.NewState())}
 	for _, stream := range log.state.HeldBy(self) {
@@ -57,7 +61,7 @@ func New(config Config) *Balancer {
 	b.Store().Restored(log.state)
 	log.state.SetTables(b.Store().Tables())
 
-	b.StartStandalone(log)
+	b.StartStandalone(ctx, log)
 	return &Balancer{b, log}
 }
 
@@ -120,11 +124,6 @@ func (l *memoryLog) View(read func(*fsm.State)) {
 	read(l.state)
 }
 
-func (l *memoryLog) Ask(ctx context.Context, request []byte) ([]byte, error) {
-	return l.balancer.HandleRequest(ctx, "", request)
-}
-
-func (*memoryLog) Majority(context.Context, []byte) error { return errors.ErrUnsupported }
-func (*memoryLog) Await(context.Context, uint64) error    { return nil }
-func (*memoryLog) Decisive() error                        { return nil }
-func (*memoryLog) CommonVersion() uint8                   { return fsm.BatchVersion }
+func (*memoryLog) Await(context.Context, uint64) error { return nil }
+func (*memoryLog) Decisive() error                     { return nil }
+func (*memoryLog) CommonVersion() uint8                { return fsm.BatchVersion }

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 // broker gives sessions their origins, and tells the other parts when sessions come and go.
@@ -24,7 +24,7 @@ type broker struct {
 // Acquire implements lb.Balancer. A stream on a live origin is served immediately,
 // even without a majority; needsHoldFirst has the exception.
 func (b *broker) Acquire(ctx context.Context, w lb.Want) (lb.Lease, error) {
-	var backoff time.Duration
+	backoff := jobs.Backoff{Min: minBackoff, Max: maxBackoff, Factor: 1.5}
 	var previous error
 
 	for {
@@ -48,8 +48,7 @@ func (b *broker) Acquire(ctx context.Context, w lb.Want) (lb.Lease, error) {
 		case errors.Is(previous, lb.ErrNoOrigin) && ctx.Err() != nil:
 			return lb.Lease{}, previous // the deadline interrupted a retry
 		default:
-			backoff = min(max(backoff*3/2, minBackoff), maxBackoff)
-			retry = b.log.sleep(ctx, backoff)
+			retry = b.log.sleep(ctx, backoff.Next())
 		}
 
 		if b.log.isClosed() {

@@ -18,6 +18,8 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/jobs"
 	"srsx/lb/liveness"
 	"srsx/lb/shared"
 	"srsx/lb/suspect"
@@ -34,6 +36,8 @@ type Config struct {
 	Log      *slog.Logger    // for the state of origins; default: none
 	// Store shares the log: the balancer passes on its entries, and runs it. Default: one without a disk.
 	Store *shared.Store
+	// Group carries the calls between peers. Default: that of a single peer.
+	Group *group.Group
 }
 
 // settings is the part of the [Config] that a reload can replace.
@@ -45,7 +49,7 @@ type settings struct {
 // Balancer implements lb.Balancer on a shared log. It places nothing before Run.
 //
 // It only builds its parts, runs them, and passes the log's entries on. Each embedded part implements
-// some of lb.Balancer, and uses only parts that are listed before it.
+// some of lb.Balancer, and gets the parts that it uses from New.
 type Balancer struct {
 	*sharedLog   // writes the state
 	*replica     // reads the state, and counts the local sessions
@@ -80,7 +84,7 @@ func New(config Config) *Balancer {
 	config.setDefaults()
 	self := config.Holder
 	lifetime, cancel := context.WithCancel(context.Background())
-	log := &sharedLog{lifetime: lifetime}
+	log := &sharedLog{group: config.Group, lifetime: lifetime}
 
 	b := &Balancer{sharedLog: log, replica: newReplica(), config: config, settings: &settings{}, cancel: cancel}
 	b.firstTurn = crc32.ChecksumIEEE([]byte(self.Peer))
@@ -101,7 +105,7 @@ func New(config Config) *Balancer {
 	}
 
 	b.reconciler = newReconciler(self, log, b.replica)
-	b.batcher = newBatcher(self, b.leadership)
+	b.batcher = newBatcher(self, config.Group, b.leadership)
 	b.mover = newMover(self, log, b.replica, b.settings)
 	b.broker = &broker{self: self, log: log, replica: b.replica, reconciler: b.reconciler, batcher: b.batcher, mover: b.mover, meter: b.meter}
 
@@ -111,6 +115,9 @@ func New(config Config) *Balancer {
 	}
 	b.planner = &planner{self: self, log: log, replica: b.replica, settings: b.settings}
 	b.operator = &operator{self: self, log: log, replica: b.replica, settings: b.settings, suspects: b.suspects}
+
+	b.handleCalls()
+	callProbe.Handle(config.Group, b.confirm)
 
 	return b
 }
@@ -131,6 +138,10 @@ func (c *Config) setDefaults() {
 	if c.Store == nil {
 		c.Store = shared.New(shared.Config{Schema: Tables()})
 	}
+
+	if c.Group == nil {
+		c.Group = group.New(c.Holder.Peer, c.Holder.Peer)
+	}
 }
 
 // newLeader builds the parts for one term, which ends with ctx.
@@ -145,7 +156,7 @@ func (b *Balancer) newLeader(ctx context.Context, node Node) *leader {
 	l.pacer = newPacer(node, d)
 	l.rebalancer = newRebalancer(node, b.snapshot.Load, d, &b.rests, b.config.Log)
 
-	l.detector = newDetector(ctx, node, b.prober)
+	l.detector = newDetector(ctx, node, b.sharedLog, b.replica, b.prober)
 	l.registrar = &registrar{node: node, replica: b.replica, decider: d, tracker: l.detector.tracker, archive: b.archive}
 	l.janitor = &janitor{node: node, replica: b.replica, ttl: b.config.TTL, tracker: l.detector.tracker, archive: b.archive}
 
@@ -160,35 +171,34 @@ func (b *Balancer) Run(ctx context.Context, node Node) {
 	b.Store().Attach(node)
 	b.node.Store(&node)
 
-	var loops sync.WaitGroup
-	defer loops.Wait()
-
-	loops.Go(func() { b.batcher.run(ctx, node) })
-	loops.Go(func() { b.reconciler.reconcileLoop(ctx, node) })
-	loops.Go(func() { b.reportLoop(ctx, node) })
-	loops.Go(func() { b.moveLoop(ctx, node) })
-	loops.Go(func() { b.feedLoop(ctx, node) })
-	loops.Go(func() { b.Store().Run(ctx, b.Leads) })
+	background := []jobs.Job{b.reconciler.job(node), b.reportJob(), b.moveJob(node), b.feedJob(node)}
 	if b.config.Log != nil {
-		loops.Go(func() { b.originLog.run(ctx) })
+		background = append(background, b.originLog.job())
 	}
 
-	b.followElections(ctx, node, b.newLeader)
+	var running sync.WaitGroup
+	defer running.Wait()
+
+	running.Go(func() { jobs.Run(ctx, background...) })
+	running.Go(func() { b.batcher.run(ctx, node) })
+	running.Go(func() { b.Store().Run(ctx, b.Leads) })
+
+	jobs.Lead(ctx, b.elected, func(term context.Context) { b.lead(term, b.newLeader(term, node)) })
 }
 
-// StartStandalone replaces Run and SetLeader for a peer that has the log to itself. Call
-// it before b is shared. Close waits for the background work to end.
-func (b *Balancer) StartStandalone(node Node) {
+// StartStandalone replaces Run and SetLeader for a peer that has the log to itself, and returns once it
+// leads. Call it before b is shared. The background work has the values of ctx, but only Close ends it.
+func (b *Balancer) StartStandalone(ctx context.Context, node Node) {
+	ctx = context.WithoutCancel(ctx)
 	b.standalone = true
-	b.node.Store(&node)
 
 	node.View(b.publishRestored)
 	node.View(b.Store().Restored)
-	b.Store().Attach(node)
-	signal(b.originLog.changed)
+	jobs.Signal(b.originLog.changed)
 
-	b.startTerm(b.lifetime, node, b.newLeader)
-	b.background.Go(func() { b.Run(b.lifetime, node) })
+	b.SetLeader(true)
+	b.background.Go(func() { b.Run(ctx, node) })
+	b.awaitTerm(ctx)
 }
 
 // Close stops Run and fails the waiting calls.
@@ -206,7 +216,7 @@ func (b *Balancer) Store() *shared.Store { return b.config.Store }
 // SetPolicy replaces the policy that this peer uses while it leads, and for its publishers' copies.
 func (b *Balancer) SetPolicy(p fsm.Policy) {
 	b.settings.policy.Store(&p)
-	b.mover.queue.markAll()
+	b.reviewMoves()
 	b.wakeWaiters()
 }
 
@@ -256,7 +266,7 @@ func (b *Balancer) Restored(s *fsm.State) {
 		l.reset(s)
 	}
 
-	signal(b.originLog.changed)
+	jobs.Signal(b.originLog.changed)
 	b.reconciler.queue.markAll()
-	b.mover.queue.markAll()
+	b.reviewMoves()
 }

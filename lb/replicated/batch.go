@@ -1,13 +1,14 @@
 package replicated
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/jobs"
 )
 
 const (
@@ -18,6 +19,7 @@ const (
 // batcher collects the wants that arrive while earlier requests are in flight.
 type batcher struct {
 	self       fsm.Holder
+	group      *group.Group
 	leadership *leadership
 	wake       chan struct{}
 	placing    sync.Mutex // held by placeNow, so that each choice sees the previous placement
@@ -41,8 +43,8 @@ type placeResult struct {
 	err        error
 }
 
-func newBatcher(self fsm.Holder, leadership *leadership) *batcher {
-	return &batcher{self: self, leadership: leadership, wake: make(chan struct{}, 1)}
+func newBatcher(self fsm.Holder, g *group.Group, leadership *leadership) *batcher {
+	return &batcher{self: self, group: g, leadership: leadership, wake: make(chan struct{}, 1)}
 }
 
 // submit returns the leader's reply once this peer has applied the placement.
@@ -75,7 +77,7 @@ func (q *batcher) enqueue(w lb.Want) (last *batch, position int, err error) {
 
 	if len(q.queue) == 0 || len(q.queue[len(q.queue)-1].wants) == maxBatch {
 		q.queue = append(q.queue, &batch{done: make(chan struct{})})
-		signal(q.wake)
+		jobs.Signal(q.wake)
 	}
 
 	last = q.queue[len(q.queue)-1]
@@ -95,7 +97,7 @@ func (q *batcher) dequeue() *batch {
 	first := q.queue[0]
 	q.queue = slices.Delete(q.queue, 0, 1)
 	if len(q.queue) > 0 {
-		signal(q.wake)
+		jobs.Signal(q.wake)
 	}
 
 	return first
@@ -115,17 +117,18 @@ func (q *batcher) stop(err error) {
 	q.err = err
 }
 
+// run sends the batches until ctx ends, and then fails the rest.
 func (q *batcher) run(ctx context.Context, node Node) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
 
 	inFlight := make(chan struct{}, maxInFlight)
-	for wait(ctx, q.wake) {
+	sendNext := func(ctx context.Context) {
 		inFlight <- struct{}{} // before dequeue, so that the batch keeps growing
 		next := q.dequeue()
 		if next == nil {
 			<-inFlight
-			continue
+			return
 		}
 
 		requests.Go(func() {
@@ -134,7 +137,8 @@ func (q *batcher) run(ctx context.Context, node Node) {
 		})
 	}
 
-	q.stop(cmp.Or(context.Cause(ctx), lb.ErrClosed))
+	jobs.Run(ctx, jobs.Job{Name: "balancer.place", Wake: q.wake, Do: jobs.Func(sendNext)})
+	q.stop(context.Cause(ctx))
 }
 
 // sendBatch returns the leader's results once this peer has applied them. It calls
@@ -149,18 +153,17 @@ func (q *batcher) sendBatch(ctx context.Context, node Node, wants []lb.Want, rep
 		return l.place(ctx, q.self, wants)
 	}
 
-	reply, err := node.Ask(ctx, appendWants([]byte{requestPlace}, q.self, wants))
+	reply, err := callPlace.AskLeader(ctx, q.group, placeRequest{q.self, wants})
 	replied()
 	if err != nil {
 		return nil, err
 	}
 
-	index, results, err := readPlaceResults(reply, len(wants))
-	if err != nil {
-		return nil, err
+	if len(reply.results) != len(wants) {
+		return nil, group.ErrMalformed
 	}
 
-	return results, node.Await(ctx, index)
+	return reply.results, node.Await(ctx, reply.index)
 }
 
 // placeNow replaces submit for a standalone peer.

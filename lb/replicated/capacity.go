@@ -6,6 +6,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/lb/load"
 )
 
@@ -33,39 +34,27 @@ func (l *leader) lacksUsage(peer string) bool {
 	return l.decider.ledger.RoundTrips(peer) == nil
 }
 
-func (l *leader) handleFixed(ctx context.Context, r fixedReport) struct{} {
+func (l *leader) handleFixed(ctx context.Context, r fixedReport) group.Nothing {
 	d := l.decider
 
 	d.mu.Lock()
 	for _, stream := range r.Streams {
 		d.ledger.RecordFixed(r.Peer, stream)
 	}
-
 	d.mu.Unlock()
 
 	l.rebalancer.spareFixed(ctx)
-	return struct{}{}
+	return group.Nothing{}
 }
 
-// loadLoop keeps the ledger and the pools up to date, and drives the rebalancer.
-func (l *leader) loadLoop(ctx context.Context) {
-	ticker := lb.NewAlignedTicker(time.Second)
-	defer ticker.Stop()
+// refreshLoads keeps the ledger and the pools up to date, and drives the rebalancer.
+func (l *leader) refreshLoads(ctx context.Context) {
+	l.decider.mu.Lock()
+	l.decider.ledger.Refresh(l.replica.snapshot.Load(), time.Now())
+	l.decider.mu.Unlock()
 
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
-
-		l.decider.mu.Lock()
-		l.decider.ledger.Refresh(l.replica.snapshot.Load(), time.Now())
-		l.decider.mu.Unlock()
-
-		l.pools.Store(new(l.capacity().Pools))
-		l.rebalancer.tick(ctx)
-	}
+	l.pools.Store(new(l.capacity().Pools))
+	l.rebalancer.tick(ctx)
 }
 
 func (l *leader) capacity() lb.Capacity {

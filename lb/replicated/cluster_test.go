@@ -14,6 +14,7 @@ import (
 	"srsx/cluster/node"
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/lb/lbtest"
 	"srsx/lb/liveness"
 	"srsx/lb/replicated"
@@ -33,24 +34,28 @@ func startCluster(t *testing.T, n int, tune ...func(id string, c *replicated.Con
 	t.Helper()
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // some of raft's goroutines exit after a backoff
 	r := &raftPeers{balancers: make(map[string]*replicated.Balancer)}
+	groups := make(map[string]*group.Group)
 	r.Cluster = clustertest.Start(t, clustertest.Config{Voters: n, Tune: func(p *clustertest.Peer, c *node.Config) {
 		config := replicated.Config{Holder: fsm.Holder{Peer: p.ID, Epoch: uint64(time.Now().UnixNano())}, LeaseTTL: 3 * time.Second, Probe: alwaysAlive}
 		for _, f := range tune {
 			f(p.ID, &config)
 		}
+		config.Group = group.New(p.ID, p.ID)
 		b := replicated.New(config)
 		c.Observer = b
-		c.Answer = b.HandleRequest
-		c.Poll = b.HandlePoll
+		c.Answer = config.Group.AnswerAsLeader
+		c.Poll = config.Group.AnswerAsVoter
 		c.OnLeadership = func(l node.Leadership) { b.SetLeader(l.Established) }
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.balancers[p.ID] = b
+		groups[p.ID] = config.Group
 	}})
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	t.Cleanup(func() { cancel(); running.Wait() })
 	for _, p := range r.Peers() {
+		groups[p.ID].Connect(group.Backend{AskLeader: p.Node.Ask, AskVoters: p.Node.Majority})
 		running.Go(func() { r.of(p).Run(ctx, p.Node) })
 	}
 	for _, p := range r.Peers() {

@@ -2,7 +2,6 @@ package replicated
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -29,9 +28,11 @@ var errSeenDead = errors.New("a majority of the voters does not reach it")
 
 // detector takes origins down and brings them up during a term, when a majority of the voters agrees.
 type detector struct {
-	term   context.Context //nolint:containedctx // polls and probes outlive their callers, but not the term
-	node   Node
-	prober *prober
+	term    context.Context //nolint:containedctx // polls and probes outlive their callers, but not the term
+	node    Node
+	log     *sharedLog
+	replica *replica
+	prober  *prober
 
 	tracker     *liveness.Tracker
 	silentPorts *workQueue[lb.OriginID, lb.Protocol] // as peers have reported them
@@ -39,11 +40,11 @@ type detector struct {
 	polls       singleflight.Group
 }
 
-func newDetector(term context.Context, node Node, prober *prober) *detector {
-	d := &detector{term: term, node: node, prober: prober, silentPorts: newWorkQueue[lb.OriginID, lb.Protocol]()}
+func newDetector(term context.Context, node Node, log *sharedLog, replica *replica, prober *prober) *detector {
+	d := &detector{term: term, node: node, log: log, replica: replica, prober: prober, silentPorts: newWorkQueue[lb.OriginID, lb.Protocol]()}
 
 	config := liveness.Config{TTL: prober.ttl, Probe: prober.probe}
-	if !prober.log.standalone {
+	if !log.standalone {
 		config.Poll = d.poll
 	}
 
@@ -87,18 +88,13 @@ func (d *detector) askVoters(q probeRequest) error {
 	ctx, cancel := context.WithTimeout(d.term, pollTimeout)
 	defer cancel()
 
-	request, err := json.Marshal(q)
-	if err != nil {
-		return err
-	}
-
-	return d.node.Majority(ctx, request)
+	return callProbe.AskVoters(ctx, d.log.group, q)
 }
 
 // proposeTransition takes an origin down or brings it up. Heartbeats say nothing about a silent port, so
 // only a probe ends that failure.
 func (d *detector) proposeTransition(c fsm.SetUp) {
-	o, _ := d.prober.replica.snapshot.Load().Origin(c.ID)
+	o, _ := d.replica.snapshot.Load().Origin(c.ID)
 	if _, silent := d.prober.downForSilence(o); silent && c.Reason == liveness.ReasonHeartbeat {
 		return
 	}
@@ -110,27 +106,26 @@ func (d *detector) proposeTransition(c fsm.SetUp) {
 	_, _ = proposeWithTimeout(context.Background(), d.node, c) // retried after the next probe
 }
 
-// silentPortLoop checks the silent ports that peers report, until ctx ends. It takes one origin down
-// at a time, so that two cannot each count as the other's substitute.
-func (d *detector) silentPortLoop(ctx context.Context) {
-	for wait(ctx, d.silentPorts.wake) {
-		reports, _ := d.silentPorts.take()
-		for _, o := range d.prober.replica.snapshot.Load().Origins() {
-			port, reported := reports[o.ID]
-			if !reported || o.State == lb.Down || !d.prober.hasSubstitute(o) {
-				continue
-			}
+// checkSilentPorts checks the ports that peers have reported. It takes one origin down at a time, so that
+// two cannot each count as the other's substitute.
+func (d *detector) checkSilentPorts(ctx context.Context) {
+	reports, _ := d.silentPorts.take()
 
-			if d.confirmSilence(ctx, o, port) {
-				down := fsm.SetUp{ID: o.ID, Incarnation: o.Incarnation, Reason: lb.SilentPortError{Port: port}.Error()}
-				d.proposeTransition(down) //nolint:contextcheck // it has its own timeout
-			}
+	for _, o := range d.replica.snapshot.Load().Origins() {
+		port, reported := reports[o.ID]
+		if !reported || o.State == lb.Down || !d.prober.hasSubstitute(o) {
+			continue
+		}
+
+		if d.confirmSilence(ctx, o, port) {
+			down := fsm.SetUp{ID: o.ID, Incarnation: o.Incarnation, Reason: lb.SilentPortError{Port: port}.Error()}
+			d.proposeTransition(down) //nolint:contextcheck // it has its own timeout
 		}
 	}
 }
 
 func (d *detector) confirmSilence(ctx context.Context, o lb.Origin, port lb.Protocol) bool {
-	if d.prober.log.standalone {
+	if d.log.standalone {
 		return d.prober.isSilent(ctx, o, port)
 	}
 

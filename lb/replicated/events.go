@@ -98,17 +98,18 @@ func (j *journal) addEvent(e lb.Event) {
 
 // addEnding stores e if it ends sessions.
 func (j *journal) addEnding(e lb.Event) {
-	switch e.Kind {
-	case lb.StreamMoved, lb.StreamForgotten, lb.OriginDrained, lb.OriginRemoved:
-		if len(j.endings) >= maxEndings {
-			j.endings = j.endings[1:]
-		}
-
-		e.At = time.Time{}
-		e.Reason = ""
-		j.endings = append(j.endings, e)
-	default:
+	endsSessions := e.Kind == lb.StreamMoved || e.Kind == lb.StreamForgotten || e.Kind == lb.OriginDrained || e.Kind == lb.OriginRemoved
+	if !endsSessions {
+		return
 	}
+
+	if len(j.endings) >= maxEndings {
+		j.endings = j.endings[1:]
+	}
+
+	e.At = time.Time{}
+	e.Reason = ""
+	j.endings = append(j.endings, e)
 }
 
 func (j *journal) unsubscribe(events chan lb.Event) {

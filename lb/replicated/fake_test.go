@@ -12,6 +12,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/lb/replicated"
 	"srsx/test/waittest"
 )
@@ -36,6 +37,7 @@ type entry struct {
 type peer struct {
 	*replicated.Balancer
 
+	group   *group.Group
 	log     *log
 	mu      sync.Mutex // guards state
 	state   *fsm.State
@@ -58,7 +60,9 @@ func peers(t *testing.T, n int, tune ...func(i int, c *replicated.Config)) []*pe
 		for _, f := range tune {
 			f(i, &config)
 		}
-		p := &peer{log: l, state: fsm.NewState(), Balancer: replicated.New(config)}
+		config.Group = group.New(config.Holder.Peer, "")
+		p := &peer{group: config.Group, log: l, state: fsm.NewState(), Balancer: replicated.New(config)}
+		p.group.Connect(group.Backend{AskLeader: p.Ask, AskVoters: p.Majority})
 		p.SetLeader(i == 0)
 		l.peers = append(l.peers, p)
 	}
@@ -138,7 +142,7 @@ func (p *peer) Ask(ctx context.Context, request []byte) ([]byte, error) {
 	if request[0] == 16 {
 		p.log.usageReports.Add(1)
 	}
-	answer, err := p.log.peers[0].HandleRequest(ctx, "", request)
+	answer, err := p.log.peers[0].group.AnswerAsLeader(ctx, "", request)
 	if request[0] == 6 && err != nil {
 		p.refused.Add(1)
 	}
@@ -148,7 +152,7 @@ func (p *peer) Ask(ctx context.Context, request []byte) ([]byte, error) {
 func (p *peer) Majority(ctx context.Context, request []byte) error {
 	yes := 0
 	for _, voter := range p.log.peers {
-		if (voter == p || (!voter.isCut() && !p.isCut())) && voter.HandlePoll(ctx, "", request) {
+		if (voter == p || (!voter.isCut() && !p.isCut())) && voter.group.AnswerAsVoter(ctx, "", request) {
 			yes++
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 // maxFailure bounds the text of a feed's failure in the log, in characters. An origin may choose it.
@@ -56,32 +57,35 @@ func (m *mover) copiedTo(l *lb.Lease, id lb.OriginID) (lb.Placement, bool) {
 	return p, current && len(p.Copies) > 0 && p.StateOn(id) != lb.Absent
 }
 
-// feedLoop proposes the latest report of each feed.
-func (m *mover) feedLoop(ctx context.Context, node Node) {
-	for m.log.wait(ctx, m.feeds.wake) {
-		reports, _ := m.feeds.take()
-		var commands []fsm.Command
-		for _, f := range slices.SortedFunc(maps.Keys(reports), feed.compare) {
-			commands = append(commands, reports[f])
-		}
-
-		if len(commands) == 0 {
-			continue
-		}
-
-		_, err := proposeWithTimeout(ctx, node, commands...)
-		if err != nil {
-			m.feeds.putBack(reports)
-			m.log.sleep(ctx, reconcileBackoff)
-		}
+func (m *mover) feedJob(node Node) jobs.Job {
+	return jobs.Job{
+		Name: "balancer.feeds", Wake: m.feeds.wake, Backoff: jobs.Backoff{Min: reconcileBackoff},
+		Do: func(ctx context.Context) error { return m.proposeFeeds(ctx, node) },
 	}
+}
+
+// proposeFeeds proposes the latest report of each feed.
+func (m *mover) proposeFeeds(ctx context.Context, node Node) error {
+	reports, _ := m.feeds.take()
+
+	var commands []fsm.Command
+	for _, f := range slices.SortedFunc(maps.Keys(reports), feed.compare) {
+		commands = append(commands, reports[f])
+	}
+
+	_, err := proposeWithTimeout(ctx, node, commands...)
+	if err != nil {
+		m.feeds.putBack(reports)
+	}
+
+	return err
 }
 
 // feedBackoff records the recent failures of a stream's feeds. It is immutable.
 type feedBackoff struct {
-	delay time.Duration // after the next failure
-	until time.Time
-	avoid []lb.OriginID
+	delays jobs.Backoff
+	until  time.Time
+	avoid  []lb.OriginID
 }
 
 // noteFailure delays the next attempt. That avoids an origin that failed. It does not avoid one that
@@ -95,18 +99,23 @@ func (r *replica) noteFailure(f feed, cause error) {
 		return
 	}
 
-	var next feedBackoff
-	if s.backoff != nil && time.Since(s.backoff.until) < maxFeedBackoff {
+	next := feedBackoff{delays: jobs.Backoff{Min: minFeedBackoff, Max: maxFeedBackoff}}
+	isRepeated := s.backoff != nil && time.Since(s.backoff.until) < maxFeedBackoff
+	if isRepeated {
 		next = *s.backoff
 	}
 
-	if errors.Is(cause, lb.ErrRefused) {
-		next.delay = max(next.delay, refusalBackoff)
+	isRefusal := errors.Is(cause, lb.ErrRefused)
+	if isRefusal {
+		next.delays.Min = refusalBackoff
 	} else if !slices.Contains(next.avoid, f.origin) {
 		next.avoid = slices.Concat(next.avoid, []lb.OriginID{f.origin})
 	}
 
-	next.until = time.Now().Add(next.delay)
-	next.delay = min(max(2*next.delay, minFeedBackoff), maxFeedBackoff)
+	next.until = time.Now()
+	if isRepeated || isRefusal {
+		next.until = next.until.Add(next.delays.Next())
+	}
+
 	s.backoff = &next
 }

@@ -7,6 +7,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 // heartbeats is the soft state of origins, which is not in the log. Every peer
@@ -46,6 +47,15 @@ func (h *heartbeats) record(r lb.Registration) {
 		h.latest[id] = heartbeat{at: time.Now(), load: r.Load, polled: h.latest[id].polled}
 		h.unreported[id] = true
 	}
+}
+
+// suspect makes a report due that asks the leader to probe an origin.
+func (h *heartbeats) suspect(id lb.OriginID, reason string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	h.suspects[id] = reason
+	jobs.Signal(h.urgent)
 }
 
 func (h *heartbeats) of(id lb.OriginID) heartbeat {
@@ -113,7 +123,7 @@ func (h *heartbeats) requestSync() <-chan struct{} {
 
 	if h.syncing == nil {
 		h.syncing = make(chan struct{})
-		signal(h.urgent)
+		jobs.Signal(h.urgent)
 	}
 
 	return h.syncing
@@ -127,6 +137,13 @@ func (h *heartbeats) takeSync() chan struct{} {
 	requested := h.syncing
 	h.syncing = nil
 	return requested
+}
+
+func (h *heartbeats) isFresh() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	return h.freshLocked()
 }
 
 func (h *heartbeats) freshLocked() bool { return time.Since(h.synced) < 2*reportInterval }

@@ -28,18 +28,14 @@ type janitor struct {
 	ttl     time.Duration // see [Config.TTL]
 
 	downSince map[lb.OriginID]time.Time
-	next      time.Time // of a pass
 }
 
-// run makes a pass, if one is due. Failed steps are repeated by the next one.
-func (j *janitor) run(ctx context.Context, now time.Time) {
-	if now.Before(j.next) {
-		return
-	}
-
-	j.next = now.Add(forgetEvery)
+// sweep makes one pass. The next one repeats the steps that have failed.
+func (j *janitor) sweep(ctx context.Context) error {
+	now := time.Now()
 	state := j.replica.snapshot.Load()
 	down := j.observe(state, now)
+
 	forgotten := 0
 	for i, o := range down {
 		if forgotten == forgetPerPass {
@@ -54,13 +50,15 @@ func (j *janitor) run(ctx context.Context, now time.Time) {
 
 		err := j.forget(ctx, o.ID)
 		if errors.Is(err, lb.ErrUndecided) {
-			return
+			return err
 		}
 
 		if err == nil {
 			forgotten++
 		}
 	}
+
+	return nil
 }
 
 // observe returns the registered origins that are down, the longest first.

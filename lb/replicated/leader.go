@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 const (
@@ -35,19 +35,18 @@ type leader struct {
 	pools atomic.Pointer[[]lb.Pool] // for the replies to reports of usage
 }
 
-// run does the term's background work until ctx ends.
-func (l *leader) run(ctx context.Context) {
+func (l *leader) jobs() []jobs.Job {
 	interval := expiryInterval
 	if l.standalone { // entries are cheap
 		interval /= 2
 	}
 
-	var loops sync.WaitGroup
-	loops.Go(func() { l.detector.tracker.Run(ctx) })
-	loops.Go(func() { l.detector.silentPortLoop(ctx) })
-	loops.Go(func() { l.expiryLoop(ctx, interval) })
-	loops.Go(func() { l.loadLoop(ctx) })
-	loops.Wait()
+	return []jobs.Job{
+		{Name: "balancer.expire", Every: interval, Do: l.expire},
+		{Name: "balancer.forget-origins", AtStart: true, Every: forgetEvery, Do: l.janitor.sweep},
+		{Name: "balancer.silent-ports", Wake: l.detector.silentPorts.wake, Do: jobs.Func(l.detector.checkSilentPorts)},
+		{Name: "balancer.loads", Every: reportInterval, Do: jobs.Func(l.refreshLoads)},
+	}
 }
 
 func (l *leader) reset(s *fsm.State) {
@@ -77,32 +76,26 @@ func (l *leader) observe(s *fsm.State, change fsm.Change) {
 	}
 }
 
-// expiryLoop ends overdue drains and copies, idle placements, lost publications and leases. It also
+// expire ends overdue drains and copies, idle placements, lost publications and leases. It also
 // moves the streams without a publisher off evacuating origins.
-func (l *leader) expiryLoop(ctx context.Context, interval time.Duration) {
-	ticker := lb.NewAlignedTicker(interval)
-	defer ticker.Stop()
+func (l *leader) expire(ctx context.Context) error {
+	now := time.Now()
+	logTime := l.node.Now()
 
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-ticker.C:
-			var commands []fsm.Command
-			logTime := l.node.Now()
-			l.node.View(func(s *fsm.State) {
-				expired := l.leases.due(s, now)
-				commands = slices.Concat(s.Due(now, logTime, expiryBatch), l.audit.due(s, now, expired), expired, l.pacer.moveUnpublished(s, now))
-			})
+	var commands []fsm.Command
+	l.node.View(func(s *fsm.State) {
+		expired := l.leases.due(s, now)
+		commands = slices.Concat(s.Due(now, logTime, expiryBatch), l.audit.due(s, now, expired), expired, l.pacer.moveUnpublished(s, now))
+	})
 
-			if len(commands) > 0 {
-				_, _ = l.node.Propose(ctx, commands...) // retried at the next tick
-				l.decider.finish(commands...)
-			}
-
-			l.janitor.run(ctx, now)
-		}
+	if len(commands) == 0 {
+		return nil
 	}
+
+	_, err := l.node.Propose(ctx, commands...)
+	l.decider.finish(commands...)
+
+	return err
 }
 
 func (l *leader) explain(r explainRequest) lb.Explanation {
@@ -110,20 +103,6 @@ func (l *leader) explain(r explainRequest) lb.Explanation {
 	last := l.rebalancer.rests.of(r.Stream)
 	e.Rebalanced = e.Placed != nil && last.rebalanced && last.origin == e.Placed.Origin
 	return e
-}
-
-func (l *leader) handlePlace(ctx context.Context, body []byte) ([]byte, error) {
-	holder, wants, err := readWants(body)
-	if err != nil {
-		return nil, err
-	}
-
-	results, err := l.place(ctx, holder, wants)
-	if err != nil {
-		return nil, err
-	}
-
-	return appendPlaceResults(nil, appliedIndex(l.node), results), nil
 }
 
 // place chooses origins for a peer's wants and proposes them together.

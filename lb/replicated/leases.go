@@ -1,83 +1,71 @@
 package replicated
 
 import (
-	"maps"
+	"strconv"
 	"sync"
 	"time"
 
 	"srsx/fsm"
+	"srsx/lb/group"
 )
 
 // leases is the leader's record of which holders are alive.
 type leases struct {
 	ttl time.Duration
 
-	mu    sync.Mutex
-	until map[string]map[fsm.Holder]time.Time // by peer, so that a renewal visits only its runs
+	mu     sync.Mutex
+	runs   *group.Reports[bool]       // true for each runID with a lease
+	latest *group.Reports[fsm.Holder] // the run of each peer that has reported last
 }
 
 func newLeases(ttl time.Duration) *leases {
-	return &leases{ttl: ttl, until: make(map[string]map[fsm.Holder]time.Time)}
+	now := time.Now()
+
+	return &leases{ttl: ttl, runs: group.NewReports[bool](now), latest: group.NewReports[fsm.Holder](now)}
 }
 
-// runsLocked returns the leases of a holder's peer.
-func (l *leases) runsLocked(h fsm.Holder) map[fsm.Holder]time.Time {
-	if l.until[h.Peer] == nil {
-		l.until[h.Peer] = make(map[fsm.Holder]time.Time)
-	}
+func runID(h fsm.Holder) string { return h.Peer + "/" + strconv.FormatUint(h.Epoch, 10) }
 
-	return l.until[h.Peer]
-}
-
-// reset grants a lease to every holder in s.
+// reset grants a lease to every holder in s, with extra time to find the new leader.
 func (l *leases) reset(s *fsm.State, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
 	for _, h := range s.Holders() {
-		l.runsLocked(h)[h] = now.Add(l.ttl + defaultLeaseTTL)
+		l.runs.Hear(runID(h), true, now.Add(l.ttl+defaultLeaseTTL))
 	}
 }
 
-// renew extends a lease and expires those of the peer's earlier runs: a data directory has only one
-// process.
+// renew extends a lease and ends those of the peer's earlier runs: a data directory has only one process.
 func (l *leases) renew(h fsm.Holder, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	runs := l.runsLocked(h)
-	runs[h] = now.Add(l.ttl)
-	for other := range runs {
-		if other.Epoch < h.Epoch {
-			runs[other] = now
-		}
-	}
+	l.runs.Hear(runID(h), true, now.Add(l.ttl))
+	l.latest.Hear(h.Peer, h, now.Add(l.ttl))
 }
 
-// due returns a PeerGone for every holder whose lease has expired.
-func (l *leases) due(s *fsm.State, now time.Time) []fsm.Command {
+// due returns a PeerGone for every holder whose lease has ended.
+func (l *leases) due(s *fsm.State, now time.Time) (commands []fsm.Command) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	var commands []fsm.Command
 	for _, h := range s.Holders() {
-		runs := l.runsLocked(h)
-		until, known := runs[h]
-		if !known { // it has not reported yet
-			runs[h] = now.Add(l.ttl)
+		id := runID(h)
+		if !l.runs.Of(id) { // it has not reported yet
+			l.runs.Hear(id, true, now.Add(l.ttl))
 			continue
 		}
 
-		if now.After(until) {
+		hasSuccessor := l.latest.Of(h.Peer).Epoch > h.Epoch
+		if hasSuccessor || l.runs.Silence(id, now) > 0 {
 			commands = append(commands, fsm.PeerGone{Holder: h})
 		}
 	}
 
-	for peer, runs := range l.until {
-		maps.DeleteFunc(runs, func(h fsm.Holder, until time.Time) bool { return now.After(until) && !s.Holds(h) })
-		if len(runs) == 0 {
-			delete(l.until, peer)
-		}
+	if len(commands) == 0 { // or a failed proposal would give its holders new leases
+		l.runs.Forget(now, 0)
+		l.latest.Forget(now, 0)
 	}
 
 	return commands

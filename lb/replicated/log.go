@@ -8,6 +8,8 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/jobs"
 )
 
 // Node is this peer's access to the shared log; see node.Node.
@@ -15,11 +17,6 @@ type Node interface {
 	// Propose returns the results of commands once they are committed and
 	// applied on this peer.
 	Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Result, error)
-	// Ask sends a request to the leader's [Balancer.HandleRequest].
-	Ask(ctx context.Context, request []byte) (reply []byte, err error)
-	// Majority returns nil once [Balancer.HandlePoll] has confirmed a request on a
-	// majority of the voters.
-	Majority(ctx context.Context, request []byte) error
 	// Await returns when this peer has applied the entry at index.
 	Await(ctx context.Context, index uint64) error
 	// View calls read with this peer's state. No entry is applied during the call.
@@ -32,8 +29,9 @@ type Node interface {
 	CommonVersion() uint8
 }
 
-// sharedLog is the [Node] for callers that may come before Run or after Close.
+// sharedLog is the [Node] and the way to its leader, for callers that may come before Run or after Close.
 type sharedLog struct {
+	group    *group.Group
 	node     atomic.Pointer[Node] // nil before Run
 	lifetime context.Context      //nolint:containedctx // ends with Close
 	// standalone means that this peer has the log to itself. The log then never waits, so the peer places
@@ -108,10 +106,14 @@ func (s *sharedLog) untilClosed(ctx context.Context) (context.Context, context.C
 
 // wait receives from c. It returns false if ctx ends or the balancer is closed first.
 func (s *sharedLog) wait(ctx context.Context, c <-chan struct{}) bool {
-	ctx, cancel := s.untilClosed(ctx)
-	defer cancel()
-
-	return wait(ctx, c)
+	select {
+	case <-c:
+		return true
+	case <-ctx.Done():
+		return false
+	case <-s.lifetime.Done():
+		return false
+	}
 }
 
 // sleep is like wait, for a duration.
@@ -119,7 +121,7 @@ func (s *sharedLog) sleep(ctx context.Context, d time.Duration) bool {
 	ctx, cancel := s.untilClosed(ctx)
 	defer cancel()
 
-	return wait(ctx, time.After(d))
+	return jobs.Sleep(ctx, d)
 }
 
 // proposeWithTimeout is for background work, whose context has no deadline.
@@ -137,22 +139,4 @@ func proposeWithTimeout(ctx context.Context, node Node, commands ...fsm.Command)
 func appliedIndex(node Node) (index uint64) {
 	node.View(func(s *fsm.State) { index = s.Index() })
 	return index
-}
-
-// signal wakes the receiver of a channel of capacity 1 without blocking.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
-// wait receives from c. It returns false if ctx ends first.
-func wait[T any](ctx context.Context, c <-chan T) bool {
-	select {
-	case <-c:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -10,14 +10,8 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/lb/load"
-)
-
-const (
-	// usageKey in the reply to a [report] asks for a whole [load.Report] at once. No origin has this id.
-	usageKey lb.OriginID = "\x00usage"
-	// reportsTTL is how many reports may fail before the pools count as unknown, and the leader forgets a peer.
-	reportsTTL = 5
 )
 
 // meter is this peer's side of the load: what it has measured, and what the leader has made of it.
@@ -27,24 +21,12 @@ type meter struct {
 	replica    *replica
 	leadership *leadership
 
-	originCameUp    chan struct{}
-	drainStarted    chan struct{}
-	unknownToLeader chan struct{}
-	meters          atomic.Pointer[lb.Meters]       // nil until Measure
-	fixed           *workQueue[lb.Stream, struct{}] // streams that have got a session which cannot move
-	distances       atomic.Pointer[lb.Distances]    // nil until Measure
-	pools           atomic.Pointer[toldPools]
-}
-
-type toldPools struct {
-	pools []lb.Pool
-	until time.Time
-}
-
-// usageReply is the leader's reply to a [load.Report].
-type usageReply struct {
-	Pools        []lb.Pool
-	IdleInterval time.Duration // see timePerIdlePeer
+	meters       atomic.Pointer[lb.Meters]    // nil until Measure
+	distances    atomic.Pointer[lb.Distances] // nil until Measure
+	originCameUp chan struct{}
+	usage        *usageReporter
+	// urgent has the streams that have got a session which cannot move. markAll makes the next report due.
+	urgent *workQueue[lb.Stream, struct{}]
 }
 
 // fixedReport names the streams that have got a session which cannot move since the peer's last report.
@@ -54,39 +36,37 @@ type fixedReport struct {
 }
 
 func newMeter(self fsm.Holder, log *sharedLog, replica *replica, leadership *leadership) *meter {
-	return &meter{
+	m := &meter{
 		self: self, log: log, replica: replica, leadership: leadership,
-		originCameUp: make(chan struct{}, 1), unknownToLeader: make(chan struct{}, 1), fixed: newWorkQueue[lb.Stream, struct{}](),
-		drainStarted: make(chan struct{}, 1),
+		originCameUp: make(chan struct{}, 1), urgent: newWorkQueue[lb.Stream, struct{}](),
 	}
+	m.usage = newUsageReporter(log.group, m.read)
+
+	return m
 }
 
-// usageSender is the state of [Balancer.Measure].
-type usageSender struct {
-	*meter
+func (m *meter) isRunning() bool { return m.meters.Load() != nil }
 
-	meters lb.Meters
-	due    time.Time                     // of the next report
-	told   map[lb.OriginID]time.Duration // the round trips that the leader has; nil: none
-
-	idleInterval time.Duration
-	quietUntil   time.Time // until then, a report without streams would repeat the last one
+// reportWhole tells everything at once to a leader that is new, or has forgotten this peer.
+func (m *meter) reportWhole() {
+	m.usage.Reset()
+	m.urgent.markAll()
 }
 
 func (m *meter) observe(change fsm.Change) {
 	if change.Kind == fsm.OriginCameUp {
-		signal(m.originCameUp)
+		jobs.Signal(m.originCameUp)
 	}
 
 	if change.Kind == fsm.OriginDrains {
-		signal(m.drainStarted)
+		m.urgent.markAll() // the leader needs the newest players; see reportTime
 	}
 }
 
 // noteSession tells the leader at once of a session that a rebalance would cut.
 func (m *meter) noteSession(l *lb.Lease) {
-	if !l.Movable && !l.Created && m.meters.Load() != nil {
-		m.fixed.mark(l.Placement.Stream)
+	if !l.Movable && !l.Created && m.isRunning() {
+		m.urgent.mark(l.Placement.Stream)
 	}
 }
 
@@ -114,14 +94,14 @@ func (m *meter) Pools() []lb.Pool {
 		return l.capacity().Pools
 	}
 
-	if told := m.pools.Load(); told != nil && time.Now().Before(told.until) {
+	if told := m.usage.pools.Load(); told != nil && time.Now().Before(told.until) {
 		return told.pools
 	}
 
 	return nil
 }
 
-// Measure implements lb.Balancer. One goroutine sends all messages, so that they stay in order.
+// Measure implements lb.Balancer.
 func (m *meter) Measure(ctx context.Context, meters lb.Meters) {
 	var sampling sync.WaitGroup
 	defer sampling.Wait()
@@ -130,50 +110,48 @@ func (m *meter) Measure(ctx context.Context, meters lb.Meters) {
 	defer stop()
 
 	hasNewDistance := make(chan struct{}, 1)
-	distances := lb.NewDistances(meters.RoundTrip, func() { signal(hasNewDistance) })
+	distances := lb.NewDistances(meters.RoundTrip, func() { jobs.Signal(hasNewDistance) })
 	m.distances.Store(distances)
 	m.meters.Store(&meters)
-	track := func() {
+
+	track := func(ctx context.Context) {
 		if meters.RoundTrip != nil {
 			distances.Track(ctx, &sampling, m.endpointsToMeasure())
 		}
 	}
 
+	// One job sends both kinds of message, so that they stay in order.
 	poller := &loadPoller{ask: meters.Load}
-	r := &usageSender{meter: m, meters: meters}
-	ticker := lb.NewAlignedTicker(reportInterval)
-	defer ticker.Stop()
-
-	for {
-		if !time.Now().Before(r.due) {
-			track()
-			if l := m.leadership.term.Load(); l != nil && meters.Load != nil {
-				poller.start(ctx, &sampling, l)
-			}
-
-			r.sendUsage(ctx)
+	send := func(ctx context.Context) error {
+		fixed, isUrgent := m.urgent.take()
+		m.sendFixed(ctx, fixed)
+		if !isUrgent && time.Now().Before(m.usage.due) {
+			return nil
 		}
 
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		case <-m.originCameUp:
-			track()
-			m.log.sleep(ctx, urgentPause)
-		case <-hasNewDistance:
-			m.log.sleep(ctx, urgentPause)
-			r.due = time.Time{}
-		case <-m.drainStarted: // the leader needs the newest players; see reportTime
-			r.due = time.Time{}
-		case <-m.unknownToLeader:
-			r.told = nil
-			r.due = time.Time{}
-		case <-m.fixed.wake:
-			r.sendFixed(ctx)
-			m.log.sleep(ctx, urgentPause)
+		track(ctx)
+		if l := m.leadership.term.Load(); l != nil && meters.Load != nil {
+			poller.start(ctx, &sampling, l)
 		}
+
+		if _, err := m.log.running(); err != nil {
+			return err
+		}
+
+		return m.usage.Send(ctx)
 	}
+
+	jobs.Run(ctx,
+		jobs.Job{Name: "balancer.report-load", AtStart: true, Every: reportInterval, Wake: m.urgent.wake, Do: send},
+		jobs.Job{Name: "balancer.measure-distances", Wake: m.originCameUp, Pause: urgentPause, Do: jobs.Func(track)},
+		jobs.Job{Name: "balancer.report-distances", Wake: hasNewDistance, Do: jobs.Func(m.reportSoon)},
+	)
+}
+
+// reportSoon waits first, so that the round trips of one round share a report.
+func (m *meter) reportSoon(ctx context.Context) {
+	jobs.Sleep(ctx, urgentPause)
+	m.urgent.markAll()
 }
 
 func (m *meter) endpointsToMeasure() (endpoints []string) {
@@ -186,72 +164,34 @@ func (m *meter) endpointsToMeasure() (endpoints []string) {
 	return endpoints
 }
 
-func (r *usageSender) sendUsage(ctx context.Context) {
-	node, err := r.log.running()
-	if err != nil {
-		return
+// read returns the current usage. It rounds the round trips up to whole milliseconds, so that they rarely change.
+func (m *meter) read() load.Report {
+	meters := m.meters.Load()
+	r := load.Report{Peer: m.self.Peer, Streams: meters.Usage(), RoundTrips: make(map[lb.OriginID]time.Duration)}
+	if meters.Ejected != nil {
+		r.Ejected = meters.Ejected()
 	}
 
-	usage := load.Report{Peer: r.self.Peer, Streams: r.meters.Usage()}
-	interval := max(usageInterval, time.Duration(len(usage.Streams))*timePerStream)
-	usage.TTL = reportsTTL * max(interval, r.idleInterval)
-	r.due = time.Now().Add(interval - reportInterval/2) // the next tick rounds it up
-	if r.meters.Ejected != nil {
-		usage.Ejected = r.meters.Ejected()
-	}
-
-	roundTrips := r.roundTrips()
-	if r.told == nil || !maps.Equal(roundTrips, r.told) {
-		usage.RoundTrips = roundTrips
-	}
-
-	isIdle := len(usage.Streams) == 0 && len(usage.Ejected) == 0
-	if isIdle && usage.RoundTrips == nil && time.Now().Before(r.quietUntil) {
-		return
-	}
-
-	r.quietUntil = time.Time{}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-
-	var reply usageReply
-	err = call(ctx, node, requestUsage, usage, &reply)
-	if err != nil { // the leader may have changed, or run an older release
-		r.told = nil
-		return
-	}
-
-	r.told = roundTrips
-	r.idleInterval = reply.IdleInterval
-	if isIdle { // within the TTL that the leader has got
-		r.quietUntil = time.Now().Add(min(r.idleInterval, usage.TTL/2))
-	}
-
-	r.pools.Store(&toldPools{reply.Pools, time.Now().Add(usage.TTL)})
-}
-
-// roundTrips rounds up to whole milliseconds, so that they rarely change.
-func (r *usageSender) roundTrips() map[lb.OriginID]time.Duration {
-	roundTrips := make(map[lb.OriginID]time.Duration)
-	for _, o := range r.replica.snapshot.Load().Origins() {
-		if measured := r.roundTrip(&o); measured > 0 {
-			roundTrips[o.ID] = measured.Truncate(time.Millisecond) + time.Millisecond
+	for _, o := range m.replica.snapshot.Load().Origins() {
+		if measured := m.roundTrip(&o); measured > 0 {
+			r.RoundTrips[o.ID] = measured.Truncate(time.Millisecond) + time.Millisecond
 		}
 	}
 
-	return roundTrips
+	return r
 }
 
-func (r *usageSender) sendFixed(ctx context.Context) {
-	streams, _ := r.fixed.take()
-	node, err := r.log.running()
-	if err != nil || len(streams) == 0 {
+// sendFixed pauses after a message, so that a crowd of sessions shares the next one.
+func (m *meter) sendFixed(ctx context.Context, streams map[lb.Stream]struct{}) {
+	if len(streams) == 0 {
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	asking, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
-	fixed := fixedReport{r.self.Peer, slices.SortedFunc(maps.Keys(streams), lb.Stream.Compare)}
-	_ = call(ctx, node, requestFixed, fixed, &struct{}{}) // the next report has them too
+	fixed := fixedReport{m.self.Peer, slices.SortedFunc(maps.Keys(streams), lb.Stream.Compare)}
+	_, _ = askLeader(asking, m.log, callFixed, fixed) // the next report has them too
+
+	jobs.Sleep(ctx, urgentPause)
 }

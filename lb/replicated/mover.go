@@ -2,6 +2,7 @@ package replicated
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 // mover gets this peer's publishers their copies and moves. Only this peer knows whether they are movable,
@@ -29,6 +31,9 @@ func newMover(self fsm.Holder, log *sharedLog, replica *replica, settings *setti
 		queue: newWorkQueue[lb.Stream, struct{}](), feeds: newWorkQueue[feed, fsm.Command](),
 	}
 }
+
+// reviewMoves queues all streams of this peer.
+func (m *mover) reviewMoves() { m.queue.markAll() }
 
 // noteSession queues the stream of a new session, if it may need a copy or a move.
 func (m *mover) noteSession(l *lb.Lease) {
@@ -70,38 +75,39 @@ func (pass *movePass) hasSpare(p *lb.Placement) bool {
 	return slices.ContainsFunc(pass.origins, func(o lb.Origin) bool { return o.State == lb.Up && p.StateOn(o.ID) == lb.Absent })
 }
 
-// moveLoop is the mover. It gets this peer's publishers their copies and moves. Only this peer knows
-// whether they are movable, so the log need not record that.
-func (m *mover) moveLoop(ctx context.Context, node Node) {
-	for m.log.wait(ctx, m.queue.wake) {
-		queued, all := m.queue.take()
-		streams := slices.Collect(maps.Keys(queued))
-		if all {
-			streams = m.replica.streamsInUse()
-		}
-
-		slices.SortFunc(streams, lb.Stream.Compare)
-		pass := movePass{origins: m.replica.snapshot.Load().Origins(), request: moveRequest{Peer: m.self.Peer}}
-		for _, s := range streams {
-			if settled := m.planMove(&pass, s); !settled {
-				m.queue.mark(s) // so a failure below is retried
-			}
-		}
-
-		if len(pass.commands) > 0 {
-			_, _ = proposeWithTimeout(ctx, node, pass.commands...)
-		}
-
-		if len(pass.request.Needs)+len(pass.request.Fixed) > 0 && m.log.CanMove() == nil {
-			requestFromLeader(ctx, node, pass.request)
-		}
-
-		m.log.sleep(ctx, moveInterval)
+func (m *mover) moveJob(node Node) jobs.Job {
+	return jobs.Job{
+		Name: "balancer.move", Wake: m.queue.wake, Pause: moveInterval,
+		Do: func(ctx context.Context) error { return m.moveQueued(ctx, node) },
 	}
 }
 
+// moveQueued takes the next step for each queued stream.
+func (m *mover) moveQueued(ctx context.Context, node Node) error {
+	queued, all := m.queue.take()
+	streams := slices.Collect(maps.Keys(queued))
+	if all {
+		streams = m.replica.streamsInUse()
+	}
+	slices.SortFunc(streams, lb.Stream.Compare)
+
+	pass := movePass{origins: m.replica.snapshot.Load().Origins(), request: moveRequest{Peer: m.self.Peer}}
+	for _, s := range streams {
+		if settled := m.planMove(&pass, s); !settled {
+			m.queue.mark(s) // so a failure below is retried
+		}
+	}
+
+	_, err := proposeWithTimeout(ctx, node, pass.commands...)
+	if len(pass.request.Needs)+len(pass.request.Fixed) > 0 && m.log.CanMove() == nil {
+		err = errors.Join(err, m.requestFromLeader(ctx, node, pass.request))
+	}
+
+	return err
+}
+
 // requestFromLeader returns once this peer has applied the result, or after a failure.
-func requestFromLeader(ctx context.Context, node Node, r moveRequest) {
+func (m *mover) requestFromLeader(ctx context.Context, node Node, r moveRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
@@ -110,10 +116,12 @@ func requestFromLeader(ctx context.Context, node Node, r moveRequest) {
 		r.Needs = chunks[rand.IntN(len(chunks))]
 	}
 
-	var index uint64
-	if call(ctx, node, requestMoves, r, &index) == nil {
-		_ = node.Await(ctx, index)
+	index, err := askLeader(ctx, m.log, callMoves, r)
+	if err != nil {
+		return err
 	}
+
+	return node.Await(ctx, index)
 }
 
 // planMove adds the next step of a stream to the pass. It returns true if there is nothing to do

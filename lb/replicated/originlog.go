@@ -9,10 +9,10 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 // originLog logs each change of an origin's state once. It compares snapshots, so replaying the
@@ -20,8 +20,9 @@ import (
 type originLog struct {
 	logger  *slog.Logger
 	replica *replica
-	changed chan struct{} // capacity 1
-	reasons sync.Map      // lb.OriginID to the reason of its latest failure
+	changed chan struct{}             // capacity 1
+	reasons sync.Map                  // lb.OriginID to the reason of its latest failure
+	logged  map[lb.OriginID]lb.Origin // only for the job
 }
 
 func newOriginLog(logger *slog.Logger, replica *replica) *originLog {
@@ -52,36 +53,41 @@ func (l *originLog) observe(change fsm.Change) {
 	default:
 	}
 
-	signal(l.changed)
+	jobs.Signal(l.changed)
 }
 
-func (l *originLog) run(ctx context.Context) {
-	logged := make(map[lb.OriginID]lb.Origin)
-	for wait(ctx, l.changed) && wait(ctx, time.After(originLogDelay)) {
-		origins := l.replica.snapshot.Load().Origins()
-		count := originCount{total: len(origins)}
-		current := make(map[lb.OriginID]lb.Origin, len(origins))
-		for _, o := range origins {
-			current[o.ID] = o
-			if o.State == lb.Up {
-				count.up++
-			}
-		}
+func (l *originLog) job() jobs.Job {
+	return jobs.Job{Name: "balancer.log-origins", Wake: l.changed, Do: jobs.Func(l.logChanges)}
+}
 
-		for _, o := range origins {
-			if kind, what := l.describe(logged[o.ID], o); what != "" {
-				l.logOrigin(ctx, o, kind, what, count)
-			}
-
-			delete(logged, o.ID)
-		}
-
-		for _, o := range logged {
-			l.logOrigin(ctx, o, lb.OriginRemoved, "removed", count)
-		}
-
-		logged = current
+func (l *originLog) logChanges(ctx context.Context) {
+	if !jobs.Sleep(ctx, originLogDelay) {
+		return
 	}
+
+	origins := l.replica.snapshot.Load().Origins()
+	count := originCount{total: len(origins)}
+	current := make(map[lb.OriginID]lb.Origin, len(origins))
+	for _, o := range origins {
+		current[o.ID] = o
+		if o.State == lb.Up {
+			count.up++
+		}
+	}
+
+	for _, o := range origins {
+		if kind, what := l.describe(l.logged[o.ID], o); what != "" {
+			l.logOrigin(ctx, o, kind, what, count)
+		}
+
+		delete(l.logged, o.ID)
+	}
+
+	for _, o := range l.logged {
+		l.logOrigin(ctx, o, lb.OriginRemoved, "removed", count)
+	}
+
+	l.logged = current
 }
 
 type originCount struct{ up, total int }

@@ -2,12 +2,13 @@ package replicated
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/group"
 )
 
 // planner asks the leader for what needs the loads: choices, plans and rebalances.
@@ -33,7 +34,8 @@ func (pl *planner) Explain(ctx context.Context, w lb.Want) (e lb.Explanation, er
 	}
 
 	request := explainRequest{w, pl.self.Peer}
-	if call(ctx, node, requestExplain, request, &e) != nil {
+	e, err = askLeader(ctx, pl.log, callExplain, request)
+	if err != nil {
 		e = newDecider(pl.settings.policy.Load, noLimits).explain(node, request)
 	}
 
@@ -83,7 +85,8 @@ func (pl *planner) PlanDrain(ctx context.Context, id lb.OriginID, limit int) (sh
 	}
 
 	request := planRequest{id, limit}
-	if call(ctx, node, requestPlan, request, &shifts) != nil {
+	shifts, err = askLeader(ctx, pl.log, callPlanDrain, request)
+	if err != nil {
 		shifts = newDecider(pl.settings.policy.Load, noLimits).planDrain(node, request)
 	}
 
@@ -97,8 +100,7 @@ func (pl *planner) Capacity(ctx context.Context) (c lb.Capacity, err error) {
 		return c, err
 	}
 
-	err = pl.askAboutLoads(ctx, requestCapacity, nil, &c)
-	return c, err
+	return askAboutLoads(ctx, pl.log, callCapacity, nil)
 }
 
 // rebalanceRequest asks the leader for a plan.
@@ -112,14 +114,12 @@ type progressRequest struct{ Cancel bool }
 
 // PlanRebalance implements lb.Balancer.
 func (pl *planner) PlanRebalance(ctx context.Context, maxMoves int) (plan lb.RebalancePlan, err error) {
-	err = pl.askAboutLoads(ctx, requestRebalance, rebalanceRequest{MaxMoves: maxMoves}, &plan)
+	plan, err = askAboutLoads(ctx, pl.log, callRebalance, rebalanceRequest{MaxMoves: maxMoves})
 	if err != nil || plan.Unmeasured == 0 || !pl.log.sleep(ctx, usageInterval+reportInterval/2) {
 		return plan, err
 	}
 
-	plan = lb.RebalancePlan{}
-	err = pl.askAboutLoads(ctx, requestRebalance, rebalanceRequest{MaxMoves: maxMoves}, &plan)
-	return plan, err
+	return askAboutLoads(ctx, pl.log, callRebalance, rebalanceRequest{MaxMoves: maxMoves})
 }
 
 // StartRebalance implements lb.Balancer.
@@ -134,33 +134,25 @@ func (pl *planner) StartRebalance(ctx context.Context, maxMoves int) (plan lb.Re
 		return plan, err
 	}
 
-	err = pl.askAboutLoads(ctx, requestRebalance, rebalanceRequest{MaxMoves: maxMoves, Start: true}, &plan)
-	return plan, err
+	return askAboutLoads(ctx, pl.log, callRebalance, rebalanceRequest{MaxMoves: maxMoves, Start: true})
 }
 
 // Rebalance implements lb.Balancer.
-func (pl *planner) Rebalance(ctx context.Context) (r lb.Rebalance, err error) {
-	err = pl.askAboutLoads(ctx, requestProgress, progressRequest{}, &r)
-	return r, err
+func (pl *planner) Rebalance(ctx context.Context) (lb.Rebalance, error) {
+	return askAboutLoads(ctx, pl.log, callProgress, progressRequest{})
 }
 
 // CancelRebalance implements lb.Balancer.
-func (pl *planner) CancelRebalance(ctx context.Context) (r lb.Rebalance, err error) {
-	err = pl.askAboutLoads(ctx, requestProgress, progressRequest{Cancel: true}, &r)
-	return r, err
+func (pl *planner) CancelRebalance(ctx context.Context) (lb.Rebalance, error) {
+	return askAboutLoads(ctx, pl.log, callProgress, progressRequest{Cancel: true})
 }
 
-// askAboutLoads is call for the requests that the leader of an older release refuses.
-func (pl *planner) askAboutLoads(ctx context.Context, kind byte, request, reply any) error {
-	node, err := pl.log.running()
-	if err != nil {
-		return err
+// askAboutLoads is askLeader for the calls that the leader of an older release lacks.
+func askAboutLoads[Q, A any](ctx context.Context, log *sharedLog, call group.Call[Q, A], question Q) (A, error) {
+	answer, err := askLeader(ctx, log, call, question)
+	if errors.Is(err, group.ErrTooOld) {
+		return answer, fmt.Errorf("%w: the leader does not measure loads", lb.ErrOlderPeers)
 	}
 
-	err = call(ctx, node, kind, request, reply)
-	if err != nil && strings.Contains(err.Error(), fmt.Sprintf("%s: kind %d", errMalformed, kind)) {
-		return fmt.Errorf("%w: the leader does not measure loads", lb.ErrOlderPeers)
-	}
-
-	return err
+	return answer, err
 }

@@ -271,7 +271,7 @@ func TestConcurrentPollsAreCoalesced(t *testing.T) {
 	})
 }
 
-func TestHandlePollValidatesRequest(t *testing.T) {
+func TestVoterValidatesRequest(t *testing.T) {
 	withProbes(t, 3, func(w *probeFixture) {
 		w.setUnreachable(1)
 		for request, want := range map[string]bool{
@@ -282,13 +282,13 @@ func TestHandlePollValidatesRequest(t *testing.T) {
 			`{"Origin":`: false,
 			``:           false,
 		} {
-			if got := w.peers[1].HandlePoll(w.Context(), "", []byte(request)); got != want {
-				w.Errorf("HandlePoll(%s) = %t; want %t", request, got, want)
+			if got := w.peers[1].group.AnswerAsVoter(w.Context(), "", []byte(request)); got != want {
+				w.Errorf("AnswerAsVoter(%s) = %t; want %t", request, got, want)
 			}
 		}
 		ended, cancel := context.WithCancel(w.Context())
 		cancel()
-		if w.peers[1].HandlePoll(ended, "", []byte(`{"Origin":"x","Incarnation":{"Server":"x","PID":"1"}}`)) {
+		if w.peers[1].group.AnswerAsVoter(ended, "", []byte(`{"Origin":"x","Incarnation":{"Server":"x","PID":"1"}}`)) {
 			w.Error("a probe that was cut off found the origin dead")
 		}
 	})

@@ -2,7 +2,6 @@ package replicated
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"time"
@@ -24,28 +23,30 @@ type prober struct {
 	whyDown  func(lb.Origin) string
 }
 
-// HandlePoll probes an origin for the leader and reports whether it confirms the claim.
-func (p *prober) HandlePoll(ctx context.Context, _ string, request []byte) bool {
+// confirm probes an origin for the leader and reports whether it confirms the claim.
+func (p *prober) confirm(ctx context.Context, q probeRequest) (bool, error) {
 	node, err := p.log.running()
 	if err != nil {
-		return false
+		return false, err
 	}
 
-	var q probeRequest
-	if json.Unmarshal(request, &q) != nil || node.Await(ctx, q.Index) != nil {
-		return false
+	err = node.Await(ctx, q.Index)
+	if err != nil {
+		return false, err
 	}
 
 	o, known := p.replica.snapshot.Load().Origin(q.Origin)
-	if !known || o.Incarnation != q.Incarnation {
-		return false
-	}
+	isCurrent := known && o.Incarnation == q.Incarnation
 
+	return isCurrent && p.checkClaim(ctx, o, q), nil
+}
+
+func (p *prober) checkClaim(ctx context.Context, o lb.Origin, q probeRequest) bool {
 	if q.SilentPort != nil {
 		return p.isSilent(ctx, o, *q.SilentPort)
 	}
 
-	err = liveness.Prober(p.probe).Check(ctx, o)
+	err := liveness.Prober(p.probe).Check(ctx, o)
 	if q.Alive || ctx.Err() != nil { // a canceled probe does not show that it is dead
 		return err == nil
 	}

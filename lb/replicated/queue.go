@@ -3,9 +3,11 @@ package replicated
 import (
 	"cmp"
 	"sync"
+
+	"srsx/lb/jobs"
 )
 
-// workQueue collects the keys that a loop must look at in its next pass, each with a value. A key is
+// workQueue collects the keys that a job must look at in its next pass, each with a value. A key is
 // queued once. A newer value replaces an older one, unless it is zero.
 type workQueue[K, V comparable] struct {
 	wake chan struct{} // capacity 1; signals new work
@@ -24,7 +26,7 @@ func (q *workQueue[K, V]) put(key K, value V) {
 	defer q.mu.Unlock()
 
 	q.pending[key] = cmp.Or(value, q.pending[key])
-	signal(q.wake)
+	jobs.Signal(q.wake)
 }
 
 // mark queues a key without a value.
@@ -33,13 +35,13 @@ func (q *workQueue[K, V]) mark(key K) {
 	q.put(key, none)
 }
 
-// markAll asks the loop to look at every key that it knows.
+// markAll asks the job to look at every key that it knows.
 func (q *workQueue[K, V]) markAll() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
 	q.all = true
-	signal(q.wake)
+	jobs.Signal(q.wake)
 }
 
 // take empties the queue. The map is nil if there is nothing to do. Otherwise the caller owns it.
@@ -67,5 +69,5 @@ func (q *workQueue[K, V]) putBack(taken map[K]V) {
 		q.pending[key] = cmp.Or(q.pending[key], value)
 	}
 
-	signal(q.wake)
+	jobs.Signal(q.wake)
 }

@@ -318,7 +318,6 @@ func (r *rebalancer) startMoves(ctx context.Context) {
 		started = append(started, t)
 		r.moving = append(r.moving, t)
 	}
-
 	r.mu.Unlock()
 
 	if len(commands) == 0 {

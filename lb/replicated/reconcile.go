@@ -2,6 +2,7 @@ package replicated
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -9,6 +10,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 const reconcileBatch = 256 // commands per proposal
@@ -147,11 +149,10 @@ func (r *reconciler) observe(s *fsm.State, result *fsm.Result, change fsm.Change
 	}
 }
 
-func (r *reconciler) reconcileLoop(ctx context.Context, node Node) {
-	for r.log.wait(ctx, r.queue.wake) {
-		if r.reconcile(ctx, node) != nil && !r.log.sleep(ctx, reconcileBackoff) {
-			return
-		}
+func (r *reconciler) job(node Node) jobs.Job {
+	return jobs.Job{
+		Name: "balancer.reconcile", Wake: r.queue.wake, Backoff: jobs.Backoff{Min: reconcileBackoff},
+		Do: func(ctx context.Context) error { return r.reconcile(ctx, node) },
 	}
 }
 
@@ -195,23 +196,22 @@ func (r *reconciler) reconcile(ctx context.Context, node Node) error {
 // fetchEndings gets from the leader the endings that a snapshot has skipped. It
 // retries, because a new leader refuses requests until it has started.
 func (r *reconciler) fetchEndings(ctx context.Context, node Node) {
-	for start := time.Now(); ; {
-		var endings []lb.Event
+	var endings []lb.Event
+	reachableSince := time.Now()
+
+	err := jobs.Retry(ctx, jobs.Backoff{Min: reconcileBackoff}, func() (retry bool, err error) {
 		attempt, cancel := context.WithTimeout(ctx, requestTimeout)
-		err := call(attempt, node, requestEndings, nil, &endings)
-		cancel()
-		if err == nil {
-			r.replica.mergeEndings(endings)
-			return
-		}
+		defer cancel()
 
+		endings, err = askLeader(attempt, r.log, callEndings, nil)
 		if node.Decisive() != nil {
-			start = time.Now()
+			reachableSince = time.Now()
 		}
 
-		if time.Since(start) > endingsTimeout || !r.log.sleep(ctx, reconcileBackoff) {
-			return
-		}
+		return errors.Is(err, lb.ErrUndecided) && time.Since(reachableSince) <= endingsTimeout, err
+	})
+	if err == nil {
+		r.replica.mergeEndings(endings)
 	}
 }
 
@@ -296,6 +296,6 @@ func (r *reconciler) retryHold(s lb.Stream) {
 // syncStandalone brings a standalone peer's state up to date with its sessions.
 func (r *reconciler) syncStandalone(ctx context.Context) {
 	if r.log.standalone {
-		_ = r.reconcile(ctx, *r.log.node.Load()) // reconcileLoop retries
+		_ = r.reconcile(ctx, *r.log.node.Load()) // the job retries
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 // registry takes the heartbeats that origins send to this peer, and lists the origins.
@@ -41,17 +42,17 @@ func (g *registry) Register(ctx context.Context, r lb.Registration) error {
 	}
 
 	// An election must not lose it, because the origin retries only with its next heartbeat.
-	for start := time.Now(); ; {
+	start := time.Now()
+
+	return jobs.Retry(ctx, jobs.Backoff{Min: maxBackoff}, func() (bool, error) {
 		err := g.registerAtLeader(ctx, node, r)
-		if !errors.Is(err, lb.ErrUndecided) || time.Since(start) > electionWait || !g.log.sleep(ctx, maxBackoff) {
-			return err
-		}
-	}
+		return errors.Is(err, lb.ErrUndecided) && time.Since(start) <= electionWait, err
+	})
 }
 
 func (g *registry) registerAtLeader(ctx context.Context, node Node, r lb.Registration) error {
-	var reply registerReply
-	if err := call(ctx, node, requestRegister, r, &reply); err != nil {
+	reply, err := askLeader(ctx, g.log, callRegister, r)
+	if err != nil {
 		return err
 	}
 

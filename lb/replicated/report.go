@@ -7,6 +7,8 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/jobs"
 )
 
 // maxMirrored is the largest number of origins whose heartbeats come with the reply to every report.
@@ -26,6 +28,9 @@ type report struct {
 	Measures bool `json:",omitempty"`
 }
 
+// reportReply has the origins' last heartbeats, and perhaps auditKey and usageKey.
+type reportReply map[lb.OriginID]beat
+
 // beat is an origin's last heartbeat on the wire. It has an age, since clocks differ.
 type beat struct {
 	Ago  time.Duration
@@ -39,6 +44,10 @@ type reporter struct {
 	replica    *replica
 	meter      *meter
 	heartbeats *heartbeats
+
+	// Only the job uses these.
+	audited bool          // the leader runs a [publisherAudit]
+	synced  chan struct{} // of heartbeats.takeSync, for the report in flight
 }
 
 // SyncHeartbeats implements lb.Balancer. Concurrent callers share one report.
@@ -53,11 +62,7 @@ func (rp *reporter) SyncHeartbeats(ctx context.Context) error {
 	}
 
 	rp.log.wait(ctx, synced)
-
-	rp.heartbeats.mu.Lock()
-	defer rp.heartbeats.mu.Unlock()
-
-	if !rp.heartbeats.freshLocked() {
+	if !rp.heartbeats.isFresh() {
 		return fmt.Errorf("%w: the leader has not sent the heartbeats of the origins", lb.ErrUndecided)
 	}
 
@@ -65,68 +70,51 @@ func (rp *reporter) SyncHeartbeats(ctx context.Context) error {
 }
 
 // Suspect implements lb.Balancer. The leader does the probing.
-func (rp *reporter) Suspect(id lb.OriginID, reason error) {
-	h := rp.heartbeats
+func (rp *reporter) Suspect(id lb.OriginID, reason error) { rp.heartbeats.suspect(id, reason.Error()) }
 
-	h.mu.Lock()
-	defer h.mu.Unlock()
-
-	h.suspects[id] = reason.Error()
-	signal(h.urgent)
-}
-
-func (rp *reporter) reportLoop(ctx context.Context, node Node) {
-	ticker := lb.NewAlignedTicker(reportInterval)
-	defer ticker.Stop()
-
-	for audited := false; ; {
-		audited = rp.sendReport(ctx, node, audited)
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		case <-rp.heartbeats.urgent:
-		}
+func (rp *reporter) reportJob() jobs.Job {
+	reports := &group.Reporter[report, reportReply]{
+		Group: rp.log.group, Call: callReport, Timeout: requestTimeout, Make: rp.makeReport, Done: rp.finishReport,
 	}
+
+	return jobs.Job{Name: "balancer.report", AtStart: true, Every: reportInterval, Wake: rp.heartbeats.urgent, Do: reports.Send}
 }
 
-// sendReport lists the publishers during an audit, and returns whether the leader still runs one.
-func (rp *reporter) sendReport(ctx context.Context, node Node, audited bool) bool { //nolint:revive // the state itself, not a mode
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-
+func (rp *reporter) makeReport(bool) (report, bool) {
 	r := rp.heartbeats.takeReport(rp.self)
-	r.Measures = rp.meter.meters.Load() != nil
-	if audited {
+	r.Measures = rp.meter.isRunning()
+	if rp.audited {
 		r.Publishing = rp.replica.published()
 	}
 
-	if synced := rp.heartbeats.takeSync(); synced != nil {
-		defer close(synced)
-	} else {
-		r.Brief = rp.replica.snapshot.Load().OriginCount() > maxMirrored
+	rp.synced = rp.heartbeats.takeSync()
+	r.Brief = rp.synced == nil && rp.replica.snapshot.Load().OriginCount() > maxMirrored
+
+	return r, true
+}
+
+func (rp *reporter) finishReport(_ context.Context, o group.Outcome[report, reportReply]) {
+	if rp.synced != nil {
+		defer close(rp.synced)
 	}
 
-	var beats map[lb.OriginID]beat
-	if call(ctx, node, requestReport, r, &beats) != nil {
-		rp.heartbeats.requeue(r)
-		return audited
+	if o.Err != nil {
+		rp.heartbeats.requeue(o.Report)
+		return
 	}
 
-	_, audited = beats[auditKey]
-	if _, lacks := beats[usageKey]; lacks {
-		signal(rp.meter.unknownToLeader)
+	_, rp.audited = o.Answer[auditKey]
+	if _, lacksUsage := o.Answer[usageKey]; lacksUsage {
+		rp.meter.reportWhole()
 	}
 
-	if !r.Brief {
-		rp.heartbeats.merge(beats)
+	if !o.Report.Brief {
+		rp.heartbeats.merge(o.Answer)
 	}
-
-	return audited
 }
 
 // handleReport returns the last heartbeat of every origin, unless the report is brief.
-func (l *leader) handleReport(r report) map[lb.OriginID]beat {
+func (l *leader) handleReport(r report) reportReply {
 	l.leases.renew(r.Holder, time.Now())
 	for id, b := range r.Beats {
 		l.decider.setLoad(id, b.Load)
@@ -137,7 +125,7 @@ func (l *leader) handleReport(r report) map[lb.OriginID]beat {
 		l.detector.suspect(id, reason)
 	}
 
-	beats := make(map[lb.OriginID]beat)
+	beats := make(reportReply)
 	if l.audit.record(r, time.Now()) {
 		beats[auditKey] = beat{}
 	}

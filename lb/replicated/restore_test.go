@@ -119,7 +119,10 @@ func TestEndingsAreFetchedFromNewLeader(t *testing.T) {
 			t.Fatal(err)
 		}
 		all[0].SetLeader(false)
-		waittest.Eventually(t, "the leader has stopped", func() bool { _, err := all[0].HandleRequest(t.Context(), "", []byte("\x02{}")); return err != nil })
+		waittest.Eventually(t, "the leader has stopped", func() bool {
+			_, err := all[0].group.AnswerAsLeader(t.Context(), "", []byte("\x02{}"))
+			return err != nil
+		})
 		all[2].reconnectBySnapshot(t)
 		waittest.Eventually(t, "the request is refused", func() bool { return all[2].refused.Load() > 0 })
 		all[0].SetLeader(true)

@@ -1,119 +1,86 @@
 package replicated
 
 import (
-	"context"
 	"encoding/binary"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/group"
 )
 
-// The first byte of a request to the leader. Placement requests are frequent and binary. The others
-// are JSON, so their field names must not change.
-const (
-	requestPlace    = 1
-	requestExplain  = 2
-	requestRegister = 3
-	requestReport   = 4
-	requestPlan     = 5
-	requestEndings  = 6
-	requestMoves    = 7
-
-	requestUsage     = 16
-	requestFixed     = 17
-	requestCapacity  = 18
-	requestRebalance = 19
-	requestProgress  = 20
-)
-
-// errMalformed means that a request or reply cannot be decoded. Released peers
-// match its text.
-var errMalformed = errors.New("question between peers is malformed")
-
-// call sends a JSON request to the leader.
-func call(ctx context.Context, node Node, kind byte, request, reply any) error {
-	body, err := json.Marshal(request)
-	if err != nil {
-		return fmt.Errorf("ask leader: %w", err)
-	}
-
-	encoded, err := node.Ask(ctx, append([]byte{kind}, body...))
-	if err != nil {
-		return undecided(err)
-	}
-
-	if err := json.Unmarshal(encoded, reply); err != nil {
-		return fmt.Errorf("%w: %w", errMalformed, err)
-	}
-
-	return nil
+// placeRequest asks the leader for the origins of new streams. It is frequent, and therefore binary.
+type placeRequest struct {
+	holder fsm.Holder
+	wants  []lb.Want
 }
 
-// appendWants encodes a placement request: the protocol and origins to avoid of each want, then a
+type placeReply struct {
+	index   uint64        // of a log entry that includes all results
+	results []placeResult // one per want
+}
+
+// AppendBinary writes the protocol and origins to avoid of each want, then a
 // batch of Place commands without origins.
-func appendWants(b []byte, holder fsm.Holder, wants []lb.Want) []byte {
+func (q placeRequest) AppendBinary(b []byte) ([]byte, error) {
 	const typicalSize = 112 // bytes per want
-	places := make([]fsm.Command, len(wants))
-	b = slices.Grow(b, typicalSize*len(wants))
-	b = binary.AppendUvarint(b, uint64(len(wants)))
-	for i, w := range wants {
+	places := make([]fsm.Command, len(q.wants))
+	b = slices.Grow(b, typicalSize*len(q.wants))
+	b = binary.AppendUvarint(b, uint64(len(q.wants)))
+	for i, w := range q.wants {
 		b = append(b, byte(w.Protocol))
 		b = binary.AppendUvarint(b, uint64(len(w.Avoid)))
 		for _, id := range w.Avoid {
 			b = appendText(b, string(id))
 		}
 
-		places[i] = fsm.Place{Stream: w.Stream, Holder: holder, Publish: w.Publish}
+		places[i] = fsm.Place{Stream: w.Stream, Holder: q.holder, Publish: w.Publish}
 	}
 
-	return fsm.AppendBatch(b, fsm.FirstVersion, time.Time{}, places)
+	return fsm.AppendBatch(b, fsm.FirstVersion, time.Time{}, places), nil
 }
 
-func readWants(b []byte) (holder fsm.Holder, wants []lb.Want, err error) {
+func (q *placeRequest) UnmarshalBinary(b []byte) error {
 	r := reader{b: b}
 	count := r.count(maxBatch)
-	wants = make([]lb.Want, count)
-	for i := range wants {
-		wants[i].Protocol = lb.Protocol(r.byte())
+	q.wants = make([]lb.Want, count)
+	for i := range q.wants {
+		q.wants[i].Protocol = lb.Protocol(r.byte())
 		for range r.count(len(r.b)) {
-			wants[i].Avoid = append(wants[i].Avoid, lb.OriginID(r.text()))
+			q.wants[i].Avoid = append(q.wants[i].Avoid, lb.OriginID(r.text()))
 		}
 	}
 
 	if r.bad {
-		return holder, nil, errMalformed
+		return group.ErrMalformed
 	}
 
 	_, places, err := fsm.DecodeBatch(r.b)
 	if err != nil || len(places) != count {
-		return holder, nil, errors.Join(errMalformed, err)
+		return errors.Join(group.ErrMalformed, err)
 	}
 
 	for i, c := range places {
 		place, ok := c.(fsm.Place)
 		if !ok {
-			return holder, nil, errMalformed
+			return group.ErrMalformed
 		}
 
-		holder = place.Holder
-		wants[i].Stream = place.Stream
-		wants[i].Publish = place.Publish
+		q.holder = place.Holder
+		q.wants[i].Stream = place.Stream
+		q.wants[i].Publish = place.Publish
 	}
 
-	return holder, wants, nil
+	return nil
 }
 
-// appendPlaceResults encodes the reply: the log index that includes all results, then an error
-// code per want. Code 0 is followed by the created flag and the generation, any other by the error
-// text.
-func appendPlaceResults(b []byte, index uint64, results []placeResult) []byte {
-	b = binary.AppendUvarint(b, index)
-	for _, p := range results {
+// AppendBinary writes the index, then an error code per want. Code 0 is followed by the created flag and
+// the generation, any other by the error text.
+func (a placeReply) AppendBinary(b []byte) ([]byte, error) {
+	b = binary.AppendUvarint(b, a.index)
+	for _, p := range a.results {
 		if p.err != nil {
 			b = appendText(append(b, codeOf(p.err)), p.err.Error())
 			continue
@@ -127,39 +94,30 @@ func appendPlaceResults(b []byte, index uint64, results []placeResult) []byte {
 		b = binary.AppendUvarint(append(b, 0, created), p.generation)
 	}
 
-	return b
+	return b, nil
 }
 
-func readPlaceResults(b []byte, count int) (index uint64, results []placeResult, err error) {
+func (a *placeReply) UnmarshalBinary(b []byte) error {
 	r := reader{b: b}
-	index = r.uint()
-	results = make([]placeResult, count)
-	for i := range results {
-		p := &results[i]
+	a.index = r.uint()
+
+	for len(r.b) > 0 && len(a.results) < maxBatch {
+		var p placeResult
 		if code := r.byte(); code != 0 {
 			p.err = &codedError{Code: code, Text: r.text()}
-			continue
+		} else {
+			p.created = r.byte() == 1
+			p.generation = r.uint()
 		}
 
-		p.created = r.byte() == 1
-		p.generation = r.uint()
+		a.results = append(a.results, p)
 	}
 
 	if r.bad || len(r.b) > 0 {
-		return 0, nil, errMalformed
+		return group.ErrMalformed
 	}
 
-	return index, results, nil
-}
-
-// serveJSON is the leader's side of call.
-func serveJSON[Request, Reply any](body []byte, handle func(Request) Reply) ([]byte, error) {
-	var request Request
-	if err := json.Unmarshal(body, &request); err != nil {
-		return nil, fmt.Errorf("%w: %w", errMalformed, err)
-	}
-
-	return json.Marshal(handle(request))
+	return nil
 }
 
 func appendText(b []byte, s string) []byte {

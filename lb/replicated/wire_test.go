@@ -40,11 +40,13 @@ func TestErrorsKeepTheirMeaningBetweenPeers(t *testing.T) {
 		{lb.ErrUndecided, 6, lb.ErrUndecided},
 	} {
 		sent := translate(fmt.Errorf("place: %w", c.cause))
-		encoded := appendPlaceResults(nil, 0, []placeResult{{err: sent}})
+		encoded, _ := placeReply{results: []placeResult{{err: sent}}}.AppendBinary(nil)
 		if !errors.Is(sent, c.cause) || !errors.Is(sent, c.want) || encoded[1] != c.code {
 			t.Errorf("%v has code %d; want code %d, matching its cause and %v", sent, encoded[1], c.code, c.want)
 		}
-		_, got, err := readPlaceResults(encoded, 1)
+		var reply placeReply
+		err := reply.UnmarshalBinary(encoded)
+		got := reply.results
 		if err != nil || !errors.Is(got[0].err, c.want) || got[0].err.Error() != sent.Error() {
 			t.Errorf("%v arrived as %v, %v; want it to match %v", sent, got, err, c.want)
 		}

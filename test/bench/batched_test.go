@@ -11,6 +11,7 @@ import (
 	clusterpeer "srsx/cluster/peer"
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/lb/replicated"
 )
 
@@ -30,8 +31,9 @@ func (b *batched) open(ctx context.Context, o Options) (Server, error) {
 		return Server{}, err
 	}
 	epoch := uint64(time.Now().UnixMilli())
+	g := group.New(dir.NodeID(), o.Name)
 	b.balancer = replicated.New(replicated.Config{
-		Holder: fsm.Holder{Peer: dir.NodeID(), Epoch: epoch}, LeaseTTL: leaseTTL,
+		Holder: fsm.Holder{Peer: dir.NodeID(), Epoch: epoch}, LeaseTTL: leaseTTL, Group: g,
 		Probe: func(context.Context, lb.Origin) error { return nil }, // nothing is relayed
 	})
 	expect := 3
@@ -42,7 +44,7 @@ func (b *batched) open(ctx context.Context, o Options) (Server, error) {
 		Dir: dir, Name: o.Name, ClusterName: "bench", Epoch: epoch,
 		Listen: o.Cluster, GossipListen: o.Gossip, Advertise: "127.0.0.1", SystemAddr: o.Cluster,
 		RetryJoin: strings.Split(o.Seeds, ","), Expect: expect,
-		Observer: b.balancer, Answer: b.balancer.HandleRequest,
+		Observer: b.balancer, Answer: g.AnswerAsLeader,
 		OnLeadership: func(l node.Leadership) { b.balancer.SetLeader(l.Established) },
 		Log:          b.log,
 	})
@@ -54,6 +56,7 @@ func (b *batched) open(ctx context.Context, o Options) (Server, error) {
 			b.log.ErrorContext(ctx, "peer ended", "err", err)
 		}
 	}()
+	g.Connect(group.Backend{AskLeader: b.peer.Node.Ask, AskVoters: b.peer.Node.Majority})
 	go b.balancer.Run(ctx, b.peer.Node)
 	return Server{ID: dir.NodeID(), Addr: o.Cluster}, nil
 }

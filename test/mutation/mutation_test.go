@@ -42,7 +42,7 @@ func mutations() map[string]mutation {
 			simulated(), "consistent read at ",
 		},
 		released: {
-			"lb/replicated/reconcile.go", "if held && !b.reconciler.isPinned(s) {", "if inUse && held && !b.reconciler.isPinned(s) {",
+			"lb/replicated/reconcile.go", "if held && !r.isPinned(s) {", "if inUse && held && !r.isPinned(s) {",
 			simulated(), "all clients have left, ",
 		},
 		"a copy takes over from a dead primary": {
@@ -50,7 +50,7 @@ func mutations() map[string]mutation {
 			simulated(), " has copies and the dead origin ",
 		},
 		"a report renews the lease": {
-			"lb/replicated/leases.go", "runs[h] = now.Add(l.ttl)\n\tfor other", "for other",
+			"lb/replicated/leases.go", "l.runs.Hear(runID(h), true, now.Add(l.ttl))\n\tl.latest", "l.latest",
 			simulated(), " though a session is on it: peer lost",
 		},
 	}

@@ -12,6 +12,7 @@ import (
 	"srsx/cluster/node"
 	"srsx/fsm"
 	"srsx/lb"
+	peergroup "srsx/lb/group"
 	"srsx/lb/replicated"
 	"srsx/proxy/channel"
 	"srsx/proxy/channel/control"
@@ -37,7 +38,8 @@ const kindChannels = 67
 
 func (s *studio) start(id string) {
 	p := &channelPeer{studio: s, id: id, host: s.net.start(id)}
-	p.balancer = replicated.New(replicated.Config{Holder: fsm.Holder{Peer: id, Epoch: uint64(time.Now().UnixNano())}})
+	g := peergroup.New(id, id)
+	p.balancer = replicated.New(replicated.Config{Group: g, Holder: fsm.Holder{Peer: id, Epoch: uint64(time.Now().UnixNano())}})
 	p.controller = control.New(control.Config{
 		ID: id, Name: id, Store: p.balancer.Store(), Group: p,
 		HasViewers:  func(lb.Stream) bool { return p.hasViewer.Load() },
@@ -55,18 +57,19 @@ func (s *studio) start(id string) {
 		Start: func(c *raft.Config, m raft.FSM, l raft.LogStore, st raft.StableStore, sn raft.SnapshotStore, _ raft.Transport) (node.Consensus, error) {
 			return s.group.join(p.host, c, m, l, st, sn)
 		},
-		Observer: p.balancer, Poll: p.balancer.HandlePoll,
+		Observer: p.balancer, Poll: g.AnswerAsVoter,
 		Answer: func(ctx context.Context, from string, question []byte) ([]byte, error) {
 			if answer := p.controller.AnswerAsLeader(question); answer != nil {
 				return answer, nil
 			}
-			return p.balancer.HandleRequest(ctx, from, question)
+			return g.AnswerAsLeader(ctx, from, question)
 		},
 		OnLeadership: func(l node.Leadership) { p.balancer.SetLeader(l.Established) },
 	})
 	if err != nil {
 		s.t.Fatal(err)
 	}
+	g.Connect(peergroup.Backend{AskLeader: p.node.Ask, AskVoters: p.node.Majority})
 	ctx, stop := context.WithCancel(context.Background())
 	p.stop = stop
 	p.running.Go(func() { p.balancer.Run(ctx, p.node) })

@@ -16,6 +16,7 @@ import (
 	"srsx/cluster/node"
 	"srsx/fsm"
 	"srsx/lb"
+	peergroup "srsx/lb/group"
 	"srsx/lb/replicated"
 	"srsx/test/waittest"
 )
@@ -90,18 +91,20 @@ func startFleet(t *testing.T, peers int, roundTrip time.Duration, multiplier int
 
 func (f *fleet) start(p *fleetPeer, multiplier int) {
 	f.t.Helper()
+	g := peergroup.New(p.id, p.id)
 	b := replicated.New(replicated.Config{
-		Holder: fsm.Holder{Peer: p.id, Epoch: 1}, TTL: time.Hour, Probe: f.probe,
+		Holder: fsm.Holder{Peer: p.id, Epoch: 1}, TTL: time.Hour, Probe: f.probe, Group: g,
 	})
 	logs := &countingLog{InmemCommitTrackingStore: raft.NewInmemCommitTrackingStore()}
 	opened, err := node.Open(f.t.Context(), node.Config{
 		ID: p.id, Logs: logs, Stable: logs, Snapshots: raft.NewInmemSnapshotStore(), Transport: p.fleetHost, RPC: p.fleetHost, Processes: p.fleetHost,
-		Observer: b, Answer: b.HandleRequest, Poll: b.HandlePoll, OnLeadership: func(l node.Leadership) { b.SetLeader(l.Established) },
+		Observer: b, Answer: g.AnswerAsLeader, Poll: g.AnswerAsVoter, OnLeadership: func(l node.Leadership) { b.SetLeader(l.Established) },
 		Multiplier: multiplier, Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		f.t.Fatal(err)
 	}
+	g.Connect(peergroup.Backend{AskLeader: opened.Ask, AskVoters: opened.Majority})
 	var running sync.WaitGroup
 	running.Go(func() { b.Run(p.life, opened) })
 	p.logs = logs

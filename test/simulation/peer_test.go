@@ -10,6 +10,7 @@ import (
 	"srsx/cluster/node"
 	"srsx/fsm"
 	"srsx/lb"
+	peergroup "srsx/lb/group"
 	"srsx/lb/replicated"
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/routing"
@@ -76,8 +77,9 @@ func (p *peer) start() {
 	w := p.world
 	p.epoch++
 	r := &run{peer: p, holder: fsm.Holder{Peer: p.id, Epoch: p.epoch}, host: w.net.start(p.id)}
+	g := peergroup.New(p.id, p.id)
 	r.balancer = replicated.New(replicated.Config{
-		Holder: r.holder, TTL: originTTL, LeaseTTL: leaseTTL, Policy: policy(),
+		Holder: r.holder, TTL: originTTL, LeaseTTL: leaseTTL, Policy: policy(), Group: g,
 		Probe: func(ctx context.Context, o lb.Origin) error { return w.origins.probe(ctx, p.id, o) },
 	})
 	opened, err := node.Open(context.Background(), node.Config{
@@ -86,7 +88,7 @@ func (p *peer) start() {
 			return w.group.join(r.host, c, m, l, s, sn)
 		},
 		Observer: &observer{checker: w.checker, peer: p.id, Balancer: r.balancer},
-		Answer:   r.balancer.HandleRequest, Poll: r.balancer.HandlePoll,
+		Answer:   g.AnswerAsLeader, Poll: g.AnswerAsVoter,
 		OnLeadership: func(l node.Leadership) { r.balancer.SetLeader(l.Established) },
 	})
 	if err != nil {
@@ -94,13 +96,15 @@ func (p *peer) start() {
 		return
 	}
 	r.node = opened
+	ordered := orderedNode{opened, w.random, p.id}
+	g.Connect(peergroup.Backend{AskLeader: ordered.Ask, AskVoters: ordered.Majority})
 	r.router = routing.New(&audited{r.balancer, w.checker, r}, routing.Config{
 		Dial: w.origins.dialFrom(p.id), PlaceTimeout: placeTimeout, PublishedElsewhere: p.publishedElsewhere,
 		Limits: ratelimit.Limits{PlacementRatePerClient: -1, SessionRatePerClient: -1},
 	})
 	ctx, stop := context.WithCancel(context.Background())
 	r.stop = stop
-	r.running.Go(func() { r.balancer.Run(ctx, orderedNode{opened, w.random, p.id}) })
+	r.running.Go(func() { r.balancer.Run(ctx, ordered) })
 	r.running.Go(func() { _ = r.router.Run(ctx) })
 	r.running.Go(func() { r.balancer.Measure(ctx, r.meters()) })
 	p.mu.Lock()

@@ -15,6 +15,7 @@ import (
 	clusterpeer "srsx/cluster/peer"
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/lb/local"
 	"srsx/lb/replicated"
 	"srsx/proxy/admin"
@@ -74,7 +75,7 @@ func (a *agent) openBackend(ctx context.Context) error {
 	if c.LB == "redis" {
 		return a.openRedis(ctx)
 	}
-	return a.openLocal()
+	return a.openLocal(ctx)
 }
 
 // warnIfMember warns a member of a cluster that starts without it. Redis is never a forgotten flag,
@@ -96,7 +97,7 @@ func (a *agent) warnIfMember(ctx context.Context) {
 // restart must not take it out of a load balancer, and -ready-grace 0 ignores outages.
 func (a *agent) startsReady() bool { return a.predecessor != nil || a.config.ReadyGrace == 0 }
 
-func (a *agent) openLocal() error {
+func (a *agent) openLocal(ctx context.Context) error {
 	c := a.config
 	cfg := local.Config{
 		Peer: a.node, Policy: c.Policy(), TTL: c.OriginTTL, Limits: c.Limits.State(), Log: a.log,
@@ -109,19 +110,19 @@ func (a *agent) openLocal() error {
 			return fmt.Errorf("restore the state of the old process: %w", err)
 		}
 	}
-	a.balancer = local.New(cfg)
+	a.balancer = local.Start(ctx, cfg)
 	a.inherited.Snapshot = nil
 	return nil
 }
 
 // newReplicated returns the balancer of a peer group. After a hot restart it keeps the
 // predecessor's epoch, so that the placements which the peer holds stay valid.
-func (a *agent) newReplicated(epoch uint64) *replicated.Balancer {
+func (a *agent) newReplicated(epoch uint64, calls *group.Group) *replicated.Balancer {
 	a.inherited.Epoch = cmp.Or(a.inherited.Epoch, epoch)
 	return replicated.New(replicated.Config{
 		Holder: fsm.Holder{Peer: a.dir.NodeID(), Epoch: a.inherited.Epoch},
 		Policy: a.config.Policy(), Limits: a.config.Limits.State(), TTL: a.config.OriginTTL, Log: a.log,
-		Probe: a.kinds.probe, Store: a.store,
+		Probe: a.kinds.probe, Store: a.store, Group: calls,
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/lb/replicated"
 	"srsx/proxy"
 	"srsx/proxy/admin"
@@ -137,13 +138,14 @@ func (a *agent) closeChannelsAfterClients(ctx context.Context) {
 // balancer start with a small number.
 type leaderHandler struct {
 	*replicated.Balancer
+	*group.Group
 
 	agent *agent
 }
 
-func (h leaderHandler) HandleRequest(ctx context.Context, from string, request []byte) ([]byte, error) {
+func (h leaderHandler) AnswerAsLeader(ctx context.Context, from string, request []byte) ([]byte, error) {
 	if !bytes.HasPrefix(request, []byte("{")) {
-		return h.Balancer.HandleRequest(ctx, from, request)
+		return h.Group.AnswerAsLeader(ctx, from, request)
 	}
 	if h.agent.peerHandlers.Load() == nil {
 		return nil, errors.New("the leader is starting")

@@ -10,6 +10,7 @@ import (
 	"srsx/cluster/node"
 	clusterpeer "srsx/cluster/peer"
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/lb/jobs"
 	"srsx/lb/replicated"
 	"srsx/proxy/admin"
@@ -26,19 +27,21 @@ type raftGroup struct {
 func (a *agent) openRaft(ctx context.Context) error {
 	c := a.config
 	epoch := newEpoch()
-	b := a.newReplicated(epoch)
+	calls := group.New(a.dir.NodeID(), a.node)
+	b := a.newReplicated(epoch, calls)
 	opened, err := clusterpeer.Open(ctx, clusterpeer.Config{
 		Dir: a.dir, Name: a.node, ClusterName: c.ClusterName, Version: a.process.Version, Epoch: epoch, Jobs: jobs.Track,
 		Listen: c.Cluster, GossipListen: c.Gossip, Advertise: a.advertisedHost(c.Cluster), GossipAdvertise: a.advertisedHost(c.Gossip),
 		SystemAddr: a.systemAddress(), MediaPorts: a.mediaPorts(), MediaHosts: a.mediaHosts(),
 		Join: c.Join, RetryJoin: c.RetryJoin, Expect: c.BootstrapExpect, NonVoter: c.NonVoter,
 		Key: c.Encrypt, Certificates: c.ClusterCertificates(), Multiplier: c.RaftMultiplier,
-		Observer: b, Answer: leaderHandler{b, a}.HandleRequest, Poll: b.HandlePoll, OnLeadership: func(l node.Leadership) { b.SetLeader(l.Established) },
+		Observer: b, Answer: leaderHandler{b, calls, a}.AnswerAsLeader, Poll: calls.AnswerAsVoter, OnLeadership: func(l node.Leadership) { b.SetLeader(l.Established) },
 		Vitals: a.vitals, Media: a.answerPeer, StartReady: a.startsReady(), OnClosedPort: a.tellSeed, Log: a.log,
 	})
 	if err != nil {
 		return err
 	}
+	calls.Connect(group.Backend{AskLeader: opened.Ask, AskVoters: opened.Majority})
 	a.raft = &raftGroup{Peer: opened, balancer: b, store: a.store}
 	a.balancer = b
 	a.group = a.raft

@@ -15,6 +15,7 @@ import (
 	"srsx/cluster/redislog"
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/lb/jobs"
 	"srsx/lb/replicated"
 	"srsx/proxy/admin"
@@ -34,12 +35,13 @@ type redisGroup struct {
 func (a *agent) openRedis(ctx context.Context) error {
 	c := a.config
 	logging.Disable() // the Redis client would log every dial; redislog logs the outages
-	b := a.newReplicated(newEpoch())
+	calls := group.New(a.dir.NodeID(), a.node)
+	b := a.newReplicated(newEpoch(), calls)
 	node, err := redislog.Open(ctx, redislog.Config{
 		LogConfig: redislog.LogConfig{
 			Server: c.RedisServer, Fleet: c.ClusterName, ID: a.dir.NodeID(), Log: a.log, Jobs: jobs.Track,
 		},
-		Handler: leaderHandler{b, a}, Self: a.redisPeer, Media: a.answerPeer, RosterFile: a.dir.Path("redis-members"),
+		Handler: leaderHandler{b, calls, a}, Self: a.redisPeer, Media: a.answerPeer, RosterFile: a.dir.Path("redis-members"),
 	})
 	if err != nil {
 		return err
@@ -47,6 +49,7 @@ func (a *agent) openRedis(ctx context.Context) error {
 	a.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "srsx_redis_conflicts_total", Help: "Streams found on two origins after Redis had lost placements.",
 	}, func() float64 { return float64(node.Conflicts()) }))
+	calls.Connect(group.Backend{AskLeader: node.Ask, AskVoters: node.Majority})
 	g := &redisGroup{Node: node, id: a.dir.NodeID(), balancer: b, log: a.log}
 	g.joined.Store(a.startsReady())
 	a.balancer = b
