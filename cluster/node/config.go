@@ -112,15 +112,6 @@ const (
 	defaultSnapshotEntries = 8192
 	defaultBackupSize      = 1 << 30 // a million placements take 45 MB
 
-	// requestTimeout bounds a proposal, a question or a read, in addition to its context.
-	requestTimeout   = 10 * time.Second
-	heartbeatTimeout = 500 * time.Millisecond
-	leaseTimeout     = 250 * time.Millisecond
-	// defaultCommitTimeout is how often an idle leader repeats its commit index. It can be long,
-	// because sendOnCommit sends each new one at once.
-	defaultCommitTimeout = 500 * time.Millisecond
-	// snapshotInterval is how often to check whether a snapshot is due.
-	snapshotInterval = time.Second
 	snapshotBytes    = 8 << 20 // of log; about 400,000 placements
 	maxAppendEntries = 256
 	maxMultiplier    = 10

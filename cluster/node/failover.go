@@ -21,19 +21,6 @@ import (
 // firewall that resets connections makes a healthy leader look dead. Two simultaneous elections
 // would split the vote, so each voter endorses one candidate at a time.
 
-const (
-	// failoverCooldown is the minimum time between two fast elections of one peer.
-	failoverCooldown = 10 * time.Second
-	failoverRetry    = 5 * time.Millisecond
-
-	// Config.Multiplier scales the next two.
-
-	// failoverTimeout bounds the attempt. After it, raft's ordinary election takes over.
-	failoverTimeout = time.Second
-	// endorsementTTL allows an election one round trip and one disk write.
-	endorsementTTL = 250 * time.Millisecond
-)
-
 // endorsements is this peer's state in a fast failover.
 type endorsements struct {
 	ttl time.Duration

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -13,13 +12,8 @@ import (
 // A kindFetch request has the replica's term and commit index. The reply has an error or 0, and
 // then the committed entries after that index: term, type and data of each.
 
-const (
-	// fetchWait is how long a parent waits for an entry before it replies with none. The caller
-	// allows twice as long. Config.Multiplier scales it.
-	fetchWait = time.Second
-	// maxFetchBytes ends a reply early. The entry that exceeds it is still included.
-	maxFetchBytes = 1 << 20
-)
+// maxFetchBytes ends a reply early. The entry that exceeds it is still included.
+const maxFetchBytes = 1 << 20
 
 var errLaterTerm = errors.New("a later term has begun")
 

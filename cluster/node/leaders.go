@@ -141,10 +141,6 @@ func (l *leaderTracker) establish(ctx context.Context) {
 
 var errLeaderChanged = errors.New("leader changed")
 
-// maxRetryPause bounds the backoff of withLeader. All peers retry a dead leader at the same time, and
-// then its successor. A change of leader ends the pause.
-const maxRetryPause = 250 * time.Millisecond
-
 // withLeader calls do with the current leader and retries on retryable errors. It starts no attempt
 // after requestTimeout. The context of do also ends when the leader changes.
 func (l *leaderTracker) withLeader(ctx context.Context, do func(ctx context.Context, leader string) error, retryable func(error) bool) error {

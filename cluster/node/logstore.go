@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -78,8 +77,6 @@ func (s *logStore) savedCommitIndex() (uint64, error) {
 	}
 	return index, err
 }
-
-const saveCommitInterval = 250 * time.Millisecond
 
 // saveCommitIndex writes the applied index to the stable store after it changes. The log marks an
 // entry as committed only in later entries, so a peer that restarts alone would miss the last ones.

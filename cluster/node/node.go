@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -96,10 +95,6 @@ func (n *Node) reportLeadership(ctx context.Context) {
 		}
 	}
 }
-
-// closeTimeout bounds the wait for raft, which cannot stop while its disk hangs. Pending futures
-// get a tenth of it before the shutdown.
-const closeTimeout = 5 * time.Second
 
 // Close stops the node without a leadership transfer; see [Node.Shutdown]. It does not wait for a
 // stalled disk, so raft may still use the stores afterwards.

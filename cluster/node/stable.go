@@ -20,8 +20,6 @@ type retryingStableStore struct {
 	writing chan struct{}         // serializes writes; unlike a mutex, it lets a fake clock advance
 }
 
-const diskRetryPause = 100 * time.Millisecond
-
 // Set skips an unchanged value, as SetUint64 does. Raft rewrites its term at every start, which
 // must work on a full disk.
 func (s *retryingStableStore) Set(key, value []byte) error {

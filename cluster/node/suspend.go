@@ -15,13 +15,9 @@ import (
 // A kindSuspend request has the replica's term, its commit index, and 1 to start or renew a
 // suspension or 0 to end it. The reply is an error or 0.
 
-const (
-	// suspensionTTL ends the suspension of a silent replica. Config.Multiplier scales it.
-	suspensionTTL = 3 * renewInterval
-	// maxSuspendLag is how many entries a replica may lag when its suspension starts. It is far below
-	// the log that a snapshot leaves, so no snapshot is on its way to a replica that fetches.
-	maxSuspendLag = 1024
-)
+// maxSuspendLag is how many entries a replica may lag when its suspension starts. It is far below
+// the log that a snapshot leaves, so no snapshot is on its way to a replica that fetches.
+const maxSuspendLag = 1024
 
 var (
 	errLagging = errors.New("the replica lags")

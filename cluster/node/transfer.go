@@ -68,9 +68,6 @@ func (t *leaderTransfer) handleTransfer(ctx context.Context, from string, reques
 // maxTransferLag is how many entries the target may lag. Proposals wait while it catches up.
 const maxTransferLag = 1024
 
-// positionTimeout bounds a Position call, before Config.Multiplier applies.
-const positionTimeout = 250 * time.Millisecond
-
 // transfers records the failed transfers of this term. A second transfer to a hanging server blocks
 // raft and every proposal forever (hashicorp/raft#696).
 type transfers struct {

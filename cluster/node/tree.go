@@ -21,13 +21,9 @@ import (
 // ask the leader to suspend its replication to them. After any failure the suspension ends, and
 // plain Raft applies again. See ADR 0036.
 
-const (
-	// treeFanOut is the number of replicas in the first level, which have no parent. Each further level
-	// is that many times larger.
-	treeFanOut = 16
-	// renewInterval is how often a replica renews its suspension. Config.Multiplier scales it.
-	renewInterval = time.Second
-)
+// treeFanOut is the number of replicas in the first level, which have no parent. Each further level
+// is that many times larger.
+const treeFanOut = 16
 
 // parentsOf returns the level above a replica, given the live replicas in the order of the
 // configuration. It is empty in the first level, and for a peer that is not in the list.

@@ -5,9 +5,6 @@ import (
 	"time"
 )
 
-// retryPause is the wait before a retry when raft offers no event to wait for.
-const retryPause = 10 * time.Millisecond
-
 // cancelOn returns a context that is also cancelled, with cause, when done is closed.
 func cancelOn(ctx context.Context, done <-chan struct{}, cause error) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -15,19 +15,6 @@ import (
 	"srsx/cluster/node"
 )
 
-const (
-	pollInterval = 500 * time.Millisecond
-	// electionAllowance is how long the cluster may lack a leader before that is an outage.
-	// Config.Multiplier scales it.
-	electionAllowance = 3 * time.Second
-	// meetAllowance is the time that gossip gets to find a member, which it lists as failed until then.
-	meetAllowance = 10 * time.Second
-	// formingAllowance is how long a cluster may have too few voters while its peers start.
-	formingAllowance = 5 * time.Second
-	// diskSettling is how long writes must succeed again. A full disk still accepts some.
-	diskSettling = 3 * time.Second
-)
-
 // eventLog logs each change of the members, the majority and the disk once, and its end. It
 // compares states, so every peer logs the same events, however it learned of them.
 type eventLog struct {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"time"
 
 	"srsx/cluster/internal/async"
 	"srsx/cluster/membership/founding"
@@ -39,10 +38,6 @@ func newFounder(config Config, clusterPort *port.Port, members *roster) *founder
 	})
 	return f
 }
-
-// callerWait is how long a single peer listens before it founds a cluster. If it replaces a member,
-// a leader or candidate dials its address within that time.
-const callerWait = time.Second
 
 // joinOrFound joins the seeds of -join and then runs the founding protocol. A failed join never
 // founds a cluster, and a single peer first looks for an existing one.

@@ -4,16 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/node"
-)
-
-const (
-	// leaveTimeout allows a restarting voter to return, or a replica to be promoted.
-	leaveTimeout    = 10 * time.Second
-	announceTimeout = 5 * time.Second
 )
 
 // ErrLeaving means that a Leave is already in progress.

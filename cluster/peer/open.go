@@ -8,7 +8,6 @@ import (
 	"math"
 	"net"
 	"net/netip"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -197,9 +196,6 @@ func (p *Peer) advertised() (string, error) {
 	}
 	return net.JoinHostPort(host, number), nil
 }
-
-// raftTimeout is the I/O timeout of Raft's transport, except for snapshots.
-const raftTimeout = 10 * time.Second
 
 func (p *Peer) openNode(ctx context.Context, stalled <-chan bool) (err error) {
 	stream := p.port.Raft()

@@ -4,14 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"time"
 
 	"srsx/cluster/internal/async"
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/membership/quorum"
 )
-
-const joinedInterval = 100 * time.Millisecond
 
 // ready implements [Peer.Ready].
 func (c *condition) ready() error {

@@ -22,11 +22,6 @@ import (
 	"srsx/fsm"
 )
 
-const (
-	initPause      = 200 * time.Millisecond // between attempts of initCluster
-	contactTimeout = time.Second
-)
-
 // leading is the work of this peer while it leads: it initializes a new cluster, and keeps the Raft
 // configuration in line with gossip.
 type leading struct {

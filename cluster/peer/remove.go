@@ -20,13 +20,6 @@ import (
 	"srsx/cluster/transport/rpc"
 )
 
-const (
-	commandTimeout = 10 * time.Second       // for an operator's command
-	declareTimeout = 2 * time.Second        // for broadcasting a forced leave
-	removePause    = 100 * time.Millisecond // between retries
-	gossipPause    = 10 * time.Millisecond  // between polls of awaitLeaving
-)
-
 // Errors of ForceLeave and Remove.
 var (
 	ErrSelf      = errors.New("that is this peer itself: srsx leave takes it out")

@@ -14,9 +14,6 @@ import (
 // A peer that lost its disk returns with its name and a new id. It never inherits the old id, and
 // so never its vote: the leader removes the old member, and then adds the new one like any other.
 
-// replaceSilentAfter applies to a failed member whose address gives no answer at all.
-const replaceSilentAfter = 10 * time.Second
-
 // superseded reports whether m has failed and a live peer has its name.
 func superseded(m gossip.Member, members []gossip.Member) bool {
 	return m.State == gossip.Failed &&

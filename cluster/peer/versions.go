@@ -12,9 +12,6 @@ import (
 // oldestCommands is the command version that every release supports.
 const oldestCommands = 1
 
-// versionTTL is how long commandVersion caches its result; every proposal calls it.
-const versionTTL = 50 * time.Millisecond
-
 type cachedVersion struct {
 	at    time.Time
 	inUse uint16

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"sync"
-	"time"
 
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/transport/port"
@@ -24,8 +23,6 @@ type Member struct {
 
 	Vitals // zero when it did not answer
 }
-
-const vitalsTimeout = 500 * time.Millisecond
 
 // Members returns all peers, this one included, ordered by name.
 func (p *Peer) Members(ctx context.Context) []Member {

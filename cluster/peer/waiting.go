@@ -6,15 +6,9 @@ import (
 	"log/slog"
 	"math"
 	"strings"
-	"time"
 
 	"srsx/cluster/internal/async"
 	"srsx/cluster/membership/gossip"
-)
-
-const (
-	waitingDelay    = time.Second // most peers have joined by then
-	waitingInterval = 10 * time.Second
 )
 
 // explainWaiting periodically logs why this peer is not in a cluster.

@@ -107,12 +107,6 @@ func ParseURL(text string) (Server, error) {
 	}}, nil
 }
 
-const (
-	dialTimeout = 2 * time.Second
-	// callTimeout allows for a large base: a million placements take 45 MB.
-	callTimeout = 5 * time.Second
-)
-
 func (s Server) client() redis.UniversalClient {
 	o := *s.options
 	if o.TLSConfig != nil {
@@ -205,9 +199,3 @@ func (c *contact) made() bool {
 	c.last.Store(time.Now().UnixNano())
 	return c.reason.Swap(nil) != nil
 }
-
-// Bounds of the retry backoff.
-const (
-	minPause = 50 * time.Millisecond
-	maxPause = 2 * time.Second
-)

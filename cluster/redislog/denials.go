@@ -10,9 +10,6 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// denialMemory is how long [Log.Denial] reports a command after its last attempt.
-const denialMemory = time.Minute
-
 // denials is a [redis.Hook] that remembers the last command that Redis did not allow. The heartbeat may still
 // work then, so the peer would otherwise look healthy.
 type denials struct{ last atomic.Pointer[denial] }

@@ -18,8 +18,6 @@ const (
 	maxBacklogBatch = 1 << 16
 	// maxEntries is the most entries in one reply.
 	maxEntries = 1000
-	// proposeTimeout bounds every Propose.
-	proposeTimeout = 5 * time.Second
 )
 
 var errLost = errors.New("entry was lost before it was read back")

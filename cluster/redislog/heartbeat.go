@@ -15,14 +15,8 @@ import (
 	"srsx/fsm"
 )
 
-const (
-	heartbeatInterval = time.Second
-	// lease is how long presence and leadership last without a heartbeat. An exited process is
-	// detected sooner, because its channel has no subscriber.
-	lease = 3 * time.Second
-	// compactAfter is the number of entries at which the leader writes a new base.
-	compactAfter = 8192
-)
+// compactAfter is the number of entries at which the leader writes a new base.
+const compactAfter = 8192
 
 // presence is the result of the last heartbeat. It is immutable.
 type presence struct {

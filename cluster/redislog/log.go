@@ -80,13 +80,10 @@ func keysOf(server Server, fleet string) keys {
 	}
 }
 
-// keyTTL expires the keys of a fleet that no longer runs.
-const keyTTL = 24 * time.Hour
-
 // OpenLog returns a log that is ready for Run. It fails if Redis refuses access, but not if Redis
 // is unreachable.
 func OpenLog(ctx context.Context, config LogConfig) (*Log, error) {
-	config.RecoveryWait = cmp.Or(config.RecoveryWait, maxPause+500*time.Millisecond)
+	config.RecoveryWait = cmp.Or(config.RecoveryWait, defaultRecoveryWait)
 	config.PollInterval = cmp.Or(config.PollInterval, time.Second)
 	l := &Log{
 		config: config, keys: keysOf(config.Server, config.Fleet),

@@ -16,14 +16,6 @@ import (
 // A peer without Redis goes on serving, and also starts again from its disk. So a change must name every
 // peer that is absent, long after its lease has ended. The roster remembers them. Each peer has a copy in
 // memory and on its disk, and merges it with a hash in Redis.
-const (
-	// RosterTTL is how long an absent peer stays, as in a Raft cluster.
-	RosterTTL = 72 * time.Hour
-	// rosterRenewal is the age at which the entry of a live peer is written again.
-	rosterRenewal = time.Hour
-	// rosterInterval is the time between two merges while all peers are present.
-	rosterInterval = 10 * time.Second
-)
 
 // The errors of [Node.ForceLeave].
 var (

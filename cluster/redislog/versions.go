@@ -11,10 +11,6 @@ import (
 	"srsx/fsm"
 )
 
-// olderPeerTTL is how long an absent peer of an older release still counts as a member. It may
-// just be restarting, or Redis may have lost the peer list.
-const olderPeerTTL = 30 * time.Second
-
 type olderPeer struct {
 	version uint8 // newest batch version that it reads
 	seen    time.Time

@@ -6,16 +6,12 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
 )
-
-// planTimeout lets the leader wait for the peers' next reports, and plan for a large fleet.
-const planTimeout = 20 * time.Second
 
 // capacityAPI says how full the origins are, and evens them out.
 type capacityAPI struct {

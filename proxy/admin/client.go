@@ -13,7 +13,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"srsx/lb"
 )
@@ -47,9 +46,8 @@ type CallError struct {
 func (e *CallError) Error() string { return e.Text }
 
 const (
-	callTimeout = 30 * time.Second
-	maxError    = 1 << 20 // bytes: an error may list every origin
-	maxAnswer   = 1 << 30 // bytes: a million placements have some 200 MB
+	maxError  = 1 << 20 // bytes: an error may list every origin
+	maxAnswer = 1 << 30 // bytes: a million placements have some 200 MB
 )
 
 // Call sends a request and returns the response body. An io.Reader body is sent as it is, and any

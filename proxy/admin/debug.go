@@ -33,8 +33,6 @@ type debugAPI struct {
 	debugFiles func() map[string][]byte
 }
 
-const maxProfile = time.Minute
-
 // serve sends a .tar.gz of diagnostics without secrets. ?seconds is the length of the CPU profile.
 func (a *debugAPI) serve(w http.ResponseWriter, r *http.Request) {
 	seconds, err := jsonapi.IntParam(r, "seconds", 5)

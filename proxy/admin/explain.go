@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"time"
 
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
@@ -23,9 +22,6 @@ type explainAPI struct {
 	names    *originNames
 	views    *views
 }
-
-// leaderTimeout is how long a dry run waits for the leader before it uses the local state.
-const leaderTimeout = 2 * time.Second
 
 type candidateView struct {
 	lb.Candidate

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
-	"time"
 
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
@@ -14,12 +13,8 @@ import (
 	"srsx/proxy/ratelimit"
 )
 
-const (
-	// hooksPath may be followed by the register token.
-	hooksPath = "/api/v1/srs/hooks"
-	// identifyTimeout is short, because the publisher waits for the hook's answer.
-	identifyTimeout = 300 * time.Millisecond
-)
+// hooksPath may be followed by the register token.
+const hooksPath = "/api/v1/srs/hooks"
 
 // hooksAPI takes SRS's on_publish and on_unpublish.
 type hooksAPI struct {

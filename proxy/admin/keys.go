@@ -46,7 +46,6 @@ type ClientRules interface {
 const (
 	maxNote         = 256 // bytes
 	defaultKeyCount = 1000
-	previewTTL      = time.Hour
 )
 
 // keysAPI serves the stream keys, and the operator's own way past them.

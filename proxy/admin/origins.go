@@ -72,9 +72,6 @@ func (a *originsAPI) view(o lb.OriginStatus) originView {
 	return v
 }
 
-// syncTimeout allows for a leader on another continent.
-const syncTimeout = 500 * time.Millisecond
-
 // syncHeartbeats precedes a reply with last_seen and load. Without a leader, the reply has the last known.
 func (a *originsAPI) syncHeartbeats(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
@@ -155,9 +152,6 @@ func (a *originsAPI) remove(r *http.Request, id lb.OriginID) (object, error) {
 	err := a.balancer.Remove(r.Context(), id)
 	return nil, jsonapi.Wrap(err, "origin %q", r.PathValue("id"))
 }
-
-// checkTimeout bounds the calls to an origin.
-const checkTimeout = 2 * time.Second
 
 // check asks the origin itself, since the state may be a heartbeat or a poll behind.
 func (a *originsAPI) check(r *http.Request, id lb.OriginID) (object, error) {

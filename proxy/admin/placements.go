@@ -4,7 +4,6 @@ import (
 	"context"
 	"math"
 	"net/http"
-	"time"
 
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
@@ -99,9 +98,6 @@ func (a *placementsAPI) move(r *http.Request) (object, error) {
 	}
 	return nil, jsonapi.Wrap(err, "move %s", streamOf(r).Short())
 }
-
-// moveTimeout is how long a request waits for the next key frame. It is below the client's timeout.
-const moveTimeout = 12 * time.Second
 
 // moveTo moves the stream of the path, and warns unless it has arrived with all its clients.
 func (a *placementsAPI) moveTo(r *http.Request, to lb.OriginID) error {

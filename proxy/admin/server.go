@@ -23,9 +23,6 @@ import (
 	"srsx/proxy/transport/listen"
 )
 
-// pollInterval is the time between two looks at local state that sends no events.
-const pollInterval = 500 * time.Millisecond
-
 // Server serves the system API. It only connects the parts that do the work, and routes.go says which
 // part serves which path.
 type Server struct {

@@ -12,9 +12,8 @@ import (
 
 const (
 	// snapshotPath needs the role Write even for GET, because a snapshot contains secrets.
-	snapshotPath    = "/api/v1/snapshot"
-	snapshotType    = "application/octet-stream"
-	snapshotTimeout = 10 * time.Minute // allows for a slow link
+	snapshotPath = "/api/v1/snapshot"
+	snapshotType = "application/octet-stream"
 )
 
 // sharedState says how current this peer's copy of the state is, and transfers snapshots of it.

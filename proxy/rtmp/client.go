@@ -302,8 +302,6 @@ func (c *client) refuse(status *rtmpwire.Message) {
 	}
 }
 
-const lingerTimeout = 2 * time.Second
-
 // linger half-closes and drains a connection. Closing with unread bytes would reset it, and the
 // other end could lose the last messages.
 func linger(conn net.Conn, timeout time.Duration) {

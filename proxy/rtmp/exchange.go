@@ -30,9 +30,6 @@ func (e relayedRefusalError) Error() string { return "origin refused: " + string
 
 func (relayedRefusalError) Unwrap() error { return proxy.ErrRefused }
 
-// halfCloseTimeout lets an origin read the last messages before its connection closes.
-const halfCloseTimeout = 500 * time.Millisecond
-
 // exchange is a session after publish or play. A goroutine waits for the origin's answer, and then
 // the relay's event loops carry it (relay.go).
 type exchange struct {

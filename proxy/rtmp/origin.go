@@ -57,12 +57,7 @@ type handshakeError struct{ error }
 
 func (e handshakeError) Unwrap() error { return e.error }
 
-const (
-	maxOrigins = 3 // that a session tries
-
-	// handshakeTimeout is short for edges and running sessions, so that they fail over before viewers give up.
-	handshakeTimeout = 3 * time.Second
-)
+const maxOrigins = 3 // that a session tries
 
 // openUpstream connects and replays the client's commands. A failed handshake counts as an
 // unreachable origin.

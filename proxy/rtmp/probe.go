@@ -17,10 +17,7 @@ type probe struct {
 	stop    func()
 }
 
-const (
-	probeCommand  = "getStreamLength"
-	probeInterval = time.Second
-)
+const probeCommand = "getStreamLength"
 
 func startProbe(conn *rtmpwire.Conn) *probe {
 	stopped := make(chan struct{})

@@ -14,9 +14,6 @@ import (
 	"srsx/proxy/transport/rtmpwire"
 )
 
-// keepAliveInterval is well below the 5 s after which SRS drops a publisher that sends nothing.
-const keepAliveInterval = 2 * time.Second
-
 var errServerClosed = errors.New("the server closed the connection")
 
 // Publisher is this peer in the role of an encoder. It is not safe for concurrent use.

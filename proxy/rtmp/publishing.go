@@ -7,13 +7,7 @@ import (
 	"srsx/proxy/transport/rtmpwire"
 )
 
-const (
-	// analysisTime is how much media MediaMTX reads to find the tracks, before it serves players.
-	// Every origin but SRS gets that time.
-	analysisTime = 2 * time.Second
-
-	maxKept = 16 << 20 // bytes of the GOP that waits for an origin: 5 s at 25 Mbit/s
-)
+const maxKept = 16 << 20 // bytes of the GOP that waits for an origin: 5 s at 25 Mbit/s
 
 // publishing feeds an encoder's stream to each origin. A further copy starts with a key frame. An
 // origin that replaces a lost one starts at once, so that sound need not wait for the picture.

@@ -15,13 +15,7 @@ import (
 	"srsx/proxy/transport/rtmpwire"
 )
 
-const (
-	maxRedirects = 2 // that a session follows
-
-	// redirectWait bounds the time in which a proxy follows a redirect after NetStream.Play.Start. SRS
-	// asks on_play and its coworkers first. A later redirect reaches the player.
-	redirectWait = 2 * time.Second
-)
+const maxRedirects = 2 // that a session follows
 
 func isRedirect(err error) bool {
 	refused, _ := errors.AsType[refusedError](err)

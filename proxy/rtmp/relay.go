@@ -25,13 +25,9 @@ const (
 	congestion = 256 << 10 // its source pauses
 
 	// An origin that is behind another by minBacklog and for backlogTime, or by maxBacklog, is dropped.
-	minBacklog  = 8 << 20
-	maxBacklog  = 32 << 20
-	backlogTime = 10 * time.Second // lets a new connection on a long line catch up
+	minBacklog = 8 << 20
+	maxBacklog = 32 << 20
 )
-
-// firstMediaTimeout bounds the wait for the first frame, which then skips the relay's tick.
-const firstMediaTimeout = 50 * time.Millisecond
 
 // direction is what differs between a publisher and a player.
 type direction interface {

@@ -26,8 +26,6 @@ import (
 	"srsx/proxy/transport/rtmpwire"
 )
 
-const defaultStepTimeout = 10 * time.Second
-
 // Config of a [Server]. Zero values mean the defaults.
 type Config struct {
 	Opener  proxy.Opener    // finds origins; required

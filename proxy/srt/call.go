@@ -10,9 +10,6 @@ import (
 	"srsx/proxy/srt/wire"
 )
 
-// resendInterval is libsrt's handshake retransmission interval.
-const resendInterval = 250 * time.Millisecond
-
 // stepResult is the outcome of one handshake step.
 type stepResult struct {
 	cookie uint32 // from the induction response

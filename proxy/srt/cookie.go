@@ -10,9 +10,6 @@ import (
 	"srsx/proxy/srt/wire"
 )
 
-// A cookie is valid for one to two periods. A caller needs it for only one round trip.
-const cookiePeriod = 30 * time.Second
-
 // caller identifies a client's SRT socket.
 type caller struct {
 	addr netip.AddrPort

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"sync"
-	"time"
 
 	gosrt "github.com/datarhei/gosrt"
 
@@ -14,9 +13,6 @@ import (
 	"srsx/proxy/inet"
 	"srsx/proxy/panics"
 )
-
-// viewerIdleTimeout ends a viewer that sends nothing. It is the default of SRS's peer_idle_timeout.
-const viewerIdleTimeout = 10 * time.Second
 
 // localOrigin terminates SRT for an edge's viewers. Flows dial it like any other origin, so viewers
 // are admitted, counted and ended by the same code as all callers.

@@ -8,12 +8,6 @@ import (
 	"srsx/proxy/srt/wire"
 )
 
-// Each side sends a keepalive after a second without other packets, and libsrt gives up after 5 s.
-const (
-	keepaliveInterval = time.Second
-	maxOriginSilence  = 4 * time.Second // then a flow that can move looks for another origin
-)
-
 // expire checks all flows for silence. Counting ticks keeps the clock off the packet path.
 func (s *Server) expire(ctx context.Context) {
 	const minTicks = 10 // in the idle timeout

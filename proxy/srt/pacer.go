@@ -14,14 +14,11 @@ const (
 	payloadSize = 1316 // bytes: seven MPEG-TS packets
 
 	// At most burst packets leave in a sendTick, which is 270 Mbit/s. gosrt sends once in each.
-	burst    = 256
-	sendTick = 10 * time.Millisecond
+	burst = 256
 
 	// catchUpSpeed is how much faster than real time a backlog leaves. A line for SRT is planned with 25 %
 	// to spare (draft section 5.1.1).
 	catchUpSpeed = 1.25
-	// maxBatchTime bounds the time that one batch takes, so that the edge does not take the viewer for slow.
-	maxBatchTime = 4 * time.Second
 	// maxFrameGap is the longest step between timestamps, in ms, that is not a discontinuity.
 	maxFrameGap = 1000
 )

@@ -17,18 +17,7 @@ import (
 	"srsx/proxy/transport/datagram"
 )
 
-// libsrt's defaults.
-const (
-	ackInterval     = 10 * time.Millisecond
-	minNakInterval  = 20 * time.Millisecond
-	connectTimeout  = 3 * time.Second
-	peerIdleTimeout = 5 * time.Second
-	defaultMTU      = 1500 // bytes
-)
-
-// maxRepairTime is the latency that a pull announces, so the sender keeps a lost packet for that long. It
-// is shorter than the silence after which an edge replaces its pull.
-const maxRepairTime = 3 * time.Second
+const defaultMTU = 1500 // bytes, as in libsrt
 
 // repairTime returns how long a pull waits for a lost packet: a second for a short outage, and then six
 // attempts. At 3 % loss in each direction, all six fail for one packet in 800 million.

@@ -10,9 +10,6 @@ import (
 // The peer keeps no packets, so only their sender can repeat a lost one. This file keeps that possible
 // while a flow has several legs.
 
-// maxLatency caps what a caller's latency adds to a move, so that the move ends within its time limits.
-const maxLatency = 8 * time.Second
-
 // latency returns how long the flow's receiver waits for a lost packet. An origin serves a publisher's
 // media that much later. f.mu is held.
 func (f *flow) latency() time.Duration { return min(wire.Latency(f.reply), maxLatency) }

@@ -20,11 +20,7 @@ import (
 	"srsx/proxy/webrtc/sdp"
 )
 
-const (
-	resolveTimeout = 2 * time.Second
-	maxName        = 253 // bytes of a host name
-	resolvedTTL    = 10 * time.Second
-)
+const maxName = 253 // bytes of a host name
 
 var validHostname = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
 

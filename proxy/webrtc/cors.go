@@ -12,10 +12,7 @@ import (
 	"srsx/proxy/transport/cors"
 )
 
-const (
-	policyTimeout = time.Second
-	maxPolicyKey  = 1024 // bytes; an origin may repeat the site, and its answer is stored
-)
+const maxPolicyKey = 1024 // bytes; an origin may repeat the site, and its answer is stored
 
 // corsPolicy holds the headers that decide whether a site may read a response.
 type corsPolicy struct{ site, credentials string }

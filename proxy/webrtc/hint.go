@@ -20,9 +20,8 @@ import (
 const hintParameter = "srsx"
 
 const (
-	sessionTTL  = 7 * 24 * time.Hour // lifetime of routes and hints
-	macSize     = 16                 // bytes
-	hintHead    = 1 + 8 + 4 + 1      // flags, incarnation, expiry, length of the id
+	macSize     = 16            // bytes
+	hintHead    = 1 + 8 + 4 + 1 // flags, incarnation, expiry, length of the id
 	publishFlag = 1
 	ownICEFlag  = 2 // earlier releases ignore it
 	maxHint     = 2048

@@ -28,16 +28,7 @@ import (
 	"srsx/proxy/webrtc/sdp"
 )
 
-const (
-	// upstreamTimeout bounds upstream's silence. It allows for one lost keepalive.
-	upstreamTimeout   = 3 * time.Second
-	keepaliveInterval = time.Second
-	deleteWait        = 500 * time.Millisecond
-	// keyFrameInterval limits key frame requests, which cost the publisher and all viewers
-	// bandwidth.
-	keyFrameInterval = time.Second
-	maxPacket        = 1500 // Ethernet MTU
-)
+const maxPacket = 1500 // Ethernet MTU
 
 var (
 	errUpstreamSilent = errors.New("upstream is silent")

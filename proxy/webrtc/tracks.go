@@ -3,13 +3,11 @@ package webrtc
 import (
 	"errors"
 	"sync/atomic"
-	"time"
 
 	"srsx/proxy/webrtc/fanout"
 )
 
 const (
-	trackTick    = 500 * time.Millisecond
 	pauseTicks   = 4 // without media, after which the publisher may be a new one
 	settleTicks  = 2 // for all of its tracks to arrive
 	maxDoublings = 3 // of pauseTicks, for a publisher that only sends rarely

@@ -17,12 +17,7 @@ var (
 	errSelf         = errors.New("that is this peer itself")
 )
 
-const (
-	refusalTTL         = time.Minute // after this time Why no longer reports a refusal
-	refusalLogInterval = time.Minute // one line a minute for each refused peer
-	maxRefusals        = 64
-	namesakeTTL        = 12 * time.Second // longer than a round of joins with a silent seed
-)
+const maxRefusals = 64
 
 // refusal is the latest reason why a peer and this one could not join.
 type refusal struct {

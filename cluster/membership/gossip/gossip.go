@@ -36,12 +36,6 @@ const (
 	messagePayload
 )
 
-const (
-	defaultRejoin = 30 * time.Second
-	// broadcastTimeout bounds the wait for a broadcast to go out; gossip spreads it further.
-	broadcastTimeout = 2 * time.Second
-)
-
 // Config configures a [Gossip]. Zero values select the defaults.
 type Config struct {
 	Meta   Meta

@@ -17,21 +17,8 @@ import (
 )
 
 const (
-	joinPause  = time.Second // between two attempts of Join
-	firstPause = time.Second // first backoff while no peer is reachable
-	// While peers are joining, each exchanges state with a random peer. Otherwise a lost packet
-	// would go unnoticed for 30 s. The interval grows with the cluster to keep the total rate flat.
-	settleWindow = 10 * time.Second
-	settlePause  = 500 * time.Millisecond // for up to ten peers
-	settlePeers  = 10
-	// Retry recently failed peers quickly. An isolated peer is slow to declare the others failed,
-	// so it will not rejoin them by itself.
-	recentFailureWindow = 5 * time.Minute
-	recentFailurePause  = 2 * time.Second
-	movedPause          = 2 * time.Second // while others still list our old address
-	movedWindow         = time.Minute     // longer than the old address takes to time out
-	maxParallelJoins    = 16
-	lookupTimeout       = 5 * time.Second
+	settlePeers      = 10 // for each settlePause
+	maxParallelJoins = 16
 )
 
 // errNoAnswer means that a seed closed the connection, as memberlist does on a wrong label.
@@ -67,7 +54,7 @@ func (g *Gossip) Join(ctx context.Context, seeds ...string) error {
 // rejoinLoop runs until ctx ends. It is needed because memberlist forgets failed peers, so gossip
 // alone cannot heal a long partition or a restart of the whole cluster.
 func (g *Gossip) rejoinLoop(ctx context.Context) {
-	backoff := async.Backoff{Min: firstPause, Max: max(firstPause, g.cfg.Rejoin)}
+	backoff := async.Backoff{Min: joinPause, Max: max(joinPause, g.cfg.Rejoin)}
 	tried := sync.OnceFunc(func() { close(g.tried) })
 	for {
 		if err := g.rejoin(ctx); ctx.Err() == nil && !errors.As(err, new(refusedError)) {

@@ -14,12 +14,8 @@ import (
 	"srsx/cluster/internal/durable"
 )
 
-const (
-	// saveInterval batches changes, so that thirty peers starting cause one write.
-	saveInterval = time.Second
-	// savePeers more peers add another interval, because each write has all of them.
-	savePeers = 25
-)
+// savePeers more peers add another saveInterval, because each write has all of them.
+const savePeers = 25
 
 // ReadMembers reads a [Config.PeersFile]. A missing file has no members.
 func ReadMembers(file string) (members []Member, err error) {

@@ -14,12 +14,6 @@ import (
 	"srsx/cluster/internal/throttle"
 )
 
-// How long absent peers stay listed.
-const (
-	failedTTL = 72 * time.Hour // as long as a stopped peer stays a member
-	leftTTL   = time.Hour      // long enough to be read in `srsx members`
-)
-
 // roster is the member list, including peers that memberlist has already dropped. Its methods run
 // under memberlist's lock and must not call memberlist.
 type roster struct {

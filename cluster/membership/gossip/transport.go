@@ -26,7 +26,6 @@ const (
 	maxStreamsPerHost = 64
 
 	receiveBuffer = 2 << 20 // bytes; the kernel may grant less
-	acceptPause   = 50 * time.Millisecond
 )
 
 // transport carries gossip over UDP and TCP on one port. Unlike memberlist's own, it drops foreign

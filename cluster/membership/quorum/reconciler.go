@@ -14,12 +14,6 @@ import (
 	"srsx/cluster/internal/throttle"
 )
 
-const (
-	reconcileInterval = time.Second
-	stepTimeout       = 5 * time.Second // for Raft to accept a step
-	noteInterval      = time.Hour
-)
-
 // Raft is the part of [*raft.Raft] that a Reconciler uses.
 type Raft interface {
 	GetConfiguration() raft.ConfigurationFuture

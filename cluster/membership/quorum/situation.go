@@ -42,12 +42,8 @@ type Situation struct {
 }
 
 const (
-	stabilization = 2 * time.Second  // a replica must be healthy this long before it votes
-	replaceAfter  = time.Minute      // an absent voter loses its vote; longer than a restart
-	urgentAfter   = 10 * time.Second // the same, if that lets the cluster survive a further failure
-	removeAfter   = 72 * time.Hour   // an absent server is removed
-	minVoters     = 2                // the removal of absent servers never leaves fewer
-	usualVoters   = 3                // the fewest that survive a failure
+	minVoters   = 2 // the removal of absent servers never leaves fewer
+	usualVoters = 3 // the fewest that survive a failure
 )
 
 // maxVoters returns the limit on voters for a number of eligible peers.

@@ -6,12 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-const (
-	// maxTrailing is how many entries a healthy server may lag.
-	maxTrailing = 1000
-	// maxGap caps the absence counted between observations, in case the leader was paused.
-	maxGap = 10 * time.Second
-)
+// maxTrailing is how many entries a healthy server may lag.
+const maxTrailing = 1000
 
 // Contact is a server's reply to the leader's poll.
 type Contact struct {

@@ -8,15 +8,7 @@ import (
 	"srsx/cluster/internal/async"
 )
 
-const (
-	// certificateCheckInterval gives an operator prompt feedback on replaced files.
-	certificateCheckInterval = 10 * time.Second
-	// Warn daily in a certificate's last month, or the last third of a shorter lifetime. Open
-	// connections outlive it, so expiry would otherwise show only at the next reconnect.
-	renewalNotice = 30 * 24 * time.Hour
-	renewalShare  = 3
-	renewalRepeat = 24 * time.Hour
-)
+const renewalShare = 3 // see renewalNotice
 
 // certMonitor logs changes, faults and the coming expiry of this peer's certificate.
 type certMonitor struct {

@@ -17,13 +17,6 @@ import (
 // resets looks the same, so confirm it with a majority before acting (see [Port.Probe]).
 var ErrProcessDied = errors.New("process of the peer has ended")
 
-const (
-	// confirmTimeout allows for a dying process, whose listener may be closed last.
-	confirmTimeout  = time.Second
-	minRewatchPause = 50 * time.Millisecond
-	maxRewatchPause = 5 * time.Second
-)
-
 // serveLiveness holds an idle connection until it closes.
 func serveLiveness(ctx context.Context, c *Conn) {
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()

@@ -185,9 +185,6 @@ func (p *Port) SetClusterID(id string) error {
 	return nil
 }
 
-// callerTTL is longer than the pause between a leader's or candidate's calls to a missing member.
-const callerTTL = 10 * time.Second
-
 // Caller returns the name and cluster of a member that recently dialed this address and expected
 // another node. This peer has then taken the address of a member. The claim is not authenticated.
 func (p *Port) Caller() (name, cluster string, ok bool) {
@@ -216,9 +213,6 @@ func (p *Port) serves(kind Kind) bool {
 	defer p.mu.Unlock()
 	return p.services[kind] != nil
 }
-
-// maxAcceptPause caps the backoff after a temporary error such as EMFILE.
-const maxAcceptPause = time.Second
 
 // Serve accepts connections until ctx ends or Close is called; then it closes
 // them all, waits for their services and returns nil.

@@ -17,16 +17,7 @@ import (
 	"srsx/proxy/panics"
 )
 
-const (
-	tick     = 500 * time.Millisecond
-	interval = 2 * time.Second // between two polls of an origin
-	// settleTime lets the state catch up with a publisher that has just come or gone through a peer.
-	settleTime = 200 * time.Millisecond
-	// noListInterval applies to an origin that answers without a list of streams.
-	noListInterval = 20 * time.Second
-	writeTimeout   = 5 * time.Second
-	spareStarts    = 16 // polls in one tick beyond an even share
-)
+const spareStarts = 16 // polls in one tick beyond an even share
 
 // Config configures a [Finder]. All fields but Profile and Transport are required.
 type Config struct {

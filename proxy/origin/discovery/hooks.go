@@ -4,17 +4,12 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"srsx/lb"
 	"srsx/lb/jobs"
 )
 
-const (
-	maxPending = 16384 // hooks that are not applied yet
-	// hookDelay batches hooks, and lets SRS start the stream: it calls on_publish before that.
-	hookDelay = 20 * time.Millisecond
-)
+const maxPending = 16384 // hooks that are not applied yet
 
 // Callback is the body of one of SRS's HTTP hooks.
 type Callback struct {

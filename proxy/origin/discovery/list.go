@@ -6,16 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"srsx/lb"
 	"srsx/proxy/origin/kind"
 )
 
-const (
-	listTimeout = 2 * time.Second
-	maxDecoding = 16 // lists at once
-)
+const maxDecoding = 16 // lists at once
 
 // HasNoList reports whether an error of [Finder.List] will last until a configuration changes.
 func HasNoList(err error) bool {

@@ -4,17 +4,12 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
 )
 
 // A player has at most two upstreams: the current one, and the next one in a planned move or after a silence.
-
-// MeetingWait bounds the wait for a player's current upstream to reach the frame at which the next
-// one starts. Protocols pass it to [Ready].
-const MeetingWait = 3 * time.Second
 
 // current is nil while the router looks for an origin.
 func (m *Machine) current() *upstream {

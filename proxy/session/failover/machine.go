@@ -21,12 +21,6 @@ import (
 	"srsx/lb/jobs"
 )
 
-// The time before an origin is asked again doubles from minBackoff to maxBackoff.
-const (
-	minBackoff = 100 * time.Millisecond
-	maxBackoff = 500 * time.Millisecond
-)
-
 // Config describes a session.
 type Config struct {
 	// Publish makes the targets outputs. Otherwise they are ranked inputs.

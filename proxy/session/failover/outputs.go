@@ -8,24 +8,6 @@ import (
 	"srsx/proxy"
 )
 
-// KeyFrameWait bounds the wait for a publisher's key frame: some encoders mark only their first.
-const KeyFrameWait = 11 * time.Second
-
-const (
-	// overlapMargin is the time that players get to connect to the next origin before a key frame,
-	// and again to receive that frame from both origins.
-	overlapMargin = time.Second
-	// maxOverlap ends the overlap of a stream without key frames.
-	maxOverlap = KeyFrameWait + overlapMargin
-	// maxRampUp caps the estimate for an origin that is slow to answer, and not far away.
-	maxRampUp = 4 * time.Second
-	// refusalWait is how long an origin may take to refuse a publisher that it has accepted. Older
-	// versions of SRS accept before they ask their hook.
-	refusalWait = 3 * time.Second
-	// rejoinDelay gives the placement time to drop an origin that a publisher could not feed.
-	rejoinDelay = time.Second
-)
-
 // reviewOutputs makes the publisher's upstreams match its targets.
 func (m *Machine) reviewOutputs(targets proxy.Targets) {
 	for _, u := range slices.Clone(m.upstreams) {

@@ -10,18 +10,6 @@ import (
 // a proxy its client would only wait. So a session's last working upstream becomes its fallback, and
 // stays connected until another origin has accepted the session.
 
-const (
-	// stallRetry is the time between two searches for an origin, while there is a fallback.
-	stallRetry = time.Second
-	// probationTime is how long a fallback has to pass media once its origin is healthy again.
-	probationTime = time.Second
-	// retransmitWait is the longest probation of a player. TCP doubles its timeout
-	// during an outage (RFC 6298 section 5.5), so media can stay away for as long again as the line did.
-	retransmitWait = 15 * time.Second
-	// stallMemory is how soon a second stall at a healthy origin must come to end a publisher.
-	stallMemory = time.Minute
-)
-
 // stall is why an upstream is the fallback, or is on probation after that.
 type stall struct {
 	cause  error

@@ -14,14 +14,8 @@ import (
 // stream's owner. The owner then asks all holders for their parts, because a few slow viewers at one peer
 // may be a small share of the whole audience.
 
-const (
-	// askAgain is the time between two questions about a stream whose trouble does not grow.
-	askAgain = 5 * time.Second
-	// othersLast is how long the answers of the other peers count.
-	othersLast = askAgain + 3*time.Second
-	// maxAsked bounds the streams of one question. The rest follow a second later.
-	maxAsked = 1000
-)
+// maxAsked bounds the streams of one question. The rest follow a second later.
+const maxAsked = 1000
 
 // concern is the state of a stream that has viewers in trouble at some peer.
 type concern struct {

@@ -7,10 +7,7 @@ import (
 	"time"
 )
 
-const (
-	historyStep   = 15 * time.Second
-	historyLength = 20 // steps
-)
+const historyLength = 20 // steps
 
 // verdicts lists all verdicts. A step of the history stores an index, and keeps the highest.
 //

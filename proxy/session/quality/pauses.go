@@ -2,19 +2,6 @@ package quality
 
 import "time"
 
-const (
-	// minPause is the shortest silence that counts. Some encoders send a second of media at once.
-	minPause = 1200 * time.Millisecond
-	// longPause is trouble by itself. Shorter pauses must repeat.
-	longPause = 2 * time.Second
-
-	// A silence that lasts has no timestamps yet that could explain it. Sound never rests, but a picture may.
-	soundPatience   = 3 * time.Second
-	picturePatience = 6 * time.Second
-	// startPatience is added until a stream has shown how often its pictures come.
-	startPatience = 10 * time.Second
-)
-
 // pause is a time without media that the timestamps do not explain.
 type pause struct {
 	length time.Duration

@@ -7,12 +7,8 @@ import (
 	"srsx/lb"
 )
 
-const (
-	// reconnectGap is the longest time between the ends of two connections of one series.
-	reconnectGap = time.Minute
-	// manyReconnects in one series are trouble. A single one may be a change of the encoder's settings.
-	manyReconnects = 2
-)
+// manyReconnects in one series are trouble. A single one may be a change of the encoder's settings.
+const manyReconnects = 2
 
 // reconnects follows the streams whose encoder has left lately, because each connection by itself may look
 // healthy. It holds up to maxEnded streams.

@@ -13,12 +13,6 @@ import (
 )
 
 const (
-	// A viewer is behind if its lag has grown by slipped since its best moment, or is farBehind. A player
-	// that keeps the media of its start in our queue only has a constant lag.
-	slipped   = time.Second
-	farBehind = 10 * time.Second
-	// startBurst is the time in which a new viewer gets the media since the last key frame.
-	startBurst = 300 * time.Millisecond
 	// viewerLoss is the share of lost datagrams that a viewer cannot hide.
 	viewerLoss = 0.1
 

@@ -3,14 +3,10 @@ package routing
 import (
 	"context"
 	"log/slog"
-	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
 )
-
-// maxStartWait is how long a viewer waits for a channel on demand, whose inputs may be far away.
-const maxStartWait = 10 * time.Second
 
 // Channels is what the router must know of the cluster's channels. All but Start must be fast.
 type Channels interface {

@@ -97,9 +97,6 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// channelGrace is the least grace of a channel, whose publisher is lost each time that it changes peers.
-const channelGrace = 10 * time.Second
-
 func (c *Config) isChannel(stream lb.Stream) bool { return c.IsChannel != nil && c.IsChannel(stream) }
 
 // graceOf returns how long a stream stays published after its publisher was lost.

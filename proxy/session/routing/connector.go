@@ -17,8 +17,6 @@ import (
 	"srsx/proxy/session/sessions"
 )
 
-const failoverPoll = 25 * time.Millisecond // reads only local state
-
 // dialTimeout leaves a client the time for a sweep and another origin, or for the balancer's verdict.
 // By default it is 1.5 s, which includes one retransmission of the SYN (RFC 6298 section 2.1).
 func (c *Config) dialTimeout() time.Duration {

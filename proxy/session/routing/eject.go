@@ -10,13 +10,6 @@ import (
 	"srsx/lb/jobs"
 )
 
-const (
-	probeTick    = 500 * time.Millisecond
-	probeTimeout = time.Second
-	minBackoff   = 500 * time.Millisecond // before the first probe, then doubling
-	maxBackoff   = 15 * time.Second
-)
-
 // ejections are the origins that this peer failed to reach. It places no new stream on them until
 // they are back. Placed streams stay. See ADR 0005.
 type ejections struct {

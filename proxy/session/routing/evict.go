@@ -15,8 +15,6 @@ import (
 	"srsx/proxy/session/sessions"
 )
 
-const evictionPoll = 200 * time.Millisecond // asks other peers; also lets the origin free the name
-
 // credentialsOf returns the digest of what a publisher shows the origin. It is the same for every
 // protocol, and for any order of the parameters.
 func credentialsOf(r proxy.Request) sessions.Credentials {

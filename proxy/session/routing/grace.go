@@ -14,11 +14,6 @@ import (
 	"srsx/proxy/session/sessions"
 )
 
-const (
-	publisherPoll = 50 * time.Millisecond // reads only local state
-	keyFrameWait  = 10 * time.Second      // x264's default interval at 25 frames a second
-)
-
 // graces holds the leases of lost publishers, one for each stream. The stream then stays published,
 // which tells the players at every peer that it has not ended.
 type graces struct {

@@ -16,18 +16,7 @@ import (
 // An origin may accept connections and send heartbeats, and still serve no client. Only real sessions show
 // that, so each peer observes its own. See ADR 0053.
 
-const (
-	outlierFailures = 3                // of sessions in a row
-	outlierTime     = 30 * time.Second // times the number of ejections in a row
-	maxOutlierTime  = 5 * time.Minute
-
-	// startAllowance is how long a session of a published stream may wait before its port is checked.
-	startAllowance = 2 * time.Second
-	// hlsAllowance is the same between two responses to an HLS viewer, each of which may need a connection.
-	hlsAllowance     = 15 * time.Second
-	portCheckTimeout = 2 * time.Second
-	portCheckPause   = 5 * time.Second
-)
+const outlierFailures = 3 // of sessions in a row
 
 // outliers are the origins at which this peer's sessions fail. They get no new stream from it while
 // there is another origin. The zero value is ready to use.

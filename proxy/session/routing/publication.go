@@ -7,10 +7,6 @@ import (
 	"srsx/lb/jobs"
 )
 
-// unpublishDelay is the most time between a clean unpublish in the shared state and the last media.
-// It includes one second for the sampling of media.
-const unpublishDelay = 1500 * time.Millisecond
-
 // publication is what a player has seen of its stream's placement. A player normally waits for media
 // while the placement is published. The publication tells when the player must wait longer.
 type publication struct {

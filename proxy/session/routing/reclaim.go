@@ -12,9 +12,6 @@ import (
 // when viewers fail over from an origin that the publisher never lost. The publisher then reclaims the
 // placement, which interrupts no media. If it cannot do so in time, it follows the placement instead.
 
-// reclaimTime is how long a stranded publisher keeps its working origin.
-const reclaimTime = 2 * time.Second
-
 // stranding is the placement that has stranded a publisher, and when the publisher first saw it.
 type stranding struct {
 	generation uint64

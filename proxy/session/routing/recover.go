@@ -14,9 +14,6 @@ import (
 	"srsx/proxy/session/sessions"
 )
 
-// recheckInterval is the time between checks of a failed origin that the balancer considers up.
-const recheckInterval = 200 * time.Millisecond
-
 // verdictTime is how long a running publisher waits for the balancer's probes, which take two seconds.
 func (c *Config) verdictTime() time.Duration { return min(c.PlaceTimeout/2, 2500*time.Millisecond) }
 

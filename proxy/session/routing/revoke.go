@@ -9,9 +9,6 @@ import (
 	"srsx/proxy/session/sessions"
 )
 
-// revokeInterval is the least time between two looks at all sessions, while keys are created in bulk.
-const revokeInterval = 100 * time.Millisecond
-
 // revokeJob ends the sessions whose grants no longer hold. It also looks regularly, because another
 // peer's tokens change unseen.
 func (r *Router) revokeJob() jobs.Job {

@@ -17,9 +17,6 @@ import (
 	"srsx/proxy/tracing"
 )
 
-// redialInterval is the time between dials of an origin that the balancer still considers up.
-const redialInterval = 500 * time.Millisecond
-
 var errStillUp = errors.New("origin not declared down")
 
 // session implements [proxy.Session].

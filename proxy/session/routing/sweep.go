@@ -13,11 +13,6 @@ import (
 // together, and their origins look idle, so new streams would try them one after the other. The first
 // timeout therefore starts a sweep, which dials all origins at once.
 
-const (
-	maxSweepTime = time.Second
-	sweepPause   = 2 * time.Second // after the end of one
-)
-
 // sweeps lets sessions share a sweep. The zero value is ready to use.
 type sweeps struct {
 	mu   sync.Mutex

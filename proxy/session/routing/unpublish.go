@@ -10,9 +10,6 @@ import (
 	"srsx/proxy/session/sessions"
 )
 
-// refusalTime bounds the session of a publisher that the origin refuses.
-const refusalTime = 15 * time.Second
-
 // notifyEnd tells the hooks that a session has ended. A refused publisher ends no stream, but SRS
 // refuses a second one only by closing its connection. The sign of that is an earlier publisher
 // that is still connected. The placement cannot tell: it lags when an encoder reconnects.

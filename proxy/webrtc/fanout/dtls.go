@@ -21,11 +21,7 @@ import (
 	"srsx/proxy/transport/datagram"
 )
 
-const (
-	handshakeTimeout = 15 * time.Second
-	flightInterval   = 250 * time.Millisecond
-	maxHandshake     = 32 // queued DTLS datagrams
-)
+const maxHandshake = 32 // queued DTLS datagrams
 
 var errFingerprint = errors.New("certificate does not match the offer's fingerprint")
 

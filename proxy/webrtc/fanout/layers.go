@@ -13,15 +13,11 @@ import (
 // else the largest that its network carries. It switches at a key frame.
 
 const (
-	maxLayers    = 8 // per source
-	layerTimeout = 2 * time.Second
+	maxLayers = 8 // per source
 
 	// A viewer steps down above highLoss, and may step up below lowLoss.
 	highLoss = 0.1
 	lowLoss  = 0.02
-	// The backoff is the loss-free time before stepping up. It doubles after each failed attempt.
-	minBackoff = 10 * time.Second
-	maxBackoff = 2 * time.Minute
 )
 
 // rateMeter measures a track. Only its atomic fields may be read concurrently.

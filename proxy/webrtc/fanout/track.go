@@ -12,26 +12,16 @@ import (
 const (
 	// A ring stores packets for retransmission and new viewers. It doubles until it holds repairTime, which is
 	// ten round trips of 300 ms. Its size must divide 2^16.
-	minRing    = 2048    // packets: 10 s at 2 Mbit/s
-	maxRing    = 1 << 14 // at most 25 MB
-	repairTime = 3 * time.Second
+	minRing = 2048    // packets: 10 s at 2 Mbit/s
+	maxRing = 1 << 14 // at most 25 MB
 	// maxCatchUp is the most packets that a new viewer starts behind. More would congest its line.
 	maxCatchUp = minRing
 
 	ringStart = 1 << 32 // first index; high enough that late packets cannot underflow
 
-	// batchDelay is how long packets wait for the rest of their frame, so that they leave in one
-	// send. This adds no latency: a player needs the whole frame.
-	batchDelay = 5 * time.Millisecond
-	maxBatch   = 64 // packets
-	// keyFrameTimeout is how long viewers wait for a key frame before they start without one.
-	keyFrameTimeout = 3 * time.Second
+	maxBatch = 64 // packets
 
 	headerSize = 12 // fixed RTP header
-
-	// maxLag bounds the age of a new viewer's first key frame, and a timestamp jump within a
-	// source.
-	maxLag = 10 * time.Second
 )
 
 // track stores recent packets under a 64-bit index that continues across sources.

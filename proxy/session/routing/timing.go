@@ -1,0 +1,58 @@
+package routing
+
+import "time"
+
+// Waiting for a publisher or a channel.
+const (
+	// maxStartWait is how long a viewer waits for a channel on demand, whose inputs may be far away.
+	maxStartWait = 10 * time.Second
+	// channelGrace is the least grace of a channel, whose publisher is lost each time that it changes peers.
+	channelGrace  = 10 * time.Second
+	publisherPoll = 50 * time.Millisecond  // reads only local state
+	keyFrameWait  = 10 * time.Second       // x264's default interval at 25 frames a second
+	evictionPoll  = 200 * time.Millisecond // asks other peers; also lets the origin free the name
+)
+
+// The end of a session.
+const (
+	// unpublishDelay is the most time between a clean unpublish in the shared state and the last media.
+	// It includes one second for the sampling of media.
+	unpublishDelay = 1500 * time.Millisecond
+	// refusalTime bounds the session of a publisher that the origin refuses.
+	refusalTime = 15 * time.Second
+	// revokeInterval is the least time between two looks at all sessions, while keys are created in bulk.
+	revokeInterval = 100 * time.Millisecond
+	maxSweepTime   = time.Second
+	sweepPause     = 2 * maxSweepTime // after the end of a sweep
+)
+
+// Sessions whose origin fails.
+const (
+	failoverPoll = 25 * time.Millisecond // reads only local state
+	// recheckInterval is the time between checks of a failed origin that the balancer considers up.
+	recheckInterval = 200 * time.Millisecond
+	// redialInterval is the time between dials of an origin that the balancer still considers up.
+	redialInterval = 500 * time.Millisecond
+	// reclaimTime is how long a stranded publisher keeps its working origin.
+	reclaimTime = 2 * time.Second
+)
+
+// Probes of an origin that this peer has ejected.
+const (
+	probeTick    = 500 * time.Millisecond
+	probeTimeout = time.Second
+	minBackoff   = probeTick // before the first probe, then doubling
+	maxBackoff   = 15 * time.Second
+)
+
+// Origins that accept connections, but do not serve.
+const (
+	outlierTime    = 30 * time.Second // times the number of ejections in a row
+	maxOutlierTime = 10 * outlierTime
+	// startAllowance is how long a session of a published stream may wait before its port is checked.
+	startAllowance = 2 * time.Second
+	// hlsAllowance is the same between two responses to an HLS viewer, each of which may need a connection.
+	hlsAllowance     = 15 * time.Second
+	portCheckTimeout = 2 * time.Second
+	portCheckPause   = 5 * time.Second
+)
