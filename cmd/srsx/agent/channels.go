@@ -14,6 +14,7 @@ import (
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
 	"srsx/lb/group"
+	"srsx/lb/jobs"
 	"srsx/lb/replicated"
 	"srsx/proxy"
 	"srsx/proxy/admin"
@@ -129,7 +130,7 @@ func (a *agent) clientSessions() []*sessions.Entry {
 func (a *agent) closeChannelsAfterClients(ctx context.Context) {
 	const poll = 100 * time.Millisecond
 	for ctx.Err() == nil && len(a.channels.Running()) > 0 && len(a.clientSessions()) > 0 {
-		sleep(ctx, poll)
+		jobs.Sleep(ctx, poll)
 	}
 	a.channels.Close()
 }

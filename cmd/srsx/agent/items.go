@@ -12,6 +12,7 @@ import (
 	"srsx/cmd/srsx/reconfig"
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/lb/replicated"
 	"srsx/lb/shared"
 	"srsx/proxy/admin/doctor"
@@ -97,17 +98,17 @@ func (a *agent) startConfigs(ctx context.Context, background func(task func() er
 
 // awaitState waits until this peer has the state that its group had at the start. It returns false if ctx ends first.
 func (a *agent) awaitState(ctx context.Context) bool {
-	const maxPause = 100 * time.Millisecond
+	backoff := jobs.Backoff{Min: time.Millisecond, Max: 100 * time.Millisecond}
 
 	// After a crash, Redis has the old lease for some seconds. The peer serves by then, and can read the log.
 	readingIsEnough := a.raft == nil && a.startedWithState
 
-	for pause := time.Millisecond; ctx.Err() == nil; pause = min(2*pause, maxPause) {
+	for ctx.Err() == nil {
 		mayRead := readingIsEnough || a.group.Decisive() == nil
 		if mayRead && a.group.Barrier(ctx) == nil {
 			return true
 		}
-		sleep(ctx, pause)
+		backoff.Wait(ctx)
 	}
 
 	return false

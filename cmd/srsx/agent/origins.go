@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/inet"
 	"srsx/proxy/origin/registration"
 )
@@ -32,16 +33,15 @@ func (a *agent) registerStatic(ctx context.Context) error {
 		return register()
 	}
 	a.tasks.Go(func() error {
-		for ctx.Err() == nil {
-			switch err := register(); {
-			case errors.Is(err, lb.ErrClosed):
-				return nil // the successor registers them
-			case !errors.Is(err, lb.ErrUndecided):
-				return err
-			}
-			sleep(ctx, 500*time.Millisecond)
+		err := jobs.Retry(ctx, jobs.Backoff{Min: 500 * time.Millisecond}, func() (bool, error) {
+			err := register()
+			return errors.Is(err, lb.ErrUndecided) && !errors.Is(err, lb.ErrClosed), err
+		})
+		if errors.Is(err, lb.ErrUndecided) || errors.Is(err, lb.ErrClosed) {
+			return nil // the peer stops, or its successor registers them
 		}
-		return nil
+
+		return err
 	})
 	return nil
 }

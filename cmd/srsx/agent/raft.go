@@ -147,7 +147,7 @@ func (a *agent) leave(ctx context.Context) error {
 	moving, cancel := context.WithTimeout(ctx, maxDelay)
 	defer cancel()
 	offerChannels := a.channels.Leave(moving)
-	sleep(ctx, time.Until(delayed))
+	jobs.Sleep(ctx, time.Until(delayed))
 	err := a.raft.Leave(ctx)
 	if err != nil {
 		undo()

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"srsx/lb/jobs"
 	"srsx/proxy"
 )
 
@@ -121,7 +122,7 @@ func (a *agent) shutdown(ctx, forced context.Context, how stopRequest) error {
 		a.resignLeadership(ctx)
 	}
 	a.channels.Leave(grace)
-	sleep(grace, time.Until(delayed))
+	jobs.Sleep(grace, time.Until(delayed))
 	a.router.Close()
 	a.board.Drain()
 	if a.webrtc != nil {
@@ -187,10 +188,4 @@ func (a *agent) wait(ctx, forced context.Context) (err error) {
 		return nil
 	}
 	return err
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, d)
-	defer cancel()
-	<-ctx.Done()
 }

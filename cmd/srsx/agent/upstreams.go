@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/edge"
 	"srsx/proxy/transport/roundtrip"
 )
@@ -33,9 +34,8 @@ func (u *upstreamPeers) list() []edge.Peer {
 func (u *upstreamPeers) measure(ctx context.Context) error {
 	var sampling sync.WaitGroup
 	defer sampling.Wait()
-	ticker := lb.NewAlignedTicker(time.Second)
-	defer ticker.Stop()
-	for {
+
+	track := func(ctx context.Context) {
 		var endpoints []string
 		for _, p := range u.alive() {
 			if endpoint := firstTCPEndpoint(p); endpoint != "" {
@@ -43,12 +43,11 @@ func (u *upstreamPeers) measure(ctx context.Context) error {
 			}
 		}
 		u.distances.Track(ctx, &sampling, endpoints)
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
 	}
+
+	jobs.Run(ctx, jobs.Job{Name: "upstreams.measure", Every: time.Second, AtStart: true, Do: jobs.Func(track)})
+
+	return nil
 }
 
 // firstTCPEndpoint prefers the HTTP ports, which log nothing for a connection without a request.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/streamkey"
@@ -40,15 +41,8 @@ func (k *vhostKeeper) update() {
 
 // followLocks updates the vhosts when locks change, until ctx ends.
 func (a *agent) followLocks(ctx context.Context) {
-	for ctx.Err() == nil {
-		changed := a.guard.Keys().LocksChanged()
-		a.listed.update()
-
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		}
-	}
+	update := func(context.Context) { a.listed.update() }
+	jobs.Run(ctx, jobs.Job{Name: "vhosts.update", AtStart: true, Watch: a.guard.Keys().LocksChanged, Do: jobs.Func(update)})
 }
 
 // noteVHosts records the vhosts for the locks of an earlier release, which has not done that.
@@ -58,13 +52,13 @@ func (a *agent) noteVHosts(ctx context.Context) {
 		changed := issuer.LocksChanged()
 		hasLocks := slices.Contains(issuer.LockedVHosts(), lb.DefaultVHost)
 		if hasLocks && issuer.NoteVHosts(ctx, a.accessView().Listed()) != nil {
-			sleep(ctx, time.Second)
+			jobs.Sleep(ctx, time.Second)
 			continue
 		}
 
 		select {
 		case <-changed:
-			sleep(ctx, time.Second) // a restore brings its vhosts after its locks
+			jobs.Sleep(ctx, time.Second) // a restore brings its vhosts after its locks
 		case <-ctx.Done():
 		}
 	}
