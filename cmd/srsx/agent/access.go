@@ -38,19 +38,7 @@ func (a *agent) evictElsewhere(ctx context.Context, stream lb.Stream, newcomer s
 	return a.admin.Peers().EvictSilent(ctx, stream, newcomer)
 }
 
-// guardsPublishing reports whether a publisher needs this peer's permission.
-func (a *agent) guardsPublishing() bool { return a.router.Guards(true) }
-
-// guardsPlaying reports whether a player needs this peer's permission.
-func (a *agent) guardsPlaying() bool { return a.router.Guards(false) }
-
-func (a *agent) guardsAny() bool { return a.guardsPublishing() || a.guardsPlaying() }
-
-// accessView returns what decides on clients now.
-func (a *agent) accessView() access.View {
-	c := a.current()
-	view := a.guard.View(c.Hooks.Config(), c.VHosts)
-	view.Channels = c.ChannelStreams()
-
-	return view
+func (a *agent) isPublished(s lb.Stream) bool {
+	placement, _, _ := a.balancer.Lookup(s)
+	return placement.Publishing
 }

@@ -1,15 +1,14 @@
 // Package agent runs a peer. It wires the other packages together, starts and stops them in order,
 // and handles the signals for reload and hot restart. Start reading at agent.run.
+//
+// Decisions that involve several parts are in its subpackages. Each is given the parts that it needs,
+// and none knows the agent.
 package agent
 
 import (
 	"context"
-	"errors"
 	"log/slog"
-	"maps"
-	"net"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +19,16 @@ import (
 
 	"srsx/cluster/itemfile"
 	"srsx/cluster/node"
+	"srsx/cmd/srsx/agent/admission"
+	"srsx/cmd/srsx/agent/channelmedia"
+	"srsx/cmd/srsx/agent/checkup"
+	"srsx/cmd/srsx/agent/dev"
+	"srsx/cmd/srsx/agent/host"
+	"srsx/cmd/srsx/agent/identity"
+	"srsx/cmd/srsx/agent/listeners"
+	"srsx/cmd/srsx/agent/origins"
+	"srsx/cmd/srsx/agent/site"
+	"srsx/cmd/srsx/agent/telemetry"
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
 	"srsx/cmd/srsx/handover"
@@ -44,7 +53,6 @@ import (
 	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/transport/certs"
-	"srsx/proxy/transport/datagram"
 	"srsx/proxy/transport/netloop"
 	"srsx/proxy/transport/tlsconn"
 	"srsx/proxy/webrtc"
@@ -58,20 +66,19 @@ type agent struct {
 	configs   *reconfig.Manager // knows what is in force now
 	log       *slog.Logger
 	level     slog.LevelVar
-	logTail   logTail
-	incidents *incidents
+	logTail   telemetry.LogTail
+	incidents *checkup.Incidents
 	traces    *otlp.Traces // nil without a collector
 	registry  *prometheus.Registry
 	jobs      jobs.Registry
 
-	dir     *node.DataDir
-	node    string
-	address string                      // host at which other peers reach this one
-	certs   *certs.Store                // nil without TLS
-	tls     *tlsconn.Server             // nil without TLS
-	acme    *certs.ACME                 // nil without -acme
-	tcp     map[string]net.Listener     // by flag
-	udp     map[string]*datagram.Socket // by flag
+	dir       *node.DataDir
+	node      string
+	address   string          // host at which other peers reach this one
+	certs     *certs.Store    // nil without TLS
+	tls       *tlsconn.Server // nil without TLS
+	acme      *certs.ACME     // nil without -acme
+	listeners *listeners.Set
 
 	store       *shared.Store
 	balancer    balancer
@@ -80,18 +87,23 @@ type agent struct {
 	backendOpen atomic.Bool // group may be read; listeners accept before that
 	peerAddrs   peerAddrs
 	router      *routing.Router
-	kinds       *originKinds
-	upstreams   *upstreamPeers // nil unless this is an edge in a cluster
+	kinds       *origins.Kinds
+	adviser     *advice.Adviser
+	static      *static.Keeper
+	origins     *origins.Static
+	upstreams   *edge.UpstreamPeers // nil unless this is an edge in a cluster
 	hooks       *hook.Hooks
 	guard       *access.Guard
+	policy      *admission.Policy
 
-	channels      *control.Controller
-	channelLimits atomic.Pointer[config.Config] // in force before its channels are
-	media         channel.Config
+	channels     *control.Controller
+	channelMedia *channelmedia.Media
+	media        channel.Config
 
 	vhosts       identify.VHosts
 	localKey     hls.HintKey // signs while there is no shared secret
 	admin        *admin.Server
+	site         *site.Site
 	board        edge.Monitor
 	http         *httpstream.Server // nil if off
 	webrtc       *webrtc.Server     // nil if off
@@ -112,26 +124,22 @@ type agent struct {
 	inherited   handover.State
 	successors  chan *handover.Successor // receives the successor when it is ready
 	restarting  atomic.Bool
-
-	listed vhostKeeper
-
-	static   *static.Keeper
-	staticMu sync.Mutex        // keeps the lists that static gets in order
-	builtIn  []lb.Registration // the origin of -dev; guarded by staticMu
 }
 
 func newAgent(p command.Process, source config.Source, c *config.Config) *agent {
 	a := &agent{
-		process: p, source: source, config: c, registry: newRegistry(p.Version),
-		tcp: make(map[string]net.Listener), udp: make(map[string]*datagram.Socket),
+		process: p, source: source, config: c, registry: telemetry.NewRegistry(p.Version),
 		adminDone: make(chan struct{}),
 		ports:     handover.Inherit(c.Inherited), successors: make(chan *handover.Successor, 1),
 	}
+
 	a.level.Set(c.LogLevel)
-	a.incidents = newIncidents()
-	a.log = slog.New(slog.NewMultiHandler(newLogger(p, &a.logTail, &a.level).Handler(), incidentHandler{incidents: a.incidents}))
+	a.incidents = checkup.NewIncidents()
+	a.log = slog.New(slog.NewMultiHandler(telemetry.NewLogger(p, &a.logTail, &a.level).Handler(), a.incidents.Handler()))
 	panics.SetLog(a.log)
+
 	a.openRegistration.Store(c.Access().RegistrationIsOpen())
+
 	return a
 }
 
@@ -139,27 +147,35 @@ func newAgent(p command.Process, source config.Source, c *config.Config) *agent 
 func (a *agent) run(ctx context.Context) (err error) {
 	ctx, cancel := context.WithCancel(jobs.WithRegistry(ctx, &a.jobs))
 	defer cancel()
+
 	a.warnIgnored(ctx, a.config)
 	err = a.openDataDir()
 	if err != nil {
 		return err
 	}
 	defer a.dir.Close() //nolint:errcheck // the lock is released on exit anyway
+
 	err = a.loadIdentity(ctx)
 	if err != nil {
 		return err
 	}
+
 	// Ports come before the backend, so that a port in use fails the start without side effects.
-	defer a.closeUDP()
-	defer a.closeListeners()
-	err = a.listen(ctx)
+	a.listeners = listeners.New(listeners.Config{
+		Settings: a.config, Address: a.address, Ports: a.ports, TLS: a.tls, Exempt: a.isProxyOrPeer, Metrics: a.registry, Log: a.log,
+	})
+	defer a.listeners.CloseUDP()
+	defer a.listeners.CloseExceptSRT()
+
+	err = a.listeners.Open(ctx)
 	if err != nil {
 		return err
 	}
-	a.limitMemory(ctx)
+
+	host.LimitMemory(ctx, a.process.Env, a.log)
 	runtime.GOMAXPROCS(netloop.Processors())
 
-	disk := itemfile.NewDisk(a.dir.Path(itemsFile))
+	disk := itemfile.NewDisk(a.dir.Path(identity.ItemsFile))
 	defer disk.Close()
 	err = disk.Preload() // while a predecessor still serves
 	if err != nil {
@@ -170,29 +186,34 @@ func (a *agent) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	err = a.openStore(ctx, disk)
 	if err != nil {
 		return err
 	}
 
-	a.kinds = newOriginKinds(a.config, func() []lb.OriginStatus { return a.balancer.Origins() }) // for the backend's probes
+	a.kinds = origins.NewKinds(a.config, func() []lb.OriginStatus { return a.balancer.Origins() }) // for the backend's probes
 	err = a.openBackend(ctx)
 	if err != nil {
 		return err
 	}
 	defer a.closeBackend(ctx) // after the sessions, which release their placements to it
+
 	a.startedWithState = a.hasState()
 	a.configs = a.newConfigs()
 	a.backendOpen.Store(true)
+
 	a.traces, err = otlp.Open(ctx, a.process.Version, a.config.OTelEnv)
 	if err != nil {
 		return err
 	}
+
 	var tracer trace.Tracer // a nil interface when tracing is off
 	if a.traces != nil {
 		defer a.flushTraces(ctx, a.traces)
 		tracer = a.traces
 	}
+
 	a.openRouter(tracer) //nolint:contextcheck // a mirror lives as long as its session
 	return a.serve(ctx)
 }
@@ -203,15 +224,20 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	a.hooks.IsPublished = a.isPublished
 	a.hooks.Configure(c.Hooks.Config())
 	a.guard = a.newGuard()
-	a.kinds.adviser = advice.New(a.kinds, a.balancer)
+
+	a.adviser = advice.New(a.kinds, a.balancer)
 	a.static = a.newKeeper()
+	a.origins = &origins.Static{Keeper: a.static, Configs: a.configs}
+
 	a.vhosts, _ = identify.NewVHosts(c.VHosts...) // validated
 	a.vhosts = a.vhosts.WithDialects(a.kinds)
-	a.listed = vhostKeeper{vhosts: a.vhosts, view: access.View{Keys: a.guard.Keys()}}
-	a.listed.configure(c.VHosts)
+	a.policy = admission.NewPolicy(a.guard, a.hooks, a.vhosts, a.configs)
+
+	a.channels = a.newChannels()
+	a.channelMedia = &channelmedia.Media{Channels: a.channels, Balancer: a.balancer, Kinds: a.kinds, UpstreamQuery: c.UpstreamQuery, Log: a.log}
+
 	limits := c.Limits.Clients()
 	limits.Exempt = a.isProxyOrPeer
-	a.channels = a.newChannels()
 	a.router = routing.New(a.balancer, routing.Config{
 		Log: a.log, Metrics: a.registry, PlaceTimeout: c.PlaceTimeout, Limits: limits, Admission: a.hooks, Hold: a.configs,
 		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe},
@@ -220,6 +246,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 		Channels: a.channels, IsChannel: a.channels.IsChannel,
 		EvictElsewhere: a.evictElsewhere, BeforeRequest: srs.NewNamer(a.kinds).BeforeRequest, ConfirmAddress: a.static.Confirm,
 	})
+
 	if a.predecessor != nil {
 		a.predecessor.Mirror(a.router, a.inherited.Sessions)
 	}
@@ -232,7 +259,7 @@ func (a *agent) serve(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	a.tasks, ctx = errgroup.WithContext(ctx)
-	defer context.AfterFunc(ctx, a.closeListeners)()
+	defer context.AfterFunc(ctx, a.listeners.CloseExceptSRT)()
 
 	exclusive, stop := context.WithCancel(ctx)
 	defer stop()
@@ -242,38 +269,48 @@ func (a *agent) serve(ctx context.Context) error {
 		a.goCounted(&running, func() error { return a.group.serve(exclusive) })
 		a.goCounted(&running, func() error { a.group.runBalancer(exclusive); return nil })
 	}
+
+	a.site = a.newSite()
 	a.admin = a.newAdmin()
 	a.configureChannels(a.config)
 	defer a.channels.Close()
+
 	if err := a.startConfigs(exclusive, func(task func() error) { a.goCounted(&running, task) }); err != nil {
 		return err
 	}
+
 	if err := a.registerStatic(ctx); err != nil {
 		return err
 	}
+
 	a.tasks.Go(func() error { return a.router.Run(ctx) })
 	a.tasks.Go(func() error { return a.kinds.Run(ctx) })
 	a.tasks.Go(func() error { return a.admin.Run(ctx) })
 	a.tasks.Go(func() error { return a.hooks.Run(ctx) })
 	a.tasks.Go(func() error { return a.guard.Run(ctx, a.router.Sessions) })
-	a.goCounted(&running, func() error { a.followLocks(exclusive); return nil })
-	a.goCounted(&running, func() error { a.noteVHosts(exclusive); return nil })
+
+	a.goCounted(&running, func() error { a.policy.FollowLocks(exclusive); return nil })
+	a.goCounted(&running, func() error { a.policy.NoteVHosts(exclusive, a.store); return nil })
 	a.goCounted(&running, func() error { return a.measure(exclusive) })
 	if a.pullsViaPeers() {
-		a.upstreams = newUpstreamPeers(a.raft.upstreams)
-		a.goCounted(&running, func() error { return a.upstreams.measure(exclusive) })
+		a.upstreams = edge.NewUpstreamPeers(a.raft.upstreams)
+		a.goCounted(&running, func() error { return a.upstreams.Measure(exclusive) })
 	}
+
 	if err := a.startServing(ctx); err != nil {
 		return err
 	}
+
 	a.goCounted(&running, func() error { return a.static.Run(exclusive) })
 	a.goCounted(&running, func() error { a.runChannels(exclusive); return nil })
 	a.goCounted(&running, func() error { a.admin.Discover(exclusive); return nil })
 	if a.acme != nil { // after the servers, which answer its challenges
 		a.goCounted(&running, func() error { return a.acme.Run(exclusive) })
 	}
+
 	a.announce(ctx)
 	a.tasks.Go(func() error { return a.handleSignals(ctx, forced, force) })
+
 	return a.wait(ctx, forced)
 }
 
@@ -288,37 +325,18 @@ func (a *agent) goCounted(wg *sync.WaitGroup, task func() error) {
 
 // announce logs the listeners and the warnings, and reports that the peer is ready.
 func (a *agent) announce(ctx context.Context) {
-	for _, flag := range slices.Sorted(maps.Keys(a.tcp)) {
-		a.log.InfoContext(ctx, "listening", "for", flag, "addr", a.tcp[flag].Addr().String())
-	}
-	if s := a.udp["srt"]; s != nil {
-		a.log.InfoContext(ctx, "listening", "for", "srt", "addr", s.Addr().String())
-	}
-	a.warnSmallBuffers(ctx)
+	a.listeners.Announce(ctx)
 	for _, warning := range a.securityWarnings() {
 		a.log.WarnContext(ctx, "INSECURE", "why", warning.What)
 	}
+
 	if a.config.Dev && !a.process.JSON {
-		a.printDevHelp(a.process.Stdout)
+		dev.PrintHelp(a.process.Stdout, a.process.Args[0], a.config, a.listeners)
 	}
+
 	// This line comes last, because scripts wait for it before they read the others.
 	a.log.InfoContext(ctx, "ready", "node", a.node, "version", a.process.Version)
 	if a.predecessor == nil { // otherwise the predecessor notifies systemd
-		a.notifySystemd(ctx, "READY=1")
-	}
-}
-
-// notifySystemd implements sd_notify(3).
-func (a *agent) notifySystemd(ctx context.Context, state string) {
-	if a.config.NotifySocket == "" {
-		return
-	}
-	conn, err := (&net.Dialer{}).DialContext(ctx, "unixgram", a.config.NotifySocket)
-	if err == nil {
-		_, err = conn.Write([]byte(state))
-		err = errors.Join(err, conn.Close())
-	}
-	if err != nil {
-		a.log.WarnContext(ctx, "systemd not notified", "err", err)
+		host.NotifySystemd(ctx, a.config.NotifySocket, "READY=1", a.log)
 	}
 }

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"net"
 	"net/http"
 	"net/http/pprof"
@@ -10,25 +9,37 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"srsx/lb"
+	"srsx/cmd/srsx/agent/admission"
+	"srsx/cmd/srsx/agent/checkup"
+	"srsx/cmd/srsx/agent/origins"
+	"srsx/cmd/srsx/agent/site"
 	"srsx/proxy/admin"
-	"srsx/proxy/origin/health"
+	"srsx/proxy/admin/doctor"
+	"srsx/proxy/http/httpstream"
 	"srsx/proxy/session/access"
 	"srsx/proxy/transport/listen"
+	"srsx/proxy/web/address"
 )
 
 func (a *agent) newAdmin() *admin.Server {
-	a.registry.MustRegister(admin.NewCollector(a.balancer), admin.NewPoolCollector(a.balancer), &a.board, prometheus.CollectorFunc(a.collectExpiry))
+	checker := a.newChecker()
+	rules := admission.Explainer{
+		Guard: a.guard, Policy: a.policy, Router: a.router, VHosts: a.vhosts, Placements: a.balancer, SRT: a.srtDefaults(),
+		HTTP: func() *httpstream.Server { return a.http },
+	}
+	console := a.site.Console(func() *admin.Server { return a.admin })
+	a.registry.MustRegister(admin.NewCollector(a.balancer), admin.NewPoolCollector(a.balancer), &a.board, prometheus.CollectorFunc(checker.CollectExpiry))
+
 	cfg := admin.Config{
-		Node: a.node, Version: a.process.Version, Log: a.log, Gatherer: a.registry, Console: a.consoleHandler(),
-		Balancer: a.balancer, Sessions: a.router, Members: a.members, Pulls: a.pulls, Diagnose: a.runDoctor, DebugFiles: a.debugFiles,
+		Node: a.node, Version: a.process.Version, Log: a.log, Gatherer: a.registry, Console: console,
+		Balancer: a.balancer, Sessions: a.router, Members: a.members, Pulls: a.site.Pulls, Diagnose: checker.Diagnose, DebugFiles: a.debugFiles,
 		Access: a.config.Access(a.config.Advertise, a.node), Origins: a.originRules(),
-		URL: a.systemURL(), Limits: a.config.Limits.State(), OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,
-		Role: a.config.Role, Sign: a.sign, Redact: a.guard.Redact, Probe: probeOrigin, Kinds: a.kinds,
-		Identify: a.kinds.Identify, Adviser: a.kinds.adviser, OwnFindings: a.ownFindings, OriginWait: a.router.OriginWait,
-		SiteAt: a.siteAt, ClientRules: clientRules{a.guard, a}, DroppedDatagrams: a.droppedDatagrams,
+		URL: a.listeners.SystemURL(), Limits: a.config.Limits.State(), OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,
+		Role: a.config.Role, Sign: a.site.Sign, Redact: a.guard.Redact, Probe: origins.CheckPorts, Kinds: a.kinds,
+		Identify: a.kinds.Identify, Adviser: a.adviser, OwnFindings: checker.OwnFindings, OriginWait: a.router.OriginWait,
+		SiteAt: a.site.At, ClientRules: rules, DroppedDatagrams: a.listeners.DroppedDatagrams,
 		StreamOf: a.vhosts.StreamOf,
-		Store:    a.store, Configuration: a.configs, Channels: a.channels, Backups: a.backups(), Joined: a.ready,
+		Store:    a.store, Configuration: a.configs, Channels: a.channels, Backups: a.newBackups(), Joined: a.ready,
 		Leader: func() string { return a.node },
 		States: func() map[string]string { return map[string]string{} },
 	}
@@ -46,6 +57,13 @@ func (a *agent) newAdmin() *admin.Server {
 	a.registry.MustRegister(prometheus.CollectorFunc(server.Monitor().Collect))
 	server.Monitor().SelectSeries(access.MatchAny(a.config.HealthSeries))
 	return server
+}
+
+func (a *agent) newSite() *site.Site {
+	return &site.Site{
+		Settings: a.config, Listeners: a.listeners, Certs: a.certs, VHosts: a.vhosts, Guard: a.guard, Balancer: a.balancer, Edges: &a.board,
+		Book: address.Book{Balancer: a.balancer, ProfileOf: a.kinds.Of, Edge: a.config.Role != "proxy"},
+	}
 }
 
 func (a *agent) startAPIs(ctx context.Context) {
@@ -76,11 +94,26 @@ func (a *agent) serveHTTP(ctx context.Context, flag string, handler http.Handler
 	a.serveTCP(ctx, flag, func(ctx context.Context, ln net.Listener) error { return listen.ServeHTTP(ctx, ln, server) })
 }
 
-// probeOrigin passes an origin that has no port to probe.
-func probeOrigin(ctx context.Context, o lb.Origin) error {
-	err := health.Checker{}.Check(ctx, o)
-	if !errors.Is(err, lb.ErrNothingToProbe) {
-		return err
+func (a *agent) newChecker() *checkup.Checker {
+	checker := &checkup.Checker{
+		Node: a.node, Settings: a.config, Configs: a.configs, Listeners: a.listeners, Store: a.store, Hooks: a.hooks, Static: a.static,
+		Incidents: a.incidents, Members: a.members, Security: a.securityWarnings, Traces: a.traces, Certs: a.certs, ACME: a.acme,
 	}
-	return nil
+
+	switch g := a.group.(type) {
+	case *raftGroup:
+		checker.Backend = checkup.Backend{Findings: g.migrationFindings, Certificates: g.Certificates}
+	case *redisGroup:
+		checker.Backend = checkup.Backend{Findings: g.findings, RedisDenial: g.Denial}
+	}
+
+	return checker
+}
+
+// securityWarnings works as soon as the listeners are open, because the backend reports it to other peers.
+func (a *agent) securityWarnings() []doctor.Finding {
+	return checkup.Exposure{
+		Settings: a.config, SystemAPI: a.listeners.TCP("system-api"),
+		OpenRegistration: a.openRegistration.Load(), PlainCluster: a.raft != nil && !a.raft.Encrypted(),
+	}.Warnings()
 }

@@ -101,7 +101,7 @@ func (a *agent) openLocal(ctx context.Context) error {
 	c := a.config
 	cfg := local.Config{
 		Peer: a.node, Policy: c.Policy(), TTL: c.OriginTTL, Limits: c.Limits.State(), Log: a.log,
-		Probe: a.kinds.probe, Store: a.store,
+		Probe: a.kinds.Probe, Store: a.store,
 	}
 	if len(a.inherited.Snapshot) > 0 {
 		var err error
@@ -122,7 +122,7 @@ func (a *agent) newReplicated(epoch uint64, calls *group.Group) *replicated.Bala
 	return replicated.New(replicated.Config{
 		Holder: fsm.Holder{Peer: a.dir.NodeID(), Epoch: a.inherited.Epoch},
 		Policy: a.config.Policy(), Limits: a.config.Limits.State(), TTL: a.config.OriginTTL, Log: a.log,
-		Probe: a.kinds.probe, Store: a.store, Group: calls,
+		Probe: a.kinds.Probe, Store: a.store, Group: calls,
 	})
 }
 

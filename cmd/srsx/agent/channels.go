@@ -4,13 +4,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"net"
-	"net/netip"
-	"os"
 	"slices"
-	"syscall"
 	"time"
 
+	"srsx/cmd/srsx/agent/dev"
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
 	"srsx/lb/group"
@@ -21,9 +18,7 @@ import (
 	"srsx/proxy/channel"
 	"srsx/proxy/channel/assign"
 	"srsx/proxy/channel/control"
-	"srsx/proxy/rtmp"
 	"srsx/proxy/session/sessions"
-	"srsx/proxy/transport/listen"
 )
 
 func (a *agent) newChannels() *control.Controller {
@@ -46,9 +41,9 @@ func (a *agent) newChannels() *control.Controller {
 
 // configureChannels puts the channels of a configuration in force, after their limits.
 func (a *agent) configureChannels(next *config.Config) {
-	a.channelLimits.Store(next)
-	if a.hasDevChannel(next) {
-		a.channels.Configure([]control.Definition{devChannel()})
+	a.channelMedia.SetLimits(next)
+	if dev.HasChannel(a.config, next) {
+		a.channels.Configure([]control.Definition{dev.Channel()})
 		return
 	}
 	a.channels.Configure(next.Definitions())
@@ -60,50 +55,6 @@ func (a *agent) runChannels(ctx context.Context) {
 		return
 	}
 	a.channels.Run(ctx, func(ctx context.Context, spec channel.Spec) control.Runner { return channel.Start(ctx, a.media, spec) })
-}
-
-// unlimitedKey marks the context of a connection to an address that the peer's own file names.
-type unlimitedKey struct{}
-
-// newChannelMedia connects the channels to the protocols, within the limits of the configuration.
-func (a *agent) newChannelMedia(rtmpConfig rtmp.Config) channel.Config {
-	dialer := &net.Dialer{KeepAliveConfig: listen.KeepAlive(), ControlContext: a.checkChannelDial}
-	open := func(path string) (*os.File, error) { return a.channelLimits.Load().OpenChannelFile(path) }
-	media := a.channelMedia(rtmpConfig, dialer.DialContext, open)
-	media.OnSwitch = a.channels.Switched
-	media.RunsOnlyHere = a.channels.RunsOnlyHere
-	media.Publish = a.channels.Fence(media.Publish, a.originWorks)
-	marked := func(ctx context.Context, address channel.Address) context.Context {
-		return context.WithValue(ctx, unlimitedKey{}, a.channelLimits.Load().IsOwnAddress(address))
-	}
-	fetch := media.Fetch
-	media.Fetch = func(ctx context.Context, address channel.Address) (channel.Source, error) {
-		return fetch(marked(ctx, address), address)
-	}
-	push := media.Push
-	media.Push = func(ctx context.Context, address channel.Address) (channel.Sink, error) {
-		return push(marked(ctx, address), address)
-	}
-	return media
-}
-
-// checkChannelDial sees each address after DNS and after each redirect.
-func (a *agent) checkChannelDial(ctx context.Context, _, address string, _ syscall.RawConn) error {
-	if ctx.Value(unlimitedKey{}) == true {
-		return nil
-	}
-	to, err := netip.ParseAddrPort(address)
-	if err != nil {
-		return err
-	}
-	return a.channelLimits.Load().CheckChannelAddr(to.Addr())
-}
-
-func (a *agent) originWorks(ctx context.Context, stream lb.Stream) bool {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	_, origin, isPlaced := a.balancer.Lookup(stream)
-	return isPlaced && probeOrigin(ctx, origin) == nil
 }
 
 func (a *agent) hasViewers(stream lb.Stream) bool {

@@ -3,6 +3,7 @@ package agent
 import (
 	"github.com/urfave/cli/v2"
 
+	"srsx/cmd/srsx/agent/dryrun"
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
 )
@@ -24,7 +25,7 @@ func Command(p command.Process) *cli.Command {
 				p.JSON = command.WantsJSON(args)
 				return newAgent(p, source, c).run(args.Context)
 			}
-			err = checkStart(args.Context, p, c)
+			err = dryrun.Check(args.Context, p.Stderr, c)
 			if err != nil {
 				return err
 			}

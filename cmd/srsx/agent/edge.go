@@ -2,14 +2,13 @@ package agent
 
 import (
 	"context"
-	"math"
 	"net"
 	"net/netip"
 
 	"srsx/cluster/membership/gossip"
+	"srsx/cmd/srsx/agent/listeners"
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/admin"
 	"srsx/proxy/edge"
 	"srsx/proxy/inet/hostnet"
 )
@@ -28,24 +27,12 @@ func (a *agent) startEdge(ctx context.Context, protocol lb.Protocol, kind string
 	return e
 }
 
-func (a *agent) pulls() []admin.Pull {
-	var pulls []admin.Pull
-	for _, p := range a.board.Pulls() {
-		_, origin, _ := a.balancer.Lookup(p.Stream)
-		pulls = append(pulls, admin.Pull{
-			Stream: p.Stream.String(), Kind: p.Kind, From: origin.ID, Viewers: p.Viewers,
-			HitRatio: math.Round(p.HitRatio()*1000) / 1000, Buffer: p.Buffer, Started: p.Started,
-		})
-	}
-	return pulls
-}
-
 // upstreamOpener returns the opener for pulls. An edge in a cluster pulls through the other peers.
 func (a *agent) upstreamOpener() proxy.Opener {
 	if !a.pullsViaPeers() {
 		return a.router
 	}
-	return edge.NewVia(a.router, a.upstreams.list)
+	return edge.NewVia(a.router, a.upstreams.List)
 }
 
 func (a *agent) pullsViaPeers() bool { return a.raft != nil && a.config.Role == "edge" }
@@ -65,7 +52,7 @@ func (g *raftGroup) upstreams() []edge.Peer {
 			case bound.IsValid():
 				return []string{netip.AddrPortFrom(bound, port).String()}
 			default:
-				return []string{hostPort(host, port)}
+				return []string{listeners.HostPort(host, port)}
 			}
 		}
 		hosts := other.MediaHosts

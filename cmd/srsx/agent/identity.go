@@ -1,28 +1,17 @@
 package agent
 
 import (
-	"cmp"
 	"context"
 	"crypto/hkdf"
 	"crypto/sha256"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"srsx/cluster/node"
-	"srsx/cluster/textfile"
-	"srsx/cmd/srsx/config"
+	"srsx/cmd/srsx/agent/identity"
 	"srsx/fsm"
 	"srsx/proxy/http/hls"
-)
-
-const (
-	nodeNameFile = "node-name"
-	hintKeyFile  = "hls-hint.key"
 )
 
 // openDataDir locks the data directory, or inherits the predecessor's lock.
@@ -32,6 +21,7 @@ func (a *agent) openDataDir() (err error) {
 	} else {
 		a.dir, err = node.OpenDataDir(a.config.DataDir)
 	}
+
 	if err != nil {
 		return fmt.Errorf("-data-dir: %w", err)
 	}
@@ -40,48 +30,22 @@ func (a *agent) openDataDir() (err error) {
 
 // loadIdentity determines the peer's name, address, signing key and certificates.
 func (a *agent) loadIdentity(ctx context.Context) (err error) {
-	a.node, err = saveNodeName(a.dir.Path(nodeNameFile), a.config.Node)
+	a.node, err = identity.SaveName(a.dir.Path(identity.NameFile), a.config.Node)
 	if err != nil {
 		return err
 	}
-	a.address, err = a.chooseAddress(ctx)
+
+	a.address, err = identity.ChooseAddress(ctx, a.config, a.dir, a.log)
 	if err != nil {
 		return err
 	}
-	a.localKey, err = hls.LoadHintKey(a.dir.Path(hintKeyFile))
+
+	a.localKey, err = hls.LoadHintKey(a.dir.Path(identity.HintKeyFile))
 	if err != nil {
 		return err
 	}
+
 	return a.openTLS()
-}
-
-// nodeName returns the given name, else the saved one, else the host name.
-func nodeName(path, given string) (name, saved string, err error) {
-	content, err := textfile.Read(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", "", fmt.Errorf("read node name: %w", err)
-	}
-	saved = strings.TrimSpace(string(content))
-	name = cmp.Or(given, saved)
-	if name == "" {
-		name, _ = os.Hostname()
-	}
-	if name == "" || config.CheckName(name) != nil {
-		name = "srsx"
-	}
-	return name, saved, nil
-}
-
-// saveNodeName saves and returns the peer's name, so that it survives renaming the host.
-func saveNodeName(path, given string) (string, error) {
-	name, saved, err := nodeName(path, given)
-	if err != nil || name == saved {
-		return name, err
-	}
-	if err := os.WriteFile(path, []byte(name+"\n"), 0o600); err != nil {
-		return "", fmt.Errorf("save node name: %w", err)
-	}
-	return name, nil
 }
 
 // signingKey returns a function for the current key of one purpose. The key derives from the
@@ -92,6 +56,7 @@ func signingKey[Key ~[32]byte](group peerGroup, purpose string, own Key) func() 
 		key  Key
 		read time.Time
 	}
+
 	var cache atomic.Pointer[entry]
 	cache.Store(&entry{key: own})
 	return func() Key {
@@ -102,6 +67,7 @@ func signingKey[Key ~[32]byte](group peerGroup, purpose string, own Key) func() 
 				}
 			})
 		}
+
 		return cache.Load().key
 	}
 }
@@ -111,5 +77,6 @@ func deriveKey(secret [32]byte, purpose string) [32]byte {
 	if err != nil {
 		panic(err) // only for an invalid length
 	}
+
 	return [32]byte(b)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -51,17 +50,5 @@ func TestStoppingPeerReportsUndecided(t *testing.T) {
 		if err := apiError(fmt.Errorf("wait for entry 7: %w", why)); !errors.Is(err, lb.ErrUndecided) {
 			t.Errorf("%v = %v; want it undecided", why, err)
 		}
-	}
-}
-
-func TestLogTailHoldsTheLastLines(t *testing.T) {
-	t.Parallel()
-	var recent logTail
-	for i := range logTailLines + 3 {
-		_, _ = recent.Write([]byte(strings.Repeat("x", i%7) + "\n"))
-	}
-	lines := strings.SplitAfter(string(recent.text()), "\n")
-	if len(lines)-1 != logTailLines || lines[0] != "xxx\n" || lines[logTailLines-1] != strings.Repeat("x", (logTailLines+2)%7)+"\n" {
-		t.Errorf("%d lines from %q to %q; want the last %d in order", len(lines)-1, lines[0], lines[logTailLines-1], logTailLines)
 	}
 }

@@ -2,8 +2,6 @@ package agent
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -11,17 +9,12 @@ import (
 	"srsx/cluster/itemfile"
 	"srsx/cmd/srsx/reconfig"
 	"srsx/fsm"
-	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/lb/replicated"
 	"srsx/lb/shared"
-	"srsx/proxy/admin/doctor"
 	"srsx/proxy/channel/control"
 	"srsx/proxy/session/streamkey"
 )
-
-// itemsFile has the shared items, such as the shared configuration and the stream keys.
-const itemsFile = "shared-state"
 
 // Schema returns the tables of all parts.
 func Schema() shared.Schema {
@@ -112,43 +105,4 @@ func (a *agent) awaitState(ctx context.Context) bool {
 	}
 
 	return false
-}
-
-// storeFindings reports items that this peer cannot save, has set aside, or keeps in vain.
-func (a *agent) storeFindings() (findings []doctor.Finding) {
-	const check = "shared state"
-	const manyLocks = 100_000
-
-	err := a.store.Save()
-	isStartingOrStopping := errors.Is(err, lb.ErrUndecided) || errors.Is(err, lb.ErrClosed)
-	if err != nil && !isStartingOrStopping {
-		findings = append(findings, doctor.Finding{
-			Check: check, Level: doctor.Bad, What: a.node + " has not saved the last changes of keys or rules: " + err.Error(),
-			Do: "free space on that disk, or repair it, before you restart the peer; it tries again by itself",
-		})
-	}
-
-	if err := a.store.CheckFleet(); err != nil {
-		findings = append(findings, doctor.Finding{
-			Check: check, Level: doctor.Bad, What: a.node + ": " + err.Error(),
-			Do: "stop all peers, move " + itemsFile + " away at the foreign peer and at any that was added since, " +
-				"delete the fleet's keys in Redis, and start " + a.node + " first",
-		})
-	}
-
-	if path, lost := a.store.SetAside(); lost != "" {
-		findings = append(findings, doctor.Finding{
-			Check: check, Level: doctor.Warn, What: a.node + " came with the rules and keys of another fleet. Not in force here: " + lost,
-			Do: "remove " + path + " at that peer; to use them here, first give that file to srsx snapshot restore -foreign",
-		})
-	}
-
-	if surplus := a.guard.Keys().SurplusLocks(); surplus > manyLocks {
-		findings = append(findings, doctor.Finding{
-			Check: check, Level: doctor.Warn, What: fmt.Sprintf("at least %d locks have no key any more; they take memory, and slow down restarts", surplus),
-			Do: "guard those streams by a rule with allow: keys, and run srsx key open -unused PREFIX daily, with -play for viewers' locks",
-		})
-	}
-
-	return findings
 }

@@ -31,8 +31,8 @@ func (a *agent) openRaft(ctx context.Context) error {
 	b := a.newReplicated(epoch, calls)
 	opened, err := clusterpeer.Open(ctx, clusterpeer.Config{
 		Dir: a.dir, Name: a.node, ClusterName: c.ClusterName, Version: a.process.Version, Epoch: epoch, Jobs: jobs.Track,
-		Listen: c.Cluster, GossipListen: c.Gossip, Advertise: a.advertisedHost(c.Cluster), GossipAdvertise: a.advertisedHost(c.Gossip),
-		SystemAddr: a.systemAddress(), MediaPorts: a.mediaPorts(), MediaHosts: a.mediaHosts(),
+		Listen: c.Cluster, GossipListen: c.Gossip, Advertise: a.listeners.AdvertisedHost(c.Cluster), GossipAdvertise: a.listeners.AdvertisedHost(c.Gossip),
+		SystemAddr: a.listeners.SystemAddress(), MediaPorts: a.listeners.MediaPorts(), MediaHosts: a.listeners.MediaHosts(),
 		Join: c.Join, RetryJoin: c.RetryJoin, Expect: c.BootstrapExpect, NonVoter: c.NonVoter,
 		Key: c.Encrypt, Certificates: c.ClusterCertificates(), Multiplier: c.RaftMultiplier,
 		Observer: b, Answer: leaderHandler{b, calls, a}.AnswerAsLeader, Poll: calls.AnswerAsVoter, OnLeadership: func(l node.Leadership) { b.SetLeader(l.Established) },

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"time"
 
+	"srsx/cmd/srsx/agent/host"
 	"srsx/cmd/srsx/handover"
 	"srsx/cmd/srsx/reconfig"
 	"srsx/lb/local"
@@ -25,6 +26,7 @@ func (a *agent) restart(ctx context.Context) {
 		a.log.WarnContext(ctx, "not restarted", "err", "a new process has been started already")
 		return
 	}
+
 	a.tasks.Go(func() error {
 		next, err := a.startSuccessor(ctx)
 		if err != nil {
@@ -32,6 +34,7 @@ func (a *agent) restart(ctx context.Context) {
 			a.log.ErrorContext(ctx, "not restarted, this process goes on", "err", err)
 			return nil
 		}
+
 		a.successors <- next
 		return nil
 	})
@@ -42,6 +45,7 @@ func (a *agent) startSuccessor(ctx context.Context) (*handover.Successor, error)
 	if a.config.Dev {
 		return nil, errors.New("the origin of -dev runs inside this process")
 	}
+
 	if _, err := a.configs.Load(); errors.Is(err, reconfig.ErrEmptyFile) { // the successor judges all else
 		return nil, err
 	}
@@ -57,7 +61,7 @@ func (a *agent) startSuccessor(ctx context.Context) (*handover.Successor, error)
 func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 	a.log.InfoContext(ctx, "handing over", "to", next.PID)
 	a.closing.Store(true)
-	a.closeTCP(listen.StopAccepting, "system-api", "api", "pprof")
+	a.listeners.CloseTCP(listen.StopAccepting, "system-api", "api", "pprof")
 	a.admin.CloseEventStreams()
 	if a.config.SystemAPI != "" {
 		select {
@@ -65,7 +69,8 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 		case <-time.After(adminDrainTimeout):
 		}
 	}
-	a.closeTCP(listen.StopAccepting, "rtmp", "http", "rtc")
+
+	a.listeners.CloseTCP(listen.StopAccepting, "rtmp", "http", "rtc")
 	a.resignLeadership(ctx)
 	a.channels.PrepareRestart(ctx)
 	a.router.SetBalancer(next.Balancer(a.balancer))
@@ -78,6 +83,7 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 			return err
 		}
 	}
+
 	state := handover.State{Epoch: a.inherited.Epoch, Snapshot: snapshot.Bytes(), Sessions: a.router.Running(), Visits: a.guard.Save()}
 	state.Cuts = a.router.SaveCuts()
 	state.Channels = a.channels.Running()
@@ -86,11 +92,13 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 		state.Playlists = saved.Playlists
 		state.Segments = saved.Segments
 	}
+
 	if err := next.HandOver(ctx, state); err != nil {
 		return fmt.Errorf("the new process failed after it had taken over: %w", err)
 	}
+
 	_ = a.dir.Close() // so that a fresh process can start if the successor dies
-	a.notifySystemd(ctx, fmt.Sprintf("MAINPID=%d", next.PID))
+	host.NotifySystemd(ctx, a.config.NotifySocket, fmt.Sprintf("MAINPID=%d", next.PID), a.log)
 	a.log.InfoContext(ctx, "handed over", "to", next.PID, "sessions", len(state.Sessions))
 	return nil
 }
@@ -109,7 +117,7 @@ func (a *agent) drainAfterHandover(ctx context.Context, next *handover.Successor
 		a.channels.Close() // other peers, or a fresh process, take them over
 		if ctx.Err() == nil {
 			a.log.WarnContext(ctx, "the process that had taken over has ended: sessions over TCP go on", "pid", next.PID)
-			a.closeUDP() // no process reads these ports now, and a fresh one needs them
+			a.listeners.CloseUDP() // no process reads these ports now, and a fresh one needs them
 			a.store.FollowDisk(ctx)
 		}
 		return nil
@@ -135,9 +143,11 @@ func (a *agent) startServing(ctx context.Context) error {
 	if err := a.predecessor.TakeOver(ctx); err != nil {
 		return err
 	}
+
 	if err := a.startServers(ctx); err != nil {
 		return err
 	}
+
 	a.predecessor.OnReadings = a.admin.Monitor().Inherit
 	total, _ := a.router.Counts()
 	a.log.InfoContext(ctx, "took over", "from", os.Getppid(), "sessions", total)

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"srsx/lb"
-	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/http/hls"
 	"srsx/proxy/http/hls/continuity"
@@ -43,10 +42,10 @@ func (a *agent) startRTMP(ctx context.Context, engine *relay.Engine) *edge.Edge 
 	cfg := rtmp.Config{
 		Opener: a.router, VHosts: a.vhosts.With(a.balancer), Trusted: a.config.Trusted, NodeID: a.dir.NodeID(), Log: a.log, Registered: a.originAt,
 		SendClientAddress: a.sendsClientHeader, SendProxy: a.sendsProxy, Engine: engine, Metrics: rtmp.NewMetrics(a.registry),
-		TcURLPort: a.kinds.tcURLPortOf,
+		TcURLPort: a.kinds.TcURLPortOf,
 		Keys:      a.guard.Keys(),
 	}
-	a.media = a.newChannelMedia(cfg)
+	a.media = a.channelMedia.Connect(cfg)
 	cfg.Edge = a.startEdge(ctx, lb.RTMP, "flv", rtmp.NewSource(cfg))
 	a.serveTCP(ctx, "rtmp", rtmp.NewServer(cfg).Serve)
 	return cfg.Edge
@@ -82,23 +81,23 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		Static:        player.FS(),
 		Versions:      a.admin.Versions(),
 		Engine:        engine,
-		Adviser:       a.kinds.adviser,
+		Adviser:       a.adviser,
 		Cache:         c.CacheSize(),
 		CacheDir:      c.EdgeCacheDir,
 		Metrics:       hls.NewMetrics(a.registry),
 		Upstream:      a.upstreamOpener(),
 		UpstreamQuery: c.UpstreamQuery,
-		Authorize:     a.authorizePlayer,
+		Authorize:     a.router.AuthorizePlayer,
 		Rules:         a.guard,
 		ViewerID:      a.viewerID(),
 		Keys:          a.guard.Keys(),
-		Guarded:       a.guardsPlaying,
+		Guarded:       a.router.GuardsPlaying,
 		IsStarting:    a.channels.IsStarting,
-		Visit:         a.channelVisit,
-		Audience:      a.audienceOf,
+		Visit:         a.channelMedia.Visit,
+		Audience:      a.policy.Audience,
 	}
 	if c.Static == "" {
-		cfg.Player = a.playerPage()
+		cfg.Player = a.site.PlayerPage()
 	} else {
 		cfg.Static, err = httpstream.StaticFiles(c.Static)
 		if err != nil {
@@ -124,19 +123,11 @@ func (a *agent) viewerID() viewerid.Parameter {
 	return parameter
 }
 
-// authorizePlayer applies the access rules and the on_play hook, if any, to a request within a session.
-func (a *agent) authorizePlayer(ctx context.Context, r proxy.Request) error {
-	if !a.guardsPlaying() {
-		return nil
-	}
-	return a.router.Authorize(ctx, r)
-}
-
 func (a *agent) startSRT(ctx context.Context) {
 	if a.config.SRT == "" {
 		return
 	}
-	server := srt.NewServer(a.udp["srt"], srt.Config{
+	server := srt.NewServer(a.listeners.UDP("srt"), srt.Config{
 		Opener: a.router, VHosts: a.vhosts, NodeID: a.dir.NodeID(), Log: a.log, Metrics: srt.NewMetrics(a.registry), Exempt: a.isProxyOrPeer,
 		Keys:     a.guard.Keys(),
 		Defaults: a.srtDefaults(),
@@ -160,9 +151,9 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 	bound, _ := hostnet.Bound(a.config.RTC)
 	cfg := webrtc.Config{
 		Opener: a.router, Finder: a.balancer, Secret: secret, VHosts: a.vhosts, Trusted: a.config.Trusted, NodeID: a.dir.NodeID(),
-		Candidates: a.config.Candidates(), Bound: bound, Port: a.port("rtc"), ViewerID: a.viewerID(), Keys: a.guard.Keys(),
-		Recheck: a.guard.Recheck, Profiles: a.kinds, Adviser: a.kinds.adviser, Credentials: a.kinds.credentialsOf,
-		PathsOf: a.whipPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery, Guarded: a.guardsAny,
+		Candidates: a.config.Candidates(), Bound: bound, Port: a.listeners.Port("rtc"), ViewerID: a.viewerID(), Keys: a.guard.Keys(),
+		Recheck: a.guard.Recheck, Profiles: a.kinds, Adviser: a.adviser, Credentials: a.kinds.CredentialsOf,
+		PathsOf: a.whipPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery, Guarded: a.router.GuardsAny,
 	}
 	if a.group != nil {
 		cfg.Ask = a.asker(topicWebRTC, sessionMemory).first
@@ -179,10 +170,15 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 	a.tasks.Go(func() error { return a.webrtc.Run(ctx) })
 	a.serveTCP(ctx, "rtc", a.webrtc.ServeTCP)
 	a.tasks.Go(func() error {
-		if err := a.webrtc.ServeUDP(a.udp["rtc"]); err != nil {
+		if err := a.webrtc.ServeUDP(a.listeners.UDP("rtc")); err != nil {
 			return fmt.Errorf("-rtc: %w", err)
 		}
 		return nil
 	})
 	return nil
+}
+
+func (a *agent) srtDefaults() srt.Defaults {
+	c := a.config
+	return srt.Defaults{StreamID: c.SRTDefaultStreamID, App: c.SRTDefaultApp, Mode: c.SRTDefaultMode, Guarded: a.router.GuardsPublishing}
 }

@@ -38,6 +38,7 @@ func (a *agent) handleSignals(ctx, forced context.Context, force context.CancelC
 	if err != nil || ctx.Err() != nil {
 		return err
 	}
+
 	overdue := time.AfterFunc(a.config.ForceQuit, func() { force(errForceTimeout) })
 	context.AfterFunc(forced, func() { overdue.Stop() })
 	go a.forceOnSignal(forced, force)
@@ -52,6 +53,7 @@ func (a *agent) awaitStop(ctx context.Context) (how stopRequest, err error) {
 	if a.raft != nil {
 		left = a.raft.Left()
 	}
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -68,11 +70,12 @@ func (a *agent) awaitStop(ctx context.Context) (how stopRequest, err error) {
 			drained = a.drainAfterHandover(ctx, next)
 		case s := <-a.process.Signals:
 			switch {
-			case s == syscall.SIGHUP && drained == nil:
-				a.configs.ReloadOnSignal(ctx)
+			case s == syscall.SIGHUP:
+				if drained == nil { // otherwise only the successor reloads
+					a.configs.ReloadOnSignal(ctx)
+				}
 			case s == syscall.SIGUSR2:
 				a.restart(ctx)
-			case s == syscall.SIGHUP: // only the successor reloads
 			case s == syscall.SIGTERM && drained == nil: // SIGINT comes from a terminal and has no delay
 				return stopRequest{delay: a.drainDelay()}, nil
 			default:
@@ -88,6 +91,7 @@ func (a *agent) drainDelay() time.Duration {
 	if !a.admin.IsHealthChecked() {
 		return 0
 	}
+
 	return a.config.DrainDelay
 }
 
@@ -115,25 +119,30 @@ func (a *agent) shutdown(ctx, forced context.Context, how stopRequest) error {
 	grace, stop := context.WithTimeout(ctx, a.config.GraceQuit)
 	defer stop()
 	defer context.AfterFunc(forced, stop)()
+
 	a.admin.Drain()
 	delayed := time.Now().Add(how.delay)
 	if how.delay > 0 {
 		a.log.InfoContext(ctx, "draining", "delay", how.delay)
 		a.resignLeadership(ctx)
 	}
+
 	a.channels.Leave(grace)
 	jobs.Sleep(grace, time.Until(delayed))
+
 	a.router.Close()
 	a.board.Drain()
 	if a.webrtc != nil {
 		a.webrtc.Drain()
 	}
+
 	a.resignLeadership(ctx)
 	a.closing.Store(true)
-	a.closeTCP(net.Listener.Close, "rtmp", "rtc")
+	a.listeners.CloseTCP(net.Listener.Close, "rtmp", "rtc")
 	if a.http != nil && !a.http.HLS.HasViewers() { // HLS viewers keep opening connections
-		a.closeTCP(net.Listener.Close, "http")
+		a.listeners.CloseTCP(net.Listener.Close, "http")
 	}
+
 	total := len(a.clientSessions())
 	a.log.InfoContext(ctx, "stopping", "sessions", total, "grace", a.config.GraceQuit)
 	switch {
@@ -148,6 +157,7 @@ func (a *agent) shutdown(ctx, forced context.Context, how stopRequest) error {
 		left, byOrigin := a.router.Counts()
 		a.log.WarnContext(ctx, "grace time is over", "sessions", left, "by_origin", byOrigin)
 	}
+
 	a.router.CloseAll(proxy.ErrShutdown)
 	closing, stop := context.WithTimeout(ctx, closeTimeout)
 	defer stop()
@@ -164,6 +174,7 @@ func (a *agent) logConnected(ctx context.Context) {
 		r := s.Request
 		a.log.WarnContext(ctx, "still connected", "client", r.Client, "direction", r.Direction(), "kind", r.Kind, "stream", r.Stream.String())
 	}
+
 	a.log.WarnContext(ctx, "waiting for clients to leave; press Ctrl-C again to stop at once", "sessions", len(open), "grace", a.config.GraceQuit)
 }
 
@@ -179,10 +190,12 @@ func (a *agent) wait(ctx, forced context.Context) (err error) {
 		case <-time.After(forcedTimeout):
 		}
 	}
+
 	a.router.CloseAll(proxy.ErrShutdown)
 	if cause := context.Cause(forced); cause != nil {
 		return cause
 	}
+
 	if err == nil || errors.Is(err, errStopped) {
 		a.log.InfoContext(context.WithoutCancel(ctx), "ended")
 		return nil

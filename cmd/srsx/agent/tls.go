@@ -16,16 +16,19 @@ func (a *agent) openTLS() (err error) {
 	if !c.HasTLS() {
 		return nil
 	}
+
 	if len(c.ACME) > 0 {
 		folder := cmp.Or(c.ACMEDir, filepath.Join(c.DataDir, "acme"))
 		a.acme = certs.NewACME(certs.ACMEConfig{
 			Names: c.ACME, Directory: c.ACMEURL, Email: c.ACMEEmail, Folder: folder, Log: a.log,
 		})
 	}
+
 	a.certs, err = certs.Open(c.CertificateFiles(), a.acme, a.log)
 	if err != nil {
 		return fmt.Errorf("-cert: %w", err)
 	}
+
 	config := a.certs.TLS()
 	a.certs.ShareTickets(config, a.ticketSecret())
 	a.tls = tlsconn.NewServer(tlsconn.Config{TLS: config})
@@ -40,6 +43,7 @@ func (a *agent) ticketSecret() func() [32]byte {
 		if !a.backendOpen.Load() {
 			return [32]byte{}
 		}
+
 		return shared()()
 	}
 }

@@ -1,0 +1,120 @@
+package admission
+
+import (
+	"errors"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/admin"
+	"srsx/proxy/http/httpstream"
+	"srsx/proxy/rtmp"
+	"srsx/proxy/session/access"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/session/routing"
+	"srsx/proxy/srt"
+	"srsx/proxy/transport/http1"
+	"srsx/proxy/webrtc"
+)
+
+var errURL = errors.New("want rtmp://, srt://, http:// or webrtc:// with a host and a path, or app/name")
+
+// Explainer implements [admin.ClientRules].
+type Explainer struct {
+	*access.Guard
+
+	Policy     *Policy
+	Router     *routing.Router
+	VHosts     identify.VHosts
+	Placements identify.Placements
+	SRT        srt.Defaults
+	HTTP       func() *httpstream.Server // returns nil if -http is off
+}
+
+// View returns what decides on clients now.
+func (e Explainer) View() access.View { return e.Policy.View() }
+
+// Explain decides on a client without opening a session. An error means that the address is not
+// usable, and quotes no key.
+func (e Explainer) Explain(address string, from netip.Addr, publish bool) (admin.AccessDecision, error) { //nolint:revive // publish is the direction
+	request, err := e.requestOf(address, proxy.Request{Publish: publish})
+	if err != nil {
+		return admin.AccessDecision{}, errors.New(e.Redact(err.Error()))
+	}
+
+	if publish && !request.Publish {
+		return admin.AccessDecision{}, errors.New("it can only play; a publisher uses RTMP, WHIP, or SRT with m=publish")
+	}
+
+	request.Client = netip.AddrPortFrom(from, 0)
+
+	d := admin.AccessDecision{Stream: e.RedactStream(request.Stream).Short(), Publish: request.Publish, From: from.String()}
+	d.Grant, d.Hook, err = e.Router.ExplainAccess(request)
+	d.Admitted = err == nil
+	d.Reason = "by " + d.Grant.Describe()
+	if err != nil {
+		d.Reason = strings.NewReplacer(proxy.ErrForbidden.Error()+": ", "", "access: ", "").Replace(err.Error())
+	}
+
+	return d, nil
+}
+
+// requestOf lets the protocol of an address read it. asked has the direction for one that tells none.
+func (e Explainer) requestOf(address string, asked proxy.Request) (proxy.Request, error) {
+	if !strings.Contains(address, "://") {
+		name, _, _ := strings.Cut(address, "?")
+		s, err := lb.ParseStream(name)
+		if err != nil {
+			return asked, errURL
+		}
+
+		address = "rtmp://" + s.VHost + "/" + s.App + "/" + s.Name + address[len(name):]
+	}
+
+	switch scheme, _, _ := strings.Cut(strings.ToLower(address), "://"); scheme {
+	case "rtmp", "rtmps":
+		return rtmp.RequestOf(rtmp.Config{VHosts: e.VHosts, Keys: e.Keys()}, address, asked.Direction())
+	case "srt":
+		_, id, _ := strings.Cut(address, "streamid=")
+		id, _, _ = strings.Cut(id, "&") // the caller's own options follow
+		return srt.RequestOf(srt.Config{VHosts: e.VHosts, Keys: e.Keys(), Defaults: e.SRT}, identify.Unescape(id))
+	case "webrtc":
+		target, err := e.VHosts.Identify(identify.StreamURL(address))
+		request := target.Request()
+		request.Protocol = lb.RTC
+		request.Publish = asked.Publish
+		return request, err
+	case "http", "https", "ws", "wss":
+		return e.requestOfHTTP(address)
+	default:
+		return asked, errURL
+	}
+}
+
+func (e Explainer) requestOfHTTP(address string) (proxy.Request, error) {
+	u, err := url.Parse(address)
+	if err != nil {
+		return proxy.Request{}, errURL // err would quote the key
+	}
+
+	r := &http.Request{Host: u.Host, URL: u}
+
+	request, isWebRTC, err := webrtc.RequestOf(webrtc.Config{VHosts: e.VHosts, Keys: e.Keys()}, r)
+	if isWebRTC {
+		return request, err
+	}
+
+	if server := e.HTTP(); server != nil {
+		if play, isHLS := server.HLS.RequestOf(&http1.Request{Request: r}); isHLS {
+			return play, nil
+		}
+	}
+
+	target, err := e.VHosts.With(e.Placements).Identify(identify.HTTP{Host: u.Host, URL: u})
+	request = target.Request()
+	request.Protocol = lb.HTTP
+	return request, err
+}

@@ -1,0 +1,92 @@
+// Package checkup finds what is wrong with a running peer, for srsx doctor.
+package checkup
+
+import (
+	"context"
+	"crypto/x509"
+	"net"
+
+	"srsx/cmd/srsx/agent/listeners"
+	"srsx/cmd/srsx/config"
+	"srsx/cmd/srsx/otlp"
+	"srsx/cmd/srsx/reconfig"
+	"srsx/lb/shared"
+	"srsx/proxy/admin"
+	"srsx/proxy/admin/doctor"
+	"srsx/proxy/origin/static"
+	"srsx/proxy/session/hook"
+	"srsx/proxy/transport/certs"
+)
+
+// Checker examines the parts of one peer. It is safe for concurrent use.
+type Checker struct {
+	Node      string
+	Settings  *config.Config // as at the start
+	Configs   *reconfig.Manager
+	Listeners *listeners.Set
+	Store     *shared.Store
+	Hooks     *hook.Hooks
+	Static    *static.Keeper
+	Incidents *Incidents
+	Members   func() []admin.Member
+	Security  func() []doctor.Finding // see [Exposure]
+	Backend   Backend
+
+	Traces *otlp.Traces // nil without a collector
+	Certs  *certs.Store // nil without TLS
+	ACME   *certs.ACME  // nil without -acme
+}
+
+// Backend is what Raft or Redis adds to the checks. Each field may be nil.
+type Backend struct {
+	Findings     func() []doctor.Finding
+	Certificates func() map[string]*x509.Certificate // of the cluster port, by file
+	RedisDenial  func() error                        // a command that Redis has refused in the last minute
+}
+
+// Diagnose runs the checks of "srsx doctor".
+func (c *Checker) Diagnose(ctx context.Context) []doctor.Finding {
+	findings := c.Listeners.Findings(ctx)
+	findings = append(findings, doctor.Host(c.Configs.Current().HostNeeds())...)
+	findings = append(findings, c.Configs.Findings(ctx)...)
+	if c.Backend.Findings != nil {
+		findings = append(findings, c.Backend.Findings()...)
+	}
+
+	peers := c.doctorPeers()
+	for _, p := range peers {
+		if p.Self && p.Cluster != "" {
+			host, _, _ := net.SplitHostPort(c.Settings.Cluster) // the advertised host may not be local
+			_, port, _ := net.SplitHostPort(p.Cluster)
+			findings = append(findings, doctor.Listener(ctx, "cluster", net.JoinHostPort(host, port)))
+		}
+	}
+
+	return append(findings, doctor.Peers(ctx, peers)...)
+}
+
+func (c *Checker) doctorPeers() []doctor.Peer {
+	var peers []doctor.Peer
+	for _, m := range c.Members() {
+		peer := doctor.Peer{
+			Name:    m.Name,
+			System:  m.System,
+			State:   m.State,
+			Version: m.Version,
+			Leader:  m.Leader,
+			Self:    m.Name == c.Node,
+
+			Unexplained: m.Insecure && m.Serves == "",
+		}
+
+		if c.Settings.Clustered() {
+			peer.Cluster = m.Addr
+			peer.Gossip = m.Gossip
+			peer.Voter = m.Role == "leader" || m.Role == "voter"
+		}
+
+		peers = append(peers, peer)
+	}
+
+	return peers
+}

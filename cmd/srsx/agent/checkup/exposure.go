@@ -1,0 +1,46 @@
+package checkup
+
+import (
+	"net"
+
+	"srsx/cmd/srsx/agent/listeners"
+	"srsx/cmd/srsx/config"
+	"srsx/proxy/admin/doctor"
+	"srsx/proxy/inet"
+)
+
+// Exposure is what decides whether other hosts can use a peer without a secret.
+type Exposure struct {
+	Settings         *config.Config
+	SystemAPI        net.Listener // nil if off
+	OpenRegistration bool         // origins register without a token
+	PlainCluster     bool         // the peer is in a Raft cluster without a key
+}
+
+// Warnings describes what an unauthenticated host can do to this peer.
+func (e Exposure) Warnings() (warnings []doctor.Finding) {
+	anyHostRegisters := e.OpenRegistration && !e.Settings.Access().LocalRegistration
+	if ln := e.SystemAPI; ln != nil && anyHostRegisters && !inet.AddrPortOf(ln.Addr()).Addr().IsLoopback() {
+		warnings = append(warnings, doctor.Warning("security",
+			"the system API listens beyond this host and -register-token is not set: "+
+				"any host that reaches it may register an origin in -origin-allow and get streams",
+			"set -register-token, and append /TOKEN to heartbeat.url in each srs.conf"))
+	}
+
+	if !e.lacksClusterKey() {
+		return warnings
+	}
+
+	risk := "any host that reaches -gossip and -cluster may join, read and change the cluster state, and remove peers"
+	if e.Settings.TLSCert != "" {
+		risk = "certificates do not protect -gossip, and any host that reaches it may list and remove peers"
+	}
+
+	return append(warnings, doctor.Warning("security", "-encrypt is not set: "+risk, "make a key with srsx keygen, and restart all peers with it in -encrypt"))
+}
+
+// lacksClusterKey reports whether other hosts can use the cluster ports without a key.
+func (e Exposure) lacksClusterKey() bool {
+	isReachable := !listeners.IsLoopback(e.Settings.Gossip) || !listeners.IsLoopback(e.Settings.Cluster)
+	return e.PlainCluster && isReachable
+}

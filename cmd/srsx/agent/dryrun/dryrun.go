@@ -1,0 +1,170 @@
+// Package dryrun implements srsx agent -check.
+package dryrun
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"srsx/cluster/itemfile"
+	"srsx/cluster/node"
+	clusterpeer "srsx/cluster/peer"
+	clusterport "srsx/cluster/transport/port"
+	"srsx/cmd/srsx/agent/identity"
+	"srsx/cmd/srsx/config"
+	"srsx/cmd/srsx/otlp"
+	"srsx/proxy/http/hls"
+	"srsx/proxy/transport/certs"
+)
+
+// Check finds what a start on this host would refuse. It leaves no file
+// and calls no other host. The peer may be running, so a port or directory in use is no error.
+func Check(ctx context.Context, stderr io.Writer, c *config.Config) error {
+	for _, warning := range c.Warnings {
+		_, _ = fmt.Fprintln(stderr, "srsx: warning:", warning)
+	}
+
+	host, _ := os.Hostname()
+	errs := []error{
+		checkBindable(ctx, c), checkDataDir(c), checkCertificates(c), checkClusterCertificates(c),
+		c.CheckStaticOrigins(c.Node, c.Advertise, host), checkTraces(ctx, c),
+	}
+
+	warnings, fileErrs := c.ExamineChannelFiles()
+	for _, warning := range warnings {
+		_, _ = fmt.Fprintln(stderr, "srsx: warning:", warning)
+	}
+
+	errs = append(errs, fileErrs...)
+	for i, err := range errs {
+		errs[i] = c.Locate(err)
+	}
+
+	return errors.Join(errs...)
+}
+
+// checkBindable asks the kernel about each listener's address. It uses the real port only if that
+// needs a privilege, so as not to take it from a peer that is starting.
+func checkBindable(ctx context.Context, c *config.Config) error {
+	const firstUnprivileged = 1024
+	for _, s := range c.Sockets() {
+		addr := s.Addr
+		if addr.Port() >= firstUnprivileged {
+			addr = netip.AddrPortFrom(addr.Addr(), 0)
+		}
+
+		ln, err := new(net.ListenConfig).Listen(ctx, "tcp", addr.String())
+		switch {
+		case err == nil:
+			_ = ln.Close()
+		case errors.Is(err, syscall.EADDRNOTAVAIL):
+			return fmt.Errorf("%s: %s is not an address of this host; give one that is, or only the port", s.Setting, addr.Addr())
+		case errors.Is(err, fs.ErrPermission):
+			return fmt.Errorf("%s: port %d needs root or CAP_NET_BIND_SERVICE: %w", s.Setting, s.Addr.Port(), err)
+		case !errors.Is(err, syscall.EADDRINUSE):
+			return fmt.Errorf("%s: %w", s.Setting, err)
+		}
+	}
+	return nil
+}
+
+func checkDataDir(c *config.Config) error {
+	err := checkDataFiles(c)
+	// The default depends on the working directory, which the service may not share with this command.
+	if err == nil && c.IsSet("data-dir") {
+		err = checkWritable(c.DataDir)
+	}
+
+	if err != nil {
+		return fmt.Errorf("-data-dir: %w", err)
+	}
+	return nil
+}
+
+func checkDataFiles(c *config.Config) error {
+	dir, err := node.InspectDataDir(c.DataDir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+
+	if err != nil {
+		return err
+	}
+
+	_, _, err = identity.Name(dir.Path(identity.NameFile), c.Node)
+	if _, missing := os.Stat(dir.Path(identity.HintKeyFile)); err == nil && missing == nil {
+		_, err = hls.LoadHintKey(dir.Path(identity.HintKeyFile))
+	}
+
+	if err == nil {
+		disk := itemfile.NewDisk(dir.Path(identity.ItemsFile))
+		defer disk.Close()
+		err = disk.Preload()
+	}
+
+	if err == nil && c.Clustered() {
+		err = clusterpeer.CheckDir(dir)
+	}
+	return err
+}
+
+// checkWritable creates and removes a file in dir, or in its nearest parent that exists.
+func checkWritable(dir string) error {
+	if dir == "" {
+		return errors.New("is empty; want a directory")
+	}
+
+	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) && filepath.Dir(dir) != dir {
+		return checkWritable(filepath.Dir(dir))
+	}
+
+	probe, err := os.CreateTemp(dir, ".srsx-check-")
+	if err != nil {
+		return fmt.Errorf("cannot write in %s: %w", dir, errors.Unwrap(err))
+	}
+
+	return errors.Join(probe.Close(), os.Remove(probe.Name()))
+}
+
+func checkTraces(ctx context.Context, c *config.Config) error {
+	traces, err := otlp.Open(ctx, "", c.OTelEnv)
+	if traces == nil {
+		return err
+	}
+
+	return traces.Close(ctx)
+}
+
+func checkCertificates(c *config.Config) error {
+	if _, err := certs.Open(c.CertificateFiles(), nil, slog.New(slog.DiscardHandler)); err != nil {
+		return fmt.Errorf("-cert: %w", err)
+	}
+	return nil
+}
+
+// checkClusterCertificates verifies this peer's certificate as the other peers would.
+func checkClusterCertificates(c *config.Config) error {
+	if !c.Clustered() || c.TLSCert == "" {
+		return nil
+	}
+
+	certificates, err := clusterport.LoadCertificates(c.ClusterCertificates(), slog.New(slog.DiscardHandler))
+	if err != nil {
+		return err
+	}
+
+	name, _, err := identity.Name(filepath.Join(c.DataDir, identity.NameFile), c.Node)
+	if err != nil {
+		return err
+	}
+
+	return certificates.Check(name, c.ClusterName)
+}

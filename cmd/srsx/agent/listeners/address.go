@@ -1,0 +1,130 @@
+package listeners
+
+import (
+	"cmp"
+	"net"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strconv"
+
+	"srsx/cluster/membership/gossip"
+	"srsx/proxy/inet"
+	"srsx/proxy/inet/hostnet"
+)
+
+// AdvertisedHost returns the host at which others reach a listener, given as host:port.
+func (set *Set) AdvertisedHost(listener string) string {
+	if addr, ok := hostnet.Bound(listener); ok && set.config.Settings.Advertise == "" {
+		return addr.String()
+	}
+
+	return set.config.Address
+}
+
+// Port returns the port of a listener, or 0 if it is off.
+func (set *Set) Port(flag string) uint16 {
+	if ln := set.tcp[flag]; ln != nil {
+		return inet.AddrPortOf(ln.Addr()).Port()
+	}
+
+	if s := set.udp[flag]; s != nil {
+		return s.Addr().Port()
+	}
+
+	return 0
+}
+
+// HostPort joins a host and a port.
+func HostPort(host string, port uint16) string {
+	return net.JoinHostPort(host, strconv.Itoa(int(port)))
+}
+
+// SystemAddress returns the address at which others reach the system API, if it is on.
+func (set *Set) SystemAddress() string {
+	if set.config.Settings.SystemAPI == "" {
+		return ""
+	}
+
+	return HostPort(set.AdvertisedHost(set.config.Settings.SystemAPI), set.Port("system-api"))
+}
+
+// MediaPorts returns the ports that edges pull from. An edge offers none.
+func (set *Set) MediaPorts() gossip.Ports {
+	if set.config.Settings.Role == "edge" {
+		return gossip.Ports{}
+	}
+
+	return gossip.Ports{RTMP: set.Port("rtmp"), HTTP: set.Port("http"), API: set.Port("api"), SRT: set.Port("srt")}
+}
+
+// MediaHosts returns the addresses of the media listeners that differ from the advertised one.
+func (set *Set) MediaHosts() gossip.Hosts {
+	c := set.config.Settings
+	advertised, err := netip.ParseAddr(set.config.Address)
+	if err != nil || !hostnet.Has(advertised) {
+		return gossip.Hosts{} // a name or a NAT address, which covers all listeners
+	}
+
+	host := func(listener string) netip.Addr {
+		if addr, ok := hostnet.Bound(listener); ok && addr != advertised {
+			return addr
+		}
+
+		return netip.Addr{}
+	}
+
+	return gossip.Hosts{RTMP: host(c.RTMP), HTTP: host(c.HTTP), API: host(c.API), SRT: host(c.SRT)}
+}
+
+// SystemURL returns the URL at which origins reach the system API.
+func (set *Set) SystemURL() string {
+	u := url.URL{Scheme: "http", Host: set.SystemAddress()}
+	if slices.Contains(set.config.Settings.TLSOnly, "system-api") {
+		u.Scheme = "https"
+	}
+
+	if ln := set.tcp["system-api"]; ln != nil && IsLoopback(set.config.Settings.SystemAPI) { // -advertise does not lead there
+		u.Host = ln.Addr().String()
+	}
+
+	return u.String()
+}
+
+// LocalURL returns a listener's URL for clients on this host, or "" if the listener is off.
+func (set *Set) LocalURL(scheme, flag string) string {
+	port := set.Port(flag)
+	if port == 0 {
+		return ""
+	}
+
+	if slices.Contains(set.config.Settings.TLSOnly, flag) {
+		scheme += "s"
+	}
+
+	bound, _ := hostnet.Bound(set.config.Settings.Listeners()[flag])
+	return scheme + "://" + netip.AddrPortFrom(cmp.Or(bound, hostnet.Loopback()), port).String()
+}
+
+// IsLoopback reports whether only this host reaches a listener, given as host:port.
+func IsLoopback(listener string) bool {
+	host, _, _ := net.SplitHostPort(listener)
+	addr, err := netip.ParseAddr(host)
+	if err != nil {
+		return host == "localhost"
+	}
+
+	return addr.IsLoopback()
+}
+
+// Addrs returns the addresses that the ports are bound to.
+func (set *Set) Addrs() (tcp, udp []netip.AddrPort) {
+	for _, ln := range set.tcp {
+		tcp = append(tcp, inet.AddrPortOf(ln.Addr()))
+	}
+	for _, s := range set.udp {
+		udp = append(udp, s.Addr())
+	}
+
+	return tcp, udp
+}

@@ -1,0 +1,147 @@
+// Package site shows a peer to people: its streams' public and signed addresses, the console and the
+// player page.
+package site
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"srsx/cmd/srsx/agent/listeners"
+	"srsx/cmd/srsx/config"
+	"srsx/lb"
+	"srsx/proxy/admin"
+	"srsx/proxy/edge"
+	"srsx/proxy/inet/hostnet"
+	"srsx/proxy/session/access"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/certs"
+	"srsx/proxy/web/address"
+)
+
+// Site is one peer as its clients reach it.
+type Site struct {
+	Settings  *config.Config
+	Listeners *listeners.Set
+	Certs     *certs.Store // nil without TLS
+	VHosts    identify.VHosts
+	Guard     *access.Guard
+	Book      address.Book
+	Balancer  lb.Balancer
+	Edges     *edge.Monitor
+}
+
+// Sign makes a stream's signed addresses at this peer's ports. called is the host at which the
+// operator reached the peer.
+func (s *Site) Sign(r admin.SignRequest, stream lb.Stream, until time.Time, called string) (admin.Signed, error) {
+	site := s.At(r.Host, called)
+	stream, err := site.StreamOf(stream)
+	if err != nil {
+		return admin.Signed{}, err
+	}
+
+	query, err := s.Guard.Sign(stream, r.Publish, until)
+	if err != nil {
+		return admin.Signed{}, err
+	}
+
+	addresses := site.Addresses(stream, r.Publish, query)
+	return admin.Signed{Stream: stream.Short(), Expires: until, Query: address.WithVHost(query, stream), Addresses: addresses}, nil
+}
+
+// At returns the site under a host of the operator's choice, which may be empty. called is as for [Site.Sign].
+func (s *Site) At(host, called string) admin.Site { return publicSite{s, host, called} }
+
+// publicSite implements admin.Site.
+type publicSite struct {
+	site   *Site
+	host   string // chosen by the operator; may be empty
+	called string // the host at which the operator reached the peer
+}
+
+func (p publicSite) StreamOf(s lb.Stream) (lb.Stream, error) {
+	vhosts := p.site.VHosts
+	if s.VHost == lb.DefaultVHost {
+		s.VHost = vhosts.Of(p.hostOf("http"))
+	} else if vhosts.Of(s.VHost) != s.VHost {
+		return s, fmt.Errorf("vhost %q is not in the section vhosts; write a slash within an app as %%2F", s.VHost)
+	}
+
+	s.Name = identify.TrimMediaExt(s.Name)
+	return s, nil
+}
+
+func (p publicSite) Server(s lb.Stream) string {
+	base := p.base("rtmp", "rtmp")
+	if base == "" {
+		return ""
+	}
+
+	return base + "/" + s.App
+}
+
+func (p publicSite) Addresses(s lb.Stream, publish bool, query string) []admin.Address {
+	list := []admin.Address{}
+	for _, a := range p.site.Book.Lasting(address.Request{Stream: s, Publish: publish, Query: query}) {
+		base := p.base(a.Listener, a.Scheme())
+		if base != "" {
+			list = append(list, admin.Address{Kind: a.Kind, URL: base + a.Rest})
+		}
+	}
+
+	return list
+}
+
+// base returns scheme://host:port of a listener, or "" if it is off. With a certificate, HTTP becomes
+// HTTPS, which pages need. RTMP stays plain while it may, because many encoders have no TLS.
+func (p publicSite) base(flag, scheme string) string {
+	c := p.site.Settings
+	port := p.site.Listeners.Port(flag)
+	lacksMediaPort := flag == "api" && c.RTC == ""
+	if port == 0 || lacksMediaPort {
+		return ""
+	}
+
+	host := p.hostOf(flag)
+	prefersTLS := scheme == "http" && c.HasTLS()
+	if prefersTLS || slices.Contains(c.TLSOnly, flag) {
+		scheme += "s"
+		host = cmp.Or(p.host, p.certifiedName(host))
+	}
+
+	return scheme + "://" + listeners.HostPort(host, port)
+}
+
+func (p publicSite) hostOf(flag string) string {
+	c := p.site.Settings
+	bound, isBound := hostnet.Bound(c.Listeners()[flag])
+	if isBound {
+		return cmp.Or(p.host, c.Advertise, bound.String())
+	}
+
+	return cmp.Or(p.host, c.Advertise, p.called)
+}
+
+// certifiedName returns host if a certificate is valid for it. Otherwise it prefers a name of a
+// certificate, unless that name would select another vhost.
+func (p publicSite) certifiedName(host string) string {
+	var names []string
+	for _, cert := range p.site.Certs.InUse() {
+		if cert.VerifyHostname(host) == nil {
+			return host
+		}
+
+		names = append(names, cert.DNSNames...)
+	}
+
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return strings.HasPrefix(name, "*") || p.site.VHosts.Of(name) != p.site.VHosts.Of(host)
+	})
+	if len(names) == 0 {
+		return host
+	}
+
+	return slices.Min(names)
+}
