@@ -7,22 +7,12 @@ import (
 	"srsx/proxy/media/splice"
 )
 
-const (
-	// refusalTime is how long after its answer to publish a server may still refuse. MediaMTX answers at
-	// once, reads 2 s of media, and waits for up to 4 s more if the password is wrong.
-	refusalTime = 8 * time.Second
-	// originWait is how long outputs wait for the origin before they ask whether they must.
-	originWait = 500 * time.Millisecond
-	// disposalTime passes between two publications at an output. SRS locks a stream that returns within 100 ms.
-	disposalTime = 250 * time.Millisecond
-)
-
 // awaitPlayback returns when the origin serves the channel, which proves that it has accepted it, or
 // when ctx ends.
 func (c *Channel) awaitPlayback(ctx context.Context) {
-	retry := backoff{min: 250 * time.Millisecond, max: 500 * time.Millisecond}
+	retry := backoff(originWait/2, originWait)
 	for ctx.Err() == nil && !c.playsBack(ctx) {
-		retry.wait(ctx, 0)
+		retry.Wait(ctx)
 	}
 }
 

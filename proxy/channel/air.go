@@ -10,15 +10,6 @@ import (
 	"srsx/proxy/media/splice"
 )
 
-const (
-	// offAirAfter is how long a channel stays published without any frame.
-	offAirAfter = 10 * time.Second
-	// startWait is how long a channel that starts waits for a better input to connect.
-	startWait = time.Second
-	// entrySlack lets a switch use a key frame that was due just before the last frame on air.
-	entrySlack = 100 * time.Millisecond
-)
-
 // step does what is due. Like all methods in this file, it needs the lock.
 func (c *Channel) step(ctx context.Context, now time.Time) {
 	if c.update != nil {

@@ -2,25 +2,20 @@ package channel
 
 import (
 	"context"
-	"math/rand/v2"
 	"time"
+
+	"srsx/lb/jobs"
 )
 
-// stableTime is how long an attempt must last for the next backoff to be short again.
-const stableTime = 30 * time.Second
+// backoff takes up to a quarter off each delay, so that channels that failed together do not retry together.
+func backoff(first, slowest time.Duration) jobs.Backoff {
+	return jobs.Backoff{Min: first, Max: slowest, Jitter: 0.25}
+}
 
-// backoff is the time between attempts, which doubles from min to max.
-type backoff struct{ min, max, last time.Duration }
-
-// wait waits after an attempt that has lasted for some time, or until ctx ends. It takes up to a
-// quarter off, so that channels that failed together do not retry together.
-func (b *backoff) wait(ctx context.Context, lasted time.Duration) {
-	if lasted >= stableTime {
-		b.last = 0
+// awaitRetry waits after a failed attempt that began at some time, and reports whether ctx goes on.
+func awaitRetry(ctx context.Context, retry *jobs.Backoff, began time.Time) bool {
+	if time.Since(began) >= stableTime {
+		retry.Reset()
 	}
-	b.last = min(max(2*b.last, b.min), b.max)
-	select {
-	case <-ctx.Done():
-	case <-time.After(b.last - rand.N(b.last/4)):
-	}
+	return retry.Wait(ctx)
 }

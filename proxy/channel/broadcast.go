@@ -3,8 +3,8 @@ package channel
 import (
 	"context"
 	"slices"
-	"time"
 
+	"srsx/lb/jobs"
 	"srsx/proxy/edge"
 )
 
@@ -44,7 +44,7 @@ func (c *Channel) startBroadcast(ctx context.Context, f format, at uint32) *broa
 	b.joiner = newJoiner(f, at, publisher.Write)
 
 	b.origin = &output{
-		hub: b.hub, retry: backoff{min: 100 * time.Millisecond, max: time.Second},
+		hub: b.hub, retry: backoff(firstRetry, slowestLocalRetry),
 		awaitProof:   c.awaitPlayback,
 		answersEarly: func() bool { return c.config.AnswersEarly != nil && c.config.AnswersEarly(c.name) },
 		open:         func(ctx context.Context) (Sink, error) { return c.config.Publish(ctx, c.name) },
@@ -75,7 +75,7 @@ func (c *Channel) setOutputs(ctx context.Context, b *broadcast) {
 			continue
 		}
 		o := &output{
-			address: address, hub: b.hub, retry: backoff{min: 250 * time.Millisecond, max: 10 * time.Second},
+			address: address, hub: b.hub, retry: backoff(disposalTime, slowestOutputRetry),
 			awaitTurn: c.turnOf(address, b.origin),
 			open:      func(ctx context.Context) (Sink, error) { return c.config.Push(ctx, address) },
 			report:    func(state State, reason string) { c.logOutput(ctx, address, state, reason) },
@@ -101,7 +101,7 @@ func (c *Channel) turnOf(address Address, origin *output) func(context.Context) 
 	return func(ctx context.Context) {
 		if earlier != nil {
 			<-earlier // closeTimeout bounds that
-			time.Sleep(disposalTime)
+			jobs.Sleep(ctx, disposalTime)
 		}
 		c.awaitSoleRunner(ctx, origin)
 	}

@@ -20,16 +20,13 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/channel/choice"
 	"srsx/proxy/panics"
 )
 
 // ErrStopped means that a channel has ended at this peer.
 var ErrStopped = errors.New("channel has stopped")
-
-// tick is the time between steps. All channels take them at the same moments, so that the process
-// wakes once for all.
-const tick = 40 * time.Millisecond
 
 // stopMode is how the channel has been asked to end. A later one overrides an earlier one.
 type stopMode uint8
@@ -134,7 +131,7 @@ func (c *Channel) locked(f func()) {
 // command changes the state, and has the next step taken at once.
 func (c *Channel) command(change func()) {
 	c.locked(change)
-	wake(c.commands)
+	jobs.Signal(c.commands)
 }
 
 // Update changes the inputs, the outputs and the pin. Those that stay keep their connections. An
@@ -211,7 +208,7 @@ func (c *Channel) Published(ctx context.Context) error {
 
 // await polls a condition under the lock.
 func (c *Channel) await(ctx context.Context, condition func() bool) error {
-	for poll := time.Tick(tick); ; {
+	for {
 		var isOver, holds bool
 		c.locked(func() {
 			isOver = c.isOver
@@ -223,10 +220,9 @@ func (c *Channel) await(ctx context.Context, condition func() bool) error {
 		case holds:
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+
+		if !jobs.Sleep(ctx, tick) {
 			return context.Cause(ctx)
-		case <-poll:
 		}
 	}
 }

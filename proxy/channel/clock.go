@@ -2,18 +2,6 @@ package channel
 
 import "time"
 
-const (
-	// evenHold bounds the delay that a clock adds to a feed that flows evenly. SRS sends batches of 350 ms.
-	evenHold = 500 * time.Millisecond
-	// A clock keeps a delay that no frame needs for one window.
-	evenWindow   = 2 * time.Second
-	unevenWindow = memory / 4
-	// cacheTime is how long a server may take to send its cached frames, which are old, but not late.
-	cacheTime = 250 * time.Millisecond
-
-	batchGap = 50 * time.Millisecond // frames that arrive closer together are one batch
-)
-
 // clock says when each frame of a feed is due. It spreads batches out again, with the least delay
 // that recent frames allow. All inputs then run in real time, so a switch causes no pause or burst.
 type clock struct {

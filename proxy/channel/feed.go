@@ -4,20 +4,16 @@ import (
 	"slices"
 	"time"
 
+	"srsx/lb/jobs"
 	"srsx/proxy/media/splice"
 	"srsx/proxy/media/tag"
 	"srsx/proxy/meter"
 )
 
 const (
-	// keepTime is how long a feed that is not on air keeps its frames. A switch may start with a key
-	// frame that came while the input on air was failing, or while a mark travelled.
-	keepTime = 3 * time.Second
-
 	// A reader waits while its feed holds maxQueue bytes, or readAhead of a file.
-	maxQueue  = 64 << 20 // the longest batch at 40 Mbit/s
-	readAhead = time.Second
-	overhead  = 128 // bytes that a message costs besides its data
+	maxQueue = 64 << 20 // the longest batch at 40 Mbit/s
+	overhead = 128      // bytes that a message costs besides its data
 
 	maxHeaders = 64 // exceeds the number of tracks of any encoder
 )
@@ -172,7 +168,7 @@ func (f *feed) pop() item {
 		f.keepHeader(it)
 	}
 	if wasFull {
-		wake(f.room)
+		jobs.Signal(f.room)
 	}
 	return it
 }
@@ -192,13 +188,5 @@ func (f *feed) keepHeader(header item) {
 		f.headers = slices.Insert(f.headers, 0, header)
 	default:
 		f.headers = append(f.headers, header)
-	}
-}
-
-// wake signals on a channel with room for one.
-func wake(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

@@ -12,9 +12,6 @@ import (
 // A planned hand-over: the successor opens its inputs, the peer before it ends just before a key
 // frame, and the successor publishes from that frame on.
 
-// markWait is how long a successor waits for the marked frame, which its own connection may bring later.
-const markWait = 500 * time.Millisecond
-
 // Release ends the channel just before a key frame, or at once when ctx ends. Viewers wait for the
 // successor, which must get the mark without delay. The mark is nil if the channel was off air.
 func (c *Channel) Release(ctx context.Context) []byte {
@@ -130,15 +127,11 @@ func (c *Channel) continueAtMark(ctx context.Context, now time.Time) (waits bool
 	return false
 }
 
-// markAge is how long before TakeOver the marked frame is expected to have been due.
-const markAge = 200 * time.Millisecond
-
 // find returns the index of the entry with a checksum, or -1. Key frames of a still picture and
 // frames of silence are alike, so it takes the one that is due closest to a time.
 func (f *feed) find(checksum uint32, expected time.Time) int {
-	const maxDistance = 1500 * time.Millisecond
 	found := -1
-	closest := maxDistance + f.clock.usualGap
+	closest := maxMarkDistance + f.clock.usualGap
 	for i := range f.queue {
 		it := &f.queue[i]
 		distance := f.due(it).Sub(expected).Abs()

@@ -9,19 +9,6 @@ import (
 
 // This file judges whether viewers would see the show from an input.
 
-const (
-	// A feed is silent after minSilence without a frame. An uneven one may be silenceMargin later than usual.
-	minSilence    = time.Second
-	silenceMargin = 500 * time.Millisecond
-
-	// recoveryTime is the media that a feed must bring after a silence. SRS sends the last batch of a lost
-	// encoder a second or two late.
-	recoveryTime = 750 * time.Millisecond
-
-	// A remote input is connected again when it has been silent for reconnectAfter. The router watches the others.
-	reconnectAfter = 4 * time.Second
-)
-
 // observe updates the input's format and health.
 func (in *input) observe(now time.Time, spec *Spec) {
 	if f := in.feed; f != nil {

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"time"
 
 	"srsx/proxy/media/flv"
 	"srsx/proxy/media/splice"
@@ -24,15 +23,14 @@ var errNotLive = errors.New("the server sends a file with a length, and no live 
 // FetchFLV opens an HTTP-FLV stream. Redirects go through dial too, and no proxy is used. It serves
 // [Config.Fetch].
 func FetchFLV(ctx context.Context, dial Dialer, address Address) (Source, error) {
-	const timeout = 10 * time.Second // for each step; SRS answers only when the stream has media
 	client := http.Client{
 		Transport: &http.Transport{
 			DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-				ctx, cancel := context.WithTimeout(ctx, timeout)
+				ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 				defer cancel()
 				return dial(ctx, network, address)
 			},
-			TLSHandshakeTimeout: timeout, ResponseHeaderTimeout: timeout, DisableKeepAlives: true, DisableCompression: true,
+			TLSHandshakeTimeout: fetchTimeout, ResponseHeaderTimeout: fetchTimeout, DisableKeepAlives: true, DisableCompression: true,
 		},
 		CheckRedirect: checkRedirect,
 	}

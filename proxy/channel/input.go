@@ -6,13 +6,12 @@ import (
 	"io"
 	"time"
 
+	"srsx/lb/jobs"
 	"srsx/proxy/channel/choice"
+	"srsx/proxy/edge"
 	"srsx/proxy/media/splice"
 	"srsx/proxy/panics"
 )
-
-// connectWait is how long the health of a new input is unknown while it does not answer.
-const connectWait = 3 * time.Second
 
 var (
 	errEnded    = errors.New("the stream has ended")
@@ -44,38 +43,83 @@ func (c *Channel) startInput(ctx context.Context, spec Input) *input {
 	now := time.Now()
 	in := &input{spec: spec, undecided: now.Add(connectWait), since: now}
 	ctx, in.stop = context.WithCancel(ctx)
-	retry := backoff{min: 100 * time.Millisecond, max: 5 * time.Second}
-	if !spec.Stream.IsZero() {
-		retry.max = time.Second
-	}
-	c.workers.Go(func() {
-		for ctx.Err() == nil {
-			began := time.Now()
-			err := panics.Call(func() error { return c.read(ctx, in) })
-			c.locked(func() {
-				in.feed = nil
-				in.undecided = time.Time{}
-				in.failure = spec.Address.explain(err)
-			})
-			retry.wait(ctx, time.Since(began))
-		}
-	})
+
+	c.workers.Go(func() { c.keepConnected(ctx, in) })
 	return in
 }
 
-// read runs one connection to an input.
-func (c *Channel) read(ctx context.Context, in *input) error {
-	ctx, hangUp := context.WithCancelCause(ctx)
-	defer hangUp(nil)
+// connection is the open source of an input. The zero value is closed.
+type connection struct {
+	ctx    context.Context //nolint:containedctx // bounds the source
+	hangUp context.CancelCauseFunc
+	source Source
+	feed   *feed
+}
+
+// keepConnected is the one retry loop of an input. An interrupted source keeps its feed, so the input fails
+// only if the silence grows too long.
+func (c *Channel) keepConnected(ctx context.Context, in *input) {
+	retry := backoff(firstRetry, slowestInputRetry)
+	if !in.spec.Stream.IsZero() {
+		retry.Max = slowestLocalRetry
+	}
+
+	var conn connection
+	began := time.Now()
+	for {
+		err := panics.Call(func() error { return c.read(ctx, in, &conn) })
+		interrupted, goesOn := errors.AsType[edge.InterruptedError](err)
+		if goesOn && jobs.Sleep(ctx, interrupted.RetryAfter) {
+			continue
+		}
+
+		conn.close()
+		c.locked(func() { in.disconnect(err) })
+		if !awaitRetry(ctx, &retry, began) {
+			return
+		}
+		began = time.Now()
+	}
+}
+
+func (c *Channel) open(ctx context.Context, in *input, conn *connection) error {
+	ctx, conn.hangUp = context.WithCancelCause(ctx)
 	source, err := c.config.open(ctx, in.spec)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = source.Close() }()
-	f := &feed{isFile: in.spec.File != "", room: make(chan struct{}, 1)}
-	c.locked(func() { in.connect(time.Now(), f, hangUp) })
+
+	conn.ctx = ctx
+	conn.source = source
+	conn.feed = &feed{isFile: in.spec.File != "", room: make(chan struct{}, 1)}
+	c.locked(func() { in.connect(time.Now(), conn.feed, conn.hangUp) })
+	return nil
+}
+
+func (c *connection) close() {
+	if c.source != nil {
+		_ = panics.Call(c.source.Close) // it was only read
+	}
+
+	c.hangUp(nil)
+	*c = connection{}
+}
+
+// read opens a connection if it is closed, and fills its feed until the source fails.
+func (c *Channel) read(ctx context.Context, in *input, conn *connection) error {
+	if conn.source == nil {
+		err := c.open(ctx, in, conn)
+		if err != nil {
+			return err
+		}
+	}
+
+	return c.fill(conn.ctx, in, conn) //nolint:contextcheck // it comes from ctx
+}
+
+func (c *Channel) fill(ctx context.Context, in *input, conn *connection) error {
 	for {
-		m, err := source.Next()
+		m, err := conn.source.Next()
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
@@ -85,10 +129,10 @@ func (c *Channel) read(ctx context.Context, in *input) error {
 			return err
 		}
 
-		next := c.enqueue(ctx, in, f, m)
-		if file, isFile := source.(File); isFile && next != f {
+		next := c.enqueue(ctx, in, conn.feed, m)
+		if file, isFile := conn.source.(File); isFile && next != conn.feed {
 			file.MoveTo(next.from)
-			f = next
+			conn.feed = next
 		}
 	}
 }
@@ -126,6 +170,12 @@ func (in *input) connect(now time.Time, f *feed, hangUp context.CancelCauseFunc)
 	}
 }
 
+func (in *input) disconnect(cause error) {
+	in.feed = nil
+	in.undecided = time.Time{}
+	in.failure = in.spec.Address.explain(cause)
+}
+
 // moveTo makes a file start at a timestamp when it next goes on air.
 func (in *input) moveTo(now time.Time, timestamp uint32) {
 	if in.feed == nil || !in.feed.isFile {
@@ -133,7 +183,7 @@ func (in *input) moveTo(now time.Time, timestamp uint32) {
 	}
 
 	in.feed = &feed{isFile: true, from: timestamp, room: in.feed.room}
-	wake(in.feed.room)
+	jobs.Signal(in.feed.room)
 	in.undecided = now.Add(connectWait)
 	in.history = choice.Input{}
 }

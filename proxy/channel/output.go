@@ -8,17 +8,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/media/splice"
 	"srsx/proxy/panics"
-)
-
-const (
-	// closeTimeout bounds the delivery of an output's last frames.
-	closeTimeout = 2 * time.Second
-	// maxBacklog is how long an output keeps its place in the stream while it connects.
-	maxBacklog = 2 * time.Second
 )
 
 // Why an output ends.
@@ -35,7 +29,7 @@ type output struct {
 	address Address // zero for the origin
 	open    func(context.Context) (Sink, error)
 	hub     *edge.Hub
-	retry   backoff
+	retry   jobs.Backoff
 	report  func(state State, reason string)
 
 	// These two may be nil. They return early when their context ends.
@@ -117,7 +111,7 @@ func (o *output) run(ctx, reading context.Context) {
 			return
 		}
 		o.set(Down, o.address.explain(err))
-		o.retry.wait(reading, time.Since(began))
+		awaitRetry(reading, &o.retry, began)
 	}
 }
 

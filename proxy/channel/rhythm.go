@@ -8,17 +8,6 @@ import (
 	"srsx/proxy/session/quality"
 )
 
-const (
-	// memory is how long a feed remembers how unevenly its frames have come.
-	memory = 2 * time.Minute
-
-	// Longer gaps are outages. A stall interrupts an even flow, and a batch follows the batch before it.
-	longestStall = 5 * time.Second
-	longestBatch = 12 * time.Second
-
-	sampleTime = time.Second
-)
-
 // rhythm measures how a live feed arrives, with the meter of srsx stream inspect.
 type rhythm struct {
 	meter     meter.Publisher

@@ -13,16 +13,8 @@ import (
 	"srsx/proxy/media/tag"
 )
 
-// These count the media time in which a track rests while the other one runs.
-const (
-	// trackWait is how long a feed runs until it has shown all its tracks.
-	trackWait = 500 * time.Millisecond
-	// trackTimeout is how much longer than usual a track may rest.
-	trackTimeout = 2 * time.Second
-	// longestRest is allowed until a track has had paceFrames. Slide shows have rare pictures.
-	longestRest = 10 * time.Second
-	paceFrames  = 10
-)
+// paceFrames is the number of frames that show how long a track usually rests.
+const paceFrames = 10
 
 // track is what a feed has brought of one track.
 type track struct {
@@ -89,7 +81,6 @@ func (t *track) timeout() time.Duration {
 
 // stepsBack reports whether a frame is further before the last one than jitter explains.
 func (t *track) stepsBack(timestamp uint32) bool {
-	const maxJitter = 100 * time.Millisecond
 	return t.frames > 0 && millis(timestamp-t.stamp) < -maxJitter
 }
 

@@ -20,16 +20,6 @@ import (
 	"srsx/proxy/session/follow"
 )
 
-// A hung upstream and a paused encoder look the same, so silence causes a reconnect. The limit
-// doubles while reconnecting brings no new media (ADR 0019).
-const (
-	minSilence = 4 * time.Second
-	maxSilence = time.Minute
-)
-
-// staleAfter is the time without media after which a live upstream counts as unpublished.
-const staleAfter = 2 * time.Second
-
 // errSilent does not count as losing the stream.
 var errSilent = fmt.Errorf("upstream sends nothing: %w", os.ErrDeadlineExceeded)
 

@@ -18,11 +18,6 @@ const (
 	// only the viewers that are there when it comes.
 	maxHeaders     = 64      // exceeds the number of tracks of any encoder
 	maxHeaderBytes = 1 << 20 // in all; an encoder sends a few hundred for each track
-
-	// A header starts a new run if it comes within restartWindow after a silence of restartSilence.
-	// The window covers the old encoder's last frames, which SRS holds back until then.
-	restartSilence = time.Second
-	restartWindow  = 200 * time.Millisecond
 )
 
 type trackHeader struct {

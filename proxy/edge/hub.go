@@ -38,7 +38,7 @@ type Hub struct {
 // NewHub returns an empty hub. It batches messages for the merge window, which costs much less than a
 // write for each. With 0 it writes them at once.
 func NewHub(merge time.Duration) *Hub {
-	return &Hub{MaxLag: 8 * time.Second, merge: merge, loops: newLoopGroup(), streams: make(map[string]*stream)}
+	return &Hub{MaxLag: defaultMaxLag, merge: merge, loops: newLoopGroup(), streams: make(map[string]*stream)}
 }
 
 // Published reports whether a stream has a publisher.

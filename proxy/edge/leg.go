@@ -18,10 +18,6 @@ import (
 	"srsx/proxy/session/follow"
 )
 
-// refusalWait is how long viewers wait for the first media before they are accepted. SRS accepts
-// a player first, then asks on_play, and refuses by closing.
-const refusalWait = 500 * time.Millisecond
-
 // leg is a fetch's connection to one origin, and a [follow.Conn]. A goroutine reads its feed.
 type leg struct {
 	*fetch

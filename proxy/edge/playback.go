@@ -10,9 +10,6 @@ import (
 // ErrDuration ends an output that has played for its [Output.Duration].
 var ErrDuration = errors.New("requested duration has been played")
 
-// pausedTimeout replaces the write timeout during a pause, when a player may stop reading.
-const pausedTimeout = 3 * time.Minute
-
 // Playback is what a player's commands ask of its output. Only [Output.OnRead] may change it.
 type Playback struct {
 	// Paused holds the stream back. It resumes at the same frame, or at the latest key frame if the

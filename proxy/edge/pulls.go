@@ -234,14 +234,14 @@ func (p *Pulls[S]) join(ctx context.Context, req Request, enter func(S) (leave f
 	})}, nil
 }
 
-// cacheRefusal keeps repeated requests for a missing stream away from upstream for a second.
+// cacheRefusal keeps repeated requests for a missing stream away from upstream for refusalTTL.
 func (p *Pulls[S]) cacheRefusal(req Request, err error) {
 	const maxRefusals = 10_000
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.refused) < maxRefusals {
 		p.refused[req.key()] = err
-		time.AfterFunc(time.Second, func() {
+		time.AfterFunc(refusalTTL, func() {
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			delete(p.refused, req.key())

@@ -73,9 +73,6 @@ type cursor struct {
 	skips        int       // since the viewer was last up to date
 }
 
-// keyFrameTimeout bounds the wait for a key frame: encoders with intra refresh send only one.
-const keyFrameTimeout = 3 * time.Second
-
 // next returns the viewer's next segment, or nil if there is none yet.
 func (c *cursor) next() *segment {
 	for {

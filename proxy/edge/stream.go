@@ -19,8 +19,6 @@ const (
 	// listedHeaderSize is what a new header adds for each header in force, in bytes: its segment has
 	// its own list of them.
 	listedHeaderSize = 64
-	// videoGrace is how long a batch waits for a video frame after its window.
-	videoGrace = 50 * time.Millisecond
 )
 
 // stream exists from its first viewer or publisher until the publisher ends or all have left.

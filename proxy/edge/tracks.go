@@ -19,16 +19,6 @@ const (
 	Audio = flv.Audio
 )
 
-const (
-	// A stream that starts with one track gets this long to show the other.
-	trackWait          = 300 * time.Millisecond
-	announcedTrackWait = time.Second // if a header or the metadata names it
-
-	// A track has stopped when the other has run alone this long. Slide shows have rare pictures.
-	audioTimeout = 4 * time.Second
-	videoTimeout = 10 * time.Second
-)
-
 // run is what one encoder has sent so far. It ignores MPEG-TS, whose tables list the tracks.
 type run struct {
 	started time.Time     // of the first message other than metadata

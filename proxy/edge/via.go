@@ -64,11 +64,6 @@ func (v *Via) Open(ctx context.Context, r proxy.Request) (proxy.Session, error) 
 	return d, nil
 }
 
-const (
-	peerTimeout = 2 * time.Second // for a dial
-	avoidTime   = 5 * time.Second // after a failed dial
-)
-
 // choose returns a stream's peer in the nearest site, or nil. Rendezvous hashing moves the fewest streams
 // when peers come and go.
 func (v *Via) choose(r proxy.Request) *Peer {

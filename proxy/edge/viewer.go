@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"srsx/lb/jobs"
 	"srsx/proxy"
 )
 
@@ -32,12 +33,7 @@ func (v *Viewer) notify() {
 	v.wake()
 }
 
-func (v *Viewer) wake() {
-	select {
-	case v.ready <- struct{}{}:
-	default:
-	}
-}
+func (v *Viewer) wake() { jobs.Signal(v.ready) }
 
 // Next waits for messages and returns all that are available. It fails with io.EOF at the end of
 // the stream, [proxy.ErrSlow], or the cause of ctx. Only one goroutine may call it.

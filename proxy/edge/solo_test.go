@@ -1,0 +1,68 @@
+package edge_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"srsx/proxy"
+	"srsx/proxy/edge"
+)
+
+// readFrames returns the numbers of the frames up to the next error.
+func readFrames(s *edge.Solo) ([]int, error) {
+	var numbers []int
+	for {
+		m, err := s.Next()
+		if err != nil {
+			return numbers, err
+		}
+		if m.Type == 9 && m.Data[1] == 1 {
+			numbers = append(numbers, numberOf(m))
+		}
+	}
+}
+
+func TestSoloContinuesOnlyWhenItIsRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		up := &upstream{ends: make(map[string]int), cached: 10}
+		s, err := edge.OpenSolo(t.Context(), edge.Config{Opener: up, Source: source{up}}, edge.Request{Stream: cam})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = s.Close() }()
+
+		up.last().end <- errors.New("connection reset")
+		time.Sleep(time.Second)
+		got, err := readFrames(s)
+		_, isInterrupted := errors.AsType[edge.InterruptedError](err)
+		if sessions, _ := up.count(); !isInterrupted || len(got) != 10 || sessions != 1 {
+			t.Fatalf("frames %v of %d sessions, then %v; want 10 of one, and an interruption", got, sessions, err)
+		}
+
+		up.locked(func() { up.cached = 20 })
+		time.AfterFunc(time.Second, func() { up.last().end <- io.EOF })
+		got, err = readFrames(s)
+		if !errors.Is(err, io.EOF) || len(got) != 10 || got[0] != 10 {
+			t.Errorf("frames %v, then %v; want 10 to 19, and the end", got, err)
+		}
+	})
+}
+
+func TestSoloThatFailsToOpenLeavesNoSession(t *testing.T) {
+	for _, want := range []error{proxy.ErrRefused, context.DeadlineExceeded} {
+		synctest.Test(t, func(t *testing.T) {
+			up := &upstream{ends: make(map[string]int), refusal: want, wait: errors.Is(want, context.DeadlineExceeded)}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+
+			_, err := edge.OpenSolo(ctx, edge.Config{Opener: up, Source: source{up}}, edge.Request{Stream: cam})
+			if !errors.Is(err, want) || up.endings("") != 1 {
+				t.Errorf("OpenSolo = %v, and %d sessions have ended; want %v and 1", err, up.endings(""), want)
+			}
+		})
+	}
+}
