@@ -4,8 +4,8 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strconv"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/panics"
 	"srsx/proxy/transport/http1"
@@ -55,12 +56,10 @@ func hangs(ctx context.Context, answered <-chan struct{}, client *http1.Client, 
 		cancel()
 	}()
 	for healthy := true; healthy; {
-		next := time.After(client.Timeout / 2) // an origin without that path still gets the whole timeout
+		asked := time.Now()
 		healthy = isHealthy(ctx, client, session)
-		select {
-		case <-ctx.Done():
+		if !jobs.Sleep(ctx, client.Timeout/2-time.Since(asked)) { // an origin without that path still gets the whole timeout
 			return false
-		case <-next:
 		}
 	}
 	return ctx.Err() == nil

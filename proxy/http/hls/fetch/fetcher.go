@@ -8,11 +8,11 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/channel/channelview"
 	"srsx/proxy/http/hls/admit/session"
 	"srsx/proxy/http/hls/continuity"
@@ -86,10 +86,8 @@ func (f *Fetcher) fetch(ctx context.Context, via *session.Session, h hint.Hint, 
 		}
 
 		response.Close()
-		select {
-		case <-ctx.Done():
+		if !jobs.Sleep(ctx, PollInterval) {
 			return nil, origin, context.Cause(ctx)
-		case <-time.After(PollInterval):
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/http/hls/admit/session"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/link/params"
@@ -79,10 +80,8 @@ func (f *Fetcher) awaitNextPlaylist(ctx context.Context, via *session.Session) {
 
 	isAwaited := func(playlist session.Source) bool { return f.HasFallback(playlist.Tracked, via) }
 	for slices.ContainsFunc(via.Sources.All(), isAwaited) {
-		select {
-		case <-ctx.Done():
+		if !jobs.Sleep(ctx, PollInterval) {
 			return
-		case <-time.After(PollInterval):
 		}
 	}
 }

@@ -128,8 +128,8 @@ func (h *handoff) join(ctx context.Context, to lb.Origin) (done bool) {
 	defer stop()
 	oldChanges := h.old.reader.watch(polling, h.old.listing)
 	nextChanges := next.reader.watch(polling, nil)
-	check := time.NewTicker(fetch.PollInterval)
-	defer check.Stop()
+
+	check := time.After(fetch.PollInterval)
 	silence := h.old.listing.Target + originDelay
 	stopped := time.NewTimer(silence)
 	defer stopped.Stop()
@@ -145,7 +145,8 @@ func (h *handoff) join(ctx context.Context, to lb.Origin) (done bool) {
 			oldHasStopped = true
 		case change := <-nextChanges:
 			next.update(ctx, change, time.Since(h.old.endOf(h.listed)))
-		case <-check.C:
+		case <-check:
+			check = time.After(fetch.PollInterval)
 			if placement, _, _ := h.manager.Streams.Finder.Lookup(h.Tracked.Stream); placement.Origin != to.ID {
 				return false
 			}

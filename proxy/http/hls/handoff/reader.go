@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/admit/session"
 	"srsx/proxy/http/hls/fetch"
@@ -50,14 +51,10 @@ func (r *segmentReader) watch(ctx context.Context, last *listing) <-chan playlis
 		if last == nil {
 			last, _ = r.list(ctx, originDelay) // MediaMTX answers when its first segment is complete, which is a change
 		}
-		poll := time.NewTicker(fetch.PollInterval)
-		defer poll.Stop()
-		for {
-			select {
-			case <-poll.C:
-			case <-ctx.Done():
-				return
-			}
+
+		asked := time.Now()
+		for jobs.Sleep(ctx, fetch.PollInterval-time.Since(asked)) {
+			asked = time.Now()
 			l, err := r.list(ctx, r.manager.Client.Timeout)
 			if errors.Is(err, session.ErrOtherFormat) {
 				return // each poll would open a session there

@@ -80,7 +80,6 @@ func (d *downloads) noteNotModified() {
 // isStale reports whether the viewer still reloads a playlist that should have grown. RFC 8216, section
 // 6.2.1, allows 1.5 target durations.
 func (d *downloads) isStale() bool {
-
 	sinceReload := time.Since(d.grewAt) - d.unchanged
 
 	return d.length > 0 && d.unchanged > d.length*3/2 && sinceReload < d.length+slowestReload
