@@ -30,6 +30,7 @@ func (r *Viewer) checkAccess() error {
 	if r.isLinked() {
 		return r.checkVHosts()
 	}
+
 	play := r.PlayByName()
 	if r.IsPlaylist && play.Stream == r.Stream && r.wasRedirected() {
 		play.Admitted = true // its other readings are still checked
@@ -95,9 +96,11 @@ func (r *Viewer) checkVHosts() error {
 		if other == r.Stream {
 			continue
 		}
+
 		if vhost == lb.DefaultVHost && !r.mayMeanDefault(other) {
 			continue
 		}
+
 		err := r.authorize(r.PlayRequest(other))
 		if err != nil {
 			return err

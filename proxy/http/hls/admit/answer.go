@@ -44,6 +44,7 @@ func (r *Viewer) RelaySegment(w *http1.Writer, response *http1.Response) error {
 			return err
 		}
 	}
+
 	r.RestrictCaching(&response.Header)
 	return w.Relay(response)
 }

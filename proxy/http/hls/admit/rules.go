@@ -32,6 +32,7 @@ func (r *Viewer) checkLink() error {
 	if rules == nil || !mayHaveKey {
 		return nil
 	}
+
 	check := func() error {
 		play := r.PlayRequest(r.Stream)
 		if source := r.gate.Sessions.SourceOf(r.Stream, r.URL); source != r.Stream {
@@ -39,6 +40,7 @@ func (r *Viewer) checkLink() error {
 		}
 		return rules.CheckLink(play)
 	}
+
 	switch {
 	case isRevocable, r.isLocked():
 		return check()

@@ -35,7 +35,10 @@ func (r *Viewer) Finish(w *http1.Writer, err error) {
 	}
 	if err != nil {
 		r.fail(w, err)
-	} else if r.Session != nil && w.Status < http.StatusBadRequest {
+		return
+	}
+
+	if r.Session != nil && w.Status < http.StatusBadRequest {
 		r.Session.NoteServed()
 	}
 }
@@ -48,6 +51,7 @@ func (r *Viewer) fail(w *http1.Writer, err error) {
 		w.RefuseAndLog(err)
 		return
 	}
+
 	isDropped := r.Context().Err() != nil
 	keepsSession := isDropped || r.gate.Sessions.Outlasts(r.Session, err)
 	if !keepsSession || errors.Is(err, proxy.ErrSlow) {
@@ -61,8 +65,9 @@ func (r *Viewer) Admit(w *http1.Writer) error {
 	if r.Session != nil {
 		return nil
 	}
+
 	g := r.gate
-	shared := r.gate.Streams.IsEdge
+	shared := g.Streams.IsEdge
 	isGranted := false
 	viewer, err := g.Sessions.Viewers.EnterAs(r.Context(), r.sessionKey(), r.visitor(),
 		func(open *session.Session) bool { return shared || g.Sessions.IsUsable(open) },
@@ -74,11 +79,13 @@ func (r *Viewer) Admit(w *http1.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	r.Session = viewer
 	if isGranted {
 		viewer.Grants.Add(r.grantFor(r.Stream, session.ByName))
 		viewer.Admitted.Store(true)
 	}
+
 	err = r.checkAccess()
 	if err != nil {
 		r.Leave() // the session stays: other viewers may share it
@@ -110,6 +117,7 @@ func (r *Viewer) open(ctx context.Context, play proxy.Request, slot *proxy.Slot)
 	if !isRefused || !r.gate.Sessions.Viewers.HasGrant(r.sessionKey(), r.grantFor(r.Stream, session.ByName)) {
 		return opened, err
 	}
+
 	// The address was admitted with these very parameters, and a hook may accept a token only once.
 	// Safari, for one, loads a playlist and then hands it to a player with another user agent.
 	play.Spelling = proxy.Spelling{}
@@ -134,6 +142,7 @@ func (r *Viewer) firstRequest() (play proxy.Request, coversFile bool) {
 		play.Admitted = r.Hint.Fresh && !r.predatesGuard() && !r.predatesRevocation()
 		return play, false
 	}
+
 	play = r.PlayByName()
 	coversFile = play.Stream == r.Stream // else the placements have just changed
 	if !coversFile {

@@ -35,9 +35,12 @@ func (r *Viewer) visitor() session.Visitor {
 		return session.Visitor{Marks: session.Marks{Agent: uint32(hash(hop.Header))}, MayOpen: r.IsPlaylist && canBeAdmitted}
 	}
 
+	marks := session.Marks{
+		ID: hash(r.ViewerID), Key: hash(r.revocable()), Agent: uint32(hash(r.UserAgent())), Playback: uint32(hash(r.playback())),
+	}
 	namesViewer := r.IsPlaylist || r.ViewerID != ""
 	return session.Visitor{
-		Marks:       session.Marks{ID: hash(r.ViewerID), Key: hash(r.revocable()), Agent: uint32(hash(r.UserAgent())), Playback: uint32(hash(r.playback()))},
+		Marks:       marks,
 		MayOpen:     namesViewer && canBeAdmitted,
 		IsPlaylist:  r.IsPlaylist,
 		FollowsLink: !isEntry,

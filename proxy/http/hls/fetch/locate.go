@@ -136,6 +136,7 @@ func (f *search) fetchFirst(ctx context.Context, h hint.Hint) (*http1.Response, 
 	if at.origin == "" && filename.MayBeRecording(f.out.URL.Path) {
 		at.origin = f.lastPublishedAt()
 	}
+
 	o, known := f.fetcher.Streams.Finder.Origin(at.origin)
 	if known && o.State != lb.Down {
 		h = hintTo(o.Origin)
@@ -169,34 +170,41 @@ func (f *search) lastPublishedAt() lb.OriginID {
 func (f *search) find(ctx context.Context, asked lb.OriginID) (lb.Origin, bool) {
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
+
 	if !f.mayMiss(f.client) {
 		return lb.Origin{}, false
 	}
+
 	err := f.searches.Acquire(ctx, 1)
 	if err != nil {
 		return lb.Origin{}, false
 	}
 	defer f.searches.Release(1)
+
 	at, _ := f.locations.Get(f.key) // another request may have searched meanwhile
 	isRecent := time.Since(at.searched) < searchAgain
 	if isRecent && at.origin != "" && at.origin != asked {
 		o, known := f.fetcher.Streams.Finder.Origin(at.origin)
 		return o.Origin, known
 	}
+
 	hasMissed := isRecent && (at.origin == "" || f.isLive())
 	if hasMissed || !f.mayMiss(f.client) {
 		return lb.Origin{}, false
 	}
+
 	candidates := f.candidates(ctx, asked)
 	if len(candidates) == 0 {
 		return lb.Origin{}, false
 	}
+
 	origin, found := f.probeAll(ctx, candidates)
 	if found {
 		at.origin = origin.ID
 	} else {
 		f.chargeMiss(f.client, len(candidates))
 	}
+
 	at.searched = time.Now()
 	f.locations.Add(f.key, at)
 	return origin, found
@@ -213,9 +221,11 @@ func (f *search) candidates(ctx context.Context, asked lb.OriginID) (origins []l
 			origins = append(origins, o.Origin)
 		}
 	}
+
 	if len(origins) == 0 {
 		return nil
 	}
+
 	plan, err := finder.Explain(ctx, lb.Want{Stream: f.via.Stream(), Protocol: lb.HTTP})
 	if err != nil {
 		return nil
@@ -227,6 +237,7 @@ func (f *search) candidates(ctx context.Context, asked lb.OriginID) (origins []l
 func (f *search) probeAll(ctx context.Context, origins []lb.Origin) (lb.Origin, bool) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+
 	var first atomic.Pointer[lb.Origin]
 	var probes errgroup.Group
 	probes.SetLimit(maxProbes)
@@ -240,6 +251,7 @@ func (f *search) probeAll(ctx context.Context, origins []lb.Origin) (lb.Origin, 
 			return nil
 		})
 	}
+
 	_ = probes.Wait() // none fails
 	if o := first.Load(); o != nil {
 		return *o, true
@@ -256,6 +268,7 @@ func (f *Fetcher) probe(ctx context.Context, o lb.Origin, like *http1.OriginRequ
 			delete(header, name)
 		}
 	}
+
 	header.Set("Range", "bytes=0-0")
 	out := &http1.OriginRequest{Request: http.Request{URL: &file, Host: like.Host, Header: header}, Timeout: probeTimeout, Origin: o.ID}
 	response, err := f.Client.Do(ctx, nil, o.Endpoints.HTTP[0], out)
@@ -263,6 +276,7 @@ func (f *Fetcher) probe(ctx context.Context, o lb.Origin, like *http1.OriginRequ
 		return false
 	}
 	defer response.Close()
+
 	mayBeLive := filename.KindOf(file.Path) == filename.Live || filename.KindOf(file.Path) == filename.LiveOrSegment
 	isEndless := mayBeLive && response.Length < 0
 	return !isEndless && (response.Status == http.StatusOK || response.Status == http.StatusPartialContent)

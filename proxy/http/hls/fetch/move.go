@@ -91,10 +91,12 @@ func (f *Fetcher) RenumberQuery(r continuity.Request, via *session.Session, quer
 	if !strings.Contains(query, params.DirectivePrefix) {
 		return query
 	}
+
 	offset, renumbered, known := f.Playlists.Offset(r, via.FingerprintOf(new(via.Origin())))
 	if known && !renumbered {
 		return query
 	}
+
 	values, _ := url.ParseQuery(query) // other parameters may be malformed
 	query = params.Without(query, params.DirectivePrefix)
 	if at := params.ReloadPosition(values); known && at != nil && at.Segment >= offset {

@@ -29,9 +29,11 @@ func (f *Fetcher) fetchNow(ctx context.Context, via *session.Session, h hint.Hin
 		if len(origin.Endpoints.HTTP) == 0 {
 			return nil, origin, proxy.ErrNotServed
 		}
+
 		if !hinted && f.isOtherWriter(via, h, origin) && !params.HasHint(out.URL.RawQuery) {
 			return nil, origin, session.ErrSegmentLost
 		}
+
 		out.Origin = origin.ID
 		response, err := f.Client.Do(ctx, via.Session, origin.Endpoints.HTTP[0], out)
 		switch {
@@ -45,6 +47,7 @@ func (f *Fetcher) fetchNow(ctx context.Context, via *session.Session, h hint.Hin
 				return nil, origin, err
 			}
 		}
+
 		origin = via.Origin()
 		hinted = false
 	}
@@ -56,11 +59,13 @@ func (f *Fetcher) isOtherWriter(via *session.Session, h hint.Hint, origin lb.Ori
 	if !h.Fresh || h.Located {
 		return false
 	}
+
 	writer, known := f.Streams.FindOrigin(h.Origin)
 	if left := via.FormerOrigin(); left != nil && left.Fingerprint == h.Origin {
 		writer.ID = left.ID
 		known = true
 	}
+
 	placement, _, _ := f.Streams.Finder.Lookup(via.Stream())
 	hasPublisher := placement.Publishing || via.WasPublished()
 	return known && writer.ID != origin.ID && hasPublisher && placement.Origin == origin.ID

@@ -58,20 +58,24 @@ func (o OriginSession) Send(ctx context.Context, query string, build RequestFor)
 	if filename.IsEntry(o.File) {
 		return o.sendEntry(ctx, query, build)
 	}
+
 	response, origin, err := o.fetch(ctx, build(o.withSecret(query)))
 	if err != nil || !o.isRefused(response) {
 		return response, origin, err
 	}
+
 	response.Close()
 	response, origin, err = o.sendEntry(ctx, "", o.Entry)
 	if err != nil || response.Status >= http.StatusBadRequest {
 		return response, origin, err // this refusal has the cause, and the challenge for a password
 	}
+
 	text, err := playlist.Read(response)
 	response.Close()
 	if err != nil {
 		return nil, origin, err
 	}
+
 	o.Fetcher.KeepSecret(o.Key, text)
 	return o.fetch(ctx, build(o.withSecret(query)))
 }

@@ -58,25 +58,30 @@ func (m *Manager) run(of session.Source, from lb.Origin, withheld int) {
 	if mediamtx.HasSession(of.URL.RawQuery) {
 		return // the next origin does not know it, and the old one's segments are private
 	}
+
 	departure := m.Playlists.Leave(of.Tracked, route.FingerprintOf(from))
 	if departure == nil {
 		return
 	}
+
 	of.URL.RawQuery = params.Without(of.URL.RawQuery, params.DirectivePrefix)
 	h := &handoff{Source: of, manager: m, departure: departure}
 	h.old = &recording{reader: m.newReader(of, from, departure.Run)}
 	go func() {
 		defer panics.Recover(nil) // the playlist continues as after a failover
+
 		ctx, cancel := context.WithCancel(m.ctx)
 		defer cancel()
 		var tasks sync.WaitGroup
 		defer tasks.Wait()
 		defer departure.End()
+
 		l, _ := h.old.reader.list(ctx, m.Client.Timeout)
 		if l == nil {
 			return
 		}
 		defer h.old.close()
+
 		h.begin(ctx, l, withheld)
 		tasks.Go(func() { h.old.reader.saveRecent(ctx, l, h.old.first) })
 		h.follow(ctx)
@@ -94,6 +99,7 @@ func (h *handoff) begin(ctx context.Context, l *listing, withheld int) {
 			age -= s.Duration()
 		}
 	}
+
 	h.old.end = time.Now().Add(-max(age, 0))
 	h.list(ctx, h.old.segments()[:1])
 }
@@ -102,12 +108,14 @@ func (h *handoff) begin(ctx context.Context, l *listing, withheld int) {
 func (h *handoff) follow(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, h.patience())
 	defer cancel()
+
 	for {
 		_, primary, placed := h.manager.Streams.Finder.Lookup(h.Tracked.Stream)
 		if !placed || primary.ID == h.old.reader.Origin.ID {
 			h.departure.Cancel()
 			return
 		}
+
 		done := h.join(ctx, primary)
 		if done {
 			return
@@ -171,6 +179,7 @@ func (h *handoff) finish(ctx context.Context, next *recording, found seam.Seam) 
 	if len(next.files) == 0 {
 		return
 	}
+
 	arrival := continuity.Arrival{Origin: route.FingerprintOf(next.reader.Origin), Sequence: next.first + found.Skipped}
 	if len(found.Next) > 0 && !bytes.Equal(found.Next[0].Body, next.files[found.Skipped].Body) {
 		next.save(found.Skipped, found.Next[0].Body)
@@ -184,9 +193,11 @@ func (h *handoff) list(ctx context.Context, segments []seam.Segment) {
 	if len(segments) <= h.listed {
 		return
 	}
+
 	for i := h.listed; i < len(segments); i++ {
 		h.old.save(i, segments[i].Body)
 	}
+
 	h.listed = len(segments)
 	text := h.old.listing.endWith(h.old.first+h.listed-1, segments[h.listed-1].Duration)
 	r := h.Tracked

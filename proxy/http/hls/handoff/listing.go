@@ -30,10 +30,12 @@ func (l *listing) endWith(sequence int, duration time.Duration) []byte {
 	if i < 0 || i >= len(l.Segments) {
 		return nil
 	}
+
 	start := 0
 	if i > 0 {
 		start = l.Segments[i-1].End
 	}
+
 	last := l.Segments[i]
 	if duration != last.Duration() {
 		last.SetDuration(duration)

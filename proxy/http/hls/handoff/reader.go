@@ -89,14 +89,17 @@ func (r *segmentReader) download(ctx context.Context, uri string, limit int64) (
 	if err != nil || u.Host != "" || u.Scheme != "" {
 		return file
 	}
+
 	response, err := r.Get(ctx, *u, r.manager.Client.Timeout, "Authorization", "Cookie")
 	if err != nil {
 		return file
 	}
 	defer response.Close()
+
 	if slices.ContainsFunc(response.Header, admit.ForbidsSharing) {
 		return file
 	}
+
 	file.key = r.manager.savedKey(route.FingerprintOf(r.Origin), r.Host, u.Path, params.WithRun(u.RawQuery, r.run))
 	file.ContentType = response.Header.Get("Content-Type")
 	file.Body, file.size = r.manager.saved.read(response, limit)

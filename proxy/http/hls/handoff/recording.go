@@ -30,6 +30,7 @@ func (r *recording) update(ctx context.Context, change playlistChange, period ti
 	if l == nil {
 		return
 	}
+
 	from := r.first + len(r.files)
 	if len(r.files) == 0 {
 		from = l.startOfLast(period)
@@ -37,6 +38,7 @@ func (r *recording) update(ctx context.Context, change playlistChange, period ti
 	if from < l.Segments[0].Sequence || from >= l.Next.Segment { // the origin has started again
 		return
 	}
+
 	r.add(ctx, l, from)
 	if !r.timed || change.seen.Before(r.end) { // a poll is never early
 		r.end = change.seen

@@ -41,6 +41,7 @@ func (m *Manager) Load(state []byte) {
 	if err != nil {
 		return
 	}
+
 	for _, f := range handed {
 		size := int64(len(f.Body))
 		key := savedKey{f.Origin, f.VHost, f.Path, f.Query}

@@ -85,6 +85,7 @@ func (s *savedSegments) read(response *http1.Response, limit int64) (body []byte
 	if response.Length < 0 {
 		step = unsizedStep
 	}
+
 	for s.reserve(step, limit) {
 		size += step
 		body = append(make([]byte, 0, size), body...)
@@ -98,6 +99,7 @@ func (s *savedSegments) read(response *http1.Response, limit int64) (body []byte
 		}
 		step = size
 	}
+
 	s.release(size)
 	return nil, 0
 }

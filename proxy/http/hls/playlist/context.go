@@ -15,14 +15,17 @@ func ContextQuery(text []byte, requested string) (query string) {
 	if !m3u8.IsMaster(text) {
 		return ""
 	}
+
 	for line := range m3u8.Lines(string(text)) {
 		if !line.IsURI() {
 			continue
 		}
+
 		u, err := ParseURI(line.Text)
 		if err != nil || query != "" {
 			return ""
 		}
+
 		file := (&url.URL{Path: requested}).ResolveReference(u).Path
 		if file != requested || !u.Query().Has(params.Context) {
 			return ""

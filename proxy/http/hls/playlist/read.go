@@ -34,6 +34,7 @@ func Body(response *http1.Response) (io.Reader, error) {
 	if !strings.EqualFold(response.Header.Get("Content-Encoding"), "gzip") {
 		return response, nil
 	}
+
 	response.Header.Del("Content-Encoding")
 	response.Length = -1
 	body, err := gzip.NewReader(response)

@@ -75,12 +75,14 @@ func (r *Rewriter) Write(w *http1.Writer, text []byte) error {
 		if len(line.Raw) > playlist.MaxLine {
 			return playlist.ErrTooLong
 		}
+
 		var rewritten []byte
 		if r.viewerTag == "" {
 			rewritten = r.appendLine(w.AvailableBuffer(), line)
 		} else {
 			rewritten = appendTagged(w.AvailableBuffer(), r.appendLine(nil, line), r.viewerTag)
 		}
+
 		_, err := w.Write(rewritten)
 		if err != nil {
 			return err
@@ -102,6 +104,7 @@ func (r *Rewriter) Stream(w *http1.Writer, in *bufio.Reader) error {
 		case err != nil:
 			return http1.OriginFailure(err)
 		}
+
 		err = r.Write(w, line)
 		if err != nil {
 			return err
@@ -126,6 +129,7 @@ func (r *Rewriter) appendLine(to []byte, line m3u8.Line) []byte {
 	if r.seal != nil {
 		r.mark = r.marker.next(line)
 	}
+
 	switch {
 	case line.IsURI():
 		to = r.appendURI(to, line.Text)
@@ -161,6 +165,7 @@ func (r *Rewriter) appendTag(to []byte, line m3u8.Line) []byte {
 		if !a.Quoted || !isURI(a.Name) || len(to) >= limit {
 			continue
 		}
+
 		to = append(to, line.Value[copied:a.Start]...)
 		if line.Tag == "#EXT-X-RENDITION-REPORT" {
 			to = append(to, r.reported(a.Value)...)

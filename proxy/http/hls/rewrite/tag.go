@@ -17,11 +17,13 @@ func appendTagged(to, line []byte, tag string) []byte {
 		if at < 0 {
 			return append(to, line...)
 		}
+
 		end := len(line)
 		length := bytes.IndexAny(line[at:], "\"# \t\r\n")
 		if length >= 0 {
 			end = at + length
 		}
+
 		to = append(to, line[:end]...)
 		if bytes.Contains(line[:end], []byte("?")) {
 			to = append(to, tag...)

@@ -20,10 +20,12 @@ func (r *Rewriter) appendURI(to []byte, text string) []byte {
 	if r.seal != nil || !isPlainSegment || !isPlainQuery(query) {
 		return append(to, r.resolve(text)...)
 	}
+
 	if !sameSeries || r.isGuarded {
 		r.lastSeries = filename.SeriesOf(name)
 		r.lastParams = r.signedParams(originURI{file: path.Join(path.Dir(r.base.Path), name)})
 	}
+
 	to = append(append(to, name...), '?')
 	query = r.cutContext(query)
 	if query != "" {
@@ -57,6 +59,7 @@ func (r *Rewriter) originURIOf(text string) (l originURI, ok bool) {
 		l.fragment = text[at:]
 		text = text[:at]
 	}
+
 	written, _, _ := strings.Cut(text, "?")
 	name, chosen := r.viewer.expand(written)
 	query, _ := r.upstream.expand(text[len(written):])
@@ -64,9 +67,11 @@ func (r *Rewriter) originURIOf(text string) (l originURI, ok bool) {
 	if err != nil || u.Path == "" || strings.HasPrefix(name, "{$") {
 		return l, false // an unknown variable may name another host
 	}
+
 	if r.seal == nil && params.HasHint(u.RawQuery) {
 		return l, false // upstream is a peer
 	}
+
 	switch {
 	case u.Host != "" && http1.HasHost(u, r.hosts...):
 		// Players cannot reach the origin's address, so keep only the path.
@@ -77,6 +82,7 @@ func (r *Rewriter) originURIOf(text string) (l originURI, ok bool) {
 	case strings.Contains(name, "?"):
 		text = name + text[len(written):]
 	}
+
 	l.text = text
 	l.file = r.base.ResolveReference(&url.URL{Path: u.Path}).Path
 	l.query = u.RawQuery
@@ -133,6 +139,7 @@ func (r *Rewriter) signedParams(l originURI) string {
 	if l.chosen {
 		hint, _, _ = strings.Cut(hint, "&") // without the proof
 	}
+
 	added := params.WithRun(params.Hint+"="+hint, r.run)
 	if filename.KindOf(l.file) == filename.Playlist {
 		return params.Join(params.Join(added, r.viewer.exports), r.credentialsFor(l))
@@ -147,6 +154,7 @@ func (r *Rewriter) sealedParams(l originURI) string {
 		l.query = params.Join(params.Without(l.query, variablePrefix), r.upstream.exports)
 		own = params.Join(own, r.viewer.exports)
 	}
+
 	hint := r.shortHint(l)
 	if hint == "" {
 		hint = r.seal(l)
@@ -163,6 +171,7 @@ func (r *Rewriter) shortHint(l originURI) string {
 	if strings.HasPrefix(l.mark, sequenceMark) {
 		l.mark = "" // one short hint is for the whole series
 	}
+
 	last := &r.lastShort
 	if s := filename.SeriesOf(l.file); s != last.series || l.query != last.query || l.mark != last.mark {
 		last.mark = l.mark

@@ -45,10 +45,12 @@ func NeedsURL(text []byte) bool {
 	if !bytes.Contains(text, []byte(defineTag)) {
 		return false
 	}
+
 	for line := range m3u8.Lines(string(text)) {
 		if line.Tag != defineTag {
 			continue
 		}
+
 		kind, _ := definitionOf(line)
 		if kind == "IMPORT" || kind == "QUERYPARAM" {
 			return true
@@ -78,6 +80,7 @@ func (v *variables) define(kind, name string, tag m3u8.Line) bool {
 	if v.known == nil {
 		v.known = make(map[string]variable)
 	}
+
 	v.known["{$"+name+"}"] = variable{value: strings.ReplaceAll(value, " ", "%20"), chosen: kind != "NAME"}
 	param := variablePrefix + name + "." + strings.ReplaceAll(url.QueryEscape(value), "+", "%20")
 	if len(v.exports)+len(param) < maxExports {
@@ -90,10 +93,12 @@ func (v *variables) valueOf(kind, name string, tag m3u8.Line) (value string, fou
 	if kind == "NAME" {
 		return tag.Attribute("VALUE")
 	}
+
 	prefix := name + "="
 	if kind != "QUERYPARAM" {
 		prefix = variablePrefix + name + "."
 	}
+
 	for param := range strings.SplitSeq(v.query, "&") {
 		value, found = strings.CutPrefix(param, prefix)
 		if found {
@@ -108,6 +113,7 @@ func (v *variables) expand(text string) (expanded string, chosen bool) {
 	if len(v.known) == 0 {
 		return text, false
 	}
+
 	room := playlist.MaxLine
 	expanded = reference.ReplaceAllStringFunc(text, func(ref string) string {
 		known, ok := v.known[ref]
@@ -115,6 +121,7 @@ func (v *variables) expand(text string) (expanded string, chosen bool) {
 		if !ok || room < 0 {
 			return ref
 		}
+
 		chosen = chosen || known.chosen
 		return known.value
 	})
@@ -128,6 +135,7 @@ func (r *Rewriter) define(tag m3u8.Line) string {
 	if kind == "" {
 		return tag.Text
 	}
+
 	atViewer := r.viewer.define(kind, name, tag)
 	atUpstream := r.upstream.define(kind, name, tag)
 	if kind == "QUERYPARAM" && atUpstream && !atViewer {

@@ -41,13 +41,16 @@ func (m *marker) next(line m3u8.Line) (mark string) {
 	case "#EXT-X-BYTERANGE":
 		m.isRanged = true
 	}
+
 	if !line.IsURI() || !m.isMedia {
 		return ""
 	}
+
 	mark = sequenceMark + strconv.FormatInt(int64(m.sequence), 36)
 	if m.isRanged {
 		mark = GrowingMark
 	}
+
 	m.sequence++
 	m.isRanged = false
 	return mark

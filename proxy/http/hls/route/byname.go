@@ -28,6 +28,7 @@ func (r *File) PlayByName() proxy.Request {
 		play.Unclear = identify.ErrPath
 		return play
 	}
+
 	var play proxy.Request
 	if r.IsPlaylist {
 		play = r.PlayRequest(r.streams.streamOfPlaylist(named))
@@ -42,6 +43,7 @@ func (r *File) PlayByName() proxy.Request {
 		play.Forms = append(play.Forms, named.Written) // a recording may have just its stream's name
 		play = r.guardRecording(play, named)
 	}
+
 	play = identify.Resolve(play, r.streams.Finder)
 	play.Aliases = append(slices.Clip(play.Aliases), r.streams.namesakesOf(play.Stream)...)
 	return play
@@ -57,6 +59,7 @@ func asFileOf(owner lb.Stream, named identify.Target) proxy.Spelling {
 			spelling.Aliases = append(spelling.Aliases, inVHost)
 		}
 	}
+
 	spelling.Forms = slices.DeleteFunc(slices.Clone(named.Forms), func(form lb.Stream) bool { return form == owner })
 	return spelling
 }
@@ -80,12 +83,14 @@ func (s *Streams) ownerOfSegment(named identify.Target) lb.Stream {
 			return owner
 		}
 	}
+
 	if placed {
 		return stream
 	}
 	if folder, isNested := folderOf(stream); isNested && dashName.MatchString(stream.Name) {
 		return folder
 	}
+
 	stream.Name = cmp.Or(filename.SegmentSuffix.ReplaceAllString(stream.Name, ""), stream.Name)
 	return stream
 }
@@ -96,6 +101,7 @@ func (s *Streams) namesakesOf(stream lb.Stream) (found []lb.Stream) {
 	if !s.Guarded() || s.IsPublished(stream) {
 		return nil
 	}
+
 	for _, vhost := range append(s.VHosts.Listed(), lb.DefaultVHost) {
 		stream.VHost = vhost
 		if s.IsPublished(stream) {

@@ -38,6 +38,7 @@ func (r *File) identify() error {
 		r.Stream = r.Hint.Stream
 		return nil
 	}
+
 	named, err := r.Named()
 	if r.IsPlaylist {
 		if err == nil {
@@ -45,10 +46,12 @@ func (r *File) identify() error {
 		}
 		return err
 	}
+
 	found := false
 	if err == nil {
 		r.Stream, found = s.guessStream(named)
 	}
+
 	mayBeLive := kind == filename.LiveOrSegment && !r.Params.Has(params.Context)
 	switch {
 	case mayBeLive && !found, mayBeLive && s.IsPlaced(named.Stream):
@@ -74,11 +77,13 @@ func (r *File) readHint() (hint.Hint, bool) {
 	if encoded == "" {
 		return hint.Hint{}, false
 	}
+
 	now := time.Now()
 	h, ok := r.Key.Verify(encoded, r.URL.Path, now)
 	if ok {
 		return h, true
 	}
+
 	h, ok = r.Key.VerifyShort(encoded, r.URL.Path, now)
 	if !ok {
 		return hint.Hint{}, false

@@ -51,6 +51,7 @@ func ReadingsOf(named identify.Target) []lb.Stream {
 	if named.Written.App != named.Stream.App {
 		readings = append(readings, named.Written)
 	}
+
 	if _, app, nested := strings.Cut(named.Stream.App, "/"); nested {
 		readings = append(readings, lb.Stream{VHost: named.Stream.VHost, App: app, Name: named.Stream.Name})
 	}
@@ -93,6 +94,7 @@ func (s *Streams) streamOfSegment(named lb.Stream) (lb.Stream, bool) {
 		if at <= 0 {
 			break
 		}
+
 		stream.Name = stream.Name[:at]
 		if s.IsPlaced(stream) {
 			return stream, true

@@ -71,12 +71,15 @@ func ownerOfRecording(named identify.Target) (owner lb.Stream, ok bool) {
 		owner.Name = match[1]
 		return owner, true
 	}
+
 	if !dateOrTime.MatchString(owner.Name) {
 		return owner, len(folders) == 1 && !filename.SegmentSuffix.MatchString(owner.Name)
 	}
+
 	for len(folders) > 0 && dateOrTime.MatchString(folders[len(folders)-1]) {
 		folders = folders[:len(folders)-1]
 	}
+
 	owner.App = strings.Join(folders, "/")
 	return folderOf(owner)
 }
@@ -87,16 +90,19 @@ func (r *File) guardRecording(play proxy.Request, named identify.Target) proxy.R
 	if !filename.MayBeRecording(r.URL.Path) || !named.Folder.IsZero() || r.isStatic {
 		return play
 	}
+
 	_, isTold := ownerOfRecording(named)
 	_, isPlaced := s.guessStream(named)
 	mayBeSegment := isPlaced && !recordingName.MatchString(r.URL.Path)
 	if !isTold && !mayBeSegment {
 		play.Unclear = errUnknownOwner
 	}
+
 	namesVHost := strings.HasPrefix(r.URL.Path, "/"+play.Stream.VHost+"/")
 	if namesVHost || mayBeSegment || s.IsPublished(play.Stream) {
 		return play
 	}
+
 	for _, vhost := range append(s.VHosts.Listed(), lb.DefaultVHost) { // by default they share a folder
 		if vhost != play.Stream.VHost {
 			play.Forms = append(play.Forms, lb.Stream{VHost: vhost, App: play.Stream.App, Name: play.Stream.Name})

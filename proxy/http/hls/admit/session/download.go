@@ -90,12 +90,14 @@ func (d *downloads) begin(conn net.Conn) {
 	tcp, _ := listen.TCPConn(conn)
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	d.update(d.requests > 0)
 	d.credit += d.length
 	if spare := d.credit - maxDebt*d.length; spare > 0 { // it catches up
 		d.credit -= spare
 		d.debt = max(d.debt-spare, 0)
 	}
+
 	d.requests++
 	d.isBusy = true
 	if tcp != d.conns[0] {

@@ -57,6 +57,7 @@ func (p onPrimary) Targets() proxy.Targets {
 	if p.registry.isCurrent(p.open) || p.open.recovered.Load() {
 		return proxy.Targets{{Origin: own, Role: proxy.Live}}
 	}
+
 	targets := p.Session.Targets()                          // second, so that they show the move that has just begun
 	_, isOrigin := p.registry.Streams.Finder.Origin(own.ID) // else it is a peer, which follows the stream itself
 	if isOrigin && targets.Role(own.ID) != proxy.Leaving {

@@ -24,10 +24,12 @@ func (r *Registry) SourceOf(listedBy lb.Stream, file *url.URL) lb.Stream {
 	if isOwnSegment || filename.IsOwnFile(listedBy, file.Path) {
 		return listedBy
 	}
+
 	byName := &http.Request{URL: &url.URL{Path: file.Path, RawPath: file.RawPath}}
 	if listedBy.VHost != lb.DefaultVHost {
 		byName.Host = listedBy.VHost
 	}
+
 	own := r.Streams.StreamOf(&http1.Request{Request: byName})
 	if r.Streams.IsPublished(own) {
 		return own

@@ -63,6 +63,7 @@ func (t *Table) EnterAs(ctx context.Context, key Key, v Visitor, usable func(*Se
 			}
 			return s, err
 		}
+
 		if !s.isOpened() {
 			select {
 			case <-s.opened:
@@ -71,6 +72,7 @@ func (t *Table) EnterAs(ctx context.Context, key Key, v Visitor, usable func(*Se
 				return nil, context.Cause(ctx)
 			}
 		}
+
 		if v.MayOpen && errors.Is(s.err, proxy.ErrForbidden) {
 			continue // that request may have had another token
 		}
@@ -87,6 +89,7 @@ func (t *Table) EnterAs(ctx context.Context, key Key, v Visitor, usable func(*Se
 func (t *Table) join(key Key, v Visitor) (s *Session, isNew bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	first := t.open[key]
 	s = v.choose(first)
 	isNew = s == nil
@@ -98,9 +101,11 @@ func (t *Table) join(key Key, v Visitor) (s *Session, isNew bool) {
 		t.unlinkLocked(s)
 		t.linkLocked(s)
 	}
+
 	if v.MayOpen && s.marks.Playback == 0 {
 		s.marks.Playback = v.Playback
 	}
+
 	s.requests++
 	return s, isNew
 }
@@ -116,6 +121,7 @@ func (t *Table) newSession(key Key, m Marks, neighbor *Session) *Session {
 		s.slot = new(proxy.Slot)
 		return s
 	}
+
 	s.slot = neighbor.slot
 	// Else the new session would look for its playlist at the origin that the stream has left.
 	s.left.Store(neighbor.left.Load())
@@ -138,6 +144,7 @@ func (t *Table) unlinkLocked(s *Session) (found bool) {
 		}
 		previous = at
 	}
+
 	switch {
 	case previous != nil:
 		previous.next = s.next
@@ -146,6 +153,7 @@ func (t *Table) unlinkLocked(s *Session) (found bool) {
 	default:
 		delete(t.open, s.key)
 	}
+
 	s.next = nil
 	return true
 }
@@ -202,12 +210,14 @@ func (t *Table) CountViewer(viewer *Session) {
 	if viewer.counted.Load() {
 		return
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	pull := t.open[Key{Stream: viewer.key.Stream}]
 	if pull == nil || viewer.counted.Load() {
 		return
 	}
+
 	viewer.counted.Store(true)
 	pull.joined.Add(1)
 }
@@ -238,9 +248,11 @@ func (t *Table) sweep(now time.Time) {
 			}
 		}
 	}
+
 	for _, s := range over {
 		t.unlinkLocked(s)
 	}
+
 	t.mu.Unlock()
 	for _, s := range over {
 		t.finish(s, nil)

@@ -57,6 +57,7 @@ func (v Visitor) likeness(s *Session) int {
 	if s.marks.ID == v.ID {
 		rank += 4
 	}
+
 	if s.marks.Agent == v.Agent {
 		rank += 2
 	}
@@ -79,6 +80,7 @@ func (v Visitor) choose(first *Session) (best *Session) {
 			bestFit = fit
 		}
 	}
+
 	if best == nil && count >= maxViewersPerAddress {
 		return Visitor{Marks: v.Marks}.choose(first)
 	}

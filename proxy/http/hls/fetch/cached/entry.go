@@ -62,6 +62,7 @@ func (r *resource) newEntry(response *http1.Response) *entry {
 		header := response.AppendHeader(nil)
 		e.location = strings.Clone(header.Get("Location"))
 	}
+
 	if e.status == http.StatusOK {
 		e.header = slices.DeleteFunc(response.AppendHeader(nil), http1.IsCORS) // they depend on the viewer
 		e.header.Del("Accept-Ranges", "Age", "Cache-Control", "Date", "Expires", "Pragma", "X-Cache")
@@ -72,6 +73,7 @@ func (r *resource) newEntry(response *http1.Response) *entry {
 			return f.Name != fetch.ChallengeField && f.Name != "Retry-After"
 		})
 	}
+
 	e.vary = varyOf(response.Header)
 	e.selection = selection(r.header, e.vary)
 	for i, f := range e.header { // else they keep the whole head in memory

@@ -31,13 +31,16 @@ func (r *request) lookUpWithLogin(login string) lookup {
 		if found.err != nil || found.status != http.StatusUnauthorized {
 			return found
 		}
+
 		if !r.IsPlaylist { // no playlist shows which other viewers may have it
 			r.resource = r.resource.withLogin(login)
 			return lookup{item: found.item, err: errUncacheable}
 		}
+
 		found.item.Release()
 		locked = r.resource
 	}
+
 	verdict := r.checkLogin(locked.withLogin(login))
 	if verdict.err != nil {
 		return verdict
@@ -48,10 +51,12 @@ func (r *request) lookUpWithLogin(login string) lookup {
 		}
 		return verdict
 	}
+
 	verdict.item.Release()
 	if !known {
 		locks.Add(folder, locked)
 	}
+
 	r.resource = r.resource.withLogin(login)
 	return r.lookUpVariant()
 }
@@ -82,10 +87,12 @@ func (r *request) checkLogin(locked *resource) lookup {
 		case verdict.status != http.StatusOK:
 			return item.Begin(verdict, 0, briefTTL)
 		}
+
 		err = item.Begin(verdict, 1, ttl) // without a body it would not become the next one's previous
 		if err == nil {
 			_, err = item.Write([]byte{0})
 		}
+
 		return err
 	})
 }
@@ -97,14 +104,17 @@ func (r *resource) askUpstream(ctx context.Context) (*entry, error) {
 		return nil, err
 	}
 	defer r.server.Sessions.Pulls.Leave(pull)
+
 	response, _, err := r.send(ctx, pull, r.query, func(query string) *http1.OriginRequest { return r.originRequest(pull, query) })
 	if err != nil {
 		return nil, err
 	}
 	defer response.Close()
+
 	if response.Status >= http.StatusBadRequest {
 		return r.newEntry(response), nil
 	}
+
 	text, _ := playlist.Read(response) // the status is all that counts
 	r.takeSecret(text)
 	return &entry{stream: r.stream, status: http.StatusOK, created: time.Now()}, nil

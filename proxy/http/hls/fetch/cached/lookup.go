@@ -31,6 +31,7 @@ func (r *request) lookUp() lookup {
 	if !r.IsPlaylist {
 		return r.getShared()
 	}
+
 	at := r.reload
 	found := r.latestPlaylist(at)
 	switch {
@@ -39,6 +40,7 @@ func (r *request) lookUp() lookup {
 	case isTooFarAhead(found.media, at):
 		return lookup{item: found.item, err: errTooFarAhead}
 	}
+
 	found.item.Release()
 	res := r.resource
 	previous := found.entry
@@ -60,15 +62,18 @@ func (r *request) latestPlaylist(at *m3u8.Position) lookup {
 			item.Release()
 		}
 	}
+
 	found := r.getShared()
 	if found.err != nil || found.preloadKey == "" {
 		return found
 	}
+
 	// Once the announced part is complete, some players reload to learn the next one.
 	part, complete := r.server.cache.Find(found.preloadKey)
 	if !complete {
 		return found
 	}
+
 	part.Release()
 	found.item.Expire()
 	found.item.Release()
@@ -88,6 +93,7 @@ func (r *request) getShared() lookup {
 	if !otherRefused && !otherLimited && !otherDenied {
 		return found
 	}
+
 	found.item.Release()
 	return r.get(res.key+params.Separator+res.viewerQuery+params.Separator+r.Client.Addr().String(), res.fill)
 }

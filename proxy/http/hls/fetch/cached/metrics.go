@@ -23,12 +23,14 @@ func NewMetrics(registerer prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		hits: answers.WithLabelValues("hit"), misses: answers.WithLabelValues("miss"), bypasses: answers.WithLabelValues("bypass"),
 	}
+
 	registerer.MustRegister(answers, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "srsx_hls_cache_bytes", Help: "Size of the HLS cache.",
 	}, func() float64 {
 		if c := m.cache.Load(); c != nil {
 			return float64(c.Used())
 		}
+
 		return 0
 	}))
 	return m

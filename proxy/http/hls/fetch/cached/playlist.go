@@ -45,6 +45,7 @@ func (r *resource) fillPlaylist(ctx context.Context, item *cacheItem, previous *
 		p.query = previous.query
 		p.viewerQuery = previous.viewerQuery
 	}
+
 	err := p.run(ctx)
 	if session.MayHaveDied(err) && ctx.Err() == nil { // the stream may be elsewhere now
 		err = p.run(ctx)
@@ -60,6 +61,7 @@ func (r *resource) fillPlaylist(ctx context.Context, item *cacheItem, previous *
 		}
 		p.entry = p.newEntry(&http1.Response{})
 	}
+
 	if p.entry.location != "" {
 		return p.storeRedirect(item, p.entry, p.origin)
 	}
@@ -79,6 +81,7 @@ func (p *playlistPull) run(ctx context.Context) error {
 		return err
 	}
 	defer s.Sessions.Pulls.Leave(pull)
+
 	p.tracked.Sent = time.Now()
 	s.Handoffs.CatchUp(session.NewSource(p.tracked, p.originRequest(pull, p.query))) //nolint:contextcheck // a handoff outlives the request
 	text, origin, err := p.followContext(ctx, pull)
@@ -88,6 +91,7 @@ func (p *playlistPull) run(ctx context.Context) error {
 		}
 		return err
 	}
+
 	fingerprint := route.FingerprintOf(origin)
 	p.origin = origin
 	if p.entry.location != "" {
@@ -101,10 +105,12 @@ func (p *playlistPull) run(ctx context.Context) error {
 		}
 		return nil
 	}
+
 	pull.NoteServed()
 	if !m3u8.IsMaster(text) {
 		pull.NoteSource(session.NewSource(p.tracked, p.originRequest(pull, p.query)), origin.ID)
 	}
+
 	s.Sessions.Pulls.SetTarget(pull, m3u8.Parse(string(text)).Target)
 	p.sections = s.Playlists.Continue(ctx, p.tracked, origin.ID, fingerprint, text)
 	if p.sections == nil {
@@ -223,6 +229,7 @@ func (p *playlistPull) addHints(text []byte) (hinted []byte, err error) {
 	if !m3u8.IsPlaylist(text) {
 		return text, nil
 	}
+
 	var with *rewrite.Rewriter
 	isPersonal := m3u8.IsMaster(text) || rewrite.NeedsURL(text)
 	for _, section := range p.sections {
@@ -232,6 +239,7 @@ func (p *playlistPull) addHints(text []byte) (hinted []byte, err error) {
 			p.entry.templates = append(p.entry.templates, template{with, int64(len(section.Text))})
 			continue
 		}
+
 		with.OnUnlinked = func() { p.entry.unlinked = true }
 		hinted, err = with.AppendAll(hinted, string(section.Text))
 		if err != nil {

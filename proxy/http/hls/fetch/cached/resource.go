@@ -53,6 +53,7 @@ func newResource(r *request) *resource {
 		hint: r.Hint, query: r.Hint.Query, guess: r.Hint.Short, vhost: r.upstreamVHost(),
 		client: r.Client, hops: r.Header.Get(hop.Header), viewerQuery: params.OfViewer(r.URL.RawQuery),
 	}
+
 	res.key = res.cacheKey(r.Hint.Run, r.URL, r.Hint.Query)
 	res.host = res.vhost
 	if urltext.BareHost(r.Host) == res.vhost {
@@ -62,9 +63,11 @@ func newResource(r *request) *resource {
 		res.query = res.unlistedQuery()
 		res.guess = !r.IsPlaylist
 	}
+
 	if !params.HasHint(res.query) { // an upstream peer needs the run to find a saved segment
 		res.query = params.Without(res.query, params.Run+"=")
 	}
+
 	res.isPlaylist = r.IsPlaylist
 	if r.IsPlaylist {
 		res.hint.Fresh = false // a playlist comes from the stream's current origin

@@ -33,11 +33,13 @@ func (r *resource) fetchSegment(ctx context.Context, pull *session.Session, offs
 	if r.guess && pull.WrongGuesses.Tokens() < 1 {
 		return nil, lb.Origin{}, errTooManyGuesses
 	}
+
 	response, origin, err := r.send(ctx, pull, r.query, func(query string) *http1.OriginRequest {
 		out := r.originRequest(pull, query)
 		if offset > 0 {
 			out.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
 		}
+
 		return out
 	})
 	if err == nil && response.Status >= http.StatusBadRequest && r.guess {
@@ -50,19 +52,23 @@ func (r *resource) fillSegment(ctx context.Context, item *cacheItem) error {
 	if file, ok := r.server.Handoffs.FindSaved(r.hint, r.vhost, r.file.Path, r.hint.Query); ok {
 		return r.storeSaved(item, file)
 	}
+
 	pull, err := r.server.Sessions.EnterPull(ctx, r.source(), r.client)
 	if err != nil {
 		return err
 	}
 	defer r.server.Sessions.Pulls.Leave(pull)
+
 	response, origin, err := r.fetchSegment(ctx, pull, 0)
 	if err != nil {
 		return err
 	}
 	defer response.Close()
+
 	if r.guess || response.Status < http.StatusBadRequest {
 		r.server.Sessions.NotePulled(pull, response.Status)
 	}
+
 	e := r.newEntry(response)
 	// MediaMTX calls all files of a session private, and that session is the edge's.
 	isPrivate := slices.ContainsFunc(response.Header, admit.ForbidsSharing) && !r.hasSession()
@@ -77,6 +83,7 @@ func (r *resource) fillSegment(ctx context.Context, item *cacheItem) error {
 		return errUncacheable
 	}
 	defer item.Rename(r.key) // a viewer's own fetch serves all from now on
+
 	ttl, control := r.lifetime()
 	e.header.Add("Cache-Control", control)
 	e.header.Add("Accept-Ranges", "bytes")
@@ -114,12 +121,14 @@ func (r *resource) download(ctx context.Context, pull *session.Session, to io.Wr
 		if !http1.IsOriginFailure(copyErr) || size < 0 || try == maxTries || ctx.Err() != nil {
 			return copyErr
 		}
+
 		offset += n
 		var err error
 		response, _, err = r.fetchSegment(ctx, pull, offset)
 		if err != nil {
 			return errors.Join(copyErr, err)
 		}
+
 		rest := fmt.Sprintf("bytes %d-%d/%d", offset, size-1, size)
 		isRest := response.Status == http.StatusPartialContent && response.Header.Get("Content-Range") == rest
 		if !isRest || response.Header.Get("Etag") != tag { // RFC 9111 section 3.4

@@ -19,12 +19,14 @@ func (r *request) sendPlaylist(w *http1.Writer, found lookup) error {
 	if found.templates != nil {
 		return r.sendPersonal(w, found)
 	}
+
 	tag := r.ViewerTag()
 	offset := int64(0)
 	deltaSize := found.item.Size() - found.fullSize - found.gzipSize
 	if found.gzipSize > 0 {
 		w.Header.Add("Vary", "Accept-Encoding")
 	}
+
 	w.Length = found.fullSize
 	switch {
 	case deltaSize > 0 && r.Params.Has(params.Skip):
@@ -35,6 +37,7 @@ func (r *request) sendPlaylist(w *http1.Writer, found lookup) error {
 		w.Length = found.gzipSize
 		w.Header.Add("Content-Encoding", "gzip")
 	}
+
 	body := found.item.NewReader(r.Context())
 	if offset > 0 {
 		_, _ = body.Seek(offset, io.SeekStart) // it is in range
@@ -42,6 +45,7 @@ func (r *request) sendPlaylist(w *http1.Writer, found lookup) error {
 	if tag == "" {
 		return sendBody(w, body, w.Length)
 	}
+
 	in := r.server.readers.Get()
 	defer r.server.readers.Put(in)
 	in.Reset(io.LimitReader(body, w.Length))
@@ -56,6 +60,7 @@ func (r *request) sendPersonal(w *http1.Writer, found lookup) error {
 	if r.resource.viewerQuery != "" || r.ViewerID != "" {
 		w.Header.Set("Cache-Control", playlist.PrivateCache)
 	}
+
 	in := r.server.readers.Get()
 	defer r.server.readers.Put(in)
 	body := found.item.NewReader(r.Context())
@@ -66,6 +71,7 @@ func (r *request) sendPersonal(w *http1.Writer, found lookup) error {
 		if found.media.Target == 0 {
 			with.ViewerQuery = r.resource.viewerQuery
 		}
+
 		in.Reset(io.LimitReader(body, t.size))
 		err := with.Stream(w, in)
 		if err != nil {
@@ -85,6 +91,7 @@ func (r *request) sendSegment(w *http1.Writer, found lookup) error {
 		w.Length = size
 		return sendBody(w, body, size)
 	}
+
 	modified, _ := http.ParseTime(found.header.Get("Last-Modified"))
 	out := &rangeWriter{ResponseWriter: w.Standard(), to: w, body: body}
 	http.ServeContent(out, r.Request.Request, "", modified, body)
@@ -125,6 +132,7 @@ func sendBody(w *http1.Writer, body *cache.Reader, size int64) error {
 		if err != nil {
 			return err
 		}
+
 		size -= piece.Size
 		if piece.File != nil {
 			err = w.SendFile(piece.File, piece.Offset, piece.Size)

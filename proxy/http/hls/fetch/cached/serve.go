@@ -133,28 +133,33 @@ func (r *request) bypassCache(w *http1.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	s := r.server
 	pull, err := s.Sessions.EnterPull(r.Context(), r.resource.source(), r.Client)
 	if err != nil {
 		return err
 	}
 	defer s.Sessions.Pulls.Leave(pull)
+
 	query := r.resource.query
 	if r.IsRecording {
 		query = params.Join(s.UpstreamQuery, r.resource.viewerQuery)
 	}
+
 	response, _, err := r.resource.send(r.Context(), pull, query, func(query string) *http1.OriginRequest {
 		out := s.Client.Forward(r.Request, access.PullQuery(pull, query))
 		if r.Hinted || r.resource.hasSession() {
 			// The edge has fetched the playlist, and the origin may bind its links to that address.
 			maps.DeleteFunc(out.Header, func(name string, _ []string) bool { return namesClient(name) })
 		}
+
 		return out
 	})
 	if err != nil {
 		return err
 	}
 	defer response.Close()
+
 	s.Sessions.NotePulled(pull, response.Status)
 	s.Metrics.bypasses.Inc()
 	response.Header.Set("X-Cache", "BYPASS")

@@ -19,6 +19,7 @@ func varyOf(h http1.Header) (names []string) {
 		if f.Name != "Vary" {
 			continue
 		}
+
 		for name := range strings.SplitSeq(f.Value, ",") {
 			name = http.CanonicalHeaderKey(strings.TrimSpace(name))
 			if name != "" && name != "Accept-Encoding" && name != "Origin" && !cors.IsHeader(name) {
@@ -47,6 +48,7 @@ func (r *request) lookUpVariant() lookup {
 	if found.err != nil || len(found.vary) == 0 {
 		return found
 	}
+
 	own := selection(r.Header, found.vary)
 	if slices.Contains(found.vary, "*") { // a playlist cannot bypass the cache
 		own += r.Client.String()
@@ -54,6 +56,7 @@ func (r *request) lookUpVariant() lookup {
 	if own == found.selection {
 		return found
 	}
+
 	found.item.Release()
 	header := make(http.Header)
 	for _, name := range found.vary {
@@ -61,6 +64,7 @@ func (r *request) lookUpVariant() lookup {
 			header[name] = slices.Clone(values)
 		}
 	}
+
 	r.resource = r.resource.withHeader(header, "vary "+string(new(fetch.Digest(own))[:]))
 	return r.lookUp()
 }

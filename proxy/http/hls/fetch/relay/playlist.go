@@ -68,10 +68,12 @@ func (p *playlistProxy) serve(w *http1.Writer) error {
 	if err == nil {
 		return nil
 	}
+
 	isUnsent := w.Reset()
 	if !isUnsent {
 		return err
 	}
+
 	sections := p.server.Fetcher.FallbackForError(p.Context(), p.tracked, err)
 	if sections == nil {
 		return err
@@ -172,6 +174,7 @@ func (p *playlistProxy) relayBody(w *http1.Writer, response *http1.Response) err
 	if err != nil {
 		return err
 	}
+
 	in := p.server.readers.Get()
 	defer p.server.readers.Put(in)
 	in.Reset(body)
@@ -181,6 +184,7 @@ func (p *playlistProxy) relayBody(w *http1.Writer, response *http1.Response) err
 		w.Length = response.Length
 		return w.Copy(in)
 	}
+
 	w.Header = rewrittenHeader(w.Header)
 	text, err := in.Peek(in.Size())
 	switch {
@@ -206,6 +210,7 @@ func (p *playlistProxy) relayLong(w *http1.Writer, in *bufio.Reader, size int64)
 		}
 		defer s.longMemory.Release(size)
 	}
+
 	text, err := playlist.Read(in)
 	if errors.Is(err, playlist.ErrTooLong) {
 		return cmp.Or(p.writeUnchanged(w, text), err) // it breaks off as a streamed one does
@@ -237,6 +242,7 @@ func (p *playlistProxy) write(w *http1.Writer, text []byte) error {
 	if !m3u8.IsMaster(text) {
 		p.via.NoteSource(p.source, p.origin.ID)
 	}
+
 	sections := p.server.Playlists.Continue(p.Context(), p.tracked, p.origin.ID, p.fingerprint, text)
 	if sections != nil {
 		w.Header.Del("Etag", "Last-Modified")

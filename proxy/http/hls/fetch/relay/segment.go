@@ -31,6 +31,7 @@ func (r *request) proxySegment(w *http1.Writer) error {
 		r.sendSaved(w, file)
 		return nil
 	}
+
 	response, origin, err := r.forward(r.Hint, r.withContext(params.ForOrigin(r.URL.RawQuery)), func(query string) *http1.OriginRequest {
 		out := r.server.Client.Forward(r.Request, query)
 		r.via.AllowBlocking(out)
@@ -40,6 +41,7 @@ func (r *request) proxySegment(w *http1.Writer) error {
 		return err
 	}
 	defer response.Close()
+
 	if fetch.IsLost(r.Hint, origin, response.Status) {
 		return session.ErrSegmentLost
 	}

@@ -85,6 +85,7 @@ func (r *request) forward(h hint.Hint, query string, build fetch.RequestFor) (*h
 	if secret == "" || filename.IsEntry(r.URL.Path) {
 		return s.Fetcher.Fetch(r.Context(), r.via, h, build(query), r.Client.Addr())
 	}
+
 	return fetch.OriginSession{
 		Fetcher: s.Fetcher, Via: r.via, Hint: h, Client: r.Client.Addr(), File: r.URL.Path, Key: fetch.Digest(path.Dir(r.URL.Path), secret),
 		Entry: func(more string) *http1.OriginRequest {
@@ -127,6 +128,7 @@ func (r *request) admitAtProxy(w *http1.Writer, source lb.Stream) error {
 		r.via = r.Session
 		return nil
 	}
+
 	pull, err := r.server.Sessions.EnterPull(r.Context(), source, r.Client)
 	if err == nil {
 		r.via = pull

@@ -56,11 +56,13 @@ func (r *request) sendFile(w *http1.Writer, files fs.FS, name string) {
 		return
 	}
 	defer file.Close() //nolint:errcheck // it was only read
+
 	w.Header.Add("Content-Type", playlist.ContentType)
 	w.Header.Add("Cache-Control", playlist.PrivateCache)
 	if !w.HasBody() {
 		return
 	}
+
 	in := r.server.readers.Get()
 	defer r.server.readers.Put(in)
 	in.Reset(file)

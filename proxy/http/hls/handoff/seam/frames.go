@@ -40,6 +40,7 @@ func readFrames(s Segment, index int) []frame {
 		if err != nil || size == 0 {
 			break
 		}
+
 		f := frame{segment: index, offset: offset, size: size, startsPacket: true}
 		f.stamp = time.Duration(m.Timestamp) * time.Millisecond
 		offset += size
@@ -49,6 +50,7 @@ func readFrames(s Segment, index int) []frame {
 		if soundPID < 0 && ts.StartsAudio(m.Data) {
 			soundPID = ts.PID(m.Data)
 		}
+
 		kind, _ := splice.Classify(m)
 		f.isPicture = ts.StartsVideo(m.Data)
 		f.isKey = f.isPicture && kind == splice.KeyFrame
@@ -57,6 +59,7 @@ func readFrames(s Segment, index int) []frame {
 			frames = appendSoundFrames(frames, f, elementaryOf(m.Data))
 			continue
 		}
+
 		if f.isKey || !f.isPicture {
 			data := elementaryOf(m.Data)
 			f.data = data[max(len(data)-keyTail, 0):]
@@ -66,6 +69,7 @@ func readFrames(s Segment, index int) []frame {
 	if len(frames) == 0 {
 		return []frame{{segment: index, startsPacket: true, isPicture: true, isKey: true, at: s.Start}}
 	}
+
 	zero := startStamp(frames, s.Duration)
 	for i := range frames {
 		frames[i].at = s.Start + frames[i].stamp - zero
@@ -94,6 +98,7 @@ func appendSoundFrames(frames []frame, f frame, data []byte) []frame {
 		if len(data) == 0 {
 			return frames
 		}
+
 		f.startsPacket = false
 		f.stamp += duration
 	}
@@ -107,6 +112,7 @@ func adtsFrame(data []byte) (size int, duration time.Duration) {
 	if len(data) < headerSize || data[0] != 0xff || data[1]&0xf6 != 0xf0 {
 		return len(data), 0
 	}
+
 	rate := int(data[2] >> 2 & 0x0f)
 	size = int(data[3]&3)<<11 | int(data[4])<<3 | int(data[5]>>5)
 	if rate >= len(rates) || size < headerSize || size > len(data) {

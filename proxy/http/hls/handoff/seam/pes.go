@@ -25,6 +25,7 @@ func appendSound(to []byte, frames []frame, following []byte) []byte {
 	for _, f := range frames {
 		to = appendPackets(to, ts.PID(following), newPES(id, f))
 	}
+
 	counter := following[3]
 	for at := len(to) - ts.PacketSize; at >= start; at -= ts.PacketSize {
 		counter--
@@ -57,6 +58,7 @@ func appendPackets(to []byte, pid int, pes []byte) []byte {
 			adaptation := append([]byte{byte(free - 1), 0}, bytes.Repeat([]byte{0xff}, free)...)
 			packet = append(packet, adaptation[:free]...)
 		}
+
 		to = append(to, packet...)
 		to = append(to, payload...)
 		startsUnit = 0

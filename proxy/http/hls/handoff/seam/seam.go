@@ -47,6 +47,7 @@ func Find(old []Segment, listed int, next []Segment) Seam {
 		s.Settled = len(old)
 		return s
 	}
+
 	s := atKeyFrame(before, listed, after)
 	s.Settled = len(old) - 1 // the newest may end between key frames, because the publisher has left
 	return s
@@ -59,16 +60,19 @@ func atKeyFrame(before *timeline, listed int, after *timeline) Seam {
 		if !entry.isKey {
 			continue
 		}
+
 		at, found := before.locate(entry, entry.at)
 		if at < len(before.frames) && before.frames[at].segment < listed {
 			skipped = entry.segment + 1
 			continue
 		}
+
 		cut := before.cutBefore(at)
 		var mend soundMend
 		if found {
 			mend = mendSound(before, cut, after.frames[i:], before.frames[at].at-entry.at)
 		}
+
 		return Seam{
 			Old: before.upTo(cut), Skipped: entry.segment, Next: after.from(entry, entry.at, mend),
 			Final: found || before.end > entry.at+tolerance,
@@ -84,11 +88,13 @@ func afterLastSound(before, after *timeline) Seam {
 	if found {
 		first++
 	}
+
 	// The frames up to the start of a PES packet get packets of their own.
 	packet := slices.IndexFunc(after.frames[first:], func(f frame) bool { return f.startsPacket })
 	if packet < 0 {
 		return Seam{Old: before.segments, Skipped: len(after.segments)}
 	}
+
 	entry := after.frames[first+packet]
 	mend := soundMend{added: after.frames[first : first+packet], before: entry}
 	return Seam{

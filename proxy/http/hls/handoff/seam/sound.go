@@ -24,6 +24,7 @@ func mendSound(old *timeline, cut int, next []frame, shift time.Duration) soundM
 		if !f.isSound || !f.startsPacket {
 			continue
 		}
+
 		at, found := old.locate(f, f.at+shift)
 		if !found {
 			break
@@ -32,6 +33,7 @@ func mendSound(old *timeline, cut int, next []frame, shift time.Duration) soundM
 			mend.dropped = append(mend.dropped, f)
 			continue
 		}
+
 		mend.before = f
 		mend.added = slices.DeleteFunc(slices.Clone(old.frames[cut:at]), func(other frame) bool { return !other.isSound })
 		for i := range mend.added {

@@ -32,6 +32,7 @@ func (t *timeline) locate(want frame, expected time.Duration) (index int, found 
 		if len(want.data) == 0 || !bytes.Equal(f.data, want.data) {
 			continue
 		}
+
 		if (f.stamp - want.stamp).Abs() <= time.Millisecond { // most origins keep the encoder's timestamps
 			return i, true
 		}
@@ -41,9 +42,11 @@ func (t *timeline) locate(want frame, expected time.Duration) (index int, found 
 			found = true
 		}
 	}
+
 	if found {
 		return index, true
 	}
+
 	index = len(t.frames)
 	nearest = toEnd
 	for i, f := range t.frames {
@@ -83,6 +86,7 @@ func (t *timeline) upTo(count int) []Segment {
 	if count == len(t.frames) {
 		return t.segments
 	}
+
 	next := t.frames[count]
 	kept := slices.Clone(t.segments[:next.segment])
 	if count > 0 && t.frames[count-1].segment == next.segment {
@@ -101,11 +105,13 @@ func (t *timeline) from(entry frame, start time.Duration, mend soundMend) []Segm
 		body = append(body, s.Body[offset:f.offset]...)
 		offset = f.offset + f.size
 	}
+
 	if len(mend.added) > 0 {
 		body = append(body, s.Body[offset:mend.before.offset]...)
 		offset = mend.before.offset
 		body = appendSound(body, mend.added, s.Body[offset:])
 	}
+
 	body = append(body, s.Body[offset:]...)
 	first := Segment{Body: body, Start: start, Duration: s.Start + s.Duration - start}
 	return append([]Segment{first}, t.segments[entry.segment+1:]...)

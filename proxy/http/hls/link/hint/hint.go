@@ -147,10 +147,12 @@ func (k Key) Verify(encoded, file string, now time.Time) (h Hint, ok bool) {
 	if len(encoded) > maxHint || strings.ContainsAny(encoded, "\r\n") { // base64 would skip these
 		return Hint{}, false
 	}
+
 	b, err := base64.RawURLEncoding.Strict().DecodeString(encoded)
 	if err != nil || len(b) < hintHead+macSize {
 		return Hint{}, false
 	}
+
 	head := b[:hintHead]
 	text := b[hintHead : len(b)-macSize]
 	mac := b[len(b)-macSize:]
@@ -165,14 +167,17 @@ func (k Key) Verify(encoded, file string, now time.Time) (h Hint, ok bool) {
 	default:
 		return Hint{}, false
 	}
+
 	if !hmac.Equal(mac, k.mac(head, text, scope)) {
 		return Hint{}, false
 	}
+
 	name, rest, _ := strings.Cut(string(text), params.Separator)
 	h.Stream, err = lb.ParseStream(name)
 	if err != nil {
 		return Hint{}, false
 	}
+
 	h.Run, h.Query, _ = strings.Cut(rest, params.Separator)
 	h.Origin = fingerprint.Full(b[1:9])
 	h.Fresh = now.Unix() <= int64(binary.BigEndian.Uint32(b[9:]))

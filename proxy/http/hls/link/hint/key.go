@@ -28,6 +28,7 @@ func LoadKey(file string) (Key, error) {
 		const format = "key of routing hints in %s is %d bytes long, want %d; remove it to create a new one"
 		return key, fmt.Errorf(format, file, len(b), len(key))
 	}
+
 	copy(key[:], b)
 	return key, nil
 }
@@ -40,6 +41,7 @@ func makeKey(file string) (Key, error) {
 		return key, fmt.Errorf("save key of routing hints: %w", err)
 	}
 	defer os.Remove(tmp.Name()) //nolint:errcheck // gone already after the rename
+
 	_, err = tmp.Write(key[:])
 	err = errors.Join(err, tmp.Sync(), tmp.Close())
 	if err == nil {

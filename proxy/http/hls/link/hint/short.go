@@ -41,6 +41,7 @@ func (k Key) Shorten(h Hint, file string, now time.Time) string {
 	if h.Stream.VHost == lb.DefaultVHost {
 		h.Stream.VHost = ""
 	}
+
 	fields := []string{h.Run[max(len(h.Run)-shortRun, 0):], params.Without(h.Query, params.Context+"="), h.Stream.VHost}
 	text := []byte(strings.TrimRight(strings.Join(fields, params.Separator), params.Separator))
 	period := periodOf(now)
@@ -63,6 +64,7 @@ func (k Key) VerifyShort(encoded, file string, now time.Time) (h Hint, ok bool) 
 	if err != nil || len(b) < shortHead+shortMAC {
 		return Hint{}, false
 	}
+
 	head := b[:shortHead]
 	mac := b[shortHead:][:shortMAC]
 	text := b[shortHead+shortMAC:]
@@ -71,6 +73,7 @@ func (k Key) VerifyShort(encoded, file string, now time.Time) (h Hint, ok bool) 
 	if !hmac.Equal(mac, k.shortMAC(head, text, file, periodOf(now)-age)) {
 		return Hint{}, false
 	}
+
 	fields := append(strings.Split(string(text), params.Separator), "", "")
 	app, name := path.Split(file[:head[1]])
 	h = Hint{Short: true, Public: true, Fresh: age <= 1, Run: fields[0], Query: fields[1]}

@@ -51,6 +51,7 @@ func Without(query string, prefixes ...string) string {
 	if !slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.Contains(query, prefix) }) {
 		return query
 	}
+
 	rest := make([]string, 0, 8)
 	for param := range strings.SplitSeq(query, "&") {
 		if !slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(param, prefix) }) {
@@ -81,10 +82,12 @@ func ReloadPosition(params url.Values) *m3u8.Position {
 	if !params.Has(Segment) {
 		return nil
 	}
+
 	segment, err := strconv.ParseUint(params.Get(Segment), 10, 31)
 	if err != nil {
 		return nil
 	}
+
 	part, err := strconv.ParseUint(params.Get(Part), 10, 16)
 	if err != nil {
 		return &m3u8.Position{Segment: int(segment), Part: m3u8.WholeSegment}

@@ -40,6 +40,7 @@ func (b *body) expect(size int64) {
 func (b *body) write(p []byte) (n int, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	if b.closed {
 		return 0, os.ErrClosed
 	}
@@ -49,12 +50,14 @@ func (b *body) write(p []byte) (n int, err error) {
 			return 0, err
 		}
 	}
+
 	if b.file == nil {
 		b.heap = append(b.heap, p...)
 		n = len(p)
 	} else {
 		n, err = b.file.WriteAt(p, b.size)
 	}
+
 	b.size += int64(n)
 	b.wake()
 	return n, err
@@ -66,11 +69,13 @@ func (b *body) spill() error {
 	if err != nil {
 		return err
 	}
+
 	_, err = file.Write(b.heap)
 	if err != nil {
 		_ = file.Close()
 		return err
 	}
+
 	b.file = file
 	b.heap = nil
 	return nil
@@ -80,17 +85,20 @@ func (b *body) spill() error {
 func (b *body) end(err error) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	switch {
 	case b.ended:
 		return b.err
 	case err == nil && b.total >= 0 && b.size != b.total:
 		err = io.ErrUnexpectedEOF
 	}
+
 	b.ended = true
 	b.err = err
 	if err == nil {
 		b.total = b.size
 	}
+
 	b.wake()
 	return err
 }
@@ -150,6 +158,7 @@ func (b *body) wait(ctx context.Context, offset int64) (Piece, error) {
 		if more == nil {
 			return piece, err
 		}
+
 		select {
 		case <-more:
 		case <-ctx.Done():
@@ -162,6 +171,7 @@ func (b *body) wait(ctx context.Context, offset int64) (Piece, error) {
 func (b *body) poll(offset int64) (p Piece, more <-chan struct{}, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	switch {
 	case errors.Is(b.err, ErrEvicted):
 		return p, nil, b.err
@@ -174,6 +184,7 @@ func (b *body) poll(offset int64) (p Piece, more <-chan struct{}, err error) {
 	case b.ended:
 		return p, nil, io.EOF
 	}
+
 	if b.more == nil {
 		b.more = make(chan struct{})
 	}
@@ -227,9 +238,11 @@ func (r *Reader) Seek(offset int64, whence int) (int64, error) {
 		}
 		offset += total
 	}
+
 	if offset < 0 {
 		return 0, errSeek
 	}
+
 	r.at = offset
 	return offset, nil
 }

@@ -85,12 +85,14 @@ type Fetch[M any] func(ctx context.Context, item *Item[M], previous M) error
 func (c *Cache[M]) Get(ctx context.Context, key string, fetch Fetch[M]) (item *Item[M], found bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	old := c.items[key]
 	if old != nil && old.isCurrent() {
 		old.readers++
 		c.lru.MoveToFront(old.element)
 		return old, true
 	}
+
 	var previous M
 	if old != nil {
 		previous = old.meta
@@ -126,6 +128,7 @@ func (c *Cache[M]) fetch(ctx context.Context, key string, previous M, fetch Fetc
 		close(item.begun)
 		return item
 	}
+
 	c.items[key] = item
 	item.element = c.lru.PushFront(item)
 	c.charge(item, itemCost)
@@ -157,6 +160,7 @@ func (c *Cache[M]) victim(growing *Item[M]) *Item[M] {
 		if item.readers == 0 {
 			return item
 		}
+
 		if oldest == growing {
 			oldest = item
 		}
@@ -173,6 +177,7 @@ func (c *Cache[M]) remove(item *Item[M]) {
 	if item.removal != nil {
 		item.removal.Stop() // or the timer keeps the item in memory
 	}
+
 	c.lru.Remove(item.element)
 	item.element = nil
 	delete(c.items, item.key)
@@ -189,10 +194,12 @@ func (c *Cache[M]) Close() {
 	for _, item := range c.items {
 		item.stop()
 	}
+
 	c.mu.Unlock()
 	c.fetching.Wait()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for _, item := range c.items {
 		c.remove(item)
 	}

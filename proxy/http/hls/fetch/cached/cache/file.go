@@ -11,6 +11,7 @@ func newTemporary(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("get a file for the cache: %w", err)
 	}
+
 	err = os.Remove(file.Name())
 	if err != nil {
 		_ = file.Close()

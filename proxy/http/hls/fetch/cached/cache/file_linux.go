@@ -21,6 +21,7 @@ func newFile(dir string, size int64) (*os.File, error) {
 			_ = file.Close()
 		}
 	}
+
 	fd, err := unix.MemfdCreate("srsx-cache", unix.MFD_CLOEXEC)
 	if err != nil {
 		return nil, fmt.Errorf("get memory for the cache: %w", err)

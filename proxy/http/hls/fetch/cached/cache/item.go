@@ -34,6 +34,7 @@ func (i *Item[M]) Begin(meta M, size int64, ttl time.Duration) error {
 	if size > i.cache.MaxItemSize() {
 		return ErrTooLong
 	}
+
 	i.body.expect(size)
 	i.meta = meta
 	i.cache.mu.Lock()
@@ -67,6 +68,7 @@ func (i *Item[M]) Write(b []byte) (int, error) {
 		c.mu.Unlock()
 		return 0, ErrTooLong
 	}
+
 	c.charge(i, int64(len(b)))
 	c.mu.Unlock()
 	return i.body.write(b)
@@ -79,6 +81,7 @@ func (i *Item[M]) end(err error) {
 	c := i.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	i.stop()
 	i.stop = func() {} // release the first request's context and its values
 	i.fetching = false
@@ -86,12 +89,14 @@ func (i *Item[M]) end(err error) {
 		if err == nil {
 			err = errNothing
 		}
+
 		i.err = err
 		i.expires = time.Now().Add(errorTTL)
 		close(i.begun)
 		i.removeOnExpiry()
 		return
 	}
+
 	broken := i.body.end(err)
 	switch {
 	case broken != nil:
@@ -135,6 +140,7 @@ func (i *Item[M]) Rename(key string) {
 	c := i.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	other := c.items[key]
 	isTaken := other != nil && other.isArriving()
 	if i.element == nil || i == other || isTaken {
@@ -143,6 +149,7 @@ func (i *Item[M]) Rename(key string) {
 	if other != nil {
 		c.remove(other)
 	}
+
 	delete(c.items, i.key)
 	i.key = key
 	c.items[key] = i
@@ -179,6 +186,7 @@ func (i *Item[M]) Release() {
 	c := i.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	i.readers--
 	if i.readers > 0 {
 		return
@@ -187,6 +195,7 @@ func (i *Item[M]) Release() {
 		i.stop()
 		c.remove(i)
 	}
+
 	if i.element == nil {
 		i.body.close()
 	}
