@@ -46,7 +46,8 @@ func (d decoders) addFFmpeg(t *testing.T, url string) {
 func (d decoders) addFFmpegOfOBS(t *testing.T, url string) {
 	t.Helper()
 	d.addRecorder(t, url, func(file string) {
-		args := []string{"-loglevel", "error", "-threads", "1", "-filter_threads", "1", "-i", file, "-an", "-f", "null", "-"}
+		// With its own time base, ffmpeg rounds to the frame rate, and takes two close pictures for one time.
+		args := []string{"-loglevel", "error", "-threads", "1", "-filter_threads", "1", "-i", file, "-an", "-enc_time_base", "1:1000", "-f", "null", "-"}
 		messages, err := exec.CommandContext(t.Context(), toolPath(t, "ffmpeg"), args...).CombinedOutput()
 		if err != nil || len(messages) > 0 {
 			t.Errorf("ffmpeg of %s: %v\n%s", url, err, messages)
