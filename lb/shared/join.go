@@ -84,6 +84,7 @@ func (s *Store) Join(ctx context.Context) error {
 	b := s.brought
 	s.mu.Unlock()
 	if b == nil {
+		s.awaitWriteBack(ctx)
 		return nil
 	}
 
@@ -110,6 +111,15 @@ func (s *Store) Join(ctx context.Context) error {
 	s.logVerdict(ctx, b, v)
 
 	return nil
+}
+
+// awaitWriteBack keeps a peer with an empty disk from taking a flushed Redis for one without rules. The other
+// peers can write theirs back only after the log has been founded again.
+func (s *Store) awaitWriteBack(ctx context.Context) {
+	_, logged := s.both()
+	if s.config.Backend == Redis && logged.founded.After(s.started) {
+		receive(ctx, time.After(writeBackWait))
+	}
 }
 
 func (s *Store) judge(b *brought) verdict {
