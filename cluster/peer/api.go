@@ -3,10 +3,10 @@ package peer
 import (
 	"context"
 	"crypto/x509"
-	"iter"
 
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/transport/keyring"
+	"srsx/cluster/transport/port"
 )
 
 // Known returns the holder of each name that gossip knows, ordered by name, without calling them.
@@ -25,33 +25,13 @@ func (p *Peer) NameOf(id string) string {
 	return p.members.nameOf(id)
 }
 
-// AskEach queries the media servers of all other peers. It yields each peer's name and reply as
-// it arrives; the reply is nil if the call failed.
-func (p *Peer) AskEach(ctx context.Context, question []byte) iter.Seq2[string, []byte] {
-	return p.media.ask(ctx, p.Alive(), question)
+// AskPeer sends a question to [Config.Media] of another peer.
+func (p *Peer) AskPeer(ctx context.Context, id string, question []byte) ([]byte, error) {
+	return p.calls.Call(ctx, port.Target{ID: id}, kindMedia, question)
 }
 
-// AskSome is AskEach for the peers with the given ids.
-func (p *Peer) AskSome(ctx context.Context, ids []string, question []byte) iter.Seq2[string, []byte] {
-	return p.media.askSome(ctx, ids, question)
-}
-
-// AskOne queries the media servers of one peer, which may be this one. It returns nil if the call failed.
-func (p *Peer) AskOne(ctx context.Context, id string, question []byte) []byte {
-	return p.media.askOne(ctx, id, question)
-}
-
-// VisitKeepers returns the ids of the live peers with this one. It returns nil while one of them lacks
-// [gossip.Meta.KeepsVisits].
-func (p *Peer) VisitKeepers() []string {
-	ids := []string{p.id}
-	for _, m := range p.Alive() {
-		if !m.KeepsVisits {
-			return nil
-		}
-		ids = append(ids, m.ID)
-	}
-	return ids
+func (p *Peer) answerPeer(_ context.Context, _ port.Peer, question []byte) ([]byte, error) {
+	return p.config.Media(question)
 }
 
 // Encrypted reports whether this peer refuses all cluster traffic that no key protects.

@@ -86,7 +86,6 @@ func (p *Peer) assemble() {
 	}
 	p.clones = &cloneWatch{self: p.id, dir: c.Dir, node: p.Node, gossip: p.gossip, port: p.port, condition: p.condition}
 	p.keys = &keys{self: p.id, log: p.log, ring: p.ring, gossip: p.gossip, calls: p.calls}
-	p.media = &mediaCalls{self: p.id, handler: c.Media, gossip: p.gossip, calls: p.calls}
 	p.events = &eventLog{
 		self: p.id, config: c, node: p.Node, gossip: p.gossip, roster: p.members, condition: p.condition,
 		members: make(map[string]memberState),
@@ -95,7 +94,7 @@ func (p *Peer) assemble() {
 	p.calls.Handle(kindVitals, p.answerVitals)
 	p.calls.Handle(kindRing, p.keys.answerRing)
 	p.calls.Handle(kindRemove, p.remover.answerRemove)
-	p.calls.Handle(kindMedia, p.media.answer)
+	p.calls.Handle(kindMedia, p.answerPeer)
 }
 
 func (p *Peer) openRing() (*keyring.Ring, error) {

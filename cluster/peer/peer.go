@@ -58,8 +58,8 @@ type Config struct {
 	OnLeadership func(node.Leadership)
 	// Vitals returns this peer's statistics for Members.
 	Vitals func() Vitals
-	// Media answers another peer's [Peer.AskOne], with nothing if it has no answer.
-	Media func(question []byte) []byte
+	// Media answers another peer's [Peer.AskPeer], with nothing if it has no answer.
+	Media func(question []byte) ([]byte, error)
 
 	Log *slog.Logger // default: none
 
@@ -80,7 +80,7 @@ func (c Config) withDefaults() Config {
 		c.Vitals = func() Vitals { return Vitals{} }
 	}
 	if c.Media == nil {
-		c.Media = func([]byte) []byte { return nil }
+		c.Media = func([]byte) ([]byte, error) { return nil, nil }
 	}
 	return c
 }
@@ -115,7 +115,6 @@ type Peer struct {
 	remover   *remover
 	clones    *cloneWatch
 	keys      *keys
-	media     *mediaCalls
 	events    *eventLog
 }
 

@@ -5,9 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"iter"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
@@ -127,40 +125,9 @@ func (n *Node) Majority(ctx context.Context, question []byte) error {
 	return errMinority
 }
 
-// AskEach queries the media servers of all other peers. It yields each peer's name and reply as
-// it arrives; the reply is nil if the call failed.
-func (n *Node) AskEach(ctx context.Context, question []byte) iter.Seq2[string, []byte] {
-	return n.askOthers(ctx, n.Peers(), question)
-}
-
-// AskSome is AskEach for the peers with the given ids.
-func (n *Node) AskSome(ctx context.Context, ids []string, question []byte) iter.Seq2[string, []byte] {
-	return n.askOthers(ctx, slices.DeleteFunc(n.Peers(), func(p Peer) bool { return !slices.Contains(ids, p.ID) }), question)
-}
-
-func (n *Node) askOthers(ctx context.Context, peers []Peer, question []byte) iter.Seq2[string, []byte] {
-	others := slices.DeleteFunc(peers, func(p Peer) bool { return p.ID == n.config.ID })
-	return async.FanOut(others, func(p Peer) (string, []byte) { return p.Name, n.AskOne(ctx, p.ID, question) })
-}
-
-// AskOne queries the media servers of one peer, which may be this one. It returns nil if the call failed.
-func (n *Node) AskOne(ctx context.Context, id string, question []byte) []byte {
-	if id == n.config.ID {
-		return n.config.Media(question)
-	}
-	answer, _ := n.call(ctx, id, kindMedia, question)
-	return answer
-}
-
-// VisitKeepers returns the ids of the live peers. It returns nil while one of them lacks [Peer.KeepsVisits].
-func (n *Node) VisitKeepers() (ids []string) {
-	for _, p := range n.Peers() {
-		if !p.KeepsVisits {
-			return nil
-		}
-		ids = append(ids, p.ID)
-	}
-	return ids
+// AskPeer sends a question to [Config.Media] of another peer.
+func (n *Node) AskPeer(ctx context.Context, id string, question []byte) ([]byte, error) {
+	return n.call(ctx, id, kindMedia, question)
 }
 
 // subscribe waits for the subscription or a timeout. The client resubscribes on reconnect.
@@ -231,7 +198,7 @@ func (n *Node) answer(ctx context.Context, m message) {
 			reply.Body = []byte("yes")
 		}
 	case kindMedia:
-		reply.Body = n.config.Media(m.Body)
+		reply.Body, err = n.config.Media(m.Body)
 	default:
 		err = fmt.Errorf("question of kind %q is not known", m.Kind)
 	}

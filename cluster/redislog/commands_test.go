@@ -32,7 +32,7 @@ func TestDocumentedCommandsAreEnough(t *testing.T) {
 				t.Fatal(err)
 			}
 			waittest.Eventually(t, "the refusal has a next step", func() bool {
-				a.AskOne(t.Context(), "b", nil)
+				a.greet(t, "b")
 				return a.Denial() != nil && strings.Contains(redislog.Remedy(a.Denial()), "permissions")
 			})
 		})

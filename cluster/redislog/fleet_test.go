@@ -1,19 +1,15 @@
 package redislog_test
 
 import (
-	"bytes"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
-	"iter"
-	"maps"
 	"math/big"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -209,8 +205,8 @@ func TestRedisClusterOfThreeMasters(t *testing.T) {
 	b := join(t, server, "b")
 	requireFleet(t, a, b)
 	for range 20 {
-		if answer := string(a.AskOne(t.Context(), "b", []byte("hi"))); answer != "b heard hi" {
-			t.Fatalf("AskOne = %q; want the other peer's answer each time", answer)
+		if answer := a.greet(t, "b"); answer != "b heard hi" {
+			t.Fatalf("AskPeer = %q; want the other peer's answer each time", answer)
 		}
 	}
 	for _, s := range masters {
@@ -245,7 +241,7 @@ func awaitHeard(t *testing.T, a, b *peer) {
 	t.Helper()
 	for p, other := range map[*peer]string{a: "b", b: "a"} {
 		waittest.Eventually(t, other+" is heard again", func() bool {
-			return string(p.AskOne(t.Context(), other, []byte("hi"))) == other+" heard hi"
+			return p.greet(t, other) == other+" heard hi"
 		})
 	}
 }
@@ -260,24 +256,23 @@ func requireFleet(t *testing.T, a, b *peer) {
 	if l := b.acquire(t, want("s")); l.Origin.ID != o {
 		t.Errorf("placed on %s; want %s", l.Origin.ID, o)
 	}
-	for want, answers := range map[string]iter.Seq2[string, []byte]{
-		"b heard all":  a.AskEach(t.Context(), []byte("all")),
-		"b heard some": a.AskSome(t.Context(), []string{"a", "b", "gone"}, []byte("some")),
-		"":             a.AskSome(t.Context(), nil, []byte("none")),
-	} {
-		if got := bytes.Join(slices.Collect(maps.Values(maps.Collect(answers))), []byte(",")); string(got) != want {
-			t.Errorf("the answers are %q; want %q", got, want)
+
+	for _, p := range a.Peers() {
+		if answer := a.greet(t, p.ID); answer != p.ID+" heard hi" || !p.KeepsVisits {
+			t.Errorf("%+v answers %q", p, answer)
 		}
 	}
-	keepers := a.VisitKeepers()
-	if len(keepers) != 2 {
-		t.Errorf("the keepers of visits are %q; want both peers", keepers)
+}
+
+// greet returns another peer's answer, or the error.
+func (p *peer) greet(t *testing.T, id string) string {
+	t.Helper()
+
+	answer, err := p.AskPeer(t.Context(), id, []byte("hi"))
+	if err != nil {
+		return err.Error()
 	}
-	for _, id := range keepers {
-		if answer := string(a.AskOne(t.Context(), id, []byte("hi"))); answer != id+" heard hi" {
-			t.Errorf("AskOne(%s) = %q", id, answer)
-		}
-	}
+	return string(answer)
 }
 
 // The user has only the permissions listed in docs/redis.md.

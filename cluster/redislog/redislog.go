@@ -43,8 +43,8 @@ type Config struct {
 	Handler Handler
 	// Self returns this peer's information; the node fills in ID, Commands and KeepsVisits.
 	Self func() Peer
-	// Media answers another peer's [Node.AskOne].
-	Media func(question []byte) []byte
+	// Media answers another peer's [Node.AskPeer].
+	Media func(question []byte) ([]byte, error)
 	// RosterFile keeps [Node.Members] across restarts; default: none.
 	RosterFile string
 }

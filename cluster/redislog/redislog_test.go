@@ -55,7 +55,7 @@ func config(server redislog.Server, id string, b redislog.Handler) redislog.Conf
 		},
 		Handler: b,
 		Self:    func() redislog.Peer { return redislog.Peer{Name: id} },
-		Media:   func(question []byte) []byte { return append([]byte(id+" heard "), question...) },
+		Media:   func(question []byte) ([]byte, error) { return append([]byte(id+" heard "), question...), nil },
 	}
 }
 

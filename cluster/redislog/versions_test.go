@@ -32,11 +32,3 @@ func TestOlderPeerCountsWhileItMayReturn(t *testing.T) {
 		}
 	}
 }
-
-func TestOlderPeerGetsAllVisits(t *testing.T) {
-	var n Node
-	n.presence.Store(&presence{peers: []Peer{{ID: "a", KeepsVisits: true}, {ID: "older"}}})
-	if keepers := n.VisitKeepers(); keepers != nil {
-		t.Errorf("the keepers are %q; want none", keepers)
-	}
-}

@@ -28,7 +28,7 @@ type Backend struct {
 
 	// Live returns the other live peers. Each call to many peers uses it, so it must be cheap.
 	Live func() []Member
-	// Known returns one member for each name, in any state, with this peer.
+	// Known returns the members in any state, with this peer.
 	Known func() []Member
 	// Holders returns the node IDs of the peers that hold one of the streams, or did so within some time.
 	// complete is false if this peer has missed a part of that time.
@@ -46,6 +46,7 @@ type Group struct {
 	backend  atomic.Pointer[Backend]
 	isShared atomic.Bool
 	handlers sync.Map // of handler, by Name
+	addrs    addrCache
 }
 
 // New returns the group of a single peer, which leads.

@@ -3,6 +3,7 @@ package group
 import (
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"srsx/lb"
@@ -67,6 +68,34 @@ func (g *Group) States() map[string]State {
 	}
 
 	return states
+}
+
+// addrCache has the addresses of the other live peers.
+type addrCache struct {
+	mu    sync.Mutex
+	addrs map[netip.Addr]bool // guarded by mu
+	read  time.Time           // guarded by mu
+}
+
+// HasAddr reports whether another live peer has an address. It is cheap, and may be a second out of date.
+func (g *Group) HasAddr(addr netip.Addr) bool {
+	if g.IsSingle() || !addr.IsValid() {
+		return false
+	}
+
+	c := &g.addrs
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if time.Since(c.read) > time.Second {
+		c.read = time.Now()
+		c.addrs = make(map[netip.Addr]bool)
+		for _, m := range g.Others().Members {
+			c.addrs[m.Addr] = true
+		}
+	}
+
+	return c.addrs[addr.Unmap()]
 }
 
 // Peers are the receivers of a call.

@@ -36,9 +36,7 @@ const (
 	CutClients   Name = "cut-clients"   // the clients that a drain has cut
 	HasKey       Name = "has-key"       // is this change of the stream keys saved?
 	Problems     Name = "problems"      // refused registrations, and findings for the doctor
-
-	// proxy/session/quality.
-	Health Name = "health" // what this peer has measured of some streams
+	Health       Name = "health"        // what this peer has measured of some streams
 
 	// proxy/session/access.
 	Visits    Name = "visits"     // these clients may reconnect with an expired address

@@ -118,7 +118,7 @@ func (s *Store) Join(ctx context.Context) error {
 func (s *Store) awaitWriteBack(ctx context.Context) {
 	_, logged := s.both()
 	if s.config.Backend == Redis && logged.founded.After(s.started) {
-		receive(ctx, time.After(writeBackWait))
+		jobs.Sleep(ctx, writeBackWait)
 	}
 }
 

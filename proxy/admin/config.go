@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/origin/advice"
@@ -88,19 +89,15 @@ type Cluster interface {
 
 // Config configures a [Server]. Zero values mean the defaults.
 type Config struct {
-	Balancer lb.Balancer     // required
-	Store    lb.Store        // required for stream keys
-	Sessions Sessions        // required
-	Members  func() []Member // required
-	Pulls    func() []Pull   // default: none
-	Leader   func() string   // the leader's name, or ""; required
-	// MemberNames lists the peers that must confirm a change, whether they run or not; default: none.
-	MemberNames func() []string
-	// States returns each peer's state by name, from local knowledge; default: none.
-	States   func() map[string]string
+	Balancer lb.Balancer         // required
+	Store    lb.Store            // required for stream keys
+	Sessions Sessions            // required
+	Members  func() []Member     // required
+	Pulls    func() []Pull       // default: none
+	Leader   func() string       // the leader's name, or ""; required
 	Node     string              // this peer's name
 	URL      string              // at which origins reach this API, such as http://10.0.0.1:12025
-	AskPeers peers.Transport     // nil: this peer is alone
+	Group    *group.Group        // default: this peer is alone
 	Shared   Shared              // nil: this peer is alone
 	Backups  Backups             // nil: no snapshots
 	Cluster  Cluster             // nil: no Raft cluster
@@ -165,9 +162,7 @@ func (c Config) withDefaults() Config {
 	if c.OriginTTL <= 0 {
 		c.OriginTTL = 30 * time.Second
 	}
-	if c.States == nil {
-		c.States = func() map[string]string { return nil }
-	}
+	c.Group = cmp.Or(c.Group, group.New(c.Node, c.Node))
 	if c.Kinds == nil {
 		c.Kinds = detect.None{}
 	}

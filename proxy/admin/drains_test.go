@@ -1,10 +1,7 @@
 package admin_test
 
 import (
-	"context"
 	"fmt"
-	"iter"
-	"maps"
 	"net/netip"
 	"strings"
 	"testing"
@@ -12,6 +9,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/group/grouptest"
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/session/routing"
@@ -117,11 +115,10 @@ func TestDrainOfOnlyMovableStreamsLeavesTheOthers(t *testing.T) {
 
 func TestCutsSayWhichPeersCannotTell(t *testing.T) {
 	a, open := startForDrains(t, func(c *admin.Config) {
-		c.AskPeers = func(context.Context, []byte, ...lb.Stream) iter.Seq2[string, []byte] {
-			return maps.All(map[string][]byte{
-				"away": nil, "older": []byte(`{"sessions":0}`), "q": []byte(`{"clients":{"total":3,"pending":2,"listed":[{"reason":"why"}]}}`),
-			})
-		}
+		c.Group = grouptest.With(c.Node, map[string]grouptest.Peer{
+			"away": grouptest.Silent, "older": grouptest.Saying(`{"sessions":0}`),
+			"q": grouptest.Saying(`{"clients":{"total":3,"pending":2,"listed":[{"reason":"why"}]}}`),
+		})
 	})
 	open("cam", proxy.Request{Kind: "whep"}).End(proxy.ErrMoved)
 	a.requireAnswer(t, "GET", "/api/v1/origins/a/cuts", "", "pending:2 silent:[away older] total:4",

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/lb/jobs"
 )
 
@@ -17,7 +18,7 @@ import (
 type eventsAPI struct {
 	balancer lb.Balancer
 	leader   func() string
-	states   func() map[string]string
+	states   func() map[string]group.State
 	names    *originNames
 	views    *views
 	timeline timeline
@@ -56,7 +57,7 @@ func (a *eventsAPI) recordUntilLost(ctx context.Context, events <-chan lb.Event)
 // peersJob polls local state for changes of the leader and the peers.
 func (a *eventsAPI) peersJob() jobs.Job {
 	var lastLeader string
-	var lastStates map[string]string // nil before the first poll
+	var lastStates map[string]group.State // nil before the first poll
 
 	poll := func(context.Context) {
 		leader := a.leader()
@@ -76,14 +77,14 @@ func (a *eventsAPI) peersJob() jobs.Job {
 }
 
 // peerEvents compares two maps of peer states.
-func peerEvents(before, now map[string]string) (events []eventView) {
+func peerEvents(before, now map[string]group.State) (events []eventView) {
 	for _, name := range slices.Sorted(maps.Keys(now)) {
 		if now[name] != before[name] {
-			events = append(events, eventView{At: time.Now(), Kind: "peer-" + now[name], Peer: name})
+			events = append(events, eventView{At: time.Now(), Kind: "peer-" + string(now[name]), Peer: name})
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(before)) {
-		if _, known := now[name]; !known && before[name] != "left" {
+		if _, known := now[name]; !known && before[name] != group.Left {
 			events = append(events, eventView{At: time.Now(), Kind: "peer-left", Peer: name, Reason: "not heard of any more"})
 		}
 	}

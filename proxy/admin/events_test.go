@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy/admin"
 	"srsx/test/waittest"
 )
@@ -61,12 +62,13 @@ func TestPeerEventsAreSentLiveAndAsRecent(t *testing.T) {
 	leader.Store(&first)
 	a := start(t, func(c *admin.Config) {
 		c.Leader = func() string { return *leader.Load() }
-		c.States = func() map[string]string {
+		c.Group = group.New("b", "b")
+		c.Group.Connect(group.Backend{Known: func() []group.Member {
 			if *leader.Load() == first {
-				return map[string]string{"a": "alive", "b": "alive", "gone": "alive"}
+				return []group.Member{{Name: "a", State: group.Alive}, c.Group.Self(), {Name: "gone", State: group.Alive}}
 			}
-			return map[string]string{"a": "failed", "b": "alive", "new": "alive"}
-		}
+			return []group.Member{{Name: "a", State: group.Failed}, c.Group.Self(), {Name: "new", State: group.Alive}}
+		}})
 	})
 	a.runInBackground(t)
 	server := httptest.NewServer(a)

@@ -5,13 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 
 	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/group/grouptest"
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
@@ -29,11 +30,7 @@ func twoPeers(t *testing.T) (p api, byPeer map[string]proxy.Session) {
 		routers["q"] = routing.New(c.Balancer, routing.Config{})
 		c.Node = "p"
 		c.Sessions = routers["p"]
-		c.AskPeers = func(_ context.Context, question []byte, _ ...lb.Stream) iter.Seq2[string, []byte] {
-			return func(yield func(string, []byte) bool) {
-				_ = yield("r", nil) && yield("q", (&peers.Group{Node: "q", Table: routers["q"]}).Answer(question))
-			}
-		}
+		c.Group = grouptest.With("p", map[string]grouptest.Peer{"r": grouptest.Silent, "q": peerWith("q", routers["q"])})
 	})
 	p.call("POST", "/api/v1/srs/register", heartbeat("v", "1", "10.0.0.5", "1935"), "10.0.0.5")
 	byPeer = make(map[string]proxy.Session)
@@ -134,16 +131,24 @@ type withoutMajority struct{ lb.Balancer }
 func (withoutMajority) Decisive() error { return fmt.Errorf("%w: no majority", lb.ErrUndecided) }
 
 func TestDoctorNamesTheOutageOfAnotherPeer(t *testing.T) {
-	q := start(t, func(c *admin.Config) {
+	groups := grouptest.Mesh("p", "q")
+	start(t, func(c *admin.Config) {
 		c.Node = "q"
+		c.Group = groups[1]
 		c.Balancer = withoutMajority{c.Balancer}
 	})
 	p := start(t, func(c *admin.Config) {
 		c.Diagnose = func(context.Context) []doctor.Finding { return nil }
-		c.AskPeers = func(_ context.Context, question []byte, _ ...lb.Stream) iter.Seq2[string, []byte] {
-			return func(yield func(string, []byte) bool) { yield("q", q.Server.Peers().Answer(question)) }
-		}
+		c.Group = groups[0]
 	})
 
 	p.awaitAnswer(t, "GET", "/api/v1/doctor", "", "do:run srsx doctor at q level:warn what:places no new stream: no majority")
+}
+
+// peerWith returns a peer that answers from a table of sessions.
+func peerWith(name string, table peers.Table) grouptest.Peer {
+	g := group.New(name, name)
+	peers.New(g, peers.Own{Table: table, Problems: func() peers.Problems { return peers.Problems{} }})
+
+	return g.Answer
 }

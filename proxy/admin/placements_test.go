@@ -2,17 +2,15 @@ package admin_test
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"iter"
-	"maps"
 	"strings"
 	"testing"
 
 	"srsx/lb"
+	"srsx/lb/group/grouptest"
 	"srsx/proxy"
 	"srsx/proxy/admin"
-	"srsx/proxy/admin/peers"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
 )
@@ -88,10 +86,9 @@ func TestPageCostsOnlyWhatItReturns(t *testing.T) {
 		c.Balancer = &balancer
 		c.Sessions = &table
 		// An older peer ignores the list of streams and counts by the prefix.
-		c.AskPeers = func(_ context.Context, query []byte, _ ...lb.Stream) iter.Seq2[string, []byte] {
-			query = bytes.Replace(query, []byte(`"streams"`), []byte(`"unknown"`), 1)
-			return maps.All(map[string][]byte{"old": (&peers.Group{Node: "old", Table: table.Router}).Answer(query)})
-		}
+		c.Group = grouptest.With(c.Node, map[string]grouptest.Peer{"old": func(query []byte) ([]byte, error) {
+			return peerWith("old", table.Router)(bytes.Replace(query, []byte(`"streams"`), []byte(`"unknown"`), 1))
+		}})
 	})
 	a.register(heartbeat("v", "1", "10.0.0.5", "1935"), "10.0.0.5")
 	const streams = 1100

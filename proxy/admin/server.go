@@ -48,7 +48,10 @@ func NewServer(config Config) *Server {
 	s := &Server{config: c}
 	s.SetLimits(c.Limits)
 	s.guard = newGuard(c.Access, c.Balancer.Origins, c.Log)
-	s.peers = &peers.Group{Node: c.Node, Table: c.Sessions, Keys: streamkey.In(c.Store), Members: c.MemberNames, Transport: c.AskPeers, OwnProblems: s.ownProblems}
+	s.peers = peers.New(c.Group, peers.Own{
+		Table: c.Sessions, Keys: streamkey.In(c.Store), Problems: s.ownProblems,
+		Health: func(q quality.Question) quality.Answer { return s.monitor.Answer(q) },
+	})
 	s.names = newOriginNames(c.Balancer)
 	s.views = &views{c.Balancer, s.names}
 	s.finder = discovery.New(discovery.Config{
@@ -57,7 +60,7 @@ func NewServer(config Config) *Server {
 	})
 	s.register = newRegisterAPI(c, s.guard, s.peers)
 	s.health = &healthAPI{decisive: c.Sessions.Decisive, joined: c.Joined, readyGrace: c.ReadyGrace, inCluster: c.Cluster != nil, log: c.Log}
-	s.events = &eventsAPI{balancer: c.Balancer, leader: c.Leader, states: c.States, names: s.names, views: s.views}
+	s.events = &eventsAPI{balancer: c.Balancer, leader: c.Leader, states: c.Group.States, names: s.names, views: s.views}
 	s.monitor = newMonitor(c, s.peers, &s.events.timeline)
 	s.srs = srsapi.New(srsapi.Config{
 		Origins: c.Balancer.Origins, Sessions: c.Sessions, Role: c.Role, Version: c.Version, Features: s.features,

@@ -37,24 +37,28 @@ func (a *sessionsAPI) traffic(r *http.Request) (object, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	const margin = 1000 // a stream of the page may rank lower at some peers
-	answers, silent := a.peers.Ask(r.Context(), peers.Question{Kind: peers.Traffic, Limit: part.Start + part.Count + margin})
+	replies, silent := a.peers.Traffic(r.Context(), part.Start+part.Count+margin)
+
 	byStream := make(map[string]trafficView)
-	byPeer := make([]object, 0, len(answers))
+	byPeer := make([]object, 0, len(replies))
 	unlisted := 0
-	for _, answer := range answers {
+	for _, reply := range replies {
+		answer := reply.Answer
 		unlisted += answer.Unlisted
-		byPeer = append(byPeer, object{"name": answer.Peer, "sessions": answer.Sessions, "in": answer.In, "out": answer.Out})
-		for _, t := range answer.Traffic {
+		byPeer = append(byPeer, object{"name": reply.Peer, "sessions": answer.Sessions, "in": answer.In, "out": answer.Out})
+		for _, t := range answer.Streams {
 			sum := byStream[t.Stream]
 			sum.Stream = t.Stream
 			sum.Sessions += t.Sessions
 			sum.In += t.In
 			sum.Out += t.Out
-			sum.Peers = append(sum.Peers, answer.Peer)
+			sum.Peers = append(sum.Peers, reply.Peer)
 			byStream[t.Stream] = sum
 		}
 	}
+
 	streams := slices.AppendSeq([]trafficView{}, maps.Values(byStream))
 	slices.SortFunc(streams, func(a, b trafficView) int {
 		return cmp.Or(cmp.Compare(b.In+b.Out, a.In+a.Out), cmp.Compare(a.Stream, b.Stream))
@@ -67,19 +71,9 @@ func (a *sessionsAPI) traffic(r *http.Request) (object, error) {
 	return jsonapi.WithData(object{"peers": byPeer, "streams": streams, "silent": silent, "unlisted": unlisted}), nil
 }
 
-// trafficHistory sums the recent rates of all peers. It aligns them at the newest, since peers
-// start at different times.
 func (a *sessionsAPI) trafficHistory(r *http.Request) (object, error) {
-	answers, silent := a.peers.Ask(r.Context(), peers.Question{Kind: peers.Rates})
-	longest := slices.MaxFunc(answers, func(a, b peers.Answer) int { return len(a.Rates) - len(b.Rates) })
-	rates := make([]sessions.Rate, len(longest.Rates))
-	for _, answer := range answers {
-		newest := rates[len(rates)-len(answer.Rates):]
-		for i, rate := range answer.Rates {
-			newest[i].In += rate.In
-			newest[i].Out += rate.Out
-		}
-	}
+	rates, silent := a.peers.Rates(r.Context())
+
 	return jsonapi.WithData(object{"step": sessions.HistoryStep.Seconds(), "rates": rates, "silent": silent}), nil
 }
 
@@ -89,24 +83,16 @@ func (a *sessionsAPI) list(r *http.Request) (object, error) {
 	if err != nil {
 		return nil, err
 	}
-	wanted := r.URL.Query().Get("stream")
-	if wanted != "" {
-		stream, err := lb.ParseStream(wanted)
+
+	var stream lb.Stream
+	if wanted := r.URL.Query().Get("stream"); wanted != "" {
+		stream, err = lb.ParseStream(wanted)
 		if err != nil {
 			return nil, jsonapi.BadField("stream", err.Error())
 		}
-		wanted = stream.String()
 	}
-	answers, silent := a.peers.Ask(r.Context(), peers.Question{Kind: peers.Sessions, Stream: wanted, Limit: max(part.Start+part.Count, 1)})
-	total := 0
-	views := []peers.Session{}
-	for _, answer := range answers {
-		total += answer.Sessions
-		for _, view := range answer.Listed {
-			view.Peer = answer.Peer
-			views = append(views, view)
-		}
-	}
+
+	views, total, silent := a.peers.Sessions(r.Context(), stream, max(part.Start+part.Count, 1))
 	views = jsonapi.Cut(views, part)
 	nameOf := a.names.cached()
 	for i, view := range views {
@@ -123,8 +109,8 @@ func (a *sessionsAPI) kick(r *http.Request) (object, error) {
 	jsonapi.AuditDetail(r, "peer", peer)
 	silent := ""
 	if id, err := strconv.ParseUint(text, 10, 64); err == nil {
-		answers, others := a.peers.Ask(r.Context(), peers.Question{Kind: peers.Kick, Peer: peer, ID: id})
-		if slices.ContainsFunc(answers, func(a peers.Answer) bool { return a.Kicked }) {
+		found, others := a.peers.Kick(r.Context(), id, peer)
+		if found {
 			return nil, nil
 		}
 		if len(others) > 0 { // one of them may have it

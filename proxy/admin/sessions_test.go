@@ -3,8 +3,6 @@ package admin_test
 import (
 	"context"
 	"fmt"
-	"iter"
-	"maps"
 	"path"
 	"strings"
 	"testing"
@@ -14,6 +12,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/group/grouptest"
 	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/admin"
@@ -26,9 +25,9 @@ func TestTrafficHistoryIsBoundedAndSummed(t *testing.T) {
 	a := start(t, func(c *admin.Config) {
 		router = routing.New(c.Balancer, routing.Config{})
 		c.Sessions = router
-		c.AskPeers = func(context.Context, []byte, ...lb.Stream) iter.Seq2[string, []byte] {
-			return maps.All(map[string][]byte{"young": []byte(`{"rates":[{"in":7,"out":7}]}`), "old release": []byte(`{}`)})
-		}
+		c.Group = grouptest.With(c.Node, map[string]grouptest.Peer{
+			"young": grouptest.Saying(`{"rates":[{"in":7,"out":7}]}`), "old release": grouptest.Saying(`{}`),
+		})
 	})
 	var session sessions.Entry
 	if err := router.Add(&session); err != nil {

@@ -14,8 +14,7 @@ import (
 // streamHealthAPI says how the live streams of all peers fare.
 type streamHealthAPI struct{ monitor *quality.Monitor }
 
-// newMonitor returns this peer's monitor, and lets the group answer for it.
-func newMonitor(c Config, group *peers.Group, events *timeline) *quality.Monitor {
+func newMonitor(c Config, others *peers.Group, events *timeline) *quality.Monitor {
 	config := quality.Config{
 		Node: c.Node, Table: c.Sessions, Log: c.Log, OriginWait: c.OriginWait, DroppedDatagrams: c.DroppedDatagrams,
 		Placement: func(s lb.Stream) (lb.Placement, bool) {
@@ -32,12 +31,11 @@ func newMonitor(c Config, group *peers.Group, events *timeline) *quality.Monitor
 		},
 		OnChange: func(change quality.Change) { events.add(healthEvent(change)) },
 	}
-	if c.AskPeers != nil {
-		config.Ask = group.AskHealth
+	if !c.Group.IsSingle() {
+		config.Ask = others.AskHealth
 	}
-	monitor := quality.New(config)
-	group.OwnHealth = monitor.Answer
-	return monitor
+
+	return quality.New(config)
 }
 
 func healthEvent(c quality.Change) eventView {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy/inet"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/webrtc"
@@ -111,6 +112,7 @@ type fixture struct {
 
 	server *webrtc.Server
 	url    string
+	group  *group.Group
 }
 
 func serve(t *testing.T, change func(*webrtc.Config), origins ...*origin) *fixture {
@@ -131,6 +133,7 @@ func serve(t *testing.T, change func(*webrtc.Config), origins ...*origin) *fixtu
 	config := webrtc.Config{
 		Opener: f.Router, Finder: f.Balancer, Secret: func() webrtc.Secret { return webrtc.Secret{7} }, Trusted: trusted,
 		NodeID: "this-peer", Candidates: []string{"203.0.113.9", "2001:db8::9"}, Port: 18000, BodyTimeout: proxytest.Timeout, Log: f.Logger,
+		Group: group.New("this-peer", "this-peer"),
 	}
 	if change != nil {
 		change(&config)
@@ -145,7 +148,7 @@ func serve(t *testing.T, change func(*webrtc.Config), origins ...*origin) *fixtu
 		cancel()
 		running.Wait()
 	})
-	return &fixture{Fixture: f, server: s, url: front.URL}
+	return &fixture{Fixture: f, server: s, url: front.URL, group: config.Group}
 }
 
 type reply struct {

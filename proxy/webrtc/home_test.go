@@ -1,13 +1,13 @@
 package webrtc_test
 
 import (
-	"context"
 	"net/http"
 	"slices"
 	"sync/atomic"
 	"testing"
 
-	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/group/grouptest"
 	"srsx/proxy"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/webrtc"
@@ -26,6 +26,7 @@ func startEdgeGroup(t *testing.T) *edgeGroup {
 	o := startOrigin(t, "o")
 	g := &edgeGroup{edges: make(map[string]*fixture)}
 	o.setScript(answerWithoutPatch)
+	peers := make(map[string]grouptest.Peer)
 	for _, id := range []string{"a", "b", "c"} {
 		g.edges[id] = serve(t, func(c *webrtc.Config) {
 			var err error
@@ -34,10 +35,12 @@ func startEdgeGroup(t *testing.T) *edgeGroup {
 				t.Fatal(err)
 			}
 			c.NodeID = id
-			c.Ask = func(context.Context, []byte, ...lb.Stream) []byte { g.broadcasts.Add(1); return nil }
-			c.AskOne = func(_ context.Context, peer string, question []byte) []byte {
-				return g.edges[peer].server.Answer(question)
-			}
+
+			backend := grouptest.Backend(id, peers)
+			backend.Live = func() []group.Member { g.broadcasts.Add(1); return nil }
+			c.Group = group.New(id, id)
+			c.Group.Connect(backend)
+			peers[id] = c.Group.Answer
 		}, o)
 	}
 	g.location = g.edges["a"].call(t, http.MethodPost, whep, playOffer).header.Get("Location")

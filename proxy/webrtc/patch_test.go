@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy/webrtc"
 	"srsx/test/rtctest"
 	"srsx/test/waittest"
@@ -59,7 +59,11 @@ func TestPatchFollowsRFC9725(t *testing.T) {
 	eachRole(t, func(t *testing.T, s *fixture, o *origin) {
 		t.Helper()
 		other := serve(t, func(c *webrtc.Config) {
-			c.Ask = func(_ context.Context, question []byte, _ ...lb.Stream) []byte { return s.server.Answer(question) }
+			c.Group = group.New("other", "other")
+			c.Group.Connect(group.Backend{
+				Live:    func() []group.Member { return []group.Member{s.group.Self()} },
+				AskPeer: func(_ context.Context, _ string, question []byte) ([]byte, error) { return s.group.Answer(question) },
+			})
 		}, o)
 		created := s.call(t, http.MethodPost, whep+"&eip=192.0.2.8:9", playOffer).header
 		location := created.Get("Location")

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/inet"
@@ -82,9 +83,7 @@ type Config struct {
 	Credentials func(lb.Origin) kind.Credentials
 	// PathsOf returns the paths that are configured for an origin. Default: those of its dialect.
 	PathsOf func(lb.Origin) Paths
-	// Ask and AskOne send a message to other peers; see [relay.Config]. AskOne takes their NodeID.
-	Ask    func(ctx context.Context, question []byte, about ...lb.Stream) (answer []byte)
-	AskOne func(ctx context.Context, peer string, question []byte) (answer []byte)
+	Group   *group.Group // default: this peer is alone
 
 	AnswerTimeout time.Duration // for an origin's answer; default 15 s
 	BodyTimeout   time.Duration // for a client to send its offer; default 10 s
@@ -134,7 +133,7 @@ func NewServer(config Config) *Server {
 		refusals:   ratelimit.NewRefusalLog(config.Log, "webrtc"),
 	}
 	s.Relay = relay.New(relay.Config{
-		Opener: config.Opener, Finder: config.Finder, Key: s.routeKey, Ask: config.Ask, AskOne: config.AskOne,
+		Opener: config.Opener, Finder: config.Finder, Key: s.routeKey, Group: config.Group,
 		Keys: config.Keys, Recheck: config.Recheck, Ended: s.endAtOrigin, Log: config.Log,
 	})
 	if config.Edge != nil {

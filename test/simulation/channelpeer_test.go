@@ -40,15 +40,16 @@ func (s *studio) start(id string) {
 	p := &channelPeer{studio: s, id: id, host: s.net.start(id)}
 	g := peergroup.New(id, id)
 	p.balancer = replicated.New(replicated.Config{Group: g, Holder: fsm.Holder{Peer: id, Epoch: uint64(time.Now().UnixNano())}})
+	g.Connect(p.backend())
 	p.controller = control.New(control.Config{
-		ID: id, Name: id, Store: p.balancer.Store(), Group: p,
+		Store: p.balancer.Store(), Group: g,
 		HasViewers:  func(lb.Stream) bool { return p.hasViewer.Load() },
 		IsPublished: func(stream lb.Stream) bool { return s.origin.publisherOf(stream) != nil },
 	})
 	p.publish = p.controller.Fence(p.connect, func(context.Context, lb.Stream) bool { return true })
 	p.controller.Configure(s.definitionsAt(id))
 	p.host.Handle(kindChannels, func(_ context.Context, _ string, question []byte) ([]byte, error) {
-		return p.controller.Answer(question), nil //nolint:contextcheck // it has its own timeouts
+		return g.Answer(question) //nolint:contextcheck // it has its own timeouts
 	})
 	d := s.disks[id]
 	var err error
@@ -58,18 +59,12 @@ func (s *studio) start(id string) {
 			return s.group.join(p.host, c, m, l, st, sn)
 		},
 		Observer: p.balancer, Poll: g.AnswerAsVoter,
-		Answer: func(ctx context.Context, from string, question []byte) ([]byte, error) {
-			if answer := p.controller.AnswerAsLeader(question); answer != nil {
-				return answer, nil
-			}
-			return g.AnswerAsLeader(ctx, from, question)
-		},
+		Answer:       g.AnswerAsLeader,
 		OnLeadership: func(l node.Leadership) { p.balancer.SetLeader(l.Established) },
 	})
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	g.Connect(peergroup.Backend{AskLeader: p.node.Ask, AskVoters: p.node.Majority})
 	ctx, stop := context.WithCancel(context.Background())
 	p.stop = stop
 	p.running.Go(func() { p.balancer.Run(ctx, p.node) })
@@ -88,19 +83,25 @@ func (s *studio) kill(id string) {
 	p.running.Wait()
 }
 
-func (p *channelPeer) AskLeader(ctx context.Context, question []byte) ([]byte, error) {
-	return p.node.Ask(ctx, question)
+// backend reads p.node late, because the controller is made before it.
+func (p *channelPeer) backend() peergroup.Backend {
+	return peergroup.Backend{
+		AskPeer: func(ctx context.Context, id string, q []byte) ([]byte, error) {
+			return p.host.Call(ctx, id, kindChannels, q)
+		},
+		AskLeader: func(ctx context.Context, q []byte) ([]byte, error) { return p.node.Ask(ctx, q) },
+		Barrier:   func(ctx context.Context) error { return p.node.Barrier(ctx) },
+		Leads:     func() bool { return p.balancer.Leads() && p.node.Decisive() == nil },
+		Live: func() (live []peergroup.Member) {
+			for _, id := range p.studio.group.ids {
+				if id != p.id {
+					live = append(live, peergroup.Member{ID: id, Name: id})
+				}
+			}
+			return live
+		},
+	}
 }
-
-func (p *channelPeer) AskOne(ctx context.Context, id string, question []byte) []byte {
-	answer, _ := p.host.Call(ctx, id, kindChannels, question)
-	return answer
-}
-
-func (*channelPeer) TellAll(context.Context, []byte)     {}
-func (p *channelPeer) Barrier(ctx context.Context) error { return p.node.Barrier(ctx) }
-func (p *channelPeer) Leads() bool                       { return p.balancer.Leads() && p.node.Decisive() == nil }
-func (p *channelPeer) Size() int                         { return len(p.studio.group.ids) }
 
 // channelOrigin has one publisher for each stream. All peers reach it, also across a partition.
 type channelOrigin struct {

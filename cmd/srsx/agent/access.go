@@ -13,20 +13,16 @@ import (
 func (a *agent) newGuard() *access.Guard {
 	const purpose = "access of pulls"
 	const previews = "operators' previews"
-	var peers access.Peers
+	peers := access.Peers{Group: a.peers}
 	if a.group != nil {
-		visits := a.asker(topicAccess, 0)
-		peers = access.Peers{
-			Key: signingKey(a.group, purpose, deriveKey(a.localKey, purpose)),
-			Ask: visits.all, AskOne: visits.one, Keepers: a.group.VisitKeepers,
-		}
+		peers.Key = signingKey(a.group, purpose, deriveKey(a.localKey, purpose))
 	}
 	peers.StreamKeys = streamkey.In(a.store)
 	peers.PreviewKey = signingKey(a.group, previews, deriveKey(a.localKey, previews))
 	peers.PullQuery = a.config.UpstreamQuery
 	guard := access.New(a.config.ClientAccess, peers)
 	guard.SetTokens(a.config.Access().Secrets())
-	guard.Answer(a.inherited.Visits)
+	guard.Load(a.inherited.Visits)
 	return guard
 }
 

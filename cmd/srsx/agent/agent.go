@@ -35,6 +35,7 @@ import (
 	"srsx/cmd/srsx/otlp"
 	"srsx/cmd/srsx/reconfig"
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/lb/jobs"
 	"srsx/lb/shared"
 	"srsx/proxy/admin"
@@ -80,34 +81,34 @@ type agent struct {
 	acme      *certs.ACME     // nil without -acme
 	listeners *listeners.Set
 
-	store       *shared.Store
-	balancer    balancer
-	group       peerGroup   // nil with -lb memory
-	raft        *raftGroup  // nil without -lb raft
-	backendOpen atomic.Bool // group may be read; listeners accept before that
-	peerAddrs   peerAddrs
-	router      *routing.Router
-	kinds       *origins.Kinds
-	adviser     *advice.Adviser
-	static      *static.Keeper
-	origins     *origins.Static
-	upstreams   *edge.UpstreamPeers // nil unless this is an edge in a cluster
-	hooks       *hook.Hooks
-	guard       *access.Guard
-	policy      *admission.Policy
+	store     *shared.Store
+	balancer  balancer
+	group     peerGroup  // nil with -lb memory
+	raft      *raftGroup // nil without -lb raft
+	peers     *group.Group
+	router    *routing.Router
+	kinds     *origins.Kinds
+	adviser   *advice.Adviser
+	static    *static.Keeper
+	origins   *origins.Static
+	upstreams *edge.UpstreamPeers // nil unless this is an edge in a cluster
+	hooks     *hook.Hooks
+	guard     *access.Guard
+	policy    *admission.Policy
 
 	channels     *control.Controller
 	channelMedia *channelmedia.Media
 	media        channel.Config
 
-	vhosts       identify.VHosts
-	localKey     hls.HintKey // signs while there is no shared secret
-	admin        *admin.Server
-	site         *site.Site
-	board        edge.Monitor
-	http         *httpstream.Server // nil if off
-	webrtc       *webrtc.Server     // nil if off
-	peerHandlers atomic.Pointer[peerHandlers]
+	vhosts      identify.VHosts
+	localKey    hls.HintKey // signs while there is no shared secret
+	admin       *admin.Server
+	site        *site.Site
+	board       edge.Monitor
+	http        *httpstream.Server // nil if off
+	webrtc      *webrtc.Server     // nil if off
+	backendOpen atomic.Bool        // group may be read; listeners accept before that
+	isServing   atomic.Bool        // the servers have started
 
 	startedWithState bool        // the peer had a Raft state or items from its previous run
 	openRegistration atomic.Bool // origins register without a token
@@ -159,6 +160,8 @@ func (a *agent) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
+	a.peers = group.New(a.dir.NodeID(), a.node)
 
 	// Ports come before the backend, so that a port in use fails the start without side effects.
 	a.listeners = listeners.New(listeners.Config{

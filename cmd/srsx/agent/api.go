@@ -41,13 +41,10 @@ func (a *agent) newAdmin() *admin.Server {
 		StreamOf: a.vhosts.StreamOf,
 		Store:    a.store, Configuration: a.configs, Channels: a.channels, Backups: a.newBackups(), Joined: a.ready,
 		Leader: func() string { return a.node },
-		States: func() map[string]string { return map[string]string{} },
+		Group:  a.peers,
 	}
 	if g := a.group; g != nil {
-		cfg.AskPeers = a.asker(topicAdmin, sessionMemory).each
 		cfg.Leader = g.leader
-		cfg.States = g.states
-		cfg.MemberNames = g.memberNames
 		cfg.Shared = stateAPI{g}
 	}
 	if a.raft != nil {

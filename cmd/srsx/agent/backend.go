@@ -7,9 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"net/netip"
-	"sync"
 	"time"
 
 	clusterpeer "srsx/cluster/peer"
@@ -43,25 +41,8 @@ type peerGroup interface {
 	writeSnapshot(w io.Writer) error
 	RestoreSnapshot(ctx context.Context, r io.Reader) error
 
-	// Ask sends a request to the leader's [leaderHandler].
-	Ask(ctx context.Context, request []byte) ([]byte, error)
-	// AskEach yields the answers of the other live peers by name, and AskSome of those with the node IDs.
-	AskEach(ctx context.Context, request []byte) iter.Seq2[string, []byte]
-	AskSome(ctx context.Context, ids []string, request []byte) iter.Seq2[string, []byte]
-	// AskOne asks the peer with a node ID, which may be this one.
-	AskOne(ctx context.Context, id string, request []byte) []byte
-	VisitKeepers() []string // see access.Peers
-
-	holders(within time.Duration, streams ...lb.Stream) (peers []string, complete bool)
-	size() int // live peers, with this one
-
-	members() []admin.Member   // may query the other peers
-	states() map[string]string // by name, from local knowledge
-	leader() string            // empty if there is none
-	otherAddrs() map[netip.Addr]bool
-
-	// memberNames has all peers that may serve clients, whether this one reaches them or not.
-	memberNames() []string
+	members() []admin.Member // may query the other peers
+	leader() string          // empty if there is none
 	ForceLeave(ctx context.Context, name string) error
 }
 
@@ -101,7 +82,7 @@ func (a *agent) openLocal(ctx context.Context) error {
 	c := a.config
 	cfg := local.Config{
 		Peer: a.node, Policy: c.Policy(), TTL: c.OriginTTL, Limits: c.Limits.State(), Log: a.log,
-		Probe: a.kinds.Probe, Store: a.store,
+		Probe: a.kinds.Probe, Store: a.store, Group: a.peers,
 	}
 	if len(a.inherited.Snapshot) > 0 {
 		var err error
@@ -117,12 +98,12 @@ func (a *agent) openLocal(ctx context.Context) error {
 
 // newReplicated returns the balancer of a peer group. After a hot restart it keeps the
 // predecessor's epoch, so that the placements which the peer holds stay valid.
-func (a *agent) newReplicated(epoch uint64, calls *group.Group) *replicated.Balancer {
+func (a *agent) newReplicated(epoch uint64) *replicated.Balancer {
 	a.inherited.Epoch = cmp.Or(a.inherited.Epoch, epoch)
 	return replicated.New(replicated.Config{
 		Holder: fsm.Holder{Peer: a.dir.NodeID(), Epoch: a.inherited.Epoch},
 		Policy: a.config.Policy(), Limits: a.config.Limits.State(), TTL: a.config.OriginTTL, Log: a.log,
-		Probe: a.kinds.Probe, Store: a.store, Group: calls,
+		Probe: a.kinds.Probe, Store: a.store, Group: a.peers,
 	})
 }
 
@@ -168,25 +149,26 @@ func (a *agent) members() []admin.Member {
 	}}
 }
 
-// peerAddrs caches the addresses of the other peers for a second.
-type peerAddrs struct {
-	mu    sync.Mutex
-	addrs map[netip.Addr]bool // guarded by mu
-	read  time.Time           // guarded by mu
-}
-
 // isProxyOrPeer reports whether an address carries the traffic of many clients, which exempts it
 // from the per-client limits.
 func (a *agent) isProxyOrPeer(addr netip.Addr) bool {
-	if a.config.Trusted.Contains(addr) {
-		return true
+	return a.config.Trusted.Contains(addr) || a.peers.HasAddr(addr)
+}
+
+// answerPeer answers another peer once the servers have started.
+func (a *agent) answerPeer(question []byte) ([]byte, error) {
+	if !a.isServing.Load() {
+		return nil, errors.New("the peer is starting")
 	}
-	p := &a.peerAddrs
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if a.backendOpen.Load() && a.group != nil && time.Since(p.read) > time.Second {
-		p.addrs = a.group.otherAddrs()
-		p.read = time.Now()
-	}
-	return p.addrs[addr.Unmap()]
+
+	return a.peers.Answer(question)
+}
+
+// connectPeers completes a backend with what Raft and Redis do alike.
+func connectPeers(peers *group.Group, backend group.Backend, log peerGroup, b *replicated.Balancer) {
+	backend.Holders = b.Holders
+	backend.Barrier = func(ctx context.Context) error { return apiError(log.Barrier(ctx)) }
+	backend.Leads = func() bool { return b.Leads() && log.Decisive() == nil }
+
+	peers.Connect(backend)
 }

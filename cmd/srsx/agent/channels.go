@@ -1,18 +1,14 @@
 package agent
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"slices"
 	"time"
 
 	"srsx/cmd/srsx/agent/dev"
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
-	"srsx/lb/group"
 	"srsx/lb/jobs"
-	"srsx/lb/replicated"
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/channel"
@@ -23,15 +19,13 @@ import (
 
 func (a *agent) newChannels() *control.Controller {
 	c := control.Config{
-		ID: a.dir.NodeID(), Name: a.node, Store: a.store, Timing: assign.DefaultTiming(a.config.RaftMultiplier),
+		Group: a.peers, Store: a.store, Timing: assign.DefaultTiming(a.config.RaftMultiplier),
 		Reserve: a.config.Role == "edge", HasViewers: a.hasViewers, IsPublished: a.isPublished,
 		OnReserved: func() { go a.endRivals() },
 		OnEvent:    func(e admin.ChannelEvent) { a.admin.AddChannelEvent(e) },
 		Metrics:    a.registry, Log: a.log,
 	}
-	if a.group != nil {
-		c.Group = channelGroup{a.group, a.asker(topicChannel, 0), a.balancer.Leads}
-	}
+
 	channels := control.New(c)
 	if a.predecessor != nil {
 		channels.Inherit(a.inherited.Channels, a.predecessor.Ask)
@@ -85,46 +79,3 @@ func (a *agent) closeChannelsAfterClients(ctx context.Context) {
 	}
 	a.channels.Close()
 }
-
-// leaderHandler answers the requests to the leader. Those of channels are JSON objects, and those of the
-// balancer start with a small number.
-type leaderHandler struct {
-	*replicated.Balancer
-	*group.Group
-
-	agent *agent
-}
-
-func (h leaderHandler) AnswerAsLeader(ctx context.Context, from string, request []byte) ([]byte, error) {
-	if !bytes.HasPrefix(request, []byte("{")) {
-		return h.Group.AnswerAsLeader(ctx, from, request)
-	}
-	if h.agent.peerHandlers.Load() == nil {
-		return nil, errors.New("the leader is starting")
-	}
-	return h.agent.channels.AnswerAsLeader(request), nil
-}
-
-// channelGroup implements control.Group.
-type channelGroup struct {
-	group peerGroup
-	asker asker
-	leads func() bool
-}
-
-func (g channelGroup) AskLeader(ctx context.Context, question []byte) ([]byte, error) {
-	return g.group.Ask(ctx, question)
-}
-
-func (g channelGroup) AskOne(ctx context.Context, id string, question []byte) []byte {
-	return g.asker.one(ctx, id, question)
-}
-
-func (g channelGroup) TellAll(ctx context.Context, question []byte) {
-	for range g.asker.all(ctx, question) { // the answers are empty
-	}
-}
-
-func (g channelGroup) Barrier(ctx context.Context) error { return apiError(g.group.Barrier(ctx)) }
-func (g channelGroup) Leads() bool                       { return g.leads() && g.group.Decisive() == nil }
-func (g channelGroup) Size() int                         { return g.group.size() }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"srsx/cluster/membership/gossip"
 	"srsx/cluster/node"
 	clusterpeer "srsx/cluster/peer"
 	"srsx/lb"
@@ -27,24 +28,27 @@ type raftGroup struct {
 func (a *agent) openRaft(ctx context.Context) error {
 	c := a.config
 	epoch := newEpoch()
-	calls := group.New(a.dir.NodeID(), a.node)
-	b := a.newReplicated(epoch, calls)
+	b := a.newReplicated(epoch)
 	opened, err := clusterpeer.Open(ctx, clusterpeer.Config{
 		Dir: a.dir, Name: a.node, ClusterName: c.ClusterName, Version: a.process.Version, Epoch: epoch, Jobs: jobs.Track,
 		Listen: c.Cluster, GossipListen: c.Gossip, Advertise: a.listeners.AdvertisedHost(c.Cluster), GossipAdvertise: a.listeners.AdvertisedHost(c.Gossip),
 		SystemAddr: a.listeners.SystemAddress(), MediaPorts: a.listeners.MediaPorts(), MediaHosts: a.listeners.MediaHosts(),
 		Join: c.Join, RetryJoin: c.RetryJoin, Expect: c.BootstrapExpect, NonVoter: c.NonVoter,
 		Key: c.Encrypt, Certificates: c.ClusterCertificates(), Multiplier: c.RaftMultiplier,
-		Observer: b, Answer: leaderHandler{b, calls, a}.AnswerAsLeader, Poll: calls.AnswerAsVoter, OnLeadership: func(l node.Leadership) { b.SetLeader(l.Established) },
+		Observer: b, Answer: a.peers.AnswerAsLeader, Poll: a.peers.AnswerAsVoter, OnLeadership: func(l node.Leadership) { b.SetLeader(l.Established) },
 		Vitals: a.vitals, Media: a.answerPeer, StartReady: a.startsReady(), OnClosedPort: a.tellSeed, Log: a.log,
 	})
 	if err != nil {
 		return err
 	}
-	calls.Connect(group.Backend{AskLeader: opened.Ask, AskVoters: opened.Majority})
+
 	a.raft = &raftGroup{Peer: opened, balancer: b, store: a.store}
 	a.balancer = b
 	a.group = a.raft
+	connectPeers(a.peers, group.Backend{
+		AskPeer: opened.AskPeer, AskLeader: opened.Ask, AskVoters: opened.Majority, Live: a.raft.live, Known: a.raft.known,
+	}, a.raft, b)
+
 	return nil
 }
 
@@ -60,34 +64,31 @@ func (a *agent) tellSeed(ctx context.Context, seed netip.AddrPort) {
 func (g *raftGroup) serve(ctx context.Context) error { return g.Serve(ctx) }
 func (g *raftGroup) runBalancer(ctx context.Context) { g.balancer.Run(ctx, g.Peer) }
 func (g *raftGroup) leader() string                  { return g.NameOf(g.Status().Leader) }
-func (g *raftGroup) size() int                       { return len(g.Alive()) + 1 }
 
-func (g *raftGroup) holders(within time.Duration, streams ...lb.Stream) ([]string, bool) {
-	return g.balancer.Holders(within, streams...)
-}
+func (g *raftGroup) live() []group.Member { return fromGossip(g.Alive()) }
 
-func (g *raftGroup) states() map[string]string {
-	states := make(map[string]string)
-	for _, known := range g.Known() {
-		states[known.Name] = known.State.String()
-	}
-	return states
-}
-
-func (g *raftGroup) memberNames() (names []string) {
-	for name, state := range g.states() {
-		if state != "left" {
-			names = append(names, name)
-		}
-	}
+func (g *raftGroup) known() []group.Member {
+	members := fromGossip(g.Known())
 
 	for _, server := range g.Servers() {
 		if g.NameOf(server.ID) == "" { // it was gone before this peer joined the gossip
-			names = append(names, server.ID)
+			members = append(members, group.Member{ID: server.ID, Name: server.ID, State: group.Absent})
 		}
 	}
+	for _, name := range g.redisPeers() {
+		members = append(members, group.Member{Name: name, State: group.Absent})
+	}
 
-	return append(names, g.redisPeers()...)
+	return members
+}
+
+func fromGossip(list []gossip.Member) []group.Member {
+	members := make([]group.Member, len(list))
+	for i, m := range list {
+		members[i] = group.Member{ID: m.ID, Name: m.Name, State: group.State(m.State.String()), Addr: m.Gossip.Addr(), KeepsVisits: m.KeepsVisits}
+	}
+
+	return members
 }
 
 func (g *raftGroup) members() []admin.Member {
@@ -114,14 +115,6 @@ func (g *raftGroup) members() []admin.Member {
 		members = append(members, view)
 	}
 	return members
-}
-
-func (g *raftGroup) otherAddrs() map[netip.Addr]bool {
-	addrs := make(map[netip.Addr]bool)
-	for _, m := range g.Alive() {
-		addrs[m.Gossip.Addr()] = true
-	}
-	return addrs
 }
 
 func (g *raftGroup) writeSnapshot(w io.Writer) error {

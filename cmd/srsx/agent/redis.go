@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,7 +15,6 @@ import (
 
 	"srsx/cluster/redislog"
 	"srsx/fsm"
-	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/lb/jobs"
 	"srsx/lb/replicated"
@@ -32,16 +32,21 @@ type redisGroup struct {
 	joined   atomic.Bool // Redis has accepted this peer
 }
 
+// redisHandler implements redislog.Handler.
+type redisHandler struct {
+	*replicated.Balancer
+	*group.Group
+}
+
 func (a *agent) openRedis(ctx context.Context) error {
 	c := a.config
 	logging.Disable() // the Redis client would log every dial; redislog logs the outages
-	calls := group.New(a.dir.NodeID(), a.node)
-	b := a.newReplicated(newEpoch(), calls)
+	b := a.newReplicated(newEpoch())
 	node, err := redislog.Open(ctx, redislog.Config{
 		LogConfig: redislog.LogConfig{
 			Server: c.RedisServer, Fleet: c.ClusterName, ID: a.dir.NodeID(), Log: a.log, Jobs: jobs.Track,
 		},
-		Handler: leaderHandler{b, calls, a}, Self: a.redisPeer, Media: a.answerPeer, RosterFile: a.dir.Path("redis-members"),
+		Handler: redisHandler{b, a.peers}, Self: a.redisPeer, Media: a.answerPeer, RosterFile: a.dir.Path("redis-members"),
 	})
 	if err != nil {
 		return err
@@ -49,11 +54,13 @@ func (a *agent) openRedis(ctx context.Context) error {
 	a.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "srsx_redis_conflicts_total", Help: "Streams found on two origins after Redis had lost placements.",
 	}, func() float64 { return float64(node.Conflicts()) }))
-	calls.Connect(group.Backend{AskLeader: node.Ask, AskVoters: node.Majority})
+
 	g := &redisGroup{Node: node, id: a.dir.NodeID(), balancer: b, log: a.log}
 	g.joined.Store(a.startsReady())
 	a.balancer = b
 	a.group = g
+	connectPeers(a.peers, group.Backend{AskPeer: node.AskPeer, AskLeader: node.Ask, AskVoters: node.Majority, Live: g.live, Known: g.known}, g, b)
+
 	return nil
 }
 
@@ -98,11 +105,6 @@ func (e redisError) Remedy() string { return redislog.Remedy(e.error) }
 
 func (g *redisGroup) runBalancer(ctx context.Context) { g.balancer.Run(ctx, g) }
 func (g *redisGroup) writeSnapshot(w io.Writer) error { return g.SaveSnapshot(w) }
-func (g *redisGroup) size() int                       { return len(g.Peers()) }
-
-func (g *redisGroup) holders(within time.Duration, streams ...lb.Stream) ([]string, bool) {
-	return g.balancer.Holders(within, streams...)
-}
 
 func (g *redisGroup) Freshness() admin.Freshness {
 	f := admin.Freshness{Stale: g.Decisive() != nil}
@@ -128,8 +130,6 @@ func (g *redisGroup) members() []admin.Member {
 	return members
 }
 
-func (g *redisGroup) memberNames() []string { return g.Members() }
-
 // findings names the members that have no contact with Redis. Only a peer that has it can tell.
 func (g *redisGroup) findings() (findings []doctor.Finding) {
 	if g.Decisive() != nil {
@@ -147,14 +147,6 @@ func (g *redisGroup) findings() (findings []doctor.Finding) {
 	return findings
 }
 
-func (g *redisGroup) states() map[string]string {
-	states := make(map[string]string)
-	for _, p := range g.Peers() {
-		states[p.Name] = "alive"
-	}
-	return states
-}
-
 func (g *redisGroup) leader() string {
 	for _, p := range g.Peers() {
 		if p.Leads {
@@ -164,12 +156,31 @@ func (g *redisGroup) leader() string {
 	return ""
 }
 
-func (g *redisGroup) otherAddrs() map[netip.Addr]bool {
-	addrs := make(map[netip.Addr]bool)
-	for _, p := range g.Peers() {
-		if addr, err := netip.ParseAddr(p.Addr); err == nil && p.ID != g.id {
-			addrs[addr] = true
+func (g *redisGroup) live() []group.Member {
+	return slices.DeleteFunc(g.withLease(), func(m group.Member) bool { return m.ID == g.id })
+}
+
+func (g *redisGroup) known() []group.Member {
+	members := g.withLease()
+	isLive := make(map[string]bool)
+	for _, m := range members {
+		isLive[m.Name] = true
+	}
+
+	for _, name := range g.Members() {
+		if !isLive[name] {
+			members = append(members, group.Member{Name: name, State: group.Absent})
 		}
 	}
-	return addrs
+
+	return members
+}
+
+func (g *redisGroup) withLease() (members []group.Member) {
+	for _, p := range g.Peers() {
+		addr, _ := netip.ParseAddr(p.Addr) // it may be a name
+		members = append(members, group.Member{ID: p.ID, Name: p.Name, State: group.Alive, Addr: addr, KeepsVisits: p.KeepsVisits})
+	}
+
+	return members
 }

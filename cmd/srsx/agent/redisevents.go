@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"srsx/cluster/redislog"
-	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 // redisAbsence is how many polls, one a second, may miss a peer. After a restart of Redis the list
@@ -16,22 +16,19 @@ const redisAbsence = 3
 
 // logPeers logs the peers that come, go and lead, until ctx ends.
 func (g *redisGroup) logPeers(ctx context.Context) {
-	ticker := lb.NewAlignedTicker(time.Second)
-	defer ticker.Stop()
 	events := redisEvents{log: g.log, self: g.id, missed: make(map[string]int)}
-	for polls := 1; ; polls++ {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	polls := 0
+
+	jobs.Run(ctx, jobs.Job{Name: "redis.log-peers", Every: time.Second, Do: jobs.Func(func(ctx context.Context) {
+		polls++
+
 		switch err := g.Ready(); {
 		case g.Decisive() == nil:
 			events.observe(ctx, g.Peers())
 		case err != nil && polls == redisAbsence+1:
 			g.log.WarnContext(ctx, "not among the peers yet", "err", err)
 		}
-	}
+	})})
 }
 
 // redisEvents is what the log has said about the peers.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"srsx/cluster/membership/gossip"
 	"srsx/cluster/redislog"
 	"srsx/fsm"
 	"srsx/lb"
@@ -48,9 +49,10 @@ func AddRedisPeers(ctx context.Context, log *redislog.Log, state *fsm.State) err
 
 // redisPeers returns the peers of a migration that are no members of this cluster.
 func (g *raftGroup) redisPeers() (names []string) {
-	states := sync.OnceValue(g.states)
+	known := sync.OnceValue(g.Known)
 	for row := range g.store.Tables().Scan(redisPeerTable, "") {
-		if state := states()[row.Key]; state == "" || state == "left" {
+		isMember := slices.ContainsFunc(known(), func(m gossip.Member) bool { return m.Name == row.Key && m.State != gossip.Left })
+		if !isMember {
 			names = append(names, row.Key)
 		}
 	}

@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"iter"
 	"net"
 
 	"srsx/cmd/srsx/agent/origins"
@@ -15,15 +14,13 @@ import (
 
 func (a *agent) newConfigs() *reconfig.Manager {
 	c := reconfig.Config{
-		Node: a.node, Started: a.config, Load: a.source.Load, Store: a.store, Log: a.log, Resolver: net.DefaultResolver,
+		Node: a.node, Group: a.peers, Started: a.config, Load: a.source.Load, Store: a.store, Log: a.log, Resolver: net.DefaultResolver,
 		Enforce:      a.putInForce,
 		SyncOrigins:  func(ctx context.Context) error { return a.origins.Apply(ctx) },
 		CheckOrigins: func(next *config.Config) error { return origins.CheckStatic(next, a.originRules()) },
 		Sessions:     func() []sessions.Info { return a.router.Sessions() },
 	}
-	if a.group != nil {
-		c.Group = configGroup{a.group, a.asker(topicConfig, 0), a.balancer.Leads}
-	}
+
 	configs := reconfig.New(c)
 	a.registry.MustRegister(configs)
 	return configs
@@ -87,18 +84,3 @@ func (a *agent) warnIgnored(ctx context.Context, c *config.Config) {
 		a.log.WarnContext(ctx, "check the configuration", "why", warning)
 	}
 }
-
-// configGroup implements reconfig.Group.
-type configGroup struct {
-	group peerGroup
-	asker asker
-	leads func() bool
-}
-
-func (g configGroup) Ask(ctx context.Context, question []byte) iter.Seq2[string, []byte] {
-	return g.asker.all(ctx, question)
-}
-
-func (g configGroup) Members() []string                 { return g.group.memberNames() }
-func (g configGroup) Barrier(ctx context.Context) error { return apiError(g.group.Barrier(ctx)) }
-func (g configGroup) Leads() bool                       { return g.leads() }

@@ -106,7 +106,7 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 // drainAfterHandover reports the remaining sessions to the successor. The channel is closed when
 // the last one has ended.
 func (a *agent) drainAfterHandover(ctx context.Context, next *handover.Successor) <-chan struct{} {
-	next.Answer = a.channels.Answer
+	next.Answer = a.peers.Answer
 	a.admin.Monitor().Forward(next.SendReadings)
 	a.tasks.Go(func() error {
 		// A successor asks for one channel after the other. One of an older release never does.

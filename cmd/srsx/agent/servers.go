@@ -8,7 +8,6 @@ import (
 	"srsx/lb"
 	"srsx/proxy/edge"
 	"srsx/proxy/http/hls"
-	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/inet/hostnet"
 	"srsx/proxy/rtmp"
@@ -33,7 +32,7 @@ func (a *agent) startServers(ctx context.Context) (err error) {
 	}
 	a.startSRT(ctx)
 	a.startAPIs(ctx)
-	a.setPeerHandlers()
+	a.isServing.Store(true)
 	return nil
 }
 
@@ -107,8 +106,8 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 	if a.acme != nil {
 		cfg.Challenges = a.acme.Challenges()
 	}
-	if a.group != nil && c.Role != "edge" { // an edge uses its upstream's HLS sequence numbers
-		cfg.AskPeers = a.asker(topicHLS, continuity.Memory).each
+	if c.Role != "edge" { // an edge uses its upstream's HLS sequence numbers
+		cfg.Group = a.peers
 	}
 	cfg.Edges = map[string]*edge.Edge{".flv": flvEdge, ".ts": a.startEdge(ctx, lb.HTTP, "ts", httpstream.NewSource(cfg))}
 	a.http = httpstream.NewServer(cfg) //nolint:contextcheck // the server runs until it is closed
@@ -154,10 +153,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 		Candidates: a.config.Candidates(), Bound: bound, Port: a.listeners.Port("rtc"), ViewerID: a.viewerID(), Keys: a.guard.Keys(),
 		Recheck: a.guard.Recheck, Profiles: a.kinds, Adviser: a.adviser, Credentials: a.kinds.CredentialsOf,
 		PathsOf: a.whipPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery, Guarded: a.router.GuardsAny,
-	}
-	if a.group != nil {
-		cfg.Ask = a.asker(topicWebRTC, sessionMemory).first
-		cfg.AskOne = a.asker(topicWebRTC, sessionMemory).one
+		Group: a.peers,
 	}
 	if a.config.Role != "proxy" {
 		cfg.Edge, err = webrtc.NewEdge(a.upstreamOpener())

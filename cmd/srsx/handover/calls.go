@@ -2,6 +2,7 @@ package handover
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -29,32 +30,35 @@ func (c *calls) deliver(response *call) {
 	}
 }
 
-// Ask sends a question to [Successor.Answer] of the old process. It returns nil if that has exited, or
+// Ask sends a question to [Successor.Answer] of the old process. It fails if that has exited, or
 // if ctx ends first. An older release never responds.
-func (p *Predecessor) Ask(ctx context.Context, question []byte) []byte {
+func (p *Predecessor) Ask(ctx context.Context, question []byte) ([]byte, error) {
 	select {
 	case <-p.calls.began:
 	case <-ctx.Done():
-		return nil
+		return nil, ctx.Err()
 	}
+
 	id := p.calls.lastID.Add(1)
 	response := make(chan []byte, 1)
 	p.calls.pending.Store(id, response)
 	defer p.calls.pending.Delete(id)
-	if p.send(message{Question: &call{id, question}}) != nil {
-		return nil
+
+	if err := p.send(message{Question: &call{id, question}}); err != nil {
+		return nil, err
 	}
+
 	select {
 	case body := <-response:
-		return body
+		return body, nil
 	case <-p.calls.ended:
 	case <-ctx.Done():
 	}
 	select {
 	case body := <-response: // the old process exits right after its last response
-		return body
+		return body, nil
 	default:
-		return nil
+		return nil, errors.New("the old process does not answer")
 	}
 }
 
@@ -63,7 +67,7 @@ func (p *Predecessor) Ask(ctx context.Context, question []byte) []byte {
 func (s *Successor) respond(router *routing.Router, question *call) {
 	response := &call{ID: question.ID}
 	if s.Answer != nil {
-		response.Body = s.Answer(question.Body)
+		response.Body, _ = s.Answer(question.Body) // a failure has no body
 	}
 	// If the successor is gone, receive fails too.
 	_ = s.sendUpdate(router)

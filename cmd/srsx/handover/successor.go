@@ -23,7 +23,7 @@ type Successor struct {
 
 	PID int
 	// Answer responds to [Predecessor.Ask]. Set it before Run. Optional.
-	Answer func(question []byte) []byte
+	Answer func(question []byte) ([]byte, error)
 
 	tunnels map[*sharedSocket]net.Conn
 	reports *outbox[report]

@@ -63,12 +63,11 @@ func (m *Manager) plan(ctx context.Context, r admin.ConfigRequest) (plan, error)
 
 // startPlan reads the current version, which must not be stale.
 func (m *Manager) startPlan(ctx context.Context) (p plan, err error) {
-	if m.config.Group != nil {
-		err = m.config.Group.Barrier(ctx)
-		if err != nil {
-			return p, err
-		}
+	err = m.config.Group.Barrier(ctx)
+	if err != nil {
+		return p, err
 	}
+
 	p.tables = m.config.Store.Tables()
 	p.current, _ = currentVersion(p.tables) // a version that cannot be read can still be replaced
 	p.change = admin.ConfigChange{Base: p.current.Number, Version: p.current.Number}
@@ -148,7 +147,7 @@ func (m *Manager) commit(ctx context.Context, p plan, by string) (admin.ConfigCh
 // confirmations waits for the newest version to be in force and saved at each member.
 func (m *Manager) confirmations(ctx context.Context) (confirmed, unconfirmed []string) {
 	newest, _ := currentVersion(m.config.Store.Tables())
-	answers := m.askAll(ctx, question{Kind: askStatus, Await: newest.revision}, confirmTimeout)
+	answers := m.askAll(ctx, callStatus, question{Await: newest.revision}, confirmTimeout)
 	for _, name := range m.members(answers) {
 		if a := answers[name]; a != nil && a.Revision >= newest.revision && !a.Unsaved {
 			confirmed = append(confirmed, name)
@@ -164,7 +163,7 @@ type findings struct{ warnings, closes []string }
 
 // checkAtAllPeers lets each live peer validate a version against its own release and settings.
 func (m *Manager) checkAtAllPeers(ctx context.Context, next *config.Shared) (found findings, err error) {
-	answers := m.askAll(ctx, question{Kind: askCheck, Text: next.Text()}, checkTimeout)
+	answers := m.askAll(ctx, callCheck, question{Text: next.Text()}, checkTimeout)
 	var silent []string
 	refusals := make(map[string][]string) // the peers by their text
 	closes := make(map[string][]string)

@@ -1,30 +1,18 @@
 package reconfig
 
 import (
-	"context"
 	"errors"
-	"iter"
 	"strings"
 	"testing"
 
 	"srsx/lb"
+	"srsx/lb/group/grouptest"
 	"srsx/proxy/admin"
 )
 
-// besidePeer is a cluster whose other member always gives one answer.
-type besidePeer struct {
-	besideOlderPeer
-
-	answer string
-}
-
-func (p *besidePeer) Ask(context.Context, []byte) iter.Seq2[string, []byte] {
-	return func(yield func(string, []byte) bool) { yield("old", []byte(p.answer)) }
-}
-
 func TestChannelsAreSharedOnlyIfAllMembersRunThem(t *testing.T) {
-	other := &besidePeer{}
-	m := start(t, newStore(t), other)
+	others := make(map[string]grouptest.Peer)
+	m := start(t, newStore(t), grouptest.With("new", others))
 	const upgraded = `{"status": {}, "runs_channels": true}`
 	for _, step := range []struct{ answer, input, want string }{
 		{`{"status": {}, "refusal": "unknown key \"channels\""}`, "in/a", "upgrade old"},
@@ -32,7 +20,7 @@ func TestChannelsAreSharedOnlyIfAllMembersRunThem(t *testing.T) {
 		{upgraded, "in/a", ""},
 		{"", "in/b", ""}, // it is down, but has read channels
 	} {
-		other.answer = step.answer
+		others["old"] = grouptest.Saying(step.answer)
 		request := admin.ConfigRequest{Text: "channels: [{name: live/show, inputs: [" + step.input + "]}]"}
 		_, err := m.Apply(t.Context(), request, "test")
 		isRefusal := errors.Is(err, lb.ErrConflict) && strings.Contains(err.Error(), step.want) && len(m.History()) == 0

@@ -7,10 +7,10 @@
 package reconfig
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -20,6 +20,8 @@ import (
 
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/session/sessions"
@@ -45,19 +47,7 @@ type Config struct {
 	// Resolver looks up the hosts that a new version names.
 	Resolver config.Resolver
 
-	Group Group // nil: this peer is alone
-}
-
-// Group is the other peers.
-type Group interface {
-	// Ask sends a question to [Manager.Answer] of each live peer. It yields their names and answers,
-	// which are nil after a failure.
-	Ask(ctx context.Context, question []byte) iter.Seq2[string, []byte]
-	// Members returns the names of all peers that have not left, whether they run or not.
-	Members() []string
-	// Barrier returns when this peer has all items that were committed before the call.
-	Barrier(ctx context.Context) error
-	Leads() bool
+	Group *group.Group // default: this peer is alone
 }
 
 // Manager is safe for concurrent use. It needs [Manager.Start] and [Manager.Run].
@@ -90,8 +80,13 @@ type state struct {
 
 // New returns a manager that holds all clients until [Manager.CaughtUp] is called.
 func New(c Config) *Manager {
+	c.Group = cmp.Or(c.Group, group.New(c.Node, c.Node))
 	m := &Manager{config: c, originsStale: make(chan struct{}, 1)}
 	m.state.Store(&state{own: c.Started, effective: c.Started, shared: noShared(), replaced: make(chan struct{})})
+
+	callStatus.Handle(c.Group, m.answerStatus)
+	callCheck.Handle(c.Group, m.answerCheck)
+
 	return m
 }
 
@@ -144,18 +139,13 @@ func (m *Manager) CaughtUp(ctx context.Context) {
 
 // Run follows the shared configuration until ctx ends.
 func (m *Manager) Run(ctx context.Context) {
-	var origins sync.WaitGroup
-	defer origins.Wait()
-	origins.Go(func() { m.originLoop(ctx) })
-	for {
-		changed := m.config.Store.WatchTable(table)
-		m.follow(ctx)
-		select {
-		case <-ctx.Done():
-			return
-		case <-changed:
-		}
-	}
+	changed := func() <-chan struct{} { return m.config.Store.WatchTable(table) }
+
+	// These are two jobs, so that new rules never wait for the origins of older ones.
+	jobs.Run(ctx,
+		jobs.Job{Name: "config.follow", AtStart: true, Watch: changed, Do: jobs.Func(m.follow)},
+		jobs.Job{Name: "config.origins", Wake: m.originsStale, Backoff: jobs.Backoff{Min: time.Second}, Do: m.updateOrigins},
+	)
 }
 
 // follow puts the newest shared version in force. If it cannot, the peer refuses clients, because the
@@ -189,33 +179,19 @@ func (m *Manager) follow(ctx context.Context) {
 	}
 }
 
-func (m *Manager) markOriginsStale() {
-	select {
-	case m.originsStale <- struct{}{}:
-	default:
-	}
-}
+func (m *Manager) markOriginsStale() { jobs.Signal(m.originsStale) }
 
-// originLoop runs apart from follow, so that new rules never wait for the origins of older ones.
-func (m *Manager) originLoop(ctx context.Context) {
-	const retryAfter = time.Second
-	var retry <-chan time.Time
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-m.originsStale:
-		case <-retry:
-		}
-		retry = nil
-		if m.AwaitCaughtUp(ctx) != nil {
-			return
-		}
-		err := m.syncOrigins(ctx)
-		if errors.Is(err, lb.ErrUndecided) {
-			retry = time.After(retryAfter)
-		}
+// updateOrigins returns only an error that a retry can mend. The doctor shows the others.
+func (m *Manager) updateOrigins(ctx context.Context) error {
+	if err := m.AwaitCaughtUp(ctx); err != nil {
+		return err
 	}
+
+	if err := m.syncOrigins(ctx); errors.Is(err, lb.ErrUndecided) {
+		return err
+	}
+
+	return nil
 }
 
 // syncOrigins waits with the origins of the peer's file until it is known that they are not replaced.

@@ -3,13 +3,14 @@ package reconfig
 import (
 	"context"
 	"errors"
-	"iter"
 	"log/slog"
 	"strings"
 	"testing"
 
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/group/grouptest"
 	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/admin"
@@ -20,14 +21,7 @@ const closed = "access: {play: [{allow: none}]}"
 // besideOlderPeer is a cluster with a member of an older release, which answers no question.
 type besideOlderPeer struct{ lb.Store }
 
-func (besideOlderPeer) AllReadTables() error          { return lb.ErrOlderPeers }
-func (besideOlderPeer) Members() []string             { return []string{"new", "old"} }
-func (besideOlderPeer) Barrier(context.Context) error { return nil }
-func (besideOlderPeer) Leads() bool                   { return true }
-
-func (besideOlderPeer) Ask(context.Context, []byte) iter.Seq2[string, []byte] {
-	return func(yield func(string, []byte) bool) { yield("old", nil) }
-}
+func (besideOlderPeer) AllReadTables() error { return lb.ErrOlderPeers }
 
 func newStore(t *testing.T) lb.Store {
 	t.Helper()
@@ -36,14 +30,14 @@ func newStore(t *testing.T) lb.Store {
 	return b.Store()
 }
 
-func start(t *testing.T, store lb.Store, group Group) *Manager {
+func start(t *testing.T, store lb.Store, g *group.Group) *Manager {
 	t.Helper()
 	own, err := config.Source{Env: func(string) (string, bool) { return "", false }}.Load()
 	if err != nil {
 		t.Fatal(err)
 	}
 	m := New(Config{
-		Node: "new", Started: own, Store: store, Group: group, Log: slog.New(slog.DiscardHandler),
+		Node: "new", Started: own, Store: store, Group: g, Log: slog.New(slog.DiscardHandler),
 		Enforce: func(_, _ *config.Config) {}, SyncOrigins: func(context.Context) error { return nil },
 	})
 	m.Start(t.Context())
@@ -58,7 +52,7 @@ func TestNothingIsWrittenBesideAnOlderPeer(t *testing.T) {
 		t.Fatal(err)
 	}
 	cluster := besideOlderPeer{newStore(t)}
-	m := start(t, cluster, cluster)
+	m := start(t, cluster, grouptest.With("new", map[string]grouptest.Peer{"old": grouptest.Saying("")}))
 	_, applied := m.Apply(t.Context(), request, "test")
 	for _, err := range []error{applied, m.CheckBackup(t.Context(), backup.Tables())} {
 		if !errors.Is(err, lb.ErrConflict) || !strings.Contains(err.Error(), "upgrade old") || cluster.Tables().Len() > 0 {

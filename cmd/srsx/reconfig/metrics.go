@@ -45,7 +45,7 @@ func (m *Manager) Collect(metrics chan<- prometheus.Metric) {
 func (*Manager) Describe(chan<- *prometheus.Desc) {}
 
 func (m *Manager) comparedPeers() []admin.PeerConfig {
-	if g := m.config.Group; g != nil && len(g.Members()) > maxAskers && !g.Leads() {
+	if g := m.config.Group; len(g.Names()) > maxAskers && !g.Leads() {
 		return nil
 	}
 	c := &m.scraped

@@ -2,40 +2,37 @@ package reconfig
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"srsx/lb/group"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
 )
 
 const (
 	statusTimeout  = time.Second
-	confirmTimeout = 2 * time.Second
-	checkTimeout   = 3 * time.Second
+	confirmTimeout = 2 * statusTimeout
+	checkTimeout   = 3 * statusTimeout
 	// answerTimeout bounds the work for an answer, so that it arrives within the last two.
-	answerTimeout = 1500 * time.Millisecond
+	answerTimeout = confirmTimeout * 3 / 4
 )
 
-// The kinds of questions.
 const (
-	askStatus = "status"
-	askCheck  = "check"
+	callStatus = group.Call[question, answer](group.ConfigStatus)
+	callCheck  = group.Call[question, answer](group.ConfigCheck)
 )
 
-// question and answer are part of the cluster protocol, so they may only gain fields.
 type question struct {
-	Kind  string `json:"config"`
 	Await uint64 `json:"await,omitempty"` // status: first wait for this revision to be in force
 	Text  string `json:"yaml,omitempty"`  // check
 }
 
 type answer struct {
-	Status   *admin.PeerConfig `json:"status"` // never nil, unlike in what an older release answers
+	Status   *admin.PeerConfig `json:"status"`
 	Revision uint64            `json:"revision"`
 	Digests  map[string]string `json:"digests"`
 	// RunsChannels is false in a release that cannot read the section "channels".
@@ -48,64 +45,55 @@ type answer struct {
 	Closes   []string `json:"closes,omitempty"`
 }
 
-// Answer answers another peer's question. It returns nil for any other message.
-func (m *Manager) Answer(message []byte) []byte {
-	var q question
-	if json.Unmarshal(message, &q) != nil || q.Kind == "" {
-		return nil
-	}
-	encoded, _ := json.Marshal(m.answer(context.Background(), q)) // cannot fail
-	return encoded
-}
-
-func (m *Manager) answer(ctx context.Context, q question) *answer {
+func (m *Manager) answerStatus(ctx context.Context, q question) (answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	m.await(ctx, func(s *state) bool { return s.version.revision >= q.Await })
+
 	s := m.state.Load()
 	reloadError, _, _ := strings.Cut(textOf(s.reloadError), "; allowed: ") // the list of all keys would bury the cause
-	a := &answer{Revision: s.version.revision, Digests: s.digests, RunsChannels: true, Status: &admin.PeerConfig{
+	a := answer{Revision: s.version.revision, Digests: s.digests, RunsChannels: true, Status: &admin.PeerConfig{
 		Version: s.version.Number, Problem: textOf(s.held()), OriginError: textOf(s.originError),
 		ReloadError: reloadError, Reloaded: s.reloaded.UTC().Truncate(time.Second), Restart: s.restart,
 	}}
 	a.Unsaved = q.Await > 0 && m.config.Store.Save() != nil
 
-	if q.Kind == askCheck {
-		found, err := m.check(ctx, q.Text)
-		a.Warnings = found.warnings
-		a.Closes = found.closes
-		a.Refusal = textOf(err)
-	}
-	return a
+	return a, nil
 }
 
-// askAll returns the answers of this peer and all live ones, by name. That of a silent peer is nil.
-func (m *Manager) askAll(ctx context.Context, q question, timeout time.Duration) map[string]*answer {
+func (m *Manager) answerCheck(ctx context.Context, q question) (answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+
+	a, err := m.answerStatus(ctx, q)
+
+	found, refusal := m.check(ctx, q.Text)
+	a.Warnings = found.warnings
+	a.Closes = found.closes
+	a.Refusal = textOf(refusal)
+
+	return a, err
+}
+
+// askAll returns the answers of all live peers by name. That of a silent or older peer is nil.
+func (m *Manager) askAll(ctx context.Context, call group.Call[question, answer], q question, timeout time.Duration) map[string]*answer {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
 	answers := make(map[string]*answer)
-	own := make(chan *answer, 1)
-	go func() { own <- m.answer(ctx, q) }()
-	if m.config.Group != nil {
-		message, _ := json.Marshal(q) // cannot fail
-		asking, cancel := context.WithTimeout(ctx, timeout)
-		defer cancel()
-		for name, encoded := range m.config.Group.Ask(asking, message) {
-			a := &answer{}
-			if json.Unmarshal(encoded, a) != nil || a.Status == nil {
-				a = nil
-			}
-			answers[name] = a
+	for reply := range call.AskEach(ctx, m.config.Group.All(), q) {
+		answers[reply.Peer] = nil
+		if reply.Answer.Status != nil {
+			answers[reply.Peer] = &reply.Answer
 		}
 	}
-	answers[m.config.Node] = <-own
+
 	return answers
 }
 
 // members returns the names of the peers that were asked and of those that are down, sorted.
 func (m *Manager) members(answers map[string]*answer) []string {
-	names := slices.Collect(maps.Keys(answers))
-	if m.config.Group != nil {
-		names = append(names, m.config.Group.Members()...)
-	}
+	names := slices.AppendSeq(m.config.Group.Names(), maps.Keys(answers))
 	slices.Sort(names)
 	return slices.Compact(names)
 }
@@ -131,7 +119,7 @@ func (d difference) outliers() []string {
 }
 
 func (m *Manager) compare(ctx context.Context) (peers []admin.PeerConfig, differences []difference) {
-	answers := m.askAll(ctx, question{Kind: askStatus}, statusTimeout)
+	answers := m.askAll(ctx, callStatus, question{}, statusTimeout)
 	differences = findDifferences(answers)
 	for _, d := range differences {
 		for _, name := range d.outliers() {
@@ -207,8 +195,8 @@ func (m *Manager) Findings(ctx context.Context) (findings []doctor.Finding) {
 
 func (d difference) finding() doctor.Finding {
 	var groups []string
-	for _, group := range d.groups {
-		groups = append(groups, someOf(group))
+	for _, peers := range d.groups {
+		groups = append(groups, someOf(peers))
 	}
 	return doctor.Finding{
 		Check: "configuration", Level: doctor.Warn,

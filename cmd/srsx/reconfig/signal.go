@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"srsx/lb/jobs"
 	"srsx/proxy/admin"
 )
 
@@ -58,11 +59,11 @@ func ReloadBySignal(ctx context.Context, pid int, dataDir string) (admin.Reloade
 		if err := syscall.Kill(pid, signal); err != nil {
 			return admin.Reloaded{}, fmt.Errorf("process %d: %w", pid, err)
 		}
-		select {
-		case <-ctx.Done():
+
+		if !jobs.Sleep(ctx, pollInterval) {
 			return admin.Reloaded{}, fmt.Errorf("process %d left no result in %s; if it runs an older release, see its log", pid, dataDir)
-		case <-time.After(pollInterval):
 		}
+
 		var result signalResult
 		content, _ := os.ReadFile(filepath.Join(dataDir, resultFile)) // it may be missing or half written yet
 		if json.Unmarshal(content, &result) != nil || result.Started.Before(sent) {

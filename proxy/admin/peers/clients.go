@@ -7,8 +7,21 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy/session/sessions"
 )
+
+const (
+	callFixed = group.Call[clientsQuestion, Clients](group.FixedClients)
+	callCuts  = group.Call[clientsQuestion, Clients](group.CutClients)
+)
+
+type clientsQuestion struct {
+	Origin lb.OriginID   `json:"origin,omitempty"`
+	Limit  int           `json:"limit,omitempty"`
+	Moves  Moves         `json:"moves,omitempty"`  // callFixed
+	Within time.Duration `json:"within,omitempty"` // callCuts
+}
 
 // Client is a session that a drain cuts or has cut, with the reason.
 type Client struct {
@@ -68,52 +81,51 @@ const (
 // lists those of all streams that any move cuts.
 // silent names the peers that did not answer or run an older release.
 func (g *Group) FixedClients(ctx context.Context, origin lb.OriginID, moves Moves, limit int) (all Clients, silent []string) {
-	return g.clients(ctx, Question{Kind: fixed, Origin: origin, Moves: moves, Limit: limit})
+	return g.clients(ctx, callFixed, clientsQuestion{Origin: origin, Moves: moves, Limit: limit})
 }
 
 // CutClients is FixedClients for the clients that have lost an origin within some time.
 func (g *Group) CutClients(ctx context.Context, origin lb.OriginID, within time.Duration, limit int) (all Clients, silent []string) {
-	return g.clients(ctx, Question{Kind: cuts, Origin: origin, Within: within, Limit: limit})
+	return g.clients(ctx, callCuts, clientsQuestion{Origin: origin, Within: within, Limit: limit})
 }
 
-func (g *Group) clients(ctx context.Context, q Question) (all Clients, silent []string) {
-	answers, silent := g.Ask(ctx, q)
+func (g *Group) clients(ctx context.Context, call group.Call[clientsQuestion, Clients], q clientsQuestion) (all Clients, silent []string) {
+	replies, gaps := collect(ctx, call, g.peers.All(), q)
+
 	all.Listed = []Client{}
-	for _, a := range answers {
-		if a.Clients == nil {
-			silent = append(silent, a.Peer)
-			continue
-		}
-		all.Total += a.Clients.Total
-		all.Pending += a.Clients.Pending
-		all.Indirect = append(all.Indirect, a.Clients.Indirect...)
-		for _, client := range a.Clients.Listed {
-			client.Peer = a.Peer
+	for _, r := range replies {
+		all.Total += r.Answer.Total
+		all.Pending += r.Answer.Pending
+		all.Indirect = append(all.Indirect, r.Answer.Indirect...)
+		for _, client := range r.Answer.Listed {
+			client.Peer = r.Peer
 			all.Listed = append(all.Listed, client)
 		}
 	}
 
 	all.dropDuplicates()
-	all.Listed = all.Listed[:min(len(all.Listed), q.limitUpTo(maxClients))]
-	slices.Sort(silent)
-	return all, silent
+	all.Listed = all.Listed[:min(len(all.Listed), limitUpTo(q.Limit, maxClients))]
+
+	return all, gaps.All()
 }
 
-func ownFixed(table Table, q Question) *Clients {
-	entries := table.All()
+func (o Own) fixed(q clientsQuestion) (own Clients) {
+	entries := o.Table.All()
 	slices.SortFunc(entries, func(a, b *sessions.Entry) int { return cmp.Compare(a.ID, b.ID) })
-	own := &Clients{}
+
 	for _, e := range entries {
 		lease, held := e.Lease()
 		if !held || lease.Origin.ID != q.Origin {
 			continue
 		}
+
 		unserved, moves := q.Moves[e.Request.Stream.String()]
 		isAsked := moves || (q.Moves == nil && !e.Resumes())
 		if reason := whyFixed(e, &lease, unserved); isAsked && reason != "" {
-			own.add(e.Info(), reason, q.limitUpTo(maxClients))
+			own.add(e.Info(), reason, limitUpTo(q.Limit, maxClients))
 		}
 	}
+
 	return own
 }
 
@@ -136,11 +148,13 @@ func whyFixed(e *sessions.Entry, lease *lb.Lease, unserved []string) string {
 	}
 }
 
-func ownCuts(table Table, q Question) *Clients {
-	ended, pending := table.Cuts(q.Origin, q.Within)
-	own := &Clients{Pending: pending}
+func (o Own) cuts(q clientsQuestion) Clients {
+	ended, pending := o.Table.Cuts(q.Origin, q.Within)
+
+	own := Clients{Pending: pending}
 	for _, cut := range ended {
-		own.add(cut.Info, cut.Reason, q.limitUpTo(maxClients))
+		own.add(cut.Info, cut.Reason, limitUpTo(q.Limit, maxClients))
 	}
+
 	return own
 }

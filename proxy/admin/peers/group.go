@@ -1,18 +1,14 @@
-// Package peers asks the other peers about what only each of them knows, above all its sessions.
-// A [Group] sends every [Question] in one form and gets every [Answer] in one form. Peers of older
-// releases ignore the fields that they do not know, so a change may only add fields and kinds.
+// Package peers has the calls about what only each peer knows, above all its sessions. Each file has the types
+// of a call, this peer's answer, and how the answers add up.
 package peers
 
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"iter"
-	"slices"
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/origin/registration"
+	"srsx/lb/group"
 	"srsx/proxy/session/quality"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/session/streamkey"
@@ -20,6 +16,13 @@ import (
 
 // timeout is how long a question waits for the slowest peer.
 const timeout = time.Second
+
+// These limits keep an answer at about 5 MB.
+const (
+	maxStreams  = 50_000
+	maxSessions = 20_000
+	maxClients  = 10_000
+)
 
 // Table is the part of the session table that answers questions.
 type Table interface {
@@ -33,139 +36,48 @@ type Table interface {
 	EvictSilent(s lb.Stream, newcomer sessions.Credentials) time.Duration
 }
 
-// Transport sends a question to [Group.Answer] of all other peers. With streams, it may skip the peers
-// that do not hold them. It yields the peers' names and answers. The answer is nil after a timeout.
-type Transport func(ctx context.Context, question []byte, about ...lb.Stream) iter.Seq2[string, []byte]
-
-// Group asks all peers, and answers for this one. Set its fields before the first call.
-type Group struct {
-	Node        string // this peer's name
-	Table       Table
-	Keys        streamkey.Keys
-	Transport   Transport                             // nil: this peer is alone
-	Members     func() []string                       // also those that Transport does not reach; nil: none
-	OwnProblems func() Problems                       // nil: none
-	OwnHealth   func(quality.Question) quality.Answer // nil: not measured
+// Own is what this peer answers from.
+type Own struct {
+	Table    Table
+	Keys     streamkey.Keys
+	Problems func() Problems
+	Health   func(quality.Question) quality.Answer
 }
 
-// Ask asks all peers, or at least the holders of the given streams. This peer's answer is first, and
-// the others follow by name. silent names those that did not answer.
-func (g *Group) Ask(ctx context.Context, q Question, about ...lb.Stream) (answers []Answer, silent []string) {
-	own := g.answer(q)
-	own.Peer = g.Node
-	others, silent := g.askOthers(ctx, q, about...)
-	return append([]Answer{own}, others...), silent
+// Group asks all peers.
+type Group struct{ peers *group.Group }
+
+// New lets this peer answer, and returns the asking side.
+func New(g *group.Group, own Own) *Group {
+	callTraffic.Serve(g, own.traffic)
+	callRates.Serve(g, own.rates)
+	callSessions.Serve(g, own.sessions)
+	callKick.Serve(g, func(q kickQuestion) kickAnswer { return own.kick(q, g.Self().Name) })
+	callUsage.Serve(g, own.usage)
+	callPublisher.Serve(g, own.publisher)
+	callRelayed.Serve(g, own.relayed)
+	callEvict.Serve(g, own.evict)
+	callFixed.Serve(g, own.fixed)
+	callCuts.Serve(g, own.cuts)
+	callHasKey.Serve(g, own.hasKey)
+	callProblems.Serve(g, func(group.Nothing) Problems { return own.Problems() })
+	callHealth.Serve(g, own.Health)
+
+	return &Group{g}
 }
 
-func (g *Group) askOthers(ctx context.Context, q Question, about ...lb.Stream) (answers []Answer, silent []string) {
-	silent = []string{}
-	if g.Transport == nil {
-		return nil, silent
-	}
-	question, _ := json.Marshal(q) // cannot fail
+// collect is [group.Call.Collect] with the timeout.
+func collect[Q, A any](ctx context.Context, call group.Call[Q, A], to group.Peers, question Q) ([]group.Reply[A], group.Gaps) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for name, raw := range g.Transport(ctx, question, about...) {
-		a := Answer{received: time.Now()}
-		if lb.DecodeJSON(raw, &a) != nil {
-			silent = append(silent, name)
-			continue
-		}
-		a.Peer = name
-		answers = append(answers, a)
-	}
-	slices.SortFunc(answers, func(a, b Answer) int { return cmp.Compare(a.Peer, b.Peer) })
-	slices.Sort(silent)
-	return answers, silent
+
+	return call.Collect(ctx, to, question)
 }
 
-// Answer answers another peer's [Question]. It returns nil for any other message.
-func (g *Group) Answer(message []byte) []byte {
-	var q Question
-	if json.Unmarshal(message, &q) != nil || q.Kind == "" {
-		return nil
-	}
-	answer, _ := json.Marshal(g.answer(q)) // cannot fail
-	return answer
+// holders returns the other peers that may have sessions of some streams.
+func (g *Group) holders(streams ...lb.Stream) group.Peers {
+	return g.peers.Holders(group.SessionMemory, streams...)
 }
 
-func (g *Group) answer(q Question) (a Answer) {
-	stream, streamErr := lb.ParseStream(q.Stream) // the zero stream selects all sessions
-	switch q.Kind {
-	case Traffic:
-		a = ownTraffic(g.Table, q.limitUpTo(maxStreams))
-	case Rates:
-		a.Rates = g.Table.Rates()
-	case Sessions:
-		if q.OnlyPublisher {
-			a.Publisher = ownPublisher(g.Table, stream)
-		} else {
-			a.Listed, a.Sessions = ownSessions(g.Table, stream, q.limitUpTo(maxSessions))
-		}
-	case hasKey:
-		a.HasKey = g.Keys.Has(q.KeyChange)
-	case Kick:
-		if q.Peer == "" || q.Peer == g.Node {
-			a.Kicked = g.Table.Kick(q.ID)
-		}
-	case count:
-		a.Counts, a.Fixed = ownUsage(g.Table, q)
-	case relayed:
-		a.Relayed = ownRelayed(g.Table, q)
-	case evict:
-		if streamErr == nil {
-			a.Silence = g.Table.EvictSilent(stream, q.Credentials)
-		}
-	case fixed:
-		a.Clients = ownFixed(g.Table, q)
-	case cuts:
-		a.Clients = ownCuts(g.Table, q)
-	case health:
-		if g.OwnHealth != nil && q.Health != nil {
-			a.Health = new(g.OwnHealth(*q.Health))
-		}
-	case problems:
-		if g.OwnProblems != nil {
-			a.Problems = g.OwnProblems()
-		}
-	}
-	return a
-}
-
-func ownTraffic(table Table, limit int) (a Answer) {
-	for _, t := range table.Traffic() {
-		a.Sessions += t.Sessions
-		a.In += t.In
-		a.Out += t.Out
-		if len(a.Traffic) < limit {
-			a.Traffic = append(a.Traffic, StreamTraffic{t.Stream.String(), t.Sessions, t.In, t.Out})
-		} else {
-			a.Unlisted++
-		}
-	}
-	return a
-}
-
-func ownSessions(table Table, of lb.Stream, limit int) (listed []Session, total int) {
-	oldest, total := table.Oldest(of, limit)
-	for _, i := range oldest {
-		listed = append(listed, viewSession(i))
-	}
-	return listed, total
-}
-
-// Problems collects the problems of all peers that answer: a heartbeat goes to one of them, and only
-// the leader polls origins.
-func (g *Group) Problems(ctx context.Context) Problems {
-	all := Problems{Refused: []registration.Refusal{}}
-	answers, _ := g.Ask(ctx, Question{Kind: problems})
-	for _, a := range answers {
-		all.Refused = append(all.Refused, a.Refused...)
-		all.Findings = append(all.Findings, a.Findings...)
-		if a.Peer != g.Node {
-			all.Findings = append(all.Findings, a.ForOthers...)
-		}
-	}
-	slices.SortFunc(all.Refused, func(a, b registration.Refusal) int { return cmp.Compare(a.String(), b.String()) })
-	return all
-}
+// limitUpTo reads the limit of a question, where 0 means the most.
+func limitUpTo(limit, most int) int { return min(cmp.Or(max(limit, 0), most), most) }

@@ -4,20 +4,19 @@ import (
 	"context"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy/session/quality"
 )
 
+const callHealth = group.Call[quality.Question, quality.Answer](group.Health)
+
 // AskHealth is the function Ask of a [quality.Config].
-func (g *Group) AskHealth(ctx context.Context, q quality.Question, about ...lb.Stream) (found []quality.Answer, gaps quality.Gaps) {
-	answers, silent := g.askOthers(ctx, Question{Kind: health, Health: &q}, about...)
-	gaps.Silent = silent
-	for _, a := range answers {
-		if a.Health == nil {
-			gaps.Outdated = append(gaps.Outdated, a.Peer)
-			continue
-		}
-		a.Health.Peer = a.Peer
-		found = append(found, *a.Health)
+func (g *Group) AskHealth(ctx context.Context, q quality.Question, about ...lb.Stream) (found []quality.Answer, _ quality.Gaps) {
+	replies, gaps := collect(ctx, callHealth, g.holders(about...), q)
+	for _, r := range replies {
+		r.Answer.Peer = r.Peer
+		found = append(found, r.Answer)
 	}
-	return found, gaps
+
+	return found, quality.Gaps{Silent: gaps.Silent, Outdated: gaps.TooOld}
 }

@@ -6,9 +6,21 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/sessions"
 )
+
+const (
+	callPublisher = group.Call[selection, publisherAnswer](group.Publisher)
+	callEvict     = group.Call[evictQuestion, evictAnswer](group.Evict)
+	callRelayed   = group.Call[selection, relayedAnswer](group.Relayed)
+)
+
+type publisherAnswer struct {
+	Publisher Publisher `json:"publisher"`
+	Listed    []Session `json:"listed,omitempty"` // from an older release instead
+}
 
 // Publisher describes a peer's oldest publisher of a stream. It has an age instead of a time, because
 // the clocks of two hosts differ.
@@ -19,36 +31,63 @@ type Publisher struct {
 
 // Publishers asks the other peers for their publishers of a stream.
 func (g *Group) Publishers(ctx context.Context, stream lb.Stream) (found sessions.Publishers) {
-	answers, silent := g.askOthers(ctx, Question{Kind: Sessions, Stream: stream.String(), OnlyPublisher: true}, stream)
-	found.Incomplete = len(silent) > 0
-	for _, a := range answers {
-		if a.Publisher != nil && a.Publisher.Present {
-			found.Add(a.received.Add(-a.Publisher.Age))
+	replies, gaps := collect(ctx, callPublisher, g.holders(stream), selection{Stream: stream.String()})
+	found.Incomplete = len(gaps.All()) > 0
+
+	for _, r := range replies {
+		if r.Answer.Publisher.Present {
+			found.Add(r.Received.Add(-r.Answer.Publisher.Age))
 		}
-		for _, s := range a.Listed { // an older release tells only the time of its own clock
+
+		for _, s := range r.Answer.Listed { // an older release tells only the time of its own clock
 			if s.Publish {
 				found.Add(s.Started)
 			}
 		}
 	}
+
 	return found
 }
 
-func ownPublisher(table Table, stream lb.Stream) *Publisher {
-	own := sessions.PublishersAmong(table.OfStream(stream))
+func (o Own) publisher(q selection) publisherAnswer {
+	own := sessions.PublishersAmong(q.sessionsIn(o.Table))
 	if !own.Any() {
-		return &Publisher{}
+		return publisherAnswer{}
 	}
-	return &Publisher{Present: true, Age: time.Since(own.Oldest)}
+
+	return publisherAnswer{Publisher: Publisher{Present: true, Age: time.Since(own.Oldest)}}
+}
+
+type evictQuestion struct {
+	Stream   string               `json:"stream"`
+	Newcomer sessions.Credentials `json:"credentials,omitempty"`
+}
+
+type evictAnswer struct {
+	Silence time.Duration `json:"silence,omitempty"`
 }
 
 // EvictSilent calls [sessions.Table.EvictSilent] at the stream's holders, and returns the longest silence.
 func (g *Group) EvictSilent(ctx context.Context, stream lb.Stream, newcomer sessions.Credentials) (longest time.Duration) {
-	answers, _ := g.Ask(ctx, Question{Kind: evict, Stream: stream.String(), Credentials: newcomer}, stream)
-	for _, a := range answers {
-		longest = max(longest, a.Silence)
+	replies, _ := collect(ctx, callEvict, g.holders(stream).AndSelf(), evictQuestion{stream.String(), newcomer})
+	for _, r := range replies {
+		longest = max(longest, r.Answer.Silence)
 	}
+
 	return longest
+}
+
+func (o Own) evict(q evictQuestion) evictAnswer {
+	stream, err := lb.ParseStream(q.Stream)
+	if err != nil {
+		return evictAnswer{}
+	}
+
+	return evictAnswer{o.Table.EvictSilent(stream, q.Newcomer)}
+}
+
+type relayedAnswer struct {
+	Names []string `json:"relayed,omitempty"`
 }
 
 // Relayed returns those of the streams that have a publisher at some peer, and the other names that an
@@ -56,25 +95,28 @@ func (g *Group) EvictSilent(ctx context.Context, stream lb.Stream, newcomer sess
 func (g *Group) Relayed(ctx context.Context, streams []lb.Stream) (names []lb.Stream) {
 	ctx, cancel := context.WithTimeout(ctx, timeout/4) // a silent peer must not delay discovery
 	defer cancel()
-	answers, _ := g.Ask(ctx, Question{Kind: relayed, Streams: streamNames(streams)}, streams...)
-	for _, a := range answers {
-		for _, name := range a.Relayed {
+
+	replies, _ := callRelayed.Collect(ctx, g.holders(streams...).AndSelf(), selection{Streams: streamNames(streams)})
+	for _, r := range replies {
+		for _, name := range r.Answer.Names {
 			if stream, err := lb.ParseStream(name); err == nil {
 				names = append(names, stream)
 			}
 		}
 	}
+
 	return names
 }
 
-// ownRelayed returns every name that an origin may give to this peer's publishers that match q.
-func ownRelayed(table Table, q Question) (names []string) {
-	for _, e := range q.sessionsIn(table) {
-		if r := &e.Request; r.Publish && len(names) < maxStreams {
+// relayed returns every name that an origin may give to this peer's publishers that match q.
+func (o Own) relayed(q selection) (a relayedAnswer) {
+	for _, e := range q.sessionsIn(o.Table) {
+		if r := &e.Request; r.Publish && len(a.Names) < maxStreams {
 			for _, s := range slices.Concat([]lb.Stream{r.Stream}, identify.OtherNames(*r)) {
-				names = append(names, s.String())
+				a.Names = append(a.Names, s.String())
 			}
 		}
 	}
-	return names
+
+	return a
 }

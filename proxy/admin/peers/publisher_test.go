@@ -1,10 +1,7 @@
 package peers_test
 
 import (
-	"context"
 	"encoding/json"
-	"iter"
-	"maps"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/group/grouptest"
 	"srsx/proxy"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/session/sessions"
@@ -20,7 +19,7 @@ import (
 var cam = lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}
 
 // groupWith returns a peer with sessions of cam.
-func groupWith(t *testing.T, entries ...*sessions.Entry) *peers.Group {
+func groupWith(t *testing.T, entries ...*sessions.Entry) *group.Group {
 	t.Helper()
 	table := sessions.NewTable(prometheus.NewRegistry())
 	for _, e := range entries {
@@ -30,14 +29,16 @@ func groupWith(t *testing.T, entries ...*sessions.Entry) *peers.Group {
 			t.Fatal(err)
 		}
 	}
-	return &peers.Group{Table: table}
+
+	g := group.New("other", "other")
+	peers.New(g, peers.Own{Table: table})
+
+	return g
 }
 
-// asking returns a peer whose only other peer replies with answer.
-func asking(answer func(question []byte) []byte) *peers.Group {
-	return &peers.Group{Transport: func(_ context.Context, question []byte, _ ...lb.Stream) iter.Seq2[string, []byte] {
-		return maps.All(map[string][]byte{"other": answer(question)})
-	}}
+// asking returns a peer with one other peer.
+func asking(other grouptest.Peer) *peers.Group {
+	return peers.New(grouptest.With("self", map[string]grouptest.Peer{"other": other}), peers.Own{})
 }
 
 func TestPeerTellsOnlyTheAgeOfItsOldestPublisher(t *testing.T) {
@@ -48,21 +49,21 @@ func TestPeerTellsOnlyTheAgeOfItsOldestPublisher(t *testing.T) {
 			&sessions.Entry{Started: started, Request: proxy.Request{Publish: true}},
 			&sessions.Entry{Started: started.Add(time.Second), Request: proxy.Request{Publish: true}})
 		var sent []byte
-		found := asking(func(question []byte) []byte {
-			sent = other.Answer(question)
-			return sent
+		found := asking(func(question []byte) (_ []byte, err error) {
+			sent, err = other.Answer(question)
+			return sent, err
 		}).Publishers(t.Context(), cam)
 		if !found.Oldest.Equal(started) || found.Incomplete {
 			t.Errorf("found %+v; want the publisher of %s", found, started)
 		}
-		if want := `{"sessions":0,"in":0,"out":0,"publisher":{"present":true,"age":60000000000}}`; string(sent) != want {
+		if want := `{"publisher":{"present":true,"age":60000000000}}`; string(sent) != want {
 			t.Errorf("the answer is %s; want %s, without sessions and times", sent, want)
 		}
 	})
 }
 
 func TestSilenceIsNotTakenForNoPublisher(t *testing.T) {
-	found := asking(func([]byte) []byte { return nil }).Publishers(t.Context(), cam)
+	found := asking(grouptest.Silent).Publishers(t.Context(), cam)
 	if found.Any() || !found.Incomplete {
 		t.Errorf("a silent peer gives %+v; want it incomplete", found)
 	}
@@ -73,12 +74,12 @@ func TestSilenceIsNotTakenForNoPublisher(t *testing.T) {
 }
 
 func TestOlderReleasesAreAskedAndAnswered(t *testing.T) {
-	older := func(question []byte) []byte {
+	older := func(question []byte) ([]byte, error) {
 		var q struct{ Ask, Stream string }
 		if json.Unmarshal(question, &q) != nil || q.Ask != "sessions" || q.Stream != cam.String() {
-			return []byte(`{"sessions":0,"in":0,"out":0}`)
+			return []byte(`{"sessions":0,"in":0,"out":0}`), nil
 		}
-		return []byte(`{"sessions":2,"listed":[{"started":"2020-01-01T00:00:00Z"},{"publish":true,"started":"2021-01-01T00:00:00Z"}]}`)
+		return []byte(`{"sessions":2,"listed":[{"started":"2020-01-01T00:00:00Z"},{"publish":true,"started":"2021-01-01T00:00:00Z"}]}`), nil
 	}
 	found := asking(older).Publishers(t.Context(), cam)
 	if found.Oldest.Year() != 2021 || found.Incomplete {
@@ -86,7 +87,7 @@ func TestOlderReleasesAreAskedAndAnswered(t *testing.T) {
 	}
 
 	newer := groupWith(t, &sessions.Entry{Started: time.Now(), Request: proxy.Request{Publish: true}})
-	answer := newer.Answer([]byte(`{"ask":"sessions","stream":"__defaultVhost__/live/cam"}`))
+	answer, _ := newer.Answer([]byte(`{"ask":"sessions","stream":"__defaultVhost__/live/cam"}`))
 	var read struct{ Listed []struct{ Publish bool } }
 	if json.Unmarshal(answer, &read) != nil || len(read.Listed) != 1 || !read.Listed[0].Publish {
 		t.Errorf("an older peer gets %s; want the list with the publisher", answer)

@@ -2,28 +2,126 @@ package peers
 
 import (
 	"context"
+	"net/netip"
+	"slices"
 	"strconv"
+	"time"
 
 	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/proxy"
 	"srsx/proxy/session/sessions"
 )
 
-// OpenSessions returns the sessions of a stream, or all for the zero stream, at the peers that answer.
-func (g *Group) OpenSessions(ctx context.Context, of lb.Stream) (open []sessions.Info) {
-	question := Question{Kind: Sessions}
+const (
+	callSessions = group.Call[sessionsQuestion, sessionsAnswer](group.Sessions)
+	callKick     = group.Call[kickQuestion, kickAnswer](group.Kick)
+)
+
+type sessionsQuestion struct {
+	Stream string `json:"stream,omitempty"` // empty: all
+	Limit  int    `json:"limit,omitempty"`
+}
+
+type sessionsAnswer struct {
+	Total  int       `json:"sessions"` // whether listed or not
+	Listed []Session `json:"listed,omitempty"`
+}
+
+// Session is a session as the API shows it.
+type Session struct {
+	ID         string         `json:"id"` // unique in the cluster
+	Peer       string         `json:"peer"`
+	Stream     string         `json:"stream"`
+	Display    string         `json:"display,omitempty"` // set by the receiver, like Peer and OriginName
+	Origin     lb.OriginID    `json:"origin"`
+	OriginName string         `json:"origin_name,omitempty"`
+	Kind       string         `json:"kind"`
+	Publish    bool           `json:"publish"`
+	Client     netip.AddrPort `json:"client"`
+	Started    time.Time      `json:"started"`
+	BytesIn    int64          `json:"bytes_in"`
+	BytesOut   int64          `json:"bytes_out"`
+
+	AdmittedBy proxy.Basis `json:"admitted_by,omitempty"`
+	KeyID      string      `json:"key_id,omitempty"`    // of its stream key
+	FromPeer   bool        `json:"from_peer,omitempty"` // another peer or a channel, and so no viewer
+}
+
+func viewSession(i sessions.Info) Session {
+	return Session{
+		ID: strconv.FormatUint(i.ID, 10), Stream: i.Stream.String(), Origin: i.Origin, Kind: i.Kind, Publish: i.Publish,
+		Client: i.Client, Started: i.Started, BytesIn: i.BytesIn, BytesOut: i.BytesOut,
+		AdmittedBy: i.Grant.By, KeyID: i.Grant.KeyID, FromPeer: i.FromPeer,
+	}
+}
+
+// Sessions lists the oldest sessions of a stream, or of all for the zero stream, up to limit at each peer.
+// silent names the peers that did not answer.
+func (g *Group) Sessions(ctx context.Context, of lb.Stream, limit int) (listed []Session, total int, silent []string) {
+	question := sessionsQuestion{Limit: limit}
 	if !of.IsZero() {
 		question.Stream = of.String()
 	}
 
-	answers, _ := g.Ask(ctx, question)
-	for _, answer := range answers {
-		for _, s := range answer.Listed {
-			info := sessions.Info{Kind: s.Kind, Publish: s.Publish, Client: s.Client}
-			info.ID, _ = strconv.ParseUint(s.ID, 10, 64) // viewSession has written these
-			info.Stream, _ = lb.ParseStream(s.Stream)
-			info.Grant.By = s.AdmittedBy
-			open = append(open, info)
+	replies, gaps := collect(ctx, callSessions, g.peers.All(), question)
+
+	listed = []Session{}
+	for _, r := range replies {
+		total += r.Answer.Total
+		for _, s := range r.Answer.Listed {
+			s.Peer = r.Peer
+			listed = append(listed, s)
 		}
 	}
+
+	return listed, total, gaps.All()
+}
+
+// OpenSessions is Sessions in the form of the session table.
+func (g *Group) OpenSessions(ctx context.Context, of lb.Stream) (open []sessions.Info) {
+	listed, _, _ := g.Sessions(ctx, of, maxSessions)
+	for _, s := range listed {
+		info := sessions.Info{Kind: s.Kind, Publish: s.Publish, Client: s.Client}
+		info.ID, _ = strconv.ParseUint(s.ID, 10, 64) // viewSession has written these
+		info.Stream, _ = lb.ParseStream(s.Stream)
+		info.Grant.By = s.AdmittedBy
+		open = append(open, info)
+	}
+
 	return open
+}
+
+func (o Own) sessions(q sessionsQuestion) sessionsAnswer {
+	stream, _ := lb.ParseStream(q.Stream) // the zero stream selects all sessions
+	oldest, total := o.Table.Oldest(stream, limitUpTo(q.Limit, maxSessions))
+
+	a := sessionsAnswer{Total: total}
+	for _, info := range oldest {
+		a.Listed = append(a.Listed, viewSession(info))
+	}
+
+	return a
+}
+
+type kickQuestion struct {
+	ID   uint64 `json:"id,omitempty"`
+	Peer string `json:"peer,omitempty"`
+}
+
+type kickAnswer struct {
+	Kicked bool `json:"kicked,omitempty"`
+}
+
+// Kick ends a session at the peer with a name, or at any peer if the name is empty.
+func (g *Group) Kick(ctx context.Context, id uint64, peer string) (found bool, silent []string) {
+	replies, gaps := collect(ctx, callKick, g.peers.All(), kickQuestion{id, peer})
+
+	return slices.ContainsFunc(replies, func(r group.Reply[kickAnswer]) bool { return r.Answer.Kicked }), gaps.All()
+}
+
+func (o Own) kick(q kickQuestion, self string) kickAnswer {
+	isMeant := q.Peer == "" || q.Peer == self
+
+	return kickAnswer{isMeant && o.Table.Kick(q.ID)}
 }

@@ -5,16 +5,17 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"srsx/lb/group"
 )
 
 // Planner is the leader's view of the peers during one term. It is not safe for concurrent use.
 type Planner struct {
 	timing Timing
-	peers  map[string]*peer // by node ID
+	peers  *group.Reports[*peer]
 
-	listening time.Time // since then, reports could reach this leader
-	planned   time.Time // the last call of Plan
-	moved     time.Time // the last planned move
+	planned time.Time // the last call of Plan
+	moved   time.Time // the last planned move
 
 	waiting map[string]time.Time // when a channel without an assignment was first offered
 	placed  map[string]time.Time // when this leader last gave a channel to a peer
@@ -24,21 +25,20 @@ type Planner struct {
 type peer struct {
 	Report
 
-	heard  time.Time
 	steady time.Time // since then it has reported without a gap, with the same offers
 }
 
 // NewPlanner returns the planner of a peer that has just become the leader.
 func NewPlanner(timing Timing, now time.Time) *Planner {
 	return &Planner{
-		timing: timing, peers: make(map[string]*peer), listening: now, planned: now,
+		timing: timing, peers: group.NewReports[*peer](now), planned: now,
 		waiting: make(map[string]time.Time), placed: make(map[string]time.Time),
 	}
 }
 
 // Hear records a report. It returns false if the peer must repeat it with its offers.
 func (p *Planner) Hear(r Report, now time.Time) bool {
-	before := p.peers[r.Peer]
+	before := p.peers.Of(r.Peer)
 	hasSameOffers := before != nil && before.Digest == r.Digest
 	if hasSameOffers {
 		r.Offers = before.Offers
@@ -46,11 +46,11 @@ func (p *Planner) Hear(r Report, now time.Time) bool {
 	if r.Offers == nil {
 		return false
 	}
-	next := &peer{Report: r, heard: now, steady: now}
+	next := &peer{Report: r, steady: now}
 	if hasSameOffers && !before.Leaving && p.isPresent(before, now) {
 		next.steady = before.steady
 	}
-	p.peers[r.Peer] = next
+	p.peers.Hear(r.Peer, next, now.Add(r.Next))
 	return true
 }
 
@@ -59,18 +59,7 @@ func (p *Planner) Hear(r Report, now time.Time) bool {
 func (p *Planner) Loops() map[string][]string { return p.loops }
 
 func (p *Planner) isPresent(candidate *peer, now time.Time) bool {
-	return now.Sub(candidate.heard) <= candidate.Next+p.timing.Silence
-}
-
-// silenceOf returns how late the report of a peer is. It counts only the time in which this leader
-// could have heard it.
-func (p *Planner) silenceOf(id string, now time.Time) time.Duration {
-	due := p.listening
-	known := p.peers[id]
-	if known != nil && known.heard.Add(known.Next).After(due) {
-		due = known.heard.Add(known.Next)
-	}
-	return now.Sub(due)
+	return p.peers.IsCurrent(candidate.Peer, now, p.timing.Silence)
 }
 
 // Plan returns the changes that the assignments need now, in a fixed order. It repeats a change until
@@ -80,10 +69,10 @@ func (p *Planner) silenceOf(id string, now time.Time) time.Duration {
 // pause, the planner assumes that the leader itself could not hear.
 func (p *Planner) Plan(current map[string]Assignment, members int, now time.Time) []Change {
 	if now.Sub(p.planned) > p.timing.Silence/2 {
-		p.listening = now
+		p.peers.Resume(now)
 	}
 	p.planned = now
-	maps.DeleteFunc(p.peers, func(_ string, old *peer) bool { return now.Sub(old.heard) > p.timing.Forget })
+	p.peers.Forget(now, p.timing.Forget)
 	maps.DeleteFunc(p.placed, func(_ string, at time.Time) bool { return now.Sub(at) >= p.timing.Steady })
 
 	r := p.newRound(current, now)
@@ -110,7 +99,7 @@ type round struct {
 
 func (p *Planner) newRound(current map[string]Assignment, now time.Time) *round {
 	r := &round{Planner: p, now: now, current: current, load: make(map[string]int)}
-	for _, candidate := range p.peers {
+	for _, candidate := range p.peers.All() {
 		if p.isPresent(candidate, now) && !candidate.Leaving {
 			r.present = append(r.present, candidate)
 		}
@@ -125,12 +114,12 @@ func (p *Planner) newRound(current map[string]Assignment, now time.Time) *round 
 // review moves or deletes a channel whose peer cannot keep it.
 func (r *round) review(stream string) {
 	a := r.current[stream]
-	silence := r.silenceOf(a.Peer, r.now)
+	silence := r.peers.Silence(a.Peer, r.now)
 	if silence > r.timing.Silence {
 		r.replaceLost(stream, silence)
 		return
 	}
-	owner := r.peers[a.Peer]
+	owner := r.peers.Of(a.Peer)
 	if owner == nil { // it has yet to find this leader
 		return
 	}
@@ -181,7 +170,7 @@ func (r *round) replaceWithdrawn(stream string, owner *peer) {
 	switch {
 	case next != nil:
 		r.move(stream, next, Assignment{Reason: owner.Name + " no longer has the channel"})
-	case r.now.Sub(r.listening) > r.timing.Silence:
+	case r.peers.Listened(r.now) > r.timing.Silence:
 		r.changes = append(r.changes, Change{Stream: stream})
 	}
 }
@@ -260,14 +249,14 @@ func (r *round) isBetter(a, b *peer) bool {
 
 // balance moves one channel to a peer that has at least two fewer, or from a reserve to another peer.
 func (r *round) balance() {
-	if !r.isMoveDue() || r.now.Sub(r.listening) < r.timing.Steady {
+	if !r.isMoveDue() || r.peers.Listened(r.now) < r.timing.Steady {
 		return
 	}
 	streams := slices.SortedFunc(maps.Keys(r.current), func(a, b string) int {
 		return cmp.Or(cmp.Compare(r.load[r.current[b].Peer], r.load[r.current[a].Peer]), cmp.Compare(a, b))
 	})
 	for _, stream := range streams {
-		owner := r.peers[r.current[stream].Peer]
+		owner := r.peers.Of(r.current[stream].Peer)
 		if !r.mayMove(stream, owner) {
 			continue
 		}
@@ -283,7 +272,7 @@ func (r *round) balance() {
 // mayMove leaves the channels of a peer whose report is late. That peer may be lost, and the successor of
 // a planned move would first wait for it.
 func (r *round) mayMove(stream string, owner *peer) bool {
-	if owner == nil || r.silenceOf(owner.Peer, r.now) > 0 || !owner.has(stream) {
+	if owner == nil || r.peers.Silence(owner.Peer, r.now) > 0 || !owner.has(stream) {
 		return false
 	}
 	return !owner.Offers[stream].HasOutputs && r.placed[stream].IsZero()

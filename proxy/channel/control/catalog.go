@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/channel"
 	"srsx/proxy/channel/assign"
 )
@@ -27,10 +28,11 @@ func Tables() []lb.Table { return []lb.Table{{Name: AssignmentTable, Local: true
 
 // catalog combines the configuration and the tables into snapshots.
 type catalog struct {
-	config  *Config
-	events  *events
-	mu      sync.Mutex // held while the snapshot is replaced
-	current atomic.Pointer[snapshot]
+	config   *Config
+	events   *events
+	mu       sync.Mutex // held while the snapshot is replaced
+	current  atomic.Pointer[snapshot]
+	watchers []chan struct{} // guarded by mu
 }
 
 // snapshot is what this peer knows of all channels. It is immutable.
@@ -39,8 +41,6 @@ type snapshot struct {
 	assignments map[lb.Stream]assignment
 	pins        map[lb.Stream]string
 	byStem      map[lb.Stream]lb.Stream // all channels; see [Stem]
-
-	replaced chan struct{} // closed when there is a newer snapshot
 }
 
 type assignment struct {
@@ -52,7 +52,7 @@ type assignment struct {
 
 func newCatalog(config *Config, e *events) *catalog {
 	c := &catalog{config: config, events: e}
-	first := &snapshot{replaced: make(chan struct{})}
+	first := &snapshot{}
 	c.readTables(first, nil)
 	c.current.Store(first)
 	return c
@@ -75,30 +75,25 @@ func (c *catalog) update(change func(next *snapshot)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	old := c.now()
-	next := &snapshot{definitions: old.definitions, replaced: make(chan struct{})}
+	next := &snapshot{definitions: old.definitions}
 	change(next)
 	c.readTables(next, old)
 	c.current.Store(next)
-	close(old.replaced)
+
+	for _, watcher := range c.watchers {
+		jobs.Signal(watcher)
+	}
 	c.events.compare(old, next)
 	if !maps.Equal(old.byStem, next.byStem) {
 		c.config.OnReserved()
 	}
 }
 
-// follow keeps the snapshot up to date until ctx ends.
-func (c *catalog) follow(ctx context.Context) {
-	for {
-		assigned := c.config.Store.WatchTable(AssignmentTable)
-		pinned := c.config.Store.WatchTable(PinTable)
-		c.refresh()
-		select {
-		case <-ctx.Done():
-			return
-		case <-assigned:
-		case <-pinned:
-		}
-	}
+// job keeps the snapshot up to date with a table.
+func (c *catalog) job(name, table string) jobs.Job {
+	changed := func() <-chan struct{} { return c.config.Store.WatchTable(table) }
+
+	return jobs.Job{Name: name, AtStart: true, Watch: changed, Do: jobs.Func(func(context.Context) { c.refresh() })}
 }
 
 // readTables completes a snapshot. old is nil for the first one.
@@ -112,7 +107,7 @@ func (c *catalog) readTables(s, old *snapshot) {
 			s.pins[name] = item.Value
 		}
 	}
-	if c.config.Group != nil { // a single peer may have those of a cluster, from a backup
+	if !c.config.Group.IsSingle() { // a single peer may have those of a cluster, from a backup
 		s.readAssignments(tables, old)
 	}
 	for name := range s.assignments {
@@ -131,15 +126,21 @@ func (s *snapshot) readAssignments(tables lb.Tables, old *snapshot) {
 		}
 		a := assignment{revision: item.Revision}
 		_ = json.Unmarshal([]byte(item.Value), &a.Assignment) // the leader replaces one without a peer
-		switch {
-		case old == nil:
-		case old.assignments[name].Peer == a.Peer:
-			a.arrived = old.assignments[name].arrived
-		default:
-			a.arrived = time.Now()
-		}
+		a.arrived = old.arrivalOf(name, a.Peer)
 		s.assignments[name] = a
 	}
+}
+
+// arrivalOf returns when a channel came to the peer that it has after this snapshot, which may be nil.
+func (s *snapshot) arrivalOf(name lb.Stream, peer string) time.Time {
+	if s == nil {
+		return time.Time{}
+	}
+	if s.assignments[name].Peer == peer {
+		return s.assignments[name].arrived
+	}
+
+	return time.Now()
 }
 
 func (s *snapshot) isEmpty() bool { return len(s.byStem) == 0 }
@@ -179,41 +180,30 @@ func (s *snapshot) specOf(name lb.Stream) channel.Spec {
 
 // peerOf returns the node ID of a channel's peer, or "" if it has none.
 func (c *catalog) peerOf(s *snapshot, name lb.Stream) string {
-	if c.config.Group == nil {
-		return c.config.ID
+	if c.config.Group.IsSingle() {
+		return c.config.Group.Self().ID
 	}
 	return s.assignments[name].Peer
 }
 
-// await waits for a newer snapshot, a signal or the end of a pause, and reports whether ctx goes on.
-// Without channels there is nothing to do, so the pause then never ends. wake may be nil.
-func (s *snapshot) await(ctx context.Context, pause time.Duration, wake <-chan struct{}) bool {
-	var due <-chan time.Time
-	if !s.isEmpty() {
-		due = time.After(pause)
-	}
-	select {
-	case <-ctx.Done():
-	case <-s.replaced:
-	case <-wake:
-	case <-due:
-	}
-	return ctx.Err() == nil
+// watch returns a [jobs.Job.Wake] that signals each new snapshot.
+func (c *catalog) watch() chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	watcher := make(chan struct{}, 1)
+	c.watchers = append(c.watchers, watcher)
+
+	return watcher
 }
 
-// signal wakes the receiver of a channel of capacity 1 without blocking.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+// every returns a [jobs.Job.Next] that rests while there are no channels.
+func (c *catalog) every(interval time.Duration) func() time.Duration {
+	return func() time.Duration {
+		if c.now().isEmpty() {
+			return jobs.Never
+		}
 
-// sleep reports whether ctx goes on.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
+		return interval
 	}
-	return ctx.Err() == nil
 }

@@ -12,12 +12,13 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/jobs"
 	"srsx/proxy/channel"
 	"srsx/proxy/channel/assign"
 	"srsx/proxy/channel/channelview"
@@ -42,29 +43,12 @@ type Runner interface {
 	Status() channel.Status
 }
 
-// Group is the other peers.
-type Group interface {
-	// AskLeader sends a question to the leader's [Controller.AnswerAsLeader].
-	AskLeader(ctx context.Context, question []byte) ([]byte, error)
-	// AskOne sends a question to [Controller.Answer] of the peer with a node ID. It returns nil after a failure.
-	AskOne(ctx context.Context, id string, question []byte) []byte
-	// TellAll sends a question to all other live peers, and waits for them.
-	TellAll(ctx context.Context, question []byte)
-	// Barrier returns when this peer has all items that were committed before the call.
-	Barrier(ctx context.Context) error
-	// Leads reports whether this peer is the leader, and can write to the log.
-	Leads() bool
-	// Size returns the number of live peers, with this one.
-	Size() int
-}
-
 // Config configures a [Controller].
 type Config struct {
-	ID, Name string // of this peer
-	Store    lb.Store
-	Group    Group         // nil: this peer is alone, and runs all its channels
-	Timing   assign.Timing // default: assign.DefaultTiming(1)
-	Reserve  bool          // see assign.Report
+	Store   lb.Store
+	Group   *group.Group  // a single peer runs all its channels
+	Timing  assign.Timing // default: assign.DefaultTiming(1)
+	Reserve bool          // see assign.Report
 
 	// HasViewers reports whether this peer has a player of a stream.
 	HasViewers func(lb.Stream) bool
@@ -84,7 +68,6 @@ type Config struct {
 type Controller struct {
 	config  Config
 	catalog *catalog
-	peers   *caller
 	runs    *runs
 	reports *reporter
 	leader  *leader
@@ -104,14 +87,16 @@ func New(config Config) *Controller {
 	if config.OnEvent == nil {
 		config.OnEvent = func(channelview.ChannelEvent) {}
 	}
+
 	c := &Controller{config: config}
 	c.events = newEvents(&c.config)
 	c.catalog = newCatalog(&c.config, c.events)
-	c.peers = &caller{config: &c.config, answer: c.answer}
 	c.reports = newReporter(&c.config, c.catalog, c.isLeaving.Load)
-	c.runs = newRuns(&c.config, c.catalog, c.peers, c.reports)
+	c.runs = newRuns(&c.config, c.catalog, c.reports)
 	c.leader = newLeader(&c.config, c.catalog)
-	c.viewers = newViewers(&c.config, c.catalog, c.peers)
+	c.viewers = newViewers(&c.config, c.catalog)
+	c.handleCalls(config.Group)
+
 	if config.Metrics != nil {
 		config.Metrics.MustRegister(c.events.switches, c.runs.takeovers, prometheus.CollectorFunc(c.collect))
 	}
@@ -124,18 +109,17 @@ func (c *Controller) Configure(definitions []Definition) { c.catalog.define(defi
 // Run does the work until ctx ends. Call it once, when the configuration is complete. start starts a
 // runner in standby. The runners outlive ctx, for a hot restart; [Controller.Close] ends them.
 func (c *Controller) Run(ctx context.Context, start func(context.Context, channel.Spec) Runner) {
-	var loops sync.WaitGroup
-	defer loops.Wait()
-	loops.Go(func() { c.catalog.follow(ctx) })
-	loops.Go(func() { c.viewers.run(ctx) })
-	if c.config.Group == nil {
-		loops.Go(func() { c.dropUnusedPins(ctx) })
-	} else {
-		loops.Go(func() { c.reports.run(ctx) })
-		loops.Go(func() { c.leader.run(ctx) })
-		loops.Go(func() { c.events.spread(ctx) })
+	work := []jobs.Job{
+		c.catalog.job("channels.read-assignments", AssignmentTable), c.catalog.job("channels.read-pins", PinTable),
+		c.runs.job(start), c.viewers.job(),
 	}
-	c.runs.run(ctx, start)
+	if c.config.Group.IsSingle() {
+		work = append(work, jobs.Job{Name: "channels.drop-pins", AtStart: true, Wake: c.catalog.watch(), Do: jobs.Func(c.dropUnusedPins)})
+	} else {
+		work = append(work, c.reports.job(), c.leader.job(), c.events.job())
+	}
+
+	jobs.Run(ctx, work...)
 }
 
 // Close ends the channels that still run here as lost encoders, so that their viewers wait for the

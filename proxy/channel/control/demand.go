@@ -9,26 +9,15 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
+	"srsx/proxy/channel/channelview"
 )
 
-// Demand goes straight to the channel's peer, so viewers cause no write to the log.
-const (
-	watchedInterval = time.Second
-	// linger is how long a channel on demand runs after the last word of a viewer.
-	linger = 5 * time.Second
-	// trustTime is how long a peer admits viewers without asking whether the channel runs.
-	trustTime = 2 * time.Second
-	// startTimeout bounds the answer to a waiting viewer, whose peer then asks again.
-	startTimeout = 2 * time.Second
-	// warmUp is the most time that an origin needs for its first HLS playlist.
-	warmUp = 30 * time.Second
-)
-
-// viewers tells the peers of channels on demand about the viewers at this peer.
+// viewers tells the peers of channels on demand about the viewers at this peer. Demand goes straight to the
+// channel's peer, so viewers cause no write to the log.
 type viewers struct {
 	config  *Config
 	catalog *catalog
-	peers   *caller
 	starts  singleflight.Group // by stream
 
 	mu   sync.Mutex
@@ -41,8 +30,8 @@ type sighting struct {
 	visit       visit
 }
 
-func newViewers(config *Config, c *catalog, peers *caller) *viewers {
-	return &viewers{config: config, catalog: c, peers: peers, seen: make(map[lb.Stream]sighting)}
+func newViewers(config *Config, c *catalog) *viewers {
+	return &viewers{config: config, catalog: c, seen: make(map[lb.Stream]sighting)}
 }
 
 // IsOnDemand reports whether a stream is a channel that runs only while it has viewers.
@@ -58,7 +47,7 @@ func (c *Controller) Start(ctx context.Context, name lb.Stream) {
 		case <-ctx.Done():
 			return
 		case result := <-asked:
-			if result.Val == true || !sleep(ctx, retryAfter) {
+			if result.Val == true || !jobs.Sleep(ctx, retryAfter) {
 				return
 			}
 		}
@@ -74,12 +63,13 @@ func (c *Controller) IsStarting(name lb.Stream) bool {
 // start reports whether a viewer can go on to the origin.
 func (v *viewers) start(ctx context.Context, name lb.Stream) bool {
 	peer := v.catalog.peerOf(v.catalog.now(), name)
-	a := v.peers.ask(ctx, peer, question{Start: &name}, startTimeout+time.Second/2)
+	a, err := ask(ctx, v.config.Group, callStart, peer, name, askTimeout*5/4)
+
 	v.noteVisit(name, a.Visit)
 	if a.Published {
 		v.noteOnAir(name)
 	}
-	runsOutOfReach := !a.Understood && v.config.IsPublished(name)
+	runsOutOfReach := err != nil && v.config.IsPublished(name)
 	return a.Published || runsOutOfReach
 }
 
@@ -100,22 +90,21 @@ func (v *viewers) noteOnAir(name lb.Stream) {
 	v.seen[name] = s
 }
 
-// run reports the channels that have viewers, until ctx ends. A channel's new peer hears of them at once.
-func (v *viewers) run(ctx context.Context) {
-	var calls sync.WaitGroup
-	defer calls.Wait()
-	for {
-		s := v.catalog.now()
-		for peer, names := range v.watchedByPeer(s) {
-			calls.Go(func() { v.peers.ask(ctx, peer, question{Watched: names}, watchedInterval) })
-		}
-		v.mu.Lock()
-		maps.DeleteFunc(v.seen, func(name lb.Stream, _ sighting) bool { return !s.has(name) })
-		v.mu.Unlock()
-		if !s.await(ctx, watchedInterval, nil) {
-			return
-		}
+// job reports the channels that have viewers. A channel's new peer hears of them at once.
+func (v *viewers) job() jobs.Job {
+	return jobs.Job{Name: "channels.demand", AtStart: true, Next: v.catalog.every(watchedInterval), Wake: v.catalog.watch(), Do: jobs.Func(v.report)}
+}
+
+// report does not wait for the peers, so that a silent one delays no other.
+func (v *viewers) report(ctx context.Context) {
+	s := v.catalog.now()
+	for peer, names := range v.watchedByPeer(s) {
+		go ask(ctx, v.config.Group, callWatched, peer, names, watchedInterval) //nolint:errcheck // the next run repeats it
 	}
+
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	maps.DeleteFunc(v.seen, func(name lb.Stream, _ sighting) bool { return !s.has(name) })
 }
 
 func (v *viewers) watchedByPeer(s *snapshot) map[string][]lb.Stream {
@@ -139,7 +128,7 @@ func (r *runs) want(names ...lb.Stream) {
 			continue
 		}
 		if r.wanted[name].IsZero() {
-			signal(r.wake)
+			jobs.Signal(r.wake)
 		}
 		r.wanted[name] = time.Now()
 	}
@@ -160,10 +149,23 @@ func (r *runs) expireDemand() {
 	}
 }
 
-// awaitPublished starts a channel on demand, and reports whether an origin has it within startTimeout.
+type startAnswer struct {
+	Published bool              `json:"published,omitempty"` // false: the viewer's peer asks again
+	Visit     channelview.Visit `json:"visit,omitzero"`
+}
+
+func (r *runs) startForViewer(ctx context.Context, name lb.Stream) (startAnswer, error) {
+	r.beginVisit(name)
+	a := startAnswer{Published: r.awaitPublished(ctx, name)}
+	r.addVisit(name, &a)
+
+	return a, nil
+}
+
+// awaitPublished starts a channel on demand, and reports whether an origin has it within askTimeout.
 func (r *runs) awaitPublished(ctx context.Context, name lb.Stream) bool {
 	const poll = 5 * time.Millisecond
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	r.want(name)
 	defer r.want(name) // the viewer's peer relies on the whole linger
@@ -171,7 +173,7 @@ func (r *runs) awaitPublished(ctx context.Context, name lb.Stream) bool {
 		if runner := r.find(name); runner != nil {
 			return runner.Published(ctx) == nil
 		}
-		if !sleep(ctx, poll) {
+		if !jobs.Sleep(ctx, poll) {
 			return false
 		}
 	}

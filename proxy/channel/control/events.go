@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/channel"
 	"srsx/proxy/channel/channelview"
 )
@@ -17,11 +18,12 @@ type events struct {
 	config   *Config
 	switches *prometheus.CounterVec
 	unsent   chan channelview.ChannelEvent
+	wake     chan struct{}
 }
 
 func newEvents(config *Config) *events {
 	const maxUnsent = 1024
-	return &events{config: config, switches: newSwitchCounter(), unsent: make(chan channelview.ChannelEvent, maxUnsent)}
+	return &events{config: config, switches: newSwitchCounter(), unsent: make(chan channelview.ChannelEvent, maxUnsent), wake: make(chan struct{}, 1)}
 }
 
 func (e *events) show(list ...channelview.ChannelEvent) {
@@ -33,36 +35,38 @@ func (e *events) show(list ...channelview.ChannelEvent) {
 func (e *events) switched(name lb.Stream, s channel.Switch) {
 	e.switches.WithLabelValues(string(s.Cause)).Inc()
 	event := channelview.ChannelEvent{
-		At: time.Now(), Kind: channelview.ChannelSwitched, Channel: name, Peer: e.config.Name, Input: s.To, Previous: s.From, Reason: s.Reason,
+		At: time.Now(), Kind: channelview.ChannelSwitched, Channel: name, Peer: e.config.Group.Self().Name, Input: s.To, Previous: s.From, Reason: s.Reason,
 	}
 	e.show(event)
-	if e.config.Group == nil {
+	if e.config.Group.IsSingle() {
 		return
 	}
 	select {
 	case e.unsent <- event:
+		jobs.Signal(e.wake)
 	default: // the other peers miss it
 	}
 }
 
-// spread sends the switches to the other peers in batches, until ctx ends.
+func (e *events) job() jobs.Job {
+	return jobs.Job{Name: "channels.events", Wake: e.wake, Do: jobs.Func(e.spread)}
+}
+
+// spread sends a batch of switches to the other peers.
 func (e *events) spread(ctx context.Context) {
-	for {
-		var batch []channelview.ChannelEvent
-		select {
-		case <-ctx.Done():
-			return
-		case first := <-e.unsent:
-			batch = append(batch, first)
-		}
-		for len(e.unsent) > 0 {
-			batch = append(batch, <-e.unsent)
-		}
-		telling, cancel := context.WithTimeout(ctx, time.Second)
-		e.config.Group.TellAll(telling, encode(question{Events: batch}))
-		cancel()
-		sleep(ctx, time.Duration(e.config.Group.Size())*spareInterval)
+	var batch []channelview.ChannelEvent
+	for len(e.unsent) > 0 {
+		batch = append(batch, <-e.unsent)
 	}
+	if len(batch) == 0 {
+		return
+	}
+
+	telling, cancel := context.WithTimeout(ctx, askTimeout/2)
+	defer cancel()
+	callEvents.Tell(telling, e.config.Group.Others(), batch)
+
+	jobs.Sleep(ctx, time.Duration(e.config.Group.Size())*spareInterval)
 }
 
 // compare shows the channels that have changed peers between two snapshots.

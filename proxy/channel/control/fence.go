@@ -21,7 +21,7 @@ type PublishFunc func(ctx context.Context, stream lb.Stream) (channel.Sink, erro
 //
 // originWorks reports whether the origin of a stream answers this peer.
 func (c *Controller) Fence(publish PublishFunc, originWorks func(context.Context, lb.Stream) bool) PublishFunc {
-	if c.config.Group == nil {
+	if c.config.Group.IsSingle() {
 		return publish
 	}
 	var dropped sync.Map // of streams
@@ -46,7 +46,7 @@ func (c *Controller) Fence(publish PublishFunc, originWorks func(context.Context
 
 // RunsOnlyHere serves [channel.Config.RunsOnlyHere].
 func (c *Controller) RunsOnlyHere(ctx context.Context, name lb.Stream) bool {
-	if c.config.Group == nil {
+	if c.config.Group.IsSingle() {
 		return true
 	}
 
@@ -66,7 +66,7 @@ func (c *Controller) isStillOwn(ctx context.Context, name lb.Stream) bool {
 	}
 	c.catalog.refresh()
 	a, isAssigned := c.catalog.now().assignments[name]
-	return !isAssigned || a.Peer == c.config.ID
+	return !isAssigned || a.Peer == c.config.Group.Self().ID
 }
 
 // watchedSink reports a failed write.

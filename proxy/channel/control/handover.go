@@ -6,15 +6,8 @@ import (
 	"time"
 
 	"srsx/lb"
-)
-
-const (
-	// handOverTimeout is how long a peer goes on with a channel whose new peer does not ask for it.
-	handOverTimeout = 10 * time.Second
-	readyTimeout    = 3 * time.Second
-	// keyFrameTimeout leaves room for the answer within the 5 s that a call through Redis may take.
-	keyFrameTimeout = 4 * time.Second
-	releaseTimeout  = keyFrameTimeout + time.Second
+	"srsx/lb/group"
+	"srsx/lb/jobs"
 )
 
 // releaseQuestion asks the previous peer, or the predecessor of a hot restart, to end its runner.
@@ -27,12 +20,17 @@ type releaseQuestion struct {
 	Stop  bool `json:"stop,omitempty"`
 }
 
-// release ends a runner for its successor, and returns the mark at which that one continues.
-func (r *runs) release(ctx context.Context, q releaseQuestion) (mark []byte) {
+type releaseAnswer struct {
+	Mark []byte `json:"mark,omitempty"` // where the successor continues
+}
+
+// release ends a runner for its successor.
+func (r *runs) release(ctx context.Context, q releaseQuestion) (a releaseAnswer, _ error) {
 	released := r.takeForRelease(q)
 	if released == nil {
-		return nil
+		return a, nil
 	}
+
 	r.logEnd(ctx, q.Channel, "its successor takes over")
 	switch {
 	case q.Stop:
@@ -45,9 +43,10 @@ func (r *runs) release(ctx context.Context, q releaseQuestion) (mark []byte) {
 		r.mu.Lock()
 		released.hurry = cancel
 		r.mu.Unlock()
-		mark = released.Release(waiting)
+		a.Mark = released.Release(waiting)
 	}
-	return mark
+
+	return a, nil
 }
 
 // hurry ends the releases that wait for a key frame, and reports whether there were any.
@@ -69,7 +68,7 @@ func (r *runs) takeForRelease(q releaseQuestion) *run {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	a := r.catalog.now().assignments[q.Channel]
-	hasReturned := q.Revision != 0 && a.Peer == r.config.ID && a.revision > q.Revision
+	hasReturned := q.Revision != 0 && a.Peer == r.config.Group.Self().ID && a.revision > q.Revision
 	if hasReturned {
 		return nil
 	}
@@ -93,12 +92,11 @@ func (r *runs) takeoverFor(s *snapshot, name lb.Stream) func(context.Context, Ru
 	case r.inherited.has(name):
 		r.takeovers.WithLabelValues(takeoverRestart).Inc()
 		delay := r.inherited.take(name, r.config.Timing.Pace)
-		ask := r.inherited.ask
 		return func(ctx context.Context, next Runner) {
-			sleep(ctx, delay)
+			jobs.Sleep(ctx, delay)
 			prepare(ctx, next)
 			if ctx.Err() == nil {
-				next.TakeOver(askPredecessor(ctx, ask, releaseQuestion{Channel: name}).Mark)
+				next.TakeOver(r.inherited.release(ctx, releaseQuestion{Channel: name}))
 			}
 		}
 	case isRecent && a.Lost:
@@ -131,16 +129,19 @@ func (r *runs) succeed(ctx context.Context, next Runner, peer string, q releaseQ
 		r.awaitSilence(answering, peer, q.Channel)
 	}()
 	prepare(answering, next)
-	var released answer
-	if answering.Err() == nil {
-		released = r.peers.ask(answering, peer, question{Release: &q}, releaseTimeout)
+
+	var released releaseAnswer
+	err := answering.Err()
+	if err == nil {
+		released, err = ask(answering, r.config.Group, callRelease, peer, q, releaseTimeout)
 	}
 	stop()
 	if ctx.Err() != nil {
 		return
 	}
+
 	next.TakeOver(released.Mark)
-	if !released.Understood {
+	if err != nil {
 		r.abortLost(ctx, next, peer, q)
 	}
 }
@@ -149,11 +150,11 @@ func (r *runs) succeed(ctx context.Context, next Runner, peer string, q releaseQ
 func (r *runs) awaitSilence(ctx context.Context, peer string, name lb.Stream) {
 	due := time.Now().Add(r.config.Timing.Silence)
 	for time.Now().Before(due) {
-		answered := r.peers.ask(ctx, peer, question{Status: []lb.Stream{name}}, time.Until(due)).Understood
-		if !sleep(ctx, reportInterval) {
+		_, err := ask(ctx, r.config.Group, callStatus, peer, []lb.Stream{name}, time.Until(due))
+		if !jobs.Sleep(ctx, reportInterval) {
 			return
 		}
-		if answered {
+		if err == nil {
 			due = time.Now().Add(r.config.Timing.Silence)
 		}
 	}
@@ -171,7 +172,11 @@ func (r *runs) abortLost(ctx context.Context, next Runner, peer string, q releas
 			<-waiting.Done()
 		}
 		cancel()
-		if isPublished || r.peers.ask(ctx, peer, question{Release: &q}, interval).Understood {
+		if isPublished {
+			return
+		}
+
+		if _, err := ask(ctx, r.config.Group, callRelease, peer, q, interval); err == nil {
 			return
 		}
 	}
@@ -183,9 +188,9 @@ func (r *runs) abortLost(ctx context.Context, next Runner, peer string, q releas
 func (c *Controller) Leave(ctx context.Context) (undo func()) {
 	const poll = 50 * time.Millisecond
 	c.isLeaving.Store(true)
-	signal(c.reports.wake)
+	jobs.Signal(c.reports.wake)
 	undo = func() { c.isLeaving.Store(false) }
-	if c.config.Group == nil || c.config.Group.Size() < 2 {
+	if c.config.Group.Size() < 2 {
 		return undo
 	}
 	lastMove := time.Now()
@@ -195,14 +200,14 @@ func (c *Controller) Leave(ctx context.Context) (undo func()) {
 			break
 		}
 		s := c.catalog.now()
-		if slices.ContainsFunc(names, func(name lb.Stream) bool { return s.assignments[name].Peer != c.config.ID }) {
+		if slices.ContainsFunc(names, func(name lb.Stream) bool { return s.assignments[name].Peer != c.config.Group.Self().ID }) {
 			lastMove = time.Now()
 		}
-		if !sleep(ctx, poll) {
+		if !jobs.Sleep(ctx, poll) {
 			break
 		}
 		if len(c.runs.names()) == 0 {
-			sleep(ctx, 2*poll) // the last mark is still on its way
+			jobs.Sleep(ctx, 2*poll) // the last mark is still on its way
 		}
 	}
 	if ctx.Err() != nil && c.runs.hurry() {
@@ -214,7 +219,7 @@ func (c *Controller) Leave(ctx context.Context) (undo func()) {
 // PrepareRestart keeps the leader from moving this peer's channels during a hot restart. Call it before
 // Run ends.
 func (c *Controller) PrepareRestart(ctx context.Context) {
-	if c.config.Group != nil {
+	if !c.config.Group.IsSingle() {
 		c.reports.announceRestart(ctx)
 	}
 }
@@ -222,13 +227,12 @@ func (c *Controller) PrepareRestart(ctx context.Context) {
 // Running returns the channels that run at this peer, for [Controller.Inherit] of its successor.
 func (c *Controller) Running() []lb.Stream { return c.runs.names() }
 
-// Inherit makes this process take over the channels that its predecessor still runs. ask reaches that
-// one's [Controller.Answer], and returns nil after a failure. Call it before Run.
-func (c *Controller) Inherit(names []lb.Stream, ask func(ctx context.Context, question []byte) []byte) {
+// Inherit makes this process take over the channels that its predecessor still runs. Call it before Run.
+func (c *Controller) Inherit(names []lb.Stream, predecessor group.Sender) {
 	r := c.runs
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.inherited = inheritance{ask: ask, total: len(names), left: make(map[lb.Stream]bool)}
+	r.inherited = inheritance{predecessor: predecessor, total: len(names), left: make(map[lb.Stream]bool)}
 	for _, name := range names {
 		r.inherited.left[name] = true
 		r.wanted[name] = time.Now()
@@ -237,9 +241,9 @@ func (c *Controller) Inherit(names []lb.Stream, ask func(ctx context.Context, qu
 
 // inheritance has the channels that the predecessor of a hot restart runs.
 type inheritance struct {
-	ask   func(ctx context.Context, question []byte) []byte
-	left  map[lb.Stream]bool
-	total int
+	predecessor group.Sender
+	left        map[lb.Stream]bool
+	total       int
 }
 
 func (i *inheritance) has(name lb.Stream) bool { return i.left[name] }
@@ -255,13 +259,17 @@ func (i *inheritance) take(name lb.Stream, pace time.Duration) time.Duration {
 func (r *runs) dismissInherited(ctx context.Context, s *snapshot) {
 	for name := range r.inherited.left {
 		_, isDefined := s.definitions[name]
-		go askPredecessor(ctx, r.inherited.ask, releaseQuestion{Channel: name, Abort: isDefined, Stop: !isDefined})
+		go r.inherited.release(ctx, releaseQuestion{Channel: name, Abort: isDefined, Stop: !isDefined})
 	}
 	clear(r.inherited.left)
 }
 
-func askPredecessor(ctx context.Context, ask func(context.Context, []byte) []byte, q releaseQuestion) answer {
+// release returns no mark if the predecessor has exited.
+func (i *inheritance) release(ctx context.Context, q releaseQuestion) (mark []byte) {
 	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
 	defer cancel()
-	return decodeAnswer(ask(ctx, encode(question{Release: &q})))
+
+	released, _ := callRelease.AskVia(ctx, i.predecessor, q)
+
+	return released.Mark
 }

@@ -2,26 +2,23 @@ package control
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"sync"
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/channel/assign"
 )
 
-const (
-	planInterval = 80 * time.Millisecond
-	maxWrites    = 256 // in one entry of the log
-)
+const maxWrites = 256 // in one entry of the log
 
 // leader assigns the channels while this peer leads.
 type leader struct {
 	config  *Config
 	catalog *catalog
-	heard   chan struct{} // signals a report that needs a plan
+	heard   chan struct{} // signals a report or a snapshot that needs a plan
 
 	mu      sync.Mutex      // guards the fields below
 	planner *assign.Planner // nil unless this peer leads
@@ -29,16 +26,7 @@ type leader struct {
 }
 
 func newLeader(config *Config, c *catalog) *leader {
-	return &leader{config: config, catalog: c, heard: make(chan struct{}, 1)}
-}
-
-// AnswerAsLeader answers a question of [Group.AskLeader]. It returns nil for any other message.
-func (c *Controller) AnswerAsLeader(message []byte) []byte {
-	var q leaderQuestion
-	if json.Unmarshal(message, &q) != nil || q.Report == nil {
-		return nil
-	}
-	return encode(c.leader.hear(*q.Report))
+	return &leader{config: config, catalog: c, heard: c.watch()}
 }
 
 func (l *leader) hear(r assign.Report) leaderAnswer {
@@ -46,7 +34,7 @@ func (l *leader) hear(r assign.Report) leaderAnswer {
 	defer l.mu.Unlock()
 	planner := l.plannerLocked()
 	if r.Offers != nil || l.catalog.now().isEmpty() {
-		signal(l.heard)
+		jobs.Signal(l.heard)
 	}
 	return leaderAnswer{Heard: planner.Hear(r, time.Now()), Problem: l.problem, Loops: planner.Loops()}
 }
@@ -58,21 +46,25 @@ func (l *leader) plannerLocked() *assign.Planner {
 	return l.planner
 }
 
-// run plans until ctx ends.
-func (l *leader) run(ctx context.Context) {
-	for l.catalog.now().await(ctx, planInterval, l.heard) {
-		changes, s := l.plan()
-		takesFromSilentPeer := slices.ContainsFunc(changes, func(c assign.Change) bool { return c.Lost })
-		if takesFromSilentPeer {
-			// It may be this peer that is cut off, or Redis that hangs. Once the log answers, the others get
-			// the time for one more report.
-			if !l.reachesLog(ctx) || !sleep(ctx, reportInterval) {
-				continue
-			}
-			changes, s = l.plan()
+// job runs at every peer, because a leader that has lost the log must also forget its reports.
+func (l *leader) job() jobs.Job {
+	return jobs.Job{Name: "channels.assign", Next: l.catalog.every(planInterval), Wake: l.heard, Do: jobs.Func(l.assign)}
+}
+
+func (l *leader) assign(ctx context.Context) {
+	changes, s := l.plan()
+
+	takesFromSilentPeer := slices.ContainsFunc(changes, func(c assign.Change) bool { return c.Lost })
+	if takesFromSilentPeer {
+		// It may be this peer that is cut off, or Redis that hangs. Once the log answers, the others get
+		// the time for one more report.
+		if !l.reachesLog(ctx) || !jobs.Sleep(ctx, reportInterval) {
+			return
 		}
-		l.commit(ctx, s, changes)
+		changes, s = l.plan()
 	}
+
+	l.commit(ctx, s, changes)
 }
 
 func (l *leader) reachesLog(ctx context.Context) bool {

@@ -40,14 +40,14 @@ func (c *Controller) collect(metrics chan<- prometheus.Metric) {
 	s := c.catalog.now()
 	var own []lb.Stream
 	for name := range s.definitions {
-		if c.catalog.peerOf(s, name) == c.config.ID {
+		if c.catalog.peerOf(s, name) == c.config.Group.Self().ID {
 			own = append(own, name)
 		}
 	}
 	channels := map[string]int{channelview.ChannelOnAir: 0, channelview.ChannelOffAir: 0}
 	inputs := map[string]int{string(channel.Down): 0}
 	outputs := map[string]int{string(channel.Down): 0}
-	for _, status := range c.ownStatus(own) {
+	for _, status := range c.ownStatus(own).Channels {
 		channels[status.State]++
 		for _, input := range status.Inputs {
 			inputs[input.State]++

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/channel"
 	"srsx/proxy/channel/channelview"
 )
@@ -29,13 +30,19 @@ type resolveQuestion struct {
 	Input   string    `json:"input"`
 }
 
+type resolved struct {
+	Pin     string `json:"pin,omitempty"`
+	Input   int    `json:"input,omitempty"` // its index
+	Refusal string `json:"refusal,omitempty"`
+}
+
 // Switch implements admin.Channels.
 func (c *Controller) Switch(ctx context.Context, name lb.Stream, input string) (channelview.Channel, error) {
 	s := c.catalog.now()
 	if !s.has(name) {
 		return channelview.Channel{}, fmt.Errorf("channel %s: %w", name.Short(), lb.ErrNotFound)
 	}
-	chosen := answer{Input: -1}
+	chosen := resolved{Input: -1}
 	if !strings.EqualFold(strings.TrimSpace(input), channelview.AutoInput) {
 		var err error
 		chosen, err = c.choose(ctx, s, resolveQuestion{name, input})
@@ -51,16 +58,15 @@ func (c *Controller) Switch(ctx context.Context, name lb.Stream, input string) (
 }
 
 // choose asks the channel's peer, whose configuration counts. If that is silent, this peer's does.
-func (c *Controller) choose(ctx context.Context, s *snapshot, q resolveQuestion) (answer, error) {
-	a := c.peers.ask(ctx, c.catalog.peerOf(s, q.Channel), question{Resolve: &q}, askTimeout)
-	_, isDefined := s.definitions[q.Channel]
-	switch {
-	case a.Understood:
-	case isDefined:
+func (c *Controller) choose(ctx context.Context, s *snapshot, q resolveQuestion) (resolved, error) {
+	a, err := ask(ctx, c.config.Group, callInput, c.catalog.peerOf(s, q.Channel), q, askTimeout)
+	if err != nil {
+		if _, isDefined := s.definitions[q.Channel]; !isDefined {
+			return a, fmt.Errorf("%w: the channel's peer does not answer, and this one does not know its inputs", lb.ErrUndecided)
+		}
 		a = c.resolve(q)
-	default:
-		return a, fmt.Errorf("%w: the channel's peer does not answer, and this one does not know its inputs", lb.ErrUndecided)
 	}
+
 	if a.Refusal != "" {
 		return a, errors.New(a.Refusal)
 	}
@@ -69,7 +75,7 @@ func (c *Controller) choose(ctx context.Context, s *snapshot, q resolveQuestion)
 
 // resolve finds an input by its number, as it is shown, or as it was written. A refusal does not quote
 // the text, which may hold a key.
-func (c *Controller) resolve(q resolveQuestion) answer {
+func (c *Controller) resolve(q resolveQuestion) resolved {
 	inputs := c.catalog.now().definitions[q.Channel].Inputs
 	text := strings.TrimSpace(q.Input)
 	written, _ := channel.ParseInput(text) // an error leaves a value that no input has
@@ -83,13 +89,13 @@ func (c *Controller) resolve(q resolveQuestion) answer {
 		choices = append(choices, fmt.Sprintf("%s (%s)", number, input))
 	}
 	if len(matches) == 1 {
-		return answer{Pin: digestOf(inputs[matches[0]]), Input: matches[0]}
+		return resolved{Pin: digestOf(inputs[matches[0]]), Input: matches[0]}
 	}
 	problem := "has no such input"
 	if len(matches) > 1 {
 		problem = "has several inputs that are shown alike"
 	}
-	return answer{Refusal: fmt.Sprintf("channel %s %s; choose %s or %s", q.Channel.Short(), problem, strings.Join(choices, ", "), channelview.AutoInput)}
+	return resolved{Refusal: fmt.Sprintf("channel %s %s; choose %s or %s", q.Channel.Short(), problem, strings.Join(choices, ", "), channelview.AutoInput)}
 }
 
 // writePin sets a pin, or deletes it if it is empty. Of two switches at once, the later one wins.
@@ -99,12 +105,11 @@ func (c *Controller) writePin(ctx context.Context, name lb.Stream, pin string) (
 	defer cancel()
 	defer c.catalog.refresh()
 	for range attempts {
-		if c.config.Group != nil {
-			err = c.config.Group.Barrier(ctx)
-			if err != nil {
-				return err
-			}
+		err = c.config.Group.Barrier(ctx)
+		if err != nil {
+			return err
 		}
+
 		current, _ := c.config.Store.Tables().Get(PinTable, name.String())
 		if current.Value == pin {
 			return nil
@@ -128,26 +133,19 @@ func (c *Controller) awaitPin(ctx context.Context, name lb.Stream, index int) (c
 			return channelview.Channel{}, err
 		}
 		pinned := slices.IndexFunc(described[0].Inputs, func(in channelview.ChannelInput) bool { return in.Pinned })
-		if pinned == index || time.Now().After(deadline) || !sleep(ctx, poll) {
+		if pinned == index || time.Now().After(deadline) || !jobs.Sleep(ctx, poll) {
 			return described[0], nil
 		}
 	}
 }
 
-// dropUnusedPins deletes the pins of removed channels at a single peer, until ctx ends. In a cluster
+// dropUnusedPins deletes the pins of removed channels at a single peer. In a cluster
 // the leader deletes them with the assignments.
 func (c *Controller) dropUnusedPins(ctx context.Context) {
-	for {
-		s := c.catalog.now()
-		for name := range s.pins {
-			if !s.has(name) {
-				_ = c.writePin(ctx, name, "") // the peer has the change even if its disk has not
-			}
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.replaced:
+	s := c.catalog.now()
+	for name := range s.pins {
+		if !s.has(name) {
+			_ = c.writePin(ctx, name, "") // the peer has the change even if its disk has not
 		}
 	}
 }

@@ -5,30 +5,18 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/jobs"
 	"srsx/proxy/channel/assign"
 )
 
-const (
-	reportInterval = 250 * time.Millisecond
-	// spareInterval is multiplied by the number of peers, so that those without a channel to run send
-	// 100 reports a second together.
-	spareInterval = 10 * time.Millisecond
-	// restartTime is how long the leader waits for the successor of a hot restart.
-	restartTime = 10 * time.Second
-)
-
-// leaderQuestion and leaderAnswer are part of the cluster protocol, so they may only gain fields.
-type leaderQuestion struct {
-	Report *assign.Report `json:"channels"`
-}
+const callReport = group.Call[assign.Report, leaderAnswer](group.ChannelReport)
 
 type leaderAnswer struct {
 	Heard   bool                `json:"heard"`             // false: repeat the report with its offers
@@ -38,17 +26,22 @@ type leaderAnswer struct {
 
 // reporter tells the leader that this peer lives, and which channels it can run.
 type reporter struct {
-	config    *Config
-	catalog   *catalog
-	isLeaving func() bool
-	wake      chan struct{}
-	last      atomic.Pointer[contact]
+	config       *Config
+	catalog      *catalog
+	isLeaving    func() bool
+	wake         chan struct{}
+	last         atomic.Pointer[contact]
+	sender       group.Reporter[assign.Report, leaderAnswer]
+	isRestarting atomic.Bool
 
-	mu         sync.Mutex // held during a report; guards the fields below
-	restarting bool
-	offered    *snapshot
-	offers     map[string]assign.Offer
-	digest     string
+	// Only the job uses these.
+	due     time.Time
+	defined int // the number of definitions at the last report
+
+	// Only makeReport uses these.
+	offered *snapshot
+	offers  map[string]assign.Offer
+	digest  string
 }
 
 // contact is the result of the reports so far. It is immutable.
@@ -61,37 +54,38 @@ type contact struct {
 }
 
 func newReporter(config *Config, c *catalog, isLeaving func() bool) *reporter {
-	r := &reporter{config: config, catalog: c, isLeaving: isLeaving, wake: make(chan struct{}, 1)}
+	r := &reporter{config: config, catalog: c, isLeaving: isLeaving, wake: c.watch()}
 	r.last.Store(&contact{})
+	r.sender = group.Reporter[assign.Report, leaderAnswer]{
+		Group: config.Group, Call: callReport,
+		Timeout: config.Timing.Silence * 2 / 3, // leaves time for another try
+		Make:    r.makeReport, NeedsWhole: func(a leaderAnswer) bool { return !a.Heard }, Done: r.noteContact,
+	}
+
 	return r
 }
 
-// run reports until ctx ends. A cluster without channels sends nothing.
-func (r *reporter) run(ctx context.Context) {
-	for {
-		s := r.catalog.now()
-		began := time.Now()
-		interval := r.intervalFor(s)
-		if !s.isEmpty() {
-			r.report(ctx, s, interval)
-		}
-		if !s.await(ctx, interval-time.Since(began), r.wake) {
-			return
-		}
-		if interval > reportInterval { // in a large cluster, a change must not make all peers report at once
-			r.awaitTurn(ctx, s, began.Add(interval))
-		}
-	}
+// job sends nothing in a cluster without channels.
+func (r *reporter) job() jobs.Job {
+	next := func() time.Duration { return r.catalog.every(time.Until(r.due))() }
+
+	return jobs.Job{Name: "channels.report", AtStart: true, Next: next, Wake: r.wake, Do: r.reportIfDue}
 }
 
-// awaitTurn waits until a time, or until this peer gets a channel or leaves.
-func (r *reporter) awaitTurn(ctx context.Context, last *snapshot, due time.Time) {
-	for s := r.catalog.now(); time.Now().Before(due); s = r.catalog.now() {
-		isUrgent := r.hasAssignment(s) || r.isLeaving() || len(s.definitions) != len(last.definitions)
-		if isUrgent || !s.await(ctx, time.Until(due), r.wake) {
-			return
-		}
+// reportIfDue keeps a change from making all peers of a large cluster report at once.
+func (r *reporter) reportIfDue(ctx context.Context) error {
+	s := r.catalog.now()
+	interval := r.intervalFor(s)
+
+	isUrgent := interval == reportInterval || r.isLeaving() || len(s.definitions) != r.defined
+	if !isUrgent && time.Now().Before(r.due) {
+		return nil
 	}
+
+	r.due = time.Now().Add(interval)
+	r.defined = len(s.definitions)
+
+	return r.sender.Send(ctx)
 }
 
 func (r *reporter) intervalFor(s *snapshot) time.Duration {
@@ -103,7 +97,7 @@ func (r *reporter) intervalFor(s *snapshot) time.Duration {
 
 func (r *reporter) hasAssignment(s *snapshot) bool {
 	for _, a := range s.assignments {
-		if a.Peer == r.config.ID {
+		if a.Peer == r.config.Group.Self().ID {
 			return true
 		}
 	}
@@ -112,53 +106,48 @@ func (r *reporter) hasAssignment(s *snapshot) bool {
 
 // announceRestart asks the leader for patience, in this and all further reports.
 func (r *reporter) announceRestart(ctx context.Context) {
-	r.mu.Lock()
-	r.restarting = true
-	r.mu.Unlock()
-	s := r.catalog.now()
-	if r.hasAssignment(s) {
-		r.report(ctx, s, restartTime)
+	r.isRestarting.Store(true)
+	if r.hasAssignment(r.catalog.now()) {
+		_ = r.sender.Send(ctx) // otherwise the channels may move
 	}
 }
 
-func (r *reporter) report(ctx context.Context, s *snapshot, next time.Duration) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, r.config.Timing.Silence*2/3) // leaves time for another try
-	defer cancel()
-	if r.restarting {
-		next = restartTime
-	}
+func (r *reporter) makeReport(whole bool) (assign.Report, bool) { //nolint:revive // the form of Reporter.Make
+	s := r.catalog.now()
 	if r.offered != s {
 		r.offered = s
 		r.offers, r.digest = offersOf(s)
 	}
-	report := assign.Report{Peer: r.config.ID, Name: r.config.Name, Next: next, Leaving: r.isLeaving(), Reserve: r.config.Reserve, Digest: r.digest}
-	result := *r.last.Load()
-	sent := time.Now()
-	result.leaderAnswer, result.err = r.send(ctx, report)
-	if result.err == nil && !result.Heard {
+
+	self := r.config.Group.Self()
+	report := assign.Report{
+		Peer: self.ID, Name: self.Name, Next: r.intervalFor(s), Leaving: r.isLeaving(), Reserve: r.config.Reserve, Digest: r.digest,
+	}
+	if r.isRestarting.Load() {
+		report.Next = handOverTimeout
+	}
+	if whole {
 		report.Offers = r.offers
-		result.leaderAnswer, result.err = r.send(ctx, report)
 	}
+
+	return report, !s.isEmpty()
+}
+
+func (r *reporter) noteContact(ctx context.Context, o group.Outcome[assign.Report, leaderAnswer]) {
+	result := *r.last.Load()
+	result.leaderAnswer = o.Answer
+	result.err = o.Err
 	if result.Heard {
-		result.until = sent.Add(next + r.config.Timing.Silence)
+		result.until = o.Sent.Add(o.Report.Next + r.config.Timing.Silence)
 	}
+
 	isFirst := result.Heard && !result.caughtUp && r.config.Group.Barrier(ctx) == nil
 	if isFirst {
 		r.catalog.refresh()
 		result.caughtUp = true
 	}
-	r.last.Store(&result)
-}
 
-func (r *reporter) send(ctx context.Context, report assign.Report) (a leaderAnswer, err error) {
-	message, err := r.config.Group.AskLeader(ctx, encode(leaderQuestion{&report}))
-	if err != nil {
-		return a, err
-	}
-	err = json.Unmarshal(message, &a)
-	return a, err
+	r.last.Store(&result)
 }
 
 func offersOf(s *snapshot) (offers map[string]assign.Offer, digest string) {
@@ -179,12 +168,12 @@ func offersOf(s *snapshot) (offers map[string]assign.Offer, digest string) {
 // isInContact reports whether the leader has heard of this peer lately. Otherwise another peer may
 // have got its channels.
 func (r *reporter) isInContact() bool {
-	return r.config.Group == nil || time.Now().Before(r.last.Load().until)
+	return r.config.Group.IsSingle() || time.Now().Before(r.last.Load().until)
 }
 
 // mayStart reports whether the assignments are not merely those on the disk.
 func (r *reporter) mayStart() bool {
-	return !r.isLeaving() && (r.config.Group == nil || r.last.Load().caughtUp)
+	return !r.isLeaving() && (r.config.Group.IsSingle() || r.last.Load().caughtUp)
 }
 
 // whyUnassigned explains to an operator why no peer runs a channel.

@@ -11,16 +11,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/channel"
 )
-
-const reviewInterval = 250 * time.Millisecond
 
 // runs starts and stops the runners of this peer.
 type runs struct {
 	config    *Config
 	catalog   *catalog
-	peers     *caller
 	reports   *reporter
 	takeovers *prometheus.CounterVec
 	wake      chan struct{}
@@ -45,23 +43,19 @@ type run struct {
 	hasTakenOver bool // the peer before it has stopped, or the origin has decided for this one
 }
 
-func newRuns(config *Config, c *catalog, peers *caller, reports *reporter) *runs {
+func newRuns(config *Config, c *catalog, reports *reporter) *runs {
 	return &runs{
-		config: config, catalog: c, peers: peers, reports: reports, takeovers: newTakeoverCounter(), wake: make(chan struct{}, 1),
+		config: config, catalog: c, reports: reports, takeovers: newTakeoverCounter(), wake: c.watch(),
 		running: make(map[lb.Stream]*run), wanted: make(map[lb.Stream]time.Time), released: make(map[lb.Stream]uint64),
 		visits: make(map[lb.Stream]visit),
 	}
 }
 
-// run makes the runners match the catalog until ctx ends.
-func (r *runs) run(ctx context.Context, start func(context.Context, channel.Spec) Runner) {
-	for {
-		s := r.catalog.now()
-		r.review(ctx, s, start)
-		if !s.await(ctx, reviewInterval, r.wake) {
-			return
-		}
-	}
+// job makes the runners match the catalog.
+func (r *runs) job(start func(context.Context, channel.Spec) Runner) jobs.Job {
+	review := func(ctx context.Context) { r.review(ctx, r.catalog.now(), start) }
+
+	return jobs.Job{Name: "channels.runners", AtStart: true, Next: r.catalog.every(reportInterval), Wake: r.wake, Do: jobs.Func(review)}
 }
 
 func (r *runs) review(ctx context.Context, s *snapshot, start func(context.Context, channel.Spec) Runner) {
@@ -89,10 +83,10 @@ func (r *runs) review(ctx context.Context, s *snapshot, start func(context.Conte
 func (r *runs) reviewRun(ctx context.Context, s *snapshot, name lb.Stream, current *run) {
 	definition, isDefined := s.definitions[name]
 	a, isAssigned := s.assignments[name]
-	hasMoved := isAssigned && a.Peer != r.config.ID
+	hasMoved := isAssigned && a.Peer != r.config.Group.Self().ID
 	// Without a leader, a successor that has died would not be replaced.
 	isPatient := time.Since(a.arrived) < handOverTimeout || !r.reports.isInContact()
-	awaitsSuccessor := hasMoved && a.From == r.config.ID && !a.Lost && isPatient
+	awaitsSuccessor := hasMoved && a.From == r.config.Group.Self().ID && !a.Lost && isPatient
 	switch {
 	case hasMoved && !awaitsSuccessor:
 		r.logEnd(ctx, name, a.Name+" has taken over")
@@ -129,7 +123,7 @@ func (r *run) update(spec channel.Spec) {
 }
 
 func (r *runs) mustStart(s *snapshot, name lb.Stream) bool {
-	isOwn := r.catalog.peerOf(s, name) == r.config.ID && r.released[name] == 0
+	isOwn := r.catalog.peerOf(s, name) == r.config.Group.Self().ID && r.released[name] == 0
 	isIdle := s.definitions[name].OnDemand && r.wanted[name].IsZero()
 	if !isOwn || isIdle || r.running[name] != nil {
 		return false
@@ -159,7 +153,7 @@ func (r *runs) begin(ctx context.Context, s *snapshot, name lb.Stream, start fun
 		defer r.mu.Unlock()
 		delete(r.running, name)
 		if started.isEnding { // a runner that ends by itself starts again at the next review, and not in a loop
-			signal(r.wake)
+			jobs.Signal(r.wake)
 		}
 	}()
 }

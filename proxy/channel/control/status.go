@@ -37,7 +37,9 @@ func (c *Controller) Describe(ctx context.Context, names ...lb.Stream) ([]channe
 			for _, i := range at {
 				asked = append(asked, names[i])
 			}
-			statuses := c.peers.ask(ctx, peer, question{Status: asked}, askTimeout).Status
+
+			answer, _ := ask(ctx, c.config.Group, callStatus, peer, asked, askTimeout) // the outlines say that it is silent
+			statuses := answer.Channels
 			for n := range min(len(statuses), len(at)) {
 				described[at[n]] = statuses[n]
 			}
@@ -47,8 +49,12 @@ func (c *Controller) Describe(ctx context.Context, names ...lb.Stream) ([]channe
 	return described, nil
 }
 
+type statusAnswer struct {
+	Channels []channelview.Channel `json:"status,omitempty"`
+}
+
 // ownStatus describes channels as this peer runs them, in their order.
-func (c *Controller) ownStatus(names []lb.Stream) []channelview.Channel {
+func (c *Controller) ownStatus(names []lb.Stream) statusAnswer {
 	s := c.catalog.now()
 	described := make([]channelview.Channel, len(names))
 	for i, name := range names {
@@ -58,14 +64,15 @@ func (c *Controller) ownStatus(names []lb.Stream) []channelview.Channel {
 		case runner != nil:
 			described[i] = withStatus(c.outline(s, name, "", ""), runner.Status())
 		case !isDefined:
-			described[i] = c.outline(s, name, channelview.ChannelOffAir, "the configuration of "+c.config.Name+" no longer has it")
+			described[i] = c.outline(s, name, channelview.ChannelOffAir, "the configuration of "+c.config.Group.Self().Name+" no longer has it")
 		case definition.OnDemand:
 			described[i] = c.outline(s, name, channelview.ChannelIdle, "it has no viewers")
 		default:
 			described[i] = c.outline(s, name, channelview.ChannelStarting, "its peer has not started it yet")
 		}
 	}
-	return described
+
+	return statusAnswer{described}
 }
 
 // outline describes a channel from the configuration and the tables.
@@ -75,8 +82,8 @@ func (c *Controller) outline(s *snapshot, name lb.Stream, state, reason string) 
 		Stream: name.String(), Display: name.Short(), State: state, Reason: reason, Peer: a.Name, PeerReason: a.Reason,
 		OnDemand: s.isOnDemand(name), Inputs: []channelview.ChannelInput{}, Outputs: []channelview.ChannelOutput{},
 	}
-	if c.config.Group == nil {
-		view.Peer = c.config.Name
+	if c.config.Group.IsSingle() {
+		view.Peer = c.config.Group.Self().Name
 	}
 	partState := channelview.ChannelIdle
 	if state == channelview.ChannelUnknown {

@@ -59,7 +59,7 @@ func (r *runs) beginVisit(name lb.Stream) {
 }
 
 // addVisit completes the answer to a waiting viewer, and notes when the visit has come on air.
-func (r *runs) addVisit(name lb.Stream, a *answer) {
+func (r *runs) addVisit(name lb.Stream, a *startAnswer) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 

@@ -8,11 +8,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy"
 	"srsx/proxy/channel/channelview"
 	"srsx/proxy/edge"
 	"srsx/proxy/http/hls/admit"
-	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/fetch/cached"
 	"srsx/proxy/http/hls/link/hint"
 	"srsx/proxy/http/hls/route"
@@ -43,8 +43,8 @@ type Config struct {
 	IsStarting func(lb.Stream) bool
 	// Visit returns the visit of a channel on demand at an origin that keeps old segments. Optional.
 	Visit func(lb.Stream, lb.Origin) channelview.Visit
-	// AskPeers reaches the other peers that fetch from origins; see [continuity.Config].
-	AskPeers continuity.AskPeers
+	// Group has the other peers that fetch from origins; see [continuity.Config].
+	Group    *group.Group
 	ViewerID viewerid.Parameter // default: viewers have no id
 	HoldTime time.Duration      // least life of a session after its last request; default 30 s
 

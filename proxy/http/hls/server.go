@@ -47,7 +47,7 @@ func NewServer(config Config) *Server {
 	s.streams = &route.Streams{
 		Finder: config.Finder, VHosts: config.VHosts, HintKey: config.HintKey, Guarded: config.Guarded, IsEdge: config.Cache > 0,
 	}
-	s.playlists = continuity.New(continuity.Config{Hold: config.HoldTime, IsUp: s.streams.IsUp, AskPeers: config.AskPeers})
+	s.playlists = continuity.New(continuity.Config{Hold: config.HoldTime, IsUp: s.streams.IsUp, Group: config.Group})
 
 	fetcher := fetch.New(fetch.Config{
 		Streams: s.streams, Client: config.Client, Playlists: s.playlists,

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy"
 	"srsx/proxy/channel/channelview"
 	"srsx/proxy/edge"
 	"srsx/proxy/http/hls"
-	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/live"
 	"srsx/proxy/inet"
 	"srsx/proxy/origin/advice"
@@ -63,7 +63,7 @@ type Config struct {
 	Audience      func(lb.Stream) access.Audience
 	IsStarting    func(lb.Stream) bool
 	Visit         func(lb.Stream, lb.Origin) channelview.Visit
-	AskPeers      continuity.AskPeers
+	Group         *group.Group
 	HoldTime      time.Duration
 	Cache         int64
 	CacheDir      string
@@ -99,7 +99,7 @@ func NewServer(c Config) *Server {
 		Opener: c.Opener, Finder: c.Finder, VHosts: c.VHosts, Client: s.client, CORS: s.cors,
 		HintKey: c.HintKey, Authorize: c.Authorize, Rules: c.Rules, Guarded: c.Guarded, Audience: c.Audience, IsStarting: c.IsStarting,
 		Visit: c.Visit, Adviser: c.Adviser,
-		AskPeers: c.AskPeers, HoldTime: c.HoldTime, ViewerID: c.ViewerID,
+		Group: c.Group, HoldTime: c.HoldTime, ViewerID: c.ViewerID,
 		Cache: c.Cache, CacheDir: c.CacheDir, Upstream: c.Upstream, UpstreamQuery: c.UpstreamQuery, Metrics: c.Metrics,
 	})
 	s.live.RouteFile = s.HLS.RouteFile

@@ -10,7 +10,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"log/slog"
 	"maps"
 	"net"
@@ -22,6 +21,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/lb/jobs"
 )
 
@@ -45,21 +45,15 @@ type Balancer interface {
 	Leads() bool
 }
 
-// Peers are the other members of this peer's group.
-type Peers interface {
-	// Alive returns their names, and whether each is alive. It reads local state.
-	Alive() map[string]bool
-	// Claims yields the names of those that answer, each with the result of its [Keeper.Claims].
-	Claims(ctx context.Context) iter.Seq2[string, Claims]
-}
+const callClaims = group.Call[group.Nothing, Claims](group.Claims)
 
 // Claims lists the origins that a peer wants for each id in its configuration. Peers exchange it as JSON.
 type Claims map[string][]lb.OriginID
 
-// Config configures a [Keeper]. Only Peers and Lookup may be nil.
+// Config configures a [Keeper]. Only Group and Lookup may be nil.
 type Config struct {
 	Balancer Balancer
-	Peers    Peers // nil: this peer is alone
+	Group    *group.Group // default: this peer is alone
 	// CheckNotSelf refuses an origin that is this peer.
 	CheckNotSelf func(lb.Origin) error
 	// CheckReplica refuses an address that the name of an entry has got in DNS.
@@ -97,7 +91,21 @@ func New(config Config) *Keeper {
 	if config.Lookup == nil {
 		config.Lookup = net.DefaultResolver.LookupNetIP
 	}
-	return &Keeper{config: config, urgent: make(chan func()), entries: make(map[lb.OriginID]*entry)}
+	config.Group = cmp.Or(config.Group, group.New("", ""))
+
+	k := &Keeper{config: config, urgent: make(chan func()), entries: make(map[lb.OriginID]*entry)}
+	callClaims.Handle(config.Group, k.answerClaims)
+
+	return k
+}
+
+func (k *Keeper) answerClaims(context.Context, group.Nothing) (Claims, error) {
+	claims := k.Claims()
+	if claims == nil {
+		return nil, group.ErrNotMine
+	}
+
+	return claims, nil
 }
 
 // Claims returns nil until a call of Apply has succeeded.
@@ -140,7 +148,7 @@ func (k *Keeper) Apply(ctx context.Context, list []lb.Registration) error {
 	}
 	for id, members := range origins {
 		_, configured := k.entries[id]
-		leftOver := !configured && k.config.Peers == nil // of the process before a hot restart
+		leftOver := !configured && k.config.Group.IsSingle() // of the process before a hot restart
 		if dropped[id] != nil || leftOver {
 			k.remove(ctx, members)
 		}

@@ -2,9 +2,9 @@ package static_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"iter"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/group/grouptest"
 	"srsx/lb/local"
 	"srsx/proxy/origin/static"
 )
@@ -49,7 +51,7 @@ func withSite(t *testing.T, records []string, test func(s *site)) {
 
 func (s *site) start() (stop func()) {
 	keeper := static.New(static.Config{
-		Balancer: s.balancer, Peers: s, Lookup: s.lookUp, CheckPort: s.dial, CheckReplica: onlyPrivate, Log: slog.New(slog.DiscardHandler),
+		Balancer: s.balancer, Group: s.newGroup(), Lookup: s.lookUp, CheckPort: s.dial, CheckReplica: onlyPrivate, Log: slog.New(slog.DiscardHandler),
 		CheckNotSelf: func(o lb.Origin) error {
 			if o.IP == "10.0.0.99" {
 				return errors.New("this peer")
@@ -105,21 +107,33 @@ func (s *site) dial(_ context.Context, endpoint string) error {
 	return nil
 }
 
-func (s *site) Alive() map[string]bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return map[string]bool{"other": s.alive}
+// newGroup returns a group with one other peer.
+func (s *site) newGroup() *group.Group {
+	backend := grouptest.Backend("self", map[string]grouptest.Peer{"other": s.answer})
+	backend.Known = func() []group.Member {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+
+		if s.alive {
+			return []group.Member{{Name: "other", State: group.Alive}}
+		}
+		return []group.Member{{Name: "other", State: group.Failed}}
+	}
+
+	g := group.New("self", "self")
+	g.Connect(backend)
+
+	return g
 }
 
-func (s *site) Claims(context.Context) iter.Seq2[string, static.Claims] {
+func (s *site) answer([]byte) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	claims := s.claims
-	return func(yield func(string, static.Claims) bool) {
-		if claims != nil {
-			yield("other", claims)
-		}
+
+	if s.claims == nil {
+		return nil, nil
 	}
+	return json.Marshal(s.claims)
 }
 
 func entry(id lb.OriginID, host string) lb.Registration {
@@ -210,7 +224,7 @@ func TestFailedLookupRemovesNothing(t *testing.T) {
 
 		// Nor for a peer that starts without DNS.
 		second := static.New(static.Config{
-			Balancer: s.balancer, Peers: s, Lookup: s.lookUp, CheckReplica: onlyPrivate, CheckNotSelf: func(lb.Origin) error { return nil },
+			Balancer: s.balancer, Group: s.newGroup(), Lookup: s.lookUp, CheckReplica: onlyPrivate, CheckNotSelf: func(lb.Origin) error { return nil },
 		})
 		s.must(second.Apply(s.Context(), []lb.Registration{entry("srs", "srs.test")}))
 		s.requireAfter(0, both...)

@@ -161,7 +161,9 @@ func (k *Keeper) wanted(ctx context.Context, e *entry, members []lb.OriginStatus
 // formerServer returns the one address of a server that has just lost its name, if it still runs and
 // may be in use. Otherwise it returns none. Another peer's DNS cache can still lead new streams there.
 func (k *Keeper) formerServer(ctx context.Context, e *entry, members []lb.OriginStatus) []netip.Addr {
-	isInUse := func(o lb.OriginStatus) bool { return o.IP == e.name.host && (o.Streams > 0 || k.config.Peers != nil) }
+	isInUse := func(o lb.OriginStatus) bool {
+		return o.IP == e.name.host && (o.Streams > 0 || !k.config.Group.IsSingle())
+	}
 	if !slices.ContainsFunc(members, isInUse) {
 		return nil
 	}

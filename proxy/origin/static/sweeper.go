@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/group"
 )
 
 const (
@@ -77,12 +78,13 @@ func (s *sweeper) sweep(ctx context.Context) {
 
 // observePeers remembers a peer for absenceLimit after it has gone, since Redis forgets it at once.
 func (s *sweeper) observePeers() {
-	if s.config.Peers == nil {
-		return
-	}
-	members := s.config.Peers.Alive()
-	for name, alive := range members {
-		if _, seen := s.lastAlive[name]; alive || !seen {
+	members := s.config.Group.States()
+	maps.DeleteFunc(members, func(name string, state group.State) bool {
+		return name == s.config.Group.Self().Name || state == group.Left
+	})
+
+	for name, state := range members {
+		if _, seen := s.lastAlive[name]; state == group.Alive || !seen {
 			s.lastAlive[name] = time.Now()
 		}
 	}
@@ -95,13 +97,15 @@ func (s *sweeper) observePeers() {
 // addOthers adds the other peers' claims, and reports whether all have answered that count. A peer of
 // an older release never answers.
 func (s *sweeper) addOthers(ctx context.Context, claims Claims) (complete bool) {
-	if s.config.Peers == nil {
-		return true
-	}
+	ctx, cancel := context.WithTimeout(ctx, 2*tick)
+	defer cancel()
+
+	replies, _ := callClaims.Collect(ctx, s.config.Group.Others(), group.Nothing{})
+
 	silent := maps.Clone(s.lastAlive)
-	for name, theirs := range s.config.Peers.Claims(ctx) {
-		delete(silent, name)
-		for id, origins := range theirs {
+	for _, reply := range replies {
+		delete(silent, reply.Peer)
+		for id, origins := range reply.Answer {
 			all := slices.Concat(claims[id], origins)
 			slices.Sort(all)
 			claims[id] = slices.Compact(all)

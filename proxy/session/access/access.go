@@ -3,14 +3,15 @@
 package access
 
 import (
-	"context"
+	"cmp"
 	"fmt"
-	"iter"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"srsx/lb/group"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/streamkey"
@@ -53,15 +54,8 @@ func (p *policy) of(publish bool) *ruleList { //nolint:revive // the bool is a d
 
 // Peers connects a guard to the other peers of its cluster. The zero value is for a single peer.
 type Peers struct {
-	Key func() [32]byte // shared by all; signs the pulls of edges
-	// Ask sends a message to [Guard.Answer] of each.
-	Ask func(ctx context.Context, message []byte) iter.Seq2[string, []byte]
-
-	// Keepers returns the ids of the live peers with this one, or nil if one of them runs a release
-	// that expects all visits. Optional, together with AskOne.
-	Keepers func() []string
-	// AskOne is Ask for one of the keepers. It returns nil after a failure, or when ctx ends.
-	AskOne func(ctx context.Context, id string, message []byte) []byte
+	Key   func() [32]byte // shared by all; signs the pulls of edges
+	Group *group.Group
 
 	// A single peer has these too. All are optional.
 	StreamKeys streamkey.Keys
@@ -82,15 +76,21 @@ type Guard struct {
 
 // New returns a guard.
 func New(config Config, peers Peers) *Guard {
+	peers.Group = cmp.Or(peers.Group, group.New("", ""))
 	g := &Guard{started: time.Now(), peers: peers, visits: newVisits(), search: newSignerSearch(), tokens: newTokens()}
 	g.Configure(config)
+
+	callVisits.Serve(peers.Group, g.hearVisits)
+	callFindVisit.Serve(peers.Group, g.findVisit)
+	callHasToken.Serve(peers.Group, g.answerToken)
+
 	return g
 }
 
 // Configure replaces the rules. Open sessions continue.
 func (g *Guard) Configure(config Config) {
 	g.policy.Store(newPolicy(config))
-	g.visits.wake()
+	jobs.Signal(g.visits.changed)
 }
 
 // HasRules reports whether publishers, or else players, are checked by rules or by stream keys.

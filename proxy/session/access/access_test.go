@@ -1,10 +1,8 @@
 package access_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"net/netip"
 	"strings"
 	"sync/atomic"
@@ -13,6 +11,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/group/grouptest"
 	"srsx/proxy"
 	"srsx/proxy/inet"
 	"srsx/proxy/session/access"
@@ -144,11 +143,10 @@ func TestLinkToAPlaylistOutlivesItsAddressByHours(t *testing.T) {
 
 func TestAdmittedClientReconnectsAtAnyPeerForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		other := access.New(signedOnly("s"), access.Peers{})
+		groups := grouptest.Mesh("first", "other")
+		other := access.New(signedOnly("s"), access.Peers{Group: groups[1]})
 		successor := access.New(signedOnly("s"), access.Peers{})
-		g := access.New(signedOnly("s"), access.Peers{Ask: func(_ context.Context, message []byte) iter.Seq2[string, []byte] {
-			return func(yield func(string, []byte) bool) { yield("other", other.Answer(message)) }
-		}})
+		g := access.New(signedOnly("s"), access.Peers{Group: groups[0]})
 		address := "live/cam?" + sign(t, g, play("live/cam"), time.Now().Add(time.Second))
 		unused := "live/cam?" + sign(t, g, play("live/cam"), time.Now().Add(2*time.Second))
 		var kind atomic.Value
@@ -160,7 +158,7 @@ func TestAdmittedClientReconnectsAtAnyPeerForAWhile(t *testing.T) {
 		time.Sleep(time.Hour - time.Second)
 		kind.Store("pull") // the viewer leaves
 		time.Sleep(time.Minute)
-		successor.Answer(g.Save())
+		successor.Load(g.Save())
 		for _, peer := range []*access.Guard{other, successor, g} {
 			expect(t, peer, play(address, at("192.0.2.1")), "")
 			expect(t, peer, play(address, at("192.0.2.2")), "expired")

@@ -1,15 +1,13 @@
 package access_test
 
 import (
-	"context"
-	"iter"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"srsx/lb/group/grouptest"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/hook"
 	"srsx/proxy/session/streamkey"
@@ -57,11 +55,11 @@ func TestUnmatchedFindsSlipsAndNothingElse(t *testing.T) {
 func TestPreviewFollowsTheTokenOfAnotherPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		peers := access.Peers{PreviewKey: func() [32]byte { return [32]byte{1} }}
+		groups := grouptest.Mesh("issuer", "other")
+		peers.Group = groups[0]
 		issuer := access.New(access.Config{}, peers)
 		issuer.SetTokens([]string{"t"}, nil)
-		peers.Ask = func(_ context.Context, message []byte) iter.Seq2[string, []byte] {
-			return maps.All(map[string][]byte{"issuer": issuer.Answer(message)})
-		}
+		peers.Group = groups[1]
 		g := access.New(access.Config{Play: []access.Rule{{Deny: true}}}, peers)
 
 		viewer := play("live/cam?" + issuer.SignPreview(play("live/cam").Stream, time.Now().Add(time.Hour), "t"))

@@ -3,18 +3,20 @@ package access
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"slices"
 	"sync"
 	"time"
+
+	"srsx/lb/group"
 )
 
 // In a large cluster, announcing each visit to every peer would cost viewers times peers. There a
 // visit goes to three peers, its keepers, and a peer asks them when it meets an expired address.
 
+const callFindVisit = group.Call[visit, []notice](group.FindVisit)
+
 const (
-	maxBroadcast  = 16 // peers; up to here each has all visits, and a reconnect needs no question
-	keepersEach   = 3  // so that a visit outlives any two peers
+	keepersEach   = 3 // so that a visit outlives any two peers
 	ringTTL       = time.Second
 	lookupTimeout = time.Second
 )
@@ -28,29 +30,30 @@ type ring struct {
 
 type point struct {
 	position string // a digest, as in a visit
-	peer     string
+	peer     group.Member
 }
 
 // points returns the ring, or nil while visits go to all peers.
 func (g *Guard) points() []point {
-	if g.peers.Keepers == nil {
-		return nil
-	}
 	g.ring.mu.Lock()
 	defer g.ring.mu.Unlock()
 	if time.Since(g.ring.read) >= ringTTL {
-		g.ring.points = ringOf(g.peers.Keepers())
+		g.ring.points = ringOf(g.peers.Group.All().Members)
 		g.ring.read = time.Now()
 	}
 	return g.ring.points
 }
 
-func ringOf(peers []string) (points []point) {
-	if len(peers) <= maxBroadcast {
+// ringOf returns nil for a small group, where a reconnect then needs no question, and beside a release that
+// expects all visits.
+func ringOf(peers []group.Member) (points []point) {
+	hasOlderPeer := slices.ContainsFunc(peers, func(m group.Member) bool { return !m.KeepsVisits })
+	if len(peers) <= group.MaxBroadcast || hasOlderPeer {
 		return nil
 	}
-	for _, id := range peers {
-		points = append(points, point{digest(id), id})
+
+	for _, m := range peers {
+		points = append(points, point{digest(m.ID), m})
 	}
 	slices.SortFunc(points, func(a, b point) int { return cmp.Compare(a.position, b.position) })
 	return points
@@ -58,7 +61,7 @@ func ringOf(peers []string) (points []point) {
 
 // keepersOf returns the peers that follow a visit on the ring. Visits have only 256 positions, which
 // bounds the number of peers that one peer talks to.
-func keepersOf(points []point, key visit) (keepers [keepersEach]string) {
+func keepersOf(points []point, key visit) (keepers [keepersEach]group.Member) {
 	first, _ := slices.BinarySearchFunc(points, key.Client[:2], func(p point, position string) int { return cmp.Compare(p.position, position) })
 	for i := range keepers {
 		keepers[i] = points[(first+i)%len(points)].peer
@@ -66,33 +69,29 @@ func keepersOf(points []point, key visit) (keepers [keepersEach]string) {
 	return keepers
 }
 
-// question asks a keeper for one visit, and the answer is an announcement. Or it asks any peer for a token.
-type question struct {
-	Visit *visit `json:"find_visit"`
-	Token string `json:"has_token,omitempty"`
-}
+func (g *Guard) findVisit(key visit) []notice { return []notice{{key, max(0, g.visits.left(key))}} }
 
 // hasVisit reports whether a visit lasts. It may wait for the keepers, up to lookupTimeout.
 func (g *Guard) hasVisit(key visit) bool {
 	if g.visits.left(key) > 0 {
 		return true
 	}
+
 	points := g.points()
 	if points == nil {
 		return false
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
-	message, _ := json.Marshal(question{Visit: &key}) // cannot fail
-	answers := make(chan []byte, keepersEach)
-	for _, keeper := range keepersOf(points, key) {
-		go func() { answers <- g.peers.AskOne(ctx, keeper, message) }()
-	}
-	for range keepersEach {
-		g.store(<-answers)
+
+	keepers := keepersOf(points, key)
+	for reply := range callFindVisit.AskEach(ctx, g.peers.Group.Only(keepers[:]...), key) {
+		g.hearVisits(reply.Answer)
 		if g.visits.left(key) > 0 {
 			return true
 		}
 	}
+
 	return false
 }

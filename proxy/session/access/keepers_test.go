@@ -3,9 +3,6 @@ package access_test
 import (
 	"context"
 	"fmt"
-	"iter"
-	"maps"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"srsx/lb/group"
+	"srsx/lb/group/grouptest"
 	"srsx/proxy"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/sessions"
@@ -27,25 +26,27 @@ type fleet struct {
 
 func newFleet(size int) *fleet {
 	f := &fleet{guards: make(map[string]*access.Guard)}
-	askOne := func(ctx context.Context, peer string, message []byte) []byte {
+	peers := make(map[string]grouptest.Peer)
+	ask := func(ctx context.Context, peer string, message []byte) ([]byte, error) {
 		if _, hung := f.hung.Load(peer); hung {
 			<-ctx.Done()
-			return nil
+			return nil, ctx.Err()
 		}
 		f.sent.Add(int64(strings.Count(string(message), `"l":`)))
-		return f.guards[peer].Answer(message)
+		return peers[peer](message)
 	}
+
 	for i := range size {
-		f.guards[fmt.Sprint("peer", i)] = access.New(signedOnly("s"), access.Peers{
-			AskOne: askOne, Keepers: func() []string { return slices.Collect(maps.Keys(f.guards)) },
-			Ask: func(ctx context.Context, message []byte) iter.Seq2[string, []byte] {
-				for peer := range f.guards {
-					askOne(ctx, peer, message)
-				}
-				return maps.All(map[string][]byte(nil))
-			},
-		})
+		name := fmt.Sprint("peer", i)
+		backend := grouptest.Backend(name, peers)
+		backend.AskPeer = ask
+
+		g := group.New(name, name)
+		g.Connect(backend)
+		peers[name] = g.Answer
+		f.guards[name] = access.New(signedOnly("s"), access.Peers{Group: g})
 	}
+
 	return f
 }
 
@@ -70,8 +71,8 @@ func TestAnnouncementsDoNotGrowWithTheCluster(t *testing.T) {
 			const viewers = 500
 			f := newFleet(size)
 			f.admit(t, viewers)
-			if f.sent.Load() != 3*viewers {
-				t.Errorf("%d peers got %d visits of %d viewers; want 3 each", size, f.sent.Load(), viewers)
+			if sent := f.sent.Load(); sent > 3*viewers || sent <= 2*viewers {
+				t.Errorf("%d peers got %d visits of %d viewers; want 3 each, or 2 where the sender is a keeper", size, f.sent.Load(), viewers)
 			}
 		})
 	}

@@ -14,6 +14,8 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/session/sessions"
 )
@@ -22,6 +24,8 @@ import (
 // remembers the visits: which IP address has used which signature. A visit lasts while that address
 // has a session of the stream, and for Config.Reconnect afterwards. Peers announce their visits in
 // advance, because the usual cause of a reconnect is that the peer has died.
+
+const callVisits = group.Call[[]notice, group.Nothing](group.Visits)
 
 const (
 	maxVisits        = 1 << 17                // about 25 MB; then the oldest are forgotten
@@ -55,8 +59,8 @@ type notice struct {
 	Left time.Duration `json:"l"`
 }
 
-// announcement is the message between peers, and the state of a hot restart.
-type announcement struct {
+// savedVisits is the state of a hot restart.
+type savedVisits struct {
 	Visits []notice `json:"visits"`
 }
 
@@ -71,13 +75,6 @@ type visits struct {
 func newVisits() *visits {
 	ends, _ := simplelru.NewLRU[visit, time.Time](maxVisits, nil) // fails only for a size below 1
 	return &visits{ends: ends, changed: make(chan struct{}, 1)}
-}
-
-func (v *visits) wake() {
-	select {
-	case v.changed <- struct{}{}:
-	default:
-	}
 }
 
 // left returns how much longer a visit lasts: 0 or less if it does not.
@@ -97,7 +94,7 @@ func (v *visits) begin(key visit, reconnect time.Duration) {
 	if len(v.pending) < maxVisits {
 		v.pending = append(v.pending, n)
 	}
-	v.wake()
+	jobs.Signal(v.changed)
 }
 
 func (v *visits) extend(n notice) {
@@ -152,107 +149,95 @@ func (v *visits) takePending() (list []notice) {
 
 // Run renews and announces the visits of the open sessions until ctx ends.
 func (g *Guard) Run(ctx context.Context, open func() []sessions.Info) error {
-	for renewed := time.Now(); ctx.Err() == nil; {
+	renewed := time.Now()
+	untilRenewal := func() time.Duration {
 		reconnect := g.policy.Load().reconnect
-		var due <-chan time.Time
-		if reconnect > 0 {
-			due = time.After(reconnect/renewals - time.Since(renewed))
+		if reconnect <= 0 {
+			return jobs.Never
 		}
-		select {
-		case <-ctx.Done():
-		case <-g.visits.changed:
-		case renewed = <-due:
-			g.visits.renew(open, reconnect)
-		}
-		g.announce(ctx, g.visits.takePending())
+
+		return reconnect/renewals - time.Since(renewed)
 	}
+
+	jobs.Run(ctx, jobs.Job{
+		Name: "access.visits", Next: untilRenewal, Wake: g.visits.changed,
+		Do: jobs.Func(func(ctx context.Context) {
+			if untilRenewal() <= 0 {
+				renewed = time.Now()
+				g.visits.renew(open, g.policy.Load().reconnect)
+			}
+
+			g.announce(ctx, g.visits.takePending())
+		}),
+	})
+
 	return nil
 }
 
 // announce sends visits to their keepers, or to all peers. The next renewal makes up for a lost message.
 func (g *Guard) announce(ctx context.Context, list []notice) {
 	const perMessage = 10_000 // about 800 KB
-	if g.peers.Ask == nil || len(list) == 0 {
+
+	peers := g.peers.Group
+	if peers.IsSingle() || len(list) == 0 {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
+
 	var sending sync.WaitGroup
 	defer sending.Wait()
-	for keeper, notices := range g.byKeeper(list) {
+
+	send := func(to group.Peers, notices []notice) {
 		for part := range slices.Chunk(notices, perMessage) {
-			sending.Go(func() { g.send(ctx, keeper, encode(part)) })
+			sending.Go(func() { callVisits.Tell(ctx, to, part) })
 		}
 	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(announceInterval):
+
+	if points := g.points(); points == nil {
+		send(peers.Others(), list)
+	} else {
+		for keeper, notices := range byKeeper(points, list) {
+			send(peers.Only(keeper), notices)
+		}
 	}
+
+	jobs.Sleep(ctx, announceInterval)
 }
 
-// allPeers stands for the keepers of a small cluster.
-const allPeers = ""
-
-func (g *Guard) byKeeper(list []notice) map[string][]notice {
-	points := g.points()
-	if points == nil {
-		return map[string][]notice{allPeers: list}
-	}
-	groups := make(map[string][]notice)
+func byKeeper(points []point, list []notice) map[group.Member][]notice {
+	notices := make(map[group.Member][]notice)
 	for _, n := range list {
 		for _, keeper := range keepersOf(points, n.visit) {
-			groups[keeper] = append(groups[keeper], n)
+			notices[keeper] = append(notices[keeper], n)
 		}
 	}
-	return groups
+
+	return notices
 }
 
-func (g *Guard) send(ctx context.Context, keeper string, message []byte) {
-	if keeper != allPeers {
-		g.peers.AskOne(ctx, keeper, message)
-		return
-	}
-	for range g.peers.Ask(ctx, message) { // the answers are empty
-	}
-}
-
-func encode(list []notice) []byte {
-	message, _ := json.Marshal(announcement{list}) // cannot fail
-	return message
-}
-
-// Save returns all visits, for [Guard.Answer] of the next process in a hot restart.
-func (g *Guard) Save() []byte { return encode(g.visits.current()) }
-
-// Answer stores the visits of another process, or looks up a visit or a token for it.
-// It returns nil for other messages.
-func (g *Guard) Answer(message []byte) []byte {
-	if g.store(message) {
-		return []byte("{}")
-	}
-	var q question
-	if json.Unmarshal(message, &q) != nil {
-		return nil
-	}
-	if q.Token != "" {
-		return g.answerToken(q.Token)
-	}
-	if q.Visit == nil {
-		return nil
-	}
-	return encode([]notice{{*q.Visit, max(0, g.visits.left(*q.Visit))}})
-}
-
-// store reports whether the message is an announcement.
-func (g *Guard) store(message []byte) bool {
-	var a announcement
-	if lb.DecodeJSON(message, &a) != nil || a.Visits == nil {
-		return false
-	}
-	for _, n := range a.Visits {
+func (g *Guard) hearVisits(list []notice) group.Nothing {
+	for _, n := range list {
 		if n.Left > 0 {
 			g.visits.extend(n)
 		}
 	}
-	return true
+
+	return group.Nothing{}
+}
+
+// Save returns all visits, for [Guard.Load] of the next process in a hot restart.
+func (g *Guard) Save() []byte {
+	saved, _ := json.Marshal(savedVisits{g.visits.current()}) // cannot fail
+
+	return saved
+}
+
+// Load adds the visits that another process has saved, if there are any.
+func (g *Guard) Load(saved []byte) {
+	var s savedVisits
+	if lb.DecodeJSON(saved, &s) == nil {
+		g.hearVisits(s.Visits)
+	}
 }

@@ -2,19 +2,20 @@ package access
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy"
 )
 
 // Each peer has its own API tokens, but a preview plays at all peers. A peer decides alone on a token that it
 // has, or has had since its start. About any other it asks its peers.
+
+const callHasToken = group.Call[string, bool](group.HasToken)
 
 const (
 	tokenDigestSize = 16 // hexadecimal digits
@@ -111,7 +112,7 @@ func (g *Guard) findOwnToken(digest string) (isValid, found bool) {
 // hasToken may wait for other peers, up to lookupTimeout.
 func (g *Guard) hasToken(digest string) bool {
 	isValid, found := g.findOwnToken(digest)
-	if found || g.peers.Ask == nil {
+	if found || g.peers.Group.IsSingle() {
 		return isValid
 	}
 
@@ -134,16 +135,15 @@ func (g *Guard) askForToken(digest string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
 
-	message, _ := json.Marshal(question{Token: digest}) // cannot fail
-	for _, answer := range g.peers.Ask(ctx, message) {
-		if string(answer) == "true" {
+	for reply := range callHasToken.AskEach(ctx, g.peers.Group.Others(), digest) {
+		if reply.Answer {
 			return true
 		}
 	}
 	return false
 }
 
-func (g *Guard) answerToken(digest string) []byte {
+func (g *Guard) answerToken(digest string) bool {
 	isValid, _ := g.findOwnToken(digest)
-	return strconv.AppendBool(nil, isValid)
+	return isValid
 }

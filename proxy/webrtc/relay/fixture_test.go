@@ -9,13 +9,17 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"strconv"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/pion/stun/v4"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy"
 	"srsx/proxy/meter"
 	"srsx/proxy/origin/fingerprint"
@@ -198,15 +202,7 @@ func newFixture(tb testing.TB, addr string, config Config) *fixture {
 	config.Opener = b.lb
 	config.Finder = b.lb
 	config.Key = func() Key { return key }
-	config.Ask = func(_ context.Context, q []byte, about ...lb.Stream) []byte {
-		b.asked <- fmt.Sprint(string(q), about)
-		b.answering.Lock()
-		defer b.answering.Unlock()
-		if b.answer == nil {
-			return nil
-		}
-		return b.answer(q)
-	}
+	config.Group = b.newGroup()
 	config.Ended = func(t Ticket) { b.notified <- t }
 	config.Log = slog.New(slog.DiscardHandler)
 	b.Relay = New(config)
@@ -359,3 +355,45 @@ func random(n int) []byte {
 }
 
 func (b *fixture) dropped(reason dropReason) int64 { return b.drops[reason].Load() }
+
+// newGroup returns a large group, in which only the peer "0" holds streams and answers.
+func (b *fixture) newGroup() *group.Group {
+	var about atomic.Pointer[[]lb.Stream] // of the question that is being sent
+
+	g := group.New("self", "self")
+	g.Connect(group.Backend{
+		Live: func() (live []group.Member) {
+			about.Store(new([]lb.Stream))
+			for i := range group.MaxBroadcast {
+				live = append(live, group.Member{ID: strconv.Itoa(i)})
+			}
+			return live
+		},
+		Holders: func(_ time.Duration, streams ...lb.Stream) ([]string, bool) {
+			about.Store(&streams)
+			return []string{"0"}, true
+		},
+		AskPeer: func(_ context.Context, id string, q []byte) ([]byte, error) {
+			if id != "0" {
+				return nil, nil
+			}
+			b.asked <- fmt.Sprint(strings.Replace(string(q), `,"topic":"webrtc"`, "", 1), *about.Load())
+
+			b.answering.Lock()
+			defer b.answering.Unlock()
+			if b.answer == nil {
+				return nil, nil
+			}
+			return b.answer(q), nil
+		},
+	})
+
+	return g
+}
+
+// Answer returns what another peer gets for a message.
+func (b *fixture) Answer(message []byte) []byte {
+	answer, _ := b.config.Group.Answer(message)
+
+	return answer
+}

@@ -2,7 +2,6 @@ package relay
 
 import (
 	"context"
-	"encoding/json"
 	"net/netip"
 	"sync"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy/ratelimit"
 )
 
@@ -25,12 +25,11 @@ const (
 	maxUfrag       = 256
 )
 
-// peerMessage travels between peers. One field is set.
-type peerMessage struct {
-	Find  string `json:"find,omitempty"`  // requests the ticket of a ufrag
-	Ended string `json:"ended,omitempty"` // announces the end of a session, by ID
-	ICE   string `json:"ice,omitempty"`   // requests the result of ClientUfrag, by ID
-}
+const (
+	callFindTicket  = group.Call[string, Ticket](group.FindTicket)       // by ufrag
+	callClientUfrag = group.Call[string, iceState](group.ClientUfrag)    // by session ID
+	callEnd         = group.Call[string, group.Nothing](group.EndWebRTC) // by session ID
+)
 
 type lookupLimiter struct {
 	limiter *rate.Limiter
@@ -81,7 +80,7 @@ func (l *lookupLimiter) forget(name string) {
 
 // lookupAsync asks the peers about an unknown ufrag. The client's next check finds the result.
 func (r *Relay) lookupAsync(name []byte, from netip.Addr, now time.Time) {
-	if r.config.Ask == nil || !r.lookups.allow(name, from, now) {
+	if r.config.Group.IsSingle() || !r.lookups.allow(name, from, now) {
 		return
 	}
 	text := string(name)
@@ -102,9 +101,12 @@ func (r *Relay) lookupAsync(name []byte, from netip.Addr, now time.Time) {
 }
 
 func (r *Relay) lookup(ctx context.Context, name string, home Home) (Ticket, bool) {
-	var t Ticket
-	answer := r.ask(ctx, home, peerMessage{Find: name})
-	return t, json.Unmarshal(answer, &t) == nil && t.Ufrag == name && t.ID != ""
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+
+	t, err := callFindTicket.First(ctx, r.peersAt(home), name)
+
+	return t, err == nil && t.Ufrag == name && t.ID != ""
 }
 
 // Home says which peers can have a session, so that the others need not hear of it. The zero value
@@ -114,51 +116,35 @@ type Home struct {
 	Stream lb.Stream // of a relayed session; the peer that carries its media holds the stream
 }
 
-// ask sends a message to a session's home, and returns the answer or nil.
-func (r *Relay) ask(ctx context.Context, home Home, message peerMessage) []byte {
-	if r.config.Ask == nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
-	defer cancel()
-	b, _ := json.Marshal(message) // cannot fail
+func (r *Relay) peersAt(home Home) group.Peers {
+	peers := r.config.Group
+
 	switch {
-	case home.Peer != "" && r.config.AskOne != nil:
-		return r.config.AskOne(ctx, home.Peer, b)
+	case home.Peer != "":
+		return peers.Only(group.Member{ID: home.Peer})
 	case !home.Stream.IsZero():
-		return r.config.Ask(ctx, b, home.Stream)
+		return peers.Holders(group.SessionMemory, home.Stream)
 	default:
-		return r.config.Ask(ctx, b)
+		return peers.Others()
 	}
 }
 
-// Answer handles a message from another peer. It returns nil if it has no answer.
-func (r *Relay) Answer(request []byte) []byte {
-	var message peerMessage
-	if json.Unmarshal(request, &message) != nil {
-		return nil
-	}
-	if message.ICE != "" {
-		return r.describeICE(message.ICE)
-	}
-	if message.Ended != "" {
-		r.endLocal(message.Ended)
-		return nil
-	}
+func (r *Relay) findTicket(_ context.Context, ufrag string) (Ticket, error) {
 	r.mu.Lock()
-	t, ok := r.ticketLocked(message.Find)
-	if e := r.pending[message.Find]; ok && e != nil && e.session != nil {
-		// The media arrived at the other peer, which will hold the stream.
-		if soon := time.Now().Add(handoverGrace); soon.Before(e.until) {
-			e.until = soon
-		}
+	defer r.mu.Unlock()
+
+	t, found := r.ticketLocked(ufrag)
+	if !found {
+		return Ticket{}, group.ErrNotMine
 	}
-	r.mu.Unlock()
-	if !ok {
-		return nil
+
+	// The media arrived at the other peer, which will hold the stream.
+	soon := time.Now().Add(handoverGrace)
+	if e := r.pending[ufrag]; e != nil && e.session != nil && soon.Before(e.until) {
+		e.until = soon
 	}
-	b, _ := json.Marshal(t) // cannot fail
-	return b
+
+	return t, nil
 }
 
 // handoverGrace is how long a pending session is held after another peer looked it up.
@@ -167,7 +153,12 @@ const handoverGrace = 3 * time.Second
 // End ends a session here and at its home, and blocks new flows for it. It does not wait for peers.
 func (r *Relay) End(id string, home Home) {
 	r.endLocal(id)
-	r.spawn(func() { r.ask(r.ctx, home, peerMessage{Ended: id}) })
+	r.spawn(func() {
+		ctx, cancel := context.WithTimeout(r.ctx, peerTimeout)
+		defer cancel()
+
+		callEnd.Tell(ctx, r.peersAt(home), id)
+	})
 }
 
 const (
@@ -175,7 +166,7 @@ const (
 	maxEnded = 50_000
 )
 
-func (r *Relay) endLocal(id string) {
+func (r *Relay) endLocal(id string) group.Nothing {
 	r.mu.Lock()
 	if len(r.ended) < maxEnded {
 		r.ended[id] = time.Now().Add(endedTTL)
@@ -187,4 +178,6 @@ func (r *Relay) endLocal(id string) {
 		f.end(nil)
 	}
 	r.removePending(nil, func(e *pendingSession) bool { return e.ticket.ID == id })
+
+	return group.Nothing{}
 }

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/panics"
@@ -54,11 +56,8 @@ type Config struct {
 	Finder Finder       // required
 	Key    func() Key   // required; may change when the peer joins its cluster
 
-	// Ask sends a message to [Relay.Answer] at all other peers, or at least at the holders of a stream.
-	// It returns the first non-empty answer, or nil when ctx ends. Default: no other peers.
-	Ask func(ctx context.Context, question []byte, about ...lb.Stream) (answer []byte)
-	// AskOne is Ask for the peer with an ID, which may be this one. Default: Ask.
-	AskOne func(ctx context.Context, peer string, question []byte) (answer []byte)
+	Group *group.Group // default: this peer is alone
+
 	// Ended is called for a session that this peer ended, to notify the origin. Required.
 	Ended func(t Ticket)
 
@@ -100,6 +99,8 @@ type Relay struct {
 // New returns a relay.
 func New(config Config) *Relay {
 	config.MaxFlows = cmp.Or(config.MaxFlows, 20_000)
+	config.Group = cmp.Or(config.Group, group.New("", ""))
+
 	r := &Relay{
 		config:   config,
 		paths:    make(map[datagram.Path]*path),
@@ -115,12 +116,17 @@ func New(config Config) *Relay {
 	r.streams.list = config.Finder.List
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.clock.Store(time.Now().UnixNano())
+
+	callFindTicket.Handle(config.Group, r.findTicket)
+	callClientUfrag.Handle(config.Group, r.describeICE)
+	callEnd.Serve(config.Group, r.endLocal)
+
 	return r
 }
 
 const (
-	tick      = 250 * time.Millisecond
-	sweepTick = 2 // ticks between sweeps
+	tick          = 250 * time.Millisecond
+	sweepInterval = 2 * tick
 
 	idleTimeout  = 30 * time.Second // consent expiry (RFC 7675)
 	mediaTimeout = 30 * time.Second // from the answer to the first check
@@ -128,20 +134,16 @@ const (
 
 // Run advances the clock and expires sessions. When ctx ends it ends all sessions.
 func (r *Relay) Run(ctx context.Context) error {
-	ticker := lb.NewAlignedTicker(tick)
-	defer ticker.Stop()
 	defer r.shutdown() //nolint:contextcheck // sessions have contexts of their own
-	for n := 1; ; n++ {
-		select {
-		case <-ctx.Done():
-			return nil
-		case now := <-ticker.C:
-			r.clock.Store(now.UnixNano())
-			if n%sweepTick == 0 {
-				r.sweep(now) //nolint:contextcheck // sessions have contexts of their own
-			}
-		}
-	}
+
+	advance := func(context.Context) { r.clock.Store(time.Now().UnixNano()) }
+	sweep := func(context.Context) { r.sweep(time.Now()) } //nolint:contextcheck // as above
+	jobs.Run(ctx,
+		jobs.Job{Name: "webrtc.clock", Every: tick, Do: jobs.Func(advance)},
+		jobs.Job{Name: "webrtc.expire", Every: sweepInterval, Do: jobs.Func(sweep)},
+	)
+
+	return nil
 }
 
 func (r *Relay) shutdown() {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pion/stun/v4"
 
+	"srsx/lb/group"
 	"srsx/proxy/webrtc/sdp"
 )
 
@@ -36,39 +37,62 @@ func (r *Relay) RestartHere(id string, restart Restart) bool {
 	return true
 }
 
-// endedAnswer is what [Relay.describeICE] says of an ended session. Older peers read it as no restart.
+// iceState is the result of [Relay.ClientUfrag]. It travels as the ufrag alone, or as endedAnswer.
+type iceState struct {
+	ufrag string
+	ended bool
+}
+
 const endedAnswer = `{"ended":true}`
+
+func (s iceState) MarshalJSON() ([]byte, error) {
+	if s.ended {
+		return []byte(endedAnswer), nil
+	}
+
+	return json.Marshal(s.ufrag)
+}
+
+func (s *iceState) UnmarshalJSON(text []byte) error {
+	s.ended = string(text) == endedAnswer
+	if s.ended {
+		return nil
+	}
+
+	return json.Unmarshal(text, &s.ufrag)
+}
 
 // ClientUfrag returns the client's ufrag of a session's last [Restart], or "" if neither this peer nor
 // the session's home knows of one. ended reports a session that [Relay.End] has ended.
 func (r *Relay) ClientUfrag(ctx context.Context, id string, home Home) (ufrag string, ended bool) {
-	answer := r.describeICE(id)
-	if answer == nil {
-		answer = r.ask(ctx, home, peerMessage{ICE: id})
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+
+	state, err := r.describeICE(ctx, id)
+	if err != nil {
+		state, _ = callClientUfrag.First(ctx, r.peersAt(home), id) // no answer: no restart
 	}
-	_ = json.Unmarshal(answer, &ufrag) // no answer: no restart
-	return ufrag, string(answer) == endedAnswer
+
+	return state.ufrag, state.ended
 }
 
-// describeICE returns the result of ClientUfrag as JSON, or nil if this peer does not know the session.
-func (r *Relay) describeICE(id string) []byte {
+func (r *Relay) describeICE(_ context.Context, id string) (iceState, error) {
 	r.mu.RLock()
 	f := r.flows[id]
 	pending := r.pending[id]
 	_, ended := r.ended[id]
 	r.mu.RUnlock()
-	if ended {
-		return []byte(endedAnswer)
+
+	switch {
+	case ended:
+		return iceState{ended: true}, nil
+	case f == nil && pending == nil:
+		return iceState{}, group.ErrNotMine
+	case f != nil && f.restart.Load() != nil:
+		return iceState{ufrag: f.restart.Load().Client}, nil
+	default:
+		return iceState{}, nil
 	}
-	if f == nil && pending == nil {
-		return nil
-	}
-	ufrag := ""
-	if f != nil && f.restart.Load() != nil {
-		ufrag = f.restart.Load().Client
-	}
-	b, _ := json.Marshal(ufrag) // cannot fail
-	return b
 }
 
 // inverted marks the transaction of a translated check, and removes the mark.

@@ -7,9 +7,9 @@
 package continuity
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
-	"iter"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,6 +18,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/fingerprint"
 )
@@ -27,13 +28,9 @@ type Config struct {
 	// Hold is how long the last playlist replaces a missing one; at least three target durations.
 	Hold time.Duration
 	// IsUp reports whether an origin is up, so that its segments may stay listed; required.
-	IsUp     func(fingerprint.Full) bool
-	AskPeers AskPeers // nil: this peer is alone
+	IsUp  func(fingerprint.Full) bool
+	Group *group.Group // default: this peer is alone
 }
-
-// AskPeers yields what [Tracker.Answer] returns at other peers. They include all that have held
-// the stream within [Memory].
-type AskPeers func(ctx context.Context, question []byte, about ...lb.Stream) iter.Seq2[string, []byte]
 
 // Request is a viewer's request for a playlist.
 type Request struct {
@@ -88,7 +85,11 @@ type view struct {
 
 // New returns an empty tracker.
 func New(config Config) *Tracker {
-	return &Tracker{config: config, questions: rate.NewLimiter(questionRate, questionBurst), playlists: make(map[string]*playlist)}
+	config.Group = cmp.Or(config.Group, group.New("", ""))
+	t := &Tracker{config: config, questions: rate.NewLimiter(questionRate, questionBurst), playlists: make(map[string]*playlist)}
+	callPlaylist.Handle(config.Group, t.answer)
+
+	return t
 }
 
 // Continue records an origin's playlist and returns the viewer's version, or nil if that is the
@@ -253,7 +254,7 @@ func (p *playlist) hasRestarted(r Request, fresh *view) bool {
 // returns nil if the stream has ended: it was on that origin all along, and is not published.
 func (t *Tracker) Missing(ctx context.Context, r Request, origin fingerprint.Full) []Section {
 	p := t.find(r.Playlist)
-	if p == nil && t.config.AskPeers != nil {
+	if p == nil && !t.config.Group.IsSingle() {
 		p = t.add(r.Playlist)
 	}
 	if p == nil {

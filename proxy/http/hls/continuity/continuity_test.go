@@ -6,8 +6,6 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
-	"iter"
-	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -19,6 +17,7 @@ import (
 	"pgregory.net/rapid"
 
 	"srsx/lb"
+	"srsx/lb/group/grouptest"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/origin/fingerprint"
 )
@@ -50,19 +49,15 @@ type peer struct {
 // cluster returns peers that ask each other.
 func cluster(t rapid.TB, n int) []*peer {
 	peers := make([]*peer, n)
+	answers := make(map[string]grouptest.Peer)
 	for i := range peers {
+		g := grouptest.With(strconv.Itoa(i), answers)
+		answers[strconv.Itoa(i)] = g.Answer
+
 		p := &peer{t: t, request: continuity.Request{Playlist: "cam", Audience: "all"}}
 		p.Tracker, peers[i] = continuity.New(continuity.Config{
 			Hold: 30 * time.Second, IsUp: func(origin fingerprint.Full) bool { return origin != p.dead },
-			AskPeers: func(_ context.Context, question []byte, _ ...lb.Stream) iter.Seq2[string, []byte] {
-				answers := make(map[string][]byte)
-				for j, other := range peers {
-					if other != p {
-						answers[strconv.Itoa(j)] = other.Answer(question)
-					}
-				}
-				return maps.All(answers)
-			},
+			Group: g,
 		}), p
 	}
 	return peers

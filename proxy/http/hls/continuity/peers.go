@@ -2,17 +2,17 @@ package continuity
 
 import (
 	"context"
-	"encoding/json"
 	"time"
 
-	"srsx/lb"
+	"srsx/lb/group"
 )
 
 // A load balancer may send each request of a player to another peer, so all need the same
 // numbers. A peer asks the others when it first sees a playlist and when the stream moves, and
 // takes the numbering that is furthest on.
 
-// question asks for a [record]. Older peers know neither field and answer nothing.
+const callPlaylist = group.Call[question, record](group.Playlist)
+
 type question struct {
 	Playlist string `json:"hls_playlist"`
 	Audience string `json:"hls_audience"`
@@ -41,28 +41,25 @@ func (t *Tracker) consult(ctx context.Context, p *playlist, r Request, needed fu
 		defer p.mu.Unlock()
 		return !r.Sent.Before(p.asked) && needed()
 	}
-	if t.config.AskPeers == nil || !isDue() {
+	if t.config.Group.IsSingle() || !isDue() {
 		return
 	}
+
 	p.asking.Lock()
 	defer p.asking.Unlock()
-	text, err := json.Marshal(question{r.Playlist, r.Audience})
-	if err != nil || !isDue() {
+	if !isDue() || !t.questions.Allow() {
 		return
 	}
-	allowed := t.questions.Allow()
-	if !allowed {
-		return
-	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerTimeout) // other requests wait for it
 	defer cancel()
-	for _, answer := range t.config.AskPeers(ctx, text, r.Stream) {
-		var theirs record
-		err = lb.DecodeJSON(answer, &theirs)
-		if err == nil {
-			t.adopt(p, r.Audience, theirs)
+
+	for reply := range callPlaylist.AskEach(ctx, t.config.Group.Holders(Memory, r.Stream), question{r.Playlist, r.Audience}) {
+		if reply.Err == nil {
+			t.adopt(p, r.Audience, reply.Answer)
 		}
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.asked = time.Now()
@@ -92,22 +89,16 @@ func (t *Tracker) adopt(p *playlist, audience string, theirs record) {
 	}
 }
 
-// Answer answers the question of another peer's tracker. It returns nil for any other question,
-// and for a playlist that this peer does not fetch from an origin.
-func (t *Tracker) Answer(text []byte) []byte {
-	var q question
-	err := json.Unmarshal(text, &q)
-	if err != nil || t.config.AskPeers == nil {
-		return nil
-	}
+func (t *Tracker) answer(_ context.Context, q question) (record, error) {
 	t.mu.Lock()
 	p := t.playlists[q.Playlist]
 	t.mu.Unlock()
+
 	if p == nil {
-		return nil
+		return record{}, group.ErrNotMine
 	}
-	answer, _ := json.Marshal(p.record(q.Audience)) // cannot fail
-	return answer
+
+	return p.record(q.Audience), nil
 }
 
 func (p *playlist) record(audience string) record {

@@ -1,0 +1,41 @@
+package control
+
+import "time"
+
+// How long a peer may be silent is [assign.Timing]. The other times follow from these three.
+const (
+	reportInterval = 250 * time.Millisecond
+	// watchedInterval is how often a peer says which channels on demand have viewers.
+	watchedInterval = time.Second
+	// askTimeout bounds a question that needs no waiting.
+	askTimeout = 2 * time.Second
+)
+
+// Reports and plans.
+const (
+	planInterval = reportInterval / 3
+	// spareInterval is multiplied by the number of peers, so that those without a channel to run send
+	// 100 reports a second together.
+	spareInterval = time.Second / 100
+)
+
+// Demand.
+const (
+	// linger is how long a channel on demand runs after the last word of a viewer.
+	linger = 5 * watchedInterval
+	// trustTime is how long a peer admits viewers without asking whether the channel runs.
+	trustTime = 2 * watchedInterval
+	// warmUp is the most time that an origin needs for its first HLS playlist.
+	warmUp = 30 * time.Second
+)
+
+// A change of peers, or a hot restart.
+const (
+	readyTimeout = 3 * time.Second
+	// releaseTimeout is the most that a call through Redis may take.
+	releaseTimeout  = 5 * time.Second
+	keyFrameTimeout = releaseTimeout - time.Second
+	// handOverTimeout is how long a peer goes on with a channel whose new peer does not ask for it, and how long
+	// the leader waits for the successor of a hot restart.
+	handOverTimeout = readyTimeout + releaseTimeout + askTimeout
+)
