@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"srsx/cmd/srsx/backend"
 	"srsx/lb"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/sessions"
@@ -14,11 +15,11 @@ func (a *agent) newGuard() *access.Guard {
 	const purpose = "access of pulls"
 	const previews = "operators' previews"
 	peers := access.Peers{Group: a.peers}
-	if a.group != nil {
-		peers.Key = signingKey(a.group, purpose, deriveKey(a.localKey, purpose))
+	if a.backend.Fleet != nil {
+		peers.Key = backend.SigningKey(a.backend.Fleet, purpose, backend.DeriveKey(a.localKey, purpose))
 	}
 	peers.StreamKeys = streamkey.In(a.store)
-	peers.PreviewKey = signingKey(a.group, previews, deriveKey(a.localKey, previews))
+	peers.PreviewKey = backend.SigningKey(a.backend.Fleet, previews, backend.DeriveKey(a.localKey, previews))
 	peers.PullQuery = a.config.UpstreamQuery
 	guard := access.New(a.config.ClientAccess, peers)
 	guard.SetTokens(a.config.Access().Secrets())

@@ -29,6 +29,7 @@ import (
 	"srsx/cmd/srsx/agent/origins"
 	"srsx/cmd/srsx/agent/site"
 	"srsx/cmd/srsx/agent/telemetry"
+	"srsx/cmd/srsx/backend"
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
 	"srsx/cmd/srsx/handover"
@@ -82,9 +83,8 @@ type agent struct {
 	listeners *listeners.Set
 
 	store     *shared.Store
-	balancer  balancer
-	group     peerGroup  // nil with -lb memory
-	raft      *raftGroup // nil without -lb raft
+	balancer  backend.Balancer
+	backend   *backend.Backend
 	peers     *group.Group
 	router    *routing.Router
 	kinds     *origins.Kinds
@@ -107,10 +107,9 @@ type agent struct {
 	board       edge.Monitor
 	http        *httpstream.Server // nil if off
 	webrtc      *webrtc.Server     // nil if off
-	backendOpen atomic.Bool        // group may be read; listeners accept before that
+	backendOpen atomic.Bool        // backend may be read; listeners accept before that
 	isServing   atomic.Bool        // the servers have started
 
-	startedWithState bool        // the peer had a Raft state or items from its previous run
 	openRegistration atomic.Bool // origins register without a token
 
 	tasks         *errgroup.Group // the first error stops the peer
@@ -118,7 +117,6 @@ type agent struct {
 	adminDone     chan struct{}   // closed after the last request to the system API
 	closing       atomic.Bool     // listeners are being closed on purpose
 	stopExclusive func()          // ends the tasks that only one process of a peer may run
-	backendClosed sync.Once
 
 	ports       *handover.Ports
 	predecessor *handover.Predecessor // nil unless started by a hot restart
@@ -200,9 +198,8 @@ func (a *agent) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	defer a.closeBackend(ctx) // after the sessions, which release their placements to it
+	defer a.backend.Close(ctx) // after the sessions, which release their placements to it
 
-	a.startedWithState = a.hasState()
 	a.configs = a.newConfigs()
 	a.backendOpen.Store(true)
 
@@ -268,9 +265,9 @@ func (a *agent) serve(ctx context.Context) error {
 	defer stop()
 	var running sync.WaitGroup
 	a.stopExclusive = func() { stop(); running.Wait() }
-	if a.group != nil {
-		a.goCounted(&running, func() error { return a.group.serve(exclusive) })
-		a.goCounted(&running, func() error { a.group.runBalancer(exclusive); return nil })
+	if a.backend.Fleet != nil {
+		a.goCounted(&running, func() error { return a.backend.Fleet.Serve(exclusive) })
+		a.goCounted(&running, func() error { a.backend.Fleet.RunBalancer(exclusive); return nil })
 	}
 
 	a.site = a.newSite()
@@ -296,7 +293,7 @@ func (a *agent) serve(ctx context.Context) error {
 	a.goCounted(&running, func() error { a.policy.NoteVHosts(exclusive, a.store); return nil })
 	a.goCounted(&running, func() error { return a.measure(exclusive) })
 	if a.pullsViaPeers() {
-		a.upstreams = edge.NewUpstreamPeers(a.raft.upstreams)
+		a.upstreams = edge.NewUpstreamPeers(a.backend.Raft.Upstreams)
 		a.goCounted(&running, func() error { return a.upstreams.Measure(exclusive) })
 	}
 

@@ -10,11 +10,15 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"srsx/cmd/srsx/agent/admission"
+	"srsx/cmd/srsx/agent/backup"
 	"srsx/cmd/srsx/agent/checkup"
 	"srsx/cmd/srsx/agent/origins"
 	"srsx/cmd/srsx/agent/site"
+	"srsx/cmd/srsx/backend"
+	"srsx/lb/local"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
+	"srsx/proxy/admin/peers"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/session/access"
 	"srsx/proxy/transport/listen"
@@ -32,7 +36,7 @@ func (a *agent) newAdmin() *admin.Server {
 
 	cfg := admin.Config{
 		Node: a.node, Version: a.process.Version, Log: a.log, Gatherer: a.registry, Console: console,
-		Balancer: a.balancer, Sessions: a.router, Members: a.members, Pulls: a.site.Pulls, Diagnose: checker.Diagnose, DebugFiles: a.debugFiles,
+		Balancer: a.balancer, Sessions: a.router, Members: a.backend.Members, Pulls: a.site.Pulls, Diagnose: checker.Diagnose, DebugFiles: a.debugFiles,
 		Access: a.config.Access(a.config.Advertise, a.node), Origins: a.originRules(),
 		URL: a.listeners.SystemURL(), Limits: a.config.Limits.State(), OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,
 		Role: a.config.Role, Sign: a.site.Sign, Redact: a.guard.Redact, Probe: origins.CheckPorts, Kinds: a.kinds,
@@ -43,12 +47,12 @@ func (a *agent) newAdmin() *admin.Server {
 		Leader: func() string { return a.node },
 		Group:  a.peers,
 	}
-	if g := a.group; g != nil {
-		cfg.Leader = g.leader
-		cfg.Shared = stateAPI{g}
+	if g := a.backend.Fleet; g != nil {
+		cfg.Leader = g.Leader
+		cfg.Shared = backend.API{Fleet: g}
 	}
-	if a.raft != nil {
-		cfg.Cluster = clusterAPI{a.raft.Peer, a.leave}
+	if a.backend.Raft != nil {
+		cfg.Cluster = a.backend.Raft.ClusterAPI(a.leave)
 	}
 	server := admin.NewServer(cfg)
 	a.registry.MustRegister(prometheus.CollectorFunc(server.Monitor().Collect))
@@ -94,14 +98,14 @@ func (a *agent) serveHTTP(ctx context.Context, flag string, handler http.Handler
 func (a *agent) newChecker() *checkup.Checker {
 	checker := &checkup.Checker{
 		Node: a.node, Settings: a.config, Configs: a.configs, Listeners: a.listeners, Store: a.store, Hooks: a.hooks, Static: a.static,
-		Incidents: a.incidents, Members: a.members, Security: a.securityWarnings, Traces: a.traces, Certs: a.certs, ACME: a.acme,
+		Incidents: a.incidents, Members: a.backend.Members, Security: a.securityWarnings, Traces: a.traces, Certs: a.certs, ACME: a.acme,
 	}
 
-	switch g := a.group.(type) {
-	case *raftGroup:
-		checker.Backend = checkup.Backend{Findings: g.migrationFindings, Certificates: g.Certificates}
-	case *redisGroup:
-		checker.Backend = checkup.Backend{Findings: g.findings, RedisDenial: g.Denial}
+	switch g := a.backend.Fleet.(type) {
+	case *backend.Raft:
+		checker.Backend = checkup.Backend{Findings: g.MigrationFindings, Certificates: g.Certificates}
+	case *backend.Redis:
+		checker.Backend = checkup.Backend{Findings: g.Findings, RedisDenial: g.Denial}
 	}
 
 	return checker
@@ -109,8 +113,24 @@ func (a *agent) newChecker() *checkup.Checker {
 
 // securityWarnings works as soon as the listeners are open, because the backend reports it to other peers.
 func (a *agent) securityWarnings() []doctor.Finding {
+	isCluster := a.backend != nil && a.backend.Raft != nil
+
 	return checkup.Exposure{
 		Settings: a.config, SystemAPI: a.listeners.TCP("system-api"),
-		OpenRegistration: a.openRegistration.Load(), PlainCluster: a.raft != nil && !a.raft.Encrypted(),
+		OpenRegistration: a.openRegistration.Load(), PlainCluster: isCluster && !a.backend.Raft.Encrypted(),
 	}.Warnings()
+}
+
+func (a *agent) newBackups() backup.Service {
+	service := backup.Service{
+		Schema: backend.Schema(), Store: a.store, Configs: a.configs, View: a.policy.View,
+		Peers: func() *peers.Group { return a.admin.Peers() },
+	}
+
+	service.Alone, _ = a.balancer.(*local.Balancer)
+	if a.backend.Fleet != nil {
+		service.Group = backend.API{Fleet: a.backend.Fleet}
+	}
+
+	return service
 }

@@ -2,15 +2,10 @@ package agent
 
 import (
 	"context"
-	"net"
-	"net/netip"
 
-	"srsx/cluster/membership/gossip"
-	"srsx/cmd/srsx/agent/listeners"
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
-	"srsx/proxy/inet/hostnet"
 )
 
 // startEdge starts an edge for one source. It returns nil for role proxy.
@@ -35,34 +30,4 @@ func (a *agent) upstreamOpener() proxy.Opener {
 	return edge.NewVia(a.router, a.upstreams.List)
 }
 
-func (a *agent) pullsViaPeers() bool { return a.raft != nil && a.config.Role == "edge" }
-
-// upstreams returns the peers that edges can pull from.
-func (g *raftGroup) upstreams() []edge.Peer {
-	var peers []edge.Peer
-	for _, other := range g.Alive() {
-		host, _, err := net.SplitHostPort(other.ClusterAddr)
-		if err != nil || other.Media == (gossip.Ports{}) {
-			continue
-		}
-		at := func(bound netip.Addr, port uint16) []string {
-			switch {
-			case port == 0, bound.IsLoopback() && !hostnet.Has(other.Gossip.Addr()):
-				return nil
-			case bound.IsValid():
-				return []string{netip.AddrPortFrom(bound, port).String()}
-			default:
-				return []string{listeners.HostPort(host, port)}
-			}
-		}
-		hosts := other.MediaHosts
-		ports := other.Media
-		peers = append(peers, edge.Peer{Name: other.Name, Endpoints: lb.Endpoints{
-			RTMP: at(hosts.RTMP, ports.RTMP),
-			HTTP: at(hosts.HTTP, ports.HTTP),
-			API:  at(hosts.API, ports.API),
-			SRT:  at(hosts.SRT, ports.SRT),
-		}})
-	}
-	return peers
-}
+func (a *agent) pullsViaPeers() bool { return a.backend.Raft != nil && a.config.Role == "edge" }

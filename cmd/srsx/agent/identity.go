@@ -2,15 +2,10 @@ package agent
 
 import (
 	"context"
-	"crypto/hkdf"
-	"crypto/sha256"
 	"fmt"
-	"sync/atomic"
-	"time"
 
 	"srsx/cluster/node"
 	"srsx/cmd/srsx/agent/identity"
-	"srsx/fsm"
 	"srsx/proxy/http/hls"
 )
 
@@ -46,37 +41,4 @@ func (a *agent) loadIdentity(ctx context.Context) (err error) {
 	}
 
 	return a.openTLS()
-}
-
-// signingKey returns a function for the current key of one purpose. The key derives from the
-// group's secret, and is own until there is one. The secret changes if Redis loses its data.
-func signingKey[Key ~[32]byte](group peerGroup, purpose string, own Key) func() Key {
-	const ttl = time.Second // the key is needed for every packet
-	type entry struct {
-		key  Key
-		read time.Time
-	}
-
-	var cache atomic.Pointer[entry]
-	cache.Store(&entry{key: own})
-	return func() Key {
-		if group != nil && time.Since(cache.Load().read) >= ttl {
-			group.View(func(s *fsm.State) {
-				if c, founded := s.Cluster(); founded {
-					cache.Store(&entry{deriveKey(c.Secret, purpose), time.Now()})
-				}
-			})
-		}
-
-		return cache.Load().key
-	}
-}
-
-func deriveKey(secret [32]byte, purpose string) [32]byte {
-	b, err := hkdf.Key(sha256.New, secret[:], nil, "srsx "+purpose, len(secret))
-	if err != nil {
-		panic(err) // only for an invalid length
-	}
-
-	return [32]byte(b)
 }

@@ -3,12 +3,15 @@ package agent
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"os"
 
 	"srsx/cmd/srsx/agent/dev"
 	"srsx/cmd/srsx/agent/origins"
 	"srsx/lb"
+	"srsx/proxy/origin/health"
 	"srsx/proxy/origin/registration"
+	"srsx/proxy/origin/static"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/transport/roundtrip"
 )
@@ -28,7 +31,7 @@ func (a *agent) registerStatic(ctx context.Context) error {
 		}
 	}
 
-	if a.group == nil {
+	if a.backend.Fleet == nil {
 		return register()
 	}
 
@@ -63,4 +66,13 @@ func (a *agent) measure(ctx context.Context) error {
 		Kind: a.kinds.KindOf,
 	})
 	return nil
+}
+
+func (a *agent) newKeeper() *static.Keeper {
+	settings := static.Config{
+		Balancer: a.balancer, CheckPort: health.Checker{}.CheckPort, Log: a.log,
+		CheckNotSelf: a.originRules().CheckNotSelf, Group: a.peers,
+		CheckReplica: func(id lb.OriginID, addr netip.Addr) error { return origins.CheckReplica(a.current(), id, addr) },
+	}
+	return static.New(settings)
 }

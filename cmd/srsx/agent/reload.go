@@ -66,8 +66,8 @@ func (a *agent) setLimits(limits, own config.Limits) {
 
 // ready returns why this peer must get no clients yet.
 func (a *agent) ready() error {
-	if a.group != nil {
-		if err := a.group.Ready(); err != nil {
+	if a.backend.Fleet != nil {
+		if err := a.backend.Fleet.Ready(); err != nil {
 			return err
 		}
 	}

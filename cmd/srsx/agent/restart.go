@@ -71,11 +71,11 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 	}
 
 	a.listeners.CloseTCP(listen.StopAccepting, "rtmp", "http", "rtc")
-	a.resignLeadership(ctx)
+	a.backend.ResignLeadership(ctx)
 	a.channels.PrepareRestart(ctx)
 	a.router.SetBalancer(next.Balancer(a.balancer))
 	a.stopExclusive()
-	a.closeBackend(ctx)
+	a.backend.Close(ctx)
 
 	var snapshot bytes.Buffer
 	if b, ok := a.balancer.(*local.Balancer); ok {
@@ -84,7 +84,7 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 		}
 	}
 
-	state := handover.State{Epoch: a.inherited.Epoch, Snapshot: snapshot.Bytes(), Sessions: a.router.Running(), Visits: a.guard.Save()}
+	state := handover.State{Epoch: a.backend.Epoch, Snapshot: snapshot.Bytes(), Sessions: a.router.Running(), Visits: a.guard.Save()}
 	state.Cuts = a.router.SaveCuts()
 	state.Channels = a.channels.Running()
 	if a.http != nil {

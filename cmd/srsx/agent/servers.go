@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"srsx/cmd/srsx/backend"
 	"srsx/lb"
 	"srsx/proxy/edge"
 	"srsx/proxy/http/hls"
@@ -76,7 +77,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		Trusted:       c.Trusted,
 		NodeID:        a.dir.NodeID(),
 		Log:           a.log,
-		HintKey:       signingKey(a.group, "hls hints", a.localKey),
+		HintKey:       backend.SigningKey(a.backend.Fleet, "hls hints", a.localKey),
 		Static:        player.FS(),
 		Versions:      a.admin.Versions(),
 		Engine:        engine,
@@ -146,7 +147,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 		return nil
 	}
 	const purpose = "webrtc routes"
-	secret := signingKey(a.group, purpose, webrtc.Secret(deriveKey(a.localKey, purpose)))
+	secret := backend.SigningKey(a.backend.Fleet, purpose, webrtc.Secret(backend.DeriveKey(a.localKey, purpose)))
 	bound, _ := hostnet.Bound(a.config.RTC)
 	cfg := webrtc.Config{
 		Opener: a.router, Finder: a.balancer, Secret: secret, VHosts: a.vhosts, Trusted: a.config.Trusted, NodeID: a.dir.NodeID(),

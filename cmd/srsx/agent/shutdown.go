@@ -7,13 +7,13 @@ import (
 	"syscall"
 	"time"
 
+	"srsx/cmd/srsx/backend"
 	"srsx/lb/jobs"
 	"srsx/proxy"
 )
 
-// The ways in which a requested shutdown ends.
+// The ways in which a shutdown is cut short.
 var (
-	errStopped      = errors.New("stopped") // cancels the tasks; not a failure
 	errSecondSignal = errors.New("ended at once by a second signal")
 	errForceTimeout = errors.New("ended by PROXY_FORCE_QUIT_TIMEOUT")
 )
@@ -45,13 +45,13 @@ func (a *agent) handleSignals(ctx, forced context.Context, force context.CancelC
 	return a.shutdown(ctx, forced, how)
 }
 
-// awaitStop handles reloads and restarts until the peer must stop. It returns errStopped when
+// awaitStop handles reloads and restarts until the peer must stop. It returns backend.ErrStopped when
 // the last session after a handover has ended.
 func (a *agent) awaitStop(ctx context.Context) (how stopRequest, err error) {
 	var drained <-chan struct{} // nil until a handover
 	var left <-chan struct{}
-	if a.raft != nil {
-		left = a.raft.Left()
+	if a.backend.Raft != nil {
+		left = a.backend.Raft.Left()
 	}
 
 	for {
@@ -61,7 +61,7 @@ func (a *agent) awaitStop(ctx context.Context) (how stopRequest, err error) {
 		case <-left: // leave has already waited for the drain delay
 			return how, nil
 		case <-drained:
-			return how, errStopped
+			return how, backend.ErrStopped
 		case next := <-a.successors:
 			err = a.handOver(ctx, next)
 			if err != nil {
@@ -124,7 +124,7 @@ func (a *agent) shutdown(ctx, forced context.Context, how stopRequest) error {
 	delayed := time.Now().Add(how.delay)
 	if how.delay > 0 {
 		a.log.InfoContext(ctx, "draining", "delay", how.delay)
-		a.resignLeadership(ctx)
+		a.backend.ResignLeadership(ctx)
 	}
 
 	a.channels.Leave(grace)
@@ -136,7 +136,7 @@ func (a *agent) shutdown(ctx, forced context.Context, how stopRequest) error {
 		a.webrtc.Drain()
 	}
 
-	a.resignLeadership(ctx)
+	a.backend.ResignLeadership(ctx)
 	a.closing.Store(true)
 	a.listeners.CloseTCP(net.Listener.Close, "rtmp", "rtc")
 	if a.http != nil && !a.http.HLS.HasViewers() { // HLS viewers keep opening connections
@@ -163,7 +163,7 @@ func (a *agent) shutdown(ctx, forced context.Context, how stopRequest) error {
 	defer stop()
 	defer context.AfterFunc(forced, stop)()
 	_ = a.router.Wait(closing)
-	return errStopped
+	return backend.ErrStopped
 }
 
 // logConnected lists the first clients that the shutdown waits for.
@@ -196,9 +196,30 @@ func (a *agent) wait(ctx, forced context.Context) (err error) {
 		return cause
 	}
 
-	if err == nil || errors.Is(err, errStopped) {
+	if err == nil || errors.Is(err, backend.ErrStopped) {
 		a.log.InfoContext(context.WithoutCancel(ctx), "ended")
 		return nil
+	}
+	return err
+}
+
+// leave removes this peer from the cluster, which then stops the process. It fails /readyz first,
+// because a peer outside the cluster cannot place streams.
+func (a *agent) leave(ctx context.Context) error {
+	const maxDelay = 15 * time.Second // the client gives up after 30 s
+
+	undo := a.admin.Drain()
+	delayed := time.Now().Add(min(a.drainDelay(), maxDelay))
+
+	moving, cancel := context.WithTimeout(ctx, maxDelay)
+	defer cancel()
+	offerChannels := a.channels.Leave(moving)
+	jobs.Sleep(ctx, time.Until(delayed))
+
+	err := a.backend.Raft.Leave(ctx)
+	if err != nil {
+		undo()
+		offerChannels()
 	}
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"sync"
 
+	"srsx/cmd/srsx/backend"
 	"srsx/proxy/transport/certs"
 	"srsx/proxy/transport/tlsconn"
 )
@@ -38,7 +39,7 @@ func (a *agent) openTLS() (err error) {
 // ticketSecret returns a function for the group's secret for session tickets, which is zero while
 // there is none.
 func (a *agent) ticketSecret() func() [32]byte {
-	shared := sync.OnceValue(func() func() [32]byte { return signingKey(a.group, "session tickets", [32]byte{}) })
+	shared := sync.OnceValue(func() func() [32]byte { return backend.SigningKey(a.backend.Fleet, "session tickets", [32]byte{}) })
 	return func() [32]byte {
 		if !a.backendOpen.Load() {
 			return [32]byte{}

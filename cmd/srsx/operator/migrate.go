@@ -15,7 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"srsx/cluster/redislog"
-	"srsx/cmd/srsx/agent"
+	"srsx/cmd/srsx/backend"
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
 	"srsx/fsm"
@@ -130,7 +130,7 @@ func (m *migration) sync(ctx context.Context) error {
 		return failed
 	}
 
-	if !m.call.Bool("foreign") && !agent.Schema().MayMerge(states[0].Tables(), states[1].Tables()) {
+	if !m.call.Bool("foreign") && !backend.Schema().MayMerge(states[0].Tables(), states[1].Tables()) {
 		return errors.New("the two sides have the shared configuration or stream keys of different fleets; check -addr and the Redis settings. " +
 			"With -foreign they become one fleet: the newer configuration wins, and the keys of both work")
 	}
@@ -209,7 +209,7 @@ func (s redisSide) state(ctx context.Context) (*fsm.State, error) {
 		return nil, err
 	}
 
-	return state, agent.AddRedisPeers(ctx, s.log, state)
+	return state, backend.AddRedisPeers(ctx, s.log, state)
 }
 
 func (s redisSide) merge(ctx context.Context, other *fsm.State) (admin.Learnt, error) {
@@ -222,5 +222,5 @@ func (s redisSide) merge(ctx context.Context, other *fsm.State) (admin.Learnt, e
 			return admin.Learnt{}, fmt.Errorf("upgrade %s first: that release has no shared configuration or stream keys", strings.Join(older, ", "))
 		}
 	}
-	return agent.Merge(ctx, s.log, other)
+	return backend.Merge(ctx, s.log, other)
 }

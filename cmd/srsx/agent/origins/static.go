@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -72,4 +74,13 @@ func CheckStatic(next *config.Config, rules registration.Rules) error {
 		err = cmp.Or(err, rules.CheckNotSelf(r.Origin))
 	}
 	return err
+}
+
+// CheckReplica keeps the names of a shared configuration within -origin-allow, wherever DNS leads later.
+func CheckReplica(c *config.Config, configured lb.OriginID, addr netip.Addr) error {
+	isEntry := func(o config.Origin) bool { return o.ID == string(configured) }
+	if c.IsShared("origins") && slices.ContainsFunc(c.Origins, isEntry) && !c.OriginAllow.Contains(addr) {
+		return fmt.Errorf("%s is not in -origin-allow", addr)
+	}
+	return nil
 }

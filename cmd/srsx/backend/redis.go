@@ -1,4 +1,4 @@
-package agent
+package backend
 
 import (
 	"context"
@@ -22,8 +22,8 @@ import (
 	"srsx/proxy/admin/doctor"
 )
 
-// redisGroup is the peerGroup of -lb redis.
-type redisGroup struct {
+// Redis is the Fleet of -lb redis.
+type Redis struct {
 	*redislog.Node
 
 	id       string // of this peer
@@ -38,40 +38,43 @@ type redisHandler struct {
 	*group.Group
 }
 
-func (a *agent) openRedis(ctx context.Context) error {
-	c := a.config
+func (b *Backend) openRedis(ctx context.Context) error {
+	c := b.config.Settings
 	logging.Disable() // the Redis client would log every dial; redislog logs the outages
-	b := a.newReplicated(newEpoch())
+	balancer := b.newReplicated(newEpoch())
 	node, err := redislog.Open(ctx, redislog.Config{
 		LogConfig: redislog.LogConfig{
-			Server: c.RedisServer, Fleet: c.ClusterName, ID: a.dir.NodeID(), Log: a.log, Jobs: jobs.Track,
+			Server: c.RedisServer, Fleet: c.ClusterName, ID: b.config.Dir.NodeID(), Log: b.config.Log, Jobs: jobs.Track,
 		},
-		Handler: redisHandler{b, a.peers}, Self: a.redisPeer, Media: a.answerPeer, RosterFile: a.dir.Path("redis-members"),
+		Handler: redisHandler{balancer, b.config.Peers}, Self: b.redisPeer, Media: b.config.Answer, RosterFile: b.config.Dir.Path("redis-members"),
 	})
 	if err != nil {
 		return err
 	}
-	a.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+
+	b.config.Metrics.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "srsx_redis_conflicts_total", Help: "Streams found on two origins after Redis had lost placements.",
 	}, func() float64 { return float64(node.Conflicts()) }))
 
-	g := &redisGroup{Node: node, id: a.dir.NodeID(), balancer: b, log: a.log}
-	g.joined.Store(a.startsReady())
-	a.balancer = b
-	a.group = g
-	connectPeers(a.peers, group.Backend{AskPeer: node.AskPeer, AskLeader: node.Ask, AskVoters: node.Majority, Live: g.live, Known: g.known}, g, b)
+	g := &Redis{Node: node, id: b.config.Dir.NodeID(), balancer: balancer, log: b.config.Log}
+	g.joined.Store(b.config.StartsReady)
+	b.Balancer = balancer
+	b.Fleet = g
+	connectPeers(b.config.Peers, group.Backend{AskPeer: node.AskPeer, AskLeader: node.Ask, AskVoters: node.Majority, Live: g.live, Known: g.known}, g, balancer)
 
 	return nil
 }
 
-func (a *agent) redisPeer() redislog.Peer {
-	v := a.vitals()
+func (b *Backend) redisPeer() redislog.Peer {
+	v := b.config.Vitals()
 	return redislog.Peer{
-		Name: a.node, Addr: a.address, Version: a.process.Version, Streams: v.Streams, Sessions: v.Sessions, Insecure: v.Insecure, Serves: v.Serves,
+		Name: b.config.Node, Addr: b.config.Address, Version: b.config.Version,
+		Streams: v.Streams, Sessions: v.Sessions, Insecure: v.Insecure, Serves: v.Serves,
 	}
 }
 
-func (g *redisGroup) serve(ctx context.Context) error {
+// Serve follows the log in Redis, and logs the peers that come and go, until ctx ends.
+func (g *Redis) Serve(ctx context.Context) error {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	watching.Go(func() { g.logPeers(ctx) })
@@ -80,16 +83,17 @@ func (g *redisGroup) serve(ctx context.Context) error {
 }
 
 // Ready fails until this peer has read the state from Redis.
-func (g *redisGroup) Ready() error {
+func (g *Redis) Ready() error {
 	if err := g.Decisive(); err != nil && !g.joined.Load() {
 		return err
 	}
+
 	g.joined.Store(true)
 	return nil
 }
 
 // Decisive adds a remedy to the node's error.
-func (g *redisGroup) Decisive() error {
+func (g *Redis) Decisive() error {
 	if err := g.Node.Decisive(); err != nil {
 		return redisError{err}
 	}
@@ -103,35 +107,43 @@ func (e redisError) Unwrap() error { return e.error }
 // Remedy returns the operator's next step.
 func (e redisError) Remedy() string { return redislog.Remedy(e.error) }
 
-func (g *redisGroup) runBalancer(ctx context.Context) { g.balancer.Run(ctx, g) }
-func (g *redisGroup) writeSnapshot(w io.Writer) error { return g.SaveSnapshot(w) }
+// RunBalancer runs the balancer on this log, until ctx ends.
+func (g *Redis) RunBalancer(ctx context.Context) { g.balancer.Run(ctx, g) }
 
-func (g *redisGroup) Freshness() admin.Freshness {
+// WriteSnapshot writes this peer's copy of the state.
+func (g *Redis) WriteSnapshot(w io.Writer) error { return g.SaveSnapshot(w) }
+
+// Freshness says how current this peer's copy of the state is.
+func (g *Redis) Freshness() admin.Freshness {
 	f := admin.Freshness{Stale: g.Decisive() != nil}
 	g.View(func(state *fsm.State) { f.Applied = state.Index() })
 	if last := g.LastContact(); !last.IsZero() {
 		f.LastContact = time.Since(last)
 	}
+
 	return f
 }
 
-func (g *redisGroup) members() []admin.Member {
+func (g *Redis) members() []admin.Member {
 	var members []admin.Member
 	for _, p := range g.Peers() {
 		m := admin.Member{
 			Name: p.Name, Addr: p.Addr, State: "alive", Role: "voter", Version: p.Version,
 			Streams: p.Streams, Sessions: p.Sessions, Insecure: p.Insecure, Serves: p.Serves, Leader: p.Leads,
 		}
+
 		if p.Leads {
 			m.Role = "leader"
 		}
+
 		members = append(members, m)
 	}
+
 	return members
 }
 
-// findings names the members that have no contact with Redis. Only a peer that has it can tell.
-func (g *redisGroup) findings() (findings []doctor.Finding) {
+// Findings names the members that have no contact with Redis. Only a peer that has it can tell.
+func (g *Redis) Findings() (findings []doctor.Finding) {
 	if g.Decisive() != nil {
 		return nil
 	}
@@ -147,20 +159,22 @@ func (g *redisGroup) findings() (findings []doctor.Finding) {
 	return findings
 }
 
-func (g *redisGroup) leader() string {
+// Leader returns the leader's name, or "" if there is none.
+func (g *Redis) Leader() string {
 	for _, p := range g.Peers() {
 		if p.Leads {
 			return p.Name
 		}
 	}
+
 	return ""
 }
 
-func (g *redisGroup) live() []group.Member {
+func (g *Redis) live() []group.Member {
 	return slices.DeleteFunc(g.withLease(), func(m group.Member) bool { return m.ID == g.id })
 }
 
-func (g *redisGroup) known() []group.Member {
+func (g *Redis) known() []group.Member {
 	members := g.withLease()
 	isLive := make(map[string]bool)
 	for _, m := range members {
@@ -176,7 +190,7 @@ func (g *redisGroup) known() []group.Member {
 	return members
 }
 
-func (g *redisGroup) withLease() (members []group.Member) {
+func (g *Redis) withLease() (members []group.Member) {
 	for _, p := range g.Peers() {
 		addr, _ := netip.ParseAddr(p.Addr) // it may be a name
 		members = append(members, group.Member{ID: p.ID, Name: p.Name, State: group.Alive, Addr: addr, KeepsVisits: p.KeepsVisits})

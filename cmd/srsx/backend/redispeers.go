@@ -1,4 +1,4 @@
-package agent
+package backend
 
 import (
 	"context"
@@ -39,16 +39,18 @@ func AddRedisPeers(ctx context.Context, log *redislog.Log, state *fsm.State) err
 	for name, at := range members {
 		tables.Merge(lb.Item{Table: redisPeerTable, Key: name, Value: "member", Revision: uint64(at.UnixMilli())})
 	}
+
 	for name, at := range removed {
 		tables.Merge(lb.Item{Table: redisPeerTable, Key: name, Revision: uint64(at.UnixMilli())})
 	}
+
 	state.SetTables(tables)
 
 	return nil
 }
 
 // redisPeers returns the peers of a migration that are no members of this cluster.
-func (g *raftGroup) redisPeers() (names []string) {
+func (g *Raft) redisPeers() (names []string) {
 	known := sync.OnceValue(g.Known)
 	for row := range g.store.Tables().Scan(redisPeerTable, "") {
 		isMember := slices.ContainsFunc(known(), func(m gossip.Member) bool { return m.Name == row.Key && m.State != gossip.Left })
@@ -61,7 +63,7 @@ func (g *raftGroup) redisPeers() (names []string) {
 }
 
 // ForceLeave also removes a peer on the Redis side of a migration.
-func (g *raftGroup) ForceLeave(ctx context.Context, name string) error {
+func (g *Raft) ForceLeave(ctx context.Context, name string) error {
 	if !slices.Contains(g.redisPeers(), name) {
 		if err := g.Peer.ForceLeave(ctx, name); err != nil {
 			return err
@@ -76,7 +78,8 @@ func (g *raftGroup) ForceLeave(ctx context.Context, name string) error {
 	return g.store.WriteItems(ctx, lb.ItemWrite{Table: redisPeerTable, Key: name, Revision: row.Revision})
 }
 
-func (g *raftGroup) migrationFindings() (findings []doctor.Finding) {
+// MigrationFindings names the peers that were last seen on the Redis side of a migration.
+func (g *Raft) MigrationFindings() (findings []doctor.Finding) {
 	for _, name := range g.redisPeers() {
 		findings = append(findings, doctor.Warning("members",
 			name+" was last seen in Redis, and gets this cluster's rules and keys only while srsx migrate runs",

@@ -1,9 +1,10 @@
-package agent
+package backend
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"srsx/cluster/membership/gossip"
@@ -17,6 +18,10 @@ import (
 	"srsx/proxy/admin"
 )
 
+// ErrStopped is the cause with which a peer that stops cancels its tasks. It is no failure, and the
+// caller of an interrupted request may try another peer.
+var ErrStopped = errors.New("stopped")
+
 // apiError wraps an error of a peer group in the lb error that selects the HTTP status.
 func apiError(err error) error {
 	switch {
@@ -25,7 +30,7 @@ func apiError(err error) error {
 		return fmt.Errorf("%w: %w", lb.ErrNotFound, err)
 	case errors.Is(err, node.ErrNoLeader), errors.Is(err, node.ErrUnknownOutcome), errors.Is(err, node.ErrFenced),
 		errors.Is(err, node.ErrNotLeader), errors.Is(err, node.ErrClosed), errors.Is(err, redislog.ErrUnreachable),
-		errors.Is(err, context.DeadlineExceeded), errors.Is(err, errStopped):
+		errors.Is(err, context.DeadlineExceeded), errors.Is(err, ErrStopped):
 		return fmt.Errorf("%w: %w", lb.ErrUndecided, err)
 	case errors.Is(err, node.ErrNotFresh), errors.Is(err, keyring.ErrPrimaryKey), errors.Is(err, clusterpeer.ErrKeysDiffer),
 		errors.Is(err, clusterpeer.ErrSelf), errors.Is(err, clusterpeer.ErrNotMember), errors.Is(err, clusterpeer.ErrLeaving),
@@ -36,39 +41,30 @@ func apiError(err error) error {
 	}
 }
 
-// stateAPI implements admin.Shared for a peer group.
-type stateAPI struct{ peerGroup }
+// API is a fleet for the system API and for backups. Its errors wrap those of package lb.
+type API struct{ Fleet }
 
-func (s stateAPI) Barrier(ctx context.Context) error { return apiError(s.peerGroup.Barrier(ctx)) }
+// Barrier returns when this peer has all that was committed before the call.
+func (s API) Barrier(ctx context.Context) error { return apiError(s.Fleet.Barrier(ctx)) }
 
-func (s stateAPI) ForceLeave(ctx context.Context, name string) error {
-	return apiError(s.peerGroup.ForceLeave(ctx, name))
+// ForceLeave removes a peer that is lost for good.
+func (s API) ForceLeave(ctx context.Context, name string) error {
+	return apiError(s.Fleet.ForceLeave(ctx, name))
 }
 
-// SharedLog is a log of commands, in Raft or Redis, with the state that it produces.
-type SharedLog interface {
-	View(read func(*fsm.State))
-	Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Result, error)
+// RestoreSnapshot replaces the state of all peers.
+func (s API) RestoreSnapshot(ctx context.Context, r io.Reader) error {
+	return apiError(s.Fleet.RestoreSnapshot(ctx, r))
 }
 
-// Merge adds the origins, placements and items of other that the log's state lacks.
-func Merge(ctx context.Context, log SharedLog, other *fsm.State) (merged admin.Learnt, err error) {
-	var commands []fsm.Command
-	log.View(func(s *fsm.State) { commands, merged.Conflicts = s.ImportCommands(other) })
+// Merge calls [Merge] with the fleet's log.
+func (s API) Merge(ctx context.Context, other *fsm.State) (admin.Learnt, error) {
+	return Merge(ctx, s, other)
+}
 
-	schema := Schema()
-	commands = slices.DeleteFunc(commands, func(c fsm.Command) bool {
-		item, isItem := c.(fsm.MergeItem)
-		return isItem && schema.IsLocal(item.Table)
-	})
-	const batchSize = 1000
-	for batch := range slices.Chunk(commands, batchSize) {
-		if _, err := log.Propose(ctx, batch...); err != nil {
-			return merged, fmt.Errorf("%w: %w", lb.ErrUndecided, err)
-		}
-		merged.Changes += len(batch)
-	}
-	return merged, nil
+// ClusterAPI returns the cluster for the system API. leave takes this peer out of it.
+func (g *Raft) ClusterAPI(leave func(context.Context) error) admin.Cluster {
+	return clusterAPI{g.Peer, leave}
 }
 
 // clusterAPI implements admin.Cluster.
@@ -91,6 +87,7 @@ func (s clusterAPI) Servers() []admin.RaftServer {
 			Name: s.peer.NameOf(server.ID), ID: server.ID, Addr: server.Addr, Voter: server.Voter, Leader: server.ID == leader,
 		})
 	}
+
 	return views
 }
 
@@ -107,6 +104,7 @@ func (s clusterAPI) Keys(ctx context.Context) ([]admin.KeyStatus, error) {
 	if err != nil && len(rings) == 0 {
 		return nil, apiError(err)
 	}
+
 	byKey := make(map[keyring.Fingerprint]*admin.KeyStatus)
 	for _, ring := range rings {
 		for i, name := range ring {
@@ -119,11 +117,13 @@ func (s clusterAPI) Keys(ctx context.Context) ([]admin.KeyStatus, error) {
 			}
 		}
 	}
+
 	keys := make([]admin.KeyStatus, 0, len(byKey))
 	for _, status := range byKey {
 		keys = append(keys, *status)
 	}
-	slices.SortFunc(keys, func(a, b admin.KeyStatus) int { return b.Primary - a.Primary })
+
+	slices.SortFunc(keys, func(a, b admin.KeyStatus) int { return b.Primary - b.Primary })
 	return keys, nil
 }
 

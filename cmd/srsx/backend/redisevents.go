@@ -1,4 +1,4 @@
-package agent
+package backend
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 const redisAbsence = 3
 
 // logPeers logs the peers that come, go and lead, until ctx ends.
-func (g *redisGroup) logPeers(ctx context.Context) {
+func (g *Redis) logPeers(ctx context.Context) {
 	events := redisEvents{log: g.log, self: g.id, missed: make(map[string]int)}
 	polls := 0
 
@@ -45,6 +45,7 @@ func (e *redisEvents) observe(ctx context.Context, peers []redislog.Peer) {
 	for name := range e.missed {
 		e.missed[name]++
 	}
+
 	for _, p := range peers {
 		_, known := e.missed[p.Name]
 		joinedEarlier := first && p.ID != e.self
@@ -52,6 +53,7 @@ func (e *redisEvents) observe(ctx context.Context, peers []redislog.Peer) {
 			text := fmt.Sprintf("%s joined; peers alive: %d", p.Name, len(peers))
 			e.log.InfoContext(ctx, text, "event", "peer-joined", "peer", p.Name)
 		}
+
 		e.missed[p.Name] = 0
 		if p.Leads && p.ID != e.leader {
 			e.leader = p.ID
@@ -60,6 +62,7 @@ func (e *redisEvents) observe(ctx context.Context, peers []redislog.Peer) {
 			}
 		}
 	}
+
 	for name, polls := range e.missed {
 		if polls > redisAbsence {
 			delete(e.missed, name)
