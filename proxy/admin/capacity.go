@@ -19,6 +19,16 @@ type capacityAPI struct {
 	names *originNames
 }
 
+func (a *capacityAPI) operations() []operation {
+	return []operation{
+		{route: "GET /api/v1/capacity", do: a.get, id: "getCapacity", data: lb.Capacity{}},
+		{route: "GET /api/v1/rebalance/plan", do: a.planRebalance, id: "planRebalance", query: "max_moves:integer", data: lb.RebalancePlan{}},
+		{route: "POST /api/v1/rebalance", do: a.startRebalance, id: "startRebalance", body: rebalanceRequest{}, data: lb.RebalancePlan{}},
+		{route: "GET /api/v1/rebalance", do: a.getRebalance, id: "getRebalance", data: lb.Rebalance{}},
+		{route: "DELETE /api/v1/rebalance", do: a.cancelRebalance, id: "cancelRebalance", data: lb.Rebalance{}},
+	}
+}
+
 func (a *capacityAPI) get(r *http.Request) (object, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), leaderTimeout)
 	defer cancel()

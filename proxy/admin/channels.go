@@ -49,6 +49,17 @@ type channelsAPI struct {
 	state    sharedState
 }
 
+func (a channelsAPI) operations() []operation {
+	return []operation{
+		{route: "GET /api/v1/channels", do: a.list, id: "listChannels", query: "start:integer count:integer", data: channelList{}},
+		{route: "GET /api/v1/channels/{vhost}/{app}/{name}", do: a.get, id: "getChannel", data: Channel{}},
+		{
+			route: "PUT /api/v1/channels/{vhost}/{app}/{name}/input", do: a.switchInput,
+			id: "switchChannel", body: SwitchRequest{}, data: Channel{},
+		},
+	}
+}
+
 func (a channelsAPI) list(r *http.Request) (object, error) {
 	const defaultCount = 1000
 	page, err := jsonapi.PageOf(r, defaultCount)

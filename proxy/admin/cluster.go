@@ -21,6 +21,33 @@ type clusterAPI struct {
 	decisive func() error
 }
 
+func newClusterAPI(c Config, state sharedState) *clusterAPI {
+	return &clusterAPI{
+		cluster:  c.Cluster,
+		state:    state,
+		members:  c.Members,
+		leader:   c.Leader,
+		decisive: c.Sessions.Decisive,
+	}
+}
+
+func (a *clusterAPI) operations() []operation {
+	return []operation{
+		{route: "GET /api/v1/members", do: a.listMembers, id: "listMembers", data: memberList{}},
+		{route: "GET /api/v1/status/leader", do: a.getLeader, id: "getLeader", data: leaderStatus{}},
+		{route: "POST /api/v1/cluster/join", do: a.needsRaft(a.join), id: "joinCluster", body: joinRequest{}},
+		{route: "POST /api/v1/cluster/leave", do: a.needsRaft(a.leave), id: "leaveCluster", body: none{}},
+		{route: "POST /api/v1/cluster/force-leave", do: a.forceLeave, id: "forceLeave", body: nodeRequest{}},
+		{route: "GET /api/v1/raft/peers", do: a.needsRaft(a.raftPeers), id: "listRaftPeers", data: raftPeerList{}},
+		{route: "DELETE /api/v1/raft/peers/{name}", do: a.needsRaft(a.removePeer), id: "removeRaftPeer"},
+		{route: "POST /api/v1/raft/transfer-leader", do: a.needsRaft(a.transferLeader), id: "transferLeader", body: nodeRequest{}},
+		{route: "GET /api/v1/keyring", do: a.needsRaft(a.keys), id: "listClusterKeys", data: clusterKeyList{}},
+		{route: "POST /api/v1/keyring", do: a.needsRaft(a.installKey), id: "installClusterKey", body: clusterKeyRequest{}},
+		{route: "PUT /api/v1/keyring/{fingerprint}", do: a.needsRaft(a.useKey), id: "useClusterKey", body: none{}},
+		{route: "DELETE /api/v1/keyring/{fingerprint}", do: a.needsRaft(a.removeKey), id: "removeClusterKey"},
+	}
+}
+
 // needsRaft refuses a call on a peer without a Raft cluster.
 func (a *clusterAPI) needsRaft(do jsonapi.Action) jsonapi.Action {
 	return func(r *http.Request) (object, error) {

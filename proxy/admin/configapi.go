@@ -26,6 +26,18 @@ const maxConfigBody = 1 << 20
 // configAPI serves the configuration.
 type configAPI struct{ config Configuration }
 
+func (a configAPI) operations() []operation {
+	return []operation{
+		{route: "GET /api/v1/config", do: a.show, id: "getConfig", data: EffectiveConfig{}},
+		{route: "PUT /api/v1/config", do: a.apply, id: "applyConfig", body: ConfigRequest{}, data: ConfigChange{}},
+		{route: "POST /api/v1/config/diff", do: a.diff, id: "diffConfig", body: ConfigRequest{}, data: ConfigChange{}},
+		{route: "GET /api/v1/config/versions", do: a.history, id: "listConfigVersions", data: configVersionList{}},
+		{route: "GET /api/v1/config/versions/{version}", do: a.version, id: "getConfigVersion", data: ConfigVersion{}},
+		{route: "GET /api/v1/config/peers", do: a.peers, id: "listPeerConfigs", data: peerConfigList{}},
+		{route: "POST /api/v1/reload", do: a.reload, id: "reload", body: none{}, data: Reloaded{}},
+	}
+}
+
 func (a configAPI) show(*http.Request) (object, error) {
 	return jsonapi.WithData(a.config.Effective()), nil
 }

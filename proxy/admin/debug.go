@@ -33,6 +33,12 @@ type debugAPI struct {
 	debugFiles func() map[string][]byte
 }
 
+func (a *debugAPI) operations() []operation {
+	return []operation{
+		{route: "GET /api/v1/debug", serve: a.serve, id: "getDebugBundle", query: "seconds:integer", data: media("application/gzip")},
+	}
+}
+
 // serve sends a .tar.gz of diagnostics without secrets. ?seconds is the length of the CPU profile.
 func (a *debugAPI) serve(w http.ResponseWriter, r *http.Request) {
 	seconds, err := jsonapi.IntParam(r, "seconds", 5)

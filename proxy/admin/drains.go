@@ -25,6 +25,13 @@ type drainsAPI struct {
 	profile  func(lb.Origin) kind.Profile
 }
 
+func (a *drainsAPI) operations() []operation {
+	return []operation{
+		{route: "GET /api/v1/origins/{id}/plan", do: a.names.onOrigin(a.plan), id: "planDrain", query: "count:integer", data: drainPlan{}},
+		{route: "GET /api/v1/origins/{id}/cuts", do: a.names.onOrigin(a.cuts), id: "listCuts", query: "within", data: cutList{}},
+	}
+}
+
 // The state has no mark for a drain that moves only movable streams, and needs none: a stream with a
 // client that cannot move stays until the deadline, so that drain has a deadline that never comes.
 // Peers of older releases then do the same.

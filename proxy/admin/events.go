@@ -24,6 +24,15 @@ type eventsAPI struct {
 	timeline timeline
 }
 
+func (a *eventsAPI) operations(rules ClientRules) []operation {
+	return []operation{
+		{
+			route: "GET /api/v1/events", serve: whileGranted(rules, a.serve),
+			id: "followEvents", query: "recent:boolean", data: media("text/event-stream"),
+		},
+	}
+}
+
 // record records the balancer's events until ctx ends.
 func (a *eventsAPI) record(ctx context.Context) {
 	for isFirst := true; ctx.Err() == nil; isFirst = false {

@@ -23,6 +23,12 @@ type explainAPI struct {
 	views    *views
 }
 
+func (a *explainAPI) operations() []operation {
+	return []operation{
+		{route: "GET " + placementRoute + "/explain", do: a.explain, id: "explainPlacement", query: "protocol", data: explanation{}},
+	}
+}
+
 type candidateView struct {
 	lb.Candidate
 

@@ -31,6 +31,12 @@ type doctorAPI struct {
 	channels       Channels
 }
 
+func (a *doctorAPI) operations() []operation {
+	return []operation{
+		{route: "GET /api/v1/doctor", do: a.examine, id: "runDoctor", data: diagnosis{}},
+	}
+}
+
 const (
 	noOrigin   = "no origin is registered"
 	notReached = "is not reached from this peer"

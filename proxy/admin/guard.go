@@ -48,9 +48,6 @@ func (g *guard) checkAddr(r *http.Request) error {
 	return err
 }
 
-// action is handler for a call with a JSON response.
-func (g *guard) action(do jsonapi.Action) http.Handler { return g.handler(do.ServeHTTP) }
-
 // handler enforces the access rules and audits each write.
 func (g *guard) handler(handle http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

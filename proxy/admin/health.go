@@ -28,6 +28,13 @@ type healthAPI struct {
 	joinLogged               atomic.Int64 // Unix ns; see noteJoin
 }
 
+func (a *healthAPI) operations() []operation {
+	return []operation{
+		{route: "GET /livez", do: a.livez, public: true, id: "checkLive"},
+		{route: "GET /readyz", do: a.readyz, public: true, id: "checkReady", top: readiness{}},
+	}
+}
+
 func (a *healthAPI) livez(r *http.Request) (object, error) {
 	a.noteJoin(r)
 	return nil, nil

@@ -26,6 +26,16 @@ type hooksAPI struct {
 	rates   *ratelimit.Buckets // apart from those of heartbeats, so that hooks cannot crowd them out
 }
 
+func (a *hooksAPI) operations() []operation {
+	return []operation{
+		{route: "POST /api/v1/srs/hooks", do: a.serve, public: true, id: "reportHook", query: "origin", body: discovery.Callback{}},
+		{
+			route: "POST /api/v1/srs/hooks/{token}", do: a.serve, public: true,
+			id: "reportHookWithToken", query: "origin", body: discovery.Callback{},
+		},
+	}
+}
+
 // serve returns an error only for a wrong token or a malformed request, because SRS refuses its
 // publisher after any error.
 func (a *hooksAPI) serve(r *http.Request) (object, error) {

@@ -57,6 +57,22 @@ type keysAPI struct {
 	peers  *peers.Group
 }
 
+func (a *keysAPI) operations() []operation {
+	return []operation{
+		{route: "POST /api/v1/keys", do: a.create, id: "createKey", body: KeyRequest{}, data: CreatedKey{}},
+		{
+			route: "GET /api/v1/keys", do: a.state.orConsistent(a.list),
+			id: "listKeys", query: "stream prefix note start:integer count:integer consistent:boolean", data: streamKeyList{},
+		},
+		{route: "GET /api/v1/keys/{id}", do: a.get, id: "getKey", data: StreamKey{}},
+		{route: "DELETE /api/v1/keys/{id}", do: a.revoke, id: "revokeKey"},
+		{route: "POST /api/v1/locks/open", do: a.open, id: "openStream", body: OpenRequest{}},
+		{route: "POST /api/v1/locks/open-unused", do: a.openUnused, id: "openUnusedLocks", body: UnusedLocksRequest{}, data: UnusedLocks{}},
+		{route: "POST /api/v1/preview", do: a.preview, id: "previewStream", body: PreviewRequest{}, data: Preview{}},
+		{route: "POST /api/v1/access/explain", do: a.explain, id: "explainAccess", body: AccessQuestion{}, data: AccessDecision{}},
+	}
+}
+
 func viewKey(k streamkey.Key) StreamKey {
 	return StreamKey{
 		ID: k.ID, Stream: k.Stream.String(), Display: k.Stream.Short(), Play: !k.Publish,

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"cmp"
 	"encoding"
 	"encoding/json"
 	"flag"
@@ -13,11 +14,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"srsx/lb/local"
+	"srsx/proxy/session/routing"
 )
 
 var update = flag.Bool("update", false, "write openapi.json")
 
-// TestOpenAPIFileIsCurrent ties the file to docs/api.md, which TestReferenceHasEveryRoute ties to the routes.
+// TestOpenAPIFileIsCurrent also requires that docs/api.md has exactly the routes that are served.
 func TestOpenAPIFileIsCurrent(t *testing.T) {
 	var text bytes.Buffer
 	encoder := json.NewEncoder(&text)
@@ -34,6 +38,22 @@ func TestOpenAPIFileIsCurrent(t *testing.T) {
 	case !bytes.Equal(text.Bytes(), openAPI):
 		t.Error("openapi.json is out of date: run go test ./proxy/admin -run OpenAPI -update")
 	}
+}
+
+// requiredFields lists what a request must have, by the name of its schema.
+var requiredFields = map[string][]string{
+	"KeyRequest": {"stream"}, "OpenRequest": {"stream"}, "PreviewRequest": {"stream"}, "SignRequest": {"stream"}, "MoveRequest": {"origin"},
+	"WeightRequest": {"weight"}, "JoinRequest": {"addrs"}, "ClusterKeyRequest": {"key"}, "Callback": {"action"},
+	"SwitchRequest": {"input"},
+}
+
+// servedOperations returns what a server mounts.
+func servedOperations(t *testing.T) []operation {
+	t.Helper()
+	balancer := local.New(local.Config{Peer: "p"})
+	t.Cleanup(func() { _ = balancer.Close() })
+
+	return NewServer(Config{Balancer: balancer, Sessions: routing.New(balancer, routing.Config{})}).operations()
 }
 
 // documented is a route's row in docs/api.md.
@@ -72,7 +92,7 @@ func describeAPI(t *testing.T) object {
 	undescribed := maps.Clone(reference)
 	s := schemas{t: t, byName: object{}, types: map[string]reflect.Type{}}
 	paths := make(map[string]object)
-	for _, o := range operations {
+	for _, o := range servedOperations(t) {
 		row, known := reference[o.route]
 		if !known {
 			t.Errorf("%s is not in docs/api.md", o.route)
@@ -85,7 +105,7 @@ func describeAPI(t *testing.T) object {
 		paths[path][strings.ToLower(method)] = s.operation(o, path, row)
 	}
 	for route := range undescribed {
-		t.Errorf("%s needs a row in operations_internal_test.go", route)
+		t.Errorf("%s is in docs/api.md, but is not served", route)
 	}
 	s.byName["Error"] = object{"type": "object", "required": []string{"code", "error"}, "properties": object{
 		"code": object{"type": "integer", "description": "the HTTP status"}, "error": object{"type": "string"}, "warnings": stringList(),
@@ -141,9 +161,10 @@ func (s schemas) operation(o operation, path string, row documented) object {
 	for _, found := range regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(path, -1) {
 		parameters = append(parameters, object{"name": found[1], "in": "path", "required": true, "schema": object{"type": "string"}})
 	}
-	for name := range strings.FieldsSeq(o.query) {
-		parameter := object{"name": name, "in": "query", "schema": object{"type": queryParameters[name]}}
-		if queryParameters[name] == "boolean" && name != "foreign" {
+	for declared := range strings.FieldsSeq(o.query) {
+		name, kind, _ := strings.Cut(declared, ":")
+		parameter := object{"name": name, "in": "query", "schema": object{"type": cmp.Or(kind, "string")}}
+		if kind == "boolean" && name != "foreign" {
 			parameter["description"] = "Any value turns it on, so omit it for false."
 		}
 		parameters = append(parameters, parameter)

@@ -17,10 +17,32 @@ import (
 type originsAPI struct {
 	balancer lb.Balancer
 	state    sharedState
+	names    *originNames
 	drains   *drainsAPI
 	finder   *discovery.Finder
 	profile  func(lb.Origin) kind.Profile
 	probe    func(context.Context, lb.Origin) error
+}
+
+func (a *originsAPI) operations() []operation {
+	return []operation{
+		{
+			route: "GET /api/v1/origins", do: a.state.orConsistent(a.list),
+			id: "listOrigins", query: "start:integer count:integer consistent:boolean", data: originList{},
+		},
+		{
+			route: "GET /api/v1/origins/{id}", do: a.state.orConsistent(a.names.onOrigin(a.get)),
+			id: "getOrigin", query: "consistent:boolean", data: originView{},
+		},
+		{route: "GET /api/v1/origins/{id}/check", do: a.names.onOrigin(a.check), id: "checkOrigin", data: originCheck{}},
+		{route: "PUT /api/v1/origins/{id}/{verb}", do: a.names.onOrigin(a.change), verb: "drain", id: "drainOrigin", body: drainRequest{}},
+		{route: "PUT /api/v1/origins/{id}/{verb}", do: a.names.onOrigin(a.change), verb: "ready", id: "readyOrigin", body: none{}},
+		{
+			route: "PUT /api/v1/origins/{id}/{verb}", do: a.names.onOrigin(a.change),
+			verb: "weight", id: "setOriginWeight", body: weightRequest{},
+		},
+		{route: "DELETE /api/v1/origins/{id}", do: a.names.onOrigin(a.remove), id: "removeOrigin"},
+	}
 }
 
 // originView is an origin as the API shows it. Times are RFC 3339.

@@ -19,6 +19,24 @@ type placementsAPI struct {
 	views    *views
 }
 
+const placementRoute = "/api/v1/placements/{vhost}/{app}/{name}"
+
+func (a *placementsAPI) operations() []operation {
+	return []operation{
+		{
+			route: "GET /api/v1/placements", do: a.state.orConsistent(a.list),
+			id: "listPlacements", query: "prefix origin start:integer count:integer consistent:boolean", data: placementList{},
+		},
+		{
+			route: "GET " + placementRoute, do: a.state.orConsistent(a.get),
+			id: "getPlacement", query: "consistent:boolean", data: placementView{},
+		},
+		{route: "GET " + placementRoute + "/history", do: a.history, id: "getPlacementHistory", data: streamHistory{}},
+		{route: "PUT " + placementRoute, do: a.move, id: "movePlacement", body: moveRequest{}},
+		{route: "DELETE " + placementRoute, do: a.forget, id: "forgetPlacement"},
+	}
+}
+
 func (a *placementsAPI) list(r *http.Request) (object, error) {
 	part, err := jsonapi.PageOf(r, math.MaxInt32)
 	if err != nil {

@@ -3,12 +3,10 @@ package admin_test
 import (
 	"context"
 	"errors"
-	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -31,24 +29,6 @@ func rows(t *testing.T) map[string]string {
 		access[row[1]] = row[2]
 	}
 	return access
-}
-
-func TestReferenceHasEveryRoute(t *testing.T) {
-	var served []string
-	source, err := os.ReadFile("routes.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, call := range regexp.MustCompile(`s\.mux\.Handle\("([^"]*)"(\+snapshotPath)?`).FindAllStringSubmatch(string(source), -1) {
-		if call[2] != "" {
-			call[1] += "/api/v1/snapshot"
-		}
-		served = append(served, call[1])
-	}
-	slices.Sort(served)
-	if documented := slices.Sorted(maps.Keys(rows(t))); !slices.Equal(documented, served) {
-		t.Errorf("docs/api.md has\n%s\nserved are\n%s", strings.Join(documented, "\n"), strings.Join(served, "\n"))
-	}
 }
 
 func TestReferenceMatchesAccessRules(t *testing.T) {

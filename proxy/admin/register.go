@@ -55,6 +55,17 @@ func newRegisterAPI(config Config, guard *guard, group *peers.Group) *registerAP
 	}
 }
 
+func (a *registerAPI) operations() []operation {
+	return []operation{
+		{route: "POST /api/v1/srs/register", do: a.serve, public: true, id: "registerOrigin", body: registration.Heartbeat{}, top: process{}},
+		{
+			route: "POST /api/v1/srs/register/{token}", do: a.serve, public: true,
+			id: "registerOriginWithToken", body: registration.Heartbeat{}, top: process{},
+		},
+		{route: "GET /api/v1/registrations/refused", do: a.listRefused, id: "listRefusedRegistrations", data: refusedList{}},
+	}
+}
+
 // serve registers an origin, or reports why not: SRS ignores the answer.
 func (a *registerAPI) serve(r *http.Request) (object, error) {
 	var beat registration.Heartbeat

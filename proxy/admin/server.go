@@ -23,8 +23,8 @@ import (
 	"srsx/proxy/transport/listen"
 )
 
-// Server serves the system API. It only connects the parts that do the work, and routes.go says which
-// part serves which path.
+// Server serves the system API. It only connects the parts that do the work, and each part declares
+// its routes in a method named operations.
 type Server struct {
 	config Config
 	mux    http.ServeMux
@@ -67,7 +67,7 @@ func NewServer(config Config) *Server {
 		CheckAddr: s.checkAddr, Guard: s.guard.srsHandler, Redact: c.Redact, StreamBeforeToken: s.finder.StreamBeforeToken,
 		Credentials: func(o lb.Origin, r *http.Request) string { return s.guard.rules.Load().credentialsFor(o, r) },
 	})
-	s.routes()
+	s.mount(s.operations())
 	return s
 }
 

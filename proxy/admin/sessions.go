@@ -23,6 +23,16 @@ type sessionsAPI struct {
 	pulls func() []Pull
 }
 
+func (a *sessionsAPI) operations() []operation {
+	return []operation{
+		{route: "GET /api/v1/sessions", do: a.list, id: "listSessions", query: "stream start:integer count:integer", data: sessionList{}},
+		{route: "DELETE /api/v1/sessions/{id}", do: a.kick, id: "kickSession", query: "peer"},
+		{route: "GET /api/v1/traffic", do: a.traffic, id: "getTraffic", query: "start:integer count:integer", data: trafficList{}},
+		{route: "GET /api/v1/traffic/history", do: a.trafficHistory, id: "getTrafficHistory", data: trafficHistory{}},
+		{route: "GET /api/v1/pulls", do: a.listPulls, id: "listPulls", query: "start:integer count:integer", data: pullList{}},
+	}
+}
+
 // trafficView is the rate of one stream at all peers.
 type trafficView struct {
 	peers.StreamTraffic

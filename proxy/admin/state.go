@@ -23,6 +23,20 @@ type sharedState struct {
 	log     *slog.Logger
 }
 
+func (s sharedState) operations() []operation {
+	return []operation{
+		{route: "GET /api/v1/snapshot", serve: s.transfer(s.saveSnapshot), id: "saveSnapshot", data: media(snapshotType)},
+		{
+			route: "PUT /api/v1/snapshot", serve: s.transfer(s.restoreSnapshot),
+			id: "restoreSnapshot", query: "foreign:boolean", body: media(snapshotType),
+		},
+		{
+			route: "POST /api/v1/snapshot", serve: s.transfer(s.learn),
+			id: "mergeSnapshot", query: "foreign:boolean", body: media(snapshotType), data: Learnt{},
+		},
+	}
+}
+
 // freshness returns nil for a single peer, whose state is always current.
 func (s sharedState) freshness() *Freshness {
 	if s.shared == nil {

@@ -14,6 +14,16 @@ import (
 // streamHealthAPI says how the live streams of all peers fare.
 type streamHealthAPI struct{ monitor *quality.Monitor }
 
+func (a streamHealthAPI) operations() []operation {
+	return []operation{
+		{
+			route: "GET /api/v1/health/streams", do: a.list,
+			id: "listStreamHealth", query: "trouble:boolean prefix start:integer count:integer", data: HealthList{},
+		},
+		{route: "GET /api/v1/health/streams/{vhost}/{app}/{name}", do: a.inspect, id: "inspectStream", data: HealthReport{}},
+	}
+}
+
 func newMonitor(c Config, others *peers.Group, events *timeline) *quality.Monitor {
 	config := quality.Config{
 		Node: c.Node, Table: c.Sessions, Log: c.Log, OriginWait: c.OriginWait, DroppedDatagrams: c.DroppedDatagrams,
