@@ -37,9 +37,6 @@ const (
 	kindRefusal kind = "refusal" // a reply whose body is an error text
 )
 
-// answerTimeout bounds both waiting for a reply and computing one.
-const answerTimeout = 5 * time.Second
-
 var (
 	errNoLeader = errors.New("no peer leads yet")
 	errNoPeer   = errors.New("peer has ended")

@@ -16,6 +16,8 @@ const (
 
 	// proposeTimeout bounds every Propose.
 	proposeTimeout = callTimeout
+	// answerTimeout bounds both waiting for a reply and computing one.
+	answerTimeout = proposeTimeout
 	// denialMemory is how long [Log.Denial] reports a command after its last attempt.
 	denialMemory = time.Minute
 )
