@@ -15,17 +15,14 @@ import (
 	"srsx/test/agenttest"
 	"srsx/test/certtest"
 	"srsx/test/origintest"
+	"srsx/test/peertest"
 	"srsx/test/waittest"
 )
 
 func TestJoinNamesARefusedConnectionWhileItRetries(t *testing.T) {
 	t.Parallel()
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = free.Close()
-	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-cluster", "127.0.0.1:0", "-gossip", "127.0.0.1:0", "-join", free.Addr().String()}})
+	closed := "127.0.0.1:" + peertest.FreePort(t) // no listener with port 0 can get it
+	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-cluster", "127.0.0.1:0", "-gossip", "127.0.0.1:0", "-join", closed}})
 	waittest.Eventually(t, "the reason", func() bool {
 		return strings.Contains(fmt.Sprint(p.Logged("not in a cluster yet")), "connection refused")
 	})
