@@ -105,6 +105,11 @@ func (s clusterAPI) Keys(ctx context.Context) ([]admin.KeyStatus, error) {
 		return nil, apiError(err)
 	}
 
+	return countKeys(rings), nil
+}
+
+// countKeys sums up the peers' rings. The key that most of them use comes first.
+func countKeys(rings map[string][]keyring.Fingerprint) []admin.KeyStatus {
 	byKey := make(map[keyring.Fingerprint]*admin.KeyStatus)
 	for _, ring := range rings {
 		for i, name := range ring {
@@ -123,8 +128,9 @@ func (s clusterAPI) Keys(ctx context.Context) ([]admin.KeyStatus, error) {
 		keys = append(keys, *status)
 	}
 
-	slices.SortFunc(keys, func(a, b admin.KeyStatus) int { return b.Primary - b.Primary })
-	return keys, nil
+	slices.SortFunc(keys, func(a, b admin.KeyStatus) int { return b.Primary - a.Primary })
+
+	return keys
 }
 
 func (s clusterAPI) InstallKey(ctx context.Context, key string) error {

@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"srsx/cluster/node"
+	"srsx/cluster/transport/keyring"
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/proxy/admin"
 )
 
 // fakeFleet implements only View.
@@ -51,5 +54,20 @@ func TestStoppingPeerReportsUndecided(t *testing.T) {
 		if err := apiError(fmt.Errorf("wait for entry 7: %w", why)); !errors.Is(err, lb.ErrUndecided) {
 			t.Errorf("%v = %v; want it undecided", why, err)
 		}
+	}
+}
+
+func TestTheKeyInUseIsListedFirst(t *testing.T) {
+	t.Parallel()
+
+	keys := countKeys(map[string][]keyring.Fingerprint{"a": {"new", "old", "spare"}, "b": {"new", "old"}, "c": {"old", "new"}})
+
+	want := []admin.KeyStatus{
+		{Fingerprint: "new", Primary: 2, Peers: 3, Total: 3},
+		{Fingerprint: "old", Primary: 1, Peers: 3, Total: 3},
+		{Fingerprint: "spare", Peers: 1, Total: 3},
+	}
+	if !slices.Equal(keys, want) {
+		t.Errorf("keys = %+v; want %+v", keys, want)
 	}
 }
