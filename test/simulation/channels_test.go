@@ -183,7 +183,7 @@ func (s *studio) leader() string {
 		followers[p.node.Status().Leader]++
 	}
 	for id, p := range s.peers {
-		if followers[id] > len(s.group.ids)/2 && p.Leads() {
+		if followers[id] > len(s.group.ids)/2 && p.backend().Leads() {
 			return id
 		}
 	}

@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"context"
-	"iter"
 	"log/slog"
 	"math/rand/v2"
 	"net"
@@ -14,6 +13,8 @@ import (
 	"time"
 
 	"srsx/lb"
+	peergroup "srsx/lb/group"
+	"srsx/lb/group/grouptest"
 	"srsx/proxy/origin/static"
 )
 
@@ -32,10 +33,11 @@ type service struct {
 
 func newService(f *fleet, records []netip.Addr) *service {
 	s := &service{fleet: f, records: records}
+	answers := make(map[string]grouptest.Peer)
 	for i, p := range f.peers {
 		cached := cacheTime(i)
 		s.keepers = append(s.keepers, static.New(static.Config{
-			Balancer: p.balancer, Peers: s, Log: slog.New(slog.DiscardHandler),
+			Balancer: p.balancer, Group: s.groupOf(p, answers), Log: slog.New(slog.DiscardHandler),
 			Lookup:       func(_ context.Context, network, _ string) ([]netip.Addr, error) { return s.lookUp(network, cached) },
 			CheckNotSelf: func(lb.Origin) error { return nil },
 			CheckReplica: func(lb.OriginID, netip.Addr) error { return nil },
@@ -77,24 +79,30 @@ func (s *service) lookUp(network string, cached time.Duration) ([]netip.Addr, er
 	}
 }
 
-// Alive implements static.Peers.
-func (s *service) Alive() map[string]bool {
-	alive := make(map[string]bool)
-	for _, p := range s.peers {
-		alive[p.id] = p.life.Err() == nil
-	}
-	return alive
-}
-
-// Claims implements static.Peers.
-func (s *service) Claims(context.Context) iter.Seq2[string, static.Claims] {
-	return func(yield func(string, static.Claims) bool) {
-		for i, p := range s.peers {
-			if p.life.Err() == nil && !yield(p.id, s.keepers[i].Claims()) {
-				return
+// groupOf returns the group of a peer's keeper, and adds it to the answers of all.
+func (s *service) groupOf(p *fleetPeer, answers map[string]grouptest.Peer) *peergroup.Group {
+	backend := grouptest.Backend(p.id, answers)
+	backend.Known = func() (members []peergroup.Member) {
+		for _, other := range s.peers {
+			m := peergroup.Member{Name: other.id, State: peergroup.Alive}
+			if other.life.Err() != nil {
+				m.State = peergroup.Failed
 			}
+			members = append(members, m)
 		}
+		return members
 	}
+
+	g := peergroup.New(p.id, p.id)
+	g.Connect(backend)
+	answers[p.id] = func(question []byte) ([]byte, error) {
+		if err := p.life.Err(); err != nil {
+			return nil, err
+		}
+		return g.Answer(question)
+	}
+
+	return g
 }
 
 func (s *service) scaleTo(records []netip.Addr) {

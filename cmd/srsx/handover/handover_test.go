@@ -34,9 +34,9 @@ type process struct {
 	balancer    *local.Balancer
 	router      *routing.Router
 	ports       *Ports
-	predecessor *Predecessor        // nil for the first process
-	beforeState func()              // optional
-	answer      func([]byte) []byte // optional; see [Successor.Answer]
+	predecessor *Predecessor                 // nil for the first process
+	beforeState func()                       // optional
+	answer      func([]byte) ([]byte, error) // optional; see [Successor.Answer]
 }
 
 func start(t *testing.T, snapshot []byte) process {
@@ -203,12 +203,12 @@ func TestSessionThatAnAnswerEndsIsGoneBeforeTheResponse(t *testing.T) {
 		t.Fatal(err)
 	}
 	channel := old.open(t, "s", true)
-	old.answer = func([]byte) []byte {
+	old.answer = func([]byte) ([]byte, error) {
 		channel.End(nil)
-		return []byte("mark")
+		return []byte("mark"), nil
 	}
 	next := restart(t, old)
-	response := next.predecessor.Ask(t.Context(), []byte("release"))
+	response, _ := next.predecessor.Ask(t.Context(), []byte("release"))
 	if mirrors, _ := next.router.Counts(); string(response) != "mark" || mirrors != 0 {
 		t.Errorf("response %q with %d mirrors; want the mark, and none", response, mirrors)
 	}
