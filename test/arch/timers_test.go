@@ -54,7 +54,7 @@ func timers(parsed *ast.File) (found []ast.Node) {
 // receives reports whether a case of a select starts with prefix.
 func receives(s *ast.SelectStmt, prefix string) bool {
 	return slices.ContainsFunc(s.Body.List, func(clause ast.Stmt) bool {
-		receive, ok := clause.(*ast.CommClause).Comm.(*ast.ExprStmt) //nolint:errcheck // a select has no other clauses
+		receive, ok := clause.(*ast.CommClause).Comm.(*ast.ExprStmt)
 		return ok && strings.HasPrefix(types.ExprString(receive.X), prefix)
 	})
 }

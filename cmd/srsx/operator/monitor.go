@@ -68,7 +68,7 @@ func monitor(ctx context.Context, c call) error {
 		next := time.Now().Add(interval)
 		err := refresh(ctx, c)
 		if ctx.Err() != nil {
-			return nil // an interrupt is the normal way to exit
+			return nil //nolint:nilerr // an interrupt is the normal way to exit
 		}
 		if err != nil || n == c.Int("count") {
 			return err

@@ -12,9 +12,9 @@ import (
 // revokeJob ends the sessions whose grants no longer hold. It also looks regularly, because another
 // peer's tokens change unseen.
 func (r *Router) revokeJob() jobs.Job {
-	endRevoked := func(context.Context) { //nolint:contextcheck // it waits a second at most
+	endRevoked := func(context.Context) {
 		for _, e := range r.All() {
-			r.endIfRevoked(e)
+			r.endIfRevoked(e) //nolint:contextcheck // it waits a second at most
 		}
 	}
 
