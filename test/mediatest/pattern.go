@@ -85,14 +85,32 @@ func checksum(b []byte) uint32 {
 	return h.Sum32() | 0x01010101 // no start code or emulation byte inside
 }
 
+const lengthSize = 4 // bytes before each NAL unit
+
+// skipParameterSets drops the SPS and PPS that a channel puts before each key frame.
+func skipParameterSets(units []byte) []byte {
+	for len(units) > lengthSize && (units[lengthSize] == 0x67 || units[lengthSize] == 0x68) {
+		size := uint64(binary.BigEndian.Uint32(units))
+		units = units[min(lengthSize+size, uint64(len(units))):]
+	}
+
+	return units
+}
+
 // PatternFrame returns the stream and number that a frame of a Pattern carries;
 // ok is false for any other tag and for a frame with a changed byte.
 func PatternFrame(t Tag) (name string, number uint32, ok bool) {
-	const head = 9 // FLV video header and the length of the NAL unit
-	if t.Type != TypeVideo || len(t.Data) < head+10 || t.Data[1] != 1 {
+	const head = 5 // FLV video header
+	if t.Type != TypeVideo || len(t.Data) < head || t.Data[1] != 1 {
 		return "", 0, false
 	}
-	nal := t.Data[head:]
+
+	units := skipParameterSets(t.Data[head:])
+	if len(units) < lengthSize+10 {
+		return "", 0, false
+	}
+
+	nal := units[lengthSize:]
 	size := int(nal[5])
 	if len(nal) != 6+size+4 {
 		return "", 0, false
