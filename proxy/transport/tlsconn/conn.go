@@ -1,4 +1,4 @@
-// Package tlsconn is the server side of TLS for connections that an event loop may take over.
+// Package tlsconn is TLS for connections that an event loop may take over.
 //
 // crypto/tls does the handshake and the cryptography, but it never owns the socket. It reads and
 // writes a transport in memory, and a [Session] moves the records to whichever socket its caller
