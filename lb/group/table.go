@@ -23,6 +23,10 @@ const (
 	// lb/replicated, to the voters.
 	ConfirmProbe Name = "confirm-probe" // is this origin alive, or dead?
 
+	// lb/locate.
+	EdgeNews Name = "edge-news" // the reports of some edges
+	EdgeLoad Name = "edge-load" // your report, if you are an edge
+
 	// proxy/admin/peers.
 	Traffic      Name = "traffic"       // the busiest streams
 	Rates        Name = "rates"         // the history of the traffic

@@ -1,0 +1,113 @@
+package lb
+
+import (
+	"net"
+	"net/netip"
+	"strconv"
+)
+
+// EdgeReport is what an edge says of itself, so that peers can send viewers to it. It is not changed once made.
+type EdgeReport struct {
+	EdgeSite
+	EdgeUsage
+
+	Made     int64  `json:"made"` // Unix microseconds by the edge's clock; only orders its reports
+	Stopping bool   `json:"stopping,omitempty"`
+	NotReady string `json:"not_ready,omitempty"` // why it refuses viewers
+
+	Pulls []EdgePull `json:"pulls,omitempty"`
+}
+
+// EdgeSite says where viewers reach an edge.
+type EdgeSite struct {
+	Name      string              `json:"name"`
+	Host      string              `json:"host,omitempty"`  // empty: no viewer is sent there
+	Ports     map[string]EdgePort `json:"ports,omitempty"` // by the listener's flag: rtmp, http, api, srt
+	Region    string              `json:"region,omitempty"`
+	Redirects bool                `json:"redirects,omitempty"` // it may send a viewer on
+}
+
+// EdgePort is one listener of an edge.
+type EdgePort struct {
+	Number uint16 `json:"number"`
+	TLS    bool   `json:"tls,omitempty"`
+}
+
+// Base returns scheme://host:port of a listener, or "" if it is off. scheme is the one without TLS.
+func (s EdgeSite) Base(listener, scheme string) string {
+	port, isOn := s.Ports[listener]
+	if !isOn {
+		return ""
+	}
+
+	if port.TLS {
+		scheme += "s"
+	}
+
+	return scheme + "://" + net.JoinHostPort(s.Host, strconv.Itoa(int(port.Number)))
+}
+
+// EdgeUsage is what an edge carries. A limit of 0 means none.
+type EdgeUsage struct {
+	Viewers      int   `json:"viewers"`
+	Sessions     int   `json:"sessions"` // with pulls and publishers, as the limit counts them
+	MaxSessions  int   `json:"max_sessions"`
+	Bandwidth    int64 `json:"bandwidth"` // bytes a second to viewers
+	MaxBandwidth int64 `json:"max_bandwidth"`
+}
+
+// EdgePull is a stream that an edge pulls, by any protocol.
+type EdgePull struct {
+	Stream  string `json:"stream"` // as by [Stream.Short]
+	Viewers int    `json:"viewers,omitempty"`
+	Rate    int64  `json:"rate,omitempty"` // bytes a second to one viewer; 0: not measured yet
+}
+
+// EdgeQuestion asks for the edges of one viewer.
+type EdgeQuestion struct {
+	Stream string     `json:"stream"` // as by [Stream.Short]
+	Client netip.Addr `json:"client"`
+
+	// Listener is set for a redirect. That viewer has no second try, so the edge must have this listener, and
+	// room that is not promised to others.
+	Listener string `json:"listener,omitempty"`
+	TLS      bool   `json:"tls,omitempty"` // that listener must have TLS
+}
+
+// The states of an edge. Only one that is up gets viewers.
+const (
+	EdgeUp       = "up"
+	EdgeFull     = "full"
+	EdgeStopping = "stopping"
+	EdgeNotReady = "not-ready"
+	EdgeSilent   = "silent"
+)
+
+// EdgeLoad describes an edge to the operator.
+type EdgeLoad struct {
+	EdgeUsage
+
+	Name     string  `json:"name"`
+	Host     string  `json:"host"`
+	Region   string  `json:"region"`
+	State    string  `json:"state"`
+	Streams  int     `json:"streams"`
+	Fullness float64 `json:"fullness"` // used share of the tightest resource; 1 is full
+	Tightest string  `json:"tightest"` // sessions or bandwidth; empty without a limit
+}
+
+// EdgeChoice explains where a viewer would be sent.
+type EdgeChoice struct {
+	Stream  string       `json:"stream"`
+	Region  string       `json:"region"`  // of the viewer; empty: none
+	Guarded bool         `json:"guarded"` // so its pulls do not count
+	Edges   []RankedEdge `json:"edges"`   // the best first
+}
+
+// RankedEdge is one edge of an [EdgeChoice].
+type RankedEdge struct {
+	EdgeLoad
+
+	Rank int    `json:"rank"` // from 1; 0: it is not named
+	Why  string `json:"why"`
+}

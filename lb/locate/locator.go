@@ -1,0 +1,143 @@
+package locate
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/jobs"
+)
+
+const callLoad = group.Call[group.Nothing, lb.EdgeReport](group.EdgeLoad)
+
+// Upstream is the cluster, as an edge outside it reaches it. Calls may overlap, and their contexts have deadlines.
+type Upstream interface {
+	// Report calls [Locator.HandIn] at a peer.
+	Report(ctx context.Context, report lb.EdgeReport) error
+	// Locate calls [Locator.Locate] at a peer.
+	Locate(ctx context.Context, question lb.EdgeQuestion) ([]lb.EdgeSite, error)
+}
+
+// Config configures a [Locator]. Its functions must be safe for concurrent use.
+type Config struct {
+	Group     *group.Group
+	Regions   func() *Regions
+	IsGuarded func(lb.Stream) bool
+
+	// Measure returns this peer's report, without Made and Stopping. It is nil unless the peer is an edge.
+	Measure func() lb.EdgeReport
+	// Upstream is nil unless this is an edge with a token.
+	Upstream Upstream
+}
+
+// Locator is one peer's part in finding edges. It is safe for concurrent use.
+type Locator struct {
+	config    Config
+	isPublic  bool // this peer is an edge with a public host
+	hasNews   chan struct{}
+	isRunning atomic.Bool
+	stops     atomic.Int32 // calls of Leave that are not undone
+
+	mu         sync.Mutex // guards the fields below
+	board      Board
+	unsent     map[string]lb.EdgeReport // by name
+	lastChoice time.Time
+	bystanders map[string]time.Time // edges in the group that have not chosen lately, and when they said so
+}
+
+// New returns a locator that hears other peers. The caller must call Run.
+func New(c Config) *Locator {
+	l := &Locator{
+		config: c, isPublic: c.Measure != nil && c.Measure().Host != "", hasNews: make(chan struct{}, 1),
+		unsent: make(map[string]lb.EdgeReport), bystanders: make(map[string]time.Time),
+	}
+
+	callNews.Serve(c.Group, l.hear)
+	callLoad.Handle(c.Group, func(context.Context, group.Nothing) (lb.EdgeReport, error) {
+		if c.Measure == nil {
+			return lb.EdgeReport{}, group.ErrNotMine
+		}
+
+		return l.ownReport(), nil
+	})
+
+	return l
+}
+
+// Locate returns up to three edges for a viewer, the best first. An outside edge asks its upstream, and knows
+// only itself while that is away.
+func (l *Locator) Locate(ctx context.Context, question lb.EdgeQuestion) []lb.EdgeSite {
+	if l.config.Upstream != nil {
+		ctx, cancel := context.WithTimeout(ctx, askTimeout)
+		defer cancel()
+
+		sites, err := l.config.Upstream.Locate(ctx, question)
+		if err == nil {
+			return sites
+		}
+	}
+
+	viewer := l.viewerOf(question)
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	if l.isBystander() {
+		jobs.Signal(l.hasNews)
+	}
+	l.lastChoice = time.Now()
+
+	return l.board.Choose(viewer, l.lastChoice)
+}
+
+// Explain says how this peer ranks the edges for a viewer.
+func (l *Locator) Explain(ctx context.Context, question lb.EdgeQuestion) lb.EdgeChoice {
+	unlisted := l.unlisted(ctx)
+	viewer := l.viewerOf(question)
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	return l.board.with(unlisted, time.Now()).Explain(viewer, time.Now())
+}
+
+// Loads describes all edges, by name.
+func (l *Locator) Loads(ctx context.Context) []lb.EdgeLoad {
+	unlisted := l.unlisted(ctx)
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	return l.board.with(unlisted, time.Now()).Loads(time.Now())
+}
+
+// unlisted asks for the reports of the members without a public host, which send none by themselves.
+func (l *Locator) unlisted(ctx context.Context) (reports []lb.EdgeReport) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+
+	replies, _ := callLoad.Collect(ctx, l.config.Group.All(), group.Nothing{})
+	for _, reply := range replies {
+		if reply.Answer.Host == "" {
+			reports = append(reports, reply.Answer)
+		}
+	}
+
+	return reports
+}
+
+func (l *Locator) viewerOf(question lb.EdgeQuestion) Viewer {
+	stream, err := lb.ParseStream(question.Stream)
+	viewer := Viewer{EdgeQuestion: question, Region: l.config.Regions().Of(question.Client), Guarded: err != nil || l.config.IsGuarded(stream)}
+	peers := l.config.Group.Size()
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	viewer.Choosers = max(peers-len(l.bystanders), 1)
+
+	return viewer
+}

@@ -1,0 +1,231 @@
+package locate
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"srsx/lb"
+)
+
+const (
+	// maxNamed is the number of edges in an answer.
+	maxNamed = 3
+	// reserve is the fullness from which an edge gets viewers only if all others are as full. The rest is for
+	// errors of the estimate.
+	reserve = 0.95
+
+	// An edge is busy if it is more than minBusy full, and more than busyMargin above the average.
+	minBusy    = 0.5
+	busyMargin = 0.05
+	// crowd is the audience that is worth another pull. It moves on from a busy edge, so that the many small
+	// streams there can grow without one.
+	crowd = 200
+)
+
+// Viewer is a question with what the peer knows about it.
+type Viewer struct {
+	lb.EdgeQuestion
+
+	Region string // empty: none
+	// Guarded makes the choice ignore the stream's pulls and bit rate, which would show that it is live.
+	Guarded bool
+	// Choosers is the number of peers that send viewers to edges, at least 1. Until the next reports, a peer
+	// assumes that each of them has done as it has.
+	Choosers int
+}
+
+// room is how sure a viewer's place at an edge is, from best to worst.
+type room int
+
+const (
+	ample    room = iota
+	scarce        // other peers may have promised it
+	promised      // this peer has promised it, to viewers that may not come
+	none
+)
+
+// fit is how well a stream suits an edge, from best to worst.
+type fit int
+
+const (
+	pulling fit = iota
+	quiet       // it needs a new pull
+	crowded     // it is busy, and the stream has a crowd there
+	busy        // it is busy, and needs a new pull
+)
+
+// candidate is an edge as judged for one viewer.
+type candidate struct {
+	*edge
+
+	pull     lb.EdgePull
+	isPulled bool
+	audience int // of the stream, with the viewers on their way
+	needs    amount
+	expected float64 // fullness, with the viewers on their way
+
+	room     room
+	obstacle string // why there is no room
+	distance int    // 0 in the viewer's region, else 1
+	fit      fit
+	score    uint64 // of rendezvous hashing
+}
+
+// Choose returns up to three edges for a viewer, the best first, and counts the viewer at that one.
+func (b *Board) Choose(v Viewer, now time.Time) []lb.EdgeSite {
+	candidates := b.judge(&v, now)
+
+	best := make([]*candidate, 0, maxNamed+1)
+	for i := range candidates {
+		c := &candidates[i]
+		if c.room == none || (c.room == promised && v.Listener != "") {
+			continue
+		}
+
+		at, _ := slices.BinarySearchFunc(best, c, compare)
+		if at < maxNamed {
+			best = slices.Insert(best, at, c)[:min(len(best)+1, maxNamed)]
+		}
+	}
+
+	if len(best) > 0 {
+		best[0].book(booking{now, hashOf(v.Stream), best[0].needs})
+	}
+
+	sites := make([]lb.EdgeSite, len(best))
+	for i, c := range best {
+		sites[i] = c.EdgeSite
+	}
+
+	return sites
+}
+
+// compare puts the better edge first. Where room is short, viewers spread evenly.
+func compare(a, b *candidate) int {
+	switch {
+	case a.room != b.room:
+		return cmp.Compare(a.room, b.room)
+	case a.room != ample && a.expected != b.expected:
+		return cmp.Compare(a.expected, b.expected)
+	default:
+		return cmp.Or(cmp.Compare(a.distance, b.distance), cmp.Compare(a.fit, b.fit), cmp.Compare(b.score, a.score))
+	}
+}
+
+// judge returns a candidate for each edge. The result is valid until the next call.
+func (b *Board) judge(v *Viewer, now time.Time) []candidate {
+	stream := hashOf(v.Stream)
+
+	b.candidates = b.candidates[:0]
+	for _, e := range b.edges {
+		c := candidate{edge: e, score: mix(stream ^ e.hash), obstacle: cmp.Or(e.outage(now), e.mismatch(v))}
+		if v.Region != "" && v.Region != e.Region {
+			c.distance = 1
+		}
+
+		if !v.Guarded {
+			c.pull, c.isPulled = e.pulls[stream]
+			c.audience = c.pull.Viewers + v.Choosers*e.awaited[stream]
+		}
+
+		b.candidates = append(b.candidates, c)
+	}
+
+	rate := medianRate(b.candidates)
+	for i := range b.candidates {
+		b.candidates[i].judgeRoom(rate, v.Choosers)
+	}
+
+	if !v.Guarded { // without its pulls, only a fixed order keeps a stream's viewers together
+		judgeFits(b.candidates)
+	}
+
+	return b.candidates
+}
+
+// mismatch returns why a viewer cannot use an edge's addresses, or "".
+func (e *edge) mismatch(v *Viewer) string {
+	if e.Host == "" {
+		return "no -public-host"
+	}
+
+	if v.Listener == "" {
+		return ""
+	}
+
+	port, isOn := e.Ports[v.Listener]
+	if !isOn || (v.TLS && !port.TLS) {
+		return "lacks the viewer's protocol"
+	}
+
+	return ""
+}
+
+// medianRate returns what the edges measure for one viewer of the stream, or 0.
+func medianRate(candidates []candidate) int64 {
+	var rates []int64
+	for i := range candidates {
+		if c := &candidates[i]; c.pull.Rate > 0 && c.obstacle == "" {
+			rates = append(rates, c.pull.Rate)
+		}
+	}
+
+	if len(rates) == 0 {
+		return 0
+	}
+
+	slices.Sort(rates)
+
+	return rates[len(rates)/2]
+}
+
+func (c *candidate) judgeRoom(streamRate int64, choosers int) {
+	c.needs = amount{1, float64(cmp.Or(c.pull.Rate, streamRate, c.usualRate()))}
+	if !c.isPulled && c.audience == 0 {
+		c.needs.sessions++ // for the pull
+	}
+
+	withViewer := c.used().plus(1, c.needs)
+	c.expected, _ = c.fullness(c.used().plus(float64(choosers), c.booked))
+
+	switch {
+	case c.obstacle != "":
+		c.room = none
+	case !c.holds(withViewer):
+		_, tightest := c.fullness(withViewer)
+		c.room = none
+		c.obstacle = "no room in " + tightest
+	case !c.holds(withViewer.plus(1, c.booked)):
+		c.room = promised
+	case c.expected >= reserve || !c.holds(withViewer.plus(float64(choosers), c.booked)):
+		c.room = scarce
+	}
+}
+
+// judgeFits bounds the loads. It compares each edge with the others at its distance.
+func judgeFits(candidates []candidate) {
+	var sum, count [2]float64
+	for i := range candidates {
+		if c := &candidates[i]; c.room != none {
+			sum[c.distance] += c.expected
+			count[c.distance]++
+		}
+	}
+
+	for i := range candidates {
+		c := &candidates[i]
+		isBusy := c.expected > minBusy && c.expected > sum[c.distance]/count[c.distance]+busyMargin
+
+		switch {
+		case isBusy && c.audience >= crowd:
+			c.fit = crowded
+		case c.isPulled:
+			c.fit = pulling
+		case isBusy && c.audience == 0:
+			c.fit = busy
+		default:
+			c.fit = quiet
+		}
+	}
+}
