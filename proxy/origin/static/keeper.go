@@ -224,7 +224,11 @@ func (k *Keeper) publishClaims() {
 // Run follows DNS and, while this peer leads, removes the origins that no peer wants. It returns when
 // ctx ends.
 func (k *Keeper) Run(ctx context.Context) error {
-	stop := jobs.Start(ctx, k.job())
+	// One step runs at a time, so that none spends its timeout waiting for mu. Such a wait would also stop
+	// the clock of a simulation.
+	turn := make(chan struct{}, 1)
+
+	stop := jobs.Start(ctx, k.job(turn))
 	defer stop()
 
 	for {
@@ -232,18 +236,23 @@ func (k *Keeper) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case done := <-k.urgent:
+			turn <- struct{}{}
 			k.refreshUrgently(ctx, done)
+			<-turn
 		}
 	}
 }
 
 // job is the periodic part of Run.
-func (k *Keeper) job() jobs.Job {
+func (k *Keeper) job(turn chan struct{}) jobs.Job {
 	strays := newSweeper(k)
 	decisive := time.Now()
 	round := 0
 
 	keep := func(ctx context.Context) {
+		turn <- struct{}{}
+		defer func() { <-turn }()
+
 		isLookupDue := round%lookupEvery == 0
 		round++
 		if k.Claims() == nil || k.config.Balancer.Decisive() != nil {
