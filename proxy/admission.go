@@ -35,6 +35,7 @@ type Grant struct {
 	Rule   int       `json:"rule,omitempty"`   // that decided on the stream, from 1 in the list of that time
 	KeyID  string    `json:"key_id,omitempty"` // of a stream key
 	Token  string    `json:"token,omitempty"`  // digest of the API token of an event stream or a preview, or the start of that
+	Edge   string    `json:"edge,omitempty"`   // digest of the token of the edge that the session comes from
 	Until  time.Time `json:"until,omitzero"`   // when it stops admitting new clients; zero: never
 }
 

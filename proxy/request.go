@@ -69,6 +69,25 @@ type Request struct {
 	Continues bool
 	// FromPeer means that the client says it is another peer, which counts its viewers itself. It is no proof.
 	FromPeer bool
+	// Pass is the statement of an edge with a token about the client that it relays. Never log it.
+	Pass string
+	// AtEdge is set once the client is known to be at such an edge.
+	AtEdge *AtEdge
+}
+
+// AtEdge describes the edge of a client.
+type AtEdge struct {
+	Name    string // of its token
+	Token   string // see [Grant.Edge]; only with a pass
+	Players int    // of the stream at the edge; only without a pass
+}
+
+// HasSessionHere is false for a viewer that an edge only asks about.
+func (r Request) HasSessionHere() bool { return r.AtEdge == nil || r.Pass != "" }
+
+// IsRelayed reports whether an edge gives a client a connection of its own to upstream.
+func (r Request) IsRelayed() bool {
+	return !r.Shared && r.Kind != "hls" && r.Kind != "pull" && r.Kind != ChannelKind
 }
 
 // Direction returns "publish" or "play", as metrics and traces name it.

@@ -37,6 +37,23 @@ func (g *Group) Answer(message []byte) ([]byte, error) {
 	return g.answer(context.Background(), readRequest(message))
 }
 
+// AnswerWithin answers a message of [Call.AskVia], and gives ctx to the handler.
+func (g *Group) AnswerWithin(ctx context.Context, message []byte) ([]byte, error) {
+	return g.answer(ctx, readRequest(message))
+}
+
+// Offering returns a group that answers only some of the calls that g handles now, for a caller that is no peer.
+func (g *Group) Offering(names ...Name) *Group {
+	part := New(g.self.ID, g.self.Name)
+	for _, name := range names {
+		if h, found := g.handlers.Load(name); found {
+			part.handlers.Store(name, h)
+		}
+	}
+
+	return part
+}
+
 // AnswerAsLeader answers a message of [Backend.AskLeader].
 func (g *Group) AnswerAsLeader(ctx context.Context, _ string, message []byte) ([]byte, error) {
 	return g.answer(ctx, readRequest(message))

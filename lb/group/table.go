@@ -47,6 +47,19 @@ const (
 	FindVisit Name = "find-visit" // may this one?
 	HasToken  Name = "has-token"  // is the API token of a preview still valid?
 
+	// proxy/edgelink, between peers.
+	LinkedEdges Name = "linked-edges"  // the edges with a token that are linked to this peer
+	RelayToEdge Name = "relay-to-edge" // pass a question on to one of them
+
+	// proxy/edgelink, from such an edge to its peer.
+	EdgeAdmit  Name = "edge-admit"   // may this client come in?
+	EdgeKey    Name = "edge-key"     // which stream does this key stand for?
+	EdgeLeft   Name = "edge-left"    // these viewers have left
+	EdgeLags   Name = "edge-lags"    // viewers of these streams are behind
+	EdgeHandIn Name = "edge-hand-in" // its report for lb/locate
+	EdgeLocate Name = "edge-locate"  // the best edges for a viewer
+	EdgeSync   Name = "edge-sync"    // the edge lives; what is guarded, and which grants have ended?
+
 	// proxy/origin/static.
 	Claims Name = "claims" // the static origins of this peer's configuration
 

@@ -46,12 +46,13 @@ type Token struct {
 // Role is the permission that a token grants.
 type Role string
 
-// The roles. Write includes the others.
+// The roles. Write includes the others, except Edge.
 const (
 	Read     Role = "read"
 	Write    Role = "write"
 	Register Role = "register"
 	Keys     Role = "keys" // creates, lists and revokes stream keys, and opens their locks
+	Edge     Role = "edge" // links an edge at -api, and allows nothing here
 )
 
 // thisHost names a local caller without a token in the audit log.
@@ -95,6 +96,8 @@ func (a Access) authenticate(r *http.Request) (by string, err error) {
 	switch {
 	case !ok || token.Role == Register:
 		return "", jsonapi.Refuse(http.StatusUnauthorized, "wrong token")
+	case token.Role == Edge:
+		return token.Name, jsonapi.Refuse(http.StatusForbidden, "token "+token.Name+" is for an edge")
 	case token.Role == Keys && !isKeyRoute(r):
 		return token.Name, jsonapi.Refuse(http.StatusForbidden, "token "+token.Name+" is for stream keys")
 	case token.Role == Read && needsWrite:

@@ -2,8 +2,12 @@ package admin
 
 import (
 	"net/http"
+	"slices"
+	"sync"
 
+	"srsx/lb/group"
 	"srsx/proxy/admin/jsonapi"
+	"srsx/proxy/admin/peers"
 )
 
 var (
@@ -17,15 +21,17 @@ type clusterAPI struct {
 	cluster  Cluster // nil: no Raft cluster
 	state    sharedState
 	members  func() []Member
+	peers    *peers.Group
 	leader   func() string
 	decisive func() error
 }
 
-func newClusterAPI(c Config, state sharedState) *clusterAPI {
+func newClusterAPI(c Config, state sharedState, asked *peers.Group) *clusterAPI {
 	return &clusterAPI{
 		cluster:  c.Cluster,
 		state:    state,
 		members:  c.Members,
+		peers:    asked,
 		leader:   c.Leader,
 		decisive: c.Sessions.Decisive,
 	}
@@ -142,8 +148,26 @@ func (a *clusterAPI) removeKey(r *http.Request) (object, error) {
 	return nil, a.cluster.RemoveKey(r.Context(), r.PathValue("fingerprint"))
 }
 
-func (a *clusterAPI) listMembers(*http.Request) (object, error) {
-	return jsonapi.WithData(object{"members": a.members()}), nil
+func (a *clusterAPI) listMembers(r *http.Request) (object, error) {
+	var members []Member
+	var asking sync.WaitGroup
+	asking.Go(func() { members = slices.Clip(a.members()) })
+	edges := a.peers.Edges(r.Context())
+	asking.Wait()
+
+	for _, e := range edges {
+		state := group.Failed
+		if e.IsLinked {
+			state = group.Alive
+		}
+
+		members = append(members, Member{
+			Name: e.Name, Addr: e.Addr, State: string(state), Role: "outside", Serves: "edge",
+			Version: e.Version, Streams: e.Streams, Sessions: e.Sessions,
+		})
+	}
+
+	return jsonapi.WithData(object{"members": members}), nil
 }
 
 // getLeader also reports why no stream can be placed, if so.

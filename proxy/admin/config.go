@@ -93,6 +93,8 @@ type Config struct {
 	Store    lb.Store            // required for stream keys
 	Sessions Sessions            // required
 	Members  func() []Member     // required
+	Edges    peers.Edges         // default: none
+	HasEdges func() bool         // whether a token has the role Edge; optional
 	Pulls    func() []Pull       // default: none
 	Leader   func() string       // the leader's name, or ""; required
 	Node     string              // this peer's name

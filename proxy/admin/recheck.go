@@ -21,6 +21,17 @@ func (a Access) Secrets() (writers, readers []string) {
 	return byRole[Write], byRole[Read]
 }
 
+// EdgeTokens returns the tokens with the role Edge.
+func (a Access) EdgeTokens() (tokens []access.EdgeToken) {
+	for _, token := range a.Tokens {
+		if token.Role == Edge {
+			tokens = append(tokens, access.EdgeToken{Name: token.Name, Secret: token.Secret, From: token.From})
+		}
+	}
+
+	return tokens
+}
+
 // whileGranted ends a response without an end when the grant of its caller's token ends. rules may be nil.
 func whileGranted(rules ClientRules, handle http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {

@@ -49,7 +49,7 @@ func NewServer(config Config) *Server {
 	s.SetLimits(c.Limits)
 	s.guard = newGuard(c.Access, c.Balancer.Origins, c.Log)
 	s.peers = peers.New(c.Group, peers.Own{
-		Table: c.Sessions, Keys: streamkey.In(c.Store), Problems: s.ownProblems,
+		Table: c.Sessions, Keys: streamkey.In(c.Store), Problems: s.ownProblems, Edges: c.Edges,
 		Health: func(q quality.Question) quality.Answer { return s.monitor.Answer(q) },
 	})
 	s.names = newOriginNames(c.Balancer)

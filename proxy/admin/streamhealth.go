@@ -40,9 +40,7 @@ func newMonitor(c Config, others *peers.Group, events *timeline) *quality.Monito
 			return found
 		},
 		OnChange: func(change quality.Change) { events.add(healthEvent(change)) },
-	}
-	if !c.Group.IsSingle() {
-		config.Ask = others.AskHealth
+		Ask:      others.AskHealth, IsSingle: c.Group.IsSingle(), HasEdges: c.HasEdges,
 	}
 
 	return quality.New(config)

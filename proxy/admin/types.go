@@ -20,7 +20,7 @@ type Member struct {
 	System   string `json:"system,omitempty"` // host:port of its system API, where known
 	Gossip   string `json:"-"`                // host:port, in a cluster
 	State    string `json:"state"`            // alive, failed, left
-	Role     string `json:"role"`             // leader, voter, non-voter
+	Role     string `json:"role"`             // leader, voter, non-voter; outside for an edge with a token
 	Version  string `json:"version"`
 	Leader   bool   `json:"leader"`
 	Streams  int    `json:"streams"`

@@ -32,6 +32,7 @@ type client struct {
 
 	tcURL          string           // from connect
 	app            string           // from connect
+	pass           string           // for upstream, at an edge with a token
 	keyID          string           // of its stream key, if it has one
 	keyAsName      *streamkey.Shown // nil unless the key stands for the name
 	connect        rtmpwire.Command
@@ -188,6 +189,8 @@ func (c *client) startSession(ctx context.Context, first rawCommand) error {
 		return err
 	}
 	defer panics.Unwind(session.End)
+	c.pass = hop.PassOf(session.Context()) //nolint:contextcheck // only the session has it
+
 	if c.isShared(s) {
 		c.serveFromEdge(session.Context(), session, s) //nolint:contextcheck // the session's context comes from ctx
 		return nil
@@ -219,6 +222,7 @@ func (c *client) open(ctx context.Context, s *start) (proxy.Session, error) {
 	request.Page = c.connectObject().Text("pageUrl")
 	request.UserAgent = proxy.NewUserAgent(c.connectObject().Text("flashVer"))
 	request.FromPeer = c.hops() != ""
+	_, request.Pass = hop.CutPass(c.hops())
 	request.TcURL = c.tcURL
 	request.Shared = c.isShared(*s)
 	request.Movable = !request.Shared

@@ -17,6 +17,9 @@ func (c *client) takeStreamKey(first rawCommand) rawCommand {
 	name := first.command.Text(0)
 	shown := c.config.Keys.Show(name, c.app, c.tcURL)
 	c.keyID = shown.ID
+	if shown.ID == "" {
+		shown = c.config.Keys.ShowName(name, c.app, c.tcURL)
+	}
 
 	// The whole address may be in an encoder's field for the server.
 	isInServer := isEmptyName(name) && (shown.IsName(c.app) || shown.IsName(c.tcURL))
@@ -89,8 +92,11 @@ func (c *client) withoutKey(s rawCommand) rawCommand {
 	name := written
 	namesStream := len(s.command.Args) > 0 && s.command.Args[0] == any(written)
 	if key := c.keyAsName; key != nil && namesStream && (key.IsName(name) || isEmptyName(name)) {
-		path, _, _ := strings.Cut(name, "?")
-		name = key.Stream.Name + strings.TrimSpace(name[len(path):])
+		_, query, _ := strings.Cut(strings.TrimSpace(name), "?")
+		name = key.Stream.Name
+		if query = key.KeepIn(query); query != "" {
+			name += "?" + query
+		}
 	}
 
 	name = c.config.Keys.Remove(name)

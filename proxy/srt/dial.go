@@ -18,6 +18,7 @@ import (
 	"srsx/proxy/session/follow"
 	"srsx/proxy/srt/wire"
 	"srsx/proxy/tracing"
+	"srsx/proxy/transport/hop"
 )
 
 // maxCollisions bounds the retries after errCollision.
@@ -32,6 +33,10 @@ var (
 
 // connect dials the session's origin and fails over to others until the handshake timeout.
 func (f *flow) connect(ctx context.Context) error {
+	if err := f.addPass(hop.PassOf(ctx)); err != nil {
+		return err
+	}
+
 	// Admission may have used up the time, which is not the origin's fault.
 	ctx, cancel := context.WithTimeout(ctx, max(f.server.config.HandshakeTimeout-time.Since(f.arrived), resendInterval))
 	defer cancel()
@@ -53,6 +58,18 @@ func (f *flow) connect(ctx context.Context) error {
 			}
 		}
 	}
+}
+
+// addPass puts the pass of an edge with a token into the stream ID for upstream.
+func (f *flow) addPass(pass string) (err error) {
+	if pass == "" {
+		return nil
+	}
+
+	text, _ := wire.StreamIDOf(f.conclusion) // it has been parsed before
+	f.conclusion, err = wire.WithStreamID(f.conclusion, hop.AddPass(text, pass))
+
+	return err
 }
 
 // dialOrigin tries each of an origin's addresses. It returns [proxy.ErrUnreachable] if none

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"srsx/proxy/panics"
 	"srsx/proxy/srt/wire"
 	"srsx/proxy/transport/datagram"
 	"srsx/proxy/transport/hop"
@@ -45,6 +46,9 @@ func (s *Server) conclude(ctx context.Context, p []byte, h wire.Handshake, from 
 		}
 		return
 	}
+	if _, isWaiting := s.lookups.Load(client); isWaiting {
+		return
+	}
 	if f, result, known := s.table.lookup(client, now); known {
 		switch {
 		case f != nil:
@@ -54,6 +58,37 @@ func (s *Server) conclude(ctx context.Context, p []byte, h wire.Handshake, from 
 		}
 		return
 	}
+
+	if waitsForKey(s.config.Keys, p) {
+		s.beginAside(ctx, slices.Clone(p), h, from)
+		return
+	}
+
+	s.begin(ctx, p, h, from, now)
+}
+
+// beginAside is begin outside the port's reader, which must not wait.
+func (s *Server) beginAside(ctx context.Context, p []byte, h wire.Handshake, from datagram.Path) {
+	select {
+	case s.lookupSlots <- struct{}{}:
+	default:
+		s.reject(h, from, wire.Backlog)
+		return
+	}
+
+	client := caller{from.Remote, h.SocketID}
+	s.lookups.Store(client, true)
+	s.running.Go(func() {
+		defer func() { <-s.lookupSlots }()
+		defer s.lookups.Delete(client)
+		defer panics.Recover(func(err error) { s.reject(h, from, reasonOf(err)) })
+
+		s.begin(ctx, p, h, from, time.Now())
+	})
+}
+
+// begin opens the flow of a new caller.
+func (s *Server) begin(ctx context.Context, p []byte, h wire.Handshake, from datagram.Path, now time.Time) {
 	f, err := s.newFlow(p, h, from, now)
 	if err != nil {
 		s.refusals.Log(from.Remote, err)
@@ -75,7 +110,8 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Path, at time
 	if err != nil {
 		return nil, err
 	}
-	text, keyID := takeStreamKey(s.config.Keys, sent)
+	text, pass := hop.CutPass(sent)
+	text, keyID := takeStreamKey(s.config.Keys, text)
 	text = s.config.Defaults.complete(text)
 	conclusion := slices.Clone(p)
 	if text != sent {
@@ -96,6 +132,7 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Path, at time
 	id.pull.Client = from.Remote
 	request.Client = from.Remote
 	request.KeyID = keyID
+	request.Pass = pass
 	request.Connected = at
 	request.MaxWait = s.config.HandshakeTimeout
 	// Encryption is end to end, so an edge cannot share an encrypted stream. gosrt lacks

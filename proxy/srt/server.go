@@ -26,6 +26,9 @@ import (
 // maxDatagram is the size of a jumbo frame. By default SRT stays below 1500 bytes.
 const maxDatagram = 9000
 
+// maxLookups bounds the callers that wait for upstream to name their stream.
+const maxLookups = 1024
+
 // Config of a [Server]. Zero values mean the defaults.
 type Config struct {
 	Opener   proxy.Opener // finds origins; required
@@ -86,6 +89,9 @@ type Server struct {
 	local    *localOrigin   // nil unless this is an edge
 	running  sync.WaitGroup // goroutines and established flows
 
+	lookups     sync.Map // the callers whose stream key upstream is asked about
+	lookupSlots chan struct{}
+
 	answer []byte // scratch buffer of the port's reader
 }
 
@@ -94,11 +100,12 @@ func NewServer(port *datagram.Socket, config Config) *Server {
 	config = config.withDefaults()
 	return &Server{
 		port: port, config: config, metrics: config.Metrics,
-		refusals: ratelimit.NewRefusalLog(config.Log, "srt"),
-		cookies:  newCookies(),
-		table:    newTable(config.HalfOpen, config.HalfOpenPerClient, config.Metrics.halfOpen),
-		origins:  newOriginSockets(config.Metrics),
-		answer:   make([]byte, 0, wire.HandshakeSize),
+		refusals:    ratelimit.NewRefusalLog(config.Log, "srt"),
+		cookies:     newCookies(),
+		table:       newTable(config.HalfOpen, config.HalfOpenPerClient, config.Metrics.halfOpen),
+		origins:     newOriginSockets(config.Metrics),
+		lookupSlots: make(chan struct{}, maxLookups),
+		answer:      make([]byte, 0, wire.HandshakeSize),
 	}
 }
 

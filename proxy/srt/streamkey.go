@@ -13,13 +13,24 @@ import (
 func takeStreamKey(keys streamkey.Keys, text string) (public, keyID string) {
 	key := keys.Show(text)
 	id, err := wire.ParseStreamID(text)
+	if key.ID == "" {
+		key = keys.ShowName(id.Path)
+	}
 
 	namesDirection := wire.HasAction(text) || strings.Contains(text, "m=")
 	isForDirection := !namesDirection || id.Publish == key.Publish // else the access check refuses it
 	if err == nil && key.IsName(id.Path) && isForDirection {
-		text = streamIDOfKey(key.Key, id.Query)
+		text = streamIDOfKey(key.Key, key.KeepIn(id.Query))
 	}
 	return keys.Remove(text), key.ID
+}
+
+// waitsForKey reports whether takeStreamKey asks upstream about the stream ID of a conclusion.
+func waitsForKey(keys streamkey.Keys, conclusion []byte) bool {
+	text, _ := wire.StreamIDOf(conclusion) // newFlow reports these errors
+	id, _ := wire.ParseStreamID(text)
+
+	return keys.AsksUpstream(id.Path)
 }
 
 // streamIDOfKey names the stream and the direction of a key, and keeps the caller's parameters.

@@ -59,6 +59,7 @@ func (s *Server) serveOffer(w http.ResponseWriter, r *http.Request, c call) erro
 	request.UserAgent = proxy.NewUserAgent(r.UserAgent())
 	request.Viewer = o.viewer
 	request.FromPeer = o.isFromPeer()
+	_, request.Pass = hop.CutPass(r.Header.Get(hop.Header))
 	request.TcURL = o.tcURL()
 	request.KeyID = o.keyID
 	request.Bearer = bearerOf(o.request)

@@ -88,7 +88,7 @@ func (s *Server) forward(ctx context.Context, r *http.Request, o lb.Origin, path
 		out.Header.Set("User-Agent", "") // suppress net/http's default
 	}
 	out.Header.Set("Accept-Encoding", "identity")
-	out.Header.Set(hop.Header, hop.Append(r.Header.Get(hop.Header), s.config.NodeID))
+	out.Header.Set(hop.Header, hop.AddPass(hop.Append(r.Header.Get(hop.Header), s.config.NodeID), hop.PassOf(ctx)))
 	return s.exchange(out)
 }
 
@@ -122,6 +122,7 @@ func (s *Server) sendOffer(r *http.Request, session proxy.Session, body []byte, 
 	const tries = 3
 	ctx, cancel := context.WithCancel(tracing.WithSession(r.Context(), session))
 	defer cancel()
+	ctx = hop.WithPass(ctx, hop.PassOf(session.Context()))
 	defer context.AfterFunc(session.Context(), cancel)() //nolint:contextcheck // either context ends the wait for a hung origin
 	for try := 1; ; try++ {
 		origin := session.Origin()

@@ -49,7 +49,8 @@ var proxyOrder = []folder{
 	{"http/hls/fetch/cached", []string{"http/hls/handoff", "http/hls/rewrite"}},
 	{"http/hls", []string{"http/hls/fetch/relay", "http/hls/fetch/cached"}},
 	{"http/httpstream", []string{"http/live", "http/hls"}},
-	{"admin", []string{"session", "channel/channelview"}},
+	{"edgelink", []string{"session"}},
+	{"admin", []string{"edgelink", "channel/channelview"}},
 	{"web", []string{"admin"}},
 }
 

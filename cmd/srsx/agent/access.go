@@ -21,7 +21,13 @@ func (a *agent) newGuard() *access.Guard {
 	peers.StreamKeys = streamkey.In(a.store)
 	peers.PreviewKey = backend.SigningKey(a.backend.Fleet, previews, backend.DeriveKey(a.localKey, previews))
 	peers.PullQuery = a.config.UpstreamQuery
+	if a.link != nil {
+		peers.Upstream = a.link
+		peers.StreamKeys = peers.StreamKeys.WithUpstream(a.link)
+	}
+
 	guard := access.New(a.config.ClientAccess, peers)
+	guard.SetEdgeTokens(a.config.Access().EdgeTokens())
 	guard.SetTokens(a.config.Access().Secrets())
 	guard.Load(a.inherited.Visits)
 	return guard

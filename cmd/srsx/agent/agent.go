@@ -43,6 +43,7 @@ import (
 	"srsx/proxy/channel"
 	"srsx/proxy/channel/control"
 	"srsx/proxy/edge"
+	"srsx/proxy/edgelink"
 	"srsx/proxy/http/hls"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/origin/advice"
@@ -95,6 +96,8 @@ type agent struct {
 	hooks     *hook.Hooks
 	guard     *access.Guard
 	policy    *admission.Policy
+	link      *edgelink.Client // nil unless this is an edge with a token
+	hub       *edgelink.Hub
 
 	channels     *control.Controller
 	channelMedia *channelmedia.Media
@@ -223,6 +226,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	a.hooks = hook.New(a.node, a.log, a.registry)
 	a.hooks.IsPublished = a.isPublished
 	a.hooks.Configure(c.Hooks.Config())
+	a.link = a.newLink()
 	a.guard = a.newGuard()
 
 	a.adviser = advice.New(a.kinds, a.balancer)
@@ -243,7 +247,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe},
 		Tracer: tracer, Access: a.guard, ViewerID: a.viewerID(), PublishedElsewhere: a.publishedElsewhere,
 		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(),
-		Channels: a.channels, IsChannel: a.channels.IsChannel,
+		Channels: a.channels, IsChannel: a.channels.IsChannel, Upstream: a.upstreamGate(),
 		EvictElsewhere: a.evictElsewhere, BeforeRequest: srs.NewNamer(a.kinds).BeforeRequest, ConfirmAddress: a.static.Confirm,
 	})
 
@@ -270,6 +274,7 @@ func (a *agent) serve(ctx context.Context) error {
 		a.goCounted(&running, func() error { a.backend.Fleet.RunBalancer(exclusive); return nil })
 	}
 
+	a.hub = a.newHub()
 	a.site = a.newSite()
 	a.admin = a.newAdmin()
 	a.configureChannels(a.config)
@@ -287,8 +292,12 @@ func (a *agent) serve(ctx context.Context) error {
 	a.tasks.Go(func() error { return a.kinds.Run(ctx) })
 	a.tasks.Go(func() error { return a.admin.Run(ctx) })
 	a.tasks.Go(func() error { return a.hooks.Run(ctx) })
-	a.tasks.Go(func() error { return a.guard.Run(ctx, a.router.Sessions) })
+	a.tasks.Go(func() error { return a.guard.Run(ctx, a.visitors) })
+	if a.link != nil {
+		a.tasks.Go(func() error { return a.link.Run(ctx) })
+	}
 
+	a.goCounted(&running, func() error { a.hub.Run(exclusive); return nil })
 	a.goCounted(&running, func() error { a.policy.FollowLocks(exclusive); return nil })
 	a.goCounted(&running, func() error { a.policy.NoteVHosts(exclusive, a.store); return nil })
 	a.goCounted(&running, func() error { return a.measure(exclusive) })

@@ -19,6 +19,7 @@ import (
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/admin/peers"
+	"srsx/proxy/edgelink"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/session/access"
 	"srsx/proxy/transport/listen"
@@ -45,7 +46,7 @@ func (a *agent) newAdmin() *admin.Server {
 		StreamOf: a.vhosts.StreamOf,
 		Store:    a.store, Configuration: a.configs, Channels: a.channels, Backups: a.newBackups(), Joined: a.ready,
 		Leader: func() string { return a.node },
-		Group:  a.peers,
+		Group:  a.peers, Edges: a.hub.Edges, HasEdges: a.guard.HasEdgeTokens,
 	}
 	if g := a.backend.Fleet; g != nil {
 		cfg.Leader = g.Leader
@@ -78,6 +79,7 @@ func (a *agent) startAPIs(ctx context.Context) {
 	for _, pattern := range []string{"/api/{$}", "/api/v1/", "GET /console/"} { // api and console may also be apps
 		api.Handle(pattern, srs)
 	}
+	api.Handle("GET "+edgelink.Path, a.hub)
 	if a.webrtc != nil {
 		api.Handle("/", a.webrtc)
 	}

@@ -45,7 +45,9 @@ func (a *agent) vitals() clusterpeer.Vitals {
 // isProxyOrPeer reports whether an address carries the traffic of many clients, which exempts it
 // from the per-client limits.
 func (a *agent) isProxyOrPeer(addr netip.Addr) bool {
-	return a.config.Trusted.Contains(addr) || a.peers.HasAddr(addr)
+	isEdge := a.isServing.Load() && a.guard.IsEdge(addr)
+
+	return a.config.Trusted.Contains(addr) || a.peers.HasAddr(addr) || isEdge
 }
 
 // answerPeer answers another peer once the servers have started.

@@ -45,6 +45,7 @@ func (a *agent) putInForce(next, own *config.Config) {
 	a.admin.Monitor().SelectSeries(access.MatchAny(next.HealthSeries))
 
 	apiAccess := next.Access(a.config.Advertise, a.node)
+	a.guard.SetEdgeTokens(apiAccess.EdgeTokens())
 	a.guard.SetTokens(apiAccess.Secrets())
 	a.admin.SetAccess(apiAccess)
 	a.openRegistration.Store(apiAccess.RegistrationIsOpen())
@@ -71,6 +72,12 @@ func (a *agent) ready() error {
 			return err
 		}
 	}
+	if a.link != nil {
+		if err := a.link.Ready(a.startsReady()); err != nil {
+			return err
+		}
+	}
+
 	err := a.configs.Held()
 	if errors.Is(err, reconfig.ErrCatchingUp) && a.startsReady() {
 		return nil

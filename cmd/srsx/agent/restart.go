@@ -106,6 +106,10 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 // drainAfterHandover reports the remaining sessions to the successor. The channel is closed when
 // the last one has ended.
 func (a *agent) drainAfterHandover(ctx context.Context, next *handover.Successor) <-chan struct{} {
+	if a.link != nil {
+		a.link.NoteReplaced()
+	}
+
 	next.Answer = a.peers.Answer
 	a.admin.Monitor().Forward(next.SendReadings)
 	a.tasks.Go(func() error {

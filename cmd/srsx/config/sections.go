@@ -148,8 +148,8 @@ func (e Token) read() (token admin.Token, err error) {
 	switch {
 	case e.Name == "":
 		return token, errors.New("name is missing")
-	case !slices.Contains([]admin.Role{admin.Read, admin.Write, admin.Register, admin.Keys}, token.Role):
-		return token, fmt.Errorf("role %q is none of read, write, register, keys", e.Role)
+	case !slices.Contains([]admin.Role{admin.Read, admin.Write, admin.Register, admin.Keys, admin.Edge}, token.Role):
+		return token, fmt.Errorf("role %q is none of read, write, register, keys, edge", e.Role)
 	case e.Token == "":
 		return token, errors.New("token is missing")
 	}

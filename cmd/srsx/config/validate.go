@@ -78,6 +78,27 @@ func (c *Config) checkCombinations() error {
 	case c.Role == "edge" && !hasUpstream && !c.Clustered():
 		return errors.New("role edge needs upstream, or a cluster to join; role both pulls from origins that register")
 	}
+	return c.checkUpstreamToken()
+}
+
+func (c *Config) checkUpstreamToken() error {
+	switch {
+	case c.UpstreamToken == "":
+		return nil
+	case c.Role != "edge":
+		return errors.New("upstream-token needs -role edge")
+	case c.Clustered() || c.LB == "redis":
+		return errors.New("upstream-token is for an edge outside the cluster: remove it, or the settings of the cluster or Redis")
+	case c.CacheSize() == 0:
+		return errors.New("upstream-token needs the HLS cache: remove -edge-cache, or give it a size")
+	case len(c.Access().EdgeTokens()) > 0:
+		return errors.New("an edge with upstream-token cannot have tokens with the role edge: link those edges to the cluster")
+	}
+
+	if len(c.VHosts) > 0 {
+		c.warn("vhosts has no effect with upstream-token, because the edge uses those of its upstream")
+	}
+
 	return nil
 }
 

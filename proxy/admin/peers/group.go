@@ -42,10 +42,14 @@ type Own struct {
 	Keys     streamkey.Keys
 	Problems func() Problems
 	Health   func(quality.Question) quality.Answer
+	Edges    Edges // default: none
 }
 
 // Group asks all peers.
-type Group struct{ peers *group.Group }
+type Group struct {
+	peers *group.Group
+	edges Edges
+}
 
 // New lets this peer answer, and returns the asking side.
 func New(g *group.Group, own Own) *Group {
@@ -63,7 +67,11 @@ func New(g *group.Group, own Own) *Group {
 	callProblems.Serve(g, func(group.Nothing) Problems { return own.Problems() })
 	callHealth.Serve(g, own.Health)
 
-	return &Group{g}
+	if own.Edges == nil {
+		own.Edges = noEdges
+	}
+
+	return &Group{g, own.Edges}
 }
 
 // collect is [group.Call.Collect] with the timeout.

@@ -64,7 +64,13 @@ func (g *Group) Sessions(ctx context.Context, of lb.Stream, limit int) (listed [
 		question.Stream = of.String()
 	}
 
-	replies, gaps := collect(ctx, callSessions, g.peers.All(), question)
+	replies, gaps := collectWithEdges(ctx, g, callSessions, g.peers.All(), question, func(a *sessionsAnswer, _ string) {
+		a.Listed = firstOf(a.Listed, limitUpTo(limit, maxSessions))
+		for i := range a.Listed {
+			a.Listed[i].Origin = "" // its upstream is no origin of this cluster
+			a.Listed[i].Client = netip.AddrPortFrom(a.Listed[i].Client.Addr().WithZone(""), a.Listed[i].Client.Port())
+		}
+	})
 
 	listed = []Session{}
 	for _, r := range replies {
@@ -113,11 +119,17 @@ type kickAnswer struct {
 	Kicked bool `json:"kicked,omitempty"`
 }
 
-// Kick ends a session at the peer with a name, or at any peer if the name is empty.
+// Kick ends a session at the peer or edge with a name, or at any if the name is empty.
 func (g *Group) Kick(ctx context.Context, id uint64, peer string) (found bool, silent []string) {
 	replies, gaps := collect(ctx, callKick, g.peers.All(), kickQuestion{id, peer})
+	hasKicked := func(r group.Reply[kickAnswer]) bool { return r.Answer.Kicked }
+	if slices.ContainsFunc(replies, hasKicked) {
+		return true, gaps.All()
+	}
 
-	return slices.ContainsFunc(replies, func(r group.Reply[kickAnswer]) bool { return r.Answer.Kicked }), gaps.All()
+	replies, silent = collectEdges(ctx, g, callKick, peer, kickQuestion{ID: id})
+
+	return slices.ContainsFunc(replies, hasKicked), append(gaps.All(), silent...)
 }
 
 func (o Own) kick(q kickQuestion, self string) kickAnswer {

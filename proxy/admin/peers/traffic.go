@@ -35,7 +35,9 @@ type StreamTraffic struct {
 
 // Traffic returns the rate of each peer, with up to limit streams. silent names those that did not answer.
 func (g *Group) Traffic(ctx context.Context, limit int) (replies []group.Reply[Traffic], silent []string) {
-	replies, gaps := collect(ctx, callTraffic, g.peers.All(), trafficQuestion{limit})
+	replies, gaps := collectWithEdges(ctx, g, callTraffic, g.peers.All(), trafficQuestion{limit}, func(a *Traffic, _ string) {
+		a.Streams = firstOf(a.Streams, limitUpTo(limit, maxStreams))
+	})
 
 	return replies, gaps.All()
 }
@@ -62,7 +64,9 @@ type ratesAnswer struct {
 
 // Rates sums the recent rates of all peers. It aligns them at the newest, since peers start at different times.
 func (g *Group) Rates(ctx context.Context) (rates []sessions.Rate, silent []string) {
-	replies, gaps := collect(ctx, callRates, g.peers.All(), group.Nothing{})
+	replies, gaps := collectWithEdges(ctx, g, callRates, g.peers.All(), group.Nothing{}, func(a *ratesAnswer, _ string) {
+		a.Rates = firstOf(a.Rates, sessions.HistoryLength)
+	})
 
 	longest := 0
 	for _, r := range replies {

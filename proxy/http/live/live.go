@@ -53,6 +53,7 @@ func (s *Server) Serve(w *http1.Writer, r *http1.Request, originQuery string) {
 	request.Page = r.Referer()
 	request.UserAgent = proxy.NewUserAgent(r.UserAgent())
 	request.FromPeer = r.Header.Get(hop.Header) != ""
+	_, request.Pass = hop.CutPass(r.Header.Get(hop.Header))
 	if s.Edges[target.Ext] != nil {
 		request.Shared = true
 		request.Host = r.Host

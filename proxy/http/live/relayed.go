@@ -7,12 +7,15 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/session/follow"
+	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/http1"
 )
 
 // serveRelayed gives a viewer its own connection to the origin. ext names the format of a live body.
 func (s *Server) serveRelayed(w *http1.Writer, r *http1.Request, session proxy.Session, query string, b wanted) error {
 	request := s.Client.Forward(r, query)
+	request.Header.Set(hop.Header, hop.AddPass(request.Header.Get(hop.Header), hop.PassOf(session.Context())))
+
 	var response *http1.Response
 	stop, err := follow.OpenFirst(session.Context(), session, func(ctx context.Context, abort context.CancelCauseFunc) (err error) {
 		response, err = openAbortable(ctx, abort, s.Client, session, request, b)

@@ -61,6 +61,7 @@ type Peers struct {
 	StreamKeys streamkey.Keys
 	PreviewKey func() [32]byte // see [Guard.SignPreview]
 	PullQuery  string          // that the operator has set for pulls; it may hold a stream key
+	Upstream   Upstream        // of an edge with a token
 }
 
 // Guard applies the rules. It is safe for concurrent use, and needs [Guard.Run].
@@ -72,12 +73,13 @@ type Guard struct {
 	ring    ring
 	search  signerSearch
 	tokens  *tokens
+	edges   *edgeTokens
 }
 
 // New returns a guard.
 func New(config Config, peers Peers) *Guard {
 	peers.Group = cmp.Or(peers.Group, group.New("", ""))
-	g := &Guard{started: time.Now(), peers: peers, visits: newVisits(), search: newSignerSearch(), tokens: newTokens()}
+	g := &Guard{started: time.Now(), peers: peers, visits: newVisits(), search: newSignerSearch(), tokens: newTokens(), edges: newEdgeTokens()}
 	g.Configure(config)
 
 	callVisits.Serve(peers.Group, g.hearVisits)
@@ -93,8 +95,12 @@ func (g *Guard) Configure(config Config) {
 	jobs.Signal(g.visits.changed)
 }
 
-// HasRules reports whether publishers, or else players, are checked by rules or by stream keys.
+// HasRules reports whether publishers, or else players, are checked by rules, by stream keys or by upstream.
 func (g *Guard) HasRules(publish bool) bool {
+	if up := g.peers.Upstream; up != nil && up.Guards(publish) {
+		return true
+	}
+
 	return len(g.policy.Load().of(publish).rules) > 0 || g.Keys().HasLocks(publish)
 }
 
@@ -126,8 +132,17 @@ func (g *Guard) Explain(r proxy.Request) (proxy.Grant, error) {
 // enough, because each playlist gives new links. But it shows that a peer has admitted the viewer,
 // which may since have paused or changed networks, so an expired address is valid for longer.
 func (g *Guard) CheckLink(r proxy.Request) error {
-	_, err := g.decide(check{request: r, grace: linkGrace})
-	return err
+	_, err := g.GrantLink(r)
+	if err != nil || g.peers.Upstream == nil {
+		return err
+	}
+
+	return g.peers.Upstream.CheckLink(r)
+}
+
+// GrantLink is CheckLink by this peer's own rules, with the grant.
+func (g *Guard) GrantLink(r proxy.Request) (proxy.Grant, error) {
+	return g.decide(check{request: r, grace: linkGrace})
 }
 
 const linkGrace = 6 * time.Hour
@@ -144,8 +159,12 @@ func (g *Guard) decide(c check) (proxy.Grant, error) {
 	if r.Admitted {
 		c.grant.By = proxy.ByLink
 	}
-	mayBePreview := strings.Contains(r.Query, "sign=") // it also counts where only hooks decide
-	if g.isOpen() && !mayBePreview {
+	if r.AtEdge != nil {
+		c.grant.Edge = r.AtEdge.Token
+	}
+
+	maySkipHooks := strings.Contains(r.Query, "sign=") || strings.Contains(r.Query, PullParameter) // a preview, or an edge's pull
+	if g.isOpen() && !maySkipHooks {
 		return c.grant, nil
 	}
 

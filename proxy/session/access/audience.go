@@ -17,8 +17,9 @@ const (
 
 // Audience returns which viewers may play a stream, by the rules and the stream keys.
 func (g *Guard) Audience(stream lb.Stream) Audience {
+	upstream := g.protectionUpstream(stream)
 	stream = identify.Canonical(stream)
-	audience := g.policy.Load().play.audience(stream)
+	audience := max(g.policy.Load().play.audience(stream), upstream.Audience)
 	if _, isLocked := g.Keys().Lock(stream, false); isLocked {
 		return max(audience, Admitted)
 	}

@@ -32,7 +32,8 @@ type check struct {
 
 func (c *check) run() error {
 	r := c.request
-	if !r.Publish && !r.MayReverse() && c.provesPull(c.own, c.guard.clusterKeys()) {
+	onlyPlays := !r.Publish && !r.MayReverse()
+	if onlyPlays && (c.provesPull(c.own, c.guard.clusterKeys()) || c.applyEdgeProof()) {
 		c.grant.By = proxy.ByEdge
 		return nil // an edge of this cluster has checked its viewer by the same rules and keys
 	}

@@ -41,6 +41,12 @@ func (g *Guard) Credentials(query string) string {
 	if !g.HasRules(false) && tokenOfPreview(identify.Parameter(query, "sign")) == "" {
 		return ""
 	}
+
+	return CredentialsIn(query)
+}
+
+// CredentialsIn returns the parameters of a query that the rules read, escaped.
+func CredentialsIn(query string) string {
 	found := url.Values{}
 	for _, name := range []string{"key", "expires", "sign"} {
 		if value := identify.Parameter(query, name); value != "" {

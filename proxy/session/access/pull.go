@@ -31,7 +31,8 @@ func pullMAC(secret string, expires int64, s lb.Stream) string {
 
 // SignPull adds to a query the proof that this peer may play the stream. A peer of the same cluster
 // accepts it from any network. Another peer accepts it in place of a key or secret that both know.
-// A peer without play rules or keys proves nothing, because it does not check its viewers.
+// A peer without play rules or keys proves nothing, because it does not check its viewers. An edge with
+// a token signs with that.
 //
 // It removes a viewer's stream key, which must not open the stream to all who share the pull.
 func (g *Guard) SignPull(stream lb.Stream, query string) string {
@@ -41,11 +42,15 @@ func (g *Guard) SignPull(stream lb.Stream, query string) string {
 		query = streamkey.RemoveAll(g.Keys().Remove(query))
 	}
 
+	stream = identify.Canonical(stream)
+	if up := g.peers.Upstream; up != nil {
+		return withProof(query, stream, up.Now(), []string{up.Token()})
+	}
 	if !g.HasRules(false) {
 		return query
 	}
+
 	list := g.policy.Load().play
-	stream = identify.Canonical(stream)
 	rules := list.reachable(stream)
 	for _, sibling := range list.siblings(stream) {
 		rules = append(rules, list.reachable(sibling)...)
@@ -63,7 +68,12 @@ func (g *Guard) SignPull(stream lb.Stream, query string) string {
 	if len(secrets) == 0 {
 		return query
 	}
-	expires := time.Now().Truncate(pullTTL).Add(2 * pullTTL).Unix() // in steps, so that upstream's caches work
+
+	return withProof(query, stream, time.Now(), secrets)
+}
+
+func withProof(query string, stream lb.Stream, now time.Time, secrets []string) string {
+	expires := now.Truncate(pullTTL).Add(2 * pullTTL).Unix() // in steps, so that upstream's caches work
 	proof := []string{PullParameter + "=" + strconv.FormatInt(expires, 10)}
 	for _, secret := range secrets {
 		proof = append(proof, pullMAC(secret, expires, stream))

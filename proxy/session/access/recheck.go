@@ -13,6 +13,10 @@ func (g *Guard) Recheck(grant proxy.Grant, publish bool) error {
 	switch {
 	case grant.KeyID != "" && g.Keys().IsRevoked(grant.KeyID):
 		return proxy.ErrRevoked
+	case grant.Edge != "" && !g.edges.has(grant.Edge):
+		return proxy.ErrEdgeRemoved
+	case g.peers.Upstream != nil && grant.By != proxy.ByToken:
+		return g.peers.Upstream.Recheck(grant)
 	case grant.Token != "" && !g.hasTokenOf(grant):
 		return proxy.ErrTokenRemoved
 	case grant.By == "" && g.hasNoKeyLeft(grant, publish):

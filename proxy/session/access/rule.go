@@ -48,6 +48,8 @@ type ruleList struct {
 	byName    index
 	byStem    index // the patterns with a dot in their name, cut before it
 	keys      map[keyDigest]bool
+
+	hasNetworks bool // a rule has From
 }
 
 func newRuleList(direction string, rules []Rule) *ruleList {
@@ -58,6 +60,7 @@ func newRuleList(direction string, rules []Rule) *ruleList {
 			keys[digestOf(key)] = true
 			l.keys[digestOf(key)] = true
 		}
+		l.hasNetworks = l.hasNetworks || len(r.From) > 0
 		l.rules = append(l.rules, rule{Rule: r, number: i + 1, keys: keys})
 		if len(r.Match) == 0 {
 			l.byName.add(indexed{Pattern: Pattern{"*"}, rule: i})

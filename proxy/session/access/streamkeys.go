@@ -150,7 +150,7 @@ func (c *check) unlock(owner lb.Stream) error {
 // NeedsStreamKey reports whether a stream is locked for players.
 func (g *Guard) NeedsStreamKey(stream lb.Stream) bool {
 	_, locked := g.Keys().Lock(identify.Canonical(stream), false)
-	return locked
+	return locked || g.protectionUpstream(stream).IsLocked
 }
 
 // RevokedWithin reports whether a key to play a locked stream was revoked within a time of up to a week. In

@@ -35,10 +35,14 @@ func (a *audience) of(s lb.Stream) int {
 	return a.players[s]
 }
 
-// clientsOf returns the players of a stream at this peer, and one more for its publisher.
-func (h *Hooks) clientsOf(s lb.Stream) int {
-	clients := h.audience.of(s)
-	if h.IsPublished != nil && h.IsPublished(s) {
+// clientsOf returns the players of a client's stream at its peer or edge, and one more for its publisher.
+func (h *Hooks) clientsOf(r *proxy.Request) int {
+	clients := h.audience.of(r.Stream)
+	if !r.HasSessionHere() {
+		clients = r.AtEdge.Players
+	}
+
+	if h.IsPublished != nil && h.IsPublished(r.Stream) {
 		clients++
 	}
 	return clients

@@ -38,6 +38,7 @@ type call struct {
 	PageURL   string `json:"pageUrl"`
 	Clients   int    `json:"clients,omitempty"` // for a player, which it includes
 	KeyID     string `json:"key_id,omitempty"`  // of its stream key; SRS has no such field
+	Edge      string `json:"edge,omitempty"`    // the name of its edge's token; likewise
 
 	*ending // only in on_stop and on_unpublish
 }
@@ -54,7 +55,7 @@ type ending struct {
 
 func endingOf(r *proxy.Request, used proxy.Usage) *ending {
 	return &ending{
-		UserAgent: r.UserAgent, Viewer: r.Viewer, FromPeer: r.FromPeer,
+		UserAgent: r.UserAgent, Viewer: r.Viewer, FromPeer: r.FromPeer && r.Pass == "", // its edge does not report it again
 		BytesIn: used.BytesIn, BytesOut: used.BytesOut, Duration: float64(used.Duration.Milliseconds()) / 1000,
 	}
 }
@@ -92,6 +93,9 @@ func (h *caller) callOf(action string, id uint64, r proxy.Request) call {
 		ServerID: h.server, ServiceID: h.service, ClientID: strconv.FormatUint(id, 10), IP: r.Client.Addr().String(),
 		VHost: r.Stream.VHost, App: r.Stream.App, Stream: r.Stream.Name, PageURL: r.Page,
 		TcURL: srs.TcURL(r), StreamURL: srs.StreamURL(r.Stream), KeyID: r.KeyID,
+	}
+	if r.AtEdge != nil {
+		c.Edge = r.AtEdge.Name
 	}
 	if r.Query != "" {
 		c.Param = "?" + r.Query

@@ -121,12 +121,22 @@ func (h *Hooks) Admit(ctx context.Context, id uint64, r proxy.Request) (confirme
 	}
 	failsOpen := config.FailOpen && errors.Is(err, proxy.ErrNoDecision)
 	if err == nil || failsOpen {
-		h.active.Add(1)
-		h.audience.add(r, 1)
+		h.count(r, 1)
 		return err == nil && config.decides(r.Publish), nil
 	}
 	return false, err
 }
+
+// count counts a client in or out. The viewer of an edge may leave at another peer, or never.
+func (h *Hooks) count(r proxy.Request, n int) {
+	if r.HasSessionHere() {
+		h.audience.add(r, n)
+		h.active.Add(int64(n))
+	}
+}
+
+// HasOnStop reports whether a hook hears of viewers that leave.
+func (h *Hooks) HasOnStop() bool { return len(h.config.Load().OnStop) > 0 }
 
 // Decides implements [proxy.Admission].
 func (h *Hooks) Decides(publish bool) bool { return h.config.Load().decides(publish) }
@@ -145,7 +155,7 @@ func (h *Hooks) mayPlay(ctx context.Context, config *Config, id uint64, r proxy.
 		return cached.err
 	}
 	c := h.callOf("on_play", id, r)
-	c.Clients = h.clientsOf(r.Stream) + 1
+	c.Clients = h.clientsOf(&r) + 1
 	err := h.askAll(ctx, config, config.OnPlay, c)
 	if config.Cache > 0 && !errors.Is(err, proxy.ErrNoDecision) {
 		h.decisions.Add(key, decision{err, time.Now().Add(config.Cache)})
@@ -175,8 +185,7 @@ func (h *Hooks) askAll(ctx context.Context, config *Config, urls []string, c cal
 
 // Left implements [proxy.Admission]. It queues the notification.
 func (h *Hooks) Left(id uint64, r proxy.Request, used proxy.Usage) {
-	defer h.active.Add(-1) // after queueing, so that Run cannot miss the notification
-	defer h.audience.add(r, -1)
+	defer h.count(r, -1) // after queueing, so that Run cannot miss the notification
 	action := "on_stop"
 	if r.Publish {
 		action = "on_unpublish"
@@ -188,7 +197,7 @@ func (h *Hooks) Left(id uint64, r proxy.Request, used proxy.Usage) {
 	c := h.callOf(action, id, r)
 	c.ending = endingOf(&r, used)
 	if !r.Publish {
-		c.Clients = h.clientsOf(r.Stream)
+		c.Clients = h.clientsOf(&r)
 	}
 	select {
 	case h.queue <- c:

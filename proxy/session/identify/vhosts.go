@@ -104,6 +104,17 @@ func isHostName(text string) bool {
 // Listed returns the configured vhosts, without the default one.
 func (v VHosts) Listed() []string { return slices.Collect(maps.Values(v.current().byHost)) }
 
+// Names returns the sorted names from which [NewVHosts] builds the same set.
+func (v VHosts) Names() []string {
+	list := v.current()
+	names := slices.Sorted(maps.Values(list.byHost))
+	if list.complete {
+		return append(names, lb.DefaultVHost)
+	}
+
+	return names
+}
+
 // StreamOf returns the key that players get for a stream that an origin lists under a vhost and a
 // path. ok is false if they cannot name it.
 func (v VHosts) StreamOf(vhost, path string) (s lb.Stream, ok bool) {

@@ -30,6 +30,9 @@ type Question struct {
 	// OnlyTrouble spares a list the media of healthy streams.
 	OnlyTrouble bool     `json:"only_trouble,omitempty"`
 	Changes     []Change `json:"changes,omitempty"`
+
+	// WithEdges sends the question to the edges with a token too.
+	WithEdges bool `json:"-"`
 }
 
 // Answer is the reply of one monitor.
@@ -41,7 +44,8 @@ type Answer struct {
 
 // Part is what one peer knows of a stream.
 type Part struct {
-	peer string // set by the receiver
+	peer     string // set by the receiver
+	isOfEdge bool   // see [Answer.ConfineToEdge]
 
 	Stream string `json:"stream"`
 	Ended  bool   `json:"ended,omitempty"`

@@ -29,7 +29,7 @@ type concern struct {
 
 // noteConcern schedules the exchange for a stream whose viewers suffer at this peer.
 func (m *Monitor) noteConcern(name lb.Stream, s *stream, now time.Time) {
-	if m.config.Ask == nil {
+	if !m.hasOthers() {
 		return
 	}
 	c := s.concern
@@ -85,7 +85,7 @@ func (m *Monitor) exchange(ctx context.Context) {
 		calls.Go(func() { m.config.Ask(ctx, news) })
 	}
 	if len(owned) > 0 {
-		answers, _ := m.config.Ask(ctx, Question{Kind: parts, Streams: owned}, owned...)
+		answers, _ := m.config.Ask(ctx, Question{Kind: parts, Streams: owned, WithEdges: m.hasEdges()}, owned...)
 		m.keepOthers(owned, byStream(answers))
 	}
 
@@ -131,7 +131,7 @@ func (m *Monitor) keepOthers(asked []lb.Stream, found map[string][]Part) {
 // judgeDelivery judges the way from the origin to the viewers, for a stream whose source is well.
 func (m *Monitor) judgeDelivery(s *stream, now time.Time) Finding {
 	var others []Part
-	if m.config.Ask != nil && s.isPublished() {
+	if m.hasOthers() && s.isPublished() {
 		if s.concern == nil || now.Sub(s.concern.answeredAt) > othersLast {
 			return Finding{}
 		}

@@ -18,7 +18,7 @@ type Filter struct {
 
 // List returns the live streams of all peers.
 func (m *Monitor) List(ctx context.Context, f Filter) List {
-	answers, gaps := m.askAll(ctx, Question{Kind: list, Prefix: f.Prefix, OnlyTrouble: f.Trouble})
+	answers, gaps := m.askAll(ctx, Question{Kind: list, Prefix: f.Prefix, OnlyTrouble: f.Trouble, WithEdges: true})
 	l := List{Gaps: gaps, Streams: []Summary{}, Counts: make(map[Verdict]int)}
 	live := byStream(answers)
 	if m.config.Found != nil && !f.Trouble {
@@ -55,7 +55,7 @@ func (m *Monitor) List(ctx context.Context, f Filter) List {
 
 // Inspect returns all that the peers know of a stream. The error wraps [lb.ErrNotFound].
 func (m *Monitor) Inspect(ctx context.Context, name lb.Stream) (Report, error) {
-	answers, gaps := m.askAll(ctx, Question{Kind: inspect, Streams: []lb.Stream{name}}, name)
+	answers, gaps := m.askAll(ctx, Question{Kind: inspect, Streams: []lb.Stream{name}, WithEdges: true}, name)
 	all := slices.DeleteFunc(byStream(answers)[name.String()], func(p Part) bool { return p.Detail == nil || len(p.Detail.Points) != historyLength })
 	placement, _ := m.config.Placement(name)
 	if len(all) == 0 && !placement.Publishing {
@@ -124,7 +124,10 @@ func byStream(answers []Answer) map[string][]Part {
 	}
 	for _, all := range found {
 		slices.SortFunc(all, func(a, b Part) int {
-			return cmp.Or(trueFirst(a.Published, b.Published), trueFirst(a.Protocol != "", b.Protocol != ""), cmp.Compare(a.peer, b.peer))
+			return cmp.Or(
+				trueFirst(a.Published, b.Published), trueFirst(a.Protocol != "", b.Protocol != ""),
+				trueFirst(b.isOfEdge, a.isOfEdge), cmp.Compare(a.peer, b.peer),
+			)
 		})
 	}
 	return found

@@ -55,6 +55,9 @@ type Config struct {
 	// Ask calls [Monitor.Answer] at the other peers, or at least at the holders of some streams. nil: this
 	// peer is alone.
 	Ask func(ctx context.Context, q Question, about ...lb.Stream) ([]Answer, Gaps)
+	// IsSingle means that Ask reaches only edges with a token, and HasEdges that there may be some. Optional.
+	IsSingle bool
+	HasEdges func() bool
 	// OnChange gets the changes of all peers. It is optional.
 	OnChange func(Change)
 }

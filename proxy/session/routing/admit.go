@@ -19,6 +19,7 @@ type gate struct {
 	sessions, placements *ratelimit.Limiter
 	rules                *access.Guard
 	admission            proxy.Admission // may be nil
+	upstream             Upstream        // may be nil
 	hold                 Hold
 	channels             Channels
 	balancer             func() lb.Balancer
@@ -28,6 +29,8 @@ type gate struct {
 type permit struct {
 	hooked []lb.Stream // the hooks have admitted these, and hear of the end
 	grant  proxy.Grant
+
+	hookedUpstream []lb.Stream
 }
 
 // admit checks a client for all that its request may mean. After success the caller must call leave.
@@ -40,11 +43,22 @@ func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (p permi
 		return p, err
 	}
 	defer panics.Unwind(func(error) { g.releaseSlot(&req) })
-	err = g.hold.Await(ctx)
+
+	p, err = g.decideWithUpstream(ctx, id, req)
 	if err != nil {
 		g.releaseSlot(&req)
+	}
+
+	return p, err
+}
+
+// decide applies this peer's rules and hooks.
+func (g *gate) decide(ctx context.Context, id uint64, req proxy.Request) (p permit, err error) {
+	err = g.hold.Await(ctx)
+	if err != nil {
 		return p, err
 	}
+
 	if g.guards(req.Publish) {
 		req = g.addStreamsInUse(req)
 	}
@@ -56,9 +70,6 @@ func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (p permi
 	if err == nil && g.needsHooks(&req, grant) {
 		p, err = g.askHooks(ctx, id, g.forHooks(req, grant))
 	}
-	if err != nil {
-		g.releaseSlot(&req)
-	}
 
 	if p.grant.By == proxy.ByHook && !grant.IsAuthenticated() {
 		grant.By = proxy.ByHook
@@ -69,11 +80,17 @@ func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (p permi
 
 func (g *gate) needsHooks(req *proxy.Request, grant proxy.Grant) bool {
 	isOnlyPreview := grant.By == proxy.ByPreview && len(req.Aliases) == 0
-	return g.admission != nil && !isOnlyPreview
+	isEdgesPull := grant.By == proxy.ByEdge && grant.Edge != "" && req.AtEdge == nil // the hooks hear of its viewers
+
+	return g.admission != nil && !isOnlyPreview && !isEdgesPull
 }
 
 func (g *gate) leave(id uint64, req proxy.Request, p permit, used proxy.Usage) {
 	g.notifyHooks(id, g.forHooks(req, p.grant), p.hooked, used)
+	if g.upstream != nil {
+		g.upstream.Left(id, g.forHooks(req, p.grant), p.hookedUpstream, used)
+	}
+
 	g.releaseSlot(&req)
 }
 

@@ -26,6 +26,7 @@ type Config struct {
 	Tracer    trace.Tracer          // default: no traces
 	Admission proxy.Admission       // default: all clients are allowed
 	Access    *access.Guard         // checks clients before Admission; default: no rules
+	Upstream  Upstream              // checks them first at an edge with a token
 	Limits    ratelimit.Limits
 	ViewerID  viewerid.Parameter // default: viewers have no id
 	// Hold makes clients wait while this peer does not know which rules apply; default: it always does.

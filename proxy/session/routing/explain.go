@@ -19,6 +19,9 @@ func (r *Router) ExplainAccess(req proxy.Request) (grant proxy.Grant, hooksDecid
 	if err == nil {
 		err = g.channels.CheckPublisher(req)
 	}
+	if err == nil && g.upstream != nil {
+		grant, err = g.upstream.Explain(req)
+	}
 	if err != nil {
 		return proxy.Grant{}, false, err
 	}

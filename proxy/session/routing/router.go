@@ -19,6 +19,7 @@ import (
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/tracing"
+	"srsx/proxy/transport/hop"
 )
 
 // Router opens sessions and keeps them in its table. It needs [Router.Run].
@@ -47,6 +48,7 @@ func New(balancer lb.Balancer, config Config) *Router {
 	r.gate = gate{
 		sessions: config.Limits.ForSessions(), placements: config.Limits.ForPlacements(),
 		rules: config.Access, admission: config.Admission, hold: config.Hold, channels: config.Channels, balancer: r.Balancer,
+		upstream: config.Upstream,
 	}
 	promauto.With(config.Metrics).NewGaugeFunc(
 		prometheus.GaugeOpts{Name: "srsx_ejected_origins", Help: "Origins that get no new stream from this peer."},
@@ -100,6 +102,13 @@ func (r *Router) Open(ctx context.Context, req proxy.Request) (proxy.Session, er
 		stream := req.Stream
 		ctx = access.WithPullSigner(ctx, func(query string) string { return r.config.Access.SignPull(stream, query) })
 	}
+	if err := r.config.Access.ApplyPass(&req); err != nil {
+		return nil, r.refuse(r.NewID(), req, err)
+	}
+	if req.IsRelayed() {
+		ctx = hop.WithPass(ctx, r.config.Access.SignPass(req.Client))
+	}
+
 	ctx, cancel := context.WithCancelCause(startTrace(ctx, r.config.Tracer, req))
 	s := &session{
 		route: route{

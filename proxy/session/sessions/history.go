@@ -9,7 +9,8 @@ import (
 // HistoryStep is the time that one [Rate] covers.
 const HistoryStep = 5 * time.Second
 
-const historyLength = int(15 * time.Minute / HistoryStep)
+// HistoryLength is the number of rates that a table keeps.
+const HistoryLength = int(15 * time.Minute / HistoryStep)
 
 // Rate is the media traffic of one step, in bytes a second.
 type Rate struct {
@@ -42,7 +43,7 @@ func (t *Table) Sample(now time.Time) {
 	if !h.at.IsZero() {
 		seconds := now.Sub(h.at).Seconds()
 		h.rates = append(h.rates, Rate{int64(float64(in-h.in) / seconds), int64(float64(out-h.out) / seconds)})
-		h.rates = h.rates[max(len(h.rates)-historyLength, 0):]
+		h.rates = h.rates[max(len(h.rates)-HistoryLength, 0):]
 	}
 	h.at = now
 	h.in = in

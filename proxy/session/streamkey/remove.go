@@ -48,13 +48,13 @@ var escapedPrefix = regexp.MustCompile(`sxk%5[fF]`)
 // IsName reports whether the secret is the last part of a path, and so stands for the key's stream. The
 // path may have a query.
 func (s Shown) IsName(text string) bool {
-	if s.Stream.IsZero() {
-		return false
-	}
+	return !s.Stream.IsZero() && lastPartOf(text) == s.secret
+}
 
+func lastPartOf(text string) string {
 	text, _, _ = strings.Cut(escapedPrefix.ReplaceAllLiteralString(text, prefix), "?")
 	name := path.Base(strings.TrimSpace(text))
-	return strings.TrimSpace(name) == s.secret
+	return strings.TrimSpace(name)
 }
 
 // Remove is [RemoveAll] for a text that has the secret of a known key. It returns any other text unchanged.

@@ -16,7 +16,7 @@ func (k Keys) Snapshot() Keys {
 	if k.store == nil {
 		return k
 	}
-	return Keys{frozenStore{k.store, k.store.Tables()}}
+	return Keys{store: frozenStore{k.store, k.store.Tables()}}
 }
 
 // LocksNotIn returns the streams of the locks that other lacks. It reads all locks.

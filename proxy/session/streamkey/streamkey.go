@@ -107,10 +107,13 @@ func lockOf(stream lb.Stream, publish bool) string {
 
 // Keys reads this peer's copy of the keys. It takes no lock, and is safe for concurrent use. The zero
 // value has no keys.
-type Keys struct{ store lb.Store }
+type Keys struct {
+	store    lb.Store
+	upstream Finder // may be nil
+}
 
 // In returns the keys of a store.
-func In(store lb.Store) Keys { return Keys{store} }
+func In(store lb.Store) Keys { return Keys{store: store} }
 
 func (k Keys) tables() (lb.Tables, bool) {
 	if k.store == nil {

@@ -40,6 +40,7 @@ func Append(mark, self string) string {
 }
 
 func splitHops(mark string) []string {
+	mark, _ = CutPass(mark)
 	hops := strings.Split(mark, ",")
 	for i := range hops {
 		hops[i] = strings.TrimSpace(hops[i])

@@ -17,8 +17,9 @@ import (
 type vhostKeeper struct {
 	vhosts identify.VHosts
 
-	mu   sync.Mutex
-	view access.View // guarded by mu; has only the live keys and the configured vhosts
+	mu        sync.Mutex
+	view      access.View // guarded by mu; has only the live keys and the configured vhosts
+	isAdopted bool        // guarded by mu; upstream sets the vhosts
 }
 
 func (k *vhostKeeper) configure(names []string) {
@@ -34,7 +35,20 @@ func (k *vhostKeeper) update() {
 	defer k.mu.Unlock()
 
 	next, err := identify.NewVHosts(k.view.Listed()...)
-	if err == nil { // each name has been validated as a part of a configuration
+	if err == nil && !k.isAdopted { // each name has been validated as a part of a configuration
+		k.vhosts.Replace(next)
+	}
+}
+
+// AdoptVHosts puts the vhosts of upstream in force, in place of this edge's own.
+func (p *Policy) AdoptVHosts(names []string) {
+	k := &p.listed
+	k.mu.Lock()
+	defer k.mu.Unlock()
+
+	next, err := identify.NewVHosts(names...)
+	if err == nil { // upstream has validated them
+		k.isAdopted = true
 		k.vhosts.Replace(next)
 	}
 }

@@ -2,11 +2,14 @@ package checkup
 
 import (
 	"net"
+	"slices"
 
 	"srsx/cmd/srsx/agent/listeners"
 	"srsx/cmd/srsx/config"
+	"srsx/lb"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/inet"
+	"srsx/proxy/transport/uplink"
 )
 
 // Exposure is what decides whether other hosts can use a peer without a secret.
@@ -25,6 +28,13 @@ func (e Exposure) Warnings() (warnings []doctor.Finding) {
 			"the system API listens beyond this host and -register-token is not set: "+
 				"any host that reaches it may register an origin in -origin-allow and get streams",
 			"set -register-token, and append /TOKEN to heartbeat.url in each srs.conf"))
+	}
+
+	isPlain := func(r lb.Registration) bool { return !uplink.IsEncrypted(r.Origin) }
+	if e.Settings.UpstreamToken != "" && slices.ContainsFunc(e.Settings.StaticOrigins, isPlain) {
+		warnings = append(warnings, doctor.Warning("security",
+			"an upstream has no TLS: -upstream-token and the clients' keys travel in clear",
+			"write -upstream tls://HOST, or tls: true in its entry of origins"))
 	}
 
 	if !e.lacksClusterKey() {

@@ -1,0 +1,50 @@
+package agent
+
+import (
+	"context"
+
+	"srsx/lb"
+	"srsx/proxy/edgelink"
+	"srsx/proxy/session/routing"
+	"srsx/proxy/session/sessions"
+	"srsx/proxy/transport/uplink"
+)
+
+// newLink returns nil unless this is an edge with a token.
+func (a *agent) newLink() *edgelink.Client {
+	if a.config.UpstreamToken == "" {
+		return nil
+	}
+
+	return edgelink.NewClient(edgelink.Config{
+		Identity:  edgelink.Identity{ID: a.dir.NodeID(), Name: a.node, Version: a.process.Version},
+		Upstreams: a.balancer.Origins, Group: a.peers, Metrics: a.registry, Log: a.log,
+		Dial:      new(uplink.Dialer).Dial,
+		Token:     a.config.UpstreamToken,
+		Sessions:  func() *sessions.Table { return a.router.Table },
+		Lagging:   func() []lb.Stream { return a.admin.Monitor().Lagging() },
+		SetVHosts: func(names []string) { a.policy.AdoptVHosts(names) },
+	})
+}
+
+// upstreamGate returns a nil interface without a token.
+func (a *agent) upstreamGate() routing.Upstream {
+	if a.link == nil {
+		return nil
+	}
+
+	return a.link
+}
+
+func (a *agent) newHub() *edgelink.Hub {
+	return edgelink.NewHub(edgelink.HubConfig{
+		Gate: a.router, Guard: a.guard, Hooks: a.hooks, VHosts: a.vhosts, Audience: a.policy.Audience, Held: a.configs.Held,
+		Alert: func(ctx context.Context, streams []lb.Stream) { a.admin.Monitor().Alert(ctx, streams) },
+		Group: a.peers, Metrics: a.registry, Log: a.log,
+	})
+}
+
+// visitors returns the clients that keep their right to reconnect, here and at this peer's edges.
+func (a *agent) visitors() []sessions.Info {
+	return append(a.router.Sessions(), a.hub.SignedViewers()...)
+}

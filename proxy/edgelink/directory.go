@@ -1,0 +1,121 @@
+package edgelink
+
+import (
+	"context"
+	"iter"
+	"time"
+
+	"srsx/lb/group"
+	"srsx/proxy/session/sessions"
+)
+
+// Between peers, about the edges that are linked to them.
+const (
+	callEdges = group.Call[group.Nothing, edgeList](group.LinkedEdges)
+	callRelay = group.Call[relayQuestion, []byte](group.RelayToEdge)
+)
+
+type edgeList struct {
+	Peer  string `json:"peer"` // node ID
+	Edges []Edge `json:"edges,omitempty"`
+}
+
+type relayQuestion struct {
+	Edge    string `json:"edge"` // its ID
+	Message []byte `json:"message"`
+}
+
+// Edge is an edge with a token. Only its address and the first part of its name are not its own claims.
+type Edge struct {
+	ID       string `json:"id"`
+	Name     string `json:"name"` // TOKEN/NODE
+	Addr     string `json:"addr"`
+	Version  string `json:"version"`
+	Sessions int    `json:"sessions"`
+	Streams  int    `json:"streams"`
+	IsLinked bool   `json:"linked"` // else its link has ended within the last minute
+
+	// Send asks a linked edge. All texts in the answer are printable and bounded.
+	Send group.Sender `json:"-"`
+}
+
+// Edges yields each edge of all peers once: the linked ones as their peers answer, and then the others.
+func (h *Hub) Edges(ctx context.Context) iter.Seq[Edge] {
+	return func(yield func(Edge) bool) {
+		seen := make(map[string]bool)
+		yieldOnce := func(e Edge) bool {
+			isRepeated := seen[e.ID]
+			seen[e.ID] = true
+
+			return isRepeated || yield(e)
+		}
+
+		var unlinked []Edge
+		for reply := range callEdges.AskEach(ctx, h.config.Group.All(), group.Nothing{}) {
+			for _, e := range reply.Answer.Edges {
+				e.Send = h.senderTo(reply.Answer.Peer, e.ID)
+				if !e.IsLinked {
+					unlinked = append(unlinked, e)
+				} else if !yieldOnce(e) {
+					return
+				}
+			}
+		}
+
+		for _, e := range unlinked {
+			if !yieldOnce(e) {
+				return
+			}
+		}
+	}
+}
+
+func (h *Hub) senderTo(peer, edge string) group.Sender {
+	return func(ctx context.Context, message []byte) ([]byte, error) {
+		return callRelay.Ask(ctx, h.config.Group, peer, relayQuestion{edge, message})
+	}
+}
+
+func (h *Hub) ownEdges(group.Nothing) edgeList {
+	list := edgeList{Peer: h.config.Group.Self().ID}
+	for _, l := range h.all() {
+		state := l.read()
+		if state.isListed && l.hasToken() {
+			list.Edges = append(list.Edges, Edge{
+				ID: l.ID, Name: l.Name, Addr: l.addr.Addr().String(), Version: l.Version,
+				Sessions: state.sessions, Streams: state.streams, IsLinked: !state.hasEnded(),
+			})
+		}
+	}
+
+	return list
+}
+
+func (h *Hub) relay(ctx context.Context, q relayQuestion) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+
+	for _, l := range h.all() {
+		if state := l.read(); l.ID != q.Edge || !state.isListed || state.hasEnded() {
+			continue
+		}
+
+		answer, err := l.conn.Ask(ctx, q.Message)
+		if err != nil {
+			return nil, err
+		}
+
+		return cleanJSON(answer)
+	}
+
+	return nil, group.ErrNoAnswer
+}
+
+// SignedViewers returns the stream and the address of the viewers with signed addresses at this peer's edges.
+func (h *Hub) SignedViewers() (viewers []sessions.Info) {
+	for _, l := range h.all() {
+		viewers = append(viewers, l.read().signed...)
+	}
+
+	return viewers
+}

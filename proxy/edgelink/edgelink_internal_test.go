@@ -1,0 +1,279 @@
+package edgelink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/proxy"
+	"srsx/proxy/session/access"
+	"srsx/proxy/session/hook"
+	"srsx/proxy/session/sessions"
+)
+
+const secret = "the secret of paris"
+
+// upstream is a hub behind pipes, so that tests run on the fake clock. It is its own gate, locator and listener.
+type upstream struct {
+	hub     *Hub
+	handler http.Handler
+	conns   chan net.Conn
+	grant   proxy.Grant
+
+	isSilent                    atomic.Bool
+	asked, deciding, peak, left atomic.Int64
+	reported                    lb.EdgeReport
+}
+
+func startUpstream(t *testing.T, grant proxy.Grant) *upstream {
+	t.Helper()
+
+	log := slog.New(slog.DiscardHandler)
+	hooks := hook.New("peer", log, nil)
+	hooks.Configure(hook.Config{OnStop: []string{"never called"}})
+	guard := access.New(access.Config{}, access.Peers{})
+	guard.SetEdgeTokens([]access.EdgeToken{{Name: "paris", Secret: secret}})
+
+	u := &upstream{grant: grant, conns: make(chan net.Conn)}
+	u.hub = NewHub(HubConfig{
+		Gate: u, Locator: u, Guard: guard, Hooks: hooks, Audience: guard.Audience, Held: func() error { return nil },
+		Group: group.New("id", "peer"), Log: log,
+	})
+	u.handler = u.hub
+
+	serve := func(w http.ResponseWriter, r *http.Request) { u.handler.ServeHTTP(w, r) }
+	server := &http.Server{Handler: http.HandlerFunc(serve), ReadHeaderTimeout: time.Minute}
+	go func() { _ = server.Serve(u) }()
+	go u.hub.Run(t.Context())
+	t.Cleanup(func() { _ = server.Close() })
+
+	return u
+}
+
+func (*upstream) Addr() net.Addr { return &net.TCPAddr{} }
+func (u *upstream) Close() error { close(u.conns); return nil }
+
+func (u *upstream) Accept() (net.Conn, error) {
+	conn, isOpen := <-u.conns
+	if !isOpen {
+		return nil, net.ErrClosed
+	}
+
+	return conn, nil
+}
+
+func (*upstream) Guards(bool) bool                                      { return true }
+func (*upstream) Locate(context.Context, lb.EdgeQuestion) []lb.EdgeSite { return nil }
+func (u *upstream) HandIn(report lb.EdgeReport) error                   { u.reported = report; return nil }
+func (u *upstream) ExplainAccess(proxy.Request) (proxy.Grant, bool, error) {
+	return u.grant, false, nil
+}
+func (u *upstream) LeaveAtEdge(uint64, proxy.Request, []lb.Stream, proxy.Usage) { u.left.Add(1) }
+
+func (u *upstream) AdmitAtEdge(_ context.Context, _ uint64, r proxy.Request) (proxy.Grant, []lb.Stream, error) {
+	u.asked.Add(1)
+	u.peak.Store(max(u.peak.Load(), u.deciding.Add(1)))
+	defer u.deciding.Add(-1)
+	time.Sleep(10 * time.Millisecond)
+
+	return u.grant, []lb.Stream{r.Stream}, nil
+}
+
+// line loses what an edge sends while its upstream is silent.
+type line struct {
+	net.Conn
+
+	to *upstream
+}
+
+func (l line) Write(p []byte) (int, error) {
+	if l.to.isSilent.Load() {
+		return len(p), nil
+	}
+
+	return l.Conn.Write(p)
+}
+
+func startEdge(t *testing.T, token string, own *group.Group, upstreams ...*upstream) *Client {
+	t.Helper()
+
+	origins := make([]lb.OriginStatus, len(upstreams))
+	byEndpoint := make(map[string]*upstream)
+	for i, u := range upstreams {
+		endpoint := fmt.Sprint("proxy:", i)
+		origins[i].ID = lb.OriginID(endpoint)
+		origins[i].Endpoints.API = []string{endpoint}
+		byEndpoint[endpoint] = u
+	}
+
+	table := sessions.NewTable(prometheus.NewRegistry())
+	c := NewClient(Config{
+		Identity: Identity{ID: "1", Name: own.Self().Name}, Token: token, Group: own, Log: slog.New(slog.DiscardHandler),
+		Upstreams: func() []lb.OriginStatus { return origins }, Sessions: func() *sessions.Table { return table },
+		Lagging: func() []lb.Stream { return nil }, SetVHosts: func([]string) {},
+		Dial: func(_ context.Context, endpoint string) (net.Conn, error) {
+			near, far := net.Pipe()
+			byEndpoint[endpoint].conns <- far
+
+			return line{near, byEndpoint[endpoint]}, nil
+		},
+	})
+
+	var running sync.WaitGroup
+	running.Go(func() { _ = c.Run(t.Context()) })
+	t.Cleanup(running.Wait)
+	synctest.Wait()
+
+	return c
+}
+
+func viewer() proxy.Request {
+	return proxy.Request{
+		Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}, Protocol: lb.HTTP, Kind: "flv", Shared: true,
+		Client: netip.MustParseAddrPort("203.0.113.7:1"),
+	}
+}
+
+func TestCrowdAtAnEdgeCostsUpstreamLittle(t *testing.T) {
+	const crowd = 3000
+
+	for basis, questions := range map[proxy.Basis]int64{proxy.ByDefault: 1, proxy.BySignature: crowd} {
+		synctest.Test(t, func(t *testing.T) {
+			u := startUpstream(t, proxy.Grant{By: basis})
+			c := startEdge(t, secret, group.New("", "edge"), u)
+
+			var joining sync.WaitGroup
+			for range crowd {
+				joining.Go(func() {
+					_, hooked, err := c.Admit(t.Context(), 1, viewer())
+					if err != nil {
+						t.Error(err)
+					}
+					c.Left(1, viewer(), hooked, proxy.Usage{})
+				})
+			}
+			joining.Wait()
+			time.Sleep(sharedFor)
+
+			if u.asked.Load() != questions || u.peak.Load() > maxDeciding || u.left.Load() != crowd {
+				t.Errorf("%s: %d questions, %d at once, and %d ends", basis, u.asked.Load(), u.peak.Load(), u.left.Load())
+			}
+
+			_, _, _ = c.Admit(t.Context(), 1, viewer())
+			if u.asked.Load() != questions+1 {
+				t.Errorf("%s: a verdict has outlived its time", basis)
+			}
+		})
+	}
+}
+
+func TestEdgeFailsOverAndThenClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		keyed := proxy.Grant{By: proxy.ByStreamKey, KeyID: "k"}
+		first := startUpstream(t, keyed)
+		second := startUpstream(t, keyed)
+		c := startEdge(t, secret, group.New("", "edge"), first, second)
+		if len(first.hub.all()) == 0 {
+			first, second = second, first
+		}
+
+		first.isSilent.Store(true)
+		_, hooked, err := c.Admit(t.Context(), 1, viewer())
+		if err != nil || second.asked.Load() != 1 || c.CheckLink(viewer()) != nil {
+			t.Fatalf("during a failover: %v", err)
+		}
+
+		second.isSilent.Store(true)
+		time.Sleep(2 * playlistFor)
+		if _, _, err = c.Admit(t.Context(), 2, viewer()); !errors.Is(err, proxy.ErrNoDecision) || c.Ready(true) == nil {
+			t.Errorf("without upstream, a new viewer gets %v", err)
+		}
+		if c.Recheck(keyed) != nil || c.CheckLink(viewer()) != nil {
+			t.Error("a short outage ends connected viewers")
+		}
+
+		time.Sleep(maxUnchecked)
+		if c.Recheck(keyed) == nil || c.Recheck(proxy.Grant{By: proxy.BySignature}) != nil {
+			t.Error("a long outage must end exactly the sessions that can be revoked")
+		}
+
+		c.Left(1, viewer(), hooked, proxy.Usage{})
+		first.isSilent.Store(false)
+		time.Sleep(time.Minute)
+		if c.Ready(false) != nil || first.left.Load() != 1 {
+			t.Errorf("after the outage: %v, and %d ends", c.Err(), first.left.Load())
+		}
+	})
+}
+
+func TestEdgeSaysWhyItHasNoLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startEdge(t, "wrong", group.New("", "edge"), startUpstream(t, proxy.Grant{}))
+		if !errors.Is(c.Ready(true), errWrongToken) {
+			t.Errorf("with a wrong token: %v", c.Err())
+		}
+
+		older := startUpstream(t, proxy.Grant{})
+		older.handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("Authorization") != "" {
+				t.Error("the token has gone to a server without a hub")
+			}
+			w.WriteHeader(http.StatusUnauthorized)
+		})
+		c = startEdge(t, secret, group.New("", "edge"), older)
+		if !errors.Is(c.Ready(false), errNoHub) {
+			t.Errorf("with an older upstream: %v", c.Err())
+		}
+	})
+}
+
+func TestEdgeIsConfinedToItsNameAndItsCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const callSessions = group.Call[group.Nothing, []any](group.Sessions)
+		const name = "paris/london_peer?"
+
+		own := group.New("", "london/peer\n")
+		callSessions.Serve(own, func(group.Nothing) []any { return []any{"\x1b" + strings.Repeat("a", 2*maxText), -1} })
+		u := startUpstream(t, proxy.Grant{})
+		c := startEdge(t, secret, own, u)
+
+		edges := slices.Collect(u.hub.Edges(t.Context()))
+		_ = c.Report(t.Context(), lb.EdgeReport{EdgeSite: lb.EdgeSite{Name: "peer"}})
+		if len(edges) != 1 || edges[0].Name != name || u.reported.Name != name {
+			t.Fatalf("edges: %+v; reported as %q", edges, u.reported.Name)
+		}
+
+		got, err := callSessions.AskVia(t.Context(), edges[0].Send, group.Nothing{})
+		if !slices.Equal(got, []any{"?" + strings.Repeat("a", maxText-1), 0.0}) {
+			t.Errorf("the edge's answer arrives as %q, %v", got, err)
+		}
+
+		if _, err = callEdges.AskVia(t.Context(), c.send, group.Nothing{}); !errors.Is(err, group.ErrTooOld) {
+			t.Errorf("a call between peers: %v", err)
+		}
+
+		_, _ = callLeft.AskVia(t.Context(), c.send, []departure{{Subject: subject{Stream: viewer().Stream, Publish: true}}})
+		if u.left.Load() != 0 {
+			t.Error("the edge has reported the end of a publisher")
+		}
+
+		if _, _, err = c.Admit(t.Context(), 1, viewer()); err == nil {
+			t.Error("a verdict without a grant admits")
+		}
+	})
+}
