@@ -168,6 +168,9 @@ func (v *Viewer) read(ctx context.Context, out Output) (end error) {
 			_ = v.send(ctx, out, answer) // the next read fails too
 			v.control(out.Playback)
 		}
+		if errors.Is(err, syscall.ETIMEDOUT) { // a read may be the first to get the error of a write
+			return proxy.ErrSlow
+		}
 		if err != nil {
 			return errViewerLeft
 		}

@@ -79,7 +79,7 @@ func (l *Limiter) Configure(c Config) {
 // Acquire takes a slot and then calls Wait, so the slots also bound the number of waiting clients.
 // It returns a *[proxy.LimitError], or nil, after which the caller must call Release.
 func (l *Limiter) Acquire(ctx context.Context, addr netip.Addr) error {
-	if err := l.reserve(addr); err != nil {
+	if err := l.Reserve(addr); err != nil {
 		return err
 	}
 	err := l.Wait(ctx, addr)
@@ -89,7 +89,8 @@ func (l *Limiter) Acquire(ctx context.Context, addr netip.Addr) error {
 	return err
 }
 
-func (l *Limiter) reserve(addr netip.Addr) error {
+// Reserve is Acquire without the rates.
+func (l *Limiter) Reserve(addr netip.Addr) error {
 	s := l.current.Load()
 	key := l.keyOf(addr)
 	exempt := s.Exempt(addr)

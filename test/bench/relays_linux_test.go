@@ -23,6 +23,7 @@ func onLinux() []part {
 		{"tls-memory", tlsMemory},
 		{"tls-handshake", tlsHandshakes},
 		{"tls-crowd", tlsCrowd},
+		{"http2", http2Costs},
 	}
 }
 

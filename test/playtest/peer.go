@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -20,10 +21,12 @@ import (
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/routing"
+	"srsx/proxy/transport/http1"
 	"srsx/proxy/transport/listen"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
+	"srsx/test/tlstest"
 	"srsx/test/waittest"
 )
 
@@ -36,6 +39,7 @@ type Setup struct {
 	Change   func(*httpstream.Config)
 	Origins  []*origintest.Origin
 	Upstream *Peer // if set, it stands between this peer and the origins
+	HTTP2    bool  // the peer's Client uses it
 }
 
 // Peer is one Server in front of its origins.
@@ -87,7 +91,16 @@ func StartWith(t *testing.T, with Setup) *Peer {
 	}
 	with.Listen.Name = "http"
 	p.Server = httpstream.NewServer(config)
-	p.URL = "http://" + p.Serve(t, with.Listen, p.Server.Serve)
+
+	scheme := "http://"
+	if with.HTTP2 {
+		scheme = "https://"
+		site := tlstest.NewSite(t)
+		with.Listen.TLS = site.Server.Preferring(http1.ALPNHTTP2)
+		p.Client.Transport = tlstest.HTTP2(site.Client)
+	}
+
+	p.URL = scheme + p.Serve(t, with.Listen, p.Server.Serve)
 	t.Cleanup(p.Client.CloseIdleConnections)
 	return p
 }
@@ -155,6 +168,21 @@ func (p *Peer) Try(t *testing.T, method, path string, header ...string) (Reply, 
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
 	return Reply{StatusCode: response.StatusCode, Header: response.Header}, string(body), err
+}
+
+// Open returns the unread body of a 200 from the host "h". It may run in any goroutine.
+func (p *Peer) Open(t *testing.T, path string) io.ReadCloser {
+	t.Helper()
+	request := httptest.NewRequestWithContext(t.Context(), http.MethodGet, p.URL+path, http.NoBody)
+	request.RequestURI = ""
+	request.Host = "h"
+
+	response, err := p.Client.Do(request)
+	if err != nil || response.StatusCode != http.StatusOK {
+		t.Errorf("GET %s = %v, %v", path, response, err)
+		return http.NoBody
+	}
+	return response.Body
 }
 
 // Raw sends bytes and returns the connection, to read the answer from.

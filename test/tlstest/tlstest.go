@@ -4,6 +4,7 @@ package tlstest
 import (
 	"crypto/tls"
 	"net"
+	"net/http"
 	"path/filepath"
 	"testing"
 	"time"
@@ -48,6 +49,16 @@ func NewSite(tb testing.TB) *Site {
 	server, client := Configs(tb)
 	client.CurvePreferences = []tls.CurveID{tls.CurveP256} // by far the cheapest under the race detector
 	return &Site{Server: tlsconn.NewServer(tlsconn.Config{TLS: server}), Client: client}
+}
+
+// HTTP2 returns a transport that speaks only HTTP/2. Its window is small, so that a body that is not
+// read soon stops its stream.
+func HTTP2(trust *tls.Config) *http.Transport {
+	transport := &http.Transport{
+		TLSClientConfig: trust, Protocols: new(http.Protocols), HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 1 << 20},
+	}
+	transport.Protocols.SetHTTP2(true)
+	return transport
 }
 
 // Encrypt does the handshake on the two ends of a TCP connection. It may run in any goroutine.

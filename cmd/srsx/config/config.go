@@ -117,6 +117,7 @@ type Config struct {
 	Certs       []string `flag:"cert" env:"PROXY_CERT" as:"files" help:"certificate chains (PEM) that enable TLS on -rtmp, -http, -api and -system-api, on the same ports; chosen by SNI"`
 	CertKeys    []string `flag:"cert-key" env:"PROXY_CERT_KEY" as:"files" help:"keys (PEM) for -cert, in the same order (default: in the same files)"`
 	TLSOnly     []string `flag:"tls-only" env:"PROXY_TLS_ONLY" as:"subset rtmp http api system-api" help:"listeners that refuse clients without TLS: any of rtmp, http, api and system-api"`
+	HTTP2       bool     `flag:"http2" env:"PROXY_HTTP2" default:"false" help:"offer HTTP/2 to TLS clients of -http, so that a page can have more than six players; costs more CPU time"`
 	NoKernelTLS bool     `flag:"no-kernel-tls" env:"PROXY_NO_KERNEL_TLS" default:"false" help:"has no effect; accepted for earlier releases, which let the kernel encrypt"`
 	ACME        []string `flag:"acme" env:"PROXY_ACME" as:"domains" help:"domains to get certificates for by ACME; the CA must reach -http at port 80, or a TLS listener at 443"`
 	ACMEURL     string   `flag:"acme-url" env:"PROXY_ACME_URL" as:"https" help:"ACME directory URL of the CA (default: Let's Encrypt)"`

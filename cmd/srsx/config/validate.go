@@ -71,6 +71,8 @@ func (c *Config) checkCombinations() error {
 		return fmt.Errorf("cert-key: %d keys for %d certificates", len(c.CertKeys), len(c.Certs))
 	case len(c.TLSOnly) > 0 && !c.HasTLS():
 		return errors.New("tls-only needs -cert or -acme")
+	case c.HTTP2 && !c.HasTLS():
+		return errors.New("http2 needs -cert or -acme")
 	case (c.TLSCA == "") != (c.TLSCert == "") || (c.TLSCert == "") != (c.TLSKey == ""):
 		return errors.New("tls-ca, tls-cert and tls-key must be set together")
 	case c.ClusterName == "":

@@ -56,29 +56,42 @@ func eachFraming(t *testing.T, test func(*show)) {
 	for name, framing := range map[string]struct {
 		version string
 		chunked bool
-	}{"chunked": {"1.1", true}, "not chunked": {"1.1", false}, "HTTP 1.0": {"1.0", true}} {
+	}{"chunked": {"1.1", true}, "not chunked": {"1.1", false}, "HTTP 1.0": {"1.0", true}, "HTTP 2": {"2", true}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := &show{T: t, requests: make(chan net.Conn, 100), chunked: framing.chunked}
 			config := origintest.Config{Script: origintest.Script{HTTP: s.accept}}
 			s.first = origintest.Start(t, config)
 			s.second = origintest.Start(t, config)
-			s.Peer = playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{s.first}})
+			s.Peer = playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{s.first}, HTTP2: framing.version == "2"})
 			var err error
 			s.publisher, err = s.Balancer.Acquire(t.Context(), lb.Want{
 				Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}, Protocol: lb.RTMP, Publish: true, Movable: true,
 			})
 			s.must(err)
 			s.Register(t, s.second)
-			_, reader := s.Raw(t, "GET /live/s.flv?token=x HTTP/"+framing.version+"\r\nHost: h\r\n\r\n")
-			s.upstream = s.respond(flvBody(0, 15))
-			response, err := http.ReadResponse(reader, nil) //nolint:bodyclose // ends with the connection
-			s.must(err)
-			s.body = response.Body
+			s.body = s.play(framing.version)
 			s.expect(flvBody(0, 15))
 			test(s)
 		})
 	}
+}
+
+// play starts the player with a version of HTTP, and its first origin.
+func (s *show) play(version string) io.Reader {
+	const target = "/live/s.flv?token=x"
+	if version == "2" {
+		body := make(chan io.Reader, 1)
+		go func() { body <- s.Open(s.T, target) }()
+		s.upstream = s.respond(flvBody(0, 15))
+		return <-body
+	}
+
+	_, reader := s.Raw(s.T, "GET "+target+" HTTP/"+version+"\r\nHost: h\r\n\r\n")
+	s.upstream = s.respond(flvBody(0, 15))
+	response, err := http.ReadResponse(reader, nil) //nolint:bodyclose // ends with the connection
+	s.must(err)
+	return response.Body
 }
 
 func (s *show) must(err error) {

@@ -161,8 +161,8 @@ func (v *viewer) finish(reason error, last []byte) {
 		defer conn.Close()
 		_ = conn.SetWriteDeadline(time.Now().Add(v.server.WriteTimeout)) // the write fails too
 		_, _ = conn.Write(append(unsent, last...))                       // the session is over either way
-		if tcp, ok := listen.TCPConn(conn); ok && errors.As(reason, new(syscall.Errno)) {
-			_ = tcp.SetLinger(0)
+		if errors.As(reason, new(syscall.Errno)) {
+			http1.ResetOnClose(conn)
 		}
 	})
 }

@@ -34,7 +34,7 @@ const (
 	stateHijacked
 )
 
-// clientConn is the connection of one client. One goroutine serves it.
+// clientConn is the connection of one client, or one stream of it with HTTP/2. One goroutine serves it.
 type clientConn struct {
 	net.Conn
 
@@ -44,6 +44,7 @@ type clientConn struct {
 	socket syscall.RawConn    // nil: not TCP
 	plain  bool               // TCP without TLS, so the socket can be used directly
 	fd     uintptr            // of the socket during readSocket, else 0
+	stream *h2Stream          // nil with HTTP/1
 
 	remoteAddr string               // for its requests
 	tlsState   *tls.ConnectionState // nil: no TLS
@@ -184,15 +185,10 @@ func (c *clientConn) received(n int) bool {
 
 // respond runs a handler and reports whether the connection can take another request.
 func (c *clientConn) respond(r *Request, handler Handler) bool {
-	w := c.server.writers.Get().(*Writer) //nolint:errcheck // the pool holds nothing else
-	w.conn = c
-	w.request = r
-	w.last = r.Close
-	w.reset()
+	w := c.newWriter(r)
 	handler.Serve(w)
-	keepAlive := c.hijacker == nil && w.End() == nil && !w.last
-	w.exchange = exchange{}
-	c.server.writers.Put(w)
+	keepAlive := c.hijacker == nil && w.End() == nil && !w.last && !w.incomplete
+	w.recycle()
 	return keepAlive
 }
 

@@ -54,6 +54,17 @@ func (d *Dechunker) Next(b []byte) (data, rest []byte, err error) {
 	return data, b, err
 }
 
+// strip is Next for all chunks in b. It moves their data to the start of b.
+func (d *Dechunker) strip(b []byte) (all []byte, err error) {
+	all = b[:0]
+	for len(b) > 0 && err == nil {
+		var data []byte
+		data, b, err = d.Next(b)
+		all = append(all, data...)
+	}
+	return all, err
+}
+
 // step reads one byte of the framing.
 func (d *Dechunker) step(c byte) error {
 	const maxSize = 1 << 56 // a further digit still fits

@@ -4,6 +4,9 @@
 // It replaces the server and the transport of net/http, whose goroutines and allocations cost
 // several times the rest of a playlist request. Here one goroutine reads the request, calls the
 // origin and writes the response, in four system calls. The kernel moves long bodies.
+//
+// A client that chooses HTTP/2 in its TLS handshake is served by net/http, in front of the same
+// handlers. They see each stream as a connection with one request of HTTP/1.1; see h2stream.go.
 package http1
 
 import (
@@ -47,6 +50,7 @@ type Server struct {
 	WriteTimeout  time.Duration // for each 32 KB of a response
 
 	refusals *ratelimit.RefusalLog
+	h2       *h2Server
 	writers  sync.Pool      // of *Writer
 	inputs   sync.Pool      // of *[minSpace]byte
 	conns    sync.Map       // set of *clientConn, without hijacked ones
@@ -60,12 +64,14 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	s.refusals = ratelimit.NewRefusalLog(s.Log, "http")
 	s.writers.New = func() any { return new(Writer) }
 	s.inputs.New = func() any { return new([minSpace]byte) }
+	s.h2 = startH2(ctx, s, ln)
+
 	defer context.AfterFunc(ctx, func() { _ = ln.Close() })()
-	defer StartSweep(ctx, "http.timeouts", s.sweep)()
+	defer StartSweep(ctx, "http.timeouts", func(now time.Time) { s.sweep(ctx, now) })()
 
 	err := s.accept(ctx, ln)
 	s.draining.Store(true)
-	s.sweep(time.Now())
+	s.sweep(ctx, time.Now())
 	s.open.Wait()
 	if errors.Is(err, net.ErrClosed) || ctx.Err() != nil {
 		return nil
@@ -81,15 +87,21 @@ func (s *Server) accept(ctx context.Context, ln net.Listener) error {
 			return err
 		}
 		s.open.Add(1)
-		go newClientConn(ctx, s, conn).run()
+		if !s.h2.take(ctx, conn) {
+			go newClientConn(ctx, s, conn).run()
+		}
 	}
 }
 
 // sweep enforces read timeouts and finds clients that left during a request. One sweep for all
 // saves each request a timer and a reading goroutine.
-func (s *Server) sweep(now time.Time) {
+func (s *Server) sweep(ctx context.Context, now time.Time) {
 	for conn := range s.conns.Range {
 		conn.(*clientConn).closeIfDue(now) //nolint:errcheck // the set holds nothing else
+	}
+
+	if s.draining.Load() {
+		s.h2.drain(ctx)
 	}
 }
 

@@ -1,6 +1,7 @@
 package http1
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"net"
@@ -43,6 +44,23 @@ type exchange struct {
 	chunked bool
 	ended   bool
 	last    bool // the connection closes after this response
+
+	incomplete bool // the client must not take the body for whole
+}
+
+func (c *clientConn) newWriter(r *Request) *Writer {
+	w := c.server.writers.Get().(*Writer) //nolint:errcheck // the pool holds nothing else
+	w.conn = c
+	w.request = r
+	w.last = r.Close
+	w.reset()
+	return w
+}
+
+func (w *Writer) recycle() {
+	pool := &w.conn.server.writers
+	w.exchange = exchange{}
+	pool.Put(w)
 }
 
 func (w *Writer) reset() {
@@ -93,6 +111,10 @@ func (w *Writer) Flush() error {
 	switch {
 	case w.Length >= 0 && w.sent > w.Length:
 		return w.conn.checkWrite(http.ErrContentLength)
+	case w.conn.stream != nil && (w.ended || !w.HasBody()):
+		return w.conn.checkWrite(w.conn.stream.writeLast(body))
+	case w.conn.stream != nil:
+		return w.conn.checkWrite(w.conn.stream.write(body))
 	case w.chunked && len(body) > 0:
 		wire = fmt.Appendf(wire, "%x\r\n", len(body))
 		wire = append(append(wire, body...), "\r\n"...)
@@ -129,7 +151,7 @@ func (w *Writer) End() error {
 		err = w.conn.send([]byte(LastChunk))
 	}
 	if err != nil || (w.HasBody() && w.sent < w.Length) {
-		w.last = true
+		w.incomplete = true
 	}
 	return err
 }
@@ -144,24 +166,35 @@ func allowsBody(status int) bool {
 // start chooses the framing and appends the head.
 func (w *Writer) start(b []byte) []byte {
 	w.started = true
-	w.chunked = w.Length < 0 && w.HasBody() && w.request.ProtoAtLeast(1, 1)
 	w.last = w.last || w.conn.server.draining.Load()
+	if w.conn.stream != nil {
+		w.conn.stream.setHead(w)
+		return b
+	}
+
+	w.chunked = w.Length < 0 && w.HasBody() && w.request.ProtoAtLeast(1, 1)
 	return w.appendHead(b)
+}
+
+// completeHeader adds the fields that the handler has left to the server.
+func (w *Writer) completeHeader() {
+	if w.CORS != nil && w.Header.Get(cors.AllowOrigin) == "" {
+		w.Header = append(w.Header, w.CORS...)
+	}
+
+	for _, f := range w.conn.server.Header {
+		if w.Header.Get(f.Name) == "" {
+			w.Header = append(w.Header, f)
+		}
+	}
 }
 
 func (w *Writer) appendHead(b []byte) []byte {
 	b = strconv.AppendInt(append(b, "HTTP/1.1 "...), int64(w.Status), 10)
 	b = append(append(b, ' '), http.StatusText(w.Status)...)
-	if w.CORS != nil && w.Header.Get(cors.AllowOrigin) == "" {
-		w.Header = append(w.Header, w.CORS...)
-	}
+	w.completeHeader()
 	for _, f := range w.Header {
 		b = appendField(b, f.Name, f.Value)
-	}
-	for _, f := range w.conn.server.Header {
-		if w.Header.Get(f.Name) == "" {
-			b = appendField(b, f.Name, f.Value)
-		}
 	}
 	if w.Header.Get("Date") == "" {
 		if now := time.Now(); now.Unix() != w.dateSecond {
@@ -192,7 +225,7 @@ func appendField(b []byte, name, value string) []byte {
 func (w *Writer) Refuse(err error) {
 	if !w.Reset() || w.conn.ctx.Err() != nil {
 		w.ended = true
-		w.last = true
+		w.incomplete = true
 		return
 	}
 	if errors.Is(err, proxy.ErrShutdown) {
@@ -212,10 +245,17 @@ func (w *Writer) RefuseAndLog(err error) {
 
 // Hijack passes the connection to take after the handler has returned, and drops pipelined
 // requests. The new owner writes the response, closes the connection and then calls done.
+// take must not wait for a write.
 func (w *Writer) Hijack(take func(conn net.Conn, done func())) { w.conn.hijacker = take }
 
-// StreamHead returns the head of an endless response, for a hijacker.
+// StreamHead returns the head of an endless response, for a hijacker. With HTTP/2 it returns nil,
+// and the server sends the head.
 func (w *Writer) StreamHead(chunked bool) []byte {
+	if w.conn.stream != nil {
+		w.StartStream(chunked)
+		return nil
+	}
+
 	w.chunked = chunked
 	w.last = true
 	return w.appendHead(nil)
@@ -224,6 +264,13 @@ func (w *Writer) StreamHead(chunked bool) []byte {
 // StartStream sends [Writer.StreamHead] and the buffered body in one write. That body must be framed
 // already, and shorter than 32 KB. The hijacker notices if the client is gone.
 func (w *Writer) StartStream(chunked bool) {
+	if s := w.conn.stream; s != nil {
+		s.chunked = chunked
+		s.first = bytes.Clone(w.body)
+		s.setHead(w)
+		return
+	}
+
 	w.chunked = chunked
 	w.last = true
 	w.wire = append(w.appendHead(w.wire[:0]), w.body...)

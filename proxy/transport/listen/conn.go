@@ -12,8 +12,8 @@ import (
 	"github.com/pires/go-proxyproto"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"srsx/proxy"
 	"srsx/proxy/panics"
-	"srsx/proxy/ratelimit"
 )
 
 // WriteTimeout is how long a client may take no bytes. TCP doubles the time between retransmissions (RFC
@@ -27,16 +27,31 @@ func KeepAlive() net.KeepAliveConfig {
 
 // Slot is a connection's share of its listener's limits.
 type Slot struct {
-	limiter  *ratelimit.Limiter
+	listener *listener
 	gauge    prometheus.Gauge
 	from     netip.Addr
 	released atomic.Bool
 }
 
+// Another takes a further slot for the same client, without a charge to its rate. The error is a
+// [proxy.LimitError]. A nil slot has no limits.
+func (s *Slot) Another() (*Slot, error) {
+	if s == nil {
+		return s, nil
+	}
+
+	if err := s.listener.limiter.Reserve(s.from); err != nil {
+		s.listener.countRejection(err)
+		return nil, &proxy.LimitError{Limit: "connections"}
+	}
+
+	return s.listener.newSlot(s.from), nil
+}
+
 // Release frees the slot, which may be nil. Only the first call counts.
 func (s *Slot) Release() {
 	if s != nil && !s.released.Swap(true) {
-		s.limiter.Release(s.from)
+		s.listener.limiter.Release(s.from)
 		s.gauge.Dec()
 	}
 }

@@ -211,20 +211,31 @@ func (l *listener) admit(raw net.Conn) net.Conn {
 	}
 	from := inet.AddrPortOf(tcp.RemoteAddr()).Addr()
 	err := l.limiter.Acquire(context.Background(), from) // no deadline, so it does not wait
-	if over, refused := errors.AsType[*proxy.LimitError](err); refused {
-		l.config.Metrics.rejectedConns.WithLabelValues(l.config.Name, over.Limit).Inc()
+	if err != nil {
+		l.countRejection(err)
 		// Reset, so that a flood leaves no sockets in TIME_WAIT.
 		_ = tcp.SetLinger(0)
 		_ = tcp.Close()
 		return nil
 	}
-	gauge := l.config.Metrics.openConns.WithLabelValues(l.config.Name)
-	gauge.Inc()
-	conn := &clientConn{TCPConn: tcp, slot: &Slot{limiter: l.limiter, gauge: gauge, from: from}}
+	conn := &clientConn{TCPConn: tcp, slot: l.newSlot(from)}
 	if !l.config.Trusted.Contains(from) {
 		return conn
 	}
 	return proxiedConn{proxyproto.NewConn(conn,
 		proxyproto.WithPolicy(proxyproto.USE),
 		proxyproto.SetReadHeaderTimeout(l.config.HeaderTimeout))}
+}
+
+// newSlot counts what the limiter has admitted.
+func (l *listener) newSlot(from netip.Addr) *Slot {
+	gauge := l.config.Metrics.openConns.WithLabelValues(l.config.Name)
+	gauge.Inc()
+	return &Slot{listener: l, gauge: gauge, from: from}
+}
+
+func (l *listener) countRejection(err error) {
+	if over, ok := errors.AsType[*proxy.LimitError](err); ok {
+		l.config.Metrics.rejectedConns.WithLabelValues(l.config.Name, over.Limit).Inc()
+	}
 }

@@ -38,6 +38,14 @@ func NewServer(config Config) *Server {
 	return s
 }
 
+// Preferring returns a server that offers one more protocol, before the others (RFC 7301). Both servers
+// share their turns.
+func (s *Server) Preferring(protocol string) *Server {
+	config := s.config.Clone()
+	config.NextProtos = append([]string{protocol}, config.NextProtos...)
+	return &Server{config: config, turns: s.turns}
+}
+
 // Handshake runs the handshake on conn, whose TCP socket is socket. It sets the deadline of conn, and
 // waits for its turn until then. After a failure the connection returns the error from Read and Write.
 func (s *Server) Handshake(conn net.Conn, socket syscall.Conn, deadline time.Time) *Conn {

@@ -15,6 +15,7 @@ import (
 	"srsx/cmd/srsx/config"
 	"srsx/cmd/srsx/handover"
 	"srsx/proxy/transport/datagram"
+	"srsx/proxy/transport/http1"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/tlsconn"
 )
@@ -90,6 +91,10 @@ func (set *Set) listenTCP(ctx context.Context, flag, addr string, metrics *liste
 	if flag != "rtc" {
 		cfg.TLS = set.config.TLS
 		cfg.OnlyTLS = slices.Contains(set.config.Settings.TLSOnly, flag)
+	}
+
+	if flag == "http" && set.config.Settings.HTTP2 {
+		cfg.TLS = cfg.TLS.Preferring(http1.ALPNHTTP2)
 	}
 
 	ln, err := listen.TCP(ctx, addr, cfg)
