@@ -19,6 +19,7 @@ import (
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/registration"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/uplink"
 )
 
 // Sessions is the part of the router that the API uses.
@@ -151,6 +152,8 @@ type Config struct {
 	ReadyGrace time.Duration
 	// Joined returns why this peer is not a member of its group or lacks its rules, which fails /readyz at once; may be nil.
 	Joined func() error
+
+	Uplink *uplink.Dialer // does TLS to origins; optional
 }
 
 func (c Config) withDefaults() Config {

@@ -55,7 +55,7 @@ func NewServer(config Config) *Server {
 	s.names = newOriginNames(c.Balancer)
 	s.views = &views{c.Balancer, s.names}
 	s.finder = discovery.New(discovery.Config{
-		Balancer: c.Balancer, StreamOf: c.StreamOf, Relayed: s.peers.Relayed, Profile: c.Kinds.Of,
+		Balancer: c.Balancer, StreamOf: c.StreamOf, Relayed: s.peers.Relayed, Profile: c.Kinds.Of, Uplink: c.Uplink,
 		Credentials: func(o lb.Origin) string { return s.guard.rules.Load().Origins.of(o) },
 	})
 	s.register = newRegisterAPI(c, s.guard, s.peers)
@@ -63,7 +63,7 @@ func NewServer(config Config) *Server {
 	s.events = &eventsAPI{balancer: c.Balancer, leader: c.Leader, states: c.Group.States, names: s.names, views: s.views}
 	s.monitor = newMonitor(c, s.peers, &s.events.timeline)
 	s.srs = srsapi.New(srsapi.Config{
-		Origins: c.Balancer.Origins, Sessions: c.Sessions, Role: c.Role, Version: c.Version, Features: s.features,
+		Origins: c.Balancer.Origins, Sessions: c.Sessions, Role: c.Role, Version: c.Version, Features: s.features, Uplink: c.Uplink,
 		CheckAddr: s.checkAddr, Guard: s.guard.srsHandler, Redact: c.Redact, StreamBeforeToken: s.finder.StreamBeforeToken,
 		Credentials: func(o lb.Origin, r *http.Request) string { return s.guard.rules.Load().credentialsFor(o, r) },
 	})

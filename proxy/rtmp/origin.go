@@ -19,6 +19,7 @@ import (
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/rtmpwire"
+	"srsx/proxy/transport/uplink"
 )
 
 // originConn is a connection to an origin that a goroutine reads.
@@ -63,7 +64,7 @@ const maxOrigins = 3 // that a session tries
 // unreachable origin.
 func (c *client) openUpstream(ctx context.Context, session proxy.Session, s start) (*originConn, error) {
 	for tried := 1; ; tried++ {
-		conn, err := session.Dial(ctx)
+		conn, err := session.Dial(c.withProxyHeader(ctx))
 		if err != nil {
 			return nil, err
 		}
@@ -116,9 +117,8 @@ func (u *originConn) handshake(c *client, origin lb.Origin, s start) error {
 		u.setTimeout(min(c.config.StepTimeout, handshakeTimeout))
 		defer u.setTimeout(c.config.StepTimeout)
 	}
-	if send := c.config.SendProxy; send != nil && send(origin) {
-		header := proxyproto.HeaderProxyFromAddrs(2, net.TCPAddrFromAddrPort(c.addr), u.conn.RemoteAddr())
-		if _, err := header.WriteTo(u.conn); err != nil {
+	if !uplink.IsEncrypted(origin) {
+		if err := c.sendProxyHeader(u.conn, origin); err != nil {
 			return handshakeError{fmt.Errorf("send PROXY header: %w", err)}
 		}
 	}
@@ -129,6 +129,26 @@ func (u *originConn) handshake(c *client, origin lb.Origin, s start) error {
 		return handshakeError{fmt.Errorf("handshake with origin: %w", originEOF(err))}
 	}
 	return nil
+}
+
+// sendProxyHeader does nothing unless the origin has send_proxy.
+func (c *client) sendProxyHeader(conn net.Conn, origin lb.Origin) error {
+	if send := c.config.SendProxy; send == nil || !send(origin) {
+		return nil
+	}
+
+	_, err := proxyproto.HeaderProxyFromAddrs(2, net.TCPAddrFromAddrPort(c.addr), conn.RemoteAddr()).WriteTo(conn)
+	return err
+}
+
+// withProxyHeader returns the context for a dial. With TLS, the header comes before the handshake
+// (PROXY protocol, section 2).
+func (c *client) withProxyHeader(ctx context.Context) context.Context {
+	return uplink.WithPreamble(ctx, func(tcp net.Conn, endpoint string) {
+		if origin, known := c.config.Registered(uplink.Address(endpoint)); known {
+			_ = c.sendProxyHeader(tcp, origin) // the handshake fails too
+		}
+	})
 }
 
 // originEOF replaces an origin's EOF, which would be logged as a normal end.

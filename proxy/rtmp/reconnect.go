@@ -49,7 +49,7 @@ func (x *exchange) Open(ctx context.Context, origin lb.Origin, u follow.Upstream
 // connect repeats the commands. For a publisher it waits for the answer. The caller must close a
 // connection that comes with an error.
 func (a *attempt) connect(session proxy.Session) (*originConn, error) {
-	tcp, err := session.DialOrigin(a.ctx, a.origin)
+	tcp, err := session.DialOrigin(a.client.withProxyHeader(a.ctx), a.origin)
 	if err != nil {
 		return nil, err
 	}

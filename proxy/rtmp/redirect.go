@@ -13,6 +13,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/panics"
 	"srsx/proxy/transport/rtmpwire"
+	"srsx/proxy/transport/uplink"
 )
 
 const maxRedirects = 2 // that a session follows
@@ -72,6 +73,9 @@ func (c *client) dialRegistered(ctx context.Context, addr string) (net.Conn, lb.
 	conn, err := dialer.DialContext(ctx, "tcp", addr)
 	if err != nil && !known {
 		err = errRedirect
+	}
+	if err == nil && uplink.IsEncrypted(origin) {
+		conn, err = c.config.Uplink.Secure(c.withProxyHeader(ctx), conn, origin.Endpoints.RTMP[0])
 	}
 	if err != nil {
 		return nil, origin, fmt.Errorf("follow redirect to %.100q: %w", addr, err)

@@ -24,6 +24,7 @@ import (
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/relay"
 	"srsx/proxy/transport/rtmpwire"
+	"srsx/proxy/transport/uplink"
 )
 
 // Config of a [Server]. Zero values mean the defaults.
@@ -51,6 +52,8 @@ type Config struct {
 	SetupTimeout time.Duration // for all of them; default 30 s
 	WriteTimeout time.Duration // for a write without progress; default 30 s
 	IdleTimeout  time.Duration // for a publisher that sends nothing; default 60 s
+
+	Uplink *uplink.Dialer // does TLS to origins; optional
 }
 
 // Server serves RTMP on one listener.

@@ -9,6 +9,7 @@ import (
 	"srsx/proxy/inet/urltext"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/rtmpwire"
+	"srsx/proxy/transport/uplink"
 )
 
 // Source is the [edge.Source] that plays streams over RTMP.
@@ -49,7 +50,7 @@ func allCodecs() rtmpwire.StrictArray {
 func (s *Source) player(origin lb.Origin, ask edge.Request) (*client, start) {
 	host := ask.Upstream.VHost
 	if host == lb.DefaultVHost && len(origin.Endpoints.RTMP) > 0 {
-		host = origin.Endpoints.RTMP[0]
+		host = uplink.Authority(origin.Endpoints.RTMP[0])
 	}
 	app, name := appAndName(ask)
 	connect := rtmpwire.Object{Props: []rtmpwire.Property{

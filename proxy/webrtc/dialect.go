@@ -13,6 +13,7 @@ import (
 	"srsx/proxy/inet/urltext"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/uplink"
 	"srsx/proxy/webrtc/relay"
 	"srsx/proxy/webrtc/sdp"
 )
@@ -66,7 +67,7 @@ func (s *Server) forwardOffer(ctx context.Context, r *http.Request, o lb.Origin,
 		return s.forward(ctx, r, o, to.path, to.query, offer)
 	}
 	query := withoutReserved(to.query)
-	streamURL, err := streamURLOf(cmp.Or(r.Host, o.Endpoints.API[0]), query)
+	streamURL, err := streamURLOf(cmp.Or(r.Host, uplink.Authority(o.Endpoints.API[0])), query)
 	if err != nil {
 		return nil, err
 	}

@@ -30,6 +30,7 @@ import (
 	"srsx/proxy/session/streamkey"
 	"srsx/proxy/session/viewerid"
 	"srsx/proxy/transport/hop"
+	"srsx/proxy/transport/uplink"
 	"srsx/proxy/webrtc/relay"
 )
 
@@ -94,6 +95,8 @@ type Config struct {
 	UpstreamQuery string // see [edge.PullConfig]
 	// Monitor lists the edge's pulls. Optional.
 	Monitor *edge.Monitor
+
+	Uplink *uplink.Dialer // does TLS to origins; optional
 }
 
 // Server is the signalling handler together with its media relay.
@@ -101,7 +104,7 @@ type Server struct {
 	*relay.Relay
 
 	config     Config
-	transport  *http.Transport
+	transport  *uplink.Transport
 	candidates *candidates
 	origins    fingerprint.Index
 	policies   *policyCache
@@ -127,7 +130,7 @@ func NewServer(config Config) *Server {
 	config.AnswerTimeout = cmp.Or(config.AnswerTimeout, 15*time.Second)
 	config.BodyTimeout = cmp.Or(config.BodyTimeout, 10*time.Second)
 	s := &Server{
-		config: config, transport: newTransport(),
+		config: config, transport: newTransport(config.Uplink),
 		candidates: newCandidates(config.Candidates, config.Port),
 		policies:   newPolicyCache(),
 		refusals:   ratelimit.NewRefusalLog(config.Log, "webrtc"),

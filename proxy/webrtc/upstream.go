@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -20,9 +21,11 @@ import (
 	"srsx/proxy/inet/urltext"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/origin/kind"
+	"srsx/proxy/session/identify"
 	"srsx/proxy/tracing"
 	"srsx/proxy/transport/cors"
 	"srsx/proxy/transport/hop"
+	"srsx/proxy/transport/uplink"
 	"srsx/proxy/webrtc/relay"
 )
 
@@ -31,20 +34,16 @@ const (
 	maxBody   = 256 << 10 // bytes; a typical offer has 10 KB
 )
 
-func newTransport() *http.Transport {
-	dialer := net.Dialer{Timeout: 3 * time.Second, KeepAlive: 15 * time.Second}
-	return &http.Transport{
-		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			dialled := tracing.Step(ctx, "dial")
-			conn, err := dialer.DialContext(ctx, network, addr)
-			dialled(err)
-			return conn, err
-		},
+// plainMedia matches the parameters with which SRS turns SRTP off, whichever separator it takes for "=".
+var plainMedia = regexp.MustCompile(`\b(encrypt|dtls)\W+false`)
+
+func newTransport(dialer *uplink.Dialer) *uplink.Transport {
+	return uplink.NewTransport(dialer.Dial, &http.Transport{
 		MaxResponseHeaderBytes: maxHeader,
 		MaxIdleConnsPerHost:    64,
 		IdleConnTimeout:        30 * time.Second,
 		DisableCompression:     true,
-	}
+	})
 }
 
 // response is an origin's fully read response.
@@ -62,6 +61,10 @@ func (s *Server) forward(ctx context.Context, r *http.Request, o lb.Origin, path
 	if len(o.Endpoints.API) == 0 {
 		return nil, proxy.ErrNotServed
 	}
+	if uplink.IsEncrypted(o) && (plainMedia.MatchString(query) || plainMedia.MatchString(identify.Unescape(query))) {
+		return nil, uplink.ErrPlainWebRTC
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, s.config.AnswerTimeout)
 	defer cancel()
 	out, err := http.NewRequestWithContext(ctx, r.Method, "/", bytes.NewReader(body))
@@ -165,7 +168,9 @@ func originError(err error) error {
 func (resp *response) resource() string {
 	location := resp.header.Get("Location")
 	u, err := resp.request.URL.Parse(location)
-	if err != nil || location == "" || (u.Host != resp.request.URL.Host && u.Host != resp.request.Host) {
+	at := resp.request.URL.Host
+	ownHosts := []string{at, uplink.Address(at), uplink.Authority(at), resp.request.Host}
+	if err != nil || location == "" || !slices.Contains(ownHosts, u.Host) {
 		return ""
 	}
 	return targetText(u.EscapedPath(), u.RawQuery)
@@ -182,7 +187,11 @@ func (resp *response) refusal() proxy.Refusal {
 
 // write sends the response to the client without revealing the origin. The caller sets Location.
 func (resp *response) write(w http.ResponseWriter) {
-	reveals := func(text string) bool { return inet.RevealsAddress(text, resp.request.URL.Host) }
+	at := resp.request.URL.Host
+	reveals := func(text string) bool {
+		return inet.RevealsAddress(text, uplink.Address(at)) || inet.RevealsAddress(text, uplink.Authority(at))
+	}
+
 	if policy := policyOf(resp.header); policy.site != "" {
 		policy.apply(w.Header())
 	}
@@ -219,7 +228,8 @@ func (s *Server) endAtOrigin(t relay.Ticket) {
 	s.deleteResource(resourceAt(o.Origin, t.Resource), authorization, t.Stream)
 }
 
-func resourceAt(o lb.Origin, target string) string { return "http://" + o.Endpoints.API[0] + target }
+// resourceAt returns the API's endpoint, followed by a target that starts with a slash.
+func resourceAt(o lb.Origin, target string) string { return o.Endpoints.API[0] + target }
 
 func (s *Server) deleteResource(at, authorization string, stream lb.Stream) {
 	if isTranslated(at) {
@@ -227,7 +237,9 @@ func (s *Server) deleteResource(at, authorization string, stream lb.Stream) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), s.config.AnswerTimeout)
 	defer cancel()
-	out, err := http.NewRequestWithContext(ctx, http.MethodDelete, at, http.NoBody)
+
+	api, target, _ := strings.Cut(at, "/")
+	out, err := uplink.NewRequest(ctx, http.MethodDelete, api, "/"+target, http.NoBody)
 	if err == nil {
 		if authorization != "" {
 			out.Header.Set("Authorization", authorization)

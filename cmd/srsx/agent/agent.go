@@ -58,6 +58,7 @@ import (
 	"srsx/proxy/transport/certs"
 	"srsx/proxy/transport/netloop"
 	"srsx/proxy/transport/tlsconn"
+	"srsx/proxy/transport/uplink"
 	"srsx/proxy/webrtc"
 )
 
@@ -82,6 +83,7 @@ type agent struct {
 	tls       *tlsconn.Server // nil without TLS
 	acme      *certs.ACME     // nil without -acme
 	listeners *listeners.Set
+	uplink    uplink.Dialer
 
 	store     *shared.Store
 	balancer  backend.Balancer
@@ -141,6 +143,7 @@ func newAgent(p command.Process, source config.Source, c *config.Config) *agent 
 	panics.SetLog(a.log)
 
 	a.openRegistration.Store(c.Access().RegistrationIsOpen())
+	a.uplink.Trust(c.UpstreamRoots)
 
 	return a
 }
@@ -196,7 +199,7 @@ func (a *agent) run(ctx context.Context) (err error) {
 		return err
 	}
 
-	a.kinds = origins.NewKinds(a.config, func() []lb.OriginStatus { return a.balancer.Origins() }) // for the backend's probes
+	a.kinds = origins.NewKinds(a.config, &a.uplink, func() []lb.OriginStatus { return a.balancer.Origins() }) // for the backend's probes
 	err = a.openBackend(ctx)
 	if err != nil {
 		return err
@@ -247,8 +250,8 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe},
 		Tracer: tracer, Access: a.guard, ViewerID: a.viewerID(), PublishedElsewhere: a.publishedElsewhere,
 		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(),
-		Channels: a.channels, IsChannel: a.channels.IsChannel, Upstream: a.upstreamGate(),
-		EvictElsewhere: a.evictElsewhere, BeforeRequest: srs.NewNamer(a.kinds).BeforeRequest, ConfirmAddress: a.static.Confirm,
+		Channels: a.channels, IsChannel: a.channels.IsChannel, Uplink: &a.uplink, Upstream: a.upstreamGate(),
+		EvictElsewhere: a.evictElsewhere, BeforeRequest: srs.NewNamer(a.kinds, &a.uplink).BeforeRequest, ConfirmAddress: a.static.Confirm,
 	})
 
 	if a.predecessor != nil {

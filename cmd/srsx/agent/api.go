@@ -12,7 +12,6 @@ import (
 	"srsx/cmd/srsx/agent/admission"
 	"srsx/cmd/srsx/agent/backup"
 	"srsx/cmd/srsx/agent/checkup"
-	"srsx/cmd/srsx/agent/origins"
 	"srsx/cmd/srsx/agent/site"
 	"srsx/cmd/srsx/backend"
 	"srsx/lb/local"
@@ -40,7 +39,7 @@ func (a *agent) newAdmin() *admin.Server {
 		Balancer: a.balancer, Sessions: a.router, Members: a.backend.Members, Pulls: a.site.Pulls, Diagnose: checker.Diagnose, DebugFiles: a.debugFiles,
 		Access: a.config.Access(a.config.Advertise, a.node), Origins: a.originRules(),
 		URL: a.listeners.SystemURL(), Limits: a.config.Limits.State(), OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,
-		Role: a.config.Role, Sign: a.site.Sign, Redact: a.guard.Redact, Probe: origins.CheckPorts, Kinds: a.kinds,
+		Role: a.config.Role, Sign: a.site.Sign, Redact: a.guard.Redact, Probe: a.kinds.CheckPorts, Uplink: &a.uplink, Kinds: a.kinds,
 		Identify: a.kinds.Identify, Adviser: a.adviser, OwnFindings: checker.OwnFindings, OriginWait: a.router.OriginWait,
 		SiteAt: a.site.At, ClientRules: rules, DroppedDatagrams: a.listeners.DroppedDatagrams,
 		StreamOf: a.vhosts.StreamOf,

@@ -7,7 +7,6 @@ import (
 	"srsx/proxy/edgelink"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
-	"srsx/proxy/transport/uplink"
 )
 
 // newLink returns nil unless this is an edge with a token.
@@ -19,7 +18,7 @@ func (a *agent) newLink() *edgelink.Client {
 	return edgelink.NewClient(edgelink.Config{
 		Identity:  edgelink.Identity{ID: a.dir.NodeID(), Name: a.node, Version: a.process.Version},
 		Upstreams: a.balancer.Origins, Group: a.peers, Metrics: a.registry, Log: a.log,
-		Dial:      new(uplink.Dialer).Dial,
+		Dial:      a.uplink.Dial,
 		Token:     a.config.UpstreamToken,
 		Sessions:  func() *sessions.Table { return a.router.Table },
 		Lagging:   func() []lb.Stream { return a.admin.Monitor().Lagging() },

@@ -41,6 +41,7 @@ func (a *agent) putInForce(next, own *config.Config) {
 	rules.Overrides = next.Overrides()
 	a.admin.SetOriginRules(rules)
 	a.kinds.Configure(next)
+	a.uplink.Trust(next.UpstreamRoots)
 	a.configureChannels(next)
 	a.admin.Monitor().SelectSeries(access.MatchAny(next.HealthSeries))
 

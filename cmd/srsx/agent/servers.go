@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/session/viewerid"
 	"srsx/proxy/srt"
 	"srsx/proxy/transport/relay"
+	"srsx/proxy/transport/uplink"
 	"srsx/proxy/web/player"
 	"srsx/proxy/webrtc"
 )
@@ -43,6 +44,7 @@ func (a *agent) startRTMP(ctx context.Context, engine *relay.Engine) *edge.Edge 
 		Opener: a.router, VHosts: a.vhosts.With(a.balancer), Trusted: a.config.Trusted, NodeID: a.dir.NodeID(), Log: a.log, Registered: a.originAt,
 		SendClientAddress: a.sendsClientHeader, SendProxy: a.sendsProxy, Engine: engine, Metrics: rtmp.NewMetrics(a.registry),
 		TcURLPort: a.kinds.TcURLPortOf,
+		Uplink:    &a.uplink,
 		Keys:      a.guard.Keys(),
 	}
 	a.media = a.channelMedia.Connect(cfg)
@@ -58,7 +60,7 @@ func (a *agent) whipPaths(o lb.Origin) webrtc.Paths { return a.current().WHIPPat
 // originAt finds the origin with an RTMP address.
 func (a *agent) originAt(addr string) (lb.Origin, bool) {
 	for _, o := range a.balancer.Origins() {
-		if slices.Contains(o.Endpoints.RTMP, addr) {
+		if slices.ContainsFunc(o.Endpoints.RTMP, func(endpoint string) bool { return uplink.Address(endpoint) == addr }) {
 			return o.Origin, true
 		}
 	}
@@ -95,6 +97,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		IsStarting:    a.channels.IsStarting,
 		Visit:         a.channelMedia.Visit,
 		Audience:      a.policy.Audience,
+		Uplink:        &a.uplink,
 	}
 	if c.Static == "" {
 		cfg.Player = a.site.PlayerPage()
@@ -152,7 +155,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 	cfg := webrtc.Config{
 		Opener: a.router, Finder: a.balancer, Secret: secret, VHosts: a.vhosts, Trusted: a.config.Trusted, NodeID: a.dir.NodeID(),
 		Candidates: a.config.Candidates(), Bound: bound, Port: a.listeners.Port("rtc"), ViewerID: a.viewerID(), Keys: a.guard.Keys(),
-		Recheck: a.guard.Recheck, Profiles: a.kinds, Adviser: a.adviser, Credentials: a.kinds.CredentialsOf,
+		Recheck: a.guard.Recheck, Profiles: a.kinds, Adviser: a.adviser, Credentials: a.kinds.CredentialsOf, Uplink: &a.uplink,
 		PathsOf: a.whipPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery, Guarded: a.router.GuardsAny,
 		Group: a.peers,
 	}

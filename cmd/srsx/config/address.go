@@ -66,7 +66,12 @@ func hostOf(addr string) string {
 
 func checkSeed(seed string) error { return cmp.Or(gossip.CheckSeed(seed), checkHost(hostOf(seed))) }
 
-func checkUpstream(host string) error {
+func checkUpstream(text string) error {
+	host, hasTLS := cutTLSScheme(text)
+	if strings.Contains(host, "://") || (hasTLS && host == "") {
+		return fmt.Errorf("%.64q is neither HOST nor tls://HOST", text)
+	}
+
 	if err := checkHost(host); err != nil {
 		return fmt.Errorf("%w; for other ports, list the peer as an origin in the file", err)
 	}

@@ -4,6 +4,7 @@ package config
 
 import (
 	"cmp"
+	"crypto/x509"
 	"encoding/json"
 	"log/slog"
 	"strings"
@@ -100,8 +101,9 @@ type Config struct {
 	BackendSRT     string `env:"PROXY_DEFAULT_BACKEND_SRT" as:"address" reload:"true" help:"its SRT endpoint, or off (default: 10080, unless RTMP is set)"`
 
 	Role          string        `flag:"role" env:"PROXY_ROLE" default:"proxy" as:"enum proxy edge both" help:"proxy: relay each client; edge: pull each stream once from -upstream for all viewers; both: pull it once from its origin"`
-	Upstream      []string      `flag:"upstream" env:"PROXY_UPSTREAM" as:"hosts" help:"comma-separated peers to pull from, at their default ports (for other ports, list them as origins in the file)"`
+	Upstream      []string      `flag:"upstream" env:"PROXY_UPSTREAM" as:"hosts" help:"comma-separated peers to pull from, at their default ports; tls://HOST encrypts the link (for other ports, list them as origins in the file)"`
 	UpstreamToken string        `flag:"upstream-token" env:"PROXY_UPSTREAM_TOKEN" as:"secret" help:"token with the role edge at -upstream, whose rules, keys and hooks then decide on this edge's clients"`
+	UpstreamCA    string        `flag:"upstream-ca" env:"PROXY_UPSTREAM_CA" reload:"true" help:"CA certificates (PEM) to trust for a tls:// upstream, and for origins with tls: true (default: the system's)"`
 	UpstreamQuery string        `flag:"upstream-query" env:"PROXY_UPSTREAM_QUERY" as:"secret" help:"query that an edge or a channel sends upstream, such as token=abc; viewer: the first viewer's query"`
 	EdgeCache     int64         `flag:"edge-cache" env:"PROXY_EDGE_CACHE" as:"size" help:"size of the HLS cache, such as 1GB; off: every request reaches the origin (default: 256MB, off for role proxy)"`
 	EdgeCacheDir  string        `flag:"edge-cache-dir" env:"PROXY_EDGE_CACHE_DIR" help:"directory for cached HLS segments (default: memory)"`
@@ -141,6 +143,7 @@ type Config struct {
 
 	// Derived during validation.
 	StaticOrigins  []lb.Registration
+	UpstreamRoots  *x509.CertPool // nil: those of the system
 	ClientAccess   access.Config
 	RedisServer    redislog.Server
 	tokens         []admin.Token

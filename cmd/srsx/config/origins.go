@@ -38,6 +38,8 @@ type Origin struct {
 	TcURLPort uint16 `yaml:"tcurl_port"`
 	// Kind names the product, if the peer cannot or should not detect it.
 	Kind string `yaml:"kind"`
+	// TLS encrypts its RTMP, HTTP and API endpoints.
+	TLS bool `yaml:"tls" json:",omitempty"`
 	// ClientHeader sends the client's address in an F3 header before RTMP.
 	ClientHeader bool `yaml:"client_header"`
 	// SendProxy sends it with the PROXY protocol.
@@ -119,7 +121,7 @@ func (o Origin) check() error {
 	if _, err := detect.Named(o.Kind); err != nil {
 		return fmt.Errorf("kind: %w", err)
 	}
-	return cmp.Or(checkTemplate("whip", o.WHIP), checkTemplate("whep", o.WHEP))
+	return cmp.Or(o.checkTLS(), checkTemplate("whip", o.WHIP), checkTemplate("whep", o.WHEP))
 }
 
 func checkTemplate(key, template string) error {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/origin/registration"
+	"srsx/proxy/transport/uplink"
 )
 
 // resolveStaticOrigins collects the origins that send no heartbeat.
@@ -21,29 +23,30 @@ func (c *Config) resolveStaticOrigins() error {
 		err := c.addStatic(rules, registration.Heartbeat{
 			IP: o.Address, Server: o.ID, Service: "static", PID: "0", DeviceID: o.ID,
 			RTMP: o.RTMP, HTTP: o.HTTP, API: o.API, SRT: o.SRT, RTC: o.RTC,
-		})
+		}, o.TLS)
 		if err != nil {
 			return o.wrap(i, err)
 		}
 	}
-	for _, host := range c.Upstream { // to an edge, an upstream peer is an origin
+	for _, text := range c.Upstream { // to an edge, an upstream peer is an origin
+		host, hasTLS := cutTLSScheme(text)
 		err := c.addStatic(rules, registration.Heartbeat{
 			IP: host, Server: host, Service: "upstream", PID: "0",
 			RTMP: []string{"11935"}, HTTP: []string{"18080"}, API: []string{"11985"}, SRT: []string{"20080"}, RTC: []string{"18000"},
-		})
+		}, hasTLS)
 		if err != nil {
 			return fmt.Errorf("upstream %q: %w", host, err)
 		}
 	}
 	if c.BackendEnabled {
-		if err := c.addStatic(rules, c.defaultBackend()); err != nil {
+		if err := c.addStatic(rules, c.defaultBackend(), false); err != nil {
 			return fmt.Errorf("PROXY_DEFAULT_BACKEND_*: %w", err)
 		}
 	}
 	return nil
 }
 
-func (c *Config) addStatic(rules registration.Rules, heartbeat registration.Heartbeat) error {
+func (c *Config) addStatic(rules registration.Rules, heartbeat registration.Heartbeat, hasTLS bool) error {
 	r, err := rules.Static(heartbeat)
 	if err != nil {
 		return err
@@ -55,6 +58,18 @@ func (c *Config) addStatic(rules registration.Rules, heartbeat registration.Hear
 			}
 		}
 	}
+
+	if hasTLS {
+		r.Origin.Endpoints = encrypted(r.Origin.Endpoints)
+	}
+
+	contradicts := func(other lb.Registration) bool {
+		return other.Origin.ID == r.Origin.ID && uplink.IsEncrypted(other.Origin) != hasTLS
+	}
+	if slices.ContainsFunc(c.StaticOrigins, contradicts) {
+		return errors.New("is listed both with and without TLS")
+	}
+
 	c.StaticOrigins = append(c.StaticOrigins, r)
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/transport/hop"
+	"srsx/proxy/transport/uplink"
 )
 
 type object = jsonapi.Object
@@ -25,7 +26,7 @@ type Sessions interface {
 	Kick(id uint64) bool
 }
 
-// Config configures an [API]. All fields but Redact are required.
+// Config configures an [API]. All fields but Redact and Uplink are required.
 type Config struct {
 	Origins  func() []lb.OriginStatus
 	Sessions Sessions
@@ -43,6 +44,8 @@ type Config struct {
 	Redact func(url string) string // removes clients' credentials; default: none
 	// StreamBeforeToken is [discovery.Finder.StreamBeforeToken].
 	StreamBeforeToken func(url string) (stream lb.Stream, isSplit bool)
+
+	Uplink *uplink.Dialer // does TLS to origins; optional
 }
 
 // API serves SRS's HTTP API and web console, at /api/ and /console/.
@@ -60,7 +63,7 @@ type API struct {
 // New returns the API.
 func New(config Config) *API {
 	redactor := &redactor{config.Redact, config.StreamBeforeToken}
-	origins := newOriginClient(config.Origins, config.Credentials, redactor)
+	origins := newOriginClient(config, redactor)
 	a := &API{
 		role: config.Role, sessions: config.Sessions, checkAddr: config.CheckAddr, origins: origins,
 		local: &localSessions{config.Sessions, redactor}, cors: newAPICORS(origins), versions: Versions(config.Version, config.Features),

@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/transport/hop"
+	"srsx/proxy/transport/uplink"
 )
 
 const (
@@ -37,12 +38,12 @@ type originClient struct {
 	timedOut    *lru.Cache[lb.OriginID, time.Time] // when an origin's API last did
 }
 
-func newOriginClient(origins func() []lb.OriginStatus, credentials func(lb.Origin, *http.Request) string, redactor *redactor) *originClient {
+func newOriginClient(config Config, redactor *redactor) *originClient {
 	timedOut, _ := lru.New[lb.OriginID, time.Time](maxTimedOut) // fails only for a size below 1
 	return &originClient{
-		origins: origins, credentials: credentials, redactor: redactor, timedOut: timedOut,
+		origins: config.Origins, credentials: config.Credentials, redactor: redactor, timedOut: timedOut,
 		http: http.Client{
-			Transport:     &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxOriginHeader},
+			Transport:     uplink.NewTransport(config.Uplink.Dial, &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxOriginHeader}),
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}
@@ -146,7 +147,7 @@ func (c *originClient) fetchAny(r *http.Request, method, path string) (originRes
 func (c *originClient) fetch(r *http.Request, origin lb.Origin, method, path string) (got originResponse, err error) {
 	ctx, cancel := context.WithTimeout(r.Context(), originTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, method, "http://"+origin.Endpoints.API[0]+path, http.NoBody)
+	request, err := uplink.NewRequest(ctx, method, origin.Endpoints.API[0], path, http.NoBody)
 	if err != nil {
 		return got, errOutOfReach
 	}

@@ -27,6 +27,7 @@ import (
 	"srsx/proxy/transport/http1"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/relay"
+	"srsx/proxy/transport/uplink"
 )
 
 // Config configures a [Server]. Opener, Finder, HintKey and Log are required.
@@ -70,6 +71,8 @@ type Config struct {
 	Upstream      proxy.Opener
 	UpstreamQuery string
 	Metrics       *hls.Metrics
+
+	Uplink *uplink.Dialer // does TLS to origins; optional
 }
 
 // Server serves players on one listener.
@@ -114,6 +117,7 @@ func newClient(c Config) *http1.Client {
 		NodeID:  c.NodeID,
 		Trusted: c.Trusted,
 		Origins: c.Finder,
+		Uplink:  c.Uplink,
 		Guarded: c.Guarded,
 
 		WithoutSecrets: c.Keys.Remove,

@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/peer"
 	"srsx/proxy/panics"
+	"srsx/proxy/transport/uplink"
 )
 
 const (
@@ -30,12 +31,14 @@ const (
 	peerTTL       = 10 * time.Second
 )
 
-// Config configures a [Detector]. All fields but Transport are required.
+// Config configures a [Detector]. All fields but Transport and Uplink are required.
 type Config struct {
 	Origins     func() []lb.OriginStatus
 	Configured  func(lb.Origin) kind.Kind // nil for an origin without "kind:"
 	Credentials func(lb.Origin) kind.Credentials
 	Transport   http.RoundTripper
+
+	Uplink *uplink.Dialer // does TLS to origins; optional
 }
 
 // Detector keeps the profile of each origin. It is safe for concurrent use.
@@ -69,7 +72,8 @@ type entry struct {
 // New returns a detector, which needs [Detector.Run].
 func New(config Config) *Detector {
 	if config.Transport == nil {
-		config.Transport = &http.Transport{DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: 16 << 10}
+		config.Transport = uplink.NewTransport(config.Uplink.Dial,
+			&http.Transport{DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: 16 << 10})
 	}
 	d := &Detector{config: config, entries: make(map[lb.OriginID]*entry)}
 	d.updateFleetLocked()
@@ -106,7 +110,7 @@ func (d *Detector) Await(ctx context.Context, o lb.Origin) kind.Profile {
 func (d *Detector) Identify(ctx context.Context, o lb.Origin) (kind.Profile, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	return Ask(ctx, d.client(o), d.config.Configured(o))
+	return Ask(ctx, d.Client(o), d.config.Configured(o))
 }
 
 // Load asks an origin how busy it is. The error is [kind.ErrUnsupported] if its kind cannot tell.
@@ -114,14 +118,15 @@ func (d *Detector) Load(ctx context.Context, o lb.Origin) (kind.Load, error) {
 	profile := d.Await(ctx, o)
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	return profile.Kind.Load(ctx, d.client(o))
+	return profile.Kind.Load(ctx, d.Client(o))
 }
 
 // Fleet returns the addresses that the origins take. It takes no lock.
 func (d *Detector) Fleet() kind.Fleet { return *d.fleet.Load() }
 
-func (d *Detector) client(o lb.Origin) kind.Client {
-	return kind.Client{Origin: o, Credentials: d.config.Credentials(o), Transport: d.config.Transport}
+// Client returns a client for an origin's API.
+func (d *Detector) Client(o lb.Origin) kind.Client {
+	return kind.Client{Origin: o, Credentials: d.config.Credentials(o), Transport: d.config.Transport, Uplink: d.config.Uplink}
 }
 
 // Run asks the origins that are new or due, until ctx ends.

@@ -42,7 +42,7 @@ func Ask(ctx context.Context, c kind.Client, configured kind.Kind) (kind.Profile
 	greeting, err := c.Greet(ctx)
 	lacksHTTP := len(endpoints.API) == 0 && (len(endpoints.HTTP) == 0 || err != nil)
 	if lacksHTTP && len(endpoints.RTMP) > 0 {
-		greeting, err = greetRTMP(ctx, endpoints.RTMP[0])
+		greeting, err = greetRTMP(ctx, c.Uplink, endpoints.RTMP[0])
 	}
 	if err != nil {
 		return kind.Profile{}, fmt.Errorf("identify origin %s: %w", c.Origin.Name(), err)

@@ -3,12 +3,12 @@ package detect
 import (
 	"context"
 	"errors"
-	"net"
 	"os"
 	"time"
 
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/transport/rtmpwire"
+	"srsx/proxy/transport/uplink"
 )
 
 // maxBeforeResult bounds the messages that an origin sends before it answers connect.
@@ -16,15 +16,15 @@ const maxBeforeResult = 16
 
 // greetRTMP connects to an origin without an HTTP port. It publishes and plays nothing. A server that
 // closes the connection has answered too: it may lack the app, or want a PROXY header.
-func greetRTMP(ctx context.Context, endpoint string) (kind.Greeting, error) {
-	tcp, err := (&net.Dialer{}).DialContext(ctx, "tcp", endpoint)
+func greetRTMP(ctx context.Context, dialer *uplink.Dialer, endpoint string) (kind.Greeting, error) {
+	tcp, err := dialer.Dial(ctx, endpoint)
 	if err != nil {
 		return kind.Greeting{}, err
 	}
 	defer tcp.Close()
 	stop := context.AfterFunc(ctx, func() { _ = tcp.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
-	result, err := connect(rtmpwire.NewConn(tcp, askTimeout), endpoint)
+	result, err := connect(rtmpwire.NewConn(tcp, askTimeout), uplink.Authority(endpoint))
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return kind.Greeting{}, err
 	}

@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/srs"
 	"srsx/proxy/panics"
+	"srsx/proxy/transport/uplink"
 )
 
 const spareStarts = 16 // polls in one tick beyond an even share
@@ -32,6 +33,8 @@ type Config struct {
 	// that an origin may give to them.
 	Relayed   func(ctx context.Context, streams []lb.Stream) []lb.Stream
 	Transport http.RoundTripper
+
+	Uplink *uplink.Dialer // does TLS to origins; optional
 }
 
 // Finder keeps the placements of found streams up to date. It is safe for concurrent use.
@@ -68,7 +71,8 @@ type Status struct {
 // New returns a finder, which needs [Finder.Run].
 func New(config Config) *Finder {
 	if config.Transport == nil {
-		config.Transport = &http.Transport{IdleConnTimeout: 2 * interval, MaxResponseHeaderBytes: 16 << 10, DisableCompression: true}
+		config.Transport = uplink.NewTransport(config.Uplink.Dial,
+			&http.Transport{IdleConnTimeout: 2 * interval, MaxResponseHeaderBytes: 16 << 10, DisableCompression: true})
 	}
 	if config.Profile == nil {
 		config.Profile = func(lb.Origin) kind.Profile { return kind.Profile{Kind: srs.Kind{}} }

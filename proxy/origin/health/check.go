@@ -4,10 +4,12 @@
 package health
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptrace"
@@ -18,6 +20,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/transport/rtmpwire"
+	"srsx/proxy/transport/uplink"
 )
 
 // Checker checks origins. The zero value is ready to use. Each context must have a deadline.
@@ -27,6 +30,8 @@ type Checker struct {
 	// ServerID asks an origin's API for its server id, which is "" if it tells none. It fails only if
 	// there is no HTTP answer. Default: identities are not checked.
 	ServerID func(ctx context.Context, o lb.Origin) (string, error)
+
+	Uplink *uplink.Dialer // does TLS to origins; optional
 }
 
 // Check returns nil if an origin accepts a media connection and responds. Accepting is not enough,
@@ -34,6 +39,10 @@ type Checker struct {
 // API, RTMP must answer a handshake. It returns [lb.ErrNothingToProbe] if all endpoints are UDP, and an
 // [lb.OtherOriginError] if the API is not that of the server which has registered.
 func (c Checker) Check(ctx context.Context, o lb.Origin) error {
+	if uplink.IsEncrypted(o) {
+		return c.checkEncrypted(ctx, o)
+	}
+
 	rtmp := firstTCP(o.Endpoints.RTMP)
 	api := firstTCP(o.Endpoints.API)
 	media := cmp.Or(rtmp, firstTCP(o.Endpoints.HTTP, o.Endpoints.RTC))
@@ -52,20 +61,28 @@ func (c Checker) Check(ctx context.Context, o lb.Origin) error {
 	if api == "" {
 		return nil
 	}
+
+	var mayBePeer bool
 	if c.ServerID != nil && !o.Static && o.Incarnation.Server != "" {
 		err = c.checkIdentity(ctx, o)
 	} else {
-		err = c.checkAPI(ctx, api)
+		mayBePeer, err = c.checkAPI(ctx, api)
 	}
 	if err != nil {
 		return fmt.Errorf("probe API: %w", err)
 	}
+
+	if mayBePeer && o.Static {
+		return c.checkNotTLSOnly(ctx, o)
+	}
+
 	return nil
 }
 
-// CheckPort is the first step of Check: it returns nil if a TCP endpoint accepts a connection.
+// CheckPort is the first step of Check: it returns nil if a TCP endpoint accepts a connection, with
+// TLS if it asks for that.
 func (c Checker) CheckPort(ctx context.Context, endpoint string) error {
-	conn, err := c.dial(ctx, "tcp", endpoint)
+	conn, err := c.dial(ctx, endpoint)
 	if err != nil {
 		return err
 	}
@@ -74,10 +91,10 @@ func (c Checker) CheckPort(ctx context.Context, endpoint string) error {
 }
 
 // checkRTMP starts a handshake and half-closes. An RTMP server replies with S0 (RTMP 1.0 section 5.2);
-// a full server or other software closes. Only silence fails the check.
+// a full server or other software closes. Only silence fails the check, or a port that wants TLS.
 // Where sessions have waited in vain, it does as they do and stays open.
 func (c Checker) checkRTMP(ctx context.Context, o lb.Origin) error {
-	conn, err := c.dial(ctx, "tcp", firstTCP(o.Endpoints.RTMP))
+	conn, err := c.dial(ctx, firstTCP(o.Endpoints.RTMP))
 	if err != nil {
 		return err
 	}
@@ -85,13 +102,19 @@ func (c Checker) checkRTMP(ctx context.Context, o lb.Origin) error {
 	stop := interruptAtEnd(ctx, conn)
 	defer stop()
 	_ = rtmpwire.Greet(conn) // the read fails too
-	if tcp, ok := conn.(*net.TCPConn); ok && !lb.IsOnlyPort(o) {
+	if tcp, ok := conn.(interface{ CloseWrite() error }); ok && !lb.IsOnlyPort(o) {
 		_ = tcp.CloseWrite()
 	}
-	_, err = conn.Read(make([]byte, 1))
+	first := make([]byte, 1)
+	_, err = conn.Read(first)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return lb.ErrSilentPort
 	}
+
+	if o.Static && first[0] != rtmpVersion && c.offersTLS(ctx, firstTCP(o.Endpoints.RTMP)) {
+		return errTLSOnly
+	}
+
 	return nil
 }
 
@@ -103,24 +126,28 @@ func (c Checker) checkIdentity(ctx context.Context, o lb.Origin) error {
 	return err
 }
 
-// checkAPI accepts any HTTP status, since the origin need not be SRS.
-func (c Checker) checkAPI(ctx context.Context, endpoint string) error {
+// checkAPI accepts any HTTP status, since the origin need not be SRS. mayBePeer means that srsx has
+// answered, or a server that wants TLS.
+func (c Checker) checkAPI(ctx context.Context, endpoint string) (mayBePeer bool, _ error) {
 	var connected atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
-	request, err := http.NewRequestWithContext(httptrace.WithClientTrace(ctx, trace), http.MethodGet, "http://"+endpoint+"/api/v1/versions", http.NoBody)
+	request, err := uplink.NewRequest(httptrace.WithClientTrace(ctx, trace), http.MethodGet, endpoint, "/api/v1/versions", http.NoBody)
 	if err != nil {
-		return err
+		return false, err
 	}
-	transport := &http.Transport{DialContext: c.dial, DisableKeepAlives: true, MaxResponseHeaderBytes: 16 << 10}
+	transport := uplink.NewTransport(c.dial, &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: 16 << 10})
 	defer transport.CloseIdleConnections()
 	response, err := transport.RoundTrip(request)
 	if connected.Load() && errors.Is(err, context.DeadlineExceeded) {
-		return lb.ErrSilentPort
+		return false, lb.ErrSilentPort
 	}
 	if err != nil {
-		return err
+		return false, err
 	}
-	return response.Body.Close()
+	defer response.Body.Close()
+
+	body, _ := io.ReadAll(io.LimitReader(response.Body, 1<<10)) // the head has shown that it is alive
+	return response.StatusCode == http.StatusBadRequest || bytes.Contains(body, []byte(`"srsx"`)), nil
 }
 
 // interruptAtEnd makes reads and writes fail when ctx ends, unless stop is called first.

@@ -4,14 +4,26 @@ import (
 	"context"
 	"net"
 	"time"
+
+	"srsx/proxy/transport/uplink"
 )
 
 // redialInterval is the time between the attempts of one dial. It exceeds the round trip of a long line.
 const redialInterval = 400 * time.Millisecond
 
-// dial returns the first result of parallel attempts. The kernel repeats a SYN only after a second or
+// dial connects to an endpoint, with its TLS.
+func (c Checker) dial(ctx context.Context, endpoint string) (net.Conn, error) {
+	tcp, err := c.dialTCP(ctx, uplink.Address(endpoint))
+	if err != nil {
+		return nil, err
+	}
+
+	return c.Uplink.Secure(ctx, tcp, endpoint)
+}
+
+// dialTCP returns the first result of parallel attempts. The kernel repeats a SYN only after a second or
 // more (RFC 6298 section 2.1), so a single attempt would report an outage that has already ended.
-func (c Checker) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+func (c Checker) dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 	type result struct {
 		conn net.Conn
 		err  error
@@ -25,7 +37,7 @@ func (c Checker) dial(ctx context.Context, network, addr string) (net.Conn, erro
 	defer close(decided)
 
 	attempt := func() {
-		conn, err := c.dialOnce(ctx, network, addr)
+		conn, err := c.dialOnce(ctx, "tcp", addr)
 		select {
 		case first <- result{conn, err}:
 		case <-decided:

@@ -9,6 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/transport/uplink"
 )
 
 const (
@@ -229,7 +230,7 @@ func (m *Monitor) round(ctx context.Context, o *lb.Origin, state *originHealth, 
 // reportSilence reports an origin as soon as its host answers, or else when ctx ends. A host that answers
 // has a hung process. One that does not may be behind a short outage, after which TCP delivers everything.
 func (m *Monitor) reportSilence(ctx context.Context, o *lb.Origin) {
-	_ = m.checker.CheckPort(ctx, KeyOf(o).endpoint)
+	_ = m.checker.CheckPort(ctx, uplink.Address(KeyOf(o).endpoint))
 	m.suspect(o.ID, errSilentOrigin)
 }
 
@@ -253,7 +254,7 @@ func (m *Monitor) probe(ctx context.Context, o *lb.Origin, state *originHealth) 
 	if !slices.Contains(o.Endpoints.RTMP, endpoint) {
 		return lived, m.checker.CheckPort(ctx, endpoint)
 	}
-	conn, err := m.checker.dial(ctx, "tcp", endpoint)
+	conn, err := m.checker.dial(ctx, endpoint)
 	if err != nil {
 		return lived, err
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"srsx/lb"
+	"srsx/proxy/transport/uplink"
 )
 
 // maxAnswer bounds an answer that is no list, in bytes.
@@ -51,7 +52,8 @@ func (c Credentials) Authorize(h http.Header) {
 type Client struct {
 	Origin      lb.Origin
 	Credentials Credentials
-	Transport   http.RoundTripper
+	Transport   http.RoundTripper // gets the requests of [uplink.NewRequest]
+	Uplink      *uplink.Dialer    // for RTMP; optional
 	KeepAlive   bool
 	// Decoding is a semaphore for the lists that are being decoded. Optional.
 	Decoding chan struct{}
@@ -116,7 +118,7 @@ func (c Client) open(ctx context.Context, endpoint, path string) (io.ReadCloser,
 }
 
 func (c Client) send(ctx context.Context, endpoint, path string) (*http.Response, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+endpoint+path, http.NoBody)
+	request, err := uplink.NewRequest(ctx, http.MethodGet, endpoint, path, http.NoBody)
 	if err != nil {
 		return nil, err
 	}

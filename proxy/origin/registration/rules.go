@@ -13,6 +13,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/inet"
 	"srsx/proxy/inet/hostnet"
+	"srsx/proxy/transport/uplink"
 )
 
 // Rules restrict and complete the registrations of origins.
@@ -181,7 +182,7 @@ func endpointsOf(origin lb.Origin) (all []hostPort) {
 			if _, rest, ok := strings.Cut(endpoint, "://"); ok {
 				endpoint = rest
 			}
-			host, port, _ := net.SplitHostPort(endpoint)
+			host, port, _ := net.SplitHostPort(uplink.Address(endpoint))
 			all = append(all, hostPort{lb.Protocol(i).String(), host, port})
 		}
 	}

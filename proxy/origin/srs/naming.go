@@ -3,7 +3,6 @@ package srs
 import (
 	"cmp"
 	"context"
-	"net"
 	"time"
 
 	"srsx/lb"
@@ -11,6 +10,7 @@ import (
 	"srsx/proxy/inet/urltext"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/transport/rtmpwire"
+	"srsx/proxy/transport/uplink"
 )
 
 const (
@@ -29,6 +29,7 @@ const (
 // That publishes nothing and calls neither on_publish nor on_play.
 type Namer struct {
 	profiles  kind.Profiles
+	uplink    *uplink.Dialer
 	announced *memo[announcement, struct{}]
 }
 
@@ -43,8 +44,8 @@ type announcement struct {
 }
 
 // NewNamer returns a namer. It is safe for concurrent use.
-func NewNamer(profiles kind.Profiles) *Namer {
-	return &Namer{profiles, newMemo[announcement, struct{}](announcementTTL)}
+func NewNamer(profiles kind.Profiles, dialer *uplink.Dialer) *Namer {
+	return &Namer{profiles, dialer, newMemo[announcement, struct{}](announcementTTL)}
 }
 
 // BeforeRequest runs before a session sends its request to an origin. It takes at most three seconds.
@@ -63,13 +64,16 @@ func (n *Namer) BeforeRequest(ctx context.Context, o lb.Origin, r proxy.Request)
 		host = cmp.Or(urltext.SRSQuery(r.Query)["vhost"], r.Host, host)
 	}
 	a := announcement{process{o.ID, o.Incarnation}, host, r.Stream.App, r.Stream.Name}
-	n.announced.get(a, func() (struct{}, bool) { return struct{}{}, a.send(ctx, o.Endpoints.RTMP[0]) == nil })
+	n.announced.get(a, func() (struct{}, bool) { return struct{}{}, a.send(ctx, n.uplink, o.Endpoints.RTMP[0]) == nil })
 }
 
 // send starts as an encoder does. SRS has created the stream when it answers FCPublish.
-func (a announcement) send(ctx context.Context, endpoint string) error {
+func (a announcement) send(ctx context.Context, dialer *uplink.Dialer, endpoint string) error {
 	deadline := time.Now().Add(stepTimeout)
-	tcp, err := (&net.Dialer{Deadline: deadline}).DialContext(ctx, "tcp", endpoint)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+
+	tcp, err := dialer.Dial(ctx, endpoint)
 	if err != nil {
 		return err
 	}

@@ -69,7 +69,7 @@ func (o *fakeOrigin) commands() []string {
 func newNamer() *srs.Namer {
 	return srs.NewNamer(detect.New(detect.Config{
 		Configured: func(lb.Origin) kind.Kind { return nil }, Credentials: func(lb.Origin) kind.Credentials { return "" },
-	}))
+	}), nil)
 }
 
 var viewer = proxy.Request{

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/transport/uplink"
 )
 
 const (
@@ -59,7 +60,7 @@ func splitEndpoint(endpoint string) (scheme, host, port string) {
 		scheme = before + "://"
 		endpoint = rest
 	}
-	host, port, _ = net.SplitHostPort(endpoint) // the configuration has checked it
+	host, port, _ = net.SplitHostPort(uplink.Address(endpoint)) // the configuration has checked it
 	return scheme, host, port
 }
 
@@ -240,8 +241,8 @@ func (k *Keeper) reachesAny(ctx context.Context, e *entry, addrs []netip.Addr) b
 func at(configured lb.Registration, id lb.OriginID, addr netip.Addr) lb.Registration {
 	pin := func(endpoints []string) (pinned []string) {
 		for _, endpoint := range endpoints {
-			scheme, _, port := splitEndpoint(endpoint)
-			pinned = append(pinned, scheme+net.JoinHostPort(addr.String(), port))
+			scheme, _, _ := splitEndpoint(endpoint)
+			pinned = append(pinned, scheme+uplink.At(strings.TrimPrefix(endpoint, scheme), addr.String()))
 		}
 		return pinned
 	}

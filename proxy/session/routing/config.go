@@ -17,6 +17,7 @@ import (
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/session/viewerid"
 	"srsx/proxy/transport/listen"
+	"srsx/proxy/transport/uplink"
 )
 
 // Config configures a [Router]. Zero values mean the defaults.
@@ -60,6 +61,8 @@ type Config struct {
 	BeforeRequest func(ctx context.Context, origin lb.Origin, r proxy.Request)
 	// Probes return nil when an ejected endpoint works again. The default is a TCP connect.
 	Probes map[lb.Protocol]func(ctx context.Context, endpoint string) error
+
+	Uplink *uplink.Dialer // does TLS to origins; optional
 }
 
 // Hold keeps clients from being checked against rules that may be incomplete.

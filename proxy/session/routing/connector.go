@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -15,6 +16,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/origin/health"
 	"srsx/proxy/session/sessions"
+	"srsx/proxy/transport/uplink"
 )
 
 // dialTimeout leaves a client the time for a sweep and another origin, or for the balancer's verdict.
@@ -63,6 +65,10 @@ func (c *connector) Ejected() []lb.OriginID {
 // acquire gets a lease and avoids ejected origins. It retries each second, in case one is back.
 // Only the first attempt avoids the outliers, since one of them may be the last origin of a pool.
 func (c *connector) acquire(ctx context.Context, req proxy.Request) (lb.Lease, error) {
+	if req.Protocol == lb.SRT && c.needsEncryption(req.Stream) {
+		return lb.Lease{}, uplink.ErrSRT
+	}
+
 	started := time.Now()
 	for {
 		avoid := c.ejected.avoid(req.Protocol)
@@ -128,16 +134,43 @@ func (c *connector) dialOrigin(ctx context.Context, origin lb.Origin, protocol l
 	if len(endpoints) == 0 {
 		return nil, fmt.Errorf("dial origin %s: %w: %s", origin.Name(), proxy.ErrNotServed, protocol)
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.config.dialTimeout())
-	defer cancel()
+
 	started := time.Now()
-	conn, err := c.config.Dial(ctx, "tcp", endpoints[0])
+	conn, err := c.dialEndpoint(ctx, endpoints[0])
 	c.metrics.dialled(protocol, time.Since(started), err)
 	if err != nil {
 		return nil, fmt.Errorf("dial origin %s: %w: %w", origin.Name(), proxy.ErrUnreachable, err)
 	}
 	c.ejected.readmit(keyOf(origin.ID, protocol))
 	return conn, nil
+}
+
+// dialEndpoint gives the handshake of TLS as much time again as that of TCP.
+func (c *connector) dialEndpoint(ctx context.Context, endpoint string) (net.Conn, error) {
+	connecting, cancel := context.WithTimeout(ctx, c.config.dialTimeout())
+	defer cancel()
+
+	tcp, err := c.config.Dial(connecting, "tcp", uplink.Address(endpoint))
+	if err != nil || !uplink.HasTLS(endpoint) {
+		return tcp, err
+	}
+
+	securing, cancel := context.WithTimeout(ctx, c.config.dialTimeout())
+	defer cancel()
+
+	return c.config.Uplink.Secure(securing, tcp, endpoint)
+}
+
+// needsEncryption reports whether a stream can only be at an origin with TLS.
+func (c *connector) needsEncryption(stream lb.Stream) bool {
+	if _, origin, placed := c.Balancer().Lookup(stream); placed && origin.State != lb.Down {
+		return uplink.IsEncrypted(origin)
+	}
+
+	origins := c.Balancer().Origins()
+	isPlain := func(o lb.OriginStatus) bool { return !uplink.IsEncrypted(o.Origin) }
+
+	return len(origins) > 0 && !slices.ContainsFunc(origins, isPlain)
 }
 
 // suspect ejects an origin that a session could not use. If the origin may have vanished, it returns

@@ -38,7 +38,7 @@ func New(balancer lb.Balancer, config Config) *Router {
 			config:  config,
 			metrics: newMetrics(config.Metrics),
 			ejected: ejections{byKey: make(map[ejectionKey]*ejection)},
-			checker: health.Checker{Dial: config.Dial},
+			checker: health.Checker{Dial: config.Dial, Uplink: config.Uplink},
 			moves:   moveLog{pending: make(map[moveKey]moveCount)},
 			graces:  graces{byStream: make(map[lb.Stream]*grace)},
 		},

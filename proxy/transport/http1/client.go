@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -22,6 +21,7 @@ import (
 	"srsx/proxy/inet/urltext"
 	"srsx/proxy/tracing"
 	"srsx/proxy/transport/hop"
+	"srsx/proxy/transport/uplink"
 )
 
 // Failures of an origin after it has accepted the connection.
@@ -53,10 +53,11 @@ const (
 
 // Client sends requests to origins and pools their connections. It is safe for concurrent use.
 type Client struct {
-	NodeID  string        // of this peer, for the hop mark
-	Trusted inet.Networks // proxies whose X-Forwarded-For is passed on
-	Origins Origins       // their addresses are removed from redirects
-	Timeout time.Duration // default of [OriginRequest.Timeout]
+	NodeID  string         // of this peer, for the hop mark
+	Trusted inet.Networks  // proxies whose X-Forwarded-For is passed on
+	Origins Origins        // their addresses are removed from redirects
+	Timeout time.Duration  // default of [OriginRequest.Timeout]
+	Uplink  *uplink.Dialer // does TLS to origins; optional
 	// Guarded reports whether players need permission. A query then cannot select a stream. Optional.
 	Guarded func() bool
 	// WithoutSecrets removes from a client's query what no origin may learn. Optional.
@@ -134,7 +135,8 @@ func confine(query, file string) string {
 	}
 }
 
-func (r *OriginRequest) encode(addr string) error {
+func (r *OriginRequest) encode(endpoint string) error {
+	addr := uplink.Authority(endpoint)
 	if r.wire != nil && (r.URL == nil || r.URL.Host == addr) {
 		return nil
 	}
@@ -176,14 +178,12 @@ func (c *Client) Do(ctx context.Context, session proxy.Session, addr string, r *
 			return response, err
 		}
 	}
-	dialer := net.Dialer{Timeout: 3 * time.Second, KeepAlive: 15 * time.Second}
+
 	traced := ctx
 	if session != nil {
 		traced = tracing.WithSession(ctx, session)
 	}
-	dialed := tracing.Step(traced, "dial")
-	conn, err := dialer.DialContext(ctx, "tcp", addr)
-	dialed(err)
+	conn, err := c.Uplink.Dial(traced, addr)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDial, err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/inet"
+	"srsx/proxy/transport/uplink"
 )
 
 const (
@@ -30,6 +31,7 @@ type originConn struct {
 	secret  string          // the part of addr that clients must not see
 	socket  syscall.RawConn // nil: not TCP, and never pooled
 	in      *bufio.Reader
+	plain   bool // no TLS, so socket may be read and written directly
 	reused  bool
 	endless bool        // reads and writes have no timeout
 	unwatch func() bool // stops closing with a context; may be nil
@@ -42,8 +44,10 @@ type originConn struct {
 	call     socketCall
 }
 
-func newOriginConn(client *Client, conn net.Conn, addr string) *originConn {
-	c := &originConn{Conn: conn, client: client, addr: addr, secret: addr, socket: socketOf(conn)}
+func newOriginConn(client *Client, conn net.Conn, endpoint string) *originConn {
+	addr := uplink.Authority(endpoint)
+	c := &originConn{Conn: conn, client: client, addr: endpoint, secret: addr, socket: socketOf(conn)}
+	c.plain = c.socket != nil && !uplink.HasTLS(endpoint)
 	if host, _, err := net.SplitHostPort(addr); err == nil && inet.RevealsAddress(host, addr) {
 		c.secret = host
 	}
@@ -68,7 +72,7 @@ func (c *originConn) roundTrip(ctx context.Context, r *OriginRequest) (response 
 	c.ctx = ctx
 	c.timeLeft = r.Timeout
 	c.origin = r.Origin
-	if c.reused && len(r.wire) <= originBuffer {
+	if c.reused && c.plain && len(r.wire) <= originBuffer {
 		c.call.request = r.wire // the first read sends it
 	} else {
 		if !c.endless {

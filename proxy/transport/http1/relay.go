@@ -13,6 +13,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/transport/cors"
+	"srsx/proxy/transport/uplink"
 )
 
 // Relay sends an origin's response on as it arrives.
@@ -115,7 +116,7 @@ func (r *Response) hideOrigin(location string) string {
 	return u.String()
 }
 
-// HasHost reports whether an HTTP URL leads to one of the hosts. Default ports may be left out.
+// HasHost reports whether an HTTP URL leads to one of the hosts or endpoints. Default ports may be left out.
 func HasHost(u *url.URL, hosts ...string) bool {
 	defaultPort := "80"
 	switch u.Scheme {
@@ -125,9 +126,11 @@ func HasHost(u *url.URL, hosts ...string) bool {
 	default:
 		return false
 	}
-	return slices.ContainsFunc(hosts, func(host string) bool {
+	leadsTo := func(host string) bool {
 		other := url.URL{Host: host}
 		return strings.EqualFold(u.Hostname(), other.Hostname()) &&
 			cmp.Or(u.Port(), defaultPort) == cmp.Or(other.Port(), defaultPort)
-	})
+	}
+
+	return slices.ContainsFunc(hosts, func(host string) bool { return leadsTo(uplink.Address(host)) || leadsTo(uplink.Authority(host)) })
 }

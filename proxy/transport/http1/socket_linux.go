@@ -48,7 +48,7 @@ func (w *Writer) SendFile(file *os.File, offset, size int64) error {
 // relayBody sends the rest of a body, of which nothing is buffered if its length is known. It
 // splices a long one from socket to socket.
 func (w *Writer) relayBody(r *Response) error {
-	if r.left < minSplice || !w.conn.plain || r.conn.socket == nil {
+	if r.left < minSplice || !w.conn.plain || !r.conn.plain {
 		return w.Copy(r)
 	}
 	p, err := getPipe()

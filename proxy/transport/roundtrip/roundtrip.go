@@ -9,11 +9,15 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"srsx/proxy/transport/uplink"
 )
 
-// Measure returns the time of a TCP handshake with host:port. A loopback address takes no time and gets
+// Measure returns the time of a TCP handshake with an endpoint. A loopback address takes no time and gets
 // no connection.
 func Measure(ctx context.Context, endpoint string) (time.Duration, error) {
+	endpoint = uplink.Address(endpoint)
+
 	addr, err := netip.ParseAddrPort(endpoint)
 	if err == nil && addr.Addr().IsLoopback() {
 		return 0, nil

@@ -101,7 +101,7 @@ func (m *Media) originWorks(ctx context.Context, stream lb.Stream) bool {
 	defer cancel()
 
 	_, origin, isPlaced := m.Balancer.Lookup(stream)
-	return isPlaced && origins.CheckPorts(ctx, origin) == nil
+	return isPlaced && m.Kinds.CheckPorts(ctx, origin) == nil
 }
 
 // Visit returns the visit of a channel on demand, if upstream may list the segments of earlier ones.

@@ -2,13 +2,11 @@ package channelmedia
 
 import (
 	"context"
-	"net/http"
 
 	"srsx/cmd/srsx/agent/origins"
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/channel"
-	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/srs"
 	"srsx/proxy/rtmp"
 )
@@ -19,7 +17,6 @@ type channelPublisher struct {
 	config    rtmp.Config
 	query     string // for an origin that wants a password or token; may be empty
 	kinds     *origins.Kinds
-	transport http.Transport
 	disposals srs.Disposals
 }
 
@@ -56,7 +53,7 @@ func (s *channelSink) Open(ctx context.Context, r proxy.Request) (proxy.Session,
 	s.session = session
 	origin := session.Origin()
 	if s.owner.kinds.Await(ctx, origin).LocksStreams {
-		client := kind.Client{Origin: origin, Credentials: s.owner.kinds.CredentialsOf(origin), Transport: &s.owner.transport}
+		client := s.owner.kinds.Client(origin)
 		srs.AwaitDisposal(ctx, client, r.Stream)
 	}
 

@@ -12,30 +12,33 @@ import (
 	"srsx/proxy/origin/detect"
 	"srsx/proxy/origin/health"
 	"srsx/proxy/origin/kind"
+	"srsx/proxy/transport/uplink"
 )
 
 // Kinds detects the kinds of origins, with the settings of the latest reload.
 type Kinds struct {
 	*detect.Detector
 
+	uplink   *uplink.Dialer
 	settings atomic.Pointer[config.OriginSettings]
 }
 
 // NewKinds returns a detector for the listed origins. It needs [detect.Detector.Run].
-func NewKinds(c *config.Config, origins func() []lb.OriginStatus) *Kinds {
-	k := &Kinds{}
+func NewKinds(c *config.Config, dialer *uplink.Dialer, origins func() []lb.OriginStatus) *Kinds {
+	k := &Kinds{uplink: dialer}
 	k.Configure(c)
 	k.Detector = detect.New(detect.Config{
 		Origins:     origins,
 		Configured:  func(o lb.Origin) kind.Kind { return k.settings.Load().KindOf(o) },
 		Credentials: k.CredentialsOf,
+		Uplink:      dialer,
 	})
 	return k
 }
 
 // Probe is the balancer's check of an origin.
 func (k *Kinds) Probe(ctx context.Context, o lb.Origin) error {
-	return health.Checker{ServerID: k.serverID}.Check(ctx, o)
+	return health.Checker{Uplink: k.uplink, ServerID: k.serverID}.Check(ctx, o)
 }
 
 func (k *Kinds) serverID(ctx context.Context, o lb.Origin) (string, error) {
@@ -71,8 +74,8 @@ func (k *Kinds) AskLoad(ctx context.Context, o lb.Origin) (lb.Load, error) {
 }
 
 // CheckPorts probes an origin without asking for its identity. It passes one that has no port to probe.
-func CheckPorts(ctx context.Context, o lb.Origin) error {
-	err := health.Checker{}.Check(ctx, o)
+func (k *Kinds) CheckPorts(ctx context.Context, o lb.Origin) error {
+	err := health.Checker{Uplink: k.uplink}.Check(ctx, o)
 	if !errors.Is(err, lb.ErrNothingToProbe) {
 		return err
 	}

@@ -1,0 +1,66 @@
+package config
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"strings"
+
+	"srsx/cluster/transport/pki"
+	"srsx/lb"
+	"srsx/proxy/transport/uplink"
+)
+
+// cutTLSScheme reads an entry of -upstream. A scheme has no case (RFC 3986 section 3.1).
+func cutTLSScheme(text string) (host string, hasTLS bool) {
+	scheme, host, found := strings.Cut(text, "://")
+	if !found || !strings.EqualFold(scheme, "tls") {
+		return text, false
+	}
+
+	return unbracket(strings.TrimSuffix(host, "/")), true
+}
+
+func (o Origin) checkTLS() error {
+	if o.TLS && !o.isStatic() {
+		return errors.New("tls: needs the lists rtmp, http and api with the origin's TLS ports; a heartbeat names only plain ones")
+	}
+
+	if o.TLS && len(o.SRT) > 0 {
+		return errors.New("srt: cannot be used with tls: true, because SRT sends its stream id, and any key in it, in clear")
+	}
+
+	return nil
+}
+
+// encrypted returns the endpoints of a link with TLS. WebRTC encrypts its media itself. SRT is left
+// out, because not even a passphrase covers its stream id.
+func encrypted(plain lb.Endpoints) lb.Endpoints {
+	withTLS := func(addrs []string) (endpoints []string) {
+		for _, addr := range addrs {
+			endpoints = append(endpoints, uplink.WithTLS(addr))
+		}
+
+		return endpoints
+	}
+
+	return lb.Endpoints{RTMP: withTLS(plain.RTMP), HTTP: withTLS(plain.HTTP), API: withTLS(plain.API), RTC: plain.RTC}
+}
+
+func (c *Config) resolveUpstreamCA() error {
+	if c.UpstreamCA == "" {
+		return nil
+	}
+
+	roots, err := pki.ReadCertificates(c.UpstreamCA)
+	if err != nil {
+		return fmt.Errorf("upstream-ca: %w", err)
+	}
+
+	c.UpstreamRoots = x509.NewCertPool()
+	for _, root := range roots {
+		c.UpstreamRoots.AddCert(root)
+	}
+
+	return nil
+}
