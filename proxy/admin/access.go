@@ -32,6 +32,8 @@ type Access struct {
 	Origins       OriginAuth
 	// LocalRegistration limits a registration without a token to callers on this host.
 	LocalRegistration bool
+	// ClosedRegistration refuses every registration without a token.
+	ClosedRegistration bool
 }
 
 // Token is a secret that grants a role.
@@ -145,7 +147,7 @@ func (a Access) registration(r *http.Request) (by string, hasToken bool, err err
 
 // RegistrationIsOpen reports whether registration needs no token.
 func (a Access) RegistrationIsOpen() bool {
-	return a.RegisterToken == "" && !slices.ContainsFunc(a.Tokens, func(t Token) bool { return t.Role == Register })
+	return !a.ClosedRegistration && a.RegisterToken == "" && !slices.ContainsFunc(a.Tokens, func(t Token) bool { return t.Role == Register })
 }
 
 func (a Access) allowsAddr(r *http.Request) bool {

@@ -28,7 +28,7 @@ func (c *Client) connect(ctx context.Context) error {
 			return nil //nolint:nilerr // the end of the process is no failure
 		}
 
-		failures = append(failures, fmt.Errorf("upstream %s: %w", upstream.Name(), err))
+		failures = append(failures, fmt.Errorf("upstream %s: %w", addressOf(upstream.Origin), err))
 	}
 
 	err := joinFailures(failures)
@@ -37,9 +37,9 @@ func (c *Client) connect(ctx context.Context) error {
 	return err
 }
 
-// candidates returns the upstreams in random order, with those last that are down or have just failed.
+// candidates returns the configured upstreams in random order, with those last that are down or have just failed.
 func (c *Client) candidates() []lb.OriginStatus {
-	all := slices.DeleteFunc(slices.Clone(c.config.Upstreams()), func(o lb.OriginStatus) bool { return len(o.Endpoints.API) == 0 })
+	all := slices.DeleteFunc(slices.Clone(c.config.Upstreams()), func(o lb.OriginStatus) bool { return !o.Static || len(o.Endpoints.API) == 0 })
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 
 	rank := func(o lb.OriginStatus) int {
@@ -56,6 +56,9 @@ func (c *Client) candidates() []lb.OriginStatus {
 
 	return all
 }
+
+// addressOf tells apart the upstreams that share a name in DNS.
+func addressOf(upstream lb.Origin) string { return uplink.Address(upstream.Endpoints.API[0]) }
 
 func (c *Client) dial(ctx context.Context, upstream lb.Origin) (*duplex.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
@@ -89,7 +92,7 @@ func (c *Client) serve(ctx context.Context, upstream lb.Origin, conn *duplex.Con
 			end(err)
 		} else if c.Err() != nil {
 			c.setStatus(conn, nil)
-			c.config.Log.InfoContext(ctx, "linked to upstream", "upstream", upstream.Name())
+			c.config.Log.InfoContext(ctx, "linked to upstream", "upstream", addressOf(upstream))
 		}
 
 		return err
@@ -103,7 +106,10 @@ func (c *Client) serve(ctx context.Context, upstream lb.Origin, conn *duplex.Con
 	}
 
 	c.lastLost = upstream.ID
-	c.noteFailure(ctx, fmt.Errorf("upstream %s: the link has ended: %w", upstream.Name(), err))
+	c.setStatus(nil, fmt.Errorf("upstream %s: the link has ended: %w", addressOf(upstream), err))
+	if ctx.Err() == nil {
+		c.config.Log.InfoContext(ctx, "link to upstream ended", "upstream", addressOf(upstream), "reason", err)
+	}
 
 	return nil
 }
@@ -113,8 +119,7 @@ func (c *Client) noteFailure(ctx context.Context, err error) {
 	before := c.Err()
 	c.setStatus(nil, err)
 
-	isNew := before == nil || before.Error() != err.Error()
-	if isNew && ctx.Err() == nil {
+	if before.Error() != err.Error() {
 		c.config.Log.WarnContext(ctx, "no link to upstream, new clients are refused", "err", err)
 	}
 

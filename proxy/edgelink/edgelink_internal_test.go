@@ -116,6 +116,7 @@ func startEdge(t *testing.T, token string, own *group.Group, upstreams ...*upstr
 	byEndpoint := make(map[string]*upstream)
 	for i, u := range upstreams {
 		endpoint := fmt.Sprint("proxy:", i)
+		origins[i].Static = true
 		origins[i].ID = lb.OriginID(endpoint)
 		origins[i].Endpoints.API = []string{endpoint}
 		byEndpoint[endpoint] = u
@@ -200,7 +201,8 @@ func TestEdgeFailsOverAndThenClosed(t *testing.T) {
 
 		second.isSilent.Store(true)
 		time.Sleep(2 * playlistFor)
-		if _, _, err = c.Admit(t.Context(), 2, viewer()); !errors.Is(err, proxy.ErrNoDecision) || c.Ready(true) == nil {
+		_, _, err = c.Admit(t.Context(), 2, viewer())
+		if !errors.Is(err, proxy.ErrNoDecision) || c.Ready(true) == nil {
 			t.Errorf("without upstream, a new viewer gets %v", err)
 		}
 		if c.Recheck(keyed) != nil || c.CheckLink(viewer()) != nil {
@@ -263,7 +265,8 @@ func TestEdgeIsConfinedToItsNameAndItsCalls(t *testing.T) {
 			t.Errorf("the edge's answer arrives as %q, %v", got, err)
 		}
 
-		if _, err = callEdges.AskVia(t.Context(), c.send, group.Nothing{}); !errors.Is(err, group.ErrTooOld) {
+		_, err = callEdges.AskVia(t.Context(), c.send, group.Nothing{})
+		if !errors.Is(err, group.ErrTooOld) {
 			t.Errorf("a call between peers: %v", err)
 		}
 
@@ -272,7 +275,8 @@ func TestEdgeIsConfinedToItsNameAndItsCalls(t *testing.T) {
 			t.Error("the edge has reported the end of a publisher")
 		}
 
-		if _, _, err = c.Admit(t.Context(), 1, viewer()); err == nil {
+		_, _, err = c.Admit(t.Context(), 1, viewer())
+		if err == nil {
 			t.Error("a verdict without a grant admits")
 		}
 	})

@@ -111,7 +111,7 @@ func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	ctx, end := context.WithCancelCause(r.Context())
+	ctx, end := context.WithCancelCause(context.WithoutCancel(r.Context())) // that would hide the cause of a failed read
 	defer end(nil)
 
 	l := newLink(h, r, token, end)

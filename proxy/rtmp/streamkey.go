@@ -94,7 +94,8 @@ func (c *client) withoutKey(s rawCommand) rawCommand {
 	if key := c.keyAsName; key != nil && namesStream && (key.IsName(name) || isEmptyName(name)) {
 		_, query, _ := strings.Cut(strings.TrimSpace(name), "?")
 		name = key.Stream.Name
-		if query = key.KeepIn(query); query != "" {
+		query = key.KeepIn(query)
+		if query != "" {
 			name += "?" + query
 		}
 	}

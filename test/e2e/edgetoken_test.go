@@ -143,7 +143,11 @@ func TestPublishersPassAnEdgeWithAToken(t *testing.T) {
 	edge := peertest.Start(t, tokenEdgeOf(proxy))
 
 	film := createKey(t, proxy, admin.KeyRequest{Stream: "live/film"})
-	encodeSRT(t, edge.SRT, film.Secret)
+	encoder, err := srttest.Call(edge.SRT, film.Secret, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = encoder.Close() })
 	waittest.Eventually(t, "the film", func() bool { return overSRT.Publishing("live/film") })
 
 	cam := createKey(t, proxy, admin.KeyRequest{Stream: "live/cam"})
@@ -227,13 +231,18 @@ func firstLinkOf(t *testing.T, playlist string) string {
 func TestGuardedSegmentsNeedALinkAtAnEdgeWithAToken(t *testing.T) {
 	t.Parallel()
 
-	proxy := peertest.Start(t, peertest.Options{Config: publishedOrigin(t) + edgeTokens})
+	proxy := peertest.Start(t, peertest.Options{Config: publishedOrigin(t) + accessRules + edgeTokens})
 	key := createKey(t, proxy, admin.KeyRequest{Stream: "live/cam", Play: true})
 	edge := peertest.Start(t, tokenEdgeOf(proxy))
 
+	firstLinkOf(t, "http://"+edge.HTTP+"/live/cam.m3u8?key=hushed")
 	link := "http://" + edge.HTTP + "/live/cam.m3u8?key=" + key.Secret
 	waittest.Eventually(t, "a segment", func() bool {
 		link = firstLinkOf(t, link)
+		if strings.Contains(link, "hushed") {
+			t.Fatalf("a viewer gets the key of the first one: %s", link)
+		}
+
 		return strings.Contains(link, ".ts")
 	})
 
@@ -257,6 +266,10 @@ func TestEdgeWithATokenIsSeenAtAnyPeerUntilItsTokenGoes(t *testing.T) {
 	proxy.AwaitOrigins(t, 1)
 	edge := peertest.Start(t, tokenEdgeOf(proxy))
 	watchAt(t, edge)
+
+	if status, _ := edge.Call(t, http.MethodPost, "/api/v1/srs/register", struct{}{}); status != http.StatusUnauthorized {
+		t.Errorf("a registration at the edge gets %d", status)
+	}
 
 	var found []string
 	for _, c := range [][2]string{
@@ -290,6 +303,9 @@ func TestEdgeWithATokenIsSeenAtAnyPeerUntilItsTokenGoes(t *testing.T) {
 		_, answer := edge.Call(t, http.MethodGet, "/readyz", nil)
 		return strings.Contains(answer, "refuses -upstream-token")
 	})
+	if out, _, _ := edge.CLI(t, "doctor"); !strings.Contains(out, "refuses -upstream-token") {
+		t.Errorf("the doctor does not name the cause: %s", out)
+	}
 	if admitted(t, "http://"+edge.HTTP+"/live/cam.flv", http.Header{}) == nil {
 		t.Error("the edge admits a viewer without its token")
 	}

@@ -212,7 +212,8 @@ func (c *Config) Access(hosts ...string) admin.Access {
 		Hosts:         hosts,
 		Origins:       c.originAuth(),
 
-		LocalRegistration: c.registersLocally,
+		LocalRegistration:  c.registersLocally,
+		ClosedRegistration: c.UpstreamToken != "", // a host that registered would get pulls and publishers
 	}
 }
 

@@ -33,14 +33,16 @@ func TestEdgeTokenSignsOnlyPullsAndAddresses(t *testing.T) {
 	}
 
 	for _, r := range []proxy.Request{{Stream: stream, Query: query, Client: at, Publish: true}, {Stream: stream, Query: query}} {
-		if _, err = peer.Check(r); err == nil {
+		_, err = peer.Check(r)
+		if err == nil {
 			t.Errorf("the proof admits %s from %s", r.Direction(), r.Client)
 		}
 	}
 
 	for claimed, want := range map[string]string{"203.0.113.1:2": "203.0.113.1:2", "10.0.0.1:2": at.String(), "[::ffff:127.0.0.1]:2": at.String()} {
 		r := proxy.Request{Client: at, Pass: edge.SignPass(netip.MustParseAddrPort(claimed))}
-		if err = peer.ApplyPass(&r); err != nil || r.Client.String() != want {
+		err = peer.ApplyPass(&r)
+		if err != nil || r.Client.String() != want {
 			t.Errorf("a pass for %s gives %s, %v", claimed, r.Client, err)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"srsx/lb/shared"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
+	"srsx/proxy/edgelink"
 	"srsx/proxy/origin/static"
 	"srsx/proxy/session/hook"
 	"srsx/proxy/transport/certs"
@@ -32,9 +33,10 @@ type Checker struct {
 	Security  func() []doctor.Finding // see [Exposure]
 	Backend   Backend
 
-	Traces *otlp.Traces // nil without a collector
-	Certs  *certs.Store // nil without TLS
-	ACME   *certs.ACME  // nil without -acme
+	Traces *otlp.Traces     // nil without a collector
+	Certs  *certs.Store     // nil without TLS
+	ACME   *certs.ACME      // nil without -acme
+	Link   *edgelink.Client // nil without -upstream-token
 }
 
 // Backend is what Raft or Redis adds to the checks. Each field may be nil.

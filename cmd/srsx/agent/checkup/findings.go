@@ -40,6 +40,15 @@ func (c *Checker) serviceFindings() (findings []doctor.Finding) {
 		warn("DNS", failure, "check its address in srsx config show, and the DNS records of that name")
 	}
 
+	if c.Link != nil {
+		if err := c.Link.Ready(false); err != nil {
+			findings = append(findings, doctor.Finding{
+				Check: "upstream", Level: doctor.Bad, What: "new clients are refused: " + err.Error(),
+				Do: "check -upstream, and that the section tokens there has -upstream-token with the role edge",
+			})
+		}
+	}
+
 	if c.Backend.RedisDenial != nil {
 		if err := c.Backend.RedisDenial(); err != nil {
 			warn("Redis", "a command was refused in the last minute: "+err.Error(), redislog.Remedy(err))
