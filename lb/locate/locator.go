@@ -29,6 +29,8 @@ type Config struct {
 
 	// Measure returns this peer's report, without Made and Stopping. It is nil unless the peer is an edge.
 	Measure func() lb.EdgeReport
+	// IsPublic means that the report has a host.
+	IsPublic bool
 	// Upstream is nil unless this is an edge with a token.
 	Upstream Upstream
 }
@@ -36,7 +38,6 @@ type Config struct {
 // Locator is one peer's part in finding edges. It is safe for concurrent use.
 type Locator struct {
 	config    Config
-	isPublic  bool // this peer is an edge with a public host
 	hasNews   chan struct{}
 	isRunning atomic.Bool
 	stops     atomic.Int32 // calls of Leave that are not undone
@@ -45,13 +46,14 @@ type Locator struct {
 	board      Board
 	unsent     map[string]lb.EdgeReport // by name
 	lastChoice time.Time
+	lastMade   int64                // of its own last report
 	bystanders map[string]time.Time // edges in the group that have not chosen lately, and when they said so
 }
 
 // New returns a locator that hears other peers. The caller must call Run.
 func New(c Config) *Locator {
 	l := &Locator{
-		config: c, isPublic: c.Measure != nil && c.Measure().Host != "", hasNews: make(chan struct{}, 1),
+		config: c, hasNews: make(chan struct{}, 1),
 		unsent: make(map[string]lb.EdgeReport), bystanders: make(map[string]time.Time),
 	}
 

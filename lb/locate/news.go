@@ -69,11 +69,16 @@ func (l *Locator) Leave(ctx context.Context) (undo func()) {
 	return func() { l.stops.Add(-1) }
 }
 
-func (l *Locator) reports() bool { return l.isPublic || l.config.Upstream != nil }
+func (l *Locator) reports() bool { return l.config.IsPublic || l.config.Upstream != nil }
 
 func (l *Locator) ownReport() lb.EdgeReport {
 	report := l.config.Measure()
-	report.Made = time.Now().UnixMicro()
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	l.lastMade = max(l.lastMade+1, time.Now().UnixMicro())
+	report.Made = l.lastMade
 	report.Stopping = l.stops.Load() > 0
 	report.Pulls = report.Pulls[:min(len(report.Pulls), maxPulls)]
 
@@ -148,7 +153,9 @@ func (l *Locator) hear(message news) group.Nothing {
 }
 
 // isBystander needs l.mu. Most edges are never asked, and counting them would spread viewers for nothing.
-func (l *Locator) isBystander() bool { return l.isPublic && time.Since(l.lastChoice) > choosingTime }
+func (l *Locator) isBystander() bool {
+	return l.config.IsPublic && time.Since(l.lastChoice) > choosingTime
+}
 
 func (l *Locator) forget(context.Context) {
 	l.mu.Lock()

@@ -122,6 +122,7 @@ type Config struct {
 	OwnFindings func() []doctor.Finding
 
 	Configuration Configuration // required for its routes
+	Locator       Locator       // default: there are no edges
 	Channels      Channels      // default: there are none
 
 	Role   string              // edge and both list their own viewers in SRS's API
@@ -170,6 +171,9 @@ func (c Config) withDefaults() Config {
 	c.Group = cmp.Or(c.Group, group.New(c.Node, c.Node))
 	if c.Kinds == nil {
 		c.Kinds = detect.None{}
+	}
+	if c.Locator == nil {
+		c.Locator = noLocator{}
 	}
 	if c.Channels == nil {
 		c.Channels = noChannels{}

@@ -82,7 +82,7 @@ func (s *Server) operations() []operation {
 	return slices.Concat(
 		s.ownOperations(), s.health.operations(), doctor.operations(), debug.operations(), s.events.operations(c.ClientRules),
 		s.register.operations(), hooks.operations(), origins.operations(), drains.operations(), capacity.operations(),
-		placements.operations(), explainer.operations(), streamHealth.operations(), sessions.operations(),
+		placements.operations(), explainer.operations(), locateAPI{c.Locator}.operations(), streamHealth.operations(), sessions.operations(),
 		keys.operations(), channels.operations(), configs.operations(), cluster.operations(), state.operations(),
 	)
 }

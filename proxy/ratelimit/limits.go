@@ -22,6 +22,9 @@ type Limits struct {
 	Exempt func(netip.Addr) bool // see Config
 }
 
+// MaxSessions returns the limit on open sessions; negative: none.
+func (l Limits) MaxSessions() int { return l.sessionConfig().Open.Max }
+
 // ForSessions returns a new limiter for sessions.
 func (l Limits) ForSessions() *Limiter { return New(l.sessionConfig()) }
 

@@ -90,6 +90,9 @@ type Config struct {
 	BodyTimeout   time.Duration // for a client to send its offer; default 10 s
 	Log           *slog.Logger  // default: none
 
+	// Redirect returns the URL to which a new viewer is sent, or "" to serve it here. Optional.
+	Redirect func(*http.Request, lb.Stream) string
+
 	// Edge serves viewers from one upstream session. Default: each has a session at the origin.
 	Edge          *Edge
 	UpstreamQuery string // see [edge.PullConfig]
@@ -180,6 +183,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
 	if r.URL.Query().Get(hintParameter) != "" {
 		return s.serveResource(w, r)
 	}
+
+	stays := hop.TakeLocated(r)
 	c, ok := callOf(identify.RawPath(r.URL))
 	if c.publish && !c.jsonAPI && c.streamPath == "" {
 		c.publish = publishesAtSRS(urltext.SRSQuery(r.URL.RawQuery))
@@ -190,6 +195,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
 	case r.Method != http.MethodPost:
 		w.Header().Set("Allow", "POST, OPTIONS")
 		return errMethod
+	case !stays && s.redirect(w, r, c):
+		return nil
 	default:
 		return s.serveOffer(w, r, c)
 	}

@@ -277,8 +277,9 @@ func (a *agent) serve(ctx context.Context) error {
 		a.goCounted(&running, func() error { a.backend.Fleet.RunBalancer(exclusive); return nil })
 	}
 
-	a.hub = a.newHub()
 	a.site = a.newSite()
+	a.site.Locator = a.newLocator()
+	a.hub = a.newHub()
 	a.admin = a.newAdmin()
 	a.configureChannels(a.config)
 	defer a.channels.Close()
@@ -314,6 +315,7 @@ func (a *agent) serve(ctx context.Context) error {
 	}
 
 	a.goCounted(&running, func() error { return a.static.Run(exclusive) })
+	a.goCounted(&running, func() error { a.site.Locator.Run(exclusive); return nil })
 	a.goCounted(&running, func() error { a.runChannels(exclusive); return nil })
 	a.goCounted(&running, func() error { a.admin.Discover(exclusive); return nil })
 	if a.acme != nil { // after the servers, which answer its challenges

@@ -42,8 +42,8 @@ func (a *agent) newAdmin() *admin.Server {
 		Role: a.config.Role, Sign: a.site.Sign, Redact: a.guard.Redact, Probe: a.kinds.CheckPorts, Uplink: &a.uplink, Kinds: a.kinds,
 		Identify: a.kinds.Identify, Adviser: a.adviser, OwnFindings: checker.OwnFindings, OriginWait: a.router.OriginWait,
 		SiteAt: a.site.At, ClientRules: rules, DroppedDatagrams: a.listeners.DroppedDatagrams,
-		StreamOf: a.vhosts.StreamOf,
-		Store:    a.store, Configuration: a.configs, Channels: a.channels, Backups: a.newBackups(), Joined: a.ready,
+		StreamOf: a.vhosts.StreamOf, Locator: a.site.Locator,
+		Store: a.store, Configuration: a.configs, Channels: a.channels, Backups: a.newBackups(), Joined: a.ready,
 		Leader: func() string { return a.node },
 		Group:  a.peers, Edges: a.hub.Edges, HasEdges: a.guard.HasEdgeTokens,
 	}
@@ -63,7 +63,7 @@ func (a *agent) newAdmin() *admin.Server {
 func (a *agent) newSite() *site.Site {
 	return &site.Site{
 		Settings: a.config, Listeners: a.listeners, Certs: a.certs, VHosts: a.vhosts, Guard: a.guard, Balancer: a.balancer, Edges: &a.board,
-		Book: address.Book{Balancer: a.balancer, ProfileOf: a.kinds.Of, Edge: a.config.Role != "proxy"},
+		Book: address.Book{Balancer: a.balancer, ProfileOf: a.kinds.Of, Edge: a.config.Role != "proxy"}, Node: a.node,
 	}
 }
 
@@ -100,7 +100,7 @@ func (a *agent) newChecker() *checkup.Checker {
 	checker := &checkup.Checker{
 		Node: a.node, Settings: a.config, Configs: a.configs, Listeners: a.listeners, Store: a.store, Hooks: a.hooks, Static: a.static,
 		Incidents: a.incidents, Members: a.backend.Members, Security: a.securityWarnings, Traces: a.traces, Certs: a.certs, ACME: a.acme,
-		Link: a.link,
+		Link: a.link, Edges: a.site.Locator.Loads,
 	}
 
 	switch g := a.backend.Fleet.(type) {

@@ -205,7 +205,7 @@ func TestResponsesMatchTheOpenAPIFile(t *testing.T) {
 	for _, id := range []string{"getOrigin", "checkOrigin", "planDrain", "listCuts"} {
 		c.call(id, "o1")
 	}
-	for _, id := range []string{"getPlacement", "explainPlacement", "getPlacementHistory"} {
+	for _, id := range []string{"getPlacement", "explainPlacement", "explainEdges", "getPlacementHistory"} {
 		c.call(id, vhost, "live", "cam")
 	}
 	c.call("inspectStream", vhost, "live", "cam")

@@ -80,6 +80,8 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		NodeID:        a.dir.NodeID(),
 		Log:           a.log,
 		HintKey:       backend.SigningKey(a.backend.Fleet, "hls hints", a.localKey),
+		Locate:        a.site.ServeLocation,
+		Redirect:      a.site.Redirector("http"),
 		Static:        player.FS(),
 		Versions:      a.admin.Versions(),
 		Engine:        engine,
@@ -157,7 +159,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 		Candidates: a.config.Candidates(), Bound: bound, Port: a.listeners.Port("rtc"), ViewerID: a.viewerID(), Keys: a.guard.Keys(),
 		Recheck: a.guard.Recheck, Profiles: a.kinds, Adviser: a.adviser, Credentials: a.kinds.CredentialsOf, Uplink: &a.uplink,
 		PathsOf: a.whipPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery, Guarded: a.router.GuardsAny,
-		Group: a.peers,
+		Group: a.peers, Redirect: a.site.Redirector("api"),
 	}
 	if a.config.Role != "proxy" {
 		cfg.Edge, err = webrtc.NewEdge(a.upstreamOpener())

@@ -127,6 +127,7 @@ func (a *agent) shutdown(ctx, forced context.Context, how stopRequest) error {
 		a.backend.ResignLeadership(ctx)
 	}
 
+	a.site.Locator.Leave(grace)
 	a.channels.Leave(grace)
 	jobs.Sleep(grace, time.Until(delayed))
 
@@ -211,6 +212,8 @@ func (a *agent) leave(ctx context.Context) error {
 	undo := a.admin.Drain()
 	delayed := time.Now().Add(min(a.drainDelay(), maxDelay))
 
+	offerEdge := a.site.Locator.Leave(ctx)
+
 	moving, cancel := context.WithTimeout(ctx, maxDelay)
 	defer cancel()
 	offerChannels := a.channels.Leave(moving)
@@ -219,6 +222,7 @@ func (a *agent) leave(ctx context.Context) error {
 	err := a.backend.Raft.Leave(ctx)
 	if err != nil {
 		undo()
+		offerEdge()
 		offerChannels()
 	}
 	return err

@@ -10,11 +10,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oschwald/maxminddb-golang/v2"
+
 	"srsx/cluster/redislog"
 	"srsx/cluster/transport/pki"
 	clusterport "srsx/cluster/transport/port"
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/locate"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/channel/control"
@@ -109,6 +112,12 @@ type Config struct {
 	EdgeCacheDir  string        `flag:"edge-cache-dir" env:"PROXY_EDGE_CACHE_DIR" help:"directory for cached HLS segments (default: memory)"`
 	EdgeMerge     time.Duration `flag:"edge-merge" env:"PROXY_EDGE_MERGE" default:"63ms" help:"how long an edge batches media for viewers; 0: lowest latency, 350ms: least CPU"`
 
+	PublicHost  string `flag:"public-host" env:"PROXY_PUBLIC_HOST" as:"host" help:"name or address at which viewers reach this peer; only an edge that has one is sent viewers"`
+	Redirect    bool   `flag:"redirect" env:"PROXY_REDIRECT" default:"false" help:"send HTTP-FLV, HTTP-TS, HLS and WHEP viewers to the best edge"`
+	Region      string `flag:"region" env:"PROXY_REGION" as:"name" help:"region of this edge, from the section regions"`
+	GeoIP       string `flag:"geoip" env:"PROXY_GEOIP" reload:"true" help:"MaxMind file (.mmdb) that tells a viewer's country, for the section regions"`
+	EdgeMaxMbps int    `flag:"edge-max-mbps" env:"PROXY_EDGE_MAX_MBPS" default:"0" as:"range 0 100000000" reload:"true" help:"Mbit/s to viewers at which this edge is sent no more of them; 0: no limit"`
+
 	RedisHost      string `flag:"redis-host" env:"PROXY_REDIS_HOST" default:"127.0.0.1" as:"host" help:"Redis host or host:port, for -lb redis"`
 	RedisPort      int    `flag:"redis-port" env:"PROXY_REDIS_PORT" default:"6379" as:"range 1 65535" help:"Redis port"`
 	RedisPassword  string `flag:"redis-password" env:"PROXY_REDIS_PASSWORD" as:"secret" help:"Redis password"`
@@ -149,6 +158,8 @@ type Config struct {
 	tokens         []admin.Token
 	definitions    []control.Definition
 	channelStreams access.Channels
+	regions        locate.Regions
+	countries      *maxminddb.Reader // nil without -geoip
 
 	registersLocally bool // see keepDemoLocal
 
@@ -187,10 +198,17 @@ func (c *Config) Candidates() []string {
 	if len(c.RTCCandidates) > 0 || c.Advertise == "" {
 		return c.RTCCandidates
 	}
-	if bound, ok := hostnet.Bound(c.RTC); ok {
-		return []string{c.Advertise, bound.String()}
+
+	candidates := []string{c.Advertise}
+	if c.PublicHost != "" && c.PublicHost != c.Advertise {
+		candidates = []string{c.PublicHost, c.Advertise}
 	}
-	return []string{c.Advertise}
+
+	if bound, ok := hostnet.Bound(c.RTC); ok {
+		return append(candidates, bound.String())
+	}
+
+	return candidates
 }
 
 // CacheSize returns the size of the HLS cache in bytes, or 0 for no cache.
@@ -264,7 +282,7 @@ func (c *Config) Redacted(started *Config) []byte {
 	// Sections are listed one by one, because a new section may contain secrets.
 	text, err := json.MarshalIndent(map[string]any{
 		"settings": values, "vhosts": c.VHosts, "rules": c.Rules,
-		"origins": c.Origins, "limits": c.Limits,
+		"origins": c.Origins, "limits": c.Limits, "regions": c.Regions,
 	}, "", "  ")
 	if err != nil {
 		return []byte(err.Error())

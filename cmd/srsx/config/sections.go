@@ -32,6 +32,7 @@ type Sections struct {
 	Limits  Limits
 	Hooks   Hooks
 	Tokens  []Token
+	Regions []Region
 
 	Channels    []Channel
 	AccessRules AccessRules
@@ -47,6 +48,7 @@ func (s *Sections) byKey() map[string]any {
 		"tokens":   &s.Tokens,
 		"access":   &s.AccessRules,
 		"channels": &s.Channels,
+		"regions":  &s.Regions,
 	}
 }
 

@@ -71,7 +71,7 @@ func parseShared(name, text string, readSecret func(string) (string, error)) (*S
 	if err != nil {
 		return nil, err
 	}
-	err = cmp.Or(c.checkSections(), c.resolveAccess(), c.checkAPIAuth(), c.resolveOrigins(), c.resolveChannels())
+	err = cmp.Or(c.checkSections(), c.resolveAccess(), c.checkAPIAuth(), c.resolveOrigins(), c.resolveChannels(), c.resolveRegions())
 	if err != nil {
 		return nil, c.Locate(err)
 	}
@@ -181,6 +181,9 @@ func (c *Config) With(s *Shared) (*Config, error) {
 	}
 	if s.Has("access") {
 		next.ClientAccess = s.config.ClientAccess
+	}
+	if s.Has("regions") {
+		next.regions = s.config.regions
 	}
 	if s.Has("channels") {
 		next.definitions = s.config.definitions

@@ -19,7 +19,7 @@ import (
 func (c *Config) validate() error {
 	return cmp.Or(c.checkSections(), c.resolveAccess(), c.checkAPIAuth(), c.resolveRegisterAuth(), c.checkOrigins(), c.checkViewerParam(),
 		c.checkCombinations(), c.checkCluster(), c.checkSockets(), c.checkAdvertise(), c.resolveRedis(), c.resolveStaticOrigins(),
-		c.resolveUpstreamCA(), c.resolveChannels(), c.CheckChannels())
+		c.resolveUpstreamCA(), c.resolveChannels(), c.CheckChannels(), c.resolveLocating())
 }
 
 func (c *Config) checkSections() error {

@@ -12,12 +12,18 @@ import (
 	"srsx/proxy/admin"
 )
 
+const megabitsPerByte = 8e-6
+
 func (b builder) capacityCommand() *cli.Command {
 	return b.command("capacity", "show how full each pool is, and whether it could lose an origin", showCapacity,
-		&cli.BoolFlag{Name: "origins", Usage: "show each origin instead"})
+		&cli.BoolFlag{Name: "origins", Usage: "show each origin instead"}, &cli.BoolFlag{Name: "edges", Usage: "show each edge instead"})
 }
 
 func showCapacity(ctx context.Context, c call) error {
+	if c.Bool("edges") {
+		return showEdgeLoads(ctx, c)
+	}
+
 	key := "pools"
 	table := poolLayout()
 	if c.Bool("origins") {
@@ -39,6 +45,11 @@ func showCapacity(ctx context.Context, c call) error {
 	if isUnknown {
 		c.note("without a limit there is no fullness: set -origin-max-connections, -origin-max-mbps or max_streams")
 	}
+
+	if key == "pools" && !c.wantsJSON() {
+		noteEdges(ctx, c)
+	}
+
 	return err
 }
 
@@ -65,7 +76,6 @@ func poolLayout() layout {
 }
 
 func originLoadLayout() layout {
-	const megabitsPerByte = 8e-6
 	return layout{
 		[]string{"id", "state", "streams", "fullness", "tightest", "cpu_percent", "connections", "max_connections", "bandwidth", "max_bandwidth"},
 		[]column{

@@ -191,6 +191,7 @@ func (b builder) streamCommand() *cli.Command {
 		b.healthCommand(),
 		b.command("inspect STREAM", "say why a stream stutters, and show its media, legs and viewers", inspect),
 		b.command("list", "list the streams that this peer pulls once for all their viewers", listPulls),
+		b.locateCommand(),
 	}}
 }
 

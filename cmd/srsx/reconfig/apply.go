@@ -188,9 +188,9 @@ func (m *Manager) checkAtAllPeers(ctx context.Context, next *config.Shared) (fou
 	if err != nil {
 		return found, err
 	}
-	if next.Has("channels") {
-		err = m.checkChannelReleases(answers)
-		if err != nil {
+	for _, section := range []string{"channels", "regions"} {
+		err = m.checkSectionReleases(section, answers)
+		if err != nil && next.Has(section) {
 			return found, err
 		}
 	}
@@ -200,24 +200,24 @@ func (m *Manager) checkAtAllPeers(ctx context.Context, next *config.Shared) (fou
 	return findings{withPeers(remarks), withPeers(closes)}, nil
 }
 
-// checkChannelReleases refuses channels while a member would refuse all its clients because of them.
-// Once they are shared, a member that is down has either read them or does that anyway.
-func (m *Manager) checkChannelReleases(answers map[string]*answer) error {
+// checkSectionReleases refuses a section while a member would refuse all its clients because of it.
+// Once it is shared, a member that is down has either read it or does that anyway.
+func (m *Manager) checkSectionReleases(section string, answers map[string]*answer) error {
 	var older, unknown []string
 	for _, name := range m.members(answers) {
 		switch a := answers[name]; {
 		case a == nil:
 			unknown = append(unknown, name)
-		case !a.RunsChannels:
+		case !a.reads(section):
 			older = append(older, name)
 		}
 	}
 	switch {
 	case len(older) > 0:
-		return fmt.Errorf("%w: %w, which has no channels; upgrade %s", lb.ErrConflict, lb.ErrOlderPeers, someOf(older))
-	case len(unknown) > 0 && !m.state.Load().shared.Has("channels"):
-		return fmt.Errorf("%w: the first version with channels needs an answer from every member, because an older release "+
-			"cannot read it; start or remove %s", lb.ErrConflict, someOf(unknown))
+		return fmt.Errorf("%w: %w, which has no %s; upgrade %s", lb.ErrConflict, lb.ErrOlderPeers, section, someOf(older))
+	case len(unknown) > 0 && !m.state.Load().shared.Has(section):
+		return fmt.Errorf("%w: the first version with %s needs an answer from every member, because an older release "+
+			"cannot read it; start or remove %s", lb.ErrConflict, section, someOf(unknown))
 	default:
 		return nil
 	}

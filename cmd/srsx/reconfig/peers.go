@@ -45,6 +45,15 @@ type answer struct {
 	Closes   []string `json:"closes,omitempty"`
 }
 
+// reads reports whether the peer's release knows a shared section.
+func (a *answer) reads(section string) bool {
+	if section == "channels" {
+		return a.RunsChannels
+	}
+
+	return a.Digests[section] != ""
+}
+
 func (m *Manager) answerStatus(ctx context.Context, q question) (answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()

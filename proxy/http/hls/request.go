@@ -41,6 +41,24 @@ func (s *Server) GuardFile(from *http1.Request, files fs.FS, name string, serve 
 // StreamOf returns the stream that a request is for, be it HLS or live; zero: none.
 func (s *Server) StreamOf(from *http1.Request) lb.Stream { return s.streams.StreamOf(from) }
 
+// StartOf returns the stream that a request starts to play by HLS, HTTP-FLV or HTTP-TS. It is zero for a
+// recording, and for the later requests of an HLS viewer.
+func (s *Server) StartOf(from *http1.Request) lb.Stream {
+	file, err := s.streams.Route(from)
+	named, nameErr := file.Named()
+
+	switch {
+	case nameErr != nil || file.Params.Has(params.Hint) || file.Params.Has(params.Context):
+		return lb.Stream{}
+	case err == nil && named.Ext == ".m3u8":
+		return file.Stream
+	case errors.Is(err, route.ErrNotHLS) && (named.Ext == ".flv" || named.Ext == ".ts"):
+		return named.Stream
+	default:
+		return lb.Stream{}
+	}
+}
+
 // RequestOf returns what a viewer without a session must be admitted for, if it asks for an HLS file.
 func (s *Server) RequestOf(from *http1.Request) (play proxy.Request, isHLS bool) {
 	file, err := s.streams.Route(from)

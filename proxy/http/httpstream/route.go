@@ -20,6 +20,7 @@ var (
 )
 
 func (s *Server) route(r *http1.Request) http1.Handler {
+	stays := hop.TakeLocated(r.Request)
 	s.config.Keys.RemoveFromHeader(r.Header)
 
 	switch {
@@ -33,6 +34,8 @@ func (s *Server) route(r *http1.Request) http1.Handler {
 		return standard(r, refuseMethod)
 	case r.URL.Path == "/player.json" && s.config.Player != nil:
 		return standard(r, s.config.Player.ServeHTTP)
+	case r.URL.Path == "/locate.json" && s.config.Locate != nil && !s.isFile(r.URL.Path):
+		return standard(r, s.config.Locate)
 	case strings.HasPrefix(r.URL.Path, "/.well-known/acme-challenge/") && s.config.Challenges != nil:
 		return standard(r, s.config.Challenges.ServeHTTP)
 	}
@@ -43,7 +46,12 @@ func (s *Server) route(r *http1.Request) http1.Handler {
 	if err := hop.Check(r.Header.Get(hop.Header), s.config.NodeID); err != nil {
 		return http1.Refuse(err)
 	}
-	return handler
+
+	if stays {
+		return handler
+	}
+
+	return s.orRedirect(r, handler)
 }
 
 // routeStream returns nil if the request is for no stream. HLS goes first, because segments

@@ -44,6 +44,10 @@ type Config struct {
 	Versions   http.Handler // serves /api/v1/versions
 	Challenges http.Handler // serves /.well-known/acme-challenge/
 
+	Locate http.HandlerFunc // serves /locate.json
+	// Redirect returns the URL to which a new viewer is sent, or "" to serve it here. Optional.
+	Redirect func(*http.Request, lb.Stream) string
+
 	OriginTimeout time.Duration // for an origin's head, and each 16 KB of a file; default 20 s
 	HeaderTimeout time.Duration // for a client's head; default 10 s
 	IdleTimeout   time.Duration // between a client's requests; default 60 s

@@ -25,6 +25,13 @@ func (b Book) Lasting(r Request) []Address {
 	})
 }
 
+// AtEdge returns the addresses that work at an edge. They do not show whether the stream is live.
+func (b Book) AtEdge(r Request) []Address {
+	edge := Book{Balancer: b.Balancer, ProfileOf: b.ProfileOf, Edge: true}
+
+	return edge.servedBy(b.origins(), r)
+}
+
 func (b Book) origins() (origins []lb.Origin) {
 	for _, o := range b.Balancer.Origins() {
 		origins = append(origins, o.Origin)

@@ -10,6 +10,7 @@ import (
 	"srsx/cmd/srsx/config"
 	"srsx/cmd/srsx/otlp"
 	"srsx/cmd/srsx/reconfig"
+	"srsx/lb"
 	"srsx/lb/shared"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
@@ -31,6 +32,7 @@ type Checker struct {
 	Incidents *Incidents
 	Members   func() []admin.Member
 	Security  func() []doctor.Finding // see [Exposure]
+	Edges     func(context.Context) []lb.EdgeLoad
 	Backend   Backend
 
 	Traces *otlp.Traces     // nil without a collector
@@ -51,6 +53,7 @@ func (c *Checker) Diagnose(ctx context.Context) []doctor.Finding {
 	findings := c.Listeners.Findings(ctx)
 	findings = append(findings, doctor.Host(c.Configs.Current().HostNeeds())...)
 	findings = append(findings, c.Configs.Findings(ctx)...)
+	findings = append(findings, edgeFindings(c.Edges(ctx), c.Configs.Current())...)
 	if c.Backend.Findings != nil {
 		findings = append(findings, c.Backend.Findings()...)
 	}

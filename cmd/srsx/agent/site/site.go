@@ -12,6 +12,7 @@ import (
 	"srsx/cmd/srsx/agent/listeners"
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
+	"srsx/lb/locate"
 	"srsx/proxy/admin"
 	"srsx/proxy/edge"
 	"srsx/proxy/inet/hostnet"
@@ -23,6 +24,7 @@ import (
 
 // Site is one peer as its clients reach it.
 type Site struct {
+	Node      string
 	Settings  *config.Config
 	Listeners *listeners.Set
 	Certs     *certs.Store // nil without TLS
@@ -31,6 +33,7 @@ type Site struct {
 	Book      address.Book
 	Balancer  lb.Balancer
 	Edges     *edge.Monitor
+	Locator   *locate.Locator
 }
 
 // Sign makes a stream's signed addresses at this peer's ports. called is the host at which the
@@ -94,34 +97,43 @@ func (p publicSite) Addresses(s lb.Stream, publish bool, query string) []admin.A
 	return list
 }
 
-// base returns scheme://host:port of a listener, or "" if it is off. With a certificate, HTTP becomes
+// portOf returns the port to hand out for a listener; zero: it is off. With a certificate, HTTP becomes
 // HTTPS, which pages need. RTMP stays plain while it may, because many encoders have no TLS.
+func (s *Site) portOf(flag string) lb.EdgePort {
+	c := s.Settings
+	if flag == "api" && c.RTC == "" {
+		return lb.EdgePort{}
+	}
+
+	prefersTLS := (flag == "http" || flag == "api") && c.HasTLS()
+
+	return lb.EdgePort{Number: s.Listeners.Port(flag), TLS: prefersTLS || slices.Contains(c.TLSOnly, flag)}
+}
+
+// base returns scheme://host:port of a listener, or "" if it is off.
 func (p publicSite) base(flag, scheme string) string {
-	c := p.site.Settings
-	port := p.site.Listeners.Port(flag)
-	lacksMediaPort := flag == "api" && c.RTC == ""
-	if port == 0 || lacksMediaPort {
+	port := p.site.portOf(flag)
+	if port.Number == 0 {
 		return ""
 	}
 
 	host := p.hostOf(flag)
-	prefersTLS := scheme == "http" && c.HasTLS()
-	if prefersTLS || slices.Contains(c.TLSOnly, flag) {
+	if port.TLS {
 		scheme += "s"
 		host = cmp.Or(p.host, p.certifiedName(host))
 	}
 
-	return scheme + "://" + listeners.HostPort(host, port)
+	return scheme + "://" + listeners.HostPort(host, port.Number)
 }
 
 func (p publicSite) hostOf(flag string) string {
 	c := p.site.Settings
 	bound, isBound := hostnet.Bound(c.Listeners()[flag])
 	if isBound {
-		return cmp.Or(p.host, c.Advertise, bound.String())
+		return cmp.Or(p.host, c.PublicHost, c.Advertise, bound.String())
 	}
 
-	return cmp.Or(p.host, c.Advertise, p.called)
+	return cmp.Or(p.host, c.PublicHost, c.Advertise, p.called)
 }
 
 // certifiedName returns host if a certificate is valid for it. Otherwise it prefers a name of a

@@ -31,7 +31,8 @@ function say(text, failed) {
 /** @type {(url: string) => Promise<string>} */
 async function withPreview(url) {
   const answer = model.write && await post('preview', { stream: route().stream }).catch(() => null);
-  return answer ? `${url}${url.includes('?') ? '&' : '?'}${answer.data.query}` : url;
+  const here = `${url}${url.includes('?') ? '&' : '?'}srsx_located=1`; // the console may connect only to its own peer
+  return answer ? `${here}&${answer.data.query}` : here;
 }
 
 /** @type {(protocol: string) => Promise<void>} */

@@ -1,0 +1,28 @@
+package agent
+
+import (
+	"srsx/cmd/srsx/agent/site"
+	"srsx/lb"
+	"srsx/lb/locate"
+	"srsx/proxy/session/access"
+)
+
+func (a *agent) newLocator() *locate.Locator {
+	c := locate.Config{
+		Group:     a.peers,
+		Regions:   func() *locate.Regions { return a.current().ViewerRegions() },
+		IsGuarded: func(s lb.Stream) bool { return a.configs.Held() != nil || a.policy.Audience(s) != access.Everyone },
+	}
+
+	if a.config.Role != "proxy" {
+		gauge := &site.Gauge{Site: a.site.AsEdge(), Sessions: a.router.All, Current: a.current, Ready: a.ready}
+		c.Measure = gauge.Measure
+		c.IsPublic = a.config.PublicHost != ""
+	}
+
+	if a.link != nil {
+		c.Upstream = a.link
+	}
+
+	return locate.New(c)
+}

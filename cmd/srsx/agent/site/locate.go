@@ -1,0 +1,123 @@
+package site
+
+import (
+	"encoding/json"
+	"net/http"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy/admin"
+	"srsx/proxy/inet/urltext"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/hop"
+	"srsx/proxy/web/address"
+)
+
+// location is the answer of /locate.json.
+type location struct {
+	Stream string        `json:"stream"`
+	Edges  []locatedEdge `json:"edges"` // the best first; empty: play at this peer
+}
+
+type locatedEdge struct {
+	Host      string          `json:"host"`
+	Addresses []admin.Address `json:"addresses"`
+	Locate    string          `json:"locate,omitempty"` // where to ask if this peer is gone
+}
+
+// ServeLocation serves /locate.json, which has the parameters stream and query. It checks no key and places no
+// stream, and its addresses do not show whether the stream is live.
+func (s *Site) ServeLocation(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Cache-Control", "no-store")
+
+	params := r.URL.Query()
+	stream, err := lb.ParseStream(params.Get("stream"))
+	if err == nil {
+		stream, err = s.At(urltext.BareHost(r.Host), "").StreamOf(stream)
+	}
+	if err != nil {
+		http.Error(w, "parameter stream: "+err.Error(), http.StatusBadRequest)
+		return
+	}
+
+	answer := location{Stream: stream.Short(), Edges: []locatedEdge{}}
+	for _, edge := range s.Locator.Locate(r.Context(), s.questionOf(r, stream)) {
+		answer.Edges = append(answer.Edges, s.addressesAt(edge, address.Request{Stream: stream, Query: params.Get("query")}))
+	}
+
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	encoder := json.NewEncoder(w)
+	encoder.SetEscapeHTML(false) // so that a URL can be copied
+	_ = encoder.Encode(answer)   // fails only if the visitor has left
+}
+
+func (s *Site) questionOf(r *http.Request, stream lb.Stream) lb.EdgeQuestion {
+	return lb.EdgeQuestion{Stream: stream.Short(), Client: s.Settings.Trusted.ClientOf(r).Addr()}
+}
+
+func (s *Site) addressesAt(edge lb.EdgeSite, wanted address.Request) locatedEdge {
+	located := locatedEdge{Host: edge.Host, Addresses: []admin.Address{}}
+	if base := edge.Base("http", "http"); base != "" {
+		located.Locate = base + "/locate.json"
+	}
+
+	for _, a := range s.Book.AtEdge(wanted) {
+		base := edge.Base(a.Listener, a.Scheme())
+		if base == "" {
+			continue
+		}
+
+		if edge.Redirects && a.Scheme() == "http" {
+			a.Rest = withParameter(a.Rest, hop.Located)
+		}
+
+		located.Addresses = append(located.Addresses, admin.Address{Kind: a.Kind, URL: base + a.Rest})
+	}
+
+	return located
+}
+
+// Redirector returns a function that gives the URL of a viewer's request at the best edge, or "" if this peer
+// should serve it. listener is http or api. Without -redirect, the function is nil.
+func (s *Site) Redirector(listener string) func(*http.Request, lb.Stream) string {
+	if !s.Settings.Redirect {
+		return nil
+	}
+
+	return func(r *http.Request, stream lb.Stream) string {
+		question := s.questionOf(r, stream)
+		question.Listener = listener
+		question.TLS = r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https" // a false claim only narrows the choice
+
+		edges := s.Locator.Locate(r.Context(), question)
+		if len(edges) == 0 || edges[0].Name == s.Node {
+			return ""
+		}
+
+		return edges[0].Base(listener, "http") + targetAtEdge(r, stream)
+	}
+}
+
+// targetAtEdge returns a request's path and query as the viewer wrote them. The host name no longer tells the vhost.
+func targetAtEdge(r *http.Request, stream lb.Stream) string {
+	target := identify.RawPath(r.URL)
+	if r.URL.RawQuery != "" {
+		target += "?" + r.URL.RawQuery
+	}
+
+	named := urltext.SRSQuery(r.URL.RawQuery)
+	if stream.VHost != lb.DefaultVHost && named["vhost"]+named["domain"] == "" {
+		target = withParameter(target, "vhost="+stream.VHost)
+	}
+
+	return withParameter(target, hop.Located)
+}
+
+func withParameter(target, parameter string) string {
+	if strings.Contains(target, "?") {
+		return target + "&" + parameter
+	}
+
+	return target + "?" + parameter
+}

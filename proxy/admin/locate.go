@@ -1,0 +1,52 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"net/netip"
+
+	"srsx/lb"
+	"srsx/proxy/admin/jsonapi"
+)
+
+// Locator knows the edges to which viewers are sent.
+type Locator interface {
+	Loads(ctx context.Context) []lb.EdgeLoad
+	Explain(ctx context.Context, question lb.EdgeQuestion) lb.EdgeChoice
+}
+
+type noLocator struct{}
+
+func (noLocator) Loads(context.Context) []lb.EdgeLoad { return []lb.EdgeLoad{} }
+
+func (noLocator) Explain(_ context.Context, q lb.EdgeQuestion) lb.EdgeChoice {
+	return lb.EdgeChoice{Stream: q.Stream, Edges: []lb.RankedEdge{}}
+}
+
+// locateAPI gives this peer's view of the edges. It needs no leader.
+type locateAPI struct{ locator Locator }
+
+type edgeLoads struct {
+	Edges []lb.EdgeLoad `json:"edges"`
+}
+
+func (a locateAPI) operations() []operation {
+	return []operation{
+		{route: "GET /api/v1/capacity/edges", do: a.listLoads, id: "getEdgeCapacity", data: edgeLoads{}},
+		{route: "GET " + placementRoute + "/edges", do: a.explain, id: "explainEdges", query: "client", data: lb.EdgeChoice{}},
+	}
+}
+
+func (a locateAPI) listLoads(r *http.Request) (object, error) {
+	return jsonapi.WithData(edgeLoads{a.locator.Loads(r.Context())}), nil
+}
+
+func (a locateAPI) explain(r *http.Request) (object, error) {
+	text := r.URL.Query().Get("client")
+	client, err := netip.ParseAddr(text)
+	if err != nil && text != "" {
+		return nil, jsonapi.BadField("client", "is not an IP address")
+	}
+
+	return jsonapi.WithData(a.locator.Explain(r.Context(), lb.EdgeQuestion{Stream: streamOf(r).Short(), Client: client})), nil
+}
