@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -36,12 +37,16 @@ type sight struct {
 
 // newBrowser takes the players from a peer.
 func newBrowser(t *testing.T, peer server, urls ...string) *browser {
+	return newBrowserWith(t, nil, peer, urls...)
+}
+
+func newBrowserWith(t *testing.T, options []chromedp.ExecAllocatorOption, peer server, urls ...string) *browser {
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, strings.ReplaceAll(playersPage, "{peer}", "http://"+peer.HTTP))
 	}))
 	t.Cleanup(site.Close)
 
-	ctx, stop := chromedp.NewExecAllocator(t.Context(), append(chromedp.DefaultExecAllocatorOptions[:],
+	ctx, stop := chromedp.NewExecAllocator(t.Context(), append(slices.Concat(chromedp.DefaultExecAllocatorOptions[:], options),
 		chromedp.DisableGPU, chromedp.Flag("no-sandbox", os.Geteuid() == 0), chromedp.Flag("disable-component-update", true),
 		chromedp.Flag("disable-features", "Translate,WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,SpareRendererForSitePerProcess"),
 		chromedp.Flag("autoplay-policy", "no-user-gesture-required"), chromedp.WSURLReadTimeout(time.Minute),
