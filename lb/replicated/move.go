@@ -53,6 +53,10 @@ func (op *operator) moveCommand(s lb.Stream, to lb.OriginID) fsm.Command {
 	}
 
 	local := op.replica.sessionsOn(s)
+	if !local.belongTo(&p) { // a failover has left them behind
+		local = sessions{}
+	}
+
 	unpublished := !p.Publishing && local.publishers == 0
 	unmovable := local.publishers > 0 && local.feeders == 0
 	if unpublished || unmovable || p.Origin == to || from.State == lb.Down || op.log.CanMove() != nil {
