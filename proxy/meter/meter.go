@@ -8,6 +8,7 @@ package meter
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"srsx/proxy/media/describe"
@@ -21,6 +22,10 @@ type Session struct {
 
 	// Trend belongs to the reader of the meters, whose lock guards it.
 	Trend Trend
+
+	// HasHungUp is true while the last that a publisher has sent is a goodbye which the peer cannot verify,
+	// such as a DTLS alert. Its origin has then probably ended the stream.
+	HasHungUp atomic.Bool
 }
 
 // Trend is what the reader remembers of a viewer from one second to the next.

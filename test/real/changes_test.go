@@ -34,6 +34,7 @@ func hardChanges() map[string]map[string]show {
 			"srt-long-gop":   simple("long-gop", srt, moved),
 			"srt-encoder":    simple("plain", srt, moved),
 			"webrtc-encoder": simple("plain", webRTC, slices.Repeat([]event{later(killed)}, 3)...),
+			"webrtc-returns": simple("plain", webRTC, event{action: encoderReturns}),
 			"both-roles":     {deployment: onePeer, bothRoles: true, clip: "plain", encoder: rtmp, events: []event{moved, later(killed)}},
 			"edge":           {deployment: onePeer, edge: true, clip: "plain", encoder: rtmp, events: []event{moved, later(killed)}},
 			"peer-stops":     {deployment: raft, clip: "plain", encoder: rtmp, events: []event{{action: stopPeer, peer: encodersPeer}}},

@@ -8,10 +8,10 @@ type Publishers struct {
 	Incomplete bool      // a peer did not answer, so there may be others
 }
 
-// PublishersAmong describes the publishers among the sessions of a stream.
+// PublishersAmong describes the publishers among the sessions of a stream, without those that have hung up.
 func PublishersAmong(entries []*Entry) (p Publishers) {
 	for _, e := range entries {
-		if e.Request.Publish {
+		if e.Request.Publish && !e.meter.HasHungUp.Load() {
 			p.Add(e.Started)
 		}
 	}

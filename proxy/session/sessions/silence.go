@@ -45,16 +45,23 @@ func (t *Table) EvictSilent(stream lb.Stream, newcomer Credentials) (longest tim
 			continue
 		}
 		silence := e.Silence(time.Now())
-		limit := MaxSilence
-		if e.Request.Protocol == lb.SRT {
-			limit = maxSRTSilence
-		}
-		if silence >= limit {
+		if silence >= e.maxSilence() {
 			e.end(proxy.ErrReplaced)
 		}
 		longest = max(longest, silence, 1)
 	}
 	return longest
+}
+
+func (e *Entry) maxSilence() time.Duration {
+	switch {
+	case e.meter.HasHungUp.Load():
+		return MaxSilence / 5 // WebRTC counts its bytes twice a second
+	case e.Request.Protocol == lb.SRT:
+		return maxSRTSilence
+	default:
+		return MaxSilence
+	}
 }
 
 // end cancels the session. A replaced publisher also leaves the table at once, because its protocol

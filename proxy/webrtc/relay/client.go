@@ -95,7 +95,7 @@ func (f *flow) mediaFromClient(p *path, kind packetKind, b []byte, out *datagram
 	defer panics.Recover(f.abort)
 	f.touch(p)
 	if kind == kindDTLS && b[0] == dtlsAlert {
-		f.alertAt.Store(f.relay.clock.Load())
+		f.setAlert(f.relay.clock.Load())
 	}
 	if f.selected.Load() != p {
 		f.followMedia(p)
@@ -128,7 +128,15 @@ func (f *flow) touch(p *path) {
 	f.lastSeen.Store(now)
 	p.lastSeen.Store(now)
 	if f.alertAt.Load() != 0 {
-		f.alertAt.Store(0)
+		f.setAlert(0)
+	}
+}
+
+// setAlert notes the time of a DTLS alert, or 0 for a datagram after it.
+func (f *flow) setAlert(at int64) {
+	f.alertAt.Store(at)
+	if o := f.publisher.Load(); o != nil {
+		o.meter.HasHungUp.Store(at != 0)
 	}
 }
 

@@ -25,7 +25,7 @@ func (f *flow) startMeasuring(session proxy.Session) {
 		session.Meter().MeasureViewer(&f.player)
 		return
 	}
-	o := &publisherObserver{clock: &f.relay.clock}
+	o := &publisherObserver{clock: &f.relay.clock, meter: session.Meter()}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.tap.Start(session.Meter(), o)
@@ -78,6 +78,7 @@ func (o *playerObserver) ViewerLink() (meter.Link, time.Duration) {
 // publisherObserver is the [meter.PublisherProbe] of a publisher. Its methods do nothing on nil.
 type publisherObserver struct {
 	clock *atomic.Int64 // see Relay.clock
+	meter *meter.Session
 
 	mu                     sync.Mutex // guards what follows
 	tap                    meter.Tap
