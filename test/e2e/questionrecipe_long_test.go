@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -79,53 +78,12 @@ func buildQuestionRecipe(t *testing.T) string {
 	tree := t.TempDir()
 	outputIn(t, peertest.Root(t), "sh", "-c", `git ls-files -z -co --exclude-standard | tar -c --null -T - | tar -x -C "$0"`, tree)
 
-	page, err := os.ReadFile(filepath.Join(tree, "docs", "contributing.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	_, recipe, _ := strings.Cut(string(page), "\n## Add a question to all peers\n")
-	recipe, _, _ = strings.Cut(recipe, "\n## ")
-	edits := regexp.MustCompile("(?s)\\[([^\\]]+)\\][^[]*?```diff\n(.*?)```").FindAllStringSubmatch(recipe, -1)
-	if len(edits) == 0 || len(edits) > 4 {
-		t.Fatalf("the recipe edits %d files; want one to four", len(edits))
-	}
-
-	for _, edit := range edits {
-		addDiffLines(t, filepath.Join(tree, edit[1]), edit[2])
-	}
-
+	recipe := applyQuestionRecipe(t, tree)
 	_, commands, _ := strings.Cut(recipe, "```sh\n")
 	commands, _, _ = strings.Cut(commands, "```")
 	t.Log(outputIn(t, tree, "sh", "-ec", commands))
 
 	return filepath.Join(tree, "bin", "srsx")
-}
-
-// addDiffLines applies a diff that only adds lines. The context of each hunk must occur once in the file.
-func addDiffLines(t *testing.T, path, diff string) {
-	t.Helper()
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	addedLine := regexp.MustCompile(`(?m)^\+.*\n`)
-	marker := regexp.MustCompile(`(?m)^[+ ]`)
-	text := string(content)
-	for hunk := range strings.SplitSeq(diff, "@@\n") {
-		before := marker.ReplaceAllString(addedLine.ReplaceAllString(hunk, ""), "")
-		if n := strings.Count(text, before); n != 1 {
-			t.Fatalf("%s has these lines of the recipe %d times; want once:\n%s", path, n, before)
-		}
-
-		text = strings.Replace(text, before, marker.ReplaceAllString(hunk, ""), 1)
-	}
-
-	err = os.WriteFile(path, []byte(text), 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // outputIn runs a program in a folder, and returns both its outputs. It must succeed.
