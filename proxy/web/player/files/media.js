@@ -1,16 +1,11 @@
 // One connection of a video element to a URL, for each protocol.
 import { cannotDecode, soundOnly } from './codecs.js';
-import { connect } from './rtc.js';
+import { connect, watchPath } from './rtc.js';
 
 export const ended = 'The stream has ended.';
-export const unsupported = 'This browser cannot play FLV. Choose HLS.';
 
 /** @type {Player} */
 function playFLV(video, url, { failed, undecodable }) {
-  if (!mpegts.isSupported()) {
-    failed(unsupported);
-    return { stop() {} };
-  }
   const player = mpegts.createPlayer({ type: 'flv', isLive: true, url }, { liveBufferLatencyChasing: true });
   player.on(mpegts.Events.ERROR, (kind, detail, info) => {
     const { MEDIA_CODEC_UNSUPPORTED, MEDIA_MSE_ERROR, NETWORK_UNRECOVERABLE_EARLY_EOF } = mpegts.ErrorDetails;
@@ -79,6 +74,8 @@ function playWHEP(video, url, { failed, undecodable }) {
     failed(text, status);
   });
   let received = 0; // bytes
+  let isLost = false;
+  const checkPath = watchPath();
   return {
     stop() {
       end();
@@ -86,24 +83,32 @@ function playWHEP(video, url, { failed, undecodable }) {
     },
     // The clock of a MediaStream runs on without media.
     async progress() {
+      const stats = await connection.getStats();
+      isLost = checkPath(stats);
+
       let bytes = 0;
-      (await connection.getStats()).forEach((report) => {
+      stats.forEach((report) => {
         if (report.type === 'inbound-rtp') bytes += report.bytesReceived;
       });
       received = bytes;
       return bytes;
     },
+    isLost: () => isLost,
     // SRS answers with H.264 whatever the stream has, and then sends only the sound.
     doubt: () => (received > 0 && video.videoWidth === 0 ? soundOnly : ''),
   };
 }
 
+const hasFLV = () => mpegts.isSupported();
+const hasHLS = () => Hls.isSupported() || document.createElement('video').canPlayType('application/vnd.apple.mpegurl') !== '';
+const hasWHEP = () => typeof RTCPeerConnection === 'function';
+
 // players has, for each protocol, its player and the settings that srs.conf needs for it. After stall
 // seconds without progress, a connection counts as lost. For FLV and HLS that is longer than a change
 // of origins takes, because the peer keeps their viewers through one.
-/** @type {Record<string, {start: Player, stall: number, needs: string}>} */
+/** @type {Record<string, {start: Player, isSupported: () => boolean, stall: number, needs: string}>} */
 export const players = {
-  FLV: { start: playFLV, stall: 15, needs: 'http_remux (and rtc_to_rtmp for a WebRTC publisher)' },
-  HLS: { start: playHLS, stall: 30, needs: 'hls (and rtc_to_rtmp for a WebRTC publisher)' },
-  WHEP: { start: playWHEP, stall: 8, needs: 'rtc (and rtmp_to_rtc for an RTMP publisher)' },
+  FLV: { start: playFLV, isSupported: hasFLV, stall: 15, needs: 'http_remux (and rtc_to_rtmp for a WebRTC publisher)' },
+  HLS: { start: playHLS, isSupported: hasHLS, stall: 30, needs: 'hls (and rtc_to_rtmp for a WebRTC publisher)' },
+  WHEP: { start: playWHEP, isSupported: hasWHEP, stall: 8, needs: 'rtc (and rtmp_to_rtc for an RTMP publisher)' },
 };

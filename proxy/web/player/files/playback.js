@@ -1,12 +1,20 @@
 // Plays a URL in a video element, and reconnects when the stream or its connection ends or stalls.
 import { cannotDecode } from './codecs.js';
-import { ended, players, unsupported } from './media.js';
+import { ended, players } from './media.js';
 
 // All times are in seconds.
 const hintAfter = 8; // without a first picture
 const startTimeout = 30; // longer than a browser needs to find that WebRTC is blocked
 const stableAfter = 10; // a connection that has played so long resets the backoff
 const maxBackoff = 15;
+const tick = 0.25; // between looks at the progress
+const probeAfter = 0.5; // without progress, until the player checks that its host answers
+const probeEvery = 2;
+
+const quickRetries = 3; // in a row, at other hosts and without a backoff
+
+const stalled = 'The stream has stalled.';
+const silent = 'The server does not answer.';
 
 // The same request would be refused again after these statuses.
 const finalStatuses = [400, 401, 403];
@@ -29,34 +37,49 @@ const refusals = (source) => ({
 });
 
 // play returns a stop function.
-/** @type {(video: HTMLVideoElement, source: Source, say: Say) => () => void} */
-export function play(video, source, say) {
+/** @type {(video: HTMLVideoElement, source: Source, say: Say, options?: PlayOptions) => () => void} */
+export function play(video, source, say, { hosts, onUndecodable } = {}) {
+  if (!players[source.protocol].isSupported()) {
+    say(`This browser cannot play ${source.protocol}.`, true);
+    return () => {};
+  }
+
   /** @type {PlayerMemory} */
-  const memory = {};
+  let memory = {};
+  let stopped = false;
   let failures = 0; // in a row
   let pausedByUser = false;
   let retryTimer = 0;
   let disconnect = () => {};
 
-  function connect() {
+  async function connect() {
+    video.onplay = null;
+    const url = await hosts?.choose() ?? source.url;
+    if (stopped) return;
+
     disconnect();
     video.onpause = () => { pausedByUser = !video.ended && !video.error; };
     video.onplay = () => { pausedByUser = false; };
     pausedByUser = false;
-    disconnect = attempt(video, source, memory, { say, failed, giveUp, stable: () => { failures = 0; } });
+    disconnect = attempt(video, { ...source, url }, memory, { say, failed, giveUp, stable: () => { failures = 0; } }, hosts);
   }
 
   // failed leaves the connection in place until the retry, so that the last picture stays.
   /** @type {Failed} */
   function failed(text, status = 0) {
     const reason = refusals(source)[status] ?? text;
-    if (finalStatuses.includes(status) || text === unsupported) {
+    if (finalStatuses.includes(status)) {
       say(reason, true);
       return;
     }
+
+    const isSameEverywhere = status === 404 || text === ended || text === stalled;
+    if (!isSameEverywhere) hosts?.avoid();
+    if (text === silent) memory = {}; // the next host has the same playlist, and the stream has not ended
+
     failures++;
     say(`${reason} Reconnecting (attempt ${failures}).`, true);
-    retryTimer = setTimeout(retry, backoff(failures));
+    retryTimer = setTimeout(retry, text === silent && failures <= quickRetries ? 0 : backoff(failures));
   }
 
   /** @type {(text: string) => void} */
@@ -65,6 +88,7 @@ export function play(video, source, say) {
     retryTimer = setTimeout(() => { // not within the player's own callback
       disconnect();
       disconnect = () => {};
+      onUndecodable?.();
     });
   }
 
@@ -80,6 +104,7 @@ export function play(video, source, say) {
   say('Connecting');
   connect();
   return () => {
+    stopped = true;
     clearTimeout(retryTimer);
     video.onpause = video.onplay = null;
     disconnect();
@@ -88,16 +113,17 @@ export function play(video, source, say) {
 
 // attempt plays over one connection, and returns a function that closes it. It calls on.failed or
 // on.giveUp at most once, and reports nothing after that.
-/** @type {(video: HTMLVideoElement, source: Source, memory: PlayerMemory, on: AttemptEvents) => () => void} */
-function attempt(video, source, memory, on) {
+/** @type {(video: HTMLVideoElement, source: Source, memory: PlayerMemory, on: AttemptEvents, hosts?: Hosts) => () => void} */
+function attempt(video, source, memory, on, hosts) {
   const { start, stall } = players[source.protocol];
   let over = false;
   let started = false;
   let position = 0;
   let secondsPlayed = 0;
   let secondsStalled = 0;
+  let isProbing = false;
   let codecProblem = '';
-  const watchdog = setInterval(check, 1000);
+  const watchdog = setInterval(check, tick * 1000);
 
   function stopReporting() {
     over = true;
@@ -133,6 +159,18 @@ function attempt(video, source, memory, on) {
 
   const whyNoMedia = () => player.doubt?.() || `No media yet. ${hint(source)}`;
 
+  // checkHost tells a host that is gone from one that waits for media, such as during a change of origins.
+  async function checkHost() {
+    if (!hosts || isProbing) return;
+
+    const before = position;
+    isProbing = true;
+    const shouldLeave = await hosts.shouldLeave(player.isLost?.() ?? false);
+    isProbing = false;
+
+    if (shouldLeave && position === before) failed(silent);
+  }
+
   async function check() {
     const before = position;
     position = await player.progress?.() ?? video.currentTime;
@@ -140,13 +178,16 @@ function attempt(video, source, memory, on) {
     if (over || video.paused || browserMayPause) return;
     if (started && position !== before) {
       secondsStalled = 0;
-      secondsPlayed++;
+      secondsPlayed += tick;
       if (secondsPlayed === stableAfter) on.stable();
       return;
     }
-    secondsStalled++;
+
+    secondsStalled += tick;
+    if (secondsStalled % probeEvery === probeAfter || player.isLost?.()) checkHost();
+
     if (started) {
-      if (secondsStalled >= stall) failed('The stream has stalled.');
+      if (secondsStalled >= stall) failed(stalled);
     } else if (secondsStalled >= startTimeout) {
       failed(whyNoMedia());
     } else if (secondsStalled === hintAfter) {

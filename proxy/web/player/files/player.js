@@ -2,6 +2,8 @@
 // ?stream=app/name&via=flv|hls|whep&key=KEY.
 import { addressList, nameAdvice, urlsOf } from './addresses.js';
 import { $, h, show } from './dom.js';
+import { hostsFor } from './hosts.js';
+import { players } from './media.js';
 import { pathOf, title } from './names.js';
 import { guessOffer, lookUp, offerFor, peer, sureURLs, targetOf, update } from './peer.js';
 import { play } from './playback.js';
@@ -11,13 +13,14 @@ import { firstOrigin, firstStream, refusals } from './setup.js';
 const video = $('video');
 const form = $('form');
 const pause = 3000; // ms between updates
-/** @type {{stream: string, query: string, offer?: Offer, stop?: () => void} | null} */
+/** @type {{stream: string, query: string, offer?: Offer, hosts?: Hosts, stop?: () => void} | null} */
 let playing = null;
 let hasChosenProtocol = false;
 
 // State for tests of the page.
 const state = {
   error: '',
+  get host() { return playing?.hosts?.current(); },
   get decodedFrames() { return video.getVideoPlaybackQuality().totalVideoFrames; },
   get currentTime() { return video.currentTime; },
 };
@@ -43,11 +46,32 @@ async function start({ stream: typed, query }) {
   if (playing !== wanted) return; // the user has moved on
   playing.offer = offer;
 
-  const urls = urlsOf(offer.addresses, peer.bases);
-  const protocol = selectProtocol(hasChosenProtocol ? urls : sureURLs(offer));
-  if (urls[protocol]) playing.stop = play(video, { protocol, url: urls[protocol], srs: offer.srs }, say);
-  else say('No origin serves this stream in a format that a browser plays.', true);
+  playOneOf(playable(urlsOf(offer.addresses, peer.bases)), offer);
   draw();
+}
+
+// playable returns the URLs of the protocols that this browser has.
+/** @type {(urls: Addresses) => Addresses} */
+const playable = (urls) => Object.fromEntries(Object.entries(urls).filter(([protocol]) => players[protocol]?.isSupported()));
+
+// playOneOf goes on to another protocol if the browser cannot decode the first, unless the user has chosen that.
+// The codecs may differ: WebRTC has Opus where the others have AAC.
+/** @type {(urls: Addresses, offer: Offer) => void} */
+function playOneOf(urls, offer) {
+  if (!playing) return;
+
+  const sure = Object.entries(sureURLs(offer)).filter(([name]) => urls[name]);
+  const protocol = selectProtocol(hasChosenProtocol || !sure.length ? urls : Object.fromEntries(sure));
+  const { [protocol]: url, ...others } = urls;
+  if (!url) {
+    say('No origin serves this stream in a format that this browser plays.', true);
+    return;
+  }
+
+  const source = { protocol, url, srs: offer.srs };
+  const onUndecodable = () => { if (!hasChosenProtocol && Object.keys(others).length) playOneOf(others, offer); };
+  playing.hosts = hostsFor(playing, source);
+  playing.stop = play(video, source, say, { hosts: playing.hosts, onUndecodable });
 }
 
 // selectProtocol keeps the form's protocol if it has one of the URLs, and else selects the first that has.
@@ -108,7 +132,7 @@ function setup() {
 
 // offerProtocols leaves only the protocols of the playing stream in the form, unless that leaves none.
 function offerProtocols() {
-  const urls = urlsOf(playing?.offer?.addresses ?? [], peer.bases);
+  const urls = playable(urlsOf(playing?.offer?.addresses ?? [], peer.bases));
   const options = [...form.elements.via.options];
   const usable = options.filter(({ value }) => urls[value.toUpperCase()]);
   for (const option of options) option.hidden = option.disabled = usable.length > 0 && !usable.includes(option);

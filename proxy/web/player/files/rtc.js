@@ -38,3 +38,30 @@ async function post(url, sdp) {
   const { error = response.statusText } = await response.json().catch(() => ({}));
   throw Object.assign(new Error(`The peer answered ${response.status}: ${error}.`), { status: response.status });
 }
+
+// watchPath returns a function that takes each new report of a connection, and says whether its path is lost: nothing has
+// arrived for a while, not even the answer to a consent check (RFC 7675). A browser needs 15 s to say so itself.
+/** @type {() => (stats: RTCStatsReport) => boolean} */
+export function watchPath() {
+  const quietFor = 1500; // ms
+  const answerWithin = 400; // ms, beyond the round trip
+  let last = { received: 0, checks: 0, at: 0 };
+  let checkedAt = Infinity;
+
+  return (stats) => {
+    let selected = '';
+    stats.forEach((report) => { selected = report.selectedCandidatePairId ?? selected; });
+    const pair = stats.get(selected);
+    if (!pair) return false;
+
+    const now = performance.now();
+    const received = pair.bytesReceived + pair.responsesReceived;
+    if (received !== last.received) {
+      last = { received, checks: pair.requestsSent, at: now };
+      checkedAt = Infinity;
+    }
+    if (pair.requestsSent > last.checks) checkedAt = Math.min(checkedAt, now);
+
+    return now - last.at > quietFor && now - checkedAt > answerWithin + 1000 * pair.currentRoundTripTime;
+  };
+}

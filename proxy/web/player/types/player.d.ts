@@ -47,6 +47,26 @@ interface Source {
   srs?: boolean;
 }
 
+/** An edge in the JSON of /locate.json. */
+interface LocatedEdge {
+  addresses: { kind: string; url: string }[];
+  locate: string;
+}
+
+/** The hosts at which a viewer can play. choose returns the URL for the next connection, and the others refer to its host. */
+interface Hosts {
+  choose: () => Promise<string>;
+  current: () => string;
+  avoid: () => void;
+  shouldLeave: (isLost: boolean) => Promise<boolean>;
+}
+
+/** Without hosts, a player stays with its source. onUndecodable follows when it has given up because of a codec. */
+interface PlayOptions {
+  hosts?: Hosts;
+  onUndecodable?: () => void;
+}
+
 interface LiveStream {
   stream: string;
 }
@@ -77,11 +97,12 @@ interface PlayerReport {
 
 /**
  * Starts to play. progress returns a number that changes while media arrives; the default is the video's clock.
- * doubt returns a sentence if a codec may be the reason for a missing picture, or ''.
+ * doubt returns a sentence if a codec may be the reason for a missing picture, or ''. isLost says that the connection is dead.
  */
 type Player = (video: HTMLVideoElement, url: string, report: PlayerReport, memory: PlayerMemory) => {
   stop: () => void;
   progress?: () => Promise<number>;
+  isLost?: () => boolean;
   doubt?: () => string;
 };
 
