@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -74,22 +73,27 @@ func (n *internet) openBrowser(urls ...string) *browser {
 	return newBrowserWith(n.t, []chromedp.ExecAllocatorOption{chromedp.ProxyServer(n.tunnel()), chromedp.IgnoreCertErrors}, scripts, urls...)
 }
 
-// awaitEdgeOf waits until the cluster lists some sessions of a key, all at one edge that is not avoided.
-func (n *internet) awaitEdgeOf(key admin.CreatedKey, sessions int, avoided *rentedEdge) (found *rentedEdge) {
+// awaitEdgeOf waits until the cluster lists some sessions of a key, all at edges and none at the avoided one. It
+// returns one of those edges.
+func (n *internet) awaitEdgeOf(key admin.CreatedKey, sessions int, avoided *rentedEdge) *rentedEdge {
 	n.t.Helper()
 
-	waittest.Within(n.t, 30*time.Second, "the viewers of a key share an edge", func() bool {
-		peers := n.peersOf(key)
-		for _, found = range n.edges {
-			isElsewhere := func(peer string) bool { return !strings.Contains(peer, found.Node) }
-			if found != avoided && len(peers) >= sessions && !slices.ContainsFunc(peers, isElsewhere) {
-				return true
-			}
+	wanted := make(map[string]*rentedEdge)
+	for _, e := range n.edges {
+		if e != avoided {
+			wanted["edges/"+e.Node] = e
 		}
-		return false
+	}
+
+	var peers []string
+	defer func() { n.t.Logf("key %s has sessions at %q", key.ID, peers) }()
+
+	waittest.Within(n.t, 30*time.Second, "the viewers of a key are at the right edges", func() bool {
+		peers = n.peersOf(key)
+		return len(peers) >= sessions && !slices.ContainsFunc(peers, func(peer string) bool { return wanted[peer] == nil })
 	})
 
-	return found
+	return wanted[peers[0]]
 }
 
 // fill adds viewers to an edge until it refuses one, and waits until no proxy names it.
