@@ -131,7 +131,8 @@ func (c *Client) Ready(startsReady bool) error {
 	err := c.Err()
 
 	isFailingOver := time.Since(known.at) < syncTimeout+failoverWait && !errors.Is(err, errWrongToken)
-	if isFailingOver && (known.isOfUpstream || startsReady) {
+	wasReady := known.isOfUpstream || startsReady
+	if isFailingOver && wasReady {
 		return nil
 	}
 

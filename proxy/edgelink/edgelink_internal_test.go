@@ -66,7 +66,12 @@ func startUpstream(t *testing.T, grant proxy.Grant) *upstream {
 }
 
 func (*upstream) Addr() net.Addr { return &net.TCPAddr{} }
-func (u *upstream) Close() error { close(u.conns); return nil }
+
+func (u *upstream) Close() error {
+	close(u.conns)
+
+	return nil
+}
 
 func (u *upstream) Accept() (net.Conn, error) {
 	conn, isOpen := <-u.conns
@@ -77,12 +82,20 @@ func (u *upstream) Accept() (net.Conn, error) {
 	return conn, nil
 }
 
-func (*upstream) Guards(bool) bool                                      { return true }
+func (*upstream) Guards(bool) bool { return true }
+
 func (*upstream) Locate(context.Context, lb.EdgeQuestion) []lb.EdgeSite { return nil }
-func (u *upstream) HandIn(report lb.EdgeReport) error                   { u.reported = report; return nil }
+
+func (u *upstream) HandIn(report lb.EdgeReport) error {
+	u.reported = report
+
+	return nil
+}
+
 func (u *upstream) ExplainAccess(proxy.Request) (proxy.Grant, bool, error) {
 	return u.grant, false, nil
 }
+
 func (u *upstream) LeaveAtEdge(uint64, proxy.Request, []lb.Stream, proxy.Usage) { u.left.Add(1) }
 
 func (u *upstream) AdmitAtEdge(_ context.Context, _ uint64, r proxy.Request) (proxy.Grant, []lb.Stream, error) {

@@ -103,7 +103,7 @@ func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	token, isKnown := h.config.Guard.FindEdgeToken(secret, inet.PeerOf(r).Addr())
 	if !isKnown {
 		if secret != "" {
-			h.log(r.Context(), slog.LevelWarn, "edge refused", "client", r.RemoteAddr, "err", errNeedsToken)
+			h.log().WarnContext(r.Context(), "edge refused", "client", r.RemoteAddr, "err", errNeedsToken)
 		}
 
 		w.Header().Set("WWW-Authenticate", challenge)
@@ -121,9 +121,9 @@ func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	h.log(ctx, slog.LevelInfo, "edge linked", "edge", l.Name, "client", r.RemoteAddr)
+	h.log().InfoContext(ctx, "edge linked", "edge", l.Name, "client", r.RemoteAddr)
 	err = l.serve(ctx)
-	h.log(ctx, slog.LevelInfo, "edge unlinked", "edge", l.Name, "reason", err)
+	h.log().InfoContext(ctx, "edge unlinked", "edge", l.Name, "reason", err)
 }
 
 // open gives a link its connection, and lists it.
@@ -194,10 +194,13 @@ func (h *Hub) all() []*link {
 	return slices.SortedFunc(maps.Keys(h.links), func(a, b *link) int { return b.started.Compare(a.started) })
 }
 
-func (h *Hub) log(ctx context.Context, level slog.Level, message string, attrs ...any) {
+// log returns the logger for one line, at a limited rate.
+func (h *Hub) log() *slog.Logger {
 	if h.logLimit.Allow() {
-		h.config.Log.Log(ctx, level, message, attrs...)
+		return h.config.Log
 	}
+
+	return slog.New(slog.DiscardHandler)
 }
 
 func (h *Hub) terms() terms {

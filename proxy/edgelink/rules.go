@@ -51,7 +51,8 @@ func (c *Client) CheckLink(r proxy.Request) error {
 	key := digestOf(subjectOf(&r), r.Client.Addr(), access.CredentialsIn(r.Query), c.Protection(r.Stream))
 	last, found := c.playlists.Get(key)
 	holds := found && c.Recheck(last.value) == nil
-	if holds && (c.Err() != nil || time.Since(last.at) < playlistFor) {
+	isAway := c.status.Load().conn == nil
+	if holds && (isAway || time.Since(last.at) < playlistFor) {
 		return nil
 	}
 

@@ -125,8 +125,8 @@ func (s *Server) sendOffer(r *http.Request, session proxy.Session, body []byte, 
 	const tries = 3
 	ctx, cancel := context.WithCancel(tracing.WithSession(r.Context(), session))
 	defer cancel()
-	ctx = hop.WithPass(ctx, hop.PassOf(session.Context()))
-	defer context.AfterFunc(session.Context(), cancel)() //nolint:contextcheck // either context ends the wait for a hung origin
+	ctx = hop.WithPass(ctx, hop.PassOf(session.Context())) //nolint:contextcheck // only the session has it
+	defer context.AfterFunc(session.Context(), cancel)()   //nolint:contextcheck // either context ends the wait for a hung origin
 	for try := 1; ; try++ {
 		origin := session.Origin()
 		dialect := s.dialectOf(ctx, origin)

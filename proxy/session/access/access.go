@@ -97,11 +97,9 @@ func (g *Guard) Configure(config Config) {
 
 // HasRules reports whether publishers, or else players, are checked by rules, by stream keys or by upstream.
 func (g *Guard) HasRules(publish bool) bool {
-	if up := g.peers.Upstream; up != nil && up.Guards(publish) {
-		return true
-	}
+	isGuardedUpstream := g.peers.Upstream != nil && g.peers.Upstream.Guards(publish)
 
-	return len(g.policy.Load().of(publish).rules) > 0 || g.Keys().HasLocks(publish)
+	return isGuardedUpstream || len(g.policy.Load().of(publish).rules) > 0 || g.Keys().HasLocks(publish)
 }
 
 // Keys returns the stream keys.
