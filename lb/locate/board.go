@@ -102,6 +102,10 @@ func (b *Board) Loads(now time.Time) []lb.EdgeLoad {
 }
 
 func (e *edge) book(viewer booking) {
+	if e.awaited[viewer.stream] > 0 {
+		viewer.needs.sessions = 1 // the first one has booked the pull
+	}
+
 	e.bookings = append(e.bookings, viewer)
 	e.booked = e.booked.plus(1, viewer.needs)
 	e.awaited[viewer.stream]++

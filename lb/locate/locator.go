@@ -2,6 +2,7 @@ package locate
 
 import (
 	"context"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,10 @@ import (
 )
 
 const callLoad = group.Call[group.Nothing, lb.EdgeReport](group.EdgeLoad)
+
+// maxBookings is how many viewers of one address reserve room in a second. Anyone may ask, and a loop of questions
+// must not make the edges look full.
+const maxBookings = 50
 
 // Upstream is the cluster, as an edge outside it reaches it. Calls may overlap, and their contexts have deadlines.
 type Upstream interface {
@@ -45,6 +50,7 @@ type Locator struct {
 	mu         sync.Mutex // guards the fields below
 	board      Board
 	unsent     map[string]lb.EdgeReport // by name
+	asked      map[netip.Prefix]int     // questions in this second, by IPv4 address or IPv6 /64
 	lastChoice time.Time
 	lastMade   int64                // of its own last report
 	bystanders map[string]time.Time // edges in the group that have not chosen lately, and when they said so
@@ -54,7 +60,7 @@ type Locator struct {
 func New(c Config) *Locator {
 	l := &Locator{
 		config: c, hasNews: make(chan struct{}, 1),
-		unsent: make(map[string]lb.EdgeReport), bystanders: make(map[string]time.Time),
+		unsent: make(map[string]lb.EdgeReport), bystanders: make(map[string]time.Time), asked: make(map[netip.Prefix]int),
 	}
 
 	callNews.Serve(c.Group, l.hear)
@@ -91,6 +97,11 @@ func (l *Locator) Locate(ctx context.Context, question lb.EdgeQuestion) []lb.Edg
 		jobs.Signal(l.hasNews)
 	}
 	l.lastChoice = time.Now()
+
+	addr := question.Client.Unmap()
+	client, _ := addr.Prefix(min(addr.BitLen(), 64)) // within its length
+	l.asked[client]++
+	viewer.Uncounted = l.asked[client] > maxBookings
 
 	return l.board.Choose(viewer, l.lastChoice)
 }

@@ -3,6 +3,7 @@ package locate_test
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -94,6 +95,28 @@ func TestReportsNeedNoLeaderAndWaitForNoPeer(t *testing.T) {
 
 		for range 100 {
 			requireNamed(t, proxy, 110*time.Millisecond, "a")
+		}
+	})
+}
+
+func TestOneAddressCannotReserveAllRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := run(t, group.New("a", "a"), nil)
+		synctest.Wait()
+
+		for _, c := range []struct {
+			first    string
+			wantRoom bool
+		}{{"2001:db8::", true}, {"10.0.0.0", false}} {
+			question := lb.EdgeQuestion{Stream: "live/cam", Listener: "http", Client: netip.MustParseAddr(c.first)}
+			for range 2000 {
+				question.Client = question.Client.Next()
+				l.Locate(t.Context(), question)
+			}
+
+			if hasRoom := len(l.Locate(t.Context(), question)) > 0; hasRoom != c.wantRoom {
+				t.Errorf("after 2000 addresses from %s on, the edge has room: %v", c.first, hasRoom)
+			}
 		}
 	})
 }

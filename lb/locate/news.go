@@ -161,6 +161,7 @@ func (l *Locator) forget(context.Context) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
+	clear(l.asked)
 	l.board.Forget(time.Now())
 	maps.DeleteFunc(l.bystanders, func(_ string, heard time.Time) bool { return time.Since(heard) > maxSilence })
 }

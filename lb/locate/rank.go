@@ -33,6 +33,8 @@ type Viewer struct {
 	// Choosers is the number of peers that send viewers to edges, at least 1. Until the next reports, a peer
 	// assumes that each of them has done as it has.
 	Choosers int
+	// Uncounted means that the answer reserves no room.
+	Uncounted bool
 }
 
 // room is how sure a viewer's place at an edge is, from best to worst.
@@ -89,7 +91,7 @@ func (b *Board) Choose(v Viewer, now time.Time) []lb.EdgeSite {
 		}
 	}
 
-	if len(best) > 0 {
+	if len(best) > 0 && !v.Uncounted {
 		best[0].book(booking{now, hashOf(v.Stream), best[0].needs})
 	}
 

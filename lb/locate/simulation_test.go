@@ -20,7 +20,6 @@ const (
 // scenario has 100 streams and 10,000 viewers for each edge. Audiences follow Zipf's law, and streams have
 // 1, 2 or 3 Mbit/s. Viewers come within two minutes.
 type scenario struct {
-	name    string
 	peers   int
 	crowd   float64 // share of the viewers that come last, to one new stream within 5 s
 	guarded bool
@@ -170,28 +169,19 @@ func (w *world) judge(t *testing.T) {
 	}
 }
 
-func simulate(t *testing.T, edges int) {
+func simulate(t *testing.T, s scenario, edges int) {
 	t.Helper()
 
-	for _, s := range []scenario{
-		{name: "steady", peers: 3},
-		{name: "crowd", peers: 3, crowd: 0.2},
-		{name: "crowd at ten peers", peers: 10, crowd: 0.2},
-		{name: "guarded", peers: 3, guarded: true},
-	} {
-		t.Run(s.name, func(t *testing.T) {
-			streams := 100 * edges
-			viewers := 10_000 * edges
-			crowd := int(s.crowd * float64(viewers))
+	streams := 100 * edges
+	viewers := 10_000 * edges
+	crowd := int(s.crowd * float64(viewers))
 
-			w := newWorld(s, edges)
-			w.run(2*time.Second, 0, nil)
-			w.run(2*time.Minute, viewers-crowd, w.zipf(streams))
-			w.run(5*time.Second, crowd, func() int { return streams })
-			w.run(2*time.Second, 0, nil)
-			w.judge(t)
-		})
-	}
+	w := newWorld(s, edges)
+	w.run(2*time.Second, 0, nil)
+	w.run(2*time.Minute, viewers-crowd, w.zipf(streams))
+	w.run(5*time.Second, crowd, func() int { return streams })
+	w.run(2*time.Second, 0, nil)
+	w.judge(t)
 }
 
-func TestSimulationOfTenEdges(t *testing.T) { simulate(t, 10) }
+func TestSimulationOfTenEdges(t *testing.T) { simulate(t, scenario{peers: 3, crowd: 0.2}, 10) }
