@@ -101,7 +101,7 @@ func New(config Config) *Balancer {
 	b.reporter = &reporter{self: self, log: log, replica: b.replica, meter: b.meter, heartbeats: newHeartbeats()}
 	b.prober = &prober{
 		dial: config.Probe, ttl: config.TTL, log: log, replica: b.replica, settings: b.settings,
-		reporter: b.reporter, whyDown: b.originLog.whyDown,
+		reporter: b.reporter, whyDown: b.originLog.whyDown, stillDown: b.originLog.stillDown,
 	}
 
 	b.reconciler = newReconciler(self, log, b.replica)

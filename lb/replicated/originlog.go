@@ -2,6 +2,7 @@ package replicated
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -38,6 +39,15 @@ func (l *originLog) whyDown(o lb.Origin) string {
 	reason, _ := l.reasons.Load(o.ID)
 	text, _ := reason.(string)
 	return text
+}
+
+// stillDown keeps the reason of a static origin current: one that was off may return with a wrong
+// certificate. A silent port stays the reason, because it selects the probe.
+func (l *originLog) stillDown(o lb.Origin, cause error) {
+	_, isSilent := lb.SilentPort(l.whyDown(o))
+	if o.Static && o.State == lb.Down && !isSilent && !errors.Is(cause, context.Canceled) {
+		l.reasons.Store(o.ID, cause.Error())
+	}
 }
 
 func (l *originLog) observe(change fsm.Change) {

@@ -16,11 +16,12 @@ type prober struct {
 	dial liveness.Prober // [Config.Probe]
 	ttl  time.Duration   // [Config.TTL]
 
-	log      *sharedLog
-	replica  *replica
-	settings *settings
-	reporter *reporter
-	whyDown  func(lb.Origin) string
+	log       *sharedLog
+	replica   *replica
+	settings  *settings
+	reporter  *reporter
+	whyDown   func(lb.Origin) string
+	stillDown func(lb.Origin, error)
 }
 
 // confirm probes an origin for the leader and reports whether it confirms the claim.
@@ -73,6 +74,7 @@ func (p *prober) probe(ctx context.Context, o lb.Origin) error {
 	}
 
 	if err != nil {
+		p.stillDown(o, err)
 		return err
 	}
 

@@ -38,6 +38,10 @@ func (g *registrar) register(ctx context.Context, r lb.Registration) error {
 	var old lb.Origin
 	var known bool
 	g.node.View(func(s *fsm.State) { old, known = s.Origin(r.Origin.ID) })
+	if lb.IsEncrypted(old) && !lb.IsEncrypted(r.Origin) {
+		return nil // ignored, because an error would stop a peer of an older release
+	}
+
 	restarted := known && old.Incarnation != r.Origin.Incarnation
 	if restarted {
 		if err := g.checkTakeover(ctx, old, r); err != nil {

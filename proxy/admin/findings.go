@@ -18,6 +18,7 @@ import (
 	"srsx/proxy/origin/advice"
 	"srsx/proxy/origin/discovery"
 	"srsx/proxy/origin/kind"
+	"srsx/proxy/transport/uplink"
 )
 
 // doctorAPI serves the findings of srsx doctor.
@@ -102,6 +103,10 @@ func (a *doctorAPI) originFindings(origins []lb.OriginStatus) (findings []doctor
 			f.Level = doctor.Bad
 			f.What = "is down: " + o.WhyDown
 			f.Do = restartOrigin
+		case uplink.IsTLSFailure(o.WhyDown):
+			f.Level = doctor.Bad
+			f.What = "is down: " + o.WhyDown
+			f.Do = "compare its certificate and its TLS ports with -upstream, -upstream-ca and the section origins"
 		case o.State == lb.Down && isEjected:
 			f.Level = doctor.Bad
 		case o.State != lb.Down && outliers[o.ID] != "":

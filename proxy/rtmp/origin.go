@@ -117,7 +117,7 @@ func (u *originConn) handshake(c *client, origin lb.Origin, s start) error {
 		u.setTimeout(min(c.config.StepTimeout, handshakeTimeout))
 		defer u.setTimeout(c.config.StepTimeout)
 	}
-	if !uplink.IsEncrypted(origin) {
+	if !lb.IsEncrypted(origin) {
 		if err := c.sendProxyHeader(u.conn, origin); err != nil {
 			return handshakeError{fmt.Errorf("send PROXY header: %w", err)}
 		}

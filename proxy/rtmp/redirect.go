@@ -13,7 +13,6 @@ import (
 	"srsx/lb"
 	"srsx/proxy/panics"
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/proxy/transport/uplink"
 )
 
 const maxRedirects = 2 // that a session follows
@@ -74,7 +73,7 @@ func (c *client) dialRegistered(ctx context.Context, addr string) (net.Conn, lb.
 	if err != nil && !known {
 		err = errRedirect
 	}
-	if err == nil && uplink.IsEncrypted(origin) {
+	if err == nil && lb.IsEncrypted(origin) {
 		conn, err = c.config.Uplink.Secure(c.withProxyHeader(ctx), conn, origin.Endpoints.RTMP[0])
 	}
 	if err != nil {

@@ -61,7 +61,7 @@ func (s *Server) forward(ctx context.Context, r *http.Request, o lb.Origin, path
 	if len(o.Endpoints.API) == 0 {
 		return nil, proxy.ErrNotServed
 	}
-	if uplink.IsEncrypted(o) && (plainMedia.MatchString(query) || plainMedia.MatchString(identify.Unescape(query))) {
+	if lb.IsEncrypted(o) && (plainMedia.MatchString(query) || plainMedia.MatchString(identify.Unescape(query))) {
 		return nil, uplink.ErrPlainWebRTC
 	}
 

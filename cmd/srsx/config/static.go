@@ -10,7 +10,6 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/origin/registration"
-	"srsx/proxy/transport/uplink"
 )
 
 // resolveStaticOrigins collects the origins that send no heartbeat.
@@ -64,7 +63,7 @@ func (c *Config) addStatic(rules registration.Rules, heartbeat registration.Hear
 	}
 
 	contradicts := func(other lb.Registration) bool {
-		return other.Origin.ID == r.Origin.ID && uplink.IsEncrypted(other.Origin) != hasTLS
+		return other.Origin.ID == r.Origin.ID && lb.IsEncrypted(other.Origin) != hasTLS
 	}
 	if slices.ContainsFunc(c.StaticOrigins, contradicts) {
 		return errors.New("is listed both with and without TLS")

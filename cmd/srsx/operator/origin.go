@@ -15,6 +15,7 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/lb"
 	"srsx/proxy/admin"
+	"srsx/proxy/transport/uplink"
 )
 
 func (b builder) originCommand() *cli.Command {
@@ -78,6 +79,12 @@ func listOrigins(ctx context.Context, c call) error {
 	}
 	wide := []string{"id", "device_id", "ip", "state", "weight", "streams", "drain_until", "last_seen"}
 	err = c.printListing(origins, "origins", layout{wide, originColumns()})
+	for _, o := range origins.rows {
+		if why := o.text("why_down"); uplink.IsTLSFailure(why) {
+			c.note("%s is down: %s", nameOfOrigin(o), why)
+		}
+	}
+
 	var answer struct {
 		Refused   []admin.RefusedRegistration
 		Heartbeat string

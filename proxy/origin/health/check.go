@@ -39,7 +39,7 @@ type Checker struct {
 // API, RTMP must answer a handshake. It returns [lb.ErrNothingToProbe] if all endpoints are UDP, and an
 // [lb.OtherOriginError] if the API is not that of the server which has registered.
 func (c Checker) Check(ctx context.Context, o lb.Origin) error {
-	if uplink.IsEncrypted(o) {
+	if lb.IsEncrypted(o) {
 		return c.checkEncrypted(ctx, o)
 	}
 
@@ -112,7 +112,7 @@ func (c Checker) checkRTMP(ctx context.Context, o lb.Origin) error {
 	}
 
 	if o.Static && first[0] != rtmpVersion && c.offersTLS(ctx, firstTCP(o.Endpoints.RTMP)) {
-		return errTLSOnly
+		return uplink.ErrTLSOnly
 	}
 
 	return nil

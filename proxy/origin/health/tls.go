@@ -14,8 +14,6 @@ import (
 // rtmpVersion is the first byte of a server's handshake (RTMP 1.0 section 5.2.2).
 const rtmpVersion = 3
 
-var errTLSOnly = errors.New("it takes only TLS; use -upstream tls://HOST, or tls: true under origins")
-
 // checkEncrypted is Check for an origin with TLS. Each port may have a certificate of its own. It asks
 // them all at once, because the handshakes would add up to a probe's timeout on a long line.
 func (c Checker) checkEncrypted(ctx context.Context, o lb.Origin) error {
@@ -58,7 +56,7 @@ func (c Checker) checkEncryptedPort(ctx context.Context, o lb.Origin, port lb.Pr
 // checkNotTLSOnly fails only if it has seen that the RTMP port wants TLS. While that port is open to
 // plain clients, the origin still serves publishers and pulls.
 func (c Checker) checkNotTLSOnly(ctx context.Context, o lb.Origin) error {
-	if err := c.checkRTMP(ctx, o); errors.Is(err, errTLSOnly) {
+	if err := c.checkRTMP(ctx, o); errors.Is(err, uplink.ErrTLSOnly) {
 		return fmt.Errorf("probe media port: %w", err)
 	}
 

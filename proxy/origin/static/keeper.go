@@ -67,9 +67,10 @@ type Config struct {
 
 // Keeper registers and removes static origins. It is safe for concurrent use.
 type Keeper struct {
-	config   Config
-	claims   atomic.Pointer[Claims]   // nil before the first Apply
-	failures atomic.Pointer[[]string] // of the last refresh; mu is held for as long as DNS takes
+	config    Config
+	claims    atomic.Pointer[Claims]        // nil before the first Apply
+	failures  atomic.Pointer[[]string]      // of the last refresh; mu is held for as long as DNS takes
+	overruled atomic.Pointer[[]lb.OriginID] // likewise
 
 	followed atomic.Pointer[map[string][]netip.Addr] // by name, as of the last refresh
 	urgent   chan func()                             // see Confirm
@@ -142,7 +143,7 @@ func (k *Keeper) Apply(ctx context.Context, list []lb.Registration) error {
 	k.lookUp(ctx, entries)
 	origins := k.staticOrigins()
 	for _, e := range entries {
-		if err := k.register(ctx, e, origins[e.configured.Origin.ID]); err != nil {
+		if err := k.registerEntry(ctx, e, origins[e.configured.Origin.ID]); err != nil {
 			return err
 		}
 	}
@@ -178,12 +179,13 @@ func (k *Keeper) register(ctx context.Context, e *entry, members []lb.OriginStat
 		id := r.Origin.ID
 		i := slices.IndexFunc(members, func(o lb.OriginStatus) bool { return o.ID == id })
 		retired := i >= 0 && isRetired(members[i].Origin)
-		unpinned := i >= 0 && members[i].IP == e.name.host && r.Origin.IP != e.name.host // by a peer that sees one address
+		unpinned := i >= 0 && members[i].IP == e.name.host && r.Origin.IP != e.name.host    // by a peer that sees one address
+		lostTLS := i >= 0 && lb.IsEncrypted(r.Origin) && !lb.IsEncrypted(members[i].Origin) // under a leader of an older release
 		var err error
 		if retired {
 			err = k.config.Balancer.Ready(ctx, id)
 		}
-		if err == nil && (retired || unpinned || !reflect.DeepEqual(before[id], r)) {
+		if err == nil && (retired || unpinned || lostTLS || !reflect.DeepEqual(before[id], r)) {
 			err = k.config.Balancer.Register(ctx, r)
 		}
 		if err != nil {
@@ -291,6 +293,8 @@ func (k *Keeper) refresh(ctx context.Context) {
 	defer k.mu.Unlock()
 	var failures []string
 	defer k.failures.Store(&failures)
+	var overruled []lb.OriginID
+	defer k.overruled.Store(&overruled)
 	if len(k.entries) == 0 {
 		return
 	}
@@ -298,7 +302,11 @@ func (k *Keeper) refresh(ctx context.Context) {
 	k.lookUp(ctx, slices.Collect(maps.Values(k.entries)))
 	origins := k.staticOrigins()
 	for id, e := range k.entries {
-		err := k.register(ctx, e, origins[id])
+		if k.keepsTLS(e, origins[id]) {
+			overruled = append(overruled, id)
+		}
+
+		err := k.registerEntry(ctx, e, origins[id])
 		if errors.Is(err, lb.ErrUndecided) || errors.Is(err, lb.ErrClosed) {
 			continue
 		}

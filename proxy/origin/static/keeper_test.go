@@ -333,3 +333,35 @@ func TestViewersReachTheServerThatHasLostItsName(t *testing.T) {
 		})
 	}
 }
+
+func TestOriginKeepsItsTLSUntilItIsRemoved(t *testing.T) {
+	withSite(t, []string{"10.0.0.1", "10.0.0.2"}, func(s *site) {
+		plain := entry("srs", "srs.test")
+		encrypted := plain
+		encrypted.Origin.Endpoints = lb.Endpoints{RTMP: []string{"srs.test:1936+tls"}}
+		both := []string{"srs@10.0.0.1 10.0.0.1:1936+tls=srs.test up", "srs@10.0.0.2 10.0.0.2:1936+tls=srs.test up"}
+
+		s.apply(encrypted)
+		s.requireAfter(0, both...)
+
+		// A peer of an older release registers its plain entry, first at this leader and then as the leader.
+		older := entry("srs", "10.0.0.1")
+		older.Origin.ID = "srs@10.0.0.1"
+		s.must(s.balancer.Register(s.Context(), older))
+		s.requireAfter(0, both...)
+		s.must(s.balancer.Remove(s.Context(), older.Origin.ID))
+		s.must(s.balancer.Register(s.Context(), older))
+		s.requireAfter(soon, both...)
+
+		s.apply(plain)
+		s.requireAfter(time.Minute, both...)
+		if got := s.keeper.Overruled(); !slices.Equal(got, []lb.OriginID{"srs"}) {
+			s.Errorf("overruled = %q; want the entry without TLS", got)
+		}
+
+		for _, o := range s.balancer.Origins() {
+			s.must(s.balancer.Remove(s.Context(), o.ID))
+		}
+		s.requireAfter(soon, "srs@10.0.0.1 10.0.0.1:1935 up", "srs@10.0.0.2 10.0.0.2:1935 up")
+	})
+}

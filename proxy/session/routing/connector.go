@@ -65,10 +65,6 @@ func (c *connector) Ejected() []lb.OriginID {
 // acquire gets a lease and avoids ejected origins. It retries each second, in case one is back.
 // Only the first attempt avoids the outliers, since one of them may be the last origin of a pool.
 func (c *connector) acquire(ctx context.Context, req proxy.Request) (lb.Lease, error) {
-	if req.Protocol == lb.SRT && c.needsEncryption(req.Stream) {
-		return lb.Lease{}, uplink.ErrSRT
-	}
-
 	started := time.Now()
 	for {
 		avoid := c.ejected.avoid(req.Protocol)
@@ -164,11 +160,11 @@ func (c *connector) dialEndpoint(ctx context.Context, endpoint string) (net.Conn
 // needsEncryption reports whether a stream can only be at an origin with TLS.
 func (c *connector) needsEncryption(stream lb.Stream) bool {
 	if _, origin, placed := c.Balancer().Lookup(stream); placed && origin.State != lb.Down {
-		return uplink.IsEncrypted(origin)
+		return lb.IsEncrypted(origin)
 	}
 
 	origins := c.Balancer().Origins()
-	isPlain := func(o lb.OriginStatus) bool { return !uplink.IsEncrypted(o.Origin) }
+	isPlain := func(o lb.OriginStatus) bool { return !lb.IsEncrypted(o.Origin) }
 
 	return len(origins) > 0 && !slices.ContainsFunc(origins, isPlain)
 }

@@ -20,6 +20,7 @@ import (
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/tracing"
 	"srsx/proxy/transport/hop"
+	"srsx/proxy/transport/uplink"
 )
 
 // Router opens sessions and keeps them in its table. It needs [Router.Run].
@@ -171,6 +172,10 @@ func (r *Router) open(ctx context.Context, s *session) error {
 }
 
 func (r *Router) place(ctx context.Context, s *session) error {
+	if s.Request.Protocol == lb.SRT && r.needsEncryption(s.Request.Stream) {
+		return uplink.ErrSRT
+	}
+
 	if s.Request.Shared {
 		return nil
 	}

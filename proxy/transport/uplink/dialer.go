@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -90,6 +91,15 @@ func (e CertificateError) Error() string {
 	}
 
 	return e.error.Error()
+}
+
+// ErrTLSOnly means that the server at a plain endpoint refuses clients without TLS.
+var ErrTLSOnly = errors.New("it takes only TLS; use -upstream tls://HOST, or the key tls under origins")
+
+// IsTLSFailure reports whether the reason of an origin's failure, which travels as text, is a failed
+// handshake or [ErrTLSOnly].
+func IsTLSFailure(reason string) bool {
+	return strings.Contains(reason, "dial tls ") || strings.Contains(reason, ErrTLSOnly.Error())
 }
 
 // Preamble writes what must come before TLS, such as a PROXY header. The handshake reports a failed write.

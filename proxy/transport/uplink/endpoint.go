@@ -15,23 +15,18 @@ package uplink
 import (
 	"cmp"
 	"net"
-	"slices"
 	"strings"
 
 	"srsx/lb"
 )
 
-const mark = "+tls"
+const mark = lb.TLSMark
 
 // WithTLS returns the endpoint for TLS at host:port.
 func WithTLS(addr string) string { return addr + mark }
 
 // HasTLS reports whether an endpoint asks for TLS.
 func HasTLS(endpoint string) bool { return strings.Contains(endpoint, mark) }
-
-// IsEncrypted reports whether nothing readable may travel to an origin. Its RTMP, HTTP and API
-// endpoints all have TLS then.
-func IsEncrypted(o lb.Origin) bool { return slices.ContainsFunc(o.Endpoints.RTMP, HasTLS) }
 
 // Address returns the host:port at which an endpoint accepts TCP.
 func Address(endpoint string) string {

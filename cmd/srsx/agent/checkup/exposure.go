@@ -9,7 +9,6 @@ import (
 	"srsx/lb"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/inet"
-	"srsx/proxy/transport/uplink"
 )
 
 // Exposure is what decides whether other hosts can use a peer without a secret.
@@ -30,7 +29,7 @@ func (e Exposure) Warnings() (warnings []doctor.Finding) {
 			"set -register-token, and append /TOKEN to heartbeat.url in each srs.conf"))
 	}
 
-	isPlain := func(r lb.Registration) bool { return !uplink.IsEncrypted(r.Origin) }
+	isPlain := func(r lb.Registration) bool { return !lb.IsEncrypted(r.Origin) }
 	if e.Settings.UpstreamToken != "" && slices.ContainsFunc(e.Settings.StaticOrigins, isPlain) {
 		warnings = append(warnings, doctor.Warning("security",
 			"an upstream has no TLS: -upstream-token and the clients' keys travel in clear",

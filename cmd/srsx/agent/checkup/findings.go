@@ -36,6 +36,10 @@ func (c *Checker) serviceFindings() (findings []doctor.Finding) {
 		warn("hooks", failure, `check its URL in srsx config show, and that server's log; it agrees with status 200 and {"code":0}`)
 	}
 
+	for _, id := range c.Static.Overruled() {
+		warn("TLS", "origin "+string(id)+" keeps TLS, although this peer's entry lacks tls: true", "add it, or end TLS: srsx origin remove "+string(id))
+	}
+
 	for _, failure := range c.Static.Failures() {
 		warn("DNS", failure, "check its address in srsx config show, and the DNS records of that name")
 	}
