@@ -21,6 +21,7 @@ parts='
 /usr/lib/nginx/modules/ngx_rtmp_module.so libnginx-mod-rtmp
 /usr/lib/nginx/modules/ngx_stream_module.so libnginx-mod-stream
 /usr/sbin/haproxy                    haproxy
+/usr/sbin/keepalived                 keepalived
 /usr/bin/strace                      strace
 /usr/sbin/nft                        nftables
 /sbin/ip                             iproute2
