@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync"
 
-	"srsx/lb/group"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
 )
@@ -156,13 +155,8 @@ func (a *clusterAPI) listMembers(r *http.Request) (object, error) {
 	asking.Wait()
 
 	for _, e := range edges {
-		state := group.Failed
-		if e.IsLinked {
-			state = group.Alive
-		}
-
 		members = append(members, Member{
-			Name: e.Name, Addr: e.Addr, State: string(state), Role: "outside", Serves: "edge",
+			Name: e.Name, Addr: e.Addr, State: string(e.State), Role: "outside", Serves: "edge",
 			Version: e.Version, Streams: e.Streams, Sessions: e.Sessions,
 		})
 	}

@@ -273,7 +273,16 @@ func (a *keysAPI) revoke(r *http.Request) (object, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	failed := make(chan []string, 1)
+	go func() { failed <- a.peers.FailedEdges(r.Context()) }()
 	a.awaitPeers(r, change, "the key stops working there")
+
+	edges := <-failed
+	if len(edges) > 0 {
+		jsonapi.Warn(r, NotConfirmed+strings.Join(edges, ", ")+": the edge has lost its link, and ends the key's sessions within a minute")
+	}
+
 	return nil, nil
 }
 

@@ -27,13 +27,13 @@ type relayQuestion struct {
 
 // Edge is an edge with a token. Only its address and the first part of its name are not its own claims.
 type Edge struct {
-	ID       string `json:"id"`
-	Name     string `json:"name"` // TOKEN/NODE
-	Addr     string `json:"addr"`
-	Version  string `json:"version"`
-	Sessions int    `json:"sessions"`
-	Streams  int    `json:"streams"`
-	IsLinked bool   `json:"linked"` // else its link has ended within the last minute
+	ID       string      `json:"id"`
+	Name     string      `json:"name"` // TOKEN/NODE
+	Addr     string      `json:"addr"`
+	Version  string      `json:"version"`
+	Sessions int         `json:"sessions"`
+	Streams  int         `json:"streams"`
+	State    group.State `json:"state"` // an edge without a link is listed for a minute
 
 	// Send asks a linked edge. All texts in the answer are printable and bounded.
 	Send group.Sender `json:"-"`
@@ -41,6 +41,15 @@ type Edge struct {
 
 // Edges yields each edge of all peers once: the linked ones as their peers answer, and then the others.
 func (h *Hub) Edges(ctx context.Context) iter.Seq[Edge] {
+	return h.edgesAt(ctx, h.config.Group.All())
+}
+
+// EdgesHere is Edges for this peer alone.
+func (h *Hub) EdgesHere(ctx context.Context) iter.Seq[Edge] {
+	return h.edgesAt(ctx, h.config.Group.Only().AndSelf())
+}
+
+func (h *Hub) edgesAt(ctx context.Context, peers group.Peers) iter.Seq[Edge] {
 	return func(yield func(Edge) bool) {
 		seen := make(map[string]bool)
 		yieldOnce := func(e Edge) bool {
@@ -51,10 +60,10 @@ func (h *Hub) Edges(ctx context.Context) iter.Seq[Edge] {
 		}
 
 		var unlinked []Edge
-		for reply := range callEdges.AskEach(ctx, h.config.Group.All(), group.Nothing{}) {
+		for reply := range callEdges.AskEach(ctx, peers, group.Nothing{}) {
 			for _, e := range reply.Answer.Edges {
 				e.Send = h.senderTo(reply.Answer.Peer, e.ID)
-				if !e.IsLinked {
+				if e.State != group.Alive {
 					unlinked = append(unlinked, e)
 				} else if !yieldOnce(e) {
 					return
@@ -83,7 +92,7 @@ func (h *Hub) ownEdges(group.Nothing) edgeList {
 		if state.isListed && l.hasToken() {
 			list.Edges = append(list.Edges, Edge{
 				ID: l.ID, Name: l.Name, Addr: l.addr.Addr().String(), Version: l.Version,
-				Sessions: state.sessions, Streams: state.streams, IsLinked: !state.hasEnded(),
+				Sessions: state.sessions, Streams: state.streams, State: state.asMember(),
 			})
 		}
 	}

@@ -292,5 +292,12 @@ func TestEdgeIsConfinedToItsNameAndItsCalls(t *testing.T) {
 		if err == nil {
 			t.Error("a verdict without a grant admits")
 		}
+
+		u.hub.config.Guard.SetEdgeTokens(nil)
+		u.hub.config.Guard.SetTokens(nil, nil)
+		synctest.Wait()
+		if u.reported.NotReady == "" {
+			t.Error("viewers are still sent to an edge without a token")
+		}
 	})
 }

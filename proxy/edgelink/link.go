@@ -44,18 +44,31 @@ type linkState struct {
 	sessions, streams int
 	signed            []sessions.Info // never changed in place
 	ended             time.Time
+	report            lb.EdgeReport // without its pulls
 }
 
 func (s linkState) hasEnded() bool { return !s.ended.IsZero() }
 
 func (s linkState) isForgotten() bool { return s.hasEnded() && time.Since(s.ended) > listedAsFailed }
 
+func (s linkState) asMember() group.State {
+	switch {
+	case !s.hasEnded():
+		return group.Alive
+	case s.report.Stopping:
+		return group.Left
+	default:
+		return group.Failed
+	}
+}
+
 func newLink(h *Hub, r *http.Request, token access.EdgeToken, end context.CancelCauseFunc) *link {
 	said := r.URL.Query()
 	prefix := token.Name + "/"
+	id := word(said.Get("id")) + "@" + inet.PeerOf(r).Addr().String() // a cloned host has the same node ID
 
 	return &link{
-		Identity: Identity{ID: prefix + word(said.Get("id")), Name: prefix + word(said.Get("name")), Version: word(said.Get("version"))},
+		Identity: Identity{ID: prefix + id, Name: prefix + word(said.Get("name")), Version: word(said.Get("version"))},
 		hub:      h, token: token, addr: inet.PeerOf(r), started: time.Now(), end: end, deciding: semaphore.NewWeighted(maxDeciding),
 		alerts: rate.NewLimiter(rate.Every(lagsInterval), 2),
 	}
@@ -75,7 +88,12 @@ func (l *link) serve(ctx context.Context) error {
 	callReport.Handle(allowed, l.report)
 	callLocate.Handle(allowed, l.locate)
 
-	return l.conn.Run(ctx, allowed.AnswerWithin)
+	err := l.conn.Run(ctx, allowed.AnswerWithin)
+	if !l.hasToken() {
+		l.withdrawReport()
+	}
+
+	return err
 }
 
 func (l *link) read() linkState {
@@ -89,7 +107,7 @@ func (l *link) noteEnd() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	l.state = linkState{isListed: l.state.isListed, ended: time.Now()}
+	l.state = linkState{isListed: l.state.isListed, report: l.state.report, ended: time.Now()}
 }
 
 func (l *link) hasToken() bool {

@@ -36,7 +36,32 @@ func (l *link) report(_ context.Context, report lb.EdgeReport) (group.Nothing, e
 	report.Name = l.Name
 	report.NotReady = printable(report.NotReady, maxName*2)
 
-	return group.Nothing{}, l.hub.config.Locator.HandIn(report)
+	err := l.hub.config.Locator.HandIn(report)
+	if err != nil {
+		return group.Nothing{}, err
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	report.Pulls = nil
+	if report.Made >= l.state.report.Made {
+		l.state.report = report
+	}
+
+	return group.Nothing{}, nil
+}
+
+// withdrawReport stops the peers from sending viewers to the edge, before its last report expires.
+func (l *link) withdrawReport() {
+	report := l.read().report
+	if report.Name == "" {
+		return
+	}
+
+	report.Made++
+	report.NotReady = "its token was removed"
+	_ = l.hub.config.Locator.HandIn(report) // it has passed the checks before
 }
 
 func (l *link) locate(ctx context.Context, question lb.EdgeQuestion) (locateAnswer, error) {

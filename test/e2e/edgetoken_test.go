@@ -310,3 +310,38 @@ func TestEdgeWithATokenIsSeenAtAnyPeerUntilItsTokenGoes(t *testing.T) {
 		t.Error("the edge admits a viewer without its token")
 	}
 }
+
+func TestCommandsWarnOfEdgesWithAToken(t *testing.T) {
+	t.Parallel()
+
+	proxy := peertest.Start(t, peertest.Options{Config: publishedOrigin(t) + edgeTokens})
+	edge := peertest.Start(t, tokenEdgeOf(proxy))
+	twin := peertest.Start(t, tokenEdgeOf(proxy))
+	watchAt(t, edge)
+
+	says := func(pattern string, args ...string) {
+		waittest.Eventually(t, pattern, func() bool {
+			out, errs, _ := proxy.CLI(t, args...)
+			return regexp.MustCompile(pattern).MatchString(out + errs)
+		})
+	}
+	says("both called paris/edge", "doctor")
+
+	if err := viewerKinds(t, edge)["HLS"].play("a=b"); err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(t.TempDir(), "shared.yaml")
+	if err := os.WriteFile(file, []byte("access: {play: [{allow: none}]}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	says(`admitted before stay \(2\).*hls from 203.0.113.1`, "config", "diff", file)
+
+	key := createKey(t, proxy, admin.KeyRequest{Stream: "live/other", Play: true})
+	twin.Kill()
+	says("paris/edge .*failed", "members")
+
+	warnings, err := admin.NewClient(proxy.System, "", nil).RevokeKey(t.Context(), key.ID)
+	if !strings.Contains(fmt.Sprint(warnings), "paris/edge") {
+		t.Errorf("a revocation that misses an edge: %v, %v", warnings, err)
+	}
+}

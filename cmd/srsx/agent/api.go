@@ -100,7 +100,7 @@ func (a *agent) newChecker() *checkup.Checker {
 	checker := &checkup.Checker{
 		Node: a.node, Settings: a.config, Configs: a.configs, Listeners: a.listeners, Store: a.store, Hooks: a.hooks, Static: a.static,
 		Incidents: a.incidents, Members: a.backend.Members, Security: a.securityWarnings, Traces: a.traces, Certs: a.certs, ACME: a.acme,
-		Link: a.link, Edges: a.site.Locator.Loads,
+		Link: a.link, Hub: a.hub, Edges: a.site.Locator.Loads,
 	}
 
 	switch g := a.backend.Fleet.(type) {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"srsx/lb"
+	"srsx/proxy/admin/peers"
 	"srsx/proxy/edgelink"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
@@ -46,4 +47,9 @@ func (a *agent) newHub() *edgelink.Hub {
 // visitors returns the clients that keep their right to reconnect, here and at this peer's edges.
 func (a *agent) visitors() []sessions.Info {
 	return append(a.router.Sessions(), a.hub.SignedViewers()...)
+}
+
+// admitted returns the sessions that this peer's rules have let in, here and at its edges.
+func (a *agent) admitted() []sessions.Info {
+	return append(a.router.Sessions(), peers.ViewersAt(context.Background(), a.hub.EdgesHere)...)
 }

@@ -9,7 +9,6 @@ import (
 	"srsx/cmd/srsx/config"
 	"srsx/cmd/srsx/reconfig"
 	"srsx/proxy/session/access"
-	"srsx/proxy/session/sessions"
 )
 
 func (a *agent) newConfigs() *reconfig.Manager {
@@ -18,7 +17,7 @@ func (a *agent) newConfigs() *reconfig.Manager {
 		Enforce:      a.putInForce,
 		SyncOrigins:  func(ctx context.Context) error { return a.origins.Apply(ctx) },
 		CheckOrigins: func(next *config.Config) error { return origins.CheckStatic(next, a.originRules()) },
-		Sessions:     func() []sessions.Info { return a.router.Sessions() },
+		Sessions:     a.admitted,
 	}
 
 	configs := reconfig.New(c)

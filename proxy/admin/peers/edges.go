@@ -10,6 +10,7 @@ import (
 
 	"srsx/lb/group"
 	"srsx/proxy/edgelink"
+	"srsx/proxy/session/sessions"
 )
 
 // Edges lists the edges with a token at all peers; see [edgelink.Hub.Edges]. Their answers are only shown to
@@ -24,17 +25,41 @@ func (g *Group) Edges(ctx context.Context) []edgelink.Edge {
 	return slices.SortedFunc(g.edges(ctx), func(a, b edgelink.Edge) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
 }
 
+// FailedEdges names the edges that have lost their link, and may still serve their clients.
+func (g *Group) FailedEdges(ctx context.Context) (names []string) {
+	for _, e := range g.Edges(ctx) {
+		if e.State == group.Failed {
+			names = append(names, e.Name)
+		}
+	}
+
+	return names
+}
+
+// ViewersAt returns the players at some edges, in the form of the session table. It waits half a second at most.
+func ViewersAt(ctx context.Context, edges Edges) (open []sessions.Info) {
+	ctx, cancel := context.WithTimeout(ctx, timeout/2)
+	defer cancel()
+
+	replies, _ := collectEdges(ctx, edges, callSessions, "", sessionsQuestion{})
+	for _, r := range replies {
+		open = append(open, infosOf(firstOf(r.Answer.Listed, maxSessions))...)
+	}
+
+	return slices.DeleteFunc(open, func(s sessions.Info) bool { return s.Publish })
+}
+
 func noEdges(context.Context) iter.Seq[edgelink.Edge] { return slices.Values([]edgelink.Edge(nil)) }
 
 // collectEdges is collect for the linked edges with a name, or for all if that is empty.
-func collectEdges[Q, A any](ctx context.Context, g *Group, call group.Call[Q, A], name string, question Q) (replies []group.Reply[A], silent []string) {
+func collectEdges[Q, A any](ctx context.Context, edges Edges, call group.Call[Q, A], name string, question Q) (replies []group.Reply[A], silent []string) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
 	var asked []*group.Reply[A]
 	var asking sync.WaitGroup
-	for edge := range g.edges(ctx) {
-		if edge.IsLinked && (name == "" || name == edge.Name) {
+	for edge := range edges(ctx) {
+		if edge.State == group.Alive && (name == "" || name == edge.Name) {
 			reply := &group.Reply[A]{Peer: edge.Name}
 			asked = append(asked, reply)
 			asking.Go(func() { reply.Answer, reply.Err = call.AskVia(ctx, edge.Send, question) })
@@ -61,7 +86,7 @@ func collectWithEdges[Q, A any](
 ) (replies []group.Reply[A], gaps group.Gaps) {
 	var asking sync.WaitGroup
 	asking.Go(func() { replies, gaps = collect(ctx, call, to, question) })
-	ofEdges, silent := collectEdges(ctx, g, call, "", question)
+	ofEdges, silent := collectEdges(ctx, g.edges, call, "", question)
 	asking.Wait()
 
 	for _, reply := range ofEdges {

@@ -85,8 +85,13 @@ func (g *Group) Sessions(ctx context.Context, of lb.Stream, limit int) (listed [
 }
 
 // OpenSessions is Sessions in the form of the session table.
-func (g *Group) OpenSessions(ctx context.Context, of lb.Stream) (open []sessions.Info) {
+func (g *Group) OpenSessions(ctx context.Context, of lb.Stream) []sessions.Info {
 	listed, _, _ := g.Sessions(ctx, of, maxSessions)
+
+	return infosOf(listed)
+}
+
+func infosOf(listed []Session) (open []sessions.Info) {
 	for _, s := range listed {
 		info := sessions.Info{Kind: s.Kind, Publish: s.Publish, Client: s.Client}
 		info.ID, _ = strconv.ParseUint(s.ID, 10, 64) // viewSession has written these
@@ -127,7 +132,7 @@ func (g *Group) Kick(ctx context.Context, id uint64, peer string) (found bool, s
 		return true, gaps.All()
 	}
 
-	replies, silent = collectEdges(ctx, g, callKick, peer, kickQuestion{ID: id})
+	replies, silent = collectEdges(ctx, g.edges, callKick, peer, kickQuestion{ID: id})
 
 	return slices.ContainsFunc(replies, hasKicked), append(gaps.All(), silent...)
 }

@@ -251,14 +251,15 @@ func (c *comparison) stayingSessions(open []sessions.Info) (lines []string) {
 	}
 	if counts[false] > 0 {
 		lines = append(lines, fmt.Sprintf("players that were admitted before stay (%d): %s; srsx session kick ID ends one. "+
-			"An edge outside the cluster serves new viewers until then", counts[false], strings.Join(named[false], ", ")))
+			"An outside edge without a token serves new viewers until then", counts[false], strings.Join(named[false], ", ")))
 	}
 	return lines
 }
 
 func (c *comparison) stays(s sessions.Info) bool {
 	isOwn := s.Kind == "pull" || s.Kind == proxy.ChannelKind
-	if isOwn || s.Grant.By == proxy.ByPreview {
+	isPullByToken := s.Grant.By == proxy.ByEdge && s.Grant.Edge != ""
+	if isOwn || isPullByToken || s.Grant.By == proxy.ByPreview {
 		return false
 	}
 

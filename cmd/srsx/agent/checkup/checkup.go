@@ -29,6 +29,7 @@ type Checker struct {
 	Store     *shared.Store
 	Hooks     *hook.Hooks
 	Static    *static.Keeper
+	Hub       *edgelink.Hub
 	Incidents *Incidents
 	Members   func() []admin.Member
 	Security  func() []doctor.Finding // see [Exposure]
@@ -54,6 +55,7 @@ func (c *Checker) Diagnose(ctx context.Context) []doctor.Finding {
 	findings = append(findings, doctor.Host(c.Configs.Current().HostNeeds())...)
 	findings = append(findings, c.Configs.Findings(ctx)...)
 	findings = append(findings, edgeFindings(c.Edges(ctx), c.Configs.Current())...)
+	findings = append(findings, c.namesakeFindings(ctx)...)
 	if c.Backend.Findings != nil {
 		findings = append(findings, c.Backend.Findings()...)
 	}

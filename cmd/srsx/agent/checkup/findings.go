@@ -1,15 +1,18 @@
 package checkup
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"slices"
+	"time"
 
 	"srsx/cluster/redislog"
 	"srsx/cmd/srsx/agent/identity"
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/session/streamkey"
 )
@@ -128,6 +131,23 @@ func (c *Checker) storeFindings() (findings []doctor.Finding) {
 			Check: check, Level: doctor.Warn, What: fmt.Sprintf("at least %d locks have no key any more; they take memory, and slow down restarts", surplus),
 			Do: "guard those streams by a rule with allow: keys, and run srsx key open -unused PREFIX daily, with -play for viewers' locks",
 		})
+	}
+
+	return findings
+}
+
+// namesakeFindings names the edges that share a token and a name.
+func (c *Checker) namesakeFindings(ctx context.Context) (findings []doctor.Finding) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+
+	addrs := make(map[string]string) // by name
+	for e := range c.Hub.Edges(ctx) {
+		if first, isTaken := addrs[e.Name]; isTaken && e.State == group.Alive {
+			what := fmt.Sprintf("the edges at %s and %s are both called %s, so only one gets viewers", first, e.Addr, e.Name)
+			findings = append(findings, doctor.Warning("edges", what, "start one of them with another -node and an empty -data-dir"))
+		}
+		addrs[e.Name] = e.Addr
 	}
 
 	return findings
