@@ -158,6 +158,14 @@ func TestLowLatencyPlayerGetsEveryFrame(t *testing.T) {
 		t.Parallel()
 		lowLatencyPlayerGetsEveryFrame(t, playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{lowLatencyUpTo(t, keyFrames)}, Change: playtest.Caching}))
 	})
+
+	for name, role := range map[string]func(*httpstream.Config){"the origin": nil, "the cache": playtest.Caching} {
+		t.Run("by HTTP 2 from "+name, func(t *testing.T) {
+			t.Parallel()
+			origins := []*origintest.Origin{lowLatencyUpTo(t, keyFrames)}
+			lowLatencyPlayerGetsEveryFrame(t, playtest.StartWith(t, playtest.Setup{Origins: origins, Change: role, HTTP2: true}))
+		})
+	}
 }
 
 func lowLatencyPlayerGetsEveryFrame(t *testing.T, p *playtest.Peer) {
