@@ -71,7 +71,8 @@ type EdgeQuestion struct {
 	// Listener is set for a redirect. That viewer has no second try, so the edge must have this listener, and
 	// room that is not promised to others.
 	Listener string `json:"listener,omitempty"`
-	TLS      bool   `json:"tls,omitempty"` // that listener must have TLS
+	// TLS means that the viewer has asked by HTTPS. Edges without it come last, and get no redirect.
+	TLS bool `json:"tls,omitempty"`
 }
 
 // The states of an edge. Only one that is up gets viewers.

@@ -140,6 +140,37 @@ func TestViewersOnTheirWayTakeRoomUntilAReportCanShowThem(t *testing.T) {
 	}
 }
 
+func TestPeersTogetherRedirectNoMoreThanFit(t *testing.T) {
+	a := idle("a")
+	a.MaxSessions = 13
+	v := viewerOf("live/cam")
+	v.Choosers = 3
+
+	sent := 0
+	for range v.Choosers {
+		board := boardOf(a)
+		for range 20 {
+			sent += len(board.Choose(v, start))
+		}
+	}
+
+	if sent != 12 {
+		t.Errorf("%d viewers are redirected to 12 places", sent)
+	}
+}
+
+func TestEdgeWithoutTLSComesLastForAViewerWithIt(t *testing.T) {
+	a := idle("a")
+	a.Ports["http"] = lb.EdgePort{Number: 80}
+	a.Pulls = []lb.EdgePull{{Stream: "live/cam"}}
+	v := viewerOf("live/cam")
+	v.Listener = ""
+
+	if got := namesOf(boardOf(a, idle("b")).Choose(v, start)); got != "ba" {
+		t.Errorf("chose %q, want ba", got)
+	}
+}
+
 func TestOvertakenReportCountsOnlyAfterASilence(t *testing.T) {
 	last := idle("a")
 	last.Made, last.Stopping = 2, true

@@ -45,6 +45,10 @@ func (c *candidate) merits(v *Viewer) string {
 		ample: "has room", scarce: "has little room", promised: "its room is promised to viewers on their way", none: "",
 	}[c.room]}
 
+	if c.downgrade > 0 {
+		merits = slices.Insert(merits, 0, "has no TLS")
+	}
+
 	if v.Region != "" {
 		merits = append(merits, [...]string{"in the region", "outside the region"}[c.distance])
 	}

@@ -67,11 +67,12 @@ type candidate struct {
 	needs    amount
 	expected float64 // fullness, with the viewers on their way
 
-	room     room
-	obstacle string // why there is no room
-	distance int    // 0 in the viewer's region, else 1
-	fit      fit
-	score    uint64 // of rendezvous hashing
+	downgrade int // 1 if the viewer would lose its TLS, else 0
+	room      room
+	obstacle  string // why there is no room
+	distance  int    // 0 in the viewer's region, else 1
+	fit       fit
+	score     uint64 // of rendezvous hashing
 }
 
 // Choose returns up to three edges for a viewer, the best first, and counts the viewer at that one.
@@ -81,7 +82,7 @@ func (b *Board) Choose(v Viewer, now time.Time) []lb.EdgeSite {
 	best := make([]*candidate, 0, maxNamed+1)
 	for i := range candidates {
 		c := &candidates[i]
-		if c.room == none || (c.room == promised && v.Listener != "") {
+		if c.room == none || (v.Listener != "" && !c.isWithinShare(v.Choosers)) {
 			continue
 		}
 
@@ -103,9 +104,22 @@ func (b *Board) Choose(v Viewer, now time.Time) []lb.EdgeSite {
 	return sites
 }
 
+// isWithinShare reports whether the viewer would still fit if each peer sent as many as this one. A peer may
+// always send one, or the last places would stay empty.
+func (c *candidate) isWithinShare(choosers int) bool {
+	own := c.booked.plus(1, c.needs)
+	ofAnother := amount{float64(len(c.bookings) + 1), own.bandwidth} // they share the pulls
+
+	return len(c.bookings) == 0 || c.holds(c.used().plus(1, own).plus(float64(choosers-1), ofAnother))
+}
+
 // compare puts the better edge first. Where room is short, viewers spread evenly.
 func compare(a, b *candidate) int {
 	switch {
+	case a.downgrade != b.downgrade && a.room != none && b.room != none:
+		return cmp.Compare(a.downgrade, b.downgrade)
+	case a.room == none && b.room == none:
+		return cmp.Compare(a.Name, b.Name)
 	case a.room != b.room:
 		return cmp.Compare(a.room, b.room)
 	case a.room != ample && a.expected != b.expected:
@@ -126,6 +140,10 @@ func (b *Board) judge(v *Viewer, now time.Time) []candidate {
 			c.distance = 1
 		}
 
+		if v.TLS && !e.Ports[cmp.Or(v.Listener, "http")].TLS {
+			c.downgrade = 1
+		}
+
 		if !v.Guarded {
 			c.pull, c.isPulled = e.pulls[stream]
 			c.audience = c.pull.Viewers + v.Choosers*e.awaited[stream]
@@ -136,7 +154,7 @@ func (b *Board) judge(v *Viewer, now time.Time) []candidate {
 
 	rate := medianRate(b.candidates)
 	for i := range b.candidates {
-		b.candidates[i].judgeRoom(rate, v.Choosers)
+		b.candidates[i].judgeRoom(v, rate)
 	}
 
 	if !v.Guarded { // without its pulls, only a fixed order keeps a stream's viewers together
@@ -182,14 +200,14 @@ func medianRate(candidates []candidate) int64 {
 	return rates[len(rates)/2]
 }
 
-func (c *candidate) judgeRoom(streamRate int64, choosers int) {
+func (c *candidate) judgeRoom(v *Viewer, streamRate int64) {
 	c.needs = amount{1, float64(cmp.Or(c.pull.Rate, streamRate, c.usualRate()))}
 	if !c.isPulled && c.audience == 0 {
 		c.needs.sessions++ // for the pull
 	}
 
 	withViewer := c.used().plus(1, c.needs)
-	c.expected, _ = c.fullness(c.used().plus(float64(choosers), c.booked))
+	c.expected, _ = c.fullness(c.used().plus(float64(v.Choosers), c.booked))
 
 	switch {
 	case c.obstacle != "":
@@ -200,7 +218,7 @@ func (c *candidate) judgeRoom(streamRate int64, choosers int) {
 		c.obstacle = "no room in " + tightest
 	case !c.holds(withViewer.plus(1, c.booked)):
 		c.room = promised
-	case c.expected >= reserve || !c.holds(withViewer.plus(float64(choosers), c.booked)):
+	case c.expected >= reserve || !c.holds(withViewer.plus(float64(v.Choosers), c.booked)):
 		c.room = scarce
 	}
 }

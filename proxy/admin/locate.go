@@ -33,7 +33,7 @@ type edgeLoads struct {
 func (a locateAPI) operations() []operation {
 	return []operation{
 		{route: "GET /api/v1/capacity/edges", do: a.listLoads, id: "getEdgeCapacity", data: edgeLoads{}},
-		{route: "GET " + placementRoute + "/edges", do: a.explain, id: "explainEdges", query: "client", data: lb.EdgeChoice{}},
+		{route: "GET " + placementRoute + "/edges", do: a.explain, id: "explainEdges", query: "client https:boolean", data: lb.EdgeChoice{}},
 	}
 }
 
@@ -48,5 +48,7 @@ func (a locateAPI) explain(r *http.Request) (object, error) {
 		return nil, jsonapi.BadField("client", "is not an IP address")
 	}
 
-	return jsonapi.WithData(a.locator.Explain(r.Context(), lb.EdgeQuestion{Stream: streamOf(r).Short(), Client: client})), nil
+	question := lb.EdgeQuestion{Stream: streamOf(r).Short(), Client: client, TLS: r.URL.Query().Get("https") == "true"}
+
+	return jsonapi.WithData(a.locator.Explain(r.Context(), question)), nil
 }

@@ -15,7 +15,7 @@ func (a *agent) newLocator() *locate.Locator {
 	}
 
 	if a.config.Role != "proxy" {
-		gauge := &site.Gauge{Site: a.site.AsEdge(), Sessions: a.router.All, Current: a.current, Ready: a.ready}
+		gauge := &site.Gauge{Site: a.site.AsEdge(), Sessions: a.router.All, Current: a.current, Ready: a.ready, Origins: a.balancer.Origins}
 		c.Measure = gauge.Measure
 		c.IsPublic = a.config.PublicHost != ""
 	}

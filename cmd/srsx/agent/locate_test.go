@@ -155,6 +155,25 @@ func TestFullEdgeIsShownAndNotNamed(t *testing.T) {
 	}
 }
 
+func TestOutsideEdgeNamesOnlyAddressesThatWork(t *testing.T) {
+	t.Parallel()
+	upstream := agenttest.Start(t, agenttest.Options{Flags: []string{"-dev"}})
+	edge := agenttest.Start(t, agenttest.Options{
+		Flags:  []string{"-role", "edge", "-public-host", "::1", "-public-ports", "http=443+tls"},
+		Config: fmt.Sprintf("origins: [{id: up, address: 127.0.0.1, rtmp: [%q]}]", upstream.RTMP),
+	})
+
+	waittest.Eventually(t, "the address has the public port", func() bool {
+		return slices.Equal(locatedFLV(t, edge, "live/cam"), []string{"https://[::1]:443/live/cam.flv"})
+	})
+
+	for _, query := range []string{"", "stream=cam", "stream=live/cam&query=a%23b", "stream=live/cam&query=a%0d%0a"} {
+		if status, _ := askAsViewer(t, "GET", "http://"+edge.HTTP+"/locate.json?"+query, nil); status != http.StatusBadRequest {
+			t.Errorf("%q: status %d, want 400", query, status)
+		}
+	}
+}
+
 // maxMindFile writes a database in which 128.0.0.0/1 has the record {FIELD: {iso_code: NO}}, and 0.0.0.0/1 none. See the
 // MaxMind DB File Format Specification 2.0.
 func maxMindFile(t *testing.T, field string) string {
@@ -202,6 +221,7 @@ func TestBadSettingsForLocatingAreNamed(t *testing.T) {
 	for config, want := range map[string]string{
 		"public-host: https://edge.example":             "without scheme or port",
 		"public-host: edge.example:443":                 "without scheme or port",
+		"public-ports: https=443":                       "PORT+tls",
 		"public-host: 0.0.0.0":                          "no host that viewers can reach",
 		"regions: [{name: a}]":                          "networks or countries",
 		"regions: [{name: a, countries: [UK]}]":         "ISO 3166-1",

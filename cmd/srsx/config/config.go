@@ -112,11 +112,12 @@ type Config struct {
 	EdgeCacheDir  string        `flag:"edge-cache-dir" env:"PROXY_EDGE_CACHE_DIR" help:"directory for cached HLS segments (default: memory)"`
 	EdgeMerge     time.Duration `flag:"edge-merge" env:"PROXY_EDGE_MERGE" default:"63ms" help:"how long an edge batches media for viewers; 0: lowest latency, 350ms: least CPU"`
 
-	PublicHost  string `flag:"public-host" env:"PROXY_PUBLIC_HOST" as:"host" help:"name or address at which viewers reach this peer; only an edge that has one is sent viewers"`
-	Redirect    bool   `flag:"redirect" env:"PROXY_REDIRECT" default:"false" help:"send HTTP-FLV, HTTP-TS, HLS and WHEP viewers to the best edge"`
-	Region      string `flag:"region" env:"PROXY_REGION" as:"name" help:"region of this edge, from the section regions"`
-	GeoIP       string `flag:"geoip" env:"PROXY_GEOIP" reload:"true" help:"MaxMind file (.mmdb) that tells a viewer's country, for the section regions"`
-	EdgeMaxMbps int    `flag:"edge-max-mbps" env:"PROXY_EDGE_MAX_MBPS" default:"0" as:"range 0 100000000" reload:"true" help:"Mbit/s to viewers at which this edge is sent no more of them; 0: no limit"`
+	PublicHost  string   `flag:"public-host" env:"PROXY_PUBLIC_HOST" as:"host" help:"name or address at which viewers reach this peer; only an edge that has one is sent viewers"`
+	PublicPorts []string `flag:"public-ports" env:"PROXY_PUBLIC_PORTS" help:"ports at -public-host that differ from the listeners', such as http=443+tls,rtmp=1935"`
+	Redirect    bool     `flag:"redirect" env:"PROXY_REDIRECT" default:"false" help:"send HTTP-FLV, HTTP-TS, HLS and WHEP viewers to the best edge"`
+	Region      string   `flag:"region" env:"PROXY_REGION" as:"name" help:"region of this edge, from the section regions"`
+	GeoIP       string   `flag:"geoip" env:"PROXY_GEOIP" reload:"true" help:"MaxMind file (.mmdb) that tells a viewer's country, for the section regions"`
+	EdgeMaxMbps int      `flag:"edge-max-mbps" env:"PROXY_EDGE_MAX_MBPS" default:"0" as:"range 0 100000000" reload:"true" help:"Mbit/s to viewers at which this edge is sent no more of them; 0: no limit"`
 
 	RedisHost      string `flag:"redis-host" env:"PROXY_REDIS_HOST" default:"127.0.0.1" as:"host" help:"Redis host or host:port, for -lb redis"`
 	RedisPort      int    `flag:"redis-port" env:"PROXY_REDIS_PORT" default:"6379" as:"range 1 65535" help:"Redis port"`

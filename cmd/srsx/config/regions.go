@@ -74,13 +74,7 @@ func (r Region) addTo(regions *locate.Regions) error {
 
 // resolveLocating validates the settings by which viewers find edges.
 func (c *Config) resolveLocating() error {
-	if c.PublicHost != "" {
-		if err := locate.CheckHost(c.PublicHost); err != nil {
-			return fmt.Errorf("public-host: %w", err)
-		}
-	}
-
-	return cmp.Or(c.resolveRegions(), c.readCountries())
+	return cmp.Or(c.checkPublic(), c.resolveRegions(), c.readCountries())
 }
 
 // readCountries copies the file into memory. A mapped file that is updated in place would crash the peer.

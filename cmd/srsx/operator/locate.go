@@ -14,11 +14,12 @@ const edgeLoadsPath = "/api/v1/capacity/edges"
 
 func (b builder) locateCommand() *cli.Command {
 	return b.command("locate STREAM", "show to which edge a viewer is sent, and why", onPlacement(explainEdges),
-		&cli.StringFlag{Name: "client", Usage: "IP address of the viewer, for its region"})
+		&cli.StringFlag{Name: "client", Usage: "IP address of the viewer, for its region"},
+		&cli.BoolFlag{Name: "https", Usage: "the viewer asks by HTTPS"})
 }
 
 func explainEdges(ctx context.Context, c call, path string) error {
-	l, err := c.fetch(ctx, c.withQuery(path+"/edges", "client"), "edges")
+	l, err := c.fetch(ctx, c.withQuery(path+"/edges", "client", "https"), "edges")
 	if err != nil {
 		return orOlderRelease(err)
 	}

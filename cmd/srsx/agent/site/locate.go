@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"strings"
+	"unicode"
 
 	"srsx/lb"
 	"srsx/proxy/admin"
@@ -40,9 +41,15 @@ func (s *Site) ServeLocation(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
+	query := params.Get("query")
+	if strings.ContainsAny(query, `# "<>`) || strings.ContainsFunc(query, unicode.IsControl) {
+		http.Error(w, "parameter query: has a character that a URL must escape; escape the query, and then this parameter", http.StatusBadRequest)
+		return
+	}
+
 	answer := location{Stream: stream.Short(), Edges: []locatedEdge{}}
 	for _, edge := range s.Locator.Locate(r.Context(), s.questionOf(r, stream)) {
-		answer.Edges = append(answer.Edges, s.addressesAt(edge, address.Request{Stream: stream, Query: params.Get("query")}))
+		answer.Edges = append(answer.Edges, s.addressesAt(edge, address.Request{Stream: stream, Query: query}))
 	}
 
 	w.Header().Set("Content-Type", "application/json")
@@ -53,7 +60,9 @@ func (s *Site) ServeLocation(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Site) questionOf(r *http.Request, stream lb.Stream) lb.EdgeQuestion {
-	return lb.EdgeQuestion{Stream: stream.Short(), Client: s.Settings.Trusted.ClientOf(r).Addr()}
+	hasTLS := r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https" // a false claim only narrows the choice
+
+	return lb.EdgeQuestion{Stream: stream.Short(), Client: s.Settings.Trusted.ClientOf(r).Addr(), TLS: hasTLS}
 }
 
 func (s *Site) addressesAt(edge lb.EdgeSite, wanted address.Request) locatedEdge {
@@ -88,7 +97,6 @@ func (s *Site) Redirector(listener string) func(*http.Request, lb.Stream) string
 	return func(r *http.Request, stream lb.Stream) string {
 		question := s.questionOf(r, stream)
 		question.Listener = listener
-		question.TLS = r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https" // a false claim only narrows the choice
 
 		edges := s.Locator.Locate(r.Context(), question)
 		if len(edges) == 0 || edges[0].Name == s.Node {

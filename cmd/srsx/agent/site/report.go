@@ -1,6 +1,8 @@
 package site
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"srsx/cmd/srsx/config"
@@ -15,6 +17,7 @@ type Gauge struct {
 	Sessions func() []*sessions.Entry
 	Current  func() *config.Config
 	Ready    func() error
+	Origins  func() []lb.OriginStatus
 
 	meter sessions.AudienceMeter
 }
@@ -25,11 +28,28 @@ func (g *Gauge) Measure() lb.EdgeReport {
 	report.EdgeUsage, report.Pulls = g.meter.Read(g.Sessions(), time.Now(), locate.DefaultRate)
 	report.MaxSessions, report.MaxBandwidth = g.Current().EdgeLimits()
 
+	if c := g.Current(); c.Role == "edge" && !c.Clustered() {
+		limitToUpstreams(&report, g.Origins())
+	}
+
 	if err := g.Ready(); err != nil {
 		report.NotReady = err.Error()
 	}
 
 	return report
+}
+
+// limitToUpstreams takes out of a report what an outside edge cannot pull.
+func limitToUpstreams(report *lb.EdgeReport, upstreams []lb.OriginStatus) {
+	if !slices.ContainsFunc(upstreams, func(o lb.OriginStatus) bool { return o.State != lb.Down }) {
+		report.NotReady = "no upstream is up"
+	}
+
+	servesSRT := func(o lb.OriginStatus) bool { return len(o.Endpoints.SRT) > 0 && !lb.IsEncrypted(o.Origin) }
+	if !slices.ContainsFunc(upstreams, servesSRT) {
+		report.Ports = maps.Clone(report.Ports)
+		delete(report.Ports, "srt")
+	}
 }
 
 // AsEdge returns where viewers reach this peer.

@@ -101,8 +101,13 @@ func (p publicSite) Addresses(s lb.Stream, publish bool, query string) []admin.A
 // HTTPS, which pages need. RTMP stays plain while it may, because many encoders have no TLS.
 func (s *Site) portOf(flag string) lb.EdgePort {
 	c := s.Settings
-	if flag == "api" && c.RTC == "" {
+	lacksMediaPort := flag == "api" && c.RTC == ""
+	if s.Listeners.Port(flag) == 0 || lacksMediaPort {
 		return lb.EdgePort{}
+	}
+
+	if port, isMapped := c.PublicPort(flag); isMapped {
+		return port
 	}
 
 	prefersTLS := (flag == "http" || flag == "api") && c.HasTLS()
@@ -139,6 +144,10 @@ func (p publicSite) hostOf(flag string) string {
 // certifiedName returns host if a certificate is valid for it. Otherwise it prefers a name of a
 // certificate, unless that name would select another vhost.
 func (p publicSite) certifiedName(host string) string {
+	if p.site.Certs == nil { // a proxy in front has them
+		return host
+	}
+
 	var names []string
 	for _, cert := range p.site.Certs.InUse() {
 		if cert.VerifyHostname(host) == nil {
