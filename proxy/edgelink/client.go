@@ -31,6 +31,7 @@ type Config struct {
 
 	Token     string
 	Upstreams func() []lb.OriginStatus
+	Suspect   func(upstream lb.OriginID, cause error) // has it probed; see [Client.Refusal]
 	// Dial connects to an endpoint of an upstream, with TLS if it asks for that.
 	Dial      func(ctx context.Context, endpoint string) (net.Conn, error)
 	Sessions  func() *sessions.Table
@@ -49,6 +50,7 @@ type Client struct {
 	isReplaced atomic.Bool
 	asking     *semaphore.Weighted
 	departures departures
+	refusals   sync.Map // of error, by lb.OriginID
 
 	joining     sync.Mutex // makes one client the first of its crowd
 	shared      *lru.Cache[digest, *sharedVerdict]

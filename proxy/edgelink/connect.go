@@ -1,11 +1,13 @@
 package edgelink
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"slices"
 
 	"srsx/lb"
@@ -20,9 +22,9 @@ import (
 func (c *Client) connect(ctx context.Context) error {
 	var failures []error
 	for _, upstream := range c.candidates() {
-		conn, err := c.dial(ctx, upstream.Origin)
+		conn, err := c.dial(ctx, upstream.Origin, openLink)
 		if err == nil {
-			err = c.serve(ctx, upstream.Origin, conn)
+			err = c.serve(ctx, upstream.Origin, duplex.New(conn, bufio.NewReader(conn), maxSilence))
 		}
 		if err == nil || ctx.Err() != nil {
 			return nil //nolint:nilerr // the end of the process is no failure
@@ -37,9 +39,14 @@ func (c *Client) connect(ctx context.Context) error {
 	return err
 }
 
-// candidates returns the configured upstreams in random order, with those last that are down or have just failed.
+// upstreams returns the configured ones. A registered origin must not get the token.
+func (c *Client) upstreams() []lb.OriginStatus {
+	return slices.DeleteFunc(slices.Clone(c.config.Upstreams()), func(o lb.OriginStatus) bool { return !o.Static || len(o.Endpoints.API) == 0 })
+}
+
+// candidates returns the upstreams in random order, with those last that are down or have just failed.
 func (c *Client) candidates() []lb.OriginStatus {
-	all := slices.DeleteFunc(slices.Clone(c.config.Upstreams()), func(o lb.OriginStatus) bool { return !o.Static || len(o.Endpoints.API) == 0 })
+	all := c.upstreams()
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 
 	rank := func(o lb.OriginStatus) int {
@@ -60,7 +67,7 @@ func (c *Client) candidates() []lb.OriginStatus {
 // addressOf tells apart the upstreams that share a name in DNS.
 func addressOf(upstream lb.Origin) string { return uplink.Address(upstream.Endpoints.API[0]) }
 
-func (c *Client) dial(ctx context.Context, upstream lb.Origin) (*duplex.Conn, error) {
+func (c *Client) dial(ctx context.Context, upstream lb.Origin, want goal) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 
@@ -71,13 +78,13 @@ func (c *Client) dial(ctx context.Context, upstream lb.Origin) (*duplex.Conn, er
 	}
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 
-	link, err := upgrade(conn, uplink.Authority(endpoint), c.config.Identity, c.config.Token)
+	err = greet(conn, uplink.Authority(endpoint), c.config.Identity, c.config.Token, want)
 	if err != nil {
 		_ = conn.Close()
 		return nil, cmp.Or(ctx.Err(), err)
 	}
 
-	return link, nil
+	return conn, nil
 }
 
 // serve uses a link until it ends. It fails only if upstream has never sent its terms.
@@ -86,7 +93,7 @@ func (c *Client) serve(ctx context.Context, upstream lb.Origin, conn *duplex.Con
 	defer end(nil)
 
 	s := &syncer{client: c, conn: conn}
-	stop := jobs.Start(linked, jobs.Job{Name: "edgelink.sync", AtStart: true, Every: syncInterval, Do: func(ctx context.Context) error {
+	stop := jobs.Start(linked, c.verifyJob(upstream.ID), jobs.Job{Name: "edgelink.sync", AtStart: true, Every: syncInterval, Do: func(ctx context.Context) error {
 		err := s.sync(ctx)
 		if err != nil {
 			end(err)

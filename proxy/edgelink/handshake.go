@@ -31,12 +31,20 @@ var (
 // Identity is what an edge says of itself.
 type Identity struct{ ID, Name, Version string }
 
-// upgrade is the edge's side of the handshake.
-func upgrade(conn net.Conn, host string, self Identity, token string) (*duplex.Conn, error) {
+// goal is the status that ends a successful handshake.
+type goal int
+
+const (
+	openLink   goal = http.StatusSwitchingProtocols
+	onlyVerify goal = http.StatusUpgradeRequired
+)
+
+// greet is the edge's side of the handshake.
+func greet(conn net.Conn, host string, self Identity, token string, want goal) error {
 	query := url.Values{"id": {self.ID}, "name": {self.Name}, "version": {self.Version}}
 	request := &http.Request{
 		URL:    &url.URL{Host: host, Path: Path, RawQuery: query.Encode()},
-		Header: http.Header{"Connection": {"Upgrade"}, "Upgrade": {protocol}, "User-Agent": {"srsx"}},
+		Header: http.Header{"User-Agent": {"srsx"}},
 	}
 
 	const maxHandshake = 64 << 10 // bytes
@@ -44,24 +52,31 @@ func upgrade(conn net.Conn, host string, self Identity, token string) (*duplex.C
 
 	status, header, err := exchange(conn, reader, request)
 	if err != nil {
-		return nil, err
+		return err
+	}
+	if status >= http.StatusInternalServerError { // from a load balancer
+		return fmt.Errorf("answers %d %s", status, http.StatusText(status))
 	}
 	if header.Get("WWW-Authenticate") != challenge {
-		return nil, fmt.Errorf("%w (status %d)", errNoHub, status)
+		return fmt.Errorf("%w (status %d)", errNoHub, status)
 	}
 
+	if want == openLink {
+		request.Header.Set("Connection", "Upgrade")
+		request.Header.Set("Upgrade", protocol)
+	}
 	request.Header.Set("Authorization", "Bearer "+token)
 	status, _, err = exchange(conn, reader, request)
 
 	switch {
 	case err != nil:
-		return nil, err
+		return err
 	case status == http.StatusUnauthorized:
-		return nil, errWrongToken
-	case status != http.StatusSwitchingProtocols:
-		return nil, fmt.Errorf("answers %d %s", status, http.StatusText(status))
+		return errWrongToken
+	case status != int(want):
+		return fmt.Errorf("answers %d %s", status, http.StatusText(status))
 	default:
-		return duplex.New(conn, bufio.NewReader(conn), maxSilence), nil // the edge speaks first, so reader is empty
+		return nil // the edge speaks first, so reader is empty
 	}
 }
 

@@ -12,6 +12,8 @@ const (
 	failoverWait = 3 * time.Second
 	// askTimeout bounds a question whose caller has no deadline.
 	askTimeout = 5 * time.Second
+	// verifyInterval is the time between two checks of the token at the other upstreams.
+	verifyInterval = 3 * time.Second
 	// lagsInterval is the time between two reports of viewers that are behind.
 	lagsInterval = 3 * time.Second
 	// listedAsFailed is how long a peer lists an edge whose link has ended.

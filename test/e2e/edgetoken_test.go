@@ -264,7 +264,8 @@ func TestEdgeWithATokenIsSeenAtAnyPeerUntilItsTokenGoes(t *testing.T) {
 	proxy := peertest.Start(t, peertest.Options{Flags: []string{"-bootstrap-expect", "1", "-config", file}})
 	other := peertest.Start(t, peertest.Options{Node: "peer2", Flags: []string{"-non-voter", "-retry-join", proxy.Gossip}})
 	proxy.AwaitOrigins(t, 1)
-	edge := peertest.Start(t, tokenEdgeOf(proxy))
+	edge := peertest.Start(t, tokenEdgeOf(proxy, other))
+	waittest.Eventually(t, "the upstream without the token goes down", func() bool { return edge.Origins(t)["peer2"].State == "down" })
 	watchAt(t, edge)
 
 	if status, _ := edge.Call(t, http.MethodPost, "/api/v1/srs/register", struct{}{}); status != http.StatusUnauthorized {
@@ -337,8 +338,7 @@ func TestCommandsWarnOfEdgesWithAToken(t *testing.T) {
 	says(`admitted before stay \(2\).*hls from 203.0.113.1`, "config", "diff", file)
 
 	key := createKey(t, proxy, admin.KeyRequest{Stream: "live/other", Play: true})
-	twin.Kill()
-	says("paris/edge .*failed", "members")
+	twin.Signal(t, syscall.SIGSTOP)
 
 	warnings, err := admin.NewClient(proxy.System, "", nil).RevokeKey(t.Context(), key.ID)
 	if !strings.Contains(fmt.Sprint(warnings), "paris/edge") {

@@ -200,6 +200,7 @@ func (a *agent) run(ctx context.Context) (err error) {
 	}
 
 	a.kinds = origins.NewKinds(a.config, &a.uplink, func() []lb.OriginStatus { return a.balancer.Origins() }) // for the backend's probes
+	a.link = a.newLink()
 	err = a.openBackend(ctx)
 	if err != nil {
 		return err
@@ -229,7 +230,6 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	a.hooks = hook.New(a.node, a.log, a.registry)
 	a.hooks.IsPublished = a.isPublished
 	a.hooks.Configure(c.Hooks.Config())
-	a.link = a.newLink()
 	a.guard = a.newGuard()
 
 	a.adviser = advice.New(a.kinds, a.balancer)

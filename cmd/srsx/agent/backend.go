@@ -13,7 +13,7 @@ func (a *agent) openBackend(ctx context.Context) (err error) {
 	a.backend, err = backend.Open(ctx, backend.Config{
 		Settings: a.config, Dir: a.dir, Node: a.node, Version: a.process.Version, Address: a.address, Addresses: a.listeners,
 		Store: a.store, Peers: a.peers, Metrics: a.registry, Log: a.log,
-		Probe: a.kinds.Probe, Vitals: a.vitals, Answer: a.answerPeer, StartsReady: a.startsReady(),
+		Probe: a.probe, Vitals: a.vitals, Answer: a.answerPeer, StartsReady: a.startsReady(),
 		Epoch: a.inherited.Epoch, Snapshot: a.inherited.Snapshot,
 	})
 	if err != nil {

@@ -17,14 +17,27 @@ func (a *agent) newLink() *edgelink.Client {
 	}
 
 	return edgelink.NewClient(edgelink.Config{
-		Identity:  edgelink.Identity{ID: a.dir.NodeID(), Name: a.node, Version: a.process.Version},
-		Upstreams: a.balancer.Origins, Group: a.peers, Metrics: a.registry, Log: a.log,
+		Identity: edgelink.Identity{ID: a.dir.NodeID(), Name: a.node, Version: a.process.Version},
+		Group:    a.peers, Metrics: a.registry, Log: a.log,
 		Dial:      a.uplink.Dial,
 		Token:     a.config.UpstreamToken,
+		Upstreams: func() []lb.OriginStatus { return a.balancer.Origins() },
+		Suspect:   func(id lb.OriginID, cause error) { a.router.Balancer().Suspect(id, cause) },
 		Sessions:  func() *sessions.Table { return a.router.Table },
 		Lagging:   func() []lb.Stream { return a.admin.Monitor().Lagging() },
 		SetVHosts: func(names []string) { a.policy.AdoptVHosts(names) },
 	})
+}
+
+// probe also fails for an upstream that does not take this edge's token.
+func (a *agent) probe(ctx context.Context, o lb.Origin) error {
+	if a.link != nil {
+		if err := a.link.Refusal(o.ID); err != nil {
+			return err
+		}
+	}
+
+	return a.kinds.Probe(ctx, o)
 }
 
 // upstreamGate returns a nil interface without a token.

@@ -25,10 +25,15 @@ func (g *Group) Edges(ctx context.Context) []edgelink.Edge {
 	return slices.SortedFunc(g.edges(ctx), func(a, b edgelink.Edge) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
 }
 
-// FailedEdges names the edges that have lost their link, and may still serve their clients.
+// FailedEdges names the edges that have lost their link or do not answer, and may still serve their clients.
 func (g *Group) FailedEdges(ctx context.Context) (names []string) {
-	for _, e := range g.Edges(ctx) {
-		if e.State == group.Failed {
+	var asking sync.WaitGroup
+	asking.Go(func() { _, names = collectEdges(ctx, g.edges, callSessions, "", sessionsQuestion{Limit: 1}) })
+	edges := g.Edges(ctx)
+	asking.Wait()
+
+	for _, e := range edges {
+		if e.State == group.Failed && !slices.Contains(names, e.Name) {
 			names = append(names, e.Name)
 		}
 	}

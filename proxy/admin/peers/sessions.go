@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"srsx/lb"
@@ -126,15 +127,15 @@ type kickAnswer struct {
 
 // Kick ends a session at the peer or edge with a name, or at any if the name is empty.
 func (g *Group) Kick(ctx context.Context, id uint64, peer string) (found bool, silent []string) {
+	var ofEdges []group.Reply[kickAnswer]
+	var asking sync.WaitGroup
+	asking.Go(func() { ofEdges, silent = collectEdges(ctx, g.edges, callKick, peer, kickQuestion{ID: id}) })
 	replies, gaps := collect(ctx, callKick, g.peers.All(), kickQuestion{id, peer})
-	hasKicked := func(r group.Reply[kickAnswer]) bool { return r.Answer.Kicked }
-	if slices.ContainsFunc(replies, hasKicked) {
-		return true, gaps.All()
-	}
+	asking.Wait()
 
-	replies, silent = collectEdges(ctx, g.edges, callKick, peer, kickQuestion{ID: id})
+	found = slices.ContainsFunc(append(replies, ofEdges...), func(r group.Reply[kickAnswer]) bool { return r.Answer.Kicked })
 
-	return slices.ContainsFunc(replies, hasKicked), append(gaps.All(), silent...)
+	return found, append(gaps.All(), silent...)
 }
 
 func (o Own) kick(q kickQuestion, self string) kickAnswer {
