@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"srsx/test/agenttest"
 	"srsx/test/certtest"
 	"srsx/test/origintest"
 	"srsx/test/peertest"
@@ -191,5 +192,27 @@ func TestUpstreamIsDownWithTheCauseOfItsTLSFailure(t *testing.T) {
 				})
 			}
 		})
+	}
+}
+
+func TestSettingsThatLeaveALinkReadableAreRefused(t *testing.T) {
+	t.Parallel()
+
+	withOrigin := func(keys string) []string {
+		return []string{"-config", agenttest.WriteFile(t, "origins: [{id: far, address: a.test, tls: true"+keys+"}]")}
+	}
+
+	for want, flags := range map[string][]string{
+		"b.test would be plain":        {"-upstream", "tls://a.test,b.test"},
+		"a.test would be plain":        {"-upstream", "a.test", "-upstream-ca", certtest.NewCA(t).File},
+		"neither HOST nor tls://HOST":  {"-upstream", "https://a.test"},
+		"upstream-ca: ":                {"-upstream", "tls://a.test", "-upstream-ca", agenttest.WriteFile(t, "no PEM")},
+		"cannot be used with tls":      withOrigin(", rtmp: 1936, srt: 10080"),
+		"a heartbeat names only plain": withOrigin(""),
+	} {
+		_, stderr, code := peertest.CLI(t, nil, append([]string{"agent", "-check"}, flags...)...)
+		if code == 0 || !strings.Contains(stderr, want) {
+			t.Errorf("%q: exit code %d, %q; want %q", flags, code, stderr, want)
+		}
 	}
 }

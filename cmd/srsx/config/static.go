@@ -14,6 +14,10 @@ import (
 
 // resolveStaticOrigins collects the origins that send no heartbeat.
 func (c *Config) resolveStaticOrigins() error {
+	if err := c.checkUpstreamTLS(); err != nil {
+		return err
+	}
+
 	rules := registration.Rules{Overrides: c.Overrides()}
 	for i, o := range c.Origins {
 		if !o.isStatic() {

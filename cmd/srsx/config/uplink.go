@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"srsx/cluster/transport/pki"
@@ -19,6 +20,21 @@ func cutTLSScheme(text string) (host string, hasTLS bool) {
 	}
 
 	return unbracket(strings.TrimSuffix(host, "/")), true
+}
+
+// checkUpstreamTLS refuses an -upstream that is plain although the operator seems to want TLS.
+func (c *Config) checkUpstreamTLS() error {
+	plain := slices.DeleteFunc(slices.Clone(c.Upstream), func(text string) bool {
+		_, hasTLS := cutTLSScheme(text)
+		return hasTLS
+	})
+
+	wantsTLS := len(plain) < len(c.Upstream) || c.UpstreamCA != ""
+	if wantsTLS && len(plain) > 0 {
+		return fmt.Errorf("upstream: the link to %s would be plain; with tls:// or -upstream-ca, write tls:// before each host", plain[0])
+	}
+
+	return nil
 }
 
 func (o Origin) checkTLS() error {
