@@ -36,7 +36,8 @@ func askAsViewer(t *testing.T, method, url string, into any, header ...string) (
 	defer response.Body.Close()
 
 	if into != nil {
-		if err = json.NewDecoder(response.Body).Decode(into); err != nil {
+		err = json.NewDecoder(response.Body).Decode(into)
+		if err != nil {
 			t.Fatalf("%s: %s: %v", url, response.Status, err)
 		}
 	}
