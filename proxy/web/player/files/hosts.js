@@ -39,7 +39,8 @@ async function firstAnswer(hosts, wait, ask) {
     return answer;
   });
 
-  const first = await Promise.any(answers).catch(() => null);
+  const none = Promise.allSettled(answers).then(() => null);
+  const first = await Promise.race(answers.map((answer) => answer.catch(() => none)));
   clearTimeout(timer);
   requests.abort();
   return first;
