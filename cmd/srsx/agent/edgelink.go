@@ -12,7 +12,7 @@ import (
 
 // newLink returns nil unless this is an edge with a token.
 func (a *agent) newLink() *edgelink.Client {
-	if a.config.UpstreamToken == "" {
+	if !a.config.IsEdgeWithToken() {
 		return nil
 	}
 

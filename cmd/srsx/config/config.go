@@ -221,6 +221,9 @@ func (c *Config) CacheSize() int64 {
 	return max(c.EdgeCache, 0)
 }
 
+// IsEdgeWithToken reports whether upstream decides on this peer's clients.
+func (c *Config) IsEdgeWithToken() bool { return c.Role == "edge" && c.UpstreamToken != "" }
+
 // Access returns the access rules of the system API for a peer with these host names.
 func (c *Config) Access(hosts ...string) admin.Access {
 	return admin.Access{
@@ -232,7 +235,7 @@ func (c *Config) Access(hosts ...string) admin.Access {
 		Origins:       c.originAuth(),
 
 		LocalRegistration:  c.registersLocally,
-		ClosedRegistration: c.UpstreamToken != "", // a host that registered would get pulls and publishers
+		ClosedRegistration: c.IsEdgeWithToken(), // a host that registered would get pulls and publishers
 	}
 }
 

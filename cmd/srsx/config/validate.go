@@ -87,6 +87,9 @@ func (c *Config) checkUpstreamToken() error {
 	switch {
 	case c.UpstreamToken == "":
 		return nil
+	case c.Role == "proxy" && len(c.Upstream) == 0: // proxies and edges may share an environment
+		c.warn("upstream-token has no effect without -role edge")
+		return nil
 	case c.Role != "edge":
 		return errors.New("upstream-token needs -role edge")
 	case c.Clustered() || c.LB == "redis":

@@ -30,7 +30,7 @@ func (e Exposure) Warnings() (warnings []doctor.Finding) {
 	}
 
 	isPlain := func(r lb.Registration) bool { return !lb.IsEncrypted(r.Origin) }
-	if e.Settings.UpstreamToken != "" && slices.ContainsFunc(e.Settings.StaticOrigins, isPlain) {
+	if e.Settings.IsEdgeWithToken() && slices.ContainsFunc(e.Settings.StaticOrigins, isPlain) {
 		warnings = append(warnings, doctor.Warning("security",
 			"an upstream has no TLS: -upstream-token and the clients' keys travel in clear",
 			"write -upstream tls://HOST, or tls: true in its entry of origins"))
