@@ -26,7 +26,8 @@ func TestStrandedPublisherGetsItsPlacementBackInANewEpoch(t *testing.T) {
 
 		want := lb.Want{Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}, Protocol: lb.RTMP, Publish: true, Movable: true}
 		lease, err := b.Acquire(t.Context(), want)
-		if err = errors.Join(err, b.Displace(t.Context(), lease, want)); err != nil {
+		err = errors.Join(err, b.Displace(t.Context(), lease, want))
+		if err != nil {
 			t.Fatal(err)
 		}
 
