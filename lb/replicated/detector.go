@@ -136,7 +136,8 @@ func (d *detector) confirmSilence(ctx context.Context, o lb.Origin, port lb.Prot
 // probeAtArrival probes the origins to which streams have just failed over.
 func (d *detector) probeAtArrival(s *fsm.State, origins []lb.OriginID) {
 	for _, id := range origins {
-		o, _ := s.Origin(id)
-		d.arrivals.start(d.term, d.prober.dial, o)
+		if o, known := s.Origin(id); known { // the same entry may have removed it
+			d.arrivals.start(d.term, d.prober.dial, o)
+		}
 	}
 }
