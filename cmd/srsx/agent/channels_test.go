@@ -66,7 +66,8 @@ func TestChannelIsSwitchedAndChangedWhileItRuns(t *testing.T) {
 	awaitFrameOf(t, viewer, "backup")
 	waittest.Eventually(t, "the event", events.Printed("channel-switched", "live/show", "to live/backup"))
 	requireTexts(t, "list", p.MustRun(t, "channel", "list", "-format", "short"), "live/show", "on-air", "PINNED", "peer1")
-	requireTexts(t, "inspect", p.MustRun(t, "channel", "inspect", "-format", "short", "live/show"), "1  live/main", "2  live/backup  on-air")
+	_, inputs, _ := p.Run("channel", "inspect", "-format", "short", "live/show") // a long reason adds a note about the width
+	requireTexts(t, "inspect", inputs, "1  live/main", "2  live/backup  on-air")
 	if p.Metric(t, "srsx_channel_switches_total", `cause="pin"`) != 1 || p.Metric(t, "srsx_channels", `state="on-air"`) != 1 {
 		t.Error("the metrics lack the switch or the channel")
 	}
