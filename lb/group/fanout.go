@@ -35,15 +35,15 @@ func (g Gaps) All() []string {
 // the caller stops early, the remaining calls are canceled.
 func (c Call[Q, A]) AskEach(ctx context.Context, to Peers, question Q) iter.Seq[Reply[A]] {
 	return func(yield func(Reply[A]) bool) {
-		ctx, cancel := context.WithCancel(ctx)
+		asking, cancel := context.WithCancel(ctx)
 		defer cancel()
 
 		g := to.group
 		others := slices.DeleteFunc(slices.Clone(to.Members), func(m Member) bool { return m.ID == g.self.ID })
-		replies := c.send(ctx, g.Only(others...), question)
+		replies := c.send(asking, g.Only(others...), question)
 
 		if len(others) < len(to.Members) {
-			answer, err := c.askSelf(ctx, g, question)
+			answer, err := c.askSelf(asking, g, question)
 			if !yield(Reply[A]{g.self.Name, answer, err, time.Now()}) {
 				return
 			}

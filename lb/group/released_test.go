@@ -25,9 +25,9 @@ func exchange(t *testing.T, name group.Name, question string, change func([]byte
 		return map[string]any{"n": 1}
 	})
 
-	_, err := rawCall(name).AskVia(t.Context(), func(_ context.Context, message []byte) (_ []byte, err error) {
+	_, err := rawCall(name).AskVia(t.Context(), func(ctx context.Context, message []byte) (_ []byte, err error) {
 		sent = message
-		received, err = g.Answer(change(message))
+		received, err = g.AnswerWithin(ctx, change(message))
 		return received, err
 	}, []byte(question))
 	if err != nil || calls != 1 {

@@ -34,12 +34,13 @@ func viewerOf(stream string) locate.Viewer {
 	return locate.Viewer{EdgeQuestion: lb.EdgeQuestion{Stream: stream, Listener: "http", TLS: true}, Choosers: 1}
 }
 
-func namesOf(sites []lb.EdgeSite) (names string) {
+func namesOf(sites []lb.EdgeSite) string {
+	var names strings.Builder
 	for _, s := range sites {
-		names += s.Name
+		names.WriteString(s.Name)
 	}
 
-	return names
+	return names.String()
 }
 
 // Edge a pulls the stream and b does not. No hash may change the order.

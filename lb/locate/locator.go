@@ -79,10 +79,10 @@ func New(c Config) *Locator {
 // only itself while that is away.
 func (l *Locator) Locate(ctx context.Context, question lb.EdgeQuestion) []lb.EdgeSite {
 	if l.config.Upstream != nil {
-		ctx, cancel := context.WithTimeout(ctx, askTimeout)
+		asking, cancel := context.WithTimeout(ctx, askTimeout)
 		defer cancel()
 
-		sites, err := l.config.Upstream.Locate(ctx, question)
+		sites, err := l.config.Upstream.Locate(asking, question)
 		if err == nil {
 			return sites
 		}

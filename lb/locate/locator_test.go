@@ -83,7 +83,7 @@ func TestReportsNeedNoLeaderAndWaitForNoPeer(t *testing.T) {
 		}
 		backend.AskPeer = func(ctx context.Context, id string, message []byte) ([]byte, error) {
 			if id == "proxy" {
-				return atProxy.Answer(message)
+				return atProxy.AnswerWithin(ctx, message)
 			}
 
 			return backend.AskLeader(ctx, message)

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -275,7 +276,7 @@ func (a *keysAPI) revoke(r *http.Request) (object, error) {
 	}
 
 	failed := make(chan []string, 1)
-	go func() { failed <- a.peers.FailedEdges(r.Context()) }()
+	go func(ctx context.Context) { failed <- a.peers.FailedEdges(ctx) }(r.Context())
 	a.awaitPeers(r, change, "the key stops working there")
 
 	edges := <-failed

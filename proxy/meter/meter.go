@@ -8,7 +8,6 @@ package meter
 
 import (
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"srsx/proxy/media/describe"
@@ -22,10 +21,6 @@ type Session struct {
 
 	// Trend belongs to the reader of the meters, whose lock guards it.
 	Trend Trend
-
-	// HasHungUp is true while the last that a publisher has sent is a goodbye which the peer cannot verify,
-	// such as a DTLS alert. Its origin has then probably ended the stream.
-	HasHungUp atomic.Bool
 }
 
 // Trend is what the reader remembers of a viewer from one second to the next.
@@ -97,4 +92,18 @@ func (s *Session) Get() (*Publisher, ViewerProbe) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.publisher, s.viewer
+}
+
+// SetHungUp notes whether the last that a publisher has sent is a goodbye which the peer cannot verify,
+// such as a DTLS alert. Its origin has then probably ended the stream.
+func (s *Session) SetHungUp(hasHungUp bool) {
+	if p, _ := s.Get(); p != nil {
+		p.hasHungUp.Store(hasHungUp)
+	}
+}
+
+// HasHungUp returns what [Session.SetHungUp] has noted. It is false until a publisher is measured.
+func (s *Session) HasHungUp() bool {
+	p, _ := s.Get()
+	return p != nil && p.hasHungUp.Load()
 }

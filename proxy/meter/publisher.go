@@ -2,6 +2,7 @@ package meter
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -28,6 +29,8 @@ var epoch = time.Now() //nolint:gochecknoglobals // it never changes
 // use, and its methods neither allocate nor read the clock.
 type Publisher struct {
 	PublisherProbe
+
+	hasHungUp atomic.Bool
 
 	mu        sync.Mutex    // guards what follows
 	arrived   time.Duration // of the last media

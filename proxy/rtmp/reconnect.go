@@ -38,7 +38,7 @@ func (x *exchange) Open(ctx context.Context, origin lb.Origin, u follow.Upstream
 	if err != nil {
 		return nil, err
 	}
-	conn, err := a.connect(x.session)
+	conn, err := a.connect(x.session) //nolint:contextcheck // the attempt has its own
 	err = x.adopt(a, conn, err)
 	if err != nil {
 		return nil, err

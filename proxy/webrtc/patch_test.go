@@ -61,8 +61,10 @@ func TestPatchFollowsRFC9725(t *testing.T) {
 		other := serve(t, func(c *webrtc.Config) {
 			c.Group = group.New("other", "other")
 			c.Group.Connect(group.Backend{
-				Live:    func() []group.Member { return []group.Member{s.group.Self()} },
-				AskPeer: func(_ context.Context, _ string, question []byte) ([]byte, error) { return s.group.Answer(question) },
+				Live: func() []group.Member { return []group.Member{s.group.Self()} },
+				AskPeer: func(ctx context.Context, _ string, question []byte) ([]byte, error) {
+					return s.group.AnswerWithin(ctx, question)
+				},
 			})
 		}, o)
 		created := s.call(t, http.MethodPost, whep+"&eip=192.0.2.8:9", playOffer).header

@@ -56,7 +56,7 @@ func (b *batched) open(ctx context.Context, o Options) (Server, error) {
 			b.log.ErrorContext(ctx, "peer ended", "err", err)
 		}
 	}()
-	g.Connect(group.Backend{AskLeader: b.peer.Node.Ask, AskVoters: b.peer.Node.Majority})
+	g.Connect(group.Backend{AskLeader: b.peer.Ask, AskVoters: b.peer.Majority})
 	go b.balancer.Run(ctx, b.peer.Node)
 	return Server{ID: dir.NodeID(), Addr: o.Cluster}, nil
 }

@@ -40,7 +40,7 @@ func TestPlayersFollowARedirectToAnEdge(t *testing.T) {
 	})
 
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, strings.ReplaceAll(redirectedPlayers, "PEER", "http://"+proxy.HTTP))
+		_, _ = fmt.Fprint(w, strings.ReplaceAll(redirectedPlayers, "PEER", "http://"+proxy.HTTP))
 	}))
 	t.Cleanup(site.Close)
 

@@ -49,7 +49,7 @@ func (c *Config) resolveStaticOrigins() error {
 	return nil
 }
 
-func (c *Config) addStatic(rules registration.Rules, heartbeat registration.Heartbeat, hasTLS bool) error {
+func (c *Config) addStatic(rules registration.Rules, heartbeat registration.Heartbeat, hasTLS bool) error { //nolint:revive // a property of the origin
 	r, err := rules.Static(heartbeat)
 	if err != nil {
 		return err

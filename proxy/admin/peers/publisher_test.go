@@ -76,8 +76,8 @@ func TestSilenceIsNotTakenForNoPublisher(t *testing.T) {
 func TestOlderReleasesAreAskedAndAnswered(t *testing.T) {
 	older := func(question []byte) ([]byte, error) {
 		var q struct{ Ask, Stream string }
-		if json.Unmarshal(question, &q) != nil || q.Ask != "sessions" || q.Stream != cam.String() {
-			return []byte(`{"sessions":0,"in":0,"out":0}`), nil
+		if err := json.Unmarshal(question, &q); q.Ask != "sessions" || q.Stream != cam.String() {
+			return []byte(`{"sessions":0,"in":0,"out":0}`), err
 		}
 		return []byte(`{"sessions":2,"listed":[{"started":"2020-01-01T00:00:00Z"},{"publish":true,"started":"2021-01-01T00:00:00Z"}]}`), nil
 	}

@@ -11,7 +11,7 @@ type Publishers struct {
 // PublishersAmong describes the publishers among the sessions of a stream, without those that have hung up.
 func PublishersAmong(entries []*Entry) (p Publishers) {
 	for _, e := range entries {
-		if e.Request.Publish && !e.meter.HasHungUp.Load() {
+		if e.Request.Publish && !e.meter.HasHungUp() {
 			p.Add(e.Started)
 		}
 	}

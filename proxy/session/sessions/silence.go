@@ -55,7 +55,7 @@ func (t *Table) EvictSilent(stream lb.Stream, newcomer Credentials) (longest tim
 
 func (e *Entry) maxSilence() time.Duration {
 	switch {
-	case e.meter.HasHungUp.Load():
+	case e.meter.HasHungUp():
 		return MaxSilence / 5 // WebRTC counts its bytes twice a second
 	case e.Request.Protocol == lb.SRT:
 		return maxSRTSilence

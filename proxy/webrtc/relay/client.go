@@ -136,7 +136,7 @@ func (f *flow) touch(p *path) {
 func (f *flow) setAlert(at int64) {
 	f.alertAt.Store(at)
 	if o := f.publisher.Load(); o != nil {
-		o.meter.HasHungUp.Store(at != 0)
+		o.meter.SetHungUp(at != 0)
 	}
 }
 

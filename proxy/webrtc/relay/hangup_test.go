@@ -22,7 +22,7 @@ func TestPublisherHasHungUpUntilItsNextDatagram(t *testing.T) {
 		c.send(append([]byte{contentType, 0xfe, 0xfd}, random(40)...))
 		receive(t, b.origin)
 
-		if got := f.publisher.Load().meter.HasHungUp.Load(); got != (contentType == dtlsAlert) {
+		if got := f.publisher.Load().meter.HasHungUp(); got != (contentType == dtlsAlert) {
 			t.Errorf("after a record of type %d, HasHungUp is %t", contentType, got)
 		}
 	}

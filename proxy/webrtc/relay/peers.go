@@ -153,12 +153,14 @@ const handoverGrace = 3 * time.Second
 // End ends a session here and at its home, and blocks new flows for it. It does not wait for peers.
 func (r *Relay) End(id string, home Home) {
 	r.endLocal(id)
-	r.spawn(func() {
-		ctx, cancel := context.WithTimeout(r.ctx, peerTimeout)
-		defer cancel()
+	r.spawn(func() { r.announceEnd(r.ctx, id, home) })
+}
 
-		callEnd.Tell(ctx, r.peersAt(home), id)
-	})
+func (r *Relay) announceEnd(ctx context.Context, id string, home Home) {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+
+	callEnd.Tell(ctx, r.peersAt(home), id)
 }
 
 const (
