@@ -271,18 +271,31 @@ func (r *reconciler) proposeCorrections(ctx context.Context, node Node, commands
 		return err
 	}
 
+	var retractions []fsm.Command
+
 	for i, result := range results {
 		place, isPlace := commands[i].(fsm.Place)
 		switch {
 		case isPlace && result.Err == nil:
 			r.unblock(place.Stream)
-			r.replica.adoptPlacement(place.Stream)
+			p, _, local := r.replica.adoptPlacement(place.Stream)
+
+			// A peer that is behind the log can announce its publisher to a newer placement, on another origin.
+			// If that stood, the stream would seem fed there, and the publisher would never follow it.
+			announced := slices.ContainsFunc(result.Changes, func(c fsm.Change) bool { return c.Kind == fsm.Published })
+			if announced && p.Generation == result.Placement.Generation && p.Generation > local.generation {
+				retractions = append(retractions, fsm.Unpublish{Stream: place.Stream, Generation: p.Generation})
+			}
 		case isPlace && place.Origin == "":
 			r.retryHold(place.Stream)
 		}
 	}
 
-	return nil
+	if len(retractions) > 0 {
+		_, err = proposeWithTimeout(ctx, node, retractions...)
+	}
+
+	return err
 }
 
 // retryHold repeats a hold that was refused because the stream's origin was down, once that is up.

@@ -50,6 +50,15 @@ func TestSeeds(t *testing.T) {
 	t.Logf("%d seeds: %+v", *seeds, total)
 }
 
+// In this seed, a publisher starts in a rack that is cut off, and its stream fails over meanwhile.
+func TestPublisherFromAPartitionFollowsItsStream(t *testing.T) {
+	for range 5 {
+		if w := play(t, 1214); len(w.checker.violations) > 0 {
+			t.Fatal(strings.Join(w.checker.violations, "\n"))
+		}
+	}
+}
+
 func replay(t *testing.T) {
 	t.Helper()
 	var w *world
