@@ -30,7 +30,8 @@ func (ck *checker) unheld() (found []string) {
 		}
 		s := l.Placement.Stream
 		p, _, ok := l.at.balancer.Lookup(s)
-		origin, _ := l.at.balancer.Origin(l.Origin.ID)
+		// A peer that was cut off may know the server by a former id, so look it up by its address.
+		origin, _ := l.at.balancer.Origin(ck.world.origins.of(l.Origin.IP).ID)
 		switch {
 		case !ok && origin.State == fsm.Draining && l.mayLoseHold: // a draining origin refuses the reclaim
 		case !ok:
