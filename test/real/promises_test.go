@@ -77,8 +77,7 @@ func readPromises(t *testing.T) promises {
 // to returns the sum of what a viewer is promised.
 func (p promises) to(v *viewer, s *show) (sum limits) {
 	gop := s.gop()
-	hasNoIDR := s.clip == "open-gop" || s.clip == "intra-refresh"
-	if v.protocol == hls && s.is(realorigin.SRS) && s.encoder == srt && hasNoIDR {
+	if v.protocol == hls && s.is(realorigin.SRS) && s.encoder == srt && s.hasOneIDR() {
 		gop = gop * 21 / 10 // hls_aof_ratio
 	}
 	getsNewTS := v.protocol == srt && s.is(realorigin.MediaMTX) && !s.bothRoles

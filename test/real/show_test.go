@@ -107,6 +107,12 @@ func draw(seed uint64, origin realorigin.Program) show {
 			s.early = append(s.early, p)
 		}
 	}
+
+	// MediaMTX refuses early viewers, so they try again. Chance would decide which of them gets the only IDR picture.
+	if s.is(realorigin.MediaMTX) && s.hasOneIDR() {
+		s.early = nil
+	}
+
 	count := pick(r, 1, 1, 2, 2, 3)
 	if s.gop() > 5*time.Second {
 		count = 1 // the allowed pauses would add up to minutes
@@ -144,6 +150,9 @@ func (s *show) kind() clips.Kind {
 	kind.GOP = cmp.Or(s.keyInterval, kind.GOP)
 	return kind
 }
+
+// hasOneIDR reports whether only the first picture of the clip is an IDR picture.
+func (s *show) hasOneIDR() bool { return s.clip == "open-gop" || s.clip == "intra-refresh" }
 
 // gop is the time between key frames, and the length of an HLS segment.
 func (s *show) gop() time.Duration { return max(s.kind().GOP, 2*time.Second) }
