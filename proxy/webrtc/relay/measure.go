@@ -28,7 +28,7 @@ func (f *flow) startMeasuring(session proxy.Session) {
 	o := &publisherObserver{clock: &f.relay.clock, meter: session.Meter()}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.tap.Start(session.Meter(), o)
+	o.tap.Start(o.meter, o)
 	o.tap.Reader.SetFormats(f.ticket.Formats)
 	f.publisher.Store(o)
 }
