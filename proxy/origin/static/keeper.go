@@ -70,7 +70,7 @@ type Keeper struct {
 	config    Config
 	claims    atomic.Pointer[Claims]        // nil before the first Apply
 	failures  atomic.Pointer[[]string]      // of the last refresh; mu is held for as long as DNS takes
-	overruled atomic.Pointer[[]lb.OriginID] // likewise
+	overruled atomic.Pointer[[]lb.OriginID] // of the last refresh; read without mu
 
 	followed atomic.Pointer[map[string][]netip.Addr] // by name, as of the last refresh
 	urgent   chan func()                             // see Confirm

@@ -38,7 +38,7 @@ type call struct {
 	PageURL   string `json:"pageUrl"`
 	Clients   int    `json:"clients,omitempty"` // for a player, which it includes
 	KeyID     string `json:"key_id,omitempty"`  // of its stream key; SRS has no such field
-	Edge      string `json:"edge,omitempty"`    // the name of its edge's token; likewise
+	Edge      string `json:"edge,omitempty"`    // the name of its edge's token; SRS has no such field
 
 	*ending // only in on_stop and on_unpublish
 }
