@@ -8,7 +8,7 @@ import (
 
 // Spelling says which streams an origin may take a request for. Package identify fills it, and
 // the access rules and hooks decide on all of it. The zero value means only [Request.Stream].
-// See docs/security.md, "One request, two readings".
+// See docs/reference/security.md, "One request, two readings".
 type Spelling struct {
 	// Written is the stream as the client wrote it, with escapes and an extension such as .flv.
 	Written lb.Stream

@@ -55,7 +55,7 @@ func Remedy(err error) string {
 	case mentions(err, "WRONGPASS", "NOAUTH"):
 		return "correct the user and password in -redis-url or -redis-password, and restart the peer"
 	case isDenial(err):
-		return "give the Redis user the permissions in docs/redis.md; ACL LOG shows what it lacks"
+		return "give the Redis user the permissions in docs/reference/redis.md; ACL LOG shows what it lacks"
 	case mentions(err, "OOM "):
 		return "free memory in Redis, or raise its maxmemory"
 	case mentions(err, "READONLY"):

@@ -275,7 +275,7 @@ func (p *peer) greet(t *testing.T, id string) string {
 	return string(answer)
 }
 
-// The user has only the permissions listed in docs/redis.md.
+// The user has only the permissions listed in docs/reference/redis.md.
 func TestUserOverTLS(t *testing.T) {
 	t.Parallel()
 	port := peertest.FreePort(t)
@@ -297,17 +297,17 @@ func TestUserOverTLS(t *testing.T) {
 	requireNothingRefused(t, s)
 }
 
-// admitUser creates the user from docs/redis.md, with the password PASSWORD.
+// admitUser creates the user from docs/reference/redis.md, with the password PASSWORD.
 func admitUser(t *testing.T, s *redistest.Server) {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/redis.md")
+	text, err := os.ReadFile("../../docs/reference/redis.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, rule, found := strings.Cut(string(text), "ACL SETUSER ")
 	rule, _, _ = strings.Cut(rule, "\n")
 	if !found {
-		t.Fatal("docs/redis.md has no ACL SETUSER")
+		t.Fatal("docs/reference/redis.md has no ACL SETUSER")
 	}
 	command := []any{"ACL", "SETUSER"}
 	for word := range strings.FieldsSeq(rule) {

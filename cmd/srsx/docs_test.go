@@ -62,12 +62,12 @@ func settingsTable() string {
 
 func TestDocsListEverySetting(t *testing.T) {
 	const begin, end = "-update` -->\n", "<!-- /settings -->"
-	text := readDoc(t, "settings.md")
+	text := readDoc(t, "reference/settings.md")
 	from := strings.Index(text, begin) + len(begin)
 	to := strings.Index(text, end)
 	if want := settingsTable(); text[from:to] != want {
 		if *update {
-			if err := os.WriteFile(filepath.Join(docs, "settings.md"), []byte(text[:from]+want+text[to:]), 0o600); err != nil {
+			if err := os.WriteFile(filepath.Join(docs, "reference/settings.md"), []byte(text[:from]+want+text[to:]), 0o600); err != nil {
 				t.Fatal(err)
 			}
 			return
@@ -108,7 +108,7 @@ func fenced(text, language string) []string {
 
 func TestDocsConfigurationsAreValid(t *testing.T) {
 	t.Parallel()
-	blocks := fenced(readDoc(t, "operations.md")+readDoc(t, "failover.md")+readDoc(t, "access.md")+readDoc(t, "settings.md"), "yaml")
+	blocks := fenced(readDoc(t, "reference/operations.md")+readDoc(t, "reference/failover.md")+readDoc(t, "reference/access.md")+readDoc(t, "reference/settings.md"), "yaml")
 	if len(blocks) == 0 {
 		t.Fatal("no YAML block found")
 	}
@@ -122,7 +122,7 @@ func TestDocsConfigurationsAreValid(t *testing.T) {
 // A documented command may fail for lack of a peer or file, but not for its syntax.
 func TestDocsCommandsAreValid(t *testing.T) {
 	seen := 0
-	blocks := append(fenced(readDoc(t, "operations.md")+readDoc(t, "cluster.md")+readDoc(t, "redis.md")+readDoc(t, "settings.md"), ""), fenced(readDoc(t, "security.md"), "")...)
+	blocks := append(fenced(readDoc(t, "reference/operations.md")+readDoc(t, "reference/cluster.md")+readDoc(t, "reference/redis.md")+readDoc(t, "reference/settings.md"), ""), fenced(readDoc(t, "reference/security.md"), "")...)
 	t.Chdir(t.TempDir())
 	for _, folder := range []string{"renewed", "next"} {
 		if err := os.Mkdir(folder, 0o700); err != nil {
@@ -181,7 +181,7 @@ func TestDocsListEveryMetric(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	documented := metricsIn(readDoc(t, "monitoring.md"), "(?m)^\\| `(srsx_\\w+)`")
+	documented := metricsIn(readDoc(t, "reference/monitoring.md"), "(?m)^\\| `(srsx_\\w+)`")
 	if known := metricsIn(sources.String(), `"(srsx_\w+)"`); !slices.Equal(documented, known) {
 		t.Errorf("documented: %v\nin the sources: %v", documented, known)
 	}
@@ -284,7 +284,7 @@ func TestSecurityDocCitesExistingTests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, table, found := strings.Cut(readDoc(t, "security.md"), "\n## What holds, and the test that says so\n\n| | tests |\n|---|---|\n")
+	_, table, found := strings.Cut(readDoc(t, "reference/security.md"), "\n## What holds, and the test that says so\n\n| | tests |\n|---|---|\n")
 	if !found {
 		t.Fatal("security.md has no table of what holds")
 	}

@@ -13,7 +13,7 @@ import (
 
 const (
 	step         = 50 * time.Millisecond
-	edgeSessions = 12_500    // 10,000 viewers and the headroom of docs/scale.md
+	edgeSessions = 12_500    // 10,000 viewers and the headroom of docs/reference/scale.md
 	edgeBytes    = 25e9 / 8. // a second
 )
 

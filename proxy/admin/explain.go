@@ -210,7 +210,7 @@ func inPool(pool string) string {
 func (a *explainAPI) howToServe(placed *lb.Placement, protocol lb.Protocol) string {
 	origins := a.balancer.Origins()
 	if len(origins) == 1 && origins[0].Static && origins[0].ID == "dev" {
-		return "the origin of -dev serves only RTMP, HTTP-FLV and HLS; add a real one, as docs/origins.md shows"
+		return "the origin of -dev serves only RTMP, HTTP-FLV and HLS; add a real one, as docs/reference/origins.md shows"
 	}
 
 	serves := func(o lb.OriginStatus) bool { return o.State == lb.Up && len(o.Endpoints.Of(protocol)) > 0 }

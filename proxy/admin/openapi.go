@@ -6,7 +6,7 @@ import (
 )
 
 // openAPI describes the routes. "go test ./proxy/admin -run OpenAPI -update" writes it from
-// the operations, their Go types and docs/api.md.
+// the operations, their Go types and docs/reference/api.md.
 //
 //go:embed openapi.json
 var openAPI []byte

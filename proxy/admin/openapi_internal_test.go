@@ -21,7 +21,7 @@ import (
 
 var update = flag.Bool("update", false, "write openapi.json")
 
-// TestOpenAPIFileIsCurrent also requires that docs/api.md has exactly the routes that are served.
+// TestOpenAPIFileIsCurrent also requires that docs/reference/api.md has exactly the routes that are served.
 func TestOpenAPIFileIsCurrent(t *testing.T) {
 	var text bytes.Buffer
 	encoder := json.NewEncoder(&text)
@@ -56,12 +56,12 @@ func servedOperations(t *testing.T) []operation {
 	return NewServer(Config{Balancer: balancer, Sessions: routing.New(balancer, routing.Config{})}).operations()
 }
 
-// documented is a route's row in docs/api.md.
+// documented is a route's row in docs/reference/api.md.
 type documented struct{ section, access, text string }
 
 func readReference(t *testing.T) map[string]documented {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/api.md")
+	page, err := os.ReadFile("../../docs/reference/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func describeAPI(t *testing.T) object {
 	for _, o := range servedOperations(t) {
 		row, known := reference[o.route]
 		if !known {
-			t.Errorf("%s is not in docs/api.md", o.route)
+			t.Errorf("%s is not in docs/reference/api.md", o.route)
 		}
 		delete(undescribed, o.route)
 		method, path, _ := strings.Cut(strings.Replace(o.route, "{verb}", o.verb, 1), " ")
@@ -105,7 +105,7 @@ func describeAPI(t *testing.T) object {
 		paths[path][strings.ToLower(method)] = s.operation(o, path, row)
 	}
 	for route := range undescribed {
-		t.Errorf("%s is in docs/api.md, but is not served", route)
+		t.Errorf("%s is in docs/reference/api.md, but is not served", route)
 	}
 	s.byName["Error"] = object{"type": "object", "required": []string{"code", "error"}, "properties": object{
 		"code": object{"type": "integer", "description": "the HTTP status"}, "error": object{"type": "string"}, "warnings": stringList(),

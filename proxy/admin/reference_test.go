@@ -17,7 +17,7 @@ import (
 // rows returns the documented access level of each route.
 func rows(t *testing.T) map[string]string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/api.md")
+	page, err := os.ReadFile("../../docs/reference/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,14 +67,14 @@ func TestReferenceMatchesAccessRules(t *testing.T) {
 }
 
 func TestReferenceShowsTheCompiledExample(t *testing.T) {
-	page, pageErr := os.ReadFile("../../docs/api.md")
+	page, pageErr := os.ReadFile("../../docs/reference/api.md")
 	source, sourceErr := os.ReadFile("example_test.go")
 	if err := errors.Join(pageErr, sourceErr); err != nil {
 		t.Fatal(err)
 	}
 	program := strings.NewReplacer("admin_test", "main", "ExampleClient", "main").Replace(string(source))
 	if !strings.Contains(string(page), program) {
-		t.Errorf("docs/api.md lacks this program:\n%s", program)
+		t.Errorf("docs/reference/api.md lacks this program:\n%s", program)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"srsx/proxy/session/streamkey"
 )
 
-// operation is a route with its handler, and with its entry in the OpenAPI file. Its row in docs/api.md gives
+// operation is a route with its handler, and with its entry in the OpenAPI file. Its row in docs/reference/api.md gives
 // that entry the access and the description.
 type operation struct {
 	route  string // a pattern of [http.ServeMux]

@@ -1,7 +1,7 @@
 // Package admin is the system API, for the registration of origins, operators and monitoring.
 //
 // [Client] calls that API from Go. The client and the types that responses decode into stay
-// compatible across releases. [Server] and its configuration are internal. See docs/api.md.
+// compatible across releases. [Server] and its configuration are internal. See docs/reference/api.md.
 package admin
 
 import (

@@ -27,7 +27,7 @@ func TestSentencesNameThePartThatActs(t *testing.T) {
 	for _, f := range sources(t) {
 		texts["comments"] = append(texts["comments"], comment.FindAllString(read(f.name), -1)...)
 	}
-	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md"} {
+	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md"} {
 		pages, err := fs.Glob(root, pattern)
 		if err != nil || len(pages) == 0 {
 			t.Fatalf("no pages match %s: %v", pattern, err)

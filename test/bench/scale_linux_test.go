@@ -36,7 +36,7 @@ func (t *scaleTable) markdown() string {
 	return w.RenderMarkdown()
 }
 
-// BenchmarkScale runs the experiments of docs/scale.md, once each, whatever -benchtime says.
+// BenchmarkScale runs the experiments of docs/reference/scale.md, once each, whatever -benchtime says.
 func BenchmarkScale(b *testing.B) {
 	for _, experiment := range []struct {
 		name, title string

@@ -92,7 +92,7 @@ func TestViewerWithAnExpiredAddressOutlivesItsPeer(t *testing.T) {
 
 func TestSamplesOfTheAccessPageWork(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "access.md"))
+	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "reference", "access.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	channelsPage  = "docs/channels.md"
+	channelsPage  = "docs/reference/channels.md"
 	recipeHeading = "## A backup encoder in five minutes"
 )
 

@@ -29,7 +29,7 @@ rtmp { access_log off; server { listen 1935; application live { live on; drop_id
 func encoderRecipe(t *testing.T, heading string) (text string, blocks []string) {
 	t.Helper()
 
-	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs/encoders.md"))
+	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs/reference/encoders.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -118,11 +118,11 @@ func (h *hosted) placeFor(t *testing.T, lasts time.Duration, through []int) {
 	}
 }
 
-// The UDP flood rules in docs/security.md drop one address's excess packets and none from another.
+// The UDP flood rules in docs/reference/security.md drop one address's excess packets and none from another.
 func TestTheFirewallOfTheDocsEndsAFlood(t *testing.T) {
 	t.Parallel()
 	heavy(t)
-	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "security.md"))
+	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "reference", "security.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

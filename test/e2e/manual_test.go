@@ -27,10 +27,10 @@ type block struct {
 }
 
 const (
-	operations   = "docs/operations.md"
-	clusterPage  = "docs/cluster.md"
-	settingsPage = "docs/settings.md"
-	balancing    = "docs/balancing.md"
+	operations   = "docs/reference/operations.md"
+	clusterPage  = "docs/reference/cluster.md"
+	settingsPage = "docs/reference/settings.md"
+	balancing    = "docs/reference/balancing.md"
 )
 
 // excused is the number of blocks marked as not run. Prefer running a new block.
@@ -95,32 +95,32 @@ func TestEveryCommandOfTheDocsIsRun(t *testing.T) {
 	t.Parallel()
 	runs := map[string]func(*testing.T){
 		"README.md # srsx": TestReadmeIsTrue,
-		"README.md ## Put it in front of your origins":   TestReadmeIsTrue,
-		"docs/operations.md ## First peer":               TestReadmeIsTrue,
-		"docs/settings.md ## TLS for clients":            TestEncryptedClientsByTheCommandsOfTheDocs,
-		"docs/operations.md ## Upgrade SRS":              TestSRSIsUpgradedByTheCommandsOfTheDocs,
-		"docs/operations.md ## Form a cluster":           TestClusterByTheCommandsOfTheDocs,
-		"docs/operations.md ## Back up and restore":      TestClusterByTheCommandsOfTheDocs,
-		"docs/cluster.md ## Peers move to new addresses": TestClusterByTheCommandsOfTheDocs,
-		"docs/cluster.md ## One peer first":              TestRecoveryByTheCommandsOfTheDocs,
-		"docs/operations.md ## Replace a peer":           TestRecoveryByTheCommandsOfTheDocs,
-		"docs/cluster.md ## A majority is lost for good": TestRecoveryByTheCommandsOfTheDocs,
-		"docs/cluster.md ## Rotate the key":              TestKeyIsRotatedByTheCommandsOfTheDocs,
-		"docs/cluster.md ## Mutual TLS":                  TestCertificatesByTheCommandsOfTheDocs,
-		"docs/operations.md ## Drain, weigh, remove":     TestOperatingByTheCommandsOfTheDocs,
-		"docs/operations.md ## Streams":                  TestOperatingByTheCommandsOfTheDocs,
-		"docs/operations.md ## Reading explain":          TestOperatingByTheCommandsOfTheDocs,
-		"docs/operations.md ## At two in the morning":    TestOperatingByTheCommandsOfTheDocs,
-		"docs/cluster.md ## Turn on encryption":          TestEncryptionByTheCommandsOfTheDocs,
-		"docs/balancing.md ## Rebalance":                 TestOperatingByTheCommandsOfTheDocs,
-		"docs/balancing.md ## Capacity":                  TestOperatingByTheCommandsOfTheDocs,
-		channelsPage + " " + recipeHeading:               TestBackupEncoderByTheCommandsOfTheDocs,
-		"docs/api.md # The system API":                   TestOperatingByTheCommandsOfTheDocs,
+		"README.md ## Put it in front of your origins":             TestReadmeIsTrue,
+		"docs/reference/operations.md ## First peer":               TestReadmeIsTrue,
+		"docs/reference/settings.md ## TLS for clients":            TestEncryptedClientsByTheCommandsOfTheDocs,
+		"docs/reference/operations.md ## Upgrade SRS":              TestSRSIsUpgradedByTheCommandsOfTheDocs,
+		"docs/reference/operations.md ## Form a cluster":           TestClusterByTheCommandsOfTheDocs,
+		"docs/reference/operations.md ## Back up and restore":      TestClusterByTheCommandsOfTheDocs,
+		"docs/reference/cluster.md ## Peers move to new addresses": TestClusterByTheCommandsOfTheDocs,
+		"docs/reference/cluster.md ## One peer first":              TestRecoveryByTheCommandsOfTheDocs,
+		"docs/reference/operations.md ## Replace a peer":           TestRecoveryByTheCommandsOfTheDocs,
+		"docs/reference/cluster.md ## A majority is lost for good": TestRecoveryByTheCommandsOfTheDocs,
+		"docs/reference/cluster.md ## Rotate the key":              TestKeyIsRotatedByTheCommandsOfTheDocs,
+		"docs/reference/cluster.md ## Mutual TLS":                  TestCertificatesByTheCommandsOfTheDocs,
+		"docs/reference/operations.md ## Drain, weigh, remove":     TestOperatingByTheCommandsOfTheDocs,
+		"docs/reference/operations.md ## Streams":                  TestOperatingByTheCommandsOfTheDocs,
+		"docs/reference/operations.md ## Reading explain":          TestOperatingByTheCommandsOfTheDocs,
+		"docs/reference/operations.md ## At two in the morning":    TestOperatingByTheCommandsOfTheDocs,
+		"docs/reference/cluster.md ## Turn on encryption":          TestEncryptionByTheCommandsOfTheDocs,
+		"docs/reference/balancing.md ## Rebalance":                 TestOperatingByTheCommandsOfTheDocs,
+		"docs/reference/balancing.md ## Capacity":                  TestOperatingByTheCommandsOfTheDocs,
+		channelsPage + " " + recipeHeading:                         TestBackupEncoderByTheCommandsOfTheDocs,
+		"docs/reference/api.md # The system API":                   TestOperatingByTheCommandsOfTheDocs,
 	}
 	excuses := 0
 	seen := make(map[string]bool)
 	for _, b := range slices.Concat(manual(t, "README.md"), manual(t, operations), manual(t, clusterPage),
-		manual(t, settingsPage), manual(t, "docs/failover.md"), manual(t, "docs/redis.md"), manual(t, "docs/api.md"), manual(t, balancing),
+		manual(t, settingsPage), manual(t, "docs/reference/failover.md"), manual(t, "docs/reference/redis.md"), manual(t, "docs/reference/api.md"), manual(t, balancing),
 		manual(t, channelsPage)) {
 		switch {
 		case b.excuse != "":
@@ -445,7 +445,7 @@ func TestOperatingByTheCommandsOfTheDocs(t *testing.T) {
 		}
 	}
 	s.peers[0].AwaitOrigins(t, 4) // one was removed, and comes back
-	for _, line := range commandsUnder(t, "docs/api.md", "# The system API").rest() {
+	for _, line := range commandsUnder(t, "docs/reference/api.md", "# The system API").rest() {
 		s.operate(t, encoder, strings.Replace(line, "curl -s ", "curl -sf ", 1)) // fail on HTTP errors
 	}
 }

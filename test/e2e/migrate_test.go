@@ -11,7 +11,7 @@ import (
 	"srsx/test/waittest"
 )
 
-// Follows docs/redis.md, "From Redis to a cluster, and back". The stream plays at every peer
+// Follows docs/reference/redis.md, "From Redis to a cluster, and back". The stream plays at every peer
 // throughout the rolling restart.
 func TestRunningFleetMigratesAndBack(t *testing.T) {
 	t.Parallel()

@@ -18,7 +18,7 @@ func TestRecipeOfAQuestionFitsTheCode(t *testing.T) { applyQuestionRecipe(t, t.T
 func applyQuestionRecipe(t *testing.T, tree string) string {
 	t.Helper()
 
-	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "contributing.md"))
+	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "internals", "contributing.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

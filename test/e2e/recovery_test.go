@@ -13,7 +13,7 @@ import (
 	"srsx/test/waittest"
 )
 
-// Recovery after lost peers, as in docs/cluster.md.
+// Recovery after lost peers, as in docs/reference/cluster.md.
 
 // addPeer starts a peer that joins those that run.
 func (f *fleet) addPeer(t *testing.T, name string) *peertest.Peer {

@@ -50,6 +50,7 @@ func TestRelease(t *testing.T) {
 const checkInstalled = `
 	$prefix/bin/srsx version | grep -F v1.2.3-rc1
 	ls $prefix/share/man/man1/srsx.1* $prefix/share/bash-completion/completions/srsx
+	ls $prefix/share/doc/srsx/docs/README.md $prefix/share/doc/srsx/docs/deploy/srs.conf
 	ls $prefix/share/zsh/site-functions/_srsx $prefix/share/fish/vendor_completions.d/srsx.fish
 	grep -q edited /etc/srsx/srsx.yaml
 	test "$(stat -c '%U:%G %a' /etc/srsx/srsx.yaml)" = 'root:srsx 640'

@@ -18,10 +18,10 @@ import (
 const clusterKey = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="
 
 // docCommands returns the blocks of commands below a heading of
-// docs/cluster.md, so that what is written there is what is tested.
+// docs/reference/cluster.md, so that what is written there is what is tested.
 func docCommands(t *testing.T, heading string) []string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "cluster.md"))
+	text, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "reference", "cluster.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -62,11 +62,11 @@ func (h *usageHook) sum(viewer string) (sum usage) {
 	return sum
 }
 
-// runUsageExample runs the program of docs/usage.md on three logs, and returns its rows by viewer.
+// runUsageExample runs the program of docs/reference/usage.md on three logs, and returns its rows by viewer.
 // A row for the sessions of peers is under "peers".
 func runUsageExample(t *testing.T, logs ...string) map[string]usage {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "usage.md"))
+	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "reference", "usage.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

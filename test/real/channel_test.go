@@ -46,7 +46,7 @@ func TestFixedChannelShow(t *testing.T) {
 	runPlan(t, p, "-run "+t.Name())
 }
 
-// TestChannelEvents has each row of the table in docs/channels.md on each kind of origin.
+// TestChannelEvents has each row of the table in docs/reference/channels.md on each kind of origin.
 func TestChannelEvents(t *testing.T) {
 	t.Parallel()
 	plans := map[string]plan{

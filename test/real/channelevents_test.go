@@ -7,7 +7,7 @@ import (
 	"srsx/test/realorigin"
 )
 
-// The longest pauses of docs/channels.md.
+// The longest pauses of docs/reference/channels.md.
 const (
 	channelGOP = 2 * time.Second
 

@@ -1,10 +1,10 @@
 // Package real runs whole shows on real origins: an encoder, viewers of every protocol, and events
-// such as a drain or a crash. A decoder then holds each viewer to the table in docs/promises.md.
+// such as a drain or a crash. A decoder then holds each viewer to the table in docs/reference/promises.md.
 //
 // Each show also runs against one origin without srsx. What goes wrong there too is the origin's fault.
 //
 // A channel show has two encoders, a slate and outputs. It is held to the table in
-// docs/channels.md.
+// docs/reference/channels.md.
 //
 // make test runs the fixed shows. make real adds the known failures, the seeded shows and an hour on a channel.
 package real

@@ -14,7 +14,7 @@ import (
 // knownFailure is a broken promise that waits for its fix.
 type knownFailure struct {
 	id   string
-	name string // its line in docs/promises.md
+	name string // its line in docs/reference/promises.md
 	// The example must show it with this kind or version of origin. Empty: no show brings it about at will.
 	origin  string
 	example show

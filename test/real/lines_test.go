@@ -30,7 +30,7 @@ type line struct {
 	room      int     // limits each connection to this multiple of the stream's bit rate; 0: no limit
 }
 
-// The range in which docs/promises.md holds, from a client to the origin.
+// The range in which docs/reference/promises.md holds, from a client to the origin.
 const (
 	maxMbit      = 25
 	maxRoundTrip = 300 * time.Millisecond
@@ -211,7 +211,7 @@ func TestHardLines(t *testing.T) {
 			// SRS can repeat only its last 1,000 packets of WebRTC, so a peer near it must do that.
 			s.bothRoles = name == viewersLine || by == webRTC
 			if name == originsLine && (by == webRTC || by == rtmp) {
-				continue // beyond SRS itself; see docs/promises.md
+				continue // beyond SRS itself; see docs/reference/promises.md
 			}
 
 			shows[fmt.Sprintf("far-%s-%s", place, by)] = s

@@ -18,7 +18,7 @@ import (
 const stream = "live/cam"
 
 // srsConfig returns the shipped srs.conf for an origin that the peers have in their list. Viewers of the
-// origin alone need its candidate, and docs/promises.md asks for the stun_timeout.
+// origin alone need its candidate, and docs/reference/promises.md asks for the stun_timeout.
 func (s *show) srsConfig(t *testing.T) string {
 	config := regexp.MustCompile(`(?s)heartbeat \{.*?\}`).ReplaceAllString(srsConfigFor(t, s.origin, ""), "")
 	change := func(from, to string) {

@@ -13,7 +13,7 @@ import (
 )
 
 // promisesPage has the only copy of the table.
-const promisesPage = "../../docs/promises.md"
+const promisesPage = "../../docs/reference/promises.md"
 
 // The rows of the table, by their first cell.
 const (

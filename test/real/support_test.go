@@ -16,7 +16,7 @@ import (
 )
 
 // originsPage has the only copy of the table of what works with which origin.
-const originsPage = "../../docs/origins.md"
+const originsPage = "../../docs/reference/origins.md"
 
 // support is a cell of that table.
 type support string

@@ -140,7 +140,7 @@ func lock(t *testing.T, peer *peertest.Peer, guarded []stream) {
 }
 
 // hooks starts a server that denies exactly the guarded names to clients without the key. As
-// docs/access.md demands, it guards john with john.doe: a peer cannot learn a hook's dotted names.
+// docs/reference/access.md demands, it guards john with john.doe: a peer cannot learn a hook's dotted names.
 func hooks(t *testing.T, guarded []stream) string {
 	isGuarded := make(map[stream]bool)
 	for _, s := range guarded {

@@ -1,5 +1,5 @@
 // Package founding lets peers without a log bootstrap exactly one cluster, despite crashes and
-// partitions. See docs/adr/0010-founding-by-promise.md.
+// partitions. See docs/internals/adr/0010-founding-by-promise.md.
 package founding
 
 import (

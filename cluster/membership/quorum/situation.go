@@ -1,6 +1,6 @@
 // Package quorum decides which peers are in the Raft configuration and which of them vote. The
 // leader compares gossip with the configuration and changes it one step at a time, always keeping a
-// healthy majority. The policy is the pure function [Next]. See docs/adr/0029.
+// healthy majority. The policy is the pure function [Next]. See docs/internals/adr/0029-our-own-promoter.md.
 package quorum
 
 import (

@@ -134,7 +134,7 @@ func TestCountersOfTheAlertsStartAtZero(t *testing.T) {
 
 func TestSignCommandsOfTheAccessPageFitItsRules(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../docs/access.md")
+	page, err := os.ReadFile("../../../docs/reference/access.md")
 	if err != nil {
 		t.Fatal(err)
 	}

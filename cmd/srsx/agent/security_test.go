@@ -20,7 +20,7 @@ import (
 	"srsx/test/waittest"
 )
 
-// The peer follows the hardening list in docs/security.md.
+// The peer follows the hardening list in docs/reference/security.md.
 func TestAHardenedPeerIsClosed(t *testing.T) {
 	t.Parallel()
 	ca := certtest.NewCA(t)

@@ -1,4 +1,4 @@
-// Package handover implements the hot restart (docs/adr/0024). The old process, the predecessor,
+// Package handover implements the hot restart (docs/internals/adr/0024-hot-restart.md). The old process, the predecessor,
 // starts its successor and passes it the ports and its state. The predecessor then only serves its
 // remaining sessions. The successor mirrors them: it holds their placements, lists them and can
 // end them.

@@ -1,4 +1,4 @@
-# Alerts for srsx. For causes and actions see docs/operations.md,
+# Alerts for srsx. For causes and actions see docs/reference/operations.md,
 # "At two in the morning". The job name srsx comes from prometheus.yml.
 groups:
   - name: srsx

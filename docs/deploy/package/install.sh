@@ -9,9 +9,10 @@ umask 022
 
 here=$(cd "$(dirname "$0")" && pwd)
 if [ -f "$here/srsx" ]; then
-    bin=$here deploy=$here completion=$here
+    root=$here bin=$here deploy=$here completion=$here
 else
-    bin=$here/../../../bin deploy=$here/.. completion=$here/../../../cmd/srsx/completion
+    root=$here/../../..
+    bin=$root/bin deploy=$here/.. completion=$root/cmd/srsx/completion
 fi
 
 prefix=${PREFIX:-/usr/local}
@@ -41,6 +42,8 @@ put 644 "$prefix/share/man/man1/srsx.1" <"$deploy/srsx.1"
 put 644 "$prefix/share/bash-completion/completions/srsx" <"$completion/srsx.bash"
 put 644 "$prefix/share/zsh/site-functions/_srsx" <"$completion/srsx.zsh"
 put 644 "$prefix/share/fish/vendor_completions.d/srsx.fish" <"$completion/srsx.fish"
+sh "$here/manual.sh" "$root" "$dest$prefix/share/doc/srsx"
+echo "installed the manual; start at $dest$prefix/share/doc/srsx/docs/README.md"
 [ -e "$dest$config" ] || put 644 "$config" <"$deploy/srsx.yaml"
 
 [ -n "$dest" ] || [ "$(uname)" = Linux ] || exit 0

@@ -112,7 +112,7 @@ func checkQuorum(peers []Peer) Finding {
 	case alive < needed:
 		f.Level = Bad
 		f.What = fmt.Sprintf("%d of %d voters are alive, %d are needed: new streams cannot be placed", alive, voters, needed)
-		f.Do = "start " + strings.Join(missing, ", ") + "; if they are lost for good, see docs/cluster.md, \"A majority is lost for good\""
+		f.Do = "start " + strings.Join(missing, ", ") + "; if they are lost for good, see docs/reference/cluster.md, \"A majority is lost for good\""
 	case leader == "":
 		f.Level = Bad
 		f.What = "there is no leader"

@@ -1,5 +1,5 @@
 // Package access decides by configured rules and by stream keys which clients may publish and play: by
-// network, by a key, or by a signed address that expires. docs/access.md describes them for operators.
+// network, by a key, or by a signed address that expires. docs/reference/access.md describes them for operators.
 package access
 
 import (

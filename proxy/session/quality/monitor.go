@@ -1,5 +1,5 @@
 // Package quality answers why a stream stutters. It reads the meters of a peer's sessions, keeps five
-// minutes of history, and names the part of the route that is at fault. See docs/health.md.
+// minutes of history, and names the part of the route that is at fault. See docs/reference/health.md.
 //
 // Once a second, the [Monitor] takes these steps for each stream:
 //

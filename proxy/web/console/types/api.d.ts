@@ -1,4 +1,4 @@
-// What the pages read of the system API, which docs/api.md describes and proxy/admin serves.
+// What the pages read of the system API, which docs/reference/api.md describes and proxy/admin serves.
 // Times are RFC 3339, and rates are bytes a second.
 declare namespace API {
   /** The data of a response to GET, by its path below /api/v1/. */
