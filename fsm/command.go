@@ -15,6 +15,7 @@ type Result struct {
 	Err       error
 	Placement Placement // after Place, Unpublish, Release or Move
 	Created   bool      // Place created the placement
+	Holder    Holder    // of a Place that succeeded
 	Changes   []Change
 }
 

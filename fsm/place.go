@@ -1,8 +1,6 @@
 package fsm
 
-import (
-	"fmt"
-)
+import "fmt"
 
 // Place puts a stream on an incarnation of an origin and adds a holder. If the
 // stream is already placed, that placement wins and is held instead, unless its
@@ -41,7 +39,7 @@ func (c Place) apply(s *State) Result {
 	if c.Publish {
 		s.emit(r.change(Published, c.reason()))
 	}
-	return Result{Placement: s.placement(r), Created: true}
+	return Result{Placement: s.placement(r), Created: true, Holder: c.Holder}
 }
 
 func (s Stream) tooLong() bool { return max(len(s.VHost), len(s.App), len(s.Name)) > MaxPart }
@@ -89,7 +87,7 @@ func (s *State) hold(r *record, c Place) Result {
 		r = s.update(r, func(r *record) { r.publishing = true })
 		s.emit(r.change(Published, c.reason()))
 	}
-	return Result{Placement: s.placement(r)}
+	return Result{Placement: s.placement(r), Holder: c.Holder}
 }
 
 // Unpublish records that the publisher of a placement has left.

@@ -29,7 +29,7 @@ func TestApplyMatchesRelease(t *testing.T) {
 		if decodeErr != nil {
 			t.Fatal(decodeErr)
 		}
-		results := fmt.Append(nil, s.Apply(s.Index()+1, at, commands...))
+		results := fmt.Append(nil, releasedFields(s.Apply(s.Index()+1, at, commands...)))
 		results = bytes.ReplaceAll(results, []byte(" [] {"), []byte(" {"))  // the release has no Placement.Copies
 		results = bytes.ReplaceAll(results, []byte(" <nil>}"), []byte("}")) // nor Change.Item
 		if crc32.ChecksumIEEE(results) != want {
@@ -48,4 +48,20 @@ func TestApplyMatchesRelease(t *testing.T) {
 		t.Fatal(err)
 	}
 	requireEqual(t, restored, s)
+}
+
+// releasedResult is the Result of the release, which has no Holder.
+type releasedResult struct {
+	Err       error
+	Placement Placement
+	Created   bool
+	Changes   []Change
+}
+
+func releasedFields(results []Result) (released []releasedResult) {
+	for _, r := range results {
+		released = append(released, releasedResult{r.Err, r.Placement, r.Created, r.Changes})
+	}
+
+	return released
 }

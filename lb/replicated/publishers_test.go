@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/replicated"
 	"srsx/test/waittest"
@@ -45,5 +46,52 @@ func TestPublicationEndsWithItsPeer(t *testing.T) {
 			lost.reconnect()
 			waittest.Eventually(t, "published again after a partition", func() bool { return publishing("alone") && publishing("watched") })
 		})
+	}
+}
+
+// A claim is a Place with Publish. In each case it is in the name of peer b, which has only a viewer.
+func TestClaimWithoutAPublisher(t *testing.T) {
+	stream := want("s").Stream
+	claim := fsm.Place{Stream: stream, Holder: fsm.Holder{Peer: "b", Epoch: 1}, Publish: true}
+
+	publisher := want("s")
+	publisher.Publish = true
+
+	run := func(name string, published bool, steps func(t *testing.T, a *peer, end fsm.Command)) {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				all := peers(t, 2)
+				registerOrigins(t, all[0].Balancer, "o1")
+				viewer := acquire(t, all[1], want("s"))
+
+				steps(t, all[0], fsm.Unpublish{Stream: stream, Generation: viewer.Placement.Generation})
+				after(time.Second)
+
+				if p, _, _ := all[0].Lookup(stream); p.Publishing != published {
+					t.Errorf("published: %v, want %v", p.Publishing, published)
+				}
+			})
+		})
+	}
+
+	run("is taken back", false, func(t *testing.T, a *peer, _ fsm.Command) {
+		t.Helper()
+		commit(t, a, claim)
+	})
+
+	// Any holder may restore a published stream after Redis has lost its data.
+	run("leaves another peer's publisher", true, func(t *testing.T, a *peer, end fsm.Command) {
+		t.Helper()
+		acquire(t, a, publisher)
+		after(time.Second)
+		commit(t, a, end, claim)
+	})
+}
+
+func commit(t *testing.T, p *peer, commands ...fsm.Command) {
+	t.Helper()
+
+	if _, err := p.Propose(t.Context(), commands...); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -1,6 +1,7 @@
 package replicated
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -21,14 +22,15 @@ type reconciler struct {
 	log     *sharedLog
 	replica *replica
 
-	// The value of a stream is the generation whose last local publisher has left, or 0. A pass
-	// cannot infer that, because the state does not record which peer publishes.
+	// The value of a stream is a generation that this peer has published, and perhaps no longer does, or 0.
+	// A pass cannot infer that, because the state does not record which peer publishes.
 	queue *workQueue[lb.Stream, uint64]
 
 	pass sync.Mutex // held during a pass, so that its commands stay in order
 
 	mu      sync.Mutex // guards all below
 	pinned  map[lb.Stream]int
+	claims  map[lb.Stream]uint64               // by noteClaim, until a pass has checked them
 	blocked map[lb.OriginID]map[lb.Stream]bool // reclaims that have not succeeded yet
 }
 
@@ -39,6 +41,7 @@ func newReconciler(self fsm.Holder, log *sharedLog, replica *replica) *reconcile
 		replica: replica,
 		queue:   newWorkQueue[lb.Stream, uint64](),
 		pinned:  make(map[lb.Stream]int),
+		claims:  make(map[lb.Stream]uint64),
 		blocked: make(map[lb.OriginID]map[lb.Stream]bool),
 	}
 }
@@ -57,6 +60,9 @@ func (r *reconciler) unpin(s lb.Stream) {
 	defer r.mu.Unlock()
 
 	decrement(r.pinned, s)
+	if r.claims[s] != 0 {
+		r.queue.mark(s)
+	}
 }
 
 func (r *reconciler) isPinned(s lb.Stream) bool {
@@ -64,6 +70,42 @@ func (r *reconciler) isPinned(s lb.Stream) bool {
 	defer r.mu.Unlock()
 
 	return r.pinned[s] > 0
+}
+
+// noteClaim has the next pass check a generation that a command of this peer has marked as published.
+// The command may have been committed after its publisher gave up, or after the stream went to another
+// origin. The stream would then seem fed, and its real publisher would never follow it.
+func (r *reconciler) noteClaim(s lb.Stream, generation uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	r.claims[s] = generation
+	if r.pinned[s] == 0 {
+		r.queue.mark(s)
+	}
+}
+
+// dropClaim forgets a claim whose publication has ended, so that it cannot affect the next one.
+func (r *reconciler) dropClaim(s lb.Stream) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	delete(r.claims, s)
+}
+
+// takeClaim returns the generation to check, or 0. A pinned stream keeps its claim, because its
+// publisher may not be counted yet.
+func (r *reconciler) takeClaim(s lb.Stream) uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	if r.pinned[s] > 0 {
+		return 0
+	}
+
+	generation := r.claims[s]
+	delete(r.claims, s)
+	return generation
 }
 
 // block records a reclaim that its origin may refuse, for retryAll and retryOne.
@@ -121,6 +163,12 @@ func (r *reconciler) observe(s *fsm.State, result *fsm.Result, change fsm.Change
 		r.retryOne(change.Origin)
 	case fsm.Moved:
 		r.retryOne(change.From)
+	case fsm.Published:
+		if result.Holder == r.self {
+			r.noteClaim(change.Stream, change.Generation)
+		}
+	case fsm.Unpublished:
+		r.dropClaim(change.Stream)
 	default:
 	}
 
@@ -180,6 +228,7 @@ func (r *reconciler) reconcile(ctx context.Context, node Node) error {
 
 	var commands []fsm.Command
 	for _, s := range slices.SortedFunc(maps.Keys(dirty), lb.Stream.Compare) {
+		dirty[s] = cmp.Or(r.takeClaim(s), dirty[s])
 		commands = append(commands, r.corrections(s, dirty[s])...)
 	}
 
@@ -216,7 +265,7 @@ func (r *reconciler) fetchEndings(ctx context.Context, node Node) {
 }
 
 // corrections returns the commands that make a stream's state match its local sessions.
-func (r *reconciler) corrections(s lb.Stream, unpublished uint64) (commands []fsm.Command) {
+func (r *reconciler) corrections(s lb.Stream, published uint64) (commands []fsm.Command) {
 	self := r.self
 	p, placed, local := r.replica.adoptPlacement(s)
 	inUse := local.count > 0
@@ -229,7 +278,8 @@ func (r *reconciler) corrections(s lb.Stream, unpublished uint64) (commands []fs
 		r.unblock(s)
 	}
 
-	if p.Publishing && p.Generation == unpublished && !publishing && !p.Found() {
+	feeds := publishing && local.generation >= p.Generation
+	if p.Publishing && p.Generation == published && !feeds && !p.Found() {
 		commands = append(commands, fsm.Unpublish{Stream: s, Generation: p.Generation})
 	}
 
@@ -271,31 +321,18 @@ func (r *reconciler) proposeCorrections(ctx context.Context, node Node, commands
 		return err
 	}
 
-	var retractions []fsm.Command
-
 	for i, result := range results {
 		place, isPlace := commands[i].(fsm.Place)
 		switch {
 		case isPlace && result.Err == nil:
 			r.unblock(place.Stream)
-			p, _, local := r.replica.adoptPlacement(place.Stream)
-
-			// A peer that is behind the log can announce its publisher to a newer placement, on another origin.
-			// If that stood, the stream would seem fed there, and the publisher would never follow it.
-			announced := slices.ContainsFunc(result.Changes, func(c fsm.Change) bool { return c.Kind == fsm.Published })
-			if announced && p.Generation == result.Placement.Generation && p.Generation > local.generation {
-				retractions = append(retractions, fsm.Unpublish{Stream: place.Stream, Generation: p.Generation})
-			}
+			r.replica.adoptPlacement(place.Stream)
 		case isPlace && place.Origin == "":
 			r.retryHold(place.Stream)
 		}
 	}
 
-	if len(retractions) > 0 {
-		_, err = proposeWithTimeout(ctx, node, retractions...)
-	}
-
-	return err
+	return nil
 }
 
 // retryHold repeats a hold that was refused because the stream's origin was down, once that is up.

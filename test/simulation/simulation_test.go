@@ -50,11 +50,11 @@ func TestSeeds(t *testing.T) {
 	t.Logf("%d seeds: %+v", *seeds, total)
 }
 
-// In this seed, a publisher starts in a rack that is cut off, and its stream fails over meanwhile.
+// In these seeds, a claim to publish is committed after its publisher has left, or its stream has moved.
 func TestPublisherFromAPartitionFollowsItsStream(t *testing.T) {
-	for range 5 {
-		if w := play(t, 1214); len(w.checker.violations) > 0 {
-			t.Fatal(strings.Join(w.checker.violations, "\n"))
+	for _, s := range slices.Repeat([]uint64{1214, 3994, 8197}, 3) {
+		if w := play(t, s); len(w.checker.violations) > 0 {
+			t.Fatalf("seed %d: %s", s, strings.Join(w.checker.violations, "\n"))
 		}
 	}
 }
