@@ -15,7 +15,11 @@ type decoder interface {
 	take(b []byte, to *session) (int, error)
 }
 
-const typeVideo = 9
+// Types of RTMP messages and FLV tags.
+const (
+	typeAudio = 8
+	typeVideo = 9
+)
 
 // rtmpDecoder reads chunks of any size and form.
 type rtmpDecoder struct {
@@ -110,6 +114,8 @@ func (d *rtmpDecoder) payload(s *chunkStream, b []byte, to *session) error {
 	switch s.kind {
 	case typeVideo:
 		to.frame(b)
+	case typeAudio:
+		to.sound(b)
 	case setChunkSize:
 		if len(b) != 4 || binary.BigEndian.Uint32(b) == 0 {
 			return errChunk
@@ -164,7 +170,7 @@ func (d *flvDecoder) line(c byte) {
 var errFLV = errors.New("invalid FLV header")
 
 const (
-	flvStart = "FLV\x01\x01\x00\x00\x00\x09\x00\x00\x00\x00" // video only; no tag before the first
+	flvStart = "FLV\x01\x05\x00\x00\x00\x09\x00\x00\x00\x00" // sound and video; no tag before the first
 	flvHead  = 11                                            // bytes of a tag before its payload
 	flvTail  = 4                                             // bytes after it
 )
@@ -186,8 +192,11 @@ func (d *flvDecoder) take(b []byte, to *session) (taken int, err error) {
 		if len(tag) < whole {
 			break
 		}
-		if tag[0] == typeVideo {
-			to.frame(tag[flvHead : whole-flvTail])
+		switch payload := tag[flvHead : whole-flvTail]; tag[0] {
+		case typeVideo:
+			to.frame(payload)
+		case typeAudio:
+			to.sound(payload)
 		}
 		taken += whole
 	}

@@ -47,7 +47,7 @@ func rechunked(all []byte, size int) []byte {
 		format := byte(min(i, 1))
 		rest := c.Start(format, 33, m)
 		for len(rest) > 0 {
-			c.Send(0, 0, mediatest.Message{CSID: 4, Type: mediatest.TypeAudio, StreamID: 1, Body: []byte{0xaf, 1, 2}})
+			c.Send(0, 0, mediatest.Message{CSID: 4, Type: mediatest.TypeData, StreamID: 1, Body: []byte{2, 0, 0}})
 			rest = c.Continue(7, rest)
 		}
 	}

@@ -79,14 +79,6 @@ func (d *Driver) listen(ctx context.Context, tb testing.TB, serve func(net.Conn)
 	return ln.Addr().String()
 }
 
-// packet returns units frames of size bytes in the wire format of kind.
-func (d *Driver) packet(kind Kind, size, units int) *packet {
-	if kind == FLV {
-		return flvPacket(newFrame(size), units)
-	}
-	return rtmpPacket(newFrame(size), units)
-}
-
 // expect registers a session before its client connects.
 func (d *Driver) expect(kind Kind, m *meter) (s *session, name string) {
 	d.mu.Lock()

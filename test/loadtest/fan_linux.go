@@ -22,12 +22,6 @@ type Fan struct {
 	wake    func() // stops keepAlive
 }
 
-// The audio track of a stream.
-const (
-	soundRate = 43  // messages a second: AAC at 44.1 kHz
-	soundSize = 372 // bytes: 128 kbit/s
-)
-
 // Fan connects viewers of one stream to a relay that pulls it from the driver over RTMP.
 func (d *Driver) Fan(tb testing.TB, c Clients) *Fan {
 	tb.Helper()
@@ -125,31 +119,10 @@ func (d *Driver) joinLate(s *session, addr, name string) error {
 func (f *Fan) Start(l Load) (stop func() (lost int)) {
 	f.wake()
 	done := make(chan struct{})
-	key := rtmpPacket(newFrame(l.Frame), 1)
-	inter := rtmpPacket(newFrame(l.Frame).inter(), 1)
 	var writing sync.Mutex
 	var sending sync.WaitGroup
-	send := func(next func() []byte) {
-		writing.Lock()
-		defer writing.Unlock()
-		_ = write(f.source.out, next()) // a failed write counts as a lost frame
-	}
-	sending.Go(func() {
-		Pace(done, l.PerSecond, func() {
-			send(func() []byte {
-				p := inter
-				if l.Group == 0 || f.source.sent%uint64(l.Group) == 0 {
-					p = key
-				}
-				return p.mark(f.source, time.Now())
-			})
-		})
-	})
-	if l.Sound {
-		sending.Go(func() {
-			Pace(done, soundRate, func() { send(func() []byte { return sound(f.source) }) })
-		})
-	}
+	sending.Go(func() { l.send(done, []*session{f.source}, &writing) })
+
 	return func() int {
 		defer f.keepAlive()
 		defer sending.Wait()

@@ -6,9 +6,9 @@ import (
 	"hash/crc32"
 )
 
-// A frame is the payload of one video message: a tag header, filler and a mark. The header declares
-// an H.264 key frame, so that no relay drops it. The mark comes last, so that the sender can reuse
-// the checksum of the filler.
+// A frame is the payload of one message: a tag header, filler and a mark. The header declares H.264
+// or AAC, so that no relay drops it. The mark comes last, so that the sender can reuse the checksum
+// of the filler.
 const (
 	tagSize  = 10
 	markSize = 24
@@ -17,7 +17,7 @@ const (
 // mark identifies a frame.
 type mark struct {
 	stream uint32
-	number uint64 // in its stream, from 0 on
+	number uint64 // in its track, from 0 on
 	sent   int64  // Unix time in nanoseconds
 }
 
@@ -25,6 +25,7 @@ var errBadFrame = errors.New("frame checksum mismatch")
 
 // frame is a template for frames of one size, which differ only in their mark.
 type frame struct {
+	kind  byte // typeVideo or typeAudio
 	bytes []byte
 	sum   uint32 // of all before the mark
 }
@@ -38,7 +39,21 @@ func newFrame(size int) frame {
 		x = x*1664525 + 1013904223
 		b[i] = byte(x>>24) | 1 // never a start code
 	}
-	return frame{b, crc32.Checksum(b[:len(b)-markSize], castagnoli)}
+	return frame{typeVideo, b, crc32.Checksum(b[:len(b)-markSize], castagnoli)}
+}
+
+// The audio track of a stream.
+const (
+	soundRate = 43  // frames a second: AAC at 44.1 kHz
+	soundSize = 372 // bytes: 128 kbit/s
+)
+
+// newSound returns a frame whose header declares AAC.
+func newSound() frame {
+	b := newFrame(soundSize).bytes
+	b[0] = 0xaf
+
+	return frame{typeAudio, b, crc32.Checksum(b[:len(b)-markSize], castagnoli)}
 }
 
 // inter turns a key frame into an inter frame.

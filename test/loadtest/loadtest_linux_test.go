@@ -7,7 +7,7 @@ func TestAllFramesArrive(t *testing.T) {
 	for name, c := range map[string]Clients{
 		"publish": {Kind: Publish, Addr: d.RTMP}, "play": {Kind: Play, Addr: d.RTMP}, "flv": {Kind: FLV, Addr: d.HTTP},
 	} {
-		for load, l := range map[string]Load{"paced": {Frame: 8333, PerSecond: 30}, "unpaced": {Frame: 16384}} {
+		for load, l := range map[string]Load{"paced": Stream(2), "unpaced": {Frame: 16384}} {
 			t.Run(name+"/"+load, func(t *testing.T) {
 				c.Count = 4
 				c.AtOnce = 2
@@ -20,7 +20,9 @@ func TestAllFramesArrive(t *testing.T) {
 				if lost+got.Lost+got.Bad > 0 || got.Bytes < got.Frames*1000 {
 					t.Errorf("%d frames, %d bytes, %d lost, %d bad; want none lost, none bad", got.Frames, got.Bytes, lost+got.Lost, got.Bad)
 				}
-				t.Log(got.Frames)
+				if heard := s.all[0].nextSound > 0; heard != l.Sound {
+					t.Errorf("sound has arrived: %t, want %t", heard, l.Sound)
+				}
 			})
 		}
 	}

@@ -134,7 +134,7 @@ func (d *Driver) warmUp(s *session, conn net.Conn) (err error) {
 		return err
 	}
 	defer close(s.warmedUp)
-	p := d.packet(s.kind, warmupSize, 1)
+	p := newPacket(s.kind, newFrame(warmupSize), 1)
 	tick := time.NewTicker(time.Second / 30)
 	defer tick.Stop()
 	for {

@@ -16,6 +16,14 @@ type packet struct {
 	stream int // offset of the message stream ID; 0: none
 }
 
+// newPacket returns units copies of a frame in the wire format of kind.
+func newPacket(kind Kind, f frame, units int) *packet {
+	if kind == FLV {
+		return flvPacket(f, units)
+	}
+	return rtmpPacket(f, units)
+}
+
 // unit returns frame i with its framing.
 func (p *packet) unit(i int) []byte {
 	size := len(p.bytes) / p.units
@@ -32,9 +40,9 @@ func (p *packet) repeat(unit []byte) {
 // announces.
 func rtmpPacket(f frame, units int) *packet {
 	p := &packet{frame: f, units: units, body: 12, stamp: 1, stream: 8}
-	const chunkStream = 6
+	chunkStream := f.kind // each track has its own
 	header := []byte{chunkStream, 0, 0, 0}
-	header = binary.BigEndian.AppendUint32(header, uint32(len(f.bytes))<<8|typeVideo)
+	header = binary.BigEndian.AppendUint32(header, uint32(len(f.bytes))<<8|uint32(f.kind))
 	p.repeat(append(append(header, 0, 0, 0, 0), f.bytes...))
 	return p
 }
@@ -44,7 +52,7 @@ func flvPacket(f frame, units int) *packet {
 	size := uint32(len(f.bytes))
 	line := fmt.Sprintf("%x\r\n", flvHead+size+flvTail)
 	p := &packet{frame: f, units: units, body: len(line) + flvHead, stamp: len(line) + 4}
-	unit := binary.BigEndian.AppendUint32([]byte(line), typeVideo<<24|size)
+	unit := binary.BigEndian.AppendUint32([]byte(line), uint32(f.kind)<<24|size)
 	unit = append(append(unit, make([]byte, flvHead-4)...), f.bytes...)
 	p.repeat(append(binary.BigEndian.AppendUint32(unit, flvHead+size), "\r\n"...))
 	return p
@@ -52,6 +60,11 @@ func flvPacket(f frame, units int) *packet {
 
 // mark stamps the packet as the next frames of s and returns its bytes.
 func (p *packet) mark(s *session, now time.Time) []byte {
+	sent := &s.sent
+	if p.frame.kind == typeAudio {
+		sent = &s.sentSounds
+	}
+
 	for i := range p.units {
 		unit := p.unit(i)
 		at := uint32(now.Sub(s.began).Milliseconds())
@@ -59,20 +72,8 @@ func (p *packet) mark(s *session, now time.Time) []byte {
 		if p.stream > 0 {
 			binary.LittleEndian.PutUint32(unit[p.stream:], s.message)
 		}
-		p.frame.put(unit[p.body:p.body+len(p.frame.bytes)], mark{s.stream, s.sent, now.UnixNano()})
-		s.sent++
+		p.frame.put(unit[p.body:p.body+len(p.frame.bytes)], mark{s.stream, *sent, now.UnixNano()})
+		*sent++
 	}
 	return p.bytes
-}
-
-// sound returns an AAC message in RTMP wire format.
-func sound(s *session) []byte {
-	const chunkStream, typeAudio = 4, 8
-	at := uint32(time.Since(s.began).Milliseconds())
-	b := make([]byte, 12+soundSize)
-	b[0], b[1], b[2], b[3] = chunkStream, byte(at>>16), byte(at>>8), byte(at)
-	binary.BigEndian.PutUint32(b[4:], soundSize<<8|typeAudio)
-	binary.LittleEndian.PutUint32(b[8:], s.message)
-	b[12], b[13] = 0xaf, 1
-	return b
 }

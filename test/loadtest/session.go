@@ -30,18 +30,20 @@ type session struct {
 	origin atomic.Bool // a relay has connected to its origin
 
 	// Owned by the sender.
-	out      int    // socket
-	message  uint32 // message stream of RTMP
-	sent     uint64 // frames
-	warmedUp chan struct{}
+	out        int    // socket
+	message    uint32 // message stream of RTMP
+	sent       uint64 // frames of video
+	sentSounds uint64
+	warmedUp   chan struct{}
 
 	// Owned by the reader.
-	in      int // socket
-	decoder decoder
-	rest    []byte // incomplete chunk or tag
-	now     time.Time
-	next    uint64 // number of the next frame
-	late    bool   // joined mid-stream, so any frame may be the first
+	in        int // socket
+	decoder   decoder
+	rest      []byte // incomplete chunk or tag
+	now       time.Time
+	next      uint64 // number of the next frame of video
+	nextSound uint64
+	late      bool // joined mid-stream, so any frame may be the first
 
 	first   time.Time     // when the first frame arrived; valid once arrived is closed
 	arrived chan struct{} // closed at the first frame
@@ -63,7 +65,7 @@ func (s *session) decode(b []byte, before int) error {
 	return err
 }
 
-// frame checks and counts a complete frame.
+// frame checks and counts a complete frame of video.
 func (s *session) frame(b []byte) {
 	m, err := readFrame(b)
 	s.meter.mu.Lock()
@@ -85,6 +87,24 @@ func (s *session) frame(b []byte) {
 	t.arrived(len(b), time.Duration(s.now.UnixNano()-m.sent))
 }
 
+// sound checks and counts a complete frame of sound.
+func (s *session) sound(b []byte) {
+	m, err := readFrame(b)
+
+	s.meter.mu.Lock()
+	defer s.meter.mu.Unlock()
+
+	t := &s.meter.tally
+	if err != nil || m.stream != s.stream || m.number < s.nextSound {
+		t.Bad++
+		return
+	}
+
+	t.Lost += int(m.number - s.nextSound)
+	t.Bytes += len(b)
+	s.nextSound = m.number + 1
+}
+
 // meter counts the frames received through one relay.
 type meter struct {
 	mu    sync.Mutex
@@ -93,7 +113,8 @@ type meter struct {
 
 // Tally counts the frames received in an interval.
 type Tally struct {
-	Frames, Bytes int
+	Frames int // of video
+	Bytes  int // of video and sound
 	// Lost frames left a gap in their stream. Bad frames had a wrong checksum, belonged to another
 	// stream or were duplicates.
 	Lost, Bad int

@@ -25,16 +25,6 @@ type Clients struct {
 	Group time.Duration
 }
 
-// Load is what each session sends.
-type Load struct {
-	Frame     int // bytes
-	PerSecond int // frames; 0: as many as the relay takes, several in a write
-
-	// Only a [Fan] uses these.
-	Group int  // frames from one key frame to the next; 0: only key frames
-	Sound bool // interleave audio messages
-}
-
 // Sessions is a set of sessions through one relay.
 type Sessions struct {
 	// Took is each session's time from connect to first frame.
@@ -149,22 +139,14 @@ func (s *Sessions) Start(l Load) (stop func() (lost int)) {
 	if l.PerSecond == 0 {
 		const units = 4
 		for _, one := range s.all {
-			p := s.driver.packet(s.kind, l.Frame, units)
+			p := newPacket(s.kind, newFrame(l.Frame), units)
 			sending.Go(func() {
 				for !isClosed(done) && write(one.out, p.mark(one, time.Now())) == nil {
 				}
 			})
 		}
 	} else {
-		p := s.driver.packet(s.kind, l.Frame, 1)
-		i := 0
-		sending.Go(func() {
-			Pace(done, l.PerSecond*len(s.all), func() {
-				one := s.all[i%len(s.all)]
-				_ = write(one.out, p.mark(one, time.Now())) // a failed write counts as a lost frame
-				i++
-			})
-		})
+		sending.Go(func() { l.send(done, s.all, new(sync.Mutex)) })
 	}
 	return func() int {
 		close(done)
@@ -177,7 +159,7 @@ func (s *Sessions) Start(l Load) (stop func() (lost int)) {
 func (s *Sessions) outstanding() int {
 	return s.meter.outstanding(func() (frames int) {
 		for _, one := range s.all {
-			frames += int(one.sent - one.next)
+			frames += int(one.sent-one.next) + int(one.sentSounds-one.nextSound)
 		}
 		return frames
 	})

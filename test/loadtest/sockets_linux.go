@@ -130,11 +130,15 @@ func (s *session) read(buffer []byte) bool {
 func Pace(done <-chan struct{}, perSecond int, do func()) {
 	step := time.Second / time.Duration(perSecond)
 	for due := time.Now(); !isClosed(done); due = due.Add(step) {
-		for wait := time.Until(due); wait > 0; wait = time.Until(due) { // again after a signal
-			// time.Sleep has millisecond resolution, which is too coarse.
-			sleep := unix.NsecToTimespec(wait.Nanoseconds())
-			_ = unix.Nanosleep(&sleep, nil)
-		}
+		sleepUntil(due)
 		do()
+	}
+}
+
+// sleepUntil is finer than time.Sleep, which has a resolution of a millisecond.
+func sleepUntil(due time.Time) {
+	for wait := time.Until(due); wait > 0; wait = time.Until(due) { // again after a signal
+		sleep := unix.NsecToTimespec(wait.Nanoseconds())
+		_ = unix.Nanosleep(&sleep, nil)
 	}
 }
