@@ -3,6 +3,7 @@ package bench
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -23,6 +24,40 @@ type comparison struct {
 	loses  map[string]bool    // relays that lose or corrupt media; their figures are invalid
 	wanted []target
 	more   bool // higher is better
+
+	rounds map[string][]float64 // by relay; see record
+	quote  quote
+}
+
+// quote puts a row of CPU time into the README. All rows with the same load become one line there. If
+// their unit is [unitPerGigabyte], scale.md also gets the sessions per core.
+type quote struct {
+	load   string   // in a reader's words; empty: the row is not quoted
+	beside []string // the relays to compare with
+}
+
+func quoted(load string, beside ...string) quote { return quote{load: load, beside: beside} }
+
+const unitPerGigabyte = "s of a core/GB"
+
+// record adds a relay's result of the next round, and makes the median its figure. Ratios are taken
+// between results of the same round.
+func (r *comparison) record(relay string, result float64) {
+	if r.rounds == nil {
+		r.rounds = make(map[string][]float64)
+	}
+	if r.by == nil {
+		r.by = make(map[string]float64)
+	}
+
+	r.rounds[relay] = append(r.rounds[relay], result)
+	r.by[relay] = middle(r.rounds[relay])
+}
+
+// middle returns the median, or the higher of the two middle values.
+func middle(of []float64) float64 {
+	sorted := slices.Sorted(slices.Values(of))
+	return sorted[len(sorted)/2]
 }
 
 // target is a limit for srsx: absolute, or a ratio to another relay.
@@ -33,10 +68,10 @@ type target struct {
 
 // relayTable has a row per comparison and a column per relay.
 type relayTable struct {
-	title  string
-	relays []string // besides srsx
-	rows   []comparison
-	on     string // machine, date and load average
+	title   string
+	relays  []string // besides srsx
+	rows    []comparison
+	section section // set from its part
 
 	answered float64 // responses per second of srsx in the previous row
 }
@@ -63,8 +98,13 @@ func (c *relayTable) table() table.Writer {
 // subtractDirect reduces each figure to the relay's overhead.
 func (r comparison) subtractDirect() {
 	for relay := range r.by {
-		if relay != relayDirect {
-			r.by[relay] = max(0, r.by[relay]-r.by[relayDirect])
+		if relay == relayDirect {
+			continue
+		}
+
+		r.by[relay] = max(0, r.by[relay]-r.by[relayDirect])
+		for i, result := range r.rounds[relay] {
+			r.rounds[relay][i] = max(0, result-r.by[relayDirect])
 		}
 	}
 }
@@ -158,5 +198,4 @@ func (c *relayTable) print(to io.Writer) {
 	t.SetOutputMirror(to)
 	t.SetStyle(table.StyleLight)
 	t.Render()
-	_, _ = fmt.Fprintln(to, c.on)
 }

@@ -3,6 +3,7 @@ package bench
 import (
 	"fmt"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -59,7 +60,6 @@ func (r *report) print() {
 	}
 	fmt.Println()
 	t.Render()
-	fmt.Println("load average at the end:", loadAverage())
 }
 
 func ms(d time.Duration) string { return fmt.Sprintf("%.2f ms", d.Seconds()*1000) }
@@ -69,38 +69,80 @@ func within(what string, measured, limit time.Duration) figure {
 	return figure{what: what, measured: ms(measured), wanted: "<= " + ms(limit), met: measured <= limit}
 }
 
+// section names a generated block of performance.md.
+type section string
+
+const (
+	inRelays    section = "relays"
+	inSessions  section = "sessions"
+	inEdge      section = "edge"
+	inTLS       section = "tls"
+	inHLS       section = "hls"
+	inWebRTC    section = "webrtc"
+	inChannels  section = "channels"
+	inHTTP2     section = "http2"
+	inDatagrams section = "datagrams"
+	inCluster   section = "cluster"
+
+	unpublished section = ""
+)
+
 // part is a benchmark that can run alone.
 type part struct {
 	name    string
+	section section // gets all its tables
 	measure func(*testing.B, *report)
 }
 
-// BenchmarkFigures measures all figures, or those named by -bench
-// 'Figures/NAME', once each, whatever -benchtime says.
+func (p part) isPublished() bool { return p.section != unpublished }
+
+func allParts() []part {
+	return append(onLinux(), []part{
+		{"placements", inCluster, placements},
+		{"failover", inCluster, failover},
+		{"routable", unpublished, routable},
+		{"million", unpublished, millionStreams},
+		{"alone", unpublished, alone},
+		{"idle", unpublished, idle},
+		{"converge", unpublished, converge},
+		{"webrtc", unpublished, webrtcTrip},
+	}...)
+}
+
+func publishedParts() []part {
+	return slices.DeleteFunc(allParts(), func(p part) bool { return !p.isPublished() })
+}
+
+// BenchmarkFigures measures the published figures, or those named by -bench Figures/NAME.
 func BenchmarkFigures(b *testing.B) {
+	measureParts(b, publishedParts())
+}
+
+// BenchmarkDetails measures the figures that are not published, or those named by -bench Details/NAME.
+func BenchmarkDetails(b *testing.B) {
+	measureParts(b, slices.DeleteFunc(allParts(), part.isPublished))
+}
+
+// measureParts runs the parts in order, and prints their results.
+func measureParts(b *testing.B, parts []part) *report {
+	load := loadAverage()
+
 	var r report
-	for _, part := range append([]part{
-		{"placements", placements},
-		{"routable", routable},
-		{"million", millionStreams},
-		{"alone", alone},
-		{"failover", failover},
-		{"idle", idle},
-		{"converge", converge},
-		{"webrtc", webrtcTrip},
-		{"whep", whepToMany},
-	}, onLinux()...) {
-		load := loadAverage()
-		tables := len(r.tables)
+	for _, p := range parts {
+		earlier := len(r.tables)
 		began := time.Now()
-		b.Run(part.name, func(b *testing.B) {
-			part.measure(b, &r)
-			fmt.Printf("%s took %s\n", part.name, time.Since(began).Round(time.Second))
+		b.Run(p.name, func(b *testing.B) {
+			p.measure(b, &r)
+			fmt.Printf("%s took %s\n", p.name, time.Since(began).Round(time.Second))
 			b.ReportMetric(0, "ns/op") // results are in the table
 		})
-		for _, c := range r.tables[tables:] {
-			c.on = machine(load)
+
+		for _, c := range r.tables[earlier:] {
+			c.section = p.section
 		}
 	}
+
 	r.print()
+	fmt.Println(machine(load))
+	return &r
 }

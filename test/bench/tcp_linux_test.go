@@ -62,6 +62,7 @@ type tcpFigure struct {
 	wanted []target
 	more   bool
 	added  bool // subtract the figure of a direct connection
+	quote  quote
 }
 
 // traffic generates and counts the load on one relay.
@@ -231,25 +232,18 @@ func (l *tcpLane) profile(b *testing.B, w tcpRow) {
 
 // compare takes the median round of each relay.
 func (f tcpFigure) compare(name string, lanes []*tcpLane) comparison {
-	c := comparison{what: name, unit: f.unit, by: make(map[string]float64), loses: make(map[string]bool), wanted: f.wanted, more: f.more}
+	c := comparison{what: name, unit: f.unit, loses: make(map[string]bool), wanted: f.wanted, more: f.more, quote: f.quote}
 	for _, l := range lanes {
 		if l.lost > 0 {
 			c.loses[l.name] = true
 			continue
 		}
-		var rounds []float64
 		for _, r := range l.rounds {
-			rounds = append(rounds, f.of(r))
+			c.record(l.name, f.of(r))
 		}
-		c.by[l.name] = middle(rounds)
 	}
 	if f.added {
 		c.subtractDirect()
 	}
 	return c
-}
-
-func middle(of []float64) float64 {
-	sorted := slices.Sorted(slices.Values(of))
-	return sorted[len(sorted)/2]
 }
