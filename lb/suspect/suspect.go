@@ -4,7 +4,8 @@
 // so that the third shows which one is the cause. That stream is then a suspect, and may use only the
 // origins that it has already crashed.
 //
-// Every peer derives this from the log, so it outlives a leader and needs no format of its own.
+// Every peer derives this from the log, so it outlives a leader and needs no format of its own. The counts
+// are only in memory, so a peer that starts from a snapshot lacks the earlier failures.
 package suspect
 
 import (

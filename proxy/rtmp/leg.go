@@ -178,7 +178,7 @@ func (l *leg) fail(err error) {
 	case isRedirect(err) && l.attempt != nil:
 		x.redirect(l, err)
 	case x.refusal != "", x.stopped && l.state == active, isUnreachable(err):
-		x.end(err)
+		x.end(err) // a client that has closed its stream has nothing to repeat at another origin
 	default:
 		x.direction.lost(l, err)
 	}

@@ -30,6 +30,9 @@ func (t *Timeline) Reached() bool { return t.meeting.state == meetingReached || 
 
 // meet looks for the first frame of the lead among those that the player has got. Of several that
 // are alike, it prefers one that causes no pause.
+//
+// The key frames of a slide are alike, and only the sound after them tells them apart. If that repeats too, the
+// player may miss or repeat one of the identical groups of pictures. Its timestamps stay continuous.
 func (t *Timeline) meet() {
 	if t.hasMeetingExpired() {
 		t.meeting = meeting{}
