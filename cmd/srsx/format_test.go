@@ -42,13 +42,17 @@ func eachCommand(path string, commands []*cli.Command, visit func(path string, c
 
 // agreeablePeer accepts every request. It sends one event, and calls stop when the client reconnects.
 func agreeablePeer(stop func()) *httptest.Server {
+	// Each is named as the argument that selects it.
+	const items = `"members":[{"name":"NODE"}],"peers":[{"name":"NODE"}],"edges":[{"name":"EDGE"}],"sessions":[{"id":"ID"}],` +
+		`"keys":[{"fingerprint":"FINGERPRINT"}]`
+
 	var sent atomic.Bool
 	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch route := r.Method + " " + r.URL.Path; {
 		case route == "GET /api/v1/snapshot":
 			_, _ = fsm.NewState().Snapshot().WriteTo(w)
 		case route != "GET /api/v1/events":
-			_, _ = io.WriteString(w, `{"code":0,"data":{"findings":[],"freshness":{"stale":true}}}`+"\n")
+			_, _ = io.WriteString(w, `{"code":0,"data":{"findings":[],"freshness":{"stale":true},`+items+"}}\n")
 		case sent.Swap(true):
 			stop()
 		default:
@@ -83,7 +87,7 @@ func TestEveryCommandPrintsJSON(t *testing.T) {
 
 func TestHelpBeginsWithWhatIsUsedMost(t *testing.T) {
 	t.Parallel()
-	for line, want := range map[string]string{"-h": `COMMANDS:\s+agent .*\s+doctor `, "origin drain -h": `OPTIONS:\s+-+deadline `} {
+	for line, want := range map[string]string{"-h": `COMMANDS:\s+agent .*\s+status `, "origin drain -h": `OPTIONS:\s+-+deadline `} {
 		if _, out, _ := run(t.Context(), nil, strings.Fields(line)...); !regexp.MustCompile(want).MatchString(out) {
 			t.Errorf("srsx %s does not match %s:\n%s", line, want, out)
 		}

@@ -36,6 +36,9 @@ func NewClient(base, token string, trust *tls.Config) *Client {
 	}}
 }
 
+// ErrNoPeer is wrapped by the error of a request that got no response.
+var ErrNoPeer = errors.New("no peer")
+
 // CallError is an error response of the API.
 type CallError struct {
 	Status int
@@ -146,7 +149,7 @@ func (c *Client) send(ctx context.Context, method, path string, body any) (*http
 		if urlErr, ok := errors.AsType[*url.Error](err); ok {
 			err = urlErr.Err // drop the URL
 		}
-		return nil, fmt.Errorf("no peer at %s: %w", c.base, err)
+		return nil, fmt.Errorf("%w at %s: %w", ErrNoPeer, c.base, err)
 	}
 	if response.StatusCode >= http.StatusBadRequest {
 		defer response.Body.Close()

@@ -126,7 +126,7 @@ func firstFew(items []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(items[:few], ", "), len(items)-few)
 }
 
-var shellWord = regexp.MustCompile(`^[\pL\pN][\pL\pN_.:@-]*$`)
+var shellWord = regexp.MustCompile(`^[\pL\pN][\pL\pN_.:@/-]*$`)
 
 // argumentFor names exactly this origin in a command that an operator may paste into a shell.
 func (n *originNames) argumentFor(o lb.Origin) string {
@@ -134,6 +134,12 @@ func (n *originNames) argumentFor(o lb.Origin) string {
 	if id, _ := n.resolve(name); id != o.ID || len(n.replicasOf(name)) > 1 {
 		name = string(ownID(o, n.balancer.Origins()))
 	}
+
+	return ShellWord(name)
+}
+
+// ShellWord quotes a name for a command that the user may paste.
+func ShellWord(name string) string {
 	if shellWord.MatchString(name) {
 		return name
 	}

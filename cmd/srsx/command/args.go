@@ -38,6 +38,9 @@ func flagsFirst(app *cli.App, args []string) ([]string, error) {
 			break
 		}
 		done = append(done, rest[0])
+		if len(done) > 2 {
+			commands[i].HelpName = app.Name + " " + strings.Join(done[1:], " ") // so that errors repeat an alias as it was typed
+		}
 		flags = commands[i].Flags
 		commands = commands[i].Subcommands
 		rest = rest[1:]

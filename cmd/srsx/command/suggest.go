@@ -79,7 +79,7 @@ func unknownCommand(group *cli.Command, name string) error {
 			paths[sub.Name] = append(paths[sub.Name], strconv.Quote(c.Name+" "+sub.Name))
 		}
 	}
-	synonyms := map[string]string{"ls": "list", "rm": "remove", "delete": "remove", "status": "doctor", "peers": "members"}
+	synonyms := map[string]string{"ls": "list", "rm": "remove", "delete": "remove", "node": "peer", "nodes": "peer", "viewers": "session"}
 	if meant := closest(cmp.Or(synonyms[name], name), slices.Sorted(maps.Keys(paths))); meant != "" {
 		return UsageErrorf("no command %q; did you mean %s?", name, strings.Join(paths[meant], " or "))
 	}

@@ -12,7 +12,10 @@ import (
 	"srsx/proxy/admin"
 )
 
-const megabitsPerByte = 8e-6
+const (
+	capacityPath    = "/api/v1/capacity"
+	megabitsPerByte = 8e-6
+)
 
 func (b builder) capacityCommand() *cli.Command {
 	return b.command("capacity", "show how full each pool is, and whether it could lose an origin", showCapacity,
@@ -30,7 +33,7 @@ func showCapacity(ctx context.Context, c call) error {
 		key = "origins"
 		table = originLoadLayout()
 	}
-	l, err := c.fetch(ctx, "/api/v1/capacity", key)
+	l, err := c.fetch(ctx, capacityPath, key)
 	if err != nil {
 		return orOlderRelease(err)
 	}
@@ -93,7 +96,7 @@ func (r row) float(key string) float64 {
 // fullness shows nothing for a row without a known limit.
 func fullness(header, key string) column {
 	return column{header: header, value: func(r row) string {
-		if r["tightest"] == nil {
+		if r.text("tightest") == "" {
 			return ""
 		}
 		return fmt.Sprintf("%.0f%%", 100*r.float(key))

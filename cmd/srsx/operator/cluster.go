@@ -33,8 +33,19 @@ func (b builder) clusterCommands() []*cli.Command {
 
 const (
 	membersPath   = "/api/v1/members"
+	keyringPath   = "/api/v1/keyring"
 	raftPeersPath = "/api/v1/raft/peers"
 )
+
+func (b builder) peerCommand() *cli.Command {
+	fields := append(membersLayout().short, renamed("system API", field("system")))
+	peer := listItem{noun: "peer", path: membersPath, key: "members", names: []string{"name"}, fields: fields}
+
+	return &cli.Command{Name: "peer", Usage: "list and inspect the srsx processes of the cluster", Subcommands: []*cli.Command{
+		b.command("list", "list the peers", listMembers),
+		b.command("inspect NODE", "show one peer", peer.inspect),
+	}}
+}
 
 func membersLayout() layout {
 	return layout{
@@ -102,14 +113,18 @@ func (c call) livingMember(ctx context.Context, name string) (member row, alive 
 }
 
 func (b builder) raftCommand() *cli.Command {
+	table := layout{
+		[]string{"name", "id", "addr", "voter", "leader"},
+		[]column{
+			{header: "name", value: func(r row) string { return cmp.Or(r.text("name"), r.text("id")) }},
+			field("addr"), yesNo("voter"), yesNo("leader"), optional(field("id")),
+		},
+	}
+	member := listItem{noun: "Raft member", path: raftPeersPath, key: "peers", names: []string{"name", "id"}, fields: table.short}
+
 	return &cli.Command{Name: "raft", Usage: "manage Raft membership and leadership", Subcommands: []*cli.Command{
-		b.command("list-peers", "list the Raft members", list(raftPeersPath, "peers", layout{
-			[]string{"name", "id", "addr", "voter", "leader"},
-			[]column{
-				{header: "name", value: func(r row) string { return cmp.Or(r.text("name"), r.text("id")) }},
-				field("addr"), yesNo("voter"), yesNo("leader"), optional(field("id")),
-			},
-		})),
+		alias("list-peers", b.command("list", "list the Raft members, and which of them vote", list(raftPeersPath, "peers", table))),
+		b.command("inspect NODE", "show one Raft member, by name or id", member.inspect),
 		b.peerRemoval("remove-peer NODE", "remove a peer, by name or id", func(ctx context.Context, c call) error {
 			return c.send(ctx, "DELETE", raftPeersPath+"/"+url.PathEscape(c.Args().First()), nil)
 		}),
@@ -125,17 +140,23 @@ func keygen(c *cli.Context) error {
 }
 
 func (b builder) keyringCommand() *cli.Command {
+	table := layout{
+		[]string{"fingerprint", "primary", "peers", "total"},
+		[]column{field("fingerprint"), field("primary"), field("peers"), field("total")},
+	}
+	item := listItem{noun: "cluster key", path: keyringPath, key: "keys", names: []string{"fingerprint"}, fields: table.short}
+
 	return &cli.Command{Name: "keyring", Usage: "rotate the cluster key", Subcommands: []*cli.Command{
-		b.command("list", "list the keys by fingerprint", list("/api/v1/keyring", "keys", layout{
-			[]string{"fingerprint", "primary", "peers", "total"},
-			[]column{field("fingerprint"), field("primary"), field("peers"), field("total")},
-		})),
+		b.command("list", "list the keys by fingerprint", list(keyringPath, "keys", table)),
+		b.command("inspect FINGERPRINT", "show how many peers have one key", func(ctx context.Context, c call) error {
+			return item.print(ctx, c, fingerprintOf(c.Args().First()))
+		}),
 		b.command("install KEY", "add a key on every peer", func(ctx context.Context, c call) error {
 			key, err := config.ReadSecret(c.Args().First())
 			if err != nil {
 				return err
 			}
-			return c.send(ctx, "POST", "/api/v1/keyring", map[string]string{"key": key})
+			return c.send(ctx, "POST", keyringPath, map[string]string{"key": key})
 		}),
 		b.command("use FINGERPRINT", "make an installed key the primary on every peer", func(ctx context.Context, c call) error {
 			return c.send(ctx, "PUT", keyPath(c.Args().First()), struct{}{})
@@ -146,11 +167,13 @@ func (b builder) keyringCommand() *cli.Command {
 	}}
 }
 
-// keyPath returns the API path for a fingerprint. If the user gave the key itself, it is replaced
-// by its fingerprint, because peers log paths.
-func keyPath(name string) string {
+func keyPath(name string) string { return keyringPath + "/" + url.PathEscape(fingerprintOf(name)) }
+
+// fingerprintOf takes a fingerprint or the key itself, which must appear in no path or error.
+func fingerprintOf(name string) string {
 	if key, err := keyring.Parse(name); err == nil {
-		name = string(key.Fingerprint())
+		return string(key.Fingerprint())
 	}
-	return "/api/v1/keyring/" + url.PathEscape(name)
+
+	return name
 }

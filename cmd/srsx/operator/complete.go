@@ -96,7 +96,7 @@ func parseLine(app *cli.App, words []string) partialLine {
 func (l partialLine) syntax() (words []string) {
 	if l.wanted == "" {
 		for _, sub := range l.command.VisibleCommands() {
-			words = append(words, sub.Name)
+			words = append(words, sub.Names()...)
 		}
 		return words
 	}
@@ -114,6 +114,8 @@ func (c call) candidates(ctx context.Context, l partialLine) ([]string, error) {
 	switch l.group + " " + l.wanted {
 	case "session ID":
 		return c.valuesOf(ctx, sessionsPath, "sessions", "id"), nil
+	case "key ID":
+		return c.valuesOf(ctx, keysPath, "keys", "id"), nil
 	case "raft -to":
 		l.wanted = "NODE"
 	case "migrate -from", "migrate -to":
@@ -132,8 +134,10 @@ func (c call) candidates(ctx context.Context, l partialLine) ([]string, error) {
 		return c.channelInputs(ctx), nil
 	case "NODE", "-peer":
 		return c.valuesOf(ctx, membersPath, "members", "name"), nil
+	case "EDGE":
+		return c.valuesOf(ctx, edgeLoadsPath, "edges", "name"), nil
 	case "FINGERPRINT":
-		return c.valuesOf(ctx, "/api/v1/keyring", "keys", "fingerprint"), nil
+		return c.valuesOf(ctx, keyringPath, "keys", "fingerprint"), nil
 	case "SHELL":
 		return []string{"bash", "zsh", "fish"}, nil
 	case "-format":

@@ -22,8 +22,8 @@ func (b builder) configCommand() *cli.Command {
 	return &cli.Command{Name: "config", Usage: "show the configuration, and change the one that all peers share", Subcommands: []*cli.Command{
 		b.command("apply FILE", "validate a file, show the difference, and put it in force at all peers", applyConfig, base, strictFlag(), yesFlag()),
 		b.command("diff FILE", "validate a file and show the difference, without applying it", diffConfig),
-		b.command("show [VERSION]", "show what is in force at the peer and its sources, or one shared version", showConfig),
-		b.command("history", "list the versions of the shared configuration", configHistory),
+		alias("inspect", b.command("show [VERSION]", "show the settings in force, or one shared version", showConfig)),
+		alias("list", b.command("history", "list the versions of the shared configuration", configHistory)),
 		b.command("rollback [VERSION]", "apply an earlier version again; default: the previous one, 0: none", rollBackConfig, base, strictFlag(), yesFlag()),
 	}}
 }

@@ -20,6 +20,8 @@ import (
 	"srsx/proxy/admin/doctor"
 )
 
+const doctorPath = "/api/v1/doctor"
+
 func (b builder) doctorCommand() *cli.Command {
 	return b.command("doctor", "check the peer, its cluster and its origins, and suggest fixes", runDoctor,
 		&cli.StringFlag{Name: "config", Usage: "configuration file to check if no peer is running"})
@@ -31,7 +33,7 @@ func runDoctor(ctx context.Context, c call) error {
 		Findings  []doctor.Finding
 		Heartbeat string
 	}
-	err := c.api.Get(ctx, "/api/v1/doctor", &response)
+	err := c.api.Get(ctx, doctorPath, &response)
 	if err == nil {
 		if command.WantsShort(c.Context) { // the other formats have it in a finding
 			defer c.noteHeartbeat(response.Heartbeat)
@@ -46,7 +48,7 @@ func runDoctor(ctx context.Context, c call) error {
 		return configErr
 	}
 	_ = printFindings(c, preflight(ctx, peer)) // the missing peer is the error to report
-	return fmt.Errorf("%w; start one with srsx agent, or name another with -addr", err)
+	return err
 }
 
 func preflight(ctx context.Context, c *config.Config) []doctor.Finding {
@@ -102,15 +104,20 @@ func printForPeople(c call, findings []doctor.Finding) {
 			if f.Level != level {
 				continue
 			}
-			if strings.HasPrefix(f.Check, "origin ") { // What has its name
-				f.Check = "origin"
-			}
-			c.printLabelled(fmt.Sprintf("%-8s", f.Level), f.Check+": "+f.What)
+			c.printLabelled(fmt.Sprintf("%-8s", f.Level), describeFinding(f))
 			if f.Do != "" && !strings.Contains(f.Do, "heartbeat {") { // that block follows in full
 				c.printLabelled("        next: ", f.Do)
 			}
 		}
 	}
+}
+
+func describeFinding(f doctor.Finding) string {
+	if strings.HasPrefix(f.Check, "origin ") { // What has its name
+		return "origin: " + f.What
+	}
+
+	return f.Check + ": " + f.What
 }
 
 func (b builder) debugCommand() *cli.Command {

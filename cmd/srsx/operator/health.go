@@ -58,7 +58,7 @@ func listHealth(ctx context.Context, c call) error {
 	}
 	c.noteGaps(list.Gaps)
 	if command.WantsShort(c.Context) && len(list.Streams) > 0 && list.Streams[0].Trouble {
-		c.note("for the cause and the next step: srsx stream inspect %s", list.Streams[0].Display)
+		c.note("for the cause and the next step: srsx stream inspect %s", admin.ShellWord(list.Streams[0].Display))
 	}
 	return nil
 }

@@ -34,6 +34,7 @@ func (b builder) keyCommand() *cli.Command {
 			&cli.StringFlag{Name: "prefix", Usage: "only keys of streams with this prefix"},
 			&cli.StringFlag{Name: "note", Usage: "only keys with exactly this note"},
 			&cli.BoolFlag{Name: "consistent", Usage: "include every committed change; needs a majority"}, startFlag(), countFlag()),
+		b.command("inspect ID", "show one key, by its ID or its secret", inspectKey),
 		b.destructive("revoke ID", "revoke a key, by its ID or its secret, and end its sessions", revokeKey, strictFlag()),
 		b.destructive("open STREAM", "let a stream whose keys are all revoked admit clients without one", openStream,
 			&cli.BoolFlag{Name: "play", Usage: "open it to players instead of publishers"},
@@ -115,22 +116,45 @@ func listKeys(ctx context.Context, c call) error {
 	}
 	c.noteWarnings(l.body)
 
-	direction := column{header: "to", value: func(r row) string { return map[any]string{true: "play", false: "publish"}[r["play"]] }}
-	return c.printListing(l, "keys", layout{
-		wide:  []string{"id", "stream", "play", "created", "expires", "note"},
-		short: []column{field("id"), streamName(), direction, optional(timeAgo("created", "created")), timeAgo("expires", "expires"), field("note")},
-	})
+	return c.printListing(l, "keys", layout{[]string{"id", "stream", "play", "created", "expires", "note"}, keyColumns()})
 }
 
-func revokeKey(ctx context.Context, c call) error {
+func keyColumns() []column {
+	direction := column{header: "to", value: func(r row) string { return map[any]string{true: "play", false: "publish"}[r["play"]] }}
+
+	return []column{field("id"), streamName(), direction, optional(timeAgo("created", "created")), timeAgo("expires", "expires"), field("note")}
+}
+
+// streamKeyPath returns the API path of the key in the first argument.
+func (c call) streamKeyPath() (string, error) {
 	id := strings.TrimSpace(c.Args().First())
+	if id == "" {
+		return "", command.UsageErrorf("key %s needs ID", c.Command.Name)
+	}
+
 	if streamkey.IsSecret(id) {
 		id = streamkey.IDOf(id) // so that the secret does not travel
 	}
-	if id == "" {
-		return command.UsageErrorf("key revoke needs ID")
+
+	return keysPath + "/" + url.PathEscape(id), nil
+}
+
+func inspectKey(ctx context.Context, c call) error {
+	path, err := c.streamKeyPath()
+	if err != nil {
+		return err
 	}
-	return c.send(ctx, http.MethodDelete, keysPath+"/"+url.PathEscape(id), nil)
+
+	return c.printObject(ctx, path, keyColumns())
+}
+
+func revokeKey(ctx context.Context, c call) error {
+	path, err := c.streamKeyPath()
+	if err != nil {
+		return err
+	}
+
+	return c.send(ctx, http.MethodDelete, path, nil)
 }
 
 func openStream(ctx context.Context, c call) error {

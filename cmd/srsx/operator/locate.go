@@ -12,6 +12,15 @@ import (
 
 const edgeLoadsPath = "/api/v1/capacity/edges"
 
+func (b builder) edgeCommand() *cli.Command {
+	edge := listItem{noun: "edge", path: edgeLoadsPath, key: "edges", names: []string{"name"}, fields: edgeLayout().short}
+
+	return &cli.Command{Name: "edge", Usage: "list and inspect the peers that fan streams out to viewers", Subcommands: []*cli.Command{
+		b.command("list", "list the edges, and how full they are", showEdgeLoads),
+		b.command("inspect EDGE", "show one edge", edge.inspect),
+	}}
+}
+
 func (b builder) locateCommand() *cli.Command {
 	return b.command("locate STREAM", "show to which edge a viewer is sent, and why", onPlacement(explainEdges),
 		&cli.StringFlag{Name: "client", Usage: "IP address of the viewer, for its region"},
@@ -63,13 +72,17 @@ func showEdgeLoads(ctx context.Context, c call) error {
 		return orOlderRelease(err)
 	}
 
-	return c.printEdges(l, layout{
+	return c.printEdges(l, edgeLayout())
+}
+
+func edgeLayout() layout {
+	return layout{
 		[]string{"name", "host", "region", "state", "streams", "viewers", "fullness", "tightest", "sessions", "max_sessions", "bandwidth", "max_bandwidth"},
 		[]column{
 			field("name"), field("host"), field("region"), field("state"), field("streams"), field("viewers"), fullness("full", "fullness"),
 			usedOf("sessions", "sessions", "%.0f", 1), usedOf("mbit/s", "bandwidth", "%.1f", megabitsPerByte),
 		},
-	})
+	}
 }
 
 func (c call) printEdges(l listing, table layout) error {

@@ -9,6 +9,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 
@@ -24,7 +25,8 @@ import (
 func Commands(p command.Process) []*cli.Command {
 	b := builder{p}
 	return append([]*cli.Command{
-		b.doctorCommand(), b.command("members", "list the peers", listMembers),
+		b.command("status", "say whether everything is fine, and what to do if not", showStatus),
+		b.doctorCommand(), b.peerCommand(), b.edgeCommand(), b.command("members", "list the peers", listMembers),
 		b.originCommand(), b.placementCommand(), b.sessionCommand(), b.streamCommand(), b.channelCommand(),
 		b.planCommand(), b.keyCommand(), b.signCommand(), b.accessCommand(),
 		b.capacityCommand(), b.rebalanceCommand(), b.configCommand(), b.reloadCommand(), b.monitorCommand(), b.debugCommand(), b.completeCommand(),
@@ -52,6 +54,12 @@ func (b builder) command(synopsis, help string, do action, flags ...cli.Flag) *c
 		Flags:  slices.Concat(flags, config.Flags(config.Settings[config.Client]())),
 		Action: command.WithArgs(func(c *cli.Context) error { return b.run(c, do) }),
 	}
+}
+
+// alias gives a command a second name.
+func alias(name string, c *cli.Command) *cli.Command {
+	c.Aliases = append(c.Aliases, name)
+	return c
 }
 
 // destructive builds a command that asks for confirmation.
@@ -82,6 +90,11 @@ func (b builder) run(c *cli.Context, do action) error {
 	if err != nil && ctx.Err() != nil {
 		return errors.New("interrupted")
 	}
+
+	if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" && errors.Is(err, admin.ErrNoPeer) {
+		return fmt.Errorf("%w; start one with srsx agent, or name another with -addr", err)
+	}
+
 	return err
 }
 

@@ -86,6 +86,14 @@ func (c call) printListing(l listing, noun string, table layout) (err error) {
 	} else {
 		c.printTable(table, l.rows)
 	}
+
+	c.noteMissing(l, noun)
+
+	return err
+}
+
+// noteMissing says why a list may lack rows.
+func (c call) noteMissing(l listing, noun string) {
 	if len(l.rows) < l.total() {
 		c.note("the list is cut: %d of %d %s; see %s -h", len(l.rows), l.total(), noun, c.Command.HelpName)
 	}
@@ -94,7 +102,6 @@ func (c call) printListing(l listing, noun string, table layout) (err error) {
 		c.note("the list is incomplete: %v did not answer", peer)
 	}
 	c.noteStale(l)
-	return err
 }
 
 func (l listing) isStale() bool {
@@ -111,9 +118,16 @@ func (c call) noteStale(l listing) {
 // printObject prints the data of the response, one field per line. The wide form is indented JSON.
 func (c call) printObject(ctx context.Context, path string, short []column) error {
 	l, err := c.fetch(ctx, path, "")
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+
+	return c.printFields(l, short)
+}
+
+// printFields is printObject for a response that is at hand.
+func (c call) printFields(l listing, short []column) error {
+	switch {
 	case c.wantsJSON():
 		return c.printJSON(l.body)
 	case command.WantsShort(c.Context):
@@ -127,7 +141,7 @@ func (c call) printObject(ctx context.Context, path string, short []column) erro
 	}
 	var response struct{ Data json.RawMessage }
 	var indented bytes.Buffer
-	err = json.Unmarshal(l.body, &response)
+	err := json.Unmarshal(l.body, &response)
 	if err != nil {
 		return err
 	}

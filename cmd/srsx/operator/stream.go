@@ -22,7 +22,7 @@ func (b builder) placementCommand() *cli.Command {
 		b.command("list", "list the placements", listPlacements, consistent,
 			&cli.StringFlag{Name: "origin", Usage: "only streams on this origin"},
 			&cli.StringFlag{Name: "prefix", Usage: "only streams with this prefix, with or without the vhost"}, startFlag(), countFlag()),
-		b.command("get STREAM", "show the placement of a stream", onPlacement(getPlacement), consistent),
+		alias("get", b.command("inspect STREAM", "show the placement of a stream", onPlacement(getPlacement), consistent)),
 		b.command("explain STREAM", "show how an origin is chosen for a stream", onPlacement(explain),
 			&cli.StringFlag{Name: "protocol", Value: "rtmp", Usage: "rtmp, http, api, srt or rtc"}),
 		b.command("move STREAM", "place a stream on another origin while it plays", onPlacement(move),
@@ -213,9 +213,17 @@ func listPulls(ctx context.Context, c call) error {
 }
 
 func (b builder) sessionCommand() *cli.Command {
+	session := listItem{noun: "session", path: sessionsPath, key: "sessions", names: []string{"id"}, fields: []column{
+		field("id"), streamName(), field("kind"), renamed("publishes", yesNo("publish")), field("client"), field("peer"),
+		originNames{}.column("origin"), timeAgo("started", "started"),
+		number("received", "bytes_in", "%.1f MB", 1e-6), number("sent", "bytes_out", "%.1f MB", 1e-6),
+		renamed("admitted by", field("admitted_by")), renamed("key", field("key_id")),
+	}}
+
 	return &cli.Command{Name: "session", Usage: "list and end sessions", Subcommands: []*cli.Command{
 		b.command("list", "list the sessions of all peers, up to 20000 of each", listSessions,
 			&cli.StringFlag{Name: "stream", Usage: "only sessions of this stream"}, startFlag(), countFlag()),
+		b.command("inspect ID", "show one session", session.inspect),
 		b.destructive("kick ID", "end a session", kick,
 			&cli.StringFlag{Name: "peer", Usage: "peer that has the session", DefaultText: "any"}),
 	}}

@@ -150,6 +150,12 @@ func wrap(line string, width int) string {
 
 // printLabelled prints a text that wraps beside its label.
 func (c call) printLabelled(label, value string) {
-	wrapped := wrap(command.Printable(value), command.Width(c.App.Writer)-len(label))
-	_, _ = fmt.Fprintln(c.process.Stdout, label+strings.ReplaceAll(wrapped, "\n", "\n"+strings.Repeat(" ", len(label))))
+	_, _ = io.WriteString(c.process.Stdout, labelled(label, value, command.Width(c.App.Writer)))
+}
+
+// labelled returns the lines of a text beside its label, in width terminal columns.
+func labelled(label, value string, width int) string {
+	wrapped := wrap(command.Printable(value), width-len(label))
+
+	return label + strings.ReplaceAll(wrapped, "\n", "\n"+strings.Repeat(" ", len(label))) + "\n"
 }

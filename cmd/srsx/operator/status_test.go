@@ -1,0 +1,155 @@
+package operator_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"testing"
+
+	"srsx/cmd/srsx/command"
+	"srsx/test/agenttest"
+	"srsx/test/origintest"
+	"srsx/test/waittest"
+)
+
+// requireTexts wants each text in the output, and none of those that start with "!". It ignores how lines wrap.
+func requireTexts(t *testing.T, output string, texts ...string) {
+	t.Helper()
+
+	words := strings.Join(strings.Fields(output), " ")
+	for _, text := range texts {
+		phrase, isUnwanted := strings.CutPrefix(text, "!")
+		if strings.Contains(words, phrase) == isUnwanted {
+			t.Errorf("want %q in:\n%s", text, output)
+		}
+	}
+}
+
+func TestStatusFollowsAPeerWithAReadOnlyToken(t *testing.T) {
+	t.Parallel()
+
+	const token = "0123456789abcdef0123456789abcdef"
+	p := agenttest.Start(t, agenttest.Options{Config: "tokens: [{name: look, role: read, token: " + token + "}]"})
+	requireTexts(t, p.MustRun(t, "status", "-token", token), "needs attention", "no origin is registered", "next: srsx origin list", "!heartbeat {")
+
+	p.StartOrigin(t, origintest.Config{Server: "o1"})
+	p.Publish(t, "one")
+	agenttest.RequireFrames(t, p.Play(t, "one"), "one")
+	waittest.Eventually(t, "status counts the stream and its viewer", func() bool {
+		_, out, _ := p.Run("status", "-token", token)
+		return strings.Contains(out, "1 of 1 up") && strings.Contains(out, "1 live") && strings.Contains(out, "1 watching")
+	})
+
+	p.MustRun(t, "origin", "drain", "o1", "-keep")
+	code, out, errs := p.Run("status", "-token", token)
+	agenttest.RequireOneLine(t, "status", code, command.ExitFailed, errs, "bad")
+	requireTexts(t, out, "the leader is peer1", "0 of 1 up, 1 draining", "next: srsx origin ready o1", "!not checked")
+}
+
+func TestStatusSaysThatNoPeerAnswers(t *testing.T) {
+	t.Parallel()
+
+	code, out, errs := agenttest.Run("status", "-addr", "127.0.0.1:1")
+	agenttest.RequireOneLine(t, "status", code, command.ExitFailed, out+errs, "no peer at", "start one with srsx agent")
+}
+
+// answers has the data of a response, or the status of an error, by path.
+type answers map[string]any
+
+// fleetWith serves the answers of a healthy cluster, except for some.
+func fleetWith(t *testing.T, changes answers) (addr string) {
+	t.Helper()
+
+	all := answers{
+		"status/leader": `{"leader":"a"}`,
+		"members": `{"members":[{"name":"a","state":"alive"},{"name":"b","state":"alive"},{"name":"old","state":"left"},` +
+			`{"name":"paris/e","state":"alive","role":"outside"}]}`,
+		"doctor":         `{"findings":[{"check":"quorum","level":"ok"},{"check":"clock","level":"warn"},{"check":"clock of b","level":"unknown"}]}`,
+		"origins":        `{"origins":[{"state":"up"},{"state":"up"}]}`,
+		"capacity":       `{"pools":[{"name":"*","origins":2,"fullness":0.25,"tightest":"cpu","can_lose_origin":true}]}`,
+		"capacity/edges": `{"edges":[{"state":"up","fullness":0.1,"tightest":"sessions"}]}`,
+		"health/streams": `{"total":2,"streams":[{"viewers":3,"behind":1},{"viewers":4}]}`,
+	}
+	maps.Copy(all, changes)
+
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		answer := all[strings.TrimPrefix(r.URL.Path, "/api/v1/")]
+		if status, isError := answer.(int); isError {
+			w.WriteHeader(status)
+			return
+		}
+
+		_, _ = fmt.Fprintf(w, `{"code":0,"data":%s}`, answer)
+	}))
+	t.Cleanup(server.Close)
+
+	return server.URL
+}
+
+func TestStatusFitsOneScreenAndNamesTheNextStep(t *testing.T) {
+	t.Parallel()
+
+	many := func(item string) string { return "[" + strings.Repeat(item+",", 4999) + item + "]" }
+	const stalled = `{"display":"live/a;b\u001b","verdict":"encoder-stalls","trouble":true,"viewers":2}`
+
+	for name, test := range map[string]struct {
+		changes answers
+		level   string
+		shows   []string
+	}{
+		"healthy": {nil, "ok", []string{
+			"Everything is fine.", "peers 2 of 2 alive; the leader is a", "origins 2 of 2 up", "edges 1 of 1 up", "2 live, 0 in trouble",
+			"7 watching, 1 falling behind", "75% left at the origins (cpu)", "90% left at the edge", "advice on: clock", "!next:",
+		}},
+		"no leader": {
+			answers{"status/leader": `{"leader":"a","undecided":"no majority"}`, "capacity": 503},
+			"bad", []string{"there is no leader", "none can start: no majority", "next: srsx doctor", "!not checked"},
+		},
+		"silent peer": {
+			answers{"health/streams": `{"silent":["b"]}`, "doctor": `{"findings":[{"check":"ports of b","level":"warn"}]}`},
+			"warn", []string{"1 problem.", "1 of 2 alive", "no answer from b", "next: srsx peer inspect b"},
+		},
+		"older release": {
+			answers{"health/streams": 404, "capacity": 404, "capacity/edges": 404},
+			"ok", []string{"2 of 2 up", "streams unknown: the peer runs an older release", "!Everything is fine"},
+		},
+		"failed request": {answers{"doctor": 500}, "warn", []string{"not checked", "next: srsx doctor"}},
+		"lone edge": {
+			answers{"members": `{"members":[{"name":"a","state":"alive","serves":"edge","leader":true}]}`},
+			"ok", []string{"upstreams 2 of 2 up", "room 90% left at the edge", "!leader"},
+		},
+		"one stream in trouble": {
+			answers{"health/streams": `{"total":1,"streams":[` + stalled + `]}`},
+			"warn", []string{"(encoder-stalls)", `next: srsx stream inspect 'live/a;b\u001b'`},
+		},
+		"thousands in trouble": {
+			answers{
+				"health/streams": `{"total":5000,"streams":` + many(stalled) + `}`,
+				"doctor":         `{"findings":` + many(`{"check":"origin x","level":"bad","what":"`+strings.Repeat("long ", 60)+`"}`) + `}`,
+			},
+			"bad", []string{"5000 live, 5000 in trouble", "10000 watching", "more: srsx doctor lists them"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+
+			addr := fleetWith(t, test.changes)
+			code, out, errs := agenttest.Run("status", "-format", "short", "-addr", addr)
+			requireTexts(t, out, test.shows...)
+			if strings.Count(out+errs, "\n") > 23 || regexp.MustCompile(`.{81}`).MatchString(out) {
+				t.Errorf("more than one screen:\n%s", out)
+			}
+
+			var status struct{ Data struct{ Level string } }
+			_, out, _ = agenttest.Run("status", "-format", "json", "-addr", addr)
+			err := json.Unmarshal([]byte(out), &status)
+			if err != nil || status.Data.Level != test.level || (code == command.ExitFailed) != (test.level == "bad") {
+				t.Errorf("level %q, exit code %d, %v; want %s", status.Data.Level, code, err, test.level)
+			}
+		})
+	}
+}

@@ -1,0 +1,135 @@
+package operator
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"srsx/proxy/admin"
+	"srsx/proxy/admin/doctor"
+)
+
+// findProblems returns what is wrong now, the worst first, and doctor's advice on the setup.
+func (src *statusSources) findProblems(s *status) (problems, advice []doctor.Finding) {
+	own := slices.Concat(src.peerProblems(s), originProblems(s), src.streamProblems(s), src.failedRequests())
+	problems = append([]doctor.Finding{}, own...)
+	advice = []doctor.Finding{}
+
+	for _, f := range src.doctor.data.Findings {
+		if f.Level == doctor.OK || f.Level == doctor.Unknown || repeats(f, own, s.Peers.Silent) {
+			continue
+		}
+
+		f.Do = cmp.Or(f.Do, "srsx doctor")
+		if isAdvice(f) {
+			advice = append(advice, f)
+		} else {
+			problems = append(problems, f)
+		}
+	}
+
+	rank := map[doctor.Level]int{doctor.Bad: 0, doctor.Warn: 1}
+	slices.SortStableFunc(problems, func(a, b doctor.Finding) int { return cmp.Compare(rank[a.Level], rank[b.Level]) })
+
+	return problems, advice
+}
+
+// repeats reports whether a finding of doctor only says again what status has found itself.
+func repeats(f doctor.Finding, own []doctor.Finding, silent []string) bool {
+	if peer, isOfPorts := strings.CutPrefix(f.Check, "ports of "); isOfPorts {
+		return f.Level == doctor.Warn && slices.Contains(silent, peer)
+	}
+
+	return slices.ContainsFunc(own, func(o doctor.Finding) bool { return o.Check == f.Check })
+}
+
+// isAdvice reports whether a finding is about the setup of a host. It stays for months, and would hide what is new.
+func isAdvice(f doctor.Finding) bool {
+	isOfSetup := slices.Contains([]string{"descriptors", "clock", "security"}, f.Check) || strings.HasPrefix(f.Check, "net.core.")
+
+	return isOfSetup && f.Level == doctor.Warn
+}
+
+func (src *statusSources) peerProblems(s *status) (problems []doctor.Finding) {
+	if leader := src.leader.data; leader.Undecided != "" {
+		problems = append(problems, doctor.Finding{
+			Check: "new streams", Level: doctor.Bad, What: "none can start: " + leader.Undecided, Do: cmp.Or(leader.Do, "srsx doctor"),
+		})
+	}
+
+	silent := slices.Concat(s.Peers.Silent, src.health.data.Silent) // with the edges
+	slices.Sort(silent)
+	if len(silent) > 0 {
+		what := "no answer from " + nameFew(slices.Compact(silent)) + ", whose clients are not counted"
+		problems = append(problems, doctor.Warning("peers", what, "srsx peer inspect "+admin.ShellWord(silent[0])))
+	}
+
+	if outdated := src.health.data.Outdated; len(outdated) > 0 {
+		what := "an older release runs at " + nameFew(outdated) + ", whose clients are not counted"
+		problems = append(problems, doctor.Warning("versions", what, "finish the upgrade; srsx peer list shows the versions"))
+	}
+
+	return problems
+}
+
+func originProblems(s *status) []doctor.Finding {
+	if s.Origins == nil || s.Peers.Leader == "" { // a peer outside its cluster may not know the origins
+		return nil
+	}
+
+	if s.Origins.Total == 0 {
+		return []doctor.Finding{doctor.Warning("origins", "no origin is registered", "srsx origin list prints the lines to add to srs.conf")}
+	}
+
+	if s.Origins.States["up"] == 0 {
+		return []doctor.Finding{{Check: "origins", Level: doctor.Bad, What: "none is up, so no new stream can start", Do: "srsx origin list"}}
+	}
+
+	return nil
+}
+
+// streamProblems makes one problem of all streams in trouble, which the list has first.
+func (src *statusSources) streamProblems(s *status) []doctor.Finding {
+	if s.Streams == nil || s.Streams.Trouble == 0 {
+		return nil
+	}
+
+	first := src.health.data.Streams[0]
+	what := fmt.Sprintf("%s is in trouble (%s)", first.Display, first.Verdict)
+	if s.Streams.Trouble == 1 {
+		return []doctor.Finding{doctor.Warning("streams", what, "srsx stream inspect "+admin.ShellWord(first.Display))}
+	}
+
+	return []doctor.Finding{doctor.Warning("streams", fmt.Sprintf("%s, and %d more", what, s.Streams.Trouble-1), "srsx stream health -trouble")}
+}
+
+// failedRequests keeps status from calling fine what it has not seen.
+func (src *statusSources) failedRequests() (problems []doctor.Finding) {
+	check := func(commandLine string, err error) {
+		if err != nil && !errors.Is(err, errOlderRelease) {
+			problems = append(problems, doctor.Warning("not checked", err.Error(), commandLine))
+		}
+	}
+
+	check("srsx doctor", src.doctor.err)
+	check("srsx origin list", src.origins.err)
+	check("srsx capacity -edges", src.edges.err)
+	check("srsx stream health", src.health.err)
+	if src.leader.data.Undecided == "" { // only a leader knows the loads
+		check("srsx capacity", src.capacity.err)
+	}
+
+	return problems
+}
+
+// nameFew lists the first names, and counts the others.
+func nameFew(names []string) string {
+	const few = 3
+	if len(names) <= few {
+		return strings.Join(names, ", ")
+	}
+
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:few], ", "), len(names)-few)
+}
