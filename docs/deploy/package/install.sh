@@ -44,6 +44,10 @@ put 644 "$prefix/share/zsh/site-functions/_srsx" <"$completion/srsx.zsh"
 put 644 "$prefix/share/fish/vendor_completions.d/srsx.fish" <"$completion/srsx.fish"
 sh "$here/manual.sh" "$root" "$dest$prefix/share/doc/srsx"
 echo "installed the manual; start at $dest$prefix/share/doc/srsx/docs/README.md"
+# The guides use these files, and small systems leave out share/doc.
+for file in deploy/srs.conf deploy/mediamtx.yml register-origin.sh; do
+    put 644 "$prefix/share/srsx/${file##*/}" <"$root/docs/$file"
+done
 [ -e "$dest$config" ] || put 644 "$config" <"$deploy/srsx.yaml"
 
 [ -n "$dest" ] || [ "$(uname)" = Linux ] || exit 0

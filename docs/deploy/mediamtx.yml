@@ -1,0 +1,20 @@
+# MediaMTX as an origin for srsx. All other settings keep their defaults, also the ports.
+# Set the password, and start it: mediamtx mediamtx.yml
+
+# The peers ask the Control API for the version, and for the streams that this origin has.
+api: yes
+
+authInternalUsers:
+  # The peers check the clients, so keep this origin's ports private.
+  - user: any
+    permissions: [{action: publish}, {action: read}]
+  # The peers need this login in api_auth. MediaMTX does not start until you set the password.
+  - user: srsx
+    pass: "SET A PASSWORD"
+    permissions: [{action: api}]
+
+# With SRS or nginx-rtmp in the same fleet, HLS players need this to follow a stream between them.
+#hlsVariant: mpegts
+
+paths:
+  all_others:
