@@ -66,7 +66,7 @@ real: SEEDS ?= 20
 real: judge ## whole shows on real origins; SEEDS=n (20) from SEED=n (1), ORIGIN=srs or a version, PARALLEL=n (4); then a channel for SOAK (1h)
 	go test -C test/origintest -count=1
 	go test -C test/real -count=1 -timeout 12h -parallel $(PARALLEL) -seed $(SEED) -seeds $(SEEDS) -origin '$(ORIGIN)' -skip Marathon
-	go test -C test/e2e -tags long -count=1 -run BackupEncoderByTheDocs
+	go test -C test/e2e -tags long -count=1 -timeout 1h -run 'Guides|Readme'
 	go test -C test/real -count=1 -timeout 25h -v -run Marathon -duration $(SOAK) -origin '$(ORIGIN)'
 
 deps: $(GOLANGCI) ## install the real parts: origins, encoders, players, browser

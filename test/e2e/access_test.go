@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -92,21 +91,13 @@ func TestViewerWithAnExpiredAddressOutlivesItsPeer(t *testing.T) {
 
 func TestSamplesOfTheAccessPageWork(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "reference", "access.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	p := peertest.Start(t, peertest.Options{Config: publishedOrigin(t) + accessRules})
 	dir := t.TempDir()
 	for language, command := range map[string]string{
 		"php": "php", "python": "python3", "js": "node", "go": "go run", "yaml": "srsx agent -check -config",
 	} {
-		blocks := regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllSubmatch(page, -1)
-		if len(blocks) == 0 {
-			t.Errorf("no sample in %s", language)
-		}
-		for _, block := range blocks {
-			err = os.WriteFile(filepath.Join(dir, "sample."+language), block[1], 0o600)
+		for _, sample := range samplesIn(t, "docs/reference/access.md", language) {
+			err := os.WriteFile(filepath.Join(dir, "sample."+language), []byte(sample), 0o600)
 			if err != nil {
 				t.Fatal(err)
 			}

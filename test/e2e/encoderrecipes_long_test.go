@@ -29,18 +29,8 @@ rtmp { access_log off; server { listen 1935; application live { live on; drop_id
 func encoderRecipe(t *testing.T, heading string) (text string, blocks []string) {
 	t.Helper()
 
-	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs/reference/encoders.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	_, text, _ = strings.Cut(string(page), "\n## "+heading+"\n")
-	text, _, _ = strings.Cut(text, "\n## ")
-	for _, match := range regexp.MustCompile("(?s)```\\w+\n(.*?)```").FindAllStringSubmatch(text, -1) {
-		blocks = append(blocks, match[1])
-	}
-
-	return text, blocks
+	const page = "docs/reference/encoders.md"
+	return sectionOf(t, page, "## "+heading), textsOf(t, page, func(b block) bool { return b.heading == "## "+heading })
 }
 
 // followEncoderRecipe starts three peers at the addresses of the page, an origin, and the recipe's program.

@@ -7,9 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -21,7 +19,6 @@ import (
 
 	"srsx/test/mediatest"
 	"srsx/test/netns"
-	"srsx/test/peertest"
 	"srsx/test/waittest"
 )
 
@@ -122,16 +119,7 @@ func (h *hosted) placeFor(t *testing.T, lasts time.Duration, through []int) {
 func TestTheFirewallOfTheDocsEndsAFlood(t *testing.T) {
 	t.Parallel()
 	heavy(t)
-	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "reference", "security.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	const begin = "```\ntable inet media {"
-	_, rules, found := strings.Cut(string(page), begin)
-	rules, _, ends := strings.Cut(rules, "```")
-	if !found || !ends {
-		t.Fatal("the page has no such rules")
-	}
+	rules := textsOf(t, "docs/reference/security.md", func(b block) bool { return strings.HasPrefix(b.text, "table inet media {") })[0]
 	lan := netns.New(t)
 	peer := lan.Host(t)
 	flooder := lan.Host(t)

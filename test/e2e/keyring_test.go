@@ -37,7 +37,7 @@ func keysOf(t *testing.T, p *peertest.Peer) []key {
 // rejoins as documented.
 func TestKeyIsRotatedByTheCommandsOfTheDocs(t *testing.T) {
 	t.Parallel()
-	blocks := docCommands(t, "## Rotate the key")
+	blocks := commandBlocks(t, clusterPage, "## Rotate the key")
 	if len(blocks) != 3 {
 		t.Fatalf("%d blocks of commands; want install, use and remove", len(blocks))
 	}

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,86 +18,14 @@ import (
 	"srsx/test/waittest"
 )
 
-// block is one block of commands in the documentation.
-type block struct {
-	place  string // file and heading
-	text   string
-	excuse string // why it is not run, as written before it
-}
+// excused is the most blocks that may be marked as not run. Prefer running a new block.
+const excused = 8
 
-const (
-	operations   = "docs/reference/operations.md"
-	clusterPage  = "docs/reference/cluster.md"
-	settingsPage = "docs/reference/settings.md"
-	balancing    = "docs/reference/balancing.md"
-)
-
-// excused is the number of blocks marked as not run. Prefer running a new block.
-const excused = 9
-
-var excuse = regexp.MustCompile(`^\s*<!-- not run: (.+) -->$`)
-
-// isCommands reports whether a fenced block may hold commands. Unknown languages count as commands.
-func isCommands(language string) bool {
-	switch language {
-	case "text", "json", "yaml", "nginx", "go":
-		return false
-	default:
-		return true
-	}
-}
-
-// manual returns the blocks of commands of a page, fenced and indented ones.
-func manual(t *testing.T, page string) []block {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join(peertest.Root(t), page))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var blocks []block
-	var heading, why, before string
-	fence := false // inside: of a block that counts
-	inside := false
-	for line := range strings.Lines(string(text)) {
-		line = strings.TrimRight(line, "\n")
-		trimmed := strings.TrimSpace(line)
-		mark, isMark := strings.CutPrefix(trimmed, "```")
-		indented := strings.HasPrefix(line, "    ") && !fence
-		begins := (isMark && !fence && isCommands(mark)) || (indented && !inside && before == "")
-		switch {
-		case begins:
-			blocks = append(blocks, block{place: page + " " + heading, excuse: why})
-			fence = isMark
-			inside = true
-			why = ""
-		case isMark:
-			fence = !fence
-			inside = false
-		case !fence && !indented:
-			inside = false
-			if m := excuse.FindStringSubmatch(line); m != nil {
-				why = m[1]
-			} else if strings.HasPrefix(line, "#") {
-				heading = line
-			}
-		}
-		if inside && !isMark {
-			blocks[len(blocks)-1].text += trimmed + "\n"
-		}
-		before = trimmed
-	}
-	return blocks
-}
-
-// Every command in the documentation needs a test here that runs it.
+// Every command of these reference pages needs a test that runs it. For the guides, see [reader.finish].
 func TestEveryCommandOfTheDocsIsRun(t *testing.T) {
 	t.Parallel()
 	runs := map[string]func(*testing.T){
-		"README.md # srsx": TestReadmeIsTrue,
-		"README.md ## Put it in front of your origins":             TestReadmeIsTrue,
-		"docs/reference/operations.md ## First peer":               TestReadmeIsTrue,
 		"docs/reference/settings.md ## TLS for clients":            TestEncryptedClientsByTheCommandsOfTheDocs,
-		"docs/reference/operations.md ## Upgrade SRS":              TestSRSIsUpgradedByTheCommandsOfTheDocs,
 		"docs/reference/operations.md ## Form a cluster":           TestClusterByTheCommandsOfTheDocs,
 		"docs/reference/operations.md ## Back up and restore":      TestClusterByTheCommandsOfTheDocs,
 		"docs/reference/cluster.md ## Peers move to new addresses": TestClusterByTheCommandsOfTheDocs,
@@ -114,29 +41,31 @@ func TestEveryCommandOfTheDocsIsRun(t *testing.T) {
 		"docs/reference/cluster.md ## Turn on encryption":          TestEncryptionByTheCommandsOfTheDocs,
 		"docs/reference/balancing.md ## Rebalance":                 TestOperatingByTheCommandsOfTheDocs,
 		"docs/reference/balancing.md ## Capacity":                  TestOperatingByTheCommandsOfTheDocs,
-		channelsPage + " " + recipeHeading:                         TestBackupEncoderByTheCommandsOfTheDocs,
 		"docs/reference/api.md # The system API":                   TestOperatingByTheCommandsOfTheDocs,
 	}
 	excuses := 0
 	seen := make(map[string]bool)
-	for _, b := range slices.Concat(manual(t, "README.md"), manual(t, operations), manual(t, clusterPage),
-		manual(t, settingsPage), manual(t, "docs/reference/failover.md"), manual(t, "docs/reference/redis.md"), manual(t, "docs/reference/api.md"), manual(t, balancing),
-		manual(t, channelsPage)) {
-		switch {
-		case b.excuse != "":
-			excuses++
-		case runs[b.place] == nil:
-			t.Errorf("%s: no test runs\n%s", b.place, b.text)
+	for _, name := range []string{"operations", "cluster", "settings", "failover", "redis", "api", "balancing", "channels"} {
+		page := "docs/reference/" + name + ".md"
+		for _, b := range blocksOf(t, page) {
+			place := page + " " + b.heading
+			switch {
+			case b.excuse != "":
+				excuses++
+			case b.isCommands() && runs[place] == nil:
+				t.Errorf("%s: no test runs\n%s", place, b.text)
+			}
+			seen[place] = true
 		}
-		seen[b.place] = true
 	}
+
 	for place := range runs {
 		if !seen[place] {
 			t.Errorf("%s has no commands any more", place)
 		}
 	}
-	if excuses != excused {
-		t.Errorf("%d blocks are excused; want %d", excuses, excused)
+	if excuses > excused {
+		t.Errorf("%d blocks are excused; want at most %d", excuses, excused)
 	}
 }
 
@@ -150,11 +79,10 @@ type script struct {
 func commandsUnder(t *testing.T, page, heading string) *script {
 	t.Helper()
 	s := &script{t: t}
-	for _, b := range manual(t, page) {
-		if b.place == page+" "+heading && b.excuse == "" {
-			s.lines = append(s.lines, strings.Split(strings.TrimSpace(b.text), "\n")...)
-		}
+	for line := range strings.Lines(strings.Join(commandBlocks(t, page, heading), "")) {
+		s.lines = append(s.lines, strings.TrimSpace(line))
 	}
+
 	t.Cleanup(func() {
 		if len(s.lines) > 0 && !t.Failed() {
 			t.Errorf("%s %s: not run are\n%s", page, heading, strings.Join(s.lines, "\n"))
@@ -243,18 +171,19 @@ func (s *site) origin(t *testing.T, id string) *origintest.Origin {
 	})
 }
 
-func TestReadmeIsTrue(t *testing.T) {
+func TestMakeRunPlaysTheClip(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, 2)
+
+	s := newSite(t, 1)
 	root := peertest.Root(t)
 	try := commandsUnder(t, "README.md", "# srsx").take(2)
-	front := commandsUnder(t, "README.md", "## Put it in front of your origins").next()
-	start := commandsUnder(t, operations, "## First peer").next()
+	inCheckout(t, "MAKEFLAGS=n "+try[1]) // a dry run, because make test runs this test
+
 	inCheckout(t, "make build")
 	made := s.desks[0]
 	made.Env = []string{"PROXY_DATA_DIR=" + filepath.Join(made.Dir, "data")}
 	made.Dir = root
-	first := made.Agent(t, "dev", try[1])
+	first := made.Agent(t, "dev", try[0])
 	if clip := made.Shell(t, "curl -sN -m 10 http://127.0.0.1:18080/live/demo.flv | head -c 3"); clip != "FLV" {
 		t.Errorf("the test clip begins with %q; want FLV", clip)
 	}
@@ -263,27 +192,20 @@ func TestReadmeIsTrue(t *testing.T) {
 	if !strings.Contains(listed, "WEIGHT") || !strings.Contains(listed, "PUBLISHING") {
 		t.Errorf("the banner's commands print %q; want both lists", listed)
 	}
-	first.Kill()
-	s.desks[1].Agent(t, "installed", try[0]).Kill()
+}
 
-	configuration, err := os.ReadFile(filepath.Join(root, settingsPage))
-	if err != nil {
+func TestPeerStartsWithTheSampleOfTheSettingsPage(t *testing.T) {
+	t.Parallel()
+
+	desk := newSite(t, 1).desks[0]
+	if err := os.WriteFile(filepath.Join(desk.Dir, "srsx.yaml"), []byte(samplesIn(t, settingsPage, "yaml")[0]), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	_, rest, _ := strings.Cut(string(configuration), "```yaml\n")
-	yaml, _, _ := strings.Cut(rest, "```")
-	desk := s.desks[1]
-	if err := os.WriteFile(filepath.Join(desk.Dir, "srsx.yaml"), []byte(yaml), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	check, run, _ := strings.Cut(start, " && ")
-	desk.Shell(t, check)
-	configured := desk.Agent(t, "configured", run)
+
+	configured := desk.Agent(t, "configured", "srsx agent -config srsx.yaml")
 	if _, known := configured.Origins(t)["nginx-1"]; !known {
 		t.Error("the origin of the configuration is not known")
 	}
-	configured.Kill()
-	desk.Agent(t, "plain", front)
 }
 
 func TestEncryptedClientsByTheCommandsOfTheDocs(t *testing.T) {

@@ -65,6 +65,12 @@ func display(t *testing.T) string {
 // obs publishes an empty scene and silence by OBS Studio until the test ends.
 func obs(t *testing.T, server, key string) *peertest.Process {
 	t.Helper()
+	return obsAt(t, nil, server, key)
+}
+
+// obsAt is obs on a host. nil is this machine.
+func obsAt(t *testing.T, host peertest.Host, server, key string) *peertest.Process {
+	t.Helper()
 	service, err := json.Marshal(map[string]any{
 		"type": "rtmp_custom", "settings": map[string]any{"server": server, "key": key, "use_auth": false},
 	})
@@ -89,7 +95,7 @@ func obs(t *testing.T, server, key string) *peertest.Process {
 		}
 	}
 	return peertest.Run(t, peertest.Command{
-		Path: toolPath(t, "obs"), Dir: home,
+		Path: toolPath(t, "obs"), Dir: home, Host: host,
 		Args: []string{
 			"--startstreaming", "--minimize-to-tray", "--multi", "--disable-updater", "--disable-shutdown-check",
 			"--profile", "srsx", "--collection", "srsx",

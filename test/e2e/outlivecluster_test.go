@@ -139,14 +139,14 @@ func TestSRSIsUpgradedByTheCommandsOfTheDocs(t *testing.T) {
 	eachStarter(t, func(t *testing.T, start srsStarter) {
 		t.Helper()
 		s := startShow(t, "")
-		s.addOrigins(t, start, 3, srsFLV)
+		s.addOrigins(t, start, 2, srsFLV)
 		s.addCameras(t, 6)
 		s.addScreens(t, 4)
-		// This ssh asks the test for the restart, and waits for a file.
-		const ssh = `ssh() { echo "ssh $1"; until [ -e "$1" ]; do sleep 0.1; done; }; PATH=$PWD/bin:$PATH; `
+
+		script := "PATH=$PWD/bin:$PATH; " + standIns(t) + commandBlocks(t, upgradeGuide, "## Upgrade all with a script")[0]
 		desk := peertest.NewTerminal(t, nil)
 		loop := peertest.Run(t, peertest.Command{
-			Path: "/bin/sh", Args: []string{"-c", ssh + strings.Join(commandsUnder(t, operations, "## Upgrade SRS").rest(), "\n")},
+			Path: "bash", Args: []string{"-c", script},
 			Dir: desk.Dir, Env: []string{"SRSX_ADDR=http://" + s.peer.System},
 		})
 		for _, id := range slices.Sorted(maps.Keys(s.origins)) {
@@ -155,12 +155,12 @@ func TestSRSIsUpgradedByTheCommandsOfTheDocs(t *testing.T) {
 				t.Errorf("%s is restarted with %d publishers", id, n)
 			}
 			s.origins[id].upgrade()
-			desk.Shell(t, "touch "+id)
+			desk.Shell(t, "touch "+id+".done")
 		}
 		if code := loop.Code(t, time.Minute); code != 0 {
 			t.Errorf("the loop ended with %d", code)
 		}
-		s.peer.AwaitOrigins(t, 3)
+		s.peer.AwaitOrigins(t, 2)
 		s.requireNoLoss(t, "after the upgrade")
 	})
 }

@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -16,30 +15,6 @@ import (
 
 // clusterKey is for gossip, which certificates do not protect.
 const clusterKey = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="
-
-// docCommands returns the blocks of commands below a heading of
-// docs/reference/cluster.md, so that what is written there is what is tested.
-func docCommands(t *testing.T, heading string) []string {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "reference", "cluster.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, found := strings.Cut(string(text), "\n"+heading+"\n")
-	if !found {
-		t.Fatalf("cluster.md has no %q", heading)
-	}
-	if at := strings.Index(section, "\n#"); at >= 0 {
-		section = section[:at]
-	}
-	var blocks []string
-	for i, part := range strings.Split(section, "```\n") {
-		if i%2 == 1 {
-			blocks = append(blocks, part)
-		}
-	}
-	return blocks
-}
 
 // certified is the environment of a peer whose three files are in dir.
 func certified(dir, node string) []string {
@@ -154,7 +129,7 @@ func (f *fleet) requireShutOut(t *testing.T, p *peertest.Peer, reason string) {
 
 func TestCertificatesByTheCommandsOfTheDocs(t *testing.T) {
 	t.Parallel()
-	blocks := docCommands(t, "## Mutual TLS")
+	blocks := commandBlocks(t, clusterPage, "## Mutual TLS")
 	if len(blocks) != 5 {
 		t.Fatalf("%d blocks of commands; want create, renew and three steps to another CA", len(blocks))
 	}

@@ -11,7 +11,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -66,25 +65,22 @@ func (h *usageHook) sum(viewer string) (sum usage) {
 // A row for the sessions of peers is under "peers".
 func runUsageExample(t *testing.T, logs ...string) map[string]usage {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "reference", "usage.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	example := regexp.MustCompile("(?s)```python\n(.*?)```\\s+```console\n\\$ ([^\n]*)").FindStringSubmatch(string(page))
-	if example == nil {
-		t.Fatal("the page has no example")
-	}
+
+	const page = "docs/reference/usage.md"
+	program := samplesIn(t, page, "python")[0]
+	command, _, _ := strings.Cut(strings.TrimPrefix(samplesIn(t, page, "console")[0], "$ "), "\n")
+
 	dir := t.TempDir()
-	for name, text := range map[string]string{"usage.py": example[1], "peer1.log": logs[0], "peer2.log": logs[1], "peer3.log": logs[2]} {
-		err = os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600)
+	for name, text := range map[string]string{"usage.py": program, "peer1.log": logs[0], "peer2.log": logs[1], "peer3.log": logs[2]} {
+		err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600)
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 	rows := make(map[string]usage)
-	for line := range strings.Lines(peertest.Shell(t, dir, example[2])) {
+	for line := range strings.Lines(peertest.Shell(t, dir, command)) {
 		var row usage
-		err = json.Unmarshal([]byte(line), &row)
+		err := json.Unmarshal([]byte(line), &row)
 		if err != nil {
 			t.Fatalf("the example prints %q: %v", line, err)
 		}

@@ -1,0 +1,164 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"srsx/test/peertest"
+	"srsx/test/realorigin"
+	"srsx/test/waittest"
+)
+
+func TestReadmeLeadsToAnEncryptedCluster(t *testing.T) {
+	t.Parallel()
+
+	withEachOrigin(t, func(r *reader) {
+		t := r.t
+		first := r.at("peer1")
+		first.run(t, "mkdir -p bin docs; cp -r /usr/share/srsx docs/deploy; ln -s /usr/bin/srsx bin")
+		r.trimSRSConf("docs/deploy/srs.conf")
+
+		r.open("README.md")
+		r.at("peer2")
+		r.at("peer3")
+		r.follow("### 1. Prepare the hosts")
+		r.follow("### 2. Start one peer")
+		first.await(t, "srsx members", "peer1 ... leader ...")
+
+		if r.origin.Kind == realorigin.SRS {
+			r.follow("### 3. Add an origin")
+		} else {
+			r.values["TOKEN"] = strings.TrimSpace(first.run(t, "cat cluster/token"))
+			atGuide := *r
+			atGuide.open(originsGuide)
+			atGuide.startOrigins()
+		}
+
+		r.follow("### 4. Join two more peers")
+		r.follow("### 5. Check it")
+		r.finish("# srsx", "### 3. Add an origin") // TestMakeRunPlaysTheClip has the first
+
+		addresses := r.addresses("### 5. Check it")
+		r.publish(addresses[0])
+		first.awaitPicture(t, addresses[1])
+		r.requireContentDoctor()
+	})
+}
+
+// TestGuidesInOrder, which is long, follows all guides.
+func TestGuidesAtOnePeer(t *testing.T) {
+	t.Parallel()
+
+	withEachOrigin(t, func(r *reader) {
+		r.putOriginsBehindAPeer()
+		r.protectStreams()
+	})
+}
+
+// publish sends the first guide's test picture to another address.
+func (r *reader) publish(address string) *peertest.Process {
+	r.t.Helper()
+
+	command, _, _ := strings.Cut(commandBlocks(r.t, firstStreamGuide, "## Or publish with ffmpeg")[0], "rtmp://")
+	return r.at("peer1").leaveRunning(r.t, command+address)
+}
+
+// requireContentDoctor accepts only warnings about the host's tuning, which a test must not change.
+func (r *reader) requireContentDoctor() {
+	r.t.Helper()
+
+	const otherFindings = `srsx doctor >findings; grep -vE '^(ok| |warn +(clock|descriptors|net\.core\.\w+):)' findings || echo content`
+	for _, name := range []string{"peer1", "peer2", "peer3"} {
+		r.at(name).await(r.t, otherFindings, "content")
+		r.at(name).await(r.t, "srsx members", "NAME ... INSECURE\n"+name+" ... no")
+	}
+}
+
+// putOriginsBehindAPeer leaves origin-1, origin-2 and the encoder of live/cam running.
+func (r *reader) putOriginsBehindAPeer() (origins []*peertest.Process, encoder *peertest.Process) {
+	r.open(originsGuide)
+	defer r.finish("## With SRS", "## With MediaMTX")
+
+	r.follow("## Start the peer")
+	origins = r.startOrigins()
+	encoder = r.follow("## Check it")[0]
+	r.at("peer1").awaitPicture(r.t, r.addresses("## Check it")...)
+
+	return origins, encoder
+}
+
+func (r *reader) startOrigins() []*peertest.Process {
+	r.at("origin-1")
+	r.at("origin-2")
+	r.trimSRSConf("/usr/share/srsx/srs.conf")
+
+	return r.follow(r.originHeading())
+}
+
+func (r *reader) originHeading() string {
+	if r.origin.Kind == realorigin.SRS {
+		return "## With SRS"
+	}
+	return "## With MediaMTX"
+}
+
+func (r *reader) protectStreams() {
+	r.open("docs/guides/protect-streams.md")
+	defer r.finish()
+	peer := r.at("peer1")
+
+	r.follow("## Stream keys")
+	r.values["ID"] = r.copyOut(`ID +(\w+)`)
+	keyed := r.publish(r.copyOut(`Server +(\S+)`) + "/" + r.copyOut(`Stream Key +(\S+)`))
+	peer.awaitPicture(r.t, "rtmp://peer1:11935/live/studio")
+
+	r.follow("### Revoke a key")
+	keyed.Code(r.t, stepTimeout)
+	r.requireRefused("rtmp://peer1:11935/live/studio")
+
+	r.follow("## Rules")
+	r.follow("## Signed addresses")
+	signed := r.copyOut(`(rtmp://\S+)`)
+
+	r.serveHook("banned")
+	r.follow("## Hooks")
+	r.requireRefused("rtmp://peer1:11935/live/banned")
+
+	film := r.publish("rtmp://peer1:11935/paid/film")
+	peer.awaitPicture(r.t, signed)
+	film.Kill()
+}
+
+func (r *reader) requireRefused(address string) {
+	r.t.Helper()
+
+	encoder := r.publish(address)
+	waittest.Within(r.t, stepTimeout, address+" is refused", func() bool { return strings.Contains(encoder.Output(), "not allowed") })
+}
+
+// serveHook runs the application that the page's hook names. It admits all streams but one.
+func (r *reader) serveHook(refused string) {
+	r.t.Helper()
+
+	listener, err := r.app.Listen(r.t.Context(), "tcp", ":8085")
+	if err != nil {
+		r.t.Fatal(err)
+	}
+
+	answer := func(w http.ResponseWriter, request *http.Request) {
+		var call struct{ Stream string }
+		if json.NewDecoder(request.Body).Decode(&call) != nil || call.Stream == refused {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		fmt.Fprint(w, 0)
+	}
+
+	app := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(answer), ReadHeaderTimeout: stepTimeout}}
+	app.Start()
+	r.t.Cleanup(app.Close)
+}
