@@ -19,7 +19,7 @@ import (
 	"srsx/proxy/session/routing"
 )
 
-var update = flag.Bool("update", false, "write openapi.json")
+var update = flag.Bool("update", false, "write openapi.json and the page of fields")
 
 // TestOpenAPIFileIsCurrent also requires that docs/reference/api.md has exactly the routes that are served.
 func TestOpenAPIFileIsCurrent(t *testing.T) {
@@ -68,18 +68,13 @@ func readReference(t *testing.T) map[string]documented {
 	row := regexp.MustCompile("^\\| `([A-Z]+ /[^`]*)`[^|]*\\| (\\w+) \\| (.*) \\|")
 	link := regexp.MustCompile(`\[([^\]]+)\]\([^)]*\)`)
 	routes := make(map[string]documented)
-	section, previous := "", ""
+	section := ""
 	for line := range strings.Lines(string(page)) {
 		if strings.HasPrefix(line, "##") {
 			section = strings.Trim(line, "# \n")
 		}
 		if found := row.FindStringSubmatch(line); found != nil {
-			text := link.ReplaceAllString(found[3], "$1")
-			if rest, refersBack := strings.CutPrefix(text, "the same"); refersBack {
-				text = "the same as `" + previous + "`" + rest
-			}
-			routes[found[1]] = documented{section, found[2], text}
-			previous = found[1]
+			routes[found[1]] = documented{section, found[2], link.ReplaceAllString(found[3], "$1")}
 		}
 	}
 	return routes
