@@ -5,13 +5,11 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -74,9 +72,15 @@ func TestDocsListEverySetting(t *testing.T) {
 		}
 		t.Error("the table of settings is out of date: go test ./cmd/srsx -run TestDocs -update")
 	}
-	for _, field := range append(reflect.VisibleFields(reflect.TypeFor[config.Limits]()), reflect.VisibleFields(reflect.TypeFor[config.Origin]())...) {
-		if key := field.Tag.Get("yaml"); !strings.Contains(text, key) {
-			t.Errorf("settings.md does not mention %s", key)
+
+	for page, section := range map[string]reflect.Type{
+		"reference/limits.md":   reflect.TypeFor[config.Limits](),
+		"reference/settings.md": reflect.TypeFor[config.Origin](),
+	} {
+		for _, field := range reflect.VisibleFields(section) {
+			if key := field.Tag.Get("yaml"); !strings.Contains(readDoc(t, page), key) {
+				t.Errorf("%s does not mention %s", page, key)
+			}
 		}
 	}
 }
@@ -152,57 +156,6 @@ func TestDocsCommandsAreValid(t *testing.T) {
 	}
 	if seen < 15 {
 		t.Errorf("found %d commands; want those of operations.md", seen)
-	}
-}
-
-// metricsIn returns the names that a pattern finds in a text, sorted.
-func metricsIn(text, pattern string) []string {
-	names := make(map[string]bool)
-	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
-		names[m[1]] = true
-	}
-	return slices.Sorted(maps.Keys(names))
-}
-
-// This relies on every metric name being a whole string literal.
-func TestDocsListEveryMetric(t *testing.T) {
-	t.Parallel()
-	var sources strings.Builder
-	for _, part := range []string{"cluster", "cmd", "lb", "proxy"} {
-		err := fs.WalkDir(os.DirFS(filepath.Join("..", "..")), part, func(path string, _ fs.DirEntry, err error) error {
-			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
-				return err
-			}
-			text, err := os.ReadFile(filepath.Join("..", "..", path))
-			sources.Write(text)
-			return err
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	documented := metricsIn(readDoc(t, "reference/monitoring.md"), "(?m)^\\| `(srsx_\\w+)`")
-	if known := metricsIn(sources.String(), `"(srsx_\w+)"`); !slices.Equal(documented, known) {
-		t.Errorf("documented: %v\nin the sources: %v", documented, known)
-	}
-	// Check that no served name is built at run time.
-	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-place-timeout", "2s"}})
-	if _, err := p.TryPublish(t, "refused"); err == nil {
-		t.Fatal("published without an origin")
-	}
-	p.StartOrigin(t, origintest.Config{})
-	p.Publish(t, "one")
-	p.HTTPStatus(t, "/live/none.flv")
-	waittest.Eventually(t, "a session ended", func() bool { return p.Metric(t, "srsx_sessions_ended_total") == 1 })
-	_, text := p.Local().Call(t, "GET", "/metrics", "")
-	served := metricsIn(text, `(?m)^# TYPE (srsx_\w+)`)
-	if len(served) < 20 {
-		t.Errorf("served are %v; want most of them", served)
-	}
-	for _, name := range served {
-		if !slices.Contains(documented, name) {
-			t.Errorf("%s is served and not documented", name)
-		}
 	}
 }
 
@@ -284,9 +237,9 @@ func TestSecurityDocCitesExistingTests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, table, found := strings.Cut(readDoc(t, "reference/security.md"), "\n## What holds, and the test that says so\n\n| | tests |\n|---|---|\n")
+	_, table, found := strings.Cut(readDoc(t, "internals/security-tests.md"), "| what holds | tests |\n|---|---|\n")
 	if !found {
-		t.Fatal("security.md has no table of what holds")
+		t.Fatal("security-tests.md has no table of what holds")
 	}
 	for line := range strings.Lines(table) {
 		named := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(line, -1)

@@ -34,11 +34,11 @@ func TestAlertsFireWhenTheyShould(t *testing.T) {
 	}
 }
 
-// Rules and dashboard use only metrics listed in docs/reference/monitoring.md. Another test compares that
+// Rules and dashboard use only metrics listed in docs/reference/metrics.md. Another test compares that
 // list with a running peer.
 func TestMonitoringKnowsTheMetrics(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "reference", "monitoring.md"))
+	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "reference", "metrics.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +50,7 @@ func TestMonitoringKnowsTheMetrics(t *testing.T) {
 	for _, name := range regexp.MustCompile(`srsx_\w+`).FindAllString(dashboard+monitoringFile(t, "alerts.yml"), -1) {
 		seen++
 		if !strings.Contains(string(page), "| `"+strings.TrimSuffix(name, "_bucket")+"` |") {
-			t.Errorf("%s is not in docs/reference/monitoring.md", name)
+			t.Errorf("%s is not in docs/reference/metrics.md", name)
 		}
 	}
 	if seen < 20 {

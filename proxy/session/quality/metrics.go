@@ -66,7 +66,7 @@ func newSeriesDescs() seriesDescs {
 		behind:    desc("srsx_stream_viewers_behind", "Viewers at this peer that do not keep up."),
 		bitRate:   desc("srsx_stream_bits_per_second", "Bit rate that arrives."),
 		frameRate: desc("srsx_stream_frames_per_second", "Pictures that arrive."),
-		lag:       desc("srsx_stream_lag_seconds", "How much later than at its best media arrives."),
+		lag:       desc("srsx_stream_lag_seconds", "How far the stream has fallen behind, compared with its lowest delay so far."),
 		roundTrip: desc("srsx_stream_round_trip_seconds", "Round trip to the encoder."),
 		loss:      desc("srsx_stream_loss_ratio", "Share of the encoder's packets that are lost or out of order."),
 		pauses:    desc("srsx_stream_pauses_total", "Pauses of the media."),

@@ -42,8 +42,8 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 		refusals:  counter("srsx_refusals_total", "Media sessions refused, by reason.", "kind", "direction", "reason"),
 		dials:     counter("srsx_dials_total", "Connections to origins tried, by result.", "protocol", "result"),
 		dialTime:  histogram("srsx_dial_seconds", "Duration of connection attempts to origins, including failed ones."),
-		places:    counter("srsx_placements_acquired_total", "Placements asked of the backend, by result.", "protocol", "result"),
-		placeTime: histogram("srsx_placement_acquire_seconds", "Time that the backend took to answer."),
+		places:    counter("srsx_placements_acquired_total", "Requests for a stream's origin, by result.", "protocol", "result"),
+		placeTime: histogram("srsx_placement_acquire_seconds", "Time that it took to find or choose a stream's origin."),
 	}
 	m.startAtZero()
 	return m
