@@ -36,7 +36,7 @@ tests:
           - exp_labels: {severity: warning, origin: a}
             exp_annotations:
               summary: "origin origin-1 is down"
-              description: "Its streams are placed again when their publishers reconnect."
+              description: "Its streams go to other origins. srsx origin list shows what is left."
 
   # A pool that two peers report is one alert. A short drain is none.
   - interval: 1m

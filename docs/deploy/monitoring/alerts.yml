@@ -26,7 +26,7 @@ groups:
         annotations:
           summary: >-
             origin {{ with printf "srsx_origin_info{origin=%q}" $labels.origin | query }}{{ . | first | label "name" }}{{ else }}{{ $labels.origin }}{{ end }} is down
-          description: "Its streams are placed again when their publishers reconnect."
+          description: "Its streams go to other origins. srsx origin list shows what is left."
 
       - alert: SrsxOriginNotReached
         expr: srsx_ejected_origins > 0

@@ -4,6 +4,7 @@
 #   manual.sh FROM TO
 #
 # A package has no source code, so each link that leaves the manual becomes a plain path.
+# The comments for the tests are removed.
 set -eu
 umask 022
 from=${1:?FROM} to=${2:?TO}
@@ -20,7 +21,8 @@ rm -rf "$to/docs.new"
         case $file in
         *.md)
             up=$(echo "${file%/*}/" | sed 's|[^/]*/|[.][.]/|g')
-            sed -E "s|\[([^]]*)\]\($up([^)]*)\)|\1 (\`\2\` in the source)|g" "$from/$file" >"$copy"
+            sed -E -e '/^ *<!--.*-->$/d; s/ <!--.*-->//' \
+                -e "s|\[([^]]*)\]\($up([^)]*)\)|\1 (\`\2\` in the source)|g" "$from/$file" >"$copy"
             ;;
         *) cat "$from/$file" >"$copy" ;;
         esac
