@@ -4,6 +4,10 @@ package e2e
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"regexp"
 	"strings"
 	"syscall"
@@ -44,6 +48,7 @@ func TestGuidesFirstStream(t *testing.T) {
 
 			r.follow("## Watch it")
 			m.awaitPicture(t, r.addresses("## Watch it")...)
+			r.watchInBrowser("## Watch it")
 			r.finish(byFFmpeg)
 		})
 	}
@@ -74,6 +79,7 @@ func TestGuidesInOrder(t *testing.T) {
 		heavy(r.t)
 
 		origins, encoder := r.putOriginsBehindAPeer()
+		r.watchInBrowser("## Check it")
 		encoder.Kill()
 		r.formCluster()
 		r.upgradeOrigins(origins)
@@ -81,6 +87,24 @@ func TestGuidesInOrder(t *testing.T) {
 		r.addBackupEncoder()
 		r.addEdge()
 		r.findStutter()
+	})
+}
+
+// watchInBrowser opens the player page of peer1 that the text under a heading names.
+func (r *reader) watchInBrowser(heading string) {
+	peer := r.at("peer1")
+	link := regexp.MustCompile(`(:\d+)(/\?stream=[\w/]+)`).FindStringSubmatch(sectionOf(r.t, r.page, heading))
+
+	r.t.Run("browser", func(t *testing.T) {
+		// The browser is outside the hosts' network.
+		forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: peer.IP() + link[1]})
+		forward.Transport = &http.Transport{DialContext: peer.DialContext, DisableKeepAlives: true}
+		front := httptest.NewServer(forward)
+		t.Cleanup(front.Close)
+
+		b := newTab(t)
+		b.open(front.URL + link[2])
+		b.seesMorePictures()
 	})
 }
 
@@ -161,13 +185,17 @@ func (r *reader) addBackupEncoder() {
 	encoders[0].Kill()
 	r.follow("## Let one fail")
 	sees(backup)
-	peer.leaveRunning(r.t, commandBlocks(r.t, r.page, "## Start both encoders")[0])
+	encoders[0] = peer.leaveRunning(r.t, commandBlocks(r.t, r.page, "## Start both encoders")[0])
 	sees(main)
 
 	r.follow("## Switch by hand")
 	sees(backup)
 	r.follow("### Switch back")
 	sees(main)
+
+	encoders[0].Kill()
+	encoders[1].Kill()
+	sees(slate)
 }
 
 func (r *reader) addEdge() {
@@ -189,7 +217,9 @@ func (r *reader) addEdge() {
 	r.lan.Name(r.t, "live.example.com", r.at("origin-1").IP(), r.at("peer2").IP(), r.at("peer3").IP())
 	r.follow("## Use one address")
 	peer.awaitPicture(r.t, r.addresses("## Use one address")...)
-	r.requireContentDoctor()
+
+	// The edge, which has no slate, must not stand in the way of the next change.
+	peer.run(r.t, "echo 'limits: {sessions: 5000}' >>shared.yaml; srsx config apply shared.yaml")
 }
 
 func (r *reader) findStutter() {

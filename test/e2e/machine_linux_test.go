@@ -19,8 +19,8 @@ import (
 // stepTimeout bounds one step of a guide on a busy machine.
 const stepTimeout = 2 * time.Minute
 
-// textStyle matches the escape sequences for bold and coloured text.
-var textStyle = regexp.MustCompile(`\x1b\[[\d;]*m`)
+// textStyle matches the escape sequences for bold text and for links.
+var textStyle = regexp.MustCompile(`\x1b\[[\d;]*m|\x1b\]8;.*?\x1b\\`)
 
 // machine is a host with its own name, processes, /etc, /usr and /var/lib, on which srsx is installed.
 // All of that disappears with the test.
@@ -86,7 +86,8 @@ func (m *machine) try(t *testing.T, commands string) (output string, err error) 
 	var printed strings.Builder
 	cmd.Stdout = &printed
 	cmd.Stderr = &printed
-	if err = m.Start(cmd); err != nil {
+	err = m.Start(cmd)
+	if err != nil {
 		t.Fatal(err)
 	}
 

@@ -106,6 +106,10 @@ func (r *reader) open(page string) {
 func (r *reader) finish(except ...string) {
 	r.t.Helper()
 
+	if r.t.Failed() {
+		return
+	}
+
 	for _, b := range r.unread {
 		if b.language != "text" && !slices.Contains(except, b.heading) {
 			r.t.Errorf("%s %s: no test follows\n%s", r.page, b.heading, b.text)
