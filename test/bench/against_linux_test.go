@@ -17,22 +17,21 @@ var (
 
 // BenchmarkAgainst compares the processor time for media with that of another commit.
 func BenchmarkAgainst(b *testing.B) {
-	live := loadtest.Load{Frame: 8333, PerSecond: 30, Group: 60}
-	fan := tcpRow{load: live, open: func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic {
-		return d.Fan(tb, loadtest.Clients{Kind: loadtest.Play, Addr: relay.addr, Count: 1000, AtOnce: fanAtOnce})
-	}}
+	live := func(kind loadtest.Kind) tcpRow { return liveLoad{kind, 200, 2}.row() }
+	fan := fanRow("RTMP", loadtest.Play, 1000, 2, tcpFigure{})
+
 	for _, load := range []struct {
 		name, role string
 		protocol   protocol
 		row        tcpRow
 		cost       func(tcpReading) float64
 	}{
-		{"publish", "proxy", overRTMP, liveRows(loadtest.Publish)[1], perGigabyte},
-		{"play", "proxy", overRTMP, liveRows(loadtest.Play)[1], perGigabyte},
-		{"flv", "proxy", overFLV, liveRows(loadtest.FLV)[1], perGigabyte},
+		{"publish", "proxy", overRTMP, live(loadtest.Publish), perGigabyte},
+		{"play", "proxy", overRTMP, live(loadtest.Play), perGigabyte},
+		{"flv", "proxy", overFLV, live(loadtest.FLV), perGigabyte},
 		{"fan", "edge", overRTMP, fan, perGigabyte},
-		{"tls-play", "proxy", overRTMP, liveRows(loadtest.Play)[1], perGigabyte},
-		{"tls-flv", "proxy", overFLV, liveRows(loadtest.FLV)[1], perGigabyte},
+		{"tls-play", "proxy", overRTMP, live(loadtest.Play), perGigabyte},
+		{"tls-flv", "proxy", overFLV, live(loadtest.FLV), perGigabyte},
 		{"playlists", "proxy", overHLS, hlsRows()[0], perAnswer},
 		{"segments", "proxy", overHLS, hlsRows()[2], perGigabyte},
 		{"cached-playlists", "edge", fromCache, cachedRows()[0], perAnswer},

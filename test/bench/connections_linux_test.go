@@ -15,8 +15,8 @@ const (
 
 // connections measures the cost of session setup and the memory per session.
 func connections(b *testing.B, r *report) {
-	c := r.table("a session", tcpRelays(overRTMP)...)
-	for _, kind := range []loadtest.Kind{loadtest.Publish, loadtest.Play, loadtest.FLV} {
+	c := r.table("a session", nginx, haproxy)
+	for _, kind := range []loadtest.Kind{loadtest.Play, loadtest.FLV} {
 		b.Run(strconv.Itoa(int(kind)), func(b *testing.B) {
 			connect(b, c, kind)
 			b.ReportMetric(0, "ns/op") // results are in the table
@@ -27,44 +27,33 @@ func connections(b *testing.B, r *report) {
 func connect(b *testing.B, c *relayTable, kind loadtest.Kind) {
 	b.Helper()
 	d := loadtest.Start(b)
-	costs := make(map[string][]float64)
-	firsts := make(map[string][]float64)
-	held := make(map[string][]float64)
-	for round := range tcpRounds {
-		b.Run(strconv.Itoa(round), func(b *testing.B) { // relays retain memory, so each round starts new ones
-			for _, name := range append([]string{relayDirect, relaySrsx}, c.relays...) {
-				relay := startTCPRelay(b, name, protocolOf(kind), d)
-				if relay == nil {
-					continue
-				}
-				if relay.pid > 0 {
-					held[name] = append(held[name], relay.sessionMemory(b, d, kind)/1000)
-					relay.awaitIdle(b)
-				}
-				cost, first := relay.connectCost(b, d, kind)
-				costs[name] = append(costs[name], cost)
-				firsts[name] = append(firsts[name], first)
-			}
-			b.ReportMetric(0, "ns/op") // results are in the table
-		})
-	}
-	row := func(unit string, rounds map[string][]float64, wanted ...target) comparison {
-		r := comparison{what: kind.String(), unit: unit, by: make(map[string]float64), wanted: wanted}
-		for relay, each := range rounds {
-			r.by[relay] = middle(each)
-		}
-		return r
-	}
-	first := row("added to the first frame, p50 ms", firsts)
-	cost := row("us of a core to connect", costs, target{0.6, srsProxy})
+	cost := comparison{what: kind.String(), unit: "us of a core to connect"}
+	first := comparison{what: kind.String(), unit: "median ms to the first frame"}
+	held := comparison{what: kind.String(), unit: "KB of memory", wanted: []target{{limit: 6}}}
 	if kind == loadtest.FLV {
-		first.wanted = []target{{limit: 3}}
-		cost.wanted = append(cost.wanted, target{1.75, nginx})
+		cost.wanted = []target{{1.75, nginx}}
 	}
-	first.subtractDirect()
+
+	// Relays retain memory, so only their first sessions show what one needs.
+	var relays []*tcpRelay
+	for _, name := range append([]string{relaySrsx}, c.relays...) {
+		relay := startTCPRelay(b, name, protocolOf(kind), d)
+		held.record(name, relay.sessionMemory(b, d, kind)/1000)
+		relays = append(relays, relay)
+	}
+
+	for range tcpRounds {
+		for _, relay := range relays {
+			relay.awaitIdle(b)
+			used, took := relay.connectCost(b, d, kind)
+			cost.record(relay.name, used)
+			first.record(relay.name, took)
+		}
+	}
+
 	c.add(cost)
 	c.add(first)
-	c.add(row("KB held while relaying", held, target{limit: 6}))
+	c.add(held)
 }
 
 // connectCost opens and closes sessions. It returns the CPU time to open one, in us, and the median
@@ -99,13 +88,9 @@ func BenchmarkConnectAgainst(b *testing.B) {
 // sessions absorbs the relay's fixed costs.
 func (r *tcpRelay) sessionMemory(b *testing.B, d *loadtest.Driver, kind loadtest.Kind) float64 {
 	b.Helper()
-	atOnce := maxConnecting
-	if r.name == nginxRTMP { // each set-up waits 90 ms
-		atOnce = fanAtOnce
-	}
 	var held [2]float64
 	for i, count := range []int{heldCount / 3, heldCount} {
-		s := d.Open(b, loadtest.Clients{Kind: kind, Addr: r.addr, Count: count, AtOnce: atOnce})
+		s := d.Open(b, loadtest.Clients{Kind: kind, Addr: r.addr, Count: count, AtOnce: maxConnecting})
 		defer s.Close()
 		defer s.Start(loadtest.Load{Frame: 8333, PerSecond: 3})()
 		time.Sleep(tcpWindow)

@@ -16,8 +16,10 @@ import (
 // for a key frame.
 const fanAtOnce = 50
 
-// fanWindow covers 50 writes per viewer. With a third of that, results vary by 10 %.
-const fanWindow = 3 * time.Second
+// fanWindow covers one group of pictures.
+const fanWindow = 2 * time.Second
+
+const defaultMerge = "63ms" // of -edge-merge
 
 // nginxPullConfig pulls streams from the origin on demand.
 const nginxPullConfig = `rtmp {
@@ -26,47 +28,43 @@ const nginxPullConfig = `rtmp {
 }
 `
 
+// fanRow is one stream with sound for many viewers.
+func fanRow(label string, kind loadtest.Kind, viewers, megabits int, cost tcpFigure) tcpRow {
+	return tcpRow{
+		name:    fmt.Sprintf("%s, %d viewers of %d Mbit/s", label, viewers, megabits),
+		load:    loadtest.Stream(megabits),
+		window:  fanWindow,
+		figures: []tcpFigure{cost, medianLatency()},
+		open: func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic {
+			return relay.fan(tb, d, kind, viewers)
+		},
+	}
+}
+
 // fanOut compares edges: one stream, many viewers.
 func fanOut(b *testing.B, r *report) {
 	c := r.table("one stream, many viewers", nginxRTMP, srsEdge)
-	for i, row := range []struct {
-		what       string
-		kind       loadtest.Kind
-		viewers    int
-		sound      bool
-		merge      string
-		targets    []target
-		maxLatency float64 // ms; 0: no target
-	}{
-		{"RTMP", loadtest.Play, 1000, false, "63ms", []target{{0.6, nginxRTMP}}, 30},
-		{"HTTP-FLV", loadtest.FLV, 1000, false, "63ms", []target{{0.6, nginxRTMP}}, 30},
-		{"RTMP with sound", loadtest.Play, 300, true, "63ms", []target{{0.6, nginxRTMP}}, 30},
-		{"RTMP, not merged", loadtest.Play, 1000, false, "0ms", []target{{0.8, nginxRTMP}}, 30},
-		{"RTMP, merged for 350 ms", loadtest.Play, 1000, false, "350ms", []target{{0.35, nginxRTMP}, {1, srsEdge}}, 0},
-		{"HTTP-FLV, merged for 350 ms", loadtest.FLV, 1000, false, "350ms", []target{{0.35, nginxRTMP}, {1, srsEdge}}, 0},
-	} {
-		cost := tcpFigure{unit: "s of a core/GB", of: perGigabyte, wanted: row.targets}
-		late := tcpFigure{unit: "latency, p50 ms", of: latencyP50}
-		if row.maxLatency > 0 {
-			late.wanted = []target{{limit: row.maxLatency}}
+	edges := func(of protocol, merge string) startFunc {
+		return func(tb testing.TB, name string, d *loadtest.Driver) *tcpRelay {
+			return startFan(tb, name, of, merge, d)
 		}
-		load := loadtest.Load{Frame: 8333, PerSecond: 30, Group: 60, Sound: row.sound}
-		w := tcpRow{
-			name: fmt.Sprintf("%s, %d viewers", row.what, row.viewers), load: load, window: fanWindow, figures: []tcpFigure{cost, late},
-			open: func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic {
-				return relay.fan(tb, d, row.kind, row.viewers)
-			},
-		}
-		start := func(tb testing.TB, name string, d *loadtest.Driver) *tcpRelay {
-			return startFan(tb, name, protocolOf(row.kind), row.merge, d)
-		}
-		b.Run(strconv.Itoa(i), func(b *testing.B) {
-			w.measure(b, start, c)
-			b.ReportMetric(0, "ns/op") // results are in the table
-		})
 	}
+
+	cost := cpuCost(quoted("RTMP and HTTP-FLV at an edge", nginxRTMP, srsEdge), target{0.6, nginxRTMP})
+	c.measure(b, edges(overRTMP, defaultMerge), fanRow("RTMP", loadtest.Play, 1000, 2, cost))
+	c.measure(b, edges(overFLV, defaultMerge), fanRow("HTTP-FLV", loadtest.FLV, 250, 8, cost))
+
+	for _, merge := range []string{"0ms", "350ms"} {
+		c.measure(b, edges(overRTMP, merge), fanRow("RTMP with `-edge-merge "+merge+"`", loadtest.Play, 250, 2, cpuCost(quote{})))
+	}
+}
+
+// fanJoins compares what one more viewer costs at an edge.
+func fanJoins(b *testing.B, r *report) {
+	c := r.table("a new viewer", nginxRTMP, srsEdge)
+
 	for _, kind := range []loadtest.Kind{loadtest.Play, loadtest.FLV} {
-		b.Run("join"+strconv.Itoa(int(kind)), func(b *testing.B) {
+		b.Run(strconv.Itoa(int(kind)), func(b *testing.B) {
 			joinFan(b, c, kind)
 			b.ReportMetric(0, "ns/op") // results are in the table
 		})
@@ -89,7 +87,7 @@ func joinFan(b *testing.B, c *relayTable, kind loadtest.Kind) {
 	first := comparison{what: kind.String(), unit: "first frame after connect, p50 ms", by: make(map[string]float64), wanted: []target{{limit: 60}}}
 	held := comparison{what: kind.String(), unit: "KB held a viewer", by: make(map[string]float64), wanted: []target{{limit: 24}}}
 	for _, name := range append([]string{relaySrsx}, c.relays...) {
-		relay := startFan(b, name, protocolOf(kind), "63ms", d)
+		relay := startFan(b, name, protocolOf(kind), defaultMerge, d)
 		if relay == nil {
 			continue
 		}
@@ -127,7 +125,7 @@ func startFan(tb testing.TB, name string, of protocol, merge string, d *loadtest
 		if os.Getenv("SRS_BIN") == "" {
 			return nil
 		}
-		p = startEdge(tb, overRTMP, r.addr, d, "play { mw_latency "+strings.TrimSuffix(merge, "ms")+"; mw_msgs 0; }") // merge by time only
+		p = startEdge(tb, r.addr, d, "play { mw_latency "+strings.TrimSuffix(merge, "ms")+"; mw_msgs 0; }") // merge by time only
 	default:
 		return nil // an origin is no edge
 	}

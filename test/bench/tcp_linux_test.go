@@ -2,7 +2,6 @@ package bench
 
 import (
 	"cmp"
-	"fmt"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -61,7 +60,6 @@ type tcpFigure struct {
 	of     func(r tcpReading) float64
 	wanted []target
 	more   bool
-	added  bool // subtract the figure of a direct connection
 	quote  quote
 }
 
@@ -88,36 +86,6 @@ func latencyP99(r tcpReading) float64 {
 
 func latencyP50(r tcpReading) float64 { return median(r.Late).Seconds() * 1000 }
 
-// liveRows are loads of live media: 2 Mbit/s a session in 30 frames a second, and
-// a few sessions that send as fast as the relay takes it.
-func liveRows(kind loadtest.Kind) (rows []tcpRow) {
-	row := func(sessions int, load loadtest.Load, figures ...tcpFigure) {
-		rows = append(rows, tcpRow{
-			name: fmt.Sprintf("%s, %d sessions", kind, sessions), load: load, figures: figures,
-			open: func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic {
-				return d.Open(tb, loadtest.Clients{Kind: kind, Addr: relay.addr, Count: sessions, AtOnce: maxConnecting})
-			},
-		})
-	}
-	cost := tcpFigure{unit: "s of a core/GB", of: perGigabyte, wanted: []target{{0.85, nginx}, {0.60, roleTCPSplice}, {0.25, srsProxy}}}
-	late := tcpFigure{unit: "added latency, p99 ms", of: latencyP99, added: true}
-	for _, sessions := range []int{50, 200, 1000} {
-		late.wanted = nil
-		if sessions == 200 { // at 1,000 sessions the machine's load dominates
-			late.wanted = []target{{limit: 7}}
-		}
-		row(sessions, loadtest.Load{Frame: 8333, PerSecond: 30}, cost, late)
-	}
-	cost.wanted = nil
-	late.wanted = []target{{limit: 0.5}}
-	row(200, loadtest.Load{Frame: 8333, PerSecond: 30}, cost, late)
-	atOnce := &rows[len(rows)-1]
-	atOnce.name += ", no tick"
-	atOnce.flags = []string{"-relay-tick", "0"}
-	row(4, loadtest.Load{Frame: 16384}, cost, tcpFigure{unit: "MB/s", of: megabytes, more: true, wanted: []target{{1.2, nginx}}})
-	return rows
-}
-
 // hlsRows are loads of sequential requests on keep-alive connections.
 func hlsRows() []tcpRow {
 	row := func(name string, viewers int, forSegments bool, figure tcpFigure, flags ...string) tcpRow {
@@ -133,10 +101,10 @@ func hlsRows() []tcpRow {
 	}
 }
 
-// overTCP compares the usual relays, plus others, under each load.
-func overTCP(of protocol, title string, rows []tcpRow, others ...string) func(*testing.B, *report) {
+// overTCP compares the usual relays under each load.
+func overTCP(of protocol, title string, rows []tcpRow) func(*testing.B, *report) {
 	return func(b *testing.B, r *report) {
-		c := r.table(title, append(tcpRelays(of), others...)...)
+		c := r.table(title, tcpRelays(of)...)
 		for i, w := range rows {
 			b.Run(strconv.Itoa(i), func(b *testing.B) {
 				w.measure(b, func(tb testing.TB, name string, d *loadtest.Driver) *tcpRelay {
@@ -165,7 +133,7 @@ type startFunc func(tb testing.TB, name string, d *loadtest.Driver) *tcpRelay
 func (w tcpRow) measure(b *testing.B, start startFunc, c *relayTable) {
 	d := loadtest.Start(b)
 	var lanes []*tcpLane
-	for _, name := range append([]string{relayDirect, relaySrsx}, c.relays...) {
+	for _, name := range append([]string{relaySrsx}, c.relays...) {
 		if relay := start(b, name, d); relay != nil {
 			l := &tcpLane{tcpRelay: relay, traffic: w.open(b, d, relay)}
 			// Some relays drop frames until they have connected to the origin.
@@ -187,12 +155,13 @@ func (w tcpRow) measure(b *testing.B, start startFunc, c *relayTable) {
 		lanes[slices.IndexFunc(lanes, func(l *tcpLane) bool { return l.name == relaySrsx })].profile(b, w)
 	}
 	for _, l := range lanes {
-		switch {
-		case l.lost == 0:
-		case l.name == nginxRTMP, l.name == nginxPair, l.name == srsEdge: // media servers may drop old frames
-			b.Logf("%s: %s lost %d frames", w.name, l.name, l.lost)
-		default:
-			b.Errorf("%s: %s lost or corrupted %d frames", w.name, l.name, l.lost)
+		if l.lost == 0 {
+			continue
+		}
+
+		b.Logf("%s: %s lost or corrupted %d frames", w.name, l.name, l.lost)
+		if l.name == relaySrsx {
+			b.Fail()
 		}
 	}
 	for _, f := range w.figures {
@@ -241,9 +210,6 @@ func (f tcpFigure) compare(name string, lanes []*tcpLane) comparison {
 		for _, r := range l.rounds {
 			c.record(l.name, f.of(r))
 		}
-	}
-	if f.added {
-		c.subtractDirect()
 	}
 	return c
 }

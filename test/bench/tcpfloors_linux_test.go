@@ -5,79 +5,129 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"runtime"
 	"sync"
+	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"srsx/proxy/transport/netloop"
 )
 
-// Baseline relays in Go that only copy bytes.
+// Relays that only copy bytes, and so show what the kernel costs.
 const (
-	roleTCPSplice = "splice" // io.Copy: the kernel moves the pages
-	roleTCPPool   = "pool"   // a read and a write, with buffers that all share
+	roleTCPSplice = "splice"     // for files: the kernel moves the pages
+	roleTCPBare   = "bare relay" // for live media: one read and one write, batched as srsx does by default
 )
 
-func relaySpliced(listen, origin netip.AddrPort) error { return relayTCP(listen, origin, splice) }
-func relayPooled(listen, origin netip.AddrPort) error  { return relayTCP(listen, origin, pooled) }
+const bareTick = 5 * time.Millisecond
 
-// relayTCP copies bytes between each client and the origin.
-func relayTCP(listen, origin netip.AddrPort, move func(to, from *net.TCPConn)) error {
+// relayTCP connects each client to the origin, and closes both connections when serve returns.
+func relayTCP(listen, origin netip.AddrPort, serve func(client, up *net.TCPConn)) error {
 	ln, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(listen))
 	if err != nil {
 		return err
 	}
+
 	for {
 		client, err := ln.AcceptTCP()
 		if err != nil {
 			return err
 		}
+
 		go func() {
-			defer client.Close() //nolint:errcheck // the copy is complete
+			defer client.Close() //nolint:errcheck // nothing is buffered
+
 			up, err := net.DialTCP("tcp", nil, net.TCPAddrFromAddrPort(origin))
 			if err != nil {
 				return
 			}
-			defer up.Close() //nolint:errcheck // the copy is complete
-			var back sync.WaitGroup
-			back.Go(func() {
-				move(client, up)
-				_ = client.CloseWrite()
-			})
-			move(up, client)
-			_ = up.CloseWrite()
-			back.Wait()
+			defer up.Close() //nolint:errcheck // nothing is buffered
+
+			serve(client, up)
 		}()
 	}
 }
 
-func splice(to, from *net.TCPConn) { _, _ = io.Copy(to, from) }
+func relaySpliced(listen, origin netip.AddrPort) error {
+	splice := func(to, from *net.TCPConn) {
+		_, _ = io.Copy(to, from)
+		_ = to.CloseWrite()
+	}
 
-var pool = sync.Pool{New: func() any { b := make([]byte, 64<<10); return &b }}
+	return relayTCP(listen, origin, func(client, up *net.TCPConn) {
+		var back sync.WaitGroup
+		back.Go(func() { splice(client, up) })
+		splice(up, client)
+		back.Wait()
+	})
+}
 
-// pooled holds a buffer only while there is something to move.
-func pooled(to, from *net.TCPConn) {
-	raw, err := from.SyscallConn()
-	for err == nil {
-		var moved error
-		err = raw.Read(func(fd uintptr) (done bool) {
-			done, moved = moveOnce(to, int(fd))
-			return done
-		})
-		err = errors.Join(err, moved)
+// relayBare has no state for a session: each epoll event names the socket to read and the one to write.
+// Its writes block, and its sockets stay open until the process ends.
+func relayBare(listen, origin netip.AddrPort) error {
+	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	if err != nil {
+		return err
+	}
+
+	runtime.GOMAXPROCS(netloop.Processors())
+	go copyEachTick(epoll)
+
+	watch := func(from, to int) error {
+		return unix.EpollCtl(epoll, unix.EPOLL_CTL_ADD, from, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(from), Pad: int32(to)})
+	}
+
+	return relayTCP(listen, origin, func(client, up *net.TCPConn) {
+		front, frontErr := netloop.Dup(client)
+		back, backErr := netloop.Dup(up)
+
+		err := errors.Join(frontErr, backErr, unix.SetNonblock(front, false), unix.SetNonblock(back, false), watch(front, back), watch(back, front))
+		if err != nil {
+			panic(err)
+		}
+	})
+}
+
+// copyEachTick uses raw system calls while it is busy, so that Go's scheduler has little to do.
+func copyEachTick(epoll int) {
+	events := make([]unix.EpollEvent, 4096)
+	buffer := make([]byte, 256<<10)
+
+	for {
+		began := time.Now()
+		ready, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(epoll), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0)
+		if errno != 0 || ready == 0 {
+			_, _ = unix.EpollWait(epoll, events, -1) // the next turn gets these events again
+			continue
+		}
+
+		for _, event := range events[:ready] {
+			if !copyOnce(event.Pad, event.Fd, buffer) {
+				_ = unix.EpollCtl(epoll, unix.EPOLL_CTL_DEL, int(event.Fd), nil)
+				_ = unix.Shutdown(int(event.Pad), unix.SHUT_WR)
+			}
+		}
+
+		for pause := bareTick - time.Since(began); pause > 0; pause = bareTick - time.Since(began) { // again after a signal
+			t := unix.NsecToTimespec(int64(pause))
+			_, _, _ = unix.RawSyscall(unix.SYS_NANOSLEEP, uintptr(unsafe.Pointer(&t)), 0, 0)
+		}
 	}
 }
 
-// moveOnce reports whether there was anything to move.
-func moveOnce(to *net.TCPConn, from int) (bool, error) {
-	b := pool.Get().(*[]byte) //nolint:errcheck // the pool holds one type
-	defer pool.Put(b)
-	n, err := unix.Read(from, *b)
-	switch {
-	case errors.Is(err, unix.EAGAIN), errors.Is(err, unix.EINTR):
-		return false, nil
-	case n <= 0:
-		return true, io.EOF
-	default:
-		_, err = to.Write((*b)[:n])
-		return true, err
+// copyOnce reports whether more may follow.
+func copyOnce(to, from int32, buffer []byte) bool {
+	n, _ := netloop.Read(from, buffer)
+
+	for rest := buffer[:n]; len(rest) > 0; {
+		written, errno := netloop.Write(to, rest)
+		if netloop.IsFatal(errno) {
+			return false
+		}
+		rest = rest[written:]
 	}
+
+	return n > 0
 }

@@ -28,7 +28,7 @@ const (
 // tcpRelay is a relay that runs.
 type tcpRelay struct {
 	name string
-	pid  int            // 0: direct connection
+	pid  int
 	addr string         // for clients
 	peer *peertest.Peer // nil: it is another relay
 	back *tcpRelay      // a second program behind this one, whose costs count too; nil: none
@@ -39,9 +39,6 @@ type tcpRelay struct {
 // used returns the relay's CPU time.
 func (r *tcpRelay) used(tb testing.TB) time.Duration {
 	tb.Helper()
-	if r.pid == 0 {
-		return 0
-	}
 	if r.back != nil {
 		return cpuTime(tb, r.pid) + r.back.used(tb)
 	}
@@ -56,15 +53,13 @@ func startTCPRelay(tb testing.TB, name string, of protocol, d *loadtest.Driver, 
 	r := &tcpRelay{name: name, addr: "127.0.0.1:" + peertest.FreePort(tb)}
 	var p *peertest.Process
 	switch name {
-	case relayDirect:
-		return &tcpRelay{name: name, addr: origin}
 	case relaySrsx:
 		if of == fromCache {
 			flags = append([]string{"-role", "edge"}, flags...)
 		}
 		peer := startProxy(tb, d, flags...)
 		return &tcpRelay{name: name, pid: peer.PID(), addr: of.pick(peer.RTMP, peer.HTTP), peer: peer}
-	case roleTCPSplice, roleTCPPool:
+	case roleTCPSplice, roleTCPBare:
 		relay, listens := startRelay(tb, name, netip.MustParseAddrPort(origin))
 		p = relay
 		r.addr = listens.String()
@@ -76,21 +71,11 @@ func startTCPRelay(tb testing.TB, name string, of protocol, d *loadtest.Driver, 
 		p = startNginx(tb, nginxConfig(of, r.addr, origin))
 	case haproxy:
 		p = startHAProxy(tb, haproxyConfig(of, r.addr, origin))
-	case nginxRTMP:
-		if of != overRTMP {
-			return nil
-		}
-		p = startNginx(tb, fmt.Sprintf(nginxRTMPConfig, r.addr, origin))
 	case srsProxy:
 		if os.Getenv("OLD_PROXY_BIN") == "" {
 			return nil
 		}
 		p = startSRSProxy(tb, of, r.addr, d)
-	case srsEdge:
-		if os.Getenv("SRS_BIN") == "" {
-			return nil
-		}
-		p = startEdge(tb, of, r.addr, d, "min_latency on;")
 	}
 	r.pid = p.PID()
 	awaitPort(tb, p, r.addr)
@@ -170,13 +155,6 @@ func nginxConfig(of protocol, listen, origin string) string {
 `, listen, origin)
 }
 
-// nginxRTMPConfig pushes published streams to the origin and pulls missing ones.
-const nginxRTMPConfig = `rtmp {
-  access_log off; chunk_size 60000; max_message 10M;
-  server { listen %[1]s; application live { live on; push rtmp://%[2]s/live; pull rtmp://%[2]s/live; } }
-}
-`
-
 func startHAProxy(tb testing.TB, config string) *peertest.Process {
 	tb.Helper()
 	const common = `global
@@ -214,18 +192,14 @@ func startSRSProxy(tb testing.TB, of protocol, listen string, d *loadtest.Driver
 	}})
 }
 
-// startEdge starts SRS as an edge, with extra vhost settings. The publish timeout is long
-// because publishers idle while other relays are measured.
-func startEdge(tb testing.TB, of protocol, listen string, d *loadtest.Driver, vhost string) *peertest.Process {
+// startEdge starts SRS as an edge for RTMP, with extra vhost settings.
+func startEdge(tb testing.TB, listen string, d *loadtest.Driver, vhost string) *peertest.Process {
 	tb.Helper()
 	const config = `listen %s; daemon off; srs_log_tank console; srs_log_level error; pid srs.pid; max_connections 5000;
-http_server { enabled on; listen %s; }
 vhost __defaultVhost__ {
   cluster { mode remote; origin %s; }
-  http_remux { enabled on; mount [vhost]/[app]/[stream].flv; }
-  tcp_nodelay on; publish { normal_timeout 600000; } %s
+  tcp_nodelay on; %s
 }
 `
-	free := "127.0.0.1:" + peertest.FreePort(tb)
-	return runWithConfig(tb, os.Getenv("SRS_BIN"), fmt.Sprintf(config, of.pick(listen, free), of.pick(free, listen), d.RTMP, vhost), "-c")
+	return runWithConfig(tb, os.Getenv("SRS_BIN"), fmt.Sprintf(config, listen, d.RTMP, vhost), "-c")
 }

@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -13,43 +12,28 @@ func tlsLabel(kind loadtest.Kind) string {
 	return [...]string{loadtest.Publish: "RTMPS publish", loadtest.Play: "RTMPS play", loadtest.FLV: "HTTPS-FLV"}[kind]
 }
 
-// tlsLive compares proxies of live media at 2 Mbit/s a session.
-func tlsLive(kind loadtest.Kind) func(*testing.B, *report) {
-	row := func(sessions int, limit float64) tcpRow {
-		return tcpRow{
-			name: fmt.Sprintf("%s, %d sessions", tlsLabel(kind), sessions), load: loadtest.Load{Frame: 8333, PerSecond: 30},
-			figures: []tcpFigure{
-				{unit: "s of a core/GB", of: perGigabyte, wanted: []target{{limit, nginx}}},
-				{unit: "latency, p99 ms", of: latencyP99},
-			},
-			open: func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic {
-				return d.Open(tb, loadtest.Clients{Kind: kind, Addr: relay.addr, Count: sessions, AtOnce: maxConnecting})
-			},
-		}
-	}
-	light := row(1000, 0.7) // the full rate saturates two cores
-	light.name += " at a third of the rate"
-	light.load.PerSecond = 10
-	return func(b *testing.B, r *report) {
-		site := newTLSSite(b)
-		r.table(tlsLabel(kind), nginx, haproxy).measure(b, site.wrapped(site.relays(protocolOf(kind))),
-			row(50, 0.85), row(200, 0.7), row(1000, 0.7), light)
+// tlsLive compares proxies of live media. The clients' TLS takes as much CPU time as the relay's, so
+// there are half as many sessions as without it.
+func tlsLive(b *testing.B, r *report) {
+	site := newTLSSite(b)
+	c := r.table("at a proxy", nginx, haproxy)
+	cost := cpuCost(quoted("RTMP and HTTP-FLV at a proxy, with TLS", nginx, haproxy), target{0.85, nginx})
+
+	for _, load := range []liveLoad{{loadtest.Publish, 100, 2}, {loadtest.Play, 25, 8}, {loadtest.FLV, 100, 2}, {loadtest.FLV, 25, 8}} {
+		row := load.row(cost)
+		row.name = load.named(tlsLabel(load.kind))
+		c.measure(b, site.wrapped(site.relays(protocolOf(load.kind))), row)
 	}
 }
 
 // tlsFan compares edges: one stream, many viewers.
 func tlsFan(b *testing.B, r *report) {
 	site := newTLSSite(b)
-	r.table("one stream, many TLS viewers", nginxPair).measure(b, site.wrapped(site.edges(overFLV)), tcpRow{
-		name: "HTTPS-FLV, 1000 viewers", load: loadtest.Load{Frame: 8333, PerSecond: 30, Group: 60}, window: fanWindow,
-		figures: []tcpFigure{
-			{unit: "s of a core/GB", of: perGigabyte, wanted: []target{{0.5, nginxPair}}},
-			{unit: "latency, p50 ms", of: latencyP50},
-		},
-		open: func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic {
-			return relay.fan(tb, d, loadtest.FLV, 1000)
-		},
-	})
+	c := r.table("at an edge", nginxPair)
+	cost := cpuCost(quoted("RTMP and HTTP-FLV at an edge, with TLS", nginxPair), target{0.5, nginxPair})
+
+	c.measure(b, site.wrapped(site.edges(overFLV)), fanRow("HTTPS-FLV", loadtest.FLV, 250, 2, cost))
+	c.measure(b, site.wrapped(site.edges(overRTMP)), fanRow("RTMPS", loadtest.Play, 100, 8, cost))
 }
 
 // tlsCache compares servers of HLS that need no origin.
@@ -82,7 +66,7 @@ func tlsHandshakes(b *testing.B, r *report) {
 func tlsCrowd(b *testing.B, r *report) {
 	site := newTLSSite(b)
 	r.table("media beside handshakes", nginx, haproxy).measure(b, site.wrapped(site.relays(overRTMP)), tcpRow{
-		name: "RTMPS play, 50 sessions", load: loadtest.Load{Frame: 8333, PerSecond: 30},
+		name: "RTMPS play, 50 sessions", load: loadtest.Stream(2),
 		figures: []tcpFigure{{unit: "latency, p50 ms", of: latencyP50}, {unit: "latency, p99 ms", of: latencyP99}},
 		open: func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic {
 			sessions := d.Open(tb, loadtest.Clients{Kind: loadtest.Play, Addr: relay.addr, Count: 50, AtOnce: maxConnecting})

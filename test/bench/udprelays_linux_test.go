@@ -42,7 +42,7 @@ func startRelay(tb testing.TB, role string, origin netip.AddrPort) (relay *peert
 func serveRelay(role string) bool {
 	serve, ok := map[string]func(listen, origin netip.AddrPort) error{
 		roleUDPPlain: relayPlain, roleUDPMmsg: relayBatches,
-		roleTCPSplice: relaySpliced, roleTCPPool: relayPooled,
+		roleTCPSplice: relaySpliced, roleTCPBare: relayBare,
 		roleFanPlain: fanPlain,
 	}[role]
 	if !ok {

@@ -12,6 +12,10 @@ type Load struct {
 
 	Group int  // frames from one key frame to the next; 0: only key frames
 	Sound bool // add 128 kbit/s of AAC
+
+	// InBursts sends each frame on all sessions at once, as an origin does for the players of one stream.
+	// Otherwise the sessions take turns evenly, as independent streams do.
+	InBursts bool
 }
 
 // Stream returns a usual live stream: video of so many Mbit/s at 30 frames a second, a key frame every
@@ -21,16 +25,16 @@ func Stream(megabits int) Load {
 	return Load{Frame: megabits * 1e6 / 8 / perSecond, PerSecond: perSecond, Group: 2 * perSecond, Sound: true}
 }
 
-// send paces the load on sessions of one kind until done is closed. Each frame has its own write, and
-// the sessions take turns evenly, as independent encoders do. It holds writing during each write.
+// send paces the load on sessions of one kind until done is closed. Each frame has its own write,
+// during which send holds writing.
 func (l Load) send(done <-chan struct{}, sessions []*session, writing *sync.Mutex) {
 	kind := sessions[0].kind
 	key := newPacket(kind, newFrame(l.Frame), 1)
 	inter := newPacket(kind, newFrame(l.Frame).inter(), 1)
 	sound := newPacket(kind, newSound(), 1)
 
-	video := turns{sessions: sessions, perSecond: l.PerSecond, due: time.Now()}
-	audio := turns{sessions: sessions, perSecond: soundRate, due: video.due}
+	video := turns{sessions: sessions, perSecond: l.PerSecond, inBursts: l.InBursts, due: time.Now()}
+	audio := turns{sessions: sessions, perSecond: soundRate, inBursts: l.InBursts, due: video.due}
 
 	next := func() (*session, *packet) {
 		if l.Sound && audio.due.Before(video.due) {
@@ -57,17 +61,20 @@ func (l Load) send(done <-chan struct{}, sessions []*session, writing *sync.Mute
 type turns struct {
 	sessions  []*session
 	perSecond int // frames of each session
+	inBursts  bool
 	taken     int
 	due       time.Time
 }
 
 // await sleeps until the next frame is due, and returns its session.
 func (t *turns) await() *session {
-	sleepUntil(t.due)
+	i := t.taken % len(t.sessions)
+	if i == 0 || !t.inBursts {
+		sleepUntil(t.due)
+	}
 
-	s := t.sessions[t.taken%len(t.sessions)]
 	t.taken++
 	t.due = t.due.Add(time.Second / time.Duration(t.perSecond*len(t.sessions)))
 
-	return s
+	return t.sessions[i]
 }
