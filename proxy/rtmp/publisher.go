@@ -23,6 +23,7 @@ type Publisher struct {
 	Multitrack bool
 
 	up         *originConn
+	send       func(media []rtmpwire.Message) error
 	lineup     tag.Lineup
 	name       string
 	hasPicture bool
@@ -46,6 +47,7 @@ func startPublisher(ctx context.Context, up *originConn, name string, timeout ti
 	}
 	up.conn.SetLimit(rtmpwire.MaxCommand)
 	p := &Publisher{Multitrack: up.multitrack, up: up, name: name, ended: make(chan struct{})}
+	p.send = p.sendChunks
 	p.stop = context.AfterFunc(ctx, func() { _ = up.conn.Close() })
 	go func() {
 		p.reason = panics.Call(p.read)
@@ -93,6 +95,8 @@ func (p *Publisher) keepAlive() {
 // Write sends media. It blocks while the server takes it, and fails after 10 s without progress.
 func (p *Publisher) Write(messages []splice.Message) error {
 	const setDataFrame = "\x02\x00\x0d@setDataFrame"
+
+	batch := make([]rtmpwire.Message, 0, len(messages))
 	for _, media := range p.selectTracks(messages) {
 		if !p.hasPicture && splice.IsAVCPicture(media) {
 			p.hasPicture = true
@@ -101,17 +105,24 @@ func (p *Publisher) Write(messages []splice.Message) error {
 		if role, _ := splice.Classify(media); role == splice.Header && media.Type == splice.Data {
 			media.Data = append([]byte(setDataFrame), media.Data...)
 		}
-		m := messageOf(media, p.up.streamID)
-		p.up.conn.Queue(&m)
+		batch = append(batch, messageOf(media, p.up.streamID))
 	}
+
 	p.hasWritten.Store(true)
-	err := p.up.conn.Flush()
+	err := p.send(batch)
 	select {
 	case <-p.ended:
 		return p.reason
 	default:
 		return err
 	}
+}
+
+func (p *Publisher) sendChunks(media []rtmpwire.Message) error {
+	for i := range media {
+		p.up.conn.Queue(&media[i])
+	}
+	return p.up.conn.Flush()
 }
 
 // selectTracks returns the messages as the server takes them. Each must have one track.

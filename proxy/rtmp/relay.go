@@ -58,6 +58,10 @@ func (x *exchange) run(ctx context.Context) {
 		if p, isPublisher := x.direction.(*publishing); isPublisher {
 			p.startMeasuring()
 			read = p.read
+			if local, isLocal := x.client.conn.Conn.(*localConn); isLocal {
+				local.session.Store(p)
+				idleTimeout = 0 // its pipe is silent while media flows
+			}
 		}
 		ahead := x.toClient.attach(x.client.config.Engine, x.client.conn, maxMessage, relay.SocketConfig{
 			OnRead:      func(data []byte) { x.do(func() { read(data) }) },
@@ -99,19 +103,23 @@ func (x *exchange) readClient(data []byte) {
 	if x.toClient.closed {
 		return
 	}
-	err := x.toClient.in.Decode(data, &x.toClient.out, func(m *rtmpwire.Message) error {
-		if x.toClient.closed {
-			return net.ErrClosed
-		}
-		pass, err := x.admit(m)
-		if !pass {
-			return err
-		}
-		return x.direction.fromClient(m)
-	})
+	err := x.toClient.in.Decode(data, &x.toClient.out, x.receive)
 	if err != nil {
 		x.end(x.clientError(err))
 	}
+}
+
+// receive takes one message of the client. An error ends the session.
+func (x *exchange) receive(m *rtmpwire.Message) error {
+	if x.toClient.closed {
+		return net.ErrClosed
+	}
+
+	pass, err := x.admit(m)
+	if !pass {
+		return err
+	}
+	return x.direction.fromClient(m)
 }
 
 // sendStatus queues an origin's message for the client, and notes what it says.
