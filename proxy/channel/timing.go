@@ -7,6 +7,9 @@ const (
 	// tick is the time between steps. All channels take them at the same moments, so that the process
 	// wakes once for all.
 	tick = 40 * time.Millisecond
+	// InputTick is how long the connections of inputs may collect media between two reads. It adds that
+	// much delay, and saves most wake-ups. It is well below batchGap, so an even flow stays one.
+	InputTick = tick / 2
 
 	// offAirAfter is how long a channel stays published without any frame.
 	offAirAfter = 10 * time.Second

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"srsx/proxy"
@@ -19,8 +20,10 @@ type feed struct {
 
 	timeout  time.Duration // for the answer to play
 	redirect func(status error) (*originConn, error)
-	probe    *probe         // nil before the start
-	queue    []edge.Message // media that was read, from next on
+	attach   func(*rtmpwire.Conn) *inbox
+	inbox    atomic.Pointer[inbox] // nil before the start; a redirect replaces it
+	probe    *probe                // nil before the start
+	queue    []edge.Message        // media that was read, from next on
 	next     int
 }
 
@@ -29,7 +32,10 @@ func (f *feed) start() error {
 	if err := f.awaitStart(); err != nil {
 		return f.follow(err)
 	}
-	f.probe = startProbe(f.conn)
+
+	in := f.attach(f.conn)
+	f.inbox.Store(in)
+	f.probe = startProbe(in)
 	return nil
 }
 
@@ -47,11 +53,15 @@ func (f *feed) follow(err error) error {
 	return f.start()
 }
 
+// Close never fails.
 func (f *feed) Close() error {
-	if f.probe != nil {
+	if in := f.inbox.Load(); in != nil {
 		f.probe.stop()
+		in.close()
 	}
-	return f.originConn.Close()
+
+	_ = f.originConn.Close() // an inbox has closed all but its wrappers
+	return nil
 }
 
 // awaitStart waits until upstream accepts play or sends media.
@@ -65,7 +75,7 @@ func (f *feed) awaitStart() error {
 		} else if err != nil {
 			return originEOF(err)
 		}
-		f.enqueue(m)
+		f.enqueue(clone(m))
 		if len(f.queue) > 0 {
 			break
 		}
@@ -102,22 +112,22 @@ func playStatus(m *rtmpwire.Message) (started bool, err error) {
 
 func (f *feed) Next() (edge.Message, error) {
 	for len(f.queue) == 0 {
-		m, err := f.conn.ReadMessage()
+		m, err := f.inbox.Load().read()
 		if errors.Is(err, io.EOF) {
 			err = errLost
 		}
 		if err != nil {
 			return edge.Message{}, err
 		}
-		f.enqueue(m)
+		f.enqueue(&m)
 		if len(f.queue) > 0 {
 			f.probe.heard.Store(true)
 			break
 		}
-		if isReply(rtmpwire.CommandName(m)) && f.probe.pending.Swap(false) {
+		if isReply(rtmpwire.CommandName(&m)) && f.probe.pending.Swap(false) {
 			return edge.Message{}, nil
 		}
-		_, err = playStatus(m)
+		_, err = playStatus(&m)
 		if errors.Is(err, proxy.ErrUnreachable) {
 			err = proxy.ErrUnreachable // only a proxy's word for a close, which may be a refusal
 		}
@@ -129,28 +139,23 @@ func (f *feed) Next() (edge.Message, error) {
 	return f.dequeue(), nil
 }
 
-// enqueue keeps the media of a message. An aggregate has several messages in it.
+// enqueue keeps the media of a message, without a copy. An aggregate has several messages in it.
 func (f *feed) enqueue(m *rtmpwire.Message) {
 	for part := range m.Parts {
-		if media, ok := MediaOf(&part); ok {
+		if media, ok := viewOf(&part); ok {
 			f.queue = append(f.queue, media)
 		}
 	}
 }
 
 func (f *feed) dequeue() edge.Message {
-	const maxKept = 64 // places that are used again
 	media := f.queue[f.next]
-	f.queue[f.next] = edge.Message{}
 	f.next++
 	if f.next < len(f.queue) {
 		return media
 	}
 	f.next = 0
-	f.queue = f.queue[:0]
-	if cap(f.queue) > maxKept {
-		f.queue = nil
-	}
+	f.queue = emptied(f.queue)
 	return media
 }
 

@@ -1,7 +1,6 @@
 package rtmp
 
 import (
-	"net"
 	"time"
 
 	"srsx/proxy/meter"
@@ -18,5 +17,8 @@ func (p *playing) ViewerLink() (meter.Link, time.Duration) {
 	return meter.Sending(socket.Info(), socket.Backlog()), 0
 }
 
-// Conn implements edge.ConnFeed.
-func (f *feed) Conn() net.Conn { return f.conn.Conn }
+// Link implements edge.LinkFeed.
+func (f *feed) Link() meter.Link {
+	socket := f.inbox.Load().upstream.socket
+	return meter.Receiving(socket.Info(), socket.Unread())
+}

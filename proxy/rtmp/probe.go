@@ -19,7 +19,7 @@ type probe struct {
 
 const probeCommand = "getStreamLength"
 
-func startProbe(conn *rtmpwire.Conn) *probe {
+func startProbe(upstream *inbox) *probe {
 	stopped := make(chan struct{})
 	p := &probe{stop: sync.OnceFunc(func() { close(stopped) })}
 	go func() {
@@ -30,7 +30,7 @@ func startProbe(conn *rtmpwire.Conn) *probe {
 				return
 			case <-tick:
 				if !p.heard.Swap(false) && !p.pending.Swap(true) {
-					_ = conn.Send(command.Message(rtmpwire.CSIDCommand)) // the feed's next read fails too
+					upstream.send(command.Message(rtmpwire.CSIDCommand))
 				}
 			}
 		}

@@ -12,6 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/edge"
+	"srsx/proxy/transport/relay"
 	"srsx/proxy/transport/rtmpwire"
 )
 
@@ -23,6 +24,8 @@ type Remote struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// TLS is used for rtmps; default: the system's authorities.
 	TLS *tls.Config
+	// Engine reads what is played; default: one without a tick.
+	Engine *relay.Engine
 }
 
 // Play returns once the server has accepted. ctx also bounds the feed.
@@ -32,7 +35,11 @@ func (r Remote) Play(ctx context.Context, address string) (edge.Feed, error) {
 		return nil, err
 	}
 
-	f := &feed{timeout: defaultStepTimeout, redirect: func(status error) (*originConn, error) { return call.reopen(ctx, status) }}
+	f := &feed{
+		timeout:  defaultStepTimeout,
+		redirect: func(status error) (*originConn, error) { return call.reopen(ctx, status) },
+		attach:   func(conn *rtmpwire.Conn) *inbox { return startInbox(ctx, cmp.Or(r.Engine, relay.New(0)), conn) },
+	}
 	f.originConn, err = call.open(ctx)
 	if err != nil {
 		return nil, err

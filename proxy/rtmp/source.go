@@ -15,7 +15,7 @@ import (
 // Source is the [edge.Source] that plays streams over RTMP.
 type Source struct{ config Config }
 
-// NewSource returns a source. It uses only the settings that concern origins.
+// NewSource returns a source. It uses only the engine, and the settings that concern origins.
 func NewSource(config Config) *Source { return &Source{config: NewServer(config).config} }
 
 // Open implements edge.Source.
@@ -30,9 +30,12 @@ func (s *Source) Open(ctx context.Context, session proxy.Session, ask edge.Reque
 	if err != nil {
 		return nil, err
 	}
-	f := &feed{originConn: up, timeout: s.config.StepTimeout, redirect: func(status error) (*originConn, error) {
-		return player.followRedirects(ctx, status, play)
-	}}
+
+	f := &feed{
+		originConn: up, timeout: s.config.StepTimeout,
+		redirect: func(status error) (*originConn, error) { return player.followRedirects(ctx, status, play) },
+		attach:   func(conn *rtmpwire.Conn) *inbox { return startInbox(ctx, s.config.Engine, conn) },
+	}
 	if err := f.start(); err != nil {
 		_ = f.Close()
 		return nil, err

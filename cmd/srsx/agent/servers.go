@@ -48,7 +48,13 @@ func (a *agent) startRTMP(ctx context.Context, engine *relay.Engine) *edge.Edge 
 		Keys:      a.guard.Keys(),
 	}
 	a.media = a.channelMedia.Connect(cfg)
-	cfg.Edge = a.startEdge(ctx, lb.RTMP, "flv", rtmp.NewSource(cfg))
+
+	pulls := cfg
+	if a.config.EdgeMerge < a.config.RelayTick { // the relay's tick would add more delay than the edge may
+		pulls.Engine = relay.New(0)
+	}
+	cfg.Edge = a.startEdge(ctx, lb.RTMP, "flv", rtmp.NewSource(pulls))
+
 	a.serveTCP(ctx, "rtmp", rtmp.NewServer(cfg).Serve)
 	return cfg.Edge
 }

@@ -20,6 +20,7 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/rtmp"
 	"srsx/proxy/transport/listen"
+	"srsx/proxy/transport/relay"
 )
 
 // Media gives channels their inputs and outputs. Call [Media.SetLimits] before a channel starts.
@@ -39,15 +40,18 @@ func (m *Media) Connect(cfg rtmp.Config) channel.Config {
 	cfg.Opener = channelOpener{cfg.Opener}
 	cfg.Log = nil // a channel logs a refusal once, and not for each attempt
 
+	inputs := cfg
+	inputs.Engine = relay.New(channel.InputTick)
+
 	server := rtmp.NewServer(cfg)
-	pulls := edge.Config{Opener: cfg.Opener, Source: rtmp.NewSource(cfg), Protocol: lb.RTMP, Query: m.UpstreamQuery}
+	pulls := edge.Config{Opener: cfg.Opener, Source: rtmp.NewSource(inputs), Protocol: lb.RTMP, Query: m.UpstreamQuery}
 	publisher := &channelPublisher{config: cfg, kinds: m.Kinds}
 	if m.UpstreamQuery != edge.ViewersQuery {
 		publisher.query = m.UpstreamQuery
 	}
 
 	dial := (&net.Dialer{KeepAliveConfig: listen.KeepAlive(), ControlContext: m.checkDial}).DialContext
-	remote := rtmp.Remote{Dial: dial}
+	remote := rtmp.Remote{Dial: dial, Engine: inputs.Engine}
 
 	return channel.Config{
 		Log:          m.Log,
