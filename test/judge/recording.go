@@ -55,7 +55,15 @@ func (r *Recording) Stop(at time.Time) {
 	r.stopped = at
 }
 
-// Bytes returns what has arrived so far. Do not change it.
+// Size returns the number of bytes so far.
+func (r *Recording) Size() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.size
+}
+
+// Bytes returns what has arrived so far. Do not change it. It may copy all of that while the viewer
+// waits, which would count as a pause.
 func (r *Recording) Bytes() []byte { return r.snapshot().data }
 
 // snapshot returns a copy that later writes do not change.

@@ -48,7 +48,7 @@ func (w *watcher) run(ctx context.Context) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		switch {
-		case len(recording.Bytes()) == 0:
+		case recording.Size() == 0:
 			w.recordings = w.recordings[:len(w.recordings)-1]
 		case ctx.Err() == nil:
 			w.cuts = append(w.cuts, cut{at: time.Now(), reason: err})
@@ -64,7 +64,7 @@ func (w *watcher) pieces() int64 {
 	if len(w.recordings) == 0 {
 		return w.grown
 	}
-	size := len(w.recordings[len(w.recordings)-1].Bytes())
+	size := w.recordings[len(w.recordings)-1].Size()
 	if size != w.size && size > headers {
 		w.size = size
 		w.grown++
