@@ -68,11 +68,18 @@ func (c *Channel) observe(now time.Time) {
 			in.feed.trim(now)
 			in.entry = in.feed.entry(since, now)
 		}
-		in.history.CanStart = in.entry >= 0
+		in.history.CanStart = in.entry >= 0 && !c.awaitsPace(in.feed)
 	}
 	if c.isLeaving() {
 		c.current.observe(now, &c.spec)
 	}
+}
+
+// awaitsPace reports whether a switch to a feed should wait for its second batch. Until then its clock
+// holds nothing back, so viewers who have a picture now would get a pause.
+func (c *Channel) awaitsPace(f *feed) bool {
+	hasOneBatch := !f.isFile && f.clock.heardAt.Sub(f.clock.startedAt) <= batchGap
+	return hasOneBatch && c.current != nil && c.current.isFlowing()
 }
 
 // choose changes the input on air if it is time for that.

@@ -86,6 +86,26 @@ func TestSlateStartsWhenTheLossIsKnown(t *testing.T) {
 	})
 }
 
+// A new connection brings a cached key frame at once, and then nothing until the origin's next batch.
+func TestNewConnectionReplacesTheSlateWithoutAPause(t *testing.T) {
+	for _, batch := range []time.Duration{0, srsBatch} {
+		for phase := time.Duration(0); phase < srsBatch; phase += 70 * ms {
+			inStudio(t, []*encoder{{name: "main", batch: batch}, {name: "slate"}}, func(s *studio) {
+				s.start(s.spec("main", "slate"))
+				time.Sleep(3*second + phase)
+				s.send("main")
+				time.Sleep(2 * gopTime)
+
+				r := s.expect("slate main")
+				s.atMost("pause", r.pause, smooth)
+				if from := r.runs[1].from; batch == 0 && from != 0 {
+					t.Errorf("an even feed goes on air at %d ms; want its first key frame", from)
+				}
+			})
+		}
+	}
+}
+
 func TestSlateCoversALongWaitForAKeyFrame(t *testing.T) {
 	inStudio(t, []*encoder{{name: "main"}, {name: "backup", gop: 10 * second}, {name: "slate"}}, func(s *studio) {
 		s.send("main", "backup")
