@@ -2,9 +2,10 @@ package bench
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
-	"flag"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,39 +20,83 @@ import (
 	"srsx/test/waittest"
 )
 
-var channelCount = flag.Int("channels", 200, "channels that Figures/channels runs")
-
 const (
 	relaySessions = "ordinary sessions"
-	relayFFmpeg   = "ffmpeg -c copy"
 
-	channelSample = 15 * time.Second
+	channelRounds = 3
+	channelWarmUp = 2 * time.Second // in which the caches and the heap grow
+	channelSample = 2 * time.Second // one GOP
 	channelLoop   = 8 * time.Second // a whole number of GOPs and of frames of sound
-	pictureFiller = 4400            // bytes that bring the clip to about 1 Mbit/s
 	stampDigits   = 19              // of the time in ns at the end of a picture
 )
 
-// channels compares three ways to copy each of many streams at nginx-rtmp to another name there. The
-// viewers play at nginx, so the delay is that of the copy alone.
+// channels compares two ways to copy each of many streams at nginx-rtmp to another name there.
 func channels(b *testing.B, r *report) {
-	cpu := comparison{what: "CPU time", unit: "% of a core", by: map[string]float64{}, loses: map[string]bool{}}
-	memory := comparison{what: "memory", unit: "MB", by: map[string]float64{}, loses: cpu.loses}
-	typical := comparison{what: "added delay, median", unit: "ms", by: map[string]float64{}, loses: cpu.loses}
-	worst := comparison{what: "added delay, 99th percentile", unit: "ms", by: map[string]float64{}, loses: cpu.loses}
-	for _, relay := range []string{relayDirect, relaySrsx, relaySessions, relayFFmpeg} {
-		b.Run(relay, func(b *testing.B) {
-			m := measureCopies(b, relay)
-			cpu.by[relay] = m.cpu
-			cpu.loses[relay] = m.loses
-			memory.by[relay] = m.memory / 1e6
-			typical.by[relay] = m.typical.Seconds() * 1000
-			worst.by[relay] = m.worst.Seconds() * 1000
-			b.ReportMetric(0, "ns/op")
+	for _, load := range []copyLoad{{streams: 100, megabits: 2}, {streams: 40, megabits: 8}} {
+		b.Run(fmt.Sprint(load.megabits, "Mbit"), func(b *testing.B) {
+			load.publish(b)
+			load.compare(b, r.table(fmt.Sprintf("%d channels of %d Mbit/s", load.streams, load.megabits), relaySessions))
 		})
 	}
-	table := r.table(fmt.Sprintf("%d channels of 1 Mbit/s", *channelCount), relaySessions, relayFFmpeg)
-	typical.subtractDirect()
-	worst.subtractDirect()
+}
+
+// copyLoad is a set of streams with sound, named in0, in1 and so on.
+type copyLoad struct {
+	streams  int
+	megabits int    // of each, per second
+	origin   string // set by publish
+}
+
+// publish starts the origin and the encoders. Their pictures and key frames are spread over time.
+func (l *copyLoad) publish(b *testing.B) {
+	b.Helper()
+	const config = "rtmp { access_log off; server { listen %s; chunk_size 8192; out_queue 4096; application live { live on; } } }"
+
+	l.origin = "127.0.0.1:" + peertest.FreePort(b)
+	startNginxWith(b, 1, fmt.Sprintf(config, l.origin))
+	waittest.Eventually(b, "nginx listens", func() bool {
+		conn, err := net.Dial("tcp", l.origin)
+		return err == nil && conn.Close() == nil
+	})
+
+	clip := clips.Make(b, clips.Plain(), channelLoop)
+	missing := l.megabits*1e6/8*int(channelLoop/time.Second) - len(clip.FLV())
+	padding := missing / int(channelLoop/clips.PictureTime)
+
+	var encoders sync.WaitGroup
+	b.Cleanup(encoders.Wait)
+	began := time.Now()
+	for i, encoder := range l.dialAll(b, l.origin, (*mediatest.Client).Publish, "in") {
+		start := began.Add((clip.GOP + clips.PictureTime) * time.Duration(i) / time.Duration(l.streams))
+		encoders.Go(func() { sendStamped(encoder, clip, padding, start) })
+	}
+}
+
+func (l *copyLoad) compare(b *testing.B, table *relayTable) {
+	b.Helper()
+
+	loses := make(map[string]bool)
+	cpu := comparison{what: "CPU time", unit: "% of a core", loses: loses, wanted: []target{{limit: 1.2, of: relaySessions}}}
+	memory := comparison{what: "memory", unit: "MB", loses: loses}
+	typical := comparison{what: "delay from encoder to viewer, median", unit: "ms", loses: loses}
+	worst := comparison{what: "the same, 99th percentile", unit: "ms", loses: loses}
+
+	for round := range channelRounds {
+		for i, relay := range []string{relaySrsx, relaySessions} {
+			b.Run(relay, func(b *testing.B) {
+				m := l.measure(b, relay, fmt.Sprintf("out%d-%d-", round, i))
+				loses[relay] = loses[relay] || m.loses
+				cpu.record(relay, m.cpu)
+				memory.record(relay, m.memory/1e6)
+				typical.record(relay, m.typical.Seconds()*1000)
+				worst.record(relay, m.worst.Seconds()*1000)
+
+				b.ReportMetric(0, "ns/op")
+				b.ReportMetric(m.cpu, "%core")
+			})
+		}
+	}
+
 	for _, row := range []comparison{cpu, memory, typical, worst} {
 		table.add(row)
 	}
@@ -63,91 +108,81 @@ type copyCosts struct {
 	loses          bool
 }
 
-func measureCopies(b *testing.B, relay string) (m copyCosts) {
+// measure copies the streams to names with a prefix. The viewers play at the origin.
+func (l *copyLoad) measure(b *testing.B, relay, prefix string) (m copyCosts) {
 	b.Helper()
-	origin := "127.0.0.1:" + peertest.FreePort(b)
-	startNginxWith(b, 1, fmt.Sprintf("rtmp { access_log off; server { listen %s; chunk_size 8192; out_queue 4096; application live { live on; } } }", origin))
+
 	var clients sync.WaitGroup
 	b.Cleanup(clients.Wait)
-
-	clip := clips.Make(b, clips.Plain(), channelLoop)
-	played := "out"
-	if relay == relayDirect {
-		played = "in"
-	}
 	delays := &delayLog{}
-	for i := range *channelCount {
-		encoder := dialAt(b, origin, (*mediatest.Client).Publish, fmt.Sprint("in", i))
-		start := time.Now().Add(clip.GOP * time.Duration(i) / time.Duration(*channelCount))
-		clients.Go(func() { sendStamped(encoder, clip, start) })
-		viewer := dialAt(b, origin, (*mediatest.Client).Play, fmt.Sprint(played, i))
+	for _, viewer := range l.dialAll(b, l.origin, (*mediatest.Client).Play, prefix) {
 		clients.Go(func() { delays.watch(viewer) })
 	}
-	pids := startCopies(b, relay, origin, &clients)
-	waittest.Within(b, 3*time.Minute, "all viewers get pictures", func() bool { return int(delays.playing.Load()) == *channelCount })
-	time.Sleep(10 * time.Second) // for the backlog of the start
 
-	used := func() (sum time.Duration) {
-		for _, pid := range pids {
-			sum += cpuTime(b, pid)
-		}
-		return sum
-	}
-	before := used()
-	delays.take()
+	peer := l.startPeer(b, relay, prefix, &clients)
+	defer peer.Kill()
+	waittest.Within(b, time.Minute, "all viewers get pictures", func() bool { return int(delays.playing.Load()) == l.streams })
+	time.Sleep(channelWarmUp)
+
+	before := cpuTime(b, peer.PID())
 	began := time.Now()
+	delays.take()
+	delays.skips.Store(0)
 	time.Sleep(channelSample)
+	m.cpu = 100 * (cpuTime(b, peer.PID()) - before).Seconds() / time.Since(began).Seconds()
+	m.memory = anonMemory(b, peer.PID())
+
 	sampled := delays.take()
-	m.cpu = 100 * (used() - before).Seconds() / time.Since(began).Seconds()
-	for _, pid := range pids {
-		m.memory += anonMemory(b, pid)
-	}
+	fallsBehind := len(sampled) < l.streams*int(channelSample/clips.PictureTime)*3/4
 	m.typical, m.worst, _ = quantiles(sampled)
-	m.loses = len(sampled) < *channelCount*int(channelSample/clips.PictureTime)*97/100
+	m.loses = fallsBehind || delays.skips.Load() > 0
 	return m
 }
 
-// startCopies starts what copies the streams, and returns the processes to measure.
-func startCopies(b *testing.B, relay, origin string, clients *sync.WaitGroup) (pids []int) {
+// startPeer starts the copies. With ordinary sessions, the peer relays a player and a publisher, and this
+// process copies between them.
+func (l *copyLoad) startPeer(b *testing.B, relay, prefix string, clients *sync.WaitGroup) *peertest.Peer {
 	b.Helper()
-	config := fmt.Sprintf("origins: [{id: nginx, rtmp: [%q]}]\n", origin)
-	switch relay {
-	case relaySrsx:
+
+	config := fmt.Sprintf("origins: [{id: nginx, rtmp: [%q]}]\n", l.origin)
+	if relay == relaySrsx {
 		var list strings.Builder
-		for i := range *channelCount {
-			fmt.Fprintf(&list, "  - {name: live/out%[1]d, inputs: [live/in%[1]d]}\n", i)
+		for i := range l.streams {
+			fmt.Fprintf(&list, "  - {name: live/%s%d, inputs: [live/in%d]}\n", prefix, i, i)
 		}
-		pids = append(pids, peertest.Start(b, peertest.Options{Config: config + "channels:\n" + list.String()}).PID())
-	case relaySessions: // the peer relays a player and a publisher, and this process copies between them
-		peer := peertest.Start(b, peertest.Options{Config: config})
-		peer.AwaitOrigins(b, 1)
-		pids = append(pids, peer.PID())
-		for i := range *channelCount {
-			to := dialAt(b, peer.RTMP, (*mediatest.Client).Publish, fmt.Sprint("out", i))
-			from := dialAt(b, peer.RTMP, (*mediatest.Client).Play, fmt.Sprint("in", i))
-			clients.Go(func() { copyTags(to, from) })
-		}
-	case relayFFmpeg:
-		for i := range *channelCount {
-			args := fmt.Sprintf("-nostdin -v error -i rtmp://%[1]s/live/in%[2]d -c copy -f flv rtmp://%[1]s/live/out%[2]d", origin, i)
-			pids = append(pids, peertest.Run(b, peertest.Command{Path: "ffmpeg", Args: strings.Fields(args)}).PID())
-		}
+		return peertest.Start(b, peertest.Options{Config: config + "channels:\n" + list.String()})
 	}
-	return pids
+
+	peer := peertest.Start(b, peertest.Options{Config: config})
+	peer.AwaitOrigins(b, 1)
+	publishers := l.dialAll(b, peer.RTMP, (*mediatest.Client).Publish, prefix)
+	for i, player := range l.dialAll(b, peer.RTMP, (*mediatest.Client).Play, "in") {
+		clients.Go(func() { copyTags(publishers[i], player) })
+	}
+	return peer
 }
 
-// dialAt publishes or plays a stream until the benchmark ends. It waits for the server to listen.
-func dialAt(b *testing.B, addr string, begin func(*mediatest.Client, string) error, name string) (c *mediatest.Client) {
+// dialAll publishes or plays all streams with a prefix, until the benchmark ends.
+func (l *copyLoad) dialAll(b *testing.B, addr string, begin func(*mediatest.Client, string) error, prefix string) []*mediatest.Client {
 	b.Helper()
-	waittest.Eventually(b, addr+" accepts", func() bool {
-		var err error
-		c, err = mediatest.Dial(b.Context(), mediatest.Target{Addr: addr, App: "live"})
-		return err == nil
-	})
-	if err := begin(c, name); err != nil {
-		b.Fatalf("%s: %v", name, err)
+
+	clients := make([]*mediatest.Client, l.streams)
+	errs := make([]error, l.streams)
+	var dialing sync.WaitGroup
+	for i := range clients {
+		dialing.Go(func() {
+			clients[i], errs[i] = mediatest.Dial(b.Context(), mediatest.Target{Addr: addr, App: "live"})
+			if errs[i] == nil {
+				errs[i] = begin(clients[i], fmt.Sprint(prefix, i))
+			}
+		})
 	}
-	return c
+	dialing.Wait()
+
+	if err := cmp.Or(errs...); err != nil {
+		b.Fatalf("%s at %s: %v", prefix, addr, err)
+	}
+	return clients
 }
 
 func copyTags(to, from *mediatest.Client) {
@@ -160,11 +195,11 @@ func copyTags(to, from *mediatest.Client) {
 }
 
 // sendStamped repeats a clip until the connection ends. Each picture ends with a NAL unit of filler
-// data that has the time at which it was sent.
-func sendStamped(c *mediatest.Client, clip *clips.Clip, start time.Time) {
+// data: some bytes of padding, and the time at which it was sent.
+func sendStamped(c *mediatest.Client, clip *clips.Clip, padding int, start time.Time) {
 	const fillerType = 12 // H.264, table 7-1
-	filler := binary.BigEndian.AppendUint32(nil, 1+pictureFiller+stampDigits)
-	filler = slices.Concat(filler, []byte{fillerType}, bytes.Repeat([]byte{0xff}, pictureFiller))
+	filler := binary.BigEndian.AppendUint32(nil, uint32(1+padding+stampDigits))
+	filler = slices.Concat(filler, []byte{fillerType}, bytes.Repeat([]byte{0xff}, padding))
 	tagger := clips.Tagger{Kind: clip.Kind}
 	for shift := time.Duration(0); ; shift += channelLoop {
 		for _, f := range clip.Frames {
@@ -189,6 +224,7 @@ func sendStamped(c *mediatest.Client, clip *clips.Clip, start time.Time) {
 // delayLog collects how long the pictures of [sendStamped] took to all viewers.
 type delayLog struct {
 	playing atomic.Int32 // viewers that have got a picture
+	skips   atomic.Int32 // times that a viewer has missed pictures
 
 	mu     sync.Mutex
 	delays []time.Duration // guarded by mu
@@ -196,19 +232,26 @@ type delayLog struct {
 
 func (l *delayLog) watch(c *mediatest.Client) {
 	started := sync.OnceFunc(func() { l.playing.Add(1) })
+	var last uint32 // timestamp
 	for {
 		tag, err := c.NextTag()
 		if err != nil {
 			return
 		}
-		if tag.Type != mediatest.TypeVideo || len(tag.Data) < pictureFiller {
+		if tag.Type != mediatest.TypeVideo || len(tag.Data) < stampDigits {
 			continue
 		}
 		sent, err := strconv.ParseInt(string(tag.Data[len(tag.Data)-stampDigits:]), 10, 64)
 		if err != nil {
 			continue
 		}
+
 		started()
+		if time.Duration(tag.Timestamp-last)*time.Millisecond >= 2*clips.PictureTime {
+			l.skips.Add(1)
+		}
+		last = tag.Timestamp
+
 		l.mu.Lock()
 		l.delays = append(l.delays, time.Since(time.Unix(0, sent)))
 		l.mu.Unlock()
