@@ -198,6 +198,7 @@ data:
         listen  10080;
     }
     vhost __defaultVhost__ {
+        play { mw_latency 100; }
         http_remux {
             enabled on;
             mount   [vhost]/[app]/[stream].flv;

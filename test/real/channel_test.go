@@ -52,7 +52,7 @@ func TestChannelEvents(t *testing.T) {
 	plans := map[string]plan{
 		"encoders": {deployment: raft, encoder: rtmp, events: []mishap{mainKilled, mainReturns, mainFreezes, mainReturns, uplinkCut, mainReturns}},
 		"slate":    {deployment: raft, encoder: rtmp, events: []mishap{pinBackup, unpin, backupKilled, mainKilled, mainReturns, mainFreezes, backupReturns}},
-		"planned":  {deployment: raft, encoder: rtmp, mwLatency: 100, events: []mishap{runnerRestarts, runnerStops, outputKilled}},
+		"planned":  {deployment: raft, encoder: rtmp, shortBatch: true, events: []mishap{runnerRestarts, runnerStops, outputKilled}},
 		"crashes":  {deployment: raft, encoder: rtmp, events: []mishap{mainsPeerKilled, runnerKilled, channelOriginKilled, mainsOriginKilled}},
 		"redis":    {deployment: redis, encoder: rtmp, events: []mishap{runnerStops, pinBackup, runnerKilled}},
 		"srt":      {deployment: raft, encoder: srt, events: []mishap{mainFreezes, mainReturns, mainKilled, mainReturns}},

@@ -12,7 +12,7 @@ const (
 	channelGOP = 2 * time.Second
 
 	seamless    = 500 * time.Millisecond
-	srsBatch    = 250 * time.Millisecond // by which SRS's default batches exceed those of mw_latency 100
+	srsBatch    = 250 * time.Millisecond // by which SRS's default batches exceed those of the shipped srs.conf
 	encoderLoss = channelGOP + time.Second
 	silenceTime = time.Second // until a channel knows that an encoder is lost
 	crashPause  = 5 * time.Second
@@ -96,7 +96,7 @@ func (b *channelShow) promisedPause(m mishap, before inputState) time.Duration {
 }
 
 func (b *channelShow) handOverPause() time.Duration {
-	if b.plan.origin.Kind == realorigin.SRS && b.plan.mwLatency == 0 {
+	if b.plan.origin.Kind == realorigin.SRS && !b.plan.shortBatch {
 		return seamless + srsBatch
 	}
 	return seamless

@@ -90,7 +90,7 @@ type plan struct {
 	origin     realorigin.Program
 	deployment deployment
 	encoder    protocol // of the main input
-	mwLatency  int      // see [show]
+	shortBatch bool     // see [show]
 	events     []mishap
 }
 

@@ -86,7 +86,7 @@ func startChannelShow(t *testing.T, p plan) *channelShow {
 	hooks := httptest.NewServer(http.HandlerFunc(b.onUnpublish))
 	t.Cleanup(hooks.Close)
 	s := &show{
-		origin: p.origin, deployment: p.deployment, clip: mainClip, encoder: rtmp, hooks: hooks.URL + "/unpublish", mwLatency: p.mwLatency,
+		origin: p.origin, deployment: p.deployment, clip: mainClip, encoder: rtmp, hooks: hooks.URL + "/unpublish", shortBatch: p.shortBatch,
 		channels: fmt.Sprintf(channelConfig, b.slateFile, deadServer(t), b.output.RTMP),
 	}
 	b.performance = &performance{show: s, stage: s.setUp(t), t: t}

@@ -35,7 +35,7 @@ func TestMarathon(t *testing.T) {
 		{uplinkCut, mainReturns, channelOriginKilled},
 		{runnerStops, backupKilled, backupReturns},
 	}
-	p := plan{origin: bestOrigin(t), deployment: raft, encoder: rtmp}
+	p := plan{origin: bestOrigin(t), deployment: raft, encoder: rtmp, shortBatch: true}
 	summarize(t, p.origin, "-timeout 0 -run Marathon -duration "+duration.String())
 	mixOf(t)
 	b := startChannelShow(t, p)

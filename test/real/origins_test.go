@@ -37,8 +37,8 @@ func (s *show) srsConfig(t *testing.T) string {
 	if s.stockH264 {
 		config = strings.Replace(config, "try_annexb_first off", "try_annexb_first on", 1)
 	}
-	if s.mwLatency > 0 {
-		add(vhost, fmt.Sprintf("play { mw_latency %d; }", s.mwLatency))
+	if !s.shortBatch {
+		change("play { mw_latency 100; }", "")
 	}
 	if s.httpTS {
 		change("[stream].flv", "[stream].ts")

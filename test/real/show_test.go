@@ -70,7 +70,7 @@ type event struct {
 type show struct {
 	origin     realorigin.Program
 	httpTS     bool // a vhost of SRS serves either HTTP-TS, or HTTP-FLV and HLS
-	mwLatency  int  // ms for which SRS collects frames for a player; 0: its default of 350
+	shortBatch bool // SRS keeps the shipped mw_latency; otherwise it has its default, the harder case
 	stockH264  bool // SRS guesses the format of H.264 as it does by default
 	oneOrigin  bool // otherwise a healthy origin is left after all events
 	deployment deployment
