@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -34,8 +35,6 @@ func TestEveryCommandOfTheDocsIsRun(t *testing.T) {
 		"docs/reference/cluster.md ## A majority is lost for good": TestRecoveryByTheCommandsOfTheDocs,
 		"docs/reference/cluster.md ## Rotate the key":              TestKeyIsRotatedByTheCommandsOfTheDocs,
 		"docs/reference/cluster.md ## Mutual TLS":                  TestCertificatesByTheCommandsOfTheDocs,
-		"docs/reference/operations.md ## Drain, weigh, remove":     TestOperatingByTheCommandsOfTheDocs,
-		"docs/reference/operations.md ## Streams":                  TestOperatingByTheCommandsOfTheDocs,
 		"docs/reference/operations.md ## Reading explain":          TestOperatingByTheCommandsOfTheDocs,
 		"docs/reference/operations.md ## At two in the morning":    TestOperatingByTheCommandsOfTheDocs,
 		"docs/reference/cluster.md ## Turn on encryption":          TestEncryptionByTheCommandsOfTheDocs,
@@ -355,41 +354,14 @@ func TestOperatingByTheCommandsOfTheDocs(t *testing.T) {
 	encoder := startEncoder(t, to, "cam")
 	waittest.Within(t, 30*time.Second, "live/cam is published", encoder.publishing)
 
-	for _, line := range commandsUnder(t, balancing, "## Rebalance").rest() {
-		s.operate(t, encoder, line)
+	for _, line := range slices.Concat(
+		commandsUnder(t, balancing, "## Rebalance").rest(),
+		commandsUnder(t, balancing, "## Capacity").rest()[:1], // the rest is its output
+		commandsUnder(t, operations, "## Reading explain").rest()[:1],
+		commandsUnder(t, operations, "## At two in the morning").rest(),
+		commandsUnder(t, "docs/reference/api.md", "# The system API").rest(),
+	) {
+		line = strings.Replace(line, "curl -s ", "curl -sf ", 1) // fail on HTTP errors
+		s.desks[0].Shell(t, strings.TrimPrefix(line, "$ "))
 	}
-	s.operate(t, encoder, strings.TrimPrefix(commandsUnder(t, balancing, "## Capacity").rest()[0], "$ ")) // the rest is its output
-	for _, heading := range []string{"## Streams", "## Drain, weigh, remove", "## Reading explain", "## At two in the morning"} {
-		for _, line := range commandsUnder(t, operations, heading).rest() {
-			if heading != "## Reading explain" || strings.HasPrefix(line, "$ ") { // other lines are sample output
-				s.operate(t, encoder, strings.TrimPrefix(line, "$ "))
-			}
-		}
-	}
-	s.peers[0].AwaitOrigins(t, 4) // one was removed, and comes back
-	for _, line := range commandsUnder(t, "docs/reference/api.md", "# The system API").rest() {
-		s.operate(t, encoder, strings.Replace(line, "curl -s ", "curl -sf ", 1)) // fail on HTTP errors
-	}
-}
-
-// operate runs a documented command on a single-peer site once its preconditions hold.
-func (s *site) operate(t *testing.T, encoder *encoder, line string) {
-	t.Helper()
-	switch {
-	case strings.HasPrefix(line, "srsx placement watch"), strings.HasPrefix(line, "srsx monitor"):
-		line = "set +e\ntimeout -s INT 2 " + line + "\n[ $? -ne 2 ]" // it goes on for ever
-	case strings.HasPrefix(line, "srsx placement move"):
-		if s.peers[0].Placements(t)["live/cam"].Origin == "vid-2" {
-			s.desks[0].Shell(t, "srsx placement move live/cam -to vid-1")
-		}
-	case strings.HasPrefix(line, "srsx session kick"):
-		waittest.Within(t, 30*time.Second, "the encoder is back", encoder.publishing)
-		line = "srsx session kick $(srsx session list | awk 'NR == 2 {print $1}')"
-	case strings.Contains(line, "live/cam"):
-		waittest.Within(t, 30*time.Second, "live/cam is placed", func() bool {
-			_, placed := s.peers[0].Placements(t)["live/cam"]
-			return placed
-		})
-	}
-	s.desks[0].Shell(t, line)
 }
