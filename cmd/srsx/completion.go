@@ -13,7 +13,8 @@ var completions embed.FS
 
 func completionCommand() *cli.Command {
 	return &cli.Command{
-		Name: "completion", Usage: "print a completion script for bash, zsh or fish", ArgsUsage: "SHELL",
+		Name: "completion", Usage: "print a completion script for bash, zsh or fish", ArgsUsage: "SHELL", Category: command.Tools,
+		UsageText: "srsx completion bash > /etc/bash_completion.d/srsx",
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {
 				return command.UsageErrorf("completion takes one shell: bash, zsh or fish")

@@ -61,7 +61,7 @@ func TestBashCompletesCommandsFlagsAndNames(t *testing.T) {
 	}
 	_, script, _ := runCompletion("bash")
 	for typed, want := range map[string][]string{
-		"srsx ":                                      {"agent", "placement", "origin", "session", "completion", "monitor", "tls"},
+		"srsx ":                                      {"agent", "placement", "origin", "session", "completion", "monitor", "tls", "status", "peer", "help"},
 		"srsx origin drain" + at + " ":               {"origin-1", "vid-1"},
 		"srsx placement get" + at + " live/c":        {`live/cam\$\(true\)`},
 		"srsx placement move live/a" + at + " -to o": {"origin-1"},
@@ -69,7 +69,7 @@ func TestBashCompletesCommandsFlagsAndNames(t *testing.T) {
 		"srsx tls ":                                  {"ca", "cert", "inspect"},
 		"srsx tls cert ":                             {"create"},
 		"srsx pl":                                    {"placement"},
-		"srsx placement ":                            {"list", "get", "explain", "move", "forget", "history", "watch"},
+		"srsx placement ":                            {"list", "inspect", "get", "explain", "move", "forget", "history", "watch"},
 		"srsx placement m":                           {"move"},
 		"srsx agent -sys":                            {"-system-api"},
 		"srsx agent --sys":                           {"--system-api"},

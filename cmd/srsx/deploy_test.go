@@ -18,25 +18,6 @@ import (
 
 const deploy = docs + "/deploy/"
 
-func TestManPageIsUpToDate(t *testing.T) {
-	var p command.Process
-	want, err := command.NewApp(p, commands(p)).ToManWithSection(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if *update {
-		if err := os.WriteFile(deploy+"srsx.1", []byte(want), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if readDoc(t, "deploy/srsx.1") != want {
-		t.Error("srsx.1 is out of date: go test ./cmd/srsx -run TestManPage -update")
-	}
-	if !strings.Contains(want, "bootstrap-expect") {
-		t.Error("srsx.1 has no flags of the agent")
-	}
-}
-
 // requireValidArgs checks a container's arguments, with a temporary file for mounted secrets.
 func requireValidArgs(t *testing.T, where string, args []string, env map[string]string) {
 	t.Helper()

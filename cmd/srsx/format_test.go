@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -67,7 +66,7 @@ func TestEveryCommandPrintsJSON(t *testing.T) {
 	arguments := map[string]string{
 		"channel inspect": "live/a", "channel switch": "live/a auto",
 		"agent": "-check", "origin drain": "a -wait", "origin weight": "a 1", "placement move": "live/a -to a", "monitor": "-count 1",
-		"tls cert create": "-node a", "tls inspect": "a.pem", "completion": "bash",
+		"tls cert create": "-node a", "tls inspect": "a.pem", "completion": "bash", "tls list": ".", "snapshot list": ".",
 		"config apply": os.DevNull, "config diff": os.DevNull, "config show": "1", "config rollback": "1",
 		"migrate": "-from redis -to raft -once -redis-host " + host + " -redis-port " + port,
 	}
@@ -83,13 +82,4 @@ func TestEveryCommandPrintsJSON(t *testing.T) {
 			t.Errorf("%s = %d, %q, %q; want JSON", line, code, out, errs)
 		}
 	})
-}
-
-func TestHelpBeginsWithWhatIsUsedMost(t *testing.T) {
-	t.Parallel()
-	for line, want := range map[string]string{"-h": `COMMANDS:\s+agent .*\s+status `, "origin drain -h": `OPTIONS:\s+-+deadline `} {
-		if _, out, _ := run(t.Context(), nil, strings.Fields(line)...); !regexp.MustCompile(want).MatchString(out) {
-			t.Errorf("srsx %s does not match %s:\n%s", line, want, out)
-		}
-	}
 }

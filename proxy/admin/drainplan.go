@@ -17,8 +17,7 @@ import (
 const maxPlan = 10000
 
 // planCaveat is what no plan can know. It concerns only players, because a refused publisher stays where it is.
-const planCaveat = "an origin that checks hooks or tokens checks each player again when it moves; " +
-	"whether it refuses and cuts one, as for an expired token, cannot be known ahead"
+const planCaveat = "an origin that checks tokens itself may refuse a moved player whose token has expired; the plan does not show this"
 
 // shiftView is one stream of a drain plan.
 type shiftView struct {

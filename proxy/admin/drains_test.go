@@ -67,7 +67,7 @@ func TestPlanNamesTheClientsThatCannotFollow(t *testing.T) {
 	a.requireAnswer(t, "GET", planOfA, "", "cannot_move:map[clients:[] silent:[] total:0]") // without another origin, the stream stays
 
 	a.addStatic(t, "b", "10.0.0.6")
-	a.requireAnswer(t, "GET", planOfA, "", "client:192.0.2.1:7 display:live/cam", "silent:[] total:2]", "cannot be known ahead",
+	a.requireAnswer(t, "GET", planOfA, "", "client:192.0.2.1:7 display:live/cam", "silent:[] total:2]", "token has expired",
 		"kind:whep origin:a origin_name:a peer:p publish:false reason:its connection cannot change origins",
 		"kind:srt origin:a origin_name:a peer:p publish:false reason:the next origin does not serve srt")
 	a.requireAnswer(t, "PUT", "/api/v1/origins/a/drain", "{}", "clients that cannot move, and are cut when their stream moves: 1")

@@ -43,7 +43,7 @@ func TestDrainNamesThePlayerThatTheNextOriginRefuses(t *testing.T) {
 		return strings.Contains(must(t, operator, "plan", "drain", "o1"), "1 to o2")
 	})
 
-	requireSays(t, operator, "plan drain o1", 0, "cannot be known ahead")
+	requireSays(t, operator, "plan drain o1 -format json", 0, "token has expired")
 	out := requireSays(t, operator, "origin drain o1 -wait -timeout 1m", 0,
 		"cut: rtmp player 127.0.0.1:", " of live/s000 at "+f.peers[1].Node+": ", "the next origin, o2")
 	if !strings.HasSuffix(out, "0 streams left\n") {

@@ -8,11 +8,21 @@ import (
 	"srsx/cmd/srsx/config"
 )
 
+const description = "The keys of the configuration file are the flags' names. " +
+	"A flag wins over the environment; then come .env, the file and the default.\n" + config.WhichCertificate
+
+const examples = `srsx agent -dev                                     # with a built-in origin
+srsx agent -config srsx.yaml
+srsx agent -config srsx.yaml -check                 # validate and exit
+srsx agent -bootstrap-expect 1 -encrypt @key        # start a cluster
+srsx agent -join 10.0.0.1 -encrypt @key             # add a peer to it`
+
 // Command returns the command "srsx agent".
 func Command(p command.Process) *cli.Command {
 	file := &cli.StringFlag{Name: "config", Usage: "configuration file (YAML)"}
 	return &cli.Command{
-		Name: "agent", Usage: "run a peer", Description: config.EnvironmentHelp(), CustomHelpTemplate: config.Help(),
+		Name: "agent", Usage: "run a peer: one srsx process, alone or in a cluster", Category: command.Everyday,
+		Description: description, UsageText: examples, CustomHelpTemplate: config.Help(),
 		Flags:        append([]cli.Flag{file}, config.Flags(config.Settings[config.Config]())...),
 		OnUsageError: command.AdviseOnFlags(consulFlags()),
 		Action: command.WithArgs(func(args *cli.Context) error {

@@ -17,59 +17,85 @@ func WithArgs(action cli.ActionFunc) cli.ActionFunc {
 		case c.NArg() > want:
 			return UsageErrorf("stray argument %q", c.Args().Get(want))
 		case c.NArg() < want-optional:
-			return UsageErrorf("%s needs %s", strings.TrimPrefix(c.Command.HelpName, "srsx "), c.Command.ArgsUsage)
+			name := strings.TrimPrefix(c.Command.HelpName, "srsx ")
+			return UsageErrorf("%s needs %s, as in: %s", name, c.Command.ArgsUsage, Examples(c.Command)[0])
 		}
 		return action(c)
 	}
 }
 
-// flagsFirst moves the flags before the arguments, because the library stops at the first argument.
-func flagsFirst(app *cli.App, args []string) ([]string, error) {
-	if len(args) == 0 || args[len(args)-1] == "--generate-bash-completion" {
-		return args, nil
-	}
-	done := args[:1:1]
-	rest := args[1:]
-	commands := app.Commands
-	flags := app.Flags
-	for len(rest) > 0 {
-		i := slices.IndexFunc(commands, func(c *cli.Command) bool { return c.HasName(rest[0]) })
-		if i < 0 {
-			break
-		}
-		done = append(done, rest[0])
-		if len(done) > 2 {
-			commands[i].HelpName = app.Name + " " + strings.Join(done[1:], " ") // so that errors repeat an alias as it was typed
-		}
-		flags = commands[i].Flags
-		commands = commands[i].Subcommands
-		rest = rest[1:]
-	}
-	var options, arguments []string
-	for i := 0; i < len(rest); i++ {
-		arg := rest[i]
+// invocation is a command line, sorted into its parts.
+type invocation struct {
+	command   *cli.Command
+	names     []string // of the commands that lead to it
+	flags     []string // with their values
+	arguments []string
+	wantsHelp bool
+}
+
+// parse sorts the words after the program's name. It leaves unknown flags for the library to report.
+func parse(root *cli.Command, words []string) (*invocation, error) {
+	in := &invocation{command: root}
+	for i := 0; i < len(words); i++ {
+		word := words[i]
 		switch {
-		case arg == "--":
-			arguments = append(arguments, rest[i+1:]...)
-			i = len(rest)
-		case !strings.HasPrefix(arg, "-") || arg == "-":
-			arguments = append(arguments, arg)
-		default:
-			options = append(options, arg)
-			if TakesValue(flags, arg) {
-				i++
-				if i == len(rest) {
-					return nil, UsageErrorf("%s needs a value", arg)
-				}
-				options = append(options, rest[i])
+		case word == "--":
+			in.arguments = append(in.arguments, words[i+1:]...)
+			return in, nil
+		case in.asksForHelp(word):
+			in.wantsHelp = true
+		case !strings.HasPrefix(word, "-") || word == "-":
+			if err := in.addWord(word); err != nil {
+				return nil, err
 			}
+		case !TakesValue(in.command.Flags, word):
+			in.flags = append(in.flags, word)
+		case i+1 == len(words):
+			return nil, UsageErrorf("%s needs a value", word)
+		default:
+			i++
+			in.flags = append(in.flags, word, words[i])
 		}
 	}
-	done = append(done, options...)
-	if slices.ContainsFunc(arguments, func(a string) bool { return strings.HasPrefix(a, "-") }) {
-		done = append(done, "--")
+
+	return in, nil
+}
+
+func (in *invocation) asksForHelp(word string) bool {
+	isFlag := slices.Contains([]string{"-h", "--h", "-help", "--help"}, word)
+	isCommand := len(in.arguments) == 0 && (word == "help" || word == "h")
+
+	return isFlag || isCommand
+}
+
+// addWord takes the name of a subcommand, or an argument.
+func (in *invocation) addWord(word string) error {
+	followsStrayFlag := len(in.flags) > 0 && !TakesValue(in.command.Flags, "format") // only a group lacks it
+	if len(in.command.Subcommands) == 0 || followsStrayFlag {
+		in.arguments = append(in.arguments, word)
+		return nil
 	}
-	return append(done, arguments...), nil
+
+	sub := in.command.Command(word)
+	if sub == nil {
+		return unknownCommand(in.command, word)
+	}
+
+	sub.HelpName = in.command.HelpName + " " + word // so that messages repeat an alias as it was typed
+	in.command = sub
+	in.names = append(in.names, word)
+
+	return nil
+}
+
+// flagsFirst returns the command line with the flags before the arguments, because the library stops at the first argument.
+func (in *invocation) flagsFirst() []string {
+	line := slices.Concat([]string{"srsx"}, in.names, in.flags)
+	if slices.ContainsFunc(in.arguments, func(a string) bool { return strings.HasPrefix(a, "-") }) {
+		line = append(line, "--")
+	}
+
+	return append(line, in.arguments...)
 }
 
 // TakesValue reports whether arg is a flag whose value is the next argument.

@@ -41,11 +41,7 @@ func UsageErrorf(format string, args ...any) error {
 
 // Run runs the command line of p and returns the exit code.
 func Run(ctx context.Context, p Process, commands []*cli.Command) int {
-	app := NewApp(p, commands)
-	args, err := flagsFirst(app, p.Args)
-	if err == nil {
-		err = app.RunContext(ctx, args)
-	}
+	err := run(ctx, NewApp(p, commands), p.Args)
 	if err == nil {
 		return ExitOK
 	}
@@ -56,6 +52,32 @@ func Run(ctx context.Context, p Process, commands []*cli.Command) int {
 	return ExitFailed
 }
 
+func run(ctx context.Context, app *cli.App, args []string) error {
+	if len(args) > 0 && args[len(args)-1] == "--generate-bash-completion" { // the library's own completion
+		return app.RunContext(ctx, args)
+	}
+
+	in, err := parse(Root(app), args[min(1, len(args)):])
+	if err != nil {
+		return err
+	}
+
+	if in.wantsHelp {
+		_, err = io.WriteString(app.Writer, Help(in.command))
+		return err
+	}
+
+	return app.RunContext(ctx, in.flagsFirst())
+}
+
+// Root returns the application as the parent of all commands.
+func Root(app *cli.App) *cli.Command {
+	return &cli.Command{
+		HelpName: app.HelpName, Usage: app.Usage, Description: app.Description, UsageText: app.UsageText,
+		Flags: app.Flags, Subcommands: app.Commands,
+	}
+}
+
 // NewApp returns the application with these commands and "version".
 func NewApp(p Process, commands []*cli.Command) *cli.App {
 	showVersion := WithArgs(func(c *cli.Context) error {
@@ -63,6 +85,9 @@ func NewApp(p Process, commands []*cli.Command) *cli.App {
 	})
 	app := &cli.App{
 		Name: "srsx", Usage: "a media proxy in front of SRS and other origins", Version: p.Version, HideVersion: true,
+		Description: "`srsx help COMMAND` explains one command. Commands call the peer on this host, unless you give `-addr`.",
+		UsageText:   "srsx agent -dev    # try it, with a built-in origin\nsrsx status        # in another terminal",
+		HelpName:    "srsx", HideHelpCommand: true,
 		Writer: p.Stdout, ErrWriter: p.Stderr, EnableBashCompletion: true,
 		ExitErrHandler: func(*cli.Context, error) {}, // Run handles errors
 		OnUsageError:   flagError,
@@ -73,14 +98,20 @@ func NewApp(p Process, commands []*cli.Command) *cli.App {
 			}
 			return groupAction(c)
 		},
-		Commands: append(commands, &cli.Command{Name: "version", Usage: "show the version", Action: showVersion}),
+		Commands: append(commands, &cli.Command{Name: "version", Usage: "show the version", Category: Tools, Action: showVersion}),
 	}
-	setDefaults(app.Commands)
+
+	app.Setup() // first, because it would put the program's name before each HelpName again
+	setDefaults(Root(app))
+
 	return app
 }
 
-func setDefaults(commands []*cli.Command) {
-	for _, c := range commands {
+func setDefaults(parent *cli.Command) {
+	for _, c := range parent.Subcommands {
+		c.HelpName = parent.HelpName + " " + c.Name
+		c.HideHelpCommand = true // parse handles it
+
 		if c.OnUsageError == nil {
 			c.OnUsageError = flagError
 		}
@@ -89,7 +120,7 @@ func setDefaults(commands []*cli.Command) {
 		} else {
 			c.Flags = append(c.Flags, formatFlag())
 		}
-		setDefaults(c.Subcommands)
+		setDefaults(c)
 	}
 }
 
@@ -98,8 +129,8 @@ func groupAction(c *cli.Context) error {
 	if c.Args().Present() {
 		return unknownCommand(c.Command, c.Args().First())
 	}
-	if len(c.Lineage()) <= 2 { // the app itself
-		return cli.ShowAppHelp(c)
-	}
-	return cli.ShowSubcommandHelp(c)
+
+	_, err := io.WriteString(c.App.Writer, Help(c.Command))
+
+	return err
 }

@@ -19,7 +19,8 @@ import (
 // formatFlag returns the flag that every command has.
 func formatFlag() cli.Flag {
 	return &cli.StringFlag{
-		Name: "format", Value: "table", Usage: "json, short, wide, or table: short at a terminal, else wide",
+		Name: "format", Value: "table", Category: CommonFlags,
+		Usage: "json, short, wide or table; table means short at a terminal, and wide in a pipe",
 		Action: func(_ *cli.Context, format string) error {
 			if !slices.Contains(Formats(), format) {
 				return UsageErrorf("-format %q is neither table nor json, short or wide", format)

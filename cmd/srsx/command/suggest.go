@@ -50,7 +50,7 @@ func flagError(c *cli.Context, err error, _ bool) error {
 		return UsageErrorf("%v", err)
 	}
 	var names []string
-	for _, f := range c.Command.Flags {
+	for _, f := range c.Command.VisibleFlags() {
 		names = append(names, f.Names()[0])
 	}
 	slices.Sort(names)
@@ -74,7 +74,9 @@ func flagError(c *cli.Context, err error, _ bool) error {
 func unknownCommand(group *cli.Command, name string) error {
 	paths := make(map[string][]string)
 	for _, c := range group.VisibleCommands() {
-		paths[c.Name] = append(paths[c.Name], strconv.Quote(c.Name))
+		for _, known := range c.Names() {
+			paths[known] = append(paths[known], strconv.Quote(known))
+		}
 		for _, sub := range c.VisibleCommands() {
 			paths[sub.Name] = append(paths[sub.Name], strconv.Quote(c.Name+" "+sub.Name))
 		}

@@ -11,7 +11,7 @@ const systemPort = "12025"
 // Client is the configuration of the commands that call a peer.
 type Client struct {
 	Addr       string `flag:"addr" env:"SRSX_ADDR" default:"http://127.0.0.1:12025" as:"address" help:"system API of the peer: host, host:port or URL"`
-	Token      string `flag:"token" env:"SRSX_TOKEN" as:"secret" help:"bearer token"`
+	Token      string `flag:"token" env:"SRSX_TOKEN" as:"secret" help:"token of the system API, needed from another host"`
 	CA         string `flag:"ca" env:"SRSX_CA" help:"CA certificates (PEM) to trust for https (default: the system's)"`
 	ServerName string `flag:"server-name" env:"SRSX_SERVER_NAME" help:"name in the peer's certificate, if it differs from -addr"`
 }

@@ -126,11 +126,11 @@ type Config struct {
 	RedisKeyPrefix string `flag:"redis-key-prefix" env:"PROXY_REDIS_KEY_PREFIX" help:"put before all Redis keys, with a colon, so that several fleets can share a database"`
 	RedisURL       string `flag:"redis-url" env:"PROXY_REDIS_URL" as:"secret" help:"replaces the other Redis settings: redis://[user:password@]host:port[/db], rediss:// for TLS, ?master=NAME for Sentinel, ?cluster=true for Redis Cluster"`
 
-	Certs       []string `flag:"cert" env:"PROXY_CERT" as:"files" help:"certificate chains (PEM) that enable TLS on -rtmp, -http, -api and -system-api, on the same ports; chosen by SNI"`
+	Certs       []string `flag:"cert" env:"PROXY_CERT" as:"files" help:"certificate chains (PEM) for clients, chosen by SNI; adds TLS to the ports of -rtmp, -http, -api and -system-api"`
 	CertKeys    []string `flag:"cert-key" env:"PROXY_CERT_KEY" as:"files" help:"keys (PEM) for -cert, in the same order (default: in the same files)"`
 	TLSOnly     []string `flag:"tls-only" env:"PROXY_TLS_ONLY" as:"subset rtmp http api system-api" help:"listeners that refuse clients without TLS: any of rtmp, http, api and system-api"`
 	HTTP2       bool     `flag:"http2" env:"PROXY_HTTP2" default:"false" help:"offer HTTP/2 to TLS clients of -http, so that a page can have more than six players; costs more CPU time"`
-	NoKernelTLS bool     `flag:"no-kernel-tls" env:"PROXY_NO_KERNEL_TLS" default:"false" help:"has no effect; accepted for earlier releases, which let the kernel encrypt"`
+	NoKernelTLS bool     `flag:"no-kernel-tls" env:"PROXY_NO_KERNEL_TLS" default:"false" hidden:"true" help:"has no effect; accepted for earlier releases, which let the kernel encrypt"`
 	ACME        []string `flag:"acme" env:"PROXY_ACME" as:"domains" help:"domains to get certificates for by ACME; the CA must reach -http at port 80, or a TLS listener at 443"`
 	ACMEURL     string   `flag:"acme-url" env:"PROXY_ACME_URL" as:"https" help:"ACME directory URL of the CA (default: Let's Encrypt)"`
 	ACMEEmail   string   `flag:"acme-email" env:"PROXY_ACME_EMAIL" help:"contact address for the CA"`
@@ -143,10 +143,10 @@ type Config struct {
 	RequireConfig   bool     `flag:"require-config" env:"PROXY_REQUIRE_CONFIG" default:"false" reload:"true" help:"refuse clients while the cluster has no shared configuration"`
 	NonVoter        bool     `flag:"non-voter" env:"PROXY_NON_VOTER" default:"false" help:"run as a replica that never votes"`
 	ClusterName     string   `flag:"cluster-name" env:"PROXY_CLUSTER_NAME" default:"srsx" help:"name of the cluster; peers of other clusters are ignored"`
-	Encrypt         string   `flag:"encrypt" env:"PROXY_ENCRYPT" as:"key" help:"cluster key in base64, see srsx keygen"`
+	Encrypt         string   `flag:"encrypt" env:"PROXY_ENCRYPT" as:"key" help:"cluster key from srsx keygen; encrypts the traffic between peers"`
 	RaftMultiplier  int      `flag:"raft-multiplier" env:"PROXY_RAFT_MULTIPLIER" default:"1" as:"range 1 10" help:"multiplies the election timeouts, for slow or distant hosts"`
 	TLSCA           string   `flag:"tls-ca" env:"PROXY_TLS_CA" help:"CA (PEM) for mutual TLS on the cluster port; gossip still needs -encrypt"`
-	TLSCert         string   `flag:"tls-cert" env:"PROXY_TLS_CERT" help:"certificate (PEM) of this peer, for NODE.CLUSTER.srsx"`
+	TLSCert         string   `flag:"tls-cert" env:"PROXY_TLS_CERT" help:"certificate (PEM) for other peers, from srsx tls cert create; for HTTPS and RTMPS, use -cert"`
 	TLSKey          string   `flag:"tls-key" env:"PROXY_TLS_KEY" help:"key (PEM) for -tls-cert"`
 
 	Sections

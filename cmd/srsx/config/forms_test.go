@@ -248,7 +248,8 @@ func TestHelpIsGroupedAndComplete(t *testing.T) {
 		t.Errorf("want the most used first, in 80 columns:\n%s", help)
 	}
 	for _, s := range config.Settings[config.Config]() {
-		if !strings.Contains(help, "--"+s.Flag) || !strings.Contains(help, s.Env) {
+		isListed := strings.Contains(help, "--"+s.Flag) && strings.Contains(help, s.Env)
+		if !isListed && !s.Hidden {
 			t.Errorf("the help lacks %s %s", s.Flag, s.Env)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/jedib0t/go-pretty/v6/text"
+	"srsx/cmd/srsx/command"
 )
 
 // Topic is a group of settings in the help and in the documentation.
@@ -14,10 +14,10 @@ type Topic struct {
 	Settings []Setting
 }
 
-// Topics returns every setting of a peer once, the most used first. A setting that is not named
+// Topics returns every visible setting of a peer once, the most used first. A setting that is not named
 // here has the topic of the field before it in [Config].
 func Topics() []Topic {
-	mostUsed := strings.Fields("check dev rtmp http system-api data-dir node bootstrap-expect retry-join encrypt token register-token log-level")
+	mostUsed := strings.Fields("check dev rtmp http system-api data-dir node bootstrap-expect join retry-join encrypt token register-token log-level")
 	starts := [][2]string{
 		{"Most used", ""},
 		{"Listeners and addresses", "rtmp srt-default-streamid node static"},
@@ -27,6 +27,7 @@ func Topics() []Topic {
 		{"Certificates for clients", "cert"},
 		{"Redis", "redis-host"},
 		{"Timing and shutdown", "ready-grace"},
+		{"Capacity", "origin-max-connections"},
 		{"Default backend", "PROXY_DEFAULT_BACKEND_ENABLED"},
 		{"Profiling", "GO_PPROF"},
 	}
@@ -37,6 +38,10 @@ func Topics() []Topic {
 	topics[0].Settings = make([]Setting, len(mostUsed))
 	current := 0
 	for _, s := range Settings[Config]() {
+		if s.Hidden {
+			continue
+		}
+
 		startsHere := func(start [2]string) bool { return slices.Contains(strings.Fields(start[1]), s.name()) }
 		if i := slices.IndexFunc(starts, startsHere); i >= 0 {
 			current = i
@@ -53,18 +58,14 @@ func Topics() []Topic {
 // Reloads reports whether SIGHUP applies a change of the setting.
 func (s Setting) Reloads() bool { return s.reload }
 
-// Help returns the text of "srsx agent -h", in 80 columns.
+// WhichCertificate tells apart two flags with similar names.
+const WhichCertificate = "The agent takes two kinds of certificate:\n" +
+	"- `-cert` or `-acme`: HTTPS and RTMPS for viewers and encoders.\n" +
+	"- `-tls-cert`: optional mutual TLS between peers. `srsx tls` creates these."
+
+// Help lists the settings for "srsx agent -h", in 80 columns.
 func Help() string {
 	var b strings.Builder
-	b.WriteString(`srsx agent - run a peer
-
-  srsx agent -dev                       try it, with a built-in origin
-  srsx agent -config srsx.yaml          the file's keys are the flags' names
-  srsx agent -config srsx.yaml -check   validate and exit (also -format json)
-  srsx agent -bootstrap-expect 3 -retry-join a,b,c -encrypt @key
-
-A flag overrides the environment, then come .env, the file and the default.
-`)
 	topics := Topics()
 	topics[0].Settings = slices.Insert(topics[0].Settings, 0, Setting{Flag: "config", Help: "configuration file (YAML)"})
 	for _, topic := range topics {
@@ -77,7 +78,6 @@ A flag overrides the environment, then come .env, the file and the default.
 }
 
 func (s Setting) writeHelp(b *strings.Builder) {
-	const nameWidth, textWidth = 20, 56
 	name := "--" + s.Flag
 	help := s.Help
 	if s.Default != "" {
@@ -88,12 +88,6 @@ func (s Setting) writeHelp(b *strings.Builder) {
 	} else if s.Env != "" {
 		help += " [$" + s.Env + "]"
 	}
-	if len(name) > nameWidth {
-		fmt.Fprintf(b, "  %s\n", name)
-		name = ""
-	}
-	for line := range strings.Lines(text.WrapSoft(help, textWidth)) {
-		fmt.Fprintf(b, "  %-*s  %s\n", nameWidth, name, strings.TrimSpace(line))
-		name = ""
-	}
+
+	b.WriteString(command.HelpEntry(name, help))
 }

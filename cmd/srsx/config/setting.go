@@ -16,6 +16,7 @@ type Setting struct {
 	Default string // tag "default"
 	Help    string // tag "help"
 	reload  bool   // tag "reload": the agent applies a change on SIGHUP
+	Hidden  bool   // tag "hidden": a switch without effect, which old command lines may still have
 	syntax         // tag "as", else the field's type; see syntaxOf
 
 	field reflect.StructField
@@ -34,7 +35,7 @@ func Settings[T Config | Client]() []Setting {
 		as := syntaxOf(cmp.Or(tag("as"), field.Type.String()))
 		settings = append(settings, Setting{
 			Flag: tag("flag"), Env: tag("env"), Default: tag("default"), Help: tag("help") + as.hint,
-			reload: tag("reload") == "true", syntax: as, field: field,
+			reload: tag("reload") == "true", Hidden: tag("hidden") == "true", syntax: as, field: field,
 		})
 	}
 	return settings
@@ -51,7 +52,7 @@ func Flags(settings []Setting) []cli.Flag {
 		switch {
 		case s.Flag == "":
 		case s.field.Type.Kind() == reflect.Bool:
-			flags = append(flags, &cli.BoolFlag{Name: s.Flag, Usage: help})
+			flags = append(flags, &cli.BoolFlag{Name: s.Flag, Usage: help, Hidden: s.Hidden})
 		case s.repeatable:
 			flags = append(flags, &cli.StringSliceFlag{Name: s.Flag, Usage: help})
 		default:
@@ -59,22 +60,6 @@ func Flags(settings []Setting) []cli.Flag {
 		}
 	}
 	return flags
-}
-
-// EnvironmentHelp returns the help for the settings that have no flag.
-func EnvironmentHelp() string {
-	lines := []string{"Environment variables without a flag:", ""}
-	for _, s := range Settings[Config]() {
-		if s.Flag != "" {
-			continue
-		}
-		line := "  " + s.Env + "  " + s.Help
-		if s.Default != "" {
-			line += " (default: " + s.Default + ")"
-		}
-		lines = append(lines, line)
-	}
-	return strings.Join(lines, "\n")
 }
 
 // GivenFlags returns the flags that are set on the command line.

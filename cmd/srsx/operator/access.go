@@ -12,11 +12,29 @@ import (
 )
 
 func (b builder) accessCommand() *cli.Command {
-	return &cli.Command{Name: "access", Usage: "try the access rules and stream keys", Subcommands: []*cli.Command{
-		b.command("explain URL", "say whether a client would be admitted, and by which rule or key", explainAccess,
+	return &cli.Command{Name: "access", Usage: "list the access rules, and test an address against them", Subcommands: []*cli.Command{
+		b.command("list", "print the access rules in force, without their secrets", listAccess),
+		alias("inspect", b.command("explain URL", "say whether a client would be admitted, and why", explainAccess,
 			&cli.StringFlag{Name: "from", Usage: "IP address of the client", DefaultText: "one that no rule names"},
-			&cli.BoolFlag{Name: "publish", Usage: "ask for a publisher instead of a player"}),
+			&cli.BoolFlag{Name: "publish", Usage: "ask for a publisher instead of a player"})),
 	}}
+}
+
+func listAccess(ctx context.Context, c call) error {
+	effective, err := c.api.Config(ctx)
+	if err != nil {
+		return err
+	}
+
+	for _, section := range effective.Sections {
+		if section.Name == "access" && section.Source != "default" {
+			return c.printTextOrData(printableLines("# from "+section.Source+"\n"+section.Text), section)
+		}
+	}
+
+	c.note("this peer has no access rules; srsx key list shows the stream keys")
+
+	return c.printTextOrData("", admin.ConfigSection{Name: "access"})
 }
 
 func explainAccess(ctx context.Context, c call) error {

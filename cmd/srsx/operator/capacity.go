@@ -18,7 +18,7 @@ const (
 )
 
 func (b builder) capacityCommand() *cli.Command {
-	return b.command("capacity", "show how full each pool is, and whether it could lose an origin", showCapacity,
+	return b.command("capacity", "show how much room the origins have left", showCapacity,
 		&cli.BoolFlag{Name: "origins", Usage: "show each origin instead"}, &cli.BoolFlag{Name: "edges", Usage: "show each edge instead"})
 }
 
@@ -46,7 +46,7 @@ func showCapacity(ctx context.Context, c call) error {
 	}
 	err = c.printListing(l, key, table)
 	if isUnknown {
-		c.note("without a limit there is no fullness: set -origin-max-connections, -origin-max-mbps or max_streams")
+		c.note("to see how full the origins are, give them a limit: -origin-max-connections, -origin-max-mbps or max_streams")
 	}
 
 	if key == "pools" && !c.wantsJSON() {

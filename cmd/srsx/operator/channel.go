@@ -17,10 +17,10 @@ import (
 const channelsPath = "/api/v1/channels"
 
 func (b builder) channelCommand() *cli.Command {
-	return &cli.Command{Name: "channel", Usage: "list, inspect and switch channels", Subcommands: []*cli.Command{
+	return &cli.Command{Name: "channel", Usage: "show and switch streams that have a backup encoder", Subcommands: []*cli.Command{
 		b.command("list", "list the channels, and what each has on air", listChannels, startFlag(), countFlag()),
-		b.command("inspect CHANNEL", "show what is on air, why, and the state of each input and output", inspectChannel),
-		b.command("switch CHANNEL INPUT", "pin an input, by its name or number; auto ends the pin", switchChannel),
+		b.command("inspect CHANNEL", "show what is on air and why, and each input and output", inspectChannel),
+		b.command("switch CHANNEL INPUT", "put one input on air by hand", switchChannel),
 	}}
 }
 
@@ -146,6 +146,10 @@ func switchChannel(ctx context.Context, c call) error {
 	}
 	if channel.State == admin.ChannelUnknown || channel.State == admin.ChannelUnassigned {
 		c.note("srsx: warning: the switch is stored, but not in force yet: %s", cmp.Or(channel.Reason, channel.State))
+		return nil
 	}
+
+	c.tell("the choice is stored; srsx channel list shows what is on air")
+
 	return nil
 }

@@ -16,18 +16,20 @@ import (
 
 func (b builder) clusterCommands() []*cli.Command {
 	return []*cli.Command{
-		b.command("join ADDR", "join the peer at a gossip address", func(ctx context.Context, c call) error {
-			return c.send(ctx, "POST", "/api/v1/cluster/join", map[string][]string{"addrs": c.Args().Slice()})
-		}),
-		b.destructive("leave", "remove the peer from the cluster permanently and stop it", func(ctx context.Context, c call) error {
-			return c.send(ctx, "POST", "/api/v1/cluster/leave", struct{}{})
-		}),
-		b.peerRemoval("force-leave NODE", "remove another peer permanently", func(ctx context.Context, c call) error {
-			return c.send(ctx, "POST", "/api/v1/cluster/force-leave", map[string]string{"node": c.Args().First()})
-		}),
-		b.raftCommand(), b.snapshotCommand(), b.migrateCommand(),
-		{Name: "keygen", Usage: "generate a key for -encrypt", Action: command.WithArgs(keygen)},
-		b.keyringCommand(), b.tlsCommand(),
+		b.membersCommand(),
+		b.command("join ADDR", "make a running peer join a cluster",
+			saying("joined; srsx members lists the peers", func(ctx context.Context, c call) error {
+				return c.send(ctx, "POST", "/api/v1/cluster/join", map[string][]string{"addrs": c.Args().Slice()})
+			})),
+		b.destructive("leave", "remove the peer from the cluster permanently and stop it",
+			saying("the peer has left, and is stopping", func(ctx context.Context, c call) error {
+				return c.send(ctx, "POST", "/api/v1/cluster/leave", struct{}{})
+			})),
+		b.peerRemoval("force-leave NODE", "remove a dead peer permanently",
+			saying("the peer is removed", func(ctx context.Context, c call) error {
+				return c.send(ctx, "POST", "/api/v1/cluster/force-leave", map[string]string{"node": c.Args().First()})
+			})),
+		b.raftCommand(), b.migrateCommand(),
 	}
 }
 
@@ -37,14 +39,17 @@ const (
 	raftPeersPath = "/api/v1/raft/peers"
 )
 
-func (b builder) peerCommand() *cli.Command {
+func (b builder) membersCommand() *cli.Command {
 	fields := append(membersLayout().short, renamed("system API", field("system")))
 	peer := listItem{noun: "peer", path: membersPath, key: "members", names: []string{"name"}, fields: fields}
 
-	return &cli.Command{Name: "peer", Usage: "list and inspect the srsx processes of the cluster", Subcommands: []*cli.Command{
+	members := b.command("members", "list and inspect the peers", listMembers)
+	members.Subcommands = []*cli.Command{
 		b.command("list", "list the peers", listMembers),
 		b.command("inspect NODE", "show one peer", peer.inspect),
-	}}
+	}
+
+	return alias("peer", members)
 }
 
 func membersLayout() layout {
@@ -125,13 +130,19 @@ func (b builder) raftCommand() *cli.Command {
 	return &cli.Command{Name: "raft", Usage: "manage Raft membership and leadership", Subcommands: []*cli.Command{
 		alias("list-peers", b.command("list", "list the Raft members, and which of them vote", list(raftPeersPath, "peers", table))),
 		b.command("inspect NODE", "show one Raft member, by name or id", member.inspect),
-		b.peerRemoval("remove-peer NODE", "remove a peer, by name or id", func(ctx context.Context, c call) error {
-			return c.send(ctx, "DELETE", raftPeersPath+"/"+url.PathEscape(c.Args().First()), nil)
-		}),
-		b.command("transfer-leader", "make another peer the leader", func(ctx context.Context, c call) error {
-			return c.send(ctx, "POST", "/api/v1/raft/transfer-leader", map[string]string{"node": c.String("to")})
-		}, &cli.StringFlag{Name: "to", Usage: "name of the peer", DefaultText: "the most up-to-date one"}),
+		b.peerRemoval("remove-peer NODE", "remove a peer, by name or id",
+			saying("the peer is removed", func(ctx context.Context, c call) error {
+				return c.send(ctx, "DELETE", raftPeersPath+"/"+url.PathEscape(c.Args().First()), nil)
+			})),
+		b.command("transfer-leader", "make another peer the leader",
+			saying("done; srsx members shows the leader", func(ctx context.Context, c call) error {
+				return c.send(ctx, "POST", "/api/v1/raft/transfer-leader", map[string]string{"node": c.String("to")})
+			}), &cli.StringFlag{Name: "to", Usage: "name of the peer", DefaultText: "the most up-to-date one"}),
 	}}
+}
+
+func keygenCommand() *cli.Command {
+	return &cli.Command{Name: "keygen", Usage: "print a new cluster key, for srsx agent -encrypt", Action: command.WithArgs(keygen)}
 }
 
 func keygen(c *cli.Context) error {
@@ -146,24 +157,27 @@ func (b builder) keyringCommand() *cli.Command {
 	}
 	item := listItem{noun: "cluster key", path: keyringPath, key: "keys", names: []string{"fingerprint"}, fields: table.short}
 
-	return &cli.Command{Name: "keyring", Usage: "rotate the cluster key", Subcommands: []*cli.Command{
-		b.command("list", "list the keys by fingerprint", list(keyringPath, "keys", table)),
+	return &cli.Command{Name: "keyring", Usage: "replace the cluster key while the cluster runs", Subcommands: []*cli.Command{
+		b.command("list", "list the cluster keys by fingerprint", list(keyringPath, "keys", table)),
 		b.command("inspect FINGERPRINT", "show how many peers have one key", func(ctx context.Context, c call) error {
 			return item.print(ctx, c, fingerprintOf(c.Args().First()))
 		}),
-		b.command("install KEY", "add a key on every peer", func(ctx context.Context, c call) error {
-			key, err := config.ReadSecret(c.Args().First())
-			if err != nil {
-				return err
-			}
-			return c.send(ctx, "POST", keyringPath, map[string]string{"key": key})
-		}),
-		b.command("use FINGERPRINT", "make an installed key the primary on every peer", func(ctx context.Context, c call) error {
-			return c.send(ctx, "PUT", keyPath(c.Args().First()), struct{}{})
-		}),
-		b.destructive("remove FINGERPRINT", "remove a key from every peer", func(ctx context.Context, c call) error {
-			return c.send(ctx, "DELETE", keyPath(c.Args().First()), nil)
-		}),
+		b.command("install KEY", "add a key on every peer",
+			saying("installed; srsx keyring list shows its fingerprint", func(ctx context.Context, c call) error {
+				key, err := config.ReadSecret(c.Args().First())
+				if err != nil {
+					return err
+				}
+				return c.send(ctx, "POST", keyringPath, map[string]string{"key": key})
+			})),
+		b.command("use FINGERPRINT", "make every peer encrypt with an installed key",
+			saying("all peers use this key now", func(ctx context.Context, c call) error {
+				return c.send(ctx, "PUT", keyPath(c.Args().First()), struct{}{})
+			})),
+		b.destructive("remove FINGERPRINT", "remove a key from every peer",
+			saying("the key is removed", func(ctx context.Context, c call) error {
+				return c.send(ctx, "DELETE", keyPath(c.Args().First()), nil)
+			})),
 	}}
 }
 

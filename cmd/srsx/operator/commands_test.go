@@ -70,7 +70,7 @@ func TestReadCommandsMatchTheAPI(t *testing.T) {
 		{"placement get __defaultVhost__/live/one", one, []string{`"name": "one"`}},
 		{"placement get deep%2Fer/two", deep, []string{`"app": "deep/er"`}},
 		{"placement explain live/one", one + "/explain?protocol=rtmp", []string{"placed on " + origin, "ORIGIN", "o1", "o2", "true"}},
-		{"placement explain live/new -protocol http", placements + "/__defaultVhost__/live/new/explain?protocol=http", []string{"not placed", "o1", "o2"}},
+		{"placement explain live/new -protocol http", placements + "/__defaultVhost__/live/new/explain?protocol=http", []string{"not placed; it would go to o", "o1", "o2"}},
 		{"placement explain live/new -protocol srt", placements + "/__defaultVhost__/live/new/explain?protocol=srt", []string{"not placed"}},
 		{"placement history live/one", one + "/history", []string{"AT", "KIND", "placed", "published"}},
 		{"session list", "/api/v1/sessions", []string{"ID", "CLIENT", "rtmp", "127.0.0.1:", "live/one", "true"}},

@@ -98,13 +98,16 @@ func (l partialLine) syntax() (words []string) {
 		for _, sub := range l.command.VisibleCommands() {
 			words = append(words, sub.Names()...)
 		}
+		if l.group == "" {
+			words = append(words, "help")
+		}
 		return words
 	}
 	dashes := "-"
 	if l.typed == "-" || strings.HasPrefix(l.typed, "--") {
 		dashes = "--"
 	}
-	for _, f := range l.command.Flags {
+	for _, f := range l.command.VisibleFlags() {
 		words = append(words, dashes+f.Names()[0])
 	}
 	return words

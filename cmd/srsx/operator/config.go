@@ -19,12 +19,12 @@ import (
 
 func (b builder) configCommand() *cli.Command {
 	base := &cli.IntFlag{Name: "base", Usage: "refuse unless this is the current version", DefaultText: "any"}
-	return &cli.Command{Name: "config", Usage: "show the configuration, and change the one that all peers share", Subcommands: []*cli.Command{
-		b.command("apply FILE", "validate a file, show the difference, and put it in force at all peers", applyConfig, base, strictFlag(), yesFlag()),
-		b.command("diff FILE", "validate a file and show the difference, without applying it", diffConfig),
+	return &cli.Command{Name: "config", Usage: "show the configuration, and change it for all peers", Subcommands: []*cli.Command{
+		b.command("apply FILE", "put a file in force at all peers", applyConfig, base, strictFlag(), yesFlag()),
+		b.command("diff FILE", "show what a file would change, without applying it", diffConfig),
 		alias("inspect", b.command("show [VERSION]", "show the settings in force, or one shared version", showConfig)),
 		alias("list", b.command("history", "list the versions of the shared configuration", configHistory)),
-		b.command("rollback [VERSION]", "apply an earlier version again; default: the previous one, 0: none", rollBackConfig, base, strictFlag(), yesFlag()),
+		b.command("rollback [VERSION]", "apply an earlier version again", rollBackConfig, base, strictFlag(), yesFlag()),
 	}}
 }
 
@@ -79,7 +79,7 @@ func rollBackConfig(ctx context.Context, c call) error {
 	case len(history) == 0:
 		return errors.New("the cluster has no shared configuration")
 	case len(history) == 1: // a slip must not remove all rules
-		return fmt.Errorf("no version is before %d; srsx config rollback 0 returns to the peers' own files", history[0].Version)
+		return fmt.Errorf("version %d is the only one; srsx config rollback 0 returns to the peers' own files", history[0].Version)
 	}
 	return c.changeConfig(ctx, admin.ConfigRequest{To: &history[1].Version, Base: &history[0].Version}, nil)
 }

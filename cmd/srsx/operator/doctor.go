@@ -23,7 +23,7 @@ import (
 const doctorPath = "/api/v1/doctor"
 
 func (b builder) doctorCommand() *cli.Command {
-	return b.command("doctor", "check the peer, its cluster and its origins, and suggest fixes", runDoctor,
+	return b.command("doctor", "check the host, the cluster and the origins in detail", runDoctor,
 		&cli.StringFlag{Name: "config", Usage: "configuration file to check if no peer is running"})
 }
 

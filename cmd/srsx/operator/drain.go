@@ -15,17 +15,12 @@ import (
 )
 
 func (b builder) drainCommand() *cli.Command {
-	drain := b.command("drain ID", "take no new streams, and move the others to other origins", drainOrigin,
+	return b.command("drain ID", "move an origin's streams away, and give it no new ones", drainOrigin,
 		&cli.DurationFlag{Name: "deadline", Usage: "time until the remaining sessions are ended, such as 10m", DefaultText: "never"},
 		&cli.BoolFlag{Name: "keep", Usage: "move nothing: streams stay until they end, or until the deadline"},
 		&cli.BoolFlag{Name: "only-movable", Usage: "leave a stream in place while it has a client that cannot move"},
 		&cli.BoolFlag{Name: "wait", Usage: "wait until no stream is left; show progress and the clients that were cut"},
 		&cli.BoolFlag{Name: "skip-found", Usage: "do not wait for streams that came to the origin without srsx"}, timeoutFlag(), yesFlag())
-	drain.Description = "RTMP and HTTP clients stay connected. Clients that cannot move, such as\n" +
-		"WebRTC, must reconnect: at once, or at the deadline if there is one.\n" +
-		"srsx plan drain names them, and -only-movable spares them.\n" +
-		"A stream stays if no other origin can take it, or if it came without srsx."
-	return drain
 }
 
 func timeoutFlag() cli.Flag {
@@ -77,6 +72,7 @@ func drainOrigin(ctx context.Context, c call) error {
 		c.note("srsx: warning: the peer runs an older release: the origin keeps its streams")
 	}
 	if !c.Bool("wait") {
+		c.tell("the drain has begun; srsx origin list shows how many streams are left")
 		return nil
 	}
 	progress := drainProgress{call: c, started: started, left: -1, told: make(map[string]bool)}
@@ -92,7 +88,7 @@ func drainOrigin(ctx context.Context, c call) error {
 // checkOnlyMovable refuses -only-movable where it would not spare the clients.
 func (c call) checkOnlyMovable(ctx context.Context) error {
 	if c.Bool("keep") || c.IsSet("deadline") {
-		return command.UsageErrorf("-only-movable goes with neither -keep nor -deadline")
+		return command.UsageErrorf("-only-movable works with neither -keep nor -deadline")
 	}
 	var origin drainState
 	if err := c.api.Get(ctx, c.originPath(), &origin); err != nil {
@@ -139,20 +135,36 @@ type originCheck struct {
 }
 
 func readyOrigin(ctx context.Context, c call) error {
+	hasWaited := false
 	err := c.checkWaitFlags()
 	if err == nil && c.Bool("wait") {
-		err = awaitOrigin(ctx, c)
+		hasWaited, err = awaitOrigin(ctx, c)
 	}
 	if err != nil {
 		return err
 	}
-	return c.send(ctx, "PUT", c.originPath()+"/ready", struct{}{})
+
+	err = c.send(ctx, "PUT", c.originPath()+"/ready", struct{}{})
+	if err != nil {
+		return err
+	}
+
+	switch {
+	case hasWaited: // also in a pipe, or the last reason to wait would read as the result
+		c.note("origin %s is ready", c.Args().First())
+	case c.Bool("wait"):
+		c.tell("origin %s is ready", c.Args().First())
+	default:
+		c.tell("origin %s is no longer draining", c.Args().First())
+	}
+
+	return nil
 }
 
 // awaitOrigin waits until the origin answers, and the run that answers is the registered one.
-func awaitOrigin(ctx context.Context, c call) error {
+func awaitOrigin(ctx context.Context, c call) (hasWaited bool, _ error) {
 	var told string
-	return c.await(ctx, func(ctx context.Context) (string, error) {
+	failure := c.await(ctx, func(ctx context.Context) (string, error) {
 		var check originCheck
 		err := c.api.Get(ctx, c.originPath()+"/check", &check)
 		if refused, ok := errors.AsType[*admin.CallError](err); ok && refused.Status == http.StatusMethodNotAllowed {
@@ -164,4 +176,6 @@ func awaitOrigin(ctx context.Context, c call) error {
 		}
 		return check.Problem, err
 	})
+
+	return told != "", failure
 }

@@ -20,7 +20,7 @@ import (
 )
 
 func (b builder) healthCommand() *cli.Command {
-	return b.command("health", "list the live streams of all peers with their media and verdict", listHealth,
+	return b.command("health", "list all live streams, with those in trouble first", listHealth,
 		&cli.BoolFlag{Name: "trouble", Usage: "only streams in trouble"},
 		&cli.StringFlag{Name: "prefix", Usage: "only streams with this prefix, with or without the vhost"}, startFlag(), countFlag())
 }
@@ -55,6 +55,11 @@ func listHealth(ctx context.Context, c call) error {
 	}
 	if len(list.Streams) < list.Total {
 		c.note("the list is cut: %d of %d streams; see %s -h", len(list.Streams), list.Total, c.Command.HelpName)
+	}
+	if list.Total == 0 && c.Bool("trouble") {
+		c.tell("found no streams in trouble")
+	} else if list.Total == 0 {
+		c.tell("found no live streams")
 	}
 	c.noteGaps(list.Gaps)
 	if command.WantsShort(c.Context) && len(list.Streams) > 0 && list.Streams[0].Trouble {

@@ -186,7 +186,7 @@ func (c call) printHistory(h quality.History) {
 		return h.End.Add(-time.Duration(len(h.Points)-i) * step).Local().Format(time.TimeOnly)
 	}
 	_ = c.printLine("")
-	_ = c.printLine(fmt.Sprintf("since %s, %s a column:", startOf(0), step))
+	_ = c.printLine(fmt.Sprintf("since %s, one bar for each %s:", startOf(0), step))
 	inSeconds := func(ms float64) string { return fmt.Sprintf("%.1f s", ms/1000) }
 	for _, figure := range []struct {
 		label  string

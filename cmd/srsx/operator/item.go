@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"slices"
-	"strings"
+
+	"srsx/proxy/admin"
 )
 
 // listItem is a kind of object that the API only has a list of.
@@ -34,7 +36,7 @@ func (item listItem) print(ctx context.Context, c call, name string) error {
 	})
 	if i < 0 {
 		c.noteMissing(all, item.key)
-		return fmt.Errorf("%s %q: not found; see %s list", item.noun, name, strings.TrimSuffix(c.Command.HelpName, " inspect"))
+		return &admin.CallError{Status: http.StatusNotFound, Text: fmt.Sprintf("%s %q: not found", item.noun, name)}
 	}
 
 	body, err := json.Marshal(row{"code": 0, "data": all.rows[i]})

@@ -23,7 +23,7 @@ import (
 const keysPath = "/api/v1/keys"
 
 func (b builder) keyCommand() *cli.Command {
-	return &cli.Command{Name: "key", Usage: "create, list and revoke stream keys", Subcommands: []*cli.Command{
+	return &cli.Command{Name: "key", Usage: "create and revoke stream keys, for encoders and viewers", Subcommands: []*cli.Command{
 		b.command("create STREAM", "create a key, which the stream then needs, and print it once", createKey,
 			&cli.BoolFlag{Name: "play", Usage: "a key to play instead of to publish"},
 			&cli.StringFlag{Name: "for", Usage: "how long the key admits new clients, such as 12h or 30d", DefaultText: "until revoked"},
@@ -35,10 +35,10 @@ func (b builder) keyCommand() *cli.Command {
 			&cli.StringFlag{Name: "note", Usage: "only keys with exactly this note"},
 			&cli.BoolFlag{Name: "consistent", Usage: "include every committed change; needs a majority"}, startFlag(), countFlag()),
 		b.command("inspect ID", "show one key, by its ID or its secret", inspectKey),
-		b.destructive("revoke ID", "revoke a key, by its ID or its secret, and end its sessions", revokeKey, strictFlag()),
-		b.destructive("open STREAM", "let a stream whose keys are all revoked admit clients without one", openStream,
+		b.destructive("revoke ID", "revoke a key, by its ID or its secret, and end its sessions", saying("the key is revoked", revokeKey), strictFlag()),
+		b.destructive("open STREAM", "unlock a stream, so that it needs no stream key", openStream,
 			&cli.BoolFlag{Name: "play", Usage: "open it to players instead of publishers"},
-			&cli.BoolFlag{Name: "unused", Usage: "take STREAM as a prefix, and end all locks without keys where a rule asks for a key anyway"}, strictFlag()),
+			&cli.BoolFlag{Name: "unused", Usage: "remove the needless locks of all streams that start with STREAM"}, strictFlag()),
 	}}
 }
 
@@ -162,7 +162,12 @@ func openStream(ctx context.Context, c call) error {
 		return openUnused(ctx, c)
 	}
 
-	return c.send(ctx, http.MethodPost, "/api/v1/locks/open", admin.OpenRequest{Stream: c.Args().First(), Play: c.Bool("play")})
+	err := c.send(ctx, http.MethodPost, "/api/v1/locks/open", admin.OpenRequest{Stream: c.Args().First(), Play: c.Bool("play")})
+	if err == nil {
+		c.tell("the stream is unlocked")
+	}
+
+	return err
 }
 
 func openUnused(ctx context.Context, c call) error {

@@ -54,13 +54,10 @@ func explainEdges(ctx context.Context, c call, path string) error {
 		c.note("the viewer's region: %s", cmp.Or(l.data.text("region"), "none"))
 	}
 
-	switch {
-	case !slices.ContainsFunc(l.rows, isNamed):
+	if !slices.ContainsFunc(l.rows, isNamed) {
 		c.note("no edge with -public-host has room, so the viewer stays at the peer that it asks")
-	case l.data["guarded"] == true:
-		c.note("the stream is guarded, so its pulls do not count; a hash of its name orders equal edges")
-	default:
-		c.note("a hash of the stream's name orders equal edges")
+	} else if l.data["guarded"] == true {
+		c.note("the stream is guarded, so an edge that already pulls it is not preferred")
 	}
 
 	return nil
@@ -106,5 +103,5 @@ func noteEdges(ctx context.Context, c call) {
 
 	all := len(l.rows)
 	up := slices.DeleteFunc(l.rows, func(r row) bool { return r["state"] != lb.EdgeUp })
-	c.note("edges with room: %d of %d; srsx capacity -edges lists them", len(up), all)
+	c.note("edges with room: %d of %d; srsx edge list shows them", len(up), all)
 }

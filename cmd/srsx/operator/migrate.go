@@ -27,7 +27,7 @@ func (b builder) migrateCommand() *cli.Command {
 	redis := slices.DeleteFunc(config.Settings[config.Config](), func(s config.Setting) bool {
 		return !strings.HasPrefix(s.Flag, "redis-") && s.Flag != "cluster-name"
 	})
-	return b.command("migrate", "keep Redis and Raft in sync while peers move between them", migrate, append([]cli.Flag{
+	return b.command("migrate", "move a cluster from Redis to Raft, or back", migrate, append([]cli.Flag{
 		&cli.StringFlag{Name: "from", Usage: "current backend: redis or raft"},
 		&cli.StringFlag{Name: "to", Usage: "new backend: raft or redis"},
 		&cli.BoolFlag{Name: "once", Usage: "sync once and exit"},
@@ -65,9 +65,10 @@ func migrate(ctx context.Context, c call) error {
 		return err
 	}
 	if c.Bool("once") {
+		c.tell("Redis and Raft are in sync")
 		return command.Print(c.Context, "", row{"synced": true})
 	}
-	_ = command.Print(c.Context, "both know the same, and will until you interrupt this: restart the peers one after the other\n", row{"synced": true})
+	_ = command.Print(c.Context, "Redis and Raft both know the same now. Restart the peers one by one, then stop this with Ctrl-C.\n", row{"synced": true})
 	return m.run(ctx)
 }
 
@@ -107,6 +108,9 @@ func (m *migration) run(ctx context.Context) error {
 		err := m.sync(ctx)
 		if err != nil && !failing && ctx.Err() == nil {
 			_, _ = fmt.Fprintf(m.call.process.Stderr, "srsx: %v; trying again\n", err)
+		}
+		if err == nil && failing {
+			m.call.note("Redis and Raft are in sync again")
 		}
 		failing = err != nil
 		if !jobs.Sleep(ctx, max(pause, 4*time.Since(began))) { // limits the load that a large state puts on the peers

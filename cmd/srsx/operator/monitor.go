@@ -16,6 +16,8 @@ import (
 )
 
 func watch(ctx context.Context, c call) error {
+	c.tell("waiting for events; Ctrl-C stops")
+
 	return c.api.Events(ctx, func(event []byte) error {
 		if c.wantsJSON() {
 			return c.printJSON(fmt.Appendf(nil, "%s\n", event))
@@ -53,7 +55,7 @@ func watch(ctx context.Context, c call) error {
 }
 
 func (b builder) monitorCommand() *cli.Command {
-	return b.command("monitor", "show members and origins live", monitor,
+	return b.command("monitor", "keep the peers and origins on the screen", monitor,
 		&cli.DurationFlag{Name: "interval", Value: 2 * time.Second, Usage: "time between refreshes"},
 		&cli.IntFlag{Name: "count", Usage: "exit after this many refreshes", DefaultText: "never"})
 }

@@ -9,7 +9,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 
@@ -21,16 +20,31 @@ import (
 	"srsx/proxy/admin"
 )
 
-// Commands returns all operator commands, the most used first.
+// Commands returns all operator commands by task, the everyday ones first.
 func Commands(p command.Process) []*cli.Command {
 	b := builder{p}
-	return append([]*cli.Command{
-		b.command("status", "say whether everything is fine, and what to do if not", showStatus),
-		b.doctorCommand(), b.peerCommand(), b.edgeCommand(), b.command("members", "list the peers", listMembers),
-		b.originCommand(), b.placementCommand(), b.sessionCommand(), b.streamCommand(), b.channelCommand(),
-		b.planCommand(), b.keyCommand(), b.signCommand(), b.accessCommand(),
-		b.capacityCommand(), b.rebalanceCommand(), b.configCommand(), b.reloadCommand(), b.monitorCommand(), b.debugCommand(), b.completeCommand(),
-	}, b.clusterCommands()...)
+	commands := slices.Concat(
+		under(command.Everyday, b.command("status", "say whether everything is fine, and what to do if not", showStatus), b.doctorCommand()),
+		under("Streams and viewers", b.streamCommand(), b.sessionCommand(), b.channelCommand(), b.placementCommand()),
+		under("Origins and edges", b.originCommand(), b.edgeCommand(), b.capacityCommand(), b.planCommand(), b.rebalanceCommand()),
+		under("Protect streams", b.keyCommand(), b.signCommand(), b.accessCommand()),
+		under("Configure and back up", b.configCommand(), b.reloadCommand(), b.snapshotCommand()),
+		under("Run a cluster", b.clusterCommands()...),
+		under("Encrypt a cluster", keygenCommand(), b.keyringCommand(), b.tlsCommand()),
+		under(command.Tools, b.monitorCommand(), b.debugCommand(), b.completeCommand()),
+	)
+	allHelpTexts().addTo("", commands)
+
+	return commands
+}
+
+// under puts commands under a heading of the help.
+func under(heading string, commands ...*cli.Command) []*cli.Command {
+	for _, c := range commands {
+		c.Category = heading
+	}
+
+	return commands
 }
 
 // builder builds the commands that call a peer.
@@ -51,8 +65,31 @@ func (b builder) command(synopsis, help string, do action, flags ...cli.Flag) *c
 	name, args, _ := strings.Cut(synopsis, " ")
 	return &cli.Command{
 		Name: name, Usage: help, ArgsUsage: args,
-		Flags:  slices.Concat(flags, config.Flags(config.Settings[config.Client]())),
+		Flags:  slices.Concat(flags, clientFlags()),
 		Action: command.WithArgs(func(c *cli.Context) error { return b.run(c, do) }),
+	}
+}
+
+func clientFlags() []cli.Flag {
+	flags := config.Flags(config.Settings[config.Client]())
+	for _, f := range flags {
+		if text, ok := f.(*cli.StringFlag); ok {
+			text.Category = command.CommonFlags
+		}
+	}
+
+	return flags
+}
+
+// saying makes a command that prints nothing tell its result to a person.
+func saying(result string, do action) action {
+	return func(ctx context.Context, c call) error {
+		err := do(ctx, c)
+		if err == nil {
+			c.tell("%s", result)
+		}
+
+		return err
 	}
 }
 
@@ -91,11 +128,7 @@ func (b builder) run(c *cli.Context, do action) error {
 		return errors.New("interrupted")
 	}
 
-	if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" && errors.Is(err, admin.ErrNoPeer) {
-		return fmt.Errorf("%w; start one with srsx agent, or name another with -addr", err)
-	}
-
-	return err
+	return withRemedy(c, err)
 }
 
 func newClient(source config.Source) (*admin.Client, error) {
@@ -146,7 +179,7 @@ func (c call) confirmEffect(ctx context.Context, effect string, flags ...string)
 		if answer == "y" || answer == "yes" {
 			return nil
 		}
-		return errors.New("not done")
+		return errors.New("not done: nothing has changed")
 	case <-ctx.Done():
 		return ctx.Err()
 	}

@@ -19,16 +19,17 @@ import (
 )
 
 func (b builder) originCommand() *cli.Command {
-	return &cli.Command{Name: "origin", Usage: "list and manage origins, by device_id or id", Subcommands: []*cli.Command{
+	return &cli.Command{Name: "origin", Usage: "list, drain and remove the media servers behind srsx", Subcommands: []*cli.Command{
 		b.command("list", "list the origins", listOrigins),
 		b.command("inspect ID", "show one origin", inspectOrigin),
 		b.drainCommand(),
-		b.command("ready ID", "take new streams again", readyOrigin,
+		b.command("ready ID", "end a drain: the origin takes new streams again", readyOrigin,
 			&cli.BoolFlag{Name: "wait", Usage: "first wait until the origin answers and has registered"}, timeoutFlag()),
-		b.destructive("remove ID", "forget an origin and end its sessions", func(ctx context.Context, c call) error {
-			return c.send(ctx, "DELETE", c.originPath(), nil)
-		}),
-		b.command("weight ID N", "set the share of new streams", setWeight),
+		b.destructive("remove ID", "forget an origin and end its sessions",
+			saying("the origin is removed", func(ctx context.Context, c call) error {
+				return c.send(ctx, "DELETE", c.originPath(), nil)
+			})),
+		b.command("weight ID N", "set an origin's share of new streams", saying("the weight is set", setWeight)),
 	}}
 }
 
@@ -58,7 +59,7 @@ func inspectOrigin(ctx context.Context, c call) error {
 			return strings.TrimSuffix(strings.TrimPrefix(r.text(key), "["), "]") // a list
 		}}
 	}
-	short := append(originColumns(), field("service"), field("pid"), timeAgo("up", "up_since"), yesNo("static"), field("max_streams"),
+	short := append(originColumns(), field("service"), field("pid"), timeAgo("came up", "up_since"), yesNo("static"), field("max_streams"),
 		yesNo("moving"), yesNo("only_movable"), field("found"),
 		within("labels", "", "labels"), within("cpu %", "load", "CPUPercent"), within("host cpu %", "load", "HostCPUPercent"),
 		within("connections", "load", "Connections"))
@@ -119,8 +120,8 @@ func setWeight(ctx context.Context, c call) error {
 }
 
 func (b builder) planCommand() *cli.Command {
-	return &cli.Command{Name: "plan", Usage: "preview a change", Subcommands: []*cli.Command{
-		b.command("drain ID", "show where an origin's streams would go, and who cannot move", planDrain),
+	return &cli.Command{Name: "plan", Usage: "preview a drain or a rebalance", Subcommands: []*cli.Command{
+		b.command("drain ID", "show where streams would go, and which clients would be cut", planDrain),
 		b.planRebalanceCommand(),
 	}}
 }
@@ -136,7 +137,6 @@ func planDrain(ctx context.Context, c call) error {
 		ByOrigin map[string]int `json:"takers"`
 		Streams  []row
 		Fixed    clientList `json:"cannot_move"`
-		Caveat   string
 	}
 	answer, err := c.api.Call(ctx, "GET", path, nil)
 	if err != nil {
@@ -164,9 +164,6 @@ func planDrain(ctx context.Context, c call) error {
 	}
 	for _, line := range plan.Fixed.lines("cannot move") {
 		c.note("%s", line)
-	}
-	if plan.Caveat != "" {
-		c.note("note: %s", plan.Caveat)
 	}
 	return nil
 }

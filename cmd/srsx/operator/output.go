@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/url"
@@ -20,6 +21,13 @@ func (c call) wantsJSON() bool { return command.WantsJSON(c.Context) }
 // note prints a remark to standard error, so that scripts get only the table.
 func (c call) note(format string, args ...any) {
 	_, _ = fmt.Fprintln(c.process.Stderr, command.Printable(fmt.Sprintf(format, args...)))
+}
+
+// tell is note for a terminal alone. A script, such as a job of cron, takes silence for success.
+func (c call) tell(format string, args ...any) {
+	if command.IsTerminal(c.process.Stdout) && !c.wantsJSON() {
+		c.note(format, args...)
+	}
 }
 
 func (c call) printLine(line string) error {
@@ -87,6 +95,10 @@ func (c call) printListing(l listing, noun string, table layout) (err error) {
 		c.printTable(table, l.rows)
 	}
 
+	if l.total() == 0 {
+		c.tell("found no %s", noun)
+	}
+
 	c.noteMissing(l, noun)
 
 	return err
@@ -111,7 +123,7 @@ func (l listing) isStale() bool {
 
 func (c call) noteStale(l listing) {
 	if l.isStale() && !c.wantsJSON() {
-		c.note("may be out of date: the peer has no leader in reach")
+		c.note("this may be out of date: the peer cannot reach a leader")
 	}
 }
 
@@ -196,7 +208,7 @@ func (c call) noteWarnings(answer []byte) []string {
 func (c call) download(ctx context.Context, from, path string) error {
 	file, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".tmp-*")
 	if err != nil {
-		return err
+		return fmt.Errorf("write %s: %w", path, errors.Unwrap(err)) // without the temporary name
 	}
 	defer os.Remove(file.Name()) //nolint:errcheck // fails after the rename
 	defer file.Close()           //nolint:errcheck // Sync reports write errors

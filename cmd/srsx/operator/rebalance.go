@@ -18,12 +18,9 @@ import (
 )
 
 func (b builder) rebalanceCommand() *cli.Command {
-	rebalance := b.command("rebalance", "even out the origins with few moves, and cut no client", rebalance, maxMovesFlag(),
-		&cli.BoolFlag{Name: "wait", Value: true, Usage: "wait until the moves are over; with -wait=false the leader goes on alone"}, timeoutFlag(),
+	return b.command("rebalance", "even out the origins with few moves, and cut no client", rebalance, maxMovesFlag(),
+		&cli.BoolFlag{Name: "wait", Value: true, Usage: "wait until the moves are over; -wait=false returns at once"}, timeoutFlag(),
 		&cli.BoolFlag{Name: "cancel", Usage: "drop the moves of the running rebalance that have not started"})
-	rebalance.Description = "A stream stays while it has a client that cannot follow it, such as WebRTC.\n" +
-		"srsx plan rebalance shows the moves first."
-	return rebalance
 }
 
 func (b builder) planRebalanceCommand() *cli.Command {
@@ -152,13 +149,10 @@ func (c call) printPlan(plan admin.RebalancePlan) error {
 		c.note("cannot move: %s (%s)", plural(plan.Staying[reason], "stream"), reason)
 	}
 	if _, highest := spread(plan, loadAfter); highest > 115 && !plan.Truncated {
-		c.note("what stays uneven is due to pools, distances, limits, the sizes of the streams, or streams that cannot move")
+		c.note("no further move would even out the load; srsx help rebalance says why")
 	}
 	if plan.Truncated {
-		c.note("the plan has reached its limit of moves; another one may find more")
-	}
-	if plan.Caveat != "" {
-		c.note("note: %s", plan.Caveat)
+		c.note("the plan has reached its limit of moves; a second rebalance may find more")
 	}
 	return err
 }

@@ -12,7 +12,7 @@ import (
 )
 
 func (b builder) reloadCommand() *cli.Command {
-	return b.command("reload", "make the peer read its own configuration again, and fail if it cannot", reload,
+	return b.command("reload", "make one peer read its own configuration file again", reload,
 		&cli.IntFlag{Name: "pid", Usage: "send SIGHUP to this process instead of calling -addr; needs -data-dir", DefaultText: "none"},
 		&cli.StringFlag{Name: "data-dir", Usage: "data directory of the process -pid, where it leaves the result"})
 }

@@ -15,7 +15,7 @@ import (
 )
 
 func (b builder) signCommand() *cli.Command {
-	return b.command("sign STREAM", "print addresses of a stream that expire", sign,
+	return b.command("sign STREAM", "print signed addresses, which work for a limited time", sign,
 		&cli.StringFlag{Name: "for", Value: "1h", Usage: "how long the addresses admit new clients, such as 10m or 7d"},
 		&cli.BoolFlag{Name: "publish", Usage: "sign for a publisher instead of players"},
 		&cli.StringFlag{Name: "host", Usage: "host name in the addresses (default: the peer's)"})

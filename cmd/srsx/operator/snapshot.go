@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -22,13 +23,15 @@ const snapshotPath = "/api/v1/snapshot"
 
 func (b builder) snapshotCommand() *cli.Command {
 	return &cli.Command{Name: "snapshot", Usage: "back up and restore the cluster state", Subcommands: []*cli.Command{
-		b.command("save FILE", "write a snapshot to a file", func(ctx context.Context, c call) error {
-			if err := c.download(ctx, snapshotPath, c.Args().First()); err != nil {
-				return err
-			}
-			return command.Print(c.Context, "", row{"file": c.Args().First()})
-		}),
-		b.destructive("restore FILE", "restore a snapshot on all peers", restoreSnapshot, foreignFlag(), strictFlag()),
+		b.command("save FILE", "write a snapshot to a file",
+			saying("the snapshot is saved", func(ctx context.Context, c call) error {
+				if err := c.download(ctx, snapshotPath, c.Args().First()); err != nil {
+					return err
+				}
+				return command.Print(c.Context, "", row{"file": c.Args().First()})
+			})),
+		b.destructive("restore FILE", "restore a snapshot on all peers", saying("the snapshot is restored", restoreSnapshot), foreignFlag(), strictFlag()),
+		b.listFiles("snapshots", snapshotLayout(), describeSnapshot),
 		{Name: "inspect", Usage: "verify and summarize a snapshot file", ArgsUsage: "FILE", Action: command.WithArgs(inspectSnapshot)},
 	}}
 }
@@ -99,26 +102,49 @@ func readSnapshot(path string) (*fsm.State, error) {
 	defer file.Close() //nolint:errcheck // read-only
 	state, err := fsm.Restore(bufio.NewReaderSize(file, 1<<20))
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, fmt.Errorf("%s: %w", path, cmp.Or(errors.Unwrap(err), err)) // the outer error speaks of a restore
 	}
 	return state, nil
 }
 
-func inspectSnapshot(c *cli.Context) error {
-	state, err := readSnapshot(c.Args().First())
+// describeSnapshot returns one row.
+func describeSnapshot(path string) ([]row, error) {
+	state, err := readSnapshot(path)
 	if err != nil {
-		return err
+		return nil, err
 	}
+
 	cluster, _ := state.Cluster()
 	summary := row{
 		"cluster": cluster.ID, "index": state.Index(), "written": state.Now().Format(time.RFC3339),
 		"origins": state.OriginCount(), "placements": state.Len(), "hash": fmt.Sprintf("%016x", state.Hash()),
 	}
-	keys := []string{"cluster", "index", "written", "origins", "placements", "hash"}
 	if version := reconfig.VersionIn(state.Tables()); version > 0 {
 		summary["config"] = version
+	}
+
+	return []row{summary}, nil
+}
+
+func snapshotLayout() layout {
+	return layout{
+		[]string{"written", "origins", "placements", "config"},
+		[]column{field("written"), field("origins"), field("placements"), field("config")},
+	}
+}
+
+func inspectSnapshot(c *cli.Context) error {
+	rows, err := describeSnapshot(c.Args().First())
+	if err != nil {
+		return err
+	}
+
+	summary := rows[0]
+	keys := []string{"cluster", "index", "written", "origins", "placements", "hash"}
+	if summary["config"] != nil {
 		keys = append(keys, "config")
 	}
+
 	var text strings.Builder
 	for _, key := range keys {
 		fmt.Fprintf(&text, "%-12s%s\n", key, cmp.Or(field(key).of(summary), "-"))

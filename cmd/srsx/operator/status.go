@@ -107,8 +107,12 @@ func fetchStatus(ctx context.Context, api *admin.Client) (*statusSources, error)
 
 	// One request goes first, so that a wrong address or token fails once.
 	var s statusSources
-	if err := api.Get(ctx, "/api/v1/status/leader", &s.leader.data); err != nil {
-		return nil, err
+	s.leader.get(ctx, api, "/api/v1/status/leader")
+	if errors.Is(s.leader.err, errOlderRelease) { // every release has that route
+		return nil, errors.New("another service answers; " + checkAddr)
+	}
+	if s.leader.err != nil {
+		return nil, s.leader.err
 	}
 
 	var requests sync.WaitGroup

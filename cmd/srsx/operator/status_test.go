@@ -107,31 +107,37 @@ func TestStatusFitsOneScreenAndNamesTheNextStep(t *testing.T) {
 		}},
 		"no leader": {
 			answers{"status/leader": `{"leader":"a","undecided":"no majority"}`, "capacity": 503},
-			"bad", []string{"there is no leader", "none can start: no majority", "next: srsx doctor", "!not checked"},
+			"bad",
+			[]string{"there is no leader", "none can start: no majority", "next: srsx doctor", "!not checked"},
 		},
 		"silent peer": {
 			answers{"health/streams": `{"silent":["b"]}`, "doctor": `{"findings":[{"check":"ports of b","level":"warn"}]}`},
-			"warn", []string{"1 problem.", "1 of 2 alive", "no answer from b", "next: srsx peer inspect b"},
+			"warn",
+			[]string{"1 problem.", "1 of 2 alive", "no answer from b", "srsx doctor tests the ports"},
 		},
 		"older release": {
 			answers{"health/streams": 404, "capacity": 404, "capacity/edges": 404},
-			"ok", []string{"2 of 2 up", "streams unknown: the peer runs an older release", "!Everything is fine"},
+			"ok",
+			[]string{"2 of 2 up", "streams unknown: the peer runs an older release", "!Everything is fine"},
 		},
 		"failed request": {answers{"doctor": 500}, "warn", []string{"not checked", "next: srsx doctor"}},
 		"lone edge": {
 			answers{"members": `{"members":[{"name":"a","state":"alive","serves":"edge","leader":true}]}`},
-			"ok", []string{"upstreams 2 of 2 up", "room 90% left at the edge", "!leader"},
+			"ok",
+			[]string{"upstreams 2 of 2 up", "room 90% left at the edge", "!leader"},
 		},
 		"one stream in trouble": {
 			answers{"health/streams": `{"total":1,"streams":[` + stalled + `]}`},
-			"warn", []string{"(encoder-stalls)", `next: srsx stream inspect 'live/a;b\u001b'`},
+			"warn",
+			[]string{"(encoder-stalls)", `next: srsx stream inspect 'live/a;b\u001b'`},
 		},
 		"thousands in trouble": {
 			answers{
 				"health/streams": `{"total":5000,"streams":` + many(stalled) + `}`,
 				"doctor":         `{"findings":` + many(`{"check":"origin x","level":"bad","what":"`+strings.Repeat("long ", 60)+`"}`) + `}`,
 			},
-			"bad", []string{"5000 live, 5000 in trouble", "10000 watching", "more: srsx doctor lists them"},
+			"bad",
+			[]string{"5000 live, 5000 in trouble", "10000 watching", "more: srsx doctor lists them"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

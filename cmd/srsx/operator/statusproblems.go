@@ -42,6 +42,10 @@ func repeats(f doctor.Finding, own []doctor.Finding, silent []string) bool {
 		return f.Level == doctor.Warn && slices.Contains(silent, peer)
 	}
 
+	if f.Check == "quorum" && f.Level == doctor.Bad {
+		f.Check = "new streams"
+	}
+
 	return slices.ContainsFunc(own, func(o doctor.Finding) bool { return o.Check == f.Check })
 }
 
@@ -63,12 +67,12 @@ func (src *statusSources) peerProblems(s *status) (problems []doctor.Finding) {
 	slices.Sort(silent)
 	if len(silent) > 0 {
 		what := "no answer from " + nameFew(slices.Compact(silent)) + ", whose clients are not counted"
-		problems = append(problems, doctor.Warning("peers", what, "srsx peer inspect "+admin.ShellWord(silent[0])))
+		problems = append(problems, doctor.Warning("peers", what, "check that srsx runs there; srsx doctor tests the ports"))
 	}
 
 	if outdated := src.health.data.Outdated; len(outdated) > 0 {
 		what := "an older release runs at " + nameFew(outdated) + ", whose clients are not counted"
-		problems = append(problems, doctor.Warning("versions", what, "finish the upgrade; srsx peer list shows the versions"))
+		problems = append(problems, doctor.Warning("versions", what, "finish the upgrade; srsx members shows the versions"))
 	}
 
 	return problems

@@ -102,10 +102,6 @@ func (s *status) facts() [][2]string {
 }
 
 func (s *status) describePeers() string {
-	if s.Peers.Total == 0 { // as without Redis
-		return unknown + "; there is no leader"
-	}
-
 	alive := fmt.Sprintf("%d of %d alive", s.Peers.Alive, s.Peers.Total)
 	if s.Peers.Leader == "" {
 		return alive + "; there is no leader"

@@ -18,18 +18,19 @@ import (
 
 func (b builder) placementCommand() *cli.Command {
 	consistent := &cli.BoolFlag{Name: "consistent", Usage: "include every committed change; needs a majority"}
-	return &cli.Command{Name: "placement", Usage: "list and change the origins of streams", Subcommands: []*cli.Command{
-		b.command("list", "list the placements", listPlacements, consistent,
+	return &cli.Command{Name: "placement", Usage: "show and change which origin has a stream", Subcommands: []*cli.Command{
+		b.command("list", "list the origin of each stream", listPlacements, consistent,
 			&cli.StringFlag{Name: "origin", Usage: "only streams on this origin"},
 			&cli.StringFlag{Name: "prefix", Usage: "only streams with this prefix, with or without the vhost"}, startFlag(), countFlag()),
-		alias("get", b.command("inspect STREAM", "show the placement of a stream", onPlacement(getPlacement), consistent)),
+		alias("get", b.command("inspect STREAM", "show which origin has a stream", onPlacement(getPlacement), consistent)),
 		b.command("explain STREAM", "show how an origin is chosen for a stream", onPlacement(explain),
 			&cli.StringFlag{Name: "protocol", Value: "rtmp", Usage: "rtmp, http, api, srt or rtc"}),
 		b.command("move STREAM", "place a stream on another origin while it plays", onPlacement(move),
 			&cli.StringFlag{Name: "to", Usage: "device_id or id of the origin"}, yesFlag()),
-		b.destructive("forget STREAM", "remove a placement and end its sessions", onPlacement(func(ctx context.Context, c call, path string) error {
-			return c.send(ctx, "DELETE", path, nil)
-		})),
+		b.destructive("forget STREAM", "remove a placement and end its sessions",
+			saying("the placement is removed", onPlacement(func(ctx context.Context, c call, path string) error {
+				return c.send(ctx, "DELETE", path, nil)
+			}))),
 		b.command("history STREAM", "list the events of a stream", onPlacement(history)),
 		b.command("watch", "follow the events of streams and origins", watch),
 	}}
@@ -114,11 +115,16 @@ type explanation struct {
 
 // headline is the first line of the wide form. Scripts may read its first clause.
 func (e explanation) headline() string {
+	chosen := "no origin"
+	if i := slices.IndexFunc(e.Candidates, func(r row) bool { return r["chosen"] == true }); i >= 0 {
+		chosen = e.Candidates[i].text("origin")
+	}
+
 	state := "not placed"
-	outlook := "it would go where chosen is true"
+	outlook := "it would go to " + chosen
 	if e.Placed != nil {
 		state = "placed on " + e.Placed.Origin
-		outlook = "a new placement would go where chosen is true"
+		outlook = "a new placement would go to " + chosen
 	}
 	if e.Do != "" {
 		outlook = e.Summary + " Next: " + e.Do
@@ -183,14 +189,24 @@ func move(ctx context.Context, c call, path string) error {
 	if err := c.confirmEffect(ctx, effect, "-to", c.String("to")); err != nil {
 		return err
 	}
-	return c.send(ctx, "PUT", path, map[string]string{"origin": c.String("to")})
+
+	err := c.send(ctx, "PUT", path, map[string]string{"origin": c.String("to")})
+	if err != nil || !command.WantsShort(c.Context) {
+		return err
+	}
+
+	if moved, _ := c.fetch(ctx, path, ""); moved.data != nil { // the move has succeeded either way
+		c.tell("%s is on %s", c.Args().First(), originNames{}.column("origin").value(moved.data))
+	}
+
+	return nil
 }
 
 func (b builder) streamCommand() *cli.Command {
-	return &cli.Command{Name: "stream", Usage: "show the health of live streams, and the streams of an edge", Subcommands: []*cli.Command{
+	return &cli.Command{Name: "stream", Usage: "list the live streams, and find out why one stutters", Subcommands: []*cli.Command{
 		b.healthCommand(),
-		b.command("inspect STREAM", "say why a stream stutters, and show its media, legs and viewers", inspect),
-		b.command("list", "list the streams that this peer pulls once for all their viewers", listPulls),
+		b.command("inspect STREAM", "say why a stream stutters, and show its media and viewers", inspect),
+		b.command("list", "list only the streams that this edge pulls", listPulls),
 		b.locateCommand(),
 	}}
 }
@@ -201,9 +217,9 @@ func listPulls(ctx context.Context, c call) error {
 		return err
 	}
 	if len(l.rows) == 0 {
-		defer c.note("this peer pulls no stream; srsx stream health lists the live streams")
+		defer c.note("this list has only what an edge pulls; srsx stream health lists the live streams")
 	}
-	return c.printListing(l, "streams", layout{
+	return c.printListing(l, "pulled streams", layout{
 		[]string{"stream", "kind", "from", "viewers", "hit_ratio", "buffer", "started"},
 		[]column{
 			streamName(), field("kind"), c.originNames(ctx).column("from"), field("viewers"),
@@ -220,11 +236,11 @@ func (b builder) sessionCommand() *cli.Command {
 		renamed("admitted by", field("admitted_by")), renamed("key", field("key_id")),
 	}}
 
-	return &cli.Command{Name: "session", Usage: "list and end sessions", Subcommands: []*cli.Command{
+	return &cli.Command{Name: "session", Usage: "list and disconnect publishers and viewers", Subcommands: []*cli.Command{
 		b.command("list", "list the sessions of all peers, up to 20000 of each", listSessions,
 			&cli.StringFlag{Name: "stream", Usage: "only sessions of this stream"}, startFlag(), countFlag()),
 		b.command("inspect ID", "show one session", session.inspect),
-		b.destructive("kick ID", "end a session", kick,
+		b.destructive("kick ID", "end a session", saying("the session is ended", kick),
 			&cli.StringFlag{Name: "peer", Usage: "peer that has the session", DefaultText: "any"}),
 	}}
 }

@@ -94,7 +94,7 @@ func (c call) printShortWithin(all []column, rows []row, width int) {
 	}
 	t.Render()
 	if len(dropped) > 0 {
-		c.note("no room for %s: see -format wide", strings.Join(dropped, ", "))
+		c.note("the terminal has no room for %s; -format wide shows more", strings.Join(dropped, ", "))
 	}
 }
 

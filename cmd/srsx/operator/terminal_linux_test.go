@@ -177,3 +177,18 @@ func TestRemovingALivingPeerSaysSo(t *testing.T) {
 		}
 	}
 }
+
+func TestATerminalIsToldWhatAPipeTakesForGranted(t *testing.T) {
+	t.Parallel()
+
+	addr := fleetWith(t, answers{"origins/o1/weight": "{}", "keys": "{}"})
+	for line, want := range map[string]string{"origin weight o1 5": "the weight is set", "key list": "found no keys"} {
+		args := strings.Fields("srsx " + line + " -addr " + addr)
+		terminal := openTerminal(t)
+		agenttest.Main(t.Context(), command.Process{Args: args, Env: agenttest.NoEnv, Stdout: terminal.program, Stderr: terminal.program})
+		requireTexts(t, terminal.all(), want)
+
+		_, out, errs := agenttest.Run(args[1:]...)
+		requireTexts(t, out+errs, "!"+want)
+	}
+}

@@ -32,26 +32,27 @@ func (b builder) tlsCommand() *cli.Command {
 		return &cli.IntFlag{Name: "days", Value: value, Usage: "validity in days"}
 	}
 	out := &cli.StringFlag{Name: "out", Value: ".", Usage: "folder for the two files"}
-	return &cli.Command{Name: "tls", Usage: "create certificates for mutual TLS on the cluster port", Subcommands: []*cli.Command{
-		{Name: "ca", Usage: "the CA of a cluster", Subcommands: []*cli.Command{{
+	return &cli.Command{Name: "tls", Usage: "create certificates for TLS between peers (not for HTTPS)", Subcommands: []*cli.Command{
+		{Name: "ca", Usage: "create the certificate authority (CA) of a cluster", Subcommands: []*cli.Command{{
 			Name: "create", Usage: "create a CA: " + caFile + " for every peer, " + caKeyFile + " to keep private",
 			Flags: []cli.Flag{
 				&cli.StringFlag{Name: "name", Value: "srsx CA", Usage: "common name of the CA"}, days(caDays), out,
 			},
 			Action: createAction(createCA),
 		}}},
-		{Name: "cert", Usage: "the certificates of peers", Subcommands: []*cli.Command{{
+		{Name: "cert", Usage: "create the certificates of peers", Subcommands: []*cli.Command{{
 			Name: "create", Usage: "create the certificate of a peer: NODE.pem and NODE-key.pem",
 			Flags: []cli.Flag{
 				&cli.StringFlag{Name: "ca", Value: caFile, Usage: "certificate of the CA"},
 				&cli.StringFlag{Name: "key", Value: caKeyFile, Usage: "key of the CA"},
-				&cli.StringFlag{Name: "node", Usage: "-node of the peer; '*': any name without a dot"},
+				&cli.StringFlag{Name: "node", Usage: "name of the peer, as in its -node; '*' fits any name without a dot"},
 				&cli.StringFlag{Name: "cluster", Value: "srsx", Usage: "-cluster-name of the peer"},
 				&cli.StringSliceFlag{Name: "san", Usage: "additional DNS name under .srsx, such as a second NODE.CLUSTER.srsx"},
 				days(certDays), out,
 			},
 			Action: createAction(createCertificate),
 		}}},
+		b.listFiles("certificates", certificateLayout(), describeCertificates),
 		{Name: "inspect", Usage: "list the certificates in a file", ArgsUsage: "FILE", Action: b.inspectCertificates},
 	}}
 }
@@ -123,10 +124,21 @@ func (b builder) inspectCertificates(c *cli.Context) error {
 	if c.NArg() != 1 {
 		return command.UsageErrorf("tls inspect needs FILE")
 	}
-	certs, err := pki.ReadCertificates(c.Args().First())
+
+	rows, err := describeCertificates(c.Args().First())
 	if err != nil {
 		return err
 	}
+
+	return b.printFromFiles(c, "certificates", certificateLayout(), rows)
+}
+
+func describeCertificates(path string) ([]row, error) {
+	certs, err := pki.ReadCertificates(path)
+	if err != nil {
+		return nil, err
+	}
+
 	var rows []row
 	for _, cert := range certs {
 		sum := sha256.Sum256(cert.Raw)
@@ -142,12 +154,13 @@ func (b builder) inspectCertificates(c *cli.Context) error {
 			"sha256": hex.EncodeToString(sum[:])[:16],
 		})
 	}
-	if command.WantsJSON(c) {
-		return command.Print(c, "", row{"certificates": rows})
-	}
-	call{Context: c, process: b.process}.printTable(layout{
+
+	return rows, nil
+}
+
+func certificateLayout() layout {
+	return layout{
 		[]string{"kind", "name", "issuer", "from", "until", "sha256"},
 		[]column{field("kind"), field("name"), field("issuer"), field("from"), field("until"), optional(field("sha256"))},
-	}, rows)
-	return nil
+	}
 }

@@ -1,0 +1,71 @@
+package operator
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"srsx/proxy/admin"
+)
+
+const checkAddr = "check that -addr is the system API of a running peer (port 12025 by default)"
+
+// withRemedy adds the next step to the errors that any command can meet. err may be nil.
+func withRemedy(c *cli.Context, err error) error {
+	remedy := ""
+	if refused, ok := errors.AsType[*admin.CallError](err); ok {
+		remedy = remedyForRefusal(c, refused)
+	} else if errors.Is(err, admin.ErrNoPeer) {
+		remedy = remedyForNoPeer(err)
+	}
+
+	if remedy == "" {
+		return err
+	}
+
+	return fmt.Errorf("%w; %s", err, remedy)
+}
+
+func remedyForRefusal(c *cli.Context, refused *admin.CallError) string {
+	if refused.Status == http.StatusUnauthorized {
+		return "give the peer's token with -token or SRSX_TOKEN"
+	}
+	if refused.Text == "no such path" {
+		return "the peer may run an older release"
+	}
+
+	// With -to, either of two names may be the unknown one.
+	isUnknownArgument := refused.Status == http.StatusNotFound && c.Args().Present() && !c.IsSet("to")
+	if !isUnknownArgument {
+		return ""
+	}
+
+	switch noun := strings.Fields(c.Command.HelpName)[1]; noun {
+	case "stream":
+		return "see srsx stream health"
+	case "plan":
+		return "see srsx origin list"
+	case "force-leave":
+		return "see srsx members"
+	case "members", "peer", "raft", "origin", "edge", "placement", "session", "channel", "key", "keyring":
+		return "see srsx " + noun + " list"
+	default:
+		return ""
+	}
+}
+
+func remedyForNoPeer(err error) string {
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return "see -ca and -server-name"
+	}
+	if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" {
+		return "start one with srsx agent, or name another with -addr"
+	}
+
+	return checkAddr
+}
