@@ -36,7 +36,7 @@ export GOFLAGS += -trimpath
 
 .DEFAULT_GOAL := help
 .PHONY: help build install run test long real deps lint cross unit race unraced simulate mutate e2e e2e-long judge shows spellings
-.PHONY: fault faults chaos soak healthy fuzz bench bench-micro bench-quick tidy-check release manifests clean
+.PHONY: fault faults chaos soak healthy fuzz bench bench-details bench-micro bench-quick tidy-check release manifests clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 14
@@ -146,10 +146,13 @@ healthy: ## healthy streams for an hour, or SOAK=10m, without a false alarm
 fuzz: ## every fuzz target for FUZZTIME executions each (500000x)
 	test/tools/fuzz.sh $(FUZZTIME)
 
-bench: build ## the figures of a cluster and of the relays, into test/artifacts/figures.txt, then micro-benchmarks
+BENCH := go test -run '^$$' -benchtime 1x -timeout 2h ./test/bench
+bench: ## measure, and write the figures of performance.md, scale.md and the README; 15 minutes on an idle machine
 	mkdir -p test/artifacts
-	set -o pipefail; go test -run '^$$' -bench . -timeout 2h ./test/bench | tee test/artifacts/figures.txt
-	$(MAKE) bench-micro
+	set -o pipefail; $(BENCH) -bench Figures -publish | tee test/artifacts/figures.txt
+
+bench-details: ## print the figures that are not published
+	$(BENCH) -bench Details
 
 MICRO := test/artifacts/bench.txt
 bench-micro: $(BENCHSTAT) ## micro-benchmarks, COUNT times each (6), summed up by benchstat; BEFORE=FILE compares

@@ -1,7 +1,7 @@
 // Package bench measures a cluster of three local peer processes with durable logs against a
 // plain Raft design. It also compares one peer's media costs with those of other relays.
-// `make bench` prints the tables and saves them in test/artifacts/figures.txt. docs/reference/performance.md
-// and docs/reference/scale.md quote from them.
+// `make bench` writes the tables of docs/reference/performance.md, and from them those of scale.md and the README.
+// `make bench-details` prints the figures that are not published.
 //
 // Plain `go test` checks limits on system calls, allocations and memory, which do not depend
 // on the machine.

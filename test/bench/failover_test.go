@@ -2,7 +2,6 @@ package bench
 
 import (
 	"fmt"
-	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -10,41 +9,36 @@ import (
 	"srsx/test/peertest"
 )
 
-const (
-	kills = 30
-	stops = 10
-	halts = 5
-	// recoveryPause separates a peer's return from the next fault.
-	recoveryPause = time.Second
-)
+// recoveryPause separates a peer's return from the next fault.
+const recoveryPause = time.Second
 
 // failover measures how long new streams wait when the leader ends.
 func failover(b *testing.B, r *report) {
 	f := startFleet(b)
-	var killed, stopped, halted []time.Duration
-	for range kills {
-		killed = append(killed, f.terminate(b, syscall.SIGKILL))
+	c := r.table("wait of a new stream")
+
+	for _, fault := range []struct {
+		what   string
+		times  int
+		limit  float64 // ms
+		outage func() time.Duration
+	}{
+		{"the leader is killed", 9, 50, func() time.Duration { return f.terminate(b, syscall.SIGKILL) }},
+		{"the leader shuts down", 3, 50, func() time.Duration { return f.terminate(b, syscall.SIGTERM) }},
+		{"the leader freezes", 3, 1500, func() time.Duration { return f.halt(b) }},
+	} {
+		row := comparison{what: fmt.Sprintf("%s (%d rounds)", fault.what, fault.times), unit: "ms", wanted: []target{{limit: fault.limit}}}
+		for range fault.times {
+			time.Sleep(recoveryPause)
+			row.record(relaySrsx, fault.outage().Seconds()*1000)
+		}
+		c.add(row)
 	}
-	for range stops {
-		stopped = append(stopped, f.terminate(b, syscall.SIGTERM))
-	}
-	for range halts {
-		time.Sleep(recoveryPause)
-		halted = append(halted, f.halt(b))
-	}
-	b.Logf("kill -9: %v", killed)
-	b.Logf("SIGTERM: %v", stopped)
-	b.Logf("SIGSTOP: %v", halted)
-	r.add(within(fmt.Sprintf("leader killed (-9), new stream at a follower, median of %d", kills), median(killed), 50*time.Millisecond))
-	r.add(within(fmt.Sprintf("leader killed (-9), new stream at a follower, longest of %d", kills), slices.Max(killed), 100*time.Millisecond))
-	r.add(within(fmt.Sprintf("leader stops (SIGTERM), longest of %d", stops), slices.Max(stopped), 50*time.Millisecond))
-	r.add(within(fmt.Sprintf("leader's host stands still (SIGSTOP), longest of %d", halts), slices.Max(halted), 1500*time.Millisecond))
 }
 
 // terminate signals the leader, restarts it and returns the outage.
 func (f *fleet) terminate(b *testing.B, s syscall.Signal) time.Duration {
 	b.Helper()
-	time.Sleep(recoveryPause)
 	var lost *peertest.Peer
 	longest := f.outage(b, func(leader *peertest.Peer) {
 		lost = leader

@@ -15,9 +15,9 @@ const withHTTP1 = "srsx with HTTP/1.1"
 func http2Costs(b *testing.B, r *report) {
 	site := newTLSSite(b)
 	table := r.table("HTTP/2", withHTTP1)
-	perByte := tcpFigure{unit: "s of a core/GB", of: perGigabyte}
+	perByte := tcpFigure{unit: unitPerGigabyte, of: perGigabyte}
 
-	load := loadtest.Load{Frame: 8333, PerSecond: 30, Group: 60}
+	load := loadtest.Load{Frame: 8333, PerSecond: 30, Group: 60, Sound: true}
 	viewers := func(relay *tcpRelay) loadtest.Clients {
 		return loadtest.Clients{Kind: loadtest.FLV, Addr: relay.addr, Count: 50, AtOnce: maxConnecting}
 	}

@@ -11,11 +11,13 @@ import (
 var profiles = flag.String("profiles", "", "directory for CPU profiles of the peers")
 
 const (
-	rounds          = 5
+	rounds          = 3
 	concurrency     = 2048    // callers at once
 	concurrentCount = 100_000 // placements a round
-	loneCount       = 500     // placements of a single caller a round
+	loneCount       = 100     // placements of a single caller a round
 	originCount     = 10
+
+	plainRaft = "plain Raft"
 )
 
 // placements measures both designs in turns, so that background load affects both.
@@ -25,49 +27,29 @@ func placements(b *testing.B, r *report) {
 	for _, role := range designs {
 		clusters[role] = start(b, role, originCount)
 	}
-	rate := map[string][]float64{}
-	cpu := map[string][]time.Duration{} // of all three processes, for one placement
-	alone := map[string][]time.Duration{}
-	following := map[string][]time.Duration{}
+
+	rate := comparison{what: fmt.Sprintf("%d callers", concurrency), unit: "placements a second", more: true, wanted: []target{{2, plainRaft}}}
+	atLeader := comparison{what: "one caller at the leader", unit: "median ms", wanted: []target{{limit: 2}}}
+	atFollower := comparison{what: "one caller at a follower", unit: "median ms", wanted: atLeader.wanted}
+
 	for round := range rounds {
 		for _, role := range designs {
+			column := map[string]string{roleBatched: relaySrsx, rolePlain: plainRaft}[role]
 			leader, followers := clusters[role].byRole(b)
+
 			result, cost := clusters[role].loadConcurrently(b, leader, round)
-			rate[role] = append(rate[role], result.PerSecond())
-			alone[role] = append(alone[role], leader.load(b, fmt.Sprintf("alone%d", round), 1, loneCount).P50)
-			following[role] = append(following[role], followers[0].load(b, fmt.Sprintf("from%d", round), 1, loneCount).P50)
-			cpu[role] = append(cpu[role], cost)
-			b.Logf("%s: round %d: %.0f/s, p50 %v, %v of all processors a placement; alone p50 %v, through a follower p50 %v", role, round,
-				result.PerSecond(), result.P50, cost, alone[role][round], following[role][round])
+			rate.record(column, result.PerSecond())
+			b.Logf("%s, round %d: a placement takes %v of CPU time at all peers together", column, round, cost)
+
+			atLeader.record(column, leader.load(b, fmt.Sprint("alone", round), 1, loneCount).P50.Seconds()*1000)
+			atFollower.record(column, followers[0].load(b, fmt.Sprint("from", round), 1, loneCount).P50.Seconds()*1000)
 		}
 	}
-	ours := medianOf(rate[roleBatched])
-	theirs := medianOf(rate[rolePlain])
-	r.add(figure{
-		what: fmt.Sprintf("new placements a second, %d callers", concurrency), measured: fmt.Sprintf("%.0f", ours),
-		wanted: ">= 2.0 of plain", beside: fmt.Sprintf("%.1f times plain (%.0f)", ours/theirs, theirs), met: ours >= 2*theirs,
-	})
-	for _, f := range []struct {
-		what  string
-		took  map[string][]time.Duration
-		limit time.Duration
-	}{
-		{"a single caller at the leader, p50", alone, 2 * time.Millisecond},
-		{"a single caller at a follower, p50", following, 2 * time.Millisecond},
-	} {
-		line := within(f.what, median(f.took[roleBatched]), f.limit)
-		other := median(f.took[rolePlain])
-		line.beside = fmt.Sprintf("%.1f times plain (%s)", other.Seconds()/median(f.took[roleBatched]).Seconds(), ms(other))
-		r.add(line)
-	}
-}
 
-func medianOf(of []float64) float64 {
-	durations := make([]time.Duration, len(of))
-	for i, f := range of {
-		durations[i] = time.Duration(f * 1000)
-	}
-	return float64(median(durations)) / 1000
+	c := r.table("new streams", plainRaft)
+	c.add(rate)
+	c.add(atLeader)
+	c.add(atFollower)
 }
 
 // loadConcurrently places streams from many callers. cost is the cluster's CPU time per

@@ -23,6 +23,9 @@ type figure struct {
 type report struct {
 	figures []figure
 	tables  []*relayTable
+
+	complete []string // the parts that have added a table, and have neither failed nor been skipped
+	machine  string
 }
 
 func (r *report) add(f figure) { r.figures = append(r.figures, f) }
@@ -115,6 +118,11 @@ func publishedParts() []part {
 
 // BenchmarkFigures measures the published figures, or those named by -bench Figures/NAME.
 func BenchmarkFigures(b *testing.B) {
+	if *publishFlag {
+		publishFigures(b, publishedParts())
+		return
+	}
+
 	measureParts(b, publishedParts())
 }
 
@@ -135,6 +143,10 @@ func measureParts(b *testing.B, parts []part) *report {
 			p.measure(b, &r)
 			fmt.Printf("%s took %s\n", p.name, time.Since(began).Round(time.Second))
 			b.ReportMetric(0, "ns/op") // results are in the table
+
+			if !b.Failed() && len(r.tables) > earlier {
+				r.complete = append(r.complete, p.name)
+			}
 		})
 
 		for _, c := range r.tables[earlier:] {
@@ -142,7 +154,8 @@ func measureParts(b *testing.B, parts []part) *report {
 		}
 	}
 
+	r.machine = machine(load)
 	r.print()
-	fmt.Println(machine(load))
+	fmt.Println(r.machine)
 	return &r
 }

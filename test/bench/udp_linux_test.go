@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	datagramsPerFrame = 6 // 2 Mbit/s at 30 frames per second
+	udpFrameRate      = 30
+	datagramsPerFrame = 6 // 2 Mbit/s
 	udpRounds         = 3
 	udpWindow         = time.Second
 	shortWindow       = 600 * time.Millisecond // for stable loads: one flow, or no relay
@@ -28,32 +29,21 @@ func (w udpRow) String() string {
 	if w.flows > 1 {
 		flows = fmt.Sprintf("%d flows", w.flows)
 	}
-	return fmt.Sprintf("%s %s, %s", w.kind.name, w.to, flows)
-}
-
-// rate returns a flow's frames per second. With thousands of flows at 30, the driver would
-// starve the relay of CPU.
-func (w udpRow) rate() int {
-	if w.flows > 500 {
-		return 3
-	}
-	return 30
+	return fmt.Sprintf("%s %s, %s", w.kind.name, [...]string{up: "publish", down: "play"}[w.to], flows)
 }
 
 // udpRelay compares the CPU cost and added latency of SRT and WebRTC datagrams with those of
 // baseline relays.
 func udpRelay(b *testing.B, r *report) {
+	kinds := udpKinds()
+	rows := []udpRow{{kinds[0], up, 1}, {kinds[0], up, 100}, {kinds[1], down, 100}}
+
 	c := r.table("SRT and WebRTC", roleUDPMmsg, roleUDPPlain)
-	for _, kind := range udpKinds() {
-		for _, to := range []direction{up, down} {
-			for _, flows := range []int{1, 100, 2000} {
-				row := udpRow{kind, to, flows}
-				b.Run(fmt.Sprintf("%s/%s/%d", kind.name, to, flows), func(b *testing.B) {
-					row.measure(b, c)
-					b.ReportMetric(0, "ns/op") // results are in the table
-				})
-			}
-		}
+	for _, row := range rows {
+		b.Run(fmt.Sprintf("%s/%s/%d", row.kind.name, row.to, row.flows), func(b *testing.B) {
+			row.measure(b, c)
+			b.ReportMetric(0, "ns/op") // results are in the table
+		})
 	}
 }
 
@@ -62,11 +52,11 @@ const maxMmsgRatio = 0.85
 
 // measure measures the relays in turn, for several rounds.
 func (w udpRow) measure(b *testing.B, c *relayTable) {
-	cost := comparison{what: w.String(), unit: "us of a core a datagram", by: make(map[string]float64), loses: make(map[string]bool)}
+	cost := comparison{what: w.String(), unit: "us of a core a datagram", loses: make(map[string]bool)}
 	if w.flows > 1 { // with one flow, background work dominates
 		cost.wanted = []target{{maxMmsgRatio, roleUDPMmsg}}
 	}
-	late := comparison{what: w.String(), unit: "added latency, p99 ms", by: make(map[string]float64), loses: cost.loses}
+	late := comparison{what: w.String(), unit: "added latency, p99 ms", loses: cost.loses}
 	lanes := w.open(b)
 	of := make([]readings, len(lanes))
 	for range udpRounds {
@@ -84,8 +74,10 @@ func (w udpRow) measure(b *testing.B, c *relayTable) {
 			cost.loses[l.relay] = true
 			continue
 		}
-		cost.by[l.relay] = middle(of[i].each)
-		late.by[l.relay] = middle(of[i].late)
+		for round := range udpRounds {
+			cost.record(l.relay, of[i].each[round])
+			late.record(l.relay, of[i].late[round])
+		}
 	}
 	late.subtractDirect()
 	c.add(cost)

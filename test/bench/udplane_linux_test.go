@@ -207,7 +207,7 @@ func pace(i int) {
 // closed.
 func (l *lane) stream(done <-chan struct{}) {
 	set := newMmsg(datagramsPerFrame)
-	step := time.Second / time.Duration(l.row.rate()*len(l.flows))
+	step := time.Second / time.Duration(udpFrameRate*len(l.flows))
 	due := time.Now()
 	for i := 0; !isClosed(done); i = (i + 1) % len(l.flows) {
 		for wait := time.Until(due); wait > 0; wait = time.Until(due) { // again after a signal

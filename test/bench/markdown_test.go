@@ -1,0 +1,183 @@
+package bench
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+)
+
+// markdownTable formats a header and its rows.
+func markdownTable(header []string, rows [][]string) string {
+	line := func(cells []string) string { return "| " + strings.Join(cells, " | ") + " |" }
+
+	lines := []string{line(header), strings.Repeat("|---", len(header)) + "|"}
+	for _, row := range rows {
+		lines = append(lines, line(row))
+	}
+
+	return strings.Join(lines, "\n")
+}
+
+// markdown formats the table for the manual, without its targets and the relays that did not run.
+func (c *relayTable) markdown() string {
+	columns := []string{relaySrsx}
+	for _, relay := range c.relays {
+		hasRun := func(r comparison) bool { return r.loses[relay] || len(r.results(relay)) > 0 }
+		if slices.ContainsFunc(c.rows, hasRun) {
+			columns = append(columns, relay)
+		}
+	}
+
+	var rows [][]string
+	for _, row := range c.rows {
+		cells := []string{row.what + ", " + row.unit}
+		for _, relay := range columns {
+			cells = append(cells, row.cell(relay))
+		}
+		rows = append(rows, cells)
+	}
+
+	return markdownTable(append([]string{c.title}, columns...), rows)
+}
+
+// cell formats a relay's figure, and the ratio of srsx to it. Delays get no ratio, since they may be near 0.
+func (r comparison) cell(relay string) string {
+	if r.loses[relay] {
+		return losesMedia
+	}
+
+	results := r.results(relay)
+	if len(results) == 0 {
+		return "not measured"
+	}
+
+	typical := short(middle(results))
+	ratios := r.ratios(relay)
+	isDelay := slices.Contains(strings.Fields(r.unit), "ms")
+	if relay == relaySrsx || isDelay || len(ratios) == 0 {
+		return typical + spreadOf(results, short)
+	}
+
+	return fmt.Sprintf("%s; **%s**%s", typical, formatRatio(middle(ratios)), spreadOf(ratios, formatRatio))
+}
+
+// results returns a relay's valid results by round. A figure without rounds counts as one round.
+func (r comparison) results(relay string) []float64 {
+	only, isMeasured := r.by[relay]
+	if !isMeasured || r.loses[relay] {
+		return nil
+	}
+	if len(r.rounds[relay]) == 0 {
+		return []float64{only}
+	}
+
+	return r.rounds[relay]
+}
+
+// ratios divides the result of srsx by that of a relay, round by round. It returns nil if the relay has a
+// result that is not positive.
+func (r comparison) ratios(relay string) (ratios []float64) {
+	ours := r.results(relaySrsx)
+	theirs := r.results(relay)
+
+	for i := range min(len(ours), len(theirs)) {
+		if theirs[i] <= 0 {
+			return nil
+		}
+		ratios = append(ratios, ours[i]/theirs[i])
+	}
+
+	return ratios
+}
+
+func formatRatio(ratio float64) string { return fmt.Sprintf("%.2f", ratio) }
+
+// rangeOf formats the lowest and the highest value, or one if they read the same.
+func rangeOf(values []float64, format func(float64) string) string {
+	ends := []string{format(slices.Min(values)), format(slices.Max(values))}
+
+	return strings.Join(slices.Compact(ends), " to ")
+}
+
+// spreadOf returns the range in brackets, or "" for a single round.
+func spreadOf(values []float64, format func(float64) string) string {
+	if len(values) < 2 {
+		return ""
+	}
+
+	return " (" + rangeOf(values, format) + ")"
+}
+
+// quotedRows groups the quoted rows by their load, in the order of the report.
+func (r *report) quotedRows() (loads []string, rows map[string][]comparison) {
+	rows = make(map[string][]comparison)
+	for _, c := range r.tables {
+		for _, row := range c.rows {
+			load := row.quote.load
+			if load == "" {
+				continue
+			}
+
+			if rows[load] == nil {
+				loads = append(loads, load)
+			}
+			rows[load] = append(rows[load], row)
+		}
+	}
+
+	return loads, rows
+}
+
+// headlines returns the README's rows: for each load, the range of the ratios in all rounds of all its rows.
+func (r *report) headlines() (lines [][]string) {
+	loads, rows := r.quotedRows()
+	for _, load := range loads {
+		var ranges []string
+		for _, relay := range rows[load][0].quote.beside {
+			var ratios []float64
+			for _, row := range rows[load] {
+				ratios = append(ratios, row.ratios(relay)...)
+			}
+
+			if len(ratios) > 0 {
+				ranges = append(ranges, rangeOf(ratios, formatRatio)+" times that of "+relay)
+			}
+		}
+
+		if len(ranges) > 0 {
+			lines = append(lines, []string{load, strings.Join(ranges, "; ")})
+		}
+	}
+
+	return lines
+}
+
+// capacities returns the rows of scale.md, from the highest median of each load. That page states the constants.
+func (r *report) capacities() (lines [][]string) {
+	const (
+		sessionRate  = 2e6 / 8 / 1e9 // GB/s
+		usableShare  = 0.8           // of a core
+		hostSessions = 10_000
+	)
+
+	loads, rows := r.quotedRows()
+	for _, load := range loads {
+		cost := 0.0
+		for _, row := range rows[load] {
+			if row.unit == unitPerGigabyte {
+				cost = max(cost, row.by[relaySrsx])
+			}
+		}
+		if cost == 0 {
+			continue
+		}
+
+		sessions := usableShare / (cost * sessionRate)
+		lines = append(lines, []string{
+			load, short(cost), fmt.Sprintf("%.0f", 10*math.Floor(sessions/10)), fmt.Sprintf("%.0f", math.Ceil(hostSessions/sessions)),
+		})
+	}
+
+	return lines
+}
