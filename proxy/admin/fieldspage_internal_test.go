@@ -76,8 +76,8 @@ func TestOpenAPIPageIsCurrent(t *testing.T) {
 		}
 	}
 
-	page, err := os.ReadFile(fieldsPage)
-	if err != nil || string(page) != api.page() {
+	page, readErr := os.ReadFile(fieldsPage)
+	if readErr != nil || string(page) != api.page() {
 		t.Errorf("%s is out of date: run go test ./proxy/admin -run OpenAPI -update", fieldsPage)
 	}
 }
