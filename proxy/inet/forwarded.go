@@ -95,19 +95,29 @@ func parseNode(text string) (netip.Addr, bool) {
 	return addr.Unmap().WithZone(""), err == nil
 }
 
+// Header is the header of a request to an origin, such as an [http.Header].
+type Header interface {
+	Get(name string) string
+	Set(name, value string)
+	Del(name string)
+}
+
 // SetForwarded writes the client's address into h, the header of the request to the origin
 // that r becomes. Each list begins with [Networks.ClientOf], since SRS reads the first entry.
-func (n Networks) SetForwarded(h http.Header, r *http.Request) {
+func (n Networks) SetForwarded(h Header, r *http.Request) {
 	peer := PeerOf(r).Addr()
-	if !n.Contains(peer) {
+	isTrusted := n.Contains(peer)
+	if !isTrusted {
 		h.Del("Forwarded")
 		h.Del("X-Forwarded-Host")
 		h.Del("X-Forwarded-Proto")
 	}
 	hops := append(n.trustedHops(r.Header, peer), peer)
-	h.Set("X-Real-Ip", hops[0].String())
-	h.Set("X-Forwarded-For", joinHops(hops, netip.Addr.String))
-	if len(h["Forwarded"]) > 0 {
+	list := joinHops(hops, netip.Addr.String)
+	client, _, _ := strings.Cut(list, ",")
+	h.Set("X-Real-Ip", client)
+	h.Set("X-Forwarded-For", list)
+	if isTrusted && len(r.Header["Forwarded"]) > 0 {
 		h.Set("Forwarded", joinHops(hops, func(addr netip.Addr) string { return "for=" + forwardedNode(addr) }))
 	}
 	scheme := "http"
@@ -132,7 +142,7 @@ func IsForwarded(r *http.Request) bool {
 		func(name string) bool { return len(r.Header[name]) > 0 })
 }
 
-func setDefault(h http.Header, name, value string) {
+func setDefault(h Header, name, value string) {
 	if h.Get(name) == "" {
 		h.Set(name, value)
 	}
@@ -151,6 +161,9 @@ var hopByHop = []string{ //nolint:gochecknoglobals // a constant list
 	"Connection", "Proxy-Connection", "Keep-Alive", "Proxy-Authenticate", "Proxy-Authorization",
 	"Te", "Trailer", "Transfer-Encoding", "Upgrade",
 }
+
+// IsHopByHop reports whether a header always concerns one connection only. The name must be in canonical form.
+func IsHopByHop(name string) bool { return slices.Contains(hopByHop, name) }
 
 // DropHopByHop removes the headers that concern one connection only.
 func DropHopByHop(h http.Header) {

@@ -7,6 +7,7 @@
 //  3. fetch gets the file from an origin. A proxy does so for each request (fetch/relay). An edge
 //     reads it from a cache, which one pull fills for all viewers (fetch/cached).
 //  4. rewrite puts hints into a playlist, after continuity has renumbered it if its stream has moved.
+//     Both do their work once for each version of the playlist (version).
 //
 // An edge without rules and hooks does step 2 after the lookup, so that a missing file costs no session.
 // In a planned move, handoff joins the segments of both origins. All steps share the parts of a URI
@@ -81,6 +82,7 @@ func NewServer(config Config) *Server {
 func (s *Server) Sweep(now time.Time) {
 	s.sessions.Sweep(now)
 	s.playlists.Sweep(now)
+	s.relay.Sweep(now)
 	s.handoffs.Sweep(now)
 }
 

@@ -8,7 +8,7 @@ import (
 
 // orRedirect returns a handler that sends a new viewer to an edge, and calls local if there is none.
 func (s *Server) orRedirect(r *http1.Request, local http1.Handler) http1.Handler {
-	isWebSocket := r.Header.Get("Upgrade") != "" // browsers follow no redirect there
+	isWebSocket := r.Field("Upgrade") != "" // browsers follow no redirect there
 	if s.config.Redirect == nil || r.Method != http.MethodGet || isWebSocket {
 		return local
 	}

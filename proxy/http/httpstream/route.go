@@ -43,7 +43,7 @@ func (s *Server) route(r *http1.Request) http1.Handler {
 	if handler == nil || s.isFile(r.URL.Path) { // a file wins over a stream
 		return s.routeStatic(r)
 	}
-	if err := hop.Check(r.Header.Get(hop.Header), s.config.NodeID); err != nil {
+	if err := hop.Check(r.Field(hop.Header), s.config.NodeID); err != nil {
 		return http1.Refuse(err)
 	}
 

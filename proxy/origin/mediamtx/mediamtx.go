@@ -6,6 +6,7 @@ import (
 	"context"
 	"net"
 	"regexp"
+	"strings"
 
 	"srsx/lb"
 	"srsx/proxy/origin/kind"
@@ -76,7 +77,13 @@ func (Kind) Dialect(id kind.Identity) kind.Dialect {
 var folderFile = regexp.MustCompile(`^(index|(\w+_)?stream)\.m3u8$|^(gap|(\w+_)?(init|seg\d+|part\d+))\.(ts|mp4?)$`)
 
 // IsFolderFile reports whether MediaMTX gives a file of a stream this name.
-func IsFolderFile(name string) bool { return folderFile.MatchString(name) }
+func IsFolderFile(name string) bool {
+	stem, isPlaylist := strings.CutSuffix(name, ".m3u8")
+	if isPlaylist && stem != "index" && !strings.HasSuffix(stem, "stream") {
+		return false // most requests, at a fraction of the cost
+	}
+	return folderFile.MatchString(name)
+}
 
 // Load implements [kind.Kind]. MediaMTX tells nothing about its process.
 func (Kind) Load(context.Context, kind.Client) (kind.Load, error) {

@@ -40,6 +40,10 @@ func Append(mark, self string) string {
 }
 
 func splitHops(mark string) []string {
+	if mark == "" {
+		return nil
+	}
+
 	mark, _ = CutPass(mark)
 	hops := strings.Split(mark, ",")
 	for i := range hops {

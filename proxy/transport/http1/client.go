@@ -1,15 +1,12 @@
 package http1
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -18,9 +15,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/inet"
-	"srsx/proxy/inet/urltext"
 	"srsx/proxy/tracing"
-	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/uplink"
 )
 
@@ -68,99 +63,6 @@ type Client struct {
 	mu   sync.Mutex
 	idle map[string][]*originConn // guarded by mu; by address, most recently used last
 }
-
-// OriginRequest is a request to an origin. It can be sent again once its response is closed.
-// After the first time, change it only by Timeout and Origin.
-type OriginRequest struct {
-	http.Request
-
-	Timeout time.Duration // for the response's head, and for each 16 KB of its body; not for Stream
-	// Origin, if set, shortens that timeout to a second while the origin is down.
-	Origin lb.OriginID
-
-	wire     []byte   // encoded for URL.Host
-	response Response // reused, to save allocations
-}
-
-// Forward returns a client's request with another query, and with the client's real address.
-func (c *Client) Forward(r *Request, query string) *OriginRequest {
-	header := r.Header.Clone()
-	inet.DropHopByHop(header)
-	c.Trusted.SetForwarded(header, r.Request)
-	if header.Get("User-Agent") == "" {
-		header.Set("User-Agent", "") // else net/http names itself
-	}
-	if c.WithoutSecrets != nil {
-		query = c.WithoutSecrets(query)
-	}
-	out := c.newRequest(r.URL, query, header, r.Header.Get(hop.Header))
-	out.Method = r.Method
-	out.Host = r.Host
-	return out
-}
-
-// Pull returns a request that this peer makes for all viewers of a stream. The query cannot change
-// its vhost or its path.
-func (c *Client) Pull(stream lb.Stream, file *url.URL, query, hops string) *OriginRequest {
-	query = urltext.PullQuery(query, stream.VHost)
-	query = urltext.WithoutURLs(query)
-	out := c.newRequest(file, query, http.Header{"User-Agent": {"srsx"}}, hops)
-	if stream.VHost != lb.DefaultVHost {
-		out.Host = stream.VHost
-	}
-	return out
-}
-
-func (c *Client) newRequest(file *url.URL, query string, header http.Header, hops string) *OriginRequest {
-	header.Set("Accept-Encoding", "identity") // playlists are rewritten, and media is compressed
-	header.Set(hop.Header, hop.Append(hops, c.NodeID))
-	if c.Guarded != nil && c.Guarded() {
-		query = confine(query, file.Path)
-	}
-	target := &url.URL{Path: file.Path, RawPath: file.RawPath, RawQuery: query}
-	// SRS decodes nothing, so the path must stay as it is written, unless that would end it early.
-	if raw := file.RawPath; !strings.ContainsAny(raw, " \t?#\\") && !strings.HasPrefix(raw, "//") {
-		target.Opaque = raw
-	}
-	return &OriginRequest{Request: http.Request{URL: target, Header: header}, Timeout: c.Timeout}
-}
-
-// confine escapes what would let the query of a file select another stream.
-func confine(query, file string) string {
-	switch file[strings.LastIndexByte(file, '.')+1:] {
-	case "flv", "ts", "aac", "mp3": // it may be a live body
-		return urltext.WithoutSlashes(query)
-	default:
-		return urltext.WithoutURLs(query)
-	}
-}
-
-func (r *OriginRequest) encode(endpoint string) error {
-	addr := uplink.Authority(endpoint)
-	if r.wire != nil && (r.URL == nil || r.URL.Host == addr) {
-		return nil
-	}
-	r.URL.Host = addr
-	r.wire = nil
-	wire := bytes.NewBuffer(make([]byte, 0, 512))
-	if err := r.Write(wire); err != nil {
-		return fmt.Errorf("encode request to origin: %w", err)
-	}
-	r.wire = wire.Bytes()
-	return nil
-}
-
-// SetHost changes the Host of a request that may have been sent before.
-func (r *OriginRequest) SetHost(host string) {
-	r.Host = host
-	r.wire = nil
-}
-
-// Encoded returns the request as it was last sent, which takes far less memory.
-func (r *OriginRequest) Encoded() string { return string(r.wire) }
-
-// Repeat returns a GET request from [OriginRequest.Encoded], for [Client.Stream] at any origin.
-func Repeat(encoded string) *OriginRequest { return &OriginRequest{wire: []byte(encoded)} }
 
 // ErrDial wraps the errors of [Client.Do] that come from connecting.
 var ErrDial = errors.New("connect to origin")

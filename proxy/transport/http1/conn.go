@@ -43,8 +43,10 @@ type clientConn struct {
 	cancel context.CancelFunc // also closes the connection
 	socket syscall.RawConn    // nil: not TCP
 	plain  bool               // TCP without TLS, so the socket can be used directly
-	fd     uintptr            // of the socket during readSocket, else 0
-	stream *h2Stream          // nil with HTTP/1
+	tls    *tlsconn.Conn      // nil: no TLS
+	raw    rawSocket
+	direct io.ReadWriter // raw, or TLS over it; nil before readSocket
+	stream *h2Stream     // nil with HTTP/1
 
 	remoteAddr string               // for its requests
 	tlsState   *tls.ConnectionState // nil: no TLS
@@ -62,8 +64,8 @@ type clientConn struct {
 func newClientConn(ctx context.Context, s *Server, conn net.Conn) *clientConn {
 	c := &clientConn{Conn: conn, server: s, socket: socketOf(conn), since: time.Now()}
 	c.ctx, c.cancel = context.WithCancel(ctx)
-	_, isTLS := conn.(*tlsconn.Conn)
-	c.plain = c.socket != nil && !isTLS
+	c.tls, _ = conn.(*tlsconn.Conn)
+	c.plain = c.socket != nil && c.tls == nil
 	return c
 }
 
@@ -128,7 +130,12 @@ func (c *clientConn) readRequests() {
 			return
 		}
 		// After a short read, the PROXY protocol reader holds no more bytes.
-		if c.plain && c.state == stateIdle && n < len(space) {
+		if c.socket != nil && c.stream == nil && c.state == stateIdle && n < len(space) {
+			c.direct = &c.raw
+			if c.tls != nil {
+				c.direct = c.tls.Over(&c.raw)
+			}
+
 			_ = c.socket.Read(c.readSocket)
 			return
 		}
@@ -139,17 +146,18 @@ func (c *clientConn) readRequests() {
 // remembers readiness for as long as that call lasts. So it is safe to wait right after a short
 // read, which saves each request a read that returns EAGAIN.
 func (c *clientConn) readSocket(fd uintptr) (done bool) {
-	c.fd = fd
+	c.raw = rawSocket{fd: fd}
 	for {
-		space := c.space()
-		n, err := readNow(fd, space)
-		switch {
-		case err != nil:
-			return !errors.Is(err, syscall.EAGAIN)
-		case n == 0, !c.received(n):
+		n, err := c.direct.Read(c.space())
+		if n > 0 && !c.received(n) {
 			return true
-		case n < len(space) && c.state == stateIdle:
-			return false
+		}
+		if err != nil {
+			return !errors.Is(err, syscall.EAGAIN)
+		}
+
+		if c.state != stateIdle { // the end of the connection may have come with a part of a request
+			c.raw.drained = false
 		}
 	}
 }
@@ -243,9 +251,9 @@ func (c *clientConn) linger() {
 
 // send writes to the client. Most responses fit the socket's buffer and need no deadline.
 func (c *clientConn) send(b []byte) error {
-	if c.fd != 0 && len(b) > 0 {
-		n, _ := writeNow(c.fd, b) // an error shows again below
-		b = b[max(n, 0):]
+	if c.direct != nil && len(b) > 0 {
+		n, _ := c.direct.Write(b) // an error shows again below
+		b = b[n:]
 	}
 	if len(b) == 0 {
 		return nil

@@ -41,7 +41,17 @@ func (h *Header) Set(name, value string) {
 
 // Del removes all fields of the names.
 func (h *Header) Del(names ...string) {
-	*h = slices.DeleteFunc(*h, func(f Field) bool { return slices.Contains(names, f.Name) })
+	for _, name := range names {
+		isNamed := func(f Field) bool { return f.Name == name }
+		if slices.ContainsFunc(*h, isNamed) { // inlined, and seldom true
+			*h = slices.DeleteFunc(*h, isNamed)
+		}
+	}
+}
+
+// Without returns a copy that lacks the fields whose names match.
+func (h *Header) Without(matches func(name string) bool) Header {
+	return slices.DeleteFunc(slices.Clone(*h), func(f Field) bool { return matches(f.Name) })
 }
 
 // standard returns the fields as net/http holds them.

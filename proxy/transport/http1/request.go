@@ -13,7 +13,6 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/inet/urltext"
-	"srsx/proxy/transport/tlsconn"
 )
 
 var (
@@ -29,6 +28,14 @@ type Request struct {
 	*http.Request
 
 	Client netip.AddrPort // the real one, behind trusted proxies
+}
+
+// Field returns the first value of a header field, or "". The name must be in canonical form.
+func (r *Request) Field(name string) string {
+	if values := r.Header[name]; len(values) > 0 {
+		return values[0]
+	}
+	return ""
 }
 
 // AcceptsGzip reports whether the client takes gzip without reservation.
@@ -81,8 +88,8 @@ func (c *clientConn) newRequest(head string) (*Request, error) {
 	r.Close = r.Close || c.unread || !r.ProtoAtLeast(1, 1)
 	if c.remoteAddr == "" { // neither is known before the first request
 		c.remoteAddr = c.RemoteAddr().String()
-		if encrypted, ok := c.Conn.(*tlsconn.Conn); ok {
-			c.tlsState = new(encrypted.ConnectionState())
+		if c.tls != nil {
+			c.tlsState = new(c.tls.ConnectionState())
 		}
 	}
 	r.RemoteAddr = c.remoteAddr

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httputil"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -43,7 +44,7 @@ func (c *originConn) readResponse(request *OriginRequest) (*Response, error) {
 			return nil, err
 		}
 		r := &request.response
-		*r = Response{Header: r.Header[:0], request: request, conn: c, body: c.in}
+		*r = Response{Header: slices.Grow(r.Header[:0], min(strings.Count(head, "\n"), maxFields)), request: request, conn: c, body: c.in}
 		err = r.parse(head)
 		if err != nil {
 			return nil, err

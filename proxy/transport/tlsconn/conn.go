@@ -7,6 +7,7 @@ package tlsconn
 
 import (
 	"crypto/tls"
+	"io"
 	"net"
 	"sync/atomic"
 	"syscall"
@@ -49,6 +50,18 @@ func (c *Conn) Write(b []byte) (int, error) {
 	}
 	return c.session.Write(c.Conn, b)
 }
+
+// Over returns the connection with another way to its socket, which may return [syscall.EAGAIN] instead of
+// blocking. Either can continue a write of the other. Do not use it after Release.
+func (c *Conn) Over(socket io.ReadWriter) io.ReadWriter { return &overSocket{c.session, socket} }
+
+type overSocket struct {
+	session *Session
+	socket  io.ReadWriter
+}
+
+func (o *overSocket) Read(b []byte) (int, error)  { return o.session.readRecord(o.socket, b) }
+func (o *overSocket) Write(b []byte) (int, error) { return o.session.Write(o.socket, b) }
 
 // CloseWrite works as [Session.CloseWrite] does.
 func (c *Conn) CloseWrite() error { return c.control(c.session.CloseWrite) }

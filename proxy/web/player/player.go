@@ -5,6 +5,7 @@ package player
 import (
 	"embed"
 	"io/fs"
+	"strings"
 )
 
 //go:embed files
@@ -16,5 +17,15 @@ func FS() fs.FS {
 	if err != nil {
 		panic(err) // the folder is embedded above
 	}
-	return sub
+	return flatFS{sub}
+}
+
+// flatFS has no subfolders. The HTTP port looks for a file at the path of each stream, so that must be cheap.
+type flatFS struct{ fs.FS }
+
+func (f flatFS) Stat(name string) (fs.FileInfo, error) {
+	if strings.Contains(name, "/") {
+		return nil, fs.ErrNotExist
+	}
+	return fs.Stat(f.FS, name)
 }

@@ -31,6 +31,15 @@ func (r *Viewer) checkAccess() error {
 		return r.checkVHosts()
 	}
 
+	isOwnAddress := r.IsPlaylist && !r.Hinted // its name has decided r.Stream
+	if isOwnAddress && r.Session != nil && r.Session.Grants.Has(r.grantFor(r.Stream, session.ByName)) {
+		return nil
+	}
+	return r.checkName()
+}
+
+// checkName authorizes each stream that the file may belong to by its name.
+func (r *Viewer) checkName() error {
 	play := r.PlayByName()
 	if r.IsPlaylist && play.Stream == r.Stream && r.wasRedirected() {
 		play.Admitted = true // its other readings are still checked
@@ -64,8 +73,9 @@ func (r *Viewer) isListed() bool {
 	if r.Hint.Run != "" || r.Hint.Short {
 		return true // it is for one file or series
 	}
-	values := r.Params[params.Hint]
-	return r.Hinted && len(values) > 1 && hmac.Equal([]byte(values[1]), []byte(r.Key.Prove(values[0], r.URL.Path)))
+	encoded, rest, _ := r.Params.Cut(params.Hint)
+	proof := rest.Get(params.Hint)
+	return r.Hinted && proof != "" && hmac.Equal([]byte(proof), []byte(r.Key.Prove(encoded, r.URL.Path)))
 }
 
 // isCoveredBySession reports whether a segment needs no link and no token, because it is named after the

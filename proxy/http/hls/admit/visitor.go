@@ -13,7 +13,7 @@ import (
 )
 
 // isFromPeer reports whether the client is another peer, which counts its viewers itself.
-func (r *Viewer) isFromPeer() bool { return r.Header.Get(hop.Header) != "" }
+func (r *Viewer) isFromPeer() bool { return r.Field(hop.Header) != "" }
 
 // findViewerID returns the id in the request's own parameters or in its link, or "".
 func (r *Viewer) findViewerID() string {
@@ -36,7 +36,7 @@ func (r *Viewer) visitor() session.Visitor {
 	}
 
 	marks := session.Marks{
-		ID: hash(r.ViewerID), Key: hash(r.revocable()), Agent: uint32(hash(r.UserAgent())), Playback: uint32(hash(r.playback())),
+		ID: hash(r.ViewerID), Key: hash(r.revocable()), Agent: uint32(hash(r.Field("User-Agent"))), Playback: uint32(hash(r.playback())),
 	}
 	namesViewer := r.IsPlaylist || r.ViewerID != ""
 	return session.Visitor{
@@ -49,7 +49,7 @@ func (r *Viewer) visitor() session.Visitor {
 
 // playback returns the id that the player or the origin has given to this playback, or "".
 func (r *Viewer) playback() string {
-	id := cmp.Or(r.Header.Get("X-Playback-Session-Id"), r.Params.Get(mediamtx.SessionParameter))
+	id := cmp.Or(r.Field("X-Playback-Session-Id"), r.Params.Get(mediamtx.SessionParameter))
 	// SRS makes another context for each rendition, and one viewer may play two at once.
 	if id == "" && r.Params.Has(params.Context) && filename.IsOwnFile(r.Stream, r.URL.Path) {
 		return r.Params.Get(params.Context)

@@ -19,6 +19,8 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/group"
+	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/http/hls/version"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/fingerprint"
 )
@@ -38,10 +40,10 @@ type Request struct {
 	Playlist string // its name, the same at all peers
 	// Audience is the same for requests that may get each other's playlist: an origin writes
 	// tokens into it. Other peers see it, so it holds no secret.
-	Audience string
-	Context  string    // the viewer's hls_ctx, if the origin is SRS
-	Self     string    // the requested URI, ready for one more parameter
-	Sent     time.Time // when the origin was asked, or a little earlier
+	Audience    string
+	Context     string    // the viewer's hls_ctx, if the origin is SRS
+	Path, Query string    // as requested, without the hls_ctx
+	Sent        time.Time // when the origin was asked, or a little earlier
 	// Published is true while the stream has a publisher, or waits for a lost one. Only Missing reads it.
 	Published bool
 }
@@ -50,7 +52,8 @@ type Request struct {
 type Tracker struct {
 	config    Config
 	questions *rate.Limiter
-	used      atomic.Int64 // bytes
+	used      atomic.Int64                           // bytes
+	parsed    version.Cache[fingerprint.Full, *view] // only window and text are set
 
 	mu        sync.Mutex           // taken before that of a playlist
 	playlists map[string]*playlist // guarded by mu
@@ -76,7 +79,7 @@ type playlist struct {
 type view struct {
 	*window
 
-	text           string           // as the origin wrote it; empty: it came from another peer
+	text           string           // as the origin wrote it, but for window.own; empty: it came from another peer
 	seen, advanced time.Time        // when it last arrived, and last had a new segment
 	failed         bool             // an origin has failed since
 	failedAt       fingerprint.Full // the last that did
@@ -99,8 +102,7 @@ func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, o
 	if p != nil && p.isUnchanged(r, origin, text) {
 		return nil
 	}
-	fresh := &view{text: string(text)}
-	fresh.window = parse(fresh.text, origin)
+	fresh := t.newView(origin, text)
 	if fresh.window == nil {
 		if p != nil && hasNoSegmentYet(fresh.text) {
 			return t.Missing(ctx, r, origin)
@@ -131,12 +133,31 @@ func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, o
 	return nil
 }
 
+// newView returns a view of an origin's playlist, whose window may be nil. It shares its text and its
+// segments with all other views of that version.
+func (t *Tracker) newView(origin fingerprint.Full, text []byte) *view {
+	common, own := t.parsed.Get(origin, text, func(text string) (*view, int) {
+		w := parse(text, origin)
+		if w == nil {
+			return &view{text: text}, 0
+		}
+		return &view{text: text, window: w}, w.size()
+	})
+
+	fresh := &view{text: common.text}
+	if common.window != nil {
+		fresh.window = new(*common.window)
+		fresh.own = own
+	}
+	return fresh
+}
+
 func hasNoSegmentYet(text string) bool {
 	m := m3u8.Parse(text)
 	return m.Target > 0 && m.Next.Segment == m.First+m.Skipped
 }
 
-// isUnchanged spares most requests the parsing.
+// isUnchanged reports whether the audience has had this very text, and then renews its view.
 func (p *playlist) isUnchanged(r Request, origin fingerprint.Full, text []byte) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -287,12 +308,12 @@ func (t *Tracker) Missing(ctx context.Context, r Request, origin fingerprint.Ful
 	}
 	if v.Context && r.Context == "" {
 		// SRS answers a new viewer with a master that leads to a context, and takes any context.
-		uri := r.Self + "hls_ctx=" + strings.ToLower(rand.Text()[:8])
+		uri := r.Path + "?" + params.Join(r.Query, params.Context+"="+strings.ToLower(rand.Text()[:8]))
 		text := "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1,AVERAGE-BANDWIDTH=1\n" + uri + "\n"
 		return []Section{{Text: []byte(text), Origin: origin}}
 	}
 	if last := v.last(); last.Run == 0 && v.skipped == 0 && v.text != "" {
-		return []Section{{Text: withContext([]byte(v.text), r.Context), Origin: last.Origin}}
+		return []Section{{Text: withContext(version.AppendFilled(nil, v.text, v.own), r.Context), Origin: last.Origin}}
 	}
 	return v.render(r.Context)
 }

@@ -54,6 +54,8 @@ func (t *Tracker) store(p *playlist, audience string, v *view) {
 
 // Sweep forgets unused playlists. Calling it often is cheap.
 func (t *Tracker) Sweep(now time.Time) {
+	t.parsed.Sweep(now)
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if now.Sub(t.swept) < sweepInterval {

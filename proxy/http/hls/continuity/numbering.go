@@ -108,7 +108,7 @@ func (w *window) resumption(next int) int {
 // renumber gives our numbers to a window of the present run, which has a segment from Start on.
 func (n *numbering) renumber(w *window) {
 	if n.Run > 0 {
-		w.Segments = w.between(n.Start-n.Offset, w.next())
+		w.Segments = slices.Clone(w.between(n.Start-n.Offset, w.next())) // other views share them
 		// Discontinuities count from a segment that we know: SRS and nginx-rtmp write no
 		// EXT-X-DISCONTINUITY-SEQUENCE.
 		known := min(max(n.Next-1-n.Offset-w.first(), 0), len(w.Segments)-1)
@@ -174,6 +174,9 @@ func (n *numbering) join(before, w *window, isUp func(fingerprint.Full) bool) {
 		w.Segments = slices.Concat(carried, w.Segments)
 		for i := range carried { // else each keeps the whole text of an earlier playlist in memory
 			s := &w.Segments[i]
+			if before.own != w.own {
+				s.fill(before.own)
+			}
 			s.Tags = strings.Clone(s.Tags)
 			s.URI = strings.Clone(s.URI)
 		}

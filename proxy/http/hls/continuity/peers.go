@@ -109,7 +109,7 @@ func (p *playlist) record(audience string) record {
 		r.EdgeAge = time.Since(p.edge)
 	}
 	if v := p.views[audience]; v != nil && v.size() <= maxShared {
-		r.Window = v.window
+		r.Window = v.filled()
 		r.Age = time.Since(v.seen)
 	}
 	return r

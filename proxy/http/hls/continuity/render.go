@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"srsx/proxy/http/hls/version"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/fingerprint"
 )
@@ -34,6 +35,7 @@ func (w *window) render(context string) (sections []Section) {
 	}
 	text = append(text, w.Head...)
 	finish := func(last segment) {
+		text = version.AppendFilled(nil, string(text), w.own)
 		sections = append(sections, Section{Text: withContext(text, context), Origin: last.Origin, Run: last.Run})
 		text = nil
 	}

@@ -2,7 +2,6 @@ package fetch
 
 import (
 	"crypto/sha256"
-	"strings"
 
 	"srsx/proxy/http/hls/link/params"
 )
@@ -12,6 +11,14 @@ type Key [16]byte
 
 // Digest returns the key of some texts.
 func Digest(texts ...string) Key {
-	sum := sha256.Sum256([]byte(strings.Join(texts, params.Separator)))
+	joined := make([]byte, 0, 256) // on the stack
+	for i, text := range texts {
+		if i > 0 {
+			joined = append(joined, params.Separator...)
+		}
+		joined = append(joined, text...)
+	}
+
+	sum := sha256.Sum256(joined)
 	return Key(sum[:])
 }

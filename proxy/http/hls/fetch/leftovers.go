@@ -62,8 +62,8 @@ func (f *Fetcher) fetchLive(ctx context.Context, via *session.Session, h hint.Hi
 		return f.fetchNow(ctx, via, h, out)
 	}
 
-	out.Header.Del("If-Modified-Since") // the viewer's own copy may be from an earlier visit too
-	out.Header.Del("If-None-Match")
+	// The viewer's own copy may be from an earlier visit too.
+	out.Header = out.Header.Without(func(name string) bool { return name == "If-Modified-Since" || name == "If-None-Match" })
 	response, origin, err := f.fetchNow(ctx, via, h, out)
 	if err != nil {
 		return nil, origin, err

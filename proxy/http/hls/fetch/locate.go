@@ -262,15 +262,9 @@ func (f *search) probeAll(ctx context.Context, origins []lb.Origin) (lb.Origin, 
 // probe reports whether an origin has a file, with the header of another request. It uses GET,
 // because MediaMTX knows no HEAD.
 func (f *Fetcher) probe(ctx context.Context, o lb.Origin, like *http1.OriginRequest, file url.URL) bool {
-	header := like.Header.Clone()
-	for name := range header {
-		if strings.HasPrefix(name, "If-") {
-			delete(header, name)
-		}
-	}
-
+	header := like.Header.Without(func(name string) bool { return strings.HasPrefix(name, "If-") })
 	header.Set("Range", "bytes=0-0")
-	out := &http1.OriginRequest{Request: http.Request{URL: &file, Host: like.Host, Header: header}, Timeout: probeTimeout, Origin: o.ID}
+	out := &http1.OriginRequest{URL: &file, Host: like.Host, Header: header, Timeout: probeTimeout, Origin: o.ID}
 	response, err := f.Client.Do(ctx, nil, o.Endpoints.HTTP[0], out)
 	if err != nil {
 		return false

@@ -2,7 +2,6 @@ package fetch
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/hex"
 	"net/http"
 	"net/url"
@@ -26,7 +25,7 @@ func TrackedRequest(stream lb.Stream, u *url.URL, unlisted string, credentials .
 	if unlisted != "" {
 		credentials = append(credentials, unlisted)
 	}
-	sum := sha256.Sum256([]byte(strings.Join(credentials, params.Separator)))
+	sum := Digest(credentials...)
 	return continuity.Request{
 		Stream: stream, Playlist: stream.String() + " " + u.EscapedPath(), Audience: hex.EncodeToString(sum[:16]), Sent: time.Now(),
 	}
@@ -97,9 +96,9 @@ func (f *Fetcher) RenumberQuery(r continuity.Request, via *session.Session, quer
 		return query
 	}
 
-	values, _ := url.ParseQuery(query) // other parameters may be malformed
+	at := params.ReloadPosition(params.Query(query))
 	query = params.Without(query, params.DirectivePrefix)
-	if at := params.ReloadPosition(values); known && at != nil && at.Segment >= offset {
+	if known && at != nil && at.Segment >= offset {
 		at.Segment -= offset
 		return params.WithReload(query, at)
 	}

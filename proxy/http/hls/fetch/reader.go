@@ -3,7 +3,6 @@ package fetch
 import (
 	"context"
 	"errors"
-	"maps"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -93,10 +92,9 @@ func (r *Reader) do(ctx context.Context, file url.URL, timeout time.Duration, om
 	if len(r.Origin.Endpoints.HTTP) == 0 {
 		return nil, proxy.ErrNotServed
 	}
-	header := r.Header.Clone()
-	maps.DeleteFunc(header, func(name string, _ []string) bool {
+	header := r.Header.Without(func(name string) bool {
 		return strings.HasPrefix(name, "If-") || slices.Contains(omit, name)
 	})
-	out := &http1.OriginRequest{Request: http.Request{URL: &file, Host: r.Host, Header: header}, Timeout: timeout, Origin: r.Origin.ID}
+	out := &http1.OriginRequest{URL: &file, Host: r.Host, Header: header, Timeout: timeout, Origin: r.Origin.ID}
 	return r.fetcher.Client.Do(ctx, nil, r.Origin.Endpoints.HTTP[0], out)
 }

@@ -18,6 +18,8 @@ import (
 // Rewriter adds a hint to each URI of a playlist that leads to the origin. It works on lines and
 // quoted attributes, so all other bytes pass unchanged, also unknown tags (RFC 8216 section 4.1).
 type Rewriter struct {
+	Summary
+
 	base  *url.URL // the playlist's path
 	hosts []string // absolute URIs with these hosts lead to the origin
 	run   int      // see params.Run
@@ -47,12 +49,17 @@ type Rewriter struct {
 	marker marker // at an edge
 	mark   string // for the URIs of this line
 
-	Context    string          // the last hls_ctx parameter that was removed
 	lastSeries filename.Series // of the last plain file name
 	lastParams string          // added to that name
-	Target     time.Duration   // EXT-X-TARGETDURATION, once it has been read
-	Longest    time.Duration   // of the values of EXTINF so far
-	Next       int             // the media sequence number after the segments so far
+	isPersonal bool            // the viewer's query has a part in the result
+}
+
+// Summary is what a rewriter has read so far.
+type Summary struct {
+	Context string        // the last hls_ctx parameter that was removed
+	Target  time.Duration // EXT-X-TARGETDURATION
+	Longest time.Duration // of the values of EXTINF
+	Next    int           // the media sequence number after the segments
 }
 
 // After makes r continue the playlist of the previous section, whose rewriter may be nil.
@@ -61,10 +68,7 @@ func (r *Rewriter) After(previous *Rewriter) *Rewriter {
 		r.viewer = previous.viewer
 		r.upstream = previous.upstream
 		r.marker = previous.marker
-		r.Context = previous.Context
-		r.Target = previous.Target
-		r.Longest = previous.Longest
-		r.Next = previous.Next
+		r.Summary = previous.Summary
 	}
 	return r
 }
@@ -114,8 +118,12 @@ func (r *Rewriter) Stream(w *http1.Writer, in *bufio.Reader) error {
 
 // AppendAll appends rewritten lines, up to a limit.
 func (r *Rewriter) AppendAll(to []byte, text string) ([]byte, error) {
+	return r.appendUpTo(to, text, 4*playlist.MaxSize)
+}
+
+func (r *Rewriter) appendUpTo(to []byte, text string, limit int) ([]byte, error) {
 	for line := range m3u8.Lines(text) {
-		if len(line.Raw) > playlist.MaxLine || len(to) > 4*playlist.MaxSize {
+		if len(line.Raw) > playlist.MaxLine || len(to) > limit {
 			return nil, playlist.ErrTooLong
 		}
 		to = r.appendLine(to, line)
@@ -139,6 +147,7 @@ func (r *Rewriter) appendLine(to []byte, line m3u8.Line) []byte {
 			r.lastSeries = filename.Series{}
 		}
 	case line.Tag == defineTag:
+		r.isPersonal = true
 		to = append(to, r.define(line)...)
 	case line.Tag == "#EXTINF":
 		r.Longest = max(r.Longest, m3u8.SegmentDuration(line.Value))

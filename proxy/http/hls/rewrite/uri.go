@@ -142,6 +142,7 @@ func (r *Rewriter) signedParams(l originURI) string {
 
 	added := params.WithRun(params.Hint+"="+hint, r.run)
 	if filename.KindOf(l.file) == filename.Playlist {
+		r.isPersonal = true
 		return params.Join(params.Join(added, r.viewer.exports), r.credentialsFor(l))
 	}
 	return added

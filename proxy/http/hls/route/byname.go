@@ -15,7 +15,7 @@ import (
 func (r *File) PlayRequest(stream lb.Stream) proxy.Request {
 	return proxy.Request{
 		Stream: stream, Protocol: lb.HTTP, Kind: "hls", Client: r.Client,
-		Host: r.Host, Query: r.URL.RawQuery, Page: r.Referer(),
+		Host: r.Host, Query: r.URL.RawQuery, Page: r.Field("Referer"),
 	}
 }
 
@@ -47,6 +47,14 @@ func (r *File) PlayByName() proxy.Request {
 	play = identify.Resolve(play, r.streams.Finder)
 	play.Aliases = append(slices.Clip(play.Aliases), r.streams.namesakesOf(play.Stream)...)
 	return play
+}
+
+// streamOfOwnPlaylist returns the stream of PlayByName for a playlist. A published one needs no resolving.
+func (r *File) streamOfOwnPlaylist(named *identify.Target) lb.Stream {
+	if stream := r.streams.streamOfPlaylist(*named); r.streams.IsPublished(stream) {
+		return stream
+	}
+	return r.PlayByName().Stream
 }
 
 // asFileOf returns the spelling of a request for a file of owner.

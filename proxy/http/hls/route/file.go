@@ -8,6 +8,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/http/hls/link/filename"
 	"srsx/proxy/http/hls/link/hint"
+	"srsx/proxy/http/hls/link/params"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/http1"
 )
@@ -18,7 +19,7 @@ type File struct {
 	*http1.Request
 
 	Key        hint.Key
-	Params     url.Values
+	Params     params.Query
 	Hint       hint.Hint
 	Stream     lb.Stream // that the viewer's session and permission are for
 	IsPlaylist bool
@@ -38,7 +39,7 @@ type File struct {
 }
 
 func (s *Streams) newFile(from *http1.Request) File {
-	return File{Request: from, streams: s, Key: s.HintKey(), Params: from.URL.Query()}
+	return File{Request: from, streams: s, Key: s.HintKey(), Params: params.Query(from.URL.RawQuery)}
 }
 
 // Route identifies a request. The error is [ErrNotHLS], [ErrNoSegment] or that of a malformed address. The

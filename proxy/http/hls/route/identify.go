@@ -42,7 +42,7 @@ func (r *File) identify() error {
 	named, err := r.Named()
 	if r.IsPlaylist {
 		if err == nil {
-			r.Stream = r.PlayByName().Stream
+			r.Stream = r.streamOfOwnPlaylist(&named)
 		}
 		return err
 	}

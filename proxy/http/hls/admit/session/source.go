@@ -1,7 +1,6 @@
 package session
 
 import (
-	"net/http"
 	"net/url"
 	"slices"
 	"sync"
@@ -18,7 +17,7 @@ type Source struct {
 	Tracked continuity.Request
 	URL     url.URL
 	Host    string
-	Header  http.Header // read only
+	Header  http1.Header // read only
 
 	ServedBy lb.OriginID // set by NoteSource
 }

@@ -3,7 +3,6 @@ package cached
 import (
 	"cmp"
 	"context"
-	"maps"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -51,7 +50,7 @@ func newResource(r *request) *resource {
 	res := &resource{
 		server: r.server, stream: r.Stream, file: &url.URL{Path: r.URL.Path, RawPath: r.URL.RawPath},
 		hint: r.Hint, query: r.Hint.Query, guess: r.Hint.Short, vhost: r.upstreamVHost(),
-		client: r.Client, hops: r.Header.Get(hop.Header), viewerQuery: params.OfViewer(r.URL.RawQuery),
+		client: r.Client, hops: r.Field(hop.Header), viewerQuery: params.OfViewer(r.URL.RawQuery),
 	}
 
 	res.key = res.cacheKey(r.Hint.Run, r.URL, r.Hint.Query)
@@ -125,7 +124,13 @@ func (r *resource) newRewriter(section continuity.Section, hosts []string, run s
 // originRequest allows for the time that upstream may hold a blocking reload or an announced part.
 func (r *resource) originRequest(pull *session.Session, query string) *http1.OriginRequest {
 	out := r.server.Client.Pull(lb.Stream{VHost: r.vhost}, r.file, access.PullQuery(pull, rewrite.WithoutVariables(query)), r.hops)
-	maps.Copy(out.Header, r.header)
+	for name, values := range r.header {
+		out.Header.Del(name)
+		for _, value := range values {
+			out.Header.Add(name, value)
+		}
+	}
+
 	if r.hint.Run != "" || strings.Contains(query, params.Segment+"=") {
 		pull.AllowBlocking(out)
 	}

@@ -2,7 +2,6 @@ package cached
 
 import (
 	"errors"
-	"maps"
 	"net/http"
 	"strconv"
 	"time"
@@ -150,7 +149,7 @@ func (r *request) bypassCache(w *http1.Writer) error {
 		out := s.Client.Forward(r.Request, access.PullQuery(pull, query))
 		if r.Hinted || r.resource.hasSession() {
 			// The edge has fetched the playlist, and the origin may bind its links to that address.
-			maps.DeleteFunc(out.Header, func(name string, _ []string) bool { return namesClient(name) })
+			out.Header = out.Header.Without(namesClient)
 		}
 
 		return out

@@ -43,16 +43,14 @@ type playlistProxy struct {
 	fingerprint fingerprint.Full
 }
 
-func newPlaylistProxy(r *request) *playlistProxy {
+func newPlaylistProxy(r *request) playlistProxy {
 	own := params.OfResource(params.OfViewer(r.URL.RawQuery))
 	unlisted := r.server.Streams.VHosts.Unlisted(r.Host, r.URL.RawQuery)
-	tracked := fetch.TrackedRequest(r.sourceStream(), r.URL, unlisted, own, r.Header.Get("Authorization"), r.Header.Get("Cookie"))
+	tracked := fetch.TrackedRequest(r.sourceStream(), r.URL, unlisted, own, r.Field("Authorization"), r.Field("Cookie"))
 	tracked.Context = r.Params.Get(params.Context)
-	tracked.Self = identify.RawPath(r.URL) + "?"
-	if own != "" {
-		tracked.Self += own + "&"
-	}
-	return &playlistProxy{request: r, query: params.ForOrigin(r.URL.RawQuery), tracked: tracked}
+	tracked.Path = identify.RawPath(r.URL)
+	tracked.Query = own
+	return playlistProxy{request: r, query: params.ForOrigin(r.URL.RawQuery), tracked: tracked}
 }
 
 func (p *playlistProxy) serve(w *http1.Writer) error {
@@ -144,8 +142,7 @@ func (p *playlistProxy) relay(w *http1.Writer) error {
 
 func (p *playlistProxy) originRequest(query string) *http1.OriginRequest {
 	out := p.server.Client.Forward(p.Request, query)
-	out.Header.Del("Range") // hints move the bytes
-	out.Header.Del("If-Range")
+	out.Header.Del("Range", "If-Range") // hints move the bytes
 	switch {
 	case p.server.Fetcher.HasFallback(p.tracked, p.via):
 		out.Timeout = fetch.FirstPlaylistTimeout
@@ -155,15 +152,19 @@ func (p *playlistProxy) originRequest(query string) *http1.OriginRequest {
 	return out
 }
 
-// newRewriter returns a proxy's rewriter for a response of an origin.
-func (r *request) newRewriter(section continuity.Section, from lb.Origin) *rewrite.Rewriter {
-	s := r.server
-	in := rewrite.Input{
-		Section: section, Path: r.URL.Path, Stream: r.Stream, Key: r.Key, IsGuarded: r.IsGuarded(),
-		Hosts: slices.Concat([]string{r.Host}, from.Endpoints.HTTP, s.Streams.HostsOf(section.Origin)),
+// inputOf describes a section of an origin's response to the rewriter.
+func (r *request) inputOf(section continuity.Section, from *lb.Origin) rewrite.Input {
+	hosts := slices.Concat([]string{r.Host}, from.Endpoints.HTTP)
+	if r.via == nil || section.Origin != r.via.FingerprintOf(from) {
+		hosts = append(hosts, r.server.Streams.HostsOf(section.Origin)...)
 	}
 
-	with := rewrite.ForProxy(in, s.Streams.Guarded(), s.Gate.Rules)
+	return rewrite.Input{Section: section, Path: r.URL.Path, Stream: r.Stream, Key: r.Key, IsGuarded: r.IsGuarded(), Hosts: hosts}
+}
+
+// newRewriter returns a proxy's rewriter for a response of an origin.
+func (r *request) newRewriter(section continuity.Section, from lb.Origin) *rewrite.Rewriter {
+	with := rewrite.ForProxy(r.inputOf(section, &from), r.server.Streams.Guarded(), r.server.Gate.Rules)
 	with.SetViewer(r.URL.RawQuery, r.ViewerTag())
 	with.OnUnlinked = r.NoteUnlinked
 	return with
@@ -230,7 +231,7 @@ func (p *playlistProxy) writeStreamed(w *http1.Writer, in *bufio.Reader, size in
 	if err != nil {
 		return err
 	}
-	p.noteTarget(with)
+	p.noteTarget(with.Summary)
 	return nil
 }
 
@@ -264,6 +265,13 @@ func (p *playlistProxy) writeFallback(w *http1.Writer, sections []continuity.Sec
 }
 
 func (p *playlistProxy) writeSections(w *http1.Writer, sections []continuity.Section) error {
+	if len(sections) == 1 { // there are more only just after a move
+		signed, isShared := p.server.signed.Sign(p.inputOf(sections[0], &p.origin), p.server.Streams.Guarded())
+		if isShared {
+			return p.writeSigned(w, &signed)
+		}
+	}
+
 	var with *rewrite.Rewriter
 	for _, section := range sections {
 		with = p.newRewriter(section, p.origin).After(with)
@@ -274,14 +282,23 @@ func (p *playlistProxy) writeSections(w *http1.Writer, sections []continuity.Sec
 	}
 
 	if with != nil {
-		p.noteTarget(with)
+		p.noteTarget(with.Summary)
 	}
 
 	return nil
 }
 
+func (p *playlistProxy) writeSigned(w *http1.Writer, signed *rewrite.Signed) error {
+	if signed.IsUnlinked {
+		p.NoteUnlinked()
+	}
+
+	p.noteTarget(signed.Summary)
+	return signed.Send(w, p.ViewerTag())
+}
+
 // noteTarget gives the sessions the durations and the hls_ctx that a rewriter has read.
-func (p *playlistProxy) noteTarget(with *rewrite.Rewriter) {
+func (p *playlistProxy) noteTarget(with rewrite.Summary) {
 	if p.via == nil || with.Target == 0 { // a fallback may have no session
 		return
 	}

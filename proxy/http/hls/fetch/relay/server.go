@@ -5,6 +5,7 @@ package relay
 import (
 	"net/http"
 	"path"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 
@@ -18,6 +19,7 @@ import (
 	"srsx/proxy/http/hls/link/hint"
 	"srsx/proxy/http/hls/link/params"
 	"srsx/proxy/http/hls/playlist"
+	"srsx/proxy/http/hls/rewrite"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/transport/http1"
@@ -39,6 +41,7 @@ type Config struct {
 type Server struct {
 	Config
 
+	signed     rewrite.Shared
 	readers    playlist.Readers
 	longMemory *semaphore.Weighted // see maxLongMemory
 }
@@ -47,6 +50,9 @@ type Server struct {
 func New(config Config) *Server {
 	return &Server{Config: config, longMemory: semaphore.NewWeighted(maxLongMemory)}
 }
+
+// Sweep frees the memory of old playlists.
+func (s *Server) Sweep(now time.Time) { s.signed.Sweep(now) }
 
 // Handler returns the handler of one request.
 func (s *Server) Handler(file route.File) http1.Handler {
@@ -65,7 +71,8 @@ func (r *request) Serve(w *http1.Writer) {
 	defer r.leavePull()
 
 	if r.IsPlaylist {
-		r.Finish(w, newPlaylistProxy(r).serve(w))
+		p := newPlaylistProxy(r)
+		r.Finish(w, p.serve(w))
 		return
 	}
 	r.Finish(w, r.proxySegment(w))

@@ -2,7 +2,6 @@
 package params
 
 import (
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -36,8 +35,11 @@ func ForOrigin(query string) string {
 
 // OfViewer returns the viewer's own parameters, such as its token.
 func OfViewer(query string) string {
-	params := strings.FieldsFunc(Without(query, Hint+"=", Viewer+"=", DirectivePrefix), func(r rune) bool { return r == '&' })
-	return strings.ReplaceAll(strings.Join(params, "&"), `"`, "%22") // it may go into a quoted attribute
+	query = strings.Trim(Without(query, Hint+"=", Viewer+"=", DirectivePrefix), "&")
+	for strings.Contains(query, "&&") {
+		query = strings.ReplaceAll(query, "&&", "&")
+	}
+	return strings.ReplaceAll(query, `"`, "%22") // it may go into a quoted attribute
 }
 
 // OfResource returns the parameters that distinguish files of one path.
@@ -78,7 +80,7 @@ func WithRun(query string, run int) string {
 }
 
 // ReloadPosition returns the position that a blocking reload waits for, or nil.
-func ReloadPosition(params url.Values) *m3u8.Position {
+func ReloadPosition(params Query) *m3u8.Position {
 	if !params.Has(Segment) {
 		return nil
 	}
