@@ -32,10 +32,10 @@ func BenchmarkAgainst(b *testing.B) {
 		{"fan", "edge", overRTMP, fan, perGigabyte},
 		{"tls-play", "proxy", overRTMP, live(loadtest.Play), perGigabyte},
 		{"tls-flv", "proxy", overFLV, live(loadtest.FLV), perGigabyte},
-		{"playlists", "proxy", overHLS, hlsRows()[0], perAnswer},
-		{"segments", "proxy", overHLS, hlsRows()[2], perGigabyte},
-		{"cached-playlists", "edge", fromCache, cachedRows()[0], perAnswer},
-		{"cached-segments", "edge", fromCache, cachedRows()[2], perGigabyte},
+		{"playlists", "proxy", overHLS, playlistRow("", "token", nil, tcpFigure{}), perAnswer},
+		{"segments", "proxy", overHLS, segmentRow("", nil, tcpFigure{}), perGigabyte},
+		{"cached-playlists", "edge", fromCache, playlistRow("", "", nil, tcpFigure{}), perAnswer},
+		{"cached-segments", "edge", fromCache, segmentRow("", nil, tcpFigure{}), perGigabyte},
 	} {
 		b.Run(load.name, func(b *testing.B) {
 			d := loadtest.Start(b)

@@ -10,32 +10,11 @@ import (
 	"srsx/test/peertest"
 )
 
-// cachedRows are loads of requests that hit the cache.
-func cachedRows() []tcpRow {
-	wanted := []target{{0.8, nginx}}
-	late := tcpFigure{unit: "answered within, p99 ms", of: latencyP99, wanted: []target{{limit: 10}}}
-	paced := func(r tcpRow, viewers int) tcpRow {
-		r.share = 0.7
-		r.clients = viewers
-		return r
-	}
-	return []tcpRow{
-		cachedRow("playlists", 16, false,
-			tcpFigure{unit: "answers/s", of: answers, more: true, wanted: wanted}, tcpFigure{unit: "us of a core each", of: perAnswer}),
-		paced(cachedRow("playlists at 70 % of that", 16, false, late), 16),
-		cachedRow("segments", 8, true,
-			tcpFigure{unit: "MB/s", of: megabytes, more: true, wanted: wanted}, tcpFigure{unit: "s of a core/GB", of: perGigabyte}),
-		paced(cachedRow("segments at 70 % of that", 8, true, late), 8),
-	}
-}
-
 func cachedRow(name string, viewers int, forSegments bool, figures ...tcpFigure) tcpRow {
 	return tcpRow{name: name, figures: figures, open: func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic {
 		return d.Watch(tb, relay.addr, viewers, forSegments)
 	}}
 }
-
-func answers(r tcpReading) float64 { return float64(r.Frames) / r.window.Seconds() }
 
 // startFiles starts nginx on a tmpfs, with one file for all playlists and one for all
 // segments. The settings go into its http block.

@@ -72,8 +72,6 @@ type relayTable struct {
 	relays  []string // besides srsx
 	rows    []comparison
 	section section // set from its part
-
-	answered float64 // responses per second of srsx in the previous row
 }
 
 func (c *relayTable) add(row comparison) { c.rows = append(c.rows, row) }

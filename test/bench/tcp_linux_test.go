@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -46,10 +45,7 @@ const (
 type tcpRow struct {
 	name    string
 	load    loadtest.Load
-	share   float64       // request rate, as a fraction of srsx's rate in the previous row
-	clients int           // clients that share this rate
 	window  time.Duration // of each measurement; 0: tcpWindow
-	flags   []string      // of srsx
 	open    func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic
 	figures []tcpFigure
 }
@@ -86,36 +82,6 @@ func latencyP99(r tcpReading) float64 {
 
 func latencyP50(r tcpReading) float64 { return median(r.Late).Seconds() * 1000 }
 
-// hlsRows are loads of sequential requests on keep-alive connections.
-func hlsRows() []tcpRow {
-	row := func(name string, viewers int, forSegments bool, figure tcpFigure, flags ...string) tcpRow {
-		return tcpRow{name: name, flags: flags, figures: []tcpFigure{figure}, open: func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic {
-			return d.Watch(tb, relay.addr, viewers, forSegments)
-		}}
-	}
-	return []tcpRow{
-		row("HLS playlists", 16, false, tcpFigure{unit: "us of a core each", of: perAnswer, wanted: []target{{3.2, haproxy}}}),
-		row("HLS playlists, cached by srsx", 16, false,
-			tcpFigure{unit: "us of a core each", of: perAnswer, wanted: []target{{1.2, nginx}}}, "-edge-cache", "64MB"),
-		row("HLS segments", 8, true, tcpFigure{unit: "s of a core/GB", of: perGigabyte, wanted: []target{{1.2, roleTCPSplice}}}),
-	}
-}
-
-// overTCP compares the usual relays under each load.
-func overTCP(of protocol, title string, rows []tcpRow) func(*testing.B, *report) {
-	return func(b *testing.B, r *report) {
-		c := r.table(title, tcpRelays(of)...)
-		for i, w := range rows {
-			b.Run(strconv.Itoa(i), func(b *testing.B) {
-				w.measure(b, func(tb testing.TB, name string, d *loadtest.Driver) *tcpRelay {
-					return startTCPRelay(tb, name, of, d, w.flags...)
-				}, c)
-				b.ReportMetric(0, "ns/op") // results are in the table
-			})
-		}
-	}
-}
-
 // tcpLane is a relay with its traffic.
 type tcpLane struct {
 	*tcpRelay
@@ -143,9 +109,6 @@ func (w tcpRow) measure(b *testing.B, start startFunc, c *relayTable) {
 			lanes = append(lanes, l)
 		}
 	}
-	if w.share > 0 {
-		w.load.PerSecond = max(1, int(w.share*c.answered/float64(w.clients)))
-	}
 	for range tcpRounds {
 		for _, l := range lanes {
 			l.measure(b, w.load, cmp.Or(w.window, tcpWindow))
@@ -167,7 +130,6 @@ func (w tcpRow) measure(b *testing.B, start startFunc, c *relayTable) {
 	for _, f := range w.figures {
 		c.add(f.compare(w.name, lanes))
 	}
-	c.answered = tcpFigure{of: answers}.compare("", lanes).by[relaySrsx]
 }
 
 func (l *tcpLane) measure(b *testing.B, load loadtest.Load, window time.Duration) {

@@ -64,13 +64,9 @@ func startTCPRelay(tb testing.TB, name string, of protocol, d *loadtest.Driver, 
 		p = relay
 		r.addr = listens.String()
 	case nginx:
-		if of == fromCache {
-			p = startFiles(tb, r.addr, "")
-			break
-		}
-		p = startNginx(tb, nginxConfig(of, r.addr, origin))
+		p = startNginx(tb, nginxConfig(r.addr, origin))
 	case haproxy:
-		p = startHAProxy(tb, haproxyConfig(of, r.addr, origin))
+		p = startHAProxy(tb, haproxyConfig(r.addr, origin))
 	case srsProxy:
 		if os.Getenv("OLD_PROXY_BIN") == "" {
 			return nil
@@ -143,16 +139,8 @@ events { worker_connections 10000; }
 	return runWithConfig(tb, "/usr/sbin/nginx", common+config, "-p", dir, "-c")
 }
 
-func nginxConfig(of protocol, listen, origin string) string {
-	if of != overHLS {
-		return fmt.Sprintf("stream { server { listen %s reuseport; tcp_nodelay on; proxy_pass %s; } }\n", listen, origin)
-	}
-	return fmt.Sprintf(`http {
-  access_log off; tcp_nodelay on; keepalive_requests 1000000; proxy_max_temp_file_size 0;
-  upstream origin { server %[2]s; keepalive 64; keepalive_requests 1000000; }
-  server { listen %[1]s reuseport; location / { proxy_pass http://origin; proxy_http_version 1.1; proxy_set_header Connection ""; } }
-}
-`, listen, origin)
+func nginxConfig(listen, origin string) string {
+	return fmt.Sprintf("stream { server { listen %s reuseport; tcp_nodelay on; proxy_pass %s; } }\n", listen, origin)
 }
 
 func startHAProxy(tb testing.TB, config string) *peertest.Process {
@@ -171,12 +159,8 @@ defaults
 	return runWithConfig(tb, "/usr/sbin/haproxy", common+config, "-db", "-f")
 }
 
-func haproxyConfig(of protocol, listen, origin string) string {
-	mode := "mode tcp"
-	if of == overHLS {
-		mode = "mode http\n  http-reuse always"
-	}
-	return fmt.Sprintf("listen relay\n  bind %s\n  %s\n  server origin %s\n", listen, mode, origin)
+func haproxyConfig(listen, origin string) string {
+	return fmt.Sprintf("listen relay\n  bind %s\n  mode tcp\n  server origin %s\n", listen, origin)
 }
 
 // startSRSProxy starts SRS's Go proxy.

@@ -36,15 +36,6 @@ func tlsFan(b *testing.B, r *report) {
 	c.measure(b, site.wrapped(site.edges(overRTMP)), fanRow("RTMPS", loadtest.Play, 100, 8, cost))
 }
 
-// tlsCache compares servers of HLS that need no origin.
-func tlsCache(b *testing.B, r *report) {
-	site := newTLSSite(b)
-	wanted := []target{{1, nginx}}
-	r.table("HLS over HTTPS from a cache", nginx).measure(b, site.wrapped(site.relays(fromCache)),
-		cachedRow("HTTPS playlists", 16, false, tcpFigure{unit: "us of a core each", of: perAnswer, wanted: wanted}),
-		cachedRow("HTTPS segments", 8, true, tcpFigure{unit: "s of a core/GB", of: perGigabyte, wanted: wanted}))
-}
-
 // tlsHandshakes compares connections to an HTTPS port that end after the handshake.
 func tlsHandshakes(b *testing.B, r *report) {
 	site := newTLSSite(b)

@@ -68,7 +68,7 @@ func (s tlsSite) relays(of protocol) startFunc {
 			return s.startNginx(tb, name, of.origin(d))
 		case name == haproxy:
 			return listening(tb, name, func(listen string) *peertest.Process {
-				return startHAProxy(tb, haproxyConfig(of, listen+" ssl curves X25519 crt "+s.file, of.origin(d)))
+				return startHAProxy(tb, haproxyConfig(listen+" ssl curves X25519 crt "+s.file, of.origin(d)))
 			})
 		default:
 			return nil // the origin has no TLS

@@ -43,7 +43,6 @@ func serveRelay(role string) bool {
 	serve, ok := map[string]func(listen, origin netip.AddrPort) error{
 		roleUDPPlain: relayPlain, roleUDPMmsg: relayBatches,
 		roleTCPSplice: relaySpliced, roleTCPBare: relayBare,
-		roleFanPlain: fanPlain,
 	}[role]
 	if !ok {
 		return false

@@ -125,7 +125,7 @@ func TestHLSResponsesAreComplete(t *testing.T) {
 			t.Errorf("%d answers, %d bad; want none bad", got.Frames, got.Bad)
 		}
 	}
-	if strings.Count(string(playlistAnswer()), ".ts") != segments {
+	if strings.Count(string(playlistResponse("live", "")), ".ts") != segments {
 		t.Error("the playlist lacks segments")
 	}
 }

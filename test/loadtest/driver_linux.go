@@ -20,10 +20,10 @@ const warmupSize = 1000
 type Driver struct {
 	RTMP, HTTP string // where the origin listens, host:port
 
-	reader            *reader
-	done              chan struct{}
-	running           sync.WaitGroup
-	playlist, segment []byte // HTTP answers
+	reader  *reader
+	done    chan struct{}
+	running sync.WaitGroup
+	segment []byte // an HTTP response
 
 	mu       sync.Mutex
 	sessions map[uint32]*session // guarded by mu; by stream
@@ -33,7 +33,7 @@ type Driver struct {
 // Start runs a driver until the test ends.
 func Start(tb testing.TB) *Driver {
 	tb.Helper()
-	d := &Driver{done: make(chan struct{}), sessions: make(map[uint32]*session), playlist: playlistAnswer(), segment: segmentAnswer()}
+	d := &Driver{done: make(chan struct{}), sessions: make(map[uint32]*session), segment: segmentAnswer()}
 	var err error
 	d.reader, err = newReader()
 	if err != nil {

@@ -3,6 +3,7 @@ package loadtest
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +18,15 @@ import (
 const (
 	segmentSize = 1_500_000 // bytes: four seconds at 3 Mbit/s
 	segments    = 6         // in a playlist
+	maxRequests = 16        // at a time; further viewers wait for their turn
+
+	// playlistLife is the time between two versions of a playlist. Viewers here poll hundreds of times as often
+	// as players do, so playlists change that much faster: a member of an audience sees each version about once.
+	playlistLife = 10 * time.Millisecond
+
+	// browserFields are what a player in a browser adds to each request.
+	browserFields = "User-Agent: Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Safari/537.36\r\n" +
+		"Accept: */*\r\nAccept-Language: en-US,en;q=0.9\r\nReferer: http://localhost/\r\n"
 )
 
 func answer(kind string, body []byte) []byte {
@@ -25,17 +35,27 @@ func answer(kind string, body []byte) []byte {
 }
 
 // Files returns the playlist and the segment that the origin serves, for use as static files.
-func Files() (list, segment []byte) { return playlistText(), segmentBytes() }
+func Files() (list, segment []byte) { return playlistText("live", ""), segmentBytes() }
 
-func playlistAnswer() []byte { return answer("application/vnd.apple.mpegurl", playlistText()) }
-
-func playlistText() []byte {
-	var b strings.Builder
-	b.WriteString("#EXTM3U\n#EXT-X-VERSION:3\n#EXT-X-MEDIA-SEQUENCE:100\n#EXT-X-TARGETDURATION:4\n")
-	for i := range segments {
-		fmt.Fprintf(&b, "#EXTINF:4.000,\nlive-%d.ts\n", 100+i)
+// playlistResponse answers the request for a stream's playlist. Like SRS, it repeats an hls_ctx in each URI.
+func playlistResponse(stream, query string) []byte {
+	suffix := ""
+	if strings.HasPrefix(query, "hls_ctx=") {
+		suffix = "?" + query
 	}
-	return []byte(b.String())
+
+	return answer("application/vnd.apple.mpegurl", playlistText(stream, suffix))
+}
+
+// playlistText returns the present version of a playlist, with a suffix for each URI.
+func playlistText(stream, suffix string) []byte {
+	first := time.Now().UnixNano() / int64(playlistLife) % 1e9
+
+	text := fmt.Appendf(nil, "#EXTM3U\n#EXT-X-VERSION:3\n#EXT-X-MEDIA-SEQUENCE:%d\n#EXT-X-TARGETDURATION:4\n", first)
+	for i := range int64(segments) {
+		text = fmt.Appendf(text, "#EXTINF:4.000,\n%s-%d.ts%s\n", stream, first+i, suffix)
+	}
+	return text
 }
 
 func segmentAnswer() []byte { return answer("video/MP2T", segmentBytes()) }
@@ -62,35 +82,85 @@ type viewer struct {
 	onSegment bool
 }
 
+// Audience describes HLS viewers. Each has a connection and a loopback address of its own.
+type Audience struct {
+	Addr             string // of the relay
+	Viewers, Streams int
+	Ingest           string      // the RTMP address at which each stream gets an idle publisher; empty: none
+	Segments         bool        // they request one segment again and again, instead of the playlist
+	Parameter        string      // in the query, with another value for each viewer; empty: no query
+	TLS              *tls.Config // nil: plain HTTP
+}
+
 // Watch connects viewers that will request either playlists or segments, each of its own stream.
 func (d *Driver) Watch(tb testing.TB, addr string, count int, forSegments bool) *Viewers {
 	tb.Helper()
+	return d.Gather(tb, Audience{Addr: addr, Viewers: count, Streams: count, Segments: forSegments})
+}
+
+// Gather connects an audience, and loads each viewer's first playlist.
+func (d *Driver) Gather(tb testing.TB, a Audience) *Viewers {
+	tb.Helper()
+
 	all := &Viewers{}
-	for range count {
-		conn, err := (&net.Dialer{}).DialContext(context.Background(), "tcp", addr)
-		if err != nil {
-			tb.Fatal(err)
+	streams := make([]string, a.Streams)
+	for i := range streams {
+		streams[i] = d.newStream(tb, a.Ingest)
+	}
+
+	for i := range a.Viewers {
+		conn := a.dial(tb, i)
+		v := &viewer{conn: conn, in: bufio.NewReaderSize(conn, 64<<10), playlist: "/live/" + streams[i%a.Streams] + ".m3u8"}
+		if a.Parameter != "" {
+			v.playlist += fmt.Sprintf("?%s=%08x", a.Parameter, i)
 		}
-		tb.Cleanup(func() { _ = conn.Close() })
-		_, name := d.expect(HLS, &all.meter)
-		v := &viewer{conn: conn, in: bufio.NewReaderSize(conn, 64<<10), playlist: "/live/" + name + ".m3u8", onSegment: forSegments}
+
+		err := v.once()
+		if err != nil {
+			tb.Fatalf("%s: %v", a.Addr, err)
+		}
+
+		v.onSegment = a.Segments
 		all.all = append(all.all, v)
-		err = v.get(v.playlist)
-		if err == nil {
-			err = v.choose()
-		}
-		if err != nil {
-			tb.Fatalf("%s: %v", addr, err)
-		}
 	}
 	return all
+}
+
+// newStream returns the name of a new stream, which it publishes unless the address is empty.
+func (d *Driver) newStream(tb testing.TB, ingest string) string {
+	tb.Helper()
+
+	if ingest == "" {
+		_, name := d.expect(HLS, new(meter))
+		return name
+	}
+
+	publisher := d.Open(tb, Clients{Kind: Publish, Addr: ingest, Count: 1, AtOnce: 1})
+	return fmt.Sprintf(streamName, publisher.all[0].stream)
+}
+
+// dial connects the viewer with a number.
+func (a Audience) dial(tb testing.TB, number int) net.Conn {
+	tb.Helper()
+
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 1, byte(number>>8), byte(number))}}
+	conn, err := dialer.DialContext(context.Background(), "tcp", a.Addr)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	tb.Cleanup(func() { _ = conn.Close() })
+
+	if a.TLS != nil {
+		return tls.Client(conn, a.TLS)
+	}
+	return conn
 }
 
 // get reads the response for path into v.body.
 func (v *viewer) get(path string) error {
 	const timeout = 20 * time.Second
 	_ = v.conn.SetDeadline(time.Now().Add(timeout))
-	if _, err := io.WriteString(v.conn, "GET "+path+" HTTP/1.1\r\nHost: localhost\r\n\r\n"); err != nil {
+	if _, err := io.WriteString(v.conn, "GET "+path+" HTTP/1.1\r\nHost: localhost\r\n"+browserFields+"\r\n"); err != nil {
 		return err
 	}
 	answer, err := http.ReadResponse(v.in, nil)
@@ -160,6 +230,7 @@ func (v *viewer) once() error {
 // a bad frame, so stop always returns 0.
 func (v *Viewers) Start(l Load) (stop func() (lost int)) {
 	done := make(chan struct{})
+	turns := make(chan struct{}, maxRequests)
 	var asking sync.WaitGroup
 	for i, one := range v.all {
 		asking.Go(func() {
@@ -169,7 +240,10 @@ func (v *Viewers) Start(l Load) (stop func() (lost int)) {
 			}
 			for !isClosed(done) {
 				time.Sleep(time.Until(began))
-				if err := one.once(); err != nil {
+				turns <- struct{}{}
+				err := one.once()
+				<-turns
+				if err != nil {
 					v.meter.countBad()
 					return
 				}
