@@ -35,11 +35,24 @@ func (d decoders) addFFmpeg(t *testing.T, url string) {
 		}
 		report := ordinary.watch(t, received)
 		t.Logf("ffmpeg of %s: %v", url, report)
-		damaged := report.Picture.Undecodable > 0 && !strings.HasPrefix(url, "srt:") // SRT relays packets, not frames
-		if damaged || report.Picture.Played == 0 {
+		if isDamaged(url, report.Picture.Undecodable) || report.Picture.Played == 0 {
 			t.Errorf("ffmpeg of %s got pictures that are not those of the clip", url)
 		}
 	})
+}
+
+// isDamaged reports whether a player got more broken pictures than one origin's death explains.
+func isDamaged(url string, undecodable time.Duration) bool {
+	switch {
+	case strings.HasPrefix(url, "srt:"): // SRT relays packets, not frames
+		return false
+	case strings.HasSuffix(url, ".m3u8"):
+		// The next origin is fed at once, and SRS writes the rest of that GOP into its first segment.
+		// promises.md counts those pictures as lost.
+		return undecodable >= ordinary.kind.GOP
+	default:
+		return undecodable > 0
+	}
 }
 
 // addFFmpegOfOBS plays what OBS has encoded. The judge has no source for it, so it only has to decode.
