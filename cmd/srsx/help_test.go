@@ -63,6 +63,10 @@ func TestEveryHelpHasAnExampleThatParses(t *testing.T) {
 			t.Errorf("%s: want examples, and 80 columns:\n%s", c.HelpName, help)
 		}
 
+		if len(c.Subcommands) > 0 && c.UsageText == "" { // it shows those of its subcommands
+			continue
+		}
+
 		examples, _, _ = strings.Cut(examples, "\n\n")
 		for example := range strings.Lines(examples) {
 			example, _, _ = strings.Cut(example, " > ")

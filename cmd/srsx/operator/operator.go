@@ -22,7 +22,7 @@ import (
 
 // Commands returns all operator commands by task, the everyday ones first.
 func Commands(p command.Process) []*cli.Command {
-	b := builder{p}
+	b := builder{p, config.Settings[config.Client]()}
 	commands := slices.Concat(
 		under(command.Everyday, b.command("status", "say whether everything is fine, and what to do if not", showStatus), b.doctorCommand()),
 		under("Streams and viewers", b.streamCommand(), b.sessionCommand(), b.channelCommand(), b.placementCommand()),
@@ -48,7 +48,10 @@ func under(heading string, commands ...*cli.Command) []*cli.Command {
 }
 
 // builder builds the commands that call a peer.
-type builder struct{ process command.Process }
+type builder struct {
+	process        command.Process
+	clientSettings []config.Setting
+}
 
 // call is one run of such a command.
 type call struct {
@@ -65,13 +68,13 @@ func (b builder) command(synopsis, help string, do action, flags ...cli.Flag) *c
 	name, args, _ := strings.Cut(synopsis, " ")
 	return &cli.Command{
 		Name: name, Usage: help, ArgsUsage: args,
-		Flags:  slices.Concat(flags, clientFlags()),
+		Flags:  slices.Concat(flags, b.clientFlags()),
 		Action: command.WithArgs(func(c *cli.Context) error { return b.run(c, do) }),
 	}
 }
 
-func clientFlags() []cli.Flag {
-	flags := config.Flags(config.Settings[config.Client]())
+func (b builder) clientFlags() []cli.Flag {
+	flags := config.Flags(b.clientSettings)
 	for _, f := range flags {
 		if text, ok := f.(*cli.StringFlag); ok {
 			text.Category = command.CommonFlags
