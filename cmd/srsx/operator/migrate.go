@@ -68,7 +68,9 @@ func migrate(ctx context.Context, c call) error {
 		c.tell("Redis and Raft are in sync")
 		return command.Print(c.Context, "", row{"synced": true})
 	}
-	_ = command.Print(c.Context, "Redis and Raft both know the same now. Restart the peers one by one, then stop this with Ctrl-C.\n", row{"synced": true})
+
+	// Scripts wait for this line.
+	_ = command.Print(c.Context, "both know the same, and will until you interrupt this: restart the peers one after the other\n", row{"synced": true})
 	return m.run(ctx)
 }
 
