@@ -180,7 +180,11 @@ func (p *playlistProxy) relayBody(w *http1.Writer, response *http1.Response) err
 	defer p.server.readers.Put(in)
 	in.Reset(body)
 	w.Header = response.AppendHeader(w.Header)
-	start, _ := in.Peek(m3u8.MagicSize)
+
+	start, err := in.Peek(m3u8.MagicSize)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return http1.OriginFailure(err)
+	}
 	if !m3u8.IsPlaylist(start) { // such as a DASH manifest
 		w.Length = response.Length
 		return w.Copy(in)
