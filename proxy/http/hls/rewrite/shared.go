@@ -1,7 +1,6 @@
 package rewrite
 
 import (
-	"bytes"
 	"strings"
 	"time"
 
@@ -92,13 +91,13 @@ func (s *Shared) Sweep(now time.Time) { s.versions.Sweep(now) }
 
 // Send writes the playlist with a viewer's tag, which may be empty.
 func (s *Signed) Send(w *http1.Writer, tag string) error {
-	if tag == "" {
-		_, err := w.Write(version.AppendFilled(w.AvailableBuffer(), s.text, s.own))
-		return err
-	}
+	for line := range strings.Lines(s.text) { // a slow viewer must not hold a copy of the whole text
+		filled := version.AppendFilled(w.AvailableBuffer(), line, s.own)
+		if tag != "" {
+			filled = appendTagged(nil, filled, tag)
+		}
 
-	for line := range bytes.Lines(version.AppendFilled(nil, s.text, s.own)) {
-		_, err := w.Write(appendTagged(w.AvailableBuffer(), line, tag))
+		_, err := w.Write(filled)
 		if err != nil {
 			return err
 		}
