@@ -22,6 +22,8 @@ const (
 	// whepShare is how much of a window's picture and sound each viewer must get within that window.
 	whepShare = 0.9
 
+	whepLeastLoad = 40 // Mbit/s for all viewers
+
 	whepSRS      = "SRS"
 	whepMediaMTX = "MediaMTX"
 
@@ -52,7 +54,7 @@ func whepAtEdge(b *testing.B, r *report) {
 	}
 
 	table := r.table("WHEP at an edge", whepSRS, whepMediaMTX)
-	for _, load := range []whepLoad{{100, 2, true}, {25, 8, true}, {100, 2, false}, {25, 8, false}} {
+	for _, load := range []whepLoad{{100, 2, true}, {20, 8, true}, {100, 2, false}, {20, 8, false}} {
 		b.Run(load.String(), func(b *testing.B) {
 			table.add(load.compare(b, programs))
 			b.ReportMetric(0, "ns/op") // results are in the table
@@ -68,7 +70,8 @@ func (l whepLoad) String() string {
 	return fmt.Sprintf("%d viewers of %d Mbit/s, %s", l.viewers, l.megabits, link)
 }
 
-// compare measures the servers in turn. Each has a host of its own.
+// compare measures the servers in turn. Each has a host of its own. The viewers share the machine with them, so
+// if it cannot carry the load, all servers get half as many viewers, and the row says so.
 func (l whepLoad) compare(b *testing.B, programs []realorigin.Program) comparison {
 	network := netns.New(b)
 	servers := []*whepServer{l.startEdge(b, network, programs[0])}
@@ -76,22 +79,41 @@ func (l whepLoad) compare(b *testing.B, programs []realorigin.Program) compariso
 		servers = append(servers, l.startOrigin(b, network, program))
 	}
 
-	row := comparison{what: l.String(), unit: "s of a core/GB", loses: make(map[string]bool)}
 	var remote *netns.Host
 	if l.overVeth {
 		remote = network.Host(b)
-		row.quote = quoted("WebRTC at an edge", whepSRS, whepMediaMTX)
 	}
 	time.Sleep(whepSettle)
 
-	for range whepRounds {
-		for _, s := range servers {
-			cost, share := s.measure(b, cmp.Or(remote, s.host), l.viewers)
-			b.Logf("%s: %.2f s/GB; the worst viewer got %.1f %%", s.name, cost, 100*share)
+	row := l.measure(b, servers, remote)
+	for len(row.loses) > 0 && l.canShrink() {
+		l.viewers /= 2
+		row = l.measure(b, servers, remote)
+	}
+	return row
+}
+
+func (l whepLoad) canShrink() bool { return l.viewers*l.megabits/2 >= whepLeastLoad }
+
+// measure runs the rounds, with the viewers at each server's own host if remote is nil. It stops at
+// the first loss of media, unless the load is the least one.
+func (l whepLoad) measure(b *testing.B, servers []*whepServer, remote *netns.Host) comparison {
+	row := comparison{what: l.String(), unit: "s of a core/GB", loses: make(map[string]bool)}
+	if l.overVeth {
+		row.quote = quoted("WebRTC at an edge", whepSRS, whepMediaMTX)
+	}
+
+	for _, s := range slices.Repeat(servers, whepRounds) {
+		cost, share := s.measure(b, cmp.Or(remote, s.host), l.viewers)
+		b.Logf("%s: %.2f s/GB; the worst of %d viewers got %.1f %%", s.name, cost, l.viewers, 100*share)
+		if share >= whepShare {
 			row.record(s.name, cost)
-			if share < whepShare {
-				row.loses[s.name] = true
-			}
+			continue
+		}
+
+		row.loses[s.name] = true
+		if l.canShrink() {
+			break
 		}
 	}
 	return row
@@ -148,6 +170,8 @@ func (s *whepServer) measure(b *testing.B, from *netns.Host, count int) (cost, s
 
 	isWaiting := func(v *rtcClient) bool { return v.picture.Load() == 0 || v.sound.Load() == 0 }
 	waittest.Within(b, time.Minute, "picture and sound from "+s.name, func() bool { return !slices.ContainsFunc(viewers, isWaiting) })
+
+	s.publisher.isAtFullRate.Store(true)
 	time.Sleep(whepSettle)
 
 	before := cpuTime(b, s.pid)
@@ -155,6 +179,7 @@ func (s *whepServer) measure(b *testing.B, from *netns.Host, count int) (cost, s
 	time.Sleep(whepWindow)
 	arrived, share := s.take(viewers)
 	used := cpuTime(b, s.pid) - before
+	s.publisher.isAtFullRate.Store(false)
 
 	for _, v := range viewers {
 		v.leave(b)

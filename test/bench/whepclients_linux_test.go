@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pion/ice/v4"
+	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 	"github.com/pion/webrtc/v4/pkg/media"
 
@@ -39,6 +40,7 @@ type rtcClient struct {
 	location string // of its session
 
 	picture, sound atomic.Int64 // bytes of payload that it has sent, or decrypted
+	isAtFullRate   atomic.Bool  // else a publisher's frames are one packet each
 }
 
 func require(tb testing.TB, err error) {
@@ -119,9 +121,11 @@ func playByWHEP(tb testing.TB, at *netns.Host, url string) *rtcClient {
 			count = &c.sound
 		}
 
+		var packet rtp.Packet
+		buffer := make([]byte, 1500)
 		for {
-			packet, _, err := track.ReadRTP()
-			if err != nil {
+			n, _, err := track.Read(buffer)
+			if err != nil || packet.Unmarshal(buffer[:n]) != nil {
 				return
 			}
 			count.Add(int64(len(packet.Payload)))
@@ -169,6 +173,10 @@ func (c *rtcClient) send(tb testing.TB, codec webrtc.RTPCodecCapability, every t
 		for i := 0; ctx.Err() == nil; i++ {
 			time.Sleep(time.Until(began.Add(time.Duration(i) * every)))
 			frame := frames[i%len(frames)]
+			if !c.isAtFullRate.Load() {
+				frame = frame[:rtcSoundFrame]
+			}
+
 			_ = track.WriteSample(media.Sample{Data: frame, Duration: every}) // the viewers show a failure
 			count.Add(int64(len(frame)))
 		}
