@@ -73,9 +73,9 @@ func (p *playing) play(l *leg, m *rtmpwire.Message) {
 		p.switchFeed()
 	}
 	if !p.spliced {
+		l.upstream.Flowing() // first, so that its cache miss overlaps with those of note
 		p.note(m)
 		p.toClient.out.Queue(m)
-		l.upstream.Flowing()
 		return
 	}
 	for part := range m.Parts {

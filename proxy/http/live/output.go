@@ -12,14 +12,15 @@ import (
 // output joins successive bodies into the one that a player gets. It writes only whole messages,
 // since an origin may die in the middle of one.
 type output struct {
-	write    func([]byte)
-	chunked  bool
-	timeline splice.Timeline
-	started  bool       // a message was written
-	spliced  bool       // the current body is not the first
-	flowing  bool       // it has had a frame
-	tracks   flv.Tracks // of the player's FLV header
-	retries  uint8      // bodies in a row that were dropped for errTracks
+	write   func([]byte)
+	chunked bool
+	started bool       // a message was written
+	spliced bool       // the current body is not the first
+	flowing bool       // it has had a frame
+	tracks  flv.Tracks // of the player's FLV header
+	retries uint8      // bodies in a row that were dropped for errTracks
+
+	timeline splice.Timeline // last, because it is large and each frame needs the fields above
 }
 
 // errTracks means that an FLV header lacks a track of the player's. SRS guesses the tracks from the

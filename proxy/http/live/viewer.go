@@ -23,10 +23,10 @@ import (
 // session.
 type viewer struct {
 	server  *Server
-	session proxy.Session
 	request string // see [http1.Repeat]
 	ext     string
-	release func() // frees the player's place at the listener
+	release func()        // frees the player's place at the listener
+	session proxy.Session // next to mu, since each frame needs both
 
 	mu       sync.Mutex // guards what follows; the methods need it unless they take it
 	client   relay.Socket

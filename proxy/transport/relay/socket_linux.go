@@ -13,17 +13,20 @@ import (
 )
 
 // loopSocket is a socket on an event loop. It calls back without its lock.
+//
+// A socket leaves the processor's cache between two frames, so the fields that each frame needs are adjacent:
+// from lastRead to OnRead.
 type loopSocket struct {
-	SocketConfig
-
-	mu                  sync.Mutex // guards what follows
-	loop                *loop
-	conn                netloop.Conn
 	watchErr            error // the next sweep reports it
+	lastWrite, lastRead time.Time
 	unsent              []byte
-	lastRead, lastWrite time.Time
 
 	reading, readFailed, writeFailed, ended bool
+
+	mu     sync.Mutex // guards all fields but config
+	conn   netloop.Conn
+	loop   *loop
+	config SocketConfig
 }
 
 // attachToLoop returns nil if a loop cannot serve the connection.
@@ -32,7 +35,7 @@ func attachToLoop(loops *loopGroup, conn net.Conn, config SocketConfig) Socket {
 	if l == nil {
 		return nil
 	}
-	s := &loopSocket{SocketConfig: config, loop: l, conn: conns[0], lastRead: time.Now()}
+	s := &loopSocket{config: config, loop: l, conn: conns[0], lastRead: time.Now()}
 	l.Register(s.conn.FD(), s)
 	return s
 }
@@ -69,15 +72,15 @@ func (s *loopSocket) watch() {
 // Ready reads first, so that a failed write does not hide the last input.
 func (s *loopSocket) Ready(events uint32, now time.Time) {
 	if b, err := s.read(events, now); err != nil {
-		s.OnError(End{Err: err})
+		s.config.OnError(End{Err: err})
 	} else if len(b) > 0 {
-		s.OnRead(b)
+		s.config.OnRead(b)
 	}
 	if events&^unix.EPOLLIN != 0 {
 		if drained, err := s.flush(now); err != nil {
-			s.OnError(End{Writing: true, Err: err})
+			s.config.OnError(End{Writing: true, Err: err})
 		} else if drained {
-			s.OnDrain()
+			s.config.OnDrain()
 		}
 	}
 }
@@ -118,17 +121,17 @@ func (s *loopSocket) Sweep(now time.Time) {
 	s.mu.Lock()
 	end := End{Err: s.watchErr}
 	switch {
-	case s.conn.Watches(unix.EPOLLOUT) && now.Sub(s.lastWrite) > s.WriteTimeout:
+	case s.conn.Watches(unix.EPOLLOUT) && now.Sub(s.lastWrite) > s.config.WriteTimeout:
 		s.lastWrite = now
 		end = End{Writing: true, Err: os.ErrDeadlineExceeded}
-	case s.conn.Watches(unix.EPOLLIN) && s.ReadTimeout > 0 && now.Sub(s.lastRead) > s.ReadTimeout:
+	case s.conn.Watches(unix.EPOLLIN) && s.config.ReadTimeout > 0 && now.Sub(s.lastRead) > s.config.ReadTimeout:
 		s.readFailed = true
 		end = End{Err: os.ErrDeadlineExceeded}
 	}
 	s.watch()
 	s.mu.Unlock()
 	if end.Err != nil {
-		s.OnError(end)
+		s.config.OnError(end)
 	}
 }
 
@@ -138,7 +141,7 @@ func (s *loopSocket) Abort(reason error) {
 	s.writeFailed = true
 	s.watch()
 	s.mu.Unlock()
-	s.reportPanic(reason)
+	s.config.reportPanic(reason)
 }
 
 func (s *loopSocket) Write(b []byte) {

@@ -28,8 +28,9 @@ type chunkParser struct {
 	atEOF      bool // no more input follows
 }
 
+// find searches from the end, because the chunk streams of media start after those of commands.
 func (c *chunkParser) find(csid uint32) *chunkStream {
-	for i := range c.streams {
+	for i := len(c.streams) - 1; i >= 0; i-- {
 		if cs := &c.streams[i]; cs.message.CSID == csid {
 			return cs
 		}
