@@ -34,12 +34,9 @@ func connect(b *testing.B, c *relayTable, kind loadtest.Kind) {
 		cost.wanted = []target{{1.75, nginx}}
 	}
 
-	// Relays retain memory, so only their first sessions show what one needs.
 	var relays []*tcpRelay
 	for _, name := range append([]string{relaySrsx}, c.relays...) {
-		relay := startTCPRelay(b, name, protocolOf(kind), d)
-		held.record(name, relay.sessionMemory(b, d, kind)/1000)
-		relays = append(relays, relay)
+		relays = append(relays, startTCPRelay(b, name, protocolOf(kind), d))
 	}
 
 	for range tcpRounds {
@@ -49,6 +46,12 @@ func connect(b *testing.B, c *relayTable, kind loadtest.Kind) {
 			cost.record(relay.name, used)
 			first.record(relay.name, took)
 		}
+	}
+
+	// Relays retain memory, so only a new process shows what a session needs.
+	for _, relay := range relays {
+		fresh := startTCPRelay(b, relay.name, protocolOf(kind), d)
+		held.record(relay.name, fresh.sessionMemory(b, d, kind)/1000)
 	}
 
 	c.add(cost)

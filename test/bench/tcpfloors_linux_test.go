@@ -90,19 +90,21 @@ func relayBare(listen, origin netip.AddrPort) error {
 	})
 }
 
-// copyEachTick uses raw system calls while it is busy, so that Go's scheduler has little to do.
+// copyEachTick uses raw system calls, so that Go's scheduler has little to do.
 func copyEachTick(epoll int) {
+	const timeout = 1000 // ms
+
 	events := make([]unix.EpollEvent, 4096)
 	buffer := make([]byte, 256<<10)
 
 	for {
-		began := time.Now()
-		ready, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(epoll), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0)
-		if errno != 0 || ready == 0 {
-			_, _ = unix.EpollWait(epoll, events, -1) // the next turn gets these events again
+		ready, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(epoll), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), timeout, 0, 0)
+		if errno != 0 {
+			runtime.Gosched() // the signal was the runtime's request to yield
 			continue
 		}
 
+		began := time.Now()
 		for _, event := range events[:ready] {
 			if !copyOnce(event.Pad, event.Fd, buffer) {
 				_ = unix.EpollCtl(epoll, unix.EPOLL_CTL_DEL, int(event.Fd), nil)
