@@ -96,8 +96,7 @@ func (p *poller) sleepRaw(pause time.Duration) bool {
 		return false
 	}
 	if pause > 0 {
-		t := unix.NsecToTimespec(int64(pause))
-		_, _, _ = unix.RawSyscall(unix.SYS_NANOSLEEP, uintptr(unsafe.Pointer(&t)), 0, 0) // a signal only shortens it
+		nanosleep(pause)
 	}
 	if p.busy {
 		p.poll(p.parkAfter)
@@ -105,6 +104,20 @@ func (p *poller) sleepRaw(pause time.Duration) bool {
 		p.poll(0)
 	}
 	return true
+}
+
+// nanosleep is a raw nanosleep(2) that goes on after a signal. The runtime sends one every 10 to 20 ms,
+// which would otherwise cut many batches short.
+func nanosleep(pause time.Duration) {
+	for end := time.Now().Add(pause); pause > 0; pause = time.Until(end) {
+		t := unix.NsecToTimespec(int64(pause))
+		_, _, errno := unix.RawSyscall(unix.SYS_NANOSLEEP, uintptr(unsafe.Pointer(&t)), 0, 0)
+		if errno != unix.EINTR {
+			return
+		}
+
+		runtime.Gosched() // the signal was the runtime's request to yield
+	}
 }
 
 // poll is a raw epoll_wait(2). It reports whether there are events.

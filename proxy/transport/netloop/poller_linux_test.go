@@ -61,11 +61,43 @@ func TestWaitTimesOut(t *testing.T) {
 }
 
 func TestRawSleepDoesNotBlockGarbageCollection(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(8)) // a poller never takes the last processor
-	p, counts := startPoller(t, 1, time.Minute, 0)
+	p, err := newPoller(time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.close()
+
+	woken := make(chan bool)
+	go func() { woken <- p.poll(time.Minute) }()
+
 	runtime.GC()
 	p.wake()
-	receive(t, counts)
+
+	if !receive(t, woken) {
+		t.Error("the collection waited until the sleep had timed out")
+	}
+}
+
+// The runtime signals a goroutine that has held its processor for 10 ms.
+func TestSignalsDoNotShortenAPause(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(8)) // a poller never takes the last processor
+
+	const pause = 5 * time.Millisecond
+	p, err := newPoller(pause)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.close()
+
+	for range 40 {
+		p.wake()
+		began := time.Now()
+		p.wait(pause, 0)
+
+		if took := time.Since(began); took < pause {
+			t.Fatalf("a pause of %v ended after %v", pause, took)
+		}
+	}
 }
 
 func TestEventWhileParkingIsNotLost(t *testing.T) {
