@@ -34,6 +34,9 @@ type poller struct {
 	ready     int // number of valid events
 }
 
+// maxRawPause is the time after which the runtime interrupts a goroutine that holds a processor.
+const maxRawPause = 10 * time.Millisecond
+
 // rawSleepers counts the processors that sleeping loops hold.
 var rawSleepers atomic.Int32 //nolint:gochecknoglobals // processors belong to the process
 
@@ -76,7 +79,7 @@ func (p *poller) wake() { _, _ = unix.Write(p.wakeFD, []byte{1, 0, 0, 0, 0, 0, 0
 // wait sleeps for pause, then until there are events or the timeout ends; 0: no timeout.
 func (p *poller) wait(pause, timeout time.Duration) []unix.EpollEvent {
 	p.ready = 0
-	if !p.sleepRaw(pause) {
+	if pause >= maxRawPause || !p.sleepRaw(pause) {
 		time.Sleep(pause)
 	}
 	if p.ready == 0 {
