@@ -23,8 +23,25 @@ const (
 	PinTable = "channel-pins"
 )
 
-// Tables describes them. The leader deletes the rows of a channel that is gone.
-func Tables() []lb.Table { return []lb.Table{{Name: AssignmentTable, Local: true}, {Name: PinTable}} }
+// keepDeleted is how long the tombstone of an assignment or a pin stays. A peer that was away for longer may
+// bring the row back.
+const keepDeleted = 30 * 24 * time.Hour
+
+// Tables describes the tables. The leader deletes the rows of a channel that is gone.
+func Tables() []lb.Table {
+	return []lb.Table{
+		{Name: AssignmentTable, Local: true, Expiry: tombstoneExpiry},
+		{Name: PinTable, Expiry: tombstoneExpiry},
+	}
+}
+
+func tombstoneExpiry(row lb.Item) (at time.Time, dependents []lb.Item) {
+	if row.Value != "" {
+		return at, nil
+	}
+
+	return row.Written().Add(keepDeleted), nil
+}
 
 // catalog combines the configuration and the tables into snapshots.
 type catalog struct {
