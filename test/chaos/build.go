@@ -3,7 +3,9 @@
 package chaos
 
 import (
+	"cmp"
 	"encoding/json"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,6 +31,9 @@ func buildFor(tb testing.TB, s Setup) (binary string) {
 	if s.ShortLogs {
 		b.withShortLogs(tb)
 	}
+	if s.Soak {
+		b.withShortHistories(tb)
+	}
 	if len(b.replaced) == 0 {
 		return ""
 	}
@@ -37,7 +42,8 @@ func buildFor(tb testing.TB, s Setup) (binary string) {
 		tb.Fatal(err)
 	}
 	binary = filepath.Join(b.dir, "srsx")
-	command := exec.CommandContext(tb.Context(), "go", "build", "-overlay", b.write(tb, "overlay.json", string(overlay)), "-o", binary, "srsx/cmd/srsx")
+	overlayFile := b.write(tb, "overlay.json", string(overlay))
+	command := exec.CommandContext(tb.Context(), "go", "build", "-ldflags=-w", "-overlay", overlayFile, "-o", binary, "srsx/cmd/srsx")
 	command.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := command.CombinedOutput(); err != nil {
 		tb.Fatalf("build patched binary: %v: %s", err, out)
@@ -48,13 +54,13 @@ func buildFor(tb testing.TB, s Setup) (binary string) {
 // add puts a file into the overlay.
 func (b *build) add(tb testing.TB, path, text string) {
 	tb.Helper()
-	b.replaced[path] = b.write(tb, filepath.Base(path), text)
+	b.replaced[path] = b.write(tb, url.PathEscape(path), text)
 }
 
 // edit replaces the only occurrence of a string in a source file.
 func (b *build) edit(tb testing.TB, path, old, replacement string) {
 	tb.Helper()
-	source, err := os.ReadFile(path)
+	source, err := os.ReadFile(cmp.Or(b.replaced[path], path))
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -79,4 +85,30 @@ func (b *build) withShortLogs(tb testing.TB) {
 	tb.Helper()
 	source := filepath.Join(peertest.Root(tb), "cluster", "node")
 	b.edit(tb, filepath.Join(source, "config.go"), "defaultSnapshotEntries = 8192", "defaultSnapshotEntries = 256")
+}
+
+// withShortHistories lets the bounded histories fill within minutes instead of hours or weeks. What still
+// grows after that is a leak. Only the bounds change, so a history that ignores its bound grows too.
+func (b *build) withShortHistories(tb testing.TB) {
+	tb.Helper()
+
+	const brief = "20 * time.Second"
+	for _, bound := range []struct{ file, declaration, value string }{
+		{"cluster/membership/gossip/timing.go", "leftTTL   =", brief},
+		{"cmd/srsx/agent/telemetry/log.go", "const logTailLines =", "200"},
+		{"cmd/srsx/reconfig/versions.go", "earlierKept   =", "4"},
+		{"lb/replicated/events.go", "journalLength =", "512"},
+		{"lb/replicated/events.go", "maxEndings    =", "128"},
+		{"lb/replicated/timing.go", "formerTTL =", brief},
+		{"lb/replicated/timing.go", "restTime =", brief},
+		{"lb/shared/expire.go", "expiryInterval =", "5 * time.Second"},
+		{"proxy/channel/control/catalog.go", "keepDeleted =", brief},
+		{"proxy/session/sessions/cuts.go", "maxCuts =", "50"},
+		{"proxy/session/streamkey/tables.go", "keepEnded =", "5 * time.Second"},
+		{"proxy/session/streamkey/tables.go", "keepOpened =", brief},
+		{"proxy/webrtc/relay/peers.go", "endedTTL =", brief},
+	} {
+		// The old value becomes a comment.
+		b.edit(tb, filepath.Join(peertest.Root(tb), bound.file), bound.declaration, bound.declaration+bound.value+" //")
+	}
 }

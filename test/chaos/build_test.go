@@ -10,4 +10,5 @@ func TestPatchesApplyToTheSource(t *testing.T) {
 	b := &build{dir: t.TempDir(), replaced: make(map[string]string)}
 	b.withClock(t)     // fails the test unless its text occurs once
 	b.withShortLogs(t) // the same
+	b.withShortHistories(t)
 }

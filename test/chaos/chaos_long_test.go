@@ -75,7 +75,7 @@ func TestPeersTakeNoMoreAsTimeGoesBy(t *testing.T) {
 	if duration == 0 {
 		duration = 12 * time.Second
 	}
-	taken, violations := Soak(t, duration)
+	taken, violations := Soak(t, *srsx, duration)
 	for _, v := range violations {
 		t.Error(v)
 	}
@@ -84,13 +84,18 @@ func TestPeersTakeNoMoreAsTimeGoesBy(t *testing.T) {
 	if *soak == 0 {
 		return
 	}
+	if len(taken) < 4 {
+		t.Fatalf("%d samples show no trend; give -soak at least five minutes", len(taken))
+	}
 	const most = 0.1 // allows for GC timing and a leader's extra connections
 	for what, of := range map[string]func(peertest.Footprint) float64{
 		"the heap":                  func(f peertest.Footprint) float64 { return f.Heap },
 		"the number of goroutines":  func(f peertest.Footprint) float64 { return float64(f.Goroutines) },
 		"the number of descriptors": func(f peertest.Footprint) float64 { return float64(f.Descriptors) },
 	} {
-		if g := Growth(taken, of); g > most {
+		g := Growth(taken, of)
+		t.Logf("%s: %+.1f %%", what, 100*g)
+		if g > most {
 			t.Errorf("%s has grown by %.0f %%; want a flat line", what, 100*g)
 		}
 	}
@@ -101,11 +106,11 @@ func TestPeersTakeNoMoreAsTimeGoesBy(t *testing.T) {
 
 func soakTable(taken []Sample) string {
 	var b strings.Builder
-	b.WriteString("| after | heap | goroutines | descriptors | placements | agreed state | operations checked |\n" +
-		"|---|---|---|---|---|---|---|\n")
+	b.WriteString("| after | live heap | goroutines | descriptors | placements | rows | agreed state | operations checked | events |\n" +
+		"|---|---|---|---|---|---|---|---|---|\n")
 	for _, s := range taken {
-		_, _ = fmt.Fprintf(&b, "| %v | %.0f MB | %d | %d | %d | %d KB | %d |\n", s.After.Round(time.Second),
-			s.Usage.Heap/(1<<20), s.Usage.Goroutines, s.Usage.Descriptors, s.Placements, s.Snapshot>>10, s.Operations)
+		_, _ = fmt.Fprintf(&b, "| %v | %.0f MB | %d | %d | %d | %d | %d KB | %d | %d |\n", s.After.Round(time.Second),
+			s.Usage.Heap/(1<<20), s.Usage.Goroutines, s.Usage.Descriptors, s.Placements, s.Rows, s.Snapshot>>10, s.Operations, s.Events)
 	}
 	return b.String()
 }

@@ -22,7 +22,8 @@ import (
 // clients place, move, forget and read streams through random peers and check the histories.
 type clients struct {
 	fleet      *Fleet
-	began      time.Time // time zero of all histories
+	began      time.Time     // time zero of all histories
+	pace       time.Duration // the least time between two new streams of one worker
 	http       http.Client
 	faultStart atomic.Int64 // offset from began; 0: no fault is active
 	streams    atomic.Int64 // started so far
@@ -59,7 +60,9 @@ func (c *clients) run(ctx context.Context) {
 	for range concurrentStreams {
 		working.Go(func() {
 			for ctx.Err() == nil {
+				next := time.Now().Add(c.pace)
 				c.contend(context.WithoutCancel(ctx), fmt.Sprintf("s%d", c.streams.Add(1)))
+				wait(ctx, time.Until(next))
 			}
 		})
 	}

@@ -26,6 +26,7 @@ import (
 type Fleet struct {
 	binary     string
 	config     string
+	env        []string // of all peers
 	lan        *netns.Network
 	clientHost *netns.Host
 	hosts      []*netns.Host // by peer
@@ -74,8 +75,10 @@ func startFleet(tb testing.TB, binary string, needs Setup) *Fleet {
 	}
 	f.startSteady(tb)
 	f.config += mediaEntries
-	if needs.Datagrams {
-		f.config += f.startSRT(tb) + f.startRTC(tb)
+	if needs.Soak {
+		f.config += f.startSRT(tb) + f.startRTC(tb) + edgeTokenConfig
+		// A busy machine must cause no elections: each new leader adds megabytes of pooled Raft buffers.
+		f.env = []string{"PROXY_RAFT_MULTIPLIER=5"}
 	}
 	for i := range fleetSize {
 		f.hosts = append(f.hosts, lan.Host(tb))
@@ -177,7 +180,7 @@ func (f *Fleet) dataDir(tb testing.TB, i int) string {
 
 func (f *Fleet) start(tb testing.TB, i int, dataDir string) *peertest.Peer {
 	tb.Helper()
-	env := []string{"PROXY_GRACE_QUIT_TIMEOUT=1s"} // short drain on shutdown
+	env := append([]string{"PROXY_GRACE_QUIT_TIMEOUT=1s"}, f.env...) // short drain on shutdown
 	if f.clocks != nil {
 		env = append(env, clockFile+"="+f.clocks[i])
 	}

@@ -25,7 +25,7 @@ func (v *hlsViewers) run(ctx context.Context) {
 	const refresh = time.Second
 	var watching sync.WaitGroup
 	defer watching.Wait()
-	for i := range encoders {
+	for i := range soakStreams {
 		watching.Go(func() {
 			for at := i; ctx.Err() == nil; at++ {
 				peer := v.clients.fleet.peer(at % fleetSize)

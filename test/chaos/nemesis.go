@@ -23,7 +23,7 @@ type Setup struct {
 	Disks     bool // each peer has a small disk of its own
 	Clocks    bool // clocks are adjustable; needs a patched binary
 	ShortLogs bool // peers take snapshots early; needs a patched binary
-	Datagrams bool // start SRT and WebRTC origins, for the soak
+	Soak      bool // adds SRT and WebRTC origins and a token for edges; histories are short, which needs a patched binary
 	Replicas  bool // the media origins are the addresses of one name, and send no heartbeat
 	ZeroTime  bool // the media origins keep a player's time going when the publisher changes, as SRS does
 }

@@ -41,7 +41,7 @@ type srtClients struct {
 
 func (s *srtClients) run(ctx context.Context) {
 	const (
-		streams = 4
+		streams = 2
 		packet  = 1316 // bytes: seven packets of MPEG-TS
 		pace    = 40 * time.Millisecond
 	)

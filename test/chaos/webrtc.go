@@ -46,7 +46,7 @@ type rtcClients struct {
 }
 
 func (r *rtcClients) run(ctx context.Context) {
-	const streams = 4
+	const streams = 2
 	clientHost := r.clients.fleet.clientHost
 	port, err := clientHost.ListenPacket(ctx, net.JoinHostPort(clientHost.IP(), "0"))
 	if err != nil {

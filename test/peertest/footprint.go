@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -52,6 +53,19 @@ func (p *Peer) HeapProfile(tb testing.TB, file string) {
 	if err := os.WriteFile(file, p.pprof(tb, "heap?gc=1"), 0o600); err != nil {
 		tb.Fatal(err)
 	}
+}
+
+// LiveHeap returns the bytes of the objects that survive a garbage collection. [Footprint.Heap] also has free
+// parts of spans, and the garbage from writing a heap profile, which grows with the age of the process.
+func (p *Peer) LiveHeap(tb testing.TB) (size float64) {
+	tb.Helper()
+
+	_, rest, _ := strings.Cut(string(p.pprof(tb, "heap?gc=1&debug=1")), "\n# HeapAlloc = ")
+	if _, err := fmt.Sscan(rest, &size); err != nil {
+		tb.Fatalf("read HeapAlloc from the heap profile: %v", err)
+	}
+
+	return size
 }
 
 // Footprint measures the peer after a garbage collection.
