@@ -24,6 +24,7 @@ type eventLog struct {
 	gossip    *gossip.Gossip
 	roster    *roster
 	condition *condition
+	onPoll    func() // other work that shares the wake-up
 
 	members map[string]memberState // by id, as last logged
 	joined  time.Time              // when this peer logged that it had joined; zero: not yet
@@ -53,6 +54,7 @@ func (l *eventLog) run(ctx context.Context) error {
 			l.checkMembers(ctx)
 			l.checkMajority(ctx)
 			l.checkFragility(ctx)
+			l.onPoll()
 		}
 	}
 	return nil

@@ -88,7 +88,7 @@ func (p *Peer) assemble() {
 	p.keys = &keys{self: p.id, log: p.log, ring: p.ring, gossip: p.gossip, calls: p.calls}
 	p.events = &eventLog{
 		self: p.id, config: c, node: p.Node, gossip: p.gossip, roster: p.members, condition: p.condition,
-		members: make(map[string]memberState),
+		members: make(map[string]memberState), onPoll: p.releaseDeparted,
 	}
 
 	p.calls.Handle(kindVitals, p.answerVitals)
@@ -202,6 +202,8 @@ func (p *Peer) openNode(ctx context.Context, stalled <-chan bool) (err error) {
 		Stream: stream, ServerAddressProvider: stream, MaxPool: 3, Timeout: raftTimeout,
 		MsgpackUseNewTimeFormat: true, Logger: node.NewRaftLogger(p.log),
 	})
+	p.releaseDeparted = func() { stream.ReleaseDeparted(transport, p.hasLeft) }
+
 	p.Node, err = node.Open(ctx, node.Config{
 		ID: p.id, RecoveryDir: p.config.Dir.Path("."),
 		Logs: p.disk, Stable: p.disk, Snapshots: p.disk.Snapshots(), Transport: transport, RPC: nodeCalls{p.calls},
@@ -215,6 +217,11 @@ func (p *Peer) openNode(ctx context.Context, stalled <-chan bool) (err error) {
 		_ = transport.Close()
 	}
 	return err
+}
+
+// hasLeft is false while a removed peer is alive, because the leader may still be sending it the removal.
+func (p *Peer) hasLeft(id string) bool {
+	return !p.members.isAlive(id) && !p.members.isServer(id)
 }
 
 func (p *Peer) onLeadership(l node.Leadership) {

@@ -116,6 +116,8 @@ type Peer struct {
 	clones    *cloneWatch
 	keys      *keys
 	events    *eventLog
+
+	releaseDeparted func() // frees the Raft connections to former members
 }
 
 // Serve runs until ctx ends or a component fails.

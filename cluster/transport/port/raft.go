@@ -2,7 +2,10 @@ package port
 
 import (
 	"context"
+	"errors"
 	"net"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -18,7 +21,12 @@ type RaftStream struct {
 	accepted chan net.Conn
 	open     context.Context //nolint:containedctx // ends with Close, and so do connections to ourselves
 	close    context.CancelFunc
+
+	dialed    sync.Map     // set of the node ids to which the transport may have pooled connections
+	releasing atomic.Value // the node id that Dial refuses at the moment, or ""
 }
+
+var errReleased = errors.New("the peer has left the cluster")
 
 // Raft accepts Raft connections until the stream is closed.
 func (p *Port) Raft() *RaftStream {
@@ -78,9 +86,45 @@ func (s *RaftStream) Dial(address raft.ServerAddress, timeout time.Duration) (ne
 	if string(address) == s.port.NodeID() {
 		return s.dialSelf(timeout)
 	}
+	if s.releasing.Load() == string(address) {
+		return nil, errReleased
+	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	return s.port.Dial(ctx, KindRaft, Target{ID: string(address)})
+
+	conn, err := s.port.Dial(ctx, KindRaft, Target{ID: string(address)})
+	if err != nil {
+		return nil, err
+	}
+
+	s.dialed.Store(string(address), struct{}{})
+	return conn, nil
+}
+
+// ReleaseDeparted frees the connections that the transport on this stream has pooled for peers that have left.
+// The transport would keep each of them forever, with a descriptor and 256 KB. Calls must not overlap.
+func (s *RaftStream) ReleaseDeparted(transport *raft.NetworkTransport, hasLeft func(id string) bool) {
+	for key := range s.dialed.Range {
+		if id, _ := key.(string); hasLeft(id) {
+			s.release(transport, id)
+		}
+	}
+}
+
+// release empties the pool of one peer. The transport's own CloseStreams would interrupt all other peers too.
+// It drops a single connection only when a call on it fails, so release closes them and calls until it dials.
+func (s *RaftStream) release(transport *raft.NetworkTransport, id string) {
+	s.releasing.Store(id)
+	defer s.releasing.Store("")
+
+	s.dialed.Delete(id)
+
+	var err error
+	for !errors.Is(err, errReleased) {
+		s.port.closeWhere(func(c *Conn) bool { return c.kind == KindRaft && c.peer.ID == id })
+		err = transport.AppendEntries(raft.ServerID(id), raft.ServerAddress(id), &raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{})
+	}
 }
 
 func (s *RaftStream) dialSelf(timeout time.Duration) (net.Conn, error) {

@@ -226,3 +226,56 @@ func TestClosingRaftStreamClosesItsConnections(t *testing.T) {
 		t.Errorf("Dial after Close = %v; want ErrUnserved", err)
 	}
 }
+
+func TestConnectionsToADepartedPeerAreReleased(t *testing.T) {
+	t.Parallel()
+
+	voters := formVoters(t, 2)
+	from, to := voters[0], voters[1]
+	stream := &countingStream{RaftStream: from.stream, idle: make(chan struct{})}
+	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream: stream, MaxPool: 3, Timeout: waitTimeout, Logger: hclog.NewNullLogger(),
+	})
+	defer func() { _ = transport.Close() }()
+
+	// A closed connection that is still in the pool would fail the call.
+	for _, step := range []struct {
+		hasLeft bool
+		dials   int
+	}{{false, 1}, {false, 1}, {true, 2}} {
+		from.stream.ReleaseDeparted(transport, func(string) bool { return step.hasLeft })
+
+		request := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+		err := transport.AppendEntries(raft.ServerID(to.id), raft.ServerAddress(to.id), request, &raft.AppendEntriesResponse{})
+		if err != nil || stream.dials != step.dials {
+			t.Fatalf("after hasLeft = %v: %d connections so far, %v; want %d", step.hasLeft, stream.dials, err, step.dials)
+		}
+	}
+}
+
+// countingStream counts its successful dials, and accepts nothing.
+type countingStream struct {
+	*port.RaftStream
+
+	idle  chan struct{} // closed by Close
+	dials int
+}
+
+func (s *countingStream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	conn, err := s.RaftStream.Dial(address, timeout)
+	if err == nil {
+		s.dials++
+	}
+
+	return conn, err
+}
+
+func (s *countingStream) Accept() (net.Conn, error) {
+	<-s.idle
+	return nil, net.ErrClosed
+}
+
+func (s *countingStream) Close() error {
+	close(s.idle)
+	return nil
+}
