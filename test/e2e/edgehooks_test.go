@@ -61,7 +61,7 @@ func (d *authServer) count(client string) int {
 	return d.asked[client]
 }
 
-// startStreamsOfAllKinds publishes the streams of [viewerKinds], and returns the section "origins".
+// startStreamsOfAllKinds publishes the streams of [viewerKinds], and returns the sections "rules" and "origins".
 func startStreamsOfAllKinds(t *testing.T) string {
 	t.Helper()
 	origin := origintest.Start(t, origintest.Config{})
@@ -72,8 +72,12 @@ func startStreamsOfAllKinds(t *testing.T) string {
 	encodeSRT(t, overSRT.Addr(), srttest.Publish("live/film"))
 	waittest.Eventually(t, "the film", func() bool { return overSRT.Publishing("live/film") })
 
-	return srtOrigins(overSRT) + fmt.Sprintf(
-		"  - {id: streams, address: 127.0.0.1, rtmp: [%q], http: [%q]}\n  - {id: browsers, address: 127.0.0.1, rtmp: [%q], api: [%q], rtc: [%q]}\n",
+	// Each origin lists an RTMP port, but only one serves it.
+	const rules = "rules: [{match: '*/live/cam', pool: rtmp}, {match: '*/live/own', pool: rtmp}]\n"
+
+	return rules + srtOrigins(overSRT) + fmt.Sprintf(
+		"  - {id: streams, address: 127.0.0.1, rtmp: [%q], http: [%q], labels: [rtmp]}\n"+
+			"  - {id: browsers, address: 127.0.0.1, rtmp: [%q], api: [%q], rtc: [%q]}\n",
 		origin.RTMP(), origin.HTTP(), overRTC.API(), overRTC.API(), overRTC.RTC())
 }
 
