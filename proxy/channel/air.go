@@ -56,6 +56,8 @@ func (c *Channel) observe(now time.Time) {
 		since = c.sentAt.Add(-entrySlack)
 	} else if c.inherited != nil {
 		since = c.activeSince.Add(-markAge)
+	} else if c.avoidsRepeats(now) {
+		since = now.Add(-lostAge)
 	}
 	hasWaitedToStart := c.current == nil && !c.activeSince.IsZero() && now.Sub(c.startedAt) >= startWait
 	for _, in := range c.inputs {
@@ -68,7 +70,7 @@ func (c *Channel) observe(now time.Time) {
 			in.feed.trim(now)
 			in.entry = in.feed.entry(since, now)
 		}
-		in.history.CanStart = in.entry >= 0 && !c.awaitsPace(in.feed)
+		in.history.CanStart = in.entry >= 0 && !c.awaitsPace(now, in.feed)
 	}
 	if c.isLeaving() {
 		c.current.observe(now, &c.spec)
@@ -76,10 +78,12 @@ func (c *Channel) observe(now time.Time) {
 }
 
 // awaitsPace reports whether a switch to a feed should wait for its second batch. Until then its clock
-// holds nothing back, so viewers who have a picture now would get a pause.
-func (c *Channel) awaitsPace(f *feed) bool {
+// holds nothing back, so viewers who have a picture now would get a pause. It also cannot tell how old
+// a cached key frame is.
+func (c *Channel) awaitsPace(now time.Time, f *feed) bool {
 	hasOneBatch := !f.isFile && f.clock.heardAt.Sub(f.clock.startedAt) <= batchGap
-	return hasOneBatch && c.current != nil && c.current.isFlowing()
+	isOnAir := c.current != nil && c.current.isFlowing()
+	return hasOneBatch && (isOnAir || c.avoidsRepeats(now))
 }
 
 // choose changes the input on air if it is time for that.

@@ -69,6 +69,7 @@ type Channel struct {
 	lastOrigin <-chan struct{} // closed when the last broadcast has left its origin
 	inherited  *mark           // until the first frame
 	mark       *mark           // after a release
+	replacedAt time.Time       // zero unless the peer before this one was lost
 
 	last       Switch
 	switchedAt time.Time

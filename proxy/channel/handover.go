@@ -74,6 +74,16 @@ func (c *Channel) TakeOver(encoded []byte) {
 	})
 }
 
+// ReplaceLost is [Channel.TakeOver] from a peer that has fallen silent. That peer may have sent the last
+// key frame already, so the channel waits up to 1.5 s for a newer one.
+func (c *Channel) ReplaceLost() {
+	c.locked(func() { c.replacedAt = time.Now() })
+	c.TakeOver(nil)
+}
+
+// avoidsRepeats reports whether the channel must not start with a frame that a lost peer may have sent.
+func (c *Channel) avoidsRepeats(now time.Time) bool { return now.Sub(c.replacedAt) < repeatWait }
+
 // inherit takes over what the predecessor knew, and makes m.Input an index of this peer's inputs.
 func (c *Channel) inherit(now time.Time, m *mark) {
 	onAir := m.Input

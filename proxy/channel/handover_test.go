@@ -106,6 +106,29 @@ func TestSuccessorContinuesAFileInAnotherListOfInputs(t *testing.T) {
 	})
 }
 
+func TestReplacementOfALostPeerRepeatsNothing(t *testing.T) {
+	for _, e := range []encoder{{}, {batch: 120 * ms}, {batch: srsBatch}, {gop: time.Minute}} {
+		for crash := 2 * second; crash < 2*second+gopTime; crash += 150 * ms {
+			main := e
+			main.name = "main"
+			inStudio(t, []*encoder{&main, {name: "slate"}}, func(s *studio) {
+				s.send("main")
+				time.Sleep(crash + 1100*ms)
+
+				began := time.Now()
+				s.standby(s.spec("main", "slate")).ReplaceLost()
+				time.Sleep(2 * second)
+
+				first := s.expect("main").runs[0]
+				s.atMost("wait", first.at.Sub(began), 1500*ms+smooth)
+				if from := time.Duration(first.from) * ms; from <= crash && e.gop == 0 {
+					t.Errorf("batches of %s: after a crash at %s, the stream goes on at %s", e.batch, crash, from)
+				}
+			})
+		}
+	}
+}
+
 func TestChannelsClockWraps(t *testing.T) {
 	inStudio(t, usual(), func(s *studio) {
 		s.send("main")

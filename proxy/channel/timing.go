@@ -24,6 +24,11 @@ const (
 	markAge = 200 * time.Millisecond
 	// maxMarkDistance is how far from that time the frame may be in an even feed.
 	maxMarkDistance = 3 * markWait
+
+	// lostAge is the least time from a peer's crash until another one replaces it.
+	lostAge = time.Second
+	// repeatWait is how long that one waits for a newer key frame. It suffices for one every two seconds.
+	repeatWait = lostAge + evenHold
 )
 
 // The health of an input.

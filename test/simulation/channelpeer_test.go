@@ -210,6 +210,8 @@ func (r *runner) TakeOver(mark []byte) {
 	close(r.active)
 }
 
+func (r *runner) ReplaceLost() { r.TakeOver(nil) }
+
 func (r *runner) Published(ctx context.Context) error {
 	for !r.isPublished() && pause(ctx, 40*time.Millisecond) {
 	}

@@ -35,6 +35,7 @@ type Definition struct {
 type Runner interface {
 	Ready(ctx context.Context) error
 	TakeOver(mark []byte)
+	ReplaceLost()
 	Published(ctx context.Context) error
 	Update(spec channel.Spec)
 	Release(ctx context.Context) (mark []byte)

@@ -102,7 +102,7 @@ func (r *runs) takeoverFor(s *snapshot, name lb.Stream) func(context.Context, Ru
 	case isRecent && a.Lost:
 		r.takeovers.WithLabelValues(takeoverLost).Inc()
 		return func(ctx context.Context, next Runner) {
-			next.TakeOver(nil)
+			next.ReplaceLost()
 			r.abortLost(ctx, next, a.From, q)
 		}
 	case isRecent:
@@ -140,10 +140,12 @@ func (r *runs) succeed(ctx context.Context, next Runner, peer string, q releaseQ
 		return
 	}
 
-	next.TakeOver(released.Mark)
 	if err != nil {
+		next.ReplaceLost()
 		r.abortLost(ctx, next, peer, q)
+		return
 	}
+	next.TakeOver(released.Mark)
 }
 
 // awaitSilence returns when a peer has not answered for as long as the leader would wait, or ctx ends.
