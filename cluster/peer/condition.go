@@ -91,7 +91,7 @@ func (c *condition) whyNoLeader() *conditionError {
 	if reason, _ := c.founder.waiting(); reason != "" {
 		return &conditionError{
 			errors.New("not in a cluster yet: " + reason),
-			"check -retry-join and -bootstrap-expect, and run srsx doctor on the other peers",
+			"check -join or -retry-join, and -bootstrap-expect; run srsx doctor on the other peers",
 		}
 	}
 	voters := c.members.census()

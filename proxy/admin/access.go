@@ -134,6 +134,9 @@ func (a Access) registration(r *http.Request) (by string, hasToken bool, err err
 		}
 	}
 	if !a.RegistrationIsOpen() {
+		if r.PathValue("token") != "" || bearer(r) != "" {
+			return "", false, jsonapi.Refuse(http.StatusUnauthorized, "its token is not the peer's register token, or is not allowed from this address")
+		}
 		if strings.HasPrefix(r.URL.Path, hooksPath) {
 			return "", false, jsonapi.Refuse(http.StatusUnauthorized, "a hook needs the register token in its path: "+hooksPath+"/TOKEN")
 		}

@@ -98,6 +98,19 @@ func TestWrongLabelOrKeyIsRefused(t *testing.T) {
 	waittest.Eventually(t, "peers with one key meet", func() bool { return secret.sees("friend", gossip.Alive) })
 }
 
+func TestRefusalNamesTheKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lan := newNetwork(t)
+		secret := lan.start(t, "secret", func(c *gossip.Config) { c.Keyring = newKeyring(t, 1) })
+		other := lan.start(t, "other", func(c *gossip.Config) { c.Keyring = newKeyring(t, 2) })
+		plain := lan.start(t, "plain")
+
+		requireRefusal(t, plain, []string{secret.Addr().String()}, "needs its key in -encrypt")
+		requireRefusal(t, other, []string{secret.Addr().String()}, "is not the cluster's key")
+		requireRefusal(t, other, []string{plain.Addr().String()}, "runs without -encrypt")
+	})
+}
+
 func TestKeyRotation(t *testing.T) {
 	t.Parallel()
 	a := start(t, "a", func(c *gossip.Config) { c.Keyring = newKeyring(t, 1) })

@@ -156,7 +156,23 @@ func (g *Gossip) exchange(addr netip.AddrPort) error {
 	case strings.HasSuffix(text, "EOF"), strings.HasSuffix(text, "connection reset by peer"):
 		return refusedError{errNoAnswer}
 	default:
-		return refusedError{errors.New(text)}
+		return refusedError{errors.New(explainRefusal(text))}
+	}
+}
+
+// explainRefusal turns memberlist's errors into the settings that cause them.
+func explainRefusal(text string) string {
+	switch {
+	case strings.Contains(text, "encryption is not configured"):
+		return "the cluster is encrypted, so this peer needs its key in -encrypt"
+	case strings.Contains(text, "could decrypt"):
+		return "the key in -encrypt is not the cluster's key"
+	case strings.Contains(text, "is not encrypted"):
+		return "that peer runs without -encrypt, or this is not its gossip port (12027 by default)"
+	case strings.Contains(text, "invalid msgType"):
+		return "this is not a gossip port (12027 by default)"
+	default:
+		return text
 	}
 }
 

@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"fmt"
+
 	"github.com/urfave/cli/v2"
 
 	"srsx/cmd/srsx/agent/dryrun"
@@ -24,7 +26,7 @@ func Command(p command.Process) *cli.Command {
 		Name: "agent", Usage: "run a peer: one srsx process, alone or in a cluster", Category: command.Everyday,
 		Description: description, UsageText: examples, CustomHelpTemplate: config.Help(),
 		Flags:        append([]cli.Flag{file}, config.Flags(config.Settings[config.Config]())...),
-		OnUsageError: command.AdviseOnFlags(consulFlags()),
+		OnUsageError: command.AdviseOnFlags(foreignFlags()),
 		Action: command.WithArgs(func(args *cli.Context) error {
 			source := config.Source{Flags: config.GivenFlags(args), Env: p.Env, File: args.String("config")}
 			c, err := source.Load()
@@ -39,13 +41,18 @@ func Command(p command.Process) *cli.Command {
 			if err != nil {
 				return err
 			}
+
+			if source.File == "" && command.IsTerminal(p.Stdout) {
+				_, _ = fmt.Fprintln(p.Stderr, "no file was checked; name one with -config, such as /etc/srsx/srsx.yaml")
+			}
+
 			return command.Print(args, "configuration is valid\n", map[string]any{"valid": true})
 		}),
 	}
 }
 
-// consulFlags returns advice on the flags of "consul agent" that srsx lacks.
-func consulFlags() map[string]string {
+// foreignFlags returns advice on the flags of SRS and "consul agent" that srsx lacks.
+func foreignFlags() map[string]string {
 	return map[string]string{
 		"server":      "every peer is a server: form a cluster with -bootstrap-expect 3 -retry-join HOSTS",
 		"bind":        "each listener takes its own address, as in -cluster IP:12026 -gossip IP:12027; -advertise is what other peers dial",
@@ -53,6 +60,8 @@ func consulFlags() map[string]string {
 		"ui":          "the console is always on, at the port of -system-api (12025)",
 		"bootstrap":   "-bootstrap-expect 1 founds a cluster alone",
 		"datacenter":  "-cluster-name keeps clusters apart",
+		"c":           "use -config FILE",
+		"t":           "use -check",
 		"config-file": "use -config FILE",
 		"config-dir":  "use -config FILE",
 	}

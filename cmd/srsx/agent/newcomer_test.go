@@ -58,7 +58,11 @@ func TestHeartbeatAtAWrongPathLeavesATrace(t *testing.T) {
 			t.Errorf("%s: %d %s", path, status, answer)
 		}
 	}
-	for path, want := range map[string]string{"/api/v1/srs/register/": "needs the token", "/api/v1/servers/s3cret": "wrong path"} {
+	for path, want := range map[string]string{
+		"/api/v1/srs/register/":      "needs the token",
+		"/api/v1/srs/register/other": "its token is not",
+		"/api/v1/servers/s3cret":     "wrong path",
+	} {
 		p.Local().Call(t, "POST", path, agenttest.Heartbeat("stray", "1", "127.0.0.1", "9"))
 		_, out, _ := p.Run("doctor")
 		if !strings.Contains(out, want) || strings.Contains(out+p.Log.String(), "s3cret") {

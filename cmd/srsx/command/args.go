@@ -14,6 +14,8 @@ func WithArgs(action cli.ActionFunc) cli.ActionFunc {
 		want := len(strings.Fields(c.Command.ArgsUsage))
 		optional := strings.Count(c.Command.ArgsUsage, "[")
 		switch {
+		case c.NArg() > want && TakesValue(c.Command.Flags, "config"):
+			return UsageErrorf("stray argument %q; a configuration file needs -config", c.Args().Get(want))
 		case c.NArg() > want:
 			return UsageErrorf("stray argument %q", c.Args().Get(want))
 		case c.NArg() < want-optional:

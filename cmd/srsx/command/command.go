@@ -85,9 +85,10 @@ func NewApp(p Process, commands []*cli.Command) *cli.App {
 	})
 	app := &cli.App{
 		Name: "srsx", Usage: "a media proxy in front of SRS and other origins", Version: p.Version, HideVersion: true,
-		Description: "`srsx help COMMAND` explains one command. Commands call the peer on this host, unless you give `-addr`.",
-		UsageText:   "srsx agent -dev    # try it, with a built-in origin\nsrsx status        # in another terminal",
-		HelpName:    "srsx", HideHelpCommand: true,
+		Description: "`srsx help COMMAND` explains one command. Commands call the peer on this host, unless you give `-addr`.\n" +
+			"The packages install the manual in `/usr/share/doc/srsx/docs`.",
+		UsageText: "srsx agent -dev    # try it, with a built-in origin\nsrsx status        # in another terminal",
+		HelpName:  "srsx", HideHelpCommand: true,
 		Writer: p.Stdout, ErrWriter: p.Stderr, EnableBashCompletion: true,
 		ExitErrHandler: func(*cli.Context, error) {}, // Run handles errors
 		OnUsageError:   flagError,

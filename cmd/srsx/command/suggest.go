@@ -72,6 +72,10 @@ func flagError(c *cli.Context, err error, _ bool) error {
 
 // unknownCommand suggests a similar command, also from the level below: "drain" is "origin drain".
 func unknownCommand(group *cli.Command, name string) error {
+	if advice := adviceOnMissing(group.HelpName + " " + name); advice != "" {
+		return UsageErrorf("no command %q; %s", name, advice)
+	}
+
 	paths := make(map[string][]string)
 	for _, c := range group.VisibleCommands() {
 		for _, known := range c.Names() {
@@ -86,4 +90,20 @@ func unknownCommand(group *cli.Command, name string) error {
 		return UsageErrorf("no command %q; did you mean %s?", name, strings.Join(paths[meant], " or "))
 	}
 	return UsageErrorf("no command %q; see %s help", name, group.HelpName)
+}
+
+// adviceOnMissing says how to do what users expect a command for, or returns "".
+func adviceOnMissing(line string) string {
+	switch line {
+	case "srsx start", "srsx run", "srsx serve", "srsx server":
+		return "srsx agent runs a peer, and systemctl start srsx starts the service"
+	case "srsx stop", "srsx restart":
+		return "the service is controlled by systemctl; srsx reload applies a changed file without a restart"
+	case "srsx origin add", "srsx origin create":
+		return "SRS registers itself, and other origins are listed in the configuration; see docs/guides/origins.md"
+	case "srsx channel add", "srsx channel create":
+		return "channels are listed in the configuration; see docs/guides/backup-encoder.md"
+	default:
+		return ""
+	}
 }

@@ -51,7 +51,7 @@ func (c *Config) readDotEnv(path string) (map[string]given, error) {
 		if err != nil {
 			return nil, value.wrap(err)
 		}
-		c.warnUnexpanded(value)
+		c.warnOfPlaceholder(value)
 		values[value.name] = value
 	}
 	return values, nil

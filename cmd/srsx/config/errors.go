@@ -93,8 +93,11 @@ func (c *Config) warn(format string, args ...any) {
 	}
 }
 
-// warnUnexpanded warns of ${NAME} in a file. It is no error, because a password may look like that.
-func (c *Config) warnUnexpanded(v given) {
+// warnOfPlaceholder warns of ${NAME} or the manual's TOKEN in a file. It is no error, because a password may look like that.
+func (c *Config) warnOfPlaceholder(v given) {
+	if v.text == "TOKEN" {
+		c.warn("%s: %s: replace the manual's word TOKEN with a secret, such as the output of openssl rand -hex 16", v.place, v.name)
+	}
 	if strings.Contains(v.text, "${") {
 		c.warn("%s: %s: ${...} is not expanded; write the value itself, or @FILE for a secret", v.place, v.name)
 	}

@@ -17,7 +17,10 @@ func TestFlagErrorsNameFlagAndAllowedValues(t *testing.T) {
 	}{
 		"agent -no-such-flag":                 {command.ExitUsage, []string{"-no-such-flag", "srsx agent -h"}},
 		"agent --no-such-flag=1":              {command.ExitUsage, []string{"-no-such-flag"}},
-		"agent stray":                         {command.ExitUsage, []string{`stray argument "stray"`}},
+		"agent stray":                         {command.ExitUsage, []string{`stray argument "stray"`, "needs -config"}},
+		"agent -c srsx.yaml":                  {command.ExitUsage, []string{"use -config"}},
+		"restart":                             {command.ExitUsage, []string{"systemctl"}},
+		"origin add a":                        {command.ExitUsage, []string{"SRS registers itself"}},
 		"agent -rtmp":                         {command.ExitUsage, []string{"-rtmp needs a value"}},
 		"agent -dev=maybe -check":             {command.ExitUsage, []string{"-dev", "maybe"}},
 		"agent -check -rtmp x":                {command.ExitFailed, []string{"-rtmp", `"x"`, "ip:port"}},

@@ -94,7 +94,7 @@ func (f configFile) readSetting(n node) error {
 		parts = append(parts, item.text)
 	}
 	f.settings[n.key] = given{text: strings.Join(parts, ","), name: n.key, place: f.place(n.line)}
-	f.config.warnUnexpanded(f.settings[n.key])
+	f.config.warnOfPlaceholder(f.settings[n.key])
 	return nil
 }
 
@@ -135,7 +135,7 @@ func (f configFile) decode(n node, path string, into reflect.Value) error {
 	case into.Kind() == reflect.Struct:
 		return f.decodeStruct(n, path, into)
 	}
-	f.config.warnUnexpanded(given{text: n.text, name: path, place: f.place(n.line)})
+	f.config.warnOfPlaceholder(given{text: n.text, name: path, place: f.place(n.line)})
 	if err := cmp.Or(checkScalar(n), setScalar(into, trim(n.text))); err != nil {
 		return errorAt(n.line, "%s: %w", path, err)
 	}

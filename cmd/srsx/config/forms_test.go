@@ -179,6 +179,12 @@ func TestDotEnvForms(t *testing.T) {
 	}
 }
 
+func TestTokenOfTheManualGetsAWarning(t *testing.T) {
+	if warnings := load(t, `register-token: "TOKEN"`, nil).Warnings; !strings.Contains(fmt.Sprint(warnings), "the manual's word TOKEN") {
+		t.Errorf("warnings = %q; want one about the token", warnings)
+	}
+}
+
 func TestIgnoredVariablesAreNamed(t *testing.T) {
 	t.Chdir(t.TempDir())
 	save(t, ".env", "OTHER=1\nPROXY_TOKNE=hidden\n")

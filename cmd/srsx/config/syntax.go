@@ -185,8 +185,11 @@ func checkPathSegment(token string) error {
 }
 
 func checkKey(key string) error {
-	_, err := keyring.Parse(key)
-	return err
+	if _, err := keyring.Parse(key); err != nil {
+		return fmt.Errorf("%w; to read it from a file, write @FILE", err)
+	}
+
+	return nil
 }
 
 func checkCandidate(text string) error {

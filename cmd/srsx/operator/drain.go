@@ -163,13 +163,24 @@ func readyOrigin(ctx context.Context, c call) error {
 
 // awaitOrigin waits until the origin answers, and the run that answers is the registered one.
 func awaitOrigin(ctx context.Context, c call) (hasWaited bool, _ error) {
+	// A server that returns with a new id shares its name with the old one, until that is found to be down.
+	const replacementTime = 10 * time.Second
+
 	var told string
+	began := time.Now()
+
 	failure := c.await(ctx, func(ctx context.Context) (string, error) {
 		var check originCheck
 		err := c.api.Get(ctx, c.originPath()+"/check", &check)
-		if refused, ok := errors.AsType[*admin.CallError](err); ok && refused.Status == http.StatusMethodNotAllowed {
+
+		refused, isRefused := errors.AsType[*admin.CallError](err)
+		if isRefused && refused.Status == http.StatusMethodNotAllowed {
 			return "", errors.New("the peer runs an older release, which does not support -wait")
 		}
+		if isRefused && refused.Status == http.StatusConflict && time.Since(began) < replacementTime {
+			return refused.Text, nil
+		}
+
 		if check.Problem != "" && check.Problem != told {
 			told = check.Problem
 			c.note("waiting: origin %s %s", c.Args().First(), told)

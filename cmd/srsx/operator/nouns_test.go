@@ -93,6 +93,24 @@ func TestAWaitEndsWithItsResult(t *testing.T) {
 	}
 }
 
+func TestReadyWaitsWhileTwoOriginsShareTheName(t *testing.T) {
+	t.Parallel()
+
+	var isReplaced atomic.Bool
+	peer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if !isReplaced.Swap(true) {
+			w.WriteHeader(http.StatusConflict)
+		}
+
+		_, _ = io.WriteString(w, `{"data":{}}`)
+	}))
+	defer peer.Close()
+
+	if code, _, errs := agenttest.Run("origin", "ready", "o1", "-wait", "-addr", peer.URL); code != command.ExitOK {
+		t.Errorf("ready -wait = %d, %q", code, errs)
+	}
+}
+
 func TestPlansLeaveTheirCaveatToTheHelp(t *testing.T) {
 	t.Parallel()
 

@@ -33,7 +33,7 @@ func withRemedy(c *cli.Context, err error) error {
 
 func remedyForRefusal(c *cli.Context, refused *admin.CallError) string {
 	if refused.Status == http.StatusUnauthorized {
-		return "give the peer's token with -token or SRSX_TOKEN"
+		return "give the value of the peer's -token with -token or SRSX_TOKEN; if it has none, run this on its host"
 	}
 	if refused.Text == "no such path" {
 		return "the peer may run an older release"
@@ -64,7 +64,7 @@ func remedyForNoPeer(err error) string {
 		return "see -ca and -server-name"
 	}
 	if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" {
-		return "start one with srsx agent, or name another with -addr"
+		return "see systemctl status srsx, start one with srsx agent, or name another with -addr"
 	}
 
 	return checkAddr

@@ -71,6 +71,7 @@ type statusSources struct {
 	edges    response[struct{ Edges []row }]
 	health   response[quality.List]
 	capacity response[lb.Capacity]
+	channels response[struct{ Channels []admin.Channel }]
 }
 
 type response[T any] struct {
@@ -122,6 +123,7 @@ func fetchStatus(ctx context.Context, api *admin.Client) (*statusSources, error)
 	requests.Go(func() { s.edges.get(ctx, api, edgeLoadsPath) })
 	requests.Go(func() { s.health.get(ctx, api, admin.HealthPath) })
 	requests.Go(func() { s.capacity.get(ctx, api, capacityPath) })
+	requests.Go(func() { s.channels.get(ctx, api, channelsPath) })
 	requests.Wait()
 
 	if errors.Is(ctx.Err(), context.Canceled) {

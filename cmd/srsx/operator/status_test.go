@@ -69,6 +69,7 @@ func fleetWith(t *testing.T, changes answers) (addr string) {
 		"members": `{"members":[{"name":"a","state":"alive"},{"name":"b","state":"alive"},{"name":"old","state":"left"},` +
 			`{"name":"paris/e","state":"alive","role":"outside"}]}`,
 		"doctor":         `{"findings":[{"check":"quorum","level":"ok"},{"check":"clock","level":"warn"},{"check":"clock of b","level":"unknown"}]}`,
+		"channels":       `{"channels":[{"state":"on-air","input":"b","pinned":"b","inputs":[{"name":"a"}]}]}`,
 		"origins":        `{"origins":[{"state":"up"},{"state":"up"}]}`,
 		"capacity":       `{"pools":[{"name":"*","origins":2,"fullness":0.25,"tightest":"cpu","can_lose_origin":true}]}`,
 		"capacity/edges": `{"edges":[{"state":"up","fullness":0.1,"tightest":"sessions"}]}`,
@@ -114,6 +115,16 @@ func TestStatusFitsOneScreenAndNamesTheNextStep(t *testing.T) {
 			answers{"health/streams": `{"silent":["b"]}`, "doctor": `{"findings":[{"check":"ports of b","level":"warn"}]}`},
 			"warn",
 			[]string{"1 problem.", "1 of 2 alive", "no answer from b", "srsx doctor tests the ports"},
+		},
+		"peer that has just stopped": {
+			answers{"health/streams": `{"silent":["b"]}`, "doctor": `{"findings":[{"check":"ports of b","level":"bad","what":"-cluster is not reached"}]}`},
+			"warn",
+			[]string{"1 problem.", "no answer from b"},
+		},
+		"backup on air": {
+			answers{"channels": `{"channels":[{"display":"live/show","state":"on-air","input":"slate.mp4","inputs":[{"name":"in/main"}]}]}`},
+			"warn",
+			[]string{"live/show plays slate.mp4 instead of in/main", "next: srsx channel inspect live/show"},
 		},
 		"older release": {
 			answers{"health/streams": 404, "capacity": 404, "capacity/edges": 404},

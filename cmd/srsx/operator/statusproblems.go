@@ -13,7 +13,7 @@ import (
 
 // findProblems returns what is wrong now, the worst first, and doctor's advice on the setup.
 func (src *statusSources) findProblems(s *status) (problems, advice []doctor.Finding) {
-	own := slices.Concat(src.peerProblems(s), originProblems(s), src.streamProblems(s), src.failedRequests())
+	own := slices.Concat(src.peerProblems(s), originProblems(s), src.streamProblems(s), src.channelProblems(), src.failedRequests())
 	problems = append([]doctor.Finding{}, own...)
 	advice = []doctor.Finding{}
 
@@ -39,7 +39,10 @@ func (src *statusSources) findProblems(s *status) (problems, advice []doctor.Fin
 // repeats reports whether a finding of doctor only says again what status has found itself.
 func repeats(f doctor.Finding, own []doctor.Finding, silent []string) bool {
 	if peer, isOfPorts := strings.CutPrefix(f.Check, "ports of "); isOfPorts {
-		return f.Level == doctor.Warn && slices.Contains(silent, peer)
+		// For doctor, a closed port is bad until gossip has noticed that the peer is gone.
+		isClosed := f.Level == doctor.Warn || strings.HasPrefix(f.What, "-cluster is not reached")
+
+		return isClosed && slices.Contains(silent, peer)
 	}
 
 	if f.Check == "quorum" && f.Level == doctor.Bad {
@@ -109,6 +112,28 @@ func (src *statusSources) streamProblems(s *status) []doctor.Finding {
 	return []doctor.Finding{doctor.Warning("streams", fmt.Sprintf("%s, and %d more", what, s.Streams.Trouble-1), "srsx stream health -trouble")}
 }
 
+// channelProblems makes one problem of all channels that have lost their first input. Doctor reports those off air.
+func (src *statusSources) channelProblems() []doctor.Finding {
+	var failed []admin.Channel
+	for _, c := range src.channels.data.Channels {
+		if c.State == admin.ChannelOnAir && c.Input != c.Pinned && len(c.Inputs) > 0 && c.Inputs[0].Name != c.Input {
+			failed = append(failed, c)
+		}
+	}
+
+	if len(failed) == 0 {
+		return nil
+	}
+
+	first := failed[0]
+	what := fmt.Sprintf("%s plays %s instead of %s", first.Display, first.Input, first.Inputs[0].Name)
+	if len(failed) == 1 {
+		return []doctor.Finding{doctor.Warning("backups", what, "srsx channel inspect "+admin.ShellWord(first.Display))}
+	}
+
+	return []doctor.Finding{doctor.Warning("backups", fmt.Sprintf("%s, and %d more play a backup", what, len(failed)-1), "srsx channel list")}
+}
+
 // failedRequests keeps status from calling fine what it has not seen.
 func (src *statusSources) failedRequests() (problems []doctor.Finding) {
 	check := func(commandLine string, err error) {
@@ -120,6 +145,7 @@ func (src *statusSources) failedRequests() (problems []doctor.Finding) {
 	check("srsx doctor", src.doctor.err)
 	check("srsx origin list", src.origins.err)
 	check("srsx capacity -edges", src.edges.err)
+	check("srsx channel list", src.channels.err)
 	check("srsx stream health", src.health.err)
 	if src.leader.data.Undecided == "" { // only a leader knows the loads
 		check("srsx capacity", src.capacity.err)

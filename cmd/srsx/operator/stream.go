@@ -203,7 +203,7 @@ func move(ctx context.Context, c call, path string) error {
 }
 
 func (b builder) streamCommand() *cli.Command {
-	return &cli.Command{Name: "stream", Usage: "list the live streams, and find out why one stutters", Subcommands: []*cli.Command{
+	return &cli.Command{Name: "stream", Usage: "show the health of live streams, and why one stutters", Subcommands: []*cli.Command{
 		b.healthCommand(),
 		b.command("inspect STREAM", "say why a stream stutters, and show its media and viewers", inspect),
 		b.command("list", "list only the streams that this edge pulls", listPulls),

@@ -192,3 +192,12 @@ func TestATerminalIsToldWhatAPipeTakesForGranted(t *testing.T) {
 		requireTexts(t, out+errs, "!"+want)
 	}
 }
+
+func TestCheckSaysThatItHasReadNoFile(t *testing.T) {
+	t.Parallel()
+
+	args := strings.Fields("srsx agent -check")
+	terminal := openTerminal(t)
+	agenttest.Main(t.Context(), command.Process{Args: args, Env: agenttest.NoEnv, Stdout: terminal.program, Stderr: terminal.program})
+	requireTexts(t, terminal.all(), "no file was checked")
+}

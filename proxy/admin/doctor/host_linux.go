@@ -57,8 +57,8 @@ func checkBuffer(name string, needed int) Finding {
 func checkNTP() Finding {
 	const check = "clock"
 	state, err := unix.Adjtimex(new(unix.Timex))
-	if err != nil {
-		return Finding{Check: check, Level: Unknown, What: "not visible to this process"}
+	if err != nil { // the unit's ProtectClock also forbids reading
+		return Finding{check, Unknown, "not visible to this process, as is usual for the service", "timedatectl shows whether it is synchronised"}
 	}
 	if state == unix.TIME_ERROR {
 		return Finding{check, Warn, "is not synchronised", "timedatectl set-ntp true, or run chrony"}
