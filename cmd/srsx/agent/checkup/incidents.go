@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -43,7 +44,7 @@ func incidentSteps() map[string]string {
 		"snapshot failed":                  checkDisk,
 		"systemd not notified":             "check Type=notify in the unit, and NOTIFY_SOCKET",
 
-		"not restarted, this process goes on": "correct what the new process has logged, and send SIGUSR2 again",
+		"not restarted, this process goes on": "correct what the new process has logged (srsx agent -config FILE -check tests a file), and send SIGUSR2 again",
 
 		"the last changes of keys or rules may be lost": "check srsx key list and srsx config history, and repeat what is missing",
 
@@ -95,10 +96,19 @@ func (in *Incidents) findings() (findings []doctor.Finding) {
 			}
 		}
 
-		findings = append(findings, doctor.Warning("log", string(what), in.steps[message]))
+		findings = append(findings, doctor.Warning("log", string(what), in.stepFor(message, string(what))))
 	}
 
 	return findings
+}
+
+// stepFor returns the next step for a message. what is its whole line.
+func (in *Incidents) stepFor(message, what string) string {
+	if strings.Contains(what, "belongs to cluster") { // no setting cures that
+		return "these peers are in two clusters: stop the one that should join, empty its -data-dir, and start it without -bootstrap-expect"
+	}
+
+	return in.steps[message]
 }
 
 // Handler returns the handler that feeds the incidents, whatever -log-level is.

@@ -30,6 +30,15 @@ func TestIncidentIsShownForSomeMinutes(t *testing.T) {
 	})
 }
 
+func TestPeerOfAnotherClusterMustLoseItsData(t *testing.T) {
+	in := NewIncidents()
+	slog.New(in.Handler()).Warn("peer refused", "reason", "b at 10.0.0.2:12027 belongs to cluster 1, this peer to 2")
+
+	if got := in.findings(); len(got) != 1 || !strings.Contains(got[0].Do, "empty its -data-dir") {
+		t.Errorf("findings = %+v; want the way to join", got)
+	}
+}
+
 func TestEachIncidentIsLoggedSomewhere(t *testing.T) {
 	missing := incidentSteps()
 	root := os.DirFS("../../../..")
