@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/lb/local"
 	"srsx/proxy/origin/discovery"
 	"srsx/proxy/origin/kind"
@@ -111,6 +112,9 @@ func (f *fleet) RoundTrip(r *http.Request) (*http.Response, error) {
 	})
 	if status == hangs {
 		<-r.Context().Done()
+		return nil, r.Context().Err()
+	}
+	if status == http.StatusUnauthorized && !jobs.Sleep(r.Context(), 2010*time.Millisecond) { // as MediaMTX does
 		return nil, r.Context().Err()
 	}
 	if _, password, _ := r.BasicAuth(); password != "pass:word" {

@@ -11,7 +11,8 @@ const (
 	// noListInterval applies to an origin that answers without a list of streams.
 	noListInterval = 10 * interval
 	writeTimeout   = 5 * time.Second
-	listTimeout    = interval
+	// listTimeout outlasts the 2 s for which MediaMTX delays its answer to a wrong password.
+	listTimeout = 3 * time.Second
 )
 
 // Hooks.
