@@ -40,7 +40,8 @@
 #cert: /etc/srsx/fullchain.pem
 #cert-key: /etc/srsx/privkey.pem
 
-# A cluster: the same three lines on every peer. Make the key with "srsx keygen".
+# A cluster of three peers that start together: the same three lines on each. Make the key with "srsx keygen".
+# To grow a cluster from one peer instead, follow docs/guides/cluster.md.
 #bootstrap-expect: 3
 #retry-join: [peer1, peer2, peer3]
 #encrypt: "@/etc/srsx/cluster.key"

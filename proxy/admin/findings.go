@@ -96,16 +96,18 @@ func (a *doctorAPI) originFindings(origins []lb.OriginStatus) (findings []doctor
 	for _, o := range origins {
 		f := doctor.Finding{Check: "origin " + string(o.ID), Level: doctor.Warn}
 		f.What, f.Do = obstacleOf(o, a.names)
+		if o.WhyDown != "" {
+			f.What += ": " + o.WhyDown
+		}
+
 		_, silent := lb.SilentPort(o.WhyDown)
 		isEjected := slices.Contains(ejected, o.ID)
 		switch {
 		case silent:
 			f.Level = doctor.Bad
-			f.What = "is down: " + o.WhyDown
 			f.Do = restartOrigin
 		case uplink.IsTLSFailure(o.WhyDown):
 			f.Level = doctor.Bad
-			f.What = "is down: " + o.WhyDown
 			f.Do = "compare its certificate and its TLS ports with -upstream, -upstream-ca and the section origins"
 		case o.State == lb.Down && isEjected:
 			f.Level = doctor.Bad
@@ -184,7 +186,7 @@ func (a *doctorAPI) peerFindings(ctx context.Context) []doctor.Finding {
 func obstacleOf(o lb.OriginStatus, names *originNames) (cause, do string) {
 	switch {
 	case o.State == lb.Down:
-		return "is down", "start it at " + o.IP + ", or if it is gone for good: srsx origin remove " + names.argumentFor(o.Origin)
+		return "is down", "start it at " + o.IP + " and check its ports, or if it is gone for good: srsx origin remove " + names.argumentFor(o.Origin)
 	case o.State == lb.Draining:
 		return "is draining", "srsx origin ready " + names.argumentFor(o.Origin)
 	case o.Weight == 0:

@@ -183,8 +183,8 @@ func (a *originsAPI) check(r *http.Request, id lb.OriginID) (object, error) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), checkTimeout)
 	defer cancel()
+	err := a.probe(ctx, o.Origin)              // first, because a slow API may use up the time
 	listing, _ := a.finder.List(ctx, o.Origin) // the probe covers an API that does not answer
-	err := a.probe(ctx, o.Origin)
 	isSameServer := !o.Static && listing.Server == o.Incarnation.Server
 	isOtherRun := listing.Service != "" && listing.Service != o.Incarnation.Service
 	var problem string

@@ -30,7 +30,7 @@ func checkFiles(needed uint64) Finding {
 	if limit.Max < needed {
 		f.Level = Warn
 		f.What = fmt.Sprintf("%d may be open; the configured limits need %d", limit.Max, needed)
-		f.Do = fmt.Sprintf("LimitNOFILE=%d in the unit, or ulimit -n", needed)
+		f.Do = fmt.Sprintf("LimitNOFILE=%d in the unit, or ulimit -n %[1]d before srsx agent", needed)
 	}
 	return f
 }
