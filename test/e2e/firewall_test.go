@@ -129,7 +129,7 @@ func TestTheFirewallOfTheDocsEndsAFlood(t *testing.T) {
 		return " chain " + name + " {\n  type filter hook input priority " + priority + "\n" +
 			"  ip saddr " + flooder.IP() + " counter\n  ip saddr " + other.IP() + " counter\n }\n"
 	}
-	nft(t, peer, "table inet media {"+rules+"table inet count {\n"+count("before", "-10")+count("after", "10")+"}\n")
+	nft(t, peer, rules+"table inet count {\n"+count("before", "-10")+count("after", "10")+"}\n")
 	port, err := peer.ListenPacket(t.Context(), peer.IP()+":20080") // never read: the rules apply first
 	if err != nil {
 		t.Fatal(err)
