@@ -52,11 +52,12 @@ func (c *Channel) resetIdleTimers(now time.Time) {
 // observe updates the health of each input, and where it could start.
 func (c *Channel) observe(now time.Time) {
 	var since time.Time
-	if c.broadcast != nil {
+	switch {
+	case c.broadcast != nil:
 		since = c.sentAt.Add(-entrySlack)
-	} else if c.inherited != nil {
+	case c.inherited != nil:
 		since = c.activeSince.Add(-markAge)
-	} else if c.avoidsRepeats(now) {
+	case c.avoidsRepeats(now):
 		since = now.Add(-lostAge)
 	}
 	hasWaitedToStart := c.current == nil && !c.activeSince.IsZero() && now.Sub(c.startedAt) >= startWait

@@ -155,7 +155,7 @@ func (r *reader) serveHook(refused string) {
 			w.WriteHeader(http.StatusForbidden)
 			return
 		}
-		fmt.Fprint(w, 0)
+		_, _ = fmt.Fprint(w, 0)
 	}
 
 	app := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(answer), ReadHeaderTimeout: stepTimeout}}

@@ -40,7 +40,8 @@ const (
 )
 
 func (b builder) membersCommand() *cli.Command {
-	fields := append(membersLayout().short, renamed("system API", field("system")))
+	fields := membersLayout().short
+	fields = append(fields, renamed("system API", field("system")))
 	peer := listItem{noun: "peer", path: membersPath, key: "members", names: []string{"name"}, fields: fields}
 
 	members := b.command("members", "list and inspect the peers", listMembers)

@@ -35,7 +35,8 @@ func serveTLS(t *testing.T, route func(*Request) Handler) *tlstest.Client {
 	}
 
 	client, server := tlstest.NewSite(t).Encrypt(t, near, far)
-	_ = far.(*net.TCPConn).SetWriteBuffer(8 << 10) // so that writes stop within a record
+	tcp, _ := far.(*net.TCPConn)
+	_ = tcp.SetWriteBuffer(8 << 10) // so that writes stop within a record
 	_ = near.SetDeadline(time.Now().Add(time.Minute))
 	serve(t.Context(), t, route).conns <- server
 	return client
