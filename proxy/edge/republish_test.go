@@ -144,6 +144,25 @@ func TestAnnouncedSoundMayStartLate(t *testing.T) {
 	})
 }
 
+// MediaMTX sends the headers and the sound at once, and pictures only from the next key frame.
+func TestPictureMayStartAGroupAfterItsHeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, up := startEdge(t)
+		w := watch(t, e)
+
+		var sending sync.WaitGroup
+		defer sending.Wait()
+		sending.Go(func() {
+			encoder{head(), false, aac}.send(up.last(), 0, 100)
+			encoder{nil, true, aac}.send(up.last(), 100, 101)
+		})
+
+		if tracks, err := w.Tracks(t.Context()); tracks != edge.Audio|edge.Video {
+			t.Errorf("tracks = %v, %v; want both", tracks, err)
+		}
+	})
+}
+
 func TestHeaderInsideAGroupKeepsTheCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e, up := startEdge(t)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"srsx/proxy/media/flv"
@@ -65,6 +66,10 @@ func (s *stream) tracks() (tracks Tracks, wait time.Duration) {
 	if announced&^s.run.tracks != 0 {
 		wait = announcedTrackWait
 	}
+	if s.awaitsFirstPicture() {
+		wait = videoTimeout
+	}
+
 	switch age := time.Since(s.run.started); {
 	case s.latest.last || s.run.tracks == Audio|Video:
 	case s.run.started.IsZero():
@@ -73,6 +78,12 @@ func (s *stream) tracks() (tracks Tracks, wait time.Duration) {
 		return 0, wait - age
 	}
 	return cmp.Or(s.run.tracks, announced, Audio|Video), 0
+}
+
+// awaitsFirstPicture reports whether sound flows, while the video has only its header. An origin without a GOP
+// cache, such as MediaMTX, starts the pictures at the next key frame.
+func (s *stream) awaitsFirstPicture() bool {
+	return s.run.tracks == Audio && slices.ContainsFunc(s.headers, func(h trackHeader) bool { return h.track.Type == splice.Video })
 }
 
 // announced returns the tracks that the headers and the metadata name.
@@ -89,8 +100,8 @@ func (s *stream) announced() (tracks Tracks) {
 	return tracks
 }
 
-// Tracks waits until the stream's tracks are known: at most a second after its first media. It
-// fails with the cause of ctx.
+// Tracks waits until the stream's tracks are known: at most a second after its first media, or ten
+// if the video has only its header. It fails with the cause of ctx.
 func (v *Viewer) Tracks(ctx context.Context) (Tracks, error) {
 	for {
 		tracks, wait := v.stream.tracks()
