@@ -79,7 +79,7 @@ func (c *Channel) observe(now time.Time) {
 }
 
 // awaitsPace reports whether a switch to a feed should wait for its second batch. Until then its clock
-// holds nothing back, so viewers who have a picture now would get a pause. It also cannot tell how old
+// holds nothing back, so the switch would pause the current viewers. It also cannot tell how old
 // a cached key frame is.
 func (c *Channel) awaitsPace(now time.Time, f *feed) bool {
 	hasOneBatch := !f.isFile && f.clock.heardAt.Sub(f.clock.startedAt) <= batchGap

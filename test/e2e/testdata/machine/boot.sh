@@ -9,8 +9,8 @@ mount -t tmpfs tmpfs /run
 touch /run/hosts
 mount --bind /etc/hosts /run/hosts
 for d in etc usr var/lib; do
-    mkdir -p /run/upper/$d /run/work/$d
-    mount -t overlay overlay -o lowerdir=/$d,upperdir=/run/upper/$d,workdir=/run/work/$d /$d
+    mkdir -p /run/upper/$d /run/scratch/$d
+    mount -t overlay overlay -o lowerdir=/$d,upperdir=/run/upper/$d,workdir=/run/scratch/$d /$d
 done
 mount --bind /run/hosts /etc/hosts
 chmod 644 /etc/hosts # the test's file, which the service must read too
