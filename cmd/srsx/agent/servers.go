@@ -92,6 +92,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		Versions:      a.admin.Versions(),
 		Engine:        engine,
 		Adviser:       a.adviser,
+		AwaitKind:     a.kinds.AwaitFirst,
 		Cache:         c.CacheSize(),
 		CacheDir:      c.EdgeCacheDir,
 		Metrics:       hls.NewMetrics(a.registry),

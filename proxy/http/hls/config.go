@@ -35,6 +35,8 @@ type Config struct {
 	Authorize func(context.Context, proxy.Request) error
 	Rules     Rules           // may be nil
 	Adviser   *advice.Adviser // may be nil
+	// AwaitKind waits until a new origin has been asked for its kind; may be nil.
+	AwaitKind func(context.Context, lb.Origin)
 	// Guarded reports whether viewers need permission. Default: they do not.
 	Guarded func() bool
 	// Audience says which viewers may play a stream while Guarded is true. Default: [access.Admitted].

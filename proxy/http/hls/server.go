@@ -52,7 +52,7 @@ func NewServer(config Config) *Server {
 
 	fetcher := fetch.New(fetch.Config{
 		Streams: s.streams, Client: config.Client, Playlists: s.playlists,
-		Adviser: config.Adviser, IsStarting: config.IsStarting, Visit: config.Visit,
+		Adviser: config.Adviser, AwaitKind: config.AwaitKind, IsStarting: config.IsStarting, Visit: config.Visit,
 	})
 	s.handoffs = handoff.New(handoff.Config{Streams: s.streams, Fetcher: fetcher, Client: config.Client, Playlists: s.playlists})
 

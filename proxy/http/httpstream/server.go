@@ -57,6 +57,8 @@ type Config struct {
 	Engine  *relay.Engine
 	Edges   map[string]*edge.Edge
 	Adviser *advice.Adviser
+	// AwaitKind waits until a new origin has been asked for its kind; may be nil.
+	AwaitKind func(context.Context, lb.Origin)
 
 	// See [hls.Config].
 	HintKey       func() hls.HintKey
@@ -105,7 +107,7 @@ func NewServer(c Config) *Server {
 	s.HLS = hls.NewServer(hls.Config{
 		Opener: c.Opener, Finder: c.Finder, VHosts: c.VHosts, Client: s.client, CORS: s.cors,
 		HintKey: c.HintKey, Authorize: c.Authorize, Rules: c.Rules, Guarded: c.Guarded, Audience: c.Audience, IsStarting: c.IsStarting,
-		Visit: c.Visit, Adviser: c.Adviser,
+		Visit: c.Visit, Adviser: c.Adviser, AwaitKind: c.AwaitKind,
 		Group: c.Group, HoldTime: c.HoldTime, ViewerID: c.ViewerID,
 		Cache: c.Cache, CacheDir: c.CacheDir, Upstream: c.Upstream, UpstreamQuery: c.UpstreamQuery, Metrics: c.Metrics,
 	})

@@ -106,6 +106,19 @@ func (d *Detector) Await(ctx context.Context, o lb.Origin) kind.Profile {
 	return d.Of(o)
 }
 
+// AwaitFirst is [Detector.Await] that waits only for this peer's first question to an origin. So an
+// origin whose API never answers delays no later caller.
+func (d *Detector) AwaitFirst(ctx context.Context, o lb.Origin) {
+	d.mu.Lock()
+	e := d.entryLocked(o)
+	isNew := !e.profile.Known && e.askedAt.IsZero()
+	d.mu.Unlock()
+
+	if isNew {
+		d.Await(ctx, o)
+	}
+}
+
 // Identify asks an origin now. It remembers nothing, so the origin need not be registered.
 func (d *Detector) Identify(ctx context.Context, o lb.Origin) (kind.Profile, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)

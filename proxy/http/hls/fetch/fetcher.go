@@ -30,6 +30,8 @@ type Config struct {
 	Client    *http1.Client
 	Playlists *continuity.Tracker
 	Adviser   *advice.Adviser
+	// AwaitKind waits until a new origin has been asked for its kind.
+	AwaitKind func(context.Context, lb.Origin)
 	// IsStarting reports whether a stream has just been started for its viewers.
 	IsStarting func(lb.Stream) bool
 	// Visit returns the visit of a channel on demand at an origin that keeps old segments; see leftovers.go.
@@ -69,6 +71,7 @@ func (f *Fetcher) fetch(ctx context.Context, via *session.Session, h hint.Hint, 
 			return response, origin, err
 		}
 
+		f.awaitLayout(ctx, origin, response.Status)
 		if f.hasOtherAddress(ctx, via.Stream(), origin, out, response.Status) {
 			response.Header.Set(filename.OtherAddressField, filename.OtherSuffix)
 			return response, origin, nil

@@ -17,6 +17,18 @@ import (
 	"srsx/proxy/transport/http1"
 )
 
+// awaitLayout delays a refusal until the origin's kind tells whether the playlist may have another address.
+// Viewers come back as soon as a peer has started, and most players give up after a 404.
+func (f *Fetcher) awaitLayout(ctx context.Context, o lb.Origin, status int) {
+	if status < http.StatusBadRequest || f.AwaitKind == nil {
+		return
+	}
+
+	if _, isOrigin := f.Streams.Finder.Origin(o.ID); isOrigin { // else it is a peer, which redirects itself
+		f.AwaitKind(ctx, o)
+	}
+}
+
 // hasOtherAddress reports whether an origin that has answered a request for a playlist with a status
 // has it at the other address. Two redirects never form a loop: an origin that may have either layout
 // must show the playlist in its folder.
