@@ -79,7 +79,7 @@ func (m *meter) kindOf(o lb.Origin) lb.Kind {
 }
 
 // roundTrip returns the one from this peer to an origin, or 0.
-func (m *meter) roundTrip(o *lb.Origin) time.Duration {
+func (m *meter) roundTrip(o lb.Origin) time.Duration {
 	distances := m.distances.Load()
 	if distances == nil || len(o.Endpoints.RTMP) == 0 {
 		return 0
@@ -173,7 +173,7 @@ func (m *meter) read() load.Report {
 	}
 
 	for _, o := range m.replica.snapshot.Load().Origins() {
-		if measured := m.roundTrip(&o); measured > 0 {
+		if measured := m.roundTrip(o); measured > 0 {
 			r.RoundTrips[o.ID] = measured.Truncate(time.Millisecond) + time.Millisecond
 		}
 	}

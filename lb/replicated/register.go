@@ -20,7 +20,7 @@ type registry struct {
 	reconciler *reconciler
 	heartbeats *heartbeats
 	whyDown    func(lb.Origin) string
-	roundTrip  func(*lb.Origin) time.Duration
+	roundTrip  func(lb.Origin) time.Duration
 }
 
 // Register implements lb.Balancer. SRS blocks on the reply, so a heartbeat that
@@ -100,13 +100,16 @@ func (g *registry) Origins() []lb.OriginStatus {
 
 func (g *registry) originStatus(o lb.Origin) lb.OriginStatus {
 	last := g.heartbeats.of(o.ID)
-	status := lb.OriginStatus{Origin: o, WhyDown: g.whyDown(o), LastSeen: last.at, Load: cmp.Or(last.load, last.polled), RoundTrip: g.roundTrip(&o)}
+	status := lb.OriginStatus{Origin: o, WhyDown: g.whyDown(o), LastSeen: last.at, Load: cmp.Or(last.load, last.polled), RoundTrip: g.roundTrip(o)}
 	if o.Static { // the leader has only asked it for its load
 		status.LastSeen = time.Time{}
 	}
 
 	if node := g.log.node.Load(); node != nil {
-		(*node).View(func(s *fsm.State) { status.Streams = s.StreamsOn(o.ID) })
+		id := o.ID // what the callback uses goes to the heap, and HLS comes here for each request
+		var streams int
+		(*node).View(func(s *fsm.State) { streams = s.StreamsOn(id) })
+		status.Streams = streams
 	}
 
 	return status

@@ -84,7 +84,7 @@ var errNotPlaced = fmt.Errorf("%w: the placement is gone again", lb.ErrUndecided
 
 // addSession looks up a stream, fills in l and counts the session. That is one step
 // under the lock, or a concurrent log entry could drop our hold unnoticed.
-func (r *replica) addSession(w lb.Want, l *lb.Lease, roundTrip func(*lb.Origin) time.Duration) error {
+func (r *replica) addSession(w lb.Want, l *lb.Lease, roundTrip func(lb.Origin) time.Duration) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -115,7 +115,7 @@ func (r *replica) addSession(w lb.Want, l *lb.Lease, roundTrip func(*lb.Origin) 
 }
 
 // spread gives the lease one of the nearest live origins in turn. If none is usable, it keeps the primary.
-func (r *replica) spread(w lb.Want, l *lb.Lease, turn uint32, roundTrip func(*lb.Origin) time.Duration) {
+func (r *replica) spread(w lb.Want, l *lb.Lease, turn uint32, roundTrip func(lb.Origin) time.Duration) {
 	var usable []lb.Origin
 	for _, id := range liveOrigins(&l.Placement) {
 		if o, _ := r.snapshot.Load().Origin(id); !slices.Contains(w.Avoid, id) && len(o.Endpoints.Of(w.Protocol)) > 0 {
@@ -123,7 +123,7 @@ func (r *replica) spread(w lb.Want, l *lb.Lease, turn uint32, roundTrip func(*lb
 		}
 	}
 
-	usable = lb.Nearest(usable, func(o lb.Origin) time.Duration { return roundTrip(&o) })
+	usable = lb.Nearest(usable, roundTrip)
 	if len(usable) > 0 {
 		l.Origin = usable[turn%uint32(len(usable))]
 	}

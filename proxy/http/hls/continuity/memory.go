@@ -1,8 +1,6 @@
 package continuity
 
-import (
-	"time"
-)
+import "time"
 
 const (
 	// maxMemory bounds what a tracker keeps, in bytes. Beyond it further playlists pass
@@ -43,13 +41,16 @@ func (t *Tracker) add(name string) *playlist {
 func (t *Tracker) store(p *playlist, audience string, v *view) {
 	if old := p.views[audience]; old != nil {
 		t.used.Add(-int64(old.size()))
-		delete(p.views, audience)
 	}
+
 	const room = maxMemory * 3 / 4 // the rest is for numbers, which matter more
-	if v != nil && t.used.Load() < room {
-		t.used.Add(int64(v.size()))
-		p.views[audience] = v
+	if v == nil || t.used.Load() >= room {
+		delete(p.views, audience)
+		return
 	}
+
+	t.used.Add(int64(v.size()))
+	p.views[audience] = v
 }
 
 // Sweep forgets unused playlists. Calling it often is cheap.

@@ -33,13 +33,15 @@ type Poll struct {
 	Tracked continuity.Request
 	Client  netip.Addr // zero for a pull
 	Hinted  bool       // a master playlist has led to it, so a redirect is of no use
-	Request func() *http1.OriginRequest
 }
 
+// pollRequest builds the request of a poll. As a field of Poll, it would move all that it uses to the heap.
+type pollRequest = func() *http1.OriginRequest
+
 // Fetch returns the result of direct, or a substitute. The caller must close the response.
-func (p *Poll) Fetch(ctx context.Context, direct func() (*http1.Response, lb.Origin, error)) (*http1.Response, lb.Origin, error) {
+func (p *Poll) Fetch(ctx context.Context, request pollRequest, direct func() (*http1.Response, lb.Origin, error)) (*http1.Response, lb.Origin, error) {
 	if p.Via.Substituted.Load() {
-		reader := p.reader(p.Via.Origin())
+		reader := p.reader(request(), p.Via.Origin())
 		if response := reader.reopenSubstitute(ctx, FirstPlaylistTimeout); response != nil {
 			return response, reader.Origin, nil
 		}
@@ -50,7 +52,7 @@ func (p *Poll) Fetch(ctx context.Context, direct func() (*http1.Response, lb.Ori
 		return nil, origin, err
 	}
 
-	next, err := p.replace(ctx, response, origin)
+	next, err := p.replace(ctx, request, response, origin)
 	if next != response {
 		response.Close()
 	}
@@ -68,13 +70,13 @@ func (p *Poll) noteWaiting(at lb.Origin) {
 	}
 }
 
-func (p *Poll) reader(o lb.Origin) *Reader {
-	return &Reader{Source: session.NewSource(p.Tracked, p.Request()), fetcher: p.Fetcher, Origin: o, client: p.Client}
+func (p *Poll) reader(out *http1.OriginRequest, o lb.Origin) *Reader {
+	return &Reader{Source: session.NewSource(p.Tracked, out), fetcher: p.Fetcher, Origin: o, client: p.Client}
 }
 
 // replace returns what a player gets for an origin's response, which may be that response.
-func (p *Poll) replace(ctx context.Context, response *http1.Response, o lb.Origin) (*http1.Response, error) {
-	isLost, err := p.hasLostPlaylist(response, o)
+func (p *Poll) replace(ctx context.Context, request pollRequest, response *http1.Response, o lb.Origin) (*http1.Response, error) {
+	isLost, err := p.hasLostPlaylist(request, response, o)
 	if err != nil {
 		return nil, err
 	}
@@ -89,13 +91,13 @@ func (p *Poll) replace(ctx context.Context, response *http1.Response, o lb.Origi
 
 	text := last[len(last)-1].Text
 	if m3u8.IsMaster(text) { // for a new viewer
-		if IsAtOtherAddress(response) && p.Fetcher.hasLeftAddress(ctx, o, p.Request()) {
+		if IsAtOtherAddress(response) && p.Fetcher.hasLeftAddress(ctx, o, request()) {
 			return p.startAgain(response)
 		}
 		return response, nil
 	}
 
-	substitute, err := p.reader(o).openSubstitute(ctx, text, FirstPlaylistTimeout)
+	substitute, err := p.reader(request(), o).openSubstitute(ctx, text, FirstPlaylistTimeout)
 	if errors.Is(err, session.ErrOtherFormat) {
 		if p.Via.Sources.Remove(p.Tracked) {
 			p.Via.NoteChangeover(proxy.Stranded)
@@ -112,7 +114,7 @@ func (p *Poll) replace(ctx context.Context, response *http1.Response, o lb.Origi
 }
 
 // hasLostPlaylist reports whether an origin may have the media playlist under another name.
-func (p *Poll) hasLostPlaylist(response *http1.Response, o lb.Origin) (bool, error) {
+func (p *Poll) hasLostPlaylist(request pollRequest, response *http1.Response, o lb.Origin) (bool, error) {
 	isMissing := response.Status == http.StatusNotFound
 	left := p.Via.FormerOrigin()
 	if !isMissing && !IsAtOtherAddress(response) && left == nil {
@@ -130,7 +132,7 @@ func (p *Poll) hasLostPlaylist(response *http1.Response, o lb.Origin) (bool, err
 		return p.hasBecomeMaster(response)
 	}
 
-	suffix := suffixOf(p.Tracked.Stream, p.Request().URL)
+	suffix := suffixOf(p.Tracked.Stream, request().URL)
 	isOfMediaMTX := suffix != "" && suffix != filename.NamedPlaylist && suffix != filename.FolderPlaylist
 	return isOfMediaMTX && (profile.Playlists == kind.ByName || p.Via.HasChangedFormat(p.Fetcher.Streams)), nil
 }

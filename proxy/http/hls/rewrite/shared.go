@@ -91,6 +91,11 @@ func (s *Shared) Sweep(now time.Time) { s.versions.Sweep(now) }
 
 // Send writes the playlist with a viewer's tag, which may be empty.
 func (s *Signed) Send(w *http1.Writer, tag string) error {
+	if s.own == "" && tag == "" && len(s.text) <= cap(w.AvailableBuffer()) {
+		_, err := w.Write(append(w.AvailableBuffer(), s.text...))
+		return err
+	}
+
 	for line := range strings.Lines(s.text) { // a slow viewer must not hold a copy of the whole text
 		filled := version.AppendFilled(w.AvailableBuffer(), line, s.own)
 		if tag != "" {

@@ -143,11 +143,10 @@ func (p *playlistPull) fetch(ctx context.Context, pull *session.Session) (*http1
 		return out
 	}
 
-	next := fetch.Poll{
-		Fetcher: p.server.Fetcher, Via: pull, Tracked: p.tracked, Hinted: !p.hint.Stream.IsZero(),
-		Request: func() *http1.OriginRequest { return build(p.query) },
-	}
-	return next.Fetch(ctx, func() (*http1.Response, lb.Origin, error) {
+	next := fetch.Poll{Fetcher: p.server.Fetcher, Via: pull, Tracked: p.tracked, Hinted: !p.hint.Stream.IsZero()}
+	unchanged := func() *http1.OriginRequest { return build(p.query) }
+
+	return next.Fetch(ctx, unchanged, func() (*http1.Response, lb.Origin, error) {
 		return p.send(ctx, pull, p.server.Fetcher.RenumberQuery(p.tracked, pull, params.WithReload(p.query, p.reload)), build)
 	})
 }

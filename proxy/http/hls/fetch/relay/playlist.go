@@ -89,11 +89,10 @@ func (p *playlistProxy) fetch() (*http1.Response, lb.Origin, error) {
 		return out
 	}
 
-	next := fetch.Poll{
-		Fetcher: s.Fetcher, Via: p.via, Tracked: p.tracked, Client: p.Client.Addr(), Hinted: p.Hinted,
-		Request: func() *http1.OriginRequest { return build(p.query) },
-	}
-	return next.Fetch(p.Context(), func() (*http1.Response, lb.Origin, error) {
+	next := fetch.Poll{Fetcher: s.Fetcher, Via: p.via, Tracked: p.tracked, Client: p.Client.Addr(), Hinted: p.Hinted}
+	unchanged := func() *http1.OriginRequest { return build(p.query) }
+
+	return next.Fetch(p.Context(), unchanged, func() (*http1.Response, lb.Origin, error) {
 		return p.forward(hint.Hint{}, s.Fetcher.RenumberQuery(p.tracked, p.via, p.query), build)
 	})
 }
