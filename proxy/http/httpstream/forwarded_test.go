@@ -2,6 +2,7 @@ package httpstream_test
 
 import (
 	"bufio"
+	"crypto/tls"
 	"io"
 	"net/http"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"srsx/proxy/transport/listen"
 	"srsx/test/origintest"
 	"srsx/test/playtest"
+	"srsx/test/tlstest"
 	"srsx/test/waittest"
 )
 
@@ -105,6 +107,36 @@ func TestOriginSeesTheRealClient(t *testing.T) {
 				return len(p.Log.Lines("session ended", "client="+c.client)) == 1
 			})
 		})
+	}
+}
+
+// After its first request, a connection reads its socket directly. No layer below may keep bytes back.
+func TestPipelinedRequestsWithTLSBehindABalancer(t *testing.T) {
+	t.Parallel()
+	const requests = 50
+
+	trusted, _ := inet.ParseNetworks("127.0.0.1")
+	site := tlstest.NewSite(t)
+	p := playtest.StartWith(t, playtest.Setup{
+		Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, Listen: listen.Config{Trusted: trusted, TLS: site.Server},
+	})
+
+	raw, _ := p.Raw(t, "PROXY TCP4 203.0.113.7 127.0.0.1 5555 443\r\n")
+	conn := tls.Client(raw, site.Client)
+	defer conn.Close()
+
+	for range requests { // each is a record of its own
+		_, err := io.WriteString(conn, "GET / HTTP/1.1\r\nHost: h\r\n\r\n")
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	responses := bufio.NewReader(conn)
+	for i := range requests {
+		if status := readStatus(t, responses); status != http.StatusOK {
+			t.Fatalf("request %d: status %d", i, status)
+		}
 	}
 }
 

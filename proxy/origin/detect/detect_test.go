@@ -216,3 +216,31 @@ func TestARegisteredOriginIsAskedOnceForEachRun(t *testing.T) {
 		}
 	})
 }
+
+// silent is an API behind a firewall that drops packets.
+type silent struct{}
+
+func (silent) RoundTrip(r *http.Request) (*http.Response, error) {
+	<-r.Context().Done()
+	return nil, r.Context().Err()
+}
+
+func TestASilentOriginDelaysOnlyItsFirstCallers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := detect.New(detect.Config{
+			Transport:   silent{},
+			Configured:  func(lb.Origin) kind.Kind { return nil },
+			Credentials: func(lb.Origin) kind.Credentials { return "" },
+		})
+
+		for _, want := range []time.Duration{2 * time.Second, 0, 0} {
+			began := time.Now()
+			d.AwaitFirst(t.Context(), origin("api:1985"))
+			if got := time.Since(began); got != want {
+				t.Errorf("waited for %v; want %v", got, want)
+			}
+
+			pass(time.Minute)
+		}
+	})
+}

@@ -37,6 +37,37 @@ func playlistAt(file string) http.HandlerFunc {
 	return mux.ServeHTTP
 }
 
+// unasked is a fleet whose origins show their layout only to a caller that waits for it.
+type unasked struct {
+	layouts
+
+	isKnown atomic.Bool
+}
+
+func (u *unasked) Of(o lb.Origin) kind.Profile {
+	if !u.isKnown.Load() {
+		return kind.Profile{}
+	}
+	return u.layouts.Of(o)
+}
+
+func TestFirstViewerOfANewPeerFindsThePlaylist(t *testing.T) {
+	t.Parallel()
+
+	change := func(config *httpstream.Config) {
+		origins := &unasked{layouts: func(lb.Origin) kind.Layout { return kind.InFolder }}
+		config.VHosts = config.VHosts.WithDialects(origins)
+		config.AwaitKind = func(context.Context, lb.Origin) { origins.isKnown.Store(true) }
+	}
+
+	playtest.InEachRole(t, playlistAt("/live/cam/index.m3u8"), change, func(t *testing.T, p *playtest.Peer) {
+		t.Helper()
+		if text := p.Read(t, "/live/cam.m3u8"); !strings.Contains(text, "cam-1.ts") {
+			t.Errorf("the first request got %q; want the playlist", text)
+		}
+	})
+}
+
 func TestPlaylistIsFoundAtItsOtherAddress(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
