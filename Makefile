@@ -163,8 +163,8 @@ bench-micro: $(BENCHSTAT) ## micro-benchmarks, COUNT times each (6), summed up b
 $(BENCHSTAT):
 	GOBIN=$(TOOLS) $(AGAIN) go install golang.org/x/perf/cmd/benchstat@$(BENCHSTAT_V)
 
-bench-quick: ## check the limits on system calls, allocations and memory; two minutes
-	go test -count=1 -v ./test/bench
+bench-quick: ## check the limits on system calls, allocations and memory; one minute
+	go test -count=1 -parallel 3 -v ./test/bench
 
 manifests: ## validate docs/deploy against the Kubernetes API types
 	cd test/deploy && go test ./...

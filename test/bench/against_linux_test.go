@@ -2,6 +2,7 @@ package bench
 
 import (
 	"flag"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -11,7 +12,7 @@ import (
 )
 
 var (
-	against       = flag.String("against", peertest.FirstRelease, "commit that BenchmarkAgainst compares with")
+	against       = flag.String("against", peertest.FirstRelease, "commit, or absolute path of a binary, that BenchmarkAgainst compares with")
 	againstRounds = flag.Int("rounds", 5, "rounds of four measurements for each load of BenchmarkAgainst")
 )
 
@@ -47,17 +48,17 @@ func BenchmarkAgainst(b *testing.B) {
 			}
 			compareBuilds(b, func(binary string) func() float64 {
 				peer := startProxyBinary(b, binary, d, flags...)
-				relay := &tcpRelay{name: binary, pid: peer.PID(), addr: load.protocol.pick(peer.RTMP, peer.HTTP)}
+				relay := &tcpRelay{name: binary, peer: peer, pid: peer.PID(), addr: load.protocol.pick(peer.RTMP, peer.HTTP)}
 				if usesTLS {
 					relay.addr = site.wrap(b, relay.addr)
 				}
 				l := &tcpLane{tcpRelay: relay, traffic: load.row.open(b, d, relay)}
 				return func() float64 {
-					l.measure(b, load.row.load, tcpWindow)
+					reading := l.measure(b, load.row.load, tcpWindow)
 					if l.lost > 0 {
 						b.Fatalf("%s lost %d frames", binary, l.lost)
 					}
-					return load.cost(l.rounds[len(l.rounds)-1])
+					return load.cost(reading)
 				}
 			})
 		})
@@ -87,7 +88,13 @@ func compareUDP(b *testing.B, row udpRow) {
 // old, new, new, old, so that neither the order nor a drift of the machine favors one.
 func compareBuilds(b *testing.B, start func(binary string) (measure func() float64)) {
 	b.Helper()
-	builds := [2]func() float64{start(peertest.BuildCommit(b, *against)), start(peertest.Binary())}
+
+	other := *against
+	if !filepath.IsAbs(other) {
+		other = peertest.BuildCommit(b, other)
+	}
+
+	builds := [2]func() float64{start(other), start(peertest.Binary())}
 	ratios := make([]float64, max(1, *againstRounds))
 	for i := range ratios {
 		var cost [2]float64

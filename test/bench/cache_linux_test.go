@@ -18,14 +18,14 @@ func cachedRow(name string, viewers int, forSegments bool, figures ...tcpFigure)
 
 // startFiles starts nginx on a tmpfs, with one file for all playlists and one for all
 // segments. The settings go into its http block.
-func startFiles(tb testing.TB, listen, settings string) *peertest.Process {
+func startFiles(tb testing.TB, d *loadtest.Driver, listen, settings string) *peertest.Process {
 	tb.Helper()
 	dir, err := os.MkdirTemp("/dev/shm", "srsx-bench-") //nolint:usetesting // the test's own folder is on a disk
 	if err != nil {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(func() { _ = os.RemoveAll(dir) })
-	playlist, segment := loadtest.Files()
+	playlist, segment := d.Files()
 	for name, content := range map[string][]byte{"playlist.m3u8": playlist, "segment.ts": segment} {
 		err = os.WriteFile(filepath.Join(dir, name), content, 0o600)
 		if err != nil {

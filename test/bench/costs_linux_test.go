@@ -32,6 +32,8 @@ const (
 // TestCosts checks limits that are a little above the current costs. Lower them when the
 // costs fall.
 func TestCosts(t *testing.T) {
+	t.Parallel()
+
 	for _, c := range []struct {
 		kind  loadtest.Kind
 		limit costs
@@ -41,6 +43,8 @@ func TestCosts(t *testing.T) {
 		{loadtest.FLV, costs{2.8, 0.8, 40}},
 	} {
 		t.Run(c.kind.String(), func(t *testing.T) {
+			t.Parallel()
+
 			d := loadtest.Start(t)
 			p := startProxy(t, d)
 			idle := allocations(t, p)
@@ -61,6 +65,8 @@ func TestCosts(t *testing.T) {
 		})
 	}
 	t.Run("one stream to many", func(t *testing.T) {
+		t.Parallel()
+
 		d := loadtest.Start(t)
 		p := startProxy(t, d, "-role", "edge", "-edge-merge", "0ms")
 		idle := allocations(t, p)
@@ -73,6 +79,8 @@ func TestCosts(t *testing.T) {
 		got.require(t, costs{1.3, 0.8, 40})
 	})
 	t.Run("playlists", func(t *testing.T) {
+		t.Parallel()
+
 		d := loadtest.Start(t)
 		p := startProxy(t, d)
 		idle := allocations(t, p)
@@ -85,6 +93,8 @@ func TestCosts(t *testing.T) {
 	})
 	for _, kind := range udpKinds() {
 		t.Run(kind.name, func(t *testing.T) {
+			t.Parallel()
+
 			row := udpRow{kind: kind, to: up, flows: costSessions}
 			l := &lane{row: row, relay: relaySrsx, origin: startUDPOrigin(t, kind.answer)}
 			p, at := row.startPeer(t, peertest.Binary(), l.origin)

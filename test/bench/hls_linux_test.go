@@ -15,6 +15,10 @@ const (
 	hlsStreams = 4
 )
 
+// hlsTurns is how often the programs take turns within a round. HLS runs at full speed, where the pace of a
+// shared machine changes from second to second.
+const hlsTurns = 4
+
 // nginxHLSProxy keeps its connections to the origin, and tells it the client's address as srsx does.
 const nginxHLSProxy = `http {
   access_log off; tcp_nodelay on; keepalive_requests 1000000; proxy_max_temp_file_size 0; %[3]s
@@ -33,14 +37,17 @@ func hlsAtProxy(b *testing.B, r *report) {
 	trust := site.ca.Trust(tlsName)
 	table := r.table("HLS at a proxy", nginx)
 
-	each := tcpFigure{unit: "us of a core each", of: perAnswer, wanted: []target{{1.5, nginx}}, quote: quoted("HLS playlists at a proxy", nginx)}
+	each := tcpFigure{unit: "us of a core each", of: perAnswer, wanted: []target{{1.5, nginx}}, quote: quoted("HLS at a proxy, playlists alone", nginx)}
 	table.measure(b, hlsServers(overHLS, nil),
 		playlistRow("playlist, a token per viewer", "token", nil, each),
 		playlistRow("playlist, an hls_ctx per viewer", "hls_ctx", nil, each),
-		segmentRow("segment", nil, tcpFigure{unit: "s of a core/GB", of: perGigabyte}))
+		segmentRow("segment", nil, cpuCost(quote{})),
+		viewerRow("viewers", "token", 2, nil, quoted("HLS at a proxy", nginx)),
+		viewerRow("viewers", "token", 8, nil, quoted("HLS at a proxy", nginx)))
 	table.measure(b, hlsServers(overHLS, &site),
 		playlistRow("playlist with TLS, a token per viewer", "token", trust, each),
-		playlistRow("playlist with TLS, an hls_ctx per viewer", "hls_ctx", trust, each))
+		playlistRow("playlist with TLS, an hls_ctx per viewer", "hls_ctx", trust, each),
+		viewerRow("viewers with TLS", "token", 2, trust, quoted("HLS at a proxy, with TLS", nginx)))
 }
 
 // hlsAtEdge compares the cache of an edge with nginx, which serves files from memory.
@@ -49,16 +56,19 @@ func hlsAtEdge(b *testing.B, r *report) {
 	trust := site.ca.Trust(tlsName)
 	table := r.table("HLS at an edge", nginx)
 
-	each := tcpFigure{unit: "us of a core each", of: perAnswer}
-	perByte := tcpFigure{unit: "s of a core/GB", of: perGigabyte, quote: quoted("HLS segments at an edge", nginx)}
-	table.measure(b, hlsServers(fromCache, nil), playlistRow("cached playlist", "", nil, each), segmentRow("cached segment", nil, perByte))
+	each := tcpFigure{unit: "us of a core each", of: perAnswer, quote: quoted("HLS at an edge, playlists alone", nginx)}
+	perByte := cpuCost(quote{})
+	table.measure(b, hlsServers(fromCache, nil),
+		playlistRow("cached playlist", "", nil, each),
+		segmentRow("cached segment", nil, perByte),
+		viewerRow("viewers", "", 2, nil, quoted("HLS at an edge", nginx)))
 
 	each.wanted = []target{{1, nginx}}
 	perByte.wanted = []target{{0.85, nginx}}
-	perByte.quote = quoted("HLS segments at an edge, with TLS", nginx)
 	table.measure(b, hlsServers(fromCache, &site),
 		playlistRow("cached playlist with TLS", "", trust, each),
-		segmentRow("cached segment with TLS", trust, perByte))
+		segmentRow("cached segment with TLS", trust, perByte),
+		viewerRow("viewers with TLS", "", 2, trust, quoted("HLS at an edge, with TLS", nginx)))
 }
 
 func playlistRow(name, parameter string, trust *tls.Config, figure tcpFigure) tcpRow {
@@ -69,8 +79,20 @@ func segmentRow(name string, trust *tls.Config, figure tcpFigure) tcpRow {
 	return audienceRow(name, loadtest.Audience{Viewers: 8, Streams: 1, Segments: true, TLS: trust}, figure)
 }
 
+// viewerRow has viewers that load a playlist for each segment of two seconds.
+func viewerRow(label, parameter string, megabits int, trust *tls.Config, q quote) tcpRow {
+	const bytesPerMegabit = 2 * 1_000_000 / 8 // of a segment
+
+	audience := loadtest.Audience{Viewers: hlsViewers / 4, Streams: hlsStreams, Play: true, Parameter: parameter, TLS: trust}
+	name := fmt.Sprintf("%s, playlists and segments of %d Mbit/s", label, megabits)
+	row := audienceRow(name, audience, cpuCost(q))
+	row.segmentSize = megabits * bytesPerMegabit
+
+	return row
+}
+
 func audienceRow(name string, audience loadtest.Audience, figure tcpFigure) tcpRow {
-	return tcpRow{name: name, figures: []tcpFigure{figure}, open: func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic {
+	return tcpRow{name: name, turns: hlsTurns, figures: []tcpFigure{figure}, open: func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic {
 		viewers := audience
 		viewers.Addr = relay.addr
 		if viewers.Parameter != "" && relay.peer != nil { // at a proxy, a live stream has a publisher
@@ -97,7 +119,7 @@ func hlsServers(of protocol, site *tlsSite) startFunc {
 		case nginx:
 			return listening(tb, name, func(listen string) *peertest.Process {
 				if of == fromCache {
-					return startFiles(tb, listen+ssl, settings)
+					return startFiles(tb, d, listen+ssl, settings)
 				}
 				return startNginx(tb, fmt.Sprintf(nginxHLSProxy, listen+ssl, d.HTTP, settings))
 			})

@@ -93,23 +93,18 @@ func (r comparison) ratios(relay string) (ratios []float64) {
 
 func formatRatio(ratio float64) string { return fmt.Sprintf("%.2f", ratio) }
 
-// rangeOf formats the lowest and the highest value, or one if they read the same.
-func rangeOf(values []float64, format func(float64) string) string {
-	ends := []string{format(slices.Min(values)), format(slices.Max(values))}
-
-	return strings.Join(slices.Compact(ends), " to ")
-}
-
-// spreadOf returns the range in brackets, or "" for a single round.
+// spreadOf returns the range in brackets, or "" if all rounds read the same.
 func spreadOf(values []float64, format func(float64) string) string {
-	if len(values) < 2 {
+	lowest := format(slices.Min(values))
+	highest := format(slices.Max(values))
+	if lowest == highest {
 		return ""
 	}
 
-	return " (" + rangeOf(values, format) + ")"
+	return " (" + lowest + " to " + highest + ")"
 }
 
-// quotedRows groups the quoted rows by their load, in the order of the report.
+// quotedRows groups the quoted rows by their load. The loads are sorted, so that similar ones stand together.
 func (r *report) quotedRows() (loads []string, rows map[string][]comparison) {
 	rows = make(map[string][]comparison)
 	for _, c := range r.tables {
@@ -126,10 +121,11 @@ func (r *report) quotedRows() (loads []string, rows map[string][]comparison) {
 		}
 	}
 
+	slices.Sort(loads)
 	return loads, rows
 }
 
-// headlines returns the README's rows: for each load, the range of the ratios in all rounds of all its rows.
+// headlines returns the README's rows: for each load, the median and the range of the ratios in all rounds of all its rows.
 func (r *report) headlines() (lines [][]string) {
 	loads, rows := r.quotedRows()
 	for _, load := range loads {
@@ -141,7 +137,7 @@ func (r *report) headlines() (lines [][]string) {
 			}
 
 			if len(ratios) > 0 {
-				ranges = append(ranges, rangeOf(ratios, formatRatio)+" times that of "+relay)
+				ranges = append(ranges, "**"+formatRatio(middle(ratios))+"**"+spreadOf(ratios, formatRatio)+" of "+relay+"'s")
 			}
 		}
 
@@ -173,9 +169,9 @@ func (r *report) capacities() (lines [][]string) {
 			continue
 		}
 
-		sessions := usableShare / (cost * sessionRate)
+		sessions := 10 * math.Floor(usableShare/(cost*sessionRate)/10)
 		lines = append(lines, []string{
-			load, short(cost), fmt.Sprintf("%.0f", 10*math.Floor(sessions/10)), fmt.Sprintf("%.0f", math.Ceil(hostSessions/sessions)),
+			load, short(cost), fmt.Sprintf("%.0f", sessions), fmt.Sprintf("%.0f", math.Ceil(hostSessions/sessions)),
 		})
 	}
 

@@ -41,6 +41,8 @@ func publishFigures(b *testing.B, parts []part) {
 		b.Fatal(err)
 	}
 
+	requireIdle(b)
+
 	commit := commitOf(root)
 	if err := measureParts(b, parts).publish(root, parts, commit); err != nil {
 		b.Fatalf("write the pages: %v", err)
@@ -114,12 +116,14 @@ func (r *report) checkComplete(parts []part) error {
 
 // blocks returns all generated text.
 func (r *report) blocks(parts []part, commit string) []pageBlock {
+	const legend = " Below 1, srsx needs less.\nThe bold number is the median, and the brackets hold the best and the worst round.\n\n"
+
 	source := fmt.Sprintf("`make bench` measured these figures at %s, on %d cores.", commit, runtime.NumCPU())
 	headlines := markdownTable([]string{"load", "CPU time of srsx"}, r.headlines())
 	capacities := markdownTable([]string{"load", unitPerGigabyte, "sessions per core", "cores for 10,000 sessions"}, r.capacities())
 
 	blocks := []pageBlock{
-		{readmePage, "headline", source + " Each range includes the best and the worst round.\n\n" + headlines},
+		{readmePage, "headline", source + legend + headlines},
 		{scalePage, "capacity", "These figures follow from the run at " + commit + ".\n\n" + capacities},
 		{performancePage, "run", source + "\n\nThe run: " + r.machine},
 	}

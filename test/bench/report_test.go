@@ -154,7 +154,7 @@ func measureParts(b *testing.B, parts []part) *report {
 		}
 	}
 
-	r.machine = machine(load)
+	r.machine = machine(b, load)
 	r.print()
 	fmt.Println(r.machine)
 	return &r

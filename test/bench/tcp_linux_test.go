@@ -46,8 +46,11 @@ type tcpRow struct {
 	name    string
 	load    loadtest.Load
 	window  time.Duration // of each measurement; 0: tcpWindow
+	turns   int           // that each relay's window is split into; 0: one
 	open    func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic
 	figures []tcpFigure
+
+	segmentSize int // bytes; 0: the driver's default
 }
 
 // tcpFigure is one line of the table.
@@ -70,6 +73,14 @@ type tcpReading struct {
 	loadtest.Tally
 
 	window, used time.Duration // used: the relay's CPU time
+}
+
+func (r *tcpReading) add(more tcpReading) {
+	r.Frames += more.Frames
+	r.Bytes += more.Bytes
+	r.Late = append(r.Late, more.Late...)
+	r.window += more.window
+	r.used += more.used
 }
 
 func perGigabyte(r tcpReading) float64 { return r.used.Seconds() / float64(r.Bytes) * 1e9 }
@@ -98,6 +109,10 @@ type startFunc func(tb testing.TB, name string, d *loadtest.Driver) *tcpRelay
 // measure measures the relays in turn, for several rounds.
 func (w tcpRow) measure(b *testing.B, start startFunc, c *relayTable) {
 	d := loadtest.Start(b)
+	if w.segmentSize > 0 {
+		d.SetSegmentSize(w.segmentSize)
+	}
+
 	var lanes []*tcpLane
 	for _, name := range append([]string{relaySrsx}, c.relays...) {
 		if relay := start(b, name, d); relay != nil {
@@ -110,9 +125,7 @@ func (w tcpRow) measure(b *testing.B, start startFunc, c *relayTable) {
 		}
 	}
 	for range tcpRounds {
-		for _, l := range lanes {
-			l.measure(b, w.load, cmp.Or(w.window, tcpWindow))
-		}
+		w.measureRound(b, lanes)
 	}
 	if *profiles != "" { // last, because profiling would distort the results
 		lanes[slices.IndexFunc(lanes, func(l *tcpLane) bool { return l.name == relaySrsx })].profile(b, w)
@@ -132,7 +145,25 @@ func (w tcpRow) measure(b *testing.B, start startFunc, c *relayTable) {
 	}
 }
 
-func (l *tcpLane) measure(b *testing.B, load loadtest.Load, window time.Duration) {
+// measureRound adds one reading to each lane.
+func (w tcpRow) measureRound(b *testing.B, lanes []*tcpLane) {
+	b.Helper()
+
+	turns := max(1, w.turns)
+	window := cmp.Or(w.window, tcpWindow) / time.Duration(turns)
+	sums := make([]tcpReading, len(lanes))
+	for range turns {
+		for i, l := range lanes {
+			sums[i].add(l.measure(b, w.load, window))
+		}
+	}
+
+	for i, l := range lanes {
+		l.rounds = append(l.rounds, sums[i])
+	}
+}
+
+func (l *tcpLane) measure(b *testing.B, load loadtest.Load, window time.Duration) tcpReading {
 	b.Helper()
 	stop := l.Start(load)
 	time.Sleep(warmup)
@@ -150,7 +181,7 @@ func (l *tcpLane) measure(b *testing.B, load loadtest.Load, window time.Duration
 		b.Fatalf("nothing arrives through %s", l.name)
 	}
 	l.lost += lost
-	l.rounds = append(l.rounds, r)
+	return r
 }
 
 // profile writes a CPU profile of srsx under load.

@@ -8,6 +8,8 @@ import (
 
 // TestTLSCosts holds sessions with TLS to the system calls of plain ones, and to no goroutines.
 func TestTLSCosts(t *testing.T) {
+	t.Parallel()
+
 	site := newTLSSite(t)
 	load := loadtest.Load{Frame: 8333, PerSecond: costRate, Group: 60}
 	for _, c := range []struct {
@@ -20,6 +22,8 @@ func TestTLSCosts(t *testing.T) {
 		{loadtest.FLV, "edge", costs{1.5, 0.8, 50}},
 	} {
 		t.Run(tlsLabel(c.kind)+" at role "+c.role, func(t *testing.T) {
+			t.Parallel()
+
 			d := loadtest.Start(t)
 			p := startProxy(t, d, "-cert", site.file, "-role", c.role, "-edge-merge", "0ms")
 			clients := loadtest.Clients{Kind: c.kind, Addr: site.wrap(t, protocolOf(c.kind).pick(p.RTMP, p.HTTP)), Count: costSessions, AtOnce: maxConnecting}

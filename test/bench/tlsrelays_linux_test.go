@@ -63,7 +63,7 @@ func (s tlsSite) relays(of protocol) startFunc {
 		case name == relaySrsx:
 			return startTCPRelay(tb, name, of, d, "-cert", s.file)
 		case name == nginx && of == fromCache:
-			return listening(tb, name, func(listen string) *peertest.Process { return startFiles(tb, listen+" ssl", s.nginxSettings()) })
+			return listening(tb, name, func(listen string) *peertest.Process { return startFiles(tb, d, listen+" ssl", s.nginxSettings()) })
 		case name == nginx:
 			return s.startNginx(tb, name, of.origin(d))
 		case name == haproxy:

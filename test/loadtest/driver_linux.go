@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -23,7 +24,7 @@ type Driver struct {
 	reader  *reader
 	done    chan struct{}
 	running sync.WaitGroup
-	segment []byte // an HTTP response
+	segment atomic.Pointer[[]byte] // an HTTP response
 
 	mu       sync.Mutex
 	sessions map[uint32]*session // guarded by mu; by stream
@@ -33,7 +34,9 @@ type Driver struct {
 // Start runs a driver until the test ends.
 func Start(tb testing.TB) *Driver {
 	tb.Helper()
-	d := &Driver{done: make(chan struct{}), sessions: make(map[uint32]*session), segment: segmentAnswer()}
+	d := &Driver{done: make(chan struct{}), sessions: make(map[uint32]*session)}
+	d.SetSegmentSize(segmentSize)
+
 	var err error
 	d.reader, err = newReader()
 	if err != nil {

@@ -2,6 +2,7 @@ package loadtest
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -35,7 +36,10 @@ func answer(kind string, body []byte) []byte {
 }
 
 // Files returns the playlist and the segment that the origin serves, for use as static files.
-func Files() (list, segment []byte) { return playlistText("live", ""), segmentBytes() }
+func (d *Driver) Files() (list, segment []byte) {
+	_, segment, _ = bytes.Cut(*d.segment.Load(), []byte("\r\n\r\n"))
+	return playlistText("live", ""), segment
+}
 
 // playlistResponse answers the request for a stream's playlist. Like SRS, it repeats an hls_ctx in each URI.
 func playlistResponse(stream, query string) []byte {
@@ -58,11 +62,14 @@ func playlistText(stream, suffix string) []byte {
 	return text
 }
 
-func segmentAnswer() []byte { return answer("video/MP2T", segmentBytes()) }
+// SetSegmentSize changes the size of the origin's segments, in bytes.
+func (d *Driver) SetSegmentSize(size int) {
+	d.segment.Store(new(answer("video/MP2T", segmentBytes(size))))
+}
 
 // segmentBytes returns one large frame, so that the segment has a checksum.
-func segmentBytes() []byte {
-	f := newFrame(segmentSize)
+func segmentBytes(size int) []byte {
+	f := newFrame(size)
 	f.put(f.bytes, mark{})
 	return f.bytes
 }
@@ -80,6 +87,7 @@ type viewer struct {
 	segment   string // path, as the playlist has it
 	body      []byte
 	onSegment bool
+	plays     bool
 }
 
 // Audience describes HLS viewers. Each has a connection and a loopback address of its own.
@@ -88,6 +96,7 @@ type Audience struct {
 	Viewers, Streams int
 	Ingest           string      // the RTMP address at which each stream gets an idle publisher; empty: none
 	Segments         bool        // they request one segment again and again, instead of the playlist
+	Play             bool        // they request the playlist and its last segment in turn, as players do
 	Parameter        string      // in the query, with another value for each viewer; empty: no query
 	TLS              *tls.Config // nil: plain HTTP
 }
@@ -121,6 +130,7 @@ func (d *Driver) Gather(tb testing.TB, a Audience) *Viewers {
 		}
 
 		v.onSegment = a.Segments
+		v.plays = a.Play
 		all.all = append(all.all, v)
 	}
 	return all
@@ -212,6 +222,10 @@ func (v *viewer) choose() error {
 
 // once makes one request and checks the response.
 func (v *viewer) once() error {
+	if v.plays {
+		v.onSegment = !v.onSegment
+	}
+
 	if !v.onSegment {
 		if err := v.get(v.playlist); err != nil {
 			return err

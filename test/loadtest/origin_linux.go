@@ -103,7 +103,7 @@ func (d *Driver) serveHTTP(conn net.Conn) error {
 		case strings.HasSuffix(name, ".m3u8"):
 			_, err = conn.Write(playlistResponse(strings.TrimSuffix(name, ".m3u8"), request.URL.RawQuery))
 		case strings.HasSuffix(name, ".ts"):
-			_, err = conn.Write(d.segment)
+			_, err = conn.Write(*d.segment.Load())
 		default:
 			_, err = conn.Write([]byte("HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n"))
 		}
