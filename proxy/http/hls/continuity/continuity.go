@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -44,6 +45,9 @@ type Request struct {
 	Context     string    // the viewer's hls_ctx, if the origin is SRS
 	Path, Query string    // as requested, without the hls_ctx
 	Sent        time.Time // when the origin was asked, or a little earlier
+	// Client and UserAgent tell the viewers of an audience apart; see audience.go. A pull has neither.
+	Client    netip.Addr
+	UserAgent string
 	// Published is true while the stream has a publisher, or waits for a lost one. Only Missing reads it.
 	Published bool
 }
@@ -61,7 +65,8 @@ type Tracker struct {
 }
 
 type playlist struct {
-	asking sync.Mutex // held while other peers are asked, so that one request asks for all
+	asking     sync.Mutex  // held while other peers are asked, so that one request asks for all
+	isPersonal atomic.Bool // see audience.go
 
 	mu sync.Mutex // guards the rest
 	numbering
@@ -115,13 +120,15 @@ func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, o
 	if p == nil {
 		return nil
 	}
+
+	p.noteTokens(r, fresh)
 	last := p.awaitDeparture(ctx, r)
 	if last != nil {
 		return last.render(r.Context)
 	}
 	fresh.Context = r.Context != ""
 	t.consult(ctx, p, r, func() bool {
-		v := p.views[r.Audience]
+		v := p.viewOf(r)
 		isStale := time.Since(p.seen) > fresh.targets(3)
 		isOfFormerRun := v != nil && v.next() < p.Start
 		return isStale || isOfFormerRun || p.hasMoved(fresh) || p.hasRestarted(r, fresh)
@@ -161,7 +168,7 @@ func hasNoSegmentYet(text string) bool {
 func (p *playlist) isUnchanged(r Request, origin fingerprint.Full, text []byte) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	v := p.views[r.Audience]
+	v := p.viewOf(r)
 	if v == nil || p.Run > 0 || p.Origin != origin || v.text != string(text) {
 		return false
 	}
@@ -178,7 +185,7 @@ func (t *Tracker) advance(p *playlist, r Request, server lb.OriginID, fresh *vie
 	defer p.mu.Unlock()
 	now := time.Now()
 	origin := fresh.last().Origin
-	before := p.views[r.Audience]
+	before := p.viewOf(r)
 	if p.hasMoved(fresh) || p.hasRestarted(r, fresh) {
 		if p.isLate(r, origin) || p.leaving != nil {
 			return before.stored()
@@ -216,7 +223,7 @@ func (t *Tracker) advance(p *playlist, r Request, server lb.OriginID, fresh *vie
 			return t.isRecent(before) && (wasHandedOff || t.config.IsUp(o))
 		})
 	}
-	t.store(p, r.Audience, fresh)
+	t.store(p, p.audienceOf(r), fresh)
 	if p.Run == 0 {
 		return nil
 	}
@@ -250,7 +257,7 @@ func (p *playlist) isLate(r Request, origin fingerprint.Full) bool {
 // does not count.
 func (p *playlist) hasRestarted(r Request, fresh *view) bool {
 	next := fresh.next() + p.Offset
-	before := p.views[r.Audience]
+	before := p.viewOf(r)
 	if next <= p.Start {
 		return true
 	}
@@ -282,7 +289,7 @@ func (t *Tracker) Missing(ctx context.Context, r Request, origin fingerprint.Ful
 		return nil
 	}
 	t.consult(ctx, p, r, func() bool {
-		v := p.views[r.Audience]
+		v := p.viewOf(r)
 		if v == nil { // names that do not exist must not use up the questions
 			return time.Since(p.asked) > time.Second && t.questions.Tokens() > questionBurst/2
 		}
@@ -291,7 +298,7 @@ func (t *Tracker) Missing(ctx context.Context, r Request, origin fingerprint.Ful
 	})
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	v := p.views[r.Audience]
+	v := p.viewOf(r)
 	switch {
 	case v == nil:
 		return nil
@@ -336,7 +343,7 @@ func (t *Tracker) Awaits(r Request, origin fingerprint.Full) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	v := p.views[r.Audience]
+	v := p.viewOf(r)
 	return v != nil && !p.Relayed && t.holds(v) && !p.isWrittenBy(origin, v)
 }
 
@@ -363,5 +370,5 @@ func (t *Tracker) Offset(r Request, origin fingerprint.Full) (offset int, renumb
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.Offset, p.Run > 0, p.Next == 0 || p.isWrittenBy(origin, p.views[r.Audience])
+	return p.Offset, p.Run > 0, p.Next == 0 || p.isWrittenBy(origin, p.viewOf(r))
 }

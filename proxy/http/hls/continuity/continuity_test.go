@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strconv"
@@ -99,6 +100,32 @@ func (p *peer) require(origin fingerprint.Full, text, want string, lines ...stri
 	if outline(got) != want || slices.ContainsFunc(lines, func(line string) bool { return !strings.Contains(got, line) }) {
 		p.t.Errorf("got\n%s\nwant %q with %q", got, want, lines)
 	}
+}
+
+func TestTokenForOneAddressReachesNoOtherViewer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := cluster(t, 1)[0]
+		getAs := func(client string, origin fingerprint.Full, text string) string {
+			p.request.Client = netip.MustParseAddr(client)
+			return p.get(origin, strings.ReplaceAll(text, ".ts", ".ts?pass="+client))
+		}
+
+		for _, step := range []struct {
+			origin fingerprint.Full
+			text   string
+		}{{a, playlist("a", 5, 10)}, {b, ""}, {b, playlist("b", 0, 1)}} {
+			for _, client := range []string{"192.0.2.1", "192.0.2.2"} {
+				got := getAs(client, step.origin, step.text)
+				if !strings.Contains(got, "a9.ts") || strings.Count(got, "pass="+client) != strings.Count(got, ".ts") {
+					t.Errorf("%s got\n%s\nwant a9.ts, and only its own token", client, got)
+				}
+			}
+
+			if got := getAs("192.0.2.3", b, ""); got != "" {
+				t.Errorf("a viewer that no origin has answered got\n%s", got)
+			}
+		}
+	})
 }
 
 func TestPlaylistGoesOn(t *testing.T) {

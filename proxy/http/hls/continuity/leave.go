@@ -77,7 +77,7 @@ func (d *Departure) End() {
 func (p *playlist) awaitDeparture(ctx context.Context, r Request) *window {
 	p.mu.Lock()
 	leaving := p.leaving
-	last := p.views[r.Audience].stored()
+	last := p.viewOf(r).stored()
 	p.mu.Unlock()
 	if leaving == nil {
 		return nil
@@ -107,8 +107,10 @@ func (t *Tracker) Extend(ctx context.Context, r Request, origin fingerprint.Full
 	}
 	p.noteEdge(fresh, r.Sent)
 	p.renumber(fresh)
+
+	own := p.audienceOf(r)
 	for audience, before := range maps.Clone(p.views) {
-		mayHaveIt := audience == r.Audience || fresh.continues(before.window)
+		mayHaveIt := audience == own || fresh.continues(before.window)
 		if mayHaveIt && fresh.next() > before.next() {
 			w := *fresh
 			w.Context = before.Context

@@ -20,11 +20,12 @@ type question struct {
 
 // record is what a peer knows of a playlist.
 type record struct {
-	Numbering numbering     `json:"numbering"`
-	RunAge    time.Duration `json:"run_age"`
-	EdgeAge   time.Duration `json:"edge_age,omitempty"` // 0: unknown
-	Window    *window       `json:"window,omitempty"`   // of the audience
-	Age       time.Duration `json:"age,omitempty"`      // of Window
+	Numbering  numbering     `json:"numbering"`
+	RunAge     time.Duration `json:"run_age"`
+	EdgeAge    time.Duration `json:"edge_age,omitempty"` // 0: unknown
+	Window     *window       `json:"window,omitempty"`   // of the audience
+	Age        time.Duration `json:"age,omitempty"`      // of Window
+	IsPersonal bool          `json:"personal,omitempty"`
 }
 
 const (
@@ -54,9 +55,10 @@ func (t *Tracker) consult(ctx context.Context, p *playlist, r Request, needed fu
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerTimeout) // other requests wait for it
 	defer cancel()
 
-	for reply := range callPlaylist.AskEach(ctx, t.config.Group.Holders(Memory, r.Stream), question{r.Playlist, r.Audience}) {
+	audience := p.audienceOf(r)
+	for reply := range callPlaylist.AskEach(ctx, t.config.Group.Holders(Memory, r.Stream), question{r.Playlist, audience}) {
 		if reply.Err == nil {
-			t.adopt(p, r.Audience, reply.Answer)
+			t.adopt(p, audience, reply.Answer)
 		}
 	}
 
@@ -68,6 +70,11 @@ func (t *Tracker) consult(ctx context.Context, p *playlist, r Request, needed fu
 func (t *Tracker) adopt(p *playlist, audience string, theirs record) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
+	if theirs.IsPersonal {
+		p.isPersonal.Store(true)
+	}
+
 	now := time.Now()
 	if theirs.Numbering.Run > p.Run {
 		p.began = now.Add(-theirs.RunAge)
@@ -104,7 +111,7 @@ func (t *Tracker) answer(_ context.Context, q question) (record, error) {
 func (p *playlist) record(audience string) record {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r := record{Numbering: p.numbering, RunAge: min(time.Since(p.began), time.Hour)}
+	r := record{Numbering: p.numbering, RunAge: min(time.Since(p.began), time.Hour), IsPersonal: p.isPersonal.Load()}
 	if !p.edge.IsZero() {
 		r.EdgeAge = time.Since(p.edge)
 	}

@@ -50,6 +50,8 @@ func newPlaylistProxy(r *request) playlistProxy {
 	tracked.Context = r.Params.Get(params.Context)
 	tracked.Path = identify.RawPath(r.URL)
 	tracked.Query = own
+	tracked.Client = r.Client.Addr()
+	tracked.UserAgent = r.Field("User-Agent")
 	return playlistProxy{request: r, query: params.ForOrigin(r.URL.RawQuery), tracked: tracked}
 }
 
