@@ -3,6 +3,7 @@ package edge
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"sync/atomic"
 	"time"
@@ -14,7 +15,8 @@ import (
 )
 
 var (
-	errNoViewers       = errors.New("last viewer has left")
+	// errNoViewers is a plain cancellation to the router, which counts any other cause as a failure.
+	errNoViewers       = fmt.Errorf("last viewer has left: %w", context.Canceled)
 	errFailoverTimeout = errors.New("stream did not come back after upstream was lost")
 )
 

@@ -2,6 +2,7 @@ package edge_test
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"testing/synctest"
 	"time"
@@ -49,6 +50,11 @@ func (s session) Count(int64, int64) {}
 func (s session) End(err error) {
 	s.up.mu.Lock()
 	defer s.up.mu.Unlock()
+
+	if cause := context.Cause(s.ctx); cause != nil && !errors.Is(cause, context.Canceled) {
+		err = cause // as the router does
+	}
+
 	reason := "done"
 	if err != nil {
 		reason = err.Error()
