@@ -17,6 +17,11 @@ func FuzzRequestIsEncodedAsByNetHTTP(f *testing.F) {
 		ours := OriginRequest{URL: &url.URL{Path: path, RawQuery: query}, Host: host, Header: Header{{"User-Agent", "a"}, {"Content-Length", "5"}}}
 		err := ours.encode(originAddr)
 
+		const maxHost = 253 // bytes; RFC 1035 section 2.3.4
+		if err != nil && len(host) > maxHost {
+			return // x/net refuses such a name, and the older copy in net/http does not
+		}
+
 		var want bytes.Buffer
 		theirs := http.Request{URL: ours.URL, Host: host, Header: ours.Header.standard()}
 		wantErr := theirs.Write(&want)
