@@ -123,7 +123,7 @@ func TestPipelinedRequestsWithTLSBehindABalancer(t *testing.T) {
 
 	raw, _ := p.Raw(t, "PROXY TCP4 203.0.113.7 127.0.0.1 5555 443\r\n")
 	conn := tls.Client(raw, site.Client)
-	defer conn.Close()
+	defer raw.Close()
 
 	for range requests { // each is a record of its own
 		_, err := io.WriteString(conn, "GET / HTTP/1.1\r\nHost: h\r\n\r\n")

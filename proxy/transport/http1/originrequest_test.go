@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"net/url"
 	"testing"
+
+	"golang.org/x/net/http/httpguts"
 )
 
 func FuzzRequestIsEncodedAsByNetHTTP(f *testing.F) {
@@ -17,13 +19,17 @@ func FuzzRequestIsEncodedAsByNetHTTP(f *testing.F) {
 		ours := OriginRequest{URL: &url.URL{Path: path, RawQuery: query}, Host: host, Header: Header{{"User-Agent", "a"}, {"Content-Length", "5"}}}
 		err := ours.encode(originAddr)
 
-		const maxHost = 253 // bytes; RFC 1035 section 2.3.4
-		if err != nil && len(host) > maxHost {
-			return // x/net refuses such a name, and the older copy in net/http does not
+		// x/net is stricter about international names than its older copy in net/http.
+		ascii, hostErr := httpguts.PunycodeHostPort(host)
+		if hostErr != nil || (ascii == "" && host != "") {
+			if err == nil && !bytes.Contains(ours.wire, []byte("Host: \r\n")) {
+				t.Errorf("the invalid host %q is sent as %q", host, ours.wire)
+			}
+			return
 		}
 
 		var want bytes.Buffer
-		theirs := http.Request{URL: ours.URL, Host: host, Header: ours.Header.standard()}
+		theirs := http.Request{URL: ours.URL, Host: ascii, Header: ours.Header.standard()}
 		wantErr := theirs.Write(&want)
 		if (err == nil) != (wantErr == nil) || string(ours.wire) != want.String() {
 			t.Errorf("got %q, %v; want %q, %v", ours.wire, err, &want, wantErr)
