@@ -89,7 +89,7 @@ func TestCosts(t *testing.T) {
 		var got costs
 		got.measure(t, p, idle, func() int { return v.Take().Frames })
 		stop()
-		got.require(t, costs{calls: 11, mallocs: 125})
+		got.require(t, costs{calls: 11, mallocs: 70})
 	})
 	for _, kind := range udpKinds() {
 		t.Run(kind.name, func(t *testing.T) {
