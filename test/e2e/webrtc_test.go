@@ -99,13 +99,14 @@ func requireWebRTCAtThreePeers(t *testing.T, f *fleet) {
 	for name, config := range map[string]rtctest.Config{
 		"as SRS": {}, "credentials of its own": {OwnCredentials: true}, "full ICE": {Full: true},
 	} {
+		var server string
 		t.Run(name, func(t *testing.T) {
 			config.Register = f.peers[0].Register()
 			origin := rtctest.Start(t, config)
+			server = origin.Server()
 			for _, p := range f.peers {
-				waittest.Within(t, 30*time.Second, "the origin is up at "+p.Node, func() bool { return p.Origins(t)[origin.Server()].State == "up" })
+				waittest.Within(t, 30*time.Second, "the origin is up at "+p.Node, func() bool { return p.Origins(t)[server].State == "up" })
 			}
-			defer func() { f.peers[0].CLI(t, "origin", "remove", origin.Server()) }()
 
 			a := f.peers[0]
 			b := f.peers[1]
@@ -128,5 +129,7 @@ func requireWebRTCAtThreePeers(t *testing.T, f *fleet) {
 			}
 			requireNoWebRTC(t, f.peers...)
 		})
+
+		f.peers[0].CLI(t, "origin", "remove", server) // only now, or its next heartbeat would register it again
 	}
 }
