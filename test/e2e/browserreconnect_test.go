@@ -122,14 +122,12 @@ func TestPlayerDoesNotRepeatTheLastPlaylist(t *testing.T) {
 	heavy(t)
 	peer := peertest.Start(t, peertest.Options{Flags: []string{"-dev"}})
 	segment := clips.Make(t, clips.Plain(), 2*time.Second).TS(t)
-	var segments atomic.Int32
 	toPeer := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: peer.HTTP})
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/live/over.m3u8":
 			_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\nover.ts\n#EXT-X-ENDLIST\n")
 		case "/live/over.ts":
-			segments.Add(1)
 			_, _ = w.Write(segment)
 		default:
 			toPeer.ServeHTTP(w, r)
@@ -138,10 +136,14 @@ func TestPlayerDoesNotRepeatTheLastPlaylist(t *testing.T) {
 	t.Cleanup(front.Close)
 	b := newTab(t)
 	b.emulate(phoneWidth, "light")
+
+	// Requests would be the wrong thing to count: hls.js asks for the segment before the player can stop it.
+	b.beforeEachPage(`window.starts = 0; addEventListener('loadeddata', () => window.starts++, true)`)
 	b.open(front.URL + "/?stream=live/over&via=hls")
 	b.await(`/has ended. Reconnecting \(attempt (?!1\))/.test(window.srsx.error)`)
-	if n := segments.Load(); n != 1 {
-		t.Errorf("the player fetched the segment %d times; want once", n)
+
+	if starts := read(t, b.ctx, "window.starts"); starts != "1" {
+		t.Errorf("the player showed the segment %s times; want once", starts)
 	}
 }
 
