@@ -131,6 +131,15 @@ func (g gear) after(encoders ...gear) gear {
 	return g
 }
 
+// targetDuration returns the length of an HLS segment, rounded up to seconds. Without key frames, SRS
+// ends a segment only after 2.1 times hls_fragment (hls_aof_ratio).
+func (g gear) targetDuration() time.Duration {
+	if g.width == 0 {
+		return 5 * time.Second
+	}
+	return channelGOP
+}
+
 func (p gearPlan) start(t *testing.T, slateFile string) *gearShow {
 	s := &show{
 		origin: p.origin, deployment: onePeer, clip: mainClip, encoder: rtmp, oneOrigin: true,
@@ -188,7 +197,7 @@ func (g *gearShow) require(clip string, want gear) {
 
 	// A browser cannot add or drop a track. The manual says that it must reconnect then.
 	if g.width < 0 || (g.width == 0) != (want.width == 0) {
-		g.pass(4 * channelGOP) // hls.js starts three segments from the end
+		g.pass(4 * want.targetDuration()) // hls.js starts three target durations from the end
 		g.browser.load()
 	}
 	g.width = want.width
