@@ -1,14 +1,24 @@
 #!/usr/bin/env bash
-# Runs every fuzz target for a fixed number of executions (default 500000x).
+# Runs every fuzz target for a fixed number of executions (default 500000x), and names those that fail.
 # A time limit can cause spurious failures before Go 1.27 (go.dev/issue/75804).
-# go test fuzzes only one target at a time, so the targets are listed first.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 count=${1:-500000x}
+
+# fuzz FOLDER TARGET measures the coverage of our own packages only. "go test -fuzz" would measure all
+# libraries too, and then spend most of each execution on reading their counters. The corpus is the same.
+fuzz() {
+	go test "./$1" -gcflags='srsx/...=-d=libfuzzer' -run '^$' -timeout 1h -args -test.fuzz="^$2\$" \
+		-test.fuzztime="$count" -test.fuzzminimizetime=1x -test.fuzzcachedir="$(go env GOCACHE)/fuzz/srsx/$1"
+}
+
 found=0
+failed=()
 while IFS=: read -r file target; do
 	found=$((found + 1))
-	go test "./$(dirname "$file")" -run '^$' -fuzz "^${target}\$" -fuzztime "$count" -fuzzminimizetime 1x -timeout 30m
+	echo -n "$target: "
+	fuzz "$(dirname "$file")" "$target" || failed+=("$file:$target")
 done < <(git grep -oE '^func Fuzz[A-Za-z0-9_]+' -- '*_test.go' | sed 's/func //')
-echo "fuzzed $found targets for $count each"
-[ "$found" -gt 0 ]
+
+echo "fuzzed $found targets for $count each; failed: ${failed[*]:-none}"
+[ "$found" -gt 0 ] && [ "${#failed[@]}" -eq 0 ]
