@@ -358,3 +358,33 @@ func TestViewerIsBehindOnlyIfItLosesGround(t *testing.T) {
 		}
 	}
 }
+
+// A proxy stops reading from the origin when a viewer's queue is full. At a high bit rate, that queue holds
+// far less than a second.
+func TestViewerWhoseFullQueueStandsStillIsBehind(t *testing.T) {
+	const rate, full, stopsAt = 1_000_000, 300_000, 10 // bytes a second, bytes, seconds
+
+	for name, c := range map[string]struct {
+		link func(second int) meter.Link
+		want bool
+	}{
+		"its network is down": {func(int) meter.Link { return meter.Link{Backlog: full} }, true},
+		"its player hangs":    {func(int) meter.Link { return meter.Link{Backlog: full, Blocked: true} }, true},
+		"the stream pauses":   {func(int) meter.Link { return meter.Link{} }, false},
+		"it plays the rest":   {func(s int) meter.Link { return meter.Link{Backlog: full - s*1000} }, false},
+	} {
+		var trend meter.Trend
+		for second := range stopsAt + 5 {
+			reading := viewerReading{Written: int64(min(second, stopsAt) * rate)}
+			if second >= stopsAt {
+				reading.Link = c.link(second)
+			}
+
+			follow(&trend, &reading, uint32(1000*second))
+		}
+
+		if trend.IsBehind != c.want {
+			t.Errorf("%s: behind = %t; want %t", name, trend.IsBehind, c.want)
+		}
+	}
+}

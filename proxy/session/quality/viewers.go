@@ -54,9 +54,9 @@ func follow(t *meter.Trend, r *viewerReading, now uint32) {
 	lost := growth(t.Lost, r.Link.Lost)
 	if t.Readings == 0 {
 		t.Lag = float32(r.Behind.Seconds())
-		t.FirstBacklog = int32(min(r.Link.Backlog, math.MaxInt32))
 	} else {
 		t.Supply = supplyOf(t, r)
+		followBacklog(t, r, elapsed)
 		followLag(t, r, elapsed)
 		loses := r.Link.Datagrams && lost >= 3 && ratio(int64(lost), int64(packets)) >= viewerLoss
 		score(t, loses || (lags(t, r.Link) && !hasOnlyNewMedia(t, r)))
@@ -69,6 +69,19 @@ func follow(t *meter.Trend, r *viewerReading, now uint32) {
 	t.Written = r.Written
 	t.Packets = r.Link.Packets
 	t.Lost = r.Link.Lost
+	t.Backlog = int32(min(r.Link.Backlog, math.MaxInt32))
+}
+
+// followBacklog measures how long a TCP viewer has taken nothing. The size of its backlog cannot show that:
+// a proxy leaves media at the origin when the queue is full, at a high bit rate after less than a second.
+func followBacklog(t *meter.Trend, r *viewerReading, elapsed float32) {
+	hasMoved := r.Written != t.Written || r.Link.Backlog < int(t.Backlog)
+	if hasMoved || t.Backlog == 0 || r.Link.Datagrams {
+		t.Stuck = 0
+		return
+	}
+
+	t.Stuck += elapsed
 }
 
 // followRate estimates the stream's rate from the bytes a second that are written to a viewer. Those fall
@@ -92,10 +105,10 @@ func followLag(t *meter.Trend, r *viewerReading, elapsed float32) {
 		withheld = 0
 	}
 	if t.Readings == 1 { // the first reading had no rate
-		t.Lag = max(t.Lag, float32(playTime(int(t.FirstBacklog), t.Rate).Seconds()))
+		t.Lag = max(t.Lag, float32(playTime(int(t.Backlog), t.Rate).Seconds()))
 		t.LeastLag = t.Lag
 	}
-	lag := float32(max(r.Behind, playTime(r.Link.Backlog, t.Rate)).Seconds())
+	lag := max(t.Stuck, float32(max(r.Behind, playTime(r.Link.Backlog, t.Rate)).Seconds()))
 	t.Slip = smooth(t.Slip, (lag-t.Lag)/elapsed+withheld)
 	t.Lag = lag
 	// A viewer that has stumbled once, and keeps its pace since, slowly gets a new best moment.
