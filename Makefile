@@ -17,7 +17,7 @@ NFPM        := $(TOOLS)/nfpm
 NFPM_V      := v2.45.2
 UNIT        := ./cluster/... ./cmd/... ./fsm/... ./lb/... ./proxy/...
 # These start no goroutine, and the race detector makes their generated tests ten times slower.
-SERIAL      := ./proxy/media/... ./proxy/session/failover
+SERIAL      := ./proxy/media/... $(addprefix ./proxy/,session/failover channel/mediafile http/hls/continuity http/hls/rewrite)
 HARNESS     := $(addprefix ./test/,arch chaos loadtest mutation origintest rtctest simulation)
 # The folders that have tests with a build tag.
 tagged       = $(sort $(dir $(addprefix ./,$(shell git grep -l '^//go:build.*$(1)' -- '*_test.go'))))
@@ -55,8 +55,10 @@ bin/srsx: go.mod $(shell find cluster cmd fsm lb proxy -name testdata -prune -o 
 run: build ## one peer with a small origin inside and a test clip at live/demo
 	exec bin/srsx agent -dev
 
-# The shows come last, so that the last lines name the origins that are missing.
-test: deps tidy-check lint race unraced manifests judge e2e fault spellings bench-quick shows ## install what the tests need and run all that must hold; 15 minutes
+# fault and bench-quick mostly wait. The shows come last, so that the last lines name the origins that are missing.
+test: deps tidy-check lint race unraced manifests judge e2e spellings ## install what the tests need and run all that must hold; 15 minutes
+	$(MAKE) -j2 -O fault bench-quick
+	$(MAKE) --no-print-directory shows
 
 long: deps cross e2e-long fuzz faults chaos soak healthy ## what is slow by nature; four hours
 	go test -tags long -count=1 -parallel 4 -timeout 30m $(filter-out ./test/%,$(call tagged,[^!]long))
@@ -120,8 +122,10 @@ e2e-long: build $(CYCLONEDX) $(NFPM) ## e2e with full crowds, releases, upgrades
 judge: ## test the judge of media with damaged recordings
 	go test ./test/judge
 
+# The table of origins judges no pauses, so more of its checks run at once.
 shows: ## a few fixed shows on the real origins of this machine
-	go test -C test/real -count=1 -timeout 20m -parallel $(PARALLEL) -busy -skip 'Seeds|DrawnLines|HardLines|HardChanges|KnownFailures|Verdict|ChannelEvents|Marathon'
+	go test -C test/real -count=1 -timeout 20m -parallel 8 -run TableOfOrigins
+	go test -C test/real -count=1 -timeout 20m -parallel $(PARALLEL) -busy -skip 'TableOfOrigins|Seeds|DrawnLines|HardLines|HardChanges|KnownFailures|Verdict|ChannelEvents|Marathon'
 
 spellings: ## other spellings of guarded streams at real origins; SPELLINGS=n of each kind (40), SEED=n, SRSX=PATH or COMMIT
 	go test -C test/spelling -count=1 -timeout 3h -parallel 4 -spellings $(SPELLINGS) -seed $(SEED) -srsx '$(SRSX)'

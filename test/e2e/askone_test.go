@@ -42,7 +42,7 @@ func TestViewerOfAnEdgeIsDeletedAtAnotherPeer(t *testing.T) {
 // Beyond 16 peers only three keep a viewer, so most have to ask.
 func TestViewerWithAnExpiredAddressReconnectsAnywhereInALargeCluster(t *testing.T) {
 	t.Parallel()
-	heavy(t)
+	large(t)
 	eachGroup(t, 18, fleet{config: publishedOrigin(t) + accessRules}, func(t *testing.T, f *fleet) {
 		t.Helper()
 		for _, p := range f.peers {

@@ -61,7 +61,7 @@ func requirePlays(t *testing.T, ctx context.Context, tab string) { //nolint:revi
 
 func TestConsolePlaysStreams(t *testing.T) {
 	t.Parallel()
-	heavy(t)
+	done := heavy(t)
 	peer := peertest.Start(t, peertest.Options{Flags: []string{"-dev"}})
 	encode(t, "rtmp://"+peer.RTMP+"/live/studio")
 	awaitOK(t, "http://"+peer.HTTP+"/live/studio.m3u8")
@@ -72,6 +72,8 @@ func TestConsolePlaysStreams(t *testing.T) {
 	awaitTrue(t, ctx, "its session in the picture", "document.querySelector('.route').innerText.includes('1 hls')")
 	screenshot(t, ctx, "console-player.png")
 	read(t, ctx, "document.getElementById('close').click()")
+	done()
+
 	waittest.Within(t, 60*time.Second, "the play session ends", func() bool { return peer.Metric(t, "srsx_sessions", `direction="play"`) == 0 })
 }
 

@@ -31,9 +31,9 @@ func asOrigins(upstreams ...*peertest.Peer) string {
 
 func TestEdgePlaysOneSessionToManyByWebRTC(t *testing.T) {
 	t.Parallel()
-	heavy(t)
 	for name, config := range map[string]rtctest.Config{"as SRS": {}, "full ICE": {Full: true}} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			proxy := peertest.Start(t, peertest.Options{Node: "proxy"})
 			config.Register = proxy.Register()
 			origin := rtctest.Start(t, config)

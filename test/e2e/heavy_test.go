@@ -1,15 +1,33 @@
 package e2e
 
-import "testing"
+import (
+	"sync"
+	"testing"
+)
 
-// heavyTests holds a token for each heavy test that runs.
-var heavyTests = make(chan struct{}, 2)
+// These hold a token for each test of their kind that runs.
+var (
+	heavyTests = make(chan struct{}, 2)
+	largeTests = make(chan struct{}, 1)
+)
 
 // heavy makes a parallel test wait until fewer than two other heavy ones run. Call it first in a
 // test that keeps a core busy, as a browser, OBS or a crowd does. Other tests mostly wait, and only
-// -parallel limits them.
-func heavy(t *testing.T) {
+// -parallel limits them. A test that only waits from some point on calls done there.
+func heavy(t *testing.T) (done func()) {
 	t.Helper()
+
 	heavyTests <- struct{}{}
-	t.Cleanup(func() { <-heavyTests })
+	done = sync.OnceFunc(func() { <-heavyTests })
+	t.Cleanup(done)
+
+	return done
+}
+
+// large lets the tests with many idle peers run one after another.
+func large(t *testing.T) {
+	t.Helper()
+
+	largeTests <- struct{}{}
+	t.Cleanup(func() { <-largeTests })
 }

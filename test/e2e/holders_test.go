@@ -14,7 +14,7 @@ import (
 // Beyond 16 peers, a question about a stream goes only to its holders. Clients must not notice.
 func TestLargeClusterAsksTheHoldersOfAStream(t *testing.T) {
 	t.Parallel()
-	heavy(t)
+	large(t)
 	f := startFleetOf(t, 18, fleet{config: showOrigins})
 	useThreePeers(t, f)
 }
@@ -22,7 +22,7 @@ func TestLargeClusterAsksTheHoldersOfAStream(t *testing.T) {
 // Redis carries the questions, so the test can see which peers get them.
 func TestLargeFleetLeavesItsOtherPeersAlone(t *testing.T) {
 	t.Parallel()
-	heavy(t)
+	large(t)
 	server := redistest.Start(t)
 	f := startRedisFleetOf(t, server, 18, fleet{config: showOrigins})
 	subscription := server.PSubscribe(t.Context(), "srsx:*:peer:*")

@@ -16,7 +16,7 @@ import (
 func TestRunningFleetMigratesAndBack(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
-	f := startRedisFleet(t, server, 3)
+	f := startRedisFleetOf(t, server, 3, fleet{env: []string{"PROXY_GRACE_QUIT_TIMEOUT=1s"}}) // its clients never leave
 	register(t, f, "o1", "o2", "o3")
 	must(t, f.peers[0], "origin", "weight", "o3", "7")
 	encoder := startEncoders(t, live(f.peers[2].RTMP), "s", 1)[0]

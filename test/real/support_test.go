@@ -160,7 +160,10 @@ func (s *site) takesOnePart(t *testing.T, want support) {
 		return
 	}
 	for _, by := range []protocol{hls, srt, webRTC} {
-		s.requirePlays(t, "one", by, clip, want)
+		t.Run(string(by), func(t *testing.T) {
+			t.Parallel()
+			s.requirePlays(t, "one", by, clip, want)
+		})
 	}
 }
 
