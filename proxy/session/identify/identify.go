@@ -93,7 +93,9 @@ func (p Parts) check() error {
 	if hasControl(p.Host) || hasControl(p.Query) {
 		return fmt.Errorf("%w: control byte", proxy.ErrStreamName)
 	}
-	app, name, err := splitStream(Unescape(p.Path))
+
+	// The origin gets the path without its spaces, and then "% 00" is an escape too.
+	app, name, err := splitStream(Unescape(strings.ReplaceAll(p.Path, " ", "")))
 	if len(cmp.Or(app, defaultApp))+len(name) > maxStreamName {
 		return tooLong(maxStreamName)
 	}

@@ -107,6 +107,8 @@ func TestIdentifyRefusesInvalidNames(t *testing.T) {
 		{"rtmp://h/live", "", "?k=v"},
 		{"rtmp://h/live", "", "a\x00b"},
 		{"rtmp://h/live", "", "a%00b"},
+		{"rtmp://h/live", "", "a% 00b"},
+		{"rtmp://h/% 2e%2 e", "", "s"},
 		{"rtmp://h/live", "", "a\nb"},
 		{"rtmp://h/live", "", "../s"},
 		{"rtmp://h/%2e%2e", "", "s"},
@@ -141,6 +143,7 @@ func FuzzIdentify(f *testing.F) {
 	f.Add("rtmp://h/app", "app", "100%2541")
 	f.Add("://@", "%2F", "%00")
 	f.Add("://@", "%2F", "%F0")
+	f.Add("rtmp://h/app", "app", "% 000")
 	f.Add("rtmp://h", "", strings.Repeat("n", 512)) // too long with the default app
 	v := vhosts(f, "own.example.com")
 	f.Fuzz(func(t *testing.T, tcURL, app, name string) {
