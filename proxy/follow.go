@@ -86,7 +86,8 @@ type Follower interface {
 	//
 	// It returns cause itself if a healthy origin closed the connection on purpose. A timeout or
 	// [ErrOriginLost] never counts as that. Any other error means that there was no origin within
-	// the place timeout, which calls share until Count reports media again.
+	// the place timeout, which calls share until Count reports media again. An origin that keeps the
+	// session waiting renews that time once, and a publisher then leaves it.
 	Recover(ctx context.Context, from lb.Origin, cause error) error
 
 	// DialOrigin connects to one target, without failover.

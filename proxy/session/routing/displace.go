@@ -71,3 +71,16 @@ func (s *session) leaveOutlier(ctx context.Context) {
 		_ = s.reacquire(ctx) // otherwise the session tries the outlier
 	}
 }
+
+// leaveSilent takes a running publisher's stream away from an origin that has not answered its request.
+// The caller then needs a new lease.
+func (s *session) leaveSilent(ctx context.Context, origin lb.Origin, cause error) {
+	s.noteFailure(origin, cause)
+
+	s.leaseMu.Lock()
+	defer s.leaseMu.Unlock()
+
+	if s.isOn(origin) {
+		s.displace(ctx)
+	}
+}

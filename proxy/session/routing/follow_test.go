@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -130,6 +131,35 @@ func TestPublisherAloneNoticesAHungOrigin(t *testing.T) {
 		if publisher.Origin().ID == hung.ID || time.Since(began) > 0 {
 			t.Errorf("at %s after %s; want another origin at once", publisher.Origin().ID, time.Since(began))
 		}
+	})
+}
+
+// An origin may come back at once and pass its checks, but answer no request for a stream.
+func TestSessionsLeaveAnOriginThatDoesNotAnswerTheirReturn(t *testing.T) {
+	const stepTimeout = 10 * time.Second // longer than the place timeout
+
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
+		publisher := f.publisher()
+		player := f.player()
+		mute := publisher.Origin()
+		requireErr(t, "the publisher's return", publisher.Recover(t.Context(), mute, proxy.ErrOriginLost), nil)
+		requireErr(t, "the player's return", player.Recover(t.Context(), mute, proxy.ErrOriginLost), nil)
+
+		time.Sleep(stepTimeout)
+		requireErr(t, "the publisher", publisher.Recover(t.Context(), mute, os.ErrDeadlineExceeded), nil)
+		requireErr(t, "the player", player.Recover(t.Context(), mute, proxy.ErrOriginLost), nil)
+
+		next := publisher.Origin()
+		if next.ID == mute.ID || player.Origin().ID != next.ID {
+			t.Fatalf("at %s and %s; want both at another origin than %s", next.ID, player.Origin().ID, mute.ID)
+		}
+
+		// If no origin answers, the publisher does not go round for ever.
+		time.Sleep(stepTimeout)
+		requireErr(t, "the second origin", publisher.Recover(t.Context(), next, os.ErrDeadlineExceeded), nil)
+		time.Sleep(stepTimeout)
+		requireErr(t, "the end", publisher.Recover(t.Context(), next, os.ErrDeadlineExceeded), proxy.ErrOriginLost)
 	})
 }
 

@@ -19,15 +19,6 @@ func (c *Config) verdictTime() time.Duration { return min(c.PlaceTimeout/2, 2500
 
 var errBroken = errors.New("its connections broke")
 
-// outage is a run of Recover calls for one origin without media in between.
-type outage struct {
-	origin      lb.OriginID
-	bytes       int64 // of the session at the start
-	deadline    time.Time
-	unpublished bool // the stream has ended since
-	givenUp     bool // Recover has found no origin, so a further call gets the whole timeout
-}
-
 func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) error {
 	if ended := s.endCause(); ended != nil {
 		return ended
@@ -45,12 +36,22 @@ func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) erro
 		}
 		return cause
 	}
+
+	// The origin passes its checks and has taken the connection, but then it was silent.
+	isUnanswered := isTimeout(cause) && !errors.Is(cause, proxy.ErrUnreachable) && !s.connector.isFailing(&from)
+	isExtended := s.extendOutage(isUnanswered, began)
+
 	deadline, first := s.noteOutage(from.ID, began)
 	ctx, stop := context.WithDeadline(ctx, deadline)
 	defer stop()
 	if !first {
 		jobs.Sleep(ctx, failoverPoll) // the caller retries at once
 	}
+
+	if isUnanswered && isExtended {
+		s.leaveSilent(ctx, from, cause)
+	}
+
 	err := s.relocate(ctx, &from)
 	if ended := s.endCause(); ended != nil {
 		return ended
@@ -82,9 +83,7 @@ func (s *session) judge(ctx context.Context, from *lb.Origin, cause error) (reas
 	}
 	wasWanted := isWanted() // a dead origin may lose its copy and get a new one before it is declared down
 	if wasWanted {
-		netErr, isNetErr := errors.AsType[net.Error](cause)
-		timedOut := isNetErr && netErr.Timeout()
-		if timedOut || errors.Is(cause, proxy.ErrOriginLost) || errors.Is(cause, proxy.ErrUnreachable) {
+		if isTimeout(cause) || errors.Is(cause, proxy.ErrOriginLost) || errors.Is(cause, proxy.ErrUnreachable) {
 			return failover, true
 		}
 		failing, failedAt = s.connector.health.Check(ctx, from)
@@ -98,22 +97,9 @@ func (s *session) judge(ctx context.Context, from *lb.Origin, cause error) (reas
 	return planned, !wasWanted || !isWanted()
 }
 
-// noteOutage returns the deadline of the outage, and whether it is a new one.
-func (s *session) noteOutage(origin lb.OriginID, now time.Time) (deadline time.Time, first bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	o := s.outage
-	continues := o != nil && !o.givenUp && o.origin == origin && o.bytes == s.Bytes() && now.Sub(o.deadline) <= health.FailureMemory
-	if !continues {
-		s.outage = &outage{origin: origin, bytes: s.Bytes(), deadline: now.Add(s.connector.config.PlaceTimeout)}
-	}
-	return s.outage.deadline, s.outage != o
-}
-
-func (s *session) giveUpOutage() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.outage.givenUp = true
+func isTimeout(err error) bool {
+	netErr, isNetErr := errors.AsType[net.Error](err)
+	return isNetErr && netErr.Timeout()
 }
 
 // relocate returns nil once the session has an origin that may work. Every peer takes it from the
