@@ -61,7 +61,7 @@ func All() []Nemesis {
 		[]Nemesis{PacketLoss(5), PacketLoss(30), Delay()},
 		[]Nemesis{TransferLeadership(), Replace(), ReplaceDead(), ChangeAddress(), InstallSnapshot(), ScaleIn(), CloneVoter()},
 		[]Nemesis{FillDisk(), StallDisk(), StepClocks()},
-		[]Nemesis{RestartOrigins(), HangOrigins(), PauseOrigin(), RecreateOrigin(), SilencePort(), VanishOrigin(), CutOffOrigin()},
+		[]Nemesis{RestartOrigins(), HangOrigins(), IgnoreReturns(), PauseOrigin(), RecreateOrigin(), SilencePort(), VanishOrigin(), CutOffOrigin()},
 		[]Nemesis{ReplaceReplica(), Together(ReplaceReplica(), KillLeader()), LoseName()},
 		[]Nemesis{Rebalance(), Together(Rebalance(), TransferLeadership()), Together(Rebalance(), KillLeader())},
 		[]Nemesis{

@@ -40,6 +40,18 @@ func HangOrigins() Nemesis {
 	}}
 }
 
+// IgnoreReturns is like [HangOrigins], but the origin is never down. So all its sessions come back to it.
+func IgnoreReturns() Nemesis {
+	return Nemesis{Name: "an origin drops its clients and ignores their return", Inject: func(tb testing.TB, f *Fleet) func() {
+		tb.Helper()
+		f.markMediaHarmed()
+		o := f.media[0]
+		o.Behave(origintest.Script{SilentAt: origintest.AtStream})
+		o.DropClients()
+		return func() { o.Behave(origintest.Script{}) }
+	}}
+}
+
 // PauseOrigin suspends an origin, which later goes on with the connections that it had.
 func PauseOrigin() Nemesis {
 	return Nemesis{Name: "SIGSTOP of an origin", Inject: func(tb testing.TB, f *Fleet) func() {

@@ -285,6 +285,22 @@ func (o *Origin) Kill() {
 	o.hub.clear()
 }
 
+// DropClients resets all connections of a running origin, as when its worker crashes. Its ports stay open.
+func (o *Origin) DropClients() {
+	o.mu.Lock()
+	r := o.run
+	o.mu.Unlock()
+
+	o.Hang() // as in Kill
+	defer o.Resume()
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for c := range r.conns {
+		reset(c)
+	}
+}
+
 // hold reserves the ports for the next start. Only on loopback can another process take them.
 func (o *Origin) hold() {
 	if _, here := o.config.Host.(*loopback); !here {

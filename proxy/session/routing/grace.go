@@ -179,6 +179,8 @@ func (s *session) expectsMedia(ctx context.Context, waited time.Duration) bool {
 		return false
 	case seen.isPublished(), seen.mayReturn(waited, grace, &s.connector.config):
 		return true
+	case placed && !covers(&p, &lease) && time.Since(seen.unpublishedAt) < timeout: // the publisher has only just left
+		return true
 	case !placed || !covers(&p, &lease): // the publisher may be on its way to the next origin
 		return waited < grace+timeout
 	}
