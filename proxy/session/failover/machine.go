@@ -185,7 +185,7 @@ func (m *Machine) advance(u *upstream) {
 	isDue := !u.due.IsZero() && !m.now.Before(u.due)
 	switch {
 	case u.phase == waiting && isDue:
-		if m.fallback != nil && m.fallback.origin.ID == u.origin.ID { // the origin has restarted
+		if m.fallback != nil && isSameServer(m.fallback.origin, u.origin) { // the origin has restarted
 			m.dropFallback()
 		}
 		u.phase = opening

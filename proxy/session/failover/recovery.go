@@ -84,6 +84,11 @@ func (m *Machine) recovered(e Recovered) {
 
 func isSameProcess(a, b lb.Origin) bool { return a.ID == b.ID && a.Incarnation == b.Incarnation }
 
+// isSameServer is also true for an origin that has returned at its address with a new id.
+func isSameServer(a, b lb.Origin) bool {
+	return a.ID == b.ID || (len(a.Endpoints.RTMP) > 0 && slices.Equal(a.Endpoints.RTMP, b.Endpoints.RTMP))
+}
+
 // resume goes on at the origin that the router has found.
 func (m *Machine) resume(r *recovery, origin lb.Origin) {
 	u := m.at(origin.ID)

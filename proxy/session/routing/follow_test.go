@@ -16,6 +16,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/test/proxytest"
 )
 
 func TestCrowdFailsOverToOneOrigin(t *testing.T) {
@@ -160,6 +161,44 @@ func TestSessionsLeaveAnOriginThatDoesNotAnswerTheirReturn(t *testing.T) {
 		requireErr(t, "the second origin", publisher.Recover(t.Context(), next, os.ErrDeadlineExceeded), nil)
 		time.Sleep(stepTimeout)
 		requireErr(t, "the end", publisher.Recover(t.Context(), next, os.ErrDeadlineExceeded), proxy.ErrOriginLost)
+	})
+}
+
+func TestRestartJustAfterAFailoverIsNoKick(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
+		publisher := f.publisher()
+		time.Sleep(1100 * time.Millisecond) // just after a periodic check
+
+		f.inflict(kill, publisher.Origin().ID)
+		requireErr(t, "the failover", publisher.closedByOrigin(), nil)
+		time.Sleep(50 * time.Millisecond)
+
+		f.inflict(restart, publisher.Origin().ID)
+		requireErr(t, "the restart", publisher.closedByOrigin(), nil)
+	})
+}
+
+func TestPublisherOutlivesTheOldIDOfItsOrigin(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
+		publisher := f.publisher()
+		old := publisher.Origin()
+		time.Sleep(1500 * time.Millisecond) // between two periodic checks
+
+		f.inflict(restart, old.ID)
+		requireErr(t, "the return", publisher.closedByOrigin(), nil)
+
+		renamed := proxytest.StaticOrigin("new", old.Endpoints.RTMP[0], "")
+		requireErr(t, "Register", f.balancer.Register(t.Context(), lb.Registration{Origin: renamed}), nil)
+		requireErr(t, "Remove", f.balancer.Remove(t.Context(), old.ID), nil)
+		time.Sleep(50 * time.Millisecond)
+
+		requireErr(t, "the session", publisher.Context().Err(), nil)
+		if publisher.Targets().Role(old.ID) != proxy.Gone {
+			t.Error("the publisher is not told to leave the old id")
+		}
+		requireErr(t, "Recover", publisher.Recover(t.Context(), old, proxy.ErrOriginLost), nil)
 	})
 }
 

@@ -63,6 +63,8 @@ func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) erro
 	s.mu.Lock()
 	s.recovered = time.Now()
 	s.mu.Unlock()
+	s.watchOrigin(ctx)
+
 	_, failedAt := s.connector.health.Status(&from)
 	hasMoved := !s.isOn(from) || !failedAt.IsZero()
 	if first && hasMoved {

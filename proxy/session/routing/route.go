@@ -90,7 +90,19 @@ func (r *route) isLost(o *lb.Origin) bool {
 	declaredDown := !known || now.State == lb.Down
 	dead := failing && declaredDown
 	restarted := now.Incarnation != o.Incarnation && failedAt.After(r.connected())
-	return dead || restarted
+	return dead || restarted || (!known && r.connector.isReplaced(o))
+}
+
+// isReplaced reports whether an origin has just failed, and its address now has another id. A session
+// that has returned to it quickly is then connected to the new origin under the old id.
+func (c *connector) isReplaced(o *lb.Origin) bool {
+	if _, failedAt := c.health.Status(o); failedAt.IsZero() {
+		return false
+	}
+
+	return slices.ContainsFunc(c.Balancer().Origins(), func(other lb.OriginStatus) bool {
+		return other.ID != o.ID && len(o.Endpoints.RTMP) > 0 && slices.Equal(other.Endpoints.RTMP, o.Endpoints.RTMP)
+	})
 }
 
 // isSuperseded reports whether the session must follow a placement on another origin. Players go
@@ -144,6 +156,9 @@ func (r *route) endIfDisplaced(event lb.Event) {
 	reason := endReason(lease, event)
 	if reason == nil && r.Request.Movable {
 		return
+	}
+	if r.Request.Movable && errors.Is(reason, proxy.ErrRemoved) && r.connector.isReplaced(&lease.Origin) {
+		return // it changes origins, as after a failure
 	}
 	if r.hasDisplaced(&lease) && (reason == nil || errors.Is(reason, proxy.ErrMoved)) {
 		return

@@ -61,9 +61,15 @@ func (s *session) noteFirstByte() {
 	if port, ok := portOf(s.Origin().ID, s.Request.Protocol); ok {
 		s.connector.outliers.succeeded(port)
 	}
+	s.watchOrigin(context.Background())
+}
+
+// watchOrigin starts the health checks of the session's origin at once. Without them, a quick restart would
+// look as if the origin had closed the session on purpose.
+func (s *session) watchOrigin(ctx context.Context) {
 	reachesOrigin := s.Request.Publish || s.dialled.Load()
 	if reachesOrigin && s.connector.config.CheckInterval > 0 {
-		s.connector.health.StartWatching(context.Background(), new(s.Origin()))
+		s.connector.health.StartWatching(ctx, new(s.Origin()))
 	}
 }
 
