@@ -31,7 +31,6 @@ type Trend struct {
 	Packets, Lost uint32
 	Backlog       int32 // bytes
 
-	Stuck         float32 // seconds for which its backlog has not moved
 	Lag, LeastLag float32 // seconds of media that wait for it: now, and at its best
 	Slip          float32 // the seconds of media that it misses in a second, smoothed
 	Rate          float32 // bytes a second, smoothed

@@ -56,7 +56,6 @@ func follow(t *meter.Trend, r *viewerReading, now uint32) {
 		t.Lag = float32(r.Behind.Seconds())
 	} else {
 		t.Supply = supplyOf(t, r)
-		followBacklog(t, r, elapsed)
 		followLag(t, r, elapsed)
 		loses := r.Link.Datagrams && lost >= 3 && ratio(int64(lost), int64(packets)) >= viewerLoss
 		score(t, loses || (lags(t, r.Link) && !hasOnlyNewMedia(t, r)))
@@ -72,16 +71,11 @@ func follow(t *meter.Trend, r *viewerReading, now uint32) {
 	t.Backlog = int32(min(r.Link.Backlog, math.MaxInt32))
 }
 
-// followBacklog measures how long a TCP viewer has taken nothing. The size of its backlog cannot show that:
+// isStuck reports whether a TCP viewer has taken nothing since the last reading. Its backlog need not grow:
 // a proxy leaves media at the origin when the queue is full, at a high bit rate after less than a second.
-func followBacklog(t *meter.Trend, r *viewerReading, elapsed float32) {
+func isStuck(t *meter.Trend, r *viewerReading) bool {
 	hasMoved := r.Written != t.Written || r.Link.Backlog < int(t.Backlog)
-	if hasMoved || t.Backlog == 0 || r.Link.Datagrams {
-		t.Stuck = 0
-		return
-	}
-
-	t.Stuck += elapsed
+	return !hasMoved && t.Backlog > 0 && !r.Link.Datagrams
 }
 
 // followRate estimates the stream's rate from the bytes a second that are written to a viewer. Those fall
@@ -108,7 +102,11 @@ func followLag(t *meter.Trend, r *viewerReading, elapsed float32) {
 		t.Lag = max(t.Lag, float32(playTime(int(t.Backlog), t.Rate).Seconds()))
 		t.LeastLag = t.Lag
 	}
-	lag := max(t.Stuck, float32(max(r.Behind, playTime(r.Link.Backlog, t.Rate)).Seconds()))
+	lag := float32(max(r.Behind, playTime(r.Link.Backlog, t.Rate)).Seconds())
+	if isStuck(t, r) {
+		lag = max(lag, t.Lag+elapsed)
+	}
+
 	t.Slip = smooth(t.Slip, (lag-t.Lag)/elapsed+withheld)
 	t.Lag = lag
 	// A viewer that has stumbled once, and keeps its pace since, slowly gets a new best moment.
