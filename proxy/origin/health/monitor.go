@@ -195,14 +195,16 @@ func (m *Monitor) round(ctx context.Context, o *lb.Origin, state *originHealth, 
 	// The balancer's probe takes as long as this one, so they overlap.
 	early := time.AfterFunc(checkTimeout/2, func() { m.reportSilence(ctx, o) })
 	lived, err := m.probe(ctx, o, state)
+	unreported := early.Stop()
+
 	restarted := lived > 0
-	sessionsUnharmed := err == nil && !asked
-	if restarted && sessionsUnharmed && o.Static && lived < maxSetupTime {
+	mayBeIdleLimit := restarted && err == nil && o.Static && lived < maxSetupTime
+	if mayBeIdleLimit && !asked && !m.isAskedSoon(state) {
 		// Unlike SRS, this origin limits the time before connect.
 		restarted = false
 		state.maxAge = lived * 2 / 3
 	}
-	unreported := early.Stop()
+
 	if unreported && err != nil && state.answered {
 		var delay time.Duration
 		if asked { // a session that needs the balancer's verdict reports the origin itself
@@ -225,6 +227,17 @@ func (m *Monitor) round(ctx context.Context, o *lb.Origin, state *originHealth, 
 	if !state.watched {
 		state.closeConn()
 	}
+}
+
+// isAskedSoon waits for CheckDelay, and reports whether a session has asked for the next round. A
+// restart during this round ends sessions too late for them to ask for this one.
+func (m *Monitor) isAskedSoon(state *originHealth) bool {
+	time.Sleep(CheckDelay)
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	return state.asked
 }
 
 // reportSilence reports an origin as soon as its host answers, or else when ctx ends. A host that answers
