@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 )
@@ -118,6 +119,11 @@ func (e Endpoints) Of(p Protocol) []string {
 
 // Lists returns the endpoints of all protocols, in the order of [Protocol].
 func (e Endpoints) Lists() [][]string { return [][]string{e.RTMP, e.HTTP, e.API, e.SRT, e.RTC} }
+
+// HasSameRTMP reports whether both serve RTMP, and at the same addresses.
+func (e Endpoints) HasSameRTMP(other Endpoints) bool {
+	return len(e.RTMP) > 0 && slices.Equal(e.RTMP, other.RTMP)
+}
 
 // First returns the first protocol that is served.
 func (e Endpoints) First() (p Protocol) {

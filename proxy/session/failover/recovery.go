@@ -86,7 +86,7 @@ func isSameProcess(a, b lb.Origin) bool { return a.ID == b.ID && a.Incarnation =
 
 // isSameServer is also true for an origin that has returned at its address with a new id.
 func isSameServer(a, b lb.Origin) bool {
-	return a.ID == b.ID || (len(a.Endpoints.RTMP) > 0 && slices.Equal(a.Endpoints.RTMP, b.Endpoints.RTMP))
+	return a.ID == b.ID || a.Endpoints.HasSameRTMP(b.Endpoints)
 }
 
 // resume goes on at the origin that the router has found.

@@ -101,7 +101,7 @@ func (c *connector) isReplaced(o *lb.Origin) bool {
 	}
 
 	return slices.ContainsFunc(c.Balancer().Origins(), func(other lb.OriginStatus) bool {
-		return other.ID != o.ID && len(o.Endpoints.RTMP) > 0 && slices.Equal(other.Endpoints.RTMP, o.Endpoints.RTMP)
+		return other.ID != o.ID && other.Endpoints.HasSameRTMP(o.Endpoints)
 	})
 }
 
