@@ -27,9 +27,14 @@ type gate struct {
 
 // permit is the result of an admission.
 type permit struct {
-	hooked []lb.Stream // the hooks have admitted these, and hear of the end
-	grant  proxy.Grant
+	hookedStreams
 
+	grant proxy.Grant
+}
+
+// hookedStreams are those that the hooks have admitted a client to. The hooks also hear of its end.
+type hookedStreams struct {
+	hooked         []lb.Stream
 	hookedUpstream []lb.Stream
 }
 

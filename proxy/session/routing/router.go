@@ -140,12 +140,13 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	unbounded := ctx
 	ctx, cancel := context.WithTimeout(unbounded, timeout)
 	defer cancel()
-	var err error
-	s.permit, err = r.gate.admit(ctx, s.ID, s.Request)
+
+	admitted, err := r.gate.admit(ctx, s.ID, s.Request)
 	if err != nil {
 		return err
 	}
-	s.Grant = s.permit.grant
+	s.Grant = admitted.grant
+	s.hooked = admitted.hookedStreams
 
 	hasWaited := r.startChannel(unbounded, &s.Request)
 	if hasWaited {

@@ -24,7 +24,7 @@ type session struct {
 	route
 	ctx       context.Context //nolint:containedctx // returned by Context
 	router    *Router
-	permit    permit
+	hooked    hookedStreams
 	contested bool // a publisher that found its stream published
 	end       sync.Once
 	counted   atomic.Bool // Count has been called

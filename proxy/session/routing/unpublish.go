@@ -34,5 +34,5 @@ func (r *Router) notifyEnd(s *session, used proxy.Usage, cause error) {
 func (r *Router) leave(s *session, used proxy.Usage, neverPublished bool) {
 	req := s.Request
 	req.NeverPublished = neverPublished
-	r.gate.leave(s.ID, req, s.permit, used)
+	r.gate.leave(s.ID, req, permit{hookedStreams: s.hooked, grant: s.Grant}, used)
 }
