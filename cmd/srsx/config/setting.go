@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
+	"sync"
 
 	"github.com/urfave/cli/v2"
 )
@@ -24,10 +26,26 @@ type Setting struct {
 
 func (s Setting) name() string { return cmp.Or(s.Flag, s.Env) }
 
-// Settings returns the settings of T in the order of its fields.
+// settingsByType holds the results of readSettings, which a command needs many times.
+var settingsByType sync.Map //nolint:gochecknoglobals // a cache
+
+// Settings returns the settings of T in the order of its fields. The caller may change the list.
 func Settings[T Config | Client]() []Setting {
+	t := reflect.TypeFor[T]()
+	cached, _ := settingsByType.Load(t)
+
+	settings, isCached := cached.([]Setting)
+	if !isCached {
+		settings = readSettings(t)
+		settingsByType.Store(t, settings)
+	}
+
+	return slices.Clone(settings)
+}
+
+func readSettings(t reflect.Type) []Setting {
 	var settings []Setting
-	for field := range reflect.TypeFor[T]().Fields() {
+	for field := range t.Fields() {
 		if field.Tag == "" {
 			continue
 		}
