@@ -41,8 +41,7 @@ func (s *series) isSuspect() bool { return len(s.crashed) >= s.limit }
 // hasCrashed knows a server by its address too, since a container may return with a new id.
 func (s *series) hasCrashed(o *lb.Origin) bool {
 	return slices.ContainsFunc(s.crashed, func(crashed *lb.Origin) bool {
-		sameAddress := len(o.Endpoints.RTMP) > 0 && slices.Equal(o.Endpoints.RTMP, crashed.Endpoints.RTMP)
-		return o.ID == crashed.ID || sameAddress
+		return o.ID == crashed.ID || o.Endpoints.HasSameRTMP(crashed.Endpoints)
 	})
 }
 
