@@ -3,6 +3,7 @@ package judge
 import (
 	"encoding/binary"
 	"os/exec"
+	"slices"
 	"strconv"
 	"testing"
 )
@@ -30,7 +31,9 @@ func Pitch(tb testing.TB, file string) (hertz int, complaints string) {
 		isUp = sample > threshold || (isUp && sample > -threshold)
 	}
 
-	output, err := exec.CommandContext(tb.Context(), "ffmpeg", append(input, "-f", "null", "-")...).CombinedOutput()
+	// By default, ffmpeg rounds times to whole frames, and complains when a frame comes early.
+	decode := slices.Concat(input, []string{"-enc_time_base:v", "1:1000", "-f", "null", "-"})
+	output, err := exec.CommandContext(tb.Context(), "ffmpeg", decode...).CombinedOutput()
 	if err != nil {
 		return hertz, err.Error() + ": " + string(output)
 	}

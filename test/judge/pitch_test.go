@@ -2,6 +2,7 @@ package judge_test
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -28,6 +29,25 @@ func TestPitchHearsAHeaderWithTheWrongRate(t *testing.T) {
 
 		if got, _ := judge.Pitch(t, file); got < want-2 || got > want+2 {
 			t.Errorf("%d Hz; want %d", got, want)
+		}
+	}
+}
+
+func TestPitchAcceptsAnEarlyFrameButNotARepeatedTime(t *testing.T) {
+	t.Parallel()
+
+	for earlyMS, isFault := range map[int]bool{30: false, 40: true} { // frames are 40 ms apart
+		file := filepath.Join(t.TempDir(), "clip.flv")
+		args := fmt.Sprintf(`-v error -f lavfi -i testsrc=s=64x64:r=25:d=3 -f lavfi -i sine=d=3 -c:v libx264 -bf 0 -c:a aac
+			-bsf:v setts=ts=TS-eq(N\,60)*%d/1000/TB -enc_time_base:v 1:1000`, earlyMS)
+
+		output, err := exec.CommandContext(t.Context(), "ffmpeg", append(strings.Fields(args), file)...).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%v: %s", err, output)
+		}
+
+		if _, complaints := judge.Pitch(t, file); (complaints != "") != isFault {
+			t.Errorf("a frame is %d ms early: complaints %q; want some: %t", earlyMS, complaints, isFault)
 		}
 	}
 }
