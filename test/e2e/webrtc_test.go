@@ -128,6 +128,9 @@ func requireWebRTCAtThreePeers(t *testing.T, f *fleet) {
 				t.Errorf("%d sessions at the origin after DELETE; want none", n)
 			}
 			requireNoWebRTC(t, f.peers...)
+
+			// A stream that still has its placement when three origins stop is suspected of crashing them.
+			a.CLI(t, "placement", "forget", "live/cam")
 		})
 
 		f.peers[0].CLI(t, "origin", "remove", server) // only now, or its next heartbeat would register it again
