@@ -94,8 +94,10 @@ unit: ## unit, contract and layout tests
 	go test $(OFFLINE) -p 8 -parallel 8 -timeout 15m $(UNIT)
 	go test -p 8 -parallel 8 -timeout 15m $(HARNESS)
 
+# Fewer garbage collections save much of the time of the compiler, the linker and the tests.
 race: export CGO_ENABLED = 1
 race: export GORACE = atexit_sleep_ms=0
+race: export GOGC = 400
 race: ## the unit tests under the race detector
 	go test $(OFFLINE) -race -p 3 -parallel 8 -timeout 20m $$(go list $(UNIT) | grep -vxF "$$(go list $(SERIAL))")
 
