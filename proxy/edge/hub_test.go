@@ -114,12 +114,12 @@ func TestLaggingViewerResumesAtAKeyFrame(t *testing.T) {
 	p := publish(t, h)
 	v := play(t, h)
 	next(t, v)
-	for n := range 2*group + 5 { // 55 frames of 100 KB: over the queue's bound once
-		p.Write(frame(n, 100<<10))
+	for n := range 2*group + 5 { // 22 MB: more than a viewer may lag
+		p.Write(frame(n, 400<<10))
 	}
 	first := next(t, v)[0]
-	if first.Data[0] != 0x17 {
-		t.Errorf("after a loss the first frame is of kind %#x; want a key frame", first.Data[0])
+	if first.Data[0] != 0x17 || first.Timestamp == 0 {
+		t.Errorf("the viewer goes on at %d ms, kind %#x; want a later key frame", first.Timestamp, first.Data[0])
 	}
 }
 
