@@ -197,7 +197,8 @@ func (g *gearShow) require(clip string, want gear) {
 
 	// A browser cannot add or drop a track. The manual says that it must reconnect then.
 	if g.width < 0 || (g.width == 0) != (want.width == 0) {
-		g.pass(4 * want.targetDuration()) // hls.js starts three target durations from the end
+		// hls.js starts three target durations from the end. The longer segments of the last input count too.
+		g.pass(4 * max(want.targetDuration(), gear{width: g.width}.targetDuration()))
 		g.browser.load()
 	}
 	g.width = want.width
