@@ -33,7 +33,7 @@ func hardChanges() map[string]map[string]show {
 			"open-gop":       simple("open-gop", srt, moved),
 			"srt-long-gop":   simple("long-gop", srt, moved),
 			"srt-encoder":    simple("plain", srt, moved),
-			"webrtc-encoder": simple("plain", webRTC, slices.Repeat([]event{later(killed)}, 3)...),
+			"webrtc-encoder": simple("plain", webRTC, later(killed), later(killed)), // a third crash would make it a suspect
 			"webrtc-returns": simple("plain", webRTC, event{action: encoderReturns}),
 			"both-roles":     {deployment: onePeer, bothRoles: true, clip: "plain", encoder: rtmp, events: []event{moved, later(killed)}},
 			"edge":           {deployment: onePeer, edge: true, clip: "plain", encoder: rtmp, events: []event{moved, later(killed)}},
