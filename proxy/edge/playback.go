@@ -29,7 +29,9 @@ func (b bounds) hold(c *cursor) {
 // newCursor returns the position of a new viewer. The caller holds s.mu.
 func (s *stream) newCursor() cursor {
 	s.seal() // start at the newest key frame
-	return cursor{at: s.bounds().entry(), waiting: true}
+	entry := s.bounds().entry()
+
+	return cursor{at: entry, waiting: true, backlog: int32(s.latest.end - entry.end)}
 }
 
 // control applies a player's commands to an output with goroutines.

@@ -192,13 +192,15 @@ func (s *stream) bounds() bounds { return bounds{s.latest, s.group, time.Now().A
 func (b bounds) entry() *segment { return cmp.Or(b.group, b.latest) }
 
 // limitLag moves a lagging viewer ahead to a key frame, and reports whether it may stay. A viewer
-// inside the cached group never counts as lagging.
+// inside the cached group never counts as lagging, and the backlog that it started with does not count either.
 func (b bounds) limitLag(c *cursor) bool {
 	next := c.at.next.Load()
 	if next == nil {
 		return true
 	}
-	keepsUp := b.latest.end-next.end <= maxLagBytes && !next.sealedAt.Before(b.oldest)
+
+	lagBytes := b.latest.end - next.end - int64(c.backlog)
+	keepsUp := lagBytes <= maxLagBytes && !next.sealedAt.Before(b.oldest)
 	isInGroup := b.group != nil && c.at.end >= b.group.end
 	if keepsUp || isInGroup {
 		return true
@@ -208,6 +210,7 @@ func (b bounds) limitLag(c *cursor) bool {
 		c.skips++
 	}
 	c.at = b.entry()
+	c.backlog = 0
 	c.waiting = true
 	c.waitingSince = time.Time{}
 	return c.skips <= maxSkips

@@ -237,3 +237,35 @@ func TestViewerOutlivesAnOutage(t *testing.T) {
 		})
 	}
 }
+
+// At 25 Mbit/s, a GOP of 4 s is most of the byte limit, and TCP needs seconds to get fast on a long link.
+func TestCachedGroupIsNotCountedAsLag(t *testing.T) {
+	const frameSize = 500_000 // a group has 12.5 MB
+
+	for name, test := range map[string]struct {
+		laterFrames int
+		skips       bool
+	}{
+		"15 MB since it came": {30, false},
+		"20 MB since it came": {40, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := edge.NewHub(0)
+			h.MaxLag = time.Hour
+			p := publish(t, h)
+			for n := range group {
+				p.Write(frame(n, frameSize))
+			}
+
+			v := play(t, h)
+			for n := range test.laterFrames {
+				p.Write(frame(group+n, frameSize))
+			}
+
+			first := next(t, v)[len(head())]
+			if skipped := first.Timestamp > 0; skipped != test.skips {
+				t.Errorf("the viewer starts at %d ms; want a skip: %t", first.Timestamp, test.skips)
+			}
+		})
+	}
+}
