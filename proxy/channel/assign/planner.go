@@ -19,6 +19,7 @@ type Planner struct {
 
 	waiting map[string]time.Time // when a channel without an assignment was first offered
 	placed  map[string]time.Time // when this leader last gave a channel to a peer
+	removed map[string]time.Time // when a peer's configuration has just lost a channel
 	loops   map[string][]string  // of the channels that the last plan has refused
 }
 
@@ -32,7 +33,7 @@ type peer struct {
 func NewPlanner(timing Timing, now time.Time) *Planner {
 	return &Planner{
 		timing: timing, peers: group.NewReports[*peer](now), planned: now,
-		waiting: make(map[string]time.Time), placed: make(map[string]time.Time),
+		waiting: make(map[string]time.Time), placed: make(map[string]time.Time), removed: make(map[string]time.Time),
 	}
 }
 
@@ -50,8 +51,21 @@ func (p *Planner) Hear(r Report, now time.Time) bool {
 	if hasSameOffers && !before.Leaving && p.isPresent(before, now) {
 		next.steady = before.steady
 	}
+
+	if before != nil && !hasSameOffers {
+		p.noteRemovals(before, next, now)
+	}
+
 	p.peers.Hear(r.Peer, next, now.Add(r.Next))
 	return true
+}
+
+func (p *Planner) noteRemovals(before, after *peer, now time.Time) {
+	for stream := range before.Offers {
+		if !after.has(stream) {
+			p.removed[stream] = now
+		}
+	}
 }
 
 // Loops returns the channels that get no peer because they would close a loop, each with that loop. The
@@ -74,6 +88,7 @@ func (p *Planner) Plan(current map[string]Assignment, members int, now time.Time
 	p.planned = now
 	p.peers.Forget(now, p.timing.Forget)
 	maps.DeleteFunc(p.placed, func(_ string, at time.Time) bool { return now.Sub(at) >= p.timing.Steady })
+	maps.DeleteFunc(p.removed, func(_ string, at time.Time) bool { return now.Sub(at) >= p.timing.Silence+p.timing.Steady })
 
 	r := p.newRound(current, now)
 	for _, stream := range slices.Sorted(maps.Keys(current)) {
@@ -149,13 +164,17 @@ func (r *round) relieve(stream string, owner *peer) {
 
 func (r *round) isMoveDue() bool { return r.now.Sub(r.moved) >= r.timing.Pace }
 
+// replaceLost handles a channel whose peer is silent. If no other peer has the channel, it waits for that
+// peer, unless the others have just removed it: a dead peer cannot report the removal.
 func (r *round) replaceLost(stream string, silence time.Duration) {
 	next := r.best(stream)
+	_, wasRemoved := r.removed[stream]
+
 	switch {
 	case next != nil:
 		lost := r.current[stream]
 		r.move(stream, next, Assignment{From: lost.Peer, Lost: true, Reason: lost.Name + " does not answer"})
-	case silence > r.timing.Forget:
+	case wasRemoved || silence > r.timing.Forget:
 		r.changes = append(r.changes, Change{Stream: stream})
 	}
 }

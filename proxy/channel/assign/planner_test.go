@@ -262,3 +262,27 @@ func TestOffersAreAskedForOnce(t *testing.T) {
 		t.Errorf("heard = %v, or the offers were lost", heard)
 	}
 }
+
+func TestChannelsThatAreRemovedWhileAPeerDiesAreDeleted(t *testing.T) {
+	c := threePeers(3, assign.Offer{})
+	c.run(time.Minute)
+
+	delete(c.reports, "c")
+	c.offer("a", assign.Offer{})
+	c.offer("b", assign.Offer{})
+	c.run(2 * time.Second)
+
+	c.requireLoads(t, "[]")
+}
+
+func TestEarlierRemovalDoesNotDeleteTheChannelOfALostPeer(t *testing.T) {
+	c := threePeers(1, assign.Offer{})
+	c.offer("a", assign.Offer{})
+	c.offer("b", assign.Offer{})
+	c.run(time.Minute)
+
+	delete(c.reports, "c")
+	if changes := c.run(time.Minute); len(changes) > 0 || len(c.current) != 1 {
+		t.Errorf("changes = %+v, assignments = %+v; want the channel to wait for c", changes, c.current)
+	}
+}
