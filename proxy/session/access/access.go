@@ -181,9 +181,12 @@ func (g *Guard) apply(c check) (proxy.Grant, error) {
 		return proxy.Grant{}, fmt.Errorf("%w: %w", proxy.ErrForbidden, err)
 	}
 
-	if c.usedSignature && c.policy.reconnect > 0 && !c.isDryRun {
-		g.visits.begin(visitOf(r, c.signature), c.policy.reconnect)
+	if !c.isDryRun {
+		for _, proof := range c.expiring {
+			g.visits.begin(visitOf(r, proof), c.policy.reconnect)
+		}
 	}
+
 	return c.grant, nil
 }
 

@@ -3,6 +3,7 @@ package access
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,15 +17,15 @@ import (
 type check struct {
 	credentials
 
-	guard         *Guard
-	policy        *policy
-	request       proxy.Request
-	own           lb.Stream     // canonical; the stream that the client wrote
-	grace         time.Duration // after an address has expired
-	passed        *rule         // the last rule that admitted the client for its own stream
-	usedSignature bool
-	isDryRun      bool
-	grant         proxy.Grant
+	guard    *Guard
+	policy   *policy
+	request  proxy.Request
+	own      lb.Stream     // canonical; the stream that the client wrote
+	grace    time.Duration // after an address has expired
+	passed   *rule         // the last rule that admitted the client for its own stream
+	expiring []string      // the proofs that start or renew a visit, if the client is admitted
+	isDryRun bool
+	grant    proxy.Grant
 
 	streamKey streamkey.Key // that the client shows, if keyErr is nil
 	keyErr    error
@@ -267,9 +268,7 @@ func (c *check) verify(secrets []string, stream lb.Stream, direction string) err
 	switch {
 	case c.expires > maxExpires:
 		return errors.New("expires must be in seconds, not milliseconds")
-	case late <= 0, c.policy.reconnect > 0 && c.isReconnect(late):
-		c.usedSignature = true
-	case late > c.grace:
+	case !c.useExpiring(c.signature, late):
 		return fmt.Errorf("the address expired %s ago", late.Round(time.Second))
 	}
 
@@ -277,9 +276,27 @@ func (c *check) verify(secrets []string, stream lb.Stream, direction string) err
 	return nil
 }
 
+// useExpiring reports whether the client may use a verified signature or key ID. late is the time since its
+// expiry, and negative before it.
+func (c *check) useExpiring(proof string, late time.Duration) bool {
+	if c.policy.reconnect <= 0 {
+		return late <= c.grace
+	}
+
+	if late > 0 && !c.isReconnect(proof, late) {
+		return late <= c.grace
+	}
+
+	if !slices.Contains(c.expiring, proof) {
+		c.expiring = append(c.expiring, proof)
+	}
+
+	return true
+}
+
 // isReconnect asks other peers only if the answer decides about the client.
-func (c *check) isReconnect(late time.Duration) bool {
-	key := visitOf(c.request, c.signature)
+func (c *check) isReconnect(proof string, late time.Duration) bool {
+	key := visitOf(c.request, proof)
 	if late <= c.grace {
 		return c.guard.visits.left(key) > 0
 	}

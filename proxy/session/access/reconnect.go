@@ -24,6 +24,8 @@ import (
 // remembers the visits: which IP address has used which signature. A visit lasts while that address
 // has a session of the stream, and for Config.Reconnect afterwards. Peers announce their visits in
 // advance, because the usual cause of a reconnect is that the peer has died.
+//
+// For an HLS viewer, the ID of a stream key that expires counts as a signature.
 
 const callVisits = group.Call[[]notice, group.Nothing](group.Visits)
 

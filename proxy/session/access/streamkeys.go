@@ -70,13 +70,28 @@ func (c *check) useStreamKey(s lb.Stream) error {
 		return c.keyErr
 	case key.Stream != s || key.Publish != c.request.Publish:
 		return fmt.Errorf("stream key %s is to %s %s", key.ID, directionOf(key.Publish), key.Stream.Short())
-	case time.Since(key.Expires) > c.grace && key.IsExpired():
+	case !c.useInTime(key):
 		return fmt.Errorf("stream key %s expired %s ago", key.ID, time.Since(key.Expires).Round(time.Second))
 	}
 
 	c.admitBy(proxy.ByStreamKey, key.Expires)
 	c.grant.KeyID = key.ID
 	return nil
+}
+
+// useInTime reports whether the client may still use a key. Other clients outlast their key on their
+// connection, but an HLS viewer shows it again with each playlist, so it may reconnect as with a signature.
+func (c *check) useInTime(key streamkey.Key) bool {
+	if key.Expires.IsZero() {
+		return true
+	}
+
+	late := time.Since(key.Expires)
+	if c.request.Kind == "hls" && !c.request.Admitted {
+		return c.useExpiring(key.ID, late)
+	}
+
+	return late <= c.grace
 }
 
 // applyStreamKey tries the client's stream key on a rule that has refused it. The key counts only for

@@ -2,6 +2,7 @@ package access_test
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -88,6 +89,39 @@ func TestStreamKeyExpiresButItsLinksLast(t *testing.T) {
 		if err := g.CheckLink(viewer); err != nil {
 			t.Errorf("CheckLink = %v; want nil", err)
 		}
+	})
+}
+
+// HLS has no connection that could outlast the key, so a new process must know the viewer.
+func TestHLSViewerOutlivesItsStreamKeyAndAHotRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		issuer := newIssuer(t)
+		key := streamkey.Key{Stream: play("live/cam").Stream, Expires: time.Now().Add(time.Second)}
+		viewer := play("live/cam" + issue(t, issuer, key))
+		viewer.Kind = "hls"
+		withUnusedKey := play("live/cam" + issue(t, issuer, key))
+		withUnusedKey.Kind = "hls"
+
+		config := access.Config{Reconnect: 2 * time.Minute}
+		old := access.New(config, access.Peers{StreamKeys: issuer.Keys})
+		expect(t, old, viewer, "")
+		time.Sleep(time.Minute)
+
+		g := access.New(config, access.Peers{StreamKeys: issuer.Keys})
+		g.Load(old.Save())
+		expect(t, g, viewer, "")
+		expect(t, g, withUnusedKey, "expired")
+
+		elsewhere := viewer
+		elsewhere.Client = netip.MustParseAddrPort("198.51.100.77:1000")
+		expect(t, g, elsewhere, "expired")
+
+		byRTMP := viewer
+		byRTMP.Kind = "rtmp"
+		expect(t, g, byRTMP, "expired")
+
+		time.Sleep(3 * time.Minute)
+		expect(t, g, viewer, "expired")
 	})
 }
 
