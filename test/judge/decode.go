@@ -49,7 +49,8 @@ type probed struct {
 		PTS    float64 `json:"pts_time,string"`
 		DTS    float64 `json:"dts_time,string"`
 		Size   int     `json:"size,string"`
-		Offset string  `json:"pos"` // only the first frame of a PES packet has one
+		Offset string  `json:"pos"`     // only the first frame of a PES packet has one
+		From   string  `json:"pkt_pos"` // of a decoded frame: the Offset of its packet
 	} `json:"packets_and_frames"`
 }
 
@@ -62,7 +63,7 @@ func decode(tb testing.TB, data []byte) media {
 	}
 	input := []string{"-v", "quiet", "-threads", "1", "-analyzeduration", "30M", "-probesize", "30M", "-i", file}
 	list := run(tb, "ffprobe", input, "-of json=compact=1 -show_entries "+
-		"stream=index,codec_type,codec_name:packet=stream_index,pts_time,dts_time,size,pos:frame=stream_index,pts_time")
+		"stream=index,codec_type,codec_name:packet=stream_index,pts_time,dts_time,size,pos:frame=stream_index,pts_time,pkt_pos")
 	var p probed
 	if err := json.Unmarshal(list, &p); err != nil {
 		tb.Fatalf("read the output of ffprobe: %v", err)
@@ -157,6 +158,8 @@ func (p *probed) track(kind string) (t track, index string, order []int) {
 	undecoded := make(map[float64][]int) // packets by PTS
 	for _, e := range p.Entries {
 		waiting := undecoded[e.PTS]
+		exact := slices.IndexFunc(waiting, func(i int) bool { return strconv.Itoa(t.frames[i].offset) == e.From })
+
 		switch {
 		case e.Stream != stream:
 		case e.Type == "packet":
@@ -167,6 +170,9 @@ func (p *probed) track(kind string) (t track, index string, order []int) {
 			t.frames = append(t.frames, frame{dts: seconds(e.DTS), pts: seconds(e.PTS), offset: offset, size: e.Size})
 		case len(waiting) == 0:
 			order = append(order, -1)
+		case exact >= 0: // a decoder may reorder two pictures with the same PTS
+			order = append(order, waiting[exact])
+			undecoded[e.PTS] = slices.Delete(waiting, exact, exact+1)
 		default:
 			// A packet that did not decode stays in the list, and its timestamp may come again.
 			recent := max(0, slices.IndexFunc(waiting, func(i int) bool { return len(t.frames)-i <= decoderDelay }))

@@ -91,6 +91,25 @@ func TestEveryClipIsFlawlessFromAnyStart(t *testing.T) {
 	}
 }
 
+// MediaMTX computes its own decoding times. After a move to another origin, a B-frame can therefore have the
+// presentation time of the picture that it refers to. Both still play.
+func TestPicturesWithOnePresentationTimeAreNotLost(t *testing.T) {
+	t.Parallel()
+	clip := clips.Make(t, clips.Kind{Name: "b-frames", GOP: 2 * s, BFrames: true}, length)
+	j := judge.New(t, clip)
+	showLater := func(f clips.Frame) []clips.Frame {
+		f.PTS += clips.PictureTime
+		return keep(f)
+	}
+
+	for seam := 4 * s; seam < 4*s+4*clips.PictureTime; seam += clips.PictureTime {
+		file := edited(clip, during(seam, 2*length, showLater, clips.Picture)).TS(t)
+		if report := j.Watch(t, recordingOf(file)); report.Picture.Lost > 0 || report.Picture.Played < length-s {
+			t.Errorf("seam at %v: %v", seam, report)
+		}
+	}
+}
+
 func TestDamageIsReported(t *testing.T) {
 	t.Parallel()
 	const picture, sound, data = clips.Picture, clips.Sound, clips.Data
