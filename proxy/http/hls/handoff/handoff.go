@@ -101,7 +101,8 @@ func (h *handoff) begin(ctx context.Context, l *listing, withheld int) {
 	}
 
 	h.old.end = time.Now().Add(-max(age, 0))
-	h.list(ctx, h.old.segments()[:1])
+	h.old.take(ctx, <-h.old.pending())
+	h.list(ctx, h.old.segments())
 }
 
 // follow joins the old origin to the stream's primary, which may change again meanwhile.
@@ -152,7 +153,12 @@ func (h *handoff) join(ctx context.Context, to lb.Origin) (done bool) {
 		case <-stopped.C:
 			oldHasStopped = true
 		case change := <-nextChanges:
-			next.update(ctx, change, time.Since(h.old.endOf(h.listed)))
+			next.update(polling, change, time.Since(h.old.endOf(h.listed)))
+			continue
+		case file := <-h.old.pending():
+			h.old.take(ctx, file)
+		case file := <-next.pending():
+			next.take(polling, file)
 		case <-check:
 			check = time.After(fetch.PollInterval)
 			if placement, _, _ := h.manager.Streams.Finder.Lookup(h.Tracked.Stream); placement.Origin != to.ID {
@@ -162,10 +168,16 @@ func (h *handoff) join(ctx context.Context, to lb.Origin) (done bool) {
 		case <-ctx.Done():
 		}
 
+		isTimeUp := ctx.Err() != nil
+		if isTimeUp {
+			h.old.skipPending()
+			next.skipPending()
+		}
+
 		old := h.old.segments()
 		found := seam.Find(old, h.listed, next.segments())
-		isLastChance := oldHasStopped && len(found.Next) > 0
-		if found.Final || isLastChance || ctx.Err() != nil {
+		isLastChance := oldHasStopped && h.old.pending() == nil && len(found.Next) > 0
+		if found.Final || isLastChance || isTimeUp {
 			h.finish(ctx, next, found)
 			return true
 		}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -34,6 +35,7 @@ type segmenter struct {
 	status       atomic.Int64 // of the playlist, in place of 200
 	playlists    atomic.Int64 // requests so far
 	servedFourth atomic.Bool
+	stuck        sync.Map // numbers of the segments whose download never ends
 }
 
 func startSegmenter(t *testing.T, start int, segments int64) *segmenter {
@@ -43,6 +45,11 @@ func startSegmenter(t *testing.T, start int, segments int64) *segmenter {
 	s.Origin = origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		var number int
 		if _, err := fmt.Sscanf(r.URL.Path, "/live/s-%d.ts", &number); err == nil {
+			if _, isStuck := s.stuck.Load(number); isStuck {
+				<-r.Context().Done()
+				return
+			}
+
 			s.writeSegment(t, w, number)
 			return
 		}
@@ -214,6 +221,22 @@ func TestHLSMoveGivesEachPictureOnce(t *testing.T) {
 		m.old.Kill()
 		requireSeam(t, m.Peer, before, after)
 	})
+}
+
+// On a long link, each download takes seconds.
+func TestMoveDoesNotWaitForSegmentsAfterTheSeam(t *testing.T) {
+	t.Parallel()
+	m := startHLSMove(t, 0)
+	m.old.stuck.Store(4, true)
+	m.move(t, m.next)
+	waittest.Eventually(t, "the handoff polls", func() bool { return m.next.playlists.Load() > 0 })
+
+	m.old.segments.Add(2)
+	waittest.Eventually(t, "it has the old origin's segment", m.old.servedFourth.Load)
+	m.next.segments.Add(1)
+
+	before, after := m.awaitDiscontinuity(t)
+	requireSeam(t, m.Peer, before, after)
 }
 
 func TestEdgeGetsTheCutSegmentsOfItsUpstream(t *testing.T) {

@@ -82,6 +82,25 @@ func (r *segmentReader) saveRecent(ctx context.Context, l *listing, saved int) {
 	}
 }
 
+// startDownload runs download in the background. If ctx ends before the result is received, its memory is
+// freed and the channel yields a segment without a body.
+func (r *segmentReader) startDownload(ctx context.Context, uri string) <-chan Segment {
+	result := make(chan Segment)
+	go func() {
+		defer panics.Recover(nil)
+		defer close(result)
+
+		file := r.download(ctx, uri, maxSaved)
+		select {
+		case result <- file:
+		case <-ctx.Done():
+			r.manager.saved.release(file.size)
+		}
+	}()
+
+	return result
+}
+
 // download fetches a segment if all viewers may have it and it fits within limit. Otherwise the
 // result has no body. Pass it to [savedSegments.put].
 func (r *segmentReader) download(ctx context.Context, uri string, limit int64) (file Segment) {

@@ -7,13 +7,19 @@ import (
 	"srsx/proxy/http/hls/handoff/seam"
 )
 
-// recording holds the consecutive segments that a [handoff] has read from one origin.
+// maxDownloads bounds the segments that a recording fetches at once. On a long link, one connection is
+// hardly faster than the stream, so it would never catch up.
+const maxDownloads = 3
+
+// recording holds the consecutive segments that a [handoff] has read from one origin. They download in the
+// background, so that one origin does not hold up the other.
 type recording struct {
 	reader segmentReader
 
 	listing *listing // the latest
 	first   int      // the origin's number of the first file
 	files   []recordedFile
+	loaded  int       // number of files, from the first on, whose download is over
 	end     time.Time // when the last file ended
 	timed   bool      // end is from a segment that was seen to appear
 }
@@ -21,7 +27,9 @@ type recording struct {
 type recordedFile struct {
 	Segment
 
+	uri      string
 	duration time.Duration
+	result   <-chan Segment // nil until the download starts
 }
 
 // update takes an origin's new segments. An empty recording starts with those of the last period.
@@ -46,17 +54,45 @@ func (r *recording) update(ctx context.Context, change playlistChange, period ti
 	r.timed = true
 }
 
-// add downloads the segments of a playlist from a number on.
+// add starts to download the segments of a playlist from a number on.
 func (r *recording) add(ctx context.Context, l *listing, from int) {
 	r.listing = l
 	if len(r.files) == 0 {
 		r.first = from
 	}
 	for _, s := range l.Segments[from-l.Segments[0].Sequence:] {
-		r.files = append(r.files, recordedFile{r.reader.download(ctx, s.URI, maxSaved), s.Duration()})
+		r.files = append(r.files, recordedFile{uri: s.URI, duration: s.Duration()})
 		r.end = r.end.Add(s.Duration())
 	}
+
+	r.startDownloads(ctx)
 }
+
+func (r *recording) startDownloads(ctx context.Context) {
+	for i := r.loaded; i < min(len(r.files), r.loaded+maxDownloads); i++ {
+		if file := &r.files[i]; file.result == nil {
+			file.result = r.reader.startDownload(ctx, file.uri)
+		}
+	}
+}
+
+// pending returns the channel of the next file to pass to take, or nil if all are loaded.
+func (r *recording) pending() <-chan Segment {
+	if r.loaded == len(r.files) {
+		return nil
+	}
+
+	return r.files[r.loaded].result
+}
+
+func (r *recording) take(ctx context.Context, file Segment) {
+	r.files[r.loaded].Segment = file
+	r.loaded++
+	r.startDownloads(ctx)
+}
+
+// skipPending leaves the pending files without a body. Players then get them from their origin.
+func (r *recording) skipPending() { r.loaded = len(r.files) }
 
 // endOf returns when the first count files ended.
 func (r *recording) endOf(count int) time.Time {
@@ -67,9 +103,10 @@ func (r *recording) endOf(count int) time.Time {
 	return end
 }
 
+// segments returns the files that are loaded.
 func (r *recording) segments() []seam.Segment {
-	segments := make([]seam.Segment, len(r.files))
-	for i, f := range r.files {
+	segments := make([]seam.Segment, r.loaded)
+	for i, f := range r.files[:r.loaded] {
 		segments[i] = seam.Segment{Body: f.Body, Start: time.Duration(r.endOf(i).UnixNano()), Duration: f.duration}
 	}
 	return segments
