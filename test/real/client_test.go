@@ -69,6 +69,7 @@ func callSRT(ctx context.Context, to server, streamID string) (gosrt.Conn, error
 	config.ReceiverLatency = seatOf(ctx).repairTime
 	config.PeerLatency = config.ReceiverLatency
 
+	started := time.Now()
 	var conn gosrt.Conn
 	err := seatOf(ctx).at(func() (err error) {
 		conn, err = gosrt.Dial("srt", to.SRT, config)
@@ -79,7 +80,12 @@ func callSRT(ctx context.Context, to server, streamID string) (gosrt.Conn, error
 	}
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
 
-	// Unlike libsrt, gosrt keeps the system's socket buffer, and has no setting for it.
-	socket := (*net.UDPConn)(reflect.ValueOf(conn).Elem().FieldByName("pc").UnsafePointer())
+	// Unlike libsrt, gosrt starts its clock before the handshake, which would take that time off the latency.
+	dialer := reflect.ValueOf(conn).Elem()
+	drift := (*uint64)(dialer.FieldByName("conn").Elem().FieldByName("tsbpdDrift").Addr().UnsafePointer())
+	*drift = uint64(time.Since(started).Microseconds())
+
+	// It also keeps the system's socket buffer, and has no setting for it.
+	socket := (*net.UDPConn)(dialer.FieldByName("pc").UnsafePointer())
 	return conn, socket.SetReadBuffer(socketBuffer)
 }
