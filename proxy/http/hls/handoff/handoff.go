@@ -35,6 +35,8 @@ type handoff struct {
 	departure *continuity.Departure
 	old       *recording
 	listed    int // segments of old that the tracker has
+
+	oldHasStopped bool // it writes no more segments
 }
 
 // Start starts the handoff of a playlist when its stream moves, unless another session has
@@ -101,8 +103,7 @@ func (h *handoff) begin(ctx context.Context, l *listing, withheld int) {
 	}
 
 	h.old.end = time.Now().Add(-max(age, 0))
-	h.old.take(ctx, <-h.old.pending())
-	h.list(ctx, h.old.segments())
+	h.announce(ctx, 1, h.old.files[0].duration)
 }
 
 // follow joins the old origin to the stream's primary, which may change again meanwhile.
@@ -143,20 +144,20 @@ func (h *handoff) join(ctx context.Context, to lb.Origin) (done bool) {
 	stopped := time.NewTimer(silence)
 	defer stopped.Stop()
 
-	oldHasStopped := false
+	h.oldHasStopped = false
 	for {
 		select {
 		case change := <-oldChanges:
 			h.old.update(ctx, change, 0)
-			oldHasStopped = change.listing == nil
+			h.oldHasStopped = change.listing == nil
 			stopped.Reset(silence)
 		case <-stopped.C:
-			oldHasStopped = true
+			h.oldHasStopped = true
 		case change := <-nextChanges:
 			next.update(polling, change, time.Since(h.old.endOf(h.listed)))
 			continue
 		case file := <-h.old.pending():
-			h.old.take(ctx, file)
+			h.takeOld(ctx, file)
 		case file := <-next.pending():
 			next.take(polling, file)
 		case <-check:
@@ -168,21 +169,44 @@ func (h *handoff) join(ctx context.Context, to lb.Origin) (done bool) {
 		case <-ctx.Done():
 		}
 
-		isTimeUp := ctx.Err() != nil
-		if isTimeUp {
-			h.old.skipPending()
-			next.skipPending()
-		}
-
-		old := h.old.segments()
-		found := seam.Find(old, h.listed, next.segments())
-		isLastChance := oldHasStopped && h.old.pending() == nil && len(found.Next) > 0
-		if found.Final || isLastChance || isTimeUp {
-			h.finish(ctx, next, found)
+		if h.advance(ctx, next) {
 			return true
 		}
-		h.list(ctx, old[:found.Settled])
 	}
+}
+
+// takeOld takes a download from the old origin, and saves it if it was listed before it arrived.
+func (h *handoff) takeOld(ctx context.Context, file Segment) {
+	index := h.old.loaded
+	h.old.take(ctx, file)
+
+	if index < h.listed {
+		h.old.save(index, file.Body)
+	}
+}
+
+// advance finishes the handoff if no better seam can come. Otherwise it lists what is sure to be before the seam.
+func (h *handoff) advance(ctx context.Context, next *recording) (done bool) {
+	isTimeUp := ctx.Err() != nil
+	if isTimeUp {
+		h.old.skipPending()
+		next.skipPending()
+	}
+
+	old := h.old.segments()
+	if len(old) < h.listed {
+		return false
+	}
+
+	found := seam.Find(old, h.listed, next.segments())
+	isLastChance := h.oldHasStopped && h.old.pending() == nil && len(found.Next) > 0
+	if found.Final || isLastChance || isTimeUp {
+		h.finish(ctx, next, found)
+		return true
+	}
+
+	h.list(ctx, old[:found.Settled])
+	return false
 }
 
 // finish saves the segments on both sides of the seam, and tells the tracker of them.
@@ -210,8 +234,14 @@ func (h *handoff) list(ctx context.Context, segments []seam.Segment) {
 		h.old.save(i, segments[i].Body)
 	}
 
-	h.listed = len(segments)
-	text := h.old.listing.endWith(h.old.first+h.listed-1, segments[h.listed-1].Duration)
+	h.announce(ctx, len(segments), segments[len(segments)-1].Duration)
+}
+
+// announce gives the tracker the old origin's playlist, up to the first count segments of the recording.
+func (h *handoff) announce(ctx context.Context, count int, lastDuration time.Duration) {
+	h.listed = count
+	text := h.old.listing.endWith(h.old.first+count-1, lastDuration)
+
 	r := h.Tracked
 	r.Sent = time.Now()
 	h.manager.Playlists.Extend(ctx, r, route.FingerprintOf(h.old.reader.Origin), text)

@@ -220,6 +220,10 @@ func TestHLSMoveGivesEachPictureOnce(t *testing.T) {
 		before, after := m.overlap(t)
 		m.old.Kill()
 		requireSeam(t, m.Peer, before, after)
+
+		if !strings.Contains(m.Read(t, m.segment), "<11>") {
+			t.Error("the last segment before the move was not saved")
+		}
 	})
 }
 
@@ -237,6 +241,20 @@ func TestMoveDoesNotWaitForSegmentsAfterTheSeam(t *testing.T) {
 
 	before, after := m.awaitDiscontinuity(t)
 	requireSeam(t, m.Peer, before, after)
+}
+
+func TestMoveListsFinishedSegmentsBeforeItHasSavedThem(t *testing.T) {
+	t.Parallel()
+	m := startHLSMove(t, 0)
+	m.old.stuck.Store(3, true)
+	m.old.segments.Add(1)
+
+	m.move(t, m.next)
+	waittest.Eventually(t, "the handoff polls", func() bool { return m.next.playlists.Load() > 0 })
+
+	if playlist := m.Read(t, "/live/s.m3u8"); !strings.Contains(playlist, "s-3.ts") {
+		t.Errorf("playlist = %q; want the segment that was finished before the move", playlist)
+	}
 }
 
 func TestEdgeGetsTheCutSegmentsOfItsUpstream(t *testing.T) {
