@@ -114,7 +114,7 @@ func TestLaggingViewerResumesAtAKeyFrame(t *testing.T) {
 	p := publish(t, h)
 	v := play(t, h)
 	next(t, v)
-	for n := range 2*group + 5 { // 22 MB: more than a viewer may lag
+	for n := range 3*group + 5 { // 32 MB: more than a viewer may lag
 		p.Write(frame(n, 400<<10))
 	}
 	first := next(t, v)[0]

@@ -287,8 +287,8 @@ func TestPausedViewerResumesAtAKeyFrame(t *testing.T) {
 		if err != nil {
 			s.Fatal(err)
 		}
-		const frames = 9*group + 5
-		for n := 1; n < frames; n++ { // 23 MB, of which the sockets take some
+		const frames = 11*group + 5
+		for n := 1; n < frames; n++ { // 28 MB, of which the sockets take some
 			p.Write(checksummedFrame(n, 100<<10))
 			time.Sleep(time.Millisecond)
 		}

@@ -29,9 +29,7 @@ func (b bounds) hold(c *cursor) {
 // newCursor returns the position of a new viewer. The caller holds s.mu.
 func (s *stream) newCursor() cursor {
 	s.seal() // start at the newest key frame
-	entry := s.bounds().entry()
-
-	return cursor{at: entry, waiting: true, backlog: int32(s.latest.end - entry.end)}
+	return cursor{at: s.bounds().entry(), waiting: true}
 }
 
 // control applies a player's commands to an output with goroutines.

@@ -69,7 +69,6 @@ type cursor struct {
 	at           *segment  // the last segment delivered
 	headers      *segment  // the headers delivered
 	waiting      bool      // for a key frame
-	backlog      int32     // bytes that were cached when the viewer came; 0 after a skip
 	waitingSince time.Time // time of the first frame skipped while waiting
 	skips        int       // since the viewer was last up to date
 }

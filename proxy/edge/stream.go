@@ -44,6 +44,7 @@ type stream struct {
 
 	latest     *segment
 	group      *segment    // the segment before the cached key frame, or nil
+	groupSize  int64       // bytes of the largest group that was cached whole
 	open       *segment    // the batch being filled, or nil
 	size       int         // of that batch, in bytes of memory
 	payload    int64       // bytes of all messages so far
@@ -160,7 +161,7 @@ func (s *stream) seal() {
 	next.end = s.latest.end + int64(s.size)
 	next.payload = s.payload
 	if next.kind == splice.KeyFrame {
-		s.group = s.latest
+		s.startGroup()
 	}
 	if s.group != nil && next.end-s.group.end > s.maxGroup {
 		s.group = nil // too large to cache
@@ -169,6 +170,15 @@ func (s *stream) seal() {
 	s.latest = next
 	s.open = nil
 	s.size = 0
+}
+
+// startGroup makes the next segment the first one that is cached.
+func (s *stream) startGroup() {
+	if s.group != nil {
+		s.groupSize = max(s.groupSize, s.latest.end-s.group.end)
+	}
+
+	s.group = s.latest
 }
 
 func (s *stream) end() {
@@ -184,23 +194,26 @@ func (s *stream) end() {
 type bounds struct {
 	latest, group *segment
 	oldest        time.Time // a segment from before then is too late
+	maxBytes      int64     // that a viewer may be behind
 }
 
-func (s *stream) bounds() bounds { return bounds{s.latest, s.group, time.Now().Add(-s.hub.MaxLag)} }
+// bounds adds one group to the limit of bytes, because a new viewer starts that far behind.
+func (s *stream) bounds() bounds {
+	return bounds{latest: s.latest, group: s.group, oldest: time.Now().Add(-s.hub.MaxLag), maxBytes: maxLagBytes + s.groupSize}
+}
 
 // entry returns the segment after which a new viewer starts.
 func (b bounds) entry() *segment { return cmp.Or(b.group, b.latest) }
 
 // limitLag moves a lagging viewer ahead to a key frame, and reports whether it may stay. A viewer
-// inside the cached group never counts as lagging, and the backlog that it started with does not count either.
+// inside the cached group never counts as lagging.
 func (b bounds) limitLag(c *cursor) bool {
 	next := c.at.next.Load()
 	if next == nil {
 		return true
 	}
 
-	lagBytes := b.latest.end - next.end - int64(c.backlog)
-	keepsUp := lagBytes <= maxLagBytes && !next.sealedAt.Before(b.oldest)
+	keepsUp := b.latest.end-next.end <= b.maxBytes && !next.sealedAt.Before(b.oldest)
 	isInGroup := b.group != nil && c.at.end >= b.group.end
 	if keepsUp || isInGroup {
 		return true
@@ -210,7 +223,6 @@ func (b bounds) limitLag(c *cursor) bool {
 		c.skips++
 	}
 	c.at = b.entry()
-	c.backlog = 0
 	c.waiting = true
 	c.waitingSince = time.Time{}
 	return c.skips <= maxSkips

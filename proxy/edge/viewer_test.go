@@ -243,23 +243,24 @@ func TestCachedGroupIsNotCountedAsLag(t *testing.T) {
 	const frameSize = 500_000 // a group has 12.5 MB
 
 	for name, test := range map[string]struct {
-		laterFrames int
-		skips       bool
+		cachedFrames, laterFrames int
+		skips                     bool
 	}{
-		"15 MB since it came": {30, false},
-		"20 MB since it came": {40, true},
+		"15 MB since it came":                            {group, 30, false},
+		"20 MB since it came":                            {group, 40, true},
+		"first viewer, who waits for the origin's cache": {0, group + 30, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := edge.NewHub(0)
 			h.MaxLag = time.Hour
 			p := publish(t, h)
-			for n := range group {
+			for n := range test.cachedFrames {
 				p.Write(frame(n, frameSize))
 			}
 
 			v := play(t, h)
 			for n := range test.laterFrames {
-				p.Write(frame(group+n, frameSize))
+				p.Write(frame(test.cachedFrames+n, frameSize))
 			}
 
 			first := next(t, v)[len(head())]
