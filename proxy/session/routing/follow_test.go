@@ -266,6 +266,36 @@ func TestDrainMovesSessionsWithAnOverlap(t *testing.T) {
 	})
 }
 
+// A drain may try the same origin again before the player has looked at its targets.
+func TestPlayerReturnsFromAnOriginThatHasLostItsFeed(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
+		publisher := f.publisher()
+		player := f.player()
+		old := publisher.Origin().ID
+		requireErr(t, "Evacuate", f.balancer.Evacuate(t.Context(), old, time.Time{}), nil)
+
+		next := publisher.target(t, proxy.Joining)
+		publisher.Joined(next, nil)
+		player.Joined(player.target(t, proxy.Joining), nil)
+
+		for _, o := range f.balancer.Origins() {
+			if o.ID != old && o.ID != next.ID {
+				requireErr(t, "Remove", f.balancer.Remove(t.Context(), o.ID), nil)
+			}
+		}
+
+		time.Sleep(10 * time.Second)
+		publisher.Joined(next, os.ErrDeadlineExceeded)
+		publisher.target(t, proxy.Joining)
+
+		requireErr(t, "Recover", player.closedByOrigin(), nil)
+		if at := player.Origin().ID; at != old {
+			t.Errorf("the player is at %s; want %s, which still has the stream", at, old)
+		}
+	})
+}
+
 func TestPlayersSpreadOverCopiesAndSurviveOne(t *testing.T) {
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		t.Helper()

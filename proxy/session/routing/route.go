@@ -62,10 +62,11 @@ func (r *route) Targets() proxy.Targets {
 	role := all.Role(own.Origin.ID)
 	next, found := r.pickLive(all, own.Origin.ID)
 	hasBetterCopy := found && r.Request.Movable && r.connector.isFailing(&own.Origin)
+	hasLostFeed := role == proxy.Joining && r.Request.Movable // it was live when the player came
 	switch {
 	case role == proxy.Gone, hasBetterCopy:
 		return nil
-	case role == proxy.Leaving && found:
+	case found && (role == proxy.Leaving || hasLostFeed):
 		return proxy.Targets{{Origin: own.Origin, Role: proxy.Leaving}, {Origin: next, Role: proxy.Joining}}
 	default:
 		return proxy.Targets{own}
