@@ -1,5 +1,6 @@
 # `make help` lists what there is. Everything a target needs that is not Go
 # itself is installed by `make deps`, into the system (apt) or into .tools/.
+# test/README.md explains the build tags `full` and `long`.
 
 SHELL       := /bin/bash
 VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo $$(cat cmd/srsx/VERSION)-dev)
@@ -18,7 +19,11 @@ NFPM_V      := v2.45.2
 UNIT        := ./cluster/... ./cmd/... ./fsm/... ./lb/... ./proxy/...
 # These start no goroutine, and the race detector makes their generated tests ten times slower.
 SERIAL      := ./proxy/media/... $(addprefix ./proxy/,session/failover channel/mediafile http/hls/continuity http/hls/rewrite)
-HARNESS     := $(addprefix ./test/,arch chaos loadtest mutation origintest rtctest simulation)
+# These have targets of their own.
+SUITES      := $(addprefix ./test/,bench e2e judge netns real spelling)
+# The packages of the first list that are not in the second.
+except       = $$(go list -tags full $(1) | grep -vxF "$$(go list -tags full $(2))")
+HARNESS     := $(call except,./test/...,$(SUITES))
 # The folders that have tests with a build tag.
 tagged       = $(sort $(dir $(addprefix ./,$(shell git grep -l '^//go:build.*$(1)' -- '*_test.go'))))
 FUZZTIME    ?= 500000x
@@ -35,7 +40,7 @@ export CGO_ENABLED ?= 0
 export GOFLAGS += -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: help build install run test long real deps lint cross unit race unraced simulate mutate e2e e2e-long judge shows spellings
+.PHONY: help build install run test test-all long real deps lint cross unit race unraced simulate mutate e2e e2e-long judge shows spellings
 .PHONY: fault faults chaos soak healthy fuzz bench bench-details bench-micro bench-quick tidy-check release manifests clean
 
 help: ## list the targets
@@ -55,21 +60,26 @@ bin/srsx: go.mod $(shell find cluster cmd fsm lb proxy -name testdata -prune -o 
 run: build ## one peer with a small origin inside and a test clip at live/demo
 	exec bin/srsx agent -dev
 
+test: ## the tests that need only Go; five minutes
+	go test ./...
+	@echo "make test-all adds linters, the race detector, slow tests, Redis, real origins, decoders and a browser. It needs Debian and root."
+
+# race and unraced include the tests of `make test`.
 # fault and bench-quick mostly wait. The shows come last, so that the last lines name the origins that are missing.
-test: deps tidy-check lint race unraced manifests judge e2e spellings ## install what the tests need and run all that must hold; 15 minutes
+test-all: deps tidy-check lint race unraced manifests judge e2e spellings ## all that must hold; installs what it needs, as root on Debian; 25 minutes
 	$(MAKE) -j2 -O fault bench-quick
 	$(MAKE) --no-print-directory shows
 
 long: deps cross e2e-long fuzz faults chaos soak healthy ## what is slow by nature; four hours
-	go test -tags long -count=1 -parallel 4 -timeout 30m $(filter-out ./test/%,$(call tagged,[^!]long))
+	go test -tags full,long -count=1 -parallel 4 -timeout 30m $(filter-out ./test/%,$(call tagged,[^!]long))
 
 # Without a package argument, go test also prints the summary of a run that passes.
 real: SEEDS ?= 20
 real: judge ## whole shows on real origins; SEEDS=n (20) from SEED=n (1), ORIGIN=srs or a version, PARALLEL=n (4); then a channel for SOAK (1h)
-	go test -C test/origintest -count=1
-	go test -C test/real -count=1 -timeout 12h -parallel $(PARALLEL) -seed $(SEED) -seeds $(SEEDS) -origin '$(ORIGIN)' -skip Marathon
-	go test -C test/e2e -tags long -count=1 -timeout 1h -run 'Guides|Readme'
-	go test -C test/real -count=1 -timeout 25h -v -run Marathon -duration $(SOAK) -origin '$(ORIGIN)'
+	go test -C test/origintest -tags full -count=1
+	go test -C test/real -tags full -count=1 -timeout 12h -parallel $(PARALLEL) -seed $(SEED) -seeds $(SEEDS) -origin '$(ORIGIN)' -skip Marathon
+	go test -C test/e2e -tags full,long -count=1 -timeout 1h -run 'Guides|Readme'
+	go test -C test/real -tags full -count=1 -timeout 25h -v -run Marathon -duration $(SOAK) -origin '$(ORIGIN)'
 
 deps: $(GOLANGCI) ## install the real parts: origins, encoders, players, browser
 	test/tools/install.sh
@@ -90,69 +100,69 @@ tidy-check: ## check that go.mod and go.sum are tidy
 	go mod tidy -diff
 
 # Tests on real sockets mostly wait, so more of them run at once than there are cores.
-unit: ## unit, contract and layout tests
-	go test $(OFFLINE) -p 8 -parallel 8 -timeout 15m $(UNIT)
-	go test -p 8 -parallel 8 -timeout 15m $(HARNESS)
+unit: ## unit, contract and layout tests, also those that need `make deps`
+	go test -tags full $(OFFLINE) -p 8 -parallel 8 -timeout 15m $(UNIT)
+	go test -tags full -p 8 -parallel 8 -timeout 15m $(HARNESS)
 
 # Fewer garbage collections save much of the time of the compiler, the linker and the tests.
 race: export CGO_ENABLED = 1
 race: export GORACE = atexit_sleep_ms=0
 race: export GOGC = 400
 race: ## the unit tests under the race detector
-	go test $(OFFLINE) -race -p 3 -parallel 8 -timeout 20m $$(go list $(UNIT) | grep -vxF "$$(go list $(SERIAL))")
+	go test -tags full $(OFFLINE) -race -p 3 -parallel 8 -timeout 20m $(call except,$(UNIT),$(SERIAL))
 
 unraced: ## what `make race` leaves out of the unit tests
-	go test -p 3 -parallel 8 -timeout 15m $(SERIAL) $(call tagged,!race) $(HARNESS)
+	go test -tags full -p 3 -parallel 8 -timeout 15m $(SERIAL) $(call tagged,!race) $(HARNESS)
 
 simulate: SEEDS ?= 10000
 simulate: ## clusters on a fake clock and network, SEEDS of them (10000)
 	go test -count=1 -timeout 60m ./test/simulation -run 'TestSeeds$$' -v -seeds $(SEEDS)
 
 mutate: ## inject bugs one at a time and check that a test catches each
-	go test -tags long -count=1 -timeout 30m ./test/mutation -v
+	go test -tags full,long -count=1 -timeout 30m ./test/mutation -v
 
 e2e: build ## the real binary, real origins and encoders, hosts in network namespaces
-	go test -count=1 -timeout 30m -parallel 12 ./test/netns ./test/e2e
+	go test -tags full -count=1 -timeout 30m -parallel 12 ./test/netns ./test/e2e
 
 # These media tests also run with other values of -relay-tick.
 TICKED := PlaysByEveryProtocol|BytesAreThoseOfTheOrigin|RelayedMessageForMessage|PublishedAgainOnItsConnection|LeaderIsKilledWhileStreamsFlow|ConnectedClientsAreServed
 e2e-long: build $(CYCLONEDX) $(NFPM) ## e2e with full crowds, releases, upgrades, the long split, other ticks and time limits
-	go test -tags long -count=1 -timeout 60m -parallel 6 -skip 'InTime$$' ./test/e2e
-	go test -tags long -count=1 -timeout 30m -parallel 1 -run 'InTime$$' ./test/e2e -timed
-	for tick in 0 20ms; do TEST_PROXY_RELAY_TICK=$$tick go test -count=1 -timeout 10m -parallel 4 -run '$(TICKED)' ./test/e2e || exit; done
+	go test -tags full,long -count=1 -timeout 60m -parallel 6 -skip 'InTime$$' ./test/e2e
+	go test -tags full,long -count=1 -timeout 30m -parallel 1 -run 'InTime$$' ./test/e2e -timed
+	for tick in 0 20ms; do TEST_PROXY_RELAY_TICK=$$tick go test -tags full -count=1 -timeout 10m -parallel 4 -run '$(TICKED)' ./test/e2e || exit; done
 
 judge: ## test the judge of media with damaged recordings
-	go test ./test/judge
+	go test -tags full ./test/judge
 
 # The table of origins judges no pauses, so more of its checks run at once.
 shows: ## a few fixed shows on the real origins of this machine
-	go test -C test/real -count=1 -timeout 20m -parallel 8 -run TableOfOrigins
-	go test -C test/real -count=1 -timeout 20m -parallel $(PARALLEL) -busy -skip 'TableOfOrigins|Seeds|DrawnLines|HardLines|HardChanges|KnownFailures|Verdict|ChannelEvents|Marathon'
+	go test -C test/real -tags full -count=1 -timeout 20m -parallel 8 -run TableOfOrigins
+	go test -C test/real -tags full -count=1 -timeout 20m -parallel $(PARALLEL) -busy -skip 'TableOfOrigins|Seeds|DrawnLines|HardLines|HardChanges|KnownFailures|Verdict|ChannelEvents|Marathon'
 
 spellings: ## other spellings of guarded streams at real origins; SPELLINGS=n of each kind (40), SEED=n, SRSX=PATH or COMMIT
-	go test -C test/spelling -count=1 -timeout 3h -parallel 4 -spellings $(SPELLINGS) -seed $(SEED) -srsx '$(SRSX)'
+	go test -C test/spelling -tags full -count=1 -timeout 3h -parallel 4 -spellings $(SPELLINGS) -seed $(SEED) -srsx '$(SRSX)'
 
 fault: ## one fault of chaos, which keeps its harness working
-	report=$$(go test -tags long -count=1 -timeout 10m -run 'Faults/^SIGSTOP_of_the_leader$$' ./test/chaos); code=$$?; \
+	report=$$(go test -tags full,long -count=1 -timeout 10m -run 'Faults/^SIGSTOP_of_the_leader$$' ./test/chaos); code=$$?; \
 	echo "$$report"; [[ $$code == 0 && $$report != *'no tests to run'* ]]
 
 faults: ## a short form of chaos
-	go test -tags long -count=1 -timeout 10m -parallel 2 ./test/chaos
+	go test -tags full,long -count=1 -timeout 10m -parallel 2 ./test/chaos
 
 chaos: simulate mutate ## inject every kind of fault into a cluster; writes its tables to test/artifacts
-	go test -tags long -count=1 -timeout 3h -parallel 2 -run 'Faults|Redis' ./test/chaos -v -full -runs $(RUNS)
+	go test -tags full,long -count=1 -timeout 3h -parallel 2 -run 'Faults|Redis' ./test/chaos -v -full -runs $(RUNS)
 
 soak: ## a cluster for an hour, or SOAK=10m; writes its table and heap profiles to test/artifacts
 	mkdir -p test/artifacts
-	go test -tags long -count=1 -timeout 25h -run TimeGoesBy ./test/chaos -v -artifacts -outputdir test/artifacts -soak $(SOAK)
+	go test -tags full,long -count=1 -timeout 25h -run TimeGoesBy ./test/chaos -v -artifacts -outputdir test/artifacts -soak $(SOAK)
 
 healthy: ## healthy streams for an hour, or SOAK=10m, without a false alarm
-	go test -C test/real -count=1 -timeout 25h -run VerdictOfHealthyStreams -healthy $(SOAK) -origin '$(ORIGIN)'
+	go test -C test/real -tags full -count=1 -timeout 25h -run VerdictOfHealthyStreams -healthy $(SOAK) -origin '$(ORIGIN)'
 
 fuzz: ## every fuzz target for FUZZTIME executions each (500000x)
 	test/tools/fuzz.sh $(FUZZTIME)
 
-BENCH := go test -run '^$$' -benchtime 1x -timeout 2h ./test/bench
+BENCH := go test -tags full -run '^$$' -benchtime 1x -timeout 2h ./test/bench
 bench: ## measure, and write the figures of performance.md, scale.md and the README; 15 minutes on an idle machine
 	mkdir -p test/artifacts
 	set -o pipefail; $(BENCH) -bench Figures -publish | tee test/artifacts/figures.txt
@@ -163,14 +173,14 @@ bench-details: ## print the figures that are not published
 MICRO := test/artifacts/bench.txt
 bench-micro: $(BENCHSTAT) ## micro-benchmarks, COUNT times each (6), summed up by benchstat; BEFORE=FILE compares
 	mkdir -p $(dir $(MICRO))
-	go test -run '^$$' -bench . -benchmem -benchtime $(BENCHTIME) -count $(COUNT) -timeout 1h $(UNIT) >$(MICRO) || { cat $(MICRO); exit 1; }
+	go test -tags full -run '^$$' -bench . -benchmem -benchtime $(BENCHTIME) -count $(COUNT) -timeout 1h $(UNIT) >$(MICRO) || { cat $(MICRO); exit 1; }
 	$(BENCHSTAT) $(BEFORE) $(MICRO)
 
 $(BENCHSTAT):
 	GOBIN=$(TOOLS) $(AGAIN) go install golang.org/x/perf/cmd/benchstat@$(BENCHSTAT_V)
 
 bench-quick: ## check the limits on system calls, allocations and memory; one minute
-	go test -count=1 -parallel 3 -v ./test/bench
+	go test -tags full -count=1 -parallel 3 -v ./test/bench
 
 manifests: ## validate docs/deploy against the Kubernetes API types
 	cd test/deploy && go test ./...
