@@ -1,3 +1,5 @@
+//go:build full
+
 package bench
 
 // onLinux returns the parts that need Linux: partitions and relay comparisons.

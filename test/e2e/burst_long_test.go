@@ -1,4 +1,4 @@
-//go:build long
+//go:build full && long
 
 package e2e
 

@@ -1,3 +1,5 @@
+//go:build full
+
 // Package e2e runs the real binary between real origins, encoders and players:
 // lalserver and nginx-rtmp; ffmpeg, OBS and GStreamer; ffmpeg and Chromium.
 // `make deps` installs them. A missing one fails, it does not skip.

@@ -1,4 +1,4 @@
-//go:build linux && long
+//go:build full && linux && long
 
 package e2e
 

@@ -1,6 +1,12 @@
 package loadtest
 
-import "testing"
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"srsx/test/waittest"
+)
 
 func TestAllFramesArrive(t *testing.T) {
 	d := Start(t)
@@ -25,5 +31,31 @@ func TestAllFramesArrive(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// await waits for the given number of frames, or for a bad one.
+func (m *meter) await(t *testing.T, frames int) {
+	t.Helper()
+	waittest.Eventually(t, fmt.Sprintf("%d frames arrive", frames), func() bool {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return m.tally.Frames >= frames || m.tally.Bad > 0
+	})
+}
+
+func TestHLSResponsesAreComplete(t *testing.T) {
+	for _, forSegments := range []bool{false, true} {
+		d := Start(t)
+		v := d.Watch(t, d.HTTP, 2, forSegments)
+		stop := v.Start(Load{})
+		v.meter.await(t, 20)
+		stop()
+		if got := v.Take(); got.Bad > 0 {
+			t.Errorf("%d answers, %d bad; want none bad", got.Frames, got.Bad)
+		}
+	}
+	if strings.Count(string(playlistResponse("live", "")), ".ts") != segments {
+		t.Error("the playlist lacks segments")
 	}
 }
