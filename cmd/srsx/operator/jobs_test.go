@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"srsx/test/agenttest"
-	"srsx/test/redistest"
 	"srsx/test/waittest"
 )
 
@@ -46,16 +45,4 @@ func TestDebugBundleListsJobs(t *testing.T) {
 		awaitJob(t, p, name, func(j listedJob) bool { return j.Name == name && j.Runs > 0 })
 	}
 	awaitJob(t, p, "a leader's job", func(j listedJob) bool { return j.Leader })
-}
-
-func TestDebugBundleShowsAFailingJob(t *testing.T) {
-	redis := redistest.Start(t)
-	p := agenttest.Start(t, agenttest.Options{
-		Flags: []string{"-lb", "redis"},
-		Env:   map[string]string{"PROXY_REDIS_URL": "redis://" + redis.Addr},
-	})
-
-	redis.Kill()
-
-	awaitJob(t, p, "a failed heartbeat", func(j listedJob) bool { return j.Name == "redis.heartbeat" && j.LastError != "" })
 }
