@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 
+	"srsx/proxy/inet/fence"
 	"srsx/proxy/srt/wire"
 )
 
@@ -26,7 +27,7 @@ func Probe(ctx context.Context, endpoint string) error {
 }
 
 func probe(ctx context.Context, addr netip.AddrPort) error {
-	conn, err := (&net.Dialer{}).DialContext(ctx, "udp", addr.String())
+	conn, err := (&net.Dialer{Control: fence.Check}).DialContext(ctx, "udp", addr.String())
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 // does, because event loops outlive their last session for a while. A recovered panic fails the
 // tests too, unless [ExpectPanics] has announced it.
 func VerifyMain(m *testing.M, options ...goleak.Option) {
+	StayOnLoopback()
 	crashOnPanics()
 	goleak.VerifyTestMain(settlingMain{m, options}, options...)
 }

@@ -9,6 +9,7 @@ import (
 	"net"
 	"time"
 
+	"srsx/proxy/inet/fence"
 	"srsx/proxy/inet/hostnet"
 )
 
@@ -22,7 +23,7 @@ func Listener(ctx context.Context, flag, addr string) Finding {
 }
 
 func tryDial(ctx context.Context, addr string, timeout time.Duration) error {
-	conn, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", addr)
+	conn, err := (&net.Dialer{Timeout: timeout, Control: fence.Check}).DialContext(ctx, "tcp", addr)
 	if err == nil {
 		_ = conn.Close()
 	}

@@ -5,6 +5,7 @@ import (
 	"net"
 	"time"
 
+	"srsx/proxy/inet/fence"
 	"srsx/proxy/transport/uplink"
 )
 
@@ -63,7 +64,7 @@ func (c Checker) dialOnce(ctx context.Context, network, addr string) (net.Conn, 
 		return c.Dial(ctx, network, addr)
 	}
 
-	var dialer net.Dialer
+	dialer := net.Dialer{Control: fence.Check}
 
 	return dialer.DialContext(ctx, network, addr)
 }

@@ -12,6 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/inet/fence"
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/sessions"
@@ -96,7 +97,7 @@ func (c Config) withDefaults() Config {
 		c.PlaceTimeout = 5 * time.Second
 	}
 	if c.Dial == nil {
-		c.Dial = (&net.Dialer{KeepAliveConfig: listen.KeepAlive()}).DialContext
+		c.Dial = (&net.Dialer{KeepAliveConfig: listen.KeepAlive(), Control: fence.Check}).DialContext
 	}
 	return c
 }

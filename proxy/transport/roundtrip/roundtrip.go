@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"srsx/proxy/inet/fence"
 	"srsx/proxy/transport/uplink"
 )
 
@@ -23,9 +24,9 @@ func Measure(ctx context.Context, endpoint string) (time.Duration, error) {
 		return 0, nil
 	}
 	var started atomic.Pointer[time.Time] // after the lookup of a name
-	dialer := net.Dialer{Control: func(string, string, syscall.RawConn) error {
+	dialer := net.Dialer{Control: func(network, address string, raw syscall.RawConn) error {
 		started.Store(new(time.Now()))
-		return nil
+		return fence.Check(network, address, raw)
 	}}
 	conn, err := dialer.DialContext(ctx, "tcp", endpoint)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"srsx/proxy/inet/fence"
 	"srsx/proxy/tracing"
 	"srsx/proxy/transport/tlsconn"
 )
@@ -33,7 +34,7 @@ func (d *Dialer) Dial(ctx context.Context, endpoint string) (conn net.Conn, err 
 	dialed := tracing.Step(ctx, "dial")
 	defer func() { dialed(err) }()
 
-	conn, err = (&net.Dialer{Timeout: stepTimeout}).DialContext(ctx, "tcp", Address(endpoint))
+	conn, err = (&net.Dialer{Timeout: stepTimeout, Control: fence.Check}).DialContext(ctx, "tcp", Address(endpoint))
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/inet/fence"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/panics"
 	"srsx/proxy/transport/datagram"
@@ -135,7 +136,7 @@ func (r *Relay) dialAsync(t Ticket, network, addr string) {
 func (r *Relay) dial(network, addr string) (upstream, error) {
 	ctx, cancel := context.WithTimeout(r.ctx, dialTimeout)
 	defer cancel()
-	conn, err := (&net.Dialer{}).DialContext(ctx, network, addr)
+	conn, err := (&net.Dialer{Control: fence.Check}).DialContext(ctx, network, addr)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", proxy.ErrUnreachable, err)
 	}
