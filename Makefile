@@ -92,9 +92,10 @@ lint: $(GOLANGCI) ## golangci-lint and the style rules of test/arch for Go; ESLi
 	go test ./test/arch -run 'SideEffects|Nolint'
 	test/tools/js/lint.sh
 
-cross: ## compile for the other platforms of a release
+cross: ## compile for the other platforms of a release, and the tests of `make test` for macOS
 	GOOS=linux GOARCH=arm64 go build -o /dev/null ./cmd/srsx
 	GOOS=darwin GOARCH=arm64 go build -o /dev/null ./cmd/srsx
+	GOOS=darwin GOARCH=arm64 go vet ./...
 
 tidy-check: ## check that go.mod and go.sum are tidy
 	go mod tidy -diff

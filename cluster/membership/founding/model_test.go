@@ -226,7 +226,7 @@ func interleaveEachCase(t *testing.T, runs int) {
 					early++
 				}
 				if t.Failed() {
-					t.Fatalf("again: go test -tags long -run '%s' -model.seed %d", t.Name(), base+run)
+					t.Fatalf("again: go test -tags full,long -run '%s' -model.seed %d", t.Name(), base+run)
 				}
 			}
 			t.Logf("seeds from %d; founded during faults in %d of %d runs", base, early, runs)
