@@ -16,7 +16,7 @@ import (
 )
 
 func runCompletion(args ...string) (code int, stdout, stderr string) {
-	return run(context.Background(), nil, append([]string{"completion"}, args...)...)
+	return runLine(context.Background(), nil, append([]string{"completion"}, args...)...)
 }
 
 func TestCompletionNeedsAKnownShell(t *testing.T) {

@@ -57,7 +57,7 @@ func TestEveryHelpHasAnExampleThatParses(t *testing.T) {
 
 	tooWide := regexp.MustCompile(`.{81}`)
 	for _, c := range withDescendants(commandTree()) {
-		_, help, _ := run(t.Context(), nil, append(strings.Fields(c.HelpName)[1:], "-h")...)
+		_, help, _ := runLine(t.Context(), nil, append(strings.Fields(c.HelpName)[1:], "-h")...)
 		_, examples, found := strings.Cut(help, "\nExamples:\n")
 		if !found || tooWide.MatchString(help) {
 			t.Errorf("%s: want examples, and 80 columns:\n%s", c.HelpName, help)
@@ -122,7 +122,7 @@ func TestHelpLeadsToTheRightCommand(t *testing.T) {
 		"-cert`[^\n]*viewers.*-tls-cert`[^\n]*between peers": {"tls", "agent -h"},
 	} {
 		for _, line := range lines {
-			code, out, errs := run(t.Context(), nil, strings.Fields(line)...)
+			code, out, errs := runLine(t.Context(), nil, strings.Fields(line)...)
 			if code != command.ExitOK || !regexp.MustCompile("(?s)"+want).MatchString(out) {
 				t.Errorf("srsx %s does not match %s:\n%s%s", line, want, out, errs)
 			}
@@ -138,7 +138,7 @@ func TestAFlagWithoutEffectIsNotOffered(t *testing.T) {
 	t.Parallel()
 
 	for _, line := range []string{"agent -h", "__complete -- agent -no", "agent -no-kernel"} {
-		if _, out, errs := run(t.Context(), nil, strings.Fields(line)...); out+errs == "" || strings.Contains(out+errs, "no-kernel-tls") {
+		if _, out, errs := runLine(t.Context(), nil, strings.Fields(line)...); out+errs == "" || strings.Contains(out+errs, "no-kernel-tls") {
 			t.Errorf("srsx %s prints %s%s", line, out, errs)
 		}
 	}

@@ -1,9 +1,13 @@
 package main
 
 import (
+	"context"
 	"os"
+	"strings"
 	"testing"
 
+	"srsx/cmd/srsx/command"
+	"srsx/test/agenttest"
 	"srsx/test/proxytest"
 )
 
@@ -16,4 +20,11 @@ func TestMain(m *testing.M) {
 		return
 	}
 	proxytest.VerifyMain(m)
+}
+
+func runLine(ctx context.Context, env map[string]string, args ...string) (code int, stdout, stderr string) {
+	var out, errs strings.Builder
+	p := command.Process{Args: append([]string{"srsx"}, args...), Env: agenttest.Env(env), Stdout: &out, Stderr: &errs}
+	code = agenttest.RunCommands(ctx, p, commands(p)) //nolint:contextcheck // cli.Context carries ctx
+	return code, out.String(), errs.String()
 }
