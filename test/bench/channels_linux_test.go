@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"srsx/test/clips"
 	"srsx/test/mediatest"
 	"srsx/test/peertest"
+	"srsx/test/realorigin"
 	"srsx/test/waittest"
 )
 
@@ -52,14 +52,9 @@ type copyLoad struct {
 // publish starts the origin and the encoders. Their pictures and key frames are spread over time.
 func (l *copyLoad) publish(b *testing.B) {
 	b.Helper()
-	const config = "rtmp { access_log off; server { listen %s; chunk_size 8192; out_queue 4096; application live { live on; } } }"
 
-	l.origin = "127.0.0.1:" + peertest.FreePort(b)
-	startNginxWith(b, 1, fmt.Sprintf(config, l.origin))
-	waittest.Eventually(b, "nginx listens", func() bool {
-		conn, err := net.Dial("tcp", l.origin)
-		return err == nil && conn.Close() == nil
-	})
+	config := realorigin.NginxConfig{Workers: 1, RTMP: "chunk_size 8192; out_queue 4096; application live { live on; }"}
+	l.origin = realorigin.Start(b, realorigin.NginxProgram(), config.String()).RTMP
 
 	clip := clips.Make(b, clips.Plain(), channelLoop)
 	missing := l.megabits*1e6/8*int(channelLoop/time.Second) - len(clip.FLV())

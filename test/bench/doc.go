@@ -3,7 +3,7 @@
 // `make bench` writes the tables of docs/reference/performance.md, and from them those of scale.md and the README.
 // `make bench-details` prints the figures that are not published.
 //
-// Plain `go test` checks limits on system calls, allocations and memory, which do not depend
+// `go test -tags full` checks limits on system calls, allocations and memory, which do not depend
 // on the machine.
 //
 // A peer process is this test binary, started with a role and controlled by RPC over

@@ -12,6 +12,7 @@ import (
 
 	"srsx/test/loadtest"
 	"srsx/test/peertest"
+	"srsx/test/realorigin"
 )
 
 // fanAtOnce is the number of viewers that connect concurrently. nginx-rtmp makes each wait
@@ -24,11 +25,7 @@ const fanWindow = 2 * time.Second
 const defaultMerge = "63ms" // of -edge-merge
 
 // nginxPullConfig pulls streams from the origin on demand.
-const nginxPullConfig = `rtmp {
-  access_log off; chunk_size 60000; max_message 10M;
-  server { listen %[1]s; application live { live on; pull rtmp://%[2]s/live; } }
-}
-`
+const nginxPullConfig = "chunk_size 60000; max_message 10M; application live { live on; pull rtmp://%s/live; }"
 
 // fanRow is one stream with sound for many viewers.
 func fanRow(label string, kind loadtest.Kind, viewers, megabits int, cost tcpFigure) tcpRow {
@@ -122,7 +119,9 @@ func startFan(tb testing.TB, name string, of protocol, merge string, d *loadtest
 		peer := startProxy(tb, d, "-role", "edge", "-edge-merge", merge)
 		return &tcpRelay{name: name, pid: peer.PID(), addr: of.pick(peer.RTMP, peer.HTTP), peer: peer}
 	case nginxRTMP: // one worker, because each would pull the stream
-		p = startNginxWith(tb, 1, fmt.Sprintf(nginxPullConfig, r.addr, d.RTMP))
+		o := realorigin.Start(tb, realorigin.NginxProgram(), realorigin.NginxConfig{Workers: 1, RTMP: fmt.Sprintf(nginxPullConfig, d.RTMP)}.String())
+		p = o.Process
+		r.addr = o.RTMP
 	case srsEdge:
 		if os.Getenv("SRS_BIN") == "" {
 			return nil

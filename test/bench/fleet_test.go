@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"strconv"
@@ -21,9 +22,9 @@ import (
 
 // fleet is three peers of the real binary, in front of one origin.
 type fleet struct {
+	peertest.Cluster
+
 	peers []*peertest.Peer
-	seeds string
-	yaml  string
 	from  mediatest.Dialer // where encoders are; nil: this machine
 	next  int              // number of the next stream
 }
@@ -31,38 +32,17 @@ type fleet struct {
 // startFleet founds a cluster of three.
 func startFleet(b *testing.B) *fleet {
 	b.Helper()
-	origin := origintest.Start(b, origintest.Config{})
-	places := make([]peertest.Options, 3)
-	seeds := make([]string, 3)
-	for i := range places {
-		places[i].Ports = peertest.FreePorts(b)
-		seeds[i] = places[i].Ports.Gossip
-	}
-	f := &fleet{seeds: strings.Join(seeds, ",")}
-	f.bootstrap(b, origin, places)
+	f := &fleet{}
+	f.bootstrap(b, origintest.Start(b, origintest.Config{}), make([]peertest.Options, 3))
 	return f
 }
 
 // bootstrap starts the peers and waits until they form a cluster.
 func (f *fleet) bootstrap(b *testing.B, origin *origintest.Origin, places []peertest.Options) {
 	b.Helper()
-	f.yaml = fmt.Sprintf("origins: [{id: origin, rtmp: [%q], http: [%q]}]\n", origin.RTMP(), origin.HTTP())
-	for i, o := range places {
-		o.Node = fmt.Sprintf("peer%d", i+1)
-		o.NotReady = true
-		f.peers = append(f.peers, f.start(b, o))
-	}
-	for _, p := range f.peers {
-		p.AwaitReady(b)
-	}
+	f.Config = fmt.Sprintf("origins: [{id: origin, rtmp: [%q], http: [%q]}]\n", origin.RTMP(), origin.HTTP())
+	f.peers = f.Found(b, places)
 	f.settle(b)
-}
-
-func (f *fleet) start(b *testing.B, o peertest.Options) *peertest.Peer {
-	b.Helper()
-	o.Flags = []string{"-bootstrap-expect", "3", "-retry-join", f.seeds}
-	o.Config = f.yaml
-	return peertest.Start(b, o)
 }
 
 // settle waits until each peer sees all voters and a leader, and can place a stream.
@@ -70,26 +50,9 @@ func (f *fleet) settle(b *testing.B) {
 	b.Helper()
 	for _, p := range f.peers {
 		waittest.Within(b, time.Minute, p.Node+" is one of three", func() bool {
-			var reply struct {
-				Data struct {
-					Members []struct {
-						State, Role string
-						Leader      bool
-					} `json:"members"`
-				} `json:"data"`
-			}
-			f.read(b, p, "/api/v1/members", &reply)
-			voters := 0
-			leaders := 0
-			for _, m := range reply.Data.Members {
-				if m.State == "alive" && (m.Role == "voter" || m.Role == "leader") {
-					voters++
-				}
-				if m.Leader {
-					leaders++
-				}
-			}
-			return voters == len(f.peers) && leaders == 1
+			members, _ := p.Members(b.Context()) // empty if the peer does not answer
+			maps.DeleteFunc(members, func(_ string, m peertest.MemberState) bool { return m.Role != "voter" && m.Role != "leader" })
+			return peertest.IsWhole(members, len(f.peers))
 		})
 		waittest.Within(b, time.Minute, p.Node+" places", func() bool { return f.publish(p) == nil })
 	}
@@ -112,14 +75,9 @@ func (f *fleet) leader(b *testing.B) (leader, follower *peertest.Peer) {
 	waittest.Within(b, time.Minute, "a leader", func() bool {
 		leader = nil
 		follower = nil
-		var reply struct {
-			Data struct {
-				Leader string `json:"leader"`
-			} `json:"data"`
-		}
-		f.read(b, f.peers[0], "/api/v1/status/leader", &reply)
+		name := leaderAt(b.Context(), f.peers[0])
 		for _, p := range f.peers {
-			if p.Node == reply.Data.Leader {
+			if p.Node == name {
 				leader = p
 			} else {
 				follower = p
@@ -128,6 +86,15 @@ func (f *fleet) leader(b *testing.B) (leader, follower *peertest.Peer) {
 		return leader != nil
 	})
 	return leader, follower
+}
+
+// leaderAt returns the name of the leader that a peer follows, or "".
+func leaderAt(ctx context.Context, p *peertest.Peer) string {
+	var reply struct{ Data struct{ Leader string } }
+	if _, body, err := p.Try(ctx, http.MethodGet, "/api/v1/status/leader", nil); err != nil || json.Unmarshal(body, &reply) != nil {
+		return ""
+	}
+	return reply.Data.Leader
 }
 
 // publish publishes a new stream at a peer for a moment.
@@ -171,7 +138,7 @@ func (f *fleet) restart(b *testing.B, ended *peertest.Peer) {
 	b.Helper()
 	for i, p := range f.peers {
 		if p == ended {
-			f.peers[i] = f.start(b, peertest.Options{Node: p.Node, Ports: p.Ports, DataDir: p.DataDir})
+			f.peers[i] = f.Start(b, peertest.Options{Node: p.Node, Ports: p.Ports, DataDir: p.DataDir})
 		}
 	}
 	f.settle(b)

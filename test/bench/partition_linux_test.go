@@ -5,7 +5,6 @@ package bench
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -23,15 +22,13 @@ func partition(b *testing.B, r *report) {
 	encoders := lan.Host(b)
 	media := lan.Host(b)
 	places := make([]peertest.Options, 3)
-	seeds := make([]string, 3)
 	hosts := []*netns.Host{encoders, media}
 	for i := range places {
 		host := lan.Host(b)
 		places[i].Host = host
-		seeds[i] = host.IP()
 		hosts = append(hosts, host)
 	}
-	f := &fleet{seeds: strings.Join(seeds, ","), from: encoders}
+	f := &fleet{from: encoders}
 	f.bootstrap(b, origintest.Start(b, origintest.Config{Host: media}), places)
 	var cut []time.Duration
 	for range partitions {

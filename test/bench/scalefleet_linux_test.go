@@ -3,15 +3,12 @@
 package bench
 
 import (
-	"context"
-	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -33,15 +30,15 @@ const (
 type largeFleet struct {
 	regions                 []*netns.Host // empty: all run on this machine
 	control, proxies, edges []*peertest.Peer
-	seeds                   []string
+	cluster                 peertest.Cluster
 }
 
 func (f *largeFleet) peers() []*peertest.Peer { return slices.Concat(f.control, f.proxies, f.edges) }
 
 // place returns where the peer with a number runs. The regions take turns.
-func (f *largeFleet) place(b *testing.B, number int) peertest.Options {
+func (f *largeFleet) place(b *testing.B, number int, flags ...string) peertest.Options {
 	b.Helper()
-	o := peertest.Options{Binary: *scaleBinary, Node: fmt.Sprintf("peer%03d", number), Ports: peertest.FreePorts(b), NotReady: true}
+	o := peertest.Options{Binary: *scaleBinary, Node: fmt.Sprintf("peer%03d", number), Ports: peertest.FreePorts(b), Flags: flags, NotReady: true}
 	if number >= controlPeers {
 		o.Env = []string{"GOMAXPROCS=1"} // idle threads that look for work would take the shared processors
 		o.DataDir = inMemory(b)
@@ -52,7 +49,7 @@ func (f *largeFleet) place(b *testing.B, number int) peertest.Options {
 	host := f.regions[number%len(f.regions)]
 	p := o.Ports
 	o.Host = host
-	o.Flags = []string{"-advertise", host.IP(), "-raft-multiplier", "3"}
+	o.Flags = append(o.Flags, "-advertise", host.IP(), "-raft-multiplier", "3")
 	for name, addr := range map[string]*string{
 		"-rtmp": &p.RTMP, "-http": &p.HTTP, "-api": &p.API, "-rtc": &p.RTC, "-srt": &p.SRT,
 		"-system-api": &p.System, "-cluster": &p.Cluster, "-gossip": &p.Gossip,
@@ -76,34 +73,24 @@ func inMemory(b *testing.B) string {
 	return dir
 }
 
-func (f *largeFleet) start(b *testing.B, o peertest.Options, flags ...string) *peertest.Peer {
-	b.Helper()
-	o.Flags = slices.Concat(o.Flags, flags, []string{"-retry-join", strings.Join(f.seeds, ",")})
-	return peertest.Start(b, o)
-}
-
 // found starts the control peers and waits until they are a cluster.
 func (f *largeFleet) found(b *testing.B) {
 	b.Helper()
 	places := make([]peertest.Options, controlPeers)
 	for i := range places {
-		places[i] = f.place(b, i)
-		f.seeds = append(f.seeds, places[i].Ports.Gossip)
+		places[i] = f.place(b, i, "-role", "edge", "-bootstrap-expect", strconv.Itoa(controlPeers))
 	}
-	for _, o := range places {
-		f.control = append(f.control, f.start(b, o, "-role", "edge", "-bootstrap-expect", strconv.Itoa(controlPeers)))
-	}
-	f.awaitReady(b)
+	f.control = f.cluster.Found(b, places)
 }
 
 // grow starts the proxies and edges at once, and waits until all are ready members.
 func (f *largeFleet) grow(b *testing.B, proxies, edges int) {
 	b.Helper()
 	for i := range proxies {
-		f.proxies = append(f.proxies, f.start(b, f.place(b, controlPeers+i), "-non-voter"))
+		f.proxies = append(f.proxies, f.cluster.Join(b, f.place(b, controlPeers+i, "-non-voter")))
 	}
 	for i := range edges {
-		f.edges = append(f.edges, f.start(b, f.place(b, controlPeers+proxies+i), "-non-voter", "-role", "edge"))
+		f.edges = append(f.edges, f.cluster.Join(b, f.place(b, controlPeers+proxies+i, "-non-voter", "-role", "edge")))
 	}
 	f.awaitReady(b)
 }
@@ -152,15 +139,6 @@ func (f *largeFleet) leader(b *testing.B) (leader *peertest.Peer) {
 		return false
 	})
 	return leader
-}
-
-// leaderAt returns the name of the leader that a peer follows, or "".
-func leaderAt(ctx context.Context, p *peertest.Peer) string {
-	var reply struct{ Data struct{ Leader string } }
-	if _, body, err := p.Try(ctx, http.MethodGet, "/api/v1/status/leader", nil); err != nil || json.Unmarshal(body, &reply) != nil {
-		return ""
-	}
-	return reply.Data.Leader
 }
 
 // clientOf returns the target of a client in a peer's own region.

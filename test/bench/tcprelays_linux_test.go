@@ -13,6 +13,7 @@ import (
 
 	"srsx/test/loadtest"
 	"srsx/test/peertest"
+	"srsx/test/realorigin"
 	"srsx/test/waittest"
 )
 
@@ -127,18 +128,7 @@ func runWithConfig(tb testing.TB, path, text string, args ...string) *peertest.P
 
 func startNginx(tb testing.TB, config string) *peertest.Process {
 	tb.Helper()
-	return startNginxWith(tb, 2, config)
-}
-
-func startNginxWith(tb testing.TB, workers int, config string) *peertest.Process {
-	tb.Helper()
-	common := fmt.Sprintf("worker_processes %d;", workers) + `daemon off; worker_rlimit_nofile 20000; error_log stderr error; pid nginx.pid;
-load_module /usr/lib/nginx/modules/ngx_stream_module.so;
-load_module /usr/lib/nginx/modules/ngx_rtmp_module.so;
-events { worker_connections 10000; }
-`
-	dir := tb.TempDir() // for temporary files
-	return runWithConfig(tb, "/usr/sbin/nginx", common+config, "-p", dir, "-c")
+	return realorigin.Start(tb, realorigin.NginxProgram(), realorigin.NginxConfig{Workers: 2, Log: "stderr error", Blocks: config}.String()).Process
 }
 
 func nginxConfig(listen, origin string) string {

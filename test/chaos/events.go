@@ -124,7 +124,7 @@ func (e *events) startEdge(tb testing.TB, host *netns.Host, name string, flags .
 	return peertest.Start(tb, peertest.Options{
 		Binary: e.fleet.binary, Node: name, Host: host, NotReady: true,
 		Flags: append(flags, "-role", "edge", "-public-host", host.IP()),
-		Env:   append([]string{"PROXY_GRACE_QUIT_TIMEOUT=1s"}, e.fleet.env...),
+		Env:   append([]string{"PROXY_GRACE_QUIT_TIMEOUT=1s"}, e.fleet.cluster.Env...),
 	})
 }
 

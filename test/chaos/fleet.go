@@ -25,8 +25,7 @@ import (
 // on the test's goroutine. The others are safe for concurrent use.
 type Fleet struct {
 	binary     string
-	config     string
-	env        []string // of all peers
+	cluster    peertest.Cluster
 	lan        *netns.Network
 	clientHost *netns.Host
 	hosts      []*netns.Host // by peer
@@ -65,6 +64,7 @@ func startFleet(tb testing.TB, binary string, needs Setup) *Fleet {
 	tb.Helper()
 	lan := netns.New(tb)
 	f := &Fleet{binary: binary, lan: lan, clientHost: lan.Host(tb), away: make(map[int]bool), hit: make(map[int]bool)}
+	f.cluster = peertest.Cluster{Seeds: seeds, Flags: []string{"-place-timeout", "2s"}}
 	mediaEntries := " - {id: media1, labels: [media]}\n - {id: media2, labels: [media]}\n"
 	var replicaIDs []string
 	if needs.Replicas {
@@ -74,11 +74,11 @@ func startFleet(tb testing.TB, binary string, needs Setup) *Fleet {
 		replicaIDs = f.nameReplicas(tb, 0, 1)
 	}
 	f.startSteady(tb)
-	f.config += mediaEntries
+	f.cluster.Config += mediaEntries
 	if needs.Soak {
-		f.config += f.startSRT(tb) + f.startRTC(tb) + edgeTokenConfig
+		f.cluster.Config += f.startSRT(tb) + f.startRTC(tb) + edgeTokenConfig
 		// A busy machine must cause no elections: each new leader adds megabytes of pooled Raft buffers.
-		f.env = []string{"PROXY_RAFT_MULTIPLIER=5"}
+		f.cluster.Env = []string{"PROXY_RAFT_MULTIPLIER=5"}
 	}
 	for i := range fleetSize {
 		f.hosts = append(f.hosts, lan.Host(tb))
@@ -91,10 +91,11 @@ func startFleet(tb testing.TB, binary string, needs Setup) *Fleet {
 		}
 	}
 	f.nameSeeds(tb)
-	for i := range f.hosts {
-		f.peers = append(f.peers, f.start(tb, i, f.dataDir(tb, i)))
+	options := make([]peertest.Options, fleetSize)
+	for i := range options {
+		options[i] = f.options(i, f.dataDir(tb, i))
 	}
-	f.awaitConverged()
+	f.peers = f.cluster.Found(tb, options)
 	if needs.Replicas {
 		f.expectMediaOrigins(tb, replicaIDs)
 	} else {
@@ -135,7 +136,7 @@ func (f *Fleet) startSteady(tb testing.TB) {
 		f.steady = append(f.steady, o)
 		_, _ = fmt.Fprintf(&config, " - {id: %s, labels: [steady], rtmp: [%q], http: [%q]}\n", id, o.RTMP(), o.HTTP())
 	}
-	f.config = config.String()
+	f.cluster.Config = config.String()
 }
 
 // serveAs sends the origin's ID and no media, then waits for the player to leave.
@@ -178,28 +179,18 @@ func (f *Fleet) dataDir(tb testing.TB, i int) string {
 	return filepath.Join(f.disks[i].dir, strconv.Itoa(f.begun))
 }
 
-func (f *Fleet) start(tb testing.TB, i int, dataDir string) *peertest.Peer {
-	tb.Helper()
-	env := append([]string{"PROXY_GRACE_QUIT_TIMEOUT=1s"}, f.env...) // short drain on shutdown
+func (f *Fleet) options(i int, dataDir string) peertest.Options {
+	env := []string{"PROXY_GRACE_QUIT_TIMEOUT=1s"} // short drain on shutdown
 	if f.clocks != nil {
 		env = append(env, clockFile+"="+f.clocks[i])
 	}
-	return f.startOn(tb, f.hosts[i], fmt.Sprintf("peer%d", i+1), dataDir, env)
-}
-
-func (f *Fleet) startOn(tb testing.TB, host *netns.Host, name, dataDir string, env []string) *peertest.Peer {
-	tb.Helper()
-	return peertest.Start(tb, peertest.Options{
-		Binary: f.binary, Node: name, Host: host, DataDir: dataDir, Config: f.config, NotReady: true,
-		Flags: []string{"-bootstrap-expect", "3", "-retry-join", seeds, "-place-timeout", "2s"},
-		Env:   env,
-	})
+	return peertest.Options{Binary: f.binary, Node: fmt.Sprint("peer", i+1), Host: f.hosts[i], DataDir: dataDir, Env: env, NotReady: true}
 }
 
 // restart starts a stopped peer on its old data.
 func (f *Fleet) restart(tb testing.TB, i int) {
 	tb.Helper()
-	f.replace(i, f.start(tb, i, f.peer(i).DataDir))
+	f.replace(i, f.cluster.Start(tb, f.options(i, f.peer(i).DataDir)))
 }
 
 // replace installs p as peer i and marks it available.
@@ -330,17 +321,7 @@ func (f *Fleet) expect(within time.Duration, what string, holds func() bool) {
 func (f *Fleet) awaitConverged() {
 	f.expect(waitTimeout, "all peers are one cluster", func() bool {
 		for i := range f.hosts {
-			leaders := 0
-			joined := 0
-			for _, m := range f.members(i) {
-				if m.Leader {
-					leaders++
-				}
-				if m.State == "alive" && m.Role != "none" {
-					joined++
-				}
-			}
-			if leaders != 1 || joined != len(f.hosts) {
+			if !peertest.IsWhole(f.members(i), len(f.hosts)) {
 				return false
 			}
 		}

@@ -73,7 +73,7 @@ func ReplaceDead() Nemesis {
 // startFresh replaces a removed peer with one that has no data.
 func (f *Fleet) startFresh(tb testing.TB, i int) {
 	tb.Helper()
-	f.replace(i, f.start(tb, i, f.dataDir(tb, i)))
+	f.replace(i, f.cluster.Start(tb, f.options(i, f.dataDir(tb, i))))
 	f.awaitConverged()
 }
 
@@ -93,7 +93,7 @@ func ScaleIn() Nemesis {
 		}
 		var added []*peertest.Peer
 		for _, name := range []string{"added1", "added2"} {
-			added = append(added, f.startOn(tb, f.lan.Host(tb), name, filepath.Join(tb.TempDir(), "data"), nil))
+			added = append(added, f.cluster.Start(tb, peertest.Options{Binary: f.binary, Node: name, Host: f.lan.Host(tb), NotReady: true}))
 		}
 		f.expect(waitTimeout, "five of seven vote", func() bool { return countVoters() == 5 && len(f.members(staying[0])) == 7 })
 		for _, p := range added {

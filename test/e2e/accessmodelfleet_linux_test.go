@@ -39,6 +39,7 @@ type modelFleet struct {
 	random  *rand.Rand
 	redis   *redistest.Server // only with Redis
 	lan     *netns.Network    // only with Raft
+	raft    peertest.Cluster  // only with Raft
 	peers   []*modelPeer
 	starts  int
 
@@ -70,14 +71,23 @@ func startModelFleet(t *testing.T, backend string, build modelBuild, random *ran
 		size = 3
 	}
 
+	var founders []peertest.Options
 	for i := range size {
-		f.peers = append(f.peers, f.newPeer("peer"+strconv.Itoa(i+1)))
+		p := f.newPeer("peer" + strconv.Itoa(i+1))
+		f.peers = append(f.peers, p)
+
+		if backend == "raft" {
+			founders = append(founders, f.nextOptions(p))
+		} else {
+			f.start(p)
+			p.AwaitReady(t)
+		}
 	}
-	for _, p := range f.peers {
-		f.start(p, f.joinFlags()...)
-	}
-	for _, p := range f.peers {
-		p.AwaitReady(t)
+
+	if backend == "raft" {
+		for i, p := range f.raft.Found(t, founders) {
+			f.peers[i].Peer = p
+		}
 	}
 
 	return f
@@ -103,21 +113,18 @@ func (f *modelFleet) newPeer(name string) *modelPeer {
 	return p
 }
 
-func (f *modelFleet) joinFlags() []string {
-	if f.lan == nil {
-		return nil
-	}
-
-	return []string{"-bootstrap-expect", "3", "-retry-join", f.peers[0].host.IP() + "," + f.peers[1].host.IP()}
+func (f *modelFleet) start(p *modelPeer, flags ...string) {
+	p.Peer = peertest.Start(f.t, f.nextOptions(p, flags...))
 }
 
-func (f *modelFleet) start(p *modelPeer, flags ...string) {
+// nextOptions takes the binaries in turn.
+func (f *modelFleet) nextOptions(p *modelPeer, flags ...string) peertest.Options {
 	options := p.options
 	options.Flags = slices.Concat(options.Flags, flags)
 	options.Binary = f.binaries[f.starts%len(f.binaries)]
 	f.starts++
 
-	p.Peer = peertest.Start(f.t, options)
+	return options
 }
 
 // restart kills a peer, and waits until it judges viewers again.
@@ -125,7 +132,7 @@ func (f *modelFleet) restart(i int) {
 	p := f.peers[i]
 	f.t.Log("  of", p.Node)
 	p.Kill()
-	f.start(p, f.joinFlags()...)
+	f.start(p, f.raft.Flags...)
 
 	waittest.Within(f.t, time.Minute, p.Node+" has its rules", func() bool {
 		var config struct{ Data admin.EffectiveConfig }
@@ -273,7 +280,7 @@ func (f *modelFleet) takeOver(p *modelPeer) {
 		}
 	}
 
-	f.start(p, f.joinFlags()...)
+	f.start(p, f.raft.Flags...)
 	p.AwaitReady(f.t)
 	f.peers = append(f.peers, p)
 }

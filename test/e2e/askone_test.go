@@ -15,16 +15,19 @@ import (
 )
 
 // eachGroup runs a test with n peers that agree by Raft, and with n that use Redis.
-func eachGroup(t *testing.T, n int, like fleet, test func(t *testing.T, f *fleet)) {
+func eachGroup(t *testing.T, n int, like peertest.Cluster, test func(t *testing.T, f *fleet)) {
 	t.Helper()
 	t.Run("raft", func(t *testing.T) { test(t, startFleetOf(t, n, like)) })
-	t.Run("redis", func(t *testing.T) { test(t, startRedisFleetOf(t, redistest.Start(t), n, like)) })
+	t.Run("redis", func(t *testing.T) {
+		like.Redis = redistest.Start(t).Addr
+		test(t, startFleetOf(t, n, like))
+	})
 }
 
 // The request goes to the viewer's edge alone, which the Location names.
 func TestViewerOfAnEdgeIsDeletedAtAnotherPeer(t *testing.T) {
 	t.Parallel()
-	eachGroup(t, 3, fleet{flags: []string{"-role", "both"}}, func(t *testing.T, f *fleet) {
+	eachGroup(t, 3, peertest.Cluster{Flags: []string{"-role", "both"}}, func(t *testing.T, f *fleet) {
 		t.Helper()
 		origin := rtctest.Start(t, rtctest.Config{Register: f.peers[0].Register()})
 		home := f.peers[0]
@@ -45,7 +48,7 @@ func TestViewerOfAnEdgeIsDeletedAtAnotherPeer(t *testing.T) {
 func TestViewerWithAnExpiredAddressReconnectsAnywhereInALargeCluster(t *testing.T) {
 	t.Parallel()
 	large(t)
-	eachGroup(t, 18, fleet{config: publishedOrigin(t) + accessRules}, func(t *testing.T, f *fleet) {
+	eachGroup(t, 18, peertest.Cluster{Config: publishedOrigin(t) + accessRules}, func(t *testing.T, f *fleet) {
 		t.Helper()
 		for _, p := range f.peers {
 			p.AwaitOrigins(t, 1)

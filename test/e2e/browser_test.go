@@ -16,27 +16,15 @@ import (
 	cdppage "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 
+	"srsx/test/browsertest"
 	"srsx/test/peertest"
 	"srsx/test/waittest"
 )
 
-// browser starts Chromium without a window and without a sandbox, which
-// containers do not allow.
+// browser starts Chromium for ten minutes at most. That catches hangs; each wait on a page has its own timeout.
 func browser(t *testing.T, more ...chromedp.ExecAllocatorOption) context.Context {
 	t.Helper()
-	options := append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.ExecPath(toolPath(t, "chromium")), chromedp.NoSandbox, chromedp.DisableGPU,
-		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-background-networking", true),
-		// Chromium would render its own toolbar and menus in further processes, although it has no window.
-		chromedp.Flag("disable-features", "Translate,WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,SpareRendererForSitePerProcess"),
-		chromedp.Flag("autoplay-policy", "no-user-gesture-required"),
-		chromedp.UserDataDir(t.TempDir()), chromedp.WindowSize(960, 720), chromedp.WSURLReadTimeout(time.Minute),
-	)
-	ctx, stop := chromedp.NewExecAllocator(t.Context(), append(options, more...)...)
-	t.Cleanup(stop)
-	ctx, stop = context.WithTimeout(ctx, 10*time.Minute) // catches hangs; each wait on a page has its own timeout
-	t.Cleanup(stop)
-	ctx, stop = chromedp.NewContext(ctx)
+	ctx, stop := context.WithTimeout(browsertest.Start(t, more...), 10*time.Minute)
 	t.Cleanup(stop)
 	return ctx
 }

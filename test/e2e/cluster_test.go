@@ -1,5 +1,3 @@
-//go:build full
-
 package e2e
 
 import (
@@ -9,8 +7,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/url"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -25,59 +21,30 @@ import (
 
 // fleet is peers of one cluster, each the real binary.
 type fleet struct {
+	peertest.Cluster
+
 	peers []*peertest.Peer
-	flags []string
-	env   []string
-	// config is YAML for each; empty: none.
-	config string
-	// begin starts a peer; nil: peertest.Start.
-	begin func(*testing.T, peertest.Options) *peertest.Peer
 }
 
 // startFleet runs n equal peers that found their cluster together.
 func startFleet(t *testing.T, n int, flags ...string) *fleet {
 	t.Helper()
-	return startFleetOf(t, n, fleet{flags: flags})
+	return startFleetOf(t, n, peertest.Cluster{Flags: flags})
 }
 
-// startFleetOf runs n peers with the settings of like.
-func startFleetOf(t *testing.T, n int, like fleet) *fleet {
+// startFleetOf runs n equal peers on this machine.
+func startFleetOf(t *testing.T, n int, c peertest.Cluster) *fleet {
 	t.Helper()
-	ports := make([]*peertest.Ports, n)
-	seeds := make([]string, n)
-	for i := range ports {
-		ports[i] = peertest.FreePorts(t)
-		seeds[i] = ports[i].Gossip
+
+	c.Env = append([]string{"PROXY_RAFT_MULTIPLIER=2"}, c.Env...)
+	f := &fleet{Cluster: c}
+	f.peers = f.Found(t, make([]peertest.Options, n))
+
+	if c.Redis == "" {
+		waittest.Eventually(t, "the cluster has a name", func() bool { return clusterOf(t, f.peers[0]) != "-" })
 	}
-	f := &like
-	f.flags = append([]string{"-retry-join", strings.Join(seeds, ","), "-raft-multiplier", "2"}, f.flags...)
-	joiners := *f
-	f.flags = append([]string{"-bootstrap-expect", "3"}, f.flags...)
-	const maxFounders = 5 // six that expect three can found two clusters (ADR 0010)
-	for i := range n {
-		group := f
-		if i >= maxFounders {
-			group = &joiners
-		}
-		f.peers = append(f.peers, group.start(t, peertest.Options{Node: fmt.Sprintf("peer%d", i+1), Ports: ports[i], NotReady: true}))
-	}
-	for _, p := range f.peers {
-		p.AwaitReady(t)
-	}
-	f.awaitMembers(t, n)
-	waittest.Within(t, 30*time.Second, "the cluster has a name", func() bool { return clusterOf(t, f.peers[0]) != "-" })
+
 	return f
-}
-
-func (f *fleet) start(t *testing.T, o peertest.Options) *peertest.Peer {
-	t.Helper()
-	o.Flags = f.flags
-	o.Env = append(slices.Clone(f.env), o.Env...)
-	o.Config = f.config
-	if f.begin != nil {
-		return f.begin(t, o)
-	}
-	return peertest.Start(t, o)
 }
 
 // startAgain starts a stopped peer with its old ports and data.
@@ -94,7 +61,7 @@ func (f *fleet) startAgainUnready(t *testing.T, i int) {
 	if o.Host != nil {
 		o.Ports = nil // it may have moved
 	}
-	f.peers[i] = f.start(t, o)
+	f.peers[i] = f.Start(t, o)
 }
 
 // stop ends all peers as an operator does.
@@ -137,26 +104,9 @@ func membersAt(t *testing.T, p *peertest.Peer) map[string]peertest.MemberState {
 	return members
 }
 
-// awaitMembers waits until every peer sees n others and itself as members of
-// one cluster with one leader.
 func (f *fleet) awaitMembers(t *testing.T, n int) {
 	t.Helper()
-	for _, p := range f.peers {
-		waittest.Within(t, 60*time.Second, p.Node+" sees the whole cluster", func() bool {
-			members := membersAt(t, p)
-			leaders := 0
-			seated := 0
-			for _, m := range members {
-				if m.Leader {
-					leaders++
-				}
-				if m.State == "alive" && m.Role != "none" {
-					seated++
-				}
-			}
-			return seated == n && leaders == 1
-		})
-	}
+	peertest.AwaitMembers(t, f.peers, n)
 }
 
 // leader returns the index of the peer that leads, as peer by sees it.
@@ -189,40 +139,6 @@ func register(t *testing.T, f *fleet, ids ...string) []*origintest.Origin {
 		p.AwaitOrigins(t, len(ids))
 	}
 	return origins
-}
-
-func TestPublishedAtOnePeerPlaysAtAnother(t *testing.T) {
-	t.Parallel()
-	f := startFleet(t, 3, "-encrypt", "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=")
-	register(t, f, "o1", "o2")
-	encode(t, "rtmp://"+f.peers[0].RTMP+"/live/cam")
-	for _, p := range f.peers[1:] {
-		awaitOK(t, "http://"+p.HTTP+"/live/cam.flv")
-		for _, play := range []string{"rtmp://" + p.RTMP + "/live/cam", "http://" + p.HTTP + "/live/cam.flv"} {
-			ordinary.requirePlays(t, play, 2)
-		}
-	}
-	// The playlist comes from one peer, its segments from the next.
-	playlist := "http://" + f.peers[1].HTTP + "/live/cam.m3u8"
-	awaitOK(t, playlist)
-	where, err := url.Parse(playlist)
-	if err != nil {
-		t.Fatal(err)
-	}
-	children, _ := lines(t, where)
-	if len(children) != 1 {
-		t.Fatalf("master has %d children; want 1", len(children))
-	}
-	segments, _ := lines(t, children[0])
-	if len(segments) == 0 {
-		t.Fatal("no segments")
-	}
-	for i, segment := range segments {
-		segment.Host = f.peers[(i+2)%3].HTTP
-		if body := get(t, segment.String()); len(body) == 0 || len(body)%188 != 0 {
-			t.Errorf("segment from peer %d has %d bytes; want packets of MPEG-TS", (i+2)%3+1, len(body))
-		}
-	}
 }
 
 // Once a publish is accepted, a consistent read at another peer sees it.

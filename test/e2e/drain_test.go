@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"srsx/test/peertest"
 	"srsx/test/waittest"
 )
 
@@ -44,7 +45,7 @@ func TestDrainSurvivesTheLossOfTheLeader(t *testing.T) {
 // `srsx leave` is graceful: readiness fails first, then sessions finish.
 func TestLeavingPeerLetsItsSessionsRunOut(t *testing.T) {
 	t.Parallel()
-	f := startFleetOf(t, 3, fleet{env: []string{"PROXY_DRAIN_DELAY=5s", "PROXY_GRACE_QUIT_TIMEOUT=8s"}})
+	f := startFleetOf(t, 3, peertest.Cluster{Env: []string{"PROXY_DRAIN_DELAY=5s", "PROXY_GRACE_QUIT_TIMEOUT=8s"}})
 	register(t, f, "o1")
 	startEncoders(t, live(f.peers[0].RTMP), "s", 1)
 	leaves := f.peers[2]

@@ -180,7 +180,7 @@ func variants(w http.ResponseWriter, r *http.Request) bool {
 func TestEdgeOfAClusterFetchesDatagramsFromItsProxies(t *testing.T) {
 	t.Parallel()
 	overSRT := srttest.StartOrigin(t, srttest.OriginConfig{})
-	f := startFleetOf(t, 3, fleet{config: srtOrigins(overSRT)})
+	f := startFleetOf(t, 3, peertest.Cluster{Config: srtOrigins(overSRT)})
 	overRTC := rtctest.Start(t, rtctest.Config{Register: f.peers[0].Register()})
 	edge := edgeOf(t, f)
 	edge.AwaitOrigins(t, 2)

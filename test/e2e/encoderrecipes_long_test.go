@@ -16,14 +16,9 @@ import (
 	"srsx/test/mediatest"
 	"srsx/test/netns"
 	"srsx/test/peertest"
+	"srsx/test/realorigin"
 	"srsx/test/waittest"
 )
-
-const idleDroppingNginx = `
-load_module /usr/lib/nginx/modules/ngx_rtmp_module.so;
-daemon off; master_process off; pid %s/nginx.pid; events {}
-rtmp { access_log off; server { listen 1935; application live { live on; drop_idle_publisher 5s; } } }
-`
 
 // encoderRecipe returns the text and the fenced blocks under a heading of the page for encoders.
 func encoderRecipe(t *testing.T, heading string) (text string, blocks []string) {
@@ -48,8 +43,8 @@ func followEncoderRecipe(t *testing.T, heading string) *hosted {
 		host.Configure(t, fmt.Sprintf("addr add 192.0.2.%d/24 dev $DEV", 8+i))
 	}
 
-	conf := agenttest.WriteFile(t, fmt.Sprintf(idleDroppingNginx, t.TempDir()))
-	peertest.Run(t, peertest.Command{Path: "/usr/sbin/nginx", Args: []string{"-e", "stderr", "-c", conf}, Host: origin})
+	nginx := realorigin.NginxConfig{RTMP: "listen 1935; application live { live on; drop_idle_publisher 5s; }"}
+	realorigin.StartAt(t, origin, realorigin.NginxProgram(), nginx.String())
 
 	for _, host := range map[string][]*netns.Host{"keepalived": h.hosts, "HAProxy": {front}}[heading] {
 		desk := peertest.NewTerminal(t, host)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"srsx/test/peertest"
 	"srsx/test/redistest"
 	"srsx/test/waittest"
 )
@@ -17,7 +18,7 @@ import (
 func TestLargeClusterAsksTheHoldersOfAStream(t *testing.T) {
 	t.Parallel()
 	large(t)
-	f := startFleetOf(t, 18, fleet{config: showOrigins})
+	f := startFleetOf(t, 18, peertest.Cluster{Config: showOrigins})
 	useThreePeers(t, f)
 }
 
@@ -26,7 +27,7 @@ func TestLargeFleetLeavesItsOtherPeersAlone(t *testing.T) {
 	t.Parallel()
 	large(t)
 	server := redistest.Start(t)
-	f := startRedisFleetOf(t, server, 18, fleet{config: showOrigins})
+	f := startFleetOf(t, 18, peertest.Cluster{Redis: server.Addr, Config: showOrigins})
 	subscription := server.PSubscribe(t.Context(), "srsx:*:peer:*")
 	about := regexp.MustCompile(`"(hls_playlist|ended|evict|relayed|sessions)"`)
 	asked := make(map[string]map[string]bool) // channels by question

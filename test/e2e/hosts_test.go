@@ -36,21 +36,17 @@ const seeds = "peers.test"
 func startHosted(t *testing.T, n int, flags ...string) *hosted {
 	t.Helper()
 	lan := netns.New(t)
-	h := &hosted{lan: lan, crowd: lan.Host(t), fleet: &fleet{
-		flags: append([]string{"-bootstrap-expect", "3", "-retry-join", seeds}, flags...),
-		env:   []string{"PROXY_GRACE_QUIT_TIMEOUT=1s"}, // for sessions of peers that stop
-	}}
-	for range n {
+	c := peertest.Cluster{Seeds: seeds, Flags: flags, Env: []string{"PROXY_GRACE_QUIT_TIMEOUT=1s"}} // for sessions of peers that stop
+	h := &hosted{lan: lan, crowd: lan.Host(t), fleet: &fleet{Cluster: c}}
+
+	options := make([]peertest.Options, n)
+	for i := range options {
 		h.hosts = append(h.hosts, lan.Host(t))
+		options[i].Host = h.hosts[i]
 	}
 	h.nameSeeds(t)
-	for i, host := range h.hosts {
-		h.peers = append(h.peers, h.start(t, peertest.Options{Node: fmt.Sprintf("peer%d", i+1), Host: host, NotReady: true}))
-	}
-	for _, p := range h.peers {
-		p.AwaitReady(t)
-	}
-	h.awaitMembers(t, n)
+	h.peers = h.Found(t, options)
+
 	return h
 }
 
@@ -92,14 +88,6 @@ func (h *hosted) others(i int) []int {
 		}
 	}
 	return others
-}
-
-// awaitPublishing waits until each encoder's origin has accepted its stream.
-func awaitPublishing(t *testing.T, encoders []*encoder) {
-	t.Helper()
-	for _, e := range encoders {
-		waittest.Within(t, 30*time.Second, e.name+" is published", e.publishing)
-	}
 }
 
 // requireUncut checks that no encoder was disconnected.

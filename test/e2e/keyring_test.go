@@ -86,7 +86,7 @@ func TestKeyIsRotatedByTheCommandsOfTheDocs(t *testing.T) {
 	if err := os.Remove(filepath.Join(late.DataDir, "keyring")); err != nil {
 		t.Fatal(err)
 	}
-	f.flags = append(f.flags, "-encrypt", "@"+filepath.Join(dir, "next.key"))
+	f.Flags = append(f.Flags, "-encrypt", "@"+filepath.Join(dir, "next.key"))
 	f.startAgain(t, 2)
 	f.awaitMembers(t, 3)
 	waittest.Within(t, 30*time.Second, "all three use the new key", func() bool {
@@ -108,10 +108,10 @@ func TestEncryptionIsTurnedOnWhileStreamsFlow(t *testing.T) {
 	must(t, f.peers[1], "keyring", "use", keysOf(t, f.peers[1])[1].Fingerprint)
 	must(t, f.peers[2], "keyring", "remove", "none")
 
-	plain := f.start(t, peertest.Options{Node: "plain", NotReady: true})
+	plain := f.Start(t, peertest.Options{Node: "plain", NotReady: true})
 	awaitLine(t, plain, "not in a cluster yet", "crypt")
-	f.flags = append(f.flags, "-encrypt", clusterKey)
-	f.peers = append(f.peers, f.start(t, peertest.Options{Node: "peer4"}))
+	f.Flags = append(f.Flags, "-encrypt", clusterKey)
+	f.peers = append(f.peers, f.Start(t, peertest.Options{Node: "peer4"}))
 	f.awaitMembers(t, 4)
 	for _, p := range f.peers {
 		if err := publishOnce(t, live(p.RTMP), "new-at-"+p.Node); err != nil {

@@ -1,17 +1,18 @@
-//go:build full
-
 // Package e2e runs the real binary between real origins, encoders and players:
 // lalserver and nginx-rtmp; ffmpeg, OBS and GStreamer; ffmpeg and Chromium.
 // `make deps` installs them. A missing one fails, it does not skip.
+// The files without the tag full have only origins and clients that are written in Go.
 package e2e
 
 import (
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 func TestMain(m *testing.M) { peertest.Main(m) }
@@ -40,4 +41,20 @@ func artifact(t *testing.T, name string) string {
 		t.Fatal(err)
 	}
 	return filepath.Join(dir, name)
+}
+
+func awaitOK(t *testing.T, url string) {
+	t.Helper()
+	waittest.Eventually(t, url+" is there", func() bool {
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			return false
+		}
+		_ = response.Body.Close()
+		return response.StatusCode == http.StatusOK
+	})
 }

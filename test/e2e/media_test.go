@@ -5,6 +5,7 @@ package e2e
 import (
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"testing"
 
@@ -17,22 +18,6 @@ import (
 func publishing(t *testing.T, peer *peertest.Peer, name string) func() bool {
 	t.Helper()
 	return func() bool { return peer.Placements(t)[name].Publishing }
-}
-
-func awaitOK(t *testing.T, url string) {
-	t.Helper()
-	waittest.Eventually(t, url+" is there", func() bool {
-		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		response, err := http.DefaultClient.Do(request)
-		if err != nil {
-			return false
-		}
-		_ = response.Body.Close()
-		return response.StatusCode == http.StatusOK
-	})
 }
 
 func TestPublishedByRTMPPlaysByEveryProtocol(t *testing.T) {
@@ -134,6 +119,40 @@ func compareTags(t *testing.T, straight, through []mediatest.Tag) {
 	for i := range common {
 		if a[i] != b[i] {
 			t.Fatalf("tag %d of %d through the peer differs from the origin's", i, common)
+		}
+	}
+}
+
+func TestPublishedAtOnePeerPlaysAtAnother(t *testing.T) {
+	t.Parallel()
+	f := startFleet(t, 3, "-encrypt", "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=")
+	register(t, f, "o1", "o2")
+	encode(t, "rtmp://"+f.peers[0].RTMP+"/live/cam")
+	for _, p := range f.peers[1:] {
+		awaitOK(t, "http://"+p.HTTP+"/live/cam.flv")
+		for _, play := range []string{"rtmp://" + p.RTMP + "/live/cam", "http://" + p.HTTP + "/live/cam.flv"} {
+			ordinary.requirePlays(t, play, 2)
+		}
+	}
+	// The playlist comes from one peer, its segments from the next.
+	playlist := "http://" + f.peers[1].HTTP + "/live/cam.m3u8"
+	awaitOK(t, playlist)
+	where, err := url.Parse(playlist)
+	if err != nil {
+		t.Fatal(err)
+	}
+	children, _ := lines(t, where)
+	if len(children) != 1 {
+		t.Fatalf("master has %d children; want 1", len(children))
+	}
+	segments, _ := lines(t, children[0])
+	if len(segments) == 0 {
+		t.Fatal("no segments")
+	}
+	for i, segment := range segments {
+		segment.Host = f.peers[(i+2)%3].HTTP
+		if body := get(t, segment.String()); len(body) == 0 || len(body)%188 != 0 {
+			t.Errorf("segment from peer %d has %d bytes; want packets of MPEG-TS", (i+2)%3+1, len(body))
 		}
 	}
 }

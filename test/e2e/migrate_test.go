@@ -18,17 +18,17 @@ import (
 func TestRunningFleetMigratesAndBack(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
-	f := startRedisFleetOf(t, server, 3, fleet{env: []string{"PROXY_GRACE_QUIT_TIMEOUT=1s"}}) // its clients never leave
+	f := startFleetOf(t, 3, peertest.Cluster{Redis: server.Addr, Env: []string{"PROXY_GRACE_QUIT_TIMEOUT=1s"}}) // its clients never leave
 	register(t, f, "o1", "o2", "o3")
 	must(t, f.peers[0], "origin", "weight", "o3", "7")
 	encoder := startEncoders(t, live(f.peers[2].RTMP), "s", 1)[0]
 	waittest.Within(t, 30*time.Second, "published", encoder.publishing)
 	origin := f.peers[0].Placements(t)["live/"+encoder.name].Origin
-	overRedis := f.flags
+	overRedis := f.Flags
 
 	founder := peertest.Start(t, peertest.Options{Node: "founder", Flags: []string{"-bootstrap-expect", "1", "-raft-multiplier", "2"}})
 	migration := startMigration(t, founder, server, "redis", "raft")
-	f.flags = []string{"-retry-join", founder.Gossip, "-raft-multiplier", "2"}
+	f.Flags = []string{"-retry-join", founder.Gossip, "-raft-multiplier", "2"}
 	for i, p := range f.peers {
 		p.Signal(t, syscall.SIGTERM)
 		requireEnd(t, p)
@@ -41,7 +41,7 @@ func TestRunningFleetMigratesAndBack(t *testing.T) {
 	f.awaitMembers(t, 3)
 
 	migration = startMigration(t, f.peers[2], server, "raft", "redis")
-	f.flags = overRedis
+	f.Flags = overRedis
 	for i, p := range f.peers {
 		if i < 2 {
 			must(t, p, "leave")

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"srsx/test/peertest"
 	"srsx/test/rtctest"
 	"srsx/test/srttest"
 	"srsx/test/waittest"
@@ -14,8 +15,8 @@ import (
 
 func TestSRTAndWebRTCInAMinority(t *testing.T) {
 	t.Parallel()
-	f := startFleetOf(t, 3, fleet{
-		config: srtOrigins(srttest.StartOrigin(t, srttest.OriginConfig{})), flags: []string{"-place-timeout", "1s"},
+	f := startFleetOf(t, 3, peertest.Cluster{
+		Config: srtOrigins(srttest.StartOrigin(t, srttest.OriginConfig{})), Flags: []string{"-place-timeout", "1s"},
 	})
 	alone := f.peers[0]
 	f.awaitWebRTC(t, rtctest.Start(t, rtctest.Config{Register: alone.Register()}))

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"srsx/test/peertest"
+	"srsx/test/realorigin"
 	"srsx/test/waittest"
 )
 
@@ -76,38 +77,12 @@ func startLAL(t *testing.T, id string) origin {
 // startNginx runs nginx with the rtmp module: RTMP, and HLS for the app nginx.
 func startNginx(t *testing.T, id string) origin {
 	t.Helper()
-	dir := t.TempDir()
-	o := origin{id: id, pool: "nginx", rtmp: "127.0.0.1:" + peertest.FreePort(t), http: "127.0.0.1:" + peertest.FreePort(t)}
-	module, err := filepath.Glob("/usr/lib/nginx/modules/ngx_rtmp_module.so")
-	if err != nil || len(module) != 1 {
-		t.Fatal("nginx's rtmp module is not installed: make deps")
-	}
-	conf := fmt.Sprintf(`
-load_module %[1]s;
-daemon off; master_process off; worker_processes 1;
-pid %[2]s/nginx.pid; error_log stderr warn;
-events { worker_connections 2048; }
-rtmp { server {
-  listen %[3]s; chunk_size 4096;
-  application live { live on; }
-  application nginx { live on; hls on; hls_path %[2]s/nginx; hls_fragment 1s; hls_playlist_length 10s; }
-} }
-http {
-  types { application/vnd.apple.mpegurl m3u8; video/mp2t ts; }
-  access_log off; root %[2]s;
-  client_body_temp_path %[2]s/b; proxy_temp_path %[2]s/p; fastcgi_temp_path %[2]s/f;
-  uwsgi_temp_path %[2]s/u; scgi_temp_path %[2]s/s;
-  server { listen %[4]s; location / { add_header Cache-Control no-cache; } }
-}
-`, module[0], dir, o.rtmp, o.http)
-	file := filepath.Join(dir, "nginx.conf")
-	if err := os.WriteFile(file, []byte(conf), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	o.Process = peertest.Run(t, peertest.Command{Path: toolPath(t, "nginx"), Args: []string{"-p", dir, "-c", file}, Dir: dir})
-	awaitPort(t, o.Process, o.rtmp)
-	awaitPort(t, o.Process, o.http)
-	return o
+	const apps = `application live { live on; }
+application nginx { live on; hls on; hls_path {html}/nginx; hls_fragment 1s; hls_playlist_length 10s; }`
+
+	o := realorigin.Start(t, realorigin.NginxProgram(), realorigin.NginxConfig{RTMP: apps, HLS: true}.String())
+
+	return origin{Process: o.Process, id: id, pool: "nginx", rtmp: o.RTMP, http: o.HTTP}
 }
 
 // startPeer runs a peer in front of origins. Streams of the apps lal and hls

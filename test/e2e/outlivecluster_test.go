@@ -36,7 +36,7 @@ func TestStreamOutlivesItsOriginInACluster(t *testing.T) {
 	eachStarter(t, func(t *testing.T, start srsStarter) {
 		t.Helper()
 		hooks, actions := recordHooks(t)
-		f := startFleetOf(t, 3, fleet{config: showOrigins + hooks, flags: []string{"-publisher-grace", "2m"}})
+		f := startFleetOf(t, 3, peertest.Cluster{Config: showOrigins + hooks, Flags: []string{"-publisher-grace", "2m"}})
 		leader := f.leader(t, 0)
 		s := newShow(f.peers[(leader+1)%3], f.peers[(leader+2)%3], f.peers[leader], edgeOf(t, f))
 		s.addOrigins(t, start, 2, srsFLV)
@@ -65,7 +65,7 @@ func TestStreamOutlivesItsOriginWithRedis(t *testing.T) {
 
 func TestStreamOutlivesADrainThatLosesItsLeader(t *testing.T) {
 	t.Parallel()
-	f := startFleetOf(t, 3, fleet{config: twoCopies})
+	f := startFleetOf(t, 3, peertest.Cluster{Config: twoCopies})
 	leader := f.leader(t, 0)
 	s := newShow(f.peers[(leader+1)%3], f.peers[(leader+2)%3])
 	s.addOrigins(t, startImitation, 2, "")
@@ -110,7 +110,7 @@ func TestPlayersOutliveTheirEncodersConnection(t *testing.T) {
 	eachStarter(t, func(t *testing.T, start srsStarter) {
 		t.Helper()
 		const grace = 8 * time.Second
-		f := startFleetOf(t, 3, fleet{config: showOrigins, flags: []string{"-publisher-grace", grace.String()}})
+		f := startFleetOf(t, 3, peertest.Cluster{Config: showOrigins, Flags: []string{"-publisher-grace", grace.String()}})
 		s := newShow(f.peers[0], f.peers[2], edgeOf(t, f))
 		s.addOrigins(t, start, 2, srsFLV)
 		s.addCameras(t, 1)

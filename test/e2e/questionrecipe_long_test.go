@@ -18,32 +18,15 @@ import (
 
 func TestQuestionToAllPeersByTheDocs(t *testing.T) {
 	withCall := buildQuestionRecipe(t)
-	binaries := map[string]string{
-		"peer1": withCall, "peer2": withCall, "peer3": peertest.Binary(), "peer4": peertest.BuildCommit(t, "c0983238"),
-	}
-	begin := func(t *testing.T, o peertest.Options) *peertest.Peer {
-		t.Helper()
-		o.Binary = binaries[o.Node]
-
-		return peertest.Start(t, o)
-	}
+	options := []peertest.Options{{Binary: withCall}, {Binary: withCall}, {}, {Binary: peertest.BuildCommit(t, "c0983238")}}
 
 	t.Run("single", func(t *testing.T) {
-		awaitUptimes(t, withCall, begin(t, peertest.Options{Node: "peer1"}), `NAME SECONDS peer1 \d+`)
+		awaitUptimes(t, withCall, peertest.Start(t, options[0]), `NAME SECONDS peer1 \d+`)
 	})
 
-	t.Run("raft", func(t *testing.T) {
-		checkFleetUptimes(t, withCall, startFleetOf(t, len(binaries), fleet{begin: begin}))
-	})
-
-	t.Run("redis", func(t *testing.T) {
-		f := &fleet{begin: begin, flags: []string{"-lb", "redis", "-redis-url", "redis://" + redistest.Start(t).Addr}}
-		for _, node := range []string{"peer1", "peer2", "peer3", "peer4"} {
-			f.peers = append(f.peers, f.start(t, peertest.Options{Node: node}))
-		}
-
-		checkFleetUptimes(t, withCall, f)
-	})
+	for name, c := range map[string]peertest.Cluster{"raft": {Flags: []string{"-raft-multiplier", "2"}}, "redis": {Redis: redistest.Start(t).Addr}} {
+		t.Run(name, func(t *testing.T) { checkFleetUptimes(t, withCall, &fleet{peers: c.Found(t, options)}) })
+	}
 }
 
 // checkFleetUptimes expects two peers with the call, and then two without it.

@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"fmt"
 	"net"
 	"net/http"
 	"path/filepath"
@@ -21,19 +20,7 @@ import (
 // startRedisFleet runs n peers that share one Redis.
 func startRedisFleet(t *testing.T, server *redistest.Server, n int, flags ...string) *fleet {
 	t.Helper()
-	return startRedisFleetOf(t, server, n, fleet{flags: flags})
-}
-
-// startRedisFleetOf runs n peers with the settings of like.
-func startRedisFleetOf(t *testing.T, server *redistest.Server, n int, like fleet) *fleet {
-	t.Helper()
-	f := &like
-	f.flags = append([]string{"-lb", "redis", "-redis-url", "redis://" + server.Addr}, f.flags...)
-	for i := range n {
-		f.peers = append(f.peers, f.start(t, peertest.Options{Node: fmt.Sprintf("peer%d", i+1)}))
-	}
-	f.awaitMembers(t, n)
-	return f
+	return startFleetOf(t, n, peertest.Cluster{Redis: server.Addr, Flags: flags})
 }
 
 func TestWebRTCAtThreePeersOverRedis(t *testing.T) {
@@ -55,7 +42,7 @@ func TestFleetGoesOnWithoutItsRedis(t *testing.T) {
 	requireNoLoss(t, viewers, 40)
 	requireNoLoss(t, startViewers(t, live(f.peers[1].RTMP), "s", 1), 10) // a new viewer
 	requireRefusals(t, f.peers[0], &net.Dialer{})
-	late := peertest.Start(t, peertest.Options{Node: "late", NotReady: true, Flags: f.flags[:4]})
+	late := peertest.Start(t, peertest.Options{Node: "late", NotReady: true, Flags: f.Flags[:4]})
 	awaitLine(t, late, `"ready"`)
 	if status, body := late.Call(t, http.MethodGet, "/readyz", nil); status != http.StatusServiceUnavailable {
 		t.Errorf("/readyz of a peer that has never reached Redis = %d %s; want 503", status, body)

@@ -220,8 +220,7 @@ func TestUDPFlowsGoOnThroughRestarts(t *testing.T) {
 func TestAClusterIsUpgradedPeerByPeer(t *testing.T) {
 	t.Parallel()
 	var peers []*installed
-	f := startFleetOf(t, 3, fleet{env: []string{"PROXY_GRACE_QUIT_TIMEOUT=1s"}, begin: func(t *testing.T, o peertest.Options) *peertest.Peer {
-		t.Helper()
+	f := startFleetOf(t, 3, peertest.Cluster{Env: []string{"PROXY_GRACE_QUIT_TIMEOUT=1s"}, Launch: func(o peertest.Options) *peertest.Peer {
 		peers = append(peers, install(t, o))
 		return peers[len(peers)-1].Peer
 	}})

@@ -19,7 +19,7 @@ func TestRollingReplacementByEmptyPeersKeepsTheCluster(t *testing.T) {
 	id := clusterOf(t, f.peers[0])
 	for i, old := range f.peers {
 		old.Kill()
-		f.peers[i] = f.start(t, peertest.Options{Node: old.Node, Ports: old.Ports, NotReady: true})
+		f.peers[i] = f.Start(t, peertest.Options{Node: old.Node, Ports: old.Ports, NotReady: true})
 		waittest.Within(t, 90*time.Second, old.Node+" is ready", func() bool {
 			status, _, _ := f.peers[i].Try(t.Context(), http.MethodGet, "/readyz", nil)
 			return status == http.StatusOK

@@ -92,7 +92,7 @@ func TestSharedConfigurationOutlivesAFlushedRedis(t *testing.T) {
 	}
 	f.startAgain(t, 1)
 	requirePaidIsGuarded(t, "after the flush", f.peers[1])
-	fresh := f.start(t, peertest.Options{Node: "fresh"})
+	fresh := f.Start(t, peertest.Options{Node: "fresh"})
 	requirePaidIsGuarded(t, "with an empty disk", fresh)
 
 	raft := peertest.Start(t, peertest.Options{Node: "raft", Flags: []string{"-bootstrap-expect", "1", "-raft-multiplier", "2"}})
@@ -105,7 +105,7 @@ func TestSharedConfigurationOutlivesAFlushedRedis(t *testing.T) {
 
 	server.Kill()
 	f.peers[1].Kill()
-	alone := f.start(t, peertest.Options{Node: f.peers[1].Node, DataDir: f.peers[1].DataDir, NotReady: true})
+	alone := f.Start(t, peertest.Options{Node: f.peers[1].Node, DataDir: f.peers[1].DataDir, NotReady: true})
 	waittest.Eventually(t, "it listens", func() bool { return len(logLines(alone, `"msg":"ready"`)) > 0 })
 	requirePaidIsGuarded(t, "started without Redis", alone)
 }

@@ -130,7 +130,7 @@ func TestSRTPublishedAtOnePeerPlaysAtAnother(t *testing.T) {
 // startSRTFleet runs three peers in front of origins.
 func startSRTFleet(t *testing.T, origins ...*srttest.Origin) *fleet {
 	t.Helper()
-	f := startFleetOf(t, 3, fleet{config: srtOrigins(origins...), env: []string{"PROXY_GRACE_QUIT_TIMEOUT=1s"}})
+	f := startFleetOf(t, 3, peertest.Cluster{Config: srtOrigins(origins...), Env: []string{"PROXY_GRACE_QUIT_TIMEOUT=1s"}})
 	for _, p := range f.peers {
 		p.AwaitOrigins(t, len(origins))
 	}

@@ -35,17 +35,15 @@ func TestAnyPeerReportsHealthAlsoAfterAHotRestart(t *testing.T) {
 			t.Parallel()
 			heavy(t)
 			peers := make(map[string]*installed)
-			f := &fleet{begin: func(t *testing.T, o peertest.Options) *peertest.Peer {
-				t.Helper()
+			c := peertest.Cluster{Launch: func(o peertest.Options) *peertest.Peer {
 				p := install(t, o)
 				peers[p.Node] = p
 				return p.Peer
 			}}
-			if backend == "raft" {
-				f = startFleetOf(t, 3, *f)
-			} else {
-				f = startRedisFleetOf(t, redistest.Start(t), 3, *f)
+			if backend == "redis" {
+				c.Redis = redistest.Start(t).Addr
 			}
+			f := startFleetOf(t, 3, c)
 			register(t, f, "o1")
 			publisher := f.peers[0]
 			player := f.peers[1]

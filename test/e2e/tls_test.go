@@ -30,23 +30,8 @@ func certified(dir, node string) []string {
 // startCertified is startFleet for three peers with their files in dir.
 func startCertified(t *testing.T, dir string) *fleet {
 	t.Helper()
-	var ports [3]*peertest.Ports
-	var seeds [3]string
-	for i := range ports {
-		ports[i] = peertest.FreePorts(t)
-		seeds[i] = ports[i].Gossip
-	}
-	f := &fleet{flags: []string{
-		"-bootstrap-expect", "3", "-retry-join", strings.Join(seeds[:], ","), "-raft-multiplier", "2", "-encrypt", clusterKey,
-	}}
-	for i := range ports {
-		node := fmt.Sprintf("peer%d", i+1)
-		f.peers = append(f.peers, f.start(t, peertest.Options{Node: node, Ports: ports[i], NotReady: true, Env: certified(dir, node)}))
-	}
-	for _, p := range f.peers {
-		p.AwaitReady(t)
-	}
-	f.awaitMembers(t, 3)
+	f := &fleet{Cluster: peertest.Cluster{Flags: []string{"-raft-multiplier", "2", "-encrypt", clusterKey}}}
+	f.peers = f.Found(t, []peertest.Options{{Env: certified(dir, "peer1")}, {Env: certified(dir, "peer2")}, {Env: certified(dir, "peer3")}})
 	return f
 }
 

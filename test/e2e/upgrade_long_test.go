@@ -31,8 +31,7 @@ type oldFleet struct {
 func startOldFleet(t *testing.T, release, backend string) *oldFleet {
 	t.Helper()
 	f := &oldFleet{binary: peertest.BuildCommit(t, release)}
-	f.fleet = &fleet{begin: func(t *testing.T, o peertest.Options) *peertest.Peer {
-		t.Helper()
+	c := peertest.Cluster{Launch: func(o peertest.Options) *peertest.Peer {
 		o.Binary = f.binary
 		p := install(t, o)
 		f.installed = append(f.installed, p)
@@ -40,15 +39,12 @@ func startOldFleet(t *testing.T, release, backend string) *oldFleet {
 	}}
 	switch backend {
 	case "raft":
-		f.fleet = startFleetOf(t, 3, *f.fleet)
+		f.fleet = startFleetOf(t, 3, c)
 	case "redis":
-		f.flags = []string{"-lb", "redis", "-redis-url", "redis://" + redistest.Start(t).Addr}
-		for _, node := range []string{"peer1", "peer2", "peer3"} {
-			f.peers = append(f.peers, f.start(t, peertest.Options{Node: node}))
-		}
-		f.awaitMembers(t, 3)
+		c.Redis = redistest.Start(t).Addr
+		f.fleet = startFleetOf(t, 3, c)
 	default:
-		f.peers = append(f.peers, f.start(t, peertest.Options{}))
+		f.fleet = &fleet{Cluster: c, peers: []*peertest.Peer{c.Start(t, peertest.Options{})}}
 	}
 	return f
 }

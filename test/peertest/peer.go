@@ -122,6 +122,17 @@ type Options struct {
 	Host     Host   // nil: this machine
 }
 
+func (o Options) ports(tb testing.TB) *Ports {
+	switch {
+	case o.Ports != nil:
+		return o.Ports
+	case o.Host != nil:
+		return PortsAt(o.Host)
+	default:
+		return FreePorts(tb)
+	}
+}
+
 // Ports holds the host:port of each listener of a peer, for reuse after a restart.
 type Ports struct{ RTMP, HTTP, API, RTC, SRT, System, Pprof, Cluster, Gossip string }
 
@@ -145,15 +156,7 @@ type Peer struct {
 // Start runs `srsx agent` and waits until it is ready.
 func Start(tb testing.TB, o Options) *Peer {
 	tb.Helper()
-	p := &Peer{Ports: o.Ports, Node: o.Node, DataDir: o.DataDir, Host: o.Host}
-	if p.Ports == nil && p.Host != nil {
-		p.Ports = PortsAt(p.Host)
-	} else if p.Ports == nil {
-		p.Ports = FreePorts(tb)
-	}
-	if p.Node == "" {
-		p.Node = "peer1"
-	}
+	p := &Peer{Ports: o.ports(tb), Node: cmp.Or(o.Node, "peer1"), DataDir: o.DataDir, Host: o.Host}
 	if p.DataDir == "" {
 		p.DataDir = filepath.Join(tb.TempDir(), "data")
 	}

@@ -9,13 +9,13 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/chromedp/chromedp"
+
+	"srsx/test/browsertest"
 )
 
 //go:embed testdata/players.html
@@ -48,16 +48,7 @@ func newBrowserWith(t *testing.T, options []chromedp.ExecAllocatorOption, peer s
 	}))
 	t.Cleanup(site.Close)
 
-	ctx, stop := chromedp.NewExecAllocator(t.Context(), append(slices.Concat(chromedp.DefaultExecAllocatorOptions[:], options),
-		chromedp.DisableGPU, chromedp.Flag("no-sandbox", os.Geteuid() == 0), chromedp.Flag("disable-component-update", true),
-		chromedp.Flag("disable-features", "Translate,WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,SpareRendererForSitePerProcess"),
-		chromedp.Flag("autoplay-policy", "no-user-gesture-required"), chromedp.WSURLReadTimeout(time.Minute),
-	)...)
-	t.Cleanup(stop)
-	ctx, stop = chromedp.NewContext(ctx)
-	t.Cleanup(stop)
-
-	return &browser{t: t, ctx: ctx, page: site.URL, urls: urls}
+	return &browser{t: t, ctx: browsertest.Start(t, options...), page: site.URL, urls: urls}
 }
 
 // load starts all players, or starts them again.

@@ -27,12 +27,7 @@ import (
 const outputKey = "k3y-0f-the-0utput"
 
 // A viewer of this server is cut when its publisher leaves.
-const outputConfig = `
-load_module /usr/lib/nginx/modules/ngx_rtmp_module.so;
-daemon off; master_process off; pid {dir}/nginx.pid; error_log {log} info;
-events { worker_connections 100; }
-rtmp { access_log off; server { listen {rtmp}; application live { live on; idle_streams off; } } }
-`
+const outputApp = "application live { live on; idle_streams off; }"
 
 // The first output accepts connections and never answers.
 const channelConfig = `
@@ -83,8 +78,7 @@ func mixOf(t *testing.T) *judge.Mix {
 func startChannelShow(t *testing.T, p plan) *channelShow {
 	main, backup, slate := inputClips(t)
 	b := &channelShow{plan: p, slateFile: writeMP4(t, slate)}
-	nginx := realorigin.Program{Kind: realorigin.Nginx, Name: "nginx", Path: "/usr/sbin/nginx"}
-	b.output = realorigin.Start(t, nginx, strings.Replace(outputConfig, "{log}", logOf(t, "output"), 1))
+	b.output = realorigin.Start(t, realorigin.NginxProgram(), realorigin.NginxConfig{RTMP: outputApp, Log: logOf(t, "output") + " info"}.String())
 	hooks := httptest.NewServer(http.HandlerFunc(b.onUnpublish))
 	t.Cleanup(hooks.Close)
 	s := &show{

@@ -70,18 +70,15 @@ func (n *internet) certificate(names ...string) (file string) {
 
 func (n *internet) startProxies(hosts []*netns.Host, origin string) {
 	config := fmt.Sprintf("tokens: [{name: edges, role: edge, token: %q}]\norigins:\n%s", edgeToken, origin)
+	cluster := peertest.Cluster{Seeds: "proxy.test", Config: config, Flags: []string{"-redirect", "-tls-only", "rtmp,http,api"}}
+
+	options := make([]peertest.Options, len(hosts))
 	for i, h := range hosts {
-		n.proxies = append(n.proxies, peertest.Start(n.t, peertest.Options{
-			Node: fmt.Sprint("proxy", i+1), Host: h, Config: config, NotReady: true,
-			Flags: []string{
-				"-bootstrap-expect", "3", "-retry-join", "proxy.test", "-redirect",
-				"-cert", n.certificate("proxy.test", h.IP()), "-tls-only", "rtmp,http,api",
-			},
-		}))
+		options[i] = peertest.Options{Node: fmt.Sprint("proxy", i+1), Host: h, Flags: []string{"-cert", n.certificate("proxy.test", h.IP())}}
 	}
 
+	n.proxies = cluster.Found(n.t, options)
 	for _, p := range n.proxies {
-		p.AwaitReady(n.t)
 		p.AwaitOrigins(n.t, 1)
 	}
 }

@@ -71,22 +71,10 @@ paths: {all_others: {}}
 `
 
 // With its default out_queue, nginx drops frames in each outage, and would excuse any loss.
-const nginxConfig = `
-load_module /usr/lib/nginx/modules/ngx_rtmp_module.so;
-daemon off; master_process off; pid {dir}/nginx.pid; error_log {log} info;
-events { worker_connections 500; }
-rtmp { access_log off; out_queue 4096; server {
-  listen {rtmp};
-  application live { live on; meta copy; hls on; hls_path {html}/live; hls_fragment 1900ms; }
-} }
-http {
-  types { application/vnd.apple.mpegurl m3u8; video/mp2t ts; }
-  access_log off; root {html};
-  client_body_temp_path {dir}/b; proxy_temp_path {dir}/p; fastcgi_temp_path {dir}/f;
-  uwsgi_temp_path {dir}/u; scgi_temp_path {dir}/s;
-  server { listen {http}; add_header Cache-Control no-cache; add_header Access-Control-Allow-Origin *; }
-}
-`
+var nginxConfig = realorigin.NginxConfig{
+	RTMP: "out_queue 4096; application live { live on; meta copy; hls on; hls_path {html}/live; hls_fragment 1900ms; }",
+	HLS:  true, Log: "{log} info",
+}.String()
 
 func (s *show) startOrigin(t *testing.T, id string) *realorigin.Origin {
 	return s.startOriginAt(t, nil, id)

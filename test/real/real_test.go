@@ -87,7 +87,7 @@ func summarize(t *testing.T, origin realorigin.Program, flags string) {
 		defer summary.Unlock()
 		summary.shows[origin.Name]++
 		if t.Failed() {
-			const repeat = "mkdir -p test/artifacts && go test -C test/real -v -artifacts -outputdir ../artifacts"
+			const repeat = "mkdir -p test/artifacts && go test -C test/real -tags full -v -artifacts -outputdir ../artifacts"
 			command := fmt.Sprintf("%s %s -origin %s", repeat, flags, origin.Name)
 			summary.failed = append(summary.failed, command)
 		}

@@ -43,7 +43,7 @@ func (s *show) setUp(t *testing.T) *stage {
 		st.network = s.newNetwork(t)
 	}
 
-	var origins, upstreams, seeds []string
+	var origins, upstreams []string
 	at := s
 	for _, id := range s.originIDs() {
 		st.origins[id] = at.startOriginAt(t, st.hosts[id], id)
@@ -60,44 +60,56 @@ func (s *show) setUp(t *testing.T) *stage {
 			ports := st.peers[name].options.Ports
 			st.proxies = append(st.proxies, server{Ports: ports, name: name, kind: s.origin.Kind})
 			upstreams = append(upstreams, entry(name, realorigin.SRS, ports)) // a peer has the paths and protocols of SRS
-			seeds = append(seeds, ports.Gossip)
 		}
 	}
-	var flags []string
-	switch s.deployment {
-	case onePeer:
-	case raft:
-		flags = []string{"-bootstrap-expect", "3", "-retry-join", strings.Join(seeds, ",")}
-	case redis:
-		flags = []string{"-lb", "redis", "-redis-url", "redis://" + st.startRedis(t)}
-	}
-	for name, p := range st.peers {
-		if name == edgePeer {
-			p.options.Config = "role: edge\norigins:\n" + strings.Join(upstreams, "")
-		} else {
-			p.options.Config = "origins:\n" + strings.Join(origins, "")
-			if name != thirdPeer {
-				p.options.Config += s.channels
-			}
-			if s.channels != "" {
-				p.options.Env = append(p.options.Env, "PROXY_GRACE_QUIT_TIMEOUT="+channelGrace.String())
-			}
-			p.options.Flags = slices.Clone(flags)
-			if s.bothRoles {
-				p.options.Flags = append(p.options.Flags, "-role", "both")
-			}
-		}
-		p.start(t)
-	}
+
+	s.startProxies(t, st, "origins:\n"+strings.Join(origins, ""))
 	for _, proxy := range st.proxies {
-		st.peers[proxy.name].AwaitReady(t)
 		st.peers[proxy.name].AwaitOrigins(t, len(st.origins))
 	}
+
 	if s.edge {
+		st.peers[edgePeer].options.Config = "role: edge\norigins:\n" + strings.Join(upstreams, "")
+		st.peers[edgePeer].start(t)
 		st.peers[edgePeer].AwaitReady(t)
 		st.peers[edgePeer].AwaitOrigins(t, len(st.proxies))
 	}
 	return st
+}
+
+func (s *show) startProxies(t *testing.T, st *stage, config string) {
+	cluster := peertest.Cluster{Config: config, Launch: func(o peertest.Options) *peertest.Peer {
+		p := st.peers[o.Node]
+		p.options = o
+		p.options.NotReady = true
+		p.start(t)
+
+		return p.Peer
+	}}
+	if s.bothRoles {
+		cluster.Flags = []string{"-role", "both"}
+	}
+	if s.deployment == redis {
+		cluster.Redis = st.startRedis(t)
+	}
+
+	var options []peertest.Options
+	for _, proxy := range st.proxies {
+		o := st.peers[proxy.name].options
+		if proxy.name != thirdPeer {
+			o.Config = config + s.channels
+		}
+		if s.channels != "" {
+			o.Env = append(o.Env, "PROXY_GRACE_QUIT_TIMEOUT="+channelGrace.String())
+		}
+		options = append(options, o)
+	}
+
+	if s.deployment == onePeer {
+		cluster.Start(t, options[0]).AwaitReady(t)
+	} else {
+		cluster.Found(t, options)
+	}
 }
 
 // startRedis returns an address that all peers reach.

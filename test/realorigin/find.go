@@ -80,7 +80,7 @@ func (p Program) ShippedConfig(tb testing.TB) string {
 // nginx, because make deps installs it everywhere and a test must fail without it.
 func Find(tb testing.TB) (found []Program, missing []string) {
 	tb.Helper()
-	found = append(found, Program{Kind: Nginx, Name: "nginx", Path: "/usr/sbin/nginx"})
+	found = append(found, NginxProgram())
 
 	mediaMTX := findMediaMTX(tb)
 	if mediaMTX == "" {

@@ -159,22 +159,9 @@ func nginx(program realorigin.Program, name, nested, playlist string) product {
 			return form.Get("app") + "/" + form.Get("name")
 		},
 		// The app of the long name has no HLS, because a file name cannot be that long.
-		config: `
-load_module /usr/lib/nginx/modules/ngx_rtmp_module.so;
-daemon off; master_process off; pid {dir}/nginx.pid; error_log stderr emerg;
-events { worker_connections 900; }
-rtmp { access_log off; server {
-  listen {rtmp}; live on; on_publish {reports};
-  hls_fragment 1s; hls_cleanup off; hls_nested ` + nested + `;
+		config: realorigin.NginxConfig{HLS: true, Log: "stderr emerg", RTMP: `
+  live on; on_publish {reports}; hls_fragment 1s; hls_cleanup off; hls_nested ` + nested + `;
   application ` + longName.app + ` { }
-` + applications.String() + `} }
-http {
-  types { application/vnd.apple.mpegurl m3u8; video/mp2t ts; }
-  access_log off; root {html};
-  client_body_temp_path {dir}/b; proxy_temp_path {dir}/p; fastcgi_temp_path {dir}/f;
-  uwsgi_temp_path {dir}/u; scgi_temp_path {dir}/s;
-  server { listen {http}; }
-}
-`,
+` + applications.String()}.String(),
 	}
 }

@@ -117,7 +117,7 @@ func testRole(t *testing.T, binary string, p product, r role, counts *row) {
 
 func repeatCommand(t *testing.T, a *attempt) string {
 	pattern := strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
-	command := fmt.Sprintf("go test ./test/spelling -run '%s' -seed %d -spellings %d -only %s", pattern, *seed, *spellings, a.id)
+	command := fmt.Sprintf("go test -tags full ./test/spelling -run '%s' -seed %d -spellings %d -only %s", pattern, *seed, *spellings, a.id)
 	if *srsx != "" {
 		command += " -srsx " + *srsx
 	}

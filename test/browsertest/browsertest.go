@@ -1,0 +1,33 @@
+// Package browsertest starts Chromium for tests.
+package browsertest
+
+import (
+	"context"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+)
+
+// Start returns the first tab of a Chromium without a window, which ends with the test.
+func Start(tb testing.TB, more ...chromedp.ExecAllocatorOption) context.Context {
+	tb.Helper()
+
+	options := append(chromedp.DefaultExecAllocatorOptions[:],
+		chromedp.ExecPath("chromium"), chromedp.DisableGPU, chromedp.WindowSize(960, 720), chromedp.WSURLReadTimeout(time.Minute),
+		chromedp.Flag("no-sandbox", os.Geteuid() == 0), // Chromium has none for root
+		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-background-networking", true), chromedp.Flag("disable-component-update", true),
+		// Chromium would render its own toolbar and menus in further processes, although it has no window.
+		chromedp.Flag("disable-features", "Translate,WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,SpareRendererForSitePerProcess"),
+		chromedp.Flag("autoplay-policy", "no-user-gesture-required"),
+	)
+
+	ctx, stop := chromedp.NewExecAllocator(tb.Context(), append(options, more...)...)
+	tb.Cleanup(stop)
+
+	ctx, stop = chromedp.NewContext(ctx)
+	tb.Cleanup(stop)
+
+	return ctx
+}
