@@ -12,9 +12,9 @@ func TestPaceAdvancesWhenClocksJump(t *testing.T) {
 		low, high   time.Duration // bounds on state machine time elapsed in the next 20 s
 	}{
 		"right":                                {0, 0, 20 * time.Second, 20 * time.Second},
-		"set back":                             {0, -time.Hour, 10 * time.Second, 10 * time.Second},
-		"set forward":                          {0, time.Hour, 30 * time.Second, 30 * time.Second},
-		"right, after a leader that was ahead": {time.Hour, 0, 10 * time.Second, 10 * time.Second},
+		"set back":                             {0, -time.Hour, 19 * time.Second, 19 * time.Second},
+		"set forward":                          {0, time.Hour, 21 * time.Second, 21 * time.Second},
+		"right, after a leader that was ahead": {time.Hour, 0, 19 * time.Second, 19 * time.Second},
 	} {
 		s := NewState()
 		s.Apply(1, start.Add(c.agreed))
@@ -30,8 +30,8 @@ func TestPaceAdvancesWhenClocksJump(t *testing.T) {
 		if passed := s.Now().Sub(before); passed < c.low-time.Second || passed > c.high+time.Second {
 			t.Errorf("clock %s: %v have passed in 20s; want %v to %v", name, passed, c.low, c.high)
 		}
-		pass(21*time.Second, 3*time.Hour, c.set)
-		if want := start.Add(3*time.Hour + c.set); s.Now().Sub(want).Abs() > 100*time.Millisecond {
+		pass(21*time.Second, 21*time.Hour, c.set)
+		if want := start.Add(21*time.Hour + c.set); s.Now().Sub(want).Abs() > 100*time.Millisecond {
 			t.Errorf("clock %s: it is %v in the end; want %v", name, s.Now(), want)
 		}
 	}

@@ -82,12 +82,11 @@ func (s *State) Holders() []Holder {
 }
 
 // Due returns up to limit commands that end overdue drains, copies and idle placements.
-// Drain deadlines follow the wall clock; placements expire by logTime, the time
-// that the next entry would get. Due repeats a command until it is applied.
-func (s *State) Due(wallTime, logTime time.Time, limit int) []Command {
+// logTime is the time that the next entry would get. Due repeats a command until it is applied.
+func (s *State) Due(logTime time.Time, limit int) []Command {
 	var due []Command
 	for _, o := range s.origins {
-		if o.drained(wallTime) && len(due) < limit {
+		if o.drained(logTime) && len(due) < limit {
 			due = append(due, DrainOver{ID: o.ID})
 		}
 	}

@@ -196,7 +196,7 @@ func agreeOnDue(t *rapid.T, s *State, m *model) {
 			}
 		}
 		got := make(map[Command]bool)
-		for _, c := range s.Due(now, now, 1000) {
+		for _, c := range s.Due(now, 1000) {
 			got[c] = true
 		}
 		if !maps.Equal(got, want) {

@@ -247,16 +247,16 @@ func TestDueReturnsExpiredDrainsAndPlacements(t *testing.T) {
 		{11 * time.Second, 2, []Command{drain, two}},
 		{601 * time.Second, 9, []Command{drain, two, one, lost}},
 	} {
-		if got := s.Due(epoch.Add(c.after), epoch.Add(c.after), c.limit); !reflect.DeepEqual(got, c.want) {
+		if got := s.Due(epoch.Add(c.after), c.limit); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("Due after %s, %d at most = %v; want %v", c.after, c.limit, got, c.want)
 		}
 	}
-	for _, r := range s.Apply(6, epoch.Add(time.Hour), s.Due(epoch.Add(time.Hour), epoch.Add(time.Hour), 9)...) {
+	for _, r := range s.Apply(6, epoch.Add(time.Hour), s.Due(epoch.Add(time.Hour), 9)...) {
 		if r.Err != nil {
 			t.Errorf("due command refused: %v", r.Err)
 		}
 	}
-	if got := s.Due(epoch.Add(2*time.Hour), epoch.Add(2*time.Hour), 9); len(got) != 0 || s.Len() != 2 {
+	if got := s.Due(epoch.Add(2*time.Hour), 9); len(got) != 0 || s.Len() != 2 {
 		t.Errorf("Due = %v with %d left; want nothing, and the two that are held", got, s.Len())
 	}
 }

@@ -75,7 +75,7 @@ func requireEqual(tb testing.TB, got, want *State) {
 func dueSet(s *State) map[Command]bool {
 	set := make(map[Command]bool)
 	end := s.Now().Add(OrphanAfter)
-	for _, c := range s.Due(end, end, 1<<20) {
+	for _, c := range s.Due(end, 1<<20) {
 		set[c] = true
 	}
 	return set
@@ -239,7 +239,7 @@ func checkRestore(tb testing.TB, file []byte) {
 			tb.Errorf("holders %v are not a sorted set", p.Holders)
 		}
 	}
-	s.Apply(s.Index()+1, s.Now(), s.Due(s.Now(), s.Now(), 100)...)
+	s.Apply(s.Index()+1, s.Now(), s.Due(s.Now(), 100)...)
 }
 
 func FuzzRestore(f *testing.F) {

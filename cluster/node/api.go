@@ -45,7 +45,14 @@ func (n *Node) Now() time.Time { return n.clock.now() }
 
 // Barrier waits until this peer has applied every entry committed before the call. A [Node.View]
 // after it is linearizable. ErrNoLeader means that no leader could confirm its term.
-func (n *Node) Barrier(ctx context.Context) error { return n.reader.barrier(ctx) }
+func (n *Node) Barrier(ctx context.Context) error {
+	err := n.reader.barrier(ctx)
+	if err == nil {
+		n.clock.noteCaughtUp()
+	}
+
+	return err
+}
 
 // Ask sends a question to the leader, which may be this peer, and waits for one if necessary. The
 // leader calls Config.Answer once it is established. An error of Answer comes back as text.

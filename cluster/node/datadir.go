@@ -9,7 +9,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -24,6 +26,7 @@ var ErrLocked = errors.New("data directory is used by another process")
 const (
 	lockFile   = "lock"
 	nodeIDFile = "node-id"
+	epochFile  = "epoch"
 )
 
 // DataDir is a peer's persistent directory. It stays locked until Close or the end of the process.
@@ -88,6 +91,18 @@ func (d *DataDir) NodeID() string { return d.nodeID }
 func (d *DataDir) RenewNodeID() (err error) {
 	d.nodeID, err = makeNodeID(d.Path(nodeIDFile))
 	return err
+}
+
+// NextEpoch numbers a new run of this peer. It returns now in Unix milliseconds, or more than the last result if
+// the clock was set back. Without a usable file, the clock alone decides.
+func (d *DataDir) NextEpoch(now time.Time) uint64 {
+	text, _ := os.ReadFile(d.Path(epochFile))
+	last, _ := strconv.ParseUint(string(text), 10, 63)
+
+	epoch := max(uint64(now.UnixMilli()), last+1)
+	_ = os.WriteFile(d.Path(epochFile), strconv.AppendUint(nil, epoch, 10), 0o600)
+
+	return epoch
 }
 
 // Path returns the path of a file in the directory.

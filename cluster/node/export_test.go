@@ -16,3 +16,11 @@ const (
 	KindSuspend = kindSuspend
 	KindFetch   = kindFetch
 )
+
+// SetClock is as if the peer had started with another wall clock.
+func (n *Node) SetClock(now time.Time) {
+	n.clock.mu.Lock()
+	defer n.clock.mu.Unlock()
+
+	n.clock.pace.Set(now, time.Since(n.clock.started))
+}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -23,7 +24,8 @@ type machine struct {
 
 	mu        sync.RWMutex // guards all below, and the observer's data
 	state     *fsm.State
-	applied   uint64 // index of the last entry; raft does not pass on its no-ops and barriers
+	applied   uint64    // index of the last entry; raft does not pass on its no-ops and barriers
+	appliedAt time.Time // local time of the last entry with commands
 	halted    error
 	changed   chan struct{} // closed and replaced when applied or halted changes
 	recorders map[*recorder]bool
@@ -78,6 +80,7 @@ func (m *machine) apply(entry *raft.Log) applyResponse {
 			return applyResponse{err: m.halted}
 		}
 		results = m.state.Apply(entry.Index, at, commands...)
+		m.appliedAt = time.Now()
 		m.observer.Applied(m.state, at, results)
 		for r := range m.recorders {
 			r.add(entry.Index, results)
@@ -185,6 +188,13 @@ func (m *machine) position() (applied uint64, halted error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.applied, m.halted
+}
+
+// lastTime returns the state's time, and the local time at which an entry has set it.
+func (m *machine) lastTime() (agreed, appliedAt time.Time) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.state.Now(), m.appliedAt
 }
 
 // record adds the results of each new entry to r. The caller may read r after it has called stop.

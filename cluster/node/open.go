@@ -21,7 +21,6 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	}
 	n.machine.closing = n.closing
 	n.available = &availability{machine: n.machine, closing: n.closing}
-	n.clock = &entryClock{machine: n.machine, started: time.Now()}
 
 	leaderCh := make(chan bool, 1)
 	err := n.openRaft(leaderCh)
@@ -76,6 +75,7 @@ func (n *Node) openRaft(leaderCh chan<- bool) error {
 // assemble gives each part what it needs. No part knows the node.
 func (n *Node) assemble() {
 	c := n.config
+	n.clock = &entryClock{machine: n.machine, transport: n.transport, started: time.Now()}
 	n.leaders = &leaderTracker{
 		self: c.ID, raft: n.raft, available: n.available, futures: n.futures,
 		changed: make(chan struct{}), since: time.Now(),

@@ -21,8 +21,8 @@ func (l *Log) Barrier(ctx context.Context) error {
 
 // LastContact returns when Redis last answered; zero: never.
 func (l *Log) LastContact() time.Time {
-	if last := l.contact.last.Load(); last != 0 {
-		return time.Unix(0, last)
+	if last := l.contact.last.Load(); last != nil {
+		return *last
 	}
 	return time.Time{}
 }
@@ -71,7 +71,7 @@ func (l *Log) replace(ctx context.Context, last position, by *fsm.State) error {
 	}
 	nonce := rand.Uint64()
 	known, err := redis.NewScript(replaceScript).Run(ctx, l.client(), []string{l.keys.log, l.keys.base},
-		last.String(), base, nonce, keyTTL.Milliseconds()).Bool()
+		last.String(), base, nonce, keyTTL.Milliseconds(), l.Now().UnixMicro()).Bool()
 	if err == nil && !known {
 		err = errMoved
 	}

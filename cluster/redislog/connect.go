@@ -181,7 +181,7 @@ var ErrUnreachable = errors.New("redis is out of reach")
 // contact tracks whether Redis is reachable.
 type contact struct {
 	reason atomic.Pointer[error]
-	last   atomic.Int64 // unix ns
+	last   atomic.Pointer[time.Time]
 }
 
 func (c *contact) err() error {
@@ -196,6 +196,6 @@ func (c *contact) lost(reason error) bool { return c.reason.Swap(&reason) == nil
 
 // made records a success and reports whether that is a change.
 func (c *contact) made() bool {
-	c.last.Store(time.Now().UnixNano())
+	c.last.Store(new(time.Now()))
 	return c.reason.Swap(nil) != nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// position is a stream entry id. Redis's timestamp orders entries. The nonce distinguishes a lost
+// position is a stream entry id. The log's time orders entries. The nonce distinguishes a lost
 // entry from a new one with the same timestamp. Zero precedes all entries.
 type position struct {
 	at    uint64 // microseconds since 1970
@@ -57,7 +57,7 @@ type appendReply struct {
 // append runs append.lua; b may be empty. Within one exchange, Redis appends b at most once.
 func (l *Log) append(ctx context.Context, last position, nonce uint64, b []byte) (a appendReply, err error) {
 	reply, err := redis.NewScript(appendScript).Run(ctx, l.client(), []string{l.keys.log, l.keys.base, l.keys.receipt},
-		last.String(), nonce, b, keyTTL.Milliseconds(), l.keys.news, maxEntries, l.exchanges.Load()).Slice()
+		last.String(), nonce, b, keyTTL.Milliseconds(), l.keys.news, maxEntries, l.exchanges.Load(), l.Now().UnixMicro()).Slice()
 	if err != nil {
 		return a, l.explain(err)
 	}
@@ -65,11 +65,15 @@ func (l *Log) append(ctx context.Context, last position, nonce uint64, b []byte)
 	if err != nil {
 		return a, l.explain(err)
 	}
-	a.known = len(reply) == 2
+
+	micros, _ := reply[1].(int64)
+	l.clock.hear(time.UnixMicro(micros))
+
+	a.known = len(reply) == 3
 	if !a.known {
 		return a, nil
 	}
-	list, _ := reply[1].([]any)
+	list, _ := reply[2].([]any)
 	for _, one := range list {
 		parts, _ := one.([]any)
 		e := entry{}

@@ -229,7 +229,7 @@ func applyTo(s *fsm.State, p position, commands []fsm.Command) []fsm.Result {
 // moveTo sets the position and wakes Await. The caller holds l.mu.
 func (l *Log) moveTo(p position) {
 	l.position = p
-	l.since = time.Now()
+	l.clock.now(l.state.Now()) // the entry may be ahead of this peer's estimate
 	close(l.moved)
 	l.moved = make(chan struct{})
 }

@@ -10,14 +10,30 @@ local id, lease, run = ARGV[1], ARGV[3], ARGV[6]
 
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
-local ends, other = string.match(redis.call('HGET', peers, id) or '', '^(%d+) (%d+)')
-if ends and tonumber(ends) >= now and other ~= run then
+
+-- Returns the run and the info of a peer whose lease lasts. A lease that ends too far
+-- ahead is from before the clock was set back, and starts again.
+local function present(peer, record)
+  local ends, its_run, about = string.match(record or '', '^(%d+) (%d+) (.*)$')
+  if not ends or tonumber(ends) < now then
+    return nil
+  end
+  if tonumber(ends) > now + lease then
+    redis.call('HSET', peers, peer, string.format('%.0f %s %s', now + lease, its_run, about))
+  end
+  return its_run, about
+end
+
+local other = present(id, redis.call('HGET', peers, id))
+if other and other ~= run then
   return {}
 end
 redis.call('HSET', peers, id, string.format('%.0f %s %s', now + lease, run, ARGV[2]))
 
+-- Keys expire by the wall clock too, so a leader also needs its lease as a peer.
 local leads = redis.call('GET', leader)
-if ARGV[7] == '1' and (not leads or leads == id or leads == ARGV[5]) then
+local vacant = not leads or not present(leads, redis.call('HGET', peers, leads))
+if ARGV[7] == '1' and (vacant or leads == id or leads == ARGV[5]) then
   leads = id
   redis.call('SET', leader, id, 'PX', lease)
 end
@@ -25,8 +41,8 @@ end
 local alive = {leads or '', redis.call('XLEN', KEYS[3]), redis.call('PUBSUB', 'NUMSUB', KEYS[5])[2]}
 local all = redis.call('HGETALL', peers)
 for i = 1, #all, 2 do
-  local ends, about = string.match(all[i + 1], '^(%d+) %d+ (.*)$')
-  if ends and tonumber(ends) >= now then
+  local _, about = present(all[i], all[i + 1])
+  if about then
     alive[#alive + 1] = about
   else
     redis.call('HDEL', peers, all[i])

@@ -57,6 +57,7 @@ type Log struct {
 	denials    denials
 	needsBase  atomic.Bool // this peer should write a new base
 	contact    contact
+	clock      logClock
 	refusal    atomic.Pointer[error] // non-nil while Redis refuses writes
 	conflicts  atomic.Int64
 	exchanges  atomic.Uint64 // numbers this process's entries
@@ -65,7 +66,6 @@ type Log struct {
 	state    *fsm.State
 	position position      // of the last applied entry
 	moved    chan struct{} // closed and replaced on each change of position
-	since    time.Time     // local time of that change
 }
 
 // keys are a fleet's key and channel names. The hash tag puts them on one Redis Cluster node.
@@ -88,7 +88,7 @@ func OpenLog(ctx context.Context, config LogConfig) (*Log, error) {
 	l := &Log{
 		config: config, keys: keysOf(config.Server, config.Fleet),
 		proposals: make(chan *proposal), grown: make(chan struct{}, 1),
-		state: fsm.NewState(), moved: make(chan struct{}),
+		state: fsm.NewState(), moved: make(chan struct{}), clock: logClock{started: time.Now()},
 	}
 	l.reconnect()
 	l.grown <- struct{}{} // read the log at once
@@ -118,11 +118,11 @@ func (l *Log) View(read func(*fsm.State)) {
 	read(l.state)
 }
 
-// Now estimates Redis's clock: the last entry's time plus the local time since then.
+// Now returns the time that an entry would get, within a second.
 func (l *Log) Now() time.Time {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return l.state.Now().Add(time.Since(l.since))
+	return l.clock.now(l.state.Now())
 }
 
 // Await returns when this peer has applied the entry at index.

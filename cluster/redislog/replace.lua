@@ -2,7 +2,8 @@
 -- one are carried over under new ids, so that all peers notice and reload.
 --
 -- KEYS  log, base
--- ARGV  snapshot's last entry, snapshot, nonce for the base's id, key TTL in ms
+-- ARGV  snapshot's last entry, snapshot, nonce for the base's id, key TTL in ms,
+--       the log's time in microseconds since 1970
 -- Returns 1, or 0 if the log lacks that entry.
 local log, base = KEYS[1], KEYS[2]
 local last = ARGV[1]
@@ -18,8 +19,7 @@ local newest = redis.call('XREVRANGE', log, '+', '-', 'COUNT', 1)[1]
 newest = newest and newest[1] or start
 local later = redis.call('XREAD', 'STREAMS', log, last)
 
-local now = redis.call('TIME')
-local at = math.max(now[1] * 1000000 + now[2], string.match(newest, '%d+') + 1)
+local at = math.max(tonumber(ARGV[5]), string.match(newest, '%d+') + 1)
 redis.call('DEL', log)
 redis.call('HSET', base, 'id', string.format('%.0f-%s', at, ARGV[3]), 'state', ARGV[2])
 for i, entry in ipairs(later and later[1][2] or {}) do

@@ -14,7 +14,7 @@ func (l *leader) handleUsage(ctx context.Context, r load.Report) usageReply {
 	d := l.decider
 
 	d.mu.Lock()
-	d.ledger.Record(l.replica.snapshot.Load(), r, time.Now())
+	d.ledger.Record(l.replica.snapshot.Load(), r, d.clock.now())
 	reply := usageReply{IdleInterval: time.Duration(d.ledger.Peers()) * timePerIdlePeer}
 	d.mu.Unlock()
 
@@ -50,7 +50,7 @@ func (l *leader) handleFixed(ctx context.Context, r fixedReport) group.Nothing {
 // refreshLoads keeps the ledger and the pools up to date, and drives the rebalancer.
 func (l *leader) refreshLoads(ctx context.Context) {
 	l.decider.mu.Lock()
-	l.decider.ledger.Refresh(l.replica.snapshot.Load(), time.Now())
+	l.decider.ledger.Refresh(l.replica.snapshot.Load(), l.decider.clock.now())
 	l.decider.mu.Unlock()
 
 	l.pools.Store(new(l.capacity().Pools))

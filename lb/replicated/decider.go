@@ -19,6 +19,7 @@ type decider struct {
 	policy func() *fsm.Policy
 	limits func() *lb.Limits
 	kindOf func(lb.Origin) lb.Kind // see [lb.Meters]
+	clock  logClock
 
 	suspects *suspect.Register
 
@@ -144,7 +145,7 @@ func checkProtocol(o *lb.Origin, p lb.Protocol) error {
 // queryLocked returns a query that is valid while d.mu stays held. peer is the one that asks.
 func (d *decider) queryLocked(s *fsm.State, w lb.Want, peer string) fsm.Query {
 	return fsm.Query{
-		Stream: w.Stream, Protocol: w.Protocol, Avoid: w.Avoid, Barred: d.suspects.Barred(s, w.Stream), Now: time.Now(),
+		Stream: w.Stream, Protocol: w.Protocol, Avoid: w.Avoid, Barred: d.suspects.Barred(s, w.Stream), Now: d.clock.now(),
 		Load: d.loadLocked, Scale: d.ledger.Scale(), Running: d.ledger.Running, RoundTrips: d.roundTripsLocked(w, peer),
 	}
 }
@@ -192,7 +193,7 @@ func (d *decider) restore(s *fsm.State) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	d.ledger.Restore(s, time.Now())
+	d.ledger.Restore(s, d.clock.now())
 }
 
 // finish records that proposed commands were applied or have failed.
@@ -221,7 +222,7 @@ func (d *decider) observe(s *fsm.State, change fsm.Change) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	d.ledger.Observe(s, change, time.Now())
+	d.ledger.Observe(s, change, d.clock.now())
 	switch change.Kind {
 	case fsm.Placed:
 		d.finishStreamLocked(change.Stream)
@@ -240,7 +241,7 @@ func (d *decider) setLoad(id lb.OriginID, reported *lb.Load) {
 
 	if reported != nil {
 		d.loads[id] = reported
-		d.ledger.RecordOrigin(id, *reported, time.Now())
+		d.ledger.RecordOrigin(id, *reported, d.clock.now())
 	}
 }
 

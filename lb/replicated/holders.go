@@ -9,6 +9,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 const maxFormerStreams = 1 << 18 // in each of two generations; about 20 MB
@@ -58,7 +59,7 @@ func (f *formerHolders) add(stream lb.Stream, peer string, now time.Time) {
 
 	key := maphash.Comparable(f.seed, stream)
 	others := slices.DeleteFunc(f.recent[key], func(h formerHolder) bool { return h.peer == peer })
-	f.recent[key] = append(others, formerHolder{peer, now.UnixMilli()})
+	f.recent[key] = append(others, formerHolder{peer, jobs.Steady(now).UnixMilli()})
 }
 
 // skipped notes that a snapshot has replaced some of the log.
@@ -77,7 +78,7 @@ func (f *formerHolders) after(stream lb.Stream, t time.Time) (peers []string, co
 	if f.recent != nil {
 		key := maphash.Comparable(f.seed, stream)
 		for _, h := range slices.Concat(f.recent[key], f.older[key]) {
-			if h.until >= t.UnixMilli() {
+			if h.until >= jobs.Steady(t).UnixMilli() {
 				peers = append(peers, h.peer)
 			}
 		}

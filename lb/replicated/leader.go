@@ -81,11 +81,12 @@ func (l *leader) observe(s *fsm.State, change fsm.Change) {
 func (l *leader) expire(ctx context.Context) error {
 	now := time.Now()
 	logTime := l.node.Now()
+	l.decider.clock.set(logTime)
 
 	var commands []fsm.Command
 	l.node.View(func(s *fsm.State) {
 		expired := l.leases.due(s, now)
-		commands = slices.Concat(s.Due(now, logTime, expiryBatch), l.audit.due(s, now, expired), expired, l.pacer.moveUnpublished(s, now))
+		commands = slices.Concat(s.Due(logTime, expiryBatch), l.audit.due(s, now, expired), expired, l.pacer.moveUnpublished(s, now))
 	})
 
 	if len(commands) == 0 {

@@ -39,6 +39,7 @@ func (ls *leadership) SetLeader(leads bool) {
 
 // lead makes l the leader until ctx ends.
 func (ls *leadership) lead(ctx context.Context, l *leader) {
+	l.decider.clock.set(l.node.Now())
 	l.node.View(func(s *fsm.State) { // inside View, so that l misses no entry
 		l.reset(s)
 		l.leases.reset(s, time.Now())

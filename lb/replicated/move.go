@@ -17,7 +17,12 @@ func (op *operator) Evacuate(ctx context.Context, id lb.OriginID, deadline time.
 		return op.Drain(ctx, id, deadline)
 	}
 
-	return op.log.propose(ctx, fsm.Evacuate{ID: id, Until: deadline})
+	until, err := op.log.drainUntil(ctx, id, deadline)
+	if err != nil {
+		return err
+	}
+
+	return op.log.propose(ctx, fsm.Evacuate{ID: id, Until: until})
 }
 
 // Move implements lb.Balancer. A lagging peer may base its command on outdated state. It

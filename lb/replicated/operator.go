@@ -35,7 +35,12 @@ func (op *operator) List(q lb.ListQuery) (page []lb.Placement, total int) {
 
 // Drain implements lb.Balancer.
 func (op *operator) Drain(ctx context.Context, id lb.OriginID, deadline time.Time) error {
-	return op.log.propose(ctx, fsm.Drain{ID: id, Until: deadline})
+	until, err := op.log.drainUntil(ctx, id, deadline)
+	if err != nil {
+		return err
+	}
+
+	return op.log.propose(ctx, fsm.Drain{ID: id, Until: until})
 }
 
 // Ready implements lb.Balancer.

@@ -243,8 +243,9 @@ func (r *rebalancer) planAutomatic(ctx context.Context) {
 // settledFleet leaves out the streams that have started or moved recently, and the origins in their slow start.
 func (r *rebalancer) settledFleet() rebalance.Fleet {
 	f := r.fleet()
+	logTime := r.decider.clock.now()
 	for _, o := range f.Origins {
-		if time.Since(o.UpSince) < f.Policy.SlowStart {
+		if logTime.Sub(o.UpSince) < f.Policy.SlowStart {
 			f.Closed[o.ID] = true
 		}
 	}
@@ -253,7 +254,7 @@ func (r *rebalancer) settledFleet() rebalance.Fleet {
 	for i := range f.Streams {
 		s := &f.Streams[i]
 		p, _ := snapshot.Placement(s.Name)
-		if time.Since(p.PlacedAt) < load.YoungAge || time.Since(r.rests.of(s.Name).since) < restTime {
+		if logTime.Sub(p.PlacedAt) < load.YoungAge || time.Since(r.rests.of(s.Name).since) < restTime {
 			s.Obstacle = skipResting
 		}
 

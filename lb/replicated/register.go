@@ -110,6 +110,10 @@ func (g *registry) originStatus(o lb.Origin) lb.OriginStatus {
 		var streams int
 		(*node).View(func(s *fsm.State) { streams = s.StreamsOn(id) })
 		status.Streams = streams
+
+		if o.HasDeadline() { // by this peer's clock, as Drain takes it
+			status.DrainUntil = o.DrainUntil.Add(-logAhead(*node))
+		}
 	}
 
 	return status

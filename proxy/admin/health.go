@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/admin/jsonapi"
 )
 
@@ -23,10 +24,12 @@ type healthAPI struct {
 	log        *slog.Logger
 
 	draining                 atomic.Int32 // calls of drain that are not undone
-	undecidedSince           atomic.Int64 // Unix ns; 0 while streams can be placed
-	lastCheck, previousCheck atomic.Int64 // Unix ns of the last two calls of /readyz
-	joinLogged               atomic.Int64 // Unix ns; see noteJoin
+	undecidedSince           atomic.Int64 // steadyNanos; 0 while streams can be placed
+	lastCheck, previousCheck atomic.Int64 // steadyNanos of the last two calls of /readyz
+	joinLogged               atomic.Int64 // steadyNanos; see noteJoin
 }
+
+func steadyNanos() int64 { return jobs.Steady(time.Now()).UnixNano() }
 
 func (a *healthAPI) operations() []operation {
 	return []operation{
@@ -44,7 +47,7 @@ func (a *healthAPI) readyz(*http.Request) (object, error) {
 	if a.draining.Load() > 0 {
 		return nil, jsonapi.Refuse(http.StatusServiceUnavailable, "peer is draining")
 	}
-	a.previousCheck.Store(a.lastCheck.Swap(time.Now().UnixNano()))
+	a.previousCheck.Store(a.lastCheck.Swap(steadyNanos()))
 	if a.joined != nil {
 		if err := a.joined(); err != nil {
 			return nil, notReady(err)
@@ -77,7 +80,7 @@ func (a *healthAPI) undecidedFor() (time.Duration, error) {
 		a.undecidedSince.Store(0)
 		return 0, nil
 	}
-	now := time.Now().UnixNano()
+	now := steadyNanos()
 	a.undecidedSince.CompareAndSwap(0, now)
 	return time.Duration(now - cmp.Or(a.undecidedSince.Load(), now)), err
 }
@@ -85,7 +88,7 @@ func (a *healthAPI) undecidedFor() (time.Duration, error) {
 // isChecked reports whether a load balancer seems to poll /readyz: twice in the last two minutes.
 func (a *healthAPI) isChecked() bool {
 	const often = time.Minute
-	return time.Since(time.Unix(0, a.previousCheck.Load())) < 2*often
+	return time.Duration(steadyNanos()-a.previousCheck.Load()) < 2*often
 }
 
 // drain makes /readyz fail until undo is called.
@@ -118,11 +121,11 @@ func (a *healthAPI) noteJoin(r *http.Request) {
 	const interval, maxName = 10 * time.Minute, 128
 	name := r.Header.Get(joinHeader)
 	last := a.joinLogged.Load()
-	loggedRecently := time.Since(time.Unix(0, last)) < interval
+	loggedRecently := time.Duration(steadyNanos()-last) < interval
 	if name == "" || len(name) > maxName || a.inCluster || loggedRecently {
 		return
 	}
-	if a.joinLogged.CompareAndSwap(last, time.Now().UnixNano()) {
+	if a.joinLogged.CompareAndSwap(last, steadyNanos()) {
 		a.log.WarnContext(r.Context(), "a peer wants to join, but this one runs without a cluster: start it with -bootstrap-expect 1",
 			"event", "join-refused", "peer", name, "addr", r.RemoteAddr)
 	}

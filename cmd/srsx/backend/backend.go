@@ -135,7 +135,7 @@ func (b *Backend) newReplicated(epoch uint64) *replicated.Balancer {
 	})
 }
 
-func newEpoch() uint64 { return uint64(time.Now().UnixMilli()) }
+func (b *Backend) newEpoch() uint64 { return b.config.Dir.NextEpoch(time.Now()) }
 
 // Close closes the balancer, saves the store and stops Raft. It logs failures. Only the first call counts.
 func (b *Backend) Close(ctx context.Context) {

@@ -28,7 +28,7 @@ type Raft struct {
 func (b *Backend) openRaft(ctx context.Context) error {
 	c := b.config.Settings
 	addresses := b.config.Addresses
-	epoch := newEpoch()
+	epoch := b.newEpoch()
 	balancer := b.newReplicated(epoch)
 
 	opened, err := clusterpeer.Open(ctx, clusterpeer.Config{

@@ -41,7 +41,7 @@ type redisHandler struct {
 func (b *Backend) openRedis(ctx context.Context) error {
 	c := b.config.Settings
 	logging.Disable() // the Redis client would log every dial; redislog logs the outages
-	balancer := b.newReplicated(newEpoch())
+	balancer := b.newReplicated(b.newEpoch())
 	node, err := redislog.Open(ctx, redislog.Config{
 		LogConfig: redislog.LogConfig{
 			Server: c.RedisServer, Fleet: c.ClusterName, ID: b.config.Dir.NodeID(), Log: b.config.Log, Jobs: jobs.Track,

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/pion/rtcp"
+
+	"srsx/lb/jobs"
 )
 
 // With simulcast (RFC 8853) each layer is a track. A viewer gets the layer that it requested, or
@@ -22,7 +24,7 @@ const (
 
 // rateMeter measures a track. Only its atomic fields may be read concurrently.
 type rateMeter struct {
-	lastSeen atomic.Int64 // Unix nanoseconds
+	lastSeen atomic.Int64 // nanoseconds of [jobs.Steady]
 	rate     atomic.Int64 // bytes per second
 
 	since time.Time
@@ -30,7 +32,7 @@ type rateMeter struct {
 }
 
 func (p *rateMeter) count(bytes int, now time.Time) {
-	p.lastSeen.Store(now.UnixNano())
+	p.lastSeen.Store(jobs.Steady(now).UnixNano())
 	p.bytes += int64(bytes)
 	switch past := now.Sub(p.since); {
 	case p.since.IsZero():
@@ -121,7 +123,7 @@ func (c *layerSelector) pick(layers []*track, now time.Time) *track {
 		return layers[0]
 	}
 	bySize := slices.DeleteFunc(slices.Clone(layers), func(t *track) bool {
-		return now.UnixNano()-t.meter.lastSeen.Load() > int64(layerTimeout)
+		return jobs.Steady(now).UnixNano()-t.meter.lastSeen.Load() > int64(layerTimeout)
 	})
 	if len(bySize) == 0 {
 		return layers[0]

@@ -115,7 +115,7 @@ func New(config Config) *Relay {
 	r.holding = make(chan struct{}, maxHolding)
 	r.streams.list = config.Finder.List
 	r.ctx, r.stop = context.WithCancel(context.Background())
-	r.clock.Store(time.Now().UnixNano())
+	r.clock.Store(jobs.Steady(time.Now()).UnixNano())
 
 	callFindTicket.Handle(config.Group, r.findTicket)
 	callClientUfrag.Handle(config.Group, r.describeICE)
@@ -136,7 +136,7 @@ const (
 func (r *Relay) Run(ctx context.Context) error {
 	defer r.shutdown() //nolint:contextcheck // sessions have contexts of their own
 
-	advance := func(context.Context) { r.clock.Store(time.Now().UnixNano()) }
+	advance := func(context.Context) { r.clock.Store(jobs.Steady(time.Now()).UnixNano()) }
 	sweep := func(context.Context) { r.sweep(time.Now()) } //nolint:contextcheck // as above
 	jobs.Run(ctx,
 		jobs.Job{Name: "webrtc.clock", Every: tick, Do: jobs.Func(advance)},
@@ -191,7 +191,7 @@ func (r *Relay) Flows() int {
 
 // sweep expires idle state and reports byte counts.
 func (r *Relay) sweep(now time.Time) {
-	nano := now.UnixNano()
+	nano := jobs.Steady(now).UnixNano()
 	for _, f := range r.all() {
 		f.sweep(nano)
 	}
