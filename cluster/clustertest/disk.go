@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -13,6 +14,7 @@ import (
 type Disk struct {
 	*store.Store
 	stalls chan bool
+	delay  atomic.Int64 // nanoseconds for each write
 
 	mu   sync.Mutex
 	hung chan struct{} // closed when writes resume; nil if they do not hang
@@ -43,6 +45,9 @@ func (d *Disk) Hang() (release func()) {
 	})
 }
 
+// Slow makes each write of entries or numbers take that long.
+func (d *Disk) Slow(delay time.Duration) { d.delay.Store(int64(delay)) }
+
 // Fail makes all writes fail, until it is called with nil.
 func (d *Disk) Fail(err error) {
 	d.mu.Lock()
@@ -52,6 +57,7 @@ func (d *Disk) Fail(err error) {
 
 // StoreLogs implements raft.LogStore.
 func (d *Disk) StoreLogs(entries []*raft.Log) error {
+	time.Sleep(time.Duration(d.delay.Load()))
 	d.mu.Lock()
 	hung := d.hung
 	fail := d.fail
@@ -75,6 +81,7 @@ func (d *Disk) Set(key, value []byte) error {
 
 // SetUint64 implements raft.StableStore.
 func (d *Disk) SetUint64(key []byte, value uint64) error {
+	time.Sleep(time.Duration(d.delay.Load()))
 	if err := d.failure(); err != nil {
 		return err
 	}

@@ -56,6 +56,7 @@ func (n *Node) maintain(ctx context.Context) {
 		n.clock.now() // fsm.LogClock needs regular samples
 		n.snapshotIfLarge(ctx)
 		n.stepDownIfHalted(ctx)
+		n.stepDownIfSlow(ctx)
 		leadership, _ := n.leaders.get()
 		if leadership.Established && leadership.Term != repeated && n.repeatConfiguration(ctx) == nil {
 			repeated = leadership.Term

@@ -128,6 +128,7 @@ func (n *Node) registerHandlers() {
 	rpc.Handle(kindConfirm, n.reader.handleConfirm)
 	rpc.Handle(kindTransfer, n.leaderTransfer.handleTransfer)
 	rpc.Handle(kindPosition, n.positions.handlePosition)
+	rpc.Handle(kindWriteTime, n.handleWriteTime)
 	rpc.Handle(kindEndorse, n.failover.handleEndorse)
 	rpc.Handle(kindPoll, n.poller.handlePoll)
 	rpc.Handle(kindRestore, n.restorer.handleRestore)

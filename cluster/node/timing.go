@@ -51,6 +51,8 @@ const (
 const (
 	saveCommitInterval = 250 * time.Millisecond
 	diskRetryPause     = 100 * time.Millisecond
+	// slowWrite is the time for one write from which a leader looks for a faster voter.
+	slowWrite = 250 * time.Millisecond
 	// closeTimeout bounds the wait for raft, which cannot stop while its disk hangs. Pending futures
 	// get a tenth of it before the shutdown.
 	closeTimeout = 5 * time.Second

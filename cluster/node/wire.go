@@ -22,6 +22,8 @@ const (
 	// 11 is reserved. Older leaders send it as a commit notice and ignore the refusal.
 	kindSuspend byte = 12 // to the leader: this replica fetches the log from a parent
 	kindFetch   byte = 13 // to a parent: committed entries
+
+	kindWriteTime byte = 14 // to each voter: how fast is its disk?
 )
 
 // ErrUnsent matches an [RPC] error if the peer cannot have seen the request.
