@@ -23,6 +23,14 @@ func (c *condition) ready() error {
 	return cmp.Or(c.decisive(), errors.New("joining the cluster: this peer is catching up, or waits to become a voter"))
 }
 
+// OthersDecide reports whether this peer's disk has failed, while a majority of the voters is alive and can write.
+// A peer that only lacks a leader cannot tell whether the others have one.
+func (p *Peer) OthersDecide() bool {
+	self, _ := p.condition.gossip.Member(p.id)
+
+	return self.DiskFailed && p.condition.members.census().hasMajority()
+}
+
 // startedAlone reports whether too few voters run. A former member then serves what it knows, and
 // must not hold up the start of the others.
 func (c *condition) startedAlone() bool {

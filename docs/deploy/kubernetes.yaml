@@ -126,7 +126,8 @@ spec:
             - {name: cluster, containerPort: 12026}
             - {name: gossip, containerPort: 12027}
           readinessProbe:
-            httpGet: {path: /readyz, port: system-api}
+            # Without a majority, the remaining peers stay in the Service and serve the running streams.
+            httpGet: {path: "/readyz?degraded=true", port: system-api}
             periodSeconds: 2
             failureThreshold: 1
           livenessProbe:

@@ -153,6 +153,8 @@ type Config struct {
 	ReadyGrace time.Duration
 	// Joined returns why this peer is not a member of its group or lacks its rules, which fails /readyz at once; may be nil.
 	Joined func() error
+	// OthersDecide reports whether other peers are known to place streams while this one cannot; may be nil.
+	OthersDecide func() bool
 
 	Uplink *uplink.Dialer // does TLS to origins; optional
 }

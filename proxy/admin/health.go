@@ -17,11 +17,12 @@ import (
 
 // healthAPI answers the checks of load balancers and orchestrators.
 type healthAPI struct {
-	decisive   func() error
-	joined     func() error // may be nil
-	readyGrace time.Duration
-	inCluster  bool
-	log        *slog.Logger
+	decisive     func() error
+	joined       func() error // may be nil
+	othersDecide func() bool  // may be nil
+	readyGrace   time.Duration
+	inCluster    bool
+	log          *slog.Logger
 
 	draining                 atomic.Int32 // calls of drain that are not undone
 	undecidedSince           atomic.Int64 // steadyNanos; 0 while streams can be placed
@@ -34,7 +35,7 @@ func steadyNanos() int64 { return jobs.Steady(time.Now()).UnixNano() }
 func (a *healthAPI) operations() []operation {
 	return []operation{
 		{route: "GET /livez", do: a.livez, public: true, id: "checkLive"},
-		{route: "GET /readyz", do: a.readyz, public: true, id: "checkReady", top: readiness{}},
+		{route: "GET /readyz", do: a.readyz, public: true, id: "checkReady", query: "degraded:boolean", top: readiness{}},
 	}
 }
 
@@ -43,7 +44,7 @@ func (a *healthAPI) livez(r *http.Request) (object, error) {
 	return nil, nil
 }
 
-func (a *healthAPI) readyz(*http.Request) (object, error) {
+func (a *healthAPI) readyz(r *http.Request) (object, error) {
 	if a.draining.Load() > 0 {
 		return nil, jsonapi.Refuse(http.StatusServiceUnavailable, "peer is draining")
 	}
@@ -55,11 +56,19 @@ func (a *healthAPI) readyz(*http.Request) (object, error) {
 	}
 	lasted, err := a.undecidedFor()
 	withinGrace := a.readyGrace == 0 || lasted < a.readyGrace
-	mayBeElection := withinGrace && !errors.Is(err, lb.ErrClosed)
-	if err == nil || mayBeElection {
+	isTolerated := (withinGrace || a.isLastResort(r)) && !errors.Is(err, lb.ErrClosed)
+	if err == nil || isTolerated {
 		return object{"ready": true}, nil
 	}
 	return nil, notReady(err)
+}
+
+// isLastResort reports whether the caller accepts a peer that serves only the placed streams, and no better
+// peer is known.
+func (a *healthAPI) isLastResort(r *http.Request) bool {
+	acceptsDegraded := r.URL.Query().Has("degraded")
+
+	return acceptsDegraded && (a.othersDecide == nil || !a.othersDecide())
 }
 
 // notReady is the answer for a cause, with its remedy if it has one.

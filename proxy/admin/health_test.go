@@ -67,6 +67,42 @@ func TestAnElectionIsNotAnOutage(t *testing.T) {
 	})
 }
 
+func TestDegradedPeerIsTheLastResort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var othersDecide bool
+		var notJoined error
+		a := start(t, func(c *admin.Config) {
+			c.Balancer = &undecided{c.Balancer, lb.ErrUndecided}
+			c.ReadyGrace = time.Second
+			c.OthersDecide = func() bool { return othersDecide }
+			c.Joined = func() error { return notJoined }
+		})
+		defer a.balancer.Close()
+
+		check := func(when, query string, want int) {
+			if status, _ := a.call("GET", "/readyz"+query, "", "9.9.9.9"); status != want {
+				t.Errorf("%s: /readyz%s = %d; want %d", when, query, status, want)
+			}
+		}
+
+		check("within the grace", "", 200)
+		time.Sleep(time.Minute)
+		check("in an outage", "", 503)
+		check("in an outage", "?degraded=true", 200)
+
+		othersDecide = true
+		check("beside better peers", "?degraded=true", 503)
+
+		othersDecide = false
+		notJoined = lb.ErrUndecided
+		check("without its rules", "?degraded=true", 503)
+
+		notJoined = nil
+		a.Drain()
+		check("while it stops", "?degraded=true", 503)
+	})
+}
+
 // Some load balancers check only twice a minute.
 func TestSlowHealthChecksAreNoticed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -59,7 +59,9 @@ func NewServer(config Config) *Server {
 		Credentials: func(o lb.Origin) string { return s.guard.rules.Load().Origins.of(o) },
 	})
 	s.register = newRegisterAPI(c, s.guard, s.peers)
-	s.health = &healthAPI{decisive: c.Sessions.Decisive, joined: c.Joined, readyGrace: c.ReadyGrace, inCluster: c.Cluster != nil, log: c.Log}
+	s.health = &healthAPI{
+		decisive: c.Sessions.Decisive, joined: c.Joined, othersDecide: c.OthersDecide, readyGrace: c.ReadyGrace, inCluster: c.Cluster != nil, log: c.Log,
+	}
 	s.events = &eventsAPI{balancer: c.Balancer, leader: c.Leader, states: c.Group.States, names: s.names, views: s.views}
 	s.monitor = newMonitor(c, s.peers, &s.events.timeline)
 	s.srs = srsapi.New(srsapi.Config{

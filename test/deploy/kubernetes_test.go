@@ -77,7 +77,7 @@ func TestPeersFindEachOther(t *testing.T) {
 		t.Errorf("service %q = %+v; want it headless, with the addresses of pods that are not ready", m.peers.Spec.ServiceName, peers)
 	}
 	container := m.peers.Spec.Template.Spec.Containers[0]
-	if ready, live := container.ReadinessProbe, container.LivenessProbe; ready.HTTPGet.Path != "/readyz" || live.HTTPGet.Path != "/livez" {
+	if ready, live := container.ReadinessProbe, container.LivenessProbe; ready.HTTPGet.Path != "/readyz?degraded=true" || live.HTTPGet.Path != "/livez" {
 		t.Errorf("probes are %+v and %+v", ready, live)
 	}
 	if slices.ContainsFunc(container.Args, func(arg string) bool { return strings.HasPrefix(arg, "-advertise") }) {

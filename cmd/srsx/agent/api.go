@@ -53,6 +53,7 @@ func (a *agent) newAdmin() *admin.Server {
 	}
 	if a.backend.Raft != nil {
 		cfg.Cluster = a.backend.Raft.ClusterAPI(a.leave)
+		cfg.OthersDecide = a.backend.Raft.OthersDecide
 	}
 	server := admin.NewServer(cfg)
 	a.registry.MustRegister(prometheus.CollectorFunc(server.Monitor().Collect))
