@@ -83,6 +83,7 @@ type agent struct {
 	tls       *tlsconn.Server // nil without TLS
 	acme      *certs.ACME     // nil without -acme
 	listeners *listeners.Set
+	cacheSize int64 // bytes for HLS, within the memory limit
 	uplink    uplink.Dialer
 
 	store     *shared.Store
@@ -179,7 +180,7 @@ func (a *agent) run(ctx context.Context) (err error) {
 		return err
 	}
 
-	host.LimitMemory(ctx, a.process.Env, a.log)
+	a.cacheSize = host.LimitMemory(ctx, a.config, a.process.Env, a.log)
 	runtime.GOMAXPROCS(netloop.Processors())
 
 	disk := itemfile.NewDisk(a.dir.Path(identity.ItemsFile))

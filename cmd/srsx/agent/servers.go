@@ -93,7 +93,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		Engine:        engine,
 		Adviser:       a.adviser,
 		AwaitKind:     a.kinds.AwaitFirst,
-		Cache:         c.CacheSize(),
+		Cache:         a.cacheSize,
 		CacheDir:      c.EdgeCacheDir,
 		Metrics:       hls.NewMetrics(a.registry),
 		Upstream:      a.upstreamOpener(),

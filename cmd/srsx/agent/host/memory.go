@@ -11,23 +11,48 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"srsx/cmd/srsx/config"
 )
 
-// LimitMemory makes the collector work harder near the cgroup's limit, where the kernel would kill the peer.
-// A tenth stays for memory that Go does not count, such as socket buffers. GOMEMLIMIT takes precedence.
-func LimitMemory(ctx context.Context, env func(string) (string, bool), log *slog.Logger) {
-	if own, _ := env("GOMEMLIMIT"); own != "" {
-		return
-	}
-
+// LimitMemory fits the heap and the HLS cache into the cgroup's limit, at which the kernel would kill the peer. It
+// returns the size of the cache in bytes. GOMEMLIMIT takes precedence for the heap.
+func LimitMemory(ctx context.Context, c *config.Config, env func(string) (string, bool), log *slog.Logger) (cache int64) {
 	limit := cgroupMemoryLimit(os.DirFS("/"))
 	if limit == 0 {
-		return
+		return c.CacheSize()
 	}
 
-	goal := limit / 10 * 9
-	debug.SetMemoryLimit(goal)
-	log.InfoContext(ctx, "memory limit", "cgroup", limit, "go_limit", goal)
+	heap, cache := divideMemory(limit, c)
+	if cache < c.EdgeCache {
+		log.WarnContext(ctx, "-edge-cache is reduced to half of the memory limit: raise the limit, or set -edge-cache-dir", "cache", cache)
+	}
+
+	if own, _ := env("GOMEMLIMIT"); own == "" {
+		debug.SetMemoryLimit(heap)
+		log.InfoContext(ctx, "memory limit", "cgroup", limit, "go_limit", heap, "cache", cache)
+	}
+
+	return cache
+}
+
+// divideMemory returns the collector's goal and the size of the cache, in bytes. A tenth of the limit stays for
+// memory that Go does not count, such as socket buffers.
+func divideMemory(limit int64, c *config.Config) (heap, cache int64) {
+	heap = limit / 10 * 9
+
+	switch {
+	case c.EdgeCache <= 0:
+		cache = min(c.CacheSize(), limit/4)
+	case c.EdgeCacheDir == "":
+		cache = min(c.EdgeCache, limit/2)
+	default:
+		return heap, c.EdgeCache
+	}
+
+	// Large segments are files in memory, which Go does not count. Small ones are on the heap, which must
+	// therefore stay larger than the cache.
+	return heap - min(cache, limit/4), cache
 }
 
 // cgroupMemoryLimit returns the lowest limit of this process's cgroup and its ancestors in bytes, or 0 without

@@ -3,6 +3,8 @@ package host
 import (
 	"testing"
 	"testing/fstest"
+
+	"srsx/cmd/srsx/config"
 )
 
 func TestMemoryLimitComesFromTheCgroup(t *testing.T) {
@@ -25,6 +27,27 @@ func TestMemoryLimitComesFromTheCgroup(t *testing.T) {
 
 		if got := cgroupMemoryLimit(root); got != c.want {
 			t.Errorf("%s: limit = %d; want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestCacheFitsIntoTheMemoryLimit(t *testing.T) {
+	const mb = 1 << 20
+
+	for name, c := range map[string]struct {
+		config             *config.Config
+		limit, heap, cache int64 // MB
+	}{
+		"a proxy":        {&config.Config{Role: "proxy"}, 200, 180, 0},
+		"a small edge":   {&config.Config{Role: "edge"}, 200, 130, 50},
+		"a large edge":   {&config.Config{Role: "edge"}, 2000, 1544, 256},
+		"off":            {&config.Config{Role: "edge", EdgeCache: -1}, 200, 180, 0},
+		"too large":      {&config.Config{EdgeCache: 500 * mb}, 200, 130, 100},
+		"large, on disk": {&config.Config{EdgeCache: 500 * mb, EdgeCacheDir: "cache"}, 200, 180, 500},
+	} {
+		heap, cache := divideMemory(c.limit*mb, c.config)
+		if heap != c.heap*mb || cache != c.cache*mb {
+			t.Errorf("%s: heap %d MB and cache %d MB; want %d and %d", name, heap/mb, cache/mb, c.heap, c.cache)
 		}
 	}
 }

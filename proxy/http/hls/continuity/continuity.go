@@ -56,6 +56,7 @@ type Request struct {
 type Tracker struct {
 	config    Config
 	questions *rate.Limiter
+	limit     int64                                  // bytes
 	used      atomic.Int64                           // bytes
 	parsed    version.Cache[fingerprint.Full, *view] // only window and text are set
 
@@ -94,7 +95,7 @@ type view struct {
 // New returns an empty tracker.
 func New(config Config) *Tracker {
 	config.Group = cmp.Or(config.Group, group.New("", ""))
-	t := &Tracker{config: config, questions: rate.NewLimiter(questionRate, questionBurst), playlists: make(map[string]*playlist)}
+	t := &Tracker{config: config, limit: memoryLimit(), questions: rate.NewLimiter(questionRate, questionBurst), playlists: make(map[string]*playlist)}
 	callPlaylist.Handle(config.Group, t.answer)
 
 	return t

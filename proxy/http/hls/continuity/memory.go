@@ -1,6 +1,9 @@
 package continuity
 
-import "time"
+import (
+	"runtime/debug"
+	"time"
+)
 
 const (
 	// maxMemory bounds what a tracker keeps, in bytes. Beyond it further playlists pass
@@ -16,6 +19,9 @@ const (
 // Memory is how long a tracker keeps changed numbers after their last use. A paused player comes back.
 const Memory = time.Hour
 
+// memoryLimit is maxMemory, or an eighth of the heap's limit if that is less.
+func memoryLimit() int64 { return min(maxMemory, debug.SetMemoryLimit(-1)/8) }
+
 func (t *Tracker) find(name string) *playlist {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -30,7 +36,7 @@ func (t *Tracker) find(name string) *playlist {
 func (t *Tracker) add(name string) *playlist {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.playlists[name] == nil && t.used.Load() < maxMemory {
+	if t.playlists[name] == nil && t.used.Load() < t.limit {
 		t.playlists[name] = &playlist{views: make(map[string]*view), used: time.Now()}
 		t.used.Add(int64(playlistCost + len(name)))
 	}
@@ -43,7 +49,7 @@ func (t *Tracker) store(p *playlist, audience string, v *view) {
 		t.used.Add(-int64(old.size()))
 	}
 
-	const room = maxMemory * 3 / 4 // the rest is for numbers, which matter more
+	room := t.limit * 3 / 4 // the rest is for numbers, which matter more
 	if v == nil || t.used.Load() >= room {
 		delete(p.views, audience)
 		return

@@ -78,7 +78,7 @@ func (r *segmentReader) saveRecent(ctx context.Context, l *listing, saved int) {
 	end := saved - l.Segments[0].Sequence
 	for _, s := range slices.Backward(l.Segments[max(end+1-segmentsBehind, 0):end]) {
 		// The other half is for the segments at seams, which no player has fetched yet.
-		r.manager.saved.put(r.download(ctx, s.URI, maxSaved/2))
+		r.manager.saved.put(r.download(ctx, s.URI, savedLimit()/2))
 	}
 }
 
@@ -90,7 +90,7 @@ func (r *segmentReader) startDownload(ctx context.Context, uri string) <-chan Se
 		defer panics.Recover(nil)
 		defer close(result)
 
-		file := r.download(ctx, uri, maxSaved)
+		file := r.download(ctx, uri, savedLimit())
 		select {
 		case result <- file:
 		case <-ctx.Done():

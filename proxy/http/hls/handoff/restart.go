@@ -45,7 +45,7 @@ func (m *Manager) Load(state []byte) {
 	for _, f := range handed {
 		size := int64(len(f.Body))
 		key := savedKey{f.Origin, f.VHost, f.Path, f.Query}
-		fits := m.saved.reserve(size, maxSaved)
+		fits := m.saved.reserve(size, savedLimit())
 		if fits {
 			m.saved.put(Segment{key: key, Body: f.Body, size: size, ContentType: f.ContentType})
 		}

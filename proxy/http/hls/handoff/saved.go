@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -20,6 +21,9 @@ import (
 const (
 	maxSaved = 256 << 20 // bytes; further segments come from their origin while it lasts
 )
+
+// savedLimit is maxSaved, or a quarter of the heap's limit if that is less.
+func savedLimit() int64 { return min(maxSaved, debug.SetMemoryLimit(-1)/4) }
 
 // savedSegments holds the last segments of origins that streams have left, and those that were cut
 // at a seam. It is safe for concurrent use.
