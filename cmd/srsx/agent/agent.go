@@ -293,6 +293,8 @@ func (a *agent) serve(ctx context.Context) error {
 		return err
 	}
 
+	a.keepOrigins(exclusive, &running)
+
 	a.tasks.Go(func() error { return a.router.Run(ctx) })
 	a.tasks.Go(func() error { return a.kinds.Run(ctx) })
 	a.tasks.Go(func() error { return a.admin.Run(ctx) })

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/netip"
 	"os"
+	"sync"
 
 	"srsx/cmd/srsx/agent/dev"
 	"srsx/cmd/srsx/agent/origins"
@@ -37,6 +38,17 @@ func (a *agent) registerStatic(ctx context.Context) error {
 
 	a.tasks.Go(func() error { return origins.RetryUntilDecided(ctx, register) })
 	return nil
+}
+
+// keepOrigins lets a single peer remember its origins across a restart. A peer group has them in its log.
+func (a *agent) keepOrigins(ctx context.Context, running *sync.WaitGroup) {
+	if a.backend.Fleet != nil {
+		return
+	}
+
+	saved := origins.Saved{Path: a.dir.Path("origins.json"), Settings: a.config, Balancer: a.balancer, Kinds: a.kinds}
+	saved.Restore(ctx)
+	a.goCounted(running, func() error { saved.Run(ctx); return nil })
 }
 
 // originRules returns the rules for registration. The listeners must be open.

@@ -1,0 +1,102 @@
+package origins
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"os"
+	"sync"
+	"time"
+
+	"srsx/cmd/srsx/config"
+	"srsx/lb"
+	"srsx/lb/jobs"
+)
+
+// restoreTimeout bounds the delay that a silent origin adds to the start.
+const restoreTimeout = time.Second
+
+// Saved keeps the registered origins of a single peer in a file, so that a restart need not wait for their next
+// heartbeats. A missing or damaged file only brings that wait back.
+type Saved struct {
+	Path     string
+	Settings *config.Config // as at the start of the process
+	Balancer lb.Balancer
+	Kinds    *Kinds
+}
+
+type savedFile struct {
+	Rules   []byte // see [Saved.rules]
+	Origins []lb.Origin
+}
+
+// rules returns a digest of the settings that decide on registrations. After a change, an origin must pass them again.
+func (s Saved) rules() []byte {
+	access := s.Settings.Access()
+	text, _ := json.Marshal([]any{ // these types cannot fail
+		access.Token, access.RegisterToken, access.Tokens, access.From, access.LocalRegistration, access.ClosedRegistration,
+		s.Settings.OriginAllow, s.Settings.Overrides(),
+	})
+	digest := sha256.Sum256(text)
+
+	return digest[:]
+}
+
+// Restore registers the saved origins that pass a probe.
+func (s Saved) Restore(ctx context.Context) {
+	var file savedFile
+	text, _ := os.ReadFile(s.Path) // the next step fails then
+	err := json.Unmarshal(text, &file)
+	if err != nil || !bytes.Equal(file.Rules, s.rules()) {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
+	defer cancel()
+
+	var probing sync.WaitGroup
+	for _, origin := range file.Origins {
+		probing.Go(func() {
+			_, isKnown := s.Balancer.Origin(origin.ID)
+			if !isKnown && s.Kinds.Probe(ctx, origin) == nil {
+				_ = s.Balancer.Register(ctx, lb.Registration{Origin: origin}) // its heartbeat reports a refusal
+			}
+		})
+	}
+	probing.Wait()
+}
+
+// Run saves each change within a second, and once more when ctx ends.
+func (s Saved) Run(ctx context.Context) {
+	rules := s.rules()
+	var written []byte
+
+	save := func(context.Context) error {
+		text, err := json.Marshal(savedFile{rules, s.usable()})
+		if err != nil || bytes.Equal(text, written) {
+			return err
+		}
+
+		err = os.WriteFile(s.Path, text, 0o600)
+		if err == nil {
+			written = text
+		}
+
+		return err
+	}
+
+	jobs.Run(ctx, jobs.Job{Name: "origins.save", Every: time.Second, Do: save})
+	_ = save(ctx)
+}
+
+// usable returns the registered origins that take new streams.
+func (s Saved) usable() (origins []lb.Origin) {
+	for _, o := range s.Balancer.Origins() {
+		if !o.Static && o.State == lb.Up {
+			origins = append(origins, o.Origin)
+		}
+	}
+
+	return origins
+}
