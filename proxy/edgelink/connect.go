@@ -121,7 +121,7 @@ func (c *Client) serve(ctx context.Context, upstream lb.Origin, conn *duplex.Con
 	return nil
 }
 
-// noteFailure logs a new cause. If upstream refuses the token, it ends all sessions.
+// noteFailure logs a new cause. If all upstreams refuse the token, it ends all sessions.
 func (c *Client) noteFailure(ctx context.Context, err error) {
 	before := c.Err()
 	c.setStatus(nil, err)
@@ -138,7 +138,8 @@ func (c *Client) noteFailure(ctx context.Context, err error) {
 	}
 }
 
-// joinFailures returns one line, which does not depend on the order of the attempts.
+// joinFailures returns one line, which does not depend on the order of the attempts. It matches errWrongToken only
+// if all upstreams have refused: one that is away may have the token.
 func joinFailures(failures []error) error {
 	if len(failures) == 0 {
 		return errors.New("no upstream has an api port, or its name has no address")
@@ -149,6 +150,11 @@ func joinFailures(failures []error) error {
 	all := failures[0]
 	for _, err := range failures[1:] {
 		all = fmt.Errorf("%w; %w", all, err)
+	}
+
+	isAway := func(err error) bool { return !isRefusal(err) }
+	if slices.ContainsFunc(failures, isAway) {
+		return errors.New(all.Error())
 	}
 
 	return all

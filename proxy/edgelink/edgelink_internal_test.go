@@ -236,6 +236,28 @@ func TestEdgeFailsOverAndThenClosed(t *testing.T) {
 	})
 }
 
+func TestOneRefusalIsNotFinalWhileAnotherUpstreamIsAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		refuses := startUpstream(t, proxy.Grant{})
+		refuses.hub.config.Guard.SetEdgeTokens(nil)
+		away := startUpstream(t, proxy.Grant{})
+		away.isSilent.Store(true)
+
+		c := startEdge(t, secret, group.New("", "edge"), refuses, away)
+		time.Sleep(time.Minute)
+		if errors.Is(c.Err(), errWrongToken) || !strings.Contains(c.Err().Error(), errWrongToken.Error()) {
+			t.Errorf("%v; want the refusal named, but not final", c.Err())
+		}
+
+		away.hub.config.Guard.SetEdgeTokens(nil)
+		away.isSilent.Store(false)
+		time.Sleep(time.Minute)
+		if !errors.Is(c.Err(), errWrongToken) {
+			t.Errorf("after both have refused: %v", c.Err())
+		}
+	})
+}
+
 func TestEdgeSaysWhyItHasNoLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startEdge(t, "wrong", group.New("", "edge"), startUpstream(t, proxy.Grant{}))

@@ -45,8 +45,10 @@ func (c *Client) verify(ctx context.Context, upstream lb.Origin) {
 		c.refusals.Delete(upstream.ID)
 	}
 
-	if errors.Is(err, errWrongToken) || errors.Is(err, errNoHub) {
+	if isRefusal(err) {
 		c.refusals.Store(upstream.ID, err)
 		c.config.Suspect(upstream.ID, errors.New("check of the token"))
 	}
 }
+
+func isRefusal(err error) bool { return errors.Is(err, errWrongToken) || errors.Is(err, errNoHub) }
