@@ -21,6 +21,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/proxy"
+	"srsx/proxy/inet"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/hook"
 	"srsx/proxy/session/sessions"
@@ -256,6 +257,34 @@ func TestOneRefusalIsNotFinalWhileAnotherUpstreamIsAway(t *testing.T) {
 			t.Errorf("after both have refused: %v", c.Err())
 		}
 	})
+}
+
+func TestNeighborOfAnEdgeGainsNothingFromALoadBalancer(t *testing.T) {
+	const trusted, neighbor = "10.0.0.40:1", "10.0.7.2"
+
+	for name, c := range map[string]struct{ balancer, forwarded, want string }{
+		"an edge on the internet": {trusted, "198.51.100.7", "198.51.100.7"},
+		"a forged entry":          {trusted, "10.0.0.9, 198.51.100.7", "198.51.100.7"},
+		"an edge in the office":   {trusted, "10.0.0.9", neighbor},
+		"an unreadable entry":     {trusted, "unknown", "0.0.0.0"},
+		"an untrusted balancer":   {"10.0.0.41:1", "10.0.0.9", "0.0.0.0"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			u := startUpstream(t, proxy.Grant{})
+			u.hub.config.Trusted = inet.Networks{netip.MustParsePrefix("10.0.0.40/32")}
+			u.handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				r.RemoteAddr = c.balancer
+				r.Header.Set("X-Forwarded-For", c.forwarded)
+				u.hub.ServeHTTP(w, r)
+			})
+			startEdge(t, secret, group.New("", "edge"), u)
+
+			r, _ := u.hub.all()[0].requestOf(&subject{Stream: viewer().Stream}, &visitor{Addr: netip.MustParseAddrPort(neighbor + ":1")})
+			if got := r.Client.Addr().String(); got != c.want {
+				t.Errorf("%s: the rules see %s; want %s", name, got, c.want)
+			}
+		})
+	}
 }
 
 func TestEdgeSaysWhyItHasNoLink(t *testing.T) {

@@ -39,6 +39,7 @@ type HubConfig struct {
 	Guard    *access.Guard // also has the tokens
 	Hooks    *hook.Hooks
 	VHosts   identify.VHosts
+	Trusted  inet.Networks // load balancers that may name an edge's address
 	Audience func(lb.Stream) access.Audience
 	// Alert has the health of streams judged again.
 	Alert func(ctx context.Context, streams []lb.Stream)
@@ -100,10 +101,11 @@ func (h *Hub) endRevoked(context.Context) {
 // ServeHTTP serves one link until it ends.
 func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	secret := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
-	token, isKnown := h.config.Guard.FindEdgeToken(secret, inet.PeerOf(r).Addr())
+	caller := h.config.Trusted.CallerOf(r)
+	token, isKnown := h.config.Guard.FindEdgeToken(secret, caller.Addr())
 	if !isKnown {
 		if secret != "" {
-			h.log().WarnContext(r.Context(), "edge refused", "client", r.RemoteAddr, "err", errNeedsToken)
+			h.log().WarnContext(r.Context(), "edge refused", "client", caller.String(), "err", errNeedsToken)
 		}
 
 		w.Header().Set("WWW-Authenticate", challenge)
@@ -114,14 +116,14 @@ func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, end := context.WithCancelCause(context.WithoutCancel(r.Context())) // that would hide the cause of a failed read
 	defer end(nil)
 
-	l := newLink(h, r, token, end)
+	l := newLink(h, r, caller, token, end)
 	err := h.open(w, r, l)
 	if err != nil {
 		proxy.RefusalOf(err).Write(w)
 		return
 	}
 
-	h.log().InfoContext(ctx, "edge linked", "edge", l.Name, "client", r.RemoteAddr)
+	h.log().InfoContext(ctx, "edge linked", "edge", l.Name, "client", caller.String())
 	err = l.serve(ctx)
 	h.log().InfoContext(ctx, "edge unlinked", "edge", l.Name, "reason", err)
 }

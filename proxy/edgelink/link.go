@@ -14,7 +14,6 @@ import (
 	"srsx/lb/group"
 	"srsx/proxy"
 	"srsx/proxy/edgelink/duplex"
-	"srsx/proxy/inet"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/sessions"
 )
@@ -62,14 +61,14 @@ func (s linkState) asMember() group.State {
 	}
 }
 
-func newLink(h *Hub, r *http.Request, token access.EdgeToken, end context.CancelCauseFunc) *link {
+func newLink(h *Hub, r *http.Request, caller netip.AddrPort, token access.EdgeToken, end context.CancelCauseFunc) *link {
 	said := r.URL.Query()
 	prefix := token.Name + "/"
-	id := word(said.Get("id")) + "@" + inet.PeerOf(r).Addr().String() // a cloned host has the same node ID
+	id := word(said.Get("id")) + "@" + caller.Addr().String() // a cloned host has the same node ID
 
 	return &link{
 		Identity: Identity{ID: prefix + id, Name: prefix + word(said.Get("name")), Version: word(said.Get("version"))},
-		hub:      h, token: token, addr: inet.PeerOf(r), started: time.Now(), end: end, deciding: semaphore.NewWeighted(maxDeciding),
+		hub:      h, token: token, addr: caller, started: time.Now(), end: end, deciding: semaphore.NewWeighted(maxDeciding),
 		alerts: rate.NewLimiter(rate.Every(lagsInterval), 2),
 	}
 }

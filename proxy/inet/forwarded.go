@@ -27,6 +27,17 @@ func (n Networks) ClientOf(r *http.Request) netip.AddrPort {
 	return peer
 }
 
+// CallerOf is [Networks.ClientOf] for a caller whose address gives it a right. It fails closed: if a request was
+// forwarded and no trusted proxy names the client, the address is 0.0.0.0, and not that of the proxy.
+func (n Networks) CallerOf(r *http.Request) netip.AddrPort {
+	client := n.ClientOf(r)
+	if IsForwarded(r) && client == PeerOf(r) {
+		return netip.AddrPortFrom(netip.IPv4Unspecified(), 0)
+	}
+
+	return client
+}
+
 // trustedHops returns the client and the trusted proxies between it and peer, the address
 // that connected. Each proxy appends to the header, so it is read from the right up to the
 // first address that is not trusted. The client may have written all that is left of it.

@@ -150,16 +150,18 @@ func (g *Guard) ApplyPass(r *proxy.Request) error {
 // private networks of an edge on the internet are not the cluster's. Such a client gets the edge's address.
 func ClientBehind(edge, claimed netip.AddrPort) netip.AddrPort {
 	addr := claimed.Addr().Unmap().WithZone("")
-	if !addr.IsValid() || reachOf(addr) < reachOf(edge.Addr()) {
+	if !addr.IsValid() || addr.IsUnspecified() || reachOf(addr) < reachOf(edge.Addr()) {
 		return edge
 	}
 
 	return netip.AddrPortFrom(addr, claimed.Port())
 }
 
-// reachOf is 0 for an address within one host, 1 within a private network, and 2 on the internet.
+// reachOf is 0 for an address within one host, 1 within a private network, and 2 on the internet or unknown.
 func reachOf(addr netip.Addr) int {
 	switch {
+	case addr.IsUnspecified():
+		return 2
 	case addr.IsLoopback():
 		return 0
 	case addr.IsPrivate(), !addr.IsGlobalUnicast():
