@@ -1,10 +1,12 @@
 package proxy
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -26,6 +28,15 @@ var (
 	ErrNotServed   = errors.New("origin does not serve the protocol")
 	ErrRefused     = errors.New("refused by the origin")
 )
+
+// ErrUpstreamStops replaces the [ErrShutdown] of a peer that is this one's origin. That peer has said nothing about
+// the client, so the session fails over as after a crash.
+var ErrUpstreamStops = fmt.Errorf("%w: it is shutting down", ErrUnreachable)
+
+// IsShutdownPage reports whether an HTTP response is a peer's refusal with [ErrShutdown].
+func IsShutdownPage(status int, body []byte) bool {
+	return status == http.StatusServiceUnavailable && bytes.Contains(body, []byte(ErrShutdown.Error()))
+}
 
 // NoAnswer is the reason of the [Refusal] for an origin that has taken a connection and ignores the request.
 const NoAnswer = "origin does not answer"

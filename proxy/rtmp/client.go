@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"srsx/lb"
@@ -25,6 +26,8 @@ import (
 
 // client is a connection in its command phase, before publish or play.
 type client struct {
+	idle *sync.Map // see [Server.CloseIdle]
+
 	config     *Config
 	conn       *rtmpwire.Conn
 	addr       netip.AddrPort // the real client, if a trusted proxy named it
@@ -114,6 +117,7 @@ func (c *client) serveCommands(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		c.idle.Delete(c)
 		if rtmpwire.IsDisguised(m) {
 			return rtmpwire.ErrDisguised
 		}

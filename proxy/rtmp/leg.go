@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"srsx/proxy"
 	"srsx/proxy/media/splice"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/transport/relay"
@@ -111,10 +112,12 @@ func (l *leg) read(data []byte) {
 		if !l.ids.toClient(m) {
 			return nil
 		}
-		if !l.forwardsStatus {
-			if info := statusInfo(m); info.Text("level") == "error" {
-				return refusedError{"the stream", info}
-			}
+		info := statusInfo(m)
+		if info.Text("description") == proxy.ErrShutdown.Error() { // another peer can carry the session on
+			return proxy.ErrUpstreamStops
+		}
+		if !l.forwardsStatus && info.Text("level") == "error" {
+			return refusedError{"the stream", info}
 		}
 		l.x.direction.fromOrigin(l, m)
 		return nil

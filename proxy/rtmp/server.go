@@ -61,6 +61,7 @@ type Server struct {
 	config    Config
 	refusals  *ratelimit.RefusalLog
 	proxyHint *rate.Limiter // for errUntrustedProxy
+	idle      sync.Map      // the net.Conn of each *client that has sent no command yet
 }
 
 // NewServer returns a server.
@@ -98,6 +99,15 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	}
 }
 
+// CloseIdle closes the connections that have sent no command. Edges keep one as a health check, and so learn of a
+// shutdown as quickly as of a crash.
+func (s *Server) CloseIdle() {
+	for _, value := range s.idle.Range {
+		conn, _ := value.(net.Conn)
+		_ = conn.Close()
+	}
+}
+
 // serve runs the command phase. onClose may be called long after it returns, and twice after a panic.
 func (s *Server) serve(ctx context.Context, conn net.Conn, onClose func()) {
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
@@ -106,6 +116,10 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, onClose func()) {
 		onClose()
 	})
 	c := &client{config: &s.config, conn: rtmpwire.NewConn(conn, s.config.WriteTimeout), acceptedAt: time.Now(), onClose: onClose}
+	c.idle = &s.idle
+	s.idle.Store(c, conn)
+	defer s.idle.Delete(c)
+
 	err := c.handshake()
 	if err == nil {
 		err = c.serveCommands(ctx)

@@ -89,7 +89,7 @@ func (f *flow) dialOrigin(ctx context.Context, origin lb.Origin, u *follow.Upstr
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("origin %s: %w", origin.ID, err)
+		return nil, fmt.Errorf("origin %s: %w", origin.ID, explainRejection(ctx, origin, err))
 	}
 	return l, nil
 }

@@ -1,11 +1,17 @@
 package srt
 
 import (
+	"context"
 	"errors"
 	"net/http"
+	"syscall"
+	"time"
 
+	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/health"
 	"srsx/proxy/srt/wire"
+	"srsx/proxy/transport/uplink"
 )
 
 var errOldVersion = proxy.Refusal{
@@ -38,3 +44,22 @@ type rejectedError struct{ reason wire.Reason }
 func (rejectedError) Unwrap() error { return proxy.ErrRefused }
 
 func (r rejectedError) Error() string { return "origin rejected the handshake: " + r.reason.String() }
+
+// explainRejection returns [proxy.ErrUpstreamStops] if a stopping peer has caused err, and otherwise err. A rejection
+// has only a code, but such a peer has also closed its RTMP port.
+func explainRejection(ctx context.Context, origin lb.Origin, err error) error {
+	rejected, _ := errors.AsType[rejectedError](err)
+	if rejected.reason != reasonOf(proxy.ErrShutdown) || len(origin.Endpoints.RTMP) == 0 {
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+
+	closed := health.Checker{}.CheckPort(ctx, uplink.Address(origin.Endpoints.RTMP[0]))
+	if errors.Is(closed, syscall.ECONNREFUSED) {
+		return proxy.ErrUpstreamStops
+	}
+
+	return err
+}

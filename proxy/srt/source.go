@@ -50,7 +50,7 @@ func (s Source) dial(ctx context.Context, origin lb.Origin, ask edge.Request) (*
 
 	conn, err := dialPull(ctx, addrs[0], s.streamIDOf(ask))
 	if err != nil {
-		return nil, fmt.Errorf("origin %s: %w", origin.ID, err)
+		return nil, fmt.Errorf("origin %s: %w", origin.ID, explainRejection(ctx, origin, err))
 	}
 	return &feed{splice.NewTSReader(conn), conn}, nil
 }

@@ -111,6 +111,9 @@ func (s *Server) exchange(out *http.Request) (*response, error) {
 	if len(body) > maxBody || resp.StatusCode < 200 || resp.StatusCode > 599 {
 		return nil, fmt.Errorf("%w: status %d, %d bytes", errAnswer, resp.StatusCode, len(body))
 	}
+	if proxy.IsShutdownPage(resp.StatusCode, body) {
+		return nil, proxy.ErrUpstreamStops
+	}
 	return &response{request: out, status: resp.StatusCode, header: resp.Header, body: body}, nil
 }
 
@@ -138,7 +141,8 @@ func (s *Server) sendOffer(r *http.Request, session proxy.Session, body []byte, 
 		if cause := context.Cause(session.Context()); err != nil && cause != nil { //nolint:contextcheck // the session has its own context
 			return nil, cause
 		}
-		if !isDialError(err) || try == tries || r.Context().Err() != nil {
+		isUnreachable := isDialError(err) || errors.Is(err, proxy.ErrUpstreamStops)
+		if !isUnreachable || try == tries || r.Context().Err() != nil {
 			return resp, err
 		}
 		err = session.Unreachable(r.Context(), err)

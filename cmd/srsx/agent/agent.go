@@ -50,6 +50,7 @@ import (
 	"srsx/proxy/origin/srs"
 	"srsx/proxy/origin/static"
 	"srsx/proxy/panics"
+	"srsx/proxy/rtmp"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/hook"
 	"srsx/proxy/session/identify"
@@ -113,8 +114,9 @@ type agent struct {
 	board       edge.Monitor
 	http        *httpstream.Server // nil if off
 	webrtc      *webrtc.Server     // nil if off
-	backendOpen atomic.Bool        // backend may be read; listeners accept before that
-	isServing   atomic.Bool        // the servers have started
+	rtmp        *rtmp.Server
+	backendOpen atomic.Bool // backend may be read; listeners accept before that
+	isServing   atomic.Bool // the servers have started
 
 	openRegistration atomic.Bool // origins register without a token
 

@@ -55,7 +55,8 @@ func (a *agent) startRTMP(ctx context.Context, engine *relay.Engine) *edge.Edge 
 	}
 	cfg.Edge = a.startEdge(ctx, lb.RTMP, "flv", rtmp.NewSource(pulls))
 
-	a.serveTCP(ctx, "rtmp", rtmp.NewServer(cfg).Serve)
+	a.rtmp = rtmp.NewServer(cfg)
+	a.serveTCP(ctx, "rtmp", a.rtmp.Serve)
 	return cfg.Edge
 }
 

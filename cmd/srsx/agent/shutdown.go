@@ -131,6 +131,11 @@ func (a *agent) shutdown(ctx, forced context.Context, how stopRequest) error {
 	a.channels.Leave(grace)
 	jobs.Sleep(grace, time.Until(delayed))
 
+	// The ports close first: a client that cannot connect tries another peer, and one that is refused may not.
+	a.closing.Store(true)
+	a.listeners.CloseTCP(net.Listener.Close, "rtmp", "rtc")
+	a.rtmp.CloseIdle()
+
 	a.router.Close()
 	a.board.Drain()
 	if a.webrtc != nil {
@@ -138,8 +143,6 @@ func (a *agent) shutdown(ctx, forced context.Context, how stopRequest) error {
 	}
 
 	a.backend.ResignLeadership(ctx)
-	a.closing.Store(true)
-	a.listeners.CloseTCP(net.Listener.Close, "rtmp", "rtc")
 	if a.http != nil && !a.http.HLS.HasViewers() { // HLS viewers keep opening connections
 		a.listeners.CloseTCP(net.Listener.Close, "http")
 	}

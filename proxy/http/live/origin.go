@@ -37,6 +37,9 @@ func openAbortable(
 	}).Stop()
 	response, err := b.request(ctx, client, session, request)
 	switch {
+	case err == nil && response.IsShutdownPage():
+		response.Close()
+		return nil, http1.OriginFailure(proxy.ErrUpstreamStops)
 	case err == nil && response.Status >= http.StatusMultipleChoices:
 		time.AfterFunc(client.Timeout, func() { abort(http1.ErrTimeout) }) // bounds the error page
 	case err != nil && ctx.Err() != nil:

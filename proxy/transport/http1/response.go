@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"srsx/proxy"
 )
 
 var (
@@ -208,6 +210,11 @@ func (r *Response) Close() {
 func (r *Response) Buffered() []byte {
 	buffered, _ := r.conn.in.Peek(r.conn.in.Buffered())
 	return buffered
+}
+
+// IsShutdownPage reports whether a stopping peer has refused the request. A peer sends that page in one write.
+func (r *Response) IsShutdownPage() bool {
+	return r.conn != nil && proxy.IsShutdownPage(r.Status, r.Buffered())
 }
 
 // Detach takes the connection from a response of [Client.Stream]. It drops [Response.Buffered].

@@ -3,6 +3,7 @@ package fetch
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 
 	"srsx/lb"
@@ -36,6 +37,12 @@ func (f *Fetcher) fetchNow(ctx context.Context, via *session.Session, h hint.Hin
 
 		out.Origin = origin.ID
 		response, err := f.Client.Do(ctx, via.Session, origin.Endpoints.HTTP[0], out)
+		if err == nil && response.IsShutdownPage() {
+			response.Close()
+			response = nil
+			err = fmt.Errorf("%w: %w", http1.ErrDial, proxy.ErrUpstreamStops)
+		}
+
 		switch {
 		case !errors.Is(err, http1.ErrDial), ctx.Err() != nil:
 			return response, origin, err
