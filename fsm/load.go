@@ -24,6 +24,8 @@ type Scale struct {
 	Bitrate float64
 	// CPUCost is the CPU that one unit of [Scale.Demand] takes on the fleet's origins, in percent.
 	CPUCost float64
+	// Peers is the number of peers, which all check the origins.
+	Peers int
 }
 
 // minBitrate is 1 Mbit/s. Thinner connections cost an origin more by their number than by their bytes.
@@ -46,6 +48,7 @@ func (s Scale) Demand(u Usage) float64 {
 // value, only the number of streams counts.
 type Load struct {
 	Pending  int   // streams assigned to it but not yet applied
+	Seats    int   // players that the peers may have there; counted only under a stated limit
 	Measured int   // placed or pending streams that Usage covers
 	Usage    Usage // of these streams, summed over all peers
 	// Expected is the number of further connections that its young streams will probably get.
@@ -90,6 +93,7 @@ type Gauge struct {
 	Streams int   // placed and pending
 	Limit   Usage // zero: unknown
 
+	stated     Usage // the part of Limit that is no guess
 	load       Load
 	scale      Scale
 	unmeasured float64 // streams
@@ -105,7 +109,8 @@ func (p *Policy) Gauge(o *Origin, streams int, load Load, scale Scale) Gauge {
 // attach completes a gauge that has its load and scale.
 func (g *Gauge) attach(p *Policy, o *Origin, streams int) {
 	g.Streams = streams + g.load.Pending
-	g.Limit = p.Limits.of(o)
+	g.stated = p.Limits.of(o)
+	g.Limit = g.stated
 	if g.Limit.Connections == 0 {
 		g.Limit.Connections = g.load.MaxConnections
 	}

@@ -62,6 +62,7 @@ type Candidate struct {
 	Name        string // see [Origin.Name]
 	Incarnation Incarnation
 	Reason      string // why it was excluded; empty: it was eligible
+	LacksRoom   bool   // the reason is one of its limits
 	Chosen      bool
 
 	// Of an eligible origin. The lowest Drawback wins, and among equals the lowest Score.
@@ -91,9 +92,13 @@ type Decision struct {
 func (d Decision) Chosen() (Candidate, error) {
 	const maxReasons = 10 // keeps the error to one line
 	var reasons []string
+	cause := ErrNoCandidate
 	for _, c := range d.Candidates {
 		if c.Chosen {
 			return c, nil
+		}
+		if c.LacksRoom {
+			cause = ErrNoRoom
 		}
 		if len(reasons) < maxReasons {
 			reasons = append(reasons, fmt.Sprintf("%s: %s", c.Name, c.Reason))
@@ -105,7 +110,7 @@ func (d Decision) Chosen() (Candidate, error) {
 	if len(reasons) == 0 {
 		reasons = []string{"none is known"}
 	}
-	return Candidate{}, fmt.Errorf("%w: %s", ErrNoCandidate, strings.Join(reasons, "; "))
+	return Candidate{}, fmt.Errorf("%w: %s", cause, strings.Join(reasons, "; "))
 }
 
 // Choose decides where a new stream goes, or returns an error matching
@@ -154,6 +159,7 @@ func (p Policy) explain(s *State, q *Query, pool string) (d Decision, ok bool) {
 	chosen, _ := p.best(s, q, pool, func(o *originEntry, r rating, why exclusion) {
 		c := o.candidate(r)
 		c.Reason = why.reason(&o.Origin, q.Protocol, pool)
+		c.LacksRoom = why == atCap || why == noRoom
 		d.Candidates = append(d.Candidates, c)
 	})
 	if chosen == nil {
@@ -198,6 +204,11 @@ func (p *Policy) scan(
 		}
 		if why == eligible {
 			p.rate(o, q, &gauge, &own)
+		}
+		if why == eligible && gauge.Room() < 1 {
+			why = noRoom
+		}
+		if why == eligible {
 			all.add(&o.Origin, &own)
 			if known != nil {
 				own.drawback = known.drawbackOf(&own)
@@ -225,6 +236,7 @@ const (
 	otherProtocol
 	noWeight
 	atCap
+	noRoom
 	unreachable
 	barred
 )
@@ -266,6 +278,8 @@ func (e exclusion) reason(o *Origin, protocol Protocol, pool string) string {
 		return "weight 0"
 	case atCap:
 		return fmt.Sprintf("full: %d streams", o.MaxStreams)
+	case noRoom:
+		return ReasonNoRoom
 	case unreachable:
 		return "not reached from this peer"
 	case barred:

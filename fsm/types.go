@@ -120,9 +120,14 @@ func (e Endpoints) Of(p Protocol) []string {
 // Lists returns the endpoints of all protocols, in the order of [Protocol].
 func (e Endpoints) Lists() [][]string { return [][]string{e.RTMP, e.HTTP, e.API, e.SRT, e.RTC} }
 
-// HasSameRTMP reports whether both serve RTMP, and at the same addresses.
-func (e Endpoints) HasSameRTMP(other Endpoints) bool {
-	return len(e.RTMP) > 0 && slices.Equal(e.RTMP, other.RTMP)
+// IsSameProcess reports whether both are one run of one server.
+func (o Origin) IsSameProcess(other *Origin) bool {
+	return o.ID == other.ID && o.Incarnation == other.Incarnation
+}
+
+// IsSameServer is also true after a restart, and for a server that has returned at its address with a new id.
+func (o Origin) IsSameServer(other *Origin) bool {
+	return o.ID == other.ID || (len(o.Endpoints.RTMP) > 0 && slices.Equal(o.Endpoints.RTMP, other.Endpoints.RTMP))
 }
 
 // First returns the first protocol that is served.

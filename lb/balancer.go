@@ -3,6 +3,7 @@ package lb
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"time"
 )
@@ -12,6 +13,9 @@ var (
 	// ErrNoOrigin means that no origin can take the stream now. The text gives the reason for each
 	// one. A retry may help.
 	ErrNoOrigin = errors.New("no origin available")
+
+	// ErrNoRoom is an ErrNoOrigin because of a limit that the operator has stated for an origin.
+	ErrNoRoom = fmt.Errorf("%w: no room left", ErrNoOrigin)
 
 	// ErrUndecided means that the backend has no majority or cannot reach its store. A retry may
 	// help.
@@ -190,7 +194,7 @@ type Balancer interface {
 
 	// Acquire holds the placement of w.Stream for one session. It creates one if there is none or
 	// its origin is down; the first placement wins on every peer. It waits until ctx ends and then
-	// returns ErrNoOrigin or ErrUndecided. It returns ErrLimit immediately.
+	// returns ErrNoOrigin or ErrUndecided. It returns ErrLimit immediately, and ErrNoRoom after a second.
 	Acquire(ctx context.Context, w Want) (Lease, error)
 
 	// Release ends the hold of one Acquire, even if the placement has moved or ended. A placement

@@ -14,6 +14,13 @@ type Loads interface {
 	// of this peer's streams counts as an average one, and no rebalance moves it.
 	Measure(ctx context.Context, m Meters)
 
+	// TakeSeat counts a further player at an origin, or returns ErrNoRoom if a stated limit forbids that. It may
+	// wait for the leader. Without one, it uses this peer's share of the room that was last known.
+	TakeSeat(ctx context.Context, o Origin) error
+
+	// AddSeats counts players that are connected already, or with a negative n, that have left.
+	AddSeats(id OriginID, n int)
+
 	// Capacity asks the leader how full the pools and the origins are.
 	Capacity(ctx context.Context) (Capacity, error)
 
@@ -60,7 +67,8 @@ type Kind struct {
 type StreamUsage struct {
 	Stream    Stream `json:"s"`
 	Players   int    `json:"n,omitempty"` // connections to an origin, so the viewers of an edge count once
-	Sent      int64  `json:"o,omitempty"` // to these, in bytes a second
+	Seats     int    `json:"t,omitempty"` // of the players, those that stay connected
+	Sent      int64  `json:"o,omitempty"` // to the players, in bytes a second
 	Published bool   `json:"p,omitempty"` // the publisher is at this peer
 	Received  int64  `json:"i,omitempty"` // from it, in bytes a second
 	Fixed     bool   `json:"f,omitempty"` // a session cannot follow the stream to another origin

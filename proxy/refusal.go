@@ -115,6 +115,7 @@ var translations = []translation{ //nolint:gochecknoglobals // a constant table
 	{err: lb.ErrLimit, api: 429},
 
 	{err: lb.ErrUndecided, status: 503, retry: true, class: "unplaced", acquire: "undecided", api: 503},
+	{err: lb.ErrNoRoom, status: 503, retry: true},
 	{err: lb.ErrNoOrigin, status: 503, retry: true, class: "unplaced", api: 503},
 	{err: lb.ErrLimit, status: 503, retry: true, acquire: "limit"},
 	{err: lb.ErrNotFound, status: 404, retry: true},

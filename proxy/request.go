@@ -90,6 +90,9 @@ func (r Request) IsRelayed() bool {
 	return !r.Shared && r.Kind != "hls" && r.Kind != "pull" && r.Kind != ChannelKind
 }
 
+// NeedsSeat reports whether the session is a player that keeps a connection to its origin, as one of HLS does not.
+func (r Request) NeedsSeat() bool { return !r.Publish && !r.Shared && r.Kind != "hls" }
+
 // Direction returns "publish" or "play", as metrics and traces name it.
 func (r Request) Direction() string {
 	if r.Publish {

@@ -50,6 +50,7 @@ metadata:
   labels: {app: srsx}
 data:
   srsx.yaml: |
+    origin-max-connections: 1000 # as in srs.conf below
     origins:
       # Each address of the name is an origin.
       - {id: srs, address: srs, rtmp: ["1935"], http: ["8080"], api: ["1985"], srt: ["10080"], rtc: ["8000"]}

@@ -22,6 +22,9 @@
 # With this token, only origins that know it can register.
 #register-token: "@/etc/srsx/register-token"
 
+# max_connections of the shipped srs.conf. Change both together: the peers refuse clients beyond it. 0: no limit.
+origin-max-connections: 1000
+
 # Origins that send no heartbeat.
 #origins:
 #- id: nginx-1

@@ -18,6 +18,7 @@ const (
 	Rebalance     Name = "rebalance"      // plan or start a rebalance
 	Progress      Name = "progress"       // read or cancel the rebalance
 	SessionReport Name = "session-report" // this peer lives; the heartbeats and failures that it has seen
+	Seats         Name = "seats"          // the players that this peer has at limited origins, and those that wait
 	LoadReport    Name = "load-report"    // what this peer's sessions carry
 
 	// lb/replicated, to the voters.

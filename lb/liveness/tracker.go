@@ -59,31 +59,35 @@ var ErrInconclusive = errors.New("peers do not agree whether it is alive")
 // Tracker watches origins. Its methods are safe for concurrent use.
 type Tracker struct {
 	config    Config
-	propose   func(fsm.SetUp)
+	propose   func(...fsm.SetUp)
 	suspected chan struct{} // capacity 1; wakes Run
 
 	mu      sync.Mutex
 	watched map[lb.OriginID]*watch // guarded by mu
+	held    []heldVerdict          // guarded by mu; oldest first
 }
 
 // watch is the liveness state of one origin. Guarded by Tracker.mu.
 type watch struct {
-	origin  lb.Origin
-	seen    time.Time // last heartbeat or successful probe
-	beat    time.Time // last heartbeat; zero: never
-	down    bool
-	suspect string // reason for an immediate probe, or empty
-	probing bool
-	backoff jobs.Backoff // after a failed probe of a down origin
-	nextTry time.Time    // earliest time of the next probe
+	origin   lb.Origin
+	seen     time.Time // last heartbeat or successful probe
+	beat     time.Time // last heartbeat; zero: never
+	down     bool
+	changed  time.Time // when down last changed
+	isHeld   bool      // its verdict waits for others
+	isUrgent bool      // an origin has come back since its last probe began
+	suspect  string    // reason for an immediate probe, or empty
+	probing  bool
+	backoff  jobs.Backoff // after a failed probe of a down origin
+	nextTry  time.Time    // earliest time of the next probe
 	// A report before nextTry gets an early probe, so that a false alarm cannot hide a crash.
 	reported  bool // since the last probe started
 	nextEarly time.Time
 }
 
-// New returns an empty tracker. It probes only while [Tracker.Run] runs, and calls propose for each
-// transition with no lock held.
-func New(propose func(fsm.SetUp), config Config) *Tracker {
+// New returns an empty tracker. It probes only while [Tracker.Run] runs, and calls propose for the
+// transitions with no lock held.
+func New(propose func(...fsm.SetUp), config Config) *Tracker {
 	if config.TTL <= 0 {
 		config.TTL = DefaultTTL
 	}
@@ -110,6 +114,8 @@ func (t *Tracker) Watch(o lb.Origin) {
 
 	if down := o.State == lb.Down; down != w.down {
 		w.down = down
+		w.changed = time.Now()
+		w.isUrgent = false
 		w.backoff.Reset()
 		w.nextTry = time.Now().Add(minBackoff)
 		w.seen = time.Now()
@@ -151,7 +157,7 @@ func (t *Tracker) Beat(id lb.OriginID, at time.Time) {
 	t.mu.Unlock()
 
 	if back {
-		t.propose(fsm.SetUp{ID: id, Incarnation: inc, Up: true, Reason: ReasonHeartbeat})
+		t.decide(fsm.SetUp{ID: id, Incarnation: inc, Up: true, Reason: ReasonHeartbeat})
 	}
 }
 
@@ -200,12 +206,17 @@ func (t *Tracker) Run(ctx context.Context) {
 		for _, task := range t.due(time.Now()) {
 			probes.Go(func() {
 				t.probe(ctx, task)
+				t.proposeHeld()
 
 				wasReported := task.early || (task.contested && task.origin.State != lb.Down)
 				if wasReported && jobs.Sleep(ctx, suspectPause) {
 					t.wake() // for the reports that have arrived since
 				}
 			})
+		}
+
+		if overdue := t.takeHeld(); len(overdue) > 0 {
+			probes.Go(func() { t.propose(overdue...) })
 		}
 	}
 
@@ -228,7 +239,7 @@ func (t *Tracker) due(now time.Time) []probeTask {
 
 	var list []probeTask
 	for _, w := range t.watched {
-		if w.probing {
+		if w.probing || w.isHeld {
 			continue
 		}
 
@@ -239,6 +250,7 @@ func (t *Tracker) due(now time.Time) []probeTask {
 			w.probing = true
 			w.reported = false
 			w.suspect = ""
+			w.isUrgent = false
 		case w.reported && !w.down && !now.Before(w.nextEarly):
 			list = append(list, probeTask{origin: w.origin, reason: w.suspect, early: true})
 			w.probing = true
@@ -253,7 +265,7 @@ func (t *Tracker) due(now time.Time) []probeTask {
 // due returns the reason to probe an origin now, or "".
 func (w *watch) due(now time.Time, ttl time.Duration) string {
 	switch {
-	case !now.After(w.nextTry):
+	case !now.After(w.nextTry) && !w.isUrgent:
 		return ""
 	case w.down:
 		return "down"
@@ -284,7 +296,7 @@ func (t *Tracker) probe(ctx context.Context, task probeTask) {
 		reason = task.reason + "; " + err.Error()
 	}
 
-	t.propose(fsm.SetUp{ID: task.origin.ID, Incarnation: task.origin.Incarnation, Up: err == nil, Reason: reason})
+	t.decide(fsm.SetUp{ID: task.origin.ID, Incarnation: task.origin.Incarnation, Up: err == nil, Reason: reason})
 }
 
 // evaluate returns nil if an origin is alive, and ErrInconclusive if that is unknown.
@@ -326,6 +338,9 @@ func (t *Tracker) recordResult(task probeTask, err error) bool {
 		w.seen = now
 		w.backoff.Reset()
 		return w.down
+	case w.down && w.isUrgent:
+		t.wake()
+		return false
 	case w.down:
 		w.nextTry = now.Add(w.backoff.Next())
 		return false

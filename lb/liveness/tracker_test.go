@@ -71,11 +71,13 @@ func (w *fixture) probe(ctx context.Context, o lb.Origin) error {
 	}
 }
 
-func (w *fixture) propose(c fsm.SetUp) {
-	if c.Up {
-		w.setUp(c.ID, c.Incarnation, c.Reason)
-	} else {
-		w.setDown(c.ID, c.Incarnation, c.Reason)
+func (w *fixture) propose(transitions ...fsm.SetUp) {
+	for _, c := range transitions {
+		if c.Up {
+			w.setUp(c.ID, c.Incarnation, c.Reason)
+		} else {
+			w.setDown(c.ID, c.Incarnation, c.Reason)
+		}
 	}
 }
 

@@ -138,6 +138,7 @@ func (l *Ledger) Refresh(state State, now time.Time) {
 	}
 
 	l.scale = fsm.Scale{Typical: l.medianConnections(), Bitrate: total.Bandwidth / max(total.Connections, 1), CPUCost: cpu / max(demand, 1)}
+	l.scale.Peers = l.peers.Len()
 }
 
 // medianConnections takes a sample of the streams that have their audience.
@@ -244,6 +245,7 @@ type Needs struct {
 	PlaysHLS               bool
 	Source                 lb.Protocol
 	Plays                  lb.Protocols
+	Seats                  int
 }
 
 // Needs sums up the reports of all peers.
@@ -259,6 +261,7 @@ func (l *Ledger) Needs(name lb.Stream) (n Needs) {
 		n.BoundToKind = n.BoundToKind || u.BoundToKind || lacksDetails
 		n.PlaysHLS = n.PlaysHLS || u.PlaysHLS
 		n.Plays |= u.Plays
+		n.Seats += u.Seats
 		if u.Published {
 			n.Source = u.Source
 		}

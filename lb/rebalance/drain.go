@@ -61,6 +61,8 @@ func (d *drain) plan() []lb.PlannedMove {
 	var known, others []int
 	for i := range streams {
 		items[i] = item{&streams[i], d.from, d.fleet.Scale.Demand(streams[i].Usage)}
+		d.seatLeaving(items[i])
+
 		if d.earlier[streams[i].Generation] != "" {
 			known = append(known, i)
 		} else {
@@ -78,6 +80,22 @@ func (d *drain) plan() []lb.PlannedMove {
 	return moves
 }
 
+// seats returns the players of a stream that would connect to its next origin.
+func (it item) seats() int { return it.Seats / len(it.Origins) }
+
+// seatLeaving keeps room for the players of a stream whose move has begun. They may not have their seats yet.
+func (d *drain) seatLeaving(it item) {
+	if slices.Contains(it.Origins, d.from.ID) {
+		return
+	}
+
+	for _, o := range d.origins {
+		if slices.Contains(it.Origins, o.ID) {
+			o.Seat(it.seats())
+		}
+	}
+}
+
 // place books a stream on its next origin, or says why there is none. The last choice is a copy that it has.
 func (d *drain) place(it item) (to lb.OriginID, reason string) {
 	if it.Obstacle == load.Found {
@@ -90,6 +108,7 @@ func (d *drain) place(it item) (to lb.OriginID, reason string) {
 	rule := d.fleet.Policy.RuleOf(it.Name)
 	if best := d.choose(it, rule); best != nil {
 		best.shift(1, it.Usage)
+		best.Seat(it.seats())
 		return best.ID, ""
 	}
 
@@ -165,8 +184,8 @@ func (d *drain) exclusion(it item, to *origin, rule fsm.Rule) string {
 	}
 
 	reason := to.Exclusion(to.Streams, it.Source, pool)
-	if reason == "" && slices.Contains(it.Barred, to.ID) {
-		return "the stream is suspected of crashing origins"
+	if reason == "" && to.Room() < 1+it.seats() {
+		return fsm.ReasonNoRoom
 	}
 	if reason == "" && d.spares(it, to) {
 		return "a player could not follow there"

@@ -53,7 +53,6 @@ type Stream struct {
 	Usage      fsm.Usage     // on each of them
 	Peer       string        // of the publisher
 	Avoid      []lb.OriginID // have failed to take it
-	Barred     []lb.OriginID // a drain must not take it there, because it may crash them
 	Obstacle   string        // why it must stay; empty: it may move
 }
 

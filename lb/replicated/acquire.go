@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"srsx/fsm"
 	"srsx/lb"
@@ -25,6 +26,7 @@ type broker struct {
 // even without a majority; needsHoldFirst has the exception.
 func (b *broker) Acquire(ctx context.Context, w lb.Want) (lb.Lease, error) {
 	backoff := jobs.Backoff{Min: minBackoff, Max: maxBackoff, Factor: 1.5}
+	began := time.Now()
 	var previous error
 
 	for {
@@ -41,8 +43,10 @@ func (b *broker) Acquire(ctx context.Context, w lb.Want) (lb.Lease, error) {
 
 		var retry bool
 		switch {
+		case errors.Is(err, lb.ErrNoRoom) && time.Since(began) >= roomWait:
+			return lb.Lease{}, err
 		case errors.Is(err, lb.ErrNoOrigin):
-			retry = b.log.wait(ctx, changed)
+			retry = b.awaitChange(ctx, changed)
 		case !errors.Is(err, lb.ErrUndecided):
 			return lb.Lease{}, err
 		case errors.Is(previous, lb.ErrNoOrigin) && ctx.Err() != nil:
@@ -61,6 +65,17 @@ func (b *broker) Acquire(ctx context.Context, w lb.Want) (lb.Lease, error) {
 
 		previous = err
 	}
+}
+
+// awaitChange reports whether there is time for another attempt. Some changes are not in the log, such as a
+// seat that becomes free, or the end of a suspect's pause.
+func (b *broker) awaitChange(ctx context.Context, changed <-chan struct{}) bool {
+	waiting, cancel := context.WithTimeout(ctx, roomWait)
+	defer cancel()
+
+	b.log.wait(waiting, changed)
+
+	return ctx.Err() == nil
 }
 
 func (b *broker) tryAcquire(ctx context.Context, w lb.Want, l *lb.Lease) error {

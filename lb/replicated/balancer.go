@@ -57,6 +57,7 @@ type Balancer struct {
 	*holderIndex // tells which peers have held a stream
 	*archive     // keeps the settings of forgotten origins
 	*meter       // tells the leader what the sessions use
+	*seating     // keeps players within the origins' limits
 	*reporter    // exchanges heartbeats with the leader
 	*prober      // checks origins for the leader
 	*mover       // gets publishers their copies and moves
@@ -98,6 +99,7 @@ func New(config Config) *Balancer {
 	b.originLog = newOriginLog(config.Log, b.replica)
 
 	b.meter = newMeter(self, log, b.replica, b.leadership)
+	b.seating = newSeating(self, log, b.replica, b.settings)
 	b.reporter = &reporter{self: self, log: log, replica: b.replica, meter: b.meter, heartbeats: newHeartbeats()}
 	b.prober = &prober{
 		dial: config.Probe, ttl: config.TTL, log: log, replica: b.replica, settings: b.settings,
@@ -149,6 +151,9 @@ func (b *Balancer) newLeader(ctx context.Context, node Node) *leader {
 	d := newDecider(b.settings.policy.Load, b.settings.limits.Load)
 	d.kindOf = b.kindOf
 	d.suspects = b.suspects
+	if !b.standalone {
+		d.seats.completeAt = time.Now().Add(claimTime)
+	}
 
 	l := &leader{node: node, replica: b.replica, standalone: b.standalone, decider: d}
 	l.leases = newLeases(b.config.LeaseTTL)
@@ -171,7 +176,7 @@ func (b *Balancer) Run(ctx context.Context, node Node) {
 	b.Store().Attach(node)
 	b.node.Store(&node)
 
-	background := []jobs.Job{b.reconciler.job(node), b.reportJob(), b.moveJob(node), b.feedJob(node)}
+	background := []jobs.Job{b.reconciler.job(node), b.reportJob(), b.seatJob(), b.moveJob(node), b.feedJob(node)}
 	if b.config.Log != nil {
 		background = append(background, b.originLog.job())
 	}

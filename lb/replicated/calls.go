@@ -19,6 +19,7 @@ const (
 	callEndings   = group.Call[*group.Nothing, []lb.Event](group.Endings)
 	callMoves     = group.Call[moveRequest, uint64](group.Moves)
 	callUsage     = group.Call[load.Report, usageReply](group.LoadReport)
+	callSeats     = group.Call[seatClaim, seatReply](group.Seats)
 	callFixed     = group.Call[fixedReport, group.Nothing](group.FixedStreams)
 	callCapacity  = group.Call[*group.Nothing, lb.Capacity](group.Capacity)
 	callRebalance = group.Call[rebalanceRequest, lb.RebalancePlan](group.Rebalance)
@@ -59,6 +60,10 @@ func (ls *leadership) handleCalls() {
 
 	handleAsLeader(ls, callUsage, func(ctx context.Context, l *leader, r load.Report) (usageReply, error) {
 		return l.handleUsage(ctx, r), nil
+	})
+
+	handleAsLeader(ls, callSeats, func(_ context.Context, l *leader, c seatClaim) (seatReply, error) {
+		return l.handleSeats(c), nil
 	})
 
 	handleAsLeader(ls, callFixed, func(ctx context.Context, l *leader, r fixedReport) (group.Nothing, error) {

@@ -50,6 +50,7 @@ func (l *leader) handleFixed(ctx context.Context, r fixedReport) group.Nothing {
 // refreshLoads keeps the ledger and the pools up to date, and drives the rebalancer.
 func (l *leader) refreshLoads(ctx context.Context) {
 	l.decider.mu.Lock()
+	l.decider.seats.expire()
 	l.decider.ledger.Refresh(l.replica.snapshot.Load(), l.decider.clock.now())
 	l.decider.mu.Unlock()
 

@@ -26,6 +26,7 @@ type decider struct {
 	mu             sync.Mutex
 	loads          map[lb.OriginID]*lb.Load
 	ledger         *load.Ledger
+	seats          seatBook
 	retired        map[lb.OriginID]lb.Incarnation // the previous incarnation
 	pendingOn      map[lb.OriginID]int            // placements per origin
 	pendingIn      map[string]int                 // pendingStreams per vhost
@@ -37,7 +38,7 @@ type decider struct {
 
 func newDecider(policy func() *fsm.Policy, limits func() *lb.Limits) *decider {
 	d := &decider{
-		policy: policy, limits: limits, ledger: load.NewLedger(), suspects: suspect.NewRegister(policy),
+		policy: policy, limits: limits, ledger: load.NewLedger(), seats: newSeatBook(), suspects: suspect.NewRegister(policy),
 		kindOf: func(lb.Origin) lb.Kind { return lb.Kind{} }, drains: make(map[lb.OriginID]*drainPlan),
 		loads: make(map[lb.OriginID]*lb.Load), retired: make(map[lb.OriginID]lb.Incarnation),
 	}
@@ -77,6 +78,10 @@ func (d *decider) choose(s *fsm.State, w lb.Want, holder fsm.Holder) (fsm.Place,
 	if err != nil && len(q.Avoid) > len(w.Avoid) {
 		q.Avoid = w.Avoid
 		chosen, err = d.chooseApart(s, q)
+	}
+
+	if err == nil {
+		err = d.checkRoomKnownLocked(s, chosen.Origin)
 	}
 
 	if err == nil && !placed {
@@ -171,6 +176,7 @@ func firstHolder(p *lb.Placement) string {
 func (d *decider) loadLocked(id lb.OriginID) fsm.Load {
 	known := d.ledger.Of(id)
 	known.Pending = d.pendingOn[id]
+	known.Seats = d.seats.byOrigin[id]
 	return known
 }
 

@@ -48,7 +48,7 @@ func newDetector(term context.Context, node Node, log *sharedLog, replica *repli
 		config.Poll = d.poll
 	}
 
-	d.tracker = liveness.New(d.proposeTransition, config)
+	d.tracker = liveness.New(d.proposeTransitions, config)
 
 	return d
 }
@@ -91,19 +91,24 @@ func (d *detector) askVoters(q probeRequest) error {
 	return callProbe.AskVoters(ctx, d.log.group, q)
 }
 
-// proposeTransition takes an origin down or brings it up. Heartbeats say nothing about a silent port, so
-// only a probe ends that failure.
-func (d *detector) proposeTransition(c fsm.SetUp) {
-	o, _ := d.replica.snapshot.Load().Origin(c.ID)
-	if _, silent := d.prober.downForSilence(o); silent && c.Reason == liveness.ReasonHeartbeat {
-		return
+// proposeTransitions takes origins down or brings them up, in one entry. Heartbeats say nothing about a silent
+// port, so only a probe ends that failure.
+func (d *detector) proposeTransitions(transitions ...fsm.SetUp) {
+	var commands []fsm.Command
+	for _, c := range transitions {
+		o, _ := d.replica.snapshot.Load().Origin(c.ID)
+		if _, silent := d.prober.downForSilence(o); silent && c.Reason == liveness.ReasonHeartbeat {
+			continue
+		}
+
+		if !c.Up && d.arrivals.wasGone(c.ID, c.Incarnation) {
+			c.Reason = suspect.AlreadyGone + c.Reason
+		}
+
+		commands = append(commands, c)
 	}
 
-	if !c.Up && d.arrivals.wasGone(c.ID) {
-		c.Reason = suspect.AlreadyGone + c.Reason
-	}
-
-	_, _ = proposeWithTimeout(context.Background(), d.node, c) // retried after the next probe
+	_, _ = proposeWithTimeout(context.Background(), d.node, commands...) // retried after the next probe
 }
 
 // checkSilentPorts checks the ports that peers have reported. It takes one origin down at a time, so that
@@ -119,7 +124,7 @@ func (d *detector) checkSilentPorts(ctx context.Context) {
 
 		if d.confirmSilence(ctx, o, port) {
 			down := fsm.SetUp{ID: o.ID, Incarnation: o.Incarnation, Reason: lb.SilentPortError{Port: port}.Error()}
-			d.proposeTransition(down) //nolint:contextcheck // it has its own timeout
+			d.proposeTransitions(down) //nolint:contextcheck // it has its own timeout
 		}
 	}
 }

@@ -18,6 +18,7 @@ type errorKind struct {
 }
 
 var errorKinds = []errorKind{ //nolint:gochecknoglobals // a constant table
+	{7, lb.ErrNoRoom, []error{fsm.ErrNoRoom}},
 	{1, lb.ErrNoOrigin, []error{fsm.ErrNoCandidate}},
 	{2, lb.ErrLimit, []error{fsm.ErrFull}},
 	{3, lb.ErrConflict, []error{fsm.ErrStale, fsm.ErrOriginDown, fsm.ErrDraining, fsm.ErrFound}},

@@ -32,10 +32,6 @@ func (op *operator) Move(ctx context.Context, s lb.Stream, to lb.OriginID) error
 		return translate(fsm.ErrFound)
 	}
 
-	if err := op.checkConfinement(s, to); err != nil {
-		return err
-	}
-
 	for {
 		command := op.moveCommand(s, to)
 		err := op.log.propose(ctx, command)

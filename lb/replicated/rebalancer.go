@@ -53,6 +53,7 @@ type rebalancer struct {
 	termStarted  time.Time
 	lastActivity time.Time // a move, or the last look of a round
 	lastLook     time.Time
+	lastRelief   time.Time
 	looks        int                 // in this round
 	uneven       map[lb.OriginID]int // in how many of them
 
@@ -185,7 +186,11 @@ func (r *rebalancer) tick(ctx context.Context) {
 	defer r.step.Unlock()
 
 	if r.handleProgress(progressRequest{}).Pending == 0 {
-		r.planAutomatic(ctx)
+		isRelieving := r.relieve(ctx)
+		if !isRelieving {
+			r.planAutomatic(ctx)
+		}
+
 		return
 	}
 
@@ -339,7 +344,7 @@ func (r *rebalancer) obstacleTo(t transfer, snapshot *fsm.Snapshot) string {
 	switch {
 	case p.Generation != t.Generation, p.StateOn(t.From) != lb.Live, p.StateOn(t.To) != lb.Absent:
 		return skipChanged
-	case !known, to.State != lb.Up, to.Weight == 0:
+	case !known, to.State != lb.Up, to.Weight == 0, !r.fits(t.stream, &to):
 		return skipNoRoom
 	}
 

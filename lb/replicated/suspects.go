@@ -3,7 +3,6 @@ package replicated
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -17,22 +16,6 @@ import (
 
 // SuspectStreams implements lb.Balancer.
 func (op *operator) SuspectStreams() []lb.SuspectStream { return op.suspects.Suspects() }
-
-// checkConfinement refuses to move a suspect to an origin that it has not crashed. The error wraps [lb.ErrConflict].
-func (op *operator) checkConfinement(stream lb.Stream, to lb.OriginID) error {
-	node, err := op.log.running()
-	if err != nil {
-		return err
-	}
-
-	var barred []lb.OriginID
-	node.View(func(s *fsm.State) { barred = op.suspects.Confinement(s, stream) })
-	if slices.Contains(barred, to) {
-		return fmt.Errorf("%w: the stream is suspected of crashing origins; to release it: srsx placement forget %s", lb.ErrConflict, stream.Short())
-	}
-
-	return nil
-}
 
 // releaseUnplaced places a suspect and forgets it at once, because peers see only commands that change
 // the state.
@@ -61,6 +44,7 @@ type arrivalProbes struct {
 }
 
 type arrivalProbe struct {
+	of       lb.Incarnation
 	started  time.Time
 	answered bool
 }
@@ -71,7 +55,7 @@ func (a *arrivalProbes) start(ctx context.Context, probe liveness.Prober, o lb.O
 	defer a.mu.Unlock()
 
 	maps.DeleteFunc(a.latest, func(_ lb.OriginID, p *arrivalProbe) bool { return time.Since(p.started) > suspect.VerdictTime })
-	if a.latest[o.ID] != nil {
+	if p := a.latest[o.ID]; p != nil && p.of == o.Incarnation {
 		return
 	}
 
@@ -79,7 +63,7 @@ func (a *arrivalProbes) start(ctx context.Context, probe liveness.Prober, o lb.O
 		a.latest = make(map[lb.OriginID]*arrivalProbe)
 	}
 
-	p := &arrivalProbe{started: time.Now()}
+	p := &arrivalProbe{of: o.Incarnation, started: time.Now()}
 	a.latest[o.ID] = p
 
 	go func() {
@@ -92,13 +76,13 @@ func (a *arrivalProbes) start(ctx context.Context, probe liveness.Prober, o lb.O
 }
 
 // wasGone reports whether an origin has not answered since streams have just arrived.
-func (a *arrivalProbes) wasGone(id lb.OriginID) bool {
+func (a *arrivalProbes) wasGone(id lb.OriginID, run lb.Incarnation) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
 	p := a.latest[id]
 
-	return p != nil && !p.answered && time.Since(p.started) <= suspect.VerdictTime
+	return p != nil && p.of == run && !p.answered && time.Since(p.started) <= suspect.VerdictTime
 }
 
 // chooseApart is the policy's choice among the origins with the fewest streams that may crash them.

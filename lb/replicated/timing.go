@@ -68,6 +68,20 @@ const (
 	lookInterval = 2*usageInterval + reportInterval
 )
 
+// Seats.
+const (
+	// roomWait is how long a stream waits for room. It covers one claim of each peer.
+	roomWait = reportInterval
+	// claimPause lets a crowd of players share a claim.
+	claimPause = reportInterval / 100
+	// claimTimeout is how long players wait for a leader that does not answer.
+	claimTimeout = reportInterval
+	// claimTTL is how long the leader keeps the seats of a silent peer.
+	claimTTL = 4 * reportInterval
+	// claimTime is how long a new leader waits for the claims of all peers.
+	claimTime = reportInterval * 5 / 4
+)
+
 // Copies and moves.
 const (
 	// reportTime is how long the peers get to report sessions that cannot move, after a drain or a term has started.

@@ -1,6 +1,7 @@
 package suspect
 
 import (
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -72,7 +73,6 @@ func (r *Register) observeStreamLocked(change fsm.Change, news *News) {
 	s := r.currentLocked(change.Stream)
 	if s != nil {
 		s.on = change.Origin
-		s.arrivedAt = r.logTime
 	}
 
 	if s != nil || len(r.lostByLocked(change.Stream)) > 0 {
@@ -102,23 +102,44 @@ func (r *Register) observeOriginLocked(before *fsm.Snapshot, after *fsm.State, c
 	is, _ := after.Origin(change.Origin)
 	restarted := was.Incarnation != is.Incarnation
 
-	if was.State == lb.Down && !restarted && !was.Static { // a static origin does not show its restarts
-		r.acquitLocked(&was)
-		return
-	}
-
 	wentDown := change.Kind == fsm.OriginWentDown && !strings.HasPrefix(change.Reason, AlreadyGone)
 	crashed := known && was.State == lb.Up && (wentDown || restarted)
 	if !crashed {
 		return
 	}
 
-	for _, stream := range r.streamsOfLocked(after, was.ID) {
-		r.blameLocked(stream, &was, news)
+	streams := slices.DeleteFunc(r.streamsOfLocked(after, was.ID), func(stream lb.Stream) bool { return r.hasCountedLocked(stream, &was) })
+	if len(streams) == 0 {
+		return
+	}
+
+	fleet := countRunning(before.EachOrigin())
+	blamed := make([]*series, len(streams))
+	for i, stream := range streams {
+		blamed[i] = r.blameLocked(stream, &was, fleet)
+	}
+
+	setPauses(blamed, after)
+
+	for i, s := range blamed {
+		if s.isSuspect() && !s.isAnnounced {
+			s.isAnnounced = true
+			news.Suspects = append(news.Suspects, r.describeLocked(streams[i], s))
+		}
 	}
 }
 
-// streamsOfLocked returns the streams that were on an origin when it failed. It may name one twice.
+func countRunning(origins iter.Seq[*lb.Origin]) (n int) {
+	for o := range origins {
+		if o.State != lb.Down {
+			n++
+		}
+	}
+
+	return n
+}
+
+// streamsOfLocked returns the streams that were on an origin when it failed.
 func (r *Register) streamsOfLocked(state *fsm.State, id lb.OriginID) (streams []lb.Stream) {
 	placements, _ := state.List(lb.ListQuery{Origin: id, Count: state.Len()})
 	for p := range placements {
@@ -133,45 +154,43 @@ func (r *Register) streamsOfLocked(state *fsm.State, id lb.OriginID) (streams []
 		}
 	}
 
-	return streams
+	slices.SortFunc(streams, lb.Stream.Compare)
+
+	return slices.Compact(streams)
 }
 
-// blameLocked counts a failure against a stream. If the stream has run well for long, a new series starts.
-func (r *Register) blameLocked(stream lb.Stream, o *lb.Origin, news *News) {
+// hasCountedLocked reports whether a process has failed under a stream before, as behind a switch that flaps.
+// A static origin does not show its restarts.
+func (r *Register) hasCountedLocked(stream lb.Stream, o *lb.Origin) bool {
 	s := r.currentLocked(stream)
-	wasSuspect := s != nil && s.isSuspect()
-	isSoon := s != nil && min(r.ageLocked(s.arrivedAt), r.ageLocked(s.crashedAt)) < soon
-	if !wasSuspect && !isSoon {
+
+	return s != nil && !o.Static && slices.ContainsFunc(s.crashed, o.IsSameProcess)
+}
+
+// blameLocked counts a failure against a stream. A new series allows one failure beyond the stream's copies,
+// since the loss of a rack may take all of those.
+func (r *Register) blameLocked(stream lb.Stream, o *lb.Origin, fleet int) *series {
+	s := r.currentLocked(stream)
+	if s == nil {
 		r.releaseLocked(stream)
-		s = r.newSeries(stream)
+		s = &series{fleet: fleet, limit: max(maxMissing, r.policy().Copies(stream)+1)}
 		r.series[stream] = s
 	}
 
-	s.crashedAt = r.logTime
-	if !s.hasCrashed(o) {
-		s.crashed = append(s.crashed, o)
+	if r.ageLocked(s.crashedAt) >= s.pause {
+		s.waited = max(s.waited, s.pause)
 	}
 
-	if len(s.crashed) > 1 {
+	others := slices.DeleteFunc(s.crashed, o.IsSameServer)
+	s.crashed = slices.Concat(others[max(len(others)-maxNamed+1, 0):], []*lb.Origin{o})
+	s.crashedAt = r.logTime
+	s.failures++
+
+	if s.failures > 1 {
 		r.repeated[stream] = s
 	}
 
-	if s.isSuspect() && !wasSuspect {
-		news.Suspects = append(news.Suspects, r.describeLocked(stream, s))
-	}
-}
-
-// acquitLocked takes back the failure of a process that has survived it, as in a partition.
-func (r *Register) acquitLocked(o *lb.Origin) {
-	for stream, s := range r.series {
-		s.crashed = slices.DeleteFunc(s.crashed, func(crashed *lb.Origin) bool {
-			return crashed.ID == o.ID && crashed.Incarnation == o.Incarnation
-		})
-
-		if len(s.crashed) == 0 {
-			r.releaseLocked(stream)
-		}
-	}
+	return s
 }
 
 func (r *Register) releaseLocked(stream lb.Stream) {
@@ -181,7 +200,7 @@ func (r *Register) releaseLocked(stream lb.Stream) {
 
 // sweepLocked drops what has expired.
 func (r *Register) sweepLocked() {
-	if r.logTime.Sub(r.sweptAt) < soon {
+	if r.logTime.Sub(r.sweptAt) < probation {
 		return
 	}
 

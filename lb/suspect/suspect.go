@@ -1,8 +1,9 @@
-// Package suspect keeps failover from carrying a stream that crashes origins through the whole fleet.
+// Package suspect keeps one stream that crashes origins from keeping a fleet down.
 //
-// An origin that fails counts against each of its streams. After two failures, streams are kept apart,
-// so that the third shows which one is the cause. That stream is then a suspect, and may use only the
-// origins that it has already crashed.
+// An origin that stops looks like one that crashes, so no failure proves anything. What counts is the harm: the
+// fleet shrinks under one stream, or its origins fail again and again. That stream is then a suspect, and must
+// pause. An origin that starts ends the pause, because it has no other streams to lose. So a rolling update
+// makes no suspect, and a bad stream ends up alone on the one origin that it keeps crashing.
 //
 // Every peer derives this from the log, so it outlives a leader and needs no format of its own. The counts
 // are only in memory, so a peer that starts from a snapshot lacks the earlier failures.
@@ -18,31 +19,92 @@ import (
 )
 
 const (
-	// maxCrashes is how many origins one stream may cost.
-	maxCrashes = 3
-	// soon is the longest time from a stream's arrival to a failure that continues its series.
-	soon = 2 * time.Minute
-	// memory is how long a series lasts after its last failure.
-	memory = 30 * time.Minute
+	// maxMissing is by how many origins the fleet may shrink under a stream before that pauses.
+	maxMissing = 3
+	// spareFailures is how many more failures are allowed while origins come back.
+	spareFailures = 2
+	// maxNamed bounds the origins that a series remembers.
+	maxNamed = 8
+	// probation is the time without a failure that ends a series. A pause does not count.
+	probation = time.Minute
+
+	shortPause = 10 * time.Second
+	longPause  = 45 * time.Second
+	// lastPause follows if a stream has cost one more origin after each of those, and none has come back.
+	lastPause = 10 * time.Minute
 )
 
 // series is the origins that have failed under one stream.
 type series struct {
-	crashed   []*lb.Origin // each server once
-	crashedAt time.Time    // the last time
-	limit     int          // of crashed, which makes a suspect
+	fleet    int          // origins that ran before the first failure
+	limit    int          // maxMissing, or more for a stream with copies
+	failures int          // so far
+	crashed  []*lb.Origin // each server once, the latest last
 
-	on        lb.OriginID // where it last arrived, or is about to
-	arrivedAt time.Time   // zero: nowhere since the first failure
+	crashedAt   time.Time     // the last time
+	pause       time.Duration // from then on; 0: the stream is no suspect
+	waited      time.Duration // the longest pause that has passed without a failure
+	isAnnounced bool
+
+	on lb.OriginID // where it last arrived, or is about to
 }
 
-func (s *series) isSuspect() bool { return len(s.crashed) >= s.limit }
+func (s *series) isSuspect() bool { return s.pause > 0 }
 
-// hasCrashed knows a server by its address too, since a container may return with a new id.
-func (s *series) hasCrashed(o *lb.Origin) bool {
-	return slices.ContainsFunc(s.crashed, func(crashed *lb.Origin) bool {
-		return o.ID == crashed.ID || o.Endpoints.HasSameRTMP(crashed.Endpoints)
-	})
+// pauseForLoss returns the pause of a stream under which the fleet has shrunk to some running origins, or 0.
+func (s *series) pauseForLoss(running int) time.Duration {
+	missing := min(s.failures, s.fleet-running)
+
+	switch {
+	case missing < s.limit, running == 0: // none is left to protect
+		return 0
+	case missing > s.limit+1 && s.waited >= longPause:
+		return lastPause
+	case missing > s.limit && s.waited > 0:
+		return longPause
+	default:
+		return shortPause
+	}
+}
+
+// keepsFailing reports whether a stream goes round among origins that fail and come back.
+func (s *series) keepsFailing() bool {
+	return s.failures >= s.limit+spareFailures && len(s.crashed) > 1
+}
+
+// setPauses sets the pauses of the streams of a failed origin. The cause was there at each failure, so only those
+// with the longest series can be it. If they keep failing, half of them pause, and the next failure clears
+// one of the halves.
+func setPauses(blamed []*series, state *fsm.State) {
+	running := countRunning(state.EachOrigin())
+	most := slices.MaxFunc(blamed, func(a, b *series) int { return a.failures - b.failures }).failures
+
+	var likely []*series
+	for _, s := range blamed {
+		if s.failures == most {
+			likely = append(likely, s)
+		} else {
+			s.pause = 0
+		}
+	}
+
+	isLastWay := running == 1 && state.Len() <= len(likely) // a pause would leave nothing on the air
+
+	for i, s := range likely {
+		pause := s.pauseForLoss(running)
+		if isLastWay && s.waited == 0 {
+			pause = 0
+		}
+
+		if s.keepsFailing() && (len(likely) == 1 || i%2 == most%2) {
+			pause = max(pause, shortPause)
+		}
+		if s.keepsFailing() && len(likely) == 1 && s.isSuspect() {
+			pause = max(pause, longPause)
+		}
+
+		s.pause = pause
+	}
 }
 
 // Register holds the series of all streams. It is safe for concurrent use. Its times are those of the log.
@@ -66,11 +128,6 @@ func NewRegister(policy func() *fsm.Policy) *Register {
 	}
 }
 
-// newSeries allows one failure beyond a stream's copies, since the loss of a rack may take all of those.
-func (r *Register) newSeries(stream lb.Stream) *series {
-	return &series{limit: max(maxCrashes, r.policy().Copies(stream)+1)}
-}
-
 func (r *Register) ageLocked(t time.Time) time.Duration {
 	return r.logTime.Add(time.Since(r.appliedAt)).Sub(t)
 }
@@ -78,7 +135,17 @@ func (r *Register) ageLocked(t time.Time) time.Duration {
 // currentLocked returns nil for a stream without a recent failure.
 func (r *Register) currentLocked(stream lb.Stream) *series {
 	s := r.series[stream]
-	if s == nil || r.ageLocked(s.crashedAt) >= memory {
+	if s == nil || r.ageLocked(s.crashedAt) >= s.pause+probation {
+		return nil
+	}
+
+	return s
+}
+
+// pausedLocked returns nil unless a stream is in its pause.
+func (r *Register) pausedLocked(stream lb.Stream) *series {
+	s := r.repeated[stream]
+	if s == nil || r.ageLocked(s.crashedAt) >= s.pause {
 		return nil
 	}
 
@@ -102,7 +169,7 @@ func (r *Register) Suspects() (all []lb.SuspectStream) {
 }
 
 func (r *Register) describeLocked(stream lb.Stream, s *series) lb.SuspectStream {
-	described := lb.SuspectStream{Stream: stream, ReleasedIn: memory - r.ageLocked(s.crashedAt)}
+	described := lb.SuspectStream{Stream: stream, ReleasedIn: max(s.pause-r.ageLocked(s.crashedAt), 0)}
 	for _, o := range s.crashed {
 		described.Crashed = append(described.Crashed, o.Name())
 	}
@@ -110,7 +177,7 @@ func (r *Register) describeLocked(stream lb.Stream, s *series) lb.SuspectStream 
 	return described
 }
 
-// IsSuspect reports whether a stream is kept to the origins that it has crashed.
+// IsSuspect reports whether a stream is in its pause, or on probation after that.
 func (r *Register) IsSuspect(stream lb.Stream) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -120,55 +187,42 @@ func (r *Register) IsSuspect(stream lb.Stream) bool {
 	return s != nil && s.isSuspect()
 }
 
-// Barred returns the origins that a stream must not get. A suspect gets only those that it has crashed.
-// Another stream that has just lost two origins risks one more at a time, so its copies wait.
+// Barred returns the origins that a stream must not get: during its pause, those that ran before its last failure.
+// If none of them is left, the first that has started since takes their place.
 func (r *Register) Barred(state *fsm.State, stream lb.Stream) (barred []lb.OriginID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	s := r.currentLocked(stream)
-	if s == nil || (!s.isSuspect() && r.ageLocked(s.crashedAt) >= soon) {
-		s = r.newSeries(stream)
-	}
-
-	lost := r.lostByLocked(stream)
-	if len(s.crashed)+len(lost) < maxCrashes-1 {
+	s := r.pausedLocked(stream)
+	if s == nil {
 		return nil
 	}
 
-	p, _ := state.Placement(stream)
-	atRisk := 0
-	for _, o := range state.Origins() {
-		if s.hasCrashed(&o) {
+	var oldest *lb.Origin
+	last := s.crashed[len(s.crashed)-1] // its successor may register before its failure is in the log
+
+	for o := range state.EachOrigin() {
+		if o.State != lb.Up {
 			continue
 		}
 
-		hasHadIt := p.StateOn(o.ID) != lb.Absent || slices.Contains(lost, o.ID)
-		if hasHadIt && o.State != lb.Down && !s.isSuspect() {
-			atRisk++
-		} else {
+		if o.UpSince.Before(s.crashedAt) && !o.IsSameServer(last) {
 			barred = append(barred, o.ID)
+		}
+		if oldest == nil || o.UpSince.Before(oldest.UpSince) {
+			oldest = o
 		}
 	}
 
-	if mustWait := atRisk > 0 && len(s.crashed)+atRisk >= s.limit; s.isSuspect() || mustWait {
-		return barred
+	if len(barred) == 0 && oldest != nil && s.pause < lastPause {
+		return []lb.OriginID{oldest.ID}
 	}
 
-	return nil
+	return barred
 }
 
-// Confinement is [Register.Barred] for a planned move, which only a suspect is refused.
-func (r *Register) Confinement(state *fsm.State, stream lb.Stream) (barred []lb.OriginID) {
-	if !r.IsSuspect(stream) {
-		return nil
-	}
-
-	return r.Barred(state, stream)
-}
-
-// Threats counts, for each origin, the streams that a stream should keep away from. Those are the suspects
-// with a recent failure. After two failures of its own, they include the others with two.
+// Threats counts, for each origin, the streams that a stream should keep away from. Those are the suspects.
+// After two failures of its own, they include the others with two, so that the third shows the cause.
 func (r *Register) Threats(stream lb.Stream) (threats map[lb.OriginID]int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -176,7 +230,7 @@ func (r *Register) Threats(stream lb.Stream) (threats map[lb.OriginID]int) {
 	own := r.repeated[stream]
 	for _, s := range r.repeated {
 		matters := s.isSuspect() || own != nil
-		if s == own || !matters || r.ageLocked(s.crashedAt) >= soon {
+		if s == own || !matters || r.ageLocked(s.crashedAt) >= probation {
 			continue
 		}
 
@@ -185,6 +239,9 @@ func (r *Register) Threats(stream lb.Stream) (threats map[lb.OriginID]int) {
 		}
 
 		threats[s.on]++
+		if s.isSuspect() {
+			threats[s.on] += len(r.repeated) // it outweighs all others
+		}
 	}
 
 	return threats

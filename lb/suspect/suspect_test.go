@@ -107,19 +107,20 @@ func (f *fleet) rampage(name string, delay time.Duration, neighbours ...string) 
 	}
 }
 
+// A copy that a stream has already stays during its pause.
 func TestStreamCostsThreeOriginsAndNoNeighbour(t *testing.T) {
-	for _, name := range []string{"bad", "copied"} {
+	for name, cost := range map[string]int{"bad": 3, "copied": 4} {
 		withFleet(t, func(f *fleet) {
 			var neighbours []string
 			for i := range 20 {
 				neighbours = append(neighbours, fmt.Sprint("cam", i))
 			}
 
-			killed := f.rampage(name, 20*time.Second, neighbours...)
+			killed := f.rampage(name, 5*time.Second, neighbours...)
 
 			suspects := f.SuspectStreams()
-			if len(killed) != 3 || len(suspects) != 1 || suspects[0].Stream != named(name) {
-				f.t.Fatalf("%s killed %v, with the suspects %v; want three origins and itself", name, killed, suspects)
+			if len(killed) != cost || len(suspects) != 1 || suspects[0].Stream != named(name) {
+				f.t.Fatalf("%s killed %v, with the suspects %v; want %d origins and itself", name, killed, suspects, cost)
 			}
 
 			if !slices.ContainsFunc(f.History(named(name)), func(e lb.Event) bool { return e.Kind == lb.StreamSuspected }) {
@@ -147,11 +148,10 @@ func TestSuspectWaitsForItsOriginsOrItsRelease(t *testing.T) {
 	for name, remedy := range map[string]func(f *fleet, crashed lb.OriginID){
 		"restart": func(f *fleet, crashed lb.OriginID) { f.start(crashed) },
 		"command": func(f *fleet, _ lb.OriginID) { f.must(f.Forget(f.t.Context(), named("bad"))) },
-		"time":    func(*fleet, lb.OriginID) { time.Sleep(30 * time.Minute) },
+		"time":    func(*fleet, lb.OriginID) { time.Sleep(10 * time.Second) },
 	} {
 		withFleet(t, func(f *fleet) {
 			killed := f.rampage("bad", time.Second)
-			time.Sleep(5 * time.Minute) // its placement expires
 
 			if _, err := f.publish("bad"); err == nil || !strings.Contains(err.Error(), "suspect") {
 				f.t.Fatalf("an encoder that reconnects gets %v; want a refusal with the reason", err)
@@ -160,7 +160,7 @@ func TestSuspectWaitsForItsOriginsOrItsRelease(t *testing.T) {
 			remedy(f, killed[0])
 
 			id, err := f.publish("bad")
-			if confined := name == "restart"; err != nil || (id == killed[0]) != confined || (len(f.SuspectStreams()) > 0) != confined {
+			if err != nil || (id == killed[0]) != (name == "restart") || (len(f.SuspectStreams()) == 0) != (name == "command") {
 				f.t.Errorf("%s: placed on %q, %v, with the suspects %v", name, id, err, f.SuspectStreams())
 			}
 		})
@@ -190,10 +190,27 @@ func TestRareFailuresMakeNoSuspect(t *testing.T) {
 	})
 }
 
-func TestOriginThatWasOnlyCutOffDoesNotCount(t *testing.T) {
+func TestSuspectReturnsToAnOriginThatWasOnlyCutOff(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		f.dead.Delete(f.rampage("cam", time.Second)[0])
-		time.Sleep(10 * time.Second)
+		cutOff := f.rampage("cam", time.Second)[2]
+		f.dead.Delete(cutOff)
+		time.Sleep(3 * time.Second)
+
+		if id, err := f.publish("cam"); id != cutOff {
+			f.t.Errorf("placed on %q, %v; want %s", id, err, cutOff)
+		}
+	})
+}
+
+func TestRollingUpdateMakesNoSuspect(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		for i := range 4 {
+			id, err := f.publish("cam")
+			f.must(err)
+
+			f.kill(id)
+			f.start(lb.OriginID(fmt.Sprint("new", i)))
+		}
 
 		if suspects := f.SuspectStreams(); len(suspects) > 0 {
 			f.t.Errorf("suspects = %v; want none", suspects)
@@ -201,31 +218,55 @@ func TestOriginThatWasOnlyCutOffDoesNotCount(t *testing.T) {
 	})
 }
 
-func TestStreamWithCopiesCostsThreeOrigins(t *testing.T) {
-	for _, restarts := range []bool{false, true} {
-		withFleet(t, func(f *fleet) {
-			killed := make(map[lb.OriginID]bool)
+func TestOnlyStreamGetsTheLastOrigin(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		for _, o := range f.Origins()[4:] {
+			f.must(f.Remove(f.t.Context(), o.ID))
+		}
 
-			for range 8 {
-				_, _ = f.publish("copied") // it is refused while its origins are down
-				time.Sleep(time.Second)
-				lbtest.Feed(f, f.leases["copied"])
-				time.Sleep(time.Second)
+		if tried := f.rampage("cam", time.Second); len(tried) != 4 {
+			f.t.Errorf("the stream got only %v", tried)
+		}
+	})
+}
 
-				for _, id := range f.crashAll("copied") {
-					killed[id] = true
-					f.kill(id)
-					if restarts {
-						f.start(id)
-					}
-				}
+func TestPausesGrowWhileNoOriginComesBack(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		var costs []int
+		for _, pause := range []time.Duration{10 * time.Second, 45 * time.Second, 5 * time.Minute, 0} {
+			costs = append(costs, len(f.rampage("bad", time.Second)))
+			time.Sleep(pause)
+		}
+
+		if want := []int{3, 1, 1, 0}; !slices.Equal(costs, want) {
+			f.t.Errorf("each return has cost %v origins; want %v", costs, want)
+		}
+
+		f.must(f.Forget(f.t.Context(), named("bad"))) // its placement has expired
+		_, err := f.publish("bad")
+		f.must(err)
+	})
+}
+
+func TestStreamWithTwoCopiesPausesAfterTwoRounds(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		for range 2 {
+			_, err := f.publish("copied")
+			f.must(err)
+
+			time.Sleep(time.Second)
+			lbtest.Feed(f, f.leases["copied"])
+			time.Sleep(time.Second)
+
+			for _, id := range f.crashAll("copied") {
+				f.kill(id)
 			}
+		}
 
-			if len(killed) != 3 {
-				f.t.Errorf("with restarts = %t, it killed %v; want three origins", restarts, killed)
-			}
-		})
-	}
+		if suspects := f.SuspectStreams(); len(suspects) != 1 || suspects[0].ReleasedIn == 0 {
+			f.t.Errorf("suspects = %v; want one in its pause", suspects)
+		}
+	})
 }
 
 // crashAll ends all origins of a stream at once. Only its encoder has noticed that yet.
@@ -240,34 +281,4 @@ func (f *fleet) crashAll(name string) (crashed []lb.OriginID) {
 	}
 
 	return crashed
-}
-
-func TestSuspectIsNeitherMovedNorDrainedToAnotherOrigin(t *testing.T) {
-	withFleet(t, func(f *fleet) {
-		killed := f.rampage("bad", time.Second)
-		f.start(killed[0])
-		f.start("spare")
-		_, err := f.publish("bad")
-		f.must(err)
-
-		err = f.Move(f.t.Context(), named("bad"), "spare")
-		if err == nil || !strings.Contains(err.Error(), "placement forget") {
-			f.t.Errorf("move: %v; want a refusal with the way out", err)
-		}
-
-		f.must(f.Evacuate(f.t.Context(), killed[0], time.Time{}))
-		time.Sleep(5 * time.Second)
-
-		plan, err := f.PlanDrain(f.t.Context(), killed[0], 1)
-		if err != nil || plan[0].To != "" || !strings.Contains(plan[0].Reason, "suspected") {
-			f.t.Errorf("plan = %+v, %v; want it to stay, with the reason", plan, err)
-		}
-
-		f.start(killed[1])
-		time.Sleep(5 * time.Second)
-
-		if p, _, _ := f.Lookup(named("bad")); p.StateOn(killed[1]) != lb.Joining {
-			f.t.Errorf("placement = %+v; want a move to %s", p, killed[1])
-		}
-	})
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -157,7 +156,7 @@ func suspectFindings(suspects []lb.SuspectStream) (findings []doctor.Finding) {
 	for _, s := range suspects {
 		findings = append(findings, doctor.Finding{
 			Check: "suspect streams", Level: doctor.Warn,
-			What: fmt.Sprintf("%s seems to crash origins: %s for %.0f min", s.Stream.Short(), s.Reason(), math.Ceil(s.ReleasedIn.Minutes())),
+			What: fmt.Sprintf("%s seems to crash origins: %s", s.Stream.Short(), s.Reason()),
 			Do:   "read the logs of those origins and restart them; to release the stream: srsx placement forget " + ShellWord(s.Stream.Short()),
 		})
 	}

@@ -29,7 +29,7 @@ func TestDoctorNamesASuspectAndItsRelease(t *testing.T) {
 
 	_, body := a.call("GET", "/api/v1/doctor", "", "127.0.0.1")
 
-	for _, want := range []string{"live/bad seems to crash origins: a, b, c", "for 2 min", "srsx placement forget live/bad"} {
+	for _, want := range []string{"live/bad seems to crash origins: a, b, c", "for 1m30s", "srsx placement forget live/bad"} {
 		if !strings.Contains(fmt.Sprint(body), want) {
 			t.Errorf("doctor = %v; want %q", body, want)
 		}

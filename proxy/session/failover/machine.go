@@ -28,7 +28,7 @@ type Config struct {
 	// MinOverlap is the least time for which a publisher feeds an origin that is leaving.
 	MinOverlap time.Duration
 	// StallLimit is how long a session keeps the connection to a stalled origin while there is no
-	// other. With 0 it closes the connection at once.
+	// other, and how long it waits for room at an origin. With 0 it does neither.
 	StallLimit time.Duration
 }
 
@@ -185,7 +185,7 @@ func (m *Machine) advance(u *upstream) {
 	isDue := !u.due.IsZero() && !m.now.Before(u.due)
 	switch {
 	case u.phase == waiting && isDue:
-		if m.fallback != nil && isSameServer(m.fallback.origin, u.origin) { // the origin has restarted
+		if m.fallback != nil && m.fallback.origin.IsSameServer(&u.origin) { // the origin has restarted
 			m.dropFallback()
 		}
 		u.phase = opening

@@ -1,10 +1,12 @@
 package failover
 
 import (
+	"errors"
 	"slices"
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy"
 )
 
 // maxRefusals is how often a healthy origin may refuse a player that has come from another. SRS does
@@ -26,7 +28,8 @@ type recovery struct {
 	id     ID
 	from   lb.Origin
 	cause  error
-	proven bool      // the upstream had brought media
+	proven bool // the upstream had brought media
+	began  time.Time
 	due    time.Time // zero while the router is asked
 }
 
@@ -46,7 +49,7 @@ func (m *Machine) recoveryOf(id ID) *recovery {
 
 // recover plans to ask the router after a delay.
 func (m *Machine) recover(u *upstream, cause error, delay time.Duration) {
-	r := &recovery{id: u.id, from: u.origin, cause: cause, proven: u.proven, due: m.now.Add(delay)}
+	r := &recovery{id: u.id, from: u.origin, cause: cause, proven: u.proven, began: m.now, due: m.now.Add(delay)}
 	m.recoveries = append(m.recoveries, r)
 }
 
@@ -65,6 +68,11 @@ func (m *Machine) recovered(e Recovered) {
 		return
 	}
 	foundNone := e.Err != nil && !e.Dismissed
+	if foundNone && errors.Is(e.Err, lb.ErrNoRoom) && m.now.Sub(r.began) < m.config.StallLimit {
+		r.cause = proxy.ErrOriginLost // an origin that has come back since has not dismissed the session
+		r.due = m.now.Add(minBackoff)
+		return
+	}
 	if foundNone && m.fallback != nil {
 		r.due = m.now.Add(stallRetry)
 		return
@@ -75,18 +83,11 @@ func (m *Machine) recovered(e Recovered) {
 		m.end(NoOriginError{r.cause, e.Err})
 	case e.Dismissed:
 		m.dismissed(r)
-	case m.fallback != nil && isSameProcess(m.fallback.origin, e.Origin):
+	case m.fallback != nil && m.fallback.origin.IsSameProcess(&e.Origin):
 		m.restoreFallback(r.from.ID)
 	default:
 		m.resume(r, e.Origin)
 	}
-}
-
-func isSameProcess(a, b lb.Origin) bool { return a.ID == b.ID && a.Incarnation == b.Incarnation }
-
-// isSameServer is also true for an origin that has returned at its address with a new id.
-func isSameServer(a, b lb.Origin) bool {
-	return a.ID == b.ID || a.Endpoints.HasSameRTMP(b.Endpoints)
 }
 
 // resume goes on at the origin that the router has found.

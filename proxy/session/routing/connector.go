@@ -15,7 +15,6 @@ import (
 	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/origin/health"
-	"srsx/proxy/session/sessions"
 	"srsx/proxy/transport/uplink"
 )
 
@@ -115,14 +114,6 @@ func (c *connector) confirmed(ctx context.Context, origin lb.Origin) lb.Origin {
 	}
 
 	return origin
-}
-
-// release releases a session's lease if the session holds it. Calls for one session must not overlap.
-func (c *connector) release(e *sessions.Entry) {
-	if lease, held := e.Lease(); held {
-		e.SetLease(lease, false)
-		c.Balancer().Release(lease)
-	}
 }
 
 func (c *connector) dialOrigin(ctx context.Context, origin lb.Origin, protocol lb.Protocol) (net.Conn, error) {

@@ -40,6 +40,9 @@ func newFake(origins ...lb.Origin) *fakeBalancer {
 	return &fakeBalancer{origins: origins, placed: map[lb.Stream]lb.Placement{}, held: map[lb.Stream]int{}}
 }
 
+func (*fakeBalancer) TakeSeat(context.Context, lb.Origin) error { return nil }
+func (*fakeBalancer) AddSeats(lb.OriginID, int)                 {}
+
 func (f *fakeBalancer) origin(id lb.OriginID) (lb.Origin, bool) {
 	i := slices.IndexFunc(f.origins, func(o lb.Origin) bool { return o.ID == id })
 	if i < 0 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -21,11 +22,17 @@ func (s *session) Notify(event lb.Event) {
 		s.observePublication()
 	}
 	targets := s.Targets()
+	if len(targets) > 0 {
+		s.leaveSeats(targets)
+	}
 	unsettled := len(targets) != 1 || targets.Role(s.Origin().ID) != proxy.Live
 	s.mu.Lock()
 	changed := s.changed
 	hasWork := unsettled || s.unsettled
 	s.unsettled = unsettled
+	if event.Kind == lb.OriginUp {
+		s.originUpAt = time.Now()
+	}
 	if event.Kind == lb.StreamUnpublish && s.outage != nil {
 		s.outage.unpublished = true
 	}
@@ -68,6 +75,9 @@ func (s *session) Joined(origin lb.Origin, err error) {
 		if err == nil && lease.Origin.ID != origin.ID {
 			s.SetOrigin(origin)
 			s.record(planned, lease.Origin)
+		}
+		if err == nil && s.Request.Protocol == lb.SRT { // it does not dial through the session
+			s.countSeat(origin.ID)
 		}
 		return
 	}

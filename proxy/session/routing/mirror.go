@@ -106,8 +106,9 @@ func (m *Mirror) Update(s Running) {
 	if held {
 		balancer.Inherit(lease)
 	}
-	m.router.release(&m.Entry)
+	m.release()
 	m.SetLease(lease, held)
+	m.countSeat(s.Origin)
 }
 
 // takesSlot is false for HLS, because the viewer's next request opens a session in this process.
@@ -127,7 +128,7 @@ func (m *Mirror) Close() {
 	}
 
 	m.Cancel(context.Canceled)
-	m.router.release(&m.Entry)
+	m.release()
 	m.router.Remove(&m.Entry)
 	if m.takesSlot() {
 		m.router.gate.sessions.Release(m.Request.Client.Addr())

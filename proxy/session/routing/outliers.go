@@ -32,11 +32,10 @@ type originPort struct {
 }
 
 type portRecord struct {
-	failures  int // in a row
-	ejections int // in a row
-	until     time.Time
-	silent    bool      // the last check got no answer
-	checked   time.Time // start of that check
+	failures int // in a row
+	until    time.Time
+	silent   bool      // the last check got no answer
+	checked  time.Time // start of that check
 }
 
 func (r *portRecord) isEjected(now time.Time) bool { return r.silent || now.Before(r.until) }
@@ -68,23 +67,21 @@ func (o *outliers) succeeded(key originPort) {
 	}
 }
 
-// failed counts a failure. If that ejects the origin, it returns for how long.
-func (o *outliers) failed(key originPort) time.Duration {
+// failed counts a failure. It reports whether that ejects the origin.
+func (o *outliers) failed(key originPort) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	r := o.recordLocked(key)
 	if r.isEjected(time.Now()) {
-		return 0
+		return false
 	}
 	r.failures++
 	if r.failures < outlierFailures {
-		return 0
+		return false
 	}
 	r.failures = 0
-	r.ejections++
-	duration := min(time.Duration(r.ejections)*outlierTime, maxOutlierTime)
-	r.until = time.Now().Add(duration)
-	return duration
+	r.until = time.Now().Add(outlierTime)
+	return true
 }
 
 // startCheck reports whether a check of the port is due, and notes its start.
@@ -184,10 +181,10 @@ func (s *session) noteFailure(origin lb.Origin, cause error) {
 	if !ok || !isOwedAnswer {
 		return
 	}
-	duration := c.outliers.failed(key)
-	if duration > 0 {
+	isEjected := c.outliers.failed(key)
+	if isEjected {
 		c.config.Log.Warn("origin ejected", "origin_name", origin.Name(), "origin", origin.ID, "protocol", protocol,
-			"reason", fmt.Sprintf("%d sessions in a row have failed: %s", outlierFailures, proxy.ReasonText(cause)), "for", duration)
+			"reason", fmt.Sprintf("%d sessions in a row have failed: %s", outlierFailures, proxy.ReasonText(cause)), "for", outlierTime)
 	}
 }
 

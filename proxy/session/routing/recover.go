@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"srsx/lb"
@@ -85,18 +86,34 @@ func (s *session) judge(ctx context.Context, from *lb.Origin, cause error) (reas
 	}
 	wasWanted := isWanted() // a dead origin may lose its copy and get a new one before it is declared down
 	if wasWanted {
-		if isTimeout(cause) || errors.Is(cause, proxy.ErrOriginLost) || errors.Is(cause, proxy.ErrUnreachable) {
+		if isTimeout(cause) || errors.Is(cause, proxy.ErrOriginLost) || errors.Is(cause, proxy.ErrUnreachable) || errors.Is(cause, lb.ErrNoRoom) {
 			return failover, true
 		}
 		failing, failedAt = s.connector.health.Check(ctx, from)
 	}
 	now, _ := s.connector.Balancer().Origin(from.ID)
-	justCameUp := now.UpSince.After(s.connected()) && time.Since(now.UpSince) < health.FailureMemory
-	restarted := justCameUp && now.Incarnation != from.Incarnation
+	restarted := s.hasOriginJustComeUp() && now.Incarnation != from.Incarnation
 	if failing || failedAt.After(s.connected()) || now.State == lb.Down || restarted {
 		return failover, true
 	}
-	return planned, !wasWanted || !isWanted()
+	return planned, !wasWanted || !isWanted() || s.playsMovingStream()
+}
+
+func (s *session) hasOriginJustComeUp() bool {
+	connected := s.connected()
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	return s.originUpAt.After(connected) && time.Since(s.originUpAt) < health.FailureMemory
+}
+
+// playsMovingStream reports whether an origin may have closed a player because a move has failed. The placement
+// shows that only a moment later.
+func (s *session) playsMovingStream() bool {
+	p, _, _ := s.connector.Balancer().Lookup(s.Request.Stream)
+
+	return !s.Request.Publish && slices.ContainsFunc(p.Copies, func(c lb.Copy) bool { return c.State == lb.Leaving })
 }
 
 func isTimeout(err error) bool {
@@ -118,7 +135,7 @@ func (s *session) relocate(ctx context.Context, from *lb.Origin) error {
 			s.connector.Balancer().Suspect(from.ID, errBroken)
 		}
 		if switched {
-			return nil
+			return s.takeOwnSeat(ctx)
 		}
 		s.leaseMu.Lock()
 		err := s.endCause() // End has released the lease

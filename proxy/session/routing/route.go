@@ -20,6 +20,7 @@ type route struct {
 	recovered time.Time  // last successful Recover
 	movedFrom uint64     // generation of the lease that a move without an overlap has ended
 	stranded  stranding
+	seats     []lb.OriginID
 }
 
 // connected returns the earliest time at which the current upstream can have connected.
@@ -91,7 +92,7 @@ func (r *route) isLost(o *lb.Origin) bool {
 	declaredDown := !known || now.State == lb.Down
 	dead := failing && declaredDown
 	restarted := now.Incarnation != o.Incarnation && failedAt.After(r.connected())
-	return dead || restarted || (!known && r.connector.isReplaced(o))
+	return dead || restarted || (declaredDown && r.connector.isReplaced(o))
 }
 
 // isReplaced reports whether an origin has just failed, and its address now has another id. A session
@@ -102,7 +103,7 @@ func (c *connector) isReplaced(o *lb.Origin) bool {
 	}
 
 	return slices.ContainsFunc(c.Balancer().Origins(), func(other lb.OriginStatus) bool {
-		return other.ID != o.ID && other.Endpoints.HasSameRTMP(o.Endpoints)
+		return other.ID != o.ID && other.IsSameServer(o)
 	})
 }
 

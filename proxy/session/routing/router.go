@@ -116,7 +116,7 @@ func (r *Router) Open(ctx context.Context, req proxy.Request) (proxy.Session, er
 			Entry:     sessions.Entry{ID: r.NewID(), Request: req, Credentials: credentialsOf(req), Cancel: cancel},
 			connector: &r.connector,
 		},
-		ctx: ctx, router: r,
+		ctx: ctx, router: r, leaseMu: make(longLock, 1),
 	}
 	s.Owner = s
 	err := r.open(ctx, s)
@@ -163,7 +163,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 		err = r.Add(&s.Entry)
 	}
 	if err != nil {
-		r.release(&s.Entry)
+		s.release()
 		r.leave(s, proxy.Usage{}, s.contested)
 		return err
 	}
@@ -188,7 +188,11 @@ func (r *Router) place(ctx context.Context, s *session) error {
 	lease, err := r.acquire(ctx, s.Request)
 	done(err)
 	s.SetLease(lease, err == nil)
-	return err
+	if err != nil {
+		return err
+	}
+
+	return s.takeOwnSeat(ctx)
 }
 
 func (r *Router) refuse(id uint64, req proxy.Request, err error) error {

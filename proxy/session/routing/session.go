@@ -28,7 +28,7 @@ type session struct {
 	contested bool // a publisher that found its stream published
 	end       sync.Once
 	counted   atomic.Bool // Count has been called
-	leaseMu   sync.Mutex  // held to change the lease: a session may have several connections
+	leaseMu   longLock    // held to change the lease: a session may have several connections
 	dialled   atomic.Bool // the session connects to origins itself
 	progress  progress
 
@@ -39,7 +39,15 @@ type session struct {
 	unsettled   bool    // at the last Notify the session's origin was not its only target
 	outage      *outage // the last one; may be nil
 	publication publication
+	originUpAt  time.Time // when one of its origins last came up, by this peer's clock
 }
+
+// longLock is a mutex that may be held during a request to the leader. It is a channel of capacity 1, because
+// a wait for a sync.Mutex stops the fake clock of the simulation.
+type longLock chan struct{}
+
+func (l longLock) Lock()   { l <- struct{}{} }
+func (l longLock) Unlock() { <-l }
 
 func (s *session) Context() context.Context { return s.ctx }
 
@@ -92,7 +100,7 @@ func (s *session) Dial(ctx context.Context) (net.Conn, error) {
 		}
 		// Other origins have used up the client's time, which says nothing about this one.
 		cutShort := errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil && time.Since(began) < s.connector.config.dialTimeout()/3
-		if errors.Is(err, proxy.ErrNotServed) || errors.Is(ctx.Err(), context.Canceled) || cutShort {
+		if !errors.Is(err, proxy.ErrUnreachable) || errors.Is(ctx.Err(), context.Canceled) || cutShort {
 			return nil, err
 		}
 		wait, stop := context.WithTimeout(ctx, redialInterval)
@@ -108,6 +116,11 @@ func (s *session) Dial(ctx context.Context) (net.Conn, error) {
 
 // dial connects to an origin, and prepares that for the session's request.
 func (s *session) dial(ctx context.Context, origin lb.Origin) (net.Conn, error) {
+	err := s.takeSeat(ctx, origin)
+	if err != nil {
+		return nil, err
+	}
+
 	conn, err := s.connector.dialOrigin(ctx, origin, s.Request.Protocol)
 	if prepare := s.connector.config.BeforeRequest; err == nil && prepare != nil {
 		prepare(ctx, origin, s.Request)
@@ -201,10 +214,7 @@ func (s *session) changeOrigin(ctx, wait context.Context, failed lb.OriginID, sw
 	return nil
 }
 
-func (s *session) isOn(o lb.Origin) bool {
-	now := s.Origin()
-	return now.ID == o.ID && now.Incarnation == o.Incarnation
-}
+func (s *session) isOn(o lb.Origin) bool { return s.Origin().IsSameProcess(&o) }
 
 // replace abandons the placement that this session created and acquires another. If other
 // sessions use the placement by now, it stays, and replace returns errStillUp.
@@ -240,7 +250,7 @@ func (s *session) reacquire(ctx context.Context) error {
 	if !s.Request.Movable { // the others follow the newer placement
 		s.endIfMoved()
 	}
-	return nil
+	return s.takeOwnSeat(ctx)
 }
 
 // endIfMoved catches a move whose event passed before the lease was visible in the table.
@@ -264,7 +274,7 @@ func (s *session) End(err error) {
 		if held && s.deservesGrace(err) {
 			s.router.startGrace(lease, s.Credentials)
 		}
-		s.connector.release(&s.Entry)
+		s.release()
 		s.leaseMu.Unlock()
 		if held && s.Bytes() == 0 && isNoAnswer(err) {
 			s.noteFailure(lease.Origin, err)

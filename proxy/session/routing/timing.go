@@ -41,14 +41,13 @@ const (
 const (
 	probeTick    = 500 * time.Millisecond
 	probeTimeout = time.Second
-	minBackoff   = probeTick // before the first probe, then doubling
-	maxBackoff   = 15 * time.Second
+	minBackoff   = probeTick       // before the first probe, then doubling
+	maxBackoff   = 3 * time.Second // a client that waits for the last origin sees it return
 )
 
 // Origins that accept connections, but do not serve.
 const (
-	outlierTime    = 30 * time.Second // times the number of ejections in a row
-	maxOutlierTime = 10 * outlierTime
+	outlierTime = 30 * time.Second
 	// startAllowance is how long a session of a published stream may wait before its port is checked.
 	startAllowance = 2 * time.Second
 	// hlsAllowance is the same between two responses to an HLS viewer, each of which may need a connection.

@@ -56,6 +56,9 @@ func (m *UsageMeter) Read() []lb.StreamUsage {
 			u.BoundToKind = u.BoundToKind || e.IsBoundToKind()
 			u.PlaysHLS = u.PlaysHLS || e.PlaysHLS()
 			u.Sent += rate
+			if r.NeedsSeat() {
+				u.Seats++
+			}
 		}
 		streams[r.Stream] = u
 	}

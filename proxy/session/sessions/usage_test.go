@@ -38,7 +38,7 @@ func TestUsageCountsOnlyConnectionsToOrigins(t *testing.T) {
 			want := []lb.StreamUsage{
 				{Stream: call, Fixed: true, NeedsKind: true},
 				{
-					Stream: cam, Players: 2, Sent: 2 * step.average, Published: true, Received: step.average,
+					Stream: cam, Players: 2, Seats: 2, Sent: 2 * step.average, Published: true, Received: step.average,
 					NeedsKind: true, BoundToKind: true, Plays: lb.Protocols(0).With(lb.RTMP).With(lb.HTTP),
 				},
 			}

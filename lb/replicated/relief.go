@@ -1,0 +1,71 @@
+package replicated
+
+import (
+	"context"
+	"time"
+
+	"srsx/fsm"
+	"srsx/lb"
+	"srsx/lb/rebalance"
+)
+
+// relieve starts a rebalance of the origins that turn players away, and reports whether it has moves. After a
+// restart of the fleet, the first origin that is back gets all streams, and has no room left for their players.
+func (r *rebalancer) relieve(ctx context.Context) bool {
+	if time.Since(r.lastRelief) < lookInterval || r.node.CommonVersion() < fsm.CopiesVersion {
+		return false
+	}
+
+	r.lastRelief = time.Now()
+	refusing := r.decider.takeRefusing()
+	if len(refusing) == 0 {
+		return false
+	}
+
+	f := r.fleet()
+	for id := range r.decider.suspects.Threats(lb.Stream{}) {
+		f.Closed[id] = true
+	}
+
+	for i := range f.Streams {
+		s := &f.Streams[i]
+		if !refusing[s.Origins[0]] || r.decider.suspects.IsSuspect(s.Name) {
+			s.Obstacle = skipResting
+		}
+	}
+
+	progress := lb.Rebalance{Automatic: true}
+	plan := rebalance.Plan(f, automaticRound*paceOf(progress, len(f.Origins)))
+	if len(plan.Moves) == 0 {
+		return false
+	}
+
+	r.begin(ctx, plan, progress)
+
+	return true
+}
+
+// takeRefusing returns the origins at which seats were refused since the last call.
+func (d *decider) takeRefusing() map[lb.OriginID]bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	refusing := d.seats.refusing
+	d.seats.refusing = make(map[lb.OriginID]bool)
+
+	return refusing
+}
+
+// fits reports whether the stated limits of an origin leave room for a stream with its players.
+func (r *rebalancer) fits(stream lb.Stream, o *lb.Origin) (fits bool) {
+	d := r.decider
+
+	r.node.View(func(s *fsm.State) {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+
+		fits = d.roomLocked(s, o) > d.ledger.Needs(stream).Seats
+	})
+
+	return fits
+}

@@ -1,0 +1,133 @@
+package replicated
+
+import (
+	"time"
+
+	"srsx/fsm"
+	"srsx/lb"
+	"srsx/lb/group"
+)
+
+// maxSpareSeats is how many seats a peer gets in advance, so that most players need not wait for the leader.
+const maxSpareSeats = 8
+
+// seatClaim replaces a peer's earlier claim. Peers exchange it and its reply as JSON.
+type seatClaim struct {
+	Peer    string
+	Origins map[lb.OriginID]seatNeed
+}
+
+type seatNeed struct{ Taken, Waiting int }
+
+type seatReply struct {
+	Grants   map[lb.OriginID]seatGrant
+	TooEarly bool // the leader has noted the taken seats, and grants no others yet
+}
+
+// seatGrant is how many players a peer may have at an origin.
+type seatGrant struct {
+	Seats int
+	Alone int // while no leader answers; it includes an even share of the free seats
+}
+
+// seatBook is the leader's record of its grants. decider.mu guards it.
+type seatBook struct {
+	byPeer   *group.Reports[map[lb.OriginID]seatGrant]
+	byOrigin map[lb.OriginID]int
+	refusing map[lb.OriginID]bool // see [rebalancer.relieve]
+	// completeAt is when all peers have had the time to claim their seats from this leader.
+	completeAt time.Time
+}
+
+func newSeatBook() seatBook {
+	return seatBook{
+		byPeer:   group.NewReports[map[lb.OriginID]seatGrant](time.Time{}),
+		byOrigin: make(map[lb.OriginID]int),
+		refusing: make(map[lb.OriginID]bool),
+	}
+}
+
+func (b *seatBook) isComplete() bool { return !time.Now().Before(b.completeAt) }
+
+func (b *seatBook) add(grants map[lb.OriginID]seatGrant, times int) {
+	for id, grant := range grants {
+		b.byOrigin[id] += times * grant.Seats
+		if b.byOrigin[id] == 0 {
+			delete(b.byOrigin, id)
+		}
+	}
+}
+
+// expire frees the seats of silent peers, whose players will come back at others.
+func (b *seatBook) expire() {
+	for _, grants := range b.byPeer.Forget(time.Now(), 0) {
+		b.add(grants, -1)
+	}
+}
+
+func (l *leader) handleSeats(claim seatClaim) (reply seatReply) {
+	l.node.View(func(s *fsm.State) { reply = l.decider.grantSeats(s, claim) })
+	return reply
+}
+
+// grantSeats answers a claim. It never takes back a seat that is in use.
+func (d *decider) grantSeats(s *fsm.State, claim seatClaim) seatReply {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	book := &d.seats
+	reply := seatReply{Grants: make(map[lb.OriginID]seatGrant), TooEarly: !book.isComplete()}
+	book.add(book.byPeer.Of(claim.Peer), -1)
+	book.byPeer.Hear(claim.Peer, reply.Grants, time.Now().Add(claimTTL))
+
+	peers := book.byPeer.Len()
+	tellsAll := len(claim.Origins) > 0 && s.OriginCount() <= maxMirrored
+
+	for o := range s.EachOrigin() {
+		need, isClaimed := claim.Origins[o.ID]
+		if !isClaimed && !tellsAll {
+			continue
+		}
+
+		free := max(d.roomLocked(s, o)-need.Taken, 0)
+		if need.Waiting > free {
+			book.refusing[o.ID] = true
+		}
+
+		if reply.TooEarly {
+			free = 0
+		}
+
+		reply.Grants[o.ID] = need.grant(free, peers)
+	}
+
+	book.add(reply.Grants, 1)
+
+	return reply
+}
+
+func (d *decider) roomLocked(s *fsm.State, o *lb.Origin) int {
+	gauge := d.policy().Gauge(o, s.StreamsOn(o.ID), d.loadLocked(o.ID), d.ledger.Scale())
+	return gauge.Room()
+}
+
+// grant serves the waiting players from the free seats. The spare seats of all peers take at most an eighth of the rest.
+func (n seatNeed) grant(free, peers int) seatGrant {
+	served := min(n.Waiting, free)
+	share := (free - served + peers - 1) / peers
+
+	return seatGrant{Seats: n.Taken + served + min(share/8, maxSpareSeats), Alone: n.Taken + served + share}
+}
+
+// checkRoomKnownLocked makes a stream wait while a new leader cannot tell whether its origin has room.
+func (d *decider) checkRoomKnownLocked(s *fsm.State, id lb.OriginID) error {
+	if d.seats.isComplete() || s.StreamsOn(id) == 0 {
+		return nil
+	}
+
+	if o, _ := s.Origin(id); d.policy().Limits.AreStated(&o) {
+		return undecided(errTooEarly)
+	}
+
+	return nil
+}

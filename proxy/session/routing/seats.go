@@ -1,0 +1,109 @@
+package routing
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"srsx/lb"
+	"srsx/proxy"
+)
+
+// A player has a seat at each origin that it is connected to, so that origins stay within their stated limits.
+// A publisher's seat is its placement.
+
+// takeSeat returns [lb.ErrNoRoom] if a player may not connect to an origin.
+func (s *session) takeSeat(ctx context.Context, o lb.Origin) error {
+	if !s.Request.NeedsSeat() || s.hasSeat(o.ID) {
+		return nil
+	}
+
+	if isConnected := s.Request.Origin != ""; isConnected {
+		s.countSeat(o.ID)
+		return nil
+	}
+
+	err := s.connector.Balancer().TakeSeat(ctx, o)
+	if err == nil {
+		s.keepSeat(o.ID)
+	}
+
+	return err
+}
+
+// takeOwnSeat is takeSeat for a new lease. If its origin is full, the player tries another copy.
+func (s *session) takeOwnSeat(ctx context.Context) error {
+	if s.Request.Indirect { // it takes one if it ever dials
+		return nil
+	}
+
+	own := s.Origin()
+	s.leaveSeats(proxy.Targets{{Origin: own, Role: proxy.Live}})
+
+	err := s.takeSeat(ctx, own)
+	if !errors.Is(err, lb.ErrNoRoom) || !spreads(&s.Request) {
+		return err
+	}
+
+	switched := s.switchToCopy(own.ID)
+	if !switched {
+		return err
+	}
+
+	return s.takeSeat(ctx, s.Origin())
+}
+
+func (r *route) hasSeat(id lb.OriginID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	return slices.Contains(r.seats, id)
+}
+
+// countSeat is for a player that is connected already, so it ignores the limits.
+func (r *route) countSeat(id lb.OriginID) {
+	if r.Request.NeedsSeat() && !r.Request.Indirect {
+		r.connector.Balancer().AddSeats(id, 1)
+		r.keepSeat(id)
+	}
+}
+
+// keepSeat gives a new seat back if the session has one there, or has released its lease meanwhile.
+func (r *route) keepSeat(id lb.OriginID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	if _, held := r.Lease(); !held || slices.Contains(r.seats, id) {
+		r.connector.Balancer().AddSeats(id, -1)
+		return
+	}
+
+	r.seats = append(r.seats, id)
+}
+
+// leaveSeats gives back the seats at all origins but some.
+func (r *route) leaveSeats(except proxy.Targets) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	kept := r.seats[:0]
+	for _, id := range r.seats {
+		if except.Role(id) == proxy.Gone {
+			r.connector.Balancer().AddSeats(id, -1)
+		} else {
+			kept = append(kept, id)
+		}
+	}
+
+	r.seats = kept
+}
+
+// release gives back the lease, if the session holds it, and the seats. Calls for one session must not overlap.
+func (r *route) release() {
+	if lease, held := r.Lease(); held {
+		r.SetLease(lease, false)
+		r.connector.Balancer().Release(lease)
+	}
+
+	r.leaveSeats(nil)
+}
