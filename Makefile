@@ -117,7 +117,7 @@ unraced: ## what `make race` leaves out of the unit tests
 
 simulate: SEEDS ?= 10000
 simulate: ## clusters on a fake clock and network, SEEDS of them (10000)
-	go test -count=1 -timeout 60m ./test/simulation -run 'TestSeeds$$' -v -seeds $(SEEDS)
+	go test -count=1 -timeout 60m ./test/simulation -run 'TestSeeds$$|TestLaws' -v -seeds $(SEEDS) -days $(SEEDS)
 
 mutate: ## inject bugs one at a time and check that a test catches each
 	go test -tags full,long -count=1 -timeout 30m ./test/mutation -v

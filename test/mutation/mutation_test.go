@@ -20,6 +20,11 @@ func simulated() []string {
 	return []string{"srsx/test/simulation", "-run", "^TestSeeds$", "-seeds", "300"}
 }
 
+// during plays the days of an operator that have one kind of operation.
+func during(operation string) []string {
+	return []string{"srsx/test/simulation", "-run", "^TestLaws$", "-days", "100", "-operation", operation}
+}
+
 // mutations are keyed by the invariant that each breaks.
 func mutations() map[string]mutation {
 	crashes := []string{"srsx/cluster/store", "-run", "^TestAcknowledgedChangesSurviveEveryCrash$"}
@@ -48,6 +53,34 @@ func mutations() map[string]mutation {
 		"a copy takes over from a dead primary": {
 			"fsm/origin.go", `s.dropCopies(o.ID, "origin down")`, "",
 			simulated(), " has copies and the dead origin ",
+		},
+		"an origin that starts makes up for one that stops": {
+			"lb/suspect/suspect.go", "min(s.failures, s.fleet-running)", "s.failures",
+			during("are replaced"), "suspected of crashing",
+		},
+		"origins that fail together get one verdict": {
+			"lb/liveness/together.go", "maxHold = time.Second", "maxHold = 0",
+			during("all origins stall"), "a stream has moved",
+		},
+		"a stated limit is a limit": {
+			"lb/replicated/seatgrants.go", "min(n.Waiting, free)", "n.Waiting",
+			during("a crowd comes"), "beyond its limit",
+		},
+		"a publisher leaves an origin that ignores its return": {
+			"proxy/session/routing/recover.go", "s.leaveSilent(ctx, from, cause)", "",
+			during("ignores"), "law 5",
+		},
+		"players wait while their publisher leaves it": {
+			"proxy/session/routing/grace.go", "time.Since(seen.unpublishedAt) < timeout", "false",
+			during("ignores"), "a client was cut",
+		},
+		"sessions outlive a quick restart with a new id": {
+			"fsm/types.go", "len(o.Endpoints.RTMP) > 0 &&", "false &&",
+			during("an origin restarts"), "a client was cut",
+		},
+		"a player leaves an origin that has lost its feed": {
+			"proxy/session/routing/route.go", "role == proxy.Joining && r.Request.Movable", "false",
+			during("a move fails"), "a client was cut",
 		},
 		"a report renews the lease": {
 			"lb/replicated/leases.go", "l.runs.Hear(runID(h), true, now.Add(l.ttl))\n\tl.latest", "l.latest",

@@ -82,22 +82,12 @@ func (p *peer) start() {
 		Holder: r.holder, TTL: originTTL, LeaseTTL: leaseTTL, Policy: policy(), Group: g,
 		Probe: func(ctx context.Context, o lb.Origin) error { return w.origins.probe(ctx, p.id, o) },
 	})
-	opened, err := node.Open(context.Background(), node.Config{
-		ID: p.id, Logs: p.disk.logs, Stable: p.disk.logs, Snapshots: p.disk.snapshots, Transport: transport{}, RPC: r.host,
-		Start: func(c *raft.Config, m raft.FSM, l raft.LogStore, s raft.StableStore, sn raft.SnapshotStore, _ raft.Transport) (node.Consensus, error) {
-			return w.group.join(r.host, c, m, l, s, sn)
-		},
-		Observer: &observer{checker: w.checker, peer: p.id, Balancer: r.balancer},
-		Answer:   g.AnswerAsLeader, Poll: g.AnswerAsVoter,
-		OnLeadership: func(l node.Leadership) { r.balancer.SetLeader(l.Established) },
-	})
+	ordered, err := w.group.openNode(r.host, p.disk, g, r.balancer, &observer{checker: w.checker, peer: p.id, Balancer: r.balancer})
 	if err != nil {
 		w.checker.violated("%s does not start: %v", p.id, err)
 		return
 	}
-	r.node = opened
-	ordered := orderedNode{opened, w.random, p.id}
-	g.Connect(peergroup.Backend{AskLeader: ordered.Ask, AskVoters: ordered.Majority})
+	r.node = ordered.Node
 	r.router = routing.New(&audited{r.balancer, w.checker, r}, routing.Config{
 		Dial: w.origins.dialFrom(p.id), PlaceTimeout: placeTimeout, PublishedElsewhere: p.publishedElsewhere,
 		Limits: ratelimit.Limits{PlacementRatePerClient: -1, SessionRatePerClient: -1},
@@ -110,6 +100,26 @@ func (p *peer) start() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.now = r
+}
+
+// openNode starts the real node of a peer on the simulated consensus, and connects the peer's calls to it.
+func (g *group) openNode(h *host, d disk, calls *peergroup.Group, b *replicated.Balancer, o node.Observer) (orderedNode, error) {
+	opened, err := node.Open(context.Background(), node.Config{
+		ID: h.id, Logs: d.logs, Stable: d.logs, Snapshots: d.snapshots, Transport: transport{}, RPC: h,
+		Start: func(c *raft.Config, m raft.FSM, l raft.LogStore, s raft.StableStore, sn raft.SnapshotStore, _ raft.Transport) (node.Consensus, error) {
+			return g.join(h, c, m, l, s, sn)
+		},
+		Observer: o, Answer: calls.AnswerAsLeader, Poll: calls.AnswerAsVoter,
+		OnLeadership: func(l node.Leadership) { b.SetLeader(l.Established) },
+	})
+	if err != nil {
+		return orderedNode{}, err
+	}
+
+	ordered := orderedNode{opened, g.random, h.id}
+	calls.Connect(peergroup.Backend{AskLeader: ordered.Ask, AskVoters: ordered.Majority})
+
+	return ordered, nil
 }
 
 // publishedElsewhere asks the peers that this one reaches.

@@ -1,0 +1,163 @@
+package simulation
+
+import (
+	"flag"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+var (
+	days = flag.Uint64("days", 200, "how many seeds TestLaws plays")
+	only = flag.String("operation", "", "TestLaws draws only operations with this in their name")
+)
+
+// TestLaws checks the five laws of architecture.md, and that viewers end up where their encoder is.
+func TestLaws(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // see play
+
+	if *seed != 0 {
+		replayDay(t)
+		return
+	}
+
+	for day := *first; day < *first+*days; day++ {
+		if s := playDay(t, day); len(s.violations) > 0 {
+			t.Errorf("%s\nAgain: go test ./test/simulation -run TestLaws -v -operation=%q -seed %d", s.violations[0], *only, day)
+		}
+	}
+}
+
+func playDay(t *testing.T, seed uint64) (s *site) {
+	t.Helper()
+
+	synctest.Test(t, func(*testing.T) {
+		s = newSite(seed)
+		s.play()
+	})
+
+	return s
+}
+
+func replayDay(t *testing.T) {
+	t.Helper()
+
+	s := playDay(t, *seed)
+	for run := 1; run < replays && len(s.violations) == 0; run++ {
+		s = playDay(t, *seed)
+	}
+
+	t.Logf("%d peers, limit %d\n%s", len(s.peers), s.limit, strings.Join(s.trace, "\n"))
+	if len(s.violations) > 0 {
+		t.Error(s.violations[0])
+	}
+}
+
+// operate carries out one operation, which must keep its own promise. Half of the days go on with two
+// operations at once. Those may cut clients, but must keep the limits and leave no harm behind.
+func (s *site) operate(r *rand.Rand) {
+	all := slices.DeleteFunc(operations(), func(o operation) bool { return !strings.Contains(o.name, *only) })
+	alone := all[r.IntN(len(all))]
+
+	time.Sleep(between(r, 2*time.Second, 4*time.Second))
+	s.resetUsers()
+
+	s.logf("== %s", alone.name)
+	promised := alone.do(s, r)
+	s.requireOnAir(alone.name, time.Minute)
+	s.requireKept(alone.name, promised)
+
+	if *only != "" || chance(r, 50) {
+		return
+	}
+
+	s.isChaotic = true
+	ofOrigins := slices.DeleteFunc(slices.Clone(all), func(o operation) bool { return !o.changesOrigins })
+	others := slices.DeleteFunc(all, func(o operation) bool { return o.changesOrigins })
+	pair := []operation{ofOrigins[r.IntN(len(ofOrigins))], others[r.IntN(len(others))]}
+
+	var both sync.WaitGroup
+	for _, o := range pair {
+		own := s.random.forActor(o.name)
+		both.Go(func() {
+			time.Sleep(between(own, 0, 5*time.Second))
+			s.logf("== %s", o.name)
+			o.do(s, own)
+		})
+	}
+	both.Wait()
+
+	s.requireOnAir(pair[0].name+", and "+pair[1].name, time.Minute)
+}
+
+func (s *site) resetUsers() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for _, u := range s.residents {
+		u.cut = nil
+		u.longestPause = 0
+	}
+}
+
+// requireOnAir waits until all residents have had media for a while. A viewer has that only at a server
+// which its encoder feeds.
+func (s *site) requireOnAir(after string, limit time.Duration) {
+	const steady = 3 * time.Second
+
+	var missing *user
+	missedAt := time.Now()
+
+	isSteady := s.await(limit+steady, func() bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+
+		if i := slices.IndexFunc(s.residents, func(u *user) bool { return !u.isOnAir() }); i >= 0 {
+			missing = s.residents[i]
+			missedAt = time.Now()
+		}
+
+		return time.Since(missedAt) >= steady
+	})
+
+	if !isSteady {
+		s.violated("law 4: %s: still off the air after %s: %s", after, limit, missing.name)
+	}
+}
+
+// promise is the most that an operation may cost the residents.
+type promise struct {
+	pause  time.Duration
+	mayCut []*user
+	except []*user // are promised nothing
+}
+
+func (s *site) requireKept(name string, p promise) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for _, u := range s.residents {
+		if slices.Contains(p.except, u) {
+			continue
+		}
+
+		if u.cut != nil && !slices.Contains(p.mayCut, u) {
+			s.violated("%s: a client was cut: %s: %v", name, u.name, u.cut)
+		}
+		if u.longestPause > p.pause {
+			s.violated("%s: a pause of more than %s: %s: %s", name, p.pause, u.name, u.longestPause)
+		}
+	}
+}
+
+// broken reports a broken promise of an operation, which holds only while it runs alone.
+func (s *site) broken(format string, args ...any) {
+	if !s.isChaotic {
+		s.violated(format, args...)
+	}
+}
