@@ -39,6 +39,7 @@ type status struct {
 	System    string   `json:"system"`
 	Dev       bool     `json:"dev"`
 	NoOrigin  bool     `json:"no_origin"`
+	NoCamera  bool     `json:"no_camera"` // the page does not offer to publish
 	Protocols []string `json:"protocols"` // of the origins that are not down
 
 	Listed  bool         `json:"listed"` // the visitor may see the live streams
@@ -111,6 +112,8 @@ func (p *Page) status(r *http.Request, listed bool) status {
 		Ports: p.Ports.SeenBy(r), System: p.System, Dev: p.Dev, NoOrigin: len(origins) == 0, Protocols: protocolsOf(origins...),
 		Listed: listed, Streams: []liveStream{},
 	}
+	s.NoCamera = !p.Dev && !s.NoOrigin && !slices.ContainsFunc(origins, mayServeWebRTC)
+
 	prefix := r.URL.Query().Get("prefix")
 	demo := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "demo"}
 	if p.Dev && demo.HasPrefix(prefix) { // no secret, and live without a placement
@@ -146,6 +149,11 @@ func (p *Page) listLive(s *status, prefix string) {
 		}
 		s.Streams = append(s.Streams, liveStream{Stream: key})
 	}
+}
+
+// mayServeWebRTC includes each SRS that has registered itself, because the page explains how to turn WebRTC on there.
+func mayServeWebRTC(o lb.OriginStatus) bool {
+	return !o.Static || len(o.Endpoints.Of(lb.RTC)) > 0
 }
 
 // protocolsOf leaves out SRT, which SRS plays only from an SRT publisher.

@@ -50,3 +50,32 @@ func TestListHasOnlyLiveStreamsAndSaysWhenCut(t *testing.T) {
 		}
 	}
 }
+
+func TestCameraIsOfferedWhereAnOriginMayTakeIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		origin lb.Origin
+		want   bool
+	}{
+		"only RTMP":          {lb.Origin{Static: true}, false},
+		"WebRTC":             {lb.Origin{Static: true, Endpoints: lb.Endpoints{RTC: []string{"127.0.0.1:2"}}}, true},
+		"SRS without WebRTC": {lb.Origin{}, true},
+	} {
+		b := local.New(local.Config{Peer: "peer1", Probe: func(context.Context, lb.Origin) error { return nil }})
+		t.Cleanup(func() { _ = b.Close() })
+
+		c.origin.ID = "a"
+		c.origin.Endpoints.RTMP = []string{"127.0.0.1:1"}
+		err := b.Register(t.Context(), lb.Registration{Origin: c.origin})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		w := httptest.NewRecorder()
+		page := player.Page{Balancer: b}
+		page.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/player.json", http.NoBody))
+
+		if strings.Contains(w.Body.String(), `"no_camera":false`) != c.want {
+			t.Errorf("%s: %s; want an offer: %t", name, w.Body, c.want)
+		}
+	}
+}

@@ -131,10 +131,12 @@ function setup() {
 }
 
 // offerProtocols leaves only the protocols of the playing stream in the form, unless that leaves none.
+// Until a stream plays, it leaves out WebRTC if no origin serves that.
 function offerProtocols() {
   const urls = playable(urlsOf(playing?.offer?.addresses ?? [], peer.bases));
   const options = [...form.elements.via.options];
-  const usable = options.filter(({ value }) => urls[value.toUpperCase()]);
+  const hasWebRTC = peer.ports?.edge || peer.protocols.includes('rtc');
+  const usable = options.filter(({ value }) => (playing?.offer ? urls[value.toUpperCase()] : value !== 'whep' || hasWebRTC));
   for (const option of options) option.hidden = option.disabled = usable.length > 0 && !usable.includes(option);
 }
 

@@ -121,6 +121,7 @@ export function drawPublisher() {
   const blocked = session ? [] : obstacles();
   const live = session?.connection.connectionState === 'connected';
   form.hidden = blocked.length > 0 || !!session;
+  $('open-publisher').hidden = !!peer.no_camera || !$('publisher').hidden;
   $('sending').hidden = !session;
   show($('obstacles'), blocked);
   show($('publish-error'), failure || null);

@@ -17,6 +17,7 @@ interface PeerStatus {
   system: string;
   dev: boolean;
   no_origin: boolean;
+  no_camera: boolean;
   protocols: string[];
   listed: boolean;
   streams: LiveStream[];
