@@ -57,8 +57,8 @@ install: bin/srsx ## install under PREFIX (/usr/local); packagers also set DESTD
 bin/srsx: go.mod $(shell find cluster cmd fsm lb proxy -name testdata -prune -o -type f -print)
 	$(MAKE) build
 
-run: build ## one peer with a small origin inside and a test clip at live/demo
-	exec bin/srsx agent -dev
+run: build ## a cluster on this machine, with test clips and failures to try
+	exec bin/srsx demo
 
 test: ## the tests that need only Go; five minutes
 	go test ./...

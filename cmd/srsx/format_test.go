@@ -73,6 +73,10 @@ func TestEveryCommandPrintsJSON(t *testing.T) {
 		"migrate": "-from redis -to raft -once -redis-host " + host + " -redis-port " + port,
 	}
 	eachCommand("", command.NewApp(command.Process{}, commands(command.Process{})).Commands, func(path string, c *cli.Command) {
+		if path == "demo" { // it needs the real binary, so its own package checks its JSON
+			return
+		}
+
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		peer := agreeablePeer(stop)

@@ -13,6 +13,7 @@ import (
 
 	"srsx/cmd/srsx/agent"
 	"srsx/cmd/srsx/command"
+	"srsx/cmd/srsx/demo"
 	"srsx/cmd/srsx/operator"
 )
 
@@ -27,5 +28,5 @@ func main() {
 }
 
 func commands(p command.Process) []*cli.Command {
-	return slices.Concat([]*cli.Command{agent.Command(p)}, operator.Commands(p), []*cli.Command{completionCommand()})
+	return slices.Concat([]*cli.Command{agent.Command(p)}, operator.Commands(p), demo.Commands(p), []*cli.Command{completionCommand()})
 }

@@ -36,7 +36,7 @@ func TestGuidesFirstStream(t *testing.T) {
 			m := r.at("peer1")
 
 			r.open(firstStreamGuide)
-			r.follow("## Start a peer")
+			r.follow("## Start the demo")
 			m.awaitPicture(t, "http://127.0.0.1:18080/live/demo.flv")
 
 			if encoder == "OBS" {

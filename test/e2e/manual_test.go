@@ -175,14 +175,35 @@ func TestMakeRunPlaysTheClip(t *testing.T) {
 
 	s := newSite(t, 1)
 	root := peertest.Root(t)
-	try := commandsUnder(t, "README.md", "# srsx").take(2)
-	inCheckout(t, "MAKEFLAGS=n "+try[1]) // a dry run, because make test runs this test
+	try := commandsUnder(t, "README.md", "# srsx").take(3)
+	for _, tests := range try[1:] {
+		inCheckout(t, "MAKEFLAGS=n "+tests) // a dry run, because make test-all runs this test
+	}
 
 	inCheckout(t, "make build")
 	made := s.desks[0]
-	made.Env = []string{"PROXY_DATA_DIR=" + filepath.Join(made.Dir, "data")}
 	made.Dir = root
-	first := made.Agent(t, "dev", try[0])
+	demo := made.Unready(t, "demo", try[0])
+	waittest.Within(t, 2*time.Minute, "the demo's commands", func() bool { return strings.Contains(demo.Output(), "Kill the leader") })
+
+	clip := made.Shell(t, "curl -sN -m 10 http://127.0.0.1:18080/live/demo.flv | head -c 3")
+	if clip != "FLV" {
+		t.Errorf("the test clip begins with %q; want FLV", clip)
+	}
+
+	printed := regexp.MustCompile(`.*srsx placement list.*`).FindString(demo.Output())
+	listed := s.desks[0].Shell(t, "PATH=\n"+printed)
+	if !strings.Contains(listed, "live/demo") {
+		t.Errorf("%q prints %q; want live/demo", printed, listed)
+	}
+}
+
+func TestDevPeerPrintsCommandsThatWork(t *testing.T) {
+	t.Parallel()
+
+	s := newSite(t, 1)
+	made := s.desks[0]
+	first := made.Agent(t, "dev", "bin/srsx agent -dev")
 	if clip := made.Shell(t, "curl -sN -m 10 http://127.0.0.1:18080/live/demo.flv | head -c 3"); clip != "FLV" {
 		t.Errorf("the test clip begins with %q; want FLV", clip)
 	}

@@ -87,7 +87,7 @@ func NewApp(p Process, commands []*cli.Command) *cli.App {
 		Name: "srsx", Usage: "a media proxy in front of SRS and other origins", Version: p.Version, HideVersion: true,
 		Description: "`srsx help COMMAND` explains one command. Commands call the peer on this host, unless you give `-addr`.\n" +
 			"The packages install the manual in `/usr/share/doc/srsx/docs`.",
-		UsageText: "srsx agent -dev    # try it, with a built-in origin\nsrsx status        # in another terminal",
+		UsageText: "srsx demo          # try it: a cluster on this machine\nsrsx status        # in another terminal",
 		HelpName:  "srsx", HideHelpCommand: true,
 		Writer: p.Stdout, ErrWriter: p.Stderr, EnableBashCompletion: true,
 		ExitErrHandler: func(*cli.Context, error) {}, // Run handles errors

@@ -1,5 +1,5 @@
-// Package devorigin is the built-in origin of "agent -dev". It accepts RTMP, serves RTMP, HTTP-FLV,
-// HTTP-TS and HLS, and loops a clip at live/demo. TS and HLS need H.264 and AAC.
+// Package devorigin is the built-in origin of "agent -dev" and "demo", with its test clip. It accepts RTMP,
+// and serves RTMP, HTTP-FLV, HTTP-TS and HLS. TS and HLS need H.264 and AAC.
 package devorigin
 
 import (
@@ -7,6 +7,7 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"net"
 	"net/http"
@@ -18,6 +19,7 @@ import (
 	"srsx/lb/jobs"
 	"srsx/proxy/edge"
 	"srsx/proxy/media/flv"
+	"srsx/proxy/rtmp"
 )
 
 //go:embed clip/demo.flv
@@ -49,7 +51,7 @@ func New(log *slog.Logger) *Origin {
 	}
 }
 
-// Serve serves both listeners until ctx ends, and closes them.
+// Serve is [Origin.ServeEmpty] with the clip at live/demo.
 func (o *Origin) Serve(ctx context.Context, rtmpListener, httpListener net.Listener) error {
 	tags, err := readFLV(clip)
 	if err != nil {
@@ -60,6 +62,16 @@ func (o *Origin) Serve(ctx context.Context, rtmpListener, httpListener net.Liste
 		return fmt.Errorf("publish the clip: %w", err)
 	}
 	defer demo.Close()
+
+	serving, ctx := errgroup.WithContext(ctx)
+	serving.Go(func() error { return o.ServeEmpty(ctx, rtmpListener, httpListener) })
+	loopClip(ctx, demo, tags)
+
+	return serving.Wait()
+}
+
+// ServeEmpty serves both listeners until ctx ends, and closes them. It has only the streams that clients publish.
+func (o *Origin) ServeEmpty(ctx context.Context, rtmpListener, httpListener net.Listener) error {
 	serving, ctx := errgroup.WithContext(ctx)
 	defer context.AfterFunc(ctx, func() { _ = rtmpListener.Close() })()
 	server := &http.Server{
@@ -74,23 +86,53 @@ func (o *Origin) Serve(ctx context.Context, rtmpListener, httpListener net.Liste
 		}
 		return nil
 	})
-	serving.Go(func() error { loopClip(ctx, demo, tags); return nil })
 	return serving.Wait()
 }
 
-// loopClip repeats the clip with continuous timestamps.
+// PublishClip sends the clip to an rtmp:// address as an encoder does, until ctx ends or the connection fails.
+func PublishClip(ctx context.Context, address string) error {
+	tags, err := readFLV(clip)
+	if err != nil {
+		return err
+	}
+
+	encoder, err := rtmp.Remote{Dial: new(net.Dialer).DialContext}.Publish(ctx, address)
+	if err != nil {
+		return err
+	}
+	defer encoder.Close() //nolint:errcheck // always nil
+
+	for tag := range repeat(ctx, tags) {
+		err = encoder.Write([]edge.Message{tag})
+		if err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
 func loopClip(ctx context.Context, p *edge.Publisher, tags []edge.Message) {
+	for tag := range repeat(ctx, tags) {
+		p.Write(tag)
+	}
+}
+
+// repeat yields the tags in real time and with continuous timestamps, until ctx ends.
+func repeat(ctx context.Context, tags []edge.Message) iter.Seq[edge.Message] {
 	const pause = 50 // ms between rounds: one frame
 	length := tags[len(tags)-1].Timestamp + pause
-	start := time.Now()
-	for round := uint32(0); ; round++ {
-		for _, tag := range tags {
-			tag.Timestamp += round * length
-			due := start.Add(time.Duration(tag.Timestamp) * time.Millisecond)
-			if !jobs.Sleep(ctx, time.Until(due)) {
-				return
+
+	return func(yield func(edge.Message) bool) {
+		start := time.Now()
+		for round := uint32(0); ; round++ {
+			for _, tag := range tags {
+				tag.Timestamp += round * length
+				due := start.Add(time.Duration(tag.Timestamp) * time.Millisecond)
+				if !jobs.Sleep(ctx, time.Until(due)) || !yield(tag) {
+					return
+				}
 			}
-			p.Write(tag)
 		}
 	}
 }

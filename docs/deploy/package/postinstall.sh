@@ -22,7 +22,7 @@ fi
 
 cat <<TEXT
 srsx is installed. Its configuration is /etc/srsx/srsx.yaml.
-  try it with a test clip   srsx agent -dev
+  try it with a test clip   srsx demo
   or start the service      systemctl enable --now srsx
   then open                 http://127.0.0.1:18080/ (player), http://127.0.0.1:12025/ (console)
   the manual starts at      /usr/share/doc/srsx/docs/README.md (from an archive: /usr/local/share/doc)

@@ -3,12 +3,10 @@ package dev
 import (
 	"fmt"
 	"io"
-	"path/filepath"
-	"regexp"
 	"slices"
-	"strings"
 
 	"srsx/cmd/srsx/agent/listeners"
+	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
 	"srsx/proxy/web/address"
@@ -37,10 +35,10 @@ func PrintHelp(w io.Writer, arg0 string, c *config.Config, ports *listeners.Set)
 		line(web, "\nThe channel live/channel shows that stream, and the clip when you stop it:\n  "+web+pathOf(address.FLV, "channel"))
 	}
 
-	srsx := commandName(arg0)
+	srsx := command.ProgramName(arg0)
 	addr := ""
 	if system != "http://127.0.0.1:12025" { // the default of -addr
-		addr = " -addr " + shellQuote(system)
+		addr = " -addr " + command.ShellQuote(system)
 	}
 
 	line(system, "\nList the origins and the streams:\n  "+srsx+" origin list"+addr+"\n  "+srsx+" placement list"+addr+"\n")
@@ -50,23 +48,4 @@ func PrintHelp(w io.Writer, arg0 string, c *config.Config, ports *listeners.Set)
 func pathOf(kind, name string) string {
 	all := address.Of(address.Request{Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: name}})
 	return all[slices.IndexFunc(all, func(a address.Address) bool { return a.Kind == kind })].Rest
-}
-
-// commandName returns a word that starts this program from a shell in any directory.
-func commandName(arg0 string) string {
-	if abs, err := filepath.Abs(arg0); err == nil && strings.Contains(arg0, "/") {
-		arg0 = abs
-	}
-
-	return shellQuote(arg0)
-}
-
-var plainWord = regexp.MustCompile(`^[\w./:@+-]+$`)
-
-func shellQuote(word string) string {
-	if plainWord.MatchString(word) {
-		return word
-	}
-
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

@@ -1,0 +1,194 @@
+package demo_test
+
+import (
+	"encoding/json"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"srsx/test/peertest"
+	"srsx/test/waittest"
+)
+
+// patience only ends a test that has failed.
+const patience = 2 * time.Minute
+
+func TestMain(m *testing.M) { peertest.Main(m) }
+
+func TestClusterOutlivesADrainAnOriginAndTheLeader(t *testing.T) {
+	d := start(t)
+	d.await(t, 0, "Kill the leader")
+	viewers := []*viewer{playRTMP(t, d.RTMP, "demo"), playFLV(t, d.HTTP, "demo")}
+	requirePictures(t, viewers...)
+
+	for _, stream := range []string{"demo2", "demo3", "channel"} {
+		requirePictures(t, playRTMP(t, d.RTMP, stream))
+	}
+
+	requireText(t, d.paste(t, "placement list"), "live/demo2")
+	requireText(t, d.paste(t, "placement explain"), "origin-3")
+	waittest.Within(t, patience, "live/demo is measured", func() bool {
+		report, _, _ := d.CLI(t, "stream", "inspect", "live/demo")
+		return strings.Contains(report, "640x360") && !strings.Contains(report, "unmeasured")
+	})
+
+	before := len(d.Output())
+	d.CLI(t, "raft", "transfer-leader", "-to", "peer1")
+	d.await(t, before, "elected peer[23]") // the viewers' peer does not stay the leader
+
+	for range 2 { // the commands must find their new targets
+		origin := d.Placements(t)["live/demo"].Origin
+		d.try(t, "origin drain", "srsx moved live/demo from "+origin, origin+" is empty")
+		requirePictures(t, viewers...)
+
+		origin = d.Placements(t)["live/demo"].Origin
+		d.try(t, "origin.pid", origin+" failed, so srsx moved live/demo", "starts "+origin+" again")
+		requirePictures(t, viewers...)
+
+		d.try(t, "leader.pid", "elected peer[23] as their leader", "starts peer[23] again")
+		requirePictures(t, viewers...)
+
+		waittest.Within(t, patience, "all is back", func() bool {
+			status, _, _ := d.CLI(t, "status")
+			return strings.Contains(status, "3 of 3 alive") && strings.Contains(status, "3 of 3 up")
+		})
+	}
+
+	publish(t, d.RTMP, "cam") // a new stream needs the new leader
+	requirePictures(t, playRTMP(t, d.RTMP, "cam"), playRTMP(t, d.RTMP, "demo2"), playRTMP(t, d.RTMP, "demo3"))
+
+	d.Signal(t, syscall.SIGINT)
+	code := d.Code(t, patience)
+	if code != 0 {
+		t.Errorf("exit code after Ctrl-C = %d; want 0", code)
+	}
+
+	d.requireNothingLeft(t)
+}
+
+func TestKilledDemoLeavesNothing(t *testing.T) {
+	d := start(t, "-format", "json")
+	d.await(t, 0, `"console"`)
+
+	d.Signal(t, syscall.SIGKILL)
+	d.requireNothingLeft(t)
+
+	for line := range strings.Lines(d.Output()) {
+		if !json.Valid([]byte(line)) {
+			t.Errorf("-format json prints %q", line)
+		}
+	}
+}
+
+func TestBusyPortIsNamedWithItsFlag(t *testing.T) {
+	port := peertest.FreePort(t)
+	busy, err := net.Listen("tcp", "127.0.0.1:"+port)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer busy.Close()
+
+	d := start(t, "-system-api", port)
+	code := d.Code(t, patience)
+	if code != 1 {
+		t.Errorf("exit code = %d; want 1", code)
+	}
+
+	requireText(t, d.Output(), "needs port "+port)
+	requireText(t, d.Output(), "srsx demo -system-api PORT")
+	d.requireNothingLeft(t)
+}
+
+// demo is the process of srsx demo, with the ports of its first peer.
+type demo struct {
+	*peertest.Peer
+
+	temp    string
+	allGone atomic.Bool // the demo, and every process that it started
+}
+
+func start(t *testing.T, flags ...string) *demo {
+	t.Helper()
+
+	// Every descendant inherits this pipe, so it ends with the last of them.
+	pipe := filepath.Join(t.TempDir(), "pipe")
+	err := syscall.Mkfifo(pipe, 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	ports := peertest.FreePorts(t)
+	args := []string{"-c", `exec "$@" 9>"$0"`, pipe, peertest.Binary(), "demo"}
+	for flag, addr := range map[string]string{
+		"-rtmp": ports.RTMP, "-http": ports.HTTP, "-system-api": ports.System, "-api": ports.API, "-rtc": ports.RTC, "-srt": ports.SRT,
+	} {
+		_, port, _ := net.SplitHostPort(addr)
+		args = append(args, flag, port)
+	}
+
+	d := &demo{temp: t.TempDir()}
+	env := []string{"TMPDIR=" + d.temp, "PROXY_ROLE=not for the demo"}
+	d.Peer = &peertest.Peer{Ports: ports, Process: peertest.Run(t, peertest.Command{Path: "/bin/sh", Args: append(args, flags...), Env: env})}
+
+	go func() {
+		_, readErr := os.ReadFile(pipe)
+		d.allGone.Store(readErr == nil)
+	}()
+
+	return d
+}
+
+// await waits for a pattern in the output, after its first skip bytes.
+func (d *demo) await(t *testing.T, skip int, pattern string) {
+	t.Helper()
+
+	want := regexp.MustCompile(pattern)
+	waittest.Within(t, patience, "the demo prints "+pattern, func() bool { return want.MatchString(d.Output()[skip:]) })
+}
+
+// paste runs the printed command that contains a text.
+func (d *demo) paste(t *testing.T, text string) string {
+	t.Helper()
+
+	requireText(t, d.Output(), text)
+	line := regexp.MustCompile(".*" + regexp.QuoteMeta(text) + ".*").FindString(d.Output())
+
+	return peertest.Shell(t, t.TempDir(), line)
+}
+
+// try pastes a command, and waits for the demo's answers.
+func (d *demo) try(t *testing.T, command string, answers ...string) {
+	t.Helper()
+
+	before := len(d.Output())
+	d.paste(t, command)
+
+	for _, answer := range answers {
+		d.await(t, before, answer)
+	}
+}
+
+func (d *demo) requireNothingLeft(t *testing.T) {
+	t.Helper()
+
+	waittest.Within(t, patience, "all processes have ended", d.allGone.Load)
+
+	files, err := os.ReadDir(d.temp)
+	if err != nil || len(files) > 0 {
+		t.Errorf("left in the temporary folder: %v, %v", files, err)
+	}
+}
+
+func requireText(t *testing.T, text, want string) {
+	t.Helper()
+
+	if !strings.Contains(text, want) {
+		t.Fatalf("no %q in\n%s", want, text)
+	}
+}
