@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pion/ice/v4"
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 )
@@ -83,7 +84,8 @@ const (
 func newClient(dial Dial) (*Client, error) {
 	var settings webrtc.SettingEngine
 	settings.SetIncludeLoopbackCandidate(true)
-	settings.SetSRTPReplayProtectionWindow(1024) // the default of 64 discards retransmissions on a busy machine
+	settings.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled) // it would send beyond loopback
+	settings.SetSRTPReplayProtectionWindow(1024)                  // the default of 64 discards retransmissions on a busy machine
 	settings.SetICETimeouts(2*time.Second, 8*time.Second, 500*time.Millisecond)
 	settings.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4})
 	settings.SetInterfaceFilter(func(name string) bool { return name == "lo" })

@@ -25,6 +25,7 @@ func newFull(tb testing.TB, o *Origin) *full {
 	var settings webrtc.SettingEngine
 	settings.SetICEUDPMux(ice.NewUDPMuxDefault(ice.UDPMuxParams{UDPConn: o.udp}))
 	settings.SetIncludeLoopbackCandidate(true)
+	settings.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled) // it would send beyond loopback
 	settings.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4, webrtc.NetworkTypeUDP6})
 	var media webrtc.MediaEngine
 	if err := media.RegisterDefaultCodecs(); err != nil {
