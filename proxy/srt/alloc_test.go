@@ -3,9 +3,9 @@
 package srt_test
 
 import (
+	"math"
 	"net"
 	"net/netip"
-	"runtime"
 	"testing"
 
 	"srsx/proxy/session/routing"
@@ -27,22 +27,23 @@ func TestRelayingAllocatesNothing(t *testing.T) {
 		up := data(c.peer, 1, make([]byte, 1316)...)
 		down := data(c.id, 1, make([]byte, 1316)...)
 		b := make([]byte, 2000)
-		round := func() {
-			_, _ = c.conn.Write(up)
-			_, _ = direct.Read(b)
-			_, _ = direct.WriteToUDPAddrPort(down, from)
-			_, _ = c.conn.Read(b)
+		relayEight := func() {
+			for range 4 {
+				_, _ = c.conn.Write(up)
+				_, _ = direct.Read(b)
+				_, _ = direct.WriteToUDPAddrPort(down, from)
+				_, _ = c.conn.Read(b)
+			}
 		}
-		round()
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		const rounds = 5000
-		for range rounds {
-			round()
+
+		// A count includes the peer's timers, so an average would grow on a slow machine. The lowest does not.
+		lowest := math.Inf(1)
+		for range 200 {
+			lowest = min(lowest, testing.AllocsPerRun(1, relayEight))
 		}
-		runtime.ReadMemStats(&after)
-		if per := float64(after.Mallocs-before.Mallocs) / (2 * rounds); per > 0.25 { // the count includes other goroutines; one in either direction gives 0.5
-			t.Errorf("at %s: %.2f allocations a packet; want none", listen, per)
+
+		if lowest > 0 {
+			t.Errorf("at %s: %v allocations for eight packets; want none", listen, lowest)
 		}
 		_ = direct.Close()
 	}

@@ -71,7 +71,7 @@ func contract() [][3]string {
 }
 
 func TestDocumentedSettingsAreAccepted(t *testing.T) {
-	t.Parallel()
+	t.Chdir(t.TempDir()) // the default -data-dir must be writable
 	known := make(map[[3]string]bool)
 	for _, s := range config.Settings[config.Config]() {
 		known[[3]string{s.Flag, s.Env, s.Default}] = true
