@@ -21,6 +21,8 @@ import (
 // TestMain checks for leaked goroutines. memberlist's probes outlive Shutdown by seconds, and Raft
 // never resolves futures created during its shutdown.
 func TestMain(m *testing.M) {
+	waittest.WaitTogether()
+
 	code := m.Run()
 	unanswered := goleak.IgnoreAnyFunction("github.com/hashicorp/raft.(*deferError).Error")
 	var err error

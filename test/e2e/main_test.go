@@ -15,7 +15,10 @@ import (
 	"srsx/test/waittest"
 )
 
-func TestMain(m *testing.M) { peertest.Main(m) }
+func TestMain(m *testing.M) {
+	waittest.WaitTogether()
+	peertest.Main(m)
+}
 
 // toolPath returns the path of a program that `make deps` installs.
 func toolPath(t *testing.T, name string) string {

@@ -11,6 +11,7 @@ import (
 
 	"srsx/test/origintest"
 	"srsx/test/realorigin"
+	"srsx/test/waittest"
 )
 
 // installed holds the real SRS binaries of this run.
@@ -21,6 +22,8 @@ var installed struct {
 }
 
 func TestMain(m *testing.M) {
+	waittest.WaitTogether()
+
 	code := m.Run()
 	for _, name := range installed.missing {
 		fmt.Println("missing, so the contract ran against the imitation alone:", name)

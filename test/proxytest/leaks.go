@@ -15,6 +15,7 @@ import (
 func VerifyMain(m *testing.M, options ...goleak.Option) {
 	StayOnLoopback()
 	crashOnPanics()
+	waittest.WaitTogether()
 	goleak.VerifyTestMain(settlingMain{m, options}, options...)
 }
 

@@ -8,7 +8,7 @@ count=${1:-500000x}
 # fuzz FOLDER TARGET measures the coverage of our own packages only. "go test -fuzz" would measure all
 # libraries too, and then spend most of each execution on reading their counters. The corpus is the same.
 fuzz() {
-	go test -tags full "./$1" -gcflags='srsx/...=-d=libfuzzer' -run '^$' -timeout 1h -args -test.fuzz="^$2\$" \
+	go test -tags full "./$1" -gcflags='srsx/...=-d=libfuzzer' -run '^$' -timeout 1h -parallel "$(getconf _NPROCESSORS_ONLN)" -args -test.fuzz="^$2\$" \
 		-test.fuzztime="$count" -test.fuzzminimizetime=1x -test.fuzzcachedir="$(go env GOCACHE)/fuzz/srsx/$1"
 }
 

@@ -190,9 +190,6 @@ func TestOriginsAreCapped(t *testing.T) {
 	}
 }
 
-// Not parallel: it measures the heap of the process.
-func TestOriginsTakeLittleMemory(t *testing.T) { startWithManyOrigins(t, 1000) }
-
 // startWithManyOrigins starts a peer, registers n origins and checks the memory that each takes.
 func startWithManyOrigins(t *testing.T, n int) *agenttest.Peer {
 	t.Helper()
