@@ -72,7 +72,7 @@ type entry struct {
 // New returns a detector, which needs [Detector.Run].
 func New(config Config) *Detector {
 	if config.Transport == nil {
-		config.Transport = uplink.NewTransport(config.Uplink.Dial,
+		config.Transport = uplink.NewTransport(config.Uplink.DialForCheck,
 			&http.Transport{DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: 16 << 10})
 	}
 	d := &Detector{config: config, entries: make(map[lb.OriginID]*entry)}

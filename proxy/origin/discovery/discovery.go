@@ -71,7 +71,7 @@ type Status struct {
 // New returns a finder, which needs [Finder.Run].
 func New(config Config) *Finder {
 	if config.Transport == nil {
-		config.Transport = uplink.NewTransport(config.Uplink.Dial,
+		config.Transport = uplink.NewTransport(config.Uplink.DialForCheck,
 			&http.Transport{IdleConnTimeout: 2 * interval, MaxResponseHeaderBytes: 16 << 10, DisableCompression: true})
 	}
 	if config.Profile == nil {

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -44,6 +45,27 @@ func answerHandshake(conn net.Conn) {
 	hello := make([]byte, 1537)
 	if _, err := io.ReadFull(conn, hello); err == nil && hello[0] == 3 {
 		_, _ = conn.Write(hello[:1])
+	}
+}
+
+// SRS counts a connection in its queue against its limit, unless that was reset.
+func TestCheckResetsItsConnection(t *testing.T) {
+	isOver := make(chan struct{})
+	ended := make(chan error, 16)
+	addr := listen(t, func(conn net.Conn) {
+		<-isOver
+		_, err := conn.Read(make([]byte, 1))
+		ended <- err
+	})
+
+	err := health.Checker{}.CheckPort(t.Context(), addr)
+	close(isOver)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if err = <-ended; !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("the origin reads %v; want a reset", err)
 	}
 }
 

@@ -39,6 +39,8 @@ func (c Checker) dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 
 	attempt := func() {
 		conn, err := c.dialOnce(ctx, "tcp", addr)
+		uplink.ResetAtClose(conn)
+
 		select {
 		case first <- result{conn, err}:
 		case <-decided:

@@ -42,6 +42,26 @@ func (d *Dialer) Dial(ctx context.Context, endpoint string) (conn net.Conn, err 
 	return d.Secure(ctx, conn, endpoint)
 }
 
+// DialForCheck is Dial with [ResetAtClose], for requests that a peer repeats by itself.
+func (d *Dialer) DialForCheck(ctx context.Context, endpoint string) (net.Conn, error) {
+	tcp, err := d.Dial(ctx, Address(endpoint))
+	if err != nil {
+		return nil, err
+	}
+
+	ResetAtClose(tcp)
+
+	return d.Secure(ctx, tcp, endpoint)
+}
+
+// ResetAtClose makes Close send RST instead of FIN, as HAProxy's checks do. While an origin hangs, its kernel queues
+// all checks. When SRS wakes up, it skips those that were reset, and counts the others against max_connections.
+func ResetAtClose(conn net.Conn) {
+	if tcp, isTCP := conn.(*net.TCPConn); isTCP {
+		_ = tcp.SetLinger(0) // it fails only for a closed connection
+	}
+}
+
 // Secure is the second half of Dial, for a caller that has connected to the endpoint's [Address]. It
 // returns tcp itself for a plain endpoint, and closes it on failure.
 func (d *Dialer) Secure(ctx context.Context, tcp net.Conn, endpoint string) (net.Conn, error) {
