@@ -26,7 +26,8 @@ type Planner struct {
 type peer struct {
 	Report
 
-	steady time.Time // since then it has reported without a gap, with the same offers
+	steady  time.Time // since then it has reported without a gap, with the same offers
+	settled time.Time // since then no channel on demand has started or stopped there
 }
 
 // NewPlanner returns the planner of a peer that has just become the leader.
@@ -47,9 +48,12 @@ func (p *Planner) Hear(r Report, now time.Time) bool {
 	if r.Offers == nil {
 		return false
 	}
-	next := &peer{Report: r, steady: now}
+	next := &peer{Report: r, steady: now, settled: now}
 	if hasSameOffers && !before.Leaving && p.isPresent(before, now) {
 		next.steady = before.steady
+	}
+	if before != nil && slices.Equal(before.Running, r.Running) {
+		next.settled = before.settled
 	}
 
 	if before != nil && !hasSameOffers {
@@ -107,23 +111,62 @@ type round struct {
 
 	now     time.Time
 	current map[string]Assignment
-	present []*peer        // that may get channels, by name
-	load    map[string]int // channels by node ID, with the changes so far
+	present []*peer // that may get channels, by name
 	changes []Change
+
+	// Channels by node ID, with the changes so far. An idle channel is no load. But any channel on demand may
+	// get viewers, so the idle ones go where they even out the shares.
+	load   map[string]int
+	shares map[string]int  // those on demand
+	idle   map[string]bool // by stream
 }
 
 func (p *Planner) newRound(current map[string]Assignment, now time.Time) *round {
-	r := &round{Planner: p, now: now, current: current, load: make(map[string]int)}
+	r := &round{Planner: p, now: now, current: current, load: make(map[string]int), shares: make(map[string]int), idle: make(map[string]bool)}
 	for _, candidate := range p.peers.All() {
 		if p.isPresent(candidate, now) && !candidate.Leaving {
 			r.present = append(r.present, candidate)
 		}
 	}
 	slices.SortFunc(r.present, func(a, b *peer) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Peer, b.Peer)) })
-	for _, a := range current {
-		r.load[a.Peer]++
+	for stream, a := range current {
+		r.idle[stream] = p.isIdle(stream, a)
+		r.count(stream, a, 1)
 	}
 	return r
+}
+
+// isIdle reports whether a channel on demand is known to run nowhere.
+func (p *Planner) isIdle(stream string, a Assignment) bool {
+	isChangingPeers := a.From != "" && !p.placed[stream].IsZero() && p.peers.Of(a.From).mayRun(stream)
+	return a.OnDemand && !p.peers.Of(a.Peer).mayRun(stream) && !isChangingPeers
+}
+
+// mayRun takes a channel on demand. p is nil for a peer that has not reported.
+func (p *peer) mayRun(stream string) bool {
+	if p == nil || p.Running == nil {
+		return true
+	}
+
+	_, runs := slices.BinarySearch(p.Running, stream)
+	return runs
+}
+
+func (r *round) count(stream string, a Assignment, change int) {
+	if a.OnDemand {
+		r.shares[a.Peer] += change
+	}
+	if !r.idle[stream] {
+		r.load[a.Peer] += change
+	}
+}
+
+// excess returns how many more channels a has than b, of those that count for the place of a stream.
+func (r *round) excess(stream string, a, b *peer) int {
+	if r.idle[stream] {
+		return r.shares[a.Peer] - r.shares[b.Peer]
+	}
+	return r.load[a.Peer] - r.load[b.Peer]
 }
 
 // review moves or deletes a channel whose peer cannot keep it.
@@ -152,11 +195,15 @@ func (r *round) review(stream string) {
 
 // relieve moves a channel from a peer that stops.
 func (r *round) relieve(stream string, owner *peer) {
-	if !r.isMoveDue() {
+	next := r.best(stream)
+	if next == nil {
 		return
 	}
-	next := r.best(stream)
-	if next != nil {
+
+	switch {
+	case r.idle[stream]: // there is nothing to hand over
+		r.move(stream, next, Assignment{Reason: owner.Name + " stops"})
+	case r.isMoveDue():
 		r.moved = r.now
 		r.move(stream, next, Assignment{From: owner.Peer, Reason: owner.Name + " stops"})
 	}
@@ -217,6 +264,7 @@ func (r *round) placeNew(members int) {
 		}
 		hasWaited := r.now.Sub(r.waiting[stream]) >= r.timing.Gather
 		if hasWaited || r.countOffers(stream) >= members {
+			r.idle[stream] = offers[stream].OnDemand
 			r.move(stream, r.best(stream), Assignment{Reason: "the channel is new"})
 		}
 	}
@@ -252,21 +300,22 @@ func (p *peer) has(stream string) bool {
 // best returns the peer with the fewest channels among those that can run one, or nil.
 func (r *round) best(stream string) (best *peer) {
 	for _, candidate := range r.present {
-		if candidate.has(stream) && (best == nil || r.isBetter(candidate, best)) {
+		if candidate.has(stream) && (best == nil || r.isBetter(stream, candidate, best)) {
 			best = candidate
 		}
 	}
 	return best
 }
 
-func (r *round) isBetter(a, b *peer) bool {
+func (r *round) isBetter(stream string, a, b *peer) bool {
 	if a.Reserve != b.Reserve {
 		return b.Reserve
 	}
-	return r.load[a.Peer] < r.load[b.Peer]
+	return r.excess(stream, a, b) < 0
 }
 
 // balance moves one channel to a peer that has at least two fewer, or from a reserve to another peer.
+// Idle channels move all at once.
 func (r *round) balance() {
 	if !r.isMoveDue() || r.peers.Listened(r.now) < r.timing.Steady {
 		return
@@ -280,9 +329,13 @@ func (r *round) balance() {
 			continue
 		}
 		next := r.best(stream)
-		if next != nil && r.evensOut(owner, next) {
-			r.moved = r.now
-			r.move(stream, next, Assignment{From: owner.Peer, Reason: owner.Name + " has more channels"})
+		if next == nil || !r.evensOut(stream, owner, next) {
+			continue
+		}
+
+		r.moved = r.now
+		r.move(stream, next, Assignment{From: owner.Peer, Reason: owner.Name + " has more channels"})
+		if !r.idle[stream] {
 			return
 		}
 	}
@@ -297,14 +350,18 @@ func (r *round) mayMove(stream string, owner *peer) bool {
 	return !owner.Offers[stream].HasOutputs && r.placed[stream].IsZero()
 }
 
-func (r *round) evensOut(from, to *peer) bool {
+func (r *round) evensOut(stream string, from, to *peer) bool {
+	viewersComeAndGo := r.now.Sub(to.settled) < r.timing.Steady || r.now.Sub(from.settled) < r.timing.Steady
+
 	switch {
 	case r.now.Sub(to.steady) < r.timing.Steady, r.now.Sub(from.steady) < r.timing.Steady:
 		return false
 	case from.Reserve != to.Reserve:
 		return from.Reserve
+	case viewersComeAndGo && !r.idle[stream]:
+		return false
 	default:
-		return r.load[from.Peer]-r.load[to.Peer] >= 2
+		return r.excess(stream, from, to) >= 2
 	}
 }
 
@@ -313,8 +370,8 @@ func (r *round) move(stream string, to *peer, a Assignment) {
 	a.Peer = to.Peer
 	a.Name = to.Name
 	a.OnDemand = to.Offers[stream].OnDemand
-	r.load[r.current[stream].Peer]--
-	r.load[to.Peer]++
+	r.count(stream, r.current[stream], -1)
+	r.count(stream, a, 1)
 	r.placed[stream] = r.now
 	r.changes = append(r.changes, Change{Stream: stream, Assignment: a})
 }

@@ -33,6 +33,7 @@ type reporter struct {
 	last         atomic.Pointer[contact]
 	sender       group.Reporter[assign.Report, leaderAnswer]
 	isRestarting atomic.Bool
+	running      atomic.Pointer[[]string] // see assign.Report
 
 	// Only the job uses these.
 	due     time.Time
@@ -56,6 +57,7 @@ type contact struct {
 func newReporter(config *Config, c *catalog, isLeaving func() bool) *reporter {
 	r := &reporter{config: config, catalog: c, isLeaving: isLeaving, wake: c.watch()}
 	r.last.Store(&contact{})
+	r.running.Store(new([]string))
 	r.sender = group.Reporter[assign.Report, leaderAnswer]{
 		Group: config.Group, Call: callReport,
 		Timeout: config.Timing.Silence * 2 / 3, // leaves time for another try
@@ -122,6 +124,7 @@ func (r *reporter) makeReport(whole bool) (assign.Report, bool) { //nolint:reviv
 	self := r.config.Group.Self()
 	report := assign.Report{
 		Peer: self.ID, Name: self.Name, Next: r.intervalFor(s), Leaving: r.isLeaving(), Reserve: r.config.Reserve, Digest: r.digest,
+		Running: *r.running.Load(),
 	}
 	if r.isRestarting.Load() {
 		report.Next = handOverTimeout

@@ -77,6 +77,19 @@ func (r *runs) review(ctx context.Context, s *snapshot, start func(context.Conte
 		}
 	}
 	r.dismissInherited(ctx, s)
+	r.reportRunning(s)
+}
+
+func (r *runs) reportRunning(s *snapshot) {
+	names := []string{}
+	for name := range r.running {
+		if s.isOnDemand(name) {
+			names = append(names, name.String())
+		}
+	}
+
+	slices.Sort(names)
+	r.reports.running.Store(&names)
 }
 
 // reviewRun ends a run, or updates it. A run whose peer cannot reach the leader finds no reason to end.
