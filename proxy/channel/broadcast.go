@@ -44,7 +44,7 @@ func (c *Channel) startBroadcast(ctx context.Context, f format, at uint32) *broa
 	b.joiner = newJoiner(f, at, publisher.Write)
 
 	b.origin = &output{
-		hub: b.hub, retry: backoff(firstRetry, slowestLocalRetry),
+		hub: b.hub, retry: backoff(firstRetry, slowestLocalRetry), sound: f.Audio.Codec,
 		awaitProof:   c.awaitPlayback,
 		answersEarly: func() bool { return c.config.AnswersEarly != nil && c.config.AnswersEarly(c.name) },
 		open:         func(ctx context.Context) (Sink, error) { return c.config.Publish(ctx, c.name) },

@@ -17,6 +17,12 @@ type Source interface {
 	Close() error
 }
 
+// partialSource is a source that may be unable to read the sound of its input.
+type partialSource interface {
+	// LeftOut names that sound's codec, or returns "".
+	LeftOut() string
+}
+
 // File is the source of a file. It starts with the headers and a key frame, never ends, and does not wait
 // for the clock.
 type File interface {
@@ -35,6 +41,13 @@ type Sink interface {
 	Unpublish() error
 	// Close delivers what was written, and returns when the other end has let go of the stream.
 	Close() error
+}
+
+// LimitedSink is a sink whose server does not take every sound. The channel leaves such sound out.
+type LimitedSink interface {
+	Sink
+	// Refuses takes a name of package codec.
+	Refuses(sound string) bool
 }
 
 // Config connects channels to the protocols. All channels of a peer can share it.

@@ -43,6 +43,8 @@ type feed struct {
 	clock  clock
 	rhythm rhythm
 
+	leftOut string // see partialSource
+
 	silentUntil time.Duration // position; see measure
 
 	headers []item // in force at the head of the queue; metadata first

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/lb/jobs"
+	"srsx/proxy/channel/camera"
 	"srsx/proxy/channel/choice"
 	"srsx/proxy/edge"
 	"srsx/proxy/media/splice"
@@ -30,6 +31,7 @@ type input struct {
 	hangUp    context.CancelCauseFunc // ends the attempt that has the feed
 	activeAt  time.Time               // of the last message, which need not be media
 	failure   string                  // of the last attempt
+	advice    string                  // on that failure; may be empty
 	undecided time.Time               // until then, the lack of media is no failure
 	entry     int                     // see feed.entry; valid during one step
 
@@ -92,6 +94,10 @@ func (c *Channel) open(ctx context.Context, in *input, conn *connection) error {
 	conn.ctx = ctx
 	conn.source = source
 	conn.feed = &feed{isFile: in.spec.File != "", room: make(chan struct{}, 1)}
+	if partial, ok := source.(partialSource); ok {
+		conn.feed.leftOut = partial.LeftOut()
+	}
+
 	c.locked(func() { in.connect(time.Now(), conn.feed, conn.hangUp) })
 	return nil
 }
@@ -174,6 +180,12 @@ func (in *input) disconnect(cause error) {
 	in.feed = nil
 	in.undecided = time.Time{}
 	in.failure = in.spec.Address.explain(cause)
+
+	known, isKnown := errors.AsType[camera.Error](cause)
+	in.advice = known.Advice
+	if isKnown { // hiding a password such as "camera" in this text would give it away
+		in.failure = known.Reason
+	}
 }
 
 // moveTo makes a file start at a timestamp when it next goes on air.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -43,6 +44,9 @@ type output struct {
 	finish      context.CancelCauseFunc // stops it after what the hub holds
 	abort       context.CancelFunc
 	isConnected atomic.Bool
+
+	sound          string // the codec of the broadcast; set for the origin
+	leavesOutSound atomic.Bool
 
 	// Used by run only.
 	viewer     *edge.Viewer // nil if it has been read from
@@ -184,7 +188,7 @@ func (o *output) send(reading context.Context, sink Sink) error {
 		case err != nil:
 			return err
 		}
-		batch = o.resume.filter(batch)
+		batch = o.withoutRefusedSound(sink, o.resume.filter(batch))
 		if len(batch) == 0 {
 			continue
 		}
@@ -194,6 +198,18 @@ func (o *output) send(reading context.Context, sink Sink) error {
 		}
 		o.count(batch)
 	}
+}
+
+// withoutRefusedSound asks for each batch, because the stream may move to another kind of origin.
+func (o *output) withoutRefusedSound(sink Sink, batch []splice.Message) []splice.Message {
+	limited, isLimited := sink.(LimitedSink)
+	refuses := isLimited && limited.Refuses(o.sound)
+	o.leavesOutSound.Store(refuses)
+	if !refuses {
+		return batch
+	}
+
+	return slices.DeleteFunc(slices.Clone(batch), func(m splice.Message) bool { return m.Type == splice.Audio })
 }
 
 func (o *output) count(batch []splice.Message) {

@@ -33,7 +33,7 @@ type Spec struct {
 // Input is a source of media. Exactly one field is set. Inputs can be compared with ==.
 type Input struct {
 	Stream  lb.Stream // a stream of this cluster
-	Address Address   // rtmp, rtmps, or HTTP-FLV by http or https
+	Address Address   // rtmp, rtmps, rtsp, rtsps, or HTTP-FLV by http or https
 	File    string    // FLV or MP4, looped
 }
 
@@ -42,7 +42,7 @@ type Input struct {
 func ParseInput(text string) (Input, error) {
 	text = strings.TrimSpace(text)
 	if strings.Contains(text, "://") {
-		address, err := parseAddress(text, "rtmp", "rtmps", "http", "https")
+		address, err := parseAddress(text, "rtmp", "rtmps", "http", "https", "rtsp", "rtsps")
 		return Input{Address: address}, err
 	}
 	stream, err := lb.ParseStream(text)
@@ -84,7 +84,10 @@ func parseAddress(text string, schemes ...string) (Address, error) {
 		return Address{}, errors.New("the address is not a valid URL: check its port, write % as %25, and escape / ? # in a password")
 	}
 	_, portErr := strconv.ParseUint(u.Port(), 10, 16)
+	hasSplitPassword := strings.Contains(text, "#") || strings.Contains(u.RequestURI(), "@") // its start would be shown as the host
 	switch {
+	case hasSplitPassword && strings.HasPrefix(u.Scheme, "rtsp"):
+		return Address{}, errors.New("the address is unclear: in a password, write / ? # @ as %2F %3F %23 %40")
 	case u.Hostname() == "":
 		return Address{}, errors.New("the address has no host")
 	case u.Port() != "" && portErr != nil:

@@ -152,11 +152,19 @@ func (in *input) state() State {
 
 // warn says what viewers will notice when an input is on air, and what to do about it.
 func (c *Channel) warn(in *input) (warning, advice string) {
+	const useAAC = "for sound, set the camera or encoder to AAC"
+
 	switch {
+	case in.state() == Down && in.failure != "" && in.advice != "":
+		return in.failure, in.advice
 	case in.state() == Impaired:
 		return in.reason, "look at its encoder, and at the camera, microphone and uplink of that encoder"
 	case in.state() == Down && in.spec.File != "":
 		return "it cannot be played: " + in.reason, "correct the path or the file; the channel then opens it by itself"
+	case in.feed != nil && in.feed.leftOut != "":
+		return "its sound is left out, because srsx cannot read " + in.feed.leftOut, useAAC
+	case in == c.current && c.broadcast.origin.leavesOutSound.Load():
+		return "its sound is left out, because the origin does not take " + c.broadcast.joiner.format.Audio.Codec, useAAC
 	default:
 		return c.compare(in)
 	}

@@ -46,7 +46,7 @@ func (c *Config) CheckChannelAddr(addr netip.Addr) error {
 	if c.ChannelAllow.Networks.Contains(addr) || (c.ChannelAllow.Public && isPublic(addr)) {
 		return nil
 	}
-	return fmt.Errorf("%s is not in -channel-allow", addr)
+	return fmt.Errorf("%s is not in -channel-allow; add its network to that setting at each peer, and reload", addr)
 }
 
 // channelHosts returns the hosts of the channels' addresses.

@@ -83,3 +83,9 @@ func (s watchedSink) Write(messages []splice.Message) error {
 	}
 	return err
 }
+
+// Refuses implements [channel.LimitedSink].
+func (s watchedSink) Refuses(sound string) bool {
+	limited, isLimited := s.Sink.(channel.LimitedSink)
+	return isLimited && limited.Refuses(sound)
+}

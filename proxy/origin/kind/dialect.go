@@ -32,6 +32,8 @@ type Dialect struct {
 
 	// Multitrack means that an RTMP publisher may send several tracks of one type.
 	Multitrack bool
+	// NoG711 means that the origin drops G.711 from an RTMP publisher, or cuts that publisher.
+	NoG711 bool
 	// DropsPlaylists means that a stream's HLS playlist goes with its publisher.
 	DropsPlaylists bool
 

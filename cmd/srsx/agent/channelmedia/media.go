@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/channel"
+	"srsx/proxy/channel/camera"
 	"srsx/proxy/channel/channelview"
 	"srsx/proxy/channel/control"
 	"srsx/proxy/edge"
@@ -50,8 +50,9 @@ func (m *Media) Connect(cfg rtmp.Config) channel.Config {
 		publisher.query = m.UpstreamQuery
 	}
 
-	dial := (&net.Dialer{KeepAliveConfig: listen.KeepAlive(), ControlContext: m.checkDial}).DialContext
-	remote := rtmp.Remote{Dial: dial, Engine: inputs.Engine}
+	dialer := &net.Dialer{KeepAliveConfig: listen.KeepAlive(), ControlContext: m.checkDial}
+	remote := rtmp.Remote{Dial: dialer.DialContext, Engine: inputs.Engine}
+	cameras := camera.NewClient(dialer)
 
 	return channel.Config{
 		Log:          m.Log,
@@ -68,10 +69,14 @@ func (m *Media) Connect(cfg rtmp.Config) channel.Config {
 		},
 		Fetch: func(ctx context.Context, address channel.Address) (channel.Source, error) {
 			ctx = m.markIfOwn(ctx, address)
-			if strings.HasPrefix(address.URL().Scheme, "http") {
-				return channel.FetchFLV(ctx, dial, address)
+			switch address.URL().Scheme {
+			case "http", "https":
+				return channel.FetchFLV(ctx, dialer.DialContext, address)
+			case "rtsp", "rtsps":
+				return cameras.Open(ctx, address.URL())
+			default:
+				return remote.Play(ctx, address.Reveal())
 			}
-			return remote.Play(ctx, address.Reveal())
 		},
 		Loop: func(path string) (channel.File, error) {
 			file, err := m.limits.Load().OpenChannelFile(path)

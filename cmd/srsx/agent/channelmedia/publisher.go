@@ -7,6 +7,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/channel"
+	"srsx/proxy/media/codec"
 	"srsx/proxy/origin/srs"
 	"srsx/proxy/rtmp"
 )
@@ -58,6 +59,12 @@ func (s *channelSink) Open(ctx context.Context, r proxy.Request) (proxy.Session,
 	}
 
 	return session, nil
+}
+
+// Refuses implements [channel.LimitedSink].
+func (s *channelSink) Refuses(sound string) bool {
+	isG711 := sound == codec.PCMA || sound == codec.PCMU
+	return isG711 && s.owner.kinds.Of(s.session.Origin()).NoG711
 }
 
 func (s *channelSink) Unpublish() error {

@@ -1,0 +1,107 @@
+package camera
+
+import "time"
+
+const (
+	// maxJump is how far a timestamp may be before the last one, or ahead of the time that has passed.
+	maxJump = 2 * time.Second
+	// syncWindow is the time in which some frame of each track is expected to arrive without delay.
+	syncWindow = 5 * time.Second
+	// Tracks that are less than minSkew apart stay as they are. Beyond maxSkew, they meet in one step.
+	minSkew = 40 * time.Millisecond
+	maxSkew = time.Second
+	// slewStep is how far one picture moves towards the sound.
+	slewStep = time.Millisecond
+)
+
+// timeline keeps sound and picture together. Each has a clock of its own in the camera, with a random start
+// and its own drift. Many cameras send wrong sender reports or none, so the frames' arrival decides.
+// Drift moves the pictures, because players count the samples of sound.
+type timeline struct {
+	video, audio clock
+
+	start     time.Time // when the first packet of video came
+	windowEnd time.Time
+	skew      time.Duration // that the pictures have yet to move
+}
+
+// clock converts the RTP timestamps of one track (RFC 3550, section 5.1).
+type clock struct {
+	rate    int // Hz
+	base    time.Duration
+	ticks   int64 // since base
+	stamp   uint32
+	heardAt time.Time
+
+	lag    time.Duration // from a frame's time to its arrival; the lowest of this window
+	hasLag bool
+}
+
+// timeOf returns the time of a timestamp that has arrived now. Where a clock starts or jumps, it goes on
+// by the time that has passed.
+func (l *timeline) timeOf(c *clock, stamp uint32, now time.Time) time.Duration {
+	if l.start.IsZero() {
+		l.start = now
+		l.windowEnd = now.Add(syncWindow)
+	}
+
+	step := int64(int32(stamp - c.stamp))
+	passed := now.Sub(c.heardAt)
+	switch {
+	case c.heardAt.IsZero():
+		c.base = now.Sub(l.start) + maxJump // so that no time is negative
+	case c.duration(step) < -maxJump, c.duration(step) > passed+maxJump:
+		c.base += passed
+	default:
+		c.ticks += step
+	}
+
+	c.stamp = stamp
+	c.heardAt = now
+	return c.base + c.duration(c.ticks)
+}
+
+func (c *clock) duration(ticks int64) time.Duration {
+	return time.Duration(float64(ticks) * float64(time.Second) / float64(c.rate))
+}
+
+// observe notes that a frame with a decoding time has arrived now, and corrects the clocks.
+func (l *timeline) observe(c *clock, at time.Duration, now time.Time) {
+	lag := now.Sub(l.start) - at
+	if !c.hasLag || lag < c.lag {
+		c.lag = lag
+		c.hasLag = true
+	}
+
+	if c == &l.video {
+		step := min(max(l.skew, -slewStep), slewStep)
+		c.base += step
+		c.lag -= step
+		l.skew -= step
+	}
+
+	if now.After(l.windowEnd) && l.video.hasLag && l.audio.hasLag {
+		l.compare()
+		l.windowEnd = now.Add(syncWindow)
+	}
+}
+
+// compare ends a window. No track ever steps back.
+func (l *timeline) compare() {
+	skew := l.video.lag - l.audio.lag
+	l.video.hasLag = false
+	l.audio.hasLag = false
+	l.skew = 0
+
+	switch {
+	case skew > maxSkew:
+		l.video.base += skew
+	case skew < -maxSkew:
+		l.audio.base -= skew
+	case skew.Abs() > minSkew:
+		l.skew = skew
+	}
+}
+
+// millis returns a timestamp of FLV, which wraps around after 49 days.
+func millis(at time.Duration) uint32 { return uint32(at.Milliseconds()) }
