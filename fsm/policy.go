@@ -44,6 +44,7 @@ type Query struct {
 	Protocol Protocol
 	Avoid    []OriginID // unreachable from the requesting peer
 	Barred   []OriginID // protected from a stream that may crash them
+	Pullers  []OriginID // if not nil, no other origin has the stream's source
 	Now      time.Time
 
 	// What has been measured. Each may be zero.
@@ -202,6 +203,9 @@ func (p *Policy) scan(
 		if why == eligible && slices.Contains(q.Barred, o.ID) {
 			why = barred
 		}
+		if why == eligible && q.Pullers != nil && !slices.Contains(q.Pullers, o.ID) {
+			why = noSource
+		}
 		if why == eligible {
 			p.rate(o, q, &gauge, &own)
 		}
@@ -239,7 +243,11 @@ const (
 	noRoom
 	unreachable
 	barred
+	noSource
 )
+
+// ReasonNoSource excludes an origin that is not among [Query.Pullers].
+const ReasonNoSource = "does not have this path"
 
 // Exclusion says why an origin that has a number of streams may not take a further one, or returns "".
 // An empty pool has all origins.
@@ -282,6 +290,8 @@ func (e exclusion) reason(o *Origin, protocol Protocol, pool string) string {
 		return ReasonNoRoom
 	case unreachable:
 		return "not reached from this peer"
+	case noSource:
+		return ReasonNoSource
 	case barred:
 		return "the stream is suspected of crashing origins"
 	default:

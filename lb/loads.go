@@ -54,6 +54,15 @@ type Meters struct {
 	Load func(ctx context.Context, o Origin) (Load, error)
 	// Kind describes an origin's product, without waiting.
 	Kind func(Origin) Kind
+	// Sources narrows the choice for the streams that origins pull by themselves.
+	Sources Sources
+}
+
+// Sources knows the streams that several origins can pull on demand, such as cameras.
+type Sources interface {
+	// Pullers returns the origins that can pull a stream, and those that do so now. Both are nil for any other
+	// stream. It must not wait, or call the balancer.
+	Pullers(Stream) (able, active []OriginID)
 }
 
 // Kind is what decides whether players can follow a stream from one origin to another.

@@ -187,6 +187,9 @@ func (d *drain) exclusion(it item, to *origin, rule fsm.Rule) string {
 	if reason == "" && to.Room() < 1+it.seats() {
 		return fsm.ReasonNoRoom
 	}
+	if reason == "" && it.Pullers != nil && !slices.Contains(it.Pullers, to.ID) {
+		return fsm.ReasonNoSource
+	}
 	if reason == "" && d.spares(it, to) {
 		return "a player could not follow there"
 	}

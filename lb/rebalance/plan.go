@@ -53,6 +53,7 @@ type Stream struct {
 	Usage      fsm.Usage     // on each of them
 	Peer       string        // of the publisher
 	Avoid      []lb.OriginID // have failed to take it
+	Pullers    []lb.OriginID // see fsm.Query
 	Obstacle   string        // why it must stay; empty: it may move
 }
 

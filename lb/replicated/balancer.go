@@ -150,6 +150,7 @@ func (c *Config) setDefaults() {
 func (b *Balancer) newLeader(ctx context.Context, node Node) *leader {
 	d := newDecider(b.settings.policy.Load, b.settings.limits.Load)
 	d.kindOf = b.kindOf
+	d.sources = b.meter
 	d.suspects = b.suspects
 	if !b.standalone {
 		d.seats.completeAt = time.Now().Add(claimTime)

@@ -22,6 +22,7 @@ type decider struct {
 	clock  logClock
 
 	suspects *suspect.Register
+	sources  lb.Sources // may be nil
 
 	mu             sync.Mutex
 	loads          map[lb.OriginID]*lb.Load
@@ -73,7 +74,7 @@ func (d *decider) choose(s *fsm.State, w lb.Want, holder fsm.Holder) (fsm.Place,
 	defer d.mu.Unlock()
 
 	q := d.queryLocked(s, w, holder.Peer)
-	q.Avoid = slices.Concat(w.Avoid, d.unsuitedLocked(s, &p))
+	q.Avoid = slices.Concat(w.Avoid, d.unsuitedLocked(s, &p), d.idlePullers(s, w))
 	chosen, err := d.chooseApart(s, q)
 	if err != nil && len(q.Avoid) > len(w.Avoid) {
 		q.Avoid = w.Avoid
@@ -149,9 +150,11 @@ func checkProtocol(o *lb.Origin, p lb.Protocol) error {
 
 // queryLocked returns a query that is valid while d.mu stays held. peer is the one that asks.
 func (d *decider) queryLocked(s *fsm.State, w lb.Want, peer string) fsm.Query {
+	pullers, _ := d.pullers(s, w)
+
 	return fsm.Query{
 		Stream: w.Stream, Protocol: w.Protocol, Avoid: w.Avoid, Barred: d.suspects.Barred(s, w.Stream), Now: d.clock.now(),
-		Load: d.loadLocked, Scale: d.ledger.Scale(), Running: d.ledger.Running, RoundTrips: d.roundTripsLocked(w, peer),
+		Load: d.loadLocked, Scale: d.ledger.Scale(), Running: d.ledger.Running, RoundTrips: d.roundTripsLocked(w, peer), Pullers: pullers,
 	}
 }
 

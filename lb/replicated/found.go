@@ -61,6 +61,40 @@ func (op *operator) Disown(ctx context.Context, id lb.OriginID, streams ...lb.St
 	return proposeAll(ctx, node, commands)
 }
 
+// Pullers implements [lb.Sources].
+func (m *meter) Pullers(s lb.Stream) (able, active []lb.OriginID) {
+	meters := m.meters.Load()
+	if meters == nil || meters.Sources == nil {
+		return nil, nil
+	}
+
+	return meters.Sources.Pullers(s)
+}
+
+// pullers is [lb.Sources.Pullers] for a stream without a publisher.
+func (d *decider) pullers(s *fsm.State, w lb.Want) (able, active []lb.OriginID) {
+	if d.sources == nil || w.Publish {
+		return nil, nil
+	}
+
+	p, _ := s.Placement(w.Stream)
+	if p.Publishing && !p.Found() {
+		return nil, nil
+	}
+
+	return d.sources.Pullers(w.Stream)
+}
+
+// idlePullers returns the origins that would start a second pull. The first may outlast its placement.
+func (d *decider) idlePullers(s *fsm.State, w lb.Want) []lb.OriginID {
+	able, active := d.pullers(s, w)
+	if active == nil {
+		return nil
+	}
+
+	return slices.DeleteFunc(able, func(id lb.OriginID) bool { return slices.Contains(active, id) })
+}
+
 // proposeAll ignores refused commands. The state has then changed, and the caller polls again.
 func proposeAll(ctx context.Context, node Node, commands []fsm.Command) error {
 	for chunk := range slices.Chunk(commands, reconcileBatch) {

@@ -113,6 +113,7 @@ func (d *decider) replanLocked(s *fsm.State, from lb.Origin, plan *drainPlan) {
 	f.Earlier = plan.moves
 	for _, p := range plan.placements(s, from.ID) {
 		stream := d.addStreamLocked(&f, &p)
+		stream.Pullers, _ = d.pullers(s, lb.Want{Stream: p.Stream})
 		if _, isReported := d.ledger.Publisher(p.Stream); !isReported {
 			stream.Source = from.Endpoints.First()
 		}

@@ -73,6 +73,9 @@ func NewServer(config Config) *Server {
 	return s
 }
 
+// Sources returns what the origins pull on demand.
+func (s *Server) Sources() lb.Sources { return s.finder }
+
 func (s *Server) ownProblems() peers.Problems {
 	findings := discoveryFindings(s.finder.Statuses(), s.names)
 	findings = append(findings, s.config.OwnFindings()...)

@@ -75,7 +75,7 @@ func (a *agent) measure(ctx context.Context) error {
 
 	a.balancer.Measure(ctx, lb.Meters{
 		Usage: sessions.NewUsageMeter(a.router.Table).Read, Ejected: a.router.Ejected, RoundTrip: roundTrip, Load: a.kinds.AskLoad,
-		Kind: a.kinds.KindOf,
+		Kind: a.kinds.KindOf, Sources: a.admin.Sources(),
 	})
 	return nil
 }

@@ -43,6 +43,9 @@ type Finder struct {
 	decoding chan struct{} // semaphore
 	hooked   chan struct{} // signals that pending has entries
 
+	sourcesMu sync.RWMutex // the balancer takes it under its own locks, so call nothing while it is held
+	sources   map[lb.OriginID]sources
+
 	mu      sync.Mutex // guards the fields below
 	watches map[lb.OriginID]*watch
 	pending map[hook]bool // true: published
@@ -57,8 +60,9 @@ type watch struct {
 	status  Status
 
 	// Only the running poll uses these.
-	listings int
-	own      map[publisher]sighting
+	listings    int
+	listedSince time.Time
+	own         map[publisher]sighting
 }
 
 // Status is the result of an origin's last poll.
@@ -77,7 +81,10 @@ func New(config Config) *Finder {
 	if config.Profile == nil {
 		config.Profile = func(lb.Origin) kind.Profile { return kind.Profile{Kind: srs.Kind{}} }
 	}
-	return &Finder{config: config, decoding: make(chan struct{}, maxDecoding), hooked: make(chan struct{}, 1), pending: make(map[hook]bool)}
+	return &Finder{
+		config: config, decoding: make(chan struct{}, maxDecoding), hooked: make(chan struct{}, 1), pending: make(map[hook]bool),
+		sources: make(map[lb.OriginID]sources),
+	}
 }
 
 // Run applies hooks, and polls the origins while this peer leads, until ctx ends.
@@ -101,6 +108,7 @@ func (f *Finder) startPolls(ctx context.Context, tasks *sync.WaitGroup) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	defer f.forgetSources()
 	before := f.watches
 	now := time.Now()
 	f.watches = make(map[lb.OriginID]*watch, len(origins))

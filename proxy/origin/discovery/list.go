@@ -23,6 +23,7 @@ type Listing struct {
 	Server, Service string // as in its heartbeat; empty from an old SRS
 
 	publishers []publisher
+	sources    sources
 }
 
 // publisher is one connection that publishes to an origin.
@@ -80,9 +81,21 @@ func (f *Finder) list(ctx context.Context, o lb.Origin, keepAlive bool) (Listing
 		Origin: o, Credentials: kind.Credentials(f.config.Credentials(o)), Transport: f.config.Transport, KeepAlive: keepAlive, Decoding: f.decoding,
 	}
 	var publishers []publisher
+	onDemand := sources{isPulled: make(map[lb.Stream]bool)}
 	id, err := f.config.Profile(o).Kind.Streams(ctx, client, func(s kind.Stream) {
-		if stream, ok := f.config.StreamOf(s.VHost, s.Path); ok {
-			publishers = append(publishers, publisher{stream, s.Publisher, s.Idle})
+		if s.Pattern != nil {
+			onDemand.patterns = append(onDemand.patterns, s.Pattern)
+			return
+		}
+
+		stream, ok := f.config.StreamOf(s.VHost, s.Path)
+		if !ok {
+			return
+		}
+
+		publishers = append(publishers, publisher{stream, s.Publisher, s.Idle})
+		if s.OnDemand {
+			onDemand.isPulled[stream] = !s.Idle
 		}
 	})
 	switch {
@@ -91,6 +104,6 @@ func (f *Finder) list(ctx context.Context, o lb.Origin, keepAlive bool) (Listing
 	case err != nil:
 		return Listing{}, fmt.Errorf("list streams: %w", err)
 	default:
-		return Listing{Server: id.Server, Service: id.Service, publishers: publishers}, nil
+		return Listing{Server: id.Server, Service: id.Service, publishers: publishers, sources: onDemand}, nil
 	}
 }

@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -22,6 +23,10 @@ type difference struct {
 // read at different times.
 func (f *Finder) poll(ctx context.Context, o lb.Origin, w *watch) Status {
 	first, err := f.compare(ctx, o, w)
+	if err == nil || HasNoList(err) {
+		f.moveMisplaced(ctx, o)
+	}
+
 	if len(first.started)+len(first.ended) == 0 || !jobs.Sleep(ctx, settleTime) {
 		return Status{Err: err, Shadowed: first.shadowed}
 	}
@@ -49,6 +54,9 @@ func (f *Finder) compare(ctx context.Context, o lb.Origin, w *watch) (d differen
 			return d, err
 		}
 		w.listings++
+		w.listedSince = cmp.Or(w.listedSince, time.Now())
+		f.noteSources(o.ID, listing.sources)
+		listing.publishers = f.withoutMovable(listing, w)
 	}
 	_, known := f.config.Balancer.Origin(lb.OriginID(listing.Server))
 	isOtherOrigin := known && listing.Server != string(o.ID)

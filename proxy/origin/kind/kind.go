@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"regexp"
 
 	"srsx/lb"
 )
@@ -76,6 +77,10 @@ type Stream struct {
 	Publisher string // the origin's id of the connection; may be empty
 	// Idle means that it has no publisher: it starts on demand, or shows a placeholder.
 	Idle bool
+	// OnDemand means that the origin pulls it while it has players.
+	OnDemand bool
+	// Pattern, if set, replaces all other fields: the origin pulls each path that matches on demand.
+	Pattern *regexp.Regexp
 }
 
 // Load is how busy an origin is. Zero means unknown. No origin tells its limit of connections.

@@ -34,7 +34,7 @@ func (c controlAPI) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestStreamsComeFromTheControlAPI(t *testing.T) {
-	all := []kind.Stream{{Path: "cam"}, {Path: "live/a", Publisher: "c1"}, {Path: "slate", Idle: true}, {Path: "door", Idle: true}}
+	all := []kind.Stream{{Path: "cam"}, {Path: "live/a", Publisher: "c1"}, {Path: "slate", Idle: true}, {Path: "door", Idle: true, OnDemand: true}}
 	for name, c := range map[string]struct {
 		rtmp    string
 		api     []string

@@ -3,6 +3,8 @@ package mediamtx
 import (
 	"context"
 	"errors"
+	"regexp"
+	"strings"
 	"syscall"
 
 	"srsx/proxy/origin/kind"
@@ -12,7 +14,8 @@ const wholeList = "?itemsPerPage=1000000" // the default is 100
 
 type pathEntry struct {
 	Name      string
-	Ready     bool // deprecated for Available
+	ConfName  string // the name or pattern of its configEntry
+	Ready     bool   // deprecated for Available
 	Available bool
 	Online    *bool // false while a path with alwaysAvailable shows its placeholder; nil from an older version
 	Source    struct{ ID kind.ID }
@@ -30,28 +33,43 @@ func (Kind) Streams(ctx context.Context, c kind.Client, add func(kind.Stream)) (
 	if endpoint == "" {
 		return kind.Identity{}, kind.ErrUnsupported
 	}
-	idle := make(map[string]bool)
-	paths := kind.List[pathEntry]{Endpoint: endpoint, Path: "/v3/paths/list" + wholeList, Array: "items"}
-	err := paths.Read(ctx, c, func(entry pathEntry) {
-		if entry.Ready || entry.Available {
-			isOffline := entry.Online != nil && !*entry.Online
-			add(kind.Stream{Path: entry.Name, Publisher: string(entry.Source.ID), Idle: isOffline})
-		} else {
-			idle[entry.Name] = true
+
+	byConfig := make(map[string]configEntry)
+	configured := kind.List[configEntry]{Endpoint: endpoint, Path: "/v3/config/paths/list" + wholeList, Array: "items"}
+	err := configured.Read(ctx, c, func(entry configEntry) {
+		byConfig[entry.Name] = entry
+		if pattern := entry.pattern(); pattern != nil {
+			add(kind.Stream{Pattern: pattern})
 		}
 	})
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return kind.Identity{}, kind.ErrUnsupported // that API is off by default
 	}
-	if err != nil || len(idle) == 0 {
+	if err != nil {
 		return kind.Identity{}, err
 	}
-	configured := kind.List[configEntry]{Endpoint: endpoint, Path: "/v3/config/paths/list" + wholeList, Array: "items"}
-	err = configured.Read(ctx, c, func(entry configEntry) {
-		startsOnDemand := entry.SourceOnDemand || entry.RunOnDemand != ""
-		if idle[entry.Name] && startsOnDemand {
-			add(kind.Stream{Path: entry.Name, Idle: true})
+
+	paths := kind.List[pathEntry]{Endpoint: endpoint, Path: "/v3/paths/list" + wholeList, Array: "items"}
+	err = paths.Read(ctx, c, func(entry pathEntry) {
+		own := byConfig[entry.Name]
+		switch {
+		case entry.Ready || entry.Available:
+			isOffline := entry.Online != nil && !*entry.Online
+			add(kind.Stream{Path: entry.Name, Publisher: string(entry.Source.ID), Idle: isOffline, OnDemand: byConfig[entry.ConfName].SourceOnDemand})
+		case own.SourceOnDemand || own.RunOnDemand != "":
+			add(kind.Stream{Path: entry.Name, Idle: true, OnDemand: own.SourceOnDemand})
 		}
 	})
 	return kind.Identity{}, err
+}
+
+// pattern returns nil unless the entry pulls all paths on demand that match a regular expression.
+func (e configEntry) pattern() *regexp.Regexp {
+	text, isPattern := strings.CutPrefix(e.Name, "~")
+	if !isPattern || !e.SourceOnDemand {
+		return nil
+	}
+
+	pattern, _ := regexp.Compile(text) // MediaMTX has done the same
+	return pattern
 }
