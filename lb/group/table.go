@@ -78,6 +78,7 @@ const (
 	ChannelInput   Name = "channel-input"   // which input does an operator mean?
 	ChannelWatched Name = "channel-watched" // these channels have viewers
 	ChannelStart   Name = "channel-start"   // a viewer waits for this channel
+	ChannelTry     Name = "channel-try"     // an operator waits for this channel
 	ChannelRelease Name = "channel-release" // hand a channel over
 	ChannelEvents  Name = "channel-events"  // switches, for the stream of events
 

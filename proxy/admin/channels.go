@@ -8,6 +8,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
+	"srsx/proxy/inet/urltext"
 )
 
 // Channels is the channels of all peers.
@@ -18,9 +19,13 @@ type Channels interface {
 	Describe(ctx context.Context, names ...lb.Stream) ([]Channel, error)
 	// Switch pins an input; see [SwitchRequest]. Its errors do not quote the input.
 	Switch(ctx context.Context, name lb.Stream, input string) (Channel, error)
+	// Try runs a channel as for a viewer, until it is on air or has failed. That takes 12 s at most.
+	Try(ctx context.Context, name lb.Stream)
 }
 
 type noChannels struct{}
+
+func (noChannels) Try(context.Context, lb.Stream) {}
 
 func (noChannels) Names() []lb.Stream { return nil }
 
@@ -47,12 +52,16 @@ func (s *Server) AddChannelEvent(e ChannelEvent) {
 type channelsAPI struct {
 	channels Channels
 	state    sharedState
+	config   Configuration
+	siteAt   func(host, called string) Site
 }
 
 func (a channelsAPI) operations() []operation {
 	return []operation{
 		{route: "GET /api/v1/channels", do: a.list, id: "listChannels", query: "start:integer count:integer", data: channelList{}},
 		{route: "GET /api/v1/channels/{vhost}/{app}/{name}", do: a.get, id: "getChannel", data: Channel{}},
+		{route: "PUT /api/v1/channels/{vhost}/{app}/{name}", do: a.add, id: "addChannel", body: ChannelRequest{}, data: AddedChannel{}},
+		{route: "DELETE /api/v1/channels/{vhost}/{app}/{name}", do: a.remove, id: "removeChannel"},
 		{
 			route: "PUT /api/v1/channels/{vhost}/{app}/{name}/input", do: a.switchInput,
 			id: "switchChannel", body: SwitchRequest{}, data: Channel{},
@@ -81,6 +90,42 @@ func (a channelsAPI) get(r *http.Request) (object, error) {
 		return nil, err
 	}
 	return jsonapi.WithData(channels[0]), nil
+}
+
+func (a channelsAPI) add(r *http.Request) (object, error) {
+	var request ChannelRequest
+	err := jsonapi.Decode(r, &request)
+	if err != nil {
+		return nil, err
+	}
+
+	name, err := lb.ParseStream(streamOf(r).String())
+	if err != nil {
+		return nil, err
+	}
+
+	warnings, err := a.config.AddChannel(r.Context(), name, request)
+	if err != nil {
+		return nil, err
+	}
+	for _, warning := range warnings {
+		jsonapi.Warn(r, warning)
+	}
+
+	if request.Try {
+		a.channels.Try(r.Context(), name)
+	}
+	channels, err := a.channels.Describe(r.Context(), name)
+	if err != nil {
+		return nil, err
+	}
+
+	site := a.siteAt("", urltext.BareHost(r.Host))
+	return jsonapi.WithData(AddedChannel{channels[0], site.Addresses(name, false, "")}), nil
+}
+
+func (a channelsAPI) remove(r *http.Request) (object, error) {
+	return nil, a.config.RemoveChannel(r.Context(), streamOf(r))
 }
 
 func (a channelsAPI) switchInput(r *http.Request) (object, error) {

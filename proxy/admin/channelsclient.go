@@ -47,6 +47,44 @@ type SwitchRequest struct {
 	Input string `json:"input"` // its name, its number from 1, or [AutoInput]
 }
 
+// ChannelRequest is the body of PUT /api/v1/channels/{vhost}/{app}/{name}. It is stored, so it may only gain fields.
+type ChannelRequest struct {
+	Inputs   []string `json:"inputs"` // streams or addresses, the best first
+	Outputs  []string `json:"outputs,omitempty"`
+	OnDemand bool     `json:"on_demand,omitempty"`
+	// Try starts the channel, and delays the answer until it is on air or has failed, by 12 s at most.
+	Try bool `json:"try,omitempty"`
+}
+
+// AddedChannel is a channel with the addresses at which viewers play it.
+type AddedChannel struct {
+	Channel
+
+	Addresses []Address `json:"addresses"`
+}
+
+// AddChannel stores a channel beside those of the configuration, or replaces one that was added before.
+func (c *Client) AddChannel(ctx context.Context, name string, r ChannelRequest) (added AddedChannel, warnings []string, err error) {
+	stream, err := lb.ParseStream(name)
+	if err != nil {
+		return added, nil, err
+	}
+
+	warnings, err = c.change(ctx, http.MethodPut, channelsPath+"/"+stream.String(), r, &added)
+	return added, warnings, err
+}
+
+// RemoveChannel ends and deletes a channel that was added.
+func (c *Client) RemoveChannel(ctx context.Context, name string) error {
+	stream, err := lb.ParseStream(name)
+	if err != nil {
+		return err
+	}
+
+	_, err = c.Call(ctx, http.MethodDelete, channelsPath+"/"+stream.String(), nil)
+	return err
+}
+
 // ListChannels returns a page of channels, ordered by name, and the number on all pages. A count of 0
 // means 1000.
 func (c *Client) ListChannels(ctx context.Context, start, count int) (channels []Channel, total int, err error) {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
 )
 
@@ -18,6 +19,9 @@ type Configuration interface {
 	Diff(ctx context.Context, r ConfigRequest) (ConfigChange, error)
 	Apply(ctx context.Context, r ConfigRequest, by string) (ConfigChange, error)
 	Reload(ctx context.Context) (Reloaded, error)
+	// AddChannel and RemoveChannel return when the change is committed, and in force at this peer.
+	AddChannel(ctx context.Context, name lb.Stream, r ChannelRequest) (warnings []string, err error)
+	RemoveChannel(ctx context.Context, name lb.Stream) error
 }
 
 // maxConfigBody leaves room for comments and escapes beside the largest configuration, in bytes.

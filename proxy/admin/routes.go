@@ -61,7 +61,7 @@ func (s *Server) operations() []operation {
 	c := s.config
 	state := sharedState{c.Shared, c.Backups, c.Log}
 	configs := configAPI{c.Configuration}
-	channels := channelsAPI{c.Channels, state}
+	channels := channelsAPI{c.Channels, state, c.Configuration, c.SiteAt}
 	hooks := &hooksAPI{
 		senders: registration.NewSenders(s.register.registrar, s.finder),
 		finder:  s.finder, names: s.names, guard: s.guard, log: c.Log, rates: newRates(),

@@ -17,6 +17,7 @@ func onLinux() []part {
 		{"join", unpublished, fanJoins},
 		{"whep", inWebRTC, whepAtEdge},
 		{"channels", inChannels, channels},
+		{"cameras", inChannels, cameras},
 		{"tls-live", inTLS, tlsLive},
 		{"tls-fan", inTLS, tlsFan},
 		{"tls-memory", unpublished, tlsMemory},

@@ -37,7 +37,7 @@ func (a *agent) newChannels() *control.Controller {
 func (a *agent) configureChannels(next *config.Config) {
 	a.channelMedia.SetLimits(next)
 	if dev.HasChannel(a.config, next) {
-		a.channels.Configure([]control.Definition{dev.Channel()})
+		a.channels.Configure(append([]control.Definition{dev.Channel()}, next.Definitions()...))
 		return
 	}
 	a.channels.Configure(next.Definitions())

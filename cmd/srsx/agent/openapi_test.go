@@ -197,6 +197,8 @@ func TestResponsesMatchTheOpenAPIFile(t *testing.T) {
 	c.call("getConfigVersion", "1")
 	c.call("reload", "{}")
 	c.call("switchChannel", vhost, "live", "show", `{"input": "in/main"}`)
+	c.call("addChannel", vhost, "cams", "door", `{"inputs": ["in/door"], "on_demand": true}`)
+	c.call("removeChannel", vhost, "cams", "door")
 	c.call("getChannel", vhost, "live", "show")
 
 	c.call("getKey", key)

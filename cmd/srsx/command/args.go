@@ -16,6 +16,8 @@ func WithArgs(action cli.ActionFunc) cli.ActionFunc {
 		switch {
 		case c.NArg() > want && TakesValue(c.Command.Flags, "config"):
 			return UsageErrorf("stray argument %q; a configuration file needs -config", c.Args().Get(want))
+		case c.NArg() > want && strings.Contains(c.Args().Get(want), "@"): // it may have a password
+			return UsageErrorf("stray argument number %d", want+1)
 		case c.NArg() > want:
 			return UsageErrorf("stray argument %q", c.Args().Get(want))
 		case c.NArg() < want-optional:

@@ -101,8 +101,8 @@ func adviceOnMissing(line string) string {
 		return "the service is controlled by systemctl; srsx reload applies a changed file without a restart"
 	case "srsx origin add", "srsx origin create":
 		return "SRS registers itself, and other origins are listed in the configuration; see docs/guides/origins.md"
-	case "srsx channel add", "srsx channel create":
-		return "channels are listed in the configuration; see docs/guides/backup-encoder.md"
+	case "srsx channel create":
+		return "srsx channel add creates a channel"
 	default:
 		return ""
 	}

@@ -100,8 +100,11 @@ var _ Resolver = net.DefaultResolver
 // settings do not allow. A name that cannot be resolved before ctx ends is only a warning: its host may
 // not run yet.
 func (c *Config) CheckSharedHosts(ctx context.Context, resolver Resolver) (warnings []string, err error) {
+	return checkHosts(ctx, resolver, c.sharedHosts())
+}
+
+func checkHosts(ctx context.Context, resolver Resolver, hosts []sharedHost) (warnings []string, err error) {
 	const maxLookups = 16 // at once
-	hosts := c.sharedHosts()
 	addrs := make([][]netip.Addr, len(hosts))
 	first := make(map[string]int) // many channels have the same host
 	var lookups errgroup.Group

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"srsx/proxy/channel"
+	"srsx/proxy/channel/control"
 	"srsx/proxy/inet"
 	"srsx/proxy/inet/hostnet"
 )
@@ -52,14 +53,19 @@ func (c *Config) CheckChannelAddr(addr netip.Addr) error {
 // channelHosts returns the hosts of the channels' addresses.
 func (c *Config) channelHosts() (hosts []sharedHost) {
 	for i, d := range c.definitions {
-		for n, input := range d.Inputs {
-			if host := input.Address.URL().Hostname(); host != "" {
-				hosts = append(hosts, sharedHost{fmt.Sprintf("channels[%d]: inputs[%d]", i, n), host, c.CheckChannelAddr})
-			}
+		hosts = append(hosts, c.hostsOfChannel(fmt.Sprintf("channels[%d]: ", i), d)...)
+	}
+	return hosts
+}
+
+func (c *Config) hostsOfChannel(prefix string, d control.Definition) (hosts []sharedHost) {
+	for n, input := range d.Inputs {
+		if host := input.Address.URL().Hostname(); host != "" {
+			hosts = append(hosts, sharedHost{fmt.Sprintf("%sinputs[%d]", prefix, n), host, c.CheckChannelAddr})
 		}
-		for n, output := range d.Outputs {
-			hosts = append(hosts, sharedHost{fmt.Sprintf("channels[%d]: outputs[%d]", i, n), output.URL().Hostname(), c.CheckChannelAddr})
-		}
+	}
+	for n, output := range d.Outputs {
+		hosts = append(hosts, sharedHost{fmt.Sprintf("%soutputs[%d]", prefix, n), output.URL().Hostname(), c.CheckChannelAddr})
 	}
 	return hosts
 }

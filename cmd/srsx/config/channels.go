@@ -41,9 +41,6 @@ type ChannelInput struct {
 	Plain string `plain:"true" secret:"address"`
 }
 
-// Definitions returns the channels in force. Do not change the result.
-func (c *Config) Definitions() []control.Definition { return c.definitions }
-
 // ChannelStreams returns the inputs of each channel that are streams. Do not change the result.
 func (c *Config) ChannelStreams() access.Channels { return c.channelStreams }
 
@@ -199,8 +196,20 @@ const maxStreamName = 255 // bytes; nginx-rtmp ignores the rest
 
 // checkChannelLoops refuses a channel that is its own input, also through others or through this peer's ports.
 func (c *Config) checkChannelLoops() error {
+	reads := c.channelReads()
+	for i, d := range c.definitions {
+		err := checkLoop(d.Name, reads)
+		if err != nil {
+			return fmt.Errorf("channels[%d]: %w", i, err)
+		}
+	}
+	return nil
+}
+
+// channelReads returns the streams that each stream is made of, by their short names.
+func (c *Config) channelReads() map[string][]string {
 	reads := make(map[string][]string)
-	for _, d := range c.definitions {
+	for _, d := range c.Definitions() {
 		name := d.Name.Short()
 		for _, input := range d.Inputs {
 			stream, isOwn := c.ownStreamAt(input.Address)
@@ -215,11 +224,13 @@ func (c *Config) checkChannelLoops() error {
 			}
 		}
 	}
-	for i, d := range c.definitions {
-		loop := assign.FindLoop(d.Name.Short(), func(stream string) []string { return reads[stream] })
-		if loop != nil {
-			return fmt.Errorf("channels[%d]: makes a loop: %s", i, strings.Join(loop, " reads "))
-		}
+	return reads
+}
+
+func checkLoop(name lb.Stream, reads map[string][]string) error {
+	loop := assign.FindLoop(name.Short(), func(stream string) []string { return reads[stream] })
+	if loop != nil {
+		return fmt.Errorf("makes a loop: %s", strings.Join(loop, " reads "))
 	}
 	return nil
 }
@@ -249,27 +260,36 @@ func (c *Config) ownStreamAt(address channel.Address) (stream lb.Stream, isOwn b
 // CheckChannels returns an error if the channels do not fit the other sections and settings. Those may
 // come from another source, so call it on the configuration that is about to be in force.
 func (c *Config) CheckChannels() error {
+	for i, d := range c.definitions {
+		err := c.checkChannel(d)
+		if err != nil {
+			return fmt.Errorf("channels[%d]: %w", i, err)
+		}
+	}
+	return c.checkChannelLoops()
+}
+
+func (c *Config) checkChannel(d control.Definition) error {
 	isListed := func(s lb.Stream) bool {
 		return s.IsZero() || s.VHost == lb.DefaultVHost || slices.Contains(c.VHosts, s.VHost)
 	}
 	const unlisted = "has three parts, but the section vhosts does not list the first"
-	for i, d := range c.definitions {
-		if !isListed(d.Name) {
-			return fmt.Errorf("channels[%d]: name: %s", i, unlisted)
+	if !isListed(d.Name) {
+		return fmt.Errorf("name: %s", unlisted)
+	}
+
+	for n, input := range d.Inputs {
+		if !isListed(input.Stream) {
+			return fmt.Errorf("inputs[%d]: %s; write an address with rtmp://, and a file as {file: PATH}", n, unlisted)
 		}
-		for n, input := range d.Inputs {
-			if !isListed(input.Stream) {
-				return fmt.Errorf("channels[%d]: inputs[%d]: %s; write an address with rtmp://, and a file as {file: PATH}", i, n, unlisted)
-			}
-			if input.File == "" || !c.IsShared("channels") {
-				continue
-			}
-			if _, _, err := c.channelFolderOf(input.File); err != nil {
-				return fmt.Errorf("channels[%d]: inputs[%d]: %w", i, n, err)
-			}
+		if input.File == "" || !c.IsShared("channels") {
+			continue
+		}
+		if _, _, err := c.channelFolderOf(input.File); err != nil {
+			return fmt.Errorf("inputs[%d]: %w", n, err)
 		}
 	}
-	return c.checkChannelLoops()
+	return nil
 }
 
 // channelFolderOf splits a path into a folder of -channel-dirs and the rest.

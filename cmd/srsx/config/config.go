@@ -158,6 +158,7 @@ type Config struct {
 	RedisServer    redislog.Server
 	tokens         []admin.Token
 	definitions    []control.Definition
+	added          []control.Definition // see addedchannels.go
 	channelStreams access.Channels
 	regions        locate.Regions
 	countries      *maxminddb.Reader // nil without -geoip

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -17,10 +18,12 @@ import (
 const channelsPath = "/api/v1/channels"
 
 func (b builder) channelCommand() *cli.Command {
-	return &cli.Command{Name: "channel", Usage: "show and switch streams that have a backup encoder", Subcommands: []*cli.Command{
+	return &cli.Command{Name: "channel", Usage: "add cameras, and switch streams that have a backup encoder", Subcommands: []*cli.Command{
 		b.command("list", "list the channels, and what each has on air", listChannels, startFlag(), countFlag()),
 		b.command("inspect CHANNEL", "show what is on air and why, and each input and output", inspectChannel),
 		b.command("switch CHANNEL INPUT", "put one input on air by hand", switchChannel),
+		b.addChannelCommand(),
+		b.destructive("remove CHANNEL", "remove a channel that was added, and end its stream", saying("the channel is removed", removeChannel)),
 	}}
 }
 
@@ -67,7 +70,7 @@ func rowsOf(list any) (rows []row) {
 
 func (c call) channelPath() (string, error) {
 	name, err := lb.ParseStream(c.Args().First())
-	if err != nil {
+	if err != nil || strings.ContainsAny(c.Args().First(), ":@") { // an address may have a password
 		return "", command.UsageErrorf("CHANNEL is not app/name or vhost/app/name; see srsx channel list")
 	}
 	return channelsPath + "/" + name.String(), nil

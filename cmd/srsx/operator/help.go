@@ -98,8 +98,15 @@ func streamHelp() helpTexts {
 		},
 		"channel": {
 			about: "A channel plays the first healthy one of its inputs, such as a main and a backup encoder. " +
-				"Define it in the section `channels` of the configuration.",
+				"Add one with `srsx channel add`, or define it in the section `channels` of the configuration.",
 		},
+		"channel add": {
+			about: "ADDRESS and BACKUP are addresses of RTSP, RTMP or HTTP-FLV, or names of streams. " +
+				"To keep a password off the command line, write `@FILE`, or `-` for standard input. " +
+				"A channel that was added before is replaced. If no source answers, the channel is still stored, and the exit code is 1.",
+			examples: "srsx channel add cams/door rtsp://admin:secret@10.0.5.20/stream1\nsrsx channel add cams/yard @yard.txt -on-demand",
+		},
+		"channel remove":  {examples: "srsx channel remove cams/door"},
 		"channel inspect": {examples: "srsx channel inspect live/show"},
 		"channel switch": {
 			about:    "INPUT is a name or number from `srsx channel inspect`. With `auto`, the channel chooses by itself again.",

@@ -270,6 +270,7 @@ func (m *Manager) check(ctx context.Context, text string) (found findings, err e
 	if err != nil {
 		return found, err
 	}
+	next = next.WithAdded(s.added)
 	if shared.Has("origins") || shared.Has("limits") {
 		err = m.config.CheckOrigins(next)
 		if err != nil {
@@ -282,7 +283,7 @@ func (m *Manager) check(ctx context.Context, text string) (found findings, err e
 	}
 	warnings, err := next.CheckSharedHosts(ctx, m.config.Resolver)
 	if shared.Has("channels") {
-		warnings = append(warnings, fileWarnings(next)...)
+		warnings = slices.Concat(warnings, fileWarnings(next), next.HiddenChannels())
 	}
 	for _, section := range next.EffectiveSections() {
 		wasShared := s.shared.Has(section.Name)

@@ -3,7 +3,7 @@
 // that the cluster shares, which is an item of the replicated state. A change of either takes the same
 // path, through [Config.Enforce].
 //
-// It also writes new shared versions (apply.go), and compares the peers (peers.go).
+// It also writes new shared versions (apply.go), keeps the added channels (channels.go), and compares the peers (peers.go).
 package reconfig
 
 import (
@@ -24,6 +24,7 @@ import (
 	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/admin"
+	"srsx/proxy/channel/control"
 	"srsx/proxy/session/sessions"
 )
 
@@ -38,6 +39,8 @@ type Config struct {
 	// Enforce puts next in force at this peer. own is next without the shared sections. It must not wait
 	// for other hosts.
 	Enforce func(next, own *config.Config)
+	// EnforceChannels is Enforce for a change of the added channels only.
+	EnforceChannels func(next *config.Config)
 	// SyncOrigins makes the cluster's static origins match [Manager.Current].
 	SyncOrigins func(ctx context.Context) error
 	// CheckOrigins returns an error if SyncOrigins would refuse a configuration.
@@ -70,6 +73,9 @@ type state struct {
 	shared    *config.Shared // its content
 	invalid   error          // why a newer version is not in force
 	caughtUp  bool           // the peer knows whether the cluster has a shared configuration
+
+	added []control.Definition
+	rows  map[lb.Item]control.Definition // of channelTable
 
 	reloaded    time.Time
 	reloadError error
@@ -112,6 +118,7 @@ func (m *Manager) enforce(s *state, own *config.Config, shared *config.Shared) e
 	if err != nil {
 		return err
 	}
+	effective = effective.WithAdded(s.added)
 	m.config.Enforce(effective, own)
 	s.own = own
 	s.restart = m.config.Started.NeedsRestart(own)
@@ -126,11 +133,13 @@ func (m *Manager) enforce(s *state, own *config.Config, shared *config.Shared) e
 func (m *Manager) Start(ctx context.Context) {
 	m.update(func(s *state) { s.digests = s.effective.Digests(m.config.Started) })
 	m.follow(ctx)
+	m.followChannels(ctx)
 }
 
 // CaughtUp tells the manager that the store has what the cluster had at this peer's start.
 func (m *Manager) CaughtUp(ctx context.Context) {
 	m.follow(ctx)
+	m.followChannels(ctx)
 	m.update(func(s *state) { s.caughtUp = true })
 	if err := m.Held(); err != nil {
 		m.config.Log.WarnContext(ctx, "clients are refused", "why", err)
@@ -140,10 +149,12 @@ func (m *Manager) CaughtUp(ctx context.Context) {
 // Run follows the shared configuration until ctx ends.
 func (m *Manager) Run(ctx context.Context) {
 	changed := func() <-chan struct{} { return m.config.Store.WatchTable(table) }
+	channelsChanged := func() <-chan struct{} { return m.config.Store.WatchTable(channelTable) }
 
-	// These are two jobs, so that new rules never wait for the origins of older ones.
+	// These are separate jobs, so that new rules never wait for the origins of older ones.
 	jobs.Run(ctx,
 		jobs.Job{Name: "config.follow", AtStart: true, Watch: changed, Do: jobs.Func(m.follow)},
+		jobs.Job{Name: "config.channels", AtStart: true, Watch: channelsChanged, Do: jobs.Func(m.followChannels)},
 		jobs.Job{Name: "config.origins", Wake: m.originsStale, Backoff: jobs.Backoff{Min: time.Second}, Do: m.updateOrigins},
 	)
 }
@@ -229,7 +240,7 @@ func (m *Manager) Reload(ctx context.Context) (result admin.Reloaded, err error)
 	result = admin.Reloaded{Restart: s.restart, Warnings: slices.Concat(s.replacedSections(), own.Warnings, fileWarnings(s.effective))}
 
 	effect := m.effectOf(before, s.effective)
-	result.Warnings = slices.Concat(result.Warnings, effect.Warnings())
+	result.Warnings = slices.Concat(result.Warnings, s.effective.HiddenChannels(), effect.Warnings())
 	result.Closes = effect.Closes
 	for _, line := range result.Closes {
 		log.InfoContext(ctx, "access changed", "what", line)

@@ -27,7 +27,7 @@ func Tables() []lb.Table {
 	return []lb.Table{{
 		Name: table, RestrictsAccess: true, Describe: describeCurrent, Content: currentText,
 		Fingerprint: func(row lb.Item) string { return row.Value }, // it has a time, and stays the same in the ring
-	}}
+	}, addedChannels()}
 }
 
 func currentText(row lb.Item) string {

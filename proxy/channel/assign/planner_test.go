@@ -286,3 +286,51 @@ func TestEarlierRemovalDoesNotDeleteTheChannelOfALostPeer(t *testing.T) {
 		t.Errorf("changes = %+v, assignments = %+v; want the channel to wait for c", changes, c.current)
 	}
 }
+
+// cameras returns three peers with 99 channels on demand. Some of those at a run.
+func cameras(watched int) *cluster {
+	c := threePeers(99, assign.Offer{OnDemand: true})
+	for _, r := range c.reports {
+		r.Running = []string{}
+	}
+
+	a := c.reports["a"]
+	for _, stream := range slices.Sorted(maps.Keys(c.current)) {
+		if c.current[stream].Peer == "a" && len(a.Running) < watched {
+			a.Running = append(a.Running, stream)
+		}
+	}
+
+	return c
+}
+
+func TestIdleChannelsLeaveAtOnceWithoutAHandOver(t *testing.T) {
+	c := cameras(2)
+	c.reports["a"].Leaving = true
+
+	for _, change := range c.run(4 * step) {
+		if runs := slices.Contains(c.reports["a"].Running, change.Stream); runs != (change.From == "a") {
+			t.Errorf("change = %+v, and the channel runs: %t", change, runs)
+		}
+	}
+	c.requireLoads(t, "[b:49 c:50]")
+}
+
+func TestIdleChannelsAreNoLoad(t *testing.T) {
+	c := cameras(2)
+	changes := c.run(11 * time.Second)
+
+	if len(changes) == 0 || changes[0].Stream != c.reports["a"].Running[0] {
+		t.Errorf("one peer runs both watched channels, and the changes are %v", changes)
+	}
+	c.requireLoads(t, "[a:33 b:33 c:33]")
+}
+
+func TestChannelsOfAnOlderPeerCountAsRunning(t *testing.T) {
+	c := threePeers(9, assign.Offer{OnDemand: true})
+	c.reports["a"].Leaving = true
+
+	if changes := c.run(step); len(changes) != 1 || changes[0].From != "a" {
+		t.Errorf("changes = %v; want one hand-over", changes)
+	}
+}

@@ -46,8 +46,8 @@ func open(ctx context.Context, dialer Dialer, address *url.URL) (*Source, error)
 	s := &Source{ctx: ctx, end: end, dialer: dialer, messages: make(chan splice.Message, queueLength)}
 	s.client = &gortsplib.Client{
 		Scheme: address.Scheme, Host: address.Host, Protocol: new(gortsplib.ProtocolTCP), UserAgent: "srsx", DialContext: s.dial,
-		ReadTimeout:  time.Hour,   // the channel watches for silence
-		WriteTimeout: openTimeout, // includes the handshake of TLS
+		ReadTimeout:  time.Hour, // the channel watches for silence
+		WriteTimeout: 2 * openTimeout,
 
 		// By default, these write to the standard log.
 		OnPacketsLost: func(uint64) {}, OnDecodeError: func(error) {}, OnTransportSwitch: func(error) {},

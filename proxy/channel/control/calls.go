@@ -15,6 +15,7 @@ const (
 	callInput   = group.Call[resolveQuestion, resolved](group.ChannelInput)
 	callWatched = group.Call[[]lb.Stream, group.Nothing](group.ChannelWatched)
 	callStart   = group.Call[lb.Stream, startAnswer](group.ChannelStart)
+	callTry     = group.Call[tryQuestion, bool](group.ChannelTry)
 	callRelease = group.Call[releaseQuestion, releaseAnswer](group.ChannelRelease)
 	callEvents  = group.Call[[]channelview.ChannelEvent, group.Nothing](group.ChannelEvents)
 )
@@ -23,6 +24,7 @@ func (c *Controller) handleCalls(g *group.Group) {
 	callReport.Serve(g, c.leader.hear)
 	callStatus.Serve(g, c.ownStatus)
 	callInput.Serve(g, c.resolve)
+	callTry.Serve(g, c.runs.try)
 	callStart.Handle(g, c.runs.startForViewer)
 	callRelease.Handle(g, c.runs.release)
 

@@ -30,12 +30,13 @@ const keepDeleted = 30 * 24 * time.Hour
 // Tables describes the tables. The leader deletes the rows of a channel that is gone.
 func Tables() []lb.Table {
 	return []lb.Table{
-		{Name: AssignmentTable, Local: true, Expiry: tombstoneExpiry},
-		{Name: PinTable, Expiry: tombstoneExpiry},
+		{Name: AssignmentTable, Local: true, Expiry: TombstoneExpiry},
+		{Name: PinTable, Expiry: TombstoneExpiry},
 	}
 }
 
-func tombstoneExpiry(row lb.Item) (at time.Time, dependents []lb.Item) {
+// TombstoneExpiry serves [lb.Table.Expiry] for a table about channels.
+func TombstoneExpiry(row lb.Item) (at time.Time, dependents []lb.Item) {
 	if row.Value != "" {
 		return at, nil
 	}

@@ -28,6 +28,7 @@ type runs struct {
 	wanted    map[lb.Stream]time.Time // when a channel on demand last had a viewer
 	visits    map[lb.Stream]visit     // of those that a viewer has started at this peer
 	released  map[lb.Stream]uint64    // the revision of the assignment that took a channel from this peer
+	lastRuns  map[lb.Stream]lastRun
 	inherited inheritance
 	isClosed  bool
 }
@@ -47,7 +48,7 @@ func newRuns(config *Config, c *catalog, reports *reporter) *runs {
 	return &runs{
 		config: config, catalog: c, reports: reports, takeovers: newTakeoverCounter(), wake: c.watch(),
 		running: make(map[lb.Stream]*run), wanted: make(map[lb.Stream]time.Time), released: make(map[lb.Stream]uint64),
-		visits: make(map[lb.Stream]visit),
+		visits: make(map[lb.Stream]visit), lastRuns: make(map[lb.Stream]lastRun),
 	}
 }
 
@@ -65,6 +66,7 @@ func (r *runs) review(ctx context.Context, s *snapshot, start func(context.Conte
 		return
 	}
 	r.expireDemand()
+	maps.DeleteFunc(r.lastRuns, func(name lb.Stream, _ lastRun) bool { return !s.has(name) })
 	maps.DeleteFunc(r.released, func(name lb.Stream, revision uint64) bool { return s.assignments[name].revision >= revision })
 	for name, current := range r.running {
 		if !current.isEnding {
@@ -110,6 +112,7 @@ func (r *runs) reviewRun(ctx context.Context, s *snapshot, name lb.Stream, curre
 		current.stop()
 	case definition.OnDemand && r.wanted[name].IsZero():
 		r.logEnd(ctx, name, "it has no viewers")
+		r.lastRuns[name] = lastRun{current.spec.Inputs, current.Status().Inputs, time.Now()}
 		current.stop()
 	default:
 		current.update(s.specOf(name))

@@ -66,7 +66,7 @@ func (c *Controller) ownStatus(names []lb.Stream) statusAnswer {
 		case !isDefined:
 			described[i] = c.outline(s, name, channelview.ChannelOffAir, "the configuration of "+c.config.Group.Self().Name+" no longer has it")
 		case definition.OnDemand:
-			described[i] = c.outline(s, name, channelview.ChannelIdle, "it has no viewers")
+			described[i] = c.runs.withLastRun(c.outline(s, name, channelview.ChannelIdle, "it has no viewers"), definition)
 		default:
 			described[i] = c.outline(s, name, channelview.ChannelStarting, "its peer has not started it yet")
 		}

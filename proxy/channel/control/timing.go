@@ -25,6 +25,8 @@ const (
 	linger = 5 * watchedInterval
 	// trustTime is how long a peer admits viewers without asking whether the channel runs.
 	trustTime = 2 * watchedInterval
+	// tryTimeout outlasts the wait for a camera that does not answer.
+	tryTimeout = 12 * time.Second
 	// warmUp is the most time that an origin needs for its first HLS playlist.
 	warmUp = 30 * time.Second
 )

@@ -1,0 +1,131 @@
+package agent_test
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/bluenviron/gortsplib/v5/pkg/format"
+
+	"srsx/cmd/srsx/command"
+	"srsx/proxy/admin"
+	"srsx/test/agenttest"
+	"srsx/test/cameratest"
+	"srsx/test/mediatest"
+	"srsx/test/origintest"
+	"srsx/test/waittest"
+)
+
+const allowCameras = "channel-allow: 127.0.0.1\n"
+
+func TestCameraIsAddedCorrectedAndRemoved(t *testing.T) {
+	t.Parallel()
+	cam := cameratest.Start(t, cameratest.Config{Sound: &format.G711{PayloadTyp: 8, SampleRate: 8000, ChannelCount: 1}})
+	p := agenttest.Start(t, agenttest.Options{Config: allowCameras})
+	p.StartOrigin(t, origintest.Config{})
+
+	wrong := strings.Replace(cam.Address, cameratest.Password, cameratest.Password+"2", 1)
+	code, refused, _ := p.Run("channel", "add", "live/show", wrong, "-on-demand")
+	requireTexts(t, "a wrong password", refused, "refuses the login", "do: correct the user and the password")
+	awaitShow(t, p, "is idle, and still says why it failed", func(c admin.Channel) bool {
+		return c.State == admin.ChannelIdle && strings.Contains(c.Inputs[0].Warning, "refuses the login")
+	})
+	if code != command.ExitFailed || cam.Refusals.Load() != 1 {
+		t.Errorf("exit code %d after %d logins; want 1 and 1", code, cam.Refusals.Load())
+	}
+
+	_, added, warnings := p.Run("channel", "add", "live/show", "@"+agenttest.WriteFile(t, "\ufeff"+cam.Address+"\r\n"))
+	requireTexts(t, "add", added+warnings, "answers with H.264 and G.711", "/live/show.m3u8", "replaces the earlier channel")
+
+	viewer := p.Play(t, "show")
+	_ = viewer.SetReadDeadline(time.Now().Add(agenttest.Timeout))
+	for range 10 {
+		got, err := viewer.NextTag()
+		if err != nil || got.Type == mediatest.TypeAudio {
+			t.Fatalf("at SRS, the viewer gets a tag of type %d, %v; want no sound", got.Type, err)
+		}
+	}
+
+	_, inspected, _ := p.Run("channel", "inspect", "live/show", "-format", "json")
+	requireTexts(t, "inspect", inspected, "the origin does not take G.711")
+	if shown := refused + added + warnings + inspected; strings.Contains(shown, cameratest.Password) {
+		t.Errorf("the password is in\n%s", shown)
+	}
+
+	p.MustRun(t, "channel", "remove", "live/show")
+	waittest.Eventually(t, "the camera is free", func() bool { return cam.Connections.Load() == 0 })
+}
+
+func TestCameraFromStandardInputWithUnknownSound(t *testing.T) {
+	t.Parallel()
+	cam := cameratest.Start(t, cameratest.Config{Sound: &format.G722{}})
+	p := agenttest.Start(t, agenttest.Options{Config: allowCameras})
+	p.StartOrigin(t, origintest.Config{})
+
+	var out strings.Builder
+	agenttest.Main(t.Context(), command.Process{
+		Args: []string{"srsx", "channel", "add", "-addr", p.System, "live/show", "-"}, Env: agenttest.NoEnv,
+		Stdin: strings.NewReader(cam.Address + "\n"), Stdout: &out, Stderr: &out,
+	})
+	requireTexts(t, "add", out.String(), "answers with H.264.", "srsx cannot read G722", "to AAC")
+}
+
+func TestChannelsThatCannotBeAddedOrRemoved(t *testing.T) {
+	t.Parallel()
+	p := agenttest.Start(t, agenttest.Options{Config: showChannel})
+	cam := cameratest.Start(t, cameratest.Config{})
+
+	for args, want := range map[string]string{
+		"add cams/door " + cam.Address:                     "not in -channel-allow; add its network",
+		"add cams/door rtsp://admin:12#secret@127.0.0.1/a": "%23",
+		"add cams/door rtsp://admin:12/secret@127.0.0.1/a": "%2F",
+		"add " + cam.Address + " cams/door":                "CHANNEL is not",
+		"add cams/door in/a in/b " + cam.Address:           "stray argument",
+		"add live/show in/a":                               "change it there",
+		"add live/show.1 in/a":                             "in place of the dot",
+		"add live/main live/show":                          "makes a loop",
+		"remove live/show":                                 "remove it there",
+		"remove cams/door":                                 "not found",
+	} {
+		code, _, errs := p.Run(strings.Fields("channel " + args)...)
+		if code == 0 || !strings.Contains(errs, want) || strings.Contains(errs, cameratest.Password) {
+			t.Errorf("%s: exit code %d, %q; want %q", args, code, errs, want)
+		}
+	}
+
+	request := admin.ChannelRequest{Inputs: []string{"@" + agenttest.WriteFile(t, "in/a")}}
+	_, _, err := admin.NewClient(p.System, "", nil).AddChannel(t.Context(), "cams/door", request)
+	requireTexts(t, "a file of the peer", fmt.Sprint(err), "reads no @FILE")
+}
+
+func TestAddedChannelsOutlastEachOtherAndTheConfiguration(t *testing.T) {
+	t.Parallel()
+	p := agenttest.Start(t, agenttest.Options{})
+	client := admin.NewClient(p.System, "", nil)
+
+	var applications sync.WaitGroup
+	for n := range 16 { // two for each name
+		applications.Go(func() {
+			_, _, err := client.AddChannel(t.Context(), fmt.Sprint("cams/", n/2), admin.ChannelRequest{Inputs: []string{fmt.Sprint("in/", n)}, OnDemand: true})
+			if err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	applications.Wait()
+
+	sameName := agenttest.WriteFile(t, "channels: [{name: cams/0, inputs: [in/other]}]")
+	var shown string
+	for _, args := range [][]string{{"config", "apply", sameName}, {"config", "rollback", "-yes", "0"}, {"reload"}} {
+		code, _, errs := p.Run(args...)
+		shown += errs
+
+		channels, total, err := client.ListChannels(t.Context(), 0, 0)
+		if code != 0 || total != 8 || !channels[0].OnDemand {
+			t.Fatalf("after %v (%s): %v, %v", args, errs, channels, err)
+		}
+	}
+	requireTexts(t, "apply", shown, "has no effect until you run srsx channel remove cams/0")
+}
