@@ -28,9 +28,15 @@ func edgeBeforeTwo(t *testing.T, first, second *agenttest.Peer) *agenttest.Peer 
 
 func TestClientsOfAnEdgeOutliveAProxyThatStops(t *testing.T) {
 	t.Parallel()
+	t.Run("the proxy ends the sessions", func(t *testing.T) { stopProxyBehindEdge(t, "10ms") })
+	t.Run("the edge leaves first", func(t *testing.T) { stopProxyBehindEdge(t, "20s") })
+}
+
+func stopProxyBehindEdge(t *testing.T, grace string) {
+	t.Helper()
 	origin := origintest.Start(t, origintest.Config{})
 	options := agenttest.Options{
-		Config: fmt.Sprintf("origins: [{id: o, rtmp: [%q]}]", origin.RTMP()), Env: map[string]string{"PROXY_GRACE_QUIT_TIMEOUT": "10ms"},
+		Config: fmt.Sprintf("origins: [{id: o, rtmp: [%q]}]", origin.RTMP()), Env: map[string]string{"PROXY_GRACE_QUIT_TIMEOUT": grace},
 	}
 	first := agenttest.Start(t, options)
 	second := agenttest.Start(t, options)

@@ -69,9 +69,9 @@ type Machine struct {
 	lastID     ID
 	backoff    jobs.Backoff // without jitter, so that the events alone decide the actions
 	ended      bool
+	refusals   int // attempts in a row that a healthy origin has refused
 
 	// Of a player.
-	refusals int   // attempts in a row that a healthy origin has refused
 	outage   error // why its media has stopped; nil while it flows
 	waits    int   // for the publisher, so far
 	awaiting bool

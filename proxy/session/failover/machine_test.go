@@ -203,6 +203,18 @@ func TestKickIsFinalAndARefusalAlmost(t *testing.T) {
 	s.want("Close 5, Recover b, StopAwait, End reset")
 }
 
+func TestRefusedPublisherClosesItsOldConnectionAndAsksAgain(t *testing.T) {
+	s := newScript(t, true)
+	s.retarget("").recovered(1, "b")
+
+	for i, want := range []string{"Close 1, Open 3 b", "Open 4 b", "Open 5 b", "End refused by the origin"} {
+		id := failover.ID(2 + i)
+		s.send(failover.Ended{ID: id, Err: proxy.ErrRefused})
+		s.done = nil
+		s.send(failover.Recovered{ID: id, Err: proxy.ErrRefused, Dismissed: true}).wait(time.Second).want(want)
+	}
+}
+
 func TestPublisherFeedsBothOriginsPastAKeyFrame(t *testing.T) {
 	s := newScript(t, true)
 	s.retarget("a b:joining").send(failover.Opened{ID: 2}).want("Open 2 b, Prepare 2")

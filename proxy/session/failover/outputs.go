@@ -100,3 +100,17 @@ func (m *Machine) loseOutput(u *upstream, cause error) {
 		m.recover(u, cause, 0)
 	}
 }
+
+// retryOutput asks a further origin again after a refusal. Two proxies lead to the same server, which refuses
+// a publisher until its old connection has ended.
+func (m *Machine) retryOutput(r *recovery) {
+	if r.proven || !errors.Is(r.cause, proxy.ErrRefused) || m.refusals >= maxRefusals {
+		m.end(r.cause)
+		return
+	}
+
+	m.dropFallback()
+	if m.at(r.from.ID) == nil {
+		m.add(r.from, minBackoff<<m.refusals)
+	}
+}

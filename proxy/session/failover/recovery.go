@@ -100,6 +100,10 @@ func (m *Machine) resume(r *recovery, origin lb.Origin) {
 		m.close(u)
 	}
 
+	if m.config.Publish {
+		m.refusals = 0
+	}
+
 	delay := m.backoff.Next()
 	isFirstAttempt := delay == minBackoff
 
@@ -115,10 +119,14 @@ func (m *Machine) resume(r *recovery, origin lb.Origin) {
 }
 
 // dismissed handles an upstream that a healthy origin has closed. That is final, except for the
-// first attempts of a player at a further origin.
+// first attempts at a further origin.
 func (m *Machine) dismissed(r *recovery) {
 	m.refusals++
-	if m.config.Publish || r.proven || m.refusals >= maxRefusals {
+	if m.config.Publish {
+		m.retryOutput(r)
+		return
+	}
+	if r.proven || m.refusals >= maxRefusals {
 		m.end(r.cause)
 		return
 	}
