@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/netip"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -35,7 +36,7 @@ func steadyNanos() int64 { return jobs.Steady(time.Now()).UnixNano() }
 func (a *healthAPI) operations() []operation {
 	return []operation{
 		{route: "GET /livez", do: a.livez, public: true, id: "checkLive"},
-		{route: "GET /readyz", do: a.readyz, public: true, id: "checkReady", query: "degraded:boolean", top: readiness{}},
+		{route: "GET /readyz", do: a.readyz, public: true, id: "checkReady", query: "degraded", top: readiness{}},
 	}
 }
 
@@ -66,7 +67,7 @@ func (a *healthAPI) readyz(r *http.Request) (object, error) {
 // isLastResort reports whether the caller accepts a peer that serves only the placed streams, and no better
 // peer is known.
 func (a *healthAPI) isLastResort(r *http.Request) bool {
-	acceptsDegraded := r.URL.Query().Has("degraded")
+	acceptsDegraded, _ := strconv.ParseBool(r.URL.Query().Get("degraded"))
 
 	return acceptsDegraded && (a.othersDecide == nil || !a.othersDecide())
 }

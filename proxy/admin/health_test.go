@@ -88,6 +88,7 @@ func TestDegradedPeerIsTheLastResort(t *testing.T) {
 		check("within the grace", "", 200)
 		time.Sleep(time.Minute)
 		check("in an outage", "", 503)
+		check("in an outage", "?degraded=false", 503)
 		check("in an outage", "?degraded=true", 200)
 
 		othersDecide = true
