@@ -29,7 +29,6 @@ type Access struct {
 	Tokens        []Token       // further, named tokens
 	Hosts         []string      // allowed Host names, besides localhost and IP addresses
 	From          inet.Networks // allowed callers, besides this host; empty: all
-	Trusted       inet.Networks // HTTP proxies that may name the caller
 	Origins       OriginAuth
 	// LocalRegistration limits a registration without a token to callers on this host.
 	LocalRegistration bool
@@ -94,7 +93,7 @@ func (a Access) authenticate(r *http.Request) (by string, err error) {
 			return thisHost, nil
 		}
 	}
-	token, ok := a.find(secret, r)
+	token, ok := a.find(secret, addrOf(r))
 	needsWrite := isWrite(r) || r.URL.Path == snapshotPath
 	switch {
 	case !ok || token.Role == Register:
@@ -115,10 +114,10 @@ func isWrite(r *http.Request) bool {
 	return r.Method != http.MethodGet && r.Method != http.MethodHead && r.URL.Path != explainPath
 }
 
-func (a Access) find(secret string, r *http.Request) (found Token, ok bool) {
+func (a Access) find(secret string, caller netip.Addr) (found Token, ok bool) {
 	all := append([]Token{{Name: "token", Role: Write, Secret: a.Token}, {Name: "register-token", Role: Register, Secret: a.RegisterToken}}, a.Tokens...)
 	for _, token := range all { // no early exit, so that the time is constant
-		allowsCaller := a.isWithin(token.From, r)
+		allowsCaller := len(token.From) == 0 || token.From.Contains(caller)
 		if secretsEqual(secret, token.Secret) && allowsCaller && !ok {
 			found = token
 			ok = true
@@ -130,7 +129,7 @@ func (a Access) find(secret string, r *http.Request) (found Token, ok bool) {
 // registration authenticates a registration and returns the caller's name.
 func (a Access) registration(r *http.Request) (by string, hasToken bool, err error) {
 	for _, secret := range []string{r.PathValue("token"), bearer(r)} {
-		if token, ok := a.find(secret, r); ok && (token.Role == Register || token.Role == Write) {
+		if token, ok := a.find(secret, addrOf(r)); ok && (token.Role == Register || token.Role == Write) {
 			return token.Name, true, nil
 		}
 	}
@@ -155,13 +154,7 @@ func (a Access) RegistrationIsOpen() bool {
 }
 
 func (a Access) allowsAddr(r *http.Request) bool {
-	return a.isWithin(a.From, r) || fromThisHost(r)
-}
-
-// isWithin reports whether a list is empty, or has both the caller and its HTTP proxy. A header can thus only take
-// a right away.
-func (a Access) isWithin(allowed inet.Networks, r *http.Request) bool {
-	return len(allowed) == 0 || (allowed.Contains(addrOf(r)) && allowed.Contains(a.Trusted.CallerOf(r).Addr()))
+	return len(a.From) == 0 || a.From.Contains(addrOf(r)) || fromThisHost(r)
 }
 
 func bearer(r *http.Request) string {
@@ -237,7 +230,7 @@ func (a OriginAuth) of(o lb.Origin) string {
 func (a Access) credentialsFor(o lb.Origin, r *http.Request) string {
 	auth := a.Origins.of(o)
 	user, password, given := r.BasicAuth()
-	_, isToken := a.find(password, r)
+	_, isToken := a.find(password, addrOf(r))
 	if auth == "" && given && !isToken && fromThisHost(r) {
 		return user + ":" + password
 	}
@@ -252,7 +245,7 @@ func (a Access) authenticateBasic(r *http.Request) (by string, err error) {
 	if hasPassword || hasToken {
 		return "origin-api-auth", nil
 	}
-	if _, isToken := a.find(password, r); isToken {
+	if _, isToken := a.find(password, addrOf(r)); isToken {
 		r = r.Clone(r.Context())
 		r.Header.Set("Authorization", "Bearer "+password)
 	}
