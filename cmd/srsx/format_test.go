@@ -20,16 +20,8 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/fsm"
-	"srsx/test/agenttest"
 	"srsx/test/redistest"
 )
-
-func run(ctx context.Context, env map[string]string, args ...string) (code int, stdout, stderr string) {
-	var out, errs strings.Builder
-	p := command.Process{Args: append([]string{"srsx"}, args...), Env: agenttest.Env(env), Stdout: &out, Stderr: &errs}
-	code = agenttest.RunCommands(ctx, p, commands(p)) //nolint:contextcheck // cli.Context carries ctx
-	return code, out.String(), errs.String()
-}
 
 // eachCommand visits the commands that have no subcommands, in the order of the help.
 func eachCommand(path string, commands []*cli.Command, visit func(path string, c *cli.Command)) {
@@ -82,7 +74,7 @@ func TestEveryCommandPrintsJSON(t *testing.T) {
 		peer := agreeablePeer(stop)
 		defer peer.Close()
 		line := path + " -format json " + cmp.Or(arguments[path], strings.ReplaceAll(c.ArgsUsage, "STREAM", "live/a"))
-		code, out, errs := run(ctx, map[string]string{"SRSX_ADDR": peer.URL}, strings.Fields(line)...)
+		code, out, errs := runLine(ctx, map[string]string{"SRSX_ADDR": peer.URL}, strings.Fields(line)...)
 		notJSON := func(text string) bool { return text != "" && !json.Valid([]byte(text)) }
 		if code != command.ExitOK || out == "" || slices.ContainsFunc(strings.Split(out, "\n"), notJSON) {
 			t.Errorf("%s = %d, %q, %q; want JSON", line, code, out, errs)
