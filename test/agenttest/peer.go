@@ -79,7 +79,7 @@ func launch(t *testing.T, o Options) *Peer {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
 		defer close(p.Done)
-		p.code = Main(ctx, command.Process{Args: args, Env: Env(env), Stdout: p.Stdout, Stderr: p.Log, Signals: p.Signals, RoundTrip: noDistance})
+		p.code = Main(ctx, command.Process{Args: args, Env: Env(env), Stdout: p.Stdout, Stderr: p.Log, Signals: p.Signals})
 	}()
 	expectedPanics := panics.Count() + o.Panics
 	t.Cleanup(func() {
@@ -94,9 +94,6 @@ func launch(t *testing.T, o Options) *Peer {
 	})
 	return p
 }
-
-// noDistance connects to nothing, because tests register origins at addresses that are not theirs.
-func noDistance(context.Context, string) (time.Duration, error) { return 0, nil }
 
 // WriteConfig replaces the configuration file.
 func (p *Peer) WriteConfig(t *testing.T, text string) {

@@ -68,13 +68,8 @@ func (a *agent) originRules() registration.Rules {
 
 // measure gives the balancer this peer's traffic and distances, until ctx ends.
 func (a *agent) measure(ctx context.Context) error {
-	roundTrip := a.process.RoundTrip
-	if roundTrip == nil {
-		roundTrip = roundtrip.Measure
-	}
-
 	a.balancer.Measure(ctx, lb.Meters{
-		Usage: sessions.NewUsageMeter(a.router.Table).Read, Ejected: a.router.Ejected, RoundTrip: roundTrip, Load: a.kinds.AskLoad,
+		Usage: sessions.NewUsageMeter(a.router.Table).Read, Ejected: a.router.Ejected, RoundTrip: roundtrip.Measure, Load: a.kinds.AskLoad,
 		Kind: a.kinds.KindOf, Sources: a.admin.Sources(),
 	})
 	return nil

@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 )
@@ -23,8 +22,6 @@ type Process struct {
 	Stdout, Stderr io.Writer
 	Signals        <-chan os.Signal
 	JSON           bool // the agent prints only JSON, even at a terminal
-	// RoundTrip measures the distance to an origin at host:port; nil: by a TCP handshake.
-	RoundTrip func(ctx context.Context, endpoint string) (time.Duration, error)
 }
 
 // The documented exit codes.
