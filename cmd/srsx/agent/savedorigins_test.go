@@ -29,7 +29,7 @@ func TestSinglePeerRemembersItsOrigins(t *testing.T) {
 	p.StopWith(t, syscall.SIGTERM)
 	p.Wait(t)
 
-	p = agenttest.Start(t, agenttest.Options{Flags: []string{"-data-dir", dir, "-register-token", "a new register token"}})
+	p = agenttest.Start(t, agenttest.Options{Flags: []string{"-data-dir", dir, "-register-token", "a-new-register-token"}})
 	if known := p.Origins(t); len(known) != 0 {
 		t.Errorf("%v has got past a new register token", known)
 	}

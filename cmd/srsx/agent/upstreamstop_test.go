@@ -52,7 +52,7 @@ func stopProxyBehindEdge(t *testing.T, grace string) {
 	first.StopWith(t, syscall.SIGTERM)
 	first.Wait(t)
 
-	waittest.Eventually(t, "the encoder is at the second proxy", func() bool { return second.Placements(t)["live/cam"].Publishing })
+	waittest.Eventually(t, "the encoder is at the second proxy", func() bool { return second.Placements(t)["__defaultVhost__/live/cam"].Publishing })
 	for range 20 { // more than was on its way
 		agenttest.RequireFrames(t, player, "cam")
 	}
