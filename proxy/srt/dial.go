@@ -52,12 +52,23 @@ func (f *flow) connect(ctx context.Context) error {
 			collisions++
 		case !errors.Is(err, proxy.ErrUnreachable) || ctx.Err() != nil || f.request.Shared:
 			return err
+		case errors.Is(err, errSilent) && f.hasOnlyOrigin():
+			continue // it may only be slow
 		default:
 			if unreachable := f.session.Unreachable(ctx, err); unreachable != nil {
 				return unreachable
 			}
 		}
 	}
+}
+
+// hasOnlyOrigin reports whether no other origin could take the caller.
+func (f *flow) hasOnlyOrigin() bool {
+	own := f.session.Origin().ID
+	isOther := func(o lb.OriginStatus) bool { return o.ID != own && o.State == lb.Up && len(o.Endpoints.SRT) > 0 }
+	fleet := f.server.config.Origins
+
+	return fleet != nil && !slices.ContainsFunc(fleet.Origins(), isOther)
 }
 
 // addPass puts the pass of an edge with a token into the stream ID for upstream.

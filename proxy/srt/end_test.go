@@ -221,6 +221,23 @@ func TestPlacedStreamStaysWithItsSilentOrigin(t *testing.T) {
 	requirePasses(t, c, o)
 }
 
+func TestCallerWaitsForTheOnlyOrigin(t *testing.T) {
+	t.Parallel()
+	const timeout = 50 * time.Millisecond
+
+	o := startOrigin(t, script{silent: true})
+	s := serve(t, "", routing.Config{}, srt.Config{OriginTimeout: timeout}, o)
+	c := call(t, s.addr, 1)
+	c.send(c.conclusion(c.induce(), "live/cam"))
+
+	time.Sleep(5 * timeout)
+	o.setScript(script{})
+
+	if h, _ := c.await(); h.Kind != wire.Conclusion {
+		t.Errorf("refused for %s, although the origin has answered in time", c.rejected(h))
+	}
+}
+
 func TestFlowsOfADeadOriginEndAtOnce(t *testing.T) {
 	doomed := startOrigin(t, script{})
 	other := startOrigin(t, script{})

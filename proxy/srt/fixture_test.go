@@ -78,6 +78,7 @@ func serve(tb testing.TB, listen string, router routing.Config, config srt.Confi
 	} else {
 		config.Opener = s.Router
 	}
+	config.Origins = s.Balancer
 	config.Log = s.Logger
 	config.Metrics = srt.NewMetrics(s.registry)
 	ctx, cancel := context.WithCancel(context.Background())

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/ratelimit"
@@ -44,6 +45,8 @@ type Config struct {
 	HandshakeTimeout time.Duration
 	// OriginTimeout is the wait for an origin's first reply before failing over. Default 1 s.
 	OriginTimeout time.Duration
+	// Origins, if set, lets the only origin have the whole HandshakeTimeout.
+	Origins interface{ Origins() []lb.OriginStatus }
 	// IdleTimeout ends a flow with a silent side. Default 30 s. SRT sends keepalives every second,
 	// and libsrt itself gives up after 5 s.
 	IdleTimeout time.Duration

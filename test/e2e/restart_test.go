@@ -401,3 +401,36 @@ func TestARedisFleetIsRestarted(t *testing.T) {
 		t.Errorf("placement is %+v; want that of before, %+v", now, before)
 	}
 }
+
+// Only the new process checks the origins, so the old one must go by its view.
+func TestHLSRequestOfTheOldProcessLeavesAHungOrigin(t *testing.T) {
+	t.Parallel()
+
+	p := install(t, peertest.Options{})
+	origins := make(map[string]*origintest.Origin)
+	for _, id := range []string{"o1", "o2"} {
+		origins[id] = origintest.Start(t, origintest.Config{Server: id, Register: p.Register(), Interval: time.Second})
+	}
+	p.AwaitOrigins(t, 2)
+	awaitPublishing(t, startEncoders(t, live(p.RTMP), "s", 1))
+
+	master := &url.URL{Scheme: "http", Host: p.HTTP, Path: "/live/s000.m3u8"}
+	awaitOK(t, master.String())
+	playlists, _ := lines(t, master)
+	get(t, playlists[0].String())
+
+	origins[p.Placements(t)["live/s000"].Origin].Hang()
+	answered := make(chan error, 1)
+	go func() { answered <- admitted(t, playlists[0].String(), nil) }() // on the connection that is open
+	p.restart(t)
+	p.AwaitOrigins(t, 1)
+
+	select {
+	case err := <-answered:
+		if err != nil {
+			t.Errorf("playlist: %v", err)
+		}
+	case <-time.After(4 * time.Second):
+		t.Error("the request still waits for an origin that is down")
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/inet/hostnet"
 	"srsx/proxy/rtmp"
+	"srsx/proxy/session/routing"
 	"srsx/proxy/session/viewerid"
 	"srsx/proxy/srt"
 	"srsx/proxy/transport/relay"
@@ -81,7 +82,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 	}
 	cfg := httpstream.Config{
 		Opener:        a.router,
-		Finder:        a.balancer,
+		Finder:        currentBalancer{a.balancer, a.router},
 		VHosts:        a.vhosts,
 		Trusted:       c.Trusted,
 		NodeID:        a.dir.NodeID(),
@@ -144,6 +145,7 @@ func (a *agent) startSRT(ctx context.Context) {
 		Opener: a.router, VHosts: a.vhosts, NodeID: a.dir.NodeID(), Log: a.log, Metrics: srt.NewMetrics(a.registry), Exempt: a.isProxyOrPeer,
 		Keys:     a.guard.Keys(),
 		Defaults: a.srtDefaults(),
+		Origins:  a.balancer,
 		Edge:     a.startEdge(ctx, lb.SRT, "srt", srt.Source{NodeID: a.dir.NodeID()}),
 	})
 	a.tasks.Go(func() error {
@@ -191,4 +193,20 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 func (a *agent) srtDefaults() srt.Defaults {
 	c := a.config
 	return srt.Defaults{StreamID: c.SRTDefaultStreamID, App: c.SRTDefaultApp, Mode: c.SRTDefaultMode, Guarded: a.router.GuardsPublishing}
+}
+
+// currentBalancer reads placements and origins where the router does. After a hot restart, that is at the
+// successor, and this process's own balancer no longer changes.
+type currentBalancer struct {
+	lb.Balancer
+
+	router *routing.Router
+}
+
+func (b currentBalancer) Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool) {
+	return b.router.Balancer().Lookup(s)
+}
+
+func (b currentBalancer) Origin(id lb.OriginID) (lb.OriginStatus, bool) {
+	return b.router.Balancer().Origin(id)
 }
