@@ -4,6 +4,7 @@ package browsertest
 import (
 	"context"
 	"os"
+	"os/exec"
 	"testing"
 	"time"
 
@@ -23,6 +24,10 @@ func Start(tb testing.TB, more ...chromedp.ExecAllocatorOption) context.Context 
 		chromedp.Flag("autoplay-policy", "no-user-gesture-required"),
 	)
 
+	if os.Geteuid() == 0 {
+		options = append(options, chromedp.ModifyCmdFunc(keepPriority))
+	}
+
 	ctx, stop := chromedp.NewExecAllocator(tb.Context(), append(options, more...)...)
 	tb.Cleanup(stop)
 
@@ -30,4 +35,11 @@ func Start(tb testing.TB, more ...chromedp.ExecAllocatorOption) context.Context 
 	tb.Cleanup(stop)
 
 	return ctx
+}
+
+// keepPriority takes away root's right to raise a priority. Chromium would render at nice -8, where each of
+// its threads gets six times the CPU of a peer's, and the tests beside it would miss their timeouts.
+func keepPriority(cmd *exec.Cmd) {
+	cmd.Path = "/usr/bin/setpriv"
+	cmd.Args = append([]string{cmd.Path, "--bounding-set=-sys_nice", "--inh-caps=-sys_nice", "--pdeathsig=KILL"}, cmd.Args...)
 }
