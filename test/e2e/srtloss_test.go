@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -17,7 +18,12 @@ import (
 	"srsx/test/waittest"
 )
 
-const lossyFlows = 5
+// Few flows run for long, because each connection costs 400 control packets a second, whatever its bit rate.
+const lossyFlows = 2
+
+// lossyLatency takes the machine's speed out of the result. SRT gives up a lost packet after the latency, from which
+// gosrt subtracts the time of its handshake. So this is the longest handshake, 3 s, plus the longest silence, 5 s.
+const lossyLatency = 8 * time.Second
 
 // The endpoints retransmit lost packets, and a peer between them must not interfere. Direct flows
 // are the baseline.
@@ -42,7 +48,18 @@ func TestSRTRecoversWhatIsLostAsItDoesDirectly(t *testing.T) {
 			})
 			crowd.Lose(t, percent)
 			originHost.Lose(t, percent)
-			requireSRTWhole(t, append(direct, proxied...), 200)
+
+			players := slices.Concat(direct, proxied)
+			requireSRTWhole(t, players, 1) // after the latency of both legs
+			for range 5 {
+				requireSRTWhole(t, players, 100)
+			}
+			for i, p := range players {
+				if seen := p.Seen(); seen.Lost > 0 {
+					t.Errorf("player %d = %+v; want all packets repaired", i, seen)
+				}
+			}
+
 			for _, end := range []*netns.Host{crowd, originHost} {
 				if end.Lost(t) == 0 {
 					t.Error("the network has lost nothing")
@@ -64,9 +81,9 @@ func startLossy(t *testing.T, origin *srttest.Origin, addr, prefix string) (play
 	t.Helper()
 	for i := range lossyFlows {
 		name := fmt.Sprintf("live/%s%d", prefix, i)
-		srttest.StartPublisher(t, addr, name)
+		srttest.StartPublisherWith(t, addr, name, lossyLatency)
 		waittest.Within(t, 30*time.Second, name+" is published", func() bool { return origin.Publishing(name) })
-		players = append(players, srttest.StartPlayer(t, addr, name))
+		players = append(players, srttest.StartPlayerWith(t, addr, name, lossyLatency))
 	}
 	return players
 }

@@ -19,16 +19,20 @@ func LeftBehind() goleak.Option {
 	return goleak.IgnoreAnyFunction("github.com/datarhei/gosrt.Dial.func1")
 }
 
-// Latency is long enough that a busy machine causes no loss.
+// Latency suits a network without loss.
 const Latency = time.Second
 
 // Call connects to addr; passphrase may be empty.
 func Call(addr, streamID, passphrase string) (gosrt.Conn, error) {
+	return call(addr, streamID, passphrase, Latency)
+}
+
+func call(addr, streamID, passphrase string, latency time.Duration) (gosrt.Conn, error) {
 	config := gosrt.DefaultConfig()
 	config.StreamId = streamID
 	config.Passphrase = passphrase
-	config.ReceiverLatency = Latency
-	config.PeerLatency = Latency
+	config.ReceiverLatency = latency
+	config.PeerLatency = latency
 	conn, err := gosrt.Dial("srt", addr, config)
 	if err != nil {
 		return nil, fmt.Errorf("call %s: %w", streamID, err)
@@ -52,7 +56,13 @@ type Publisher struct {
 // StartPublisher publishes a path.
 func StartPublisher(tb testing.TB, addr, path string) *Publisher {
 	tb.Helper()
-	conn, err := Call(addr, Publish(path), "")
+	return StartPublisherWith(tb, addr, path, Latency)
+}
+
+// StartPublisherWith is [StartPublisher] with another latency.
+func StartPublisherWith(tb testing.TB, addr, path string, latency time.Duration) *Publisher {
+	tb.Helper()
+	conn, err := call(addr, Publish(path), "", latency)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -113,7 +123,13 @@ var errForeign = errors.New("unexpected message")
 // StartPlayer plays a path until the test ends.
 func StartPlayer(tb testing.TB, addr, path string) *Player {
 	tb.Helper()
-	conn, err := Call(addr, Request(path), "")
+	return StartPlayerWith(tb, addr, path, Latency)
+}
+
+// StartPlayerWith is [StartPlayer] with another latency.
+func StartPlayerWith(tb testing.TB, addr, path string, latency time.Duration) *Player {
+	tb.Helper()
+	conn, err := call(addr, Request(path), "", latency)
 	if err != nil {
 		tb.Fatal(err)
 	}
