@@ -6,5 +6,5 @@
 // A channel show has two encoders, a slate and outputs. It is held to the table in
 // docs/reference/channels.md.
 //
-// make test runs the fixed shows. make real adds the known failures, the seeded shows and an hour on a channel.
+// make test-all runs the fixed shows. make real adds the known failures, the seeded shows and an hour on a channel.
 package real

@@ -79,7 +79,7 @@ func readPromises(t *testing.T) promises {
 // to returns the sum of what a viewer is promised.
 func (p promises) to(v *viewer, s *show) (sum limits) {
 	gop := s.gop()
-	if v.protocol == hls && s.is(realorigin.SRS) && s.encoder == srt && s.hasOneIDR() {
+	if v.protocol == hls && s.hidesKeyFramesFromSRS() {
 		gop = gop * 21 / 10 // hls_aof_ratio
 	}
 	getsNewTS := v.protocol == srt && s.is(realorigin.MediaMTX) && !s.bothRoles

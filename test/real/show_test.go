@@ -156,6 +156,10 @@ func (s *show) kind() clips.Kind {
 // hasOneIDR reports whether only the first picture of the clip is an IDR picture.
 func (s *show) hasOneIDR() bool { return s.clip == "open-gop" || s.clip == "intra-refresh" }
 
+func (s *show) hidesKeyFramesFromSRS() bool {
+	return s.is(realorigin.SRS) && s.encoder == srt && s.hasOneIDR()
+}
+
 // gop is the time between key frames, and the length of an HLS segment.
 func (s *show) gop() time.Duration { return max(s.kind().GOP, 2*time.Second) }
 

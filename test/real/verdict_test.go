@@ -76,6 +76,9 @@ func (p *performance) faults() (all []fault) {
 				continue
 			}
 			got := p.experience(v, tracks)
+			if p.rejoinsWithoutPicture(v) {
+				got[pause] = p.experience(v, []track{soundOf})[pause]
+			}
 			for m, limit := range p.afterOutage(p.limits(v), alone) {
 				if got[m] <= limit {
 					continue
@@ -88,6 +91,12 @@ func (p *performance) faults() (all []fault) {
 	}
 	slices.SortFunc(all, func(a, b fault) int { return strings.Compare(a.String(), b.String()) })
 	return all
+}
+
+// rejoinsWithoutPicture is a condition of docs/reference/promises.md: with an open GOP by SRT, SRS writes the
+// parameter sets only into its first HLS segment. The viewer of the origin alone does not show that, because it stays.
+func (p *performance) rejoinsWithoutPicture(v *viewer) bool {
+	return v.protocol == hls && p.hidesKeyFramesFromSRS() && slices.Contains(v.rows, ownPeerRow)
 }
 
 // afterOutage adds what an outage has also cost the viewer of the origin alone. If that one has lost
@@ -176,10 +185,12 @@ func (p *performance) watch(v *viewer) {
 // track selects the picture or the sound of a report.
 type track func(judge.Report) judge.Track
 
+func soundOf(r judge.Report) judge.Track { return r.Sound }
+
 func playedTracks(reports []judge.Report) (played []track) {
 	for _, of := range []track{
 		func(r judge.Report) judge.Track { return r.Picture },
-		func(r judge.Report) judge.Track { return r.Sound },
+		soundOf,
 	} {
 		if slices.ContainsFunc(reports, func(r judge.Report) bool { return of(r).Played > 0 }) {
 			played = append(played, of)
