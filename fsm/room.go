@@ -3,11 +3,10 @@ package fsm
 import (
 	"cmp"
 	"fmt"
-	"math"
 )
 
 // Unlimited is the [Gauge.Room] of an origin without a stated limit.
-const Unlimited = math.MaxInt32
+const Unlimited = 1<<31 - 1
 
 // ErrNoRoom is an [ErrNoCandidate], with the same text, for which a limit is the only reason at some origin.
 var ErrNoRoom = fmt.Errorf("%w", ErrNoCandidate)

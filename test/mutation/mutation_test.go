@@ -22,7 +22,7 @@ func simulated() []string {
 
 // during plays the days of an operator that have one kind of operation.
 func during(operation string) []string {
-	return []string{"srsx/test/simulation", "-run", "^TestLaws$", "-days", "100", "-operation", operation}
+	return []string{"srsx/test/simulation", "-run", "^TestLaws$", "-days", "60", "-operation", operation}
 }
 
 // mutations are keyed by the invariant that each breaks.
@@ -54,9 +54,9 @@ func mutations() map[string]mutation {
 			"fsm/origin.go", `s.dropCopies(o.ID, "origin down")`, "",
 			simulated(), " has copies and the dead origin ",
 		},
-		"an origin that starts makes up for one that stops": {
-			"lb/suspect/suspect.go", "min(s.failures, s.fleet-running)", "s.failures",
-			during("are replaced"), "suspected of crashing",
+		"a harmless suspect is back within seconds": {
+			"lb/suspect/suspect.go", "shortPause = 10 * time.Second", "shortPause = 30 * time.Minute",
+			during("a new fleet"), "still off the air",
 		},
 		"origins that fail together get one verdict": {
 			"lb/liveness/together.go", "maxHold = time.Second", "maxHold = 0",

@@ -81,8 +81,8 @@ type Config struct {
 	GraceQuit      time.Duration `env:"PROXY_GRACE_QUIT_TIMEOUT" default:"20s" help:"grace period for open sessions after SIGTERM"`
 	ForceQuit      time.Duration `env:"PROXY_FORCE_QUIT_TIMEOUT" default:"30s" help:"time after SIGTERM at which the process exits, even with open sessions"`
 
-	OriginMaxConnections int           `flag:"origin-max-connections" env:"PROXY_ORIGIN_MAX_CONNECTIONS" default:"0" as:"range 0 100000000" reload:"true" help:"max_connections of the origins, to tell how full they are; 0: 1000 for SRS until it is seen with more, unknown for others"`
-	OriginMaxMbps        int           `flag:"origin-max-mbps" env:"PROXY_ORIGIN_MAX_MBPS" default:"0" as:"range 0 100000000" reload:"true" help:"Mbit/s that an origin can carry, in and out together; 0: unknown"`
+	OriginMaxConnections int           `flag:"origin-max-connections" env:"PROXY_ORIGIN_MAX_CONNECTIONS" default:"0" as:"range 0 100000000" reload:"true" help:"max_connections of the origins; clients beyond it are refused; 0: no limit, but SRS counts as full at 1000 until it is seen with more"`
+	OriginMaxMbps        int           `flag:"origin-max-mbps" env:"PROXY_ORIGIN_MAX_MBPS" default:"0" as:"range 0 100000000" reload:"true" help:"Mbit/s that an origin can carry, in and out together; clients beyond it are refused; 0: unknown"`
 	RebalanceInterval    time.Duration `flag:"rebalance-interval" env:"PROXY_REBALANCE_INTERVAL" default:"0s" reload:"true" help:"how often the leader evens out the origins by itself, such as 1m; 0: never"`
 
 	PlayerList  inet.Networks `flag:"player-list" env:"PROXY_PLAYER_LIST" as:"networks" help:"networks to which the player page lists the live streams, besides this host; 0.0.0.0/0,::/0: all"`

@@ -3,6 +3,7 @@ package operator_test
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -72,18 +73,37 @@ func TestRebalanceFillsANewOriginAndKeepsThePlayers(t *testing.T) {
 
 func TestCapacityUsesTheConfiguredLimits(t *testing.T) {
 	t.Parallel()
-	p := agenttest.Start(t, agenttest.Options{Config: "origin-max-connections: 100\norigins: [{id: small, max_connections: 4, labels: [tiny]}]"})
+	p := agenttest.Start(t, agenttest.Options{Config: "origin-max-connections: 100\norigins: [{id: small, max_connections: 20, labels: [tiny]}]"})
 	p.StartOrigin(t, origintest.Config{Server: "small"})
 	p.Publish(t, "cam")
-	p.Play(t, "cam")
-	p.Play(t, "cam")
+	for range 14 {
+		p.Play(t, "cam")
+	}
 	p.StartOrigin(t, origintest.Config{Server: "large", Summary: origintest.Summaries(0.2)})
 	waittest.Eventually(t, "the players count", func() bool { return p.Metric(t, "srsx_pool_fullness", `pool="tiny"`) == 0.75 })
 	if p.Metric(t, "srsx_pool_can_lose_origin", `pool="tiny"`) != 0 {
 		t.Error("a pool can lose its only origin")
 	}
 	requireIn(t, output(t, p, "capacity", "-format", "short"), "* 2 1 20% cpu", "tiny 1 1 75% connections no 100%")
-	requireIn(t, output(t, p, "capacity", "-origins", "-format", "short"), "small up 1 75% connections - 3 of 4", "large up 0 20% cpu 20%")
+	requireIn(t, output(t, p, "capacity", "-origins", "-format", "short"), "small up 1 75% connections - 15 of 20", "large up 0 20% cpu 20%")
 	requireIn(t, output(t, p, "placement", "explain", "live/next", "-format", "short"),
 		"would go to large", "small is busier than the others (connections at 75%)")
+}
+
+func TestViewerBeyondAStatedLimitIsRefusedUntilAnotherLeaves(t *testing.T) {
+	t.Parallel()
+
+	p := agenttest.Start(t, agenttest.Options{Config: "origin-max-connections: 4"}) // two are for checks
+	p.StartOrigin(t, origintest.Config{})
+	p.Publish(t, "cam")
+	first := p.Play(t, "cam")
+
+	if status := p.HTTPStatus(t, "/live/cam.flv"); status != http.StatusServiceUnavailable {
+		t.Errorf("a second viewer gets %d; want 503", status)
+	}
+	requireIn(t, output(t, p, "placement", "explain", "live/cam", "-format", "short"), "full: its limit")
+	waittest.Eventually(t, "HLS still plays", func() bool { return p.HTTPStatus(t, "/live/cam.m3u8") == http.StatusOK })
+
+	first.Close()
+	waittest.Eventually(t, "the seat is free", func() bool { return p.HTTPStatus(t, "/live/cam.flv") == http.StatusOK })
 }

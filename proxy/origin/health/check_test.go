@@ -64,7 +64,8 @@ func TestCheckResetsItsConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if err = <-ended; !errors.Is(err, syscall.ECONNRESET) {
+	err = <-ended
+	if !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("the origin reads %v; want a reset", err)
 	}
 }
