@@ -70,7 +70,7 @@ func rowsOf(list any) (rows []row) {
 
 func (c call) channelPath() (string, error) {
 	name, err := lb.ParseStream(c.Args().First())
-	if err != nil || strings.ContainsAny(c.Args().First(), ":@") { // an address may have a password
+	if err != nil || strings.Contains(c.Args().First(), "://") { // an address may have a password
 		return "", command.UsageErrorf("CHANNEL is not app/name or vhost/app/name; see srsx channel list")
 	}
 	return channelsPath + "/" + name.String(), nil
