@@ -29,7 +29,8 @@ type decider struct {
 	ledger         *load.Ledger
 	seats          seatBook
 	retired        map[lb.OriginID]lb.Incarnation // the previous incarnation
-	pendingOn      map[lb.OriginID]int            // placements per origin
+	pending        map[feed]bool                  // origins that were chosen for streams
+	pendingOn      map[lb.OriginID]int            // pending per origin
 	pendingIn      map[string]int                 // pendingStreams per vhost
 	pendingStreams map[lb.Stream]bool
 	pendingOrigins map[lb.OriginID]bool
@@ -52,6 +53,7 @@ func (d *decider) resetPending() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
+	d.pending = make(map[feed]bool)
 	d.pendingOn = make(map[lb.OriginID]int)
 	d.pendingIn = make(map[string]int)
 	d.pendingStreams = make(map[lb.Stream]bool)
@@ -184,13 +186,21 @@ func (d *decider) loadLocked(id lb.OriginID) fsm.Load {
 }
 
 func (d *decider) reserveLocked(stream lb.Stream, id lb.OriginID) {
-	d.pendingOn[id]++
+	if !d.pending[feed{stream, id}] { // all its sessions may ask at once
+		d.pending[feed{stream, id}] = true
+		d.pendingOn[id]++
+	}
+
 	d.suspects.Expect(stream, id)
 	d.ledger.Reserve(stream, id)
 }
 
 func (d *decider) releaseLocked(stream lb.Stream, id lb.OriginID) {
-	decrement(d.pendingOn, id)
+	if d.pending[feed{stream, id}] {
+		delete(d.pending, feed{stream, id})
+		decrement(d.pendingOn, id)
+	}
+
 	if d.pendingMoves[stream] == id {
 		delete(d.pendingMoves, stream)
 	}
@@ -233,8 +243,9 @@ func (d *decider) observe(s *fsm.State, change fsm.Change) {
 
 	d.ledger.Observe(s, change, d.clock.now())
 	switch change.Kind {
-	case fsm.Placed:
+	case fsm.Placed, fsm.Replaced:
 		d.finishStreamLocked(change.Stream)
+		d.releaseLocked(change.Stream, change.Origin)
 	case fsm.OriginCameUp:
 		delete(d.pendingOrigins, change.Origin)
 	case fsm.OriginRemoved:
