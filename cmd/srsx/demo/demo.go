@@ -91,13 +91,21 @@ func (d *demo) awaitReplacement(ctx context.Context, s *server) bool {
 	defer cancel()
 
 	pid := strconv.FormatInt(s.pid.Load(), 10)
-	for d.group.lastLine(originPIDFile) == pid || d.group.lastLine(leaderPIDFile) == pid {
+	for (d.group.lastLine(originPIDFile) == pid && !d.isDown(waiting, s)) || d.group.lastLine(leaderPIDFile) == pid {
 		if !jobs.Sleep(waiting, retryPause) {
 			break
 		}
 	}
 
 	return ctx.Err() == nil
+}
+
+// isDown reports whether the peers have declared an origin down. A suspect then waits for it to come back.
+func (d *demo) isDown(ctx context.Context, origin *server) bool {
+	var answer struct{ State string }
+	err := d.api.Get(ctx, "/api/v1/origins/"+origin.name, &answer)
+
+	return err == nil && answer.State == "down"
 }
 
 // keepPublishing goes on to the next peer after a failure, like an encoder that has one name for all peers.

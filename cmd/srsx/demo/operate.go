@@ -118,7 +118,7 @@ func (d *demo) report(event []byte) error {
 	case e.Kind == "replaced" && isMain:
 		d.say("%s failed, so srsx moved %s to %s.", e.From, mainStream, e.Origin)
 	case e.Kind == "suspected" && isMain:
-		d.say("So many origins failed under %s that srsx suspects it of crashing them. See srsx doctor.", mainStream)
+		d.say("So many origins failed under %s that srsx suspects it of crashing them. It waits for its own to come back.", mainStream)
 	case e.Kind == "leader" && e.Peer == firstPeer:
 		d.say("The peers elected %s. Your player is connected to it, so the demo asks for another leader.", e.Peer)
 	case e.Kind == "leader":
