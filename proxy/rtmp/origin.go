@@ -126,6 +126,7 @@ func (u *originConn) handshake(c *client, origin lb.Origin, s start) error {
 		_, _ = u.conn.Write(appendClientAddress(nil, c.addr.Addr()))
 	}
 	if err := rtmpwire.Connect(u.conn); err != nil {
+		uplink.ResetAtClose(u.conn.Conn)
 		return handshakeError{fmt.Errorf("handshake with origin: %w", originEOF(err))}
 	}
 	return nil

@@ -87,6 +87,7 @@ func (c *originConn) roundTrip(ctx context.Context, r *OriginRequest) (response 
 		response, err = c.readResponse(r)
 	}
 	if err != nil {
+		uplink.ResetAtClose(c.Conn)
 		c.close()
 		return nil, OriginFailure(err)
 	}

@@ -55,7 +55,8 @@ func (d *Dialer) DialForCheck(ctx context.Context, endpoint string) (net.Conn, e
 }
 
 // ResetAtClose makes Close send RST instead of FIN, as HAProxy's checks do. While an origin hangs, its kernel queues
-// all checks. When SRS wakes up, it skips those that were reset, and counts the others against max_connections.
+// all checks and requests. When SRS wakes up, it skips those that were reset, and counts the others against
+// max_connections.
 func ResetAtClose(conn net.Conn) {
 	if tcp, isTCP := conn.(*net.TCPConn); isTCP {
 		_ = tcp.SetLinger(0) // it fails only for a closed connection
