@@ -330,6 +330,19 @@ func TestKeyFramesRepeatTheirHeader(t *testing.T) {
 	})
 }
 
+func TestEachFailureOfACameraHasANextStep(t *testing.T) {
+	inStudio(t, []*encoder{{name: "silent"}}, func(s *studio) {
+		c := s.start(s.spec("rtsp://studio/live/silent", "rtsps://studio/live/other"))
+		time.Sleep(6 * second)
+
+		for _, in := range c.Status().Inputs {
+			if !strings.Contains(in.Advice, "ffplay") {
+				t.Errorf("no next step: %+v", in)
+			}
+		}
+	})
+}
+
 func TestSilentRemoteInputIsConnectedAgain(t *testing.T) {
 	inStudio(t, []*encoder{{name: "SECRET"}}, func(s *studio) {
 		c := s.start(s.spec("rtmp://studio/live/SECRET", "rtmp://studio/live/OTHERKEY"))

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"srsx/lb"
+	"srsx/proxy/channel/camera"
 	"srsx/proxy/media/splice"
 )
 
@@ -19,8 +20,8 @@ type Source interface {
 
 // partialSource is a source that may be unable to read the sound of its input.
 type partialSource interface {
-	// LeftOut names that sound's codec, or returns "".
-	LeftOut() string
+	// LeftOut says why, or returns the zero value.
+	LeftOut() camera.Error
 }
 
 // File is the source of a file. It starts with the headers and a key frame, never ends, and does not wait

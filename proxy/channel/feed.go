@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"srsx/lb/jobs"
+	"srsx/proxy/channel/camera"
 	"srsx/proxy/media/splice"
 	"srsx/proxy/media/tag"
 	"srsx/proxy/meter"
@@ -43,7 +44,7 @@ type feed struct {
 	clock  clock
 	rhythm rhythm
 
-	leftOut string // see partialSource
+	leftOut camera.Error // see partialSource
 
 	silentUntil time.Duration // position; see measure
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 	"time"
 
 	"srsx/lb/jobs"
@@ -185,6 +186,8 @@ func (in *input) disconnect(cause error) {
 	in.advice = known.Advice
 	if isKnown { // hiding a password such as "camera" in this text would give it away
 		in.failure = known.Reason
+	} else if strings.HasPrefix(in.spec.Address.URL().Scheme, "rtsp") {
+		in.advice = camera.GeneralAdvice(cause)
 	}
 }
 

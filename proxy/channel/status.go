@@ -161,8 +161,8 @@ func (c *Channel) warn(in *input) (warning, advice string) {
 		return in.reason, "look at its encoder, and at the camera, microphone and uplink of that encoder"
 	case in.state() == Down && in.spec.File != "":
 		return "it cannot be played: " + in.reason, "correct the path or the file; the channel then opens it by itself"
-	case in.feed != nil && in.feed.leftOut != "":
-		return "its sound is left out, because srsx cannot read " + in.feed.leftOut, useAAC
+	case in.feed != nil && in.feed.leftOut.Reason != "":
+		return "its sound is left out, because " + in.feed.leftOut.Reason, in.feed.leftOut.Advice
 	case in == c.current && c.broadcast.origin.leavesOutSound.Load():
 		return "its sound is left out, because the origin does not take " + c.broadcast.joiner.format.Audio.Codec, useAAC
 	default:

@@ -20,6 +20,8 @@ type audio struct {
 	decoder decoder
 	head    []byte // of each frame's message
 	header  []byte // nil once it is sent, and for G.711
+
+	usesMarker bool // some cameras never set it, and the decoder would wait for more fragments
 }
 
 func newAAC(f *format.MPEG4Audio, line *timeline) (track, error) {
@@ -58,6 +60,9 @@ func (wholePayload) Decode(packet *rtp.Packet) ([][]byte, error) {
 }
 
 func (a *audio) read(packet *rtp.Packet, now time.Time) (messages []splice.Message) {
+	a.usesMarker = a.usesMarker || packet.Marker
+	packet.Marker = packet.Marker || !a.usesMarker
+
 	frames, err := a.decoder.Decode(packet)
 	if err != nil || a.line.start.IsZero() { // with sound first, the channel would start without a picture
 		return nil

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,12 +38,12 @@ func TestFailuresNameTheNextStep(t *testing.T) {
 	good := cameratest.Start(t, cameratest.Config{}).Address
 	gone := httptest.NewTLSServer(nil)
 	cases := map[string]string{
-		strings.Replace(good, cameratest.Password, "wrong", 1):                             "refuses the login",
-		strings.Replace(good, "stream1", "other", 1):                                       "no stream at this path",
-		strings.Replace(good, "stream1", "circle", 1):                                      "redirects in a circle",
-		strings.Replace(gone.URL, "https", "rtsp", 1):                                      "does not answer: connection refused",
-		cameratest.Start(t, cameratest.Config{Video: &format.VP9{PayloadTyp: 96}}).Address: "sends VP9 video",
-		cameratest.Start(t, cameratest.Config{TLS: gone.TLS}).Address:                      "certificate is not trusted",
+		strings.Replace(good, cameratest.Password, "wrong", 1):                                    "refuses the login",
+		strings.Replace(good, "stream1", "other", 1):                                              "no stream at this path",
+		strings.Replace(good, "stream1", "circle", 1):                                             "redirects in a circle",
+		strings.Replace(gone.URL, "https", "rtsp", 1):                                             "does not answer: connection refused",
+		cameratest.Start(t, cameratest.Config{Video: &format.MPEG4Video{PayloadTyp: 96}}).Address: "sends MPEG-4 video",
+		cameratest.Start(t, cameratest.Config{TLS: gone.TLS}).Address:                             "certificate is not trusted",
 	}
 	gone.Close()
 
@@ -52,6 +53,16 @@ func TestFailuresNameTheNextStep(t *testing.T) {
 		if !strings.Contains(known.Reason, want) || known.Advice == "" {
 			t.Errorf("%s: %#v; want %q with advice", address, err, want)
 		}
+	}
+}
+
+func TestForbiddenAddressGetsNoAdviceOnTheCamera(t *testing.T) {
+	forbidden := errors.New("allow its network")
+	dialer := &net.Dialer{Control: func(string, string, syscall.RawConn) error { return forbidden }}
+
+	_, err := play(t, NewClient(dialer), cameratest.Start(t, cameratest.Config{}).Address)
+	if !errors.Is(err, forbidden) || GeneralAdvice(err) != "" {
+		t.Errorf("%v, with the advice %q", err, GeneralAdvice(err))
 	}
 }
 

@@ -30,7 +30,21 @@ var (
 		fmt.Sprintf("correct the user and the password; srsx tries the same address only every %.0f minutes, "+
 			"so that the camera does not lock the account", loginPause.Minutes()),
 	}
+
+	errBadSound     = Error{"the camera describes it wrongly", "for sound, update the camera's firmware, or choose other settings for its sound"}
+	errRefusedSound = Error{"the camera refuses to send it", "for sound, switch it on in the camera, and allow it for this user"}
 )
+
+// GeneralAdvice returns the next step after a failure that is no [Error]. It returns "" if the dialer has
+// refused the address, because that error names its own step.
+func GeneralAdvice(err error) string {
+	failed, isOfNetwork := errors.AsType[*net.OpError](err)
+	if isOfNetwork && failed.Op == "dial" {
+		return ""
+	}
+
+	return "try the address with ffplay -rtsp_transport tcp; if that fails too, restart the camera; if it plays, let ffmpeg publish it"
+}
 
 // explain returns an [Error] for the failures that it knows, and otherwise its argument.
 func explain(err error) error {

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/bluenviron/gortsplib/v5"
@@ -31,9 +33,12 @@ type Source struct {
 	client   *gortsplib.Client
 	dialer   Dialer
 	dials    int
-	leftOut  string
+	login    login
 	timeline timeline // only the client's reader uses it
 	messages chan splice.Message
+
+	hasBadSound atomic.Bool // in the SDP
+	leftOut     Error
 }
 
 // track turns the packets of one codec into messages. It skips a damaged packet.
@@ -43,11 +48,12 @@ type track interface {
 
 func open(ctx context.Context, dialer Dialer, address *url.URL) (*Source, error) {
 	ctx, end := context.WithCancelCause(ctx)
-	s := &Source{ctx: ctx, end: end, dialer: dialer, messages: make(chan splice.Message, queueLength)}
+	s := &Source{ctx: ctx, end: end, dialer: dialer, login: login{user: address.User}, messages: make(chan splice.Message, queueLength)}
 	s.client = &gortsplib.Client{
 		Scheme: address.Scheme, Host: address.Host, Protocol: new(gortsplib.ProtocolTCP), UserAgent: "srsx", DialContext: s.dial,
 		ReadTimeout:  time.Hour, // the channel watches for silence
 		WriteTimeout: 2 * openTimeout,
+		OnRequest:    s.login.sign, OnResponse: s.onResponse,
 
 		// By default, these write to the standard log.
 		OnPacketsLost: func(uint64) {}, OnDecodeError: func(error) {}, OnTransportSwitch: func(error) {},
@@ -92,7 +98,11 @@ func (s *Source) dial(_ context.Context, network, address string) (net.Conn, err
 }
 
 func (s *Source) play(address *base.URL) error {
-	session, _, err := s.client.Describe(address)
+	var session *description.Session
+	err := s.login.ask(func() (err error) {
+		session, _, err = s.client.Describe(address)
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -105,13 +115,20 @@ func (s *Source) play(address *base.URL) error {
 		return Error{"the camera sends " + cmp.Or(offered, "no") + " video", "set its video to H.264 or H.265"}
 	}
 
-	_, s.leftOut, err = s.setUp(session, description.MediaTypeAudio)
-	if err != nil {
-		return err
+	hasSound, offered, err := s.setUp(session, description.MediaTypeAudio)
+	switch {
+	case err != nil: // if the connection is lost, PLAY fails too
+		s.leftOut = errRefusedSound
+	case offered != "":
+		s.leftOut = Error{"srsx cannot read " + offered, "for sound, set the camera or encoder to AAC"}
+	case !hasSound && s.hasBadSound.Load():
+		s.leftOut = errBadSound
 	}
 
-	_, err = s.client.Play(nil)
-	return err
+	return s.login.ask(func() error {
+		_, err := s.client.Play(nil)
+		return err
+	})
 }
 
 // setUp asks for the first readable track of a type. Without one, it names the codec that is offered, if any.
@@ -128,7 +145,10 @@ func (s *Source) setUp(session *description.Session, kind description.MediaType)
 				continue
 			}
 
-			_, err = s.client.Setup(session.BaseURL, media, 0, 0)
+			err = s.login.ask(func() error {
+				_, err := s.client.Setup(session.BaseURL, media, 0, 0)
+				return err
+			})
 			if err != nil {
 				return false, "", err
 			}
@@ -161,7 +181,7 @@ func nameOf(f format.Format) string {
 	case *format.Generic, *format.G711:
 		return fmt.Sprintf("%.32q", f.RTPMap())
 	default:
-		return f.Codec()
+		return strings.TrimSuffix(f.Codec(), " Video")
 	}
 }
 
@@ -187,8 +207,8 @@ func (s *Source) Next() (splice.Message, error) {
 	}
 }
 
-// LeftOut names the codec of the camera's sound if the source cannot read it, or returns "".
-func (s *Source) LeftOut() string { return s.leftOut }
+// LeftOut says why the camera's sound is left out, or returns the zero value.
+func (s *Source) LeftOut() Error { return s.leftOut }
 
 // Close returns when the connection is closed.
 func (s *Source) Close() error {
