@@ -113,7 +113,7 @@ func (a Address) URL() *url.URL {
 const hidden = "***"
 
 // String returns the scheme, the host and the first of several parts of the path, as in
-// rtmps://ingest.example.com/live/***. Services put keys anywhere else.
+// rtmps://ingest.example.com/live/***. Services put keys anywhere else. A camera may have its password in any part.
 func (a Address) String() string {
 	if a.url == "" {
 		return ""
@@ -121,7 +121,8 @@ func (a Address) String() string {
 	u := a.URL()
 	shown := u.Scheme + "://" + u.Host + "/"
 	app, _, hasName := strings.Cut(strings.Trim(u.EscapedPath(), "/"), "/")
-	if hasName && len(app) <= maxShownApp && !strings.Contains(app, "@") { // that may be the end of a password
+	isCamera := strings.HasPrefix(u.Scheme, "rtsp")
+	if hasName && !isCamera && len(app) <= maxShownApp && !strings.Contains(app, "@") { // that may be the end of a password
 		shown += app + "/"
 	}
 	return shown + hidden

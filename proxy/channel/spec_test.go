@@ -19,6 +19,7 @@ func TestInputsAreShownWithoutKeys(t *testing.T) {
 		"rtmp://u:12/SECRET@h/live/cam":                 "rtmp://u:12/***",
 		"https://user:SECRET@[::1]/live/cam.flv#SECRET": "https://[::1]/live/***",
 		"https://h/SECRETSECRETSECRET/cam.flv":          "https://h/***",
+		"rtsp://h/admin:SECRET/main":                    "rtsp://h/***",
 	} {
 		in := input(t, " "+text+"\r")
 		all := fmt.Sprintf("%v %+v %#v", in, channel.Spec{Inputs: []channel.Input{in}}, in)
