@@ -48,6 +48,7 @@ func (s Scale) Demand(u Usage) float64 {
 // value, only the number of streams counts.
 type Load struct {
 	Pending  int   // streams assigned to it but not yet applied
+	Idle     int   // placed streams without a publisher
 	Seats    int   // players that the peers may have there; counted only under a stated limit
 	Measured int   // placed or pending streams that Usage covers
 	Usage    Usage // of these streams, summed over all peers

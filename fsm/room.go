@@ -34,7 +34,9 @@ func (g *Gauge) Room() int {
 		capacity = min(capacity, g.stated.Bandwidth/bitrate)
 	}
 
-	return max(int(capacity), 1) - g.Streams - g.load.Seats
+	publishers := g.Streams - g.load.Idle
+
+	return max(int(capacity), 1) - publishers - g.load.Seats
 }
 
 // Seat accounts for players that would come to the origin.

@@ -27,6 +27,7 @@ type decider struct {
 	mu             sync.Mutex
 	loads          map[lb.OriginID]*lb.Load
 	ledger         *load.Ledger
+	idle           idlePlacements
 	seats          seatBook
 	retired        map[lb.OriginID]lb.Incarnation // the previous incarnation
 	pending        map[feed]bool                  // origins that were chosen for streams
@@ -42,7 +43,7 @@ func newDecider(policy func() *fsm.Policy, limits func() *lb.Limits) *decider {
 	d := &decider{
 		policy: policy, limits: limits, ledger: load.NewLedger(), seats: newSeatBook(), suspects: suspect.NewRegister(policy),
 		kindOf: func(lb.Origin) lb.Kind { return lb.Kind{} }, drains: make(map[lb.OriginID]*drainPlan),
-		loads: make(map[lb.OriginID]*lb.Load), retired: make(map[lb.OriginID]lb.Incarnation),
+		idle: newIdlePlacements(), loads: make(map[lb.OriginID]*lb.Load), retired: make(map[lb.OriginID]lb.Incarnation),
 	}
 
 	d.resetPending()
@@ -182,6 +183,7 @@ func (d *decider) loadLocked(id lb.OriginID) fsm.Load {
 	known := d.ledger.Of(id)
 	known.Pending = d.pendingOn[id]
 	known.Seats = d.seats.byOrigin[id]
+	known.Idle = d.idle.byOrigin[id]
 	return known
 }
 
@@ -212,6 +214,7 @@ func (d *decider) restore(s *fsm.State) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
+	d.restoreIdleLocked(s)
 	d.ledger.Restore(s, d.clock.now())
 }
 
@@ -241,6 +244,7 @@ func (d *decider) observe(s *fsm.State, change fsm.Change) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
+	d.observeIdleLocked(s, change)
 	d.ledger.Observe(s, change, d.clock.now())
 	switch change.Kind {
 	case fsm.Placed, fsm.Replaced:

@@ -81,24 +81,18 @@ func (d *decider) grantSeats(s *fsm.State, claim seatClaim) seatReply {
 	book.byPeer.Hear(claim.Peer, reply.Grants, time.Now().Add(claimTTL))
 
 	peers := book.byPeer.Len()
-	tellsAll := len(claim.Origins) > 0 && s.OriginCount() <= maxMirrored
-
-	for o := range s.EachOrigin() {
-		need, isClaimed := claim.Origins[o.ID]
-		if !isClaimed && !tellsAll {
-			continue
-		}
-
-		free := max(d.roomLocked(s, o)-need.Taken, 0)
+	for id, need := range claim.Origins {
+		o, _ := s.Origin(id)
+		free := max(d.roomLocked(s, &o)-need.Taken, 0)
 		if need.Waiting > free {
-			book.refusing[o.ID] = true
+			book.refusing[id] = true
 		}
 
 		if reply.TooEarly {
 			free = 0
 		}
 
-		reply.Grants[o.ID] = need.grant(free, peers)
+		reply.Grants[id] = need.grant(free, peers)
 	}
 
 	book.add(reply.Grants, 1)

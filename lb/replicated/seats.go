@@ -105,7 +105,7 @@ func (st *seating) allowedLocked(o *lb.Origin) int {
 
 	empty := st.settings.policy.Load().Gauge(o, 0, fsm.Load{}, fsm.Scale{})
 
-	return max(empty.Room()/4, 1) // other peers may use the origin too
+	return max(empty.Room()/10, 1) // other peers may use the origin too
 }
 
 func (st *seating) seatJob() jobs.Job {
@@ -140,6 +140,8 @@ func (st *seating) claimSeats(ctx context.Context) error {
 
 func (st *seating) startClaim() (claim seatClaim, answered chan struct{}, isNeeded bool) {
 	limits := &st.settings.policy.Load().Limits
+	state := st.replica.snapshot.Load()
+	isSmall := st.isSmallAndLimited(state, limits)
 
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -148,9 +150,9 @@ func (st *seating) startClaim() (claim seatClaim, answered chan struct{}, isNeed
 	st.answered = make(chan struct{})
 
 	claim = seatClaim{Peer: st.self.Peer, Origins: make(map[lb.OriginID]seatNeed)}
-	for o := range st.replica.snapshot.Load().EachOrigin() {
+	for o := range state.EachOrigin() {
 		need := seatNeed{st.taken[o.ID], st.waiting[o.ID]}
-		if need != (seatNeed{}) && limits.AreStated(o) {
+		if (isSmall || need != (seatNeed{})) && limits.AreStated(o) {
 			claim.Origins[o.ID] = need
 		}
 	}
@@ -161,6 +163,14 @@ func (st *seating) startClaim() (claim seatClaim, answered chan struct{}, isNeed
 	}
 
 	return claim, answered, len(claim.Origins) > 0 || len(st.grants) > 0 || st.failure != nil
+}
+
+// isSmallAndLimited reports whether this peer also claims at the origins that it does not use. It then knows its
+// share of each when the leader is lost. In a large fleet, the leader's work would be peers times origins.
+func (st *seating) isSmallAndLimited(state *fsm.Snapshot, limits *fsm.Limits) bool {
+	isLimited := limits.Default != fsm.Usage{} || len(limits.ByOrigin) > 0
+
+	return isLimited && state.OriginCount() <= maxMirrored && len(st.log.group.Names()) <= maxMirrored
 }
 
 func (st *seating) ask(ctx context.Context, claim seatClaim) (seatReply, error) {

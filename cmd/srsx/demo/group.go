@@ -14,7 +14,7 @@ import (
 
 // guardScript waits for the end of its input, which comes however the demo ends, even by SIGKILL. It then
 // removes the folder and kills its own process group. Unlike Linux's Pdeathsig, this also works on macOS.
-const guardScript = `trap '' HUP INT TERM; read line; rm -rf "$1"; kill -s KILL 0`
+const guardScript = `trap '' HUP INT TERM; read line; command -p rm -rf "$1"; kill -s KILL 0`
 
 // server is a peer or an origin.
 type server struct {

@@ -95,6 +95,10 @@ func TestViewerBeyondAStatedLimitIsRefusedUntilAnotherLeaves(t *testing.T) {
 
 	p := agenttest.Start(t, agenttest.Options{Config: "origin-max-connections: 4"}) // two are for checks
 	p.StartOrigin(t, origintest.Config{})
+	for _, offline := range []string{"a", "b", "c"} { // their placements take no room
+		p.HTTPStatus(t, "/live/"+offline+".m3u8")
+	}
+
 	p.Publish(t, "cam")
 	first := p.Play(t, "cam")
 

@@ -192,6 +192,10 @@ func (r *Router) place(ctx context.Context, s *session) error {
 		return err
 	}
 
+	if s.Request.Publish {
+		return s.findRoomToPublish(ctx)
+	}
+
 	return s.takeOwnSeat(ctx)
 }
 

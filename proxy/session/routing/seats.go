@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
 )
 
 // A player has a seat at each origin that it is connected to, so that origins stay within their stated limits.
-// A publisher's seat is its placement.
+// A publisher's seat is its placement, once that is published.
 
 // takeSeat returns [lb.ErrNoRoom] if a player may not connect to an origin.
 func (s *session) takeSeat(ctx context.Context, o lb.Origin) error {
@@ -51,6 +52,29 @@ func (s *session) takeOwnSeat(ctx context.Context) error {
 	}
 
 	return s.takeSeat(ctx, s.Origin())
+}
+
+// findRoomToPublish is for a new publisher. If players have placed its stream, or the placement is left from an
+// earlier show, the leader has kept no room for it. It then borrows a seat, or takes the stream to another origin.
+func (s *session) findRoomToPublish(ctx context.Context) error {
+	lease, _ := s.Lease()
+	if lease.Placement.Publishing || s.Request.Origin != "" {
+		return nil
+	}
+
+	balancer := s.connector.Balancer()
+	err := balancer.TakeSeat(ctx, lease.Origin)
+	if err == nil {
+		time.AfterFunc(borrowTime, func() { balancer.AddSeats(lease.Origin.ID, -1) })
+		return nil
+	}
+
+	displaced := s.displace(ctx)
+	if !displaced {
+		return err
+	}
+
+	return s.reacquire(ctx)
 }
 
 func (r *route) hasSeat(id lb.OriginID) bool {

@@ -13,6 +13,9 @@ const (
 	evictionPoll  = 200 * time.Millisecond // asks other peers; also lets the origin free the name
 )
 
+// borrowTime is how long a publisher has a seat, until the leader counts its placement instead.
+const borrowTime = time.Second
+
 // The end of a session.
 const (
 	// unpublishDelay is the most time between a clean unpublish in the shared state and the last media.
