@@ -38,7 +38,7 @@ func TestEpochRisesAfterTheClockWasSetBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer dir.Close()
+	defer func() { _ = dir.Close() }()
 
 	first := dir.NextEpoch(time.Now().Add(time.Hour))
 	second := dir.NextEpoch(time.Now())

@@ -1,7 +1,7 @@
 package node_test
 
 import (
-	"fmt"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,7 +32,7 @@ func TestSlowLeaderHandsOverOnlyToAFasterVoter(t *testing.T) {
 			}
 
 			for i := range 3 {
-				propose(t, c.Leader(), place(fmt.Sprint(i), "peer"))
+				propose(t, c.Leader(), place(strconv.Itoa(i), "peer"))
 				time.Sleep(10 * time.Second)
 
 				if want := peers[disks.leads]; c.Leader() != want {

@@ -18,7 +18,7 @@ func TestDrainTakesItsTimeWhileTheLogIsAhead(t *testing.T) {
 		state.Apply(1, time.Now().Add(time.Hour), fsm.PutOrigin{Origin: origin})
 
 		b := local.New(local.Config{Peer: "peer", Previous: state, Probe: func(context.Context, lb.Origin) error { return nil }})
-		defer b.Close()
+		defer func() { _ = b.Close() }()
 
 		deadline := time.Now().Add(time.Minute)
 		err := b.Drain(t.Context(), "o", deadline)

@@ -77,7 +77,7 @@ func TestDegradedPeerIsTheLastResort(t *testing.T) {
 			c.OthersDecide = func() bool { return othersDecide }
 			c.Joined = func() error { return notJoined }
 		})
-		defer a.balancer.Close()
+		defer func() { _ = a.balancer.Close() }()
 
 		check := func(when, query string, want int) {
 			if status, _ := a.call("GET", "/readyz"+query, "", "9.9.9.9"); status != want {

@@ -46,9 +46,9 @@ func TestPublishedByRTMPPlaysByEveryProtocol(t *testing.T) {
 }
 
 // readFLV reads n tags from a live stream.
-func readFLV(t *testing.T, url string, n int) []mediatest.Tag {
+func readFLV(t *testing.T, address string, n int) []mediatest.Tag {
 	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, address, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -117,15 +117,15 @@ func TestAddedChannelsOutlastEachOtherAndTheConfiguration(t *testing.T) {
 	applications.Wait()
 
 	sameName := agenttest.WriteFile(t, "channels: [{name: cams/0, inputs: [in/other]}]")
-	var shown string
+	var shown strings.Builder
 	for _, args := range [][]string{{"config", "apply", sameName}, {"config", "rollback", "-yes", "0"}, {"reload"}} {
 		code, _, errs := p.Run(args...)
-		shown += errs
+		shown.WriteString(errs)
 
 		channels, total, err := client.ListChannels(t.Context(), 0, 0)
 		if code != 0 || total != 8 || !channels[0].OnDemand {
 			t.Fatalf("after %v (%s): %v, %v", args, errs, channels, err)
 		}
 	}
-	requireTexts(t, "apply", shown, "has no effect until you run srsx channel remove cams/0")
+	requireTexts(t, "apply", shown.String(), "has no effect until you run srsx channel remove cams/0")
 }

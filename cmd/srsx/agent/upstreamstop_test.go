@@ -28,8 +28,13 @@ func edgeBeforeTwo(t *testing.T, first, second *agenttest.Peer) *agenttest.Peer 
 
 func TestClientsOfAnEdgeOutliveAProxyThatStops(t *testing.T) {
 	t.Parallel()
-	t.Run("the proxy ends the sessions", func(t *testing.T) { stopProxyBehindEdge(t, "10ms") })
-	t.Run("the edge leaves first", func(t *testing.T) { stopProxyBehindEdge(t, "20s") })
+
+	for name, grace := range map[string]string{"the proxy ends the sessions": "10ms", "the edge leaves first": "20s"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			stopProxyBehindEdge(t, grace)
+		})
+	}
 }
 
 func stopProxyBehindEdge(t *testing.T, grace string) {

@@ -47,17 +47,20 @@ func untilSignal(p command.Process, action cli.ActionFunc) cli.ActionFunc {
 		defer cancel()
 		args.Context = ctx
 
-		ended := make(chan error, 1)
-		go func() { ended <- action(args) }()
+		go func() {
+			select {
+			case <-p.Signals:
+				cancel()
+			case <-ctx.Done():
+			}
+		}()
 
-		select {
-		case err := <-ended:
-			return err
-		case <-p.Signals:
-			cancel()
-			<-ended
-			return nil
+		err := action(args)
+		if ctx.Err() != nil {
+			return nil //nolint:nilerr // a signal is the normal way to end
 		}
+
+		return err
 	})
 }
 

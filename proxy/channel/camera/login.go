@@ -1,7 +1,7 @@
 package camera
 
 import (
-	"crypto/md5" //nolint:gosec // cameras demand it
+	"crypto/md5"
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
@@ -103,7 +103,7 @@ func (l *login) usesMD5() bool {
 func (l *login) hash(parts ...string) string {
 	text := []byte(strings.Join(parts, ":"))
 	if l.usesMD5() {
-		return fmt.Sprintf("%x", md5.Sum(text)) //nolint:gosec // cameras demand it
+		return fmt.Sprintf("%x", md5.Sum(text))
 	}
 
 	return fmt.Sprintf("%x", sha256.Sum256(text))

@@ -3,7 +3,7 @@ package camera
 import (
 	"bufio"
 	"context"
-	"crypto/md5" //nolint:gosec // cameras demand it
+	"crypto/md5"
 	"errors"
 	"fmt"
 	"net"
@@ -94,7 +94,7 @@ func (c *oddCamera) challenge(request *base.Request) base.HeaderValue {
 		nonce += ":" + got["nc"] + ":" + got["cnonce"] + ":" + got["qop"]
 	}
 
-	hash := func(text string) string { return fmt.Sprintf("%x", md5.Sum([]byte(text))) } //nolint:gosec // cameras demand it
+	hash := func(text string) string { return fmt.Sprintf("%x", md5.Sum([]byte(text))) }
 	switch {
 	case got["response"] == hash(hash("admin:c:right")+":"+nonce+":"+hash(string(request.Method)+":"+request.URL.String())):
 		return nil

@@ -22,6 +22,8 @@ import (
 )
 
 func TestPicturesOfTwoServersDecodeAsTheOriginal(t *testing.T) {
+	t.Parallel()
+
 	const pictures = 25 // one GOP
 
 	for _, kind := range []clips.Kind{{Name: "h264"}, {Name: "h264", BFrames: true}, {Name: "h265", HEVC: true, BFrames: true}} {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -178,10 +177,14 @@ func newTrack(f format.Format, line *timeline) (track, error) {
 
 func nameOf(f format.Format) string {
 	switch f.(type) {
-	case *format.Generic, *format.G711:
-		return fmt.Sprintf("%.32q", f.RTPMap())
+	case *format.MJPEG:
+		return "M-JPEG"
+	case *format.MPEG4Video:
+		return "MPEG-4"
+	case *format.MPEG1Video, *format.MPEG1Audio:
+		return "MPEG-1 or MPEG-2"
 	default:
-		return strings.TrimSuffix(f.Codec(), " Video")
+		return fmt.Sprintf("%.32q", f.RTPMap())
 	}
 }
 

@@ -32,9 +32,12 @@ func TestSoundAndPictureStayTogetherForADay(t *testing.T) {
 		for at := time.Duration(0); at < day; at += frame {
 			stall := max(3*time.Second-(at+time.Minute)%time.Hour, 0) // of the network
 			now := time.Unix(1e9, 0).Add(at + stall + time.Duration(random.Int64N(int64(frame/2))))
-			isAfternoon := at / (day / 2)
+			soundAt := at
+			if at >= day/2 {
+				soundAt += c.jump
+			}
 
-			apart := arrive(&line.video, at.Seconds(), now) - arrive(&line.audio, (at+isAfternoon*c.jump).Seconds()*c.speed, now)
+			apart := arrive(&line.video, at.Seconds(), now) - arrive(&line.audio, soundAt.Seconds()*c.speed, now)
 			if apart.Abs() > 60*time.Millisecond && at%(day/2) > 3*syncWindow {
 				t.Fatalf("%s: after %s, the tracks are %s apart", name, at, apart)
 			}
