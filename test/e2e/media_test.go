@@ -65,7 +65,7 @@ func readFLV(t *testing.T, address string, n int) []mediatest.Tag {
 	for range n {
 		tag, err := f.Next()
 		if err != nil {
-			t.Fatalf("%s after %d tags: %v", url, len(tags), err)
+			t.Fatalf("%s after %d tags: %v", address, len(tags), err)
 		}
 		tags = append(tags, tag)
 	}
