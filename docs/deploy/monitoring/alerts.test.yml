@@ -150,3 +150,23 @@ tests:
           - {labels: '{alertname="SrsxConfigDiffers"}', value: 1}
           - {labels: '{alertname="SrsxReloadFailed"}', value: 1}
           - {labels: '{alertname="SrsxConfigMissing"}', value: 1}
+
+  # The instance "good" has an idle channel, an output that reconnects, and a link that returns.
+  - interval: 1m
+    input_series:
+      - {series: 'srsx_channels{instance="bad", state="off-air"}', values: "1x20"}
+      - {series: 'srsx_channel_inputs{instance="bad", state="impaired"}', values: "1x20"}
+      - {series: 'srsx_channel_outputs{instance="bad", state="down"}', values: "1x20"}
+      - {series: 'srsx_upstream_linked{instance="bad"}', values: "0x20"}
+      - {series: 'srsx_channels{instance="good", state="idle"}', values: "1x20"}
+      - {series: 'srsx_channel_inputs{instance="good", state="idle"}', values: "1x20"}
+      - {series: 'srsx_channel_outputs{instance="good", state="down"}', values: "0x14 1 0x4"}
+      - {series: 'srsx_upstream_linked{instance="good"}', values: "1x14 0 1x4"}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="SrsxChannelInputFailed", instance="bad"}', value: 1}
+          - {labels: '{alertname="SrsxChannelOffAir", instance="bad"}', value: 1}
+          - {labels: '{alertname="SrsxChannelOutputDown", instance="bad"}', value: 1}
+          - {labels: '{alertname="SrsxEdgeUnlinked", instance="bad"}', value: 1}

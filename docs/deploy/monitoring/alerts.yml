@@ -117,3 +117,36 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses all clients"
           description: "It lacks the shared configuration. srsx doctor says why."
+
+      - alert: SrsxChannelOffAir
+        expr: srsx_channels{state="off-air"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "channels off air at {{ $labels.instance }}: {{ $value }}"
+          description: "No input is healthy, or no origin takes the stream. srsx channel list gives the reason."
+
+      # Remove this alert if your encoders send only during a show.
+      - alert: SrsxChannelInputFailed
+        expr: sum by (instance) (srsx_channel_inputs{state=~"down|impaired"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "failed inputs of channels at {{ $labels.instance }}: {{ $value }}"
+          description: "A channel runs on its backup, or has lost that backup. srsx channel inspect shows each input."
+
+      - alert: SrsxChannelOutputDown
+        expr: srsx_channel_outputs{state="down"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "outputs that are down at {{ $labels.instance }}: {{ $value }}"
+          description: "Their servers get no media. srsx doctor names each output and the reason."
+
+      - alert: SrsxEdgeUnlinked
+        expr: srsx_upstream_linked == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "edge {{ $labels.instance }} has no link to upstream"
+          description: "It cannot ask whether new clients are allowed. Check its token and the network; its log has the reason."

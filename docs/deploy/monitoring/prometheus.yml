@@ -1,4 +1,4 @@
-# Scrape every peer, because each reports only its own metrics.
+# Scrape every peer and every edge, because each reports only its own metrics.
 rule_files: [alerts.yml]
 scrape_configs:
   - job_name: srsx
