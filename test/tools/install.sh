@@ -39,6 +39,8 @@ parts='
 /usr/bin/rpm                         rpm
 /usr/bin/obs                         obs-studio
 /usr/bin/Xvfb                        xvfb
+/usr/lib/*/libvlc.so.5               libvlc5
+/usr/lib/*/vlc/plugins/demux/libadaptive_plugin.so vlc-plugin-base
 /usr/lib/*/dri/swrast_dri.so         libgl1-mesa-dri
 /usr/bin/gst-launch-1.0              gstreamer1.0-tools
 /usr/lib/*/gstreamer-1.0/libgstvideotestsrc.so gstreamer1.0-plugins-base

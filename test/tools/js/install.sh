@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs ESLint, TypeScript, Redocly and axe-core into .tools/js, in the versions of the lock file.
+# Installs ESLint, TypeScript, Redocly, axe-core and Shaka Player into .tools/js, in the versions of the lock file.
 # Safe to run again, and quick when the versions have not changed.
 set -euo pipefail
 
@@ -13,7 +13,7 @@ if ! command -v npm >/dev/null; then
     echo "npm is missing: run make deps, or install Node.js 18.18 or later with npm" >&2
     exit 1
 fi
-echo "installing ESLint, TypeScript, Redocly and axe-core"
+echo "installing ESLint, TypeScript, Redocly, axe-core and Shaka Player"
 mkdir -p "$target"
 cp "$here"/package{,-lock}.json "$target"
 cd "$target"
