@@ -13,6 +13,8 @@ import (
 var (
 	// ErrOriginLost means that an origin died, hangs or no longer has the stream.
 	ErrOriginLost = errors.New("origin lost")
+	// ErrLineDown means that no upstream answers at all, so the fault is probably this peer's own line.
+	ErrLineDown = fmt.Errorf("%w: no upstream answers", ErrUnreachable)
 	// ErrPublisherLost in the error of [Session.End] means that an encoder's connection
 	// ended without an unpublish. The stream then counts as published for the publisher grace.
 	ErrPublisherLost = errors.New("publisher lost")

@@ -12,8 +12,7 @@ import (
 // Source is one connection to an input.
 type Source interface {
 	// Next returns the next message, which the caller owns. A message without a type is ignored. Next
-	// must fail when the context of the function that opened the source ends. After an
-	// [srsx/proxy/edge.InterruptedError] it is called again, and continues the same stream.
+	// must fail when the context of the function that opened the source ends.
 	Next() (splice.Message, error)
 	Close() error
 }

@@ -10,7 +10,6 @@ import (
 	"srsx/lb/jobs"
 	"srsx/proxy/channel/camera"
 	"srsx/proxy/channel/choice"
-	"srsx/proxy/edge"
 	"srsx/proxy/media/splice"
 	"srsx/proxy/panics"
 )
@@ -51,82 +50,48 @@ func (c *Channel) startInput(ctx context.Context, spec Input) *input {
 	return in
 }
 
-// connection is the open source of an input. The zero value is closed.
-type connection struct {
-	ctx    context.Context //nolint:containedctx // bounds the source
-	hangUp context.CancelCauseFunc
-	source Source
-	feed   *feed
-}
-
-// keepConnected is the one retry loop of an input. An interrupted source keeps its feed, so the input fails
-// only if the silence grows too long.
+// keepConnected opens an input again whenever its source has failed.
 func (c *Channel) keepConnected(ctx context.Context, in *input) {
 	retry := backoff(firstRetry, slowestInputRetry)
 	if !in.spec.Stream.IsZero() {
 		retry.Max = slowestLocalRetry
 	}
 
-	var conn connection
-	began := time.Now()
 	for {
-		err := panics.Call(func() error { return c.read(ctx, in, &conn) })
-		interrupted, goesOn := errors.AsType[edge.InterruptedError](err)
-		if goesOn && jobs.Sleep(ctx, interrupted.RetryAfter) {
-			continue
-		}
+		began := time.Now()
+		err := panics.Call(func() error { return c.read(ctx, in) })
 
-		conn.close()
 		c.locked(func() { in.disconnect(err) })
 		if !awaitRetry(ctx, &retry, began) {
 			return
 		}
-		began = time.Now()
 	}
 }
 
-func (c *Channel) open(ctx context.Context, in *input, conn *connection) error {
-	ctx, conn.hangUp = context.WithCancelCause(ctx)
+// read opens a source, and fills the input's feed until the source fails.
+func (c *Channel) read(ctx context.Context, in *input) error {
+	ctx, hangUp := context.WithCancelCause(ctx)
+	defer hangUp(nil)
+
 	source, err := c.config.open(ctx, in.spec)
 	if err != nil {
 		return err
 	}
+	defer func() { _ = panics.Call(source.Close) }() // it was only read
 
-	conn.ctx = ctx
-	conn.source = source
-	conn.feed = &feed{isFile: in.spec.File != "", room: make(chan struct{}, 1)}
+	f := &feed{isFile: in.spec.File != "", room: make(chan struct{}, 1)}
 	if partial, ok := source.(partialSource); ok {
-		conn.feed.leftOut = partial.LeftOut()
+		f.leftOut = partial.LeftOut()
 	}
 
-	c.locked(func() { in.connect(time.Now(), conn.feed, conn.hangUp) })
-	return nil
+	c.locked(func() { in.connect(time.Now(), f, hangUp) })
+
+	return c.fill(ctx, in, source, f)
 }
 
-func (c *connection) close() {
-	if c.source != nil {
-		_ = panics.Call(c.source.Close) // it was only read
-	}
-
-	c.hangUp(nil)
-	*c = connection{}
-}
-
-// read opens a connection if it is closed, and fills its feed until the source fails.
-func (c *Channel) read(ctx context.Context, in *input, conn *connection) error {
-	if conn.source == nil {
-		err := c.open(ctx, in, conn)
-		if err != nil {
-			return err
-		}
-	}
-
-	return c.fill(conn.ctx, in, conn) //nolint:contextcheck // it comes from ctx
-}
-
-func (c *Channel) fill(ctx context.Context, in *input, conn *connection) error {
+func (c *Channel) fill(ctx context.Context, in *input, source Source, f *feed) error {
 	for {
-		m, err := conn.source.Next()
+		m, err := source.Next()
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
@@ -136,10 +101,10 @@ func (c *Channel) fill(ctx context.Context, in *input, conn *connection) error {
 			return err
 		}
 
-		next := c.enqueue(ctx, in, conn.feed, m)
-		if file, isFile := conn.source.(File); isFile && next != conn.feed {
+		next := c.enqueue(ctx, in, f, m)
+		if file, isFile := source.(File); isFile && next != f {
 			file.MoveTo(next.from)
-			conn.feed = next
+			f = next
 		}
 	}
 }

@@ -47,7 +47,6 @@ type encoder struct {
 	// Guarded by studio.mu.
 	started  time.Time
 	frozen   bool
-	hiccup   error // the next read fails with it, once
 	ends     int
 	opened   int
 	lost     uint8    // the type of the frames that it no longer sends
@@ -179,10 +178,6 @@ func (c *connection) fetch() error {
 	defer c.studio.mu.Unlock()
 	if e.ends != c.ends {
 		return io.EOF
-	}
-	if err := e.hiccup; err != nil {
-		e.hiccup = nil
-		return err
 	}
 	if e.started.IsZero() || e.frozen {
 		c.next = max(c.next, 1)

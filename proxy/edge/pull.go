@@ -2,11 +2,7 @@ package edge
 
 import (
 	"context"
-	"errors"
 	"time"
-
-	"srsx/lb/jobs"
-	"srsx/proxy/panics"
 )
 
 // pull shares one stream among its viewers, and lasts as long as they do.
@@ -36,7 +32,7 @@ func (p *Pulls[S]) start(ctx context.Context, req Request, stream S) *pull[S] {
 	p.variants[req.Stream]++
 	p.running.Go(func() {
 		defer cancel(nil)
-		entry.end(panics.Call(func() error { return entry.run(ctx) }))
+		entry.end(entry.run(ctx))
 	})
 	return entry
 }
@@ -98,20 +94,5 @@ func (p *pull[S]) end(reason error) {
 	if !p.accepted {
 		p.refusal = reason
 		close(p.answered)
-	}
-}
-
-// run fetches the stream until it ends or failover times out.
-func (p *pull[S]) run(ctx context.Context) error {
-	for {
-		err := p.attempt(ctx)
-		interrupted, goesOn := errors.AsType[InterruptedError](err)
-		if !goesOn {
-			return err
-		}
-
-		if !jobs.Sleep(ctx, interrupted.RetryAfter) {
-			return context.Cause(ctx)
-		}
 	}
 }

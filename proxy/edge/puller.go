@@ -8,10 +8,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/access"
+	"srsx/proxy/session/follow"
+	"srsx/proxy/session/recovery"
 )
 
 var (
@@ -20,20 +21,7 @@ var (
 	errFailoverTimeout = errors.New("stream did not come back after upstream was lost")
 )
 
-// InterruptedError means that a session has ended, and that a new one may continue its stream. It does not
-// unwrap, because its cause is not the end of the stream.
-type InterruptedError struct {
-	Cause      error
-	RetryAfter time.Duration // zero or less: at once
-}
-
-func (e InterruptedError) Error() string { return e.Cause.Error() }
-
-// puller runs the upstream sessions of one stream, one for each call of attempt.
-//
-// It chooses no origin: package failover does that within a session. But a session also ends where a
-// player would have to connect again: a healthy origin or a peer has closed it, or its protocol cannot follow
-// a move. The puller is that player for all its viewers.
+// puller runs the upstream sessions of one stream, as [recovery.Pull] decides. It implements [follow.Recovery].
 type puller struct {
 	config    *PullConfig
 	req       Request // of the first viewer
@@ -45,79 +33,58 @@ type puller struct {
 	answered chan struct{} // closed when upstream first accepts, or by a pull that ends before that
 	flowing  chan struct{} // closed with hasMedia
 
-	// Used by one attempt at a time.
+	// Used by one session at a time.
 	accepted bool
-	refusals int       // in a row
-	lostAt   time.Time // when upstream was lost; zero while media flows
-	backoff  jobs.Backoff
+	plan     recovery.Pull
+	last     recovery.Fetched
 }
 
 func (p *Pulls[S]) newPuller(req Request, into Stream) *puller {
 	return &puller{
 		config: &p.config, req: req, into: into, onRefused: p.cacheRefusal, started: time.Now(),
 		answered: make(chan struct{}), flowing: make(chan struct{}),
-		backoff: jobs.Backoff{Min: minBackoff, Max: maxBackoff},
 	}
 }
 
-// attempt runs one session. Any error but an [InterruptedError] is the end of the stream.
-func (p *puller) attempt(ctx context.Context) error {
-	began := time.Now()
-	final, err := p.fetch(ctx)
-	if final || !p.accepted {
-		return err
-	}
+// run fetches the stream, and returns why it has ended.
+func (p *puller) run(ctx context.Context) error {
+	err := panics.Call(func() error { return follow.Drive(ctx, p) })
 
-	if p.isRefused(err) {
+	if p.accepted && !p.hasMedia.Load() && errors.Is(err, proxy.ErrRefused) {
 		p.onRefused(p.req, err)
-		return err
-	}
-	if errors.Is(err, errSilent) && p.lostAt.IsZero() { // the encoder may only pause
-		return InterruptedError{Cause: err}
 	}
 
-	p.noteLoss(err, began)
-	if time.Since(p.lostAt) > failoverTimeout {
-		return err
-	}
-
-	delay := p.backoff.Next()
-	if p.refusals > 1 {
-		delay = maxBackoff
-	}
-	return InterruptedError{Cause: err, RetryAfter: delay - time.Since(began)}
+	return err
 }
 
-// noteLoss starts the failover timeout, unless it runs. The time in which the session has looked for an
-// origin counts, and a long wait for the first publisher does not.
-func (p *puller) noteLoss(err error, began time.Time) {
-	waitedForPublisher := !p.hasMedia.Load() && time.Since(began) > failoverTimeout
-	if !p.lostAt.IsZero() && !waitedForPublisher {
-		return
-	}
+func (p *puller) Decide(_ context.Context, result error) []recovery.Action {
+	lost, _ := errors.AsType[lostError](result)
 
-	p.backoff.Reset()
-	p.lostAt = time.Now()
-	if lost, searched := errors.AsType[lostError](err); searched && !waitedForPublisher {
-		p.lostAt = lost.since
-	}
+	p.last.Now = time.Now()
+	p.last.HadMedia = p.hasMedia.Load()
+	p.last.Err = result
+	p.last.WentSilent = errors.Is(result, errSilent)
+	p.last.LostAt = lost.since
+
+	return p.plan.Next(&p.last)
 }
 
-// isRefused counts refusals and reports whether one is final. An upstream that closes late may have
-// died instead, so it gets a second try. A stream that had media gets the whole failover timeout,
-// since an origin cluster refuses while the encoder reconnects.
-func (p *puller) isRefused(err error) bool {
-	if !errors.Is(err, proxy.ErrRefused) {
-		p.refusals = 0
-		return false
-	}
+// Do carries out [recovery.Fetch].
+func (p *puller) Do(ctx context.Context, a recovery.Action) error {
+	p.last = recovery.Fetched{}
 
-	p.refusals++
-	return !p.hasMedia.Load() && (p.refusals > 1 || time.Since(p.started) < hookTime)
+	final, err := p.fetch(ctx, a.Time)
+	p.last.IsFinal = final || !p.accepted
+
+	return err
 }
 
 // fetch runs one upstream session. final means that there is no point in a retry.
-func (p *puller) fetch(ctx context.Context) (final bool, err error) {
+func (p *puller) fetch(ctx context.Context, mediaDue time.Time) (final bool, err error) {
+	if ctx.Err() != nil {
+		return true, context.Cause(ctx)
+	}
+
 	session, err := p.config.Opener.Open(ctx, proxy.Request{
 		Stream: p.req.Stream, Protocol: p.config.Protocol, Kind: "pull", Client: p.req.Client, Admitted: true,
 		Spelling: proxy.Spelling{Written: p.req.written()}, Movable: p.config.movable,
@@ -129,7 +96,7 @@ func (p *puller) fetch(ctx context.Context) (final bool, err error) {
 
 	ctx, cancel := context.WithCancelCause(session.Context())
 	defer cancel(nil)
-	err = p.receive(ctx, cancel, session) //nolint:contextcheck // the session's comes from ctx
+	err = p.receive(ctx, cancel, session, mediaDue) //nolint:contextcheck // the session's comes from ctx
 	if ctx.Err() == nil {
 		session.End(err)
 		return errors.Is(err, io.EOF) || errors.Is(err, panics.ErrPanic), err
@@ -151,11 +118,10 @@ func hasMoved(end error) bool {
 }
 
 // receive runs [Stream.Fetch]. It cancels a failover that brings no media in time.
-func (p *puller) receive(ctx context.Context, cancel context.CancelCauseFunc, session proxy.Session) error {
+func (p *puller) receive(ctx context.Context, cancel context.CancelCauseFunc, session proxy.Session, mediaDue time.Time) error {
 	stopTimer := func() bool { return true }
-	if p.hasMedia.Load() && !p.lostAt.IsZero() {
-		left := max(time.Until(p.lostAt.Add(failoverTimeout)), maxBackoff)
-		stopTimer = time.AfterFunc(left, func() { cancel(errFailoverTimeout) }).Stop
+	if !mediaDue.IsZero() {
+		stopTimer = time.AfterFunc(time.Until(mediaDue), func() { cancel(errFailoverTimeout) }).Stop
 	}
 	defer stopTimer()
 
@@ -170,7 +136,7 @@ func (p *puller) receive(ctx context.Context, cancel context.CancelCauseFunc, se
 		},
 		FirstMedia: func() {
 			stopTimer()
-			p.lostAt = time.Time{}
+			p.last.BroughtMedia = true
 			if !p.hasMedia.Swap(true) {
 				close(p.flowing)
 			}

@@ -5,22 +5,18 @@ import (
 	"context"
 	"errors"
 	"io"
-
-	"srsx/proxy/panics"
 )
 
-// Solo is a pull for one reader that has a retry loop of its own. It opens a session only when it is read, and
-// does not linger. It is not safe for concurrent use.
+// Solo is a pull for one reader. It does not linger, and it is not safe for concurrent use.
 type Solo struct {
 	puller *puller
 	viewer *Viewer
 	batch  []Message
 
-	ctx     context.Context //nolint:containedctx // bounds Next
-	session context.Context //nolint:containedctx // also ends with an interruption; nil between two sessions
-	stop    context.CancelCauseFunc
-	ended   chan struct{} // closed after the session
-	reason  error         // why the stream has ended; set before it is closed
+	ctx    context.Context //nolint:containedctx // bounds Next
+	stop   context.CancelCauseFunc
+	ended  chan struct{} // closed after the last session
+	reason error         // why the stream has ended; set before it is closed
 }
 
 // OpenSolo requests a stream, and returns once upstream has accepted. ctx also bounds [Solo.Next]. The caller
@@ -34,8 +30,15 @@ func OpenSolo(ctx context.Context, config Config, req Request) (*Solo, error) {
 		return nil, err
 	}
 
-	s := &Solo{ctx: ctx, puller: e.pulls.newPuller(req, into), viewer: e.hub.Play(into.publisher.stream.name)}
-	s.startSession(ctx)
+	pulling, stop := context.WithCancelCause(context.WithoutCancel(ctx)) // Close ends it, as a player that leaves
+	s := &Solo{ctx: ctx, puller: e.pulls.newPuller(req, into), viewer: e.hub.Play(into.publisher.stream.name), stop: stop, ended: make(chan struct{})}
+
+	go func() {
+		defer close(s.ended)
+
+		s.reason = s.puller.run(pulling)
+		into.Close()
+	}()
 
 	err = s.awaitAnswer()
 	if err != nil {
@@ -43,31 +46,6 @@ func OpenSolo(ctx context.Context, config Config, req Request) (*Solo, error) {
 		return nil, err
 	}
 	return s, nil
-}
-
-func (s *Solo) startSession(ctx context.Context) {
-	session, interrupt := context.WithCancelCause(ctx)
-	ctx, stop := context.WithCancelCause(context.WithoutCancel(ctx)) // Close ends it, as a player that leaves
-	s.session = session
-	s.ended = make(chan struct{})
-	s.stop = func(cause error) {
-		stop(cause)
-		interrupt(cause)
-		<-s.ended
-	}
-
-	go func() {
-		defer close(s.ended)
-
-		err := panics.Call(func() error { return s.puller.attempt(ctx) })
-		if _, goesOn := errors.AsType[InterruptedError](err); goesOn {
-			interrupt(err)
-			return
-		}
-
-		s.reason = err
-		s.puller.into.Close()
-	}()
 }
 
 func (s *Solo) awaitAnswer() error {
@@ -84,8 +62,7 @@ func (s *Solo) awaitAnswer() error {
 	}
 }
 
-// Next returns the next message. After an [InterruptedError], a further call opens a new session, which
-// continues the timestamps and repeats no frame. Other errors are those of [Watcher.Next].
+// Next returns the next message. Its errors are those of [Watcher.Next].
 func (s *Solo) Next() (Message, error) {
 	if len(s.batch) == 0 {
 		err := s.fill()
@@ -100,15 +77,7 @@ func (s *Solo) Next() (Message, error) {
 }
 
 func (s *Solo) fill() (err error) {
-	if s.session == nil {
-		s.startSession(s.ctx)
-	}
-
-	s.batch, err = s.viewer.Next(s.session)
-	if _, goesOn := errors.AsType[InterruptedError](err); goesOn {
-		s.stop(err)
-		s.session = nil
-	}
+	s.batch, err = s.viewer.Next(s.ctx)
 	if errors.Is(err, io.EOF) && s.ctx.Err() == nil {
 		return s.reason
 	}
@@ -118,7 +87,7 @@ func (s *Solo) fill() (err error) {
 // Close ends the session and waits for that. It never fails.
 func (s *Solo) Close() error {
 	s.stop(errNoViewers)
-	s.puller.into.Close()
+	<-s.ended
 	s.viewer.Close()
 	return nil
 }

@@ -26,7 +26,7 @@ func readFrames(s *edge.Solo) ([]int, error) {
 	}
 }
 
-func TestSoloContinuesOnlyWhenItIsRead(t *testing.T) {
+func TestSoloContinuesInAnotherSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		up := &upstream{ends: make(map[string]int), cached: 10}
 		s, err := edge.OpenSolo(t.Context(), edge.Config{Opener: up, Source: source{up}}, edge.Request{Stream: cam})
@@ -35,19 +35,13 @@ func TestSoloContinuesOnlyWhenItIsRead(t *testing.T) {
 		}
 		defer func() { _ = s.Close() }()
 
-		up.last().end <- errors.New("connection reset")
-		time.Sleep(time.Second)
-		got, err := readFrames(s)
-		_, isInterrupted := errors.AsType[edge.InterruptedError](err)
-		if sessions, _ := up.count(); !isInterrupted || len(got) != 10 || sessions != 1 {
-			t.Fatalf("frames %v of %d sessions, then %v; want 10 of one, and an interruption", got, sessions, err)
-		}
-
 		up.locked(func() { up.cached = 20 })
+		up.last().end <- errors.New("connection reset")
 		time.AfterFunc(time.Second, func() { up.last().end <- io.EOF })
-		got, err = readFrames(s)
-		if !errors.Is(err, io.EOF) || len(got) != 10 || got[0] != 10 {
-			t.Errorf("frames %v, then %v; want 10 to 19, and the end", got, err)
+
+		got, err := readFrames(s)
+		if sessions, _ := up.count(); !errors.Is(err, io.EOF) || len(got) != 20 || got[10] != 10 || sessions != 2 {
+			t.Errorf("frames %v of %d sessions, then %v; want 0 to 19 of two, and the end", got, sessions, err)
 		}
 	})
 }

@@ -4,17 +4,9 @@ import "time"
 
 // The life of a pull.
 const (
-	lingerTime      = 10 * time.Second // a pull outlives its last viewer by this much
-	failoverTimeout = 10 * time.Second // viewers wait this long for a lost stream
-
-	// The backoff counts from the start of an attempt, so a long session is retried at once.
-	minBackoff = 50 * time.Millisecond
-	maxBackoff = failoverTimeout / 10
+	lingerTime = 10 * time.Second // a pull outlives its last viewer by this much
 	// refusalTTL is how long a refusal is repeated without asking upstream.
-	refusalTTL = maxBackoff
-
-	// hookTime bounds the time that an origin's hook usually takes to refuse.
-	hookTime = 5 * time.Second
+	refusalTTL = time.Second
 	// refusalWait is how long viewers wait for the first media before they are accepted. SRS accepts
 	// a player first, then asks on_play, and refuses by closing.
 	refusalWait = 500 * time.Millisecond

@@ -2,6 +2,7 @@ package edge
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"net"
@@ -11,6 +12,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/inet/fence"
+	"srsx/proxy/origin/health"
 	"srsx/proxy/session/failover"
 	"srsx/proxy/session/follow"
 )
@@ -35,6 +38,8 @@ func (p Peer) endpoints(protocol lb.Protocol) []string {
 type Via struct {
 	opener proxy.Opener
 	peers  func() []Peer // the live ones
+
+	line health.Line
 
 	mu    sync.Mutex
 	avoid map[string]time.Time // guarded by mu; until when, by name
@@ -132,8 +137,7 @@ func (d *viaSession) Dial(ctx context.Context) (net.Conn, error) {
 		if peer == nil {
 			return d.Session.Dial(ctx)
 		}
-		dialer := net.Dialer{Timeout: peerTimeout}
-		conn, err := dialer.DialContext(ctx, "tcp", peer.endpoints(d.request.Protocol)[0])
+		conn, err := d.dialPeer(ctx, peer)
 		if err == nil {
 			return conn, nil
 		}
@@ -141,6 +145,28 @@ func (d *viaSession) Dial(ctx context.Context) (net.Conn, error) {
 			return nil, fmt.Errorf("%w: %w", proxy.ErrUnreachable, err)
 		}
 		_ = d.Unreachable(ctx, err) // never fails for a peer
+	}
+}
+
+func (d *viaSession) dialPeer(ctx context.Context, peer *Peer) (net.Conn, error) {
+	dialer := net.Dialer{Timeout: peerTimeout, Control: fence.Check}
+
+	return dialer.DialContext(ctx, "tcp", peer.endpoints(d.request.Protocol)[0])
+}
+
+// DialOrigin implements [proxy.Follower]. While the session has a peer, that is its only target.
+func (d *viaSession) DialOrigin(ctx context.Context, origin lb.Origin) (net.Conn, error) {
+	if peer := d.peer.Load(); peer != nil {
+		return d.dialPeer(ctx, peer)
+	}
+
+	return d.Session.DialOrigin(ctx, origin)
+}
+
+// Joined implements [proxy.Follower].
+func (d *viaSession) Joined(origin lb.Origin, err error) {
+	if d.peer.Load() == nil {
+		d.Session.Joined(origin, err)
 	}
 }
 
@@ -180,11 +206,27 @@ func (d *viaSession) Targets() proxy.Targets {
 	return proxy.Targets{{Origin: d.Origin(), Role: proxy.Live}}
 }
 
-// Recover implements [proxy.Follower]. A peer that closes has already tried all origins.
+// Recover implements [proxy.Follower]. A peer that closes has already tried all origins. A silent one is kept
+// unless it has failed, because the media may only be held up on this edge's own line.
 func (d *viaSession) Recover(ctx context.Context, from lb.Origin, cause error) error {
 	if d.peer.Load() == nil {
 		return d.Session.Recover(ctx, from, cause)
 	}
+
+	if !errors.Is(cause, errSilent) {
+		return cause
+	}
+
+	others := []lb.Origin{d.Session.Origin()}
+	for _, p := range d.via.peers() {
+		others = append(others, lb.Origin{Endpoints: p.Endpoints})
+	}
+
+	err := d.via.line.Check(ctx, from, others)
+	if err == nil || errors.Is(err, proxy.ErrLineDown) {
+		return err
+	}
+
 	return cause
 }
 

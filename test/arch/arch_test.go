@@ -65,6 +65,7 @@ func rules() []rule {
 		{from: "proxy/media", deny: doesIO, why: "a format works on bytes, so that every protocol can use it and its tests need no socket"},
 		{from: "proxy/media", deny: outsideMedia, why: "a format knows nothing of connections, sessions or origins"},
 		{from: "proxy/session/failover", deny: doesIO, why: "the change of origins takes events and returns actions, so that tests can generate any order of them"},
+		{from: "proxy/session/recovery", deny: doesIO, why: "a recovery is decided from one snapshot, so that a reader and a table can check it"},
 		{from: ".", except: []string{"cluster"}, deny: denies("github.com/hashicorp/raft", "github.com/hashicorp/memberlist"), why: "consensus belongs to cluster"},
 		{from: ".", except: []string{"cmd"}, deny: denies("srsx/cmd"), why: "nothing imports cmd"},
 		{from: ".", deny: forTests, why: "the product does not import its tests"},

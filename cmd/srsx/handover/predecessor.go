@@ -137,7 +137,9 @@ func (p *Predecessor) apply(router *routing.Router, u *update) {
 		}
 	}
 	for _, running := range slices.Concat(u.Started, u.Moved) {
-		router.Notify(running.ID, lb.Event{}) // events may have passed before this update
+		if mirror := p.mirrors[running.ID]; mirror != nil {
+			mirror.Reconcile() // events may have passed before this update
+		}
 	}
 	for _, id := range u.Ended {
 		if mirror := p.mirrors[id]; mirror != nil {

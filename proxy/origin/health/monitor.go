@@ -97,20 +97,15 @@ func (m *Monitor) Wait(o *lb.Origin) time.Duration {
 	return 0
 }
 
-// Check returns the status after a round that starts after the call. Callers share rounds. If ctx
-// ends first, the origin counts as failing.
-func (m *Monitor) Check(ctx context.Context, o *lb.Origin) (failing bool, failedAt time.Time) {
+// Ask returns a channel that is closed after a round that starts after the call. Callers share rounds.
+func (m *Monitor) Ask(ctx context.Context, o *lb.Origin) <-chan struct{} {
 	m.mu.Lock()
+	defer m.mu.Unlock()
+
 	state := m.scheduleLocked(ctx, o)
-	done := state.next
 	state.asked = true
-	m.mu.Unlock()
-	select {
-	case <-done:
-		return m.Status(o)
-	case <-ctx.Done():
-		return true, time.Now()
-	}
+
+	return state.next
 }
 
 // Watch starts a round for each origin in use, and forgets the others.

@@ -59,7 +59,8 @@ func TestCloseDuringAPingIsARestartIfSessionsEndToo(t *testing.T) {
 				time.Sleep(c.sessionEndsAfter)
 
 				time.AfterFunc(5*health.CheckDelay, func() { _, _ = io.WriteString(<-accepted, "a sign of life") })
-				failing, failedAt := monitor.Check(t.Context(), &origin)
+				<-monitor.Ask(t.Context(), &origin)
+				failing, failedAt := monitor.Status(&origin)
 				if failing || failedAt.IsZero() == c.isRestart {
 					t.Errorf("failing: %t, restarted: %t; want false, %t", failing, !failedAt.IsZero(), c.isRestart)
 				}

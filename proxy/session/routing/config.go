@@ -111,8 +111,3 @@ func (c *Config) graceOf(stream lb.Stream) time.Duration {
 	}
 	return c.PublisherGrace
 }
-
-// maxMediaWait is the longest time that a player waits for media of a stream with some grace.
-func (c *Config) maxMediaWait(grace time.Duration) time.Duration {
-	return grace + c.PlaceTimeout + keyFrameWait
-}

@@ -15,14 +15,11 @@ import (
 	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/origin/health"
+	"srsx/proxy/session/recovery"
 	"srsx/proxy/transport/uplink"
 )
 
-// dialTimeout leaves a client the time for a sweep and another origin, or for the balancer's verdict.
-// By default it is 1.5 s, which includes one retransmission of the SYN (RFC 6298 section 2.1).
-func (c *Config) dialTimeout() time.Duration {
-	return min(max(c.PlaceTimeout*3/10, 500*time.Millisecond), 3*time.Second)
-}
+func (c *Config) dialTimeout() time.Duration { return recovery.DialTimeout(c.PlaceTimeout) }
 
 // connector is the router's side towards the origins: it acquires placements, dials and probes.
 type connector struct {
@@ -34,6 +31,7 @@ type connector struct {
 	sweeps   sweeps
 	checker  health.Checker
 	health   *health.Monitor
+	line     health.Line
 	moves    moveLog
 	graces   graces
 }
@@ -65,9 +63,9 @@ func (c *connector) Ejected() []lb.OriginID {
 // Only the first attempt avoids the outliers, since one of them may be the last origin of a pool.
 func (c *connector) acquire(ctx context.Context, req proxy.Request) (lb.Lease, error) {
 	started := time.Now()
-	for {
+	for isFirst := true; ; isFirst = false {
 		avoid := c.ejected.avoid(req.Protocol)
-		if time.Since(started) < time.Second {
+		if isFirst {
 			avoid = c.withOutliers(avoid)
 		}
 		try := ctx
@@ -78,7 +76,7 @@ func (c *connector) acquire(ctx context.Context, req proxy.Request) (lb.Lease, e
 		balancer := c.Balancer()
 		lease, err := balancer.Acquire(try, lb.Want{
 			Stream: req.Stream, Protocol: req.Protocol, Publish: req.Publish, Avoid: avoid,
-			Movable: req.Movable, Spread: spreads(&req), Indirect: req.Indirect,
+			Movable: req.Movable, Spread: recovery.Spreads(&req), Indirect: req.Indirect,
 		})
 		// By the clock, because the successor of a hot restart may report the timeout first.
 		deadline, _ := try.Deadline()
@@ -187,24 +185,6 @@ func (c *connector) eject(origin lb.Origin, protocol lb.Protocol, cause error) {
 			"origin_name", origin.Name(), "origin", origin.ID, "protocol", protocol, "reason", proxy.ReasonText(cause))
 	}
 	c.Balancer().Suspect(origin.ID, cause)
-}
-
-// awaitFailover waits until the lease's origin is down, removed or restarted, or the stream has moved.
-func (c *connector) awaitFailover(ctx context.Context, lease lb.Lease) bool {
-	for {
-		origin, known := c.Balancer().Origin(lease.Origin.ID)
-		if !known || origin.State == lb.Down || origin.Incarnation != lease.Origin.Incarnation {
-			return true
-		}
-		placement, _, placed := c.Balancer().Lookup(lease.Placement.Stream)
-		if !placed || placement.StateOn(lease.Origin.ID) != lb.Live {
-			return true
-		}
-
-		if !jobs.Sleep(ctx, failoverPoll) {
-			return false
-		}
-	}
 }
 
 // probeJob starts the probes of ejected origins that are due, as tasks of probes.

@@ -2,18 +2,36 @@ package routing
 
 import (
 	"context"
+	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
 	"srsx/proxy/session/sessions"
 )
 
-// followEvents notifies the sessions that events affect, until the subscription or ctx ends.
-func followEvents(ctx context.Context, c *connector, table *sessions.Table) {
-	balancer := c.Balancer()
+// followEvents passes the balancer's events to the sessions until ctx ends. Events only make a session react
+// sooner: the monitor reconciles it too, and catchUp finds the commands that a lost subscription has missed.
+func (r *Router) followEvents(ctx context.Context) {
+	subscribe := time.NewTicker(subscribeInterval)
+	defer subscribe.Stop()
+
+	for {
+		r.followSubscription(ctx)
+
+		select {
+		case <-ctx.Done():
+			return
+		case <-subscribe.C:
+		}
+	}
+}
+
+func (r *Router) followSubscription(ctx context.Context) {
+	balancer := r.Balancer()
 	events, cancel := balancer.Events()
 	defer cancel()
-	catchUp(balancer, table)
+
+	catchUp(balancer, r.Table)
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -22,21 +40,28 @@ func followEvents(ctx context.Context, c *connector, table *sessions.Table) {
 			if !ok {
 				return
 			}
-			if event.Kind == lb.OriginRemoved || event.Kind == lb.OriginUp {
-				c.ejected.forget(event.Origin)
-				c.outliers.forget(event.Origin)
-			}
-			affected := table.OfStream(event.Stream)
-			if event.Stream.IsZero() {
-				affected = table.All()
-			}
-			for _, e := range affected {
-				// A shared session follows the one that fetches its stream. A publisher may feed any origin.
-				concerned := !event.Stream.IsZero() || e.Request.Publish || e.Origin().ID == event.Origin
-				if concerned && !e.Request.Shared {
-					e.Owner.Notify(event)
-				}
-			}
+
+			r.dispatch(event)
+		}
+	}
+}
+
+func (r *Router) dispatch(event lb.Event) {
+	if event.Kind == lb.OriginRemoved || event.Kind == lb.OriginUp {
+		r.ejected.forget(event.Origin)
+		r.outliers.forget(event.Origin)
+	}
+
+	affected := r.OfStream(event.Stream)
+	if event.Stream.IsZero() {
+		affected = r.All()
+	}
+
+	for _, e := range affected {
+		// A shared session follows the one that fetches its stream. A publisher may feed any origin.
+		concerned := !event.Stream.IsZero() || e.Request.Publish || e.Origin().ID == event.Origin
+		if concerned && !e.Request.Shared {
+			e.Owner.Notify(event)
 		}
 	}
 }
@@ -60,30 +85,12 @@ func catchUp(balancer lb.Balancer, table *sessions.Table) {
 		// If the placement still exists, a restored backup has brought it back.
 		now, _, placed := balancer.Lookup(e.Request.Stream)
 		if placed && now.Generation == lease.Placement.Generation && now.StateOn(lease.Origin.ID) != lb.Absent {
-			e.Owner.Notify(lb.Event{})
+			e.Owner.Reconcile()
 			continue
 		}
 		for _, event := range ofStream[e.Request.Stream] {
 			e.Owner.Notify(event)
 		}
 		e.Owner.Notify(ofOrigin[lease.Origin.ID])
-	}
-}
-
-// endReason returns why an event ends a lease, or nil if it does not.
-func endReason(l lb.Lease, event lb.Event) error {
-	switch {
-	case l.Placement.Generation > event.Generation: // placed after the event
-		return nil
-	case event.Kind == lb.StreamForgotten:
-		return proxy.ErrForgotten
-	case event.Kind == lb.StreamMoved && event.From == l.Origin.ID:
-		return proxy.ErrMoved
-	case event.Kind == lb.OriginDrained && event.Origin == l.Origin.ID:
-		return proxy.ErrDrained
-	case event.Kind == lb.OriginRemoved && event.Origin == l.Origin.ID:
-		return proxy.ErrRemoved
-	default:
-		return nil
 	}
 }

@@ -9,9 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"srsx/lb"
-	"srsx/lb/jobs"
 	"srsx/proxy"
+	"srsx/proxy/session/recovery"
 	"srsx/proxy/session/sessions"
 )
 
@@ -33,34 +32,31 @@ func credentialsOf(r proxy.Request) sessions.Credentials {
 	return sessions.Credentials(hex.EncodeToString(sum[:16]))
 }
 
-// replaceEarlier ends a silent or lost publisher for an encoder that returns. The origin has not seen the
-// newcomer yet, and may refuse it. So the newcomer must have the earlier publisher's credentials,
-// unless this peer has authenticated it.
+// replaceEarlier ends a silent or lost publisher for an encoder that returns.
 func (r *Router) replaceEarlier(ctx context.Context, s *session) {
-	newcomer := s.Credentials
-	if s.Grant.IsAuthenticated() || s.Request.Admitted { // the origin has accepted an admitted one
-		newcomer = sessions.AnyCredentials
-	}
-	r.evictSilent(ctx, s.Request.Stream, newcomer)
-	r.endGrace(s.Request.Stream, func(g *grace) bool { return newcomer.Match(g.credentials) })
-}
-
-// evictSilent returns when the earlier publisher is gone, or has sent media: the origin then refuses
-// the new one.
-func (r *Router) evictSilent(ctx context.Context, stream lb.Stream, newcomer sessions.Credentials) {
 	ctx, cancel := context.WithTimeout(ctx, sessions.MaxSilence+time.Second)
 	defer cancel()
-	var previous time.Duration
-	for ctx.Err() == nil {
-		silence := r.EvictSilent(stream, newcomer)
-		if silence == 0 && r.config.EvictElsewhere != nil {
-			silence = r.config.EvictElsewhere(ctx, stream, newcomer)
-		}
-		hasSent := previous > 0 && silence < previous+evictionPoll/2
-		if hasSent || silence == 0 {
-			return
-		}
-		previous = silence
-		jobs.Sleep(ctx, evictionPoll)
+
+	s.runState(ctx, recovery.Returning)
+	r.endGrace(s.Request.Stream, func(g *grace) bool { return s.proof().Match(g.credentials) })
+}
+
+// proof is what a new publisher must share with the one that it replaces. The origin has not seen it yet, and may
+// refuse it. So it needs the same credentials, unless this peer has authenticated it.
+func (s *session) proof() sessions.Credentials {
+	if s.Grant.IsAuthenticated() || s.Request.Admitted { // the origin has accepted an admitted one
+		return sessions.AnyCredentials
 	}
+
+	return s.Credentials
+}
+
+// evictSilent carries out [recovery.Evict], and returns for how long the earlier publisher has been silent.
+func (s *session) evictSilent(ctx context.Context) time.Duration {
+	silence := s.router.EvictSilent(s.Request.Stream, s.proof())
+	if ask := s.connector.config.EvictElsewhere; silence == 0 && ask != nil {
+		return ask(ctx, s.Request.Stream, s.proof())
+	}
+
+	return silence
 }

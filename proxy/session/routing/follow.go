@@ -1,42 +1,81 @@
 package routing
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
-	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/session/recovery"
 )
 
 // Notify implements sessions.Owner.
-func (s *session) Notify(event lb.Event) {
-	s.endIfDisplaced(event)
-	s.reclaimIfStranded()
+func (s *session) Notify(event lb.Event) { s.reconcile(&event) }
 
-	if !s.Request.Movable || s.ctx.Err() != nil {
+// Reconcile implements sessions.Owner.
+func (s *session) Reconcile() { s.reconcile(nil) }
+
+func (s *session) reconcile(command *lb.Event) {
+	if s.Request.Shared || s.ctx.Err() != nil {
 		return
 	}
-	if !s.Request.Publish {
-		s.observePublication()
+
+	var reason error
+	var targets proxy.Targets
+	var mayReclaim bool
+	s.look(func(now *recovery.Snapshot) {
+		if command != nil {
+			reason = now.Obey(*command)
+		}
+
+		reason = cmp.Or(reason, now.Ending())
+		targets = now.Targets()
+		mayReclaim = now.MayReclaim()
+	})
+
+	if reason != nil {
+		s.Cancel(reason)
+		return
 	}
-	targets := s.Targets()
+
+	if mayReclaim {
+		s.startReclaim()
+	}
+
+	if s.Request.Movable {
+		s.announce(targets)
+	}
+}
+
+func (s *session) startReclaim() {
+	isRunning := s.reclaiming.Swap(true)
+	if isRunning {
+		return
+	}
+
+	go func() {
+		s.runState(s.ctx, recovery.Stranded)
+		s.reclaiming.Store(false)
+		s.Reconcile()
+	}()
+}
+
+// announce tells the session's follower of targets that give it work, and once more when they no longer do.
+func (s *session) announce(targets proxy.Targets) {
 	if len(targets) > 0 {
 		s.leaveSeats(targets)
 	}
+
 	unsettled := len(targets) != 1 || targets.Role(s.Origin().ID) != proxy.Live
+
 	s.mu.Lock()
 	changed := s.changed
 	hasWork := unsettled || s.unsettled
 	s.unsettled = unsettled
-	if event.Kind == lb.OriginUp {
-		s.originUpAt = time.Now()
-	}
-	if event.Kind == lb.StreamUnpublish && s.outage != nil {
-		s.outage.unpublished = true
-	}
 	s.mu.Unlock()
+
 	if hasWork && changed != nil {
 		changed()
 	}
@@ -46,7 +85,8 @@ func (s *session) Watch(changed func()) {
 	s.mu.Lock()
 	s.changed = changed
 	s.mu.Unlock()
-	s.Notify(lb.Event{})
+
+	s.Reconcile()
 }
 
 func (s *session) DialOrigin(ctx context.Context, origin lb.Origin) (net.Conn, error) {
@@ -104,17 +144,14 @@ func (s *session) Left(origin lb.Origin) {
 	}
 }
 
-// switchToCopy makes another live origin the session's. The lease covers all copies, so this needs
-// no consensus.
-func (s *session) switchToCopy(from lb.OriginID) bool {
-	lease, held := s.Lease()
-	p, primary, placed := s.connector.Balancer().Lookup(s.Request.Stream)
-	if !held || !placed || !covers(&p, &lease) {
-		return false
-	}
-	next, found := s.pickLive(s.connector.originsOf(&p, primary), from)
+// switchToCopy makes another live origin the session's, if there is one.
+func (s *session) switchToCopy(from lb.OriginID) (found bool) {
+	var next lb.Origin
+	s.look(func(now *recovery.Snapshot) { next, found = now.OtherCopy(from) })
+
 	if found {
 		s.SetOrigin(next)
 	}
+
 	return found
 }

@@ -2,6 +2,7 @@ package routing
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/session/recovery"
 	"srsx/proxy/session/sessions"
 )
 
@@ -22,11 +24,11 @@ func TestSharedQuestionGivesEachPlayerItsOwnAnswer(t *testing.T) {
 			return sessions.Publishers{Oldest: started}
 		}})
 		var players sync.WaitGroup
-		for offset, want := range map[time.Duration]bool{-time.Second: false, time.Second: true} {
+		for offset, want := range map[time.Duration]error{-time.Second: recovery.ErrNoPublisher, time.Second: nil} {
 			players.Go(func() {
-				has, known := r.hasPublisher(t.Context(), lb.Stream{Name: "cam"}, started.Add(offset))
-				if has != want || !known {
-					t.Errorf("a publisher before its start plus %s: %t, known: %t; want %t", offset, has, known, want)
+				err := r.findPublisher(t.Context(), lb.Stream{Name: "cam"}, started.Add(offset))
+				if !errors.Is(err, want) {
+					t.Errorf("a publisher before its start plus %s: %v; want %v", offset, err, want)
 				}
 			})
 		}

@@ -6,6 +6,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/session/recovery"
 	"srsx/proxy/session/sessions"
 )
 
@@ -88,9 +89,21 @@ func (r *Router) Mirror(s Running, forward func(lb.Event)) (*Mirror, error) {
 func (m *Mirror) Notify(event lb.Event) {
 	if m.Request.Movable {
 		m.forward(event)
-	} else {
-		m.endIfDisplaced(event)
+		return
 	}
+
+	m.endIf(func(s *recovery.Snapshot) error { return s.Obey(event) })
+	m.Reconcile()
+}
+
+// Reconcile implements sessions.Owner.
+func (m *Mirror) Reconcile() {
+	if m.Request.Movable {
+		m.forward(lb.Event{}) // the hot restart protocol has no other message for it
+		return
+	}
+
+	m.endIf((*recovery.Snapshot).Ending)
 }
 
 // Update gives the mirror the session's current placement and origin.

@@ -3,6 +3,7 @@ package routing
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 // as tasks of checks.
 func (r *Router) monitorJob(checks *sync.WaitGroup) jobs.Job {
 	monitor := func(ctx context.Context) {
-		r.notifyMisplaced()
+		r.reconcileUnsettled()
 
 		var inUse map[health.Key]lb.Origin
 		if r.config.CheckInterval > 0 {
@@ -30,6 +31,28 @@ func (r *Router) monitorJob(checks *sync.WaitGroup) jobs.Job {
 	}
 
 	return jobs.Job{Name: "sessions.monitor", Every: cmp.Or(r.config.CheckInterval, time.Second), Do: jobs.Func(monitor)}
+}
+
+// reconcileUnsettled reconciles each session whose stream is moving, or is not live on its origin.
+func (r *Router) reconcileUnsettled() {
+	for _, e := range r.All() {
+		if e.Request.Shared {
+			continue
+		}
+
+		p, _, placed := r.Balancer().Lookup(e.Request.Stream)
+		isMoving := e.Request.Publish && slices.ContainsFunc(p.Copies, func(c lb.Copy) bool { return c.State != lb.Live })
+		if placed && (isMoving || p.StateOn(e.Origin().ID) != lb.Live) {
+			e.Owner.Reconcile()
+		}
+	}
+}
+
+func (s *session) sampleMedia(now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.memory.SampleMedia(now, s.Bytes())
 }
 
 // survey returns the origins that sessions are connected to. It also samples the sessions'
@@ -70,7 +93,7 @@ func (r *Router) survey(waitedAt map[originPort]bool) map[health.Key]lb.Origin {
 			}
 		}
 		if notify {
-			e.Owner.Notify(lb.Event{})
+			e.Owner.Reconcile()
 		}
 	}
 	return inUse

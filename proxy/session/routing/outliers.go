@@ -260,14 +260,3 @@ func (s *session) waitsForOrigin(now time.Time) bool {
 	p, _, _ := s.connector.Balancer().Lookup(s.Request.Stream)
 	return p.Publishing
 }
-
-// isShutOut reports whether a player needs a new connection to a port whose silence took its origin down.
-func (r *route) isShutOut(o *lb.Origin) bool {
-	needsConnection := r.Bytes() == 0 || r.Request.Kind == "hls"
-	if r.Request.Publish || !r.Request.Movable || !needsConnection {
-		return false
-	}
-	now, _ := r.connector.Balancer().Origin(o.ID)
-	port, silent := lb.SilentPort(now.WhyDown)
-	return silent && port == r.Request.Protocol
-}

@@ -17,6 +17,7 @@ import (
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/recovery"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/tracing"
 	"srsx/proxy/transport/hop"
@@ -45,6 +46,7 @@ func New(balancer lb.Balancer, config Config) *Router {
 		},
 	}
 	r.SetBalancer(balancer)
+	r.line.Checker = r.checker
 	r.health = health.NewMonitor(r.checker, func(id lb.OriginID, cause error) { r.Balancer().Suspect(id, cause) })
 	r.gate = gate{
 		sessions: config.Limits.ForSessions(), placements: config.Limits.ForPlacements(),
@@ -62,10 +64,7 @@ func (r *Router) Run(ctx context.Context) error {
 	var checks sync.WaitGroup
 	stopJobs := jobs.Start(ctx, r.probeJob(&checks), r.monitorJob(&checks), r.revokeJob())
 
-	for ctx.Err() == nil {
-		followEvents(ctx, &r.connector, r.Table)
-		jobs.Sleep(ctx, 100*time.Millisecond) // the subscription was lost, or the balancer is closing
-	}
+	r.followEvents(ctx)
 
 	stopJobs()
 	r.moves.flush(ctx, r.config.Log)
@@ -167,7 +166,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 		r.leave(s, proxy.Usage{}, s.contested)
 		return err
 	}
-	s.endIfMoved()
+	s.endIf((*recovery.Snapshot).ObeyEarlierMove)
 	r.endIfRevoked(&s.Entry) //nolint:contextcheck // it waits a second at most
 	return nil
 }

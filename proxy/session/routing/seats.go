@@ -8,6 +8,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/session/recovery"
 )
 
 // A player has a seat at each origin that it is connected to, so that origins stay within their stated limits.
@@ -42,7 +43,7 @@ func (s *session) takeOwnSeat(ctx context.Context) error {
 	s.leaveSeats(proxy.Targets{{Origin: own, Role: proxy.Live}})
 
 	err := s.takeSeat(ctx, own)
-	if !errors.Is(err, lb.ErrNoRoom) || !spreads(&s.Request) {
+	if !errors.Is(err, lb.ErrNoRoom) || !recovery.Spreads(&s.Request) {
 		return err
 	}
 
@@ -69,12 +70,12 @@ func (s *session) findRoomToPublish(ctx context.Context) error {
 		return nil
 	}
 
-	displaced := s.displace(ctx)
-	if !displaced {
+	notMoved := s.moveAway(ctx)
+	if notMoved != nil {
 		return err
 	}
 
-	return s.reacquire(ctx)
+	return nil
 }
 
 func (r *route) hasSeat(id lb.OriginID) bool {

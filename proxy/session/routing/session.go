@@ -1,9 +1,9 @@
 package routing
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"sync"
@@ -14,10 +14,10 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/session/follow"
+	"srsx/proxy/session/recovery"
 	"srsx/proxy/tracing"
 )
-
-var errStillUp = errors.New("origin not declared down")
 
 // session implements [proxy.Session].
 type session struct {
@@ -32,22 +32,12 @@ type session struct {
 	dialled   atomic.Bool // the session connects to origins itself
 	progress  progress
 
-	reclaiming atomic.Bool // see reclaimIfStranded
+	reclaiming atomic.Bool // see startReclaim
 
 	// Guarded by route.mu.
-	changed     func()  // see Watch
-	unsettled   bool    // at the last Notify the session's origin was not its only target
-	outage      *outage // the last one; may be nil
-	publication publication
-	originUpAt  time.Time // when one of its origins last came up, by this peer's clock
+	changed   func() // see Watch
+	unsettled bool   // see announce
 }
-
-// longLock is a mutex that may be held during a request to the leader. It is a channel of capacity 1, because
-// a wait for a sync.Mutex stops the fake clock of the simulation.
-type longLock chan struct{}
-
-func (l longLock) Lock()   { l <- struct{}{} }
-func (l longLock) Unlock() { <-l }
 
 func (s *session) Context() context.Context { return s.ctx }
 
@@ -84,8 +74,14 @@ func (s *session) watchOrigin(ctx context.Context) {
 func (s *session) Dial(ctx context.Context) (net.Conn, error) {
 	ctx, cancel := s.bounded(tracing.WithSession(ctx, s))
 	defer cancel()
+
 	s.dialled.Store(true)
-	s.leaveOutlier(ctx)
+
+	// An encoder that calls again is spared the origin at which its earlier calls have failed.
+	if s.Request.Publish && s.Bytes() == 0 && s.connector.isOutlier(s.Origin().ID, s.Request.Protocol) {
+		_ = s.changeLease(ctx, s.moveAway) // otherwise the session tries the outlier
+	}
+
 	for {
 		origin := s.Origin()
 		began := time.Now()
@@ -95,20 +91,14 @@ func (s *session) Dial(ctx context.Context) (net.Conn, error) {
 		if err == nil {
 			return conn, nil
 		}
-		if cause := s.endCause(); cause != nil {
-			return nil, cause
+
+		if ended := s.endCause(); ended != nil || !errors.Is(err, proxy.ErrUnreachable) || errors.Is(ctx.Err(), context.Canceled) {
+			return nil, cmp.Or(ended, err)
 		}
-		// Other origins have used up the client's time, which says nothing about this one.
-		cutShort := errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil && time.Since(began) < s.connector.config.dialTimeout()/3
-		if !errors.Is(err, proxy.ErrUnreachable) || errors.Is(ctx.Err(), context.Canceled) || cutShort {
-			return nil, err
-		}
-		wait, stop := context.WithTimeout(ctx, redialInterval)
-		err = s.reroute(ctx, wait, origin, err)
-		stop()
-		// An origin that is still up may be restarting, so redial it while there is time.
-		redial := errors.Is(err, errStillUp) && ctx.Err() == nil
-		if err != nil && !redial {
+
+		machine := recovery.Machine{State: recovery.Unreached, Cause: err, DialedAt: began}
+		err = follow.Drive(ctx, &recoverer{session: s, from: origin, machine: machine})
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -151,115 +141,8 @@ func (s *session) Unreachable(ctx context.Context, cause error) error {
 	if op, ok := errors.AsType[*net.OpError](cause); !ok || op.Op != "dial" {
 		s.noteFailure(failed, cause)
 	}
-	wait, stop := context.WithTimeout(ctx, redialInterval)
-	defer stop()
-	err := s.reroute(ctx, wait, failed, cause)
-	if errors.Is(err, errStillUp) { // other sessions use the placement, so wait for the balancer
-		err = s.reroute(ctx, ctx, failed, cause)
-	}
-	return err
-}
 
-// reroute returns nil once the session has an origin other than failed. ctx bounds the whole call,
-// and wait bounds the time for the balancer to declare the origin down.
-func (s *session) reroute(ctx, wait context.Context, failed lb.Origin, cause error) error {
-	swept := s.connector.suspect(failed, s.Request.Protocol, cause) //nolint:contextcheck // sessions share a sweep
-	unreachable := fmt.Errorf("%w: %w", proxy.ErrUnreachable, cause)
-	if s.Bytes() > 0 && !s.Request.Movable {
-		return unreachable
-	}
-	s.leaseMu.Lock()
-	defer s.leaseMu.Unlock()
-	if !s.isOn(failed) {
-		return nil // another connection of this session has rerouted it
-	}
-	err := s.changeOrigin(ctx, wait, failed.ID, swept)
-	if err != nil {
-		return fmt.Errorf("%w: %w", err, unreachable)
-	}
-	if s.isOn(failed) {
-		return unreachable
-	}
-	return nil
-}
-
-// changeOrigin takes a copy, or else a new placement. The caller holds leaseMu, and must check
-// afterwards which origin the session has.
-func (s *session) changeOrigin(ctx, wait context.Context, failed lb.OriginID, swept <-chan struct{}) error {
-	lease, _ := s.Lease()
-	if spreads(&s.Request) {
-		switched := s.switchToCopy(failed)
-		if switched {
-			return nil
-		}
-	}
-	if lease.Created && s.Bytes() == 0 {
-		awaitSweep(ctx, swept)
-		return s.replace(ctx, lease)
-	}
-	failedOver := s.connector.awaitFailover(wait, lease)
-	if failedOver {
-		return s.reacquire(ctx)
-	}
-	if s.Request.Publish {
-		awaitSweep(ctx, swept)
-	}
-	displaced := s.displace(ctx)
-	if displaced {
-		return s.reacquire(ctx)
-	}
-	if ctx.Err() == nil {
-		return errStillUp
-	}
-	return nil
-}
-
-func (s *session) isOn(o lb.Origin) bool { return s.Origin().IsSameProcess(&o) }
-
-// replace abandons the placement that this session created and acquires another. If other
-// sessions use the placement by now, it stays, and replace returns errStillUp.
-func (s *session) replace(ctx context.Context, lease lb.Lease) error {
-	abandoned := lease
-	abandoned.Created = false
-	s.SetLease(abandoned, false)
-	err := s.connector.Balancer().Abandon(ctx, lease)
-	if err != nil {
-		return fmt.Errorf("abandon placement: %w", err)
-	}
-	err = s.reacquire(ctx)
-	if err != nil {
-		return err
-	}
-	if s.Origin().ID == lease.Origin.ID {
-		return errStillUp
-	}
-	return nil
-}
-
-// reacquire gets the new lease before it releases the old one, so that the stream stays held.
-func (s *session) reacquire(ctx context.Context) error {
-	lease, err := s.connector.acquire(ctx, s.Request)
-	if err != nil {
-		return err
-	}
-	old, held := s.Lease()
-	s.SetLease(lease, true)
-	if held {
-		s.connector.Balancer().Release(old)
-	}
-	if !s.Request.Movable { // the others follow the newer placement
-		s.endIfMoved()
-	}
-	return s.takeOwnSeat(ctx)
-}
-
-// endIfMoved catches a move whose event passed before the lease was visible in the table.
-func (s *session) endIfMoved() {
-	lease, held := s.Lease()
-	now, _, placed := s.connector.Balancer().Lookup(s.Request.Stream)
-	if held && placed && now.Generation > lease.Placement.Generation && !covers(&now, &lease) {
-		s.endIfDisplaced(lb.Event{Kind: lb.StreamMoved, From: lease.Origin.ID, Generation: now.Generation - 1})
-	}
+	return follow.Drive(ctx, &recoverer{session: s, from: failed, machine: recovery.Machine{State: recovery.Unreached, Cause: cause}})
 }
 
 func (s *session) End(err error) {

@@ -7,10 +7,7 @@ const (
 	// maxStartWait is how long a viewer waits for a channel on demand, whose inputs may be far away.
 	maxStartWait = 10 * time.Second
 	// channelGrace is the least grace of a channel, whose publisher is lost each time that it changes peers.
-	channelGrace  = 10 * time.Second
-	publisherPoll = 50 * time.Millisecond  // reads only local state
-	keyFrameWait  = 10 * time.Second       // x264's default interval at 25 frames a second
-	evictionPoll  = 200 * time.Millisecond // asks other peers; also lets the origin free the name
+	channelGrace = 10 * time.Second
 )
 
 // borrowTime is how long a publisher has a seat, until the leader counts its placement instead.
@@ -18,9 +15,6 @@ const borrowTime = time.Second
 
 // The end of a session.
 const (
-	// unpublishDelay is the most time between a clean unpublish in the shared state and the last media.
-	// It includes one second for the sampling of media.
-	unpublishDelay = 1500 * time.Millisecond
 	// refusalTime bounds the session of a publisher that the origin refuses.
 	refusalTime = 15 * time.Second
 	// revokeInterval is the least time between two looks at all sessions, while keys are created in bulk.
@@ -29,16 +23,8 @@ const (
 	sweepPause     = 2 * maxSweepTime // after the end of a sweep
 )
 
-// Sessions whose origin fails.
-const (
-	failoverPoll = 25 * time.Millisecond // reads only local state
-	// recheckInterval is the time between checks of a failed origin that the balancer considers up.
-	recheckInterval = 200 * time.Millisecond
-	// redialInterval is the time between dials of an origin that the balancer still considers up.
-	redialInterval = 500 * time.Millisecond
-	// reclaimTime is how long a stranded publisher keeps its working origin.
-	reclaimTime = 2 * time.Second
-)
+// subscribeInterval limits how often the router subscribes to events, while the balancer is closing.
+const subscribeInterval = 100 * time.Millisecond
 
 // Probes of an origin that this peer has ejected.
 const (

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"srsx/proxy"
 	"srsx/proxy/session/sessions"
@@ -18,7 +17,7 @@ func (r *Router) notifyEnd(s *session, used proxy.Usage, cause error) {
 	switch {
 	case errors.Is(cause, proxy.ErrReplaced): // the hooks have admitted its successor already
 		r.leave(s, used, true)
-	case !s.Request.Publish, time.Since(s.Started) > refusalTime:
+	case !s.Request.Publish, used.Duration > refusalTime:
 		r.leave(s, used, false)
 	case errors.Is(cause, proxy.ErrRefused), slices.ContainsFunc(r.OfStream(s.Request.Stream), isEarlier):
 		r.leave(s, used, true)

@@ -50,9 +50,11 @@ type Entry struct {
 	heardAt    time.Duration // since Started
 }
 
-// Owner decides what a change in the balancer's state means for a session.
+// Owner decides what a change in the balancer's state means for a session. Its methods must not block.
 type Owner interface {
-	// Notify must not block. A zero event asks only for a look at the current state.
+	// Reconcile makes the session match the current state.
+	Reconcile()
+	// Notify is Reconcile after an event, which may be an operator's command that ends the session.
 	Notify(event lb.Event)
 }
 

@@ -1,0 +1,132 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"srsx/proxy"
+)
+
+// The peer of a lost publisher keeps the stream published for the grace. That tells the players at every peer
+// that the stream has not ended.
+
+// closed handles a close by an origin that works. That ends the session with its cause, unless it is a player
+// whose stream is likely to come back: SRS closes an HTTP player at an unpublish exactly as it does at a kick.
+func (m *Machine) closed(s *Snapshot, found error) {
+	seen := &s.Memory.publication
+
+	switch {
+	case s.Request.Publish && s.IsSilent && s.Bytes > 0:
+		m.add(Action{Kind: EndSession, Err: fmt.Errorf("%w: silent until the origin gave up", proxy.ErrPublisherLost)})
+		m.finish(m.Cause)
+	case s.Request.Publish, s.Bytes == 0:
+		m.finish(m.Cause)
+	case found != nil, !m.due.IsZero(): // also if a peer is silent, which may have been the publisher's
+		m.awaitChannel(s, found)
+	case m.isTimeUp(s):
+		m.finish(m.Cause)
+	case seen.isFound && len(s.Targets()) == 0: // a rendition is at the next origin already
+		m.finish(nil)
+	case seen.isRendition && seen.isOnAir: // discovery takes seconds to see it end
+		m.wait(s, publisherPoll)
+	case s.mayReturn(0):
+		m.finish(nil)
+	default:
+		m.askWhetherKicked(s)
+	}
+}
+
+// askWhetherKicked looks for a publisher that has been there all along. It asks twice, because the session of a
+// lost one may end a moment after its connection to the origin, and during a hot restart later still.
+func (m *Machine) askWhetherKicked(s *Snapshot) {
+	delays := [...]time.Duration{publisherPoll, 6 * publisherPoll}
+
+	switch {
+	case s.Grace <= 0, m.questions == len(delays):
+		m.finish(m.Cause)
+	case m.last != Wait:
+		m.wait(s, delays[m.questions])
+	case !s.Placement.Publishing, s.Placement.Found():
+		m.finish(m.Cause)
+	default:
+		m.questions++
+		m.add(Action{Kind: FindPublisher, Time: m.began.Add(-min(time.Second, m.began.Sub(s.connected())))})
+	}
+}
+
+// awaitChannel lets the player go on. A channel that changes peers first gets a moment to publish again: SRS
+// starts an HTTP player at once if the stream has media, and otherwise looks again only after 350 ms.
+func (m *Machine) awaitChannel(s *Snapshot, found error) {
+	if m.due.IsZero() {
+		m.due = s.Now.Add(channelWait)
+	}
+
+	if !s.IsChannel || found == nil || isDue(s, m.due) || m.isTimeUp(s) {
+		m.finish(nil)
+		return
+	}
+
+	m.wait(s, publisherPoll)
+	m.add(Action{Kind: FindPublisher, Time: s.Now})
+}
+
+// awaiting finishes when the player should stop waiting for media. Its caller cancels it when media arrives.
+func (m *Machine) awaiting(s *Snapshot, found error) {
+	waited := s.since(m.began)
+	isLate := waited >= s.Grace+s.PlaceTimeout
+
+	switch {
+	case s.Canceled, waited > s.maxMediaWait(), errors.Is(found, ErrNoPublisher), found != nil && isLate:
+		m.finish(ErrNoPublisher)
+	case m.last != Wait, s.expectsPublisher(waited):
+		m.wait(s, publisherPoll)
+	case !s.IsCovered():
+		m.finish(ErrNoPublisher)
+	default:
+		// If the encoder has returned at another peer, the end of its grace unpublishes the stream for a moment.
+		// A publisher that starts while the peers are asked counts too.
+		m.add(Action{Kind: FindPublisher, Time: s.Now.Add(s.PlaceTimeout)})
+	}
+}
+
+// expectsPublisher reports whether this peer's own state gives a player a reason to wait.
+func (s *Snapshot) expectsPublisher(waited time.Duration) bool {
+	seen := &s.Memory.publication
+	if seen.isOnAir || s.mayReturn(waited) {
+		return true
+	}
+
+	if !s.IsCovered() { // the publisher may be on its way to the next origin
+		hasJustLeft := s.Placed && s.since(seen.endedAt) < s.PlaceTimeout
+
+		return hasJustLeft || waited < s.Grace+s.PlaceTimeout
+	}
+
+	o := s.Memory.outage // the player may have failed over before its publisher
+
+	return o != nil && !o.unpublished && s.since(o.deadline) < s.Grace
+}
+
+// mayReturn reports whether an unpublished stream is likely to come back. waited is the time for which the player
+// has had no media.
+//
+// The publisher's peer holds the grace only while it is a member. After it has gone, the leader unpublishes the
+// stream in its own time: seconds after the last media if the peer has exited, or before it if the peer has left
+// and still serves its clients. So only an unpublish that comes with the last media cuts the grace short.
+func (s *Snapshot) mayReturn(waited time.Duration) bool {
+	seen := &s.Memory.publication
+
+	switch {
+	case seen.isRendition:
+		return s.since(seen.endedAt) < s.maxMediaWait()
+	case seen.isFound, seen.endedAt.IsZero():
+		return false
+	case seen.mediaAt.Sub(seen.endedAt) > unpublishDelay:
+		return max(waited, s.since(seen.mediaAt)) < s.Grace
+	default:
+		return waited-s.since(seen.endedAt) > unpublishDelay && waited < s.Grace
+	}
+}
+
+func (s *Snapshot) maxMediaWait() time.Duration { return s.Grace + s.PlaceTimeout + keyFrameWait }

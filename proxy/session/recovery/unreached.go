@@ -1,0 +1,75 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"srsx/proxy"
+)
+
+var errStillUp = errors.New("origin not declared down")
+
+// unreached finds another origin for a client whose dial has failed. Its caller bounds the time. If the caller
+// can dial again, nil may also mean the same origin, which may be restarting.
+func (m *Machine) unreached(s *Snapshot, result error) {
+	if m.last == "" {
+		m.blame(s)
+		return
+	}
+
+	canRedial := !m.DialedAt.IsZero() && !s.Canceled
+	next, hasCopy := s.OtherCopy(s.From.ID)
+
+	switch {
+	case result != nil && m.last != Displace:
+		m.fail(result)
+	case s.hasLeft(), m.last == Abandon && canRedial:
+		m.finish(nil)
+	case s.Canceled, m.last == Acquire, m.last == UseCopy, m.last == Abandon && s.Lease.Created:
+		m.fail(errStillUp)
+	case hasCopy && Spreads(s.Request):
+		m.add(Action{Kind: UseCopy, Origin: next})
+	case s.Lease.Created && s.Bytes == 0:
+		m.do(AwaitSweep)
+		m.do(Abandon)
+	case s.isLeaseStale(), m.last == Displace && result == nil:
+		m.do(Acquire)
+	default:
+		m.awaitVerdict(s, canRedial)
+	}
+}
+
+// blame reports the origin, unless other origins had used up the client's time.
+func (m *Machine) blame(s *Snapshot) {
+	wasCutShort := s.Canceled && errors.Is(m.Cause, context.DeadlineExceeded) && s.since(m.DialedAt) < DialTimeout(s.PlaceTimeout)/3
+	if wasCutShort {
+		m.finish(m.Cause)
+		return
+	}
+
+	m.do(Eject)
+
+	if s.Bytes > 0 && !s.Request.Movable {
+		m.finish(fmt.Errorf("%w: %w", proxy.ErrUnreachable, m.Cause))
+	}
+}
+
+// awaitVerdict waits for the balancer, because other sessions use the placement. Only their publisher may move it.
+func (m *Machine) awaitVerdict(s *Snapshot, canRedial bool) {
+	hasWaited := s.since(m.began) >= redialInterval
+
+	switch {
+	case hasWaited && s.Request.Publish && !m.displaced:
+		m.do(AwaitSweep)
+		m.displace(s)
+	case hasWaited && canRedial:
+		m.finish(nil)
+	default:
+		m.wait(s, pollInterval)
+	}
+}
+
+func (m *Machine) fail(err error) {
+	m.finish(fmt.Errorf("%w: %w: %w", err, proxy.ErrUnreachable, m.Cause))
+}

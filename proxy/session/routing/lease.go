@@ -1,0 +1,181 @@
+package routing
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/session/recovery"
+	"srsx/proxy/session/sessions"
+)
+
+var errContested = errors.New("the stream may have another publisher")
+
+// leaseChange is a request to the balancer that changes a session's lease or its placement.
+type leaseChange func(context.Context) error
+
+// longLock is a mutex that may be held during a request to the leader. It is a channel of capacity 1, because
+// a wait for a sync.Mutex stops the fake clock of the simulation.
+type longLock chan struct{}
+
+func (l longLock) Lock()   { l <- struct{}{} }
+func (l longLock) Unlock() { <-l }
+
+// changeLease makes one change at a time, because a session may have several connections.
+func (s *session) changeLease(ctx context.Context, change leaseChange) error {
+	s.leaseMu.Lock()
+	defer s.leaseMu.Unlock()
+
+	if ended := s.endCause(); ended != nil { // End may have released the lease
+		return ended
+	}
+
+	return change(ctx)
+}
+
+func (s *session) reacquire(ctx context.Context) error {
+	lease, err := s.connector.acquire(ctx, s.Request)
+	if err != nil {
+		return err
+	}
+
+	s.swapLease(lease)
+	if !s.Request.Movable { // the others follow the newer placement
+		s.endIf((*recovery.Snapshot).ObeyEarlierMove)
+	}
+
+	return s.takeOwnSeat(ctx)
+}
+
+// swapLease releases the old lease last, so that the stream stays held.
+func (s *session) swapLease(lease lb.Lease) {
+	old, held := s.Lease()
+	s.SetLease(lease, true)
+
+	if held {
+		s.connector.Balancer().Release(old)
+	}
+}
+
+// abandon carries out [recovery.Abandon].
+func (s *session) abandon(ctx context.Context) error {
+	lease, _ := s.Lease()
+	if !lease.Created { // another connection has tried it
+		return nil
+	}
+
+	abandoned := lease
+	abandoned.Created = false
+	s.SetLease(abandoned, false)
+
+	err := s.connector.Balancer().Abandon(ctx, lease)
+	if err != nil {
+		return fmt.Errorf("abandon placement: %w", err)
+	}
+
+	return s.reacquire(ctx)
+}
+
+// displace takes a publisher's stream away from an origin that fails this peer; the caller then needs a new lease.
+// A stream that may have another publisher stays, so two peers cannot pull it back and forth.
+func (s *session) displace(ctx context.Context) error {
+	lease, held := s.Lease()
+	if !held || ctx.Err() != nil || !s.isOnlyPublisher(ctx) {
+		return errContested
+	}
+
+	s.setMovedFrom(lease.Placement.Generation) // before the event of the move, which would end the session
+
+	avoid := s.connector.withOutliers(s.connector.ejected.avoid(s.Request.Protocol))
+	err := s.connector.Balancer().Displace(ctx, lease, lb.Want{Stream: s.Request.Stream, Protocol: s.Request.Protocol, Publish: true, Avoid: avoid})
+	if err != nil {
+		s.setMovedFrom(0)
+		return err
+	}
+
+	s.connector.config.Log.WarnContext(ctx, "stream moved: its encoder's peer cannot use the origin",
+		"stream", s.connector.config.Access.RedactStream(s.Request.Stream), "origin_name", lease.Origin.Name(), "origin", lease.Origin.ID)
+
+	return nil
+}
+
+// moveAway is displace for a new publisher, with the new lease.
+func (s *session) moveAway(ctx context.Context) error {
+	err := s.displace(ctx)
+	if err != nil {
+		return err
+	}
+
+	return s.reacquire(ctx)
+}
+
+func (s *session) isOnlyPublisher(ctx context.Context) bool {
+	comesFirst := func(other *sessions.Entry) bool {
+		isRival := other.ID != s.ID && other.Request.Publish
+		return isRival && (other.Bytes() > 0 || (s.Bytes() == 0 && !other.Started.After(s.Started)))
+	}
+	if slices.ContainsFunc(s.router.OfStream(s.Request.Stream), comesFirst) {
+		return false
+	}
+
+	ask := s.connector.config.PublishedElsewhere
+	if ask == nil {
+		return true
+	}
+
+	elsewhere := ask(ctx, s.Request.Stream)
+
+	return !elsewhere.Any() && !elsewhere.Incomplete
+}
+
+func (s *session) setMovedFrom(generation uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.memory.MovedFrom = generation
+}
+
+// confirmUnpublished carries out [recovery.AskLeader].
+func (s *session) confirmUnpublished(ctx context.Context) error {
+	current, err := s.connector.Balancer().Explain(ctx, lb.Want{Stream: s.Request.Stream, Protocol: s.Request.Protocol})
+	if err == nil && (current.Placed == nil || current.Placed.Publishing) {
+		return errContested
+	}
+
+	return err
+}
+
+// reclaim carries out [recovery.Reclaim].
+func (s *session) reclaim(ctx context.Context) error {
+	var isDue bool
+	s.look(func(now *recovery.Snapshot) { isDue = now.MayReclaim() })
+	if !isDue { // the lease has changed during the wait for its lock
+		return nil
+	}
+
+	balancer := s.connector.Balancer()
+	origin := s.Origin()
+	err := balancer.Move(ctx, s.Request.Stream, origin.ID)
+	if err != nil {
+		return err
+	}
+
+	lease, err := s.connector.acquire(ctx, s.Request)
+	if err != nil {
+		return err
+	}
+
+	if lease.Origin.ID != origin.ID {
+		balancer.Release(lease)
+		return proxy.ErrMoved
+	}
+
+	s.swapLease(lease)
+	s.connector.config.Log.InfoContext(ctx, "failover called off: the encoder still feeds its origin",
+		"stream", s.connector.config.Access.RedactStream(s.Request.Stream), "origin_name", origin.Name(), "origin", origin.ID)
+
+	return nil
+}
