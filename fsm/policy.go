@@ -45,6 +45,7 @@ type Query struct {
 	Avoid    []OriginID // unreachable from the requesting peer
 	Barred   []OriginID // protected from a stream that may crash them
 	Pullers  []OriginID // if not nil, no other origin has the stream's source
+	Seats    int        // for the players that would come with the stream
 	Now      time.Time
 
 	// What has been measured. Each may be zero.
@@ -199,20 +200,10 @@ func (p *Policy) scan(
 	gauge := Gauge{scale: q.Scale}
 	for _, o := range s.origins {
 		var own rating
-		why := o.exclusion(o.placed.records.Len(), q.Protocol, pool, q.Avoid)
-		if why == eligible && slices.Contains(q.Barred, o.ID) {
-			why = barred
-		}
-		if why == eligible && q.Pullers != nil && !slices.Contains(q.Pullers, o.ID) {
-			why = noSource
-		}
+		p.measure(o, q, &gauge)
+		why := q.exclusion(&o.Origin, &gauge, pool)
 		if why == eligible {
 			p.rate(o, q, &gauge, &own)
-		}
-		if why == eligible && gauge.Room() < 1 {
-			why = noRoom
-		}
-		if why == eligible {
 			all.add(&o.Origin, &own)
 			if known != nil {
 				own.drawback = known.drawbackOf(&own)
@@ -249,26 +240,35 @@ const (
 // ReasonNoSource excludes an origin that is not among [Query.Pullers].
 const ReasonNoSource = "does not have this path"
 
-// Exclusion says why an origin that has a number of streams may not take a further one, or returns "".
-// An empty pool has all origins.
-func (o *Origin) Exclusion(streams int, protocol Protocol, pool string) string {
-	return o.exclusion(streams, protocol, pool, nil).reason(o, protocol, pool)
+// Exclusion says why an origin may not take the stream now, or returns "". It is the one answer for new streams,
+// moves and their plans, and `placement explain` prints it. An empty pool has all origins.
+func (q *Query) Exclusion(o *Origin, g *Gauge, pool string) string {
+	return q.exclusion(o, g, pool).reason(o, q.Protocol, pool)
 }
 
-func (o *Origin) exclusion(streams int, protocol Protocol, pool string, avoid []OriginID) exclusion {
+// TakesStreams is the part of [Query.Exclusion] that depends on no stream and no load.
+func (o Origin) TakesStreams() bool { return o.State == Up && o.Weight > 0 }
+
+func (q *Query) exclusion(o *Origin, g *Gauge, pool string) exclusion {
 	switch {
 	case pool != "" && !slices.Contains(o.Labels, pool):
 		return outsidePool
 	case o.State != Up:
 		return notUp
-	case len(o.Endpoints.Of(protocol)) == 0:
+	case len(o.Endpoints.Of(q.Protocol)) == 0:
 		return otherProtocol
 	case o.Weight == 0:
 		return noWeight
-	case o.MaxStreams > 0 && streams >= int(o.MaxStreams):
+	case o.MaxStreams > 0 && g.Streams >= int(o.MaxStreams):
 		return atCap
-	case slices.Contains(avoid, o.ID):
+	case slices.Contains(q.Avoid, o.ID):
 		return unreachable
+	case slices.Contains(q.Barred, o.ID):
+		return barred
+	case q.Pullers != nil && !slices.Contains(q.Pullers, o.ID):
+		return noSource
+	case g.Room() <= q.Seats:
+		return noRoom
 	default:
 		return eligible
 	}

@@ -94,15 +94,20 @@ func (all *rivals) drawbackOf(r *rating) (d Drawback) {
 	return d
 }
 
-// rate scores an origin by its demand per weight, including the new stream. Streams count as soon as
-// they are placed, so a burst spreads without waiting for a report. The origin's tightest resource or
-// its host's CPU scales the demand by up to 2. It runs for each origin and stream, so it reuses g and r.
-func (p *Policy) rate(o *originEntry, q *Query, g *Gauge, r *rating) {
+// measure sets g to the load of an origin.
+func (p *Policy) measure(o *originEntry, q *Query, g *Gauge) {
 	g.load = Load{}
 	if q.Load != nil {
 		g.load = q.Load(o.ID)
 	}
+
 	g.attach(p, &o.Origin, o.placed.records.Len())
+}
+
+// rate scores an origin by its demand per weight, including the new stream. Streams count as soon as
+// they are placed, so a burst spreads without waiting for a report. The origin's tightest resource or
+// its host's CPU scales the demand by up to 2. It runs for each origin and stream, so it reuses g and r.
+func (p *Policy) rate(o *originEntry, q *Query, g *Gauge, r *rating) {
 	r.roundTrip = q.RoundTrips[o.ID]
 	r.fullness, r.tightest = g.Fullness()
 	strain := min(max(r.fullness, g.load.HostCPUPercent/100), 1)

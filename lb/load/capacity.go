@@ -18,9 +18,6 @@ type Origin struct {
 	fsm.Gauge
 }
 
-// takesStreams reports whether an origin is capacity of its pools.
-func (o *Origin) takesStreams() bool { return o.State == lb.Up && o.Weight > 0 }
-
 // Capacity sums up the origins by pool. The pool of all origins comes first, then those that the rules
 // name, then the other labels.
 func Capacity(origins []Origin, rules []fsm.Rule) lb.Capacity {
@@ -85,7 +82,7 @@ func sumUp(name string, members []*Origin) lb.Pool {
 	members = slices.DeleteFunc(members, func(o *Origin) bool { return o.State == lb.Down })
 	for _, o := range members {
 		pool.Streams += o.Streams
-		if o.takesStreams() {
+		if o.TakesStreams() {
 			pool.Origins++
 		}
 	}
@@ -122,7 +119,7 @@ func total(members []*Origin, r fsm.Resource) (amount, capacity, largest float64
 	for _, o := range members {
 		own, limit := used(o, r)
 		amount += max(own, 0)
-		if !o.takesStreams() {
+		if !o.TakesStreams() {
 			continue
 		}
 		takers++

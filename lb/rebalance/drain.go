@@ -183,13 +183,8 @@ func (d *drain) exclusion(it item, to *origin, rule fsm.Rule) string {
 		pool = rule.Backup
 	}
 
-	reason := to.Exclusion(to.Streams, it.Source, pool)
-	if reason == "" && to.Room() < 1+it.seats() {
-		return fsm.ReasonNoRoom
-	}
-	if reason == "" && it.Pullers != nil && !slices.Contains(it.Pullers, to.ID) {
-		return fsm.ReasonNoSource
-	}
+	q := fsm.Query{Protocol: it.Source, Pullers: it.Pullers, Seats: it.seats()}
+	reason := q.Exclusion(&to.Origin.Origin, &to.Gauge, pool)
 	if reason == "" && d.spares(it, to) {
 		return "a player could not follow there"
 	}

@@ -28,6 +28,7 @@ type decider struct {
 	loads          map[lb.OriginID]*lb.Load
 	ledger         *load.Ledger
 	idle           idlePlacements
+	dropped        droppedPlacements
 	seats          seatBook
 	retired        map[lb.OriginID]lb.Incarnation // the previous incarnation
 	pending        map[feed]bool                  // origins that were chosen for streams
@@ -43,7 +44,8 @@ func newDecider(policy func() *fsm.Policy, limits func() *lb.Limits) *decider {
 	d := &decider{
 		policy: policy, limits: limits, ledger: load.NewLedger(), seats: newSeatBook(), suspects: suspect.NewRegister(policy),
 		kindOf: func(lb.Origin) lb.Kind { return lb.Kind{} }, drains: make(map[lb.OriginID]*drainPlan),
-		idle: newIdlePlacements(), loads: make(map[lb.OriginID]*lb.Load), retired: make(map[lb.OriginID]lb.Incarnation),
+		idle: newIdlePlacements(), dropped: make(droppedPlacements),
+		loads: make(map[lb.OriginID]*lb.Load), retired: make(map[lb.OriginID]lb.Incarnation),
 	}
 
 	d.resetPending()
@@ -76,6 +78,7 @@ func (d *decider) choose(s *fsm.State, w lb.Want, holder fsm.Holder) (fsm.Place,
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
+	d.dropped.remove(w.Stream) // that room was kept for it
 	q := d.queryLocked(s, w, holder.Peer)
 	q.Avoid = slices.Concat(w.Avoid, d.unsuitedLocked(s, &p), d.idlePullers(s, w))
 	chosen, err := d.chooseApart(s, q)
@@ -182,7 +185,7 @@ func firstHolder(p *lb.Placement) string {
 func (d *decider) loadLocked(id lb.OriginID) fsm.Load {
 	known := d.ledger.Of(id)
 	known.Pending = d.pendingOn[id]
-	known.Seats = d.seats.byOrigin[id]
+	known.Seats = d.seats.byOrigin[id] + d.dropped.count(id)
 	known.Idle = d.idle.byOrigin[id]
 	return known
 }
@@ -244,6 +247,7 @@ func (d *decider) observe(s *fsm.State, change fsm.Change) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
+	d.dropped.observe(change)
 	d.observeIdleLocked(s, change)
 	d.ledger.Observe(s, change, d.clock.now())
 	switch change.Kind {

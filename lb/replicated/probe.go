@@ -149,7 +149,7 @@ func (p *prober) downForSilence(o lb.Origin) (lb.Protocol, bool) {
 func (p *prober) hasSubstitute(o lb.Origin) bool {
 	rules := p.settings.policy.Load().Rules
 	for other := range p.replica.snapshot.Load().EachOrigin() {
-		if other.ID == o.ID || other.State != lb.Up || other.Weight == 0 {
+		if other.ID == o.ID || !other.TakesStreams() {
 			continue
 		}
 

@@ -344,7 +344,7 @@ func (r *rebalancer) obstacleTo(t transfer, snapshot *fsm.Snapshot) string {
 	switch {
 	case p.Generation != t.Generation, p.StateOn(t.From) != lb.Live, p.StateOn(t.To) != lb.Absent:
 		return skipChanged
-	case !known, to.State != lb.Up, to.Weight == 0, !r.fits(t.stream, &to):
+	case !known, !r.fits(t.stream, &to):
 		return skipNoRoom
 	}
 

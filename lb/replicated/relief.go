@@ -56,7 +56,7 @@ func (d *decider) takeRefusing() map[lb.OriginID]bool {
 	return refusing
 }
 
-// fits reports whether the stated limits of an origin leave room for a stream with its players.
+// fits reports whether an origin may take a stream with its players. The plan has checked the pool.
 func (r *rebalancer) fits(stream lb.Stream, o *lb.Origin) (fits bool) {
 	d := r.decider
 
@@ -64,7 +64,12 @@ func (r *rebalancer) fits(stream lb.Stream, o *lb.Origin) (fits bool) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 
-		fits = d.roomLocked(s, o) > d.ledger.Needs(stream).Seats
+		needs := d.ledger.Needs(stream)
+		q := d.queryLocked(s, lb.Want{Stream: stream, Protocol: needs.Source}, "")
+		q.Seats = needs.Seats
+
+		gauge := d.policy().Gauge(o, s.StreamsOn(o.ID), d.loadLocked(o.ID), q.Scale)
+		fits = q.Exclusion(o, &gauge, "") == ""
 	})
 
 	return fits

@@ -78,6 +78,8 @@ const (
 	claimTimeout = reportInterval
 	// claimTTL is how long the leader keeps the seats of a silent peer.
 	claimTTL = 4 * reportInterval
+	// returnTime is how long the streams of a restarted origin keep their room there.
+	returnTime = 2 * time.Second
 	// claimTime is how long a new leader waits for the claims of all peers.
 	claimTime = reportInterval * 5 / 4
 )

@@ -56,7 +56,7 @@ func (n *originNames) resolve(name string) (lb.OriginID, error) {
 func onlySuccessor(origins []lb.OriginStatus) (id lb.OriginID, found bool) {
 	running := 0
 	for _, o := range origins {
-		if o.IP != origins[0].IP || !slices.Equal(o.Endpoints.RTMP, origins[0].Endpoints.RTMP) {
+		if !o.IsSameServer(&origins[0].Origin) {
 			return "", false
 		}
 		if o.State != lb.Down {

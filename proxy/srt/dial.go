@@ -65,7 +65,7 @@ func (f *flow) connect(ctx context.Context) error {
 // hasOnlyOrigin reports whether no other origin could take the caller.
 func (f *flow) hasOnlyOrigin() bool {
 	own := f.session.Origin().ID
-	isOther := func(o lb.OriginStatus) bool { return o.ID != own && o.State == lb.Up && len(o.Endpoints.SRT) > 0 }
+	isOther := func(o lb.OriginStatus) bool { return o.ID != own && o.TakesStreams() && len(o.Endpoints.SRT) > 0 }
 	fleet := f.server.config.Origins
 
 	return fleet != nil && !slices.ContainsFunc(fleet.Origins(), isOther)

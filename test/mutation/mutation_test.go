@@ -67,11 +67,11 @@ func mutations() map[string]mutation {
 			during("a crowd comes"), "beyond its limit",
 		},
 		"a publisher leaves an origin that ignores its return": {
-			"proxy/session/routing/recover.go", "s.leaveSilent(ctx, from, cause)", "",
+			"proxy/session/recovery/search.go", "if isUnanswered && isExtended {", "if false {",
 			during("ignores"), "law 5",
 		},
 		"players wait while their publisher leaves it": {
-			"proxy/session/routing/grace.go", "time.Since(seen.unpublishedAt) < timeout", "false",
+			"proxy/session/recovery/publisher.go", "s.since(seen.endedAt) < s.PlaceTimeout", "false",
 			during("ignores"), "a client was cut",
 		},
 		"sessions outlive a quick restart with a new id": {
@@ -79,7 +79,7 @@ func mutations() map[string]mutation {
 			during("an origin restarts"), "a client was cut",
 		},
 		"a player leaves an origin that has lost its feed": {
-			"proxy/session/routing/route.go", "role == proxy.Joining && r.Request.Movable", "false",
+			"proxy/session/recovery/targets.go", "role == proxy.Joining && s.Request.Movable", "false",
 			during("a move fails"), "a client was cut",
 		},
 		"a report renews the lease": {

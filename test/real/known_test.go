@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"srsx/test/judge"
 	"srsx/test/realorigin"
@@ -30,22 +29,10 @@ func simple(clip string, encoder protocol, events ...event) show {
 }
 
 func knownFailures() []knownFailure {
-	cutOffEdge := far(edgesLine, line{}, 1, rtmp, rtmp, event{action: outage, leg: edgesLine, length: 8 * time.Second})
-	cutOffEdge.deployment = raft
-
 	farSRS := far(originsLine, line{roundTrip: maxRoundTrip}, 6, rtmp, flv)
 	farSRS.edge = true
 
 	return []knownFailure{{
-		id: "cut-off-edge", origin: "nginx", example: cutOffEdge,
-		name: "An edge in a cluster, or with several proxies, fails over if its own line is down for more than 3 s. " +
-			"Its viewers then lose that time, instead of getting it late.",
-		covers: func(s *show, f fault) bool {
-			away := s.downtime(edgesLine)
-			isLoss := f.measure == lost || f.measure == lostCues
-			return isLoss && s.deployment != onePeer && away > blip && f.got <= f.limit+(away+blip+s.gop()).Seconds()
-		},
-	}, {
 		id: "far-srs", origin: "srs", example: farSRS,
 		name: "An edge pulls HTTP-FLV by RTMP, so its FLV viewers also fall behind if SRS is too far from the proxy for RTMP.",
 		covers: func(s *show, f fault) bool {

@@ -256,6 +256,22 @@ func TestHardLinesWithOutages(t *testing.T) {
 	runEach(t, map[realorigin.Kind]map[string]show{realorigin.SRS: shows})
 }
 
+// An edge that could fail over must wait too, if it is its own line that is down.
+func TestHardLinesOfAnEdgeWithSeveralProxies(t *testing.T) {
+	t.Parallel()
+
+	shows := make(map[string]show)
+	for name, peers := range map[string]deployment{"raft": raft, "redis": redis} {
+		for _, length := range []time.Duration{4 * time.Second, 8 * time.Second, 15 * time.Second} {
+			s := far(edgesLine, line{}, 1, rtmp, rtmp, event{action: outage, leg: edgesLine, length: length})
+			s.deployment = peers
+			shows[fmt.Sprintf("%s-%v", name, length)] = s
+		}
+	}
+
+	runEach(t, map[realorigin.Kind]map[string]show{realorigin.SRS: shows})
+}
+
 // runEach runs shows on the first origin of their kind.
 func runEach(t *testing.T, shows map[realorigin.Kind]map[string]show) {
 	for _, origin := range slices.CompactFunc(origins(t), func(a, b realorigin.Program) bool { return a.Kind == b.Kind }) {

@@ -29,6 +29,7 @@ func TestLaws(t *testing.T) {
 	for day := *first; day < *first+*days; day++ {
 		if s := playDay(t, day); len(s.violations) > 0 {
 			t.Errorf("%s\nAgain: go test ./test/simulation -run TestLaws -v -operation=%q -seed %d", s.violations[0], *only, day)
+			t.Log(strings.Join(s.trace, "\n")) // the order of goroutines may differ in a replay
 		}
 	}
 }

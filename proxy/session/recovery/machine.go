@@ -45,9 +45,10 @@ type Machine struct {
 	last     Kind      // the action whose result comes next; empty at the start of a state
 	actions  []Action
 
-	count     Kind // how a change of origins is counted; empty: not at all
-	displaced bool // the session has tried to move its stream
-	questions int  // for the publisher
+	count     Kind      // how a change of origins is counted; empty: not at all
+	heldAt    time.Time // since when it waits for the balancer's verdict; may be zero
+	displaced bool      // the session has tried to move its stream
+	questions int       // for the publisher
 	silence   time.Duration
 }
 

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -56,6 +57,7 @@ func (m *Machine) searching(s *Snapshot, result error) {
 	case s.hasLeft():
 		m.resume(s)
 	default:
+		m.heldAt = cmp.Or(m.heldAt, s.Now)
 		m.enter(Holding)
 	}
 }
@@ -76,6 +78,10 @@ func (m *Machine) pickOrigin(s *Snapshot) {
 		return
 	}
 
+	if s.isLeaseStale() { // there is a verdict, and the origin may return during the wait for another
+		m.heldAt = time.Time{}
+	}
+
 	if m.isVerdictOverdue(s) {
 		m.displace(s)
 	}
@@ -86,7 +92,7 @@ func (m *Machine) pickOrigin(s *Snapshot) {
 // isVerdictOverdue reports whether only this peer has lost a publisher's origin. Otherwise the balancer would have
 // declared it down by now.
 func (m *Machine) isVerdictOverdue(s *Snapshot) bool {
-	return s.Request.Publish && s.From.IsFailing && s.since(m.began) >= min(s.PlaceTimeout/2, verdictTime)
+	return s.Request.Publish && s.From.IsFailing && !m.heldAt.IsZero() && s.since(m.heldAt) >= min(s.PlaceTimeout/2, verdictTime)
 }
 
 // displace lets a publisher take its stream away from an origin that the cluster considers up.

@@ -156,7 +156,7 @@ func (c *connector) withOutliers(avoid []lb.OriginID) []lb.OriginID {
 	}
 	slices.Sort(all)
 	all = slices.Compact(all)
-	isLeft := func(o lb.OriginStatus) bool { return o.State == lb.Up && !slices.Contains(all, o.ID) }
+	isLeft := func(o lb.OriginStatus) bool { return o.TakesStreams() && !slices.Contains(all, o.ID) }
 	if !slices.ContainsFunc(c.Balancer().Origins(), isLeft) {
 		return avoid
 	}

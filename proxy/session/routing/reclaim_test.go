@@ -97,3 +97,30 @@ func TestShortOutageMovesNoSession(t *testing.T) {
 		}
 	}
 }
+
+func TestPullFailsOverOnlyIfItsOwnLineWorks(t *testing.T) {
+	for _, isOwnLine := range []bool{true, false} {
+		withFleet(t, 1, func(t *testing.T, f *fleet) {
+			t.Helper()
+			pull := f.open(proxy.Request{Kind: "pull", Movable: true})
+			from := pull.Origin()
+			time.Sleep(2300 * time.Millisecond)
+
+			away := []lb.OriginID{from.ID}
+			if isOwnLine {
+				away = []lb.OriginID{"a", "b", "c"}
+			}
+
+			f.inflict(lineDown, away...)
+			time.AfterFunc(8*time.Second, func() { f.inflict(mended, away...) })
+			time.Sleep(5 * time.Second)
+
+			requireErr(t, "Recover", pull.Recover(t.Context(), from, proxy.ErrOriginLost), nil)
+			if stays := pull.Origin().ID == from.ID; stays != isOwnLine {
+				t.Errorf("its own line: %t; the pull stays: %t", isOwnLine, stays)
+			}
+
+			time.Sleep(5 * time.Second)
+		})
+	}
+}
