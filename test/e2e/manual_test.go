@@ -41,6 +41,7 @@ func TestEveryCommandOfTheDocsIsRun(t *testing.T) {
 		"docs/reference/balancing.md ## Rebalance":                 TestOperatingByTheCommandsOfTheDocs,
 		"docs/reference/balancing.md ## Capacity":                  TestOperatingByTheCommandsOfTheDocs,
 		"docs/reference/api.md # The system API":                   TestOperatingByTheCommandsOfTheDocs,
+		"docs/reference/channels.md ## One channel at a time":      TestChannelIsAddedByTheCommandOfTheDocs,
 	}
 	excuses := 0
 	seen := make(map[string]bool)
@@ -385,4 +386,15 @@ func TestOperatingByTheCommandsOfTheDocs(t *testing.T) {
 		line = strings.Replace(line, "curl -s ", "curl -sf ", 1) // fail on HTTP errors
 		s.desks[0].Shell(t, strings.TrimPrefix(line, "$ "))
 	}
+}
+
+func TestChannelIsAddedByTheCommandOfTheDocs(t *testing.T) {
+	t.Parallel()
+
+	s := newSite(t, 1)
+	s.begin(t, 0, "srsx agent -channel-allow "+s.hosts[0].IP()).AwaitReady(t)
+
+	command := strings.Join(commandsUnder(t, "docs/reference/channels.md", "## One channel at a time").rest(), "\n")
+	s.desks[0].Shell(t, strings.Replace(command, "10.0.5.20", s.hosts[0].IP(), 1))
+	s.desks[0].Shell(t, "srsx channel list | grep cams/door")
 }

@@ -295,16 +295,22 @@ func TestConnectedClientsAreServed(t *testing.T) {
 		}
 		waittest.Within(t, 10*time.Second, "they are accepted", func() bool { return p.Metric(t, "srsx_connections", "rtmp") == 5 })
 		former := p.restart(t)
+
+		var clients sync.WaitGroup // at once, because the time for a handshake has run since they connected
 		for i, target := range waiting {
-			client, err := mediatest.Dial(t.Context(), target)
-			if err == nil {
-				err = client.Publish(fmt.Sprintf("late%d", i))
-			}
-			if err != nil {
-				t.Fatalf("%s: client %d, connected before the restart: %v", name, i, err)
-			}
-			defer client.Close()
+			clients.Go(func() {
+				client, err := mediatest.Dial(t.Context(), target)
+				if err == nil {
+					t.Cleanup(func() { _ = client.Close() })
+					err = client.Publish(fmt.Sprintf("late%d", i))
+				}
+				if err != nil {
+					t.Errorf("%s: client %d, connected before the restart: %v", name, i, err)
+				}
+			})
 		}
+		clients.Wait()
+
 		waittest.Within(t, 10*time.Second, "the new process knows them", func() bool {
 			placed := p.Placements(t)
 			return placed["live/late0"].Publishing && placed["live/late4"].Sessions == 1

@@ -69,7 +69,8 @@ type Machine struct {
 	lastID     ID
 	backoff    jobs.Backoff // without jitter, so that the events alone decide the actions
 	ended      bool
-	refusals   int // attempts in a row that a healthy origin has refused
+	refusals   int  // attempts in a row that a healthy origin has refused
+	mayLinger  bool // a publisher's last connection may still be open at the server
 
 	// Of a player.
 	outage   error // why its media has stopped; nil while it flows

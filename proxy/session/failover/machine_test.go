@@ -215,6 +215,14 @@ func TestRefusedPublisherClosesItsOldConnectionAndAsksAgain(t *testing.T) {
 	}
 }
 
+func TestRefusalAfterACrashIsFinalForAPublisher(t *testing.T) {
+	s := newScript(t, true)
+	s.send(failover.Ended{ID: 1, Err: errReset}).recovered(1, "b")
+	s.send(failover.Ended{ID: 2, Err: proxy.ErrRefused})
+	s.done = nil
+	s.send(failover.Recovered{ID: 2, Err: proxy.ErrRefused, Dismissed: true}).want("End refused by the origin")
+}
+
 func TestPublisherFeedsBothOriginsPastAKeyFrame(t *testing.T) {
 	s := newScript(t, true)
 	s.retarget("a b:joining").send(failover.Opened{ID: 2}).want("Open 2 b, Prepare 2")

@@ -104,7 +104,7 @@ func (m *Machine) loseOutput(u *upstream, cause error) {
 // retryOutput asks a further origin again after a refusal. Two proxies lead to the same server, which refuses
 // a publisher until its old connection has ended.
 func (m *Machine) retryOutput(r *recovery) {
-	if r.proven || !errors.Is(r.cause, proxy.ErrRefused) || m.refusals >= maxRefusals {
+	if r.proven || !m.mayLinger || !errors.Is(r.cause, proxy.ErrRefused) || m.refusals >= maxRefusals {
 		m.end(r.cause)
 		return
 	}

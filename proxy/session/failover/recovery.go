@@ -102,6 +102,7 @@ func (m *Machine) resume(r *recovery, origin lb.Origin) {
 
 	if m.config.Publish {
 		m.refusals = 0
+		m.mayLinger = m.fallback != nil || errors.Is(r.cause, proxy.ErrUpstreamStops)
 	}
 
 	delay := m.backoff.Next()
