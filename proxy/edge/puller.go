@@ -121,7 +121,7 @@ func hasMoved(end error) bool {
 func (p *puller) receive(ctx context.Context, cancel context.CancelCauseFunc, session proxy.Session, mediaDue time.Time) error {
 	stopTimer := func() bool { return true }
 	if !mediaDue.IsZero() {
-		stopTimer = time.AfterFunc(time.Until(mediaDue), func() { cancel(errFailoverTimeout) }).Stop
+		stopTimer = time.AfterFunc(max(time.Until(mediaDue), minMediaWait), func() { cancel(errFailoverTimeout) }).Stop
 	}
 	defer stopTimer()
 

@@ -5,6 +5,8 @@ import "time"
 // The life of a pull.
 const (
 	lingerTime = 10 * time.Second // a pull outlives its last viewer by this much
+	// minMediaWait is the time that a session gets for its first media, however late it has opened.
+	minMediaWait = time.Second
 	// refusalTTL is how long a refusal is repeated without asking upstream.
 	refusalTTL = time.Second
 	// refusalWait is how long viewers wait for the first media before they are accepted. SRS accepts

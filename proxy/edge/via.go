@@ -116,14 +116,19 @@ type viaSession struct {
 
 	via     *Via
 	request proxy.Request
-	peer    atomic.Pointer[Peer]   // nil: the origin itself
-	lease   *follow.Follower       // nil if it has never gone through a peer
-	changed atomic.Pointer[func()] // see Watch
+	peer    atomic.Pointer[Peer]      // nil: the origin itself
+	lease   *follow.Follower          // nil if it has never gone through a peer
+	changed atomic.Pointer[func()]    // see Watch
+	kept    atomic.Pointer[lb.Origin] // the silent peer, as its connection knows it; may be nil
 }
 
 // Origin presents the peer as an origin, without the real origin's settings. It keeps the real
 // incarnation, which shows whether the stream has moved.
 func (d *viaSession) Origin() lb.Origin {
+	if kept := d.kept.Load(); kept != nil { // a move behind the peer must not look like its restart
+		return *kept
+	}
+
 	if peer := d.peer.Load(); peer != nil {
 		return lb.Origin{ID: lb.OriginID(peer.Name), Incarnation: d.Session.Origin().Incarnation, Endpoints: peer.Endpoints}
 	}
@@ -224,6 +229,7 @@ func (d *viaSession) Recover(ctx context.Context, from lb.Origin, cause error) e
 
 	err := d.via.line.Check(ctx, from, others)
 	if err == nil || errors.Is(err, proxy.ErrLineDown) {
+		d.kept.Store(&from)
 		return err
 	}
 

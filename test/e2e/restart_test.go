@@ -301,7 +301,7 @@ func TestConnectedClientsAreServed(t *testing.T) {
 			clients.Go(func() {
 				client, err := mediatest.Dial(t.Context(), target)
 				if err == nil {
-					t.Cleanup(func() { _ = client.Close() })
+					t.Cleanup(client.Close)
 					err = client.Publish(fmt.Sprintf("late%d", i))
 				}
 				if err != nil {

@@ -252,7 +252,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 		Log: a.log, Metrics: a.registry, PlaceTimeout: c.PlaceTimeout, Limits: limits, Admission: a.hooks, Hold: a.configs,
 		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe},
 		Tracer: tracer, Access: a.guard, ViewerID: a.viewerID(), PublishedElsewhere: a.publishedElsewhere,
-		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(),
+		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(), IsEdge: a.config.Role == "edge",
 		Channels: a.channels, IsChannel: a.channels.IsChannel, Uplink: &a.uplink, Upstream: a.upstreamGate(),
 		EvictElsewhere: a.evictElsewhere, BeforeRequest: srs.NewNamer(a.kinds, &a.uplink).BeforeRequest, ConfirmAddress: a.static.Confirm,
 	})

@@ -51,7 +51,7 @@ func arrowsOfALoss() []arrow {
 		"Searching --> GoesOn: another copy is live", given(failing, copyOnB), on{recovery.UseCopy: then(atB)},
 		"Lost, Searching, use a copy, count a failover, GoesOn",
 	}, {
-		"Searching --> GoesOn: the placement has another origin or run", given(publisher, failing, down), on{recovery.Acquire: then(atB)},
+		"Searching --> GoesOn: the placement has another origin or incarnation", given(publisher, failing, down), on{recovery.Acquire: then(atB)},
 		"Lost, Searching, end the feed, suspect, acquire, count a failover, GoesOn",
 	}, {
 		"Searching --> Holding: the placement is the same", given(stalled), nil,
@@ -98,7 +98,7 @@ func otherArrows() []arrow {
 		"Stranded --> GoesOn: it follows the players after 2 s", given(publisher, placedOnB, unpublished, down), nil,
 		"Stranded, ask the leader, GoesOn",
 	}, {
-		"Returning --> GoesOn: its old connection is gone, or sends", given(publisher), on{recovery.Evict: then(rivalSends)},
+		"Returning --> GoesOn: its old connection is closed, or still has media", given(publisher), on{recovery.Evict: then(rivalSends)},
 		"Returning, evict, GoesOn",
 	}}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // lost tells a failure or a move from a close that the origin has meant. Both look the same on the connection.
-func (m *Machine) lost(s *Snapshot, checked error) {
+func (m *Machine) lost(s *Snapshot, checkErr error) {
 	m.deadline = m.began.Add(s.PlaceTimeout)
 
 	role := s.Targets().Role(s.From.ID)
@@ -20,7 +20,7 @@ func (m *Machine) lost(s *Snapshot, checked error) {
 		m.startSearch(s, CountFailover)
 	case isWanted && m.last != Check:
 		m.do(Check)
-	case checked != nil, s.From.IsFailing, s.From.IsKnown && s.From.IsDown, s.hasJustRestarted():
+	case checkErr != nil, s.From.IsFailing, s.From.IsKnown && s.From.IsDown, s.hasJustRestarted():
 		m.startSearch(s, CountFailover)
 	case !isWanted, s.playsMovingStream():
 		m.startSearch(s, CountMove)
@@ -66,9 +66,9 @@ func (s *Snapshot) playsMovingStream() bool {
 	return !s.Request.Publish && slices.ContainsFunc(s.Copies, func(o Origin) bool { return o.Role == proxy.Leaving })
 }
 
-// mayBeCutOff reports whether the session is a pull whose upstream has gone silent, for the checks too.
+// mayBeCutOff reports whether the session is an edge's pull whose upstream has gone silent, for the checks too.
 func (m *Machine) mayBeCutOff(s *Snapshot) bool {
-	return s.Request.Kind == "pull" && s.Bytes > 0 && isSilence(m.Cause) && !s.From.FailedAt.IsZero()
+	return s.IsEdge && s.Request.Kind == "pull" && s.Bytes > 0 && isSilence(m.Cause) && !s.From.FailedAt.IsZero()
 }
 
 // cutOff keeps a pull where it is while no upstream answers. When the line is back, TCP delivers all that was
@@ -83,7 +83,7 @@ func (m *Machine) cutOff(s *Snapshot, result error) {
 		m.wait(s, recheckInterval)
 		m.do(CheckLine)
 	case result == nil && m.last == CheckLine:
-		m.do(Check)
+		m.check(s, s.PlaceTimeout/2)
 	case result == nil && s.Targets().Role(s.From.ID) == proxy.Live:
 		m.count = ""
 		m.resume(s)

@@ -45,11 +45,11 @@ type Machine struct {
 	last     Kind      // the action whose result comes next; empty at the start of a state
 	actions  []Action
 
-	count     Kind      // how a change of origins is counted; empty: not at all
-	heldAt    time.Time // since when it waits for the balancer's verdict; may be zero
-	displaced bool      // the session has tried to move its stream
-	questions int       // for the publisher
-	silence   time.Duration
+	count        Kind      // how a change of origins is counted; empty: not at all
+	holdingSince time.Time // since when it waits for the balancer's verdict; may be zero
+	displaced    bool      // the session has tried to move its stream
+	questions    int       // for the publisher
+	silence      time.Duration
 }
 
 // Next returns what to do, in order. result is that of the last action of the call before. The recovery is over

@@ -13,7 +13,7 @@ import (
 
 // closed handles a close by an origin that works. That ends the session with its cause, unless it is a player
 // whose stream is likely to come back: SRS closes an HTTP player at an unpublish exactly as it does at a kick.
-func (m *Machine) closed(s *Snapshot, found error) {
+func (m *Machine) closed(s *Snapshot, findErr error) {
 	seen := &s.Memory.publication
 
 	switch {
@@ -22,8 +22,8 @@ func (m *Machine) closed(s *Snapshot, found error) {
 		m.finish(m.Cause)
 	case s.Request.Publish, s.Bytes == 0:
 		m.finish(m.Cause)
-	case found != nil, !m.due.IsZero(): // also if a peer is silent, which may have been the publisher's
-		m.awaitChannel(s, found)
+	case findErr != nil, !m.due.IsZero(): // also if a peer is silent, which may have been the publisher's
+		m.awaitChannel(s, findErr)
 	case m.isTimeUp(s):
 		m.finish(m.Cause)
 	case seen.isFound && len(s.Targets()) == 0: // a rendition is at the next origin already
@@ -57,12 +57,12 @@ func (m *Machine) askWhetherKicked(s *Snapshot) {
 
 // awaitChannel lets the player go on. A channel that changes peers first gets a moment to publish again: SRS
 // starts an HTTP player at once if the stream has media, and otherwise looks again only after 350 ms.
-func (m *Machine) awaitChannel(s *Snapshot, found error) {
+func (m *Machine) awaitChannel(s *Snapshot, findErr error) {
 	if m.due.IsZero() {
 		m.due = s.Now.Add(channelWait)
 	}
 
-	if !s.IsChannel || found == nil || isDue(s, m.due) || m.isTimeUp(s) {
+	if !s.IsChannel || findErr == nil || isDue(s, m.due) || m.isTimeUp(s) {
 		m.finish(nil)
 		return
 	}
@@ -72,12 +72,12 @@ func (m *Machine) awaitChannel(s *Snapshot, found error) {
 }
 
 // awaiting finishes when the player should stop waiting for media. Its caller cancels it when media arrives.
-func (m *Machine) awaiting(s *Snapshot, found error) {
+func (m *Machine) awaiting(s *Snapshot, findErr error) {
 	waited := s.since(m.began)
 	isLate := waited >= s.Grace+s.PlaceTimeout
 
 	switch {
-	case s.Canceled, waited > s.maxMediaWait(), errors.Is(found, ErrNoPublisher), found != nil && isLate:
+	case s.Canceled, waited > s.maxMediaWait(), errors.Is(findErr, ErrNoPublisher), findErr != nil && isLate:
 		m.finish(ErrNoPublisher)
 	case m.last != Wait, s.expectsPublisher(waited):
 		m.wait(s, publisherPoll)

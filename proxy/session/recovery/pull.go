@@ -67,7 +67,7 @@ func (p *Pull) Next(f *Fetched) []Action {
 	}
 
 	// The delay counts from the start of a session, so a long one is replaced at once.
-	return p.fetchAt(f, later(p.fetchedAt.Add(delay), f.Now))
+	return p.fetchAt(f, f.Now.Add(max(delay-f.Now.Sub(p.fetchedAt), 0)))
 }
 
 // isRefused reports whether a refusal is final. An upstream that closes late may have died instead, so it gets a
@@ -96,16 +96,8 @@ func (p *Pull) fetchAt(f *Fetched, at time.Time) []Action {
 
 	fetch := Action{Kind: Fetch}
 	if f.HadMedia && !p.lostAt.IsZero() {
-		fetch.Time = later(p.lostAt.Add(pullTimeout), at.Add(maxPullBackoff))
+		fetch.Time = p.lostAt.Add(pullTimeout)
 	}
 
 	return []Action{{Kind: Wait, Until: at}, fetch}
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-
-	return b
 }

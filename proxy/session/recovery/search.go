@@ -15,20 +15,20 @@ func (m *Machine) startSearch(s *Snapshot, count Kind) {
 	isUnanswered := isTimeout(m.Cause) && !errors.Is(m.Cause, proxy.ErrUnreachable) && !s.From.IsFailing
 
 	o := s.Memory.outage
-	lasts := o != nil && !o.givenUp && o.bytes == s.Bytes && m.began.Sub(o.deadline) <= failureMemory
+	isSameOutage := o != nil && !o.givenUp && o.bytes == s.Bytes && m.began.Sub(o.deadline) <= failureMemory
 
 	// An attempt that has used up the time gets it again, but only once.
-	isExtended := lasts && !o.extended && (isUnanswered || m.began.Sub(s.Memory.resumedAt) >= s.PlaceTimeout)
+	isExtended := isSameOutage && !o.extended && (isUnanswered || m.began.Sub(s.Memory.resumedAt) >= s.PlaceTimeout)
 	if isExtended {
 		o.extended = true
 		o.deadline = m.deadline
 	}
 
-	if lasts && o.origin == s.From.ID {
+	if isSameOutage && o.origin == s.From.ID {
 		m.deadline = o.deadline
 		m.wait(s, pollInterval) // the caller retries at once
 	} else {
-		s.Memory.outage = &outage{origin: s.From.ID, bytes: s.Bytes, deadline: m.deadline, extended: lasts && o.extended}
+		s.Memory.outage = &outage{origin: s.From.ID, bytes: s.Bytes, deadline: m.deadline, extended: isSameOutage && o.extended}
 		m.count = count
 	}
 
@@ -57,7 +57,7 @@ func (m *Machine) searching(s *Snapshot, result error) {
 	case s.hasLeft():
 		m.resume(s)
 	default:
-		m.heldAt = cmp.Or(m.heldAt, s.Now)
+		m.holdingSince = cmp.Or(m.holdingSince, s.Now)
 		m.enter(Holding)
 	}
 }
@@ -79,7 +79,7 @@ func (m *Machine) pickOrigin(s *Snapshot) {
 	}
 
 	if s.isLeaseStale() { // there is a verdict, and the origin may return during the wait for another
-		m.heldAt = time.Time{}
+		m.holdingSince = time.Time{}
 	}
 
 	if m.isVerdictOverdue(s) {
@@ -92,7 +92,7 @@ func (m *Machine) pickOrigin(s *Snapshot) {
 // isVerdictOverdue reports whether only this peer has lost a publisher's origin. Otherwise the balancer would have
 // declared it down by now.
 func (m *Machine) isVerdictOverdue(s *Snapshot) bool {
-	return s.Request.Publish && s.From.IsFailing && !m.heldAt.IsZero() && s.since(m.heldAt) >= min(s.PlaceTimeout/2, verdictTime)
+	return s.Request.Publish && s.From.IsFailing && !m.holdingSince.IsZero() && s.since(m.holdingSince) >= min(s.PlaceTimeout/2, verdictTime)
 }
 
 // displace lets a publisher take its stream away from an origin that the cluster considers up.
@@ -106,25 +106,25 @@ func (m *Machine) displace(s *Snapshot) {
 
 // holding returns to the origin if it passes a check, as after a quick restart. Otherwise it searches again,
 // as soon as that may give another result.
-func (m *Machine) holding(s *Snapshot, checked error) {
+func (m *Machine) holding(s *Snapshot, checkErr error) {
 	if m.last == "" {
 		m.check(s, firstLook)
 		return
 	}
 
-	if m.last == Check && checked == nil {
+	if m.last == Check && checkErr == nil {
 		m.resume(s)
 		return
 	}
 
-	if errors.Is(checked, ErrFailing) {
+	if errors.Is(checkErr, ErrFailing) {
 		m.due = s.Now.Add(recheckInterval)
 	}
 
 	switch {
 	case s.isLeaseStale(), isDue(s, m.due), m.isTimeUp(s), m.isVerdictOverdue(s) && !m.displaced:
 		m.enter(Searching)
-	case errors.Is(checked, ErrPending):
+	case errors.Is(checkErr, ErrPending):
 		m.check(s, pollInterval)
 	default:
 		m.wait(s, pollInterval)

@@ -12,14 +12,15 @@ type Snapshot struct {
 	Now      time.Time
 	Canceled bool // the caller no longer waits for a result
 
-	// The settings for this stream.
+	// The settings.
 	PlaceTimeout time.Duration // how long a client waits for an origin
 	Grace        time.Duration // how long the stream stays published after its publisher was lost
+	IsEdge       bool
 	IsChannel    bool
 
 	// The session.
 	ID       uint64
-	Request  *proxy.Request
+	Request  *proxy.Request // Movable: its protocol can change origins without ending the client
 	Started  time.Time
 	Bytes    int64 // of media, so far
 	IsSilent bool  // a publisher has sent nothing for seconds

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"srsx/lb"
 	"srsx/proxy"
 )
 
@@ -26,7 +27,9 @@ func (m *Machine) unreached(s *Snapshot, result error) {
 		m.fail(result)
 	case s.hasLeft(), m.last == Abandon && canRedial:
 		m.finish(nil)
-	case s.Canceled, m.last == Acquire, m.last == UseCopy, m.last == Abandon && s.Lease.Created:
+	case m.last == UseCopy: // it has come back for a seat
+		m.finish(lb.ErrNoRoom)
+	case s.Canceled, m.last == Acquire, m.last == Abandon && s.Lease.Created:
 		m.fail(errStillUp)
 	case hasCopy && Spreads(s.Request):
 		m.add(Action{Kind: UseCopy, Origin: next})

@@ -48,6 +48,8 @@ type Config struct {
 	// CheckInterval is the time between health checks of each origin in use. By default an origin is
 	// checked only when a connection to it ends.
 	CheckInterval time.Duration
+	// IsEdge makes pulls wait while no upstream answers; see recovery.CutOff.
+	IsEdge bool
 	// PullsViaPeers means that this edge may have no route to the origins. It checks only those that
 	// it publishes to or has dialled.
 	PullsViaPeers bool

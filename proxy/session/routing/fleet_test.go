@@ -72,7 +72,7 @@ func withFleet(t *testing.T, copies int, test func(*testing.T, *fleet)) {
 			}
 		}
 		f.router = routing.New(f.balancer, routing.Config{
-			Dial: f.dial, CheckInterval: time.Second, PublisherGrace: grace, PlaceTimeout: placeTimeout,
+			Dial: f.dial, CheckInterval: time.Second, PublisherGrace: grace, IsEdge: true, PlaceTimeout: placeTimeout,
 			Admission: f, Metrics: f.metrics, Log: slog.New(slog.NewTextHandler(&f.log, nil)),
 		})
 		go func() { _ = f.router.Run(t.Context()) }()

@@ -31,7 +31,7 @@ func (r *route) look(decide func(*recovery.Snapshot)) {
 	stream := r.Request.Stream
 	s := &recovery.Snapshot{
 		Now: time.Now(), PlaceTimeout: config.PlaceTimeout, Grace: config.graceOf(stream), IsChannel: config.isChannel(stream),
-		ID: r.ID, Request: &r.Request, Started: r.Started, Bytes: r.Bytes(), Memory: &r.memory,
+		IsEdge: config.IsEdge, ID: r.ID, Request: &r.Request, Started: r.Started, Bytes: r.Bytes(), Memory: &r.memory,
 	}
 	s.IsSilent = r.Request.Publish && s.Bytes > 0 && r.Silence(s.Now) >= sessions.MaxSilence
 	s.Lease, s.Held = r.Lease()

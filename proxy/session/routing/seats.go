@@ -70,12 +70,12 @@ func (s *session) findRoomToPublish(ctx context.Context) error {
 		return nil
 	}
 
-	notMoved := s.moveAway(ctx)
+	notMoved := s.displace(ctx)
 	if notMoved != nil {
 		return err
 	}
 
-	return nil
+	return s.reacquire(ctx)
 }
 
 func (r *route) hasSeat(id lb.OriginID) bool {
