@@ -57,10 +57,25 @@ func (s *site) restartOrigin(r *rand.Rand) promise {
 
 	s.stopServer(o)
 	time.Sleep(between(r, 0, pick(r, 0, 20*time.Millisecond, 8*time.Second)))
-	s.startServer(o.host, pick(r, o.ID, ""))
+	id := pick(r, o.ID, "")
+	s.startServer(o.host, id)
 	time.Sleep(3 * time.Second)
 
+	if id != o.ID {
+		s.forget(r, o)
+	}
+
 	return promise{pause: crashPause}
+}
+
+// forget removes the old id of a server, as a peer's sweeper does.
+func (s *site) forget(r *rand.Rand, o *server) {
+	ctx, cancel := context.WithTimeout(s.life, callTimeout)
+	defer cancel()
+
+	if at := s.anyPeer(r); at != nil {
+		s.logf("forget %s: %v", o.ID, at.balancer.ForgetOrigin(ctx, o.ID))
+	}
 }
 
 func (s *site) replaceOrigins(r *rand.Rand) promise {
@@ -136,8 +151,18 @@ func (s *site) replaceFleet(r *rand.Rand) promise {
 		s.startServer("", "")
 	}
 
+	isUnlucky := chance(r, 50) // each stop hits the same stream
+	if isUnlucky {
+		old = old[:min(len(old), 3)]
+	}
+
 	for _, o := range old {
 		time.Sleep(between(r, time.Second, 4*time.Second))
+
+		if hit := s.originOf(s.residents[0].stream); isUnlucky && hit != nil {
+			o = hit
+		}
+
 		s.stopServer(o)
 	}
 
