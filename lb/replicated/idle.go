@@ -47,7 +47,8 @@ func (d *decider) observeIdleLocked(s *fsm.State, change fsm.Change) {
 		return
 	}
 
-	isIdle := d.idle.remove(change.Stream) || change.Kind == fsm.Unpublished
+	wasIdle := d.idle.remove(change.Stream)
+	isIdle := (wasIdle && change.Kind != fsm.Replaced) || change.Kind == fsm.Unpublished
 	if change.Kind == fsm.Placed { // also after a restart of its origin
 		_, hasPublisher := d.ledger.Publisher(change.Stream)
 		isIdle = !hasPublisher

@@ -124,6 +124,10 @@ func (st *seating) claimSeats(ctx context.Context) error {
 	var reply seatReply
 	err := jobs.Retry(ctx, jobs.Backoff{Min: urgentPause}, func() (retry bool, err error) {
 		reply, err = st.ask(ctx, claim)
+		if reply.TooEarly {
+			st.noteLeader()
+		}
+
 		return errors.Is(err, errTooEarly), err
 	})
 
@@ -136,6 +140,14 @@ func (st *seating) claimSeats(ctx context.Context) error {
 	}
 
 	return err
+}
+
+// noteLeader ends the use of [seatGrant.Alone], because a new leader counts only the seats that it has heard of.
+func (st *seating) noteLeader() {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+
+	st.failure = nil
 }
 
 func (st *seating) startClaim() (claim seatClaim, answered chan struct{}, isNeeded bool) {

@@ -69,7 +69,7 @@ func TestCameraFromStandardInputWithUnknownSound(t *testing.T) {
 		Args: []string{"srsx", "channel", "add", "-addr", p.System, "live/show", "-"}, Env: agenttest.NoEnv,
 		Stdin: strings.NewReader(cam.Address + "\n"), Stdout: &out, Stderr: &out,
 	})
-	requireTexts(t, "add", out.String(), "answers with H.264.", "srsx cannot read G722", "to AAC")
+	requireTexts(t, "add", out.String(), "answers with H.264.", `srsx cannot read "G722/8000"`, "to AAC")
 }
 
 func TestChannelsThatCannotBeAddedOrRemoved(t *testing.T) {

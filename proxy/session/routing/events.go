@@ -5,27 +5,17 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/session/sessions"
 )
 
-// followEvents passes the balancer's events to the sessions until ctx ends. Events only make a session react
-// sooner: the monitor reconciles it too, and catchUp finds the commands that a lost subscription has missed.
-func (r *Router) followEvents(ctx context.Context) {
-	subscribe := time.NewTicker(subscribeInterval)
-	defer subscribe.Stop()
-
-	for {
-		r.followSubscription(ctx)
-
-		select {
-		case <-ctx.Done():
-			return
-		case <-subscribe.C:
-		}
-	}
+// eventJob subscribes to the balancer's events again whenever the subscription is lost. Events only make a session
+// react sooner: the monitor reconciles it too, and catchUp finds the commands that it has missed.
+func (r *Router) eventJob() jobs.Job {
+	return jobs.Job{Name: "sessions.follow-events", AtStart: true, Next: func() time.Duration { return subscribeInterval }, Do: jobs.Func(r.followEvents)}
 }
 
-func (r *Router) followSubscription(ctx context.Context) {
+func (r *Router) followEvents(ctx context.Context) {
 	balancer := r.Balancer()
 	events, cancel := balancer.Events()
 	defer cancel()

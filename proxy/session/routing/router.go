@@ -62,11 +62,8 @@ func New(balancer lb.Balancer, config Config) *Router {
 // Run follows the balancer's events and checks origins until ctx ends.
 func (r *Router) Run(ctx context.Context) error {
 	var checks sync.WaitGroup
-	stopJobs := jobs.Start(ctx, r.probeJob(&checks), r.monitorJob(&checks), r.revokeJob())
+	jobs.Run(ctx, r.eventJob(), r.probeJob(&checks), r.monitorJob(&checks), r.revokeJob())
 
-	r.followEvents(ctx)
-
-	stopJobs()
 	r.moves.flush(ctx, r.config.Log)
 	checks.Wait()
 	r.health.Watch(ctx, nil) // closes the connections
