@@ -48,13 +48,14 @@ func newScript(t *testing.T, publish bool) *script {
 }
 
 func (s *script) send(event failover.Event) *script {
-	for actions := s.machine.Handle(s.now, event); ; {
+	for ; ; event = (failover.Review{Targets: s.targets}) {
+		actions := s.machine.Handle(s.now, event)
+		if _, isReview := event.(failover.Review); isReview && len(actions) == 0 {
+			return s
+		}
+
 		for _, action := range actions {
 			s.note(action)
-		}
-		actions = s.machine.Handle(s.now, failover.Review{Targets: s.targets})
-		if len(actions) == 0 {
-			return s
 		}
 	}
 }

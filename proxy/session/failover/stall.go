@@ -87,7 +87,9 @@ func (m *Machine) endProbation(u *upstream) {
 
 	switch {
 	case !m.config.Publish: // the media may only be late, so the player changes connections as in a move
-		m.add(u.origin, 0).joining = true
+		next := m.add(u.origin, 0)
+		next.joining = true
+		m.advance(next) // without an action, no further review would come
 	case u.replacesStall && m.now.Sub(u.openedAt) < stallMemory:
 		m.end(s.cause) // this origin accepts the stream but never reads it
 	default:
