@@ -165,6 +165,14 @@ func (m *Machine) review(e Review) {
 	if m.fallback != nil && !m.now.Before(m.fallback.stall.ends) {
 		m.dropFallback()
 	}
+
+	// First, because it may leave work without an action, and then no further review would come.
+	for _, u := range slices.Clone(m.upstreams) {
+		if !m.ended && u.stall != nil && !m.now.Before(u.stall.ends) {
+			m.endProbation(u)
+		}
+	}
+
 	if m.config.Publish {
 		m.reviewOutputs(e.Targets)
 	} else {
@@ -195,8 +203,6 @@ func (m *Machine) advance(u *upstream) {
 		m.do(Open{u.id, u.origin})
 	case u.phase == preparing && (isDue || !m.hasActiveBesides(u)):
 		m.activate(u)
-	case u.stall != nil && !m.now.Before(u.stall.ends):
-		m.endProbation(u)
 	}
 }
 

@@ -87,9 +87,7 @@ func (m *Machine) endProbation(u *upstream) {
 
 	switch {
 	case !m.config.Publish: // the media may only be late, so the player changes connections as in a move
-		next := m.add(u.origin, 0)
-		next.joining = true
-		m.advance(next) // without an action, no further review would come
+		m.add(u.origin, 0).joining = true
 	case u.replacesStall && m.now.Sub(u.openedAt) < stallMemory:
 		m.end(s.cause) // this origin accepts the stream but never reads it
 	default:
