@@ -26,6 +26,33 @@ type heldVerdict struct {
 	others []*watch
 }
 
+// suspectTheRest has all origins probed if half of them are reported at once. No peer checks an origin without
+// streams, so it would otherwise miss their verdict and get all their streams. The caller holds Tracker.mu.
+func (t *Tracker) suspectTheRest() {
+	var up, accused int
+	for _, w := range t.watched {
+		if w.origin.State != fsm.Up {
+			continue
+		}
+
+		up++
+		if w.reported || w.isAccused {
+			accused++
+		}
+	}
+
+	if accused < 2 || 2*accused < up || time.Since(t.sweptAt) < sameOutage {
+		return
+	}
+
+	t.sweptAt = time.Now()
+	for _, w := range t.watched {
+		if !w.down && !w.probing && !w.isHeld && w.suspect == "" {
+			w.suspect = "other origins fail too"
+		}
+	}
+}
+
 // decide proposes a transition, now or together with those that it waits for.
 func (t *Tracker) decide(c fsm.SetUp) {
 	t.hold(c)

@@ -65,6 +65,7 @@ type Tracker struct {
 	mu      sync.Mutex
 	watched map[lb.OriginID]*watch // guarded by mu
 	held    []heldVerdict          // guarded by mu; oldest first
+	sweptAt time.Time              // guarded by mu; see suspectTheRest
 }
 
 // watch is the liveness state of one origin. Guarded by Tracker.mu.
@@ -83,6 +84,7 @@ type watch struct {
 	// A report before nextTry gets an early probe, so that a false alarm cannot hide a crash.
 	reported  bool // since the last probe started
 	nextEarly time.Time
+	isAccused bool // the running probe follows a report
 }
 
 // New returns an empty tracker. It probes only while [Tracker.Run] runs, and calls propose for the
@@ -237,6 +239,8 @@ func (t *Tracker) due(now time.Time) []probeTask {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
+	t.suspectTheRest()
+
 	var list []probeTask
 	for _, w := range t.watched {
 		if w.probing || w.isHeld {
@@ -248,6 +252,7 @@ func (t *Tracker) due(now time.Time) []probeTask {
 		case reason != "":
 			list = append(list, probeTask{origin: w.origin, reason: reason, contested: w.down || w.suspect != ""})
 			w.probing = true
+			w.isAccused = w.reported
 			w.reported = false
 			w.suspect = ""
 			w.isUrgent = false
@@ -332,6 +337,7 @@ func (t *Tracker) recordResult(task probeTask, err error) bool {
 	}
 
 	w.probing = false
+	w.isAccused = false
 	now := time.Now()
 	switch {
 	case err == nil:

@@ -346,6 +346,11 @@ func (s *site) stallOrigin(r *rand.Rand) promise {
 // stallAllOrigins must cost no more than a hang of the only origin.
 func (s *site) stallAllOrigins(r *rand.Rand) promise {
 	length := between(r, 6*time.Second, 20*time.Second)
+	if chance(r, 30) { // a spare, which no peer checks
+		s.startServer("", "")
+		time.Sleep(time.Second)
+	}
+
 	before := make(map[lb.Stream]*server)
 	for _, u := range s.residents {
 		before[u.stream] = s.originOf(u.stream)
