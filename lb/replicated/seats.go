@@ -28,6 +28,7 @@ type seating struct {
 	waiting  map[lb.OriginID]int
 	grants   map[lb.OriginID]seatGrant // the leader's last
 	failure  error                     // of the last claim
+	wasAlone bool                      // it failed because this peer had no leader
 	answered chan struct{}             // closed after the claim that has not started yet
 }
 
@@ -91,7 +92,7 @@ func (st *seating) awaitAnswerLocked(ctx context.Context, id lb.OriginID) {
 // allowedLocked returns how many players this peer may have at an origin.
 func (st *seating) allowedLocked(o *lb.Origin) int {
 	grant, isKnown := st.grants[o.ID]
-	if st.failure == nil {
+	if st.failure == nil || (st.wasAlone && st.log.Decisive() == nil) {
 		return grant.Seats
 	}
 
@@ -135,6 +136,7 @@ func (st *seating) claimSeats(ctx context.Context) error {
 	defer st.mu.Unlock()
 
 	st.failure = err
+	st.wasAlone = err != nil && st.log.Decisive() != nil
 	if err == nil {
 		st.grants = reply.Grants
 	}

@@ -75,7 +75,7 @@ func mutations() map[string]mutation {
 			during("ignores"), "a client was cut",
 		},
 		"sessions outlive a quick restart with a new id": {
-			"proxy/session/routing/route.go", "o.IsDown && !o.FailedAt.IsZero()", "false",
+			"proxy/session/routing/route.go", "o.IsDown && mayHaveNewID", "false && mayHaveNewID",
 			during("an origin restarts"), "a client was cut",
 		},
 		"a player leaves an origin that has lost its feed": {

@@ -86,8 +86,9 @@ type Action interface{ action() }
 type (
 	// Open repeats the client's request at an origin. [Opened] or [Ended] must follow.
 	Open struct {
-		ID     ID
-		Origin lb.Origin
+		ID       ID
+		Origin   lb.Origin
+		IsSecond bool // the session has another upstream at that origin
 	}
 
 	// Prepare asks for [Ready], while another upstream carries the stream. A player's upstream reads

@@ -200,7 +200,7 @@ func (m *Machine) advance(u *upstream) {
 		u.phase = opening
 		u.askedAt = m.now
 		u.due = time.Time{}
-		m.do(Open{u.id, u.origin})
+		m.do(Open{u.id, u.origin, m.at(u.origin.ID) != u})
 	case u.phase == preparing && (isDue || !m.hasActiveBesides(u)):
 		m.activate(u)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"srsx/lb"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/failover"
 )
@@ -18,6 +19,7 @@ func (f *Follower) act(action failover.Action) {
 		f.connection(a.ID).conn.Prepare()
 	case failover.Switch:
 		f.connection(a.ID).conn.Switch()
+		f.connection(a.ID).endOverlap()
 	case failover.Close:
 		f.close(a.ID)
 	case failover.Recover:
@@ -49,16 +51,35 @@ func (f *Follower) connection(id failover.ID) *connection {
 
 func (f *Follower) open(a failover.Open) {
 	ctx, cancel := context.WithCancel(f.session.Context())
-	f.conns = append(f.conns, &connection{id: a.ID, cancel: cancel})
+	overlap, endOverlap := context.WithCancel(ctx)
+	f.conns = append(f.conns, &connection{id: a.ID, cancel: cancel, endOverlap: endOverlap})
 	go func() {
 		defer panics.Recover(f.abort)
-		conn, err := f.protocol.Open(ctx, a.Origin, Upstream{f, a.ID})
+		conn, err := f.connect(ctx, overlap, a)
 		if err != nil {
 			f.send(failover.Ended{ID: a.ID, Err: err})
 			return
 		}
 		f.post(func() { f.opened(a.ID, conn) })
 	}()
+}
+
+// seatHolder is a session that counts its connections towards the limits of origins.
+type seatHolder interface {
+	// BorrowSeat takes a further seat until ctx ends, or returns [lb.ErrNoRoom].
+	BorrowSeat(ctx context.Context, origin lb.Origin) error
+}
+
+// connect opens an upstream. overlap ends when that is closed, or carries the stream.
+func (f *Follower) connect(ctx, overlap context.Context, a failover.Open) (Conn, error) {
+	if holder, ok := f.session.(seatHolder); ok && a.IsSecond {
+		err := holder.BorrowSeat(overlap, a.Origin)
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	return f.protocol.Open(ctx, a.Origin, Upstream{f, a.ID})
 }
 
 func (f *Follower) opened(id failover.ID, conn Conn) {

@@ -66,9 +66,10 @@ type Follower struct {
 
 // connection is an upstream of the machine.
 type connection struct {
-	id     failover.ID
-	conn   Conn               // nil while it opens
-	cancel context.CancelFunc // nil for the first
+	id         failover.ID
+	conn       Conn               // nil while it opens
+	cancel     context.CancelFunc // nil for the first
+	endOverlap context.CancelFunc // the same; see connect
 }
 
 // Start follows a session whose connection first carries the stream at the session's origin. The

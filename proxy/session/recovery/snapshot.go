@@ -48,7 +48,7 @@ type Origin struct {
 	IsDown     bool           // declared down, or not known
 	IsUp       bool           // neither down nor draining
 	Current    lb.Incarnation // the run that the balancer knows now
-	IsReplaced bool           // it has just failed, and its address has another id now
+	IsReplaced bool           // it is down, and its address has another id now
 	IsMute     bool           // it is down because the session's port never answers
 	RoundTrip  time.Duration
 

@@ -64,9 +64,11 @@ func (r *route) describe(origin lb.Origin) recovery.Origin {
 		o.IsMute = isSilent && port == r.Request.Protocol
 	}
 
-	if o.IsDown && !o.FailedAt.IsZero() {
+	// A session that came after a restart has seen no failure. Under the old id, it would count towards no limit.
+	mayHaveNewID := !o.FailedAt.IsZero() || (known && !origin.Static && r.Request.Movable)
+	if o.IsDown && mayHaveNewID {
 		o.IsReplaced = slices.ContainsFunc(balancer.Origins(), func(other lb.OriginStatus) bool {
-			return other.ID != origin.ID && other.IsSameServer(&origin)
+			return other.ID != origin.ID && other.State != lb.Down && other.IsSameServer(&origin)
 		})
 	}
 

@@ -78,6 +78,18 @@ func (s *session) findRoomToPublish(ctx context.Context) error {
 	return s.reacquire(ctx)
 }
 
+// BorrowSeat is for a player's second connection to an origin. The seat is free again when ctx ends.
+func (s *session) BorrowSeat(ctx context.Context, o lb.Origin) error {
+	balancer := s.connector.Balancer()
+
+	err := balancer.TakeSeat(ctx, o)
+	if err == nil {
+		context.AfterFunc(ctx, func() { balancer.AddSeats(o.ID, -1) })
+	}
+
+	return err
+}
+
 func (r *route) hasSeat(id lb.OriginID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
