@@ -57,7 +57,7 @@ func untilSignal(p command.Process, action cli.ActionFunc) cli.ActionFunc {
 
 		err := action(args)
 		if ctx.Err() != nil {
-			return nil //nolint:nilerr // a signal is the normal way to end
+			return nil // a signal is the normal way to end
 		}
 
 		return err

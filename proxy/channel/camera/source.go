@@ -145,8 +145,8 @@ func (s *Source) setUp(session *description.Session, kind description.MediaType)
 			}
 
 			err = s.login.ask(func() error {
-				_, err := s.client.Setup(session.BaseURL, media, 0, 0)
-				return err
+				_, refused := s.client.Setup(session.BaseURL, media, 0, 0)
+				return refused
 			})
 			if err != nil {
 				return false, "", err

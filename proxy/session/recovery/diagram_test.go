@@ -27,50 +27,62 @@ func given(changes ...change) []change { return changes }
 
 func arrowsOfALoss() []arrow {
 	return []arrow{{
-		"Lost --> Searching: the origin has failed or restarted", nil, on{recovery.Check: then(failing), recovery.Acquire: then(atB)},
+		"Lost --> Searching: the origin has failed or restarted", nil,
+		on{recovery.Check: then(failing), recovery.Acquire: then(atB)},
 		"Lost, check, Searching, suspect, acquire, count a failover, GoesOn",
 	}, {
-		"Lost --> Searching: the stream is moving or has moved", given(placedOnB), on{recovery.Acquire: then(atB)},
+		"Lost --> Searching: the stream is moving or has moved", given(placedOnB),
+		on{recovery.Acquire: then(atB)},
 		"Lost, Searching, acquire, count a move, GoesOn",
 	}, {
-		"Lost --> CutOff: the upstream of a pull is silent", given(silentPull), on{recovery.Check: then(mended)},
+		"Lost --> CutOff: the upstream of a pull is silent", given(silentPull),
+		on{recovery.Check: then(mended)},
 		"Lost, CutOff, check the line, check, GoesOn",
 	}, {
 		"Lost --> Closed: the origin passes a check", given(publisher), nil,
 		"Lost, check, Closed, Ends",
 	}, {
-		"CutOff --> GoesOn: the line is back", given(silentPull, down), on{recovery.CheckLine: fails(3, proxy.ErrLineDown), recovery.Check: then(mended)},
+		"CutOff --> GoesOn: the line is back", given(silentPull, down),
+		on{recovery.CheckLine: fails(3, proxy.ErrLineDown), recovery.Check: then(mended)},
 		"Lost, CutOff, check the line, check, GoesOn",
 	}, {
-		"CutOff --> Searching: only this upstream is away", given(silentPull), on{recovery.CheckLine: fails(1, io.EOF), recovery.Acquire: then(atB)},
+		"CutOff --> Searching: only this upstream is away", given(silentPull),
+		on{recovery.CheckLine: fails(1, io.EOF), recovery.Acquire: then(atB)},
 		"Lost, CutOff, check the line, Searching, suspect, acquire, count a failover, GoesOn",
 	}, {
-		"CutOff --> Ends: the line stays down", given(silentPull), on{recovery.CheckLine: fails(always, proxy.ErrLineDown)},
+		"CutOff --> Ends: the line stays down", given(silentPull),
+		on{recovery.CheckLine: fails(always, proxy.ErrLineDown)},
 		"Lost, CutOff, check the line, Ends",
 	}, {
-		"Searching --> GoesOn: another copy is live", given(failing, copyOnB), on{recovery.UseCopy: then(atB)},
+		"Searching --> GoesOn: another copy is live", given(failing, copyOnB),
+		on{recovery.UseCopy: then(atB)},
 		"Lost, Searching, use a copy, count a failover, GoesOn",
 	}, {
-		"Searching --> GoesOn: the placement has another origin or incarnation", given(publisher, failing, down), on{recovery.Acquire: then(atB)},
+		"Searching --> GoesOn: the placement has another origin or incarnation", given(publisher, failing, down),
+		on{recovery.Acquire: then(atB)},
 		"Lost, Searching, end the feed, suspect, acquire, count a failover, GoesOn",
 	}, {
 		"Searching --> Holding: the placement is the same", given(stalled), nil,
 		"Lost, Searching, acquire, Holding, check, GoesOn",
 	}, {
-		"Searching --> Ends: no origin within the place timeout", given(failing, down), on{recovery.Acquire: fails(1, lb.ErrNoOrigin)},
+		"Searching --> Ends: no origin within the place timeout", given(failing, down),
+		on{recovery.Acquire: fails(1, lb.ErrNoOrigin)},
 		"Lost, Searching, suspect, acquire, Ends",
 	}, {
-		"Holding --> GoesOn: the origin passes a check again", given(failing), on{recovery.Check: fails(3, recovery.ErrPending)},
+		"Holding --> GoesOn: the origin passes a check again", given(failing),
+		on{recovery.Check: fails(3, recovery.ErrPending)},
 		"Lost, Searching, suspect, acquire, Holding, check, count a failover, GoesOn",
 	}, {
-		"Holding --> Searching: it is declared down, or fails the check", given(failing), on{recovery.Check: fails(1, recovery.ErrFailing)},
+		"Holding --> Searching: it is declared down, or fails the check", given(failing),
+		on{recovery.Check: fails(1, recovery.ErrFailing)},
 		"Lost, Searching, suspect, acquire, Holding, check, Searching, suspect, acquire, Holding, check, count a failover, GoesOn",
 	}, {
 		"Holding --> Searching: no verdict, so a publisher moves its stream", given(publisher, failing),
 		on{recovery.Check: fails(always, recovery.ErrPending), recovery.Displace: then(atB)},
 		"Lost, Searching, end the feed, suspect, acquire, Holding, check, Searching, suspect, displace, acquire, count a failover, GoesOn",
 	}, {
-		"Closed --> GoesOn: a player's publisher was lost", nil, on{recovery.FindPublisher: fails(1, recovery.ErrNoPublisher)},
+		"Closed --> GoesOn: a player's publisher was lost", nil,
+		on{recovery.FindPublisher: fails(1, recovery.ErrNoPublisher)},
 		"Lost, check, Closed, find the publisher, GoesOn",
 	}, {
 		"Closed --> Ends: a kick, or the end of the stream", nil, nil,
@@ -80,25 +92,30 @@ func arrowsOfALoss() []arrow {
 
 func otherArrows() []arrow {
 	return []arrow{{
-		"Awaiting --> Ends: the publisher is not back in time", given(unpublished), on{recovery.FindPublisher: fails(1, recovery.ErrNoPublisher)},
+		"Awaiting --> Ends: the publisher is not back in time", given(unpublished),
+		on{recovery.FindPublisher: fails(1, recovery.ErrNoPublisher)},
 		"Awaiting, find the publisher, Ends",
 	}, {
-		"Unreached --> GoesOn: its own new stream goes elsewhere", given(newClient, creator), on{recovery.Abandon: then(atB)},
+		"Unreached --> GoesOn: its own new stream goes elsewhere", given(newClient, creator),
+		on{recovery.Abandon: then(atB)},
 		"Unreached, eject, await the sweep, abandon, GoesOn",
 	}, {
-		"Unreached --> GoesOn: the origin is declared down", given(newClient), on{recovery.Wait: then(down), recovery.Acquire: then(atB)},
+		"Unreached --> GoesOn: the origin is declared down", given(newClient),
+		on{recovery.Wait: then(down), recovery.Acquire: then(atB)},
 		"Unreached, eject, acquire, GoesOn",
 	}, {
 		"Unreached --> Ends: the origin stays up for others", given(newClient), nil,
 		"Unreached, eject, Ends",
 	}, {
-		"Stranded --> GoesOn: it brings the placement back", given(publisher, placedOnB, unpublished), on{recovery.Reclaim: then(placedOnA)},
+		"Stranded --> GoesOn: it brings the placement back", given(publisher, placedOnB, unpublished),
+		on{recovery.Reclaim: then(placedOnA)},
 		"Stranded, ask the leader, reclaim, GoesOn",
 	}, {
 		"Stranded --> GoesOn: it follows the players after 2 s", given(publisher, placedOnB, unpublished, down), nil,
 		"Stranded, ask the leader, GoesOn",
 	}, {
-		"Returning --> GoesOn: its old connection is closed, or still has media", given(publisher), on{recovery.Evict: then(rivalSends)},
+		"Returning --> GoesOn: its old connection is closed, or still has media", given(publisher),
+		on{recovery.Evict: then(rivalSends)},
 		"Returning, evict, GoesOn",
 	}}
 }
