@@ -36,6 +36,7 @@ type Source struct {
 	timeline timeline // only the client's reader uses it
 	messages chan splice.Message
 
+	isPlaying   atomic.Bool
 	hasBadSound atomic.Bool // in the SDP
 	leftOut     Error
 }
@@ -75,7 +76,9 @@ func open(ctx context.Context, dialer Dialer, address *url.URL) (*Source, error)
 		return nil, context.Cause(ctx)
 	}
 
+	s.isPlaying.Store(true)
 	go func() { end(s.client.Wait()) }()
+
 	return s, nil
 }
 
@@ -93,7 +96,7 @@ func (s *Source) dial(_ context.Context, network, address string) (net.Conn, err
 
 	// The client gets time to send TEARDOWN. By itself, it would wait for a handshake of TLS for ever.
 	context.AfterFunc(s.ctx, func() { _ = conn.SetDeadline(time.Now().Add(time.Second)) }) //nolint:contextcheck // see above
-	return conn, nil
+	return newBatchedConn(conn, &s.isPlaying), nil
 }
 
 func (s *Source) play(address *base.URL) error {
