@@ -1,15 +1,19 @@
 package replicated
 
 import (
+	"errors"
 	"time"
 
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/group"
+	"srsx/lb/liveness"
 )
 
 // maxSpareSeats is how many seats a peer gets in advance, so that most players need not wait for the leader.
 const maxSpareSeats = 8
+
+var errTwoIDs = errors.New("the origin has restarted, and still has streams under its old id")
 
 // seatClaim replaces a peer's earlier claim. Peers exchange it and its reply as JSON.
 type seatClaim struct {
@@ -113,15 +117,31 @@ func (n seatNeed) grant(free, peers int) seatGrant {
 	return seatGrant{Seats: n.Taken + served + min(share/8, maxSpareSeats), Alone: n.Taken + served + share}
 }
 
-// checkRoomKnownLocked makes a stream wait while a new leader cannot tell whether its origin has room.
+// checkRoomKnownLocked makes a stream wait while the leader cannot tell whether its origin has room.
 func (d *decider) checkRoomKnownLocked(s *fsm.State, id lb.OriginID) error {
-	if d.seats.isComplete() || s.StreamsOn(id) == 0 {
+	o, _ := s.Origin(id)
+	if !d.policy().Limits.AreStated(&o) {
 		return nil
 	}
 
-	if o, _ := s.Origin(id); d.policy().Limits.AreStated(&o) {
+	if !d.seats.isComplete() && s.StreamsOn(id) > 0 {
 		return undecided(errTooEarly)
 	}
 
+	if d.clock.now().Sub(o.UpSince) < liveness.ProbeTimeout && hasStreamsUnderOldID(s, &o) {
+		return undecided(errTwoIDs)
+	}
+
 	return nil
+}
+
+// hasStreamsUnderOldID is true from a server's restart until a probe has found that its old id is gone.
+func hasStreamsUnderOldID(s *fsm.State, o *lb.Origin) bool {
+	for other := range s.EachOrigin() {
+		if other.UpSince.Before(o.UpSince) && other.State != lb.Down && o.IsSameServer(other) && s.StreamsOn(other.ID) > 0 {
+			return true
+		}
+	}
+
+	return false
 }

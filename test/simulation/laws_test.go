@@ -34,6 +34,17 @@ func TestLaws(t *testing.T) {
 	}
 }
 
+// These seeds have an origin that returns first, with its stalled connections or with a new id.
+func TestFirstOriginToReturnStaysWithinItsLimit(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // see play
+
+	for _, day := range slices.Repeat([]uint64{9928, 8558}, 3) {
+		if s := playDay(t, day); len(s.violations) > 0 {
+			t.Errorf("seed %d: %s", day, s.violations[0])
+		}
+	}
+}
+
 func playDay(t *testing.T, seed uint64) (s *site) {
 	t.Helper()
 

@@ -95,3 +95,12 @@ func (m *Machine) endProbation(u *upstream) {
 		m.add(u.origin, 0).replacesStall = true
 	}
 }
+
+// Fallback returns the origin of the fallback, or "".
+func (m *Machine) Fallback() lb.OriginID {
+	if m.fallback == nil {
+		return ""
+	}
+
+	return m.fallback.origin.ID
+}

@@ -68,6 +68,8 @@ func (f *Follower) open(a failover.Open) {
 type seatHolder interface {
 	// BorrowSeat takes a further seat until ctx ends, or returns [lb.ErrNoRoom].
 	BorrowSeat(ctx context.Context, origin lb.Origin) error
+	// SetFallback names the origin to which a stalled connection stays open, or "".
+	SetFallback(id lb.OriginID)
 }
 
 // connect opens an upstream. overlap ends when that is closed, or carries the stream.

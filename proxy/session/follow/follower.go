@@ -179,8 +179,15 @@ func (f *Follower) handle(event failover.Event) (acted bool) {
 	if f.stopped {
 		return false
 	}
+
+	fallback := f.machine.Fallback()
 	actions := f.machine.Handle(time.Now(), event)
 	f.watchesMedia.Store(f.machine.WatchesMedia()) // before Switch lets media flow
+
+	if holder, ok := f.session.(seatHolder); ok && f.machine.Fallback() != fallback {
+		holder.SetFallback(f.machine.Fallback())
+	}
+
 	for _, action := range actions {
 		f.act(action)
 	}

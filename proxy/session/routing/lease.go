@@ -54,6 +54,7 @@ func (s *session) reacquire(ctx context.Context) error {
 func (s *session) swapLease(lease lb.Lease) {
 	old, held := s.Lease()
 	s.SetLease(lease, true)
+	s.countFallback()
 
 	if held {
 		s.connector.Balancer().Release(old)

@@ -16,9 +16,10 @@ type route struct {
 	sessions.Entry
 	connector *connector
 
-	mu     sync.Mutex // guards the fields below, and those that session says
-	memory recovery.Memory
-	seats  []lb.OriginID
+	mu       sync.Mutex // guards the fields below, and those that session says
+	memory   recovery.Memory
+	seats    []lb.OriginID
+	fallback lb.OriginID // see SetFallback
 }
 
 // look calls decide with a new snapshot, which is valid only during that call. It is the one place at which

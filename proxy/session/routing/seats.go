@@ -90,6 +90,43 @@ func (s *session) BorrowSeat(ctx context.Context, o lb.Origin) error {
 	return err
 }
 
+// SetFallback counts a stalled connection while the session tries other origins. Its origin may be the first to
+// return, and must not then be filled as if it were empty.
+func (r *route) SetFallback(id lb.OriginID) {
+	r.mu.Lock()
+	if r.Request.Publish || r.fallback != r.Origin().ID {
+		r.leaveSeatLocked(r.fallback)
+	}
+	r.fallback = id
+	r.mu.Unlock()
+
+	r.countFallback()
+}
+
+// countFallback gives the fallback a seat, unless a publisher's placement counts for it.
+func (r *route) countFallback() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	lease, held := r.Lease()
+	if r.Request.Publish && r.fallback == lease.Origin.ID {
+		r.leaveSeatLocked(r.fallback)
+		return
+	}
+
+	if held && r.fallback != "" && !r.Request.Indirect && !slices.Contains(r.seats, r.fallback) {
+		r.connector.Balancer().AddSeats(r.fallback, 1)
+		r.seats = append(r.seats, r.fallback)
+	}
+}
+
+func (r *route) leaveSeatLocked(id lb.OriginID) {
+	if i := slices.Index(r.seats, id); i >= 0 {
+		r.connector.Balancer().AddSeats(id, -1)
+		r.seats = slices.Delete(r.seats, i, i+1)
+	}
+}
+
 func (r *route) hasSeat(id lb.OriginID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -118,14 +155,14 @@ func (r *route) keepSeat(id lb.OriginID) {
 	r.seats = append(r.seats, id)
 }
 
-// leaveSeats gives back the seats at all origins but some.
+// leaveSeats gives back the seats at all origins but some, and that of the fallback.
 func (r *route) leaveSeats(except proxy.Targets) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	kept := r.seats[:0]
 	for _, id := range r.seats {
-		if except.Role(id) == proxy.Gone {
+		if except.Role(id) == proxy.Gone && id != r.fallback {
 			r.connector.Balancer().AddSeats(id, -1)
 		} else {
 			kept = append(kept, id)
@@ -142,5 +179,6 @@ func (r *route) release() {
 		r.connector.Balancer().Release(lease)
 	}
 
+	r.SetFallback("")
 	r.leaveSeats(nil)
 }
