@@ -58,7 +58,7 @@ func TestEveryCommandPrintsJSON(t *testing.T) {
 	host, port, _ := net.SplitHostPort(redistest.Start(t).Addr)
 	t.Chdir(t.TempDir())
 	arguments := map[string]string{
-		"channel inspect": "live/a", "channel switch": "live/a auto", "channel add": "live/a in/a", "channel remove": "live/a",
+		"channel inspect": "live/a", "channel switch": "live/a auto", "channel add": "live/a in/a -no-try", "channel remove": "live/a",
 		"agent": "-check", "origin drain": "a -wait", "origin weight": "a 1", "placement move": "live/a -to a", "monitor": "-count 1",
 		"tls cert create": "-node a", "tls inspect": "a.pem", "completion": "bash", "tls list": ".", "snapshot list": ".",
 		"config apply": os.DevNull, "config diff": os.DevNull, "config show": "1", "config rollback": "1",
