@@ -34,6 +34,8 @@ type connector struct {
 	line     health.Line
 	moves    moveLog
 	graces   graces
+
+	snapshots sync.Pool // *recovery.Snapshot; they are large, and each session needs one every second
 }
 
 // Balancer returns the current balancer.

@@ -28,11 +28,18 @@ func (r *route) look(decide func(*recovery.Snapshot)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
+	s, isReused := r.connector.snapshots.Get().(*recovery.Snapshot)
+	if !isReused {
+		s = new(recovery.Snapshot)
+	}
+	defer r.connector.snapshots.Put(s)
+
 	config := &r.connector.config
 	stream := r.Request.Stream
-	s := &recovery.Snapshot{
+	*s = recovery.Snapshot{
 		Now: time.Now(), PlaceTimeout: config.PlaceTimeout, Grace: config.graceOf(stream), IsChannel: config.isChannel(stream),
 		IsEdge: config.IsEdge, ID: r.ID, Request: &r.Request, Started: r.Started, Bytes: r.Bytes(), Memory: &r.memory,
+		Copies: s.Copies[:0],
 	}
 	s.IsSilent = r.Request.Publish && s.Bytes > 0 && r.Silence(s.Now) >= sessions.MaxSilence
 	s.Lease, s.Held = r.Lease()
