@@ -35,7 +35,7 @@ type connector struct {
 	moves    moveLog
 	graces   graces
 
-	snapshots sync.Pool // *recovery.Snapshot; they are large, and each session needs one every second
+	snapshots sync.Pool // *recovery.Snapshot; they are large, and each session needs several
 }
 
 // Balancer returns the current balancer.

@@ -112,7 +112,7 @@ func (r *Router) Open(ctx context.Context, req proxy.Request) (proxy.Session, er
 			Entry:     sessions.Entry{ID: r.NewID(), Request: req, Credentials: credentialsOf(req), Cancel: cancel},
 			connector: &r.connector,
 		},
-		ctx: ctx, router: r, leaseMu: make(longLock, 1),
+		ctx: ctx, router: r,
 	}
 	s.Owner = s
 	err := r.open(ctx, s)

@@ -90,7 +90,7 @@ func (m *UsageMeter) smooth(list []lb.StreamUsage, isEarly bool) { //nolint:revi
 		}
 		return before + gain*(now-before)
 	}
-	rates := make(map[lb.Stream]bitrates, len(list))
+	rates := make(map[lb.Stream]bitrates, len(m.rates))
 	for i := range list {
 		u := &list[i]
 		var next bitrates
@@ -100,7 +100,9 @@ func (m *UsageMeter) smooth(list []lb.StreamUsage, isEarly bool) { //nolint:revi
 		if u.Players > 0 {
 			next.player = average(m.rates[u.Stream].player, float64(u.Sent)/float64(u.Players))
 		}
-		rates[u.Stream] = next
+		if next != (bitrates{}) { // players may wait for many streams that have not begun
+			rates[u.Stream] = next
+		}
 		u.Received = int64(next.publisher)
 		u.Sent = int64(next.player * float64(u.Players))
 	}
