@@ -76,7 +76,8 @@ func (m *machine) apply(entry *raft.Log) applyResponse {
 		if err != nil {
 			// Skipping the entry would make this peer diverge silently.
 			m.halted = fmt.Errorf("%w: entry %d: %w", ErrHalted, entry.Index, err)
-			m.log.Error("log entry cannot be read; this peer's state stays as it was before it", "index", entry.Index, "err", err)
+			m.log.Error("log entry cannot be read; this peer's state stays as it was before it", "index", entry.Index, "err", err,
+				"next", "upgrade this peer to the release of the others")
 			return applyResponse{err: m.halted}
 		}
 		results = m.state.Apply(entry.Index, at, commands...)

@@ -60,7 +60,7 @@ func restoreLatest(m *machine, logs *logStore, snapshots *readableSnapshots) (in
 			index = meta.Index
 			break
 		}
-		m.log.Warn("snapshot cannot be read", "snapshot", meta.ID, "err", err)
+		m.log.Warn("snapshot cannot be read", "snapshot", meta.ID, "err", err, "next", "check the disk of -data-dir")
 		snapshots.hidden = append(snapshots.hidden, meta.ID)
 		unread = errors.Join(unread, fmt.Errorf("snapshot %s: %w", meta.ID, err))
 	}

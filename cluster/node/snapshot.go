@@ -32,6 +32,6 @@ func (n *Node) snapshotIfLarge(ctx context.Context) {
 		return
 	}
 	if err := n.SnapshotNow(ctx); err != nil && ctx.Err() == nil {
-		n.log.WarnContext(ctx, "snapshot failed", "err", err)
+		n.log.WarnContext(ctx, "snapshot failed", "err", err, "next", "check the free space and the permissions of -data-dir")
 	}
 }

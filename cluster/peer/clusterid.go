@@ -55,7 +55,8 @@ func (p *Peer) loadIdentity(ctx context.Context) (clusterID string, err error) {
 	}
 	stale := []string{leftFile}
 	if clusterID != "" && !hasLog {
-		p.log.WarnContext(ctx, "the Raft log is missing: this peer joins as an empty one", "dir", dir.Path("raft"))
+		p.log.WarnContext(ctx, "the Raft log is missing: this peer joins as an empty one", "dir", dir.Path("raft"),
+			"next", "keep -data-dir on a disk that outlives a restart")
 		if err := dir.RenewNodeID(); err != nil { // first, so that a crash repeats these steps
 			return "", err
 		}

@@ -66,7 +66,7 @@ func (l *leading) lead(ctx context.Context) {
 		if err == nil {
 			break
 		}
-		l.log.WarnContext(ctx, "cannot commit the cluster id", "err", err)
+		l.log.WarnContext(ctx, "cannot commit the cluster id", "err", err, "next", "srsx members shows missing peers")
 		if !async.Sleep(ctx, initPause) {
 			return
 		}

@@ -67,7 +67,7 @@ func (l *Log) upload(ctx context.Context, newest position) error {
 		return err
 	}
 	l.config.Log.WarnContext(ctx, "Redis had lost entries of the log: this peer restored them",
-		"had", newest.time(), "has", l.position.time())
+		"had", newest.time(), "has", l.position.time(), "next", "turn on persistence in Redis, and set maxmemory-policy noeviction")
 	return nil
 }
 
@@ -105,7 +105,8 @@ func (l *Log) reload(ctx context.Context) error {
 		return err
 	}
 	if len(missing) > 0 {
-		l.config.Log.WarnContext(ctx, "the log in Redis has diverged: proposing lost commands again", "commands", len(missing))
+		l.config.Log.WarnContext(ctx, "the log in Redis has diverged: proposing lost commands again", "commands", len(missing),
+			"next", "turn on persistence in Redis, and set maxmemory-policy noeviction")
 		l.backlog = append(missing, l.backlog...)
 	}
 	l.recent = recent{entries: []entry{{position: found.last}}}

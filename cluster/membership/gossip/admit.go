@@ -51,7 +51,7 @@ func (r *roster) checkClusterLocked(m Member) error {
 		return nil
 	}
 	text := fmt.Sprintf("%s at %s belongs to cluster %s, this peer to %s", m.Name, m.Gossip, m.Cluster, ours)
-	r.refuseLocked(m.ID, text)
+	r.refuseLocked(m.ID, text, joinAsEmpty)
 	return fmt.Errorf("%w: %s", errOtherCluster, text)
 }
 
@@ -89,7 +89,7 @@ func (r *roster) refuseNameLocked(m, holder Member) error {
 	} else {
 		text += "; an empty peer replaces a dead one within seconds; if both run, give one another -node"
 	}
-	r.refuseLocked(m.ID, text)
+	r.refuseLocked(m.ID, text, checkSettings)
 	return fmt.Errorf("%w: %s", errNameTaken, text)
 }
 
@@ -147,17 +147,23 @@ func (r *roster) checkIdentity(m Member) {
 		r.staleAddrSeen = time.Now()
 		return
 	}
-	r.refuseLocked(m.ID, fmt.Sprintf("a process at %s runs with the identity of this peer; was its data directory copied?", m.Gossip))
+	r.refuseLocked(m.ID, fmt.Sprintf("a process at %s runs with the identity of this peer; was its data directory copied?", m.Gossip), checkSettings)
 }
 
 // Twins reports, to one reader, this peer's id at another address. Gossip cannot tell whether a
 // process still runs there. Reports are dropped while the reader is busy.
 func (g *Gossip) Twins() <-chan Member { return g.roster.twins }
 
-func (r *roster) refuseLocked(id, text string) {
+// The operator's next steps after a refusal.
+const (
+	checkSettings = "give all peers the same -cluster-name, -encrypt and -tls-ca, and each its own -node and -data-dir"
+	joinAsEmpty   = "these peers are in two clusters: stop the one that should join, empty its -data-dir, and start it without -bootstrap-expect"
+)
+
+func (r *roster) refuseLocked(id, text, next string) {
 	r.refusals.Add(id, refusal{text, time.Now()})
 	if r.refusalLog.Allow(text) {
-		r.log.Warn("peer refused", "reason", text)
+		r.log.Warn("peer refused", "reason", text, "next", next)
 	}
 }
 

@@ -23,7 +23,7 @@ func (w logWriter) Write(line []byte) (int, error) {
 	text := strings.TrimSpace(string(line))
 	if setting := mismatch(text); setting != "" && w.warnings.Allow(setting) {
 		_, from, _ := strings.Cut(text, " from=")
-		w.to.Warn("peer refused", "reason", "its "+setting+" differs from this peer's", "addr", from)
+		w.to.Warn("peer refused", "reason", "its "+setting+" differs from this peer's", "addr", from, "next", checkSettings)
 	}
 	w.to.Debug("memberlist", "text", text)
 	return len(line), nil

@@ -33,7 +33,7 @@ func ReadMembers(file string) (members []Member, err error) {
 func (g *Gossip) loadMembers() {
 	members, err := ReadMembers(g.cfg.PeersFile)
 	if err != nil {
-		g.log.Warn("cannot read the known peers", "file", g.cfg.PeersFile, "err", err)
+		g.log.Warn("cannot read the known peers", "file", g.cfg.PeersFile, "err", err, "next", "check the free space and the permissions of -data-dir")
 		return
 	}
 	g.roster.restore(members)
@@ -59,6 +59,6 @@ func (g *Gossip) saveMembers() {
 		err = durable.WriteFile(g.cfg.PeersFile, append(data, '\n'))
 	}
 	if err != nil {
-		g.log.Warn("cannot save the known peers", "file", g.cfg.PeersFile, "err", err)
+		g.log.Warn("cannot save the known peers", "file", g.cfg.PeersFile, "err", err, "next", "check the free space and the permissions of -data-dir")
 	}
 }

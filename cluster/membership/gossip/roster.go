@@ -153,7 +153,7 @@ func (r *roster) departLocked(id string, epoch uint64) {
 	}
 	r.departed[id] = departure{epoch: epoch, at: time.Now()}
 	if id == r.self.ID && r.removedLocked() {
-		r.log.Error("this peer was declared gone; start it again to rejoin", "event", "removed")
+		r.log.Error("this peer was declared gone; start it again to rejoin", "event", "removed", "next", "restart it")
 	}
 	if k, ok := r.known[id]; ok && k.Epoch <= epoch {
 		r.setState(k, Left)

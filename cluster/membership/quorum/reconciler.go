@@ -134,7 +134,8 @@ func (r *Reconciler) reconcile(ctx context.Context) (changed bool, err error) {
 	step, notes := Next(s)
 	for _, n := range notes {
 		if r.noteLog.Allow(n.Text) {
-			r.cfg.Log.WarnContext(ctx, "peer is left as it is", "peer", newPlanner(s).name(n.ID), "reason", n.Text)
+			r.cfg.Log.WarnContext(ctx, "peer is left as it is", "peer", newPlanner(s).name(n.ID), "reason", n.Text,
+				"next", "srsx members shows its state; srsx force-leave removes a peer that is lost for good")
 		}
 	}
 	if step == nil {

@@ -97,7 +97,8 @@ func (c *Certificates) current() certSet {
 	defer c.mu.Unlock()
 	if err := c.reload(); err != nil && err.Error() != c.lastError {
 		c.lastError = err.Error()
-		c.log.Warn("changed certificates do not load; the old ones stay in use", "err", err)
+		c.log.Warn("changed certificates do not load; the old ones stay in use", "err", err,
+			"next", "correct the files of -tls-ca, -tls-cert and -tls-key")
 	}
 	return c.loaded
 }

@@ -41,7 +41,7 @@ func (m *certMonitor) check(ctx context.Context, now time.Time) {
 	}
 	err := certs.Check(self.nodeName, self.clusterName)
 	if err != nil && !m.refused {
-		log.ErrorContext(ctx, "other peers will refuse this one", "err", err)
+		log.ErrorContext(ctx, "other peers will refuse this one", "err", err, "next", "correct the files of -tls-ca, -tls-cert and -tls-key")
 	}
 	m.refused = err != nil
 	notice := min(renewalNotice, own.NotAfter.Sub(own.NotBefore)/renewalShare)

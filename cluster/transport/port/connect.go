@@ -116,7 +116,8 @@ func (p *Port) logFailure(ctx context.Context, h *handshake, err error) {
 	peer := cmp.Or(h.peer.nodeName, addrOf(h.conn.tcp).String())
 	reason, _, _ := strings.Cut(err.Error(), ": current time ") // varies for an expired certificate
 	if p.refusalLog.Allow(peer + " " + reason) {
-		p.config.Log.WarnContext(ctx, "peer not accepted", "peer", peer, "addr", addr, "err", err)
+		p.config.Log.WarnContext(ctx, "peer not accepted", "peer", peer, "addr", addr, "err", err,
+			"next", "give all peers the same -cluster-name, -encrypt and -tls-ca, and each its own -node and -data-dir")
 	}
 }
 

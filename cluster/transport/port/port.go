@@ -235,7 +235,8 @@ func (p *Port) Serve(ctx context.Context) error {
 		}
 		if err != nil {
 			pause := backoff.Next()
-			p.config.Log.WarnContext(ctx, "accept failed", "listener", "cluster", "err", err, "pause", pause)
+			p.config.Log.WarnContext(ctx, "accept failed", "listener", "cluster", "err", err, "pause", pause,
+				"next", "raise the limit of open files, and restart the peer")
 			async.Sleep(ctx, pause)
 			continue
 		}
