@@ -41,9 +41,14 @@ func IsShutdownPage(status int, body []byte) bool {
 // NoAnswer is the reason of the [Refusal] for an origin that has taken a connection and ignores the request.
 const NoAnswer = "origin does not answer"
 
+// ErrOriginClosed is how SRS refuses a client of RTMP.
+var ErrOriginClosed = Refusal{Status: http.StatusBadGateway, Retryable: true, Reason: "origin closed the connection without a word"}
+
 // LimitError names the limit that refused a client. It matches lb.ErrLimit.
 type LimitError struct {
 	Limit string // for logs, metrics and the client: "sessions", "rate of new streams per address", ...
+
+	PerClient bool // the limit is for one address, so other clients are served
 }
 
 // Error names the limit.

@@ -19,6 +19,7 @@ import (
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/registration"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/outcome"
 	"srsx/proxy/transport/uplink"
 )
 
@@ -146,6 +147,8 @@ type Config struct {
 	OriginWait func(*lb.Origin) time.Duration
 	// DroppedDatagrams counts those that this peer has not read in time. Optional.
 	DroppedDatagrams func() uint32
+	// Outcomes has the clients that the router and the listeners have failed. Optional.
+	Outcomes *outcome.Ledger
 	// Probe returns an error if an origin does not answer.
 	Probe func(context.Context, lb.Origin) error
 

@@ -10,12 +10,17 @@ import (
 	"srsx/proxy/session/quality"
 )
 
-// diagnose adds to the agent's findings what other commands show in detail: streams in trouble, and full pools.
+// diagnose adds to the agent's findings what other commands show in detail: failed clients, streams in trouble, and full pools.
 func (s *Server) diagnose(ctx context.Context) []doctor.Finding {
 	findings := s.config.Diagnose(ctx)
 
+	health := s.Monitor().List(ctx, quality.Filter{Trouble: true})
+	if clients := health.Clients; clients.Reason != "" {
+		findings = append(findings, doctor.Warning("clients", clients.Text, clients.Do))
+	}
+
 	var troubled []string
-	for _, stream := range s.Monitor().List(ctx, quality.Filter{Trouble: true}).Streams {
+	for _, stream := range health.Streams {
 		troubled = append(troubled, fmt.Sprintf("%s (%s)", stream.Display, stream.Verdict))
 	}
 	if len(troubled) > 0 {

@@ -137,6 +137,6 @@ func (a *healthAPI) noteJoin(r *http.Request) {
 	}
 	if a.joinLogged.CompareAndSwap(last, steadyNanos()) {
 		a.log.WarnContext(r.Context(), "a peer wants to join, but this one runs without a cluster: start it with -bootstrap-expect 1",
-			"event", "join-refused", "peer", name, "addr", r.RemoteAddr)
+			"event", "join-refused", "peer", name, "addr", r.RemoteAddr, "next", "do so, or correct -join at that peer")
 	}
 }

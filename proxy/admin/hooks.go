@@ -46,7 +46,8 @@ func (a *hooksAPI) serve(r *http.Request) (object, error) {
 		jsonapi.ClearWarnings(r) // SRS sends many more keys
 	}
 	if err != nil {
-		a.hookLog(r, err).WarnContext(r.Context(), "origin's hook refused")
+		a.hookLog(r, err).WarnContext(r.Context(), "origin's hook refused",
+			"next", "check http_hooks in that origin's srs.conf, and its token; srsx origin list must show the origin")
 		return nil, err
 	}
 	if !callback.IsOfPublisher() {
@@ -57,7 +58,8 @@ func (a *hooksAPI) serve(r *http.Request) (object, error) {
 		err = a.finder.Notify(id, callback)
 	}
 	if err != nil {
-		a.hookLog(r, err).WarnContext(r.Context(), "origin's hook ignored")
+		a.hookLog(r, err).WarnContext(r.Context(), "origin's hook ignored",
+			"next", "check http_hooks in that origin's srs.conf, and its token; srsx origin list must show the origin")
 		jsonapi.Warn(r, "ignored: "+err.Error())
 	}
 	return object{}, nil

@@ -108,7 +108,8 @@ func (a *registerAPI) logWarnings(r *http.Request, beat registration.Heartbeat) 
 		last, _ := a.warned.Get(warning)
 		if time.Since(last) > time.Hour && a.guard.logLimit.Allow() {
 			a.warned.Add(warning, time.Now())
-			a.log.WarnContext(r.Context(), "heartbeat has an unknown key", "origin", beat.Name(), "warning", warning)
+			a.log.WarnContext(r.Context(), "heartbeat has an unknown key", "origin", beat.Name(), "warning", warning,
+				"next", "correct heartbeat.device_id in that origin's srs.conf")
 		}
 	}
 }

@@ -26,7 +26,7 @@ func (a streamHealthAPI) operations() []operation {
 
 func newMonitor(c Config, others *peers.Group, events *timeline) *quality.Monitor {
 	config := quality.Config{
-		Node: c.Node, Table: c.Sessions, Log: c.Log, OriginWait: c.OriginWait, DroppedDatagrams: c.DroppedDatagrams,
+		Node: c.Node, Table: c.Sessions, Log: c.Log, OriginWait: c.OriginWait, DroppedDatagrams: c.DroppedDatagrams, Outcomes: c.Outcomes,
 		Placement: func(s lb.Stream) (lb.Placement, bool) {
 			p, _, placed := c.Balancer.Lookup(s)
 			return p, placed

@@ -59,7 +59,8 @@ func report(value any) {
 		out.unlogged.Add(1)
 		return
 	}
-	out.log.Error("panic recovered", "err", describe(value), "stack", stack, "unlogged", out.unlogged.Swap(0))
+	out.log.Error("panic recovered", "err", describe(value), "stack", stack, "unlogged", out.unlogged.Swap(0),
+		"next", "run srsx debug there, and report the fault with that file")
 }
 
 // describe returns the text of the runtime's errors only. Any other value could quote a token.

@@ -100,7 +100,7 @@ func (l *Limiter) Reserve(addr netip.Addr) error {
 		return &proxy.LimitError{Limit: limit.Name}
 	}
 	if limit := s.OpenPerClient; !exempt && limit.Max >= 0 && l.byClient[key] >= limit.Max {
-		return &proxy.LimitError{Limit: limit.Name}
+		return &proxy.LimitError{Limit: limit.Name, PerClient: true}
 	}
 	l.open++
 	l.byClient[key]++
@@ -136,7 +136,7 @@ func (l *Limiter) Wait(ctx context.Context, addr netip.Addr) error {
 	s := l.current.Load()
 	limited := s.RatePerClient.Max >= 0 && !s.Exempt(addr)
 	if limited && !awaitToken(ctx, s.clients.Of(ClientOf(addr).Addr())) {
-		return &proxy.LimitError{Limit: s.RatePerClient.Name}
+		return &proxy.LimitError{Limit: s.RatePerClient.Name, PerClient: true}
 	}
 	if !awaitToken(ctx, s.total) {
 		return &proxy.LimitError{Limit: s.Rate.Name}

@@ -14,7 +14,7 @@ import (
 var (
 	errRedirect      = badOrigin("origin redirects to an address that is no registered origin")
 	errRedirectLoop  = badOrigin("origin redirects in a circle")
-	errOriginClosed  = badOrigin("origin closed the connection without a word")
+	errOriginClosed  = proxy.ErrOriginClosed
 	errNoStream      = badOrigin("origin refused createStream")
 	errOriginTimeout = badOrigin(proxy.NoAnswer)
 	errIdle          = proxy.Refusal{Status: http.StatusRequestTimeout, Reason: "publisher sends nothing"}

@@ -47,3 +47,18 @@ func TestConsoleNamesDriftAndAFailedReload(t *testing.T) {
 	b.emulate(390, "dark")
 	b.look("console-configuration")
 }
+
+func TestConsoleNamesClientsThatAreNotServed(t *testing.T) {
+	t.Parallel()
+	heavy(t)
+	p := peertest.Start(t, peertest.Options{})
+	b := newTab(t)
+	b.open("http://" + p.System + "/console/#overview")
+
+	err := publishOnce(t, live(p.RTMP), "cam")
+	if err == nil {
+		t.Fatal("an encoder was accepted without an origin")
+	}
+
+	b.sees("#banner", "1 encoder not served", "live/cam", "srsx placement explain")
+}

@@ -54,6 +54,7 @@ import (
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/hook"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/outcome"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/transport/certs"
@@ -92,6 +93,7 @@ type agent struct {
 	backend   *backend.Backend
 	peers     *group.Group
 	router    *routing.Router
+	outcomes  *outcome.Ledger
 	kinds     *origins.Kinds
 	adviser   *advice.Adviser
 	static    *static.Keeper
@@ -170,9 +172,12 @@ func (a *agent) run(ctx context.Context) (err error) {
 
 	a.peers = group.New(a.dir.NodeID(), a.node)
 
+	a.outcomes = outcome.NewLedger()
+
 	// Ports come before the backend, so that a port in use fails the start without side effects.
 	a.listeners = listeners.New(listeners.Config{
 		Settings: a.config, Address: a.address, Ports: a.ports, TLS: a.tls, Exempt: a.isProxyOrPeer, Metrics: a.registry, Log: a.log,
+		Rejections: a.outcomes,
 	})
 	defer a.listeners.CloseUDP()
 	defer a.listeners.CloseExceptSRT()
@@ -250,7 +255,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	limits.Exempt = a.isProxyOrPeer
 	a.router = routing.New(a.balancer, routing.Config{
 		Log: a.log, Metrics: a.registry, PlaceTimeout: c.PlaceTimeout, Limits: limits, Admission: a.hooks, Hold: a.configs,
-		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe},
+		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe}, Outcomes: a.outcomes,
 		Tracer: tracer, Access: a.guard, ViewerID: a.viewerID(), PublishedElsewhere: a.publishedElsewhere,
 		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(), IsEdge: a.config.Role == "edge",
 		Channels: a.channels, IsChannel: a.channels.IsChannel, Uplink: &a.uplink, Upstream: a.upstreamGate(),

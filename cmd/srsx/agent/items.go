@@ -22,7 +22,8 @@ func (a *agent) openStore(ctx context.Context, disk *itemfile.Disk) (err error) 
 
 	isOnlyCopy := c.Backend == ""
 	if disk.IsTorn() && isOnlyCopy && a.predecessor == nil { // a predecessor may have been writing
-		a.log.WarnContext(ctx, "the last changes of keys or rules may be lost", "err", "the end of "+disk.Path()+" is cut off or damaged")
+		a.log.WarnContext(ctx, "the last changes of keys or rules may be lost", "err", "the end of "+disk.Path()+" is cut off or damaged",
+			"next", "check srsx key list and srsx config history, and repeat what is missing")
 	}
 
 	a.store, err = shared.Open(c, disk)

@@ -31,7 +31,8 @@ func (a *agent) restart(ctx context.Context) {
 		next, err := a.startSuccessor(ctx)
 		if err != nil {
 			a.restarting.Store(false)
-			a.log.ErrorContext(ctx, "not restarted, this process goes on", "err", err)
+			a.log.ErrorContext(ctx, "not restarted, this process goes on", "err", err,
+				"next", "correct what the new process has logged (srsx agent -config FILE -check tests a file), and send SIGUSR2 again")
 			return nil
 		}
 
@@ -120,7 +121,8 @@ func (a *agent) drainAfterHandover(ctx context.Context, next *handover.Successor
 		overdue.Stop()
 		a.channels.Close() // other peers, or a fresh process, take them over
 		if ctx.Err() == nil {
-			a.log.WarnContext(ctx, "the process that had taken over has ended: sessions over TCP go on", "pid", next.PID)
+			a.log.WarnContext(ctx, "the process that had taken over has ended: sessions over TCP go on", "pid", next.PID,
+				"next", "read why it has ended in the log, and restart the peer")
 			a.listeners.CloseUDP() // no process reads these ports now, and a fresh one needs them
 			a.store.FollowDisk(ctx)
 		}

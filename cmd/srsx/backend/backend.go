@@ -101,7 +101,8 @@ func (b *Backend) warnIfMember(ctx context.Context) {
 		}
 	}
 
-	b.config.Log.WarnContext(ctx, "this peer belongs to a cluster and runs without it: start it with -lb raft", "data_dir", b.config.Settings.DataDir)
+	b.config.Log.WarnContext(ctx, "this peer belongs to a cluster and runs without it: start it with -lb raft", "data_dir", b.config.Settings.DataDir,
+		"next", "restart it with -lb raft, or with an empty -data-dir")
 }
 
 func (b *Backend) openLocal(ctx context.Context) error {

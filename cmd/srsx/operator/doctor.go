@@ -36,6 +36,11 @@ func runDoctor(ctx context.Context, c call) error {
 	err := c.api.Get(ctx, doctorPath, &response)
 	if err == nil {
 		if command.WantsShort(c.Context) { // the other formats have it in a finding
+			i := slices.IndexFunc(response.Findings, func(f doctor.Finding) bool { return f.Check == "origins" })
+			if i >= 0 && response.Heartbeat != "" {
+				response.Findings[i].Do = ""
+			}
+
 			defer c.noteHeartbeat(response.Heartbeat)
 		}
 		return printFindings(c, response.Findings)
@@ -105,7 +110,7 @@ func printForPeople(c call, findings []doctor.Finding) {
 				continue
 			}
 			c.printLabelled(fmt.Sprintf("%-8s", f.Level), describeFinding(f))
-			if f.Do != "" && !strings.Contains(f.Do, "heartbeat {") { // that block follows in full
+			if f.Do != "" {
 				c.printLabelled("        next: ", f.Do)
 			}
 		}

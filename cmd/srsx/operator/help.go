@@ -58,7 +58,7 @@ func everydayHelp() helpTexts {
 	return helpTexts{
 		"status": {
 			about: "It sums up `srsx doctor`, `srsx capacity` and `srsx stream health` on one screen, for the whole cluster. " +
-				"Each problem comes with its next step.\n" +
+				"It counts the clients that were refused, cut or kept waiting in the last minute. Each problem comes with its next step.\n" +
 				"It exits with 1 if a problem is bad, or if no peer answers. Warnings leave the exit code 0. " +
 				"In JSON, `level` is ok, warn or bad.",
 			examples: "srsx status\nsrsx status -addr peer1.example.com -token @token\nsrsx status -format json",

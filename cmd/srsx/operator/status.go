@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
+	"srsx/proxy/session/outcome"
 	"srsx/proxy/session/quality"
 )
 
@@ -28,9 +30,10 @@ type status struct {
 	Edges    *stateCounts      `json:"edges"`
 	Streams  *streamStatus     `json:"streams"`
 	Viewers  *viewerStatus     `json:"viewers"`
+	Clients  *outcome.Clients  `json:"clients"`
 	Room     []lb.Pool         `json:"room"`
 	Problems []doctor.Finding  `json:"problems"` // the worst first
-	Advice   []doctor.Finding  `json:"advice"`   // on the setup, which harms no stream now
+	Advice   []doctor.Finding  `json:"advice"`   // on the setup and on past events, which harm no stream now
 	Unknown  map[string]string `json:"unknown"`  // the reason, by part
 
 	// EdgeFullness is the mean of the edges that serve viewers and have a limit; 1 is full.
@@ -159,6 +162,10 @@ func (src *statusSources) summarize() *status {
 	}
 	if isKnown("streams", src.health.err) {
 		s.Streams, s.Viewers = countStreams(src.health.data)
+		s.Clients = src.health.data.Clients
+	}
+	if s.Clients == nil {
+		s.Unknown["clients"] = cmp.Or(src.health.err, errOlderRelease).Error()
 	}
 	if isKnown("room", src.capacity.err) {
 		s.Room = src.capacity.data.Pools

@@ -50,6 +50,54 @@ func TestStatusFollowsAPeerWithAReadOnlyToken(t *testing.T) {
 	requireTexts(t, out, "the leader is peer1", "0 of 1 up, 1 draining", "next: srsx origin ready o1", "!not checked")
 }
 
+func TestStatusIsBadWhenAnEncoderIsRefused(t *testing.T) {
+	t.Parallel()
+
+	for config, want := range map[string]string{
+		`rules: [{match: "*/live/two", pool: empty}]`: "1 encoder not served, because no origin takes the stream; for example at peer1, live/two",
+		"limits: {sessions: 1}":                       "limit reached: sessions next: raise it",
+	} {
+		p := agenttest.Start(t, agenttest.Options{Config: config})
+		p.StartOrigin(t, origintest.Config{})
+		p.Publish(t, "one")
+		_, err := p.TryPublish(t, "two")
+
+		code, out, _ := p.Run("status")
+		requireTexts(t, out, "1 refused", want)
+		if code != command.ExitFailed || p.Metric(t, "srsx_clients_failed") != 1 {
+			t.Errorf("%s: exit code %d after %v; want 1, and one client in the metric", config, code, err)
+		}
+	}
+}
+
+func TestStatusCountsConnectionsBeyondTheLimit(t *testing.T) {
+	t.Parallel()
+
+	const limit = 30 // the system API has it too
+	p := agenttest.Start(t, agenttest.Options{Config: fmt.Sprintf("limits: {connections: %d}", limit)})
+	for range limit + 1 {
+		_, _ = p.Connect(t, "") // the last one fails
+	}
+
+	_, out, _ := p.Run("status")
+	requireTexts(t, out, "connections at -rtmp: limit reached")
+}
+
+func TestStatusCountsAViewerOfAnEmptyPlaylist(t *testing.T) {
+	t.Parallel()
+
+	isPlaylist := func(_ http.ResponseWriter, r *http.Request) bool { return strings.HasSuffix(r.URL.Path, ".m3u8") }
+	p := agenttest.Start(t, agenttest.Options{})
+	p.StartOrigin(t, origintest.Config{Script: origintest.Script{HTTP: isPlaylist}})
+	p.Publish(t, "one")
+	p.HTTPStatus(t, "/live/one.m3u8")
+
+	waittest.Eventually(t, "status names the playlist", func() bool {
+		_, out, _ := p.Run("status", "-format", "json")
+		return strings.Contains(out, "the playlist is empty")
+	})
+}
+
 func TestStatusSaysThatNoPeerAnswers(t *testing.T) {
 	t.Parallel()
 
@@ -73,7 +121,7 @@ func fleetWith(t *testing.T, changes answers) (addr string) {
 		"origins":        `{"origins":[{"state":"up"},{"state":"up"}]}`,
 		"capacity":       `{"pools":[{"name":"*","origins":2,"fullness":0.25,"tightest":"cpu","can_lose_origin":true}]}`,
 		"capacity/edges": `{"edges":[{"state":"up","fullness":0.1,"tightest":"sessions"}]}`,
-		"health/streams": `{"total":2,"streams":[{"viewers":3,"behind":1},{"viewers":4}]}`,
+		"health/streams": `{"total":2,"clients":{"served":9},"streams":[{"viewers":3,"behind":1},{"viewers":4}]}`,
 	}
 	maps.Copy(all, changes)
 
@@ -121,6 +169,12 @@ func TestStatusFitsOneScreenAndNamesTheNextStep(t *testing.T) {
 			"warn",
 			[]string{"1 problem.", "no answer from b"},
 		},
+		"few viewers fail": {
+			answers{"health/streams": `{"clients":{"served":900,"cut":2,"reason":"moved","text":"why","do":"how"}}`},
+			"warn",
+			[]string{"900 served; in the last minute 0 refused, 2 cut", "clients: why next: how"},
+		},
+		"past event": {answers{"doctor": `{"findings":[{"check":"log","level":"warn","past":true}]}`}, "ok", []string{"advice on: log"}},
 		"backup on air": {
 			answers{"channels": `{"channels":[{"display":"live/show","state":"on-air","input":"slate.mp4","inputs":[{"name":"in/main"}]}]}`},
 			"warn",

@@ -13,17 +13,17 @@ import (
 
 // findProblems returns what is wrong now, the worst first, and doctor's advice on the setup.
 func (src *statusSources) findProblems(s *status) (problems, advice []doctor.Finding) {
-	own := slices.Concat(src.peerProblems(s), originProblems(s), src.streamProblems(s), src.channelProblems(), src.failedRequests())
+	own := slices.Concat(clientProblems(s), src.peerProblems(s), originProblems(s), src.streamProblems(s), src.channelProblems(), src.failedRequests())
 	problems = append([]doctor.Finding{}, own...)
 	advice = []doctor.Finding{}
 
 	for _, f := range src.doctor.data.Findings {
-		if f.Level == doctor.OK || f.Level == doctor.Unknown || repeats(f, own, s.Peers.Silent) {
+		if f.Level == doctor.OK || f.Level == doctor.Unknown || src.repeats(f, own, s.Peers.Silent) {
 			continue
 		}
 
 		f.Do = cmp.Or(f.Do, "srsx doctor")
-		if isAdvice(f) {
+		if f.Past || isAdvice(f) {
 			advice = append(advice, f)
 		} else {
 			problems = append(problems, f)
@@ -37,10 +37,11 @@ func (src *statusSources) findProblems(s *status) (problems, advice []doctor.Fin
 }
 
 // repeats reports whether a finding of doctor only says again what status has found itself.
-func repeats(f doctor.Finding, own []doctor.Finding, silent []string) bool {
+func (src *statusSources) repeats(f doctor.Finding, own []doctor.Finding, silent []string) bool {
 	if peer, isOfPorts := strings.CutPrefix(f.Check, "ports of "); isOfPorts {
 		// For doctor, a closed port is bad until gossip has noticed that the peer is gone.
-		isClosed := f.Level == doctor.Warn || strings.HasPrefix(f.What, "-cluster is not reached")
+		isAlive := func(m admin.Member) bool { return m.Name == peer && m.State == "alive" }
+		isClosed := f.Level == doctor.Warn || slices.ContainsFunc(src.members.data.Members, isAlive)
 
 		return isClosed && slices.Contains(silent, peer)
 	}
@@ -57,6 +58,20 @@ func isAdvice(f doctor.Finding) bool {
 	isOfSetup := slices.Contains([]string{"descriptors", "clock", "security"}, f.Check) || strings.HasPrefix(f.Check, "net.core.")
 
 	return isOfSetup && f.Level == doctor.Warn
+}
+
+// clientProblems judges by what clients get. The other problems explain that, or warn before a client comes.
+func clientProblems(s *status) []doctor.Finding {
+	if s.Clients == nil || s.Clients.Reason == "" {
+		return nil
+	}
+
+	problem := doctor.Warning("clients", s.Clients.Text, s.Clients.Do)
+	if s.Clients.Bad {
+		problem.Level = doctor.Bad
+	}
+
+	return []doctor.Finding{problem}
 }
 
 func (src *statusSources) peerProblems(s *status) (problems []doctor.Finding) {

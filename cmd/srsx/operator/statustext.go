@@ -72,6 +72,7 @@ func (s *status) facts() [][2]string {
 		{"edges", s.describeStates("edges", s.Edges)},
 		{"streams", s.describeStreams()},
 		{"viewers", s.describeViewers()},
+		{"clients", s.describeClients()},
 		{"room", s.describeRoom()},
 	}
 
@@ -81,6 +82,7 @@ func (s *status) facts() [][2]string {
 			{"upstreams", s.describeStates("origins", s.Origins)},
 			{"streams", s.describeStreams()},
 			{"viewers", s.describeViewers()},
+			{"clients", s.describeClients()},
 			{"room", cmp.Or(s.describeEdgeRoom(), unknown)},
 		}
 	} else if room := s.describeEdgeRoom(); room != "" {
@@ -142,6 +144,15 @@ func (s *status) describeViewers() string {
 	}
 
 	return fmt.Sprintf("%d watching, %d falling behind", s.Viewers.Total, s.Viewers.Behind)
+}
+
+func (s *status) describeClients() string {
+	c := s.Clients
+	if c == nil {
+		return unknown + ": " + s.Unknown["clients"]
+	}
+
+	return fmt.Sprintf("%d served; in the last minute %d refused, %d cut, %d kept waiting", c.Served, c.Refused, c.Cut, c.Waiting)
 }
 
 // describeRoom describes the fullest pool.

@@ -41,7 +41,7 @@ func (m *Manager) ReloadOnSignal(ctx context.Context) {
 	c := m.config.Started
 	for _, dir := range slices.Compact(append([]string{c.DataDir}, filepath.SplitList(c.StateDirectory)...)) {
 		if err := os.WriteFile(filepath.Join(dir, resultFile), append(encoded, '\n'), 0o600); err != nil {
-			m.config.Log.WarnContext(ctx, "result of the reload not saved", "err", err)
+			m.config.Log.WarnContext(ctx, "result of the reload not saved", "err", err, "next", "check the free space and the permissions of -data-dir")
 		}
 	}
 }

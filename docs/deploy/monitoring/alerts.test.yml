@@ -84,21 +84,32 @@ tests:
               summary: "streams in trouble with encoder-stalls: 3"
               description: "srsx stream health -trouble lists them, and srsx stream inspect gives the next step."
 
-  # One refused client does not alert; one per second does.
-  - interval: 15s
+  # A few viewers of a crowd do not alert. An encoder does, and so do more viewers.
+  - interval: 1m
     input_series:
-      - series: 'srsx_refusals_total{instance="peer1", kind="rtmp", direction="publish", reason="no origin available"}'
-        values: "0+15x60"
-      - series: 'srsx_refusals_total{instance="peer2", kind="rtmp", direction="publish", reason="no origin available"}'
-        values: "0x20 1x40"
+      - series: 'srsx_clients_served{instance="peer1"}'
+        values: "1000x20"
+      - series: 'srsx_clients_failed{instance="peer1", direction="play", outcome="cut", reason="moved"}'
+        values: "3x12 10x7"
+      - series: 'srsx_clients_failed{instance="peer2", direction="publish", outcome="refused", reason="no-room"}'
+        values: "_x5 4x4 stale"
     alert_rule_test:
-      - eval_time: 14m
-        alertname: SrsxClientsRefused
+      - {eval_time: 6m, alertname: SrsxClientsNotServed}
+      - eval_time: 8m
+        alertname: SrsxClientsNotServed
         exp_alerts:
-          - exp_labels: {severity: warning, instance: peer1, reason: no origin available}
+          - exp_labels: {severity: critical}
             exp_annotations:
-              summary: "peer1 refuses clients: no origin available"
-              description: "1 a second."
+              summary: "clients not served: 7, most for the reason no-room"
+              description: "srsx status gives an example and the next step."
+      - {eval_time: 11m, alertname: SrsxClientsNotServed}
+      - eval_time: 16m
+        alertname: SrsxClientsNotServed
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: "clients not served: 10, most for the reason moved"
+              description: "srsx status gives an example and the next step."
 
   - interval: 15s
     input_series:

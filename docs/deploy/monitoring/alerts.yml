@@ -53,13 +53,18 @@ groups:
           summary: "pool {{ $labels.pool }} cannot lose an origin"
           description: "The others could not carry its streams after a failure or during a drain. Add an origin."
 
-      - alert: SrsxClientsRefused
-        expr: sum by (instance, reason) (rate(srsx_refusals_total[5m])) > 0.2
-        for: 5m
-        labels: {severity: warning}
+      # It has the rule of srsx status, and names the most frequent reason. A failure counts for a minute, so
+      # a single one raises no alert.
+      - alert: SrsxClientsNotServed
+        expr: >-
+          sum(srsx_clients_failed) and
+          (sum(srsx_clients_failed{direction="publish"}) or 100 * sum(srsx_clients_failed) >= sum(srsx_clients_served))
+        for: 90s
+        labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} refuses clients: {{ $labels.reason }}"
-          description: "{{ $value | humanize }} a second."
+          summary: >-
+            clients not served: {{ $value }}, most for the reason {{ with query "topk(1, sum by (reason) (srsx_clients_failed))" }}{{ . | first | label "reason" }}{{ end }}
+          description: "srsx status gives an example and the next step."
 
       # Slow viewers are left out, because they are common and mostly not the operator's to mend.
       - alert: SrsxStreamsInTrouble

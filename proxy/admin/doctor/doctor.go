@@ -18,6 +18,9 @@ type Finding struct {
 	Level Level  `json:"level"`
 	What  string `json:"what"`
 	Do    string `json:"do,omitempty"` // the suggested fix
+
+	// Past marks an event that has not recurred for a minute. For srsx status, it is no problem any more.
+	Past bool `json:"past,omitempty"`
 }
 
 // Warning returns a finding of the level [Warn].

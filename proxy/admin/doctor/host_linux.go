@@ -58,10 +58,10 @@ func checkNTP() Finding {
 	const check = "clock"
 	state, err := unix.Adjtimex(new(unix.Timex))
 	if err != nil { // the unit's ProtectClock also forbids reading
-		return Finding{check, Unknown, "not visible to this process, as is usual for the service", "timedatectl shows whether it is synchronised"}
+		return Finding{Check: check, Level: Unknown, What: "not visible to this process, as is usual for the service", Do: "timedatectl shows whether it is synchronised"}
 	}
 	if state == unix.TIME_ERROR {
-		return Finding{check, Warn, "is not synchronised", "timedatectl set-ntp true, or run chrony"}
+		return Finding{Check: check, Level: Warn, What: "is not synchronised", Do: "timedatectl set-ntp true, or run chrony"}
 	}
 	return Finding{Check: check, Level: OK, What: "is synchronised"}
 }

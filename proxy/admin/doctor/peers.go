@@ -137,14 +137,14 @@ func checkPorts(ctx context.Context, p Peer) Finding {
 			level = Warn
 		}
 		return Finding{
-			check, level, "-cluster is not reached from here: " + err.Error(),
-			fmt.Sprintf("start %s, or open %s (TCP) between all peers", p.Name, p.Cluster),
+			Check: check, Level: level, What: "-cluster is not reached from here: " + err.Error(),
+			Do: fmt.Sprintf("start %s, or open %s (TCP) between all peers", p.Name, p.Cluster),
 		}
 	}
 	if p.State != "alive" {
 		return Finding{
-			check, Bad, "-cluster accepts connections from here, but -gossip does not find it",
-			fmt.Sprintf("open %s (TCP and UDP) between all peers, unless an empty peer runs there and waits for a majority", p.Gossip),
+			Check: check, Level: Bad, What: "-cluster accepts connections from here, but -gossip does not find it",
+			Do: fmt.Sprintf("open %s (TCP and UDP) between all peers, unless an empty peer runs there and waits for a majority", p.Gossip),
 		}
 	}
 	return Finding{Check: check, Level: OK, What: "-cluster and -gossip are reached from here"}
@@ -166,10 +166,10 @@ func checkClock(ctx context.Context, p Peer) Finding {
 	}
 	theirs, ours, err := timeAt(ctx, p.System)
 	if err != nil {
-		return Finding{check, Unknown, err.Error(), "open " + p.System + " between the peers, or start " + p.Name}
+		return Finding{Check: check, Level: Unknown, What: err.Error(), Do: "open " + p.System + " between the peers, or start " + p.Name}
 	}
 	if skew := theirs.Add(500 * time.Millisecond).Sub(ours).Abs(); skew > maxSkew {
-		return Finding{check, Warn, fmt.Sprintf("differs by %s from the local clock", skew.Round(time.Second)), "enable NTP on both hosts (timedatectl)"}
+		return Finding{Check: check, Level: Warn, What: fmt.Sprintf("differs by %s from the local clock", skew.Round(time.Second)), Do: "enable NTP on both hosts (timedatectl)"}
 	}
 	return Finding{Check: check, Level: OK, What: "agrees with the local clock"}
 }

@@ -17,7 +17,7 @@ import (
 func Listener(ctx context.Context, flag, addr string) Finding {
 	check := "port " + flag
 	if err := tryDial(ctx, dialAddr(addr), time.Second); err != nil {
-		return Finding{check, Bad, fmt.Sprintf("cannot connect to %s: %v", addr, err), "check the local firewall and the peer's file descriptors"}
+		return Finding{Check: check, Level: Bad, What: fmt.Sprintf("cannot connect to %s: %v", addr, err), Do: "check the local firewall and the peer's file descriptors"}
 	}
 	return Finding{Check: check, Level: OK, What: addr + " accepts connections"}
 }
@@ -65,8 +65,8 @@ func listenResult(check, ss, flag, addr string, opened io.Closer, err error) Fin
 		_ = opened.Close()
 		return Finding{Check: check, Level: OK, What: addr + " is free"}
 	case errors.Is(err, fs.ErrPermission):
-		return Finding{check, Bad, err.Error(), "give the unit CAP_NET_BIND_SERVICE (see docs/deploy), or give -" + flag + " a port above 1023"}
+		return Finding{Check: check, Level: Bad, What: err.Error(), Do: "give the unit CAP_NET_BIND_SERVICE (see docs/deploy), or give -" + flag + " a port above 1023"}
 	default:
-		return Finding{check, Bad, err.Error(), fmt.Sprintf("%s 'sport = :%s' shows the process; stop it, or change -%s", ss, port, flag)}
+		return Finding{Check: check, Level: Bad, What: err.Error(), Do: fmt.Sprintf("%s 'sport = :%s' shows the process; stop it, or change -%s", ss, port, flag)}
 	}
 }

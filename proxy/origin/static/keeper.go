@@ -206,7 +206,7 @@ func (k *Keeper) remove(ctx context.Context, origins []lb.OriginStatus) {
 	for _, o := range origins {
 		err := k.config.Balancer.Remove(ctx, o.ID)
 		if err != nil && !errors.Is(err, lb.ErrNotFound) {
-			k.config.Log.WarnContext(ctx, "origin not removed yet", "origin", o.ID, "err", err)
+			k.config.Log.WarnContext(ctx, "origin not removed yet", "origin", o.ID, "err", err, "next", "run srsx reload there, or srsx origin remove")
 		}
 	}
 }

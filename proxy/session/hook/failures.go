@@ -1,6 +1,7 @@
 package hook
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +24,13 @@ type endpoint struct{ action, url string }
 
 type outcome struct {
 	hasAgreed bool
-	failure   string // of the last call; empty: the hook works
+	failure   Failure // of the last call; zero: the hook works
+}
+
+// Failure is a failed call of a hook.
+type Failure struct {
+	Text string
+	At   time.Time
 }
 
 // outcomes remembers how the configured hooks have answered.
@@ -46,7 +53,8 @@ func (o *outcomes) note(ctx context.Context, to endpoint, err error) {
 	seemsWrong := hasStatus && status != http.StatusForbidden && !next.hasAgreed
 	onlyNotifies := to.action == "on_stop" || to.action == "on_unpublish"
 	if errors.Is(err, proxy.ErrNoDecision) || seemsWrong || (err != nil && onlyNotifies) {
-		next.failure = fmt.Sprintf("the last call of %s failed at %s: %v", to.action, time.Now().UTC().Format(time.RFC3339), err)
+		next.failure.At = time.Now()
+		next.failure.Text = fmt.Sprintf("the last call of %s failed at %s: %v", to.action, next.failure.At.UTC().Format(time.RFC3339), err)
 	}
 	o.last[to] = next
 }
@@ -61,15 +69,15 @@ func (o *outcomes) keep(c *Config) {
 }
 
 // Failures describes the hooks whose last call has failed, sorted. No text has the query of a URL.
-func (h *Hooks) Failures() (failures []string) {
+func (h *Hooks) Failures() (failures []Failure) {
 	h.outcomes.mu.Lock()
 	defer h.outcomes.mu.Unlock()
 	for _, last := range h.outcomes.last {
-		if last.failure != "" {
+		if last.failure.Text != "" {
 			failures = append(failures, last.failure)
 		}
 	}
 
-	slices.Sort(failures)
+	slices.SortFunc(failures, func(a, b Failure) int { return cmp.Compare(a.Text, b.Text) })
 	return failures
 }

@@ -6,6 +6,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/media/describe"
+	"srsx/proxy/session/outcome"
 	"srsx/proxy/session/sessions"
 )
 
@@ -40,6 +41,10 @@ type Answer struct {
 	Peer     string `json:"-"` // set by the receiver
 	Parts    []Part `json:"parts,omitempty"`
 	Unlisted int    `json:"unlisted,omitempty"`
+
+	// Only in a list, whatever its filter.
+	Served   int             `json:"served,omitempty"`
+	Failures []outcome.Group `json:"failures,omitempty"`
 }
 
 // Part is what one peer knows of a stream.
@@ -62,6 +67,7 @@ type Part struct {
 	BitRate   int64          `json:"bit_rate,omitempty"`
 	Viewers   int            `json:"viewers,omitempty"`
 	Behind    int            `json:"behind,omitempty"`
+	Waiting   int            `json:"waiting,omitempty"`
 
 	Detail *Detail `json:"detail,omitempty"`
 }
@@ -90,6 +96,8 @@ func (m *Monitor) Answer(q Question) (a Answer) {
 	defer m.mu.Unlock()
 	if q.Kind == list {
 		a.Parts, a.Unlisted = m.list(q)
+		a.Served = m.served
+		a.Failures = m.config.Outcomes.Failures()
 		return a
 	}
 	for _, name := range q.Streams {
@@ -145,6 +153,7 @@ func (m *Monitor) list(q Question) (listed []Part, unlisted int) {
 
 func (m *Monitor) part(name lb.Stream, s *stream) Part {
 	p := Part{Stream: name.String(), Ended: s.seen != m.tick, Published: s.isPublished(), Viewers: int(s.viewers), Behind: int(s.behind)}
+	p.Waiting = int(s.waiting)
 	p.Delivered = s.readDetails().delivered
 	switch {
 	case s.isOwner:

@@ -13,13 +13,14 @@ func (m *Monitor) hasOthers() bool {
 	return m.config.Ask != nil && (!m.config.IsSingle || m.hasEdges())
 }
 
-// Lagging returns the streams that have viewers behind here. An edge with a token reports them upstream.
+// Lagging returns the streams that have viewers behind or waiting here. An edge with a token reports them upstream.
 func (m *Monitor) Lagging() (streams []lb.Stream) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
 	for name, s := range m.streams {
-		if s.behind > 0 && s.isLive() && len(streams) < maxAsked {
+		suffers := s.waiting > 0 || (s.behind > 0 && s.isLive())
+		if suffers && len(streams) < maxAsked {
 			streams = append(streams, name)
 		}
 	}
@@ -37,6 +38,9 @@ func (m *Monitor) Alert(ctx context.Context, streams []lb.Stream) {
 // ConfineToEdge leaves of an untrusted edge's answer its viewers and its pulls, under its own name. It cannot
 // claim a publisher or give a verdict.
 func (a *Answer) ConfineToEdge(name string) {
+	const maxGroups = 100
+
+	a.Failures = a.Failures[:min(len(a.Failures), maxGroups)]
 	a.Parts = a.Parts[:min(len(a.Parts), maxListed)]
 	a.Unlisted = 0
 
@@ -48,7 +52,7 @@ func (a *Answer) ConfineToEdge(name string) {
 			p.Detail.Encoder = nil // it would be shown as the leg of a pull
 		}
 
-		a.Parts[i] = Part{isOfEdge: true, Stream: p.Stream, Ended: p.Ended, Viewers: p.Viewers, Behind: p.Behind, Detail: p.Detail}
+		a.Parts[i] = Part{isOfEdge: true, Stream: p.Stream, Ended: p.Ended, Viewers: p.Viewers, Behind: p.Behind, Waiting: p.Waiting, Detail: p.Detail}
 	}
 }
 

@@ -35,7 +35,7 @@ func (m *Monitor) noteConcern(name lb.Stream, s *stream, now time.Time) {
 	c := s.concern
 	needsOthers := s.behind > 0 && s.isPublished()
 	needsOwner := !s.isOwner && s.isLive() && (s.behind > 0 || s.readDetails().local.Verdict.IsTrouble())
-	isUndelivered := s.readDetails().delivered.Verdict.IsTrouble() && m.hasPublisher(name)
+	isUndelivered := (s.waiting > 0 || s.readDetails().delivered.Verdict.IsTrouble()) && m.hasPublisher(name)
 	isConcerned := needsOthers || needsOwner || isUndelivered
 	switch {
 	case !isConcerned:

@@ -19,7 +19,7 @@ type Filter struct {
 // List returns the live streams of all peers.
 func (m *Monitor) List(ctx context.Context, f Filter) List {
 	answers, gaps := m.askAll(ctx, Question{Kind: list, Prefix: f.Prefix, OnlyTrouble: f.Trouble, WithEdges: true})
-	l := List{Gaps: gaps, Streams: []Summary{}, Counts: make(map[Verdict]int)}
+	l := List{Gaps: gaps, Streams: []Summary{}, Counts: make(map[Verdict]int), Clients: sumClients(answers)}
 	live := byStream(answers)
 	if m.config.Found != nil && !f.Trouble {
 		for _, name := range m.config.Found() { // without viewers, no peer has a part of them

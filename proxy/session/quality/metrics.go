@@ -29,6 +29,7 @@ func (m *Monitor) Collect(metrics chan<- prometheus.Metric) {
 func (m *Monitor) metrics() (all []prometheus.Metric) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	all = m.clientMetrics()
 	counts := make(map[Verdict]int)
 	var chosen []lb.Stream
 	for name, s := range m.streams {

@@ -21,6 +21,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/proxy/panics"
+	"srsx/proxy/session/outcome"
 	"srsx/proxy/session/sessions"
 )
 
@@ -42,6 +43,8 @@ type Config struct {
 	Node  string // this peer's name
 	Table Table  // required
 	Log   *slog.Logger
+
+	Outcomes *outcome.Ledger // shared with the router; default: a new one
 
 	// Placement looks a stream up in this peer's copy of the state; default: none is placed.
 	Placement func(lb.Stream) (p lb.Placement, placed bool)
@@ -79,6 +82,7 @@ type Monitor struct {
 	mu       sync.Mutex // guards what follows, and the Trend of each session's meter
 	streams  map[lb.Stream]*stream
 	tick     uint32
+	served   int          // clients, at that tick
 	timer    window       // only how late each tick was
 	delays   ring[millis] // the same, for five minutes
 	news     Question     // not yet announced to the other peers
@@ -130,6 +134,7 @@ func (s *stream) ensureDetails() *details {
 type census struct {
 	entry           *sessions.Entry // the publisher, or else a pull; may be nil
 	viewers, behind int32
+	waiting         int32 // viewers that get nothing, or have just given up
 	hasMedia        bool
 }
 
@@ -148,6 +153,7 @@ type moment struct {
 // New returns a monitor.
 func New(config Config) *Monitor {
 	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
+	config.Outcomes = cmp.Or(config.Outcomes, outcome.NewLedger())
 	if config.Placement == nil {
 		config.Placement = func(lb.Stream) (lb.Placement, bool) { return lb.Placement{}, false }
 	}
@@ -206,12 +212,19 @@ func (m *Monitor) sample(at moment) (changes []Change, forward func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.tick++
+	m.served = 0
 	m.timer = append(m.timer.last(windowSize-1), sample{late: toMillis(at.late)})
 	delay := m.delays.at(at.now)
 	*delay = max(*delay, toMillis(at.late))
 	for _, e := range entries {
 		m.count(e, at.now)
 	}
+
+	m.config.Outcomes.Expire(at.now)
+	for _, name := range m.config.Outcomes.GaveUp() {
+		m.visit(name).waiting++
+	}
+
 	if m.handover.send != nil {
 		return nil, m.collect(entries, at)
 	}
@@ -230,6 +243,7 @@ func (m *Monitor) sample(at moment) (changes []Change, forward func()) {
 		if changed {
 			changes = append(changes, Change{Finding: explain(s.status.Finding), Stream: name, Peer: m.config.Node, Was: cmp.Or(was, OK)})
 		}
+		m.noteWaiting(name, s, at.now)
 		s.record(at.now)
 	}
 	clear(m.handover.sources)
@@ -241,18 +255,28 @@ func (m *Monitor) sample(at moment) (changes []Change, forward func()) {
 	return changes, nil
 }
 
-// count adds a session to its stream's census, and reads a viewer's meter.
-func (m *Monitor) count(e *sessions.Entry, now time.Time) {
-	s := m.streams[e.Request.Stream]
+// visit returns a stream with the census of this tick.
+func (m *Monitor) visit(name lb.Stream) *stream {
+	s := m.streams[name]
 	if s == nil {
 		s = &stream{}
-		m.streams[e.Request.Stream] = s
+		m.streams[name] = s
 	}
 	if s.seen != m.tick {
 		s.seen = m.tick
 		s.census = census{}
 	}
+
+	return s
+}
+
+// count adds a session to its stream's census, and reads a viewer's meter.
+func (m *Monitor) count(e *sessions.Entry, now time.Time) {
+	s := m.visit(e.Request.Stream)
 	s.hasMedia = s.hasMedia || e.Bytes() > 0
+	if e.Request.Publish {
+		m.countClient(s, e, now)
+	}
 	if e.Request.Publish || e.IsPull() {
 		if s.entry == nil || m.isBetterSource(e, s.entry) {
 			s.entry = e
@@ -264,6 +288,7 @@ func (m *Monitor) count(e *sessions.Entry, now time.Time) {
 	}
 
 	m.readViewer(e, now)
+	m.countClient(s, e, now)
 	s.ensureDetails().deliveries.count(e, now)
 	s.viewers++
 	if e.Meter().Trend.IsBehind {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"srsx/proxy/media/describe"
+	"srsx/proxy/session/outcome"
 )
 
 // Verdict says which part of a stream's route is at fault. The codes are stable.
@@ -57,6 +58,9 @@ type List struct {
 	Streams []Summary       `json:"streams"`
 	Total   int             `json:"total"`  // streams that match, whether on this page or not
 	Counts  map[Verdict]int `json:"counts"` // streams by verdict, whatever the filter for trouble
+
+	// Clients is about all streams, whatever the filters. It is nil from an older release.
+	Clients *outcome.Clients `json:"clients,omitempty"`
 }
 
 // Report is all that is known about one stream.

@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/inet/fence"
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/access"
+	"srsx/proxy/session/outcome"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/session/viewerid"
 	"srsx/proxy/transport/listen"
@@ -29,6 +30,7 @@ type Config struct {
 	Admission proxy.Admission       // default: all clients are allowed
 	Access    *access.Guard         // checks clients before Admission; default: no rules
 	Upstream  Upstream              // checks them first at an edge with a token
+	Outcomes  *outcome.Ledger       // hears how each attempt ends; default: a new one
 	Limits    ratelimit.Limits
 	ViewerID  viewerid.Parameter // default: viewers have no id
 	// Hold makes clients wait while this peer does not know which rules apply; default: it always does.
@@ -89,6 +91,7 @@ func (c Config) withDefaults() Config {
 		c.Channels = noChannels{}
 	}
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
+	c.Outcomes = cmp.Or(c.Outcomes, outcome.NewLedger())
 	if c.Metrics == nil {
 		c.Metrics = prometheus.NewRegistry()
 	}

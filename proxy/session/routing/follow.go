@@ -130,8 +130,7 @@ func (s *session) Joined(origin lb.Origin, err error) {
 	if errors.Is(err, proxy.ErrRefused) {
 		cause = lb.ErrRefused
 	}
-	s.connector.config.Log.Warn("origin did not take a moved or copied stream",
-		"origin_name", origin.Name(), "origin", origin.ID, "stream", s.connector.config.Access.RedactStream(s.Request.Stream), "reason", cause)
+	s.warnNotTaken(origin, cause)
 	s.connector.Balancer().FeedEnded(lease, origin.ID, cause)
 }
 

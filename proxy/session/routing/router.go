@@ -197,6 +197,7 @@ func (r *Router) place(ctx context.Context, s *session) error {
 
 func (r *Router) refuse(id uint64, req proxy.Request, err error) error {
 	r.metrics.refused(req, err)
+	r.noteRefusal(req, err)
 	return &proxy.OpenError{ID: id, Stream: r.config.Access.RedactStream(req.Stream), Err: err}
 }
 
@@ -223,7 +224,7 @@ func (r *Router) finish(s *session, used proxy.Usage, err error) {
 	attrs = append(attrs, grantAttrs(s.Grant)...)
 	r.config.Log.Log(s.ctx, s.logLevel(), "session ended", append(attrs, clientAttrs(&s.Request)...)...)
 	endTrace(s.ctx, info, s.Origin().Name(), err)
-	r.NoteEnd(&s.Entry, err)
+	r.noteOutcome(&s.Entry, used, err)
 	r.notifyEnd(s, used, err)
 	r.Remove(&s.Entry)
 }

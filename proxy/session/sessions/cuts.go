@@ -164,6 +164,8 @@ func (e *Entry) whyCut(cause error) (from lb.OriginID, reason string) {
 	switch {
 	case errors.Is(cause, proxy.ErrKicked), errors.Is(cause, proxy.ErrShutdown), errors.Is(cause, proxy.ErrForgotten):
 		return from, ""
+	case e.Request.Publish && (cause == nil || errors.Is(cause, proxy.ErrPublisherLost)): // the encoder has left
+		return from, ""
 	case e.Resumes() && (errors.Is(cause, proxy.ErrMoved) || errors.Is(cause, proxy.ErrDrained)):
 		return from, ""
 	case hasLeft && e.PlaysHLS() && errors.Is(cause, proxy.ErrOriginLost): // between requests, so none has failed

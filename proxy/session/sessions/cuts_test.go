@@ -83,6 +83,18 @@ func TestOnlySessionsThatLoseTheirOriginAreCuts(t *testing.T) {
 	}
 }
 
+func TestEncoderThatLeavesDuringAMoveWasNotCut(t *testing.T) {
+	table, e := onA(t, "rtmp")
+	e.Request.Publish = true
+	e.SetOrigin(lb.Origin{ID: "b"})
+	table.NoteEnd(e, nil)
+	table.NoteEnd(e, proxy.ErrPublisherLost)
+
+	if cuts, _ := table.Cuts("a", time.Hour); len(cuts) > 0 {
+		t.Errorf("cuts = %+v; want none", cuts)
+	}
+}
+
 func TestCutsAreBoundedAndSelectedByOriginAndAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table, e := onA(t, "whep")

@@ -75,7 +75,9 @@ func OriginRefusal(status int) error {
 }
 
 // StatusError is the reason of a session that ends with an origin's error status.
-func StatusError(status int) error { return fmt.Errorf("origin answers %d", status) }
+type StatusError int
+
+func (e StatusError) Error() string { return fmt.Sprintf("origin answers %d", int(e)) }
 
 // AppendHeader appends the fields that a client may see: none that is hop-by-hop (RFC 9110
 // section 7.6.1) or reveals the origin. The response must be open.

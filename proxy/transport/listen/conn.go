@@ -41,7 +41,7 @@ func (s *Slot) Another() (*Slot, error) {
 	}
 
 	if err := s.listener.limiter.Reserve(s.from); err != nil {
-		s.listener.countRejection(err)
+		s.listener.countRejection(s.from, err)
 		return nil, &proxy.LimitError{Limit: "connections"}
 	}
 

@@ -49,6 +49,13 @@ type Config struct {
 
 	Log     *slog.Logger // default: none
 	Metrics *Metrics     // default: registered nowhere
+
+	Rejections Rejections // optional
+}
+
+// Rejections hears of each connection that is closed at a limit. The error wraps a *[proxy.LimitError].
+type Rejections interface {
+	NoteRejection(from netip.Addr, err error)
 }
 
 func (c Config) withDefaults() Config {
@@ -178,7 +185,8 @@ func (l *listener) Accept() (net.Conn, error) {
 
 		pause := backoff.Next()
 		l.config.Metrics.acceptErrors.WithLabelValues(l.config.Name).Inc()
-		l.config.Log.Warn("accept failed", "listener", l.config.Name, "err", err, "pause", pause)
+		l.config.Log.Warn("accept failed", "listener", l.config.Name, "err", err, "pause", pause,
+			"next", "raise the limit of open files, and restart the peer")
 		select {
 		case <-l.done:
 			return nil, net.ErrClosed
@@ -212,7 +220,7 @@ func (l *listener) admit(raw net.Conn) net.Conn {
 	from := inet.AddrPortOf(tcp.RemoteAddr()).Addr()
 	err := l.limiter.Acquire(context.Background(), from) // no deadline, so it does not wait
 	if err != nil {
-		l.countRejection(err)
+		l.countRejection(from, err)
 		// Reset, so that a flood leaves no sockets in TIME_WAIT.
 		_ = tcp.SetLinger(0)
 		_ = tcp.Close()
@@ -234,7 +242,11 @@ func (l *listener) newSlot(from netip.Addr) *Slot {
 	return &Slot{listener: l, gauge: gauge, from: from}
 }
 
-func (l *listener) countRejection(err error) {
+func (l *listener) countRejection(from netip.Addr, err error) {
+	if l.config.Rejections != nil {
+		l.config.Rejections.NoteRejection(from, fmt.Errorf("connections at -%s: %w", l.config.Name, err))
+	}
+
 	if over, ok := errors.AsType[*proxy.LimitError](err); ok {
 		l.config.Metrics.rejectedConns.WithLabelValues(l.config.Name, over.Limit).Inc()
 	}

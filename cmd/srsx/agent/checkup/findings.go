@@ -14,6 +14,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/proxy/admin/doctor"
+	"srsx/proxy/session/outcome"
 	"srsx/proxy/session/streamkey"
 )
 
@@ -36,7 +37,9 @@ func (c *Checker) serviceFindings() (findings []doctor.Finding) {
 	warn := func(check, what, do string) { findings = append(findings, doctor.Warning(check, what, do)) }
 
 	for _, failure := range c.Hooks.Failures() {
-		warn("hooks", failure, `check its URL in srsx config show, and that server's log; it agrees with status 200 and {"code":0}`)
+		f := doctor.Warning("hooks", failure.Text, `check its URL in srsx config show, and that server's log; it agrees with status 200 and {"code":0}`)
+		f.Past = time.Since(failure.At) > outcome.Memory
+		findings = append(findings, f)
 	}
 
 	for _, id := range c.Static.Overruled() {

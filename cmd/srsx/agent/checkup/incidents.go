@@ -6,77 +6,26 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"srsx/proxy/admin/doctor"
+	"srsx/proxy/session/outcome"
 )
 
 // incidentMemory is how long doctor shows a fault after its last log line.
 const incidentMemory = 10 * time.Minute
 
-// incidentSteps has the next step for each log message about a fault that leaves no state for doctor to read.
-func incidentSteps() map[string]string {
-	const (
-		checkDisk  = "check the free space and the permissions of -data-dir"
-		checkPeers = "give all peers the same -cluster-name, -encrypt and -tls-ca, and each its own -node and -data-dir"
-		checkHook  = "check http_hooks in that origin's srs.conf, and its token; srsx origin list must show the origin"
-		checkTLS   = "correct the files of -tls-ca, -tls-cert and -tls-key"
-		checkRedis = "turn on persistence in Redis, and set maxmemory-policy noeviction"
-	)
-	return map[string]string{
-		"accept failed":                    "raise the limit of open files, and restart the peer",
-		"cannot read the known peers":      checkDisk,
-		"cannot save the known peers":      checkDisk,
-		"cannot commit the cluster id":     "srsx members shows missing peers",
-		"heartbeat has an unknown key":     "correct heartbeat.device_id in that origin's srs.conf",
-		"origin not removed yet":           "run srsx reload there, or srsx origin remove",
-		"peer is left as it is":            "srsx members shows its state; srsx force-leave removes a peer that is lost for good",
-		"result of the reload not saved":   checkDisk,
-		"origin's hook ignored":            checkHook,
-		"origin's hook refused":            checkHook,
-		"other peers will refuse this one": checkTLS,
-		"panic recovered":                  "run srsx debug there, and report the fault with that file",
-		"peer not accepted":                checkPeers,
-		"peer refused":                     checkPeers,
-		"snapshot cannot be read":          "check the disk of -data-dir",
-		"snapshot failed":                  checkDisk,
-		"systemd not notified":             "check Type=notify in the unit, and NOTIFY_SOCKET",
-
-		"not restarted, this process goes on": "correct what the new process has logged (srsx agent -config FILE -check tests a file), and send SIGUSR2 again",
-
-		"the last changes of keys or rules may be lost": "check srsx key list and srsx config history, and repeat what is missing",
-
-		"changed certificates do not load; the old ones stay in use": checkTLS,
-
-		"this peer belongs to a cluster and runs without it: start it with -lb raft": "restart it with -lb raft, or with an empty -data-dir",
-
-		"origin did not take a moved or copied stream": "read that origin's log: it must accept the encoder's password, token and codecs",
-
-		"Redis had lost entries of the log: this peer restored them":   checkRedis,
-		"the log in Redis has diverged: proposing lost commands again": checkRedis,
-		"the Raft log is missing: this peer joins as an empty one":     "keep -data-dir on a disk that outlives a restart",
-
-		"log entry cannot be read; this peer's state stays as it was before it": "upgrade this peer to the release of the others",
-		"the process that had taken over has ended: sessions over TCP go on":    "read why it has ended in the log, and restart the peer",
-		"this peer was declared gone; start it again to rejoin":                 "restart it",
-
-		"a peer wants to join, but this one runs without a cluster: start it with -bootstrap-expect 1": "do so, or correct -join at that peer",
-	}
-}
-
-// Incidents keeps the last log line of each message of [incidentSteps]. It is safe for concurrent use.
+// Incidents keeps the faults that leave no state for doctor to read. Such a fault is logged as a warning or an
+// error, with the operator's next step in the attribute "next". It is safe for concurrent use.
 type Incidents struct {
-	steps map[string]string
-
 	mu   sync.Mutex
 	last map[string]slog.Record // guarded by mu
 }
 
 // NewIncidents returns an empty list.
 func NewIncidents() *Incidents {
-	return &Incidents{steps: incidentSteps(), last: make(map[string]slog.Record)}
+	return &Incidents{last: make(map[string]slog.Record)}
 }
 
 func (in *Incidents) findings() (findings []doctor.Finding) {
@@ -96,19 +45,23 @@ func (in *Incidents) findings() (findings []doctor.Finding) {
 			}
 		}
 
-		findings = append(findings, doctor.Warning("log", string(what), in.stepFor(message, string(what))))
+		f := doctor.Warning("log", string(what), nextStepOf(line))
+		f.Past = age > outcome.Memory
+		findings = append(findings, f)
 	}
 
 	return findings
 }
 
-// stepFor returns the next step for a message. what is its whole line.
-func (in *Incidents) stepFor(message, what string) string {
-	if strings.Contains(what, "belongs to cluster") { // no setting cures that
-		return "these peers are in two clusters: stop the one that should join, empty its -data-dir, and start it without -bootstrap-expect"
+// nextStepOf returns the attribute "next" of a line, or "".
+func nextStepOf(line slog.Record) string {
+	for attr := range line.Attrs {
+		if attr.Key == "next" {
+			return attr.Value.String()
+		}
 	}
 
-	return in.steps[message]
+	return ""
 }
 
 // Handler returns the handler that feeds the incidents, whatever -log-level is.
@@ -131,7 +84,7 @@ func (h incidentHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 }
 
 func (h incidentHandler) Handle(_ context.Context, line slog.Record) error {
-	if h.steps[line.Message] == "" {
+	if nextStepOf(line) == "" {
 		return nil
 	}
 

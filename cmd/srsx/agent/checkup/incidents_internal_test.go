@@ -1,11 +1,7 @@
 package checkup
 
 import (
-	"io/fs"
 	"log/slog"
-	"maps"
-	"os"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,11 +12,16 @@ func TestIncidentIsShownForSomeMinutes(t *testing.T) {
 		in := NewIncidents()
 		log := slog.New(in.Handler()).With("peer", "b")
 		log.Warn("still connected")
-		log.Warn("peer refused", "reason", "other key", "stack", "long")
+		log.Warn("peer refused", "reason", "other key", "stack", "long", "next", "check the key")
 
 		time.Sleep(time.Minute)
-		if got := in.findings(); len(got) != 1 || got[0].What != "1m0s ago: peer refused; reason: other key; peer: b" {
+		if got := in.findings(); len(got) != 1 || got[0].What != "1m0s ago: peer refused; reason: other key; peer: b" || got[0].Past {
 			t.Errorf("findings = %+v; want the refusal", got)
+		}
+
+		time.Sleep(time.Second)
+		if got := in.findings(); len(got) != 1 || !got[0].Past || got[0].Do != "check the key" {
+			t.Errorf("findings = %+v; want a past one with its next step", got)
 		}
 
 		time.Sleep(incidentMemory)
@@ -28,37 +29,4 @@ func TestIncidentIsShownForSomeMinutes(t *testing.T) {
 			t.Errorf("later findings = %+v; want none", got)
 		}
 	})
-}
-
-func TestPeerOfAnotherClusterMustLoseItsData(t *testing.T) {
-	in := NewIncidents()
-	slog.New(in.Handler()).Warn("peer refused", "reason", "b at 10.0.0.2:12027 belongs to cluster 1, this peer to 2")
-
-	if got := in.findings(); len(got) != 1 || !strings.Contains(got[0].Do, "empty its -data-dir") {
-		t.Errorf("findings = %+v; want the way to join", got)
-	}
-}
-
-func TestEachIncidentIsLoggedSomewhere(t *testing.T) {
-	missing := incidentSteps()
-	root := os.DirFS("../../../..")
-	for _, dir := range []string{"cluster", "cmd", "proxy"} {
-		err := fs.WalkDir(root, dir, func(name string, _ fs.DirEntry, err error) error {
-			if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") || strings.HasSuffix(name, "incidents.go") {
-				return err
-			}
-
-			content, err := fs.ReadFile(root, name)
-			text := string(content)
-			maps.DeleteFunc(missing, func(message, _ string) bool { return strings.Contains(text, `"`+message+`"`) })
-			return err
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-
-	for message := range missing {
-		t.Errorf("no code logs %q", message)
-	}
 }

@@ -20,6 +20,6 @@ func NotifySystemd(ctx context.Context, socket, state string, log *slog.Logger) 
 	}
 
 	if err != nil {
-		log.WarnContext(ctx, "systemd not notified", "err", err)
+		log.WarnContext(ctx, "systemd not notified", "err", err, "next", "check Type=notify in the unit, and NOTIFY_SOCKET")
 	}
 }

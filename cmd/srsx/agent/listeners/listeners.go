@@ -29,6 +29,8 @@ type Config struct {
 	Exempt   func(netip.Addr) bool // from the limits for each address
 	Metrics  prometheus.Registerer
 	Log      *slog.Logger
+
+	Rejections listen.Rejections // of the ports for clients; optional
 }
 
 // Set is the ports of a peer, each named by its flag. After [Set.Open] it is safe for concurrent use.
@@ -86,6 +88,10 @@ func (set *Set) listenTCP(ctx context.Context, flag, addr string, metrics *liste
 	cfg.Metrics = metrics
 	cfg.Open = func(ctx context.Context, addr string) (net.Listener, error) {
 		return set.config.Ports.ListenTCP(ctx, flag, addr)
+	}
+
+	if flag != "system-api" {
+		cfg.Rejections = set.config.Rejections
 	}
 
 	if flag != "rtc" {

@@ -41,6 +41,9 @@ func (r *Viewer) Finish(w *http1.Writer, err error) {
 	if r.Session != nil && w.Status < http.StatusBadRequest {
 		r.Session.NoteServed()
 	}
+	if r.Session != nil && r.IsPlaylist {
+		r.Session.NoteReload()
+	}
 }
 
 // fail refuses the request. The reason goes to the log by ending the session, if there is one.
@@ -56,6 +59,8 @@ func (r *Viewer) fail(w *http1.Writer, err error) {
 	keepsSession := isDropped || r.gate.Sessions.Outlasts(r.Session, err)
 	if !keepsSession || errors.Is(err, proxy.ErrSlow) {
 		r.gate.Sessions.Viewers.End(r.Session, err)
+	} else if !isDropped {
+		r.Session.Meter().NoteFailure(err)
 	}
 	w.Refuse(err)
 }

@@ -28,12 +28,13 @@ function problem(page) {
   const last = model.rates.at(-1);
   if (!model.connected) return say('This peer does not answer.', last && `The page shows the state at ${moment(last.at)}.`);
   if (model.undecided) {
-    return say('New streams are refused:', `${model.undecided.replace('placement undecided: ', '')}. Placed streams continue. `,
+    return say('New streams are refused:', `${model.undecided}. Placed streams continue. `,
       link('peers', {}, 'See the peers'), model.remedy && h('small', null, `What to do: ${model.remedy}`));
   }
   if (model.origins.size && ![...model.origins.values()].some((o) => o.state === 'up')) {
     return say('New streams are refused:', 'every origin is down or draining. ', link('origins', {}, 'See the origins'));
   }
+  if (model.clients?.reason) return say('In the last minute:', `${model.clients.text}.`, h('small', null, `What to do: ${model.clients.do}`));
   if (model.silent.length) return say(`No figures from ${model.silent.join(', ')}.`, 'Sums and lists are incomplete.');
   if (model.refusedOrigins.length && page !== 'overview' && page !== 'origins') return say('An origin could not register.', link('origins', {}, 'See why'));
   return configProblem();

@@ -27,6 +27,7 @@ export const model = {
   traffic: new Map(), // by stream
   trouble: new Map(), // the health of streams in trouble, by stream
   troubleTotal: 0, // also those beyond maxTrouble
+  clients: undefined, // whether they are served
   peers: new Map(), // by name
   silent: [], // peers that did not report their traffic
   unlisted: 0, // streams omitted from traffic
@@ -123,6 +124,7 @@ export async function refresh() {
   model.pools = capacity.value?.pools ?? []; // an old figure would mislead
   model.loads = new Map(capacity.value?.origins.map((o) => [o.id, o]));
   if (trouble.value) Object.assign(model, { trouble: new Map(trouble.value.streams.map((s) => [s.stream, s])), troubleTotal: trouble.value.total });
+  model.clients = trouble.value?.clients;
   if (traffic.value) {
     model.traffic = new Map(traffic.value.streams.map((t) => [t.stream, t]));
     model.peers = new Map(traffic.value.peers.map((p) => [p.name, p]));

@@ -44,6 +44,7 @@ interface Model {
   traffic: Map<string, API.StreamTraffic>;
   trouble: Map<string, API.HealthSummary>;
   troubleTotal: number;
+  clients: API.Clients | undefined;
   peers: Map<string, API.PeerTraffic>;
   silent: string[];
   unlisted: number;

@@ -1,8 +1,14 @@
 // What the console reads of the API for the health of streams. A missing figure is unknown.
 declare namespace API {
   interface Responses {
-    [path: `health/streams?${string}`]: { streams: HealthSummary[]; total: number };
+    [path: `health/streams?${string}`]: { streams: HealthSummary[]; total: number; clients?: Clients };
     [path: `health/streams/${string}`]: Health;
+  }
+
+  interface Clients {
+    reason?: string;
+    text?: string;
+    do?: string;
   }
 
   interface HealthSummary {

@@ -44,8 +44,8 @@ func (s *Session) NotePlaylist(length time.Duration, next int) {
 	s.Meter().MeasureViewer(&s.downloads)
 }
 
-// NoteNotModified notes a reload that has got 304.
-func (s *Session) NoteNotModified() { s.downloads.noteNotModified() }
+// NoteReload notes the end of a request for a playlist, whatever it has got: 304, or even an empty file.
+func (s *Session) NoteReload() { s.downloads.noteReload() }
 
 // BeginDownload notes a request for a segment. EndDownload must follow.
 func (s *Session) BeginDownload(conn net.Conn) {
@@ -69,8 +69,7 @@ func (d *downloads) notePlaylist(length time.Duration, next int) {
 	d.unchanged = time.Since(d.grewAt)
 }
 
-// noteNotModified notes a reload that has got 304.
-func (d *downloads) noteNotModified() {
+func (d *downloads) noteReload() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 

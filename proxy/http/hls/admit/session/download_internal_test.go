@@ -68,7 +68,7 @@ func TestPlaylistIsStaleWhileItIsReloadedInVain(t *testing.T) {
 		"long segments": {func(d *downloads, _ int) { d.notePlaylist(10*time.Second, 0) }, false},
 		"viewer left":   {func(*downloads, int) {}, false},
 		"stands still":  {func(d *downloads, _ int) { d.notePlaylist(2*time.Second, 0) }, true},
-		"not modified":  {func(d *downloads, _ int) { d.noteNotModified() }, true},
+		"not modified":  {func(d *downloads, _ int) { d.noteReload() }, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var d downloads

@@ -128,9 +128,6 @@ func (p *playlistProxy) relay(w *http1.Writer) error {
 		w.RelayError(response)
 	case fetch.IsRedirect(response.Status):
 		p.relayRedirect(w, response, origin)
-	case response.Status == http.StatusNotModified:
-		p.Session.NoteNotModified()
-		return w.Relay(response)
 	case response.Status != http.StatusOK:
 		return w.Relay(response)
 	case p.Method == http.MethodHead:
@@ -185,6 +182,9 @@ func (p *playlistProxy) relayBody(w *http1.Writer, response *http1.Response) err
 	start, err := in.Peek(m3u8.MagicSize)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return http1.OriginFailure(err)
+	}
+	if len(start) == 0 {
+		p.Session.Meter().NoteFailure(http1.OriginFailure(errors.New("the playlist is empty, as on a full disk")))
 	}
 	if !m3u8.IsPlaylist(start) { // such as a DASH manifest
 		w.Length = response.Length
