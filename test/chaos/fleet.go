@@ -41,6 +41,8 @@ type Fleet struct {
 
 	rebalanced atomic.Bool // media streams may have changed origin, but not their epoch
 
+	refusedSince atomic.Pointer[time.Time] // the encoder of [EmptyPool]; nil: there is none
+
 	mu    sync.Mutex
 	peers []*peertest.Peer // guarded by mu: a restart replaces the element
 	away  map[int]bool     // guarded by mu: unavailable peers

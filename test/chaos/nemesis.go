@@ -62,7 +62,7 @@ func All() []Nemesis {
 		[]Nemesis{TransferLeadership(), Replace(), ReplaceDead(), ChangeAddress(), InstallSnapshot(), ScaleIn(), CloneVoter()},
 		[]Nemesis{FillDisk(), StallDisk(), StepClocks()},
 		[]Nemesis{RestartOrigins(), HangOrigins(), IgnoreReturns(), PauseOrigin(), RecreateOrigin(), SilencePort(), VanishOrigin(), CutOffOrigin()},
-		[]Nemesis{ReplaceReplica(), Together(ReplaceReplica(), KillLeader()), LoseName()},
+		[]Nemesis{ReplaceReplica(), Together(ReplaceReplica(), KillLeader()), LoseName(), EmptyPool()},
 		[]Nemesis{Rebalance(), Together(Rebalance(), TransferLeadership()), Together(Rebalance(), KillLeader())},
 		[]Nemesis{
 			Together(KillLeader(), PacketLoss(20)), Together(KillLeader(), PauseLeader()), Together(CutLeaderOff(), KillLeader()),

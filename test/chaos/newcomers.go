@@ -24,13 +24,14 @@ type newcomers struct {
 	faultStart time.Time         // guarded by mu: zero before the fault
 	origins    map[string]string // guarded by mu: by stream, for players that stay
 	last       time.Time         // guarded by mu: arrival of the last admitted player
+	admitted   time.Time         // guarded by mu: when it was admitted
 	waited     time.Duration     // guarded by mu: longest wait since faultStart
 }
 
 const newcomerPace = 100 * time.Millisecond
 
 func newNewcomers(c *clients) *newcomers {
-	return &newcomers{clients: c, origins: make(map[string]string)}
+	return &newcomers{clients: c, admitted: time.Now(), origins: make(map[string]string)}
 }
 
 func (n *newcomers) run(ctx context.Context) {
@@ -81,6 +82,7 @@ func (n *newcomers) admit(name, origin string, arrived time.Time) (stays bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.last = arrived
+	n.admitted = time.Now()
 	stays = n.faultStart.IsZero()
 	if stays {
 		n.origins[name] = origin
@@ -118,6 +120,12 @@ func (n *newcomers) admittedSince(moment time.Time) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.last.After(moment)
+}
+
+func (n *newcomers) lastAdmission() time.Time {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.admitted
 }
 
 // longestWait returns the longest admission time since the fault began.

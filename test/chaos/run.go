@@ -38,12 +38,12 @@ func Run(tb testing.TB, c Config) Report {
 	watched := newMedia(f)
 	clients := newClients(f)
 	replicas := newReplicas(f)
-	newcomers := newNewcomers(clients)
 	// Media connects first. The other clients use all free CPU time, and on a busy machine the
 	// handshakes would then time out again and again.
 	stopMedia := inBackground(tb, watched.run)
 	watched.awaitFlow()
-	stopClients := inBackground(tb, clients.run, newcomers.run, replicas.follow)
+	newcomers := newNewcomers(clients)
+	stopClients := inBackground(tb, clients.run, newcomers.run, replicas.follow, witness{tb, f, watched, newcomers}.run)
 	watched.resetStats()
 	pause(tb, quietPeriod)
 
@@ -60,8 +60,9 @@ func Run(tb testing.TB, c Config) Report {
 	var cut []string
 	report.FramesLost, report.LongestGap, cut = watched.losses()
 	lost := newcomers.lost(agreed, f.fetchState(tb, f.leader(tb)))
+	stopClients() // first, because status rightly reports the peers that they overload
+	f.awaitFine(tb, ended)
 	stopMedia()
-	stopClients()
 	report.Operations, report.Violations = f.finish(tb, before, clients, replicas)
 	report.Violations = slices.Concat(report.Violations, cut, lost)
 	return report

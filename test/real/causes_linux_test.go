@@ -258,8 +258,10 @@ func TestVerdictOfHealthyStreams(t *testing.T) {
 	file := camera.record(t)
 	show(proxy, "camera", rtmp, file, rtmp, hls)
 	show(proxy, "camera", srt, file, srt)
-	show(newStudio(t, origin, setup{edge: true}), "edge", rtmp, file, rtmp, flv)
+	edge := newStudio(t, origin, setup{edge: true})
+	show(edge, "edge", rtmp, file, rtmp, flv)
 	show(newStudio(t, origin, setup{passphrase: testPassphrase}), "encrypted", srt, file, srt)
+	ends = append(ends, proxy.requireFineStatus(t), edge.requireFineStatus(t))
 	sleep(t.Context(), *healthyTime)
 	fmt.Printf("followed healthy streams at %s for %s\n", origin.Name, *healthyTime)
 }
