@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pion/stun/v4"
+
 	"srsx/test/waittest"
 )
 
@@ -213,5 +215,33 @@ func TestIPv6(t *testing.T) {
 	b.originSends(t, at, success(t, request))
 	if got, from := receive(t, c.conn); !bytes.Equal(got, success(t, request)) || from != c.to {
 		t.Errorf("got %x from %v; want the answer from %v", got, from, c.to)
+	}
+}
+
+func TestAnswerNamesTheClientsAddress(t *testing.T) {
+	b := newFixture(t, "127.0.0.1:0", Config{})
+	ticket := b.ticket(false)
+	password := stun.NewShortTermIntegrity(ticket.Password)
+	c := b.client(t)
+	c.send(check(t, ticket))
+
+	var asked, answered stunMessage
+	request, from := receive(t, b.origin)
+	asked.parse(request)
+	response, err := asked.response(from, password)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.originSends(t, from, response.Raw)
+
+	got, _ := receive(t, c.conn)
+	if !answered.parse(got) || !answered.signedWith(password) || answered.TransactionID != asked.TransactionID {
+		t.Fatalf("the client got %x; want a signed answer to its check", got)
+	}
+
+	var mapped stun.XORMappedAddress
+	err = mapped.GetFrom(&answered.Message)
+	if err != nil || mapped.String() != c.conn.LocalAddr().String() {
+		t.Errorf("the answer names %s, %v; want %s", mapped, err, c.conn.LocalAddr())
 	}
 }

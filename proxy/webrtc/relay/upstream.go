@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -177,7 +178,7 @@ func (f *flow) stunFromOrigin(b []byte, out *datagram.Sender) {
 	if m.Type.Class == stun.ClassSuccessResponse || m.Type.Class == stun.ClassErrorResponse {
 		f.publisher.Load().noteAnswer(m.TransactionID)
 		if p := f.takeTransaction(m.TransactionID); p != nil {
-			p.send(b, out)
+			p.send(f.responseForClient(m, p, b), out)
 		} else {
 			f.answerTranslated(m)
 		}
@@ -193,4 +194,24 @@ func (f *flow) stunFromOrigin(b []byte, out *datagram.Sender) {
 	for _, p := range paths {
 		p.send(b, out)
 	}
+}
+
+// responseForClient returns the origin's response b with the client's address as XOR-MAPPED-ADDRESS (RFC 8445
+// section 7.3.1.2). The origin names this peer there, and Firefox discards a response that names a loopback
+// address. Errors, and responses that the origin has not signed, stay as they are.
+func (f *flow) responseForClient(m *stunMessage, to *path, b []byte) []byte {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	at := slices.IndexFunc(f.ufrags, func(c credentials) bool { return m.signedWith(c.password) })
+	if at < 0 || m.Type != stun.BindingSuccess {
+		return b
+	}
+
+	response, err := m.response(to.way.Remote, f.ufrags[at].password)
+	if err != nil {
+		return b
+	}
+
+	return response.Raw
 }
