@@ -141,7 +141,7 @@ func (s *Server) answerFromEdge(w http.ResponseWriter, o *offer, session proxy.S
 	}
 	client, _ := sdp.CredentialsOf(o.sdp)
 	target := "/rtc/v1/whep/?session=" + t.ID + ":" + client.Ufrag + "&" + homeParameter + "=" + s.config.NodeID
-	s.setOwnLocation(w.Header(), r, resource{id: t.ID, stream: t.Stream}, target)
+	s.setOwnLocation(w.Header(), o, resource{id: t.ID, stream: t.Stream}, target)
 	w.Header().Set("Content-Type", "application/sdp")
 	writeBody(w, http.StatusCreated, answer)
 	return nil

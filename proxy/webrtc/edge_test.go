@@ -57,6 +57,7 @@ func serveEdge(t *testing.T, origins ...*rtctest.Origin) *edgePeer {
 	s := webrtc.NewServer(webrtc.Config{
 		Monitor: board, Opener: f.Router, Finder: f.Balancer, Secret: func() webrtc.Secret { return webrtc.Secret{7} },
 		NodeID: "edge", Candidates: []string{"127.0.0.1"}, Port: udp.Addr().Port(), Log: f.Logger, Edge: shared, UpstreamQuery: "viewer",
+		Site: lb.EdgeSite{Host: "edge.example", Ports: map[string]lb.EdgePort{"api": {Number: 8443, TLS: true}}},
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -303,4 +304,22 @@ func TestViewerBehindABadPathGetsASmallerLayer(t *testing.T) {
 		all := viewer.Received()
 		return all[len(all)-1].Layer == 1
 	})
+}
+
+func TestRedirectedViewerGetsAnAbsoluteLocation(t *testing.T) {
+	peer := serveEdge(t, rtctest.Start(t, rtctest.Config{}))
+	rtctest.Publish(t, rtctest.Dial{URL: peer.url + whip})
+	offer := rtctest.Play(t, rtctest.Dial{URL: peer.url + whep}).Offer
+
+	for query, want := range map[string]string{"": "/rtc/", "&srsx_located=1": "https://edge.example:8443/rtc/"} {
+		response, err := http.Post(peer.url+whep+query, "application/sdp", strings.NewReader(offer))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = response.Body.Close()
+
+		if got := response.Header.Get("Location"); !strings.HasPrefix(got, want) {
+			t.Errorf("with %q, the Location is %q; want %s...", query, got, want)
+		}
+	}
 }

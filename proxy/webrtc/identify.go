@@ -18,6 +18,7 @@ type call struct {
 	publish    bool
 	jsonAPI    bool   // SRS's JSON API
 	streamPath string // the path before /whip or /whep; empty: SRS's form
+	base       string // see [Server.baseOfLocation]
 }
 
 // callOf parses one of SRS's paths, or APP/STREAM/whip and /whep.

@@ -33,12 +33,12 @@ var (
 
 // setOwnLocation announces a session whose PATCH the peers handle. target must have SRS's
 // parameter session, from which any peer learns the client's first ufrag.
-func (s *Server) setOwnLocation(h http.Header, r *http.Request, res resource, target string) {
+func (s *Server) setOwnLocation(h http.Header, o *offer, res resource, target string) {
 	res.ownICE = true
-	if eip := requestedCandidate(r); eip != "" {
+	if eip := requestedCandidate(o.request); eip != "" {
 		target += "&eip=" + url.QueryEscape(eip) // for the answer to a restart
 	}
-	h.Set("Location", s.location(res, target))
+	h.Set("Location", o.base+s.location(res, target))
 	h.Set("ETag", `"`+entityTag(res.id, firstUfrag(target))+`"`)
 	h.Set("Accept-Patch", fragmentType)
 }

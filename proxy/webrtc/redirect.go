@@ -1,6 +1,11 @@
 package webrtc
 
-import "net/http"
+import (
+	"net/http"
+	"strings"
+
+	"srsx/proxy/transport/hop"
+)
 
 // redirect sends a WHEP viewer to an edge, and reports whether it has. Status 307 makes the client repeat its POST
 // (RFC 9110 section 15.4.8).
@@ -25,4 +30,14 @@ func (s *Server) redirect(w http.ResponseWriter, r *http.Request, c call) bool {
 	writeBody(w, http.StatusTemporaryRedirect, nil)
 
 	return true
+}
+
+// baseOfLocation returns the scheme, host and port for the Location of a viewer that was sent here, and "" for
+// other clients. Common players resolve a relative Location against the address from before the redirect.
+func (s *Server) baseOfLocation(r *http.Request) string {
+	if s.config.Site.Host == "" || !strings.Contains(r.URL.RawQuery, hop.Located) {
+		return ""
+	}
+
+	return s.config.Site.Base("api", "http")
 }

@@ -92,6 +92,8 @@ type Config struct {
 
 	// Redirect returns the URL to which a new viewer is sent, or "" to serve it here. Optional.
 	Redirect func(*http.Request, lb.Stream) string
+	// Site is where other peers send viewers to this one. Optional.
+	Site lb.EdgeSite
 
 	// Edge serves viewers from one upstream session. Default: each has a session at the origin.
 	Edge          *Edge
@@ -184,8 +186,9 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
 		return s.serveResource(w, r)
 	}
 
-	stays := hop.TakeLocated(r)
 	c, ok := callOf(identify.RawPath(r.URL))
+	c.base = s.baseOfLocation(r)
+	stays := hop.TakeLocated(r)
 	if c.publish && !c.jsonAPI && c.streamPath == "" {
 		c.publish = publishesAtSRS(urltext.SRSQuery(r.URL.RawQuery))
 	}

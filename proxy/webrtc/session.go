@@ -201,9 +201,9 @@ func (s *Server) acceptSDP(header http.Header, o *offer, session proxy.Session, 
 	res := resource{origin: t.Incarnation, id: t.ID, stream: t.Stream, publish: t.Publish}
 	switch {
 	case resp.header.Get("ETag") == "" && isAtSRS(t.Resource) && firstUfrag(t.Resource) != "":
-		s.setOwnLocation(header, o.request, res, t.Resource)
+		s.setOwnLocation(header, o, res, t.Resource)
 	case t.Resource != "":
-		header.Set("Location", s.location(res, t.Resource))
+		header.Set("Location", o.base+s.location(res, t.Resource))
 	}
 	resp.body = sdp.WithCandidates(resp.body, o.candidates)
 	return nil

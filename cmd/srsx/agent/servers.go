@@ -172,6 +172,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 		Group: a.peers, Redirect: a.site.Redirector("api"),
 	}
 	if a.config.Role != "proxy" {
+		cfg.Site = a.site.AsEdge()
 		cfg.Edge, err = webrtc.NewEdge(a.upstreamOpener())
 		if err != nil {
 			return fmt.Errorf("-role %s: %w", a.config.Role, err)
