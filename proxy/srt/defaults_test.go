@@ -23,6 +23,8 @@ func TestOriginGetsTheStreamIDThatWasAdmitted(t *testing.T) {
 		{srt.Defaults{App: "tv"}, "live/cam", "live/cam", "live/cam", false},
 		{srt.Defaults{Mode: "publish"}, "cam?a=b&c=d", "#!::r=cam,m=publish,a=b&c=d", "live/cam", true},
 		{srt.Defaults{Mode: "publish"}, "#!::r=live/cam", "#!::r=live/cam", "live/cam", false},
+		{srt.Defaults{Mode: "publish"}, "%23!::r=live/cam,k=%23,m=request", "#!::r=live/cam,k=%23,m=request", "live/cam", false},
+		{guarded, "%23!::r=live/cam,m=publish", "#!::r=live/cam,m=publish", "live/cam", true},
 		{guarded, "live/cam", "#!::r=live/cam,m=request", "live/cam", false},
 		{guarded, "live/cam?m=publish&r=a/b", "#!::r=live/cam,m=request,m=publish&r=a/b", "a/b", true},
 	} {

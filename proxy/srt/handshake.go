@@ -110,7 +110,7 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Path, at time
 	if err != nil {
 		return nil, err
 	}
-	text, pass := hop.CutPass(sent)
+	text, pass := hop.CutPass(wire.UnescapeMark(sent))
 	text, keyID := takeStreamKey(s.config.Keys, text)
 	text = s.config.Defaults.complete(text)
 	conclusion := slices.Clone(p)

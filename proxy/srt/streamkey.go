@@ -28,7 +28,7 @@ func takeStreamKey(keys streamkey.Keys, text string) (public, keyID string) {
 // waitsForKey reports whether takeStreamKey asks upstream about the stream ID of a conclusion.
 func waitsForKey(keys streamkey.Keys, conclusion []byte) bool {
 	text, _ := wire.StreamIDOf(conclusion) // newFlow reports these errors
-	id, _ := wire.ParseStreamID(text)
+	id, _ := wire.ParseStreamID(wire.UnescapeMark(text))
 
 	return keys.AsksUpstream(id.Path)
 }

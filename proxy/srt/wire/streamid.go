@@ -18,6 +18,16 @@ var (
 // KeysMark starts a stream ID that is a list of keys.
 const KeysMark = "#!::"
 
+// UnescapeMark restores the # of a [KeysMark] that is written as %23. VLC ends a URL at #, and decodes no escapes.
+func UnescapeMark(text string) string {
+	keys, isEscaped := strings.CutPrefix(text, "%23!::")
+	if !isEscaped {
+		return text
+	}
+
+	return KeysMark + keys
+}
+
 // StreamID is a parsed stream ID.
 type StreamID struct {
 	Path    string // app/name, or a name alone
