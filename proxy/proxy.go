@@ -31,6 +31,9 @@ var (
 	ErrTokenRemoved = fmt.Errorf("%w: the token of its preview was removed", ErrKicked)
 )
 
+// ErrCodecChanged ends the stream for a viewer, so that it connects again with other decoders. It is a normal end.
+var ErrCodecChanged = fmt.Errorf("the stream has changed its codec, so the player must start again: %w", io.EOF)
+
 // Opener opens sessions for a protocol server.
 type Opener interface {
 	// Open admits the client, picks the stream's origin and registers the session. The caller must

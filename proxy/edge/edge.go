@@ -56,7 +56,7 @@ func NewEdge(config Config) *Edge {
 	e.pulls = NewPulls(PullConfig{
 		Opener: config.Opener, Protocol: config.Protocol, Query: config.Query, Kind: config.Kind, Monitor: config.Monitor,
 		HasURLLogins: config.HasURLLogins, movable: true,
-	}, e.newHubStream)
+	}, e.newPlayedStream)
 	return e
 }
 

@@ -33,6 +33,8 @@ type hubStream struct {
 	publisher  *Publisher
 	isDraining func() bool // if so, a reconnect would be refused
 
+	hasPlayers bool // unlike the reader of a [Solo], they cannot follow a change of codec
+
 	mu           sync.Mutex // guards what follows, and the state of fetches and legs
 	timeline     splice.Timeline
 	silenceLimit time.Duration
@@ -47,6 +49,12 @@ func (e *Edge) newHubStream(req Request) (*hubStream, error) {
 		publisher.stream.maxGroup = 0 // it has no viewer yet
 	}
 	return &hubStream{source: e.source, req: req, publisher: publisher, silenceLimit: minSilence, isDraining: e.pulls.isDraining}, err
+}
+
+func (e *Edge) newPlayedStream(req Request) (*hubStream, error) {
+	s, err := e.newHubStream(req)
+	s.hasPlayers = true
+	return s, err
 }
 
 // fetch is one session of a hubStream, and its [follow.Protocol].

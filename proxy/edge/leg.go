@@ -115,6 +115,9 @@ func (l *leg) play(m Message) {
 	l.session.Count(int64(len(m.Data)), 0)
 	l.measure(m)
 	l.publish(m)
+	if l.timeline.CodecChanged() && l.hasPlayers {
+		l.end(proxy.ErrCodecChanged)
+	}
 	if kind, _ := splice.Classify(m); kind != splice.Header {
 		l.lostAt = time.Time{}
 		l.upstream.Flowing()

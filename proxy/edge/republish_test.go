@@ -17,7 +17,7 @@ type encoder struct {
 	audio   byte // first byte of its frames; 0: none
 }
 
-const aac, mp3 = 0xaf, 0x2f
+const aac = 0xaf
 
 func (e encoder) send(to *feed, from, until int) {
 	for _, m := range e.headers {
@@ -76,7 +76,6 @@ func TestLateViewerGetsOnlyTheNewEncoder(t *testing.T) {
 		"no sound, at once":     {0, encoder{list{meta, video}, true, 0}, 5, edge.Video, list{meta, video}},
 		"no pictures":           {time.Second, encoder{list{meta, audio}, false, aac}, 5, edge.Audio, list{meta, audio}},
 		"no metadata":           {time.Second, encoder{list{video, audio}, true, aac}, 5, both, list{video, audio}},
-		"MP3":                   {0, encoder{list{meta, video}, true, mp3}, 5, both, list{meta, video}},
 		"header without sound":  {time.Second, encoder{old, true, 0}, 5, edge.Video, old},
 		"only new metadata":     {0, encoder{list{meta}, true, aac}, 5, both, list{meta, video, audio}},
 		"only a new resolution": {0, encoder{list{meta, video}, true, aac}, 5, both, list{meta, video, audio}},

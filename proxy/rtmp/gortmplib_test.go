@@ -30,7 +30,7 @@ func someMedia() []message.Message {
 			PTSDelta: 80 * time.Millisecond, Payload: append([]byte{0, 0, 0, 1}, payload...),
 		}
 		opus := &message.AudioExCodedFrames{ChunkStreamID: audio, DTS: at, MessageStreamID: stream, FourCC: message.FourCCOpus, Payload: payload}
-		list = append(list, hevc, opus,
+		list = append(list, &message.VideoExMultitrack{TrackID: 1, Wrapped: hevc}, opus,
 			&message.VideoExMultitrack{TrackID: 2, Wrapped: &message.VideoExFramesX{
 				ChunkStreamID: video, DTS: at, MessageStreamID: stream, FourCC: message.FourCCAV1, Payload: append([]byte{1}, payload...),
 			}},

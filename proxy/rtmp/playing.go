@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"srsx/lb"
+	"srsx/proxy"
 	"srsx/proxy/media/splice"
 	"srsx/proxy/session/failover"
 	"srsx/proxy/transport/rtmpwire"
@@ -52,6 +53,10 @@ func (p *playing) fromOrigin(l *leg, m *rtmpwire.Message) {
 	}
 	if next := p.legs[len(p.legs)-1]; next.lead.Complete() && p.timeline.Reached() {
 		next.upstream.Ready(0)
+	}
+
+	if p.timeline.CodecChanged() && !p.start.forEdge { // an edge tells its own viewers
+		p.end(proxy.ErrCodecChanged)
 	}
 }
 

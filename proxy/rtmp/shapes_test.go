@@ -272,15 +272,24 @@ func backwards(s *session) {
 
 // enhanced: each fourCC and packet type of enhanced RTMP, audio too.
 func enhanced(s *session) {
+	enhancedWith(s, []string{"hvc1", "av01", "vp09", "avc1", "vvc1"}, []string{"Opus", "fLaC", "ac-3", "ec-3", "mp4a", ".mp3"})
+}
+
+// enhancedIn has one codec for each track, because a player's stream ends at a second one.
+func enhancedIn(video, audio string) func(*session) {
+	return func(s *session) { enhancedWith(s, []string{video}, []string{audio}) }
+}
+
+func enhancedWith(s *session, video, audio []string) {
 	s.SetChunkSize(60000)
 	stamp := uint32(0)
-	for _, codec := range []string{"hvc1", "av01", "vp09", "avc1", "vvc1"} {
+	for _, codec := range video {
 		for packet := range byte(8) {
 			stamp += 10
 			s.media(0, stamp, 6, rtmpwire.TypeVideo, s.body(500, append([]byte{0x90 | packet}, codec...)...))
 		}
 	}
-	for _, codec := range []string{"Opus", "fLaC", "ac-3", "ec-3", "mp4a", ".mp3"} {
+	for _, codec := range audio {
 		stamp += 10
 		s.media(0, stamp, 4, rtmpwire.TypeAudio, s.body(100, append([]byte{0x91}, codec...)...))
 	}
@@ -328,7 +337,12 @@ func originShapes() map[string][]byte {
 		"interleaved":                interleaved,
 		"extended timestamps":        extendedTimestamps,
 		"timestamps that go back":    backwards,
-		"enhanced RTMP":              enhanced,
+		"hvc1 and Opus":              enhancedIn("hvc1", "Opus"),
+		"av01 and fLaC":              enhancedIn("av01", "fLaC"),
+		"vp09 and ac-3":              enhancedIn("vp09", "ac-3"),
+		"avc1 and ec-3":              enhancedIn("avc1", "ec-3"),
+		"vvc1 and mp4a":              enhancedIn("vvc1", "mp4a"),
+		"hvc1 and .mp3":              enhancedIn("hvc1", ".mp3"),
 		"aggregates, data and empty": oddMessages,
 		"large":                      large,
 	} {

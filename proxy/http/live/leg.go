@@ -233,8 +233,5 @@ func (l *leg) endingAfter(cause error) *ending {
 	if !out.spliced && mayBeWhole {
 		last = bytes.Clone(out.framed(l.held())) // such as a PES packet without a length
 	}
-	if out.chunked {
-		last = append(last, http1.LastChunk...)
-	}
-	return &ending{last: last}
+	return &ending{last: append(last, out.trailer()...)}
 }

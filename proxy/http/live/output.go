@@ -7,6 +7,7 @@ import (
 
 	"srsx/proxy/media/flv"
 	"srsx/proxy/media/splice"
+	"srsx/proxy/transport/http1"
 )
 
 // output joins successive bodies into the one that a player gets. It writes only whole messages,
@@ -168,4 +169,12 @@ func (o *output) framed(b []byte) []byte {
 		return b
 	}
 	return fmt.Appendf(nil, "%x\r\n%s\r\n", len(b), b)
+}
+
+// trailer returns the bytes that end a complete body.
+func (o *output) trailer() []byte {
+	if !o.chunked {
+		return nil
+	}
+	return []byte(http1.LastChunk)
 }

@@ -98,6 +98,11 @@ func (v *viewer) start(client, origin net.Conn, bodyErr error, done func()) {
 
 // afterOutput acts on what the current leg has sent.
 func (v *viewer) afterOutput(err error) {
+	if v.out.timeline.CodecChanged() {
+		v.finish(proxy.ErrCodecChanged, v.out.trailer())
+		return
+	}
+
 	if v.out.flowing {
 		v.ending = nil
 		v.current.upstream.Flowing()

@@ -10,7 +10,9 @@ package splice
 
 import (
 	"bytes"
+	"unique"
 
+	"srsx/proxy/media/tag"
 	"srsx/proxy/media/ts"
 )
 
@@ -29,9 +31,12 @@ type Timeline struct {
 
 	pictureStep  uint8 // between the last two pictures, up to frameTime
 	hasNewHeader bool  // of the video, since the last picture
+	codecChanged bool
 
 	tracks []trackState
 	usual  [3]trackState // backs tracks at first, which saves a cache miss for each frame
+
+	videoCodec, soundCodec unique.Handle[string] // of the default tracks of FLV; zero before their first frame
 
 	seam
 	meeting meeting
@@ -121,6 +126,7 @@ func (t *Timeline) noteFrame(m Message, role Kind, tr Track) {
 	t.started = true
 	t.hasKeys = t.hasKeys || role == KeyFrame
 	if t.isEntry(role) || !tr.IsVideo() {
+		t.noteCodec(m)
 		t.history.add(mark{signatureOf(m, role), m.Timestamp, t.frames})
 		if t.meeting.state == meetingAwaited {
 			t.meet()
@@ -128,6 +134,29 @@ func (t *Timeline) noteFrame(m Message, role Kind, tr Track) {
 	}
 	*t.frames.of(tr)++
 }
+
+// noteCodec takes a frame. Headers do not count, because an origin may send those of an earlier encoder.
+func (t *Timeline) noteCodec(m Message) {
+	p := tag.First(m.Type, m.Data)
+	if !p.IsFrame() || p.Track > 0 || p.Codec == "" {
+		return
+	}
+
+	known := &t.soundCodec
+	if m.Type == Video {
+		known = &t.videoCodec
+	}
+
+	isFirst := *known == unique.Handle[string]{}
+	if isFirst || known.Value() != p.Codec {
+		t.codecChanged = t.codecChanged || !isFirst
+		*known = unique.Make(p.Codec)
+	}
+}
+
+// CodecChanged reports whether the picture or the sound of FLV or RTMP has had more than one codec. Players keep
+// their first decoders, so they must then start again.
+func (t *Timeline) CodecChanged() bool { return t.codecChanged }
 
 // isEntry reports whether a feed can take over at a frame without a loss. In a stream without key
 // frames, any frame will do.
