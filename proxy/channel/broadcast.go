@@ -44,7 +44,7 @@ func (c *Channel) startBroadcast(ctx context.Context, f format, at uint32) *broa
 	b.joiner = newJoiner(f, at, publisher.Write)
 
 	b.origin = &output{
-		hub: b.hub, retry: backoff(firstRetry, slowestLocalRetry), sound: f.Audio.Codec,
+		hub: b.hub, retry: backoff(firstRetry, slowestLocalRetry), format: f,
 		awaitProof:   c.awaitPlayback,
 		answersEarly: func() bool { return c.config.AnswersEarly != nil && c.config.AnswersEarly(c.name) },
 		open:         func(ctx context.Context) (Sink, error) { return c.config.Publish(ctx, c.name) },
@@ -75,7 +75,7 @@ func (c *Channel) setOutputs(ctx context.Context, b *broadcast) {
 			continue
 		}
 		o := &output{
-			address: address, hub: b.hub, retry: backoff(disposalTime, slowestOutputRetry),
+			address: address, hub: b.hub, retry: backoff(disposalTime, slowestOutputRetry), format: b.joiner.format,
 			awaitTurn: c.turnOf(address, b.origin),
 			open:      func(ctx context.Context) (Sink, error) { return c.config.Push(ctx, address) },
 			report:    func(state State, reason string) { c.logOutput(ctx, address, state, reason) },

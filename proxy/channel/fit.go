@@ -13,12 +13,20 @@ import (
 func (c *Channel) formatFor(in *input) format {
 	switch {
 	case c.broadcast != nil:
-		return in.formatAfter(c.broadcast.joiner.format)
+		return c.withAddedSilence(in.formatAfter(c.broadcast.joiner.format))
 	case c.inherited != nil && c.inherited.Format.isKnown():
-		return in.formatAfter(c.inherited.Format)
+		return c.withAddedSilence(in.formatAfter(c.inherited.Format))
 	default:
 		return c.firstFormat(in)
 	}
+}
+
+// withAddedSilence applies [Spec.AddSilence] to a stream that has started without it.
+func (c *Channel) withAddedSilence(f format) format {
+	if c.spec.AddSilence && !f.Audio.exists() {
+		return f.withSoundOf(c.expectedSound())
+	}
+	return f
 }
 
 func (in *input) formatAfter(publication format) format {
@@ -53,14 +61,14 @@ func (c *Channel) bestKnown() *input {
 // expectedSound returns the format of the silence for an input without sound. A browser cannot add a
 // track while it plays, so there is silence whenever another input has sound, or may yet bring some.
 func (c *Channel) expectedSound() format {
-	awaitsEncoder := slices.ContainsFunc(c.inputs, (*input).mayBringSound)
+	needsSound := c.spec.AddSilence || slices.ContainsFunc(c.inputs, (*input).mayBringSound)
 	for _, in := range c.inputs {
-		if (awaitsEncoder || !in.isSlate) && in.format.canBeSilent() {
+		if (needsSound || !in.isSlate) && in.format.canBeSilent() {
 			return in.format
 		}
 	}
 
-	if awaitsEncoder {
+	if needsSound {
 		return defaultSound()
 	}
 	return format{}

@@ -133,8 +133,7 @@ func (j *joiner) pass(m splice.Message) {
 	}
 
 	m.Data = j.withParameterSets(m, role, track)
-	isMetadata := role == splice.Header && m.Type == splice.Data
-	if !isMetadata { // that stays at 0
+	if !isMetadata(m) { // that stays at 0
 		m.Timestamp += j.shift
 	}
 	j.write(m)

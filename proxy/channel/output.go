@@ -45,7 +45,7 @@ type output struct {
 	abort       context.CancelFunc
 	isConnected atomic.Bool
 
-	sound          string // the codec of the broadcast; set for the origin
+	format         format // of the broadcast
 	leavesOutSound atomic.Bool
 
 	// Used by run only.
@@ -188,7 +188,7 @@ func (o *output) send(reading context.Context, sink Sink) error {
 		case err != nil:
 			return err
 		}
-		batch = o.withoutRefusedSound(sink, o.resume.filter(batch))
+		batch = o.withoutRefusedSound(sink, o.prepare(batch))
 		if len(batch) == 0 {
 			continue
 		}
@@ -200,10 +200,28 @@ func (o *output) send(reading context.Context, sink Sink) error {
 	}
 }
 
+// prepare returns what the connection gets of a batch, which it may change.
+func (o *output) prepare(batch []splice.Message) []splice.Message {
+	isFirst := o.resume.seeking
+	batch = o.resume.filter(batch)
+
+	isOrigin := o.address == Address{}
+	if isOrigin || len(batch) == 0 {
+		return batch
+	}
+
+	if isFirst {
+		batch = startWithMetadata(batch)
+	}
+	correctMetadata(batch, o.format)
+
+	return batch
+}
+
 // withoutRefusedSound asks for each batch, because the stream may move to another kind of origin.
 func (o *output) withoutRefusedSound(sink Sink, batch []splice.Message) []splice.Message {
 	limited, isLimited := sink.(LimitedSink)
-	refuses := isLimited && limited.Refuses(o.sound)
+	refuses := isLimited && limited.Refuses(o.format.Audio.Codec)
 	o.leavesOutSound.Store(refuses)
 	if !refuses {
 		return batch

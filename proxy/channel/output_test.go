@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/proxy/channel"
+	"srsx/proxy/transport/rtmpwire"
 )
 
 func output(t *testing.T, text string) channel.Address {
@@ -151,5 +152,52 @@ func TestOutputsChangeWithoutABreak(t *testing.T) {
 		began := time.Now()
 		c.Stop()
 		s.atMost("stop with a stalled output", time.Since(began), 2*second+smooth)
+	})
+}
+
+func TestEachConnectionOfAnOutputStartsWithMetadata(t *testing.T) {
+	inStudio(t, []*encoder{{name: "main", noSound: true}}, func(s *studio) {
+		spec := s.withOutputs("cdn")
+		spec.AddSilence = true
+		cdn := s.server("cdn")
+		s.send("main")
+		c := s.start(spec)
+
+		time.Sleep(5 * second)
+		s.do(func() { cdn.kicks++ })
+		time.Sleep(5 * second)
+		c.Stop()
+
+		if len(cdn.starts) != 2 {
+			t.Fatalf("%d connections; want 2", len(cdn.starts))
+		}
+		for _, first := range cdn.starts {
+			const want = "[onMetaData [{videocodecid 7} {audiocodecid 10} {audiosamplerate 48000} {stereo true}]]"
+			if got, err := rtmpwire.DecodeAMF0(cdn.got[first].Data); fmt.Sprint(got) != want {
+				t.Errorf("a connection starts with %v, %v; want %s", got, err, want)
+			}
+		}
+	})
+}
+
+func TestOutputWithoutSoundWarnsUntilSilenceIsAdded(t *testing.T) {
+	inStudio(t, []*encoder{{name: "main", noSound: true}}, func(s *studio) {
+		s.send("main")
+		c := s.start(s.spec("main"))
+		time.Sleep(4 * second)
+		s.expectWarning(c, 0)
+
+		spec := s.withOutputs("cdn")
+		c.Update(spec)
+		time.Sleep(3 * second)
+		s.expectWarning(c, 0, "no sound track", "add_silence")
+
+		spec.AddSilence = true
+		c.Update(spec)
+		time.Sleep(8 * second)
+		s.expectWarning(c, 0)
+		if r := s.watch("cdn"); r.silences < 200 || r.publishes != 2 {
+			t.Errorf("%d frames of silence in %d publications; want over 4 s, in the second of 2", r.silences, r.publishes)
+		}
 	})
 }

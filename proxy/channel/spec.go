@@ -26,6 +26,8 @@ type Spec struct {
 
 	// EqualVideoHeaders makes the video header a part of a publication's format, as MP4 recordings need.
 	EqualVideoHeaders bool
+	// AddSilence gives the stream a sound track even if no input has one.
+	AddSilence bool
 	// InputTimeout is how long an input may send nothing. With 0, the channel learns that for each input.
 	InputTimeout time.Duration
 }

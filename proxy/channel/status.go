@@ -165,9 +165,15 @@ func (c *Channel) warn(in *input) (warning, advice string) {
 		return "its sound is left out, because " + in.feed.leftOut.Reason, in.feed.leftOut.Advice
 	case in == c.current && c.broadcast.origin.leavesOutSound.Load():
 		return "its sound is left out, because the origin does not take " + c.broadcast.joiner.format.Audio.Codec, useAAC
-	default:
-		return c.compare(in)
 	}
+
+	warning, advice = c.compare(in)
+	outputsLackSound := in == c.current && len(c.spec.Outputs) > 0 && !c.broadcast.joiner.format.Audio.exists()
+	if warning == "" && outputsLackSound {
+		return "the outputs get no sound track, and YouTube shows nothing without one", "give the channel add_silence: true"
+	}
+
+	return warning, advice
 }
 
 func (c *Channel) statusOf(now time.Time, in *input) InputStatus {

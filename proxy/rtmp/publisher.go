@@ -47,7 +47,7 @@ func startPublisher(ctx context.Context, up *originConn, name string, timeout ti
 	}
 	up.conn.SetLimit(rtmpwire.MaxCommand)
 	p := &Publisher{Multitrack: up.multitrack, up: up, name: name, ended: make(chan struct{})}
-	p.send = p.sendChunks
+	p.send = newMediaWriter(up.conn).write
 	p.stop = context.AfterFunc(ctx, func() { _ = up.conn.Close() })
 	go func() {
 		p.reason = panics.Call(p.read)
@@ -116,13 +116,6 @@ func (p *Publisher) Write(messages []splice.Message) error {
 	default:
 		return err
 	}
-}
-
-func (p *Publisher) sendChunks(media []rtmpwire.Message) error {
-	for i := range media {
-		p.up.conn.Queue(&media[i])
-	}
-	return p.up.conn.Flush()
 }
 
 // selectTracks returns the messages as the server takes them. Each must have one track.

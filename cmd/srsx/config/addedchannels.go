@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 
@@ -23,8 +24,13 @@ func ReadAddedChannel(name string, r admin.ChannelRequest) (control.Definition, 
 		return control.Definition{}, errors.New("the API reads no @FILE; send the address itself")
 	}
 
-	entry := Channel{Name: name, Outputs: r.Outputs, OnDemand: r.OnDemand}
-	for _, text := range r.Inputs {
+	entry := Channel{Name: name, Outputs: r.Outputs, OnDemand: r.OnDemand, AddSilence: r.AddSilence}
+	for i, text := range r.Inputs {
+		host, _, _ := strings.Cut(text, "/")
+		if net.ParseIP(host) != nil { // else 10.0.5.20/stream1 would pass as app/name
+			return control.Definition{}, fmt.Errorf("inputs[%d]: %w", i, errNoScheme)
+		}
+
 		entry.Inputs = append(entry.Inputs, ChannelInput{Plain: text})
 	}
 

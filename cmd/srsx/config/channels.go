@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,6 +32,7 @@ type Channel struct {
 	Outputs  []string       `yaml:"outputs" secret:"address"`
 	OnDemand bool           `yaml:"on_demand"`
 
+	AddSilence        bool          `yaml:"add_silence"`
 	EqualVideoHeaders bool          `yaml:"equal_video_headers"`
 	InputTimeout      time.Duration `yaml:"input_timeout"`
 }
@@ -99,6 +101,7 @@ func errSameStream(name, channelName lb.Stream) error {
 // read also replaces each @FILE by its address.
 func (e *Channel) read() (d control.Definition, err error) {
 	d.OnDemand = e.OnDemand
+	d.AddSilence = e.AddSilence
 	d.EqualVideoHeaders = e.EqualVideoHeaders
 	d.InputTimeout = e.InputTimeout
 
@@ -144,6 +147,11 @@ func (e *Channel) read() (d control.Definition, err error) {
 	return d, nil
 }
 
+// loginOrPort matches the start of user:password@host, user@host and host:port, but not a drive of Windows.
+var loginOrPort = regexp.MustCompile(`^[^/?]+[:@][^\\]`)
+
+var errNoScheme = errors.New("the address lacks its protocol; start it with rtsp:// for a camera, or with rtmp:// or http://")
+
 func (e *ChannelInput) read() (input channel.Input, err error) {
 	if e.File != "" {
 		if strings.Contains(e.File, "://") {
@@ -156,6 +164,10 @@ func (e *ChannelInput) read() (input channel.Input, err error) {
 		return input, err
 	}
 	isAddress := strings.Contains(e.Plain, "://")
+	if !isAddress && loginOrPort.MatchString(e.Plain) {
+		return input, errNoScheme
+	}
+
 	isPath := strings.HasPrefix(e.Plain, ".") || identify.TrimMediaExt(e.Plain) != e.Plain
 	if isPath && !isAddress {
 		return input, errors.New("write a file as {file: PATH}, and a stream without an extension")
@@ -280,7 +292,7 @@ func (c *Config) checkChannel(d control.Definition) error {
 
 	for n, input := range d.Inputs {
 		if !isListed(input.Stream) {
-			return fmt.Errorf("inputs[%d]: %s; write an address with rtmp://, and a file as {file: PATH}", n, unlisted)
+			return fmt.Errorf("inputs[%d]: %s; write an address with rtmp:// or rtsp://, and a file as {file: PATH}", n, unlisted)
 		}
 		if input.File == "" || !c.IsShared("channels") {
 			continue

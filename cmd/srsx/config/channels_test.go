@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"srsx/cmd/srsx/config"
+	"srsx/proxy/admin"
 )
 
 const showChannel = `
@@ -172,5 +173,12 @@ func TestSharedChannelsPlayOnlyFilesWithinTheirFolders(t *testing.T) {
 	_ = file.Close()
 	if _, err := own.OpenChannelFile(filepath.Join(top, "media2", "other")); err == nil {
 		t.Error("a file that the peer's own channels do not name is opened")
+	}
+}
+
+func TestAddedChannelMayAddSilence(t *testing.T) {
+	d, err := config.ReadAddedChannel("cams/door", admin.ChannelRequest{Inputs: []string{"in/a"}, AddSilence: true})
+	if err != nil || !d.AddSilence {
+		t.Errorf("got %+v, %v; want a channel with silence", d, err)
 	}
 }

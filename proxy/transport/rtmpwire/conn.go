@@ -232,6 +232,14 @@ func (c *Conn) queue(m *Message) {
 	c.out = m.AppendChunks(c.out, c.chunkSize)
 }
 
+// QueueDelta is Queue for a message that follows the last one of its chunk stream by delta ms, in the same message
+// stream (RTMP 1.0 section 5.3.1.2.2).
+func (c *Conn) QueueDelta(m *Message, delta uint32) {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	c.out = m.appendChunks(c.out, c.chunkSize, 1, delta)
+}
+
 // QueueCommand is Queue for a command. It encodes into a reused buffer.
 func (c *Conn) QueueCommand(command Command) {
 	c.writing.Lock()

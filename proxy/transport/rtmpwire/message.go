@@ -113,13 +113,22 @@ func Pong(m *Message) *Message {
 
 // AppendChunks appends the message in chunks of size bytes. The first has a full header.
 func (m *Message) AppendChunks(b []byte, size int) []byte {
-	b = appendBasic(b, 0, m.CSID)
-	b = append24(b, min(m.Timestamp, extended))
+	return m.appendChunks(b, size, 0, m.Timestamp)
+}
+
+// appendChunks starts with a header of format 0, in which stamp is the timestamp, or of format 1, in which it is a delta.
+func (m *Message) appendChunks(b []byte, size int, format byte, stamp uint32) []byte {
+	b = appendBasic(b, format, m.CSID)
+	b = append24(b, min(stamp, extended))
 	b = append24(b, uint32(len(m.Body)))
-	b = binary.LittleEndian.AppendUint32(append(b, m.Type), m.StreamID)
+	b = append(b, m.Type)
+	if format == 0 {
+		b = binary.LittleEndian.AppendUint32(b, m.StreamID)
+	}
+
 	for body := m.Body; ; b = appendBasic(b, 3, m.CSID) {
-		if m.Timestamp >= extended {
-			b = binary.BigEndian.AppendUint32(b, m.Timestamp)
+		if stamp >= extended {
+			b = binary.BigEndian.AppendUint32(b, stamp)
 		}
 		n := min(len(body), size)
 		b = append(b, body[:n]...)
