@@ -40,7 +40,8 @@ type ClientRules interface {
 	TokensChanged() <-chan struct{}
 	// View returns what decides on clients now.
 	View() access.View
-	// Explain fails only for a URL that names no stream.
+	// RequestOf and Explain fail only for a URL that names no stream.
+	RequestOf(url string, publish bool) (proxy.Request, error)
 	Explain(url string, from netip.Addr, publish bool) (AccessDecision, error)
 }
 
@@ -56,6 +57,7 @@ type keysAPI struct {
 	rules  ClientRules
 	state  sharedState
 	peers  *peers.Group
+	placed lb.Balancer
 }
 
 func (a *keysAPI) operations() []operation {
@@ -134,6 +136,11 @@ func (a *keysAPI) create(r *http.Request) (object, error) {
 		created.Public = site.Addresses(key.Stream, false, "")
 	}
 	created.Closes = a.reportLock(r, before, key)
+
+	reach := lockReach{rules: a.rules, site: site, key: key, before: before, after: a.rules.View()}
+	reach.warnOfOtherLocks(r)
+	reach.warnOfClosedStreams(r, a.placed)
+
 	return jsonapi.WithData(created), nil
 }
 

@@ -73,7 +73,7 @@ func (s *Server) operations() []operation {
 	capacity := &capacityAPI{c.Balancer, s.names}
 	sessions := &sessionsAPI{s.peers, s.names, c.Pulls}
 	streamHealth := streamHealthAPI{s.monitor}
-	keys := &keysAPI{streamkey.NewIssuer(c.Store), c.SiteAt, c.ClientRules, state, s.peers}
+	keys := &keysAPI{streamkey.NewIssuer(c.Store), c.SiteAt, c.ClientRules, state, s.peers, c.Balancer}
 	cluster := newClusterAPI(c, state, s.peers)
 	doctor := &doctorAPI{s.diagnose, c.Balancer, c.Sessions, s.peers, s.names, s.register.heartbeatBlock, c.Channels}
 	debugCalls := map[string]jsonapi.Action{"members.json": cluster.listMembers, "origins.json": origins.list, "doctor.json": doctor.examine}

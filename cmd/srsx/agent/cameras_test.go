@@ -2,6 +2,8 @@ package agent_test
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
@@ -83,6 +85,10 @@ func TestChannelsThatCannotBeAddedOrRemoved(t *testing.T) {
 		"add cams/door rtsp://admin:12/secret@127.0.0.1/a": "%2F",
 		"add " + cam.Address + " cams/door":                "CHANNEL is not",
 		"add cams/door in/a in/b " + cam.Address:           "stray argument",
+		"add cams/door admin:secret@127.0.0.1/a.mp4":       "start it with rtsp://",
+		"add cams/door admin:1/?secret@127.0.0.1":          "start it with rtsp://",
+		"add cams/door localhost:554/a":                    "start it with rtsp://",
+		"add cams/door 127.0.0.1/a":                        "start it with rtsp://",
 		"add live/show in/a":                               "change it there",
 		"add live/show.1 in/a":                             "in place of the dot",
 		"add live/main live/show":                          "makes a loop",
@@ -128,4 +134,15 @@ func TestAddedChannelsOutlastEachOtherAndTheConfiguration(t *testing.T) {
 		}
 	}
 	requireTexts(t, "apply", shown.String(), "has no effect until you run srsx channel remove cams/0")
+}
+
+func TestChannelAddNamesAPeerThatIsTooOld(t *testing.T) {
+	t.Parallel()
+	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"code":405,"error":"no such method here: GET"}`, http.StatusMethodNotAllowed)
+	}))
+	defer old.Close()
+
+	code, _, errs := agenttest.Run("channel", "add", "-addr", old.URL, "cams/door", "in/a")
+	agenttest.RequireOneLine(t, "add", code, command.ExitFailed, errs, "the peer is too old")
 }

@@ -141,3 +141,34 @@ func TestAccessExplainReadsEveryProtocol(t *testing.T) {
 		t.Error("the log has the secret")
 	}
 }
+
+func TestKeyCreateNamesTheOtherStreamsThatItCloses(t *testing.T) {
+	t.Parallel()
+	p := agenttest.Start(t, agenttest.Options{})
+	p.StartOrigin(t, origintest.Config{})
+	for _, name := range []string{"anna", "annabel", "anna/desk", "bob/desk", "{1}"} {
+		p.Publish(t, name)
+	}
+
+	for _, step := range [][]string{
+		{"live/anna", "closes live%2Fanna/desk", "closes live/{1}"},
+		{"live/anna"},
+		{"live/annabel"},
+		{"live/bob", "closes live%2Fbob/desk"},
+		{"club%2Flive/anna", "cannot work by"},
+	} {
+		_, _, warnings := p.Run("key", "create", "-play", step[0])
+		requireTexts(t, step[0], warnings, step[1:]...)
+		if strings.Count(warnings, "this key") != len(step[1:]) {
+			t.Errorf("%s warns %q; want only %q", step[0], warnings, step[1:])
+		}
+	}
+}
+
+func TestKeyCreatePrintsAnSRTAddressForVLC(t *testing.T) {
+	t.Parallel()
+	p := agenttest.Start(t, agenttest.Options{})
+
+	requireSaid(t, p, "key create live/cam", "streamid=#!::r=live/cam,m=request", "streamid=%23!::r=live/cam,m=request")
+	requireSaid(t, p, "key create -play live/cam", "streamid=%23!::r=live/cam,key=")
+}

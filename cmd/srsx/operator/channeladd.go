@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -40,7 +39,7 @@ func addChannel(ctx context.Context, c call) error {
 
 	added, warnings, err := c.api.AddChannel(ctx, c.Args().First(), request)
 	if err != nil {
-		return err
+		return explainOldPeer(err)
 	}
 	for _, warning := range warnings {
 		c.note("srsx: warning: %s", warning)
@@ -118,9 +117,7 @@ func (c call) printAdded(added admin.AddedChannel) error {
 	}
 
 	lines = append(lines, "", "To play it:")
-	for _, address := range added.Addresses {
-		lines = append(lines, fmt.Sprintf("  %-12s%s", strings.ToUpper(address.Kind), address.URL))
-	}
+	lines = append(lines, describeAddresses(added.Addresses)...)
 
 	for _, line := range lines {
 		err := c.printLine(line)
@@ -161,5 +158,15 @@ func removeChannel(ctx context.Context, c call) error {
 		return err
 	}
 
-	return c.send(ctx, http.MethodDelete, path, nil)
+	return explainOldPeer(c.send(ctx, http.MethodDelete, path, nil))
+}
+
+// explainOldPeer replaces the refusal of a release that can only show a channel. err may be nil.
+func explainOldPeer(err error) error {
+	refused, isRefused := errors.AsType[*admin.CallError](err)
+	if !isRefused || refused.Status != http.StatusMethodNotAllowed {
+		return err
+	}
+
+	return errors.New("the peer is too old to add or remove a channel; upgrade it, or edit the section channels of its configuration")
 }

@@ -87,18 +87,28 @@ func describeKey(key admin.CreatedKey) []string {
 		lines = append(lines, "", "In OBS, under Settings > Stream, with the service Custom:", row("Server", key.Server))
 	}
 	lines = append(lines, row("Stream Key", key.Secret), "", "To "+direction+" with other programs:")
-	for _, address := range key.Addresses {
-		lines = append(lines, row(strings.ToUpper(address.Kind), address.URL))
-	}
+	lines = append(lines, describeAddresses(key.Addresses)...)
 	if len(key.Public) > 0 {
 		lines = append(lines, "", "Viewers use the public name:")
 	}
-	for _, address := range key.Public {
-		lines = append(lines, row(strings.ToUpper(address.Kind), address.URL))
-	}
+	lines = append(lines, describeAddresses(key.Public)...)
 	for _, line := range key.Closes {
 		lines = append(lines, "", "This first key "+line+".")
 	}
+	return lines
+}
+
+// describeAddresses returns a line for each address. SRT has a second one to play, because VLC ends a URL at #.
+func describeAddresses(addresses []admin.Address) (lines []string) {
+	const layout = "  %-12s%s"
+
+	for _, a := range addresses {
+		lines = append(lines, fmt.Sprintf(layout, strings.ToUpper(a.Kind), a.URL))
+		if a.Kind == "srt" && strings.HasSuffix(a.URL, ",m=request") {
+			lines = append(lines, fmt.Sprintf(layout, "VLC by SRT", strings.Replace(a.URL, "#", "%23", 1)))
+		}
+	}
+
 	return lines
 }
 

@@ -187,3 +187,19 @@ func (g *Guard) RefusesAll(stream lb.Stream, publish bool) bool {
 	decisive := list.find(stream, func(r *rule) bool { return !r.Deny || len(r.From) == 0 })
 	return len(list.rules) > 0 && (decisive == nil || decisive.Deny)
 }
+
+// LocksOn returns the streams whose locks a request must pass, perhaps with repeats. An unclear request passes no
+// lock of its direction, which the zero stream stands for.
+func (v View) LocksOn(r proxy.Request) (owners []lb.Stream) {
+	if r.Unclear != nil && v.Keys.HasLocks(r.Publish) {
+		return []lb.Stream{{}}
+	}
+
+	for _, s := range slices.Concat([]lb.Stream{r.AsWritten(), r.Stream}, r.Aliases, r.Forms) {
+		if owner, isLocked := v.Keys.Lock(identify.Canonical(s), r.Publish); isLocked {
+			owners = append(owners, owner)
+		}
+	}
+
+	return owners
+}

@@ -62,6 +62,16 @@ func (e Explainer) Explain(address string, from netip.Addr, publish bool) (admin
 	return d, nil
 }
 
+// RequestOf returns what the rules see of a client with an address.
+func (e Explainer) RequestOf(address string, publish bool) (proxy.Request, error) {
+	request, err := e.requestOf(address, proxy.Request{Publish: publish})
+	if err != nil {
+		return request, err
+	}
+
+	return identify.Resolve(request, e.Placements), nil
+}
+
 // requestOf lets the protocol of an address read it. asked has the direction for one that tells none.
 func (e Explainer) requestOf(address string, asked proxy.Request) (proxy.Request, error) {
 	if !strings.Contains(address, "://") {
