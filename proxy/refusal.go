@@ -207,7 +207,7 @@ var urlQuery = regexp.MustCompile(`\?[^\s"]*`)
 
 // ReasonText returns an error's text for the log, without URL parameters, which may hold tokens.
 func ReasonText(err error) string {
-	if IsNormalEnd(err) {
+	if IsNormalEnd(err) && !errors.Is(err, ErrCodecChanged) {
 		return "client done"
 	}
 	if urlErr := (*url.Error)(nil); errors.As(err, &urlErr) {

@@ -82,3 +82,9 @@ func TestReasonsSurviveTheTripBetweenPeers(t *testing.T) {
 		t.Errorf("ParseRefusal(unknown) = %v; want nil", err)
 	}
 }
+
+func TestChangeOfCodecIsNoFailureButIsLogged(t *testing.T) {
+	if got := ReasonText(ErrCodecChanged); got != ErrCodecChanged.Error() || !IsNormalEnd(ErrCodecChanged) {
+		t.Errorf("the log says %q; want the cause of a normal end", got)
+	}
+}
