@@ -68,7 +68,10 @@ func (m *Monitor) noteWaiting(name lb.Stream, s *stream, now time.Time) {
 		m.config.Outcomes.NoteWaitingEncoder(&s.entry.Request, s.entry.Origin().Name())
 	}
 
-	if len(w) < windowSize || w.count(isSilent) > 0 {
+	// SRS sends its players several frames at a time, so silent slides reach them only now and then.
+	isStill := func(past sample) bool { return past.pictures < 2 }
+	isSparse := s.source.hasPictures && !s.source.hasSound && w.count(isStill) > 2
+	if len(w) < windowSize || w.count(isSilent) > 0 || isSparse {
 		return
 	}
 

@@ -285,15 +285,16 @@ func TestMetricsCountEachStreamOnceAndNameOnlyChosenOnes(t *testing.T) {
 		b.watch("cam", "flv", 1)
 		pass(5 * time.Second)
 		enc.stutter(2)
-		if got := len(a.metrics()); got != len(verdicts) {
-			t.Errorf("%d series by default; want one for each verdict", got)
+		if got := len(a.metrics()); got != len(verdicts)+1 {
+			t.Errorf("%d series by default; want one for each verdict, and the served clients", got)
 		}
 		for _, p := range f.peers {
 			p.SelectSeries(func(s lb.Stream) bool { return s.Name == "cam" })
 		}
 		for p, want := range map[*peer]string{
-			a: "srsx_stream_health{live/cam,encoder-stalls}=1 srsx_stream_pauses_total{live/cam}=2 srsx_streams_by_health{encoder-stalls}=1 srsx_streams_by_health{ok}=1",
-			b: "srsx_stream_viewers{live/cam}=1",
+			a: "srsx_clients_served{}=2 " +
+				"srsx_stream_health{live/cam,encoder-stalls}=1 srsx_stream_pauses_total{live/cam}=2 srsx_streams_by_health{encoder-stalls}=1 srsx_streams_by_health{ok}=1",
+			b: "srsx_clients_served{}=1 srsx_stream_viewers{live/cam}=1",
 		} {
 			if got := gather(t, p); got != want {
 				t.Errorf("%s has %s; want %s", p.config.Node, got, want)
