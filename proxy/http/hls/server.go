@@ -10,6 +10,7 @@
 //     Both do their work once for each version of the playlist (version).
 //
 // An edge without rules and hooks does step 2 after the lookup, so that a missing file costs no session.
+// Package store holds that cache, and the listed segments, which so outlive their origin.
 // In a planned move, handoff joins the segments of both origins. All steps share the parts of a URI
 // (link) and the limits of a playlist (playlist).
 package hls
@@ -23,10 +24,11 @@ import (
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/fetch"
 	"srsx/proxy/http/hls/fetch/cached"
-	"srsx/proxy/http/hls/fetch/cached/cache"
 	"srsx/proxy/http/hls/fetch/relay"
 	"srsx/proxy/http/hls/handoff"
 	"srsx/proxy/http/hls/route"
+	"srsx/proxy/http/hls/store"
+	"srsx/proxy/http/hls/store/cache"
 )
 
 // Server serves HLS. Call Sweep regularly, and Close at the end.
@@ -38,6 +40,7 @@ type Server struct {
 	cached    *cached.Server // nil at a proxy
 	playlists *continuity.Tracker
 	handoffs  *handoff.Manager
+	store     *store.Store
 }
 
 // NewServer returns a server.
@@ -48,13 +51,19 @@ func NewServer(config Config) *Server {
 	s.streams = &route.Streams{
 		Finder: config.Finder, VHosts: config.VHosts, HintKey: config.HintKey, Guarded: config.Guarded, IsEdge: config.Cache > 0,
 	}
-	s.playlists = continuity.New(continuity.Config{Hold: config.HoldTime, IsUp: s.streams.IsUp, Group: config.Group})
+	s.store = store.New(store.Config{
+		Streams: s.streams, Client: config.Client, Hold: config.HoldTime,
+		Space: cache.Config{Size: config.Cache, Dir: config.CacheDir},
+	})
+	config.Metrics.Watch(s.store)
+
+	s.playlists = continuity.New(continuity.Config{Hold: config.HoldTime, IsUp: s.streams.IsUp, Store: s.store, Group: config.Group})
 
 	fetcher := fetch.New(fetch.Config{
 		Streams: s.streams, Client: config.Client, Playlists: s.playlists,
 		Adviser: config.Adviser, AwaitKind: config.AwaitKind, IsStarting: config.IsStarting, Visit: config.Visit,
 	})
-	s.handoffs = handoff.New(handoff.Config{Streams: s.streams, Fetcher: fetcher, Client: config.Client, Playlists: s.playlists})
+	s.handoffs = handoff.New(handoff.Config{Streams: s.streams, Fetcher: fetcher, Client: config.Client, Playlists: s.playlists, Store: s.store})
 
 	s.sessions = session.NewRegistry(session.Config{
 		Streams: s.streams, Upstream: config.Upstream, Hold: config.HoldTime, OnMove: s.handoffs.Start,
@@ -66,13 +75,13 @@ func NewServer(config Config) *Server {
 
 	s.relay = relay.New(relay.Config{
 		Streams: s.streams, Sessions: s.sessions, Gate: s.gate, Fetcher: fetcher, Handoffs: s.handoffs,
-		Playlists: s.playlists, Client: config.Client, CORS: config.CORS,
+		Playlists: s.playlists, Client: config.Client, CORS: config.CORS, Store: s.store,
 	})
 	if s.streams.IsEdge {
 		s.cached = cached.New(cached.Config{
 			Streams: s.streams, Sessions: s.sessions, Gate: s.gate, Fetcher: fetcher, Handoffs: s.handoffs,
 			Playlists: s.playlists, Client: config.Client, CORS: config.CORS, Metrics: config.Metrics,
-			Cache: cache.Config{Size: config.Cache, Dir: config.CacheDir}, UpstreamQuery: config.UpstreamQuery,
+			Store: s.store, UpstreamQuery: config.UpstreamQuery,
 		})
 	}
 	return s
@@ -83,15 +92,13 @@ func (s *Server) Sweep(now time.Time) {
 	s.sessions.Sweep(now)
 	s.playlists.Sweep(now)
 	s.relay.Sweep(now)
-	s.handoffs.Sweep(now)
+	s.store.Sweep(now)
 }
 
 // Close ends all sessions and frees the cache. No request may be running.
 func (s *Server) Close() {
 	s.handoffs.Close()
-	if s.cached != nil {
-		s.cached.Close()
-	}
+	s.store.Close()
 	s.sessions.Close()
 }
 

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"net/url"
 	"time"
 
-	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/panics"
@@ -44,7 +42,7 @@ func openAbortable(
 		time.AfterFunc(client.Timeout, func() { abort(http1.ErrTimeout) }) // bounds the error page
 	case err != nil && ctx.Err() != nil:
 		err = context.Cause(ctx)
-	case errors.Is(err, io.ErrUnexpectedEOF) && isHealthy(ctx, client, session):
+	case errors.Is(err, io.ErrUnexpectedEOF) && client.IsHealthy(ctx, session):
 		err = proxy.ErrRefused
 	}
 	return response, err
@@ -60,26 +58,10 @@ func hangs(ctx context.Context, answered <-chan struct{}, client *http1.Client, 
 	}()
 	for healthy := true; healthy; {
 		asked := time.Now()
-		healthy = isHealthy(ctx, client, session)
+		healthy = client.IsHealthy(ctx, session)
 		if !jobs.Sleep(ctx, client.Timeout/2-time.Since(asked)) { // an origin without that path still gets the whole timeout
 			return false
 		}
 	}
 	return ctx.Err() == nil
-}
-
-// isHealthy requests a path that SRS and peers serve on their HTTP port.
-func isHealthy(ctx context.Context, client *http1.Client, session proxy.Session) bool {
-	addrs := session.Origin().Endpoints.HTTP
-	if len(addrs) == 0 {
-		return false
-	}
-	request := client.Pull(lb.Stream{VHost: lb.DefaultVHost}, &url.URL{Path: "/api/v1/versions"}, "", "")
-	request.Timeout = client.Timeout / 2
-	response, err := client.Do(ctx, session, addrs[0], request)
-	if err != nil {
-		return false
-	}
-	defer response.Close()
-	return response.Status == http.StatusOK
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"sync"
 	"time"
@@ -111,6 +112,22 @@ func (c *Client) Stream(ctx context.Context, session proxy.Session, r *OriginReq
 	conn.unwatch = context.AfterFunc(ctx, func() { _ = dialed.Close() })
 	conn.endless = true
 	return conn.roundTrip(ctx, r)
+}
+
+// IsHealthy asks the origin of a session for a path that SRS and peers serve on their HTTP port.
+func (c *Client) IsHealthy(ctx context.Context, session proxy.Session) bool {
+	addrs := session.Origin().Endpoints.HTTP
+	if len(addrs) == 0 {
+		return false
+	}
+	request := c.Pull(lb.Stream{VHost: lb.DefaultVHost}, &url.URL{Path: "/api/v1/versions"}, "", "")
+	request.Timeout = c.Timeout / 2
+	response, err := c.Do(ctx, session, addrs[0], request)
+	if err != nil {
+		return false
+	}
+	defer response.Close()
+	return response.Status == http.StatusOK
 }
 
 func (c *Client) takeIdle(addr string) *originConn {

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"srsx/cmd/srsx/config"
+	"srsx/proxy/http/hls/store"
 )
 
 // LimitMemory fits the heap and the HLS cache into the cgroup's limit, at which the kernel would kill the peer. It
@@ -42,6 +43,8 @@ func divideMemory(limit int64, c *config.Config) (heap, cache int64) {
 	heap = limit / 10 * 9
 
 	switch {
+	case c.CacheSize() == 0: // the listed segments take a quarter of what is left
+		return heap - min(store.DefaultSize, heap/5), 0
 	case c.EdgeCache <= 0:
 		cache = min(c.CacheSize(), limit/4)
 	case c.EdgeCacheDir == "":

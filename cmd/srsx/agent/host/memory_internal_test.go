@@ -38,10 +38,10 @@ func TestCacheFitsIntoTheMemoryLimit(t *testing.T) {
 		config             *config.Config
 		limit, heap, cache int64 // MB
 	}{
-		"a proxy":        {&config.Config{Role: "proxy"}, 200, 180, 0},
+		"a proxy":        {&config.Config{Role: "proxy"}, 200, 144, 0},
 		"a small edge":   {&config.Config{Role: "edge"}, 200, 130, 50},
 		"a large edge":   {&config.Config{Role: "edge"}, 2000, 1544, 256},
-		"off":            {&config.Config{Role: "edge", EdgeCache: -1}, 200, 180, 0},
+		"off":            {&config.Config{Role: "edge", EdgeCache: -1}, 200, 144, 0},
 		"too large":      {&config.Config{EdgeCache: 500 * mb}, 200, 130, 100},
 		"large, on disk": {&config.Config{EdgeCache: 500 * mb, EdgeCacheDir: "cache"}, 200, 180, 500},
 	} {

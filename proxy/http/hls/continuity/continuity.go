@@ -32,7 +32,14 @@ type Config struct {
 	Hold time.Duration
 	// IsUp reports whether an origin is up, so that its segments may stay listed; required.
 	IsUp  func(fingerprint.Full) bool
+	Store Store        // default: no segment outlives its origin
 	Group *group.Group // default: this peer is alone
+}
+
+// Store has segments that may stay listed without their origin.
+type Store interface {
+	// Has reports whether a URI in a playlist of some run leads to a stored file.
+	Has(in Request, origin fingerprint.Full, run int, uri string) bool
 }
 
 // Request is a viewer's request for a playlist.
@@ -43,6 +50,7 @@ type Request struct {
 	// tokens into it. Other peers see it, so it holds no secret.
 	Audience    string
 	Context     string    // the viewer's hls_ctx, if the origin is SRS
+	Host        string    // as sent to the origin
 	Path, Query string    // as requested, without the hls_ctx
 	Sent        time.Time // when the origin was asked, or a little earlier
 	// Client and UserAgent tell the viewers of an audience apart; see audience.go. A pull has neither.
@@ -78,6 +86,7 @@ type playlist struct {
 	leaving     chan struct{} // closed when the departure ends; nil: there is none
 	arrival     Arrival       // of the next run
 	views       map[string]*view
+	label       Label
 	used        time.Time // guarded by Tracker.mu: the last request
 }
 
@@ -219,16 +228,28 @@ func (t *Tracker) advance(p *playlist, r Request, server lb.OriginID, fresh *vie
 		if fresh.next() == before.next() {
 			fresh.advanced = before.advanced
 		}
-		p.join(before.window, fresh.window, func(o fingerprint.Full) bool {
-			wasHandedOff := p.leftRuns == p.Run && len(p.Former) > 0 && p.Former[0].Origin == o
-			return t.isRecent(before) && (wasHandedOff || t.config.IsUp(o))
-		})
+		p.join(before.window, fresh.window, func(s segment) bool { return t.isAvailable(p, r, before, s) })
 	}
 	t.store(p, p.audienceOf(r), fresh)
 	if p.Run == 0 {
 		return nil
 	}
 	return fresh.window
+}
+
+// isAvailable reports whether the viewers of v can still fetch a segment of a former run. p.mu is held.
+func (t *Tracker) isAvailable(p *playlist, r Request, v *view, s segment) bool {
+	if !t.isRecent(v) {
+		return false
+	}
+
+	isOverwritten := s.Origin == p.Origin // that origin has started again
+	wasHandedOff := p.leftRuns == p.Run && len(p.Former) > 0 && p.Former[0].Origin == s.Origin
+	if !isOverwritten && (wasHandedOff || t.config.IsUp(s.Origin)) {
+		return true
+	}
+
+	return t.config.Store != nil && t.config.Store.Has(r, s.Origin, s.Run, version.Fill(s.URI, v.own))
 }
 
 func (v *view) stored() *window {

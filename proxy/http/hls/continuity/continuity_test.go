@@ -169,8 +169,8 @@ func TestPlaylistGoesOn(t *testing.T) {
 			departure.Arrive(continuity.Arrival{Origin: b, Sequence: 1, Duration: time.Second / 2})
 			departure.End()
 			p.require(b, playlist("b", 0, 1), "7 a7 a8 a9")
-			p.require(b, playlist("b", 0, 2), "8 a8 a9 | b1", "#EXTINF:0.500,\nb1.ts")
-			p.require(b, playlist("b", 0, 3), "9 a9 | b1 b2", "#EXTINF:0.500,\nb1.ts\n#EXTINF:2,\n")
+			p.require(b, playlist("b", 0, 2), "7 a7 a8 a9 | b1", "#EXTINF:0.500,\nb1.ts")
+			p.require(b, playlist("b", 0, 3), "8 a8 a9 | b1 b2", "#EXTINF:0.500,\nb1.ts\n#EXTINF:2,\n")
 		},
 		"after a handoff, for a new audience": func(p *peer) {
 			time.AfterFunc(time.Minute, p.Leave(p.request, a).End)

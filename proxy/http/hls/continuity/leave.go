@@ -28,6 +28,23 @@ type Arrival struct {
 	Duration time.Duration // of that segment if it was cut, else 0
 }
 
+// OriginOf returns the origin of a playlist that has viewers, or zero.
+func (t *Tracker) OriginOf(r Request) (origin fingerprint.Full) {
+	p := t.find(r.Playlist)
+	if p == nil {
+		return origin
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if time.Since(p.seen) > t.config.Hold {
+		return origin
+	}
+
+	return p.Origin
+}
+
 // Leave starts a departure, which the caller must end. It returns nil if the playlist does not come
 // from that origin, or has left it before.
 func (t *Tracker) Leave(r Request, origin fingerprint.Full) *Departure {
@@ -114,7 +131,7 @@ func (t *Tracker) Extend(ctx context.Context, r Request, origin fingerprint.Full
 		if mayHaveIt && fresh.next() > before.next() {
 			w := *fresh
 			w.Context = before.Context
-			p.join(before.window, &w, t.config.IsUp)
+			p.join(before.window, &w, func(s segment) bool { return t.isAvailable(p, r, before, s) })
 			t.store(p, audience, &view{window: &w, seen: r.Sent, advanced: r.Sent})
 		}
 	}

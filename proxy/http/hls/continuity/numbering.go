@@ -136,8 +136,9 @@ func (n *numbering) renumber(w *window) {
 }
 
 // join prepends the segments of the previous window that players still need: those that a delta
-// update skips, and those of former runs until the new origin has filled its playlist.
-func (n *numbering) join(before, w *window, isUp func(fingerprint.Full) bool) {
+// update skips, and those of former runs until the new origin has filled its playlist. That must not
+// become shorter than three target durations (RFC 8216 section 6.2.2).
+func (n *numbering) join(before, w *window, isAvailable func(segment) bool) {
 	if n.Run > 0 {
 		w.Target = max(w.Target, before.Target)
 		w.Version = max(w.Version, before.Version)
@@ -152,7 +153,7 @@ func (n *numbering) join(before, w *window, isUp func(fingerprint.Full) bool) {
 	}
 	from := w.first() - w.skipped
 	if n.Run > 0 && w.first() == n.Start {
-		from = w.next() - w.Length
+		from = min(w.next()-w.Length, before.startOfLast(w.targets(3)-durationOf(w.Segments), w.first()))
 		if strings.Contains(w.Head, "PLAYLIST-TYPE:EVENT") {
 			from = 0
 		}
@@ -163,9 +164,9 @@ func (n *numbering) join(before, w *window, isUp func(fingerprint.Full) bool) {
 		if s.Run == n.Run || !isLastOfRun {
 			continue
 		}
-		isOverwritten := s.Origin == n.Origin                                    // that origin has started again
+		isLost := !slices.ContainsFunc(carried[max(i-1, 0):i+1], isAvailable)    // the last may have been on its way
 		needsEndOfMap := s.has("#EXT-X-MAP") && !w.Segments[0].has("#EXT-X-MAP") // no tag says that
-		if isOverwritten || needsEndOfMap || !isUp(s.Origin) {
+		if isLost || needsEndOfMap {
 			carried = carried[i+1:]
 			break
 		}

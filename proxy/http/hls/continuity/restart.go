@@ -13,6 +13,7 @@ type savedPlaylist struct {
 	record
 
 	Views map[string]savedView `json:"views,omitempty"` // by audience
+	Label Label                `json:"label,omitzero"`
 }
 
 type savedView struct {
@@ -30,6 +31,7 @@ func (t *Tracker) Save() []byte {
 	for name, p := range t.playlists {
 		saved := savedPlaylist{record: p.record(""), Views: make(map[string]savedView)}
 		p.mu.Lock()
+		saved.Label = p.label
 		for audience, v := range p.views {
 			if size := v.size(); t.holds(v) && size <= min(room, maxShared) {
 				room -= size
@@ -56,6 +58,7 @@ func (t *Tracker) Load(text []byte) {
 			return
 		}
 		t.adopt(p, "", saved.record)
+		t.SetLabel(Request{Playlist: name}, saved.Label)
 		for audience, v := range saved.Views {
 			t.adopt(p, audience, record{Window: v.Window, Age: v.Age})
 		}

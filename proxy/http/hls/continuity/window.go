@@ -73,6 +73,15 @@ func (w *window) between(from, to int) []segment {
 	return w.Segments[min(index(from), index(to)):index(to)]
 }
 
+// startOfLast returns the number of the segment from which on a period passes before the number end, or the first.
+func (w *window) startOfLast(period time.Duration, end int) int {
+	for ; period > 0 && end > w.first(); end-- {
+		period -= durationOf(w.between(end-1, end))
+	}
+
+	return end
+}
+
 // firstWithMedia returns the number after the gaps with which MediaMTX pads a new low-latency playlist.
 func (w *window) firstWithMedia() int {
 	for _, s := range w.Segments {

@@ -17,6 +17,7 @@ import (
 	"srsx/proxy/http/hls/link/params"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/session/identify"
 )
 
 // TrackedRequest names a playlist for the tracker. Requests with equal credentials and unlisted
@@ -28,6 +29,7 @@ func TrackedRequest(stream lb.Stream, u *url.URL, unlisted string, credentials .
 	sum := Digest(credentials...)
 	return continuity.Request{
 		Stream: stream, Playlist: stream.String() + " " + u.EscapedPath(), Audience: hex.EncodeToString(sum[:16]), Sent: time.Now(),
+		Path: identify.RawPath(u),
 	}
 }
 

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/http/hls/admit/session"
+	"srsx/proxy/http/hls/link/filename"
 	"srsx/proxy/http/hls/link/hint"
 	"srsx/proxy/http/hls/link/params"
 	"srsx/proxy/http/hls/route"
@@ -44,6 +46,8 @@ func (f *Fetcher) fetchNow(ctx context.Context, via *session.Session, h hint.Hin
 		}
 
 		switch {
+		case f.isRefusal(ctx, via, origin, out, err):
+			return nil, origin, proxy.ErrRefused
 		case !errors.Is(err, http1.ErrDial), ctx.Err() != nil:
 			return response, origin, err
 		case try == maxTries:
@@ -58,6 +62,18 @@ func (f *Fetcher) fetchNow(ctx context.Context, via *session.Session, h hint.Hin
 		origin = via.Origin()
 		hinted = false
 	}
+}
+
+// isRefusal reports whether a healthy origin has closed the connection at a viewer's first request. SRS before 8.0
+// does so if its hook on_play refuses the viewer.
+func (f *Fetcher) isRefusal(ctx context.Context, via *session.Session, asked lb.Origin, out *http1.OriginRequest, err error) bool {
+	if !errors.Is(err, io.ErrUnexpectedEOF) || filename.KindOf(out.URL.Path) != filename.Playlist {
+		return false
+	}
+
+	isFirst := !params.Query(out.URL.RawQuery).Has(params.Context)
+
+	return isFirst && asked.ID == via.Origin().ID && f.Client.IsHealthy(ctx, via.Session)
 }
 
 // isOtherWriter reports whether an origin has taken over from the one that a hint names. It uses the

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
@@ -75,8 +74,8 @@ func (r *Reader) readPlaylist(ctx context.Context, timeout time.Duration) ([]byt
 }
 
 // Get returns the origin's response if that is 200. The caller must close it.
-func (r *Reader) Get(ctx context.Context, file url.URL, timeout time.Duration, omit ...string) (*http1.Response, error) {
-	response, err := r.do(ctx, file, timeout, omit...)
+func (r *Reader) Get(ctx context.Context, file url.URL, timeout time.Duration) (*http1.Response, error) {
+	response, err := r.do(ctx, file, timeout)
 	if err != nil {
 		return nil, err
 	}
@@ -87,14 +86,12 @@ func (r *Reader) Get(ctx context.Context, file url.URL, timeout time.Duration, o
 	return response, nil
 }
 
-// do sends a request without conditions and without the header fields in omit.
-func (r *Reader) do(ctx context.Context, file url.URL, timeout time.Duration, omit ...string) (*http1.Response, error) {
+// do sends a request without conditions. The caller must close the response.
+func (r *Reader) do(ctx context.Context, file url.URL, timeout time.Duration) (*http1.Response, error) {
 	if len(r.Origin.Endpoints.HTTP) == 0 {
 		return nil, proxy.ErrNotServed
 	}
-	header := r.Header.Without(func(name string) bool {
-		return strings.HasPrefix(name, "If-") || slices.Contains(omit, name)
-	})
+	header := r.Header.Without(func(name string) bool { return strings.HasPrefix(name, "If-") })
 	out := &http1.OriginRequest{URL: &file, Host: r.Host, Header: header, Timeout: timeout, Origin: r.Origin.ID}
 	return r.fetcher.Client.Do(ctx, nil, r.Origin.Endpoints.HTTP[0], out)
 }

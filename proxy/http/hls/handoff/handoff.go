@@ -1,9 +1,7 @@
 package handoff
 
 import (
-	"bytes"
 	"context"
-	"sync"
 	"time"
 
 	"srsx/lb"
@@ -25,9 +23,6 @@ const segmentsBehind = 3
 // Both origins get the stream for a while. The handoff reads their playlists and segments until it
 // finds a key frame in both (package seam). The old origin's part ends before that frame, and the
 // next one's starts with it. Until then the tracker serves the last playlist.
-//
-// The handoff also saves the segments that players have yet to fetch. The old origin may be restarted
-// at once, and MediaMTX drops its segments when the publisher leaves.
 type handoff struct {
 	session.Source
 
@@ -37,11 +32,12 @@ type handoff struct {
 	listed    int // segments of old that the tracker has
 
 	oldHasStopped bool // it writes no more segments
+	oldHasEnded   bool // it had stopped before the handoff began
 }
 
 // Start starts the handoff of a playlist when its stream moves, unless another session has
 // done so.
-func (m *Manager) Start(of session.Source, from lb.Origin) { m.run(of, from, 0) }
+func (m *Manager) Start(of session.Source, from lb.Origin) { m.run(&handoff{Source: of}, from, 0) }
 
 // CatchUp starts the handoff of a move that no session has seen begin, as after a hot restart. The
 // old origin's newest segment may reach beyond the seam by now.
@@ -50,42 +46,44 @@ func (m *Manager) CatchUp(of session.Source) {
 	for _, c := range placement.Copies {
 		from, known := m.Streams.Finder.Origin(c.Origin)
 		if known && c.State == lb.Leaving {
-			m.run(of, from.Origin, 1)
+			m.run(&handoff{Source: of}, from.Origin, 1)
 		}
 	}
 }
 
 // run starts a handoff that lists the old origin's segments at once, except the newest withheld.
-func (m *Manager) run(of session.Source, from lb.Origin, withheld int) {
-	if mediamtx.HasSession(of.URL.RawQuery) {
+func (m *Manager) run(h *handoff, from lb.Origin, withheld int) {
+	if mediamtx.HasSession(h.URL.RawQuery) {
 		return // the next origin does not know it, and the old one's segments are private
 	}
 
-	departure := m.Playlists.Leave(of.Tracked, route.FingerprintOf(from))
+	departure := m.Playlists.Leave(h.Tracked, route.FingerprintOf(from))
 	if departure == nil {
 		return
 	}
 
-	of.URL.RawQuery = params.Without(of.URL.RawQuery, params.DirectivePrefix)
-	h := &handoff{Source: of, manager: m, departure: departure}
-	h.old = &recording{reader: m.newReader(of, from, departure.Run)}
+	h.URL.RawQuery = params.Without(h.URL.RawQuery, params.DirectivePrefix)
+	h.manager = m
+	h.departure = departure
+	h.old = &recording{reader: m.newReader(h.Source, from, departure.Run)}
 	go func() {
 		defer panics.Recover(nil) // the playlist continues as after a failover
 
 		ctx, cancel := context.WithCancel(m.ctx)
 		defer cancel()
-		var tasks sync.WaitGroup
-		defer tasks.Wait()
+
 		defer departure.End()
 
 		l, _ := h.old.reader.list(ctx, m.Client.Timeout)
 		if l == nil {
 			return
 		}
-		defer h.old.close()
 
 		h.begin(ctx, l, withheld)
-		tasks.Go(func() { h.old.reader.saveRecent(ctx, l, h.old.first) })
+		for _, segment := range l.Segments[max(len(l.Segments)-segmentsBehind, 0):] {
+			h.old.reader.keep(&segment) // even if the store has no room for the whole playlist
+		}
+
 		h.follow(ctx)
 	}()
 }
@@ -133,7 +131,7 @@ func (h *handoff) patience() time.Duration {
 // join reads both origins until it has the seam. It reports false if to stops being the primary.
 func (h *handoff) join(ctx context.Context, to lb.Origin) (done bool) {
 	next := &recording{reader: h.manager.newReader(h.Source, to, h.departure.Run+1)}
-	defer next.close()
+
 	polling, stop := context.WithCancel(ctx)
 	defer stop()
 	oldChanges := h.old.reader.watch(polling, h.old.listing)
@@ -144,7 +142,7 @@ func (h *handoff) join(ctx context.Context, to lb.Origin) (done bool) {
 	stopped := time.NewTimer(silence)
 	defer stopped.Stop()
 
-	h.oldHasStopped = false
+	h.oldHasStopped = h.oldHasEnded
 	for {
 		select {
 		case change := <-oldChanges:
@@ -157,7 +155,7 @@ func (h *handoff) join(ctx context.Context, to lb.Origin) (done bool) {
 			next.update(polling, change, time.Since(h.old.endOf(h.listed)))
 			continue
 		case file := <-h.old.pending():
-			h.takeOld(ctx, file)
+			h.old.take(ctx, file)
 		case file := <-next.pending():
 			next.take(polling, file)
 		case <-check:
@@ -172,16 +170,6 @@ func (h *handoff) join(ctx context.Context, to lb.Origin) (done bool) {
 		if h.advance(ctx, next) {
 			return true
 		}
-	}
-}
-
-// takeOld takes a download from the old origin, and saves it if it was listed before it arrived.
-func (h *handoff) takeOld(ctx context.Context, file Segment) {
-	index := h.old.loaded
-	h.old.take(ctx, file)
-
-	if index < h.listed {
-		h.old.save(index, file.Body)
 	}
 }
 
@@ -217,8 +205,8 @@ func (h *handoff) finish(ctx context.Context, next *recording, found seam.Seam) 
 	}
 
 	arrival := continuity.Arrival{Origin: route.FingerprintOf(next.reader.Origin), Sequence: next.first + found.Skipped}
-	if len(found.Next) > 0 && !bytes.Equal(found.Next[0].Body, next.files[found.Skipped].Body) {
-		next.save(found.Skipped, found.Next[0].Body)
+	isCut := len(found.Next) > 0 && next.save(found.Skipped, found.Next[0].Body)
+	if isCut {
 		arrival.Duration = found.Next[0].Duration
 	}
 	h.departure.Arrive(arrival)

@@ -1,15 +1,22 @@
-// Package handoff joins the HLS segments of two origins in a planned move, and saves those that players still need.
+// Package handoff joins the HLS segments of two origins in a planned move.
 package handoff
 
 import (
 	"context"
-	"time"
+	"runtime/debug"
+
+	"golang.org/x/sync/semaphore"
 
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/fetch"
 	"srsx/proxy/http/hls/route"
+	"srsx/proxy/http/hls/store"
 	"srsx/proxy/transport/http1"
 )
+
+// maxMemory bounds the segments that all handoffs compare at a time, in bytes. So does a quarter of the heap's
+// limit. Further segments are not cut.
+const maxMemory = 256 << 20
 
 // Config configures a [Manager]. All fields are required.
 type Config struct {
@@ -17,27 +24,24 @@ type Config struct {
 	Fetcher   *fetch.Fetcher
 	Client    *http1.Client
 	Playlists *continuity.Tracker
+	Store     *store.Store
 }
 
-// Manager runs a peer's handoffs and keeps the segments that they save. It is safe for concurrent use.
+// Manager runs a peer's handoffs. It is safe for concurrent use.
 type Manager struct {
 	Config
 
-	saved  savedSegments
-	ctx    context.Context //nolint:containedctx // handoffs outlive requests and sessions
+	memory *semaphore.Weighted // see maxMemory
+	ctx    context.Context     //nolint:containedctx // handoffs outlive requests and sessions
 	cancel context.CancelFunc
 }
 
-// New returns a manager. Call Sweep regularly, and Close at the end.
+// New returns a manager. Call Close at the end.
 func New(config Config) *Manager {
-	m := &Manager{Config: config}
-	m.saved.byKey = make(map[savedKey]Segment)
+	m := &Manager{Config: config, memory: semaphore.NewWeighted(min(maxMemory, debug.SetMemoryLimit(-1)/4))}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }
-
-// Sweep frees the segments that are older than [SavedTTL].
-func (m *Manager) Sweep(now time.Time) { m.saved.sweep(now) }
 
 // Close stops the running handoffs.
 func (m *Manager) Close() { m.cancel() }

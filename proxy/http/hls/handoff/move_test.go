@@ -2,11 +2,13 @@ package handoff_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -34,6 +36,7 @@ type segmenter struct {
 	segments     atomic.Int64
 	status       atomic.Int64 // of the playlist, in place of 200
 	playlists    atomic.Int64 // requests so far
+	servedFirst  atomic.Bool
 	servedFourth atomic.Bool
 	stuck        sync.Map // numbers of the segments whose download never ends
 }
@@ -83,6 +86,9 @@ func (s *segmenter) writeSegment(t *testing.T, w http.ResponseWriter, number int
 	}
 	_ = http.NewResponseController(w).Flush()
 	_, _ = segment.WriteTo(w)
+	if number == 0 {
+		s.servedFirst.Store(true)
+	}
 	if number == 3 {
 		s.servedFourth.Store(true)
 	}
@@ -197,17 +203,20 @@ func TestHLSViewerOutlivesItsOrigin(t *testing.T) {
 	t.Parallel()
 	atProxyAndEdge(t, func(t *testing.T, m hlsMove) {
 		t.Helper()
+		listed := playtest.URIs(m.Read(t, "/live/s.m3u8"))
+		waittest.Eventually(t, "the peer has the newer segments, and asks for the oldest", m.old.servedFirst.Load)
+
 		m.next.segments.Add(1)
 		m.old.Kill()
-		m.Do(t, http.MethodGet, m.segment)
+		m.Read(t, m.segment)
 		if err := m.publisher.Recover(t.Context(), m.publisher.Origin(), io.EOF); err != nil {
 			t.Fatal(err)
 		}
-		if head, _ := m.awaitDiscontinuity(t); !strings.Contains(head, "MEDIA-SEQUENCE:3\n") {
-			t.Errorf("playlist starts with %q", head)
+		if head, _ := m.awaitDiscontinuity(t); !slices.Equal(playtest.URIs(head), listed[1:]) {
+			t.Errorf("playlist starts with %q; want %q", head, listed[1:])
 		}
-		if response, body := m.Do(t, http.MethodGet, m.segment); response.StatusCode != http.StatusNotFound {
-			t.Errorf("lost segment: %d, %q; want 404, and not the next origin's file of that name", response.StatusCode, body)
+		if !strings.Contains(m.Read(t, "/live/"+listed[1]), "<7>") {
+			t.Error("a listed segment has the next origin's media")
 		}
 	})
 }
@@ -352,4 +361,50 @@ func TestHLSRequestStopsWaitingForAnOriginThatIsDown(t *testing.T) {
 		m.Do(t, http.MethodGet, m.segment) // the origin timeout is an hour
 		m.awaitDiscontinuity(t)
 	})
+}
+
+func TestLinksOfAnEdgeSurviveAHotRestart(t *testing.T) {
+	t.Parallel()
+	m := startHLSMove(t, 16<<20)
+	successor := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{m.old.Origin}, Key: m.key, Change: playtest.Caching})
+
+	successor.Server.HLS.Load(m.Server.HLS.Save())
+
+	if got := "/live/" + playtest.LastLine(successor.Read(t, "/live/s.m3u8")); got != m.segment {
+		t.Errorf("link = %s; want %s", got, m.segment)
+	}
+}
+
+// Both origins have made the rendition for a while, when it ends at the old one.
+func TestRenditionRepeatsNothing(t *testing.T) {
+	t.Parallel()
+	m := hlsMove{old: startSegmenter(t, 0, 3), next: startSegmenter(t, 8, 1), stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}}
+	m.viewers = playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{m.old.Origin, m.next.Origin}, Change: func(c *httpstream.Config) {
+		c.HoldTime = time.Hour
+	}})
+	balancer := m.viewers.Balancer
+	old := playtest.Static(m.old.Origin).ID
+
+	err := balancer.Adopt(t.Context(), old, m.stream)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	m.viewers.Read(t, "/live/s.m3u8")
+
+	err = errors.Join(balancer.Disown(t.Context(), old, m.stream), balancer.Adopt(t.Context(), playtest.Static(m.next.Origin).ID, m.stream))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	m.viewers.Read(t, "/live/s.m3u8")
+	waittest.Eventually(t, "the handoff polls", func() bool { return m.next.playlists.Load() > 1 })
+	waittest.Eventually(t, "the next origin has written beyond the old one's end", func() bool {
+		m.next.segments.Add(1)
+		return strings.Contains(m.viewers.Read(t, "/live/s.m3u8"), "srsxrun=")
+	})
+
+	if after := m.viewers.Read(t, "/live/s.m3u8"); regexp.MustCompile(`s-0\.ts.*srsxrun=`).MatchString(after) {
+		t.Errorf("the playlist goes on with %q, whose first segment the viewer has had", after)
+	}
 }

@@ -3,17 +3,16 @@ package handoff
 import (
 	"context"
 	"errors"
-	"net/url"
-	"slices"
 	"time"
 
 	"srsx/lb"
 	"srsx/lb/jobs"
-	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/admit/session"
+	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/fetch"
-	"srsx/proxy/http/hls/link/params"
 	"srsx/proxy/http/hls/route"
+	"srsx/proxy/http/hls/store"
+	"srsx/proxy/media/m3u8"
 	"srsx/proxy/panics"
 	"srsx/proxy/transport/http1"
 )
@@ -72,55 +71,50 @@ func (r *segmentReader) watch(ctx context.Context, last *listing) <-chan playlis
 	return changes
 }
 
-// saveRecent saves the segments that players may still need before one that is saved already.
-func (r *segmentReader) saveRecent(ctx context.Context, l *listing, saved int) {
-	defer panics.Recover(nil)
-	end := saved - l.Segments[0].Sequence
-	for _, s := range slices.Backward(l.Segments[max(end+1-segmentsBehind, 0):end]) {
-		// The other half is for the segments at seams, which no player has fetched yet.
-		r.manager.saved.put(r.download(ctx, s.URI, savedLimit()/2))
-	}
+// keep makes the store download a segment. The result may be nil.
+func (r *segmentReader) keep(segment *m3u8.Segment) *store.File {
+	section := continuity.Section{Origin: route.FingerprintOf(r.Origin), Run: r.run}
+
+	return r.manager.Store.Fetch(&store.Listing{Source: r.Source, Origin: r.Origin, Section: section}, segment)
 }
 
-// startDownload runs download in the background. If ctx ends before the result is received, its memory is
-// freed and the channel yields a segment without a body.
-func (r *segmentReader) startDownload(ctx context.Context, uri string) <-chan Segment {
-	result := make(chan Segment)
+// download is a segment in the store, with a copy of its body.
+type download struct {
+	file *store.File
+	body []byte // nil: it is private, has found no room, or has broken off
+}
+
+// startDownload fetches a segment in the background. Its memory counts until ctx ends.
+func (r *segmentReader) startDownload(ctx context.Context, segment *m3u8.Segment) <-chan download {
+	file := r.keep(segment)
+	result := make(chan download, 1)
+
 	go func() {
 		defer panics.Recover(nil)
 		defer close(result)
 
-		file := r.download(ctx, uri, savedLimit())
-		select {
-		case result <- file:
-		case <-ctx.Done():
-			r.manager.saved.release(file.size)
+		if file != nil {
+			result <- download{file, r.manager.read(ctx, file)}
 		}
 	}()
 
 	return result
 }
 
-// download fetches a segment if all viewers may have it and it fits within limit. Otherwise the
-// result has no body. Pass it to [savedSegments.put].
-func (r *segmentReader) download(ctx context.Context, uri string, limit int64) (file Segment) {
-	u, err := (&url.URL{Path: r.URL.Path, RawPath: r.URL.RawPath}).Parse(uri)
-	if err != nil || u.Host != "" || u.Scheme != "" {
-		return file
+func (m *Manager) read(ctx context.Context, file *store.File) []byte {
+	item := file.Open(ctx)
+	if item == nil {
+		return nil
+	}
+	defer item.Release()
+
+	size := item.Size()
+	fits := m.memory.TryAcquire(size)
+	if !fits {
+		return nil
 	}
 
-	response, err := r.Get(ctx, *u, r.manager.Client.Timeout, "Authorization", "Cookie")
-	if err != nil {
-		return file
-	}
-	defer response.Close()
+	context.AfterFunc(ctx, func() { m.memory.Release(size) })
 
-	if slices.ContainsFunc(response.Header, admit.ForbidsSharing) {
-		return file
-	}
-
-	file.key = r.manager.savedKey(route.FingerprintOf(r.Origin), r.Host, u.Path, params.WithRun(u.RawQuery, r.run))
-	file.ContentType = response.Header.Get("Content-Type")
-	file.Body, file.size = r.manager.saved.read(response, limit)
-	return file
+	return store.ReadAll(ctx, item)
 }

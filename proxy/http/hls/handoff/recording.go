@@ -1,10 +1,12 @@
 package handoff
 
 import (
+	"bytes"
 	"context"
 	"time"
 
 	"srsx/proxy/http/hls/handoff/seam"
+	"srsx/proxy/media/m3u8"
 )
 
 // maxDownloads bounds the segments that a recording fetches at once. On a long link, one connection is
@@ -25,11 +27,11 @@ type recording struct {
 }
 
 type recordedFile struct {
-	Segment
+	download
 
-	uri      string
+	listed   m3u8.Segment
 	duration time.Duration
-	result   <-chan Segment // nil until the download starts
+	result   <-chan download // nil until the download starts
 }
 
 // update takes an origin's new segments. An empty recording starts with those of the last period.
@@ -61,7 +63,7 @@ func (r *recording) add(ctx context.Context, l *listing, from int) {
 		r.first = from
 	}
 	for _, s := range l.Segments[from-l.Segments[0].Sequence:] {
-		r.files = append(r.files, recordedFile{uri: s.URI, duration: s.Duration()})
+		r.files = append(r.files, recordedFile{listed: s, duration: s.Duration()})
 		r.end = r.end.Add(s.Duration())
 	}
 
@@ -71,13 +73,13 @@ func (r *recording) add(ctx context.Context, l *listing, from int) {
 func (r *recording) startDownloads(ctx context.Context) {
 	for i := r.loaded; i < min(len(r.files), r.loaded+maxDownloads); i++ {
 		if file := &r.files[i]; file.result == nil {
-			file.result = r.reader.startDownload(ctx, file.uri)
+			file.result = r.reader.startDownload(ctx, &file.listed)
 		}
 	}
 }
 
 // pending returns the channel of the next file to pass to take, or nil if all are loaded.
-func (r *recording) pending() <-chan Segment {
+func (r *recording) pending() <-chan download {
 	if r.loaded == len(r.files) {
 		return nil
 	}
@@ -85,8 +87,8 @@ func (r *recording) pending() <-chan Segment {
 	return r.files[r.loaded].result
 }
 
-func (r *recording) take(ctx context.Context, file Segment) {
-	r.files[r.loaded].Segment = file
+func (r *recording) take(ctx context.Context, file download) {
+	r.files[r.loaded].download = file
 	r.loaded++
 	r.startDownloads(ctx)
 }
@@ -107,22 +109,19 @@ func (r *recording) endOf(count int) time.Time {
 func (r *recording) segments() []seam.Segment {
 	segments := make([]seam.Segment, r.loaded)
 	for i, f := range r.files[:r.loaded] {
-		segments[i] = seam.Segment{Body: f.Body, Start: time.Duration(r.endOf(i).UnixNano()), Duration: f.duration}
+		segments[i] = seam.Segment{Body: f.body, Start: time.Duration(r.endOf(i).UnixNano()), Duration: f.duration}
 	}
 	return segments
 }
 
-// save makes players get a body in place of a file. Call it once for a file.
-func (r *recording) save(index int, body []byte) {
-	file := r.files[index].Segment
-	file.Body = body
-	r.reader.manager.saved.put(file)
-	r.files[index].size = 0
-}
-
-// close frees the memory of the files that were not saved.
-func (r *recording) close() {
-	for _, f := range r.files {
-		r.reader.manager.saved.release(f.size)
+// save makes players get a body in place of a file, and reports whether it differs.
+func (r *recording) save(index int, body []byte) (isCut bool) {
+	f := r.files[index]
+	if len(body) == 0 || bytes.Equal(body, f.body) {
+		return false
 	}
+
+	f.file.Replace(body)
+
+	return true
 }

@@ -9,7 +9,4 @@ const (
 	startup = 5 * time.Second
 	// minHandoff is the least wait for the next origin's first segment; see patience.
 	minHandoff = 4 * startup
-
-	// SavedTTL is how long a saved segment is kept: SRS's default hls_window.
-	SavedTTL = time.Minute
 )

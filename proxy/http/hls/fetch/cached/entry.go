@@ -12,14 +12,14 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/http/hls/fetch"
-	"srsx/proxy/http/hls/fetch/cached/cache"
 	"srsx/proxy/http/hls/playlist"
 	"srsx/proxy/http/hls/rewrite"
+	"srsx/proxy/http/hls/store"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/transport/http1"
 )
 
-type cacheItem = cache.Item[*entry]
+type cacheItem = store.Item
 
 // entry describes a cached response. It is immutable once it is in the cache.
 type entry struct {
@@ -31,7 +31,7 @@ type entry struct {
 	viewerQuery string       // of the viewer that caused the fetch
 	location    string       // of a redirect
 	templates   []template   // if set, the body or location is rewritten for each viewer
-	vary        []string     // see varyOf
+	vary        []string     // see [fetch.VaryOf]
 	selection   string       // the values of those fields in the request
 
 	// Playlists only.
@@ -74,7 +74,7 @@ func (r *resource) newEntry(response *http1.Response) *entry {
 		})
 	}
 
-	e.vary = varyOf(response.Header)
+	e.vary = fetch.VaryOf(response.Header)
 	e.selection = selection(r.header, e.vary)
 	for i, f := range e.header { // else they keep the whole head in memory
 		e.header[i] = http1.Field{Name: strings.Clone(f.Name), Value: strings.Clone(f.Value)}
@@ -107,4 +107,10 @@ func (e *entry) Size() int {
 		size += perField + len(field.Name) + len(field.Value)
 	}
 	return size
+}
+
+// entryOf returns the metadata of an item that the edge has fetched, or nil.
+func entryOf(meta any) *entry {
+	e, _ := meta.(*entry)
+	return e
 }

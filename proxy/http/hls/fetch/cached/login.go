@@ -73,7 +73,8 @@ func (r *resource) withLogin(login string) *resource {
 // checkLogin returns an entry whose status is 200 if upstream accepts the login of a playlist.
 func (r *request) checkLogin(locked *resource) lookup {
 	user := fetch.Digest(locked.login)
-	return r.get(locked.key+params.Separator+"user "+string(user[:]), func(ctx context.Context, item *cacheItem, previous *entry) error {
+	return r.get(locked.key+params.Separator+"user "+string(user[:]), func(ctx context.Context, item *cacheItem, last any) error {
+		previous := entryOf(last)
 		verdict, err := locked.askUpstream(ctx)
 		isAnswered := err == nil && (verdict.status == http.StatusOK || fetch.IsDenial(verdict.status))
 		wasValid := previous != nil && previous.status == http.StatusOK && time.Since(previous.created) < loginGrace

@@ -8,8 +8,8 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/http/hls/fetch"
-	"srsx/proxy/http/hls/fetch/cached/cache"
 	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/http/hls/store/cache"
 	"srsx/proxy/media/m3u8"
 )
 
@@ -29,7 +29,7 @@ type lookup struct {
 // which upstream holds until it has that position.
 func (r *request) lookUp() lookup {
 	if !r.IsPlaylist {
-		return r.getShared()
+		return r.lookUpSegment()
 	}
 
 	at := r.reload
@@ -44,7 +44,7 @@ func (r *request) lookUp() lookup {
 	found.item.Release()
 	res := r.resource
 	previous := found.entry
-	return r.get(res.key+params.Separator+params.WithReload("", at), func(ctx context.Context, item *cacheItem, _ *entry) error {
+	return r.get(res.key+params.Separator+params.WithReload("", at), func(ctx context.Context, item *cacheItem, _ any) error {
 		return res.fillPlaylist(ctx, item, previous, at)
 	})
 }
@@ -55,7 +55,8 @@ func (r *request) latestPlaylist(at *m3u8.Position) lookup {
 	if at != nil {
 		item, ok := r.server.cache.Find(r.resource.key)
 		if ok {
-			e, _ := item.Wait(r.Context()) // it is complete
+			meta, _ := item.Wait(r.Context()) // it is complete
+			e := entryOf(meta)
 			if e.isRecent() && !isTooFarAhead(e.media, at) {
 				return lookup{entry: e, item: item, hit: true}
 			}
@@ -88,7 +89,7 @@ func (r *request) getShared() lookup {
 	found := r.get(res.key, res.fill)
 	otherRefused := found.err == nil && found.status != http.StatusOK && !found.atOther &&
 		found.viewerQuery != res.viewerQuery && r.server.UpstreamQuery == ""
-	otherLimited := found.hit && errors.Is(found.err, lb.ErrLimit)
+	otherLimited := found.hit && (errors.Is(found.err, lb.ErrLimit) || errors.Is(found.err, proxy.ErrRefused))
 	otherDenied := res.login != "" && found.hit && found.err == nil && fetch.IsDenial(found.status)
 	if !otherRefused && !otherLimited && !otherDenied {
 		return found
@@ -98,8 +99,9 @@ func (r *request) getShared() lookup {
 	return r.get(res.key+params.Separator+res.viewerQuery+params.Separator+r.Client.Addr().String(), res.fill)
 }
 
-func (r *request) get(key string, fill cache.Fetch[*entry]) (found lookup) {
-	found.item, found.hit = r.server.cache.Get(r.Context(), key, fill)
-	found.entry, found.err = found.item.Wait(r.Context())
-	return found
+func (r *request) get(key string, fill cache.Fetch[any]) lookup {
+	item, hit := r.server.cache.Get(r.Context(), key, fill)
+	meta, err := item.Wait(r.Context())
+
+	return lookup{entry: entryOf(meta), item: item, hit: hit, err: err}
 }

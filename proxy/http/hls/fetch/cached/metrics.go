@@ -5,13 +5,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"srsx/proxy/http/hls/fetch/cached/cache"
+	"srsx/proxy/http/hls/store"
+	"srsx/proxy/http/hls/store/cache"
 )
 
 // Metrics are the metrics of the cache.
 type Metrics struct {
 	hits, misses, bypasses prometheus.Counter
-	cache                  atomic.Pointer[cache.Cache[*entry]] // nil: none yet
+	cache                  atomic.Pointer[cache.Cache[any]] // nil: none yet
 }
 
 // NewMetrics creates and registers the metrics. It panics if they are registered already.
@@ -35,6 +36,9 @@ func NewMetrics(registerer prometheus.Registerer) *Metrics {
 	}))
 	return m
 }
+
+// Watch makes the metrics show the size of a store.
+func (m *Metrics) Watch(s *store.Store) { m.cache.Store(s.Cache) }
 
 // count counts a response from the cache and returns its X-Cache value.
 func (m *Metrics) count(found lookup) string {

@@ -6,6 +6,7 @@ import (
 	"compress/gzip"
 	"context"
 	"io"
+	"math"
 	"net/http"
 	"strconv"
 	"strings"
@@ -31,16 +32,18 @@ type playlistPull struct {
 	previous *entry         // the version before; zero if there is none
 	reload   *m3u8.Position // nil: fetch the latest version
 	tracked  continuity.Request
+	started  time.Time
 
 	// Results.
-	entry    *entry
-	sections []continuity.Section // nil: upstream refused
-	origin   lb.Origin
+	entry     *entry
+	sections  []continuity.Section // nil: upstream refused
+	origin    lb.Origin
+	isLocated bool // a search has found it, away from the origin of the pull
 }
 
 // fillPlaylist fetches the latest playlist, or the first one that has the position of reload.
 func (r *resource) fillPlaylist(ctx context.Context, item *cacheItem, previous *entry, reload *m3u8.Position) error {
-	p := playlistPull{resource: *r, previous: cmp.Or(previous, &entry{}), reload: reload}
+	p := playlistPull{resource: *r, previous: cmp.Or(previous, &entry{}), reload: reload, started: time.Now()}
 	if p.previous.status == http.StatusOK { // keep the token and the context that work
 		p.query = previous.query
 		p.viewerQuery = previous.viewerQuery
@@ -76,6 +79,7 @@ func (p *playlistPull) run(ctx context.Context) error {
 	s := p.server
 	source := p.source()
 	p.tracked = fetch.TrackedRequest(source, p.file, s.Streams.VHosts.Unlisted(p.vhost, ""), params.OfResource(p.hint.Query)+p.variant)
+	p.tracked.Host = p.vhost
 	pull, err := s.Sessions.EnterPull(ctx, source, p.client)
 	if err != nil {
 		return err
@@ -94,6 +98,7 @@ func (p *playlistPull) run(ctx context.Context) error {
 
 	fingerprint := route.FingerprintOf(origin)
 	p.origin = origin
+	p.isLocated = origin.ID != pull.Origin().ID && !params.HasHint(p.query) && !s.Streams.IsPublished(source)
 	if p.entry.location != "" {
 		return nil
 	}
@@ -107,12 +112,9 @@ func (p *playlistPull) run(ctx context.Context) error {
 	}
 
 	pull.NoteServed()
-	if !m3u8.IsMaster(text) {
-		pull.NoteSource(session.NewSource(p.tracked, p.originRequest(pull, p.query)), origin.ID)
-	}
-
 	s.Sessions.Pulls.SetTarget(pull, m3u8.Parse(string(text)).Target)
-	p.sections = s.Playlists.Continue(ctx, p.tracked, origin.ID, fingerprint, text)
+
+	p.sections = s.Handoffs.Continue(ctx, pull, session.NewSource(p.tracked, p.originRequest(pull, p.query)), origin, text)
 	if p.sections == nil {
 		p.sections = []continuity.Section{{Text: text, Origin: fingerprint}}
 	}
@@ -192,7 +194,7 @@ func (p *playlistPull) store(item *cacheItem) (err error) {
 	e.query = p.query
 	media := m3u8.Parse(string(text))
 	e.media = media.Summary
-	e.run = runOf(p.previous, e.media)
+	e.run = p.nameRun(e.media)
 	e.preloadKey = p.preloadKey(media.NextPart, last.Run)
 	e.header.Del("Content-Md5", "Digest", "Etag", "Last-Modified")
 	e.header.Add("Cache-Control", maxAge(playlistTTL(e.media)))
@@ -232,6 +234,10 @@ func (p *playlistPull) addHints(text []byte) (hinted []byte, err error) {
 	var with *rewrite.Rewriter
 	isPersonal := m3u8.IsMaster(text) || rewrite.NeedsURL(text)
 	for _, section := range p.sections {
+		if !p.isLocated && !isPersonal && bytes.Contains(section.Text, []byte(params.Hint+"=")) {
+			clear(section.Origin[:]) // any upstream peer can follow these links, so ours need not change with that peer
+		}
+
 		with = p.newRewriter(section, p.origin.Endpoints.HTTP, p.entry.run).After(with)
 		if isPersonal {
 			hinted = text
@@ -272,20 +278,31 @@ func (p *playlistPull) preloadKey(uri string, run int) string {
 // permanentRun is the run of the names in a master playlist.
 const permanentRun = "0"
 
-// runOf names the run of a playlist. A restarted stream reuses its names for other media. So a
+// nameRun names the run of a playlist. A restarted stream reuses its names for other media. So a
 // new run starts when the sequence goes back, or could have done so unseen.
-func runOf(previous *entry, now m3u8.Summary) string {
-	last := previous.media
-	isSameRecording := last.Ended && last == now
-	wentBack := now.First < last.First || last.Next.After(now.Next)
-	switch {
-	case now.Target == 0:
+func (p *playlistPull) nameRun(now m3u8.Summary) string {
+	if now.Target == 0 {
 		return permanentRun
-	case isSameRecording, last.Target > 0 && previous.isRecent() && !wentBack:
-		return previous.run
-	default:
-		return strconv.FormatInt(time.Now().UnixMilli(), 36)
 	}
+
+	last := continuity.Label{Run: p.previous.run, Media: p.previous.media, At: p.previous.created}
+	if last.Media.Target == 0 {
+		last = p.server.Playlists.Label(p.tracked)
+	}
+
+	regrowth := time.Duration(min(now.Next.Segment, math.MaxInt16)) * now.Longest // of a stream that starts again at 0
+	isRecent := p.started.Sub(last.At) < max(3*last.Media.Target, min(regrowth, p.server.Sessions.Hold))
+	isSameRecording := last.Media.Ended && last.Media == now
+	wentBack := now.First < last.Media.First || last.Media.Next.After(now.Next)
+
+	run := last.Run
+	if !isSameRecording && (wentBack || !isRecent) {
+		run = strconv.FormatInt(time.Now().UnixMilli(), 36)
+	}
+
+	p.server.Playlists.SetLabel(p.tracked, continuity.Label{Run: run, Media: now, At: time.Now()})
+
+	return run
 }
 
 func (e *entry) isRecent() bool { return time.Since(e.created) < 3*e.media.Target }

@@ -58,7 +58,8 @@ func newResource(r *request) *resource {
 	if urltext.BareHost(r.Host) == res.vhost {
 		res.host = r.Host
 	}
-	if !r.Hinted {
+	if !r.Hinted || r.hasOwnLink() {
+		res.hint = hint.Hint{}
 		res.query = res.unlistedQuery()
 		res.guess = !r.IsPlaylist
 	}
@@ -80,9 +81,9 @@ func (r *resource) unlistedQuery() string {
 }
 
 // fill implements [cache.Fetch].
-func (r *resource) fill(ctx context.Context, item *cacheItem, previous *entry) error {
+func (r *resource) fill(ctx context.Context, item *cacheItem, previous any) error {
 	if r.isPlaylist {
-		return r.fillPlaylist(ctx, item, previous, nil)
+		return r.fillPlaylist(ctx, item, entryOf(previous), nil)
 	}
 	return r.fillSegment(ctx, item)
 }

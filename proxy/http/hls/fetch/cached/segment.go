@@ -16,10 +16,10 @@ import (
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/admit/session"
 	"srsx/proxy/http/hls/fetch"
-	"srsx/proxy/http/hls/handoff"
 	"srsx/proxy/http/hls/link/filename"
 	"srsx/proxy/http/hls/rewrite"
 	"srsx/proxy/http/hls/route"
+	"srsx/proxy/http/hls/store"
 	"srsx/proxy/transport/http1"
 )
 
@@ -49,10 +49,6 @@ func (r *resource) fetchSegment(ctx context.Context, pull *session.Session, offs
 }
 
 func (r *resource) fillSegment(ctx context.Context, item *cacheItem) error {
-	if file, ok := r.server.Handoffs.FindSaved(r.hint, r.vhost, r.file.Path, r.hint.Query); ok {
-		return r.storeSaved(item, file)
-	}
-
 	pull, err := r.server.Sessions.EnterPull(ctx, r.source(), r.client)
 	if err != nil {
 		return err
@@ -138,15 +134,37 @@ func (r *resource) download(ctx context.Context, pull *session.Session, to io.Wr
 	}
 }
 
-func (r *resource) storeSaved(item *cacheItem, file handoff.Segment) error {
-	e := &entry{stream: r.stream, status: http.StatusOK, created: time.Now()}
-	e.header.Add("Content-Type", file.ContentType)
-	e.header.Add("Cache-Control", maxAge(handoff.SavedTTL))
-	err := item.Begin(e, int64(len(file.Body)), segmentTTL)
-	if err == nil {
-		_, err = item.Write(file.Body)
+// lookUpSegment prefers the file that the store has downloaded for a playlist. A map or key may have changed
+// since, and a login may select other media, so those come from their origin while it has them.
+func (r *request) lookUpSegment() lookup {
+	res := r.resource
+	kept := r.server.Store.Find(res.hint, res.vhost, res.file.Path, res.hint.Query)
+	if kept == nil {
+		return r.getShared()
 	}
-	return err
+
+	if (res.mayChange() || res.login != "") && !kept.IsOrphan() {
+		found := r.getShared()
+		hasFailed := found.err != nil || store.MayBeGone(found.status)
+		if !hasFailed || !kept.IsGone(r.Context()) {
+			return found
+		}
+
+		found.item.Release()
+	}
+
+	item := kept.Open(r.Context())
+	if item == nil {
+		return r.getShared()
+	}
+
+	_, control := res.lifetime()
+	e := &entry{stream: res.stream, status: http.StatusOK, created: kept.Created, header: slices.Clone(kept.Header)}
+	e.header.Del("Age", "Expires", "Pragma", "X-Cache")
+	e.header.Set("Cache-Control", control)
+	e.header.Set("Accept-Ranges", "bytes")
+
+	return lookup{entry: e, item: item, hit: !kept.Take()}
 }
 
 // mayChange reports whether the file is a map or a key, by its hint or else by its name.

@@ -3,13 +3,11 @@ package cached
 import (
 	"cmp"
 	"io"
-	"net/http"
-	"strings"
 
-	"srsx/proxy/http/hls/fetch/cached/cache"
 	"srsx/proxy/http/hls/link/params"
 	"srsx/proxy/http/hls/playlist"
 	"srsx/proxy/http/hls/rewrite"
+	"srsx/proxy/http/hls/store"
 	"srsx/proxy/transport/http1"
 )
 
@@ -43,7 +41,7 @@ func (r *request) sendPlaylist(w *http1.Writer, found lookup) error {
 		_, _ = body.Seek(offset, io.SeekStart) // it is in range
 	}
 	if tag == "" {
-		return sendBody(w, body, w.Length)
+		return store.SendBody(w, body, w.Length)
 	}
 
 	in := r.server.readers.Get()
@@ -74,74 +72,6 @@ func (r *request) sendPersonal(w *http1.Writer, found lookup) error {
 
 		in.Reset(io.LimitReader(body, t.size))
 		err := with.Stream(w, in)
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (r *request) sendSegment(w *http1.Writer, found lookup) error {
-	body := found.item.NewReader(r.Context())
-	size := found.item.Size()
-	switch {
-	case size < 0 && w.HasBody():
-		return w.Copy(body)
-	case size < 0, !isConditional(r.Header):
-		w.Length = size
-		return sendBody(w, body, size)
-	}
-
-	modified, _ := http.ParseTime(found.header.Get("Last-Modified"))
-	out := &rangeWriter{ResponseWriter: w.Standard(), to: w, body: body}
-	http.ServeContent(out, r.Request.Request, "", modified, body)
-	return out.err
-}
-
-// isConditional reports whether a request has a range or a precondition.
-func isConditional(h http.Header) bool {
-	for name := range h {
-		if name == "Range" || strings.HasPrefix(name, "If-") {
-			return true
-		}
-	}
-	return false
-}
-
-// rangeWriter lets [http.ServeContent] use sendBody. FFmpeg requests each segment as a range.
-type rangeWriter struct {
-	http.ResponseWriter
-
-	to   *http1.Writer
-	body *cache.Reader
-	err  error // ServeContent drops it
-}
-
-func (w *rangeWriter) ReadFrom(from io.Reader) (int64, error) {
-	if part, ok := from.(*io.LimitedReader); ok && part.R == w.body {
-		w.err = sendBody(w.to, w.body, part.N)
-		return part.N, w.err
-	}
-	return io.Copy(w.ResponseWriter, from)
-}
-
-// sendBody sends size bytes of a cached body, which may still be arriving.
-func sendBody(w *http1.Writer, body *cache.Reader, size int64) error {
-	for size > 0 && w.HasBody() {
-		piece, err := body.Next(size)
-		if err != nil {
-			return err
-		}
-
-		size -= piece.Size
-		if piece.File != nil {
-			err = w.SendFile(piece.File, piece.Offset, piece.Size)
-		} else {
-			_, err = w.Write(piece.Bytes)
-			if err == nil && size > 0 {
-				err = w.Flush()
-			}
-		}
 		if err != nil {
 			return err
 		}

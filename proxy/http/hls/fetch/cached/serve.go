@@ -8,9 +8,10 @@ import (
 
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/admit/session"
-	"srsx/proxy/http/hls/fetch/cached/cache"
 	"srsx/proxy/http/hls/link/filename"
 	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/http/hls/store"
+	"srsx/proxy/http/hls/store/cache"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/session/access"
 	"srsx/proxy/transport/http1"
@@ -78,6 +79,11 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 		r.sendRedirect(w, found.entry)
 		return nil
 	}
+	if r.needsOwnLink(found) {
+		r.sendOwnLink(w)
+		return nil
+	}
+
 	if found.unsized {
 		err = r.CheckUnsized()
 		if err != nil {
@@ -98,7 +104,7 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 	if r.IsPlaylist {
 		return r.sendPlaylist(w, found)
 	}
-	return r.sendSegment(w, found)
+	return store.Send(w, r.Request, found.item)
 }
 
 // admitToPull admits the viewer of a file that exists.

@@ -10,11 +10,12 @@ import (
 	"srsx/proxy/http/hls/admit/session"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/fetch"
-	"srsx/proxy/http/hls/fetch/cached/cache"
 	"srsx/proxy/http/hls/handoff"
 	"srsx/proxy/http/hls/link/params"
 	"srsx/proxy/http/hls/playlist"
 	"srsx/proxy/http/hls/route"
+	"srsx/proxy/http/hls/store"
+	"srsx/proxy/http/hls/store/cache"
 	"srsx/proxy/transport/http1"
 )
 
@@ -25,12 +26,12 @@ type Config struct {
 	Gate      *admit.Gate
 	Fetcher   *fetch.Fetcher
 	Handoffs  *handoff.Manager
+	Store     *store.Store
 	Playlists *continuity.Tracker
 	Client    *http1.Client
 	CORS      *http1.CORS
 	Metrics   *Metrics
 
-	Cache         cache.Config
 	UpstreamQuery string // sent by pulls; default: the first viewer's query
 }
 
@@ -38,17 +39,16 @@ type Config struct {
 type Server struct {
 	Config
 
-	cache   *cache.Cache[*entry]
+	cache   *cache.Cache[any]
 	locks   *lru.Cache[fetch.Key, *resource] // by folder; see login.go
 	readers playlist.Readers
 }
 
-// New returns a server. Call Close at the end.
+// New returns a server.
 func New(config Config) *Server {
-	s := &Server{Config: config, cache: cache.New[*entry](config.Cache)}
+	s := &Server{Config: config, cache: config.Store.Cache}
 	s.locks, _ = lru.New[fetch.Key, *resource](maxLocked) // it fails only without a size
 
-	config.Metrics.cache.Store(s.cache)
 	return s
 }
 
@@ -66,12 +66,17 @@ func (s *Server) Pulls() []edge.PullInfo {
 		return nil
 	}
 
-	sizes := cache.Costs(s.cache, func(e *entry) lb.Stream { return e.stream })
+	sizes := cache.Costs(s.cache, streamOf)
 	for i, pull := range pulls {
 		pulls[i].Buffer = sizes[pull.Stream]
 	}
 	return pulls
 }
 
-// Close frees the cache. No request may be running.
-func (s *Server) Close() { s.cache.Close() }
+func streamOf(meta any) lb.Stream {
+	if file, isListed := meta.(*store.File); isListed {
+		return file.Stream
+	}
+
+	return entryOf(meta).stream
+}

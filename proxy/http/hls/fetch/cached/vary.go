@@ -8,27 +8,7 @@ import (
 
 	"srsx/proxy/http/hls/fetch"
 	"srsx/proxy/http/hls/link/params"
-	"srsx/proxy/transport/cors"
-	"srsx/proxy/transport/http1"
 )
-
-// varyOf returns the request fields that have selected a response (RFC 9111 section 4.1), except those
-// that an edge answers itself: it asks for no encoding, and has its own cache of CORS headers.
-func varyOf(h http1.Header) (names []string) {
-	for _, f := range h {
-		if f.Name != "Vary" {
-			continue
-		}
-
-		for name := range strings.SplitSeq(f.Value, ",") {
-			name = http.CanonicalHeaderKey(strings.TrimSpace(name))
-			if name != "" && name != "Accept-Encoding" && name != "Origin" && !cors.IsHeader(name) {
-				names = append(names, strings.Clone(name))
-			}
-		}
-	}
-	return names
-}
 
 // selection returns the values of some fields. It is "" if there are none.
 func selection(h http.Header, names []string) string {

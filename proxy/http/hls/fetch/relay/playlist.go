@@ -20,7 +20,6 @@ import (
 	"srsx/proxy/http/hls/rewrite"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/fingerprint"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/http1"
 )
 
@@ -48,7 +47,7 @@ func newPlaylistProxy(r *request) playlistProxy {
 	unlisted := r.server.Streams.VHosts.Unlisted(r.Host, r.URL.RawQuery)
 	tracked := fetch.TrackedRequest(r.sourceStream(), r.URL, unlisted, own, r.Field("Authorization"), r.Field("Cookie"))
 	tracked.Context = r.Params.Get(params.Context)
-	tracked.Path = identify.RawPath(r.URL)
+	tracked.Host = r.Host
 	tracked.Query = own
 	tracked.Client = r.Client.Addr()
 	tracked.UserAgent = r.Field("User-Agent")
@@ -245,11 +244,8 @@ func (p *playlistProxy) write(w *http1.Writer, text []byte) error {
 	if p.tracked.Context != "" && !p.retried && playlist.ContextQuery(text, p.URL.Path) != "" {
 		return errNewContext // a player rejects a master in place of a media playlist
 	}
-	if !m3u8.IsMaster(text) {
-		p.via.NoteSource(p.source, p.origin.ID)
-	}
 
-	sections := p.server.Playlists.Continue(p.Context(), p.tracked, p.origin.ID, p.fingerprint, text)
+	sections := p.server.Handoffs.Continue(p.Context(), p.via, p.source, p.origin, text)
 	if sections != nil {
 		w.Header.Del("Etag", "Last-Modified")
 		return p.writeSections(w, sections)

@@ -1,14 +1,12 @@
 package relay
 
 import (
-	"bytes"
-	"net/http"
-	"time"
+	"errors"
 
 	"srsx/proxy/http/hls/admit/session"
 	"srsx/proxy/http/hls/fetch"
-	"srsx/proxy/http/hls/handoff"
 	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/http/hls/store"
 	"srsx/proxy/transport/http1"
 )
 
@@ -21,40 +19,95 @@ func (r *request) withContext(query string) string {
 	return params.Join(*param, query)
 }
 
-// proxySegment relays a segment from the origin that wrote it.
+// proxySegment relays a segment from the origin that wrote it, and so lets that origin check each viewer. The
+// store answers when the origin cannot.
 func (r *request) proxySegment(w *http1.Writer) error {
+	kept := r.server.Store.Find(r.Hint, r.Host, r.URL.Path, r.URL.RawQuery)
+
 	err := r.admitAtProxy(w, r.sourceStream())
 	if err != nil {
-		return err
-	}
-	if file, ok := r.server.Handoffs.FindSaved(r.Hint, r.Host, r.URL.Path, r.URL.RawQuery); ok {
-		r.sendSaved(w, file)
-		return nil
+		if kept == nil || !session.IsOutage(err) {
+			return err
+		}
+
+		return r.sendWithoutSession(w, kept, err)
 	}
 
-	response, origin, err := r.forward(r.Hint, r.withContext(params.ForOrigin(r.URL.RawQuery)), func(query string) *http1.OriginRequest {
+	query := r.withContext(params.ForOrigin(r.URL.RawQuery))
+	if kept != nil && (kept.IsOrphan() || r.hasDownloaded(kept, query)) {
+		err = r.sendKept(w, kept, errNotStored)
+		if !errors.Is(err, errNotStored) {
+			return err
+		}
+	}
+
+	return r.relaySegment(w, kept, query)
+}
+
+var errNotStored = errors.New("the store has no body for the file")
+
+func (r *request) hasDownloaded(kept *store.File, query string) bool {
+	return !kept.IsTaken() && kept.Answers(r.Context(), r.server.Client.Forward(r.Request, query))
+}
+
+// relaySegment asks the origin. kept may be nil.
+func (r *request) relaySegment(w *http1.Writer, kept *store.File, query string) error {
+	response, origin, err := r.forward(r.Hint, query, func(query string) *http1.OriginRequest {
 		out := r.server.Client.Forward(r.Request, query)
 		r.via.AllowBlocking(out)
 		return out
 	})
 	if err != nil {
+		if kept != nil && kept.IsGone(r.Context()) {
+			return r.sendKept(w, kept, err)
+		}
+
 		return err
 	}
 	defer response.Close()
 
+	mayBeGone := store.MayBeGone(response.Status) || r.via.FingerprintOf(&origin) != r.Hint.Origin
+	if kept != nil && mayBeGone && kept.IsGone(r.Context()) {
+		return r.sendKept(w, kept, session.ErrSegmentLost)
+	}
+
 	if fetch.IsLost(r.Hint, origin, response.Status) {
 		return session.ErrSegmentLost
 	}
+
 	if fetch.IsRedirect(response.Status) {
 		r.relayRedirect(w, response, origin)
 		return nil
 	}
+
 	return r.RelaySegment(w, response)
 }
 
-func (r *request) sendSaved(w *http1.Writer, file handoff.Segment) {
+// sendWithoutSession serves a viewer whose stream has no origin at the moment.
+func (r *request) sendWithoutSession(w *http1.Writer, kept *store.File, outage error) error {
+	err := r.CheckFile()
+	if err != nil {
+		return err
+	}
+
+	if !kept.IsGone(r.Context()) {
+		return outage
+	}
+
+	return r.sendKept(w, kept, outage)
+}
+
+// sendKept sends a file from the store. If that has no body for it, it sends nothing and returns otherwise.
+func (r *request) sendKept(w *http1.Writer, kept *store.File, otherwise error) error {
+	item := kept.Open(r.Context())
+	if item == nil {
+		return otherwise
+	}
+	defer item.Release()
+
 	w.CORS = r.server.CORS.Known(r.Request, r.Stream)
-	out := w.Standard()
-	out.Header().Set("Content-Type", file.ContentType)
-	http.ServeContent(out, r.Request.Request, "", time.Time{}, bytes.NewReader(file.Body))
+	w.Header = append(w.Header, kept.Header...)
+	r.RestrictCaching(&w.Header)
+
+	return store.Send(w, r.Request, item)
 }

@@ -21,6 +21,7 @@ import (
 	"srsx/proxy/http/hls/playlist"
 	"srsx/proxy/http/hls/rewrite"
 	"srsx/proxy/http/hls/route"
+	"srsx/proxy/http/hls/store"
 	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/transport/http1"
 )
@@ -32,6 +33,7 @@ type Config struct {
 	Gate      *admit.Gate
 	Fetcher   *fetch.Fetcher
 	Handoffs  *handoff.Manager
+	Store     *store.Store
 	Playlists *continuity.Tracker
 	Client    *http1.Client
 	CORS      *http1.CORS

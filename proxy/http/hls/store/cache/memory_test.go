@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy/http/hls/fetch/cached/cache"
+	"srsx/proxy/http/hls/store/cache"
 	"srsx/test/proxytest"
 )
 

@@ -15,7 +15,7 @@ import (
 	"time"
 	"weak"
 
-	"srsx/proxy/http/hls/fetch/cached/cache"
+	"srsx/proxy/http/hls/store/cache"
 	"srsx/test/waittest"
 )
 

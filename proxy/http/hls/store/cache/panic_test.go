@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy/http/hls/fetch/cached/cache"
+	"srsx/proxy/http/hls/store/cache"
 	"srsx/proxy/panics"
 	"srsx/test/proxytest"
 )

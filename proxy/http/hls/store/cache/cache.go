@@ -7,6 +7,7 @@ import (
 	"container/list"
 	"context"
 	"errors"
+	"io"
 	"sync"
 	"time"
 
@@ -40,6 +41,7 @@ type Cache[M any] struct {
 	size     int64
 	dir      string
 	fetching sync.WaitGroup
+	buffers  sync.Pool // *copyBuffer
 
 	// mu guards the rest. Lock it before a body's mutex.
 	mu     sync.Mutex
@@ -114,9 +116,64 @@ func (c *Cache[M]) Find(key string) (item *Item[M], found bool) {
 	return item, true
 }
 
+type copyBuffer [256 << 10]byte
+
+// Put stores a body for Find, under a key that is not in use. size is -1 if it is unknown. An empty body is not kept.
+func (c *Cache[M]) Put(key string, meta M, size int64, from io.Reader) (written int64, err error) {
+	c.mu.Lock()
+	item := c.add(key, func() {})
+	c.mu.Unlock()
+
+	defer item.Release()
+
+	if item.err != nil {
+		return 0, item.err
+	}
+
+	buffer, isPooled := c.buffers.Get().(*copyBuffer)
+	if !isPooled {
+		buffer = new(copyBuffer)
+	}
+	defer c.buffers.Put(buffer)
+
+	err = item.Begin(meta, size, 0)
+	if err == nil {
+		written, err = io.CopyBuffer(item, from, buffer[:])
+	}
+
+	item.end(err)
+
+	return written, err
+}
+
+// Remove takes an item out of the cache, if it is there. Its readers may go on.
+func (c *Cache[M]) Remove(key string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if item := c.items[key]; item != nil {
+		c.remove(item)
+	}
+}
+
 // fetch adds an item and starts filling it. c.mu is held.
 func (c *Cache[M]) fetch(ctx context.Context, key string, previous M, fetch Fetch[M]) *Item[M] {
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx)) // others may wait for it
+	item := c.add(key, stop)
+	if c.closed {
+		return item
+	}
+
+	c.fetching.Go(func() {
+		err := panics.Call(func() error { return fetch(ctx, item, previous) })
+		item.end(err)
+	})
+
+	return item
+}
+
+// add returns a new item with one reader, which has failed if the cache is closed. c.mu is held.
+func (c *Cache[M]) add(key string, stop context.CancelFunc) *Item[M] {
 	item := &Item[M]{
 		cache: c, key: key, readers: 1, fetching: true, stop: stop,
 		begun: make(chan struct{}), body: body{dir: c.dir, total: -1},
@@ -132,10 +189,7 @@ func (c *Cache[M]) fetch(ctx context.Context, key string, previous M, fetch Fetc
 	c.items[key] = item
 	item.element = c.lru.PushFront(item)
 	c.charge(item, itemCost)
-	c.fetching.Go(func() {
-		err := panics.Call(func() error { return fetch(ctx, item, previous) })
-		item.end(err)
-	})
+
 	return item
 }
 

@@ -1,0 +1,89 @@
+package hls_test
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"srsx/proxy"
+	"srsx/proxy/http/httpstream"
+	"srsx/test/origintest"
+	"srsx/test/playtest"
+	"srsx/test/waittest"
+)
+
+// withHook answers as SRS does, whose hook refuses the token "bad".
+func withHook(w http.ResponseWriter, r *http.Request) {
+	switch {
+	case r.URL.Query().Get("token") == "bad":
+		panic(http.ErrAbortHandler)
+	case r.URL.Query().Has("hls_ctx"):
+		playtest.Playlist(playtest.Listing("s-0.ts"))(w, r)
+	default:
+		playtest.Playlist("#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\n/live/s.m3u8?hls_ctx=c\n")(w, r)
+	}
+}
+
+func TestViewerThatTheOriginsHookRefusesGets403(t *testing.T) {
+	t.Parallel()
+
+	playtest.InEachRole(t, withHook, nil, func(t *testing.T, p *playtest.Peer) {
+		t.Helper()
+
+		if reply, body := p.Do(t, http.MethodGet, "/live/s.m3u8?token=bad"); reply.StatusCode != http.StatusForbidden {
+			t.Errorf("status %d, %s", reply.StatusCode, body)
+		}
+
+		p.Read(t, "/live/s.m3u8?token=good")
+	})
+}
+
+// admitOnce is a hook that accepts one viewer.
+type admitOnce struct {
+	proxy.Opener
+
+	isSpent atomic.Bool
+}
+
+func (o *admitOnce) Open(ctx context.Context, r proxy.Request) (proxy.Session, error) {
+	isRefused := !r.Admitted && o.isSpent.Swap(true)
+	if isRefused {
+		return nil, proxy.ErrForbidden
+	}
+
+	return o.Opener.Open(ctx, r)
+}
+
+// A viewer that changes its network has no session there.
+func TestViewerOfAnEdgeStaysAdmittedWithoutItsSession(t *testing.T) {
+	t.Parallel()
+
+	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(withHook)})
+	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) {
+		playtest.Caching(c)
+		c.Opener = &admitOnce{Opener: c.Opener}
+		c.Guarded = func() bool { return true }
+	}})
+
+	const address = "/live/s.m3u8?token=once"
+	reloaded := address
+	p.Client.CheckRedirect = func(next *http.Request, _ []*http.Request) error {
+		reloaded = next.URL.RequestURI()
+		return nil
+	}
+
+	p.Read(t, address)
+	waittest.Eventually(t, "the address alone is refused", func() bool {
+		p.Server.HLS.Sweep(time.Now().Add(time.Hour))
+		reply, _ := p.Do(t, http.MethodGet, address)
+
+		return reply.StatusCode == http.StatusForbidden
+	})
+
+	if got := p.Read(t, reloaded); !strings.Contains(got, "s-0.ts") {
+		t.Errorf("playlist = %q", got)
+	}
+}

@@ -1,0 +1,157 @@
+package store
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/http/hls/fetch"
+	"srsx/proxy/http/hls/store/cache"
+	"srsx/proxy/transport/http1"
+)
+
+// Item is a body in the store.
+type Item = cache.Item[any]
+
+// File is a listed segment, map or key that its origin gives to a viewer without a cookie or a login.
+type File struct {
+	Stream  lb.Stream
+	Created time.Time
+	Header  http1.Header // read it only after Open has returned a body
+
+	store    *Store
+	key      fileKey
+	item     string // its key in the cache
+	sequence int    // the origin's number
+	shelf    *shelf // may be nil
+	reader   *source
+	address  *url.URL
+	expires  time.Time // guarded by Store.mu
+
+	wanted     chan struct{} // starts the download out of turn
+	done       chan struct{} // closed after the download, which sets Header, err and setsCookie
+	err        error
+	setsCookie bool
+
+	isOnlyHere atomic.Bool // its origin has other media under that name, or none; reader and address may be nil
+	isTaken    atomic.Bool
+}
+
+// Size returns the bytes of the file's texts, which the cache counts.
+func (f *File) Size() int {
+	size := len(f.key.Path) + len(f.key.Query)
+	for _, field := range f.Header {
+		size += len(field.Name) + len(field.Value)
+	}
+
+	return size
+}
+
+// Open waits for the body, which the caller must release. It returns nil if the download has failed, the store
+// has needed the room, or ctx ends.
+func (f *File) Open(ctx context.Context) *Item {
+	if !f.await(ctx) {
+		return nil
+	}
+
+	item, _ := f.store.Cache.Find(f.item)
+
+	return item
+}
+
+func (f *File) await(ctx context.Context) (isDone bool) {
+	select {
+	case f.wanted <- struct{}{}:
+	default:
+	}
+
+	select {
+	case <-f.done:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// Take reports whether this is the first use of the download.
+func (f *File) Take() bool { return !f.isTaken.Swap(true) }
+
+// IsTaken reports whether Take was called.
+func (f *File) IsTaken() bool { return f.isTaken.Load() }
+
+// Answers reports whether the download was made in the name of a request's viewer, and stands for that request.
+// It does so once. So the origin sees each request of each viewer, and sends no segment twice for a single one.
+func (f *File) Answers(ctx context.Context, out *http1.OriginRequest) bool {
+	hasSecret := out.Header.Get("Cookie") != "" || out.Header.Get("Authorization") != ""
+	if f.reader == nil || hasSecret || out.Method != http.MethodGet {
+		return false
+	}
+
+	for _, field := range slices.Concat(out.Header, f.reader.Header) {
+		if describesClient(field.Name) && out.Header.Get(field.Name) != f.reader.Header.Get(field.Name) {
+			return false
+		}
+	}
+
+	mayHaveChanged := f.sequence == unnumbered && time.Since(f.Created) > time.Second
+
+	return !mayHaveChanged && f.Take() && f.await(ctx) && !f.setsCookie
+}
+
+// IsOrphan reports whether it is known that no origin can answer for the file.
+func (f *File) IsOrphan() bool { return f.isOnlyHere.Load() || !f.store.Streams.IsUp(f.key.Origin) }
+
+// IsGone tells why a viewer's request has failed. An origin may also refuse a viewer with 404, or by closing the
+// connection. The file is gone only if the request that had brought it now fails too.
+func (f *File) IsGone(ctx context.Context) bool {
+	if f.IsOrphan() {
+		return true
+	}
+
+	response, err := f.reader.get(ctx, *f.address, fetch.FirstPlaylistTimeout)
+	if err != nil {
+		return ctx.Err() == nil
+	}
+	defer response.Close()
+
+	return MayBeGone(response.Status)
+}
+
+// MayBeGone reports whether a status may mean that an origin has lost a file.
+func MayBeGone(status int) bool {
+	return status == http.StatusNotFound || status >= http.StatusInternalServerError
+}
+
+// Replace makes viewers get another body. Call it after Open has returned the first.
+func (f *File) Replace(body []byte) { f.store.put(f.key, f.Stream, f.Header.Get("Content-Type"), body) }
+
+// put stores a file that no origin has.
+func (s *Store) put(key fileKey, stream lb.Stream, contentType string, body []byte) {
+	s.mu.Lock()
+	f := s.add(key, stream)
+	f.isOnlyHere.Store(true)
+	s.mu.Unlock()
+
+	defer close(f.done)
+
+	f.Header.Add("Content-Type", contentType)
+	_, err := s.Cache.Put(f.item, f, int64(len(body)), bytes.NewReader(body))
+	f.finish(err)
+}
+
+// ReadAll returns a copy of a complete body, or nil if the store has needed its room.
+func ReadAll(ctx context.Context, item *Item) []byte {
+	body := make([]byte, item.Size())
+	_, err := io.ReadFull(item.NewReader(ctx), body)
+	if err != nil {
+		return nil
+	}
+
+	return body
+}

@@ -1,0 +1,186 @@
+package store
+
+import (
+	"bytes"
+	"hash/crc32"
+	"net/netip"
+	"slices"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/http/hls/admit/session"
+	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/media/m3u8"
+)
+
+const (
+	// keptWindow is how far from its end a playlist is kept.
+	keptWindow = time.Minute
+	// maxKept bounds the segments of that time.
+	maxKept = 128
+	// minKept is the number of segments for which a playlist must find room: VLC plays 15 s behind the end.
+	// Otherwise too many streams would push out each other's newest segments, and none would gain.
+	minKept = 8
+	// maxShelves bounds the playlists that are kept.
+	maxShelves = 4096
+)
+
+// shelf follows a watched playlist. Store.mu guards it.
+type shelf struct {
+	key  shelfKey
+	run  int
+	end  uint32 // checksum of the name of the last version's newest segment
+	next int    // the origin's number of the first segment that was not requested
+
+	watched  time.Time
+	target   time.Duration
+	paused   time.Time // until then: its files are private, or found no room
+	reserved int64     // bytes
+}
+
+type shelfKey struct {
+	playlist, vhost string
+
+	// Only if the links have a query, which the origin may make for each viewer.
+	audience string
+	client   netip.Addr
+}
+
+// share returns how much of a limit a shelf may use. The viewers of one stream must not take all of it.
+func (k shelfKey) share(limit int64) int64 {
+	if k.audience != "" {
+		return limit / 2
+	}
+
+	return limit
+}
+
+// Listing is a media playlist that an origin has sent.
+type Listing struct {
+	session.Source
+
+	Origin lb.Origin
+	// Section has the origin's text and fingerprint, and the run in which viewers get its segments.
+	Section continuity.Section
+}
+
+// Keep starts to download the new files of a published stream's playlist. It is cheap for a known version.
+func (s *Store) Keep(l *Listing) {
+	text := bytes.TrimSpace(l.Section.Text)
+	last := text[bytes.LastIndexByte(text, '\n')+1:]
+	name, query, _ := bytes.Cut(last, []byte("?"))
+
+	isKeptUpstream := bytes.Contains(query, []byte(params.Hint+"="))
+	if isKeptUpstream || m3u8.IsMaster(text) || !s.Streams.IsPublished(l.Tracked.Stream) {
+		return
+	}
+
+	key := shelfKey{playlist: l.Tracked.Playlist, vhost: s.vhostOf(l.Host)}
+	isOnlyContext := bytes.HasPrefix(query, []byte(params.Context+"=")) && !slices.Contains(query, '&')
+	if len(query) > 0 && !isOnlyContext {
+		key.audience = l.Tracked.Audience
+		key.client = l.Tracked.Client
+	}
+
+	end := crc32.ChecksumIEEE(name)
+	sh := s.watch(key, l, end)
+	if sh == nil {
+		return
+	}
+
+	s.fill(sh, l, new(m3u8.Parse(string(text))), end)
+}
+
+// watch notes a request for a playlist. It returns the shelf if that may lack some of its files.
+func (s *Store) watch(key shelfKey, l *Listing, end uint32) *shelf {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	sh := s.shelves[key]
+	if sh == nil {
+		if int64(len(s.shelves)) >= key.share(maxShelves) {
+			return nil
+		}
+
+		sh = &shelf{key: key, run: l.Section.Run}
+		s.shelves[key] = sh
+	}
+
+	if l.Section.Run > sh.run {
+		s.startRun(sh, l.Section)
+	}
+
+	sh.watched = time.Now()
+	if sh.end == end || sh.watched.Before(sh.paused) {
+		return nil
+	}
+
+	return sh
+}
+
+// startRun leaves a shelf's files to expire. An origin that starts again writes other media under their names.
+func (s *Store) startRun(sh *shelf, next continuity.Section) {
+	for _, f := range s.files {
+		if f.shelf == sh && f.key.Origin == next.Origin {
+			f.isOnlyHere.Store(true)
+		}
+	}
+
+	*sh = shelf{key: sh.key, run: next.Run, target: sh.target, reserved: sh.reserved}
+}
+
+// fill requests the new segments one after another, newest first, so that a first viewer causes no burst.
+func (s *Store) fill(sh *shelf, l *Listing, media *m3u8.Media, end uint32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if sh.run != l.Section.Run { // a late response
+		return
+	}
+
+	sh.target = media.Target
+	if media.Ended || media.HasParts || media.HasRanges {
+		sh.paused = time.Now().Add(TTL)
+		return
+	}
+
+	q := s.newQueue(l, sh)
+	var length time.Duration
+	for _, segment := range slices.Backward(media.Segments[max(len(media.Segments)-maxKept, 0):]) {
+		if segment.Sequence < sh.next || length >= keptWindow {
+			break
+		}
+
+		q.addSegment(&segment)
+		length += segment.Duration()
+	}
+
+	sh.end = end
+	sh.next = media.Next.Segment
+}
+
+// reserve reports whether there is room for a playlist that has a segment of some bytes. sh may be nil.
+func (s *Store) reserve(sh *shelf, size int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if sh == nil {
+		return true
+	}
+
+	more := max(minKept*min(size, s.Space.Size)-sh.reserved, 0)
+	isFull := s.reserved+more > sh.key.share(s.Space.Size)
+	if s.shelves[sh.key] != sh || (isFull && sh.reserved == 0) { // a stream that is kept stays so
+		return false
+	}
+
+	sh.reserved += more
+	s.reserved += more
+
+	return true
+}
+
+func (s *Store) isIdle(sh *shelf, now time.Time) bool {
+	return now.Sub(sh.watched) > max(s.Hold, 3*sh.target)
+}

@@ -1,0 +1,182 @@
+package store_test
+
+import (
+	"io"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/http/hls/store"
+	"srsx/proxy/http/httpstream"
+	"srsx/test/origintest"
+	"srsx/test/playtest"
+	"srsx/test/proxytest"
+	"srsx/test/waittest"
+)
+
+func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
+
+// watched is a published stream whose playlist a viewer has loaded. Its last segment has arrived.
+type watched struct {
+	*playtest.Peer
+
+	links []string
+	asked atomic.Int64 // for the last segment
+}
+
+// watch starts a peer with a cache of some bytes. segment answers the requests for segments.
+func watch(t *testing.T, cacheSize int64, segment http.HandlerFunc, header ...string) *watched {
+	t.Helper()
+
+	s := &watched{}
+	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/live/s.m3u8":
+			playtest.Playlist(playtest.Listing("s-1.ts", "#EXTINF:2,", "s-0.ts"))(w, r)
+		case "/live/s-1.ts":
+			s.asked.Add(1)
+			segment(w, r)
+		default:
+			segment(w, r)
+		}
+	})})
+	s.Peer = playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Place: time.Second, Change: func(c *httpstream.Config) {
+		c.Cache = cacheSize
+		c.HoldTime = time.Hour
+	}})
+
+	stream := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}
+	publisher, err := s.Router.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: true, Movable: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { publisher.End(nil) })
+
+	_, text := s.Do(t, http.MethodGet, "/live/s.m3u8", header...)
+	s.links = playtest.URIs(text)
+	waittest.Eventually(t, "the peer asks for the segment", func() bool { return s.asked.Load() > 0 })
+
+	if got := s.get(t, header...); got != "media" {
+		t.Fatalf("the first viewer got %q", got)
+	}
+
+	return s
+}
+
+// get returns the body of the response for the last segment.
+func (s *watched) get(t *testing.T, header ...string) string {
+	t.Helper()
+	_, body := s.Do(t, http.MethodGet, "/live/"+s.links[1], header...)
+
+	return body
+}
+
+func TestOriginSeesEachRequestOnce(t *testing.T) {
+	t.Parallel()
+	s := watch(t, 0, playtest.Playlist("media"))
+
+	s.get(t)
+	s.get(t, "User-Agent", "another")
+
+	if got := s.asked.Load(); got != 3 {
+		t.Errorf("the origin got %d requests; want the 3 of the viewers", got)
+	}
+}
+
+func TestSegmentOutlivesTheOnlyOrigin(t *testing.T) {
+	t.Parallel()
+	s := watch(t, 0, playtest.Playlist("media"))
+
+	s.Origin.Kill()
+
+	for range 2 {
+		if got := s.get(t, "Range", "bytes=1-2"); got != "ed" {
+			t.Errorf("a range of the segment = %q", got)
+		}
+	}
+}
+
+func TestOriginStillRefusesViewers(t *testing.T) {
+	t.Parallel()
+
+	for _, status := range []int{http.StatusForbidden, http.StatusNotFound} {
+		var isDeleted atomic.Bool
+		s := watch(t, 0, func(w http.ResponseWriter, r *http.Request) {
+			if r.Referer() != "" || isDeleted.Load() {
+				w.WriteHeader(status)
+				return
+			}
+
+			_, _ = io.WriteString(w, "media")
+		})
+
+		s.Read(t, "/live/s.m3u8")
+		for _, uri := range s.links {
+			if reply, _ := s.Do(t, http.MethodGet, "/live/"+uri, "Referer", "http://other.test/"); reply.StatusCode != status {
+				t.Errorf("a refused viewer got %d; want %d", reply.StatusCode, status)
+			}
+		}
+
+		isDeleted.Store(true)
+		if got := s.get(t); (got == "media") != (status == http.StatusNotFound) {
+			t.Errorf("after %d for all viewers, the segment is %q", status, got)
+		}
+	}
+}
+
+func TestPrivateMediaIsNotKept(t *testing.T) {
+	t.Parallel()
+
+	needs := func(field string) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get(field) != "" {
+				_, _ = io.WriteString(w, "media")
+				return
+			}
+
+			w.WriteHeader(http.StatusForbidden)
+		}
+	}
+
+	for name, segment := range map[string]http.HandlerFunc{
+		"cookie": needs("Cookie"), "login": needs("Authorization"), "token": needs("X-Token"),
+		"private": playtest.Playlist("media", "Cache-Control", "private"), "varies": playtest.Playlist("media", "Vary", "User-Agent"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := watch(t, 0, segment, "Cookie", "a=b", "Authorization", "Bearer c", "X-Token", "d")
+
+			s.Origin.Kill()
+
+			if s.get(t) == "media" {
+				t.Error("another viewer got the segment")
+			}
+		})
+	}
+}
+
+func TestEdgeFetchesAListedSegmentOnce(t *testing.T) {
+	t.Parallel()
+	s := watch(t, 1<<20, playtest.Playlist("media"))
+
+	s.get(t, "User-Agent", "another")
+
+	if got := s.asked.Load(); got != 1 {
+		t.Errorf("the origin got %d requests", got)
+	}
+}
+
+func TestSegmentsExpire(t *testing.T) {
+	t.Parallel()
+	s := watch(t, 1<<20, playtest.Playlist("media"))
+
+	s.Server.HLS.Sweep(time.Now().Add(2 * store.TTL))
+	s.get(t)
+
+	if got := s.asked.Load(); got != 2 {
+		t.Errorf("the origin got %d requests; want another one after the segment was freed", got)
+	}
+}
