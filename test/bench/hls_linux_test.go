@@ -45,7 +45,8 @@ func hlsAtProxy(b *testing.B, r *report) {
 		playlistRow("playlist, an hls_ctx per viewer", "hls_ctx", nil, each),
 		segmentRow("segment", nil, cpuCost(quote{})),
 		viewerRow("viewers", "token", 2, nil, quoted("HLS at a proxy", nginx)),
-		viewerRow("viewers", "token", 8, nil, quoted("HLS at a proxy", nginx)))
+		viewerRow("viewers", "token", 8, nil, quoted("HLS at a proxy", nginx)),
+		loneViewerRow())
 	table.measure(b, hlsServers(overHLS, &site),
 		playlistRow("playlist with TLS, a token per viewer", "token", trust, each),
 		playlistRow("playlist with TLS, an hls_ctx per viewer", "hls_ctx", trust, each),
@@ -74,7 +75,10 @@ func hlsAtEdge(b *testing.B, r *report) {
 }
 
 func playlistRow(name, parameter string, trust *tls.Config, figure tcpFigure) tcpRow {
-	return audienceRow(name, loadtest.Audience{Viewers: hlsViewers, Streams: hlsStreams, Parameter: parameter, TLS: trust}, figure)
+	row := audienceRow(name, loadtest.Audience{Viewers: hlsViewers, Streams: hlsStreams, Parameter: parameter, TLS: trust}, figure)
+	row.segmentSize = 1000 // srsx downloads what is listed, and the rows of viewers measure that
+
+	return row
 }
 
 func segmentRow(name string, trust *tls.Config, figure tcpFigure) tcpRow {
@@ -89,6 +93,16 @@ func viewerRow(label, parameter string, megabits int, trust *tls.Config, q quote
 	name := fmt.Sprintf("%s, playlists and segments of %d Mbit/s", label, megabits)
 	row := audienceRow(name, audience, cpuCost(q))
 	row.segmentSize = megabits * bytesPerMegabit
+
+	return row
+}
+
+// loneViewerRow is the worst case for a proxy, which keeps each segment for a single viewer. At this bit rate, its
+// store has room for all streams.
+func loneViewerRow() tcpRow {
+	audience := loadtest.Audience{Viewers: 200, Streams: 200, Play: true, Parameter: "token"}
+	row := audienceRow("one viewer for each of 200 streams of 0.6 Mbit/s", audience, cpuCost(quote{}))
+	row.segmentSize = 150_000
 
 	return row
 }

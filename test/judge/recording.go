@@ -10,6 +10,8 @@ import (
 // Recording holds what a viewer received on one connection, as FLV or MPEG-TS, and when each part
 // arrived. The zero value is ready, and it is safe for concurrent use.
 type Recording struct {
+	Playlists Playlists // of an HLS viewer
+
 	mu       sync.Mutex // guards the fields below
 	data     []byte
 	pending  [][]byte // after data; copying a long recording as it grows would stall its viewer

@@ -19,6 +19,8 @@ const warmupSize = 1000
 
 // Driver is the origin for all relays. It reads the media at both ends.
 type Driver struct {
+	paces sync.Map // *pace by the name of a stream
+
 	RTMP, HTTP string // where the origin listens, host:port
 
 	reader  *reader

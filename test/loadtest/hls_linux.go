@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -38,23 +39,37 @@ func answer(kind string, body []byte) []byte {
 // Files returns the playlist and the segment that the origin serves, for use as static files.
 func (d *Driver) Files() (list, segment []byte) {
 	_, segment, _ = bytes.Cut(*d.segment.Load(), []byte("\r\n\r\n"))
-	return playlistText("live", ""), segment
+	return playlistText("live", "", d.firstSegment("live")), segment
 }
 
 // playlistResponse answers the request for a stream's playlist. Like SRS, it repeats an hls_ctx in each URI.
-func playlistResponse(stream, query string) []byte {
+func (d *Driver) playlistResponse(stream, query string) []byte {
 	suffix := ""
 	if strings.HasPrefix(query, "hls_ctx=") {
 		suffix = "?" + query
 	}
 
-	return answer("application/vnd.apple.mpegurl", playlistText(stream, suffix))
+	return answer("application/vnd.apple.mpegurl", playlistText(stream, suffix, d.firstSegment(stream)))
 }
 
-// playlistText returns the present version of a playlist, with a suffix for each URI.
-func playlistText(stream, suffix string) []byte {
-	first := time.Now().UnixNano() / int64(playlistLife) % 1e9
+// pace gives a playlist one new segment each time that all its players have loaded it, as in a real stream.
+type pace struct {
+	players int64
+	loads   atomic.Int64
+}
 
+// firstSegment counts a request for a playlist, and returns its media sequence number.
+func (d *Driver) firstSegment(stream string) int64 {
+	value, _ := d.paces.Load(stream)
+	if p, isPlayed := value.(*pace); isPlayed {
+		return p.loads.Add(1) / p.players
+	}
+
+	return time.Now().UnixNano() / int64(playlistLife) % 1e9
+}
+
+// playlistText returns a version of a playlist, with a suffix for each URI.
+func playlistText(stream, suffix string, first int64) []byte {
 	text := fmt.Appendf(nil, "#EXTM3U\n#EXT-X-VERSION:3\n#EXT-X-MEDIA-SEQUENCE:%d\n#EXT-X-TARGETDURATION:4\n", first)
 	for i := range int64(segments) {
 		text = fmt.Appendf(text, "#EXTINF:4.000,\n%s-%d.ts%s\n", stream, first+i, suffix)
@@ -115,6 +130,9 @@ func (d *Driver) Gather(tb testing.TB, a Audience) *Viewers {
 	streams := make([]string, a.Streams)
 	for i := range streams {
 		streams[i] = d.newStream(tb, a.Ingest)
+		if a.Play {
+			d.paces.Store(streams[i], &pace{players: int64(a.Viewers / a.Streams)})
+		}
 	}
 
 	for i := range a.Viewers {

@@ -101,7 +101,7 @@ func (d *Driver) serveHTTP(conn net.Conn) error {
 		case strings.HasSuffix(name, ".flv"):
 			return d.startFLV(conn, strings.TrimSuffix(name, ".flv"))
 		case strings.HasSuffix(name, ".m3u8"):
-			_, err = conn.Write(playlistResponse(strings.TrimSuffix(name, ".m3u8"), request.URL.RawQuery))
+			_, err = conn.Write(d.playlistResponse(strings.TrimSuffix(name, ".m3u8"), request.URL.RawQuery))
 		case strings.HasSuffix(name, ".ts"):
 			_, err = conn.Write(*d.segment.Load())
 		default:

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"srsx/test/judge"
@@ -23,6 +24,7 @@ const (
 
 // playlist is what a player needs of a media playlist or a master playlist (RFC 8216, section 4.3).
 type playlist struct {
+	text          string
 	master, ended bool
 	sequence      int // of the first entry
 	entries       []playlistEntry
@@ -40,6 +42,13 @@ func playHLS(ctx context.Context, from server, to *judge.Recording) error {
 	if err != nil {
 		return err
 	}
+
+	var probes sync.WaitGroup
+	defer probes.Wait()
+
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
 	next := -1 // the number of the next segment
 	for {
 		list, err := loadPlaylist(ctx, address)
@@ -54,6 +63,11 @@ func playHLS(ctx context.Context, from server, to *judge.Recording) error {
 		case next < 0 && len(list.entries) > 0:
 			next = list.sequence + len(list.entries) - 1
 		}
+
+		if !list.master {
+			to.Playlists.Add(list.text)
+		}
+
 		for i, e := range list.entries {
 			if list.sequence+i < next {
 				continue
@@ -62,13 +76,59 @@ func playHLS(ctx context.Context, from server, to *judge.Recording) error {
 			if e.discontinuity {
 				to.Discontinuity()
 			}
-			if segment, err := load(ctx, e.url); err == nil {
+
+			segment, err := load(ctx, e.url)
+			noteIfMissing(to, list.sequence+i, err)
+			if err == nil {
 				to.Add(segment, time.Now())
+			}
+
+			if e.discontinuity || seatOf(ctx).host == nil { // a line has no room for more: MediaMTX ignores the range
+				probes.Go(func() { list.probeBefore(ctx, i, to) })
 			}
 		}
 		if !sleep(ctx, reloadInterval) {
 			return ctx.Err()
 		}
+	}
+}
+
+// probeBefore asks for the first byte of what a slower player would load when an entry is new: a segment in the
+// middle, and at a discontinuity all earlier ones.
+func (l playlist) probeBefore(ctx context.Context, newest int, to *judge.Recording) {
+	for i, e := range l.entries[:newest] {
+		if i == newest/2 || l.entries[newest].discontinuity {
+			noteIfMissing(to, l.sequence+i, probe(ctx, e.url))
+		}
+	}
+}
+
+func probe(ctx context.Context, address *url.URL) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address.String(), http.NoBody)
+	if err != nil {
+		return err
+	}
+
+	request.Header.Set("Range", "bytes=0-0")
+	response, err := seatOf(ctx).http.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+
+	_, err = io.Copy(io.Discard, response.Body)
+	if response.StatusCode >= http.StatusBadRequest {
+		return statusError(response.StatusCode)
+	}
+
+	return err
+}
+
+// noteIfMissing counts what no retry can mend. Other failures count as a pause or a loss.
+func noteIfMissing(to *judge.Recording, number int, err error) {
+	status, isAnswer := errors.AsType[statusError](err)
+	if isAnswer && status < http.StatusInternalServerError {
+		to.Playlists.NoteMissing(number, err)
 	}
 }
 
@@ -102,6 +162,8 @@ func loadPlaylist(ctx context.Context, address *url.URL) (list playlist, err err
 	if err != nil {
 		return list, err
 	}
+	list.text = string(text)
+
 	var entry playlistEntry
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)

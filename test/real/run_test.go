@@ -20,6 +20,15 @@ const clipLength = 120 * time.Second
 // startTrips is the round trips that the encoder and then a viewer take to connect and to reach full speed.
 const startTrips = 20
 
+// playerDelay is how far behind the encoder VLC plays HLS.
+const playerDelay = 20 * time.Second
+
+// guests are further players, which join before the first event.
+type guests interface {
+	join(p *performance)
+	check(p *performance)
+}
+
 // performance is one run of a show, through the peers and at an origin alone.
 type performance struct {
 	*show
@@ -85,6 +94,10 @@ func perform(t *testing.T, s *show) *performance {
 		time.Sleep(2 * s.gop())
 	}
 
+	if s.guests != nil {
+		s.guests.join(p)
+	}
+
 	p.began = time.Now()
 	for _, e := range s.events {
 		p.pass(e.after)
@@ -95,7 +108,15 @@ func perform(t *testing.T, s *show) *performance {
 		p.pass(s.gop() + analysisTime + startTrips*s.lines[originsLine].roundTrip) // until the move has ended
 	}
 
+	if s.guests != nil {
+		p.pass(playerDelay)
+	}
+
 	p.ended = time.Now()
+	if s.guests != nil {
+		s.guests.check(p)
+	}
+
 	return p
 }
 

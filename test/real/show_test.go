@@ -89,6 +89,7 @@ type show struct {
 	otherOrigin realorigin.Program // optional; the kind of all origins but the first
 	only        []protocol         // optional; leaves out the other viewers
 	browser     bool               // Chromium watches too
+	guests      guests             // optional
 
 	channels string // more configuration for the first two peers
 	hooks    string // the URL that the origins call when a stream is unpublished

@@ -30,6 +30,8 @@ const (
 	pause    measure = "seconds of pause"
 	behind   measure = "seconds fallen behind"
 	still    measure = "seconds of a still picture in Chromium"
+	changes  measure = "changes of the playlist that RFC 8216 forbids"
+	unserved measure = "listed segments that cannot be fetched"
 )
 
 // experience holds a viewer's figures. Those of picture and sound are the worse of the two.
@@ -136,10 +138,31 @@ func (p *performance) limits(v *viewer) experience {
 		e[cuts] = 0
 		e[still] = e[pause] // the players in Chromium do not reconnect
 	}
+	if v.protocol == hls && !p.losesKeptSegments() {
+		e[changes] = 0
+		e[unserved] = p.segmentsInTransit()
+	}
 	if v.protocol != webRTC {
 		e[drift] = judge.MaxDrift.Seconds()
 	}
 	return e
+}
+
+// losesKeptSegments is a condition of docs/reference/promises.md: an origin's segments are lost if the peer
+// that has kept them ends too.
+func (s *show) losesKeptSegments() bool {
+	return s.has(killPeer, stopPeer) && s.has(killOrigin, hangOrigin, restartOrigin, drain, move)
+}
+
+// segmentsInTransit is another: an origin may fail between its playlist and the download of the newest segment.
+func (s *show) segmentsInTransit() (count float64) {
+	for _, e := range s.events {
+		if e.action == killOrigin || e.action == hangOrigin || e.action == restartOrigin {
+			count++
+		}
+	}
+
+	return count
 }
 
 // watchAll has the judge report on every recording.
@@ -175,6 +198,10 @@ func (p *performance) watch(v *viewer) {
 			line += fmt.Sprintf("; %v", c.cut)
 		}
 		p.note("%s", line)
+
+		for _, text := range slices.Concat(c.recording.Playlists.Changes(), c.recording.Playlists.Missing()) {
+			p.note("%s: %s", v, text)
+		}
 	}
 
 	if v.screen != nil {
@@ -217,6 +244,8 @@ func (p *performance) experience(v *viewer, tracks []track) experience {
 		e[still] = p.stillTime(v.screen).Seconds()
 	}
 	for i, r := range reports {
+		e[changes] += float64(len(v.connections[i].recording.Playlists.Changes()))
+		e[unserved] += float64(len(v.connections[i].recording.Playlists.Missing()))
 		e[lostCues] += float64(r.LostData)
 		e[drift] = max(e[drift], r.Drift.Seconds())
 		if v.connections[i].cut != nil && r.Picture.Played+r.Sound.Played > 0 {
