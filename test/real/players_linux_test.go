@@ -12,26 +12,21 @@ import (
 	"srsx/test/playertest"
 )
 
-// strictPlayers are VLC, GStreamer and Shaka Player beside each HLS viewer of a show on loopback. They are
+// strictPlayers are VLC, GStreamer and Shaka Player beside the last viewer of a show on loopback. They are
 // promised the same pauses.
 type strictPlayers map[*playertest.Player]*viewer
 
 func (all strictPlayers) join(p *performance) {
-	time.Sleep(playerDelay - 5*time.Second) // so that they start as far behind as in a long stream
+	time.Sleep(vlcDelay - 5*time.Second) // so that they start as far behind as in a long stream
 
+	v := p.viewers[len(p.viewers)-1]
 	desktop := netns.New(p.t).Host(p.t)
-	for _, v := range p.viewers {
-		if v.protocol != hls {
-			continue
-		}
+	from := v.servers[0]
+	from.Ports = &peertest.Ports{HTTP: forward(p.t, desktop, desktop.IP(), &net.Dialer{}, from.HTTP)}
 
-		from := v.servers[0]
-		all[playertest.Shaka(p.t, from.playlist())] = v
-
-		from.Ports = &peertest.Ports{HTTP: forward(p.t, desktop, desktop.IP(), &net.Dialer{}, from.HTTP)}
-		all[playertest.VLC(p.t, desktop, from.playlist())] = v
-		all[playertest.GStreamer(p.t, desktop, from.playlist())] = v
-	}
+	all[playertest.VLC(p.t, desktop, from.playlist())] = v
+	all[playertest.GStreamer(p.t, desktop, from.playlist())] = v
+	all[playertest.Shaka(p.t, v.servers[0].playlist())] = v
 
 	deadline := time.Now().Add(time.Minute)
 	for player := range all {
@@ -57,15 +52,22 @@ func (all strictPlayers) check(p *performance) {
 	}
 }
 
-// Six players need an idle machine, so only make real runs these shows, and one at a time.
+// The players need an idle machine, so only make real runs these shows, and one at a time.
 func TestStrictPlayers(t *testing.T) {
-	events := map[string]event{"crash": {action: killOrigin}, "hang": {action: hangOrigin}, "drain": {action: drain}}
+	shows := make(map[string]show)
+	for name, e := range map[string]event{"crash": {action: killOrigin}, "hang": {action: hangOrigin}, "drain": {action: drain}} {
+		s := simple("plain", rtmp, e)
+		s.only = []protocol{hls}
+		shows[name+"-proxy"] = s
+
+		s.edge = true
+		shows[name+"-edge"] = s
+	}
+
 	for _, origin := range origins(t) {
-		for name, e := range events {
+		for name, s := range shows {
 			t.Run(origin.Name+"-"+name, func(t *testing.T) {
-				s := simple("plain", rtmp, e)
 				s.origin = origin
-				s.edge = true
 				s.guests = strictPlayers{}
 
 				run(t, s, "-run "+t.Name())

@@ -20,8 +20,8 @@ const clipLength = 120 * time.Second
 // startTrips is the round trips that the encoder and then a viewer take to connect and to reach full speed.
 const startTrips = 20
 
-// playerDelay is how far behind the encoder VLC plays HLS.
-const playerDelay = 20 * time.Second
+// vlcDelay is how far behind the encoder VLC plays HLS.
+const vlcDelay = 20 * time.Second
 
 // guests are further players, which join before the first event.
 type guests interface {
@@ -109,7 +109,7 @@ func perform(t *testing.T, s *show) *performance {
 	}
 
 	if s.guests != nil {
-		p.pass(playerDelay)
+		p.pass(vlcDelay)
 	}
 
 	p.ended = time.Now()
