@@ -29,6 +29,7 @@ type Access struct {
 	Tokens        []Token       // further, named tokens
 	Hosts         []string      // allowed Host names, besides localhost and IP addresses
 	From          inet.Networks // allowed callers, besides this host; empty: all
+	Trusted       inet.Networks // proxies that may name a caller
 	Origins       OriginAuth
 	// LocalRegistration limits a registration without a token to callers on this host.
 	LocalRegistration bool
@@ -93,7 +94,7 @@ func (a Access) authenticate(r *http.Request) (by string, err error) {
 			return thisHost, nil
 		}
 	}
-	token, ok := a.find(secret, addrOf(r))
+	token, ok := a.find(secret, a.addrOf(r))
 	needsWrite := isWrite(r) || r.URL.Path == snapshotPath
 	switch {
 	case !ok || token.Role == Register:
@@ -129,7 +130,7 @@ func (a Access) find(secret string, caller netip.Addr) (found Token, ok bool) {
 // registration authenticates a registration and returns the caller's name.
 func (a Access) registration(r *http.Request) (by string, hasToken bool, err error) {
 	for _, secret := range []string{r.PathValue("token"), bearer(r)} {
-		if token, ok := a.find(secret, addrOf(r)); ok && (token.Role == Register || token.Role == Write) {
+		if token, ok := a.find(secret, a.addrOf(r)); ok && (token.Role == Register || token.Role == Write) {
 			return token.Name, true, nil
 		}
 	}
@@ -154,7 +155,7 @@ func (a Access) RegistrationIsOpen() bool {
 }
 
 func (a Access) allowsAddr(r *http.Request) bool {
-	return len(a.From) == 0 || a.From.Contains(addrOf(r)) || fromThisHost(r)
+	return len(a.From) == 0 || a.From.Contains(a.addrOf(r)) || fromThisHost(r)
 }
 
 func bearer(r *http.Request) string {
@@ -179,7 +180,7 @@ func fromThisHost(r *http.Request) bool { return comesFrom(r, netip.Addr.IsLoopb
 func comesFrom(r *http.Request, matches func(netip.Addr) bool) bool {
 	peer, known := r.Context().Value(peerKey{}).(netip.Addr)
 	connectionMatches := !known || matches(peer)
-	return !inet.IsForwarded(r) && matches(addrOf(r)) && connectionMatches
+	return !inet.IsForwarded(r) && matches(inet.PeerOf(r).Addr()) && connectionMatches
 }
 
 // peerKey is where [withPeer] keeps the address that connected.
@@ -210,7 +211,7 @@ func (a Access) sameOrigin(r *http.Request) bool {
 	return err == nil && strings.EqualFold(u.Host, r.Host) && a.knownHost(u.Host)
 }
 
-func addrOf(r *http.Request) netip.Addr { return inet.PeerOf(r).Addr() }
+func (a Access) addrOf(r *http.Request) netip.Addr { return a.Trusted.CallerOf(r).Addr() }
 
 // OriginAuth holds the [kind.Credentials] for origins whose API wants any.
 type OriginAuth struct {
@@ -230,7 +231,7 @@ func (a OriginAuth) of(o lb.Origin) string {
 func (a Access) credentialsFor(o lb.Origin, r *http.Request) string {
 	auth := a.Origins.of(o)
 	user, password, given := r.BasicAuth()
-	_, isToken := a.find(password, addrOf(r))
+	_, isToken := a.find(password, a.addrOf(r))
 	if auth == "" && given && !isToken && fromThisHost(r) {
 		return user + ":" + password
 	}
@@ -245,7 +246,7 @@ func (a Access) authenticateBasic(r *http.Request) (by string, err error) {
 	if hasPassword || hasToken {
 		return "origin-api-auth", nil
 	}
-	if _, isToken := a.find(password, addrOf(r)); isToken {
+	if _, isToken := a.find(password, a.addrOf(r)); isToken {
 		r = r.Clone(r.Context())
 		r.Header.Set("Authorization", "Bearer "+password)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"path"
 	"slices"
@@ -35,6 +36,8 @@ func newGuard(rules Access, origins func() []lb.OriginStatus, log *slog.Logger) 
 	g.rules.Store(&rules)
 	return g
 }
+
+func (g *guard) callerOf(r *http.Request) netip.AddrPort { return g.rules.Load().Trusted.CallerOf(r) }
 
 // checkAddr enforces Access.From.
 func (g *guard) checkAddr(r *http.Request) error {
@@ -75,7 +78,7 @@ func (g *guard) serveAudited(w http.ResponseWriter, r *http.Request, by string, 
 
 // audit logs a finished write. Refused writes are logged at a limited rate.
 func (g *guard) audit(r *http.Request, by string, refused bool, outcome *jsonapi.Recorder) {
-	attrs := append([]any{"method", r.Method, "path", withoutToken(r.URL.Path), "client", r.RemoteAddr, "by", by, "err", outcome.Err}, outcome.Details...)
+	attrs := append([]any{"method", r.Method, "path", withoutToken(r.URL.Path), "client", g.callerOf(r).String(), "by", by, "err", outcome.Err}, outcome.Details...)
 	switch {
 	case len(outcome.Warnings) > 0:
 		g.auditLog.WarnContext(r.Context(), "changed by API", append(attrs, "warnings", outcome.Warnings)...)

@@ -53,7 +53,7 @@ func (a *hooksAPI) serve(r *http.Request) (object, error) {
 	if !callback.IsOfPublisher() {
 		return object{}, nil
 	}
-	id, err := a.senderOf(r, callerOf(r, hasToken), callback.Server)
+	id, err := a.senderOf(r, a.guard.registrantOf(r, hasToken), callback.Server)
 	if err == nil {
 		err = a.finder.Notify(id, callback)
 	}

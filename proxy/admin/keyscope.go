@@ -26,7 +26,7 @@ func isKeyRoute(r *http.Request) bool {
 type scopeKey struct{}
 
 func (a Access) withScope(r *http.Request) *http.Request {
-	token, _ := a.find(bearer(r), addrOf(r))
+	token, _ := a.find(bearer(r), a.addrOf(r))
 	if token.Prefix == "" {
 		return r
 	}

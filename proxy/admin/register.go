@@ -75,13 +75,13 @@ func (a *registerAPI) serve(r *http.Request) (object, error) {
 		a.reportRefusal(r, beat, err)
 		return nil, err
 	}
-	a.refusals.Remove(beat, addrOf(r))
+	a.refusals.Remove(beat, a.guard.callerOf(r).Addr())
 	return object{"pid": strconv.Itoa(os.Getpid())}, nil
 }
 
 // register reads the heartbeat into beat first, so that each refusal can name the origin.
 func (a *registerAPI) register(r *http.Request, beat *registration.Heartbeat) error {
-	if !a.rates.Of(addrOf(r)).Allow() {
+	if !a.rates.Of(a.guard.callerOf(r).Addr()).Allow() {
 		err := jsonapi.Refuse(http.StatusTooManyRequests, "too many registrations from this address")
 		return registration.WithRemedy(err, "raise heartbeat.interval in srs.conf")
 	}
@@ -91,15 +91,15 @@ func (a *registerAPI) register(r *http.Request, beat *registration.Heartbeat) er
 	if err != nil {
 		return err
 	}
-	origin, changed, err := a.registrar.Register(r.Context(), *beat, callerOf(r, hasToken))
+	origin, changed, err := a.registrar.Register(r.Context(), *beat, a.guard.registrantOf(r, hasToken))
 	if changed {
 		a.guard.auditLog.InfoContext(r.Context(), "origin registered", "origin", origin.ID, "ip", origin.IP, "client", r.RemoteAddr, "by", by)
 	}
 	return err
 }
 
-func callerOf(r *http.Request, hasToken bool) registration.Caller {
-	return registration.Caller{Addr: addrOf(r), Local: comesFrom(r, hostnet.Has), HasToken: hasToken}
+func (g *guard) registrantOf(r *http.Request, hasToken bool) registration.Caller {
+	return registration.Caller{Addr: g.callerOf(r).Addr(), Local: comesFrom(r, hostnet.Has), HasToken: hasToken}
 }
 
 // logWarnings logs each warning once an hour, because heartbeats repeat.
@@ -116,7 +116,7 @@ func (a *registerAPI) logWarnings(r *http.Request, beat registration.Heartbeat) 
 
 // reportRefusal logs a refused registration and keeps it for the API.
 func (a *registerAPI) reportRefusal(r *http.Request, beat registration.Heartbeat, err error) {
-	refusal := a.refusals.Add(beat, addrOf(r), err)
+	refusal := a.refusals.Add(beat, a.guard.callerOf(r).Addr(), err)
 	if a.guard.logLimit.Allow() {
 		a.log.WarnContext(r.Context(), "registration refused", "client", r.RemoteAddr, "err", refusal.Reason,
 			"device_id", refusal.DeviceID, "server", refusal.Server, "ip", refusal.IP, "remedy", refusal.Remedy)
@@ -126,12 +126,12 @@ func (a *registerAPI) reportRefusal(r *http.Request, beat registration.Heartbeat
 // reportBlocked reports a request from outside Access.From, if it is a registration.
 func (a *registerAPI) reportBlocked(r *http.Request, err error) {
 	isRegistration := r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, registerPath)
-	if !isRegistration || !a.rates.Of(addrOf(r)).Allow() {
+	if !isRegistration || !a.rates.Of(a.guard.callerOf(r).Addr()).Allow() {
 		return
 	}
 	var beat registration.Heartbeat
 	_ = jsonapi.Decode(r, &beat) // only to name the origin
-	a.reportRefusal(r, beat, registration.WithRemedy(err, "add "+addrOf(r).String()+" to -system-allow"))
+	a.reportRefusal(r, beat, registration.WithRemedy(err, "add "+a.guard.callerOf(r).Addr().String()+" to -system-allow"))
 }
 
 func (a *registerAPI) listRefused(r *http.Request) (object, error) {

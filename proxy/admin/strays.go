@@ -28,7 +28,7 @@ func withCleanOriginPath(r *http.Request) *http.Request {
 // reportStray reports a request to an unknown path, if it is a heartbeat. It does not repeat the path,
 // which may hold a token.
 func (a *registerAPI) reportStray(r *http.Request) {
-	if r.Method != http.MethodPost || !a.rates.Of(addrOf(r)).Allow() {
+	if r.Method != http.MethodPost || !a.rates.Of(a.guard.callerOf(r).Addr()).Allow() {
 		return
 	}
 	var beat registration.Heartbeat

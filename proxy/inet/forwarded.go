@@ -18,7 +18,8 @@ func PeerOf(r *http.Request) netip.AddrPort {
 }
 
 // ClientOf returns the address that hooks, limits, logs and the origin see for an HTTP
-// request. n are the trusted proxies. The port is 0 if a header named the client.
+// request. n are the trusted proxies. The port is 0 if a header named the client. If that name is
+// unreadable, the address is 0.0.0.0.
 func (n Networks) ClientOf(r *http.Request) netip.AddrPort {
 	peer := PeerOf(r)
 	if hops := n.trustedHops(r.Header, peer.Addr()); len(hops) > 0 {
@@ -48,6 +49,7 @@ func (n Networks) trustedHops(h http.Header, peer netip.Addr) (hops []netip.Addr
 	for _, node := range slices.Backward(forwardedNodes(h, peer)) {
 		addr, ok := parseNode(node)
 		if !ok {
+			hops = append(hops, netip.IPv4Unspecified()) // the client must not get the rights of its proxy
 			break
 		}
 		hops = append(hops, addr)

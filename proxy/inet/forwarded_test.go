@@ -40,9 +40,10 @@ func TestForwardedHeadersAreReadFromTheRight(t *testing.T) {
 	requireChain(t, "192.0.2.1, 10.0.0.1, 10.0.0.1", xff+"192.0.2.1, 10.0.0.1")
 	requireChain(t, "10.0.0.1, 10.0.0.1", xff+"203.0.113.5", xff+"10.0.0.1")
 	requireChain(t, "10.0.0.3, 10.0.0.2, 10.0.0.1", xff+"10.0.0.3, 10.0.0.2")
-	requireChain(t, "10.0.0.1", xff+"203.0.113.5, unknown", "X-Real-IP: 203.0.113.5")
+	requireChain(t, "0.0.0.0, 10.0.0.1", xff+"203.0.113.5, unknown", "X-Real-IP: 203.0.113.5")
 	requireChain(t, "2001:db8::1, 10.0.0.2, 10.0.0.1", `Forwarded: for=203.0.113.5, proto=https;For="[2001:db8::1]:_x", for=10.0.0.2`)
-	requireChain(t, "10.0.0.1", "Forwarded: for=203.0.113.5, for=_hidden")
+	requireChain(t, "0.0.0.0, 10.0.0.2, 10.0.0.1", xff+"unknown, 10.0.0.2")
+	requireChain(t, "0.0.0.0, 10.0.0.1", "Forwarded: for=203.0.113.5, for=_hidden")
 	requireChain(t, "192.0.2.1, 10.0.0.1", "X-Real-IP: 203.0.113.5", "X-Real-IP: 192.0.2.1")
 }
 

@@ -232,6 +232,7 @@ func (c *Config) Access(hosts ...string) admin.Access {
 		RegisterToken: c.RegisterToken,
 		Tokens:        c.tokens,
 		From:          c.SystemAllow,
+		Trusted:       c.Trusted,
 		Hosts:         hosts,
 		Origins:       c.originAuth(),
 
