@@ -15,7 +15,18 @@ type EdgeReport struct {
 	Stopping bool   `json:"stopping,omitempty"`
 	NotReady string `json:"not_ready,omitempty"` // why it refuses viewers
 
+	// Drain is added by peers. They set NotReady with it, for older releases.
+	Drain EdgeDrain `json:"drain,omitzero"`
+	// Arrivals counts the redirected requests that have come, by listener. An older release has none.
+	Arrivals map[string]uint64 `json:"arrivals,omitempty"`
+
 	Pulls []EdgePull `json:"pulls,omitempty"`
+}
+
+// EdgeDrain is what the operator wants of an edge.
+type EdgeDrain struct {
+	IsOn      bool `json:"on,omitempty"`
+	IsOverdue bool `json:"overdue,omitempty"` // the deadline has passed
 }
 
 // EdgeSite says where viewers reach an edge.
@@ -24,7 +35,8 @@ type EdgeSite struct {
 	Host      string              `json:"host,omitempty"`  // empty: no viewer is sent there
 	Ports     map[string]EdgePort `json:"ports,omitempty"` // by the listener's flag: rtmp, http, api, srt
 	Region    string              `json:"region,omitempty"`
-	Redirects bool                `json:"redirects,omitempty"` // it may send a viewer on
+	Redirects bool                `json:"redirects,omitempty"`  // it may send a viewer on
+	LeadsBack bool                `json:"leads_back,omitempty"` // it can give HLS viewers a way back
 }
 
 // EdgePort is one listener of an edge.
@@ -50,6 +62,7 @@ func (s EdgeSite) Base(listener, scheme string) string {
 // EdgeUsage is what an edge carries. A limit of 0 means none.
 type EdgeUsage struct {
 	Viewers      int   `json:"viewers"`
+	Publishers   int   `json:"publishers"`
 	Sessions     int   `json:"sessions"` // with pulls and publishers, as the limit counts them
 	MaxSessions  int   `json:"max_sessions"`
 	Bandwidth    int64 `json:"bandwidth"` // bytes a second to viewers
@@ -77,11 +90,14 @@ type EdgeQuestion struct {
 
 // The states of an edge. Only one that is up gets viewers.
 const (
-	EdgeUp       = "up"
-	EdgeFull     = "full"
-	EdgeStopping = "stopping"
-	EdgeNotReady = "not-ready"
-	EdgeSilent   = "silent"
+	EdgeUp        = "up"
+	EdgeFull      = "full"
+	EdgeStopping  = "stopping"
+	EdgeNotReady  = "not-ready"
+	EdgeSilent    = "silent"
+	EdgeDraining  = "draining"
+	EdgeUnreached = "unreached" // the viewers that are sent there do not arrive
+	EdgeAbsent    = "absent"    // it has a stored token, and does not run
 )
 
 // EdgeLoad describes an edge to the operator.
@@ -93,8 +109,9 @@ type EdgeLoad struct {
 	Region   string  `json:"region"`
 	State    string  `json:"state"`
 	Streams  int     `json:"streams"`
-	Fullness float64 `json:"fullness"` // used share of the tightest resource; 1 is full
-	Tightest string  `json:"tightest"` // sessions or bandwidth; empty without a limit
+	Fullness float64 `json:"fullness"`          // used share of the tightest resource; 1 is full
+	Tightest string  `json:"tightest"`          // sessions or bandwidth; empty without a limit
+	Problem  string  `json:"problem,omitempty"` // why it is not ready, or unreached
 }
 
 // EdgeChoice explains where a viewer would be sent.

@@ -48,6 +48,9 @@ const (
 	FindVisit Name = "find-visit" // may this one?
 	HasToken  Name = "has-token"  // is the API token of a preview still valid?
 
+	// proxy/admin, for a new edge.
+	AsUpstream Name = "as-upstream" // your entry in its -upstream
+
 	// proxy/edgelink, between peers.
 	LinkedEdges Name = "linked-edges"  // the edges with a token that are linked to this peer
 	RelayToEdge Name = "relay-to-edge" // pass a question on to one of them

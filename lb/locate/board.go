@@ -8,6 +8,7 @@ package locate
 import (
 	"cmp"
 	"hash/fnv"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -32,6 +33,8 @@ type edge struct {
 	heard time.Time
 	pulls map[uint64]lb.EdgePull // by the stream's hash
 
+	missed map[string]misses // by listener
+
 	bookings []booking      // the oldest first
 	booked   amount         // their sum
 	awaited  map[uint64]int // their number, by the stream's hash
@@ -53,15 +56,17 @@ func (a amount) plus(times float64, b amount) amount {
 
 // Hear records a report, unless a later one has overtaken it.
 func (b *Board) Hear(report lb.EdgeReport, now time.Time) {
-	at, isKnown := slices.BinarySearchFunc(b.edges, report.Name, func(e *edge, name string) int { return cmp.Compare(e.Name, name) })
+	at, isKnown := slices.BinarySearchFunc(b.edges, report.Name, compareName)
 	if !isKnown {
-		b.edges = slices.Insert(b.edges, at, &edge{hash: hashOf(report.Name), awaited: make(map[uint64]int)})
+		b.edges = slices.Insert(b.edges, at, &edge{hash: hashOf(report.Name), awaited: make(map[uint64]int), missed: make(map[string]misses)})
 	}
 
 	e := b.edges[at]
 	if report.Made <= e.Made && !e.isSilent(now) { // after a silence, its clock may have been set back
 		return
 	}
+
+	maps.DeleteFunc(e.missed, func(listener string, _ misses) bool { return report.Arrivals[listener] != e.Arrivals[listener] })
 
 	e.EdgeReport = report
 	e.heard = now
@@ -71,6 +76,18 @@ func (b *Board) Hear(report lb.EdgeReport, now time.Time) {
 	}
 
 	e.settle(now.Add(-arrivalTime))
+}
+
+func compareName(e *edge, name string) int { return cmp.Compare(e.Name, name) }
+
+// find returns the edge with a name, or nil.
+func (b *Board) find(name string) *edge {
+	at, isKnown := slices.BinarySearchFunc(b.edges, name, compareName)
+	if !isKnown {
+		return nil
+	}
+
+	return b.edges[at]
 }
 
 // Forget drops the edges that have stopped, or have been silent for long.
@@ -134,6 +151,8 @@ func (e *edge) outage(now time.Time) string {
 		return lb.EdgeStopping
 	case e.isSilent(now):
 		return lb.EdgeSilent
+	case e.Drain.IsOn:
+		return lb.EdgeDraining
 	case e.NotReady != "":
 		return lb.EdgeNotReady
 	default:
@@ -180,10 +199,15 @@ func (e *edge) load(now time.Time) lb.EdgeLoad {
 
 	share, tightest := e.fullness(e.used())
 
-	return lb.EdgeLoad{
+	load := lb.EdgeLoad{
 		EdgeUsage: e.EdgeUsage, Name: e.Name, Host: e.Host, Region: e.Region, State: cmp.Or(e.outage(now), state),
 		Streams: len(e.Pulls), Fullness: math.Round(share*1000) / 1000, Tightest: tightest,
 	}
+	if load.State == lb.EdgeNotReady {
+		load.Problem = e.NotReady
+	}
+
+	return load
 }
 
 // hashOf must give the same result in all releases, or their peers would disagree.

@@ -36,12 +36,12 @@ func CheckHost(host string) error {
 func check(r lb.EdgeReport) error {
 	text := r.Name + r.Host + r.Region + r.NotReady
 	isBadPull := func(p lb.EdgePull) bool { return p.Viewers < 0 || p.Rate < 0 || p.Rate > maxRate }
-	isNegative := min(r.Viewers, r.Sessions, r.MaxSessions) < 0 || min(r.Bandwidth, r.MaxBandwidth) < 0
+	isNegative := min(r.Viewers, r.Publishers, r.Sessions, r.MaxSessions) < 0 || min(r.Bandwidth, r.MaxBandwidth) < 0
 
 	switch {
 	case r.Name == "" || strings.ContainsFunc(text, unicode.IsControl):
 		return errors.New("the edge's report has no name, or has control characters")
-	case len(text) > maxText || len(r.Pulls) > maxPulls || len(r.Ports) > maxPorts:
+	case len(text) > maxText || len(r.Pulls) > maxPulls || len(r.Ports)+len(r.Arrivals) > maxPorts:
 		return errors.New("the edge's report is too long")
 	case isNegative || slices.ContainsFunc(r.Pulls, isBadPull):
 		return errors.New("the edge's report has a number out of range")

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/lb/jobs"
@@ -20,8 +22,8 @@ const maxBookings = 50
 
 // Upstream is the cluster, as an edge outside it reaches it. Calls may overlap, and their contexts have deadlines.
 type Upstream interface {
-	// Report calls [Locator.HandIn] at a peer.
-	Report(ctx context.Context, report lb.EdgeReport) error
+	// Report calls [Locator.HandIn] at a peer, and returns the edge's drain.
+	Report(ctx context.Context, report lb.EdgeReport) (lb.EdgeDrain, error)
 	// Locate calls [Locator.Locate] at a peer.
 	Locate(ctx context.Context, question lb.EdgeQuestion) ([]lb.EdgeSite, error)
 }
@@ -31,6 +33,9 @@ type Config struct {
 	Group     *group.Group
 	Regions   func() *Regions
 	IsGuarded func(lb.Stream) bool
+	Drains    Drains
+	// Published returns the bytes a second of this peer's encoders, by the short names of their streams. Optional.
+	Published func() map[string]int64
 
 	// Measure returns this peer's report, without Made and Stopping. It is nil unless the peer is an edge.
 	Measure func() lb.EdgeReport
@@ -45,15 +50,18 @@ type Locator struct {
 	config    Config
 	hasNews   chan struct{}
 	isRunning atomic.Bool
-	stops     atomic.Int32 // calls of Leave that are not undone
+	stops     atomic.Int32                 // calls of Leave that are not undone
+	drain     atomic.Pointer[lb.EdgeDrain] // as upstream has ordered it
+	moved     *lru.Cache[uint64, string]   // the base URL of a viewer's new edge, by the hash of [Return.ID]
 
 	mu         sync.Mutex // guards the fields below
 	board      Board
 	unsent     map[string]lb.EdgeReport // by name
 	asked      map[netip.Prefix]int     // questions in this second, by IPv4 address or IPv6 /64
 	lastChoice time.Time
-	lastMade   int64                // of its own last report
-	bystanders map[string]time.Time // edges in the group that have not chosen lately, and when they said so
+	lastMade   int64                   // of its own last report
+	bystanders map[string]time.Time    // edges in the group that have not chosen lately, and when they said so
+	observed   map[string]observations // by peer
 }
 
 // New returns a locator that hears other peers. The caller must call Run.
@@ -61,7 +69,10 @@ func New(c Config) *Locator {
 	l := &Locator{
 		config: c, hasNews: make(chan struct{}, 1),
 		unsent: make(map[string]lb.EdgeReport), bystanders: make(map[string]time.Time), asked: make(map[netip.Prefix]int),
+		observed: make(map[string]observations),
 	}
+	l.drain.Store(&lb.EdgeDrain{})
+	l.moved, _ = lru.New[uint64, string](maxMoved) // fails only without a size
 
 	callNews.Serve(c.Group, l.hear)
 	callLoad.Handle(c.Group, func(context.Context, group.Nothing) (lb.EdgeReport, error) {
@@ -78,6 +89,10 @@ func New(c Config) *Locator {
 // Locate returns up to three edges for a viewer, the best first. An outside edge asks its upstream, and knows
 // only itself while that is away.
 func (l *Locator) Locate(ctx context.Context, question lb.EdgeQuestion) []lb.EdgeSite {
+	return l.choose(ctx, question, "")
+}
+
+func (l *Locator) choose(ctx context.Context, question lb.EdgeQuestion, avoided string) []lb.EdgeSite {
 	if l.config.Upstream != nil {
 		asking, cancel := context.WithTimeout(ctx, askTimeout)
 		defer cancel()
@@ -89,6 +104,7 @@ func (l *Locator) Locate(ctx context.Context, question lb.EdgeQuestion) []lb.Edg
 	}
 
 	viewer := l.viewerOf(question)
+	viewer.Avoids = avoided
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -124,7 +140,16 @@ func (l *Locator) Loads(ctx context.Context) []lb.EdgeLoad {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	return l.board.with(unlisted, time.Now()).Loads(time.Now())
+	loads := l.board.with(unlisted, time.Now()).Loads(time.Now())
+	for i, load := range loads {
+		base := l.unreachedAt(load.Name)
+		if base != "" && load.State == lb.EdgeUp {
+			loads[i].State = lb.EdgeUnreached
+			loads[i].Problem = "the viewers that are sent to " + base + " do not arrive"
+		}
+	}
+
+	return loads
 }
 
 // unlisted asks for the reports of the members without a public host, which send none by themselves.
@@ -151,6 +176,7 @@ func (l *Locator) viewerOf(question lb.EdgeQuestion) Viewer {
 	defer l.mu.Unlock()
 
 	viewer.Choosers = max(peers-len(l.bystanders), 1)
+	viewer.Rate = l.publishedRate(question.Stream)
 
 	return viewer
 }

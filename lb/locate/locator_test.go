@@ -128,12 +128,12 @@ type link struct {
 
 var errCut = errors.New("cut")
 
-func (l *link) Report(_ context.Context, report lb.EdgeReport) error {
+func (l *link) Report(_ context.Context, report lb.EdgeReport) (lb.EdgeDrain, error) {
 	if l.isCut.Load() {
-		return errCut
+		return lb.EdgeDrain{}, errCut
 	}
 
-	return l.to.HandIn(report)
+	return lb.EdgeDrain{}, l.to.HandIn(report)
 }
 
 func (l *link) Locate(ctx context.Context, q lb.EdgeQuestion) ([]lb.EdgeSite, error) {

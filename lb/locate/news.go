@@ -19,6 +19,7 @@ type news struct {
 	From      string          `json:"from"`
 	Bystander bool            `json:"bystander,omitempty"` // an edge that has not chosen lately
 	Reports   []lb.EdgeReport `json:"reports"`
+	Seen      *observations   `json:"seen,omitempty"`
 }
 
 // Run sends reports until ctx ends. Only one process of a peer may run it.
@@ -35,6 +36,7 @@ func (l *Locator) Run(ctx context.Context) {
 
 	work := []jobs.Job{
 		{Name: "edges.tell", Wake: l.hasNews, Pause: newsPause, Do: inBackground(l.tell)},
+		{Name: "edges.observe", Every: time.Second, Do: inBackground(l.observe)},
 		{Name: "edges.forget", Every: time.Second, Do: jobs.Func(l.forget)},
 	}
 	if l.reports() {
@@ -51,7 +53,7 @@ func (l *Locator) HandIn(report lb.EdgeReport) error {
 		return err
 	}
 
-	l.post(report)
+	l.post(l.config.Drains.mark(report))
 
 	return nil
 }
@@ -72,7 +74,7 @@ func (l *Locator) Leave(ctx context.Context) (undo func()) {
 func (l *Locator) reports() bool { return l.config.IsPublic || l.config.Upstream != nil }
 
 func (l *Locator) ownReport() lb.EdgeReport {
-	report := l.config.Measure()
+	report := l.config.Drains.mark(l.config.Measure())
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -96,7 +98,10 @@ func (l *Locator) report(ctx context.Context) {
 	l.mu.Unlock()
 
 	if l.config.Upstream != nil {
-		_ = l.config.Upstream.Report(ctx, report) // the link logs its failures, and the next report replaces this one
+		drain, err := l.config.Upstream.Report(ctx, report)
+		if err == nil { // the link logs its failures, and the next report replaces this one
+			l.drain.Store(&drain)
+		}
 	}
 
 	l.send(ctx, report)
@@ -141,7 +146,11 @@ func (l *Locator) hear(message news) group.Nothing {
 
 	now := time.Now()
 	for _, report := range message.Reports {
-		l.board.Hear(report, now)
+		l.board.Hear(l.config.Drains.mark(report), now) // an older peer does not mark it
+	}
+
+	if message.Seen != nil {
+		l.observed[message.From] = observations{message.Seen.Unreached, message.Seen.Rates, now}
 	}
 
 	delete(l.bystanders, message.From)
@@ -163,5 +172,7 @@ func (l *Locator) forget(context.Context) {
 
 	clear(l.asked)
 	l.board.Forget(time.Now())
+	l.board.edges = slices.DeleteFunc(l.board.edges, func(e *edge) bool { return e.isSilent(time.Now()) && l.DrainOf(e.Name).IsOn })
+	maps.DeleteFunc(l.observed, func(_ string, seen observations) bool { return time.Since(seen.heard) > maxSilence })
 	maps.DeleteFunc(l.bystanders, func(_ string, heard time.Time) bool { return time.Since(heard) > maxSilence })
 }

@@ -28,14 +28,21 @@ type Viewer struct {
 	lb.EdgeQuestion
 
 	Region string // empty: none
-	// Guarded makes the choice ignore the stream's pulls and bit rate, which would show that it is live.
+	// Guarded makes the choice ignore the stream's pulls, which would show that it is live. Its bit rate counts only
+	// for a redirect, and only below the guess, which would keep the viewer from an edge with room.
 	Guarded bool
+	// Rate is what the stream's encoder sends, in bytes a second; 0: unknown.
+	Rate int64
+	// Avoids is the base URL of an edge that the viewer has left; may be empty.
+	Avoids string
 	// Choosers is the number of peers that send viewers to edges, at least 1. Until the next reports, a peer
 	// assumes that each of them has done as it has.
 	Choosers int
 	// Uncounted means that the answer reserves no room.
 	Uncounted bool
 }
+
+func (v *Viewer) usesRate() bool { return !v.Guarded || v.Listener != "" }
 
 // room is how sure a viewer's place at an edge is, from best to worst.
 type room int
@@ -65,6 +72,7 @@ type candidate struct {
 	isPulled bool
 	audience int // of the stream, with the viewers on their way
 	needs    amount
+	carried  amount  // by its report
 	expected float64 // fullness, with the viewers on their way
 
 	downgrade int // 1 if the viewer would lose its TLS, else 0
@@ -110,7 +118,7 @@ func (c *candidate) isWithinShare(choosers int) bool {
 	own := c.booked.plus(1, c.needs)
 	ofAnother := amount{float64(len(c.bookings) + 1), own.bandwidth} // they share the pulls
 
-	return len(c.bookings) == 0 || c.holds(c.used().plus(1, own).plus(float64(choosers-1), ofAnother))
+	return len(c.bookings) == 0 || c.holds(c.carried.plus(1, own).plus(float64(choosers-1), ofAnother))
 }
 
 // compare puts the better edge first. Where room is short, viewers spread evenly.
@@ -135,7 +143,7 @@ func (b *Board) judge(v *Viewer, now time.Time) []candidate {
 
 	b.candidates = b.candidates[:0]
 	for _, e := range b.edges {
-		c := candidate{edge: e, score: mix(stream ^ e.hash), obstacle: cmp.Or(e.outage(now), e.mismatch(v))}
+		c := candidate{edge: e, score: mix(stream ^ e.hash), obstacle: cmp.Or(e.outage(now), e.mismatch(v, now))}
 		if v.Region != "" && v.Region != e.Region {
 			c.distance = 1
 		}
@@ -144,8 +152,12 @@ func (b *Board) judge(v *Viewer, now time.Time) []candidate {
 			c.downgrade = 1
 		}
 
+		if v.usesRate() {
+			c.pull = e.pulls[stream]
+		}
+
 		if !v.Guarded {
-			c.pull, c.isPulled = e.pulls[stream]
+			_, c.isPulled = e.pulls[stream]
 			c.audience = c.pull.Viewers + v.Choosers*e.awaited[stream]
 		}
 
@@ -153,6 +165,10 @@ func (b *Board) judge(v *Viewer, now time.Time) []candidate {
 	}
 
 	rate := medianRate(b.candidates)
+	if v.usesRate() {
+		rate = cmp.Or(rate, v.Rate)
+	}
+
 	for i := range b.candidates {
 		b.candidates[i].judgeRoom(v, rate)
 	}
@@ -165,9 +181,13 @@ func (b *Board) judge(v *Viewer, now time.Time) []candidate {
 }
 
 // mismatch returns why a viewer cannot use an edge's addresses, or "".
-func (e *edge) mismatch(v *Viewer) string {
+func (e *edge) mismatch(v *Viewer, now time.Time) string {
 	if e.Host == "" {
 		return "no -public-host"
+	}
+
+	if e.isAt(v.Avoids) || e.missed[cmp.Or(v.Listener, "http")].bars(v.Client, now) {
+		return "viewers do not arrive there"
 	}
 
 	if v.Listener == "" {
@@ -206,8 +226,18 @@ func (c *candidate) judgeRoom(v *Viewer, streamRate int64) {
 		c.needs.sessions++ // for the pull
 	}
 
-	withViewer := c.used().plus(1, c.needs)
-	c.expected, _ = c.fullness(c.used().plus(float64(v.Choosers), c.booked))
+	c.carried = c.used()
+	if c.pull.Rate == 0 && streamRate > 0 { // the edge has guessed
+		c.carried.bandwidth = max(c.carried.bandwidth+float64(c.pull.Viewers)*float64(streamRate-DefaultRate), 0)
+	}
+
+	if v.Guarded {
+		c.needs.bandwidth = min(c.needs.bandwidth, float64(c.usualRate()))
+		c.carried.bandwidth = min(c.carried.bandwidth, c.used().bandwidth)
+	}
+
+	withViewer := c.carried.plus(1, c.needs)
+	c.expected, _ = c.fullness(c.carried.plus(float64(v.Choosers), c.booked))
 
 	switch {
 	case c.obstacle != "":

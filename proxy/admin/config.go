@@ -124,6 +124,7 @@ type Config struct {
 
 	Configuration Configuration // required for its routes
 	Locator       Locator       // default: there are no edges
+	EdgeDrains    EdgeDrains    // required for the routes that change edges
 	Channels      Channels      // default: there are none
 
 	Role   string              // edge and both list their own viewers in SRS's API

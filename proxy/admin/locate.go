@@ -26,19 +26,10 @@ func (noLocator) Explain(_ context.Context, q lb.EdgeQuestion) lb.EdgeChoice {
 // locateAPI gives this peer's view of the edges. It needs no leader.
 type locateAPI struct{ locator Locator }
 
-type edgeLoads struct {
-	Edges []lb.EdgeLoad `json:"edges"`
-}
-
 func (a locateAPI) operations() []operation {
 	return []operation{
-		{route: "GET /api/v1/capacity/edges", do: a.listLoads, id: "getEdgeCapacity", data: edgeLoads{}},
 		{route: "GET " + placementRoute + "/edges", do: a.explain, id: "explainEdges", query: "client https:boolean", data: lb.EdgeChoice{}},
 	}
-}
-
-func (a locateAPI) listLoads(r *http.Request) (object, error) {
-	return jsonapi.WithData(edgeLoads{a.locator.Loads(r.Context())}), nil
 }
 
 func (a locateAPI) explain(r *http.Request) (object, error) {

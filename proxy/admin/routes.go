@@ -74,6 +74,7 @@ func (s *Server) operations() []operation {
 	sessions := &sessionsAPI{s.peers, s.names, c.Pulls}
 	streamHealth := streamHealthAPI{s.monitor}
 	keys := &keysAPI{streamkey.NewIssuer(c.Store), c.SiteAt, c.ClientRules, state, s.peers, c.Balancer}
+	edges := newEdgesAPI(c, keys, s.guard)
 	cluster := newClusterAPI(c, state, s.peers)
 	doctor := &doctorAPI{s.diagnose, c.Balancer, c.Sessions, s.peers, s.names, s.register.heartbeatBlock, c.Channels}
 	debugCalls := map[string]jsonapi.Action{"members.json": cluster.listMembers, "origins.json": origins.list, "doctor.json": doctor.examine}
@@ -83,7 +84,7 @@ func (s *Server) operations() []operation {
 		s.ownOperations(), s.health.operations(), doctor.operations(), debug.operations(), s.events.operations(c.ClientRules),
 		s.register.operations(), hooks.operations(), origins.operations(), drains.operations(), capacity.operations(),
 		placements.operations(), explainer.operations(), locateAPI{c.Locator}.operations(), streamHealth.operations(), sessions.operations(),
-		keys.operations(), channels.operations(), configs.operations(), cluster.operations(), state.operations(),
+		keys.operations(), edges.operations(), channels.operations(), configs.operations(), cluster.operations(), state.operations(),
 	)
 }
 

@@ -26,7 +26,7 @@ const (
 	callLags  = group.Call[[]lb.Stream, group.Nothing](group.EdgeLags)
 	callSync  = group.Call[syncQuestion, syncAnswer](group.EdgeSync)
 
-	callReport = group.Call[lb.EdgeReport, group.Nothing](group.EdgeHandIn)
+	callReport = group.Call[lb.EdgeReport, lb.EdgeDrain](group.EdgeHandIn)
 	callLocate = group.Call[lb.EdgeQuestion, locateAnswer](group.EdgeLocate)
 )
 

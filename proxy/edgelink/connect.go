@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"slices"
 
 	"srsx/lb"
@@ -22,7 +21,7 @@ import (
 func (c *Client) connect(ctx context.Context) error {
 	var failures []error
 	for _, upstream := range c.candidates() {
-		conn, err := c.dial(ctx, upstream.Origin, openLink)
+		conn, err := c.dial(ctx, upstream.Origin, webSocket)
 		if err == nil {
 			err = c.serve(ctx, upstream.Origin, duplex.New(conn, bufio.NewReader(conn), maxSilence))
 		}
@@ -66,26 +65,6 @@ func (c *Client) candidates() []lb.OriginStatus {
 
 // addressOf tells apart the upstreams that share a name in DNS.
 func addressOf(upstream lb.Origin) string { return uplink.Address(upstream.Endpoints.API[0]) }
-
-func (c *Client) dial(ctx context.Context, upstream lb.Origin, want goal) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
-	defer cancel()
-
-	endpoint := upstream.Endpoints.API[0]
-	conn, err := c.config.Dial(ctx, endpoint)
-	if err != nil {
-		return nil, err
-	}
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-
-	err = greet(conn, uplink.Authority(endpoint), c.config.Identity, c.config.Token, want)
-	if err != nil {
-		_ = conn.Close()
-		return nil, cmp.Or(ctx.Err(), err)
-	}
-
-	return conn, nil
-}
 
 // serve uses a link until it ends. It fails only if upstream has never sent its terms.
 func (c *Client) serve(ctx context.Context, upstream lb.Origin, conn *duplex.Conn) error {

@@ -15,15 +15,6 @@ import (
 func (l *link) admit(ctx context.Context, q admitQuestion) (verdict, error) {
 	l.hub.questions.Inc()
 
-	queued, cancel := context.WithTimeout(ctx, askTimeout/2) // a later verdict would find its client gone
-	defer cancel()
-
-	err := l.deciding.Acquire(queued, 1)
-	if err != nil {
-		return verdict{}, err
-	}
-	defer l.deciding.Release(1)
-
 	v, err := l.decide(ctx, &q)
 	if err != nil {
 		v = verdict{Refusal: proxy.RefusalOf(err), Cause: proxy.ReasonText(err)}

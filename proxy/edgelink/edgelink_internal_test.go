@@ -1,9 +1,11 @@
 package edgelink
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -16,6 +18,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gobwas/ws"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"srsx/lb"
@@ -86,6 +89,8 @@ func (u *upstream) Accept() (net.Conn, error) {
 func (*upstream) Guards(bool) bool { return true }
 
 func (*upstream) Locate(context.Context, lb.EdgeQuestion) []lb.EdgeSite { return nil }
+
+func (*upstream) DrainOf(string) lb.EdgeDrain { return lb.EdgeDrain{} }
 
 func (u *upstream) HandIn(report lb.EdgeReport) error {
 	u.reported = report
@@ -185,7 +190,7 @@ func TestCrowdAtAnEdgeCostsUpstreamLittle(t *testing.T) {
 			joining.Wait()
 			time.Sleep(sharedFor)
 
-			if u.asked.Load() != questions || u.peak.Load() > maxDeciding || u.left.Load() != crowd {
+			if u.asked.Load() != questions || u.peak.Load() > maxAsking || u.left.Load() != crowd {
 				t.Errorf("%s: %d questions, %d at once, and %d ends", basis, u.asked.Load(), u.peak.Load(), u.left.Load())
 			}
 
@@ -195,6 +200,78 @@ func TestCrowdAtAnEdgeCostsUpstreamLittle(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestCrowdWaitsForASlowHookOnlyOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startEdge(t, secret, group.New("", "edge"), startUpstream(t, proxy.Grant{By: proxy.BySignature}))
+		began := time.Now()
+
+		var joining sync.WaitGroup
+		for range 1000 {
+			joining.Go(func() { _, _ = c.decideStep(wholeAdmission, new(viewer())) })
+		}
+		joining.Wait()
+
+		if took := time.Since(began); took != 20*time.Millisecond {
+			t.Errorf("the crowd took %s; want one call for the first viewer, and one for all others", took)
+		}
+	})
+}
+
+func TestLinkPassesWhatIsOnItsWay(t *testing.T) {
+	for name, front := range map[string]struct {
+		passes     upgrade
+		connection string
+	}{
+		"a balancer for WebSocket only": {webSocket, "keep-alive"},
+		"a balancer that closes":        {webSocket, "close"},
+		"a proxy of the last release":   {plainLink, "close"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			u := startUpstream(t, proxy.Grant{By: proxy.ByDefault})
+			u.handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if upgradeOf(r) != front.passes {
+					r.Header.Del("Upgrade")
+				}
+				w.Header().Set("Connection", front.connection)
+				u.hub.ServeHTTP(w, r)
+			})
+
+			c := startEdge(t, secret, group.New("", "edge"), u)
+			err := c.Err()
+			if err == nil {
+				_, err = c.Report(t.Context(), lb.EdgeReport{Pulls: make([]lb.EdgePull, 5000)}) // takes many frames
+			}
+			if err != nil || len(u.reported.Pulls) != 5000 {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
+	}
+}
+
+func TestLinkAnswersPingsAndJoinsFragments(t *testing.T) {
+	near, far := net.Pipe()
+	ping := ws.MustCompileFrame(ws.NewPingFrame([]byte("p")))
+	frames := slices.Concat(ping, ws.MustCompileFrame(ws.NewFrame(ws.OpBinary, false, []byte("a"))), ping,
+		ws.MustCompileFrame(ws.NewFrame(ws.OpContinuation, true, []byte("b"))), ws.CompiledClose)
+
+	go func() {
+		defer near.Close()
+
+		got, err := io.ReadAll(newFramedConn(near, bytes.NewReader(frames), ws.StateClientSide))
+		if string(got) != "ab" || err == nil {
+			t.Errorf("read %q, %v", got, err)
+		}
+	}()
+
+	for range 2 {
+		pong, err := ws.ReadFrame(far)
+		if err != nil || pong.Header.OpCode != ws.OpPong || !pong.Header.Masked {
+			t.Errorf("the answer to a ping is %+v, %v", pong, err)
+		}
+	}
+	_, _ = io.ReadAll(far)
 }
 
 func TestEdgeFailsOverAndThenClosed(t *testing.T) {
@@ -319,7 +396,7 @@ func TestEdgeIsConfinedToItsNameAndItsCalls(t *testing.T) {
 		c := startEdge(t, secret, own, u)
 
 		edges := slices.Collect(u.hub.Edges(t.Context()))
-		_ = c.Report(t.Context(), lb.EdgeReport{EdgeSite: lb.EdgeSite{Name: "peer"}})
+		_, _ = c.Report(t.Context(), lb.EdgeReport{EdgeSite: lb.EdgeSite{Name: "peer"}})
 		if len(edges) != 1 || edges[0].Name != name || u.reported.Name != name {
 			t.Fatalf("edges: %+v; reported as %q", edges, u.reported.Name)
 		}

@@ -2,15 +2,24 @@ package edgelink
 
 import (
 	"bufio"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
+	"github.com/gobwas/ws"
+
+	"srsx/lb"
 	"srsx/proxy/edgelink/duplex"
+	"srsx/proxy/transport/uplink"
 )
 
 // A link starts as an HTTP upgrade (RFC 9110 section 7.8). The edge first asks without its token, and sends that
@@ -19,74 +28,144 @@ const (
 	// Path is where a [Hub] must be mounted on -api.
 	Path = "/api/v1/edge-link"
 
-	protocol  = "srsx-edge/1"
 	challenge = `Bearer realm="srsx-edge"`
 )
 
 var (
 	errWrongToken = errors.New("refuses -upstream-token: it has no such token with the role edge, or not for this address")
 	errNoHub      = errors.New("takes no edges with a token: it runs an older release, or is not the -api port of srsx")
+	errNoUpgrade  = errors.New("answers 426 Upgrade Required: a load balancer on the way must pass WebSocket")
 )
 
 // Identity is what an edge says of itself.
 type Identity struct{ ID, Name, Version string }
 
-// goal is the status that ends a successful handshake.
-type goal int
+// upgrade is a value of the header Upgrade.
+type upgrade string
 
 const (
-	openLink   goal = http.StatusSwitchingProtocols
-	onlyVerify goal = http.StatusUpgradeRequired
+	webSocket  upgrade = "websocket"   // many load balancers pass no other
+	plainLink  upgrade = "srsx-edge/1" // the only one of release 9223dada
+	onlyVerify upgrade = ""
 )
 
-// greet is the edge's side of the handshake.
-func greet(conn net.Conn, host string, self Identity, token string, want goal) error {
-	query := url.Values{"id": {self.ID}, "name": {self.Name}, "version": {self.Version}}
-	request := &http.Request{
-		URL:    &url.URL{Host: host, Path: Path, RawQuery: query.Encode()},
-		Header: http.Header{"User-Agent": {"srsx"}},
+func upgradeOf(r *http.Request) upgrade { return upgrade(strings.ToLower(r.Header.Get("Upgrade"))) }
+
+// greeting is the edge's side of one handshake.
+type greeting struct {
+	config   *Config
+	endpoint string
+	conn     net.Conn // nil before the first request
+}
+
+// dial returns a connection on which upstream has accepted the token.
+func (c *Client) dial(ctx context.Context, upstream lb.Origin, want upgrade) (net.Conn, error) {
+	g := greeting{config: &c.config, endpoint: upstream.Endpoints.API[0]}
+
+	err := g.requireHub(ctx)
+	if err == nil {
+		err = g.showToken(ctx, want)
+	}
+	if errors.Is(err, errNoUpgrade) {
+		err = g.showToken(ctx, plainLink)
+	}
+	if err != nil && g.conn != nil {
+		_ = g.conn.Close()
 	}
 
-	const maxHandshake = 64 << 10 // bytes
-	reader := bufio.NewReader(io.LimitReader(conn, maxHandshake))
+	return g.conn, err
+}
 
-	status, header, err := exchange(conn, reader, request)
-	if err != nil {
+func (g *greeting) requireHub(ctx context.Context) error {
+	status, header, err := g.ask(ctx, http.Header{})
+
+	switch {
+	case err != nil:
 		return err
-	}
-	if status >= http.StatusInternalServerError { // from a load balancer
+	case status >= http.StatusInternalServerError: // from a load balancer
 		return fmt.Errorf("answers %d %s", status, http.StatusText(status))
-	}
-	if header.Get("WWW-Authenticate") != challenge {
+	case header.Get("WWW-Authenticate") != challenge:
 		return fmt.Errorf("%w (status %d)", errNoHub, status)
+	default:
+		return nil
+	}
+}
+
+func (g *greeting) showToken(ctx context.Context, want upgrade) error {
+	header := http.Header{"Authorization": {"Bearer " + g.config.Token}}
+	if want != onlyVerify {
+		header.Set("Connection", "Upgrade")
+		header.Set("Upgrade", string(want))
+	}
+	if want == webSocket { // RFC 6455 section 4.1
+		header.Set("Sec-WebSocket-Version", "13")
+		header.Set("Sec-WebSocket-Key", base64.StdEncoding.EncodeToString([]byte(rand.Text()[:16])))
 	}
 
-	if want == openLink {
-		request.Header.Set("Connection", "Upgrade")
-		request.Header.Set("Upgrade", protocol)
-	}
-	request.Header.Set("Authorization", "Bearer "+token)
-	status, _, err = exchange(conn, reader, request)
+	status, _, err := g.ask(ctx, header)
 
 	switch {
 	case err != nil:
 		return err
 	case status == http.StatusUnauthorized:
 		return errWrongToken
-	case status != int(want):
+	case status == http.StatusUpgradeRequired && want == onlyVerify:
+		return nil
+	case status == http.StatusUpgradeRequired:
+		return errNoUpgrade
+	case status != http.StatusSwitchingProtocols:
 		return fmt.Errorf("answers %d %s", status, http.StatusText(status))
-	default:
-		return nil // the edge speaks first, so reader is empty
 	}
+
+	if want == webSocket {
+		g.conn = newFramedConn(g.conn, bufio.NewReader(g.conn), ws.StateClientSide)
+	}
+
+	return nil
 }
 
-func exchange(conn net.Conn, reader *bufio.Reader, request *http.Request) (status int, _ http.Header, err error) {
+// ask makes one request. It connects again if the server has closed after its last response (RFC 9112 section 9.5).
+func (g *greeting) ask(ctx context.Context, header http.Header) (status int, answer http.Header, err error) {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+
+	if g.conn != nil {
+		status, answer, err = g.exchange(ctx, header)
+		if err == nil || ctx.Err() != nil {
+			return status, answer, ctx.Err()
+		}
+
+		_ = g.conn.Close()
+	}
+
+	conn, err := g.config.Dial(ctx, g.endpoint)
+	if err != nil {
+		return 0, nil, err
+	}
+
+	g.conn = conn
+	status, answer, err = g.exchange(ctx, header)
+
+	return status, answer, cmp.Or(ctx.Err(), err)
+}
+
+func (g *greeting) exchange(ctx context.Context, header http.Header) (status int, _ http.Header, err error) {
+	const maxResponse = 64 << 10 // bytes
+
+	conn := g.conn
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+
+	header.Set("User-Agent", "srsx")
+	query := url.Values{"id": {g.config.ID}, "name": {g.config.Name}, "version": {g.config.Version}}
+	request := &http.Request{URL: &url.URL{Host: uplink.Authority(g.endpoint), Path: Path, RawQuery: query.Encode()}, Header: header}
+
 	err = request.Write(conn)
 	if err != nil {
 		return 0, nil, err
 	}
 
-	response, err := http.ReadResponse(reader, request)
+	// On the link the edge speaks first, so this reader ends empty.
+	response, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxResponse)), request)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -95,7 +174,11 @@ func exchange(conn net.Conn, reader *bufio.Reader, request *http.Request) (statu
 }
 
 // accept is the peer's side of the handshake, after it has checked the token.
-func accept(w http.ResponseWriter) (*duplex.Conn, error) {
+func accept(w http.ResponseWriter, r *http.Request) (*duplex.Conn, error) {
+	if upgradeOf(r) == webSocket {
+		return acceptWebSocket(w, r)
+	}
+
 	conn, buffered, err := http.NewResponseController(w).Hijack()
 	if err != nil {
 		return nil, err
@@ -103,7 +186,7 @@ func accept(w http.ResponseWriter) (*duplex.Conn, error) {
 
 	// If this fails, so does the first read.
 	_ = conn.SetWriteDeadline(time.Now().Add(maxSilence))
-	_, _ = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: "+protocol+"\r\n\r\n")
+	_, _ = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: "+string(plainLink)+"\r\n\r\n")
 
 	return duplex.New(conn, buffered.Reader, maxSilence), nil
 }

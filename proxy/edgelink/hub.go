@@ -63,7 +63,7 @@ type Hub struct {
 
 var (
 	errNeedsToken   = proxy.Refusal{Status: http.StatusUnauthorized, Reason: "a token with the role edge is needed"}
-	errNeedsUpgrade = proxy.Refusal{Status: http.StatusUpgradeRequired, Reason: "a link needs Upgrade: " + protocol}
+	errNeedsUpgrade = proxy.Refusal{Status: http.StatusUpgradeRequired, Reason: "a link needs Upgrade: " + string(webSocket)}
 )
 
 // NewHub returns a hub, and lets it answer the other peers.
@@ -81,7 +81,10 @@ func NewHub(config HubConfig) *Hub {
 
 // Run ends the links whose tokens are removed. When ctx ends, it ends all links and takes no more.
 func (h *Hub) Run(ctx context.Context) {
-	jobs.Run(ctx, jobs.Job{Name: "edges.revoke", AtStart: true, Watch: h.config.Guard.TokensChanged, Do: jobs.Func(h.endRevoked)})
+	jobs.Run(ctx,
+		jobs.Job{Name: "edges.revoke", AtStart: true, Watch: h.config.Guard.TokensChanged, Do: jobs.Func(h.endRevoked)},
+		jobs.Job{Name: "edges.remove", AtStart: true, Watch: h.config.Guard.Keys().EdgeTokensChanged, Do: jobs.Func(h.endRevoked)},
+	)
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -100,9 +103,15 @@ func (h *Hub) endRevoked(context.Context) {
 
 // ServeHTTP serves one link until it ends.
 func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	secret := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
+	secret := secretOf(r)
+	held := h.config.Held()
 	caller := h.config.Trusted.CallerOf(r)
 	token, isKnown := h.config.Guard.FindEdgeToken(secret, caller.Addr())
+	if !isKnown && secret != "" && held != nil { // it may be a stored token, and a refusal ends the edge's sessions
+		proxy.RefusalOf(held).Write(w)
+		return
+	}
+
 	if !isKnown {
 		if secret != "" {
 			h.log().WarnContext(r.Context(), "edge refused", "client", caller.String(), "err", errNeedsToken)
@@ -128,9 +137,13 @@ func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.log().InfoContext(ctx, "edge unlinked", "edge", l.Name, "reason", err)
 }
 
+func secretOf(r *http.Request) string {
+	return strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
+}
+
 // open gives a link its connection, and lists it.
 func (h *Hub) open(w http.ResponseWriter, r *http.Request, l *link) (err error) {
-	if r.Header.Get("Upgrade") != protocol {
+	if upgradeOf(r) != webSocket && upgradeOf(r) != plainLink {
 		return errNeedsUpgrade
 	}
 
@@ -144,7 +157,7 @@ func (h *Hub) open(w http.ResponseWriter, r *http.Request, l *link) (err error) 
 		return err
 	}
 
-	l.conn, err = accept(w) // other goroutines use it only after the edge's first question
+	l.conn, err = accept(w, r) // other goroutines use it only after the edge's first question
 	if err != nil {
 		l.noteEnd()
 	}

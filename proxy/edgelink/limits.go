@@ -6,7 +6,7 @@ import "time"
 const (
 	syncInterval   = 500 * time.Millisecond
 	syncTimeout    = 3 * time.Second // then the edge tries another upstream
-	connectTimeout = 4 * time.Second // five round trips and a lost packet
+	connectTimeout = 4 * time.Second // for each request: four round trips and a lost packet
 	maxSilence     = 5 * time.Second
 	// failoverWait is how long after the loss of the link a new client waits for the next one.
 	failoverWait = 3 * time.Second
@@ -32,7 +32,6 @@ const (
 // Amounts.
 const (
 	maxAsking        = 1024    // open questions of an edge about clients
-	maxDeciding      = 64      // those that upstream works on at once
 	maxLinksPerToken = 256     // at one peer
 	maxRemembered    = 1 << 16 // entries of each table and list
 	maxDepartures    = 500     // in one message

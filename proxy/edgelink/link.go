@@ -2,12 +2,12 @@ package edgelink
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/netip"
 	"sync"
 	"time"
 
-	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
 	"srsx/lb"
@@ -22,14 +22,14 @@ import (
 type link struct {
 	Identity // ID and Name start with the token's name, so an edge cannot pose as one of another token
 
-	hub      *Hub
-	token    access.EdgeToken
-	addr     netip.AddrPort
-	started  time.Time
-	conn     *duplex.Conn
-	end      context.CancelCauseFunc
-	deciding *semaphore.Weighted
-	alerts   *rate.Limiter
+	hub     *Hub
+	token   access.EdgeToken
+	secret  string // as the edge has shown it
+	addr    netip.AddrPort
+	started time.Time
+	conn    *duplex.Conn
+	end     context.CancelCauseFunc
+	alerts  *rate.Limiter
 
 	mu          sync.Mutex // guards the rest
 	state       linkState
@@ -68,7 +68,7 @@ func newLink(h *Hub, r *http.Request, caller netip.AddrPort, token access.EdgeTo
 
 	return &link{
 		Identity: Identity{ID: prefix + id, Name: prefix + word(said.Get("name")), Version: word(said.Get("version"))},
-		hub:      h, token: token, addr: caller, started: time.Now(), end: end, deciding: semaphore.NewWeighted(maxDeciding),
+		hub:      h, token: token, secret: secretOf(r), addr: caller, started: time.Now(), end: end,
 		alerts: rate.NewLimiter(rate.Every(lagsInterval), 2),
 	}
 }
@@ -88,7 +88,7 @@ func (l *link) serve(ctx context.Context) error {
 	callLocate.Handle(allowed, l.locate)
 
 	err := l.conn.Run(ctx, allowed.AnswerWithin)
-	if !l.hasToken() {
+	if !errors.Is(err, proxy.ErrShutdown) { // that says nothing about the edge
 		l.withdrawReport()
 	}
 
@@ -110,7 +110,7 @@ func (l *link) noteEnd() {
 }
 
 func (l *link) hasToken() bool {
-	current, isKnown := l.hub.config.Guard.FindEdgeToken(l.token.Secret, l.addr.Addr())
+	current, isKnown := l.hub.config.Guard.FindEdgeToken(l.secret, l.addr.Addr())
 
 	return isKnown && current.Name == l.token.Name
 }

@@ -4,20 +4,18 @@ import (
 	"context"
 
 	"srsx/lb"
-	"srsx/lb/group"
 )
 
 // Locator sends viewers to edges; see package locate.
 type Locator interface {
 	HandIn(report lb.EdgeReport) error
+	DrainOf(edge string) lb.EdgeDrain
 	Locate(ctx context.Context, question lb.EdgeQuestion) []lb.EdgeSite
 }
 
-// Report gives the edge's report to the [Locator] of upstream.
-func (c *Client) Report(ctx context.Context, report lb.EdgeReport) error {
-	_, err := callReport.AskVia(ctx, c.send, report)
-
-	return err
+// Report gives the edge's report to the [Locator] of upstream, and returns the edge's drain.
+func (c *Client) Report(ctx context.Context, report lb.EdgeReport) (lb.EdgeDrain, error) {
+	return callReport.AskVia(ctx, c.send, report)
 }
 
 // Locate asks the [Locator] of upstream. In the answer, this edge has the name that it uses itself.
@@ -32,13 +30,13 @@ func (c *Client) Locate(ctx context.Context, question lb.EdgeQuestion) ([]lb.Edg
 	return found.Sites, err
 }
 
-func (l *link) report(_ context.Context, report lb.EdgeReport) (group.Nothing, error) {
+func (l *link) report(_ context.Context, report lb.EdgeReport) (lb.EdgeDrain, error) {
 	report.Name = l.Name
 	report.NotReady = printable(report.NotReady, maxName*2)
 
 	err := l.hub.config.Locator.HandIn(report)
 	if err != nil {
-		return group.Nothing{}, err
+		return lb.EdgeDrain{}, err
 	}
 
 	l.mu.Lock()
@@ -49,7 +47,7 @@ func (l *link) report(_ context.Context, report lb.EdgeReport) (group.Nothing, e
 		l.state.report = report
 	}
 
-	return group.Nothing{}, nil
+	return l.hub.config.Locator.DrainOf(l.Name), nil
 }
 
 // withdrawReport stops the peers from sending viewers to the edge, before its last report expires.
@@ -60,7 +58,11 @@ func (l *link) withdrawReport() {
 	}
 
 	report.Made++
-	report.NotReady = "its token was removed"
+	report.NotReady = "its link has ended"
+	if !l.hasToken() {
+		report.NotReady = "its token was removed"
+	}
+
 	_ = l.hub.config.Locator.HandIn(report) // it has passed the checks before
 }
 

@@ -203,6 +203,8 @@ func (r *reader) addEdge() {
 	defer r.finish()
 	peer := r.at("peer1")
 
+	r.follow("## Add an edge")
+	r.values["SECRET"] = r.copyOut(`(sxe_\w+)`)
 	r.follow("## Start an edge")
 	address := r.addresses("## Start an edge")[0]
 	peer.awaitPicture(r.t, address)
@@ -218,8 +220,7 @@ func (r *reader) addEdge() {
 	r.follow("## Use one address")
 	peer.awaitPicture(r.t, r.addresses("## Use one address")...)
 
-	// The edge, which has no slate, must not stand in the way of the next change.
-	peer.run(r.t, "echo 'limits: {sessions: 5000}' >>shared.yaml; srsx config apply shared.yaml")
+	r.follow("## Take an edge out")
 }
 
 func (r *reader) findStutter() {

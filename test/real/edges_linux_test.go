@@ -83,7 +83,7 @@ func (n *internet) awaitEdgeOf(key admin.CreatedKey, sessions int, avoided *rent
 	wanted := make(map[string]*rentedEdge)
 	for _, e := range n.edges {
 		if e != avoided {
-			wanted["edges/"+e.Node] = e
+			wanted[e.Node+"/"+e.Node] = e
 		}
 	}
 

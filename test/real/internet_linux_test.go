@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -21,10 +22,7 @@ import (
 	"srsx/test/realorigin"
 )
 
-const (
-	edgeToken    = "0f1e2d3c4b5a69788796a5b4c3d2e1f0"
-	edgeSessions = 12
-)
+const edgeSessions = 12
 
 // internet is an origin behind three proxies, and three rented edges that reach them over long lines.
 type internet struct {
@@ -32,6 +30,7 @@ type internet struct {
 	network *netns.Network
 	ca      *certtest.CA
 	proxies []*peertest.Peer
+	hosts   []*netns.Host          // of the proxies
 	edges   map[string]*rentedEdge // by public host
 	viewers *netns.Host
 	client  *http.Client // at the viewers' host
@@ -49,13 +48,14 @@ func newInternet(t *testing.T, origin realorigin.Program) *internet {
 	n.client = &http.Client{Transport: &http.Transport{DialContext: n.viewers.DialContext, TLSClientConfig: n.ca.Trust(""), DisableKeepAlives: true}}
 
 	hosts := []*netns.Host{n.network.Host(t), n.network.Host(t), n.network.Host(t)}
+	n.hosts = hosts
 	n.network.Name(t, "proxy.test", hosts[0].IP(), hosts[1].IP(), hosts[2].IP())
 
 	started := (&show{origin: origin}).startOriginAt(t, n.network.Host(t), "origin1")
 	n.startProxies(hosts, entry("origin1", origin.Kind, started.Ports))
 
 	for i, roundTrip := range []time.Duration{80 * time.Millisecond, 120 * time.Millisecond, 160 * time.Millisecond} {
-		n.startEdge(fmt.Sprint("edge", i+1), hosts, roundTrip)
+		n.startEdge(fmt.Sprint("edge", i+1), roundTrip)
 	}
 
 	return n
@@ -69,7 +69,7 @@ func (n *internet) certificate(names ...string) (file string) {
 }
 
 func (n *internet) startProxies(hosts []*netns.Host, origin string) {
-	config := fmt.Sprintf("tokens: [{name: edges, role: edge, token: %q}]\norigins:\n%s", edgeToken, origin)
+	config := "origins:\n" + origin
 	cluster := peertest.Cluster{Seeds: "proxy.test", Config: config, Flags: []string{"-redirect", "-tls-only", "rtmp,http,api"}}
 
 	options := make([]peertest.Options, len(hosts))
@@ -83,17 +83,20 @@ func (n *internet) startProxies(hosts []*netns.Host, origin string) {
 	}
 }
 
-func (n *internet) startEdge(name string, proxies []*netns.Host, roundTrip time.Duration) {
+func (n *internet) startEdge(name string, roundTrip time.Duration) {
 	h := n.network.Host(n.t)
 	e := &rentedEdge{lines: []*netns.Line{
-		netns.Connect(n.t, []*netns.Host{h}, proxies, netns.Conditions{RoundTrip: roundTrip, TCPLoss: 0.1}),
+		netns.Connect(n.t, []*netns.Host{h}, n.hosts, netns.Conditions{RoundTrip: roundTrip, TCPLoss: 0.1}),
 		netns.Connect(n.t, []*netns.Host{n.viewers}, []*netns.Host{h}, netns.Conditions{RoundTrip: 20 * time.Millisecond}),
 	}}
+
+	var added admin.AddedEdge
+	n.command(len(n.edges)%len(n.proxies), &added, "edge", "add", name)
 
 	e.Peer = peertest.Start(n.t, peertest.Options{
 		Node: name, Host: h, Config: fmt.Sprintf("limits: {sessions: %d}", edgeSessions),
 		Flags: []string{
-			"-role", "edge", "-upstream", "tls://proxy.test", "-upstream-ca", n.ca.File, "-upstream-token", edgeToken,
+			"-role", "edge", "-upstream", strings.Join(added.Upstream, ","), "-upstream-ca", n.ca.File, "-upstream-token", added.Token,
 			"-public-host", h.IP(), "-cert", n.certificate(h.IP()),
 		},
 	})

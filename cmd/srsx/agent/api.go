@@ -15,6 +15,7 @@ import (
 	"srsx/cmd/srsx/agent/site"
 	"srsx/cmd/srsx/backend"
 	"srsx/lb/local"
+	"srsx/lb/locate"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/admin/peers"
@@ -42,7 +43,7 @@ func (a *agent) newAdmin() *admin.Server {
 		Role: a.config.Role, Sign: a.site.Sign, Redact: a.guard.Redact, Probe: a.kinds.CheckPorts, Uplink: &a.uplink, Kinds: a.kinds,
 		Identify: a.kinds.Identify, Adviser: a.adviser, OwnFindings: checker.OwnFindings, OriginWait: a.router.OriginWait,
 		SiteAt: a.site.At, ClientRules: rules, DroppedDatagrams: a.listeners.DroppedDatagrams, Outcomes: a.outcomes,
-		StreamOf: a.vhosts.StreamOf, Locator: a.site.Locator,
+		StreamOf: a.vhosts.StreamOf, Locator: a.site.Locator, EdgeDrains: locate.Drains{Store: a.store},
 		Store: a.store, Configuration: a.configs, Channels: a.channels, Backups: a.newBackups(), Joined: a.ready,
 		Leader: func() string { return a.node },
 		Group:  a.peers, Edges: a.hub.Edges, HasEdges: a.guard.HasEdgeTokens,
@@ -81,7 +82,10 @@ func (a *agent) startAPIs(ctx context.Context) {
 	}
 	api.Handle("GET "+edgelink.Path, a.hub)
 	if a.webrtc != nil {
-		api.Handle("/", a.webrtc)
+		api.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+			a.site.NoteArrival("api", r)
+			a.webrtc.ServeHTTP(w, r)
+		})
 	}
 	a.serveHTTP(ctx, "api", api)
 

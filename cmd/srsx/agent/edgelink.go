@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"srsx/lb"
+	"srsx/proxy/admin"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/edgelink"
 	"srsx/proxy/session/routing"
@@ -50,6 +51,8 @@ func (a *agent) upstreamGate() routing.Upstream {
 }
 
 func (a *agent) newHub() *edgelink.Hub {
+	admin.OfferUpstream(a.peers, func() admin.Upstream { return a.site.AsUpstream(a.address) })
+
 	return edgelink.NewHub(edgelink.HubConfig{
 		Gate: a.router, Guard: a.guard, Hooks: a.hooks, VHosts: a.vhosts, Audience: a.policy.Audience, Held: a.configs.Held,
 		Alert: func(ctx context.Context, streams []lb.Stream) { a.admin.Monitor().Alert(ctx, streams) },

@@ -9,6 +9,8 @@ import (
 
 func (a *agent) newLocator() *locate.Locator {
 	c := locate.Config{
+		Drains:    locate.Drains{Store: a.store},
+		Published: a.router.PublishedRates,
 		Group:     a.peers,
 		Regions:   func() *locate.Regions { return a.current().ViewerRegions() },
 		IsGuarded: func(s lb.Stream) bool { return a.configs.Held() != nil || a.policy.Audience(s) != access.Everyone },
@@ -16,7 +18,7 @@ func (a *agent) newLocator() *locate.Locator {
 
 	if a.config.Role != "proxy" {
 		gauge := &site.Gauge{Site: a.site.AsEdge(), Sessions: a.router.All, Current: a.current, Ready: a.ready, Origins: a.balancer.Origins}
-		c.Measure = gauge.Measure
+		c.Measure = func() lb.EdgeReport { return a.site.Complete(gauge.Measure()) }
 		c.IsPublic = a.config.PublicHost != ""
 	}
 

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -116,8 +117,9 @@ func TestOnlyNewViewersAreRedirected(t *testing.T) {
 			}
 
 			keepsMethod := status == map[string]int{"GET": 302, "POST": 307}[c.method]
+			location := regexp.MustCompile(`srsx_way=[^&]*&`).ReplaceAllString(got.Get("Location"), "")
 
-			return keepsMethod && got.Get("Location") == "http://"+c.to && got.Get("Access-Control-Allow-Origin") == "*"
+			return keepsMethod && location == "http://"+c.to && got.Get("Access-Control-Allow-Origin") == "*"
 		})
 	}
 

@@ -35,6 +35,9 @@ func (a *agent) startServers(ctx context.Context) (err error) {
 	}
 	a.startSRT(ctx)
 	a.startAPIs(ctx)
+	if a.config.Role == "edge" {
+		a.tasks.Go(func() error { a.site.EnforceDeadline(ctx, a.router.Table); return nil })
+	}
 	a.isServing.Store(true)
 	return nil
 }
@@ -89,7 +92,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		Log:           a.log,
 		HintKey:       backend.SigningKey(a.backend.Fleet, "hls hints", a.localKey),
 		Locate:        a.site.ServeLocation,
-		Redirect:      a.site.Redirector("http"),
+		Site:          a.site,
 		Static:        player.FS(),
 		Versions:      a.admin.Versions(),
 		Engine:        engine,
@@ -169,7 +172,10 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 		Candidates: a.config.Candidates(), Bound: bound, Port: a.listeners.Port("rtc"), ViewerID: a.viewerID(), Keys: a.guard.Keys(),
 		Recheck: a.guard.Recheck, Profiles: a.kinds, Adviser: a.adviser, Credentials: a.kinds.CredentialsOf, Uplink: &a.uplink,
 		PathsOf: a.whipPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery, Guarded: a.router.GuardsAny,
-		Group: a.peers, Redirect: a.site.Redirector("api"),
+		Group: a.peers,
+	}
+	if a.config.Redirect {
+		cfg.Redirect = a.site.RedirectWHEP
 	}
 	if a.config.Role != "proxy" {
 		cfg.Site = a.site.AsEdge()

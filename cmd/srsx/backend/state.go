@@ -10,6 +10,7 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/jobs"
+	"srsx/lb/locate"
 	"srsx/lb/replicated"
 	"srsx/lb/shared"
 	"srsx/proxy/admin"
@@ -19,7 +20,7 @@ import (
 
 // Schema returns the tables of all parts.
 func Schema() shared.Schema {
-	return slices.Concat(reconfig.Tables(), streamkey.Tables(), control.Tables(), replicated.Tables(), redisPeerTables())
+	return slices.Concat(reconfig.Tables(), streamkey.Tables(), control.Tables(), locate.Tables(), replicated.Tables(), redisPeerTables())
 }
 
 // StartedWithState reports whether the peer has a Raft state or items of its fleet from its previous run.

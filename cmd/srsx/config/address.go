@@ -66,18 +66,6 @@ func hostOf(addr string) string {
 
 func checkSeed(seed string) error { return cmp.Or(gossip.CheckSeed(seed), checkHost(hostOf(seed))) }
 
-func checkUpstream(text string) error {
-	host, hasTLS := cutTLSScheme(text)
-	if strings.Contains(host, "://") || (hasTLS && host == "") {
-		return fmt.Errorf("%.64q is neither HOST nor tls://HOST", text)
-	}
-
-	if err := checkHost(host); err != nil {
-		return fmt.Errorf("%w; for other ports, list the peer as an origin in the file", err)
-	}
-	return nil
-}
-
 // checkAdvertise allows a port outside a cluster, where it is the port of WebRTC's candidate.
 func (c *Config) checkAdvertise() error {
 	host := c.Advertise

@@ -104,7 +104,7 @@ type Config struct {
 	BackendSRT     string `env:"PROXY_DEFAULT_BACKEND_SRT" as:"address" reload:"true" help:"its SRT endpoint, or off (default: 10080, unless RTMP is set)"`
 
 	Role          string        `flag:"role" env:"PROXY_ROLE" default:"proxy" as:"enum proxy edge both" help:"proxy: relay each client; edge: pull each stream once from -upstream for all viewers; both: pull it once from its origin"`
-	Upstream      []string      `flag:"upstream" env:"PROXY_UPSTREAM" as:"hosts" help:"comma-separated peers to pull from, at their default ports; tls://HOST encrypts the link (for other ports, list them as origins in the file)"`
+	Upstream      []string      `flag:"upstream" env:"PROXY_UPSTREAM" as:"hosts" help:"comma-separated peers to pull from; tls://HOST encrypts the link, and HOST?http=443&api=8443 names other ports"`
 	UpstreamToken string        `flag:"upstream-token" env:"PROXY_UPSTREAM_TOKEN" as:"secret" help:"token with the role edge at -upstream, whose rules, keys and hooks then decide on this edge's clients"`
 	UpstreamCA    string        `flag:"upstream-ca" env:"PROXY_UPSTREAM_CA" reload:"true" help:"CA certificates (PEM) to trust for a tls:// upstream, and for origins with tls: true (default: the system's)"`
 	UpstreamQuery string        `flag:"upstream-query" env:"PROXY_UPSTREAM_QUERY" as:"secret" help:"query that an edge or a channel sends upstream, such as token=abc; viewer: the first viewer's query"`

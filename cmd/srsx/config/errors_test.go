@@ -30,6 +30,7 @@ func TestFlagErrorsNameFlagAndAllowedValues(t *testing.T) {
 		"agent -check -role edge":             {command.ExitFailed, []string{"role edge", "upstream"}},
 		"agent -check -role origin":           {command.ExitFailed, []string{"-role", `"origin"`, "proxy, edge, both"}},
 		"agent -check -upstream http://a":     {command.ExitFailed, []string{"-upstream", "http://a"}},
+		"agent -check -upstream a?web=80":     {command.ExitFailed, []string{"-upstream", "web=80", "=PORT"}},
 		"agent -check -upstream a -join b":    {command.ExitFailed, []string{"upstream", "cluster"}},
 		"agent -check -edge-cache much":       {command.ExitFailed, []string{"-edge-cache", `"much"`, "256MB"}},
 		"agent -check -edge-cache-dir /no/x":  {command.ExitFailed, []string{"edge-cache-dir", "/no/x", "folder"}},

@@ -31,14 +31,11 @@ func (c *Config) resolveStaticOrigins() error {
 			return o.wrap(i, err)
 		}
 	}
-	for _, text := range c.Upstream { // to an edge, an upstream peer is an origin
-		host, hasTLS := cutTLSScheme(text)
-		err := c.addStatic(rules, registration.Heartbeat{
-			IP: host, Server: host, Service: "upstream", PID: "0",
-			RTMP: []string{"11935"}, HTTP: []string{"18080"}, API: []string{"11985"}, SRT: []string{"20080"}, RTC: []string{"18000"},
-		}, hasTLS)
+	for _, text := range c.Upstream {
+		peer, _ := parseUpstream(text) // validated
+		err := c.addStatic(rules, peer.heartbeat(), peer.HasTLS)
 		if err != nil {
-			return fmt.Errorf("upstream %q: %w", host, err)
+			return fmt.Errorf("upstream %q: %w", peer.Host, err)
 		}
 	}
 	if c.BackendEnabled {

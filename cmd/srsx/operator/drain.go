@@ -111,7 +111,7 @@ func (c call) await(ctx context.Context, step func(context.Context) (pending str
 			return err
 		}
 		if timeout > 0 && time.Since(started) >= timeout {
-			return fmt.Errorf("after %s, origin %s %s", timeout, c.Args().First(), pending)
+			return fmt.Errorf("after %s, %s %s %s", timeout, c.Lineage()[1].Command.Name, c.Args().First(), pending)
 		}
 		if !jobs.Sleep(ctx, pollInterval) {
 			return ctx.Err()

@@ -153,7 +153,18 @@ func originHelp() helpTexts {
 			about:    "N is from 0 to 10000, and the default is 100. An origin with 50 gets half the usual share. One with 0 gets no new streams.",
 			examples: "srsx origin weight origin-1 50",
 		},
-		"edge":         {about: "An edge pulls each stream once, and sends it to many viewers. Start one with `srsx agent -role edge`."},
+		"edge": {about: "An edge pulls each stream once, and sends it to many viewers. EDGE is its name, or that of its token."},
+		"edge add": {
+			about:    "The edge stays outside the cluster, whose rules, keys and hooks decide on its clients.",
+			examples: "srsx edge add paris -public-host paris.example.com -acme",
+		},
+		"edge drain": {
+			about: "HLS viewers that came by a redirect move to another edge, if their player can. " +
+				"Other clients stay until the deadline. The drain lasts until `srsx edge ready`, also through restarts.",
+			examples: "srsx edge drain paris -wait -deadline 10m",
+		},
+		"edge ready":   {examples: "srsx edge ready paris"},
+		"edge remove":  {about: "Drain the edge first, to spare its viewers.", examples: "srsx edge remove paris"},
 		"edge inspect": {examples: "srsx edge inspect paris/edge1"},
 		"capacity": {
 			about: "A pool is the origins with one label, and the pool `*` has all origins. " +

@@ -12,15 +12,6 @@ import (
 
 const edgeLoadsPath = "/api/v1/capacity/edges"
 
-func (b builder) edgeCommand() *cli.Command {
-	edge := listItem{noun: "edge", path: edgeLoadsPath, key: "edges", names: []string{"name"}, fields: edgeLayout().short}
-
-	return &cli.Command{Name: "edge", Usage: "list and inspect the peers that fan streams out to viewers", Subcommands: []*cli.Command{
-		b.command("list", "list the edges, and how full they are", showEdgeLoads),
-		b.command("inspect EDGE", "show one edge", edge.inspect),
-	}}
-}
-
 func (b builder) locateCommand() *cli.Command {
 	return b.command("locate STREAM", "show to which edge a viewer is sent, and why", onPlacement(explainEdges),
 		&cli.StringFlag{Name: "client", Usage: "IP address of the viewer, for its region"},

@@ -12,6 +12,7 @@ import (
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
 	"srsx/proxy/admin"
+	"srsx/proxy/session/streamkey"
 )
 
 // plan is a change that has been validated.
@@ -284,6 +285,10 @@ func (m *Manager) check(ctx context.Context, text string) (found findings, err e
 	warnings, err := next.CheckSharedHosts(ctx, m.config.Resolver)
 	if shared.Has("channels") {
 		warnings = slices.Concat(warnings, fileWarnings(next), next.HiddenChannels())
+	}
+	edgeTokens := len(next.Access().EdgeTokens()) + len(streamkey.In(m.config.Store).EdgeTokens())
+	if shared.Has("limits") && edgeTokens > 0 {
+		warnings = append(warnings, "the shared limits do not apply at edges with a token; set limits in the file of each edge")
 	}
 	for _, section := range next.EffectiveSections() {
 		wasShared := s.shared.Has(section.Name)

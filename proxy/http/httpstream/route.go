@@ -8,6 +8,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/http/hls"
+	"srsx/proxy/http/httpstream/wayback"
 	"srsx/proxy/transport/cors"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/http1"
@@ -20,7 +21,12 @@ var (
 )
 
 func (s *Server) route(r *http1.Request) http1.Handler {
+	if s.config.Site != nil {
+		s.config.Site.NoteArrival("http", r.Request)
+	}
+
 	stays := hop.TakeLocated(r.Request)
+	mark := wayback.Take(r.Request)
 	s.config.Keys.RemoveFromHeader(r.Header)
 
 	switch {
@@ -47,11 +53,16 @@ func (s *Server) route(r *http1.Request) http1.Handler {
 		return http1.Refuse(err)
 	}
 
-	if stays {
+	if s.config.Site == nil {
 		return handler
 	}
 
-	return s.orRedirect(r, handler)
+	handler = s.withWayBack(r, mark, handler)
+	if stays || (mark.Step != "" && !mark.Returns()) {
+		return handler
+	}
+
+	return s.orRedirect(r, mark, handler)
 }
 
 // routeStream returns nil if the request is for no stream. HLS goes first, because segments

@@ -45,8 +45,7 @@ type Config struct {
 	Challenges http.Handler // serves /.well-known/acme-challenge/
 
 	Locate http.HandlerFunc // serves /locate.json
-	// Redirect returns the URL to which a new viewer is sent, or "" to serve it here. Optional.
-	Redirect func(*http.Request, lb.Stream) string
+	Site   Site             // optional
 
 	OriginTimeout time.Duration // for an origin's head, and each 16 KB of a file; default 20 s
 	HeaderTimeout time.Duration // for a client's head; default 10 s

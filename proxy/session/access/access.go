@@ -79,7 +79,7 @@ type Guard struct {
 // New returns a guard.
 func New(config Config, peers Peers) *Guard {
 	peers.Group = cmp.Or(peers.Group, group.New("", ""))
-	g := &Guard{started: time.Now(), peers: peers, visits: newVisits(), search: newSignerSearch(), tokens: newTokens(), edges: newEdgeTokens()}
+	g := &Guard{started: time.Now(), peers: peers, visits: newVisits(), search: newSignerSearch(), tokens: newTokens(), edges: newEdgeTokens(peers.StreamKeys)}
 	g.Configure(config)
 
 	callVisits.Serve(peers.Group, g.hearVisits)

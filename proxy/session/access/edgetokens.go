@@ -2,17 +2,19 @@ package access
 
 import (
 	"crypto/hmac"
+	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
 	"net/netip"
 	"strings"
-	"sync/atomic"
+	"sync"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/inet"
+	"srsx/proxy/session/streamkey"
 )
 
 // An edge's token opens its link, and never travels with media. It signs two things instead:
@@ -26,6 +28,18 @@ type EdgeToken struct {
 	Name   string
 	Secret string
 	From   inet.Networks // empty: all
+
+	isHash bool // Secret is a [streamkey.EdgeToken.Hash], which opens no link
+}
+
+// is reports whether a client has shown the token itself.
+func (t EdgeToken) is(shown string) bool {
+	if t.isHash {
+		sum := sha256.Sum256([]byte(shown))
+		shown = string(sum[:])
+	}
+
+	return hmac.Equal([]byte(t.Secret), []byte(shown))
 }
 
 func (t EdgeToken) allows(addr netip.Addr) bool { return len(t.From) == 0 || t.From.Contains(addr) }
@@ -36,30 +50,62 @@ func digestOfEdge(secret string) string {
 }
 
 type edgeTokens struct {
-	byDigest atomic.Pointer[map[string]EdgeToken]
-	users    *lru.Cache[netip.Addr, string] // the digest of the token that an address has used last
+	stored streamkey.Keys
+	users  *lru.Cache[netip.Addr, string] // the digest of the token that an address has used last
+
+	mu       sync.Mutex // guards the rest
+	ofFile   []EdgeToken
+	byDigest map[string]EdgeToken // of the file and the store; never changed in place
+	outdated <-chan struct{}
 }
 
-func newEdgeTokens() *edgeTokens {
+func newEdgeTokens(stored streamkey.Keys) *edgeTokens {
 	const maxUsers = 1 << 12
 
-	t := &edgeTokens{}
-	t.byDigest.Store(new(map[string]EdgeToken))
+	t := &edgeTokens{stored: stored}
+	t.load()
 	t.users, _ = lru.New[netip.Addr, string](maxUsers) // fails only without a size
 
 	return t
 }
 
+// load needs t.mu.
+func (t *edgeTokens) load() {
+	t.outdated = t.stored.EdgeTokensChanged()
+
+	t.byDigest = make(map[string]EdgeToken)
+	for _, token := range t.stored.EdgeTokens() {
+		t.byDigest[digestOfEdge(token.Hash)] = EdgeToken{Name: token.Name, Secret: token.Hash, isHash: true}
+	}
+	for _, token := range t.ofFile {
+		t.byDigest[digestOfEdge(token.Secret)] = token
+	}
+}
+
+// all returns the tokens by digest. It never lags behind the store.
+func (t *edgeTokens) all() map[string]EdgeToken {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	select {
+	case <-t.outdated:
+		t.load()
+	default:
+	}
+
+	return t.byDigest
+}
+
 func (t *edgeTokens) has(digest string) bool {
-	_, found := (*t.byDigest.Load())[digest]
+	_, found := t.all()[digest]
 
 	return found
 }
 
 // find returns the token that a client has proved to have, and its digest, which is "" without one.
-func (t *edgeTokens) find(client netip.Addr, isProved func(secret string) bool) (_ EdgeToken, digest string) {
-	for digest, token := range *t.byDigest.Load() {
-		if token.allows(client) && isProved(token.Secret) {
+func (t *edgeTokens) find(client netip.Addr, isProved func(EdgeToken) bool) (_ EdgeToken, digest string) {
+	for digest, token := range t.all() {
+		if token.allows(client) && isProved(token) {
 			t.users.Add(client, digest)
 			return token, digest
 		}
@@ -68,22 +114,21 @@ func (t *edgeTokens) find(client netip.Addr, isProved func(secret string) bool) 
 	return EdgeToken{}, ""
 }
 
-// SetEdgeTokens replaces the tokens of edges. Call it before [Guard.SetTokens], which announces the change.
+// SetEdgeTokens replaces the edges' tokens of the configuration file. Call it before [Guard.SetTokens], which announces the change.
 func (g *Guard) SetEdgeTokens(tokens []EdgeToken) {
-	byDigest := make(map[string]EdgeToken, len(tokens))
-	for _, token := range tokens {
-		byDigest[digestOfEdge(token.Secret)] = token
-	}
+	g.edges.mu.Lock()
+	defer g.edges.mu.Unlock()
 
-	g.edges.byDigest.Store(&byDigest)
+	g.edges.ofFile = tokens
+	g.edges.load()
 }
 
 // HasEdgeTokens reports whether edges can link to this peer.
-func (g *Guard) HasEdgeTokens() bool { return len(*g.edges.byDigest.Load()) > 0 }
+func (g *Guard) HasEdgeTokens() bool { return len(g.edges.all()) > 0 }
 
 // FindEdgeToken returns the token with a secret, if a client at that address may use it.
 func (g *Guard) FindEdgeToken(secret string, client netip.Addr) (token EdgeToken, found bool) {
-	token, digest := g.edges.find(client, func(own string) bool { return hmac.Equal([]byte(own), []byte(secret)) })
+	token, digest := g.edges.find(client, func(t EdgeToken) bool { return t.is(secret) })
 
 	return token, digest != ""
 }
@@ -101,7 +146,7 @@ func (c *check) applyEdgeProof() bool {
 		return false
 	}
 
-	_, c.grant.Edge = c.guard.edges.find(c.request.Client.Addr(), func(secret string) bool { return c.provesPull(c.own, []string{secret}) })
+	_, c.grant.Edge = c.guard.edges.find(c.request.Client.Addr(), func(t EdgeToken) bool { return c.provesPull(c.own, []string{t.Secret}) })
 
 	return c.grant.Edge != ""
 }
@@ -131,7 +176,7 @@ func (g *Guard) ApplyPass(r *proxy.Request) error {
 	}
 
 	address, mac, _ := strings.Cut(r.Pass, "-")
-	token, digest := g.edges.find(r.Client.Addr(), func(secret string) bool { return hmac.Equal([]byte(mac), []byte(passMAC(secret, address))) })
+	token, digest := g.edges.find(r.Client.Addr(), func(t EdgeToken) bool { return hmac.Equal([]byte(mac), []byte(passMAC(t.Secret, address))) })
 
 	var client netip.AddrPort
 	binary, _ := hex.DecodeString(address) // the next step fails then

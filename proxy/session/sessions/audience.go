@@ -39,6 +39,12 @@ func (m *AudienceMeter) Read(all []*Entry, now time.Time, assumedRate int64) (us
 	m.advance(all, now)
 
 	usage.Sessions = slotsOf(all)
+	for _, e := range all {
+		if e.Request.Publish && e.Request.Kind != proxy.ChannelKind {
+			usage.Publishers++
+		}
+	}
+
 	for stream, a := range m.byStream {
 		pull := lb.EdgePull{Stream: stream.Short(), Viewers: a.players}
 		rate := assumedRate
@@ -94,6 +100,18 @@ func (m *AudienceMeter) advance(all []*Entry, now time.Time) {
 	m.at = now
 	m.sent = sent
 	m.byStream = byStream
+}
+
+// PublishedRates returns the mean bytes a second of each encoder, by the short name of its stream.
+func (t *Table) PublishedRates() map[string]int64 {
+	rates := make(map[string]int64)
+	for _, e := range t.All() {
+		if e.Request.Publish && time.Since(e.Started) > 2*time.Second {
+			rates[e.Request.Stream.Short()] = int64(float64(e.in.Load()) / time.Since(e.Started).Seconds())
+		}
+	}
+
+	return rates
 }
 
 // slotsOf counts sessions as their limit does.

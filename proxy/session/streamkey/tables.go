@@ -26,6 +26,7 @@ func Tables() []lb.Table {
 	return []lb.Table{
 		{Name: keyTable, RestrictsAccess: true, Fingerprint: id, Expiry: keyExpiry},
 		{Name: indexTable, RestrictsAccess: true, Fingerprint: id},
+		{Name: edgeTable, RestrictsAccess: true, Fingerprint: id},
 		{Name: revokedTable, RestrictsAccess: true, Expiry: keyExpiry},
 		{Name: rangeTable, RestrictsAccess: true, Compact: compactRevoked},
 		{Name: vhostTable, RestrictsAccess: true, Exempts: true},

@@ -34,7 +34,7 @@ func withError(n int, errno unix.Errno) (int, error) {
 
 // SendFile sends a part of a file as the next bytes of the body, without a copy if possible.
 func (w *Writer) SendFile(file *os.File, offset, size int64) error {
-	if !w.conn.plain || w.Length < 0 || !w.HasBody() {
+	if !w.conn.plain || w.Length < 0 || !w.HasBody() || w.Editor != nil {
 		return w.Copy(io.NewSectionReader(file, offset, size))
 	}
 	if err := w.Flush(); err != nil {
@@ -48,7 +48,7 @@ func (w *Writer) SendFile(file *os.File, offset, size int64) error {
 // relayBody sends the rest of a body, of which nothing is buffered if its length is known. It
 // splices a long one from socket to socket.
 func (w *Writer) relayBody(r *Response) error {
-	if r.left < minSplice || !w.conn.plain || !r.conn.plain {
+	if r.left < minSplice || !w.conn.plain || !r.conn.plain || w.Editor != nil {
 		return w.Copy(r)
 	}
 	p, err := getPipe()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -15,6 +16,9 @@ import (
 
 // bufferSize is how much of a body is buffered or copied at a time, in bytes.
 const bufferSize = 32 << 10
+
+// maxHeld is the longest body that an [Editor] gets, in bytes. A longer one passes unchanged.
+const maxHeld = 1 << 20
 
 // Writer writes one response. It buffers the head and the start of the body, so a short
 // response takes one write and gets a Content-Length.
@@ -36,7 +40,9 @@ type exchange struct {
 	Length  int64         // of the body; default -1: unknown
 	Session proxy.Session // counts the body's bytes; may be nil
 	CORS    Header        // sent unless Header has its own; it survives Reset
+	Editor  Editor        // holds the whole response back until End; may be nil
 
+	held    []byte // the body so far, for Editor
 	conn    *clientConn
 	request *Request
 	sent    int64 // bytes of the body
@@ -46,6 +52,12 @@ type exchange struct {
 	last    bool // the connection closes after this response
 
 	incomplete bool // the client must not take the body for whole
+}
+
+// Editor changes a response before it is sent.
+type Editor interface {
+	// Edit returns the new body. It may set the status and the header.
+	Edit(w *Writer, body []byte) []byte
 }
 
 func (c *clientConn) newWriter(r *Request) *Writer {
@@ -66,6 +78,7 @@ func (w *Writer) recycle() {
 func (w *Writer) reset() {
 	w.Status = http.StatusOK
 	w.Length = -1
+	w.held = nil
 	w.body = w.body[:0]
 	w.Header = w.Header[:0]
 }
@@ -98,6 +111,13 @@ func (w *Writer) Write(p []byte) (n int, err error) {
 
 // Flush sends the head, unless it is sent, and the buffered body.
 func (w *Writer) Flush() error {
+	if w.Editor != nil && len(w.held) < maxHeld {
+		w.held = append(w.held, w.body...)
+		w.body = w.body[:0]
+		return nil
+	}
+
+	w.release()
 	body := w.body
 	wire := w.wire[:0]
 	w.body = w.body[:0]
@@ -127,6 +147,15 @@ func (w *Writer) Flush() error {
 	return w.conn.send(wire)
 }
 
+// release puts what was held back into the buffer.
+func (w *Writer) release() {
+	if w.Editor != nil {
+		w.body = slices.Concat(w.held, w.body)
+		w.held = nil
+		w.Editor = nil
+	}
+}
+
 func (w *Writer) count(n int) {
 	w.sent += int64(n)
 	if w.Session != nil && n > 0 {
@@ -143,6 +172,13 @@ func (w *Writer) End() error {
 		return nil
 	}
 	w.ended = true
+
+	if editor := w.Editor; editor != nil {
+		w.release()
+		w.body = editor.Edit(w, w.body)
+		w.Length = -1
+	}
+
 	if !w.started && w.Length < 0 && (w.HasBody() || len(w.body) > 0) {
 		w.Length = int64(len(w.body))
 	}

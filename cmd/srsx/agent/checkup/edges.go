@@ -24,9 +24,11 @@ func edgeFindings(edges []lb.EdgeLoad, c *config.Config) (findings []doctor.Find
 		case lb.EdgeFull:
 			warn(describeFull(e))
 		case lb.EdgeSilent:
-			warn(e.Name+" sends no reports, so it gets no viewers", "check its host and its log; it leaves this list after 10 minutes")
+			warn(e.Name+" sends no reports, so it gets no viewers", "check its host and its log; it leaves this list after 10 minutes, or when you drain or remove it")
 		case lb.EdgeNotReady:
-			warn(e.Name+" is not ready, so it gets no viewers", "run srsx doctor there")
+			warn(e.Name+" is not ready, so it gets no viewers: "+e.Problem, "run srsx doctor there")
+		case lb.EdgeUnreached:
+			warn(e.Name+": "+e.Problem, "open that address from outside; check its DNS name, firewall and certificate")
 		}
 
 		isDefined := slices.ContainsFunc(c.Regions, func(r config.Region) bool { return r.Name == e.Region })

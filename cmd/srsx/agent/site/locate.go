@@ -9,7 +9,6 @@ import (
 	"srsx/lb"
 	"srsx/proxy/admin"
 	"srsx/proxy/inet/urltext"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/web/address"
 )
@@ -85,47 +84,4 @@ func (s *Site) addressesAt(edge lb.EdgeSite, wanted address.Request) locatedEdge
 	}
 
 	return located
-}
-
-// Redirector returns a function that gives the URL of a viewer's request at the best edge, or "" if this peer
-// should serve it. listener is http or api. Without -redirect, the function is nil.
-func (s *Site) Redirector(listener string) func(*http.Request, lb.Stream) string {
-	if !s.Settings.Redirect {
-		return nil
-	}
-
-	return func(r *http.Request, stream lb.Stream) string {
-		question := s.questionOf(r, stream)
-		question.Listener = listener
-
-		edges := s.Locator.Locate(r.Context(), question)
-		if len(edges) == 0 || edges[0].Name == s.Node {
-			return ""
-		}
-
-		return edges[0].Base(listener, "http") + targetAtEdge(r, stream)
-	}
-}
-
-// targetAtEdge returns a request's path and query as the viewer wrote them. The host name no longer tells the vhost.
-func targetAtEdge(r *http.Request, stream lb.Stream) string {
-	target := identify.RawPath(r.URL)
-	if r.URL.RawQuery != "" {
-		target += "?" + r.URL.RawQuery
-	}
-
-	named := urltext.SRSQuery(r.URL.RawQuery)
-	if stream.VHost != lb.DefaultVHost && named["vhost"]+named["domain"] == "" {
-		target = withParameter(target, "vhost="+stream.VHost)
-	}
-
-	return withParameter(target, hop.Located)
-}
-
-func withParameter(target, parameter string) string {
-	if strings.Contains(target, "?") {
-		return target + "&" + parameter
-	}
-
-	return target + "?" + parameter
 }

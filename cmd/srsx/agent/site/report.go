@@ -1,6 +1,7 @@
 package site
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -52,10 +53,44 @@ func limitToUpstreams(report *lb.EdgeReport, upstreams []lb.OriginStatus) {
 	}
 }
 
+// Complete adds to a report what the site knows: the arrivals, and a certificate that viewers would refuse.
+func (s *Site) Complete(report lb.EdgeReport) lb.EdgeReport {
+	report.Arrivals = map[string]uint64{"http": s.arrivals.http.Load(), "api": s.arrivals.api.Load()}
+	report.NotReady = cmp.Or(report.NotReady, s.certificateProblem())
+
+	return report
+}
+
+// certificateProblem does not judge the issuer, which viewers may trust although this host does not.
+func (s *Site) certificateProblem() string {
+	host := s.Settings.PublicHost
+	_, isMapped := s.Settings.PublicPort("http") // another server may show its own certificate
+	if s.Certs == nil || host == "" || isMapped {
+		return ""
+	}
+
+	problem := "it has no certificate for " + host
+	for _, cert := range s.Certs.InUse() {
+		switch {
+		case cert.VerifyHostname(host) != nil:
+			continue
+		case time.Now().After(cert.NotAfter):
+			problem = "its certificate has expired"
+		case time.Now().Before(cert.NotBefore):
+			problem = "its certificate is not valid yet"
+		default:
+			return ""
+		}
+	}
+
+	return problem
+}
+
 // AsEdge returns where viewers reach this peer.
 func (s *Site) AsEdge() lb.EdgeSite {
 	c := s.Settings
 	edge := lb.EdgeSite{Name: s.Node, Host: c.PublicHost, Region: c.Region, Redirects: c.Redirect, Ports: make(map[string]lb.EdgePort)}
+	edge.LeadsBack = true
 
 	for _, flag := range []string{"rtmp", "http", "api", "srt"} {
 		if port := s.portOf(flag); port.Number != 0 {

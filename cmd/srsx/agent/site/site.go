@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"srsx/cmd/srsx/agent/listeners"
@@ -34,6 +35,8 @@ type Site struct {
 	Balancer  lb.Balancer
 	Edges     *edge.Monitor
 	Locator   *locate.Locator
+
+	arrivals struct{ http, api atomic.Uint64 }
 }
 
 // Sign makes a stream's signed addresses at this peer's ports. called is the host at which the

@@ -1,0 +1,182 @@
+package agent_test
+
+import (
+	"crypto/sha256"
+	"io"
+	"net/http"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"srsx/test/agenttest"
+	"srsx/test/certtest"
+	"srsx/test/origintest"
+	"srsx/test/waittest"
+)
+
+// runWithNotes requires that a command succeeds, and returns its output without its notes and warnings.
+func runWithNotes(t *testing.T, p *agenttest.Peer, args ...string) string {
+	t.Helper()
+
+	code, out, notes := p.Run(args...)
+	if code != 0 {
+		t.Fatalf("srsx %q = %d: %s", args, code, notes)
+	}
+
+	return out
+}
+
+// addEdge runs the command that "edge add" prints.
+func addEdge(t *testing.T, at *agenttest.Peer, name string, flags ...string) (edge *agenttest.Peer, token string) {
+	t.Helper()
+
+	words := strings.Fields(strings.ReplaceAll(runWithNotes(t, at, "edge", "add", name, "-public-host", "127.0.0.1"), "'", ""))
+	variable, token, _ := strings.Cut(words[0], "=")
+
+	return agenttest.Start(t, agenttest.Options{Env: map[string]string{variable: token}, Flags: append(words[3:], flags...)}), token
+}
+
+func awaitPrinted(t *testing.T, p *agenttest.Peer, command, pattern string) {
+	t.Helper()
+
+	waittest.Eventually(t, command+" prints "+pattern, func() bool {
+		_, out, notes := p.Run(strings.Fields(command)...)
+		return regexp.MustCompile(pattern).MatchString(out + notes)
+	})
+}
+
+func createPlayKey(t *testing.T, p *agenttest.Peer) string {
+	t.Helper()
+
+	return regexp.MustCompile(`sxk_\w+`).FindString(runWithNotes(t, p, "key", "create", "live/cam", "-play"))
+}
+
+func TestEdgeIsAddedDrainedAndRemovedByCommands(t *testing.T) {
+	t.Parallel()
+	proxy := agenttest.Start(t, agenttest.Options{})
+	proxy.StartOrigin(t, origintest.Config{})
+	proxy.Publish(t, "cam")
+	key := createPlayKey(t, proxy)
+
+	edge, token := addEdge(t, proxy, "paris")
+	awaitEdges(t, proxy, 1)
+	agenttest.RequireFrames(t, edge.Play(t, "cam?key="+key), "cam")
+	if len(token) <= sha256.BlockSize {
+		t.Errorf("the hash of a token of %d bytes verifies no signature", len(token))
+	}
+
+	awaitPrinted(t, proxy, "edge inspect paris -format json", `"viewers": ?1`)
+	awaitPrinted(t, proxy, "edge add paris", "exists")
+	awaitPrinted(t, proxy, "edge add a/b", "is not a word")
+	awaitPrinted(t, proxy, "edge drain pari", "not found")
+	awaitPrinted(t, edge, "edge drain paris", "ask a peer of its cluster")
+	awaitPrinted(t, proxy, "config apply -yes "+agenttest.WriteFile(t, "limits: {sessions: 99}"), "do not apply at edges")
+
+	awaitPrinted(t, proxy, "edge drain paris -wait -timeout 1ms", "edge paris still has 1 client")
+	awaitEdges(t, proxy, 0)
+	runWithNotes(t, proxy, "edge", "drain", "paris", "-wait", "-deadline", "0s", "-timeout", "1m")
+	runWithNotes(t, proxy, "edge", "ready", "paris")
+	awaitEdges(t, proxy, 1)
+
+	backup := filepath.Join(t.TempDir(), "backup")
+	runWithNotes(t, proxy, "snapshot", "save", backup)
+	runWithNotes(t, proxy, "edge", "remove", "paris")
+	runWithNotes(t, proxy, "edge", "remove", "paris")
+	awaitPrinted(t, edge, "doctor", "refuses -upstream-token")
+
+	runWithNotes(t, proxy, "snapshot", "restore", backup)
+	status, _ := askAsViewer(t, "GET", "http://"+proxy.API+"/api/v1/edge-link", nil, "Authorization", "Bearer "+token)
+	if status != http.StatusUnauthorized {
+		t.Errorf("after a restore, the removed token gets %d", status)
+	}
+	awaitPrinted(t, proxy, "edge list -format json", `"edges": ?\[\]`)
+}
+
+func TestEdgeWithAWrongCertificateGetsNoViewers(t *testing.T) {
+	t.Parallel()
+	proxy := agenttest.Start(t, agenttest.Options{})
+	ca := certtest.NewCA(t)
+	file := filepath.Join(t.TempDir(), "site.pem")
+
+	ca.Issue(t, file, "other.example")
+	addEdge(t, proxy, "paris", "-cert", file)
+	awaitPrinted(t, proxy, "status", `no\s+certificate\s+for\s+127.0.0.1`)
+	awaitEdges(t, proxy, 0)
+
+	ca.Issue(t, file, "127.0.0.1")
+	awaitEdges(t, proxy, 1)
+}
+
+// loadPlaylist follows redirects. It returns the host that has answered and the playlist's links, or nothing after a refusal.
+func loadPlaylist(t *testing.T, url string, header http.Header) (host string, links []string) {
+	t.Helper()
+
+	request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, url, http.NoBody)
+	request.Header = header
+	request.Close = true
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+
+	text, _ := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusOK {
+		return "", nil
+	}
+
+	for _, uri := range slices.DeleteFunc(strings.Fields(string(text)), func(line string) bool { return line[0] == '#' }) {
+		link, _ := response.Request.URL.Parse(uri)
+		links = append(links, link.String())
+	}
+
+	return response.Request.URL.Host, links
+}
+
+func TestKeyedHLSViewersOutliveTheirEdges(t *testing.T) {
+	t.Parallel()
+	proxy := agenttest.Start(t, agenttest.Options{Flags: []string{"-redirect"}})
+	hlsOriginAt(t, proxy, "a", 3).next.Store(3)
+	key := createPlayKey(t, proxy)
+	paris, _ := addEdge(t, proxy, "paris")
+	awaitEdges(t, proxy, 1)
+
+	address := "http://" + proxy.HTTP + "/live/cam.m3u8?key=" + key
+	_, ofScript := loadPlaylist(t, address, http.Header{"Origin": {"null"}})
+	_, ofVLC := loadPlaylist(t, address, http.Header{"User-Agent": {"VLC/3"}})
+	_, ofUnknown := loadPlaylist(t, address, http.Header{})
+	if len(ofScript) != 3 || len(ofVLC) != 1 || len(ofUnknown) != 3 {
+		t.Fatalf("the links are %q, %q and %q", ofScript, ofVLC, ofUnknown)
+	}
+
+	awaitAt := func(want string, links ...string) {
+		for _, link := range links {
+			waittest.Eventually(t, link+" has segments at "+want, func() bool {
+				host, segments := loadPlaylist(t, link, http.Header{})
+				return host == want && (host == "" || strings.Contains(segments[0], ".ts"))
+			})
+		}
+	}
+
+	rome, _ := addEdge(t, proxy, "rome")
+	awaitEdges(t, proxy, 2)
+	awaitAt(paris.HTTP, ofScript[0], ofVLC[0])
+	awaitAt(rome.HTTP, ofScript[1])
+
+	_, redirect := askAsViewer(t, "GET", ofScript[1], nil)
+	ofShaka := redirect.Get("Location") // it keeps a redirect
+
+	runWithNotes(t, proxy, "edge", "drain", "paris")
+	awaitAt("", ofScript[0], strings.ReplaceAll(ofScript[1], key, "wrong"))
+	awaitAt(rome.HTTP, ofVLC[0])
+	awaitAt(paris.HTTP, ofUnknown[0])
+
+	runWithNotes(t, proxy, "edge", "drain", "paris", "-deadline", "0s")
+	awaitAt("", ofUnknown[0])
+
+	rome.Signals <- syscall.SIGTERM
+	awaitAt(proxy.HTTP, ofShaka, ofScript[1], ofVLC[0])
+}
