@@ -211,7 +211,7 @@ func (a Access) sameOrigin(r *http.Request) bool {
 	return err == nil && strings.EqualFold(u.Host, r.Host) && a.knownHost(u.Host)
 }
 
-func (a Access) addrOf(r *http.Request) netip.Addr { return a.Trusted.CallerOf(r).Addr() }
+func (a Access) addrOf(r *http.Request) netip.Addr { return a.Trusted.ClientOf(r).Addr() }
 
 // OriginAuth holds the [kind.Credentials] for origins whose API wants any.
 type OriginAuth struct {

@@ -37,7 +37,7 @@ func newGuard(rules Access, origins func() []lb.OriginStatus, log *slog.Logger) 
 	return g
 }
 
-func (g *guard) callerOf(r *http.Request) netip.AddrPort { return g.rules.Load().Trusted.CallerOf(r) }
+func (g *guard) callerOf(r *http.Request) netip.AddrPort { return g.rules.Load().Trusted.ClientOf(r) }
 
 // checkAddr enforces Access.From.
 func (g *guard) checkAddr(r *http.Request) error {

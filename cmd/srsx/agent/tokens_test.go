@@ -147,8 +147,8 @@ func TestSystemAPIServesSomeNetworksOnly(t *testing.T) {
 	if status, _ := p.Local().With("X-Forwarded-For", agenttest.RemoteIP).With("Authorization", "Bearer t").Call(t, "GET", "/livez", ""); status != http.StatusOK {
 		t.Errorf("X-Forwarded-For of an address that is served = %d; want 200", status)
 	}
-	if status, _ := p.From(agenttest.RemoteIP).With("X-Forwarded-For", "203.0.113.9").Call(t, "GET", "/livez", ""); status != http.StatusForbidden {
-		t.Errorf("a client of an untrusted proxy whose own address is served = %d; want 403", status)
+	if status, _ := p.From(agenttest.RemoteIP).With("X-Forwarded-For", "203.0.113.9").Call(t, "GET", "/livez", ""); status != http.StatusOK {
+		t.Errorf("an untrusted proxy whose own address is served = %d; want 200", status)
 	}
 }
 
