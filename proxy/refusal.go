@@ -38,8 +38,8 @@ func IsShutdownPage(status int, body []byte) bool {
 	return status == http.StatusServiceUnavailable && bytes.Contains(body, []byte(ErrShutdown.Error()))
 }
 
-// NoAnswer is the reason of the [Refusal] for an origin that has taken a connection and ignores the request.
-const NoAnswer = "origin does not answer"
+// ErrOriginSilent is for an origin that has taken a connection and ignores the request.
+var ErrOriginSilent = Refusal{Status: http.StatusBadGateway, Retryable: true, Reason: "origin does not answer"}
 
 // ErrOriginClosed is how SRS refuses a client of RTMP.
 var ErrOriginClosed = Refusal{Status: http.StatusBadGateway, Retryable: true, Reason: "origin closed the connection without a word"}

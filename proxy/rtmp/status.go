@@ -16,7 +16,7 @@ var (
 	errRedirectLoop  = badOrigin("origin redirects in a circle")
 	errOriginClosed  = proxy.ErrOriginClosed
 	errNoStream      = badOrigin("origin refused createStream")
-	errOriginTimeout = badOrigin(proxy.NoAnswer)
+	errOriginTimeout = proxy.ErrOriginSilent
 	errIdle          = proxy.Refusal{Status: http.StatusRequestTimeout, Reason: "publisher sends nothing"}
 	errStreams       = proxy.Refusal{Status: http.StatusBadRequest, Reason: "too many streams on one connection"}
 )

@@ -97,7 +97,7 @@ func TestLastOriginStaysWithASilentPort(t *testing.T) {
 }
 
 func TestOriginWhoseSessionsFailIsAvoidedForAWhile(t *testing.T) {
-	noAnswer := proxy.Refusal{Status: http.StatusBadGateway, Reason: proxy.NoAnswer}
+	noAnswer := proxy.ErrOriginSilent
 	for name, c := range map[string]struct {
 		ends    []error // nil: the session had media
 		ejected bool

@@ -170,7 +170,7 @@ func (s *session) End(err error) {
 // silence of a client has errors of its own.
 func isNoAnswer(err error) bool {
 	if refusal, ok := errors.AsType[proxy.Refusal](err); ok {
-		return refusal.Reason == proxy.NoAnswer || refusal.Status == http.StatusGatewayTimeout
+		return errors.Is(refusal, proxy.ErrOriginSilent) || refusal.Status == http.StatusGatewayTimeout
 	}
 	return proxy.ReasonClass(err) == "timeout"
 }
