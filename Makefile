@@ -3,7 +3,8 @@
 # test/README.md explains the build tags `full` and `long`.
 
 SHELL       := /bin/bash
-VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo $$(cat cmd/srsx/VERSION)-dev)
+COMMIT      := $(shell git describe --always --exclude='*' --abbrev=8 --dirty=.dirty 2>/dev/null)
+VERSION     ?= $(shell cat cmd/srsx/VERSION)$(addprefix +,$(COMMIT))
 LDFLAGS     := -s -w -X main.version=$(VERSION)
 TOOLS       := $(CURDIR)/.tools/bin
 AGAIN       := test/tools/again.sh

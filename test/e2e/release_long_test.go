@@ -19,7 +19,7 @@ func TestRelease(t *testing.T) {
 	heavy(t)
 	dist := filepath.Join(peertest.Root(t), "dist")
 	t.Cleanup(func() { _ = os.RemoveAll(dist) })
-	release := "make release VERSION=v1.2.3-rc1 PLATFORMS=linux/" + runtime.GOARCH
+	release := "make release VERSION=v1.2.3-rc1+abc PLATFORMS=linux/" + runtime.GOARCH
 	sums := filepath.Join(t.TempDir(), "sums")
 	inCheckout(t, release+" && cp dist/SHA256SUMS "+sums)
 	inCheckout(t, release+" && diff dist/SHA256SUMS "+sums)
@@ -29,7 +29,7 @@ func TestRelease(t *testing.T) {
 		test ! -e /usr/bin/srsx
 		test -s /var/lib/srsx/node-id`
 	for name, form := range map[string]struct{ prefix, install, remove string }{
-		"deb": {"/usr", "dpkg --no-triggers -i srsx_1.2.3~rc1_*.deb", "dpkg --no-triggers -r srsx" + removed + `
+		"deb": {"/usr", "dpkg --no-triggers -i srsx_1.2.3~rc1+[0-9]*.abc_*.deb", "dpkg --no-triggers -r srsx" + removed + `
 			grep -q edited /etc/srsx/srsx.yaml
 			dpkg --no-triggers -P srsx
 			test ! -e /var/lib/srsx
@@ -48,7 +48,7 @@ func TestRelease(t *testing.T) {
 
 // checkInstalled checks the installed files, and runs the unit's command as the unit's user.
 const checkInstalled = `
-	$prefix/bin/srsx version | grep -F v1.2.3-rc1
+	$prefix/bin/srsx version | grep -F v1.2.3-rc1+abc
 	ls $prefix/share/man/man1/srsx.1* $prefix/share/bash-completion/completions/srsx
 	ls $prefix/share/doc/srsx/docs/README.md $prefix/share/doc/srsx/docs/deploy/srs.conf
 	ls $prefix/share/zsh/site-functions/_srsx $prefix/share/fish/vendor_completions.d/srsx.fish
@@ -99,11 +99,12 @@ func TestGoInstallKnowsItsVersion(t *testing.T) {
 	inCheckout(t, `set -ex; export GOBIN=`+t.TempDir()+` CGO_ENABLED=0
 		git clone -q . $GOBIN/clone
 		cd $GOBIN/clone
-		git tag v1.99.0
+		git tag v1.99.0 # has no effect
 		go install -trimpath -buildvcs=auto ./cmd/srsx
-		test "$(../srsx version)" = "srsx v1.99.0"
+		test "$(../srsx version)" = "srsx $(cat cmd/srsx/VERSION)+$(git rev-parse HEAD | cut -c -8)"
+		make -n build | grep -F "main.version=$(../srsx version | cut -d ' ' -f 2)"
 		go install -trimpath -buildvcs=false ./cmd/srsx
-		test "$(../srsx version)" = "srsx $(cat cmd/srsx/VERSION)-dev"`)
+		test "$(../srsx version)" = "srsx $(cat cmd/srsx/VERSION)"`)
 }
 
 // The image holds the binary and a writable directory for its non-root user.

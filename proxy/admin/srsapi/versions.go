@@ -21,8 +21,8 @@ func Versions(version string, features func() []string) http.Handler {
 	}))
 }
 
-// versionNumbers returns major, minor and revision of a version such as v1.2.3-4-gabcdef.
-// A build without a tag counts as 0.1.0: SRS's clients take 0.0 for an invalid answer.
+// versionNumbers returns major, minor and revision of a version such as v1.2.3+1a2b3c4d.
+// A version without a number counts as 0.1.0: SRS's clients take 0.0 for an invalid answer.
 func versionNumbers(version string) (n [3]int) {
 	_, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "%d.%d.%d", &n[0], &n[1], &n[2])
 	if err != nil || n == [3]int{} {
