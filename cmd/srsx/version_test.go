@@ -2,6 +2,7 @@ package main
 
 import (
 	"runtime/debug"
+	"strings"
 	"testing"
 )
 
@@ -18,5 +19,16 @@ func TestVersionNamesTheCommit(t *testing.T) {
 		if got != want {
 			t.Errorf("commitSuffix(%v) = %q; want %q", settings, got, want)
 		}
+	}
+}
+
+func TestChangelogBeginsWithThisRelease(t *testing.T) {
+	t.Parallel()
+
+	_, sections, _ := strings.Cut(readDoc(t, "changelog.md"), "\n## ")
+	newest, _, _ := strings.Cut(sections, "\n")
+	number, _, _ := strings.Cut(buildVersion(), "+")
+	if number != "v"+newest {
+		t.Errorf("the changelog begins with %q; this build is %q", newest, number)
 	}
 }
