@@ -30,8 +30,14 @@ type oldFleet struct {
 // startOldFleet runs three peers, or one if the backend is memory.
 func startOldFleet(t *testing.T, release, backend string) *oldFleet {
 	t.Helper()
+	return startOldFleetWith(t, release, backend, "")
+}
+
+// startOldFleetWith also gives each peer a configuration file with this text.
+func startOldFleetWith(t *testing.T, release, backend, config string) *oldFleet {
+	t.Helper()
 	f := &oldFleet{binary: peertest.BuildCommit(t, release)}
-	c := peertest.Cluster{Launch: func(o peertest.Options) *peertest.Peer {
+	c := peertest.Cluster{Config: config, Launch: func(o peertest.Options) *peertest.Peer {
 		o.Binary = f.binary
 		p := install(t, o)
 		f.installed = append(f.installed, p)

@@ -24,34 +24,38 @@ func TestUpgradeFromAReleaseWithKeysAndChannels(t *testing.T) {
 	t.Parallel()
 	heavy(t)
 
-	for _, backend := range []string{"raft", "redis"} {
-		t.Run(backend, func(t *testing.T) {
-			f := startOldFleet(t, "c0983238", backend)
-			register(t, f.fleet, "o1", "o2")
-
-			cam := f.publishWithKey(t, "cam", 0)
-			file := filepath.Join(t.TempDir(), "shared.yaml")
-			if err := os.WriteFile(file, []byte(threeChannels), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			must(t, f.peers[0], "config", "apply", file)
-			f.requireChannelsOnAir(t)
-
-			viewers := startViewers(t, live(f.peers[1].RTMP), "show", 3)
-			requireNoLoss(t, viewers, 10)
-
-			for _, p := range f.installed {
-				p.upgrade(t)
-				f.awaitMembers(t, 3)
-				f.requireChannelsOnAir(t)
-				f.requireKeysWork(t, p.Peer)
-				requireNoLoss(t, viewers, 50)
-			}
-
-			requireUncut(t, []*encoder{cam.encoder})
-			f.revoke(t, cam, 1) // an old process still has this session
-		})
+	for _, release := range []string{"c0983238", "9223dada"} {
+		for _, backend := range []string{"raft", "redis"} {
+			t.Run(release+" "+backend, func(t *testing.T) { upgradeKeepsKeysAndChannels(t, release, backend) })
+		}
 	}
+}
+
+func upgradeKeepsKeysAndChannels(t *testing.T, release, backend string) {
+	f := startOldFleet(t, release, backend)
+	register(t, f.fleet, "o1", "o2")
+
+	cam := f.publishWithKey(t, "cam", 0)
+	file := filepath.Join(t.TempDir(), "shared.yaml")
+	if err := os.WriteFile(file, []byte(threeChannels), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	must(t, f.peers[0], "config", "apply", file)
+	f.requireChannelsOnAir(t)
+
+	viewers := startViewers(t, live(f.peers[1].RTMP), "show", 3)
+	requireNoLoss(t, viewers, 10)
+
+	for _, p := range f.installed {
+		p.upgrade(t)
+		f.awaitMembers(t, 3)
+		f.requireChannelsOnAir(t)
+		f.requireKeysWork(t, p.Peer)
+		requireNoLoss(t, viewers, 50)
+	}
+
+	requireUncut(t, []*encoder{cam.encoder})
+	f.revoke(t, cam, 1) // an old process still has this session
 }
 
 type keyedEncoder struct {

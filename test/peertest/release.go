@@ -13,7 +13,7 @@ import (
 const FirstRelease = "43150e2"
 
 // Releases returns the commits whose formats or protocols differ, oldest first.
-func Releases() []string { return []string{FirstRelease, "8bcdebe", "7d07a8b", "c0983238"} }
+func Releases() []string { return []string{FirstRelease, "8bcdebe", "7d07a8b", "c0983238", "9223dada"} }
 
 // building keeps parallel tests from building the same commit twice.
 var building sync.Mutex //nolint:gochecknoglobals // shared by all tests of a process
