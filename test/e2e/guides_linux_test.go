@@ -19,32 +19,25 @@ func TestReadmeLeadsToAnEncryptedCluster(t *testing.T) {
 	t.Parallel()
 
 	withEachOrigin(t, func(r *reader) {
+		const heading = "## From one peer to a cluster"
+
 		t := r.t
 		first := r.at("peer1")
-		first.run(t, "mkdir -p bin docs; cp -r /usr/share/srsx docs/deploy; ln -s /usr/bin/srsx bin")
-		r.trimSRSConf("docs/deploy/srs.conf")
-
-		r.open("README.md")
 		r.at("peer2")
 		r.at("peer3")
-		r.follow("### 1. Prepare the hosts")
-		r.follow("### 2. Start one peer")
-		first.await(t, "srsx members", "peer1 ... leader ...")
+		first.run(t, "umask 077; srsx keygen >key; openssl rand -hex 16 >token; scp key token peer2:; scp key token peer3:")
+		r.values["TOKEN"] = strings.TrimSpace(first.run(t, "cat token"))
 
-		if r.origin.Kind == realorigin.SRS {
-			r.follow("### 3. Add an origin")
-		} else {
-			r.values["TOKEN"] = strings.TrimSpace(first.run(t, "cat cluster/token"))
-			atGuide := *r
-			atGuide.open(originsGuide)
-			atGuide.startOrigins()
-		}
+		r.open("README.md")
+		r.follow(heading)
+		r.finish("# srsx") // TestMakeRunPlaysTheClip has that
+		addresses := r.addresses(heading)
+		first.await(t, "srsx doctor", "ok quorum: 3 of 3 voters are alive, 2 are needed; ... leads")
 
-		r.follow("### 4. Join two more peers")
-		r.follow("### 5. Check it")
-		r.finish("# srsx", "### 3. Add an origin") // TestMakeRunPlaysTheClip has the first
+		r.open(originsGuide)
+		r.startOrigins()
+		first.await(t, "srsx doctor", "ok origins: 2 of 2 take new streams")
 
-		addresses := r.addresses("### 5. Check it")
 		r.publish(addresses[0])
 		first.awaitPicture(t, addresses[1])
 		r.requireContentDoctor()
