@@ -34,7 +34,7 @@ systemctl() {
         systemctl start srsx
         ;;
     "reload srsx") MAINPID=$pid unit_command ExecReload ;;
-    "kill --kill-whom=main --signal=SIGUSR2 srsx")
+    "kill --kill-who=main --signal=SIGUSR2 srsx")
         kill -USR2 "$pid"
         until grep -q 'handed over' /run/journal; do sleep 0.1; done
         ;;
