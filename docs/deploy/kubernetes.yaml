@@ -1,5 +1,6 @@
 # Three peers in front of two SRS origins. Peers find each other, and the origins, by the names of
 # headless services. README.md says how to scale both.
+# First bring the image into your cluster: see docs/deploy/README.md, "The image in Kubernetes".
 #
 #   kubectl create secret generic srsx --from-literal=cluster.key="$(srsx keygen)" --from-literal=register.token="$(openssl rand -hex 16)"
 #   kubectl apply -f kubernetes.yaml
@@ -99,7 +100,7 @@ spec:
                   matchLabels: {app: srsx}
       containers:
         - name: srsx
-          image: srsx:latest
+          image: srsx:0.5.0
           imagePullPolicy: IfNotPresent
           args:
             - agent
