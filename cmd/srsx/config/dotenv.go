@@ -79,6 +79,11 @@ func dotEnvValue(raw string, s Setting) (string, error) {
 
 // warnIgnored warns of a variable that has no effect, if it seems to be meant for this program.
 func (c *Config) warnIgnored(v given, settings []Setting) {
+	if v.name == sessionTTLVariable {
+		c.warn("%s: %s", v.place, sessionTTLWarning)
+		return
+	}
+
 	if runtimeName.MatchString(v.name) {
 		c.warn("%s: %s is read only from the environment of the process", v.place, shownKey(v.name))
 	}

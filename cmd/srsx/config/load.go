@@ -57,6 +57,7 @@ func (src Source) Load() (*Config, error) {
 	for name, value := range c.values {
 		c.places[name] = value.place
 	}
+	c.warnOfSessionTTL(src.Env)
 	c.useRedisLink(src.Env)
 	c.keepDemoLocal()
 	err = c.validate()
