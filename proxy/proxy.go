@@ -81,6 +81,9 @@ type Session interface {
 	// Meter returns where the protocol reports how the media flows, for the stream's health.
 	Meter() *meter.Session
 
+	// NoteFailure notes that a request has failed while the session goes on, as by HLS.
+	NoteFailure(err error)
+
 	// End releases the stream and logs the session. nil and io.EOF mean a normal end. Only the
 	// first call counts.
 	End(err error)

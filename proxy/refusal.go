@@ -44,6 +44,15 @@ var ErrOriginSilent = Refusal{Status: http.StatusBadGateway, Retryable: true, Re
 // ErrOriginClosed is how SRS refuses a client of RTMP.
 var ErrOriginClosed = Refusal{Status: http.StatusBadGateway, Retryable: true, Reason: "origin closed the connection without a word"}
 
+// ErrOriginEnded means that a healthy origin has closed an RTMP connection after its start.
+var ErrOriginEnded = errors.New("origin ended the stream")
+
+// StatusError is an origin's HTTP status of 400 or more.
+type StatusError int
+
+// Error names the status.
+func (e StatusError) Error() string { return fmt.Sprintf("origin answers %d", int(e)) }
+
 // LimitError names the limit that refused a client. It matches lb.ErrLimit.
 type LimitError struct {
 	Limit string // for logs, metrics and the client: "sessions", "rate of new streams per address", ...

@@ -8,7 +8,6 @@ package meter
 
 import (
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"srsx/proxy/media/describe"
@@ -19,8 +18,6 @@ type Session struct {
 	mu        sync.Mutex // guards what follows
 	publisher *Publisher
 	viewer    ViewerProbe
-
-	failure atomic.Pointer[error]
 
 	// Trend belongs to the reader of the meters, whose lock guards it.
 	Trend Trend
@@ -43,7 +40,6 @@ type Trend struct {
 	Score    uint8 // rises with each bad reading, and falls with each good one
 	IsBehind bool
 	Supply   Supply
-	Waited   uint8 // seconds in a row in which it was [Waiting]
 }
 
 // Supply says whether a viewer got media between two readings.
@@ -95,19 +91,6 @@ func (s *Session) Get() (*Publisher, ViewerProbe) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.publisher, s.viewer
-}
-
-// NoteFailure notes that a request has failed while its session goes on, as by HLS.
-func (s *Session) NoteFailure(err error) { s.failure.Store(&err) }
-
-// TakeFailure returns the last error of NoteFailure once, and otherwise nil.
-func (s *Session) TakeFailure() error {
-	last := s.failure.Swap(nil)
-	if last == nil {
-		return nil
-	}
-
-	return *last
 }
 
 // SetHungUp notes whether the last that a publisher has sent is a goodbye which the peer cannot verify,

@@ -107,6 +107,16 @@ func (l *Limiter) Reserve(addr netip.Addr) error {
 	return nil
 }
 
+// IsFull reports whether all slots are taken.
+func (l *Limiter) IsFull() bool {
+	limit := l.current.Load().Open.Max
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	return limit >= 0 && l.open >= limit
+}
+
 // Inherit takes a slot without checking any limit. The caller must call Release.
 func (l *Limiter) Inherit(addr netip.Addr) { l.add(l.keyOf(addr), 1) }
 

@@ -20,7 +20,7 @@ import (
 
 var (
 	errClientLeft  = errors.New("client left") // a normal end
-	errOriginEnded = errors.New("origin ended the stream")
+	errOriginEnded = proxy.ErrOriginEnded
 )
 
 // relayedRefusalError is an origin's error status that the client has already received.

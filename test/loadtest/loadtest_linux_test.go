@@ -55,7 +55,7 @@ func TestHLSResponsesAreComplete(t *testing.T) {
 			t.Errorf("%d answers, %d bad; want none bad", got.Frames, got.Bad)
 		}
 	}
-	if strings.Count(string(playlistResponse("live", "")), ".ts") != segments {
+	if strings.Count(string(Start(t).playlistResponse("live", "")), ".ts") != segments {
 		t.Error("the playlist lacks segments")
 	}
 }

@@ -133,6 +133,7 @@ func (a *agent) drainAfterHandover(ctx context.Context, next *handover.Successor
 		defer close(drained)
 		a.servers.Wait() // a connected client may not have a session yet
 		_ = a.router.Wait(ctx)
+		a.admin.Monitor().Flush()
 		return nil
 	})
 	return drained

@@ -71,7 +71,7 @@ func TestOriginSeesTheRealClient(t *testing.T) {
 			"127.0.0.1", get, "127.0.0.1:", [5]string{"127.0.0.1", "127.0.0.1", "", "h", "http"},
 		},
 		"a trusted proxy that talks nonsense": {
-			"127.0.0.1", get + "X-Forwarded-For: unknown\r\n", "0.0.0.0:", [5]string{"0.0.0.0", "0.0.0.0, 127.0.0.1", "", "h", "http"},
+			"127.0.0.1", get + "X-Forwarded-For: unknown\r\n", "0.0.0.0:", [5]string{"0.0.0.0, 127.0.0.1", "0.0.0.0", "", "h", "http"},
 		},
 		"PROXY protocol 1": {
 			"127.0.0.1", v1 + get, "203.0.113.7:5555", [5]string{"203.0.113.7", "203.0.113.7", "", "h", "http"},

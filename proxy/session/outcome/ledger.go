@@ -21,6 +21,8 @@ const (
 	Memory = time.Minute
 	// maxFailures bounds the memory of a ledger. Further clients are not counted.
 	maxFailures = 10_000
+	// refusalTime is how long an origin may take media before it has checked the password.
+	refusalTime = 1500 * time.Millisecond
 
 	// A viewer has given up if it leaves after patience without any media. It then counts as waiting for
 	// giveUpMemory, in which the encoder's peer can ask for it.
@@ -58,7 +60,7 @@ type failure struct {
 	outcome Outcome
 	reason  Reason
 	err     error
-	clients int
+	clients int // 0: it counts only if it happens again
 	at      time.Time
 }
 
@@ -67,6 +69,9 @@ type Ledger struct {
 	mu       sync.Mutex // guards what follows
 	failures map[client]failure
 	gaveUp   map[client]time.Time
+
+	inherited   []Group // from the process before a hot restart
+	inheritedAt time.Time
 }
 
 // NewLedger returns an empty ledger. It needs regular calls of [Ledger.Expire].
@@ -74,9 +79,10 @@ func NewLedger() *Ledger {
 	return &Ledger{failures: make(map[client]failure), gaveUp: make(map[client]time.Time)}
 }
 
-// NoteRejection notes a connection that a listener has closed at once.
-func (l *Ledger) NoteRejection(from netip.Addr, err error) {
-	l.note(client{addr: from}, failure{outcome: Refused, reason: reasonOfRefusal(err), err: err, clients: 1})
+// NoteRejection notes a connection that a listener has closed at once. Most clients of RTMP are encoders.
+func (l *Ledger) NoteRejection(listener string, from netip.Addr, err error) {
+	err = fmt.Errorf("connections at -%s: %w", listener, err)
+	l.note(client{addr: from, publish: listener == "rtmp"}, failure{outcome: Refused, reason: reasonOfRefusal(err), err: err, clients: 1})
 }
 
 // NoteRefusal notes a client that has got no session. The name of its stream must hold no secret.
@@ -93,6 +99,11 @@ func (l *Ledger) NoteRefusal(a Attempt) {
 func (l *Ledger) NoteEnd(a Attempt) (isFailure bool) {
 	if !a.HadMedia && proxy.IsNormalEnd(a.Err) {
 		l.noteDeparture(&a)
+	}
+
+	if a.Publish && a.HadMedia && a.Lasted >= refusalTime && errors.Is(a.Err, proxy.ErrOriginEnded) {
+		l.note(clientOf(&a), failure{outcome: Cut, reason: OriginFailed, err: a.Err}) // one such end may be a kick there
+		return false
 	}
 
 	reason := reasonOfEnd(&a)
@@ -140,7 +151,12 @@ func (l *Ledger) note(key client, f failure) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if _, isKnown := l.failures[key]; isKnown || len(l.failures) < maxFailures {
+	_, isKnown := l.failures[key]
+	if isKnown {
+		f.clients = max(f.clients, 1)
+	}
+
+	if isKnown || len(l.failures) < maxFailures {
 		f.at = time.Now()
 		l.failures[key] = f
 	}
@@ -173,6 +189,15 @@ func (l *Ledger) GaveUp() (streams []lb.Stream) {
 	return streams
 }
 
+// Inherit replaces the failures of the process before a hot restart.
+func (l *Ledger) Inherit(groups []Group) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	l.inherited = groups
+	l.inheritedAt = time.Now()
+}
+
 // Expire forgets what is too old to count.
 func (l *Ledger) Expire(now time.Time) {
 	l.mu.Lock()
@@ -180,6 +205,10 @@ func (l *Ledger) Expire(now time.Time) {
 
 	maps.DeleteFunc(l.failures, func(_ client, f failure) bool { return now.Sub(f.at) > Memory })
 	maps.DeleteFunc(l.gaveUp, func(_ client, at time.Time) bool { return now.Sub(at) > giveUpMemory })
+
+	if now.Sub(l.inheritedAt) > Memory {
+		l.inherited = nil
+	}
 }
 
 // Failures returns the failed clients in groups, in no order. Each group has its latest failure as the example.
@@ -187,8 +216,13 @@ func (l *Ledger) Failures() (groups []Group) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	var latest []time.Time // by group
+	groups = slices.Clone(l.inherited)
+	latest := make([]time.Time, len(groups))
 	for key, f := range l.failures {
+		if f.clients == 0 {
+			continue
+		}
+
 		i := slices.IndexFunc(groups, func(g Group) bool { return g.Publish == key.publish && g.Outcome == f.outcome && g.Reason == f.reason })
 		if i < 0 {
 			i = len(groups)

@@ -74,7 +74,7 @@ func TestOnlyFaultsOfTheServiceCount(t *testing.T) {
 func TestFigureCountsEachClientOnceForAMinute(t *testing.T) {
 	l := outcome.NewLedger()
 	for _, addr := range []string{"192.0.2.1", "192.0.2.2", "192.0.2.2"} {
-		l.NoteRejection(netip.MustParseAddr(addr), &proxy.LimitError{Limit: "total"})
+		l.NoteRejection("http", netip.MustParseAddr(addr), &proxy.LimitError{Limit: "total"})
 	}
 
 	if !outcome.Sum(200, l.Failures()).Bad || outcome.Sum(201, l.Failures()).Bad {
@@ -90,5 +90,21 @@ func TestFigureCountsEachClientOnceForAMinute(t *testing.T) {
 	l.Expire(time.Now().Add(outcome.Memory + time.Second))
 	if left := l.Failures(); len(left) > 0 {
 		t.Errorf("after a minute: %+v; want nothing", left)
+	}
+}
+
+func TestEncoderThatItsOriginEndsCountsFromTheSecondTime(t *testing.T) {
+	for lasted, want := range map[time.Duration][]int{time.Minute: {0, 1, 1}, time.Second / 10: {0, 0, 0}} {
+		l := outcome.NewLedger()
+		ended := attempt("rtmp playing encoder", proxy.ErrOriginEnded)
+		ended.Lasted = lasted
+
+		for i, cut := range want {
+			l.NoteEnd(ended)
+
+			if got := outcome.Sum(0, l.Failures()); got.Cut != cut {
+				t.Errorf("end %d after %v: %+v; want %d cut", i+1, lasted, got, cut)
+			}
+		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/panics"
-	"srsx/proxy/transport/http1"
 )
 
 // Reason says why a client was not served. The codes are stable.
@@ -115,7 +114,7 @@ func reasonOfEnd(a *Attempt) Reason {
 	}
 
 	refusal, _ := errors.AsType[proxy.Refusal](a.Err)
-	status, _ := errors.AsType[http1.StatusError](a.Err)
+	status, _ := errors.AsType[proxy.StatusError](a.Err)
 	isUnanswered := !a.HadMedia && proxy.ReasonClass(a.Err) == "timeout"
 	if isUnanswered || max(refusal.Status, int(status)) >= http.StatusInternalServerError {
 		return OriginFailed

@@ -18,26 +18,27 @@ import (
 const (
 	// startLimit is how long a new viewer may get nothing. Without sound, it may wait 10 s for a key frame.
 	startLimit = 11 * time.Second
-	// waitingTicks is about as long, because it takes up to 4 s to see that a viewer's media has stopped.
-	waitingTicks = 8
+	// waitingTicks is about as long, because it takes up to 5 s to see that a viewer's media has stopped.
+	waitingTicks = 7
 	// absentTicks is how long an encoder may be without an origin. A failover takes less.
 	absentTicks = 6
 )
 
+// countWaits adds a tick for each viewer whose media has stopped, and forgets all others.
+func (m *Monitor) countWaits(entries []*sessions.Entry) {
+	before := m.waited
+	m.waited = make(map[uint64]int, len(before))
+
+	for _, e := range entries {
+		if e.Meter().Trend.Supply == meter.Waiting {
+			m.waited[e.ID] = before[e.ID] + 1
+		}
+	}
+}
+
 // countClient adds an encoder or a viewer to the served or the waiting.
 func (m *Monitor) countClient(s *stream, e *sessions.Entry, now time.Time) {
-	if err := e.Meter().TakeFailure(); err != nil {
-		placement, _ := m.config.Placement(e.Request.Stream)
-		m.config.Outcomes.NoteEnd(outcome.Attempt{Request: &e.Request, Err: err, IsPublished: placement.Publishing})
-	}
-
-	trend := &e.Meter().Trend
-	trend.Waited = min(trend.Waited+1, waitingTicks)
-	if trend.Supply != meter.Waiting {
-		trend.Waited = 0
-	}
-
-	if isWaiting(e, now) {
+	if m.isWaiting(e, now) {
 		s.waiting++
 	} else if e.Bytes() > 0 {
 		m.served++
@@ -45,14 +46,14 @@ func (m *Monitor) countClient(s *stream, e *sessions.Entry, now time.Time) {
 }
 
 // isWaiting is false for WebRTC, where a viewer that has left looks the same. An HLS viewer waits only while it asks.
-func isWaiting(e *sessions.Entry, now time.Time) bool {
+func (m *Monitor) isWaiting(e *sessions.Entry, now time.Time) bool {
 	if e.Request.Publish || e.Request.Kind == "whep" {
 		return false
 	}
 
 	hasNotStarted := e.Bytes() == 0 && !e.PlaysHLS() && now.Sub(e.Started) >= startLimit
 
-	return hasNotStarted || e.Meter().Trend.Waited == waitingTicks
+	return hasNotStarted || m.waited[e.ID] >= waitingTicks
 }
 
 // noteWaiting tells the ledger of the waiting clients of a stream that is published here.

@@ -54,11 +54,10 @@ func TestConnectedClientsWithoutAnOriginCountForAMinute(t *testing.T) {
 		p := newFleet(t, "peer1").peers[0]
 		enc := p.open("cam", "rtmp")
 		enc.Meter().MeasurePublisher(new(meter.Publisher), withoutOrigin{&encoder{}})
-		p.open("cam", "hls").Meter().NoteFailure(proxy.ErrUnreachable)
 		pass(14 * time.Second)
 
-		if got := p.clients(); got.Waiting != 1 || got.Refused != 1 || !got.Bad {
-			t.Errorf("%+v; want the encoder and the viewer", got)
+		if got := p.clients(); got.Waiting != 1 || !got.Bad {
+			t.Errorf("%+v; want the encoder", got)
 		}
 
 		p.table.Remove(enc)
@@ -66,6 +65,23 @@ func TestConnectedClientsWithoutAnOriginCountForAMinute(t *testing.T) {
 
 		if got := p.clients(); got.Reason != "" {
 			t.Errorf("a minute later: %+v; want no failure", got)
+		}
+	})
+}
+
+func TestFailuresOfTheOldProcessCountAfterAHotRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		old := newFleet(t, "peer1").peers[0]
+		next := newFleet(t, "peer1").peers[0]
+		cut := outcome.Attempt{Request: &proxy.Request{Stream: named("cam"), Publish: true}, Err: proxy.ErrOriginLost, HadMedia: true}
+		next.config.Outcomes.NoteEnd(cut)
+
+		old.Forward(next.Inherit)
+		old.config.Outcomes.NoteEnd(cut)
+		old.Flush()
+
+		if got := next.config.Outcomes.Failures(); len(got) != 1 || got[0].Clients != 2 {
+			t.Errorf("%+v; want one group of two encoders", got)
 		}
 	})
 }

@@ -3,6 +3,7 @@ package quality
 import (
 	"srsx/proxy/media/describe"
 	"srsx/proxy/meter"
+	"srsx/proxy/session/outcome"
 	"srsx/proxy/session/sessions"
 )
 
@@ -18,6 +19,8 @@ type Readings struct {
 	Sources map[uint64][]SourceReading
 	Media   map[uint64]describe.Media // of all sources, or nil in most ticks
 	Viewers map[uint64]meter.Trend    // only those with a lag or bad readings
+
+	Failures []outcome.Group
 }
 
 // handover is a monitor's part in hot restarts. A process that is replaced in turn has both roles.
@@ -38,6 +41,15 @@ func (m *Monitor) Forward(send func(Readings)) {
 	m.handover.send = send
 }
 
+// Flush tells the successor how the last sessions have ended. Call it after Forward, before the process exits.
+func (m *Monitor) Flush() {
+	m.mu.Lock()
+	send := m.handover.send
+	m.mu.Unlock()
+
+	send(Readings{Failures: m.config.Outcomes.Failures()})
+}
+
 // Inherit takes the readings of a predecessor. The table must have mirrors of its sessions.
 func (m *Monitor) Inherit(r Readings) {
 	m.mu.Lock()
@@ -53,11 +65,13 @@ func (m *Monitor) Inherit(r Readings) {
 		h.media = r.Media
 	}
 	h.viewers = r.Viewers
+	m.config.Outcomes.Inherit(r.Failures)
 }
 
 // collect reads the sources, and returns what sends all readings without the lock.
 func (m *Monitor) collect(entries []*sessions.Entry, at moment) (forward func()) {
 	r := Readings{Sources: make(map[uint64][]SourceReading), Viewers: make(map[uint64]meter.Trend)}
+	r.Failures = m.config.Outcomes.Failures()
 	if m.handover.forwarded%mediaTicks == 0 {
 		r.Media = make(map[uint64]describe.Media)
 	}

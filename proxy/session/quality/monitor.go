@@ -82,10 +82,11 @@ type Monitor struct {
 	mu       sync.Mutex // guards what follows, and the Trend of each session's meter
 	streams  map[lb.Stream]*stream
 	tick     uint32
-	served   int          // clients, at that tick
-	timer    window       // only how late each tick was
-	delays   ring[millis] // the same, for five minutes
-	news     Question     // not yet announced to the other peers
+	served   int            // clients, at that tick
+	waited   map[uint64]int // ticks in a row without media, by session id
+	timer    window         // only how late each tick was
+	delays   ring[millis]   // the same, for five minutes
+	news     Question       // not yet announced to the other peers
 	series   func(lb.Stream) bool
 	handover handover
 
@@ -216,6 +217,7 @@ func (m *Monitor) sample(at moment) (changes []Change, forward func()) {
 	m.timer = append(m.timer.last(windowSize-1), sample{late: toMillis(at.late)})
 	delay := m.delays.at(at.now)
 	*delay = max(*delay, toMillis(at.late))
+	m.countWaits(entries)
 	for _, e := range entries {
 		m.count(e, at.now)
 	}

@@ -31,6 +31,16 @@ func (r *Router) noteOutcome(e *sessions.Entry, used proxy.Usage, err error) {
 	}
 }
 
+// NoteFailure implements [proxy.Session].
+func (s *session) NoteFailure(err error) {
+	if !s.IsViewer() { // an edge counts its own viewers
+		return
+	}
+
+	isPublished := s.router.gate.isPublished(s.Request.Stream)
+	s.router.config.Outcomes.NoteEnd(outcome.Attempt{Request: &s.Request, Err: err, IsPublished: isPublished})
+}
+
 // warnNotTaken blames an origin only if the encoder is still there a moment later. The end of a show also ends
 // its connection to a further origin.
 func (s *session) warnNotTaken(origin lb.Origin, cause error) {

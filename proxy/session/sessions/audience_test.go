@@ -25,7 +25,7 @@ func TestAudienceIsCountedAtOnceAndWithoutItsFirstBurst(t *testing.T) {
 	join(proxy.Request{Kind: "pull"})
 	join(proxy.Request{Kind: "rtmp", Publish: true})
 	join(proxy.Request{Kind: "flv"})
-	if usage, _ := meter.Read(all, now, assumed); usage != (lb.EdgeUsage{Viewers: 1, Sessions: 3, Bandwidth: assumed}) {
+	if usage, _ := meter.Read(all, now, assumed); usage != (lb.EdgeUsage{Viewers: 1, Publishers: 1, Sessions: 3, Bandwidth: assumed}) {
 		t.Errorf("at the start: %+v", usage)
 	}
 

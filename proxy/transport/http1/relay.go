@@ -75,9 +75,7 @@ func OriginRefusal(status int) error {
 }
 
 // StatusError is the reason of a session that ends with an origin's error status.
-type StatusError int
-
-func (e StatusError) Error() string { return fmt.Sprintf("origin answers %d", int(e)) }
+type StatusError = proxy.StatusError
 
 // AppendHeader appends the fields that a client may see: none that is hop-by-hop (RFC 9110
 // section 7.6.1) or reveals the origin. The response must be open.

@@ -55,7 +55,7 @@ type Config struct {
 
 // Rejections hears of each connection that is closed at a limit. The error wraps a *[proxy.LimitError].
 type Rejections interface {
-	NoteRejection(from netip.Addr, err error)
+	NoteRejection(listener string, from netip.Addr, err error)
 }
 
 func (c Config) withDefaults() Config {
@@ -90,6 +90,17 @@ func (c Config) limits() ratelimit.Config {
 			return c.Exempt != nil && c.Exempt(a)
 		},
 	}
+}
+
+// IsFull reports whether a listener from [TCP] has all the connections that it allows.
+func IsFull(ln net.Listener) bool {
+	if s, ok := ln.(*sniffer); ok {
+		ln = s.Listener
+	}
+
+	l, ok := ln.(*listener)
+
+	return ok && l.limiter.IsFull()
 }
 
 // SetLimits gives a listener from [TCP] the limits of config. Open connections stay.
@@ -244,7 +255,7 @@ func (l *listener) newSlot(from netip.Addr) *Slot {
 
 func (l *listener) countRejection(from netip.Addr, err error) {
 	if l.config.Rejections != nil {
-		l.config.Rejections.NoteRejection(from, fmt.Errorf("connections at -%s: %w", l.config.Name, err))
+		l.config.Rejections.NoteRejection(l.config.Name, from, err)
 	}
 
 	if over, ok := errors.AsType[*proxy.LimitError](err); ok {

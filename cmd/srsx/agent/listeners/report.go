@@ -9,6 +9,7 @@ import (
 
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/transport/datagram"
+	"srsx/proxy/transport/listen"
 )
 
 // Announce logs the addresses, and warns of small socket buffers.
@@ -48,6 +49,11 @@ func (set *Set) warnSmallBuffers(ctx context.Context) {
 func (set *Set) Findings(ctx context.Context) []doctor.Finding {
 	var findings []doctor.Finding
 	for flag, ln := range set.tcp {
+		if listen.IsFull(ln) { // a probe would count as a refused client
+			findings = append(findings, doctor.Warning("port "+flag, "it has all the connections that it allows", "raise limits.connections, or add a peer"))
+			continue
+		}
+
 		findings = append(findings, doctor.Listener(ctx, flag, ln.Addr().String()))
 	}
 

@@ -35,6 +35,12 @@ func (r *Viewer) Finish(w *http1.Writer, err error) {
 	}
 	if err != nil {
 		r.fail(w, err)
+	}
+
+	if r.isTimed && r.Hinted {
+		r.Session.NoteSegment(w.Status)
+	}
+	if err != nil {
 		return
 	}
 
@@ -60,7 +66,7 @@ func (r *Viewer) fail(w *http1.Writer, err error) {
 	if !keepsSession || errors.Is(err, proxy.ErrSlow) {
 		r.gate.Sessions.Viewers.End(r.Session, err)
 	} else if !isDropped {
-		r.Session.Meter().NoteFailure(err)
+		r.Session.NoteFailure(err)
 	}
 	w.Refuse(err)
 }

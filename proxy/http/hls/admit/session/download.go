@@ -3,6 +3,7 @@ package session
 import (
 	"cmp"
 	"net"
+	"net/http"
 	"sync"
 	"time"
 
@@ -28,6 +29,7 @@ type downloads struct {
 	length   time.Duration // of a segment; 0: unknown
 	requests int32         // running
 	isBusy   bool          // at the last update
+	misses   uint8         // listed segments in a row that it has not got
 
 	// Of the playlist.
 	next      int           // the number after its last segment
@@ -56,6 +58,19 @@ func (s *Session) BeginDownload(conn net.Conn) {
 // EndDownload notes that the kernel has taken all of a segment.
 func (s *Session) EndDownload() { s.downloads.end() }
 
+// NoteSegment notes the status that the viewer has got for a listed segment.
+func (s *Session) NoteSegment(status int) { s.downloads.noteSegment(status) }
+
+func (d *downloads) noteSegment(status int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	d.misses = min(d.misses+1, maxDebt)
+	if status != http.StatusNotFound && status < http.StatusInternalServerError {
+		d.misses = 0
+	}
+}
+
 func (d *downloads) notePlaylist(length time.Duration, next int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -76,12 +91,13 @@ func (d *downloads) noteReload() {
 	d.unchanged = time.Since(d.grewAt)
 }
 
-// isStale reports whether the viewer still reloads a playlist that should have grown. RFC 8216, section
-// 6.2.1, allows 1.5 target durations.
+// isStale reports whether the viewer still reloads a playlist that should have grown, or whose segments are
+// missing. RFC 8216, section 6.2.1, allows 1.5 target durations.
 func (d *downloads) isStale() bool {
 	sinceReload := time.Since(d.grewAt) - d.unchanged
+	isInVain := d.unchanged > d.length*3/2 || d.misses == maxDebt
 
-	return d.length > 0 && d.unchanged > d.length*3/2 && sinceReload < d.length+slowestReload
+	return d.length > 0 && isInVain && sinceReload < d.length+slowestReload
 }
 
 // begin notes a request for a segment. end must follow.

@@ -68,7 +68,15 @@ func TestPlaylistIsStaleWhileItIsReloadedInVain(t *testing.T) {
 		"long segments": {func(d *downloads, _ int) { d.notePlaylist(10*time.Second, 0) }, false},
 		"viewer left":   {func(*downloads, int) {}, false},
 		"stands still":  {func(d *downloads, _ int) { d.notePlaylist(2*time.Second, 0) }, true},
-		"not modified":  {func(d *downloads, _ int) { d.noteReload() }, true},
+		"segments are missing": {func(d *downloads, second int) {
+			d.notePlaylist(2*time.Second, second)
+			d.noteSegment(404)
+		}, true},
+		"some are missing": {func(d *downloads, second int) {
+			d.notePlaylist(2*time.Second, second)
+			d.noteSegment([]int{404, 200, 404}[second%3])
+		}, false},
+		"not modified": {func(d *downloads, _ int) { d.noteReload() }, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var d downloads

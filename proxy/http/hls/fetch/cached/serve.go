@@ -61,6 +61,9 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 		if r.Session != nil && r.IsPlaylist && found.status != http.StatusUnauthorized {
 			r.server.Sessions.Viewers.End(r.Session, http1.StatusError(found.status)) // there is no stream to watch
 		}
+		if r.Hinted && !r.IsPlaylist {
+			_ = r.Admit(w) // only so that its session counts the miss
+		}
 		r.EndIfMissing(found.status)
 		w.CORS = r.server.CORS.Known(r.Request, r.Stream)
 		w.Refuse(http1.OriginRefusal(found.status))

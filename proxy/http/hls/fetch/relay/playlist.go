@@ -183,7 +183,7 @@ func (p *playlistProxy) relayBody(w *http1.Writer, response *http1.Response) err
 		return http1.OriginFailure(err)
 	}
 	if len(start) == 0 {
-		p.Session.Meter().NoteFailure(http1.OriginFailure(errors.New("the playlist is empty, as on a full disk")))
+		p.Session.NoteFailure(http1.OriginFailure(errors.New("the playlist is empty, as on a full disk")))
 	}
 	if !m3u8.IsPlaylist(start) { // such as a DASH manifest
 		w.Length = response.Length
