@@ -71,6 +71,11 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 		}
 	}
 
+	if a.http != nil {
+		done := a.http.HLS.PrepareSave()
+		defer done()
+	}
+
 	a.listeners.CloseTCP(listen.StopAccepting, "rtmp", "http", "rtc")
 	a.backend.ResignLeadership(ctx)
 	a.channels.PrepareRestart(ctx)

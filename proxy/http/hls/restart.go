@@ -6,6 +6,13 @@ type State struct {
 	Segments  []byte // see [store.Store.Save]
 }
 
+// PrepareSave makes Close wait for done. A hot restart stops the requests first, which would free the segments.
+func (s *Server) PrepareSave() (done func()) {
+	s.saving.Lock()
+
+	return s.saving.Unlock
+}
+
 // Save returns the state for the process that takes over from this one.
 func (s *Server) Save() State {
 	playlists := s.playlists.Save() // first, because a segment is saved before it is listed

@@ -16,6 +16,7 @@
 package hls
 
 import (
+	"sync"
 	"time"
 
 	"srsx/proxy/edge"
@@ -41,6 +42,8 @@ type Server struct {
 	playlists *continuity.Tracker
 	handoffs  *handoff.Manager
 	store     *store.Store
+
+	saving sync.Mutex // keeps the store open; see [Server.PrepareSave]
 }
 
 // NewServer returns a server.
@@ -98,8 +101,12 @@ func (s *Server) Sweep(now time.Time) {
 // Close ends all sessions and frees the cache. No request may be running.
 func (s *Server) Close() {
 	s.handoffs.Close()
-	s.store.Close()
 	s.sessions.Close()
+
+	s.saving.Lock()
+	defer s.saving.Unlock()
+
+	s.store.Close()
 }
 
 // Playlists returns the tracker that renumbers playlists when their streams move.
