@@ -69,6 +69,8 @@ type Request struct {
 	Continues bool
 	// FromPeer means that the client says it is another peer, which counts its viewers itself. It is no proof.
 	FromPeer bool
+	// Returns means that an HLS viewer says it has left an edge by its way back. It is no proof.
+	Returns bool
 	// Pass is the statement of an edge with a token about the client that it relays. Never log it.
 	Pass string
 	// AtEdge is set once the client is known to be at such an edge.

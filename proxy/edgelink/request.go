@@ -43,6 +43,7 @@ type visitor struct {
 	UserAgent string `json:"user_agent,omitempty"`
 	Viewer    string `json:"viewer,omitempty"`
 	FromPeer  bool   `json:"from_peer,omitempty"`
+	Returns   bool   `json:"returns,omitempty"`
 }
 
 var errTooLong = proxy.Refusal{Status: http.StatusRequestURITooLong, Reason: "the address is too long"}
@@ -62,7 +63,7 @@ func subjectOf(r *proxy.Request) subject {
 func visitorOf(r *proxy.Request) visitor {
 	return visitor{
 		Addr: r.Client, Host: r.Host, Query: r.Query, Page: r.Page, TcURL: r.TcURL, Bearer: r.Bearer,
-		UserAgent: r.UserAgent.String(), Viewer: r.Viewer, FromPeer: r.FromPeer,
+		UserAgent: r.UserAgent.String(), Viewer: r.Viewer, FromPeer: r.FromPeer, Returns: r.Returns,
 	}
 }
 
@@ -81,7 +82,7 @@ func requestOf(s *subject, v *visitor) (proxy.Request, error) {
 		Spelling: proxy.Spelling{Written: s.Written, Aliases: s.Aliases, Forms: s.Forms, Unlisted: s.Unlisted},
 		Stream:   s.Stream, Protocol: s.Protocol, Kind: printable(s.Kind, maxName), Publish: s.Publish, Admitted: s.Linked && s.Kind == "hls",
 		Client: v.Addr, Host: v.Host, Query: v.Query, Page: v.Page, TcURL: v.TcURL, Bearer: v.Bearer,
-		UserAgent: proxy.NewUserAgent(v.UserAgent), Viewer: printable(v.Viewer, maxText), FromPeer: v.FromPeer,
+		UserAgent: proxy.NewUserAgent(v.UserAgent), Viewer: printable(v.Viewer, maxText), FromPeer: v.FromPeer, Returns: v.Returns,
 	}
 	if s.Unclear != "" {
 		r.Unclear = proxy.Refusal{Status: http.StatusForbidden, Reason: printable(s.Unclear, maxText)}

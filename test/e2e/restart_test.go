@@ -179,6 +179,30 @@ func TestPlayersOverHTTPGoOnThroughARestart(t *testing.T) {
 	}
 }
 
+func TestKeptSegmentsOutliveARestart(t *testing.T) {
+	t.Parallel()
+
+	p := install(t, peertest.Options{})
+	first := origintest.Start(t, origintest.Config{Server: "o1", Register: p.Register(), Interval: time.Second})
+	p.AwaitOrigins(t, 1)
+	publishPattern(t, p.RTMP, "cam")
+	origintest.Start(t, origintest.Config{Server: "o2", Register: p.Register(), Interval: time.Second})
+	p.AwaitOrigins(t, 2)
+
+	master := "http://" + p.HTTP + "/live/cam.m3u8"
+	awaitOK(t, master)
+	segment := lastOf(t, lastOf(t, master))
+	want := string(get(t, segment))
+
+	first.Close()
+	awaitOK(t, master)
+	p.restart(t)
+
+	if string(get(t, segment)) != want {
+		t.Error("the new process sends another segment")
+	}
+}
+
 // lastOf returns the URL of a playlist's last entry.
 func lastOf(t *testing.T, playlist string) string {
 	t.Helper()

@@ -4,10 +4,12 @@ import (
 	"crypto/sha256"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -71,6 +73,7 @@ func TestEdgeIsAddedDrainedAndRemovedByCommands(t *testing.T) {
 	awaitPrinted(t, proxy, "edge inspect paris -format json", `"viewers": ?1`)
 	awaitPrinted(t, proxy, "edge add paris", "exists")
 	awaitPrinted(t, proxy, "edge add a/b", "is not a word")
+	awaitPrinted(t, proxy, "edge add rome -upstream https://a", "neither HOST nor")
 	awaitPrinted(t, proxy, "edge drain pari", "not found")
 	awaitPrinted(t, edge, "edge drain paris", "ask a peer of its cluster")
 	awaitPrinted(t, proxy, "config apply -yes "+agenttest.WriteFile(t, "limits: {sessions: 99}"), "do not apply at edges")
@@ -179,4 +182,43 @@ func TestKeyedHLSViewersOutliveTheirEdges(t *testing.T) {
 
 	rome.Signals <- syscall.SIGTERM
 	awaitAt(proxy.HTTP, ofShaka, ofScript[1], ofVLC[0])
+}
+
+func TestTokenForOneUseHoldsAtTheNextEdge(t *testing.T) {
+	t.Parallel()
+
+	var isUsed atomic.Bool
+	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		wasUsed := isUsed.Swap(true)
+		if wasUsed {
+			w.WriteHeader(http.StatusForbidden)
+		}
+
+		_, _ = io.WriteString(w, "0")
+	}))
+	t.Cleanup(hook.Close)
+
+	proxy := agenttest.Start(t, agenttest.Options{Flags: []string{"-redirect", "-config", agenttest.WriteFile(t, "hooks: {on_play: ['"+hook.URL+"']}")}})
+	hlsOriginAt(t, proxy, "a", 3).next.Store(3)
+	proxy.Publish(t, "cam")
+	addEdge(t, proxy, "paris")
+	awaitEdges(t, proxy, 1)
+
+	_, links := loadPlaylist(t, "http://"+proxy.HTTP+"/live/cam.m3u8?token=once", http.Header{})
+	if len(links) != 3 {
+		t.Fatalf("the links are %q", links)
+	}
+
+	rome, _ := addEdge(t, proxy, "rome")
+	awaitEdges(t, proxy, 2)
+
+	for _, refused := range []string{"http://" + rome.HTTP + "/live/cam.m3u8?token=once", strings.ReplaceAll(links[1], "token=once", "token=other")} {
+		if host, _ := loadPlaylist(t, refused, http.Header{}); host != "" {
+			t.Errorf("%s plays", refused)
+		}
+	}
+
+	if host, _ := loadPlaylist(t, links[1], http.Header{}); host != rome.HTTP {
+		t.Errorf("the way back leads to %q; want the next edge", host)
+	}
 }

@@ -51,7 +51,7 @@ func syntaxOf(tag string) syntax {
 		"[]string":   {parse: listOf(acceptAny), allowEmpty: true},
 		"files":      {parse: parseFiles, allowEmpty: true},
 		"subset":     {parse: anyCase(listOf(oneOf(args))), allowEmpty: true},
-		"hosts":      {parse: listOf(checkUpstream), allowEmpty: true},
+		"hosts":      {parse: listOf(CheckUpstream), allowEmpty: true},
 		"domains":    {parse: listOf(certs.CheckName), allowEmpty: true},
 		"candidates": {parse: listOf(checkCandidate), allowEmpty: true},
 		"seeds":      {parse: listOf(checkSeed), allowEmpty: true, repeatable: true},

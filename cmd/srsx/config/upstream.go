@@ -20,7 +20,8 @@ func defaultUpstreamPorts() map[string]uint16 {
 	return map[string]uint16{"rtmp": 11935, "http": 18080, "api": 11985, "srt": 20080, "rtc": 18000}
 }
 
-func checkUpstream(text string) error {
+// CheckUpstream checks one entry of -upstream.
+func CheckUpstream(text string) error {
 	_, err := parseUpstream(text)
 
 	return err

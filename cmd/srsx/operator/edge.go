@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"srsx/cmd/srsx/command"
+	"srsx/cmd/srsx/config"
 	"srsx/lb"
 	"srsx/lb/locate"
 	"srsx/proxy/admin"
@@ -66,6 +67,13 @@ func addEdge(ctx context.Context, c call) error {
 	err := locate.CheckHost(c.String("public-host"))
 	if err != nil && c.IsSet("public-host") {
 		return command.UsageErrorf("-public-host: %v", err)
+	}
+
+	for entry := range strings.SplitSeq(c.String("upstream"), ",") {
+		err = config.CheckUpstream(entry)
+		if err != nil && c.IsSet("upstream") {
+			return command.UsageErrorf("-upstream: %v", err)
+		}
 	}
 
 	answer, err := c.api.Call(ctx, http.MethodPost, edgesPath, admin.EdgeRequest{Name: c.Args().First()})
@@ -151,6 +159,7 @@ type edgeProgress struct {
 	call
 
 	started     time.Time
+	heard       time.Time // the last count
 	left, cut   int
 	wasDraining bool
 }
@@ -167,6 +176,11 @@ func (p *edgeProgress) step(ctx context.Context) (pending string, err error) {
 	}
 	p.wasDraining = !isServing
 
+	if p.left > 0 && !slices.ContainsFunc(edges, isReporting) {
+		return p.whileSilent()
+	}
+	p.heard = time.Now()
+
 	left := 0
 	for _, e := range edges {
 		left += e.Viewers + e.Publishers
@@ -181,6 +195,20 @@ func (p *edgeProgress) step(ctx context.Context) (pending string, err error) {
 	}
 
 	return "still has " + plural(left, "client") + "; the drain continues", nil
+}
+
+func isReporting(e lb.EdgeLoad) bool { return e.State != lb.EdgeSilent && e.State != lb.EdgeAbsent }
+
+// whileSilent waits for an edge that may only have lost its link.
+func (p *edgeProgress) whileSilent() (pending string, err error) {
+	const patience = 30 * time.Second
+
+	pending = "has stopped reporting with " + plural(p.left, "client") + " left; check its host"
+	if time.Since(p.heard) > patience {
+		return "", errors.New("the edge " + pending)
+	}
+
+	return pending, nil
 }
 
 func (p *edgeProgress) print(left int) {

@@ -38,7 +38,7 @@ func (s *Server) withWayBack(r *http1.Request, mark wayback.Mark, local http1.Ha
 			w.Refuse(errLeave)
 		case mark.Base != "":
 			r.Header.Del("Accept-Encoding")
-			w.Editor = wayback.Editor{Request: r.Request, Mark: mark, Edge: s.ownBase()}
+			w.Editor = wayback.Editor{Request: r.Request, Mark: mark, Edge: s.ownBase(), Media: s.HLS.SegmentsOf(r)}
 			local.Serve(w)
 		default:
 			local.Serve(w)

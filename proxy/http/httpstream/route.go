@@ -27,6 +27,7 @@ func (s *Server) route(r *http1.Request) http1.Handler {
 
 	stays := hop.TakeLocated(r.Request)
 	mark := wayback.Take(r.Request)
+	r.Returns = mark.Returns() || mark.HasReturned()
 	s.config.Keys.RemoveFromHeader(r.Header)
 
 	switch {

@@ -73,7 +73,11 @@ func (g *gate) decide(ctx context.Context, id uint64, req proxy.Request) (p perm
 	}
 
 	if err == nil && g.needsHooks(&req, grant) {
+		req.Admitted = req.Admitted || g.rules.HasConsent(req) //nolint:contextcheck // it waits a second at most
 		p, err = g.askHooks(ctx, id, g.forHooks(req, grant))
+	}
+	if p.grant.By == proxy.ByHook && !req.Admitted {
+		g.rules.NoteConsent(req)
 	}
 
 	if p.grant.By == proxy.ByHook && !grant.IsAuthenticated() {

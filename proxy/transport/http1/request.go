@@ -27,7 +27,8 @@ var (
 type Request struct {
 	*http.Request
 
-	Client netip.AddrPort // the real one, behind trusted proxies
+	Client  netip.AddrPort // the real one, behind trusted proxies
+	Returns bool           // see [proxy.Request]
 }
 
 // Field returns the first value of a header field, or "". The name must be in canonical form.

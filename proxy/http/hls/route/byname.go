@@ -15,7 +15,7 @@ import (
 func (r *File) PlayRequest(stream lb.Stream) proxy.Request {
 	return proxy.Request{
 		Stream: stream, Protocol: lb.HTTP, Kind: "hls", Client: r.Client,
-		Host: r.Host, Query: r.URL.RawQuery, Page: r.Field("Referer"),
+		Host: r.Host, Query: r.URL.RawQuery, Page: r.Field("Referer"), Returns: r.Returns,
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/http1"
 )
 
@@ -24,15 +25,27 @@ type link struct {
 	mark Mark
 }
 
+// Media describes the segments of a media playlist.
+type Media interface {
+	// OnlyCodec returns a value for CODECS if they lack sound or pictures, and otherwise "".
+	OnlyCodec(playlist []byte) string
+}
+
 // Editor is the [http1.Editor] of a playlist whose address has a mark.
 type Editor struct {
 	Request *http.Request
 	Mark    Mark
 	Edge    string // the edge's own base URL
+	Media   Media
 }
 
 // Edit implements [http1.Editor].
 func (e Editor) Edit(w *http1.Writer, body []byte) []byte {
+	if w.Status == http.StatusTooManyRequests && (e.Mark.Step == Sent || e.Mark.HasReturned()) {
+		e.sendBack(w)
+		return body[:0]
+	}
+
 	if e.Mark.Returns() || e.Mark.HasReturned() {
 		body = e.asMedia(w, body)
 	} else {
@@ -47,6 +60,19 @@ func (e Editor) Edit(w *http1.Writer, body []byte) []byte {
 	return body
 }
 
+// sendBack lets the proxy serve a viewer whose place at this edge has just been taken.
+func (e Editor) sendBack(w *http1.Writer) {
+	location := Mark{}.AddTo(e.Mark.Base + e.Request.URL.RequestURI())
+	if e.Mark.HasReturned() {
+		location = e.Mark.Undo(e.Request, e.Edge)
+	}
+
+	w.Status = http.StatusFound
+	w.Header.Del("Retry-After")
+	w.Header.Set("Location", location+"&"+hop.Located)
+	w.Header.Set("Cache-Control", "no-store")
+}
+
 // asMaster returns the first playlist of a viewer.
 func (e Editor) asMaster(w *http1.Writer, body []byte) []byte {
 	links := e.links()
@@ -57,7 +83,7 @@ func (e Editor) asMaster(w *http1.Writer, body []byte) []byte {
 	file := identify.RawPath(e.Request.URL)
 	text := string(body)
 	if !m3u8.IsMaster(body) { // the bandwidth is unknown; SRS writes 1 too
-		text = "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\n" + strings.TrimSuffix(file+"?"+e.Request.URL.RawQuery, "?")
+		text = "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1" + e.codecs(body) + "\n" + strings.TrimSuffix(file+"?"+e.Request.URL.RawQuery, "?")
 	}
 
 	var master []byte
@@ -69,15 +95,30 @@ func (e Editor) asMaster(w *http1.Writer, body []byte) []byte {
 	return master
 }
 
+// codecs returns an attribute for players in scripts. Without it, Shaka Player expects both sound and pictures.
+func (e Editor) codecs(playlist []byte) string {
+	if !e.isScript() {
+		return ""
+	}
+
+	codec := e.Media.OnlyCodec(playlist)
+	if codec == "" {
+		return ""
+	}
+
+	return `,CODECS="` + codec + `"`
+}
+
+func (e Editor) isScript() bool { return e.Request.Header.Get("Origin") != "" }
+
 // links returns the ways for this player, in the order in which it should try them.
 func (e Editor) links() []link {
 	back := func(step Step) link { return link{e.Mark.Base, Mark{step, e.Edge, rand.Text()[:12]}} }
 	isSure := e.Mark.Step == Sent
 	takesSpares := !withoutFailover.MatchString(e.Request.UserAgent())
-	isScript := e.Request.Header.Get("Origin") != ""
 
 	switch {
-	case takesSpares && isScript && isSure:
+	case takesSpares && e.isScript() && isSure:
 		return []link{{mark: Mark{Step: Movable}}, back(Spare), back(Spare)}
 	case takesSpares:
 		return []link{{mark: Mark{Step: Staying}}, back(Spare), back(Spare)}

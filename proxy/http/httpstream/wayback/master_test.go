@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"regexp"
+	"strings"
 	"testing"
 
 	"srsx/proxy/http/httpstream/wayback"
@@ -58,5 +59,37 @@ func TestSegmentsNameTheirEdgeForVLC(t *testing.T) {
 	got := editor.Edit(&http1.Writer{}, []byte("#EXTM3U\n#EXT-X-MAP:URI=\"i.mp4\"\n1.m4s?a\nhttp://ads/2.m4s\n"))
 	if string(got) != "#EXTM3U\n#EXT-X-MAP:URI=\"http://edge/live/i.mp4\"\nhttp://edge/live/1.m4s?a\nhttp://ads/2.m4s\n" {
 		t.Errorf("VLC gets\n%s", got)
+	}
+}
+
+func TestFullEdgeSendsItsViewerBackToStay(t *testing.T) {
+	for _, step := range []wayback.Step{wayback.Sent, wayback.Led, wayback.Moved} {
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/live/cam.m3u8?k=1", http.NoBody)
+		w := &http1.Writer{}
+		w.Status = http.StatusTooManyRequests
+
+		wayback.Editor{Request: r, Mark: wayback.Mark{Step: step, Base: "http://one"}}.Edit(w, []byte("full"))
+
+		to := w.Header.Get("Location")
+		if w.Status != http.StatusFound || !strings.HasPrefix(to, "http://one/live/cam.m3u8?k=1&") || !strings.HasSuffix(to, "&srsx_located=1") {
+			t.Errorf("%s: %d to %q", step, w.Status, to)
+		}
+	}
+}
+
+type silentMedia struct{}
+
+func (silentMedia) OnlyCodec([]byte) string { return "avc1" }
+
+func TestScriptsLearnThatAStreamHasNoSound(t *testing.T) {
+	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/live/cam.m3u8", http.NoBody)
+	r.Header.Set("Origin", "null")
+	w := &http1.Writer{}
+	w.Status = http.StatusOK
+
+	editor := wayback.Editor{Request: r, Mark: wayback.Mark{Step: wayback.Sent, Base: "http://one"}, Media: silentMedia{}}
+	got := editor.Edit(w, []byte("#EXTM3U\n#EXTINF:2,\n1.ts\n"))
+	if strings.Count(string(got), `BANDWIDTH=1,CODECS="avc1"`) != 3 {
+		t.Errorf("a script gets\n%s", got)
 	}
 }

@@ -1,0 +1,33 @@
+package access
+
+import (
+	"slices"
+	"strings"
+
+	"srsx/proxy"
+)
+
+// A hook may accept a token only once, and one edge cannot check the links of another. So the consent of the hooks
+// to an HLS viewer of an edge is a visit, in which the viewer's parameters stand for the signature.
+
+// NoteConsent notes that the hooks have admitted a client.
+func (g *Guard) NoteConsent(r proxy.Request) {
+	reconnect := g.policy.Load().reconnect
+	isAtEdge := r.Shared || r.AtEdge != nil
+	if r.Kind == "hls" && isAtEdge && reconnect > 0 {
+		g.visits.begin(hookVisitOf(r), reconnect)
+	}
+}
+
+// HasConsent reports whether the hooks have admitted a viewer at the edge that it has left. It waits a second at most.
+func (g *Guard) HasConsent(r proxy.Request) bool { return r.Returns && g.hasVisit(hookVisitOf(r)) }
+
+func hookVisitOf(r proxy.Request) visit {
+	own := slices.DeleteFunc(strings.Split(r.Query, "&"), isAddedByPlaylist)
+
+	return visitOf(r, "hook "+strings.Join(own, "&"))
+}
+
+func isAddedByPlaylist(pair string) bool {
+	return strings.HasPrefix(pair, "srsx") || strings.HasPrefix(pair, "hls_ctx=") || strings.HasPrefix(pair, "_HLS_")
+}
