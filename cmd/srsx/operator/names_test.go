@@ -154,7 +154,7 @@ func TestMistakesGetASuggestion(t *testing.T) {
 	for line, want := range map[string]string{
 		"origin drain a -dedline 1m": "-deadline", "agent -bootstrap_expect 3": "-bootstrap-expect", "members --json": "-format json",
 		"stauts -addr a": `"status"`, "peers": `"peer"`,
-		"oriign list": `"origin"`, "sessions": `"session"`, "origin ls": `"list"`, "drain a": `"origin drain" or "plan drain" or "edge drain"`,
+		"oriign list": `"origin"`, "sessions": `"session"`, "origin ls": `"list"`, "drain a": `"origin drain" or "edge drain" or "plan drain"`,
 	} {
 		code, _, errs := agenttest.Run(strings.Fields(line)...)
 		agenttest.RequireOneLine(t, line, code, command.ExitUsage, errs, "did you mean "+want+"?")

@@ -101,12 +101,13 @@ func (l *Ledger) NoteEnd(a Attempt) (isFailure bool) {
 		l.noteDeparture(&a)
 	}
 
-	if a.Publish && a.HadMedia && a.Lasted >= refusalTime && errors.Is(a.Err, proxy.ErrOriginEnded) {
+	reason := reasonOfEnd(&a)
+	wasOnAir := a.Publish && a.HadMedia && a.Lasted >= refusalTime
+	if reason == noFault && wasOnAir && errors.Is(a.Err, proxy.ErrOriginEnded) {
 		l.note(clientOf(&a), failure{outcome: Cut, reason: OriginFailed, err: a.Err}) // one such end may be a kick there
 		return false
 	}
 
-	reason := reasonOfEnd(&a)
 	f := failure{outcome: Refused, reason: reason, err: a.Err, clients: 1}
 	if a.HadMedia {
 		f.outcome = Cut

@@ -24,7 +24,7 @@ func attempt(words string, err error) outcome.Attempt {
 		Kind:   strings.Fields(words)[0], Publish: has("encoder"), Shared: has("edge"),
 	}
 
-	return outcome.Attempt{Request: &request, Err: err, IsPublished: !has("unpublished"), HadMedia: has("playing")}
+	return outcome.Attempt{Request: &request, Err: err, IsPublished: !has("unpublished"), HadMedia: has("playing"), Lasted: time.Minute}
 }
 
 func TestOnlyFaultsOfTheServiceCount(t *testing.T) {
@@ -56,6 +56,7 @@ func TestOnlyFaultsOfTheServiceCount(t *testing.T) {
 		{"flv playing", proxy.ErrRevoked, ""},
 		{"flv playing unpublished", proxy.ErrOriginLost, ""},
 		{"flv playing unpublished", lb.ErrNoOrigin, outcome.NoOrigin},
+		{"rtmp playing encoder", errors.Join(proxy.ErrOriginEnded, proxy.ErrOriginLost), outcome.OriginFailed},
 		{"rtmp playing encoder", proxy.ErrReplaced, ""},
 	} {
 		l := outcome.NewLedger()
