@@ -30,6 +30,7 @@ type leg struct {
 
 	// Guarded by hubStream.mu.
 	lead     splice.Lead
+	backlog  *backlog // nil unless one is being skipped
 	activeAt time.Time
 	conn     *net.TCPConn // from the first message on; may be nil
 	silent   *time.Timer  // nil until it is the current leg
@@ -69,6 +70,9 @@ func (l *leg) activate() {
 	l.silent = time.AfterFunc(l.silenceLimit, l.reportSilence)
 	if !l.confirmed {
 		l.silent.Stop() // viewers wait for a publisher, and a reconnect would only repeat on_play
+	}
+	if l.timeline.HasUnmarkedKeys() && !l.lead.Complete() {
+		l.backlog = &backlog{began: l.activeAt}
 	}
 	for _, m := range l.lead.Take() {
 		l.play(m)
@@ -114,7 +118,11 @@ func (l *leg) play(m Message) {
 	}
 	l.session.Count(int64(len(m.Data)), 0)
 	l.measure(m)
-	l.publish(m)
+	if l.backlog == nil {
+		l.publish(m)
+	} else {
+		l.skipBacklog(m)
+	}
 	if l.timeline.CodecChanged() && l.hasPlayers {
 		l.end(proxy.ErrCodecChanged)
 	}

@@ -32,6 +32,7 @@ type Timeline struct {
 	pictureStep  uint8 // between the last two pictures, up to frameTime
 	hasNewHeader bool  // of the video, since the last picture
 	codecChanged bool
+	isUnmarked   bool // the last key frame
 
 	tracks []trackState
 	usual  [3]trackState // backs tracks at first, which saves a cache miss for each frame
@@ -124,7 +125,10 @@ func (t *Timeline) noteFrame(m Message, role Kind, tr Track) {
 	state.hasFrames = true
 	state.last = m.Timestamp
 	t.started = true
-	t.hasKeys = t.hasKeys || role == KeyFrame
+	if role == KeyFrame {
+		t.hasKeys = true
+		t.isUnmarked = m.Type == Video && tag.IsMarkedInter(m.Data)
+	}
 	if t.isEntry(role) || !tr.IsVideo() {
 		t.noteCodec(m)
 		t.history.add(mark{signatureOf(m, role), m.Timestamp, t.frames})
@@ -157,6 +161,16 @@ func (t *Timeline) noteCodec(m Message) {
 // CodecChanged reports whether the picture or the sound of FLV or RTMP has had more than one codec. Players keep
 // their first decoders, so they must then start again.
 func (t *Timeline) CodecChanged() bool { return t.codecChanged }
+
+// HasUnmarkedKeys reports whether the sender of FLV or RTMP took the last key frame for an ordinary picture.
+func (t *Timeline) HasUnmarkedKeys() bool { return t.isUnmarked }
+
+// CanStartAt reports whether a feed that starts at a key frame would be matched with the frames so far.
+func (t *Timeline) CanStartAt(key Message) bool {
+	_, found := t.history.find(signatureOf(key, KeyFrame), t.latest)
+
+	return found
+}
 
 // isEntry reports whether a feed can take over at a frame without a loss. In a stream without key
 // frames, any frame will do.

@@ -134,6 +134,9 @@ func (p *Part) kind() Kind {
 	}
 }
 
+// IsMarkedInter reports whether the sender of a video message says that it is no key frame.
+func IsMarkedInter(body []byte) bool { return len(body) > 0 && body[0]>>4&7 == interFrame }
+
 // pictureKind trusts the sender's mark, except in H.264: when SRS converts SRT, it marks no recovery points.
 func (p *Part) pictureKind() Kind {
 	isKey := p.frameType() == keyFrame
