@@ -14,6 +14,7 @@ import (
 
 	"srsx/test/clips"
 	"srsx/test/judge"
+	"srsx/test/realorigin"
 )
 
 // measure is something that a promise limits.
@@ -71,7 +72,7 @@ func (p *performance) faults() (all []fault) {
 	for _, by := range p.show.viewers() {
 		control := p.controls[by]
 		tracks := playedTracks(control.reports)
-		alone := p.experience(control, tracks)
+		alone := p.experienceAlone(control, tracks)
 		aloneLimits := p.limits(control)
 		for _, v := range p.viewers {
 			if v.protocol != by {
@@ -80,6 +81,9 @@ func (p *performance) faults() (all []fault) {
 			got := p.experience(v, tracks)
 			if p.rejoinsWithoutPicture(v) {
 				got[pause] = p.experience(v, []track{soundOf})[pause]
+			}
+			if v.protocol == webRTC && slices.Contains(v.rows, ownPeerRow) && got[cuts] == 0 {
+				got[lost] -= got[pause] // its peer was back before it gave up; a reconnect would skip the same time
 			}
 			for m, limit := range p.afterOutage(p.limits(v), alone) {
 				if got[m] <= limit {
@@ -95,10 +99,23 @@ func (p *performance) faults() (all []fault) {
 	return all
 }
 
-// rejoinsWithoutPicture is a condition of docs/reference/promises.md: with an open GOP by SRT, SRS writes the
+// experienceAlone judges a viewer of the origin alone. SRS cuts one of HTTP when the encoder leaves, and a gap between
+// two connections counts as no loss. The viewer by RTMP stays, and shows what the origin has lost in that gap.
+func (p *performance) experienceAlone(control *viewer, tracks []track) experience {
+	alone := p.experience(control, tracks)
+
+	stayed := p.controls[rtmp]
+	if stayed != nil && alone[cuts] > 0 && (control.protocol == flv || control.protocol == ts) {
+		alone[lost] = max(alone[lost], p.experience(stayed, tracks)[lost])
+	}
+
+	return alone
+}
+
+// rejoinsWithoutPicture is a condition of docs/reference/promises.md: with only one IDR picture, SRS writes the
 // parameter sets only into its first HLS segment. The viewer of the origin alone does not show that, because it stays.
 func (p *performance) rejoinsWithoutPicture(v *viewer) bool {
-	return v.protocol == hls && p.hidesKeyFramesFromSRS() && slices.Contains(v.rows, ownPeerRow)
+	return v.protocol == hls && p.is(realorigin.SRS) && p.hasOneIDR() && slices.Contains(v.rows, ownPeerRow)
 }
 
 // afterOutage adds what an outage has also cost the viewer of the origin alone. If that one has lost
