@@ -31,7 +31,7 @@ type comparison struct {
 	quote  quote
 }
 
-// quote puts a row of CPU time into the README. All rows with the same load become one line there. If
+// quote offers a row of CPU time to the README. All rows with the same load become one line. If
 // their unit is [unitPerGigabyte], scale.md also gets the sessions per core.
 type quote struct {
 	load   string   // in a reader's words; empty: the row is not quoted

@@ -101,7 +101,7 @@ func viewerRow(label, parameter string, megabits int, trust *tls.Config, q quote
 // store has room for all streams.
 func loneViewerRow() tcpRow {
 	audience := loadtest.Audience{Viewers: 200, Streams: 200, Play: true, Parameter: "token"}
-	row := audienceRow("one viewer for each of 200 streams of 0.6 Mbit/s", audience, cpuCost(quote{}))
+	row := audienceRow("one viewer for each of 200 streams of 0.6 Mbit/s", audience, cpuCost(quoted("HLS at a proxy, with one viewer for each stream", nginx)))
 	row.segmentSize = 150_000
 
 	return row

@@ -127,28 +127,46 @@ func (r *report) quotedRows() (loads []string, rows map[string][]comparison) {
 	return loads, rows
 }
 
-// headlines returns the README's rows: for each load, the median and the range of the ratios in all rounds of all its rows.
+const realProgramsLoad = "RTMP and HTTP-FLV at a proxy, between ffmpeg and SRS"
+
+// headlines returns the README's rows: four usual loads, and the worst of the others. Each has the median
+// ratio of all its rounds.
 func (r *report) headlines() (lines [][]string) {
+	usual := []string{realProgramsLoad, "HLS at a proxy", "RTMP and HTTP-FLV at an edge", "WebRTC at an edge"}
 	loads, rows := r.quotedRows()
+
+	var worst [][]string
+	worstRatio := 0.0
 	for _, load := range loads {
-		var ranges []string
-		for _, relay := range rows[load][0].quote.beside {
-			var ratios []float64
-			for _, row := range rows[load] {
-				ratios = append(ratios, row.ratios(relay)...)
-			}
+		ratio, relay := highestRatio(rows[load])
+		line := []string{load, "**" + formatRatio(ratio) + "** of " + relay + "'s"}
 
-			if len(ratios) > 0 {
-				ranges = append(ranges, "**"+formatRatio(middle(ratios))+"**"+spreadOf(ratios, formatRatio)+" of "+relay+"'s")
-			}
-		}
-
-		if len(ranges) > 0 {
-			lines = append(lines, []string{load, strings.Join(ranges, "; ")})
+		if slices.Contains(usual, load) {
+			lines = append(lines, line)
+		} else if ratio > worstRatio {
+			worstRatio = ratio
+			worst = [][]string{line}
 		}
 	}
 
-	return lines
+	return append(lines, worst...)
+}
+
+// highestRatio compares srsx with the best of the other relays.
+func highestRatio(rows []comparison) (highest float64, beside string) {
+	for _, relay := range rows[0].quote.beside {
+		var ratios []float64
+		for _, row := range rows {
+			ratios = append(ratios, row.ratios(relay)...)
+		}
+
+		if len(ratios) > 0 && middle(ratios) > highest {
+			highest = middle(ratios)
+			beside = relay
+		}
+	}
+
+	return highest, beside
 }
 
 // capacities returns the rows of scale.md, from the highest median of each load. That page states the constants.

@@ -7,6 +7,7 @@ func onLinux() []part {
 	return []part{
 		{"partition", unpublished, partition},
 		{"udp", inDatagrams, udpRelay},
+		{"programs", inRelays, realPrograms},
 		{"live", inRelays, liveRelays},
 		{"throughput", unpublished, throughput},
 		{"srs-proxy", unpublished, besideSRSProxy},
