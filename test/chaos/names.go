@@ -41,7 +41,7 @@ func (f *Fleet) nameReplicas(tb testing.TB, replicas ...int) (ids []string) {
 func (f *Fleet) expectMediaOrigins(tb testing.TB, ids []string) {
 	tb.Helper()
 	f.expect(waitTimeout, fmt.Sprintf("the media origins are %q", ids), func() bool {
-		origins := f.peer(f.present()[0]).Origins(tb)
+		origins := f.peer(f.leader(tb)).Origins(tb) // another peer may just be starting
 		allUp := !slices.ContainsFunc(ids, func(id string) bool { return origins[id].State != "up" })
 		return allUp && len(origins) == len(ids)+len(f.steady)
 	})

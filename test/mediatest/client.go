@@ -276,15 +276,21 @@ func (c *Client) Send(ctx context.Context, p *Pattern) error {
 			return errors.Join(err, <-ended)
 		}
 	}
-	tick := time.NewTicker(frameGap * time.Millisecond)
-	defer tick.Stop()
+	due := time.Now()
 	for {
 		if err := c.WriteTag(p.Next()); err != nil {
 			c.Close()
 			return errors.Join(err, <-ended)
 		}
+
+		// A ticker would drop frames on a busy machine, and the stream would fall behind for good.
+		due = due.Add(frameGap * time.Millisecond)
+		if time.Since(due) > time.Second {
+			due = time.Now()
+		}
+
 		select {
-		case <-tick.C:
+		case <-time.After(time.Until(due)):
 		case err := <-ended:
 			return err
 		case <-ctx.Done():

@@ -87,6 +87,7 @@ func (*fakeSession) Dial(context.Context) (net.Conn, error)   { panic("no dial")
 func (*fakeSession) Unreachable(context.Context, error) error { panic("no dial") }
 func (*fakeSession) Granted() proxy.Grant                     { return proxy.Grant{} }
 func (*fakeSession) Meter() *meter.Session                    { return &meter.Session{} }
+func (*fakeSession) NoteFailure(error)                        {}
 
 func (s *fakeSession) Count(in, out int64) {
 	s.mu.Lock()

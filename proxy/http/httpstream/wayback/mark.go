@@ -33,7 +33,7 @@ const (
 	Spare Step = "spare" // after that edge has failed
 )
 
-// Mark is a parameter of a playlist's address. It gives no right, and a viewer that forges it only misleads itself.
+// Mark is a parameter of a playlist's address. A forged one gains only what its IP address was already admitted to.
 type Mark struct {
 	Step Step
 	Base string // scheme://host:port
