@@ -31,6 +31,7 @@ func (*fakeSession) Dial(context.Context) (net.Conn, error)   { return nil, prox
 func (*fakeSession) Unreachable(context.Context, error) error { return proxy.ErrUnreachable }
 func (*fakeSession) Granted() proxy.Grant                     { return proxy.Grant{} }
 func (*fakeSession) Meter() *meter.Session                    { return &meter.Session{} }
+func (*fakeSession) NoteFailure(error)                        {}
 
 func (*fakeSession) Count(int64, int64) {}
 func (f *fakeSession) End(reason error) {
