@@ -35,7 +35,7 @@ func TestAudienceIsCountedAtOnceAndWithoutItsFirstBurst(t *testing.T) {
 	join(proxy.Request{Kind: "hls", Slot: household})
 
 	usage, pulls := meter.Read(all, now.Add(2*time.Second), assumed)
-	if usage != (lb.EdgeUsage{Viewers: 3, Sessions: 4, Bandwidth: 3 * rate}) || pulls[0] != (lb.EdgePull{Stream: "live/cam", Viewers: 3, Rate: rate}) {
+	if usage != (lb.EdgeUsage{Viewers: 3, Publishers: 1, Sessions: 4, Bandwidth: 3 * rate}) || pulls[0] != (lb.EdgePull{Stream: "live/cam", Viewers: 3, Rate: rate}) {
 		t.Errorf("after two more viewers: %+v, %+v", usage, pulls)
 	}
 }
