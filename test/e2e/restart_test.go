@@ -194,7 +194,7 @@ func TestKeptSegmentsOutliveARestart(t *testing.T) {
 	segment := lastOf(t, lastOf(t, master))
 	want := string(get(t, segment))
 
-	first.Close()
+	first.Kill()
 	awaitOK(t, master)
 	p.restart(t)
 
