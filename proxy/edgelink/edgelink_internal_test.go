@@ -266,7 +266,7 @@ func TestLinkAnswersPingsAndJoinsFragments(t *testing.T) {
 	}()
 
 	for range 2 {
-		pong, err := ws.ReadFrame(far)
+		pong, err := ws.ReadFrame(far) //nolint:staticcheck // the frame is our own, so it needs no limit
 		if err != nil || pong.Header.OpCode != ws.OpPong || !pong.Header.Masked {
 			t.Errorf("the answer to a ping is %+v, %v", pong, err)
 		}

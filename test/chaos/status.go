@@ -46,7 +46,7 @@ func (w witness) run(ctx context.Context) {
 			continue
 		}
 
-		screen, isFine := w.fleet.askStatus(w.tb)
+		screen, isFine := w.fleet.askStatus(w.tb) //nolint:contextcheck // the command ends with the test
 		_, stillSince := w.longestWait()
 		if isFine && stillSince.Equal(since) {
 			w.fleet.violated("%s has got nothing for %v, but status says:\n%s", client, waited, screen)

@@ -33,7 +33,7 @@ func (s *studio) requireFineStatus(t *testing.T) (end func()) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	running.Go(func() {
+	running.Go(func() { //nolint:contextcheck // a round that has begun must end without an error
 		for sleep(ctx, time.Second) {
 			s.scan(t.Context(), host)
 			s.tryWrongKey(t, host)

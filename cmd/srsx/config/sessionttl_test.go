@@ -14,8 +14,8 @@ func TestSessionTTLOfSRSProxyCausesAWarning(t *testing.T) {
 	save(t, ".env", name+"=120s")
 	inFile := load(t, "", nil).Warnings
 
-	for place, warnings := range map[string][]string{"": inProcess, ".env:1: ": inFile} {
-		want := place + name + " of SRS's proxy has no effect"
+	for start, warnings := range map[string][]string{name: inProcess, ".env:1: " + name: inFile} {
+		want := start + " of SRS's proxy has no effect"
 		if len(warnings) != 1 || !strings.HasPrefix(warnings[0], want) {
 			t.Errorf("warnings = %q; want one that begins with %q", warnings, want)
 		}

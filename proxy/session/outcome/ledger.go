@@ -218,7 +218,7 @@ func (l *Ledger) Failures() (groups []Group) {
 	defer l.mu.Unlock()
 
 	groups = slices.Clone(l.inherited)
-	latest := make([]time.Time, len(groups))
+	latest := make(map[int]time.Time) // by group
 	for key, f := range l.failures {
 		if f.clients == 0 {
 			continue
@@ -228,7 +228,6 @@ func (l *Ledger) Failures() (groups []Group) {
 		if i < 0 {
 			i = len(groups)
 			groups = append(groups, Group{Publish: key.publish, Outcome: f.outcome, Reason: f.reason})
-			latest = append(latest, time.Time{})
 		}
 
 		groups[i].Clients += f.clients

@@ -58,16 +58,7 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 	case found.err != nil:
 		return found.err
 	case found.status != http.StatusOK && found.location == "" && !found.atOther:
-		if r.Session != nil && r.IsPlaylist && found.status != http.StatusUnauthorized {
-			r.server.Sessions.Viewers.End(r.Session, http1.StatusError(found.status)) // there is no stream to watch
-		}
-		if r.Hinted && !r.IsPlaylist {
-			_ = r.Admit(w) // only so that its session counts the miss
-		}
-		r.EndIfMissing(found.status)
-		w.CORS = r.server.CORS.Known(r.Request, r.Stream)
-		w.Refuse(http1.OriginRefusal(found.status))
-		w.Header = append(w.Header, found.header...)
+		r.sendRefusal(w, found)
 		return nil
 	}
 	err := r.admitToPull(w)
@@ -108,6 +99,21 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 		return r.sendPlaylist(w, found)
 	}
 	return store.Send(w, r.Request, found.item)
+}
+
+// sendRefusal passes on upstream's error status.
+func (r *request) sendRefusal(w *http1.Writer, found lookup) {
+	if r.Session != nil && r.IsPlaylist && found.status != http.StatusUnauthorized {
+		r.server.Sessions.Viewers.End(r.Session, http1.StatusError(found.status)) // there is no stream to watch
+	}
+	if r.Hinted && !r.IsPlaylist {
+		_ = r.Admit(w) // only so that its session counts the miss
+	}
+	r.EndIfMissing(found.status)
+
+	w.CORS = r.server.CORS.Known(r.Request, r.Stream)
+	w.Refuse(http1.OriginRefusal(found.status))
+	w.Header = append(w.Header, found.header...)
 }
 
 // admitToPull admits the viewer of a file that exists.
