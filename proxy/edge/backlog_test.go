@@ -24,6 +24,7 @@ func TestLongCacheOfUpstreamIsNotRepeated(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			e, up := startEdge(t)
 			up.spare = "b"
+			up.grace = time.Minute
 			w := watch(t, e)
 			defer w.Close()
 
