@@ -6,10 +6,10 @@ import (
 	"io"
 	"net/http"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
+	"srsx/proxy/media/m3u8"
 	"srsx/test/origintest"
 	"srsx/test/waittest"
 )
@@ -51,7 +51,9 @@ func requireSequenceContinues(t *testing.T, f *fleet) {
 	}
 	for _, p := range slices.Backward(f.peers) {
 		waittest.Within(t, 30*time.Second, "the move is known", func() bool { return p.Placements(t)["live/cam"].Origin == next })
-		if text := string(get(t, "http://"+p.HTTP+"/live/cam.m3u8")); !strings.Contains(text, "MEDIA-SEQUENCE:41\n") {
+
+		text := string(get(t, "http://"+p.HTTP+"/live/cam.m3u8"))
+		if m3u8.Parse(text).Next.Segment != 42 { // the new segment is number 41
 			t.Errorf("%s answers\n%s", p.Node, text)
 		}
 	}
