@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"srsx/fsm"
@@ -55,7 +56,7 @@ func (f *feeder) publish(ctx context.Context, r *rand.Rand, at *run, l lb.Lease)
 			return
 		}
 		lbtest.Feed(at.balancer, l)
-		if now := lbtest.OriginsOf(at.balancer, f.stream); now != last || !f.world.healthy() || !canImprove(p, at.balancer.Origins()) {
+		if now := lbtest.OriginsOf(at.balancer, f.stream); now != last || !f.world.healthy() || f.isPaused(at) || !canImprove(p, at.balancer.Origins()) {
 			settled = time.Now()
 			last = now
 		} else if time.Since(settled) > settleTime {
@@ -63,6 +64,11 @@ func (f *feeder) publish(ctx context.Context, r *rand.Rand, at *run, l lb.Lease)
 			return
 		}
 	}
+}
+
+// isPaused reports whether so many origins have failed under the stream that it gets no further one for now.
+func (f *feeder) isPaused(at *run) bool {
+	return slices.ContainsFunc(at.balancer.SuspectStreams(), func(s lb.SuspectStream) bool { return s.Stream == f.stream && s.ReleasedIn > 0 })
 }
 
 // canImprove reports whether a placement needs an origin, and one is free.
