@@ -39,8 +39,8 @@ func TestPrintedAddressesPlay(t *testing.T) {
 			publish(t, s.at(s.proxy, stream), by, clips.Plain())
 			awaitHLS(t, s.at(s.proxy, stream).playlist())
 
-			atProxy := map[realorigin.Kind]int{realorigin.SRS: 5, realorigin.MediaMTX: 4, realorigin.Nginx: 2}[origin.Kind]
-			withFLV := min(atProxy+1, 5)
+			atProxy := map[realorigin.Kind]int{realorigin.SRS: 6, realorigin.MediaMTX: 5, realorigin.Nginx: 2}[origin.Kind]
+			withFLV := min(atProxy+1, 6)
 			requireAllPlay(t, append(printedBy(t, s.proxy, atProxy), printedBy(t, s.both, withFLV)...))
 
 			if origin.Kind == realorigin.MediaMTX {
