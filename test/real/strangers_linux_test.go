@@ -17,6 +17,8 @@ import (
 
 // requireFineStatus sends a scanner, wrong keys and viewers of a show that has not begun, until end is called.
 // None of them may make srsx status raise an alarm.
+//
+//nolint:contextcheck // a round that has begun must end without an error
 func (s *studio) requireFineStatus(t *testing.T) (end func()) {
 	for _, isForViewers := range []bool{false, true} {
 		status, answer := s.peer.Call(t, http.MethodPost, "/api/v1/keys", map[string]any{"stream": "live/locked", "play": isForViewers})
@@ -33,7 +35,7 @@ func (s *studio) requireFineStatus(t *testing.T) (end func()) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	running.Go(func() { //nolint:contextcheck // a round that has begun must end without an error
+	running.Go(func() {
 		for sleep(ctx, time.Second) {
 			s.scan(t.Context(), host)
 			s.tryWrongKey(t, host)
