@@ -292,11 +292,12 @@ func (p *playlistPull) nameRun(now m3u8.Summary) string {
 
 	regrowth := time.Duration(min(now.Next.Segment, math.MaxInt16)) * now.Longest // of a stream that starts again at 0
 	isRecent := p.started.Sub(last.At) < max(3*last.Media.Target, min(regrowth, p.server.Sessions.Hold))
-	isSameRecording := last.Media.Ended && last.Media == now
+	isFallback := p.origin.ID == "" // the last version again, while upstream does not answer
+	isSame := (now.Ended && last.Media == now) || (isFallback && last.Media.Next == now.Next)
 	wentBack := now.First < last.Media.First || last.Media.Next.After(now.Next)
 
 	run := last.Run
-	if !isSameRecording && (wentBack || !isRecent) {
+	if !isSame && (wentBack || !isRecent) {
 		run = strconv.FormatInt(time.Now().UnixMilli(), 36)
 	}
 
