@@ -37,11 +37,12 @@ func BenchmarkAgainst(b *testing.B) {
 		{"tls-flv", "proxy", overFLV, live(loadtest.FLV), perGigabyte},
 		{"playlists", "proxy", overHLS, playlistRow("", "token", nil, tcpFigure{}), perAnswer},
 		{"segments", "proxy", overHLS, segmentRow("", nil, tcpFigure{}), perGigabyte},
+		{"hls-viewers", "proxy", overHLS, viewerRow("", "token", 2, nil, quote{}), perGigabyte},
 		{"cached-playlists", "edge", fromCache, playlistRow("", "", nil, tcpFigure{}), perAnswer},
 		{"cached-segments", "edge", fromCache, segmentRow("", nil, tcpFigure{}), perGigabyte},
 	} {
 		b.Run(load.name, func(b *testing.B) {
-			d := loadtest.Start(b)
+			d := load.row.startDriver(b)
 			site := newTLSSite(b)
 			usesTLS := strings.HasPrefix(load.name, "tls-")
 			flags := []string{"-role", load.role}

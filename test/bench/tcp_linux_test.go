@@ -55,6 +55,15 @@ type tcpRow struct {
 	segmentSize int // bytes; 0: the driver's default
 }
 
+func (w tcpRow) startDriver(b *testing.B) *loadtest.Driver {
+	d := loadtest.Start(b)
+	if w.segmentSize > 0 {
+		d.SetSegmentSize(w.segmentSize)
+	}
+
+	return d
+}
+
 // tcpFigure is one line of the table.
 type tcpFigure struct {
 	unit   string
@@ -110,10 +119,7 @@ type startFunc func(tb testing.TB, name string, d *loadtest.Driver) *tcpRelay
 
 // measure measures the relays in turn, for several rounds.
 func (w tcpRow) measure(b *testing.B, start startFunc, c *relayTable) {
-	d := loadtest.Start(b)
-	if w.segmentSize > 0 {
-		d.SetSegmentSize(w.segmentSize)
-	}
+	d := w.startDriver(b)
 
 	var lanes []*tcpLane
 	for _, name := range append([]string{relaySrsx}, c.relays...) {
