@@ -57,7 +57,7 @@ func membersLayout() layout {
 	return layout{
 		[]string{"name", "addr", "state", "role", "version", "streams", "sessions", "insecure"},
 		[]column{
-			field("name"), field("addr"), field("state"), field("role"), field("serves"), optional(field("version")),
+			field("name"), field("addr"), field("state"), field("role"), optional(field("serves")), field("version"),
 			optional(field("streams")), field("sessions"), yesNo("insecure"),
 		},
 	}

@@ -201,3 +201,24 @@ func TestCheckSaysThatItHasReadNoFile(t *testing.T) {
 	agenttest.Main(t.Context(), command.Process{Args: args, Env: agenttest.NoEnv, Stdout: terminal.program, Stderr: terminal.program})
 	requireTexts(t, terminal.all(), "no file was checked")
 }
+
+// An upgrade is checked by this column.
+func TestANarrowTerminalShowsTheVersionsOfMembers(t *testing.T) {
+	t.Parallel()
+	p := twoOrigins(t)
+
+	terminal := openTerminal(t)
+	err := unix.IoctlSetWinsize(int(terminal.program.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Col: 40})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	agenttest.Main(t.Context(), command.Process{
+		Args: []string{"srsx", "members", "-addr", p.System}, Env: agenttest.NoEnv, Stdout: terminal.program, Stderr: terminal.program,
+	})
+
+	header, rest, _ := strings.Cut(terminal.all(), "\n")
+	if !strings.Contains(header, "VERSION") || !strings.Contains(rest, "no room") {
+		t.Errorf("got\n%s\n%s\nwant the version, and another column left out", header, rest)
+	}
+}
