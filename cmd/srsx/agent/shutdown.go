@@ -123,7 +123,7 @@ func (a *agent) shutdown(ctx, forced context.Context, how stopRequest) error {
 	a.admin.Drain()
 	delayed := time.Now().Add(how.delay)
 	if how.delay > 0 {
-		a.log.InfoContext(ctx, "draining", "delay", how.delay)
+		a.log.InfoContext(ctx, "draining", "delay", min(how.delay, a.config.GraceQuit))
 		a.backend.ResignLeadership(ctx)
 	}
 
