@@ -26,11 +26,12 @@ const absence = 2 * time.Second
 type encoder struct {
 	client
 
-	protocol protocol
-	clip     *clips.Clip
-	zero     time.Time // when the clip's first frame was due
-	leaving  atomic.Bool
-	cuts     []error // the ends of connections that it did not end itself
+	protocol   protocol
+	clip       *clips.Clip
+	soundStart time.Duration // in each connection
+	zero       time.Time     // when the clip's first frame was due
+	leaving    atomic.Bool
+	cuts       []error // the ends of connections that it did not end itself
 }
 
 // sender sends one frame. It fails once the connection has ended.
@@ -76,6 +77,9 @@ func (e *encoder) publish(ctx context.Context, send sender) error {
 		}
 		if e.leaving.Swap(false) {
 			return errLeft
+		}
+		if f.Track == clips.Sound && max(f.DTS, 0) < e.soundStart {
+			continue
 		}
 		if err := send(e.clip.Fill(f)); err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"srsx/test/judge"
 	"srsx/test/realorigin"
@@ -16,11 +17,13 @@ import (
 type knownFailure struct {
 	id   string
 	name string // its line in docs/reference/promises.md
-	// The example must show it with this kind or version of origin. Empty: no show brings it about at will.
+	// The example must show it with this kind or version of origin.
 	origin  string
 	example show
 	// covers must be as narrow as the cause allows, because it hides every other fault that it matches.
 	covers func(*show, fault) bool
+	// sign is set for a failure of the origin. In the example, a viewer of the origin alone must show it too.
+	sign func(judge.Report) bool
 }
 
 // simple returns a show at one peer.
@@ -32,6 +35,13 @@ func knownFailures() []knownFailure {
 	farSRS := far(originsLine, line{roundTrip: maxRoundTrip}, 6, rtmp, flv)
 	farSRS.edge = true
 
+	lossyWebRTC := far(encodersLine, line{roundTrip: 20 * time.Millisecond, loss: maxLoss}, 2, webRTC, rtmp)
+
+	lateSound := simple("plain", rtmp)
+	lateSound.soundStart = time.Second
+	lateSound.only = []protocol{flv}
+	lateSound.early = lateSound.only
+
 	return []knownFailure{{
 		id: "far-srs", origin: "srs", example: farSRS,
 		name: "An edge pulls HTTP-FLV by RTMP, so its FLV viewers also fall behind if SRS is too far from the proxy for RTMP.",
@@ -41,11 +51,15 @@ func knownFailures() []knownFailure {
 			return s.is(realorigin.SRS) && f.protocol == flv && f.place == atEdge && isTooFar && slices.Contains([]measure{behind, lost, still}, f.measure)
 		},
 	}, {
-		name: "With a WebRTC encoder on a line with loss, SRS and MediaMTX drop whole GOPs at random, also without srsx.",
+		id: "lossy-webrtc", origin: "srs", example: lossyWebRTC, sign: lacksPictures,
+		name: "With a WebRTC encoder on a line with loss, SRS and MediaMTX drop pictures or whole GOPs at random, also without srsx.",
 		covers: func(s *show, f fault) bool {
-			return s.encoder == webRTC && s.encodersWay().loss > 0 && f.measure == lost
+			// By chance, the origin alone may have dropped one GOP less.
+			isLikeOrigin := f.got-f.limit <= originTolerance*(f.alone+s.gop().Seconds())
+			return s.encoder == webRTC && s.encodersWay().loss > 0 && f.measure == lost && isLikeOrigin
 		},
 	}, {
+		id: "late-sound", origin: "srs", example: lateSound, sign: lacksTrack,
 		name: "SRS at times leaves a track out of the FLV header for a viewer that comes with the encoder, also without srsx.",
 		covers: func(s *show, f fault) bool {
 			return s.is(realorigin.SRS) && f.protocol == flv && f.place == atProxy && f.measure == pause && s.kind().HasPicture() &&
@@ -57,6 +71,20 @@ func knownFailures() []knownFailure {
 // lacksTrack reports whether an FLV connection has brought only picture, or only sound.
 func lacksTrack(r judge.Report) bool {
 	return (r.Picture.Played == 0) != (r.Sound.Played == 0)
+}
+
+func lacksPictures(r judge.Report) bool { return r.Picture.Lost+r.Picture.Undecodable > 0 }
+
+// isShown runs the example once.
+func (k *knownFailure) isShown(t *testing.T, flags string) bool {
+	p, known := run(t, k.example, flags)
+	if k.sign == nil {
+		return known[k.name]
+	}
+
+	isSpared := func(v *viewer) bool { return !slices.ContainsFunc(v.reports, k.sign) }
+
+	return !slices.ContainsFunc(p.allViewers(), isSpared)
 }
 
 // knownFailuresOf returns the names of the entries that cover a fault.

@@ -3,7 +3,6 @@
 package real
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -205,18 +204,18 @@ func TestKnownFailuresStillFail(t *testing.T) {
 	for _, k := range knownFailures() {
 		i := slices.IndexFunc(origins, func(p realorigin.Program) bool { return matches(p, k.origin) })
 		if i < 0 {
-			fmt.Printf("not checked without %s: %s\n", cmp.Or(k.origin, "an example"), k.name)
+			fmt.Printf("not checked without %s: %s\n", k.origin, k.name)
 			continue
 		}
 		t.Run(k.id, func(t *testing.T) {
 			t.Parallel()
 			k.example.origin = origins[i]
 			flags := "-run " + t.Name()
-			var known map[string]bool
-			for n := 1; n <= runs && !known[k.name]; n++ {
-				t.Run(strconv.Itoa(n), func(t *testing.T) { _, known = run(t, k.example, flags) })
+			isShown := false
+			for n := 1; n <= runs && !isShown; n++ {
+				t.Run(strconv.Itoa(n), func(t *testing.T) { isShown = k.isShown(t, flags) })
 			}
-			if !known[k.name] {
+			if !isShown {
 				t.Errorf("passes now, so remove it from known_test.go and %s: %s", promisesPage, k.name)
 			}
 		})

@@ -126,8 +126,8 @@ func (p *performance) cast(clip *clips.Clip) {
 	newViewer := func(by protocol, at place, servers []server) *viewer {
 		return &viewer{client: client{servers: servers}, protocol: by, place: at, kind: clip.Kind}
 	}
-	p.encoder = &encoder{client: client{servers: p.startingAt(encodersPeer)}, protocol: p.show.encoder, clip: clip}
-	p.control = &encoder{client: client{servers: alone}, protocol: p.show.encoder, clip: clip}
+	p.encoder = &encoder{client: client{servers: p.startingAt(encodersPeer)}, protocol: p.show.encoder, clip: clip, soundStart: p.soundStart}
+	p.control = &encoder{client: client{servers: alone}, protocol: p.show.encoder, clip: clip, soundStart: p.soundStart}
 	p.controls = make(map[protocol]*viewer)
 	for _, by := range p.show.viewers() {
 		p.controls[by] = newViewer(by, atOrigin, alone)

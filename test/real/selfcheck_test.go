@@ -41,3 +41,14 @@ func TestOutageExcusesOnlyWhatItCostsAtTheOriginAlone(t *testing.T) {
 		t.Errorf("after a loss at the origin alone: %v; want twice the outage and a GOP, and no cut", limits)
 	}
 }
+
+func TestLossOfAWebRTCEncoderIsBoundedByTheOriginAlone(t *testing.T) {
+	s := far(encodersLine, line{loss: 1}, 1, webRTC, rtmp)
+
+	for alone, want := range map[float64]int{0: 0, 4: 1} {
+		known := knownFailuresOf(&s, fault{viewer: &viewer{protocol: rtmp}, measure: lost, got: 10, alone: alone})
+		if len(known) != want {
+			t.Errorf("10 s lost, and %v s at the origin alone: known as %q; want %d entries", alone, known, want)
+		}
+	}
+}

@@ -80,7 +80,8 @@ type show struct {
 	bothRoles  bool // the peers run with -role both
 	clip       string
 	encoder    protocol
-	early      []protocol // these viewers connect before the encoder
+	early      []protocol    // these viewers connect before the encoder
+	soundStart time.Duration // the encoder sends no sound before it
 	events     []event
 
 	lines       map[leg]line       // nil: all is on loopback

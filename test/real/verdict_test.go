@@ -44,7 +44,8 @@ type fault struct {
 
 	measure    measure
 	got, limit float64
-	ofOrigin   bool // the origin alone explains it
+	alone      float64 // the same figure at the origin alone
+	ofOrigin   bool    // the origin alone explains it
 }
 
 func (f fault) String() string {
@@ -91,7 +92,7 @@ func (p *performance) faults() (all []fault) {
 				}
 				// An origin alone cuts its viewers when the encoder leaves, and srsx promises more.
 				explained := m != cuts && got[m]-limit <= originTolerance*(alone[m]-aloneLimits[m])
-				all = append(all, fault{viewer: v, measure: m, got: got[m], limit: limit, ofOrigin: explained})
+				all = append(all, fault{viewer: v, measure: m, got: got[m], limit: limit, alone: alone[m], ofOrigin: explained})
 			}
 		}
 	}
