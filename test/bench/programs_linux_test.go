@@ -41,9 +41,13 @@ func realPrograms(b *testing.B, r *report) {
 
 	kind := clips.Plain()
 	kind.Bitrate = realBitRate
-	file := filepath.Join(b.TempDir(), "clip.flv")
+	clip := clips.Clip{Kind: kind}
+	for _, frame := range clips.Make(b, kind, 5*kind.GOP).Frames {
+		clip.Frames = append(clip.Frames, kind.Fill(frame))
+	}
 
-	err := os.WriteFile(file, clips.Make(b, kind, 5*kind.GOP).FLV(), 0o600)
+	file := filepath.Join(b.TempDir(), "clip.flv")
+	err := os.WriteFile(file, clip.FLV(), 0o600)
 	if err != nil {
 		b.Fatal(err)
 	}
