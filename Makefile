@@ -165,7 +165,7 @@ fuzz: ## every fuzz target for FUZZTIME executions each (500000x)
 	test/tools/fuzz.sh $(FUZZTIME)
 
 BENCH := go test -tags full -run '^$$' -benchtime 1x -timeout 2h ./test/bench
-bench: ## measure, and write the figures of performance.md, scale.md and the README; 15 minutes on an idle machine
+bench: ## measure, and write the figures of performance.md, scale.md and the README; 20 minutes on an idle machine
 	mkdir -p test/artifacts
 	set -o pipefail; $(BENCH) -bench Figures -publish | tee test/artifacts/figures.txt
 
