@@ -32,7 +32,8 @@ func simple(clip string, encoder protocol, events ...event) show {
 }
 
 func knownFailures() []knownFailure {
-	farSRS := far(originsLine, line{roundTrip: maxRoundTrip}, 6, rtmp, flv)
+	// On a longer line, SRS 7.0.18 forgets the stream during the encoder's handshake, and the origin alone plays nothing.
+	farSRS := far(originsLine, line{roundTrip: 100 * time.Millisecond}, 15, rtmp, flv)
 	farSRS.edge = true
 
 	lossyWebRTC := far(encodersLine, line{roundTrip: 20 * time.Millisecond, loss: maxLoss}, 2, webRTC, rtmp)

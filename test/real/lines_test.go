@@ -37,6 +37,9 @@ const (
 	maxMbit      = 25
 	maxRoundTrip = 300 * time.Millisecond
 	maxLoss      = 3.0
+
+	// farWebRTC is the round trip from which SRS needs a line without loss from a WebRTC encoder.
+	farWebRTC = 100 * time.Millisecond
 )
 
 func (l line) String() string {
@@ -114,10 +117,16 @@ func drawOnLines(seed uint64, origin realorigin.Program, others []realorigin.Pro
 	return s
 }
 
-func (s *show) drawLines(r *rand.Rand) {
+func (s *show) isBeyondRange() bool {
 	isBeyond := func(l line) bool { return l.roundTrip > maxRoundTrip || l.loss > maxLoss }
+	in := s.encodersWay()
+	isTooFarForSRS := s.is(realorigin.SRS) && s.encoder == webRTC && in.loss > 0 && in.roundTrip >= farWebRTC
 
-	for s.lines == nil || isBeyond(s.encodersWay()) || isBeyond(s.viewersWay()) {
+	return isBeyond(in) || isBeyond(s.viewersWay()) || isTooFarForSRS
+}
+
+func (s *show) drawLines(r *rand.Rand) {
+	for s.lines == nil || s.isBeyondRange() {
 		s.lines = make(map[leg]line)
 		for _, name := range s.legs() {
 			s.lines[name] = line{
