@@ -77,13 +77,16 @@ var ports struct { //nolint:gochecknoglobals // shared by all tests of a process
 	used map[string]bool
 }
 
-// FreePort returns a port below the ephemeral range that is free for both TCP and UDP.
+// FreePort returns a port below the ephemeral range that is free for both TCP and UDP. It is none of those
+// of [PortsAt], so it is also free on a peer's host.
 func FreePort(tb testing.TB) string {
 	tb.Helper()
 	ports.Lock()
 	defer ports.Unlock()
 	if ports.used == nil {
-		ports.used = make(map[string]bool)
+		ports.used = map[string]bool{
+			"11935": true, "11985": true, "12025": true, "12026": true, "12027": true, "18000": true, "18080": true, "20080": true,
+		}
 	}
 	for range 1000 {
 		port := strconv.Itoa(10000 + rand.IntN(22000))
