@@ -30,6 +30,7 @@ type downloads struct {
 	requests int32         // running
 	isBusy   bool          // at the last update
 	misses   uint8         // listed segments in a row that it has not got
+	versions uint8         // new ones of the playlist since its last request for a segment; at most 2
 
 	// Of the playlist.
 	next      int           // the number after its last segment
@@ -78,6 +79,7 @@ func (d *downloads) notePlaylist(length time.Duration, next int) {
 	if next != d.next || d.grewAt.IsZero() {
 		d.next = next
 		d.grewAt = time.Now()
+		d.versions = min(d.versions+1, 2)
 	}
 
 	d.length = min(length, maxHold)
@@ -114,6 +116,7 @@ func (d *downloads) begin(conn net.Conn) {
 	}
 
 	d.requests++
+	d.versions = 0
 	d.isBusy = true
 	if tcp != d.conns[0] {
 		d.conns = [2]*net.TCPConn{tcp, d.conns[0]}
@@ -161,7 +164,10 @@ func (d *downloads) ViewerLink() (link meter.Link, behind time.Duration) {
 		link.Lost += info.Retransmitted
 	}
 	d.update(isBusy)
-	if !isBusy { // a player that rests has all that it wants
+
+	// On a full link, a playlist takes a moment to arrive. A paused player lets its versions pass.
+	isAboutToAsk := d.versions == 1 && time.Since(d.grewAt) < time.Second
+	if !isBusy && !isAboutToAsk { // a player that rests has all that it wants
 		d.credit = 0
 		d.debt = 0
 	}

@@ -53,6 +53,36 @@ func TestViewerFallsBehindWhenSegmentsTakeTooLong(t *testing.T) {
 	})
 }
 
+func TestSlowViewerStaysBehindWhileItsPlaylistIsOnTheWay(t *testing.T) {
+	for name, c := range map[string]struct {
+		playlists []int // the number after the last segment of each
+		wait      time.Duration
+		want      time.Duration
+	}{
+		"new segments":     {[]int{3}, 300 * time.Millisecond, 2300 * time.Millisecond},
+		"nothing new":      {[]int{1}, 300 * time.Millisecond, 0},
+		"it has left":      {[]int{3}, 2 * time.Second, 0},
+		"paused, it polls": {[]int{3, 4, 5}, 300 * time.Millisecond, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var d downloads
+			d.notePlaylist(2*time.Second, 1)
+			d.begin(nil)
+			time.Sleep(4 * time.Second)
+			d.end()
+
+			for _, next := range c.playlists {
+				d.notePlaylist(2*time.Second, next)
+			}
+			time.Sleep(c.wait)
+
+			if _, got := d.ViewerLink(); got != c.want {
+				t.Errorf("%s: %s behind; want %s", name, got, c.want)
+			}
+		})
+	}
+}
+
 func TestMeasuringAViewerTakesLittleMemory(t *testing.T) {
 	if size := unsafe.Sizeof(downloads{}) + unsafe.Sizeof(meter.Session{}); size > 200 {
 		t.Errorf("%d bytes; want at most 200", size)
