@@ -115,7 +115,26 @@ func (p promises) to(v *viewer, s *show) (sum limits) {
 		}
 	}
 
+	if v.protocol == hls {
+		sum.loss += s.unwatchedTime()
+	}
+
 	sum.pause += 2 * s.downtime(s.legs()...) // TCP doubles the time between its attempts
+	return sum
+}
+
+// unwatchedTime is how long the viewers have been cut off when their origin fails. No proxy has the segments of that time.
+func (s *show) unwatchedTime() (sum time.Duration) {
+	var before event
+	for _, e := range s.events {
+		isCutOff := (before.leg == viewersLine || before.leg == edgesLine) && e.after < 2*before.length
+		if isCutOff && slices.Contains([]action{killOrigin, hangOrigin, restartOrigin}, e.action) {
+			sum += e.after
+		}
+
+		before = e
+	}
+
 	return sum
 }
 

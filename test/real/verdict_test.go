@@ -162,8 +162,16 @@ func (p *performance) limits(v *viewer) experience {
 	}
 	if v.protocol != webRTC {
 		e[drift] = judge.MaxDrift.Seconds()
+	} else if p.renumbersRepeatedPackets() {
+		delete(e, rewinds)
 	}
 	return e
+}
+
+// renumbersRepeatedPackets is a condition of docs/reference/promises.md. SRS closes each jump of more than 128
+// sequence numbers (SrsRtcSeqJitter), also the jump back to a packet that it has asked for again.
+func (s *show) renumbersRepeatedPackets() bool {
+	return s.is(realorigin.SRS) && s.encoder == webRTC && s.downtime(encodersLine, originsLine) > 0
 }
 
 // losesKeptSegments is a condition of docs/reference/promises.md: an origin's segments are lost if the peer
