@@ -271,7 +271,7 @@ func TestHardLinesOfAnEdgeWithSeveralProxies(t *testing.T) {
 
 	shows := make(map[string]show)
 	for name, peers := range map[string]deployment{"raft": raft, "redis": redis} {
-		for _, length := range []time.Duration{4 * time.Second, 8 * time.Second, 15 * time.Second} {
+		for _, length := range []time.Duration{4 * time.Second, 7 * time.Second, 8 * time.Second, 15 * time.Second} {
 			s := far(edgesLine, line{}, 1, rtmp, rtmp, event{action: outage, leg: edgesLine, length: length})
 			s.deployment = peers
 			shows[fmt.Sprintf("%s-%v", name, length)] = s

@@ -276,8 +276,8 @@ func TestStalledOriginIsKeptUntilThereIsABetterOne(t *testing.T) {
 		if publish {
 			s.want("Close 1, Open 2 a")
 		} else {
-			s.want("")
-			s.wait(6 * time.Second).want("Open 2 a") // as long again as the origin was away
+			s.wait(9 * time.Second).want("")
+			s.wait(time.Second).want("Open 2 a") // as long again as the origin was away, with the 4 s to notice that
 		}
 
 		s = stall()

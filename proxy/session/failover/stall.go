@@ -65,7 +65,12 @@ func (m *Machine) restoreFallback(from lb.OriginID) {
 
 	probation := probationTime
 	if !m.config.Publish {
-		probation = min(probationTime+m.now.Sub(u.stall.began), retransmitWait)
+		outage := m.now.Sub(u.stall.began)
+		if outage > probationTime { // an origin that answers at once was not away
+			outage += noticeTime
+		}
+
+		probation = min(probationTime+outage, retransmitWait)
 		if from != u.origin.ID {
 			probation = retransmitWait
 		}

@@ -35,6 +35,8 @@ const (
 	stallRetry = time.Second
 	// probationTime is how long a fallback has to pass media once its origin is healthy again.
 	probationTime = time.Second
+	// noticeTime is how long an outage has lasted when silence or the health checks show it.
+	noticeTime = 4 * time.Second
 	// retransmitWait is the longest probation of a player. TCP doubles its timeout
 	// during an outage (RFC 6298 section 5.5), so media can stay away for as long again as the line did.
 	retransmitWait = 15 * time.Second
