@@ -47,14 +47,18 @@ func (d *decider) observeIdleLocked(s *fsm.State, change fsm.Change) {
 		return
 	}
 
+	p, placed := s.Placement(change.Stream)
 	wasIdle := d.idle.remove(change.Stream)
 	isIdle := (wasIdle && change.Kind != fsm.Replaced) || change.Kind == fsm.Unpublished
-	if change.Kind == fsm.Placed { // also after a restart of its origin
+
+	// The same holds after a restart of its origin. A publisher that is on its way there may withdraw its first claim.
+	isWithdrawn := change.Kind == fsm.Unpublished && d.clock.now().Sub(p.PlacedAt) < returnTime
+	if change.Kind == fsm.Placed || isWithdrawn {
 		_, hasPublisher := d.ledger.Publisher(change.Stream)
 		isIdle = !hasPublisher
 	}
 
-	if p, placed := s.Placement(change.Stream); isIdle && placed && !p.Publishing {
+	if isIdle && placed && !p.Publishing {
 		d.idle.add(&p)
 	}
 }
