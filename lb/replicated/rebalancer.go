@@ -313,8 +313,12 @@ func (r *rebalancer) startMoves(ctx context.Context) {
 	var started []transfer
 	for len(r.waiting) > 0 && len(commands) < pace && len(r.moving) < flightTime*pace {
 		t := r.waiting[0]
-		r.waiting = r.waiting[1:]
 		to, _ := snapshot.Origin(t.To)
+		if r.mustWaitLocked(t.stream, &to) {
+			break
+		}
+
+		r.waiting = r.waiting[1:]
 		if obstacle := r.obstacleTo(t, snapshot); obstacle != "" {
 			r.skipLocked(t, obstacle)
 			continue

@@ -56,8 +56,22 @@ func (d *decider) takeRefusing() map[lb.OriginID]bool {
 	return refusing
 }
 
-// fits reports whether an origin may take a stream with its players. The plan has checked the pool.
-func (r *rebalancer) fits(stream lb.Stream, o *lb.Origin) (fits bool) {
+// mustWaitLocked reports whether earlier moves to the same origin may need the room of a move. Their players take
+// their seats only after the next key frame.
+func (r *rebalancer) mustWaitLocked(stream lb.Stream, to *lb.Origin) bool {
+	var earlier []lb.Stream
+	for _, t := range r.moving {
+		if t.To == to.ID {
+			earlier = append(earlier, t.stream)
+		}
+	}
+
+	return len(earlier) > 0 && !r.fits(stream, to, earlier...)
+}
+
+// fits reports whether an origin may take a stream with its players, beside others that are on their way. The plan
+// has checked the pool.
+func (r *rebalancer) fits(stream lb.Stream, o *lb.Origin, others ...lb.Stream) (fits bool) {
 	d := r.decider
 
 	r.node.View(func(s *fsm.State) {
@@ -67,6 +81,9 @@ func (r *rebalancer) fits(stream lb.Stream, o *lb.Origin) (fits bool) {
 		needs := d.ledger.Needs(stream)
 		q := d.queryLocked(s, lb.Want{Stream: stream, Protocol: needs.Source}, "")
 		q.Seats = needs.Seats
+		for _, other := range others {
+			q.Seats += 1 + d.ledger.Needs(other).Seats // with its publisher
+		}
 
 		gauge := d.policy().Gauge(o, s.StreamsOn(o.ID), d.loadLocked(o.ID), q.Scale)
 		fits = q.Exclusion(o, &gauge, "") == ""

@@ -45,6 +45,17 @@ func TestFirstOriginToReturnStaysWithinItsLimit(t *testing.T) {
 	}
 }
 
+// In this seed, a rebalance has two moves to an origin with room for both encoders, but only for one of their viewers.
+func TestRebalanceKeepsRoomForViewersOnTheirWay(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // see play
+
+	for range 20 {
+		if s := playDay(t, 5546); len(s.violations) > 0 {
+			t.Fatal(s.violations[0])
+		}
+	}
+}
+
 func playDay(t *testing.T, seed uint64) (s *site) {
 	t.Helper()
 
