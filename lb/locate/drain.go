@@ -98,14 +98,15 @@ func (d Drains) mark(report lb.EdgeReport) lb.EdgeReport {
 // DrainOf returns the drain of an edge.
 func (l *Locator) DrainOf(edge string) lb.EdgeDrain { return l.config.Drains.Of(edge) }
 
-// OwnDrain returns the drain of this peer. A shutdown counts as one.
+// OwnDrain returns the drain of this peer. A shutdown counts as one once the other peers know of it. Until then,
+// they would send back the viewers that this edge sends away.
 func (l *Locator) OwnDrain() lb.EdgeDrain {
 	drain := *l.drain.Load()
 	if !drain.IsOn {
 		drain = l.DrainOf(l.config.Group.Self().Name)
 	}
 
-	drain.IsOn = drain.IsOn || l.stops.Load() > 0
+	drain.IsOn = drain.IsOn || l.toldStops.Load() > 0
 
 	return drain
 }

@@ -51,6 +51,7 @@ type Locator struct {
 	hasNews   chan struct{}
 	isRunning atomic.Bool
 	stops     atomic.Int32                 // calls of Leave that are not undone
+	toldStops atomic.Int32                 // those of them that have told the other peers
 	drain     atomic.Pointer[lb.EdgeDrain] // as upstream has ordered it
 	moved     *lru.Cache[uint64, string]   // the base URL of a viewer's new edge, by the hash of [Return.ID]
 

@@ -71,6 +71,34 @@ func TestDeadAndStoppingEdgesGetNoViewers(t *testing.T) {
 	})
 }
 
+// A viewer that is sent away earlier is redirected in a circle.
+func TestStoppingEdgeKeepsItsViewersUntilTheProxyKnows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		heard := make(chan struct{})
+		slowProxy := func([]byte) ([]byte, error) {
+			<-heard
+			return nil, nil
+		}
+
+		edge, _ := run(t, grouptest.With("a", map[string]grouptest.Peer{"proxy": slowProxy}), nil)
+		synctest.Wait()
+
+		left := make(chan func(), 1)
+		go func() { left <- edge.Leave(t.Context()) }()
+		synctest.Wait()
+		before := edge.OwnDrain().IsOn
+
+		close(heard)
+		undo := <-left
+		after := edge.OwnDrain().IsOn
+
+		undo()
+		if undone := edge.OwnDrain().IsOn; before || !after || undone {
+			t.Errorf("it drains before the proxy knows: %v; after that: %v; when the stop is undone: %v", before, after, undone)
+		}
+	})
+}
+
 func TestReportsNeedNoLeaderAndWaitForNoPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		atProxy := group.New("proxy", "proxy")

@@ -68,7 +68,12 @@ func (l *Locator) Leave(ctx context.Context) (undo func()) {
 		l.report(ctx)
 	}
 
-	return func() { l.stops.Add(-1) }
+	l.toldStops.Add(1)
+
+	return func() {
+		l.toldStops.Add(-1)
+		l.stops.Add(-1)
+	}
 }
 
 func (l *Locator) reports() bool { return l.config.IsPublic || l.config.Upstream != nil }
