@@ -282,5 +282,13 @@ func (f *modelFleet) takeOver(p *modelPeer) {
 
 	f.start(p, f.raft.Flags...)
 	p.AwaitReady(f.t)
+
+	for _, other := range f.peers { // a command can name only the peers that it knows
+		waittest.Eventually(f.t, other.Node+" lists "+p.Node, func() bool {
+			members, _, _ := other.CLI(f.t, "members")
+			return strings.Contains(members, p.Node)
+		})
+	}
+
 	f.peers = append(f.peers, p)
 }
