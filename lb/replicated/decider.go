@@ -251,7 +251,7 @@ func (d *decider) observe(s *fsm.State, change fsm.Change) {
 	d.observeIdleLocked(s, change)
 	d.ledger.Observe(s, change, d.clock.now())
 	switch change.Kind {
-	case fsm.Placed, fsm.Replaced:
+	case fsm.Placed, fsm.Replaced, fsm.Moved:
 		d.finishStreamLocked(change.Stream)
 		d.releaseLocked(change.Stream, change.Origin)
 	case fsm.OriginCameUp:
@@ -307,6 +307,11 @@ func (d *decider) explain(node Node, r explainRequest) (e lb.Explanation) {
 		}
 
 		for _, c := range decision.Candidates {
+			if c.Chosen && r.Reserve {
+				d.reserveLocked(w.Stream, c.Origin)
+				time.AfterFunc(requestTimeout, func() { d.finish(fsm.Move{Stream: w.Stream, To: c.Origin}) }) // if it never moves
+			}
+
 			e.Candidates = append(e.Candidates, lb.Candidate{
 				Origin: c.Origin, Score: c.Score, Reason: c.Reason, Chosen: c.Chosen,
 				Full: c.Drawback&fsm.Full != 0, Far: c.Drawback&fsm.Far != 0, Busy: c.Drawback&fsm.Busy != 0,

@@ -23,17 +23,22 @@ type explainRequest struct {
 	lb.Want
 
 	Peer string `json:",omitempty"` // that asks
+	// Reserve counts the stream on the chosen origin until it has moved there. An older leader ignores it.
+	Reserve bool `json:",omitempty"`
 }
 
 // Explain implements lb.Balancer. It asks the leader, which knows the loads, and
 // falls back to the local state.
-func (pl *planner) Explain(ctx context.Context, w lb.Want) (e lb.Explanation, err error) {
+func (pl *planner) Explain(ctx context.Context, w lb.Want) (lb.Explanation, error) {
+	return pl.explain(ctx, explainRequest{Want: w, Peer: pl.self.Peer})
+}
+
+func (pl *planner) explain(ctx context.Context, request explainRequest) (e lb.Explanation, err error) {
 	node, err := pl.log.running()
 	if err != nil {
 		return e, err
 	}
 
-	request := explainRequest{w, pl.self.Peer}
 	e, err = askLeader(ctx, pl.log, callExplain, request)
 	if err != nil {
 		e = newDecider(pl.settings.policy.Load, noLimits).explain(node, request)
@@ -45,7 +50,7 @@ func (pl *planner) Explain(ctx context.Context, w lb.Want) (e lb.Explanation, er
 // Displace implements lb.Balancer.
 func (pl *planner) Displace(ctx context.Context, l lb.Lease, w lb.Want) error {
 	w.Avoid = slices.Concat(w.Avoid, []lb.OriginID{l.Origin.ID})
-	explanation, err := pl.Explain(ctx, w)
+	explanation, err := pl.explain(ctx, explainRequest{Want: w, Peer: pl.self.Peer, Reserve: true})
 	if err != nil {
 		return err
 	}

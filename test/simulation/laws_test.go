@@ -45,13 +45,14 @@ func TestFirstOriginToReturnStaysWithinItsLimit(t *testing.T) {
 	}
 }
 
-// In this seed, a rebalance has two moves to an origin with room for both encoders, but only for one of their viewers.
-func TestRebalanceKeepsRoomForViewersOnTheirWay(t *testing.T) {
+// In 5546, a rebalance has two moves to an origin with room for both encoders, but only for one of their viewers.
+// In 5643, a peer cannot reach most origins, and moves all their streams at once.
+func TestMovesKeepRoomForClientsOnTheirWay(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // see play
 
-	for range 20 {
-		if s := playDay(t, 5546); len(s.violations) > 0 {
-			t.Fatal(s.violations[0])
+	for _, day := range slices.Repeat([]uint64{5546, 5643}, 12) {
+		if s := playDay(t, day); len(s.violations) > 0 {
+			t.Errorf("seed %d: %s", day, s.violations[0])
 		}
 	}
 }
