@@ -137,6 +137,33 @@ func publishRTMP(ctx context.Context, to server, kind clips.Kind) (sender, error
 	}, nil
 }
 
+// srtPayload is seven packets of MPEG-TS, as encoders send.
+const srtPayload = 7 * 188
+
+// srtQueue waits while the send queue is full, as libsrt does. gosrt reports that as the end of the connection.
+type srtQueue struct {
+	conn   io.Writer
+	closed <-chan error
+}
+
+func (q srtQueue) Write(p []byte) (sent int, _ error) {
+	for sent < len(p) {
+		n, err := q.conn.Write(p[sent:min(sent+srtPayload, len(p))])
+		sent += n
+		if err == nil {
+			continue
+		}
+
+		select {
+		case <-q.closed:
+			return sent, err
+		case <-time.After(time.Millisecond):
+		}
+	}
+
+	return sent, nil
+}
+
 func publishSRT(ctx context.Context, to server, kind clips.Kind) (sender, error) {
 	conn, err := callSRT(ctx, to, srttest.Publish(to.stream()))
 	if err != nil {
@@ -150,7 +177,7 @@ func publishSRT(ctx context.Context, to server, kind clips.Kind) (sender, error)
 		return nil, err
 	case <-time.After(500 * time.Millisecond):
 	}
-	messages := bufio.NewWriterSize(conn, 7*188) // seven packets of MPEG-TS, as encoders send
+	messages := bufio.NewWriterSize(srtQueue{conn, closed}, srtPayload)
 	writer, err := clips.NewTSWriter(messages, kind)
 	if err != nil {
 		return nil, err

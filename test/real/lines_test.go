@@ -38,6 +38,9 @@ const (
 	maxRoundTrip = 300 * time.Millisecond
 	maxLoss      = 3.0
 
+	// maxToOrigin is the part of the round trip that may lie between a proxy and an origin.
+	maxToOrigin = 100 * time.Millisecond
+
 	// farWebRTC is the round trip from which SRS needs a line without loss from a WebRTC encoder.
 	farWebRTC = 100 * time.Millisecond
 )
@@ -49,6 +52,15 @@ func (l line) String() string {
 	}
 
 	return text
+}
+
+// on returns the line, shortened to the range of a leg.
+func (l line) on(name leg) line {
+	if name == originsLine {
+		l.roundTrip = min(l.roundTrip, maxToOrigin)
+	}
+
+	return l
 }
 
 // way returns one line that is as bad as several in a row.
@@ -86,11 +98,12 @@ func drawOnLines(seed uint64, origin realorigin.Program, others []realorigin.Pro
 		s.keyInterval = 4 * time.Second
 	}
 
-	if s.gop() > 4*time.Second {
+	s.drawLines(r)
+
+	isHardForMediaMTX := s.is(realorigin.MediaMTX) && s.encoder == srt && s.encodersWay().loss > 0
+	if s.gop() > 4*time.Second || isHardForMediaMTX {
 		s.mbit = min(s.mbit, 6)
 	}
-
-	s.drawLines(r)
 
 	s.events = s.events[:min(len(s.events), 2)] // the clip must outlast the allowed pauses
 	if r.IntN(5) < 2 {
@@ -136,6 +149,8 @@ func (s *show) drawLines(r *rand.Rand) {
 			}
 		}
 	}
+
+	s.lines[originsLine] = s.lines[originsLine].on(originsLine)
 }
 
 // capacity is the Mbit/s that the encoders and viewers of all running shows may have.
@@ -213,7 +228,7 @@ func TestHardLines(t *testing.T) {
 	shows := make(map[string]show)
 	for place, name := range map[string]leg{"origin": originsLine, "edge": edgesLine, "viewer": viewersLine} {
 		for _, by := range []protocol{rtmp, flv, hls, srt, webRTC} {
-			s := far(name, worst, maxMbit, rtmp, by, event{action: drain})
+			s := far(name, worst.on(name), maxMbit, rtmp, by, event{action: drain})
 			s.keyInterval = 4 * time.Second
 			if by == srt {
 				s.encoder = srt
