@@ -155,8 +155,8 @@ func (q srtQueue) Write(p []byte) (sent int, _ error) {
 		}
 
 		select {
-		case <-q.closed:
-			return sent, err
+		case cause := <-q.closed:
+			return sent, errors.Join(err, cause)
 		case <-time.After(time.Millisecond):
 		}
 	}
