@@ -93,6 +93,16 @@ func (r *Register) lostByLocked(stream lb.Stream) (origins []lb.OriginID) {
 	return origins
 }
 
+// forgetLostLocked keeps the failure of an origin's next process from counting against the streams of its last.
+func (r *Register) forgetLostLocked(id lb.OriginID) {
+	for stream, feeds := range r.lost {
+		r.lost[stream] = slices.DeleteFunc(feeds, func(feed lostFeed) bool { return feed.origin == id })
+		if len(r.lost[stream]) == 0 {
+			delete(r.lost, stream)
+		}
+	}
+}
+
 func (r *Register) observeOriginLocked(before *fsm.Snapshot, after *fsm.State, change fsm.Change, news *News) {
 	if change.Kind != fsm.OriginWentDown && change.Kind != fsm.OriginCameUp {
 		return
@@ -101,6 +111,9 @@ func (r *Register) observeOriginLocked(before *fsm.Snapshot, after *fsm.State, c
 	was, known := before.Origin(change.Origin)
 	is, _ := after.Origin(change.Origin)
 	restarted := was.Incarnation != is.Incarnation
+	if restarted {
+		defer r.forgetLostLocked(change.Origin)
+	}
 
 	wentDown := change.Kind == fsm.OriginWentDown && !strings.HasPrefix(change.Reason, AlreadyGone)
 	crashed := known && was.State == lb.Up && (wentDown || restarted)

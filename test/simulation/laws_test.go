@@ -35,22 +35,21 @@ func TestLaws(t *testing.T) {
 }
 
 // These seeds have an origin that returns first, with its stalled connections or with a new id.
-func TestFirstOriginToReturnStaysWithinItsLimit(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // see play
-
-	for _, day := range slices.Repeat([]uint64{9928, 8558}, 3) {
-		if s := playDay(t, day); len(s.violations) > 0 {
-			t.Errorf("seed %d: %s", day, s.violations[0])
-		}
-	}
-}
+func TestFirstOriginToReturnStaysWithinItsLimit(t *testing.T) { repeatDays(t, 3, 9928, 8558) }
 
 // In 5546, a rebalance has two moves to an origin with room for both encoders, but only for one of their viewers.
 // In 5643, a peer cannot reach most origins, and moves all their streams at once.
-func TestMovesKeepRoomForClientsOnTheirWay(t *testing.T) {
+func TestMovesKeepRoomForClientsOnTheirWay(t *testing.T) { repeatDays(t, 12, 5546, 5643) }
+
+// In this seed, an origin restarts under all streams, and fails under two of them 8 s later.
+func TestCrashCountsOnlyAgainstStreamsOfThatProcess(t *testing.T) { repeatDays(t, 20, 4399) }
+
+// repeatDays plays each seed several times, because the order of goroutines varies.
+func repeatDays(t *testing.T, times int, seeds ...uint64) {
+	t.Helper()
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // see play
 
-	for _, day := range slices.Repeat([]uint64{5546, 5643}, 12) {
+	for _, day := range slices.Repeat(seeds, times) {
 		if s := playDay(t, day); len(s.violations) > 0 {
 			t.Errorf("seed %d: %s", day, s.violations[0])
 		}
