@@ -15,12 +15,13 @@ import (
 	"srsx/test/origintest"
 )
 
-// RestartOrigins restarts the two media origins in turn, three times each.
+// RestartOrigins restarts the two media origins in turn, twice each. A fifth failure under a stream may pause
+// it as a suspect, which test/simulation checks.
 func RestartOrigins() Nemesis {
 	return Nemesis{Name: "origins restart in turns", Inject: func(tb testing.TB, f *Fleet) func() {
 		tb.Helper()
 		f.markMediaHarmed()
-		for i := range 6 {
+		for i := range 4 {
 			f.media[i%len(f.media)].Restart(tb)
 			pause(tb, time.Second)
 		}
