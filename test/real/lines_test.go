@@ -127,6 +127,12 @@ func drawOnLines(seed uint64, origin realorigin.Program, others []realorigin.Pro
 	s.only = watched[:min(len(watched), max(1, 12/s.mbit))]
 	s.browser = wantsBrowser && s.mbit <= 6 && s.fitsBrowser()
 
+	// The phase of its own timer would decide whether a WebRTC client gives up.
+	usesWebRTC := s.encoder == webRTC || slices.Contains(s.only, webRTC)
+	if first := &s.events[0]; usesWebRTC && first.action == outage && first.length == iceTimeout {
+		first.length -= time.Second
+	}
+
 	return s
 }
 
