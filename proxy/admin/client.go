@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"srsx/lb"
 )
@@ -31,8 +32,14 @@ func NewClient(base, token string, trust *tls.Config) *Client {
 		base = "http://" + base
 	}
 	// Commands make few calls, so keep no idle connections. Ignore HTTP_PROXY.
+	// DisableKeepAlives would send "Connection: close". A peer that refuses a large body then resets
+	// the connection at once, and its answer can be lost (RFC 9112, section 9.6).
 	return &Client{base: strings.TrimRight(base, "/"), token: token, http: http.Client{
-		Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: trust},
+		Transport: &http.Transport{
+			MaxIdleConnsPerHost: -1,
+			IdleConnTimeout:     time.Second, // HTTP/2 ignores the line above
+			TLSClientConfig:     trust,
+		},
 	}}
 }
 

@@ -1,6 +1,7 @@
 package admin_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -85,5 +86,24 @@ func TestStreamOfEventsThatNeverBeginsIsAnError(t *testing.T) {
 	err := admin.NewClient(server.URL, "", nil).Events(ctx, func([]byte) error { return nil })
 	if !errors.Is(err, io.ErrUnexpectedEOF) || asked != 1 {
 		t.Errorf("Events = %v after %d requests; want an error after one", err, asked)
+	}
+}
+
+// A peer refuses a wrong token or size while the client still sends. The client must report that
+// refusal, and not the reset of the connection that follows it.
+func TestRefusalOfALargeBodyArrives(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "wrong token", http.StatusUnauthorized)
+	}))
+	defer server.Close()
+	client := admin.NewClient(server.URL, "", nil)
+	file := make([]byte, 16<<20)
+
+	for range 50 {
+		_, err := client.Call(t.Context(), http.MethodPut, "/", bytes.NewReader(file))
+		if refusal, ok := errors.AsType[*admin.CallError](err); !ok || refusal.Status != http.StatusUnauthorized {
+			t.Fatalf("Call = %v; want the refusal with 401", err)
+		}
 	}
 }
