@@ -184,6 +184,45 @@ func TestKeyedHLSViewersOutliveTheirEdges(t *testing.T) {
 	awaitAt(proxy.HTTP, ofShaka, ofScript[1], ofVLC[0])
 }
 
+func TestHLSViewerBackAtAProxyKeepsOneSession(t *testing.T) {
+	t.Parallel()
+	proxy := agenttest.Start(t, agenttest.Options{Flags: []string{"-redirect"}})
+	origin := hlsOriginAt(t, proxy, "a", 3)
+	origin.next.Store(3)
+	key := createPlayKey(t, proxy)
+	addEdge(t, proxy, "paris")
+	awaitEdges(t, proxy, 1)
+
+	header := http.Header{"User-Agent": {"Lavf/59"}}
+	_, first := loadPlaylist(t, "http://"+proxy.HTTP+"/live/cam.m3u8?key="+key, header)
+	_, second := loadPlaylist(t, "http://"+proxy.HTTP+"/live/cam.m3u8?key="+key, header)
+	links := slices.Concat(first, second)
+
+	runWithNotes(t, proxy, "edge", "drain", "paris")
+	awaitEdges(t, proxy, 0)
+
+	contexts := make(map[string]bool)
+	for round := range 4 {
+		for _, link := range links {
+			host, segments := loadPlaylist(t, link, header)
+			if host != proxy.HTTP || !strings.Contains(segments[0], ".ts") {
+				t.Fatalf("%s leads to %q at %q; want segments at the proxy", link, segments, host)
+			}
+
+			query, _ := origin.query.Load().(string)
+			contexts[regexp.MustCompile(`hls_ctx=\w+`).FindString(query)] = true
+		}
+
+		if round == 1 {
+			origin.contexts.Clear() // as in a restart
+		}
+	}
+
+	if len(contexts) != 2 {
+		t.Errorf("two viewers have %d sessions at the origin", len(contexts))
+	}
+}
+
 func TestTokenForOneUseHoldsAtTheNextEdge(t *testing.T) {
 	t.Parallel()
 

@@ -28,6 +28,10 @@ func (s *Server) route(r *http1.Request) http1.Handler {
 	stays := hop.TakeLocated(r.Request)
 	mark := wayback.Take(r.Request)
 	r.Returns = mark.Returns() || mark.HasReturned()
+	if mark.Returns() {
+		r.ReturnID = mark.ID
+	}
+
 	s.config.Keys.RemoveFromHeader(r.Header)
 
 	switch {

@@ -29,6 +29,10 @@ type Request struct {
 
 	Client  netip.AddrPort // the real one, behind trusted proxies
 	Returns bool           // see [proxy.Request]
+
+	// ReturnID names the playback of an HLS viewer that has come back from an edge, or is empty. The edge has kept
+	// the origin's session to itself, so the link that this viewer reloads names none.
+	ReturnID string
 }
 
 // Field returns the first value of a header field, or "". The name must be in canonical form.

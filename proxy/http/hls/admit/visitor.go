@@ -47,9 +47,9 @@ func (r *Viewer) visitor() session.Visitor {
 	}
 }
 
-// playback returns the id that the player or the origin has given to this playback, or "".
+// playback returns the id that the player, an edge or the origin has given to this playback, or "".
 func (r *Viewer) playback() string {
-	id := cmp.Or(r.Field("X-Playback-Session-Id"), r.Params.Get(mediamtx.SessionParameter))
+	id := cmp.Or(r.Field("X-Playback-Session-Id"), r.ReturnID, r.Params.Get(mediamtx.SessionParameter))
 	// SRS makes another context for each rendition, and one viewer may play two at once.
 	if id == "" && r.Params.Has(params.Context) && filename.IsOwnFile(r.Stream, r.URL.Path) {
 		return r.Params.Get(params.Context)

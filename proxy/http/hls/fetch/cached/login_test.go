@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"srsx/proxy/http/httpstream/wayback"
 	"srsx/test/origintest"
 	"srsx/test/playtest"
 )
@@ -121,6 +122,42 @@ func playAs(t *testing.T, p *playtest.Peer, login string) []string {
 		}
 		files = append(files, playtest.URIs(body)[0])
 	}
+}
+
+// The links of an edge have no secret, so the proxy must open a session for a viewer that comes back with one.
+func TestViewerBackAtAProxyGetsASession(t *testing.T) {
+	t.Parallel()
+	o := &lockedOrigin{
+		hasSessions: true,
+		logins:      map[string]bool{"Basic a": true}, sessions: make(map[string]bool), served: make(map[string]int),
+	}
+	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(o.ServeHTTP)})
+	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}})
+
+	link := wayback.Mark{Step: wayback.Back, ID: "one"}.AddTo("video1_stream.m3u8")
+	for range 3 {
+		response, body := getAs(t, p, "Basic a", link)
+		if response.StatusCode != http.StatusOK {
+			t.Fatalf("the playlist has status %d", response.StatusCode)
+		}
+
+		_, body = getAs(t, p, "Basic a", playtest.URIs(body)[0])
+		if body != "x_seg1.mp4" {
+			t.Fatalf("the segment is %q", body)
+		}
+	}
+
+	other := wayback.Mark{Step: wayback.Back, ID: "two"}.AddTo("video1_stream.m3u8")
+	response, _ := getAs(t, p, "Basic wrong", other)
+	if response.StatusCode != http.StatusUnauthorized {
+		t.Errorf("a viewer with a wrong login gets status %d", response.StatusCode)
+	}
+
+	o.locked(func() {
+		if o.opened != 1 {
+			t.Errorf("the origin has opened %d sessions for one viewer", o.opened)
+		}
+	})
 }
 
 func TestEachLoginIsCheckedAndSegmentsAreShared(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -57,6 +58,7 @@ func newPlaylistProxy(r *request) playlistProxy {
 func (p *playlistProxy) serve(w *http1.Writer) error {
 	err := p.admitAtProxy(w, p.tracked.Stream)
 	if err == nil {
+		p.resumeContext()
 		err = p.relay(w)
 	}
 	if errors.Is(err, errNewContext) {
@@ -78,6 +80,26 @@ func (p *playlistProxy) serve(w *http1.Writer) error {
 		return err
 	}
 	return p.writeFallback(w, sections)
+}
+
+// resumeContext keeps the hls_ctx of a viewer that has come back from an edge. Without one, SRS would open
+// a session for each reload.
+func (p *playlistProxy) resumeContext() {
+	const prefix = params.Context + "="
+
+	if p.ReturnID == "" {
+		return
+	}
+
+	if p.tracked.Context != "" {
+		p.Session.NoteContext(prefix + url.QueryEscape(p.tracked.Context))
+		return
+	}
+
+	if param := p.Session.ContextParam(); param != nil {
+		p.query = params.Join(*param, p.query)
+		p.tracked.Context = strings.TrimPrefix(*param, prefix)
+	}
 }
 
 // fetch returns the origin's response, which the caller must close.

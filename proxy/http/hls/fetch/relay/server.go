@@ -3,6 +3,7 @@
 package relay
 
 import (
+	"cmp"
 	"net/http"
 	"path"
 	"time"
@@ -90,7 +91,7 @@ func (r *request) leavePull() {
 // forward sends a viewer's request from a proxy. build must copy the viewer's header.
 func (r *request) forward(h hint.Hint, query string, build fetch.RequestFor) (*http1.Response, lb.Origin, error) {
 	s := r.server
-	secret := r.Params.Get(mediamtx.SessionParameter)
+	secret := cmp.Or(r.Params.Get(mediamtx.SessionParameter), r.ReturnID)
 	if secret == "" || filename.IsEntry(r.URL.Path) {
 		return s.Fetcher.Fetch(r.Context(), r.via, h, build(query), r.Client.Addr())
 	}
