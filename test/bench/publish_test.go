@@ -118,7 +118,8 @@ func (r *report) checkComplete(parts []part) error {
 
 // blocks returns all generated text.
 func (r *report) blocks(parts []part, commit string) []pageBlock {
-	const legend = " Below 1, srsx needs less.\nThe last row is the worst for running streams.\n\n"
+	const legend = " Below 1, srsx needs less.\n" +
+		"Each figure is the median of all measurements of its load. The last row is the worst for running streams.\n\n"
 
 	source := fmt.Sprintf("`make bench` measured these figures at %s, on %d cores.", commit, runtime.NumCPU())
 	headlines := markdownTable([]string{"load", "CPU time of srsx"}, r.headlines())
