@@ -79,7 +79,15 @@ func (b Service) saveWithItems(w io.Writer, save func(io.Writer) error) error {
 		return err
 	}
 
-	state.Apply(state.Index(), state.Now(), state.Tables().MergeCommands(known)...)
+	var additions []fsm.Command
+	for item := range state.Tables().Missing(known) {
+		hasJustExpired := b.Store.Tables().LastRevision(item.Table, item.Key) == 0
+		if !hasJustExpired {
+			additions = append(additions, fsm.MergeItem(item))
+		}
+	}
+
+	state.Apply(state.Index(), state.Now(), additions...)
 	_, err = state.Snapshot().WriteTo(w)
 	return err
 }
