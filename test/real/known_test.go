@@ -43,6 +43,11 @@ func knownFailures() []knownFailure {
 	lateSound.only = []protocol{flv}
 	lateSound.early = lateSound.only
 
+	// The encoder must call while SRS waits for its viewer of HTTP to leave.
+	stuckSRT := simple("sound-only", srt, event{action: killPeer, peer: encodersPeer})
+	stuckSRT.deployment = raft
+	stuckSRT.only = []protocol{rtmp, flv}
+
 	return []knownFailure{{
 		id: "far-srs", origin: "srs", example: farSRS,
 		name: "An edge pulls HTTP-FLV by RTMP, so its FLV viewers also fall behind if SRS is too far from the proxy for RTMP.",
@@ -63,8 +68,20 @@ func knownFailures() []knownFailure {
 		id: "late-sound", origin: "srs", example: lateSound, sign: lacksTrack,
 		name: "SRS at times leaves a track out of the FLV header for a viewer that comes with the encoder, also without srsx.",
 		covers: func(s *show, f fault) bool {
-			return s.is(realorigin.SRS) && f.protocol == flv && f.place == atProxy && f.measure == pause && s.kind().HasPicture() &&
-				slices.ContainsFunc(f.reports, lacksTrack)
+			playsOneTrack := f.measure == pause && slices.ContainsFunc(f.reports, lacksTrack)
+			// The next origin adds the picture. If that has an open GOP, ffprobe refuses the whole recording.
+			isUnreadable := f.measure == noMedia && s.clip == "open-gop" && strings.Contains(f.originLog, "write header audio=1, video=0")
+
+			return s.is(realorigin.SRS) && f.protocol == flv && f.place == atProxy && s.kind().HasPicture() && (playsOneTrack || isUnreadable)
+		},
+	}, {
+		id: "stuck-srt", origin: "srs", example: stuckSRT,
+		name: "If an SRT encoder calls at the moment when SRS ends its old session, SRS refuses that stream from then on, also without srsx.\n" +
+			"  Move the stream to another origin with `srsx placement move`.",
+		// SrsSrtSource::on_publish marks the stream as published, and does not undo that if the next step fails.
+		covers: func(_ *show, f fault) bool {
+			isStuck := strings.Contains(f.originLog, "srt source publish : bridge on publish") && strings.Contains(f.originLog, "SrtStreamBusy")
+			return isStuck && (f.measure == pause || f.measure == still)
 		},
 	}}
 }

@@ -46,6 +46,7 @@ type fault struct {
 	got, limit float64
 	alone      float64 // the same figure at the origin alone
 	ofOrigin   bool    // the origin alone explains it
+	originLog  string  // of all origins behind the peers
 }
 
 func (f fault) String() string {
@@ -70,6 +71,7 @@ func judgeOf(t *testing.T, clip *clips.Clip) *judge.Judge {
 
 // faults judges all viewers. A track that the origin alone does not serve is not missed.
 func (p *performance) faults() (all []fault) {
+	log := p.originLog()
 	for _, by := range p.show.viewers() {
 		control := p.controls[by]
 		tracks := playedTracks(control.reports)
@@ -92,12 +94,24 @@ func (p *performance) faults() (all []fault) {
 				}
 				// An origin alone cuts its viewers when the encoder leaves, and srsx promises more.
 				explained := m != cuts && got[m]-limit <= originTolerance*(alone[m]-aloneLimits[m])
-				all = append(all, fault{viewer: v, measure: m, got: got[m], limit: limit, alone: alone[m], ofOrigin: explained})
+				all = append(all, fault{viewer: v, measure: m, got: got[m], limit: limit, alone: alone[m], ofOrigin: explained, originLog: log})
 			}
 		}
 	}
 	slices.SortFunc(all, func(a, b fault) int { return strings.Compare(a.String(), b.String()) })
 	return all
+}
+
+func (p *performance) originLog() string {
+	files, _ := filepath.Glob(logOf(p.t, "origin*"))
+
+	var all []byte
+	for _, file := range files {
+		text, _ := os.ReadFile(file)
+		all = append(all, text...)
+	}
+
+	return string(all)
 }
 
 // experienceAlone judges a viewer of the origin alone. SRS cuts one of HTTP when the encoder leaves, and a gap between
