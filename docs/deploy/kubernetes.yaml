@@ -205,6 +205,7 @@ data:
         http_remux {
             enabled on;
             mount   [vhost]/[app]/[stream].flv;
+            drop_if_not_match off;
         }
         hls {
             enabled      on;

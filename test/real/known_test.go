@@ -38,11 +38,6 @@ func knownFailures() []knownFailure {
 
 	lossyWebRTC := far(encodersLine, line{roundTrip: 20 * time.Millisecond, loss: maxLoss}, 2, webRTC, rtmp)
 
-	lateSound := simple("plain", rtmp)
-	lateSound.soundStart = time.Second
-	lateSound.only = []protocol{flv}
-	lateSound.early = lateSound.only
-
 	// The encoder must call while SRS waits for its viewer of HTTP to leave.
 	stuckSRT := simple("sound-only", srt, event{action: killPeer, peer: encodersPeer})
 	stuckSRT.deployment = raft
@@ -65,16 +60,6 @@ func knownFailures() []knownFailure {
 			return s.encoder == webRTC && s.encodersWay().loss > 0 && f.measure == lost && isLikeOrigin
 		},
 	}, {
-		id: "late-sound", origin: "srs", example: lateSound, sign: lacksTrack,
-		name: "SRS at times leaves a track out of the FLV header for a viewer that comes with the encoder, also without srsx.",
-		covers: func(s *show, f fault) bool {
-			playsOneTrack := f.measure == pause && slices.ContainsFunc(f.reports, lacksTrack)
-			// The next origin adds the picture. If that has an open GOP, ffprobe refuses the whole recording.
-			isUnreadable := f.measure == noMedia && s.clip == "open-gop" && strings.Contains(f.originLog, "write header audio=1, video=0")
-
-			return s.is(realorigin.SRS) && f.protocol == flv && f.place == atProxy && s.kind().HasPicture() && (playsOneTrack || isUnreadable)
-		},
-	}, {
 		id: "stuck-srt", origin: "srs", example: stuckSRT,
 		name: "If an SRT encoder calls at the moment when SRS ends its old session, SRS refuses that stream from then on, also without srsx.\n" +
 			"  Move the stream to another origin with `srsx placement move`.",
@@ -84,11 +69,6 @@ func knownFailures() []knownFailure {
 			return isStuck && (f.measure == pause || f.measure == still)
 		},
 	}}
-}
-
-// lacksTrack reports whether an FLV connection has brought only picture, or only sound.
-func lacksTrack(r judge.Report) bool {
-	return (r.Picture.Played == 0) != (r.Sound.Played == 0)
 }
 
 func lacksPictures(r judge.Report) bool { return r.Picture.Lost+r.Picture.Undecodable > 0 }

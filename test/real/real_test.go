@@ -178,6 +178,36 @@ func TestFixedShows(t *testing.T) {
 	}
 }
 
+// SRS guesses the tracks of an FLV viewer from its first frames, and by default drops the others.
+func TestFLVViewerGetsSoundThatStartsLate(t *testing.T) {
+	t.Parallel()
+
+	for _, origin := range origins(t) {
+		if origin.Kind != realorigin.SRS {
+			continue
+		}
+
+		t.Run(origin.Name, func(t *testing.T) {
+			t.Parallel()
+
+			s := simple("plain", rtmp)
+			s.origin = origin
+			s.soundStart = time.Second
+			s.only = []protocol{flv}
+			s.early = s.only
+
+			p, _ := run(t, s, "-run "+t.Name())
+			p.requireAllPlayed()
+
+			for _, v := range p.viewers {
+				if !slices.ContainsFunc(v.reports, func(r judge.Report) bool { return r.Sound.Played > 0 }) {
+					t.Errorf("%s played no sound", v)
+				}
+			}
+		})
+	}
+}
+
 func (p *performance) requireAllPlayed() {
 	for _, v := range p.viewers {
 		if !slices.ContainsFunc(v.reports, func(r judge.Report) bool { return r.Picture.Played > 0 }) {
