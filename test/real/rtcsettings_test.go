@@ -5,11 +5,13 @@ package real
 import (
 	"context"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/pion/ice/v4"
 	"github.com/pion/interceptor"
 	"github.com/pion/interceptor/pkg/nack"
+	"github.com/pion/interceptor/pkg/report"
 	"github.com/pion/webrtc/v4"
 )
 
@@ -17,7 +19,7 @@ import (
 const repairWindow = 8192
 
 // newRTCAPI sets pion up for one connection from the seat of ctx. Its defaults repair no loss at a real bit rate.
-func newRTCAPI(ctx context.Context) (*webrtc.API, error) {
+func newRTCAPI(ctx context.Context, reports ...report.SenderOption) (*webrtc.API, error) {
 	socket, err := seatOf(ctx).listenUDP()
 	if err != nil {
 		return nil, err
@@ -46,12 +48,25 @@ func newRTCAPI(ctx context.Context) (*webrtc.API, error) {
 	var interceptors interceptor.Registry
 	err = webrtc.RegisterDefaultInterceptorsWithOptions(&codecs, &interceptors,
 		webrtc.WithNackGeneratorOptions(nack.GeneratorSize(repairWindow), nack.GeneratorMaxNacksPerPacket(10)),
-		webrtc.WithNackResponderOptions(nack.ResponderSize(repairWindow)))
+		webrtc.WithNackResponderOptions(nack.ResponderSize(repairWindow)),
+		webrtc.WithReportSenderOptions(reports...))
 	if err != nil {
 		return nil, err
 	}
 
 	return webrtc.NewAPI(webrtc.WithSettingEngine(settings), webrtc.WithMediaEngine(&codecs), webrtc.WithInterceptorRegistry(&interceptors)), nil
+}
+
+// captureClock shows when an encoder's last frame was due, which is the time for its sender reports
+// (RFC 3550, section 6.4.1). Pion would use the time of sending. SRS takes its timestamps from the reports,
+// so it would set them back after each frame that left late.
+type captureClock struct {
+	start    time.Time
+	position atomic.Int64 // in nanoseconds from the start
+}
+
+func (c *captureClock) now() time.Time {
+	return c.start.Add(time.Duration(c.position.Load()))
 }
 
 func (s seat) listenUDP() (socket *net.UDPConn, err error) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/h264"
+	"github.com/pion/interceptor/pkg/report"
 	"github.com/pion/rtp"
 	"github.com/pion/rtp/codecs"
 	"github.com/pion/webrtc/v4"
@@ -34,8 +35,8 @@ type rtcSession struct {
 }
 
 // newRTCSession returns a session that closes when ctx ends.
-func newRTCSession(ctx context.Context) (*rtcSession, error) {
-	api, err := newRTCAPI(ctx)
+func newRTCSession(ctx context.Context, reports ...report.SenderOption) (*rtcSession, error) {
+	api, err := newRTCAPI(ctx, reports...)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +121,8 @@ func postOffer(ctx context.Context, url, offer string) (string, error) {
 }
 
 func publishWHIP(ctx context.Context, to server) (sender, error) {
-	s, err := newRTCSession(ctx)
+	capture := &captureClock{start: time.Now()}
+	s, err := newRTCSession(ctx, report.SenderNow(capture.now))
 	if err != nil {
 		return nil, err
 	}
@@ -142,6 +144,7 @@ func publishWHIP(ctx context.Context, to server) (sender, error) {
 		if len(s.ended) > 0 {
 			return <-s.ended
 		}
+		capture.position.Store(int64(f.DTS))
 		if f.Track == clips.Sound {
 			return sound.WriteSample(media.Sample{Data: f.Units[0], Duration: 20 * time.Millisecond})
 		}
