@@ -7,8 +7,6 @@ import (
 	"slices"
 	"sort"
 	"strings"
-
-	"github.com/tidwall/btree"
 )
 
 // ListQuery selects a page of placements.
@@ -46,16 +44,16 @@ func EscapePrefix(prefix string) string {
 // List returns one page of placements, ordered by stream, and the number of matches on all pages.
 // Its cost is proportional to the page. The page may be read while the state changes again.
 func (s *State) List(q ListQuery) (page iter.Seq[Placement], total int) {
-	tree := s.byStream
+	placed := s.byStream
 	if o := s.findOrigin(q.Origin); o != nil && q.Origin != "" {
-		tree = o.placed.records
+		placed = o.placed.records
 	} else if q.Origin != "" {
-		tree = newTree(lessByStream)
+		placed = newTree(lessByStream)
 	}
 	var records []*record
-	for _, span := range prefixSpans(tree, EscapePrefix(q.Prefix)) {
+	for _, span := range prefixSpans(placed, EscapePrefix(q.Prefix)) {
 		skip := min(max(q.Start-total, 0), span.len)
-		records = appendRecords(records, tree, span.start+skip, min(span.len-skip, q.Count-len(records)))
+		records = appendRecords(records, placed, span.start+skip, min(span.len-skip, q.Count-len(records)))
 		total += span.len
 	}
 	frozen := view{origins: s.origins}
@@ -73,9 +71,9 @@ type span struct{ start, len int }
 
 // prefixSpans returns the ordered, disjoint spans of the streams that start with
 // an escaped prefix, with or without the default vhost.
-func prefixSpans(tree *btree.BTreeG[*record], prefix string) (spans []span) {
+func prefixSpans(placed tree[*record], prefix string) (spans []span) {
 	for _, whole := range closeEscape(prefix) {
-		spans = append(spans, prefixSpan(tree, whole), prefixSpan(tree, DefaultVHost+"/"+whole))
+		spans = append(spans, prefixSpan(placed, whole), prefixSpan(placed, DefaultVHost+"/"+whole))
 	}
 	slices.SortFunc(spans, func(a, b span) int { return a.start - b.start })
 	end := 0
@@ -101,7 +99,7 @@ func closeEscape(prefix string) (whole []string) {
 	return whole
 }
 
-func prefixSpan(tree *btree.BTreeG[*record], prefix string) span {
+func prefixSpan(placed tree[*record], prefix string) span {
 	var parts [3]string
 	given := strings.Split(prefix, "/")
 	if len(given) > len(parts) {
@@ -111,8 +109,8 @@ func prefixSpan(tree *btree.BTreeG[*record], prefix string) span {
 		parts[i], _ = url.PathUnescape(part) // its escapes are complete
 	}
 	search := func(reached func(Stream) bool) int {
-		return sort.Search(tree.Len(), func(i int) bool {
-			r, _ := tree.GetAt(i)
+		return sort.Search(placed.Len(), func(i int) bool {
+			r, _ := placed.GetAt(i)
 			return reached(r.stream)
 		})
 	}
@@ -123,10 +121,10 @@ func prefixSpan(tree *btree.BTreeG[*record], prefix string) span {
 }
 
 // appendRecords appends up to count records from a position on.
-func appendRecords(to []*record, tree *btree.BTreeG[*record], start, count int) []*record {
-	if first, ok := tree.GetAt(start); ok && count > 0 {
-		to = slices.Grow(to, min(count, tree.Len()-start))
-		tree.Ascend(first, func(r *record) bool {
+func appendRecords(to []*record, placed tree[*record], start, count int) []*record {
+	if first, ok := placed.GetAt(start); ok && count > 0 {
+		to = slices.Grow(to, min(count, placed.Len()-start))
+		placed.Ascend(first, func(r *record) bool {
 			to = append(to, r)
 			count--
 			return count > 0

@@ -5,8 +5,6 @@ import (
 	"iter"
 	"slices"
 	"unique"
-
-	"github.com/tidwall/btree"
 )
 
 // record is a stored placement. It is immutable, because snapshots share it.
@@ -24,7 +22,7 @@ type record struct {
 // originIndex is the placements on one origin. Snapshots may read only id.
 type originIndex struct {
 	id      OriginID
-	records *btree.BTreeG[*record] // by stream; includes copies
+	records tree[*record] // by stream; includes copies
 	alone   originSet
 }
 
@@ -56,10 +54,6 @@ func (x *originIndex) oldestFirst() []*record { return sortByGeneration(x.record
 // process them. That order is part of the protocol between peers.
 func sortByGeneration(records iter.Seq[*record]) []*record {
 	return slices.SortedFunc(records, func(a, b *record) int { return cmp.Compare(a.generation, b.generation) })
-}
-
-func newTree(less func(a, b *record) bool) *btree.BTreeG[*record] {
-	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
 }
 
 // lessByStream is the order of [Stream.Compare], without copying the streams.

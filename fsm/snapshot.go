@@ -34,7 +34,7 @@ type Snapshot struct {
 // until the state modifies them. It must not run concurrently with itself.
 func (s *State) Snapshot() *Snapshot {
 	snapshot := &Snapshot{view: s.view}
-	snapshot.byStream = s.byStream.Copy()
+	snapshot.byStream = copyTree(s.byStream)
 	snapshot.tables = s.tables.Copy()
 	return snapshot
 }

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-
-	"github.com/tidwall/btree"
 )
 
 // Why a command was refused. A refused command has changed nothing.
@@ -31,8 +29,8 @@ type State struct {
 	view
 
 	// Secondary indexes, along with each origin's originIndex. Snapshots omit them.
-	byExpiry   *btree.BTreeG[*record] // idle placements only
-	withCopies *btree.BTreeG[*record]
+	byExpiry   tree[*record] // idle placements only
+	withCopies tree[*record]
 	perVHost   map[string]int
 	perHolder  map[Holder]int
 

@@ -63,15 +63,15 @@ func lessItem(a, b *Item) bool {
 // tables can therefore be merged, in any order, and an old copy never brings an item back.
 //
 // Any number of goroutines may read tables while none merges into or copies them.
-type Tables struct{ tree *btree.BTreeG[*Item] }
+type Tables struct{ tree tree[*Item] }
 
 // NewTables returns tables without items.
 func NewTables() Tables {
-	return Tables{btree.NewBTreeGOptions(lessItem, btree.Options{NoLocks: true})}
+	return Tables{newTree(lessItem)}
 }
 
 // Copy returns an independent copy in constant time.
-func (t Tables) Copy() Tables { return Tables{t.tree.Copy()} }
+func (t Tables) Copy() Tables { return Tables{copyTree(t.tree)} }
 
 // Len returns the number of items in all tables, including tombstones.
 func (t Tables) Len() int { return t.tree.Len() }

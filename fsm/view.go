@@ -6,8 +6,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/tidwall/btree"
 )
 
 // view is the replicated data and the read methods that [State] and [Snapshot]
@@ -19,7 +17,7 @@ type view struct {
 	copies   int   // in all placements
 	cluster  Cluster
 	origins  []*originEntry // ordered by id; copied on write
-	byStream *btree.BTreeG[*record]
+	byStream tree[*record]
 	tables   Tables
 }
 

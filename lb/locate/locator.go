@@ -8,6 +8,7 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"srsx/lb"
 	"srsx/lb/group"
@@ -50,10 +51,10 @@ type Locator struct {
 	config    Config
 	hasNews   chan struct{}
 	isRunning atomic.Bool
-	stops     atomic.Int32                 // calls of Leave that are not undone
-	toldStops atomic.Int32                 // those of them that have told the other peers
-	drain     atomic.Pointer[lb.EdgeDrain] // as upstream has ordered it
-	moved     *lru.Cache[uint64, string]   // the base URL of a viewer's new edge, by the hash of [Return.ID]
+	stops     atomic.Int32                       // calls of Leave that are not undone
+	toldStops atomic.Int32                       // those of them that have told the other peers
+	drain     atomic.Pointer[lb.EdgeDrain]       // as upstream has ordered it
+	moved     simplelru.LRUCache[uint64, string] // the base URL of a viewer's new edge, by the hash of [Return.ID]
 
 	mu         sync.Mutex // guards the fields below
 	board      Board

@@ -8,21 +8,19 @@ import (
 	"slices"
 	"strings"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
+	"srsx/proxy/lru"
 )
 
 // originNames converts between the ids of origins and their names.
 type originNames struct {
 	balancer lb.Balancer
-	last     *lru.Cache[lb.OriginID, string] // also of removed origins
+	last     lru.Cache[lb.OriginID, string] // also of removed origins
 }
 
 func newOriginNames(balancer lb.Balancer) *originNames {
-	last, _ := lru.New[lb.OriginID, string](maxTracked) // fails only for a size below 1
-	return &originNames{balancer, last}
+	return &originNames{balancer, lru.New[lb.OriginID, string](maxTracked)}
 }
 
 // resolve returns the id of the origin with this id or, failing that, this device id. It

@@ -9,11 +9,10 @@ import (
 	"strings"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/inet/hostnet"
+	"srsx/proxy/lru"
 	"srsx/proxy/origin/registration"
 	"srsx/proxy/ratelimit"
 )
@@ -39,19 +38,18 @@ type registerAPI struct {
 	guard     *guard
 	peers     *peers.Group
 	log       *slog.Logger
-	url       string                        // at which origins reach this API
-	rates     *ratelimit.Buckets            // each registration may cost a probe
-	warned    *lru.Cache[string, time.Time] // when a warning about heartbeats was last logged
+	url       string                       // at which origins reach this API
+	rates     *ratelimit.Buckets           // each registration may cost a probe
+	warned    lru.Cache[string, time.Time] // when a warning about heartbeats was last logged
 }
 
 func newRegisterAPI(config Config, guard *guard, group *peers.Group) *registerAPI {
-	warned, _ := lru.New[string, time.Time](maxWarnings) // fails only for a size below 1
 	registrar := registration.NewRegistrar(config.Balancer, config.Origins, config.OriginTTL)
 	registrar.Identify = config.Identify
 	return &registerAPI{
 		registrar: registrar,
 		refusals:  registration.NewRefusals(config.Node),
-		guard:     guard, peers: group, log: config.Log, url: config.URL, rates: newRates(), warned: warned,
+		guard:     guard, peers: group, log: config.Log, url: config.URL, rates: newRates(), warned: lru.New[string, time.Time](maxWarnings),
 	}
 }
 

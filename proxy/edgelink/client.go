@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"golang.org/x/sync/semaphore"
@@ -22,6 +21,7 @@ import (
 	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/edgelink/duplex"
+	"srsx/proxy/lru"
 	"srsx/proxy/session/sessions"
 )
 
@@ -53,10 +53,10 @@ type Client struct {
 	refusals   sync.Map // of error, by lb.OriginID
 
 	joining     sync.Mutex // makes one client the first of its crowd
-	shared      *lru.Cache[digest, *sharedVerdict]
-	playlists   *lru.Cache[digest, dated[proxy.Grant]]
-	protections *lru.Cache[lb.Stream, dated[protection]]
-	revoked     *lru.Cache[revocable, struct{}]
+	shared      lru.Cache[digest, *sharedVerdict]
+	playlists   lru.Cache[digest, dated[proxy.Grant]]
+	protections lru.Cache[lb.Stream, dated[protection]]
+	revoked     lru.Cache[revocable, struct{}]
 
 	lastLost lb.OriginID // only for the job that connects
 }
@@ -90,10 +90,10 @@ func NewClient(config Config) *Client {
 	c.status.Store(&status{err: errors.New("no link to upstream yet"), changed: make(chan struct{})})
 	c.known.Store(&knownTerms{terms{Now: time.Now(), GuardsPlay: true, GuardsPublish: true}, time.Now(), false})
 
-	c.shared, _ = lru.New[digest, *sharedVerdict](maxAsking) // these fail only without a size
-	c.playlists, _ = lru.New[digest, dated[proxy.Grant]](maxRemembered)
-	c.protections, _ = lru.New[lb.Stream, dated[protection]](maxRemembered)
-	c.revoked, _ = lru.New[revocable, struct{}](maxRemembered)
+	c.shared = lru.New[digest, *sharedVerdict](maxAsking)
+	c.playlists = lru.New[digest, dated[proxy.Grant]](maxRemembered)
+	c.protections = lru.New[lb.Stream, dated[protection]](maxRemembered)
+	c.revoked = lru.New[revocable, struct{}](maxRemembered)
 
 	linked := prometheus.GaugeOpts{Name: "srsx_upstream_linked", Help: "1 while an edge with a token has its link to upstream."}
 	promauto.With(config.Metrics).NewGaugeFunc(linked, func() float64 {

@@ -10,10 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/time/rate"
 
 	"srsx/proxy"
+	"srsx/proxy/lru"
 )
 
 // Limit is a maximum and its name in a [proxy.LimitError]. A negative Max means no limit.
@@ -179,13 +179,12 @@ func ClientOf(addr netip.Addr) netip.Prefix {
 type Buckets struct {
 	perSecond float64
 	burst     time.Duration
-	cache     *lru.Cache[netip.Addr, *rate.Limiter]
+	cache     lru.Cache[netip.Addr, *rate.Limiter]
 }
 
 // NewBuckets returns a table of up to size buckets. An evicted address gets a full bucket again.
 func NewBuckets(perSecond float64, burst time.Duration, size int) *Buckets {
-	cache, _ := lru.New[netip.Addr, *rate.Limiter](max(size, 1)) // fails only for a size below 1
-	return &Buckets{perSecond, burst, cache}
+	return &Buckets{perSecond, burst, lru.New[netip.Addr, *rate.Limiter](size)}
 }
 
 // Of returns the bucket of an address.

@@ -20,10 +20,11 @@ const contract = "."
 // above, and all that they may import.
 var proxyOrder = []folder{
 	{"panics", nil},
+	{"lru", nil},
 	{"inet", nil},
 	{"media", nil},
 	{"meter", []string{"panics", "inet", "media"}},
-	{contract, []string{"meter"}},
+	{contract, []string{"meter", "lru"}},
 	{"ratelimit", []string{contract}},
 	{"tracing", []string{contract}},
 	{"transport", []string{"ratelimit", "tracing"}},

@@ -27,7 +27,7 @@ type roster struct {
 	self          Member
 	known         map[string]*record // without self
 	departed      map[string]departure
-	refusals      *simplelru.LRU[string, refusal]
+	refusals      simplelru.LRUCache[string, refusal]
 	lastJoin      time.Time // of another peer
 	staleAddrSeen time.Time // when a peer last listed the address of our previous run
 	namesake      Member    // see Gossip.Namesake

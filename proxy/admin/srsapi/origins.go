@@ -9,10 +9,9 @@ import (
 	"sync"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
+	"srsx/proxy/lru"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/uplink"
@@ -34,14 +33,13 @@ type originClient struct {
 	origins     func() []lb.OriginStatus
 	credentials func(lb.Origin, *http.Request) string
 	redactor    *redactor
-	http        http.Client                        // uses no proxy and follows no redirect
-	timedOut    *lru.Cache[lb.OriginID, time.Time] // when an origin's API last did
+	http        http.Client                       // uses no proxy and follows no redirect
+	timedOut    lru.Cache[lb.OriginID, time.Time] // when an origin's API last did
 }
 
 func newOriginClient(config Config, redactor *redactor) *originClient {
-	timedOut, _ := lru.New[lb.OriginID, time.Time](maxTimedOut) // fails only for a size below 1
 	return &originClient{
-		origins: config.Origins, credentials: config.Credentials, redactor: redactor, timedOut: timedOut,
+		origins: config.Origins, credentials: config.Credentials, redactor: redactor, timedOut: lru.New[lb.OriginID, time.Time](maxTimedOut),
 		http: http.Client{
 			Transport:     uplink.NewTransport(config.Uplink.Dial, &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxOriginHeader}),
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

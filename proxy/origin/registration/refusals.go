@@ -10,10 +10,9 @@ import (
 	"slices"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/lru"
 )
 
 // Refusal is the last refusal of an origin that has not registered since.
@@ -49,13 +48,12 @@ type senderKey struct {
 // It is safe for concurrent use.
 type Refusals struct {
 	peer string
-	last *lru.Cache[senderKey, Refusal]
+	last lru.Cache[senderKey, Refusal]
 }
 
 // NewRefusals returns an empty list for the peer with that name.
 func NewRefusals(peer string) *Refusals {
-	last, _ := lru.New[senderKey, Refusal](maxRefusals) // fails only for a size below 1
-	return &Refusals{peer, last}
+	return &Refusals{peer, lru.New[senderKey, Refusal](maxRefusals)}
 }
 
 // Add records why a heartbeat was refused.

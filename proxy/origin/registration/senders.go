@@ -7,10 +7,9 @@ import (
 	"slices"
 	"sync"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"srsx/lb"
 	"srsx/proxy/inet/hostnet"
+	"srsx/proxy/lru"
 	"srsx/proxy/origin/discovery"
 )
 
@@ -20,13 +19,12 @@ const maxServerIDs = 4096
 type Senders struct {
 	registrar *Registrar
 	finder    *discovery.Finder
-	serverIDs *lru.Cache[senderKey, lb.OriginID] // static origins, by their hooks' address and server id
+	serverIDs lru.Cache[senderKey, lb.OriginID] // static origins, by their hooks' address and server id
 }
 
 // NewSenders uses finder to ask static origins for their server ids.
 func NewSenders(registrar *Registrar, finder *discovery.Finder) *Senders {
-	serverIDs, _ := lru.New[senderKey, lb.OriginID](maxServerIDs) // fails only for a size below 1
-	return &Senders{registrar, finder, serverIDs}
+	return &Senders{registrar, finder, lru.New[senderKey, lb.OriginID](maxServerIDs)}
 }
 
 // SpeaksFor reports whether a caller may send the hooks of an origin. Without a token, it speaks only

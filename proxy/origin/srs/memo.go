@@ -11,7 +11,7 @@ import (
 type memo[K comparable, V any] struct {
 	ttl     time.Duration
 	mu      sync.Mutex
-	results *simplelru.LRU[K, *result[V]] // guarded by mu
+	results simplelru.LRUCache[K, *result[V]] // guarded by mu
 }
 
 type result[V any] struct {

@@ -9,11 +9,10 @@ import (
 	"strings"
 	"sync"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/inet"
+	"srsx/proxy/lru"
 	"srsx/proxy/session/streamkey"
 )
 
@@ -51,7 +50,7 @@ func digestOfEdge(secret string) string {
 
 type edgeTokens struct {
 	stored streamkey.Keys
-	users  *lru.Cache[netip.Addr, string] // the digest of the token that an address has used last
+	users  lru.Cache[netip.Addr, string] // the digest of the token that an address has used last
 
 	mu       sync.Mutex // guards the rest
 	ofFile   []EdgeToken
@@ -64,7 +63,7 @@ func newEdgeTokens(stored streamkey.Keys) *edgeTokens {
 
 	t := &edgeTokens{stored: stored}
 	t.load()
-	t.users, _ = lru.New[netip.Addr, string](maxUsers) // fails only without a size
+	t.users = lru.New[netip.Addr, string](maxUsers)
 
 	return t
 }

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/time/rate"
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/lru"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/streamkey"
 )
@@ -149,14 +149,14 @@ const (
 // signerSearch rations the searches for the key of a proof. It is safe for concurrent use.
 type signerSearch struct {
 	all      *rate.Limiter
-	byClient *lru.Cache[netip.Addr, *rate.Limiter]
-	signers  *lru.Cache[string, struct{}]
+	byClient lru.Cache[netip.Addr, *rate.Limiter]
+	signers  lru.Cache[string, struct{}]
 }
 
 func newSignerSearch() signerSearch {
 	s := signerSearch{all: rate.NewLimiter(searchesPerSecond, searchesPerSecond)}
-	s.byClient, _ = lru.New[netip.Addr, *rate.Limiter](maxSearchingClients) // these fail only without a size
-	s.signers, _ = lru.New[string, struct{}](maxRememberedSigners)
+	s.byClient = lru.New[netip.Addr, *rate.Limiter](maxSearchingClients)
+	s.signers = lru.New[string, struct{}](maxRememberedSigners)
 	return s
 }
 

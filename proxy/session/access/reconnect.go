@@ -70,8 +70,8 @@ type visits struct {
 	changed chan struct{} // wakes Run
 
 	mu      sync.Mutex
-	ends    *simplelru.LRU[visit, time.Time] // guarded by mu
-	pending []notice                         // guarded by mu; to announce
+	ends    simplelru.LRUCache[visit, time.Time] // guarded by mu
+	pending []notice                             // guarded by mu; to announce
 }
 
 func newVisits() *visits {

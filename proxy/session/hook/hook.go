@@ -14,13 +14,13 @@ import (
 	"syscall"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/time/rate"
 
 	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/proxy"
+	"srsx/proxy/lru"
 )
 
 // Config configures the callbacks. Zero values mean the defaults.
@@ -47,7 +47,7 @@ type Hooks struct {
 	log       *slog.Logger
 	logLimit  *rate.Limiter // for failed calls
 	config    atomic.Pointer[Config]
-	decisions *lru.Cache[playKey, decision]
+	decisions lru.Cache[playKey, decision]
 	queue     chan call
 	active    atomic.Int64 // admitted clients that have not left
 }
@@ -80,7 +80,7 @@ func New(server string, log *slog.Logger, registerer prometheus.Registerer) *Hoo
 		queue:    make(chan call, maxQueued),
 	}
 	h.caller = newCaller(server, registerer, h.checkDial)
-	h.decisions, _ = lru.New[playKey, decision](maxDecisions) // fails only for a size below 1
+	h.decisions = lru.New[playKey, decision](maxDecisions)
 	h.Configure(Config{})
 	return h
 }

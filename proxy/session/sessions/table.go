@@ -25,6 +25,13 @@ import (
 // They have 16 digits: more than SRS's ids, and still exact in JavaScript.
 const minID, maxID = 1e15, 9e15
 
+// orderedEntries hides a B-tree, so that importers do not compile its generic code again.
+type orderedEntries interface {
+	Set(e *Entry) (replaced *Entry, found bool)
+	Delete(e *Entry) (deleted *Entry, found bool)
+	Scan(yield func(*Entry) bool)
+}
+
 // Table holds the open sessions. It is safe for concurrent use.
 type Table struct {
 	lastID  atomic.Uint64
@@ -35,7 +42,7 @@ type Table struct {
 
 	mu       sync.Mutex // guards the fields below
 	byID     map[uint64]*Entry
-	byAge    *btree.BTreeG[*Entry]
+	byAge    orderedEntries
 	byStream map[lb.Stream]map[uint64]*Entry
 	ended    totals        // so that Entry.Count writes nothing that sessions share
 	removed  chan struct{} // closed and replaced by Remove

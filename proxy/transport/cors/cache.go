@@ -5,10 +5,10 @@ import (
 	"strconv"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/sync/singleflight"
 	"golang.org/x/time/rate"
 
+	"srsx/proxy/lru"
 	"srsx/proxy/panics"
 )
 
@@ -28,7 +28,7 @@ type Config struct {
 type Cache[K comparable, P any] struct {
 	config    Config
 	seed      maphash.Seed
-	entries   *lru.Cache[uint64, entry[P]]
+	entries   lru.Cache[uint64, entry[P]]
 	asking    singleflight.Group
 	anonymous *rate.Limiter
 }
@@ -45,11 +45,10 @@ type Ask[P any] func() (policy P, answered bool)
 
 // NewCache returns an empty cache.
 func NewCache[K comparable, P any](config Config) *Cache[K, P] {
-	entries, _ := lru.New[uint64, entry[P]](config.Size) // fails only without a size
 	return &Cache[K, P]{
 		config:    config,
 		seed:      maphash.MakeSeed(),
-		entries:   entries,
+		entries:   lru.New[uint64, entry[P]](config.Size),
 		anonymous: rate.NewLimiter(config.Rate, config.Burst),
 	}
 }

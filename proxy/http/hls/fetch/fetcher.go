@@ -9,8 +9,6 @@ import (
 	"errors"
 	"net/http"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/proxy/channel/channelview"
@@ -19,6 +17,7 @@ import (
 	"srsx/proxy/http/hls/link/filename"
 	"srsx/proxy/http/hls/link/hint"
 	"srsx/proxy/http/hls/route"
+	"srsx/proxy/lru"
 	"srsx/proxy/origin/advice"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/transport/http1"
@@ -44,17 +43,17 @@ type Fetcher struct {
 
 	playlistLocator, fileLocator *locator
 
-	secrets     *lru.Cache[Key, string]       // see originsession.go
-	leftovers   *lru.Cache[Key, leftovers]    // by playlist and visit
-	substitutes *lru.Cache[Key, playlistLink] // see substituteKey
+	secrets     lru.Cache[Key, string]       // see originsession.go
+	leftovers   lru.Cache[Key, leftovers]    // by playlist and visit
+	substitutes lru.Cache[Key, playlistLink] // see substituteKey
 }
 
 // New returns a fetcher.
 func New(config Config) *Fetcher {
 	f := &Fetcher{Config: config, playlistLocator: newLocator(), fileLocator: newLocator()}
-	f.secrets, _ = lru.New[Key, string](maxOriginSessions) // these fail only without a size
-	f.substitutes, _ = lru.New[Key, playlistLink](maxOriginSessions)
-	f.leftovers, _ = lru.New[Key, leftovers](maxLeftovers)
+	f.secrets = lru.New[Key, string](maxOriginSessions)
+	f.substitutes = lru.New[Key, playlistLink](maxOriginSessions)
+	f.leftovers = lru.New[Key, leftovers](maxLeftovers)
 	return f
 }
 

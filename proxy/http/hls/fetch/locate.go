@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
@@ -21,6 +20,7 @@ import (
 	"srsx/proxy/http/hls/link/hint"
 	"srsx/proxy/http/hls/link/params"
 	"srsx/proxy/http/hls/route"
+	"srsx/proxy/lru"
 	"srsx/proxy/panics"
 	"srsx/proxy/transport/http1"
 )
@@ -44,10 +44,10 @@ const (
 
 // locator remembers where files are, and rations the searches. It is safe for concurrent use.
 type locator struct {
-	locations *lru.Cache[Key, location]
+	locations lru.Cache[Key, location]
 	searches  *semaphore.Weighted
 	all       *rate.Limiter
-	byClient  *lru.Cache[netip.Addr, *rate.Limiter]
+	byClient  lru.Cache[netip.Addr, *rate.Limiter]
 }
 
 type location struct {
@@ -57,8 +57,8 @@ type location struct {
 
 func newLocator() *locator {
 	l := &locator{searches: semaphore.NewWeighted(maxSearches), all: rate.NewLimiter(missedRequests, missedBurst)}
-	l.locations, _ = lru.New[Key, location](maxLocations) // these fail only without a size
-	l.byClient, _ = lru.New[netip.Addr, *rate.Limiter](maxLocations)
+	l.locations = lru.New[Key, location](maxLocations)
+	l.byClient = lru.New[netip.Addr, *rate.Limiter](maxLocations)
 	return l
 }
 

@@ -2,8 +2,6 @@
 package cached
 
 import (
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"srsx/lb"
 	"srsx/proxy/edge"
 	"srsx/proxy/http/hls/admit"
@@ -16,6 +14,7 @@ import (
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/http/hls/store"
 	"srsx/proxy/http/hls/store/cache"
+	"srsx/proxy/lru"
 	"srsx/proxy/transport/http1"
 )
 
@@ -40,14 +39,14 @@ type Server struct {
 	Config
 
 	cache   *cache.Cache[any]
-	locks   *lru.Cache[fetch.Key, *resource] // by folder; see login.go
+	locks   lru.Cache[fetch.Key, *resource] // by folder; see login.go
 	readers playlist.Readers
 }
 
 // New returns a server.
 func New(config Config) *Server {
 	s := &Server{Config: config, cache: config.Store.Cache}
-	s.locks, _ = lru.New[fetch.Key, *resource](maxLocked) // it fails only without a size
+	s.locks = lru.New[fetch.Key, *resource](maxLocked)
 
 	return s
 }
