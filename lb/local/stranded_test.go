@@ -9,7 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/local"
-	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 // The viewers that have failed over are at another peer, so this one still counts the publisher at the old origin.
@@ -18,7 +18,7 @@ func TestStrandedPublisherGetsItsPlacementBackInANewEpoch(t *testing.T) {
 		b := local.New(local.Config{Peer: "p"})
 		t.Cleanup(func() { _ = b.Close() })
 
-		for _, o := range []lb.Origin{proxytest.StaticOrigin("a", "10.0.0.1:1935", ""), proxytest.StaticOrigin("b", "10.0.0.2:1935", "")} {
+		for _, o := range []lb.Origin{routertest.StaticOrigin("a", "10.0.0.1:1935", ""), routertest.StaticOrigin("b", "10.0.0.2:1935", "")} {
 			if err := b.Register(t.Context(), lb.Registration{Origin: o}); err != nil {
 				t.Fatal(err)
 			}

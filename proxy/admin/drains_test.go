@@ -13,7 +13,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/session/routing"
-	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 // startForDrains returns an API with the origin a, and a function that opens sessions.
@@ -55,7 +55,7 @@ const planOfA = "/api/v1/origins/a/plan"
 
 func TestPlanNamesTheClientsThatCannotFollow(t *testing.T) {
 	a, open := startForDrains(t, nil)
-	withSRT := proxytest.StaticOrigin("a", "10.0.0.5:1935", "")
+	withSRT := routertest.StaticOrigin("a", "10.0.0.5:1935", "")
 	withSRT.Endpoints.SRT = []string{"udp://10.0.0.5:10080"}
 	if err := a.balancer.Register(t.Context(), lb.Registration{Origin: withSRT, Replace: true}); err != nil {
 		t.Fatal(err)

@@ -11,7 +11,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin"
-	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 func basic(credentials string) string {
@@ -37,7 +37,7 @@ func protectedAPI(t *testing.T, auth admin.OriginAuth) http.Handler {
 	a := start(t, func(c *admin.Config) {
 		c.Access = admin.Access{Origins: auth, Tokens: []admin.Token{{Name: "r", Role: admin.Read, Secret: "reader"}}}
 	})
-	origin := proxytest.StaticOrigin("o", server.Listener.Addr().String(), "")
+	origin := routertest.StaticOrigin("o", server.Listener.Addr().String(), "")
 	origin.Endpoints.API = origin.Endpoints.RTMP
 	if err := a.balancer.Register(t.Context(), lb.Registration{Origin: origin}); err != nil {
 		t.Fatal(err)

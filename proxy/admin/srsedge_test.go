@@ -13,7 +13,7 @@ import (
 	"srsx/proxy/admin"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/routing"
-	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 // edgeAPI serves SRS's API at a peer with three viewers and their pull. It returns a viewer's id.
@@ -32,7 +32,7 @@ func edgeAPI(t *testing.T, role string) (api, uint64) {
 			"clients":[{"url":"/live/cam","publish":true},{"url":"/live/cam","publish":false,"alive":%f}]}`, time.Since(router.Sessions()[0].Started).Seconds())
 	}))
 	t.Cleanup(server.Close)
-	origin := proxytest.StaticOrigin("o", server.Listener.Addr().String(), "")
+	origin := routertest.StaticOrigin("o", server.Listener.Addr().String(), "")
 	origin.Endpoints.API = origin.Endpoints.RTMP
 	if err := a.balancer.Register(t.Context(), lb.Registration{Origin: origin}); err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/admin"
 	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 // apiBefore serves SRS's API for one origin, which gives every request the same answer.
@@ -24,7 +25,7 @@ func apiBefore(t *testing.T, header http.Header, body string) api {
 	}))
 	t.Cleanup(server.Close)
 	a := start(t, func(*admin.Config) {})
-	origin := proxytest.StaticOrigin("o", server.Listener.Addr().String(), "")
+	origin := routertest.StaticOrigin("o", server.Listener.Addr().String(), "")
 	origin.Endpoints.API = origin.Endpoints.RTMP
 	if err := a.balancer.Register(t.Context(), lb.Registration{Origin: origin}); err != nil {
 		t.Fatal(err)

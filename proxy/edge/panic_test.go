@@ -13,6 +13,7 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/panics"
 	"srsx/test/proxytest"
+	"srsx/test/routertest"
 	"srsx/test/waittest"
 )
 
@@ -86,7 +87,7 @@ type panickingSource struct {
 
 func (s panickingSource) Open(ctx context.Context, session proxy.Session, req edge.Request) (edge.Feed, error) {
 	switch {
-	case req.Stream.Name != proxytest.Victim:
+	case req.Stream.Name != routertest.Victim:
 		return s.source.Open(ctx, session, req)
 	case s.feed == nil:
 		panic("test")
@@ -122,7 +123,7 @@ func TestPanicEndsOnePull(t *testing.T) {
 			neighbour := watch(t, e)
 
 			victim := cam
-			victim.Name = proxytest.Victim
+			victim.Name = routertest.Victim
 			w, err := e.Watch(t.Context(), edge.Request{Stream: victim})
 			if err == nil {
 				_, err = w.Next(t.Context())

@@ -15,7 +15,7 @@ import (
 	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 func TestOnlyEnhancedClientsGetTheListOfCodecs(t *testing.T) {
@@ -128,7 +128,7 @@ func TestChunkSizeNeverShrinksAtTheOrigin(t *testing.T) {
 					addr, sizes := sizedOrigin(t, atOrigin)
 					p := &peer{addr: addr}
 					for i := range peers {
-						p = startPeer(t, func(c *rtmp.Config) { c.NodeID = strconv.Itoa(i) }, proxytest.StaticOrigin("o", p.addr, ""))
+						p = startPeer(t, func(c *rtmp.Config) { c.NodeID = strconv.Itoa(i) }, routertest.StaticOrigin("o", p.addr, ""))
 					}
 					publishFrame(t, p, atClient)
 					if got := <-sizes; len(got) == 0 || !slices.IsSorted(got) {

@@ -17,7 +17,7 @@ import (
 	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 // asEdge makes a peer serve its players from pulls.
@@ -114,7 +114,7 @@ func TestEdgeAnswersAPlayersCommands(t *testing.T) {
 func TestOriginsHookIsAskedOnce(t *testing.T) {
 	for name, through := range map[string]func(*rtmp.Config){"a proxy": nil, "an edge": asEdge(t)} {
 		near := start(t, origintest.Script{DenyPlay: true}, through)
-		err := startPeer(t, asEdge(t), proxytest.StaticOrigin("near", near.addr, "")).firstFrame(t, "s")
+		err := startPeer(t, asEdge(t), routertest.StaticOrigin("near", near.addr, "")).firstFrame(t, "s")
 		if status, ok := errors.AsType[*mediatest.StatusError](err); !ok || status.Description != proxy.ErrRefused.Error() {
 			t.Errorf("through %s: %v; want the origin's refusal", name, err)
 		}
@@ -144,7 +144,7 @@ func TestSilentUpstreamShowsThatItIsAlive(t *testing.T) {
 
 func requireSignsOfLife(t *testing.T, upstream string) {
 	t.Helper()
-	far := startPeer(t, nil, proxytest.StaticOrigin("near", upstream, ""))
+	far := startPeer(t, nil, routertest.StaticOrigin("near", upstream, ""))
 	stream := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
@@ -210,7 +210,7 @@ func TestRedirectAfterPlayIsFollowed(t *testing.T) {
 					return lb.Origin{}, addr == first.RTMP() || addr == holder.origin.RTMP()
 				}
 				change(c)
-			}, proxytest.StaticOrigin("first", first.RTMP(), ""))
+			}, routertest.StaticOrigin("first", first.RTMP(), ""))
 			if err := p.firstFrame(t, "s"); !strings.Contains(fmt.Sprint(err), want) {
 				t.Errorf("%s, redirect to %s: %v; want %s", role, to, err, want)
 			}

@@ -19,7 +19,7 @@ import (
 	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/routertest"
 	"srsx/test/waittest"
 )
 
@@ -182,7 +182,7 @@ func TestEndIsWithheldDuringThePublisherGrace(t *testing.T) {
 		}
 		_, _ = conn.Write(s.Bytes())
 	})
-	p := &peer{Fixture: proxytest.New(t, routing.Config{PlaceTimeout: testTimeout, PublisherGrace: time.Hour}, origin.origin())}
+	p := &peer{Fixture: routertest.New(t, routing.Config{PlaceTimeout: testTimeout, PublisherGrace: time.Hour}, origin.origin())}
 	p.addr = p.Serve(t, listen.Config{Name: "rtmp"}, rtmp.NewServer(rtmp.Config{Opener: p.Router}).Serve)
 	encoder := p.startStream(t, "publish", "s")
 	player := p.startStream(t, "play", "s")
@@ -294,7 +294,7 @@ func TestPlayerAsksAnOriginAgainThatClosesEarlyPlayers(t *testing.T) {
 		_, _ = conn.Write(s.Bytes())
 	})
 	first := origintest.Start(t, origintest.Config{})
-	p := &peer{Fixture: proxytest.New(t, routing.Config{PlaceTimeout: testTimeout, PublisherGrace: time.Hour}, proxytest.StaticOrigin("a", first.RTMP(), ""))}
+	p := &peer{Fixture: routertest.New(t, routing.Config{PlaceTimeout: testTimeout, PublisherGrace: time.Hour}, routertest.StaticOrigin("a", first.RTMP(), ""))}
 	p.addr = p.Serve(t, listen.Config{Name: "rtmp"}, rtmp.NewServer(rtmp.Config{Opener: p.Router}).Serve)
 	player := p.startStream(t, "play", "s")
 	if err := p.Balancer.Register(t.Context(), lb.Registration{Origin: next.origin()}); err != nil {

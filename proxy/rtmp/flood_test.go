@@ -12,6 +12,7 @@ import (
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
+	"srsx/test/routertest"
 	"srsx/test/waittest"
 )
 
@@ -123,7 +124,7 @@ func TestBadConnectionsDoNotBlockAGoodClient(t *testing.T) {
 
 func TestManySessionsDoNotLeak(t *testing.T) {
 	origin := origintest.Start(t, origintest.Config{})
-	p := startPeer(t, nil, proxytest.StaticOrigin("o", origin.RTMP(), ""))
+	p := startPeer(t, nil, routertest.StaticOrigin("o", origin.RTMP(), ""))
 	baseline := proxytest.Measure(t)
 	for round := range 2 {
 		var running sync.WaitGroup

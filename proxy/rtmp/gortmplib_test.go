@@ -14,7 +14,7 @@ import (
 	"github.com/bluenviron/gortmplib/pkg/amf0"
 	"github.com/bluenviron/gortmplib/pkg/message"
 
-	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 // someMedia returns messages that gortmplib can both write and read.
@@ -106,7 +106,7 @@ func TestAnotherImplementationOnBothSides(t *testing.T) {
 	})
 	defer serving.Wait()
 	defer ln.Close()
-	p := startPeer(t, nil, proxytest.StaticOrigin("o", ln.Addr().String(), ""))
+	p := startPeer(t, nil, routertest.StaticOrigin("o", ln.Addr().String(), ""))
 	u := &url.URL{Scheme: "rtmp", Host: p.addr, Path: "/live/s"}
 	for _, publish := range []bool{true, false} {
 		c := &gortmplib.Client{URL: u, Publish: publish}

@@ -21,7 +21,7 @@ import (
 	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 func TestOriginsRefusalReachesTheClient(t *testing.T) {
@@ -156,7 +156,7 @@ func TestBadOriginsGetTheClientAClearRefusal(t *testing.T) {
 				if test.script.SilentAt != 0 {
 					c.StepTimeout = time.Second
 				}
-			}, proxytest.StaticOrigin("o", origin.RTMP(), ""))
+			}, routertest.StaticOrigin("o", origin.RTMP(), ""))
 			began := time.Now()
 			for verb, start := range map[string]func(*mediatest.Client, string) error{
 				"Publish": (*mediatest.Client).Publish, "Play": (*mediatest.Client).Play,
@@ -203,7 +203,7 @@ func closingOrigin(t *testing.T, act func(net.Conn)) lb.Origin {
 		}
 	})
 	t.Cleanup(func() { _ = ln.Close(); serving.Wait() })
-	return proxytest.StaticOrigin("o", ln.Addr().String(), "")
+	return routertest.StaticOrigin("o", ln.Addr().String(), "")
 }
 
 // An early EOF from the origin is a failure, not the end of a stream.
@@ -245,7 +245,7 @@ func TestNewStreamFailsOverWhenItsOriginHangs(t *testing.T) {
 	for _, script := range []origintest.Script{{SilentAt: origintest.AtHandshake}, {DieAt: origintest.AtAccept}} {
 		good := origintest.Start(t, origintest.Config{})
 		bad := origintest.Start(t, origintest.Config{Script: script})
-		p := startPeer(t, func(c *rtmp.Config) { c.StepTimeout = 2 * time.Second }, proxytest.StaticOrigin("a", bad.RTMP(), ""), proxytest.StaticOrigin("b", good.RTMP(), ""))
+		p := startPeer(t, func(c *rtmp.Config) { c.StepTimeout = 2 * time.Second }, routertest.StaticOrigin("a", bad.RTMP(), ""), routertest.StaticOrigin("b", good.RTMP(), ""))
 		for _, name := range []string{"1", "2", "3", "4"} {
 			p.publish(t, name)
 			if !good.Publishing("live/" + name) {
@@ -263,8 +263,8 @@ func TestRedirectToARegisteredOriginIsFollowed(t *testing.T) {
 		return origintest.Script{RefuseConnect: &origintest.Status{Code: "NetConnection.Connect.Rejected", Redirect: "rtmp://" + to.RTMP() + "/live"}}
 	}
 	first.Behave(redirect(second))
-	a := proxytest.StaticOrigin("a", first.RTMP(), "")
-	b := proxytest.StaticOrigin("b", second.RTMP(), "")
+	a := routertest.StaticOrigin("a", first.RTMP(), "")
+	b := routertest.StaticOrigin("b", second.RTMP(), "")
 	b.State = lb.Down // nothing is placed there
 	p := startPeer(t, nil, a)
 	p2 := startPeer(t, func(c *rtmp.Config) {

@@ -8,12 +8,13 @@ import (
 	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 // startFaulty runs a peer with a neighbour's stream. requireNeighbour plays that stream.
-func startFaulty(t *testing.T, change func(*rtmp.Config)) (p *peer, faulty *proxytest.Faulty, requireNeighbour func()) {
+func startFaulty(t *testing.T, change func(*rtmp.Config)) (p *peer, faulty *routertest.Faulty, requireNeighbour func()) {
 	t.Helper()
-	faulty = &proxytest.Faulty{}
+	faulty = &routertest.Faulty{}
 	p = start(t, origintest.Script{}, func(c *rtmp.Config) {
 		faulty.Opener = c.Opener
 		c.Opener = faulty
@@ -42,7 +43,7 @@ func TestPanicEndsOneCommandPhase(t *testing.T) {
 	p, faulty, requireNeighbour := startFaulty(t, nil)
 	faulty.PanicIn("Open")
 	c := p.dialWire(t)
-	send(t, c, connectCommand(), command("createStream", 2, 0), command("publish", 3, 1, proxytest.Victim))
+	send(t, c, connectCommand(), command("createStream", 2, 0), command("publish", 3, 1, routertest.Victim))
 	requireClosed(t, c)
 	requireNeighbour()
 	recorded.RequireOne(t, "Faulty).Open")
@@ -55,7 +56,7 @@ func TestPanicEndsOneRelayedSession(t *testing.T) {
 			p, faulty, requireNeighbour := startFaulty(t, nil)
 			c := p.dialWire(t)
 			send(t, c, connectCommand(), command("createStream", 2, 0))
-			send(t, c, command("publish", 4, 1, proxytest.Victim))
+			send(t, c, command("publish", 4, 1, routertest.Victim))
 			requireStatuses(t, c, "Publish.Start")
 			frame := &rtmpwire.Message{Type: rtmpwire.TypeVideo, CSID: rtmpwire.CSIDVideo, StreamID: 1, Body: []byte{0x17, 1, 0, 0, 0}}
 			_ = c.Send(frame)
@@ -78,7 +79,7 @@ func TestPanicEndsOnePullAndItsViewer(t *testing.T) {
 	recorded := proxytest.ExpectPanics(t)
 	p, faulty, requireNeighbour := startFaulty(t, asEdge(t))
 	faulty.PanicIn("Dial")
-	if err := p.firstFrame(t, proxytest.Victim); err == nil {
+	if err := p.firstFrame(t, routertest.Victim); err == nil {
 		t.Error("the victim plays")
 	}
 	p.RequireVictimEnded(t, 1)
@@ -90,7 +91,7 @@ func TestPanicBeforeTheRelayEndsTheSession(t *testing.T) {
 	recorded := proxytest.ExpectPanics(t)
 	p, faulty, requireNeighbour := startFaulty(t, nil)
 	faulty.PanicIn("Dial")
-	if err := p.firstFrame(t, proxytest.Victim); err == nil {
+	if err := p.firstFrame(t, routertest.Victim); err == nil {
 		t.Error("the victim plays")
 	}
 	p.RequireVictimEnded(t, 1)

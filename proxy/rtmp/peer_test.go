@@ -17,6 +17,7 @@ import (
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
+	"srsx/test/routertest"
 	"srsx/test/waittest"
 )
 
@@ -26,7 +27,7 @@ const testTimeout = proxytest.Timeout
 
 // peer is a server in front of origins.
 type peer struct {
-	*proxytest.Fixture
+	*routertest.Fixture
 	addr   string
 	origin *origintest.Origin // set by start only
 }
@@ -35,7 +36,7 @@ type peer struct {
 func start(t *testing.T, script origintest.Script, change func(*rtmp.Config)) *peer {
 	t.Helper()
 	origin := origintest.Start(t, origintest.Config{Script: script})
-	p := startPeer(t, change, proxytest.StaticOrigin("o", origin.RTMP(), ""))
+	p := startPeer(t, change, routertest.StaticOrigin("o", origin.RTMP(), ""))
 	p.origin = origin
 	return p
 }
@@ -49,7 +50,7 @@ func startPeer(t *testing.T, change func(*rtmp.Config), origins ...lb.Origin) *p
 // startPeerWithTimeout is startPeer with a place timeout.
 func startPeerWithTimeout(t *testing.T, place time.Duration, change func(*rtmp.Config), origins ...lb.Origin) *peer {
 	t.Helper()
-	p := &peer{Fixture: proxytest.New(t, routing.Config{PlaceTimeout: place}, origins...)}
+	p := &peer{Fixture: routertest.New(t, routing.Config{PlaceTimeout: place}, origins...)}
 	config := rtmp.Config{
 		Opener: p.Router, Log: p.Logger, NodeID: "n1", StepTimeout: testTimeout, WriteTimeout: testTimeout,
 		Registered: func(addr string) (lb.Origin, bool) {

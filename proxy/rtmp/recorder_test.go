@@ -13,7 +13,7 @@ import (
 
 	"srsx/lb"
 	"srsx/test/mediatest"
-	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 // recorder is an origin that records its input. It shares no code with the product, so a common bug
@@ -25,7 +25,7 @@ func record(t *testing.T, onStart func(net.Conn, string)) recorder {
 	return recorder{mediatest.Record(t, onStart)}
 }
 
-func (r recorder) origin() lb.Origin { return proxytest.StaticOrigin("o", r.Addr, "") }
+func (r recorder) origin() lb.Origin { return routertest.StaticOrigin("o", r.Addr, "") }
 
 // replay does the handshake, sends a script and discards input until EOF.
 func replay(t *testing.T, addr string, script []byte) {

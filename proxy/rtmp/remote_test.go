@@ -14,7 +14,7 @@ import (
 	"srsx/proxy/transport/listen"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/routertest"
 	"srsx/test/tlstest"
 	"srsx/test/waittest"
 )
@@ -123,7 +123,7 @@ func TestRemoteRefusalsAndRedirects(t *testing.T) {
 
 func TestLocalPublisherOutlivesItsOrigin(t *testing.T) {
 	origins := map[lb.OriginID]*origintest.Origin{"a": origintest.Start(t, origintest.Config{}), "b": origintest.Start(t, origintest.Config{})}
-	p := startPeer(t, nil, proxytest.StaticOrigin("a", origins["a"].RTMP(), ""), proxytest.StaticOrigin("b", origins["b"].RTMP(), ""))
+	p := startPeer(t, nil, routertest.StaticOrigin("a", origins["a"].RTMP(), ""), routertest.StaticOrigin("b", origins["b"].RTMP(), ""))
 	stream := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}
 	publisher, err := rtmp.NewServer(rtmp.Config{Opener: p.Router}).Publish(t.Context(), stream, "")
 	if err != nil {

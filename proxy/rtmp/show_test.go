@@ -19,7 +19,7 @@ import (
 	"srsx/test/certtest"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/routertest"
 	"srsx/test/waittest"
 )
 
@@ -55,10 +55,10 @@ func newShow(t *testing.T, v variant, config routing.Config) *show {
 	var origins []lb.Origin
 	for _, id := range []lb.OriginID{"a", "b"} {
 		s.origins[id] = origintest.Start(t, origintest.Config{ZeroTime: id == "b"})
-		origins = append(origins, proxytest.StaticOrigin(id, s.origins[id].RTMP(), ""))
+		origins = append(origins, routertest.StaticOrigin(id, s.origins[id].RTMP(), ""))
 	}
 	config.PlaceTimeout = cmp.Or(config.PlaceTimeout, testTimeout)
-	s.peer = &peer{Fixture: proxytest.New(t, config, origins...)}
+	s.peer = &peer{Fixture: routertest.New(t, config, origins...)}
 	port := listen.Config{Name: "rtmp"}
 	if v.tls {
 		ca := certtest.NewCA(t)

@@ -14,6 +14,7 @@ import (
 	"srsx/proxy/srt/wire"
 	"srsx/proxy/transport/datagram"
 	"srsx/test/proxytest"
+	"srsx/test/routertest"
 	"srsx/test/waittest"
 )
 
@@ -105,7 +106,7 @@ func TestShutdownEndsFlowsAndHandshakes(t *testing.T) {
 }
 
 func TestClosedPortEndsServe(t *testing.T) {
-	f := proxytest.New(t, routing.Config{})
+	f := routertest.New(t, routing.Config{})
 	port, err := datagram.Listen(t.Context(), "127.0.0.1:0", "srt")
 	if err != nil {
 		t.Fatal(err)

@@ -24,6 +24,7 @@ import (
 	"srsx/proxy/srt/wire"
 	"srsx/proxy/transport/datagram"
 	"srsx/test/proxytest"
+	"srsx/test/routertest"
 	"srsx/test/srttest"
 )
 
@@ -39,7 +40,7 @@ func defaultTimeouts() srt.Config {
 
 // fixture is an SRT server in front of origins.
 type fixture struct {
-	*proxytest.Fixture
+	*routertest.Fixture
 
 	addr     netip.AddrPort
 	registry *prometheus.Registry
@@ -58,7 +59,7 @@ func serve(tb testing.TB, listen string, router routing.Config, config srt.Confi
 	for _, o := range origins {
 		list = append(list, o.origin())
 	}
-	s.Fixture = proxytest.New(tb, router, list...)
+	s.Fixture = routertest.New(tb, router, list...)
 	if listen == "" {
 		listen = "127.0.0.1:0"
 	}
@@ -73,7 +74,7 @@ func serve(tb testing.TB, listen string, router routing.Config, config srt.Confi
 	if config.HandshakeTimeout == 0 {
 		config.HandshakeTimeout = proxytest.Timeout
 	}
-	if faulty, ok := config.Opener.(*proxytest.Faulty); ok {
+	if faulty, ok := config.Opener.(*routertest.Faulty); ok {
 		faulty.Opener = s.Router
 	} else {
 		config.Opener = s.Router
@@ -384,7 +385,7 @@ func startOriginAt(tb testing.TB, ip string, s script) *testOrigin {
 }
 
 func (o *testOrigin) origin() lb.Origin {
-	origin := proxytest.StaticOrigin(lb.OriginID("o"+o.addr().String()), o.tcp.Addr().String(), "")
+	origin := routertest.StaticOrigin(lb.OriginID("o"+o.addr().String()), o.tcp.Addr().String(), "")
 	origin.Endpoints.SRT = []string{"udp://" + o.addr().String()}
 	return origin
 }

@@ -6,6 +6,7 @@ import (
 	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 func TestPanicEndsOneFlow(t *testing.T) {
@@ -13,7 +14,7 @@ func TestPanicEndsOneFlow(t *testing.T) {
 		t.Run(where, func(t *testing.T) {
 			recorded := proxytest.ExpectPanics(t)
 			o := startOrigin(t, script{})
-			faulty := &proxytest.Faulty{}
+			faulty := &routertest.Faulty{}
 			s := serve(t, "", routing.Config{}, srt.Config{Opener: faulty}, o)
 			victim := s.callPlain(t, 1, "live/victim")
 			neighbour := call(t, s.addr, 2).connect("live/cam")
@@ -42,7 +43,7 @@ func TestPanicRejectsOneCaller(t *testing.T) {
 		t.Run(method, func(t *testing.T) {
 			recorded := proxytest.ExpectPanics(t)
 			o := startOrigin(t, script{})
-			faulty := &proxytest.Faulty{}
+			faulty := &routertest.Faulty{}
 			s := serve(t, "", routing.Config{}, srt.Config{Opener: faulty}, o)
 			neighbour := call(t, s.addr, 2).connect("live/cam")
 			faulty.PanicIn(method)

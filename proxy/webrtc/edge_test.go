@@ -21,15 +21,16 @@ import (
 	"srsx/proxy/transport/datagram"
 	"srsx/proxy/webrtc"
 	"srsx/test/proxytest"
+	"srsx/test/routertest"
 	"srsx/test/rtctest"
 	"srsx/test/waittest"
 )
 
 // edgePeer is a peer whose players share one session at the origin.
 type edgePeer struct {
-	*proxytest.Fixture
+	*routertest.Fixture
 
-	upstream *proxytest.Faulty // opens the pulls
+	upstream *routertest.Faulty // opens the pulls
 	board    *edge.Monitor
 	url      string
 	rtc      string // host:port of the media
@@ -40,15 +41,15 @@ func serveEdge(t *testing.T, origins ...*rtctest.Origin) *edgePeer {
 	t.Helper()
 	list := make([]lb.Origin, len(origins))
 	for i, o := range origins {
-		list[i] = proxytest.StaticOrigin(lb.OriginID(o.Server()), o.API(), "")
+		list[i] = routertest.StaticOrigin(lb.OriginID(o.Server()), o.API(), "")
 		list[i].Endpoints.API, list[i].Endpoints.RTC = []string{o.API()}, []string{o.RTC()}
 	}
-	f := proxytest.New(t, routing.Config{}, list...)
+	f := routertest.New(t, routing.Config{}, list...)
 	udp, err := datagram.Listen(t.Context(), "127.0.0.1:0", "rtc")
 	if err != nil {
 		t.Fatal(err)
 	}
-	upstream := &proxytest.Faulty{Opener: f.Router}
+	upstream := &routertest.Faulty{Opener: f.Router}
 	shared, err := webrtc.NewEdge(upstream)
 	if err != nil {
 		t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 	"srsx/proxy/session/routing"
 	"srsx/proxy/webrtc"
 	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
@@ -54,7 +55,7 @@ func startOrigin(t *testing.T, id lb.OriginID) *origin {
 	}))
 	t.Cleanup(server.Close)
 	addr := server.Listener.Addr().String()
-	o.Origin = proxytest.StaticOrigin(id, addr, "")
+	o.Origin = routertest.StaticOrigin(id, addr, "")
 	o.Endpoints.API = []string{addr}
 	o.Endpoints.RTC = []string{"udp://" + addr}
 	return o
@@ -108,7 +109,7 @@ func (o *origin) requests() int {
 
 // fixture is a peer in front of origins.
 type fixture struct {
-	*proxytest.Fixture
+	*routertest.Fixture
 
 	server *webrtc.Server
 	url    string
@@ -125,7 +126,7 @@ func serve(t *testing.T, change func(*webrtc.Config), origins ...*origin) *fixtu
 	if len(list) == 0 { // placement will time out
 		place = 200 * time.Millisecond
 	}
-	f := proxytest.New(t, routing.Config{PlaceTimeout: place}, list...)
+	f := routertest.New(t, routing.Config{PlaceTimeout: place}, list...)
 	trusted, err := inet.ParseNetworks("127.0.0.1/32")
 	if err != nil {
 		t.Fatal(err)

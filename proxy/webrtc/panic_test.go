@@ -6,6 +6,7 @@ import (
 
 	"srsx/proxy/webrtc"
 	"srsx/test/proxytest"
+	"srsx/test/routertest"
 	"srsx/test/rtctest"
 )
 
@@ -19,7 +20,7 @@ func TestPanicEndsOnePullAndItsViewer(t *testing.T) {
 		return viewer
 	}
 	neighbour := play("neighbour")
-	play(proxytest.Victim)
+	play(routertest.Victim)
 	peer.upstream.PanicIn("Count")
 	peer.RequireVictimEnded(t, 4) // two publishers, and the neighbour with its pull
 	requireUnbroken(t, neighbour, len(neighbour.Received())+10)
@@ -28,13 +29,13 @@ func TestPanicEndsOnePullAndItsViewer(t *testing.T) {
 
 func TestPanicInSignallingEndsTheSession(t *testing.T) {
 	recorded := proxytest.ExpectPanics(t)
-	faulty := &proxytest.Faulty{}
+	faulty := &routertest.Faulty{}
 	s := serve(t, func(c *webrtc.Config) {
 		faulty.Opener = c.Opener
 		c.Opener = faulty
 	}, startOrigin(t, "o"))
 	faulty.PanicIn("Origin")
-	if _, err := rtctest.TryPublish(t, rtctest.Dial{URL: s.url + strings.Replace(whip, "cam", proxytest.Victim, 1)}); err == nil {
+	if _, err := rtctest.TryPublish(t, rtctest.Dial{URL: s.url + strings.Replace(whip, "cam", routertest.Victim, 1)}); err == nil {
 		t.Error("the victim publishes")
 	}
 	s.RequireVictimEnded(t, 0)

@@ -11,7 +11,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/webrtc"
-	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 const whip = "/rtc/v1/whip/?app=live&stream=cam&token=x%2By"
@@ -105,7 +105,7 @@ func TestResourceWorksThroughTwoPeers(t *testing.T) {
 	o := startOrigin(t, "o")
 	inner := serve(t, nil, o)
 	addr := strings.TrimPrefix(inner.url, "http://")
-	between := &origin{Origin: proxytest.StaticOrigin("inner", addr, "")}
+	between := &origin{Origin: routertest.StaticOrigin("inner", addr, "")}
 	between.Endpoints.API = []string{addr}
 	between.Endpoints.RTC = []string{"udp://" + addr}
 	outer := serve(t, func(c *webrtc.Config) { c.NodeID = "outer" }, between)

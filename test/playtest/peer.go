@@ -26,6 +26,7 @@ import (
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
+	"srsx/test/routertest"
 	"srsx/test/tlstest"
 	"srsx/test/waittest"
 )
@@ -44,7 +45,7 @@ type Setup struct {
 
 // Peer is one Server in front of its origins.
 type Peer struct {
-	*proxytest.Fixture
+	*routertest.Fixture
 	URL    string
 	Origin *origintest.Origin // the first
 	Server *httpstream.Server
@@ -65,7 +66,7 @@ func StartWith(t *testing.T, with Setup) *Peer {
 		origins[i] = Static(o)
 	}
 	if with.Upstream != nil {
-		origins = []lb.Origin{proxytest.StaticOrigin("upstream", with.Origins[0].RTMP(), strings.TrimPrefix(with.Upstream.URL, "http://"))}
+		origins = []lb.Origin{routertest.StaticOrigin("upstream", with.Origins[0].RTMP(), strings.TrimPrefix(with.Upstream.URL, "http://"))}
 	}
 	if with.Key == "" {
 		with.Key = filepath.Join(t.TempDir(), "key")
@@ -78,7 +79,7 @@ func StartWith(t *testing.T, with Setup) *Peer {
 		with.Place = proxytest.Timeout
 	}
 	p := &Peer{
-		Fixture: proxytest.New(t, routing.Config{PlaceTimeout: with.Place, Limits: with.Limits}, origins...),
+		Fixture: routertest.New(t, routing.Config{PlaceTimeout: with.Place, Limits: with.Limits}, origins...),
 		Origin:  with.Origins[0], Client: &http.Client{Transport: &http.Transport{}, Timeout: proxytest.Timeout},
 	}
 	config := httpstream.Config{
@@ -107,7 +108,7 @@ func StartWith(t *testing.T, with Setup) *Peer {
 
 // Static is an origin known by its server id.
 func Static(o *origintest.Origin) lb.Origin {
-	return proxytest.StaticOrigin(lb.OriginID(o.Server()), o.RTMP(), o.HTTP())
+	return routertest.StaticOrigin(lb.OriginID(o.Server()), o.RTMP(), o.HTTP())
 }
 
 // Register makes one more origin known.
@@ -275,9 +276,9 @@ func (p *Peer) RequireBody(t *testing.T, target, want string) {
 func Caching(c *httpstream.Config) { c.Cache = 64 << 20 }
 
 // StartFaulty runs a peer whose origin has the streams of a victim and of a neighbour.
-func StartFaulty(t *testing.T) (*Peer, *proxytest.Faulty) {
+func StartFaulty(t *testing.T) (*Peer, *routertest.Faulty) {
 	t.Helper()
-	faulty := &proxytest.Faulty{}
+	faulty := &routertest.Faulty{}
 	p := StartWith(t, Setup{
 		Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})},
 		Change: func(c *httpstream.Config) {
@@ -285,7 +286,7 @@ func StartFaulty(t *testing.T) (*Peer, *proxytest.Faulty) {
 			c.Opener = faulty
 		},
 	})
-	p.Publish(t, proxytest.Victim)
+	p.Publish(t, routertest.Victim)
 	p.Publish(t, "neighbour")
 	return p, faulty
 }

@@ -9,7 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/test/proxytest"
+	"srsx/test/routertest"
 	"srsx/test/waittest"
 )
 
@@ -18,7 +18,7 @@ func TestOldSessionFollowsItsStream(t *testing.T) {
 	old := start(t, nil)
 	stream := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}
 	register := func(p process, id lb.OriginID) {
-		if err := p.balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin(id, "127.0.0.1:1", "")}); err != nil {
+		if err := p.balancer.Register(t.Context(), lb.Registration{Origin: routertest.StaticOrigin(id, "127.0.0.1:1", "")}); err != nil {
 			t.Fatal(err)
 		}
 	}

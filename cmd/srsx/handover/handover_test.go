@@ -24,6 +24,7 @@ import (
 	"srsx/proxy/origin/health"
 	"srsx/proxy/session/routing"
 	"srsx/test/proxytest"
+	"srsx/test/routertest"
 	"srsx/test/waittest"
 )
 
@@ -146,7 +147,7 @@ func TestPredecessorSessionsAreMirrored(t *testing.T) {
 	t.Parallel()
 	old := start(t, nil)
 	for _, id := range []lb.OriginID{"a", "b"} {
-		if err := old.balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin(id, "127.0.0.1:1", "")}); err != nil {
+		if err := old.balancer.Register(t.Context(), lb.Registration{Origin: routertest.StaticOrigin(id, "127.0.0.1:1", "")}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -199,7 +200,7 @@ func TestPredecessorSessionsAreMirrored(t *testing.T) {
 func TestSessionThatAnAnswerEndsIsGoneBeforeTheResponse(t *testing.T) {
 	t.Parallel()
 	old := start(t, nil)
-	if err := old.balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin("a", "127.0.0.1:1", "")}); err != nil {
+	if err := old.balancer.Register(t.Context(), lb.Registration{Origin: routertest.StaticOrigin("a", "127.0.0.1:1", "")}); err != nil {
 		t.Fatal(err)
 	}
 	channel := old.open(t, "s", true)
@@ -218,7 +219,7 @@ func TestSuccessorPlacesForEarlierConnections(t *testing.T) {
 	t.Parallel()
 	old := start(t, nil)
 	next := restart(t, old)
-	if err := next.balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin("a", "127.0.0.1:1", "")}); err != nil {
+	if err := next.balancer.Register(t.Context(), lb.Registration{Origin: routertest.StaticOrigin("a", "127.0.0.1:1", "")}); err != nil {
 		t.Fatal(err)
 	}
 	late := old.open(t, "late", true)
@@ -244,7 +245,7 @@ func TestRequestDuringHandoverIsServed(t *testing.T) {
 		time.Sleep(10 * time.Millisecond) // makes it likely that the request comes first; either order is valid
 	}
 	next := restart(t, old)
-	if err := next.balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin("a", "127.0.0.1:1", "")}); err != nil {
+	if err := next.balancer.Register(t.Context(), lb.Registration{Origin: routertest.StaticOrigin("a", "127.0.0.1:1", "")}); err != nil {
 		t.Fatal(err)
 	}
 	session := <-waiting

@@ -9,6 +9,7 @@ import (
 	"srsx/test/origintest"
 	"srsx/test/playtest"
 	"srsx/test/proxytest"
+	"srsx/test/routertest"
 	"srsx/test/waittest"
 )
 
@@ -29,7 +30,7 @@ func TestPanicFailsOneHLSRequest(t *testing.T) {
 
 func TestPanicEndsOneHLSSessionBetweenRequests(t *testing.T) {
 	recorded := proxytest.ExpectPanics(t)
-	faulty := &proxytest.Faulty{}
+	faulty := &routertest.Faulty{}
 	p := playtest.StartWith(t, playtest.Setup{
 		Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = io.WriteString(w, playtest.Listing("a.ts"))

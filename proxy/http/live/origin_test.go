@@ -13,7 +13,7 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/transport/http1"
-	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 // Neither SRS's refusal nor its wait for a publisher is a failure of the origin.
@@ -39,7 +39,7 @@ func TestHealthyOriginMayRefuseOrWait(t *testing.T) {
 			}
 		}))
 		t.Cleanup(origin.Close)
-		f := proxytest.New(t, routing.Config{}, proxytest.StaticOrigin("o", origin.Listener.Addr().String(), origin.Listener.Addr().String()))
+		f := routertest.New(t, routing.Config{}, routertest.StaticOrigin("o", origin.Listener.Addr().String(), origin.Listener.Addr().String()))
 		stream := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: name}
 		session, err := f.Router.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.HTTP})
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"srsx/test/playtest"
 	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 // playFLV returns a connection on which media has arrived.
@@ -27,7 +28,7 @@ func TestPanicEndsOneLiveBody(t *testing.T) {
 			recorded := proxytest.ExpectPanics(t)
 			p, faulty := playtest.StartFaulty(t)
 			neighbour := playFLV(t, p, "neighbour")
-			victim := playFLV(t, p, proxytest.Victim)
+			victim := playFLV(t, p, routertest.Victim)
 			faulty.PanicIn(method)
 			faulty.Notify(t)
 			if _, err := io.Copy(io.Discard, victim); errors.Is(err, os.ErrDeadlineExceeded) {

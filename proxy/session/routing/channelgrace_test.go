@@ -10,7 +10,7 @@ import (
 	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/session/routing"
-	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 // SRS closes its HTTP players when a channel changes peers.
@@ -19,7 +19,7 @@ func TestViewersOfAChannelAreHeldWithoutAPublisherGrace(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			balancer := local.New(local.Config{Peer: "p", TTL: time.Hour})
 			defer func() { _ = balancer.Close() }()
-			err := balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin("a", "a:1935", "")})
+			err := balancer.Register(t.Context(), lb.Registration{Origin: routertest.StaticOrigin("a", "a:1935", "")})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -13,7 +13,7 @@ import (
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
-	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 // withPeers runs a test with two routers on one balancer. The second asks the first to evict.
@@ -22,7 +22,7 @@ func withPeers(t *testing.T, config routing.Config, test func(t *testing.T, firs
 	synctest.Test(t, func(t *testing.T) {
 		balancer := local.New(local.Config{Peer: "p", TTL: time.Hour})
 		defer func() { _ = balancer.Close() }()
-		err := balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin("a", "a:1935", "")})
+		err := balancer.Register(t.Context(), lb.Registration{Origin: routertest.StaticOrigin("a", "a:1935", "")})
 		if err != nil {
 			t.Fatal(err)
 		}

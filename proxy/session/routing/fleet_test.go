@@ -24,6 +24,7 @@ import (
 	"srsx/proxy/session/routing"
 	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 // fleet is a router, a real balancer and origins in memory, for tests on a fake clock.
@@ -67,7 +68,7 @@ func withFleet(t *testing.T, copies int, test func(*testing.T, *fleet)) {
 		})
 		defer func() { _ = f.balancer.Close() }()
 		for _, id := range []lb.OriginID{"a", "b", "c"} {
-			if err := f.balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin(id, string(id)+":1935", "")}); err != nil {
+			if err := f.balancer.Register(t.Context(), lb.Registration{Origin: routertest.StaticOrigin(id, string(id)+":1935", "")}); err != nil {
 				t.Fatal(err)
 			}
 		}

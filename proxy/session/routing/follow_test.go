@@ -16,7 +16,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 func TestCrowdFailsOverToOneOrigin(t *testing.T) {
@@ -189,7 +189,7 @@ func TestPublisherOutlivesTheOldIDOfItsOrigin(t *testing.T) {
 		f.inflict(restart, old.ID)
 		requireErr(t, "the return", publisher.closedByOrigin(), nil)
 
-		renamed := proxytest.StaticOrigin("new", old.Endpoints.RTMP[0], "")
+		renamed := routertest.StaticOrigin("new", old.Endpoints.RTMP[0], "")
 		requireErr(t, "Register", f.balancer.Register(t.Context(), lb.Registration{Origin: renamed}), nil)
 		requireErr(t, "Remove", f.balancer.Remove(t.Context(), old.ID), nil)
 		time.Sleep(50 * time.Millisecond)

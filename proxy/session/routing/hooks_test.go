@@ -11,7 +11,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/routing"
-	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 // listHook allows the names in its list, or all but those.
@@ -56,7 +56,7 @@ func TestHookDecidesOnEachNameThatARequestMayMean(t *testing.T) {
 		"guarded name is in use": {hook: listHook{names: []string{"john.doe"}, denies: true}, published: "john.doe", allowed: "johnny", refused: "john john.x"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := proxytest.New(t, routing.Config{Admission: &tc.hook}, proxytest.StaticOrigin("o", "127.0.0.1:1", ""))
+			f := routertest.New(t, routing.Config{Admission: &tc.hook}, routertest.StaticOrigin("o", "127.0.0.1:1", ""))
 			if tc.published != "" {
 				publisher := named(t, tc.published)
 				publisher.Publish = true

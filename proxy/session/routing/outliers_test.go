@@ -10,7 +10,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 // start opens a session that has no media yet.
@@ -88,7 +88,7 @@ func TestLastOriginStaysWithASilentPort(t *testing.T) {
 		if waited := time.Since(began); waited > 0 {
 			t.Errorf("a new stream waited %s for the only origin", waited)
 		}
-		requireErr(t, "Register", f.balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin("b", "b:1935", "")}), nil)
+		requireErr(t, "Register", f.balancer.Register(t.Context(), lb.Registration{Origin: routertest.StaticOrigin("b", "b:1935", "")}), nil)
 		time.Sleep(10 * time.Second)
 		if f.stateOf("a") != lb.Down {
 			t.Error("the origin stays up next to one that works")
@@ -162,7 +162,7 @@ func TestVanishedOriginsCostOneTimeout(t *testing.T) {
 		f.keepOnly("a")
 		f.start("load", proxy.Request{}) // so that the empty ones look better
 		for _, id := range []lb.OriginID{"d", "e", "f", "g", "h", "i", "j", "k"} {
-			requireErr(t, "Register", f.balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin(id, string(id)+":1935", "")}), nil)
+			requireErr(t, "Register", f.balancer.Register(t.Context(), lb.Registration{Origin: routertest.StaticOrigin(id, string(id)+":1935", "")}), nil)
 			f.inflict(vanish, id)
 		}
 		began := time.Now()

@@ -10,6 +10,7 @@ import (
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/routing"
 	"srsx/test/proxytest"
+	"srsx/test/routertest"
 )
 
 type panickingHooks struct{}
@@ -22,7 +23,7 @@ func (panickingHooks) Left(uint64, proxy.Request, proxy.Usage) {}
 
 func TestPanicInAdmissionFreesTheClientsPlace(t *testing.T) {
 	recorded := proxytest.ExpectPanics(t)
-	f := proxytest.New(t, routing.Config{Admission: panickingHooks{}, Limits: ratelimit.Limits{Sessions: 1}})
+	f := routertest.New(t, routing.Config{Admission: panickingHooks{}, Limits: ratelimit.Limits{Sessions: 1}})
 	request := proxy.Request{Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}}
 	_ = panics.Call(func() error { return f.Router.Authorize(t.Context(), request) })
 	request.Admitted = true

@@ -22,13 +22,13 @@ func TestPanicEndsOneHandshake(t *testing.T) {
 	hellos := make(chan string, 2)
 	config := &tls.Config{GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 		hellos <- hello.ServerName
-		if hello.ServerName == proxytest.Victim {
+		if hello.ServerName == "victim" {
 			panic("test")
 		}
 		return nil, io.EOF
 	}}
 	ln := newListener(t, listen.Config{TLS: tlsconn.NewServer(tlsconn.Config{TLS: config, Turns: 1})})
-	for _, name := range []string{proxytest.Victim, "neighbour"} {
+	for _, name := range []string{"victim", "neighbour"} {
 		dialer := &net.Dialer{Timeout: proxytest.Timeout}
 		_, err := tls.DialWithDialer(dialer, "tcp", ln.Addr().String(), &tls.Config{ServerName: name})
 		if len(hellos) != 1 {

@@ -1,14 +1,10 @@
-// Package proxytest runs a protocol server in the test's process, with a router and a local
-// balancer, and checks for leaks.
-package proxytest
+// Package routertest runs a protocol server in the test's process, with a router and a local balancer.
+package routertest
 
 import (
-	"bytes"
 	"context"
 	"log/slog"
 	"net"
-	"slices"
-	"strings"
 	"sync"
 	"testing"
 
@@ -18,55 +14,21 @@ import (
 	"srsx/proxy/origin/health"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/transport/listen"
-	"srsx/test/waittest"
+	"srsx/test/proxytest"
 )
-
-// Timeout bounds every wait of a test. It is long, so that tests pass on a busy machine.
-const Timeout = waittest.Timeout
-
-// Log collects what was logged. It is safe for concurrent use.
-type Log struct {
-	mu   sync.Mutex
-	text bytes.Buffer // guarded by mu
-}
-
-// Write implements io.Writer.
-func (l *Log) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-// String returns all that was logged so far.
-func (l *Log) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
-
-// Lines returns the logged lines that contain all texts.
-func (l *Log) Lines(texts ...string) []string {
-	var found []string
-	for line := range strings.Lines(l.String()) {
-		if !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(line, text) }) {
-			found = append(found, line)
-		}
-	}
-	return found
-}
 
 // Fixture is a balancer and a router that know some origins.
 type Fixture struct {
 	Balancer *local.Balancer
 	Router   *routing.Router
-	Log      *Log
+	Log      *proxytest.Log
 	Logger   *slog.Logger // writes to Log
 }
 
 // New runs a router over origins until the test ends.
 func New(tb testing.TB, config routing.Config, origins ...lb.Origin) *Fixture {
 	tb.Helper()
-	f := &Fixture{Log: &Log{}, Balancer: local.New(local.Config{Peer: "p", Probe: health.Checker{}.Check})}
+	f := &Fixture{Log: &proxytest.Log{}, Balancer: local.New(local.Config{Peer: "p", Probe: health.Checker{}.Check})}
 	f.Logger = slog.New(slog.NewTextHandler(f.Log, nil))
 	for _, o := range origins {
 		if err := f.Balancer.Register(context.Background(), lb.Registration{Origin: o}); err != nil {
