@@ -18,11 +18,13 @@ import (
 )
 
 func main() {
+	ignoresHangup := signal.Ignored(syscall.SIGHUP) // Notify changes that
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGUSR2)
+
 	p := command.Process{
 		Version: buildVersion(), Args: os.Args, Env: os.LookupEnv,
-		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Signals: signals,
+		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Signals: signals, IgnoresHangup: ignoresHangup,
 	}
 	os.Exit(command.Run(context.Background(), p, commands(p)))
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"syscall"
 
 	"github.com/urfave/cli/v2"
 )
@@ -22,6 +23,26 @@ type Process struct {
 	Stdout, Stderr io.Writer
 	Signals        <-chan os.Signal
 	JSON           bool // the agent prints only JSON, even at a terminal
+	IgnoresHangup  bool // it was started so, as by nohup
+}
+
+// UntilSignal returns a context that ends at the first signal, because main catches those that would end
+// the process. The agent has its own meaning for each signal, and reads Signals itself.
+func (p Process) UntilSignal(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		for ctx.Err() == nil {
+			select {
+			case s := <-p.Signals:
+				if s != syscall.SIGHUP || !p.IgnoresHangup {
+					cancel()
+				}
+			case <-ctx.Done():
+			}
+		}
+	}()
+
+	return ctx, cancel
 }
 
 // The documented exit codes.

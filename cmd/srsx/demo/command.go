@@ -5,7 +5,6 @@
 package demo
 
 import (
-	"context"
 	"log/slog"
 	"net"
 
@@ -43,17 +42,9 @@ func Commands(p command.Process) []*cli.Command {
 // untilSignal ends the context of an action at the first signal. That is no failure.
 func untilSignal(p command.Process, action cli.ActionFunc) cli.ActionFunc {
 	return command.WithArgs(func(args *cli.Context) error {
-		ctx, cancel := context.WithCancel(args.Context)
+		ctx, cancel := p.UntilSignal(args.Context)
 		defer cancel()
 		args.Context = ctx
-
-		go func() {
-			select {
-			case <-p.Signals:
-				cancel()
-			case <-ctx.Done():
-			}
-		}()
 
 		err := action(args)
 		if ctx.Err() != nil {

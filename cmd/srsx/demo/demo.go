@@ -52,7 +52,7 @@ func (d *demo) run(ctx context.Context) (err error) {
 	}
 
 	d.say("Starting 3 peers and 3 origins. Their logs are in %s.", d.group.dir)
-	d.api = admin.NewClient(local(d.args.Int("system-api")), "", nil)
+	d.api = admin.NewClient(d.layout.system[0], "", nil)
 	tasks, ctx := errgroup.WithContext(ctx)
 
 	for _, s := range d.layout.servers {
@@ -60,10 +60,14 @@ func (d *demo) run(ctx context.Context) (err error) {
 		awaitPort(ctx, s.addr)
 	}
 
-	for peer, stream := range []string{mainStream, "live/demo2", "live/demo3"} {
+	// One clip after the other: peers that decide at the same moment would all choose the same empty origin.
+	clips := []string{mainStream, "live/demo2", "live/demo3"}
+	for peer, stream := range clips {
+		d.awaitStreams(ctx, peer, peer)
 		tasks.Go(func() error { return d.keepPublishing(ctx, stream, peer) })
 	}
 
+	d.awaitStreams(ctx, 0, len(clips))
 	tasks.Go(func() error { return d.operate(ctx) })
 
 	return tasks.Wait()
@@ -119,6 +123,27 @@ func (d *demo) keepPublishing(ctx context.Context, stream string, peer int) erro
 	}
 
 	return ctx.Err()
+}
+
+// awaitStreams waits until a peer knows that all origins are up, and that they have at least so many streams.
+func (d *demo) awaitStreams(ctx context.Context, peer, streams int) {
+	api := admin.NewClient(d.layout.system[peer], "", nil)
+
+	for jobs.Sleep(ctx, retryPause/5) {
+		origins, _ := listOrigins(ctx, api) // none while the peer starts
+
+		var up, placed int
+		for _, o := range origins {
+			if o.State == "up" {
+				up++
+				placed += o.Streams
+			}
+		}
+
+		if up == originCount && placed >= streams {
+			return
+		}
+	}
 }
 
 func awaitPort(ctx context.Context, addr string) {

@@ -22,8 +22,12 @@ const patience = 2 * time.Minute
 func TestMain(m *testing.M) { peertest.Main(m) }
 
 func TestClusterOutlivesADrainAnOriginAndTheLeader(t *testing.T) {
+	t.Parallel()
+
 	d := start(t)
 	d.await(t, 0, "Kill the leader")
+	d.requireOneClipOnEachOrigin(t)
+
 	viewers := []*viewer{playRTMP(t, d.RTMP, "demo"), playFLV(t, d.HTTP, "demo")}
 	requirePictures(t, viewers...)
 
@@ -72,9 +76,15 @@ func TestClusterOutlivesADrainAnOriginAndTheLeader(t *testing.T) {
 	d.requireNothingLeft(t)
 }
 
-func TestKilledDemoLeavesNothing(t *testing.T) {
+func TestDemoOutlivesAHangupUnderNohupAndLeavesNothingWhenKilled(t *testing.T) {
+	t.Parallel()
+
 	d := start(t, "-format", "json")
 	d.await(t, 0, `"console"`)
+	d.requireOneClipOnEachOrigin(t)
+
+	d.Signal(t, syscall.SIGHUP)
+	requirePictures(t, playRTMP(t, d.RTMP, "demo"))
 
 	d.Signal(t, syscall.SIGKILL)
 	d.requireNothingLeft(t)
@@ -87,6 +97,8 @@ func TestKilledDemoLeavesNothing(t *testing.T) {
 }
 
 func TestBusyPortIsNamedWithItsFlag(t *testing.T) {
+	t.Parallel()
+
 	port := peertest.FreePort(t)
 	busy, err := net.Listen("tcp", "127.0.0.1:"+port)
 	if err != nil {
@@ -124,7 +136,7 @@ func start(t *testing.T, flags ...string) *demo {
 	}
 
 	ports := peertest.FreePorts(t)
-	args := []string{"-c", `exec "$@" 9>"$0"`, pipe, peertest.Binary(), "demo"}
+	args := []string{"-c", `exec nohup "$@" 9>"$0"`, pipe, peertest.Binary(), "demo"}
 	for flag, addr := range map[string]string{
 		"-rtmp": ports.RTMP, "-http": ports.HTTP, "-system-api": ports.System, "-api": ports.API, "-rtc": ports.RTC, "-srt": ports.SRT,
 	} {
@@ -171,6 +183,16 @@ func (d *demo) try(t *testing.T, command string, answers ...string) {
 
 	for _, answer := range answers {
 		d.await(t, before, answer)
+	}
+}
+
+func (d *demo) requireOneClipOnEachOrigin(t *testing.T) {
+	t.Helper()
+
+	for _, o := range d.Origins(t) {
+		if o.Streams != 1 {
+			t.Errorf("%s has %d streams; want 1", o.ID, o.Streams)
+		}
 	}
 }
 

@@ -18,6 +18,8 @@ const (
 	systemPort = 12025
 	configFile = "srsx.yaml"
 
+	originCount = 3
+
 	// The user's clients connect to the first peer, and would have to reconnect if it were killed.
 	// So it never stays the leader.
 	firstPeer = "peer1"
@@ -57,6 +59,7 @@ func firstListeners() []listener {
 type layout struct {
 	servers []*server // in the order of their start
 	rtmp    []string  // host:port of each peer, from the first
+	system  []string  // the same for the system API
 	config  string    // YAML
 }
 
@@ -81,8 +84,10 @@ func newLayout(ctx context.Context, args *cli.Context) (*layout, error) {
 
 	ports := freePorts{args: args, last: 21000 + rand.IntN(10000)}
 	l := &layout{config: settings, rtmp: []string{local(args.Int("rtmp")), ports.next(ctx), ports.next(ctx)}}
+	l.system = []string{local(args.Int("system-api")), ports.next(ctx), ports.next(ctx)}
 
-	for _, name := range []string{"origin-1", "origin-2", "origin-3"} {
+	for i := range originCount {
+		name := fmt.Sprint("origin-", i+1)
 		rtmp := ports.next(ctx)
 		http := ports.next(ctx)
 		l.servers = append(l.servers, &server{name: name, addr: http, args: []string{originCommand, rtmp, http}})
@@ -91,8 +96,12 @@ func newLayout(ctx context.Context, args *cli.Context) (*layout, error) {
 
 	seed := ports.next(ctx)
 	l.addPeer(firstPeer, seed, ports.next(ctx), firstFlags)
-	l.addPeer("peer2", ports.next(ctx), ports.next(ctx), append(ports.flags(ctx), "-rtmp", l.rtmp[1], "-join", seed))
-	l.addPeer("peer3", ports.next(ctx), ports.next(ctx), append(ports.flags(ctx), "-rtmp", l.rtmp[2], "-join", seed))
+	for i, name := range []string{"peer2", "peer3"} {
+		l.addPeer(name, ports.next(ctx), ports.next(ctx), []string{
+			"-rtmp", l.rtmp[i+1], "-system-api", l.system[i+1], "-http", ports.next(ctx),
+			"-api", "off", "-rtc", "off", "-srt", "off", "-join", seed,
+		})
+	}
 
 	return l, nil
 }
@@ -124,11 +133,6 @@ func (p *freePorts) next(ctx context.Context) string {
 			return local(p.last)
 		}
 	}
-}
-
-// flags returns the listeners of a further peer, without RTMP.
-func (p *freePorts) flags(ctx context.Context) []string {
-	return []string{"-http", p.next(ctx), "-system-api", p.next(ctx), "-api", "off", "-rtc", "off", "-srt", "off"}
 }
 
 // checkFree tries a port with TCP and UDP.

@@ -128,20 +128,27 @@ func (d *demo) report(event []byte) error {
 	return nil
 }
 
+// originState is an origin in the API.
+type originState struct {
+	ID, State string
+	Streams   int
+}
+
+func listOrigins(ctx context.Context, api *admin.Client) ([]originState, error) {
+	var list struct{ Origins []originState }
+	err := api.Get(ctx, "/api/v1/origins", &list)
+
+	return list.Origins, err
+}
+
 // endDrains puts drained origins back, so that the next drain has a place for its streams.
 func (d *demo) endDrains(ctx context.Context) error {
-	var list struct {
-		Origins []struct {
-			ID, State string
-			Streams   int
-		}
-	}
-	err := d.api.Get(ctx, "/api/v1/origins", &list)
+	origins, err := listOrigins(ctx, d.api)
 	if err != nil {
 		return err
 	}
 
-	for _, o := range list.Origins {
+	for _, o := range origins {
 		if o.State != "draining" || o.Streams > 0 {
 			continue
 		}

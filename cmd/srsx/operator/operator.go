@@ -117,15 +117,10 @@ func (b builder) run(c *cli.Context, do action) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(c.Context)
+
+	ctx, cancel := b.process.UntilSignal(c.Context)
 	defer cancel()
-	go func() { // main catches the signals, so they do not end the process
-		select {
-		case <-b.process.Signals:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
+
 	err = do(ctx, call{c, b.process, api})
 	if err != nil && ctx.Err() != nil {
 		return errors.New("interrupted")
