@@ -14,7 +14,7 @@ const kinds = {
   'leader': ['new leader'], 'leader-lost': ['no leader', 'bad'],
   'peer-alive': ['peer joined'], 'peer-failed': ['peer failed', 'bad'], 'peer-left': ['peer left', 'warn'],
   'placed': ['placed'], 'published': ['published'], 'unpublished': ['publisher left'], 'released': ['released'],
-  'moved': ['moved'], 'replaced': ['placed again'], 'forgotten': ['forgotten'],
+  'moved': ['moved'], 'replaced': ['failed over', 'warn'], 'forgotten': ['forgotten'],
   'copy-joining': ['copy starting'], 'copy-live': ['copy live'], 'copy-leaving': ['leaving origin'], 'copy-dropped': ['copy ended'],
   'promoted': ['copy took over', 'warn'], 'suspected': ['seems to crash origins', 'bad'],
   'stream-health': ['health changed'], 'channel-switched': ['channel switched', 'warn'], 'channel-assigned': ['channel assigned'],
@@ -38,26 +38,30 @@ const groups = new Map([
 
 /** @type {(e: API.Event) => Child} */
 const subject = (e) => (e.stream && streamLink(e.stream)) || (e.peer && peerLink(e.peer)) || (e.origin && originLink(e.origin, e.origin_name));
+// route says where a stream has gone.
+/** @type {(e: API.Event) => Child} */
+const route = (e) => e.from && e.origin && ['from ', originLink(e.from, e.from_name), ' to ', originLink(e.origin, e.origin_name)];
 /** @type {(e: API.Event) => Child} */
 const details = (e) => commas([
-  e.from && ['from ', originLink(e.from, e.from_name)], e.stream && e.origin && [e.from ? 'to ' : 'on ', originLink(e.origin, e.origin_name)],
+  route(e) || (e.stream && e.origin && ['on ', originLink(e.origin, e.origin_name)]),
   e.input && `to ${e.input}`, e.kind === 'channel-assigned' && e.peer && ['to ', peerLink(e.peer)], e.reason]);
 
 /** @type {(...lists: KeptEvent[][]) => KeptEvent[]} */
 export const newestFirst = (...lists) => lists.flat().sort((a, b) => b.order - a.order);
 
-/** @type {Column<API.Event>[]} */
-const columns = [
+// Without the details, the route stands under the name.
+/** @type {(omit?: string) => Column<API.Event>[]} */
+const columns = (omit) => [
   ['Time', 'time', (e) => h('time', { datetime: e.at }, moment(e.at))],
   ['Event', 'kind', (e) => h('span', { class: `mark ${kindOf(e)[1] ?? ''}` }, kindOf(e)[0])],
-  ['Name', 'text', subject],
+  ['Name', 'text', (e) => [subject(e), omit === 'Details' && e.from && h('div', { class: 'soft' }, route(e))]],
   ['Details', 'text soft', details],
 ];
 
 // timeline is a table of events, without the column named omit.
 /** @type {(list: API.Event[], options: {omit?: string, empty?: string}) => HTMLElement} */
 export const timeline = (list, { omit, empty = 'No events yet.' }) => h('div', { class: 'timeline' },
-  table('Events', columns.filter(([name]) => name !== omit), list, empty));
+  table('Events', columns(omit).filter(([name]) => name !== omit), list, empty));
 
 /** @type {(e: KeptEvent) => string} */
 const textOf = (e) => (e.text ??= searchable(
