@@ -68,7 +68,7 @@ func Start(t testing.TB, config Config) *Cluster {
 	if err := c.peers[0].Node.Bootstrap(t.Context(), servers); err != nil {
 		t.Fatal(err)
 	}
-	c.Elect(c.peers[0])
+	c.WaitLeader()
 	return c
 }
 

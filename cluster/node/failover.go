@@ -212,7 +212,12 @@ func (f *failover) sawDeath(ctx context.Context, leader string, term uint64) boo
 
 func (f *failover) startElection(ctx context.Context, dead Leadership) {
 	f.log.InfoContext(ctx, "leader's process has died, starting an election", "leader", f.nameOf(dead.Leader), "term", dead.Term)
-	// TimeoutNow, the message of a leadership transfer, is the only way to make raft start one.
+	f.standNow(ctx)
+}
+
+// standNow makes this voter a candidate without a timeout. If that fails, the ordinary election follows.
+func (f *failover) standNow(ctx context.Context) {
+	// TimeoutNow, the message of a leadership transfer, is the only way to make raft start an election.
 	self := f.transport.LocalAddr()
 	err := f.transport.TimeoutNow(raft.ServerID(f.self), self, &raft.TimeoutNowRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(f.self)},

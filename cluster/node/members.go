@@ -35,8 +35,8 @@ func hasSuffrage(r Consensus, id string, suffrage raft.ServerSuffrage) bool {
 	})
 }
 
-// Bootstrap creates a cluster of servers, which must include this peer as a voter. It returns
-// ErrHasState if the peer has a log or a snapshot.
+// Bootstrap creates a cluster of servers, which must include this peer as a voter, and starts its first
+// election. It returns ErrHasState if the peer has a log or a snapshot.
 func (n *Node) Bootstrap(ctx context.Context, servers []Server) error {
 	var c raft.Configuration
 	for _, s := range servers {
@@ -53,6 +53,9 @@ func (n *Node) Bootstrap(ctx context.Context, servers []Server) error {
 	if err != nil {
 		return fmt.Errorf("found cluster: %w", err)
 	}
+
+	n.failover.standNow(ctx)
+
 	return nil
 }
 
