@@ -35,13 +35,14 @@ SOAK        ?= 1h
 SPELLINGS   ?= 40
 SEED        ?= 1
 PARALLEL    ?= 4
+PACKAGES    ?= ./...
 
 export CGO_ENABLED ?= 0
 # With the same flag everywhere, the binary and the tests share what the compiler has built.
 export GOFLAGS += -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: help build install run test test-all long real deps lint cross unit race unraced simulate mutate e2e e2e-long judge shows spellings
+.PHONY: help build install run test stalls test-all long real deps lint cross unit race unraced simulate mutate e2e e2e-long judge shows spellings
 .PHONY: fault faults chaos soak healthy fuzz bench bench-details bench-micro bench-quick tidy-check release manifests clean
 
 help: ## list the targets
@@ -61,9 +62,14 @@ bin/srsx: go.mod $(shell find cluster cmd fsm lb proxy -name testdata -prune -o 
 run: build ## a cluster on this machine, with test clips and failures to try
 	exec bin/srsx demo
 
-test: ## the tests that need only Go; five minutes
-	go test ./...
+# Many tests wait for sockets and timers, so more packages run at once than there are cores. make lint runs vet.
+FIRST_TIER := go test -vet=off -p 6
+test: ## the tests that need only Go; on two cores 6 minutes at first, then 2
+	$(FIRST_TIER) ./...
 	@echo "make test-all adds linters, the race detector, slow tests, Redis, real origins, decoders and a browser. It needs Debian and root."
+
+stalls: ## make test while its processes are stopped at random moments; SEED=n (1), TAGS=full, PACKAGES=./...
+	STALL_SEED=$(SEED) $(FIRST_TIER) -tags '$(TAGS)' -timeout 30m -count=1 -exec $(CURDIR)/test/tools/stall.sh $(PACKAGES)
 
 # race and unraced include the tests of `make test`.
 # fault and bench-quick mostly wait. The shows come last, so that the last lines name the origins that are missing.

@@ -2,16 +2,15 @@ package node_test
 
 import (
 	"errors"
-	"log/slog"
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 
 	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
-	"srsx/test/proxytest"
 	"srsx/test/waittest"
 )
 
@@ -130,21 +129,21 @@ func TestLeadershipMovesToAFreshPeerOnly(t *testing.T) {
 func TestShutdownHandsOver(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		log := &proxytest.Log{}
 		c := start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *node.Config) {
 			longTimeouts(p, c)
 			c.Processes = nil // disables fast failover
-			c.Log = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 		}})
 		propose(t, c.Leader(), putOrigin())
 		old := c.Leader()
 		follower := c.Followers()[0]
-		missed := func() int { return len(log.Lines("heartbeat timeout reached")) }
-		before := missed()
+
+		began := time.Now() // on the fake clock
 		old.Stop()
 		propose(t, follower, place("after", follower.ID))
-		if missed() > before {
-			t.Error("a follower reached its heartbeat timeout")
+
+		took := time.Since(began)
+		if took > longTimeout/2 {
+			t.Errorf("the next proposal took %v; want it not to wait for an election timeout", took)
 		}
 		if _, ok := serverOf(follower, old.ID); !ok {
 			t.Error("a stopped peer is not a member any more")

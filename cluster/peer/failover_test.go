@@ -15,7 +15,6 @@ func TestLeaderExitTriggersElection(t *testing.T) {
 	logs := make(map[string]*proxytest.Log)
 	all := startCluster(t, func(c *Config) {
 		logs[c.Name] = &proxytest.Log{}
-		c.Multiplier = 10
 		c.Log = slog.New(slog.NewTextHandler(logs[c.Name], &slog.HandlerOptions{Level: slog.LevelDebug}))
 	})
 	for _, p := range all { // joining closes earlier connections

@@ -59,8 +59,8 @@ func start(t *testing.T, name string, change func(*Config)) *testPeer {
 	log := &proxytest.Log{}
 	config := Config{
 		Name: name, ClusterName: "test", Version: "v", Epoch: uint64(time.Now().UnixMilli()),
-		Listen: "127.0.0.1:0", GossipListen: "127.0.0.1:0", Advertise: "127.0.0.1", SystemAddr: "127.0.0.1:1", Multiplier: 4,
-		Log: slog.New(slog.NewTextHandler(log, nil)),
+		Listen: "127.0.0.1:0", GossipListen: "127.0.0.1:0", Advertise: "127.0.0.1", SystemAddr: "127.0.0.1:1",
+		Multiplier: waittest.RaftMultiplier, Log: slog.New(slog.NewTextHandler(log, nil)),
 	}
 	if change != nil {
 		change(&config)

@@ -72,20 +72,9 @@ func (f *fleet) read(b *testing.B, p *peertest.Peer, path string, into any) {
 // leader returns the leader, as the first peer reports it, and a follower.
 func (f *fleet) leader(b *testing.B) (leader, follower *peertest.Peer) {
 	b.Helper()
-	waittest.Within(b, time.Minute, "a leader", func() bool {
-		leader = nil
-		follower = nil
-		name := leaderAt(b.Context(), f.peers[0])
-		for _, p := range f.peers {
-			if p.Node == name {
-				leader = p
-			} else {
-				follower = p
-			}
-		}
-		return leader != nil
-	})
-	return leader, follower
+	i := f.peers[0].AwaitLeader(b, f.peers)
+
+	return f.peers[i], f.peers[(i+1)%len(f.peers)]
 }
 
 // leaderAt returns the name of the leader that a peer follows, or "".

@@ -21,7 +21,7 @@ func TestManyPeersJoinAndLeaveWhileTheLeaderDies(t *testing.T) {
 	join := func(name, binary string) *peertest.Peer {
 		return peertest.Start(t, peertest.Options{
 			Node: name, Binary: binary, NotReady: true,
-			Flags: []string{"-non-voter", "-raft-multiplier", "2", "-retry-join", f.peers[0].Gossip + "," + f.peers[1].Gossip},
+			Flags: []string{"-non-voter", peertest.Patient(), "-retry-join", f.peers[0].Gossip + "," + f.peers[1].Gossip},
 		})
 	}
 	old := join("old", peertest.BuildCommit(t, peertest.FirstRelease))

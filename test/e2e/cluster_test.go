@@ -36,7 +36,7 @@ func startFleet(t *testing.T, n int, flags ...string) *fleet {
 func startFleetOf(t *testing.T, n int, c peertest.Cluster) *fleet {
 	t.Helper()
 
-	c.Env = append([]string{"PROXY_RAFT_MULTIPLIER=2"}, c.Env...)
+	c.Flags = append([]string{peertest.Patient()}, c.Flags...)
 	f := &fleet{Cluster: c}
 	f.peers = f.Found(t, make([]peertest.Options, n))
 
@@ -112,18 +112,7 @@ func (f *fleet) awaitMembers(t *testing.T, n int) {
 // leader returns the index of the peer that leads, as peer by sees it.
 func (f *fleet) leader(t *testing.T, by int) int {
 	t.Helper()
-	leads := -1
-	waittest.Within(t, 60*time.Second, "a leader", func() bool {
-		members := membersAt(t, f.peers[by])
-		for i, p := range f.peers {
-			if m := members[p.Node]; m.Leader && m.State == "alive" {
-				leads = i
-				return true
-			}
-		}
-		return false
-	})
-	return leads
+	return f.peers[by].AwaitLeader(t, f.peers)
 }
 
 // register starts origins that each send heartbeats to one peer.

@@ -26,7 +26,7 @@ import (
 func edgeOf(t *testing.T, f *fleet) *peertest.Peer {
 	t.Helper()
 	return peertest.Start(t, peertest.Options{Node: "edge", Flags: []string{
-		"-role", "edge", "-non-voter", "-retry-join", f.peers[0].Gossip + "," + f.peers[len(f.peers)/2].Gossip, "-raft-multiplier", "2",
+		"-role", "edge", "-non-voter", "-retry-join", f.peers[0].Gossip + "," + f.peers[len(f.peers)/2].Gossip, peertest.Patient(),
 	}})
 }
 

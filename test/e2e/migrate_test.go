@@ -26,9 +26,9 @@ func TestRunningFleetMigratesAndBack(t *testing.T) {
 	origin := f.peers[0].Placements(t)["live/"+encoder.name].Origin
 	overRedis := f.Flags
 
-	founder := peertest.Start(t, peertest.Options{Node: "founder", Flags: []string{"-bootstrap-expect", "1", "-raft-multiplier", "2"}})
+	founder := peertest.Start(t, peertest.Options{Node: "founder", Flags: []string{"-bootstrap-expect", "1", peertest.Patient()}})
 	migration := startMigration(t, founder, server, "redis", "raft")
-	f.Flags = []string{"-retry-join", founder.Gossip, "-raft-multiplier", "2"}
+	f.Flags = []string{"-retry-join", founder.Gossip, peertest.Patient()}
 	for i, p := range f.peers {
 		p.Signal(t, syscall.SIGTERM)
 		requireEnd(t, p)

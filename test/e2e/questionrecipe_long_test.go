@@ -24,7 +24,7 @@ func TestQuestionToAllPeersByTheDocs(t *testing.T) {
 		awaitUptimes(t, withCall, peertest.Start(t, options[0]), `NAME SECONDS peer1 \d+`)
 	})
 
-	for name, c := range map[string]peertest.Cluster{"raft": {Flags: []string{"-raft-multiplier", "2"}}, "redis": {Redis: redistest.Start(t).Addr}} {
+	for name, c := range map[string]peertest.Cluster{"raft": {Flags: []string{peertest.Patient()}}, "redis": {Redis: redistest.Start(t).Addr}} {
 		t.Run(name, func(t *testing.T) { checkFleetUptimes(t, withCall, &fleet{peers: c.Found(t, options)}) })
 	}
 }

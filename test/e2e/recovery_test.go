@@ -23,7 +23,7 @@ func (f *fleet) addPeer(t *testing.T, name string) *peertest.Peer {
 		seeds = append(seeds, p.Gossip)
 	}
 	p := peertest.Start(t, peertest.Options{
-		Node: name, Flags: []string{"-retry-join", strings.Join(seeds, ","), "-raft-multiplier", "2"},
+		Node: name, Flags: []string{"-retry-join", strings.Join(seeds, ","), peertest.Patient()},
 	})
 	f.peers = append(f.peers, p)
 	return p

@@ -30,7 +30,7 @@ func certified(dir, node string) []string {
 // startCertified is startFleet for three peers with their files in dir.
 func startCertified(t *testing.T, dir string) *fleet {
 	t.Helper()
-	f := &fleet{Cluster: peertest.Cluster{Flags: []string{"-raft-multiplier", "2", "-encrypt", clusterKey}}}
+	f := &fleet{Cluster: peertest.Cluster{Flags: []string{peertest.Patient(), "-encrypt", clusterKey}}}
 	f.peers = f.Found(t, []peertest.Options{{Env: certified(dir, "peer1")}, {Env: certified(dir, "peer2")}, {Env: certified(dir, "peer3")}})
 	return f
 }
@@ -40,7 +40,7 @@ func (f *fleet) newcomer(t *testing.T, node string, env []string) *peertest.Peer
 	t.Helper()
 	return peertest.Start(t, peertest.Options{
 		Node: node, NotReady: true, Env: env,
-		Flags: []string{"-retry-join", f.peers[0].Gossip, "-raft-multiplier", "2", "-encrypt", clusterKey},
+		Flags: []string{"-retry-join", f.peers[0].Gossip, peertest.Patient(), "-encrypt", clusterKey},
 	})
 }
 

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,13 +20,19 @@ func TestCommandsOfTheClusterAtAnyPeer(t *testing.T) {
 		names = append(names, p.Node)
 	}
 	for where, i := range map[string]int{"leader": leader, "follower": (leader + 1) % len(f.peers)} {
+		waittest.Eventually(t, "members at the "+where+" shows all peers and a leader", func() bool { // none during an election
+			said := must(t, f.peers[i], "members")
+			isMissing := func(want string) bool { return !strings.Contains(said, want) }
+
+			return !slices.ContainsFunc(append([]string{"leader", "voter", "alive"}, names...), isMissing)
+		})
+
 		file := filepath.Join(t.TempDir(), "saved.snap")
 		for _, c := range []struct {
 			args []string
 			code int
 			says []string // expected on stdout, or on stderr when refused
 		}{
-			{[]string{"members"}, 0, append([]string{"leader", "voter", "alive"}, names...)},
 			{[]string{"raft", "list-peers"}, 0, append([]string{"VOTER"}, names...)},
 			{[]string{"snapshot", "save", file}, 0, nil},
 			{[]string{"snapshot", "inspect", file}, 0, []string{"cluster ", "index ", "placements "}},

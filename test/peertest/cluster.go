@@ -11,6 +11,9 @@ import (
 	"srsx/test/waittest"
 )
 
+// Patient is the flag for [waittest.RaftMultiplier].
+func Patient() string { return fmt.Sprint("-raft-multiplier=", waittest.RaftMultiplier) }
+
 // Cluster is what the peers of one cluster have in common. The zero value is a Raft cluster that expects three.
 type Cluster struct {
 	Flags, Env []string            // a peer's own come later, and so they win
@@ -97,6 +100,26 @@ func AwaitMembers(tb testing.TB, peers []*Peer, n int) {
 			return IsWhole(members, n)
 		})
 	}
+}
+
+// AwaitLeader waits until a peer follows a living one of the candidates, and returns its index. Tests ask for
+// the leader only in this way, because a cluster has none during an election.
+func (p *Peer) AwaitLeader(tb testing.TB, candidates []*Peer) int {
+	tb.Helper()
+
+	leader := -1
+	waittest.Within(tb, time.Minute, p.Node+" knows a leader", func() bool {
+		members, err := p.Members(tb.Context())
+		if err != nil {
+			tb.Fatal(err)
+		}
+
+		leader = slices.IndexFunc(candidates, func(c *Peer) bool { return members[c.Node].Leader && members[c.Node].State == "alive" })
+
+		return leader >= 0
+	})
+
+	return leader
 }
 
 // IsWhole reports whether n members are alive and have a role, and one leads.

@@ -41,7 +41,9 @@ func Main(m interface{ Run() int }) {
 	binary = filepath.Join(dir, "srsx")
 	// Without DWARF, the binary links much faster.
 	build := exec.Command("go", "build", "-ldflags=-w", "-o", binary, "srsx/cmd/srsx") //nolint:noctx // a build ends
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")                                  // as make build does, so that the race detector's cgo costs no second build
+	if isStatic {
+		build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	}
 	build.Stdout = os.Stderr
 	build.Stderr = os.Stderr
 	code := 1

@@ -10,6 +10,10 @@ import (
 // Timeout bounds a wait that has no limit of its own. It is long, so that tests pass on a busy machine.
 const Timeout = 30 * time.Second
 
+// RaftMultiplier is for clusters on the real clock, unless the time of an election is the test's subject. A
+// leader then stays in office through a stall of two seconds.
+const RaftMultiplier = 10
+
 // The time between two checks doubles within these bounds, because a check may cost an API call.
 const (
 	firstInterval = time.Millisecond
