@@ -74,7 +74,7 @@ func TestPeerThatIsNeededStays(t *testing.T) {
 	leads, others := leader(t, startCluster(t)...)
 	others[0].kill(t)
 	for _, p := range []*testPeer{leads, others[1]} {
-		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*waittest.Short) // it waits for a replacement until then
 		requireNeeded(t, "Leave of "+p.config.Name, p.Leave(ctx))
 		cancel()
 		waittest.Eventually(t, "gossip has taken back that it leaves", func() bool { return !leavingAt(leads, p.id) })

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -93,10 +94,13 @@ func TestStreamOfEventsThatNeverBeginsIsAnError(t *testing.T) {
 // refusal, and not the reset of the connection that follows it.
 func TestRefusalOfALargeBodyArrives(t *testing.T) {
 	t.Parallel()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "wrong token", http.StatusUnauthorized)
 	}))
+	server.Listener = patientListener{server.Listener}
+	server.Start()
 	defer server.Close()
+
 	client := admin.NewClient(server.URL, "", nil)
 	file := make([]byte, 16<<20)
 
@@ -106,4 +110,22 @@ func TestRefusalOfALargeBodyArrives(t *testing.T) {
 			t.Fatalf("Call = %v; want the refusal with 401", err)
 		}
 	}
+}
+
+// patientListener accepts connections that wait for the client after a half-close. net/http waits only
+// half a second, which a stall of the machine can exceed.
+type patientListener struct{ net.Listener }
+
+func (l patientListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+
+	return patientConn{conn}, err
+}
+
+type patientConn struct{ net.Conn }
+
+func (c patientConn) CloseWrite() error {
+	_, err := io.Copy(io.Discard, c)
+
+	return err
 }

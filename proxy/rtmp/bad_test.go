@@ -126,7 +126,7 @@ func TestBadClientsAreEnded(t *testing.T) {
 		if strings.HasPrefix(bad.log, "read ") { // only a deadline ends it
 			p = start(t, origintest.Script{}, shortSetupTimeouts)
 		} else {
-			p = start(t, origintest.Script{}, func(c *rtmp.Config) { c.IdleTimeout = time.Second })
+			p = start(t, origintest.Script{}, func(c *rtmp.Config) { c.IdleTimeout = waittest.Short })
 			peers = append(peers, p)
 		}
 		tests[name] = func(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/binary"
+	"io"
 	"net"
 	"slices"
 	"sync/atomic"
@@ -215,15 +216,22 @@ func TestEndIsWithheldDuringThePublisherGrace(t *testing.T) {
 // Without a proxy these clients would only wait.
 func TestClientsOutlastAStallOfTheOnlyOrigin(t *testing.T) {
 	t.Parallel()
-	s := newShow(t, variant{}, routing.Config{CheckInterval: 100 * time.Millisecond, PlaceTimeout: 500 * time.Millisecond})
+	s := newShow(t, variant{}, routing.Config{CheckInterval: 100 * time.Millisecond, PlaceTimeout: waittest.Short})
+	awaitDown := func(id lb.OriginID) {
+		waittest.Eventually(t, "the origin is down", func() bool {
+			status, _ := s.Balancer.Origin(id)
+			return status.State == lb.Down
+		})
+	}
+
 	own, other := s.placed()
 	s.origins[other].Kill()
+	s.Balancer.Suspect(other, io.EOF)
+	awaitDown(other)
+
 	s.origins[own].Hang()
-	waittest.Eventually(t, "the origin is down", func() bool {
-		status, _ := s.Balancer.Origin(own)
-		return status.State == lb.Down
-	})
-	s.player.Await(3 * time.Second) // several searches for another origin fail
+	awaitDown(own)
+	s.player.Await(2*waittest.Short + time.Second) // two searches for another origin fail
 	s.origins[own].Resume()
 	s.runUntil("the stream is placed again", func() bool {
 		p, origin, _ := s.Balancer.Lookup(showStream)

@@ -54,8 +54,8 @@ func TestFloodingClientsAreEnded(t *testing.T) {
 	} {
 		p := startPeer(t, func(c *rtmp.Config) {
 			if test.log == deadline {
-				c.SetupTimeout = time.Second // whichever is over first
-				c.WriteTimeout = time.Second
+				c.SetupTimeout = waittest.Short // whichever is over first
+				c.WriteTimeout = waittest.Short
 			}
 		}, record(t, nil).origin())
 		tests[name] = func(t *testing.T) {

@@ -61,7 +61,7 @@ func TestWholeMessageBeforeABrokenOneIsNotLost(t *testing.T) {
 // shortIdleTimeout sets an idle timeout that exceeds the stalls of a busy machine.
 func shortIdleTimeout(c *rtmp.Config) { c.IdleTimeout = idleTimeout }
 
-const idleTimeout = 2 * time.Second
+const idleTimeout = waittest.Short
 
 // No read ends at a message boundary.
 func TestBusyPublisherIsNotIdle(t *testing.T) {

@@ -22,6 +22,7 @@ import (
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/routertest"
+	"srsx/test/waittest"
 )
 
 func TestOriginsRefusalReachesTheClient(t *testing.T) {
@@ -154,7 +155,7 @@ func TestBadOriginsGetTheClientAClearRefusal(t *testing.T) {
 			}
 			p := startPeerWithTimeout(t, place, func(c *rtmp.Config) {
 				if test.script.SilentAt != 0 {
-					c.StepTimeout = time.Second
+					c.StepTimeout = waittest.Short
 				}
 			}, routertest.StaticOrigin("o", origin.RTMP(), ""))
 			began := time.Now()
@@ -225,7 +226,7 @@ func TestOriginThatHangsUpIsNamed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := startPeerWithTimeout(t, time.Second, nil, closingOrigin(t, act))
+			p := startPeerWithTimeout(t, waittest.Short, nil, closingOrigin(t, act))
 			c := p.dial(t)
 			var status *mediatest.StatusError
 			if err := c.Play("s"); !errors.As(err, &status) || status.Code != "NetStream.Play.Failed" {
@@ -245,7 +246,7 @@ func TestNewStreamFailsOverWhenItsOriginHangs(t *testing.T) {
 	for _, script := range []origintest.Script{{SilentAt: origintest.AtHandshake}, {DieAt: origintest.AtAccept}} {
 		good := origintest.Start(t, origintest.Config{})
 		bad := origintest.Start(t, origintest.Config{Script: script})
-		p := startPeer(t, func(c *rtmp.Config) { c.StepTimeout = 2 * time.Second }, routertest.StaticOrigin("a", bad.RTMP(), ""), routertest.StaticOrigin("b", good.RTMP(), ""))
+		p := startPeer(t, func(c *rtmp.Config) { c.StepTimeout = waittest.Short }, routertest.StaticOrigin("a", bad.RTMP(), ""), routertest.StaticOrigin("b", good.RTMP(), ""))
 		for _, name := range []string{"1", "2", "3", "4"} {
 			p.publish(t, name)
 			if !good.Publishing("live/" + name) {

@@ -128,7 +128,7 @@ func TestClosedPortEndsServe(t *testing.T) {
 func TestIdleFlowsTimeOut(t *testing.T) {
 	t.Parallel()
 	o := startOrigin(t, script{})
-	s := serve(t, "", routing.Config{}, srt.Config{IdleTimeout: 2 * time.Second}, o) // longer than a scheduling pause on a busy machine
+	s := serve(t, "", routing.Config{}, srt.Config{IdleTimeout: waittest.Short}, o)
 	silentClient := call(t, s.addr, 1).connect("live/a")
 	silentOrigin := call(t, s.addr, 2).connect("live/b")
 	active := call(t, s.addr, 3).connect("live/c")

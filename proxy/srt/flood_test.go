@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"testing"
+	"time"
 
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/routing"
@@ -47,7 +48,8 @@ func handshakeFloodLeavesNoState(t *testing.T, sockets uint32) {
 
 func TestFinishedCallersLeaveNoState(t *testing.T) {
 	good := startOrigin(t, script{})
-	s := serve(t, "", routing.Config{Limits: ratelimit.Limits{SessionRate: -1, SessionRatePerClient: -1, PlacementRate: -1, PlacementRatePerClient: -1}}, srt.Config{}, good)
+	unlimited := ratelimit.Limits{SessionRate: -1, SessionRatePerClient: -1, PlacementRate: -1, PlacementRatePerClient: -1}
+	s := serve(t, "", routing.Config{Limits: unlimited}, srt.Config{IdleTimeout: time.Hour}, good) // the first caller stays silent
 	c := call(t, s.addr, 7)
 	c.connect("live/cam")
 	before := proxytest.Measure(t)

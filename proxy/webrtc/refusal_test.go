@@ -14,6 +14,7 @@ import (
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/webrtc"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestBadRequestsGetOneClearError(t *testing.T) {
@@ -50,7 +51,7 @@ func TestBadRequestsGetOneClearError(t *testing.T) {
 func TestLongBodiesAreRefused(t *testing.T) {
 	t.Parallel()
 	o := startOrigin(t, "o")
-	s := serve(t, func(c *webrtc.Config) { c.BodyTimeout = time.Second }, o)
+	s := serve(t, func(c *webrtc.Config) { c.BodyTimeout = waittest.Short }, o)
 	for _, target := range []string{whip, "/rtc/v1/play/"} {
 		for how, sent := range map[string]string{
 			"announced": "Content-Length: 10485760\r\n\r\nv=0\r\n",

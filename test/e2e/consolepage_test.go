@@ -34,13 +34,24 @@ import (
 type page struct {
 	address  string
 	balancer *local.Balancer
+	dead     sync.Map // the ids of origins that fail their probes
+}
+
+func (p *page) probe(_ context.Context, o lb.Origin) error {
+	_, isDead := p.dead.Load(o.ID)
+	if isDead {
+		return errors.New("connection refused")
+	}
+
+	return nil
 }
 
 // servePage serves n streams and two origins, of which the first has only RTMP. With tokens,
 // requests appear to come from another host.
 func servePage(t *testing.T, n int, access admin.Access) *page {
 	t.Helper()
-	b := local.New(local.Config{Peer: "peer1", Probe: func(context.Context, lb.Origin) error { return nil }})
+	p := &page{}
+	b := local.New(local.Config{Peer: "peer1", Probe: p.probe})
 	t.Cleanup(func() { _ = b.Close() })
 	at := []string{"127.0.0.1:1"}
 	for _, id := range []lb.OriginID{"vid-1", "vid-2"} {
@@ -55,7 +66,7 @@ func servePage(t *testing.T, n int, access admin.Access) *page {
 			t.Fatal(err)
 		}
 	}
-	p := &page{balancer: b}
+	p.balancer = b
 	p.fill(t, n)
 
 	pages := http.NewServeMux()
@@ -338,6 +349,27 @@ func TestConsoleKeepsAnOriginsEventAmongManyPublishes(t *testing.T) {
 	b.await("location.hash === '#events?kind=problems'")
 	p.open(t, b.ctx, "events?kind=placed&q=cam-00338")
 	b.sees("tbody tr:only-child", "placed", "live/cam-00338")
+}
+
+func TestConsoleSaysFromWhereToWhereAStreamFailedOver(t *testing.T) {
+	t.Parallel()
+	heavy(t)
+
+	p := servePage(t, 0, admin.Access{})
+	b := newTab(t)
+	p.fillWhileOpen(t, b.ctx, 1)
+
+	_, first, _ := p.balancer.Lookup(lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam-00000"})
+	p.dead.Store(first.ID, true)
+	p.balancer.Suspect(first.ID, errors.New("connection refused"))
+	b.sees(".timeline", "origin down")
+	p.place(t, "cam-00000")
+
+	next := map[string]string{"origin-1": "origin-2", "origin-2": "origin-1"}[first.DeviceID]
+	for _, place := range []string{"overview", "events"} {
+		p.open(t, b.ctx, place)
+		b.sees(".timeline", "failed over", "from "+first.DeviceID+" to "+next)
+	}
 }
 
 func TestConsoleShowsAndFindsAnyName(t *testing.T) {

@@ -33,9 +33,10 @@ descendants() {
     done
 }
 
-# The first stops come early, because most binaries end within a second. Later they are up to a second apart.
+# The first stops come early, because most binaries end within a second. Later they are 0.5 to 1.5 s apart,
+# so that two stops do not add up to a hang, after which a peer rightly gives up an origin.
 apart=20 # ms
-while pause $((apart / 10 + RANDOM % apart)); do
+while pause $((apart / 2 + RANDOM % apart)); do
     length=$((RANDOM % 1000))
     chosen=$((RANDOM % 2 ? -1 : RANDOM)) # a bit for each descendant
     stopped=()
@@ -48,7 +49,7 @@ while pause $((apart / 10 + RANDOM % apart)); do
 
     pause "$length"
     kill -CONT "${stopped[@]}" 2>/dev/null
-    apart=$((apart * 2 > 900 ? 900 : apart * 2))
+    apart=$((apart * 2 > 1000 ? 1000 : apart * 2))
 done
 
 wait "$test_pid"

@@ -10,6 +10,9 @@ import (
 // Timeout bounds a wait that has no limit of its own. It is long, so that tests pass on a busy machine.
 const Timeout = 30 * time.Second
 
+// Short is the shortest timeout to configure on the real clock, if a step of the test must succeed within it.
+const Short = 3 * time.Second
+
 // RaftMultiplier is for clusters on the real clock, unless the time of an election is the test's subject. A
 // leader then stays in office through a stall of two seconds.
 const RaftMultiplier = 10

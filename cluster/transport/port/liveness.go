@@ -79,7 +79,7 @@ func endedByPeer(err error) bool {
 // confirm dials to.Addr, which must be ip:port, and returns [ErrProcessDied] if it is refused. A
 // dying process may still accept and then drop the connection, so that case is retried.
 func (p *Port) confirm(ctx context.Context, to Target) (*Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	ctx, cancel := context.WithTimeout(ctx, p.config.ProbeTimeout)
 	defer cancel()
 
 	backoff := async.Backoff{Min: time.Millisecond, Max: confirmTimeout}
@@ -97,7 +97,7 @@ func (p *Port) confirm(ctx context.Context, to Target) (*Conn, error) {
 }
 
 // Probe returns nil if the peer answers and [ErrProcessDied] if all its addresses refuse. Any other
-// error is inconclusive. It takes at most a second per address.
+// error is inconclusive. It takes at most Config.ProbeTimeout per address.
 func (p *Port) Probe(ctx context.Context, to Target) error {
 	if to.Addr == "" {
 		to.Addr = p.config.Resolve(to.ID)

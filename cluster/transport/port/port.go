@@ -53,6 +53,7 @@ type Config struct {
 	Resolve func(nodeID string) string
 
 	HandshakeTimeout time.Duration // includes connecting; default 5 s
+	ProbeTimeout     time.Duration // to confirm that a process has died; default 1 s
 	Limits           Limits
 	Log              *slog.Logger // default: none
 }
@@ -63,6 +64,7 @@ func (c Config) withDefaults() Config {
 	c.Limits.Handshakes = cmp.Or(c.Limits.Handshakes, 256)
 	c.Limits.HandshakesPerAddr = cmp.Or(c.Limits.HandshakesPerAddr, 64)
 	c.HandshakeTimeout = cmp.Or(c.HandshakeTimeout, 5*time.Second)
+	c.ProbeTimeout = cmp.Or(c.ProbeTimeout, confirmTimeout)
 	if c.Resolve == nil {
 		c.Resolve = func(string) string { return "" }
 	}

@@ -67,7 +67,7 @@ func open(t *testing.T, name string, changes ...func(*port.Config)) *peer {
 	log := &logBuffer{}
 	config := port.Config{
 		NodeID: uuid.NewString(), NodeName: name, ClusterName: "test",
-		HandshakeTimeout: waitTimeout, Log: log.logger(),
+		HandshakeTimeout: waitTimeout, ProbeTimeout: waittest.Short, Log: log.logger(),
 	}
 	for _, change := range changes {
 		change(&config)

@@ -60,13 +60,13 @@ func (v *voter) run(t *testing.T, configuration raft.Configuration) {
 	t.Helper()
 	quiet := hclog.NewNullLogger()
 	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: v.stream, ServerAddressProvider: v.stream, MaxPool: 3, Timeout: 2 * time.Second, Logger: quiet,
+		Stream: v.stream, ServerAddressProvider: v.stream, MaxPool: 3, Timeout: waittest.Short, Logger: quiet,
 	})
 	config := raft.DefaultConfig()
 	config.LocalID = raft.ServerID(v.id)
-	config.HeartbeatTimeout = time.Second
-	config.ElectionTimeout = time.Second
-	config.LeaderLeaseTimeout = 500 * time.Millisecond
+	config.HeartbeatTimeout = waittest.Short
+	config.ElectionTimeout = waittest.Short
+	config.LeaderLeaseTimeout = waittest.Short
 	config.CommitTimeout = 10 * time.Millisecond
 	config.Logger = quiet
 	store := raft.NewInmemStore()

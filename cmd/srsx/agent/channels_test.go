@@ -21,7 +21,8 @@ import (
 	"srsx/test/waittest"
 )
 
-const showChannel = "channels: [{name: live/show, inputs: [live/main, live/backup]}]\n"
+// With its input_timeout, a stall of the machine causes no switch.
+const showChannel = "channels: [{name: live/show, inputs: [live/main, live/backup], input_timeout: 3s}]\n"
 
 // awaitFrameOf reads until a viewer gets a frame of an encoder.
 func awaitFrameOf(t *testing.T, viewer *mediatest.Client, encoder string) {
@@ -75,7 +76,7 @@ func TestChannelIsSwitchedAndChangedWhileItRuns(t *testing.T) {
 	agenttest.RequireOneLine(t, "an unknown input", code, command.ExitFailed, errs, "choose 1 (live/main), 2 (live/backup) or auto")
 
 	p.Publish(t, "third")
-	p.ReloadWith(t, "channels: [{name: live/show, inputs: [live/third, live/backup]}]", "configuration reloaded")
+	p.ReloadWith(t, "channels: [{name: live/show, inputs: [live/third, live/backup], input_timeout: 3s}]", "configuration reloaded")
 	awaitShow(t, p, "keeps its pin", func(c admin.Channel) bool { return c.Inputs[0].Name == "live/third" && c.Inputs[1].Pinned })
 	p.MustRun(t, "channel", "switch", "live/show", "auto")
 	backup.Stop()

@@ -91,7 +91,7 @@ func TestSessionsAndStreamsAreRateLimited(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := startLimited(t, test.limits, "-place-timeout", "700ms") // too short for the next token
+			p := startLimited(t, test.limits, "-place-timeout", "2s") // too short for the next token
 			start := time.Now()
 			for i := range test.burst {
 				requireLimit(t, "within the burst", p.PlayAs(t, test.client(i), test.stream(i)), "")

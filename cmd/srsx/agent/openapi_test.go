@@ -86,26 +86,45 @@ func (c *apiCaller) expect(status int, id string, args ...string) string {
 		c.t.Fatalf("the file has no operation %s", id)
 	}
 	c.called[id] = true
+
+	var got int
+	var kind, body string
+	waittest.Poll(waittest.Timeout, func() bool {
+		got, kind, body = c.send(o, args)
+		isLateHeartbeat := got == http.StatusServiceUnavailable && strings.HasPrefix(id, "register") // it gets only a second
+
+		return !isLateHeartbeat
+	})
+
+	described := o.Responses.Default()
+	if got == http.StatusOK {
+		described = o.Responses.Status(http.StatusOK)
+	}
+	err := matches(described.Value.Content, kind, body)
+	if err != nil || got != status {
+		c.t.Errorf("%s = %d %s %.300s; want %d and no difference from the file: %.600v", id, got, kind, body, status, err)
+	}
+	return body
+}
+
+func (c *apiCaller) send(o route, args []string) (status int, kind, body string) {
+	c.t.Helper()
+
 	client := c.peer.Local().Client
 	response, err := client.Do(c.request(o, args))
 	if err != nil {
-		c.t.Fatalf("%s: %v", id, err)
+		c.t.Fatalf("%s: %v", o.OperationID, err)
 	}
 	defer response.Body.Close()
-	kind, _, _ := mime.ParseMediaType(response.Header.Get("Content-Type"))
-	var body []byte
-	if kind != "text/event-stream" {
-		body, _ = io.ReadAll(response.Body)
+
+	kind, _, _ = mime.ParseMediaType(response.Header.Get("Content-Type"))
+	if kind == "text/event-stream" {
+		return response.StatusCode, kind, ""
 	}
-	described := o.Responses.Default()
-	if response.StatusCode == http.StatusOK {
-		described = o.Responses.Status(http.StatusOK)
-	}
-	err = matches(described.Value.Content, kind, string(body))
-	if err != nil || response.StatusCode != status {
-		c.t.Errorf("%s = %d %s %.300s; want %d and no difference from the file: %.600v", id, response.StatusCode, kind, body, status, err)
-	}
-	return string(body)
+
+	content, _ := io.ReadAll(response.Body)
+
+	return response.StatusCode, kind, string(content)
 }
 
 func (c *apiCaller) request(o route, args []string) *http.Request {

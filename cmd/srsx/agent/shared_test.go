@@ -50,7 +50,7 @@ func requireTexts(t *testing.T, what, got string, want ...string) {
 // startWithoutOrigin starts a peer that answers 403 to a client that it refuses, and soon 503 to others.
 func startWithoutOrigin(t *testing.T, config string, flags ...string) *agenttest.Peer {
 	t.Helper()
-	return agenttest.Start(t, agenttest.Options{Config: config, Flags: append(flags, "-place-timeout", "50ms")})
+	return agenttest.Start(t, agenttest.Options{Config: config, Flags: append([]string{"-place-timeout", "50ms"}, flags...)})
 }
 
 func guardsPaid(t *testing.T, p *agenttest.Peer) bool {

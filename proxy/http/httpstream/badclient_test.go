@@ -182,8 +182,8 @@ func TestAbsoluteTargetIsAccepted(t *testing.T) {
 }
 
 func shortClientTimeouts(c *httpstream.Config) {
-	c.HeaderTimeout = time.Second
-	c.IdleTimeout = time.Second
+	c.HeaderTimeout = waittest.Short
+	c.IdleTimeout = waittest.Short
 }
 
 func TestHeaderHasToComeInTime(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"srsx/proxy/http/httpstream"
 	"srsx/test/origintest"
 	"srsx/test/playtest"
+	"srsx/test/waittest"
 )
 
 // rawOrigin sends the same bytes for each request. Then it closes, or stays silent.
@@ -82,7 +83,7 @@ func TestBadOriginsBecomeOneClearError(t *testing.T) {
 }
 
 func shortOriginTimeout(c *httpstream.Config) {
-	c.OriginTimeout = time.Second
+	c.OriginTimeout = waittest.Short
 	c.HoldTime = time.Second
 }
 

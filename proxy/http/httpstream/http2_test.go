@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/transport/listen"
@@ -80,7 +79,7 @@ func TestHTTP2EndsOnlyTheStreamOfAStalledViewer(t *testing.T) {
 		script, done := endless(strings.Repeat("seg.ts\n", 1000))
 		p := startHTTP2(t, script, playtest.Setup{
 			Listen: listen.Config{ConnRate: 0.001}, // it refuses a second connection
-			Change: func(c *httpstream.Config) { c.WriteTimeout = time.Second },
+			Change: func(c *httpstream.Config) { c.WriteTimeout = waittest.Short },
 		})
 
 		p.Open(t, path)

@@ -63,7 +63,7 @@ func TestStalledClientReleasesTheOrigin(t *testing.T) {
 // The write timeout applies to each piece, and not to the whole body.
 func TestClientThatReadsSlowlyButSteadilyGetsAll(t *testing.T) {
 	t.Parallel()
-	const size, step, timeout = 24 << 20, 1 << 20, 1500 * time.Millisecond
+	const size, step, timeout = 24 << 20, 1 << 20, waittest.Short
 	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", strconv.Itoa(size))
 		_, _ = w.Write(make([]byte, size))
@@ -79,7 +79,7 @@ func TestClientThatReadsSlowlyButSteadilyGetsAll(t *testing.T) {
 		t.Fatal(err)
 	}
 	started := time.Now()
-	pace := time.NewTicker(150 * time.Millisecond)
+	pace := time.NewTicker(timeout / 10)
 	defer pace.Stop()
 	for range size / step {
 		<-pace.C

@@ -15,6 +15,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/origin/health"
+	"srsx/test/waittest"
 )
 
 // listen passes each connection to serve and returns the address. Connections stay open until the
@@ -136,21 +137,23 @@ func TestCheckOfOnePortTellsSilenceFromOtherFailures(t *testing.T) {
 	hung := listen(t, func(net.Conn) {})
 	full := listen(t, func(conn net.Conn) { _ = conn.Close() })
 	reads := listen(t, func(conn net.Conn) { _, _ = io.Copy(io.Discard, conn); _ = conn.Close() })
+
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Short)
+	defer cancel()
+
+	var checks sync.WaitGroup
 	for _, port := range []lb.Protocol{lb.RTMP, lb.HTTP} {
 		for addr, silent := range map[string]bool{hung: true, reads: true, full: false} {
 			o := lb.Origin{Endpoints: lb.Endpoints{RTMP: []string{addr}, HTTP: []string{addr}, API: []string{addr}}}
-			timeout := time.Minute
-			if silent {
-				timeout = 300 * time.Millisecond
-			}
-			ctx, cancel := context.WithTimeout(t.Context(), timeout)
-			err := health.Checker{}.Check(ctx, lb.OnlyPort(o, port))
-			cancel()
-			if errors.Is(err, lb.ErrSilentPort) != silent {
-				t.Errorf("Check of %s = %v; want silence: %t", port, err, silent)
-			}
+			checks.Go(func() {
+				err := health.Checker{}.Check(ctx, lb.OnlyPort(o, port))
+				if errors.Is(err, lb.ErrSilentPort) != silent {
+					t.Errorf("Check of %s = %v; want silence: %t", port, err, silent)
+				}
+			})
 		}
 	}
+	checks.Wait()
 }
 
 func TestCheckComparesServerIDs(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"srsx/proxy/transport/relay"
 	"srsx/test/proxytest"
 	"srsx/test/tlstest"
+	"srsx/test/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
@@ -255,7 +256,7 @@ func TestStalledReaderTimesOut(t *testing.T) {
 
 func TestSilentSideTimesOut(t *testing.T) {
 	contract(t, func(s *fixture) {
-		const silence = 3 * time.Second // longer than the stalls of a busy machine
+		const silence = waittest.Short
 		began := time.Now()
 		j := s.join(s.engine(), func(client, _ *relay.SocketConfig) { client.ReadTimeout = silence })
 		for time.Since(began) < silence+time.Second {
