@@ -13,7 +13,7 @@ import (
 
 func TestFivePeersThatExpectThreeFoundOneCluster(t *testing.T) {
 	t.Parallel()
-	h := startHosted(t, 5)
+	h := startHosted(t, 5, peertest.Patient())
 	id := clusterOf(t, h.peers[0])
 	requireOne := func(when string) {
 		t.Helper()

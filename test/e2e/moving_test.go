@@ -8,12 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"srsx/test/peertest"
 	"srsx/test/waittest"
 )
 
 func TestPeersComeBackAtNewAddresses(t *testing.T) {
 	t.Parallel()
-	h := startHosted(t, 3)
+	h := startHosted(t, 3, peertest.Patient())
 	h.register(t, "o1", 0)
 	if _, errs, code := h.peers[1].CLI(t, "origin", "weight", "o1", "7"); code != 0 {
 		t.Fatalf("origin weight = %d %s", code, errs)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"srsx/test/peertest"
 	"srsx/test/waittest"
 )
 
@@ -116,7 +117,7 @@ func TestStoppingLeaderRefusesNoStream(t *testing.T) {
 
 func TestWatchFollowsFromAnyPeer(t *testing.T) {
 	t.Parallel()
-	h := startHosted(t, 3)
+	h := startHosted(t, 3, peertest.Patient())
 	h.register(t, "o1", 0)
 	leader := h.leader(t, 0)
 	watching := h.others(leader)[0]
