@@ -116,6 +116,6 @@ func TestReadyWaitsForTheNewRun(t *testing.T) {
 	expect(t, p, "origin ready o1 -wait -timeout 1ms", 1, "not registered yet")
 	expect(t, p, "origin inspect o1", 0, `"state": "draining"`)
 	register()
-	p.MustRun(t, "origin", "ready", "o1", "-wait", "-timeout", "1m")
+	expect(t, p, "origin ready o1 -wait -timeout 1m", command.ExitOK, "") // it may say that it waits
 	expect(t, p, "origin inspect o1", 0, `"state": "up"`)
 }

@@ -35,13 +35,13 @@ func TestWatchFollowsLive(t *testing.T) {
 		waittest.Eventually(t, "watch shows "+want, func() bool { return strings.Contains(table.Stdout.String(), want) })
 	}
 	waittest.Eventually(t, "watch -format json shows the same", func() bool { return strings.Contains(asJSON.Stdout.String(), `"kind":"forgotten"`) })
-	var kinds []string // stream events only; leader events may come at any time
+	var kinds []string // events of the leader and of health may come at any time
 	for line := range strings.Lines(asJSON.Stdout.String()) {
 		var event struct{ Kind, Stream string }
 		if err := json.Unmarshal([]byte(line), &event); err != nil {
 			t.Fatalf("line %q is no JSON: %v", line, err)
 		}
-		if event.Stream != "" {
+		if event.Stream != "" && event.Kind != "stream-health" {
 			kinds = append(kinds, event.Kind)
 		}
 	}
