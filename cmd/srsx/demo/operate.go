@@ -115,7 +115,7 @@ func (d *demo) report(event []byte) error {
 	switch {
 	case e.Kind == "moved" && isMain:
 		d.say("srsx moved %s from %s to %s at a key frame.", mainStream, e.From, e.Origin)
-	case e.Kind == "replaced" && isMain:
+	case (e.Kind == "replaced" || e.Kind == "promoted") && isMain: // promoted: during a drain
 		d.say("%s failed, so srsx moved %s to %s.", e.From, mainStream, e.Origin)
 	case e.Kind == "suspected" && isMain:
 		d.say("So many origins failed under %s that srsx suspects it of crashing them. It waits for its own to come back.", mainStream)

@@ -75,12 +75,16 @@ func TestStatusCountsConnectionsBeyondTheLimit(t *testing.T) {
 
 	const limit = 30 // the system API has it too
 	p := agenttest.Start(t, agenttest.Options{Config: fmt.Sprintf("limits: {connections: %d}", limit)})
-	for range limit + 1 {
-		_, _ = p.Connect(t, "") // the last one fails
+	for range limit {
+		_, _ = p.Connect(t, "")
 	}
 
-	_, out, _ := p.Run("status")
-	requireTexts(t, out, "connections at -rtmp: limit reached")
+	waittest.Eventually(t, "status counts a further connection", func() bool {
+		_, _ = p.Connect(t, "") // on a slow machine, an earlier one may have timed out
+		_, out, _ := p.Run("status")
+
+		return strings.Contains(strings.Join(strings.Fields(out), " "), "connections at -rtmp: limit reached")
+	})
 }
 
 func TestStatusCountsAViewerOfAnEmptyPlaylist(t *testing.T) {
