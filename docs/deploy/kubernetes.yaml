@@ -100,7 +100,7 @@ spec:
                   matchLabels: {app: srsx}
       containers:
         - name: srsx
-          image: srsx:0.5.0
+          image: srsx:0.6.0
           imagePullPolicy: IfNotPresent
           args:
             - agent

@@ -25,6 +25,7 @@ const (
 var (
 	errNoAnswer  = Error{"the camera does not answer", checkAddress}
 	errRedirects = Error{"the camera redirects in a circle", "use the address of the server that has the stream"}
+	errTrackName = Error{"the camera gives a track a name that makes no address", "let ffmpeg publish it"}
 	errLogin     = Error{
 		"the camera refuses the login",
 		fmt.Sprintf("correct the user and the password; srsx tries the same address only every %.0f minutes, "+

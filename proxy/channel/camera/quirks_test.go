@@ -67,6 +67,8 @@ func (c *oddCamera) answer(request *base.Request) base.Response {
 	switch {
 	case request.Method == base.Describe && c.quirk == "no config":
 		response.Body = []byte(strings.Replace(twoTracks, ";config=1408", "", 1))
+	case request.Method == base.Describe && c.quirk == "percent":
+		response.Body = []byte(strings.Replace(twoTracks, "picture", "quality=50%", 1))
 	case request.Method == base.Describe:
 		response.Body = []byte(twoTracks)
 	case strings.HasSuffix(request.URL.Path, "sound") && c.quirk == "no setup":
@@ -128,6 +130,13 @@ func TestOddCameraPlaysAndGetsAWrongPasswordOnce(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestNameOfATrackEndsNoPeer(t *testing.T) {
+	_, err := play(t, NewClient(&oddCamera{quirk: "percent"}), "rtsp://admin:right@camera/a")
+	if !errors.Is(err, errTrackName) {
+		t.Errorf("got %v", err)
 	}
 }
 

@@ -147,6 +147,11 @@ func (s *Source) setUp(session *description.Session, kind description.MediaType)
 				continue
 			}
 
+			address, _ := media.URL(session.BaseURL)
+			if address == nil { // gortsplib would panic, on a goroutine of its own
+				return false, "", errTrackName
+			}
+
 			err = s.login.ask(func() error {
 				_, refused := s.client.Setup(session.BaseURL, media, 0, 0)
 				return refused
