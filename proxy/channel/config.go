@@ -17,9 +17,11 @@ type Source interface {
 	Close() error
 }
 
-// partialSource is a source that may be unable to read the sound of its input.
-type partialSource interface {
-	// LeftOut says why, or returns the zero value.
+// describedSource is a source whose input has described its sound, as a camera does.
+type describedSource interface {
+	// AnnouncedSound returns the body of a message that shows the format of the sound to come, or nil.
+	AnnouncedSound() []byte
+	// LeftOut says why the source leaves out that sound, or returns the zero value.
 	LeftOut() camera.Error
 }
 

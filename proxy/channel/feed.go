@@ -44,7 +44,7 @@ type feed struct {
 	clock  clock
 	rhythm rhythm
 
-	leftOut camera.Error // see partialSource
+	leftOut camera.Error // see describedSource
 
 	silentUntil time.Duration // position; see measure
 

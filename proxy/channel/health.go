@@ -56,6 +56,8 @@ func (in *input) examine(now time.Time, timeout time.Duration) (health choice.He
 	switch {
 	case !hasMedia && now.Before(in.undecided):
 		return choice.Unknown, ""
+	case f == nil && in.isCamera():
+		return choice.Failing, cmp.Or(in.failure, "it has sent no picture yet")
 	case f == nil:
 		return choice.Failing, cmp.Or(in.failure, "it does not answer")
 	case !hasMedia:

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"strings"
 	"time"
 
 	"srsx/lb/jobs"
@@ -80,8 +79,8 @@ func (c *Channel) read(ctx context.Context, in *input) error {
 	defer func() { _ = panics.Call(source.Close) }() // it was only read
 
 	f := &feed{isFile: in.spec.File != "", room: make(chan struct{}, 1)}
-	if partial, ok := source.(partialSource); ok {
-		f.leftOut = partial.LeftOut()
+	if described, ok := source.(describedSource); ok {
+		f.announceSound(described.AnnouncedSound())
 	}
 
 	c.locked(func() { in.connect(time.Now(), f, hangUp) })
@@ -99,6 +98,10 @@ func (c *Channel) fill(ctx context.Context, in *input, source Source, f *feed) e
 			return errEnded
 		case err != nil:
 			return err
+		}
+
+		if described, ok := source.(describedSource); ok && described.LeftOut() != f.leftOut {
+			c.locked(func() { f.leftOut = described.LeftOut() })
 		}
 
 		next := c.enqueue(ctx, in, f, m)
@@ -151,9 +154,16 @@ func (in *input) disconnect(cause error) {
 	in.advice = known.Advice
 	if isKnown { // hiding a password such as "camera" in this text would give it away
 		in.failure = known.Reason
-	} else if strings.HasPrefix(in.spec.Address.URL().Scheme, "rtsp") {
+	} else if in.isCamera() {
 		in.advice = camera.GeneralAdvice(cause)
 	}
+}
+
+func (in *input) isCamera() bool { return camera.IsAddress(in.spec.Address.url) }
+
+// isSlowCamera reports whether the first attempt at a camera still runs, although other inputs would have failed by now.
+func (in *input) isSlowCamera() bool {
+	return in.isCamera() && in.health == choice.Failing && in.failure == "" && !in.format.isKnown()
 }
 
 // moveTo makes a file start at a timestamp when it next goes on air.

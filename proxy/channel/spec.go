@@ -12,6 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/channel/camera"
 )
 
 // Kind is the [proxy.Request.Kind] of a channel's sessions.
@@ -43,8 +44,15 @@ type Input struct {
 // hold a key.
 func ParseInput(text string) (Input, error) {
 	text = strings.TrimSpace(text)
+	if camera.IsAddress(text) {
+		_, err := camera.ParseAddress(text)
+		if err != nil {
+			return Input{}, err
+		}
+		return Input{Address: Address{text}}, nil
+	}
 	if strings.Contains(text, "://") {
-		address, err := parseAddress(text, "rtmp", "rtmps", "http", "https", "rtsp", "rtsps")
+		address, err := parseAddress(text, "rtmp", "rtmps", "http", "https", "rtsp", "rtsps") // its error lists them all
 		return Input{Address: address}, err
 	}
 	stream, err := lb.ParseStream(text)
@@ -86,10 +94,7 @@ func parseAddress(text string, schemes ...string) (Address, error) {
 		return Address{}, errors.New("the address is not a valid URL: check its port, write % as %25, and escape / ? # in a password")
 	}
 	_, portErr := strconv.ParseUint(u.Port(), 10, 16)
-	hasSplitPassword := strings.Contains(text, "#") || strings.Contains(u.RequestURI(), "@") // its start would be shown as the host
 	switch {
-	case hasSplitPassword && strings.HasPrefix(u.Scheme, "rtsp"):
-		return Address{}, errors.New("the address is unclear: in a password, write / ? # @ as %2F %3F %23 %40")
 	case u.Hostname() == "":
 		return Address{}, errors.New("the address has no host")
 	case u.Port() != "" && portErr != nil:
@@ -103,8 +108,18 @@ func parseAddress(text string, schemes ...string) (Address, error) {
 // Reveal returns the address as it was written. Never log it.
 func (a Address) Reveal() string { return a.url }
 
-// URL returns the parts of the address, with its secrets.
+// Camera returns the address of a camera. ok is false for any other.
+func (a Address) Camera() (address camera.Address, ok bool) {
+	address, err := camera.ParseAddress(a.url)
+	return address, err == nil
+}
+
+// URL returns the parts of the address, with its secrets. For a camera, it has only the scheme and the host.
 func (a Address) URL() *url.URL {
+	if address, isCamera := a.Camera(); isCamera {
+		return address.URL()
+	}
+
 	u, err := url.Parse(a.url)
 	if err != nil { // parseAddress has refused it
 		return &url.URL{}
@@ -123,8 +138,7 @@ func (a Address) String() string {
 	u := a.URL()
 	shown := u.Scheme + "://" + u.Host + "/"
 	app, _, hasName := strings.Cut(strings.Trim(u.EscapedPath(), "/"), "/")
-	isCamera := strings.HasPrefix(u.Scheme, "rtsp")
-	if hasName && !isCamera && len(app) <= maxShownApp && !strings.Contains(app, "@") { // that may be the end of a password
+	if hasName && len(app) <= maxShownApp && !strings.Contains(app, "@") { // that may be the end of a password
 		shown += app + "/"
 	}
 	return shown + hidden

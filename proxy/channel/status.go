@@ -36,6 +36,8 @@ type Status struct {
 	Reason   string    // why that input is on air, or why the channel is not
 	Since    time.Time // of the last switch
 	Switches int       // since this peer runs the channel
+	// IsComing means that a camera is slow to start, and that neither it nor the origin has failed.
+	IsComing bool
 	Inputs   []InputStatus
 	Outputs  []OutputStatus
 }
@@ -93,8 +95,10 @@ func (c *Channel) Status() Status {
 	if c.current != nil && !c.isOver {
 		s.Input = c.current.spec.String()
 	}
+	isRefused := c.broadcast != nil && c.broadcast.origin.Status().State == Down
 	for _, in := range c.inputs {
 		s.Inputs = append(s.Inputs, c.statusOf(now, in))
+		s.IsComing = s.IsComing || (in.isCamera() && in.failure == "" && !isRefused)
 	}
 	for i, address := range c.spec.Outputs {
 		status := OutputStatus{Name: address.String(), State: Waiting, Since: c.switchedAt}
@@ -119,7 +123,7 @@ func (c *Channel) state(now time.Time) (state State, reason string) {
 		return c.stateAtOrigin()
 	case c.chooser.Wanted(now, c.ranked) != nil:
 		return OffAir, "it waits for a key frame"
-	case slices.ContainsFunc(c.inputs, func(in *input) bool { return in.health == choice.Unknown }):
+	case slices.ContainsFunc(c.inputs, func(in *input) bool { return in.state() == Connecting }):
 		return OffAir, "its inputs are connecting"
 	default:
 		return OffAir, "no input is healthy"
@@ -138,6 +142,10 @@ func (c *Channel) stateAtOrigin() (state State, reason string) {
 }
 
 func (in *input) state() State {
+	if in.isSlowCamera() {
+		return Connecting
+	}
+
 	switch in.health {
 	case choice.Unknown:
 		return Connecting
@@ -154,14 +162,16 @@ func (in *input) state() State {
 func (c *Channel) warn(in *input) (warning, advice string) {
 	const useAAC = "for sound, set the camera or encoder to AAC"
 
+	lacksSound := in.feed != nil && in.feed.leftOut.Reason != ""
+
 	switch {
 	case in.state() == Down && in.failure != "" && in.advice != "":
 		return in.failure, in.advice
-	case in.state() == Impaired:
+	case in.state() == Impaired && !lacksSound:
 		return in.reason, "look at its encoder, and at the camera, microphone and uplink of that encoder"
 	case in.state() == Down && in.spec.File != "":
 		return "it cannot be played: " + in.reason, "correct the path or the file; the channel then opens it by itself"
-	case in.feed != nil && in.feed.leftOut.Reason != "":
+	case lacksSound:
 		return "its sound is left out, because " + in.feed.leftOut.Reason, in.feed.leftOut.Advice
 	case in == c.current && c.broadcast.origin.leavesOutSound.Load():
 		return "its sound is left out, because the origin does not take " + c.broadcast.joiner.format.Audio.Codec, useAAC

@@ -266,7 +266,8 @@ type studio struct {
 	t   *testing.T
 	log proxytest.Log
 
-	answersEarly, runsOnlyHere bool // see channel.Config
+	answersEarly, runsOnlyHere bool          // see channel.Config
+	wakeTime                   time.Duration // of cameras
 
 	mu       sync.Mutex
 	encoders map[string]*encoder
@@ -400,6 +401,9 @@ func (s *studio) standby(spec channel.Spec) *channel.Channel {
 	c := channel.Start(s.t.Context(), channel.Config{
 		Play: func(ctx context.Context, stream lb.Stream) (channel.Source, error) { return s.open(ctx, stream.Name) },
 		Fetch: func(ctx context.Context, a channel.Address) (channel.Source, error) {
+			if cam, isCamera := a.Camera(); isCamera {
+				return s.openCamera(ctx, cam.Host)
+			}
 			return s.open(ctx, strings.TrimPrefix(a.URL().Path, "/live/"))
 		},
 		Loop: func(path string) (channel.File, error) {

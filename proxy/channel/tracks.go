@@ -154,6 +154,18 @@ func (t *tracks) add(m splice.Message, position time.Duration) {
 	t.further = slices.DeleteFunc(t.further, func(f furtherTrack) bool { return position-f.last > longestRest })
 }
 
+// announceSound takes the body of a message, or nil. The channel then starts with silence in that format, so sound
+// that comes late needs no new publication.
+func (t *tracks) announceSound(body []byte) {
+	if body == nil {
+		return
+	}
+
+	p := tag.First(tag.Audio, body)
+	t.audio.read(&p)
+	t.audio.header = checksumOf(body)
+}
+
 func (t *tracks) addFurther(p *tag.Part, position time.Duration) {
 	wanted := furtherTrack{messageType: p.Type, id: p.Track}
 	i, found := slices.BinarySearchFunc(t.further, wanted, func(a, b furtherTrack) int {

@@ -17,6 +17,7 @@ import (
 	"github.com/bluenviron/gortsplib/v5/pkg/format"
 	"github.com/bluenviron/gortsplib/v5/pkg/format/rtph264"
 	"github.com/bluenviron/gortsplib/v5/pkg/format/rtph265"
+	"github.com/bluenviron/gortsplib/v5/pkg/headers"
 	"github.com/bluenviron/gortsplib/v5/pkg/liberrors"
 	"github.com/pion/rtp"
 
@@ -32,11 +33,12 @@ const videoType = 96
 // Config describes a camera. The zero value sends H.264 that cannot be decoded, and needs no ffmpeg.
 type Config struct {
 	// Clip is repeated after its first GOP. Its parameter sets are only in the stream, and its sound is not sent.
-	Clip     *clips.Clip
-	Video    format.Format // announced in place of the real codec
-	Sound    format.Format // gets 320 bytes for each picture; nil: none
-	TLS      *tls.Config
-	Listener net.Listener // default: a free port of loopback
+	Clip      *clips.Clip
+	Video     format.Format // announced in place of the real codec
+	Sound     format.Format // gets 320 bytes for each picture; nil: none
+	TLS       *tls.Config
+	NeedsSRTP bool         // with TLS: it refuses tracks without SRTP
+	Listener  net.Listener // default: a free port of loopback
 }
 
 // Camera has the path /stream1, with any query.
@@ -45,7 +47,8 @@ type Camera struct {
 	Connections atomic.Int32 // that are open
 	Refusals    atomic.Int32 // of wrong passwords
 
-	stream *gortsplib.ServerStream
+	stream    *gortsplib.ServerStream
+	needsSRTP bool
 }
 
 // Start runs a camera until the test ends.
@@ -56,13 +59,13 @@ func Start(tb testing.TB, config Config) *Camera {
 	address := url.URL{Scheme: "rtsp", User: url.UserPassword("admin", Password), Host: config.Listener.Addr().String(), Path: "/stream1"}
 	if config.TLS != nil {
 		address.Scheme = "rtsps"
-		config.Listener = tls.NewListener(config.Listener, config.TLS)
 	}
 
-	c := &Camera{Address: address.String()}
+	c := &Camera{Address: address.String(), needsSRTP: config.NeedsSRTP}
 	server := &gortsplib.Server{
 		Handler: handler{c}, RTSPAddress: address.Host, WriteQueueSize: 2048,
-		Listen: func(string, string) (net.Listener, error) { return config.Listener, nil },
+		Listen:    func(string, string) (net.Listener, error) { return config.Listener, nil },
+		TLSConfig: config.TLS,
 	}
 	session := &description.Session{Medias: []*description.Media{{Type: description.MediaTypeVideo, Formats: []format.Format{config.Video}}}}
 	if config.Sound != nil {
@@ -168,7 +171,11 @@ func (h handler) OnDescribe(r *gortsplib.ServerHandlerOnDescribeCtx) (*base.Resp
 	}
 }
 
-func (h handler) OnSetup(*gortsplib.ServerHandlerOnSetupCtx) (*base.Response, *gortsplib.ServerStream, error) {
+func (h handler) OnSetup(r *gortsplib.ServerHandlerOnSetupCtx) (*base.Response, *gortsplib.ServerStream, error) {
+	if h.needsSRTP && r.Transport.Profile != headers.TransportProfileSAVP {
+		return &base.Response{StatusCode: base.StatusUnsupportedTransport}, nil, nil
+	}
+
 	return &base.Response{StatusCode: base.StatusOK}, h.stream, nil
 }
 

@@ -71,7 +71,7 @@ func TestCameraFromStandardInputWithUnknownSound(t *testing.T) {
 		Args: []string{"srsx", "channel", "add", "-addr", p.System, "live/show", "-"}, Env: agenttest.NoEnv,
 		Stdin: strings.NewReader(cam.Address + "\n"), Stdout: &out, Stderr: &out,
 	})
-	requireTexts(t, "add", out.String(), "answers with H.264.", `srsx cannot read "G722/8000"`, "to AAC")
+	requireTexts(t, "add", out.String(), "answers with H.264.", "srsx cannot read G.722", "to AAC")
 }
 
 func TestChannelsThatCannotBeAddedOrRemoved(t *testing.T) {
@@ -81,8 +81,8 @@ func TestChannelsThatCannotBeAddedOrRemoved(t *testing.T) {
 
 	for args, want := range map[string]string{
 		"add cams/door " + cam.Address:                     "not in -channel-allow; add its network",
-		"add cams/door rtsp://admin:12#secret@127.0.0.1/a": "%23",
-		"add cams/door rtsp://admin:12/secret@127.0.0.1/a": "%2F",
+		"add cams/door rtsp://admin:12#secret@camera/a":    "%23",
+		"add cams/door rtsp://admin:12/secret@127.0.0.1/a": "not in -channel-allow",
 		"add " + cam.Address + " cams/door":                "CHANNEL is not",
 		"add cams/door in/a in/b " + cam.Address:           "stray argument",
 		"add cams/door admin:secret@127.0.0.1/a.mp4":       "start it with rtsp://",

@@ -1,83 +1,187 @@
 package camera
 
 import (
-	"errors"
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"encoding/hex"
 	"slices"
-	"time"
 
-	"github.com/bluenviron/gortsplib/v5/pkg/format"
+	"github.com/bluenviron/mediacommon/v2/pkg/bits"
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/mpeg4audio"
-	"github.com/pion/rtp"
 
 	"srsx/proxy/media/codec"
 	"srsx/proxy/media/splice"
 	"srsx/proxy/media/tag"
 )
 
-// audio is a track of AAC (RFC 3640) or G.711 (RFC 3551, section 4.5.14).
+const g711Rate = 8000 // Hz; FLV has no other
+
+// audio is a track of AAC (RFC 3640) or G.711 (RFC 3551, section 4.5.14). Its clock counts samples, whatever
+// rate the description names.
 type audio struct {
-	line    *timeline
-	decoder decoder
-	head    []byte // of each frame's message
-	header  []byte // nil once it is sent, and for G.711
+	out    *output
+	rate   int    // Hz
+	head   []byte // of each frame's message
+	header []byte // nil for G.711
 
-	usesMarker bool // some cameras never set it, and the decoder would wait for more fragments
+	sizeBits, indexBits int    // of the header of each frame of AAC
+	fragments           []byte // of one frame of AAC
+
+	lastStamp  uint32 // as the camera sent it
+	lastLength uint32 // samples in that packet
+	stamp      uint32 // the repaired one
+	wasRegular bool   // the step to that packet
 }
 
-func newAAC(f *format.MPEG4Audio, line *timeline) (track, error) {
-	config, err := f.Config.Marshal()
-	if err != nil || f.ClockRate() <= 0 {
-		return nil, errors.ErrUnsupported
-	}
-
-	line.audio.rate = f.ClockRate()
-	d, err := f.CreateDecoder()
-	header := append(tag.Head(codec.AAC, tag.Header, 0), config...)
-
-	return &audio{line: line, decoder: d, head: tag.Head(codec.AAC, tag.Frame, 0), header: header}, err
-}
-
-func newG711(f *format.G711, line *timeline) (track, error) {
-	const aLaw, muLaw, rate = 0x72, 0x82, 8000 // FLV 10.1, annex E.4.2.1
-
-	if f.SampleRate != rate || f.ChannelCount != 1 {
-		return nil, errors.ErrUnsupported
-	}
-
-	line.audio.rate = rate
-	head := []byte{aLaw}
-	if f.MULaw {
-		head = []byte{muLaw}
-	}
-
-	return &audio{line: line, decoder: wholePayload{}, head: head}, nil
-}
-
-type wholePayload struct{}
-
-func (wholePayload) Decode(packet *rtp.Packet) ([][]byte, error) {
-	return [][]byte{packet.Payload}, nil
-}
-
-func (a *audio) read(packet *rtp.Packet, now time.Time) (messages []splice.Message) {
-	a.usesMarker = a.usesMarker || packet.Marker
-	packet.Marker = packet.Marker || !a.usesMarker
-
-	frames, err := a.decoder.Decode(packet)
-	if err != nil || a.line.start.IsZero() { // with sound first, the channel would start without a picture
+// newAAC returns nil unless the parameters have a valid configuration.
+func newAAC(out *output, fmtp map[string]string) depacketizer {
+	var config mpeg4audio.AudioSpecificConfig
+	encoded, _ := hex.DecodeString(fmtp["config"]) // what comes before a fault may suffice
+	sizeBits := cmp.Or(number(fmtp["sizelength"]), 13)
+	if config.Unmarshal(encoded) != nil || sizeBits > 16 {
 		return nil
 	}
 
-	for i, frame := range frames {
-		at := a.line.timeOf(&a.line.audio, packet.Timestamp+uint32(i)*mpeg4audio.SamplesPerAccessUnit, now)
-		a.line.observe(&a.line.audio, at, now)
-
-		if a.header != nil {
-			messages = append(messages, splice.Message{Type: splice.Audio, Timestamp: millis(at), Data: a.header})
-			a.header = nil
-		}
-		messages = append(messages, splice.Message{Type: splice.Audio, Timestamp: millis(at), Data: slices.Concat(a.head, frame)})
+	a := newAACOf(out, config)
+	if a == nil {
+		return nil
 	}
 
-	return messages
+	a.sizeBits = sizeBits
+	a.indexBits = number(cmp.Or(fmtp["indexlength"], fmtp["indexdeltalength"]))
+	return a
+}
+
+// newAACOf returns nil for a configuration that is not valid.
+func newAACOf(out *output, config mpeg4audio.AudioSpecificConfig) *audio {
+	encoded, err := config.Marshal()
+	if err != nil || config.SampleRate <= 0 {
+		return nil
+	}
+
+	header := append(tag.Head(codec.AAC, tag.Header, 0), encoded...)
+	return &audio{out: out, rate: config.SampleRate, head: tag.Head(codec.AAC, tag.Frame, 0), header: header}
+}
+
+func newG711(out *output, name string) *audio {
+	const aLaw, muLaw = 0x72, 0x82 // FLV 10.1, annex E.4.2.1
+
+	if name == "PCMU" {
+		return &audio{out: out, rate: g711Rate, head: []byte{muLaw}}
+	}
+	return &audio{out: out, rate: g711Rate, head: []byte{aLaw}}
+}
+
+func (a *audio) announcement() []byte {
+	if a.header == nil {
+		return slices.Concat(a.head, []byte{0})
+	}
+	return a.header
+}
+
+func (a *audio) read(p packet) {
+	if a.header == nil {
+		a.write([][]byte{p.payload}, len(p.payload), p.stamp)
+	} else {
+		a.write(a.framesOf(p), mpeg4audio.SamplesPerAccessUnit, p.stamp)
+	}
+}
+
+// framesOf returns the frames of AAC that a packet completes (RFC 3640, section 3.2).
+func (a *audio) framesOf(p packet) (frames [][]byte) {
+	if len(p.payload) < 2 {
+		return nil
+	}
+
+	headerBits := int(binary.BigEndian.Uint16(p.payload))
+	headers := p.payload[2:]
+	data := headers[min((headerBits+7)/8, len(headers)):]
+
+	for at := 0; at+a.sizeBits <= headerBits && len(data) > 0; at += a.indexBits {
+		size, _ := bits.ReadBits(headers, &at, a.sizeBits) // data follows the headers, so they are whole
+		if int(size) > len(data) {
+			return append(frames, a.join(data, int(size), p)...)
+		}
+
+		frames = append(frames, withoutADTS(data[:size])...)
+		data = data[size:]
+	}
+
+	a.fragments = nil
+	return frames
+}
+
+// join takes a fragment of a frame with a size, and returns the frame when it is whole.
+func (a *audio) join(fragment []byte, size int, p packet) (frames [][]byte) {
+	a.fragments = append(a.fragments, fragment...)
+	if len(a.fragments) == size {
+		frames = withoutADTS(a.fragments)
+	}
+	if len(a.fragments) >= size || p.isMarked {
+		a.fragments = nil
+	}
+
+	return frames
+}
+
+// withoutADTS removes the headers that some cameras leave on their frames.
+func withoutADTS(frame []byte) (frames [][]byte) {
+	var packets mpeg4audio.ADTSPackets
+	if !bytes.HasPrefix(frame, []byte{0xff}) || packets.Unmarshal(frame) != nil {
+		return slices.DeleteFunc([][]byte{frame}, func(b []byte) bool { return len(b) == 0 })
+	}
+
+	for _, p := range packets {
+		frames = append(frames, p.AU)
+	}
+	return frames
+}
+
+// write takes the frames of one packet, and the samples in each.
+func (a *audio) write(frames [][]byte, samples int, stamp uint32) {
+	line := &a.out.timeline
+	if len(frames) == 0 || line.start.IsZero() { // with sound first, the channel would start without a picture
+		return
+	}
+	if line.hasWrongSound() {
+		a.out.leftOut = errSoundClock
+	}
+	if a.out.leftOut == errSoundClock {
+		return
+	}
+
+	line.audio.rate = a.rate
+	stamp = a.repair(stamp, uint32(len(frames)*samples))
+
+	for i, frame := range frames {
+		line.observe(&line.audio, line.timeOf(&line.audio, stamp+uint32(i*samples), a.out.now), a.out.now)
+		at := line.audio.position() // after any set-back
+		if at < line.soundEnd {
+			continue
+		}
+
+		if line.soundEnd == 0 && a.header != nil {
+			a.out.write(splice.Audio, at, slices.Clone(a.header))
+		}
+		a.out.write(splice.Audio, at, slices.Concat(a.head, frame))
+		line.soundEnd = at
+	}
+}
+
+// repair returns a timestamp that counts samples. One step that differs from the samples before it is a gap.
+// More in a row show a clock with another rate, or with jitter.
+func (a *audio) repair(stamp, length uint32) uint32 {
+	step := stamp - a.lastStamp
+	isRegular := a.lastLength > 0 && step == a.lastLength
+	if !isRegular && !a.wasRegular {
+		step = a.lastLength
+	}
+
+	a.stamp += step
+	a.lastStamp = stamp
+	a.lastLength = length
+	a.wasRegular = isRegular
+
+	return a.stamp
 }

@@ -3,7 +3,6 @@ package camera
 import (
 	"bufio"
 	"net"
-	"sync/atomic"
 	"time"
 )
 
@@ -19,20 +18,24 @@ const (
 type batchedConn struct {
 	net.Conn
 
+	paced pacedReader
 	batch *bufio.Reader
 }
 
-func newBatchedConn(conn net.Conn, isPlaying *atomic.Bool) batchedConn {
-	return batchedConn{conn, bufio.NewReaderSize(&pacedReader{conn: conn, isPlaying: isPlaying}, batchSize)}
+func newBatchedConn(conn net.Conn) *batchedConn {
+	c := &batchedConn{Conn: conn, paced: pacedReader{conn: conn}}
+	c.batch = bufio.NewReaderSize(&c.paced, batchSize)
+
+	return c
 }
 
 // Read implements [net.Conn].
-func (c batchedConn) Read(p []byte) (int, error) { return c.batch.Read(p) }
+func (c *batchedConn) Read(p []byte) (int, error) { return c.batch.Read(p) }
 
 // pacedReader waits for the next batch once it has emptied its socket.
 type pacedReader struct {
 	conn      net.Conn
-	isPlaying *atomic.Bool
+	isPlaying bool
 	next      time.Time
 }
 
@@ -41,7 +44,7 @@ func (r *pacedReader) Read(p []byte) (int, error) {
 	time.Sleep(time.Until(r.next))
 
 	n, err := r.conn.Read(p)
-	if n < len(p) && r.isPlaying.Load() {
+	if n < len(p) && r.isPlaying {
 		now := time.Now()
 		r.next = now.Add(batchTime - time.Duration(now.UnixNano())%batchTime)
 	}

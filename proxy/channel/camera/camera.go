@@ -1,5 +1,9 @@
 // Package camera plays an RTSP address over TCP (RFC 2326, section 10.12), and turns its RTP packets into
 // the FLV messages that a channel reads. It takes one track of H.264 or H.265, and one of AAC or G.711.
+//
+// What ffmpeg plays must play here, and few cameras keep to the specifications. So the package reads only what it
+// needs, and checks nothing else: wire.go the messages, description.go the SDP, units.go and audio.go the payloads.
+// It starts no goroutine that reads, and no error quotes the camera.
 package camera
 
 import (
@@ -7,14 +11,15 @@ import (
 	"errors"
 	"maps"
 	"net"
-	"net/url"
 	"sync"
 	"time"
 )
 
 const (
-	// openTimeout bounds all steps from the dial to the answer to PLAY.
-	openTimeout = 8 * time.Second
+	dialTimeout = 8 * time.Second
+	// answerTimeout bounds each request, and the wait for the first picture. A camera on a battery must first wake up.
+	answerTimeout = 30 * time.Second
+	maxRedirects  = 5
 	// loginPause follows a refused login. Cameras lock an account after a few of those.
 	loginPause = 5 * time.Minute
 )
@@ -30,17 +35,17 @@ type Client struct {
 	dialer Dialer
 
 	mu      sync.Mutex
-	refused map[string]time.Time // by address; guarded by mu
+	refused map[Address]time.Time // guarded by mu
 }
 
 // NewClient returns a client that makes all connections with a dialer, also after a redirect.
 func NewClient(dialer Dialer) *Client {
-	return &Client{dialer: dialer, refused: make(map[string]time.Time)}
+	return &Client{dialer: dialer, refused: make(map[Address]time.Time)}
 }
 
-// Open starts to play an rtsp or rtsps address, until ctx ends. A failure with a known remedy is an
-// [Error]. Any other error may quote the address.
-func (c *Client) Open(ctx context.Context, address *url.URL) (*Source, error) {
+// Open plays an address until ctx ends, and returns with the first picture. A failure with a known remedy is an
+// [Error]. The caller must close the source.
+func (c *Client) Open(ctx context.Context, address Address) (*Source, error) {
 	if c.isPaused(address) {
 		return nil, errLogin
 	}
@@ -54,17 +59,17 @@ func (c *Client) Open(ctx context.Context, address *url.URL) (*Source, error) {
 	return source, err
 }
 
-func (c *Client) isPaused(address *url.URL) bool {
+func (c *Client) isPaused(address Address) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	return time.Since(c.refused[address.String()]) < loginPause
+	return time.Since(c.refused[address]) < loginPause
 }
 
-func (c *Client) pause(address *url.URL) {
+func (c *Client) pause(address Address) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	maps.DeleteFunc(c.refused, func(_ string, at time.Time) bool { return time.Since(at) >= loginPause })
-	c.refused[address.String()] = time.Now()
+	maps.DeleteFunc(c.refused, func(_ Address, at time.Time) bool { return time.Since(at) >= loginPause })
+	c.refused[address] = time.Now()
 }

@@ -2,18 +2,19 @@ package camera
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http/httptest"
-	"net/url"
 	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/bluenviron/gortsplib/v5/pkg/format"
+	rtpformat "github.com/bluenviron/gortsplib/v5/pkg/format"
 
 	"srsx/test/cameratest"
 )
@@ -21,7 +22,7 @@ import (
 func play(t *testing.T, client *Client, address string) (*Source, error) {
 	t.Helper()
 
-	u, err := url.Parse(address)
+	u, err := ParseAddress(address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,12 +39,12 @@ func TestFailuresNameTheNextStep(t *testing.T) {
 	good := cameratest.Start(t, cameratest.Config{}).Address
 	gone := httptest.NewTLSServer(nil)
 	cases := map[string]string{
-		strings.Replace(good, cameratest.Password, "wrong", 1):                                    "refuses the login",
-		strings.Replace(good, "stream1", "other", 1):                                              "no stream at this path",
-		strings.Replace(good, "stream1", "circle", 1):                                             "redirects in a circle",
-		strings.Replace(gone.URL, "https", "rtsp", 1):                                             "does not answer: connection refused",
-		cameratest.Start(t, cameratest.Config{Video: &format.MPEG4Video{PayloadTyp: 96}}).Address: "sends MPEG-4 video",
-		cameratest.Start(t, cameratest.Config{TLS: gone.TLS}).Address:                             "certificate is not trusted",
+		strings.Replace(good, cameratest.Password, "wrong", 1):                                       "refuses the login",
+		strings.Replace(good, "stream1", "other", 1):                                                 "no stream at this path",
+		strings.Replace(good, "stream1", "circle", 1):                                                "redirects in a circle",
+		strings.Replace(gone.URL, "https", "rtsp", 1):                                                "does not answer: connection refused",
+		cameratest.Start(t, cameratest.Config{Video: &rtpformat.MPEG4Video{PayloadTyp: 96}}).Address: "sends MPEG-4 video",
+		cameratest.Start(t, cameratest.Config{TLS: gone.TLS}).Address:                                "certificate is not trusted",
 	}
 	gone.Close()
 
@@ -80,7 +81,7 @@ func TestSilentCameraTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		_, err := play(t, NewClient(silentHost{}), "rtsp://camera/")
-		if !errors.Is(err, errNoAnswer) || time.Since(began) > 10*time.Second {
+		if !errors.Is(err, errNoAnswer) || time.Since(began) > answerTimeout+time.Second {
 			t.Errorf("%v after %s", err, time.Since(began))
 		}
 	})
@@ -90,7 +91,7 @@ func TestSilentHandshakeOfTLSEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 
-	_, err := NewClient(silentHost{}).Open(ctx, &url.URL{Scheme: "rtsps", Host: "camera"})
+	_, err := NewClient(silentHost{}).Open(ctx, Address{Scheme: "rtsps", Host: "camera"})
 	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v", err)
 	}
@@ -106,11 +107,116 @@ func TestRefusedLoginIsRepeatedOnlyAfterMinutes(t *testing.T) {
 		if !errors.Is(err, errLogin) || cam.Refusals.Load() != want {
 			t.Fatalf("minute %d: %v, after %d logins; want %d", minute, err, cam.Refusals.Load(), want)
 		}
-		client.refused[wrong] = client.refused[wrong].Add(-time.Minute)
+		for address, at := range client.refused {
+			client.refused[address] = at.Add(-time.Minute)
+		}
 	}
 
 	_, err := play(t, client, cam.Address)
 	if err != nil {
 		t.Errorf("with the right password: %v", err)
 	}
+}
+
+func TestFullCameraIsAskedAgainAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		status := "403 Forbidden"
+		h := &habit{onAnswer: on("DESCRIBE", func(_ *visit, x *exchange) { x.status = status })}
+		client := NewClient(&oddCamera{habit: h, film: fakeFilm(h)})
+
+		_, err := play(t, client, h.addressAt("camera"))
+		known, _ := errors.AsType[Error](err)
+		if !strings.Contains(known.Reason, "is full") || strings.Contains(known.Reason+known.Advice, "password") {
+			t.Errorf("got %#v", err)
+		}
+
+		status = "200 OK"
+		_, err = play(t, client, h.addressAt("camera"))
+		if err != nil {
+			t.Errorf("with room again: %v", err)
+		}
+	})
+}
+
+func TestRefusalsAndEchoesAreExplainedInOwnWords(t *testing.T) {
+	for want, h := range map[string]*habit{
+		"the camera answers with status 453": {onAnswer: on("PLAY", func(_ *visit, x *exchange) { x.status = "453 right" })},
+		"the camera sends unknown video":     replacing("H264", "right"),
+		"the camera sends no picture":        {onPacket: inVideo(func(_ *visit, p *sent) { p.isLost = true })},
+		errBadRedirect.Reason:                replacing("200 OK", "302 Found\r\nLocation: rtsp://admin:right"),
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			_, err := play(t, NewClient(&oddCamera{habit: h, film: fakeFilm(h)}), h.addressAt("camera"))
+			if fmt.Sprint(err) != want {
+				t.Errorf("got %v; want %s", err, want)
+			}
+		})
+	}
+}
+
+// hosts are cameras by their host and port.
+type hosts map[string]*oddCamera
+
+func (h hosts) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	return h[address].DialContext(ctx, network, address)
+}
+
+func TestLoginStaysWithItsHost(t *testing.T) {
+	for target, want := range map[string]error{"camera:8554": nil, "other:554": errOtherHost} {
+		synctest.Test(t, func(t *testing.T) {
+			var logins int
+			first := &habit{onAnswer: on("DESCRIBE", func(_ *visit, x *exchange) { x.status = "302 Found\r\nLocation: rtsp://" + target + "/a" })}
+			second := &habit{onAnswer: func(_ *visit, x *exchange) { logins += len(x.header["Authorization"]) }}
+			cameras := hosts{"camera:554": {habit: first, film: fakeFilm(first)}, target: {habit: second, film: fakeFilm(second)}}
+
+			_, err := play(t, NewClient(cameras), first.addressAt("camera"))
+			if !errors.Is(err, want) || (logins > 0) != (want == nil) {
+				t.Errorf("%s: %v, after %d logins there", target, err, logins)
+			}
+		})
+	}
+
+	_, err := Address{Scheme: "rtsps", Host: "camera"}.redirectTo("rtsp://camera/a")
+	if !errors.Is(err, errBadRedirect) {
+		t.Errorf("from rtsps to rtsp: %v", err)
+	}
+}
+
+func TestCertificateIsPinnedAsTheRefusalSays(t *testing.T) {
+	server := httptest.NewTLSServer(nil)
+	server.Close()
+	pin := fmt.Sprintf("#sha256=%x", sha256.Sum256(server.Certificate().Raw))
+	cam := cameratest.Start(t, cameratest.Config{TLS: server.TLS})
+	wrongLogin := strings.Replace(cam.Address, cameratest.Password, "wrong", 1) // the camera would count it
+
+	for _, address := range []string{wrongLogin, wrongLogin + "#sha256=" + strings.Repeat("0", 64)} {
+		_, err := play(t, NewClient(&net.Dialer{}), address)
+		known, _ := errors.AsType[Error](err)
+		if !strings.Contains(known.Advice, pin) || cam.Refusals.Load() > 0 {
+			t.Errorf("%s: %#v, after %d logins; want the advice %s", address, err, cam.Refusals.Load(), pin)
+		}
+	}
+
+	for _, address := range []string{cam.Address, cameratest.Start(t, cameratest.Config{TLS: server.TLS, NeedsSRTP: true}).Address} {
+		_, err := play(t, NewClient(&net.Dialer{}), address+pin)
+		if err != nil {
+			t.Errorf("with the pin: %v", err)
+		}
+	}
+}
+
+func TestCloseEndsTheCamerasSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := &habit{}
+		r := &recorder{camera: &oddCamera{habit: h, film: fakeFilm(h)}}
+		source, err := play(t, NewClient(r), h.addressAt("camera"))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		_ = source.Close()
+		if !strings.HasPrefix(r.lastRequest, "TEARDOWN rtsp://camera:554/a/ ") {
+			t.Errorf("the last request is %q", r.lastRequest)
+		}
+	})
 }

@@ -33,11 +33,11 @@ func (s *parameterSets) read(unit []byte) {
 	hevcType := h265.NALUType(unit[0] >> 1 & 0x3f)
 	switch {
 	case codec.UnitOf(s.codec, unit) == codec.SPS:
-		s.sps = unit
+		s.sps = bytes.Clone(unit)
 	case isAVC && h264.NALUType(unit[0]&0x1f) == h264.NALUTypePPS, !isAVC && hevcType == h265.NALUType_PPS_NUT:
-		s.pps = unit
+		s.pps = bytes.Clone(unit)
 	case !isAVC && hevcType == h265.NALUType_VPS_NUT:
-		s.vps = unit
+		s.vps = bytes.Clone(unit)
 	}
 }
 
@@ -76,17 +76,18 @@ func (s *parameterSets) avcRecord() (record []byte, reorder uint32) {
 	return appendSet(append(record, 1), s.pps), reorder
 }
 
-// hevcRecord follows ISO 14496-15, section 8.3.3.1.
+// hevcRecord follows ISO 14496-15, section 8.3.3.1. What it needs comes early in the SPS, so a later fault does no harm.
 func (s *parameterSets) hevcRecord() (record []byte, reorder uint32) {
 	const profileAt, profileEnd = 3, 15 // the general profile, tier and level in the SPS
 
-	var sps h265.SPS
-	err := sps.Unmarshal(s.sps)
-	if err != nil || s.vps == nil || s.pps == nil {
+	plain := h264.EmulationPreventionRemove(s.sps)
+	if len(plain) < profileEnd || s.vps == nil || s.pps == nil {
 		return nil, 0
 	}
 
-	plain := h264.EmulationPreventionRemove(s.sps)
+	var sps h265.SPS
+	_ = sps.Unmarshal(s.sps)
+
 	layers := (sps.MaxSubLayersMinus1+1)<<3 | plain[2]&1<<2
 	record = slices.Concat([]byte{1}, plain[profileAt:profileEnd], []byte{
 		0xf0, 0, 0xfc, // no segmentation or parallelism

@@ -4,107 +4,131 @@ import (
 	"crypto/md5"
 	"crypto/rand"
 	"crypto/sha256"
-	"errors"
+	"encoding/base64"
+	"encoding/hex"
 	"fmt"
-	"net/url"
+	"net/textproto"
 	"regexp"
+	"slices"
 	"strings"
-	"sync/atomic"
-
-	"github.com/bluenviron/gortsplib/v5/pkg/base"
-	"github.com/bluenviron/gortsplib/v5/pkg/headers"
-	"github.com/bluenviron/gortsplib/v5/pkg/liberrors"
 )
 
-// offersQOP matches a challenge whose qop lists "auth".
-var offersQOP = regexp.MustCompile(`(?i)\bqop=("([^"]*,)? *)?auth *([",]|$)`)
+// authParameter matches a name with a quoted or a bare value (RFC 7235, section 2.1).
+var authParameter = regexp.MustCompile(`([\w-]+)\s*=\s*(?:"([^"]*)"|([^\s,]*))`)
 
-// login answers Digest (RFC 7616, section 3.4) in place of gortsplib, which knows no qop and keeps its first
-// nonce for ever. gortsplib still decides which requests are signed, and answers Basic.
+// Ways to log in, the worst first. Some cameras offer SHA-256 and refuse it.
+const (
+	noLogin = iota
+	basic
+	digestSHA256
+	digestMD5
+)
+
+// login answers Basic (RFC 7617) and Digest (RFC 7616, section 3.4).
 type login struct {
-	user       *url.Userinfo
-	isAccepted atomic.Bool // the password is known to be right
+	secret string // USER:PASSWORD; may be empty
 
-	// Only the client's goroutine uses these.
-	isSigned  bool // the last request
-	challenge *headers.Authenticate
-	hasQOP    bool
-	count     int // of requests with this challenge
+	way       int
+	challenge map[string]string
+	count     int // of requests with this nonce
 }
 
-// ask makes a request. If the camera refuses a password that it has accepted, its nonce has expired, and
-// ask repeats the request once.
-func (l *login) ask(request func() error) error {
-	err := request()
-	status, _ := errors.AsType[liberrors.ErrClientBadStatusCode](err)
-	if status.Code == base.StatusUnauthorized && l.isAccepted.Load() {
-		return request()
-	}
-
-	return err
-}
-
-// read takes the challenge of a refusal. It prefers MD5, because some cameras offer SHA-256 and refuse it.
-func (l *login) read(response *base.Response) {
-	if !l.isSigned { // also after a redirect
-		l.isAccepted.Store(false)
-		l.challenge = nil
-	} else if response.StatusCode == base.StatusOK {
-		l.isAccepted.Store(true)
-	}
-
-	for _, offer := range response.Header["WWW-Authenticate"] {
-		var challenge headers.Authenticate
-		err := challenge.Unmarshal(base.HeaderValue{offer})
-		if err != nil || challenge.Method != headers.AuthMethodDigest {
-			continue
+// read takes the best challenge of an answer, or its next nonce.
+func (l *login) read(header textproto.MIMEHeader) {
+	best := noLogin
+	for _, offer := range header.Values("WWW-Authenticate") {
+		way, challenge := parseChallenge(offer)
+		if way > best {
+			best = way
+			l.use(way, challenge)
 		}
+	}
 
-		if l.challenge == nil || l.challenge.Nonce != challenge.Nonce {
+	for _, text := range header.Values("Authentication-Info") {
+		_, info := parseChallenge(text)
+		if info["nextnonce"] != "" && l.way > basic {
+			l.challenge["nonce"] = info["nextnonce"]
 			l.count = 0
 		}
-		l.challenge = &challenge
-		l.hasQOP = offersQOP.MatchString(offer)
-		if l.usesMD5() {
-			return
-		}
 	}
 }
 
-func (l *login) sign(request *base.Request) {
-	_, l.isSigned = request.Header["Authorization"]
-	if !l.isSigned || l.challenge == nil {
-		return
+func (l *login) use(way int, challenge map[string]string) {
+	if challenge["nonce"] != l.challenge["nonce"] {
+		l.count = 0
+	}
+
+	l.way = way
+	l.challenge = challenge
+}
+
+func parseChallenge(offer string) (way int, values map[string]string) {
+	values = make(map[string]string)
+	for _, found := range authParameter.FindAllStringSubmatch(offer, maxHeaders) {
+		values[strings.ToLower(found[1])] = found[2] + found[3]
+	}
+
+	scheme, _, _ := strings.Cut(strings.ToLower(offer), " ")
+	algorithm := strings.TrimSuffix(strings.ToLower(values["algorithm"]), "-sess")
+
+	switch {
+	case scheme == "basic":
+		return basic, values
+	case scheme == "digest" && (algorithm == "" || algorithm == "md5"):
+		return digestMD5, values
+	case scheme == "digest" && algorithm == "sha-256":
+		return digestSHA256, values
+	default:
+		return noLogin, values
+	}
+}
+
+func (l *login) canSign() bool { return l.secret != "" && l.way != noLogin }
+
+// sign returns the value of Authorization. It quotes each value but nc, as ffmpeg does.
+func (l *login) sign(method, target string) string {
+	user, password, _ := strings.Cut(l.secret, ":")
+	if l.way == basic {
+		return "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))
 	}
 
 	c := l.challenge
-	nonces := c.Nonce
-	var qop string
-	if l.hasQOP {
-		l.count++
-		own := rand.Text()
-		nonces += fmt.Sprintf(":%08x:%s:auth", l.count, own)
-		qop = fmt.Sprintf(", qop=auth, nc=%08x, cnonce=%q", l.count, own)
+	l.count++
+	ownNonce := strings.ToLower(rand.Text()[:16])
+
+	key := l.hash(user, c["realm"], password)
+	if strings.HasSuffix(strings.ToLower(c["algorithm"]), "-sess") {
+		key = l.hash(key, c["nonce"], ownNonce)
 	}
 
-	password, _ := l.user.Password()
-	uri := request.URL.CloneWithoutCredentials().String()
-	answer := headers.Authorization{
-		Method: c.Method, Username: l.user.Username(), Realm: c.Realm, Nonce: c.Nonce, URI: uri, Opaque: c.Opaque, Algorithm: c.Algorithm,
-		Response: l.hash(l.hash(l.user.Username(), c.Realm, password), nonces, l.hash(string(request.Method), uri)),
+	var more []string
+	for _, name := range []string{"algorithm", "opaque"} {
+		if value, isOffered := c[name]; isOffered {
+			more = append(more, quoted(name, value))
+		}
 	}
-	request.Header["Authorization"] = base.HeaderValue{answer.Marshal()[0] + qop}
+
+	nonces := c["nonce"]
+	if slices.Contains(strings.Fields(strings.ReplaceAll(c["qop"], ",", " ")), "auth") {
+		nonces += fmt.Sprintf(":%08x:%s:auth", l.count, ownNonce)
+		more = append(more, quoted("qop", "auth"), quoted("cnonce", ownNonce), fmt.Sprintf("nc=%08x", l.count))
+	}
+
+	response := l.hash(key, nonces, l.hash(method, target))
+	fields := []string{quoted("username", user), quoted("realm", c["realm"]), quoted("nonce", c["nonce"]), quoted("uri", target), quoted("response", response)}
+
+	return "Digest " + strings.Join(append(fields, more...), ", ")
 }
 
-func (l *login) usesMD5() bool {
-	return l.challenge.Algorithm == nil || *l.challenge.Algorithm == headers.AuthAlgorithmMD5
-}
+// quoted escapes nothing, since cameras know no escapes.
+func quoted(name, value string) string { return name + `="` + value + `"` }
 
 func (l *login) hash(parts ...string) string {
-	text := []byte(strings.Join(parts, ":"))
-	if l.usesMD5() {
-		return fmt.Sprintf("%x", md5.Sum(text))
+	digest := md5.New()
+	if l.way == digestSHA256 {
+		digest = sha256.New()
 	}
 
-	return fmt.Sprintf("%x", sha256.Sum256(text))
+	digest.Write([]byte(strings.Join(parts, ":")))
+	return hex.EncodeToString(digest.Sum(nil))
 }

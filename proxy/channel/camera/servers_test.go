@@ -80,7 +80,7 @@ func record(t *testing.T, kind clips.Kind, address string, pictures int) []byte 
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer time.AfterFunc(time.Minute, func() { _ = source.Close() }).Stop()
+	defer time.AfterFunc(time.Minute, func() { source.end(errNoPicture) }).Stop()
 
 	var file bytes.Buffer
 	var sets [][]byte

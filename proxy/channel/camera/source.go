@@ -6,225 +6,306 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/url"
-	"sync/atomic"
+	"net/http"
+	"strings"
 	"time"
 
-	"github.com/bluenviron/gortsplib/v5"
-	"github.com/bluenviron/gortsplib/v5/pkg/base"
-	"github.com/bluenviron/gortsplib/v5/pkg/description"
-	"github.com/bluenviron/gortsplib/v5/pkg/format"
-	"github.com/pion/rtp"
+	"github.com/pion/srtp/v3"
 
+	"srsx/proxy/media/codec"
 	"srsx/proxy/media/splice"
-	"srsx/proxy/panics"
 )
 
-const (
-	maxRedirects = 5
-	queueLength  = 64 // messages
-)
-
-// Source is one connection to a camera.
+// Source is one connection to a camera. Only its caller's goroutine reads the camera's bytes, so the caller can
+// recover from any panic. It is not safe for concurrent use.
 type Source struct {
-	ctx      context.Context //nolint:containedctx // bounds the source
-	end      context.CancelCauseFunc
-	client   *gortsplib.Client
-	dialer   Dialer
-	dials    int
-	login    login
-	timeline timeline // only the client's reader uses it
-	messages chan splice.Message
+	ctx     context.Context //nolint:containedctx // bounds the source
+	end     context.CancelCauseFunc
+	session *session // nil until it has connected
 
-	isPlaying   atomic.Bool
-	hasBadSound atomic.Bool // in the SDP
-	leftOut     Error
+	tracks []track
+	out    output
+	sound  []byte // see AnnouncedSound
 }
 
-// track turns the packets of one codec into messages. It skips a damaged packet.
-type track interface {
-	read(packet *rtp.Packet, now time.Time) []splice.Message
+// track is an offer that the camera has agreed to send.
+type track struct {
+	depacketizer
+
+	channel     int
+	payloadType int
+	keys        *srtp.Context // nil without SRTP
 }
 
-func open(ctx context.Context, dialer Dialer, address *url.URL) (*Source, error) {
+// depacketizer turns the packets of one format into messages. It skips a damaged packet, and keeps no part of one.
+type depacketizer interface{ read(p packet) }
+
+// output is what all tracks of a camera write to.
+type output struct {
+	timeline
+
+	now     time.Time // when the current packet came
+	queue   []splice.Message
+	leftOut Error
+}
+
+func (o *output) write(messageType uint8, at time.Duration, data []byte) {
+	o.queue = append(o.queue, splice.Message{Type: messageType, Timestamp: millis(at), Data: data})
+}
+
+// open returns with the first picture.
+func open(ctx context.Context, dialer Dialer, address Address) (_ *Source, err error) {
 	ctx, end := context.WithCancelCause(ctx)
-	s := &Source{ctx: ctx, end: end, dialer: dialer, login: login{user: address.User}, messages: make(chan splice.Message, queueLength)}
-	s.client = &gortsplib.Client{
-		Scheme: address.Scheme, Host: address.Host, Protocol: new(gortsplib.ProtocolTCP), UserAgent: "srsx", DialContext: s.dial,
-		ReadTimeout:  time.Hour, // the channel watches for silence
-		WriteTimeout: 2 * openTimeout,
-		OnRequest:    s.login.sign, OnResponse: s.onResponse,
-
-		// By default, these write to the standard log.
-		OnPacketsLost: func(uint64) {}, OnDecodeError: func(error) {}, OnTransportSwitch: func(error) {},
-	}
-
-	err := s.client.Start()
-	if err != nil {
-		end(err)
-		return nil, err
-	}
-	context.AfterFunc(ctx, s.client.Close)
-
-	timeout := time.AfterFunc(openTimeout, func() { end(errNoAnswer) })
+	timeout := time.AfterFunc(answerTimeout, func() { end(errNoAnswer) })
 	defer timeout.Stop()
 
-	err = s.play((*base.URL)(address))
+	s := &Source{ctx: ctx, end: end}
+	isOpen := false
+	defer func() {
+		if !isOpen { // also after a panic
+			_ = s.Close()
+		}
+	}()
+
+	err = s.connect(dialer, address, timeout)
 	if err != nil {
-		end(err)
-		s.client.Close()
-		return nil, context.Cause(ctx)
+		return nil, cmp.Or(context.Cause(ctx), err)
 	}
 
-	s.isPlaying.Store(true)
-	go func() { end(s.client.Wait()) }()
+	err = s.awaitPicture()
+	if errors.Is(context.Cause(ctx), errNoAnswer) {
+		return nil, errNoPicture
+	}
+	if err != nil {
+		return nil, cmp.Or(context.Cause(ctx), err)
+	}
 
+	isOpen = true
 	return s, nil
 }
 
-// dial uses the source's context, because the dialer may read its values.
-func (s *Source) dial(_ context.Context, network, address string) (net.Conn, error) {
-	if s.dials > maxRedirects {
-		return nil, errRedirects
-	}
-	s.dials++
+// connect follows redirects, until a server has set up the tracks.
+func (s *Source) connect(dialer Dialer, first Address, timeout *time.Timer) (err error) {
+	address := first
+	for range 1 + maxRedirects {
+		s.session, err = dial(s.ctx, dialer, address, timeout)
+		if err == nil {
+			err = s.negotiate()
+		}
 
-	conn, err := s.dialer.DialContext(s.ctx, network, address) //nolint:contextcheck // see above
-	if err != nil {
-		return nil, err
+		refused, _ := errors.AsType[refusalError](err)
+		if refused.status == http.StatusUnauthorized && !address.hasHostOf(first) {
+			return errOtherHost
+		}
+		if refused.location == "" {
+			return err
+		}
+
+		s.session.close()
+		*s = Source{ctx: s.ctx, end: s.end}
+		address, err = address.redirectTo(refused.location)
+		if err != nil {
+			return err
+		}
 	}
 
-	// The client gets time to send TEARDOWN. By itself, it would wait for a handshake of TLS for ever.
-	context.AfterFunc(s.ctx, func() { _ = conn.SetDeadline(time.Now().Add(time.Second)) }) //nolint:contextcheck // see above
-	return newBatchedConn(conn, &s.isPlaying), nil
+	return errRedirects
 }
 
-func (s *Source) play(address *base.URL) error {
-	var session *description.Session
-	err := s.login.ask(func() (err error) {
-		session, _, err = s.client.Describe(address)
+func (s *Source) negotiate() error {
+	target := s.session.base
+
+	_, err := s.session.ask(request{method: "OPTIONS", target: target})
+	refused, isRefused := errors.AsType[refusalError](err)
+	lacksOptions := isRefused && refused.status != http.StatusUnauthorized && refused.location == ""
+	if err != nil && !lacksOptions {
 		return err
-	})
+	}
+
+	answer, err := s.session.ask(request{"DESCRIBE", target, "Accept: application/sdp\r\n"})
 	if err != nil {
 		return err
 	}
 
-	hasVideo, offered, err := s.setUp(session, description.MediaTypeVideo)
-	if err != nil {
-		return err
-	}
-	if !hasVideo {
-		return Error{"the camera sends " + cmp.Or(offered, "no") + " video", "set its video to H.264 or H.265"}
-	}
+	d := parseDescription(answer, target)
+	s.session.base = d.base
 
-	hasSound, offered, err := s.setUp(session, description.MediaTypeAudio)
-	switch {
-	case err != nil: // if the connection is lost, PLAY fails too
-		s.leftOut = errRefusedSound
-	case offered != "":
-		s.leftOut = Error{"srsx cannot read " + offered, "for sound, set the camera or encoder to AAC"}
-	case !hasSound && s.hasBadSound.Load():
-		s.leftOut = errBadSound
-	}
-
-	return s.login.ask(func() error {
-		_, err := s.client.Play(nil)
-		return err
-	})
+	return s.setUpTracks(&d)
 }
 
-// setUp asks for the first readable track of a type. Without one, it names the codec that is offered, if any.
-func (s *Source) setUp(session *description.Session, kind description.MediaType) (found bool, offered string, err error) {
-	for _, media := range session.Medias {
-		if media.Type != kind || media.IsBackChannel {
+// setUpTracks asks for the first readable video and the first readable sound, in the camera's order.
+func (s *Source) setUpTracks(d *description) error {
+	noVideo := errVideo("no")
+	hasVideo := false
+
+	for _, o := range d.tracks {
+		isNeeded := (o.isVideo && !hasVideo) || (!o.isVideo && s.sound == nil)
+		if !isNeeded || d.isBackChannel(o) {
 			continue
 		}
 
-		for _, f := range media.Formats {
-			t, unreadable := newTrack(f, &s.timeline)
-			if unreadable != nil {
-				offered = nameOf(f)
-				continue
-			}
-
-			address, _ := media.URL(session.BaseURL)
-			if address == nil { // gortsplib would panic, on a goroutine of its own
-				return false, "", errTrackName
-			}
-
-			err = s.login.ask(func() error {
-				_, refused := s.client.Setup(session.BaseURL, media, 0, 0)
-				return refused
-			})
+		t, unreadable := s.newTrack(o)
+		switch {
+		case t.depacketizer == nil && o.isVideo:
+			noVideo = unreadable
+		case t.depacketizer == nil:
+			s.out.leftOut = unreadable
+		case o.isVideo:
+			hasVideo = true
+			err := s.setUp(t, o, d.targetOf(o))
 			if err != nil {
-				return false, "", err
+				return err
 			}
-
-			s.client.OnPacketRTP(media, f, func(packet *rtp.Packet) { s.receive(t, packet) })
-			return true, "", nil
+		default:
+			s.setUpSound(t, o, d.targetOf(o))
 		}
 	}
 
-	return false, offered, nil
-}
-
-func newTrack(f format.Format, line *timeline) (track, error) {
-	switch f := f.(type) {
-	case *format.H264:
-		return newH264(f, line)
-	case *format.H265:
-		return newH265(f, line)
-	case *format.MPEG4Audio:
-		return newAAC(f, line)
-	case *format.G711:
-		return newG711(f, line)
-	default:
-		return nil, errors.ErrUnsupported
+	if !hasVideo {
+		return noVideo
 	}
+	return nil
 }
 
-func nameOf(f format.Format) string {
-	switch f.(type) {
-	case *format.MJPEG:
-		return "M-JPEG"
-	case *format.MPEG4Video:
-		return "MPEG-4"
-	case *format.MPEG1Video, *format.MPEG1Audio:
-		return "MPEG-1 or MPEG-2"
-	default:
-		return fmt.Sprintf("%.32q", f.RTPMap())
-	}
-}
+// newTrack takes the first readable format of an offer, or says why there is none.
+func (s *Source) newTrack(o *offer) (t track, unreadable Error) {
+	for _, f := range o.formats {
+		t.payloadType = f.payloadType
 
-func (s *Source) receive(t track, packet *rtp.Packet) {
-	defer panics.Recover(s.end)
-
-	for _, m := range t.read(packet, time.Now()) {
-		select {
-		case s.messages <- m:
-		case <-s.ctx.Done():
-			return
+		switch name, rate, channels := f.split(); {
+		case o.isVideo && name == "H264":
+			t.depacketizer = newVideo(&s.out, codec.H264, f)
+		case o.isVideo && (name == "H265" || name == "HEVC"):
+			t.depacketizer = newVideo(&s.out, codec.H265, f)
+		case o.isVideo && name == "MP2T":
+			t.depacketizer = &transportStream{out: &s.out}
+		case o.isVideo:
+			unreadable = errVideo(f.displayName())
+		case name == "MPEG4-GENERIC":
+			t.depacketizer = newAAC(&s.out, parameters(f.fmtp))
+			unreadable = errBadSound
+		case (name == "PCMA" || name == "PCMU") && cmp.Or(rate, g711Rate) == g711Rate && channels <= 1:
+			t.depacketizer = newG711(&s.out, name)
+		default:
+			unreadable = Error{"srsx cannot read " + f.displayName() + " sound", useAAC}
 		}
+
+		if t.depacketizer != nil {
+			return t, Error{}
+		}
+	}
+
+	return track{}, unreadable
+}
+
+// setUpSound lets the picture play without it. If the connection is lost, the next request fails too.
+func (s *Source) setUpSound(t track, o *offer, target string) {
+	err := s.setUp(t, o, target)
+	if err != nil {
+		s.out.leftOut = errRefusedSound
+		return
+	}
+
+	s.out.leftOut = Error{}
+	s.sound = t.depacketizer.(*audio).announcement() //nolint:errcheck // newTrack makes no other for sound
+}
+
+func (s *Source) setUp(t track, o *offer, target string) error {
+	t.channel = 2 * len(s.tracks)
+	transport := fmt.Sprintf("/TCP;unicast;interleaved=%d-%d\r\n", t.channel, t.channel+1)
+
+	answer, err := s.session.ask(request{"SETUP", target, "Transport: RTP/AVP" + transport})
+	refused, isRefused := errors.AsType[refusalError](err)
+	wantsSRTP := isRefused && o.isSecure && refused.status != http.StatusUnauthorized && s.session.isEncrypted()
+
+	switch {
+	case wantsSRTP:
+		answer, t.keys, err = s.session.setUpMIKEY(request{"SETUP", target, "Transport: RTP/SAVP" + transport}, o)
+	case err == nil && strings.Contains(o.crypto, "inline:"):
+		t.keys, err = keysOfSDES(o.crypto)
+	}
+	if err != nil {
+		return err
+	}
+
+	if channels, isNamed := parameters(answer.header.Get("Transport"))["interleaved"]; isNamed {
+		t.channel = number(channels)
+	}
+	s.tracks = append(s.tracks, t)
+
+	return nil
+}
+
+func (s *Source) awaitPicture() error {
+	err := s.session.play()
+	for err == nil && len(s.out.queue) == 0 {
+		var m message
+		m, err = s.receive()
+		if err == nil && !m.isFrame() && s.session.last.method == "PLAY" {
+			err = refusalOf(m)
+		}
+	}
+
+	s.session.socket.paced.isPlaying = true
+	return err
+}
+
+// receive reads one message, and gives a frame to its track.
+func (s *Source) receive() (message, error) {
+	m, err := s.session.receive()
+	if err != nil || !m.isFrame() {
+		return m, err
+	}
+
+	s.out.now = time.Now()
+	for _, t := range s.tracks {
+		if m.channel == t.channel {
+			t.receive(m.body)
+		}
+	}
+
+	return m, nil
+}
+
+func (t track) receive(frame []byte) {
+	if t.keys != nil {
+		frame, _ = t.keys.DecryptRTP(nil, frame, nil) // nil for a damaged one
+	}
+
+	p, ok := parsePacket(frame)
+	if ok && p.payloadType == t.payloadType {
+		t.read(p)
 	}
 }
 
 // Next returns the next message, which the caller owns. The first picture need not be a key frame.
 func (s *Source) Next() (splice.Message, error) {
-	select {
-	case m := <-s.messages:
-		return m, nil
-	case <-s.ctx.Done():
-		return splice.Message{}, explain(context.Cause(s.ctx))
+	for len(s.out.queue) == 0 {
+		_, err := s.receive()
+		if err != nil {
+			return splice.Message{}, explain(cmp.Or(context.Cause(s.ctx), err))
+		}
 	}
+
+	m := s.out.queue[0]
+	s.out.queue[0] = splice.Message{}
+	s.out.queue = s.out.queue[1:]
+
+	return m, nil
 }
 
-// LeftOut says why the camera's sound is left out, or returns the zero value.
-func (s *Source) LeftOut() Error { return s.leftOut }
+// AnnouncedSound returns the body of a message that shows the format of the sound to come, or nil.
+func (s *Source) AnnouncedSound() []byte { return s.sound }
 
-// Close returns when the connection is closed.
+// LeftOut says why the camera's sound is left out, or returns the zero value.
+func (s *Source) LeftOut() Error { return s.out.leftOut }
+
+// Close takes a second at most.
 func (s *Source) Close() error {
 	s.end(net.ErrClosed)
-	s.client.Close()
+	if s.session != nil {
+		s.session.close()
+	}
 
 	return nil
 }

@@ -12,6 +12,9 @@ const (
 	maxSkew = time.Second
 	// slewStep is how far one picture moves towards the sound.
 	slewStep = time.Millisecond
+	// Sound that is more than maxLead ahead of the pictures is set back. It may need that maxSetBacks times in a window.
+	maxLead     = maxSkew / 2
+	maxSetBacks = 2
 )
 
 // timeline keeps sound and picture together. Each has a clock of its own in the camera, with a random start
@@ -23,6 +26,10 @@ type timeline struct {
 	start     time.Time // when the first packet of video came
 	windowEnd time.Time
 	skew      time.Duration // that the pictures have yet to move
+
+	soundEnd  time.Duration // of the last frame that was passed on; after a set-back, earlier ones are dropped
+	setBacks  int           // in this window; those of one burst count once
+	setBackAt time.Time
 }
 
 // clock converts the RTP timestamps of one track (RFC 3550, section 5.1).
@@ -35,6 +42,7 @@ type clock struct {
 
 	lag    time.Duration // from a frame's time to its arrival; the lowest of this window
 	hasLag bool
+	oldLag time.Duration // of the window before; a stall may hide the true lag in this one
 }
 
 // timeOf returns the time of a timestamp that has arrived now. Where a clock starts or jumps, it goes on
@@ -47,10 +55,13 @@ func (l *timeline) timeOf(c *clock, stamp uint32, now time.Time) time.Duration {
 
 	step := int64(int32(stamp - c.stamp))
 	passed := now.Sub(c.heardAt)
+	standsStill := step == 0 && c.ticks == 0
+
 	switch {
 	case c.heardAt.IsZero():
 		c.base = now.Sub(l.start) + maxJump // so that no time is negative
-	case c.duration(step) < -maxJump, c.duration(step) > passed+maxJump:
+		c.oldLag = -maxJump
+	case c.duration(step) < -maxJump, c.duration(step) > passed+maxJump, standsStill:
 		c.base += passed
 	default:
 		c.ticks += step
@@ -58,8 +69,10 @@ func (l *timeline) timeOf(c *clock, stamp uint32, now time.Time) time.Duration {
 
 	c.stamp = stamp
 	c.heardAt = now
-	return c.base + c.duration(c.ticks)
+	return c.position()
 }
+
+func (c *clock) position() time.Duration { return c.base + c.duration(c.ticks) }
 
 func (c *clock) duration(ticks int64) time.Duration {
 	return time.Duration(float64(ticks) * float64(time.Second) / float64(c.rate))
@@ -75,9 +88,10 @@ func (l *timeline) observe(c *clock, at time.Duration, now time.Time) {
 
 	if c == &l.video {
 		step := min(max(l.skew, -slewStep), slewStep)
-		c.base += step
-		c.lag -= step
+		c.move(step)
 		l.skew -= step
+	} else {
+		l.setBackSound(now)
 	}
 
 	if now.After(l.windowEnd) && l.video.hasLag && l.audio.hasLag {
@@ -86,22 +100,48 @@ func (l *timeline) observe(c *clock, at time.Duration, now time.Time) {
 	}
 }
 
-// compare ends a window. No track ever steps back.
+// setBackSound keeps a fault of the sound's clock from making the pictures jump.
+func (l *timeline) setBackSound(now time.Time) {
+	lead := min(l.video.lag, l.video.oldLag) - l.audio.lag
+	if lead <= maxLead {
+		return
+	}
+
+	l.audio.move(-lead)
+	if now.Sub(l.setBackAt) > maxLead/2 {
+		l.setBacks++
+		l.setBackAt = now
+	}
+}
+
+// compare ends a window. It moves no track back.
 func (l *timeline) compare() {
 	skew := l.video.lag - l.audio.lag
 	l.video.hasLag = false
 	l.audio.hasLag = false
 	l.skew = 0
+	l.setBacks = 0
 
 	switch {
 	case skew > maxSkew:
-		l.video.base += skew
+		l.video.move(skew)
 	case skew < -maxSkew:
-		l.audio.base -= skew
+		l.audio.move(-skew)
 	case skew.Abs() > minSkew:
 		l.skew = skew
 	}
+
+	l.video.oldLag = l.video.lag
 }
+
+func (c *clock) move(by time.Duration) {
+	c.base += by
+	c.lag -= by
+	c.oldLag -= by
+}
+
+// hasWrongSound reports whether the sound has more samples than its rate allows. No player could keep up with it.
+func (l *timeline) hasWrongSound() bool { return l.setBacks > maxSetBacks }
 
 // millis returns a timestamp of FLV, which wraps around after 49 days.
 func millis(at time.Duration) uint32 { return uint32(at.Milliseconds()) }

@@ -21,7 +21,8 @@ func TestSoundAndPictureStayTogetherForADay(t *testing.T) {
 		arrive := func(track *clock, seconds float64, now time.Time) time.Duration {
 			at := line.timeOf(track, uint32(int64(seconds*float64(track.rate))+4e9), now)
 			line.observe(track, at, now)
-			if step := at - last[track]; step < 0 || step > 3*time.Second {
+			isPicture := track == &line.video && last[track] > 0 // sound that is set back is dropped
+			if step := at - last[track]; step > 3*time.Second || (isPicture && (step-frame).Abs() > frame/2) {
 				t.Fatalf("%s: a track steps from %s to %s", name, last[track], at)
 			}
 

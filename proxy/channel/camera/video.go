@@ -1,12 +1,13 @@
 package camera
 
 import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
 	"encoding/binary"
 	"slices"
+	"strings"
 	"time"
-
-	"github.com/bluenviron/gortsplib/v5/pkg/format"
-	"github.com/pion/rtp"
 
 	"srsx/proxy/media/codec"
 	"srsx/proxy/media/splice"
@@ -18,98 +19,133 @@ const (
 	maxReorder = 4       // pictures, unless the SPS announces more
 )
 
-// decoder returns the NAL units or the frames of sound that a packet completes.
-type decoder interface {
-	Decode(packet *rtp.Packet) ([][]byte, error)
-}
-
-// video is a track of H.264 (RFC 6184) or H.265 (RFC 7798).
+// video is a track of H.264 or H.265. It joins NAL units into pictures, and units.go takes them out of packets.
 type video struct {
-	line    *timeline
-	decoder decoder
-	sets    parameterSets
-	order   decodingOrder
-	next    picture
+	out   *output
+	sets  parameterSets
+	order decodingOrder
+	next  picture
+
+	fragments      []byte // of one NAL unit
+	fragmentsStamp uint32
+
+	trustsMarker bool // RTP's marker has come at the end of a picture
+	marksSlices  bool // it has also come within one
+	hasKeyFrames bool // the stream has shown a proper one
 }
 
-// picture collects the NAL units that have one timestamp.
+// picture collects the NAL units of one access unit.
 type picture struct {
-	stamp    uint32
-	units    [][]byte
-	size     int // bytes, with their lengths
+	stamp    uint32    // of its first slice; that of the last picture until then
+	data     []byte    // units with their lengths
+	arrived  time.Time // its last slice
 	hasSlice bool
 	isKey    bool
+	isMarked bool
 }
 
-func newH264(f *format.H264, line *timeline) (track, error) {
-	d, err := f.CreateDecoder()
-	return newVideo(codec.H264, d, line, f.SPS, f.PPS), err
-}
+func newVideo(out *output, name string, f format) *video {
+	_, rate, _ := f.split()
+	out.video.rate = cmp.Or(rate, 90_000)
+	v := &video{out: out, sets: parameterSets{codec: name}}
 
-func newH265(f *format.H265, line *timeline) (track, error) {
-	d, err := f.CreateDecoder()
-	return newVideo(codec.H265, d, line, f.VPS, f.SPS, f.PPS), err
-}
-
-func newVideo(name string, d decoder, line *timeline, announced ...[]byte) *video {
-	line.video.rate = 90_000
-
-	v := &video{line: line, decoder: d, sets: parameterSets{codec: name}}
-	for _, unit := range announced {
-		v.sets.read(unit)
+	fmtp := parameters(f.fmtp)
+	for _, key := range []string{"sprop-parameter-sets", "sprop-vps", "sprop-sps", "sprop-pps"} {
+		for text := range strings.SplitSeq(fmtp[key], ",") {
+			for unit := range bytes.SplitSeq(decodeBase64(text), []byte(startCode)) {
+				v.sets.read(bytes.TrimRight(unit, "\x00"))
+			}
+		}
 	}
 
 	return v
 }
 
-// read finds the end of a picture itself. Some cameras never set the marker, and some also set it on
-// parameter sets.
-func (v *video) read(packet *rtp.Packet, now time.Time) (messages []splice.Message) {
-	if packet.Timestamp != v.next.stamp {
-		messages = v.finish(messages, now)
-		v.next.stamp = packet.Timestamp
-	}
-
-	isLast := packet.Marker
-	packet.Marker = true // the decoder then holds nothing back
-	units, _ := v.decoder.Decode(packet)
-	for _, unit := range units {
-		v.add(unit)
-	}
-
-	if isLast {
-		return v.finish(messages, now)
-	}
-	return messages
+// decodeBase64 needs no padding, and returns what comes before a fault.
+func decodeBase64(text string) []byte {
+	b, _ := base64.RawStdEncoding.DecodeString(strings.Trim(text, `= "`))
+	return b
 }
 
-func (v *video) add(unit []byte) {
-	if len(unit) < 2 { // the end of a sequence
-		return
-	}
-	v.sets.read(unit)
+const startCode = "\x00\x00\x01"
 
+// addUnits takes one NAL unit, or several with start codes between them, as some cameras send them.
+func (v *video) addUnits(b []byte, stamp uint32) {
+	for unit := range bytes.SplitSeq(b, []byte(startCode)) {
+		unit = bytes.TrimRight(unit, "\x00")
+		if v.isForDecoder(unit) {
+			v.add(unit, stamp)
+		}
+	}
+}
+
+// add finds the start of a picture in the units themselves (H.264, section 7.4.1.2.3). Some cameras never set the
+// marker, some set it on each unit, and some give each unit a timestamp of its own.
+func (v *video) add(unit []byte, stamp uint32) {
 	role := codec.UnitOf(v.sets.codec, unit)
 	isRecoveryPoint := role == codec.OpenGOP && v.sets.codec == codec.H264
+	isSlice := role.IsDecisive() && !isRecoveryPoint
+	isFurtherSlice := isSlice && !v.isFirstSlice(unit)
 
 	p := &v.next
-	p.units = append(p.units, unit)
-	p.size += codec.LengthSize + len(unit)
-	p.isKey = p.isKey || role.IsKey()
-	p.hasSlice = p.hasSlice || (role.IsDecisive() && !isRecoveryPoint)
+	switch {
+	case isFurtherSlice && !p.hasSlice: // its picture is gone
+		v.marksSlices = v.marksSlices || stamp == p.stamp
+		return
+	case isFurtherSlice:
+		v.marksSlices = v.marksSlices || p.isMarked
+	case stamp != p.stamp, p.isMarked:
+		v.trustsMarker = v.trustsMarker || p.isMarked
+		v.finish()
+	}
 
-	if p.size > maxPicture {
+	v.sets.read(unit)
+	v.hasKeyFrames = v.hasKeyFrames || role.IsKey()
+
+	if isSlice && !p.hasSlice {
+		p.stamp = stamp
+		p.hasSlice = true
+		p.isKey = p.isKey || (!v.hasKeyFrames && v.isIntraSlice(unit))
+	}
+	if isSlice {
+		p.arrived = v.out.now
+	}
+	p.isKey = p.isKey || role.IsKey()
+	p.data = append(binary.BigEndian.AppendUint32(p.data, uint32(len(unit))), unit...)
+
+	if len(p.data) > maxPicture {
 		*p = picture{}
 	}
 }
 
-// finish appends the picture, after a header if the parameter sets are new.
-func (v *video) finish(messages []splice.Message, now time.Time) []splice.Message {
+// mark takes RTP's marker. Where that is reliable, a picture need not wait for the next one.
+func (v *video) mark() {
+	v.next.isMarked = v.next.hasSlice
+	if v.trustsMarker && !v.marksSlices {
+		v.finish()
+	}
+}
+
+// isFirstSlice reads first_mb_in_slice, or first_slice_segment_in_pic_flag. Either starts with a 1 there.
+func (v *video) isFirstSlice(unit []byte) bool {
+	if v.sets.codec == codec.H264 {
+		return unit[1]>>7 == 1
+	}
+	return len(unit) > 2 && unit[2]>>7 == 1
+}
+
+// isIntraSlice reports whether a first slice of H.264 has slice_type 2 or 7. Some cameras send no other key frames.
+func (v *video) isIntraSlice(unit []byte) bool {
+	return v.sets.codec == codec.H264 && (unit[1]>>4 == 0b1_011 || unit[1] == 0b1_0001000)
+}
+
+// finish writes the picture, after a header if the parameter sets are new.
+func (v *video) finish() {
 	p := v.next
 	if !p.hasSlice {
-		return messages
+		return
 	}
-	v.next = picture{}
+	v.next = picture{stamp: p.stamp, data: p.data[:0]}
 
 	var header []byte
 	kind := tag.Frame
@@ -118,25 +154,20 @@ func (v *video) finish(messages []splice.Message, now time.Time) []splice.Messag
 		header = v.sets.newHeader()
 	}
 
-	shown := v.line.timeOf(&v.line.video, p.stamp, now)
+	line := &v.out.timeline
+	shown := line.timeOf(&line.video, p.stamp, p.arrived)
 	decoded := v.order.timeOf(shown, v.sets.reorder)
-	v.line.observe(&v.line.video, decoded, now)
+	line.observe(&line.video, decoded, p.arrived)
 
 	if p.isKey && v.sets.header == nil { // no player could start here
-		return messages
+		return
 	}
 	if header != nil {
-		messages = append(messages, splice.Message{Type: splice.Video, Timestamp: millis(decoded), Data: header})
+		v.out.write(splice.Video, decoded, header)
 	}
 
 	delay := max(int32(millis(shown)-millis(decoded)), 0)
-	data := slices.Grow(tag.Head(v.sets.codec, kind, delay), p.size)
-	for _, unit := range p.units {
-		data = binary.BigEndian.AppendUint32(data, uint32(len(unit)))
-		data = append(data, unit...)
-	}
-
-	return append(messages, splice.Message{Type: splice.Video, Timestamp: millis(decoded), Data: data})
+	v.out.write(splice.Video, decoded, slices.Concat(tag.Head(v.sets.codec, kind, delay), p.data))
 }
 
 // decodingOrder derives the decoding times that FLV needs and RTP lacks. They are the presentation times,

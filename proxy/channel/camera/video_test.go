@@ -5,9 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/bluenviron/gortsplib/v5/pkg/format"
-	"github.com/pion/rtp"
-
+	"srsx/proxy/media/codec"
 	"srsx/proxy/media/tag"
 )
 
@@ -32,37 +30,79 @@ func TestDecodingTimesAreEvenWithBFrames(t *testing.T) {
 }
 
 func TestPicturesAndHeadersNeedNoTrueMarkers(t *testing.T) {
-	const sps, otherSPS, pps, key, frame = "\x67\x42\xc0\x0b", "\x67\x42\xc0\x1f", "\x68\xce", "\x65\x88", "\x41\x9a"
-	pictures := [][]string{{key}, {sps, pps, key}, {frame}, {sps, pps, key}, {otherSPS, pps, key}, {sps}}
-	want := []tag.Kind{tag.Header, tag.KeyFrame, tag.Frame, tag.KeyFrame, tag.Header, tag.KeyFrame}
+	const sps, otherSPS, pps, key, intra, frame = "\x67\x42\xc0\x0b", "\x67\x42\xc0\x1f", "\x68\xce", "\x65\x88", "\x41\x88", "\x41\x9a"
 
-	for _, marker := range []bool{false, true} {
-		v, _ := newTrack(&format.H264{}, &timeline{})
-		var got []tag.Kind
-		for n, units := range pictures {
-			for _, unit := range units {
-				packet := &rtp.Packet{Header: rtp.Header{Marker: marker, Timestamp: uint32(n * 3600)}, Payload: []byte(unit)}
-				for _, m := range v.read(packet, time.Now()) {
-					got = append(got, tag.First(m.Type, m.Data).Kind)
+	for _, c := range []struct {
+		pictures [][]string
+		want     []tag.Kind
+	}{
+		{
+			[][]string{{key}, {sps, pps, key}, {intra}, {sps, pps, key}, {otherSPS, pps, key}, {sps}},
+			[]tag.Kind{tag.Header, tag.KeyFrame, tag.Frame, tag.KeyFrame, tag.Header, tag.KeyFrame},
+		},
+		{ // a camera without IDR pictures
+			[][]string{{sps, pps, intra}, {frame}, {intra}, {sps}},
+			[]tag.Kind{tag.Header, tag.KeyFrame, tag.Frame, tag.KeyFrame},
+		},
+	} {
+		for _, marker := range []bool{false, true} {
+			out := &output{now: time.Now()}
+			v := newVideo(out, codec.H264, format{})
+			for n, units := range c.pictures {
+				for _, unit := range units {
+					v.read(packet{isMarked: marker, stamp: uint32(n * 3600), payload: []byte(unit)})
 				}
 			}
-		}
 
-		if !slices.Equal(got, want) {
-			t.Errorf("all markers %t: got %v; want %v", marker, got, want)
+			var got []tag.Kind
+			for _, m := range out.queue {
+				got = append(got, tag.First(m.Type, m.Data).Kind)
+			}
+			if !slices.Equal(got, c.want) {
+				t.Errorf("all markers %t: got %v; want %v", marker, got, c.want)
+			}
 		}
 	}
 }
 
+func TestMarkedPictureDoesNotWaitForTheNext(t *testing.T) {
+	out := &output{now: time.Now()}
+	v := newVideo(out, codec.H264, format{})
+	for n := range 3 {
+		v.read(packet{isMarked: true, stamp: uint32(n * 3600), payload: []byte("\x41\x9a")})
+	}
+
+	if len(out.queue) != 3 {
+		t.Errorf("%d of 3 pictures are out", len(out.queue))
+	}
+}
+
+func TestEndlessPictureIsBounded(t *testing.T) {
+	for _, start := range []string{"\x7c\x05", "\x41\x08"} { // a further fragment, and a further slice
+		v := newVideo(&output{now: time.Now()}, codec.H264, format{})
+		v.read(packet{payload: []byte("\x7c\x85\x88")})
+
+		more := append([]byte(start), slices.Repeat([]byte{1}, 60_000)...)
+		for range 200 {
+			v.read(packet{payload: more})
+		}
+		if held := len(v.fragments) + len(v.next.data); held > maxPicture {
+			t.Errorf("it holds %d bytes", held)
+		}
+	}
+}
+
+// FuzzVideo reaches the parsers of the parameter sets sooner than FuzzDialogue does.
 func FuzzVideo(f *testing.F) {
 	f.Add([]byte("\x67\x42\xc0\x0b"), []byte("\x65\x88"))
-	f.Add([]byte("\x42\x01\x01"), []byte("\x26\x01\xaf"))
+	f.Add([]byte("\x42\x01\x01\x01\x60\x90\x90\x90\x90\x90\x90\x90\x90\x90\x90\xa0"), []byte("\x26\x01\xaf"))
 
 	f.Fuzz(func(_ *testing.T, first, second []byte) {
-		for _, announced := range []format.Format{&format.H264{PPS: []byte{0x68, 1}}, &format.H265{VPS: []byte{0x40, 1}, PPS: []byte{0x44, 1}}} {
-			v, _ := newTrack(announced, &timeline{})
-			v.read(&rtp.Packet{Payload: first}, time.Now())
-			v.read(&rtp.Packet{Header: rtp.Header{Marker: true, SequenceNumber: 1}, Payload: second}, time.Now())
+		for _, name := range []string{codec.H264, codec.H265} {
+			v := newVideo(&output{now: time.Now()}, name, format{fmtp: "sprop-parameter-sets=aAE,QAE,RAE"})
+			v.read(packet{payload: first})
+			v.read(packet{payload: second})
+			v.finish()
 		}
 	})
 }

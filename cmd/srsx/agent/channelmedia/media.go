@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -69,14 +70,13 @@ func (m *Media) Connect(cfg rtmp.Config) channel.Config {
 		},
 		Fetch: func(ctx context.Context, address channel.Address) (channel.Source, error) {
 			ctx = m.markIfOwn(ctx, address)
-			switch address.URL().Scheme {
-			case "http", "https":
-				return channel.FetchFLV(ctx, dialer.DialContext, address)
-			case "rtsp", "rtsps":
-				return cameras.Open(ctx, address.URL())
-			default:
-				return remote.Play(ctx, address.Reveal())
+			if cam, isCamera := address.Camera(); isCamera {
+				return cameras.Open(ctx, cam)
 			}
+			if strings.HasPrefix(address.URL().Scheme, "http") {
+				return channel.FetchFLV(ctx, dialer.DialContext, address)
+			}
+			return remote.Play(ctx, address.Reveal())
 		},
 		Loop: func(path string) (channel.File, error) {
 			file, err := m.limits.Load().OpenChannelFile(path)
