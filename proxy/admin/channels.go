@@ -19,7 +19,7 @@ type Channels interface {
 	Describe(ctx context.Context, names ...lb.Stream) ([]Channel, error)
 	// Switch pins an input; see [SwitchRequest]. Its errors do not quote the input.
 	Switch(ctx context.Context, name lb.Stream, input string) (Channel, error)
-	// Try runs a channel as for a viewer, until it is on air or has failed. That takes 12 s at most.
+	// Try runs a channel as for a viewer, until it is on air or has failed. That takes 25 s at most.
 	Try(ctx context.Context, name lb.Stream)
 }
 

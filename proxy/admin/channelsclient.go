@@ -54,7 +54,7 @@ type ChannelRequest struct {
 	OnDemand bool     `json:"on_demand,omitempty"`
 	// AddSilence gives the stream a sound track even if no input has one.
 	AddSilence bool `json:"add_silence,omitempty"`
-	// Try starts the channel, and delays the answer until it is on air or has failed, by 12 s at most.
+	// Try starts the channel, and delays the answer until it is on air or has failed, by 25 s at most.
 	Try bool `json:"try,omitempty"`
 }
 

@@ -196,14 +196,16 @@ func (c *Channel) Ready(ctx context.Context) error {
 	})
 }
 
-// Published waits until an origin has answered the channel and has got its first frame.
+// Published waits until an origin serves the channel.
 func (c *Channel) Published(ctx context.Context) error {
 	return c.await(ctx, func() bool {
 		if c.broadcast == nil {
 			return false
 		}
+
 		origin := c.broadcast.origin
-		return origin.isConnected.Load() && origin.Status().Bytes > 0
+		status := origin.Status()
+		return origin.isConnected.Load() && status.State == Sending && status.Bytes > 0
 	})
 }
 

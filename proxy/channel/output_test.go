@@ -201,3 +201,18 @@ func TestOutputWithoutSoundWarnsUntilSilenceIsAdded(t *testing.T) {
 		}
 	})
 }
+
+func TestChannelIsPublishedOnlyWhenTheOriginServesIt(t *testing.T) {
+	inStudio(t, append(usual(), &encoder{name: "show"}), func(s *studio) {
+		s.answersEarly = true
+		s.send("main")
+		c := s.start(s.spec("main"))
+
+		began := time.Now()
+		time.AfterFunc(3*second, func() { s.send("show") })
+		err := c.Published(s.t.Context())
+		if waited := time.Since(began); err != nil || waited < 3*second || waited > 4*second {
+			t.Errorf("%v after %s; want 3 s", err, waited)
+		}
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/http"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -38,7 +39,25 @@ func (f *flow) connect(ctx context.Context) error {
 	}
 
 	// Admission may have used up the time, which is not the origin's fault.
-	ctx, cancel := context.WithTimeout(ctx, max(f.server.config.HandshakeTimeout-time.Since(f.arrived), resendInterval))
+	config := &f.server.config
+	err := f.connectWithin(ctx, max(config.HandshakeTimeout-time.Since(f.arrived), resendInterval))
+	if !f.mayBeEarly(err) || config.Channels == nil || !config.Channels.IsOnDemand(f.request.Stream) {
+		return err
+	}
+
+	config.Channels.Start(ctx, f.request.Stream) // the caller repeats its handshake until its own timeout
+	return f.connectWithin(ctx, config.HandshakeTimeout)
+}
+
+// mayBeEarly reports whether an origin may have rejected a player for the lack of a publisher. SRS lets it wait.
+// MediaMTX rejects the handshake, with a general reason.
+func (f *flow) mayBeEarly(err error) bool {
+	rejected, isRejected := errors.AsType[rejectedError](err)
+	return isRejected && !f.request.Publish && rejected.reason != wire.HTTPBase+http.StatusForbidden
+}
+
+func (f *flow) connectWithin(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for collisions := 0; ; {
 		var err error

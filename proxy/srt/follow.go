@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
 	"srsx/lb"
@@ -40,11 +39,8 @@ func (f *flow) Open(ctx context.Context, origin lb.Origin, u follow.Upstream) (f
 	ctx, cancel := context.WithTimeout(ctx, f.server.config.HandshakeTimeout)
 	defer cancel()
 	l, err := f.dialOrigin(ctx, origin, &u)
-	// SRS lets a player wait for the publisher. MediaMTX rejects the handshake, with a general reason.
-	rejected, isRejected := errors.AsType[rejectedError](err)
-	mayBeEarly := isRejected && !f.request.Publish && rejected.reason != wire.HTTPBase+http.StatusForbidden
 	switch {
-	case mayBeEarly:
+	case f.mayBeEarly(err):
 		return nil, fmt.Errorf("%w: %w", err, lb.ErrNotFound)
 	case err != nil:
 		return nil, err

@@ -1,6 +1,7 @@
 package srt_test
 
 import (
+	"context"
 	"encoding/binary"
 	"net"
 	"net/netip"
@@ -8,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"srsx/lb"
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
@@ -302,5 +304,29 @@ func TestRetransmittedConclusionOpensNoFlow(t *testing.T) {
 	c.requireQuiet("a copy that comes after the end")
 	if len(o.asked) != 1 {
 		t.Error("the origin was dialled again")
+	}
+}
+
+// slowChannel is a channel on demand whose origin rejects players until it is started.
+type slowChannel struct{ origin *testOrigin }
+
+func (slowChannel) IsOnDemand(stream lb.Stream) bool { return stream.Name == "cam" }
+
+func (c slowChannel) Start(context.Context, lb.Stream) {
+	c.origin.mu.Lock()
+	defer c.origin.mu.Unlock()
+
+	c.origin.script = script{}
+}
+
+func TestEarlyPlayerOfAChannelOnDemandWaits(t *testing.T) {
+	o := startOrigin(t, script{reject: 1002})
+	s := serve(t, "", routing.Config{}, srt.Config{Channels: slowChannel{o}}, o)
+
+	if h := call(t, s.addr, 7).ask("#!::r=live/other,m=request"); h.Kind != 1002 {
+		t.Errorf("the player of another stream got %d; want the rejection", h.Kind)
+	}
+	if h := call(t, s.addr, 8).ask("#!::r=live/cam,m=request"); h.Kind != wire.Conclusion {
+		t.Errorf("the player of the channel got %d; want to be connected", h.Kind)
 	}
 }

@@ -30,6 +30,13 @@ const maxDatagram = 9000
 // maxLookups bounds the callers that wait for upstream to name their stream.
 const maxLookups = 1024
 
+// Channels starts the channels on demand.
+type Channels interface {
+	IsOnDemand(stream lb.Stream) bool
+	// Start waits until an origin has the stream, for a limited time.
+	Start(ctx context.Context, stream lb.Stream)
+}
+
 // Config of a [Server]. Zero values mean the defaults.
 type Config struct {
 	Opener   proxy.Opener // finds origins; required
@@ -40,6 +47,7 @@ type Config struct {
 	Log      *slog.Logger // default: none
 	Metrics  *Metrics     // default: unregistered
 	Edge     *edge.Edge   // shares MPEG-TS among players; default: each connects to the origin
+	Channels Channels     // default: none
 
 	// HandshakeTimeout bounds a caller's wait. Default 2.5 s, because libsrt gives up after 3 s.
 	HandshakeTimeout time.Duration

@@ -37,17 +37,25 @@ func newViewers(config *Config, c *catalog) *viewers {
 // IsOnDemand reports whether a stream is a channel that runs only while it has viewers.
 func (c *Controller) IsOnDemand(name lb.Stream) bool { return c.catalog.now().isOnDemand(name) }
 
-// Start starts a channel on demand for a viewer. It returns when an origin has the stream, or ctx ends.
+// Start starts a channel on demand for a viewer, even if ctx has ended. It returns when an origin has the stream,
+// when ctx ends, or when further waiting is of no use.
 func (c *Controller) Start(ctx context.Context, name lb.Stream) {
 	const retryAfter = 100 * time.Millisecond
+
+	ctx, cancel := context.WithTimeout(ctx, slowStartWait)
+	defer cancel()
+
 	v := c.viewers
+	began := time.Now()
 	for c.IsOnDemand(name) && time.Since(v.sightingOf(name).last) > trustTime {
 		asked := v.starts.DoChan(name.String(), func() (any, error) { return v.start(context.WithoutCancel(ctx), name), nil })
 		select {
 		case <-ctx.Done():
 			return
 		case result := <-asked:
-			if result.Val == true || !jobs.Sleep(ctx, retryAfter) {
+			a, _ := result.Val.(startAnswer)
+			hasFailed := !a.IsComing && time.Since(began) >= startWait
+			if a.Published || hasFailed || !jobs.Sleep(ctx, retryAfter) {
 				return
 			}
 		}
@@ -60,8 +68,8 @@ func (c *Controller) IsStarting(name lb.Stream) bool {
 	return c.IsOnDemand(name) && time.Since(c.viewers.sightingOf(name).first) < warmUp
 }
 
-// start reports whether a viewer can go on to the origin.
-func (v *viewers) start(ctx context.Context, name lb.Stream) bool {
+// start asks the channel's peer. If that is out of reach, any publisher of the stream will do.
+func (v *viewers) start(ctx context.Context, name lb.Stream) startAnswer {
 	peer := v.catalog.peerOf(v.catalog.now(), name)
 	a, err := ask(ctx, v.config.Group, callStart, peer, name, askTimeout*5/4)
 
@@ -69,8 +77,11 @@ func (v *viewers) start(ctx context.Context, name lb.Stream) bool {
 	if a.Published {
 		v.noteOnAir(name)
 	}
-	runsOutOfReach := err != nil && v.config.IsPublished(name)
-	return a.Published || runsOutOfReach
+	if err != nil {
+		a.Published = v.config.IsPublished(name)
+	}
+
+	return a
 }
 
 func (v *viewers) sightingOf(name lb.Stream) sighting {
@@ -151,6 +162,7 @@ func (r *runs) expireDemand() {
 
 type startAnswer struct {
 	Published bool              `json:"published,omitempty"` // false: the viewer's peer asks again
+	IsComing  bool              `json:"coming,omitempty"`    // see channel.Status
 	Visit     channelview.Visit `json:"visit,omitzero"`
 }
 
@@ -158,6 +170,10 @@ func (r *runs) startForViewer(ctx context.Context, name lb.Stream) (startAnswer,
 	r.beginVisit(name)
 	a := startAnswer{Published: r.awaitPublished(ctx, name)}
 	r.addVisit(name, &a)
+
+	if runner := r.find(name); runner != nil {
+		a.IsComing = runner.Status().IsComing
+	}
 
 	return a, nil
 }

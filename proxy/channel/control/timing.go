@@ -25,8 +25,14 @@ const (
 	linger = 5 * watchedInterval
 	// trustTime is how long a peer admits viewers without asking whether the channel runs.
 	trustTime = 2 * watchedInterval
-	// tryTimeout outlasts the wait for a camera that does not answer.
-	tryTimeout = 12 * time.Second
+	// startWait is how long a viewer waits for a channel, whose inputs may be far away. For a camera that is only
+	// slow, slowStartWait leaves time for its answer, a key frame and the origin.
+	startWait     = 10 * time.Second
+	slowStartWait = 45 * time.Second
+	// tryTimeout outlasts the wait for a host that does not answer. slowTryTimeout is for a camera that is only
+	// slow, and ends before a client of the API gives up.
+	tryTimeout     = 12 * time.Second
+	slowTryTimeout = 25 * time.Second
 	// warmUp is the most time that an origin needs for its first HLS playlist.
 	warmUp = 30 * time.Second
 )

@@ -19,9 +19,10 @@ type tryQuestion struct {
 
 // Try implements admin.Channels. The channel's own peer connects, so a camera sees one connection and one login.
 func (c *Controller) Try(ctx context.Context, name lb.Stream) {
-	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, slowTryTimeout)
 	defer cancel()
 
+	began := time.Now()
 	for {
 		s := c.catalog.now()
 		q := tryQuestion{name, digestsOf(s.definitions[name].Inputs)}
@@ -32,6 +33,11 @@ func (c *Controller) Try(ctx context.Context, name lb.Stream) {
 
 		described, err := c.Describe(ctx, name)
 		if err != nil || (runs && hasResult(described[0])) {
+			return
+		}
+
+		isSlow := slices.ContainsFunc(described[0].Inputs, func(in channelview.ChannelInput) bool { return in.State == string(channel.Connecting) })
+		if !isSlow && time.Since(began) >= tryTimeout {
 			return
 		}
 	}

@@ -14,7 +14,7 @@ type Channels interface {
 	// CheckPublisher returns an error if a client may publish under the name of a channel.
 	CheckPublisher(r proxy.Request) error
 	IsOnDemand(stream lb.Stream) bool
-	// Start returns when an origin has a channel on demand, or ctx ends.
+	// Start starts a channel on demand, even if ctx has ended. It waits until an origin has it, for a limited time.
 	Start(ctx context.Context, stream lb.Stream)
 }
 
@@ -54,12 +54,16 @@ func (r *Router) startChannel(ctx context.Context, req *proxy.Request) bool {
 	if req.Publish || !r.config.Channels.IsOnDemand(req.Stream) {
 		return false
 	}
-	timeout := maxStartWait
-	if req.MaxWait > 0 {
-		timeout = min(timeout, req.MaxWait/2) // the rest is for the handshake with the origin
+
+	cancel := func() {}
+	switch {
+	case isOfChannel(req): // it asks again by itself, and may be the very channel, which checks its origin
+		ctx, cancel = context.WithTimeout(ctx, 0)
+	case req.MaxWait > 0:
+		ctx, cancel = context.WithTimeout(ctx, req.MaxWait/2) // the rest is for the handshake with the origin
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	r.config.Channels.Start(ctx, req.Stream)
 	return true
 }

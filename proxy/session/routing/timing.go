@@ -4,8 +4,6 @@ import "time"
 
 // Waiting for a publisher or a channel.
 const (
-	// maxStartWait is how long a viewer waits for a channel on demand, whose inputs may be far away.
-	maxStartWait = 10 * time.Second
 	// channelGrace is the least grace of a channel, whose publisher is lost each time that it changes peers.
 	channelGrace = 10 * time.Second
 )
