@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -97,10 +98,15 @@ func playChannels(t *testing.T, random seededRand) {
 		s.switchInput(r)
 		faults[i](r)
 		s.net.heal()
+		hasKilled := len(s.peers) < len(s.group.ids)
 		s.startAll()
 		s.within(healLimit, "after the repair", func() string { return s.problem(s.group.ids) })
 		time.Sleep(between(r, time.Second, 4*time.Second))
+		if hasKilled {
+			time.Sleep(time.Minute) // a further death within that time would pause channels
+		}
 	}
+	s.crashPeers()
 	s.checkSpread()
 	s.leaveOnDemand()
 }
@@ -399,6 +405,48 @@ func (s *studio) changeLeader(*rand.Rand) {
 			s.t.Fatalf("an election has interrupted %s", name.Name)
 		}
 	}
+}
+
+// crashPeers lets a channel kill two peers in turn. It must not reach a third, also after both have restarted.
+func (s *studio) crashPeers() {
+	name := channelNamed("one")
+	for range 2 {
+		s.within(handOverLimit, "before a crash", func() string { return s.problem(slices.Collect(maps.Keys(s.peers))) })
+		s.kill(s.active(s.group.ids)[name][0].peer.id)
+	}
+
+	requirePause := func(d time.Duration) {
+		for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+			if runners := s.active(slices.Collect(maps.Keys(s.peers)))[name]; len(runners) > 0 {
+				s.t.Fatalf("after two deaths, the channel runs at %s", runners[0].peer.id)
+			}
+		}
+	}
+	requirePause(5 * time.Second)
+	s.startAll()
+	requirePause(4 * time.Second)
+
+	const cause = "died in turn"
+	operator := s.peers["a"].controller
+	s.within(takeoverLimit, "in the pause", func() string {
+		described, err := operator.Describe(context.Background(), name)
+		if err != nil || !strings.Contains(described[0].Reason, cause) {
+			return fmt.Sprint("the channel is ", described, err)
+		}
+		return ""
+	})
+
+	_, err := operator.Switch(context.Background(), name, "auto")
+	s.pin = channel.Input{}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.within(time.Second, "after the release", func() string {
+		if len(s.active(s.group.ids)[name]) == 0 {
+			return "the channel is still paused"
+		}
+		return ""
+	})
 }
 
 func (s *studio) checkSpread() {

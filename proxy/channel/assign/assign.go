@@ -18,6 +18,9 @@ type Assignment struct {
 	Reason string `json:"reason,omitempty"` // why the channel came to this peer
 	// OnDemand lets a peer start the channel for a viewer, even if its own configuration lacks it.
 	OnDemand bool `json:"on_demand,omitempty"`
+
+	Process int64  `json:"process,omitempty"` // see [Report]; 0 if it is unknown, or stops as planned
+	Deaths  Deaths `json:"deaths,omitzero"`
 }
 
 // Offer describes a channel that a peer's configuration has.
@@ -33,6 +36,9 @@ type Offer struct {
 type Report struct {
 	Peer string `json:"peer"` // node ID
 	Name string `json:"name"`
+	// Process differs after each start of the peer. Inherits says that the start was a hot restart.
+	Process  int64 `json:"process,omitempty"`
+	Inherits bool  `json:"inherits,omitempty"`
 	// Next is the longest time until the peer's next report.
 	Next time.Duration `json:"next"`
 	// Leaving asks for other peers to take the channels.

@@ -21,6 +21,7 @@ type Planner struct {
 	placed  map[string]time.Time // when this leader last gave a channel to a peer
 	removed map[string]time.Time // when a peer's configuration has just lost a channel
 	loops   map[string][]string  // of the channels that the last plan has refused
+	phases  map[string]phase     // of the channels with deaths
 }
 
 type peer struct {
@@ -93,6 +94,7 @@ func (p *Planner) Plan(current map[string]Assignment, members int, now time.Time
 	p.peers.Forget(now, p.timing.Forget)
 	maps.DeleteFunc(p.placed, func(_ string, at time.Time) bool { return now.Sub(at) >= p.timing.Steady })
 	maps.DeleteFunc(p.removed, func(_ string, at time.Time) bool { return now.Sub(at) >= p.timing.Silence+p.timing.Steady })
+	p.notePhases(current, now)
 
 	r := p.newRound(current, now)
 	for _, stream := range slices.Sorted(maps.Keys(current)) {
@@ -190,17 +192,22 @@ func (r *round) review(stream string) {
 	case offer.OnDemand != a.OnDemand:
 		a.OnDemand = offer.OnDemand
 		r.changes = append(r.changes, Change{Stream: stream, Assignment: a})
+	default:
+		r.reviewDeaths(stream, owner)
 	}
 }
 
 // relieve moves a channel from a peer that stops.
 func (r *round) relieve(stream string, owner *peer) {
 	next := r.best(stream)
-	if next == nil {
-		return
-	}
+	a := r.current[stream]
 
 	switch {
+	case next == nil && a.Process != 0: // its next start follows no crash
+		a.Process = 0
+		r.changes = append(r.changes, Change{Stream: stream, Assignment: a})
+	case next == nil:
+		return
 	case r.idle[stream]: // there is nothing to hand over
 		r.move(stream, next, Assignment{Reason: owner.Name + " stops"})
 	case r.isMoveDue():
@@ -220,7 +227,7 @@ func (r *round) replaceLost(stream string, silence time.Duration) {
 	switch {
 	case next != nil:
 		lost := r.current[stream]
-		r.move(stream, next, Assignment{From: lost.Peer, Lost: true, Reason: lost.Name + " does not answer"})
+		r.move(stream, next, Assignment{From: lost.Peer, Lost: true, Reason: lost.Name + " does not answer", Deaths: r.afterLoss(stream, silence)})
 	case wasRemoved || silence > r.timing.Forget:
 		r.changes = append(r.changes, Change{Stream: stream})
 	}
@@ -369,7 +376,12 @@ func (r *round) evensOut(stream string, from, to *peer) bool {
 func (r *round) move(stream string, to *peer, a Assignment) {
 	a.Peer = to.Peer
 	a.Name = to.Name
+	a.Process = to.Process
 	a.OnDemand = to.Offers[stream].OnDemand
+	if !a.Lost {
+		a.Deaths = r.current[stream].Deaths
+	}
+
 	r.count(stream, r.current[stream], -1)
 	r.count(stream, a, 1)
 	r.placed[stream] = r.now

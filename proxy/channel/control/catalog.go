@@ -65,6 +65,7 @@ type assignment struct {
 	assign.Assignment
 
 	revision uint64
+	written  time.Time // by the clock of the leader
 	arrived  time.Time // when this process saw the channel change peers; zero: before its start
 }
 
@@ -142,7 +143,7 @@ func (s *snapshot) readAssignments(tables lb.Tables, old *snapshot) {
 		if err != nil {
 			continue
 		}
-		a := assignment{revision: item.Revision}
+		a := assignment{revision: item.Revision, written: item.Written()}
 		_ = json.Unmarshal([]byte(item.Value), &a.Assignment) // the leader replaces one without a peer
 		a.arrived = old.arrivalOf(name, a.Peer)
 		s.assignments[name] = a

@@ -234,6 +234,7 @@ func (c *Controller) Inherit(names []lb.Stream, predecessor group.Sender) {
 	r := c.runs
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.reports.inherits = true
 	r.inherited = inheritance{predecessor: predecessor, total: len(names), left: make(map[lb.Stream]bool)}
 	for _, name := range names {
 		r.inherited.left[name] = true

@@ -36,7 +36,7 @@ type resolved struct {
 	Refusal string `json:"refusal,omitempty"`
 }
 
-// Switch implements admin.Channels.
+// Switch implements admin.Channels. It also ends a pause.
 func (c *Controller) Switch(ctx context.Context, name lb.Stream, input string) (channelview.Channel, error) {
 	s := c.catalog.now()
 	if !s.has(name) {
@@ -51,6 +51,9 @@ func (c *Controller) Switch(ctx context.Context, name lb.Stream, input string) (
 		}
 	}
 	err := c.writePin(ctx, name, chosen.Pin)
+	if err == nil {
+		err = c.endPause(ctx, name)
+	}
 	if err != nil {
 		return channelview.Channel{}, err
 	}

@@ -33,6 +33,8 @@ type reporter struct {
 	last         atomic.Pointer[contact]
 	sender       group.Reporter[assign.Report, leaderAnswer]
 	isRestarting atomic.Bool
+	started      time.Time                // this process
+	inherits     bool                     // see assign.Report
 	running      atomic.Pointer[[]string] // see assign.Report
 
 	// Only the job uses these.
@@ -55,7 +57,7 @@ type contact struct {
 }
 
 func newReporter(config *Config, c *catalog, isLeaving func() bool) *reporter {
-	r := &reporter{config: config, catalog: c, isLeaving: isLeaving, wake: c.watch()}
+	r := &reporter{config: config, catalog: c, isLeaving: isLeaving, wake: c.watch(), started: time.Now()}
 	r.last.Store(&contact{})
 	r.running.Store(new([]string))
 	r.sender = group.Reporter[assign.Report, leaderAnswer]{
@@ -124,7 +126,7 @@ func (r *reporter) makeReport(whole bool) (assign.Report, bool) { //nolint:reviv
 	self := r.config.Group.Self()
 	report := assign.Report{
 		Peer: self.ID, Name: self.Name, Next: r.intervalFor(s), Leaving: r.isLeaving(), Reserve: r.config.Reserve, Digest: r.digest,
-		Running: *r.running.Load(),
+		Running: *r.running.Load(), Process: r.started.UnixNano(), Inherits: r.inherits,
 	}
 	if r.isRestarting.Load() {
 		report.Next = handOverTimeout

@@ -141,7 +141,7 @@ func (r *run) update(spec channel.Spec) {
 func (r *runs) mustStart(s *snapshot, name lb.Stream) bool {
 	isOwn := r.catalog.peerOf(s, name) == r.config.Group.Self().ID && r.released[name] == 0
 	isIdle := s.definitions[name].OnDemand && r.wanted[name].IsZero()
-	if !isOwn || isIdle || r.running[name] != nil {
+	if !isOwn || isIdle || r.running[name] != nil || r.isPaused(s, name) {
 		return false
 	}
 	return r.reports.mayStart() || r.inherited.has(name)

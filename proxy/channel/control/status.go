@@ -65,6 +65,8 @@ func (c *Controller) ownStatus(names []lb.Stream) statusAnswer {
 			described[i] = withStatus(c.outline(s, name, "", ""), runner.Status())
 		case !isDefined:
 			described[i] = c.outline(s, name, channelview.ChannelOffAir, "the configuration of "+c.config.Group.Self().Name+" no longer has it")
+		case s.assignments[name].Deaths.Paused:
+			described[i] = c.outline(s, name, channelview.ChannelOffAir, whyPaused(name, s.assignments[name].Deaths))
 		case definition.OnDemand:
 			described[i] = c.runs.withLastRun(c.outline(s, name, channelview.ChannelIdle, "it has no viewers"), definition)
 		default:
