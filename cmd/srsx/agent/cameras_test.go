@@ -89,6 +89,9 @@ func TestChannelsThatCannotBeAddedOrRemoved(t *testing.T) {
 		"add cams/door admin:1/?secret@127.0.0.1":          "start it with rtsp://",
 		"add cams/door localhost:554/a":                    "start it with rtsp://",
 		"add cams/door 127.0.0.1/a":                        "start it with rtsp://",
+		"add cams/door @" + cam.Address:                    "no such file",
+		"add admin:secret@127.0.0.1/a in/a":                "want app/name",
+		cam.Address:                                        "no command",
 		"add live/show in/a":                               "change it there",
 		"add live/show.1 in/a":                             "in place of the dot",
 		"add live/main live/show":                          "makes a loop",
@@ -99,6 +102,10 @@ func TestChannelsThatCannotBeAddedOrRemoved(t *testing.T) {
 		if code == 0 || !strings.Contains(errs, want) || strings.Contains(errs, cameratest.Password) {
 			t.Errorf("%s: exit code %d, %q; want %q", args, code, errs, want)
 		}
+	}
+
+	if strings.Contains(p.Log.String(), ":"+cameratest.Password) {
+		t.Error("the log has the password")
 	}
 
 	request := admin.ChannelRequest{Inputs: []string{"@" + agenttest.WriteFile(t, "in/a")}}

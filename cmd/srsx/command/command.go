@@ -12,6 +12,8 @@ import (
 	"syscall"
 
 	"github.com/urfave/cli/v2"
+
+	"srsx/proxy/inet/urltext"
 )
 
 // Process is a command's view of the process. Tests supply their own.
@@ -63,7 +65,7 @@ func Run(ctx context.Context, p Process, commands []*cli.Command) int {
 	if err == nil {
 		return ExitOK
 	}
-	_, _ = fmt.Fprintf(p.Stderr, "srsx: %s\n", Printable(strings.ReplaceAll(err.Error(), "\n", "; ")))
+	_, _ = fmt.Fprintf(p.Stderr, "srsx: %s\n", Printable(strings.ReplaceAll(urltext.HideLogins(err.Error()), "\n", "; ")))
 	if _, ok := errors.AsType[cli.ExitCoder](err); ok { // from UsageErrorf or from the library
 		return ExitUsage
 	}

@@ -89,3 +89,26 @@ func WithoutURLs(query string) string { return strings.ReplaceAll(query, "://", 
 // WithoutSlashes escapes each slash in a query. For RTMP and live HTTP bodies, SRS takes the stream's
 // name from behind the last slash, also within parameters.
 func WithoutSlashes(query string) string { return strings.ReplaceAll(query, "/", "%2F") }
+
+var (
+	login      = regexp.MustCompile(`[\w.%-]+:(?:[^/\s]|/[^/\s])\S*@`)
+	cameraPath = regexp.MustCompile(`(?i)(rtsps?://[^/?\s]+)[/?][^\s"]*[^\s":;,]`)
+)
+
+// HideLogins removes USER:PASSWORD@ and the path of each RTSP address from a message. Messages quote what an
+// operator has typed, and that may be an address in the wrong place.
+func HideLogins(text string) string {
+	if strings.Contains(text, "@") {
+		text = login.ReplaceAllStringFunc(text, func(found string) string {
+			if strings.EqualFold(found, "USER:PASSWORD@") { // the message explains the form
+				return found
+			}
+			return "***@"
+		})
+	}
+	if strings.Contains(text, "://") {
+		text = cameraPath.ReplaceAllString(text, "$1/***")
+	}
+
+	return text
+}

@@ -12,25 +12,40 @@ import (
 	"github.com/lmittmann/tint"
 
 	"srsx/cmd/srsx/command"
+	"srsx/proxy/inet/urltext"
 )
 
 // NewLogger writes text to a terminal and JSON to anything else, with a copy to tail.
 func NewLogger(p command.Process, tail *LogTail, level slog.Leveler) *slog.Logger {
 	both := io.MultiWriter(p.Stderr, tail)
 	if command.IsTerminal(p.Stderr) && !p.JSON {
-		return slog.New(tint.NewTextHandler(both, &tint.Options{Level: level, TimeFormat: time.TimeOnly}))
+		return slog.New(tint.NewTextHandler(both, &tint.Options{Level: level, TimeFormat: time.TimeOnly, ReplaceAttr: hideLogins}))
 	}
 
 	return slog.New(slog.NewJSONHandler(both, &slog.HandlerOptions{Level: level, ReplaceAttr: stringifyAttr}))
 }
 
 // stringifyAttr makes the JSON handler use String methods, as the text handler does.
-func stringifyAttr(_ []string, a slog.Attr) slog.Attr {
+func stringifyAttr(groups []string, a slog.Attr) slog.Attr {
+	a = hideLogins(groups, a)
+
 	switch value := a.Value.Any().(type) {
 	case error, slog.Level, time.Time: // the handler formats these
 		return a
 	case fmt.Stringer:
 		a.Value = slog.StringValue(value.String())
+	}
+
+	return a
+}
+
+// hideLogins covers the texts and errors that quote what an operator has typed.
+func hideLogins(_ []string, a slog.Attr) slog.Attr {
+	if a.Value.Kind() == slog.KindString {
+		return slog.String(a.Key, urltext.HideLogins(a.Value.String()))
+	}
+	if err, isError := a.Value.Any().(error); isError {
+		return slog.String(a.Key, urltext.HideLogins(fmt.Sprint(err)))
 	}
 
 	return a
