@@ -12,7 +12,11 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/inet"
 	"srsx/proxy/panics"
+	"srsx/proxy/srt/wire"
 )
+
+// minLocalMTU holds one packet of TS, in bytes. With less, gosrt sends nothing or takes 4 GB.
+const minLocalMTU = 188 + 44
 
 // localOrigin terminates SRT for an edge's viewers. Flows dial it like any other origin, so viewers
 // are admitted, counted and ended by the same code as all callers.
@@ -38,10 +42,14 @@ func (o *localOrigin) serve(ctx context.Context) {
 	defer viewers.Wait()
 	defer context.AfterFunc(ctx, o.listener.Close)()
 	for {
-		request, err := o.listener.Accept2()
+		request, err := o.accept()
+		if errors.Is(err, panics.ErrPanic) { // that viewer gets no answer
+			continue
+		}
 		if err != nil {
 			return
 		}
+
 		f := o.server.origins.find(o.addr, inet.AddrPortOf(request.RemoteAddr()), request.PeerSocketId())
 		if f == nil {
 			request.Reject(gosrt.REJ_PEER) // another process on this host
@@ -49,6 +57,18 @@ func (o *localOrigin) serve(ctx context.Context) {
 		}
 		viewers.Go(func() { o.serveViewer(f, request) }) //nolint:contextcheck // it lasts as long as its session
 	}
+}
+
+// accept parses a viewer's handshake on this goroutine.
+func (o *localOrigin) accept() (request gosrt.ConnRequest, err error) {
+	defer panics.Recover(func(reason error) { err = reason })
+	return o.listener.Accept2()
+}
+
+// isFeedback reports whether gosrt needs a packet of a viewer. It reads those on goroutines of its own, and would keep
+// a viewer's data without a limit.
+func isFeedback(p []byte) bool {
+	return wire.IsA(p, wire.ControlAck) || wire.IsA(p, wire.ControlNak) || wire.IsA(p, wire.ControlAckAck) || wire.IsA(p, wire.ControlKeepalive)
 }
 
 func (o *localOrigin) serveViewer(f *flow, request gosrt.ConnRequest) {

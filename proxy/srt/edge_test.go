@@ -1,12 +1,14 @@
 package srt_test
 
 import (
+	"encoding/binary"
 	"strings"
 	"testing"
 
 	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
+	"srsx/test/proxytest"
 	"srsx/test/srttest"
 	"srsx/test/waittest"
 )
@@ -61,6 +63,40 @@ func TestEdgeRelaysPlayersThatItCannotServe(t *testing.T) {
 		c.send(p)
 		if got, _ := wire.StreamIDOf(o.conclusion().p); got != id {
 			t.Errorf("the origin got %q; want the player's own %q", got, id)
+		}
+	}
+}
+
+func TestEdgeRelaysAPlayerWithATinyMTU(t *testing.T) {
+	o := startOrigin(t, script{})
+	c := call(t, serve(t, "", routing.Config{}, srt.Config{NodeID: edgeNode}, o).addr, 7)
+
+	p := c.conclusion(c.induce(), "live/cam")
+	binary.BigEndian.PutUint32(p[wire.HeaderSize+12:], 43) // gosrt would take 4 GB for its payloads
+	c.send(p)
+
+	if got, _ := wire.StreamIDOf(o.conclusion().p); got != "live/cam" {
+		t.Errorf("the origin got %q; want the player's own handshake", got)
+	}
+}
+
+// gosrt reports the gap before a data packet at once, and would keep all packets after it.
+func TestEdgeTakesOnlyFeedbackFromAViewer(t *testing.T) {
+	o := startOrigin(t, script{flags: 0xbf})
+	c := call(t, serve(t, "", routing.Config{}, srt.Config{NodeID: edgeNode}, o).addr, 7).connect("live/cam")
+
+	for _, head := range []uint32{c.first + 10, 0x8001_0000} { // data, and a keepalive, which gosrt returns
+		p := binary.BigEndian.AppendUint32(nil, head)
+		c.send(binary.BigEndian.AppendUint32(append(p, 0xc0, 0, 0, 1, 0, 0, 0, 0), c.peer))
+	}
+
+	for {
+		p, _ := c.next(proxytest.Timeout)
+		if p == nil || wire.IsA(p, wire.ControlNak) {
+			t.Fatalf("got %x; want no loss report", p)
+		}
+		if wire.IsA(p, wire.ControlKeepalive) {
+			return
 		}
 	}
 }

@@ -137,7 +137,7 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Path, at time
 	request.MaxWait = s.config.HandshakeTimeout
 	// Encryption is end to end, so an edge cannot share an encrypted stream. gosrt lacks
 	// file mode and options such as tlpktdrop=0, so the origin serves those players too.
-	request.Shared = s.local != nil && !request.Publish && !h.Encrypted() && wire.HasLiveDefaults(p) &&
+	request.Shared = s.local != nil && !request.Publish && !h.Encrypted() && wire.HasLiveDefaults(p) && h.MTU >= minLocalMTU &&
 		!strings.ContainsAny(request.Stream.App+request.Stream.Name, "=,;&") // only a short ID can hold these
 	if h.Encrypted() { // only the origin can check the passphrase
 		request.Login = "passphrase from " + from.Remote.Addr().String()

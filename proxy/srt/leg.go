@@ -76,7 +76,7 @@ func (f *flow) fromClient(p []byte, out *datagram.Sender) {
 	if wire.IsA(p, wire.ControlShutdown) {
 		out.Flush() // end may close the socket
 		f.end(nil, toOrigin)
-	} else if len(legs) > 0 {
+	} else if len(legs) > 0 && (!f.request.Shared || isFeedback(p)) {
 		if !wire.IsControl(p) {
 			f.session.Count(int64(len(p)-wire.HeaderSize), 0)
 		}
