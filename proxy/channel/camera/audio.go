@@ -1,7 +1,6 @@
 package camera
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"encoding/hex"
@@ -93,6 +92,9 @@ func (a *audio) framesOf(p packet) (frames [][]byte) {
 	if len(p.payload) < 2 {
 		return nil
 	}
+	if isADTS(p.payload) { // some cameras send no other headers
+		return withoutADTS(p.payload)
+	}
 
 	headerBits := int(binary.BigEndian.Uint16(p.payload))
 	headers := p.payload[2:]
@@ -125,12 +127,17 @@ func (a *audio) join(fragment []byte, size int, p packet) (frames [][]byte) {
 	return frames
 }
 
+// isADTS looks for the sync word, with which no frame and no length of headers starts.
+func isADTS(b []byte) bool { return len(b) > 1 && b[0] == 0xff && b[1]>>4 == 0xf }
+
 // withoutADTS removes the headers that some cameras leave on their frames.
 func withoutADTS(frame []byte) (frames [][]byte) {
-	var packets mpeg4audio.ADTSPackets
-	if !bytes.HasPrefix(frame, []byte{0xff}) || packets.Unmarshal(frame) != nil {
-		return slices.DeleteFunc([][]byte{frame}, func(b []byte) bool { return len(b) == 0 })
+	if len(frame) > 0 && !isADTS(frame) {
+		return [][]byte{frame}
 	}
+
+	var packets mpeg4audio.ADTSPackets
+	_ = packets.Unmarshal(frame) // it keeps those before a fault
 
 	for _, p := range packets {
 		frames = append(frames, p.AU)

@@ -86,7 +86,8 @@ const (
 	otherSDP = "a=control:other\r\n"
 )
 
-// habits names the report of a habit, where there is one. The others follow from ffmpeg's source.
+// habits names the tracker and the report of a habit. Without a number, that program's source describes it.
+// The others follow from ffmpeg's source.
 func habits() map[string]*habit {
 	return map[string]*habit{
 		"plain": {}, "H.265": {isHEVC: true}, "G.711": {g711Rate: 8000, replace: []string{soundSDP, pcmaSDP}},
@@ -97,7 +98,7 @@ func habits() map[string]*habit {
 		"hash in the password, Frigate 2785":    {password: "a#b/c?d", beyondFFmpeg: true},
 		"escaped password, go2rtc 602":          {password: "a#b/c?d%", typed: "a%23b%2fc%3Fd%25"},
 		"login in the path":                     {path: "/user=admin&password=a@b%#c&channel=1.sdp?"},
-		"query before the track":                {path: "/cam/realmonitor?channel=1&subtype=0"},
+		"query before the track, Scrypted 1499": {path: "/cam/realmonitor?channel=1&subtype=0"},
 
 		// Logins.
 		"Basic":               {challenge: `Basic realm="c"`},
@@ -121,32 +122,32 @@ func habits() map[string]*habit {
 		})},
 
 		// Answers.
-		"bare line feeds":           replacing("\r\n", "\n"),
-		"fields in lower case":      replacing("Content-Length: ", "content-length:", "Session: ", "session:  ", "Transport", "transport"),
-		"CSeq 0, Frigate 3935":      replacing("CSeq: ", "CSeq: 0\r\nX-Was: "),
-		"no CSeq":                   replacing("CSeq: ", "X-Was: "),
-		"RTSP/1.1 without reason":   replacing("RTSP/1.0 200 OK", "RTSP/1.1 200"),
-		"line without a colon":      replacing("Content-Type", "camera\r\nContent-Type"),
-		"long field":                replacing("Content-Type", "X-Long: "+strings.Repeat("x", 20_000)+"\r\nContent-Type"),
-		"no Content-Type":           replacing("Content-Type: application/sdp\r\n", ""),
-		"no Content-Base":           replacing("Content-Base: {address}/\r\n", ""),
-		"odd ssrc, go2rtc 1235":     replacing(";unicast", ";ssrc= d6d6627;unicast;mode=\"PLAY\""),
-		"odd timeout":               replacing(";timeout=60", "; Timeout=0;x"),
-		"Transport without TCP":     {replace: []string{"AVP/TCP", "AVP"}, beyondFFmpeg: true},
-		"short timeout":             {replace: []string{"timeout=60", "timeout=4"}, timeout: 4 * time.Second},
-		"no scheme, go2rtc 1852":    {replace: []string{"Base: {address}", "Base: {bare}"}, videoTarget: "{bare}/picture"},
-		"two schemes, Frigate 5954": {replace: []string{"Base: ", "Base: rtsp://"}, videoTarget: "rtsp://{address}/picture"},
-		"IPv6 without brackets":     {replace: []string{"{address}", "rtsp://::ffff:10.0.0.1/b"}, videoTarget: "rtsp://::ffff:10.0.0.1/b/picture"},
-		"no OPTIONS":                {onAnswer: on("OPTIONS", func(_ *visit, x *exchange) { x.status = "404 Not Found" }), beyondFFmpeg: true},
-		"slow to wake up":           {onAnswer: on("DESCRIBE", func(*visit, *exchange) { time.Sleep(20 * time.Second) })},
-		"media before the answer":   {onAnswer: on("PLAY", func(v *visit, _ *exchange) { v.sendMedia() })},
+		"bare line feeds":               replacing("\r\n", "\n"),
+		"fields in lower case":          replacing("Content-Length: ", "content-length:", "Session: ", "session:  ", "Transport", "transport"),
+		"CSeq 0, Frigate 3935":          replacing("CSeq: ", "CSeq: 0\r\nX-Was: "),
+		"no CSeq":                       replacing("CSeq: ", "X-Was: "),
+		"RTSP/1.1 without reason":       replacing("RTSP/1.0 200 OK", "RTSP/1.1 200"),
+		"line without a colon":          replacing("Content-Type", "camera\r\nContent-Type"),
+		"long field":                    replacing("Content-Type", "X-Long: "+strings.Repeat("x", 20_000)+"\r\nContent-Type"),
+		"no Content-Type":               replacing("Content-Type: application/sdp\r\n", ""),
+		"no Content-Base":               replacing("Content-Base: {address}/\r\n", ""),
+		"odd ssrc":                      replacing(";unicast", ";ssrc= d6d6627;unicast;mode=\"PLAY\""),
+		"odd timeout, go2rtc 382":       replacing(";timeout=60", "; Timeout=0;x"),
+		"Transport without TCP, go2rtc": {replace: []string{"AVP/TCP", "AVP"}, beyondFFmpeg: true},
+		"short timeout":                 {replace: []string{"timeout=60", "timeout=4"}, timeout: 4 * time.Second},
+		"no scheme, go2rtc 1852":        {replace: []string{"Base: {address}", "Base: {bare}"}, videoTarget: "{bare}/picture"},
+		"two schemes, Frigate 5954":     {replace: []string{"Base: ", "Base: rtsp://"}, videoTarget: "rtsp://{address}/picture"},
+		"IPv6 without brackets, go2rtc": {replace: []string{"{address}", "rtsp://::ffff:10.0.0.1/b"}, videoTarget: "rtsp://::ffff:10.0.0.1/b/picture"},
+		"no OPTIONS":                    {onAnswer: on("OPTIONS", func(_ *visit, x *exchange) { x.status = "404 Not Found" }), beyondFFmpeg: true},
+		"slow to wake up":               {onAnswer: on("DESCRIBE", func(*visit, *exchange) { time.Sleep(20 * time.Second) })},
+		"media before the answer":       {onAnswer: on("PLAY", func(v *visit, _ *exchange) { v.sendMedia() })},
 		"own channels": {onAnswer: on("SETUP", func(v *visit, x *exchange) {
 			if strings.HasSuffix(x.target, "picture") {
 				v.channels[true] = 10
 				x.fields = strings.Replace(x.fields, "=0-1", "=10", 1)
 			}
 		})},
-		"new session for sound, go2rtc 382": {onAnswer: on("SETUP", func(v *visit, x *exchange) {
+		"new session for sound": {onAnswer: on("SETUP", func(v *visit, x *exchange) {
 			if len(v.channels) == 2 {
 				x.fields = strings.Replace(x.fields, "4711", "4712", 1)
 			}
@@ -170,53 +171,66 @@ func habits() map[string]*habit {
 		"video is sendonly, go2rtc 771": replacing("a=control:picture", "a=sendonly\r\na=control:picture"),
 		"all is sendonly":               replacing("a=control:", "a=sendonly\r\na=control:"),
 		"maker's track, go2rtc 1278":    replacing("m=video", "m=vana 0 RTP/AVP smart/1/90000\r\n"+otherSDP+"m=video"),
-		"metadata first":                replacing("m=video", "m=application 0 RTP/AVP 107\r\na=rtpmap:107 vnd.onvif.metadata/90000\r\n"+otherSDP+"m=video"),
-		"back channel, go2rtc 331":      replacing("m=audio", "m=audio 0 RTP/AVP 0\r\na=sendonly\r\n"+otherSDP+"m=audio"),
-		"sound first":                   replacing(videoSDP+soundSDP, soundSDP+videoSDP),
-		"rtpmap of another type":        replacing("rtpmap:96", "rtpmap:98"),
-		"spaces and case":               replacing("H264/90000", "h264/90000 ", ";", "; ", "MPEG4-GENERIC", "mpeg4-generic", "sizel", "SizeL"),
-		"zero at the end":               replacing("control:sound\r\n", "control:sound\r\n\x00"),
-		"sets are null":                 replacing("{sps},{pps}", "(null),(null)"),
-		"no fmtp":                       replacing(avcFmtp, ""),
-		"sets without padding":          {replace: []string{"{sps},{pps}", "{unpadded}"}, setsOnlyInSDP: true},
-		"sets with start codes":         {replace: []string{"{sps},{pps}", "{joined}"}, setsOnlyInSDP: true},
-		"fmtp under the sound":          {replace: []string{avcFmtp, "", "a=control:sound", avcFmtp + "a=control:sound"}, setsOnlyInSDP: true},
-		"H.265 with sets only there":    {isHEVC: true, setsOnlyInSDP: true},
-		"H.265 as type 35":              {isHEVC: true, replace: []string{"96", "35"}, onPacket: inVideo(func(_ *visit, p *sent) { p.payloadType = 35 })},
-		"MPEG-TS":                       {isTS: true, replace: []string{videoSDP + soundSDP, "m=video 0 RTP/AVP 33\r\na=control:picture\r\n"}},
+		"maker's kind, go2rtc 708":      replacing("m=video", "m=application/TP-LINK 0 RTP/AVP smart/1/90000\r\n"+otherSDP+"m=video"),
+		"no last line end, go2rtc":      replacing("control:sound\r\n", "control:sound"),
+		"two slashes, Scrypted 1697":    {path: "/"},
+		"unused key, Scrypted 1018": {
+			replace: []string{"AVP 96", "SAVPF 96\r\na=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:{key}"}, beyondFFmpeg: true,
+		},
+		"metadata first":               replacing("m=video", "m=application 0 RTP/AVP 107\r\na=rtpmap:107 vnd.onvif.metadata/90000\r\n"+otherSDP+"m=video"),
+		"back channel, go2rtc 331":     replacing("m=audio", "m=audio 0 RTP/AVP 0\r\na=sendonly\r\n"+otherSDP+"m=audio"),
+		"sound first":                  replacing(videoSDP+soundSDP, soundSDP+videoSDP),
+		"rtpmap of another type":       replacing("rtpmap:96", "rtpmap:98"),
+		"spaces and case":              replacing("H264/90000", "h264/90000 ", ";", "; ", "MPEG4-GENERIC", "mpeg4-generic", "sizel", "SizeL"),
+		"zero at the end":              replacing("control:sound\r\n", "control:sound\r\n\x00"),
+		"sets are null":                replacing("{sps},{pps}", "(null),(null)"),
+		"no fmtp":                      replacing(avcFmtp, ""),
+		"sets without padding":         {replace: []string{"{sps},{pps}", "{unpadded}"}, setsOnlyInSDP: true},
+		"sets with start codes":        {replace: []string{"{sps},{pps}", "{joined}"}, setsOnlyInSDP: true},
+		"fmtp under the sound, go2rtc": {replace: []string{avcFmtp, "", "a=control:sound", avcFmtp + "a=control:sound"}, setsOnlyInSDP: true},
+		"H.265 with sets only there":   {isHEVC: true, setsOnlyInSDP: true},
+		"H.265 as type 35":             {isHEVC: true, replace: []string{"96", "35"}, onPacket: inVideo(func(_ *visit, p *sent) { p.payloadType = 35 })},
+		"MPEG-TS":                      {isTS: true, replace: []string{videoSDP + soundSDP, "m=video 0 RTP/AVP 33\r\na=control:picture\r\n"}},
 		"SRTP of UniFi": {
 			encrypts: true, replace: []string{"a=control:", "a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:{key}\r\na=control:"},
 		},
 
 		// Pictures.
-		"no marker":                  {onPacket: func(_ *visit, p *sent) { p.isMarked = false }},
-		"all are marked, go2rtc 244": {onPacket: func(_ *visit, p *sent) { p.isMarked = true }},
-		"start codes in a unit":      {onPicture: joined},
-		"start codes in H.265":       {onPicture: joined, isHEVC: true, packetSize: 60_000},
-		"padded aggregate":           {onPicture: aggregated("\x78"), packetSize: 60_000},
-		"padded aggregate of H.265":  {onPicture: aggregated("\x60\x01"), packetSize: 60_000, isHEVC: true},
-		"maker's unit":               {onPicture: func(units [][]byte) [][]byte { return append(units, []byte("\x1fmaker")) }},
-		"timestamp for each packet":  {onPacket: inVideo(func(_ *visit, p *sent) { p.stamp += uint32(p.sequence % 8) })},
-		"one timestamp for all":      {onPacket: inVideo(func(_ *visit, p *sent) { p.stamp = 0 })},
-		"gaps in the sequence":       {onPacket: func(_ *visit, p *sent) { p.sequence *= 2 }},
-		"picture starts late":        {onPacket: inVideo(func(_ *visit, p *sent) { p.isLost = p.at < 8*time.Second })},
-		"clock of 1 kHz":             {replace: []string{"/90000", "/1000"}, onPacket: inVideo(func(_ *visit, p *sent) { p.stamp = uint32(p.at.Milliseconds()) })},
-		"no last fragment":           {onPacket: inVideo(withoutLastFlag)},
-		"extension and padding":      {onPacket: withExtension},
-		"stray payload type":         {onPacket: inVideo(func(v *visit, _ *sent) { v.write(sent{packet: packet{50, true, 0, []byte("\x65\x88")}, isVideo: true}) })},
-		"stray bytes":                {onPacket: func(v *visit, _ *sent) { v.out.WriteString("\r\n") }},
-		"zeros between frames":       {onPacket: func(v *visit, _ *sent) { v.out.WriteString("\x00\x00$\x00") }, beyondFFmpeg: true},
-		"own requests, Scrypted 531": {onPacket: inSound(func(v *visit, _ *sent) { v.out.WriteString("GET_PARAMETER * RTSP/1.0\r\nCSeq: 1\r\n\r\n") })},
-		"one fragment of H.265":      {isHEVC: true, packetSize: 60_000, onPacket: inVideo(asOneFragment), beyondFFmpeg: true},
+		"no marker":                     {onPacket: func(_ *visit, p *sent) { p.isMarked = false }},
+		"all are marked, go2rtc 244":    {onPacket: func(_ *visit, p *sent) { p.isMarked = true }},
+		"start codes in a unit, go2rtc": {onPicture: joined},
+		"start codes in H.265":          {onPicture: joined, isHEVC: true, packetSize: 60_000},
+		"padded aggregate":              {onPicture: aggregated("\x78"), packetSize: 60_000},
+		"padded aggregate of H.265":     {onPicture: aggregated("\x60\x01"), packetSize: 60_000, isHEVC: true},
+		"SEI and delimiter, go2rtc": {onPicture: func(units [][]byte) [][]byte {
+			return slices.Concat([][]byte{[]byte("\x09\xf0"), []byte("\x06\xe5\x01\x07\x80"), []byte("\x06\xe5\x01\x08\x80")}, units)
+		}},
+		"maker's unit":                  {onPicture: func(units [][]byte) [][]byte { return append(units, []byte("\x1fmaker")) }},
+		"timestamp for each packet":     {onPacket: inVideo(func(_ *visit, p *sent) { p.stamp += uint32(p.sequence % 8) })},
+		"one timestamp for all":         {onPacket: inVideo(func(_ *visit, p *sent) { p.stamp = 0 })},
+		"gaps in the sequence":          {onPacket: func(_ *visit, p *sent) { p.sequence *= 2 }},
+		"picture starts late":           {onPacket: inVideo(func(_ *visit, p *sent) { p.isLost = p.at < 8*time.Second })},
+		"clock of 1 kHz":                {replace: []string{"/90000", "/1000"}, onPacket: inVideo(func(_ *visit, p *sent) { p.stamp = uint32(p.at.Milliseconds()) })},
+		"no last fragment":              {onPacket: inVideo(withoutLastFlag)},
+		"extension and padding":         {onPacket: withExtension},
+		"stray payload type":            {onPacket: inVideo(func(v *visit, _ *sent) { v.write(sent{packet: packet{50, true, 0, []byte("\x65\x88")}, isVideo: true}) })},
+		"stray bytes":                   {onPacket: func(v *visit, _ *sent) { v.out.WriteString("\r\n") }},
+		"zeros between frames":          {onPacket: func(v *visit, _ *sent) { v.out.WriteString("\x00\x00$\x00") }, beyondFFmpeg: true},
+		"own requests":                  {onPacket: inSound(func(v *visit, _ *sent) { v.out.WriteString("GET_PARAMETER * RTSP/1.0\r\nCSeq: 1\r\n\r\n") })},
+		"one fragment of H.265, go2rtc": {isHEVC: true, packetSize: 60_000, onPacket: inVideo(asOneFragment), beyondFFmpeg: true},
 
 		// Sound.
-		"sound starts late":         {onPacket: inSound(func(_ *visit, p *sent) { p.isLost = p.at < 8*time.Second })},
-		"sound never comes":         {onPacket: inSound(func(_ *visit, p *sent) { p.isLost = true }), hasNoSound: true},
-		"sound on a 90 kHz clock":   {onPacket: inSound(func(_ *visit, p *sent) { p.stamp = p.stamp * 45 / 8 })},
-		"sound on a clock in ms":    {onPacket: inSound(func(_ *visit, p *sent) { p.stamp /= 16 })},
-		"sound skips 1.5 s":         {onPacket: inSound(func(_ *visit, p *sent) { p.stamp += 24_000 * uint32(min(p.at/(7*time.Second), 1)) })},
-		"wrong rate in rtpmap":      replacing("/16000/1", "/8000/2"),
-		"ADTS in each frame":        {onPacket: inSound(withADTS)},
+		"sound starts late":          {onPacket: inSound(func(_ *visit, p *sent) { p.isLost = p.at < 8*time.Second })},
+		"sound never comes":          {onPacket: inSound(func(_ *visit, p *sent) { p.isLost = true }), hasNoSound: true},
+		"sound on a 90 kHz clock":    {onPacket: inSound(func(_ *visit, p *sent) { p.stamp = p.stamp * 45 / 8 })},
+		"sound on a clock in ms":     {onPacket: inSound(func(_ *visit, p *sent) { p.stamp /= 16 })},
+		"sound skips 1.5 s":          {onPacket: inSound(func(_ *visit, p *sent) { p.stamp += 24_000 * uint32(min(p.at/(7*time.Second), 1)) })},
+		"wrong rate in rtpmap":       replacing("/16000/1", "/8000/2"),
+		"ADTS in each frame, go2rtc": {onPacket: inSound(withADTS)},
+		"only ADTS, go2rtc 1328": {onPacket: inSound(func(v *visit, p *sent) {
+			withADTS(v, p)
+			p.payload = p.payload[4:]
+		})},
 		"AAC in two fragments":      {onPacket: inSound(inTwoFragments)},
 		"damaged AAC, go2rtc 697":   {onPacket: inSound(func(v *visit, _ *sent) { v.write(sent{packet: packet{97, true, 0, []byte{0xff, 0xff, 1}}}) })},
 		"AAC without config":        {replace: []string{";config=1408", ""}, leftOut: errBadSound},

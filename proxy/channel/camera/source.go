@@ -269,7 +269,10 @@ func (s *Source) receive() (message, error) {
 
 func (t track) receive(frame []byte) {
 	if t.keys != nil {
-		frame, _ = t.keys.DecryptRTP(nil, frame, nil) // nil for a damaged one
+		plain, err := t.keys.DecryptRTP(nil, frame, nil)
+		if err == nil { // a relay may pass on the key of packets that it has decrypted
+			frame = plain
+		}
 	}
 
 	p, ok := parsePacket(frame)
