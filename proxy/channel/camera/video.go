@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/base64"
 	"encoding/binary"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +26,8 @@ type video struct {
 	sets  parameterSets
 	order decodingOrder
 	next  picture
+
+	furtherSets []byte // of the description, with their lengths; nil once the stream has its own
 
 	fragments      []byte // of one NAL unit
 	fragmentsStamp uint32
@@ -50,15 +53,29 @@ func newVideo(out *output, name string, f format) *video {
 	v := &video{out: out, sets: parameterSets{codec: name}}
 
 	fmtp := parameters(f.fmtp)
-	for _, key := range []string{"sprop-parameter-sets", "sprop-vps", "sprop-sps", "sprop-pps"} {
+	for _, key := range []string{"sprop-vps", "sprop-sps", "sprop-parameter-sets", "sprop-pps"} {
 		for text := range strings.SplitSeq(fmtp[key], ",") {
-			for unit := range bytes.SplitSeq(decodeBase64(text), []byte(startCode)) {
-				v.sets.read(bytes.TrimRight(unit, "\x00"))
+			for unit := range unitsOf(decodeBase64(text)) {
+				v.announce(unit)
 			}
 		}
 	}
 
 	return v
+}
+
+// announce takes a parameter set of the description. The header has room for only one PPS.
+func (v *video) announce(unit []byte) {
+	earlier := v.sets.pps
+	v.sets.read(unit)
+
+	if earlier != nil && !bytes.Equal(earlier, v.sets.pps) && len(v.furtherSets) < codec.MaxHeader {
+		v.furtherSets = appendUnit(v.furtherSets, earlier)
+	}
+}
+
+func appendUnit(picture, unit []byte) []byte {
+	return append(binary.BigEndian.AppendUint32(picture, uint32(len(unit))), unit...)
 }
 
 // decodeBase64 needs no padding, and returns what comes before a fault.
@@ -69,10 +86,19 @@ func decodeBase64(text string) []byte {
 
 const startCode = "\x00\x00\x01"
 
-// addUnits takes one NAL unit, or several with start codes between them, as some cameras send them.
+// unitsOf yields one NAL unit, or several with start codes between them, as some cameras send them.
+func unitsOf(b []byte) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for unit := range bytes.SplitSeq(b, []byte(startCode)) {
+			if !yield(bytes.TrimRight(unit, "\x00")) {
+				return
+			}
+		}
+	}
+}
+
 func (v *video) addUnits(b []byte, stamp uint32) {
-	for unit := range bytes.SplitSeq(b, []byte(startCode)) {
-		unit = bytes.TrimRight(unit, "\x00")
+	for unit := range unitsOf(b) {
 		if v.isForDecoder(unit) {
 			v.add(unit, stamp)
 		}
@@ -102,6 +128,13 @@ func (v *video) add(unit []byte, stamp uint32) {
 	v.sets.read(unit)
 	v.hasKeyFrames = v.hasKeyFrames || role.IsKey()
 
+	if role == codec.SPS {
+		v.furtherSets = nil
+	}
+	if role == codec.IDR && !p.hasSlice {
+		p.data = append(p.data, v.furtherSets...)
+	}
+
 	if isSlice && !p.hasSlice {
 		p.stamp = stamp
 		p.hasSlice = true
@@ -111,7 +144,7 @@ func (v *video) add(unit []byte, stamp uint32) {
 		p.arrived = v.out.now
 	}
 	p.isKey = p.isKey || role.IsKey()
-	p.data = append(binary.BigEndian.AppendUint32(p.data, uint32(len(unit))), unit...)
+	p.data = appendUnit(p.data, unit)
 
 	if len(p.data) > maxPicture {
 		*p = picture{}

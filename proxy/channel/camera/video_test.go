@@ -2,6 +2,7 @@ package camera
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -62,6 +63,18 @@ func TestPicturesAndHeadersNeedNoTrueMarkers(t *testing.T) {
 				t.Errorf("all markers %t: got %v; want %v", marker, got, c.want)
 			}
 		}
+	}
+}
+
+func TestEachPPSOfTheDescriptionReachesTheDecoder(t *testing.T) {
+	out := &output{now: time.Now()}
+	v := newVideo(out, codec.H264, format{fmtp: "sprop-parameter-sets=Z0LACw==,aM4=,aFM="})
+	v.read(packet{payload: []byte("\x65\x88")})
+	v.finish()
+
+	all := string(out.queue[0].Data) + string(out.queue[1].Data)
+	if !strings.Contains(all, "\x02\x68\xce") || !strings.Contains(all, "\x02\x68\x53") {
+		t.Errorf("the header and the key frame are %x", all)
 	}
 }
 
