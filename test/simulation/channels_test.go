@@ -450,7 +450,7 @@ func (s *studio) crashPeers() {
 }
 
 func (s *studio) checkSpread() {
-	time.Sleep(25 * time.Second)
+	time.Sleep(time.Minute + 25*time.Second) // for a minute after a death, channels stay where they are
 	loads := make(map[string]int)
 	for _, runners := range s.settle() {
 		loads[runners[0].peer.id]++

@@ -354,7 +354,9 @@ func (r *round) mayMove(stream string, owner *peer) bool {
 	if owner == nil || r.peers.Silence(owner.Peer, r.now) > 0 || !owner.has(stream) {
 		return false
 	}
-	return !owner.Offers[stream].HasOutputs && r.placed[stream].IsZero()
+
+	isOnProbation := len(r.current[stream].Deaths.List) > 0 // at a host that keeps failing, it would become a suspect
+	return !owner.Offers[stream].HasOutputs && r.placed[stream].IsZero() && !isOnProbation
 }
 
 func (r *round) evensOut(stream string, from, to *peer) bool {

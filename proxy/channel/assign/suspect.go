@@ -129,8 +129,16 @@ func (r *round) pauseFor(d Deaths) time.Duration {
 	living := len(r.present)
 	risksMajority := living < d.Peers && 2*(living-1) <= d.Peers
 
+	if risksMajority {
+		return LastPause
+	}
+	return d.Pause()
+}
+
+// Pause returns how long a channel pauses after these deaths, if the cluster can spare a peer.
+func (d Deaths) Pause() time.Duration {
 	switch {
-	case risksMajority, len(d.List) > maxDeaths+1:
+	case len(d.List) > maxDeaths+1:
 		return LastPause
 	case len(d.List) > maxDeaths:
 		return longPause

@@ -122,3 +122,18 @@ func TestPeersThatDieTogetherMakeNoPause(t *testing.T) {
 	}
 	f.requirePause(0)
 }
+
+func TestHostThatKeepsFailingPausesNoChannel(t *testing.T) {
+	c := threePeers(6, assign.Offer{})
+	for process := range int64(5) {
+		c.offer("a", assign.Offer{}, streams(6)...).Process = process + 1
+		c.run(14 * time.Second)
+
+		delete(c.reports, "a")
+		for _, change := range c.run(8 * time.Second) {
+			if change.Deaths.Paused {
+				t.Fatalf("after %d deaths: %+v", process+1, change)
+			}
+		}
+	}
+}

@@ -27,8 +27,8 @@ func whyPaused(name lb.Stream, d assign.Deaths) string {
 		names = append(names, death.Name)
 	}
 
-	return fmt.Sprintf("it is paused, because %s died in turn while they had it; start them, or release it with srsx channel switch %s auto",
-		strings.Join(names, ", "), name.Short())
+	return fmt.Sprintf("it pauses for %s, or longer while peers are missing, because %s died in turn while they had it; to end that: srsx channel switch %s auto",
+		d.Pause(), strings.Join(names, ", "), name.Short())
 }
 
 // endPause forgets the deaths of a paused channel.
