@@ -60,6 +60,18 @@ func TestCameraIsAddedCorrectedAndRemoved(t *testing.T) {
 	waittest.Eventually(t, "the camera is free", func() bool { return cam.Connections.Load() == 0 })
 }
 
+func TestReplacedCameraEndsThePublication(t *testing.T) {
+	t.Parallel()
+	cam := cameratest.Start(t, cameratest.Config{})
+	p := agenttest.Start(t, agenttest.Options{Config: allowCameras})
+	o := p.StartOrigin(t, origintest.Config{})
+
+	for n, address := range []string{cam.Address, cam.Address + "?other"} {
+		p.Run("channel", "add", "live/show", address, "-no-try") // the second warns
+		waittest.Eventually(t, "the camera has its own publication", func() bool { return len(o.Seen("publish")) > n })
+	}
+}
+
 func TestCameraFromStandardInputWithUnknownSound(t *testing.T) {
 	t.Parallel()
 	cam := cameratest.Start(t, cameratest.Config{Sound: &format.G722{}})

@@ -110,6 +110,12 @@ func (r *runs) reviewRun(ctx context.Context, s *snapshot, name lb.Stream, curre
 	case !isDefined:
 		r.logEnd(ctx, name, "the configuration no longer has it")
 		current.stop()
+	case isOtherCamera(current.spec, definition.Spec):
+		r.logEnd(ctx, name, "its camera is replaced")
+		current.stop()
+		if definition.OnDemand {
+			r.visits[name] = visit{id: time.Now().UnixNano()}
+		}
 	case definition.OnDemand && r.wanted[name].IsZero():
 		r.logEnd(ctx, name, "it has no viewers")
 		r.lastRuns[name] = lastRun{current.spec.Inputs, current.Status().Inputs, time.Now()}
@@ -120,6 +126,18 @@ func (r *runs) reviewRun(ctx context.Context, s *snapshot, name lb.Stream, curre
 			r.wanted[name] = time.Now()
 		}
 	}
+}
+
+// isOtherCamera reports whether a channel of a camera keeps none of its inputs. It is then another show, whose
+// viewers may have no right to the pictures of the last one.
+func isOtherCamera(old, next channel.Spec) bool {
+	isCamera := func(in channel.Input) bool {
+		_, ok := in.Address.Camera()
+		return ok
+	}
+	stays := func(in channel.Input) bool { return in.File == "" && slices.Contains(next.Inputs, in) }
+
+	return !slices.ContainsFunc(old.Inputs, stays) && slices.ContainsFunc(old.Inputs, isCamera)
 }
 
 func (r *runs) logEnd(ctx context.Context, name lb.Stream, why string) {
