@@ -1,3 +1,6 @@
+// The certificates of some cameras have a negative serial number.
+//go:debug x509negativeserial=1
+
 // Command srsx is a media proxy in front of SRS and other origins, and the client of its API.
 package main
 

@@ -1,6 +1,10 @@
+// The certificates of some cameras have a negative serial number.
+//go:debug x509negativeserial=1
+
 package camera
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -140,10 +144,10 @@ func TestFullCameraIsAskedAgainAtOnce(t *testing.T) {
 
 func TestRefusalsAndEchoesAreExplainedInOwnWords(t *testing.T) {
 	for want, h := range map[string]*habit{
-		"the camera answers with status 453": {onAnswer: on("PLAY", func(_ *visit, x *exchange) { x.status = "453 right" })},
-		"the camera sends unknown video":     replacing("H264", "right"),
-		"the camera sends no picture":        {onPacket: inVideo(func(_ *visit, p *sent) { p.isLost = true })},
-		errBadRedirect.Reason:                replacing("200 OK", "302 Found\r\nLocation: rtsp://admin:right"),
+		"the camera is full (status 453)": {onAnswer: on("PLAY", func(_ *visit, x *exchange) { x.status = "453 right" })},
+		"the camera sends unknown video":  replacing("H264", "right"),
+		"the camera sends no picture":     {onPacket: inVideo(func(_ *visit, p *sent) { p.isLost = true })},
+		errBadRedirect.Reason:             replacing("200 OK", "302 Found\r\nLocation: rtsp://admin:right"),
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			_, err := play(t, NewClient(&oddCamera{habit: h, film: fakeFilm(h)}), h.addressAt("camera"))
@@ -185,7 +189,12 @@ func TestLoginStaysWithItsHost(t *testing.T) {
 func TestCertificateIsPinnedAsTheRefusalSays(t *testing.T) {
 	server := httptest.NewTLSServer(nil)
 	server.Close()
-	pin := fmt.Sprintf("#sha256=%x", sha256.Sum256(server.Certificate().Raw))
+
+	certificate := bytes.Clone(server.Certificate().Raw)
+	serial := bytes.Index(certificate, []byte("\xa0\x03\x02\x01\x02\x02")) + 7 // after the version
+	certificate[serial] = 0x80                                                 // negative, as at some cameras
+	server.TLS.Certificates[0].Certificate = [][]byte{certificate}
+	pin := fmt.Sprintf("#sha256=%x", sha256.Sum256(certificate))
 	cam := cameratest.Start(t, cameratest.Config{TLS: server.TLS})
 	wrongLogin := strings.Replace(cam.Address, cameratest.Password, "wrong", 1) // the camera would count it
 

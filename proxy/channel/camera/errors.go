@@ -28,7 +28,7 @@ var (
 	errNoPicture   = Error{"the camera sends no picture", tryFFplay}
 	errLongAnswer  = Error{"the camera's answer is too long", checkClients}
 	errKeys        = Error{"srsx cannot read the camera's key for SRTP", "switch off SRTP in the camera, or in its address"}
-	errTLS         = Error{"the camera does not speak TLS 1.2 or later", "check that this is its port for rtsps, or use rtsp://"}
+	errTLS         = Error{"the camera offers no version or cipher of TLS that srsx has", "check that this is its port for rtsps, update its firmware, or use rtsp://"}
 	errRedirects   = Error{"the camera redirects in a circle", useServer}
 	errBadRedirect = Error{"the camera redirects to an address that is not valid, or has no TLS", useServer}
 	errOtherHost   = Error{"the camera redirects to another host, which asks for a login", useServer + ": a login goes only to the host in its address"}
@@ -99,7 +99,7 @@ func explain(err error) error {
 }
 
 func explainStatus(status int) error {
-	const unsupportedTransport = 461
+	const notEnoughBandwidth, unsupportedTransport = 453, 461
 
 	switch status {
 	case http.StatusUnauthorized:
@@ -108,6 +108,8 @@ func explainStatus(status int) error {
 		return Error{"the camera is full, or does not let this user watch (status 403)", "close its other clients, and check the user's login and rights"}
 	case http.StatusNotFound, http.StatusBadRequest:
 		return Error{fmt.Sprintf("the camera has no stream at this path (status %d)", status), "look up the RTSP path in the camera's manual"}
+	case notEnoughBandwidth:
+		return Error{"the camera is full (status 453)", "close its other clients"}
 	case unsupportedTransport:
 		return Error{"the camera does not send by TCP", "switch on RTSP over TCP in its settings"}
 	default:

@@ -208,6 +208,8 @@ func habits() map[string]*habit {
 		"maker's unit":                  {onPicture: func(units [][]byte) [][]byte { return append(units, []byte("\x1fmaker")) }},
 		"timestamp for each packet":     {onPacket: inVideo(func(_ *visit, p *sent) { p.stamp += uint32(p.sequence % 8) })},
 		"one timestamp for all":         {onPacket: inVideo(func(_ *visit, p *sent) { p.stamp = 0 })},
+		"timestamps in ms":              {onPacket: inVideo(func(_ *visit, p *sent) { p.stamp = uint32(p.at.Milliseconds()) })},
+		"timestamps that fall":          {onPacket: inVideo(func(_ *visit, p *sent) { p.stamp = uint32(1e6 - 45*p.at.Milliseconds()) })},
 		"gaps in the sequence":          {onPacket: func(_ *visit, p *sent) { p.sequence *= 2 }},
 		"picture starts late":           {onPacket: inVideo(func(_ *visit, p *sent) { p.isLost = p.at < 8*time.Second })},
 		"clock of 1 kHz":                {replace: []string{"/90000", "/1000"}, onPacket: inVideo(func(_ *visit, p *sent) { p.stamp = uint32(p.at.Milliseconds()) })},
@@ -335,7 +337,7 @@ func watch(t *testing.T, source *Source, f film, pictures int) (w watched) {
 func (w watched) requireEvenPictures(t *testing.T) {
 	t.Helper()
 
-	for i := 3; i < len(w.pictures); i++ {
+	for i := 2 * maxTinySteps; i < len(w.pictures); i++ {
 		if step := w.pictures[i] - w.pictures[i-1]; step < 50 || step > 150 {
 			t.Fatalf("picture %d comes %d ms after the one before", i, step)
 		}

@@ -5,6 +5,10 @@ import "time"
 const (
 	// maxJump is how far a timestamp may be before the last one, or ahead of the time that has passed.
 	maxJump = 2 * time.Second
+	// After maxTinySteps in a row below minStep, a clock stands still, counts in another unit or runs backwards.
+	// The track then goes by arrival. B-frames step back too, but not so often.
+	minStep      = 4 * time.Millisecond
+	maxTinySteps = 6
 	// syncWindow is the time in which some frame of each track is expected to arrive without delay.
 	syncWindow = 5 * time.Second
 	// Tracks that are less than minSkew apart stay as they are. Beyond maxSkew, they meet in one step.
@@ -40,6 +44,8 @@ type clock struct {
 	stamp   uint32
 	heardAt time.Time
 
+	tinySteps int // in a row; it stays at maxTinySteps
+
 	lag    time.Duration // from a frame's time to its arrival; the lowest of this window
 	hasLag bool
 	oldLag time.Duration // of the window before; a stall may hide the true lag in this one
@@ -55,13 +61,19 @@ func (l *timeline) timeOf(c *clock, stamp uint32, now time.Time) time.Duration {
 
 	step := int64(int32(stamp - c.stamp))
 	passed := now.Sub(c.heardAt)
-	standsStill := step == 0 && c.ticks == 0
+	if c.duration(step) >= minStep && c.tinySteps < maxTinySteps {
+		c.tinySteps = 0
+	} else {
+		c.tinySteps = min(c.tinySteps+1, maxTinySteps)
+	}
 
 	switch {
 	case c.heardAt.IsZero():
 		c.base = now.Sub(l.start) + maxJump // so that no time is negative
 		c.oldLag = -maxJump
-	case c.duration(step) < -maxJump, c.duration(step) > passed+maxJump, standsStill:
+	case c.tinySteps == maxTinySteps:
+		c.base += max(passed, now.Sub(l.start)+maxJump-c.position()) // the first time, it also makes up for those steps
+	case c.duration(step) < -maxJump, c.duration(step) > passed+maxJump:
 		c.base += passed
 	default:
 		c.ticks += step
