@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -44,11 +45,19 @@ func hideLogins(_ []string, a slog.Attr) slog.Attr {
 	if a.Value.Kind() == slog.KindString {
 		return slog.String(a.Key, urltext.HideLogins(a.Value.String()))
 	}
-	if err, isError := a.Value.Any().(error); isError {
-		return slog.String(a.Key, urltext.HideLogins(fmt.Sprint(err)))
-	}
 
-	return a
+	switch value := a.Value.Any().(type) {
+	case error:
+		return slog.String(a.Key, urltext.HideLogins(fmt.Sprint(value)))
+	case []string:
+		hidden := slices.Clone(value)
+		for i, text := range value {
+			hidden[i] = urltext.HideLogins(text)
+		}
+		return slog.Any(a.Key, hidden)
+	default:
+		return a
+	}
 }
 
 const logTailLines = 2000
