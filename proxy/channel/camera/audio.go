@@ -148,7 +148,7 @@ func withoutADTS(frame []byte) (frames [][]byte) {
 // write takes the frames of one packet, and the samples in each.
 func (a *audio) write(frames [][]byte, samples int, stamp uint32) {
 	line := &a.out.timeline
-	if len(frames) == 0 || line.start.IsZero() { // with sound first, the channel would start without a picture
+	if len(frames) == 0 {
 		return
 	}
 	if line.hasWrongSound() {
@@ -163,8 +163,8 @@ func (a *audio) write(frames [][]byte, samples int, stamp uint32) {
 
 	for i, frame := range frames {
 		line.observe(&line.audio, line.timeOf(&line.audio, stamp+uint32(i*samples), a.out.now), a.out.now)
-		at := line.audio.position() // after any set-back
-		if at < line.soundEnd {
+		at := line.audio.position()                   // after any set-back
+		if at < line.soundEnd || !line.hasPicture() { // with sound first, the channel would start without a picture
 			continue
 		}
 

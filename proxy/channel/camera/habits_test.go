@@ -28,7 +28,7 @@ type habit struct {
 	timeout     time.Duration // of the session
 
 	isHEVC, isTS, encrypts, setsOnlyInSDP bool
-	g711Rate, packetSize                  int
+	g711Rate, packetSize, batch           int
 
 	onAnswer  func(v *visit, x *exchange)
 	onPicture func(units [][]byte) [][]byte
@@ -210,6 +210,7 @@ func habits() map[string]*habit {
 		"one timestamp for all":         {onPacket: inVideo(func(_ *visit, p *sent) { p.stamp = 0 })},
 		"timestamps in ms":              {onPacket: inVideo(func(_ *visit, p *sent) { p.stamp = uint32(p.at.Milliseconds()) })},
 		"timestamps that fall":          {onPacket: inVideo(func(_ *visit, p *sent) { p.stamp = uint32(1e6 - 45*p.at.Milliseconds()) })},
+		"batches of a second":           {batch: 10},
 		"gaps in the sequence":          {onPacket: func(_ *visit, p *sent) { p.sequence *= 2 }},
 		"picture starts late":           {onPacket: inVideo(func(_ *visit, p *sent) { p.isLost = p.at < 8*time.Second })},
 		"clock of 1 kHz":                {replace: []string{"/90000", "/1000"}, onPacket: inVideo(func(_ *visit, p *sent) { p.stamp = uint32(p.at.Milliseconds()) })},
@@ -352,6 +353,10 @@ func (w watched) requireSound(t *testing.T, h *habit) {
 	from, _ := slices.BinarySearch(w.sound, end-30_000)
 	if wantsSound := !h.hasNoSound && h.leftOut == (Error{}); wantsSound != (from < len(w.sound)) || !slices.IsSorted(w.sound) {
 		t.Fatalf("%d frames of sound, of which %d are recent; sorted: %t", len(w.sound), len(w.sound)-from, slices.IsSorted(w.sound))
+	}
+
+	if h.batch > 0 && w.sound[0] > w.pictures[0]+250 { // SRS distorts the timestamps of tracks that are further apart
+		t.Errorf("the sound starts at %d ms, and the pictures at %d", w.sound[0], w.pictures[0])
 	}
 
 	last := end - 30_000

@@ -118,7 +118,9 @@ func (c *oddCamera) serve(conn net.Conn) {
 			v.sendMedia()
 		}
 
-		_, _ = v.out.WriteTo(conn) // the reader notices the end
+		if v.ticks == 0 || (v.ticks-1)%max(v.batch, 1) == 0 {
+			_, _ = v.out.WriteTo(conn) // the reader notices the end
+		}
 	}
 }
 

@@ -27,7 +27,7 @@ const (
 type timeline struct {
 	video, audio clock
 
-	start     time.Time // when the first packet of video came
+	start     time.Time // when the first frame came
 	windowEnd time.Time
 	skew      time.Duration // that the pictures have yet to move
 
@@ -51,13 +51,18 @@ type clock struct {
 	oldLag time.Duration // of the window before; a stall may hide the true lag in this one
 }
 
-// timeOf returns the time of a timestamp that has arrived now. Where a clock starts or jumps, it goes on
-// by the time that has passed.
-func (l *timeline) timeOf(c *clock, stamp uint32, now time.Time) time.Duration {
+// begin notes the arrival of a frame, if it is the first.
+func (l *timeline) begin(now time.Time) {
 	if l.start.IsZero() {
 		l.start = now
 		l.windowEnd = now.Add(syncWindow)
 	}
+}
+
+// timeOf returns the time of a timestamp that has arrived now. Where a clock starts or jumps, it goes on
+// by the time that has passed.
+func (l *timeline) timeOf(c *clock, stamp uint32, now time.Time) time.Duration {
+	l.begin(now)
 
 	step := int64(int32(stamp - c.stamp))
 	passed := now.Sub(c.heardAt)
@@ -115,7 +120,7 @@ func (l *timeline) observe(c *clock, at time.Duration, now time.Time) {
 // setBackSound keeps a fault of the sound's clock from making the pictures jump.
 func (l *timeline) setBackSound(now time.Time) {
 	lead := min(l.video.lag, l.video.oldLag) - l.audio.lag
-	if lead <= maxLead {
+	if lead <= maxLead || !l.hasPicture() {
 		return
 	}
 
@@ -151,6 +156,8 @@ func (c *clock) move(by time.Duration) {
 	c.lag -= by
 	c.oldLag -= by
 }
+
+func (l *timeline) hasPicture() bool { return !l.video.heardAt.IsZero() }
 
 // hasWrongSound reports whether the sound has more samples than its rate allows. No player could keep up with it.
 func (l *timeline) hasWrongSound() bool { return l.setBacks > maxSetBacks }

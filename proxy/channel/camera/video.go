@@ -142,6 +142,7 @@ func (v *video) add(unit []byte, stamp uint32) {
 	}
 	if isSlice {
 		p.arrived = v.out.now
+		v.out.begin(p.arrived)
 	}
 	p.isKey = p.isKey || role.IsKey()
 	p.data = appendUnit(p.data, unit)
