@@ -76,7 +76,7 @@ func (s *parameterSets) avcRecord() (record []byte, reorder uint32) {
 	return appendSet(append(record, 1), s.pps), reorder
 }
 
-// hevcRecord follows ISO 14496-15, section 8.3.3.1. What it needs comes early in the SPS, so a later fault does no harm.
+// hevcRecord follows ISO 14496-15, section 8.3.3.1. What it needs comes early in the SPS, so the first one need not be valid.
 func (s *parameterSets) hevcRecord() (record []byte, reorder uint32) {
 	const profileAt, profileEnd = 3, 15 // the general profile, tier and level in the SPS
 
@@ -86,7 +86,10 @@ func (s *parameterSets) hevcRecord() (record []byte, reorder uint32) {
 	}
 
 	var sps h265.SPS
-	_ = sps.Unmarshal(s.sps)
+	err := sps.Unmarshal(s.sps)
+	if err != nil && s.header != nil { // more likely damage, which can crash SRS
+		return nil, 0
+	}
 
 	layers := (sps.MaxSubLayersMinus1+1)<<3 | plain[2]&1<<2
 	record = slices.Concat([]byte{1}, plain[profileAt:profileEnd], []byte{

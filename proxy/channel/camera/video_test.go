@@ -78,6 +78,19 @@ func TestEachPPSOfTheDescriptionReachesTheDecoder(t *testing.T) {
 	}
 }
 
+func TestDamagedSPSReplacesNoHeaderOfH265(t *testing.T) {
+	sets := parameterSets{codec: codec.H265}
+	for _, unit := range fakeFilm(&habit{isHEVC: true}).sets {
+		sets.read(unit)
+	}
+	first := sets.newHeader()
+
+	sets.read(append(slices.Clone(sets.sps), 1))
+	if second := sets.newHeader(); first == nil || second != nil {
+		t.Errorf("the headers are %x and %x; want only the first", first, second)
+	}
+}
+
 func TestMarkedPictureDoesNotWaitForTheNext(t *testing.T) {
 	out := &output{now: time.Now()}
 	v := newVideo(out, codec.H264, format{})
