@@ -3,6 +3,7 @@
 package real
 
 import (
+	"slices"
 	"syscall"
 	"time"
 
@@ -51,6 +52,10 @@ func (b *channelShow) play(m mishap) {
 	if m == mainsOriginKilled && b.originOf(mainInput) == b.originOf(channelName) {
 		m = channelOriginKilled
 	}
+	if m == runnerKilled && slices.ContainsFunc(b.acts, func(a act) bool { return a.mishap == runnerKilled }) {
+		b.linger(time.Minute) // a second death within that time would pause the channel
+	}
+
 	before := b.inputs
 	b.inputs, _ = before.after(m)
 	a := act{mishap: m, from: time.Now(), clip: b.inputs.onAir(), pause: b.promisedPause(m, before)}
