@@ -155,6 +155,17 @@ func TestAddedChannelsOutlastEachOtherAndTheConfiguration(t *testing.T) {
 	requireTexts(t, "apply", shown.String(), "has no effect until you run srsx channel remove cams/0")
 }
 
+func TestChannelAddCallsNoSlowCameraBroken(t *testing.T) {
+	t.Parallel()
+	peer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = fmt.Fprint(w, `{"code":0,"data":{"display":"cams/door","inputs":[{"name":"rtsp://camera/***","state":"connecting"}]}}`)
+	}))
+	defer peer.Close()
+
+	_, out, errs := agenttest.Run("channel", "add", "-addr", peer.URL, "cams/door", "rtsp://camera/a")
+	requireTexts(t, "add", out+errs, "is still connecting", "has no media yet")
+}
+
 func TestChannelAddNamesAPeerThatIsTooOld(t *testing.T) {
 	t.Parallel()
 	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

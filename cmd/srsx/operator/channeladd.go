@@ -46,12 +46,17 @@ func addChannel(ctx context.Context, c call) error {
 	}
 
 	err = c.printAdded(added)
-	if err == nil && request.Try && !slices.ContainsFunc(added.Inputs, answers) {
+	switch {
+	case err != nil, !request.Try, slices.ContainsFunc(added.Inputs, answers):
+		return err
+	case slices.ContainsFunc(added.Inputs, isConnecting):
+		return errors.New("the channel is stored, but has no media yet; srsx channel inspect shows how it goes on")
+	default:
 		return errors.New("the channel is stored, but gets no media; add it again to correct its address")
 	}
-
-	return err
 }
+
+func isConnecting(in admin.ChannelInput) bool { return in.State == "connecting" }
 
 // readAddress returns an argument, the line in the file of @FILE, or that of standard input for -.
 func (c call) readAddress(ctx context.Context, argument string) (string, error) {
@@ -131,9 +136,12 @@ func (c call) printAdded(added admin.AddedChannel) error {
 
 func describeTry(channel admin.Channel) (lines []string) {
 	for _, in := range channel.Inputs {
-		if answers(in) {
+		switch {
+		case answers(in):
 			lines = append(lines, in.Name+" answers with "+in.Codecs+".")
-		} else {
+		case isConnecting(in):
+			lines = append(lines, in.Name+" is still connecting.")
+		default:
 			lines = append(lines, in.Name+" does not work: "+cmp.Or(in.Reason, channel.Reason)+".")
 		}
 
