@@ -25,6 +25,7 @@ type video struct {
 	out   *output
 	sets  parameterSets
 	order decodingOrder
+	shown time.Duration // of the last picture
 	next  picture
 
 	furtherSets []byte // of the description, with their lengths; nil once the stream has its own
@@ -34,6 +35,7 @@ type video struct {
 
 	trustsMarker bool // RTP's marker has come at the end of a picture
 	marksSlices  bool // it has also come within one
+	hasBSlices   bool // of H.264
 	hasKeyFrames bool // the stream has shown a proper one
 }
 
@@ -143,6 +145,7 @@ func (v *video) add(unit []byte, stamp uint32) {
 	if isSlice {
 		p.arrived = v.out.now
 		v.out.begin(p.arrived)
+		v.hasBSlices = v.hasBSlices || v.isBSlice(unit)
 	}
 	p.isKey = p.isKey || role.IsKey()
 	p.data = appendUnit(p.data, unit)
@@ -173,6 +176,11 @@ func (v *video) isIntraSlice(unit []byte) bool {
 	return v.sets.codec == codec.H264 && (unit[1]>>4 == 0b1_011 || unit[1] == 0b1_0001000)
 }
 
+// isBSlice reports whether a first slice of H.264 has slice_type 1 or 6.
+func (v *video) isBSlice(unit []byte) bool {
+	return v.sets.codec == codec.H264 && (unit[1]>>4 == 0b1_010 || unit[1]>>2 == 0b1_00111)
+}
+
 // finish writes the picture, after a header if the parameter sets are new.
 func (v *video) finish() {
 	p := v.next
@@ -190,6 +198,11 @@ func (v *video) finish() {
 
 	line := &v.out.timeline
 	shown := line.timeOf(&line.video, p.stamp, p.arrived)
+	if !v.hasBSlices && v.sets.reorder == 0 { // a step back is then jitter, for which MediaMTX cuts its viewers
+		shown = max(shown, v.shown+time.Millisecond)
+	}
+	v.shown = shown
+
 	decoded := v.order.timeOf(shown, v.sets.reorder)
 	line.observe(&line.video, decoded, p.arrived)
 

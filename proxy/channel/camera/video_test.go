@@ -91,6 +91,24 @@ func TestDamagedSPSReplacesNoHeaderOfH265(t *testing.T) {
 	}
 }
 
+func TestOnlyBFramesMayBeShownEarlier(t *testing.T) {
+	for slice, mayStepBack := range map[string]bool{"\x41\x9a": false, "\x01\x9e": true} {
+		out := &output{now: time.Now()}
+		v := newVideo(out, codec.H264, format{})
+		for n := range 20 {
+			v.read(packet{isMarked: true, stamp: uint32(n*9000 + (n+1)%2*12_000), payload: []byte(slice)})
+		}
+
+		var shown []uint32
+		for _, m := range out.queue[10:] {
+			shown = append(shown, m.Timestamp+uint32(tag.First(m.Type, m.Data).Delay))
+		}
+		if slices.IsSorted(shown) == mayStepBack {
+			t.Errorf("slices %x are shown at %v", slice, shown)
+		}
+	}
+}
+
 func TestMarkedPictureDoesNotWaitForTheNext(t *testing.T) {
 	out := &output{now: time.Now()}
 	v := newVideo(out, codec.H264, format{})
