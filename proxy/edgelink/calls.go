@@ -106,6 +106,7 @@ type terms struct {
 	AsksEach      bool          `json:"asks_each,omitempty"` // no verdict is shared
 	HearsEnds     bool          `json:"hears_ends,omitempty"`
 	Reconnect     time.Duration `json:"reconnect,omitempty"` // see [access.Config]
+	WayKey        []byte        `json:"way_key,omitempty"`   // see [HubConfig.WayKey]
 }
 
 // revocable is the part of a grant that can end a session.

@@ -55,7 +55,8 @@ func startUpstream(t *testing.T, grant proxy.Grant) *upstream {
 
 	u := &upstream{grant: grant, conns: make(chan net.Conn)}
 	u.hub = NewHub(HubConfig{
-		Gate: u, Locator: u, Guard: guard, Hooks: hooks, Audience: guard.Audience, Held: func() error { return nil },
+		WayKey: func(string) [32]byte { return [32]byte{1} },
+		Gate:   u, Locator: u, Guard: guard, Hooks: hooks, Audience: guard.Audience, Held: func() error { return nil },
 		Group: group.New("id", "peer"), Log: log,
 	})
 	u.handler = u.hub

@@ -43,6 +43,8 @@ type HubConfig struct {
 	Audience func(lb.Stream) access.Audience
 	// Alert has the health of streams judged again.
 	Alert func(ctx context.Context, streams []lb.Stream)
+	// WayKey returns the key with which peers sign the way back from the edges of a token.
+	WayKey func(token string) [32]byte
 	// Held returns why this peer does not know the rules yet, or nil.
 	Held    func() error
 	Group   *group.Group
@@ -218,12 +220,13 @@ func (h *Hub) log() *slog.Logger {
 	return slog.New(slog.DiscardHandler)
 }
 
-func (h *Hub) terms() terms {
+func (h *Hub) terms(token string) terms {
 	c := &h.config
+	wayKey := c.WayKey(token)
 
 	return terms{
 		Now: time.Now(), VHosts: c.VHosts.Names(), GuardsPlay: c.Gate.Guards(false), GuardsPublish: c.Gate.Guards(true),
-		AsksEach: h.asksEach(), HearsEnds: c.Hooks.HasOnStop(), Reconnect: c.Guard.Reconnect(),
+		AsksEach: h.asksEach(), HearsEnds: c.Hooks.HasOnStop(), Reconnect: c.Guard.Reconnect(), WayKey: wayKey[:],
 	}
 }
 

@@ -124,7 +124,7 @@ func (l *link) endIfRevoked() {
 func (l *link) sync(q syncQuestion) syncAnswer {
 	l.note(&q)
 
-	a := syncAnswer{Terms: l.hub.terms(), Recheck: l.takeRecheck()} // before the grants, so that no change is missed
+	a := syncAnswer{Terms: l.hub.terms(l.token.Name), Recheck: l.takeRecheck()} // before the grants, so that no change is missed
 	a.Revoked = l.revokedAmong(firstOf(q.Grants, maxRemembered))
 	for _, stream := range firstOf(q.Watched, maxRemembered) {
 		a.Watched = append(a.Watched, l.hub.protectionOf(stream))

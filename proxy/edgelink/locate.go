@@ -18,6 +18,13 @@ func (c *Client) Report(ctx context.Context, report lb.EdgeReport) (lb.EdgeDrain
 	return callReport.AskVia(ctx, c.send, report)
 }
 
+// WayKey returns the result of [HubConfig.WayKey] at upstream. It is zero until upstream has sent one.
+func (c *Client) WayKey() (key [32]byte) {
+	copy(key[:], c.known.Load().WayKey)
+
+	return key
+}
+
 // Locate asks the [Locator] of upstream. In the answer, this edge has the name that it uses itself.
 func (c *Client) Locate(ctx context.Context, question lb.EdgeQuestion) ([]lb.EdgeSite, error) {
 	found, err := ask(ctx, c, callLocate, question)

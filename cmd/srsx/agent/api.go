@@ -21,6 +21,7 @@ import (
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/edgelink"
 	"srsx/proxy/http/httpstream"
+	"srsx/proxy/http/httpstream/wayback"
 	"srsx/proxy/session/access"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/web/address"
@@ -63,9 +64,12 @@ func (a *agent) newAdmin() *admin.Server {
 }
 
 func (a *agent) newSite() *site.Site {
+	const purpose = "way back"
+
 	return &site.Site{
 		Settings: a.config, Listeners: a.listeners, Certs: a.certs, VHosts: a.vhosts, Guard: a.guard, Balancer: a.balancer, Edges: &a.board,
 		Book: address.Book{Balancer: a.balancer, ProfileOf: a.kinds.Of, Edge: a.config.Role != "proxy"}, Node: a.node,
+		ClusterKey: backend.SigningKey(a.backend.Fleet, purpose, wayback.Key(backend.DeriveKey(a.localKey, purpose))), Link: a.link,
 	}
 }
 

@@ -132,3 +132,38 @@ func TestLinkOfAnEarlierReleaseEndsWithARevocation(t *testing.T) {
 	get(200, "cam.m3u8?key="+stays.Secret)
 	get(200, link)
 }
+
+// Upstream signs the host that a viewer has named only for that viewer's address.
+func TestEdgeLeadsBackOnlyToAnAddressThatAPeerHasSigned(t *testing.T) {
+	t.Parallel()
+	proxy, _ := startWithPlaylist(t, "proxy", 3, "-redirect", "-trusted", "127.0.0.1")
+	edge, _ := addEdge(t, proxy, "paris", "-trusted", "127.0.0.1")
+	awaitEdges(t, proxy, 1)
+
+	_, header := askAsViewer(t, "GET", "http://"+proxy.HTTP+"/live/cam.m3u8", nil, "Host", "named.example", "X-Forwarded-For", "192.0.2.1")
+	signed := header.Get("Location")
+	forged := "http://" + edge.HTTP + "/live/cam.m3u8?srsx_way=sent~" + base64.RawURLEncoding.EncodeToString([]byte("http://named.example"))
+
+	leadsBack := func(address, viewer string) bool {
+		request := httptest.NewRequestWithContext(t.Context(), http.MethodGet, address, http.NoBody)
+		request.RequestURI = ""
+		request.Header.Set("X-Forwarded-For", viewer)
+
+		response, err := http.DefaultClient.Do(request)
+		if err != nil || response.StatusCode != http.StatusOK {
+			t.Fatalf("%s: %v, %v", address, response, err)
+		}
+		defer response.Body.Close()
+
+		playlist, _ := io.ReadAll(response.Body)
+
+		return strings.Contains(string(playlist), "http://named.example")
+	}
+
+	if !leadsBack(signed, "192.0.2.1") {
+		t.Error("the redirected viewer has no way back")
+	}
+	if leadsBack(signed, "192.0.2.2") || leadsBack(forged, "192.0.2.1") {
+		t.Error("a link leads another viewer to a host of its choice")
+	}
+}

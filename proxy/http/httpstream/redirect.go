@@ -18,6 +18,8 @@ type Site interface {
 	NoteArrival(listener string, r *http.Request)
 	AsEdge() lb.EdgeSite
 	Drain() lb.EdgeDrain
+	// WayKey returns the key with which peers sign the way back from this edge.
+	WayKey() wayback.Key
 }
 
 // errLeave has a status at which players take their next link at once. They would repeat a request after a 503.
@@ -30,13 +32,15 @@ func (s *Server) withWayBack(r *http1.Request, mark wayback.Mark, local http1.Ha
 		return local
 	}
 
+	mark = s.config.Site.WayKey().Check(mark, r.Client.Addr())
+
 	return http1.HandlerFunc(func(w *http1.Writer) {
 		switch {
-		case drain.IsOn && mark.HasReturned():
+		case drain.IsOn && mark.HasReturned() && mark.Base != "":
 			redirectTo(w, mark.Undo(r.Request, s.ownBase()))
 		case drain.IsOverdue, drain.IsOn && mark.Step == wayback.Movable:
 			w.Refuse(errLeave)
-		case mark.Base != "":
+		case mark.Base != "" || mark.HasReturned():
 			r.Header.Del("Accept-Encoding")
 			w.Editor = wayback.Editor{Request: r.Request, Mark: mark, Edge: s.ownBase(), Media: s.HLS.SegmentsOf(r)}
 			local.Serve(w)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net"
 	"net/http"
+	"net/netip"
 	"strconv"
 	"strings"
 
@@ -49,12 +50,51 @@ func (s *Site) redirect(listener string, r *http.Request, stream lb.Stream, mark
 	target := targetAtEdge(r, stream)
 	knowsAllEdges := !s.Settings.IsEdgeWithToken()
 	if edge.LeadsBack && mark.Returns() {
-		target = mark.Onward(s.wayBack(r, question).Base).AddTo(target)
+		target = s.sign(mark.Onward(s.wayBack(r, question).Base), edge, question).AddTo(target)
 	} else if edge.LeadsBack && knowsAllEdges && wayback.IsPlaylist(r) {
-		target = s.wayBack(r, question).AddTo(target)
+		target = s.sign(s.wayBack(r, question), edge, question).AddTo(target)
 	}
 
 	return edge.Base(listener, "http") + withParameter(target, hop.Located)
+}
+
+// sign lets an edge check a mark. A host name that only the viewer has named holds only for that viewer.
+func (s *Site) sign(mark wayback.Mark, edge lb.EdgeSite, question lb.EdgeQuestion) wayback.Mark {
+	_, address, _ := strings.Cut(mark.Base, "://")
+
+	viewer := question.Client
+	if s.isOwnName(urltext.BareHost(address)) {
+		viewer = netip.Addr{}
+	}
+
+	return s.ClusterKey().ForEdge(edge.Name).Sign(mark, viewer)
+}
+
+// isOwnName reports whether the operator has given this peer a host name, by a setting or a certificate.
+func (s *Site) isOwnName(host string) bool {
+	if strings.EqualFold(host, s.Settings.PublicHost) || s.VHosts.Of(host) != lb.DefaultVHost {
+		return true
+	}
+	if s.Certs == nil {
+		return false
+	}
+
+	for _, cert := range s.Certs.InUse() {
+		if cert.VerifyHostname(host) == nil {
+			return true
+		}
+	}
+
+	return false
+}
+
+// WayKey returns the key with which peers sign the way back from this edge.
+func (s *Site) WayKey() wayback.Key {
+	if s.Link != nil {
+		return s.Link.WayKey()
+	}
+
+	return s.ClusterKey().ForEdge(s.Node)
 }
 
 // wayBack names the address that a viewer has used. A load balancer may have changed its scheme, host and port.

@@ -16,6 +16,8 @@ import (
 	"srsx/lb/locate"
 	"srsx/proxy/admin"
 	"srsx/proxy/edge"
+	"srsx/proxy/edgelink"
+	"srsx/proxy/http/httpstream/wayback"
 	"srsx/proxy/inet/hostnet"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
@@ -35,6 +37,9 @@ type Site struct {
 	Balancer  lb.Balancer
 	Edges     *edge.Monitor
 	Locator   *locate.Locator
+
+	ClusterKey func() wayback.Key
+	Link       *edgelink.Client // nil unless this is an edge with a token
 
 	arrivals struct{ http, api atomic.Uint64 }
 }

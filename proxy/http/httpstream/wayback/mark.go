@@ -33,11 +33,13 @@ const (
 	Spare Step = "spare" // after that edge has failed
 )
 
-// Mark is a parameter of a playlist's address. A forged one gains only what its IP address was already admitted to.
+// Mark is a parameter of a playlist's address. Any client can write one, so an edge must check it with [Key.Check].
 type Mark struct {
 	Step Step
 	Base string // scheme://host:port
 	ID   string // tells viewers apart
+
+	proof string // see [Key.Sign]
 }
 
 var baseURL = regexp.MustCompile(`^https?://[\w.:\[\]-]{1,260}$`)
@@ -49,7 +51,7 @@ func (m Mark) AddTo(uri string) string {
 		separator = "&"
 	}
 
-	text := strings.Join([]string{string(m.Step), base64.RawURLEncoding.EncodeToString([]byte(m.Base)), m.ID}, "~")
+	text := strings.Join([]string{string(m.Step), base64.RawURLEncoding.EncodeToString([]byte(m.Base)), m.ID, m.proof}, "~")
 
 	return uri + separator + parameter + strings.TrimRight(text, "~")
 }
@@ -60,18 +62,18 @@ func (m Mark) Returns() bool { return m.Step == Back || m.Step == Spare }
 // Onward returns the mark with which the address base redirects a viewer that has come back.
 func (m Mark) Onward(base string) Mark {
 	if m.Step == Back {
-		return Mark{Led, base, m.ID}
+		return Mark{Step: Led, Base: base, ID: m.ID}
 	}
 
-	return Mark{Moved, base, m.ID}
+	return Mark{Step: Moved, Base: base, ID: m.ID}
 }
 
 // HasReturned reports whether the mark is one of [Mark.Onward].
-func (m Mark) HasReturned() bool { return m.Base != "" && (m.Step == Led || m.Step == Moved) }
+func (m Mark) HasReturned() bool { return m.Step == Led || m.Step == Moved }
 
 // Undo returns the link that has led such a viewer to an edge. Shaka Player has replaced it by the edge's address.
 func (m Mark) Undo(r *http.Request, edge string) string {
-	back := Mark{Spare, edge, m.ID}
+	back := Mark{Step: Spare, Base: edge, ID: m.ID}
 	if m.Step == Led {
 		back.Step = Back
 	}
@@ -106,12 +108,13 @@ func IsPlaylist(r *http.Request) bool {
 
 func parse(text string) Mark {
 	step, rest, _ := strings.Cut(text, "~")
-	encoded, id, _ := strings.Cut(rest, "~")
+	encoded, rest, _ := strings.Cut(rest, "~")
+	id, proof, _ := strings.Cut(rest, "~")
 
 	base, err := base64.RawURLEncoding.DecodeString(encoded)
 	if err != nil || !baseURL.Match(base) {
 		base = nil
 	}
 
-	return Mark{Step(step), string(base), id}
+	return Mark{Step: Step(step), Base: string(base), ID: id, proof: proof}
 }

@@ -41,7 +41,8 @@ type Editor struct {
 
 // Edit implements [http1.Editor].
 func (e Editor) Edit(w *http1.Writer, body []byte) []byte {
-	if w.Status == http.StatusTooManyRequests && (e.Mark.Step == Sent || e.Mark.HasReturned()) {
+	knowsWayBack := e.Mark.Base != "" && (e.Mark.Step == Sent || e.Mark.HasReturned())
+	if w.Status == http.StatusTooManyRequests && knowsWayBack {
 		e.sendBack(w)
 		return body[:0]
 	}
@@ -113,7 +114,7 @@ func (e Editor) isScript() bool { return e.Request.Header.Get("Origin") != "" }
 
 // links returns the ways for this player, in the order in which it should try them.
 func (e Editor) links() []link {
-	back := func(step Step) link { return link{e.Mark.Base, Mark{step, e.Edge, rand.Text()[:12]}} }
+	back := func(step Step) link { return link{e.Mark.Base, Mark{Step: step, Base: e.Edge, ID: rand.Text()[:12]}} }
 	isSure := e.Mark.Step == Sent
 	takesSpares := !withoutFailover.MatchString(e.Request.UserAgent())
 

@@ -3,6 +3,7 @@ package wayback_test
 import (
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"regexp"
 	"strings"
 	"testing"
@@ -48,6 +49,19 @@ func TestMarkCannotAddToAPlaylist(t *testing.T) {
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, wayback.Mark{Base: base}.AddTo("/a.m3u8?k=1"), http.NoBody)
 		if got := wayback.Take(r); got.Base != want || r.URL.RawQuery != "k=1" {
 			t.Errorf("%q: %+v, and the query %q", base, got, r.URL.RawQuery)
+		}
+	}
+}
+
+func TestMarkHoldsOnlyAtItsEdge(t *testing.T) {
+	cluster := wayback.Key{1}
+	viewer := netip.MustParseAddr("192.0.2.1")
+	signed := cluster.ForEdge("paris/one").Sign(wayback.Mark{Step: wayback.Led, Base: "http://one", ID: "a"}, netip.Addr{})
+
+	for key, want := range map[wayback.Key]string{cluster.ForEdge("paris"): "http://one", cluster.ForEdge("rome"): "", {}: ""} {
+		mark := wayback.Take(httptest.NewRequestWithContext(t.Context(), http.MethodGet, signed.AddTo("/a.m3u8"), http.NoBody))
+		if got := key.Check(mark, viewer); got.Base != want || got.ID != "a" {
+			t.Errorf("the mark is %+v; want the base %q", got, want)
 		}
 	}
 }
