@@ -48,6 +48,9 @@ const (
 	FindVisit Name = "find-visit" // may this one?
 	HasToken  Name = "has-token"  // is the API token of a preview still valid?
 
+	// proxy/session/show.
+	KnowsShows Name = "knows-shows" // any answer means that this peer's links name their show
+
 	// proxy/admin, for a new edge.
 	AsUpstream Name = "as-upstream" // your entry in its -upstream
 

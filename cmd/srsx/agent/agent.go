@@ -56,6 +56,7 @@ import (
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/outcome"
 	"srsx/proxy/session/routing"
+	"srsx/proxy/session/show"
 	"srsx/proxy/srt"
 	"srsx/proxy/transport/certs"
 	"srsx/proxy/transport/netloop"
@@ -102,6 +103,7 @@ type agent struct {
 	hooks     *hook.Hooks
 	guard     *access.Guard
 	policy    *admission.Policy
+	shows     *show.Register   // nil at an edge outside the cluster, where upstream names the shows
 	link      *edgelink.Client // nil unless this is an edge with a token
 	hub       *edgelink.Hub
 
@@ -247,6 +249,9 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	a.vhosts, _ = identify.NewVHosts(c.VHosts...) // validated
 	a.vhosts = a.vhosts.WithDialects(a.kinds)
 	a.policy = admission.NewPolicy(a.guard, a.hooks, a.vhosts, a.configs)
+	if c.Role != "edge" || c.Clustered() {
+		a.shows = show.NewRegister(a.store, a.peers, a.policy, a.log)
+	}
 
 	a.channels = a.newChannels()
 	a.channelMedia = &channelmedia.Media{Channels: a.channels, Balancer: a.balancer, Kinds: a.kinds, UpstreamQuery: c.UpstreamQuery, Log: a.log}
@@ -255,7 +260,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	limits.Exempt = a.isProxyOrPeer
 	a.router = routing.New(a.balancer, routing.Config{
 		Log: a.log, Metrics: a.registry, PlaceTimeout: c.PlaceTimeout, Limits: limits, Admission: a.hooks, Hold: a.configs,
-		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe}, Outcomes: a.outcomes,
+		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe}, Outcomes: a.outcomes, Shows: a.shows,
 		Tracer: tracer, Access: a.guard, ViewerID: a.viewerID(), PublishedElsewhere: a.publishedElsewhere,
 		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(), IsEdge: a.config.Role == "edge",
 		Channels: a.channels, IsChannel: a.channels.IsChannel, Uplink: &a.uplink, Upstream: a.upstreamGate(),

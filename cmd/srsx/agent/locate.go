@@ -4,7 +4,6 @@ import (
 	"srsx/cmd/srsx/agent/site"
 	"srsx/lb"
 	"srsx/lb/locate"
-	"srsx/proxy/session/access"
 )
 
 func (a *agent) newLocator() *locate.Locator {
@@ -13,7 +12,7 @@ func (a *agent) newLocator() *locate.Locator {
 		Published: a.router.PublishedRates,
 		Group:     a.peers,
 		Regions:   func() *locate.Regions { return a.current().ViewerRegions() },
-		IsGuarded: func(s lb.Stream) bool { return a.configs.Held() != nil || a.policy.Audience(s) != access.Everyone },
+		IsGuarded: func(s lb.Stream) bool { return a.configs.Held() != nil || a.policy.IsGuarded(s) },
 	}
 
 	if a.config.Role != "proxy" {

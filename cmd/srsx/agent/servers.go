@@ -111,6 +111,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		IsStarting:    a.channels.IsStarting,
 		Visit:         a.channelMedia.Visit,
 		Audience:      a.policy.Audience,
+		Shows:         a.shows,
 		Uplink:        &a.uplink,
 	}
 	if c.Static == "" {

@@ -15,12 +15,14 @@ import (
 	"srsx/lb/shared"
 	"srsx/proxy/admin"
 	"srsx/proxy/channel/control"
+	"srsx/proxy/session/show"
 	"srsx/proxy/session/streamkey"
 )
 
 // Schema returns the tables of all parts.
 func Schema() shared.Schema {
-	return slices.Concat(reconfig.Tables(), streamkey.Tables(), control.Tables(), locate.Tables(), replicated.Tables(), redisPeerTables())
+	return slices.Concat(reconfig.Tables(), streamkey.Tables(), control.Tables(), locate.Tables(), show.Tables(),
+		replicated.Tables(), redisPeerTables())
 }
 
 // StartedWithState reports whether the peer has a Raft state or items of its fleet from its previous run.

@@ -19,6 +19,7 @@ import (
 	"srsx/proxy/origin/advice"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/show"
 	"srsx/proxy/session/viewerid"
 	"srsx/proxy/transport/http1"
 )
@@ -41,6 +42,7 @@ type Config struct {
 	Guarded func() bool
 	// Audience says which viewers may play a stream while Guarded is true. Default: [access.Admitted].
 	Audience func(lb.Stream) access.Audience
+	Shows    *show.Register // default: only upstream can name a show
 	// IsStarting reports whether a stream has just been started for its viewers. Optional.
 	IsStarting func(lb.Stream) bool
 	// Visit returns the visit of a channel on demand at an origin that keeps old segments. Optional.

@@ -9,6 +9,9 @@
 //  4. rewrite puts hints into a playlist, after continuity has renumbered it if its stream has moved.
 //     Both do their work once for each version of the playlist (version).
 //
+// Origins use the same names for the next show. So links, stored files and last playlists name their show, and admit
+// checks each response against it (package show).
+//
 // An edge without rules and hooks does step 2 after the lookup, so that a missing file costs no session.
 // Package store holds that cache, and the listed segments, which so outlive their origin.
 // In a planned move, handoff joins the segments of both origins. All steps share the parts of a URI
@@ -53,6 +56,7 @@ func NewServer(config Config) *Server {
 	s := &Server{}
 	s.streams = &route.Streams{
 		Finder: config.Finder, VHosts: config.VHosts, HintKey: config.HintKey, Guarded: config.Guarded, IsEdge: config.Cache > 0,
+		Shows: config.Shows,
 	}
 	s.store = store.New(store.Config{
 		Streams: s.streams, Client: config.Client, Hold: config.HoldTime,

@@ -22,6 +22,7 @@ import (
 	"srsx/proxy/origin/advice"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/show"
 	"srsx/proxy/session/streamkey"
 	"srsx/proxy/session/viewerid"
 	"srsx/proxy/transport/http1"
@@ -67,6 +68,7 @@ type Config struct {
 	Guarded       func() bool
 	Keys          streamkey.Keys
 	Audience      func(lb.Stream) access.Audience
+	Shows         *show.Register
 	IsStarting    func(lb.Stream) bool
 	Visit         func(lb.Stream, lb.Origin) channelview.Visit
 	Group         *group.Group
@@ -106,7 +108,7 @@ func NewServer(c Config) *Server {
 	s.HLS = hls.NewServer(hls.Config{
 		Opener: c.Opener, Finder: c.Finder, VHosts: c.VHosts, Client: s.client, CORS: s.cors,
 		HintKey: c.HintKey, Authorize: c.Authorize, Rules: c.Rules, Guarded: c.Guarded, Audience: c.Audience, IsStarting: c.IsStarting,
-		Visit: c.Visit, Adviser: c.Adviser, AwaitKind: c.AwaitKind,
+		Visit: c.Visit, Shows: c.Shows, Adviser: c.Adviser, AwaitKind: c.AwaitKind,
 		Group: c.Group, HoldTime: c.HoldTime, ViewerID: c.ViewerID,
 		Cache: c.Cache, CacheDir: c.CacheDir, Upstream: c.Upstream, UpstreamQuery: c.UpstreamQuery, Metrics: c.Metrics,
 	})

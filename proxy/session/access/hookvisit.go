@@ -5,27 +5,30 @@ import (
 	"strings"
 
 	"srsx/proxy"
+	"srsx/proxy/session/show"
 )
 
 // A hook may accept a token only once, and one edge cannot check the links of another. So the consent of the hooks
-// to an HLS viewer of an edge is a visit, in which the viewer's parameters stand for the signature.
+// to an HLS viewer of an edge is a visit, in which the viewer's parameters stand for the signature. It holds for one show.
 
 // NoteConsent notes that the hooks have admitted a client.
-func (g *Guard) NoteConsent(r proxy.Request) {
+func (g *Guard) NoteConsent(r proxy.Request, to show.ID) {
 	reconnect := g.policy.Load().reconnect
 	isAtEdge := r.Shared || r.AtEdge != nil
 	if r.Kind == "hls" && isAtEdge && reconnect > 0 {
-		g.visits.begin(hookVisitOf(r), reconnect)
+		g.visits.begin(hookVisitOf(r, to), reconnect)
 	}
 }
 
 // HasConsent reports whether the hooks have admitted a viewer at the edge that it has left. It waits a second at most.
-func (g *Guard) HasConsent(r proxy.Request) bool { return r.Returns && g.hasVisit(hookVisitOf(r)) }
+func (g *Guard) HasConsent(r proxy.Request, to show.ID) bool {
+	return r.Returns && g.hasVisit(hookVisitOf(r, to))
+}
 
-func hookVisitOf(r proxy.Request) visit {
+func hookVisitOf(r proxy.Request, to show.ID) visit {
 	own := slices.DeleteFunc(strings.Split(r.Query, "&"), isAddedByPlaylist)
 
-	return visitOf(r, "hook "+strings.Join(own, "&"))
+	return visitOf(r, "hook"+string(to)+" "+strings.Join(own, "&"))
 }
 
 func isAddedByPlaylist(pair string) bool {

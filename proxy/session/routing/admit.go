@@ -11,6 +11,7 @@ import (
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/show"
 	"srsx/proxy/session/streamkey"
 )
 
@@ -20,6 +21,7 @@ type gate struct {
 	rules                *access.Guard
 	admission            proxy.Admission // may be nil
 	upstream             Upstream        // may be nil
+	shows                *show.Register  // may be nil
 	hold                 Hold
 	channels             Channels
 	balancer             func() lb.Balancer
@@ -73,11 +75,11 @@ func (g *gate) decide(ctx context.Context, id uint64, req proxy.Request) (p perm
 	}
 
 	if err == nil && g.needsHooks(&req, grant) {
-		req.Admitted = req.Admitted || g.rules.HasConsent(req) //nolint:contextcheck // it waits a second at most
+		req.Admitted = req.Admitted || g.rules.HasConsent(req, g.shows.Latest(req.Stream).ID) //nolint:contextcheck // it waits a second at most
 		p, err = g.askHooks(ctx, id, g.forHooks(req, grant))
 	}
 	if p.grant.By == proxy.ByHook && !req.Admitted {
-		g.rules.NoteConsent(req)
+		g.rules.NoteConsent(req, g.shows.Latest(req.Stream).ID)
 	}
 
 	if p.grant.By == proxy.ByHook && !grant.IsAuthenticated() {

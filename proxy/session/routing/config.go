@@ -17,6 +17,7 @@ import (
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/outcome"
 	"srsx/proxy/session/sessions"
+	"srsx/proxy/session/show"
 	"srsx/proxy/session/viewerid"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/uplink"
@@ -31,6 +32,7 @@ type Config struct {
 	Access    *access.Guard         // checks clients before Admission; default: no rules
 	Upstream  Upstream              // checks them first at an edge with a token
 	Outcomes  *outcome.Ledger       // hears how each attempt ends; default: a new one
+	Shows     *show.Register        // default: shows have no identity
 	Limits    ratelimit.Limits
 	ViewerID  viewerid.Parameter // default: viewers have no id
 	// Hold makes clients wait while this peer does not know which rules apply; default: it always does.

@@ -51,7 +51,7 @@ func New(balancer lb.Balancer, config Config) *Router {
 	r.gate = gate{
 		sessions: config.Limits.ForSessions(), placements: config.Limits.ForPlacements(),
 		rules: config.Access, admission: config.Admission, hold: config.Hold, channels: config.Channels, balancer: r.Balancer,
-		upstream: config.Upstream,
+		upstream: config.Upstream, shows: config.Shows,
 	}
 	promauto.With(config.Metrics).NewGaugeFunc(
 		prometheus.GaugeOpts{Name: "srsx_ejected_origins", Help: "Origins that get no new stream from this peer."},
@@ -149,7 +149,12 @@ func (r *Router) open(ctx context.Context, s *session) error {
 		ctx, cancel = context.WithTimeout(unbounded, timeout)
 		defer cancel()
 	}
+
 	s.contested = s.Request.Publish && r.gate.isPublished(s.Request.Stream)
+	if s.Request.Publish && !s.contested {
+		r.config.Shows.Begin(unbounded, s.Request.Stream)
+	}
+
 	err = r.place(ctx, s)
 	if err == nil && s.contested && r.config.graceOf(s.Request.Stream) > 0 {
 		r.replaceEarlier(ctx, s)

@@ -67,3 +67,6 @@ func (p *Policy) Audience(stream lb.Stream) access.Audience {
 
 	return audience
 }
+
+// IsGuarded reports whether the viewers of a stream need permission.
+func (p *Policy) IsGuarded(stream lb.Stream) bool { return p.Audience(stream) != access.Everyone }

@@ -27,7 +27,7 @@ func (r *Viewer) checkAccess() error {
 	if err != nil {
 		return err
 	}
-	if r.isLinked() {
+	if r.IsLinked() {
 		return r.checkVHosts()
 	}
 
@@ -54,8 +54,8 @@ func (r *Viewer) checkName() error {
 	return r.authorize(play)
 }
 
-// isLinked reports whether the request's hint is for this very file or series.
-func (r *Viewer) isLinked() bool {
+// IsLinked reports whether the request's hint is for this very file or series.
+func (r *Viewer) IsLinked() bool {
 	switch {
 	case !r.Hinted:
 		return false
@@ -157,7 +157,11 @@ func (r *Viewer) authorize(play proxy.Request) error {
 	if play.Admitted {
 		kind = session.BySession
 	}
-	return r.once(r.grantFor(play.Stream, kind), func() error { return ask(r.Context(), r.withClient(play)) })
+	return r.once(r.grantFor(play.Stream, kind), func() error {
+		err := ask(r.Context(), r.withClient(play))
+		r.wasAsked = r.wasAsked || (err == nil && !play.Admitted && play.Stream == r.Stream)
+		return err
+	})
 }
 
 // once runs a check unless the session has passed it. A static file has no session.
@@ -174,7 +178,7 @@ func (r *Viewer) once(key session.Grant, check func() error) error {
 
 // CheckFile is the admission of a request without a session.
 func (r *Viewer) CheckFile() error {
-	if r.isLinked() {
+	if r.IsLinked() {
 		play := r.PlayRequest(r.Stream)
 		play.Admitted = true // the rules still check the viewer's network
 		err := r.authorize(play)

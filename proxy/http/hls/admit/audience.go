@@ -27,7 +27,7 @@ func (r *Viewer) isPrivate() bool {
 	case access.Everyone:
 		return false
 	default:
-		return r.IsPlaylist || r.Hint.Public || !r.isLinked()
+		return r.IsPlaylist || r.Hint.Public || !r.IsLinked()
 	}
 }
 

@@ -52,7 +52,7 @@ func (g *Gate) Refuse(file route.File, err error) http1.Handler {
 // RequestOf returns what a viewer without a session must be admitted for.
 func (g *Gate) RequestOf(file route.File) proxy.Request {
 	viewer := g.Viewer(file)
-	if !viewer.isLinked() {
+	if !viewer.IsLinked() {
 		return viewer.PlayByName()
 	}
 

@@ -19,8 +19,9 @@ type Viewer struct {
 	ViewerID string           // may be empty
 	Session  *session.Session // from Admit to Leave
 
-	gate    *Gate
-	isTimed bool // the session's downloads count it
+	gate     *Gate
+	isTimed  bool // the session's downloads count it
+	wasAsked bool // the rules and hooks have admitted this very request
 }
 
 // refuseMissing tells only a viewer with permission that no stream has a segment.
@@ -56,7 +57,9 @@ func (r *Viewer) Finish(w *http1.Writer, err error) {
 // A player that drops one request keeps its session.
 func (r *Viewer) fail(w *http1.Writer, err error) {
 	w.CORS = r.gate.CORS.Known(r.Request, r.Stream)
-	if r.Session == nil {
+
+	_, isOnlyThisGuest := errors.AsType[notAdmittedError](err)
+	if r.Session == nil || (isOnlyThisGuest && r.Session.HasServed()) {
 		w.RefuseAndLog(err)
 		return
 	}
@@ -116,6 +119,15 @@ func (r *Viewer) sessionKey() session.Key {
 	return session.Key{Stream: r.Stream, Client: r.Client.Addr()}
 }
 
+// hasGrant reports whether any session at the viewer's address has a grant.
+func (r *Viewer) hasGrant(grant session.Grant) bool {
+	if r.Session != nil && r.Session.Grants.Has(grant) {
+		return true
+	}
+
+	return !r.gate.Sessions.Viewers.GrantedAt(r.sessionKey(), grant).IsZero()
+}
+
 // open opens a viewer's session.
 func (r *Viewer) open(ctx context.Context, play proxy.Request, slot *proxy.Slot) (proxy.Session, error) {
 	play.Shared = r.gate.Streams.IsEdge
@@ -125,7 +137,8 @@ func (r *Viewer) open(ctx context.Context, play proxy.Request, slot *proxy.Slot)
 	opener := r.gate.Opener
 	opened, err := opener.Open(ctx, r.withClient(play))
 	isRefused := errors.Is(err, proxy.ErrForbidden) || errors.Is(err, proxy.ErrNoDecision)
-	if !isRefused || !r.gate.Sessions.Viewers.HasGrant(r.sessionKey(), r.grantFor(r.Stream, session.ByName)) {
+	if !isRefused || !r.hasGrant(r.grantFor(r.Stream, session.ByName)) {
+		r.wasAsked = !play.Admitted && (err == nil || session.IsOutage(err))
 		return opened, err
 	}
 
@@ -140,7 +153,7 @@ func (r *Viewer) open(ctx context.Context, play proxy.Request, slot *proxy.Slot)
 func (r *Viewer) withClient(play proxy.Request) proxy.Request {
 	play.UserAgent = proxy.NewUserAgent(r.UserAgent())
 	play.Viewer = r.ViewerID
-	play.FromPeer = r.isFromPeer()
+	play.FromPeer = r.IsFromPeer()
 	return play
 }
 

@@ -12,13 +12,13 @@ import (
 	"srsx/proxy/transport/hop"
 )
 
-// isFromPeer reports whether the client is another peer, which counts its viewers itself.
-func (r *Viewer) isFromPeer() bool { return r.Field(hop.Header) != "" }
+// IsFromPeer reports whether the client is another peer, which counts its viewers itself.
+func (r *Viewer) IsFromPeer() bool { return r.Field(hop.Header) != "" }
 
 // findViewerID returns the id in the request's own parameters or in its link, or "".
 func (r *Viewer) findViewerID() string {
 	parameter := r.gate.ViewerID
-	if !parameter.IsSet() || r.isFromPeer() {
+	if !parameter.IsSet() || r.IsFromPeer() {
 		return ""
 	}
 	return cmp.Or(parameter.Find(r.URL.RawQuery), parameter.Clean(r.Params.Get(params.Viewer)))
@@ -31,7 +31,7 @@ func (r *Viewer) visitor() session.Visitor {
 	// Without a fresh link, only a playlist's own address has the token that a new session needs.
 	isEntry := r.IsPlaylist && !r.Hinted
 	canBeAdmitted := isEntry || r.Hint.Fresh || !r.gate.Streams.Guarded()
-	if r.isFromPeer() { // one session for its pull, which no viewer on its host shares
+	if r.IsFromPeer() { // one session for its pull, which no viewer on its host shares
 		return session.Visitor{Marks: session.Marks{Agent: uint32(hash(hop.Header))}, MayOpen: r.IsPlaylist && canBeAdmitted}
 	}
 

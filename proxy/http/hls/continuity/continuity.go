@@ -24,6 +24,7 @@ import (
 	"srsx/proxy/http/hls/version"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/fingerprint"
+	"srsx/proxy/session/show"
 )
 
 // Config configures a [Tracker].
@@ -56,8 +57,12 @@ type Request struct {
 	// Client and UserAgent tell the viewers of an audience apart; see audience.go. A pull has neither.
 	Client    netip.Addr
 	UserAgent string
-	// Published is true while the stream has a publisher, or waits for a lost one. Only Missing reads it.
-	Published bool
+	Show      show.ID
+
+	// Only Missing and Failed read these.
+	Published bool             // the stream has a publisher, or waits for a lost one
+	Asked     fingerprint.Full // the origin that has failed the request; zero: the stream has none
+	Listed    time.Time        // when an origin last gave this very viewer the playlist; zero: never
 }
 
 // Tracker follows the live playlists that are played. It is safe for concurrent use.
@@ -99,6 +104,7 @@ type view struct {
 	failed         bool             // an origin has failed since
 	failedAt       fingerprint.Full // the last that did
 	dropped        bool             // its own origin has had no playlist since, while the stream was published
+	wasDown        bool             // its own origin has been down since
 }
 
 // New returns an empty tracker.
@@ -120,6 +126,7 @@ func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, o
 	fresh := t.newView(origin, text)
 	if fresh.window == nil {
 		if p != nil && hasNoSegmentYet(fresh.text) {
+			r.Listed = time.Now()
 			return t.Missing(ctx, r, origin)
 		}
 		return nil
@@ -141,7 +148,7 @@ func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, o
 		v := p.viewOf(r)
 		isStale := time.Since(p.seen) > fresh.targets(3)
 		isOfFormerRun := v != nil && v.next() < p.Start
-		return isStale || isOfFormerRun || p.hasMoved(fresh) || p.hasRestarted(r, fresh)
+		return isStale || isOfFormerRun || !p.isOf(r) || p.hasMoved(fresh) || p.hasRestarted(r, fresh)
 	})
 	w := t.advance(p, r, server, fresh)
 	if w != nil {
@@ -179,13 +186,14 @@ func (p *playlist) isUnchanged(r Request, origin fingerprint.Full, text []byte) 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	v := p.viewOf(r)
-	if v == nil || p.Run > 0 || p.Origin != origin || v.text != string(text) {
+	if v == nil || p.Run > 0 || !p.isOf(r) || p.Origin != origin || v.text != string(text) {
 		return false
 	}
 	p.seen = r.Sent
 	v.seen = r.Sent
 	v.failed = false
 	v.dropped = false
+	v.wasDown = false
 	return true
 }
 
@@ -195,9 +203,16 @@ func (t *Tracker) advance(p *playlist, r Request, server lb.OriginID, fresh *vie
 	defer p.mu.Unlock()
 	now := time.Now()
 	origin := fresh.last().Origin
+	if r.Show.Precedes(p.Show) { // a late response
+		return nil
+	}
+
+	isNewShow := !p.isOf(r) && p.Next > 0
+	t.enterShow(p, r.Show)
+
 	before := p.viewOf(r)
-	if p.hasMoved(fresh) || p.hasRestarted(r, fresh) {
-		if p.isLate(r, origin) || p.leaving != nil {
+	if isNewShow || p.hasMoved(fresh) || p.hasRestarted(r, fresh) {
+		if !isNewShow && (p.isLate(r, origin) || p.leaving != nil) {
 			return before.stored()
 		}
 		first := p.firstOfRun(fresh.window, before.stored(), server)
@@ -303,6 +318,8 @@ func (p *playlist) hasRestarted(r Request, fresh *view) bool {
 // Missing returns the last playlist in place of one that an origin does not have yet. It
 // returns nil if the stream has ended: it was on that origin all along, and is not published.
 func (t *Tracker) Missing(ctx context.Context, r Request, origin fingerprint.Full) []Section {
+	r.Asked = cmp.Or(origin, r.Asked)
+
 	p := t.find(r.Playlist)
 	if p == nil && !t.config.Group.IsSingle() {
 		p = t.add(r.Playlist)
@@ -322,7 +339,7 @@ func (t *Tracker) Missing(ctx context.Context, r Request, origin fingerprint.Ful
 	defer p.mu.Unlock()
 	v := p.viewOf(r)
 	switch {
-	case v == nil:
+	case v == nil || !p.isOf(r) || !t.mayStandIn(v, r):
 		return nil
 	case v.failed || v.last().Origin != origin:
 		v.failed = true
@@ -347,6 +364,19 @@ func (t *Tracker) Missing(ctx context.Context, r Request, origin fingerprint.Ful
 	return v.render(r.Context)
 }
 
+// mayStandIn reports whether a viewer may get a last playlist, which others of its audience have got too. The
+// answer of a living origin may be a refusal. So it stands, unless that origin has just accepted this very viewer.
+// p.mu is held.
+func (t *Tracker) mayStandIn(v *view, r Request) bool {
+	writer := v.last().Origin
+	v.wasDown = v.wasDown || !t.config.IsUp(writer)
+
+	isAway := v.wasDown || r.Asked != writer
+	isPull := !r.Client.IsValid()
+
+	return isAway || isPull || v.seen.Sub(r.Listed) < v.targets(3)
+}
+
 // holds reports whether a playlist may still stand in for a missing one.
 func (t *Tracker) holds(v *view) bool {
 	return !v.ended() && t.isRecent(v)
@@ -366,7 +396,7 @@ func (t *Tracker) Awaits(r Request, origin fingerprint.Full) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	v := p.viewOf(r)
-	return v != nil && !p.Relayed && t.holds(v) && !p.isWrittenBy(origin, v)
+	return v != nil && p.isOf(r) && !p.Relayed && t.holds(v) && !p.isWrittenBy(origin, v)
 }
 
 // isWrittenBy reports whether an origin has written the present run, and v since its last failure.

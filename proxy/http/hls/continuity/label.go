@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"srsx/proxy/media/m3u8"
+	"srsx/proxy/session/show"
 )
 
 // Label is what an edge has put into the links of a playlist's last version. The tracker holds it because links
@@ -12,6 +13,7 @@ type Label struct {
 	Run   string       `json:"run"`
 	Media m3u8.Summary `json:"media"`
 	At    time.Time    `json:"at"`
+	Show  show.Show    `json:"show,omitzero"`
 }
 
 // Label returns the last value of SetLabel, or zero.

@@ -54,7 +54,7 @@ func (t *Tracker) Leave(r Request, origin fingerprint.Full) *Departure {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.Origin != origin || p.Relayed || p.leftRuns > p.Run || p.leaving != nil {
+	if p.Origin != origin || !p.isOf(r) || p.Relayed || p.leftRuns > p.Run || p.leaving != nil {
 		return nil
 	}
 	p.leftRuns = p.Run + 1
@@ -95,8 +95,9 @@ func (p *playlist) awaitDeparture(ctx context.Context, r Request) *window {
 	p.mu.Lock()
 	leaving := p.leaving
 	last := p.viewOf(r).stored()
+	isSameShow := p.isOf(r)
 	p.mu.Unlock()
-	if leaving == nil {
+	if leaving == nil || !isSameShow {
 		return nil
 	}
 	if last == nil {
@@ -119,7 +120,7 @@ func (t *Tracker) Extend(ctx context.Context, r Request, origin fingerprint.Full
 	t.consult(ctx, p, r, func() bool { return true })
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.Origin != origin || fresh.next()+p.Offset <= p.Start {
+	if p.Origin != origin || !p.isOf(r) || fresh.next()+p.Offset <= p.Start {
 		return
 	}
 	p.noteEdge(fresh, r.Sent)

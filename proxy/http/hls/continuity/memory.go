@@ -3,6 +3,8 @@ package continuity
 import (
 	"runtime/debug"
 	"time"
+
+	"srsx/proxy/session/show"
 )
 
 const (
@@ -57,6 +59,19 @@ func (t *Tracker) store(p *playlist, audience string, v *view) {
 
 	t.used.Add(int64(v.size()))
 	p.views[audience] = v
+}
+
+// enterShow forgets the last playlists of another show. The numbers stay, for viewers that are admitted to both.
+// p.mu is held.
+func (t *Tracker) enterShow(p *playlist, id show.ID) {
+	if id == "" || id == p.Show {
+		return
+	}
+
+	p.Show = id
+	for audience := range p.views {
+		t.store(p, audience, nil)
+	}
 }
 
 // Sweep forgets unused playlists. Calling it often is cheap.

@@ -8,6 +8,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/origin/fingerprint"
+	"srsx/proxy/session/show"
 )
 
 // numbering maps the sequence numbers of a playlist's present run to those that players see. A
@@ -18,7 +19,8 @@ type numbering struct {
 	Origin fingerprint.Full `json:"origin"`
 	Server lb.OriginID      `json:"server"` // of Origin; it stays when that restarts
 	// Relayed is true if Origin is a peer. All peers use the same numbers.
-	Relayed bool `json:"relayed"`
+	Relayed bool    `json:"relayed"`
+	Show    show.ID `json:"show,omitempty"` // of all views; a new one starts a run
 
 	Start  int `json:"start"`  // our number of the run's first segment
 	Offset int `json:"offset"` // our numbers minus the origin's
@@ -43,9 +45,14 @@ type formerRun struct {
 	Last   string           `json:"last,omitempty"` // name of the segment before Next, if it is known
 }
 
+// isOf reports whether a request is for the playlist's show, as far as that is known.
+func (n numbering) isOf(r Request) bool { return r.Show == "" || r.Show == n.Show }
+
 // isAhead reports whether n knows more than other.
 func (n numbering) isAhead(other numbering) bool {
-	return cmp.Or(n.Run-other.Run, n.Next-other.Next) > 0
+	isOfEarlierShow := n.Show != other.Show && (n.Show == "" || n.Show.Precedes(other.Show))
+
+	return !isOfEarlierShow && cmp.Or(n.Run-other.Run, n.Next-other.Next) > 0
 }
 
 // firstOfRun returns the origin's number of the segment with which a new run starts. That is the
@@ -76,7 +83,7 @@ func (p *playlist) firstOfRun(w, before *window, server lb.OriginID) int {
 // restart begins a run with an origin's segment. before is the last window of the present run, or nil.
 func (n *numbering) restart(origin fingerprint.Full, first int, before *window) {
 	*n = numbering{
-		Run: n.Run + 1, Origin: origin, Start: n.Next, Offset: n.Next - first, Next: n.Next,
+		Run: n.Run + 1, Origin: origin, Show: n.Show, Start: n.Next, Offset: n.Next - first, Next: n.Next,
 		FirstDiscontinuity: n.LastDiscontinuity + 1, LastDiscontinuity: n.LastDiscontinuity + 1,
 		Former: n.withPresent(before),
 	}

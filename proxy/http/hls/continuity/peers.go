@@ -81,6 +81,7 @@ func (t *Tracker) adopt(p *playlist, audience string, theirs record) {
 		p.arrival = Arrival{}
 	}
 	if theirs.Numbering.isAhead(p.numbering) {
+		t.enterShow(p, theirs.Numbering.Show)
 		p.numbering = theirs.Numbering
 		p.edge = time.Time{}
 		if theirs.EdgeAge > 0 {
@@ -88,7 +89,7 @@ func (t *Tracker) adopt(p *playlist, audience string, theirs record) {
 		}
 	}
 	w := theirs.Window
-	if w == nil || len(w.Segments) == 0 {
+	if w == nil || len(w.Segments) == 0 || theirs.Numbering.Show != p.Show {
 		return
 	}
 	if own := p.views[audience]; own == nil || w.next() > own.next() {

@@ -60,7 +60,7 @@ func (t *Tracker) Load(text []byte) {
 		t.adopt(p, "", saved.record)
 		t.SetLabel(Request{Playlist: name}, saved.Label)
 		for audience, v := range saved.Views {
-			t.adopt(p, audience, record{Window: v.Window, Age: v.Age})
+			t.adopt(p, audience, record{Numbering: saved.Numbering, Window: v.Window, Age: v.Age})
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/http/hls/admit/session"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/http/hls/route"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/session/identify"
@@ -39,6 +40,11 @@ func (f *Fetcher) FallbackForError(ctx context.Context, r continuity.Request, er
 	if !session.IsOutage(err) || ctx.Err() != nil {
 		return nil
 	}
+
+	if _, primary, isPlaced := f.Streams.Finder.Lookup(r.Stream); isPlaced {
+		r.Asked = route.FingerprintOf(primary)
+	}
+
 	return f.Playlists.Failed(ctx, r)
 }
 
@@ -48,6 +54,7 @@ func (f *Fetcher) FallbackForStatus(ctx context.Context, r continuity.Request, o
 ) []continuity.Section {
 	switch status {
 	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		r.Asked = origin
 		return f.Playlists.Failed(ctx, r)
 	case http.StatusNotFound, http.StatusInternalServerError:
 		// MediaMTX drops the playlist with its publisher, and answers 500 to requests that were waiting.

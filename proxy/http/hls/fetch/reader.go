@@ -57,7 +57,18 @@ func (r *Reader) MediaPlaylist(ctx context.Context, timeout time.Duration) ([]by
 	}
 	defer substitute.Close()
 
-	return playlist.Read(substitute)
+	return r.readShow(substitute)
+}
+
+// readShow returns a playlist without the segments of earlier shows.
+func (r *Reader) readShow(response *http1.Response) ([]byte, error) {
+	f := r.fetcher
+	err := f.hideEarlierShows(response, r.Tracked, &r.Origin, f.Streams.Shows.Find(r.Tracked.Show))
+	if err != nil {
+		return nil, err
+	}
+
+	return playlist.Read(response)
 }
 
 func (r *Reader) readPlaylist(ctx context.Context, timeout time.Duration) ([]byte, error) {
@@ -70,7 +81,7 @@ func (r *Reader) readPlaylist(ctx context.Context, timeout time.Duration) ([]byt
 		return nil, err
 	}
 	defer response.Close()
-	return playlist.Read(response)
+	return r.readShow(response)
 }
 
 // Get returns the origin's response if that is 200. The caller must close it.

@@ -6,8 +6,10 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/http/hls/admit/session"
 	"srsx/proxy/http/hls/continuity"
@@ -17,6 +19,7 @@ import (
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/kind"
+	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 
@@ -33,13 +36,46 @@ type Poll struct {
 	Tracked continuity.Request
 	Client  netip.Addr // zero for a pull
 	Hinted  bool       // a master playlist has led to it, so a redirect is of no use
+	ShowRef route.ShowRef
+
+	Show show.Show // of the response; set by Fetch
 }
 
 // pollRequest builds the request of a poll. As a field of Poll, it would move all that it uses to the heap.
 type pollRequest = func() *http1.OriginRequest
 
-// Fetch returns the result of direct, or a substitute. The caller must close the response.
+// Fetch returns the result of direct, or a substitute, without the segments of earlier shows. If there are no others,
+// it waits for one: players end at a 404, also those that are admitted to both shows. The caller must close the response.
 func (p *Poll) Fetch(ctx context.Context, request pollRequest, direct func() (*http1.Response, lb.Origin, error)) (*http1.Response, lb.Origin, error) {
+	for began := time.Now(); ; {
+		response, origin, err := p.fetchOnce(ctx, request, direct)
+		if err != nil {
+			return nil, origin, err
+		}
+
+		p.Show = p.Fetcher.Streams.TakeShow(response, p.ShowRef)
+		p.Tracked.Show = p.Show.ID
+
+		status := response.Status
+		err = p.Fetcher.hideEarlierShows(response, p.Tracked, &origin, p.Show)
+		if err != nil {
+			response.Close()
+			return nil, origin, err
+		}
+
+		mayStartSoon := response.Status != status && !p.Show.IsOver && time.Since(began) < firstSegmentTimeout
+		if !mayStartSoon || p.Fetcher.HasFallback(p.Tracked, p.Via) {
+			return response, origin, nil
+		}
+
+		response.Close()
+		if !jobs.Sleep(ctx, firstSegmentInterval) {
+			return nil, origin, context.Cause(ctx)
+		}
+	}
+}
+
+func (p *Poll) fetchOnce(ctx context.Context, request pollRequest, direct func() (*http1.Response, lb.Origin, error)) (*http1.Response, lb.Origin, error) {
 	if p.Via.Substituted.Load() {
 		reader := p.reader(request(), p.Via.Origin())
 		if response := reader.reopenSubstitute(ctx, FirstPlaylistTimeout); response != nil {

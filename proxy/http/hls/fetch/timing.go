@@ -6,6 +6,11 @@ const (
 	// PollInterval is the pause between two looks at a playlist that is about to appear or change.
 	PollInterval = 200 * time.Millisecond
 
+	// firstSegmentTimeout bounds the wait for a show's first segment, which lasts 10 s by SRS's default.
+	firstSegmentTimeout = 15 * time.Second
+	// firstSegmentInterval is the pause between two looks for it. All viewers of a proxy may be waiting.
+	firstSegmentInterval = time.Second / 2
+
 	// probeTimeout bounds a request whose answer a viewer can do without.
 	probeTimeout = 2 * time.Second
 	// FirstPlaylistTimeout bounds the wait for an origin that has not written a playlist yet. MediaMTX holds

@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 
+	"srsx/proxy/media/m3u8"
 	"srsx/proxy/transport/http1"
 )
 
@@ -62,4 +63,11 @@ func Peek(response *http1.Response) ([]byte, error) {
 		response.SetBody(text)
 	}
 	return text, err
+}
+
+// IsLive reports whether a text is a media playlist to which segments may be added.
+func IsLive(text []byte) bool {
+	media := m3u8.Parse(string(text))
+
+	return media.Target > 0 && !media.Ended
 }

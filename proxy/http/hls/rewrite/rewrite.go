@@ -26,11 +26,12 @@ type Rewriter struct {
 
 	// A proxy sets sign, whose hint follows the origin's query. An edge sets seal, whose hint
 	// replaces that query and is followed by viewerQuery.
-	sign        func(file string) string
+	sign        func(originURI) string
 	seal        func(originURI) string
 	shorten     func(originURI) string // in place of either, in a long playlist
 	ViewerQuery string
 	viewerTag   string      // see appendTagged; may be empty
+	admitted    Viewer      // nil: the result is for all viewers
 	rules       Credentials // of a proxy; may be nil
 
 	isGuarded  bool   // no two files may share a hint

@@ -19,7 +19,7 @@ import (
 func testRewriter() *Rewriter {
 	return &Rewriter{
 		base: &url.URL{Path: "/live/s.m3u8"}, hosts: []string{"10.0.0.1:8080", "me.example"},
-		sign: func(file string) string { return "HINT" + strings.ReplaceAll(path.Dir(file), "/", ".") },
+		sign: func(l originURI) string { return "HINT" + strings.ReplaceAll(path.Dir(l.file), "/", ".") },
 	}
 }
 
@@ -149,7 +149,7 @@ func BenchmarkPlaylist(b *testing.B) {
 	b.SetBytes(int64(in.Len()))
 	for b.Loop() {
 		r := testRewriter()
-		r.sign = key.Signer(hint.Hint{Stream: stream, Public: true})
+		r.sign = ForProxy(Input{Stream: stream, Key: key}, false, nil).sign
 		var err error
 		out, err = r.AppendAll(out[:0], in.String())
 		if err != nil {
@@ -160,7 +160,7 @@ func BenchmarkPlaylist(b *testing.B) {
 
 func TestVariablesDoNotMultiplyATag(t *testing.T) {
 	r := testRewriter()
-	r.sign = func(string) string { return "h" }
+	r.sign = func(originURI) string { return "h" }
 	text := `#EXT-X-DEFINE:NAME="v",VALUE="a?` + strings.Repeat("x", playlist.MaxLine/2) + "\"\n#EXT-X-MAP:" + strings.Repeat(`URI="{$v}",`, 5000) + "\n"
 	out, err := r.AppendAll(nil, text)
 	if err != nil || len(out) > 2<<20 {

@@ -32,7 +32,7 @@ type scope struct {
 }
 
 func scopeOf(in *Input, strict bool) scope {
-	names := append(make([]string, 0, 8), in.Stream.VHost, in.Stream.App, in.Stream.Name, in.Path, params.Separator)
+	names := append(make([]string, 0, 8), in.Stream.VHost, in.Stream.App, in.Stream.Name, in.Path, string(in.Show), params.Separator)
 	return scope{
 		names: strings.Join(append(names, in.Hosts...), params.Separator), origin: in.Section.Origin, key: in.Key,
 		run: in.Section.Run, period: hint.PeriodOf(time.Now()), isGuarded: in.IsGuarded, strict: strict,

@@ -27,7 +27,7 @@ func requireOwn(t *testing.T, shared *Shared, in Input, strict bool, query strin
 
 	isUnlinked := false
 	alone := ForProxy(in, strict, wholeQuery{})
-	alone.SetViewer(query, "")
+	alone.SetViewer(nil, query, "")
 	alone.OnUnlinked = func() { isUnlinked = true }
 	want := string(alone.apply(in.Section.Text))
 

@@ -8,6 +8,7 @@ import (
 	"srsx/proxy/http/hls/link/filename"
 	"srsx/proxy/http/hls/link/params"
 	"srsx/proxy/http/hls/playlist"
+	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 
@@ -51,6 +52,8 @@ type originURI struct {
 	query    string // for the origin
 	chosen   bool   // a viewer can choose the file, so its hint must not say that it is listed
 	mark     string // see version.go
+
+	admission show.ID // that the link to a playlist proves
 }
 
 // originURIOf reports whether a URI leads to the origin and needs a hint.
@@ -132,20 +135,52 @@ func (r *Rewriter) reported(text string) string {
 }
 
 func (r *Rewriter) signedParams(l originURI) string {
+	if filename.KindOf(l.file) == filename.Playlist {
+		r.isPersonal = true
+
+		var forEdge string
+		l.admission, forEdge = r.admissionTo(l)
+		added := params.Join(r.hintParams(l, r.sign(l)), forEdge)
+		return params.Join(params.Join(added, r.viewer.exports), r.credentialsFor(l))
+	}
+
 	hint := r.shortHint(originURI{file: l.file, chosen: l.chosen})
 	if hint == "" {
-		hint = r.sign(l.file)
+		hint = r.sign(l)
 	}
+	return r.hintParams(l, hint)
+}
+
+func (r *Rewriter) hintParams(l originURI, hint string) string {
 	if l.chosen {
 		hint, _, _ = strings.Cut(hint, "&") // without the proof
 	}
 
-	added := params.WithRun(params.Hint+"="+hint, r.run)
-	if filename.KindOf(l.file) == filename.Playlist {
-		r.isPersonal = true
-		return params.Join(params.Join(added, r.viewer.exports), r.credentialsFor(l))
+	return params.WithRun(params.Hint+"="+hint, r.run)
+}
+
+// showPrefix starts a parameter that tells an edge the show of a linked playlist. Each rendition may have its own.
+// All releases keep parameters of this name from the origin.
+const showPrefix = params.Hint + "=show."
+
+// admissionTo returns the show that the link to a playlist admits to, and the parameter for an edge. Both may be empty.
+func (r *Rewriter) admissionTo(l originURI) (admission show.ID, forEdge string) {
+	if r.admitted == nil {
+		return "", ""
 	}
-	return added
+
+	_, named, _ := strings.Cut(l.query, "&"+showPrefix)
+	named, _, _ = strings.Cut(named, "&")
+	target := show.Parse(named)
+	if target.ID == "" {
+		target = r.admitted.ShowOfPlaylist(l.file)
+	}
+
+	if target.ID != "" && r.admitted.IsFromPeer() {
+		forEdge = showPrefix + target.String()
+	}
+
+	return r.admitted.AdmissionTo(target), forEdge
 }
 
 func (r *Rewriter) sealedParams(l originURI) string {
@@ -153,7 +188,10 @@ func (r *Rewriter) sealedParams(l originURI) string {
 	l.query = params.WithRun(l.query, r.run)
 	if filename.KindOf(l.file) == filename.Playlist {
 		l.query = params.Join(params.Without(l.query, variablePrefix), r.upstream.exports)
-		own = params.Join(own, r.viewer.exports)
+
+		var forEdge string
+		l.admission, forEdge = r.admissionTo(l)
+		own = params.Join(params.Join(own, forEdge), r.viewer.exports)
 	}
 
 	hint := r.shortHint(l)

@@ -9,16 +9,18 @@ import (
 	"srsx/proxy/http/hls/link/hint"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 
-// Streams knows which streams and origins exist. All fields are required. It is safe for concurrent use.
+// Streams knows which streams and origins exist. All fields but Shows are required. It is safe for concurrent use.
 type Streams struct {
 	Finder  Finder
 	VHosts  identify.VHosts
 	HintKey func() hint.Key // may change when the peer joins its cluster
 	Guarded func() bool     // reports whether viewers need permission
-	IsEdge  bool            // the peer has a cache, and knows only the streams that it has been asked for
+	Shows   *show.Register
+	IsEdge  bool // the peer has a cache, and knows only the streams that it has been asked for
 
 	origins fingerprint.Index
 }

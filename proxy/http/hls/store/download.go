@@ -13,6 +13,7 @@ import (
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/admit/session"
 	"srsx/proxy/http/hls/fetch"
+	"srsx/proxy/http/hls/route"
 	"srsx/proxy/http/hls/store/cache"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/fingerprint"
@@ -22,7 +23,20 @@ import (
 	"srsx/proxy/transport/http1"
 )
 
-var errNotKept = errors.New("the file is private, or there is no room for it")
+var (
+	errNotKept = errors.New("the file is private, or there is no room for it")
+	errBusy    = errors.New("too many downloads are waiting")
+)
+
+// Downloads take memory before they have a body, and a slow origin keeps them waiting. These costs are in bytes.
+const (
+	waitingCost  = 8 << 10   // of a file in a queue: mostly the stack of its goroutine
+	transferCost = 128 << 10 // of a request to the origin: its connection and buffers
+	// waitingShare is the part of the store that they may take together: an eighth. Queues get half of that.
+	waitingShare = 8
+	// minWaiting lets a small store download too.
+	minWaiting = 16 * transferCost
+)
 
 // unnumbered is the sequence number of a map or a key.
 const unnumbered = -1
@@ -51,6 +65,7 @@ type queue struct {
 	run    int
 	shelf  *shelf // nil in a handoff
 	last   *File
+	isFull bool // a file has found no room to wait
 }
 
 // newQueue asks in the name of the playlist's viewer, but without its cookies, login or other secrets.
@@ -109,16 +124,59 @@ func (q *queue) add(uri string, sequence int) *File {
 		return known
 	}
 
+	cost := int64(waitingCost + 2*len(uri))
+	if !s.hold(q.shelf, cost, s.maxWaiting()/2) {
+		q.isFull = true
+		return nil
+	}
+
 	f := s.add(key, q.reader.Tracked.Stream)
+	f.held = cost
 	f.reader = q.reader
 	f.address = address
 	f.sequence = sequence
 	f.shelf = q.shelf
+	if q.shelf != nil {
+		f.target = q.shelf.target
+	}
 
 	go f.downloadAfter(q.last)
 	q.last = f
 
 	return f
+}
+
+func (s *Store) maxWaiting() int64 { return max(s.Space.Size/waitingShare, minWaiting) }
+
+// hold counts memory of a download towards the store's size, if all downloads stay within a shelf's share of a limit.
+// sh is nil in a handoff, whose few files always get it. s.mu is held.
+func (s *Store) hold(sh *shelf, cost, limit int64) bool {
+	if sh != nil && s.waiting+cost > sh.key.share(limit) {
+		return false
+	}
+
+	s.addWaiting(cost)
+
+	return true
+}
+
+func (s *Store) addWaiting(bytes int64) {
+	s.waiting += bytes
+	s.Cache.SetAside(min(s.waiting, s.Space.Size/waitingShare))
+}
+
+// holdTransfer is hold for the request of a file, until finish.
+func (f *File) holdTransfer() bool {
+	s := f.store
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	fits := s.hold(f.shelf, transferCost, s.maxWaiting())
+	if fits {
+		f.held += transferCost
+	}
+
+	return fits
 }
 
 // downloadAfter waits for the file before, which may be nil.
@@ -141,6 +199,10 @@ func (f *File) downloadAfter(before *File) {
 
 func (f *File) download() error {
 	s := f.store
+	if !f.holdTransfer() {
+		return errBusy
+	}
+
 	ctx, cancel := context.WithTimeout(s.ctx, TTL)
 	defer cancel()
 
@@ -152,6 +214,10 @@ func (f *File) download() error {
 
 	if MayBeGone(response.Status) {
 		return http1.StatusError(response.Status)
+	}
+
+	if f.isOfEarlierShow() { // the origin may have written the next one under this name
+		return session.ErrOtherShow
 	}
 
 	isPrivate := slices.ContainsFunc(response.Header, admit.ForbidsSharing) || len(fetch.VaryOf(response.Header)) > 0
@@ -177,7 +243,7 @@ func (f *File) setHeader(response *http1.Response) {
 		}
 	}
 
-	f.Header.Del("Date", "Set-Cookie", "Set-Cookie2", "Authentication-Info")
+	f.Header.Del("Date", route.ShowField, "Set-Cookie", "Set-Cookie2", "Authentication-Info")
 }
 
 // finish records the result of a download. The playlist's next version repeats one that has broken off.
@@ -185,6 +251,8 @@ func (f *File) finish(err error) {
 	s := f.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	s.addWaiting(-f.held)
 
 	f.err = err
 	if err != nil || s.files[f.key] != f {
@@ -200,7 +268,7 @@ func (f *File) finish(err error) {
 		f.shelf.paused = time.Now().Add(TTL)
 	}
 
-	if isRefused || http1.IsOriginFailure(err) || errors.Is(err, http1.ErrDial) {
+	if isRefused || errors.Is(err, errBusy) || http1.IsOriginFailure(err) || errors.Is(err, http1.ErrDial) {
 		f.shelf.next = min(f.shelf.next, f.sequence)
 	}
 }

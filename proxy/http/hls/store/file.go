@@ -12,7 +12,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/http/hls/fetch"
+	"srsx/proxy/http/hls/route"
 	"srsx/proxy/http/hls/store/cache"
+	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 
@@ -27,12 +29,14 @@ type File struct {
 
 	store    *Store
 	key      fileKey
-	item     string // its key in the cache
-	sequence int    // the origin's number
-	shelf    *shelf // may be nil
+	item     string        // its key in the cache
+	sequence int           // the origin's number
+	target   time.Duration // of its playlist; 0 in a handoff
+	shelf    *shelf        // may be nil
 	reader   *source
 	address  *url.URL
 	expires  time.Time // guarded by Store.mu
+	held     int64     // guarded by Store.mu: bytes; see hold
 
 	wanted     chan struct{} // starts the download out of turn
 	done       chan struct{} // closed after the download, which sets Header, err and setsCookie
@@ -40,6 +44,7 @@ type File struct {
 	setsCookie bool
 
 	isOnlyHere atomic.Bool // its origin has other media under that name, or none; reader and address may be nil
+	wasDown    atomic.Bool // its origin has been down since the download
 	isTaken    atomic.Bool
 }
 
@@ -105,7 +110,47 @@ func (f *File) Answers(ctx context.Context, out *http1.OriginRequest) bool {
 }
 
 // IsOrphan reports whether it is known that no origin can answer for the file.
-func (f *File) IsOrphan() bool { return f.isOnlyHere.Load() || !f.store.Streams.IsUp(f.key.Origin) }
+func (f *File) IsOrphan() bool { return f.isOnlyHere.Load() || f.isDown() || f.isOfEarlierShow() }
+
+func (f *File) isDown() bool {
+	isDown := !f.store.Streams.IsUp(f.key.Origin)
+	if isDown {
+		f.wasDown.Store(true)
+	}
+
+	return isDown
+}
+
+func (f *File) isOfEarlierShow() bool {
+	shows := f.store.Streams.Shows
+	if f.key.Show == "" {
+		return shows.Latest(f.Stream).Began.After(f.Created)
+	}
+
+	return shows.HasSuccessor(f.key.Show)
+}
+
+// Viewer is a viewer of a proxy, which the origin may refuse.
+type Viewer interface {
+	// ListedAt returns when an origin last sent this viewer a playlist of a show, or zero.
+	ListedAt(playlist string, of show.ID) time.Time
+}
+
+// MayStandIn reports whether a viewer may get the file in place of its origin's answer. That answer may be a refusal.
+// So it stands, unless the origin is away, or has itself given this viewer the link.
+func (f *File) MayStandIn(viewer Viewer) bool {
+	if f.reader == nil || f.isDown() || f.wasDown.Load() { // without a reader, it is from a move or a hot restart
+		return true
+	}
+
+	_, primary, isPlaced := f.store.Streams.Finder.Lookup(f.Stream)
+	if isPlaced && route.FingerprintOf(primary) != f.key.Origin {
+		return true
+	}
+
+	// The last playlist, which stands in for a missing one, may be that much newer than the viewer's own.
+	return f.Created.Sub(viewer.ListedAt(f.reader.Tracked.Playlist, f.key.Show)) < 3*f.target
+}
 
 // IsGone tells why a viewer's request has failed. An origin may also refuse a viewer with 404, or by closing the
 // connection. The file is gone only if the request that had brought it now fails too.

@@ -29,7 +29,8 @@ func (s *Store) Save() []byte {
 	room := int64(maxHandedOver)
 	for _, f := range files {
 		_, origin, _ := s.Streams.Finder.Lookup(f.Stream)
-		if !f.IsOrphan() && route.FingerprintOf(origin) == f.key.Origin {
+		canBeDownloaded := !f.IsOrphan() && route.FingerprintOf(origin) == f.key.Origin
+		if canBeDownloaded || f.isOfEarlierShow() {
 			continue
 		}
 

@@ -12,6 +12,7 @@ import (
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/link/params"
 	"srsx/proxy/media/m3u8"
+	"srsx/proxy/session/show"
 )
 
 const (
@@ -41,6 +42,7 @@ type shelf struct {
 
 type shelfKey struct {
 	playlist, vhost string
+	show            show.ID
 
 	// Only if the links have a query, which the origin may make for each viewer.
 	audience string
@@ -76,7 +78,7 @@ func (s *Store) Keep(l *Listing) {
 		return
 	}
 
-	key := shelfKey{playlist: l.Tracked.Playlist, vhost: s.vhostOf(l.Host)}
+	key := shelfKey{playlist: l.Tracked.Playlist, vhost: s.vhostOf(l.Host), show: l.Tracked.Show}
 	isOnlyContext := bytes.HasPrefix(query, []byte(params.Context+"=")) && !slices.Contains(query, '&')
 	if len(query) > 0 && !isOnlyContext {
 		key.audience = l.Tracked.Audience
@@ -153,6 +155,11 @@ func (s *Store) fill(sh *shelf, l *Listing, media *m3u8.Media, end uint32) {
 		}
 
 		q.addSegment(&segment)
+		if q.isFull { // the next version tries the others again
+			sh.end = end
+			return
+		}
+
 		length += segment.Duration()
 	}
 

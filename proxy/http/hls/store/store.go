@@ -23,6 +23,7 @@ import (
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/http/hls/store/cache"
 	"srsx/proxy/origin/fingerprint"
+	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 
@@ -55,6 +56,7 @@ type Store struct {
 	added    int // files so far
 	shelves  map[shelfKey]*shelf
 	reserved int64 // bytes, by all shelves
+	waiting  int64 // bytes, by the downloads that wait or run; see hold
 }
 
 // fileKey names a file. The query has the run, and any token that the origin has written into the link.
@@ -63,6 +65,7 @@ type fileKey struct {
 	VHost  string           `json:"vhost"`
 	Path   string           `json:"path"`
 	Query  string           `json:"query"`
+	Show   show.ID          `json:"show,omitempty"`
 }
 
 // New returns an empty store.
@@ -102,7 +105,7 @@ func (s *Store) resolve(in continuity.Request, origin fingerprint.Full, run int,
 
 	u := base.ResolveReference(&url.URL{Path: link.Path, RawPath: link.RawPath, RawQuery: link.RawQuery})
 
-	return fileKey{origin, s.vhostOf(in.Host), u.Path, params.OfResource(params.WithRun(u.RawQuery, run))}, u
+	return fileKey{origin, s.vhostOf(in.Host), u.Path, params.OfResource(params.WithRun(u.RawQuery, run)), in.Show}, u
 }
 
 // Find returns the file that a link leads to, or nil. It may still be arriving.
@@ -111,7 +114,7 @@ func (s *Store) Find(h hint.Hint, host, path, query string) *File {
 		return nil
 	}
 
-	return s.find(fileKey{h.Origin, s.vhostOf(host), path, params.OfResource(query)})
+	return s.find(fileKey{h.Origin, s.vhostOf(host), path, params.OfResource(query), h.Show})
 }
 
 // Has implements [continuity.Store].

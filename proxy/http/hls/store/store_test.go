@@ -1,8 +1,11 @@
 package store_test
 
 import (
+	"fmt"
 	"io"
 	"net/http"
+	"path"
+	"runtime"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -48,12 +51,7 @@ func watch(t *testing.T, cacheSize int64, segment http.HandlerFunc, header ...st
 		c.HoldTime = time.Hour
 	}})
 
-	stream := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}
-	publisher, err := s.Router.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: true, Movable: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { publisher.End(nil) })
+	publish(t, s.Peer)
 
 	_, text := s.Do(t, http.MethodGet, "/live/s.m3u8", header...)
 	s.links = playtest.URIs(text)
@@ -64,6 +62,17 @@ func watch(t *testing.T, cacheSize int64, segment http.HandlerFunc, header ...st
 	}
 
 	return s
+}
+
+func publish(t *testing.T, p *playtest.Peer) {
+	t.Helper()
+
+	stream := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}
+	publisher, err := p.Router.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: true, Movable: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { publisher.End(nil) })
 }
 
 // get returns the body of the response for the last segment.
@@ -178,5 +187,33 @@ func TestSegmentsExpire(t *testing.T) {
 
 	if got := s.asked.Load(); got != 2 {
 		t.Errorf("the origin got %d requests; want another one after the segment was freed", got)
+	}
+}
+
+// It counts goroutines, so it is no parallel test.
+func TestWaitingDownloadsStayWithinTheLimit(t *testing.T) {
+	const viewers, segments = 100, 30
+
+	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+		if path.Ext(r.URL.Path) == ".ts" {
+			<-r.Context().Done()
+			return
+		}
+
+		_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-TARGETDURATION:2\n")
+		for i := range segments {
+			_, _ = fmt.Fprintf(w, "#EXTINF:2,\ns-%d.ts?%s\n", i, r.URL.RawQuery)
+		}
+	})})
+	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}})
+	publish(t, p)
+
+	before := runtime.NumGoroutine()
+	for i := range viewers {
+		p.Read(t, fmt.Sprint("/live/s.m3u8?token=", i))
+	}
+
+	if more := runtime.NumGoroutine() - before; more > viewers*segments/2 {
+		t.Errorf("%d more goroutines", more)
 	}
 }

@@ -14,7 +14,7 @@ import (
 // Outlasts reports whether a session goes on after an error. It does if it plays a stream that may
 // be about to change origins.
 func (r *Registry) Outlasts(open *Session, err error) bool {
-	if errors.Is(err, ErrSegmentLost) || errors.Is(err, ErrOtherFormat) {
+	if errors.Is(err, ErrSegmentLost) || errors.Is(err, ErrOtherFormat) || errors.Is(err, ErrOtherShow) {
 		return true
 	}
 	return IsOutage(err) && (!r.isCurrent(open) || open.published.Load())
@@ -33,6 +33,9 @@ func MayHaveDied(err error) bool {
 
 // ErrSegmentLost makes players skip a segment. After a 5xx, hls.js would retry it for half a minute.
 var ErrSegmentLost = proxy.Refusal{Status: http.StatusNotFound, Reason: "the origin of this segment is gone"}
+
+// ErrOtherShow makes players skip a segment too. Its name means other media by now.
+var ErrOtherShow = proxy.Refusal{Status: http.StatusNotFound, Reason: "this link is for an earlier show"}
 
 // ErrOtherFormat stops a player at once. No playlist of the next origin can continue the one that it has.
 var ErrOtherFormat = proxy.Refusal{

@@ -164,16 +164,19 @@ func (t *Table) has(key Key) bool {
 	return t.open[key] != nil
 }
 
-// HasGrant reports whether any session of a key has a grant.
-func (t *Table) HasGrant(key Key, g Grant) bool {
+// GrantedAt returns when any session of a key has last got a grant, or zero.
+func (t *Table) GrantedAt(key Key, g Grant) (last time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for s := t.open[key]; s != nil; s = s.next {
-		if !s.hasEnded() && s.Grants.Has(g) {
-			return true
+		at := s.Grants.addedAt(g)
+		if !s.hasEnded() && at.After(last) {
+			last = at
 		}
 	}
-	return false
+
+	return last
 }
 
 func (t *Table) start(ctx context.Context, s *Session, open Opener) error {

@@ -16,6 +16,7 @@ import (
 	"srsx/proxy/http/hls/rewrite"
 	"srsx/proxy/http/hls/store"
 	"srsx/proxy/media/m3u8"
+	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 
@@ -24,6 +25,8 @@ type cacheItem = store.Item
 // entry describes a cached response. It is immutable once it is in the cache.
 type entry struct {
 	stream      lb.Stream
+	show        show.Show
+	knownShow   show.Show    // by this peer, which may hear of it later than upstream
 	status      int          // only 200 has a body
 	header      http1.Header // for viewers; of a refusal, only the fields that tell them what to do
 	created     time.Time    // at the origin
@@ -55,6 +58,9 @@ type template struct {
 // newEntry describes a response, without upstream's caching headers.
 func (r *resource) newEntry(response *http1.Response) *entry {
 	e := &entry{stream: r.stream, status: response.Status, created: time.Now(), viewerQuery: r.viewerQuery}
+	e.knownShow = r.server.Streams.LatestShow(r.showRef)
+	e.show = r.server.Streams.TakeShow(response, r.showRef)
+
 	if age, err := strconv.ParseUint(response.Header.Get("Age"), 10, 31); err == nil { // RFC 9111 section 4.2.3
 		e.created = e.created.Add(-min(time.Duration(age)*time.Second, oldestAge))
 	}

@@ -57,7 +57,7 @@ func (r *request) latestPlaylist(at *m3u8.Position) lookup {
 		if ok {
 			meta, _ := item.Wait(r.Context()) // it is complete
 			e := entryOf(meta)
-			if e.isRecent() && !isTooFarAhead(e.media, at) {
+			if e.isRecent() && r.isOfKnownShow(e) && !isTooFarAhead(e.media, at) {
 				return lookup{entry: e, item: item, hit: true}
 			}
 			item.Release()
@@ -65,20 +65,32 @@ func (r *request) latestPlaylist(at *m3u8.Position) lookup {
 	}
 
 	found := r.getShared()
-	if found.err != nil || found.preloadKey == "" {
+	if found.err != nil || (r.isOfKnownShow(found.entry) && !r.hasAnnouncedPart(found.entry)) {
 		return found
 	}
 
-	// Once the announced part is complete, some players reload to learn the next one.
-	part, complete := r.server.cache.Find(found.preloadKey)
-	if !complete {
-		return found
-	}
-
-	part.Release()
 	found.item.Expire()
 	found.item.Release()
 	return r.getShared()
+}
+
+// isOfKnownShow reports whether no show has begun or ended since a fetch, as far as this peer knows.
+func (r *request) isOfKnownShow(e *entry) bool {
+	return e.knownShow == r.server.Streams.LatestShow(r.resource.showRef)
+}
+
+// hasAnnouncedPart reports whether that part is complete. Some players then reload to learn the next one.
+func (r *request) hasAnnouncedPart(e *entry) bool {
+	if e.preloadKey == "" {
+		return false
+	}
+
+	part, isComplete := r.server.cache.Find(e.preloadKey)
+	if isComplete {
+		part.Release()
+	}
+
+	return isComplete
 }
 
 // getShared returns the item that all viewers share. If its fetch failed because of another

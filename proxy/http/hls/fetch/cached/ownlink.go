@@ -10,6 +10,7 @@ import (
 	"srsx/proxy/http/hls/link/params"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/show"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/http1"
 )
@@ -29,8 +30,8 @@ func (r *request) needsOwnLink(found lookup) bool {
 }
 
 // sendOwnLink uses a relative address, because a load balancer may have changed the path.
-func (r *request) sendOwnLink(w *http1.Writer) {
-	link := params.Hint + "=" + r.Key.Seal(hint.Hint{Stream: r.Stream}, r.URL.Path, time.Now())
+func (r *request) sendOwnLink(w *http1.Writer, of show.Show) {
+	link := params.Hint + "=" + r.Key.Seal(hint.Hint{Stream: r.Stream, Show: r.AdmissionTo(of)}, r.URL.Path, time.Now())
 
 	w.Status = http.StatusFound
 	w.Header.Add("Location", "./"+path.Base(identify.RawPath(r.URL))+"?"+params.Join(r.URL.RawQuery, link))

@@ -22,6 +22,7 @@ import (
 	"srsx/proxy/http/hls/rewrite"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/m3u8"
+	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 
@@ -33,6 +34,7 @@ type playlistPull struct {
 	reload   *m3u8.Position // nil: fetch the latest version
 	tracked  continuity.Request
 	started  time.Time
+	lastShow show.Show // for the last playlist, if upstream names none
 
 	// Results.
 	entry     *entry
@@ -63,6 +65,7 @@ func (r *resource) fillPlaylist(ctx context.Context, item *cacheItem, previous *
 			return err
 		}
 		p.entry = p.newEntry(&http1.Response{})
+		p.entry.show = p.lastShow
 	}
 
 	if p.entry.location != "" {
@@ -80,6 +83,9 @@ func (p *playlistPull) run(ctx context.Context) error {
 	source := p.source()
 	p.tracked = fetch.TrackedRequest(source, p.file, s.Streams.VHosts.Unlisted(p.vhost, ""), params.OfResource(p.hint.Query)+p.variant)
 	p.tracked.Host = p.vhost
+	p.lastShow = cmp.Or(s.Streams.LatestShow(p.showRef), s.Playlists.Label(p.tracked).Show)
+	p.tracked.Show = p.lastShow.ID
+
 	pull, err := s.Sessions.EnterPull(ctx, source, p.client)
 	if err != nil {
 		return err
@@ -102,7 +108,17 @@ func (p *playlistPull) run(ctx context.Context) error {
 	if p.entry.location != "" {
 		return nil
 	}
+
+	if p.entry.status != http.StatusOK {
+		p.entry.show = cmp.Or(p.entry.show, p.lastShow)
+	}
+	p.tracked.Show = p.entry.show.ID
+
 	if status := p.entry.status; status != http.StatusOK {
+		label := s.Playlists.Label(p.tracked)
+		label.Show = p.entry.show
+		s.Playlists.SetLabel(p.tracked, label)
+
 		p.sections = s.Fetcher.FallbackForStatus(ctx, p.tracked, fingerprint, status)
 		lacksLogin := status == http.StatusUnauthorized && pull.HasServed() // other viewers have one
 		if p.sections == nil && !lacksLogin && !p.entry.atOther {
@@ -135,7 +151,7 @@ func (p *playlistPull) followContext(ctx context.Context, pull *session.Session)
 	}
 }
 
-// fetch returns upstream's response, which the caller must close.
+// fetch returns upstream's response, which the caller must close. It sets p.entry.
 func (p *playlistPull) fetch(ctx context.Context, pull *session.Session) (*http1.Response, lb.Origin, error) {
 	build := func(query string) *http1.OriginRequest {
 		out := p.originRequest(pull, query)
@@ -145,12 +161,20 @@ func (p *playlistPull) fetch(ctx context.Context, pull *session.Session) (*http1
 		return out
 	}
 
-	next := fetch.Poll{Fetcher: p.server.Fetcher, Via: pull, Tracked: p.tracked, Hinted: !p.hint.Stream.IsZero()}
+	next := fetch.Poll{Fetcher: p.server.Fetcher, Via: pull, Tracked: p.tracked, Hinted: !p.hint.Stream.IsZero(), ShowRef: p.showRef}
 	unchanged := func() *http1.OriginRequest { return build(p.query) }
 
-	return next.Fetch(ctx, unchanged, func() (*http1.Response, lb.Origin, error) {
+	response, origin, err := next.Fetch(ctx, unchanged, func() (*http1.Response, lb.Origin, error) {
 		return p.send(ctx, pull, p.server.Fetcher.RenumberQuery(p.tracked, pull, params.WithReload(p.query, p.reload)), build)
 	})
+	if err != nil {
+		return nil, origin, err
+	}
+
+	p.entry = p.newEntry(response)
+	p.entry.show = next.Show
+
+	return response, origin, nil
 }
 
 // read makes one request and sets p.entry.
@@ -168,7 +192,7 @@ func (p *playlistPull) read(ctx context.Context, pull *session.Session) (text []
 		}
 	}
 
-	p.entry = p.newEntry(response)
+	p.entry.header.Del("Content-Encoding") // the body has been decompressed
 	if fetch.IsAtOtherAddress(response) && p.hint.Stream.IsZero() {
 		p.entry.atOther = true
 		p.entry.otherForm = strings.Clone(response.Header.Get(filename.OtherAddressField))
@@ -214,6 +238,9 @@ func (p *playlistPull) store(item *cacheItem) (err error) {
 
 	defer item.Rename(p.key) // the result of a blocking reload is the latest version for all
 	ttl := reloadInterval(e.media)
+	if e.show.ID != "" { // the next show may replace even a playlist that has ended
+		ttl = min(ttl, liveTTL)
+	}
 	if filename.IsEntry(p.file.Path) && p.hasSession() {
 		ttl = entryTTL
 	}
@@ -238,7 +265,7 @@ func (p *playlistPull) addHints(text []byte) (hinted []byte, err error) {
 			clear(section.Origin[:]) // any upstream peer can follow these links, so ours need not change with that peer
 		}
 
-		with = p.newRewriter(section, p.origin.Endpoints.HTTP, p.entry.run).After(with)
+		with = p.newRewriter(section, p.origin.Endpoints.HTTP, p.entry).After(with)
 		if isPersonal {
 			hinted = text
 			p.entry.templates = append(p.entry.templates, template{with, int64(len(section.Text))})
@@ -272,7 +299,7 @@ func (p *playlistPull) preloadKey(uri string, run int) string {
 	if uri == "" || err != nil || p.entry.media.Target == 0 {
 		return ""
 	}
-	return p.cacheKey(p.entry.run, u, params.WithRun(u.RawQuery, run))
+	return p.cacheKey(string(p.entry.show.ID)+p.entry.run, u, params.WithRun(u.RawQuery, run))
 }
 
 // permanentRun is the run of the names in a master playlist.
@@ -301,9 +328,13 @@ func (p *playlistPull) nameRun(now m3u8.Summary) string {
 		run = strconv.FormatInt(time.Now().UnixMilli(), 36)
 	}
 
-	p.server.Playlists.SetLabel(p.tracked, continuity.Label{Run: run, Media: now, At: time.Now()})
+	p.server.Playlists.SetLabel(p.tracked, continuity.Label{Run: run, Media: now, At: time.Now(), Show: p.entry.show})
 
 	return run
 }
 
-func (e *entry) isRecent() bool { return time.Since(e.created) < 3*e.media.Target }
+func (e *entry) isRecent() bool {
+	age := time.Since(e.created)
+
+	return age < 3*e.media.Target && (e.show.ID == "" || age < liveTTL) // the show may have changed
+}

@@ -15,13 +15,14 @@ func (r *resource) storeRedirect(item *cacheItem, e *entry, origin lb.Origin) er
 	if filename.KindOf(r.file.Path) == filename.Playlist {
 		e.run = permanentRun
 	}
-	e.templates = []template{{with: r.newRewriter(continuity.Section{Origin: route.FingerprintOf(origin)}, origin.Endpoints.HTTP, e.run)}}
+	e.templates = []template{{with: r.newRewriter(continuity.Section{Origin: route.FingerprintOf(origin)}, origin.Endpoints.HTTP, e)}}
 	return item.Begin(e, 0, briefTTL)
 }
 
 func (r *request) sendRedirect(w *http1.Writer, e *entry) {
 	with := *e.templates[0].with
 	if r.IsPlaylist {
+		with.SetViewer(r, "", "")
 		with.ViewerQuery = r.resource.viewerQuery
 	}
 	w.Status = e.status

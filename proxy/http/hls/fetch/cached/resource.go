@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/http/hls/link/hint"
 	"srsx/proxy/http/hls/link/params"
 	"srsx/proxy/http/hls/rewrite"
+	"srsx/proxy/http/hls/route"
 	"srsx/proxy/inet/urltext"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
@@ -27,6 +28,7 @@ import (
 type resource struct {
 	server     *Server
 	stream     lb.Stream
+	showRef    route.ShowRef
 	vhost      string   // for upstream; it may be one that this peer does not list
 	host       string   // the viewer's Host header if it names vhost, else vhost
 	file       *url.URL // only the path
@@ -53,7 +55,12 @@ func newResource(r *request) *resource {
 		client: r.Client, hops: r.Field(hop.Header), viewerQuery: params.OfViewer(r.URL.RawQuery),
 	}
 
-	res.key = res.cacheKey(r.Hint.Run, r.URL, r.Hint.Query)
+	run := r.Hint.Run
+	if !r.IsPlaylist {
+		run = string(r.Hint.Show) + run
+	}
+
+	res.key = res.cacheKey(run, r.URL, r.Hint.Query)
 	res.host = res.vhost
 	if urltext.BareHost(r.Host) == res.vhost {
 		res.host = r.Host
@@ -66,6 +73,10 @@ func newResource(r *request) *resource {
 
 	if !params.HasHint(res.query) { // an upstream peer needs the run to find a saved segment
 		res.query = params.Without(res.query, params.Run+"=")
+	}
+
+	if r.server.Streams.Shows != nil && r.server.Streams.Guarded() {
+		res.showRef = r.ShowRef(res.source())
 	}
 
 	res.isPlaylist = r.IsPlaylist
@@ -113,13 +124,13 @@ func (r *request) upstreamVHost() string {
 }
 
 // newRewriter returns an edge's rewriter for a response from hosts.
-func (r *resource) newRewriter(section continuity.Section, hosts []string, run string) *rewrite.Rewriter {
+func (r *resource) newRewriter(section continuity.Section, hosts []string, of *entry) *rewrite.Rewriter {
 	s := r.server
 	in := rewrite.Input{
 		Section: section, Path: r.file.Path, Stream: r.stream, Key: s.Streams.HintKey(), IsGuarded: s.Gate.Guards(r.stream, r.file),
-		Hosts: slices.Concat([]string{r.vhost, r.host}, hosts, s.Streams.HostsOf(section.Origin)),
+		Hosts: slices.Concat([]string{r.vhost, r.host}, hosts, s.Streams.HostsOf(section.Origin)), Show: of.show.ID,
 	}
-	return rewrite.ForEdge(in, run, r.query)
+	return rewrite.ForEdge(in, of.run, r.query)
 }
 
 // originRequest allows for the time that upstream may hold a blocking reload or an announced part.

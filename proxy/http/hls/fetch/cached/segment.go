@@ -81,6 +81,9 @@ func (r *resource) fillSegment(ctx context.Context, item *cacheItem) error {
 	defer item.Rename(r.key) // a viewer's own fetch serves all from now on
 
 	ttl, control := r.lifetime()
+	if e.show.ID != "" && r.hint.Run == "" { // only its name is known, which the next show uses too
+		ttl = briefTTL
+	}
 	e.header.Add("Cache-Control", control)
 	e.header.Add("Accept-Ranges", "bytes")
 	e.unsized = response.Length < 0
@@ -160,6 +163,7 @@ func (r *request) lookUpSegment() lookup {
 
 	_, control := res.lifetime()
 	e := &entry{stream: res.stream, status: http.StatusOK, created: kept.Created, header: slices.Clone(kept.Header)}
+	e.show.ID = res.hint.Show
 	e.header.Del("Age", "Expires", "Pragma", "X-Cache")
 	e.header.Set("Cache-Control", control)
 	e.header.Set("Accept-Ranges", "bytes")

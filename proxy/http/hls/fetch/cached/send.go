@@ -65,7 +65,7 @@ func (r *request) sendPersonal(w *http1.Writer, found lookup) error {
 	var with *rewrite.Rewriter
 	for _, t := range found.templates {
 		with = new(*t.with).After(with)
-		with.SetViewer(r.URL.RawQuery, r.ViewerTag())
+		with.SetViewer(r, r.URL.RawQuery, r.ViewerTag())
 		if found.media.Target == 0 {
 			with.ViewerQuery = r.resource.viewerQuery
 		}

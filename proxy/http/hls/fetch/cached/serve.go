@@ -65,6 +65,12 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 	if err != nil {
 		return err
 	}
+
+	err = r.checkShow(w, found.entry)
+	if err != nil {
+		return err
+	}
+
 	if found.atOther {
 		r.SendOtherAddress(w, found.otherForm)
 		return nil
@@ -74,7 +80,7 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 		return nil
 	}
 	if r.needsOwnLink(found) {
-		r.sendOwnLink(w)
+		r.sendOwnLink(w, found.show)
 		return nil
 	}
 
@@ -101,6 +107,18 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 	return store.Send(w, r.Request, found.item)
 }
 
+// checkShow checks that the viewer may get a cached response.
+func (r *request) checkShow(w *http1.Writer, e *entry) error {
+	r.NameShow(w, e.show)
+
+	err := r.CheckShow(e.show)
+	if err == nil && e.media.Target > 0 && !e.media.Ended {
+		return r.CheckOnAir(e.show)
+	}
+
+	return err
+}
+
 // sendRefusal passes on upstream's error status.
 func (r *request) sendRefusal(w *http1.Writer, found lookup) {
 	if r.Session != nil && r.IsPlaylist && found.status != http.StatusUnauthorized {
@@ -114,6 +132,7 @@ func (r *request) sendRefusal(w *http1.Writer, found lookup) {
 	w.CORS = r.server.CORS.Known(r.Request, r.Stream)
 	w.Refuse(http1.OriginRefusal(found.status))
 	w.Header = append(w.Header, found.header...)
+	r.NameShow(w, found.show)
 }
 
 // admitToPull admits the viewer of a file that exists.
@@ -175,6 +194,12 @@ func (r *request) bypassCache(w *http1.Writer) error {
 	defer response.Close()
 
 	s.Sessions.NotePulled(pull, response.Status)
+
+	err = r.checkShow(w, &entry{show: s.Streams.TakeShow(response, r.resource.showRef)})
+	if err != nil {
+		return err
+	}
+
 	s.Metrics.bypasses.Inc()
 	response.Header.Set("X-Cache", "BYPASS")
 	if r.resource.login != "" && response.Status < http.StatusBadRequest {

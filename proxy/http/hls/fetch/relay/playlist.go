@@ -43,10 +43,10 @@ type playlistProxy struct {
 	fingerprint fingerprint.Full
 }
 
-func newPlaylistProxy(r *request) playlistProxy {
+func newPlaylistProxy(r *request, source lb.Stream) playlistProxy {
 	own := params.OfResource(params.OfViewer(r.URL.RawQuery))
 	unlisted := r.server.Streams.VHosts.Unlisted(r.Host, r.URL.RawQuery)
-	tracked := fetch.TrackedRequest(r.sourceStream(), r.URL, unlisted, own, r.Field("Authorization"), r.Field("Cookie"))
+	tracked := fetch.TrackedRequest(source, r.URL, unlisted, own, r.Field("Authorization"), r.Field("Cookie"))
 	tracked.Context = r.Params.Get(params.Context)
 	tracked.Host = r.Host
 	tracked.Query = own
@@ -57,6 +57,9 @@ func newPlaylistProxy(r *request) playlistProxy {
 
 func (p *playlistProxy) serve(w *http1.Writer) error {
 	err := p.admitAtProxy(w, p.tracked.Stream)
+	p.show = p.server.Streams.LatestShow(p.showRef)
+	p.tracked.Show = p.show.ID
+
 	if err == nil {
 		p.resumeContext()
 		err = p.relay(w)
@@ -75,6 +78,7 @@ func (p *playlistProxy) serve(w *http1.Writer) error {
 		return err
 	}
 
+	p.tracked.Listed = p.ListedAt(p.tracked.Playlist, p.show.ID)
 	sections := p.server.Fetcher.FallbackForError(p.Context(), p.tracked, err)
 	if sections == nil {
 		return err
@@ -112,12 +116,21 @@ func (p *playlistProxy) fetch() (*http1.Response, lb.Origin, error) {
 		return out
 	}
 
-	next := fetch.Poll{Fetcher: s.Fetcher, Via: p.via, Tracked: p.tracked, Client: p.Client.Addr(), Hinted: p.Hinted}
+	next := fetch.Poll{Fetcher: s.Fetcher, Via: p.via, Tracked: p.tracked, Client: p.Client.Addr(), Hinted: p.Hinted, ShowRef: p.showRef}
 	unchanged := func() *http1.OriginRequest { return build(p.query) }
 
-	return next.Fetch(p.Context(), unchanged, func() (*http1.Response, lb.Origin, error) {
+	response, origin, err := next.Fetch(p.Context(), unchanged, func() (*http1.Response, lb.Origin, error) {
 		return p.forward(hint.Hint{}, s.Fetcher.RenumberQuery(p.tracked, p.via, p.query), build)
 	})
+	if err != nil {
+		return nil, origin, err
+	}
+
+	p.show = next.Show
+	p.tracked.Show = p.show.ID
+	p.source.Tracked.Show = p.show.ID
+
+	return response, origin, nil
 }
 
 func (p *playlistProxy) relay(w *http1.Writer) error {
@@ -131,6 +144,11 @@ func (p *playlistProxy) relay(w *http1.Writer) error {
 	p.fingerprint = p.via.FingerprintOf(&origin)
 	s.CORS.Learn(p.Request, p.Stream, response)
 	p.RestrictCaching(&response.Header)
+
+	err = p.checkResponse(w, response)
+	if err != nil {
+		return err
+	}
 
 	sections := s.Fetcher.FallbackForStatus(p.Context(), p.tracked, p.fingerprint, response.Status)
 	if sections != nil {
@@ -159,6 +177,33 @@ func (p *playlistProxy) relay(w *http1.Writer) error {
 	return nil
 }
 
+// checkResponse checks that the viewer may get a response, and notes whether the origin has accepted that viewer.
+func (p *playlistProxy) checkResponse(w *http1.Writer, response *http1.Response) error {
+	p.NameShow(w, p.show)
+
+	err := p.CheckShow(p.show)
+	if err != nil {
+		return err
+	}
+
+	if response.Status == http.StatusOK || response.Status == http.StatusNotModified {
+		p.NoteListed(p.tracked.Playlist, p.show.ID)
+	} else {
+		p.tracked.Listed = p.ListedAt(p.tracked.Playlist, p.show.ID)
+	}
+
+	if response.Status != http.StatusOK || p.CheckOnAir(p.show) == nil {
+		return nil
+	}
+
+	text, err := playlist.Peek(response)
+	if err == nil && playlist.IsLive(text) {
+		return p.CheckOnAir(p.show)
+	}
+
+	return err
+}
+
 func (p *playlistProxy) originRequest(query string) *http1.OriginRequest {
 	out := p.server.Client.Forward(p.Request, query)
 	out.Header.Del("Range", "If-Range") // hints move the bytes
@@ -178,13 +223,13 @@ func (r *request) inputOf(section continuity.Section, from *lb.Origin) rewrite.I
 		hosts = append(hosts, r.server.Streams.HostsOf(section.Origin)...)
 	}
 
-	return rewrite.Input{Section: section, Path: r.URL.Path, Stream: r.Stream, Key: r.Key, IsGuarded: r.IsGuarded(), Hosts: hosts}
+	return rewrite.Input{Section: section, Path: r.URL.Path, Stream: r.Stream, Key: r.Key, IsGuarded: r.IsGuarded(), Hosts: hosts, Show: r.show.ID}
 }
 
 // newRewriter returns a proxy's rewriter for a response of an origin.
 func (r *request) newRewriter(section continuity.Section, from lb.Origin) *rewrite.Rewriter {
 	with := rewrite.ForProxy(r.inputOf(section, &from), r.server.Streams.Guarded(), r.server.Gate.Rules)
-	with.SetViewer(r.URL.RawQuery, r.ViewerTag())
+	with.SetViewer(r, r.URL.RawQuery, r.ViewerTag())
 	with.OnUnlinked = r.NoteUnlinked
 	return with
 }
@@ -281,6 +326,12 @@ func (p *playlistProxy) writeUnchanged(w *http1.Writer, text []byte) error {
 }
 
 func (p *playlistProxy) writeFallback(w *http1.Writer, sections []continuity.Section) error {
+	err := cmp.Or(p.CheckShow(p.show), p.CheckOnAir(p.show))
+	if err != nil {
+		return err
+	}
+
+	p.NameShow(w, p.show)
 	w.CORS = p.server.CORS.Known(p.Request, p.Stream)
 	w.Header.Add("Content-Type", playlist.ContentType)
 	w.Header.Add("Cache-Control", playlist.PrivateCache)

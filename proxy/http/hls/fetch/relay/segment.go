@@ -3,10 +3,12 @@ package relay
 import (
 	"errors"
 
+	"srsx/lb"
 	"srsx/proxy/http/hls/admit/session"
 	"srsx/proxy/http/hls/fetch"
 	"srsx/proxy/http/hls/link/params"
 	"srsx/proxy/http/hls/store"
+	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 
@@ -20,11 +22,15 @@ func (r *request) withContext(query string) string {
 }
 
 // proxySegment relays a segment from the origin that wrote it, and so lets that origin check each viewer. The
-// store answers when the origin cannot.
-func (r *request) proxySegment(w *http1.Writer) error {
-	kept := r.server.Store.Find(r.Hint, r.Host, r.URL.Path, r.URL.RawQuery)
+// store answers when the origin cannot; see [store.File.MayStandIn].
+func (r *request) proxySegment(w *http1.Writer, source lb.Stream) error {
+	err := r.admitAtProxy(w, source)
 
-	err := r.admitAtProxy(w, r.sourceStream())
+	var kept *store.File
+	if r.IsLinked() {
+		kept = r.server.Store.Find(r.Hint, r.Host, r.URL.Path, r.URL.RawQuery)
+	}
+
 	if err != nil {
 		if kept == nil || !session.IsOutage(err) {
 			return err
@@ -34,7 +40,7 @@ func (r *request) proxySegment(w *http1.Writer) error {
 	}
 
 	query := r.withContext(params.ForOrigin(r.URL.RawQuery))
-	if kept != nil && (kept.IsOrphan() || r.hasDownloaded(kept, query)) {
+	if kept != nil && (r.replacesOrigin(kept) || r.hasDownloaded(kept, query)) {
 		err = r.sendKept(w, kept, errNotStored)
 		if !errors.Is(err, errNotStored) {
 			return err
@@ -45,6 +51,13 @@ func (r *request) proxySegment(w *http1.Writer) error {
 }
 
 var errNotStored = errors.New("the store has no body for the file")
+
+func (r *request) replacesOrigin(kept *store.File) bool { return kept.IsOrphan() && kept.MayStandIn(r) }
+
+// isGone reports whether the store may answer a request that the origin has failed. kept may be nil.
+func (r *request) isGone(kept *store.File) bool {
+	return kept != nil && kept.MayStandIn(r) && kept.IsGone(r.Context())
+}
 
 func (r *request) hasDownloaded(kept *store.File, query string) bool {
 	return !kept.IsTaken() && kept.Answers(r.Context(), r.server.Client.Forward(r.Request, query))
@@ -58,7 +71,7 @@ func (r *request) relaySegment(w *http1.Writer, kept *store.File, query string) 
 		return out
 	})
 	if err != nil {
-		if kept != nil && kept.IsGone(r.Context()) {
+		if r.isGone(kept) {
 			return r.sendKept(w, kept, err)
 		}
 
@@ -67,12 +80,20 @@ func (r *request) relaySegment(w *http1.Writer, kept *store.File, query string) 
 	defer response.Close()
 
 	mayBeGone := store.MayBeGone(response.Status) || r.via.FingerprintOf(&origin) != r.Hint.Origin
-	if kept != nil && mayBeGone && kept.IsGone(r.Context()) {
+	if mayBeGone && r.isGone(kept) {
 		return r.sendKept(w, kept, session.ErrSegmentLost)
 	}
 
 	if fetch.IsLost(r.Hint, origin, response.Status) {
 		return session.ErrSegmentLost
+	}
+
+	r.show = r.server.Streams.TakeShow(response, r.showRef)
+	r.NameShow(w, r.show)
+
+	err = r.CheckShow(r.show)
+	if err != nil {
+		return err
 	}
 
 	if fetch.IsRedirect(response.Status) {
@@ -90,7 +111,7 @@ func (r *request) sendWithoutSession(w *http1.Writer, kept *store.File, outage e
 		return err
 	}
 
-	if !kept.IsGone(r.Context()) {
+	if !r.isGone(kept) {
 		return outage
 	}
 
@@ -108,6 +129,7 @@ func (r *request) sendKept(w *http1.Writer, kept *store.File, otherwise error) e
 	w.CORS = r.server.CORS.Known(r.Request, r.Stream)
 	w.Header = append(w.Header, kept.Header...)
 	r.RestrictCaching(&w.Header)
+	r.NameShow(w, show.Show{ID: r.Hint.Show})
 
 	return store.Send(w, r.Request, item)
 }

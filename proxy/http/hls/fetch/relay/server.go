@@ -24,6 +24,7 @@ import (
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/http/hls/store"
 	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 
@@ -67,18 +68,31 @@ type request struct {
 
 	server *Server
 	via    *session.Session // leads to the file's origin, from admitAtProxy to the end of Serve
+
+	showRef route.ShowRef
+	show    show.Show // of the response
 }
 
 func (r *request) Serve(w *http1.Writer) {
 	defer r.Leave()
 	defer r.leavePull()
 
-	if r.IsPlaylist {
-		p := newPlaylistProxy(r)
-		r.Finish(w, p.serve(w))
+	source := r.sourceStream()
+	r.showRef = r.ShowRef(source)
+
+	if !r.IsPlaylist {
+		r.Finish(w, r.proxySegment(w, source))
 		return
 	}
-	r.Finish(w, r.proxySegment(w))
+
+	p := newPlaylistProxy(r, source)
+	err := p.serve(w)
+	isAdmitted := r.Session != nil || session.IsOutage(err)
+	r.Finish(w, err)
+
+	if err != nil && isAdmitted { // else an edge would take the refusal for an outage in the show that it knows
+		r.NameShow(w, r.show)
+	}
 }
 
 func (r *request) leavePull() {

@@ -1,6 +1,8 @@
 package relay
 
 import (
+	"bytes"
+	"io"
 	"io/fs"
 	"path"
 	"slices"
@@ -25,6 +27,11 @@ func (s *Server) GuardFile(from *http1.Request, files fs.FS, name string, serve 
 	r := &request{Viewer: s.Gate.Anonymous(s.Streams.RouteStatic(from, name)), server: s}
 	return http1.HandlerFunc(func(w *http1.Writer) {
 		err := r.CheckFile()
+		if err == nil {
+			r.show = s.Streams.LatestShow(r.ShowRef(r.sourceStream()))
+			err = r.CheckShow(r.show)
+		}
+
 		switch {
 		case err != nil:
 			w.RefuseAndLog(err)
@@ -57,6 +64,12 @@ func (r *request) sendFile(w *http1.Writer, files fs.FS, name string) {
 	}
 	defer file.Close() //nolint:errcheck // it was only read
 
+	body, err := r.withinShow(file, name)
+	if err != nil {
+		w.Refuse(err)
+		return
+	}
+
 	w.Header.Add("Content-Type", playlist.ContentType)
 	w.Header.Add("Cache-Control", playlist.PrivateCache)
 	if !w.HasBody() {
@@ -65,9 +78,31 @@ func (r *request) sendFile(w *http1.Writer, files fs.FS, name string) {
 
 	in := r.server.readers.Get()
 	defer r.server.readers.Put(in)
-	in.Reset(file)
+	in.Reset(body)
 	err = r.newRewriter(continuity.Section{}, lb.Origin{}).Stream(w, in)
 	if err != nil {
 		w.Refuse(err)
 	}
+}
+
+// withinShow returns the part of a static playlist that is of the viewer's show.
+func (r *request) withinShow(file io.Reader, name string) (io.Reader, error) {
+	if r.show.ID == "" {
+		return file, nil
+	}
+
+	text, err := playlist.Read(file)
+	if err == nil && playlist.IsLive(text) {
+		err = r.CheckOnAir(r.show)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	text = r.server.Fetcher.WithoutEarlierShows(text, r.Stream, name, r.show)
+	if text == nil {
+		return nil, route.ErrNoSegment
+	}
+
+	return bytes.NewReader(text), nil
 }

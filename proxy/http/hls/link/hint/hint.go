@@ -17,6 +17,7 @@ import (
 	"srsx/proxy/http/hls/link/filename"
 	"srsx/proxy/http/hls/link/params"
 	"srsx/proxy/origin/fingerprint"
+	"srsx/proxy/session/show"
 )
 
 // A Hint is a signed query parameter that names the stream of a listed file and the origin that
@@ -38,6 +39,9 @@ type Hint struct {
 	// OfFolder is set by verify for a hint that is not sealed for one file.
 	OfFolder bool
 
+	// Show is that of a segment, or the one to which the viewer of a playlist was admitted. Only sealed hints have it.
+	Show show.ID
+
 	// Only in the sealed hints of an edge.
 	Run   string // changes when the stream restarts and reuses its file names
 	Query string // of the URI, as the origin wrote it
@@ -48,6 +52,8 @@ const (
 	hintHead   = 1 + 8 + 4 // bytes of key id, origin and expiry
 	strictMark = 1         // in the last byte of the expiry, which is a multiple of 32 otherwise
 	publicMark = 2         // in the same byte
+
+	showSeparator = "@" // follows the show, which earlier releases take for a part of the run
 )
 
 // Opens reports whether a proxy's hint needs no proof for a file of its folder.
@@ -69,6 +75,10 @@ func (k Key) sign(h Hint, dir string, now time.Time) string {
 // hold the first viewer's token. The MAC is the IV, so the result is the same each time.
 func (k Key) Seal(h Hint, file string, now time.Time) string {
 	head := h.head(^k.id(), now)
+	if h.Show != "" {
+		h.Run = string(h.Show) + showSeparator + h.Run
+	}
+
 	text := []byte(strings.Join([]string{h.Stream.String(), h.Run, h.Query}, params.Separator))
 	mac := k.mac(head, text, file)
 	k.crypt(text, mac)
@@ -179,6 +189,11 @@ func (k Key) Verify(encoded, file string, now time.Time) (h Hint, ok bool) {
 	}
 
 	h.Run, h.Query, _ = strings.Cut(rest, params.Separator)
+	if id, run, hasShow := strings.Cut(h.Run, showSeparator); hasShow {
+		h.Show = show.ID(id)
+		h.Run = run
+	}
+
 	h.Origin = fingerprint.Full(b[1:9])
 	h.Fresh = now.Unix() <= int64(binary.BigEndian.Uint32(b[9:]))
 	h.Strict = head[hintHead-1]&strictMark != 0

@@ -142,6 +142,19 @@ func TestSealedHintsAreForOneURI(t *testing.T) {
 }
 
 // Released peers produce these values.
+// Earlier releases take the show for a part of the run, and accept the hint.
+func TestSealedHintNamesItsShow(t *testing.T) {
+	key := Key{1}
+	for _, run := range []string{"", "abc.1"} {
+		sealed := key.Seal(Hint{Stream: lb.Stream{VHost: "v", App: "a", Name: "s"}, Show: "0a.1b", Run: run, Query: "q=@"}, "/a/s-1.ts", time.Now())
+
+		got, ok := key.Verify(sealed, "/a/s-1.ts", time.Now())
+		if !ok || got.Show != "0a.1b" || got.Run != run || got.Query != "q=@" {
+			t.Errorf("the hint with the run %q is %+v, %v", run, got, ok)
+		}
+	}
+}
+
 func TestHintFormatIsStable(t *testing.T) {
 	key := Key{1}
 	now := time.Unix(1e9, 0)

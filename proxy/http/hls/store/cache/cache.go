@@ -49,6 +49,7 @@ type Cache[M any] struct {
 	items  map[string]*Item[M]
 	lru    list.List // of *Item[M], most recently used first
 	used   int64     // bytes
+	aside  int64     // bytes; see SetAside
 }
 
 // New returns an empty cache.
@@ -64,6 +65,22 @@ func (c *Cache[M]) Used() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.used
+}
+
+// SetAside keeps a part of the size free for memory outside the cache, and evicts items without readers for that.
+func (c *Cache[M]) SetAside(bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.aside = bytes
+	for c.used+c.aside > c.size {
+		victim := c.victim(nil)
+		if victim == nil || victim.readers > 0 {
+			return
+		}
+
+		c.remove(victim)
+	}
 }
 
 // Costs sums the items' sizes by group.
@@ -116,7 +133,7 @@ func (c *Cache[M]) Find(key string) (item *Item[M], found bool) {
 	return item, true
 }
 
-type copyBuffer [256 << 10]byte
+type copyBuffer [64 << 10]byte
 
 // Put stores a body for Find, under a key that is not in use. size is -1 if it is unknown. An empty body is not kept.
 func (c *Cache[M]) Put(key string, meta M, size int64, from io.Reader) (written int64, err error) {
@@ -197,7 +214,7 @@ func (c *Cache[M]) add(key string, stop context.CancelFunc) *Item[M] {
 func (c *Cache[M]) charge(item *Item[M], bytes int64) {
 	item.cost += bytes
 	c.used += bytes
-	for c.used > c.size {
+	for c.used > 0 && c.used+c.aside > c.size {
 		victim := c.victim(item)
 		victim.stop()
 		victim.body.evict()

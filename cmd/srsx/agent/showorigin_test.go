@@ -1,0 +1,107 @@
+package agent_test
+
+import (
+	"fmt"
+	"net/http"
+	"path"
+	"strings"
+	"sync"
+
+	"srsx/test/origintest"
+)
+
+// showOrigin writes the HLS files of live/room as SRS and nginx do: they stay after the publisher has left, and the
+// next show uses their names. The body of each segment and key names its show.
+type showOrigin struct {
+	*origintest.Origin
+
+	hasContexts bool // it leads each viewer through a master playlist, as SRS does
+
+	mu      sync.Mutex     // guards the rest
+	files   map[string]int // the show of each
+	listed  []string       // the lines of each segment
+	writing int            // a show, or 0
+	refusal int            // the status for all viewers, or 0
+}
+
+// outsider is the address that the origin's own guard refuses, with 404.
+const outsider = "192.0.2.99"
+
+func (o *showOrigin) answer(w http.ResponseWriter, r *http.Request) bool {
+	if !strings.HasPrefix(r.URL.Path, "/live/") {
+		return false
+	}
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	show, isFile := o.files[path.Base(r.URL.Path)]
+	isPlaylist := r.URL.Path == "/live/room.m3u8" && len(o.listed) > 0
+
+	switch {
+	case o.refusal != 0:
+		w.WriteHeader(o.refusal)
+	case strings.HasPrefix(r.Header.Get("X-Forwarded-For"), outsider), !isFile && !isPlaylist:
+		w.WriteHeader(http.StatusNotFound)
+	case isFile:
+		_, _ = fmt.Fprintf(w, "show %d", show)
+	case o.hasContexts && !r.URL.Query().Has("hls_ctx"):
+		_, _ = fmt.Fprintf(w, "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\n/live/room.m3u8?hls_ctx=c&%s\n", r.URL.RawQuery)
+	default:
+		_, _ = fmt.Fprint(w, "#EXTM3U\n#EXT-X-TARGETDURATION:1\n#EXT-X-MEDIA-SEQUENCE:0\n", strings.Join(o.listed, ""))
+	}
+
+	return true
+}
+
+// write adds a segment of a show. Before the first one, the origin may start again at 0.
+func (o *showOrigin) write(show int, startsAgain bool) { //nolint:revive // the bool is drawn
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	tags := ""
+	if o.writing != show {
+		if startsAgain {
+			o.listed = nil
+		}
+
+		key := fmt.Sprintf("room-%d.key", len(o.listed))
+		o.files[key] = show
+		o.writing = show
+		tags = "#EXT-X-DISCONTINUITY\n#EXT-X-KEY:METHOD=AES-128,URI=\"" + key + "\"\n"
+	}
+
+	o.addSegment(tags + "#EXTINF:0.001,\n")
+}
+
+func (o *showOrigin) addSegment(tags string) {
+	name := fmt.Sprintf("room-%d.ts", len(o.listed))
+	o.files[name] = o.writing
+	o.listed = append(o.listed, tags+name+"\n")
+}
+
+// stop ends with segments that are far longer than the test, so that its speed does not decide which are old.
+func (o *showOrigin) stop() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	for i := 0; i < 3 && o.writing != 0; i++ {
+		o.addSegment("#EXTINF:600,\n")
+	}
+
+	o.writing = 0
+}
+
+func (o *showOrigin) refuseAll(status int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	o.refusal = status
+}
+
+func (o *showOrigin) deleteSegments() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	clear(o.files)
+}

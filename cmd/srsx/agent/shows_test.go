@@ -1,0 +1,422 @@
+package agent_test
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"srsx/test/agenttest"
+	"srsx/test/origintest"
+	"srsx/test/waittest"
+)
+
+var showSeeds = flag.Int("show-seeds", 6, "number of seeds for TestNoViewerGetsAnotherShow")
+
+// TestNoViewerGetsAnotherShow draws what happens in a room with one private show after another. Guests keep every
+// link that they get, and use it again at any time.
+func TestNoViewerGetsAnotherShow(t *testing.T) {
+	t.Parallel()
+
+	var seeds errgroup.Group // they mostly wait, so more run at once than -parallel would allow
+	seeds.SetLimit(12)
+
+	for seed := range *showSeeds {
+		seeds.Go(func() error {
+			t.Run(strconv.Itoa(seed), func(t *testing.T) { openRoom(t, seed).run() })
+			return nil
+		})
+	}
+
+	_ = seeds.Wait() // none fails
+}
+
+func (r *room) run() {
+	for range 3 {
+		r.beginShow()
+		r.drawEvents(10)
+		r.endShow()
+		r.drawEvents(2)
+	}
+}
+
+// roomCache is 1MB, the -edge-cache of all peers that have one.
+const roomCache = 1 << 20
+
+type room struct {
+	t      *testing.T
+	random *rand.Rand
+
+	proxy   *agenttest.Peer
+	front   *agenttest.Peer // that guests ask: the proxy, or an edge with a token
+	origins []*showOrigin
+	edges   int  // started so far
+	isRelay bool // the origin sees each guest
+
+	hasHook bool     // in place of stream keys
+	revoked sync.Map // the tokens that the hook refuses
+
+	encoder    *agenttest.Publisher // nil between shows
+	show       int
+	hasChanged bool // an origin has gone away since the show began
+	hasMoved   bool
+	guests     []*guest
+	faults     []string
+}
+
+type guest struct {
+	address, key string
+	isRevoked    bool
+	shows        []int    // to which it was admitted
+	links        []string // all that it has got
+}
+
+// openRoom takes the peers and the guard in turn, so that six seeds have each pair.
+func openRoom(t *testing.T, seed int) *room {
+	t.Helper()
+	r := &room{t: t, random: rand.New(rand.NewPCG(uint64(seed), 0)), hasHook: seed%2 == 1}
+	layout := []string{"proxy", "cache", "edge"}[seed%3]
+
+	options := agenttest.Options{Flags: []string{"-trusted", "127.0.0.1", "-publisher-grace", "0"}}
+	if layout == "cache" {
+		options.Flags = append(options.Flags, "-edge-cache", "1MB")
+	}
+	if r.hasHook {
+		hook := httptest.NewServer(http.HandlerFunc(r.decide))
+		t.Cleanup(hook.Close)
+		options.Config = fmt.Sprintf("hooks: {on_play: [%q]}", hook.URL)
+	}
+
+	r.proxy = agenttest.Start(t, options)
+	r.front = r.proxy
+	r.isRelay = layout == "proxy"
+
+	hasContexts := r.random.IntN(2) == 0
+	for range 2 {
+		o := &showOrigin{hasContexts: hasContexts, files: make(map[string]int)}
+		o.Origin = r.proxy.StartOrigin(t, origintest.Config{Script: origintest.Script{HTTP: o.answer}})
+		r.origins = append(r.origins, o)
+	}
+
+	r.invite() // the first key locks the room
+	if layout == "edge" {
+		r.startEdge()
+	}
+
+	return r
+}
+
+// decide is the hook on_play.
+func (r *room) decide(w http.ResponseWriter, call *http.Request) {
+	var body struct{ Param string }
+	_ = json.NewDecoder(call.Body).Decode(&body)
+
+	query, _ := url.ParseQuery(strings.TrimPrefix(body.Param, "?"))
+	_, isRevoked := r.revoked.Load(query.Get("key"))
+	if isRevoked || !query.Has("key") {
+		w.WriteHeader(http.StatusForbidden)
+	}
+
+	_, _ = io.WriteString(w, "0")
+}
+
+func (r *room) drawEvents(count int) {
+	events := []func(){r.watch, r.watch, r.useOldLinks, r.useOldLinks, r.revokeOne, r.tryAsOutsider, func() { r.play(r.invite()) }}
+	if r.encoder != nil {
+		events = append(events, r.write, r.move, r.restartOrigin, r.failOriginsGuard, r.failOriginsGuard)
+	}
+	if r.edges > 0 {
+		events = append(events, r.startEdge)
+	}
+
+	for range count {
+		events[r.random.IntN(len(events))]()
+
+		if used := r.front.Metric(r.t, "srsx_hls_cache_bytes"); !r.isRelay && used > roomCache {
+			r.t.Fatalf("the cache has %v bytes", used)
+		}
+	}
+}
+
+// beginShow ends with a new guest that gets the show, so that refusing all guests does not pass the test.
+func (r *room) beginShow() {
+	r.show++
+	r.hasChanged = false
+	r.t.Logf("show %d begins", r.show)
+
+	r.encoder = r.proxy.Publish(r.t, "room")
+	newcomer := r.invite()
+	r.play(newcomer)
+
+	r.write()
+	waittest.Eventually(r.t, "a new guest gets the show", func() bool { return r.play(newcomer) })
+
+	r.useOldLinks()
+	r.watch()
+}
+
+func (r *room) endShow() {
+	r.t.Logf("show %d ends", r.show)
+	r.primary().stop()
+	r.watch()
+
+	r.encoder.Stop()
+	r.encoder = nil
+	waittest.Eventually(r.t, "the show's end", func() bool { return !r.placement().Publishing })
+
+	if r.front != r.proxy { // it learns of the end with its next fetch
+		time.Sleep(time.Second / 2)
+	}
+
+	r.revokeOne()
+}
+
+func (r *room) placement() agenttest.Placement {
+	return r.proxy.Placements(r.t)["__defaultVhost__/live/room"]
+}
+
+func (r *room) primary() (primary *showOrigin) {
+	waittest.Eventually(r.t, "an origin has the encoder", func() bool {
+		placement := r.placement()
+		at := slices.IndexFunc(r.origins, func(o *showOrigin) bool { return o.Server() == placement.Origin && o.Streams() > 0 })
+		if at >= 0 {
+			primary = r.origins[at]
+		}
+
+		return at >= 0 && placement.Publishing
+	})
+
+	return primary
+}
+
+func (r *room) write() {
+	startsAgain := r.random.IntN(2) == 0
+	r.t.Logf("the origin writes; it may start again: %v", startsAgain)
+
+	for range 2 {
+		r.primary().write(r.show, startsAgain)
+	}
+}
+
+func (r *room) move() {
+	if r.hasMoved { // each takes seconds
+		return
+	}
+
+	from := r.primary()
+	to := r.origins[1-slices.Index(r.origins, from)]
+	r.t.Logf("the stream moves to %s", to.Server())
+
+	r.hasChanged = true
+	r.hasMoved = true
+	runWithNotes(r.t, r.proxy, "placement", "move", "live/room", "-to", to.Server())
+	r.watch()
+
+	from.stop()
+	r.write()
+	waittest.Eventually(r.t, "the move's end", func() bool { return from.Streams() == 0 })
+}
+
+func (r *room) restartOrigin() {
+	if r.hasChanged { // many failures would make the stream a suspect
+		return
+	}
+
+	o := r.primary()
+	r.t.Logf("%s restarts", o.Server())
+
+	r.hasChanged = true
+	o.stop()
+	o.Kill()
+	waittest.Eventually(r.t, "the origin is down", func() bool { return r.proxy.State(r.t, o.Server()) == "down" })
+
+	r.useOldLinks()
+	r.write()
+
+	o.Restart(r.t)
+	waittest.Eventually(r.t, "the origin is up", func() bool { return r.proxy.State(r.t, o.Server()) == "up" })
+}
+
+// startEdge starts one that knows nothing but the key of the links, as after a restart.
+func (r *room) startEdge() {
+	r.t.Logf("an edge starts")
+
+	dir := r.t.TempDir()
+	err := os.WriteFile(filepath.Join(dir, "hls-hint.key"), make([]byte, 32), 0o600)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+
+	r.edges++
+	r.front, _ = addEdge(r.t, r.proxy, fmt.Sprint("edge", r.edges), "-trusted", "127.0.0.1", "-edge-cache", "1MB", "-data-dir", dir)
+	waittest.Eventually(r.t, "the edge is linked", func() bool { return len(r.front.Logged("linked to upstream")) > 0 })
+}
+
+// failOriginsGuard lets a living origin fail all requests, or lose its segments.
+func (r *room) failOriginsGuard() {
+	status := []int{0, http.StatusNotFound, http.StatusInternalServerError, http.StatusBadGateway}[r.random.IntN(4)]
+	r.t.Logf("the origin fails with %d", status)
+	r.watch()
+
+	o := r.primary()
+	o.refuseAll(status)
+	if status == 0 {
+		o.deleteSegments()
+	}
+
+	r.tryAsOutsider()
+	r.watch()
+	o.refuseAll(0)
+}
+
+// invite returns a new guest. Guests share two addresses.
+func (r *room) invite() *guest {
+	g := &guest{address: fmt.Sprintf("192.0.2.%d", 1+r.random.IntN(2)), key: fmt.Sprintf("token%d", len(r.guests))}
+	if !r.hasHook {
+		g.key = createKey(r.t, r.proxy, "live/room", "-play").Secret
+	}
+
+	r.guests = append(r.guests, g)
+
+	return g
+}
+
+func (r *room) revokeOne() {
+	at := slices.IndexFunc(r.guests, func(g *guest) bool { return !g.isRevoked })
+	if at < 0 {
+		return
+	}
+
+	r.t.Logf("guest %d is revoked", at)
+	g := r.guests[at]
+	g.isRevoked = true
+	r.revoked.Store(g.key, true)
+
+	if !r.hasHook {
+		runWithNotes(r.t, r.proxy, "key", "revoke", g.key, "-yes")
+		waittest.Eventually(r.t, "the key is refused", func() bool {
+			status, _ := r.get(g.address, "/live/room.m3u8?key="+g.key)
+			return status == http.StatusForbidden
+		})
+	}
+}
+
+func (r *room) watch() {
+	for _, g := range r.guests {
+		r.play(g)
+	}
+}
+
+// play loads the room's address and follows its links. It reports whether the guest got the present show.
+func (r *room) play(g *guest) bool { return r.follow(g, "/live/room.m3u8?key="+g.key) }
+
+func (r *room) useOldLinks() {
+	for _, g := range r.guests {
+		for _, link := range g.links {
+			r.follow(g, link)
+		}
+	}
+}
+
+var playlistLink = regexp.MustCompile(`(?m)^[^#\n]+$|URI="[^"]+`)
+
+func (r *room) follow(g *guest, link string) (hasPresentShow bool) {
+	if r.encoder != nil && !g.isRevoked && !slices.Contains(g.shows, r.show) {
+		g.shows = append(g.shows, r.show)
+	}
+
+	status, body := r.get(g.address, link)
+	if status != http.StatusOK {
+		return false
+	}
+
+	var show int
+	_, err := fmt.Sscanf(body, "show %d", &show)
+	if err == nil {
+		r.requireAdmitted(g, show, link)
+
+		return show == r.show
+	}
+
+	for _, uri := range playlistLink.FindAllString(body, -1) {
+		next := "/live/" + strings.TrimPrefix(strings.TrimPrefix(strings.TrimPrefix(uri, `URI="`), "./"), "/live/")
+		if !slices.Contains(g.links, next) {
+			g.links = append(g.links, next)
+		}
+
+		hasPresentShow = r.follow(g, next) || hasPresentShow
+	}
+
+	return hasPresentShow
+}
+
+func (r *room) requireAdmitted(g *guest, show int, link string) {
+	if slices.Contains(g.shows, show) {
+		return
+	}
+
+	fault := "a new guest gets an earlier show"
+	if g.isRevoked && show > slices.Max(append(g.shows, 0)) {
+		fault = "a revoked guest gets a later show"
+	}
+
+	r.report(fault, fmt.Sprintf("guest %d of the shows %v gets show %d by %s", slices.Index(r.guests, g), g.shows, show, link))
+}
+
+// report fails the test once for each kind of fault.
+func (r *room) report(fault, example string) {
+	if !slices.Contains(r.faults, fault) {
+		r.faults = append(r.faults, fault)
+		r.t.Errorf("%s: %s", fault, example)
+	}
+}
+
+// tryAsOutsider uses the key and the links of a guest at an address that the origin refuses. At a proxy, that
+// stands until an origin goes away.
+func (r *room) tryAsOutsider() {
+	if !r.isRelay || r.hasChanged || r.encoder == nil {
+		return
+	}
+
+	g := r.guests[len(r.guests)-1] // it has seen no earlier show
+	for _, link := range append(slices.Clone(g.links), "/live/room.m3u8?key="+g.key) {
+		if status, body := r.get(outsider, link); status == http.StatusOK {
+			r.report("a viewer that the origin refuses is served", fmt.Sprintf("%q by %s", body, link))
+		}
+	}
+}
+
+// get returns a redirect as a playlist with one link.
+func (r *room) get(address, link string) (status int, body string) {
+	request := httptest.NewRequestWithContext(r.t.Context(), http.MethodGet, "http://"+r.front.HTTP+link, http.NoBody)
+	request.RequestURI = ""
+	request.Header.Set("X-Forwarded-For", address)
+
+	response, err := http.DefaultTransport.RoundTrip(request)
+	if err != nil { // the origin has restarted
+		return 0, ""
+	}
+	defer response.Body.Close()
+
+	text, _ := io.ReadAll(response.Body)
+	if response.StatusCode == http.StatusFound {
+		return http.StatusOK, response.Header.Get("Location")
+	}
+
+	return response.StatusCode, string(text)
+}

@@ -1,0 +1,170 @@
+package admit
+
+import (
+	"net/http"
+	"net/url"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/http/hls/admit/session"
+	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/http/hls/route"
+	"srsx/proxy/session/show"
+	"srsx/proxy/transport/http1"
+)
+
+// Links and sessions outlast the show for which a viewer has got them. So each response says which show it is of,
+// and CheckShow lets it pass only to a viewer of that show. An edge outside the cluster learns the show only from
+// the response, so all peers check then.
+
+// errShowIsOver is for the playlist that an origin keeps after the encoder has left.
+var errShowIsOver = notAdmittedError{proxy.Refusal{Status: http.StatusNotFound, Reason: "the show has ended"}}
+
+// notAdmittedError refuses one guest, and not the session, which other guests may share.
+type notAdmittedError struct{ error }
+
+func (e notAdmittedError) Unwrap() error { return e.error }
+
+// ShowRef is [route.File.ShowRefOf] for a guarded file, and otherwise zero.
+func (r *Viewer) ShowRef(source lb.Stream) route.ShowRef {
+	if !r.IsGuarded() {
+		return route.ShowRef{}
+	}
+
+	return r.ShowRefOf(source)
+}
+
+// CheckShow returns nil if the viewer may get a response of a show. It asks the rules and hooks once for each show.
+// For a live media playlist, call CheckOnAir too.
+func (r *Viewer) CheckShow(of show.Show) error {
+	if r.isListedSegment() {
+		return r.checkListedSegment(of)
+	}
+	if of.ID == "" || !r.IsGuarded() {
+		return nil
+	}
+
+	grant := r.showGrant(of)
+	ofAddress := session.Grant{Show: grant.Show, Kind: grant.Kind}
+	if !r.IsPlaylist && r.isCoveredBySession() && r.Session.Grants.Has(ofAddress) {
+		return nil
+	}
+
+	if r.isViewerOf(of) {
+		grant.Kind = session.ToShow
+		ofAddress.Kind = session.ToShow
+	} else if !r.wasAsked && !r.hasGrant(grant) {
+		err := r.askAgain()
+		if err != nil {
+			return err
+		}
+	}
+
+	if r.Session != nil && r.IsPlaylist {
+		r.Session.Grants.Add(grant)
+		r.Session.Grants.Add(ofAddress)
+	}
+
+	return nil
+}
+
+// CheckOnAir refuses the live playlist of a show that was over when the viewer came.
+func (r *Viewer) CheckOnAir(of show.Show) error {
+	if of.IsOver && r.IsGuarded() && !r.isViewerOf(of) {
+		return errShowIsOver
+	}
+
+	return nil
+}
+
+func (r *Viewer) isListedSegment() bool { return r.Hinted && !r.IsPlaylist && r.IsLinked() }
+
+// checkListedSegment asks no rule or hook, because the link is all that such a request has.
+func (r *Viewer) checkListedSegment(of show.Show) error {
+	// A link without a show is from before the first one that is known, or from an edge of an earlier release.
+	// That has sealed the link of its upstream, which has checked it.
+	predatesShows := r.Hint.Show == "" && of.ID != "" && !params.HasHint(r.Hint.Query) && r.IsGuarded()
+
+	if predatesShows || r.Hint.Show.Precedes(of.ID) {
+		return session.ErrOtherShow
+	}
+
+	return nil
+}
+
+// isViewerOf reports whether the viewer was admitted while a show was on air.
+func (r *Viewer) isViewerOf(of show.Show) bool {
+	hasLink := r.IsPlaylist && r.Hint.Show == of.ID && r.IsLinked()
+
+	return hasLink || (r.wasAsked && !of.IsOver) || r.hasGrant(r.showGrant(show.Show{ID: of.ID}))
+}
+
+// showGrant holds for all files, but only for the same parameters: guests may share a session.
+func (r *Viewer) showGrant(of show.Show) session.Grant {
+	grant := session.Grant{Host: r.Host, Query: params.OfResource(params.OfViewer(r.URL.RawQuery)), Show: of.ID, Kind: session.ToShow}
+	if of.IsOver {
+		grant.Kind = session.AfterShow
+	}
+
+	return grant
+}
+
+// askAgain authorizes the viewer as a new one.
+func (r *Viewer) askAgain() error {
+	if r.gate.Authorize == nil {
+		return nil
+	}
+
+	play := r.PlayRequest(r.Stream)
+	play.Returns = false // that would stand for the hooks' earlier consent
+
+	err := r.gate.Authorize(r.Context(), r.withClient(play))
+	if err != nil {
+		return notAdmittedError{err}
+	}
+
+	r.wasAsked = true
+
+	return nil
+}
+
+// ShowOfPlaylist returns the show of a playlist that this one links to, as far as this peer knows.
+func (r *Viewer) ShowOfPlaylist(file string) show.Show {
+	linked := &url.URL{Path: file}
+	if !r.gate.Guards(r.Stream, linked) {
+		return show.Show{}
+	}
+
+	return r.gate.Streams.LatestShow(r.ShowRefOf(r.gate.Sessions.SourceOf(r.Stream, linked)))
+}
+
+// AdmissionTo returns what the viewer's link to a playlist of a show may prove: its ID, or nothing.
+func (r *Viewer) AdmissionTo(of show.Show) show.ID {
+	if of.ID == "" || !r.isViewerOf(of) {
+		return ""
+	}
+
+	return of.ID
+}
+
+// NameShow tells an edge the show of the response.
+func (r *Viewer) NameShow(w *http1.Writer, of show.Show) {
+	if of.ID != "" && r.IsFromPeer() {
+		w.Header.Set(route.ShowField, of.String())
+	}
+}
+
+// NoteListed records that the origin has sent the viewer a playlist, by its name in package continuity.
+func (r *Viewer) NoteListed(playlist string, of show.ID) {
+	r.Session.Grants.Add(r.listedGrant(playlist, of))
+}
+
+// ListedAt returns when NoteListed was last called for this viewer, or zero. Until then the origin had accepted it.
+func (r *Viewer) ListedAt(playlist string, of show.ID) time.Time {
+	return r.gate.Sessions.Viewers.GrantedAt(r.sessionKey(), r.listedGrant(playlist, of))
+}
+
+func (r *Viewer) listedGrant(playlist string, of show.ID) session.Grant {
+	return session.Grant{File: playlist, Query: r.Field("User-Agent"), Show: of, Kind: session.ByOrigin}
+}

@@ -1,0 +1,75 @@
+package route
+
+import (
+	"slices"
+
+	"srsx/lb"
+	"srsx/proxy/session/show"
+	"srsx/proxy/transport/http1"
+)
+
+// ShowField names the show of a response to an edge, which may be outside the cluster; see [show.Show.String].
+const ShowField = "X-Srsx-Show"
+
+// ShowRef leads to the shows that a file may belong to. The zero value leads to none.
+type ShowRef struct {
+	stream lb.Stream
+	listed show.ID // in the link of a segment, whose name may no longer tell its stream
+}
+
+// LatestShow returns the latest of those shows, which may be zero.
+func (s *Streams) LatestShow(of ShowRef) show.Show {
+	if of.stream.IsZero() {
+		return s.Shows.Find(of.listed)
+	}
+
+	latest := s.Shows.Latest(of.stream)
+	latest.IsOver = latest.ID != "" && !s.IsPublished(of.stream)
+
+	return latest
+}
+
+// TakeShow returns the show of a response, and removes [ShowField]. Call it after the response has arrived: the
+// next show may have begun during the request.
+func (s *Streams) TakeShow(response *http1.Response, of ShowRef) show.Show {
+	named := response.Header.Get(ShowField)
+	if named == "" {
+		return s.LatestShow(of)
+	}
+
+	response.Header.Del(ShowField)
+
+	return show.Parse(named)
+}
+
+// ShowRefOf leads to the shows of a file that comes from the stream source.
+func (r *File) ShowRefOf(source lb.Stream) ShowRef {
+	if !r.IsPlaylist && r.Hint.Show != "" {
+		return ShowRef{listed: r.Hint.Show}
+	}
+
+	return ShowRef{stream: r.streamWithShows(source)}
+}
+
+// streamWithShows returns source, unless the origin makes that from the stream which lists it, or has the files of
+// another stream at this address.
+func (r *File) streamWithShows(source lb.Stream) lb.Stream {
+	s := r.streams
+	hasShow := func(stream lb.Stream) bool { return s.Shows.Latest(stream).ID != "" }
+	if s.Shows == nil || hasShow(source) {
+		return source
+	}
+
+	candidates := []lb.Stream{r.Stream}
+	if !s.IsPublished(r.Stream) {
+		play := r.PlayByName()
+		candidates = slices.Concat(candidates, play.Aliases, play.Forms)
+	}
+
+	at := slices.IndexFunc(candidates, hasShow)
+	if at < 0 {
+		return source
+	}
+
+	return candidates[at]
+}

@@ -1,0 +1,57 @@
+// Package show gives each publication of a guarded stream an identity, which all peers share. See ADR 0062.
+//
+// A show begins when an encoder connects to a stream that is not published. So it lasts through moves, failovers
+// and an encoder's return within its grace. Origins use the same file names for the next show, so whatever HLS
+// stores or signs under such a name also names the show.
+package show
+
+import (
+	"strings"
+	"time"
+)
+
+// ID names a show: a digest of its stream, a dot, and the revision of its row. It needs no escaping in a URL.
+// The empty ID means that the show is not known, and nothing is checked against it.
+type ID string
+
+// Precedes reports whether other is a later show of the same stream.
+func (id ID) Precedes(other ID) bool {
+	return id.key() == other.key() && id < other // revisions have a fixed width
+}
+
+func (id ID) key() string {
+	key, _, _ := strings.Cut(string(id), ".")
+
+	return key
+}
+
+// Show is the latest show of a stream. The zero value means that none is known.
+type Show struct {
+	ID     ID   `json:"id,omitempty"`
+	IsOver bool `json:"over,omitempty"` // the stream has no publisher
+
+	Began time.Time `json:"-"` // by the clock of the encoder's peer; zero if upstream has named the show
+}
+
+const overSuffix = ".over"
+
+// String returns the text that a peer sends to an edge.
+func (s Show) String() string {
+	if s.IsOver {
+		return string(s.ID) + overSuffix
+	}
+
+	return string(s.ID)
+}
+
+// Parse reads the result of [Show.String]. It returns the zero value for any other text.
+func Parse(text string) Show {
+	const maxID = 64 // bytes
+
+	id, isOver := strings.CutSuffix(text, overSuffix)
+	if id == "" || len(id) > maxID || strings.Trim(id, "0123456789abcdef.") != "" {
+		return Show{}
+	}
+
+	return Show{ID: ID(strings.Clone(id)), IsOver: isOver}
+}
