@@ -179,6 +179,32 @@ func TestRenditionKeepsARuleOfItsOwn(t *testing.T) {
 	}
 }
 
+func TestPlaylistInAFolderOfAnotherNameFollowsItsStream(t *testing.T) {
+	t.Parallel()
+	inEachRole(t, func(t *testing.T) []*store {
+		t.Helper()
+		return []*store{
+			startStore(t, "/hls/cam.m3u8", playtest.Listing("cam-1.ts"), "/hls/cam-1.ts", "first"),
+			startStore(t, "/hls/cam.m3u8", playtest.Listing("cam-1.ts"), "/hls/cam-1.ts", "second"),
+		}
+	}, nil, func(t *testing.T, p, inner *playtest.Peer, stores []*store) {
+		t.Helper()
+		for i, want := range []string{"first", "second"} {
+			publishAt(t, inner, "cam", stores[i])
+			waittest.Eventually(t, "the playlist is that of the "+want+" origin", func() bool {
+				_, text := p.Do(t, http.MethodGet, "/hls/cam.m3u8")
+				_, body := p.Do(t, http.MethodGet, "/hls/"+playtest.LastLine(text))
+				return body == want
+			})
+
+			err := inner.Balancer.Disown(t.Context(), stores[i].id(), live("cam"))
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+}
+
 // nginx-rtmp writes a master only where it has a rendition, and its transcoder publishes past srsx.
 func TestPlaylistsWithoutAPublisherAreFound(t *testing.T) {
 	t.Parallel()

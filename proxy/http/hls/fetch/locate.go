@@ -137,6 +137,10 @@ func (f *search) fetchFirst(ctx context.Context, h hint.Hint) (*http1.Response, 
 		at.origin = f.lastPublishedAt()
 	}
 
+	if namesake, isPublished := f.originOfNamesake(); isPublished { // other origins keep the playlist after a move
+		return f.fetcher.fetch(ctx, f.via, hintTo(namesake), f.out)
+	}
+
 	o, known := f.fetcher.Streams.Finder.Origin(at.origin)
 	if known && o.State != lb.Down {
 		h = hintTo(o.Origin)
@@ -152,6 +156,23 @@ func (f *search) fetchFirst(ctx context.Context, h hint.Hint) (*http1.Response, 
 }
 
 func (f *search) isLive() bool { return filename.KindOf(f.out.URL.Path) == filename.Playlist }
+
+// originOfNamesake returns the origin of a published stream that may have this playlist in a folder of another name.
+func (f *search) originOfNamesake() (lb.Origin, bool) {
+	if !f.isLive() {
+		return lb.Origin{}, false
+	}
+
+	streams := f.fetcher.Streams
+	for _, other := range streams.InOtherApps(f.via.Stream()) {
+		placement, origin, _ := streams.Finder.Lookup(other)
+		if placement.Publishing && origin.State != lb.Down {
+			return origin, true
+		}
+	}
+
+	return lb.Origin{}, false
+}
 
 // lastPublishedAt returns the last origin of the stream that this peer remembers, or "".
 func (f *search) lastPublishedAt() lb.OriginID {

@@ -3,6 +3,7 @@ package route
 import (
 	"context"
 	"strings"
+	"sync/atomic"
 
 	"srsx/lb"
 	"srsx/proxy/http/hls/link/filename"
@@ -23,12 +24,14 @@ type Streams struct {
 	IsEdge  bool // the peer has a cache, and knows only the streams that it has been asked for
 
 	origins fingerprint.Index
+	apps    atomic.Pointer[appList]
 }
 
 // Finder looks up placements and origins without placing a stream.
 type Finder interface {
 	fingerprint.Origins
 	Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool)
+	List(q lb.ListQuery) (page []lb.Placement, total int)
 	History(s lb.Stream) []lb.Event
 	Explain(ctx context.Context, w lb.Want) (lb.Explanation, error)
 }
