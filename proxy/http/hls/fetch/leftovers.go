@@ -59,12 +59,17 @@ type showTime struct {
 	stream lb.Stream
 	origin lb.OriginID
 	began  time.Time
+	isOwn  bool // the playlist is at the address of the stream that has the show
 }
 
 // findLeftovers looks for the show's first segment. That is the first of the playlist, or has the discontinuity with
 // which origins mark a new publisher, and the media from there on fits best into the time on air. If none fits, all
 // segments count as old.
 func (t showTime) findLeftovers(media *m3u8.Media) leftovers {
+	if media.Ended && !t.isOwn { // a recording or an advert, which only has a similar name or the same master
+		return leftovers{}
+	}
+
 	history := t.finder.History(t.stream)
 	arrived := t.arrival(history)
 	onAir := time.Since(arrived)
@@ -131,12 +136,18 @@ func (f *Fetcher) hideEarlierShows(response *http1.Response, of continuity.Reque
 
 	key := Digest(of.Playlist, string(latest.ID), string(origin.ID))
 
-	return f.hideLeftovers(response, key, showTime{f.Streams.Finder, of.Stream, origin.ID, latest.Began})
+	return f.hideLeftovers(response, key, f.showTimeOf(of.Stream, of.Path, origin.ID, latest))
+}
+
+func (f *Fetcher) showTimeOf(stream lb.Stream, file string, origin lb.OriginID, latest show.Show) showTime {
+	isOwn := filename.IsNamedAfter(stream, file) && f.Streams.Shows.Latest(stream).ID == latest.ID
+
+	return showTime{finder: f.Streams.Finder, stream: stream, origin: origin, began: latest.Began, isOwn: isOwn}
 }
 
 // WithoutEarlierShows is hideEarlierShows for a playlist in this peer's own folder. It returns nil in place of a 404.
 func (f *Fetcher) WithoutEarlierShows(text []byte, stream lb.Stream, name string, latest show.Show) []byte {
-	live, _ := f.cutLeftovers(text, Digest(name, string(latest.ID)), showTime{finder: f.Streams.Finder, stream: stream, began: latest.Began})
+	live, _ := f.cutLeftovers(text, Digest(name, string(latest.ID)), f.showTimeOf(stream, "/"+name, "", latest))
 
 	return live
 }

@@ -55,3 +55,14 @@ func TestShowStartsAtTheMarkThatFitsItsTimeOnAir(t *testing.T) {
 		})
 	}
 }
+
+func TestRecordingUnderAnotherNameIsNoEarlierShow(t *testing.T) {
+	media := m3u8.Parse("#EXTM3U\n#EXT-X-TARGETDURATION:2\n" + strings.Repeat("#EXTINF:2,\ns\n", 100) + "#EXT-X-ENDLIST\n")
+
+	for isOwn, want := range map[bool]int{true: 100, false: 0} {
+		got := showTime{finder: history{}, began: time.Now(), isOwn: isOwn}.findLeftovers(&media)
+		if got.next != want {
+			t.Errorf("at the stream's own address: %v; %d segments are hidden, want %d", isOwn, got.next, want)
+		}
+	}
+}
