@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"srsx/test/agenttest"
+	"srsx/test/mediatest"
 	"srsx/test/waittest"
 )
 
@@ -165,5 +166,28 @@ func TestEdgeLeadsBackOnlyToAnAddressThatAPeerHasSigned(t *testing.T) {
 	}
 	if leadsBack(signed, "192.0.2.2") || leadsBack(forged, "192.0.2.1") {
 		t.Error("a link leads another viewer to a host of its choice")
+	}
+}
+
+func TestViewerThatNeedsAPasswordIsNotRedirected(t *testing.T) {
+	t.Parallel()
+	origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/live/locked.m3u8" {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}))
+	t.Cleanup(origin.Close)
+
+	config := fmt.Sprintf("origins: [{id: o, rtmp: [%q], http: [%q]}]", mediatest.Record(t, nil).Addr, origin.Listener.Addr())
+	proxy := agenttest.Start(t, agenttest.Options{Config: config, Flags: []string{"-redirect"}})
+	addEdge(t, proxy, "paris")
+	awaitEdges(t, proxy, 1)
+
+	for name, want := range map[string]int{"locked": http.StatusUnauthorized, "open": http.StatusFound} {
+		proxy.Publish(t, name)
+
+		if got, _ := askAsViewer(t, "GET", "http://"+proxy.HTTP+"/live/"+name+".m3u8", nil); got != want {
+			t.Errorf("%s: status %d; want %d", name, got, want)
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
+	"path"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -57,6 +58,11 @@ func (s *Server) StartOf(from *http1.Request) lb.Stream {
 	default:
 		return lb.Stream{}
 	}
+}
+
+// AsksForLogin reports whether the origin would answer a new viewer's playlist with 401. It may wait for that origin.
+func (s *Server) AsksForLogin(from *http1.Request, stream lb.Stream) bool {
+	return path.Ext(from.URL.Path) == ".m3u8" && s.fetcher.AsksForLogin(from, stream)
 }
 
 // RequestOf returns what a viewer without a session must be admitted for, if it asks for an HLS file.

@@ -40,6 +40,7 @@ type Server struct {
 	streams   *route.Streams
 	sessions  *session.Registry
 	gate      *admit.Gate
+	fetcher   *fetch.Fetcher
 	relay     *relay.Server
 	cached    *cached.Server // nil at a proxy
 	playlists *continuity.Tracker
@@ -66,11 +67,11 @@ func NewServer(config Config) *Server {
 
 	s.playlists = continuity.New(continuity.Config{Hold: config.HoldTime, IsUp: s.streams.IsUp, Store: s.store, Group: config.Group})
 
-	fetcher := fetch.New(fetch.Config{
+	s.fetcher = fetch.New(fetch.Config{
 		Streams: s.streams, Client: config.Client, Playlists: s.playlists,
 		Adviser: config.Adviser, AwaitKind: config.AwaitKind, IsStarting: config.IsStarting, Visit: config.Visit,
 	})
-	s.handoffs = handoff.New(handoff.Config{Streams: s.streams, Fetcher: fetcher, Client: config.Client, Playlists: s.playlists, Store: s.store})
+	s.handoffs = handoff.New(handoff.Config{Streams: s.streams, Fetcher: s.fetcher, Client: config.Client, Playlists: s.playlists, Store: s.store})
 
 	s.sessions = session.NewRegistry(session.Config{
 		Streams: s.streams, Upstream: config.Upstream, Hold: config.HoldTime, OnMove: s.handoffs.Start,
@@ -81,12 +82,12 @@ func NewServer(config Config) *Server {
 	}
 
 	s.relay = relay.New(relay.Config{
-		Streams: s.streams, Sessions: s.sessions, Gate: s.gate, Fetcher: fetcher, Handoffs: s.handoffs,
+		Streams: s.streams, Sessions: s.sessions, Gate: s.gate, Fetcher: s.fetcher, Handoffs: s.handoffs,
 		Playlists: s.playlists, Client: config.Client, CORS: config.CORS, Store: s.store,
 	})
 	if s.streams.IsEdge {
 		s.cached = cached.New(cached.Config{
-			Streams: s.streams, Sessions: s.sessions, Gate: s.gate, Fetcher: fetcher, Handoffs: s.handoffs,
+			Streams: s.streams, Sessions: s.sessions, Gate: s.gate, Fetcher: s.fetcher, Handoffs: s.handoffs,
 			Playlists: s.playlists, Client: config.Client, CORS: config.CORS, Metrics: config.Metrics,
 			Store: s.store, UpstreamQuery: config.UpstreamQuery,
 		})

@@ -68,7 +68,11 @@ func (s *Server) orRedirect(r *http1.Request, mark wayback.Mark, local http1.Han
 	}
 
 	return http1.HandlerFunc(func(w *http1.Writer) {
-		location := s.config.Site.Redirect(r.Request, stream, mark)
+		location := ""
+		if mark.Returns() || !s.HLS.AsksForLogin(r, stream) { // a player takes no password to another host
+			location = s.config.Site.Redirect(r.Request, stream, mark)
+		}
+
 		if location == "" {
 			local.Serve(w)
 			return

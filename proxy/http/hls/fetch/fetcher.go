@@ -9,6 +9,8 @@ import (
 	"errors"
 	"net/http"
 
+	"golang.org/x/sync/singleflight"
+
 	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/proxy/channel/channelview"
@@ -46,6 +48,9 @@ type Fetcher struct {
 	secrets     lru.Cache[Key, string]       // see originsession.go
 	leftovers   lru.Cache[Key, leftovers]    // by playlist and visit
 	substitutes lru.Cache[Key, playlistLink] // see substituteKey
+
+	challenges  lru.Cache[Key, challenge] // by playlist
+	challenging singleflight.Group
 }
 
 // New returns a fetcher.
@@ -54,6 +59,7 @@ func New(config Config) *Fetcher {
 	f.secrets = lru.New[Key, string](maxOriginSessions)
 	f.substitutes = lru.New[Key, playlistLink](maxOriginSessions)
 	f.leftovers = lru.New[Key, leftovers](maxLeftovers)
+	f.challenges = lru.New[Key, challenge](maxChallenges)
 	return f
 }
 

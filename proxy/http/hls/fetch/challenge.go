@@ -1,0 +1,75 @@
+package fetch
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/http/hls/admit/session"
+	"srsx/proxy/http/hls/link/filename"
+	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/origin/kind"
+	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/origin/srs"
+	"srsx/proxy/transport/http1"
+)
+
+// A player sends the password in its address only after a 401, and forgets it when it is redirected to another
+// host. So a peer must know before a redirect whether the origin would ask for one.
+const (
+	maxChallenges = 1 << 14
+	// challengeTTL is how long an answer holds. Each question may count as a reader at MediaMTX for 30 s.
+	challengeTTL = 30 * time.Second
+)
+
+type challenge struct {
+	asksForLogin bool
+	at           time.Time
+}
+
+// AsksForLogin reports whether the origin of a placed stream answers a playlist with 401. It is false for a viewer
+// with parameters for the origin, which may be a token in place of the password.
+func (f *Fetcher) AsksForLogin(from *http1.Request, stream lb.Stream) bool {
+	_, origin, isPlaced := f.Streams.Finder.Lookup(stream)
+	_, isSRS := f.Streams.ProfileOf(origin).Kind.(srs.Kind) // it has no passwords, and would call its hooks
+	if !isPlaced || isSRS || params.Without(from.URL.RawQuery, "key=", "expires=", "sign=", "vhost=") != "" {
+		return false
+	}
+
+	key := Digest(stream.String(), from.URL.Path)
+	last, isKnown := f.challenges.Get(key)
+	if isKnown && time.Since(last.at) < challengeTTL {
+		return last.asksForLogin
+	}
+
+	asks, _, _ := f.challenging.Do(string(key[:]), func() (any, error) {
+		asksForLogin := f.isChallenged(context.WithoutCancel(from.Context()), origin, f.Client.Forward(from, ""))
+		f.challenges.Add(key, challenge{asksForLogin, time.Now()})
+
+		return asksForLogin, nil
+	})
+
+	return asks == true
+}
+
+func (f *Fetcher) isChallenged(ctx context.Context, origin lb.Origin, out *http1.OriginRequest) bool {
+	reader := Reader{Source: session.Source{Host: out.Host, Header: out.Header}, fetcher: f, Origin: origin}
+	file := *out.URL
+	if f.Streams.ProfileOf(origin).Playlists == kind.InFolder && !filename.IsEntry(file.Path) {
+		file = replaceSuffix(file, filename.NamedPlaylist, filename.FolderPlaylist)
+	}
+
+	response, err := reader.do(ctx, file, probeTimeout)
+	if err == nil && isCookieCheck(response) {
+		response.Close()
+		file.RawQuery = params.Join(file.RawQuery, mediamtx.CookieCheck)
+		response, err = reader.do(ctx, file, probeTimeout)
+	}
+	if err != nil {
+		return false
+	}
+	defer response.Close()
+
+	return response.Status == http.StatusUnauthorized
+}
