@@ -60,6 +60,12 @@ func TestContainerArgumentsAreValid(t *testing.T) {
 	for name, service := range compose.Services {
 		service.Command[slices.Index(service.Command, "-config")+1] = deploy + "compose-origins.yaml"
 		requireValidArgs(t, name, service.Command, service.Environment)
+		for _, port := range service.Ports { // the way back from an edge needs it
+			outer, isHTTP := strings.CutSuffix(port, ":18080")
+			if isHTTP && outer != "18080" && !strings.Contains(service.Environment["PROXY_PUBLIC_PORTS"], "http="+outer) {
+				t.Errorf("%s does not state its public port %s", name, outer)
+			}
+		}
 		// A client of a published port is not local to the peer.
 		if strings.Contains(fmt.Sprint(service.Ports), ":12025") && !slices.Contains(service.Command, "-token") {
 			t.Errorf("%s publishes its system API but sets no token", name)
@@ -87,6 +93,9 @@ func TestContainerArgumentsAreValid(t *testing.T) {
 				continue // SRS
 			}
 			pods++
+			if !strings.Contains(fmt.Sprint(container.Args), ",http=80,") {
+				t.Error("kubernetes.yaml does not state the public port, which the way back from an edge needs")
+			}
 			config := slices.IndexFunc(container.Args, func(arg string) bool { return strings.HasPrefix(arg, "-config=") })
 			container.Args[config] = "-config=" + agenttest.WriteFile(t, files[filepath.Base(container.Args[config])])
 			requireValidArgs(t, set.Kind, container.Args, nil)

@@ -33,13 +33,13 @@ services:
     <<: *peer
     hostname: peer2
     volumes: ["peer2:/data"]
-    environment: {PROXY_RTC_CANDIDATE: "127.0.0.1:18002"}
+    environment: {PROXY_RTC_CANDIDATE: "127.0.0.1:18002", PROXY_PUBLIC_PORTS: "rtmp=11936,http=18081,api=11986,srt=20081"}
     ports: ["11936:11935", "18081:18080", "11986:11985", "18002:18000", "18002:18000/udp", "20081:20080/udp"]
   peer3:
     <<: *peer
     hostname: peer3
     volumes: ["peer3:/data"]
-    environment: {PROXY_RTC_CANDIDATE: "127.0.0.1:18003"}
+    environment: {PROXY_RTC_CANDIDATE: "127.0.0.1:18003", PROXY_PUBLIC_PORTS: "rtmp=11937,http=18082,api=11987,srt=20082"}
     ports: ["11937:11935", "18082:18080", "11987:11985", "18003:18000", "18003:18000/udp", "20082:20080/udp"]
   srs:
     image: ossrs/srs:6

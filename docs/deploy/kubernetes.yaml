@@ -106,6 +106,7 @@ spec:
             - agent
             - -node=$(NAME)
             - -config=/etc/srsx-config/srsx.yaml
+            - -public-ports=rtmp=1935,http=80,srt=10080 # those of the Service; viewers of an edge come back there
             - -bootstrap-expect=3
             - -retry-join=srsx-peers
             - -encrypt=@/etc/srsx/cluster.key
