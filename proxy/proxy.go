@@ -46,6 +46,8 @@ type OpenError struct {
 	ID     uint64
 	Stream lb.Stream
 	Err    error
+	// Admitted means that the rules and hooks had allowed the client when a later step failed.
+	Admitted bool
 }
 
 func (e *OpenError) Error() string { return fmt.Sprintf("open %s: %v", e.Stream, e.Err) }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/http/httpstream"
 	"srsx/test/origintest"
@@ -85,5 +86,42 @@ func TestViewerOfAnEdgeStaysAdmittedWithoutItsSession(t *testing.T) {
 
 	if got := p.Read(t, reloaded); !strings.Contains(got, "s-0.ts") {
 		t.Errorf("playlist = %q", got)
+	}
+}
+
+// heldOpener fails as a peer does that has not read its rules yet.
+type heldOpener struct {
+	proxy.Opener
+
+	isHeld atomic.Bool
+}
+
+func (o *heldOpener) Open(ctx context.Context, r proxy.Request) (proxy.Session, error) {
+	if o.isHeld.Load() {
+		return nil, &proxy.OpenError{Err: lb.ErrUndecided}
+	}
+
+	return o.Opener.Open(ctx, r)
+}
+
+func TestLastPlaylistIsNotForAViewerThatCouldNotBeChecked(t *testing.T) {
+	t.Parallel()
+	opener := &heldOpener{}
+	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(playtest.Playlist(playtest.Listing("s-1.ts")))})
+	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) {
+		opener.Opener = c.Opener
+		c.Opener = opener
+		c.HoldTime = time.Hour
+	}})
+	p.Read(t, "/live/s.m3u8")
+
+	opener.isHeld.Store(true)
+	err := p.Balancer.Remove(t.Context(), lb.OriginID(origin.Server()))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if reply, text := p.Do(t, http.MethodGet, "/live/s.m3u8", "User-Agent", "another"); reply.StatusCode == http.StatusOK {
+		t.Errorf("the viewer gets %q", text)
 	}
 }

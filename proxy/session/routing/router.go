@@ -119,7 +119,10 @@ func (r *Router) Open(ctx context.Context, req proxy.Request) (proxy.Session, er
 	if err != nil {
 		cancel(err)
 		endRefusedTrace(ctx, r.config.Access.RedactStream(req.Stream), err)
-		return nil, r.refuse(s.ID, req, err)
+
+		refusal := r.refuse(s.ID, req, err)
+		refusal.Admitted = s.isAdmitted
+		return nil, refusal
 	}
 	r.metrics.opened.WithLabelValues(req.Kind, req.Direction()).Inc()
 	return s, nil
@@ -141,6 +144,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	if err != nil {
 		return err
 	}
+	s.isAdmitted = true
 	s.Grant = admitted.grant
 	s.hooked = admitted.hookedStreams
 
@@ -200,7 +204,7 @@ func (r *Router) place(ctx context.Context, s *session) error {
 	return s.takeOwnSeat(ctx)
 }
 
-func (r *Router) refuse(id uint64, req proxy.Request, err error) error {
+func (r *Router) refuse(id uint64, req proxy.Request, err error) *proxy.OpenError {
 	r.metrics.refused(req, err)
 	r.noteRefusal(req, err)
 	return &proxy.OpenError{ID: id, Stream: r.config.Access.RedactStream(req.Stream), Err: err}

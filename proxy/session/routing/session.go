@@ -22,15 +22,16 @@ import (
 // session implements [proxy.Session].
 type session struct {
 	route
-	ctx       context.Context //nolint:containedctx // returned by Context
-	router    *Router
-	hooked    hookedStreams
-	contested bool // a publisher that found its stream published
-	end       sync.Once
-	counted   atomic.Bool // Count has been called
-	leaseMu   longLock    // held to change the lease: a session may have several connections
-	dialled   atomic.Bool // the session connects to origins itself
-	progress  progress
+	ctx        context.Context //nolint:containedctx // returned by Context
+	router     *Router
+	hooked     hookedStreams
+	isAdmitted bool // by the rules and hooks
+	contested  bool // a publisher that found its stream published
+	end        sync.Once
+	counted    atomic.Bool // Count has been called
+	leaseMu    longLock    // held to change the lease: a session may have several connections
+	dialled    atomic.Bool // the session connects to origins itself
+	progress   progress
 
 	reclaiming atomic.Bool // see startReclaim
 

@@ -138,7 +138,7 @@ func (r *Viewer) open(ctx context.Context, play proxy.Request, slot *proxy.Slot)
 	opened, err := opener.Open(ctx, r.withClient(play))
 	isRefused := errors.Is(err, proxy.ErrForbidden) || errors.Is(err, proxy.ErrNoDecision)
 	if !isRefused || !r.hasGrant(r.grantFor(r.Stream, session.ByName)) {
-		r.wasAsked = !play.Admitted && (err == nil || session.IsOutage(err))
+		r.wasAsked = !play.Admitted && (err == nil || HasPassedRules(err))
 		return opened, err
 	}
 
@@ -147,6 +147,14 @@ func (r *Viewer) open(ctx context.Context, play proxy.Request, slot *proxy.Slot)
 	play.Spelling = proxy.Spelling{}
 	play.Admitted = true
 	return opener.Open(ctx, r.withClient(play))
+}
+
+// HasPassedRules reports whether a session has failed to open only after its viewer was admitted. A peer that does
+// not know its rules yet also fails with an outage.
+func HasPassedRules(err error) bool {
+	opening, isOfOpen := errors.AsType[*proxy.OpenError](err)
+
+	return isOfOpen && opening.Admitted
 }
 
 // withClient adds what the client says of itself.

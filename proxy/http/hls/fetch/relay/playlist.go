@@ -74,7 +74,7 @@ func (p *playlistProxy) serve(w *http1.Writer) error {
 	}
 
 	isUnsent := w.Reset()
-	if !isUnsent {
+	if !isUnsent || !p.isAdmitted(err) {
 		return err
 	}
 

@@ -87,13 +87,16 @@ func (r *request) Serve(w *http1.Writer) {
 
 	p := newPlaylistProxy(r, source)
 	err := p.serve(w)
-	isAdmitted := r.Session != nil || session.IsOutage(err)
+	isAdmitted := r.isAdmitted(err)
 	r.Finish(w, err)
 
 	if err != nil && isAdmitted { // else an edge would take the refusal for an outage in the show that it knows
 		r.NameShow(w, r.show)
 	}
 }
+
+// isAdmitted reports whether a viewer whose request has failed with an error may play the stream.
+func (r *request) isAdmitted(err error) bool { return r.Session != nil || admit.HasPassedRules(err) }
 
 func (r *request) leavePull() {
 	if r.via != nil && r.via != r.Session {
