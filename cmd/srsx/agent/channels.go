@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"srsx/cmd/srsx/agent/channelmedia"
 	"srsx/cmd/srsx/agent/dev"
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
@@ -48,7 +49,9 @@ func (a *agent) runChannels(ctx context.Context) {
 	if a.configs.AwaitCaughtUp(ctx) != nil {
 		return
 	}
-	a.channels.Run(ctx, func(ctx context.Context, spec channel.Spec) control.Runner { return channel.Start(ctx, a.media, spec) })
+	a.channels.Run(ctx, func(ctx context.Context, spec channel.Spec) control.Runner {
+		return &channelmedia.ShowRunner{Runner: channel.Start(ctx, a.media, spec), Spec: spec, Guard: a.policy}
+	})
 }
 
 func (a *agent) hasViewers(stream lb.Stream) bool {

@@ -420,3 +420,24 @@ func (r *room) get(address, link string) (status int, body string) {
 
 	return response.StatusCode, string(text)
 }
+
+func TestGuardedChannelWithAnotherSourceIsANewShow(t *testing.T) {
+	t.Parallel()
+	p := agenttest.Start(t, agenttest.Options{})
+	p.StartOrigin(t, origintest.Config{})
+	key := createKey(t, p, "live/room", "-play")
+
+	shown := ""
+	for _, source := range []string{"a", "b"} {
+		p.Publish(t, source)
+		runWithNotes(t, p, "channel", "add", "live/room", "live/"+source)
+
+		last := shown
+		waittest.Eventually(t, "a show of "+source, func() bool {
+			_, header := askAsViewer(t, "GET", "http://"+p.HTTP+"/live/room.m3u8?key="+key.Secret, nil, "X-Srsx-Hop", "edge")
+			shown = header.Get("X-Srsx-Show")
+
+			return shown != "" && shown != last && !strings.HasSuffix(shown, ".over")
+		})
+	}
+}
