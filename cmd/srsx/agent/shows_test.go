@@ -179,8 +179,8 @@ func (r *room) endShow() {
 	r.encoder = nil
 	waittest.Eventually(r.t, "the show's end", func() bool { return !r.placement().Publishing })
 
-	if r.front != r.proxy { // it learns of the end with its next fetch
-		time.Sleep(time.Second / 2)
+	if r.front != r.proxy { // it takes a playlist that is this young for the present one
+		time.Sleep(time.Second / 10)
 	}
 
 	r.revokeOne()

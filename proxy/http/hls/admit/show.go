@@ -93,6 +93,9 @@ func (r *Viewer) checkListedSegment(of show.Show) error {
 	return nil
 }
 
+// IsNew reports whether the rules and hooks have admitted the viewer with this very request.
+func (r *Viewer) IsNew() bool { return r.wasAsked }
+
 // isViewerOf reports whether the viewer was admitted while a show was on air.
 func (r *Viewer) isViewerOf(of show.Show) bool {
 	hasLink := r.IsPlaylist && r.Hint.Show == of.ID && r.IsLinked()

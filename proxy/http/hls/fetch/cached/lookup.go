@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -57,7 +58,7 @@ func (r *request) latestPlaylist(at *m3u8.Position) lookup {
 		if ok {
 			meta, _ := item.Wait(r.Context()) // it is complete
 			e := entryOf(meta)
-			if e.isRecent() && r.isOfKnownShow(e) && !isTooFarAhead(e.media, at) {
+			if e.isRecent() && r.mayBeOfPresentShow(e) && !isTooFarAhead(e.media, at) {
 				return lookup{entry: e, item: item, hit: true}
 			}
 			item.Release()
@@ -65,7 +66,7 @@ func (r *request) latestPlaylist(at *m3u8.Position) lookup {
 	}
 
 	found := r.getShared()
-	if found.err != nil || (r.isOfKnownShow(found.entry) && !r.hasAnnouncedPart(found.entry)) {
+	if found.err != nil || (r.mayBeOfPresentShow(found.entry) && !r.hasAnnouncedPart(found.entry)) {
 		return found
 	}
 
@@ -74,8 +75,14 @@ func (r *request) latestPlaylist(at *m3u8.Position) lookup {
 	return r.getShared()
 }
 
-// isOfKnownShow reports whether no show has begun or ended since a fetch, as far as this peer knows.
-func (r *request) isOfKnownShow(e *entry) bool {
+// mayBeOfPresentShow reports whether no show has begun or ended since a fetch, as far as this peer knows. An edge
+// outside the cluster must ask upstream, or a new viewer would get all that the last show's playlist lists.
+func (r *request) mayBeOfPresentShow(e *entry) bool {
+	isOnlyKnownUpstream := e.show.ID != "" && e.knownShow.ID == ""
+	if isOnlyKnownUpstream && r.IsNew() {
+		return time.Since(e.created) < newViewerTTL
+	}
+
 	return e.knownShow == r.server.Streams.LatestShow(r.resource.showRef)
 }
 

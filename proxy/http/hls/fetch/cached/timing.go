@@ -8,6 +8,9 @@ const (
 	// liveTTL bounds how long a live playlist is kept; see reloadInterval.
 	liveTTL = 2 * briefTTL
 
+	// newViewerTTL is how old a playlist may be for a new viewer of a show. It bounds the fetches that a crowd causes.
+	newViewerTTL = briefTTL / 10
+
 	// recheckTTL is for what changes rarely and unannounced: whether upstream accepts a login, and which media
 	// the name of a segment without a run means.
 	recheckTTL = 10 * time.Second
