@@ -21,6 +21,7 @@ func (a *agent) newGuard() *access.Guard {
 	peers.StreamKeys = streamkey.In(a.store)
 	peers.PreviewKey = backend.SigningKey(a.backend.Fleet, previews, backend.DeriveKey(a.localKey, previews))
 	peers.PullQuery = a.config.UpstreamQuery
+	peers.ShowBegan = func(stream lb.Stream) time.Time { return a.shows.Latest(stream).Began }
 	if a.link != nil {
 		peers.Upstream = a.link
 		peers.StreamKeys = peers.StreamKeys.WithUpstream(a.link)

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/lb/jobs"
 	"srsx/proxy"
@@ -62,6 +63,9 @@ type Peers struct {
 	PreviewKey func() [32]byte // see [Guard.SignPreview]
 	PullQuery  string          // that the operator has set for pulls; it may hold a stream key
 	Upstream   Upstream        // of an edge with a token
+
+	// ShowBegan returns the start of a stream's latest show, or zero.
+	ShowBegan func(lb.Stream) time.Time
 }
 
 // Guard applies the rules. It is safe for concurrent use, and needs [Guard.Run].

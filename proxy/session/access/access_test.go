@@ -171,6 +171,21 @@ func TestAdmittedClientReconnectsAtAnyPeerForAWhile(t *testing.T) {
 	})
 }
 
+func TestExpiredAddressOpensNoLaterShow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		g := access.New(signedOnly("s"), access.Peers{ShowBegan: func(lb.Stream) time.Time { return began }})
+		viewer := play("live/cam?" + sign(t, g, play("live/cam"), time.Now().Add(time.Second)))
+		expect(t, g, viewer, "")
+
+		time.Sleep(time.Minute)
+		expect(t, g, viewer, "")
+
+		began = time.Now()
+		expect(t, g, viewer, "expired")
+	})
+}
+
 func TestPullOfAnEdgePassesTheSameRules(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := access.Peers{Key: func() [32]byte { return [32]byte{1} }}

@@ -296,9 +296,20 @@ func (c *check) useExpiring(proof string, late time.Duration) bool {
 
 // isReconnect asks other peers only if the answer decides about the client.
 func (c *check) isReconnect(proof string, late time.Duration) bool {
+	if c.hasShowBegunWithin(late) {
+		return false
+	}
+
 	key := visitOf(c.request, proof)
 	if late <= c.grace {
 		return c.guard.visits.left(key) > 0
 	}
 	return c.guard.hasVisit(key)
+}
+
+// hasShowBegunWithin reports whether a viewer asks for a show that is younger than age.
+func (c *check) hasShowBegunWithin(age time.Duration) bool {
+	began := c.guard.peers.ShowBegan
+
+	return began != nil && !c.request.Publish && time.Since(began(c.request.Stream)) < age
 }
