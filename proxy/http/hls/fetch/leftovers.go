@@ -26,6 +26,9 @@ import (
 // maxLeftovers bounds the playlists whose old segments are remembered. It finds those of others again.
 const maxLeftovers = 1 << 16
 
+// slowestEncoder is how many seconds an encoder is taken to need at most for one second of media.
+const slowestEncoder = 4
+
 // leftovers describes the segments of earlier shows or visits in one playlist. The zero value means that it has none.
 type leftovers struct {
 	next int           // the sequence number after them
@@ -77,23 +80,29 @@ func (t showTime) findLeftovers(media *m3u8.Media) leftovers {
 	// A publisher may start with a burst, and after a move it repeats a GOP. But just after another show, an
 	// allowance for that would let a short one pass for the start of this one.
 	limit := onAir + onAir/100 + time.Second
+	followsShow := slices.ContainsFunc(history, t.isOfEarlierShow)
 	switch {
-	case !slices.ContainsFunc(history, t.isOfEarlierShow):
+	case !followsShow:
 		limit += 3 * media.Longest
 	case arrived.After(t.began) || onAir > 2*media.Longest+time.Second:
 		limit += media.Longest
 	}
 
+	// The fit misleads if the encoder is slow or the last show was short. So the last mark wins while an earlier show
+	// may be listed, even though it may be from the encoder's return.
+	takesLastMark := followsShow && onAir < slowestEncoder*time.Duration(len(media.Segments))*media.Longest
+
 	first := len(media.Segments)
 	var listed, best time.Duration
 	for i, segment := range slices.Backward(media.Segments) {
 		listed += segment.Duration()
-		if listed > limit {
+		isTestPicture := takesLastMark && segment.Marked && listed < media.Longest*3/4 // cut short by its encoder's leaving
+		if listed > limit || isTestPicture {
 			break
 		}
 
 		distance := (onAir - media.Longest/2 - listed).Abs() // on average, half a segment is still open
-		isBetter := first == len(media.Segments) || distance < best
+		isBetter := first == len(media.Segments) || (distance < best && !takesLastMark)
 		if (i == 0 || segment.Marked) && isBetter {
 			first = i
 			best = distance

@@ -22,7 +22,7 @@ func (h history) History(lb.Stream) []lb.Event { return h.events }
 func TestShowStartsAtTheMarkThatFitsItsTimeOnAir(t *testing.T) {
 	for _, c := range []struct {
 		name     string
-		segments string // each dot lasts 2 s, and a bar is a discontinuity
+		segments string // a dot lasts 2 s and a comma 1 s, and a bar is a discontinuity
 		onAir    time.Duration
 		movedAgo time.Duration
 		want     int // the first segment of the show
@@ -34,14 +34,18 @@ func TestShowStartsAtTheMarkThatFitsItsTimeOnAir(t *testing.T) {
 		{"nothing new after a short show", "|..", 2 * time.Second, 0, 2},
 		{"one new segment", "|.....|.", 3 * time.Second, 0, 5},
 		{"after a short show", "|..|..........", 21 * time.Second, 0, 2},
-		{"the encoder has returned", "|...|....|..", 14 * time.Second, 0, 3},
+		{"nothing new after a test picture", "|.....|,", time.Second, 0, 6},
+		{"after a test picture", "|.....|,|..........", 23 * time.Second, 0, 6},
+		{"a slow encoder after a short show", "|....|.....", 20 * time.Second, 0, 4},
+		{"first show, whose encoder has returned", "|....|..", 14 * time.Second, 0, 0},
+		{"the encoder may have returned", "|...|....|..", 14 * time.Second, 0, 7},
 		{"the encoder has sent a burst", "|.....", 8 * time.Second, 0, 0},
 		{"the playlist has slid on", "...|..", time.Hour, 0, 0},
 		{"moved to the origin of an earlier show", "|.....|..", time.Hour, 3 * time.Second, 5},
 		{"moved there, with nothing new yet", "|.....", time.Hour, time.Second, 5},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			text := strings.NewReplacer("|", "#EXT-X-DISCONTINUITY\n", ".", "#EXTINF:2,\ns\n").Replace(c.segments)
+			text := strings.NewReplacer("|", "#EXT-X-DISCONTINUITY\n", ".", "#EXTINF:2,\ns\n", ",", "#EXTINF:1,\ns\n").Replace(c.segments)
 			media := m3u8.Parse("#EXTM3U\n#EXT-X-TARGETDURATION:2\n" + text)
 			moves := history{events: []lb.Event{{At: time.Now().Add(-c.movedAgo), Kind: lb.CopyJoining, Origin: "o"}}}
 			if !strings.HasPrefix(c.name, "first show") {
