@@ -74,7 +74,7 @@ func (s *Server) route(r *http1.Request) http1.Handler {
 // share extensions with live streams.
 func (s *Server) routeStream(r *http1.Request) http1.Handler {
 	if handler := s.HLS.Route(r); handler != nil {
-		return handler
+		return forVLC(r, handler)
 	}
 	switch strings.ToLower(path.Ext(r.URL.Path)) {
 	case ".flv", ".ts", ".aac", ".mp3":
