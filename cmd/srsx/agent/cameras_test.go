@@ -116,8 +116,9 @@ func TestChannelsThatCannotBeAddedOrRemoved(t *testing.T) {
 		}
 	}
 
-	if strings.Contains(p.Log.String(), ":"+cameratest.Password) {
-		t.Error("the log has the password")
+	_, answer := p.Local().Call(t, "PUT", "/api/v1/channels/__defaultVhost__/cams/door", fmt.Sprintf(`{"inputs": ["in/a"], %q: 1}`, cam.Address))
+	if strings.Contains(answer+p.Log.String(), ":"+cameratest.Password) {
+		t.Errorf("the password is in the log, or in the answer %s", answer)
 	}
 
 	request := admin.ChannelRequest{Inputs: []string{"@" + agenttest.WriteFile(t, "in/a")}}

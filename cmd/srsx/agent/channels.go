@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"srsx/cmd/srsx/agent/channelmedia"
 	"srsx/cmd/srsx/agent/dev"
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
@@ -21,7 +20,7 @@ import (
 func (a *agent) newChannels() *control.Controller {
 	c := control.Config{
 		Group: a.peers, Store: a.store, Timing: assign.DefaultTiming(a.config.RaftMultiplier),
-		Reserve: a.config.Role == "edge", HasViewers: a.hasViewers, IsPublished: a.isPublished,
+		Reserve: a.config.Role == "edge", HasViewers: a.hasViewers, IsPublished: a.isPublished, IsGuarded: a.policy.IsGuarded,
 		OnReserved: func() { go a.endRivals() },
 		OnEvent:    func(e admin.ChannelEvent) { a.admin.AddChannelEvent(e) },
 		Metrics:    a.registry, Log: a.log,
@@ -49,9 +48,7 @@ func (a *agent) runChannels(ctx context.Context) {
 	if a.configs.AwaitCaughtUp(ctx) != nil {
 		return
 	}
-	a.channels.Run(ctx, func(ctx context.Context, spec channel.Spec) control.Runner {
-		return &channelmedia.ShowRunner{Runner: channel.Start(ctx, a.media, spec), Spec: spec, Guard: a.policy}
-	})
+	a.channels.Run(ctx, func(ctx context.Context, spec channel.Spec) control.Runner { return channel.Start(ctx, a.media, spec) })
 }
 
 func (a *agent) hasViewers(stream lb.Stream) bool {

@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"srsx/proxy"
+	"srsx/proxy/inet/urltext"
 )
 
 // Object is a JSON object.
@@ -28,7 +29,7 @@ func (do Action) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	Reply(w, body, err, warnings...)
 }
 
-// Reply sends {"code":0, ...body}, or the error.
+// Reply sends {"code":0, ...body}, or the error. It hides a login that the error or a warning quotes.
 func Reply(w http.ResponseWriter, body Object, err error, warnings ...string) {
 	if recorder, ok := w.(*Recorder); ok {
 		recorder.Err = err
@@ -38,10 +39,13 @@ func Reply(w http.ResponseWriter, body Object, err error, warnings ...string) {
 	maps.Copy(response, body)
 	if err != nil {
 		status = proxy.APIStatus(err)
-		response = Object{"code": status, "error": err.Error()}
+		response = Object{"code": status, "error": urltext.HideLogins(err.Error())}
 	}
 	if status == http.StatusUnauthorized && w.Header().Get("WWW-Authenticate") == "" {
 		w.Header().Set("WWW-Authenticate", "Bearer") // RFC 6750 section 3
+	}
+	for i, text := range warnings {
+		warnings[i] = urltext.HideLogins(text)
 	}
 	if len(warnings) > 0 {
 		response["warnings"] = warnings

@@ -55,6 +55,8 @@ type Config struct {
 	HasViewers func(lb.Stream) bool
 	// IsPublished reports whether a stream has a publisher at any peer, as far as this one knows.
 	IsPublished func(lb.Stream) bool
+	// IsGuarded reports whether the viewers of a stream need permission. Optional.
+	IsGuarded func(lb.Stream) bool
 	// OnReserved is called when a name becomes a channel's. It must not block. Optional.
 	OnReserved func()
 	// OnEvent gets the events of all peers' channels. It must not block. Optional.

@@ -13,6 +13,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/proxy/channel"
+	"srsx/proxy/channel/camera"
 )
 
 // runs starts and stops the runners of this peer.
@@ -110,8 +111,8 @@ func (r *runs) reviewRun(ctx context.Context, s *snapshot, name lb.Stream, curre
 	case !isDefined:
 		r.logEnd(ctx, name, "the configuration no longer has it")
 		current.stop()
-	case isOtherCamera(current.spec, definition.Spec):
-		r.logEnd(ctx, name, "its camera is replaced")
+	case r.isOtherShow(current.spec, definition.Spec):
+		r.logEnd(ctx, name, "its sources are replaced")
 		current.stop()
 		if definition.OnDemand {
 			r.visits[name] = visit{id: time.Now().UnixNano()}
@@ -128,16 +129,29 @@ func (r *runs) reviewRun(ctx context.Context, s *snapshot, name lb.Stream, curre
 	}
 }
 
-// isOtherCamera reports whether a channel of a camera keeps none of its inputs. It is then another show, whose
-// viewers may have no right to the pictures of the last one.
-func isOtherCamera(old, next channel.Spec) bool {
-	isCamera := func(in channel.Input) bool {
-		_, ok := in.Address.Camera()
-		return ok
+// isOtherShow reports whether a camera or a guarded channel keeps none of its sources. Within one publication, new
+// guests would get the last segments of the old ones.
+func (r *runs) isOtherShow(old, next channel.Spec) bool {
+	before := sourcesOf(old)
+	keepsSource := slices.ContainsFunc(sourcesOf(next), func(in channel.Input) bool { return slices.Contains(before, in) })
+	if keepsSource {
+		return false
 	}
-	stays := func(in channel.Input) bool { return in.File == "" && slices.Contains(next.Inputs, in) }
 
-	return !slices.ContainsFunc(old.Inputs, stays) && slices.ContainsFunc(old.Inputs, isCamera)
+	isCamera := func(in channel.Input) bool { return camera.IsAddress(in.Address.Reveal()) }
+	isGuarded := r.config.IsGuarded != nil && r.config.IsGuarded(next.Name)
+
+	return isGuarded || slices.ContainsFunc(before, isCamera)
+}
+
+// sourcesOf returns a channel's inputs without its slates.
+func sourcesOf(spec channel.Spec) []channel.Input {
+	live := slices.DeleteFunc(slices.Clone(spec.Inputs), func(in channel.Input) bool { return in.File != "" })
+	if len(live) == 0 {
+		return spec.Inputs
+	}
+
+	return live
 }
 
 func (r *runs) logEnd(ctx context.Context, name lb.Stream, why string) {
