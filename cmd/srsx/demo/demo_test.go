@@ -43,8 +43,11 @@ func TestClusterOutlivesADrainAnOriginAndTheLeader(t *testing.T) {
 	})
 
 	before := len(d.Output())
-	d.CLI(t, "raft", "transfer-leader", "-to", "peer1")
-	d.await(t, before, "elected peer[23]") // the viewers' peer does not stay the leader
+	waittest.Within(t, patience, "peer1 can take the lead", func() bool { // it may lag after a stall
+		_, _, code := d.CLI(t, "raft", "transfer-leader", "-to", "peer1")
+		return code == 0
+	})
+	d.await(t, before, "(?s)elected peer1.*elected peer[23]") // the viewers' peer does not stay the leader
 
 	for range 2 { // the commands must find their new targets
 		origin := d.Placements(t)["live/demo"].Origin

@@ -25,6 +25,8 @@ const (
 	firstPeer = "peer1"
 )
 
+func otherPeers() []string { return []string{"peer2", "peer3"} }
+
 // settings is the configuration of all peers, without the list of origins. With the long place-timeout, a
 // stream also outlives a user that kills two peers and its origin at once. With raft-multiplier, a busy
 // machine causes no election; the peers still notice a killed leader at once.
@@ -96,7 +98,7 @@ func newLayout(ctx context.Context, args *cli.Context) (*layout, error) {
 
 	seed := ports.next(ctx)
 	l.addPeer(firstPeer, seed, ports.next(ctx), firstFlags)
-	for i, name := range []string{"peer2", "peer3"} {
+	for i, name := range otherPeers() {
 		l.addPeer(name, ports.next(ctx), ports.next(ctx), []string{
 			"-rtmp", l.rtmp[i+1], "-system-api", l.system[i+1], "-http", ports.next(ctx),
 			"-api", "off", "-rtc", "off", "-srt", "off", "-join", seed,

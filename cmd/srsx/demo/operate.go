@@ -86,11 +86,22 @@ func (d *demo) updateLeader(ctx context.Context) error {
 	}
 
 	if answer.Leader == firstPeer {
-		_, err = d.api.Call(ctx, http.MethodPost, "/api/v1/raft/transfer-leader", struct{}{})
-		return errors.Join(errNoTarget, err)
+		return errors.Join(errNoTarget, d.replaceLeader(ctx))
 	}
 
 	return d.writePID(leaderPIDFile, answer.Leader)
+}
+
+// replaceLeader names the next leader. Without a name, a request that comes late would give the lead back to the first peer.
+func (d *demo) replaceLeader(ctx context.Context) (err error) {
+	for _, name := range otherPeers() {
+		_, err = d.api.Call(ctx, http.MethodPost, "/api/v1/raft/transfer-leader", map[string]string{"node": name})
+		if err == nil {
+			return nil
+		}
+	}
+
+	return err
 }
 
 func (d *demo) writePID(file, name string) error {
