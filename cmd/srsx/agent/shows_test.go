@@ -164,7 +164,14 @@ func (r *room) beginShow() {
 	r.play(newcomer)
 
 	r.write()
-	waittest.Eventually(r.t, "a new guest gets the show", func() bool { return r.play(newcomer) })
+	waittest.Eventually(r.t, "a new guest gets the show", func() bool {
+		hasShow := r.play(newcomer)
+		if !hasShow { // a peer that first looks after these segments may take them for old ones
+			r.primary().write(r.show, false)
+		}
+
+		return hasShow
+	})
 
 	r.useOldLinks()
 	r.watch()
