@@ -62,10 +62,11 @@ bin/srsx: go.mod $(shell find cluster cmd fsm lb proxy -name testdata -prune -o 
 run: build ## a cluster on this machine, with test clips and failures to try
 	exec bin/srsx demo
 
-# Many tests wait for sockets and timers, so more packages run at once than there are cores. make lint runs vet.
+# Many tests wait for sockets and timers, so more packages run at once than there are cores, and test/e2e starts first.
+# make lint runs vet.
 FIRST_TIER := go test -vet=off -p 6
 test: ## the tests that need only Go; on two cores 7 minutes at first, then 3
-	$(FIRST_TIER) ./...
+	$(FIRST_TIER) ./test/e2e ./...
 	@echo "make test-all adds linters, the race detector, slow tests, Redis, real origins, decoders and a browser. It needs Debian and root."
 
 stalls: ## make test while its processes are stopped at random moments; SEED=n (1), TAGS=full, PACKAGES=./...

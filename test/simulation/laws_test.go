@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	days = flag.Uint64("days", 200, "how many seeds TestLaws plays")
+	days = flag.Uint64("days", 40*effort, "how many seeds TestLaws plays")
 	only = flag.String("operation", "", "TestLaws draws only operations with this in their name")
 )
 

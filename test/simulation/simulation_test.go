@@ -12,7 +12,7 @@ import (
 
 var (
 	first = flag.Uint64("first", 1, "the first seed to play")
-	seeds = flag.Uint64("seeds", 50, "how many seeds to play")
+	seeds = flag.Uint64("seeds", 10*effort, "how many seeds to play")
 	seed  = flag.Uint64("seed", 0, "play this one until it fails again, and print its trace")
 )
 

@@ -1,9 +1,7 @@
 package demo_test
 
 import (
-	"context"
 	"fmt"
-	"net/http"
 	"sync/atomic"
 	"testing"
 
@@ -75,18 +73,6 @@ func dial(t *testing.T, addr string) *mediatest.Client {
 	return client
 }
 
-func publish(t *testing.T, addr, name string) {
-	t.Helper()
-
-	client := dial(t, addr)
-	err := client.Publish(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	go func(ctx context.Context) { _ = client.Send(ctx, mediatest.NewPattern(name)) }(t.Context())
-}
-
 func playRTMP(t *testing.T, addr, name string) *viewer {
 	t.Helper()
 
@@ -97,21 +83,4 @@ func playRTMP(t *testing.T, addr, name string) *viewer {
 	}
 
 	return watch(name+" by RTMP", client.NextTag)
-}
-
-func playFLV(t *testing.T, addr, name string) *viewer {
-	t.Helper()
-
-	response, err := http.Get("http://" + addr + "/live/" + name + ".flv")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = response.Body.Close() })
-
-	body, err := mediatest.NewFLVReader(response.Body)
-	if err != nil {
-		t.Fatalf("%s: %v", response.Status, err)
-	}
-
-	return watch(name+" by HTTP-FLV", body.Next)
 }

@@ -1,0 +1,5 @@
+//go:build full
+
+package simulation
+
+const effort = 5
