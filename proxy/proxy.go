@@ -27,6 +27,7 @@ var (
 	ErrShutdown     = errors.New("peer is shutting down")
 	ErrSlow         = errors.New("client reads too slowly")
 	ErrRevoked      = fmt.Errorf("%w: its stream key was revoked", ErrKicked)
+	ErrLocked       = fmt.Errorf("%w: it has no stream key, and the next show needs one", ErrKicked)
 	ErrEdgeRemoved  = fmt.Errorf("%w: the token of its edge was removed", ErrKicked)
 	ErrTokenRemoved = fmt.Errorf("%w: the token of its preview was removed", ErrKicked)
 )

@@ -84,6 +84,7 @@ type syncQuestion struct {
 	IsReplaced bool `json:"replaced,omitempty"`
 
 	Watched []lb.Stream `json:"watched,omitempty"` // by HLS
+	Keyless []lb.Stream `json:"keyless,omitempty"` // by viewers without a key
 	Grants  []revocable `json:"grants,omitempty"`
 	// Signed has the viewers with signed addresses by stream, so that they can reconnect. nil: as before.
 	Signed map[string][]netip.Addr `json:"signed,omitzero"`
@@ -93,6 +94,8 @@ type syncAnswer struct {
 	Terms   terms               `json:"terms"`
 	Watched []access.Protection `json:"watched,omitempty"` // in the order of the question
 	Revoked []revocable         `json:"revoked,omitempty"`
+	// Cutoffs has [Gate.KeylessCutoff] by an index into Keyless, unless it is zero.
+	Cutoffs map[int]time.Time `json:"cutoffs,omitempty"`
 	// Recheck means that grants of earlier questions may have ended.
 	Recheck bool `json:"recheck,omitempty"`
 }

@@ -105,6 +105,8 @@ func (u *upstream) ExplainAccess(proxy.Request) (proxy.Grant, bool, error) {
 
 func (u *upstream) LeaveAtEdge(uint64, proxy.Request, []lb.Stream, proxy.Usage) { u.left.Add(1) }
 
+func (*upstream) KeylessCutoff(lb.Stream) time.Time { return time.Time{} }
+
 func (u *upstream) AdmitAtEdge(_ context.Context, _ uint64, r proxy.Request) (proxy.Grant, []lb.Stream, error) {
 	u.asked.Add(1)
 	u.peak.Store(max(u.peak.Load(), u.deciding.Add(1)))

@@ -130,6 +130,14 @@ func (l *link) sync(q syncQuestion) syncAnswer {
 		a.Watched = append(a.Watched, l.hub.protectionOf(stream))
 	}
 
+	a.Cutoffs = make(map[int]time.Time)
+	for i, stream := range firstOf(q.Keyless, maxRemembered) {
+		cutoff := l.hub.config.Gate.KeylessCutoff(stream)
+		if !cutoff.IsZero() {
+			a.Cutoffs[i] = cutoff
+		}
+	}
+
 	return a
 }
 

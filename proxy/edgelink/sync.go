@@ -44,6 +44,7 @@ func (s *syncer) sync(ctx context.Context) error {
 
 	s.noteChecked(&q, &a)
 	c.endRevoked(a.Revoked)
+	c.endKeyless(&q, &a)
 
 	return nil
 }
@@ -65,6 +66,7 @@ func (s *syncer) question() syncQuestion {
 		}
 	}
 	q.Grants = firstOf(slices.Collect(maps.Keys(grants)), maxRemembered)
+	q.Keyless = firstOf(table.KeylessStreams(), maxRemembered)
 	q.Watched = slices.Collect(maps.Keys(watched))
 
 	const renewals = 8 // twice as often as upstream renews the visits
@@ -115,6 +117,18 @@ func (c *Client) endRevoked(revoked []revocable) {
 			table.End(e.ID, err)
 		}
 	}
+}
+
+func (c *Client) endKeyless(q *syncQuestion, a *syncAnswer) {
+	cutoffs := make(map[lb.Stream]time.Time)
+	for i, stream := range q.Keyless {
+		cutoff, found := a.Cutoffs[i]
+		if found {
+			cutoffs[stream] = time.Now().Add(cutoff.Sub(a.Terms.Now)) // by this edge's clock
+		}
+	}
+
+	c.config.Sessions().EndKeyless(cutoffs)
 }
 
 func (c *Client) sendLags(ctx context.Context) error {

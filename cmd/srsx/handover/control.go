@@ -95,7 +95,7 @@ type endRequest struct {
 func (e endRequest) reason() error {
 	for _, known := range []error{
 		proxy.ErrMoved, proxy.ErrForgotten, proxy.ErrDrained, proxy.ErrRemoved, proxy.ErrKicked, proxy.ErrRevoked, proxy.ErrTokenRemoved,
-		proxy.ErrShutdown,
+		proxy.ErrLocked, proxy.ErrShutdown,
 		proxy.ErrOriginLost, proxy.ErrReplaced,
 	} {
 		if known.Error() == e.Reason {

@@ -62,7 +62,7 @@ func New(balancer lb.Balancer, config Config) *Router {
 // Run follows the balancer's events and checks origins until ctx ends.
 func (r *Router) Run(ctx context.Context) error {
 	var checks sync.WaitGroup
-	jobs.Run(ctx, r.eventJob(), r.probeJob(&checks), r.monitorJob(&checks), r.revokeJob())
+	jobs.Run(ctx, r.eventJob(), r.probeJob(&checks), r.monitorJob(&checks), r.revokeJob(), r.keylessJob())
 
 	r.moves.flush(ctx, r.config.Log)
 	checks.Wait()

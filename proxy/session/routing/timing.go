@@ -17,8 +17,10 @@ const (
 	refusalTime = 15 * time.Second
 	// revokeInterval is the least time between two looks at all sessions, while keys are created in bulk.
 	revokeInterval = 100 * time.Millisecond
-	maxSweepTime   = time.Second
-	sweepPause     = 2 * maxSweepTime // after the end of a sweep
+	// keylessInterval is the most time for which a viewer without a key outlasts its show, if no other begins.
+	keylessInterval = 2 * time.Second
+	maxSweepTime    = time.Second
+	sweepPause      = 2 * maxSweepTime // after the end of a sweep
 )
 
 // subscribeInterval limits how often the router subscribes to events, while the balancer is closing.

@@ -79,6 +79,15 @@ func (r *Register) Find(id ID) Show {
 	return r.read(id.key())
 }
 
+// Changed returns a channel that is closed when the next show of any stream begins.
+func (r *Register) Changed() <-chan struct{} {
+	if r == nil {
+		return nil
+	}
+
+	return r.store.WatchTable(table)
+}
+
 // HasSuccessor reports whether a later show of the same stream has begun.
 func (r *Register) HasSuccessor(id ID) bool { return id.Precedes(r.Find(id).ID) }
 
