@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"srsx/proxy/admin"
+	"srsx/test/cameratest"
+	"srsx/test/clips"
 	"srsx/test/peertest"
 	"srsx/test/waittest"
 )
@@ -24,7 +26,7 @@ func TestUpgradeFromAReleaseWithKeysAndChannels(t *testing.T) {
 	t.Parallel()
 	heavy(t)
 
-	for _, release := range []string{"c0983238", "9223dada"} {
+	for _, release := range []string{"c0983238", "9223dada", "f294de40"} {
 		for _, backend := range []string{"raft", "redis"} {
 			t.Run(release+" "+backend, func(t *testing.T) { upgradeKeepsKeysAndChannels(t, release, backend) })
 		}
@@ -56,6 +58,29 @@ func upgradeKeepsKeysAndChannels(t *testing.T, release, backend string) {
 
 	requireUncut(t, []*encoder{cam.encoder})
 	f.revoke(t, cam, 1) // an old process still has this session
+}
+
+func TestUpgradeKeepsAnAddedCamera(t *testing.T) {
+	t.Parallel()
+	heavy(t)
+
+	cam := cameratest.Start(t, cameratest.Config{Clip: clips.Make(t, clips.Plain(), 2*time.Second)})
+	f := startOldFleetWith(t, "f294de40", "raft", "channel-allow: 127.0.0.1\n")
+	register(t, f.fleet, "o1", "o2")
+	must(t, f.peers[0], "channel", "add", "live/cam0", cam.Address)
+	wall := watchCameras(t, f.peers[1], 1)
+
+	for _, p := range f.installed {
+		p.upgrade(t)
+		f.awaitMembers(t, 3)
+
+		upgraded := time.Now()
+		waittest.Eventually(t, "the viewer plays on", func() bool { return wall[0].Load().Sub(upgraded) > 2*time.Second })
+		waittest.Eventually(t, "the camera is pulled once", func() bool { return cam.Connections.Load() == 1 })
+	}
+
+	must(t, f.peers[2], "channel", "remove", "live/cam0")
+	waittest.Eventually(t, "the camera is free", func() bool { return cam.Connections.Load() == 0 })
 }
 
 type keyedEncoder struct {

@@ -17,40 +17,44 @@ func TestUpgradeFromAReleaseWithEdgeTokens(t *testing.T) {
 	t.Parallel()
 	heavy(t)
 
-	for _, backend := range []string{"raft", "redis"} {
-		t.Run(backend, func(t *testing.T) {
-			f := startOldFleetWith(t, "9223dada", backend, edgeTokens)
-			register(t, f.fleet, "o1", "o2")
-			cam := f.publishWithKey(t, "cam", 0)
-			key := createKey(t, f.peers[0], admin.KeyRequest{Stream: "live/cam", Play: true})
+	for _, release := range []string{"9223dada", "f294de40"} {
+		for _, backend := range []string{"raft", "redis"} {
+			t.Run(release+" "+backend, func(t *testing.T) { upgradeKeepsEdgeTokens(t, release, backend) })
+		}
+	}
+}
 
-			// Edges of both releases link to the old proxies.
-			older := f.startTokenEdge(t, "older", f.binary)
-			newer := f.startTokenEdge(t, "newer", peertest.Binary())
-			viewers := []*viewer{watchLocked(t, older, key), watchLocked(t, newer, key)}
+func upgradeKeepsEdgeTokens(t *testing.T, release, backend string) {
+	f := startOldFleetWith(t, release, backend, edgeTokens)
+	register(t, f.fleet, "o1", "o2")
+	cam := f.publishWithKey(t, "cam", 0)
+	key := createKey(t, f.peers[0], admin.KeyRequest{Stream: "live/cam", Play: true})
 
-			for _, p := range f.installed {
-				p.upgrade(t)
-				f.awaitMembers(t, 5)
-				viewers = append(viewers, watchLocked(t, older, key), watchLocked(t, newer, key))
-				requireNoLoss(t, viewers, 25)
-			}
+	// Edges of both releases link to the old proxies.
+	older := f.startTokenEdge(t, "older", f.binary)
+	newer := f.startTokenEdge(t, "newer", peertest.Binary())
+	viewers := []*viewer{watchLocked(t, older, key), watchLocked(t, newer, key)}
 
-			// This edge has no link or pull that an old process could still serve.
-			late := f.startTokenEdge(t, "late", f.binary)
-			older.upgrade(t)
-			f.awaitMembers(t, 6)
-			viewers = append(viewers, watchLocked(t, late, key), watchLocked(t, older, key))
-			requireNoLoss(t, viewers, 25)
-			requireUncut(t, []*encoder{cam.encoder})
+	for _, p := range f.installed {
+		p.upgrade(t)
+		f.awaitMembers(t, 5)
+		viewers = append(viewers, watchLocked(t, older, key), watchLocked(t, newer, key))
+		requireNoLoss(t, viewers, 25)
+	}
 
-			revokeKey(t, f.peers[0], key.ID)
-			for _, v := range viewers {
-				waittest.Eventually(t, "the revocation ends each viewer", func() bool {
-					_, _, _, err := v.seen()
-					return err != nil
-				})
-			}
+	// This edge has no link or pull that an old process could still serve.
+	late := f.startTokenEdge(t, "late", f.binary)
+	older.upgrade(t)
+	f.awaitMembers(t, 6)
+	viewers = append(viewers, watchLocked(t, late, key), watchLocked(t, older, key))
+	requireNoLoss(t, viewers, 25)
+	requireUncut(t, []*encoder{cam.encoder})
+
+	revokeKey(t, f.peers[0], key.ID)
+	for _, v := range viewers {
+		waittest.Eventually(t, "the revocation ends each viewer", func() bool {
+			_, _, _, err := v.seen()
+			return err != nil
 		})
 	}
 }

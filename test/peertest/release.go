@@ -13,7 +13,9 @@ import (
 const FirstRelease = "43150e2"
 
 // Releases returns the commits whose formats or protocols differ, oldest first.
-func Releases() []string { return []string{FirstRelease, "8bcdebe", "7d07a8b", "c0983238", "9223dada"} }
+func Releases() []string {
+	return []string{FirstRelease, "8bcdebe", "7d07a8b", "c0983238", "9223dada", "f294de40"}
+}
 
 // building keeps parallel tests from building the same commit twice.
 var building sync.Mutex //nolint:gochecknoglobals // shared by all tests of a process
