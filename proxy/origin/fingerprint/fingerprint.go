@@ -3,7 +3,7 @@ package fingerprint
 
 import (
 	"crypto/sha256"
-	"fmt"
+	"strconv"
 	"sync"
 	"time"
 
@@ -18,8 +18,25 @@ type Short [5]byte
 
 // Of returns the fingerprint of an origin's incarnation.
 func Of(id lb.OriginID, inc lb.Incarnation) Full {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q", id, inc.Server, inc.Service, inc.PID))
+	text := appendQuoted(make([]byte, 0, 128), string(id))
+	for _, field := range [...]string{inc.Server, inc.Service, inc.PID} {
+		text = appendQuoted(append(text, ' '), field)
+	}
+
+	sum := sha256.Sum256(text)
+
 	return Full(sum[:8])
+}
+
+// appendQuoted is [strconv.AppendQuote], which is slow for the plain names that each HLS request has.
+func appendQuoted(to []byte, name string) []byte {
+	for _, c := range []byte(name) {
+		if c < ' ' || c > '~' || c == '"' || c == '\\' {
+			return strconv.AppendQuote(to, name)
+		}
+	}
+
+	return append(append(append(to, '"'), name...), '"')
 }
 
 // Short returns the start of f.

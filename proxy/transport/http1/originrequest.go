@@ -70,12 +70,15 @@ type headerEditor struct{ *Header }
 
 func (h headerEditor) Del(name string) { h.Header.Del(name) }
 
+// PullAgent is the User-Agent of [Client.Pull].
+const PullAgent = "srsx"
+
 // Pull returns a request that this peer makes for all viewers of a stream. The query cannot change
 // its vhost or its path.
 func (c *Client) Pull(stream lb.Stream, file *url.URL, query, hops string) *OriginRequest {
 	query = urltext.PullQuery(query, stream.VHost)
 	query = urltext.WithoutURLs(query)
-	out := c.newRequest(file, query, Header{{"User-Agent", "srsx"}}, hops)
+	out := c.newRequest(file, query, Header{{"User-Agent", PullAgent}}, hops)
 	if stream.VHost != lb.DefaultVHost {
 		out.Host = stream.VHost
 	}

@@ -95,7 +95,12 @@ func (w *Writer) Reset() bool {
 func (w *Writer) AvailableBuffer() []byte { return w.body[len(w.body):] }
 
 // Write implements io.Writer.
-func (w *Writer) Write(p []byte) (n int, err error) {
+func (w *Writer) Write(p []byte) (n int, err error) { return writeBody(w, p) }
+
+// WriteString implements io.StringWriter.
+func (w *Writer) WriteString(s string) (n int, err error) { return writeBody(w, s) }
+
+func writeBody[T []byte | string](w *Writer, p T) (n int, err error) {
 	for len(w.body)+len(p[n:]) > bufferSize {
 		fits := bufferSize - len(w.body)
 		w.body = append(w.body, p[n:n+fits]...)
