@@ -19,7 +19,7 @@ NFPM        := $(TOOLS)/nfpm
 NFPM_V      := v2.45.2
 UNIT        := ./cluster/... ./cmd/... ./fsm/... ./lb/... ./proxy/...
 # These start no goroutine, and the race detector makes their generated tests ten times slower.
-SERIAL      := ./proxy/media/... $(addprefix ./proxy/,session/failover channel/mediafile http/hls/continuity http/hls/rewrite)
+SERIAL      := ./proxy/media/... $(addprefix ./proxy/,session/failover channel/mediafile http/hls/continuity http/hls/link)
 # These have targets of their own.
 SUITES      := $(addprefix ./test/,bench e2e judge netns real spelling)
 # The packages of the first list that are not in the second.

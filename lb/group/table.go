@@ -49,7 +49,7 @@ const (
 	HasToken  Name = "has-token"  // is the API token of a preview still valid?
 
 	// proxy/session/show.
-	KnowsShows Name = "knows-shows" // any answer means that this peer's links name their show
+	KnowsShows Name = "knows-shows" // hear of a show; any answer means that this peer's links name their show
 
 	// proxy/admin, for a new edge.
 	AsUpstream Name = "as-upstream" // your entry in its -upstream

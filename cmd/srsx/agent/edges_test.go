@@ -238,8 +238,9 @@ func TestTokenForOneUseHoldsAtTheNextEdge(t *testing.T) {
 	t.Cleanup(hook.Close)
 
 	proxy := agenttest.Start(t, agenttest.Options{Flags: []string{"-redirect", "-config", agenttest.WriteFile(t, "hooks: {on_play: ['"+hook.URL+"']}")}})
-	hlsOriginAt(t, proxy, "a", 3).next.Store(3)
+	origin := hlsOriginAt(t, proxy, "a", 3)
 	proxy.Publish(t, "cam")
+	origin.next.Store(3)
 	addEdge(t, proxy, "paris")
 	awaitEdges(t, proxy, 1)
 

@@ -26,6 +26,8 @@ const guardCam = "access: {play: [{match: [live/cam, 'paid/*'], keys: [k]}, {all
 type guardedPeer struct {
 	*agenttest.Peer
 
+	encoded sync.Map // the playlists that began with an encoder
+
 	mu      sync.Mutex
 	targets []string // guarded by mu; of the origin's requests
 }
@@ -34,6 +36,15 @@ func startGuardedPeer(t *testing.T, config string, flags ...string) *guardedPeer
 	t.Helper()
 	p := &guardedPeer{}
 	origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		isForEncoder := r.URL.Query().Has("hls_ctx") // a peer looks for an earlier show, and later checks what it saw
+		if isForEncoder {
+			_, wasAsked := p.encoded.LoadOrStore(r.URL.Path, true)
+			if !wasAsked {
+				w.WriteHeader(http.StatusNotFound)
+				return
+			}
+		}
+
 		p.mu.Lock()
 		p.targets = append(p.targets, r.RequestURI)
 		p.mu.Unlock()

@@ -131,6 +131,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 	cfg.Edges = map[string]*edge.Edge{".flv": flvEdge, ".ts": a.startEdge(ctx, lb.HTTP, "ts", httpstream.NewSource(cfg))}
 	a.http = httpstream.NewServer(cfg) //nolint:contextcheck // the server runs until it is closed
 	a.http.HLS.Load(hls.State{Playlists: a.inherited.Playlists, Segments: a.inherited.Segments})
+	a.shows.SetOrigins(a.http.HLS.Origins())
 	a.board.AddList(a.http.HLS.Pulls)
 	a.serveTCP(ctx, "http", a.http.Serve)
 	return nil

@@ -21,6 +21,7 @@ type showOrigin struct {
 	files   map[string]int // the show of each
 	listed  []string       // the lines of each segment
 	writing int            // a show, or 0
+	first   string         // the name of its first segment
 	refusal int            // the status for all viewers, or 0
 }
 
@@ -68,10 +69,11 @@ func (o *showOrigin) write(show int, startsAgain bool) { //nolint:revive // the 
 		key := fmt.Sprintf("room-%d.key", len(o.listed))
 		o.files[key] = show
 		o.writing = show
+		o.first = fmt.Sprintf("room-%d.ts", len(o.listed))
 		tags = "#EXT-X-DISCONTINUITY\n#EXT-X-KEY:METHOD=AES-128,URI=\"" + key + "\"\n"
 	}
 
-	o.addSegment(tags + "#EXTINF:0.001,\n")
+	o.addSegment(tags + "#EXTINF:1,\n")
 }
 
 func (o *showOrigin) addSegment(tags string) {
@@ -80,13 +82,13 @@ func (o *showOrigin) addSegment(tags string) {
 	o.listed = append(o.listed, tags+name+"\n")
 }
 
-// stop ends with segments that are far longer than the test, so that its speed does not decide which are old.
+// stop closes the last segment, which is shorter than the others.
 func (o *showOrigin) stop() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
-	for i := 0; i < 3 && o.writing != 0; i++ {
-		o.addSegment("#EXTINF:600,\n")
+	if o.writing != 0 {
+		o.addSegment("#EXTINF:0.5,\n")
 	}
 
 	o.writing = 0
@@ -104,4 +106,11 @@ func (o *showOrigin) deleteSegments() {
 	defer o.mu.Unlock()
 
 	clear(o.files)
+}
+
+func (o *showOrigin) firstSegment() string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	return o.first
 }

@@ -1,6 +1,7 @@
 package agent_test
 
 import (
+	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -29,7 +30,7 @@ import (
 var showSeeds = flag.Int("show-seeds", 6, "number of seeds for TestNoViewerGetsAnotherShow")
 
 // TestNoViewerGetsAnotherShow draws what happens in a room with one private show after another. Guests keep every
-// link that they get, and use it again at any time.
+// link that they get, and use it again at any time. They also guess names.
 func TestNoViewerGetsAnotherShow(t *testing.T) {
 	t.Parallel()
 
@@ -113,6 +114,10 @@ func openRoom(t *testing.T, seed int) *room {
 		r.origins = append(r.origins, o)
 	}
 
+	if !r.hasHook { // so the first show has no identity, as after an upgrade
+		r.encoder = r.proxy.Publish(t, "room")
+	}
+
 	r.invite() // the first key locks the room
 	if layout == "edge" {
 		r.startEdge()
@@ -136,7 +141,7 @@ func (r *room) decide(w http.ResponseWriter, call *http.Request) {
 }
 
 func (r *room) drawEvents(count int) {
-	events := []func(){r.watch, r.watch, r.useOldLinks, r.useOldLinks, r.revokeOne, r.tryAsOutsider, func() { r.play(r.invite()) }}
+	events := []func(){r.watch, r.watch, r.useOldLinks, r.useOldLinks, r.guessNames, r.revokeOne, r.tryAsOutsider, func() { r.play(r.invite()) }}
 	if r.encoder != nil {
 		events = append(events, r.write, r.move, r.restartOrigin, r.failOriginsGuard, r.failOriginsGuard)
 	}
@@ -159,21 +164,30 @@ func (r *room) beginShow() {
 	r.hasChanged = false
 	r.t.Logf("show %d begins", r.show)
 
-	r.encoder = r.proxy.Publish(r.t, "room")
+	if r.encoder == nil {
+		r.encoder = r.proxy.Publish(r.t, "room")
+	}
+
 	newcomer := r.invite()
 	r.play(newcomer)
 
 	r.write()
 	waittest.Eventually(r.t, "a new guest gets the show", func() bool {
 		hasShow := r.play(newcomer)
-		if !hasShow { // a peer that first looks after these segments may take them for old ones
+		if !hasShow { // an origin that starts again may look like one that has not written yet
 			r.primary().write(r.show, false)
 		}
 
 		return hasShow
 	})
 
+	first := "/live/" + r.primary().firstSegment() + "?"
+	if !slices.ContainsFunc(newcomer.links, func(link string) bool { return strings.HasPrefix(link, first) }) {
+		r.report("a show loses its start", fmt.Sprintf("%s is not among %v", first, newcomer.links))
+	}
+
 	r.useOldLinks()
+	r.guessNames()
 	r.watch()
 }
 
@@ -186,10 +200,9 @@ func (r *room) endShow() {
 	r.encoder = nil
 	waittest.Eventually(r.t, "the show's end", func() bool { return !r.placement().Publishing })
 
-	if r.front != r.proxy { // it takes a playlist that is this young for the present one
-		time.Sleep(time.Second / 10)
-	}
-
+	r.play(r.invite())
+	r.guessNames()
+	r.guests = r.guests[:len(r.guests)-1] // each guest makes the test longer
 	r.revokeOne()
 }
 
@@ -215,8 +228,9 @@ func (r *room) write() {
 	startsAgain := r.random.IntN(2) == 0
 	r.t.Logf("the origin writes; it may start again: %v", startsAgain)
 
-	for range 2 {
-		r.primary().write(r.show, startsAgain)
+	o := r.primary()
+	for range 3 { // at once, as from an encoder with a backlog
+		o.write(r.show, startsAgain)
 	}
 }
 
@@ -340,6 +354,22 @@ func (r *room) useOldLinks() {
 	}
 }
 
+// guessNames lets the newest guest ask for files by name: without a query, with its key, and with the query of a link.
+func (r *room) guessNames() {
+	g := r.guests[len(r.guests)-1]
+
+	queries := []string{"", "?key=" + g.key}
+	if len(g.links) > 0 {
+		_, query, _ := strings.Cut(g.links[len(g.links)-1], "?")
+		queries = append(queries, "?"+query, "?"+query+"&key="+g.key)
+	}
+
+	for _, query := range queries {
+		r.follow(g, "/live/room-0.key"+query)
+		r.follow(g, fmt.Sprintf("/live/room-%d.ts%s", r.random.IntN(8), query))
+	}
+}
+
 var playlistLink = regexp.MustCompile(`(?m)^[^#\n]+$|URI="[^"]+`)
 
 func (r *room) follow(g *guest, link string) (hasPresentShow bool) {
@@ -410,7 +440,10 @@ func (r *room) tryAsOutsider() {
 
 // get returns a redirect as a playlist with one link.
 func (r *room) get(address, link string) (status int, body string) {
-	request := httptest.NewRequestWithContext(r.t.Context(), http.MethodGet, "http://"+r.front.HTTP+link, http.NoBody)
+	ctx, cancel := context.WithTimeout(r.t.Context(), time.Second/3) // a peer waits far longer for a show's first segment
+	defer cancel()
+
+	request := httptest.NewRequestWithContext(ctx, http.MethodGet, "http://"+r.front.HTTP+link, http.NoBody)
 	request.RequestURI = ""
 	request.Header.Set("X-Forwarded-For", address)
 

@@ -1,6 +1,9 @@
 package hls
 
 import (
+	"io"
+	"net/http"
+
 	"srsx/proxy/media/describe"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/transport/http1"
@@ -19,22 +22,54 @@ func (s *Server) SegmentsOf(from *http1.Request) Segments { return Segments{s, f
 // otherwise "". The profile is one that all players accept. They read the true one from the media.
 func (s Segments) OnlyCodec(playlist []byte) string {
 	segments := m3u8.Parse(string(playlist)).Segments
-	if len(segments) == 0 || s.server.cached == nil {
+	if len(segments) == 0 || !s.server.streams.IsEdge {
 		return ""
 	}
 
-	link, err := s.from.URL.Parse(segments[len(segments)-1].URI)
+	address, err := s.from.URL.Parse(segments[len(segments)-1].URI)
 	if err != nil {
 		return ""
 	}
 
-	request := &http1.Request{Request: s.from.WithContext(s.from.Context()), Client: s.from.Client}
-	request.URL = link
+	newest := &http1.Request{Request: s.from.WithContext(s.from.Context()), Client: s.from.Client}
+	newest.URL = address
 
-	file, err := s.server.streams.Route(request)
+	file, err := s.server.streams.Route(newest)
 	if err != nil || !file.Hinted {
 		return ""
 	}
 
-	return map[string]string{describe.H264: "avc1.42e01e", describe.AAC: "mp4a.40.2"}[s.server.cached.OnlyCodec(file)]
+	r := s.server.newRequest(s.server.gate.Viewer(file)) // it admits no viewer, and leaves the segment in the cache
+	r.resource = newResource(r)
+
+	found := r.lookUpVariant()
+	defer found.item.Release()
+
+	if found.err != nil || found.status != http.StatusOK {
+		return ""
+	}
+
+	return map[string]string{describe.H264: "avc1.42e01e", describe.AAC: "mp4a.40.2"}[onlyCodec(found.item.NewReader(r.Context()))]
+}
+
+// onlyCodec goes by the frames, because SRS may announce a track that has none.
+func onlyCodec(segment io.Reader) string {
+	const packetSize = 188
+
+	var reader describe.Reader
+	seen := make(map[bool]bool) // by Frame.IsVideo
+	packets := make([]byte, 64*packetSize)
+
+	for n := len(packets); n == len(packets) && len(seen) < 2; {
+		n, _ = io.ReadFull(segment, packets)
+		reader.TS(packets[:n-n%packetSize], func(f describe.Frame) { seen[f.IsVideo] = true })
+	}
+
+	for _, track := range reader.Media().Tracks {
+		if len(seen) == 1 && seen[track.Kind == describe.Video] {
+			return track.Codec
+		}
+	}
+
+	return ""
 }

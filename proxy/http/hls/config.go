@@ -13,8 +13,7 @@ import (
 	"srsx/proxy/channel/channelview"
 	"srsx/proxy/edge"
 	"srsx/proxy/http/hls/admit"
-	"srsx/proxy/http/hls/fetch/cached"
-	"srsx/proxy/http/hls/link/hint"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/origin/advice"
 	"srsx/proxy/session/access"
@@ -23,6 +22,9 @@ import (
 	"srsx/proxy/session/viewerid"
 	"srsx/proxy/transport/http1"
 )
+
+// defaultHoldTime is the least life of a session after its last request.
+const defaultHoldTime = 30 * time.Second
 
 // Config configures a [Server]. Opener, Finder, Client, CORS and HintKey are required.
 type Config struct {
@@ -84,15 +86,10 @@ type (
 	// Finder looks up placements and origins.
 	Finder = route.Finder
 	// HintKey signs hints.
-	HintKey = hint.Key
+	HintKey = link.Key
 	// Rules are the access rules.
 	Rules = admit.Rules
-	// Metrics are the metrics of the cache.
-	Metrics = cached.Metrics
 )
 
 // LoadHintKey reads the key from a file, or creates it.
-func LoadHintKey(file string) (HintKey, error) { return hint.LoadKey(file) }
-
-// NewMetrics creates and registers the metrics. It panics if they are registered already.
-func NewMetrics(registerer prometheus.Registerer) *Metrics { return cached.NewMetrics(registerer) }
+func LoadHintKey(file string) (HintKey, error) { return link.LoadKey(file) }

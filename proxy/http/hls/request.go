@@ -3,12 +3,11 @@ package hls
 import (
 	"cmp"
 	"errors"
-	"io/fs"
 	"path"
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/transport/http1"
 )
@@ -27,16 +26,9 @@ func (s *Server) handler(file route.File, err error) http1.Handler {
 		return nil
 	case err != nil:
 		return s.gate.Refuse(file, err)
-	case s.cached != nil:
-		return s.cached.Handler(file)
 	default:
-		return s.relay.Handler(file)
+		return s.newRequest(s.gate.Viewer(file))
 	}
-}
-
-// GuardFile returns the handler for a static file; see [relay.Server.GuardFile].
-func (s *Server) GuardFile(from *http1.Request, files fs.FS, name string, serve http1.Handler) http1.Handler {
-	return s.relay.GuardFile(from, files, name, serve)
 }
 
 // StreamOf returns the stream that a request is for, be it HLS or live; zero: none.
@@ -49,7 +41,7 @@ func (s *Server) StartOf(from *http1.Request) lb.Stream {
 	named, nameErr := file.Named()
 
 	switch {
-	case nameErr != nil || file.Params.Has(params.Hint) || file.Params.Has(params.Context):
+	case nameErr != nil || file.Params.Has(link.HintParam) || file.Params.Has(link.ContextParam):
 		return lb.Stream{}
 	case err == nil && named.Ext == ".m3u8":
 		return file.Stream
@@ -75,4 +67,4 @@ func (s *Server) RequestOf(from *http1.Request) (play proxy.Request, isHLS bool)
 }
 
 // OriginQuery removes the parameters that a peer has added to a playlist's URIs.
-func OriginQuery(query string) string { return params.ForOrigin(query) }
+func OriginQuery(query string) string { return link.QueryForOrigin(query) }

@@ -1,112 +1,92 @@
 // Package hls serves HLS playlists and the files that they list.
 //
-// Every request takes the same four steps. Each has a folder, and this package only connects them:
+// Every request takes the same four steps:
 //
 //  1. route identifies its stream, by a signed hint or by its name.
-//  2. admit joins it to the viewer's session (admit/session) and authorizes it.
-//  3. fetch gets the file from an origin. A proxy does so for each request (fetch/relay). An edge
-//     reads it from a cache, which one pull fills for all viewers (fetch/cached).
-//  4. rewrite puts hints into a playlist, after continuity has renumbered it if its stream has moved.
-//     Both do their work once for each version of the playlist (version).
+//  2. admit joins it to the viewer's session and authorizes it.
+//  3. fetch gets the file from an origin. If its stream has moved, continuity renumbers a playlist.
+//  4. link puts hints into a playlist, once for each version of it.
+//
+// A proxy does step 3 for each viewer (playlist.go, segment.go). An edge does it once for all (edge.go), and keeps
+// the result in package store. That also holds the listed segments, which so outlive their origin.
+// An edge without rules and hooks does step 2 after the lookup, so that a missing file costs no session.
 //
 // Origins use the same names for the next show. So links, stored files and last playlists name their show, and admit
 // checks each response against it (package show).
-//
-// An edge without rules and hooks does step 2 after the lookup, so that a missing file costs no session.
-// Package store holds that cache, and the listed segments, which so outlive their origin.
-// In a planned move, handoff joins the segments of both origins. All steps share the parts of a URI
-// (link) and the limits of a playlist (playlist).
 package hls
 
 import (
 	"sync"
 	"time"
 
+	"srsx/lb"
 	"srsx/proxy/edge"
 	"srsx/proxy/http/hls/admit"
-	"srsx/proxy/http/hls/admit/session"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/fetch"
-	"srsx/proxy/http/hls/fetch/cached"
-	"srsx/proxy/http/hls/fetch/relay"
-	"srsx/proxy/http/hls/handoff"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/http/hls/store"
-	"srsx/proxy/http/hls/store/cache"
+	"srsx/proxy/lru"
+	"srsx/proxy/session/show"
 )
 
 // Server serves HLS. Call Sweep regularly, and Close at the end.
 type Server struct {
+	config    Config
 	streams   *route.Streams
-	sessions  *session.Registry
 	gate      *admit.Gate
 	fetcher   *fetch.Fetcher
-	relay     *relay.Server
-	cached    *cached.Server // nil at a proxy
 	playlists *continuity.Tracker
-	handoffs  *handoff.Manager
 	store     *store.Store
 
-	saving sync.Mutex // keeps the store open; see [Server.PrepareSave]
+	signed link.Shared
+	locks  lru.Cache[fetch.Key, *resource] // by folder; see login.go
+	saving sync.Mutex                      // keeps the store open; see [Server.PrepareSave]
 }
 
 // NewServer returns a server.
 func NewServer(config Config) *Server {
 	config.setDefaults()
 
-	s := &Server{}
+	s := &Server{config: config, locks: lru.New[fetch.Key, *resource](maxLocked)}
 	s.streams = &route.Streams{
 		Finder: config.Finder, VHosts: config.VHosts, HintKey: config.HintKey, Guarded: config.Guarded, IsEdge: config.Cache > 0,
 		Shows: config.Shows,
 	}
 	s.store = store.New(store.Config{
 		Streams: s.streams, Client: config.Client, Hold: config.HoldTime,
-		Space: cache.Config{Size: config.Cache, Dir: config.CacheDir},
+		Space: store.Space{Size: config.Cache, Dir: config.CacheDir},
 	})
-	config.Metrics.Watch(s.store)
+	config.Metrics.store.Store(s.store)
 
 	s.playlists = continuity.New(continuity.Config{Hold: config.HoldTime, IsUp: s.streams.IsUp, Store: s.store, Group: config.Group})
-
 	s.fetcher = fetch.New(fetch.Config{
-		Streams: s.streams, Client: config.Client, Playlists: s.playlists,
+		Streams: s.streams, Client: config.Client, Playlists: s.playlists, Store: s.store,
 		Adviser: config.Adviser, AwaitKind: config.AwaitKind, IsStarting: config.IsStarting, Visit: config.Visit,
 	})
-	s.handoffs = handoff.New(handoff.Config{Streams: s.streams, Fetcher: s.fetcher, Client: config.Client, Playlists: s.playlists, Store: s.store})
 
-	s.sessions = session.NewRegistry(session.Config{
-		Streams: s.streams, Upstream: config.Upstream, Hold: config.HoldTime, OnMove: s.handoffs.Start,
-	})
 	s.gate = &admit.Gate{
-		Streams: s.streams, Sessions: s.sessions, Opener: config.Opener, CORS: config.CORS,
+		Streams: s.streams, Handoffs: s.fetcher, Opener: config.Opener, Upstream: config.Upstream, CORS: config.CORS,
 		Authorize: config.Authorize, Rules: config.Rules, Audience: config.Audience, ViewerID: config.ViewerID,
 	}
+	s.gate.Start(config.HoldTime)
 
-	s.relay = relay.New(relay.Config{
-		Streams: s.streams, Sessions: s.sessions, Gate: s.gate, Fetcher: s.fetcher, Handoffs: s.handoffs,
-		Playlists: s.playlists, Client: config.Client, CORS: config.CORS, Store: s.store,
-	})
-	if s.streams.IsEdge {
-		s.cached = cached.New(cached.Config{
-			Streams: s.streams, Sessions: s.sessions, Gate: s.gate, Fetcher: s.fetcher, Handoffs: s.handoffs,
-			Playlists: s.playlists, Client: config.Client, CORS: config.CORS, Metrics: config.Metrics,
-			Store: s.store, UpstreamQuery: config.UpstreamQuery,
-		})
-	}
 	return s
 }
 
 // Sweep ends expired sessions and forgets unused playlists.
 func (s *Server) Sweep(now time.Time) {
-	s.sessions.Sweep(now)
+	s.gate.Sweep(now)
 	s.playlists.Sweep(now)
-	s.relay.Sweep(now)
+	s.signed.Sweep(now)
 	s.store.Sweep(now)
 }
 
 // Close ends all sessions and frees the cache. No request may be running.
 func (s *Server) Close() {
-	s.handoffs.Close()
-	s.sessions.Close()
+	s.fetcher.Close()
+	s.gate.Close()
 
 	s.saving.Lock()
 	defer s.saving.Unlock()
@@ -117,13 +97,56 @@ func (s *Server) Close() {
 // Playlists returns the tracker that renumbers playlists when their streams move.
 func (s *Server) Playlists() *continuity.Tracker { return s.playlists }
 
+// Origins returns the reader of the origins' playlists.
+func (s *Server) Origins() show.Origins { return s.fetcher }
+
 // HasViewers reports whether any viewer has a session.
-func (s *Server) HasViewers() bool { return s.sessions.HasViewers() }
+func (s *Server) HasViewers() bool { return s.gate.HasViewers() }
 
 // Pulls lists the streams that fill the cache.
 func (s *Server) Pulls() []edge.PullInfo {
-	if s.cached == nil {
+	pulls := s.gate.ListPulls()
+	if !s.streams.IsEdge || len(pulls) == 0 {
 		return nil
 	}
-	return s.cached.Pulls()
+
+	sizes := store.Costs(s.store.Cache, streamOf)
+	for i, pull := range pulls {
+		pulls[i].Buffer = sizes[pull.Stream]
+	}
+
+	return pulls
+}
+
+func streamOf(meta any) lb.Stream {
+	if file, isListed := meta.(*store.File); isListed {
+		return file.Stream
+	}
+
+	return entryOf(meta).stream
+}
+
+// State is what a server passes to its successor in a hot restart. Earlier releases know only Playlists.
+type State struct {
+	Playlists []byte // see [continuity.Tracker.Save]
+	Segments  []byte // see [store.Store.Save]
+}
+
+// PrepareSave makes Close wait for done. A hot restart stops the requests first, which would free the segments.
+func (s *Server) PrepareSave() (done func()) {
+	s.saving.Lock()
+
+	return s.saving.Unlock
+}
+
+// Save returns the state for the process that takes over from this one.
+func (s *Server) Save() State {
+	playlists := s.playlists.Save() // first, because a segment is saved before it is listed
+	return State{Playlists: playlists, Segments: s.store.Save()}
+}
+
+// Load restores the result of Save. It ignores invalid data.
+func (s *Server) Load(state State) {
+	s.playlists.Load(state.Playlists)
+	s.store.Load(state.Segments)
 }

@@ -32,6 +32,9 @@ func (r *Router) followEvents(ctx context.Context) {
 			}
 
 			r.dispatch(event)
+			if event.Kind == lb.StreamUnpublish {
+				r.config.Shows.End(ctx, event.Stream)
+			}
 		}
 	}
 }

@@ -60,6 +60,8 @@ func (s *session) reacquire(ctx context.Context) error {
 	}
 
 	s.swapLease(lease)
+	s.arriveAt(ctx, lease.Origin)
+
 	if !s.Request.Movable { // the others follow the newer placement
 		s.endIf((*recovery.Snapshot).ObeyEarlierMove)
 	}

@@ -163,6 +163,9 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	if err == nil && s.contested && r.config.graceOf(s.Request.Stream) > 0 {
 		r.replaceEarlier(ctx, s)
 	}
+	if err == nil && s.Request.Protocol != lb.RTMP { // the others do not use Dial
+		s.arriveAt(ctx, s.Origin())
+	}
 	if err == nil {
 		s.Started = time.Now()
 		err = r.Add(&s.Entry)

@@ -113,10 +113,23 @@ func (s *session) dial(ctx context.Context, origin lb.Origin) (net.Conn, error) 
 	}
 
 	conn, err := s.connector.dialOrigin(ctx, origin, s.Request.Protocol)
-	if prepare := s.connector.config.BeforeRequest; err == nil && prepare != nil {
+	if err != nil {
+		return nil, err
+	}
+
+	s.arriveAt(ctx, origin)
+	if prepare := s.connector.config.BeforeRequest; prepare != nil {
 		prepare(ctx, origin, s.Request)
 	}
-	return conn, err
+
+	return conn, nil
+}
+
+// arriveAt must precede the media that a publisher sends to an origin.
+func (s *session) arriveAt(ctx context.Context, origin lb.Origin) {
+	if s.Request.Publish {
+		s.connector.config.Shows.Arrive(ctx, origin, s.Request.Stream, s.Request.Host)
+	}
 }
 
 func (s *session) endCause() error { return context.Cause(s.ctx) }

@@ -1,77 +1,45 @@
 package routing_test
 
 import (
+	"context"
 	"log/slog"
 	"testing"
-	"time"
+	"testing/synctest"
 
+	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/group"
 	"srsx/lb/group/grouptest"
-	"srsx/lb/local"
-	"srsx/proxy"
-	"srsx/proxy/session/routing"
 	"srsx/proxy/session/show"
 )
 
-type guardsAll struct{}
+// undecidedStore is that of a peer without a majority.
+type undecidedStore struct{ lb.Store }
 
-func (guardsAll) IsGuarded(lb.Stream) bool { return true }
+func (undecidedStore) Tables() lb.Tables { return fsm.NewTables() }
 
-// startShows returns a function that connects an encoder, and tells the show then.
-func startShows(t *testing.T, peers *group.Group) (publish func() (proxy.Session, show.ID)) {
-	t.Helper()
+func (undecidedStore) WriteItems(context.Context, ...lb.ItemWrite) error { return lb.ErrUndecided }
 
-	balancer := local.New(local.Config{Peer: "a"})
-	t.Cleanup(func() { _ = balancer.Close() })
+type allGuarded struct{}
 
-	origin := lb.Origin{ID: "o", Static: true, Weight: lb.DefaultWeight, Endpoints: lb.Endpoints{RTMP: []string{"127.0.0.1:1"}}}
-	err := balancer.Register(t.Context(), lb.Registration{Origin: origin})
-	if err != nil {
-		t.Fatal(err)
-	}
+func (allGuarded) IsGuarded(lb.Stream) bool { return true }
 
-	shows := show.NewRegister(balancer.Store(), peers, guardsAll{}, slog.New(slog.DiscardHandler))
-	router := routing.New(balancer, routing.Config{Shows: shows, PublisherGrace: time.Hour})
-	room := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "room"}
-
-	return func() (proxy.Session, show.ID) {
-		encoder, err := router.Open(t.Context(), proxy.Request{Stream: room, Protocol: lb.RTMP, Kind: "rtmp", Publish: true})
-		if err != nil {
-			t.Fatal(err)
+func TestShowsBeginWithoutAMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var registers []*show.Register
+		for _, peer := range grouptest.Mesh("a", "b") {
+			registers = append(registers, show.NewRegister(undecidedStore{}, peer, allGuarded{}, slog.New(slog.DiscardHandler)))
 		}
-		t.Cleanup(func() { encoder.End(nil) })
 
-		return encoder, shows.Latest(room).ID
-	}
-}
+		var last show.ID
+		for _, encodersPeer := range registers {
+			encodersPeer.Begin(t.Context(), stream)
 
-func TestShowLastsUntilItsEncoderLeavesOnPurpose(t *testing.T) {
-	t.Parallel()
-	publish := startShows(t, group.New("a", "a"))
+			begun := registers[0].Latest(stream).ID
+			if begun == "" || begun != registers[1].Latest(stream).ID || (last != "" && !last.Precedes(begun)) {
+				t.Fatalf("after the show %q, the peers have %q and %q", last, begun, registers[1].Latest(stream).ID)
+			}
 
-	encoder, first := publish()
-	encoder.End(nil)
-
-	encoder, second := publish()
-	if first == "" || !first.Precedes(second) {
-		t.Fatalf("the show %q follows %q", second, first)
-	}
-
-	encoder.Count(1, 0)
-	encoder.End(proxy.ErrPublisherLost)
-
-	if _, third := publish(); third != second {
-		t.Errorf("an encoder that returns within its grace continues %q as %q", second, third)
-	}
-}
-
-// The links of an older release name no show, so newer peers would refuse them.
-func TestShowHasNoIdentityWhileAPeerRunsAnOlderRelease(t *testing.T) {
-	t.Parallel()
-	publish := startShows(t, grouptest.With("a", map[string]grouptest.Peer{"b": group.New("b", "b").Answer}))
-
-	if _, id := publish(); id != "" {
-		t.Errorf("the show is %q", id)
-	}
+			last = begun
+		}
+	})
 }

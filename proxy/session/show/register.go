@@ -1,34 +1,35 @@
 package show
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"log/slog"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"srsx/lb"
 	"srsx/lb/group"
-	"srsx/lb/jobs"
 )
 
 const (
-	table = "shows" // a row has the start of a stream's latest show, in Unix milliseconds
+	// table has a row for each stream, with the start of its latest show in Unix milliseconds. Further rows have the
+	// ends of playlists; see origins.go.
+	table = "shows"
+	// unnamed is the value for a show without an identity: one that began under an older release, or unguarded.
+	unnamed = "0"
 
-	// memory is how long a show is known after its start. The links of earlier shows have expired by then.
+	// memory is how long a row is kept. The links of earlier shows have expired by then.
 	memory = 24 * time.Hour
 	// maxRows bounds the shared tables, beyond which the shows of further streams get no identity.
 	maxRows = 500_000
 
-	writeTimeout    = time.Second // for which an encoder waits
-	releaseTimeout  = 300 * time.Millisecond
+	askTimeout      = 300 * time.Millisecond // for the other peers
 	releaseInterval = 2 * time.Second
 )
-
-const callKnowsShows = group.Call[group.Nothing, group.Nothing](group.KnowsShows)
 
 // Tables returns the table of shows.
 func Tables() []lb.Table {
@@ -44,10 +45,12 @@ type Guard interface {
 
 // Register knows the latest show of each guarded stream. A nil Register knows none. It is safe for concurrent use.
 type Register struct {
-	store lb.Store
-	peers *group.Group
-	guard Guard
-	log   *slog.Logger
+	store   lb.Store
+	peers   *group.Group
+	guard   Guard
+	log     *slog.Logger
+	origins atomic.Pointer[Origins]
+	pending sync.Map // values by key; see rows.go
 
 	mu            sync.Mutex // guards the rest
 	asked         time.Time
@@ -56,18 +59,26 @@ type Register struct {
 
 // NewRegister returns a register, and tells the other peers that this one checks shows.
 func NewRegister(store lb.Store, peers *group.Group, guard Guard, log *slog.Logger) *Register {
-	callKnowsShows.Serve(peers, func(group.Nothing) group.Nothing { return group.Nothing{} })
+	r := &Register{store: store, peers: peers, guard: guard, log: log}
+	callKnowsShows.Serve(peers, r.hear)
 
-	return &Register{store: store, peers: peers, guard: guard, log: log}
+	return r
 }
 
-// Latest returns the latest show of a stream. It leaves IsOver to the caller, which has the placement.
+// Latest returns the latest show of a stream. IsOver is set for each show that is known, because only the caller has
+// the placement. It must clear that for a published stream.
 func (r *Register) Latest(stream lb.Stream) Show {
 	if r == nil {
 		return Show{}
 	}
 
-	return r.read(keyOf(stream))
+	key := keyOf(stream)
+	value := r.get(key)
+
+	latest := showOf(key, value)
+	latest.IsOver = value != ""
+
+	return latest
 }
 
 // Find returns the latest show of the stream that had the show with an ID, which may be empty.
@@ -76,7 +87,7 @@ func (r *Register) Find(id ID) Show {
 		return Show{}
 	}
 
-	return r.read(id.key())
+	return showOf(id.key(), r.get(id.key()))
 }
 
 // Changed returns a channel that is closed when the next show of any stream begins.
@@ -91,68 +102,72 @@ func (r *Register) Changed() <-chan struct{} {
 // HasSuccessor reports whether a later show of the same stream has begun.
 func (r *Register) HasSuccessor(id ID) bool { return id.Precedes(r.Find(id).ID) }
 
-func (r *Register) read(key string) Show {
-	row, found := r.store.Tables().Get(table, key)
-	if !found {
+func showOf(key, value string) Show {
+	const width = 1 << 48 // keeps the number of digits the same
+
+	if value == "" || value == unnamed {
 		return Show{}
 	}
 
-	const width = 1 << 48 // keeps the number of digits the same
-	began, _ := strconv.ParseInt(row.Value, 10, 64)
+	began, _ := strconv.ParseInt(value, 10, 64)
 
-	return Show{ID: ID(key + "." + strconv.FormatUint(width+row.Revision, 16)), Began: time.UnixMilli(began)}
+	return Show{ID: ID(key + "." + strconv.FormatInt(width+began, 16)), Began: time.UnixMilli(began)}
 }
 
-func keyOf(stream lb.Stream) string {
-	sum := sha256.Sum256([]byte(stream.String()))
+func keyOf(stream lb.Stream) string { return digest(stream.String()) }
+
+func digest(text string) string {
+	sum := sha256.Sum256([]byte(text))
 
 	return hex.EncodeToString(sum[:10])
 }
 
-// Begin starts a new show. Call it before the origin gets any media. If the cluster cannot decide within a second,
-// Begin returns, and repeats the write until ctx ends.
+// Begin starts a new show. Call it before the origin gets any media. If the log does not take it within a second,
+// Begin tells the peers that it reaches.
 func (r *Register) Begin(ctx context.Context, stream lb.Stream) {
 	if r == nil {
 		return
 	}
 
-	tables := r.store.Tables()
-	write := lb.ItemWrite{Table: table, Key: keyOf(stream)}
-	last, isKnown := tables.Get(table, write.Key)
-	write.Revision = last.Revision
-
-	if !isKnown && !r.guard.IsGuarded(stream) {
+	next := row{Key: keyOf(stream)}
+	last := r.get(next.Key)
+	if last == "" && !r.guard.IsGuarded(stream) {
 		return
 	}
 
-	if !isKnown && tables.Len() >= maxRows {
+	if last == "" && r.store.Tables().Len() >= maxRows {
 		r.log.WarnContext(ctx, "too many guarded streams: HLS cannot tell the shows of this one apart", "stream", stream)
 		return
 	}
 
-	// The links of an older release name no show, and must work at all peers. An empty value removes the row.
-	if !r.seesOlderPeers(ctx) {
-		write.Value = strconv.FormatInt(time.Now().UnixMilli(), 10)
-	} else if !isKnown {
+	lastBegan, _ := strconv.ParseInt(last, 10, 64) // another peer's clock may be ahead
+	next.Value = strconv.FormatInt(max(time.Now().UnixMilli(), lastBegan+1), 10)
+
+	if r.seesOlderPeers(ctx) { // their links name no show, and must work at all peers
+		next.Value = unnamed
+	}
+
+	r.set(ctx, next)
+}
+
+// End notes that a stream has lost its publisher. So a show without an identity is over too, and a long one is
+// remembered for as long as a short one. Each peer calls it. It does not block.
+func (r *Register) End(ctx context.Context, stream lb.Stream) {
+	if r == nil || !r.guard.IsGuarded(stream) {
 		return
 	}
 
-	attempt := func() (retry bool, err error) { return r.write(ctx, write) }
-
-	retry, _ := attempt()
-	if retry {
-		go jobs.Retry(ctx, jobs.Backoff{Min: writeTimeout}, attempt) //nolint:errcheck // it fails only when the encoder leaves
+	key := keyOf(stream)
+	tables := r.store.Tables()
+	last, isKnown := tables.Get(table, key)
+	if (isKnown && time.Since(last.Written()) < time.Hour) || tables.Len() >= maxRows {
+		return
 	}
-}
 
-// write needs no retry after a conflict: another encoder has begun the show, or an earlier attempt.
-func (r *Register) write(ctx context.Context, write lb.ItemWrite) (retry bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
-	defer cancel()
+	ended := row{Key: key, Value: cmp.Or(r.get(key), unnamed)}
+	r.hear(ended)
 
-	err = r.store.WriteItems(ctx, write)
-
-	return errors.Is(err, lb.ErrUndecided), err
+	go r.write(ctx, ended, last.Revision) //nolint:errcheck // another peer has written it, or the next show has begun
 }
 
 func (r *Register) seesOlderPeers(ctx context.Context) bool {
@@ -160,11 +175,7 @@ func (r *Register) seesOlderPeers(ctx context.Context) bool {
 	defer r.mu.Unlock()
 
 	if time.Since(r.asked) > releaseInterval {
-		asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
-		defer cancel()
-
-		_, gaps := callKnowsShows.Collect(asking, r.peers.Others(), group.Nothing{})
-		r.hasOlderPeers = len(gaps.TooOld) > 0
+		r.hasOlderPeers = len(r.tellOthers(ctx, row{}).TooOld) > 0
 		r.asked = time.Now()
 	}
 

@@ -10,13 +10,13 @@ import (
 	"time"
 )
 
-// ID names a show: a digest of its stream, a dot, and the revision of its row. It needs no escaping in a URL.
+// ID names a show: a digest of its stream, a dot, and the time of its start. It needs no escaping in a URL.
 // The empty ID means that the show is not known, and nothing is checked against it.
 type ID string
 
 // Precedes reports whether other is a later show of the same stream.
 func (id ID) Precedes(other ID) bool {
-	return id.key() == other.key() && id < other // revisions have a fixed width
+	return id.key() == other.key() && id < other // times have a fixed width
 }
 
 func (id ID) key() string {
@@ -25,7 +25,7 @@ func (id ID) key() string {
 	return key
 }
 
-// Show is the latest show of a stream. The zero value means that none is known.
+// Show is the latest show of a stream. The zero value means that none is known. One without an ID can be over too.
 type Show struct {
 	ID     ID   `json:"id,omitempty"`
 	IsOver bool `json:"over,omitempty"` // the stream has no publisher
@@ -49,7 +49,7 @@ func Parse(text string) Show {
 	const maxID = 64 // bytes
 
 	id, isOver := strings.CutSuffix(text, overSuffix)
-	if id == "" || len(id) > maxID || strings.Trim(id, "0123456789abcdef.") != "" {
+	if len(id) > maxID || strings.Trim(id, "0123456789abcdef.") != "" {
 		return Show{}
 	}
 

@@ -7,9 +7,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/http/hls/admit/session"
-	"srsx/proxy/http/hls/link/filename"
-	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/session/identify"
 )
@@ -32,7 +30,7 @@ func (r *Viewer) checkAccess() error {
 	}
 
 	isOwnAddress := r.IsPlaylist && !r.Hinted // its name has decided r.Stream
-	if isOwnAddress && r.Session != nil && r.Session.Grants.Has(r.grantFor(r.Stream, session.ByName)) {
+	if isOwnAddress && r.Session != nil && r.Session.Grants.Has(r.grantFor(r.Stream, ByName)) {
 		return nil
 	}
 	return r.checkName()
@@ -61,7 +59,7 @@ func (r *Viewer) IsLinked() bool {
 		return false
 	case r.predatesGuard() && !r.mayUseSession(), r.predatesRevocation():
 		return false
-	case r.isListed(), filename.IsOwnFile(r.Stream, r.URL.Path):
+	case r.isListed(), link.IsOwnFile(r.Stream, r.URL.Path):
 		return true
 	default:
 		return r.Hint.Opens(r.URL.Path) && r.PlayByName().Stream == r.Stream
@@ -73,8 +71,8 @@ func (r *Viewer) isListed() bool {
 	if r.Hint.Run != "" || r.Hint.Short {
 		return true // it is for one file or series
 	}
-	encoded, rest, _ := r.Params.Cut(params.Hint)
-	proof := rest.Get(params.Hint)
+	encoded, rest, _ := r.Params.Cut(link.HintParam)
+	proof := rest.Get(link.HintParam)
 	return r.Hinted && proof != "" && hmac.Equal([]byte(proof), []byte(r.Key.Prove(encoded, r.URL.Path)))
 }
 
@@ -86,14 +84,14 @@ func (r *Viewer) isCoveredBySession() bool {
 		return false
 	}
 
-	isBare := !r.Params.Has(params.Hint) && r.mayUseSession()
+	isBare := !r.Params.Has(link.HintParam) && r.mayUseSession()
 	if r.IsGuarded() && !isBare && !r.Session.Unlinked.Load() {
 		return false
 	}
 
 	return named.Folder == r.Stream || slices.ContainsFunc(route.ReadingsOf(named), func(s lb.Stream) bool {
 		file := "/" + s.App + "/" + s.Name + named.Ext
-		return filename.IsOwnFile(r.Stream, file) || filename.IsInFolder(r.Stream, file)
+		return link.IsOwnFile(r.Stream, file) || link.IsInFolder(r.Stream, file)
 	})
 }
 
@@ -130,7 +128,7 @@ func (r *Viewer) mayMeanDefault(other lb.Stream) bool {
 // CheckUnsized authorizes a segment without a length: cam-2.ts may be the live stream cam-2.
 func (r *Viewer) CheckUnsized() error {
 	named, err := r.Named()
-	mayBeLive := err == nil && filename.KindOf(named.Ext) == filename.LiveOrSegment
+	mayBeLive := err == nil && link.KindOf(named.Ext) == link.LiveOrSegment
 	isKnownSegment := r.Hinted && !r.gate.Streams.IsPlaced(named.Stream)
 	if mayBeLive && !isKnownSegment {
 		return r.authorize(r.PlayRequest(named.Stream))
@@ -139,12 +137,12 @@ func (r *Viewer) CheckUnsized() error {
 }
 
 // grantFor returns the grant that this request needs to play a stream.
-func (r *Viewer) grantFor(stream lb.Stream, kind session.GrantKind) session.Grant {
+func (r *Viewer) grantFor(stream lb.Stream, kind GrantKind) Grant {
 	file := identify.RawPath(r.URL)
-	if kind == session.BySession {
-		file = filename.SeriesOf(file).Scope()
+	if kind == BySession {
+		file = link.SeriesOf(file).Scope()
 	}
-	return session.Grant{Stream: stream, Host: r.Host, File: file, Query: params.OfViewer(r.URL.RawQuery), Kind: kind}
+	return Grant{Stream: stream, Host: r.Host, File: file, Query: link.QueryOfViewer(r.URL.RawQuery), Kind: kind}
 }
 
 // authorize asks the rules and hooks, once per session.
@@ -153,9 +151,9 @@ func (r *Viewer) authorize(play proxy.Request) error {
 	if ask == nil {
 		return nil
 	}
-	kind := session.ByName
+	kind := ByName
 	if play.Admitted {
-		kind = session.BySession
+		kind = BySession
 	}
 	return r.once(r.grantFor(play.Stream, kind), func() error {
 		err := ask(r.Context(), r.withClient(play))
@@ -165,7 +163,7 @@ func (r *Viewer) authorize(play proxy.Request) error {
 }
 
 // once runs a check unless the session has passed it. A static file has no session.
-func (r *Viewer) once(key session.Grant, check func() error) error {
+func (r *Viewer) once(key Grant, check func() error) error {
 	if r.Session != nil && r.Session.Grants.Has(key) {
 		return nil
 	}

@@ -5,20 +5,24 @@ package admit
 import (
 	"context"
 	"errors"
+	"hash/maphash"
+	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/http/hls/admit/session"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/viewerid"
 	"srsx/proxy/transport/http1"
 )
 
-// Gate admits viewers. Fields are required unless they say otherwise. It is safe for concurrent use.
+// Gate admits viewers, groups their requests into sessions, and makes those follow their streams to other origins.
+// Fields are required unless they say otherwise. Call Start first, Sweep regularly, and Close at the end. It is safe
+// for concurrent use.
 type Gate struct {
 	Streams  *route.Streams
-	Sessions *session.Registry
+	Handoffs Handoffs
+	Upstream proxy.Opener // opens pulls
 	Opener   proxy.Opener
 	CORS     *http1.CORS
 	// Authorize decides on requests beyond what their session was admitted for; nil allows them.
@@ -27,17 +31,37 @@ type Gate struct {
 	// Audience says which viewers may play a stream while viewers need permission.
 	Audience func(lb.Stream) access.Audience
 	ViewerID viewerid.Parameter // default: viewers have no id
+
+	// Set by Start.
+	Viewers *Table
+	Pulls   *Table // one for each stream: at an edge, and for renditions at a proxy
+	seed    maphash.Seed
+}
+
+// Handoffs joins the segments of two origins.
+type Handoffs interface {
+	// StartHandoff is called for each playlist of a session that leaves an origin in a planned move.
+	StartHandoff(of Source, from lb.Origin)
+}
+
+// Start makes the tables. hold is the least life of a session after its last request.
+func (g *Gate) Start(hold time.Duration) {
+	g.Viewers = newTable(hold)
+	g.Pulls = newTable(hold)
+	g.seed = maphash.MakeSeed()
+
+	g.watch(g.Pulls)
+	if !g.Streams.IsEdge { // the viewers of an edge have no origin
+		g.watch(g.Viewers)
+	}
 }
 
 // Viewer returns the viewer of a file, which is not admitted yet.
 func (g *Gate) Viewer(file route.File) Viewer {
-	viewer := g.Anonymous(file)
+	viewer := Viewer{File: file, gate: g}
 	viewer.ViewerID = viewer.findViewerID()
 	return viewer
 }
-
-// Anonymous is Viewer for a request that gets no session, and so has no id.
-func (g *Gate) Anonymous(file route.File) Viewer { return Viewer{File: file, gate: g} }
 
 // Refuse returns the handler for a file that step 1 has refused.
 func (g *Gate) Refuse(file route.File, err error) http1.Handler {
@@ -59,4 +83,27 @@ func (g *Gate) RequestOf(file route.File) proxy.Request {
 	play := viewer.PlayRequest(file.Stream)
 	play.Admitted = file.Hint.Fresh && !file.IsPlaylist
 	return play
+}
+
+// Mark hashes a text for [Marks]. The empty text gives zero.
+func (g *Gate) Mark(text string) uint64 {
+	if text == "" {
+		return 0
+	}
+	return maphash.String(g.seed, text)
+}
+
+// HasViewers reports whether any viewer has a session.
+func (g *Gate) HasViewers() bool { return len(g.Viewers.all()) > 0 }
+
+// Sweep ends the sessions that have expired.
+func (g *Gate) Sweep(now time.Time) {
+	g.Viewers.sweep(now)
+	g.Pulls.sweep(now)
+}
+
+// Close ends all sessions. No request may be running.
+func (g *Gate) Close() {
+	g.Viewers.close()
+	g.Pulls.close()
 }

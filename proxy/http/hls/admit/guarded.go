@@ -4,9 +4,11 @@ import (
 	"net/url"
 	"path"
 	"strings"
+	"time"
 
 	"srsx/lb"
-	"srsx/proxy/http/hls/link/hint"
+	"srsx/proxy"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/session/access"
 )
 
@@ -18,7 +20,7 @@ func (g *Gate) Guards(stream lb.Stream, file *url.URL) bool {
 	if !g.Streams.Guarded() {
 		return false
 	}
-	return g.Audience(stream) != access.Everyone || g.Audience(g.Sessions.SourceOf(stream, file)) != access.Everyone
+	return g.Audience(stream) != access.Everyone || g.Audience(g.SourceOf(stream, file)) != access.Everyone
 }
 
 // IsGuarded reports whether the file needs permission.
@@ -30,7 +32,7 @@ func (r *Viewer) isLocked() bool {
 	if rules == nil || !r.gate.Streams.Guarded() {
 		return false
 	}
-	return rules.NeedsStreamKey(r.Stream) || rules.NeedsStreamKey(r.gate.Sessions.SourceOf(r.Stream, r.URL))
+	return rules.NeedsStreamKey(r.Stream) || rules.NeedsStreamKey(r.gate.SourceOf(r.Stream, r.URL))
 }
 
 // revocable returns the request's stream key or preview, or "".
@@ -55,7 +57,7 @@ func (r *Viewer) predatesRevocation() bool {
 		return false
 	}
 
-	return rules.RevokedWithin(r.Stream, hint.Lifetime)
+	return rules.RevokedWithin(r.Stream, link.HintLifetime)
 }
 
 // mayUseSession reports whether the session can stand for a link. Under a lock it cannot: a revoked viewer
@@ -79,5 +81,57 @@ func (r *Viewer) noteAdmitted() {
 func (r *Viewer) NoteUnlinked() {
 	if r.Session != nil && r.IsPlaylist {
 		r.Session.Unlinked.Store(true)
+	}
+}
+
+// Rules are the access rules. Unlike the hooks, they also decide on a playlist with a hint.
+// Otherwise one link would renew itself for ever, after its key or signature is gone.
+type Rules interface {
+	// Credentials returns the part of a viewer's query that links to playlists must keep.
+	Credentials(query string) string
+	// Revocable returns the credential in a viewer's query that can be revoked, or "".
+	Revocable(query string) string
+	CheckLink(proxy.Request) error
+	// NeedsStreamKey reports whether stream keys guard the viewers of a stream.
+	NeedsStreamKey(lb.Stream) bool
+	// RevokedWithin reports whether one of those keys was revoked that long ago or later.
+	RevokedWithin(lb.Stream, time.Duration) bool
+}
+
+// Credentials implements [link.Viewer].
+func (r *Viewer) Credentials(query string) string {
+	if r.gate.Rules == nil {
+		return ""
+	}
+
+	return r.gate.Rules.Credentials(query)
+}
+
+// checkLink applies the rules to a playlist with a hint, once per session. Where stream keys guard the
+// stream, it checks every playlist and every key each time: a key may be revoked while another viewer at
+// the same address keeps the session open.
+func (r *Viewer) checkLink() error {
+	rules := r.gate.Rules
+	isRevocable := r.revocable() != ""
+	mayHaveKey := r.IsPlaylist || isRevocable
+	if rules == nil || !mayHaveKey {
+		return nil
+	}
+
+	check := func() error {
+		play := r.PlayRequest(r.Stream)
+		if source := r.gate.SourceOf(r.Stream, r.URL); source != r.Stream {
+			play.Forms = []lb.Stream{source} // a rendition may have a stricter rule than its master
+		}
+		return rules.CheckLink(play)
+	}
+
+	switch {
+	case isRevocable, r.isLocked():
+		return check()
+	case r.Hinted && r.IsPlaylist:
+		return r.once(r.grantFor(r.Stream, ByLink), check)
+	default:
+		return nil
 	}
 }

@@ -7,8 +7,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/http/hls/admit/session"
-	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
@@ -41,41 +40,65 @@ func (r *Viewer) CheckShow(of show.Show) error {
 	if r.isListedSegment() {
 		return r.checkListedSegment(of)
 	}
-	if of.ID == "" || !r.IsGuarded() {
+	if !r.IsGuarded() {
 		return nil
+	}
+
+	if !r.IsPlaylist {
+		return r.checkNamedSegment(of)
+	}
+
+	err := r.admitTo(of)
+	if err != nil || r.Session == nil {
+		return err
 	}
 
 	grant := r.showGrant(of)
-	ofAddress := session.Grant{Show: grant.Show, Kind: grant.Kind}
-	if !r.IsPlaylist && r.isCoveredBySession() && r.Session.Grants.Has(ofAddress) {
+	if r.isViewerOf(of) {
+		grant.Kind = ToShow
+	}
+
+	r.Session.Grants.Add(grant)
+	r.Session.Grants.Add(Grant{Show: grant.Show, Kind: grant.Kind}) // for its address
+
+	return nil
+}
+
+// checkNamedSegment is CheckShow for a file without a link. After a show, only its recordings are open to new viewers.
+func (r *Viewer) checkNamedSegment(of show.Show) error {
+	isRecording := link.MayBeRecording(r.URL.Path)
+
+	ofAddress := Grant{Show: of.ID, Kind: ToShow}
+	if of.IsOver && isRecording {
+		ofAddress.Kind = AfterShow
+	}
+
+	// Others at that address may have come after the show. Only a viewer that has got no links needs it then.
+	isCovered := r.isCoveredBySession() && r.Session.Grants.Has(ofAddress)
+	if isCovered && (!of.IsOver || isRecording || r.Session.Unlinked.Load()) {
 		return nil
 	}
 
-	if r.isViewerOf(of) {
-		grant.Kind = session.ToShow
-		ofAddress.Kind = session.ToShow
-	} else if !r.wasAsked && !r.hasGrant(grant) {
-		err := r.askAgain()
-		if err != nil {
-			return err
-		}
+	err := r.admitTo(of)
+	if err != nil || isRecording {
+		return err
 	}
 
-	if r.Session != nil && r.IsPlaylist {
-		r.Session.Grants.Add(grant)
-		r.Session.Grants.Add(ofAddress)
+	return r.CheckOnAir(of)
+}
+
+// CheckOnAir refuses the live playlist of a show that was over when the viewer came.
+func (r *Viewer) CheckOnAir(of show.Show) error {
+	if of.IsOver && r.IsGuarded() && (!r.isViewerOf(of) || r.isOlderEdge()) {
+		return errShowIsOver
 	}
 
 	return nil
 }
 
-// CheckOnAir refuses the live playlist of a show that was over when the viewer came.
-func (r *Viewer) CheckOnAir(of show.Show) error {
-	if of.IsOver && r.IsGuarded() && !r.isViewerOf(of) {
-		return errShowIsOver
-	}
-
-	return nil
+// isOlderEdge reports whether the request is the pull of a release that would give the playlist to new viewers too.
+func (r *Viewer) isOlderEdge() bool {
+	return r.IsFromPeer() && r.Field("User-Agent") == http1.PullAgent && r.Field(route.ShowField) == ""
 }
 
 func (r *Viewer) isListedSegment() bool { return r.Hinted && !r.IsPlaylist && r.IsLinked() }
@@ -84,10 +107,10 @@ func (r *Viewer) isListedSegment() bool { return r.Hinted && !r.IsPlaylist && r.
 func (r *Viewer) checkListedSegment(of show.Show) error {
 	// A link without a show is from before the first one that is known, or from an edge of an earlier release.
 	// That has sealed the link of its upstream, which has checked it.
-	predatesShows := r.Hint.Show == "" && of.ID != "" && !params.HasHint(r.Hint.Query) && r.IsGuarded()
+	predatesShows := r.Hint.Show == "" && of.ID != "" && !link.HasHint(r.Hint.Query) && r.IsGuarded()
 
 	if predatesShows || r.Hint.Show.Precedes(of.ID) {
-		return session.ErrOtherShow
+		return ErrOtherShow
 	}
 
 	return nil
@@ -98,24 +121,24 @@ func (r *Viewer) IsNew() bool { return r.wasAsked }
 
 // isViewerOf reports whether the viewer was admitted while a show was on air.
 func (r *Viewer) isViewerOf(of show.Show) bool {
-	hasLink := r.IsPlaylist && r.Hint.Show == of.ID && r.IsLinked()
+	hasLink := r.IsPlaylist && of.ID != "" && r.Hint.Show == of.ID && r.IsLinked()
 
 	return hasLink || (r.wasAsked && !of.IsOver) || r.hasGrant(r.showGrant(show.Show{ID: of.ID}))
 }
 
 // showGrant holds for all files, but only for the same parameters: guests may share a session.
-func (r *Viewer) showGrant(of show.Show) session.Grant {
-	grant := session.Grant{Host: r.Host, Query: params.OfResource(params.OfViewer(r.URL.RawQuery)), Show: of.ID, Kind: session.ToShow}
+func (r *Viewer) showGrant(of show.Show) Grant {
+	grant := Grant{Host: r.Host, Query: link.QueryOfResource(link.QueryOfViewer(r.URL.RawQuery)), Show: of.ID, Kind: ToShow}
 	if of.IsOver {
-		grant.Kind = session.AfterShow
+		grant.Kind = AfterShow
 	}
 
 	return grant
 }
 
-// askAgain authorizes the viewer as a new one.
-func (r *Viewer) askAgain() error {
-	if r.gate.Authorize == nil {
+// admitTo authorizes the viewer as a new one, unless that was done for the show. One without an ID may be any.
+func (r *Viewer) admitTo(of show.Show) error {
+	if of.ID == "" || r.gate.Authorize == nil || r.wasAsked || r.isViewerOf(of) || r.hasGrant(r.showGrant(of)) {
 		return nil
 	}
 
@@ -139,7 +162,7 @@ func (r *Viewer) ShowOfPlaylist(file string) show.Show {
 		return show.Show{}
 	}
 
-	return r.gate.Streams.LatestShow(r.ShowRefOf(r.gate.Sessions.SourceOf(r.Stream, linked)))
+	return r.gate.Streams.LatestShow(r.ShowRefOf(r.gate.SourceOf(r.Stream, linked)))
 }
 
 // AdmissionTo returns what the viewer's link to a playlist of a show may prove: its ID, or nothing.
@@ -153,7 +176,7 @@ func (r *Viewer) AdmissionTo(of show.Show) show.ID {
 
 // NameShow tells an edge the show of the response.
 func (r *Viewer) NameShow(w *http1.Writer, of show.Show) {
-	if of.ID != "" && r.IsFromPeer() {
+	if of != (show.Show{}) && r.IsFromPeer() {
 		w.Header.Set(route.ShowField, of.String())
 	}
 }
@@ -165,9 +188,9 @@ func (r *Viewer) NoteListed(playlist string, of show.ID) {
 
 // ListedAt returns when NoteListed was last called for this viewer, or zero. Until then the origin had accepted it.
 func (r *Viewer) ListedAt(playlist string, of show.ID) time.Time {
-	return r.gate.Sessions.Viewers.GrantedAt(r.sessionKey(), r.listedGrant(playlist, of))
+	return r.gate.Viewers.GrantedAt(r.sessionKey(), r.listedGrant(playlist, of))
 }
 
-func (r *Viewer) listedGrant(playlist string, of show.ID) session.Grant {
-	return session.Grant{File: playlist, Query: r.Field("User-Agent"), Show: of, Kind: session.ByOrigin}
+func (r *Viewer) listedGrant(playlist string, of show.ID) Grant {
+	return Grant{File: playlist, Query: r.Field("User-Agent"), Show: of, Kind: ByOrigin}
 }

@@ -7,7 +7,6 @@ import (
 	"net/http"
 
 	"srsx/proxy"
-	"srsx/proxy/http/hls/admit/session"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/transport/http1"
 )
@@ -16,8 +15,8 @@ import (
 type Viewer struct {
 	route.File
 
-	ViewerID string           // may be empty
-	Session  *session.Session // from Admit to Leave
+	ViewerID string   // may be empty
+	Session  *Session // from Admit to Leave
 
 	gate     *Gate
 	isTimed  bool // the session's downloads count it
@@ -39,17 +38,17 @@ func (r *Viewer) Finish(w *http1.Writer, err error) {
 	}
 
 	if r.isTimed && r.Hinted {
-		r.Session.NoteSegment(w.Status)
+		r.Session.downloads.noteSegment(w.Status)
 	}
-	if err != nil {
+	if err != nil || r.Session == nil {
 		return
 	}
 
-	if r.Session != nil && w.Status < http.StatusBadRequest {
+	if w.Status < http.StatusBadRequest {
 		r.Session.NoteServed()
 	}
-	if r.Session != nil && r.IsPlaylist {
-		r.Session.NoteReload()
+	if r.IsPlaylist {
+		r.Session.downloads.noteReload()
 	}
 }
 
@@ -59,15 +58,15 @@ func (r *Viewer) fail(w *http1.Writer, err error) {
 	w.CORS = r.gate.CORS.Known(r.Request, r.Stream)
 
 	_, isOnlyThisGuest := errors.AsType[notAdmittedError](err)
-	if r.Session == nil || (isOnlyThisGuest && r.Session.HasServed()) {
+	if r.Session == nil || (isOnlyThisGuest && r.Session.Served.Load()) {
 		w.RefuseAndLog(err)
 		return
 	}
 
 	isDropped := r.Context().Err() != nil
-	keepsSession := isDropped || r.gate.Sessions.Outlasts(r.Session, err)
+	keepsSession := isDropped || r.gate.Outlasts(r.Session, err)
 	if !keepsSession || errors.Is(err, proxy.ErrSlow) {
-		r.gate.Sessions.Viewers.End(r.Session, err)
+		r.gate.Viewers.End(r.Session, err)
 	} else if !isDropped {
 		r.Session.NoteFailure(err)
 	}
@@ -83,8 +82,8 @@ func (r *Viewer) Admit(w *http1.Writer) error {
 	g := r.gate
 	shared := g.Streams.IsEdge
 	isGranted := false
-	viewer, err := g.Sessions.Viewers.EnterAs(r.Context(), r.sessionKey(), r.visitor(),
-		func(open *session.Session) bool { return shared || g.Sessions.IsUsable(open) },
+	viewer, err := g.Viewers.EnterAs(r.Context(), r.sessionKey(), r.visitor(),
+		func(open *Session) bool { return shared || g.IsUsable(open) },
 		func(ctx context.Context, slot *proxy.Slot) (proxy.Session, error) {
 			var play proxy.Request
 			play, isGranted = r.firstRequest()
@@ -96,7 +95,7 @@ func (r *Viewer) Admit(w *http1.Writer) error {
 
 	r.Session = viewer
 	if isGranted {
-		viewer.Grants.Add(r.grantFor(r.Stream, session.ByName))
+		viewer.Grants.Add(r.grantFor(r.Stream, ByName))
 		viewer.Admitted.Store(true)
 	}
 
@@ -110,22 +109,23 @@ func (r *Viewer) Admit(w *http1.Writer) error {
 	w.Session = viewer.Session
 	r.isTimed = !r.IsPlaylist && !r.IsRecording && !r.IsFile
 	if r.isTimed {
-		viewer.BeginDownload(w.Conn())
+		viewer.downloads.begin(w.Conn())
+		viewer.Meter().MeasureViewer(&viewer.downloads)
 	}
 	return nil
 }
 
-func (r *Viewer) sessionKey() session.Key {
-	return session.Key{Stream: r.Stream, Client: r.Client.Addr()}
+func (r *Viewer) sessionKey() SessionKey {
+	return SessionKey{Stream: r.Stream, Client: r.Client.Addr()}
 }
 
 // hasGrant reports whether any session at the viewer's address has a grant.
-func (r *Viewer) hasGrant(grant session.Grant) bool {
+func (r *Viewer) hasGrant(grant Grant) bool {
 	if r.Session != nil && r.Session.Grants.Has(grant) {
 		return true
 	}
 
-	return !r.gate.Sessions.Viewers.GrantedAt(r.sessionKey(), grant).IsZero()
+	return !r.gate.Viewers.GrantedAt(r.sessionKey(), grant).IsZero()
 }
 
 // open opens a viewer's session.
@@ -137,7 +137,7 @@ func (r *Viewer) open(ctx context.Context, play proxy.Request, slot *proxy.Slot)
 	opener := r.gate.Opener
 	opened, err := opener.Open(ctx, r.withClient(play))
 	isRefused := errors.Is(err, proxy.ErrForbidden) || errors.Is(err, proxy.ErrNoDecision)
-	if !isRefused || !r.hasGrant(r.grantFor(r.Stream, session.ByName)) {
+	if !isRefused || !r.hasGrant(r.grantFor(r.Stream, ByName)) {
 		r.wasAsked = !play.Admitted && (err == nil || HasPassedRules(err))
 		return opened, err
 	}
@@ -186,11 +186,11 @@ func (r *Viewer) firstRequest() (play proxy.Request, coversFile bool) {
 // Leave releases the session, if the request has one.
 func (r *Viewer) Leave() {
 	if r.isTimed {
-		r.Session.EndDownload()
+		r.Session.downloads.end()
 		r.isTimed = false
 	}
 	if r.Session != nil {
-		r.gate.Sessions.Viewers.Leave(r.Session)
+		r.gate.Viewers.Leave(r.Session)
 		r.Session = nil
 	}
 }

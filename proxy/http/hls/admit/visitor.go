@@ -5,9 +5,7 @@ import (
 	"net/url"
 	"strings"
 
-	"srsx/proxy/http/hls/admit/session"
-	"srsx/proxy/http/hls/link/filename"
-	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/transport/hop"
 )
@@ -21,25 +19,25 @@ func (r *Viewer) findViewerID() string {
 	if !parameter.IsSet() || r.IsFromPeer() {
 		return ""
 	}
-	return cmp.Or(parameter.Find(r.URL.RawQuery), parameter.Clean(r.Params.Get(params.Viewer)))
+	return cmp.Or(parameter.Find(r.URL.RawQuery), parameter.Clean(r.Params.Get(link.ViewerParam)))
 }
 
 // visitor describes the request for the table of viewers.
-func (r *Viewer) visitor() session.Visitor {
-	hash := r.gate.Sessions.Mark
+func (r *Viewer) visitor() Visitor {
+	hash := r.gate.Mark
 
 	// Without a fresh link, only a playlist's own address has the token that a new session needs.
 	isEntry := r.IsPlaylist && !r.Hinted
 	canBeAdmitted := isEntry || r.Hint.Fresh || !r.gate.Streams.Guarded()
 	if r.IsFromPeer() { // one session for its pull, which no viewer on its host shares
-		return session.Visitor{Marks: session.Marks{Agent: uint32(hash(hop.Header))}, MayOpen: r.IsPlaylist && canBeAdmitted}
+		return Visitor{Marks: Marks{Agent: uint32(hash(hop.Header))}, MayOpen: r.IsPlaylist && canBeAdmitted}
 	}
 
-	marks := session.Marks{
+	marks := Marks{
 		ID: hash(r.ViewerID), Key: hash(r.revocable()), Agent: uint32(hash(r.Field("User-Agent"))), Playback: uint32(hash(r.playback())),
 	}
 	namesViewer := r.IsPlaylist || r.ViewerID != ""
-	return session.Visitor{
+	return Visitor{
 		Marks:       marks,
 		MayOpen:     namesViewer && canBeAdmitted,
 		IsPlaylist:  r.IsPlaylist,
@@ -51,8 +49,8 @@ func (r *Viewer) visitor() session.Visitor {
 func (r *Viewer) playback() string {
 	id := cmp.Or(r.Field("X-Playback-Session-Id"), r.ReturnID, r.Params.Get(mediamtx.SessionParameter))
 	// SRS makes another context for each rendition, and one viewer may play two at once.
-	if id == "" && r.Params.Has(params.Context) && filename.IsOwnFile(r.Stream, r.URL.Path) {
-		return r.Params.Get(params.Context)
+	if id == "" && r.Params.Has(link.ContextParam) && link.IsOwnFile(r.Stream, r.URL.Path) {
+		return r.Params.Get(link.ContextParam)
 	}
 	return id
 }
@@ -62,5 +60,5 @@ func (r *Viewer) ViewerTag() string {
 	if r.ViewerID == "" {
 		return ""
 	}
-	return "&" + params.Viewer + "=" + strings.ReplaceAll(url.QueryEscape(r.ViewerID), "+", "%20")
+	return "&" + link.ViewerParam + "=" + strings.ReplaceAll(url.QueryEscape(r.ViewerID), "+", "%20")
 }

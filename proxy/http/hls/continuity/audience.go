@@ -5,8 +5,7 @@ import (
 	"encoding/hex"
 	"strings"
 
-	"srsx/proxy/http/hls/link/params"
-	"srsx/proxy/http/hls/version"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/origin/mediamtx"
 )
 
@@ -21,9 +20,9 @@ func (p *playlist) noteTokens(r Request, fresh *view) {
 		return
 	}
 
-	for param := range strings.SplitSeq(version.Fill(query, fresh.own), "&") {
+	for param := range strings.SplitSeq(link.Fill(query, fresh.own), "&") {
 		name, _, _ := strings.Cut(param, "=")
-		isManagedByPeers := name == params.Context || name == mediamtx.SessionParameter || strings.HasPrefix(name, params.Hint)
+		isManagedByPeers := name == link.ContextParam || name == mediamtx.SessionParameter || strings.HasPrefix(name, link.HintParam)
 		if !isManagedByPeers && !strings.Contains(r.Query, param) {
 			p.isPersonal.Store(true)
 		}
@@ -36,7 +35,7 @@ func (p *playlist) audienceOf(r Request) string {
 		return r.Audience
 	}
 
-	sum := sha256.Sum256([]byte(r.Audience + r.Client.String() + params.Separator + r.UserAgent))
+	sum := sha256.Sum256([]byte(r.Audience + r.Client.String() + link.Separator + r.UserAgent))
 	return hex.EncodeToString(sum[:16])
 }
 

@@ -11,6 +11,7 @@ import (
 	"context"
 	"crypto/rand"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,8 +21,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/group"
-	"srsx/proxy/http/hls/link/params"
-	"srsx/proxy/http/hls/version"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/session/show"
@@ -59,7 +59,7 @@ type Request struct {
 	UserAgent string
 	Show      show.ID
 
-	// Only Missing and Failed read these.
+	// Only Missing reads these.
 	Published bool             // the stream has a publisher, or waits for a lost one
 	Asked     fingerprint.Full // the origin that has failed the request; zero: the stream has none
 	Listed    time.Time        // when an origin last gave this very viewer the playlist; zero: never
@@ -71,7 +71,7 @@ type Tracker struct {
 	questions *rate.Limiter
 	limit     int64                                  // bytes
 	used      atomic.Int64                           // bytes
-	parsed    version.Cache[fingerprint.Full, *view] // only window and text are set
+	parsed    link.Versions[fingerprint.Full, *view] // only window and text are set
 
 	mu        sync.Mutex           // taken before that of a playlist
 	playlists map[string]*playlist // guarded by mu
@@ -118,11 +118,8 @@ func New(config Config) *Tracker {
 
 // Continue records an origin's playlist and returns the viewer's version, or nil if that is the
 // same.
-func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, origin fingerprint.Full, text []byte) []Section {
+func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, origin fingerprint.Full, text []byte) []link.Section {
 	p := t.find(r.Playlist)
-	if p != nil && p.isUnchanged(r, origin, text) {
-		return nil
-	}
 	fresh := t.newView(origin, text)
 	if fresh.window == nil {
 		if p != nil && hasNoSegmentYet(fresh.text) {
@@ -181,22 +178,6 @@ func hasNoSegmentYet(text string) bool {
 	return m.Target > 0 && m.Next.Segment == m.First+m.Skipped
 }
 
-// isUnchanged reports whether the audience has had this very text, and then renews its view.
-func (p *playlist) isUnchanged(r Request, origin fingerprint.Full, text []byte) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	v := p.viewOf(r)
-	if v == nil || p.Run > 0 || !p.isOf(r) || p.Origin != origin || v.text != string(text) {
-		return false
-	}
-	p.seen = r.Sent
-	v.seen = r.Sent
-	v.failed = false
-	v.dropped = false
-	v.wasDown = false
-	return true
-}
-
 // advance stores a playlist and returns the window to serve; nil: the origin's own.
 func (t *Tracker) advance(p *playlist, r Request, server lb.OriginID, fresh *view) *window {
 	p.mu.Lock()
@@ -216,6 +197,9 @@ func (t *Tracker) advance(p *playlist, r Request, server lb.OriginID, fresh *vie
 			return before.stored()
 		}
 		first := p.firstOfRun(fresh.window, before.stored(), server)
+		if isNewShow {
+			first = p.firstOfShow(fresh.window)
+		}
 		if first >= fresh.next() {
 			return before.stored()
 		}
@@ -264,7 +248,7 @@ func (t *Tracker) isAvailable(p *playlist, r Request, v *view, s segment) bool {
 		return true
 	}
 
-	return t.config.Store != nil && t.config.Store.Has(r, s.Origin, s.Run, version.Fill(s.URI, v.own))
+	return t.config.Store != nil && t.config.Store.Has(r, s.Origin, s.Run, link.Fill(s.URI, v.own))
 }
 
 func (v *view) stored() *window {
@@ -315,9 +299,9 @@ func (p *playlist) hasRestarted(r Request, fresh *view) bool {
 	return !lags || isFromZero
 }
 
-// Missing returns the last playlist in place of one that an origin does not have yet. It
-// returns nil if the stream has ended: it was on that origin all along, and is not published.
-func (t *Tracker) Missing(ctx context.Context, r Request, origin fingerprint.Full) []Section {
+// Missing returns the last playlist in place of one that an origin does not have yet; origin is zero if none
+// is reachable. It returns nil if the stream has ended: it was on that origin all along, and is not published.
+func (t *Tracker) Missing(ctx context.Context, r Request, origin fingerprint.Full) []link.Section {
 	r.Asked = cmp.Or(origin, r.Asked)
 
 	p := t.find(r.Playlist)
@@ -354,12 +338,12 @@ func (t *Tracker) Missing(ctx context.Context, r Request, origin fingerprint.Ful
 	}
 	if v.Context && r.Context == "" {
 		// SRS answers a new viewer with a master that leads to a context, and takes any context.
-		uri := r.Path + "?" + params.Join(r.Query, params.Context+"="+strings.ToLower(rand.Text()[:8]))
+		uri := r.Path + "?" + link.JoinQuery(r.Query, link.ContextParam+"="+strings.ToLower(rand.Text()[:8]))
 		text := "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1,AVERAGE-BANDWIDTH=1\n" + uri + "\n"
-		return []Section{{Text: []byte(text), Origin: origin}}
+		return []link.Section{{Text: []byte(text), Origin: origin}}
 	}
 	if last := v.last(); last.Run == 0 && v.skipped == 0 && v.text != "" {
-		return []Section{{Text: withContext(version.AppendFilled(nil, v.text, v.own), r.Context), Origin: last.Origin}}
+		return []link.Section{{Text: withContext(link.AppendFilled(nil, v.text, v.own), r.Context), Origin: last.Origin}}
 	}
 	return v.render(r.Context)
 }
@@ -389,11 +373,7 @@ func (t *Tracker) isRecent(v *view) bool {
 
 // Awaits reports whether the viewer's last playlist stands in for one that an origin has yet to write.
 func (t *Tracker) Awaits(r Request, origin fingerprint.Full) bool {
-	p := t.find(r.Playlist)
-	if p == nil {
-		return false
-	}
-	p.mu.Lock()
+	p := t.lock(&r)
 	defer p.mu.Unlock()
 	v := p.viewOf(r)
 	return v != nil && p.isOf(r) && !p.Relayed && t.holds(v) && !p.isWrittenBy(origin, v)
@@ -408,19 +388,23 @@ func (p *playlist) isWrittenBy(origin fingerprint.Full, v *view) bool {
 	return v == nil || !v.isInterrupted()
 }
 
-// Failed returns the last playlist when no origin is reachable, or nil.
-func (t *Tracker) Failed(ctx context.Context, r Request) []Section {
-	return t.Missing(ctx, r, fingerprint.Full{})
+// Lists reports whether a viewer's last playlist names a file that an origin has written in the viewer's show.
+func (t *Tracker) Lists(r Request, origin fingerprint.Full, name string) bool {
+	p := t.lock(&r)
+	defer p.mu.Unlock()
+
+	v := p.viewOf(r)
+	if v == nil || r.Show != p.Show {
+		return false
+	}
+
+	return slices.ContainsFunc(v.Segments, func(s segment) bool { return s.Origin == origin && s.names(name, v.Trailer) })
 }
 
 // Offset returns our sequence numbers minus an origin's. renumbered is true once the stream has
 // moved. known is false until that origin has written the viewer's playlist.
 func (t *Tracker) Offset(r Request, origin fingerprint.Full) (offset int, renumbered, known bool) {
-	p := t.find(r.Playlist)
-	if p == nil {
-		return 0, false, true
-	}
-	p.mu.Lock()
+	p := t.lock(&r)
 	defer p.mu.Unlock()
 	return p.Offset, p.Run > 0, p.Next == 0 || p.isWrittenBy(origin, p.viewOf(r))
 }

@@ -20,6 +20,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/group/grouptest"
 	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/origin/fingerprint"
 )
 
@@ -74,7 +75,7 @@ func (p *peer) get(origin fingerprint.Full, text string) string {
 	return cmp.Or(joined(p.Continue(context.Background(), p.request, lb.OriginID(origin[:1]), origin, []byte(text))), text)
 }
 
-func joined(sections []continuity.Section) string {
+func joined(sections []link.Section) string {
 	var text []byte
 	for _, s := range sections {
 		text = append(text, s.Text...)
@@ -100,6 +101,19 @@ func (p *peer) require(origin fingerprint.Full, text, want string, lines ...stri
 	if outline(got) != want || slices.ContainsFunc(lines, func(line string) bool { return !strings.Contains(got, line) }) {
 		p.t.Errorf("got\n%s\nwant %q with %q", got, want, lines)
 	}
+}
+
+func TestNextShowStartsWholeAndWithTheOriginsNumbers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, seen := range []int{3, 5} {
+			p := cluster(t, 1)[0]
+			p.request.Show = "s.1"
+			p.get(a, playlist("a", 0, seen))
+
+			p.request.Show = "s.2"
+			p.require(a, playlist("a", 6, 12), "6 | a6 a7 a8 a9 a10 a11")
+		}
+	})
 }
 
 func TestTokenForOneAddressReachesNoOtherViewer(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"time"
 
-	"srsx/proxy/http/hls/version"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/origin/fingerprint"
 )
 
@@ -30,12 +30,7 @@ type Arrival struct {
 
 // OriginOf returns the origin of a playlist that has viewers, or zero.
 func (t *Tracker) OriginOf(r Request) (origin fingerprint.Full) {
-	p := t.find(r.Playlist)
-	if p == nil {
-		return origin
-	}
-
-	p.mu.Lock()
+	p := t.lock(&r)
 	defer p.mu.Unlock()
 
 	if time.Since(p.seen) > t.config.Hold {
@@ -48,11 +43,7 @@ func (t *Tracker) OriginOf(r Request) (origin fingerprint.Full) {
 // Leave starts a departure, which the caller must end. It returns nil if the playlist does not come
 // from that origin, or has left it before.
 func (t *Tracker) Leave(r Request, origin fingerprint.Full) *Departure {
-	p := t.find(r.Playlist)
-	if p == nil {
-		return nil
-	}
-	p.mu.Lock()
+	p := t.lock(&r)
 	defer p.mu.Unlock()
 	if p.Origin != origin || !p.isOf(r) || p.Relayed || p.leftRuns > p.Run || p.leaving != nil {
 		return nil
@@ -147,5 +138,5 @@ func (w *window) continues(before *window) bool {
 		return withContext(s.append(nil), "any")
 	}
 	same := w.between(last.Sequence, last.Sequence+1)
-	return len(same) > 0 && w.Head == version.Fill(before.Head, before.own) && bytes.Equal(lines(same[0]), lines(last))
+	return len(same) > 0 && w.Head == link.Fill(before.Head, before.own) && bytes.Equal(lines(same[0]), lines(last))
 }

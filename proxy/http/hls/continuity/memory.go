@@ -34,6 +34,18 @@ func (t *Tracker) find(name string) *playlist {
 	return p
 }
 
+// lock returns a request's playlist with its mutex held, or an empty one if it is not tracked.
+func (t *Tracker) lock(r *Request) *playlist {
+	p := t.find(r.Playlist)
+	if p == nil {
+		p = new(playlist)
+	}
+
+	p.mu.Lock()
+
+	return p
+}
+
 // add returns a playlist, which may be new; nil: there is no room.
 func (t *Tracker) add(name string) *playlist {
 	t.mu.Lock()

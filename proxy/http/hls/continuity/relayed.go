@@ -6,13 +6,14 @@ import (
 	"strings"
 	"time"
 
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/origin/fingerprint"
 )
 
 // The parameters that a peer adds to each URI. An edge reads them in the playlists of its upstream.
 const (
-	hintParameter = "srsx="    // a key id of one byte, the origin's fingerprint and more, in base64
-	runParameter  = "srsxrun=" // only once the peer has changed the numbers
+	hintParameter = link.HintParam + "=" // a key id of one byte, the origin's fingerprint and more, in base64
+	runParameter  = link.RunParam + "="  // only once the peer has changed the numbers
 )
 
 // isRelayed reports whether a peer has written the playlist.

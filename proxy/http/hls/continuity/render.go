@@ -7,22 +7,13 @@ import (
 	"slices"
 	"strings"
 
-	"srsx/proxy/http/hls/version"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/fingerprint"
 )
 
-// Section is a range of lines in a playlist whose URIs lead to one origin.
-type Section struct {
-	Text   []byte
-	Origin fingerprint.Full
-	// Run counts how often the stream had started again; 0: never. Each run uses the same
-	// names, so the URIs need it to keep caches from mixing them up.
-	Run int
-}
-
 // render writes the playlist for a viewer with that hls_ctx.
-func (w *window) render(context string) (sections []Section) {
+func (w *window) render(context string) (sections []link.Section) {
 	const minVersion = 3 // has IV and fractions of seconds
 	first := w.Segments[0]
 	if first.Marked {
@@ -35,8 +26,8 @@ func (w *window) render(context string) (sections []Section) {
 	}
 	text = append(text, w.Head...)
 	finish := func(last segment) {
-		text = version.AppendFilled(nil, string(text), w.own)
-		sections = append(sections, Section{Text: withContext(text, context), Origin: last.Origin, Run: last.Run})
+		text = link.AppendFilled(nil, string(text), w.own)
+		sections = append(sections, link.Section{Text: withContext(text, context), Origin: last.Origin, Run: last.Run})
 		text = nil
 	}
 	for i, s := range w.Segments {
@@ -104,4 +95,24 @@ func appendTags(text []byte, lines, except string) []byte {
 		}
 	}
 	return text
+}
+
+// Cut returns a media playlist without the segments before a sequence number, or nil if none is left.
+// The others keep their numbers, keys and maps.
+func Cut(text string, from int) []byte {
+	w := parse(text, fingerprint.Full{})
+	if w == nil || from >= w.next() {
+		return nil
+	}
+
+	w.Segments = w.between(from, w.next())
+
+	// A key or map that the first segment replaces is of the segments before it.
+	first := &w.Segments[0]
+	first.Inherited = slices.DeleteFunc(slices.Clone(first.Inherited), func(line string) bool {
+		tag, _, _ := strings.Cut(line, ":")
+		return strings.Contains(first.Tags, tag+":")
+	})
+
+	return w.render("")[0].Text
 }

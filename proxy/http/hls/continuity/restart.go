@@ -3,6 +3,9 @@ package continuity
 import (
 	"encoding/json"
 	"time"
+
+	"srsx/proxy/media/m3u8"
+	"srsx/proxy/session/show"
 )
 
 // maxSavedViews bounds the last playlists that a hot restart passes on, in bytes by [window.size].
@@ -63,4 +66,29 @@ func (t *Tracker) Load(text []byte) {
 			t.adopt(p, audience, record{Numbering: saved.Numbering, Window: v.Window, Age: v.Age})
 		}
 	}
+}
+
+// Label is what an edge has put into the links of a playlist's last version. The tracker holds it because links
+// must stay the same (RFC 8216 section 6.2.1), also after a failed request and a hot restart.
+type Label struct {
+	Run   string       `json:"run"`
+	Media m3u8.Summary `json:"media"`
+	At    time.Time    `json:"at"`
+	Show  show.Show    `json:"show,omitzero"`
+}
+
+// Label returns the last value of SetLabel, or zero.
+func (t *Tracker) Label(r Request) Label {
+	p := t.lock(&r)
+	defer p.mu.Unlock()
+
+	return p.label
+}
+
+// SetLabel does nothing for a playlist that is not tracked.
+func (t *Tracker) SetLabel(r Request, label Label) {
+	p := t.lock(&r)
+	defer p.mu.Unlock()
+
+	p.label = label
 }

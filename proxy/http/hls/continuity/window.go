@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"srsx/proxy/http/hls/version"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/fingerprint"
 )
@@ -22,7 +22,7 @@ type window struct {
 	Length   int       `json:"length"`   // segments that the former origin used to list
 	Context  bool      `json:"context"`  // it was fetched with SRS's hls_ctx
 
-	own     string // what the placeholders in its texts stand for; see [version.Fill]
+	own     string // what the placeholders in its texts stand for; see [link.Fill]
 	skipped int    // EXT-X-SKIP: segments before the first that a delta update leaves out
 	padding int    // bytes of white space around the URIs, which stay in memory with them
 }
@@ -47,8 +47,8 @@ func (w *window) filled() *window {
 
 	whole := *w
 	whole.own = ""
-	whole.Head = version.Fill(w.Head, w.own)
-	whole.Trailer = version.Fill(w.Trailer, w.own)
+	whole.Head = link.Fill(w.Head, w.own)
+	whole.Trailer = link.Fill(w.Trailer, w.own)
 	whole.Segments = slices.Clone(w.Segments)
 	for i := range whole.Segments {
 		whole.Segments[i].fill(w.own)
@@ -57,13 +57,13 @@ func (w *window) filled() *window {
 }
 
 func (s *segment) fill(own string) {
-	s.Tags = version.Fill(s.Tags, own)
-	s.URI = version.Fill(s.URI, own)
-	s.Key = version.Fill(s.Key, own)
+	s.Tags = link.Fill(s.Tags, own)
+	s.URI = link.Fill(s.URI, own)
+	s.Key = link.Fill(s.Key, own)
 
 	s.Inherited = slices.Clone(s.Inherited)
 	for i, line := range s.Inherited {
-		s.Inherited[i] = version.Fill(line, own)
+		s.Inherited[i] = link.Fill(line, own)
 	}
 }
 
@@ -99,9 +99,23 @@ func (w *window) renames(sequence int, name string) bool {
 }
 
 // name returns the file's name. Its folder and its query may differ between requests.
-func (s segment) name() string {
-	file, _, _ := strings.Cut(s.URI, "?")
+func (s segment) name() string { return nameOf(s.URI) }
+
+func nameOf(uri string) string {
+	file, _, _ := strings.Cut(uri, "?")
 	return path.Base(file)
+}
+
+// names reports whether a file is the segment, or is in its tags or in more of them, as a key, a map or a part.
+func (s segment) names(file, more string) bool {
+	for line := range m3u8.Lines(s.Tags + strings.Join(s.Inherited, "\n") + "\n" + more) {
+		uri, _ := line.Attribute("URI")
+		if nameOf(uri) == file {
+			return true
+		}
+	}
+
+	return s.name() == file
 }
 
 // unused is the first number of which no player has seen a segment or a part.

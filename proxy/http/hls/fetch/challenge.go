@@ -6,11 +6,8 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/http/hls/admit/session"
-	"srsx/proxy/http/hls/link/filename"
-	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/origin/srs"
 	"srsx/proxy/transport/http1"
 )
@@ -33,7 +30,7 @@ type challenge struct {
 func (f *Fetcher) AsksForLogin(from *http1.Request, stream lb.Stream) bool {
 	_, origin, isPlaced := f.Streams.Finder.Lookup(stream)
 	_, isSRS := f.Streams.ProfileOf(origin).Kind.(srs.Kind) // it has no passwords, and would call its hooks
-	if !isPlaced || isSRS || params.Without(from.URL.RawQuery, "key=", "expires=", "sign=", "vhost=") != "" {
+	if !isPlaced || isSRS || link.WithoutParams(from.URL.RawQuery, "key=", "expires=", "sign=", "vhost=") != "" {
 		return false
 	}
 
@@ -54,18 +51,12 @@ func (f *Fetcher) AsksForLogin(from *http1.Request, stream lb.Stream) bool {
 }
 
 func (f *Fetcher) isChallenged(ctx context.Context, origin lb.Origin, out *http1.OriginRequest) bool {
-	reader := Reader{Source: session.Source{Host: out.Host, Header: out.Header}, fetcher: f, Origin: origin}
 	file := *out.URL
-	if f.Streams.ProfileOf(origin).Playlists == kind.InFolder && !filename.IsEntry(file.Path) {
-		file = replaceSuffix(file, filename.NamedPlaylist, filename.FolderPlaylist)
+	if f.Streams.ProfileOf(origin).Playlists == kind.InFolder && !link.IsEntry(file.Path) {
+		file = replaceSuffix(file, link.NamedPlaylist, link.FolderPlaylist)
 	}
 
-	response, err := reader.do(ctx, file, probeTimeout)
-	if err == nil && isCookieCheck(response) {
-		response.Close()
-		file.RawQuery = params.Join(file.RawQuery, mediamtx.CookieCheck)
-		response, err = reader.do(ctx, file, probeTimeout)
-	}
+	response, err := f.readerLike(out, origin).open(ctx, file, probeTimeout)
 	if err != nil {
 		return false
 	}

@@ -1,35 +1,39 @@
-// Package fetch is step 3 of an HLS request: it gets a file from the origin that has it, for packages relay and cached.
+// Package fetch is step 3 of an HLS request: it gets a file from the origin that has it, for one viewer of a proxy or
+// for all viewers of an edge. Each playlist takes the steps of poll.go, and each other file those of request.go.
 //
 // A file without a publisher is searched for (locate.go). Kinds of origins name their playlists differently, so
-// new viewers are redirected (layout.go), and connected ones get a substitute (substitute.go).
+// new viewers are redirected (layout.go), and connected ones get a substitute (substitute.go). Earlier shows are
+// cut from a playlist (leftovers.go). In a planned move, a handoff joins the segments of both origins (handoff.go).
 package fetch
 
 import (
+	"bufio"
 	"context"
-	"errors"
-	"net/http"
+	"crypto/sha256"
+	"runtime/debug"
+	"sync"
+	"time"
 
+	"golang.org/x/sync/semaphore"
 	"golang.org/x/sync/singleflight"
 
 	"srsx/lb"
-	"srsx/lb/jobs"
 	"srsx/proxy/channel/channelview"
-	"srsx/proxy/http/hls/admit/session"
 	"srsx/proxy/http/hls/continuity"
-	"srsx/proxy/http/hls/link/filename"
-	"srsx/proxy/http/hls/link/hint"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
+	"srsx/proxy/http/hls/store"
 	"srsx/proxy/lru"
 	"srsx/proxy/origin/advice"
-	"srsx/proxy/origin/kind"
 	"srsx/proxy/transport/http1"
 )
 
-// Config configures a [Fetcher]. Streams, Client and Playlists are required.
+// Config configures a [Fetcher]. Streams, Client, Playlists and Store are required.
 type Config struct {
 	Streams   *route.Streams
 	Client    *http1.Client
 	Playlists *continuity.Tracker
+	Store     *store.Store
 	Adviser   *advice.Adviser
 	// AwaitKind waits until a new origin has been asked for its kind.
 	AwaitKind func(context.Context, lb.Origin)
@@ -46,66 +50,82 @@ type Fetcher struct {
 	playlistLocator, fileLocator *locator
 
 	secrets     lru.Cache[Key, string]       // see originsession.go
-	leftovers   lru.Cache[Key, leftovers]    // by playlist and visit
+	leftovers   lru.Cache[Key, boundary]     // by playlist, origin and show or visit
 	substitutes lru.Cache[Key, playlistLink] // see substituteKey
 
 	challenges  lru.Cache[Key, challenge] // by playlist
 	challenging singleflight.Group
+
+	buffers       sync.Pool           // of *bufio.Reader
+	longMemory    *semaphore.Weighted // see maxLongMemory
+	handoffMemory *semaphore.Weighted // see maxHandoffMemory
+
+	ctx    context.Context //nolint:containedctx // handoffs outlive requests and sessions
+	cancel context.CancelFunc
 }
 
-// New returns a fetcher.
+// New returns a fetcher. Call Close at the end.
 func New(config Config) *Fetcher {
-	f := &Fetcher{Config: config, playlistLocator: newLocator(), fileLocator: newLocator()}
-	f.secrets = lru.New[Key, string](maxOriginSessions)
-	f.substitutes = lru.New[Key, playlistLink](maxOriginSessions)
-	f.leftovers = lru.New[Key, leftovers](maxLeftovers)
-	f.challenges = lru.New[Key, challenge](maxChallenges)
+	f := &Fetcher{
+		Config: config, playlistLocator: newLocator(), fileLocator: newLocator(),
+		secrets: lru.New[Key, string](maxOriginSessions), substitutes: lru.New[Key, playlistLink](maxOriginSessions),
+		leftovers: lru.New[Key, boundary](maxLeftovers), challenges: lru.New[Key, challenge](maxChallenges),
+		longMemory:    semaphore.NewWeighted(maxLongMemory),
+		handoffMemory: semaphore.NewWeighted(min(maxHandoffMemory, debug.SetMemoryLimit(-1)/4)),
+	}
+	f.buffers.New = func() any { return bufio.NewReaderSize(nil, link.MaxLine) }
+	f.ctx, f.cancel = context.WithCancel(context.Background())
+
 	return f
 }
 
-// fetch is [Fetcher.fetchLive] that waits for the first playlist of a channel that its viewer has just
-// started. An origin has none before the first segment is complete, and players give up after a 404.
-// It also sets filename.OtherAddressField.
-func (f *Fetcher) fetch(ctx context.Context, via *session.Session, h hint.Hint, out *http1.OriginRequest) (*http1.Response, lb.Origin, error) {
-	for {
-		response, origin, err := f.fetchLive(ctx, via, h, out)
-		if errors.Is(err, session.ErrSegmentLost) && isTrackSegment(out.URL.Path) {
-			f.awaitNextPlaylist(ctx, via)
-		}
-		if err != nil || filename.KindOf(out.URL.Path) != filename.Playlist {
-			return response, origin, err
-		}
+// Close stops the running handoffs.
+func (f *Fetcher) Close() { f.cancel() }
 
-		f.awaitLayout(ctx, origin, response.Status)
-		if f.hasOtherAddress(ctx, via.Stream(), origin, out, response.Status) {
-			response.Header.Set(filename.OtherAddressField, filename.OtherSuffix)
-			return response, origin, nil
-		}
-		if f.hasOnePartPath(ctx, via.Stream(), origin, out, response.Status) {
-			response.Header.Set(filename.OtherAddressField, filename.WithoutApp)
-			return response, origin, nil
-		}
+// Key is a digest of a stream, a host and a path, which a client can make long.
+type Key [16]byte
 
-		f.advise(ctx, via.Stream(), origin, out, response.Status)
-
-		isMissing := response.Status == http.StatusNotFound
-		if !isMissing || f.IsStarting == nil || !f.IsStarting(via.Stream()) {
-			return response, origin, nil
+// Digest returns the key of some texts.
+func Digest(texts ...string) Key {
+	joined := make([]byte, 0, 256) // on the stack
+	for i, text := range texts {
+		if i > 0 {
+			joined = append(joined, link.Separator...)
 		}
-
-		response.Close()
-		if !jobs.Sleep(ctx, PollInterval) {
-			return nil, origin, context.Cause(ctx)
-		}
+		joined = append(joined, text...)
 	}
+
+	sum := sha256.Sum256(joined)
+	return Key(sum[:])
 }
 
-// advise tells the adviser whether an origin has a playlist at a stream's usual address.
-func (f *Fetcher) advise(ctx context.Context, stream lb.Stream, o lb.Origin, out *http1.OriginRequest, status int) {
-	if status == http.StatusOK {
-		f.Adviser.Served(o, stream, kind.HLS)
-	}
-	if status == http.StatusNotFound && filename.IsOwnFile(stream, out.URL.Path) && filename.IsAddressOf(stream, out.URL, filename.NamedPlaylist) {
-		f.Adviser.LacksPlaylist(ctx, o, stream)
-	}
-}
+const (
+	// pollInterval is the pause between two looks at a playlist that is about to appear or change.
+	pollInterval = 200 * time.Millisecond
+
+	// The wait for a show's first segment lasts three target durations, within these bounds. An edge asks twice, and
+	// waits 20 s each time.
+	minFirstSegmentWait = 15 * time.Second
+	maxFirstSegmentWait = 39 * time.Second
+	// arrivalTimeout is how long an encoder waits for the origin's playlist; see [Fetcher.PlaylistEnd].
+	arrivalTimeout = time.Second / 2
+	// firstSegmentInterval is the pause between two looks for it. All viewers of a proxy may be waiting.
+	firstSegmentInterval = time.Second / 2
+
+	// probeTimeout bounds a request whose answer a viewer can do without.
+	probeTimeout = 2 * time.Second
+	// firstPlaylistTimeout bounds the wait for an origin that has not written a playlist yet. MediaMTX holds
+	// such a request until its first segment is complete, which may take longer than a player waits.
+	firstPlaylistTimeout = probeTimeout
+	// searchTimeout allows for the wait behind another search, and for the search's own probes.
+	searchTimeout = probeTimeout * 5 / 2
+	// searchAgain is the pause after a search that has found nothing.
+	searchAgain = probeTimeout
+
+	// originDelay is how long an origin may take to show a segment that it has.
+	originDelay = time.Second
+	// startup is how long an origin may probe a new stream before it cuts segments.
+	startup = 5 * time.Second
+	// minHandoff is the least wait for the next origin's first segment; see patience.
+	minHandoff = 4 * startup
+)

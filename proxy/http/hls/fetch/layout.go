@@ -9,13 +9,38 @@ import (
 	"strings"
 
 	"srsx/lb"
-	"srsx/proxy/http/hls/admit/session"
-	"srsx/proxy/http/hls/link/filename"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/origin/srs"
 	"srsx/proxy/transport/http1"
 )
+
+// markOtherAddress sets [link.OtherAddressField] in the response for a playlist that an origin has at another address.
+func (r *Request) markOtherAddress(ctx context.Context, o lb.Origin, response *http1.Response) {
+	f := r.Fetcher
+	stream := r.Via.Key.Stream
+	f.awaitLayout(ctx, o, response.Status)
+
+	switch {
+	case f.hasOtherAddress(ctx, stream, o, r.out, response.Status):
+		response.Header.Set(link.OtherAddressField, link.OtherSuffix)
+	case f.hasOnePartPath(ctx, stream, o, r.out, response.Status):
+		response.Header.Set(link.OtherAddressField, link.WithoutApp)
+	default:
+		f.advise(ctx, stream, o, r.out, response.Status)
+	}
+}
+
+// advise tells the adviser whether an origin has a playlist at a stream's usual address.
+func (f *Fetcher) advise(ctx context.Context, stream lb.Stream, o lb.Origin, out *http1.OriginRequest, status int) {
+	if status == http.StatusOK {
+		f.Adviser.Served(o, stream, kind.HLS)
+	}
+	if status == http.StatusNotFound && link.IsOwnFile(stream, out.URL.Path) && link.IsAddressOf(stream, out.URL, link.NamedPlaylist) {
+		f.Adviser.LacksPlaylist(ctx, o, stream)
+	}
+}
 
 // awaitLayout delays a refusal until the origin's kind tells whether the playlist may have another address.
 // Viewers come back as soon as a peer has started, and most players give up after a 404.
@@ -34,14 +59,14 @@ func (f *Fetcher) awaitLayout(ctx context.Context, o lb.Origin, status int) {
 // must show the playlist in its folder.
 func (f *Fetcher) hasOtherAddress(ctx context.Context, stream lb.Stream, o lb.Origin, out *http1.OriginRequest, status int) bool {
 	isMissing := status == http.StatusNotFound
-	if isMissing && filename.IsAddressOf(stream, out.URL, filename.FolderPlaylist) {
+	if isMissing && link.IsAddressOf(stream, out.URL, link.FolderPlaylist) {
 		profile := f.Streams.ProfileOf(o)
 		return profile.Known && profile.Playlists == kind.ByName
 	}
 
 	// To MediaMTX, /live/stream.m3u8 is a file of the path "live", which this viewer must not get.
 	isWrong := status >= http.StatusBadRequest || mediamtx.IsFolderFile(path.Base(out.URL.Path))
-	if !isWrong || filename.IsEntry(out.URL.Path) || !filename.IsAddressOf(stream, out.URL, filename.NamedPlaylist) {
+	if !isWrong || link.IsEntry(out.URL.Path) || !link.IsAddressOf(stream, out.URL, link.NamedPlaylist) {
 		return false
 	}
 
@@ -62,16 +87,15 @@ func (f *Fetcher) hasOtherAddress(ctx context.Context, stream lb.Stream, o lb.Or
 // has the stream as "cam".
 func (f *Fetcher) hasOnePartPath(ctx context.Context, stream lb.Stream, o lb.Origin, out *http1.OriginRequest, status int) bool {
 	isMissing := status >= http.StatusBadRequest && !IsDenial(status)
-	if !isMissing || out.URL.Path != "/live/"+stream.Name+filename.FolderPlaylist || !f.Streams.IsPublished(stream) {
+	if !isMissing || out.URL.Path != "/live/"+stream.Name+link.FolderPlaylist || !f.Streams.IsPublished(stream) {
 		return false
 	}
 	if profile := f.Streams.ProfileOf(o); !profile.OnePartPaths || profile.Playlists != kind.InFolder {
 		return false
 	}
 
-	file := url.URL{Path: "/" + stream.Name + filename.FolderPlaylist, RawQuery: out.URL.RawQuery}
-	reader := Reader{Source: session.Source{Host: out.Host, Header: out.Header}, fetcher: f, Origin: o}
-	response, err := reader.Get(ctx, file, probeTimeout)
+	file := url.URL{Path: "/" + stream.Name + link.FolderPlaylist, RawQuery: out.URL.RawQuery}
+	response, err := f.readerLike(out, o).get(ctx, file, probeTimeout)
 	if err != nil {
 		return errors.Is(err, http1.ErrTimeout) // MediaMTX holds the request until its first segment is complete
 	}
@@ -80,10 +104,10 @@ func (f *Fetcher) hasOnePartPath(ctx context.Context, stream lb.Stream, o lb.Ori
 }
 
 func (f *Fetcher) probeOtherAddress(ctx context.Context, o lb.Origin, out *http1.OriginRequest) bool {
-	if filename.IsEntry(out.URL.Path) {
-		return f.probe(ctx, o, out, replaceSuffix(*out.URL, filename.FolderPlaylist, filename.NamedPlaylist))
+	if link.IsEntry(out.URL.Path) {
+		return f.probe(ctx, o, out, replaceSuffix(*out.URL, link.FolderPlaylist, link.NamedPlaylist))
 	}
-	return f.probe(ctx, o, out, replaceSuffix(*out.URL, filename.NamedPlaylist, filename.FolderPlaylist))
+	return f.probe(ctx, o, out, replaceSuffix(*out.URL, link.NamedPlaylist, link.FolderPlaylist))
 }
 
 // replaceSuffix changes the end of a path, and keeps the spelling of the rest.
@@ -96,13 +120,13 @@ func replaceSuffix(file url.URL, from, to string) url.URL {
 	return file
 }
 
-// hasLeftAddress confirms filename.OtherAddressField before the last playlist is given up. A playlist that is missing
+// hasLeftAddress confirms link.OtherAddressField before the last playlist is given up. A playlist that is missing
 // in its folder may only be waiting for the next origin's first segment.
 func (f *Fetcher) hasLeftAddress(ctx context.Context, o lb.Origin, out *http1.OriginRequest) bool {
-	return !filename.IsEntry(out.URL.Path) || f.probeOtherAddress(ctx, o, out)
+	return !link.IsEntry(out.URL.Path) || f.probeOtherAddress(ctx, o, out)
 }
 
-// IsAtOtherAddress reports whether a response says that its playlist is at the stream's other address.
-func IsAtOtherAddress(response *http1.Response) bool {
-	return response.Header.Get(filename.OtherAddressField) != ""
+// isAtOtherAddress reports whether a response says that its playlist is at the stream's other address.
+func isAtOtherAddress(response *http1.Response) bool {
+	return response.Header.Get(link.OtherAddressField) != ""
 }

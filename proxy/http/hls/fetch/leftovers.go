@@ -1,245 +1,348 @@
 package fetch
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
 	"net/http"
+	"net/url"
+	"path"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/http/hls/admit/session"
+	"srsx/lb/jobs"
+	"srsx/proxy/channel/channelview"
+	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/continuity"
-	"srsx/proxy/http/hls/link/filename"
-	"srsx/proxy/http/hls/link/hint"
-	"srsx/proxy/http/hls/playlist"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/m3u8"
+	"srsx/proxy/origin/kind"
+	"srsx/proxy/origin/srs"
 	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 
-// SRS and nginx keep a playlist after its publisher has left, and append the next publisher's segments.
-// A guest would begin with the end of the last show, and the viewer of a channel on demand with the end of the last
-// visit. So a peer notes what is old when it first sees a playlist in a show or visit, and hides those segments.
+// SRS and nginx keep a playlist after its publisher has left, and append the next publisher's segments. A guest
+// would begin with the end of the last show, and the viewer of a channel on demand with the end of the last visit.
+//
+// No clock tells the shows apart. A segment is of the present show if the playlist did not have it at some time after
+// that show began, and so is all since the discontinuity before it. The encoder's peer has looked at the usual address
+// before the origin got any media. For any other playlist, a peer goes by its own first look, and waits for more.
 
-// maxLeftovers bounds the playlists whose old segments are remembered. It finds those of others again.
-const maxLeftovers = 1 << 16
+const (
+	// maxLeftovers bounds the playlists whose old segments are remembered. It finds those of others again.
+	maxLeftovers = 1 << 16
+	// closingTime is how long after the start of a show an origin may still add the last segment of the one before.
+	closingTime = 10 * time.Second
+	// notingTime is how long after that start a response may still be older than the look of the encoder's peer.
+	notingTime = 4 * arrivalTimeout
+)
 
-// slowestEncoder is how many seconds an encoder is taken to need at most for one second of media.
-const slowestEncoder = 4
-
-// leftovers describes the segments of earlier shows or visits in one playlist. The zero value means that it has none.
-type leftovers struct {
-	next int           // the sequence number after them
-	last time.Duration // the length of the last one
+// playlistEnd is where a playlist has ended at some time. The zero value means that it had no segment.
+type playlistEnd struct {
+	next int    // the sequence number after its last segment
+	last uint32 // a checksum of that segment's name and duration
 }
 
-// airTime tells the old segments of a playlist from those that were written while on air.
-type airTime interface {
-	findLeftovers(media *m3u8.Media) leftovers
+// endAt returns the end before a sequence number, which is zero unless the segment before is listed.
+func endAt(media *m3u8.Media, next int) playlistEnd {
+	i := next - 1 - media.Segments[0].Sequence
+	if i < 0 || i >= len(media.Segments) {
+		return playlistEnd{}
+	}
+
+	name, _, _ := strings.Cut(media.Segments[i].URI, "?")
+
+	return playlistEnd{next, crc32.ChecksumIEEE(fmt.Append(nil, path.Base(name), media.Segments[i].Duration()))}
+}
+
+// isBehind reports whether a playlist has slid on from there, or has started again. A response that lacks only the
+// last segment may just be late.
+func (e playlistEnd) isBehind(media *m3u8.Media) bool {
+	return e.next == 0 || (media.Next.Segment != e.next-1 && endAt(media, e.next) != e)
+}
+
+// boundary is what a peer knows of the start of a show or a visit in one playlist.
+type boundary struct {
+	playlistEnd // of the old segments, or else at the first look
+
+	isFound  bool
+	isClosed bool // at that look, the show before had its last segment already
+}
+
+// advance finds the start if the playlist has a segment that surely is of the present show.
+func (b boundary) advance(media *m3u8.Media) boundary {
+	first := media.Segments[0].Sequence
+	if b.next == 0 || (b.isBehind(media) && first != b.next) {
+		return boundary{isFound: true}
+	}
+
+	added := media.Segments[min(b.next-first, len(media.Segments)):]
+	if len(added) == 0 || (len(added) == 1 && !added[0].Marked && !b.isClosed) {
+		return b
+	}
+
+	start := min(b.next+1, media.Next.Segment-1)
+	for start > first && !media.Segments[start-first].Marked {
+		start--
+	}
+
+	return boundary{playlistEnd: endAt(media, start), isFound: true}
+}
+
+// period is a show or a visit.
+type period interface {
+	// findStart returns more about its start, if a playlist tells.
+	findStart(ctx context.Context, media *m3u8.Media, known boundary) boundary
 }
 
 // visitTime is how long an origin has had a visit at least.
 type visitTime time.Duration
 
-// findLeftovers takes all segments for old ones, except the newest that fit into the time on air.
-func (onAir visitTime) findLeftovers(media *m3u8.Media) leftovers {
+// findStart takes all segments for old ones, except the newest that fit into the time on air. They are no secret.
+func (onAir visitTime) findStart(_ context.Context, media *m3u8.Media, _ boundary) boundary {
 	listed := time.Duration(onAir) - 2*media.Target // the rest may be in the segment that is still open
 
 	for _, segment := range slices.Backward(media.Segments) {
 		listed -= segment.Duration()
 		if listed < 0 {
-			return leftovers{next: segment.Sequence + 1, last: segment.Duration()}
-		}
-	}
-	return leftovers{}
-}
-
-// showTime is the time for which an origin has had a show.
-type showTime struct {
-	finder route.Finder
-	stream lb.Stream
-	origin lb.OriginID
-	began  time.Time
-	isOwn  bool // the playlist is at the address of the stream that has the show
-}
-
-// findLeftovers looks for the show's first segment. That is the first of the playlist, or has the discontinuity with
-// which origins mark a new publisher, and the media from there on fits best into the time on air. If none fits, all
-// segments count as old.
-func (t showTime) findLeftovers(media *m3u8.Media) leftovers {
-	if media.Ended && !t.isOwn { // a recording or an advert, which only has a similar name or the same master
-		return leftovers{}
-	}
-
-	history := t.finder.History(t.stream)
-	arrived := t.arrival(history)
-	onAir := time.Since(arrived)
-
-	// A publisher may start with a burst, and after a move it repeats a GOP. But just after another show, an
-	// allowance for that would let a short one pass for the start of this one.
-	limit := onAir + onAir/100 + time.Second
-	followsShow := slices.ContainsFunc(history, t.isOfEarlierShow)
-	switch {
-	case !followsShow:
-		limit += 3 * media.Longest
-	case arrived.After(t.began) || onAir > 2*media.Longest+time.Second:
-		limit += media.Longest
-	}
-
-	// The fit misleads if the encoder is slow or the last show was short. So the last mark wins while an earlier show
-	// may be listed, even though it may be from the encoder's return.
-	takesLastMark := followsShow && onAir < slowestEncoder*time.Duration(len(media.Segments))*media.Longest
-
-	first := len(media.Segments)
-	var listed, best time.Duration
-	for i, segment := range slices.Backward(media.Segments) {
-		listed += segment.Duration()
-		isTestPicture := takesLastMark && segment.Marked && listed < media.Longest*3/4 // cut short by its encoder's leaving
-		if listed > limit || isTestPicture {
-			break
-		}
-
-		distance := (onAir - media.Longest/2 - listed).Abs() // on average, half a segment is still open
-		isBetter := first == len(media.Segments) || (distance < best && !takesLastMark)
-		if (i == 0 || segment.Marked) && isBetter {
-			first = i
-			best = distance
+			return boundary{playlistEnd: endAt(media, segment.Sequence+1), isFound: true}
 		}
 	}
 
-	if first == 0 {
-		return leftovers{}
+	return boundary{isFound: true}
+}
+
+// showAt is a show in the playlist at one address.
+type showAt struct {
+	show.Show
+
+	fetcher *Fetcher
+	stream  lb.Stream
+	file    *url.URL
+	host    string
+	origin  lb.Origin // zero for this peer's own folder
+}
+
+func (s showAt) findStart(ctx context.Context, media *m3u8.Media, known boundary) boundary {
+	isOwn := link.IsNamedAfter(s.stream, s.file.Path) && s.fetcher.Streams.Shows.Latest(s.stream).ID == s.ID
+	if media.Ended && !isOwn { // a recording or an advert, which only has a similar name or the same master
+		return boundary{isFound: true}
 	}
 
-	last := media.Segments[first-1]
-
-	return leftovers{next: last.Sequence + 1, last: last.Duration()}
-}
-
-func (t showTime) isOfEarlierShow(e lb.Event) bool {
-	return (e.Kind == lb.StreamPublished && e.At.Before(t.began)) || e.Kind == lb.StreamUnpublish
-}
-
-// arrival returns when the origin has got the show, which may have begun elsewhere.
-func (t showTime) arrival(history []lb.Event) time.Time {
-	arrivals := []lb.EventKind{lb.StreamPlaced, lb.StreamReplaced, lb.StreamMoved, lb.CopyJoining}
-	for _, e := range slices.Backward(history) {
-		isDuringShow := e.At.After(t.began.Add(time.Second)) && e.At.Before(time.Now()) // the log's clock may be ahead
-		if isDuringShow && e.Origin == t.origin && slices.Contains(arrivals, e.Kind) {
-			return e.At
+	if before, isNoted := s.notedEnd(ctx); isOwn && isNoted {
+		isShorter := media.First == 0 && media.Next.Segment < before.next
+		if isShorter && time.Since(s.Began) > notingTime { // so the origin has started again
+			return boundary{isFound: true}
 		}
+
+		found := boundary{playlistEnd: before}.advance(media)
+		if found.isFound && found.next < before.next && !before.isBehind(media) { // the origin marks no publisher
+			found.playlistEnd = before
+		}
+
+		return found
 	}
 
-	return t.began
+	if media.Ended && s.IsOver { // it will not grow
+		known = boundary{playlistEnd: endAt(media, media.Next.Segment-1), isClosed: true}
+	} else if known.next == 0 {
+		known = boundary{playlistEnd: endAt(media, media.Next.Segment), isClosed: time.Since(s.Began) > closingTime}
+	}
+
+	return known.advance(media)
 }
 
-// hideEarlierShows cuts the segments of earlier shows from an origin's response for a playlist. A playlist that has
-// no others becomes a 404.
-func (f *Fetcher) hideEarlierShows(response *http1.Response, of continuity.Request, origin *lb.Origin, latest show.Show) error {
-	isNamedUpstream := latest.Began.IsZero() // which has hidden them
-	if isNamedUpstream || f.Streams.ProfileOf(*origin).DropsPlaylists {
-		return nil
+// notedEnd returns where the playlist ended before the show, if the encoder's peer has seen that.
+func (s showAt) notedEnd(ctx context.Context) (end playlistEnd, isNoted bool) {
+	f := s.fetcher
+	_, err := fmt.Sscan(f.Streams.Shows.EndBefore(s.ID, s.origin.ID), &end.next, &end.last)
+	if err != nil || s.file.Path != namedPlaylist(s.stream).Path {
+		return end, false
 	}
 
-	key := Digest(of.Playlist, string(latest.ID), string(origin.ID))
+	// A guard at another kind of origin may answer 404 to this peer, and then does so now too.
+	_, isSRS := f.Streams.ProfileOf(s.origin).Kind.(srs.Kind)
 
-	return f.hideLeftovers(response, key, f.showTimeOf(of.Stream, of.Path, origin.ID, latest))
+	return end, end.next > 0 || isSRS || cmp.Or(f.PlaylistEnd(ctx, s.origin, s.stream, s.host), noPlaylist) != noPlaylist
 }
 
-func (f *Fetcher) showTimeOf(stream lb.Stream, file string, origin lb.OriginID, latest show.Show) showTime {
-	isOwn := filename.IsNamedAfter(stream, file) && f.Streams.Shows.Latest(stream).ID == latest.ID
+const noPlaylist = "0 0"
 
-	return showTime{finder: f.Streams.Finder, stream: stream, origin: origin, began: latest.Began, isOwn: isOwn}
+func namedPlaylist(stream lb.Stream) *url.URL {
+	file, _ := link.ParseURI("/" + stream.App + "/" + stream.Name + link.NamedPlaylist)
+
+	return cmp.Or(file, &url.URL{})
 }
 
-// WithoutEarlierShows is hideEarlierShows for a playlist in this peer's own folder. It returns nil in place of a 404.
-func (f *Fetcher) WithoutEarlierShows(text []byte, stream lb.Stream, name string, latest show.Show) []byte {
-	live, _ := f.cutLeftovers(text, Digest(name, string(latest.ID)), f.showTimeOf(stream, "/"+name, "", latest))
+// PlaylistEnd implements [show.Origins].
+func (f *Fetcher) PlaylistEnd(ctx context.Context, origin lb.Origin, stream lb.Stream, host string) string {
+	if profile := f.Streams.ProfileOf(origin); profile.DropsPlaylists || profile.Playlists != kind.ByName {
+		return ""
+	}
 
-	return live
+	ctx, cancel := context.WithTimeout(ctx, arrivalTimeout)
+	defer cancel()
+
+	stream.VHost = cmp.Or(f.Streams.VHosts.Unlisted(host, ""), stream.VHost)
+	out := f.Client.Pull(stream, namedPlaylist(stream), link.ContextParam+"="+strings.ToLower(rand.Text()[:8]), "")
+
+	text, err := f.readerLike(out, origin).readPlaylist(ctx, arrivalTimeout)
+	if errors.Is(err, http1.StatusError(http.StatusNotFound)) {
+		return noPlaylist
+	}
+
+	media := m3u8.Parse(string(text))
+	if err != nil || len(media.Segments) == 0 || media.Target == 0 {
+		return ""
+	}
+
+	end := endAt(&media, media.Next.Segment)
+
+	return fmt.Sprint(end.next, end.last)
 }
 
-// areIn reports whether a playlist still has them. An origin may also start again with the same numbers.
-func (l leftovers) areIn(media *m3u8.Media) bool {
-	return slices.ContainsFunc(media.Segments, func(s m3u8.Segment) bool {
-		return s.Sequence == l.next-1 && s.Duration() == l.last
-	})
+// hasLeftovers reports whether this peer has to look for earlier shows. An upstream peer that names the show has done so.
+func (s showAt) hasLeftovers() bool {
+	if s.Began.IsZero() || s.fetcher.Streams.ProfileOf(s.origin).DropsPlaylists {
+		return false
+	}
+
+	return s.fetcher.mayHaveLeftovers(s.key())
 }
 
-// fetchLive is [Fetcher.fetchNow] without the segments of earlier visits. A playlist that has no others
-// becomes a 404.
-func (f *Fetcher) fetchLive(ctx context.Context, via *session.Session, h hint.Hint, out *http1.OriginRequest) (*http1.Response, lb.Origin, error) {
-	if f.Visit == nil || out.Method != http.MethodGet || filename.KindOf(out.URL.Path) != filename.Playlist {
-		return f.fetchNow(ctx, via, h, out)
-	}
-
-	visit := f.Visit(via.Stream(), via.Origin())
-	if visit.ID == 0 {
-		return f.fetchNow(ctx, via, h, out)
-	}
-
-	// The viewer's own copy may be from an earlier visit too.
-	out.Header = out.Header.Without(func(name string) bool { return name == "If-Modified-Since" || name == "If-None-Match" })
-	response, origin, err := f.fetchNow(ctx, via, h, out)
-	if err != nil {
-		return nil, origin, err
-	}
-
-	key := Digest(via.Stream().String(), strconv.FormatInt(visit.ID, 10), string(origin.ID), out.URL.Path)
-	if response.Status == http.StatusNotFound {
-		f.leftovers.ContainsOrAdd(key, leftovers{})
-	}
-
-	err = f.hideLeftovers(response, key, visitTime(visit.OnAir))
-	if err != nil {
-		response.Close()
-		return nil, origin, err
-	}
-	return response, origin, nil
+func (s showAt) key() Key {
+	return Digest(string(s.ID), string(s.origin.ID), s.fetcher.Streams.VHosts.Unlisted(s.host, ""), s.file.Path)
 }
 
-func (f *Fetcher) hideLeftovers(response *http1.Response, key Key, onAir airTime) error {
-	old, isKnown := f.leftovers.Get(key)
-	if response.Status != http.StatusOK || (isKnown && old == leftovers{}) {
-		return nil
-	}
+func (f *Fetcher) mayHaveLeftovers(key Key) bool {
+	known, _ := f.leftovers.Get(key)
 
-	text, err := playlist.Peek(response)
-	if err != nil {
-		return err
-	}
-
-	live, isCut := f.cutLeftovers(text, key, onAir)
-	if !isCut {
-		return nil
-	}
-
-	response.SetBody(live)
-	response.Header.Del("Etag", "Last-Modified")
-	if live == nil {
-		response.Status = http.StatusNotFound
-	}
-	return nil
+	return known != boundary{isFound: true}
 }
 
 // cutLeftovers returns a playlist without its old segments, or nil if it has no others.
-func (f *Fetcher) cutLeftovers(text []byte, key Key, onAir airTime) (live []byte, isCut bool) {
+func (f *Fetcher) cutLeftovers(ctx context.Context, text []byte, key Key, of period) []byte {
 	media := m3u8.Parse(string(text))
 	if len(media.Segments) == 0 || media.Target == 0 { // such as a master playlist
-		return text, false
+		return text
 	}
 
-	old, isKnown := f.leftovers.Get(key)
-	if !isKnown {
-		old = onAir.findLeftovers(&media)
-		f.leftovers.Add(key, old)
+	known, _ := f.leftovers.Get(key)
+	if !known.isFound {
+		known = of.findStart(ctx, &media, known)
 	}
-	if !old.areIn(&media) {
-		f.leftovers.Add(key, leftovers{})
-		return text, false
+	if known.isFound && known.isBehind(&media) {
+		known = boundary{isFound: true}
 	}
 
-	return continuity.Cut(string(text), old.next), true
+	f.leftovers.Add(key, known)
+
+	switch {
+	case !known.isFound:
+		return nil
+	case known.next == 0:
+		return text
+	default:
+		return continuity.Cut(string(text), known.next)
+	}
+}
+
+// withinShow returns the part of the playlist at an address that is of the reader's show, or nil.
+func (r *reader) withinShow(ctx context.Context, text []byte, file *url.URL) []byte {
+	of := showAt{Show: r.fetcher.Streams.Shows.Find(r.Tracked.Show), fetcher: r.fetcher, stream: r.Tracked.Stream, file: file, host: r.Host, origin: r.origin}
+	if !of.hasLeftovers() {
+		return text
+	}
+
+	return r.fetcher.cutLeftovers(ctx, text, of.key(), of)
+}
+
+// ReadStatic returns that part of a playlist in this peer's own folder. It waits for a segment as a poll does.
+func (f *Fetcher) ReadStatic(ctx context.Context, files fs.FS, name string, stream lb.Stream, of show.Show) ([]byte, error) {
+	own := reader{Source: admit.Source{Tracked: continuity.Request{Stream: stream, Show: of.ID}}, fetcher: f}
+
+	for began := time.Now(); ; {
+		whole, err := fs.ReadFile(files, name)
+		if err != nil {
+			return nil, route.ErrNoSegment
+		}
+
+		if text := own.withinShow(ctx, whole, &url.URL{Path: "/" + name}); text != nil {
+			return text, nil
+		}
+
+		isPatient := !of.IsOver && time.Since(began) < patienceFor(whole) && jobs.Sleep(ctx, firstSegmentInterval)
+		if !isPatient {
+			return nil, route.ErrNoSegment
+		}
+	}
+}
+
+func patienceFor(playlist []byte) time.Duration {
+	return min(max(3*m3u8.Parse(string(playlist)).Target, minFirstSegmentWait), maxFirstSegmentWait)
+}
+
+// visitAt returns the visit of the poll's stream, which is zero for any but a channel on demand.
+func (p *Poll) visitAt(origin lb.Origin) channelview.Visit {
+	if p.Fetcher.Visit == nil {
+		return channelview.Visit{}
+	}
+
+	return p.Fetcher.Visit(p.Via.Key.Stream, origin)
+}
+
+// hideLeftovers cuts earlier visits and shows from the response. A playlist that has nothing else becomes a 404, and
+// patience is how long to wait for more. A substitute has no earlier shows any more.
+func (p *Poll) hideLeftovers(ctx context.Context, isSubstitute bool) (patience time.Duration, err error) {
+	f := p.Fetcher
+	response := p.Response
+	of := showAt{Show: p.Show, fetcher: f, stream: p.Tracked.Stream, file: p.File, host: p.out.Host, origin: p.Origin}
+	hasShows := !isSubstitute && of.hasLeftovers()
+
+	var visitKey Key
+	visit := p.visitAt(p.Origin)
+	if visit.ID != 0 {
+		visitKey = Digest(p.Tracked.Playlist, strconv.FormatInt(visit.ID, 10), string(p.Origin.ID))
+	}
+	if visit.ID != 0 && response.Status == http.StatusNotFound {
+		f.leftovers.ContainsOrAdd(visitKey, boundary{isFound: true})
+	}
+
+	hasVisits := visit.ID != 0 && f.mayHaveLeftovers(visitKey)
+	if response.Status != http.StatusOK || p.out.Method == http.MethodHead || (!hasShows && !hasVisits) {
+		return 0, nil
+	}
+
+	whole, err := peekPlaylist(response)
+	if err != nil {
+		return 0, err
+	}
+
+	text := whole
+	if hasShows {
+		text = f.cutLeftovers(ctx, text, of.key(), of)
+	}
+	if text == nil {
+		patience = patienceFor(whole)
+	}
+	if hasVisits {
+		text = f.cutLeftovers(ctx, text, visitKey, visitTime(visit.OnAir))
+	}
+
+	response.SetBody(text)
+	response.Header.Del("Etag", "Last-Modified")
+	if text == nil {
+		response.Status = http.StatusNotFound
+	}
+
+	return patience, nil
 }

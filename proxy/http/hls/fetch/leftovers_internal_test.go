@@ -1,72 +1,82 @@
 package fetch
 
 import (
+	"fmt"
+	"net/url"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"srsx/lb"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/m3u8"
+	"srsx/proxy/session/show"
 )
 
-type history struct {
-	route.Finder
+// mediaOf reads a picture of a playlist: a dot lasts 2 s and a comma 1 s, a bar is a discontinuity, and an
+// underscore is a segment that has left the playlist.
+func mediaOf(picture string) *m3u8.Media {
+	listed := strings.TrimLeft(picture, "_")
+	head := fmt.Sprintf("#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXT-X-MEDIA-SEQUENCE:%d\n", len(picture)-len(listed))
+	lines := strings.NewReplacer("|", "#EXT-X-DISCONTINUITY\n", ".", "#EXTINF:2,\ns\n", ",", "#EXTINF:1,\ns\n", "$", "#EXT-X-ENDLIST\n")
 
-	events []lb.Event
+	return new(m3u8.Parse(head + lines.Replace(listed)))
 }
 
-func (h history) History(lb.Stream) []lb.Event { return h.events }
+func TestShowStartsAtAMarkThatIsSurelyItsOwn(t *testing.T) {
+	const unknown = -1
 
-func TestShowStartsAtTheMarkThatFitsItsTimeOnAir(t *testing.T) {
 	for _, c := range []struct {
-		name     string
-		segments string // a dot lasts 2 s and a comma 1 s, and a bar is a discontinuity
-		onAir    time.Duration
-		movedAgo time.Duration
-		want     int // the first segment of the show
+		name        string
+		before, now string
+		isClosed    bool
+		want        int // the number after the hidden segments
 	}{
-		{"first show", "|..", 5 * time.Second, 0, 0},
-		{"first show, with a burst", "|...", time.Second, 0, 0},
-		{"first show since the peer has started", "|.....", time.Second, 0, 5},
-		{"nothing new yet", "|.....", time.Second, 0, 5},
-		{"nothing new after a short show", "|..", 2 * time.Second, 0, 2},
-		{"one new segment", "|.....|.", 3 * time.Second, 0, 5},
-		{"after a short show", "|..|..........", 21 * time.Second, 0, 2},
-		{"nothing new after a test picture", "|.....|,", time.Second, 0, 6},
-		{"after a test picture", "|.....|,|..........", 23 * time.Second, 0, 6},
-		{"a slow encoder after a short show", "|....|.....", 20 * time.Second, 0, 4},
-		{"first show, whose encoder has returned", "|....|..", 14 * time.Second, 0, 0},
-		{"the encoder may have returned", "|...|....|..", 14 * time.Second, 0, 7},
-		{"the encoder has sent a burst", "|.....", 8 * time.Second, 0, 0},
-		{"the playlist has slid on", "...|..", time.Hour, 0, 0},
-		{"moved to the origin of an earlier show", "|.....|..", time.Hour, 3 * time.Second, 5},
-		{"moved there, with nothing new yet", "|.....", time.Hour, time.Second, 5},
+		{"first show", "", "|..", false, 0},
+		{"first show, with a burst", "", "|......", false, 0},
+		{"first show, whose encoder has returned", "", "|....|..", false, 0},
+		{"nothing new yet", "|.....", "|.....", false, unknown},
+		{"nothing new after a short show", "|..", "|..", true, unknown},
+		{"nothing new after a test picture", "|.....|,", "|.....|,", false, unknown},
+		{"one new segment", "|.....", "|.....|.", false, 5},
+		{"a burst", "|.....", "|.....|......", false, 5},
+		{"after a short show", "|..", "|..|..........", false, 2},
+		{"after a test picture", "|.....|,", "|.....|,|..........", false, 6},
+		{"the encoder has returned", "|...", "|...|....|..", false, 3},
+		{"the last show closes late", "|....", "|....,", false, unknown},
+		{"the last show has closed late", "|....", "|....,|.", false, 5},
+		{"only its closing segment is left", "|....", "____,|..", false, 5},
+		{"a late response", "|....,", "|....", false, unknown},
+		{"the playlist has slid on", "|...", "_____...|..", false, 0},
+		{"the origin has started again", "|....,", "|..", false, 0},
+		{"and has reached the old number", "|..,", "|....", false, 0},
+		{"a first look just after the start", "|...|.", "|...|..", false, unknown},
+		{"and a second segment", "|...|.", "|...|...", false, 3},
+		{"a first look long after the start", "|...|....", "|...|.....", true, 3},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			text := strings.NewReplacer("|", "#EXT-X-DISCONTINUITY\n", ".", "#EXTINF:2,\ns\n", ",", "#EXTINF:1,\ns\n").Replace(c.segments)
-			media := m3u8.Parse("#EXTM3U\n#EXT-X-TARGETDURATION:2\n" + text)
-			moves := history{events: []lb.Event{{At: time.Now().Add(-c.movedAgo), Kind: lb.CopyJoining, Origin: "o"}}}
-			if !strings.HasPrefix(c.name, "first show") {
-				moves.events = append(moves.events, lb.Event{Kind: lb.StreamUnpublish})
-			}
+		known := boundary{isClosed: c.isClosed}
+		if before := mediaOf(c.before); c.before != "" {
+			known.playlistEnd = endAt(before, before.Next.Segment)
+		}
 
-			got := showTime{finder: moves, origin: "o", began: time.Now().Add(-c.onAir)}.findLeftovers(&media)
-			if got.next != c.want {
-				t.Errorf("%s: the show starts at segment %d; want %d", c.name, got.next, c.want)
-			}
-		})
+		got := known.advance(mediaOf(c.now))
+		if !got.isFound {
+			got.next = unknown
+		}
+
+		if got.next != c.want {
+			t.Errorf("%s: the show starts at segment %d; want %d", c.name, got.next, c.want)
+		}
 	}
 }
 
 func TestRecordingUnderAnotherNameIsNoEarlierShow(t *testing.T) {
-	media := m3u8.Parse("#EXTM3U\n#EXT-X-TARGETDURATION:2\n" + strings.Repeat("#EXTINF:2,\ns\n", 100) + "#EXT-X-ENDLIST\n")
+	of := showAt{
+		Show: show.Show{ID: "a.1", Began: time.Now()}, fetcher: &Fetcher{Config: Config{Streams: &route.Streams{}}},
+		stream: lb.Stream{App: "live", Name: "s"}, file: &url.URL{Path: "/vod/s.m3u8"},
+	}
 
-	for isOwn, want := range map[bool]int{true: 100, false: 0} {
-		got := showTime{finder: history{}, began: time.Now(), isOwn: isOwn}.findLeftovers(&media)
-		if got.next != want {
-			t.Errorf("at the stream's own address: %v; %d segments are hidden, want %d", isOwn, got.next, want)
-		}
+	if got := of.findStart(t.Context(), mediaOf("|....$"), boundary{}); got != (boundary{isFound: true}) {
+		t.Errorf("the boundary is %+v; want nothing hidden", got)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -15,10 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"srsx/lb"
-	"srsx/proxy/http/hls/admit/session"
-	"srsx/proxy/http/hls/link/filename"
-	"srsx/proxy/http/hls/link/hint"
-	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/lru"
 	"srsx/proxy/panics"
@@ -80,31 +76,28 @@ func (l *locator) chargeMiss(client netip.Addr, requests int) {
 // search is a request for a file that may be at any origin.
 type search struct {
 	*locator
+	*Request
 
-	fetcher *Fetcher
-	via     *session.Session
-	out     *http1.OriginRequest
-	client  netip.Addr
-	key     Key
+	key Key
 }
 
-// Fetch sends a request to the origin of a hint or a session. It searches the other origins if neither a hint
+// locate sends the request to the origin of its hint or its session. It searches the other origins if neither a hint
 // nor a publisher says where the file is. The caller must close the response.
-func (f *Fetcher) Fetch(ctx context.Context, via *session.Session, h hint.Hint, out *http1.OriginRequest, client netip.Addr,
-) (*http1.Response, lb.Origin, error) {
-	if h.Fresh || !f.mayBeElsewhere(via, out) {
-		return f.fetch(ctx, via, h, out)
+func (r *Request) locate(ctx context.Context) (*http1.Response, lb.Origin, error) {
+	if r.Hint.Fresh || !r.mayBeElsewhere() {
+		return r.ask(ctx, r.Hint)
 	}
-	file := out.URL.Path
-	wanted := search{locator: f.fileLocator, fetcher: f, via: via, out: out, client: client}
-	if filename.KindOf(file) == filename.Playlist {
-		wanted.locator = f.playlistLocator // waiting viewers must not use up the ration of recordings
-	} else if !filename.MayBeRecording(file) {
-		file = filename.SeriesOf(file).Scope()
-	}
-	wanted.key = Digest(via.Stream().String(), out.Host, file)
 
-	response, origin, err := wanted.fetchFirst(ctx, h)
+	file := r.out.URL.Path
+	wanted := search{locator: r.Fetcher.fileLocator, Request: r}
+	if wanted.isLive() {
+		wanted.locator = r.Fetcher.playlistLocator // waiting viewers must not use up the ration of recordings
+	} else if !link.MayBeRecording(file) {
+		file = link.SeriesOf(file).Scope()
+	}
+	wanted.key = Digest(r.Via.Key.Stream.String(), r.out.Host, file)
+
+	response, origin, err := wanted.fetchFirst(ctx, r.Hint)
 	if err != nil || response.Status != http.StatusNotFound {
 		return response, origin, err
 	}
@@ -113,49 +106,50 @@ func (f *Fetcher) Fetch(ctx context.Context, via *session.Session, h hint.Hint, 
 		return response, origin, nil
 	}
 	response.Close()
-	return f.fetch(ctx, via, hintTo(other), out)
+	return r.ask(ctx, hintTo(other))
 }
 
-// mayBeElsewhere reports whether another origin than that of a session may have a file.
-func (f *Fetcher) mayBeElsewhere(via *session.Session, out *http1.OriginRequest) bool {
-	isPublished := via.WasPublished() || f.Streams.IsPublished(via.Stream())
-	if (isPublished && !filename.MayBeRecording(out.URL.Path)) || params.HasHint(out.URL.RawQuery) {
+// mayBeElsewhere reports whether another origin than that of the session may have the file.
+func (r *Request) mayBeElsewhere() bool {
+	streams := r.Fetcher.Streams
+	isPublished := r.Via.Published.Load() || streams.IsPublished(r.Via.Key.Stream) || r.isStarting()
+	if (isPublished && !link.MayBeRecording(r.out.URL.Path)) || link.HasHint(r.out.URL.RawQuery) {
 		return false
 	}
-	_, isOrigin := f.Streams.Finder.Origin(via.Origin().ID) // else it is a peer of the cluster, which searches itself
+	_, isOrigin := streams.Finder.Origin(r.Via.Origin().ID) // else it is a peer of the cluster, which searches itself
 	return isOrigin
 }
 
-func hintTo(o lb.Origin) hint.Hint {
-	return hint.Hint{Origin: route.FingerprintOf(o), Fresh: true, Located: true}
+func hintTo(o lb.Origin) link.Hint {
+	return link.Hint{Origin: route.FingerprintOf(o), Fresh: true, Located: true}
 }
 
 // fetchFirst asks the origin that most likely has the file.
-func (f *search) fetchFirst(ctx context.Context, h hint.Hint) (*http1.Response, lb.Origin, error) {
+func (f *search) fetchFirst(ctx context.Context, h link.Hint) (*http1.Response, lb.Origin, error) {
 	at, _ := f.locations.Get(f.key)
-	if at.origin == "" && filename.MayBeRecording(f.out.URL.Path) {
+	if at.origin == "" && link.MayBeRecording(f.out.URL.Path) {
 		at.origin = f.lastPublishedAt()
 	}
 
 	if namesake, isPublished := f.originOfNamesake(); isPublished { // other origins keep the playlist after a move
-		return f.fetcher.fetch(ctx, f.via, hintTo(namesake), f.out)
+		return f.ask(ctx, hintTo(namesake))
 	}
 
-	o, known := f.fetcher.Streams.Finder.Origin(at.origin)
+	o, known := f.Fetcher.Streams.Finder.Origin(at.origin)
 	if known && o.State != lb.Down {
 		h = hintTo(o.Origin)
 	} else {
-		o, _ = f.fetcher.Streams.Finder.Origin(f.via.Origin().ID)
+		o, _ = f.Fetcher.Streams.Finder.Origin(f.Via.Origin().ID)
 	}
 	if f.isLive() && o.State == lb.Draining { // the stream leaves it, and an old playlist stays behind
 		if next, found := f.find(ctx, o.ID); found {
 			h = hintTo(next)
 		}
 	}
-	return f.fetcher.fetch(ctx, f.via, h, f.out)
+	return f.ask(ctx, h)
 }
 
-func (f *search) isLive() bool { return filename.KindOf(f.out.URL.Path) == filename.Playlist }
+func (f *search) isLive() bool { return link.KindOf(f.out.URL.Path) == link.Playlist }
 
 // originOfNamesake returns the origin of a published stream that may have this playlist in a folder of another name.
 func (f *search) originOfNamesake() (lb.Origin, bool) {
@@ -163,8 +157,8 @@ func (f *search) originOfNamesake() (lb.Origin, bool) {
 		return lb.Origin{}, false
 	}
 
-	streams := f.fetcher.Streams
-	for _, other := range streams.InOtherApps(f.via.Stream()) {
+	streams := f.Fetcher.Streams
+	for _, other := range streams.InOtherApps(f.Via.Key.Stream) {
 		placement, origin, _ := streams.Finder.Lookup(other)
 		if placement.Publishing && origin.State != lb.Down {
 			return origin, true
@@ -176,10 +170,10 @@ func (f *search) originOfNamesake() (lb.Origin, bool) {
 
 // lastPublishedAt returns the last origin of the stream that this peer remembers, or "".
 func (f *search) lastPublishedAt() lb.OriginID {
-	if placement, _, _ := f.fetcher.Streams.Finder.Lookup(f.via.Stream()); placement.Publishing {
+	if placement, _, _ := f.Fetcher.Streams.Finder.Lookup(f.Via.Key.Stream); placement.Publishing {
 		return placement.Origin
 	}
-	for _, e := range slices.Backward(f.fetcher.Streams.Finder.History(f.via.Stream())) {
+	for _, e := range slices.Backward(f.Fetcher.Streams.Finder.History(f.Via.Key.Stream)) {
 		if e.Kind == lb.StreamUnpublish || e.Kind == lb.StreamPublished {
 			return e.Origin
 		}
@@ -192,7 +186,7 @@ func (f *search) find(ctx context.Context, asked lb.OriginID) (lb.Origin, bool) 
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 
-	if !f.mayMiss(f.client) {
+	if !f.mayMiss(f.Client) {
 		return lb.Origin{}, false
 	}
 
@@ -205,12 +199,12 @@ func (f *search) find(ctx context.Context, asked lb.OriginID) (lb.Origin, bool) 
 	at, _ := f.locations.Get(f.key) // another request may have searched meanwhile
 	isRecent := time.Since(at.searched) < searchAgain
 	if isRecent && at.origin != "" && at.origin != asked {
-		o, known := f.fetcher.Streams.Finder.Origin(at.origin)
+		o, known := f.Fetcher.Streams.Finder.Origin(at.origin)
 		return o.Origin, known
 	}
 
 	hasMissed := isRecent && (at.origin == "" || f.isLive())
-	if hasMissed || !f.mayMiss(f.client) {
+	if hasMissed || !f.mayMiss(f.Client) {
 		return lb.Origin{}, false
 	}
 
@@ -223,7 +217,7 @@ func (f *search) find(ctx context.Context, asked lb.OriginID) (lb.Origin, bool) 
 	if found {
 		at.origin = origin.ID
 	} else {
-		f.chargeMiss(f.client, len(candidates))
+		f.chargeMiss(f.Client, len(candidates))
 	}
 
 	at.searched = time.Now()
@@ -233,8 +227,8 @@ func (f *search) find(ctx context.Context, asked lb.OriginID) (lb.Origin, bool) 
 
 // candidates returns the origins to ask. Another pool may have another customer's file of that name.
 func (f *search) candidates(ctx context.Context, asked lb.OriginID) (origins []lb.Origin) {
-	finder := f.fetcher.Streams.Finder
-	left := f.via.FormerOrigin()
+	finder := f.Fetcher.Streams.Finder
+	left := f.Via.Former.Load()
 	for _, o := range finder.Origins() {
 		wasLeft := o.State != lb.Up || (left != nil && left.ID == o.ID)
 		isStale := f.isLive() && wasLeft
@@ -247,7 +241,7 @@ func (f *search) candidates(ctx context.Context, asked lb.OriginID) (origins []l
 		return nil
 	}
 
-	plan, err := finder.Explain(ctx, lb.Want{Stream: f.via.Stream(), Protocol: lb.HTTP})
+	plan, err := finder.Explain(ctx, lb.Want{Stream: f.Via.Key.Stream, Protocol: lb.HTTP})
 	if err != nil {
 		return nil
 	}
@@ -259,13 +253,16 @@ func (f *search) probeAll(ctx context.Context, origins []lb.Origin) (lb.Origin, 
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 
+	fetcher := f.Fetcher // so that the request stays off the heap
+	out := f.out
+
 	var first atomic.Pointer[lb.Origin]
 	var probes errgroup.Group
 	probes.SetLimit(maxProbes)
 	for _, o := range origins {
 		probes.Go(func() error {
 			defer panics.Recover(nil)
-			if ctx.Err() == nil && f.fetcher.probe(ctx, o, f.out, *f.out.URL) {
+			if ctx.Err() == nil && fetcher.probe(ctx, o, out, *out.URL) {
 				first.CompareAndSwap(nil, &o)
 				stop()
 			}
@@ -283,16 +280,14 @@ func (f *search) probeAll(ctx context.Context, origins []lb.Origin) (lb.Origin, 
 // probe reports whether an origin has a file, with the header of another request. It uses GET,
 // because MediaMTX knows no HEAD.
 func (f *Fetcher) probe(ctx context.Context, o lb.Origin, like *http1.OriginRequest, file url.URL) bool {
-	header := like.Header.Without(func(name string) bool { return strings.HasPrefix(name, "If-") })
-	header.Set("Range", "bytes=0-0")
-	out := &http1.OriginRequest{URL: &file, Host: like.Host, Header: header, Timeout: probeTimeout, Origin: o.ID}
-	response, err := f.Client.Do(ctx, nil, o.Endpoints.HTTP[0], out)
+	from := f.readerLike(like, o)
+	response, err := from.do(ctx, from.Request(file, o, probeTimeout, "bytes=0-0"))
 	if err != nil {
 		return false
 	}
 	defer response.Close()
 
-	mayBeLive := filename.KindOf(file.Path) == filename.Live || filename.KindOf(file.Path) == filename.LiveOrSegment
+	mayBeLive := link.KindOf(file.Path) == link.Live || link.KindOf(file.Path) == link.LiveOrSegment
 	isEndless := mayBeLive && response.Length < 0
 	return !isEndless && (response.Status == http.StatusOK || response.Status == http.StatusPartialContent)
 }

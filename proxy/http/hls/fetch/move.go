@@ -5,19 +5,15 @@ import (
 	"encoding/hex"
 	"net/http"
 	"net/url"
-	"path"
-	"slices"
 	"strings"
 	"time"
 
 	"srsx/lb"
-	"srsx/lb/jobs"
-	"srsx/proxy/http/hls/admit/session"
+	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/continuity"
-	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/origin/fingerprint"
-	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/session/identify"
 )
 
@@ -34,82 +30,81 @@ func TrackedRequest(stream lb.Stream, u *url.URL, unlisted string, credentials .
 	}
 }
 
-// FallbackForError returns the last playlist if a move can explain the error, else nil. A refused
-// viewer never gets it.
-func (f *Fetcher) FallbackForError(ctx context.Context, r continuity.Request, err error) []continuity.Section {
-	if !session.IsOutage(err) || ctx.Err() != nil {
-		return nil
+// StandIn sets the last playlist if a move can explain the error of a poll, and otherwise returns that error. Do not
+// call it for a refused viewer.
+func (p *Poll) StandIn(ctx context.Context, err error) error {
+	p.Close()
+
+	if !admit.IsOutage(err) || ctx.Err() != nil {
+		return err
 	}
 
-	if _, primary, isPlaced := f.Streams.Finder.Lookup(r.Stream); isPlaced {
-		r.Asked = route.FingerprintOf(primary)
+	p.Tracked.Sent = time.Now()
+	tracked := p.withListed()
+	if _, primary, isPlaced := p.Fetcher.Streams.Finder.Lookup(tracked.Stream); isPlaced {
+		tracked.Asked = route.FingerprintOf(primary)
 	}
 
-	return f.Playlists.Failed(ctx, r)
+	p.Sections = p.Fetcher.Playlists.Missing(ctx, tracked, fingerprint.Full{})
+	if p.Sections == nil {
+		return err
+	}
+
+	return nil
 }
 
-// FallbackForStatus returns the last playlist if a move can explain an origin's status, else nil.
-func (f *Fetcher) FallbackForStatus(ctx context.Context, r continuity.Request, origin fingerprint.Full,
-	status int,
-) []continuity.Section {
+// lastPlaylist returns the last playlist if a move can explain an origin's status, else nil.
+func (p *Poll) lastPlaylist(ctx context.Context, status int) []link.Section {
+	playlists := p.Fetcher.Playlists
+	tracked := p.withListed()
+	tracked.Asked = route.FingerprintOf(p.Origin)
+
 	switch status {
 	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		r.Asked = origin
-		return f.Playlists.Failed(ctx, r)
+		return playlists.Missing(ctx, tracked, fingerprint.Full{})
 	case http.StatusNotFound, http.StatusInternalServerError:
 		// MediaMTX drops the playlist with its publisher, and answers 500 to requests that were waiting.
-		placement, _, _ := f.Streams.Finder.Lookup(r.Stream)
-		r.Published = placement.Publishing
-		return f.Playlists.Missing(ctx, r, origin)
+		tracked.Published = p.Fetcher.Streams.IsPublished(tracked.Stream)
+		return playlists.Missing(ctx, tracked, tracked.Asked)
 	case http.StatusBadRequest: // a blocking reload that is far ahead
-		return f.Playlists.Missing(ctx, r, origin)
+		return playlists.Missing(ctx, tracked, tracked.Asked)
 	default:
 		return nil
 	}
 }
 
-// HasFallback reports whether the last playlist can stand in for one that a session's origin has yet
-// to write.
-func (f *Fetcher) HasFallback(r continuity.Request, via *session.Session) bool {
-	return f.Playlists.Awaits(r, via.FingerprintOf(new(via.Origin())))
-}
-
-// isTrackSegment reports whether a file is fMP4 from MediaMTX, which has a playlist for each track.
-func isTrackSegment(file string) bool {
-	return path.Ext(file) == ".mp4" && mediamtx.IsFolderFile(path.Base(file))
-}
-
-// awaitNextPlaylist delays the refusal of a lost segment until a session's new origin has a playlist, for
-// up to FirstPlaylistTimeout. hls.js skips any number of segments that have a successor, but stops for good
-// if its seventh error in a row is at the playlist's end. With two tracks, that takes only four segments.
-func (f *Fetcher) awaitNextPlaylist(ctx context.Context, via *session.Session) {
-	ctx, cancel := context.WithTimeout(ctx, FirstPlaylistTimeout)
-	defer cancel()
-
-	isAwaited := func(playlist session.Source) bool { return f.HasFallback(playlist.Tracked, via) }
-	for slices.ContainsFunc(via.Sources.All(), isAwaited) {
-		if !jobs.Sleep(ctx, PollInterval) {
-			return
-		}
+// withListed returns the tracker's request, with the time until which the origin has accepted the viewer.
+func (p *Poll) withListed() continuity.Request {
+	tracked := p.Tracked
+	if p.Viewer != nil {
+		tracked.Listed = p.Viewer.ListedAt(tracked.Playlist, tracked.Show)
 	}
+
+	return tracked
 }
 
-// RenumberQuery translates delivery directives into the sequence numbers of a session's origin.
-func (f *Fetcher) RenumberQuery(r continuity.Request, via *session.Session, query string) string {
-	if !strings.Contains(query, params.DirectivePrefix) {
+// hasFallback reports whether the last playlist can stand in for one that a session's origin has yet to write.
+func (f *Fetcher) hasFallback(r *continuity.Request, via *admit.Session) bool {
+	return f.Playlists.Awaits(*r, route.FingerprintOf(via.Origin()))
+}
+
+// originQuery returns the poll's query, with its delivery directives in the sequence numbers of the origin.
+func (p *Poll) originQuery() string {
+	query := link.WithReload(p.Query, p.Reload)
+	if !strings.Contains(query, link.DirectivePrefix) {
 		return query
 	}
 
-	offset, renumbered, known := f.Playlists.Offset(r, via.FingerprintOf(new(via.Origin())))
+	offset, renumbered, known := p.Fetcher.Playlists.Offset(p.Tracked, route.FingerprintOf(p.Via.Origin()))
 	if known && !renumbered {
 		return query
 	}
 
-	at := params.ReloadPosition(params.Query(query))
-	query = params.Without(query, params.DirectivePrefix)
+	at := link.ReloadPosition(link.Query(query))
+	query = link.WithoutParams(query, link.DirectivePrefix)
 	if known && at != nil && at.Segment >= offset {
 		at.Segment -= offset
-		return params.WithReload(query, at)
+		return link.WithReload(query, at)
 	}
 	return query
 }

@@ -3,15 +3,11 @@ package fetch
 import (
 	"context"
 	"net/http"
-	"net/netip"
+	"net/url"
 	"path"
 
 	"srsx/lb"
-	"srsx/proxy/http/hls/admit/session"
-	"srsx/proxy/http/hls/link/filename"
-	"srsx/proxy/http/hls/link/hint"
-	"srsx/proxy/http/hls/link/params"
-	"srsx/proxy/http/hls/playlist"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/transport/http1"
 )
@@ -29,93 +25,105 @@ import (
 const (
 	maxOriginSessions = 1 << 16
 
-	SecretParam = mediamtx.SessionParameter + "="
+	secretParam = mediamtx.SessionParameter + "="
 )
 
-// RequestFor builds the request for a file with a query.
-type RequestFor func(query string) *http1.OriginRequest
-
-// OriginSession sends the requests for one file.
-type OriginSession struct {
-	Fetcher *Fetcher
-	Via     *session.Session
-	Hint    hint.Hint
-	Client  netip.Addr
-	File    string
-	Key     Key // of the secret
-	// Entry builds the request for the playlist that opens a session, with more parameters.
-	Entry RequestFor
-}
-
-// SecretOf returns the secret of a session, or "".
-func (f *Fetcher) SecretOf(key Key) string {
-	secret, _ := f.secrets.Get(key)
-	return secret
-}
-
-// Send returns the response, which the caller must close.
-func (o OriginSession) Send(ctx context.Context, query string, build RequestFor) (*http1.Response, lb.Origin, error) {
-	if filename.IsEntry(o.File) {
-		return o.sendEntry(ctx, query, build)
+// sendInSession sends r.out, and repeats it in a new session if the origin refuses the old one. The caller must close
+// the response.
+func (r *Request) sendInSession(ctx context.Context, query string) (*http1.Response, lb.Origin, error) {
+	if r.SessionKey == (Key{}) {
+		return r.locate(ctx)
+	}
+	if link.IsEntry(r.File.Path) {
+		return r.sendEntry(ctx, r.File, query)
 	}
 
-	response, origin, err := o.fetch(ctx, build(o.withSecret(query)))
-	if err != nil || !o.isRefused(response) {
+	response, origin, err := r.locate(ctx)
+	if err != nil || !r.isRefused(response) {
 		return response, origin, err
 	}
-
 	response.Close()
-	response, origin, err = o.sendEntry(ctx, "", o.Entry)
+
+	entry := *r
+	entry.out = entry.build(link.EntryOf(r.File), r.EntryQuery)
+
+	response, origin, err = entry.sendEntry(ctx, link.EntryOf(r.File), r.EntryQuery)
 	if err != nil || response.Status >= http.StatusBadRequest {
 		return response, origin, err // this refusal has the cause, and the challenge for a password
 	}
 
-	text, err := playlist.Read(response)
+	text, err := ReadPlaylist(response)
 	response.Close()
 	if err != nil {
 		return nil, origin, err
 	}
 
-	o.Fetcher.KeepSecret(o.Key, text)
-	return o.fetch(ctx, build(o.withSecret(query)))
+	r.keepSecret(text)
+	r.prepare(query)
+
+	return r.locate(ctx)
 }
 
-func (o OriginSession) sendEntry(ctx context.Context, query string, build RequestFor) (*http1.Response, lb.Origin, error) {
-	response, origin, err := o.fetch(ctx, build(query))
+// sendEntry sends r.out, which asks for the playlist that opens a session.
+func (r *Request) sendEntry(ctx context.Context, file *url.URL, query string) (*http1.Response, lb.Origin, error) {
+	response, origin, err := r.locate(ctx)
 	if err != nil || !isCookieCheck(response) {
 		return response, origin, err
 	}
+
 	response.Close()
-	return o.fetch(ctx, build(params.Join(query, mediamtx.CookieCheck)))
+	r.out = r.build(file, link.JoinQuery(query, mediamtx.CookieCheck))
+
+	return r.locate(ctx)
 }
 
 func isCookieCheck(response *http1.Response) bool {
 	return IsRedirect(response.Status) && mediamtx.IsCookieCheck(response.Header.Get("Location"))
 }
 
-func (o OriginSession) fetch(ctx context.Context, out *http1.OriginRequest) (*http1.Response, lb.Origin, error) {
-	return o.Fetcher.Fetch(ctx, o.Via, o.Hint, out, o.Client)
-}
-
 // isRefused reports whether a response may mean that the session is missing or has ended.
-func (o OriginSession) isRefused(response *http1.Response) bool {
+func (r *Request) isRefused(response *http1.Response) bool {
 	if response.Status != http.StatusUnauthorized {
 		return false
 	}
-	return response.Header.Get(ChallengeField) == "" && mediamtx.IsFolderFile(path.Base(o.File))
+	return response.Header.Get(ChallengeField) == "" && mediamtx.IsFolderFile(path.Base(r.File.Path))
 }
 
-func (o OriginSession) withSecret(query string) string {
-	secret := o.Fetcher.SecretOf(o.Key)
-	if secret == "" {
+// HasSession reports whether the peer has opened a session for the file. That of a substitute is sealed in its links.
+func (r *Request) HasSession() bool {
+	return r.Fetcher.secrets.Contains(r.SessionKey) || mediamtx.HasSession(r.Hint.Query)
+}
+
+func (r *Request) withSecret(query string) string {
+	if r.SessionKey == (Key{}) || link.IsEntry(r.File.Path) {
 		return query
 	}
-	return params.Join(params.Without(query, SecretParam), SecretParam+secret)
+
+	secret, isKnown := r.Fetcher.secrets.Get(r.SessionKey)
+	if !isKnown {
+		return query
+	}
+
+	return link.JoinQuery(WithoutSecret(query), secretParam+secret)
 }
 
-// KeepSecret stores the secret in a playlist that has opened a session.
-func (f *Fetcher) KeepSecret(key Key, entry []byte) {
+// WithoutSecret removes the secret of a session from a query.
+func WithoutSecret(query string) string { return link.WithoutParams(query, secretParam) }
+
+// keepSecret stores the secret in a playlist that has opened a session.
+func (r *Request) keepSecret(entry []byte) {
 	if secret := mediamtx.SessionOf(entry); secret != "" {
-		f.secrets.Add(key, secret)
+		r.Fetcher.secrets.Add(r.SessionKey, secret)
 	}
+}
+
+// takeSecret keeps the secret of a new session, and returns the playlist without any.
+func (r *Request) takeSecret(playlist []byte) []byte {
+	if link.IsEntry(r.File.Path) {
+		r.keepSecret(playlist)
+	}
+	if !r.HasSession() {
+		return playlist
+	}
+	return mediamtx.WithoutSession(playlist)
 }

@@ -1,25 +1,24 @@
 package fetch
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net/http"
-	"net/netip"
+	"net/url"
+	"path"
+	"slices"
 	"strings"
 	"time"
 
 	"srsx/lb"
-	"srsx/lb/jobs"
 	"srsx/proxy"
-	"srsx/proxy/http/hls/admit/session"
-	"srsx/proxy/http/hls/continuity"
-	"srsx/proxy/http/hls/link/filename"
-	"srsx/proxy/http/hls/link/params"
-	"srsx/proxy/http/hls/playlist"
+	"srsx/proxy/http/hls/admit"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/session/show"
+	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/transport/http1"
 )
 
@@ -29,90 +28,21 @@ import (
 // That needs one playlist of MPEG-TS segments at both origins. MediaMTX's other variants have fMP4 with the
 // sound in a playlist of its own, and a player chooses its tracks only when it starts.
 
-// Poll is a request for a playlist, by a viewer of a proxy or by a pull.
-type Poll struct {
-	Fetcher *Fetcher
-	Via     *session.Session
-	Tracked continuity.Request
-	Client  netip.Addr // zero for a pull
-	Hinted  bool       // a master playlist has led to it, so a redirect is of no use
-	ShowRef route.ShowRef
-
-	Show show.Show // of the response; set by Fetch
-}
-
-// pollRequest builds the request of a poll. As a field of Poll, it would move all that it uses to the heap.
-type pollRequest = func() *http1.OriginRequest
-
-// Fetch returns the result of direct, or a substitute, without the segments of earlier shows. If there are no others,
-// it waits for one: players end at a 404, also those that are admitted to both shows. The caller must close the response.
-func (p *Poll) Fetch(ctx context.Context, request pollRequest, direct func() (*http1.Response, lb.Origin, error)) (*http1.Response, lb.Origin, error) {
-	for began := time.Now(); ; {
-		response, origin, err := p.fetchOnce(ctx, request, direct)
-		if err != nil {
-			return nil, origin, err
-		}
-
-		p.Show = p.Fetcher.Streams.TakeShow(response, p.ShowRef)
-		p.Tracked.Show = p.Show.ID
-
-		status := response.Status
-		err = p.Fetcher.hideEarlierShows(response, p.Tracked, &origin, p.Show)
-		if err != nil {
-			response.Close()
-			return nil, origin, err
-		}
-
-		mayStartSoon := response.Status != status && !p.Show.IsOver && time.Since(began) < firstSegmentTimeout
-		if !mayStartSoon || p.Fetcher.HasFallback(p.Tracked, p.Via) {
-			return response, origin, nil
-		}
-
-		response.Close()
-		if !jobs.Sleep(ctx, firstSegmentInterval) {
-			return nil, origin, context.Cause(ctx)
-		}
-	}
-}
-
-func (p *Poll) fetchOnce(ctx context.Context, request pollRequest, direct func() (*http1.Response, lb.Origin, error)) (*http1.Response, lb.Origin, error) {
-	if p.Via.Substituted.Load() {
-		reader := p.reader(request(), p.Via.Origin())
-		if response := reader.reopenSubstitute(ctx, FirstPlaylistTimeout); response != nil {
-			return response, reader.Origin, nil
-		}
-	}
-
-	response, origin, err := direct()
-	if err != nil {
-		return nil, origin, err
-	}
-
-	next, err := p.replace(ctx, request, response, origin)
-	if next != response {
-		response.Close()
-	}
-	if err == nil && next.Status == http.StatusNotFound {
-		p.noteWaiting(origin)
-	}
-	return next, origin, err
-}
-
 // noteWaiting tells a drain that the player has had no playlist from its new origin yet.
 func (p *Poll) noteWaiting(at lb.Origin) {
 	last, hasPlayed := p.Via.Sources.Find(p.Tracked)
-	if hasPlayed && p.Via.FormerOrigin() != nil && last.ServedBy != at.ID {
+	if hasPlayed && p.Via.Former.Load() != nil && last.ServedBy != at.ID {
 		p.Via.NoteChangeover(proxy.ChangingOver)
 	}
 }
 
-func (p *Poll) reader(out *http1.OriginRequest, o lb.Origin) *Reader {
-	return &Reader{Source: session.NewSource(p.Tracked, out), fetcher: p.Fetcher, Origin: o, client: p.Client}
+func (p *Poll) reader(at lb.Origin) *reader {
+	return &reader{Source: p.source, fetcher: p.Fetcher, origin: at, client: p.Tracked.Client}
 }
 
 // replace returns what a player gets for an origin's response, which may be that response.
-func (p *Poll) replace(ctx context.Context, request pollRequest, response *http1.Response, o lb.Origin) (*http1.Response, error) {
-	isLost, err := p.hasLostPlaylist(request, response, o)
+func (p *Poll) replace(ctx context.Context, response *http1.Response, o lb.Origin) (*http1.Response, error) {
+	isLost, err := p.hasLostPlaylist(response, o)
 	if err != nil {
 		return nil, err
 	}
@@ -120,21 +50,21 @@ func (p *Poll) replace(ctx context.Context, request pollRequest, response *http1
 		return response, nil
 	}
 
-	last := p.Fetcher.FallbackForStatus(ctx, p.Tracked, route.FingerprintOf(o), http.StatusNotFound)
+	last := p.lastPlaylist(ctx, http.StatusNotFound)
 	if last == nil {
 		return response, nil
 	}
 
 	text := last[len(last)-1].Text
 	if m3u8.IsMaster(text) { // for a new viewer
-		if IsAtOtherAddress(response) && p.Fetcher.hasLeftAddress(ctx, o, request()) {
+		if isAtOtherAddress(response) && p.Fetcher.hasLeftAddress(ctx, o, p.out) {
 			return p.startAgain(response)
 		}
 		return response, nil
 	}
 
-	substitute, err := p.reader(request(), o).openSubstitute(ctx, text, FirstPlaylistTimeout)
-	if errors.Is(err, session.ErrOtherFormat) {
+	substitute, err := p.reader(o).openSubstitute(ctx, text, firstPlaylistTimeout)
+	if errors.Is(err, admit.ErrOtherFormat) {
 		if p.Via.Sources.Remove(p.Tracked) {
 			p.Via.NoteChangeover(proxy.Stranded)
 		}
@@ -150,10 +80,10 @@ func (p *Poll) replace(ctx context.Context, request pollRequest, response *http1
 }
 
 // hasLostPlaylist reports whether an origin may have the media playlist under another name.
-func (p *Poll) hasLostPlaylist(request pollRequest, response *http1.Response, o lb.Origin) (bool, error) {
+func (p *Poll) hasLostPlaylist(response *http1.Response, o lb.Origin) (bool, error) {
 	isMissing := response.Status == http.StatusNotFound
-	left := p.Via.FormerOrigin()
-	if !isMissing && !IsAtOtherAddress(response) && left == nil {
+	left := p.Via.Former.Load()
+	if !isMissing && !isAtOtherAddress(response) && left == nil {
 		return false, nil
 	}
 
@@ -161,15 +91,15 @@ func (p *Poll) hasLostPlaylist(request pollRequest, response *http1.Response, o 
 	if !profile.Known || profile.Playlists == kind.Either {
 		return false, nil
 	}
-	if IsAtOtherAddress(response) {
+	if isAtOtherAddress(response) {
 		return true, nil
 	}
 	if !isMissing {
 		return p.hasBecomeMaster(response)
 	}
 
-	suffix := suffixOf(p.Tracked.Stream, request().URL)
-	isOfMediaMTX := suffix != "" && suffix != filename.NamedPlaylist && suffix != filename.FolderPlaylist
+	suffix := suffixOf(p.Tracked.Stream, p.out.URL)
+	isOfMediaMTX := suffix != "" && suffix != link.NamedPlaylist && suffix != link.FolderPlaylist
 	return isOfMediaMTX && (profile.Playlists == kind.ByName || p.Via.HasChangedFormat(p.Fetcher.Streams)), nil
 }
 
@@ -177,14 +107,14 @@ func (p *Poll) hasLostPlaylist(request pollRequest, response *http1.Response, o 
 // after a move from nginx. The body can still be read afterwards.
 func (p *Poll) hasBecomeMaster(response *http1.Response) (bool, error) {
 	last, wasMedia := p.Via.Sources.Find(p.Tracked)
-	if !wasMedia || strings.Contains(last.URL.RawQuery, params.Context+"=") {
+	if !wasMedia || strings.Contains(last.URL.RawQuery, link.ContextParam+"=") {
 		return false, nil
 	}
 	if response.Status != http.StatusOK || response.Length <= 0 || response.Length > maxMaster {
 		return isCookieCheck(response), nil
 	}
 
-	text, err := playlist.Peek(response)
+	text, err := peekPlaylist(response)
 	return m3u8.IsMaster(text), err
 }
 
@@ -193,11 +123,216 @@ const maxMaster = 4 << 10
 
 // startAgain answers a player as a new viewer, and never with the last playlist.
 func (p *Poll) startAgain(response *http1.Response) (*http1.Response, error) {
-	if IsAtOtherAddress(response) {
+	if isAtOtherAddress(response) {
 		response.Status = http.StatusFound
 	}
-	if p.Hinted || response.Status >= http.StatusBadRequest {
-		return nil, session.ErrOtherFormat
+	followsMaster := !p.Hint.Stream.IsZero() // so a redirect is of no use
+	if followsMaster || response.Status >= http.StatusBadRequest {
+		return nil, admit.ErrOtherFormat
 	}
 	return response, nil
 }
+
+var errNoSubstitute = errors.New("the origin has no other playlist of the stream")
+
+// playlistLink leads to one of a stream's playlists at an origin.
+type playlistLink struct {
+	suffix string // what follows /app/name
+	query  string // it may hold the origin's session
+}
+
+// suffixOf returns what follows /app/name in the path of a playlist, or "" if no kind of origin has that name.
+func suffixOf(stream lb.Stream, file *url.URL) string {
+	if link.IsAddressOf(stream, file, link.NamedPlaylist) {
+		return link.NamedPlaylist
+	}
+
+	name := path.Base(file.Path)
+	if mediamtx.IsFolderFile(name) && link.IsAddressOf(stream, file, "/"+name) {
+		return "/" + name
+	}
+	return ""
+}
+
+// substituteKey keeps viewers apart, because each has its own session at the origin.
+func (r *reader) substituteKey() Key {
+	origin := route.FingerprintOf(r.origin)
+	return Digest(string(origin[:]), r.Tracked.Playlist, r.Tracked.Audience, r.Tracked.Context, r.client.String())
+}
+
+// reopenSubstitute reads the playlist that openSubstitute has found. It returns nil if that fails.
+func (r *reader) reopenSubstitute(ctx context.Context, timeout time.Duration) *http1.Response {
+	next, known := r.fetcher.substitutes.Get(r.substituteKey())
+	if !known {
+		return nil
+	}
+
+	response, err := r.followLink(ctx, next, nil, timeout)
+	if err != nil {
+		r.fetcher.substitutes.Remove(r.substituteKey())
+	}
+	return response
+}
+
+// openSubstitute finds the origin's media playlist as a new viewer does, and returns it with URIs that are
+// relative to the reader's address. The error is admit.ErrOtherFormat if it cannot follow the playlist last.
+// The timeout is for each request. The caller must close the response.
+func (r *reader) openSubstitute(ctx context.Context, last []byte, timeout time.Duration) (*http1.Response, error) {
+	query := link.WithoutParams(r.URL.RawQuery, link.ContextParam+"=", link.DirectivePrefix)
+	if mediamtx.HasSession(query) {
+		query = link.WithoutParams(query, secretParam)
+	}
+
+	for _, suffix := range r.entries() {
+		response, err := r.followLink(ctx, playlistLink{suffix, query}, last, timeout)
+		if !errors.Is(err, errNoSubstitute) {
+			return response, err
+		}
+	}
+	return nil, errNoSubstitute
+}
+
+// entries returns the suffixes at which a new viewer may start.
+func (r *reader) entries() []string {
+	stream := r.Tracked.Stream
+	profile := r.fetcher.Streams.ProfileOf(r.origin)
+	if !profile.Known || profile.Playlists == kind.Either || suffixOf(stream, &r.URL) == "" {
+		return nil
+	}
+	if profile.Playlists == kind.InFolder {
+		return []string{link.FolderPlaylist}
+	}
+
+	// The playlist in the folder may be that of a stream called "index", for which the viewer has no permission.
+	namesake := lb.Stream{VHost: stream.VHost, App: stream.App + "/" + stream.Name, Name: "index"}
+	if r.fetcher.Streams.IsPlaced(namesake) || len(r.fetcher.Streams.Finder.History(namesake)) > 0 {
+		return []string{link.NamedPlaylist}
+	}
+	return []string{link.NamedPlaylist, link.FolderPlaylist}
+}
+
+func (r *reader) followLink(ctx context.Context, next playlistLink, last []byte, timeout time.Duration) (*http1.Response, error) {
+	const maxSteps = 3 // two master playlists and the media playlist
+	own := suffixOf(r.Tracked.Stream, &r.URL)
+
+	for range maxSteps {
+		file := replaceSuffix(r.URL, own, next.suffix)
+		file.RawQuery = next.query
+		response, err := r.open(ctx, file, timeout)
+		if err != nil {
+			return nil, err
+		}
+
+		text, err := r.textOfSubstitute(response)
+		if err != nil {
+			response.Close()
+			return nil, err
+		}
+		if m3u8.IsMaster(text) {
+			response.Close()
+			next, err = next.onlyRendition(text, file.Path, own)
+			if err != nil {
+				return nil, err
+			}
+			continue
+		}
+		if isFragmented(text) || isFragmented(last) {
+			response.Close()
+			return nil, admit.ErrOtherFormat
+		}
+
+		r.fetcher.substitutes.Add(r.substituteKey(), next)
+		response.SetBody(prefixURIs(r.withinShow(ctx, text, &file), r.pathTo(next, own)))
+		if response.Length == 0 {
+			response.Status = http.StatusNotFound
+		}
+
+		return response, nil
+	}
+	return nil, errNoSubstitute
+}
+
+func (r *reader) textOfSubstitute(response *http1.Response) ([]byte, error) {
+	// Only a player that starts again can answer a challenge. But an origin that refuses the publisher too
+	// undoes the move, and then the player must still be there.
+	if IsDenial(response.Status) && r.hasTakenOver() {
+		return nil, admit.ErrOtherFormat
+	}
+	if response.Status != http.StatusOK {
+		return nil, errNoSubstitute
+	}
+	return peekPlaylist(response)
+}
+
+// hasTakenOver reports whether the origin is the stream's primary, and the move there is over.
+func (r *reader) hasTakenOver() bool {
+	placement, _, _ := r.fetcher.Streams.Finder.Lookup(r.Tracked.Stream)
+	isMoving := slices.ContainsFunc(placement.Copies, func(c lb.Copy) bool { return c.State == lb.Leaving })
+	return placement.Origin == r.origin.ID && !isMoving
+}
+
+// onlyRendition returns the link in the master playlist that l leads to, at the path file. own is the
+// suffix that the player polls.
+func (l playlistLink) onlyRendition(master []byte, file, own string) (playlistLink, error) {
+	if query := contextQuery(master, file); query != "" {
+		return playlistLink{l.suffix, query}, nil
+	}
+
+	var links []playlistLink
+	for line := range m3u8.Lines(string(master)) {
+		if uri, _ := uriOf(line); uri != "" {
+			name, query, _ := strings.Cut(uri, "?")
+			links = append(links, playlistLink{"/" + name, query})
+		}
+	}
+
+	if slices.ContainsFunc(links, func(other playlistLink) bool { return other.suffix == own }) {
+		return l, errNoSubstitute // the origin is about to have the playlist itself
+	}
+	if len(links) != 1 || l.suffix != link.FolderPlaylist || !link.PlainName.MatchString(links[0].suffix[1:]) {
+		return l, admit.ErrOtherFormat
+	}
+	return links[0], nil
+}
+
+// pathTo returns the relative path from the folder of the suffix own to that of a link.
+func (r *reader) pathTo(next playlistLink, own string) string {
+	if (own == link.NamedPlaylist) == (next.suffix == link.NamedPlaylist) {
+		return ""
+	}
+	if own != link.NamedPlaylist {
+		return "../"
+	}
+	return "./" + strings.TrimSuffix(path.Base(r.URL.EscapedPath()), link.NamedPlaylist) + "/"
+}
+
+// prefixURIs puts a folder before each relative URI of a playlist.
+func prefixURIs(text []byte, folder string) (out []byte) {
+	for line := range m3u8.Lines(string(text)) {
+		uri, at := uriOf(line)
+		out = append(out, line.Raw[:at]...)
+
+		u, err := link.ParseURI(uri)
+		if uri != "" && err == nil && !u.IsAbs() && !strings.HasPrefix(uri, "/") {
+			out = append(out, folder...)
+		}
+		out = append(out, line.Raw[at:]...)
+	}
+	return out
+}
+
+// uriOf returns the URI in a line and its offset in line.Raw, or "".
+func uriOf(line m3u8.Line) (uri string, offset int) {
+	if line.IsURI() {
+		return line.Text, line.Start
+	}
+
+	for a := range m3u8.Attributes(line.Value) {
+		if a.Name == "URI" && a.Quoted {
+			return a.Value, line.Start + len(line.Text) - len(line.Value) + a.Start
+		}
+	}
+	return "", 0
+}
+
+func isFragmented(text []byte) bool { return bytes.Contains(text, []byte("#EXT-X-MAP:")) }

@@ -7,7 +7,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/http/hls/link/filename"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/session/identify"
 )
 
@@ -49,14 +49,6 @@ func (r *File) PlayByName() proxy.Request {
 	return play
 }
 
-// streamOfOwnPlaylist returns the stream of PlayByName for a playlist. A published one needs no resolving.
-func (r *File) streamOfOwnPlaylist(named *identify.Target) lb.Stream {
-	if stream := r.streams.streamOfPlaylist(*named); r.streams.IsPublished(stream) {
-		return stream
-	}
-	return r.PlayByName().Stream
-}
-
 // asFileOf returns the spelling of a request for a file of owner.
 func asFileOf(owner lb.Stream, named identify.Target) proxy.Spelling {
 	spelling := proxy.Spelling{Written: owner, Unlisted: named.Unlisted, Unclear: named.Unclear}
@@ -85,7 +77,7 @@ func (s *Streams) ownerOfSegment(named identify.Target) lb.Stream {
 	if !named.Folder.IsZero() {
 		return stream
 	}
-	if file := named.Stream.Name + named.Ext; filename.MayBeRecording(file) && (!placed || recordingName.MatchString(file)) {
+	if file := named.Stream.Name + named.Ext; link.MayBeRecording(file) && (!placed || recordingName.MatchString(file)) {
 		owner, isTold := ownerOfRecording(named)
 		if isTold && owner.Name != stream.Name {
 			return owner
@@ -99,7 +91,7 @@ func (s *Streams) ownerOfSegment(named identify.Target) lb.Stream {
 		return folder
 	}
 
-	stream.Name = cmp.Or(filename.SegmentSuffix.ReplaceAllString(stream.Name, ""), stream.Name)
+	stream.Name = cmp.Or(link.SegmentSuffix.ReplaceAllString(stream.Name, ""), stream.Name)
 	return stream
 }
 

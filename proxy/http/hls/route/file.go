@@ -3,12 +3,16 @@
 package route
 
 import (
+	"errors"
+	"hash/maphash"
+	"net/http"
 	"net/url"
+	"strings"
+	"time"
 
 	"srsx/lb"
-	"srsx/proxy/http/hls/link/filename"
-	"srsx/proxy/http/hls/link/hint"
-	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/http1"
 )
@@ -18,9 +22,9 @@ import (
 type File struct {
 	*http1.Request
 
-	Key        hint.Key
-	Params     params.Query
-	Hint       hint.Hint
+	Key        link.Key
+	Params     link.Query
+	Hint       link.Hint
 	Stream     lb.Stream // that the viewer's session and permission are for
 	IsPlaylist bool
 	Hinted     bool // it has a valid hint
@@ -39,23 +43,28 @@ type File struct {
 }
 
 func (s *Streams) newFile(from *http1.Request) File {
-	return File{Request: from, streams: s, Key: s.HintKey(), Params: params.Query(from.URL.RawQuery)}
+	return File{Request: from, streams: s, Key: s.HintKey(), Params: link.Query(from.URL.RawQuery)}
 }
 
 // Route identifies a request. The error is [ErrNotHLS], [ErrNoSegment] or that of a malformed address. The
 // file can be read by its name even then.
-func (s *Streams) Route(from *http1.Request) (File, error) {
-	file := s.newFile(from)
-	err := file.route()
-	return file, err
-}
+func (s *Streams) Route(from *http1.Request) (File, error) { return s.newFile(from).route() }
 
 // RouteFile is Route for a request that looked like one for a live stream, until upstream sent a file.
 func (s *Streams) RouteFile(from *http1.Request) (File, error) {
 	file := s.newFile(from)
 	file.IsFile = true
-	err := file.route()
-	return file, err
+
+	return file.route()
+}
+
+func (r File) route() (File, error) {
+	err := r.identify()
+	if !r.Hinted && !r.IsPlaylist && link.KindOf(r.URL.Path) != link.UnknownKind {
+		err = r.identifyUnlisted(err)
+	}
+
+	return r, err
 }
 
 // RouteStatic identifies a request for a file in this peer's own folder. Its name decides, and not the way in
@@ -67,7 +76,7 @@ func (s *Streams) RouteStatic(from *http1.Request, name string) File {
 
 	file := s.newFile(&asFile)
 	file.isStatic = true
-	file.IsPlaylist = filename.KindOf(name) == filename.Playlist
+	file.IsPlaylist = link.KindOf(name) == link.Playlist
 	file.Hint, file.Hinted = file.readHint()
 	file.Hinted = file.Hinted && file.Hint.Fresh
 
@@ -78,10 +87,129 @@ func (s *Streams) RouteStatic(from *http1.Request, name string) File {
 	return file
 }
 
-func (r *File) route() error {
-	err := r.identify()
-	if r.Hinted || r.IsPlaylist || filename.KindOf(r.URL.Path) == filename.Unknown {
+// Errors of [Streams.Route].
+var (
+	ErrNotHLS    = errors.New("not an HLS request")
+	ErrNoSegment = proxy.Refusal{Status: http.StatusNotFound, Reason: "no stream has this segment"}
+
+	errUnknownOwner = proxy.Refusal{
+		Status: http.StatusForbidden, Reason: "ambiguous address: the name of this recording does not tell its stream",
+	}
+)
+
+// identify finds the request's stream. A hint names it, whatever the file is called. Without
+// one, the name and the placements decide.
+func (r *File) identify() error {
+	s := r.streams
+	kind := link.KindOf(r.URL.Path)
+	r.IsPlaylist = kind == link.Playlist
+	r.Hint, r.Hinted = r.readHint()
+	switch {
+	case kind == link.Live, kind == link.UnknownKind && !r.Hinted:
+		return ErrNotHLS
+	case r.Hinted:
+		r.Stream = r.Hint.Stream
+		return nil
+	case r.IsPlaylist:
+		return r.identifyPlaylist()
+	}
+
+	named, err := r.Named()
+	found := false
+	if err == nil {
+		r.Stream, found = s.guessStream(named)
+	}
+
+	mayBeLive := kind == link.LiveOrSegment && !r.Params.Has(link.ContextParam)
+	switch {
+	case mayBeLive && !found, mayBeLive && s.IsPlaced(named.Stream):
+		return ErrNotHLS
+	case !found:
+		return ErrNoSegment
+	}
+	return nil
+}
+
+// addressTTL is how long the stream at a playlist's plain address counts as known. A crowd asks for the same few,
+// and admission reads the address again for each new viewer.
+const addressTTL = 50 * time.Millisecond
+
+var addressSeed = maphash.MakeSeed() //nolint:gochecknoglobals // a constant
+
+// address is the address of a playlist, with its stream. It is immutable.
+type address struct {
+	host, path string
+	stream     lb.Stream
+	expires    time.Time
+}
+
+// identifyPlaylist sets the stream of PlayByName.
+func (r *File) identifyPlaylist() error {
+	const maxPlainQuery = 1 << 10 // bytes
+
+	s := r.streams
+	query := r.URL.RawQuery
+	isPlain := r.URL.RawPath == "" && len(query) < maxPlainQuery && !strings.Contains(query, "vhost") && !strings.Contains(query, "domain")
+
+	slot := &s.addresses[maphash.String(addressSeed, r.URL.Path)%uint64(len(s.addresses))]
+	if last := slot.Load(); isPlain && last != nil && last.host == r.Host && last.path == r.URL.Path && time.Until(last.expires) > 0 {
+		r.Stream = last.stream
+		return nil
+	}
+
+	named, err := r.Named()
+	if err != nil {
 		return err
 	}
-	return r.identifyUnlisted(err)
+
+	r.Stream = s.streamOfPlaylist(named)
+	if !s.IsPublished(r.Stream) { // a published one needs no resolving
+		r.Stream = r.PlayByName().Stream
+	}
+
+	isOfHost := r.Stream == named.Stream && r.Stream.VHost == s.VHosts.Of(r.Host) // so no query has had a part in it
+	if isPlain && isOfHost && s.IsPlaced(r.Stream) {
+		slot.Store(&address{host: r.Host, path: r.URL.Path, stream: r.Stream, expires: time.Now().Add(addressTTL)})
+	}
+
+	return nil
+}
+
+// Named reads the request's URL as the address of a stream, once. Do not change the result's slices.
+func (r *File) Named() (identify.Target, error) {
+	if !r.hasTarget {
+		r.target, r.targetErr = r.streams.VHosts.Identify(identify.HTTP{Host: r.Host, URL: r.URL})
+		r.hasTarget = true
+	}
+	return r.target, r.targetErr
+}
+
+// readHint verifies the request's hint, in either form.
+func (r *File) readHint() (link.Hint, bool) {
+	encoded := r.Params.Get(link.HintParam)
+	if encoded == "" {
+		return link.Hint{}, false
+	}
+
+	now := time.Now()
+	h, ok := r.Key.Verify(encoded, r.URL.Path, now)
+	if ok {
+		return h, true
+	}
+
+	h, ok = r.Key.VerifyShort(encoded, r.URL.Path, now)
+	if !ok {
+		return link.Hint{}, false
+	}
+	if origin, found := r.streams.origins.FindShort(h.Origin.Short(), r.streams.Finder, now); found {
+		h.Origin = FingerprintOf(origin)
+	}
+	return h, true
+}
+
+// IsOfOtherStream reports whether a file at the request's host belongs to another published stream.
+func (r *File) IsOfOtherStream(file, query string) bool {
+	target := &http.Request{Host: r.Host, URL: &url.URL{Path: file, RawQuery: link.QueryForOrigin(query)}}
+	other := r.streams.StreamOf(&http1.Request{Request: target})
+	return r.streams.IsPublished(other) && other != r.Stream
 }

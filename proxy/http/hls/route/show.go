@@ -9,6 +9,7 @@ import (
 )
 
 // ShowField names the show of a response to an edge, which may be outside the cluster; see [show.Show.String].
+// In a request, it says that the edge checks shows.
 const ShowField = "X-Srsx-Show"
 
 // ShowRef leads to the shows that a file may belong to. The zero value leads to none.
@@ -24,10 +25,12 @@ func (s *Streams) LatestShow(of ShowRef) show.Show {
 	}
 
 	latest := s.Shows.Latest(of.stream)
-	latest.IsOver = latest.ID != "" && !s.IsPublished(of.stream)
+	latest.IsOver = latest.IsOver && !s.IsPublished(of.stream)
 
 	return latest
 }
+
+func (s *Streams) hasShow(stream lb.Stream) bool { return s.Shows.Latest(stream) != show.Show{} }
 
 // TakeShow returns the show of a response, and removes [ShowField]. Call it after the response has arrived: the
 // next show may have begun during the request.
@@ -55,8 +58,7 @@ func (r *File) ShowRefOf(source lb.Stream) ShowRef {
 // another stream at this address.
 func (r *File) streamWithShows(source lb.Stream) lb.Stream {
 	s := r.streams
-	hasShow := func(stream lb.Stream) bool { return s.Shows.Latest(stream).ID != "" }
-	if s.Shows == nil || hasShow(source) {
+	if s.Shows == nil || s.hasShow(source) {
 		return source
 	}
 
@@ -66,7 +68,7 @@ func (r *File) streamWithShows(source lb.Stream) lb.Stream {
 		candidates = slices.Concat(candidates, play.Aliases, play.Forms, s.InOtherApps(r.Stream))
 	}
 
-	at := slices.IndexFunc(candidates, hasShow)
+	at := slices.IndexFunc(candidates, s.hasShow)
 	if at < 0 {
 		return source
 	}

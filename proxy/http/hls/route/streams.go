@@ -4,11 +4,12 @@ import (
 	"context"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"srsx/lb"
-	"srsx/proxy/http/hls/link/filename"
-	"srsx/proxy/http/hls/link/hint"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/origin/fingerprint"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
@@ -18,13 +19,14 @@ import (
 type Streams struct {
 	Finder  Finder
 	VHosts  identify.VHosts
-	HintKey func() hint.Key // may change when the peer joins its cluster
+	HintKey func() link.Key // may change when the peer joins its cluster
 	Guarded func() bool     // reports whether viewers need permission
 	Shows   *show.Register
 	IsEdge  bool // the peer has a cache, and knows only the streams that it has been asked for
 
-	origins fingerprint.Index
-	apps    atomic.Pointer[appList]
+	origins   fingerprint.Index
+	apps      atomic.Pointer[appList]
+	addresses [256]atomic.Pointer[address] // by a hash of the path
 }
 
 // Finder looks up placements and origins without placing a stream.
@@ -40,7 +42,7 @@ type Finder interface {
 func (s *Streams) StreamOf(from *http1.Request) lb.Stream {
 	r := s.newFile(from)
 	err := r.identify()
-	if err == nil || filename.KindOf(r.URL.Path) == filename.Unknown {
+	if err == nil || link.KindOf(r.URL.Path) == link.UnknownKind {
 		return r.Stream
 	}
 	named, _ := r.Named() // an error leaves zero
@@ -130,4 +132,33 @@ func (s *Streams) IsPlaced(stream lb.Stream) bool {
 func (s *Streams) IsPublished(stream lb.Stream) bool {
 	placement, _, _ := s.Finder.Lookup(stream)
 	return placement.Publishing
+}
+
+// ProfileOf returns the profile of an origin, or of a peer of the cluster that stands for one.
+func (s *Streams) ProfileOf(o lb.Origin) kind.Profile {
+	if _, isOrigin := s.Finder.Origin(o.ID); !isOrigin {
+		return kind.Profile{Dialect: kind.Dialect{Playlists: kind.Either}}
+	}
+	return s.VHosts.OriginProfile(o)
+}
+
+// FingerprintOf returns the name that hints have for an origin's incarnation.
+func FingerprintOf(o lb.Origin) fingerprint.Full { return fingerprint.Of(o.ID, o.Incarnation) }
+
+// FindOrigin returns the registered origin with a fingerprint.
+func (s *Streams) FindOrigin(f fingerprint.Full) (lb.Origin, bool) {
+	return s.origins.Find(f, s.Finder, time.Now())
+}
+
+// IsUp reports whether an incarnation of an origin is registered and not down.
+func (s *Streams) IsUp(f fingerprint.Full) bool {
+	o, found := s.FindOrigin(f)
+	status, _ := s.Finder.Origin(o.ID)
+	return found && status.State != lb.Down
+}
+
+// HostsOf returns the HTTP endpoints of an incarnation of an origin, if it is registered. Do not change them.
+func (s *Streams) HostsOf(f fingerprint.Full) []string {
+	origin, _ := s.FindOrigin(f)
+	return origin.Endpoints.HTTP
 }

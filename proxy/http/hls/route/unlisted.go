@@ -8,8 +8,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/http/hls/link/filename"
-	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/session/identify"
 )
 
@@ -43,7 +42,7 @@ func (r *File) identifyUnlisted(err error) error {
 		return err
 	}
 
-	mayExist := r.IsRecording || s.IsEdge || isPlaced || filename.MayBeRecording(file)
+	mayExist := r.IsRecording || s.IsEdge || isPlaced || link.MayBeRecording(file)
 	if !mayExist {
 		return ErrNoSegment
 	}
@@ -54,11 +53,23 @@ func (r *File) identifyUnlisted(err error) error {
 
 // cannotBeLive reports whether a name with the extension of a live stream is surely a segment's.
 func (r *File) cannotBeLive(named identify.Target) bool {
-	if filename.KindOf(r.URL.Path) != filename.LiveOrSegment {
+	if link.KindOf(r.URL.Path) != link.LiveOrSegment {
 		return false
 	}
-	hasForeignHint := r.Params.Has(params.Hint) && filename.SeriesOf(r.URL.Path).Numbered // a peer with another key has listed it
-	return r.IsFile || hasForeignHint || !named.Folder.IsZero()
+	hasForeignHint := r.Params.Has(link.HintParam) && link.SeriesOf(r.URL.Path).Numbered // a peer with another key has listed it
+	if r.IsFile || hasForeignHint || !named.Folder.IsZero() {
+		return true
+	}
+
+	// Between two shows a stream may have no placement, and its origin would send an old segment as a live stream.
+	s := r.streams
+	if !s.Guarded() || s.IsPublished(named.Stream) {
+		return false
+	}
+
+	owner := s.ownerOfSegment(named)
+
+	return owner != named.Stream && s.hasShow(owner) && !s.hasShow(named.Stream)
 }
 
 // ownerOfRecording returns the stream of app/name.mp4, app/name.1700000000000.mp4 or
@@ -73,7 +84,7 @@ func ownerOfRecording(named identify.Target) (owner lb.Stream, ok bool) {
 	}
 
 	if !dateOrTime.MatchString(owner.Name) {
-		return owner, len(folders) == 1 && !filename.SegmentSuffix.MatchString(owner.Name)
+		return owner, len(folders) == 1 && !link.SegmentSuffix.MatchString(owner.Name)
 	}
 
 	for len(folders) > 0 && dateOrTime.MatchString(folders[len(folders)-1]) {
@@ -87,7 +98,7 @@ func ownerOfRecording(named identify.Target) (owner lb.Stream, ok bool) {
 // guardRecording widens the request for a recording to all streams that may have made it.
 func (r *File) guardRecording(play proxy.Request, named identify.Target) proxy.Request {
 	s := r.streams
-	if !filename.MayBeRecording(r.URL.Path) || !named.Folder.IsZero() || r.isStatic {
+	if !link.MayBeRecording(r.URL.Path) || !named.Folder.IsZero() || r.isStatic {
 		return play
 	}
 

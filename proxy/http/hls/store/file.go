@@ -1,7 +1,6 @@
 package store
 
 import (
-	"bytes"
 	"context"
 	"io"
 	"net/http"
@@ -11,15 +10,13 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/http/hls/fetch"
 	"srsx/proxy/http/hls/route"
-	"srsx/proxy/http/hls/store/cache"
 	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 
 // Item is a body in the store.
-type Item = cache.Item[any]
+type Item = CacheItem[any]
 
 // File is a listed segment, map or key that its origin gives to a viewer without a cookie or a login.
 type File struct {
@@ -33,7 +30,7 @@ type File struct {
 	sequence int           // the origin's number
 	target   time.Duration // of its playlist; 0 in a handoff
 	shelf    *shelf        // may be nil
-	reader   *source
+	reader   *Listing      // without its text; it has the origin, and how that was asked
 	address  *url.URL
 	expires  time.Time // guarded by Store.mu
 	held     int64     // guarded by Store.mu: bytes; see hold
@@ -46,6 +43,11 @@ type File struct {
 	isOnlyHere atomic.Bool // its origin has other media under that name, or none; reader and address may be nil
 	wasDown    atomic.Bool // its origin has been down since the download
 	isTaken    atomic.Bool
+}
+
+// Get implements [Getter].
+func (f *File) Get(ctx context.Context, byteRange string) (*http1.Response, error) {
+	return f.store.Client.Do(ctx, nil, f.reader.Origin.Endpoints.HTTP[0], f.reader.Request(*f.address, f.reader.Origin, f.store.Client.Timeout, byteRange))
 }
 
 // Size returns the bytes of the file's texts, which the cache counts.
@@ -152,6 +154,9 @@ func (f *File) MayStandIn(viewer Viewer) bool {
 	return f.Created.Sub(viewer.ListedAt(f.reader.Tracked.Playlist, f.key.Show)) < 3*f.target
 }
 
+// goneTimeout is how long a viewer waits for the answer of [File.IsGone].
+const goneTimeout = 2 * time.Second
+
 // IsGone tells why a viewer's request has failed. An origin may also refuse a viewer with 404, or by closing the
 // connection. The file is gone only if the request that had brought it now fails too.
 func (f *File) IsGone(ctx context.Context) bool {
@@ -159,7 +164,10 @@ func (f *File) IsGone(ctx context.Context) bool {
 		return true
 	}
 
-	response, err := f.reader.get(ctx, *f.address, fetch.FirstPlaylistTimeout)
+	asking, cancel := context.WithTimeout(ctx, goneTimeout)
+	defer cancel()
+
+	response, err := f.Get(asking, "")
 	if err != nil {
 		return ctx.Err() == nil
 	}
@@ -178,16 +186,24 @@ func (f *File) Replace(body []byte) { f.store.put(f.key, f.Stream, f.Header.Get(
 
 // put stores a file that no origin has.
 func (s *Store) put(key fileKey, stream lb.Stream, contentType string, body []byte) {
-	s.mu.Lock()
-	f := s.add(key, stream)
+	f := &File{Stream: stream, store: s, key: key}
 	f.isOnlyHere.Store(true)
+
+	s.mu.Lock()
+	s.add(f)
 	s.mu.Unlock()
 
 	defer close(f.done)
 
 	f.Header.Add("Content-Type", contentType)
-	_, err := s.Cache.Put(f.item, f, int64(len(body)), bytes.NewReader(body))
-	f.finish(err)
+	f.finish(s.Cache.Put(s.ctx, f.item, func(_ context.Context, item *Item, _ any) error {
+		err := item.Begin(f, int64(len(body)), 0)
+		if err == nil {
+			_, err = item.Write(body)
+		}
+
+		return err
+	}))
 }
 
 // ReadAll returns a copy of a complete body, or nil if the store has needed its room.

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"strings"
 
-	"srsx/proxy/http/hls/store/cache"
 	"srsx/proxy/transport/http1"
 )
 
@@ -42,7 +41,7 @@ type rangeWriter struct {
 	http.ResponseWriter
 
 	to   *http1.Writer
-	body *cache.Reader
+	body *BodyReader
 	err  error // ServeContent drops it
 }
 
@@ -55,7 +54,7 @@ func (w *rangeWriter) ReadFrom(from io.Reader) (int64, error) {
 }
 
 // SendBody sends size bytes of a cached body, which may still be arriving.
-func SendBody(w *http1.Writer, body *cache.Reader, size int64) error {
+func SendBody(w *http1.Writer, body *BodyReader, size int64) error {
 	for size > 0 && w.HasBody() {
 		piece, err := body.Next(size)
 		if err != nil {

@@ -8,9 +8,8 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/http/hls/admit/session"
-	"srsx/proxy/http/hls/continuity"
-	"srsx/proxy/http/hls/link/params"
+	"srsx/proxy/http/hls/admit"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/session/show"
 )
@@ -60,11 +59,11 @@ func (k shelfKey) share(limit int64) int64 {
 
 // Listing is a media playlist that an origin has sent.
 type Listing struct {
-	session.Source
+	admit.Source
 
 	Origin lb.Origin
 	// Section has the origin's text and fingerprint, and the run in which viewers get its segments.
-	Section continuity.Section
+	Section link.Section
 }
 
 // Keep starts to download the new files of a published stream's playlist. It is cheap for a known version.
@@ -73,13 +72,14 @@ func (s *Store) Keep(l *Listing) {
 	last := text[bytes.LastIndexByte(text, '\n')+1:]
 	name, query, _ := bytes.Cut(last, []byte("?"))
 
-	isKeptUpstream := bytes.Contains(query, []byte(params.Hint+"="))
-	if isKeptUpstream || m3u8.IsMaster(text) || !s.Streams.IsPublished(l.Tracked.Stream) {
+	isKeptUpstream := bytes.Contains(query, []byte(link.HintParam+"="))
+	isLive := l.Tracked.Show != "" || s.Streams.IsPublished(l.Tracked.Stream) // a show's last segment follows its end
+	if isKeptUpstream || m3u8.IsMaster(text) || !isLive {
 		return
 	}
 
 	key := shelfKey{playlist: l.Tracked.Playlist, vhost: s.vhostOf(l.Host), show: l.Tracked.Show}
-	isOnlyContext := bytes.HasPrefix(query, []byte(params.Context+"=")) && !slices.Contains(query, '&')
+	isOnlyContext := bytes.HasPrefix(query, []byte(link.ContextParam+"=")) && !slices.Contains(query, '&')
 	if len(query) > 0 && !isOnlyContext {
 		key.audience = l.Tracked.Audience
 		key.client = l.Tracked.Client
@@ -122,7 +122,7 @@ func (s *Store) watch(key shelfKey, l *Listing, end uint32) *shelf {
 }
 
 // startRun leaves a shelf's files to expire. An origin that starts again writes other media under their names.
-func (s *Store) startRun(sh *shelf, next continuity.Section) {
+func (s *Store) startRun(sh *shelf, next link.Section) {
 	for _, f := range s.files {
 		if f.shelf == sh && f.key.Origin == next.Origin {
 			f.isOnlyHere.Store(true)

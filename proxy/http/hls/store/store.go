@@ -17,11 +17,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/http/hls/continuity"
-	"srsx/proxy/http/hls/link/hint"
-	"srsx/proxy/http/hls/link/params"
-	"srsx/proxy/http/hls/playlist"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
-	"srsx/proxy/http/hls/store/cache"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
@@ -37,7 +34,7 @@ const DefaultSize = 256 << 20
 type Config struct {
 	Streams *route.Streams
 	Client  *http1.Client
-	Space   cache.Config
+	Space   Space
 	Hold    time.Duration // least time for which a playlist counts as watched after its last request
 }
 
@@ -46,7 +43,7 @@ type Store struct {
 	Config
 
 	// Cache has the bodies. An item's metadata is a *File, or whatever an edge stores.
-	Cache *cache.Cache[any]
+	Cache *Cache[any]
 
 	ctx    context.Context //nolint:containedctx // downloads outlive requests and sessions
 	cancel context.CancelFunc
@@ -72,7 +69,7 @@ type fileKey struct {
 func New(config Config) *Store {
 	config.Space.Size = cmp.Or(config.Space.Size, min(DefaultSize, debug.SetMemoryLimit(-1)/4))
 
-	s := &Store{Config: config, Cache: cache.New[any](config.Space), files: make(map[fileKey]*File), shelves: make(map[shelfKey]*shelf)}
+	s := &Store{Config: config, Cache: NewCache[any](config.Space), files: make(map[fileKey]*File), shelves: make(map[shelfKey]*shelf)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 
 	return s
@@ -88,33 +85,33 @@ func (s *Store) vhostOf(host string) string {
 
 // resolve returns the key and the address of a URI in a playlist. The address is nil if it leads to another host.
 func (s *Store) resolve(in continuity.Request, origin fingerprint.Full, run int, uri string) (fileKey, *url.URL) {
-	base, err := playlist.ParseURI(in.Path)
+	base, err := link.ParseURI(in.Path)
 	if err != nil {
 		return fileKey{}, nil
 	}
 
-	link, err := playlist.ParseURI(strings.Clone(uri)) // else it keeps the whole playlist in memory
+	target, err := link.ParseURI(strings.Clone(uri)) // else it keeps the whole playlist in memory
 	if err != nil {
 		return fileKey{}, nil
 	}
 
-	isRelative := link.Host == "" && link.Scheme == ""
-	if !isRelative && !http1.HasHost(link, in.Host) && !http1.HasHost(link, s.Streams.HostsOf(origin)...) {
+	isRelative := target.Host == "" && target.Scheme == ""
+	if !isRelative && !http1.HasHost(target, in.Host) && !http1.HasHost(target, s.Streams.HostsOf(origin)...) {
 		return fileKey{}, nil
 	}
 
-	u := base.ResolveReference(&url.URL{Path: link.Path, RawPath: link.RawPath, RawQuery: link.RawQuery})
+	u := base.ResolveReference(&url.URL{Path: target.Path, RawPath: target.RawPath, RawQuery: target.RawQuery})
 
-	return fileKey{origin, s.vhostOf(in.Host), u.Path, params.OfResource(params.WithRun(u.RawQuery, run)), in.Show}, u
+	return fileKey{origin, s.vhostOf(in.Host), u.Path, link.QueryOfResource(link.WithRun(u.RawQuery, run)), in.Show}, u
 }
 
 // Find returns the file that a link leads to, or nil. It may still be arriving.
-func (s *Store) Find(h hint.Hint, host, path, query string) *File {
+func (s *Store) Find(h link.Hint, host, path, query string) *File {
 	if !h.Fresh {
 		return nil
 	}
 
-	return s.find(fileKey{h.Origin, s.vhostOf(host), path, params.OfResource(query), h.Show})
+	return s.find(fileKey{h.Origin, s.vhostOf(host), path, link.QueryOfResource(query), h.Show})
 }
 
 // Has implements [continuity.Store].
@@ -131,20 +128,20 @@ func (s *Store) find(key fileKey) *File {
 	return s.files[key]
 }
 
-// add returns a new file in place of any other with its key. s.mu is held.
-func (s *Store) add(key fileKey, stream lb.Stream) *File {
-	if old := s.files[key]; old != nil {
+// add puts a new file in place of any other with its key. s.mu is held.
+func (s *Store) add(f *File) {
+	if old := s.files[f.key]; old != nil {
 		s.remove(old)
 	}
 
 	s.added++
-	f := &File{
-		Stream: stream, Created: time.Now(), store: s, key: key, item: strconv.Itoa(s.added), expires: time.Now().Add(TTL),
-		wanted: make(chan struct{}, 1), done: make(chan struct{}),
-	}
-	s.files[key] = f
+	s.files[f.key] = f
 
-	return f
+	f.item = strconv.Itoa(s.added)
+	f.Created = time.Now()
+	f.expires = f.Created.Add(TTL)
+	f.wanted = make(chan struct{}, 1)
+	f.done = make(chan struct{})
 }
 
 // remove frees a file. Its readers may go on. s.mu is held.

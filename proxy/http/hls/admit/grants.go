@@ -1,0 +1,73 @@
+package admit
+
+import (
+	"hash/maphash"
+	"sync"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/session/show"
+)
+
+// Grant is a request that the rules and hooks have allowed within a session.
+type Grant struct {
+	Stream lb.Stream
+	Host   string
+	File   string
+	Query  string
+	Show   show.ID
+	Kind   GrantKind
+}
+
+// GrantKind says why a request was allowed.
+type GrantKind int
+
+// Kinds of grants.
+const (
+	ByName     GrantKind = iota // the viewer's parameters allow the file
+	BySession                   // no other stream has a claim to the file's series
+	ByLink                      // the rules allow a playlist with a hint; the hooks were not asked
+	ByRedirect                  // the parameters allow the stream at its other address
+	ToShow                      // they were allowed while the show was on air
+	AfterShow                   // they were allowed after its end, which is enough for a recording
+	ByOrigin                    // the origin has sent a playlist to this user agent
+)
+
+// GrantSet holds the hashes of a session's grants. It is safe for concurrent use.
+type GrantSet struct {
+	mu    sync.Mutex // guards the rest
+	seed  maphash.Seed
+	known map[uint64]int64 // when each was last added, in Unix milliseconds
+}
+
+// Has reports whether the set has a grant.
+func (g *GrantSet) Has(key Grant) bool { return !g.addedAt(key).IsZero() }
+
+// addedAt returns when a grant was last added, or zero.
+func (g *GrantSet) addedAt(key Grant) time.Time {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	if g.known == nil {
+		return time.Time{}
+	}
+
+	at, ok := g.known[maphash.Comparable(g.seed, key)]
+	if !ok {
+		return time.Time{}
+	}
+
+	return time.UnixMilli(at)
+}
+
+// Add adds a grant. A full set forgets all others.
+func (g *GrantSet) Add(key Grant) {
+	const maxGrants = 1 << 14 // then the hooks are asked again
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.known == nil || len(g.known) >= maxGrants {
+		g.seed = maphash.MakeSeed()
+		g.known = make(map[uint64]int64)
+	}
+	g.known[maphash.Comparable(g.seed, key)] = time.Now().UnixMilli()
+}

@@ -1,0 +1,177 @@
+package admit
+
+import (
+	"context"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/session/follow"
+	"srsx/proxy/transport/http1"
+)
+
+// Session is the session of a viewer, or of an edge's pull.
+type Session struct {
+	proxy.Session
+
+	opened  chan struct{} // closed once Session or err is set
+	err     error
+	cancel  context.CancelFunc
+	Key     SessionKey
+	started time.Time
+	hold    atomic.Int64 // its life after the last request, as a time.Duration
+
+	Served atomic.Bool // a file has come through it
+
+	// See follow.
+	Sources   SourceSet
+	Former    atomic.Pointer[lb.Origin] // the origin before this one
+	Published atomic.Bool               // its stream has had a publisher at a peer
+	follower  *follow.Follower
+	recovered atomic.Bool // the router has just chosen its origin
+
+	Substituted atomic.Bool // it has had a substitute for a playlist
+	HasManifest atomic.Bool // it has had one of DASH
+
+	// Viewers only.
+	LastContext atomic.Pointer[string] // the last hls_ctx that was removed from its segments' URIs
+	Grants      GrantSet
+	Admitted    atomic.Bool // by more than the link of a segment
+	Unlinked    atomic.Bool // it has loaded a playlist whose segments have no links
+	downloads   downloads
+	counted     atomic.Bool // in a pull's joined
+	slot        *proxy.Slot // of its list
+
+	// Pulls only.
+	joined       atomic.Int64 // viewers so far
+	WrongGuesses *rate.Limiter
+
+	// Guarded by Table.mu.
+	requests int           // running
+	lastUsed time.Duration // since started
+	marks    Marks
+	next     *Session // at the same address
+}
+
+// idleLocked returns the time since the last request ended. The caller holds Table.mu.
+func (s *Session) idleLocked(now time.Time) time.Duration {
+	if s.requests > 0 {
+		return 0
+	}
+	return now.Sub(s.started) - s.lastUsed
+}
+
+// NoteServed records that a file has come through the session.
+func (s *Session) NoteServed() {
+	if !s.Served.Load() { // a load is cheaper than a store that all cores must see
+		s.Served.Store(true)
+	}
+}
+
+func (s *Session) isOpened() bool {
+	select {
+	case <-s.opened:
+		return true
+	default:
+		return false
+	}
+}
+
+func (s *Session) hasEnded() bool { return s.isOpened() && s.Context().Err() != nil }
+
+// AllowBlocking extends a request's timeout. An origin may hold a blocking reload or an announced
+// part for three target durations (rfc8216bis section 6.2.5.2).
+func (s *Session) AllowBlocking(out *http1.OriginRequest) {
+	out.Timeout = max(out.Timeout, time.Duration(s.hold.Load()))
+}
+
+// NoteContext keeps the hls_ctx that a rewriter has removed.
+func (s *Session) NoteContext(param string) {
+	const maxParam = 128 // bytes; SRS makes 16
+	last := s.LastContext.Load()
+	isNew := last == nil || *last != param
+	if isNew && param != "" && len(param) <= maxParam {
+		s.LastContext.Store(new(strings.Clone(param)))
+	}
+}
+
+const maxSources = 8 // renditions of one session
+
+// Source says how a session has fetched a media playlist.
+type Source struct {
+	Tracked continuity.Request
+	URL     url.URL
+	Host    string
+	Header  http1.Header // read only
+
+	ServedBy lb.OriginID // set by NoteSource
+}
+
+// NewSource describes the request for a playlist. It shares that request's header.
+func NewSource(tracked continuity.Request, out *http1.OriginRequest) Source {
+	return Source{Tracked: tracked, URL: *out.URL, Host: out.Host, Header: out.Header}
+}
+
+// Request returns one for a file at an origin, in the same name and without conditions. byteRange may be empty.
+func (s *Source) Request(file url.URL, at lb.Origin, timeout time.Duration, byteRange string) *http1.OriginRequest {
+	header := s.Header.Without(func(name string) bool { return strings.HasPrefix(name, "If-") })
+	if byteRange != "" {
+		header.Set("Range", byteRange)
+	}
+
+	return &http1.OriginRequest{URL: &file, Host: s.Host, Header: header, Timeout: timeout, Origin: at.ID}
+}
+
+func (s *Source) isOf(r continuity.Request) bool {
+	return s.Tracked.Playlist == r.Playlist && (s.Tracked.Context == "") == (r.Context == "")
+}
+
+// SourceSet holds a session's sources. It is safe for concurrent use.
+type SourceSet struct {
+	mu   sync.Mutex
+	list []Source // guarded by mu
+}
+
+func (s *SourceSet) add(from Source) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.list = slices.DeleteFunc(s.list, func(old Source) bool { return old.Tracked.Playlist == from.Tracked.Playlist })
+	if len(s.list) < maxSources {
+		s.list = append(s.list, from)
+	}
+}
+
+// All returns a copy of the sources.
+func (s *SourceSet) All() []Source {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.list)
+}
+
+// Find returns the source of a playlist. At SRS, a request without an hls_ctx is a new viewer's.
+func (s *SourceSet) Find(r continuity.Request) (Source, bool) {
+	for _, known := range s.All() {
+		if known.isOf(r) {
+			return known, true
+		}
+	}
+	return Source{}, false
+}
+
+// Remove forgets what Find returns, and reports whether there was such a source.
+func (s *SourceSet) Remove(r continuity.Request) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	before := len(s.list)
+	s.list = slices.DeleteFunc(s.list, func(known Source) bool { return known.isOf(r) })
+	return len(s.list) < before
+}

@@ -1,0 +1,225 @@
+package hls
+
+import (
+	"errors"
+	"net/http"
+	"path"
+	"strconv"
+	"time"
+
+	"srsx/proxy/http/hls/admit"
+	"srsx/proxy/http/hls/link"
+	"srsx/proxy/http/hls/store"
+	"srsx/proxy/media/m3u8"
+	"srsx/proxy/origin/fingerprint"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/session/show"
+	"srsx/proxy/transport/hop"
+	"srsx/proxy/transport/http1"
+)
+
+// serveFromCache serves a viewer of an edge.
+func (r *request) serveFromCache(w *http1.Writer) error {
+	r.resource = newResource(r)
+
+	if r.server.streams.Guarded() { // a refused viewer causes no fetch, and does not learn what exists
+		err := r.Admit(w)
+		if err != nil {
+			return err
+		}
+	}
+	if r.IsRecording { // it is long, and its query may select a part
+		return r.bypassCache(w)
+	}
+
+	var found lookup
+	if login := r.Header["Authorization"]; len(login) > 0 {
+		found = r.lookUpWithLogin(login[0])
+	} else {
+		found = r.lookUpVariant()
+	}
+	defer found.item.Release()
+
+	if errors.Is(found.err, admit.ErrOtherFormat) || (found.err == nil && found.status == admit.ErrOtherFormat.Status) {
+		r.expireMaster()
+	}
+
+	switch {
+	case r.mustBypass(found):
+		return r.bypassCache(w)
+	case found.err != nil:
+		return found.err
+	case found.status != http.StatusOK && found.location == "" && found.otherForm == "":
+		r.sendRefusal(w, found)
+		return nil
+	}
+
+	err := r.admitToPull(w)
+	if err == nil {
+		err = r.checkReply(w, &found.reply)
+	}
+	if err == nil && found.unsized {
+		err = r.CheckUnsized()
+	}
+
+	switch {
+	case err != nil:
+		return err
+	case found.otherForm != "":
+		r.SendOtherAddress(w, found.otherForm)
+	case found.location != "":
+		w.Header.Add("Cache-Control", admit.PrivateCache)
+		r.sendRedirect(w, &found.reply)
+	case r.needsOwnLink(found):
+		r.sendOwnLink(w, found.show)
+	default:
+		return r.sendCached(w, found)
+	}
+
+	return nil
+}
+
+// sendCached sends a file that the viewer may get.
+func (r *request) sendCached(w *http1.Writer, found lookup) error {
+	w.Header = append(w.Header, found.header...)
+	w.Header.Add("Age", strconv.Itoa(int(time.Since(found.created)/time.Second)))
+	w.Header.Add("X-Cache", r.server.config.Metrics.count(found))
+	r.RestrictCaching(&w.Header)
+	if r.resource.login != "" {
+		admit.MakePrivate(&w.Header)
+	}
+
+	if !r.IsPlaylist {
+		return store.Send(w, r.Request, found.item)
+	}
+
+	isPersonal := found.signed == nil && m3u8.IsPlaylist(found.sections[0].Text)
+	if r.ViewerID != "" || (isPersonal && r.resource.viewerQuery != "") {
+		w.Header.Set("Cache-Control", admit.PrivateCache)
+	}
+	if found.gzip != nil {
+		w.Header.Add("Vary", "Accept-Encoding")
+	}
+
+	switch {
+	case found.delta != nil && found.delta.Text != "" && r.Params.Has(link.SkipParam):
+		return r.sendPlaylist(w, &reply{signed: found.delta})
+	case found.gzip != nil && r.AcceptsGzip() && r.ViewerID == "":
+		r.notePlaylist(&found.signed.Summary)
+		w.Header.Add("Content-Encoding", "gzip")
+		w.Length = int64(len(found.gzip))
+		_, err := w.Write(found.gzip)
+
+		return err
+	default:
+		return r.sendPlaylist(w, &found.reply)
+	}
+}
+
+// sendRefusal passes on upstream's error status.
+func (r *request) sendRefusal(w *http1.Writer, found lookup) {
+	if r.Session != nil && r.IsPlaylist && found.status != http.StatusUnauthorized {
+		r.server.gate.Viewers.End(r.Session, http1.StatusError(found.status)) // there is no stream to watch
+	}
+	if r.Hinted && !r.IsPlaylist {
+		_ = r.Admit(w) // only so that its session counts the miss
+	}
+	r.EndIfMissing(found.status)
+
+	w.CORS = r.server.config.CORS.Known(r.Request, r.Stream)
+	w.Refuse(http1.OriginRefusal(found.status))
+	w.Header = append(w.Header, found.header...)
+	r.NameShow(w, found.show)
+}
+
+// admitToPull admits the viewer of a file that exists.
+func (r *request) admitToPull(w *http1.Writer) error {
+	err := r.Admit(w)
+	if err != nil {
+		return err
+	}
+	r.server.gate.Pulls.CountViewer(r.Session)
+	w.CORS = r.server.config.CORS.For(r.Request, r.Stream, r.resource.query)
+	return nil
+}
+
+func (r *request) mustBypass(found lookup) bool {
+	switch {
+	case r.IsPlaylist:
+		return false
+	case found.err != nil:
+		return errors.Is(found.err, errUncacheable) || errors.Is(found.err, store.ErrTooLong)
+	case found.status != http.StatusOK, r.Header.Get("Range") == "":
+		return false
+	default: // only upstream can resolve a range of a growing body
+		size := found.item.Size()
+		return size < 0 || r.outgrows(size)
+	}
+}
+
+// bypassCache relays a segment for this viewer alone.
+func (r *request) bypassCache(w *http1.Writer) error {
+	err := r.admitToPull(w)
+	if err == nil {
+		err = r.enterOrigin(w)
+	}
+	if err != nil {
+		return err
+	}
+
+	own := r.resource.request(r.via)
+	own.Asker = r
+	if r.IsRecording {
+		own.Query = link.JoinQuery(r.server.config.UpstreamQuery, r.resource.viewerQuery)
+	}
+
+	return r.relaySegment(w, &own, nil)
+}
+
+// noteBypass counts and marks upstream's response to bypassCache.
+func (r *request) noteBypass(response *http1.Response) {
+	r.server.gate.NotePulled(r.via, response.Status)
+	r.server.config.Metrics.bypasses.Inc()
+
+	response.Header.Set("X-Cache", "BYPASS")
+	if r.resource.login != "" && response.Status < http.StatusBadRequest {
+		admit.MakePrivate(&response.Header)
+	}
+}
+
+// expireMaster keeps an edge from leading a player that starts again to the playlist that is gone.
+func (r *request) expireMaster() {
+	item, isCached := r.server.store.Cache.Find(r.resource.cacheKey("", link.EntryOf(r.resource.file), ""))
+	if isCached {
+		item.Expire()
+		item.Release()
+	}
+}
+
+// At a proxy, SRS's master playlist gives a viewer a link, which proves its admission from any network. An edge
+// keeps that master to itself, so it redirects the viewer to such a link. A master of its own would stop the
+// players that are already reloading the address.
+
+// needsOwnLink reports whether the viewer of a cached playlist would have got a link at a proxy, and needs one.
+func (r *request) needsOwnLink(found lookup) bool {
+	if r.Hinted || r.Method != http.MethodGet || found.media.Target == 0 || !r.IsGuarded() {
+		return false
+	}
+
+	return link.Query(found.input.Query).Has(link.ContextParam) && link.IsOwnFile(r.Stream, r.URL.Path) && !r.Params.Has(link.HintParam) &&
+		r.Field(hop.Header) == ""
+}
+
+// sendOwnLink uses a relative address, because a load balancer may have changed the path.
+func (r *request) sendOwnLink(w *http1.Writer, of show.Show) {
+	own := link.HintParam + "=" + r.Key.Seal(link.Hint{Stream: r.Stream, Show: r.AdmissionTo(of)}, r.URL.Path, time.Now())
+
+	w.Status = http.StatusFound
+	w.Header.Add("Location", "./"+path.Base(identify.RawPath(r.URL))+"?"+link.JoinQuery(r.URL.RawQuery, own))
+	w.Header.Add("Cache-Control", "no-store")
+}
+
+// hasOwnLink reports whether the request's hint says nothing but that its viewer was admitted.
+func (r *request) hasOwnLink() bool {
+	return r.Hinted && r.IsPlaylist && r.Hint.Run == "" && r.Hint.Query == "" && r.Hint.Origin == fingerprint.Full{}
+}

@@ -1,0 +1,154 @@
+package link
+
+import (
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"srsx/proxy/media/m3u8"
+	"srsx/proxy/session/access"
+)
+
+// The functions of this file edit a query. Other parameters keep their order and spelling.
+
+// Separator joins texts in hints and keys. It occurs in no stream name, run or query.
+const Separator = "\n"
+
+// Query parameters.
+const (
+	HintParam    = "srsx"
+	RunParam     = "srsxrun"    // keeps the URIs of a stream's runs apart; see [Section]
+	ViewerParam  = "srsxviewer" // the viewer's id
+	ContextParam = "hls_ctx"    // SRS's session id
+	pullParam    = access.PullParameter
+
+	// Delivery directives of low-latency HLS (rfc8216bis section 6.2.5).
+	DirectivePrefix = "_HLS_"
+	SegmentParam    = "_HLS_msn"
+	PartParam       = "_HLS_part"
+	SkipParam       = "_HLS_skip"
+)
+
+// QueryForOrigin removes the parameters that a peer has added to a playlist's URIs.
+func QueryForOrigin(query string) string {
+	return WithoutParams(query, HintParam+"=", RunParam+"=", pullParam+"=", ViewerParam+"=")
+}
+
+// QueryOfViewer returns the viewer's own parameters, such as its token.
+func QueryOfViewer(query string) string {
+	query = strings.Trim(WithoutParams(query, HintParam+"=", ViewerParam+"=", DirectivePrefix), "&")
+	for strings.Contains(query, "&&") {
+		query = strings.ReplaceAll(query, "&&", "&")
+	}
+	return strings.ReplaceAll(query, `"`, "%22") // it may go into a quoted attribute
+}
+
+// QueryOfResource returns the parameters that distinguish files of one path.
+func QueryOfResource(query string) string {
+	return WithoutParams(query, ContextParam+"=", HintParam+"=", pullParam+"=", ViewerParam+"=")
+}
+
+// WithoutParams removes parameters by prefix. The others keep their order and spelling, because they
+// may be signed.
+func WithoutParams(query string, prefixes ...string) string {
+	if !slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.Contains(query, prefix) }) {
+		return query
+	}
+
+	rest := make([]string, 0, 8)
+	for param := range strings.SplitSeq(query, "&") {
+		if !slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(param, prefix) }) {
+			rest = append(rest, param)
+		}
+	}
+	return strings.Join(rest, "&")
+}
+
+// JoinQuery joins two queries, of which either may be empty.
+func JoinQuery(a, b string) string {
+	if a == "" || b == "" {
+		return a + b
+	}
+	return a + "&" + b
+}
+
+// WithRun adds the parameter [RunParam], except for the first run, which is 0.
+func WithRun(query string, run int) string {
+	if run == 0 {
+		return query
+	}
+	return JoinQuery(query, RunParam+"="+strconv.Itoa(run))
+}
+
+// ReloadPosition returns the position that a blocking reload waits for, or nil.
+func ReloadPosition(params Query) *m3u8.Position {
+	if !params.Has(SegmentParam) {
+		return nil
+	}
+
+	segment, err := strconv.ParseUint(params.Get(SegmentParam), 10, 31)
+	if err != nil {
+		return nil
+	}
+
+	part, err := strconv.ParseUint(params.Get(PartParam), 10, 16)
+	if err != nil {
+		return &m3u8.Position{Segment: int(segment), Part: m3u8.WholeSegment}
+	}
+	return &m3u8.Position{Segment: int(segment), Part: int(part)}
+}
+
+// WithReload adds the directives of a blocking reload, unless at is nil.
+func WithReload(query string, at *m3u8.Position) string {
+	if at == nil {
+		return query
+	}
+	query = JoinQuery(query, SegmentParam+"="+strconv.Itoa(at.Segment))
+	if at.Part != m3u8.WholeSegment {
+		query = JoinQuery(query, PartParam+"="+strconv.Itoa(at.Part))
+	}
+	return query
+}
+
+// HasHint reports whether a query has a hint, valid or not.
+func HasHint(query string) bool { return strings.Contains("&"+query, "&"+HintParam+"=") }
+
+// Query is the query of a request. It reads parameters as [url.ParseQuery] does, but builds no map.
+type Query string
+
+// Get returns the first value of a name, or "".
+func (q Query) Get(name string) string {
+	value, _, _ := q.Cut(name)
+	return value
+}
+
+// Has reports whether the query has a parameter.
+func (q Query) Has(name string) bool {
+	_, _, found := q.Cut(name)
+	return found
+}
+
+// Cut returns the first value of a name, and the parameters after it. The name must have no space.
+func (q Query) Cut(name string) (value string, after Query, found bool) {
+	rest := string(q)
+	if !strings.Contains(rest, name) && !strings.Contains(rest, "%") {
+		return "", "", false
+	}
+
+	for rest != "" {
+		var param string
+		param, rest, _ = strings.Cut(rest, "&")
+		key, escaped, _ := strings.Cut(param, "=")
+		key, _ = url.QueryUnescape(key) // empty if it is malformed
+		if key != name || strings.Contains(param, ";") {
+			continue
+		}
+
+		decoded, err := url.QueryUnescape(escaped)
+		if err == nil {
+			return decoded, Query(rest), true
+		}
+	}
+	return "", "", false
+}

@@ -1,0 +1,229 @@
+package link
+
+import (
+	"bufio"
+	"errors"
+	"io"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"srsx/proxy/media/m3u8"
+	"srsx/proxy/origin/fingerprint"
+	"srsx/proxy/transport/http1"
+)
+
+// Rewriter adds a hint to each URI of a playlist that leads to the origin. It works on lines and
+// quoted attributes, so all other bytes pass unchanged, also unknown tags (RFC 8216 section 4.1).
+type Rewriter struct {
+	Summary
+
+	ViewerQuery string // follows the hints of an edge
+
+	in     Input
+	signer signer
+	base   *url.URL // the playlist's path
+
+	// Of the section.
+	origin fingerprint.Full
+	run    int
+
+	viewerTag string // see writeTagged; may be empty
+	admitted  Viewer // nil: the result is for all viewers
+
+	// The viewer's variables decide the file. An edge's own fill the query that it seals.
+	viewer, upstream variables
+
+	long      bool // see longPlaylist
+	lastShort struct {
+		series            Series
+		query, mark, hint string
+	}
+
+	marker marker // at an edge
+	mark   string // for the URIs of this line
+
+	lastSeries Series // of the last plain file name
+	lastParams string // added to that name
+	isPersonal bool   // the viewer's query has a part in the result
+}
+
+// Summary is what a rewriter has read so far.
+type Summary struct {
+	Context string        // the last hls_ctx parameter that was removed
+	Target  time.Duration // EXT-X-TARGETDURATION
+	Longest time.Duration // of the values of EXTINF
+	Next    int           // the media sequence number after the segments
+
+	IsUnlinked bool // a segment has got no hint
+}
+
+// Write sends rewritten lines one by one: hints make a hostile playlist many times longer.
+func (r *Rewriter) Write(w *http1.Writer, text []byte) error {
+	for line := range m3u8.Lines(string(text)) {
+		if len(line.Raw) > MaxLine {
+			return ErrTooLong
+		}
+
+		err := writeTagged(w, r.appendLine(w.AvailableBuffer(), line), r.viewerTag)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Stream is write for a playlist that is not in memory.
+func (r *Rewriter) Stream(w *http1.Writer, in *bufio.Reader) error {
+	for size := 0; ; {
+		line, err := in.ReadSlice('\n')
+		size += len(line)
+		switch {
+		case size > MaxPlaylist, errors.Is(err, bufio.ErrBufferFull):
+			return ErrTooLong
+		case errors.Is(err, io.EOF):
+			return r.Write(w, line)
+		case err != nil:
+			return http1.OriginFailure(err)
+		}
+
+		err = r.Write(w, line)
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// appendUpTo appends rewritten lines, up to a limit in bytes.
+func (r *Rewriter) appendUpTo(to []byte, text string, limit int) ([]byte, error) {
+	for line := range m3u8.Lines(text) {
+		if len(line.Raw) > MaxLine || len(to) > limit {
+			return nil, ErrTooLong
+		}
+		to = r.appendLine(to, line)
+	}
+	return to, nil
+}
+
+// appendLine appends one line and keeps the white space around it.
+func (r *Rewriter) appendLine(to []byte, line m3u8.Line) []byte {
+	to = append(to, line.Raw[:line.Start]...)
+	if r.in.IsEdge {
+		r.mark = r.marker.next(line, r.Next)
+	}
+
+	switch {
+	case line.IsURI():
+		to = r.appendURI(to, line.Text)
+		r.Next++
+		if r.Next == longPlaylist {
+			r.lastSeries = Series{}
+		}
+	case line.Tag == defineTag:
+		to = append(to, r.define(line)...)
+	case line.Tag == "#EXTINF":
+		r.Longest = max(r.Longest, m3u8.SegmentDuration(line.Value))
+		to = append(to, line.Text...)
+	case strings.HasPrefix(line.Tag, "#EXT-X-"):
+		r.note(line)
+		to = r.appendTag(to, line)
+	default:
+		to = append(to, line.Text...)
+	}
+	return append(to, line.Raw[line.Start+len(line.Text):]...)
+}
+
+// maxRewrittenTag bounds a tag with its hints, in bytes. Variables can make each of thousands of URIs in
+// one tag as long as a line. The URIs beyond it get no hint.
+const maxRewrittenTag = 16 * MaxLine
+
+// appendTag appends a tag with hints in its attributes.
+func (r *Rewriter) appendTag(to []byte, line m3u8.Line) []byte {
+	limit := len(to) + maxRewrittenTag
+	to = append(to, line.Text[:len(line.Text)-len(line.Value)]...)
+	copied := 0 // bytes of the attribute list
+	for a := range m3u8.Attributes(line.Value) {
+		if !a.Quoted || !isURI(a.Name) || len(to) >= limit {
+			continue
+		}
+
+		to = append(to, line.Value[copied:a.Start]...)
+		if line.Tag == "#EXT-X-RENDITION-REPORT" {
+			to = append(to, r.reported(a.Value)...)
+		} else {
+			to = r.appendURI(to, a.Value)
+		}
+		copied = a.Start + len(a.Value)
+	}
+	return append(to, line.Value[copied:]...)
+}
+
+// note reads a tag that applies to the whole playlist.
+func (r *Rewriter) note(line m3u8.Line) {
+	switch line.Tag {
+	case "#EXT-X-TARGETDURATION":
+		r.Target = m3u8.TargetDuration(line.Value)
+	case "#EXT-X-MEDIA-SEQUENCE":
+		r.Next = m3u8.Number(line.Value)
+	case "#EXT-X-SKIP":
+		for a := range m3u8.Attributes(line.Value) {
+			if a.Name == "SKIPPED-SEGMENTS" {
+				r.Next += m3u8.Number(a.Value)
+			}
+		}
+	case "#EXT-X-SERVER-CONTROL":
+		r.long = false // a delta update is short, and must have the same URIs
+	}
+}
+
+// isURI covers URI itself and the attributes of EXT-X-DATERANGE and EXT-X-CONTENT-STEERING.
+func isURI(name string) bool {
+	return name == "URI" || strings.HasSuffix(name, "-URI") || name == "X-ASSET-LIST"
+}
+
+// Origins write new content under old names. So an edge adds a mark to the run in a file's hint, which
+// is part of the cache key. To earlier releases it is just another run.
+const (
+	// ChangingMark is for a map or key. An encoder that returns with another size gets a new init.mp4,
+	// and the playlist need not show that.
+	ChangingMark = "~"
+	// GrowingMark is for a file that is listed in byte ranges, which the origin may still append to.
+	GrowingMark = "+"
+	// sequenceMark precedes the number of a segment, whose name may come round again.
+	sequenceMark = "."
+)
+
+// marker finds the mark for each URI of a playlist, line by line.
+type marker struct {
+	isMedia  bool // the playlist lists segments
+	isRanged bool // the next segment is a byte range
+}
+
+// next reads a line, and returns the mark for its URIs. sequence is the number of the next segment.
+func (m *marker) next(line m3u8.Line, sequence int) (mark string) {
+	switch line.Tag {
+	case "#EXT-X-MAP", "#EXT-X-KEY", "#EXT-X-SESSION-KEY":
+		return ChangingMark
+	case "#EXT-X-PART":
+		if _, isRanged := line.Attribute("BYTERANGE"); isRanged {
+			return GrowingMark
+		}
+	case "#EXTINF":
+		m.isMedia = true
+	case "#EXT-X-BYTERANGE":
+		m.isRanged = true
+	}
+
+	if !line.IsURI() || !m.isMedia {
+		return ""
+	}
+
+	mark = sequenceMark + strconv.FormatInt(int64(sequence), 36)
+	if m.isRanged {
+		mark = GrowingMark
+	}
+
+	m.isRanged = false
+	return mark
+}

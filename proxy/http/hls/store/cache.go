@@ -1,0 +1,249 @@
+package store
+
+import (
+	"container/list"
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+// Errors of an item, besides those of its fetch.
+var (
+	ErrTooLong = errors.New("item is too long for the cache")
+	ErrEvicted = errors.New("item was evicted from a full cache")
+	ErrClosed  = errors.New("cache closed")
+)
+
+const (
+	// One item may take 1/itemShare of the cache. Ten seconds at 25 Mbit/s are an eighth of 256 MB.
+	itemShare = 4
+	itemCost  = 1 << 10 // bytes of an item besides its body, unless key and metadata take more
+	// errorTTL is how long a failed fetch is cached, so that a burst of retries costs one fetch.
+	errorTTL = time.Second
+)
+
+// Space configures a [Cache].
+type Space struct {
+	Size int64  // bytes
+	Dir  string // for long bodies; default: memory
+}
+
+// Cache is a size-bounded LRU cache that coalesces fetches. The first request for a key starts a fetch, and all
+// requests read the body while it arrives. Items without readers are evicted first. It knows nothing of HTTP.
+//
+// It holds items with metadata of type M. If M has a method Size() int, those bytes count towards
+// the cache's size. It is safe for concurrent use. Call Close at the end.
+type Cache[M any] struct {
+	size     int64
+	dir      string
+	fetching sync.WaitGroup
+
+	// mu guards the rest. Lock it before a body's mutex.
+	mu     sync.Mutex
+	closed bool
+	items  map[string]*CacheItem[M]
+	lru    list.List // of *CacheItem[M], most recently used first
+	used   int64     // bytes
+	aside  int64     // bytes; see SetAside
+}
+
+// NewCache returns an empty cache.
+func NewCache[M any](config Space) *Cache[M] {
+	return &Cache[M]{size: config.Size, dir: config.Dir, items: make(map[string]*CacheItem[M])}
+}
+
+// MaxItemSize returns the limit for one body, in bytes.
+func (c *Cache[M]) MaxItemSize() int64 { return c.size / itemShare }
+
+// Used returns the size of all items, in bytes.
+func (c *Cache[M]) Used() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.used
+}
+
+// SetAside keeps a part of the size free for memory outside the cache, and evicts items without readers for that.
+func (c *Cache[M]) SetAside(bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.aside = bytes
+	for c.used+c.aside > c.size {
+		victim := c.victim(nil)
+		if victim == nil || victim.readers > 0 {
+			return
+		}
+
+		c.remove(victim)
+	}
+}
+
+// Costs sums the items' sizes by group.
+func Costs[M any, K comparable](c *Cache[M], groupOf func(M) K) map[K]int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	costs := make(map[K]int64)
+	for _, item := range c.items {
+		if item.hasBegun() && item.err == nil {
+			costs[groupOf(item.meta)] += item.cost
+		}
+	}
+	return costs
+}
+
+// Fetch fills an item: it calls Begin and then writes the body. Its context ends when the item has
+// no readers left. previous is the metadata of the expired item with that key, or zero.
+type Fetch[M any] func(ctx context.Context, item *CacheItem[M], previous M) error
+
+// Get returns a fresh or arriving item, or else starts a fetch. The caller must Release the item.
+func (c *Cache[M]) Get(ctx context.Context, key string, fetch Fetch[M]) (item *CacheItem[M], found bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	old := c.items[key]
+	if old != nil && old.isCurrent() {
+		old.readers++
+		c.lru.MoveToFront(old.element)
+		return old, true
+	}
+
+	var previous M
+	if old != nil {
+		previous = old.meta
+		c.remove(old)
+	}
+
+	fetching, stop := context.WithCancel(context.WithoutCancel(ctx)) // others may wait for it
+	added := c.add(key, stop)
+	if !c.closed {
+		c.fetching.Go(func() { _ = added.fill(fetching, fetch, previous) }) // the item has the error
+	}
+
+	return added, false
+}
+
+// Find returns a complete item, even an expired one. The caller must Release it.
+func (c *Cache[M]) Find(key string) (item *CacheItem[M], found bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	item = c.items[key]
+	if item == nil || item.isArriving() || !item.hasBegun() || item.err != nil {
+		return nil, false
+	}
+	item.readers++
+	c.lru.MoveToFront(item.element)
+	return item, true
+}
+
+// Put runs a fetch for Find, under a key that is not in use, and returns its error. An empty body is not kept.
+func (c *Cache[M]) Put(ctx context.Context, key string, fetch Fetch[M]) error {
+	c.mu.Lock()
+	item := c.add(key, func() {})
+	c.mu.Unlock()
+
+	defer item.Release()
+
+	if item.err != nil {
+		return item.err
+	}
+
+	return item.fill(ctx, fetch, item.meta)
+}
+
+// Remove takes an item out of the cache, if it is there. Its readers may go on.
+func (c *Cache[M]) Remove(key string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if item := c.items[key]; item != nil {
+		c.remove(item)
+	}
+}
+
+// add returns a new item with one reader, which has failed if the cache is closed. c.mu is held.
+func (c *Cache[M]) add(key string, stop context.CancelFunc) *CacheItem[M] {
+	item := &CacheItem[M]{
+		cache: c, key: key, readers: 1, fetching: true, stop: stop,
+		begun: make(chan struct{}), body: body{dir: c.dir, total: -1},
+	}
+	if c.closed {
+		stop()
+		item.fetching = false
+		item.err = ErrClosed
+		close(item.begun)
+		return item
+	}
+
+	c.items[key] = item
+	item.element = c.lru.PushFront(item)
+	c.charge(item, itemCost)
+
+	return item
+}
+
+// charge adds bytes to an item's cost and evicts items to make room. c.mu is held.
+func (c *Cache[M]) charge(item *CacheItem[M], bytes int64) {
+	item.cost += bytes
+	c.used += bytes
+	for c.used > 0 && c.used+c.aside > c.size {
+		victim := c.victim(item)
+		victim.stop()
+		victim.body.evict()
+		c.remove(victim)
+	}
+}
+
+// victim returns the least recently used item, preferably one without readers. It returns the
+// growing item only if there is no other. c.mu is held.
+func (c *Cache[M]) victim(growing *CacheItem[M]) *CacheItem[M] {
+	oldest := growing
+	for element := c.lru.Back(); element != nil; element = element.Prev() {
+		item := element.Value.(*CacheItem[M]) //nolint:errcheck // the list holds nothing else
+		if item.readers == 0 {
+			return item
+		}
+
+		if oldest == growing {
+			oldest = item
+		}
+	}
+	return oldest
+}
+
+// remove takes an item out of the cache, if it is there. Its readers may go on. c.mu is
+// held.
+func (c *Cache[M]) remove(item *CacheItem[M]) {
+	if item.element == nil {
+		return
+	}
+	if item.removal != nil {
+		item.removal.Stop() // or the timer keeps the item in memory
+	}
+
+	c.lru.Remove(item.element)
+	item.element = nil
+	delete(c.items, item.key)
+	c.used -= item.cost
+	if item.readers == 0 {
+		item.body.close()
+	}
+}
+
+// Close ends all fetches and frees all items. They must have no readers.
+func (c *Cache[M]) Close() {
+	c.mu.Lock()
+	c.closed = true
+	for _, item := range c.items {
+		item.stop()
+	}
+
+	c.mu.Unlock()
+	c.fetching.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	for _, item := range c.items {
+		c.remove(item)
+	}
+}

@@ -1,0 +1,109 @@
+package show
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/jobs"
+)
+
+// Encoders of known streams are served without a majority, and their shows need an identity too. So a row that
+// the log has not taken yet counts already, at the peers that have heard of it.
+
+// writeTimeout is how long an encoder waits for the log.
+const writeTimeout = time.Second
+
+const callKnowsShows = group.Call[row, group.Nothing](group.KnowsShows)
+
+// row is one of the table. Of two values, the greater is the newer.
+type row struct {
+	Key   string `json:"key,omitempty"`
+	Value string `json:"value,omitempty"`
+}
+
+// get returns the value of a row, or "".
+func (r *Register) get(key string) string {
+	heard, _ := r.pending.Load(key) // first, because a row leaves it after the table has it
+	pending, isPending := heard.(string)
+	stored, _ := r.store.Tables().Get(table, key)
+
+	if isPending && stored.Value >= pending {
+		r.pending.CompareAndDelete(key, pending)
+	}
+
+	return max(stored.Value, pending)
+}
+
+// hear makes a row count at this peer.
+func (r *Register) hear(news row) group.Nothing {
+	if news.Value > r.get(news.Key) {
+		r.pending.Store(news.Key, news.Value)
+	}
+
+	return group.Nothing{}
+}
+
+// set writes a row. If that fails, it tells the other peers. While the cluster cannot decide, it goes on trying
+// until ctx ends.
+func (r *Register) set(ctx context.Context, next row) {
+	attempt := func() (retry bool, err error) {
+		err = r.replace(ctx, next)
+		return errors.Is(err, lb.ErrUndecided), err
+	}
+
+	retry, err := attempt()
+	if err == nil {
+		return
+	}
+
+	r.hear(next)
+	r.tellOthers(ctx, next)
+
+	if retry {
+		go jobs.Retry(ctx, jobs.Backoff{Min: writeTimeout}, attempt) //nolint:errcheck // the row counts without it
+	}
+}
+
+// replace writes a row, unless the table has a newer one.
+func (r *Register) replace(ctx context.Context, next row) (err error) {
+	const maxTries = 3
+
+	for range maxTries {
+		last, _ := r.store.Tables().Get(table, next.Key)
+		if last.Value == next.Value || (last.Value > next.Value && next.Value != unnamed) {
+			return nil
+		}
+
+		err = r.write(ctx, next, last.Revision)
+		if !errors.Is(err, lb.ErrConflict) {
+			return err
+		}
+	}
+
+	return lb.ErrUndecided // this peer's tables are behind
+}
+
+func (r *Register) write(ctx context.Context, next row, revision uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+
+	err := r.store.WriteItems(ctx, lb.ItemWrite{Table: table, Key: next.Key, Value: next.Value, Revision: revision})
+	if err == nil {
+		r.pending.CompareAndDelete(next.Key, next.Value)
+	}
+
+	return err
+}
+
+// tellOthers sends a row, which may be empty.
+func (r *Register) tellOthers(ctx context.Context, news row) group.Gaps {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTimeout)
+	defer cancel()
+
+	_, gaps := callKnowsShows.Collect(ctx, r.peers.Others(), news)
+
+	return gaps
+}
