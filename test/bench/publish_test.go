@@ -18,7 +18,10 @@ import (
 	"srsx/test/peertest"
 )
 
-var publishFlag = flag.Bool("publish", false, "write the results of BenchmarkFigures into the manual and the README")
+var (
+	publishFlag  = flag.Bool("publish", false, "write the results of BenchmarkFigures into the manual and the README")
+	markdownFlag = flag.Bool("markdown", false, "print the blocks of those pages, also for a part of the figures")
+)
 
 // The pages with generated blocks, from the root of the checkout.
 const (

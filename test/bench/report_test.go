@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
+
+	"srsx/test/peertest"
 )
 
 // figure is one line of the report.
@@ -159,5 +161,12 @@ func measureParts(b *testing.B, parts []part) *report {
 	r.machine = machine(b, load)
 	r.print()
 	fmt.Println(r.machine)
+
+	if *markdownFlag {
+		for _, block := range r.blocks(parts, commitOf(peertest.Root(b))) {
+			fmt.Printf("\n%s, <!-- bench:%s -->\n\n%s\n", block.page, block.name, block.text)
+		}
+	}
+
 	return &r
 }
