@@ -229,8 +229,8 @@ func TestNoSettingIsNamedLikeAKubernetesVariable(t *testing.T) {
 func TestDefaultBackendDefaults(t *testing.T) {
 	t.Parallel()
 	for set, want := range map[string]string{
-		"IP=":          "127.0.0.1 [127.0.0.1:1935] [] [127.0.0.1:1985] [udp://127.0.0.1:10080] [udp://127.0.0.1:8000]",
-		"IP=h SRT=off": "h [h:1935] [] [h:1985] [] [udp://h:8000]",
+		"IP=":          "127.0.0.1 [127.0.0.1:1935] [127.0.0.1:8080] [127.0.0.1:1985] [udp://127.0.0.1:10080] [udp://127.0.0.1:8000]",
+		"IP=h SRT=off": "h [h:1935] [h:8080] [h:1985] [] [udp://h:8000]",
 		"RTMP=7":       "127.0.0.1 [127.0.0.1:7] [] [] [] []",
 		"RTMP=h:7":     "h [h:7] [] [] [] []",
 	} {

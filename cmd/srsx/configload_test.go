@@ -121,11 +121,11 @@ func TestPrecedenceOfSources(t *testing.T) {
 		what      string
 		got, want any
 	}{
-		{"flag before environment", c.RTMP, ":1"},
+		{"flag before environment", c.RTMP.First(), ":1"},
 		{"environment before .env", c.OriginTTL, 2 * time.Second},
 		{"environment before default", c.Advertise, "from-env"},
 		{".env before file", c.Node, "from-dotenv"},
-		{"file before default", c.HTTP, ""},
+		{"file before default", c.HTTP.First(), ""},
 		{"a bare zero", c.ReadyGrace, time.Duration(0)},
 		{"an empty variable is unset", c.PlaceTimeout, 4 * time.Second},
 		{"default", c.SystemAPI, ":12025"},
@@ -152,7 +152,7 @@ func TestAnEmptyListenerIsOff(t *testing.T) {
 		Flags: map[string]string{"rtmp": ""}, Env: agenttest.Env(map[string]string{"PROXY_HTTP_SERVER": ""}),
 		File: agenttest.WriteFile(t, "api:\nsystem-api: \"off\"\n"),
 	}.Load()
-	if err != nil || c.RTMP+c.HTTP+c.API+c.SystemAPI != "" {
+	if err != nil || len(c.RTMP)+len(c.HTTP)+len(c.API)+len(c.SystemAPI) != 0 {
 		t.Errorf("listeners = %q %q %q %q, %v; want them all off", c.RTMP, c.HTTP, c.API, c.SystemAPI, err)
 	}
 }
@@ -212,7 +212,7 @@ func TestUpstreamsUseDefaultPorts(t *testing.T) {
 		t.Fatalf("upstreams = %v; want two", list)
 	}
 	for i, host := range []string{"10.0.0.1", "proxy.example.com"} {
-		for protocol, port := range map[lb.Protocol]string{lb.RTMP: c.RTMP, lb.HTTP: c.HTTP, lb.API: c.API, lb.RTC: c.RTC, lb.SRT: c.SRT} {
+		for protocol, port := range map[lb.Protocol]string{lb.RTMP: c.RTMP.First(), lb.HTTP: c.HTTP.First(), lb.API: c.API.First(), lb.RTC: c.RTC, lb.SRT: c.SRT} {
 			if at := list[i].Origin.Endpoints.Of(protocol); len(at) != 1 || !strings.HasSuffix(at[0], host+port) {
 				t.Errorf("%s of %s is at %v; want %s", protocol, host, at, host+port)
 			}

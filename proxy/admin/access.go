@@ -31,6 +31,8 @@ type Access struct {
 	From          inet.Networks // allowed callers, besides this host; empty: all
 	Trusted       inet.Networks // proxies that may name a caller
 	Origins       OriginAuth
+	// SRSNeedsLogin gives callers on this host no rights of their own at SRS's API.
+	SRSNeedsLogin bool
 	// LocalRegistration limits a registration without a token to callers on this host.
 	LocalRegistration bool
 	// ClosedRegistration refuses every registration without a token.
@@ -249,6 +251,9 @@ func (a Access) authenticateBasic(r *http.Request) (by string, err error) {
 	if _, isToken := a.find(password, a.addrOf(r)); isToken {
 		r = r.Clone(r.Context())
 		r.Header.Set("Authorization", "Bearer "+password)
+	}
+	if a.SRSNeedsLogin && bearer(r) == "" {
+		return "", jsonapi.Refuse(http.StatusUnauthorized, "a login or a token is needed")
 	}
 	return a.authenticate(r)
 }

@@ -141,6 +141,13 @@ func (n Networks) SetForwarded(h Header, r *http.Request) {
 	setDefault(h, "X-Forwarded-Proto", scheme)
 }
 
+// HideClient removes the client's address from the header of a request to an origin.
+func HideClient(h Header) {
+	h.Del("X-Real-Ip")
+	h.Del("X-Forwarded-For")
+	h.Del("Forwarded")
+}
+
 func joinHops(hops []netip.Addr, format func(netip.Addr) string) string {
 	texts := make([]string, len(hops))
 	for i, hop := range hops {

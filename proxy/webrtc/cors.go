@@ -45,12 +45,15 @@ func (s *Server) setCORS(h http.Header, r *http.Request) {
 	var policy corsPolicy
 	site := r.Header.Get("Origin")
 	isDiscovery := r.Method == http.MethodOptions && r.Header.Get(cors.RequestMethod) == ""
-	if site != "" && !isDiscovery && len(r.Host)+len(site) < maxPolicyKey {
+	needsPolicy := !isDiscovery || s.config.StrictCORS
+	if site != "" && needsPolicy && len(r.Host)+len(site) < maxPolicyKey {
 		// A failure counts as an answer: the zero policy.
 		ask := func() (corsPolicy, bool) { return s.askPolicy(r), true }
 		policy = s.policies.GetAnonymous(policyKey{r.Host, site}, ask)
 	}
-	policy.apply(h)
+	if policy.site != "" || !s.config.StrictCORS {
+		policy.apply(h)
+	}
 	h.Set(cors.ExposeHeaders, "Location, Link, ETag, Accept-Patch, Accept-Post, Content-Length, Date, Retry-After")
 	h.Set("Vary", "Origin")
 }

@@ -77,7 +77,9 @@ func (s *Server) forwardOffer(ctx context.Context, r *http.Request, o lb.Origin,
 	}
 	message := envelope{}
 	message.set("streamurl", streamURL)
-	message.set("clientip", s.config.Trusted.ClientOf(r).Addr().String())
+	if !s.config.HidesClients {
+		message.set("clientip", s.config.Trusted.ClientOf(r).Addr().String())
+	}
 	r = r.Clone(ctx)
 	r.Header.Set("Content-Type", "application/json")
 	resp, err := s.forward(ctx, r, o, path, query, message.withSDP(offer))

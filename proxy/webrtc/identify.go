@@ -46,6 +46,19 @@ func callOf(path string) (call, bool) {
 	return call{}, false
 }
 
+// IsSignalling reports whether a request is for a [Server], and not for a player's file. A session has the path
+// that its origin chose, so only the method tells it apart.
+func IsSignalling(r *http.Request) bool {
+	method := r.Method
+	if method == http.MethodOptions {
+		method = r.Header.Get("Access-Control-Request-Method")
+	}
+
+	_, isOffer := callOf(identify.RawPath(r.URL))
+
+	return isOffer || method == http.MethodPatch || method == http.MethodDelete
+}
+
 // targetOf identifies the stream of a WHIP or WHEP request.
 func (s *Server) targetOf(r *http.Request, c call) (identify.Target, error) {
 	vhosts := s.config.VHosts

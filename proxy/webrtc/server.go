@@ -102,6 +102,9 @@ type Config struct {
 	Monitor *edge.Monitor
 
 	Uplink *uplink.Dialer // does TLS to origins; optional
+
+	StrictCORS   bool // allow only the sites that an origin allows
+	HidesClients bool // keep the address of a client from the origin
 }
 
 // Server is the signalling handler together with its media relay.

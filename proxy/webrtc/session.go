@@ -160,6 +160,9 @@ func (s *Server) originBody(o *offer) []byte {
 	if o.envelope.text("clientip") == "" || inet.IsForwarded(r) || !s.config.Trusted.Contains(inet.PeerOf(r).Addr()) {
 		o.envelope.set("clientip", o.client.Addr().String())
 	}
+	if s.config.HidesClients {
+		o.envelope.set("clientip", "")
+	}
 	return o.envelope.withSDP(body)
 }
 

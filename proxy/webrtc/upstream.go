@@ -87,6 +87,9 @@ func (s *Server) forward(ctx context.Context, r *http.Request, o lb.Origin, path
 	out.Header.Del("Content-Length")
 	out.Header.Del("Expect")
 	s.config.Trusted.SetForwarded(out.Header, r)
+	if s.config.HidesClients {
+		inet.HideClient(out.Header)
+	}
 	if out.Header.Get("User-Agent") == "" {
 		out.Header.Set("User-Agent", "") // suppress net/http's default
 	}

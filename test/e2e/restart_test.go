@@ -71,6 +71,20 @@ func TestRestartRefusesAndCutsNoClient(t *testing.T) {
 	requireNoLoss(t, after, 10)
 }
 
+func TestRestartKeepsFurtherAndSharedPorts(t *testing.T) {
+	t.Parallel()
+
+	first, shared := "127.0.0.1:"+peertest.FreePort(t), "127.0.0.1:"+peertest.FreePort(t)
+	p := install(t, peertest.Options{Flags: []string{"-http", first + "," + shared, "-api", shared}})
+
+	for range 2 {
+		requireGone(t, p.restart(t))
+		for _, target := range []string{first + "/", shared + "/", shared + "/api/v1/streams/"} {
+			awaitOK(t, "http://"+target)
+		}
+	}
+}
+
 // One of the two processes answers every change and registration during a restart.
 func TestRestartsRefuseNoChange(t *testing.T) {
 	t.Parallel()

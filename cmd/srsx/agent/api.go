@@ -19,7 +19,6 @@ import (
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/admin/peers"
-	"srsx/proxy/edgelink"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/http/httpstream/wayback"
 	"srsx/proxy/session/access"
@@ -73,24 +72,12 @@ func (a *agent) newSite() *site.Site {
 	}
 }
 
-func (a *agent) startAPIs(ctx context.Context) {
+func (a *agent) startAPIs(ctx context.Context, api *publicAPI) {
 	a.serveTCP(ctx, "system-api", func(ctx context.Context, ln net.Listener) error {
 		defer close(a.adminDone)
 		return a.admin.Serve(ctx, ln)
 	})
 
-	api := http.NewServeMux()
-	srs := a.admin.SRS()
-	for _, pattern := range []string{"/api/{$}", "/api/v1/", "GET /console/"} { // api and console may also be apps
-		api.Handle(pattern, srs)
-	}
-	api.Handle("GET "+edgelink.Path, a.hub)
-	if a.webrtc != nil {
-		api.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-			a.site.NoteArrival("api", r)
-			a.webrtc.ServeHTTP(w, r)
-		})
-	}
 	a.serveHTTP(ctx, "api", api)
 
 	profiler := http.NewServeMux()
@@ -109,7 +96,7 @@ func (a *agent) newChecker() *checkup.Checker {
 	checker := &checkup.Checker{
 		Node: a.node, Settings: a.config, Configs: a.configs, Listeners: a.listeners, Store: a.store, Hooks: a.hooks, Static: a.static,
 		Incidents: a.incidents, Members: a.backend.Members, Security: a.securityWarnings, Traces: a.traces, Certs: a.certs, ACME: a.acme,
-		Link: a.link, Hub: a.hub, Edges: a.site.Locator.Loads,
+		Link: a.link, Hub: a.hub, Edges: a.site.Locator.Loads, Origins: a.balancer, Kinds: a.kinds,
 	}
 
 	switch g := a.backend.Fleet.(type) {

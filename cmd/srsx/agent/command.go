@@ -1,7 +1,9 @@
 package agent
 
 import (
+	"errors"
 	"fmt"
+	"syscall"
 
 	"github.com/urfave/cli/v2"
 
@@ -35,7 +37,7 @@ func Command(p command.Process) *cli.Command {
 			}
 			if !c.Check {
 				p.JSON = command.WantsJSON(args)
-				return newAgent(p, source, c).run(args.Context)
+				return withNextStep(newAgent(p, source, c).run(args.Context))
 			}
 			err = dryrun.Check(args.Context, p.Stderr, c)
 			if err != nil {
@@ -49,6 +51,16 @@ func Command(p command.Process) *cli.Command {
 			return command.Print(args, "configuration is valid\n", map[string]any{"valid": true})
 		}),
 	}
+}
+
+// withNextStep says what to do about a port that is in use.
+func withNextStep(err error) error {
+	if !errors.Is(err, syscall.EADDRINUSE) {
+		return err
+	}
+
+	return fmt.Errorf("%w; ss -ltunp shows the program that has the port. Stop it, or choose another port. "+
+		"If it is SRS or MediaMTX, srsx adopt FILE shows how to move it behind this peer", err)
 }
 
 // foreignFlags returns advice on the flags of SRS and "consul agent" that srsx lacks.

@@ -29,12 +29,13 @@ func (a *agent) startServers(ctx context.Context) (err error) {
 	}
 	engine := relay.New(a.config.RelayTick)
 	flvEdge := a.startRTMP(ctx, engine)
-	err = a.startHTTP(ctx, engine, flvEdge)
+	api := a.newPublicAPI()
+	err = a.startHTTP(ctx, engine, flvEdge, api)
 	if err != nil {
 		return err
 	}
 	a.startSRT(ctx)
-	a.startAPIs(ctx)
+	a.startAPIs(ctx, api)
 	if a.config.Role == "edge" {
 		a.tasks.Go(func() error { a.site.EnforceDeadline(ctx, a.router.Table); return nil })
 	}
@@ -78,9 +79,9 @@ func (a *agent) originAt(addr string) (lb.Origin, bool) {
 	return lb.Origin{}, false
 }
 
-func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *edge.Edge) (err error) {
+func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *edge.Edge, api *publicAPI) (err error) {
 	c := a.config
-	if c.HTTP == "" {
+	if len(c.HTTP) == 0 {
 		return nil
 	}
 	cfg := httpstream.Config{
@@ -113,6 +114,12 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		Audience:      a.policy.Audience,
 		Shows:         a.shows,
 		Uplink:        &a.uplink,
+		Pages:         api.pages,
+		HidesClients:  c.HideClients,
+		StrictCORS:    c.StrictCORS,
+	}
+	if len(api.shared) > 0 {
+		cfg.API = api
 	}
 	if c.Static == "" {
 		cfg.Player = a.site.PlayerPage()
@@ -175,7 +182,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 		Candidates: a.config.Candidates(), Bound: bound, Port: a.listeners.Port("rtc"), ViewerID: a.viewerID(), Keys: a.guard.Keys(),
 		Recheck: a.guard.Recheck, Profiles: a.kinds, Adviser: a.adviser, Credentials: a.kinds.CredentialsOf, Uplink: &a.uplink,
 		PathsOf: a.whipPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery, Guarded: a.router.GuardsAny,
-		Group: a.peers,
+		Group: a.peers, HidesClients: a.config.HideClients, StrictCORS: a.config.StrictCORS,
 	}
 	if a.config.Redirect {
 		cfg.Redirect = a.site.RedirectWHEP

@@ -61,6 +61,18 @@ func (c *Config) resolveAccess() (err error) {
 	return err
 }
 
+// JudgesAddresses reports whether the operator has decided on rules for addresses: a rule has from, or the section
+// is there and has no rules.
+func (c *Config) JudgesAddresses() bool {
+	rules := slices.Concat(c.AccessRules.Publish, c.AccessRules.Play)
+	_, isWritten := c.places["access"]
+	if len(rules) == 0 {
+		return isWritten || c.IsShared("access")
+	}
+
+	return slices.ContainsFunc(rules, func(r AccessRule) bool { return len(r.From) > 0 })
+}
+
 // warnLostGuards warns of a list of rules or hooks that has no value, or that replaces earlier entries.
 func (c *Config) warnLostGuards(n node, path, place string, earlier int) {
 	if !slices.Contains([]string{"access: publish", "access: play", "hooks: on_publish", "hooks: on_play"}, path) {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -14,10 +15,71 @@ import (
 	"srsx/proxy/inet/hostnet"
 )
 
+// Addresses are those of one listener, each as host:port. There are none if it is off. The peer names the
+// first one to clients and to other peers.
+type Addresses []string
+
+// First returns the first address, or "".
+func (a Addresses) First() string {
+	if len(a) == 0 {
+		return ""
+	}
+
+	return a[0]
+}
+
+// parseListeners is parseListener for a list with commas.
+func parseListeners(value string) (list Addresses, err error) {
+	for item := range strings.SplitSeq(value, ",") {
+		addr, err := parseListener(trim(item))
+		switch {
+		case err != nil:
+			return nil, err
+		case addr != "":
+			list = append(list, addr)
+		case item != value:
+			return nil, fmt.Errorf("%.64q has an item that is empty or off", value)
+		}
+	}
+
+	return list, nil
+}
+
+// OwnAPI returns the addresses of -api that -http does not serve for it.
+func (c *Config) OwnAPI() Addresses {
+	return slices.DeleteFunc(slices.Clone(c.API), c.isShared)
+}
+
+// SharedPorts returns the ports at which -http also serves -api.
+func (c *Config) SharedPorts() (ports []uint16) {
+	for _, addr := range c.API {
+		if c.isShared(addr) {
+			ports = append(ports, portOf(addr))
+		}
+	}
+
+	return ports
+}
+
+func (c *Config) isShared(addr string) bool {
+	return portOf(addr) != 0 && slices.Contains(c.HTTP, addr)
+}
+
+// portOf returns the port of a valid listener.
+func portOf(listener string) uint16 {
+	_, port, _ := net.SplitHostPort(listener)
+	number, _ := strconv.ParseUint(port, 10, 16)
+
+	return uint16(number)
+}
+
 // parseListener returns host:port, or an empty string for off.
 func parseListener(value string) (string, error) {
 	if value == "" || isOff(value) {
 		return "", nil
+	}
+	if strings.Contains(value, ",") {
+		return "", fmt.Errorf("%.64q is not a port, ip:port or off; only rtmp, http and api take several", value)
 	}
 	host, port, err := net.SplitHostPort(value)
 	if err != nil {
@@ -88,20 +150,23 @@ type Socket struct {
 // Sockets returns the ports that the peer opens.
 func (c *Config) Sockets() (sockets []Socket) {
 	add := func(setting, listener string, networks ...string) {
-		_, port, err := net.SplitHostPort(listener)
-		if err != nil {
-			return // off
+		if listener == "" {
+			return
 		}
-		number, _ := strconv.ParseUint(port, 10, 16)
 		bound, _ := hostnet.Bound(listener)
 		for _, network := range networks {
-			addr := netip.AddrPortFrom(cmp.Or(bound, netip.IPv4Unspecified()), uint16(number))
+			addr := netip.AddrPortFrom(cmp.Or(bound, netip.IPv4Unspecified()), portOf(listener))
 			sockets = append(sockets, Socket{setting, network, addr})
 		}
 	}
-	add("-rtmp", c.RTMP, "tcp")
-	add("-http", c.HTTP, "tcp")
-	add("-api", c.API, "tcp")
+	addEach := func(setting string, listeners Addresses) {
+		for _, listener := range listeners {
+			add(setting, listener, "tcp")
+		}
+	}
+	addEach("-rtmp", c.RTMP)
+	addEach("-http", c.HTTP)
+	addEach("-api", c.OwnAPI())
 	add("-system-api", c.SystemAPI, "tcp")
 	add("-rtc", c.RTC, "udp", "tcp")
 	add("-srt", c.SRT, "udp")
@@ -122,6 +187,10 @@ func (s Socket) overlaps(other Socket) bool {
 }
 
 func (c *Config) checkSockets() error {
+	if len(c.SharedPorts()) > 0 && slices.Contains(c.TLSOnly, "api") != slices.Contains(c.TLSOnly, "http") {
+		return errors.New("tls-only: api and http share a port, so name both or neither")
+	}
+
 	sockets := c.Sockets()
 	for i, s := range sockets {
 		if j := slices.IndexFunc(sockets[:i], s.overlaps); j >= 0 {

@@ -250,9 +250,9 @@ func checkLoop(name lb.Stream, reads map[string][]string) error {
 // ownStreamAt returns the stream of an address that plainly leads to this peer.
 func (c *Config) ownStreamAt(address channel.Address) (stream lb.Stream, isOwn bool) {
 	u := address.URL()
-	listener := c.HTTP
+	listeners := c.HTTP
 	if strings.HasPrefix(u.Scheme, "rtmp") {
-		listener = c.RTMP
+		listeners = c.RTMP
 	}
 	port := u.Port()
 	if port == "" {
@@ -261,8 +261,11 @@ func (c *Config) ownStreamAt(address channel.Address) (stream lb.Stream, isOwn b
 	host := u.Hostname()
 	addr, _ := netip.ParseAddr(host) // zero for a name
 	isOwnHost := addr.IsLoopback() || host == "localhost" || (host != "" && host == c.Advertise)
-	boundHost, isOwnPort := strings.CutSuffix(listener, ":"+port)
-	if !isOwnHost || !isOwnPort || (boundHost != "" && boundHost != "0.0.0.0" && unbracket(boundHost) != host) {
+	leadsTo := func(listener string) bool {
+		boundHost, isOwnPort := strings.CutSuffix(listener, ":"+port)
+		return isOwnPort && (boundHost == "" || boundHost == "0.0.0.0" || unbracket(boundHost) == host)
+	}
+	if !isOwnHost || !slices.ContainsFunc(listeners, leadsTo) {
 		return stream, false
 	}
 	stream, err := lb.ParseStream(identify.TrimMediaExt(u.Path))

@@ -36,15 +36,15 @@ type Config struct {
 	LB string `flag:"lb" env:"PROXY_LOAD_BALANCER_TYPE" default:"memory" as:"enum memory redis raft" help:"where placements are stored: memory, redis or raft; -join, -retry-join and -bootstrap-expect imply raft"`
 
 	// Listeners are host:port, or empty when off.
-	RTMP      string `flag:"rtmp" env:"PROXY_RTMP_SERVER" default:"11935" as:"listener" help:"RTMP"`
-	HTTP      string `flag:"http" env:"PROXY_HTTP_SERVER" default:"18080" as:"listener" help:"HTTP-FLV, HTTP-TS, HLS and static files"`
-	API       string `flag:"api" env:"PROXY_HTTP_API" default:"11985" as:"listener" help:"WHIP, WHEP and SRS's HTTP API"`
-	RTC       string `flag:"rtc" env:"PROXY_WEBRTC_SERVER" default:"18000" as:"listener" help:"WebRTC media, UDP and TCP"`
-	SRT       string `flag:"srt" env:"PROXY_SRT_SERVER" default:"20080" as:"listener" help:"SRT, over UDP"`
-	SystemAPI string `flag:"system-api" env:"PROXY_SYSTEM_API" default:"12025" as:"listener" help:"registration, system API and metrics"`
-	Cluster   string `flag:"cluster" env:"PROXY_CLUSTER" default:"12026" as:"listener" help:"cluster port, TCP; only in a cluster"`
-	Gossip    string `flag:"gossip" env:"PROXY_GOSSIP" default:"12027" as:"listener" help:"gossip port, TCP and UDP; only in a cluster"`
-	Pprof     string `env:"GO_PPROF" as:"listener" help:"Go's profiler"`
+	RTMP      Addresses `flag:"rtmp" env:"PROXY_RTMP_SERVER" default:"11935" as:"listeners" help:"RTMP"`
+	HTTP      Addresses `flag:"http" env:"PROXY_HTTP_SERVER" default:"18080" as:"listeners" help:"HTTP-FLV, HTTP-TS, HLS and static files"`
+	API       Addresses `flag:"api" env:"PROXY_HTTP_API" default:"11985" as:"listeners" help:"WHIP, WHEP and SRS's HTTP API; may share ports with -http"`
+	RTC       string    `flag:"rtc" env:"PROXY_WEBRTC_SERVER" default:"18000" as:"listener" help:"WebRTC media, UDP and TCP"`
+	SRT       string    `flag:"srt" env:"PROXY_SRT_SERVER" default:"20080" as:"listener" help:"SRT, over UDP"`
+	SystemAPI string    `flag:"system-api" env:"PROXY_SYSTEM_API" default:"12025" as:"listener" help:"registration, system API and metrics"`
+	Cluster   string    `flag:"cluster" env:"PROXY_CLUSTER" default:"12026" as:"listener" help:"cluster port, TCP; only in a cluster"`
+	Gossip    string    `flag:"gossip" env:"PROXY_GOSSIP" default:"12027" as:"listener" help:"gossip port, TCP and UDP; only in a cluster"`
+	Pprof     string    `env:"GO_PPROF" as:"listener" help:"Go's profiler"`
 
 	SRTDefaultStreamID string `flag:"srt-default-streamid" env:"PROXY_SRT_DEFAULT_STREAMID" as:"streamid" help:"stream id of SRT callers that send none (default: #!::r=live/livestream,m=publish)"`
 	SRTDefaultApp      string `flag:"srt-default-app" env:"PROXY_SRT_DEFAULT_APP" as:"name" help:"app of an SRT stream id that names none (default: live)"`
@@ -66,6 +66,7 @@ type Config struct {
 	Token         string `flag:"token" env:"PROXY_TOKEN" as:"secret" reload:"true" help:"bearer token of the system API"`
 	RegisterToken string `flag:"register-token" env:"PROXY_REGISTER_TOKEN" as:"path-secret" reload:"true" help:"token that origins must put in the registration path"`
 	OriginAPIAuth string `flag:"origin-api-auth" env:"PROXY_ORIGIN_API_AUTH" as:"secret" reload:"true" help:"user:password or bearer=TOKEN for the origins' HTTP API; also admits callers of SRS's API at -api"`
+	APINeedsLogin bool   `flag:"api-needs-login" env:"PROXY_API_NEEDS_LOGIN" default:"false" reload:"true" help:"callers of SRS's API on this host need a login too, such as a web server that passes requests on"`
 
 	RegisterAuthEnabled bool   `env:"PROXY_HTTP_API_AUTH_ENABLED" reload:"true" help:"on: registration needs a token, as at the proxy of SRS 8"`
 	RegisterAuthType    string `env:"PROXY_HTTP_API_AUTH_TYPE" reload:"true" help:"type of that token; must be bearer"`
@@ -90,15 +91,18 @@ type Config struct {
 
 	HealthSeries []string `flag:"health-series" env:"PROXY_HEALTH_SERIES" reload:"true" help:"comma-separated patterns, such as live/main*, of the streams that get metrics of their own"`
 
-	Static   string     `flag:"static" env:"PROXY_STATIC_FILES" help:"directory served by -http (default: built-in player page)"`
-	LogLevel slog.Level `flag:"log-level" env:"PROXY_LOG_LEVEL" default:"info" reload:"true" help:"debug, info, warn or error"`
-	Dev      bool       `flag:"dev" help:"run a small origin in this process, with a test clip at live/demo"`
-	Check    bool       `flag:"check" help:"validate the configuration and exit"`
+	Static      string     `flag:"static" env:"PROXY_STATIC_FILES" help:"directory served by -http (default: built-in player page)"`
+	OriginPages bool       `flag:"origin-pages" env:"PROXY_ORIGIN_PAGES" default:"false" help:"pass requests that are no stream to SRS or MediaMTX: their players, thumbnails and other files"`
+	StrictCORS  bool       `flag:"strict-cors" env:"PROXY_STRICT_CORS" default:"false" help:"let pages of other sites play or publish only if the origin's CORS headers allow it"`
+	HideClients bool       `flag:"hide-clients" env:"PROXY_HIDE_CLIENTS" default:"false" help:"send origins no client address by HTTP, so that SRS's own rules can admit only the peers"`
+	LogLevel    slog.Level `flag:"log-level" env:"PROXY_LOG_LEVEL" default:"info" reload:"true" help:"debug, info, warn or error"`
+	Dev         bool       `flag:"dev" help:"run a small origin in this process, with a test clip at live/demo"`
+	Check       bool       `flag:"check" help:"validate the configuration and exit"`
 
 	BackendEnabled bool   `env:"PROXY_DEFAULT_BACKEND_ENABLED" reload:"true" help:"on: add the default backend, a static origin"`
 	BackendIP      string `env:"PROXY_DEFAULT_BACKEND_IP" as:"address" reload:"true" help:"address of the default backend (default: 127.0.0.1)"`
 	BackendRTMP    string `env:"PROXY_DEFAULT_BACKEND_RTMP" as:"address" reload:"true" help:"its RTMP endpoint, as in a heartbeat (default: 1935)"`
-	BackendHTTP    string `env:"PROXY_DEFAULT_BACKEND_HTTP" as:"address" reload:"true" help:"its HTTP endpoint"`
+	BackendHTTP    string `env:"PROXY_DEFAULT_BACKEND_HTTP" as:"address" reload:"true" help:"its HTTP endpoint, or off (default: 8080, unless RTMP is set)"`
 	BackendAPI     string `env:"PROXY_DEFAULT_BACKEND_API" as:"address" reload:"true" help:"its API endpoint, or off (default: 1985, unless RTMP is set)"`
 	BackendRTC     string `env:"PROXY_DEFAULT_BACKEND_RTC" as:"address" reload:"true" help:"its WebRTC endpoint, or off (default: 8000, unless RTMP is set)"`
 	BackendSRT     string `env:"PROXY_DEFAULT_BACKEND_SRT" as:"address" reload:"true" help:"its SRT endpoint, or off (default: 10080, unless RTMP is set)"`
@@ -236,6 +240,7 @@ func (c *Config) Access(hosts ...string) admin.Access {
 		Hosts:         hosts,
 		Origins:       c.originAuth(),
 
+		SRSNeedsLogin:      c.APINeedsLogin,
 		LocalRegistration:  c.registersLocally,
 		ClosedRegistration: c.IsEdgeWithToken(), // a host that registered would get pulls and publishers
 	}
@@ -270,9 +275,9 @@ func (c *Config) HostNeeds() doctor.Needs {
 	return needs
 }
 
-// Listeners returns the addresses of the listeners for clients, by flag. Empty means off.
+// Listeners returns the first address of each listener for clients, by flag. Empty means off.
 func (c *Config) Listeners() map[string]string {
-	return map[string]string{"rtmp": c.RTMP, "http": c.HTTP, "api": c.API, "rtc": c.RTC, "srt": c.SRT, "system-api": c.SystemAPI}
+	return map[string]string{"rtmp": c.RTMP.First(), "http": c.HTTP.First(), "api": c.API.First(), "rtc": c.RTC, "srt": c.SRT, "system-api": c.SystemAPI}
 }
 
 // Redacted returns the configuration as JSON, without secrets. started is as for [Config.EffectiveSettings].

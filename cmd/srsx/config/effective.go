@@ -57,6 +57,9 @@ func (c *Config) shownValue(s Setting) string {
 		return hideSecret(text)
 	case !s.Secret && s.field.Type.Kind() == reflect.String: // validation may have completed it
 		return cmp.Or(reflect.ValueOf(c).Elem().FieldByIndex(s.field.Index).String(), text)
+	case s.field.Type == reflect.TypeFor[Addresses]():
+		addresses, _ := parseListeners(text) // validated
+		return cmp.Or(strings.Join(addresses, ","), text)
 	default:
 		return text
 	}

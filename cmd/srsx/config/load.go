@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -65,6 +66,23 @@ func (src Source) Load() (*Config, error) {
 		c.digestSections()
 	}
 	return c, c.Locate(err)
+}
+
+// CheckText validates the text of a configuration file, without flags and environment. Errors call it name.
+func CheckText(name, text string) error {
+	c := &Config{places: make(places)}
+	file := configFile{path: name, settings: make(map[string]given), keys: fileKeys(), config: c}
+	err := file.parse(text)
+	if err != nil {
+		return err
+	}
+
+	c.values, err = fill(c, Source{Env: func(string) (string, bool) { return "", false }}, nil, file.settings)
+	if err != nil {
+		return err
+	}
+
+	return cmp.Or(c.validate(), c.CheckStaticOrigins())
 }
 
 // IsSet reports whether any source sets a flag.

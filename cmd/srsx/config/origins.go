@@ -55,6 +55,17 @@ func (o Origin) isStatic() bool {
 	return len(o.RTMP)+len(o.HTTP)+len(o.API)+len(o.SRT)+len(o.RTC) > 0
 }
 
+// What is missing if [Origin.LacksPorts], and what to do.
+const (
+	NoPorts  = "it has an address but no ports, so it is no origin until an SRS with this id sends a heartbeat"
+	AddPorts = "add its ports; SRS's standard ones are rtmp: 1935, http: 8080, api: 1985, rtc: 8000, srt: 10080"
+)
+
+// LacksPorts reports whether an entry may be meant as a static origin, but is none.
+func (o Origin) LacksPorts() bool {
+	return o.Address != "" && !o.isStatic() && o.Ports == registration.Ports{}
+}
+
 // Overrides returns the configured values that replace those of a heartbeat, by id.
 func (c *Config) Overrides() map[string]registration.Override {
 	overrides := make(map[string]registration.Override)

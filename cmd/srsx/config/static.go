@@ -92,7 +92,7 @@ func (c *Config) defaultBackend() registration.Heartbeat {
 	}
 	return registration.Heartbeat{
 		IP: cmp.Or(unbracket(c.BackendIP), host), Server: defaultBackendID, Service: "static", PID: "0",
-		RTMP: endpoint(c.BackendRTMP, "1935"), HTTP: endpoint(c.BackendHTTP, ""), API: endpoint(c.BackendAPI, "1985"),
+		RTMP: endpoint(c.BackendRTMP, "1935"), HTTP: endpoint(c.BackendHTTP, "8080"), API: endpoint(c.BackendAPI, "1985"),
 		SRT: endpoint(c.BackendSRT, "10080"), RTC: endpoint(c.BackendRTC, "8000"),
 	}
 }

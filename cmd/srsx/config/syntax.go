@@ -34,13 +34,14 @@ type syntax struct {
 func syntaxOf(tag string) syntax {
 	name, args, _ := strings.Cut(tag, " ")
 	return map[string]syntax{
-		"string":   {parse: checked(acceptAny), allowEmpty: true, keepSpaces: true},
-		"host":     {parse: func(text string) (any, error) { return unbracket(text), nil }, allowEmpty: true},
-		"address":  {parse: checked(acceptAny)},
-		"enum":     {parse: anyCase(checked(oneOf(args)))},
-		"name":     {parse: checked(CheckName)},
-		"https":    {parse: checked(checkHTTPS)},
-		"listener": {parse: typed(parseListener), allowEmpty: true, hint: " (port or ip:port, off disables)"},
+		"string":    {parse: checked(acceptAny), allowEmpty: true, keepSpaces: true},
+		"host":      {parse: func(text string) (any, error) { return unbracket(text), nil }, allowEmpty: true},
+		"address":   {parse: checked(acceptAny)},
+		"enum":      {parse: anyCase(checked(oneOf(args)))},
+		"name":      {parse: checked(CheckName)},
+		"https":     {parse: checked(checkHTTPS)},
+		"listener":  {parse: typed(parseListener), allowEmpty: true, hint: " (port or ip:port, off disables)"},
+		"listeners": {parse: typed(parseListeners), allowEmpty: true, hint: " (ports or ip:port, with commas; off disables)"},
 
 		"secret":      secret(acceptAny),
 		"streamid":    secret(srt.CheckStreamID), // it may hold a key

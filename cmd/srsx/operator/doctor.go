@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -57,21 +56,19 @@ func runDoctor(ctx context.Context, c call) error {
 }
 
 func preflight(ctx context.Context, c *config.Config) []doctor.Finding {
-	listeners := c.Listeners()
-	if c.Clustered() {
-		listeners["cluster"], listeners["gossip"] = c.Cluster, c.Gossip
-	}
 	var findings []doctor.Finding
-	for _, flag := range slices.Sorted(maps.Keys(listeners)) {
-		addr := listeners[flag]
-		if addr != "" && flag != "srt" {
+	for _, socket := range c.Sockets() {
+		flag := strings.TrimPrefix(socket.Setting, "-")
+		addr := strings.TrimPrefix(socket.Addr.String(), "0.0.0.0")
+		if socket.Network == "udp" {
+			findings = append(findings, doctor.FreeUDP(ctx, flag, addr))
+		} else {
 			findings = append(findings, doctor.Free(ctx, flag, addr))
 		}
-		usesUDP := flag == "srt" || flag == "rtc" || flag == "gossip"
-		if addr != "" && usesUDP {
-			findings = append(findings, doctor.FreeUDP(ctx, flag, addr))
-		}
 	}
+
+	slices.SortStableFunc(findings, func(a, b doctor.Finding) int { return cmp.Compare(a.Check, b.Check) })
+
 	return append(findings, doctor.Host(c.HostNeeds())...)
 }
 

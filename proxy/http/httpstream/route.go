@@ -51,8 +51,8 @@ func (s *Server) route(r *http1.Request) http1.Handler {
 		return standard(r, s.config.Challenges.ServeHTTP)
 	}
 	handler := s.routeStream(r)
-	if handler == nil || s.isFile(r.URL.Path) { // a file wins over a stream
-		return s.routeStatic(r)
+	if handler == nil || s.isFile(r.URL.Path) || s.isOriginsClip(r) { // a file wins over a stream
+		return s.routeFile(r)
 	}
 	if err := hop.Check(r.Field(hop.Header), s.config.NodeID); err != nil {
 		return http1.Refuse(err)
@@ -98,7 +98,11 @@ func refuseMethod(w http.ResponseWriter, _ *http.Request) {
 }
 
 // corsHeader lets pages of any site play without credentials, unless the origin sends its own.
-func corsHeader() http1.Header {
+func (s *Server) corsHeader() http1.Header {
+	if s.config.StrictCORS {
+		return nil
+	}
+
 	return http1.Header{
 		{Name: cors.AllowOrigin, Value: "*"},
 		{Name: cors.ExposeHeaders, Value: "Content-Length, Content-Range, Accept-Ranges, Date, Age, X-Cache"},

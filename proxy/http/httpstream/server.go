@@ -17,6 +17,7 @@ import (
 	"srsx/proxy/channel/channelview"
 	"srsx/proxy/edge"
 	"srsx/proxy/http/hls"
+	"srsx/proxy/http/httpstream/pages"
 	"srsx/proxy/http/live"
 	"srsx/proxy/inet"
 	"srsx/proxy/origin/advice"
@@ -47,6 +48,11 @@ type Config struct {
 
 	Locate http.HandlerFunc // serves /locate.json
 	Site   Site             // optional
+	API    http1.API        // optional
+	Pages  *pages.Server    // optional
+
+	StrictCORS   bool // allow only the sites that an origin allows
+	HidesClients bool // see [http1.Client]
 
 	OriginTimeout time.Duration // for an origin's head, and each 16 KB of a file; default 20 s
 	HeaderTimeout time.Duration // for a client's head; default 10 s
@@ -127,6 +133,7 @@ func newClient(c Config) *http1.Client {
 		Uplink:  c.Uplink,
 		Guarded: c.Guarded,
 
+		HidesClients:   c.HidesClients,
 		WithoutSecrets: c.Keys.Remove,
 		Timeout:        cmp.Or(c.OriginTimeout, 20*time.Second),
 	}
@@ -142,7 +149,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 		s.client.Sweep(now)
 	})()
 	server := http1.Server{
-		Route: s.route, Header: corsHeader(), Trusted: s.config.Trusted, Log: s.config.Log,
+		Route: s.route, Header: s.corsHeader(), Trusted: s.config.Trusted, API: s.config.API, Log: s.config.Log,
 		HeaderTimeout: cmp.Or(s.config.HeaderTimeout, 10*time.Second),
 		IdleTimeout:   cmp.Or(s.config.IdleTimeout, time.Minute),
 		WriteTimeout:  s.config.WriteTimeout,

@@ -9,6 +9,8 @@ import (
 	"path"
 	"strings"
 
+	"srsx/lb"
+	"srsx/proxy/http/httpstream/pages"
 	"srsx/proxy/transport/http1"
 )
 
@@ -22,19 +24,39 @@ func StaticFiles(folder string) (fs.FS, error) {
 	return root.FS(), nil
 }
 
+// routeFile serves what is no stream. The static folder comes first, then the origins, then the built-in page.
+func (s *Server) routeFile(r *http1.Request) http1.Handler {
+	static, exists := s.routeStatic(r)
+	isBuiltIn := s.config.Player != nil
+	if s.config.Pages == nil || (exists && !isBuiltIn) {
+		return static
+	}
+
+	return http1.HandlerFunc(func(w *http1.Writer) {
+		if !s.config.Pages.Serve(w.Standard(), pages.Request{Request: r.Request, Port: lb.HTTP, HasFallback: exists}) {
+			static.Serve(w)
+		}
+	})
+}
+
+// isOriginsClip reports whether a request is for a file such as /intro.mp4, which has no app and so names no stream.
+func (s *Server) isOriginsClip(r *http1.Request) bool {
+	return s.config.Pages != nil && path.Dir(r.URL.Path) == "/" && s.HLS.StreamOf(r).IsZero()
+}
+
 // routeStatic serves a file or a folder's index page, and never a listing.
-func (s *Server) routeStatic(r *http1.Request) http1.Handler {
+func (s *Server) routeStatic(r *http1.Request) (handler http1.Handler, exists bool) {
 	name := cmp.Or(strings.Trim(r.URL.Path, "/"), ".")
 	isFile := s.isFile(name)
-	exists := isFile || s.isFile(path.Join(name, "index.html"))
+	exists = isFile || s.isFile(path.Join(name, "index.html"))
 	if !fs.ValidPath(name) || !exists {
-		return standard(r, func(w http.ResponseWriter, _ *http.Request) { errNotFound.Write(w) })
+		return standard(r, func(w http.ResponseWriter, _ *http.Request) { errNotFound.Write(w) }), false
 	}
 	serve := standard(r, http.FileServerFS(s.config.Static).ServeHTTP)
 	if !isFile {
-		return serve
+		return serve, true
 	}
-	return s.HLS.GuardFile(r, s.config.Static, name, serve)
+	return s.HLS.GuardFile(r, s.config.Static, name, serve), true
 }
 
 // isFile reports whether a name is a regular static file. Opening a device or pipe could block.

@@ -54,6 +54,8 @@ type Client struct {
 	Origins Origins        // their addresses are removed from redirects
 	Timeout time.Duration  // default of [OriginRequest.Timeout]
 	Uplink  *uplink.Dialer // does TLS to origins; optional
+	// HidesClients keeps the address of a client from the origin.
+	HidesClients bool
 	// Guarded reports whether players need permission. A query then cannot select a stream. Optional.
 	Guarded func() bool
 	// WithoutSecrets removes from a client's query what no origin may learn. Optional.

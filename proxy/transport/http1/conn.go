@@ -182,7 +182,7 @@ func (c *clientConn) received(n int) bool {
 			c.respond(&Request{Request: &http.Request{Close: true}}, refusal)
 			return false
 		case r == nil:
-			return c.setState(stateReading)
+			return c.hijacker == nil && c.setState(stateReading)
 		case !c.setState(stateServing), !c.respond(r, c.server.Route(r)):
 			return false
 		}

@@ -53,7 +53,7 @@ func startH2(ctx context.Context, s *Server, ln net.Listener) *h2Server {
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams:          maxStreams,
 			WriteByteTimeout:              s.WriteTimeout,
-			MaxReadFrameSize:              16 << 10, // both are the least, since no request has a body
+			MaxReadFrameSize:              16 << 10, // both are the least, since only the API takes a body, and a short one
 			MaxReceiveBufferPerConnection: 64 << 10,
 		},
 	}

@@ -48,6 +48,11 @@ func (s *h2Stream) serve(from *http.Request) (complete bool) {
 	}
 	defer s.conn.endRequest()
 
+	if c.isForAPI(r.Request) {
+		c.serveAPI(s.to, from)
+		return true
+	}
+
 	r.ContentLength = from.ContentLength // a body needs no field here
 	complete = c.respondOnStream(r, c.server.Route(r))
 	if c.hijacker != nil {

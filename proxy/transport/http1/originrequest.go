@@ -62,6 +62,10 @@ func (c *Client) Forward(r *Request, query string) *OriginRequest {
 	out.Method = r.Method
 	out.Host = r.Host
 	c.Trusted.SetForwarded(headerEditor{&out.Header}, r.Request)
+	if c.HidesClients {
+		inet.HideClient(headerEditor{&out.Header})
+	}
+
 	return out
 }
 

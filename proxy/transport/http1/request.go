@@ -46,7 +46,8 @@ func (r *Request) Field(name string) string {
 // AcceptsGzip reports whether the client takes gzip without reservation.
 func (r *Request) AcceptsGzip() bool { return hasToken(r.Header.Get("Accept-Encoding"), "gzip") }
 
-// nextRequest takes a request from the input buffer. It returns nil while that is incomplete.
+// nextRequest takes a request from the input buffer. It returns nil while that is incomplete, and
+// after it has passed the connection to the API.
 func (c *clientConn) nextRequest() (*Request, error) {
 	head, err := c.scanHead()
 	if head == "" {
@@ -55,6 +56,10 @@ func (c *clientConn) nextRequest() (*Request, error) {
 	request, err := c.newRequest(head)
 	if err != nil {
 		return nil, err
+	}
+	if c.isForAPI(request.Request) {
+		c.passToAPI()
+		return nil, nil
 	}
 	c.in = slices.Delete(c.in, 0, len(head))
 	c.scanned = 0

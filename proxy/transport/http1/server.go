@@ -43,12 +43,14 @@ type Server struct {
 	Route   func(*Request) Handler
 	Header  Header        // each field goes into every response that lacks it
 	Trusted inet.Networks // proxies that may name the client
+	API     API           // optional
 	Log     *slog.Logger
 
 	HeaderTimeout time.Duration // for a request's head
 	IdleTimeout   time.Duration // between requests
 	WriteTimeout  time.Duration // for each 32 KB of a response
 
+	ctx      context.Context //nolint:containedctx // of Serve, for connections that the API keeps after their request
 	refusals *ratelimit.RefusalLog
 	h2       *h2Server
 	writers  sync.Pool      // of *Writer
@@ -61,6 +63,7 @@ type Server struct {
 // Serve accepts clients until ln is closed. Then it closes idle connections, and returns when
 // the others have their response. The end of ctx closes ln and all connections.
 func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
+	s.ctx = ctx
 	s.refusals = ratelimit.NewRefusalLog(s.Log, "http")
 	s.writers.New = func() any { return new(Writer) }
 	s.inputs.New = func() any { return new([minSpace]byte) }

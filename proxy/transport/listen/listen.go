@@ -124,16 +124,30 @@ func OpenTCP(ctx context.Context, addr string) (net.Listener, error) {
 // RemoteAddr of a connection is the real client. It may block until the PROXY header arrives, so
 // call it in the connection's own goroutine.
 func TCP(ctx context.Context, addr string, config Config) (net.Listener, error) {
+	return TCPAt(ctx, []string{addr}, config)
+}
+
+// TCPAt is [TCP] for one or more addresses. The limits count the clients of all of them together.
+func TCPAt(ctx context.Context, addrs []string, config Config) (net.Listener, error) {
 	config = config.withDefaults()
-	if !strings.Contains(addr, ":") {
-		addr = ":" + addr
+
+	var sockets []net.Listener
+	for _, addr := range addrs {
+		if !strings.Contains(addr, ":") {
+			addr = ":" + addr
+		}
+
+		socket, err := config.Open(ctx, addr)
+		if err != nil {
+			_ = join(sockets).Close()
+			return nil, fmt.Errorf("listen %s %s: %w", config.Name, addr, bareError(err))
+		}
+
+		sockets = append(sockets, socket)
 	}
-	tcp, err := config.Open(ctx, addr)
-	if err != nil {
-		return nil, fmt.Errorf("listen %s %s: %w", config.Name, addr, bareError(err))
-	}
+
 	config.Metrics.acceptErrors.WithLabelValues(config.Name) // an alert's rate needs the zero
-	ln := &listener{Listener: tcp, config: config, limiter: ratelimit.New(config.limits()), done: make(chan struct{})}
+	ln := &listener{Listener: join(sockets), config: config, limiter: ratelimit.New(config.limits()), done: make(chan struct{})}
 	if config.TLS == nil {
 		return ln, nil
 	}

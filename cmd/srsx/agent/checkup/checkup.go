@@ -34,6 +34,8 @@ type Checker struct {
 	Members   func() []admin.Member
 	Security  func() []doctor.Finding // see [Exposure]
 	Edges     func(context.Context) []lb.EdgeLoad
+	Origins   Origins
+	Kinds     Kinds
 	Backend   Backend
 
 	Traces *otlp.Traces     // nil without a collector
@@ -56,6 +58,7 @@ func (c *Checker) Diagnose(ctx context.Context) []doctor.Finding {
 	findings = append(findings, c.Configs.Findings(ctx)...)
 	findings = append(findings, edgeFindings(c.Edges(ctx), c.Configs.Current())...)
 	findings = append(findings, c.namesakeFindings(ctx)...)
+	findings = append(findings, c.originFindings()...)
 	if c.Backend.Findings != nil {
 		findings = append(findings, c.Backend.Findings()...)
 	}

@@ -32,6 +32,12 @@ func Check(ctx context.Context, stderr io.Writer, c *config.Config) error {
 		_, _ = fmt.Fprintln(stderr, "srsx: warning:", warning)
 	}
 
+	for _, o := range c.Origins {
+		if o.LacksPorts() {
+			_, _ = fmt.Fprintf(stderr, "srsx: note: origin %q: %s; for a static origin, %s\n", o.ID, config.NoPorts, config.AddPorts)
+		}
+	}
+
 	host, _ := os.Hostname()
 	errs := []error{
 		checkBindable(ctx, c), checkDataDir(c), checkCertificates(c), checkClusterCertificates(c),

@@ -22,8 +22,13 @@ func (set *Set) AdvertisedHost(listener string) string {
 	return set.config.Address
 }
 
-// Port returns the port of a listener, or 0 if it is off.
+// Port returns the first port of a listener, or 0 if it is off.
 func (set *Set) Port(flag string) uint16 {
+	c := set.config.Settings
+	if flag == "api" && c.API.First() != c.OwnAPI().First() {
+		return c.SharedPorts()[0]
+	}
+
 	if ln := set.tcp[flag]; ln != nil {
 		return inet.AddrPortOf(ln.Addr()).Port()
 	}
@@ -74,7 +79,7 @@ func (set *Set) MediaHosts() gossip.Hosts {
 		return netip.Addr{}
 	}
 
-	return gossip.Hosts{RTMP: host(c.RTMP), HTTP: host(c.HTTP), API: host(c.API), SRT: host(c.SRT)}
+	return gossip.Hosts{RTMP: host(c.RTMP.First()), HTTP: host(c.HTTP.First()), API: host(c.API.First()), SRT: host(c.SRT)}
 }
 
 // SystemURL returns the URL at which origins reach the system API.
@@ -119,8 +124,10 @@ func IsLoopback(listener string) bool {
 
 // Addrs returns the addresses that the ports are bound to.
 func (set *Set) Addrs() (tcp, udp []netip.AddrPort) {
-	for _, ln := range set.tcp {
-		tcp = append(tcp, inet.AddrPortOf(ln.Addr()))
+	for _, addrs := range set.addrs {
+		for _, addr := range addrs {
+			tcp = append(tcp, inet.AddrPortOf(addr))
+		}
 	}
 	for _, s := range set.udp {
 		udp = append(udp, s.Addr())

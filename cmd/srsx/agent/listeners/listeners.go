@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -37,12 +38,13 @@ type Config struct {
 type Set struct {
 	config Config
 	tcp    map[string]net.Listener
+	addrs  map[string][]net.Addr // of each listener in tcp
 	udp    map[string]*datagram.Socket
 }
 
 // New returns a set without open ports.
 func New(c Config) *Set {
-	return &Set{config: c, tcp: make(map[string]net.Listener), udp: make(map[string]*datagram.Socket)}
+	return &Set{config: c, tcp: make(map[string]net.Listener), addrs: make(map[string][]net.Addr), udp: make(map[string]*datagram.Socket)}
 }
 
 // TCP returns a listener, or nil if it is off.
@@ -55,8 +57,10 @@ func (set *Set) UDP(flag string) *datagram.Socket { return set.udp[flag] }
 func (set *Set) Open(ctx context.Context) error {
 	listen.ReserveDescriptors()
 	metrics := listen.NewMetrics(set.config.Metrics)
+	c := set.config.Settings
+	addrs := map[string][]string{"rtmp": c.RTMP, "http": c.HTTP, "api": c.OwnAPI(), "system-api": strings.Fields(c.SystemAPI)}
 	for _, flag := range []string{"rtmp", "http", "api", "system-api"} {
-		if err := set.listenTCP(ctx, flag, set.config.Settings.Listeners()[flag], metrics); err != nil {
+		if err := set.listenTCP(ctx, flag, addrs[flag], metrics); err != nil {
 			return err
 		}
 	}
@@ -72,13 +76,14 @@ func (set *Set) Open(ctx context.Context) error {
 		}
 
 		set.tcp["pprof"] = ln
+		set.addrs["pprof"] = []net.Addr{ln.Addr()}
 	}
 
 	return set.listenUDP(ctx, "srt", set.config.Settings.SRT)
 }
 
-func (set *Set) listenTCP(ctx context.Context, flag, addr string, metrics *listen.Metrics) error {
-	if addr == "" {
+func (set *Set) listenTCP(ctx context.Context, flag string, addrs []string, metrics *listen.Metrics) error {
+	if len(addrs) == 0 {
 		return nil
 	}
 
@@ -87,7 +92,12 @@ func (set *Set) listenTCP(ctx context.Context, flag, addr string, metrics *liste
 	cfg.Log = set.config.Log
 	cfg.Metrics = metrics
 	cfg.Open = func(ctx context.Context, addr string) (net.Listener, error) {
-		return set.config.Ports.ListenTCP(ctx, flag, addr)
+		socket, err := set.config.Ports.ListenTCP(ctx, flag, addr)
+		if err == nil {
+			set.addrs[flag] = append(set.addrs[flag], socket.Addr())
+		}
+
+		return socket, err
 	}
 
 	if flag != "system-api" {
@@ -103,7 +113,7 @@ func (set *Set) listenTCP(ctx context.Context, flag, addr string, metrics *liste
 		cfg.TLS = cfg.TLS.Preferring(http1.ALPNHTTP2)
 	}
 
-	ln, err := listen.TCP(ctx, addr, cfg)
+	ln, err := listen.TCPAt(ctx, addrs, cfg)
 	if err != nil {
 		return fmt.Errorf("-%s: %w", flag, err)
 	}
@@ -140,7 +150,7 @@ func (set *Set) listenRTC(ctx context.Context, metrics *listen.Metrics) error {
 			return err
 		}
 
-		err := set.listenTCP(ctx, "rtc", HostPort(host, set.Port("rtc")), metrics)
+		err := set.listenTCP(ctx, "rtc", []string{HostPort(host, set.Port("rtc"))}, metrics)
 		if err == nil || port != "0" || attempt == maxAttempts {
 			return err
 		}

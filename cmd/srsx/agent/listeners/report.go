@@ -15,7 +15,9 @@ import (
 // Announce logs the addresses, and warns of small socket buffers.
 func (set *Set) Announce(ctx context.Context) {
 	for _, flag := range slices.Sorted(maps.Keys(set.tcp)) {
-		set.config.Log.InfoContext(ctx, "listening", "for", flag, "addr", set.tcp[flag].Addr().String())
+		for _, addr := range set.addrs[flag] {
+			set.config.Log.InfoContext(ctx, "listening", "for", flag, "addr", addr.String())
+		}
 	}
 
 	if s := set.udp["srt"]; s != nil {
@@ -54,14 +56,16 @@ func (set *Set) Findings(ctx context.Context) []doctor.Finding {
 			continue
 		}
 
-		findings = append(findings, doctor.Listener(ctx, flag, ln.Addr().String()))
+		for _, addr := range set.addrs[flag] {
+			findings = append(findings, doctor.Listener(ctx, flag, addr.String()))
+		}
 	}
 
 	for flag, socket := range set.udp {
 		findings = append(findings, doctor.Bound(flag, socket.Addr().String()))
 	}
 
-	slices.SortFunc(findings, func(a, b doctor.Finding) int { return cmp.Compare(a.Check, b.Check) })
+	slices.SortStableFunc(findings, func(a, b doctor.Finding) int { return cmp.Compare(a.Check, b.Check) })
 
 	return findings
 }

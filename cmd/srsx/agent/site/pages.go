@@ -19,7 +19,7 @@ func (s *Site) Console(api func() *admin.Server) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/", console.Handler(page.Ports))
 	mux.HandleFunc("GET "+console.Root+"addresses.json", func(w http.ResponseWriter, r *http.Request) { s.serveAddresses(w, r, api()) })
-	if s.Settings.HTTP != "" && s.Settings.Static == "" {
+	if len(s.Settings.HTTP) > 0 && s.Settings.Static == "" {
 		mux.HandleFunc("GET "+console.Root+"player.json", func(w http.ResponseWriter, r *http.Request) { page.ServeOperator(w, r, api()) })
 	}
 
