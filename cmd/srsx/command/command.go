@@ -21,6 +21,7 @@ type Process struct {
 	Version        string
 	Args           []string
 	Env            func(string) (string, bool)
+	Environ        []string  // all of Env, as NAME=VALUE
 	Stdin          io.Reader // may be nil
 	Stdout, Stderr io.Writer
 	Signals        <-chan os.Signal

@@ -1,0 +1,167 @@
+// Package adopt is the command "srsx adopt". It reads the configuration of a running SRS or MediaMTX, and plans how a
+// peer takes over its addresses. It is a generator: the agent knows nothing of it.
+//
+// One rule decides every detail: a client that was refused must still be refused, also at the moved origin. A guard
+// moves to the peer, or stays where it still works, or ends the command with an error. Start reading at newPlan.
+package adopt
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"srsx/cmd/srsx/command"
+	"srsx/cmd/srsx/config"
+	"srsx/proxy/inet"
+)
+
+const description = "It reads srs.conf or mediamtx.yml, and changes nothing. " +
+	"It prints a configuration with which a peer takes over the server's addresses, rules and hooks. " +
+	"On standard error, it prints the lines to change in the server's file, what it cannot carry over, and the next steps.\n" +
+	"It fails if it cannot translate a guard. Run it with the server's `SRS_` or `MTX_` variables, if the server has any."
+
+const examples = `srsx adopt /usr/local/srs/conf/srs.conf
+srsx adopt mediamtx.yml -o srsx.yaml -copy origin.yml
+srsx adopt srs.conf -origin-ip 10.0.0.6 -peers 10.0.0.5 -copy origin-2.conf`
+
+// Command returns the command "srsx adopt".
+func Command(p command.Process) *cli.Command {
+	return &cli.Command{
+		Name: "adopt", Usage: "plan how to put a peer in front of a running SRS or MediaMTX", ArgsUsage: "FILE", Category: command.Tools,
+		Description: description, UsageText: examples,
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "o", Usage: "write the peer's configuration to this new file"},
+			&cli.StringFlag{Name: "copy", Usage: "write the server's configuration, with the changes, to this new file"},
+			&cli.StringFlag{Name: "dir", Usage: "folder in which the server starts (default: that of FILE, or the one above conf)"},
+			&cli.StringFlag{Name: "origin-ip", Value: "127.0.0.1", Usage: "address to which the server moves; another one needs -peers"},
+			&cli.StringFlag{Name: "peers", Usage: "addresses or networks from which the peers reach -origin-ip, with commas"},
+			&cli.BoolFlag{Name: "keep-hooks", Usage: "leave a hook that cannot move at the server; only if it ignores the client's address"},
+		},
+		Action: command.WithArgs(func(args *cli.Context) error { return run(args, p) }),
+	}
+}
+
+// options are what the operator has chosen.
+type options struct {
+	path      string     // of the server's file
+	dir       string     // absolute; the server's working directory
+	env       config.Env // stands for the server's environment
+	environ   []string   // the same, as NAME=VALUE
+	originIP  netip.Addr
+	peers     inet.Networks // as the origin sees them; the first is 127.0.0.1
+	keepHooks bool
+}
+
+func readOptions(args *cli.Context, p command.Process) (o options, err error) {
+	o = options{path: args.Args().First(), dir: args.String("dir"), env: p.Env, environ: p.Environ, keepHooks: args.Bool("keep-hooks")}
+
+	o.originIP, err = netip.ParseAddr(args.String("origin-ip"))
+	if err != nil || !o.originIP.Is4() || o.originIP.IsUnspecified() {
+		return o, command.UsageErrorf("-origin-ip %q is not the IPv4 address of a host", args.String("origin-ip"))
+	}
+
+	peers := strings.Fields(strings.ReplaceAll(args.String("peers"), ",", " "))
+	if len(peers) == 0 && !o.originIP.IsLoopback() {
+		return o, command.UsageErrorf("-origin-ip needs -peers, because the origin must admit only them")
+	}
+
+	o.peers, err = inet.ParseNetworks(append([]string{"127.0.0.1"}, peers...)...) // its own transcoder dials that too
+	if err != nil {
+		return o, command.UsageErrorf("-peers: %v", err)
+	}
+
+	if o.dir != "" {
+		o.dir, err = filepath.Abs(o.dir)
+		return o, err
+	}
+
+	o.dir, err = filepath.Abs(filepath.Dir(o.path))
+	if filepath.Base(o.dir) == "conf" {
+		o.dir = filepath.Dir(o.dir)
+	}
+
+	return o, err
+}
+
+func run(args *cli.Context, process command.Process) error {
+	o, err := readOptions(args, process)
+	if err != nil {
+		return err
+	}
+
+	p, err := newPlan(o)
+	if err != nil {
+		return err
+	}
+
+	peer := output{path: args.String("o"), text: p.peerFile(), mode: 0o600}
+	err = config.CheckText("its configuration", peer.text)
+	if err != nil {
+		return fmt.Errorf("a peer would refuse what %s has: %w", o.path, err)
+	}
+
+	original, err := os.Stat(o.path)
+	if err != nil {
+		return err
+	}
+
+	origin := output{path: args.String("copy"), text: p.file.whole(), mode: original.Mode().Perm()}
+	err = create(peer, origin)
+	if err != nil {
+		return err
+	}
+
+	report := p.report(peer.path, origin.path)
+	data := map[string]any{"config": peer.text, "changes": p.file.diff(), "variables": p.variables, "notes": p.notes}
+	if peer.path != "" || command.WantsJSON(args) {
+		return command.Print(args, report, data)
+	}
+
+	err = command.Print(args, peer.text, data)
+	_, _ = io.WriteString(process.Stderr, "\n"+report)
+
+	return err
+}
+
+// output is a file to write. Its path is empty if the operator has not asked for it.
+type output struct {
+	path, text string
+	mode       os.FileMode
+}
+
+// create writes all files or none, and replaces no file.
+func create(files ...output) (err error) {
+	var created []string
+	for _, f := range files {
+		if f.path == "" || err != nil {
+			continue
+		}
+
+		var file *os.File
+		file, err = os.OpenFile(f.path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, f.mode)
+		if err == nil {
+			created = append(created, f.path)
+			_, err = file.WriteString(f.text)
+			err = errors.Join(err, file.Close())
+		}
+	}
+
+	if err == nil {
+		return nil
+	}
+
+	for _, path := range created {
+		_ = os.Remove(path)
+	}
+	if errors.Is(err, os.ErrExist) {
+		return fmt.Errorf("%w; adopt replaces no file, so remove it or choose another name", err)
+	}
+
+	return err
+}

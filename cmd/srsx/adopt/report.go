@@ -1,0 +1,116 @@
+package adopt
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/jedib0t/go-pretty/v6/text"
+
+	"srsx/cmd/srsx/command"
+)
+
+// report is text for a terminal.
+type report struct{ strings.Builder }
+
+func (r *report) heading(title string) { r.WriteString("== " + title + "\n\n") }
+
+// paragraph wraps a text, and indents its further lines as far as the label.
+func (r *report) paragraph(label, format string, args ...any) {
+	const width = 100 // columns
+
+	for line := range strings.Lines(text.WrapSoft(command.Printable(fmt.Sprintf(format, args...)), width-len(label))) {
+		r.WriteString(label + strings.TrimSpace(line) + "\n")
+		label = strings.Repeat(" ", len(label))
+	}
+}
+
+// commands ends a paragraph with lines to type.
+func (r *report) commands(lines ...string) {
+	for _, line := range lines {
+		r.WriteString("\n    " + command.Printable(line))
+	}
+
+	r.WriteString("\n\n")
+}
+
+// report says what the operator has to do. The paths are those of the files that were written, or empty.
+func (p *plan) report(peerPath, copyPath string) string {
+	var r report
+	peerFile := command.ShellQuote(cmp.Or(peerPath, "srsx.yaml"))
+
+	r.heading("Change the server's file")
+	p.reportChanges(&r, copyPath)
+
+	if len(p.notes) > 0 {
+		r.heading("Not carried over")
+	}
+	for _, n := range p.notes {
+		r.paragraph("- ", "%s", n.What)
+		r.paragraph("  next: ", "%s", n.Do)
+		r.WriteString("\n")
+	}
+
+	if !p.originIP.IsLoopback() {
+		r.heading("Add this origin")
+		r.paragraph("", "Start %s at %s with the changes. Append the last line of the peer's configuration to the file of a running peer, "+
+			"and run srsx reload. For a first origin, start the peer with the whole configuration. Check it with srsx origin list.", p.product, p.originIP)
+
+		return r.String()
+	}
+
+	r.heading("Switch and check")
+	if peerPath == "" {
+		r.paragraph("", "Save the peer's configuration as srsx.yaml; -o srsx.yaml does that.")
+	}
+	r.paragraph("", "Restart %s with the changes, in its usual folder. Then start the peer. Clients must reconnect once.", p.product)
+	r.commands("srsx agent -config " + peerFile + "    # for the service, copy the file to /etc/srsx/srsx.yaml")
+	r.paragraph("", "The origin must be up, and your streams must be listed. Also try a client that must be refused.")
+	r.commands("srsx origin list", "srsx placement list", "srsx doctor")
+
+	r.heading("Add a second origin")
+	p.reportSecondOrigin(&r, peerFile)
+
+	r.heading("Go back")
+	r.paragraph("", "Stop the peer. Then restart %s with its unchanged file.", p.product)
+
+	return r.String()
+}
+
+func (p *plan) reportChanges(r *report, copyPath string) {
+	if copyPath == "" {
+		r.paragraph("", "These lines move %s out of the way. Keep a backup, or let -copy FILE write a changed copy.", p.product)
+	} else {
+		r.paragraph("", "These lines move %s out of the way. The copy %s has them already.", p.product, copyPath)
+	}
+
+	r.WriteString("\n")
+	for line := range strings.Lines(p.file.diff()) {
+		parts := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
+		for i, part := range parts {
+			parts[i] = command.Printable(part)
+		}
+
+		r.WriteString(strings.Join(parts, "\t") + "\n")
+	}
+	r.WriteString("\n")
+
+	if len(p.variables) > 0 {
+		r.paragraph("", "Variables win over that file, so change them too:")
+		r.commands(p.variables...)
+	}
+}
+
+func (p *plan) reportSecondOrigin(r *report, peerFile string) {
+	second := "origin-2" + filepath.Ext(p.path)
+	again := "srsx adopt " + command.ShellQuote(p.path)
+	if p.keepHooks {
+		again += " -keep-hooks"
+	}
+
+	r.paragraph("", "Run adopt on the unchanged file again. ORIGIN is the private address of the new host, and PEER is that of the peer.")
+	r.commands(again+" -origin-ip ORIGIN -peers PEER -copy "+command.ShellQuote(second)+" | tail -n 1 >>"+peerFile, "srsx reload")
+	r.paragraph("", "Start %s on that host with %s. Its firewall must let only the peer reach the ports in that file.", p.product, second)
+	r.WriteString("\n")
+}

@@ -1,0 +1,427 @@
+package adopt
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+)
+
+// srsPlanner fills a plan from srs.conf. Names and defaults are those of srs_app_config.cpp.
+type srsPlanner struct {
+	*plan
+
+	root     *directive
+	sites    []*directive // the vhosts that are not turned off
+	rtmpPort string       // at the moved origin
+
+	hasPlayHook bool // on_play has moved to the peer
+}
+
+func (p *plan) adoptSRS() error {
+	p.product = "SRS"
+
+	root, err := parseSRS(p)
+	if err != nil {
+		return err
+	}
+
+	s := &srsPlanner{plan: p, root: root}
+	p.dir = p.resolve(s.value("work_dir", ".")) // SRS changes to it after it has read the includes
+
+	steps := []func() error{s.readVHosts, s.checkRole, s.moveRTMP, s.moveHTTP, s.moveAPI, s.moveRTC, s.moveSRT, s.moveGuards}
+	for _, step := range steps {
+		err = step()
+		if err != nil {
+			return err
+		}
+	}
+
+	s.origin.add("max_connections", s.value("max_connections", "1000"))
+	if s.refusesOtherSites() {
+		s.settings.add("strict-cors", "true")
+	}
+	s.carryPages()
+	s.noteTheRest()
+
+	return nil
+}
+
+// variable returns the name of the variable that overrides a path such as http_api.listen, and its words.
+func (s *srsPlanner) variable(path string) (name string, words []string) {
+	name = "SRS_" + strings.ToUpper(strings.ReplaceAll(path, ".", "_"))
+	value, _ := s.env(name)
+
+	return name, strings.Fields(value)
+}
+
+// values returns the arguments at a path from a block, which is the root or a vhost.
+func (s *srsPlanner) values(block *directive, path string) []string {
+	if _, words := s.variable(strings.TrimPrefix(block.name+"."+path, ".")); len(words) > 0 {
+		return words
+	}
+	if d := block.get(path); d != nil {
+		return d.args
+	}
+
+	return nil
+}
+
+func (s *srsPlanner) value(path, fallback string) string {
+	return cmp.Or(append(slices.Clone(s.values(s.root, path)), fallback)...)
+}
+
+func (s *srsPlanner) isOn(path string) bool { return s.value(path+".enabled", "") == "on" }
+
+// isOnIn reports whether a vhost has a section enabled.
+func (s *srsPlanner) isOnIn(vhost *directive, section string) bool {
+	return cmp.Or(s.values(vhost, section+".enabled")...) == "on"
+}
+
+func (s *srsPlanner) anyVHostHas(sections ...string) bool {
+	for _, vhost := range s.sites {
+		if slices.ContainsFunc(sections, func(section string) bool { return s.isOnIn(vhost, section) }) {
+			return true
+		}
+	}
+
+	return false
+}
+
+// addresses returns those of a directive such as listen.
+func (s *srsPlanner) addresses(path, fallback string) (addresses []address, err error) {
+	texts := s.values(s.root, path)
+	if len(texts) == 0 {
+		texts = []string{fallback}
+	}
+
+	for _, text := range texts {
+		a, err := parseAddress(text)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %s: %w", s.path, path, err)
+		}
+
+		addresses = append(addresses, a)
+	}
+
+	return addresses, nil
+}
+
+// change sets directives of a block, each given as "NAME ARGUMENTS". The path of the root is empty.
+func (s *srsPlanner) change(path string, statements ...string) {
+	block := s.root
+	if path != "" {
+		block = s.root.get(path)
+	}
+
+	for _, statement := range statements {
+		name, args, _ := strings.Cut(statement, " ")
+		if variable, words := s.variable(strings.TrimPrefix(path+"."+name, ".")); len(words) > 0 && strings.Join(words, " ") != args {
+			s.variables = append(s.variables, variable+"='"+args+"'")
+		}
+		if block != nil {
+			block.put(name, args)
+		}
+	}
+
+	if block == nil && !strings.Contains(path, ".") {
+		s.root.add(path + " { " + strings.Join(statements, "; ") + "; }")
+	}
+}
+
+// unset asks the operator to remove a variable, if it is set.
+func (s *srsPlanner) unset(path string) {
+	if variable, words := s.variable(path); len(words) > 0 {
+		s.variables = append(s.variables, "unset "+variable)
+	}
+}
+
+func (s *srsPlanner) readVHosts() error {
+	seen := make(map[string]bool)
+	for _, vhost := range s.root.all("vhost") {
+		name := vhost.arg(0)
+		if seen[name] {
+			return fmt.Errorf("%s: SRS ignores this second block of the vhost %q; join the two, or remove it", vhost.place(), name)
+		}
+		seen[name] = true
+
+		if name != defaultVHost {
+			s.vhosts = append(s.vhosts, name)
+		}
+		if vhost.get("enabled").arg(0) != "off" {
+			s.sites = append(s.sites, vhost)
+		}
+	}
+
+	if len(s.vhosts) > 0 {
+		s.vhosts = append(s.vhosts, defaultVHost) // which tells the peer that the list is complete
+	}
+
+	return nil
+}
+
+// checkRole refuses a server that clients do not use directly.
+func (s *srsPlanner) checkRole() error {
+	const guide = `See "Put srsx in front of your server" in the manual`
+
+	if len(s.values(s.root, "listen"))+len(s.values(s.root, "rtmp.listen")) == 0 {
+		return fmt.Errorf("%s has no listen for RTMP, so it is not the main file of SRS", s.path)
+	}
+
+	if s.isOn("heartbeat") && strings.Contains(s.value("heartbeat.url", ""), "/api/v1/srs/register") {
+		return fmt.Errorf("%s: this SRS registers at a proxy, so it needs no change: run srsx agent as that proxy. %s", s.path, guide)
+	}
+
+	for _, vhost := range s.sites {
+		if d := vhost.get("cluster.origin_cluster"); d.arg(0) == "on" {
+			return fmt.Errorf("%s: the other members of an origin cluster need this SRS at its ports. Adopt the file of an edge. "+
+				"If you have no edges, remove origin_cluster, because the peer does that job. %s", d.place(), guide)
+		}
+	}
+
+	return nil
+}
+
+func (s *srsPlanner) moveRTMP() error {
+	block := ""
+	if len(s.values(s.root, "rtmp.listen")) > 0 { // later versions of SRS 7
+		block = "rtmp"
+	}
+
+	addresses, err := s.addresses(strings.TrimPrefix(block+".listen", "."), "")
+	if err != nil {
+		return err
+	}
+
+	s.listen("rtmp", addresses...)
+	s.rtmpPort = s.movedPort(addresses[0])
+	s.origin.add("rtmp", s.rtmpPort)
+
+	listen := "listen " + s.atOrigin(s.rtmpPort)
+	if !s.originIP.IsLoopback() {
+		listen += " 127.0.0.1:" + s.rtmpPort // for its own ingest and transcoder
+	}
+	s.change(block, listen)
+
+	if s.anyVHostHas("transcode", "exec") {
+		s.origin.add("tcurl_port", s.rtmpPort)
+	}
+
+	if !s.isOn("rtmps") {
+		return nil
+	}
+
+	s.change("rtmps", "enabled off")
+
+	return s.takeTLS("rtmp", "rtmps", "1443")
+}
+
+// takeTLS gives the peer the addresses and the certificate of a block.
+func (s *srsPlanner) takeTLS(flag, path, defaultPort string) error {
+	addresses, err := s.addresses(path+".listen", defaultPort)
+	if err != nil {
+		return err
+	}
+
+	return s.listenTLS(flag, s.value(path+".cert", "conf/server.crt"), s.value(path+".key", "conf/server.key"), addresses...)
+}
+
+// removeHTTPS removes the whole block. SRS compares the two ports for HTTPS even while they are off.
+func (s *srsPlanner) removeHTTPS(path string) {
+	s.root.get(path).remove("https")
+	s.unset(path + ".https.enabled")
+	s.unset(path + ".https.listen")
+}
+
+func (s *srsPlanner) moveHTTP() error {
+	addresses, err := s.addresses("http_server.listen", "8080")
+	if err != nil {
+		return err
+	}
+
+	if s.isOn("http_server") {
+		s.listen("http", addresses...)
+	}
+	if s.isOn("http_server.https") {
+		err = s.takeTLS("http", "http_server.https", "8088")
+	}
+
+	s.removeHTTPS("http_server")
+	if len(s.listeners["http"]) > 0 {
+		port := s.movedPort(addresses[0])
+		s.change("http_server", "enabled on", "listen "+s.atOrigin(port))
+		s.origin.add("http", port)
+	}
+
+	return err
+}
+
+func (s *srsPlanner) moveAPI() error {
+	addresses, err := s.addresses("http_api.listen", "1985")
+	if err != nil {
+		return err
+	}
+
+	sharesPorts := s.isOn("http_api") && slices.Contains(s.listeners["http"], addresses[0].String())
+	if s.isOn("http_api") {
+		s.listen("api", addresses...)
+	}
+	if sharesPorts {
+		s.listeners["api"] = s.listeners["http"]
+	} else if s.isOn("http_api.https") {
+		err = s.takeTLS("api", "http_api.https", "1990")
+	}
+
+	s.removeHTTPS("http_api")
+
+	// The peer finds the origin's own streams by the API. Only on loopback is it safe to turn that on.
+	if len(s.listeners["api"]) == 0 && !s.originIP.IsLoopback() {
+		return err
+	}
+
+	port := s.movedPort(addresses[0])
+	s.change("http_api", "enabled on", "listen "+s.atOrigin(port))
+	s.origin.add("api", port)
+
+	return cmp.Or(err, s.carryLogin())
+}
+
+func (s *srsPlanner) carryLogin() error {
+	if !s.isOn("http_api.auth") {
+		if len(s.listeners["api"]) > 0 {
+			s.note("SRS's API had no login. At a peer, callers on other hosts need one. WebRTC clients do not.",
+				`If you have such callers, add origin-api-auth: "USER:PASSWORD" to the peer's file, and give them that login.`)
+		}
+
+		return nil
+	}
+
+	login := s.value("http_api.auth.username", "") + ":" + s.value("http_api.auth.password", "")
+	if s.value("http_api.auth.type", "") == "bearer" { // SRS 8
+		login = "bearer=" + s.value("http_api.auth.token", "")
+	}
+
+	if login[0] == '@' || strings.ContainsFunc(login, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return fmt.Errorf("%s: http_api.auth: a peer takes only a login in ASCII, without spaces and without @ at its start; change it first", s.path)
+	}
+
+	s.settings.add("origin-api-auth", login)
+	s.settings.add("api-needs-login", "true")
+
+	return nil
+}
+
+// moveUDP gives the origin another port, and returns the old address. Before 7.0.67, SRS takes only a number
+// there, and listens at all its addresses.
+func (s *srsPlanner) moveUDP(path, defaultPort string) (old address, port string, err error) {
+	addresses, err := s.addresses(path+".listen", defaultPort)
+	if err != nil {
+		return old, "", err
+	}
+
+	if len(slices.Compact(slices.Clone(addresses))) > 1 {
+		s.note(fmt.Sprintf("%s has several addresses, and the peer takes only %s.", path, addresses[0]), "Move the clients of the others to it.")
+	}
+
+	port = s.movedPort(addresses[0])
+	s.change(path, "listen "+port)
+
+	return addresses[0], port, nil
+}
+
+func (s *srsPlanner) moveRTC() error {
+	if !s.isOn("rtc_server") || len(s.listeners["api"]) == 0 {
+		return nil
+	}
+
+	old, port, err := s.moveUDP("rtc_server", "8000")
+	if err != nil {
+		return err
+	}
+
+	s.listenRTC(old)
+	s.carryCandidates()
+	if !s.isOn("rtc_server.tcp") {
+		s.origin.add("rtc", port)
+		return nil
+	}
+
+	tcp, err := s.addresses("rtc_server.tcp.listen", "8000")
+	if err != nil {
+		return err
+	}
+
+	s.noteRTCOverTCP(tcp[0])
+	s.change("rtc_server.tcp", "listen "+port)
+	s.origin.add("rtc", "udp://:"+port, "tcp://:"+port)
+
+	return nil
+}
+
+func (s *srsPlanner) carryCandidates() {
+	candidate := s.value("rtc_server.candidate", "*")
+	if name, isVariable := strings.CutPrefix(candidate, "$"); isVariable {
+		candidate, _ = s.env(strings.ToUpper(name))
+		if candidate == "" {
+			s.note("The address for WebRTC is in the variable "+name+", which is not set here. The peer offers the address that each client has used.",
+				"If SRS runs with that variable, write its value after rtc-candidate: in the peer's file.")
+		}
+	}
+
+	if !slices.Contains([]string{"", "*", "0.0.0.0"}, candidate) {
+		s.settings.add("rtc-candidate", candidate)
+	}
+}
+
+func (s *srsPlanner) moveSRT() error {
+	if !s.isOn("srt_server") {
+		return nil
+	}
+
+	old, port, err := s.moveUDP("srt_server", "10080")
+	if err != nil {
+		return err
+	}
+
+	s.listen("srt", old)
+	s.origin.add("srt", port)
+	for _, name := range []string{"app", "mode", "streamid"} {
+		s.settings.add("srt-default-"+name, s.values(s.root, "srt_server.default_"+name)...)
+	}
+
+	s.note("SRS opens its new SRT port at all addresses of its host, so a key that you add to the peer later does not protect it.",
+		"Keep UDP port "+port+" closed in your firewall.")
+
+	return nil
+}
+
+func (s *srsPlanner) refusesOtherSites() bool {
+	return s.value("http_server.crossdomain", "") == "off" || s.value("http_api.crossdomain", "") == "off"
+}
+
+// carryPages keeps the files of the HTTP server at their addresses. A folder that gets media stays with
+// the origin: at the peer, its old playlists would win over a stream that has moved.
+func (s *srsPlanner) carryPages() {
+	if len(s.listeners["http"]) == 0 {
+		return
+	}
+
+	s.settings.add("origin-pages", "true")
+
+	if len(s.play) > 0 || s.hasPlayHook {
+		s.note("SRS served its files to all clients. The peer guards them as it guards streams: rules for play apply to all but pages and scripts, "+
+			"and on_play to films, DASH and all HLS, also with hls_ctx off. Files of unusual types are refused.",
+			`For a public folder, put a rule such as {match: "vod/*", allow: all} first, and let on_play admit that app. Or give it to a web server.`)
+	}
+
+	folder := s.resolve(s.value("http_server.dir", "objs/nginx/html"))
+	if !s.originIP.IsLoopback() {
+		s.note("Each origin serves its own files.", "Copy your pages and films in "+folder+" to that host.")
+	}
+
+	info, err := os.Stat(folder)
+	if err == nil && info.IsDir() && !s.refusesOtherSites() && !s.anyVHostHas("hls", "dash", "hds", "dvr", "transcode", "exec", "http_static", "http") {
+		s.settings.add("static", folder)
+	}
+}

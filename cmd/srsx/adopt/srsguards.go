@@ -1,0 +1,268 @@
+package adopt
+
+import (
+	"fmt"
+	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy/inet"
+)
+
+const defaultVHost = lb.DefaultVHost
+
+// moveGuards moves address rules and hooks to the peer.
+func (s *srsPlanner) moveGuards() (err error) {
+	s.publish, err = s.rulesFor("publish")
+	if err != nil {
+		return err
+	}
+
+	s.play, err = s.rulesFor("play")
+	if err != nil {
+		return err
+	}
+
+	s.refuseAppsNamedLikeVHosts()
+
+	hasMovedGuard, err := s.moveHooks()
+	if err != nil {
+		return err
+	}
+
+	if len(s.publish)+len(s.play) > 0 {
+		s.note("SRS believed any X-Forwarded-For. The peer believes it only from this host, and it also accepts IPv6 clients.",
+			"If a load balancer or CDN is in front, list it under trusted in the peer's file. Check that your deny rules need no IPv6 address.")
+	}
+
+	if hasMovedGuard || len(s.publish)+len(s.play) > 0 {
+		s.admitOnlyPeers()
+	}
+
+	return nil
+}
+
+// rulesFor translates the security blocks for one direction. It returns nil if all clients are admitted.
+func (s *srsPlanner) rulesFor(direction string) ([]rule, error) {
+	var first, byVHost []rule
+	areEqual := true
+
+	for i, vhost := range s.sites {
+		rules, err := translateSecurity(vhost.get("security"), direction)
+		if err != nil {
+			return nil, err
+		}
+
+		if i == 0 {
+			first = rules
+		}
+		areEqual = areEqual && reflect.DeepEqual(rules, first)
+
+		for _, r := range rules {
+			r.match = vhost.arg(0) + "/*"
+			byVHost = append(byVHost, r)
+		}
+	}
+
+	switch {
+	case !areEqual:
+		return byVHost, nil
+	case len(first) == 1 && !first[0].deny:
+		return nil, nil
+	default:
+		return first, nil
+	}
+}
+
+// translateSecurity follows SrsSecurity::do_check. Any deny wins, whatever the order. The other clients need an allow
+// if the block has one for either direction, or if it has no rules. The last rule of the result is for all clients.
+func translateSecurity(security *directive, direction string) (rules []rule, err error) {
+	if !security.isOn() {
+		return []rule{{}}, nil
+	}
+
+	denied, deniesAll, err := readClients(security.all("deny"), direction)
+	if err != nil {
+		return nil, err
+	}
+
+	allowed, allowsAll, err := readClients(security.all("allow"), direction)
+	if err != nil {
+		return nil, err
+	}
+
+	if deniesAll {
+		return []rule{{deny: true}}, nil
+	}
+	if len(denied) > 0 {
+		rules = append(rules, rule{from: denied, deny: true})
+	}
+
+	hasOnlyDenies := security.get("allow") == nil && security.get("deny") != nil
+	if allowsAll || hasOnlyDenies {
+		return append(rules, rule{}), nil
+	}
+	if len(allowed) > 0 {
+		rules = append(rules, rule{from: allowed})
+	}
+
+	return append(rules, rule{deny: true}), nil
+}
+
+// readClients returns the clients that some lines such as "allow play 10.0.0.0/8" name for a direction. SRS
+// ignores what it cannot read there, but such a line was meant as a guard.
+func readClients(lines []*directive, direction string) (networks inet.Networks, hasAll bool, err error) {
+	for _, d := range lines {
+		if len(d.args) != 2 || (d.arg(0) != "play" && d.arg(0) != "publish") {
+			return nil, false, fmt.Errorf("%s: want %s, then play or publish, then one address or all; SRS ignores anything else", d.place(), d.name)
+		}
+		if d.arg(0) != direction {
+			continue
+		}
+		if d.arg(1) == "all" {
+			hasAll = true
+			continue
+		}
+
+		parsed, err := inet.ParseNetworks(d.arg(1))
+		if err != nil || !srsCanMatch(parsed[0]) {
+			return nil, false, fmt.Errorf("%s: SRS matches no client with %.64q; write all, an address, or an IPv4 network from /1 to /32", d.place(), d.arg(1))
+		}
+
+		networks = append(networks, parsed...)
+	}
+
+	return networks, hasAll, nil
+}
+
+// srsCanMatch follows srs_get_cidr_mask.
+func srsCanMatch(network netip.Prefix) bool {
+	return network.IsSingleIP() || (network.Addr().Is4() && network.Bits() > 0)
+}
+
+// refuseAppsNamedLikeVHosts closes a gap: the pattern a.example/* also matches the app a.example of any other vhost.
+func (s *srsPlanner) refuseAppsNamedLikeVHosts() {
+	if !slices.ContainsFunc(slices.Concat(s.publish, s.play), func(r rule) bool { return r.match != "" }) {
+		return
+	}
+
+	if len(s.publish) == 0 {
+		s.publish = []rule{{}}
+	}
+
+	var patterns []string
+	for _, app := range s.vhosts {
+		vhosts := []string{"*"}
+		if app != defaultVHost && !strings.Contains(app, ".") { // -check takes this name for an app, and would call its rules unreachable
+			vhosts = s.vhosts
+		}
+
+		for _, vhost := range vhosts {
+			patterns = append(patterns, vhost+"/"+app+"/*")
+		}
+	}
+
+	s.publish = slices.Insert(s.publish, 0, rule{match: strings.Join(patterns, " "), deny: true})
+}
+
+// moveHooks moves the four hooks that a peer has, and reports whether one of them admits clients. The peer has one
+// set for all vhosts.
+func (s *srsPlanner) moveHooks() (hasMovedGuard bool, err error) {
+	hasDefault := slices.ContainsFunc(s.sites, func(vhost *directive) bool { return vhost.arg(0) == defaultVHost })
+	if variable, words := s.variable("vhost.http_hooks.enabled"); !hasDefault && slices.Contains(words, "on") {
+		return false, fmt.Errorf("%s also guards clients for which %s has no vhost; add vhost %s { } to that file", variable, s.path, defaultVHost)
+	}
+
+	for _, vhost := range s.sites {
+		if len(s.hookURLs(vhost, "on_connect")) > 0 {
+			err = s.keepHook(vhost.place(), "this vhost has on_connect, which a peer lacks (use on_publish and on_play)")
+			if err != nil {
+				return false, err
+			}
+		}
+	}
+
+	events := []string{"on_publish", "on_play", "on_unpublish", "on_stop"}
+	for _, event := range events {
+		differs := func(vhost *directive) bool {
+			return !slices.Equal(s.hookURLs(vhost, event), s.hookURLs(s.sites[0], event))
+		}
+		if at := slices.IndexFunc(s.sites, differs); at >= 0 {
+			return false, s.keepUnequalHooks(s.sites[at], event)
+		}
+	}
+
+	if len(s.sites) == 0 {
+		return false, nil
+	}
+
+	for _, event := range events {
+		s.hooks.add(event, s.hookURLs(s.sites[0], event)...)
+	}
+	if len(s.hooks) == 0 {
+		return false, nil
+	}
+
+	for _, event := range events {
+		s.unset("vhost.http_hooks." + event)
+		for _, vhost := range s.sites {
+			vhost.get("http_hooks").remove(event)
+		}
+	}
+
+	s.hasPlayHook = len(s.hookURLs(s.sites[0], "on_play")) > 0
+	s.hooks.add("timeout", "4s") // SRS waits 30 s, and a client of the peer 5 s
+	s.note("The peer's hooks send no stream_id, and wait only 4 s. It does not call them for streams that SRS makes itself.",
+		"Check that your application needs none of this.")
+
+	return s.hasGuardingHook(), nil
+}
+
+func (s *srsPlanner) hookURLs(vhost *directive, event string) []string {
+	if !s.isOnIn(vhost, "http_hooks") {
+		return nil
+	}
+
+	return s.values(vhost, "http_hooks."+event)
+}
+
+func (s *srsPlanner) hasGuardingHook() bool {
+	return slices.ContainsFunc(s.sites, func(vhost *directive) bool {
+		return len(s.hookURLs(vhost, "on_publish"))+len(s.hookURLs(vhost, "on_play")) > 0
+	})
+}
+
+func (s *srsPlanner) keepUnequalHooks(vhost *directive, event string) error {
+	s.keepHooks = s.keepHooks || !s.hasGuardingHook()
+
+	return s.keepHook(vhost.place(), fmt.Sprintf("the vhosts %s and %s differ in %s, but a peer has one set of hooks (each call names its vhost)",
+		s.sites[0].arg(0), vhost.arg(0), event))
+}
+
+// admitOnlyPeers closes the origin, which has lost its guards. Loopback is not enough, because its SRT port is open
+// at all addresses. By HTTP, SRS judges X-Forwarded-For, so the peer must not send that.
+func (s *srsPlanner) admitOnlyPeers() {
+	s.settings.add("hide-clients", "true")
+
+	var block strings.Builder
+	block.WriteString("security { enabled on;")
+	for _, peer := range networkTexts(s.peers) {
+		fmt.Fprintf(&block, " allow publish %s; allow play %s;", peer, peer)
+	}
+	block.WriteString(" }")
+
+	for _, vhost := range s.root.all("vhost") {
+		if old := vhost.get("security"); old != nil {
+			old.file.replace(old.start, old.end, block.String())
+		} else {
+			vhost.add(block.String())
+		}
+	}
+
+	if !s.originIP.IsLoopback() {
+		s.note("SRS cannot guard its HTTP ports itself: it believes any X-Forwarded-For, and serves files to all clients.",
+			"Let only the peers reach this origin, by its firewall.")
+	}
+}

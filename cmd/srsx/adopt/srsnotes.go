@@ -1,0 +1,89 @@
+package adopt
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// noteTheRest names what stays at SRS, where the operator may not expect that.
+func (s *srsPlanner) noteTheRest() {
+	if s.isOn("rtsp_server") {
+		s.note("RTSP stays at SRS, because srsx has no RTSP port. If rules or hooks have moved, SRS now refuses those clients.",
+			"Move them to RTMP, SRT or WebRTC.")
+	}
+
+	if slices.ContainsFunc(s.root.all("stream_caster"), (*directive).isOn) {
+		s.note("Each stream_caster stays at its own port of SRS. Its encoders have no failover.", "Run it on one origin only.")
+	}
+
+	if s.value("http_api.raw_api.allow_reload", "") == "on" && s.isOn("http_api.raw_api") {
+		s.note("A peer refuses raw?rpc=reload.", "Send it to the origin's new API port.")
+	}
+
+	for _, vhost := range s.sites {
+		s.noteVHost(vhost)
+	}
+
+	s.noteEdge()
+}
+
+func (s *srsPlanner) noteVHost(vhost *directive) {
+	if hasRefer(vhost) {
+		s.note("refer stays at SRS, and still refuses RTMP clients of other pages.", "Keep the role proxy: an edge of srsx would serve them.")
+	}
+
+	if slices.ContainsFunc(vhost.all("ingest"), (*directive).isOn) {
+		s.note("An ingest stays at SRS, and its stream has no failover.", "Remove it from a second origin, or replace it with srsx channel add.")
+	}
+
+	for _, path := range []string{"http_remux.mount", "hls.hls_m3u8_file"} {
+		section, _, _ := strings.Cut(path, ".")
+		pattern := cmp.Or(s.values(vhost, path)...)
+		if s.isOnIn(vhost, section) && pattern != "" && !strings.Contains(pattern, "[app]/[stream].") {
+			s.note(fmt.Sprintf("%s %s does not end in [app]/[stream], so the peer may take it for another stream.", path, pattern),
+				"Try these addresses again after you have added a second origin.")
+		}
+	}
+}
+
+// hasRefer also knows the directives of SRS 2.
+func hasRefer(vhost *directive) bool {
+	return vhost.get("refer").isOn() || vhost.get("refer").arg(0) != "" || vhost.get("refer_play") != nil || vhost.get("refer_publish") != nil
+}
+
+// clusterOf returns the block with a vhost's mode. In SRS 2, that is the vhost itself.
+func clusterOf(vhost *directive) *directive { return cmp.Or(vhost.get("cluster"), vhost) }
+
+// noteEdge says how the peer can replace an edge, unless that edge has a guard or a setting of its own.
+func (s *srsPlanner) noteEdge() {
+	isOrigin := func(vhost *directive) bool { return clusterOf(vhost).get("mode").arg(0) != "remote" }
+	if len(s.sites) == 0 || slices.ContainsFunc(s.sites, isOrigin) {
+		return
+	}
+
+	const what = "This SRS is an edge. It goes on pulling from its origins, behind the peer."
+
+	origins := s.values(clusterOf(s.sites[0]), "origin")
+	for _, vhost := range s.sites {
+		cluster := clusterOf(vhost)
+		hasGuard := cluster.get("token_traverse").arg(0) == "on" || hasRefer(vhost) || s.keepHooks
+		hasOwnRoute := cluster.get("vhost") != nil || cluster.get("protocol") != nil || !slices.Equal(s.values(cluster, "origin"), origins)
+		if hasGuard || hasOwnRoute {
+			s.note(what, "Keep it. A peer cannot replace token_traverse, refer, a kept hook, or a vhost with a route of its own.")
+			return
+		}
+	}
+
+	var entries []string
+	for i, origin := range origins {
+		if !strings.Contains(origin, ":") {
+			origin += ":1935"
+		}
+
+		entries = append(entries, fmt.Sprintf("{id: origin-%d, rtmp: %s}", i+2, quote(origin)))
+	}
+
+	s.note(what, "To retire it later, add role: both to the peer's file, and static: FOLDER if it has pages. List these origins in its place: "+strings.Join(entries, ", "))
+}

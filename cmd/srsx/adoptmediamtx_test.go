@@ -1,0 +1,105 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestAdoptKeepsTheAddressesOfMediaMTX(t *testing.T) {
+	t.Parallel()
+
+	runAdoptCases(t, "mediamtx.yml", []adoptCase{
+		{
+			name: "defaults", text: "---\n# mine\nnovelThing: 1\npaths:\n  all_others:\n...\n",
+			peer: []string{
+				"rtmp: 1935 http: 8888 api: 8889 rtc: 8189 srt: 8890", "origin-pages: true", "access: {}",
+				"kind: mediamtx, address: 127.0.0.1, rtmp: 21935, http: 28888, rtc: 28189, api: [28889, 29997], srt: 28890}",
+			},
+			origin: []string{"api: true apiAddress: 127.0.0.1:29997", "webrtcLocalUDPAddress: 127.0.0.1:28189", "novelThing: 1 paths: all_others:"},
+			report: []string{"RTSP clients stay at MediaMTX, :8554"},
+		},
+		{
+			name: "older keys and variables", text: "hlsDisable: yes\nrtsp: no\nwebrtc: off\nRTMPAddress: 10.0.0.1:1940\n# stays\napi: yes\n",
+			env:    map[string]string{"MTX_SRTADDRESS": ":9000"},
+			peer:   []string{`rtmp: "10.0.0.1:1940" http: off api: off rtc: off srt: 9000`, "api: 9997"},
+			origin: []string{"rtmpAddress: 127.0.0.1:21940 # stays", "!10.0.0.1", "!apiAddress"},
+			report: []string{"unset MTX_SRTADDRESS", "!RTSP clients"},
+		},
+		{
+			name: "certificates", files: map[string]string{"server.crt": "", "server.key": ""},
+			text: "rtmpEncryption: optional\nhlsEncryption: yes\nhlsTrustedProxies: [10.0.0.2]\nwebrtcAdditionalHosts:\n- a.example\npaths: {}",
+			peer: []string{
+				"rtmp: [1935, 1936] http: 8888", "cert: DIR/server.crt cert-key: DIR/server.key tls-only: http", "trusted: 10.0.0.2", "rtc-candidate: a.example",
+			},
+			origin: []string{`rtmpEncryption: "no" hlsEncryption: false`},
+		},
+		{name: "all sites", text: "paths:\nhlsAllowOrigins: ['*']\nwebrtcAllowOrigin: '*'", peer: []string{"!strict-cors", "api-needs-login: true"}},
+		{name: "one site", text: "paths:\nwebrtcAllowOrigins: [https://a.example]", peer: []string{"strict-cors: true"}},
+		{name: "no site", text: "paths:\nhlsAllowOrigins: []", peer: []string{"strict-cors: true"}},
+		{name: "TURN", text: "paths:\nwebrtcICEServers2: [{url: 'turn:a'}]", report: []string{"TURN servers"}},
+		{name: "no RTMP", text: "paths:\nrtmp: no", peer: []string{"rtmp: off", "rtmp: 21935"}, origin: []string{"rtmp: true"}},
+		{name: "another program", text: "services: {}", failure: "not a file of MediaMTX"},
+		{name: "only RTSP", text: "paths:\nrtmp: no\nhls: no\nwebrtc: no\nsrt: no", failure: "no RTSP port"},
+		{name: "no switch", text: "paths:\nhls: maybe", failure: "mediamtx.yml:2: hls"},
+		{name: "JSON", text: `{"paths": {}, "rtmpAddress": ":1935"}`, failure: "each top-level key on its own line"},
+		{name: "no YAML", text: "paths: [", failure: "mediamtx.yml"},
+	})
+}
+
+func TestAdoptMovesTheGuardsOfMediaMTX(t *testing.T) {
+	t.Parallel()
+
+	// Each user is "NAME IPS ACTION PATH". The password is the name.
+	users := func(list ...string) string {
+		var text strings.Builder
+		text.WriteString("paths: {all_others: }\nauthInternalUsers:\n")
+		for _, user := range list {
+			f := append(strings.Fields(user), "")
+			text.WriteString("- user: " + f[0] + "\n  pass: '" + strings.TrimPrefix(f[0], "any") + "'\n  ips: " + f[1] +
+				"\n  permissions: [{action: " + f[2] + ", path: '" + f[3] + "'}]\n")
+		}
+
+		return text.String()
+	}
+
+	runAdoptCases(t, "mediamtx.yml", []adoptCase{
+		{
+			name: "logins stay", text: users("anna [] publish ~^a[0-9]$", "any [] read", "ops [] api"),
+			peer: []string{"access: {}", `api_auth: "ops:ops"`}, origin: []string{"- user: anna pass: 'anna'"},
+		},
+		{
+			name: "addresses move", text: users("anna [10.0.0.0/8] publish", "any [10.0.0.9] read", "any [192.168.0.0/16] read"),
+			peer: []string{"publish: - {from: 10.0.0.0/8, allow: all} - {allow: none} play: - {from: [10.0.0.9, 192.168.0.0/16], allow: all} - {allow: none}"},
+			origin: []string{
+				`{"user":"anna","pass":"anna","ips":["10.0.0.0/8"],`, `{"user":"anna","pass":"anna","ips":["127.0.0.1"],"permissions":[{"action":"publish"}]}`,
+			},
+			report: []string{"cannot use this origin's Control API"},
+		},
+		{
+			name: "this host is not every client", text: users("any [127.0.0.1] publish"),
+			peer: []string{"publish: - {from: 127.0.0.1, allow: all} - {allow: none}"},
+		},
+		{
+			name: "paths", text: users("any [10.0.0.1] publish ~^site/", "any [10.0.0.2] publish site/door", "bob [] publish cam"),
+			peer: []string{`publish: - {match: site/door, from: [10.0.0.1, 10.0.0.2], allow: all} - {match: site/door, allow: none}
+				- {match: live/cam, allow: all} - {match: "site/*", from: 10.0.0.1, allow: all} - {match: "site/*", allow: none} - {allow: none}`},
+		},
+		{
+			name: "another host", text: users("any [127.0.0.1] publish"), flags: "-origin-ip 10.0.0.6 -peers 10.0.0.5",
+			origin: []string{`{"user":"any","ips":["10.0.0.5"],`, "rtmpAddress: 10.0.0.6:21935", "!api:"},
+		},
+		{name: "a password or an address", text: users("any [10.0.0.0/8] read", "anna [] read"), failure: `the user "any" has fewer ips`},
+		{name: "two users in two places", text: users("anna [10.0.0.1] read", "bob [10.0.0.2] read"), failure: "has fewer ips"},
+		{name: "a twin", text: users("any [] read cam", "any [10.0.0.0/8] read"), failure: "than for live/cam"},
+		{name: "an expression", text: users("any [10.0.0.1] read ~^a[0-9]$"), failure: "cannot express"},
+		{name: "a bad address", text: users("any [here] read"), failure: `"here"`},
+		{name: "an unknown key of a user", text: "paths:\nauthInternalUsers: [{user: any, notFrom: [10.0.0.1]}]", failure: "notFrom"},
+		{name: "older rules", text: "paths: {cam: {readIPs: [10.0.0.1]}}", failure: "older form"},
+		{name: "users in variables", text: users(), env: map[string]string{"MTX_AUTHINTERNALUSERS_0_IPS": "10.0.0.1"}, failure: "MTX_AUTHINTERNALUSERS_0_IPS"},
+		{name: "a hook", text: "paths:\nauthMethod: http", failure: "-keep-hooks"},
+		{name: "an older hook", text: "paths:\nexternalAuthenticationURL: http://a/", failure: "-keep-hooks"},
+		{name: "a kept hook", text: "paths:\nauthMethod: http", flags: "-keep-hooks", origin: []string{"authMethod: http", "!api:"}},
+		{name: "tokens", text: "authMethod: jwt", origin: []string{"authMethod: jwt"}},
+		{name: "an unknown method", text: "paths:\nauthMethod: ldap", failure: "does not know"},
+	})
+}
