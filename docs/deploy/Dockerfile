@@ -1,10 +1,20 @@
 # One static binary, which includes the public CA certificates. From the root of the checkout:
 #
-#   make build && docker build -f docs/deploy/Dockerfile -t srsx .
+#   docker build -f docs/deploy/Dockerfile -t srsx .
+#
+# With --platform linux/arm64, Go compiles for that processor, and nothing is emulated.
+FROM --platform=$BUILDPLATFORM golang:1.26 AS build
+WORKDIR /src
+COPY . .
+ARG TARGETARCH
+# By default, the version is that in cmd/srsx/VERSION.
+ARG VERSION
+RUN CGO_ENABLED=0 GOOS=linux GOARCH=$TARGETARCH go build -trimpath -ldflags "-s -w -X main.version=$VERSION" -o /srsx ./cmd/srsx
+
 FROM scratch
 # The user owns /data, and a new volume inherits that owner.
 COPY --chown=65532:65532 docs/deploy/data /data
-COPY bin/srsx /srsx
+COPY --from=build /srsx /srsx
 USER 65532:65532
 ENV PROXY_DATA_DIR=/data
 VOLUME /data

@@ -1,9 +1,9 @@
 # Three peers in front of two SRS origins, on one host. Each peer publishes its own ports,
 # and any of them serves any stream. README.md says how to scale both.
 #
-#   make build
-#   bin/srsx keygen > docs/deploy/cluster.key
-#   bin/srsx keygen > docs/deploy/token
+#   docker build -f docs/deploy/Dockerfile -t srsx .
+#   docker run --rm srsx keygen > docs/deploy/cluster.key
+#   docker run --rm srsx keygen > docs/deploy/token
 #   docker compose -f docs/deploy/docker-compose.yaml up
 #
 # Publish to rtmp://127.0.0.1:11935/live/NAME, and open http://127.0.0.1:18080/.

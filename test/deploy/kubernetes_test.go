@@ -2,7 +2,6 @@
 package deploy
 
 import (
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -13,24 +12,32 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// manifest is the objects of kubernetes.yaml.
+// manifest is the objects of kubernetes.yaml, or of the chart with other values.
 type manifest struct {
 	services map[string]*corev1.Service
 	configs  map[string]*corev1.ConfigMap
 	peers    *appsv1.StatefulSet
 	origins  *appsv1.Deployment
+	edges    *appsv1.Deployment
 }
 
-// decode reads each object into the type that its kind names. A field that the
-// type does not have is an error.
 func decode(t *testing.T) manifest {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/deploy/kubernetes.yaml")
-	if err != nil {
-		t.Fatal(err)
+
+	m := decodeText(t, read(t, manifestFile))
+	if m.peers == nil || m.origins == nil {
+		t.Fatal("want a StatefulSet of peers and a Deployment of origins")
 	}
+
+	return m
+}
+
+// decodeText reads each object into the type that its kind names. A field that the
+// type does not have is an error.
+func decodeText(t *testing.T, text string) manifest {
+	t.Helper()
 	m := manifest{services: make(map[string]*corev1.Service), configs: make(map[string]*corev1.ConfigMap)}
-	for document := range strings.SplitSeq(string(text), "\n---\n") {
+	for document := range strings.SplitSeq(text, "\n---\n") {
 		var head struct {
 			Kind     string
 			Metadata struct{ Name string }
@@ -50,8 +57,13 @@ func decode(t *testing.T) manifest {
 			m.peers = new(appsv1.StatefulSet)
 			into = m.peers
 		case "Deployment":
-			m.origins = new(appsv1.Deployment)
-			into = m.origins
+			deployment := new(appsv1.Deployment)
+			into = deployment
+			if strings.HasSuffix(head.Metadata.Name, "-edge") {
+				m.edges = deployment
+			} else {
+				m.origins = deployment
+			}
 		case "PodDisruptionBudget":
 			into = new(policyv1.PodDisruptionBudget)
 		default:
@@ -60,9 +72,6 @@ func decode(t *testing.T) manifest {
 		if err := yaml.UnmarshalStrict([]byte(document), into); err != nil {
 			t.Errorf("%s: %v", head.Kind, err)
 		}
-	}
-	if m.peers == nil || m.origins == nil {
-		t.Fatal("want a StatefulSet of peers and a Deployment of origins")
 	}
 	return m
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -107,11 +108,10 @@ func TestGoInstallKnowsItsVersion(t *testing.T) {
 		test "$(../srsx version)" = "srsx $(cat cmd/srsx/VERSION)"`)
 }
 
-// The image holds the binary and a writable directory for its non-root user.
+// The image holds a binary that is built from source, and a writable directory for its non-root user.
 func TestImageRunsWithoutRoot(t *testing.T) {
 	t.Parallel()
 	heavy(t)
-	inCheckout(t, "make build")
 	store := t.TempDir()
 	buildah := func(args ...string) string {
 		t.Helper()
@@ -125,7 +125,24 @@ func TestImageRunsWithoutRoot(t *testing.T) {
 		}
 		return strings.TrimSpace(string(out))
 	}
-	buildah("build", "-f", "docs/deploy/Dockerfile", "-t", "srsx", ".")
+
+	// This machine's Go stands in for the image golang, so the test needs no registry.
+	base := buildah("from", "scratch")
+	buildah("config", "--env", "GOPROXY=off", "--env", "PATH=/go/GOROOT/bin", base)
+	build := []string{"build", "--isolation", "chroot", "--pull-never", "-f", "docs/deploy/Dockerfile", "-t", "srsx"}
+	for _, name := range []string{"GOROOT", "GOMODCACHE", "GOCACHE"} {
+		buildah("config", "--env", name+"=/go/"+name, base)
+		build = append(build, "-v", strings.TrimSpace(peertest.Shell(t, store, "go env "+name))+":/go/"+name)
+	}
+	for _, folder := range []string{"/bin", "/lib", "/lib64", "/usr"} { // for the shell
+		if target, err := filepath.EvalSymlinks(folder); err == nil {
+			build = append(build, "-v", target+":"+folder+":ro")
+		}
+	}
+	buildah("config", "--env", "GOTMPDIR=/src", base)
+	buildah("commit", base, regexp.MustCompile(`golang:\S+`).FindString(readPage(t, "docs/deploy/Dockerfile")))
+
+	buildah(append(build, ".")...)
 	if user := buildah("inspect", "--type", "image", "--format", "{{.OCIv1.Config.User}}", "srsx"); user != "65532:65532" {
 		t.Errorf("the image runs as %q; want a user without rights", user)
 	}

@@ -2,7 +2,7 @@
 # Installs the programs that the tests use: origins, encoders, players and a
 # browser. Safe to run again, and quick when nothing is missing.
 # Debian packages are installed system-wide (as root or with sudo), Go programs,
-# MediaMTX and Valkey into .tools/bin, the checkers of JavaScript into .tools/js.
+# MediaMTX, Valkey, Helm and actionlint into .tools/bin, the checkers of JavaScript into .tools/js.
 # Also downloads the Go modules of srsx and its tests.
 set -euo pipefail
 
@@ -28,6 +28,7 @@ parts='
 /bin/ping                            iputils-ping
 /usr/bin/chromium                    chromium
 /usr/bin/curl                        curl
+/usr/bin/patch                       patch
 /usr/bin/php                         php-cli
 /usr/bin/python3                     python3
 /usr/bin/node                        nodejs
@@ -103,7 +104,7 @@ build() {
     touch "$program"
 }
 
-# install_optional PROGRAM installs the conda-forge package of that name, because
+# install_optional PROGRAM [PACKAGE] installs a program from conda-forge, because
 # Debian has none. The tests that use the program say so if it is missing.
 install_optional() {
     local prefix=$root/.tools/$1
@@ -114,7 +115,7 @@ install_optional() {
     fi
     echo "installing $1"
     rm -rf "$prefix" # what a failed installation has left
-    if ! micromamba create -q -y -p "$prefix" -c conda-forge "$1"; then
+    if ! micromamba create -q -y -p "$prefix" -c conda-forge "${2:-$1}"; then
         echo "going on without $1: micromamba could not install it" >&2
         return 0
     fi
@@ -128,6 +129,8 @@ install_optional() {
 install_packages
 install_optional mediamtx
 install_optional valkey-server
+install_optional helm kubernetes-helm
+install_optional actionlint
 "$root/test/tools/js/install.sh"
 build lal github.com/q191201771/lal/app/lalserver
 build pebble github.com/letsencrypt/pebble/v2/cmd/pebble

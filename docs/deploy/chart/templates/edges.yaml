@@ -1,0 +1,42 @@
+{{- if .Values.edges.replicas }}
+{{- $name := printf "%s-edge" .Release.Name -}}
+{{ include "srsx.service" (list . $name) }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ $name }}
+  labels: {app: {{ $name }}}
+spec:
+  replicas: {{ .Values.edges.replicas }}
+  selector:
+    matchLabels: {app: {{ $name }}}
+  template:
+    metadata:
+      labels: {app: {{ $name }}}
+      annotations:
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "12025"
+    spec:
+      {{- include "srsx.pod" . | nindent 6 }}
+      containers:
+        - {{ include "srsx.container" . | indent 10 | trim }}
+          args:
+            - agent
+            - -node=$(NAME)
+            - -role=edge
+            - {{ include "srsx.publicPorts" . }}
+            - -upstream={{ .Release.Name }}-peers
+            - -upstream-token=@/etc/srsx/edge.token
+          resources: {{- toYaml .Values.edges.resources | nindent 12 }}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: secrets, mountPath: /etc/srsx, readOnly: true}
+      volumes:
+        - name: data
+          emptyDir: {}
+        - name: secrets
+          secret:
+            secretName: {{ .Values.secret | default .Release.Name }}
+            items: [{key: edge.token, path: edge.token}] # an edge gets no other secret
+{{- end }}
