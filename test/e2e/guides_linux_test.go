@@ -66,7 +66,7 @@ func (r *reader) publish(address string) *peertest.Process {
 func (r *reader) requireContentDoctor() {
 	r.t.Helper()
 
-	const otherFindings = `srsx doctor >findings; grep -vE '^(ok| |warn +(clock|descriptors|net\.core\.\w+):)' findings || echo content`
+	const otherFindings = `srsx doctor >findings; grep -vE '^(ok| |unknown +behind a peer:|warn +(clock|descriptors|net\.core\.\w+):)' findings || echo content`
 	for _, name := range []string{"peer1", "peer2", "peer3"} {
 		r.at(name).await(r.t, otherFindings, "content")
 		r.at(name).await(r.t, "srsx members", "NAME ... INSECURE\n"+name+" ... no")
@@ -156,4 +156,48 @@ func (r *reader) serveHook(refused string) {
 	app := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(answer), ReadHeaderTimeout: stepTimeout}}
 	app.Start()
 	r.t.Cleanup(app.Close)
+}
+
+func TestGuidesAdoptARunningServer(t *testing.T) {
+	t.Parallel()
+
+	withEachOrigin(t, func(r *reader) {
+		t := r.t
+		peer := r.at("peer1")
+		r.values["PEER"] = peer.IP()
+		r.values["ORIGIN"] = r.at("origin-2").IP()
+		r.at("origin-2").run(t, "mkdir objs")
+		peer.run(t, "mkdir conf objs; echo '"+inForeground+"listen 1935; vhost __defaultVhost__ { }' >conf/srs.conf; echo 'paths: {all_others: }' >mediamtx.yml")
+
+		r.open("docs/guides/adopt.md")
+		defer r.finish()
+
+		inOwnWords := strings.NewReplacer()
+		if r.origin.Kind == realorigin.MediaMTX { // as the page says
+			inOwnWords = strings.NewReplacer("conf/srs.conf", "mediamtx.yml", ".conf", ".yml", "srs -c", "mediamtx")
+		}
+		for i, b := range r.unread {
+			r.unread[i].text = inOwnWords.Replace(b.text)
+		}
+
+		r.follow("## Plan the switch")
+		first := r.follow("## Switch")[0]
+		address := r.addresses("## Check it")[0]
+		encoder := r.publish(address)
+		r.follow("## Check it")
+
+		r.follow("## Add a second origin")
+		first.Kill()
+		peer.awaitPicture(t, address)
+		encoder.Kill()
+
+		r.follow("## Go back")
+		old := peer.leaveRunning(t, inOwnWords.Replace("srs -c conf/srs.conf"))
+		peer.await(t, "ss -Hltn | grep -c :1935", "1")
+		old.Kill()
+		peer.await(t, "ss -Hltn | wc -l", "0")
+
+		r.follow("## From SRS's proxy")
+		peer.await(t, "curl -s 127.0.0.1:8080/api/v1/versions", "...srsx...")
+	})
 }

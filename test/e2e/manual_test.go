@@ -176,7 +176,9 @@ func TestMakeRunPlaysTheClip(t *testing.T) {
 
 	s := newSite(t, 1)
 	root := peertest.Root(t)
-	try := commandsUnder(t, "README.md", "# srsx").take(3)
+	readme := commandsUnder(t, "README.md", "# srsx")
+	try := readme.take(3)
+	s.desks[0].Shell(t, "mkdir conf; echo 'listen 1935;' >conf/srs.conf; "+strings.Replace(readme.next(), "/usr/local/srs/", "", 1))
 	for _, tests := range try[1:] {
 		inCheckout(t, "MAKEFLAGS=n "+tests) // a dry run, because make test-all runs this test
 	}

@@ -20,7 +20,7 @@ systemctl() {
     pid=$(main_pid)
 
     case $* in
-    "enable srsx") command systemctl --root=/ enable srsx ;;
+    "enable srsx" | "disable srsx") command systemctl --root=/ "$@" ;;
     "start srsx")
         unit_command ExecStart </dev/null >>/run/journal 2>&1 &
         until [ "$(main_pid)" ]; do kill -0 $!; sleep 0.1; done
