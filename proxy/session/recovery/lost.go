@@ -18,8 +18,8 @@ func (m *Machine) lost(s *Snapshot, checkErr error) {
 	switch {
 	case s.hasFailed(&s.From), isWanted && isFailure(m.Cause):
 		m.startSearch(s, CountFailover)
-	case isWanted && m.last != Check:
-		m.do(Check)
+	case isWanted && m.Step == entering:
+		m.begin(checkingOrigin, Action{Kind: Check})
 	case checkErr != nil, s.From.IsFailing, s.From.IsKnown && s.From.IsDown, s.hasJustRestarted():
 		m.startSearch(s, CountFailover)
 	case !isWanted, s.playsMovingStream():
@@ -77,13 +77,13 @@ func (m *Machine) cutOff(s *Snapshot, result error) {
 	switch {
 	case m.isTimeUp(s):
 		m.giveUp(s, proxy.ErrLineDown)
-	case m.last == "":
-		m.do(CheckLine)
+	case m.Step == entering:
+		m.begin(checkingLine, Action{Kind: CheckLine})
 	case errors.Is(result, proxy.ErrLineDown):
-		m.wait(s, recheckInterval)
-		m.do(CheckLine)
-	case result == nil && m.last == CheckLine:
-		m.check(s, s.PlaceTimeout/2)
+		m.add(pause(s, recheckInterval))
+		m.begin(checkingLine, Action{Kind: CheckLine})
+	case result == nil && m.Step == checkingLine:
+		m.begin(checkingUpstream, check(s, s.PlaceTimeout/2))
 	case result == nil && s.Targets().Role(s.From.ID) == proxy.Live:
 		m.count = ""
 		m.resume(s)

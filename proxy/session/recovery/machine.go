@@ -3,7 +3,7 @@
 //
 //   - At rest, [Snapshot.Targets] says which origins a session should use (targets.go), and
 //     [Snapshot.Ending] whether it must end (ending.go). A planned move needs no more than that.
-//   - When something has gone wrong, a [Machine] goes through the states below until the session has an
+//   - When something has gone wrong, a [Machine] goes through its states (states.go) until the session has an
 //     origin again, or must end. follow.Drive runs it. docs/internals/architecture.md has the diagram.
 //   - An edge's [Pull] outlives its sessions (pull.go).
 //
@@ -12,37 +12,17 @@ package recovery
 
 import "time"
 
-// State is what a [Machine] is finding out.
-type State string
-
-// A session that has lost a connection starts in Lost (lost.go, search.go and publisher.go).
-const (
-	Lost      State = "Lost"      // Has the origin failed, or has it closed the connection on purpose?
-	CutOff    State = "CutOff"    // Is it only the line of this edge that is down?
-	Searching State = "Searching" // Which origin has the stream now?
-	Holding   State = "Holding"   // The placement still names the lost origin. Does it return, or is it declared down?
-	Closed    State = "Closed"    // The origin works. Has it closed a player only because the publisher was lost?
-)
-
-// Each of these states is a whole recovery.
-const (
-	Unreached State = "Unreached" // A new client's dial has failed (unreached.go).
-	Awaiting  State = "Awaiting"  // A player has an origin, and waits for the publisher (publisher.go).
-	Stranded  State = "Stranded"  // Players have left an origin that the publisher still feeds (rivals.go).
-	Returning State = "Returning" // An encoder is back, while its old connection may still be open (rivals.go).
-)
-
-// Machine is one recovery of one session. The caller sets the exported fields. It is not safe for concurrent use.
+// Machine is one recovery of one session. The caller sets the exported fields but Step. It is not safe for concurrent use.
 type Machine struct {
 	State State
+	Step  Step
 	Cause error // why the connection has ended or failed
 	// DialedAt is when the failed dial began, if the caller can dial the same origin again. Otherwise it is zero.
 	DialedAt time.Time
 
 	began    time.Time
 	deadline time.Time // zero: none
-	due      time.Time // of the next step within the state; zero: none
-	last     Kind      // the action whose result comes next; empty at the start of a state
+	due      time.Time // when Holding searches again, or the wait for a channel ends; zero: none
 	actions  []Action
 
 	count        Kind      // how a change of origins is counted; empty: not at all
@@ -61,13 +41,13 @@ func (m *Machine) Next(s *Snapshot, result error) []Action {
 
 	m.actions = nil
 	for len(m.actions) == 0 { // a change of state may need no action
-		m.step(s, result)
+		m.advance(s, result)
 	}
 
 	return m.actions
 }
 
-func (m *Machine) step(s *Snapshot, result error) {
+func (m *Machine) advance(s *Snapshot, result error) {
 	switch m.State {
 	case Lost:
 		m.lost(s, result)
@@ -94,7 +74,7 @@ func (m *Machine) step(s *Snapshot, result error) {
 
 func (m *Machine) enter(state State) {
 	m.State = state
-	m.last = ""
+	m.Step = entering
 	m.due = time.Time{}
 }
 
@@ -109,11 +89,19 @@ func (m *Machine) add(a Action) {
 	}
 
 	m.actions = append(m.actions, a)
-	m.last = a.Kind
 }
 
+// begin plans the action of a step. Its result comes next.
+func (m *Machine) begin(step Step, a Action) {
+	m.Step = step
+	m.add(a)
+}
+
+// do plans an action whose result does not count.
 func (m *Machine) do(kind Kind) { m.add(Action{Kind: kind}) }
 
-func (m *Machine) wait(s *Snapshot, d time.Duration) { m.add(Action{Kind: Wait, Until: s.Now.Add(d)}) }
+func pause(s *Snapshot, d time.Duration) Action { return Action{Kind: Wait, Until: s.Now.Add(d)} }
+
+func check(s *Snapshot, d time.Duration) Action { return Action{Kind: Check, Until: s.Now.Add(d)} }
 
 func (m *Machine) finish(err error) { m.add(Action{Kind: Finish, Err: err}) }

@@ -22,14 +22,14 @@ func (m *Machine) closed(s *Snapshot, findErr error) {
 		m.finish(m.Cause)
 	case s.Request.Publish, s.Bytes == 0:
 		m.finish(m.Cause)
-	case findErr != nil, !m.due.IsZero(): // also if a peer is silent, which may have been the publisher's
+	case findErr != nil || m.Step == awaitingChannel: // also if a peer is silent, which may have been the publisher's
 		m.awaitChannel(s, findErr)
 	case m.isTimeUp(s):
 		m.finish(m.Cause)
 	case seen.isFound && len(s.Targets()) == 0: // a rendition is at the next origin already
 		m.finish(nil)
 	case seen.isRendition && seen.isOnAir: // discovery takes seconds to see it end
-		m.wait(s, publisherPoll)
+		m.begin(pausingBeforeQuestion, pause(s, publisherPoll))
 	case s.mayReturn(0):
 		m.finish(nil)
 	default:
@@ -45,20 +45,20 @@ func (m *Machine) askWhetherKicked(s *Snapshot) {
 	switch {
 	case s.Grace <= 0, m.questions == len(delays):
 		m.finish(m.Cause)
-	case m.last != Wait:
-		m.wait(s, delays[m.questions])
+	case m.Step != pausingBeforeQuestion:
+		m.begin(pausingBeforeQuestion, pause(s, delays[m.questions]))
 	case !s.Placement.Publishing, s.Placement.Found():
 		m.finish(m.Cause)
 	default:
 		m.questions++
-		m.add(Action{Kind: FindPublisher, Time: m.began.Add(-min(time.Second, m.began.Sub(s.connected())))})
+		m.begin(askingForPublisher, Action{Kind: FindPublisher, Time: m.began.Add(-min(time.Second, m.began.Sub(s.connected())))})
 	}
 }
 
 // awaitChannel lets the player go on. A channel that changes peers first gets a moment to publish again: SRS
 // starts an HTTP player at once if the stream has media, and otherwise looks again only after 350 ms.
 func (m *Machine) awaitChannel(s *Snapshot, findErr error) {
-	if m.due.IsZero() {
+	if m.Step != awaitingChannel {
 		m.due = s.Now.Add(channelWait)
 	}
 
@@ -67,26 +67,27 @@ func (m *Machine) awaitChannel(s *Snapshot, findErr error) {
 		return
 	}
 
-	m.wait(s, publisherPoll)
-	m.add(Action{Kind: FindPublisher, Time: s.Now})
+	m.add(pause(s, publisherPoll))
+	m.begin(awaitingChannel, Action{Kind: FindPublisher, Time: s.Now})
 }
 
 // awaiting finishes when the player should stop waiting for media. Its caller cancels it when media arrives.
 func (m *Machine) awaiting(s *Snapshot, findErr error) {
 	waited := s.since(m.began)
-	isLate := waited >= s.Grace+s.PlaceTimeout
+	isOutOfTime := s.Canceled || waited > s.maxMediaWait()
+	hasNoPublisher := errors.Is(findErr, ErrNoPublisher) || (findErr != nil && waited >= s.Grace+s.PlaceTimeout)
 
 	switch {
-	case s.Canceled, waited > s.maxMediaWait(), errors.Is(findErr, ErrNoPublisher), findErr != nil && isLate:
+	case isOutOfTime || hasNoPublisher:
 		m.finish(ErrNoPublisher)
-	case m.last != Wait, s.expectsPublisher(waited):
-		m.wait(s, publisherPoll)
+	case m.Step != pausingBeforeQuestion || s.expectsPublisher(waited):
+		m.begin(pausingBeforeQuestion, pause(s, publisherPoll))
 	case !s.IsCovered():
 		m.finish(ErrNoPublisher)
 	default:
 		// If the encoder has returned at another peer, the end of its grace unpublishes the stream for a moment.
 		// A publisher that starts while the peers are asked counts too.
-		m.add(Action{Kind: FindPublisher, Time: s.Now.Add(s.PlaceTimeout)})
+		m.begin(askingForPublisher, Action{Kind: FindPublisher, Time: s.Now.Add(s.PlaceTimeout)})
 	}
 }
 

@@ -22,12 +22,12 @@ func (m *Machine) stranded(s *Snapshot, result error) {
 	switch {
 	case s.Canceled, !s.MayReclaim():
 		m.finish(nil)
-	case m.last == "", m.last == Wait:
-		m.do(AskLeader)
-	case m.last == AskLeader && result == nil && s.Own.IsUp:
-		m.do(Reclaim)
+	case m.Step == entering || m.Step == pausingBeforeRetry:
+		m.begin(askingLeader, Action{Kind: AskLeader})
+	case m.Step == askingLeader && result == nil && s.Own.IsUp:
+		m.begin(reclaiming, Action{Kind: Reclaim})
 	default:
-		m.wait(s, recheckInterval)
+		m.begin(pausingBeforeRetry, pause(s, recheckInterval))
 	}
 }
 
@@ -37,12 +37,14 @@ func (m *Machine) returning(s *Snapshot) {
 	hasSent := m.silence > 0 && s.RivalSilence < m.silence+evictionPoll/2
 
 	switch {
-	case s.Canceled, m.last == Evict && (hasSent || s.RivalSilence == 0):
+	case s.Canceled:
 		m.finish(nil)
-	case m.last == Evict:
-		m.silence = s.RivalSilence
-		m.wait(s, evictionPoll)
+	case m.Step != evicting:
+		m.begin(evicting, Action{Kind: Evict})
+	case hasSent || s.RivalSilence == 0:
+		m.finish(nil)
 	default:
-		m.do(Evict)
+		m.silence = s.RivalSilence
+		m.begin(pausingBeforeRetry, pause(s, evictionPoll))
 	}
 }

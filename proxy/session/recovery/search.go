@@ -26,7 +26,7 @@ func (m *Machine) startSearch(s *Snapshot, count Kind) {
 
 	if isSameOutage && o.origin == s.From.ID {
 		m.deadline = o.deadline
-		m.wait(s, pollInterval) // the caller retries at once
+		m.add(pause(s, pollInterval)) // the caller retries at once
 	} else {
 		s.Memory.outage = &outage{origin: s.From.ID, bytes: s.Bytes, deadline: m.deadline, extended: isSameOutage && o.extended}
 		m.count = count
@@ -50,7 +50,7 @@ func (m *Machine) startSearch(s *Snapshot, count Kind) {
 // searching takes another copy, or else the current placement. Every peer does the same, so players meet their publisher.
 func (m *Machine) searching(s *Snapshot, result error) {
 	switch {
-	case m.last == "":
+	case m.Step == entering:
 		m.pickOrigin(s)
 	case result != nil:
 		m.giveUp(s, result)
@@ -74,7 +74,7 @@ func (m *Machine) pickOrigin(s *Snapshot) {
 	}
 
 	if hasCopy {
-		m.add(Action{Kind: UseCopy, Origin: next})
+		m.begin(gettingOrigin, Action{Kind: UseCopy, Origin: next})
 		return
 	}
 
@@ -86,7 +86,7 @@ func (m *Machine) pickOrigin(s *Snapshot) {
 		m.displace(s)
 	}
 
-	m.do(Acquire)
+	m.begin(gettingOrigin, Action{Kind: Acquire})
 }
 
 // isVerdictOverdue reports whether only this peer has lost a publisher's origin. Otherwise the balancer would have
@@ -107,12 +107,12 @@ func (m *Machine) displace(s *Snapshot) {
 // holding returns to the origin if it passes a check, as after a quick restart. Otherwise it searches again,
 // as soon as that may give another result.
 func (m *Machine) holding(s *Snapshot, checkErr error) {
-	if m.last == "" {
-		m.check(s, firstLook)
+	if m.Step == entering {
+		m.begin(checkingReturn, check(s, firstLook))
 		return
 	}
 
-	if m.last == Check && checkErr == nil {
+	if m.Step == checkingReturn && checkErr == nil {
 		m.resume(s)
 		return
 	}
@@ -121,18 +121,16 @@ func (m *Machine) holding(s *Snapshot, checkErr error) {
 		m.due = s.Now.Add(recheckInterval)
 	}
 
+	mayDisplace := m.isVerdictOverdue(s) && !m.displaced
+
 	switch {
-	case s.isLeaseStale(), isDue(s, m.due), m.isTimeUp(s), m.isVerdictOverdue(s) && !m.displaced:
+	case s.isLeaseStale() || isDue(s, m.due) || m.isTimeUp(s) || mayDisplace:
 		m.enter(Searching)
 	case errors.Is(checkErr, ErrPending):
-		m.check(s, pollInterval)
+		m.begin(checkingReturn, check(s, pollInterval))
 	default:
-		m.wait(s, pollInterval)
+		m.begin(pausingBeforeSearch, pause(s, pollInterval))
 	}
-}
-
-func (m *Machine) check(s *Snapshot, d time.Duration) {
-	m.add(Action{Kind: Check, Until: s.Now.Add(d)})
 }
 
 // resume ends the recovery at the origin of the lease.

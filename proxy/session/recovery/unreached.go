@@ -14,30 +14,31 @@ var errStillUp = errors.New("origin not declared down")
 // unreached finds another origin for a client whose dial has failed. Its caller bounds the time. If the caller
 // can dial again, nil may also mean the same origin, which may be restarting.
 func (m *Machine) unreached(s *Snapshot, result error) {
-	if m.last == "" {
+	if m.Step == entering {
 		m.blame(s)
 		return
 	}
 
 	canRedial := !m.DialedAt.IsZero() && !s.Canceled
+	hasOnlyThisOrigin := m.Step == reacquiring || (m.Step == abandoning && s.Lease.Created)
 	next, hasCopy := s.OtherCopy(s.From.ID)
 
 	switch {
-	case result != nil && m.last != Displace:
+	case result != nil && m.Step != displacing:
 		m.fail(result)
-	case s.hasLeft(), m.last == Abandon && canRedial:
+	case s.hasLeft() || (m.Step == abandoning && canRedial):
 		m.finish(nil)
-	case m.last == UseCopy: // it has come back for a seat
+	case m.Step == takingCopy: // it has come back for a seat
 		m.finish(lb.ErrNoRoom)
-	case s.Canceled, m.last == Acquire, m.last == Abandon && s.Lease.Created:
+	case s.Canceled || hasOnlyThisOrigin:
 		m.fail(errStillUp)
 	case hasCopy && Spreads(s.Request):
-		m.add(Action{Kind: UseCopy, Origin: next})
+		m.begin(takingCopy, Action{Kind: UseCopy, Origin: next})
 	case s.Lease.Created && s.Bytes == 0:
 		m.do(AwaitSweep)
-		m.do(Abandon)
-	case s.isLeaseStale(), m.last == Displace && result == nil:
-		m.do(Acquire)
+		m.begin(abandoning, Action{Kind: Abandon})
+	case s.isLeaseStale() || (m.Step == displacing && result == nil):
+		m.begin(reacquiring, Action{Kind: Acquire})
 	default:
 		m.awaitVerdict(s, canRedial)
 	}
@@ -51,7 +52,7 @@ func (m *Machine) blame(s *Snapshot) {
 		return
 	}
 
-	m.do(Eject)
+	m.begin(awaitingVerdict, Action{Kind: Eject})
 
 	if s.Bytes > 0 && !s.Request.Movable {
 		m.finish(fmt.Errorf("%w: %w", proxy.ErrUnreachable, m.Cause))
@@ -64,12 +65,13 @@ func (m *Machine) awaitVerdict(s *Snapshot, canRedial bool) {
 
 	switch {
 	case hasWaited && s.Request.Publish && !m.displaced:
+		m.displaced = true
 		m.do(AwaitSweep)
-		m.displace(s)
+		m.begin(displacing, Action{Kind: Displace})
 	case hasWaited && canRedial:
 		m.finish(nil)
 	default:
-		m.wait(s, pollInterval)
+		m.begin(awaitingVerdict, pause(s, pollInterval))
 	}
 }
 
