@@ -4,11 +4,17 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"syscall"
 )
 
 // ErrSilentPort from a probe means that the kernel has accepted a connection, but the origin has sent
 // nothing on it. SRS 7.0.18 leaves a port like that once it has refused a client at max_connections.
 var ErrSilentPort = errors.New("it accepts, but answers nothing")
+
+// IsOwnFault reports whether a dial has failed because this peer is out of descriptors. That says nothing of the origin.
+func IsOwnFault(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+}
 
 // OtherOriginError from a probe means that a server with another id answers at an origin's address.
 type OtherOriginError struct{ Server string }
@@ -17,7 +23,7 @@ func (e OtherOriginError) Error() string {
 	return fmt.Sprintf("server %.64q answers at its address", e.Server)
 }
 
-// SilentPortError tells [Balancer.Suspect] that one TCP port of an origin answers nothing, although the
+// SilentPortError tells [Balancer.Suspect] that one port of an origin answers nothing, although the
 // others may work. Its text travels between peers and is stored in the log: do not change it.
 type SilentPortError struct{ Port Protocol }
 
@@ -27,7 +33,7 @@ func (e SilentPortError) Error() string {
 
 // SilentPort finds a [SilentPortError] in the text of a reason.
 func SilentPort(reason string) (port Protocol, found bool) {
-	for _, port := range []Protocol{RTMP, HTTP, API} {
+	for _, port := range []Protocol{RTMP, HTTP, API, SRT} {
 		if strings.HasSuffix(reason, SilentPortError{port}.Error()) {
 			return port, true
 		}
@@ -38,9 +44,13 @@ func SilentPort(reason string) (port Protocol, found bool) {
 // OnlyPort returns an origin whose probe asks one port of o for an answer, and touches no other.
 func OnlyPort(o Origin, port Protocol) Origin {
 	only := Origin{ID: o.ID, Incarnation: Incarnation{Service: onlyPort}}
-	only.Endpoints.API = o.Endpoints.Of(port) // any HTTP port answers as an API does
-	if port == RTMP {
-		only.Endpoints = Endpoints{RTMP: o.Endpoints.RTMP}
+	switch port {
+	case RTMP:
+		only.Endpoints.RTMP = o.Endpoints.RTMP
+	case SRT:
+		only.Endpoints.SRT = o.Endpoints.SRT
+	default:
+		only.Endpoints.API = o.Endpoints.Of(port) // any HTTP port answers as an API does
 	}
 	return only
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 )
 
@@ -17,6 +18,32 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 
 	return ctx.Err() == nil
+}
+
+// Attempt calls try with a timeout. If that expires although this process did not run for a quarter of it, as in a
+// paused virtual machine, the other side is not to blame. It then calls try again, up to three times in all.
+func Attempt(ctx context.Context, timeout time.Duration, try func(context.Context) error) error {
+	const steps, attempts = 16, 3
+
+	for attempt := 1; ; attempt++ {
+		var awake atomic.Int32 // steps; a pause of any length counts as one
+		began := time.Now()
+		limited, cancel := context.WithTimeout(ctx, timeout)
+		counter := time.AfterFunc(timeout/steps, func() {
+			for awake.Add(1); Sleep(limited, timeout/steps); {
+				awake.Add(1)
+			}
+		})
+
+		err := try(limited)
+		counter.Stop()
+		cancel()
+
+		wasPaused := time.Since(began) >= timeout && awake.Load() < steps*3/4
+		if err == nil || !wasPaused || ctx.Err() != nil || attempt == attempts {
+			return err
+		}
+	}
 }
 
 // Backoff yields the delays between attempts, which grow from Min to Max. It reads no clock, and a

@@ -32,12 +32,14 @@ type Prober func(ctx context.Context, o lb.Origin) error
 // NoProbe is a [Prober] that reaches no origin, so that only heartbeats keep one up.
 func NoProbe(context.Context, lb.Origin) error { return lb.ErrNothingToProbe }
 
-// Check probes an origin for at most [ProbeTimeout].
+// Check probes an origin for [ProbeTimeout]. It returns [ErrInconclusive] if the fault is this peer's.
 func (p Prober) Check(ctx context.Context, o lb.Origin) error {
-	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
-	defer cancel()
+	err := jobs.Attempt(ctx, ProbeTimeout, func(ctx context.Context) error { return p(ctx, o) })
+	if lb.IsOwnFault(err) {
+		return fmt.Errorf("%w: %w", ErrInconclusive, err)
+	}
 
-	return p(ctx, o)
+	return err
 }
 
 // Config of a [Tracker]. Zero values mean the defaults.

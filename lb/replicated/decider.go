@@ -88,7 +88,7 @@ func (d *decider) choose(s *fsm.State, w lb.Want, holder fsm.Holder) (fsm.Place,
 	}
 
 	if err == nil {
-		err = d.checkRoomKnownLocked(s, chosen.Origin)
+		err = d.checkRoomKnownLocked(s, chosen.Origin, p.Origin)
 	}
 
 	if err == nil && !placed {

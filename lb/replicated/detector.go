@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"golang.org/x/sync/singleflight"
 
@@ -112,13 +113,14 @@ func (d *detector) proposeTransitions(transitions ...fsm.SetUp) {
 }
 
 // checkSilentPorts checks the ports that peers have reported. It takes one origin down at a time, so that
-// two cannot each count as the other's substitute.
+// two cannot each count as the other's substitute. A port that is silent at all origins takes none down.
 func (d *detector) checkSilentPorts(ctx context.Context) {
 	reports, _ := d.silentPorts.take()
 
 	for _, o := range d.replica.snapshot.Load().Origins() {
 		port, reported := reports[o.ID]
-		if !reported || o.State == lb.Down || !d.prober.hasSubstitute(o) {
+		answers := func(other lb.Origin) bool { return d.prober.dial.Check(ctx, lb.OnlyPort(other, port)) == nil }
+		if !reported || o.State == lb.Down || !slices.ContainsFunc(d.prober.substitutes(o), answers) {
 			continue
 		}
 

@@ -254,13 +254,18 @@ func TestSilentPortKeepsAnOriginDownInSpiteOfHeartbeats(t *testing.T) {
 		h.change(func() { h.silent = map[string]bool{"h1": true, "h2": true} })
 		h.peers[1].Suspect("a", silence)
 		h.peers[1].Suspect("b", silence)
+		h.pass(5 * time.Second)
+		h.require("a", "up") // b is no better
+
+		h.change(func() { h.silent = map[string]bool{"h1": true} })
+		h.peers[1].Suspect("a", silence)
 		events, cancel := h.peers[1].Events()
 		defer cancel()
 		h.pass(15 * time.Minute)
 		if o := h.require("a", "down"); o.WhyDown != silence.Error() || len(events) != 1 {
 			h.Errorf("down because %q, after %d events; want one for its port", o.WhyDown, len(events))
 		}
-		h.require("b", "up") // the last one
+		h.require("b", "up")
 
 		h.stop("h2")
 		h.pass(45 * time.Second)

@@ -52,13 +52,13 @@ func (p *prober) checkClaim(ctx context.Context, o lb.Origin, q probeRequest) bo
 		return err == nil
 	}
 
-	return err != nil && !errors.Is(err, lb.ErrNothingToProbe)
+	return err != nil && !errors.Is(err, lb.ErrNothingToProbe) && !errors.Is(err, liveness.ErrInconclusive)
 }
 
 // probe is the liveness.Prober of the leader and the voters. It adds to Config.Probe what the state
 // knows: which port has failed before, and which other origin has the same address.
 func (p *prober) probe(ctx context.Context, o lb.Origin) error {
-	if port, silent := p.downForSilence(o); silent && p.hasSubstitute(o) {
+	if port, silent := p.downForSilence(o); silent && len(p.substitutes(o)) > 0 {
 		if err := p.dial(ctx, lb.OnlyPort(o, port)); err != nil {
 			return err
 		}
@@ -144,9 +144,9 @@ func (p *prober) downForSilence(o lb.Origin) (lb.Protocol, bool) {
 	return lb.SilentPort(p.whyDown(o))
 }
 
-// hasSubstitute reports whether an origin is up that could take each stream of o. Without one, an
+// substitutes returns the origins that are up and could take each stream of o. Without one, an
 // origin stays in use while any of its ports works.
-func (p *prober) hasSubstitute(o lb.Origin) bool {
+func (p *prober) substitutes(o lb.Origin) (found []lb.Origin) {
 	rules := p.settings.policy.Load().Rules
 	for other := range p.replica.snapshot.Load().EachOrigin() {
 		if other.ID == o.ID || !other.TakesStreams() {
@@ -163,11 +163,11 @@ func (p *prober) hasSubstitute(o lb.Origin) bool {
 		})
 
 		if servesAsMuch && !slices.ContainsFunc(rules, lacksPool) {
-			return true
+			found = append(found, *other)
 		}
 	}
 
-	return false
+	return found
 }
 
 func (p *prober) isSilent(ctx context.Context, o lb.Origin, port lb.Protocol) bool {

@@ -9,16 +9,15 @@ import (
 	"srsx/lb/rebalance"
 )
 
-// relieve starts a rebalance of the origins that turn players away, and reports whether it has moves. After a
-// restart of the fleet, the first origin that is back gets all streams, and has no room left for their players.
+// relieve starts a rebalance of the origins that are about to turn players away, and reports whether it has moves.
 func (r *rebalancer) relieve(ctx context.Context) bool {
 	if time.Since(r.lastRelief) < lookInterval || r.node.CommonVersion() < fsm.CopiesVersion {
 		return false
 	}
 
 	r.lastRelief = time.Now()
-	refusing := r.decider.takeRefusing()
-	if len(refusing) == 0 {
+	full := r.nearlyFull()
+	if len(full) == 0 {
 		return false
 	}
 
@@ -29,7 +28,7 @@ func (r *rebalancer) relieve(ctx context.Context) bool {
 
 	for i := range f.Streams {
 		s := &f.Streams[i]
-		if !refusing[s.Origins[0]] || r.decider.suspects.IsSuspect(s.Name) {
+		if !full[s.Origins[0]] || r.decider.suspects.IsSuspect(s.Name) {
 			s.Obstacle = skipResting
 		}
 	}
@@ -45,15 +44,23 @@ func (r *rebalancer) relieve(ctx context.Context) bool {
 	return true
 }
 
-// takeRefusing returns the origins at which seats were refused since the last call.
-func (d *decider) takeRefusing() map[lb.OriginID]bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+// nearlyFull returns the origins that have used nine tenths of the room under a stated limit.
+func (r *rebalancer) nearlyFull() map[lb.OriginID]bool {
+	d := r.decider
+	full := make(map[lb.OriginID]bool)
 
-	refusing := d.seats.refusing
-	d.seats.refusing = make(map[lb.OriginID]bool)
+	r.node.View(func(s *fsm.State) {
+		d.mu.Lock()
+		defer d.mu.Unlock()
 
-	return refusing
+		for o := range s.EachOrigin() {
+			if o.State == lb.Up && d.roomLocked(s, o) <= (s.StreamsOn(o.ID)+d.seats.byOrigin[o.ID])/9 {
+				full[o.ID] = true
+			}
+		}
+	})
+
+	return full
 }
 
 // mustWaitLocked reports whether earlier moves to the same origin may need the room of a move. Their players take

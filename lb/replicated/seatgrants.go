@@ -2,6 +2,8 @@ package replicated
 
 import (
 	"errors"
+	"fmt"
+	"slices"
 	"time"
 
 	"srsx/fsm"
@@ -38,7 +40,6 @@ type seatGrant struct {
 type seatBook struct {
 	byPeer   *group.Reports[map[lb.OriginID]seatGrant]
 	byOrigin map[lb.OriginID]int
-	refusing map[lb.OriginID]bool // see [rebalancer.relieve]
 	// completeAt is when all peers have had the time to claim their seats from this leader.
 	completeAt time.Time
 }
@@ -47,7 +48,6 @@ func newSeatBook() seatBook {
 	return seatBook{
 		byPeer:   group.NewReports[map[lb.OriginID]seatGrant](time.Time{}),
 		byOrigin: make(map[lb.OriginID]int),
-		refusing: make(map[lb.OriginID]bool),
 	}
 }
 
@@ -88,10 +88,6 @@ func (d *decider) grantSeats(s *fsm.State, claim seatClaim) seatReply {
 	for id, need := range claim.Origins {
 		o, _ := s.Origin(id)
 		free := max(d.roomLocked(s, &o)-need.Taken, 0)
-		if need.Waiting > free {
-			book.refusing[id] = true
-		}
-
 		if reply.TooEarly {
 			free = 0
 		}
@@ -117,8 +113,8 @@ func (n seatNeed) grant(free, peers int) seatGrant {
 	return seatGrant{Seats: n.Taken + served + min(share/8, maxSpareSeats), Alone: n.Taken + served + share}
 }
 
-// checkRoomKnownLocked makes a stream wait while the leader cannot tell whether its origin has room.
-func (d *decider) checkRoomKnownLocked(s *fsm.State, id lb.OriginID) error {
+// checkRoomKnownLocked makes a stream wait while the leader cannot tell whether its origin has room, or keeps that for viewers.
+func (d *decider) checkRoomKnownLocked(s *fsm.State, id, from lb.OriginID) error {
 	o, _ := s.Origin(id)
 	if !d.policy().Limits.AreStated(&o) {
 		return nil
@@ -128,17 +124,42 @@ func (d *decider) checkRoomKnownLocked(s *fsm.State, id lb.OriginID) error {
 		return undecided(errTooEarly)
 	}
 
+	if old, _ := s.Origin(from); old.ID != "" && o.IsSameServer(&old) { // its sessions may be there already
+		return nil
+	}
+
 	if d.clock.now().Sub(o.UpSince) < liveness.ProbeTimeout && hasStreamsUnderOldID(s, &o) {
 		return undecided(errTwoIDs)
+	}
+
+	if d.roomLocked(s, &o) <= s.StreamsOn(id)+d.pendingOn[id] && d.isFleetReturning(s) {
+		return fmt.Errorf("%w: %s keeps room for viewers, while other origins may return", fsm.ErrNoRoom, o.Name())
 	}
 
 	return nil
 }
 
-// hasStreamsUnderOldID is true from a server's restart until a probe has found that its old id is gone.
+// isFleetReturning reports whether all origins that are up have just started, and others are still down. The first
+// one back would otherwise fill its seats with encoders, and no viewer could watch them.
+func (d *decider) isFleetReturning(s *fsm.State) (isAnyMissing bool) {
+	origins := s.Origins()
+
+	for _, o := range origins {
+		if o.State == lb.Up && d.clock.now().Sub(o.UpSince) >= fleetReturnTime {
+			return false
+		}
+
+		hasNewID := func(other lb.Origin) bool { return other.State != lb.Down && other.IsSameServer(&o) }
+		isAnyMissing = isAnyMissing || (o.State == lb.Down && !slices.ContainsFunc(origins, hasNewID))
+	}
+
+	return isAnyMissing
+}
+
+// hasStreamsUnderOldID is true from a server's restart until its streams have followed it to its new id.
 func hasStreamsUnderOldID(s *fsm.State, o *lb.Origin) bool {
 	for other := range s.EachOrigin() {
-		if other.UpSince.Before(o.UpSince) && other.State != lb.Down && o.IsSameServer(other) && s.StreamsOn(other.ID) > 0 {
+		if other.UpSince.Before(o.UpSince) && o.IsSameServer(other) && s.StreamsOn(other.ID) > 0 {
 			return true
 		}
 	}

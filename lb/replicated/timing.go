@@ -80,6 +80,8 @@ const (
 	claimTTL = 4 * reportInterval
 	// returnTime is how long the streams of a restarted origin keep their room there.
 	returnTime = 2 * time.Second
+	// fleetReturnTime is how long the first origin that is back keeps a seat free for each stream: one heartbeat of SRS.
+	fleetReturnTime = 10 * time.Second
 	// claimTime is how long a new leader waits for the claims of all peers.
 	claimTime = reportInterval * 5 / 4
 )

@@ -16,6 +16,7 @@ import (
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/origin/advice"
 	"srsx/proxy/origin/detect"
+	"srsx/proxy/origin/health"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/registration"
 	"srsx/proxy/session/identify"
@@ -33,8 +34,7 @@ type Sessions interface {
 // Router is this peer's own view of the origins.
 type Router interface {
 	Ejected() []lb.OriginID
-	// Outliers returns the origins that this peer reaches but at which its sessions fail, with the reasons.
-	Outliers() map[lb.OriginID]string
+	Health() *health.Monitor
 	// Decisive returns nil while new streams can be placed.
 	Decisive() error
 }

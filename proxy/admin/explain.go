@@ -11,6 +11,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
+	"srsx/proxy/origin/health"
 )
 
 // explainAPI says why a stream is on its origin, or where it would go.
@@ -43,7 +44,8 @@ func (a *explainAPI) explain(r *http.Request) (object, error) {
 	if !ok {
 		return nil, jsonapi.BadField("protocol", "is none of rtmp, http, api, srt, rtc")
 	}
-	want := lb.Want{Stream: streamOf(r), Protocol: protocol, Avoid: a.router.Ejected()}
+	want := lb.Want{Stream: streamOf(r), Protocol: protocol}
+	_, want.Avoid = a.router.Health().Avoid(want.Stream, protocol)
 	ctx, cancel := context.WithTimeout(r.Context(), leaderTimeout)
 	defer cancel()
 	e, err := a.balancer.Explain(ctx, want)
@@ -52,6 +54,10 @@ func (a *explainAPI) explain(r *http.Request) (object, error) {
 	}
 	candidates := make([]candidateView, len(e.Candidates))
 	for i, c := range e.Candidates {
+		if o, _ := a.balancer.Origin(c.Origin); o.State == lb.Up && slices.Contains(want.Avoid, o.ID) {
+			verdict := verdictOn(o.ID, a.router.Health().Verdicts(want.Stream))
+			c.Reason = verdict.Describe(verdict.Port)
+		}
 		candidates[i] = candidateView{c, a.names.of(c.Origin), drawbackOf(c)}
 	}
 	why, do := a.why(e, want)
@@ -74,6 +80,7 @@ func (a *explainAPI) why(e lb.Explanation, want lb.Want) (why, do string) {
 		return a.whyNext(e, want.Protocol)
 	}
 	o, _ := a.balancer.Origin(e.Placed.Origin)
+	verdict := verdictOn(o.ID, a.router.Health().Verdicts(want.Stream))
 	on := "is on " + a.names.of(e.Placed.Origin)
 	switch {
 	case o.State == lb.Down:
@@ -81,8 +88,10 @@ func (a *explainAPI) why(e lb.Explanation, want lb.Want) (why, do string) {
 		return on + ", which is down; it " + why, do
 	case len(o.Endpoints.Of(want.Protocol)) == 0:
 		return on + ", which does not serve " + want.Protocol.String(), a.howToServe(e.Placed, want.Protocol)
-	case slices.Contains(want.Avoid, o.ID):
+	case slices.Contains(want.Avoid, o.ID) && verdict.Trouble == health.Unreachable:
 		return on + ", which is not reached from this peer", "srsx doctor"
+	case slices.Contains(want.Avoid, o.ID):
+		return on + ", but " + verdict.Describe(verdict.Port), "srsx doctor"
 	case e.Placed.Found():
 		return on + " because it came to that origin without srsx; it cannot move", ""
 	case o.State == lb.Draining && o.Evacuating:

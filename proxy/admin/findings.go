@@ -16,6 +16,7 @@ import (
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/origin/advice"
 	"srsx/proxy/origin/discovery"
+	"srsx/proxy/origin/health"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/transport/uplink"
 )
@@ -41,7 +42,8 @@ const (
 	noOrigin   = "no origin is registered"
 	notReached = "is not reached from this peer"
 
-	restartOrigin = "read its log and restart it; if SRS was full, raise its max_connections"
+	restartOrigin = "read its log and restart it; if SRS was full, raise its max_connections; or look for a firewall"
+	checkGuards   = "read its log: can it reach its hooks, and do its rules allow the peers' addresses?"
 )
 
 // examine adds the findings about placement and origins to those of the agent.
@@ -91,7 +93,7 @@ func (a *doctorAPI) originFindings(origins []lb.OriginStatus) (findings []doctor
 		return []doctor.Finding{{Check: "origins", Level: doctor.Warn, What: noOrigin, Do: "add to srs.conf: " + oneLine}}
 	}
 	ejected := a.router.Ejected()
-	outliers := a.router.Outliers()
+	verdicts := a.router.Health().Verdicts(lb.Stream{})
 	for _, o := range origins {
 		f := doctor.Finding{Check: "origin " + string(o.ID), Level: doctor.Warn}
 		f.What, f.Do = obstacleOf(o, a.names)
@@ -101,6 +103,7 @@ func (a *doctorAPI) originFindings(origins []lb.OriginStatus) (findings []doctor
 
 		_, silent := lb.SilentPort(o.WhyDown)
 		isEjected := slices.Contains(ejected, o.ID)
+		verdict := verdictOn(o.ID, verdicts)
 		switch {
 		case silent:
 			f.Level = doctor.Bad
@@ -110,10 +113,13 @@ func (a *doctorAPI) originFindings(origins []lb.OriginStatus) (findings []doctor
 			f.Do = "compare its certificate and its TLS ports with -upstream, -upstream-ca and the section origins"
 		case o.State == lb.Down && isEjected:
 			f.Level = doctor.Bad
-		case o.State != lb.Down && outliers[o.ID] != "":
+		case o.State != lb.Down && verdict.Trouble != health.None && verdict.Trouble != health.Unreachable:
 			f.Level = doctor.Bad
-			f.What = "does not serve: " + outliers[o.ID]
+			f.What = "does not serve: " + verdict.Describe(verdict.Port)
 			f.Do = restartOrigin
+			if verdict.Trouble == health.Refusing {
+				f.Do = checkGuards
+			}
 		case isEjected:
 			f.Level = doctor.Bad
 			f.What = notReached
@@ -131,6 +137,33 @@ func (a *doctorAPI) originFindings(origins []lb.OriginStatus) (findings []doctor
 		all.Do = "srsx origin list"
 	}
 	return append(findings, all)
+}
+
+// verdictOn returns the gravest verdict on an origin, or the zero value.
+func verdictOn(id lb.OriginID, verdicts []health.Verdict) health.Verdict {
+	if i := slices.IndexFunc(verdicts, func(v health.Verdict) bool { return v.Origin == id }); i >= 0 {
+		return verdicts[i]
+	}
+
+	return health.Verdict{}
+}
+
+// refusalFindings names the origins that have refused encoders of this peer, and never accepted one. A few wrong keys
+// look the same, so that is only advice until several streams are refused and no origin accepts any.
+func (s *Server) refusalFindings() (findings []doctor.Finding) {
+	const several = 3
+
+	refused, accepting := s.config.Sessions.Health().Refusals()
+	for _, o := range s.config.Balancer.Origins() {
+		if count := refused[o.ID]; count > 0 && !accepting[o.ID] && o.Streams <= count { // further streams are another peer's
+			what := fmt.Sprintf("%s has accepted no encoder from %s so far; streams refused: %d", o.Name(), s.config.Node, count)
+			f := doctor.Warning("refusals by "+o.Name(), what, "unless their keys are wrong, "+checkGuards)
+			f.Past = count < several || len(accepting) > 0
+			findings = append(findings, f)
+		}
+	}
+
+	return findings
 }
 
 // moveFindings reports what keeps streams from moving.

@@ -10,6 +10,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
+	"srsx/proxy/origin/health"
 	"srsx/proxy/session/routing"
 	"srsx/test/waittest"
 )
@@ -92,29 +93,30 @@ func TestNameMeansTheSuccessorOfAContainer(t *testing.T) {
 	}
 }
 
-// failingRouter reports the origin b as an outlier.
-type failingRouter struct{ *routing.Router }
-
-func (failingRouter) Outliers() map[lb.OriginID]string {
-	return map[lb.OriginID]string{"b": "the reason"}
-}
-
 func TestDoctorNamesOriginsThatDoNotServe(t *testing.T) {
+	var router *routing.Router
 	a := startWith(t, func(_ context.Context, o lb.Origin) error {
 		if o.ID == "a" {
 			return lb.ErrSilentPort
 		}
 		return nil
 	}, func(c *admin.Config) {
-		c.Sessions = failingRouter{routing.New(c.Balancer, routing.Config{})}
+		router = routing.New(c.Balancer, routing.Config{})
+		c.Sessions = router
 		c.Diagnose = func(context.Context) []doctor.Finding { return nil }
 	})
 	a.put(t, lb.Origin{ID: "a", IP: "10.0.0.1"})
 	a.put(t, lb.Origin{ID: "b", IP: "10.0.0.2"})
+
+	b, _ := a.balancer.Origin("b")
+	router.Health().Note(t.Context(), &b.Origin, lb.RTMP, health.Event{Kind: health.Refused})
+	for range 3 {
+		router.Health().Note(t.Context(), &b.Origin, lb.RTMP, health.Event{Kind: health.Failed})
+	}
 	a.balancer.Suspect("a", lb.SilentPortError{Port: lb.RTMP})
 	waittest.Eventually(t, "a is down", func() bool { return strings.Contains(a.states(), "down") })
 	_, body := a.call("GET", "/api/v1/doctor", "", "127.0.0.1")
-	for _, want := range []string{"a is down: its rtmp port accepts connections", "b does not serve: the reason", "max_connections", "0 of 2 take"} {
+	for _, want := range []string{"a is down: its rtmp port accepts connections", "b does not serve: 3 sessions", "b has accepted no", "0 of 2 take"} {
 		if !strings.Contains(fmt.Sprint(body), want) {
 			t.Errorf("doctor = %v; want %q", body, want)
 		}

@@ -79,6 +79,7 @@ func (s *Server) Sources() lb.Sources { return s.finder }
 func (s *Server) ownProblems() peers.Problems {
 	findings := discoveryFindings(s.finder.Statuses(), s.names)
 	findings = append(findings, s.config.OwnFindings()...)
+	findings = append(findings, s.refusalFindings()...)
 	findings = append(findings, settingFindings(s.config.Adviser.Lacks(), s.names)...)
 	return peers.Problems{Refused: s.register.refusals.Recent(), Findings: findings, ForOthers: s.findingsForOthers()}
 }

@@ -14,7 +14,6 @@ const (
 	refusalWait = 500 * time.Millisecond
 
 	peerTimeout = 2 * time.Second // for the dial of a peer; see Via
-	avoidTime   = 5 * time.Second // after a failed dial
 )
 
 // Silence from upstream.

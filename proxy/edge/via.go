@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"net"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,21 +32,21 @@ func (p Peer) endpoints(protocol lb.Protocol) []string {
 	return p.Endpoints.Of(protocol)
 }
 
+func (p Peer) key() health.Key { return health.Key{Origin: lb.OriginID(p.Name)} }
+
 // Via is a [proxy.Opener] that routes players through a near proxy peer, the same one for each stream.
 // Without a reachable peer they go straight to the origin, as publishers always do.
 type Via struct {
 	opener proxy.Opener
 	peers  func() []Peer // the live ones
 
-	line health.Line
-
-	mu    sync.Mutex
-	avoid map[string]time.Time // guarded by mu; until when, by name
+	line    health.Line
+	records health.Records // of the peers, by name
 }
 
 // NewVia wraps an opener, which still admits and places the sessions.
 func NewVia(opener proxy.Opener, peers func() []Peer) *Via {
-	return &Via{opener: opener, peers: peers, avoid: make(map[string]time.Time)}
+	return &Via{opener: opener, peers: peers}
 }
 
 // Open implements [proxy.Opener].
@@ -87,16 +86,8 @@ func (v *Via) choose(r proxy.Request) *Peer {
 
 // usable returns the peers that serve a protocol and have not failed recently.
 func (v *Via) usable(protocol lb.Protocol) (peers []Peer) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
 	for _, p := range v.peers() {
-		if until, failed := v.avoid[p.Name]; failed {
-			if time.Now().Before(until) {
-				continue
-			}
-			delete(v.avoid, p.Name)
-		}
-		if len(p.endpoints(protocol)) > 0 {
+		if len(p.endpoints(protocol)) > 0 && v.records.Trouble(p.key(), lb.Stream{}) == health.None {
 			peers = append(peers, p)
 		}
 	}
@@ -181,9 +172,7 @@ func (d *viaSession) Unreachable(ctx context.Context, cause error) error {
 	if peer == nil {
 		return d.Session.Unreachable(ctx, cause)
 	}
-	d.via.mu.Lock()
-	d.via.avoid[peer.Name] = time.Now().Add(avoidTime)
-	d.via.mu.Unlock()
+	d.via.records.Handle(peer.key(), health.Event{Kind: health.Unreached, Err: cause})
 	next := d.via.choose(d.request)
 	d.peer.Store(next)
 	if next == nil && d.lease != nil { // the pull follows the origins itself from now on

@@ -25,6 +25,8 @@ const Timeout = proxytest.Timeout
 // Options add to the defaults of a test peer, which listens on free loopback ports.
 type Options struct {
 	Panics uint64 // that the test causes; any other fails it
+	// CheckTimeout slows the verdict that an origin hangs, for a test that needs a stream to stay where it is.
+	CheckTimeout time.Duration
 
 	Flags  []string
 	Env    map[string]string
@@ -79,7 +81,7 @@ func launch(t *testing.T, o Options) *Peer {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
 		defer close(p.Done)
-		p.code = Main(ctx, command.Process{Args: args, Env: Env(env), Stdout: p.Stdout, Stderr: p.Log, Signals: p.Signals})
+		p.code = Main(ctx, command.Process{Args: args, Env: Env(env), Stdout: p.Stdout, Stderr: p.Log, Signals: p.Signals, CheckTimeout: o.CheckTimeout})
 	}()
 	expectedPanics := panics.Count() + o.Panics
 	t.Cleanup(func() {

@@ -260,11 +260,11 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	limits.Exempt = a.isProxyOrPeer
 	a.router = routing.New(a.balancer, routing.Config{
 		Log: a.log, Metrics: a.registry, PlaceTimeout: c.PlaceTimeout, Limits: limits, Admission: a.hooks, Hold: a.configs,
-		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe}, Outcomes: a.outcomes, Shows: a.shows,
+		ProbeSRT: srt.Probe, CheckTimeout: a.process.CheckTimeout, Outcomes: a.outcomes, Shows: a.shows,
 		Tracer: tracer, Access: a.guard, ViewerID: a.viewerID(), PublishedElsewhere: a.publishedElsewhere,
 		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(), IsEdge: a.config.Role == "edge",
 		Channels: a.channels, IsChannel: a.channels.IsChannel, Uplink: &a.uplink, Upstream: a.upstreamGate(),
-		EvictElsewhere: a.evictElsewhere, BeforeRequest: srs.NewNamer(a.kinds, &a.uplink).BeforeRequest, ConfirmAddress: a.static.Confirm,
+		EvictElsewhere: a.evictElsewhere, BeforeDial: srs.NewNamer(a.kinds, &a.uplink).BeforeDial, ConfirmAddress: a.static.Confirm,
 	})
 
 	if a.predecessor != nil {

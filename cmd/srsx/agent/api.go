@@ -41,7 +41,7 @@ func (a *agent) newAdmin() *admin.Server {
 		Access: a.config.Access(a.config.Advertise, a.node), Origins: a.originRules(),
 		URL: a.listeners.SystemURL(), Limits: a.config.Limits.State(), OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,
 		Role: a.config.Role, Sign: a.site.Sign, Redact: a.guard.Redact, Probe: a.kinds.CheckPorts, Uplink: &a.uplink, Kinds: a.kinds,
-		Identify: a.kinds.Identify, Adviser: a.adviser, OwnFindings: checker.OwnFindings, OriginWait: a.router.OriginWait,
+		Identify: a.kinds.Identify, Adviser: a.adviser, OwnFindings: checker.OwnFindings, OriginWait: a.router.Health().Wait,
 		SiteAt: a.site.At, ClientRules: rules, DroppedDatagrams: a.listeners.DroppedDatagrams, Outcomes: a.outcomes,
 		StreamOf: a.vhosts.StreamOf, Locator: a.site.Locator, EdgeDrains: locate.Drains{Store: a.store},
 		Store: a.store, Configuration: a.configs, Channels: a.channels, Backups: a.newBackups(), Joined: a.ready,

@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -27,6 +28,8 @@ type Process struct {
 	Signals        <-chan os.Signal
 	JSON           bool // the agent prints only JSON, even at a terminal
 	IgnoresHangup  bool // it was started so, as by nohup
+
+	CheckTimeout time.Duration // for tests; see routing.Config
 }
 
 // UntilSignal returns a context that ends at the first signal, because main catches those that would end

@@ -1,6 +1,6 @@
-// Package health checks whether origins work. A [Checker] makes one check, for the balancer's failure
-// detector and for ejected origins. A [Monitor] repeats it for the origins that this peer uses.
-// Neither declares an origin down: only the balancer does.
+// Package health judges whether origins work. Probes, dials and sessions feed one [Record] for each port, which
+// says whether that should get new streams. A [Monitor] runs the records, and a [Checker] makes one probe. None of
+// them declares an origin down: only the balancer does.
 package health
 
 import (
@@ -30,6 +30,8 @@ type Checker struct {
 	// ServerID asks an origin's API for its server id, which is "" if it tells none. It fails only if
 	// there is no HTTP answer. Default: identities are not checked.
 	ServerID func(ctx context.Context, o lb.Origin) (string, error)
+	// ProbeSRT returns nil if an SRT endpoint answers. Default: such ports cannot be probed.
+	ProbeSRT func(ctx context.Context, endpoint string) error
 
 	Uplink *uplink.Dialer // does TLS to origins; optional
 }
@@ -38,7 +40,28 @@ type Checker struct {
 // since the kernel does that for a hung process too. The HTTP API must answer a request; without an
 // API, RTMP must answer a handshake. It returns [lb.ErrNothingToProbe] if all endpoints are UDP, and an
 // [lb.OtherOriginError] if the API is not that of the server which has registered.
+// For [lb.OnlyPort], every timeout is [lb.ErrSilentPort]: a firewall may drop the packets of one port.
 func (c Checker) Check(ctx context.Context, o lb.Origin) error {
+	err := c.check(ctx, o)
+	if lb.IsOnlyPort(o) && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)) {
+		return lb.ErrSilentPort
+	}
+
+	return err
+}
+
+func (c Checker) checkSRT(ctx context.Context, endpoint string) error {
+	if c.ProbeSRT == nil {
+		return lb.ErrNothingToProbe
+	}
+
+	return c.ProbeSRT(ctx, endpoint)
+}
+
+func (c Checker) check(ctx context.Context, o lb.Origin) error {
+	if lb.IsOnlyPort(o) && len(o.Endpoints.SRT) > 0 {
+		return c.checkSRT(ctx, o.Endpoints.SRT[0])
+	}
 	if lb.IsEncrypted(o) {
 		return c.checkEncrypted(ctx, o)
 	}

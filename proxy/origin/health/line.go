@@ -56,7 +56,7 @@ func (l *Line) check(ctx context.Context, own lb.Origin, others []lb.Origin) err
 		return proxy.ErrLineDown
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, min(probeRoundTrips*time.Since(began)+probeMargin, checkTimeout))
+	ctx, cancel := context.WithTimeout(ctx, min(probeRoundTrips*time.Since(began)+probeMargin, DefaultTimeout))
 	defer cancel()
 
 	return l.Checker.Check(ctx, own)
@@ -64,12 +64,12 @@ func (l *Line) check(ctx context.Context, own lb.Origin, others []lb.Origin) err
 
 // reachesAny reports whether a host accepts or refuses a connection.
 func (l *Line) reachesAny(ctx context.Context, hosts []lb.Origin) bool {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
 	defer cancel()
 
 	results := make(chan error, len(hosts))
 	for _, o := range hosts {
-		go func() { results <- l.Checker.CheckPort(ctx, uplink.Address(KeyOf(&o).endpoint)) }()
+		go func() { results <- l.Checker.CheckPort(ctx, uplink.Address(MainPort(&o).endpoint)) }()
 	}
 
 	for range hosts {

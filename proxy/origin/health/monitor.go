@@ -3,281 +3,235 @@ package health
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy"
-	"srsx/proxy/transport/uplink"
 )
 
-const (
-	// CheckDelay batches the sessions of a dying origin, and lets it close its last socket. A round
-	// starts sooner once the origin has shown a failure.
-	CheckDelay   = 10 * time.Millisecond
-	checkTimeout = 2 * time.Second
-	// FailureMemory is how long a failure explains the end of a connection that is older than it.
-	FailureMemory = 10 * time.Second
-	// maxSetupTime bounds the time that servers give a client from the handshake to connect.
-	maxSetupTime = 65 * time.Second
-)
+// maxRefusers is how many origins a refused encoder is offered to. After that, its key is the likely cause.
+const maxRefusers = 3
 
-var errSilentOrigin = errors.New("no answer to a health check")
+// Fleet has the balancer, which a hot restart replaces.
+type Fleet interface {
+	Balancer() lb.Balancer
+}
 
-// Monitor is this peer's own view of the origins that it uses. It tells a failure from a deliberate
-// close. It is safe for concurrent use.
-//
-// Where it can, it keeps one RTMP connection to an origin and pings that, which is cheaper for the
-// origin than a new check.
+// Monitor feeds the records of this peer's origins, and carries out their actions. Set its exported fields before
+// use. It is safe for concurrent use.
 type Monitor struct {
-	checker Checker
-	suspect func(lb.OriginID, error)
+	Records
 
-	mu       sync.Mutex
-	byOrigin map[Key]*originHealth // guarded by mu
+	Checker Checker
+	Fleet   Fleet
+	Log     *slog.Logger
+	Timeout time.Duration // see [DefaultTimeout]
+
+	sweeps singleflight.Group
+
+	pingMu  sync.Mutex
+	pingers map[Key]*pinger // guarded by pingMu
 }
 
-// NewMonitor returns a monitor that reports failing origins to suspect.
-func NewMonitor(checker Checker, suspect func(lb.OriginID, error)) *Monitor {
-	return &Monitor{checker: checker, suspect: suspect, byOrigin: make(map[Key]*originHealth)}
-}
+// Avoid returns the origins that a new stream cannot use, and all that it should not use. The latter leave at
+// least one origin (law 1).
+func (m *Monitor) Avoid(stream lb.Stream, protocol lb.Protocol) (unreached, all []lb.OriginID) {
+	port := KeyOf(&lb.Origin{}, protocol).Port
 
-// Key names what a [Monitor] checks. It has the endpoint, because a new incarnation may have another
-// address.
-type Key struct {
-	origin   lb.OriginID
-	endpoint string
-}
-
-type originHealth struct {
-	// Guarded by Monitor.mu.
-	next     chan struct{} // closed after the round that has not started yet; may be nil
-	asked    bool          // a session waits for that round
-	rounds   int           // waiting or running
-	watched  bool          // keep conn between rounds
-	failing  bool          // the last round failed
-	failedAt time.Time     // last sign of a failure or restart
-	waitFrom time.Time     // start of the rounds that have had no answer; zero: none
-
-	running  chan struct{} // full during a round; guards the fields below
-	conn     *healthConn
-	maxAge   time.Duration // of conn, if the origin drops idle clients; else 0
-	answered bool          // a check has passed
-	greeted  bool          // an RTMP handshake has passed
-}
-
-// KeyOf returns the key of an origin.
-func KeyOf(o *lb.Origin) Key {
-	for _, endpoints := range [][]string{o.Endpoints.RTMP, o.Endpoints.HTTP, o.Endpoints.API} {
-		if len(endpoints) > 0 {
-			return Key{o.ID, endpoints[0]}
+	var refusers []lb.OriginID
+	for _, v := range m.Verdicts(stream) {
+		switch {
+		case v.Trouble == Unreachable && v.Port == port:
+			unreached = append(unreached, v.Origin)
+		case v.Trouble == RefusedStream:
+			refusers = append(refusers, v.Origin)
+		case v.Port != lb.SRT || port == lb.SRT: // any viewer may need a TCP port
+			all = append(all, v.Origin)
 		}
 	}
-	return Key{origin: o.ID}
-}
 
-// Status reports whether the last check failed, and when the last recent failure was.
-func (m *Monitor) Status(o *lb.Origin) (failing bool, failedAt time.Time) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if state := m.byOrigin[KeyOf(o)]; state != nil && time.Since(state.failedAt) < FailureMemory {
-		return state.failing, state.failedAt
+	if len(refusers) >= maxRefusers {
+		refusers = nil
 	}
-	return false, time.Time{}
-}
 
-// Wait returns for how long the checks of an origin have had no answer. A refusal is an answer.
-func (m *Monitor) Wait(o *lb.Origin) time.Duration {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if state := m.byOrigin[KeyOf(o)]; state != nil && !state.waitFrom.IsZero() {
-		return time.Since(state.waitFrom)
-	}
-	return 0
-}
-
-// Ask returns a channel that is closed after a round that starts after the call. Callers share rounds.
-func (m *Monitor) Ask(ctx context.Context, o *lb.Origin) <-chan struct{} {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-
-	state := m.scheduleLocked(ctx, o)
-	state.asked = true
-
-	return state.next
-}
-
-// Watch starts a round for each origin in use, and forgets the others.
-func (m *Monitor) Watch(ctx context.Context, inUse map[Key]lb.Origin) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for key, state := range m.byOrigin {
-		_, state.watched = inUse[key]
-		if state.watched || state.rounds > 0 {
-			continue
-		}
-		state.closeConn()
-		if time.Since(state.failedAt) > FailureMemory {
-			delete(m.byOrigin, key)
+	for _, wider := range [][]lb.OriginID{slices.Concat(unreached, all, refusers), slices.Concat(unreached, all)} {
+		isLeft := func(o lb.OriginStatus) bool { return o.TakesStreams() && !slices.Contains(wider, o.ID) }
+		if len(wider) > len(unreached) && slices.ContainsFunc(m.Fleet.Balancer().Origins(), isLeft) {
+			return unreached, wider
 		}
 	}
-	for _, o := range inUse {
-		m.scheduleLocked(ctx, &o).watched = true
-	}
+
+	return unreached, unreached
 }
 
-// StartWatching starts the first round for an origin, so that a restart shows before the next Watch.
-func (m *Monitor) StartWatching(ctx context.Context, o *lb.Origin) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if state := m.byOrigin[KeyOf(o)]; state == nil || !state.watched {
-		m.scheduleLocked(ctx, o).watched = true
+// Ejected lists the origins that this peer avoids for at least one protocol.
+func (m *Monitor) Ejected() []lb.OriginID {
+	_, ids := m.Avoid(lb.Stream{}, lb.SRT)
+	for _, v := range m.Verdicts(lb.Stream{}) {
+		if v.Trouble == Unreachable {
+			ids = append(ids, v.Origin)
+		}
 	}
+
+	slices.Sort(ids)
+
+	return slices.Compact(ids)
 }
 
-func (m *Monitor) scheduleLocked(ctx context.Context, o *lb.Origin) *originHealth {
-	key := KeyOf(o)
-	state := m.byOrigin[key]
-	if state == nil {
-		state = &originHealth{running: make(chan struct{}, 1)}
-		m.byOrigin[key] = state
-	}
-	if state.next == nil {
-		state.next = make(chan struct{})
-		state.rounds++
-		go m.round(context.WithoutCancel(ctx), new(*o), state, time.Now())
-	}
-	return state
-}
-
-// awaitRound waits until CheckDelay after a round was scheduled, or until the origin shows a failure.
-// The caller has filled state.running.
-func (m *Monitor) awaitRound(state *originHealth, scheduled time.Time) {
-	m.mu.Lock()
-	failed := state.failing && !state.failedAt.Before(scheduled)
-	asked := state.asked
-	m.mu.Unlock()
-	if failed {
+// Note gives an event to the record of an origin's port, and carries out the actions. Probes end with ctx.
+func (m *Monitor) Note(ctx context.Context, o *lb.Origin, protocol lb.Protocol, e Event) {
+	key := KeyOf(o, protocol)
+	if lb.IsOwnFault(e.Err) {
 		return
 	}
-	var connClosed <-chan struct{}
-	if asked && state.conn != nil { // a periodic round waits, so that sessions can still ask
-		connClosed = state.conn.closed
+
+	if e.Kind == Accepted && e.Encoder.Credentials != "" && m.Trouble(key, e.Encoder.Stream) != RefusedStream {
+		m.noteAll(ctx, Event{Kind: AcceptedElsewhere, Encoder: e.Encoder}, func(other Key) bool { return other.Origin != o.ID })
 	}
-	select {
-	case <-connClosed:
-	case <-time.After(CheckDelay - time.Since(scheduled)):
+
+	for _, a := range m.Handle(key, e) {
+		m.act(ctx, *o, key, a)
 	}
 }
 
-func (m *Monitor) round(ctx context.Context, o *lb.Origin, state *originHealth, scheduled time.Time) {
-	state.running <- struct{}{}
-	defer func() { <-state.running }()
-	m.awaitRound(state, scheduled)
-	m.mu.Lock()
-	defer close(state.next)
-	asked := state.asked
-	state.next = nil
-	state.asked = false
-	if state.waitFrom.IsZero() {
-		state.waitFrom = time.Now()
+// noteAll is Note for some of the existing records.
+func (m *Monitor) noteAll(ctx context.Context, e Event, isMeant func(Key) bool) {
+	for _, key := range m.keys() {
+		if o, _ := m.Fleet.Balancer().Origin(key.Origin); isMeant(key) && KeyOf(&o.Origin, key.Port) == key {
+			m.Note(ctx, &o.Origin, key.Port, e)
+		}
 	}
-	m.mu.Unlock()
+}
 
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer cancel()
+func (m *Monitor) keys() (keys []Key) {
+	for key := range m.each {
+		keys = append(keys, key)
+	}
+
+	return keys
+}
+
+// Forget ends the troubles of an origin that is up again.
+func (m *Monitor) Forget(ctx context.Context, id lb.OriginID) {
+	m.noteAll(ctx, Event{Kind: Returned}, func(key Key) bool { return key.Origin == id })
+}
+
+// Review is due every second. It drops the records of ports that are gone.
+func (m *Monitor) Review(ctx context.Context, traffic map[Key]Traffic) {
+	keys := m.keys()
+	for key := range traffic {
+		keys = append(keys, key)
+	}
+
+	for _, key := range keys {
+		o, _ := m.Fleet.Balancer().Origin(key.Origin)
+
+		switch {
+		case KeyOf(&o.Origin, key.Port) != key:
+			m.Handle(key, Event{Kind: Returned})
+			m.read(key, func(r *Record) {
+				if time.Since(r.failedAt) >= FailureMemory {
+					delete(m.byKey, key)
+				}
+			})
+		case o.State == lb.Down:
+			m.Handle(key, Event{Kind: StillDown})
+		default:
+			m.Note(ctx, &o.Origin, key.Port, Event{Kind: Review, Traffic: traffic[key]})
+		}
+	}
+}
+
+func (m *Monitor) act(ctx context.Context, o lb.Origin, key Key, a Action) {
+	log := m.Log.With("origin_name", o.Name(), "origin", o.ID, "protocol", key.Port)
+
+	switch a.Kind {
+	case Dial:
+		go func() { m.Note(ctx, &o, key.Port, Event{Kind: Dialed, Err: m.dial(ctx, key, m.Timeout/2)}) }()
+	case Ask:
+		go m.ask(ctx, &o, key.Port)
+	case Report:
+		m.Fleet.Balancer().Suspect(o.ID, a.Err)
+	case Eject:
+		reason := m.Trouble(key, lb.Stream{}).Describe(key.Port)
+		if a.Err != nil {
+			reason = proxy.ReasonText(a.Err)
+		}
+		log.WarnContext(ctx, "origin ejected", "reason", reason)
+	default:
+		log.InfoContext(ctx, "origin readmitted")
+	}
+}
+
+func (m *Monitor) dial(ctx context.Context, key Key, timeout time.Duration) error {
+	return jobs.Attempt(ctx, timeout, func(ctx context.Context) error {
+		if key.Port == lb.SRT {
+			return m.Checker.checkSRT(ctx, key.endpoint)
+		}
+
+		return m.Checker.CheckPort(ctx, key.endpoint)
+	})
+}
+
+// ask finds out whether a port is silent. That counts only while the origin answers pings, because origins that
+// hang as a whole may do so together, and must get one verdict (law 2).
+func (m *Monitor) ask(ctx context.Context, o *lb.Origin, port lb.Protocol) {
+	silence := lb.SilentPortError{Port: port}
+
 	// The balancer's probe takes as long as this one, so they overlap.
-	early := time.AfterFunc(checkTimeout/2, func() { m.reportSilence(ctx, o) })
-	lived, err := m.probe(ctx, o, state)
-	unreported := early.Stop()
-
-	restarted := lived > 0
-	mayBeIdleLimit := restarted && err == nil && o.Static && lived < maxSetupTime
-	if mayBeIdleLimit && !asked && !m.isAskedSoon(state) {
-		// Unlike SRS, this origin limits the time before connect.
-		restarted = false
-		state.maxAge = lived * 2 / 3
-	}
-
-	if unreported && err != nil && state.answered {
-		var delay time.Duration
-		if asked { // a session that needs the balancer's verdict reports the origin itself
-			delay = proxy.PlayersFirst
+	early := time.AfterFunc(m.Timeout/8, func() {
+		if isFailing, _ := m.Status(o); !isFailing && m.Wait(o) == 0 {
+			m.Fleet.Balancer().Suspect(o.ID, silence)
 		}
-		time.AfterFunc(delay, func() { m.suspect(o.ID, err) })
-	}
-	state.answered = state.answered || err == nil
+	})
+	defer early.Stop()
 
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	state.failing = err != nil
-	if state.failing || restarted {
-		state.failedAt = time.Now()
+	err := m.checkOnly(ctx, o, port)
+	if err == nil {
+		m.Note(ctx, o, port, Event{Kind: Asked})
 	}
-	state.rounds--
-	if ctx.Err() == nil || state.rounds == 0 {
-		state.waitFrom = time.Time{}
-	}
-	if !state.watched {
-		state.closeConn()
+	if errors.Is(err, lb.ErrSilentPort) && ctx.Err() == nil && m.Wait(o) < m.Timeout/2 {
+		m.Note(ctx, o, port, Event{Kind: Asked, Err: silence})
 	}
 }
 
-// isAskedSoon waits for CheckDelay, and reports whether a session has asked for the next round. A
-// restart during this round ends sessions too late for them to ask for this one.
-func (m *Monitor) isAskedSoon(state *originHealth) bool {
-	time.Sleep(CheckDelay)
-
-	m.mu.Lock()
-	defer m.mu.Unlock()
-
-	return state.asked
+func (m *Monitor) checkOnly(ctx context.Context, o *lb.Origin, port lb.Protocol) error {
+	return jobs.Attempt(ctx, m.Timeout, func(ctx context.Context) error { return m.Checker.Check(ctx, lb.OnlyPort(*o, port)) })
 }
 
-// reportSilence reports an origin as soon as its host answers, or else when ctx ends. A host that answers
-// has a hung process. One that does not may be behind a short outage, after which TCP delivers everything.
-func (m *Monitor) reportSilence(ctx context.Context, o *lb.Origin) {
-	_ = m.checker.CheckPort(ctx, uplink.Address(KeyOf(o).endpoint))
-	m.suspect(o.ID, errSilentOrigin)
+// Sweep dials all origins at once, and ejects those that fail. Callers share a sweep, and the channel gets a value
+// at its end. Hosts vanish together and refuse nothing, so new streams would otherwise wait at each in turn.
+func (m *Monitor) Sweep(ctx context.Context, timeout time.Duration) <-chan singleflight.Result {
+	return m.sweeps.DoChan("", func() (any, error) {
+		m.sweep(context.WithoutCancel(ctx), timeout)
+		return nil, nil
+	})
 }
 
-// probe pings the open connection, or else connects again. lived is the age of a connection that it
-// found broken, or 0.
-func (m *Monitor) probe(ctx context.Context, o *lb.Origin, state *originHealth) (lived time.Duration, err error) {
-	if c := state.conn; c != nil && c.answers.Load() {
-		err = c.ping(ctx)
-		age := time.Since(c.opened)
-		if err != nil {
-			lived = age
-		} else if state.maxAge == 0 || age < state.maxAge {
-			return 0, nil
+func (m *Monitor) sweep(ctx context.Context, timeout time.Duration) {
+	origins := slices.DeleteFunc(m.Fleet.Balancer().Origins(), func(o lb.OriginStatus) bool {
+		key := KeyOf(&o.Origin, lb.RTMP)
+		isCandidate := o.State == lb.Up && key.endpoint != "" && m.Trouble(key, lb.Stream{}) < Silent
+
+		return !isCandidate || len(m.Handle(key, Event{Kind: Doubted})) == 0
+	})
+
+	failures := make([]error, len(origins))
+	var dials sync.WaitGroup
+	for i, o := range origins {
+		dials.Go(func() { failures[i] = m.dial(ctx, KeyOf(&o.Origin, lb.RTMP), timeout) })
+	}
+	dials.Wait()
+
+	for i, err := range failures {
+		if err != nil && slices.Contains(failures, nil) { // if all fail, the fault is more likely this peer's
+			m.Note(ctx, &origins[i].Origin, lb.RTMP, Event{Kind: Unreached, Err: err})
 		}
-	}
-	state.closeConn()
-	endpoint := KeyOf(o).endpoint
-	if endpoint == "" || ctx.Err() != nil {
-		return lived, err
-	}
-	if !slices.Contains(o.Endpoints.RTMP, endpoint) {
-		return lived, m.checker.CheckPort(ctx, endpoint)
-	}
-	conn, err := m.checker.dial(ctx, endpoint)
-	if err != nil {
-		return lived, err
-	}
-	state.conn, err = newHealthConn(ctx, conn)
-	state.greeted = state.greeted || err == nil
-	if state.greeted || ctx.Err() != nil {
-		return lived, err
-	}
-	// The origin is dying, or it never accepts a plain handshake. A second dial tells which.
-	return lived, m.checker.CheckPort(ctx, endpoint)
-}
-
-func (s *originHealth) closeConn() {
-	if s.conn != nil {
-		_ = s.conn.conn.Close()
-		s.conn = nil
 	}
 }

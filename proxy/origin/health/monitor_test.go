@@ -47,11 +47,11 @@ func TestCloseDuringAPingIsARestartIfSessionsEndToo(t *testing.T) {
 					return client, nil
 				}
 
-				monitor := health.NewMonitor(health.Checker{Dial: dial}, func(lb.OriginID, error) {})
+				monitor := health.Monitor{Checker: health.Checker{Dial: dial}, Timeout: health.DefaultTimeout}
 				origin := lb.Origin{ID: "listed", Static: true, Endpoints: lb.Endpoints{RTMP: []string{"127.0.0.1:1935"}}}
 
 				for range 2 { // the first round connects, and the second waits for an answer
-					monitor.Watch(t.Context(), map[health.Key]lb.Origin{health.KeyOf(&origin): origin})
+					monitor.Watch(t.Context(), map[health.Key]lb.Origin{health.MainPort(&origin): origin})
 					time.Sleep(5 * health.CheckDelay)
 				}
 
@@ -59,7 +59,7 @@ func TestCloseDuringAPingIsARestartIfSessionsEndToo(t *testing.T) {
 				time.Sleep(c.sessionEndsAfter)
 
 				time.AfterFunc(5*health.CheckDelay, func() { _, _ = io.WriteString(<-accepted, "a sign of life") })
-				<-monitor.Ask(t.Context(), &origin)
+				<-monitor.Ping(t.Context(), &origin)
 				failing, failedAt := monitor.Status(&origin)
 				if failing || failedAt.IsZero() == c.isRestart {
 					t.Errorf("failing: %t, restarted: %t; want false, %t", failing, !failedAt.IsZero(), c.isRestart)

@@ -3,14 +3,18 @@ package srs
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"net"
 	"time"
+
+	"golang.org/x/sync/singleflight"
 
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/inet/urltext"
+	"srsx/proxy/lru"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/proxy/transport/uplink"
 )
 
 const (
@@ -26,64 +30,82 @@ const (
 // SRS 6.0.155 to 6.0.157 and 7.0.14 to 7.0.18 name them after the first request for the stream,
 // with its extension. If a viewer of cam.flv comes before the encoder, HLS is written as
 // cam.flv.m3u8 for as long as the stream lasts. So a Namer announces the plain name by RTMP first.
-// That publishes nothing and calls neither on_publish nor on_play.
+// That publishes nothing and calls neither on_publish nor on_play. Holding the viewer until an encoder comes
+// would not do: its request may be what starts the stream, by on_play or at an SRS in edge mode.
 type Namer struct {
 	profiles  kind.Profiles
-	uplink    *uplink.Dialer
-	announced *memo[announcement, struct{}]
+	dialer    Dialer
+	sending   singleflight.Group
+	announced lru.Cache[announcement, time.Time]
 }
 
-type process struct {
-	origin      lb.OriginID
-	incarnation lb.Incarnation
+// Dialer connects to origins, as uplink.Dialer does.
+type Dialer interface {
+	DialForCheck(ctx context.Context, endpoint string) (net.Conn, error)
 }
 
 type announcement struct {
-	process
+	origin          lb.OriginID
+	incarnation     lb.Incarnation
 	host, app, name string
 }
 
 // NewNamer returns a namer. It is safe for concurrent use.
-func NewNamer(profiles kind.Profiles, dialer *uplink.Dialer) *Namer {
-	return &Namer{profiles, dialer, newMemo[announcement, struct{}](announcementTTL)}
+func NewNamer(profiles kind.Profiles, dialer Dialer) *Namer {
+	return &Namer{profiles: profiles, dialer: dialer, announced: lru.New[announcement, time.Time](maxRemembered)}
 }
 
-// BeforeRequest runs before a session sends its request to an origin. It takes at most three seconds.
-// After a failure the request goes ahead as it would without a proxy.
-func (n *Namer) BeforeRequest(ctx context.Context, o lb.Origin, r proxy.Request) {
+// BeforeDial holds a viewer until the origin has heard the name, or fails when ctx ends. The announcement uses the
+// viewer's seat, and its connection is gone before the viewer's own is opened.
+func (n *Namer) BeforeDial(ctx context.Context, o lb.Origin, r proxy.Request) error {
 	isLiveBody := r.Protocol == lb.HTTP && r.Movable && r.Kind != "hls"
-	if !isLiveBody || len(o.Endpoints.RTMP) == 0 || len(o.Endpoints.HTTP) == 0 {
-		return
+	if !isLiveBody || len(o.Endpoints.RTMP) == 0 || len(o.Endpoints.HTTP) == 0 || !n.profiles.Await(ctx, o).MisnamesFiles {
+		return nil
 	}
-	if !n.profiles.Await(ctx, o).MisnamesFiles {
-		return
-	}
-	ctx = context.WithoutCancel(ctx) // other viewers wait for the same result
+
 	host := r.Stream.VHost
 	if host == lb.DefaultVHost {
 		host = cmp.Or(urltext.SRSQuery(r.Query)["vhost"], r.Host, host)
 	}
-	a := announcement{process{o.ID, o.Incarnation}, host, r.Stream.App, r.Stream.Name}
-	n.announced.get(a, func() (struct{}, bool) { return struct{}{}, a.send(ctx, n.uplink, o.Endpoints.RTMP[0]) == nil })
+	a := announcement{o.ID, o.Incarnation, host, r.Stream.App, r.Stream.Name}
+
+	for ctx.Err() == nil { // the viewer that sends it may leave before the others
+		if at, _ := n.announced.Get(a); time.Since(at) < announcementTTL {
+			return nil
+		}
+
+		_, _, _ = n.sending.Do(fmt.Sprint(a), func() (any, error) {
+			_ = a.send(ctx, n.dialer, o.Endpoints.RTMP[0]) // after a refusal, the viewer goes ahead as without a proxy
+			if ctx.Err() == nil {
+				n.announced.Add(a, time.Now())
+			}
+
+			return nil, nil
+		})
+	}
+
+	return fmt.Errorf("announce the stream at %s: %w", o.Name(), context.Cause(ctx))
 }
 
-// send starts as an encoder does. SRS has created the stream when it answers FCPublish.
-func (a announcement) send(ctx context.Context, dialer *uplink.Dialer, endpoint string) error {
-	deadline := time.Now().Add(stepTimeout)
-	ctx, cancel := context.WithDeadline(ctx, deadline)
+// send starts as an encoder does. SRS has created the stream when it answers FCPublish, and has freed the seat when
+// it closes the connection.
+func (a announcement) send(ctx context.Context, dialer Dialer, endpoint string) error {
+	dialing, cancel := context.WithTimeout(ctx, stepTimeout) // the kernel answers for a busy SRS too
 	defer cancel()
 
-	tcp, err := dialer.Dial(ctx, endpoint)
+	tcp, err := dialer.DialForCheck(dialing, endpoint)
 	if err != nil {
 		return err
 	}
 	defer tcp.Close()
+	defer context.AfterFunc(ctx, func() { _ = tcp.Close() })()
+
 	conn := rtmpwire.NewConn(tcp, stepTimeout)
-	_ = conn.SetReadDeadline(deadline) // the read reports a closed connection
 	err = rtmpwire.Connect(conn)
 	if err != nil {
 		return err
 	}
+
 	app := rtmpwire.Object{Props: []rtmpwire.Property{{Name: "app", Value: a.app}, {Name: "tcUrl", Value: "rtmp://" + a.host + "/" + a.app}}}
 	const last = 3 // transaction
 	conn.QueueCommand(rtmpwire.Command{Name: "connect", Transaction: 1, Object: app})
@@ -94,8 +116,10 @@ func (a announcement) send(ctx context.Context, dialer *uplink.Dialer, endpoint 
 		if err != nil {
 			return err
 		}
-		if reply, _ := rtmpwire.ParseCommand(m); reply.Transaction == last { // anything else has none
-			return nil
+
+		reply, _ := rtmpwire.ParseCommand(m) // anything else has no transaction
+		if half, ok := tcp.(interface{ CloseWrite() error }); ok && reply.Transaction == last {
+			_ = half.CloseWrite() // the next read fails too
 		}
 	}
 }

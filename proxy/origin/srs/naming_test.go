@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/srs"
 	"srsx/proxy/transport/rtmpwire"
+	"srsx/proxy/transport/uplink"
 )
 
 // fakeOrigin reports a version, and records the RTMP commands that it gets.
@@ -69,7 +70,7 @@ func (o *fakeOrigin) commands() []string {
 func newNamer() *srs.Namer {
 	return srs.NewNamer(detect.New(detect.Config{
 		Configured: func(lb.Origin) kind.Kind { return nil }, Credentials: func(lb.Origin) kind.Credentials { return "" },
-	}), nil)
+	}), &uplink.Dialer{})
 }
 
 var viewer = proxy.Request{
@@ -82,7 +83,7 @@ func TestOnlyAffectedVersionsHearTheName(t *testing.T) {
 		{7, 13}: false, {7, 14}: true, {7, 18}: true, {7, 19}: false,
 	} {
 		o := startOrigin(t, version[0], version[1])
-		newNamer().BeforeRequest(t.Context(), o.Origin, viewer)
+		_ = newNamer().BeforeDial(t.Context(), o.Origin, viewer)
 		var want []string
 		if affected {
 			want = []string{"connect rtmp://tv.example/live", "releaseStream cam", "FCPublish cam"}
@@ -102,7 +103,7 @@ func TestOnlyLiveBodiesNeedTheName(t *testing.T) {
 	rtmp := viewer
 	rtmp.Protocol = lb.RTMP
 	for _, r := range []proxy.Request{hls, recording, rtmp} {
-		newNamer().BeforeRequest(t.Context(), o.Origin, r)
+		_ = newNamer().BeforeDial(t.Context(), o.Origin, r)
 	}
 	if got := o.commands(); len(got) > 0 {
 		t.Errorf("the origin heard %q; want nothing", got)

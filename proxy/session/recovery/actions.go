@@ -54,7 +54,7 @@ const (
 const (
 	Suspect       Kind = "suspect"          // ask the balancer to probe the origin
 	Eject         Kind = "eject"            // the same, and place no new stream there from this peer
-	CountFailure  Kind = "count a failure"  // towards making the origin an outlier
+	CountFailure  Kind = "count a failure"  // in the record of the origin's health
 	EndFeed       Kind = "end the feed"     // the publisher no longer feeds the origin
 	CountFailover Kind = "count a failover" // for the log and the metrics
 	CountMove     Kind = "count a move"

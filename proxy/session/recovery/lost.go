@@ -31,7 +31,7 @@ func (m *Machine) lost(s *Snapshot, checkErr error) {
 
 // isFailure reports whether an origin cannot have meant this end of a connection.
 func isFailure(cause error) bool {
-	return isSilence(cause) || errors.Is(cause, proxy.ErrUnreachable) || errors.Is(cause, lb.ErrNoRoom)
+	return isSilence(cause) || errors.Is(cause, proxy.ErrUnreachable) || errors.Is(cause, lb.ErrNoRoom) || errors.Is(cause, lb.ErrLimit)
 }
 
 // isSilence reports whether this peer has given up a connection that the origin has not closed.

@@ -11,6 +11,8 @@ type Memory struct {
 	// MovedFrom is the generation of a lease that a move without an overlap has ended; 0: none.
 	MovedFrom uint64
 
+	bytes       int64     // of the session at the last sample
+	mediaAt     time.Time // the last sample that found new bytes
 	resumedAt   time.Time // when it last found an origin
 	outage      *outage   // the last one; may be nil
 	restart     *restart  // the last one; may be nil
@@ -50,8 +52,6 @@ type publication struct {
 	isRendition bool
 
 	endedAt time.Time // zero before and while the stream is published
-	bytes   int64     // of the session at the last sample
-	mediaAt time.Time // the last sample after endedAt that found new bytes
 }
 
 // Observe notes in the memory what has changed since the last snapshot. Call it before any decision.
@@ -85,18 +85,18 @@ func (s *Snapshot) observePublication() {
 
 	seen.isOnAir = false
 	seen.endedAt = s.Now
-	seen.bytes = s.Bytes
 
 	if s.Memory.outage != nil && p.Generation == seen.generation { // a new placement only waits for its publisher
 		s.Memory.outage.unpublished = true
 	}
 }
 
-// SampleMedia notes whether a player still gets media although its stream is unpublished. Call it every second.
-func (m *Memory) SampleMedia(now time.Time, bytes int64) {
-	seen := &m.publication
-	if !seen.endedAt.IsZero() && seen.bytes != bytes {
-		seen.bytes = bytes
-		seen.mediaAt = now
+// SampleMedia returns for how long the samples have found no new bytes. Call it every second.
+func (m *Memory) SampleMedia(now time.Time, bytes int64) (idle time.Duration) {
+	if m.bytes != bytes {
+		m.bytes = bytes
+		m.mediaAt = now
 	}
+
+	return now.Sub(m.mediaAt)
 }

@@ -123,8 +123,8 @@ func (s *Snapshot) mayReturn(waited time.Duration) bool {
 		return s.since(seen.endedAt) < s.maxMediaWait()
 	case seen.isFound, seen.endedAt.IsZero():
 		return false
-	case seen.mediaAt.Sub(seen.endedAt) > unpublishDelay:
-		return max(waited, s.since(seen.mediaAt)) < s.Grace
+	case s.Memory.mediaAt.Sub(seen.endedAt) > unpublishDelay:
+		return max(waited, s.since(s.Memory.mediaAt)) < s.Grace
 	default:
 		return waited-s.since(seen.endedAt) > unpublishDelay && waited < s.Grace
 	}

@@ -44,13 +44,14 @@ type Origin struct {
 	Role      proxy.Role // in the placement; only set in [Snapshot.Copies]
 
 	// From the balancer.
-	IsKnown    bool
-	IsDown     bool           // declared down, or not known
-	IsUp       bool           // neither down nor draining
-	Current    lb.Incarnation // the run that the balancer knows now
-	IsReplaced bool           // it is down, and its address has another id now
-	IsMute     bool           // it is down because the session's port never answers
-	RoundTrip  time.Duration
+	IsKnown     bool
+	IsDown      bool           // declared down, or not known
+	IsUp        bool           // neither down nor draining
+	Current     lb.Incarnation // the run that the balancer knows now
+	IsReplaced  bool           // it is down, and its address has another id now
+	HasMutePort bool           // it is down because one port never answers
+	IsMute      bool           // that is the session's port
+	RoundTrip   time.Duration
 
 	// From this peer's health checks.
 	IsFailing bool      // the last check failed

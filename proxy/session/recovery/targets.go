@@ -52,7 +52,8 @@ func (s *Snapshot) Targets() proxy.Targets {
 
 // isLost needs both the balancer and this peer's own check, so that bookkeeping never cuts media.
 func (s *Snapshot) isLost(o *Origin) bool {
-	needsConnection := !s.Request.Publish && s.Request.Movable && (s.Bytes == 0 || s.Request.Kind == "hls")
+	isStalled := s.Bytes == s.Memory.bytes && s.since(s.Memory.mediaAt) >= stallTime
+	needsConnection := !s.Request.Publish && s.Request.Movable && (isStalled || s.Request.Kind == "hls")
 
 	return (o.IsFailing && o.IsDown) || (o.hasRestarted() && s.hasFailed(o)) || o.IsReplaced || (o.IsMute && needsConnection)
 }
@@ -61,7 +62,7 @@ func (s *Snapshot) isLost(o *Origin) bool {
 // where the publisher is. A publisher goes where players wait, unless it can reclaim the stream.
 func (s *Snapshot) isSuperseded() bool {
 	if s.Request.Publish {
-		return s.isStranded() && (s.Own.IsFailing || !s.Now.Before(s.Memory.stranded.deadline))
+		return s.isStranded() && (s.Own.IsFailing || s.Own.HasMutePort || !s.Now.Before(s.Memory.stranded.deadline))
 	}
 
 	return s.isOvertaken() && (s.Placement.Publishing || s.wasMoved())

@@ -13,6 +13,8 @@ const (
 	redialInterval = 500 * time.Millisecond
 	// verdictTime is how long a running publisher waits for the balancer's probes, which take two seconds.
 	verdictTime = 2500 * time.Millisecond
+	// stallTime is how long a player may get nothing from a port that is declared silent.
+	stallTime = 2 * time.Second
 	// reclaimTime is how long a stranded publisher keeps its working origin.
 	reclaimTime = 2 * time.Second
 	// failureMemory is how long an outage or a restart explains the end of a connection.

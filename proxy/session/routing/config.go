@@ -13,6 +13,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/inet/fence"
+	"srsx/proxy/origin/health"
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/outcome"
@@ -52,6 +53,8 @@ type Config struct {
 	// CheckInterval is the time between health checks of each origin in use. By default an origin is
 	// checked only when a connection to it ends.
 	CheckInterval time.Duration
+	// CheckTimeout is how long an origin may take for a check; default 2 s. Tests raise it, so that no origin hangs by chance.
+	CheckTimeout time.Duration
 	// IsEdge makes pulls wait while no upstream answers; see recovery.CutOff.
 	IsEdge bool
 	// PullsViaPeers means that this edge may have no route to the origins. It checks only those that
@@ -64,10 +67,10 @@ type Config struct {
 	// ConfirmAddress runs before a publisher dials an origin, and reports whether the origin's address may have
 	// changed meanwhile. It must have a timeout. Optional.
 	ConfirmAddress func(ctx context.Context, origin lb.Origin) bool
-	// BeforeRequest runs when a session has connected to an origin by TCP. It must have a timeout. Optional.
-	BeforeRequest func(ctx context.Context, origin lb.Origin, r proxy.Request)
-	// Probes return nil when an ejected endpoint works again. The default is a TCP connect.
-	Probes map[lb.Protocol]func(ctx context.Context, endpoint string) error
+	// BeforeDial runs when a session has its seat at an origin, which it may use for one connection. Optional.
+	BeforeDial func(ctx context.Context, origin lb.Origin, r proxy.Request) error
+	// ProbeSRT returns nil if an SRT endpoint answers. Optional.
+	ProbeSRT func(ctx context.Context, endpoint string) error
 
 	Uplink *uplink.Dialer // does TLS to origins; optional
 }
@@ -103,6 +106,7 @@ func (c Config) withDefaults() Config {
 	if c.PlaceTimeout <= 0 {
 		c.PlaceTimeout = 5 * time.Second
 	}
+	c.CheckTimeout = cmp.Or(c.CheckTimeout, health.DefaultTimeout)
 	if c.Dial == nil {
 		c.Dial = (&net.Dialer{KeepAliveConfig: listen.KeepAlive(), Control: fence.Check}).DialContext
 	}

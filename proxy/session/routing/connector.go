@@ -8,8 +8,9 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"srsx/lb"
 	"srsx/lb/jobs"
@@ -26,14 +27,11 @@ type connector struct {
 	config   Config
 	metrics  *metrics
 	balancer atomic.Pointer[lb.Balancer]
-	ejected  ejections
-	outliers outliers
-	sweeps   sweeps
-	checker  health.Checker
-	health   *health.Monitor
+	health   health.Monitor
 	line     health.Line
 	moves    moveLog
 	graces   graces
+	warnings rate.Sometimes // that descriptors have run out
 
 	snapshots sync.Pool // *recovery.Snapshot; they are large, and each session needs several
 }
@@ -56,19 +54,14 @@ func (c *connector) Decisive() error {
 	}
 }
 
-// Ejected lists the origins that this peer avoids for at least one protocol.
-func (c *connector) Ejected() []lb.OriginID {
-	return c.withOutliers(c.ejected.avoid(lb.SRT, lb.RTC))
-}
-
 // acquire gets a lease and avoids ejected origins. It retries each second, in case one is back.
-// Only the first attempt avoids the outliers, since one of them may be the last origin of a pool.
+// Only the first attempt avoids those that it reaches, since one may be the last origin of a pool.
 func (c *connector) acquire(ctx context.Context, req proxy.Request) (lb.Lease, error) {
 	started := time.Now()
 	for isFirst := true; ; isFirst = false {
-		avoid := c.ejected.avoid(req.Protocol)
+		avoid, all := c.health.Avoid(req.Stream, req.Protocol)
 		if isFirst {
-			avoid = c.withOutliers(avoid)
+			avoid = all
 		}
 		try := ctx
 		cancel := context.CancelFunc(func() {})
@@ -125,19 +118,34 @@ func (c *connector) dialOrigin(ctx context.Context, origin lb.Origin, protocol l
 	started := time.Now()
 	conn, err := c.dialEndpoint(ctx, endpoints[0])
 	c.metrics.dialled(protocol, time.Since(started), err)
+	if lb.IsOwnFault(err) {
+		return nil, c.outOfDescriptors(ctx, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("dial origin %s: %w: %w", origin.Name(), proxy.ErrUnreachable, err)
 	}
-	c.ejected.readmit(keyOf(origin.ID, protocol))
+
+	c.health.Note(ctx, &origin, protocol, health.Event{Kind: health.Dialed})
+
 	return conn, nil
+}
+
+// outOfDescriptors tells the operator, and returns the client's error.
+func (c *connector) outOfDescriptors(ctx context.Context, cause error) error {
+	c.warnings.Do(func() {
+		c.config.Log.ErrorContext(ctx, "this peer is out of file descriptors", "err", cause, "next", "raise LimitNOFILE or ulimit -n, and restart it")
+	})
+
+	return &proxy.LimitError{Limit: "file descriptors"}
 }
 
 // dialEndpoint gives the handshake of TLS as much time again as that of TCP.
 func (c *connector) dialEndpoint(ctx context.Context, endpoint string) (net.Conn, error) {
-	connecting, cancel := context.WithTimeout(ctx, c.config.dialTimeout())
-	defer cancel()
-
-	tcp, err := c.config.Dial(connecting, "tcp", uplink.Address(endpoint))
+	var tcp net.Conn
+	err := jobs.Attempt(ctx, c.config.dialTimeout(), func(ctx context.Context) (err error) {
+		tcp, err = c.config.Dial(ctx, "tcp", uplink.Address(endpoint))
+		return err
+	})
 	if err != nil || !uplink.HasTLS(endpoint) {
 		return tcp, err
 	}
@@ -158,70 +166,4 @@ func (c *connector) needsEncryption(stream lb.Stream) bool {
 	isPlain := func(o lb.OriginStatus) bool { return !lb.IsEncrypted(o.Origin) }
 
 	return len(origins) > 0 && !slices.ContainsFunc(origins, isPlain)
-}
-
-// suspect ejects an origin that a session could not use. If the origin may have vanished, it returns
-// the channel of a sweep, and else nil.
-func (c *connector) suspect(origin lb.Origin, protocol lb.Protocol, cause error) (swept <-chan struct{}) {
-	c.eject(origin, protocol, cause)
-	netErr, isNetErr := errors.AsType[net.Error](cause)
-	timedOut := isNetErr && netErr.Timeout()
-	if timedOut || protocol == lb.SRT || errors.Is(cause, syscall.EHOSTUNREACH) {
-		return c.startSweep()
-	}
-	return nil
-}
-
-// eject keeps this peer's new streams off an origin, and reports it to the balancer.
-func (c *connector) eject(origin lb.Origin, protocol lb.Protocol, cause error) {
-	endpoint := ""
-	if protocol == lb.RTC {
-		protocol = lb.API // signalling uses this port, and a probe can connect to it
-	}
-	if endpoints := origin.Endpoints.Of(protocol); len(endpoints) > 0 {
-		endpoint = endpoints[0]
-	}
-	isNew := c.ejected.eject(keyOf(origin.ID, protocol), endpoint)
-	if isNew {
-		c.config.Log.Warn("origin ejected",
-			"origin_name", origin.Name(), "origin", origin.ID, "protocol", protocol, "reason", proxy.ReasonText(cause))
-	}
-	c.Balancer().Suspect(origin.ID, cause)
-}
-
-// probeJob starts the probes of ejected origins that are due, as tasks of probes.
-func (c *connector) probeJob(probes *sync.WaitGroup) jobs.Job {
-	start := func(ctx context.Context) {
-		for key, endpoint := range c.ejected.due(time.Now()) {
-			probes.Go(func() { c.probe(ctx, key, endpoint) })
-		}
-	}
-
-	return jobs.Job{Name: "origins.probe-ejected", Every: probeTick, Do: jobs.Func(start)}
-}
-
-func (c *connector) probe(ctx context.Context, key ejectionKey, endpoint string) {
-	origin, known := c.Balancer().Origin(key.origin)
-	if !known {
-		c.ejected.forget(key.origin)
-		return
-	}
-	if origin.State == lb.Down {
-		return // the balancer probes it and reports when it is back
-	}
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	probe, ok := c.config.Probes[key.transport]
-	if !ok {
-		probe = c.checker.CheckPort
-	}
-	err := probe(ctx, endpoint)
-	if err != nil {
-		return
-	}
-	wasEjected := c.ejected.readmit(key)
-	if wasEjected {
-		c.config.Log.InfoContext(ctx, "origin readmitted",
-			"origin_name", origin.Name(), "origin", key.origin, "protocol", key.transport)
-	}
 }

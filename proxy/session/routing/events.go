@@ -31,7 +31,7 @@ func (r *Router) followEvents(ctx context.Context) {
 				return
 			}
 
-			r.dispatch(event)
+			r.dispatch(ctx, event)
 			if event.Kind == lb.StreamUnpublish {
 				r.config.Shows.End(ctx, event.Stream)
 			}
@@ -39,10 +39,9 @@ func (r *Router) followEvents(ctx context.Context) {
 	}
 }
 
-func (r *Router) dispatch(event lb.Event) {
-	if event.Kind == lb.OriginRemoved || event.Kind == lb.OriginUp {
-		r.ejected.forget(event.Origin)
-		r.outliers.forget(event.Origin)
+func (r *Router) dispatch(ctx context.Context, event lb.Event) {
+	if event.Kind == lb.OriginUp {
+		r.health.Forget(ctx, event.Origin)
 	}
 
 	affected := r.OfStream(event.Stream)

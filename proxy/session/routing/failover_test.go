@@ -126,13 +126,11 @@ func TestSRTEjectionDoesNotAffectTCP(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var srtWorks atomic.Bool
 		f := newFake(liveOrigin("a"))
-		r := run(t, f, routing.Config{Probes: map[lb.Protocol]func(context.Context, string) error{
-			lb.SRT: func(context.Context, string) error {
-				if !srtWorks.Load() {
-					return errors.New("silent")
-				}
-				return nil
-			},
+		r := run(t, f, routing.Config{ProbeSRT: func(context.Context, string) error {
+			if !srtWorks.Load() {
+				return errors.New("silent")
+			}
+			return nil
 		}})
 		bySRT := request()
 		bySRT.Protocol = lb.SRT

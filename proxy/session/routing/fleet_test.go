@@ -48,11 +48,12 @@ const (
 	restart fault = iota // so quick that no connection is refused
 	kill
 	hang
-	vanish   // its host drops all packets
-	wedge    // new connections get no answer, while open ones go on
-	cutOff   // it has vanished for the router, but not for the balancer's probes
-	unseen   // the reverse
-	lineDown // all packets are lost, also those of open connections
+	vanish        // its host drops all packets
+	wedge         // new connections get no answer, while open ones go on
+	cutOff        // it has vanished for the router, but not for the balancer's probes
+	unseen        // the reverse
+	lineDown      // all packets are lost, also those of open connections
+	noDescriptors // at the peer
 	mended
 )
 
@@ -157,6 +158,9 @@ func (f *fleet) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	defer f.mu.Unlock()
 	if f.faults[id] == kill {
 		return nil, syscall.ECONNREFUSED
+	}
+	if f.faults[id] == noDescriptors {
+		return nil, syscall.EMFILE
 	}
 	client, server := net.Pipe()
 	f.conns[id] = append(f.conns[id], server)

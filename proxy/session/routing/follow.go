@@ -100,7 +100,7 @@ func (s *session) DialOrigin(ctx context.Context, origin lb.Origin) (net.Conn, e
 	s.dialled.Store(true)
 	conn, err := s.dial(ctx, origin)
 	if errors.Is(err, proxy.ErrUnreachable) && ctx.Err() == nil {
-		s.connector.suspect(origin, s.Request.Protocol, err) //nolint:contextcheck // sessions share a sweep
+		s.noteUnreached(origin, err) //nolint:contextcheck // sessions share a sweep
 	}
 	return conn, err
 }

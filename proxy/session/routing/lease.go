@@ -9,6 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/health"
 	"srsx/proxy/session/recovery"
 	"srsx/proxy/session/sessions"
 )
@@ -109,27 +110,21 @@ func (s *session) displace(ctx context.Context) error {
 
 	s.setMovedFrom(lease.Placement.Generation) // before the event of the move, which would end the session
 
-	avoid := s.connector.withOutliers(s.connector.ejected.avoid(s.Request.Protocol))
+	_, avoid := s.connector.health.Avoid(s.Request.Stream, s.Request.Protocol)
 	err := s.connector.Balancer().Displace(ctx, lease, lb.Want{Stream: s.Request.Stream, Protocol: s.Request.Protocol, Publish: true, Avoid: avoid})
 	if err != nil {
 		s.setMovedFrom(0)
 		return err
 	}
 
-	s.connector.config.Log.WarnContext(ctx, "stream moved: its encoder's peer cannot use the origin",
-		"stream", s.connector.config.Access.RedactStream(s.Request.Stream), "origin_name", lease.Origin.Name(), "origin", lease.Origin.ID)
-
-	return nil
-}
-
-// moveAway is displace for a new publisher, with the new lease.
-func (s *session) moveAway(ctx context.Context) error {
-	err := s.displace(ctx)
-	if err != nil {
-		return err
+	log := s.connector.config.Log.With("stream", s.connector.config.Access.RedactStream(s.Request.Stream), "origin_name", lease.Origin.Name(), "origin", lease.Origin.ID)
+	if s.troubleAt(lease.Origin) == health.RefusedStream {
+		log.InfoContext(ctx, "stream moved: the origin has refused its encoder's last attempt")
+	} else {
+		log.WarnContext(ctx, "stream moved: its encoder's peer cannot use the origin")
 	}
 
-	return s.reacquire(ctx)
+	return nil
 }
 
 func (s *session) isOnlyPublisher(ctx context.Context) bool {

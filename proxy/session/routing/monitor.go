@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"srsx/lb"
@@ -13,20 +12,19 @@ import (
 	"srsx/proxy/origin/health"
 )
 
-// monitorJob does the periodic work of all sessions, so that none needs a timer. It starts checks of ports
-// as tasks of checks.
-func (r *Router) monitorJob(checks *sync.WaitGroup) jobs.Job {
+// monitorJob does the periodic work of all sessions, so that none needs a timer.
+func (r *Router) monitorJob() jobs.Job {
 	monitor := func(ctx context.Context) {
 		r.reconcileUnsettled()
 
 		var inUse map[health.Key]lb.Origin
+		traffic := make(map[health.Key]health.Traffic)
 		if r.config.CheckInterval > 0 {
-			waitedAt := make(map[originPort]bool)
-			inUse = r.survey(waitedAt)
-			r.checkPorts(ctx, waitedAt, checks)
+			inUse = r.survey(traffic) //nolint:contextcheck // sessions have their own
 		}
 
 		r.health.Watch(ctx, inUse)
+		r.health.Review(ctx, traffic)
 		r.moves.flush(ctx, r.config.Log)
 	}
 
@@ -48,22 +46,14 @@ func (r *Router) reconcileUnsettled() {
 	}
 }
 
-func (s *session) sampleMedia(now time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	s.memory.SampleMedia(now, s.Bytes())
-}
-
 // survey returns the origins that sessions are connected to. It also samples the sessions'
-// media, and notifies the sessions of origins that have failed. It adds the ports at which sessions
-// wait to waitedAt.
-func (r *Router) survey(waitedAt map[originPort]bool) map[health.Key]lb.Origin {
+// media into traffic, and notifies the sessions of origins that have failed.
+func (r *Router) survey(traffic map[health.Key]health.Traffic) map[health.Key]lb.Origin {
 	inUse := make(map[health.Key]lb.Origin)
 	failed := make(map[health.Key]bool)
 	now := time.Now()
 	use := func(o lb.Origin) (hasFailed bool) {
-		key := health.KeyOf(&o)
+		key := health.MainPort(&o)
 		if _, seen := failed[key]; !seen {
 			_, failedAt := r.health.Status(&o)
 			inUse[key] = o
@@ -75,15 +65,11 @@ func (r *Router) survey(waitedAt map[originPort]bool) map[health.Key]lb.Origin {
 		if e.Request.Shared {
 			continue
 		}
-		s, isOwn := e.Owner.(*session)
-		if isOwn && !e.Request.Publish {
-			s.sampleMedia(now)
-			if r.config.PullsViaPeers && !s.dialled.Load() {
+		if s, isOwn := e.Owner.(*session); isOwn {
+			s.sample(now, traffic)
+			if !s.reachesOrigins() {
 				continue
 			}
-		}
-		if isOwn {
-			s.noteWait(now, waitedAt)
 		}
 		notify := use(e.Origin())
 		if e.Request.Publish {

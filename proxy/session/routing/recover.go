@@ -6,8 +6,11 @@ import (
 	"errors"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/health"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/session/recovery"
 )
@@ -22,9 +25,17 @@ func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) erro
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
 
+	if s.Request.Protocol == lb.SRT && errors.Is(cause, proxy.ErrOriginLost) { // an encoder's bytes do not show that silence
+		s.note(from, health.Event{Kind: health.Review, Traffic: health.Traffic{Waits: true}})
+	}
+
 	r := &recoverer{session: s, from: from, machine: recovery.Machine{State: recovery.Lost, Cause: cause}}
 	err := follow.Drive(ctx, r)
 	if r.machine.State == recovery.Closed {
+		if errors.Is(cause, proxy.ErrRefused) || time.Since(s.Started) < acceptTime { // some origins accept first, and then close
+			s.noteEncoder(from, health.Refused)
+		}
+
 		return err
 	}
 
@@ -61,8 +72,8 @@ type recoverer struct {
 	machine recovery.Machine
 	from    lb.Origin
 
-	checked      <-chan struct{} // closed after the pending health check; may be nil
-	swept        <-chan struct{} // may be nil
+	checked      <-chan struct{}            // closed after the pending health check; may be nil
+	swept        <-chan singleflight.Result // may be nil
 	rivalSilence time.Duration
 }
 
@@ -110,9 +121,9 @@ func (r *recoverer) doWithoutResult(ctx context.Context, a recovery.Action) {
 	case recovery.Suspect:
 		r.connector.Balancer().Suspect(r.from.ID, errBroken)
 	case recovery.Eject:
-		r.swept = r.connector.suspect(r.from, r.Request.Protocol, r.machine.Cause)
+		r.swept = r.noteUnreached(r.from, r.machine.Cause)
 	case recovery.AwaitSweep:
-		awaitSweep(ctx, r.swept)
+		r.awaitSweep(ctx)
 	case recovery.CountFailure:
 		r.noteFailure(r.from, r.machine.Cause)
 	case recovery.EndFeed:
@@ -131,6 +142,18 @@ func (r *recoverer) doWithoutResult(ctx context.Context, a recovery.Action) {
 	}
 }
 
+func (r *recoverer) awaitSweep(ctx context.Context) {
+	if r.swept == nil {
+		return
+	}
+
+	select {
+	case <-r.swept:
+		r.swept = nil
+	case <-ctx.Done():
+	}
+}
+
 // whileOnOrigin skips a change if another connection of the session has already left the lost origin.
 func (r *recoverer) whileOnOrigin(change leaseChange) leaseChange {
 	return func(ctx context.Context) error {
@@ -144,7 +167,7 @@ func (r *recoverer) whileOnOrigin(change leaseChange) leaseChange {
 
 func (r *recoverer) check(ctx context.Context) error {
 	if r.checked == nil {
-		r.checked = r.connector.health.Ask(ctx, &r.from)
+		r.checked = r.connector.health.Ping(ctx, &r.from)
 	}
 
 	select {

@@ -69,6 +69,7 @@ func (r *route) describe(origin lb.Origin) recovery.Origin {
 
 	if now.WhyDown != "" {
 		port, isSilent := lb.SilentPort(now.WhyDown)
+		o.HasMutePort = isSilent
 		o.IsMute = isSilent && port == r.Request.Protocol
 	}
 

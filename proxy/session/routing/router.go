@@ -4,11 +4,11 @@ package routing
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+	"golang.org/x/time/rate"
 
 	"srsx/lb"
 	"srsx/lb/jobs"
@@ -37,17 +37,16 @@ func New(balancer lb.Balancer, config Config) *Router {
 	r := &Router{
 		Table: sessions.NewTable(config.Metrics),
 		connector: connector{
-			config:  config,
-			metrics: newMetrics(config.Metrics),
-			ejected: ejections{byKey: make(map[ejectionKey]*ejection)},
-			checker: health.Checker{Dial: config.Dial, Uplink: config.Uplink},
-			moves:   moveLog{pending: make(map[moveKey]moveCount)},
-			graces:  graces{byStream: make(map[lb.Stream]*grace)},
+			config:   config,
+			metrics:  newMetrics(config.Metrics),
+			warnings: rate.Sometimes{Interval: 10 * time.Second},
+			moves:    moveLog{pending: make(map[moveKey]moveCount)},
+			graces:   graces{byStream: make(map[lb.Stream]*grace)},
 		},
 	}
 	r.SetBalancer(balancer)
-	r.line.Checker = r.checker
-	r.health = health.NewMonitor(r.checker, func(id lb.OriginID, cause error) { r.Balancer().Suspect(id, cause) })
+	r.line.Checker = health.Checker{Dial: config.Dial, ProbeSRT: config.ProbeSRT, Uplink: config.Uplink}
+	r.health = health.Monitor{Checker: r.line.Checker, Fleet: r, Log: config.Log, Timeout: config.CheckTimeout}
 	r.gate = gate{
 		sessions: config.Limits.ForSessions(), placements: config.Limits.ForPlacements(),
 		rules: config.Access, admission: config.Admission, hold: config.Hold, channels: config.Channels, balancer: r.Balancer,
@@ -61,11 +60,9 @@ func New(balancer lb.Balancer, config Config) *Router {
 
 // Run follows the balancer's events and checks origins until ctx ends.
 func (r *Router) Run(ctx context.Context) error {
-	var checks sync.WaitGroup
-	jobs.Run(ctx, r.eventJob(), r.probeJob(&checks), r.monitorJob(&checks), r.revokeJob(), r.keylessJob())
+	jobs.Run(ctx, r.eventJob(), r.monitorJob(), r.revokeJob(), r.keylessJob())
 
 	r.moves.flush(ctx, r.config.Log)
-	checks.Wait()
 	r.health.Watch(ctx, nil) // closes the connections
 
 	return nil

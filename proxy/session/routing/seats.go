@@ -59,6 +59,13 @@ func (s *session) takeOwnSeat(ctx context.Context) error {
 // earlier show, the leader has kept no room for it. It then borrows a seat, or takes the stream to another origin.
 func (s *session) findRoomToPublish(ctx context.Context) error {
 	lease, _ := s.Lease()
+	if s.Request.Origin == "" && s.shouldLeave(lease.Origin) {
+		notMoved := s.displace(ctx)
+		if notMoved == nil {
+			return s.reacquire(ctx)
+		}
+	}
+
 	if lease.Placement.Publishing || s.Request.Origin != "" {
 		return nil
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +13,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/health"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/session/recovery"
 	"srsx/proxy/tracing"
@@ -31,7 +31,7 @@ type session struct {
 	counted    atomic.Bool // Count has been called
 	leaseMu    longLock    // held to change the lease: a session may have several connections
 	dialled    atomic.Bool // the session connects to origins itself
-	progress   progress
+	isAccepted bool        // see sample
 
 	reclaiming atomic.Bool // see startReclaim
 
@@ -57,8 +57,8 @@ func (s *session) noteFirstByte() {
 		return
 	}
 	trace.SpanFromContext(s.ctx).AddEvent("first byte")
-	if port, ok := portOf(s.Origin().ID, s.Request.Protocol); ok {
-		s.connector.outliers.succeeded(port)
+	if !s.Request.Shared {
+		s.note(s.Origin(), health.Event{Kind: health.Served})
 	}
 	s.watchOrigin(context.Background())
 }
@@ -77,11 +77,6 @@ func (s *session) Dial(ctx context.Context) (net.Conn, error) {
 	defer cancel()
 
 	s.dialled.Store(true)
-
-	// An encoder that calls again is spared the origin at which its earlier calls have failed.
-	if s.Request.Publish && s.Bytes() == 0 && s.connector.isOutlier(s.Origin().ID, s.Request.Protocol) {
-		_ = s.changeLease(ctx, s.moveAway) // otherwise the session tries the outlier
-	}
 
 	for {
 		origin := s.Origin()
@@ -108,6 +103,9 @@ func (s *session) Dial(ctx context.Context) (net.Conn, error) {
 // dial connects to an origin, and prepares that for the session's request.
 func (s *session) dial(ctx context.Context, origin lb.Origin) (net.Conn, error) {
 	err := s.takeSeat(ctx, origin)
+	if prepare := s.connector.config.BeforeDial; err == nil && prepare != nil {
+		err = prepare(ctx, origin, s.Request)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -118,9 +116,6 @@ func (s *session) dial(ctx context.Context, origin lb.Origin) (net.Conn, error) 
 	}
 
 	s.arriveAt(ctx, origin)
-	if prepare := s.connector.config.BeforeRequest; prepare != nil {
-		prepare(ctx, origin, s.Request)
-	}
 
 	return conn, nil
 }
@@ -149,6 +144,10 @@ func (s *session) bounded(ctx context.Context) (context.Context, context.CancelF
 }
 
 func (s *session) Unreachable(ctx context.Context, cause error) error {
+	if lb.IsOwnFault(cause) {
+		return s.connector.outOfDescriptors(ctx, cause)
+	}
+
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
 	failed := s.Origin()
@@ -173,18 +172,9 @@ func (s *session) End(err error) {
 		}
 		s.release()
 		s.leaseMu.Unlock()
-		if held && s.Bytes() == 0 && isNoAnswer(err) {
-			s.noteFailure(lease.Origin, err)
+		if held {
+			s.noteEnd(lease.Origin, err)
 		}
 		s.router.finish(s, used, err)
 	})
-}
-
-// isNoAnswer reports whether a session that has had no media ends because its origin kept silent. The
-// silence of a client has errors of its own.
-func isNoAnswer(err error) bool {
-	if refusal, ok := errors.AsType[proxy.Refusal](err); ok {
-		return errors.Is(refusal, proxy.ErrOriginSilent) || refusal.Status == http.StatusGatewayTimeout
-	}
-	return proxy.ReasonClass(err) == "timeout"
 }

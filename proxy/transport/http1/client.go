@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/singleflight"
 	"golang.org/x/sys/unix"
 
 	"srsx/lb"
@@ -61,7 +62,8 @@ type Client struct {
 	// WithoutSecrets removes from a client's query what no origin may learn. Optional.
 	WithoutSecrets func(string) string
 
-	readers sync.Pool // *bufio.Reader, of detached connections
+	readers sync.Pool          // *bufio.Reader, of detached connections
+	checks  singleflight.Group // by address
 
 	mu   sync.Mutex
 	idle map[string][]*originConn // guarded by mu; by address, most recently used last
@@ -117,19 +119,30 @@ func (c *Client) Stream(ctx context.Context, session proxy.Session, r *OriginReq
 }
 
 // IsHealthy asks the origin of a session for a path that SRS and peers serve on their HTTP port.
+// Callers share a request, because its connection has no seat at the origin.
 func (c *Client) IsHealthy(ctx context.Context, session proxy.Session) bool {
 	addrs := session.Origin().Endpoints.HTTP
 	if len(addrs) == 0 {
 		return false
 	}
-	request := c.Pull(lb.Stream{VHost: lb.DefaultVHost}, &url.URL{Path: "/api/v1/versions"}, "", "")
-	request.Timeout = c.Timeout / 2
-	response, err := c.Do(ctx, session, addrs[0], request)
-	if err != nil {
-		return false
-	}
-	defer response.Close()
-	return response.Status == http.StatusOK
+
+	_, err, _ := c.checks.Do(addrs[0], func() (any, error) {
+		request := c.Pull(lb.Stream{VHost: lb.DefaultVHost}, &url.URL{Path: "/api/v1/versions"}, "", "")
+		request.Timeout = c.Timeout / 2
+		response, err := c.Do(context.WithoutCancel(ctx), session, addrs[0], request)
+		if err != nil {
+			return nil, err
+		}
+		defer response.Close()
+
+		if response.Status != http.StatusOK {
+			return nil, ErrBadResponse
+		}
+
+		return nil, nil
+	})
+
+	return err == nil
 }
 
 func (c *Client) takeIdle(addr string) *originConn {

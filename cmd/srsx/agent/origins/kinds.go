@@ -12,6 +12,7 @@ import (
 	"srsx/proxy/origin/detect"
 	"srsx/proxy/origin/health"
 	"srsx/proxy/origin/kind"
+	"srsx/proxy/srt"
 	"srsx/proxy/transport/uplink"
 )
 
@@ -38,7 +39,7 @@ func NewKinds(c *config.Config, dialer *uplink.Dialer, origins func() []lb.Origi
 
 // Probe is the balancer's check of an origin.
 func (k *Kinds) Probe(ctx context.Context, o lb.Origin) error {
-	return health.Checker{Uplink: k.uplink, ServerID: k.serverID}.Check(ctx, o)
+	return health.Checker{Uplink: k.uplink, ServerID: k.serverID, ProbeSRT: srt.Probe}.Check(ctx, o)
 }
 
 func (k *Kinds) serverID(ctx context.Context, o lb.Origin) (string, error) {

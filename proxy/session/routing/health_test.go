@@ -10,6 +10,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/health"
 	"srsx/test/routertest"
 )
 
@@ -32,6 +33,8 @@ func (f *fleet) stateOf(id lb.OriginID) lb.OriginState {
 	o, _ := f.balancer.Origin(id)
 	return o.State
 }
+
+func (f *fleet) verdicts() []health.Verdict { return f.router.Health().Verdicts(lb.Stream{}) }
 
 // keepOnly removes all origins but one.
 func (f *fleet) keepOnly(id lb.OriginID) {
@@ -65,8 +68,8 @@ func TestSilentPortTakesTheStreamElsewhere(t *testing.T) {
 		}
 		f.inflict(restart, full.ID)
 		time.Sleep(10 * time.Second)
-		if f.stateOf(full.ID) != lb.Up || len(f.router.Outliers()) > 0 {
-			t.Errorf("after its restart the origin is %s, with outliers %v", f.stateOf(full.ID), f.router.Outliers())
+		if f.stateOf(full.ID) != lb.Up || len(f.verdicts()) > 0 {
+			t.Errorf("after its restart the origin is %s, with verdicts %v", f.stateOf(full.ID), f.verdicts())
 		}
 	})
 }
@@ -80,8 +83,8 @@ func TestLastOriginStaysWithASilentPort(t *testing.T) {
 		f.inflict(wedge, "a")
 		f.start(stream.Name, proxy.Request{})
 		time.Sleep(20 * time.Second)
-		if _, silent := lb.SilentPort(f.router.Outliers()["a"]); !silent || f.stateOf("a") != lb.Up {
-			t.Fatalf("origin is %s, outliers %v; want it up and named", f.stateOf("a"), f.router.Outliers())
+		if v := f.verdicts(); len(v) != 1 || v[0].Trouble != health.Silent || f.stateOf("a") != lb.Up {
+			t.Fatalf("origin is %s, verdicts %v; want it up and named", f.stateOf("a"), v)
 		}
 		began := time.Now()
 		f.start("new", proxy.Request{})
@@ -110,24 +113,23 @@ func TestOriginWhoseSessionsFailIsAvoidedForAWhile(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withFleet(t, 1, func(t *testing.T, f *fleet) {
 				t.Helper()
-				var failing lb.OriginID
+				failing := f.publisher().Origin().ID
 				for _, err := range c.ends {
-					s := f.start("s", proxy.Request{Publish: true})
-					failing = s.Origin().ID
+					s := f.start(stream.Name, proxy.Request{})
 					if err == nil {
-						s.Count(1, 0)
+						s.Count(0, 1)
 					}
 					s.End(err)
 				}
-				again := f.start("s", proxy.Request{Publish: true})
-				mustDial(t, again)
-				used := []lb.OriginID{again.Origin().ID}
-				for i := range 6 {
+
+				var used []lb.OriginID
+				for i := range 9 {
 					used = append(used, f.start(strconv.Itoa(i), proxy.Request{}).Origin().ID)
 				}
-				if slices.Contains(used, failing) == c.ejected || again.Context().Err() != nil {
-					t.Errorf("the encoder's next call and new streams are at %v; want %s avoided: %t", used, failing, c.ejected)
+				if slices.Contains(used, failing) == c.ejected {
+					t.Errorf("new streams are at %v; want %s avoided: %t", used, failing, c.ejected)
 				}
+
 				time.Sleep(31 * time.Second)
 				if ejected := f.router.Ejected(); len(ejected) > 0 {
 					t.Errorf("after its time, ejected = %v", ejected)
@@ -135,6 +137,55 @@ func TestOriginWhoseSessionsFailIsAvoidedForAWhile(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRefusalsCountOnlyIfAnotherOriginTakesTheSameKey(t *testing.T) {
+	for nextKey, wantEjected := range map[string]int{"key=1": 1, "key=2": 0} {
+		withFleet(t, 1, func(t *testing.T, f *fleet) {
+			t.Helper()
+			f.keepOnly("a")
+
+			names := []string{"one", "two"}
+			for _, name := range names {
+				f.start(name, proxy.Request{Publish: true, Query: "key=1"}).End(proxy.ErrRefused)
+			}
+			requireErr(t, "Register", f.balancer.Register(t.Context(), lb.Registration{Origin: routertest.StaticOrigin("b", "b:1935", "")}), nil)
+
+			var encoders []proxy.Session
+			for _, name := range names {
+				s := f.start(name, proxy.Request{Publish: true, Query: nextKey})
+				mustDial(t, s)
+				if s.Origin().ID != "b" {
+					t.Fatalf("the next attempt of %s returns to the origin that has refused it", name)
+				}
+				encoders = append(encoders, s)
+			}
+
+			for range 20 {
+				time.Sleep(time.Second / 2)
+				encoders[0].Count(1, 0)
+				encoders[1].Count(1, 0)
+			}
+			if ejected := f.router.Ejected(); len(ejected) != wantEjected {
+				t.Errorf("with %s, ejected = %v; want %d", nextKey, ejected, wantEjected)
+			}
+		})
+	}
+}
+
+func TestLackOfDescriptorsBlamesNoOrigin(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
+		f.publisher()
+		f.inflict(noDescriptors, "a", "b", "c")
+
+		_, err := f.start("s", proxy.Request{}).Dial(t.Context())
+		time.Sleep(5 * time.Second)
+
+		if err == nil || errors.Is(err, proxy.ErrUnreachable) || len(f.verdicts()) > 0 {
+			t.Errorf("Dial = %v, verdicts %v; want an error that blames no origin", err, f.verdicts())
+		}
+	})
 }
 
 func TestPlayersCountOnlyWhileTheirStreamIsPublished(t *testing.T) {
