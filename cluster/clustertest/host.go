@@ -128,9 +128,10 @@ func (h *host) Call(ctx context.Context, to string, kind byte, request []byte) (
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(h.life, func() { cancel(net.ErrClosed) })() //nolint:contextcheck // merges two contexts
+	_ = h.net.await(ctx, func() bool { return h.net.fits(direction{h.id, to}, len(request)) })
 	target, err := h.net.reach(ctx, h.id, to)
-	if err != nil {
-		return nil, err
+	if err != nil || ctx.Err() != nil {
+		return nil, context.Cause(ctx)
 	}
 	if target == nil || target.handler(kind) == nil {
 		return nil, fmt.Errorf("%w: call %s: %w", node.ErrUnsent, to, syscall.ECONNREFUSED)

@@ -13,6 +13,7 @@ type network struct {
 	hosts   map[string]*host // the latest process of each peer
 	cut     map[direction]bool
 	reset   map[direction]bool // a firewall refuses connections, so the target looks dead
+	narrow  string             // the peer whose links hold back large writes
 	changed chan struct{}      // closed and replaced by update
 }
 
@@ -57,6 +58,7 @@ func (n *network) heal() {
 	n.update(func() {
 		clear(n.cut)
 		clear(n.reset)
+		n.narrow = ""
 	})
 }
 
@@ -85,6 +87,13 @@ func (n *network) reach(ctx context.Context, from, to string) (target *host, err
 	return target, err
 }
 
+// fits reports whether a write is small enough for a link. The caller holds n.mu.
+func (n *network) fits(d direction, size int) bool {
+	const heartbeatSize = 300
+
+	return size <= heartbeatSize || (d.from != n.narrow && d.to != n.narrow)
+}
+
 // pipe returns the two ends of a new connection.
 func (n *network) pipe(from, to string) (client, server net.Conn) {
 	client, clientWire := net.Pipe()
@@ -100,7 +109,7 @@ func (n *network) carry(d direction, src, dst net.Conn) {
 	buf := make([]byte, 16<<10)
 	for {
 		size, err := src.Read(buf)
-		_ = n.await(context.Background(), func() bool { return !n.cut[d] }) // Cluster.close heals
+		_ = n.await(context.Background(), func() bool { return !n.cut[d] && n.fits(d, size) }) // Cluster.close heals
 		if err != nil {
 			return
 		}

@@ -98,7 +98,7 @@ type failover struct {
 
 	raft      Consensus
 	rpc       RPC
-	transport Transport
+	transport *retryingTransport
 	processes Processes // may be nil
 	leaders   *leaderTracker
 
@@ -106,6 +106,10 @@ type failover struct {
 }
 
 func (f *failover) candidacy() candidacy {
+	if f.transport.isUnfit.Load() {
+		return candidacy{id: f.self} // every other voter beats that
+	}
+
 	term, _ := strconv.ParseUint(f.raft.Stats()["last_log_term"], 10, 64) // raft has no getter
 	return candidacy{id: f.self, term: term, last: f.raft.LastIndex()}
 }

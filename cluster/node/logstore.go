@@ -16,7 +16,6 @@ type logStore struct {
 	tracking raft.CommitTrackingLogStore // the same log; nil if it does not track commits
 	stable   raft.StableStore
 	refusal  atomic.Pointer[error] // of the latest StoreLogs; nil if it succeeded
-	timer    diskTimer
 }
 
 func newLogStore(logs raft.LogStore, stable raft.StableStore) *logStore {
@@ -26,8 +25,6 @@ func newLogStore(logs raft.LogStore, stable raft.StableStore) *logStore {
 }
 
 func (s *logStore) StoreLogs(entries []*raft.Log) error {
-	defer s.timer.start()()
-
 	if err := s.LogStore.StoreLogs(entries); err != nil {
 		s.refusal.Store(new(err))
 		return err
@@ -95,11 +92,7 @@ func (s *logStore) saveCommitIndex(ctx context.Context, m *machine, futures *pen
 		if applied == saved {
 			continue
 		}
-		err := futures.do(ctx, func() error {
-			defer s.timer.start()()
-
-			return s.stable.SetUint64([]byte(commitIndexKey), applied)
-		})
+		err := futures.do(ctx, func() error { return s.stable.SetUint64([]byte(commitIndexKey), applied) })
 		if err != nil {
 			log.DebugContext(ctx, "saving the commit index failed", "err", err)
 			continue

@@ -26,10 +26,11 @@ type Node struct {
 	transport *retryingTransport
 
 	// All parts may use these.
-	available *availability
-	leaders   *leaderTracker
-	futures   *pendingFutures
-	clock     *entryClock
+	available  *availability
+	leaders    *leaderTracker
+	futures    *pendingFutures
+	clock      *entryClock
+	succession succession
 
 	proposer       *proposer
 	reader         *reader
@@ -56,7 +57,6 @@ func (n *Node) maintain(ctx context.Context) {
 		n.clock.now() // fsm.LogClock needs regular samples
 		n.snapshotIfLarge(ctx)
 		n.stepDownIfHalted(ctx)
-		n.stepDownIfSlow(ctx)
 		leadership, _ := n.leaders.get()
 		if leadership.Established && leadership.Term != repeated && n.repeatConfiguration(ctx) == nil {
 			repeated = leadership.Term
@@ -70,13 +70,13 @@ func (n *Node) stepDownIfHalted(ctx context.Context) {
 	if _, halted := n.machine.position(); halted == nil || n.raft.State() != raft.Leader {
 		return
 	}
-	err := n.leaderTransfer.transferAsLeader(ctx, "")
+	err := n.leaderTransfer.transferAsLeader(ctx, "", "it cannot read an entry of the log")
 	if err != nil && ctx.Err() == nil {
 		n.log.WarnContext(ctx, "halted leader cannot step down", "err", err)
 	}
 }
 
-// reportLeadership logs each change and calls Config.OnLeadership.
+// reportLeadership calls Config.OnLeadership after each change.
 func (n *Node) reportLeadership(ctx context.Context) {
 	var last Leadership
 	for {
@@ -85,12 +85,6 @@ func (n *Node) reportLeadership(ctx context.Context) {
 			return
 		}
 		last = l
-		level := slog.LevelInfo
-		takingOver := l.Leader == n.config.ID && !l.Established
-		if l.Leader == "" || takingOver {
-			level = slog.LevelDebug // the election is not over
-		}
-		n.log.Log(ctx, level, "leadership changed", "leader", n.config.name(l.Leader), "term", l.Term, "established", l.Established)
 		if n.config.OnLeadership != nil {
 			n.config.OnLeadership(l)
 		}
@@ -131,7 +125,7 @@ func (n *Node) close() error {
 
 // Shutdown transfers leadership if this peer leads, then closes the node. The peer stays a member.
 func (n *Node) Shutdown(ctx context.Context) error {
-	err := n.leaderTransfer.transferAsLeader(ctx, "")
+	err := n.leaderTransfer.transferAsLeader(ctx, "", onRequest)
 	if err != nil && !errors.Is(err, ErrNotLeader) && len(votersOf(n.raft)) > 1 {
 		n.log.InfoContext(ctx, "leadership not handed over", "err", err)
 	}

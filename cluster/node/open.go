@@ -20,6 +20,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 		down:    make(chan struct{}),
 	}
 	n.machine.closing = n.closing
+	n.succession.latest.Store(&Change{})
 	n.available = &availability{machine: n.machine, closing: n.closing}
 
 	leaderCh := make(chan bool, 1)
@@ -36,6 +37,8 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	n.running.Go(func() { n.proposer.dispatch(ctx) })
 	n.running.Go(func() { n.reader.runReadRounds(ctx) })
 	n.running.Go(func() { n.maintain(ctx) })
+	n.running.Go(func() { n.logChanges(ctx) })
+	n.running.Go(func() { n.watchFitness(ctx) })
 	n.running.Go(func() { n.logs.saveCommitIndex(ctx, n.machine, n.futures, n.log) })
 	n.running.Go(func() { n.watchDisk(ctx) })
 	n.running.Go(func() { n.tree.run(ctx) })
@@ -98,6 +101,7 @@ func (n *Node) assemble() {
 	n.leaderTransfer = &leaderTransfer{
 		self: c.ID, scale: c.scale, nameOf: c.name, log: n.log,
 		raft: n.raft, rpc: c.RPC, leaders: n.leaders, positions: n.positions, available: n.available, futures: n.futures,
+		succession: &n.succession,
 	}
 	n.restorer = &restorer{
 		self: c.ID, maxSize: c.BackupSize, version: c.entryVersion, nameOf: c.name, log: n.log,
@@ -128,7 +132,8 @@ func (n *Node) registerHandlers() {
 	rpc.Handle(kindConfirm, n.reader.handleConfirm)
 	rpc.Handle(kindTransfer, n.leaderTransfer.handleTransfer)
 	rpc.Handle(kindPosition, n.positions.handlePosition)
-	rpc.Handle(kindWriteTime, n.handleWriteTime)
+	rpc.Handle(kindTrial, n.handleTrial)
+	rpc.Handle(kindWhyLeft, n.succession.handleWhyLeft)
 	rpc.Handle(kindEndorse, n.failover.handleEndorse)
 	rpc.Handle(kindPoll, n.poller.handlePoll)
 	rpc.Handle(kindRestore, n.restorer.handleRestore)

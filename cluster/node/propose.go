@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -28,7 +29,8 @@ type proposer struct {
 	available *availability
 	futures   *pendingFutures
 
-	queue queue
+	queue   queue
+	wasSlow atomic.Bool // an entry has waited for slowCommit; see Node.watchFitness
 }
 
 // propose implements [Node.Propose].
@@ -126,6 +128,7 @@ func (pr *proposer) append(batch []*proposal, release func()) {
 	}
 	at := pr.now()
 	version := pr.version()
+	slow := time.AfterFunc(slowCommit, func() { pr.wasSlow.Store(true) })
 	var entries []submitted
 	for rest := batch; len(rest) > 0; {
 		var entry []*proposal
@@ -134,6 +137,7 @@ func (pr *proposer) append(batch []*proposal, release func()) {
 	}
 	pr.futures.start(func() {
 		defer release()
+		defer slow.Stop()
 		var refused []*proposal
 		for _, f := range entries {
 			err := f.future.Error()

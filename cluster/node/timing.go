@@ -47,12 +47,20 @@ const (
 	fetchWait = time.Second
 )
 
+// A leader's fitness.
+const (
+	fitnessInterval = time.Second
+	slowCommit      = 250 * time.Millisecond // starts a trial, as does maxLag
+	maxLag          = 5 * time.Second        // of a voter that runs; the log names it after three times as long
+	lagWarningPause = 30 * time.Second       // status shows a warning for a minute
+	maxTrialWrite   = 2 * time.Second
+	maxTrialPause   = 8 * time.Second
+)
+
 // The disk.
 const (
 	saveCommitInterval = 250 * time.Millisecond
 	diskRetryPause     = 100 * time.Millisecond
-	// slowWrite is the time for one write from which a leader looks for a faster voter.
-	slowWrite = 250 * time.Millisecond
 	// closeTimeout bounds the wait for raft, which cannot stop while its disk hangs. Pending futures
 	// get a tenth of it before the shutdown.
 	closeTimeout = 5 * time.Second

@@ -27,7 +27,8 @@ type leaderTransfer struct {
 	available *availability
 	futures   *pendingFutures
 
-	transfers transfers
+	succession *succession
+	transfers  transfers
 }
 
 // transfer implements [Node.TransferLeadership].
@@ -40,7 +41,7 @@ func (t *leaderTransfer) transfer(ctx context.Context, id string) error {
 	// The context from withLeader would cancel the call exactly when it succeeds.
 	err := t.leaders.withLeader(ctx, func(_ context.Context, leader string) error {
 		if leader == t.self {
-			return t.transferAsLeader(ctx, id)
+			return t.transferAsLeader(ctx, id, onRequest)
 		}
 		d, err := call(ctx, t.rpc, leader, kindTransfer, appendBytes(appendBytes([]byte{opTransfer}, []byte(id)), nil))
 		return cmp.Or(err, d.remoteErr())
@@ -62,7 +63,7 @@ func (t *leaderTransfer) handleTransfer(ctx context.Context, from string, reques
 	if d.end() != nil || op != opTransfer {
 		return nil, malformed("transfer request", from)
 	}
-	return appendError(nil, t.transferAsLeader(ctx, id)), nil
+	return appendError(nil, t.transferAsLeader(ctx, id, onRequest)), nil
 }
 
 // maxTransferLag is how many entries the target may lag. Proposals wait while it catches up.
@@ -92,8 +93,10 @@ func (t *transfers) fail(id string) {
 	t.failed = append(t.failed, id)
 }
 
+const onRequest = "it was asked to hand over, or shuts down"
+
 // transferAsLeader returns once this peer has stepped down.
-func (t *leaderTransfer) transferAsLeader(ctx context.Context, id string) error {
+func (t *leaderTransfer) transferAsLeader(ctx context.Context, id, reason string) error {
 	if t.raft.State() != raft.Leader || t.available.fenced.Load() {
 		return ErrNotLeader
 	}
@@ -106,11 +109,13 @@ func (t *leaderTransfer) transferAsLeader(ctx context.Context, id string) error 
 	if err != nil {
 		return err
 	}
+	t.succession.note(t.raft.CurrentTerm(), reason)
 	err = t.futures.await(ctx, func() raft.Future {
 		return t.raft.LeadershipTransferToServer(raft.ServerID(to.ID), raft.ServerAddress(to.Addr))
 	})
 	if err != nil && t.raft.State() == raft.Leader {
 		t.transfers.fail(to.ID)
+		t.succession.note(0, "")
 		return fmt.Errorf("hand over to %s: %w", t.nameOf(to.ID), err)
 	}
 	return nil

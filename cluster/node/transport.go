@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -17,7 +18,13 @@ type retryingTransport struct {
 	suspensions     *suspensions
 	closing         <-chan struct{}
 	raft            atomic.Pointer[Consensus] // nil until raft has started
+
+	// See Node.giveWayIfUnfit.
+	abandonedTerm atomic.Uint64 // nothing is sent in it, so the lease ends
+	isUnfit       atomic.Bool   // this peer stands only if the others have elected no leader for a while
 }
+
+var errUnfit = errors.New("this peer is unfit to lead")
 
 // AppendEntries retries at the heartbeat interval while the follower is unreachable or cannot store.
 // Raft's own backoff grows to ten seconds, and a follower that recovered would stay stale that long.
@@ -25,6 +32,10 @@ type retryingTransport struct {
 func (t *retryingTransport) AppendEntries(
 	id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
+	if req.Term == t.abandonedTerm.Load() {
+		return errUnfit
+	}
+
 	reached := t.suspensions.wait(string(id), req.Term, t.closing)
 	if req.PrevLogEntry == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0 {
 		t.alignHeartbeat()
@@ -133,6 +144,10 @@ func (t *retryingTransport) RequestVote(
 func (t *retryingTransport) RequestPreVote(
 	id raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
 ) error {
+	if t.isUnfit.Load() && time.Since((*t.raft.Load()).LastContact()) < 6*t.electionTimeout {
+		return errUnfit
+	}
+
 	return t.retry(func() error { return t.Transport.RequestPreVote(id, addr, req, resp) })
 }
 

@@ -23,11 +23,15 @@ const (
 	kindSuspend byte = 12 // to the leader: this replica fetches the log from a parent
 	kindFetch   byte = 13 // to a parent: committed entries
 
-	kindWriteTime byte = 14 // to each voter: how fast is its disk?
+	kindTrial   byte = 14 // to each voter: how well could it lead?
+	kindWhyLeft byte = 15 // to a former leader: why has its term ended?
 )
 
 // ErrUnsent matches an [RPC] error if the peer cannot have seen the request.
 var ErrUnsent = errors.New("request not sent")
+
+// ErrUnknownKind from an [RPC] means that the peer has answered, but runs a release without this request.
+var ErrUnknownKind = errors.New("older release")
 
 var errMalformed = errors.New("malformed message")
 

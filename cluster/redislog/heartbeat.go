@@ -15,6 +15,9 @@ import (
 	"srsx/fsm"
 )
 
+// LeaseFree is why the leader changes.
+const LeaseFree = "the lease in Redis was free: its last holder has stopped, or has not renewed it in time"
+
 // compactAfter is the number of entries at which the leader writes a new base.
 const compactAfter = 8192
 
@@ -75,7 +78,7 @@ func (n *Node) heartbeatLoop(ctx context.Context) {
 		takesOver := !leads && holdsLease && n.Barrier(ctx) == nil // catch up before leading
 		if stepsDown || takesOver {
 			leads = holdsLease
-			n.config.Log.InfoContext(ctx, "leadership changed", "leads", leads)
+			n.config.Log.InfoContext(ctx, "leadership changed", "leads", leads, "reason", LeaseFree, "err", err)
 			n.config.Handler.SetLeader(leads)
 		}
 		if leads && length > compactAfter {

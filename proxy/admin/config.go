@@ -91,25 +91,27 @@ type Cluster interface {
 
 // Config configures a [Server]. Zero values mean the defaults.
 type Config struct {
-	Balancer lb.Balancer         // required
-	Store    lb.Store            // required for stream keys
-	Sessions Sessions            // required
-	Members  func() []Member     // required
-	Edges    peers.Edges         // default: none
-	HasEdges func() bool         // whether a token has the role Edge; optional
-	Pulls    func() []Pull       // default: none
-	Leader   func() string       // the leader's name, or ""; required
-	Node     string              // this peer's name
-	URL      string              // at which origins reach this API, such as http://10.0.0.1:12025
-	Group    *group.Group        // default: this peer is alone
-	Shared   Shared              // nil: this peer is alone
-	Backups  Backups             // nil: no snapshots
-	Cluster  Cluster             // nil: no Raft cluster
-	Gatherer prometheus.Gatherer // behind /metrics; required
-	Console  http.Handler        // nil: no web console
-	Access   Access
-	Origins  registration.Rules
-	Limits   lb.Limits // only to explain refusals
+	Balancer lb.Balancer     // required
+	Store    lb.Store        // required for stream keys
+	Sessions Sessions        // required
+	Members  func() []Member // required
+	Edges    peers.Edges     // default: none
+	HasEdges func() bool     // whether a token has the role Edge; optional
+	Pulls    func() []Pull   // default: none
+	Leader   func() string   // the leader's name, or ""; required
+	// LastChange is Leader for the events, with why the one before has gone. Default: there is no reason.
+	LastChange func() (leader, reason string)
+	Node       string              // this peer's name
+	URL        string              // at which origins reach this API, such as http://10.0.0.1:12025
+	Group      *group.Group        // default: this peer is alone
+	Shared     Shared              // nil: this peer is alone
+	Backups    Backups             // nil: no snapshots
+	Cluster    Cluster             // nil: no Raft cluster
+	Gatherer   prometheus.Gatherer // behind /metrics; required
+	Console    http.Handler        // nil: no web console
+	Access     Access
+	Origins    registration.Rules
+	Limits     lb.Limits // only to explain refusals
 	// OriginTTL is the heartbeat timeout after which an origin may be replaced; default 30 s.
 	OriginTTL time.Duration
 	Version   string
@@ -167,6 +169,9 @@ func (c Config) withDefaults() Config {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	if c.Pulls == nil {
 		c.Pulls = func() []Pull { return nil }
+	}
+	if c.LastChange == nil {
+		c.LastChange = func() (string, string) { return c.Leader(), "" }
 	}
 	if c.OwnFindings == nil {
 		c.OwnFindings = func() []doctor.Finding { return nil }

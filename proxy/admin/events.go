@@ -17,7 +17,7 @@ import (
 // eventsAPI records the events of streams, origins and peers, and streams them to clients.
 type eventsAPI struct {
 	balancer lb.Balancer
-	leader   func() string
+	leader   func() (name, reason string)
 	states   func() map[string]group.State
 	names    *originNames
 	views    *views
@@ -69,9 +69,9 @@ func (a *eventsAPI) peersJob() jobs.Job {
 	var lastStates map[string]group.State // nil before the first poll
 
 	poll := func(context.Context) {
-		leader := a.leader()
+		leader, reason := a.leader()
 		if leader != lastLeader {
-			a.timeline.add(leaderEvent(leader))
+			a.timeline.add(leaderEvent(leader, reason))
 		}
 		lastLeader = leader
 
@@ -100,11 +100,11 @@ func peerEvents(before, now map[string]group.State) (events []eventView) {
 	return events
 }
 
-func leaderEvent(name string) eventView {
+func leaderEvent(name, reason string) eventView {
 	if name == "" {
 		return eventView{At: time.Now(), Kind: "leader-lost", Reason: "no majority, or an election"}
 	}
-	return eventView{At: time.Now(), Kind: "leader", Peer: name}
+	return eventView{At: time.Now(), Kind: "leader", Peer: name, Reason: reason}
 }
 
 // closeStreams ends all event streams for a hot restart. Their clients reconnect to the new process.

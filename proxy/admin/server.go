@@ -62,7 +62,7 @@ func NewServer(config Config) *Server {
 	s.health = &healthAPI{
 		decisive: c.Sessions.Decisive, joined: c.Joined, othersDecide: c.OthersDecide, readyGrace: c.ReadyGrace, inCluster: c.Cluster != nil, log: c.Log,
 	}
-	s.events = &eventsAPI{balancer: c.Balancer, leader: c.Leader, states: c.Group.States, names: s.names, views: s.views}
+	s.events = &eventsAPI{balancer: c.Balancer, leader: c.LastChange, states: c.Group.States, names: s.names, views: s.views}
 	s.monitor = newMonitor(c, s.peers, &s.events.timeline)
 	s.srs = srsapi.New(srsapi.Config{
 		Origins: c.Balancer.Origins, Sessions: c.Sessions, Role: c.Role, Version: c.Version, Features: s.features, Uplink: c.Uplink,

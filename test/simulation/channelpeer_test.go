@@ -55,8 +55,8 @@ func (s *studio) start(id string) {
 	var err error
 	p.node, err = node.Open(context.Background(), node.Config{
 		ID: id, Logs: d.logs, Stable: d.logs, Snapshots: d.snapshots, Transport: transport{}, RPC: p.host,
-		Start: func(c *raft.Config, m raft.FSM, l raft.LogStore, st raft.StableStore, sn raft.SnapshotStore, _ raft.Transport) (node.Consensus, error) {
-			return s.group.join(p.host, c, m, l, st, sn)
+		Start: func(c *raft.Config, m raft.FSM, l raft.LogStore, st raft.StableStore, sn raft.SnapshotStore, t raft.Transport) (node.Consensus, error) {
+			return s.group.join(p.host, c, m, l, st, sn, t)
 		},
 		Observer: p.balancer, Poll: g.AnswerAsVoter,
 		Answer:       g.AnswerAsLeader,

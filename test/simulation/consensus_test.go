@@ -38,6 +38,8 @@ type member struct {
 	stable    raft.StableStore
 	snapshots raft.SnapshotStore
 	machine   raft.BatchingFSM
+	transport node.Transport
+	contact   atomic.Int64 // Unix nanoseconds at which it last had a leader
 	led       chan<- bool
 	work      chan struct{} // capacity 1; wakes run
 	stop      chan struct{}
@@ -86,14 +88,15 @@ func failed(err error) *future {
 const termKey = "CurrentTerm" // raft's key
 
 // join starts a member on its existing disk; see node.StartConsensus.
-func (g *group) join(h *host, c *raft.Config, m raft.FSM, logs raft.LogStore, stable raft.StableStore, snapshots raft.SnapshotStore) (*member, error) {
+func (g *group) join(h *host, c *raft.Config, m raft.FSM, logs raft.LogStore, stable raft.StableStore, snapshots raft.SnapshotStore, t raft.Transport) (*member, error) {
 	p := &member{
 		group: g, host: h, stable: stable, snapshots: snapshots, led: c.NotifyCh,
-		machine: m.(raft.BatchingFSM),               //nolint:errcheck // true for every node
-		logs:    logs.(raft.CommitTrackingLogStore), //nolint:errcheck // true for every node
-		base:    &raft.SnapshotMeta{},
-		waiting: make(map[uint64]*future),
-		work:    make(chan struct{}, 1), stop: make(chan struct{}), ended: make(chan struct{}),
+		transport: t.(node.Transport),                 //nolint:errcheck // true for every node
+		machine:   m.(raft.BatchingFSM),               //nolint:errcheck // true for every node
+		logs:      logs.(raft.CommitTrackingLogStore), //nolint:errcheck // true for every node
+		base:      &raft.SnapshotMeta{},
+		waiting:   make(map[uint64]*future),
+		work:      make(chan struct{}, 1), stop: make(chan struct{}), ended: make(chan struct{}),
 	}
 	var err error
 	p.term, err = stable.GetUint64([]byte(termKey))
@@ -198,6 +201,18 @@ type appendRequest struct {
 	image               []byte
 }
 
+// size is about that on the wire, in bytes.
+func (r *appendRequest) size() int {
+	const overhead = 100
+
+	size := overhead + len(r.image)
+	for _, entry := range r.entries {
+		size += overhead + len(entry.Data)
+	}
+
+	return size
+}
+
 const resendAfter = 250 * time.Millisecond
 
 // replicate sends a peer its missing entries and retries until it has them.
@@ -223,7 +238,9 @@ func (p *member) replicate(to string) {
 		out.snapshot, out.image = p.readSnapshot()
 	}
 	message := fmt.Sprint("entries ", out.term, out.prevIndex, len(out.entries), out.commit, out.snapshot != nil)
-	p.host.send(to, message, func(at *host) { p.group.deliver(at, out) })
+	if p.host.net.fits(p.host.id, to, out.size()) {
+		p.host.send(to, message, func(at *host) { p.group.deliver(at, out) })
+	}
 	time.AfterFunc(resendAfter, func() {
 		p.group.mu.Lock()
 		defer p.group.mu.Unlock()

@@ -47,8 +47,11 @@ func (g *group) review() {
 		r := g.random.forEvent("notice", id)
 		leads := p.leads.Load()
 		leader := g.running(p.leader)
+		if p.leader != "" {
+			p.contact.Store(time.Now().UnixNano())
+		}
 		switch {
-		case leads && g.majority(g.reached(p)):
+		case leads && g.majority(g.reached(p)) && p.sendsHeartbeats():
 			led = led || !g.superseded(p)
 			g.announce(p)
 		case leads && chance(r, 50):
@@ -103,7 +106,7 @@ func (g *group) voters(next *member) []*member {
 func (g *group) elect() {
 	var fit []*member
 	for _, id := range g.ids {
-		if p := g.running(id); p != nil && g.voters(p) != nil {
+		if p := g.running(id); p != nil && g.voters(p) != nil && p.stands() {
 			fit = append(fit, p)
 		}
 	}
@@ -127,6 +130,21 @@ func (g *group) vote(next *member) {
 	next.knownCommit = make(map[string]uint64)
 	next.notify(true)
 	next.append(raft.LogNoop, nil)
+}
+
+// leader returns the id and the term of the newest leader, or "".
+func (g *group) leader() (id string, term uint64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	for _, other := range g.ids {
+		if p := g.running(other); p != nil && p.leads.Load() && p.term > term {
+			id = other
+			term = p.term
+		}
+	}
+
+	return id, term
 }
 
 // depose forces an election while the leader is healthy.

@@ -178,7 +178,7 @@ func (p *member) State() raft.RaftState {
 func (p *member) CurrentTerm() uint64    { return locked(p, func() uint64 { return p.term }) }
 func (p *member) CommitIndex() uint64    { return locked(p, func() uint64 { return p.commit }) }
 func (p *member) LastIndex() uint64      { return locked(p, func() uint64 { return p.last }) }
-func (p *member) LastContact() time.Time { return time.Time{} }
+func (p *member) LastContact() time.Time { return time.Unix(0, p.contact.Load()) }
 
 func (p *member) LeaderWithID() (raft.ServerAddress, raft.ServerID) {
 	id := locked(p, func() string { return p.leader })
@@ -207,6 +207,29 @@ func (p *member) propose(kind raft.LogType, data []byte) *future {
 		}
 	})
 }
+
+// LeadershipTransferToServer needs a voter that has the whole log.
+func (p *member) LeadershipTransferToServer(id raft.ServerID, _ raft.ServerAddress) raft.Future {
+	return locked(p, func() *future {
+		g := p.group
+		next := g.running(string(id))
+		if !p.leads.Load() || next == nil || !g.net.reaches(p.host.id, string(id)) || next.compareLog(p) < 0 || g.voters(next) == nil {
+			return failed(raft.ErrEnqueueTimeout)
+		}
+
+		p.adopt(p.term, "")
+		g.vote(next)
+
+		return failed(nil)
+	})
+}
+
+// sendsHeartbeats and stands ask the node, which may hold raft's messages back.
+func (p *member) sendsHeartbeats() bool {
+	return p.transport.AppendEntries("", "", &raft.AppendEntriesRequest{Term: p.term, LeaderCommitIndex: 1}, &raft.AppendEntriesResponse{}) == nil
+}
+
+func (p *member) stands() bool { return p.transport.RequestPreVote("", "", nil, nil) == nil }
 
 // members is the configuration, which never changes here.
 type members struct {

@@ -21,14 +21,16 @@ type network struct {
 	mu    sync.Mutex // guards what follows
 	hosts map[string]*host
 	cut   map[[2]string]bool // one way
+	mtu   map[string]int     // by host: the bytes of the largest message to or from it
 	loss  int                // percent of messages
 	slow  time.Duration      // maximum delay
+	far   time.Duration      // further delay of every message
 }
 
 const usualDelay = 2 * time.Millisecond
 
 func newNetwork(d seededRand) *network {
-	return &network{random: d, hosts: make(map[string]*host), cut: make(map[[2]string]bool), slow: usualDelay}
+	return &network{random: d, hosts: make(map[string]*host), cut: make(map[[2]string]bool), mtu: make(map[string]int), slow: usualDelay}
 }
 
 // host is one run of a peer's process.
@@ -105,6 +107,28 @@ func (n *network) heal() {
 	n.slow = usualDelay
 }
 
+func (n *network) delayAll(far time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	n.far = far
+}
+
+// narrow makes a host lose the messages of more than size bytes. 0 ends that.
+func (n *network) narrow(id string, size int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	n.mtu[id] = size
+}
+
+func (n *network) fits(from, to string, size int) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	return !slices.ContainsFunc([]int{n.mtu[from], n.mtu[to]}, func(mtu int) bool { return mtu > 0 && size > mtu })
+}
+
 // reaches reports whether two hosts run and hear each other.
 func (n *network) reaches(a, b string) bool {
 	n.mu.Lock()
@@ -126,14 +150,15 @@ func (h *host) send(to, message string, arrive func(at *host)) {
 	n.mu.Lock()
 	loss := n.loss
 	slow := n.slow
+	far := n.far
 	n.mu.Unlock()
 	copies := 1
 	if chance(r, 2) {
 		copies = 2
 	}
 	for range copies {
-		delay := between(r, 50*time.Microsecond, slow)
-		if chance(r, loss) || !n.passes(h.id, to) || !h.alive() {
+		delay := far + between(r, 50*time.Microsecond, slow)
+		if chance(r, loss) || !n.passes(h.id, to) || !n.fits(h.id, to, len(message)) || !h.alive() {
 			continue
 		}
 		time.AfterFunc(delay, func() {

@@ -31,8 +31,17 @@ func newDisk() disk {
 	return d
 }
 
-// transport is a placeholder: the simulated consensus does not use it.
+// transport carries nothing. The simulated consensus only asks whether the node would let a message pass.
 type transport struct{ node.Transport }
+
+func (transport) AppendEntries(_ raft.ServerID, _ raft.ServerAddress, _ *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	resp.Success = true
+	return nil
+}
+
+func (transport) RequestPreVote(raft.ServerID, raft.ServerAddress, *raft.RequestPreVoteRequest, *raft.RequestPreVoteResponse) error {
+	return nil
+}
 
 // peer is one peer, whether it runs or not.
 type peer struct {
@@ -106,9 +115,10 @@ func (p *peer) start() {
 func (g *group) openNode(h *host, d disk, calls *peergroup.Group, b *replicated.Balancer, o node.Observer) (orderedNode, error) {
 	opened, err := node.Open(context.Background(), node.Config{
 		ID: h.id, Logs: d.logs, Stable: d.logs, Snapshots: d.snapshots, Transport: transport{}, RPC: h,
-		Start: func(c *raft.Config, m raft.FSM, l raft.LogStore, s raft.StableStore, sn raft.SnapshotStore, _ raft.Transport) (node.Consensus, error) {
-			return g.join(h, c, m, l, s, sn)
+		Start: func(c *raft.Config, m raft.FSM, l raft.LogStore, s raft.StableStore, sn raft.SnapshotStore, t raft.Transport) (node.Consensus, error) {
+			return g.join(h, c, m, l, s, sn, t)
 		},
+		Alive:    func(id string) bool { return g.net.host(id) != nil },
 		Observer: o, Answer: calls.AnswerAsLeader, Poll: calls.AnswerAsVoter,
 		OnLeadership: func(l node.Leadership) { b.SetLeader(l.Established) },
 	})

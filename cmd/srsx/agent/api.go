@@ -50,6 +50,7 @@ func (a *agent) newAdmin() *admin.Server {
 	}
 	if g := a.backend.Fleet; g != nil {
 		cfg.Leader = g.Leader
+		cfg.LastChange = g.LastChange
 		cfg.Shared = backend.API{Fleet: g}
 	}
 	if a.backend.Raft != nil {

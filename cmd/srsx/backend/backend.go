@@ -58,6 +58,7 @@ type Fleet interface {
 
 	members() []admin.Member // may query the other peers
 	Leader() string          // empty if there is none
+	LastChange() (leader, reason string)
 	ForceLeave(ctx context.Context, name string) error
 }
 

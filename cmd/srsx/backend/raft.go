@@ -70,6 +70,12 @@ func (g *Raft) RunBalancer(ctx context.Context) { g.balancer.Run(ctx, g.Peer) }
 // Leader returns the leader's name, or "" if there is none.
 func (g *Raft) Leader() string { return g.NameOf(g.Status().Leader) }
 
+// LastChange returns the leader's name, and why the one before has gone.
+func (g *Raft) LastChange() (leader, reason string) {
+	change := g.Peer.LastChange()
+	return g.NameOf(change.Leader), change.Reason
+}
+
 func (g *Raft) live() []group.Member { return fromGossip(g.Alive()) }
 
 func (g *Raft) known() []group.Member {

@@ -170,6 +170,9 @@ func (g *Redis) Leader() string {
 	return ""
 }
 
+// LastChange returns the leader's name, and the only way to become one.
+func (g *Redis) LastChange() (leader, reason string) { return g.Leader(), redislog.LeaseFree }
+
 func (g *Redis) live() []group.Member {
 	return slices.DeleteFunc(g.withLease(), func(m group.Member) bool { return m.ID == g.id })
 }

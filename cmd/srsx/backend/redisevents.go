@@ -58,7 +58,7 @@ func (e *redisEvents) observe(ctx context.Context, peers []redislog.Peer) {
 		if p.Leads && p.ID != e.leader {
 			e.leader = p.ID
 			if p.ID != e.self { // the node logs its own leadership
-				e.log.InfoContext(ctx, "leadership changed", "leader", p.Name, "leads", false)
+				e.log.InfoContext(ctx, "leadership changed", "leader", p.Name, "leads", false, "reason", redislog.LeaseFree)
 			}
 		}
 	}

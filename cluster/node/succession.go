@@ -1,0 +1,129 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"srsx/cluster/internal/async"
+)
+
+// Only a leader knows why it has left its office, so the other peers ask it.
+
+// Change is a change of the leader.
+type Change struct {
+	Leadership
+
+	Reason string // why the leader before has gone; empty for the first that this peer knows
+}
+
+// succession remembers the changes of the leader.
+type succession struct {
+	own    atomic.Pointer[Change] // why this peer last left the office, with that term
+	latest atomic.Pointer[Change]
+}
+
+func (s *succession) note(term uint64, reason string) {
+	s.own.Store(&Change{Leadership{Term: term}, reason})
+}
+
+func (s *succession) reasonOf(term uint64) string {
+	if own := s.own.Load(); own != nil && own.Term == term {
+		return own.Reason
+	}
+
+	return ""
+}
+
+func (s *succession) handleWhyLeft(_ context.Context, _ string, request []byte) ([]byte, error) {
+	return []byte(s.reasonOf((&decoder{rest: request}).uvarint())), nil
+}
+
+// LastChange returns the leader, once this peer knows why it has changed.
+func (n *Node) LastChange() Change { return *n.succession.latest.Load() }
+
+// logChanges logs each change of the leader, with its reason.
+func (n *Node) logChanges(ctx context.Context) {
+	var last, former Leadership // former had a leader
+
+	for {
+		l, _, err := n.leaders.await(ctx, func(l Leadership) bool { return l != last })
+		if err != nil {
+			return
+		}
+		last = l
+
+		level := slog.LevelDebug // the election is not over
+		change := Change{Leadership: l}
+		if l.Leader != "" && (l.Leader != n.config.ID || l.Established) {
+			level = slog.LevelInfo
+			change.Reason = n.whyLeft(ctx, former, l)
+			former = l
+		}
+		if l.Leader == "" || level == slog.LevelInfo {
+			n.succession.latest.Store(&change)
+		}
+
+		n.log.Log(ctx, level, "leadership changed",
+			"leader", n.config.name(l.Leader), "term", l.Term, "established", l.Established, "reason", change.Reason)
+		if l.Established {
+			n.watchOffice(ctx, l)
+		}
+	}
+}
+
+// watchOffice returns when this peer's term has ended, and notes why. It wakes up together with the heartbeats.
+func (n *Node) watchOffice(ctx context.Context, office Leadership) {
+	lease := n.config.scale(leaseTimeout)
+	reason := fmt.Sprintf("no majority answered it for %s", lease)
+
+	var pause time.Duration
+	var pausedAt time.Time
+	for current := office; current == office && ctx.Err() == nil; {
+		began := time.Now()
+		waiting, cancel := context.WithTimeout(ctx, async.UntilNext(n.transport.heartbeatInterval()))
+		current, _, _ = n.leaders.await(waiting, func(l Leadership) bool { return l != office })
+		cancel()
+
+		if took := time.Since(began); took > lease*3/4 {
+			pause = took
+			pausedAt = time.Now()
+		}
+	}
+
+	if time.Since(pausedAt) < 4*lease {
+		reason = fmt.Sprintf("its process did not run for %s, and its lease is %s", pause.Round(100*time.Millisecond), lease)
+	}
+	if n.available.fenced.Load() || n.WriteError() != nil {
+		reason = "its disk hangs or refuses writes"
+	}
+	if n.succession.reasonOf(office.Term) == "" {
+		n.succession.note(office.Term, reason)
+	}
+}
+
+func (n *Node) whyLeft(ctx context.Context, former, next Leadership) string {
+	if former.Leader == "" || former.Term == next.Term { // this peer had only lost sight of it
+		return ""
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, n.config.scale(positionTimeout))
+	defer cancel()
+
+	reason := n.succession.reasonOf(former.Term)
+	if former.Leader != n.config.ID {
+		reply, _ := n.config.RPC.Call(ctx, former.Leader, kindWhyLeft, appendUvarints(nil, former.Term)) // 0.5.0 has no answer
+		reason = string(reply)
+	}
+
+	switch {
+	case reason != "":
+		return n.config.name(former.Leader) + " stopped leading: " + reason
+	case n.failover.endorsements.isDead(former.Leader, former.Term):
+		return "the process of " + n.config.name(former.Leader) + " has ended"
+	default:
+		return n.config.name(former.Leader) + " stopped leading, and has not said why: see its log, or check its host and network"
+	}
+}
