@@ -82,6 +82,18 @@ func mutations() map[string]mutation {
 			"proxy/session/recovery/targets.go", "role == proxy.Joining && s.Request.Movable", "false",
 			during("a move fails"), "a client was cut",
 		},
+		"a refused encoder's next attempt goes elsewhere": {
+			"proxy/origin/health/monitor.go", "const maxRefusers = 3", "const maxRefusers = 0",
+			during("refuses every encoder"), "keep returning",
+		},
+		"running sessions show a silent port": {
+			"proxy/origin/health/record.go", "(e.Traffic.Stalls && !e.Traffic.Flows)", "false",
+			during("law 5: a port goes silent"), "pause",
+		},
+		"a leader whose entries do not pass gives way": {
+			"cluster/node/fitness.go", "n.transport.abandonedTerm.Store(term)", "",
+			during("loses large packets"), "the majority places no stream",
+		},
 		"a report renews the lease": {
 			"lb/replicated/leases.go", "l.runs.Hear(runID(h), true, now.Add(l.ttl))\n\tl.latest", "l.latest",
 			simulated(), " though a session is on it: peer lost",

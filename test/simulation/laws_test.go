@@ -27,7 +27,7 @@ func TestLaws(t *testing.T) {
 	}
 
 	for day := *first; day < *first+*days; day++ {
-		if s := playDay(t, day); len(s.violations) > 0 {
+		if s := playDay(t, day, uselessOperations()...); len(s.violations) > 0 {
 			t.Errorf("%s\nAgain: go test ./test/simulation -run TestLaws -v -operation=%q -seed %d", s.violations[0], *only, day)
 			t.Log(strings.Join(s.trace, "\n")) // the order of goroutines may differ in a replay
 		}
@@ -44,7 +44,7 @@ func TestMovesKeepRoomForClientsOnTheirWay(t *testing.T) { repeatDays(t, 12, 554
 // In this seed, an origin restarts under all streams, and fails under two of them 8 s later.
 func TestCrashCountsOnlyAgainstStreamsOfThatProcess(t *testing.T) { repeatDays(t, 20, 4399) }
 
-// repeatDays plays each seed several times, because the order of goroutines varies.
+// repeatDays plays each seed several times, because the order of goroutines varies. Further operations would change what a seed draws.
 func repeatDays(t *testing.T, times int, seeds ...uint64) {
 	t.Helper()
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // see play
@@ -56,11 +56,12 @@ func repeatDays(t *testing.T, times int, seeds ...uint64) {
 	}
 }
 
-func playDay(t *testing.T, seed uint64) (s *site) {
+func playDay(t *testing.T, seed uint64, further ...operation) (s *site) {
 	t.Helper()
 
 	synctest.Test(t, func(*testing.T) {
 		s = newSite(seed)
+		s.operations = append(operations(), further...)
 		s.play()
 	})
 
@@ -70,9 +71,9 @@ func playDay(t *testing.T, seed uint64) (s *site) {
 func replayDay(t *testing.T) {
 	t.Helper()
 
-	s := playDay(t, *seed)
+	s := playDay(t, *seed, uselessOperations()...)
 	for run := 1; run < replays && len(s.violations) == 0; run++ {
-		s = playDay(t, *seed)
+		s = playDay(t, *seed, uselessOperations()...)
 	}
 
 	t.Logf("%d peers, limit %d\n%s", len(s.peers), s.limit, strings.Join(s.trace, "\n"))
@@ -84,7 +85,7 @@ func replayDay(t *testing.T) {
 // operate carries out one operation, which must keep its own promise. Half of the days go on with two
 // operations at once. Those may cut clients, but must keep the limits and leave no harm behind.
 func (s *site) operate(r *rand.Rand) {
-	all := slices.DeleteFunc(operations(), func(o operation) bool { return !strings.Contains(o.name, *only) })
+	all := slices.DeleteFunc(slices.Clone(s.operations), func(o operation) bool { return !strings.Contains(o.name, *only) })
 	alone := all[r.IntN(len(all))]
 
 	time.Sleep(between(r, 2*time.Second, 4*time.Second))

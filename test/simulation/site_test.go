@@ -18,6 +18,8 @@ type site struct {
 	peers  []*sitePeer
 	began  time.Time
 
+	operations []operation // from which it draws
+
 	limit     int  // of each server's connections
 	isStated  bool // the peers know the limit
 	isChaotic bool // several operations run at once

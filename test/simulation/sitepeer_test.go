@@ -11,6 +11,7 @@ import (
 	"srsx/lb/replicated"
 	"srsx/proxy"
 	"srsx/proxy/origin/health"
+	"srsx/proxy/origin/srs"
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
@@ -51,7 +52,8 @@ func (p *sitePeer) start() {
 	r.node = ordered.Node
 	r.router = routing.New(r.balancer, routing.Config{
 		Dial: line.dial, CheckInterval: time.Second, PublisherGrace: 5 * time.Second, PublishedElsewhere: p.publishedElsewhere,
-		Limits: ratelimit.Limits{PlacementRatePerClient: -1, SessionRatePerClient: -1},
+		BeforeDial: srs.NewNamer(line, line).BeforeDial,
+		Limits:     ratelimit.Limits{PlacementRatePerClient: -1, SessionRatePerClient: -1},
 	})
 
 	ctx, stop := context.WithCancel(context.Background())

@@ -17,15 +17,20 @@ type server struct {
 
 	host string
 
-	isDead    bool
-	isStalled bool // the kernel accepts connections, and nothing else happens
-	isMute    bool // it passes its checks, and answers no request for a stream
+	isDead     bool
+	isStalled  bool   // the kernel accepts connections, and nothing else happens
+	isMute     bool   // it passes its checks, and answers no request for a stream
+	isRefusing bool   // it cannot reach its hook, and turns every encoder away
+	silentPort string // nothing passes there, while its other ports work
 
 	sockets    []*socket
 	publishers map[lb.Stream]*link
+	named      map[string]bool // the streams that it has heard of by RTMP
 }
 
 const heartbeatInterval = 9 * time.Second
+
+const rtmpPort, httpPort, apiPort = "1935", "8080", "1985"
 
 // startServer starts a process at a host, unless one runs there. An empty id gives it a new one.
 func (s *site) startServer(host string, id lb.OriginID) {
@@ -44,9 +49,10 @@ func (s *site) startServer(host string, id lb.OriginID) {
 		id = lb.OriginID(fmt.Sprint(host, ".", s.processes))
 	}
 
-	started := &server{host: host, publishers: make(map[lb.Stream]*link), Origin: lb.Origin{
+	started := &server{host: host, publishers: make(map[lb.Stream]*link), named: make(map[string]bool), Origin: lb.Origin{
 		ID: id, Incarnation: lb.Incarnation{Server: string(id), PID: strconv.Itoa(s.processes)}, IP: host, DeviceID: host,
-		Weight: lb.DefaultWeight, Endpoints: lb.Endpoints{RTMP: []string{host + ":1935"}, API: []string{host + ":1985"}},
+		Weight:    lb.DefaultWeight,
+		Endpoints: lb.Endpoints{RTMP: []string{host + ":" + rtmpPort}, HTTP: []string{host + ":" + httpPort}, API: []string{host + ":" + apiPort}},
 	}}
 
 	s.logf("%s starts", id)
@@ -133,26 +139,39 @@ func (s *site) latency(o *server) time.Duration {
 	return time.Millisecond + time.Duration(load*load*load*load*float64(300*time.Millisecond))
 }
 
+// accept counts a new connection. Those that a peer has given up before their request count no longer, because it
+// has reset them.
+func (s *site) accept(c *socket) {
+	o := c.server
+	o.sockets = append(o.sockets, c)
+
+	var open []string
+	for _, other := range o.sockets {
+		if other.link != nil && (other.link.isAdmitted || other.err == nil) {
+			open = append(open, other.link.String())
+		} else if other.err == nil && other.from.alive() {
+			open = append(open, other.from.id+" at "+other.port)
+		}
+	}
+
+	if len(open) > s.limit {
+		s.logf("%s has %q", o.ID, open)
+		s.violated("law 2: %s is beyond its limit", o.ID)
+	}
+}
+
 // admit takes the request of a link, or closes its socket.
 func (s *site) admit(l *link) {
 	o := l.server
 
-	clients := []string{l.String()}
-	for _, other := range o.sockets {
-		if other.link != nil && other.link.isAdmitted {
-			clients = append(clients, other.link.String())
-		}
+	name := l.user.stream.Name
+	if l.user.role == flvViewer && !o.named[name] {
+		s.violated("%s writes the HLS of %s under a wrong name", o.ID, name)
 	}
+	o.named[name] = true
 
-	if checks := len(s.peers); len(clients)+checks > s.limit {
-		s.logf("%s has %q", o.ID, clients)
-		s.violated("law 2: %s is beyond its limit", o.ID)
-		l.reset()
-
-		return
-	}
-
-	if l.user.role == encoder && o.publishers[l.user.stream] != nil {
+	if l.user.role == encoder && (o.publishers[l.user.stream] != nil || o.isRefusing || l.user.hasWrongKey) {
+		s.deliver(l.socket, func() { l.fail(errTurnedAway) })
 		l.reset()
 		return
 	}

@@ -1,16 +1,19 @@
 package simulation
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"syscall"
 	"time"
 
 	"srsx/lb"
 	"srsx/lb/jobs"
+	"srsx/proxy/origin/kind"
 )
 
 // line connects one run of a peer to the servers.
@@ -23,10 +26,10 @@ func (l line) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	const retransmission = time.Second
 
 	s := l.site
-	to, _, _ := net.SplitHostPort(addr)
+	to, port, _ := net.SplitHostPort(addr)
 
 	pause(ctx, between(s.random.forEvent(l.from.id, to), 100*time.Microsecond, time.Millisecond))
-	for !s.net.passes(l.from.id, to) && ctx.Err() == nil {
+	for !l.reaches(to, port) && ctx.Err() == nil {
 		pause(ctx, retransmission)
 	}
 
@@ -42,10 +45,25 @@ func (l line) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
 	}
 
-	c := &socket{line: l, server: o, readable: make(chan struct{}, 1)}
-	o.sockets = append(o.sockets, c)
+	c := &socket{line: l, server: o, port: port, readable: make(chan struct{}, 1)}
+	s.accept(c)
 
 	return c, nil
+}
+
+func (l line) reaches(host, port string) (isOpen bool) {
+	l.site.locked(func() { isOpen = l.site.serverAt(host).silentPort != port })
+
+	return isOpen && l.site.net.passes(l.from.id, host)
+}
+
+// DialForCheck and Await give the namer an SRS 7.0.18.
+func (l line) DialForCheck(ctx context.Context, addr string) (net.Conn, error) {
+	return l.dial(ctx, "tcp", addr)
+}
+
+func (line) Await(context.Context, lb.Origin) kind.Profile {
+	return kind.Profile{Dialect: kind.Dialect{MisnamesFiles: true}}
 }
 
 // serverID stands for a request to a server's API.
@@ -62,13 +80,15 @@ func (l line) serverID(ctx context.Context, o lb.Origin) (string, error) {
 	return string(c.server.ID), c.awaitAnswer(ctx)
 }
 
-// socket is a peer's end of a TCP connection. The server behind it speaks enough RTMP for health checks.
+// socket is a peer's end of a TCP connection. The server behind it speaks enough RTMP and HTTP for
+// health checks and announcements.
 // site.mu guards what may change.
 type socket struct {
 	net.Conn // nil; unused methods panic
 	line
 
 	server     *server
+	port       string
 	link       *link // nil for a check
 	isReleased bool  // by the server
 
@@ -89,10 +109,35 @@ func (c *socket) Write(b []byte) (int, error) {
 		answer[0] = b[0]
 	}
 
-	c.request(func() { c.receive(answer) })
+	if bytes.HasPrefix(b, []byte("GET ")) {
+		answer = []byte("HTTP/1.1 204 No Content\r\n\r\n")
+	}
+
+	name := announcement.FindSubmatch(b)
+	if name != nil {
+		answer = []byte("\x03\x00\x00\x00\x00\x00\x14\x14\x00\x00\x00\x00" + "\x02\x00\x07_result\x00\x40\x08\x00\x00\x00\x00\x00\x00\x05")
+	}
+
+	c.request(func() {
+		if name != nil {
+			c.server.named[string(name[1])] = true
+		}
+		c.receive(answer)
+	})
 
 	return len(b), nil
 }
+
+var announcement = regexp.MustCompile(`(?s)FCPublish.*(s\d+)$`)
+
+// CloseWrite makes the server close its end.
+func (c *socket) CloseWrite() error {
+	c.request(c.reset)
+	return nil
+}
+
+func (*socket) SetReadDeadline(time.Time) error  { return nil }
+func (*socket) SetWriteDeadline(time.Time) error { return nil }
 
 // request makes the server do something, when it gets to it.
 func (c *socket) request(handle func()) {
@@ -178,7 +223,9 @@ func (c *socket) reset() {
 
 // carries reports whether bytes pass now.
 func (c *socket) carries() bool {
-	return (c.server.isDead || !c.server.isStalled) && c.site.net.passes(c.from.id, c.server.host)
+	isHeld := c.server.isStalled || c.server.silentPort == c.port
+
+	return (c.server.isDead || !isHeld) && c.site.net.passes(c.from.id, c.server.host)
 }
 
 // delivery is something that waits in the buffers of a socket.

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/netip"
@@ -14,6 +15,8 @@ import (
 	"srsx/proxy/session/failover"
 	"srsx/proxy/session/follow"
 )
+
+var errTurnedAway = errors.New("the server has turned the encoder away")
 
 type role int
 
@@ -34,6 +37,9 @@ type user struct {
 	name   string
 	role   role
 	stream lb.Stream
+
+	hasWrongKey bool
+	shuns       string // a peer
 
 	peer    string    // of its latest session
 	mediaAt time.Time // when media last passed between it and a server
@@ -56,7 +62,7 @@ func (u *user) run(ctx context.Context) {
 
 	for pause(ctx, between(r, time.Second, 2*time.Second)) {
 		at := u.site.anyPeer(r)
-		if at == nil {
+		if at == nil || at.host.id == u.shuns {
 			continue
 		}
 
@@ -74,10 +80,16 @@ func (u *user) connect(ctx context.Context, at *run) (err error) {
 	defer end(nil)
 
 	began := time.Now()
-	session, err := at.router.Open(ctx, proxy.Request{
+	request := proxy.Request{
 		Stream: u.stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: u.role == encoder, Movable: true,
 		Client: netip.MustParseAddrPort("127.0.0.1:1"),
-	})
+	}
+	if u.role == flvViewer {
+		request.Protocol = lb.HTTP
+		request.Kind = "flv"
+	}
+
+	session, err := at.router.Open(ctx, request)
 	if err != nil {
 		u.site.locked(func() { u.slowestRefusal = max(u.slowestRefusal, time.Since(began)) })
 		return err
@@ -143,6 +155,9 @@ func (v *visit) request(ctx context.Context, session proxy.Session) (*link, erro
 	defer cancel()
 
 	err = c.awaitAnswer(ctx)
+	if errors.Is(err, errTurnedAway) {
+		err = fmt.Errorf("%w: %w", proxy.ErrOriginClosed, proxy.ErrRefused)
+	}
 	if err != nil {
 		l.Close()
 		return nil, err
