@@ -52,14 +52,13 @@ func (s Saved) Restore(ctx context.Context) {
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
-	defer cancel()
-
 	var probing sync.WaitGroup
 	for _, origin := range file.Origins {
 		probing.Go(func() {
+			probe := func(ctx context.Context) error { return s.Kinds.Probe(ctx, origin) }
+
 			_, isKnown := s.Balancer.Origin(origin.ID)
-			if !isKnown && s.Kinds.Probe(ctx, origin) == nil {
+			if !isKnown && jobs.Attempt(ctx, restoreTimeout, probe) == nil {
 				_ = s.Balancer.Register(ctx, lb.Registration{Origin: origin}) // its heartbeat reports a refusal
 			}
 		})
