@@ -40,6 +40,21 @@ func (m *Monitor) Ping(ctx context.Context, o *lb.Origin) <-chan struct{} {
 	return p.next
 }
 
+// answersNextPing waits for a round, and reports whether it has passed.
+func (m *Monitor) answersNextPing(ctx context.Context, o *lb.Origin) bool {
+	m.pingMu.Lock()
+	round := m.scheduleLocked(ctx, o).next
+	m.pingMu.Unlock()
+
+	select {
+	case <-round:
+		isFailing, _ := m.Status(o)
+		return !isFailing
+	case <-ctx.Done():
+		return false
+	}
+}
+
 // Watch starts a round for each origin in use, by its [MainPort], and closes the connections to the others.
 func (m *Monitor) Watch(ctx context.Context, inUse map[Key]lb.Origin) {
 	m.pingMu.Lock()

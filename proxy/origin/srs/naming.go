@@ -3,6 +3,7 @@ package srs
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/inet/urltext"
 	"srsx/proxy/lru"
@@ -19,6 +21,7 @@ import (
 
 const (
 	stepTimeout = time.Second
+	dialTimeout = 3 * stepTimeout / 2 // outlasts one lost SYN
 	// announcementTTL is short, because SRS forgets a stream without clients within seconds. Until
 	// then the first viewer keeps the stream for the others.
 	announcementTTL = time.Second
@@ -55,8 +58,8 @@ func NewNamer(profiles kind.Profiles, dialer Dialer) *Namer {
 	return &Namer{profiles: profiles, dialer: dialer, announced: lru.New[announcement, time.Time](maxRemembered)}
 }
 
-// BeforeDial holds a viewer until the origin has heard the name, or fails when ctx ends. The announcement uses the
-// viewer's seat, and its connection is gone before the viewer's own is opened.
+// BeforeDial holds a viewer until the origin has heard the name, or fails when ctx ends or the dial times out.
+// The announcement uses the viewer's seat, and its connection is gone before the viewer's own is opened.
 func (n *Namer) BeforeDial(ctx context.Context, o lb.Origin, r proxy.Request) error {
 	isLiveBody := r.Protocol == lb.HTTP && r.Movable && r.Kind != "hls"
 	if !isLiveBody || len(o.Endpoints.RTMP) == 0 || len(o.Endpoints.HTTP) == 0 || !n.profiles.Await(ctx, o).MisnamesFiles {
@@ -74,34 +77,47 @@ func (n *Namer) BeforeDial(ctx context.Context, o lb.Origin, r proxy.Request) er
 			return nil
 		}
 
-		_, _, _ = n.sending.Do(fmt.Sprint(a), func() (any, error) {
-			_ = a.send(ctx, n.dialer, o.Endpoints.RTMP[0]) // after a refusal, the viewer goes ahead as without a proxy
-			if ctx.Err() == nil {
-				n.announced.Add(a, time.Now())
-			}
-
-			return nil, nil
-		})
+		_, err, _ := n.sending.Do(fmt.Sprint(a), func() (any, error) { return nil, n.announce(ctx, a, o.Endpoints.RTMP[0]) })
+		if err != nil {
+			return fmt.Errorf("dial origin %s: %w: %w", o.Name(), proxy.ErrUnreachable, err)
+		}
 	}
 
 	return fmt.Errorf("announce the stream at %s: %w", o.Name(), context.Cause(ctx))
 }
 
-// send starts as an encoder does. SRS has created the stream when it answers FCPublish, and has freed the seat when
-// it closes the connection.
-func (a announcement) send(ctx context.Context, dialer Dialer, endpoint string) error {
-	dialing, cancel := context.WithTimeout(ctx, stepTimeout) // the kernel answers for a busy SRS too
-	defer cancel()
+// announce fails only if the origin's host does not answer. After a refusal, the viewer goes ahead as without a proxy.
+func (n *Namer) announce(ctx context.Context, a announcement, endpoint string) error {
+	var tcp net.Conn
+	err := jobs.Attempt(ctx, dialTimeout, func(ctx context.Context) (err error) { // the kernel answers for a busy SRS too
+		tcp, err = n.dialer.DialForCheck(ctx, endpoint)
+		return err
+	})
+	if err == nil {
+		_ = a.send(ctx, tcp)
+	}
 
-	tcp, err := dialer.DialForCheck(dialing, endpoint)
-	if err != nil {
+	if ctx.Err() != nil {
+		return nil //nolint:nilerr // this viewer has left, and another one tries again
+	}
+
+	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 		return err
 	}
+
+	n.announced.Add(a, time.Now())
+
+	return nil
+}
+
+// send starts as an encoder does. SRS has created the stream when it answers FCPublish, and has freed the seat when
+// it closes the connection.
+func (a announcement) send(ctx context.Context, tcp net.Conn) error {
 	defer tcp.Close()
 	defer context.AfterFunc(ctx, func() { _ = tcp.Close() })()
 
 	conn := rtmpwire.NewConn(tcp, stepTimeout)
-	err = rtmpwire.Connect(conn)
+	err := rtmpwire.Connect(conn)
 	if err != nil {
 		return err
 	}
