@@ -196,11 +196,17 @@ func (r *room) endShow() {
 	r.primary().stop()
 	r.watch()
 
+	first := "/live/" + r.primary().firstSegment() + "?key="
+	last := r.guests[len(r.guests)-1]
+	r.follow(last, first+last.key) // a cache may keep it for a moment
+
 	r.encoder.Stop()
 	r.encoder = nil
 	waittest.Eventually(r.t, "the show's end", func() bool { return !r.placement().Publishing })
 
-	r.play(r.invite())
+	late := r.invite()
+	r.follow(late, first+late.key)
+	r.play(late)
 	r.guessNames()
 	r.guests = r.guests[:len(r.guests)-1] // each guest makes the test longer
 	r.revokeOne()

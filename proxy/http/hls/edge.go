@@ -28,7 +28,10 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 			return err
 		}
 	}
-	if r.IsRecording { // it is long, and its query may select a part
+	// A recording is long, and its query may select a part. A cached file cannot tell that its show has just ended,
+	// so a guessed name goes upstream, unless the viewer's playlist has no links.
+	isGuessInShow := r.resource.guess && r.IsGuarded() && !r.Session.Unlinked.Load()
+	if r.IsRecording || isGuessInShow {
 		return r.bypassCache(w)
 	}
 
