@@ -121,7 +121,7 @@ func (f *failover) watchLeader(ctx context.Context) {
 		leader, changed := f.leaders.get()
 		var promoted <-chan time.Time // raft does not report a change of suffrage
 		if !hasSuffrage(f.raft, f.self, raft.Voter) {
-			promoted = time.After(async.UntilNext(f.scale(renewInterval)))
+			promoted = time.After(async.UntilNext(renewInterval))
 		} else if leader.Leader != "" && leader.Leader != f.self {
 			watch, done := cancelOn(ctx, changed, errLeaderChanged)
 			died := f.processes.AwaitDeath(watch, leader.Leader) == nil && watch.Err() == nil

@@ -45,12 +45,13 @@ func (n *Node) watchFitness(ctx context.Context) {
 		}
 
 		wasSlow := n.proposer.wasSlow.Swap(false) && n.leaders.isLeader()
-		if !wasSlow && n.lagging(voters, maxLag) == "" && !n.transport.isUnfit.Load() {
+		losesEntries := n.lagging(voters, maxLag) != "" || n.transport.isUnfit.Load()
+		if !wasSlow && !losesEntries {
 			pause.Reset()
 			continue
 		}
 
-		n.giveWayIfUnfit(ctx)
+		n.giveWayIfUnfit(ctx, losesEntries)
 		async.Sleep(ctx, pause.Next())
 	}
 }
@@ -59,7 +60,7 @@ func (n *Node) watchFitness(ctx context.Context) {
 type progress struct {
 	last   uint64    // its last entry
 	target uint64    // the leader's last entry at the time since
-	since  time.Time // when it last reached its target, or did not run
+	since  time.Time // when it last reached its target, or could not be reached at all
 }
 
 func (n *Node) followVoters(ctx context.Context, voters map[string]progress) {
@@ -78,7 +79,8 @@ func (n *Node) followVoters(ctx context.Context, voters map[string]progress) {
 			p.last = position.Last
 		}
 
-		if p.last >= p.target || !n.config.Alive(voter.ID) {
+		// A voter behind a firewall gets no heartbeats either. That says nothing about the leader.
+		if p.last >= p.target || !n.config.Alive(voter.ID) || !n.transport.hears(voter.ID) {
 			p.target = last
 			p.since = time.Now()
 		}
@@ -98,14 +100,14 @@ func (n *Node) lagging(voters map[string]progress, limit time.Duration) string {
 	return strings.Join(names, ", ")
 }
 
-func (n *Node) giveWayIfUnfit(ctx context.Context) {
+func (n *Node) giveWayIfUnfit(ctx context.Context, losesEntries bool) {
 	term := n.raft.CurrentTerm()
 	voters := votersOf(n.raft)
 	others := slices.DeleteFunc(slices.Clone(voters), func(s Server) bool { return s.ID == n.config.ID || !n.config.Alive(s.ID) })
 
 	own, write := n.runTrial(ctx)
 	isCutOff := own.reached <= len(voters)/2 && len(others) > len(voters)/2
-	better := n.findBetter(ctx, own, others)
+	better := n.findBetter(ctx, own, others, losesEntries)
 	n.transport.isUnfit.Store(isCutOff || better != "")
 
 	if !n.transport.isUnfit.Load() || !n.transport.replicatesTo(raft.ServerID(n.config.ID), term) || ctx.Err() != nil {
@@ -143,7 +145,8 @@ func (n *Node) warnUnfit(ctx context.Context, reason string) {
 }
 
 // findBetter returns a voter that beats this peer, or "". It must do so twice, so that one slow write decides nothing.
-func (n *Node) findBetter(ctx context.Context, own trial, others []Server) string {
+// To reach more voters counts only if this peer loses entries: one firewall must not move the lead.
+func (n *Node) findBetter(ctx context.Context, own trial, others []Server, losesEntries bool) string {
 	total := len(votersOf(n.raft))
 	if own.reached <= total/2 || !(trial{reached: total}).beats(own) {
 		return ""
@@ -158,6 +161,9 @@ func (n *Node) findBetter(ctx context.Context, own trial, others []Server) strin
 		theirs := trial{took: time.Duration(d.uvarint()), reached: own.reached}
 		if len(d.rest) > 0 { // 0.5.0 tells only the time of its last writes
 			theirs.reached = int(d.uvarint())
+		}
+		if !losesEntries {
+			theirs.reached = min(theirs.reached, own.reached)
 		}
 		if err != nil || d.end() != nil || !theirs.beats(own) {
 			continue
