@@ -57,11 +57,15 @@ func agreeablePeer(stop func()) *httptest.Server {
 func TestEveryCommandPrintsJSON(t *testing.T) {
 	host, port, _ := net.SplitHostPort(redistest.Start(t).Addr)
 	t.Chdir(t.TempDir())
+	if err := os.WriteFile("srs.conf", []byte("listen 1935;\nvhost __defaultVhost__ {}\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
 	arguments := map[string]string{
 		"channel inspect": "live/a", "channel switch": "live/a auto", "channel add": "live/a in/a -no-try", "channel remove": "live/a",
 		"agent": "-check", "origin drain": "a -wait", "origin weight": "a 1", "placement move": "live/a -to a", "monitor": "-count 1",
 		"tls cert create": "-node a", "tls inspect": "a.pem", "completion": "bash", "tls list": ".", "snapshot list": ".",
-		"config apply": os.DevNull, "config diff": os.DevNull, "config show": "1", "config rollback": "1",
+		"config apply": os.DevNull, "config diff": os.DevNull, "config show": "1", "config rollback": "1", "adopt": "srs.conf",
 		"migrate": "-from redis -to raft -once -redis-host " + host + " -redis-port " + port,
 	}
 	eachCommand("", command.NewApp(command.Process{}, commands(command.Process{})).Commands, func(path string, c *cli.Command) {
