@@ -73,10 +73,10 @@ func TestRebalanceFillsANewOriginAndKeepsThePlayers(t *testing.T) {
 
 func TestCapacityUsesTheConfiguredLimits(t *testing.T) {
 	t.Parallel()
-	p := agenttest.Start(t, agenttest.Options{Config: "origin-max-connections: 100\norigins: [{id: small, max_connections: 20, labels: [tiny]}]"})
+	p := agenttest.Start(t, agenttest.Options{Config: "origin-max-connections: 200\norigins: [{id: small, max_connections: 40, labels: [tiny]}]"})
 	p.StartOrigin(t, origintest.Config{Server: "small"})
 	p.Publish(t, "cam")
-	for range 14 {
+	for range 29 { // under 90 % of the room, from which the leader would move the stream
 		p.Play(t, "cam")
 	}
 	p.StartOrigin(t, origintest.Config{Server: "large", Summary: origintest.Summaries(0.2)})
@@ -85,7 +85,7 @@ func TestCapacityUsesTheConfiguredLimits(t *testing.T) {
 		t.Error("a pool can lose its only origin")
 	}
 	requireIn(t, output(t, p, "capacity", "-format", "short"), "* 2 1 20% cpu", "tiny 1 1 75% connections no 100%")
-	requireIn(t, output(t, p, "capacity", "-origins", "-format", "short"), "small up 1 75% connections - 15 of 20", "large up 0 20% cpu 20%")
+	requireIn(t, output(t, p, "capacity", "-origins", "-format", "short"), "small up 1 75% connections - 30 of 40", "large up 0 20% cpu 20%")
 	requireIn(t, output(t, p, "placement", "explain", "live/next", "-format", "short"),
 		"would go to large", "small is busier than the others (connections at 75%)")
 }
