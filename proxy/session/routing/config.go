@@ -67,7 +67,7 @@ type Config struct {
 	// ConfirmAddress runs before a publisher dials an origin, and reports whether the origin's address may have
 	// changed meanwhile. It must have a timeout. Optional.
 	ConfirmAddress func(ctx context.Context, origin lb.Origin) bool
-	// BeforeDial runs when a session has its seat at an origin, which it may use for one connection. Optional.
+	// BeforeDial runs when a session of HTTP has its seat at an origin, and may use that for one connection. Optional.
 	BeforeDial func(ctx context.Context, origin lb.Origin, r proxy.Request) error
 	// ProbeSRT returns nil if an SRT endpoint answers. Optional.
 	ProbeSRT func(ctx context.Context, endpoint string) error

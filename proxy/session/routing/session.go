@@ -103,8 +103,8 @@ func (s *session) Dial(ctx context.Context) (net.Conn, error) {
 // dial connects to an origin, and prepares that for the session's request.
 func (s *session) dial(ctx context.Context, origin lb.Origin) (net.Conn, error) {
 	err := s.takeSeat(ctx, origin)
-	if prepare := s.connector.config.BeforeDial; err == nil && prepare != nil {
-		err = prepare(ctx, origin, s.Request)
+	if err == nil {
+		err = s.prepareDial(ctx, origin)
 	}
 	if err != nil {
 		return nil, err
@@ -118,6 +118,22 @@ func (s *session) dial(ctx context.Context, origin lb.Origin) (net.Conn, error) 
 	s.arriveAt(ctx, origin)
 
 	return conn, nil
+}
+
+// prepareDial leaves the dial its time. A dial that starts too late would count against a healthy origin.
+func (s *session) prepareDial(ctx context.Context, origin lb.Origin) error {
+	config := &s.connector.config
+	if config.BeforeDial == nil || s.Request.Protocol != lb.HTTP {
+		return nil
+	}
+
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-config.dialTimeout()))
+		defer cancel()
+	}
+
+	return config.BeforeDial(ctx, origin, s.Request)
 }
 
 // arriveAt must precede the media that a publisher sends to an origin.
