@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"srsx/fsm"
@@ -106,10 +107,7 @@ func (g *registry) originStatus(o lb.Origin) lb.OriginStatus {
 	}
 
 	if node := g.log.node.Load(); node != nil {
-		id := o.ID // what the callback uses goes to the heap, and HLS comes here for each request
-		var streams int
-		(*node).View(func(s *fsm.State) { streams = s.StreamsOn(id) })
-		status.Streams = streams
+		status.Streams = countStreams(*node, o.ID)
 
 		if o.HasDeadline() { // by this peer's clock, as Drain takes it
 			status.DrainUntil = o.DrainUntil.Add(-logAhead(*node))
@@ -117,4 +115,29 @@ func (g *registry) originStatus(o lb.Origin) lb.OriginStatus {
 	}
 
 	return status
+}
+
+// streamCount holds a callback and what that uses, which would otherwise go to the heap at each call. A new session
+// looks at its origin about seven times, and HLS does so for each request.
+type streamCount struct {
+	origin  lb.OriginID
+	streams int
+	read    func(*fsm.State)
+}
+
+var streamCounts = sync.Pool{New: func() any {
+	c := new(streamCount)
+	c.read = func(s *fsm.State) { c.streams = s.StreamsOn(c.origin) }
+
+	return c
+}}
+
+func countStreams(node Node, id lb.OriginID) int {
+	c, _ := streamCounts.Get().(*streamCount)
+	defer streamCounts.Put(c)
+
+	c.origin = id
+	node.View(c.read)
+
+	return c.streams
 }
