@@ -79,7 +79,7 @@ func TestLoadFollowsItsStream(t *testing.T) {
 	b.expect("a fixed session", "{5 50} {5 50}", load.Fixed)
 	b.now = b.now.Add(time.Minute)
 	b.report("p", publisher)
-	b.Refresh(b.state, b.now)
+	b.Refresh(b.state, b.now, 1)
 	b.expect("one peer has died", "{1 10} {1 10}", load.Unmeasured)
 	b.report("p")
 	b.apply(fsm.Forget{Stream: cam})
@@ -100,7 +100,7 @@ func TestOriginsReportIsDroppedWhenItIsWrongOrOld(t *testing.T) {
 			t.Errorf("report %d: the limit is %v; want %v", i, got, step.limit)
 		}
 	}
-	b.Refresh(b.state, b.now.Add(2*time.Minute))
+	b.Refresh(b.state, b.now.Add(2*time.Minute), 1)
 	if got := b.Of("a"); got != (fsm.Load{}) {
 		t.Errorf("after two minutes: %+v", got)
 	}

@@ -156,7 +156,7 @@ func (b *Balancer) newLeader(ctx context.Context, node Node) *leader {
 		d.seats.completeAt = time.Now().Add(claimTime)
 	}
 
-	l := &leader{node: node, replica: b.replica, standalone: b.standalone, decider: d}
+	l := &leader{node: node, group: b.group, replica: b.replica, standalone: b.standalone, decider: d}
 	l.leases = newLeases(b.config.LeaseTTL)
 	l.audit = newPublisherAudit()
 	l.pacer = newPacer(node, d)

@@ -49,9 +49,11 @@ func (l *leader) handleFixed(ctx context.Context, r fixedReport) group.Nothing {
 
 // refreshLoads keeps the ledger and the pools up to date, and drives the rebalancer.
 func (l *leader) refreshLoads(ctx context.Context) {
+	alive := l.group.Size()
+
 	l.decider.mu.Lock()
 	l.decider.seats.expire()
-	l.decider.ledger.Refresh(l.replica.snapshot.Load(), l.decider.clock.now())
+	l.decider.ledger.Refresh(l.replica.snapshot.Load(), l.decider.clock.now(), alive)
 	l.decider.mu.Unlock()
 
 	l.pools.Store(new(l.capacity().Pools))

@@ -9,6 +9,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/lb/jobs"
 )
 
@@ -20,6 +21,7 @@ const (
 // leader is the state of one term of leadership. None of it is replicated.
 type leader struct {
 	node       Node
+	group      *group.Group
 	replica    *replica
 	standalone bool
 

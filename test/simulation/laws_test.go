@@ -37,6 +37,15 @@ func TestLaws(t *testing.T) {
 // These seeds have an origin that returns first, with its stalled connections or with a new id.
 func TestFirstOriginToReturnStaysWithinItsLimit(t *testing.T) { repeatDays(t, 3, 9928, 8558) }
 
+// In this seed, the leader gets no reports from a peer that still checks the origins.
+func TestRoomIsKeptForTheChecksOfEveryPeer(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // see play
+
+	if s := playDay(t, 84, uselessOperations()...); len(s.violations) > 0 {
+		t.Error(s.violations[0])
+	}
+}
+
 // In 5546, a rebalance has two moves to an origin with room for both encoders, but only for one of their viewers.
 // In 5643, a peer cannot reach most origins, and moves all their streams at once.
 func TestMovesKeepRoomForClientsOnTheirWay(t *testing.T) { repeatDays(t, 12, 5546, 5643) }

@@ -127,7 +127,16 @@ func (g *group) openNode(h *host, d disk, calls *peergroup.Group, b *replicated.
 	}
 
 	ordered := orderedNode{opened, g.random, h.id}
-	calls.Connect(peergroup.Backend{AskLeader: ordered.Ask, AskVoters: ordered.Majority})
+	live := func() (others []peergroup.Member) {
+		for _, id := range g.ids {
+			if id != h.id && g.net.host(id) != nil {
+				others = append(others, peergroup.Member{ID: id, Name: id})
+			}
+		}
+
+		return others
+	}
+	calls.Connect(peergroup.Backend{AskLeader: ordered.Ask, AskVoters: ordered.Majority, Live: live})
 
 	return ordered, nil
 }
