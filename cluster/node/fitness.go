@@ -23,6 +23,8 @@ import (
 type trial struct {
 	reached int           // voters that have answered, with itself
 	took    time.Duration // until a majority had written; 0: none has
+
+	losesEntries bool // a voter that answers its heartbeats does not catch up
 }
 
 func (t trial) beats(other trial) bool {
@@ -106,8 +108,9 @@ func (n *Node) giveWayIfUnfit(ctx context.Context, losesEntries bool) {
 	others := slices.DeleteFunc(slices.Clone(voters), func(s Server) bool { return s.ID == n.config.ID || !n.config.Alive(s.ID) })
 
 	own, write := n.runTrial(ctx)
+	own.losesEntries = losesEntries
 	isCutOff := own.reached <= len(voters)/2 && len(others) > len(voters)/2
-	better := n.findBetter(ctx, own, others, losesEntries)
+	better := n.findBetter(ctx, own, others)
 	n.transport.isUnfit.Store(isCutOff || better != "")
 
 	if !n.transport.isUnfit.Load() || !n.transport.replicatesTo(raft.ServerID(n.config.ID), term) || ctx.Err() != nil {
@@ -146,7 +149,7 @@ func (n *Node) warnUnfit(ctx context.Context, reason string) {
 
 // findBetter returns a voter that beats this peer, or "". It must do so twice, so that one slow write decides nothing.
 // To reach more voters counts only if this peer loses entries: one firewall must not move the lead.
-func (n *Node) findBetter(ctx context.Context, own trial, others []Server, losesEntries bool) string {
+func (n *Node) findBetter(ctx context.Context, own trial, others []Server) string {
 	total := len(votersOf(n.raft))
 	if own.reached <= total/2 || !(trial{reached: total}).beats(own) {
 		return ""
@@ -162,7 +165,7 @@ func (n *Node) findBetter(ctx context.Context, own trial, others []Server, loses
 		if len(d.rest) > 0 { // 0.5.0 tells only the time of its last writes
 			theirs.reached = int(d.uvarint())
 		}
-		if !losesEntries {
+		if !own.losesEntries {
 			theirs.reached = min(theirs.reached, own.reached)
 		}
 		if err != nil || d.end() != nil || !theirs.beats(own) {

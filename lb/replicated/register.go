@@ -22,6 +22,7 @@ type registry struct {
 	heartbeats *heartbeats
 	whyDown    func(lb.Origin) string
 	roundTrip  func(lb.Origin) time.Duration
+	counts     sync.Pool // of *streamCount
 }
 
 // Register implements lb.Balancer. SRS blocks on the reply, so a heartbeat that
@@ -107,7 +108,7 @@ func (g *registry) originStatus(o lb.Origin) lb.OriginStatus {
 	}
 
 	if node := g.log.node.Load(); node != nil {
-		status.Streams = countStreams(*node, o.ID)
+		status.Streams = g.countStreams(*node, o.ID)
 
 		if o.HasDeadline() { // by this peer's clock, as Drain takes it
 			status.DrainUntil = o.DrainUntil.Add(-logAhead(*node))
@@ -125,16 +126,13 @@ type streamCount struct {
 	read    func(*fsm.State)
 }
 
-var streamCounts = sync.Pool{New: func() any {
-	c := new(streamCount)
-	c.read = func(s *fsm.State) { c.streams = s.StreamsOn(c.origin) }
-
-	return c
-}}
-
-func countStreams(node Node, id lb.OriginID) int {
-	c, _ := streamCounts.Get().(*streamCount)
-	defer streamCounts.Put(c)
+func (g *registry) countStreams(node Node, id lb.OriginID) int {
+	c, isReused := g.counts.Get().(*streamCount)
+	if !isReused {
+		c = new(streamCount)
+		c.read = func(s *fsm.State) { c.streams = s.StreamsOn(c.origin) }
+	}
+	defer g.counts.Put(c)
 
 	c.origin = id
 	node.View(c.read)
