@@ -10,15 +10,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -71,47 +68,6 @@ func Root(tb testing.TB) string {
 	}
 	tb.Fatal("no go.mod above the working folder")
 	return ""
-}
-
-// ports are handed out once per process.
-var ports struct { //nolint:gochecknoglobals // shared by all tests of a process
-	sync.Mutex
-	used map[string]bool
-}
-
-// FreePort returns a port below the ephemeral range that is free for both TCP and UDP. It is none of those
-// of [PortsAt], so it is also free on a peer's host.
-func FreePort(tb testing.TB) string {
-	tb.Helper()
-	ports.Lock()
-	defer ports.Unlock()
-	if ports.used == nil {
-		ports.used = map[string]bool{
-			"11935": true, "11985": true, "12025": true, "12026": true, "12027": true, "18000": true, "18080": true, "20080": true,
-		}
-	}
-	for range 1000 {
-		port := strconv.Itoa(10000 + rand.IntN(22000))
-		if !ports.used[port] && isFree(":"+port) {
-			ports.used[port] = true
-			return port
-		}
-	}
-	tb.Fatal("no free port")
-	return ""
-}
-
-func isFree(addr string) bool {
-	ln, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", addr)
-	if err != nil {
-		return false
-	}
-	defer ln.Close()
-	packets, err := (&net.ListenConfig{}).ListenPacket(context.Background(), "udp", addr)
-	if err != nil {
-		return false
-	}
-	return packets.Close() == nil
 }
 
 // Options are how a peer differs from the default.

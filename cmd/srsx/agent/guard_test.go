@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	gosrt "github.com/datarhei/gosrt"
 
@@ -233,6 +234,7 @@ func TestStreamIDsOfMediaMTXAreGuardedAndShowNoPassword(t *testing.T) {
 	t.Parallel()
 	p := startGuardedPeer(t, guardCam)
 	config := gosrt.DefaultConfig()
+	config.ConnectionTimeout = time.Minute // gosrt leaks a goroutine if this ends just as the answer comes
 	for _, config.StreamId = range []string{"read:live/cam:user:sesame", "publish:live/mine:user:sesame"} {
 		_, _ = gosrt.Dial("srt", p.AddrOf("srt"), config) // the origin has no SRT
 	}

@@ -161,6 +161,7 @@ func TestSRTDoesNotGetPastTheHooks(t *testing.T) {
 		"#!::h=paid.example,r=live/cam,pass=yes,vhost=x": uint32(gosrt.REJX_FORBIDDEN),
 	} {
 		config := gosrt.DefaultConfig()
+		config.ConnectionTimeout = time.Minute // gosrt leaks a goroutine if this ends just as the answer comes
 		config.StreamId = id
 		_, err := gosrt.Dial("srt", p.AddrOf("srt"), config)
 		if !strings.Contains(fmt.Sprint(err), packet.HandshakeType(1000+want).String()) {
