@@ -78,7 +78,7 @@ func imitateSRS(t *testing.T, config origintest.Config) srs {
 // Directives of SRS's vhost.
 const (
 	srsUDP = "rtc { enabled on; } srt { enabled on; srt_to_rtmp on; }\n"
-	srsFLV = "http_remux { enabled on; mount [vhost]/[app]/[stream].flv; }\n"
+	srsFLV = "http_remux { enabled on; mount [vhost]/[app]/[stream].flv; drop_if_not_match off; }\n" // as in the shipped srs.conf
 	srsTS  = "http_remux { enabled on; mount [vhost]/[app]/[stream].ts; }\n"
 	srsHLS = "hls { enabled on; hls_fragment 1; hls_td_ratio 1.5; hls_window 8; hls_path html; }\n"
 	// By default SRS sends to a player only every 350 ms.
