@@ -90,17 +90,13 @@ func (k *keys) checkRings(ctx context.Context, step string, ready func([]keyring
 // changeRings applies a change at each live peer and returns the new rings by peer name. The error
 // names the peers that failed.
 func (k *keys) changeRings(ctx context.Context, change ringChange) (map[string][]keyring.Fingerprint, error) {
-	request, err := json.Marshal(change)
-	if err != nil {
-		return nil, err
-	}
 	rings := make(map[string][]keyring.Fingerprint)
 	var failed []error
 	for _, m := range k.gossip.Members() {
 		if m.State != gossip.Alive {
 			continue
 		}
-		ring, err := k.changeRing(ctx, m, change, request)
+		ring, err := k.changeRing(ctx, m, change)
 		if err != nil {
 			failed = append(failed, fmt.Errorf("%s: %w", m.Name, err))
 			continue
@@ -110,27 +106,40 @@ func (k *keys) changeRings(ctx context.Context, change ringChange) (map[string][
 	return rings, errors.Join(failed...)
 }
 
-func (k *keys) changeRing(ctx context.Context, m gossip.Member, change ringChange, request []byte) (ring []keyring.Fingerprint, err error) {
+func (k *keys) changeRing(ctx context.Context, m gossip.Member, change ringChange) ([]keyring.Fingerprint, error) {
 	if m.ID == k.self {
-		err = k.changeOwnRing(ctx, change)
+		err := k.changeOwnRing(ctx, change)
 		return k.ring.List(), err
 	}
-	answer, err := k.calls.Call(ctx, port.Target{ID: m.ID}, kindRing, request)
-	if err != nil && change.Remove != "" {
-		// A removal closes the connections that use the key, perhaps the one for the reply.
-		now, listErr := k.changeRing(ctx, m, ringChange{}, []byte("{}"))
-		if listErr == nil && !slices.Contains(now, change.Remove) {
-			return now, nil
-		}
 
-		// Or this peer's own removal has closed the one for the request.
-		if listErr == nil {
-			answer, err = k.calls.Call(ctx, port.Target{ID: m.ID}, kindRing, request)
+	ring, err := k.callRing(ctx, m, change)
+	if change.Remove == "" {
+		return ring, err
+	}
+
+	// A removal at either end closes the connections that use the key, perhaps under a call.
+	const maxRounds = 3
+	for round := 0; err != nil && round < maxRounds; round++ {
+		ring, err = k.callRing(ctx, m, ringChange{})
+		if err == nil && slices.Contains(ring, change.Remove) {
+			ring, err = k.callRing(ctx, m, change)
 		}
 	}
+
+	return ring, err
+}
+
+func (k *keys) callRing(ctx context.Context, m gossip.Member, change ringChange) (ring []keyring.Fingerprint, err error) {
+	request, err := json.Marshal(change)
 	if err != nil {
 		return nil, err
 	}
+
+	answer, err := k.calls.Call(ctx, port.Target{ID: m.ID}, kindRing, request)
+	if err != nil {
+		return nil, err
+	}
+
 	return ring, json.Unmarshal(answer, &ring)
 }
 
