@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"encoding/json"
+	"time"
 
 	"srsx/cmd/srsx/otlp"
 )
@@ -21,8 +22,12 @@ func (a *agent) debugFiles() map[string][]byte {
 }
 
 func (a *agent) flushTraces(ctx context.Context, traces *otlp.Traces) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
+	// It covers a DNS query and a TLS handshake with a distant collector, on a busy host.
+	const flushTimeout = 3 * time.Second
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTimeout)
 	defer cancel()
+
 	if err := traces.Close(ctx); err != nil {
 		a.log.WarnContext(ctx, "traces not sent", "err", err)
 	}
