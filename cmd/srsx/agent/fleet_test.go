@@ -3,6 +3,7 @@ package agent_test
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -73,13 +74,12 @@ func TestDoctorNamesWhatWasSetAside(t *testing.T) {
 	startMember(t, "b", "", "-join", seed, "-non-voter", "-data-dir", dir)
 
 	file := filepath.Join(dir, "shared-state.unused")
-	_, doctor, _ := a.Run("doctor", "-format", "wide")
-	requireTexts(t, "doctor", doctor, "b came with", "the lock to publish live/test", file)
+	awaitPrinted(t, a, "doctor -format wide", "b came with.*the lock to publish live/test.*"+regexp.QuoteMeta(file))
 
 	a.Run("snapshot", "restore", "-foreign", file)
 	requireTexts(t, "the keys", a.MustRun(t, "key", "list"), key.ID)
 
-	_, doctor, _ = a.Run("doctor")
+	_, doctor, _ := a.Run("doctor")
 	if strings.Contains(doctor, "came with") || !guardsPaid(t, a) {
 		t.Errorf("the rule is gone, or the doctor still warns:\n%s", doctor)
 	}

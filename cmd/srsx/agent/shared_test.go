@@ -300,8 +300,7 @@ func TestDriftIsNamedUntilTheSectionIsShared(t *testing.T) {
 	startMember(t, "b", paidRule, "-join", seed, "-non-voter")
 	c, _ := startMember(t, "c", freeRule, "-join", seed, "-non-voter", "-hook-allow", "10.0.0.0/8")
 	waittest.Eventually(t, "c differs", func() bool { return slices.Equal(differing(t.Context(), a), []string{"c access"}) })
-	_, doctor, _ := a.Run("doctor", "-format", "wide")
-	requireTexts(t, "doctor", doctor, "access differs between peers: one at a, b; another at c")
+	awaitPrinted(t, a, "doctor -format wide", "access differs between peers: one at a, b; another at c")
 	waittest.Eventually(t, "the metric names c", func() bool {
 		return a.Metric(t, "srsx_config_drift", `member="c"`) == 1 && a.Metric(t, "srsx_config_drift", `member="b"`) == 0
 	})
