@@ -181,10 +181,12 @@ func (a *originsAPI) check(r *http.Request, id lb.OriginID) (object, error) {
 	if !ok {
 		return nil, fmt.Errorf("origin %q: %w", r.PathValue("id"), lb.ErrNotFound)
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), checkTimeout)
+
+	probing, cancel := context.WithTimeout(r.Context(), checkTimeout)
 	defer cancel()
-	err := a.probe(ctx, o.Origin)              // first, because a slow API may use up the time
-	listing, _ := a.finder.List(ctx, o.Origin) // the probe covers an API that does not answer
+	err := a.probe(probing, o.Origin)
+	listing, _ := a.finder.List(r.Context(), o.Origin) // the probe covers an API that does not answer
+
 	isSameServer := !o.Static && listing.Server == o.Incarnation.Server
 	isOtherRun := listing.Service != "" && listing.Service != o.Incarnation.Service
 	var problem string
