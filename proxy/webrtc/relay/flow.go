@@ -135,24 +135,59 @@ func (f *flow) end(reason error) {
 	for _, p := range f.paths {
 		r.forgetPathLocked(p)
 	}
-	paths := f.paths
 	session := f.session
 	ticket := f.ticket
 	f.mu.Unlock()
 	r.mu.Unlock()
 
+	if session == nil {
+		f.disconnect()
+		return
+	}
+
+	f.unwatch()
+	f.report(session)
+
+	isDismissed := r.propagateEnd(ticket, session)
+	isKicked := errors.Is(context.Cause(session.Context()), proxy.ErrKicked)
+	switch {
+	case !isDismissed:
+		f.disconnect()
+	case f.local || isKicked:
+		f.dismiss()
+	default:
+		f.dismissLater()
+	}
+
+	session.End(reason)
+}
+
+// disconnect closes the connections of a flow that has ended.
+func (f *flow) disconnect() {
 	f.upstream.Close()
+
+	f.mu.Lock()
+	paths := f.paths
+	f.mu.Unlock()
+
 	for _, p := range paths {
 		p.close()
 	}
-	if session != nil {
-		f.unwatch()
-		f.report(session)
-		if r.propagateEnd(ticket, session) {
-			f.revoke()
-		}
-		session.End(reason)
-	}
+}
+
+// dismissLater gives the origin time for its close_notify, unless the relay shuts down.
+func (f *flow) dismissLater() {
+	wait, cancel := context.WithTimeout(f.relay.ctx, f.relay.config.CloseNotifyWait)
+	context.AfterFunc(wait, func() {
+		cancel()
+		f.dismiss()
+	})
+}
+
+// dismiss disconnects the client, and refuses its further checks.
+func (f *flow) dismiss() {
+	f.disconnect()
+	f.revoke()
 }
 
 // abort ends the flow after a panic. It does so in the background: the caller may hold locks of the

@@ -65,6 +65,10 @@ type Config struct {
 	// Recheck returns why the media of a grant must end, or nil. Default: it never must.
 	Recheck func(grant proxy.Grant, publish bool) error
 
+	// CloseNotifyWait is how long an origin can still reach a client that must leave it; default 1 s. MediaMTX
+	// answers Ended with a DTLS close_notify. OBS reconnects after that, but stops after a refused check.
+	CloseNotifyWait time.Duration
+
 	MaxFlows int          // at once; default 20000
 	Log      *slog.Logger // required
 }
@@ -99,6 +103,7 @@ type Relay struct {
 // New returns a relay.
 func New(config Config) *Relay {
 	config.MaxFlows = cmp.Or(config.MaxFlows, 20_000)
+	config.CloseNotifyWait = cmp.Or(config.CloseNotifyWait, time.Second)
 	config.Group = cmp.Or(config.Group, group.New("", ""))
 
 	r := &Relay{
