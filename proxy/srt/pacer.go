@@ -28,54 +28,67 @@ const (
 type pacer struct {
 	conn io.Writer
 
+	timestamp uint32    // the newest that it has written, in ms
+	batchEnd  time.Time // when the last batch was due to end; zero before the first
+
 	tickEnd time.Time
 	sent    int // packets in this tick
 }
 
-// write sends the first burst of a batch at once, and the rest by its timestamps. It fails only with the
-// cause of ctx.
+// write spreads a batch evenly over the time that its media takes at catchUpSpeed. The batch is not empty.
+// It fails only with the cause of ctx.
 func (p *pacer) write(ctx context.Context, batch []edge.Message) error {
 	start := time.Now()
-	for i, offset := range schedule(batch) {
-		if wait := offset - time.Since(start); wait > 0 && !jobs.Sleep(ctx, wait) {
-			return context.Cause(ctx)
-		}
+	duration := p.plan(batch, start)
 
-		for payload := range slices.Chunk(batch[i].Data, payloadSize) {
-			if err := p.send(ctx, payload); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// schedule returns when each message is due, from the start of the batch.
-func schedule(batch []edge.Message) []time.Duration {
-	offsets := make([]time.Duration, len(batch))
-	var length time.Duration // of the media after the first burst
-	var latest uint32
 	size := 0
-
-	for i, m := range batch {
-		step := int32(m.Timestamp - latest)
-		isJump := i == 0 || step > maxFrameGap || step < -maxFrameGap
-		if step > 0 && !isJump && size > burst*payloadSize {
-			length += time.Duration(step) * time.Millisecond
-		}
-		if step > 0 || isJump {
-			latest = m.Timestamp
-		}
-
-		offsets[i] = length
+	for _, m := range batch {
 		size += len(m.Data)
 	}
 
-	speed := max(catchUpSpeed, float64(length)/float64(maxBatchTime))
-	for i := range offsets {
-		offsets[i] = time.Duration(float64(offsets[i]) / speed)
+	sent := 0
+	for _, m := range batch {
+		for payload := range slices.Chunk(m.Data, payloadSize) {
+			due := time.Duration(float64(duration) * float64(sent) / float64(size))
+			wait := due - time.Since(start)
+			if wait >= sendTick && !jobs.Sleep(ctx, wait) {
+				return context.Cause(ctx)
+			}
+
+			err := p.send(ctx, payload)
+			if err != nil {
+				return err
+			}
+			sent += len(payload)
+		}
 	}
-	return offsets
+
+	return nil
+}
+
+// plan returns how long a batch takes from now on.
+func (p *pacer) plan(batch []edge.Message, now time.Time) time.Duration {
+	if p.batchEnd.IsZero() {
+		p.batchEnd = now
+		p.timestamp = batch[0].Timestamp
+	}
+
+	var length time.Duration // of its media
+	for _, m := range batch {
+		step := int32(m.Timestamp - p.timestamp)
+		isJump := step > maxFrameGap || step < -maxFrameGap
+		if step > 0 && !isJump {
+			length += time.Duration(step) * time.Millisecond
+		}
+		if step > 0 || isJump {
+			p.timestamp = m.Timestamp
+		}
+	}
+
+	credit := min(now.Sub(p.batchEnd), maxCredit)
+	p.batchEnd = now.Add(min(time.Duration(float64(length)/catchUpSpeed), maxBatchTime) - credit)
+
+	return max(p.batchEnd.Sub(now), 0)
 }
 
 // send waits until a payload is queued. gosrt has one error for a full queue and for a closed connection,

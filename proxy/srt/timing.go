@@ -35,7 +35,10 @@ const (
 const (
 	sendTick = 10 * time.Millisecond // see burst
 	// maxBatchTime bounds the time that one batch takes, so that the edge does not take the viewer for slow.
-	maxBatchTime = 4 * time.Second
+	// A GOP of 12 s still leaves at catchUpSpeed.
+	maxBatchTime = 10 * time.Second
+	// maxCredit is the most idle time that a later batch may use. An edge's usual batch then leaves at once.
+	maxCredit = 100 * time.Millisecond
 	// maxLatency caps what a caller's latency adds to a move, so that the move ends within its time limits.
 	maxLatency = 8 * time.Second
 )
