@@ -38,6 +38,8 @@ var (
 
 	// ErrRefused, passed to FeedEnded, means that the origin works but has refused the publisher.
 	ErrRefused = errors.New("origin refused the publisher")
+	// ErrPassphrase is ErrRefused with its likely cause.
+	ErrPassphrase = fmt.Errorf("%w: check that it has the same SRT passphrase", ErrRefused)
 
 	// ErrNothingToProbe, from the health check of a backend, means that an origin has only UDP endpoints.
 	ErrNothingToProbe = errors.New("no TCP endpoint to probe")
@@ -303,4 +305,15 @@ type Balancer interface {
 
 	// Close ends the subscriptions and stops the backend's goroutines.
 	Close() error
+}
+
+// RefusalFrom returns the refusal that has travelled as a text, in the log or between processes, or nil.
+func RefusalFrom(text string) error {
+	for _, refusal := range []error{ErrRefused, ErrPassphrase} {
+		if text == refusal.Error() {
+			return refusal
+		}
+	}
+
+	return nil
 }

@@ -53,7 +53,7 @@ func (r *Register) Observe(before *fsm.Snapshot, after *fsm.State, results []fsm
 }
 
 func (r *Register) observeStreamLocked(change fsm.Change, news *News) {
-	lostCopy := change.Kind == fsm.CopyDropped && change.Reason != fsm.ReasonMoved && change.Reason != lb.ErrRefused.Error()
+	lostCopy := change.Kind == fsm.CopyDropped && change.Reason != fsm.ReasonMoved && lb.RefusalFrom(change.Reason) == nil
 	if lostCopy || change.Reason == fsm.ReasonRestarted {
 		r.lost[change.Stream] = append(slices.DeleteFunc(r.lost[change.Stream], r.isOverLocked), lostFeed{change.Origin, r.logTime})
 		return

@@ -29,6 +29,7 @@ var (
 	errSilent    = errors.New("origin does not answer the handshake")
 	errBadReply  = errors.New("origin's answer is not a version 5 handshake")
 	errMismatch  = errors.New("origin's SRT options differ from those that the client has agreed to")
+	errOvertaken = errors.New("origin answered after the last one had used its sequence numbers")
 	errCollision = errors.New("origin chose a socket id already in use for the client's address")
 )
 
@@ -53,7 +54,7 @@ func (f *flow) connect(ctx context.Context) error {
 // MediaMTX rejects the handshake, with a general reason.
 func (f *flow) mayBeEarly(err error) bool {
 	rejected, isRejected := errors.AsType[rejectedError](err)
-	return isRejected && !f.request.Publish && rejected.reason != wire.HTTPBase+http.StatusForbidden
+	return isRejected && !f.request.Publish && rejected.reason != wire.HTTPBase+http.StatusForbidden && !rejected.isForPassphrase()
 }
 
 func (f *flow) connectWithin(ctx context.Context, timeout time.Duration) error {
@@ -212,8 +213,9 @@ func (l *leg) conclusion(cookie uint32) []byte {
 	f := l.flow
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	h, _ := wire.ParseHandshake(f.conclusion) // it has been parsed before
-	l.next = f.next
+	conclusion := f.conclusion
+	h, _ := wire.ParseHandshake(conclusion) // it has been parsed before
+	l.next = f.firstSequence()
 	h.Cookie = cookie
 	h.PeerIP = wire.EncodeIP(l.socket.addr.Addr())
 	h.SocketID = l.callerID
@@ -221,8 +223,9 @@ func (l *leg) conclusion(cookie uint32) []byte {
 	h.Timestamp = f.clientClock.now()
 	if l.later {
 		h.Timestamp = wire.Micros(time.Since(l.started))
+		conclusion = l.withCurrentKeys(conclusion)
 	}
-	return append(h.Append(nil), f.conclusion[wire.HandshakeSize:]...)
+	return append(h.Append(nil), conclusion[wire.HandshakeSize:]...)
 }
 
 // handleReply runs in the socket's reader, so that media right behind the reply is not lost.
@@ -261,8 +264,12 @@ func (l *leg) establish(p []byte, h wire.Handshake) (missed []byte, err error) {
 		if err != nil {
 			return nil, err
 		}
-	case !wire.IsPlain(p) || !wire.IsPlain(f.reply) || h.MTU != agreed.MTU:
+	case h.Encrypted() != f.hello.Encrypted() || (h.Encrypted() && wire.FirstKeyOf(p) == nil):
+		return nil, errPassphrase
+	case !wire.CanMove(p) || !wire.CanMove(f.reply) || h.MTU != agreed.MTU:
 		return nil, errMismatch
+	case f.playsEncrypted() && wire.Distance(f.next, l.next) < 0:
+		return nil, errOvertaken
 	default:
 		l.originShift = f.originClock.now() - h.Timestamp
 		if f.request.Publish && f.next != l.next {
@@ -272,9 +279,10 @@ func (l *leg) establish(p []byte, h wire.Handshake) (missed []byte, err error) {
 			f.sustain()
 		}
 	}
-	if !f.request.Publish && len(f.legs) > 0 {
+	mayRenumber := !f.request.Publish && !f.playsEncrypted()
+	if mayRenumber && len(f.legs) > 0 {
 		f.meeting = make(meeting)
-	} else if !f.request.Publish {
+	} else if mayRenumber {
 		l.shift = f.next - l.next // the old leg may have failed during the handshake
 	}
 	l.acked = l.next

@@ -161,6 +161,7 @@ type testCaller struct {
 	first uint32 // sequence number
 	peer  uint32 // the id of the origin's socket, once connected
 	plain bool   // it sends no unknown extension, so its flow can move
+	key   []byte // its wrapped key; nil without a passphrase
 }
 
 // quiet is how long a test waits to see that nothing arrives.
@@ -227,8 +228,12 @@ func (c *testCaller) induce() uint32 {
 
 // conclusion builds a packet with a stream ID, a latency request and an unknown extension.
 func (c *testCaller) conclusion(cookie uint32, streamID string) []byte {
-	p := c.hello(wire.Conclusion, cookie).Append(nil)
-	p = append(p, 0, 1, 0, 3, 0, 1, 5, 1, 0, 0, 0, 0xbf, 0, 120, 0, 120)
+	h := c.hello(wire.Conclusion, cookie)
+	p := append(h.Append(nil), 0, 1, 0, 3, 0, 1, 5, 1, 0, 0, 0, 0xbf, 0, 120, 0, 120)
+	if c.key != nil {
+		h.Extension |= 2
+		p = slices.Concat(h.Append(nil), p[wire.HandshakeSize:], []byte{0, 3, 0, byte(len(c.key) / 4)}, c.key)
+	}
 	if !c.plain {
 		p = append(p, 0x77, 0x77, 0, 1, 1, 2, 3, 4)
 	}

@@ -42,6 +42,8 @@ func (f *flow) Open(ctx context.Context, origin lb.Origin, u follow.Upstream) (f
 	switch {
 	case f.mayBeEarly(err):
 		return nil, fmt.Errorf("%w: %w", err, lb.ErrNotFound)
+	case f.mayLackPassphrase(err):
+		return nil, fmt.Errorf("%w: %w", errPassphrase, err)
 	case err != nil:
 		return nil, err
 	default:
@@ -68,10 +70,11 @@ func (*leg) Switch() {}
 func (l *leg) Close() { l.close(true, nil) }
 
 // noteKeyFrames tells the follower of a publisher's key frames while an overlap lasts. A stream
-// without pictures can be left anywhere. f.mu is held.
+// without pictures can be left anywhere. Encryption hides the key frames, so the overlap then lasts as
+// long as it may. f.mu is held.
 func (f *flow) noteKeyFrames(payload []byte) {
 	const pictureTimeout = time.Second // no longer than the follower ignores key frames
-	if len(f.legs) < 2 || !f.legs[0].followed || !f.legs[0].upstream.WatchesMedia() {
+	if len(f.legs) < 2 || f.hello.Encrypted() || !f.legs[0].followed || !f.legs[0].upstream.WatchesMedia() {
 		return
 	}
 	hasPicture, hasKeyFrame := splice.PicturesIn(payload)
@@ -90,7 +93,7 @@ func (f *flow) noteKeyFrames(payload []byte) {
 func (l *leg) checkVideoPID(p []byte) {
 	const maxSearched = 4096 // packets: seconds of media, while tables repeat several times a second
 	f := l.flow
-	if l.searched == maxSearched || !f.request.Movable || wire.IsControl(p) {
+	if l.searched == maxSearched || !f.request.Movable || wire.IsControl(p) || wire.IsEncrypted(p) {
 		return
 	}
 	l.searched++

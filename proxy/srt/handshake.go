@@ -142,10 +142,10 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Path, at time
 	if h.Encrypted() { // only the origin can check the passphrase
 		request.Login = "passphrase from " + from.Remote.Addr().String()
 	}
-	request.Movable = !request.Shared && wire.IsPlain(p)
+	request.Movable = !request.Shared && wire.CanMove(p)
 	return &flow{
 		server: s, caller: caller{from.Remote, h.SocketID}, client: from,
-		hello: h, conclusion: conclusion, arrived: at,
+		hello: h, conclusion: conclusion, arrived: at, keys: keyHistory{}.with(wire.FirstKeyOf(p)),
 		next: h.FirstPacket, clientClock: clock{timestamp: h.Timestamp, at: at},
 		exempt:   s.config.Exempt != nil && s.config.Exempt(from.Remote.Addr()),
 		identity: id,

@@ -43,6 +43,9 @@ type leg struct {
 	video       splice.VideoFinder
 	searched    int // packets in which video has looked
 	followed    bool
+
+	confirmedKeys wire.KeyMaterial // the flow's newest, when the origin last had all
+	keysRepeated  time.Time
 }
 
 type legState uint8
@@ -104,6 +107,7 @@ func (f *flow) noteFromClient(p []byte) []*leg {
 	}
 	if wire.IsControl(p) {
 		f.clientClock.note(p)
+		f.keys = f.keys.with(wire.KeyMaterialOf(p))
 	} else if f.request.Publish {
 		f.next = wire.NextSequence(p, f.next)
 		f.noteKeyFrames(p[wire.HeaderSize:])
@@ -153,6 +157,8 @@ func (l *leg) fromOrigin(p []byte, out *datagram.Sender) {
 		}
 		out.Queue(f.server.port, p, f.client)
 	}
+
+	l.repeatKeys(p)
 }
 
 func (l *leg) noteFromOrigin(p []byte) (state legState, passes bool) {

@@ -3,6 +3,7 @@ package srt
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"syscall"
 	"time"
@@ -17,6 +18,10 @@ import (
 var errOldVersion = proxy.Refusal{
 	Status: http.StatusHTTPVersionNotSupported, Reason: "caller speaks only version 4 of the handshake, which has no stream id",
 }
+
+// errPassphrase is for a further origin that has not taken the client's key. libsrt with enforcedencryption=0
+// accepts such a call, and then drops its media.
+var errPassphrase = fmt.Errorf("%w: %w", proxy.ErrRefused, lb.ErrPassphrase)
 
 // reasonOf returns the rejection code for an error. An origin's own code passes through.
 func reasonOf(err error) wire.Reason {
@@ -44,6 +49,17 @@ type rejectedError struct{ reason wire.Reason }
 func (rejectedError) Unwrap() error { return proxy.ErrRefused }
 
 func (r rejectedError) Error() string { return "origin rejected the handshake: " + r.reason.String() }
+
+func (r rejectedError) isForPassphrase() bool {
+	return r.reason == wire.BadSecret || r.reason == wire.Unsecure
+}
+
+// mayLackPassphrase reports whether an origin may have rejected the flow for its passphrase. MediaMTX does not say why.
+func (f *flow) mayLackPassphrase(err error) bool {
+	rejected, _ := errors.AsType[rejectedError](err)
+
+	return rejected.isForPassphrase() || (rejected.reason == wire.Peer && f.hello.Encrypted())
+}
 
 // explainRejection returns [proxy.ErrUpstreamStops] if a stopping peer has caused err, and otherwise err. A rejection
 // has only a code, but such a peer has also closed its RTMP port.

@@ -43,6 +43,11 @@ func (l *leg) Prepare() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
+	if f.playsEncrypted() {
+		l.upstream.Ready(0)
+		return
+	}
+
 	l.prepared = true
 	wait := f.server.config.JoinTime + f.latency()
 	if !f.request.Publish { // the origin hears nothing from a player until then

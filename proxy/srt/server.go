@@ -1,7 +1,6 @@
 // Package srt proxies SRT. It answers a caller's handshake until it has the stream ID, repeats the
-// handshake at the stream's origin, and then relays packets unchanged. An encrypted flow stays with
-// that origin: they share a key, and AES-GCM authenticates the packet header. Other live flows can
-// repeat the handshake at further origins (leg.go, follow.go).
+// handshake at the stream's origin, and then relays packets unchanged. A live flow can repeat the
+// handshake at further origins (leg.go, follow.go), also with a passphrase (keys.go).
 package srt
 
 import (

@@ -57,6 +57,7 @@ type flow struct {
 	first                    *leg             // until the follower starts
 	follower                 *follow.Follower // nil unless the flow can move
 	next                     uint32           // sequence number after the newest media
+	keys                     keyHistory       // copied on write
 	meeting                  meeting          // nil unless a player has two legs that are not aligned yet
 	clientClock, originClock clock            // as they are between the client and this peer
 	clientIdle               time.Duration    // since the last packet, in whole ticks

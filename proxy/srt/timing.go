@@ -8,6 +8,8 @@ const (
 	resendInterval = 250 * time.Millisecond
 	// A cookie is valid for one to two periods. A caller needs it for only one round trip.
 	cookiePeriod = 30 * time.Second
+	// keyInterval is the least time between two announcements of the same keys.
+	keyInterval = 50 * time.Millisecond
 )
 
 // Pulls.

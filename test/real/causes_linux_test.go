@@ -27,8 +27,6 @@ const (
 	calmTime     = 6 * time.Second  // at least, before a cause
 )
 
-const testPassphrase = "only-for-this-test"
-
 // cause is a reason for a stutter, and the verdict that must name it.
 type cause struct {
 	name, verdict string

@@ -67,9 +67,17 @@ func sleep(ctx context.Context, d time.Duration) bool {
 func callSRT(ctx context.Context, to server, streamID string) (gosrt.Conn, error) {
 	config := gosrt.DefaultConfig()
 	config.StreamId = streamID
+	config.Passphrase = to.passphrase
 	config.PeerIdleTimeout = 5 * time.Second // as in libsrt
 	config.ReceiverLatency = seatOf(ctx).repairTime
 	config.PeerLatency = config.ReceiverLatency
+
+	// An encoder changes its keys several times in a show. On a line with loss it must not: gosrt marks a
+	// repeated packet with the current key, even if it has used the other.
+	if seatOf(ctx).host == nil {
+		config.KMRefreshRate = 400 // packets
+		config.KMPreAnnounce = 190
+	}
 
 	started := time.Now()
 	var conn gosrt.Conn

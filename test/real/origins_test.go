@@ -46,6 +46,9 @@ func (s *show) srsConfig(t *testing.T) string {
 		change("[stream].flv", "[stream].ts")
 		change("hls {\n        enabled      on", "hls { enabled off")
 	}
+	if s.passphrase != "" {
+		add("srt_server {", "passphrase "+s.passphrase+";")
+	}
 	if s.hooks != "" {
 		add(vhost, "http_hooks { enabled on; on_unpublish "+s.hooks+"; }")
 	}
@@ -81,7 +84,7 @@ func (s *show) startOrigin(t *testing.T, id string) *realorigin.Origin {
 }
 
 func (s *show) startOriginAt(t *testing.T, at host, id string) *realorigin.Origin {
-	config := mediaMTXConfig
+	config := mediaMTXConfig + fmt.Sprintf("pathDefaults: {srtPublishPassphrase: %q, srtReadPassphrase: %[1]q}\n", s.passphrase)
 	switch {
 	case s.is(realorigin.SRS):
 		config = s.srsConfig(t)
@@ -203,6 +206,8 @@ type server struct {
 	kind realorigin.Kind  // whose paths it has
 	path string           // of the stream; default: that of the shows
 	link mediatest.Dialer // for RTMP; optional
+
+	passphrase string // for SRT; optional
 }
 
 func (s server) stream() string { return cmp.Or(s.path, stream) }

@@ -101,6 +101,9 @@ func (p promises) to(v *viewer, s *show) (sum limits) {
 			sum.rewinds++
 			sum.repeated += 250 * time.Millisecond
 		}
+		if v.protocol == srt && s.passphrase != "" && row == moveRow {
+			sum.loss += gop
+		}
 		if s.uses(realorigin.MediaMTX) && slices.Contains([]string{crashRow, hangRow, encoderRow, udpEncoderRow}, row) {
 			sum.loss += analysisTime
 			sum.pause += analysisTime

@@ -158,6 +158,10 @@ func TestFixedShows(t *testing.T) {
 		realorigin.SRS: {
 			"drain": {deployment: raft, edge: true, clip: "plain", encoder: rtmp, events: []event{{action: drain}}},
 			"crash": {deployment: onePeer, httpTS: true, clip: "b-frames", encoder: srt, events: []event{{action: killOrigin}}},
+			"encrypted": {
+				deployment: onePeer, clip: "plain", encoder: srt, passphrase: testPassphrase, only: []protocol{flv, hls, srt},
+				events: []event{{action: drain}},
+			},
 		},
 	}
 	for _, origin := range origins(t) {
@@ -260,7 +264,7 @@ func TestEveryChoiceIsDrawn(t *testing.T) {
 		fmt.Fprintln(&drawn, &s, s.viewers())
 	}
 	for _, choice := range []any{
-		onePeer, raft, redis, "an edge", "early viewers", "hevc", "resized", "by RTMP", "by SRT", "by WebRTC", flv, ts, hls,
+		onePeer, raft, redis, "an edge", "early viewers", "hevc", "resized", "by RTMP", "by SRT", "a passphrase", "by WebRTC", flv, ts, hls,
 		drain, move, killOrigin, hangOrigin, restartOrigin, "stop peer1", "kill peer2", "hot restart edge", encoderReturns,
 		"25 Mbit/s", "GOP 4s", "300ms", "3 %", "times the bit rate", "for 1s", "for 15s", "of " + edgesLine, "also nginx", "Chromium",
 	} {

@@ -23,6 +23,9 @@ const startTrips = 20
 // vlcDelay is how far behind the encoder VLC plays HLS.
 const vlcDelay = 20 * time.Second
 
+// encryptedOverlap is how long an encoder with a passphrase feeds the origin that it leaves.
+const encryptedOverlap = 12 * time.Second
+
 // guests are further players, which join before the first event.
 type guests interface {
 	join(p *performance)
@@ -108,6 +111,10 @@ func perform(t *testing.T, s *show) *performance {
 		p.pass(s.gop() + analysisTime + startTrips*s.lines[originsLine].roundTrip) // until the move has ended
 	}
 
+	if s.passphrase != "" && s.has(drain, move) {
+		p.pass(encryptedOverlap)
+	}
+
 	if s.guests != nil {
 		p.pass(vlcDelay)
 	}
@@ -123,6 +130,7 @@ func perform(t *testing.T, s *show) *performance {
 // cast creates the clients.
 func (p *performance) cast(clip *clips.Clip) {
 	alone := []server{{Ports: p.startOriginAt(p.t, p.hosts[aloneHost], aloneHost).Ports, name: "origin", kind: p.origin.Kind}}
+	alone[0].passphrase = p.passphrase
 	newViewer := func(by protocol, at place, servers []server) *viewer {
 		return &viewer{client: client{servers: servers}, protocol: by, place: at, kind: clip.Kind}
 	}
@@ -135,7 +143,7 @@ func (p *performance) cast(clip *clips.Clip) {
 			p.viewers = append(p.viewers, newViewer(by, atProxy, p.startingAt(viewersPeer)))
 		}
 		if p.edge {
-			edge := server{Ports: p.stage.peers[edgePeer].Ports, name: edgePeer, kind: p.origin.Kind}
+			edge := server{Ports: p.stage.peers[edgePeer].Ports, name: edgePeer, kind: p.origin.Kind, passphrase: p.passphrase}
 			p.viewers = append(p.viewers, newViewer(by, atEdge, []server{edge}))
 		}
 	}

@@ -68,6 +68,8 @@ type event struct {
 	length time.Duration
 }
 
+const testPassphrase = "only-for-this-test"
+
 // show is all that decides a run.
 type show struct {
 	origin     realorigin.Program
@@ -80,6 +82,7 @@ type show struct {
 	bothRoles  bool // the peers run with -role both
 	clip       string
 	encoder    protocol
+	passphrase string        // of all SRT clients and origins; optional
 	early      []protocol    // these viewers connect before the encoder
 	soundStart time.Duration // the encoder sends no sound before it
 	events     []event
@@ -129,6 +132,10 @@ func draw(seed uint64, origin realorigin.Program) show {
 			e.peer = pick(r, s.peers()...)
 		}
 		s.events = append(s.events, e)
+	}
+
+	if s.encoder == srt && r.IntN(2) == 0 {
+		s.passphrase = testPassphrase
 	}
 	return s
 }
@@ -219,6 +226,9 @@ func (s *show) String() string {
 		parts = append(parts, "-role both")
 	}
 	parts = append(parts, fmt.Sprintf("%s by %s", s.clip, s.encoder))
+	if s.passphrase != "" {
+		parts = append(parts, "a passphrase")
+	}
 	if len(s.early) > 0 {
 		parts = append(parts, fmt.Sprintf("early viewers %v", s.early))
 	}

@@ -58,7 +58,7 @@ func (s *show) setUp(t *testing.T) *stage {
 		st.peers[name] = newPeer(t, name, st.hosts[name])
 		if name != edgePeer {
 			ports := st.peers[name].options.Ports
-			st.proxies = append(st.proxies, server{Ports: ports, name: name, kind: s.origin.Kind})
+			st.proxies = append(st.proxies, server{Ports: ports, name: name, kind: s.origin.Kind, passphrase: s.passphrase})
 			upstreams = append(upstreams, entry(name, realorigin.SRS, ports)) // a peer has the paths and protocols of SRS
 		}
 	}

@@ -1,6 +1,7 @@
 package handover
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 
@@ -74,9 +75,7 @@ func (r *report) apply(router *routing.Router) {
 	case r.Kind != feedEnded: // from a newer release
 	case r.Cause == "":
 		balancer.FeedEnded(r.Lease, r.Origin, nil)
-	case r.Cause == lb.ErrRefused.Error():
-		balancer.FeedEnded(r.Lease, r.Origin, lb.ErrRefused)
 	default:
-		balancer.FeedEnded(r.Lease, r.Origin, errors.New(r.Cause))
+		balancer.FeedEnded(r.Lease, r.Origin, cmp.Or(lb.RefusalFrom(r.Cause), errors.New(r.Cause)))
 	}
 }

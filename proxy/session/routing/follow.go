@@ -127,7 +127,9 @@ func (s *session) Joined(origin lb.Origin, err error) {
 	}
 
 	cause := errors.New(proxy.ReasonText(err)) // operators see the text, which must not have the client's parameters
-	if errors.Is(err, proxy.ErrRefused) {
+	if errors.Is(err, lb.ErrPassphrase) {
+		cause = lb.ErrPassphrase
+	} else if errors.Is(err, proxy.ErrRefused) {
 		cause = lb.ErrRefused
 	}
 	s.warnNotTaken(origin, cause)

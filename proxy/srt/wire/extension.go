@@ -10,10 +10,12 @@ import (
 
 // Types of handshake extensions (draft section 3.2.1).
 const (
-	extensionRequest    = 1 // the caller's version, flags and latency
-	extensionResponse   = 2 // the listener's
-	extensionStreamID   = 5
-	extensionCongestion = 6 // absent in live mode
+	extensionRequest     = 1 // the caller's version, flags and latency
+	extensionResponse    = 2 // the listener's
+	extensionKeyRequest  = 3
+	extensionKeyResponse = 4
+	extensionStreamID    = 5
+	extensionCongestion  = 6 // absent in live mode
 )
 
 // maxStreamID is SRT's own limit, in bytes.
@@ -55,6 +57,16 @@ func extensionsOf(p []byte) (h Handshake, list []extension, err error) {
 	return h, list, nil
 }
 
+func appendExtensions(b []byte, list []extension) []byte {
+	for _, e := range list {
+		b = binary.BigEndian.AppendUint16(b, e.kind)
+		b = binary.BigEndian.AppendUint16(b, uint16(len(e.content)/4))
+		b = append(b, e.content...)
+	}
+
+	return b
+}
+
 // StreamIDOf returns the stream ID of a conclusion, or "". Errors wrap [ErrHandshake].
 func StreamIDOf(p []byte) (id string, err error) {
 	h, list, err := extensionsOf(p)
@@ -83,12 +95,7 @@ func WithStreamID(p []byte, id string) ([]byte, error) {
 	reverseWords(text)
 	list = slices.DeleteFunc(list, func(e extension) bool { return e.kind == extensionStreamID })
 	h.Extension |= flagConfig
-	out := h.Append(nil)
-	for _, e := range append(list, extension{extensionStreamID, text}) {
-		out = binary.BigEndian.AppendUint16(out, e.kind)
-		out = binary.BigEndian.AppendUint16(out, uint16(len(e.content)/4))
-		out = append(out, e.content...)
-	}
+	out := appendExtensions(h.Append(nil), append(list, extension{extensionStreamID, text}))
 	if len(id) > maxStreamID || len(out) > MaxHandshake {
 		return nil, fmt.Errorf("%w: too long", ErrStreamID)
 	}
@@ -127,11 +134,16 @@ func (h Handshake) LiveConclusion(latency time.Duration) []byte {
 	return binary.BigEndian.AppendUint16(p, 0) // the latency of the unused direction
 }
 
-// IsPlain reports whether a conclusion has nothing that ties the connection to its two ends: no key,
-// file mode, packet filter, group or unknown extension.
-func IsPlain(p []byte) bool {
+// CanMove reports whether a conclusion has nothing that ties the connection to its two ends: no AES-GCM,
+// refused key, file mode, packet filter, group or unknown extension.
+func CanMove(p []byte) bool {
 	h, list, err := extensionsOf(p)
-	return err == nil && !h.Encrypted() && !slices.ContainsFunc(list, func(e extension) bool {
-		return e.kind != extensionRequest && e.kind != extensionResponse && e.kind != extensionStreamID
+	key := FirstKeyOf(p)
+	if err != nil || (h.Encrypted() && (key == nil || !key.isCounterMode())) {
+		return false
+	}
+
+	return !slices.ContainsFunc(list, func(e extension) bool {
+		return e.kind != extensionRequest && e.kind != extensionResponse && e.kind != extensionStreamID && !isKeyExtension(e.kind)
 	})
 }

@@ -30,6 +30,8 @@ const (
 	ControlShutdown  Control = 0x0005
 	ControlAckAck    Control = 0x0006
 	ControlDrop      Control = 0x0007
+
+	controlExtension Control = 0x7FFF // its subtype is that of a handshake extension
 )
 
 // controlBit is set in the first byte of control packets.

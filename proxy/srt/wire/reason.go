@@ -9,11 +9,14 @@ import (
 // SRT_REJX_* codes of its access control guidelines, which follow HTTP statuses.
 type Reason uint32
 
-// The reasons that a relay gives.
+// The reasons that a relay gives or reads.
 const (
+	Peer          Reason = 2    // no reason given
 	Rogue         Reason = 4    // incorrect data in the handshake
 	Backlog       Reason = 5    // too many handshakes in progress
 	OldVersion    Reason = 8    // of the handshake
+	BadSecret     Reason = 10   // the passphrases differ
+	Unsecure      Reason = 11   // only one side has a passphrase
 	HTTPBase      Reason = 1000 // plus an HTTP status
 	BadRequest    Reason = 1400 // syntax of the stream id
 	Overload      Reason = 1402

@@ -18,6 +18,9 @@ func NextSequence(p []byte, next uint32) uint32 {
 	return next
 }
 
+// Advance returns the sequence number that is count packets after n.
+func Advance(n, count uint32) uint32 { return (n + count) & maxSequence }
+
 // ShiftSent adds to the sequence numbers in a sender's packet: data, or a drop request.
 func ShiftSent(p []byte, by uint32) {
 	shift := func(n uint32) uint32 { return n + by }
