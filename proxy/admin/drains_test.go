@@ -73,6 +73,29 @@ func TestPlanNamesTheClientsThatCannotFollow(t *testing.T) {
 	a.requireAnswer(t, "PUT", "/api/v1/origins/a/drain", "{}", "clients that cannot move, and are cut when their stream moves: 1")
 }
 
+func TestPlanSaysWhichClientsComeBack(t *testing.T) {
+	a, open := startForDrains(t, nil)
+	register := func(id lb.OriginID, host string) {
+		o := routertest.StaticOrigin(id, host+":1935", "")
+		o.Endpoints.API = []string{host + ":1985"}
+		o.Endpoints.RTC = []string{"udp://" + host + ":8000"}
+		o.Endpoints.SRT = []string{"udp://" + host + ":10080"}
+
+		err := a.balancer.Register(t.Context(), lb.Registration{Origin: o, Replace: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	register("a", "10.0.0.5")
+	open("cam", proxy.Request{Kind: "whip", Protocol: lb.RTC, Publish: true})
+	open("cam", proxy.Request{Kind: "whep", Protocol: lb.RTC})
+	open("cam", proxy.Request{Kind: "srt", Protocol: lb.SRT})
+	register("b", "10.0.0.6")
+
+	a.requireAnswer(t, "GET", planOfA, "", "OBS only if the origin is MediaMTX", "come back, SRS's page does not", "AES-GCM")
+}
+
 func TestPlanIsTrueWhileAMoveIsUnderWay(t *testing.T) {
 	a, open := startForDrains(t, nil)
 	encoder := open("cam", proxy.Request{Kind: "rtmp", Publish: true, Movable: true})

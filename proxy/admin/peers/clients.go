@@ -8,6 +8,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/group"
+	"srsx/proxy"
 	"srsx/proxy/session/sessions"
 )
 
@@ -140,9 +141,23 @@ func whyFixed(e *sessions.Entry, lease *lb.Lease, unserved []string) string {
 	case !lease.Movable && e.Resumes():
 		return "it starts again at the next origin, so its viewers pause"
 	case !lease.Movable:
-		return "its connection cannot change origins"
+		return "its connection cannot change origins" + whichComeBack(&e.Request)
 	case e.IsBoundToKind() && slices.Contains(unserved, OtherKind):
 		return "the next origin is of another kind, which may not serve it"
+	default:
+		return ""
+	}
+}
+
+// whichComeBack names the real clients of a request's protocol that reconnect by themselves, and those that do not.
+func whichComeBack(r *proxy.Request) string {
+	switch {
+	case r.Protocol == lb.RTC && r.Publish:
+		return "; the pages of srsx and MediaMTX come back, OBS only if the origin is MediaMTX, ffmpeg and SRS's page do not"
+	case r.Protocol == lb.RTC:
+		return "; the pages of srsx and MediaMTX come back, SRS's page does not"
+	case r.Protocol == lb.SRT:
+		return " with AES-GCM, FEC, a group or file mode; srt-live-transmit comes back, ffmpeg does not"
 	default:
 		return ""
 	}
