@@ -77,6 +77,7 @@ const (
 	FindTicket  Name = "find-ticket"  // the session that has a ufrag
 	ClientUfrag Name = "client-ufrag" // the client's ufrag after an ICE restart
 	EndWebRTC   Name = "end-webrtc"   // a session has ended
+	KickWebRTC  Name = "kick-webrtc"  // an operator has ended a publisher
 
 	// proxy/channel/control.
 	ChannelReport  Name = "channel-report"  // to the leader: the channels that this peer can run

@@ -14,16 +14,19 @@ import (
 	"srsx/proxy/webrtc/sdp"
 )
 
-// serveResource handles PATCH and DELETE for a session that any peer signalled.
+// serveResource handles GET, PATCH and DELETE for a session that any peer signalled.
 func (s *Server) serveResource(w http.ResponseWriter, r *http.Request) error {
-	if r.Method != http.MethodPatch && r.Method != http.MethodDelete {
-		w.Header().Set("Allow", "PATCH, DELETE, OPTIONS")
+	if r.Method != http.MethodGet && r.Method != http.MethodPatch && r.Method != http.MethodDelete {
+		w.Header().Set("Allow", "GET, PATCH, DELETE, OPTIONS")
 		return errMethod
 	}
 	target, hint := splitHint(r.URL)
 	res, ok := s.config.Secret().verify(hint, target, time.Now())
 	if !ok {
 		return errNoResource
+	}
+	if r.Method == http.MethodGet {
+		return s.serveState(w, res)
 	}
 	body, err := s.readBody(w, r)
 	if err != nil {
@@ -49,6 +52,18 @@ func (s *Server) serveResource(w http.ResponseWriter, r *http.Request) error {
 		w.WriteHeader(http.StatusOK)
 		return nil
 	}
+}
+
+// serveState answers without content (RFC 9725 section 4.1), unless the client should stay away.
+func (s *Server) serveState(w http.ResponseWriter, res resource) error {
+	w.Header().Set("Cache-Control", "no-store")
+	if s.WasKicked(res.id) {
+		return proxy.Refusal{Status: http.StatusGone, Reason: proxy.ErrKicked.Error()}
+	}
+
+	w.WriteHeader(http.StatusNoContent)
+
+	return nil
 }
 
 // isAtSRS reports whether a resource URL has SRS's form.

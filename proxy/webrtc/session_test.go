@@ -9,9 +9,11 @@ import (
 	"testing"
 
 	"srsx/lb"
+	"srsx/proxy"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/webrtc"
 	"srsx/test/routertest"
+	"srsx/test/waittest"
 )
 
 const whip = "/rtc/v1/whip/?app=live&stream=cam&token=x%2By"
@@ -97,6 +99,22 @@ func TestResourceWorksAtAnyPeer(t *testing.T) {
 	// Only the first peer holds the session.
 	if got := first.call(t, http.MethodDelete, location, ""); got.status != http.StatusOK || first.Sessions() != 0 {
 		t.Errorf("DELETE where it was signalled = %d, %d sessions left", got.status, first.Sessions())
+	}
+}
+
+func TestResourceSaysThatItsPublisherWasKicked(t *testing.T) {
+	for cause, want := range map[error]int{proxy.ErrKicked: http.StatusGone, proxy.ErrRevoked: http.StatusGone, proxy.ErrMoved: http.StatusNoContent} {
+		o := startOrigin(t, "o")
+		s := serve(t, nil, o)
+		location := s.call(t, http.MethodPost, whip, offer).header.Get("Location")
+
+		s.Router.End(s.Router.Sessions()[0].ID, cause)
+		waittest.Eventually(t, "the session ends", func() bool { return s.Sessions() == 0 && o.last(t).method == http.MethodDelete })
+
+		got := s.call(t, http.MethodGet, location, "").status
+		if got != want {
+			t.Errorf("GET after %q = %d; want %d", cause, got, want)
+		}
 	}
 }
 

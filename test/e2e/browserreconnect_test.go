@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"log"
@@ -10,6 +11,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -176,4 +178,77 @@ func TestPlayerReconnectsAfterWHEPStalls(t *testing.T) {
 	b.await(`window.failure.startsWith('The stream has stalled. Reconnecting')`)
 	b.click("#camera")
 	b.seesMorePictures()
+}
+
+func TestPublisherPageComesBackUnlessKickedOrRefused(t *testing.T) {
+	t.Parallel()
+	heavy(t)
+	options := peertest.Options{Ports: peertest.FreePorts(t), DataDir: t.TempDir()}
+	peer := peertest.Start(t, options)
+	origins := make([]*rtctest.Origin, 3)
+	for i := range origins {
+		origins[i] = rtctest.Start(t, rtctest.Config{Register: peer.Register(), Server: fmt.Sprint("origin", i)})
+	}
+	peer.AwaitOrigins(t, len(origins))
+
+	b := newTab(t, chromedp.Flag("use-fake-device-for-media-stream", "fps=5"), chromedp.Flag("use-fake-ui-for-media-stream", true),
+		chromedp.Flag("allow-loopback-in-peer-connection", true))
+	b.emulate(phoneWidth, "light")
+	b.open("http://" + peer.HTTP)
+	b.sees("#live", "No stream is live")
+	b.click("#open-publisher")
+	b.fill("#publish [name=stream]", "desk")
+
+	// liveAt waits until the page publishes, and returns its origin, which must not be the one that it has left.
+	liveAt := func(left *rtctest.Origin) *rtctest.Origin {
+		at := -1
+		waittest.Eventually(t, "the page has another origin", func() bool {
+			at = slices.IndexFunc(origins, func(o *rtctest.Origin) bool { return o != left && o.Sessions() > 0 })
+			return at >= 0
+		})
+		b.sees("#publish-status", "Live as live/desk")
+
+		origin := origins[at]
+		origins = slices.DeleteFunc(origins, func(o *rtctest.Origin) bool { return o == left })
+
+		return origin
+	}
+
+	b.click("#camera")
+	origin := liveAt(nil)
+
+	peer.CLI(t, "origin", "drain", origin.Server(), "-yes")
+	drained := origin
+	origin = liveAt(origin)
+	drained.Kill()
+
+	origin.Kill()
+	origin = liveAt(origin)
+
+	// The last origin still holds the name for the old connection.
+	restart := func() {
+		peer.Kill()
+		b.sees("#publish-status", "Reconnecting")
+		peer = peertest.Start(t, options)
+	}
+	restart()
+	b.sees("#publish-status", "Live as live/desk")
+
+	var list struct {
+		Data struct{ Sessions []struct{ ID string } }
+	}
+	waittest.Eventually(t, "the peer has the session", func() bool {
+		_, answer := peer.Call(t, http.MethodGet, "/api/v1/sessions", nil)
+		return json.Unmarshal([]byte(answer), &list) == nil && len(list.Data.Sessions) == 1
+	})
+	peer.CLI(t, "session", "kick", list.Data.Sessions[0].ID)
+	b.sees("#publish-error", "An operator has ended this stream")
+
+	waittest.Eventually(t, "the origin is free", func() bool { return origin.Sessions() == 0 })
+	b.click("#camera")
+	liveAt(nil)
+
+	options.Config = "access: {publish: [{keys: [open-sesame]}]}"
+	restart()
+	b.sees("#publish-error", "Enter a valid key")
 }

@@ -206,6 +206,9 @@ func (r *Relay) propagateEnd(t Ticket, session proxy.Session) (propagated bool) 
 	if cause == nil || errors.Is(cause, context.Canceled) || errors.Is(cause, proxy.ErrShutdown) {
 		return false
 	}
+	if t.Publish && errors.Is(cause, proxy.ErrKicked) {
+		r.announceKick(t.ID)
+	}
 	if t.Origin == "" { // it has an endpoint, so this peer is its home
 		r.endLocal(t.ID)
 		return true

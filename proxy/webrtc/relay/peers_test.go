@@ -241,7 +241,7 @@ func TestTicketIsSoughtAtTheHoldersFirst(t *testing.T) {
 func TestOnlyAKickIsAnnouncedToAllPeers(t *testing.T) {
 	for cause, about := range map[error][]lb.Stream{proxy.ErrKicked: nil, proxy.ErrMoved: {stream}} {
 		b := newFixture(t, "127.0.0.1:0", Config{})
-		ticket := b.ticket(true)
+		ticket := b.ticket(false)
 		b.expect(t, ticket).cancel(cause)
 		b.requireAsked(t, `{"ended":"`+ticket.ID+`"}`, about...)
 	}

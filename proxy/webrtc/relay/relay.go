@@ -97,6 +97,7 @@ type Relay struct {
 	pending  map[string]*pendingSession // by ufrag
 	revoked  map[string]revocation      // by ufrag
 	ended    map[string]time.Time       // blocked session IDs, with expiry
+	kicked   map[string]time.Time       // IDs of publishers, with expiry
 	draining bool
 }
 
@@ -115,6 +116,7 @@ func New(config Config) *Relay {
 		pending:  make(map[string]*pendingSession),
 		revoked:  make(map[string]revocation),
 		ended:    make(map[string]time.Time),
+		kicked:   make(map[string]time.Time),
 	}
 	r.lookups = newLookupLimiter()
 	r.holding = make(chan struct{}, maxHolding)
@@ -125,6 +127,7 @@ func New(config Config) *Relay {
 	callFindTicket.Handle(config.Group, r.findTicket)
 	callClientUfrag.Handle(config.Group, r.describeICE)
 	callEnd.Serve(config.Group, r.endLocal)
+	callKick.Serve(config.Group, r.noteKick)
 
 	return r
 }
@@ -204,6 +207,7 @@ func (r *Relay) sweep(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	deleteExpired(r.ended, now)
+	deleteExpired(r.kicked, now)
 	maps.DeleteFunc(r.revoked, func(_ string, v revocation) bool { return now.After(v.until) })
 }
 

@@ -17,11 +17,11 @@ const stalled = 'The stream has stalled.';
 const silent = 'The server does not answer.';
 
 // The same request would be refused again after these statuses.
-const finalStatuses = [400, 401, 403];
+export const finalStatuses = [400, 401, 403];
 
 // backoff returns the wait in ms. It is partly random, so that a crowd does not return at once.
 /** @type {(failures: number) => number} */
-const backoff = (failures) => 1000 * Math.min(2 ** (failures - 1), maxBackoff) * (0.5 + Math.random() / 2);
+export const backoff = (failures) => 1000 * Math.min(2 ** (failures - 1), maxBackoff) * (0.5 + Math.random() / 2);
 
 /** @type {(source: Source) => string} */
 const hint = ({ protocol, srs }) => `Check that the stream is live, and that ${srs ? `srs.conf enables ${players[protocol].needs}` : `its origin serves ${protocol}`}.`;

@@ -1,13 +1,15 @@
-// Publishes the camera or the screen by WHIP.
+// Publishes the camera or the screen by WHIP, and reconnects when a live connection is lost.
 import { addressList, urlsOf } from './addresses.js';
 import { $, copyable, h, show } from './dom.js';
 import { forWHIP, pathOf, title } from './names.js';
 import { offerFor, peer, sureURLs, targetOf } from './peer.js';
-import { connect } from './rtc.js';
+import { backoff, finalStatuses } from './playback.js';
+import { connect, lost } from './rtc.js';
 import { heartbeatSteps } from './setup.js';
 
 const form = $('publish');
-/** @type {{stream: string, urls: Addresses, media: MediaStream, connection: RTCPeerConnection, end?: () => void} | null} */
+const maxFailures = 25; // about four minutes, so that a forgotten page does not go live much later
+/** @type {Publication | null} */
 let session = null; // set while publishing
 let failure = '';
 
@@ -90,17 +92,63 @@ async function start(source) {
   });
 
   stop(); // a second click may have started a session during the prompt
-  const connection = new RTCPeerConnection();
-  session = { stream, urls: sureURLs(toPlay), media, connection };
-  for (const track of media.getTracks()) send(connection, track, media);
-  connection.addEventListener('connectionstatechange', drawPublisher);
-  session.end = connect(connection, urlsOf(toPublish.addresses, peer.bases).WHIP, (text, status) => stop(text + advice(status)));
+  session = { stream, urls: sureURLs(toPlay), whip: urlsOf(toPublish.addresses, peer.bases).WHIP, media, isLive: false, failures: 0 };
+  attempt(session);
   $('preview').srcObject = media;
   drawPublisher();
 }
 
+// attempt publishes over one connection.
+/** @type {(own: Publication) => void} */
+function attempt(own) {
+  const connection = new RTCPeerConnection();
+  for (const track of own.media.getTracks()) send(connection, track, own.media);
+
+  /** @type {Failed} */
+  function failed(text, status) {
+    if (connection.signalingState === 'closed') return;
+    connection.close(); // without DELETE, which would end the stream for its viewers
+    reconnect(own, text, status);
+  }
+
+  connection.addEventListener('connectionstatechange', () => {
+    if (connection.connectionState === 'disconnected') failed(lost); // 'failed' comes 10 s later
+    if (connection.connectionState !== 'connected') return;
+
+    const dtls = connection.getSenders()[0].transport;
+    dtls?.addEventListener('statechange', () => { if (dtls.state === 'closed') failed(lost); });
+    Object.assign(own, { lastLive: own.resource, isLive: true, failures: 0 });
+    drawPublisher();
+  });
+  own.resource = connect(connection, own.whip, failed);
+}
+
+// reconnect follows a failed attempt. A stream that was never live has a fault that the user must mend.
+/** @type {(own: Publication, text: string, status?: number) => Promise<void>} */
+async function reconnect(own, text, status = 0) {
+  if (!own.lastLive || finalStatuses.includes(status) || own.failures === maxFailures) {
+    stop(text + advice(status));
+    return;
+  }
+
+  if (own.resource !== own.lastLive) { // the origin may still hold the name for either of them
+    own.resource?.end();
+    own.lastLive.end();
+  }
+  Object.assign(own, { isLive: false, failures: own.failures + 1, reason: text });
+  drawPublisher();
+
+  await new Promise((resolve) => { setTimeout(resolve, backoff(own.failures)); });
+  const wasKicked = await own.lastLive.wasKicked();
+  if (session !== own) return;
+
+  if (wasKicked) stop('An operator has ended this stream.');
+  else attempt(own);
+}
+
 function stop(reason = '') {
-  session?.end?.();
+  session?.resource?.end();
+  if (session?.lastLive !== session?.resource) session?.lastLive?.end();
   session?.media.getTracks().forEach((track) => track.stop());
   session = $('preview').srcObject = null;
   failure = reason;
@@ -119,13 +167,14 @@ function published(stream, urls) {
 
 export function drawPublisher() {
   const blocked = session ? [] : obstacles();
-  const live = session?.connection.connectionState === 'connected';
+  const live = session?.isLive;
+  const waiting = session?.failures ? `${session.reason} Reconnecting (attempt ${session.failures}).` : 'Connecting';
   form.hidden = blocked.length > 0 || !!session;
   $('open-publisher').hidden = !!peer.no_camera || !$('publisher').hidden;
   $('sending').hidden = !session;
   show($('obstacles'), blocked);
   show($('publish-error'), failure || null);
-  show($('publish-status'), session && h('span', { class: `state ${live ? 'good' : 'warn'}` }, live ? `Live as ${title(session.stream)}` : 'Connecting'));
+  show($('publish-status'), session && h('span', { class: `state ${live ? 'good' : 'warn'}` }, live ? `Live as ${title(session.stream)}` : waiting));
   show($('published'), session && live && published(session.stream, session.urls));
 }
 

@@ -1,8 +1,9 @@
 // The signalling that WHIP (RFC 9725) and WHEP share.
 
-// connect negotiates a connection at a URL and returns a function that ends the session. It calls
-// failed with a sentence, and with the HTTP status if the peer refused.
-/** @type {(connection: RTCPeerConnection, url: string, failed: Failed) => () => void} */
+export const lost = 'The connection was lost.';
+
+// connect negotiates a connection at a URL. It calls failed with a sentence, and with the HTTP status if the peer refused.
+/** @type {(connection: RTCPeerConnection, url: string, failed: Failed) => Resource} */
 export function connect(connection, url, failed) {
   /** @type {URL | undefined} */
   let resource;
@@ -18,19 +19,25 @@ export function connect(connection, url, failed) {
   };
   let failure = 'No media gets through. Open the UDP port of -rtc in the firewall, and set -rtc-candidate behind NAT.';
   connection.addEventListener('connectionstatechange', () => {
-    if (connection.connectionState === 'connected') failure = 'The connection was lost.';
+    if (connection.connectionState === 'connected') failure = lost;
     if (connection.connectionState === 'failed') failed(failure);
   });
   negotiate().catch((/** @type {Error & {status?: number}} */ error) => { if (!closed()) failed(error.message, error.status); });
-  return () => {
-    connection.close();
-    release();
+  return {
+    end() {
+      connection.close();
+      release();
+    },
+    async wasKicked() {
+      const response = resource && await fetch(resource, { signal: AbortSignal.timeout?.(2000) }).catch(() => null);
+      return response?.status === 410;
+    },
   };
 }
 
 /** @type {(url: string, sdp?: string) => Promise<Response>} */
 async function post(url, sdp) {
-  const response = await fetch(url, { method: 'POST', headers: { 'Content-Type': 'application/sdp' }, body: sdp }).catch(() => {
+  const response = await fetch(url, { method: 'POST', headers: { 'Content-Type': 'application/sdp' }, body: sdp, signal: AbortSignal.timeout?.(30000) }).catch(() => {
     throw new Error(`${new URL(url).origin} does not answer. Open the port of -api, or let your reverse proxy forward /rtc/ to it.`);
   });
   if (response.ok) return response;

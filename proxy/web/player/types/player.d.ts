@@ -87,6 +87,28 @@ type Addresses = Record<string, string>;
 /** Reports a fatal error with a sentence and, if known, the HTTP status. */
 type Failed = (text: string, status?: number) => void;
 
+/** A session of WHIP or WHEP. end may be repeated. wasKicked asks the peer whether an operator has ended it. */
+interface Resource {
+  end: () => void;
+  wasKicked: () => Promise<boolean>;
+}
+
+/** A stream that the page publishes. It outlives its connections. */
+interface Publication {
+  stream: string;
+  urls: Addresses;
+  whip: string;
+  media: MediaStream;
+  /** The current attempt. */
+  resource?: Resource;
+  /** The last attempt that was live. */
+  lastLive?: Resource;
+  isLive: boolean;
+  /** Attempts in a row that have failed, and why the last one did. */
+  failures: number;
+  reason?: string;
+}
+
 /** Shows the state of a player. */
 type Say = (text: string, failed?: boolean) => void;
 
