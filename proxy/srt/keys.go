@@ -15,8 +15,7 @@ import (
 // has at most three. libsrt announces both keys in each message, and gosrt only the new one.
 type keyHistory []wire.KeyMaterial
 
-// with returns the history after a message, or h for nil. A publisher announces its keys, and a player
-// confirms those of its origin, so the client's packets have them all.
+// with returns the history after a message, or h for nil.
 func (h keyHistory) with(message wire.KeyMaterial) keyHistory {
 	if message == nil {
 		return h
@@ -38,6 +37,19 @@ func (h keyHistory) forHandshake() wire.KeyMaterial {
 	return nil
 }
 
+// noteKeys reads a client's packet. A publisher announces its keys, and a player confirms those of its origin.
+// After the first origin, the peer answers a publisher, and passes no origin's answer: gosrt would take the answer
+// to a repeated key for that to its next one, and never announce it. f.mu is held.
+func (f *flow) noteKeys(p []byte) {
+	message := wire.KeyMaterialOf(p)
+	f.keys = f.keys.with(message)
+
+	hasFirstOrigin := len(f.legs) > 0 && !f.legs[0].later
+	if message != nil && f.request.Publish && !hasFirstOrigin {
+		f.server.send(message.Response(f.originClock.now(), f.caller.id), f.client)
+	}
+}
+
 // withCurrentKeys returns the caller's conclusion for a later leg. flow.mu is held.
 func (l *leg) withCurrentKeys(conclusion []byte) []byte {
 	keys := l.flow.keys
@@ -53,9 +65,8 @@ func (l *leg) withCurrentKeys(conclusion []byte) []byte {
 	return wire.WithFirstKey(conclusion, first)
 }
 
-// repeatKeys announces a publisher's keys to a later origin until it has confirmed the newest. The publisher
-// stops after one origin's answer, or after ten attempts while it has no origin. All messages go in their
-// order, because gosrt takes an odd key only after an even one, and the reverse. p is the origin's last packet.
+// repeatKeys announces a publisher's keys to a later origin until it has confirmed the newest. All messages go in
+// their order, because gosrt takes an odd key only after an even one, and the reverse. p is the origin's last packet.
 func (l *leg) repeatKeys(p []byte) {
 	if !l.later || !l.flow.request.Publish || !l.flow.hello.Encrypted() {
 		return

@@ -38,13 +38,6 @@ func wrapped(keys, mark byte) wire.KeyMaterial {
 	return append(header, bytes.Repeat([]byte{mark}, size)...)
 }
 
-func confirmation(key wire.KeyMaterial, to uint32) []byte {
-	p := key.Request(0, to)
-	p[3] = 4
-
-	return p
-}
-
 // startEncrypted is startMoving for a caller with a key. It is in the field publisher, even if it plays.
 func startEncrypted(t *testing.T, next script, streamID string, key wire.KeyMaterial) moving {
 	t.Helper()
@@ -167,11 +160,35 @@ func TestRefreshDuringAMoveIsRepeatedUntilItIsConfirmed(t *testing.T) {
 
 	waittest.Eventually(t, "the peer repeats the keys", func() bool { return answers(keepalive) > 0 })
 
-	answers(confirmation(refreshed, h.SocketID))
+	answers(refreshed.Response(0, h.SocketID))
 	answers(keepalive)
 	time.Sleep(quiet)
 	if answers(keepalive) > 0 {
 		t.Error("the peer repeats keys that the origin has confirmed")
+	}
+}
+
+// A publisher with gosrt does not look at the key in an answer.
+func TestMovedPublisherGetsAnswersOnlyToItsOwnAnnouncements(t *testing.T) {
+	t.Parallel()
+	first, odd := wrapped(wire.EvenKey, 0), wrapped(wire.OddKey, 1)
+	m := startEncrypted(t, script{}, srttest.Publish("live/cam"), first)
+	encoder := m.publisher
+	m.old.kill()
+	encoder.send(data(encoder.peer, 5000, 'x'))
+	h, from := m.next.hello()
+
+	m.next.send(first.Response(0, h.SocketID), from)
+	m.next.send(wire.AppendControl(nil, wire.ControlNak, 0, h.SocketID, 5001), from)
+	isAnswer := func(p []byte) bool { return wire.KeyMaterialOf(p) != nil }
+	if isAnswer(encoder.awaitPacket(func(p []byte) bool { return isAnswer(p) || wire.IsA(p, wire.ControlNak) })) {
+		t.Error("the publisher got an answer without a question")
+	}
+
+	encoder.send(odd.Request(0, encoder.peer))
+	got := wire.KeyMaterialOf(encoder.awaitPacket(isAnswer))
+	if !bytes.Equal(got, odd) {
+		t.Errorf("the answer has the key %x; want %x", got, odd)
 	}
 }
 
@@ -245,7 +262,7 @@ func TestEncryptedPlayerKeepsTheNumbersAndTheKeyOfItsOrigin(t *testing.T) {
 	old := m.old.conclusion().from
 
 	refreshed := wrapped(bothKeys, 1)
-	player.send(confirmation(refreshed, player.peer))
+	player.send(refreshed.Response(0, player.peer))
 	m.old.packet()
 	m.old.send(data(player.id, 7000, 'x'), old)
 	player.awaitPacket(isData)

@@ -107,7 +107,7 @@ func (f *flow) noteFromClient(p []byte) []*leg {
 	}
 	if wire.IsControl(p) {
 		f.clientClock.note(p)
-		f.keys = f.keys.with(wire.KeyMaterialOf(p))
+		f.noteKeys(p)
 	} else if f.request.Publish {
 		f.next = wire.NextSequence(p, f.next)
 		f.noteKeyFrames(p[wire.HeaderSize:])
@@ -196,6 +196,8 @@ func (l *leg) accept(p []byte) bool {
 		}
 	case wire.IsA(p, wire.ControlHandshake), wire.IsA(p, wire.ControlShutdown):
 		return false // the flow sends its own
+	case l.later && f.request.Publish && wire.KeyMaterialOf(p) != nil:
+		return false // see noteKeys
 	default:
 		f.originClock.note(p)
 	}

@@ -41,8 +41,17 @@ func (k KeyMaterial) isCounterMode() bool {
 
 // Request returns the packet that announces the keys to a receiver.
 func (k KeyMaterial) Request(timestamp, destination uint32) []byte {
+	return k.packet(extensionKeyRequest, timestamp, destination)
+}
+
+// Response returns the packet that confirms the keys to a sender.
+func (k KeyMaterial) Response(timestamp, destination uint32) []byte {
+	return k.packet(extensionKeyResponse, timestamp, destination)
+}
+
+func (k KeyMaterial) packet(subtype uint16, timestamp, destination uint32) []byte {
 	p := AppendControl(nil, controlExtension, timestamp, destination)
-	binary.BigEndian.PutUint16(p[2:], extensionKeyRequest)
+	binary.BigEndian.PutUint16(p[2:], subtype)
 
 	return append(p, k...)
 }
