@@ -56,12 +56,13 @@ func (c *connector) Decisive() error {
 
 // acquire gets a lease and avoids ejected origins. It retries each second, in case one is back.
 // Only the first attempt avoids those that it reaches, since one may be the last origin of a pool.
-func (c *connector) acquire(ctx context.Context, req proxy.Request) (lb.Lease, error) {
+// It also avoids those that have just failed the caller, whatever their record says by now.
+func (c *connector) acquire(ctx context.Context, req proxy.Request, failed ...lb.OriginID) (lb.Lease, error) {
 	started := time.Now()
 	for isFirst := true; ; isFirst = false {
 		avoid, all := c.health.Avoid(req.Stream, req.Protocol)
 		if isFirst {
-			avoid = all
+			avoid = slices.Concat(all, failed)
 		}
 		try := ctx
 		cancel := context.CancelFunc(func() {})

@@ -54,8 +54,10 @@ func (s *session) changeLease(ctx context.Context, change leaseChange) error {
 	return change(ctx)
 }
 
-func (s *session) reacquire(ctx context.Context) error {
-	lease, err := s.connector.acquire(ctx, s.Request)
+func (s *session) reacquire(ctx context.Context) error { return s.acquireAvoiding(ctx) }
+
+func (s *session) acquireAvoiding(ctx context.Context, failed ...lb.OriginID) error {
+	lease, err := s.connector.acquire(ctx, s.Request, failed...)
 	if err != nil {
 		return err
 	}
@@ -97,7 +99,7 @@ func (s *session) abandon(ctx context.Context) error {
 		return fmt.Errorf("abandon placement: %w", err)
 	}
 
-	return s.reacquire(ctx)
+	return s.acquireAvoiding(ctx, lease.Origin.ID)
 }
 
 // displace takes a publisher's stream away from an origin that fails this peer; the caller then needs a new lease.
