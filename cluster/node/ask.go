@@ -5,28 +5,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
-
-	"github.com/hashicorp/raft"
 )
 
 var errNoAnswer = errors.New("no handler for questions")
 
 // asker sends questions to the leader, and answers them while this peer leads.
-type asker struct {
-	self    string
-	handler func(ctx context.Context, from string, question []byte) ([]byte, error) // may be nil
+type asker struct{ *core }
 
-	raft      Consensus
-	rpc       RPC
-	logs      raft.LogStore
-	machine   *machine
-	leaders   *leaderTracker
-	available *availability
-}
-
-// ask implements [Node.Ask].
-func (a *asker) ask(ctx context.Context, question []byte) ([]byte, error) {
-	if err := a.available.check(); err != nil {
+// Ask sends a question to the leader, which may be this peer, and waits for one if necessary. The
+// leader calls Config.Answer once it is established. An error of Answer comes back as text.
+//
+// ErrUnknownOutcome means that the leader was lost during the call. After ErrNoLeader, ErrFenced,
+// ErrHalted or ErrClosed, the question was not answered.
+func (a *asker) Ask(ctx context.Context, question []byte) ([]byte, error) {
+	if err := a.unavailable(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -45,23 +37,23 @@ func (a *asker) ask(ctx context.Context, question []byte) ([]byte, error) {
 
 func (a *asker) send(ctx context.Context, leader string, question []byte) ([]byte, error) {
 	d, err := call(ctx, a.rpc, leader, kindAsk, question)
-	err = cmp.Or(err, d.remoteErr())
+	err = cmp.Or(err, remoteErr(d))
 	if err != nil {
 		return nil, err
 	}
-	_ = d.uvarint() // unused index and term
-	_ = d.uvarint()
-	if d.failed {
+	_ = d.Uint() // unused index and term
+	_ = d.Uint()
+	if d.Failed {
 		return nil, malformed("answer", leader)
 	}
-	return d.rest, nil
+	return d.Rest, nil
 }
 
 func (a *asker) answer(ctx context.Context, from string, question []byte) ([]byte, error) {
-	if err := a.available.check(); err != nil {
+	if err := a.unavailable(); err != nil {
 		return nil, err
 	}
-	if a.handler == nil {
+	if a.config.Answer == nil {
 		return nil, errNoAnswer
 	}
 	if _, err := a.leaders.awaitEstablished(ctx); err != nil {
@@ -69,10 +61,10 @@ func (a *asker) answer(ctx context.Context, from string, question []byte) ([]byt
 	}
 	// A follower may apply a committed entry before the leader does. The answer must not be older
 	// than the follower's state, or the follower would wait for a change that it has already seen.
-	if err := a.machine.await(ctx, lastApplicable(a.logs, a.machine, a.raft.CommitIndex())); err != nil {
+	if err := a.machine.await(ctx, a.lastApplicable(a.raft.CommitIndex())); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoLeader, err)
 	}
-	return a.handler(ctx, from, question)
+	return a.config.Answer(ctx, from, question)
 }
 
 func (a *asker) handleAsk(ctx context.Context, from string, question []byte) ([]byte, error) {

@@ -18,9 +18,8 @@ type Config struct {
 	// RecoveryDir is where [Open] looks for peers.json. Empty disables manual recovery.
 	RecoveryDir string
 
-	// Logs should be a [raft.CommitTrackingLogStore], so that a peer that restarts alone can replay
-	// its log.
-	Logs      raft.LogStore
+	// Logs tracks commits, so that a peer that restarts alone can replay its log.
+	Logs      raft.CommitTrackingLogStore
 	Stable    raft.StableStore
 	Snapshots raft.SnapshotStore
 

@@ -129,10 +129,7 @@ func readOrMakeNodeID(dir string) (string, error) {
 
 // makeNodeID writes the id atomically, because it must never change once a peer has seen it.
 func makeNodeID(path string) (string, error) {
-	id, err := uuid.NewRandom()
-	if err != nil {
-		return "", fmt.Errorf("make node id: %w", err)
-	}
+	id := uuid.New()
 	if err := durable.WriteFile(path, []byte(id.String()+"\n")); err != nil {
 		return "", fmt.Errorf("save node id: %w", err)
 	}

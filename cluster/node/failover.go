@@ -3,15 +3,15 @@ package node
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
-	"log/slog"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"srsx/cluster/internal/async"
+	"srsx/fsm/wire"
 )
 
 // Fast failover. When a leader's process dies, its kernel closes and refuses connections at once,
@@ -26,22 +26,9 @@ type endorsements struct {
 	ttl time.Duration
 
 	mu           sync.Mutex
-	dead         Leadership // the last leader that this peer saw die
-	endorsed     string     // the candidate, which may be this peer
-	until        time.Time  // when the endorsement expires
+	endorsed     string    // the candidate, which may be this peer
+	until        time.Time // when the endorsement expires
 	lastElection time.Time
-}
-
-func (e *endorsements) noteDead(l Leadership) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.dead = l
-}
-
-func (e *endorsements) isDead(id string, term uint64) bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.dead.Leader == id && e.dead.Term == term
 }
 
 // endorse reports whether this peer endorses a candidate. It may withdraw its own candidacy for a
@@ -91,18 +78,14 @@ func (s candidacy) beats(o candidacy) bool {
 
 // failover starts an election when the leader's process dies, and answers the other candidates.
 type failover struct {
-	self   string
-	scale  func(time.Duration) time.Duration
-	nameOf func(id string) string
-	log    *slog.Logger
-
-	raft      Consensus
-	rpc       RPC
-	transport *retryingTransport
-	processes Processes // may be nil
-	leaders   *leaderTracker
+	*core
 
 	endorsements endorsements
+	dead         atomic.Value // the last Leadership that this peer saw die
+}
+
+func (f *failover) isDead(id string, term uint64) bool {
+	return f.dead.Load() == Leadership{Leader: id, Term: term}
 }
 
 func (f *failover) candidacy() candidacy {
@@ -124,9 +107,9 @@ func (f *failover) watchLeader(ctx context.Context) {
 			promoted = time.After(async.UntilNext(renewInterval))
 		} else if leader.Leader != "" && leader.Leader != f.self {
 			watch, done := cancelOn(ctx, changed, errLeaderChanged)
-			died := f.processes.AwaitDeath(watch, leader.Leader) == nil && watch.Err() == nil
+			died := f.config.Processes.AwaitDeath(watch, leader.Leader) == nil && watch.Err() == nil
 			if died && hasSuffrage(f.raft, f.self, raft.Voter) {
-				f.endorsements.noteDead(leader)
+				f.dead.Store(leader)
 				f.campaign(ctx, leader)
 			}
 			done()
@@ -141,7 +124,7 @@ func (f *failover) watchLeader(ctx context.Context) {
 
 // campaign starts an election once a majority endorses this peer, unless another peer wins first.
 func (f *failover) campaign(ctx context.Context, dead Leadership) {
-	ctx, cancel := context.WithTimeout(ctx, f.scale(failoverTimeout))
+	ctx, cancel := context.WithTimeout(ctx, f.config.scale(failoverTimeout))
 	defer cancel()
 	term := dead.Term
 	elected := time.Time{}
@@ -171,8 +154,7 @@ func (f *failover) endorsedByMajority(ctx context.Context, dead Leadership) bool
 	if !f.endorsements.endorse(self, self) {
 		return false
 	}
-	request := binary.AppendUvarint(appendBytes(nil, []byte(dead.Leader)), dead.Term)
-	request = appendUvarints(request, self.term, self.last)
+	request := wire.AppendUints(wire.AppendBytes(nil, dead.Leader), dead.Term, self.term, self.last)
 	ctx, cancel := context.WithTimeout(ctx, f.endorsements.ttl)
 	defer cancel()
 	return majority(ctx, f.raft, func(ctx context.Context, id string) bool {
@@ -187,11 +169,11 @@ func (f *failover) endorsedByMajority(ctx context.Context, dead Leadership) bool
 }
 
 func (f *failover) handleEndorse(ctx context.Context, from string, request []byte) ([]byte, error) {
-	d := &decoder{rest: request}
-	leader := d.text()
-	term := d.uvarint()
-	candidate := candidacy{id: from, term: d.uvarint(), last: d.uvarint()}
-	if d.end() != nil {
+	d := &wire.Reader{Rest: request}
+	leader := d.Text()
+	term := d.Uint()
+	candidate := candidacy{id: from, term: d.Uint(), last: d.Uint()}
+	if d.End() != nil {
 		return nil, malformed("endorsement request", from)
 	}
 	// The replicas of older releases ask too.
@@ -208,14 +190,14 @@ func (f *failover) sawDeath(ctx context.Context, leader string, term uint64) boo
 	if current.Leader != "" && other {
 		return false
 	}
-	if f.endorsements.isDead(leader, term) {
+	if f.isDead(leader, term) {
 		return true
 	}
-	return f.processes != nil && f.processes.Dead(ctx, leader)
+	return f.config.Processes != nil && f.config.Processes.Dead(ctx, leader)
 }
 
 func (f *failover) startElection(ctx context.Context, dead Leadership) {
-	f.log.InfoContext(ctx, "leader's process has died, starting an election", "leader", f.nameOf(dead.Leader), "term", dead.Term)
+	f.log.InfoContext(ctx, "leader's process has died, starting an election", "leader", f.config.name(dead.Leader), "term", dead.Term)
 	f.standNow(ctx)
 }
 

@@ -23,7 +23,7 @@ func (n *Node) watchDisk(ctx context.Context) {
 }
 
 func (n *Node) fence(fenced bool) { //nolint:revive // the state itself, not a mode
-	if n.available.fenced.Swap(fenced) == fenced {
+	if n.fenced.Swap(fenced) == fenced {
 		return
 	}
 	n.leaders.refresh(0)
@@ -31,7 +31,7 @@ func (n *Node) fence(fenced bool) { //nolint:revive // the state itself, not a m
 		n.config.Fence(fenced)
 	}
 	if fenced {
-		n.proposer.queue.refuse(ErrFenced)
+		n.queue.refuse(ErrFenced)
 	}
 }
 

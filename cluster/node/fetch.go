@@ -7,6 +7,8 @@ import (
 	"fmt"
 
 	"github.com/hashicorp/raft"
+
+	"srsx/fsm/wire"
 )
 
 // A kindFetch request has the replica's term and commit index. The reply has an error or 0, and
@@ -37,29 +39,29 @@ func (t *treeFollower) fetchLoop(ctx context.Context, leader Leadership, parent 
 }
 
 func (t *treeFollower) fetch(ctx context.Context, parent string, term, after uint64) ([]*raft.Log, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*t.scale(fetchWait))
+	ctx, cancel := context.WithTimeout(ctx, 2*t.config.scale(fetchWait))
 	defer cancel()
-	reply, err := t.rpc.Call(ctx, parent, kindFetch, appendUvarints(nil, term, after))
-	d := &decoder{rest: reply}
-	err = cmp.Or(err, d.remoteErr())
+	reply, err := t.rpc.Call(ctx, parent, kindFetch, wire.AppendUints(nil, term, after))
+	d := &wire.Reader{Rest: reply}
+	err = cmp.Or(err, remoteErr(d))
 	if err != nil {
 		return nil, err
 	}
 	var entries []*raft.Log
-	for index := after + 1; len(d.rest) > 0; index++ {
-		entries = append(entries, &raft.Log{Index: index, Term: d.uvarint(), Type: raft.LogType(d.octet()), Data: d.bytes()})
+	for index := after + 1; len(d.Rest) > 0; index++ {
+		entries = append(entries, &raft.Log{Index: index, Term: d.Uint(), Type: raft.LogType(d.Byte()), Data: d.Bytes()})
 	}
-	if d.failed {
+	if d.Failed {
 		return nil, malformed("entries", parent)
 	}
 	return entries, nil
 }
 
 func (s *treeServer) handleFetch(ctx context.Context, from string, request []byte) ([]byte, error) {
-	d := &decoder{rest: request}
-	term := d.uvarint()
-	after := d.uvarint()
-	if d.end() != nil {
+	d := &wire.Reader{Rest: request}
+	term := d.Uint()
+	after := d.Uint()
+	if d.End() != nil {
 		return nil, malformed("request for entries", from)
 	}
 	reply, err := s.committedAfter(ctx, term, after)
@@ -71,11 +73,11 @@ func (s *treeServer) handleFetch(ctx context.Context, from string, request []byt
 
 // committedAfter returns a reply with the entries that were committed up to the given term.
 func (s *treeServer) committedAfter(ctx context.Context, term, after uint64) ([]byte, error) {
-	if err := s.available.check(); err != nil {
+	if err := s.unavailable(); err != nil {
 		return nil, err
 	}
 	// Raft's no-ops and barriers do not end the wait. They go with the reply at its end.
-	waiting, cancel := context.WithTimeout(ctx, s.scale(fetchWait))
+	waiting, cancel := context.WithTimeout(ctx, s.config.scale(fetchWait))
 	defer cancel()
 	if s.raft.CommitIndex() <= after {
 		if err := s.machine.await(waiting, after+1); err != nil && waiting.Err() == nil {
@@ -92,7 +94,7 @@ func (s *treeServer) committedAfter(ctx context.Context, term, after uint64) ([]
 		if err := s.logs.GetLog(index, &entry); err != nil {
 			return nil, fmt.Errorf("read entry %d: %w", index, err)
 		}
-		reply = appendBytes(append(appendUvarints(reply, entry.Term), byte(entry.Type)), entry.Data)
+		reply = wire.AppendBytes(append(wire.AppendUints(reply, entry.Term), byte(entry.Type)), entry.Data)
 	}
 	return reply, nil
 }

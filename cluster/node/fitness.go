@@ -12,6 +12,7 @@ import (
 
 	"srsx/cluster/internal/async"
 	"srsx/cluster/internal/throttle"
+	"srsx/fsm/wire"
 )
 
 // Raft keeps a leader for as long as its heartbeats pass. So a leader also watches its own work. If a commit is slow,
@@ -46,7 +47,7 @@ func (n *Node) watchFitness(ctx context.Context) {
 				"next", "check its disk, and that large packets pass between the peers (MTU)")
 		}
 
-		wasSlow := n.proposer.wasSlow.Swap(false) && n.leaders.isLeader()
+		wasSlow := n.wasSlow.Swap(false) && n.leaders.isLeader()
 		losesEntries := n.lagging(voters, maxLag) != "" || n.transport.isUnfit.Load()
 		if !wasSlow && !losesEntries {
 			pause.Reset()
@@ -76,7 +77,7 @@ func (n *Node) followVoters(ctx context.Context, voters map[string]progress) {
 		p := voters[voter.ID]
 		if p.last < last {
 			asking, cancel := context.WithTimeout(ctx, n.config.scale(heartbeatTimeout))
-			position, _ := n.positions.of(asking, voter.ID) // one that is silent does not catch up
+			position, _ := n.Position(asking, voter.ID) // one that is silent does not catch up
 			cancel()
 			p.last = position.Last
 		}
@@ -105,7 +106,7 @@ func (n *Node) lagging(voters map[string]progress, limit time.Duration) string {
 func (n *Node) giveWayIfUnfit(ctx context.Context, losesEntries bool) {
 	term := n.raft.CurrentTerm()
 	voters := votersOf(n.raft)
-	others := slices.DeleteFunc(slices.Clone(voters), func(s Server) bool { return s.ID == n.config.ID || !n.config.Alive(s.ID) })
+	others := slices.DeleteFunc(slices.Clone(voters), func(s Server) bool { return s.ID == n.self || !n.config.Alive(s.ID) })
 
 	own, write := n.runTrial(ctx)
 	own.losesEntries = losesEntries
@@ -113,7 +114,7 @@ func (n *Node) giveWayIfUnfit(ctx context.Context, losesEntries bool) {
 	better := n.findBetter(ctx, own, others)
 	n.transport.isUnfit.Store(isCutOff || better != "")
 
-	if !n.transport.isUnfit.Load() || !n.transport.replicatesTo(raft.ServerID(n.config.ID), term) || ctx.Err() != nil {
+	if !n.transport.isUnfit.Load() || !n.transport.replicatesTo(raft.ServerID(n.self), term) || ctx.Err() != nil {
 		return
 	}
 
@@ -129,7 +130,7 @@ func (n *Node) giveWayIfUnfit(ctx context.Context, losesEntries bool) {
 	name := n.config.name(better)
 	reason := fmt.Sprintf("a commit took it %s, with %d of %d voters, and %s does better",
 		own.took.Round(time.Millisecond), own.reached, len(voters), name)
-	err := n.leaderTransfer.transferAsLeader(ctx, better, reason)
+	err := n.transferAsLeader(ctx, better, reason)
 	if err != nil {
 		return
 	}
@@ -157,18 +158,18 @@ func (n *Node) findBetter(ctx context.Context, own trial, others []Server) strin
 
 	for _, voter := range others {
 		asking, cancel := context.WithTimeout(ctx, 2*n.trialTimeout())
-		reply, err := n.config.RPC.Call(asking, voter.ID, kindTrial, []byte{opTrial})
+		reply, err := n.rpc.Call(asking, voter.ID, kindTrial, []byte{opTrial})
 		cancel()
 
-		d := &decoder{rest: reply}
-		theirs := trial{took: time.Duration(d.uvarint()), reached: own.reached}
-		if len(d.rest) > 0 { // 0.5.0 tells only the time of its last writes
-			theirs.reached = int(d.uvarint())
+		d := &wire.Reader{Rest: reply}
+		theirs := trial{took: time.Duration(d.Uint()), reached: own.reached}
+		if len(d.Rest) > 0 { // 0.5.0 tells only the time of its last writes
+			theirs.reached = int(d.Uint())
 		}
 		if !own.losesEntries {
 			theirs.reached = min(theirs.reached, own.reached)
 		}
-		if err != nil || d.end() != nil || !theirs.beats(own) {
+		if err != nil || d.End() != nil || !theirs.beats(own) {
 			continue
 		}
 
@@ -195,8 +196,8 @@ func (n *Node) runTrial(ctx context.Context) (t trial, write time.Duration) {
 
 	voters := votersOf(n.raft)
 	for _, err := range async.FanOut(voters, func(voter Server) (_ string, err error) {
-		if voter.ID != n.config.ID {
-			_, err = n.config.RPC.Call(ctx, voter.ID, kindTrial, make([]byte, defaultEntrySize))
+		if voter.ID != n.self {
+			_, err = n.rpc.Call(ctx, voter.ID, kindTrial, make([]byte, defaultEntrySize))
 		}
 		return voter.ID, err
 	}) {
@@ -220,11 +221,11 @@ func (n *Node) timeWrite(ctx context.Context) time.Duration {
 
 	began := time.Now()
 	write := func() error { return n.config.Stable.SetUint64([]byte("SrsxTrial"), uint64(began.UnixNano())) }
-	if n.available.check() != nil || n.WriteError() != nil {
+	if n.unavailable() != nil || n.WriteError() != nil {
 		return maxTrialWrite
 	}
 
-	err := n.futures.do(ctx, write)
+	err := n.futures.Do(ctx, write)
 	if err != nil {
 		return maxTrialWrite
 	}
@@ -237,10 +238,10 @@ const opTrial = 1
 
 func (n *Node) handleTrial(ctx context.Context, _ string, request []byte) ([]byte, error) {
 	if !slices.Equal(request, []byte{opTrial}) {
-		return appendUvarints(nil, uint64(n.timeWrite(ctx))), nil
+		return wire.AppendUints(nil, uint64(n.timeWrite(ctx))), nil
 	}
 
 	t, _ := n.runTrial(ctx)
 
-	return appendUvarints(nil, uint64(t.took), uint64(t.reached)), nil
+	return wire.AppendUints(nil, uint64(t.took), uint64(t.reached)), nil
 }

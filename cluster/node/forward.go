@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/fsm"
+	"srsx/fsm/wire"
 )
 
 // encodeProposals builds a kindPropose request:
@@ -24,23 +25,23 @@ func encodeProposals(batch []*proposal) []byte {
 	b := binary.AppendUvarint(make([]byte, 0, size), uint64(len(batch)))
 	for _, p := range batch {
 		b = binary.AppendUvarint(b, uint64(p.count))
-		b = appendBytes(b, p.encoded)
+		b = wire.AppendBytes(b, p.encoded)
 	}
 	return b
 }
 
 // decodeProposals also validates the commands. An unreadable entry would halt every peer.
 func decodeProposals(request []byte) ([]*proposal, error) {
-	d := &decoder{rest: request}
-	proposals := make([]*proposal, 0, d.count())
+	d := &wire.Reader{Rest: request}
+	proposals := make([]*proposal, 0, d.Count())
 	var batch []byte
 	for range cap(proposals) {
-		count := int(d.uvarint())
-		p := newProposal(d.bytes(), count)
+		count := int(d.Uint())
+		p := newProposal(d.Bytes(), count)
 		p.forwarded = true
 		proposals = append(proposals, p)
 	}
-	if err := d.end(); err != nil {
+	if err := d.End(); err != nil {
 		return nil, err
 	}
 	for _, p := range proposals {
@@ -75,7 +76,7 @@ func (pr *proposer) handlePropose(ctx context.Context, from string, request []by
 		o := p.await(ctx)
 		reply = appendError(reply, o.err)
 		if o.err == nil {
-			reply = appendUvarints(reply, o.at.index, o.at.term, uint64(o.at.offset))
+			reply = wire.AppendUints(reply, o.at.index, o.at.term, uint64(o.at.offset))
 		}
 	}
 	return reply, nil
@@ -122,14 +123,14 @@ func (pr *proposer) sendProposals(ctx context.Context, leader string, batch []*p
 		return nil, 0, err
 	}
 	for range batch {
-		o := outcome{err: d.remoteErr()}
+		o := outcome{err: remoteErr(d)}
 		if o.err == nil {
-			o.at = location{index: d.uvarint(), term: d.uvarint(), offset: int(d.uvarint())}
+			o.at = location{index: d.Uint(), term: d.Uint(), offset: int(d.Uint())}
 			last = max(last, o.at.index)
 		}
 		outcomes = append(outcomes, o)
 	}
-	if d.end() != nil {
+	if d.End() != nil {
 		return nil, 0, fmt.Errorf("%w: %w", ErrUnknownOutcome, malformed("reply", leader))
 	}
 	return outcomes, last, nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/fsm"
+	"srsx/fsm/wire"
 )
 
 func FuzzProposalsOfAPeer(f *testing.F) {
@@ -40,7 +41,7 @@ func FuzzProposalsOfAPeer(f *testing.F) {
 
 func TestErrorsKeepTheirMeaningOnTheWire(t *testing.T) {
 	for _, known := range append(wireErrors(), errors.New("something else")) {
-		err := (&decoder{rest: appendError(nil, known)}).remoteErr()
+		err := remoteErr(&wire.Reader{Rest: appendError(nil, known)})
 		if err == nil || err.Error() != known.Error() {
 			t.Errorf("%v arrives as %v", known, err)
 		}
@@ -48,11 +49,11 @@ func TestErrorsKeepTheirMeaningOnTheWire(t *testing.T) {
 			t.Errorf("%v arrives as %v, which matches: %t", known, err, is)
 		}
 	}
-	if err := (&decoder{rest: appendError(nil, nil)}).remoteErr(); err != nil {
+	if err := remoteErr(&wire.Reader{Rest: appendError(nil, nil)}); err != nil {
 		t.Errorf("no error arrives as %v", err)
 	}
 	for _, cut := range [][]byte{nil, {1}, {1, 200, 'x'}, {250}} {
-		if err := (&decoder{rest: cut}).remoteErr(); err == nil {
+		if err := remoteErr(&wire.Reader{Rest: cut}); err == nil {
 			t.Errorf("%v is read as no error", cut)
 		}
 	}
@@ -71,12 +72,9 @@ func (r fixedReply) Call(context.Context, string, byte, []byte) ([]byte, error) 
 
 // Older releases send and expect an index and a term before the answer.
 func TestAnswerFormatIsFixed(t *testing.T) {
-	m := newTestMachine()
-	a := &asker{
-		raft: &fakeLeader{}, machine: m, available: &availability{machine: m},
-		leaders: &leaderTracker{current: Leadership{Leader: "self", Established: true}},
-	}
-	a.handler = func(context.Context, string, []byte) ([]byte, error) { return []byte("answer"), nil }
+	a := &asker{&core{raft: &fakeLeader{}, machine: newTestMachine()}}
+	a.leaders = &leaderTracker{core: a.core, current: Leadership{Leader: "self", Established: true}}
+	a.config.Answer = func(context.Context, string, []byte) ([]byte, error) { return []byte("answer"), nil }
 	if reply, err := a.handleAsk(t.Context(), "follower", nil); err != nil || string(reply) != "\x00\x00\x00answer" {
 		t.Errorf("reply = %q, %v; want three zeros and the answer", reply, err)
 	}
@@ -85,8 +83,8 @@ func TestAnswerFormatIsFixed(t *testing.T) {
 		t.Errorf("answer of an older leader = %q, %v", answer, err)
 	}
 	a.rpc = fixedReply{reply: "\x00\x01"}
-	if _, err := a.send(t.Context(), "leader", nil); !errors.Is(err, errMalformed) {
-		t.Errorf("truncated answer = %v; want %v", err, errMalformed)
+	if _, err := a.send(t.Context(), "leader", nil); !errors.Is(err, wire.ErrMalformed) {
+		t.Errorf("truncated answer = %v; want %v", err, wire.ErrMalformed)
 	}
 }
 

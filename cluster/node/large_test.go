@@ -96,8 +96,7 @@ func TestMembersAgreeAfterAnEarlierReleaseDiesWithUnwrittenChanges(t *testing.T)
 			synctest.Test(t, func(t *testing.T) {
 				var delays atomic.Bool
 				c := startLarge(t, func(_ *clustertest.Peer, c *node.Config) {
-					logs, _ := c.Logs.(raft.CommitTrackingLogStore)
-					c.Logs = delayingLog{logs, &delays}
+					c.Logs = delayingLog{c.Logs, &delays}
 				})
 				delays.Store(true)
 				require(t, addNonvoter(t, c, "unwritten"))
@@ -123,14 +122,14 @@ func TestMembersAgreeAfterAnEarlierReleaseDiesWithUnwrittenChanges(t *testing.T)
 
 // countedLog counts the entries that a peer stores.
 type countedLog struct {
-	raft.LogStore
+	raft.CommitTrackingLogStore
 
 	stored *atomic.Int64
 }
 
 func (l countedLog) StoreLogs(entries []*raft.Log) error {
 	l.stored.Add(int64(len(entries)))
-	return l.LogStore.StoreLogs(entries)
+	return l.CommitTrackingLogStore.StoreLogs(entries)
 }
 
 func TestNewcomerReplaysNoConfigurationBeforeTheSnapshot(t *testing.T) {

@@ -20,12 +20,9 @@ type Leadership struct {
 	Established bool
 }
 
-// leaderTracker publishes the current Leadership.
+// leaderTracker publishes the current Leadership. A fenced peer knows no leader.
 type leaderTracker struct {
-	self      string
-	raft      Consensus
-	available *availability // a fenced peer knows no leader
-	futures   *pendingFutures
+	*core
 
 	mu          sync.Mutex // guards all below
 	current     Leadership
@@ -55,7 +52,7 @@ func (l *leaderTracker) refresh(established uint64) {
 	_, id := l.raft.LeaderWithID()
 	leads := l.raft.State() == raft.Leader
 	next := Leadership{Term: l.raft.CurrentTerm()}
-	if !l.available.fenced.Load() {
+	if !l.fenced.Load() {
 		next.Leader = string(id)
 		next.Established = leads && l.established == next.Term
 	}
@@ -129,7 +126,7 @@ func (l *leaderTracker) watch(ctx context.Context, leaderCh <-chan bool, down <-
 func (l *leaderTracker) establish(ctx context.Context) {
 	for l.raft.State() == raft.Leader {
 		term := l.raft.CurrentTerm()
-		if l.futures.await(ctx, func() raft.Future { return l.raft.Barrier(requestTimeout) }) == nil {
+		if l.AwaitFuture(ctx, func() raft.Future { return l.raft.Barrier(requestTimeout) }) == nil {
 			l.refresh(term)
 			return
 		}
@@ -166,7 +163,7 @@ func (l *leaderTracker) withLeader(ctx context.Context, do func(ctx context.Cont
 		case <-retrying.Done():
 			return fmt.Errorf("%w: %w", ErrNoLeader, err)
 		}
-		refused := l.available.check()
+		refused := l.unavailable()
 		if refused != nil {
 			return refused
 		}

@@ -80,11 +80,8 @@ func TestAwaitReturnsAtItsIndexOrAtAHalt(t *testing.T) {
 }
 
 func TestTransferIsNotTriedTwiceInATerm(t *testing.T) {
-	var tr transfers
-	if !tr.mayTry(1, "a") {
-		t.Error("a first transfer is refused")
-	}
-	tr.fail("a")
+	var tr leaderTransfer
+	tr.failed.Store(attempt{1, "a"}, nil)
 	if tr.mayTry(1, "a") || !tr.mayTry(1, "b") {
 		t.Error("a failed transfer may be tried again in its term, or bars others")
 	}

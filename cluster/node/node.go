@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -13,41 +14,60 @@ import (
 )
 
 // Node is one peer's part in consensus. It proposes commands to the leader, applies committed
-// entries and serves reads from its own copy of the state. Each kind of request has a part of its own.
-// The node starts and stops them, and api.go passes the calls on.
+// entries and serves reads from its own copy of the state. Each kind of request has a part of its own,
+// which the node starts and stops.
 type Node struct {
-	config Config
-	log    *slog.Logger
+	*core
+	proposer
+	reader
+	asker
+	poller
+	leaderTransfer
+	restorer
 
-	raft      Consensus
-	machine   *machine
-	logs      *logStore
-	stable    *retryingStableStore
-	transport *retryingTransport
+	failover failover
+	tree     treeFollower
+	stable   *retryingStableStore
 
-	// All parts may use these.
-	available  *availability
-	leaders    *leaderTracker
-	futures    *pendingFutures
-	clock      *entryClock
-	succession succession
-
-	proposer       *proposer
-	reader         *reader
-	asker          *asker
-	poller         *poller
-	positions      *positions
-	leaderTransfer *leaderTransfer
-	restorer       *restorer
-	failover       *failover
-	tree           *treeFollower
-
-	closing  chan struct{} // closed when Close begins
 	down     chan struct{} // closed after the call of raft.Shutdown
 	stop     context.CancelFunc
 	running  sync.WaitGroup // goroutines that end on stop
 	watching sync.WaitGroup // goroutines that end on down
 	once     sync.Once
+}
+
+// core is what all parts use. Each part keeps its own state, and none knows the node.
+type core struct {
+	self   string
+	config Config
+	log    *slog.Logger
+
+	raft      Consensus
+	rpc       RPC
+	machine   *machine
+	logs      *logStore
+	transport *retryingTransport
+
+	leaders    *leaderTracker
+	futures    async.Calls // raft never answers what is still queued when it shuts down
+	clock      entryClock
+	succession succession
+	closing    chan struct{} // closed when Close begins
+	fenced     atomic.Bool   // see Node.watchDisk
+}
+
+// unavailable returns the reason why this peer accepts no requests, or nil.
+func (c *core) unavailable() error {
+	select {
+	case <-c.closing:
+		return ErrClosed
+	default:
+	}
+	if c.fenced.Load() {
+		return ErrFenced
+	}
+	_, halted := c.machine.position()
+	return halted
 }
 
 // maintain does the periodic work.
@@ -70,7 +90,7 @@ func (n *Node) stepDownIfHalted(ctx context.Context) {
 	if _, halted := n.machine.position(); halted == nil || n.raft.State() != raft.Leader {
 		return
 	}
-	err := n.leaderTransfer.transferAsLeader(ctx, "", "it cannot read an entry of the log")
+	err := n.transferAsLeader(ctx, "", "it cannot read an entry of the log")
 	if err != nil && ctx.Err() == nil {
 		n.log.WarnContext(ctx, "halted leader cannot step down", "err", err)
 	}
@@ -102,13 +122,13 @@ func (n *Node) Close() error {
 func (n *Node) close() error {
 	close(n.closing)
 	n.stop()
-	n.proposer.queue.refuse(ErrClosed)
+	n.queue.refuse(ErrClosed)
 	n.running.Wait()
 	timeout := closeTimeout
-	if n.available.fenced.Load() {
+	if n.fenced.Load() {
 		timeout = 0 // raft does not answer
 	}
-	waitFor(timeout/10, n.futures.drain)
+	waitFor(timeout/10, n.futures.Drain)
 	down := n.raft.Shutdown()
 	close(n.down)
 	n.watching.Wait()
@@ -116,7 +136,7 @@ func (n *Node) close() error {
 	switch {
 	case stopped:
 		return nil
-	case n.available.fenced.Load():
+	case n.fenced.Load():
 		return fmt.Errorf("close: %w", ErrFenced)
 	default:
 		return errors.New("close: raft does not stop")
@@ -125,7 +145,7 @@ func (n *Node) close() error {
 
 // Shutdown transfers leadership if this peer leads, then closes the node. The peer stays a member.
 func (n *Node) Shutdown(ctx context.Context) error {
-	err := n.leaderTransfer.transferAsLeader(ctx, "", onRequest)
+	err := n.transferAsLeader(ctx, "", onRequest)
 	if err != nil && !errors.Is(err, ErrNotLeader) && len(votersOf(n.raft)) > 1 {
 		n.log.InfoContext(ctx, "leadership not handed over", "err", err)
 	}

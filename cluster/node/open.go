@@ -4,42 +4,48 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"srsx/cluster/internal/async"
 )
 
 // Open recovers the state from disk and starts raft. A peers.json in the recovery directory
 // replaces the membership first. [Node.View] works at once, without other peers.
 func Open(ctx context.Context, config Config) (*Node, error) {
 	config = config.withDefaults()
-	n := &Node{
-		config:  config,
-		log:     config.Log,
-		machine: newMachine(config.Observer, config.Log),
-		logs:    newLogStore(config.Logs, config.Stable),
-		futures: &pendingFutures{},
-		closing: make(chan struct{}),
-		down:    make(chan struct{}),
+	c := &core{
+		self: config.ID, config: config, log: config.Log, rpc: config.RPC, closing: make(chan struct{}), futures: async.Calls{ErrClosed: ErrClosed},
+		machine: newMachine(config.Observer, config.Log), logs: &logStore{CommitTrackingLogStore: config.Logs, stable: config.Stable},
 	}
-	n.machine.closing = n.closing
-	n.succession.latest.Store(&Change{})
-	n.available = &availability{machine: n.machine, closing: n.closing}
+	c.machine.closing = c.closing
+	c.leaders = &leaderTracker{core: c, changed: make(chan struct{}), since: time.Now()}
+	c.succession.latest.Store(&Change{})
+
+	n := &Node{
+		core: c, asker: asker{c}, poller: poller{c}, leaderTransfer: leaderTransfer{core: c}, tree: treeFollower{core: c},
+		proposer: proposer{core: c, queue: queue{ready: make(chan struct{}, 1)}},
+		reader:   reader{core: c, waiting: make(chan chan readResult, maxReadRound)},
+		restorer: restorer{core: c, restoring: make(chan struct{}, 1)},
+		failover: failover{core: c, endorsements: endorsements{ttl: config.scale(endorsementTTL)}},
+		down:     make(chan struct{}),
+	}
 
 	leaderCh := make(chan bool, 1)
 	err := n.openRaft(leaderCh)
 	if err != nil {
 		return nil, err
 	}
-	n.assemble()
+	n.clock = entryClock{machine: n.machine, transport: n.transport, started: time.Now()}
 	n.registerHandlers()
 
 	ctx, n.stop = context.WithCancel(context.WithoutCancel(ctx))
 	n.running.Go(func() { n.reportLeadership(ctx) })
 	n.watching.Go(func() { n.leaders.watch(ctx, leaderCh, n.down) })
-	n.running.Go(func() { n.proposer.dispatch(ctx) })
-	n.running.Go(func() { n.reader.runReadRounds(ctx) })
+	n.running.Go(func() { n.dispatch(ctx) })
+	n.running.Go(func() { n.runReadRounds(ctx) })
 	n.running.Go(func() { n.maintain(ctx) })
 	n.running.Go(func() { n.logChanges(ctx) })
 	n.running.Go(func() { n.watchFitness(ctx) })
-	n.running.Go(func() { n.logs.saveCommitIndex(ctx, n.machine, n.futures, n.log) })
+	n.running.Go(func() { n.logs.saveCommitIndex(ctx, n.machine, &n.futures, n.log) })
 	n.running.Go(func() { n.watchDisk(ctx) })
 	n.running.Go(func() { n.tree.run(ctx) })
 	if config.Processes != nil {
@@ -75,69 +81,20 @@ func (n *Node) openRaft(leaderCh chan<- bool) error {
 	return nil
 }
 
-// assemble gives each part what it needs. No part knows the node.
-func (n *Node) assemble() {
-	c := n.config
-	n.clock = &entryClock{machine: n.machine, transport: n.transport, started: time.Now()}
-	n.leaders = &leaderTracker{
-		self: c.ID, raft: n.raft, available: n.available, futures: n.futures,
-		changed: make(chan struct{}), since: time.Now(),
-	}
-	n.proposer = &proposer{
-		self: c.ID, entrySize: c.EntrySize, version: c.entryVersion, now: n.clock.now,
-		raft: n.raft, rpc: c.RPC, machine: n.machine, leaders: n.leaders, available: n.available, futures: n.futures,
-		queue: queue{ready: make(chan struct{}, 1)},
-	}
-	n.reader = &reader{
-		self: c.ID, waiting: make(chan chan readResult, maxReadRound),
-		raft: n.raft, rpc: c.RPC, logs: n.logs, machine: n.machine, leaders: n.leaders, available: n.available,
-	}
-	n.asker = &asker{
-		self: c.ID, handler: c.Answer,
-		raft: n.raft, rpc: c.RPC, logs: n.logs, machine: n.machine, leaders: n.leaders, available: n.available,
-	}
-	n.poller = &poller{self: c.ID, handler: c.Poll, raft: n.raft, rpc: c.RPC}
-	n.positions = &positions{self: c.ID, raft: n.raft, rpc: c.RPC, machine: n.machine, available: n.available}
-	n.leaderTransfer = &leaderTransfer{
-		self: c.ID, scale: c.scale, nameOf: c.name, log: n.log,
-		raft: n.raft, rpc: c.RPC, leaders: n.leaders, positions: n.positions, available: n.available, futures: n.futures,
-		succession: &n.succession,
-	}
-	n.restorer = &restorer{
-		self: c.ID, maxSize: c.BackupSize, version: c.entryVersion, nameOf: c.name, log: n.log,
-		raft: n.raft, rpc: c.RPC, machine: n.machine, leaders: n.leaders, available: n.available, futures: n.futures,
-		restoring: make(chan struct{}, 1),
-	}
-	n.failover = &failover{
-		self: c.ID, scale: c.scale, nameOf: c.name, log: n.log,
-		raft: n.raft, rpc: c.RPC, transport: n.transport, processes: c.Processes, leaders: n.leaders,
-		endorsements: endorsements{ttl: c.scale(endorsementTTL)},
-	}
-	n.tree = &treeFollower{
-		self: c.ID, scale: c.scale, alive: c.Alive, nameOf: c.name, log: n.log,
-		raft: n.raft, rpc: c.RPC, transport: c.Transport, logs: n.logs,
-		leaders: n.leaders, available: n.available, futures: n.futures,
-	}
-}
-
 func (n *Node) registerHandlers() {
-	replicas := &treeServer{
-		scale: n.config.scale,
-		raft:  n.raft, logs: n.logs, machine: n.machine, available: n.available, suspensions: n.transport.suspensions,
-	}
-	rpc := n.config.RPC
-	rpc.Handle(kindPropose, n.proposer.handlePropose)
-	rpc.Handle(kindAsk, n.asker.handleAsk)
-	rpc.Handle(kindReadIndex, n.reader.handleReadIndex)
-	rpc.Handle(kindConfirm, n.reader.handleConfirm)
-	rpc.Handle(kindTransfer, n.leaderTransfer.handleTransfer)
-	rpc.Handle(kindPosition, n.positions.handlePosition)
-	rpc.Handle(kindTrial, n.handleTrial)
-	rpc.Handle(kindWhyLeft, n.succession.handleWhyLeft)
-	rpc.Handle(kindEndorse, n.failover.handleEndorse)
-	rpc.Handle(kindPoll, n.poller.handlePoll)
-	rpc.Handle(kindRestore, n.restorer.handleRestore)
-	rpc.Handle(kindBackup, n.restorer.handleBackup)
-	rpc.Handle(kindSuspend, replicas.handleSuspend)
-	rpc.Handle(kindFetch, replicas.handleFetch)
+	replicas := &treeServer{n.core}
+	n.rpc.Handle(kindPropose, n.handlePropose)
+	n.rpc.Handle(kindAsk, n.handleAsk)
+	n.rpc.Handle(kindReadIndex, n.handleReadIndex)
+	n.rpc.Handle(kindConfirm, n.handleConfirm)
+	n.rpc.Handle(kindTransfer, n.handleTransfer)
+	n.rpc.Handle(kindPosition, n.handlePosition)
+	n.rpc.Handle(kindTrial, n.handleTrial)
+	n.rpc.Handle(kindWhyLeft, n.succession.handleWhyLeft)
+	n.rpc.Handle(kindEndorse, n.failover.handleEndorse)
+	n.rpc.Handle(kindPoll, n.handlePoll)
+	n.rpc.Handle(kindRestore, n.handleRestore)
+	n.rpc.Handle(kindBackup, n.handleBackup)
+	n.rpc.Handle(kindSuspend, replicas.handleSuspend)
+	n.rpc.Handle(kindFetch, replicas.handleFetch)
 }

@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"fmt"
+
+	"srsx/fsm/wire"
 )
 
 // Position is a peer's replication progress.
@@ -14,40 +16,30 @@ type Position struct {
 	Healthy bool
 }
 
-// positions asks peers for their progress, and reports that of this peer.
-type positions struct {
-	self string
-
-	raft      Consensus
-	rpc       RPC
-	machine   *machine
-	available *availability
-}
-
-// of implements [Node.Position].
-func (ps *positions) of(ctx context.Context, id string) (Position, error) {
-	if id == ps.self {
-		return ps.own(), nil
+// Position asks a peer for its progress.
+func (c *core) Position(ctx context.Context, id string) (Position, error) {
+	if id == c.self {
+		return c.ownPosition(), nil
 	}
-	reply, err := ps.rpc.Call(ctx, id, kindPosition, nil)
+	reply, err := c.rpc.Call(ctx, id, kindPosition, nil)
 	if err != nil {
 		return Position{}, fmt.Errorf("ask %s for its position: %w", id, err)
 	}
-	d := &decoder{rest: reply}
-	p := Position{Term: d.uvarint(), Last: d.uvarint(), Applied: d.uvarint(), Healthy: d.octet() == 1}
-	if d.end() != nil {
+	d := &wire.Reader{Rest: reply}
+	p := Position{Term: d.Uint(), Last: d.Uint(), Applied: d.Uint(), Healthy: d.Byte() == 1}
+	if d.End() != nil {
 		return Position{}, malformed("position", id)
 	}
 	return p, nil
 }
 
-func (ps *positions) own() Position {
-	applied, halted := ps.machine.position()
-	healthy := halted == nil && !ps.available.fenced.Load()
-	return Position{Term: ps.raft.CurrentTerm(), Last: ps.raft.LastIndex(), Applied: applied, Healthy: healthy}
+func (c *core) ownPosition() Position {
+	applied, halted := c.machine.position()
+	healthy := halted == nil && !c.fenced.Load()
+	return Position{Term: c.raft.CurrentTerm(), Last: c.raft.LastIndex(), Applied: applied, Healthy: healthy}
 }
 
-func (ps *positions) handlePosition(context.Context, string, []byte) ([]byte, error) {
-	p := ps.own()
-	return append(appendUvarints(nil, p.Term, p.Last, p.Applied), yesOrNo(p.Healthy)...), nil
+func (c *core) handlePosition(context.Context, string, []byte) ([]byte, error) {
+	p := c.ownPosition()
+	return append(wire.AppendUints(nil, p.Term, p.Last, p.Applied), yesOrNo(p.Healthy)...), nil
 }

@@ -17,24 +17,19 @@ import (
 // proposer batches commands. It appends them to the log while this peer leads, and otherwise forwards
 // them to the leader.
 type proposer struct {
-	self      string
-	entrySize int
-	version   func() uint8 // see Config.entryVersion
-	now       func() time.Time
-
-	raft      Consensus
-	rpc       RPC
-	machine   *machine
-	leaders   *leaderTracker
-	available *availability
-	futures   *pendingFutures
+	*core
 
 	queue   queue
 	wasSlow atomic.Bool // an entry has waited for slowCommit; see Node.watchFitness
 }
 
-// propose implements [Node.Propose].
-func (pr *proposer) propose(ctx context.Context, commands []fsm.Command) ([]fsm.Result, error) {
+// Propose replicates commands and returns their results once a majority has stored them and this
+// peer has applied them. The commands stay together and in order unless they exceed one entry. A
+// follower forwards them, and waits for a leader if necessary.
+//
+// After ErrUnknownOutcome, any of the commands may be applied, now or later. All commands are safe
+// to retry. After any other error, none was applied.
+func (pr *proposer) Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Result, error) {
 	if len(commands) == 0 {
 		return nil, nil
 	}
@@ -43,7 +38,7 @@ func (pr *proposer) propose(ctx context.Context, commands []fsm.Command) ([]fsm.
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	proposals := encode(commands, pr.version(), pr.entrySize)
+	proposals := encode(commands, pr.config.entryVersion(), pr.config.EntrySize)
 	pr.queue.put(proposals...)
 	results := make([]fsm.Result, 0, len(commands))
 	for i, p := range proposals {
@@ -71,10 +66,10 @@ func withdraw(proposals []*proposal) bool {
 }
 
 func (pr *proposer) mayPropose() error {
-	if err := pr.available.check(); err != nil {
+	if err := pr.unavailable(); err != nil {
 		return err
 	}
-	if pr.version() < fsm.FirstVersion {
+	if pr.config.entryVersion() < fsm.FirstVersion {
 		return fmt.Errorf("%w: batches of any version", ErrMixedVersions)
 	}
 	return nil
@@ -106,7 +101,7 @@ func (pr *proposer) dispatch(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		batch := pr.queue.take(batchEntries * pr.entrySize)
+		batch := pr.queue.take(batchEntries * pr.config.EntrySize)
 		if len(batch) == 0 {
 			<-slots
 			continue
@@ -126,16 +121,16 @@ func (pr *proposer) append(batch []*proposal, release func()) {
 		proposals []*proposal
 		future    raft.ApplyFuture
 	}
-	at := pr.now()
-	version := pr.version()
+	at := pr.clock.now()
+	version := pr.config.entryVersion()
 	slow := time.AfterFunc(slowCommit, func() { pr.wasSlow.Store(true) })
 	var entries []submitted
 	for rest := batch; len(rest) > 0; {
 		var entry []*proposal
-		entry, rest = nextEntry(rest, pr.entrySize)
+		entry, rest = nextEntry(rest, pr.config.EntrySize)
 		entries = append(entries, submitted{entry, pr.raft.Apply(encodeEntry(version, at, entry), requestTimeout)})
 	}
-	pr.futures.start(func() {
+	pr.futures.Start(func() {
 		defer release()
 		defer slow.Stop()
 		var refused []*proposal
@@ -214,7 +209,7 @@ func (pr *proposer) retry(refused []*proposal) {
 	// Raft may not have reported the loss of leadership yet.
 	select {
 	case <-time.After(retryPause):
-	case <-pr.available.closing:
+	case <-pr.closing:
 	}
 	pr.queue.putBack(own)
 }

@@ -386,12 +386,12 @@ func TestUnreadableEntryHalts(t *testing.T) {
 
 // corruptingLog returns unreadable commands from an index on.
 type corruptingLog struct {
-	raft.LogStore
+	raft.CommitTrackingLogStore
 	from atomic.Uint64 // index; 0: none
 }
 
 func (m *corruptingLog) GetLog(index uint64, entry *raft.Log) error {
-	err := m.LogStore.GetLog(index, entry)
+	err := m.CommitTrackingLogStore.GetLog(index, entry)
 	if from := m.from.Load(); from > 0 && index >= from && entry.Type == raft.LogCommand {
 		entry.Data = []byte{fsm.BatchVersion + 1}
 	}
@@ -404,7 +404,7 @@ func TestHaltedPeerDoesNotLead(t *testing.T) {
 		var logs corruptingLog
 		c := start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *node.Config) {
 			if p.ID == "peer-2" {
-				logs.LogStore = c.Logs
+				logs.CommitTrackingLogStore = c.Logs
 				c.Logs = &logs
 			}
 		}})

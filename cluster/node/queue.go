@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"srsx/cluster/internal/async"
 	"srsx/fsm"
 )
 
@@ -109,7 +110,7 @@ func (q *queue) insert(at int, proposals []*proposal) {
 		return
 	}
 	q.waiting = slices.Insert(q.waiting, min(at, len(q.waiting)), proposals...)
-	sendLatest(q.ready, struct{}{})
+	async.SendLatest(q.ready, struct{}{})
 }
 
 // refuse fails the waiting proposals. After ErrClosed, it also fails all later ones.
@@ -129,7 +130,7 @@ func (q *queue) take(size int) []*proposal {
 	for i, p := range q.waiting {
 		if len(taken) > 0 && size < len(p.encoded) {
 			q.waiting = q.waiting[i:]
-			sendLatest(q.ready, struct{}{})
+			async.SendLatest(q.ready, struct{}{})
 			return taken
 		}
 		if p.stage.CompareAndSwap(stageQueued, stageSent) {

@@ -3,29 +3,24 @@ package node
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"fmt"
 
 	"github.com/hashicorp/raft"
+
+	"srsx/fsm/wire"
 )
 
 // reader makes reads linearizable by Raft's ReadIndex. Concurrent reads share one round.
 type reader struct {
-	self string
-
-	raft      Consensus
-	rpc       RPC
-	logs      raft.LogStore
-	machine   *machine
-	leaders   *leaderTracker
-	available *availability
+	*core
 
 	waiting chan chan readResult // the reads that wait for the next round
 }
 
-// barrier implements [Node.Barrier].
-func (r *reader) barrier(ctx context.Context) error {
-	if err := r.available.check(); err != nil {
+// Barrier waits until this peer has applied every entry committed before the call. A [Node.View]
+// after it is linearizable. ErrNoLeader means that no leader could confirm its term.
+func (r *reader) Barrier(ctx context.Context) error {
+	if err := r.unavailable(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -34,7 +29,11 @@ func (r *reader) barrier(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return r.machine.await(ctx, index)
+	err = r.machine.await(ctx, index)
+	if err == nil {
+		r.clock.noteCaughtUp()
+	}
+	return err
 }
 
 // maxReadRound bounds the readers that queue for one round. Others wait for a later one.
@@ -54,7 +53,7 @@ func (r *reader) joinReadRound(ctx context.Context) (uint64, error) {
 		case join <- result:
 		case round := <-result:
 			return round.index, round.err
-		case <-r.available.closing:
+		case <-r.closing:
 			return 0, ErrClosed
 		case <-ctx.Done():
 			return 0, fmt.Errorf("%w: %w", ErrNoLeader, context.Cause(ctx))
@@ -84,7 +83,7 @@ func (r *reader) runReadRounds(ctx context.Context) {
 
 // readIndex gets the read index from the leader and retries on any error.
 func (r *reader) readIndex(ctx context.Context) (uint64, error) {
-	if err := r.available.check(); err != nil {
+	if err := r.unavailable(); err != nil {
 		return 0, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -103,12 +102,12 @@ func (r *reader) readIndex(ctx context.Context) (uint64, error) {
 
 func (r *reader) askIndex(ctx context.Context, leader string) (uint64, error) {
 	reply, err := r.rpc.Call(ctx, leader, kindReadIndex, nil)
-	d := &decoder{rest: reply}
-	err = cmp.Or(err, d.remoteErr())
+	d := &wire.Reader{Rest: reply}
+	err = cmp.Or(err, remoteErr(d))
 	if err != nil {
 		return 0, err
 	}
-	return d.uvarint(), d.end()
+	return d.Uint(), d.End()
 }
 
 func (r *reader) handleReadIndex(ctx context.Context, _ string, _ []byte) ([]byte, error) {
@@ -120,7 +119,7 @@ func (r *reader) handleReadIndex(ctx context.Context, _ string, _ []byte) ([]byt
 
 // leaderReadIndex implements ReadIndex: it notes the commit index and then confirms the term.
 func (r *reader) leaderReadIndex(ctx context.Context) (uint64, error) {
-	if err := r.available.check(); err != nil {
+	if err := r.unavailable(); err != nil {
 		return 0, err
 	}
 	// A new leader knows the commit index only after it has committed an entry of its own.
@@ -132,16 +131,16 @@ func (r *reader) leaderReadIndex(ctx context.Context) (uint64, error) {
 	if err := r.confirmTerm(ctx, term); err != nil {
 		return 0, err
 	}
-	return lastApplicable(r.logs, r.machine, committed), nil
+	return r.lastApplicable(committed), nil
 }
 
 // lastApplicable returns the last entry up to index that reaches the machine. Raft's no-ops and
 // barriers do not.
-func lastApplicable(logs raft.LogStore, m *machine, index uint64) uint64 {
+func (c *core) lastApplicable(index uint64) uint64 {
 	for ; index > 0; index-- {
 		var entry raft.Log
-		if err := logs.GetLog(index, &entry); err != nil {
-			applied, _ := m.position() // compacted, and therefore applied
+		if err := c.logs.GetLog(index, &entry); err != nil {
+			applied, _ := c.machine.position() // compacted, and therefore applied
 			return applied
 		}
 		if entry.Type == raft.LogCommand || entry.Type == raft.LogConfiguration {
@@ -157,7 +156,7 @@ func lastApplicable(logs raft.LogStore, m *machine, index uint64) uint64 {
 // Raft's VerifyLeader is weaker. It counts non-voters, and replies to earlier messages, which a
 // paused and deposed leader may still find in its sockets.
 func (r *reader) confirmTerm(ctx context.Context, term uint64) error {
-	request := binary.AppendUvarint(nil, term)
+	request := wire.AppendUints(nil, term)
 	err := majority(ctx, r.raft, func(ctx context.Context, id string) bool {
 		if id == r.self {
 			return r.raft.CurrentTerm() == term && r.raft.State() == raft.Leader
@@ -171,9 +170,9 @@ func (r *reader) confirmTerm(ctx context.Context, term uint64) error {
 }
 
 func (r *reader) handleConfirm(_ context.Context, from string, request []byte) ([]byte, error) {
-	d := &decoder{rest: request}
-	term := d.uvarint()
-	if d.end() != nil {
+	d := &wire.Reader{Rest: request}
+	term := d.Uint()
+	if d.End() != nil {
 		return nil, malformed("confirmation", from)
 	}
 	return yesOrNo(r.raft.CurrentTerm() == term), nil

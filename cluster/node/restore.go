@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,38 +14,32 @@ import (
 	"github.com/hashicorp/raft"
 
 	"srsx/fsm"
+	"srsx/fsm/wire"
 )
 
 // restorer replaces the cluster's state with a backup.
 type restorer struct {
-	self    string
-	maxSize int64        // of a backup, in bytes
-	version func() uint8 // see Config.entryVersion
-	nameOf  func(id string) string
-	log     *slog.Logger
-
-	raft      Consensus
-	rpc       RPC
-	machine   *machine
-	leaders   *leaderTracker
-	available *availability
-	futures   *pendingFutures
+	*core
 
 	backups    sync.Map // []byte by number, for the leader to fetch
 	lastBackup atomic.Uint64
 	restoring  chan struct{} // semaphore for one restore at a time
 }
 
-// restore implements [Node.RestoreSnapshot].
-func (r *restorer) restore(ctx context.Context, source io.Reader) error {
-	if err := r.available.check(); err != nil && !errors.Is(err, ErrHalted) {
+// RestoreSnapshot replaces the cluster's state, except its identity, with a backup. Any peer may
+// call it. It returns when this peer has the new state, and only ctx bounds the wait. Concurrent
+// proposals have an unknown outcome.
+//
+// After ErrTooLarge, ErrNoLeader or an error of fsm.Restore, nothing has changed.
+func (r *restorer) RestoreSnapshot(ctx context.Context, source io.Reader) error {
+	if err := r.unavailable(); err != nil && !errors.Is(err, ErrHalted) {
 		return err
 	}
 	state, err := r.readBackup(source)
 	if err != nil {
 		return err
 	}
-	ctx, done := cancelOn(ctx, r.available.closing, ErrClosed)
+	ctx, done := cancelOn(ctx, r.closing, ErrClosed)
 	defer done()
 	var index uint64
 	err = r.leaders.withLeader(ctx, func(ctx context.Context, leader string) (err error) {
@@ -69,10 +62,10 @@ func (r *restorer) restore(ctx context.Context, source io.Reader) error {
 
 // readBackup decodes the whole backup first, because raft panics on an unreadable one.
 func (r *restorer) readBackup(source io.Reader) (*fsm.State, error) {
-	limited := &io.LimitedReader{R: source, N: r.maxSize + 1}
+	limited := &io.LimitedReader{R: source, N: r.config.BackupSize + 1}
 	state, err := fsm.Restore(limited)
 	if limited.N <= 0 {
-		return nil, fmt.Errorf("%w: more than %d bytes", ErrTooLarge, r.maxSize)
+		return nil, fmt.Errorf("%w: more than %d bytes", ErrTooLarge, r.config.BackupSize)
 	}
 	return state, err
 }
@@ -115,7 +108,7 @@ func (r *restorer) replaceState(ctx context.Context, state *fsm.State) error {
 	}
 	size := backup.Len()
 	meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: state.Index(), Size: int64(size)}
-	err := r.futures.do(ctx, func() error { return r.raft.Restore(meta, &backup, 0) })
+	err := r.futures.Do(ctx, func() error { return r.raft.Restore(meta, &backup, 0) })
 	// Raft also returns ErrNotLeader when it loses leadership after it has read the backup.
 	if rejectedByRaft(err) && backup.Len() == size {
 		return fmt.Errorf("%w: %w", ErrNotLeader, err)
@@ -129,7 +122,7 @@ func (r *restorer) replaceState(ctx context.Context, state *fsm.State) error {
 // appendEmpty commits an empty entry. It gives the restored state its index in this log.
 func (r *restorer) appendEmpty(ctx context.Context) (index uint64, err error) {
 	var entry raft.ApplyFuture
-	err = r.futures.await(ctx, func() raft.Future {
+	err = r.AwaitFuture(ctx, func() raft.Future {
 		entry = r.raft.Apply(fsm.AppendBatchHead(nil, fsm.FirstVersion, time.Now(), 0), requestTimeout)
 		return entry
 	})
@@ -151,47 +144,47 @@ const backupPart = 256 << 10
 // sendBackup asks the leader to fetch and restore a state.
 func (r *restorer) sendBackup(ctx context.Context, leader string, state *fsm.State) (index uint64, err error) {
 	var backup bytes.Buffer
-	_, err = state.Snapshot().ForVersion(r.version()).WriteTo(&backup)
+	_, err = state.Snapshot().ForVersion(r.config.entryVersion()).WriteTo(&backup)
 	if err != nil {
 		return 0, err
 	}
 	number := r.lastBackup.Add(1)
 	r.backups.Store(number, backup.Bytes())
 	defer r.backups.Delete(number)
-	d, err := call(ctx, r.rpc, leader, kindRestore, appendUvarints(nil, number, uint64(backup.Len())))
-	err = cmp.Or(err, d.remoteErr())
+	d, err := call(ctx, r.rpc, leader, kindRestore, wire.AppendUints(nil, number, uint64(backup.Len())))
+	err = cmp.Or(err, remoteErr(d))
 	if err != nil {
 		return 0, err
 	}
-	index = d.uvarint()
-	if d.end() != nil {
+	index = d.Uint()
+	if d.End() != nil {
 		return 0, fmt.Errorf("%w: %w", ErrUnknownOutcome, malformed("reply", leader))
 	}
 	return index, nil
 }
 
 func (r *restorer) handleRestore(ctx context.Context, from string, request []byte) ([]byte, error) {
-	d := &decoder{rest: request}
-	b := &remoteBackup{rpc: r.rpc, ctx: ctx, from: from, number: d.uvarint(), size: d.uvarint()}
-	if d.end() != nil {
+	d := &wire.Reader{Rest: request}
+	b := &remoteBackup{rpc: r.rpc, ctx: ctx, from: from, number: d.Uint(), size: d.Uint()}
+	if d.End() != nil {
 		return nil, malformed("restore", from)
 	}
-	if err := r.available.check(); err != nil && !errors.Is(err, ErrHalted) {
+	if err := r.unavailable(); err != nil && !errors.Is(err, ErrHalted) {
 		return appendError(nil, err), nil
 	}
-	if b.size > uint64(r.maxSize) {
+	if b.size > uint64(r.config.BackupSize) {
 		return appendError(nil, fmt.Errorf("%w: %d bytes", ErrTooLarge, b.size)), nil
 	}
-	r.log.WarnContext(ctx, "restoring a backup at a peer's request", "peer", r.nameOf(from), "bytes", b.size)
+	r.log.WarnContext(ctx, "restoring a backup at a peer's request", "peer", r.config.name(from), "bytes", b.size)
 	index, err := r.restoreAsLeader(ctx, func() (*fsm.State, error) { return r.readBackup(b) })
 	return indexReply(index, err), nil
 }
 
 func (r *restorer) handleBackup(_ context.Context, from string, request []byte) ([]byte, error) {
-	d := &decoder{rest: request}
-	number := d.uvarint()
-	offset := d.uvarint()
-	if d.end() != nil {
+	d := &wire.Reader{Rest: request}
+	number := d.Uint()
+	offset := d.Uint()
+	if d.End() != nil {
 		return nil, malformed("request for a backup", from)
 	}
 	value, _ := r.backups.Load(number)
@@ -217,7 +210,7 @@ func (b *remoteBackup) Read(p []byte) (int, error) {
 		if b.offset >= b.size {
 			return 0, io.EOF
 		}
-		request := appendUvarints(nil, b.number, b.offset)
+		request := wire.AppendUints(nil, b.number, b.offset)
 		part, err := b.rpc.Call(b.ctx, b.from, kindBackup, request)
 		if err != nil {
 			return 0, fmt.Errorf("fetch backup from %s: %w", b.from, err)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"srsx/cluster/internal/async"
 )
 
 // retryingStableStore retries a failed write until it succeeds, and the peer is fenced meanwhile.
@@ -45,7 +47,7 @@ func (s *retryingStableStore) retry(write func() error) {
 	}
 	s.refusal.Store(new(err))
 	defer s.refusal.Store(nil)
-	sendLatest(s.failing, true)
+	async.SendLatest(s.failing, true)
 	for err != nil {
 		select {
 		case <-time.After(diskRetryPause):
@@ -55,5 +57,5 @@ func (s *retryingStableStore) retry(write func() error) {
 			runtime.Goexit()
 		}
 	}
-	sendLatest(s.failing, false)
+	async.SendLatest(s.failing, false)
 }

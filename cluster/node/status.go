@@ -27,13 +27,13 @@ type Status struct {
 func (n *Node) Status() Status {
 	l, _ := n.leaders.get()
 	s := Status{
-		ID:              n.config.ID,
+		ID:              n.self,
 		State:           strings.ToLower(n.raft.State().String()),
 		Leadership:      l,
 		Committed:       n.raft.CommitIndex(),
 		Last:            n.raft.LastIndex(),
 		LeaderlessSince: n.leaders.leaderlessSince(),
-		Fenced:          n.available.fenced.Load(),
+		Fenced:          n.fenced.Load(),
 	}
 	s.Applied, s.Halted = n.machine.position()
 	s.Committed = max(s.Committed, s.Applied)
@@ -47,7 +47,7 @@ func (n *Node) Status() Status {
 
 // Decisive returns nil if this peer can propose and knows a leader, or else the reason.
 func (n *Node) Decisive() error {
-	if err := n.available.check(); err != nil {
+	if err := n.unavailable(); err != nil {
 		return err
 	}
 	if l, _ := n.leaders.get(); l.Leader == "" {

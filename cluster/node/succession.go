@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/cluster/internal/async"
+	"srsx/fsm/wire"
 )
 
 // Only a leader knows why it has left its office, so the other peers ask it.
@@ -38,7 +39,7 @@ func (s *succession) reasonOf(term uint64) string {
 }
 
 func (s *succession) handleWhyLeft(_ context.Context, _ string, request []byte) ([]byte, error) {
-	return []byte(s.reasonOf((&decoder{rest: request}).uvarint())), nil
+	return []byte(s.reasonOf((&wire.Reader{Rest: request}).Uint())), nil
 }
 
 // LastChange returns the leader, once this peer knows why it has changed.
@@ -57,7 +58,7 @@ func (n *Node) logChanges(ctx context.Context) {
 
 		level := slog.LevelDebug // the election is not over
 		change := Change{Leadership: l}
-		if l.Leader != "" && (l.Leader != n.config.ID || l.Established) {
+		if l.Leader != "" && (l.Leader != n.self || l.Established) {
 			level = slog.LevelInfo
 			change.Reason = n.whyLeft(ctx, former, l)
 			former = l
@@ -96,7 +97,7 @@ func (n *Node) watchOffice(ctx context.Context, office Leadership) {
 	if time.Since(pausedAt) < 4*lease {
 		reason = fmt.Sprintf("its process did not run for %s, and its lease is %s", pause.Round(100*time.Millisecond), lease)
 	}
-	if n.available.fenced.Load() || n.WriteError() != nil {
+	if n.fenced.Load() || n.WriteError() != nil {
 		reason = "its disk hangs or refuses writes"
 	}
 	if n.succession.reasonOf(office.Term) == "" {
@@ -113,15 +114,15 @@ func (n *Node) whyLeft(ctx context.Context, former, next Leadership) string {
 	defer cancel()
 
 	reason := n.succession.reasonOf(former.Term)
-	if former.Leader != n.config.ID {
-		reply, _ := n.config.RPC.Call(ctx, former.Leader, kindWhyLeft, appendUvarints(nil, former.Term)) // 0.5.0 has no answer
+	if former.Leader != n.self {
+		reply, _ := n.rpc.Call(ctx, former.Leader, kindWhyLeft, wire.AppendUints(nil, former.Term)) // 0.5.0 has no answer
 		reason = string(reply)
 	}
 
 	switch {
 	case reason != "":
 		return n.config.name(former.Leader) + " stopped leading: " + reason
-	case n.failover.endorsements.isDead(former.Leader, former.Term):
+	case n.failover.isDead(former.Leader, former.Term):
 		return "the process of " + n.config.name(former.Leader) + " has ended"
 	default:
 		return n.config.name(former.Leader) + " stopped leading, and has not said why: see its log, or check its host and network"

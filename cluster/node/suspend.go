@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"srsx/fsm/wire"
 )
 
 // A kindSuspend request has the replica's term, its commit index, and 1 to start or renew a
@@ -113,32 +115,32 @@ func (s *suspensions) keepDirect(ids []string) {
 }
 
 func (s *treeServer) handleSuspend(_ context.Context, from string, request []byte) ([]byte, error) {
-	d := &decoder{rest: request}
-	term := d.uvarint()
-	reached := d.uvarint()
-	renews := d.uvarint() == 1
-	if d.end() != nil {
+	d := &wire.Reader{Rest: request}
+	term := d.Uint()
+	reached := d.Uint()
+	renews := d.Uint() == 1
+	if d.End() != nil {
 		return nil, malformed("request for a suspension", from)
 	}
 	committed := s.raft.CommitIndex()
 	reached = min(reached, committed)
 	var err error
 	switch {
-	case s.available.check() != nil || s.raft.State() != raft.Leader || s.raft.CurrentTerm() != term:
+	case s.unavailable() != nil || s.raft.State() != raft.Leader || s.raft.CurrentTerm() != term:
 		err = ErrNotLeader
 	case !hasSuffrage(s.raft, from, raft.Nonvoter):
 		err = errDirect
 	case renews:
-		return appendError(nil, s.suspensions.renew(from, term, reached, committed)), nil
+		return appendError(nil, s.transport.suspensions.renew(from, term, reached, committed)), nil
 	}
-	s.suspensions.end(from, reached)
+	s.transport.suspensions.end(from, reached)
 	return appendError(nil, err), nil
 }
 
 // renewSuspension is the replica's side. It fails if the leader refuses, is silent, or runs a
 // release without the tree.
 func (t *treeFollower) renewSuspension(ctx context.Context, leader Leadership) error {
-	if err := t.available.check(); err != nil {
+	if err := t.unavailable(); err != nil {
 		return err
 	}
 	if err := t.askSuspension(ctx, leader, 1); err != nil {
@@ -155,8 +157,8 @@ func (t *treeFollower) endSuspension(ctx context.Context, leader Leadership) {
 }
 
 func (t *treeFollower) askSuspension(ctx context.Context, leader Leadership, renews uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, t.scale(renewInterval))
+	ctx, cancel := context.WithTimeout(ctx, t.config.scale(renewInterval))
 	defer cancel()
-	reply, err := t.rpc.Call(ctx, leader.Leader, kindSuspend, appendUvarints(nil, leader.Term, t.raft.CommitIndex(), renews))
-	return cmp.Or(err, (&decoder{rest: reply}).remoteErr())
+	reply, err := t.rpc.Call(ctx, leader.Leader, kindSuspend, wire.AppendUints(nil, leader.Term, t.raft.CommitIndex(), renews))
+	return cmp.Or(err, remoteErr(&wire.Reader{Rest: reply}))
 }

@@ -5,35 +5,26 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/hashicorp/raft"
+
+	"srsx/cluster/internal/async"
+	"srsx/fsm/wire"
 )
 
 // leaderTransfer hands the leadership to another voter.
 type leaderTransfer struct {
-	self   string
-	scale  func(time.Duration) time.Duration
-	nameOf func(id string) string
-	log    *slog.Logger
+	*core
 
-	raft      Consensus
-	rpc       RPC
-	leaders   *leaderTracker
-	positions *positions
-	available *availability
-	futures   *pendingFutures
-
-	succession *succession
-	transfers  transfers
+	failed sync.Map // its keys are attempts
 }
 
-// transfer implements [Node.TransferLeadership].
-func (t *leaderTransfer) transfer(ctx context.Context, id string) error {
-	if err := t.available.check(); err != nil && !errors.Is(err, ErrHalted) {
+// TransferLeadership makes the given voter the leader, or the most up-to-date one if id is empty.
+// Any peer may call it. ErrNotFresh means that the voter lags or does not answer.
+func (t *leaderTransfer) TransferLeadership(ctx context.Context, id string) error {
+	if err := t.unavailable(); err != nil && !errors.Is(err, ErrHalted) {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -43,11 +34,11 @@ func (t *leaderTransfer) transfer(ctx context.Context, id string) error {
 		if leader == t.self {
 			return t.transferAsLeader(ctx, id, onRequest)
 		}
-		d, err := call(ctx, t.rpc, leader, kindTransfer, appendBytes(appendBytes([]byte{opTransfer}, []byte(id)), nil))
-		return cmp.Or(err, d.remoteErr())
+		d, err := call(ctx, t.rpc, leader, kindTransfer, wire.AppendBytes(wire.AppendBytes([]byte{opTransfer}, id), ""))
+		return cmp.Or(err, remoteErr(d))
 	}, safeToRetry)
 	if err != nil {
-		return fmt.Errorf("transfer leadership to %s: %w", cmp.Or(t.nameOf(id), "another voter"), err)
+		return fmt.Errorf("transfer leadership to %s: %w", cmp.Or(t.config.name(id), "another voter"), err)
 	}
 	return nil
 }
@@ -56,11 +47,11 @@ func (t *leaderTransfer) transfer(ctx context.Context, id string) error {
 const opTransfer = 5
 
 func (t *leaderTransfer) handleTransfer(ctx context.Context, from string, request []byte) ([]byte, error) {
-	d := &decoder{rest: request}
-	op := d.octet()
-	id := d.text()
-	_ = d.text()
-	if d.end() != nil || op != opTransfer {
+	d := &wire.Reader{Rest: request}
+	op := d.Byte()
+	id := d.Text()
+	_ = d.Text()
+	if d.End() != nil || op != opTransfer {
 		return nil, malformed("transfer request", from)
 	}
 	return appendError(nil, t.transferAsLeader(ctx, id, onRequest)), nil
@@ -69,35 +60,23 @@ func (t *leaderTransfer) handleTransfer(ctx context.Context, from string, reques
 // maxTransferLag is how many entries the target may lag. Proposals wait while it catches up.
 const maxTransferLag = 1024
 
-// transfers records the failed transfers of this term. A second transfer to a hanging server blocks
-// raft and every proposal forever (hashicorp/raft#696).
-type transfers struct {
-	mu     sync.Mutex
-	term   uint64
-	failed []string
+// attempt is a transfer to a server in a term. A second one to a hanging server blocks raft and every proposal
+// forever (hashicorp/raft#696).
+type attempt struct {
+	term uint64
+	to   string
 }
 
-func (t *transfers) mayTry(term uint64, id string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.term != term {
-		t.term = term
-		t.failed = nil
-	}
-	return !slices.Contains(t.failed, id)
-}
-
-func (t *transfers) fail(id string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.failed = append(t.failed, id)
+func (t *leaderTransfer) mayTry(term uint64, id string) bool {
+	_, hasFailed := t.failed.Load(attempt{term, id})
+	return !hasFailed
 }
 
 const onRequest = "it was asked to hand over, or shuts down"
 
 // transferAsLeader returns once this peer has stepped down.
 func (t *leaderTransfer) transferAsLeader(ctx context.Context, id, reason string) error {
-	if t.raft.State() != raft.Leader || t.available.fenced.Load() {
+	if t.raft.State() != raft.Leader || t.fenced.Load() {
 		return ErrNotLeader
 	}
 	if id != "" && !slices.ContainsFunc(serversOf(t.raft), func(s Server) bool { return s.ID == id }) {
@@ -110,13 +89,13 @@ func (t *leaderTransfer) transferAsLeader(ctx context.Context, id, reason string
 		return err
 	}
 	t.succession.note(t.raft.CurrentTerm(), reason)
-	err = t.futures.await(ctx, func() raft.Future {
+	err = t.AwaitFuture(ctx, func() raft.Future {
 		return t.raft.LeadershipTransferToServer(raft.ServerID(to.ID), raft.ServerAddress(to.Addr))
 	})
 	if err != nil && t.raft.State() == raft.Leader {
-		t.transfers.fail(to.ID)
+		t.failed.Store(attempt{t.raft.CurrentTerm(), to.ID}, nil)
 		t.succession.note(0, "")
-		return fmt.Errorf("hand over to %s: %w", t.nameOf(to.ID), err)
+		return fmt.Errorf("hand over to %s: %w", t.config.name(to.ID), err)
 	}
 	return nil
 }
@@ -124,36 +103,30 @@ func (t *leaderTransfer) transferAsLeader(ctx context.Context, id, reason string
 // transferTarget returns the eligible voter with the longest log. A non-empty id restricts the
 // choice.
 func (t *leaderTransfer) transferTarget(ctx context.Context, id string) (Server, error) {
-	ctx, cancel := context.WithTimeout(ctx, t.scale(positionTimeout))
+	ctx, cancel := context.WithTimeout(ctx, t.config.scale(positionTimeout))
 	defer cancel()
-	type answer struct {
-		server   Server
-		position Position
-		err      error
-	}
-	voters := votersOf(t.raft)
-	answers := make(chan answer, len(voters))
-	asked := 0
+
 	term := t.raft.CurrentTerm()
-	for _, s := range voters {
-		wanted := id == "" || s.ID == id
-		if s.ID == t.self || !wanted || !t.transfers.mayTry(term, s.ID) {
-			continue
-		}
-		asked++
-		go func() {
-			p, err := t.positions.of(ctx, s.ID)
-			answers <- answer{s, p, err}
-		}()
-	}
-	best := answer{err: ErrNotFresh}
-	for range asked {
-		a := <-answers
-		fresh := a.err == nil && a.position.Healthy && a.position.Last+maxTransferLag >= t.raft.LastIndex()
-		better := best.err != nil || a.position.Last > best.position.Last
+	candidates := slices.DeleteFunc(votersOf(t.raft), func(s Server) bool {
+		return s.ID == t.self || cmp.Or(id, s.ID) != s.ID || !t.mayTry(term, s.ID)
+	})
+
+	var best Server
+	var longest uint64
+	for s, p := range async.FanOut(candidates, func(s Server) (Server, Position) {
+		p, _ := t.Position(ctx, s.ID) // one that is silent is not healthy
+		return s, p
+	}) {
+		fresh := p.Healthy && p.Last+maxTransferLag >= t.raft.LastIndex()
+		better := best.ID == "" || p.Last > longest
 		if fresh && better {
-			best = a
+			best = s
+			longest = p.Last
 		}
 	}
-	return best.server, best.err
+
+	if best.ID == "" {
+		return best, ErrNotFresh
+	}
+	return best, nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -38,33 +37,13 @@ func parentsOf(id string, replicas []string) []string {
 
 // treeFollower is a replica's side of the tree. It takes the place of the leader's replication.
 type treeFollower struct {
-	self   string
-	scale  func(time.Duration) time.Duration
-	alive  func(id string) bool
-	nameOf func(id string) string
-	log    *slog.Logger
-
-	raft      Consensus
-	rpc       RPC
-	transport Transport // without retries
-	logs      raft.LogStore
-	leaders   *leaderTracker
-	available *availability
-	futures   *pendingFutures
+	*core
 
 	renewed atomic.Pointer[time.Time] // when the leader last renewed this peer's suspension; nil: none
 }
 
 // treeServer answers the replicas in the tree, as their parent or as the leader.
-type treeServer struct {
-	scale func(time.Duration) time.Duration
-
-	raft        Consensus
-	logs        raft.LogStore
-	machine     *machine
-	available   *availability
-	suspensions *suspensions
-}
+type treeServer struct{ *core }
 
 // parents returns the peers that this one may fetch from.
 func (t *treeFollower) parents() []string {
@@ -74,7 +53,7 @@ func (t *treeFollower) parents() []string {
 	}
 	replicas := make([]string, 0, len(servers))
 	for _, s := range servers {
-		if id := string(s.ID); s.Suffrage != raft.Voter && t.alive(id) {
+		if id := string(s.ID); s.Suffrage != raft.Voter && t.config.Alive(id) {
 			replicas = append(replicas, id)
 		}
 	}
@@ -83,7 +62,7 @@ func (t *treeFollower) parents() []string {
 
 // run fetches the log from a random parent whenever this peer has one, until ctx ends.
 func (t *treeFollower) run(ctx context.Context) {
-	for async.Sleep(ctx, async.UntilNext(t.scale(renewInterval))) {
+	for async.Sleep(ctx, async.UntilNext(t.config.scale(renewInterval))) {
 		parents := t.parents()
 		if len(parents) == 0 {
 			continue
@@ -97,7 +76,7 @@ func (t *treeFollower) run(ctx context.Context) {
 		term, done := cancelOn(ctx, changed, errLeaderChanged)
 		err := t.followParent(term, leader, parent)
 		done()
-		t.log.DebugContext(ctx, "the leader replicates to this peer", "parent", t.nameOf(parent), "err", err)
+		t.log.DebugContext(ctx, "the leader replicates to this peer", "parent", t.config.name(parent), "err", err)
 	}
 }
 
@@ -113,7 +92,7 @@ func (t *treeFollower) followParent(ctx context.Context, leader Leadership, pare
 	var parts sync.WaitGroup
 	parts.Go(func() { stop(t.fetchLoop(following, leader, parent)) })
 	parts.Go(func() { stop(t.heartbeatLoop(following, leader)) })
-	for async.Sleep(following, async.UntilNext(t.scale(renewInterval))) {
+	for async.Sleep(following, async.UntilNext(t.config.scale(renewInterval))) {
 		if !slices.Contains(t.parents(), parent) {
 			stop(errOtherLevel)
 		} else if err := t.renewSuspension(following, leader); err != nil {
@@ -127,7 +106,7 @@ func (t *treeFollower) followParent(ctx context.Context, leader Leadership, pare
 
 // heartbeatLoop keeps raft from forgetting the leader. The renewals show that it still leads.
 func (t *treeFollower) heartbeatLoop(ctx context.Context, leader Leadership) error {
-	interval := t.scale(heartbeatTimeout) / 2
+	interval := t.config.scale(heartbeatTimeout) / 2
 	for {
 		if err := t.appendLocally(ctx, leader, &raft.AppendEntriesRequest{}); err != nil {
 			return err
@@ -145,9 +124,9 @@ var errRejected = errors.New("raft rejected the entries")
 func (t *treeFollower) appendLocally(ctx context.Context, leader Leadership, req *raft.AppendEntriesRequest) error {
 	req.Term = leader.Term
 	req.RPCHeader = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(leader.Leader), Addr: []byte(leader.Leader)}
-	return t.futures.do(ctx, func() error {
+	return t.futures.Do(ctx, func() error {
 		var resp raft.AppendEntriesResponse
-		if err := t.transport.AppendEntries(raft.ServerID(t.self), t.transport.LocalAddr(), req, &resp); err != nil {
+		if err := t.config.Transport.AppendEntries(raft.ServerID(t.self), t.transport.LocalAddr(), req, &resp); err != nil {
 			return fmt.Errorf("append locally: %w", err)
 		}
 		if !resp.Success {

@@ -7,16 +7,11 @@ import (
 )
 
 // poller asks the voters a question with the answer yes or no, and answers for this peer.
-type poller struct {
-	self    string
-	handler func(ctx context.Context, from string, question []byte) bool // may be nil
+type poller struct{ *core }
 
-	raft Consensus
-	rpc  RPC
-}
-
-// poll implements [Node.Majority].
-func (p *poller) poll(ctx context.Context, question []byte) error {
+// Majority asks all voters, which answer with Config.Poll, and returns nil as soon as a majority
+// says yes. Otherwise it returns ErrNoMajority. ctx should have a deadline.
+func (p *poller) Majority(ctx context.Context, question []byte) error {
 	return majority(ctx, p.raft, func(ctx context.Context, id string) bool {
 		if id == p.self {
 			return p.answer(ctx, id, question)
@@ -27,7 +22,7 @@ func (p *poller) poll(ctx context.Context, question []byte) error {
 
 // answer needs no consensus, so a fenced or halted peer answers too.
 func (p *poller) answer(ctx context.Context, from string, question []byte) bool {
-	return p.handler != nil && p.handler(ctx, from, question)
+	return p.config.Poll != nil && p.config.Poll(ctx, from, question)
 }
 
 func (p *poller) handlePoll(ctx context.Context, from string, question []byte) ([]byte, error) {

@@ -32,12 +32,3 @@ func waitFor(timeout time.Duration, wait func()) bool {
 		return false
 	}
 }
-
-// sendLatest replaces the value in a channel of capacity 1. It allows one sender at a time.
-func sendLatest[T any](c chan T, v T) {
-	select {
-	case <-c:
-	default:
-	}
-	c <- v
-}

@@ -2,9 +2,10 @@ package node
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"srsx/fsm/wire"
 )
 
 // The kinds of requests between peers. The numbers never change.
@@ -32,8 +33,6 @@ var ErrUnsent = errors.New("request not sent")
 
 // ErrUnknownKind from an [RPC] means that the peer has answered, but runs a release without this request.
 var ErrUnknownKind = errors.New("older release")
-
-var errMalformed = errors.New("malformed message")
 
 // wireErrors lists the errors that have a code, which is the position from 1. Only append to it.
 func wireErrors() []error {
@@ -69,7 +68,7 @@ func appendError(b []byte, err error) []byte {
 			break
 		}
 	}
-	return appendBytes(append(b, code), []byte(err.Error()))
+	return wire.AppendBytes(append(b, code), err.Error())
 }
 
 // indexReply is the reply to kindReadIndex and kindRestore.
@@ -77,92 +76,23 @@ func indexReply(index uint64, err error) []byte {
 	if err != nil {
 		return appendError(nil, err)
 	}
-	return appendUvarints([]byte{codeNone}, index)
-}
-
-func appendUvarints(b []byte, values ...uint64) []byte {
-	for _, v := range values {
-		b = binary.AppendUvarint(b, v)
-	}
-	return b
-}
-
-func appendBytes(b, data []byte) []byte {
-	return append(binary.AppendUvarint(b, uint64(len(data))), data...)
-}
-
-// decoder reads the fields of a message. After the first failure, all reads return zero.
-type decoder struct {
-	rest   []byte
-	failed bool
-}
-
-func (d *decoder) fail() {
-	d.rest = nil
-	d.failed = true
-}
-
-func (d *decoder) uvarint() uint64 {
-	v, n := binary.Uvarint(d.rest)
-	if n <= 0 {
-		d.fail()
-		return 0
-	}
-	d.rest = d.rest[n:]
-	return v
-}
-
-func (d *decoder) octet() byte {
-	if len(d.rest) == 0 {
-		d.fail()
-		return 0
-	}
-	b := d.rest[0]
-	d.rest = d.rest[1:]
-	return b
-}
-
-func (d *decoder) bytes() []byte {
-	n := d.count()
-	b := d.rest[:n:n]
-	d.rest = d.rest[n:]
-	return b
-}
-
-func (d *decoder) text() string { return string(d.bytes()) }
-
-// count reads a length, which cannot exceed the remaining bytes.
-func (d *decoder) count() int {
-	n := d.uvarint()
-	if n > uint64(len(d.rest)) {
-		d.fail()
-		return 0
-	}
-	return int(n)
+	return wire.AppendUints([]byte{codeNone}, index)
 }
 
 // remoteErr reads the output of appendError.
-func (d *decoder) remoteErr() error {
-	code := d.octet()
-	if d.failed {
-		return errMalformed
+func remoteErr(d *wire.Reader) error {
+	code := d.Byte()
+	if d.Failed {
+		return wire.ErrMalformed
 	}
 	if code == codeNone {
 		return nil
 	}
-	e := &remoteError{text: d.text()}
+	e := &remoteError{text: d.Text()}
 	if all := wireErrors(); int(code) <= len(all) {
 		e.matches = all[code-1]
 	}
 	return e
-}
-
-// end fails if the message was truncated or has trailing bytes.
-func (d *decoder) end() error {
-	if d.failed || len(d.rest) > 0 {
-		return errMalformed
-	}
-	return nil
 }
 
 // safeToRetry reports whether a request had no effect and another leader may accept it.
@@ -176,14 +106,14 @@ func safeToRetry(err error) bool {
 }
 
 func malformed(kind string, from string) error {
-	return fmt.Errorf("%s from %s: %w", kind, from, errMalformed)
+	return fmt.Errorf("%s from %s: %w", kind, from, wire.ErrMalformed)
 }
 
 // call sends a request that may change something. Its error matches ErrUnsent or ErrUnknownOutcome.
-func call(ctx context.Context, rpc RPC, to string, kind byte, request []byte) (*decoder, error) {
+func call(ctx context.Context, rpc RPC, to string, kind byte, request []byte) (*wire.Reader, error) {
 	reply, err := rpc.Call(ctx, to, kind, request)
 	if err != nil && !errors.Is(err, ErrUnsent) {
 		err = fmt.Errorf("%w: ask %s: %w", ErrUnknownOutcome, to, err)
 	}
-	return &decoder{rest: reply}, err
+	return &wire.Reader{Rest: reply}, err
 }

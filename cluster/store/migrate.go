@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"srsx/fsm/wire"
 )
 
 // Earlier releases wrote the newest entries to a write-ahead file before bolt. The file is a
@@ -109,10 +111,11 @@ func joinWrites(content []byte) ([]byte, error) {
 // decodeEntries returns the entries that follow index last, which is 0 for an empty log.
 func decodeEntries(data []byte, last uint64) ([]*raft.Log, error) {
 	var entries []*raft.Log
-	for len(data) > 0 {
-		entry, rest, ok := cutEntry(data)
+	r := &wire.Reader{Rest: data}
+	for len(r.Rest) > 0 {
+		entry := readEntry(r)
 		switch {
-		case !ok:
+		case r.Failed:
 			return nil, errors.New("truncated entry")
 		case last == 0 || entry.Index == last+1:
 			entries = append(entries, entry)
@@ -120,25 +123,18 @@ func decodeEntries(data []byte, last uint64) ([]*raft.Log, error) {
 		case entry.Index > last || len(entries) > 0:
 			return nil, fmt.Errorf("entry %d follows %d", entry.Index, last)
 		}
-		data = rest
 	}
 	return entries, nil
 }
 
-// cutEntry decodes index and term (uvarint), type (1 byte), Unix seconds (8), nanoseconds (4),
+// readEntry decodes index and term (uvarint), type (1 byte), Unix seconds (8), nanoseconds (4),
 // extensions and data (length-prefixed).
-func cutEntry(b []byte) (entry *raft.Log, rest []byte, ok bool) {
-	index, n := binary.Uvarint(b)
-	term, m := binary.Uvarint(b[max(n, 0):])
-	if n <= 0 || m <= 0 || len(b) < n+m+13 {
-		return nil, nil, false
+func readEntry(r *wire.Reader) *raft.Log {
+	entry := &raft.Log{Index: r.Uint(), Term: r.Uint(), Type: raft.LogType(r.Byte())}
+	if at := r.Take(12); at != nil {
+		entry.AppendedAt = time.Unix(int64(binary.BigEndian.Uint64(at)), int64(binary.BigEndian.Uint32(at[8:])))
 	}
-	b = b[n+m:]
-	at := time.Unix(int64(binary.BigEndian.Uint64(b[1:])), int64(binary.BigEndian.Uint32(b[9:])))
-	entry = &raft.Log{Index: index, Term: term, Type: raft.LogType(b[0]), AppendedAt: at}
-	entry.Extensions, rest, ok = cutField(b[13:])
-	if ok {
-		entry.Data, rest, ok = cutField(rest)
-	}
-	return entry, rest, ok
+	entry.Extensions = r.Bytes()
+	entry.Data = r.Bytes()
+	return entry
 }

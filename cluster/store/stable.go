@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"srsx/fsm/wire"
 )
 
 // settings is raft's stable store: term and vote. It is one record with one checksum, so that a
@@ -85,10 +87,7 @@ func (s *Store) saveSettings(next settings) error {
 func (v settings) encode() []byte {
 	var record []byte
 	for _, key := range slices.Sorted(maps.Keys(v)) {
-		record = binary.AppendUvarint(record, uint64(len(key)))
-		record = append(record, key...)
-		record = binary.AppendUvarint(record, uint64(len(v[key])))
-		record = append(record, v[key]...)
+		record = wire.AppendBytes(wire.AppendBytes(record, key), v[key])
 	}
 	return binary.BigEndian.AppendUint32(record, crc32.Checksum(record, castagnoli()))
 }
@@ -103,26 +102,13 @@ func decodeSettings(record []byte) (settings, error) {
 		return nil, errors.New("checksum mismatch")
 	}
 	v := make(settings)
-	for len(rest) > 0 {
-		key, afterKey, ok := cutField(rest)
-		if !ok {
-			return nil, errors.New("truncated key")
-		}
-		value, afterValue, ok := cutField(afterKey)
-		if !ok {
-			return nil, fmt.Errorf("truncated value of %s", key)
-		}
-		v[string(key)] = bytes.Clone(value)
-		rest = afterValue
+	r := wire.Reader{Rest: rest}
+	for len(r.Rest) > 0 {
+		key := r.Text()
+		v[key] = bytes.Clone(r.Bytes())
+	}
+	if r.Failed {
+		return nil, errors.New("truncated key or value")
 	}
 	return v, nil
-}
-
-func cutField(b []byte) (field, rest []byte, ok bool) {
-	size, n := binary.Uvarint(b)
-	if n <= 0 || size > uint64(len(b)-n) {
-		return nil, nil, false
-	}
-	b = b[n:]
-	return b[:size], b[size:], true
 }

@@ -67,6 +67,15 @@ func TrySend[T any](c chan<- T, v T) {
 	}
 }
 
+// SendLatest replaces the value in a channel of capacity 1. It allows one sender at a time.
+func SendLatest[T any](c chan T, v T) {
+	select {
+	case <-c:
+	default:
+	}
+	c <- v
+}
+
 // Retry calls try until it succeeds, declines a retry or ctx ends. If ctx interrupts an attempt,
 // Retry returns the previous error, which says more than the cancellation.
 func Retry(ctx context.Context, pause time.Duration, try func() (retry bool, err error)) error {

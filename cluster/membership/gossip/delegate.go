@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"srsx/cluster/internal/async"
+	"srsx/fsm/wire"
 )
 
 // delegate implements memberlist's callbacks. They run concurrently and mostly under memberlist's
@@ -90,13 +91,13 @@ func (d delegate) NotifyMsg(buf []byte) {
 	case messageDepartures:
 		d.departed(buf[1:])
 	case messagePayload:
-		r := reader{left: buf[1:]}
-		from := r.uuid()
-		to := r.uuid()
-		if r.failed || to != d.g.id || d.g.cfg.OnMessage == nil {
+		r := &wire.Reader{Rest: buf[1:]}
+		from := readUUID(r)
+		to := readUUID(r)
+		if r.Failed || to != d.g.id || d.g.cfg.OnMessage == nil {
 			return // meant for an earlier peer at this address
 		}
-		d.g.cfg.OnMessage(from, slices.Clone(r.left))
+		d.g.cfg.OnMessage(from, slices.Clone(r.Rest))
 	default: // sent by a later release
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"time"
+
+	"srsx/fsm/wire"
 )
 
 // departure is a tombstone: the peer left or was removed at this epoch. It overrides stale gossip
@@ -40,11 +42,11 @@ func decodeDepartures(b []byte) (map[string]uint64, error) {
 	if len(b) == 0 || b[0] != departuresLayout || (len(b)-1)%departureSize != 0 || len(b) > 1+maxDepartures*departureSize {
 		return nil, errDepartures
 	}
-	r := reader{left: b[1:]}
+	r := &wire.Reader{Rest: b[1:]}
 	epochs := make(map[string]uint64)
-	for len(r.left) > 0 {
-		id := r.uuid()
-		epochs[id] = binary.BigEndian.Uint64(r.take(8))
+	for len(r.Rest) > 0 {
+		id := readUUID(r)
+		epochs[id] = binary.BigEndian.Uint64(r.Take(8))
 	}
 	return epochs, nil
 }

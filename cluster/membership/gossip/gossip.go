@@ -19,6 +19,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/errgroup"
+
+	"srsx/cluster/internal/async"
 )
 
 // Errors of a [Gossip].
@@ -80,9 +82,7 @@ type Gossip struct {
 	roster *roster
 	list   atomic.Pointer[instance]
 
-	calls        sync.WaitGroup // see await
-	callsMu      sync.Mutex     // held to start a call
-	refusesCalls bool           // guarded by callsMu
+	calls async.Calls // into memberlist; Close waits for abandoned ones
 
 	// lifecycle is held exclusively to replace or close list, and shared by calls that need it running.
 	lifecycle sync.RWMutex
@@ -111,6 +111,7 @@ func Open(ctx context.Context, cfg Config) (*Gossip, error) {
 		return nil, err
 	}
 	g := &Gossip{
+		calls:     async.Calls{ErrClosed: net.ErrClosed},
 		cfg:       cfg,
 		id:        cfg.Meta.ID,
 		log:       cfg.Log,
@@ -142,10 +143,7 @@ func (g *Gossip) Close() error {
 	defer g.lifecycle.Unlock()
 	g.closed = true
 	err := g.list.Load().Shutdown()
-	g.callsMu.Lock()
-	g.refusesCalls = true
-	g.callsMu.Unlock()
-	g.calls.Wait()
+	g.calls.Drain()
 	return err
 }
 
@@ -262,25 +260,7 @@ func (g *Gossip) Send(ctx context.Context, to string, payload []byte) error {
 
 func (g *Gossip) send(ctx context.Context, to Member, message []byte) error {
 	node := &memberlist.Node{Name: to.ID, Addr: to.Gossip.Addr().AsSlice(), Port: to.Gossip.Port()}
-	return g.await(ctx, func() error { return g.list.Load().SendReliable(node, message) })
-}
-
-// await makes a blocking memberlist call cancelable. Close waits for abandoned calls.
-func (g *Gossip) await(ctx context.Context, do func() error) error {
-	done := make(chan error, 1)
-	g.callsMu.Lock()
-	if g.refusesCalls {
-		done <- net.ErrClosed
-	} else {
-		g.calls.Go(func() { done <- do() })
-	}
-	g.callsMu.Unlock()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return g.calls.Do(ctx, func() error { return g.list.Load().SendReliable(node, message) })
 }
 
 // live returns the reachable peers. memberlist's own list is not safe to read: it mutates the nodes.

@@ -113,7 +113,7 @@ func (g *Gossip) joinAll(ctx context.Context, addrs []netip.AddrPort) (reached i
 	exchanges.SetLimit(maxParallelJoins)
 	for i, addr := range addrs {
 		exchanges.Go(func() error {
-			errs[i] = g.await(ctx, func() error { return g.exchange(addr) })
+			errs[i] = g.calls.Do(ctx, func() error { return g.exchange(addr) })
 			if errors.Is(errs[i], errClosedPort) && g.cfg.OnClosedPort != nil {
 				g.cfg.OnClosedPort(ctx, addr)
 			}

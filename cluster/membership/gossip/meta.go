@@ -2,9 +2,9 @@ package gossip
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"net/netip"
 	"strconv"
@@ -14,6 +14,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/hashicorp/memberlist"
+
+	"srsx/fsm/wire"
 )
 
 // Meta is the metadata that a peer gossips about itself. Every state exchange carries it.
@@ -83,26 +85,13 @@ func (m Meta) encode() ([]byte, error) {
 		return nil, err
 	}
 	var flags byte
-	if m.NonVoter {
-		flags |= flagNonVoter
-	}
-	if m.Leaving {
-		flags |= flagLeaving
-	}
-	if m.DiskFailed {
-		flags |= flagDiskFailed
-	}
-	if m.KeepsVisits {
-		flags |= flagKeepsVisits
-	}
-	if m.Cluster != "" {
-		flags |= flagCluster
-	}
-	if m.Media != (Ports{}) {
-		flags |= flagMedia
-	}
-	if m.MediaHosts != (Hosts{}) {
-		flags |= flagMediaHosts
+	for flag, isSet := range map[byte]bool{
+		flagNonVoter: m.NonVoter, flagLeaving: m.Leaving, flagDiskFailed: m.DiskFailed, flagKeepsVisits: m.KeepsVisits,
+		flagCluster: m.Cluster != "", flagMedia: m.Media != Ports{}, flagMediaHosts: m.MediaHosts != Hosts{},
+	} {
+		if isSet {
+			flags |= flag
+		}
 	}
 	system := m.SystemAddr
 	clusterHost, _, _ := net.SplitHostPort(m.ClusterAddr) // check has split both
@@ -114,21 +103,18 @@ func (m Meta) encode() ([]byte, error) {
 	if m.Cluster != "" {
 		b = appendUUID(b, m.Cluster)
 	}
-	b = binary.AppendUvarint(b, m.Epoch)
-	b = binary.AppendUvarint(b, uint64(m.Commands))
-	b = binary.AppendUvarint(b, uint64(m.Expect))
+	b = wire.AppendUints(b, m.Epoch, uint64(m.Commands), uint64(m.Expect))
 	for _, text := range []string{m.Name, m.ClusterAddr, m.Version, system} {
-		b = binary.AppendUvarint(b, uint64(len(text)))
-		b = append(b, text...)
+		b = wire.AppendBytes(b, text)
 	}
 	if flags&flagMedia != 0 {
 		for _, port := range m.Media.all() {
-			b = binary.AppendUvarint(b, uint64(*port))
+			b = wire.AppendUints(b, uint64(*port))
 		}
 	}
 	if flags&flagMediaHosts != 0 {
 		for _, host := range m.MediaHosts.all() {
-			b = append(append(b, byte(host.BitLen()/8)), host.AsSlice()...)
+			b = wire.AppendBytes(b, host.AsSlice())
 		}
 	}
 	if len(b) > memberlist.MetaMaxSize {
@@ -146,35 +132,35 @@ func decodeMeta(b []byte) (Meta, error) {
 		return Meta{}, fmt.Errorf("peer metadata has layout %d; this release reads %d", b[0], metaLayout)
 	}
 	flags := b[1]
-	r := reader{left: b[2:]}
+	r := &wire.Reader{Rest: b[2:]}
 	m := Meta{
 		NonVoter:    flags&flagNonVoter != 0,
 		Leaving:     flags&flagLeaving != 0,
 		DiskFailed:  flags&flagDiskFailed != 0,
 		KeepsVisits: flags&flagKeepsVisits != 0,
 	}
-	m.ID = r.uuid()
+	m.ID = readUUID(r)
 	if flags&flagCluster != 0 {
-		m.Cluster = r.uuid()
+		m.Cluster = readUUID(r)
 	}
-	m.Epoch = r.uvarint()
-	m.Commands = r.uint16()
-	m.Expect = r.uint16()
-	m.Name = r.text()
-	m.ClusterAddr = r.text()
-	m.Version = r.text()
-	m.SystemAddr = r.text()
+	m.Epoch = r.Uint()
+	m.Commands = uint16(r.UpTo(math.MaxUint16))
+	m.Expect = uint16(r.UpTo(math.MaxUint16))
+	m.Name = r.Text()
+	m.ClusterAddr = r.Text()
+	m.Version = r.Text()
+	m.SystemAddr = r.Text()
 	if flags&flagMedia != 0 {
 		for _, port := range m.Media.all() {
-			*port = r.uint16()
+			*port = uint16(r.UpTo(math.MaxUint16))
 		}
 	}
 	if flags&flagMediaHosts != 0 {
 		for _, host := range m.MediaHosts.all() {
-			*host, _ = netip.AddrFromSlice(r.take(r.uvarint()))
+			*host, _ = netip.AddrFromSlice(r.Bytes())
 		}
 	}
-	if r.failed {
+	if r.Failed {
 		return Meta{}, errMetaShort
 	}
 	if flags&flagSameHost != 0 {
@@ -250,46 +236,7 @@ func appendUUID(b []byte, id string) []byte {
 	return append(b, parsed[:]...)
 }
 
-// reader decodes untrusted bytes. After the first error it sets failed and returns zeros.
-type reader struct {
-	left   []byte
-	failed bool
-}
-
-func (r *reader) take(n uint64) []byte {
-	if r.failed || n > uint64(len(r.left)) {
-		r.failed = true
-		return nil
-	}
-	taken := r.left[:n]
-	r.left = r.left[n:]
-	return taken
-}
-
-func (r *reader) uuid() string {
-	id, err := uuid.FromBytes(r.take(16))
-	if err != nil {
-		return ""
-	}
+func readUUID(r *wire.Reader) string {
+	id, _ := uuid.FromBytes(r.Take(16)) // fails only with r
 	return id.String()
 }
-
-func (r *reader) uvarint() uint64 {
-	v, n := binary.Uvarint(r.left)
-	if r.failed || n <= 0 {
-		r.failed = true
-		return 0
-	}
-	r.left = r.left[n:]
-	return v
-}
-
-func (r *reader) uint16() uint16 {
-	v := r.uvarint()
-	if v > 1<<16-1 {
-		r.failed = true
-	}
-	return uint16(v)
-}
-
-func (r *reader) text() string { return string(r.take(r.uvarint())) }

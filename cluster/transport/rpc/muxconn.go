@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"srsx/cluster/internal/async"
 	"srsx/cluster/transport/port"
 )
 
@@ -203,10 +204,7 @@ func (m *muxConn) push(o outgoing) {
 		m.used = time.Now()
 	}
 	m.queue = append(m.queue, o)
-	select {
-	case m.wake <- struct{}{}:
-	default:
-	}
+	async.TrySend(m.wake, struct{}{})
 }
 
 // read dispatches frames until an error or timeout. It never waits for a handler or the writer, so
