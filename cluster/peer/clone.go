@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"srsx/cluster/internal/durable"
-	"srsx/cluster/membership/gossip"
 	"srsx/cluster/node"
 	"srsx/cluster/textfile"
 	"srsx/cluster/transport/port"
@@ -41,7 +40,7 @@ func checkNotClone(ctx context.Context, dir *node.DataDir, config port.Config) e
 	return nil
 }
 
-// saveAddress prepares checkNotClone. If the disk refuses it, a [cloneWatch] still finds the original.
+// saveAddress prepares checkNotClone. If the disk refuses it, watchClones still finds the original.
 func saveAddress(dir *node.DataDir, addr string) {
 	if readLine(dir, addressFile) != addr {
 		_ = durable.WriteFile(dir.Path(addressFile), []byte(addr+"\n"))
@@ -71,26 +70,16 @@ func readLine(dir *node.DataDir, name string) string {
 	return strings.TrimSpace(string(text))
 }
 
-// cloneWatch finds the original through gossip. That covers an original that has moved since the
-// copy was made, and directories of releases without addressFile.
-type cloneWatch struct {
-	self      string
-	dir       *node.DataDir
-	node      *node.Node
-	gossip    *gossip.Gossip
-	port      *port.Port
-	condition *condition
-}
-
-// run returns [ErrCloned], or nil when ctx ends.
-func (w *cloneWatch) run(ctx context.Context) error {
+// watchClones finds the original through gossip. That covers an original that has moved since the copy was made,
+// and directories of releases without addressFile. It returns [ErrCloned], or nil when ctx ends.
+func (p *Peer) watchClones(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case twin := <-w.gossip.Twins():
-			if !w.isOriginal() && w.port.HasTwinAt(ctx, twin.ClusterAddr) {
-				return markClone(w.dir, twin.ClusterAddr)
+		case twin := <-p.gossip.Twins():
+			if !p.isOriginal() && p.port.HasTwinAt(ctx, twin.ClusterAddr) {
+				return markClone(p.config.Dir, twin.ClusterAddr)
 			}
 		}
 	}
@@ -98,8 +87,8 @@ func (w *cloneWatch) run(ctx context.Context) error {
 
 // isOriginal reports whether the cluster knows this process as the holder of the id. Start times
 // cannot decide that, because the clocks of two hosts differ.
-func (w *cloneWatch) isOriginal() bool {
-	self, _ := w.gossip.Member(w.self)
-	isListedHere := func(s node.Server) bool { return s.ID == w.self && s.Addr == self.ClusterAddr }
-	return w.condition.joined.Load() || slices.ContainsFunc(w.node.Servers(), isListedHere)
+func (p *Peer) isOriginal() bool {
+	self, _ := p.gossip.Member(p.id)
+	isListedHere := func(s node.Server) bool { return s.ID == p.id && s.Addr == self.ClusterAddr }
+	return p.joined.Load() || slices.ContainsFunc(p.node.Servers(), isListedHere)
 }

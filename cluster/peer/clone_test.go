@@ -50,7 +50,7 @@ func TestCloneIsToldAndStaysOut(t *testing.T) {
 		at(stopped, c)
 		c.Dir = dataDir(t, stopped.dir.Path("."))
 	})
-	waittest.Within(t, slowTimeout, "the original is back", original.condition.joined.Load)
+	waittest.Within(t, slowTimeout, "the original is back", original.joined.Load)
 	address := original.port.Addr().String()
 
 	err := openError(t, original, recent)
@@ -73,7 +73,7 @@ func TestCloneIsToldAndStaysOut(t *testing.T) {
 		t.Fatal("the copy serves on")
 	}
 	clone.kill(t)
-	if got := leads.members.resolve(original.id); got != address || !original.ready() {
+	if got := leads.resolve(original.id); got != address || !original.ready() {
 		t.Errorf("the leader has the original at %s, and it is ready: %t; want it undisturbed at %s", got, original.ready(), address)
 	}
 

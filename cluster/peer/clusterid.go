@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
+	"srsx/cluster/internal/async"
 	"srsx/cluster/internal/durable"
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/node"
@@ -108,7 +109,7 @@ func (o *observer) Restored(s *fsm.State) {
 func (o *observer) checkID(s *fsm.State) {
 	if c, ok := s.Cluster(); ok && c.ID != o.id {
 		o.id = c.ID
-		replaceIn(o.founded, c.ID)
+		async.SendLatest(o.founded, c.ID)
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"srsx/cluster/membership/gossip"
 	"srsx/cluster/node"
 )
 
@@ -32,13 +31,9 @@ var errRemoved = &conditionError{
 
 // condition finds out whether this peer has joined and can place streams, and why not.
 type condition struct {
-	self    string
-	config  Config
-	node    *node.Node
-	gossip  *gossip.Gossip
-	members *roster
-	founder *founder
+	*roster
 
+	founder   *founder
 	wasMember bool        // when the peer opened
 	joined    atomic.Bool // see awaitJoined
 }
@@ -64,7 +59,7 @@ func (c *condition) decisive() error {
 	case err != nil:
 		return c.whyNoLeader()
 	}
-	if voters := c.members.census(); voters.diskFailed && !voters.hasMajority() { // they still follow the leader
+	if voters := c.census(); voters.diskFailed && !voters.hasMajority() { // they still follow the leader
 		return &conditionError{
 			fmt.Errorf("%w: %s left", errNoWriters, voters), "check the disks and processes of " + strings.Join(voters.missing, ", "),
 		}
@@ -94,7 +89,7 @@ func (c *condition) whyNoLeader() *conditionError {
 			"check -join or -retry-join, and -bootstrap-expect; run srsx doctor on the other peers",
 		}
 	}
-	voters := c.members.census()
+	voters := c.census()
 	if voters.hasMajority() {
 		return &conditionError{
 			fmt.Errorf("%w: no majority of the %d voters has answered yet", node.ErrNoLeader, voters.total),

@@ -18,19 +18,15 @@ import (
 // eventLog logs each change of the members, the majority and the disk once, and its end. It
 // compares states, so every peer logs the same events, however it learned of them.
 type eventLog struct {
-	self      string
-	config    Config
-	node      *node.Node
-	gossip    *gossip.Gossip
-	roster    *roster
-	condition *condition
-	onPoll    func() // other work that shares the wake-up
+	*condition
 
-	members map[string]memberState // by id, as last logged
-	joined  time.Time              // when this peer logged that it had joined; zero: not yet
-	outage  time.Time              // start of the logged loss of the majority; zero: none
-	fragile fragility
-	refused time.Time // when the disk last refused a write; zero: it works
+	onPoll func() // other work that shares the wake-up
+
+	members  map[string]memberState // by id, as last logged
+	joinedAt time.Time              // when this peer logged that it had joined; zero: not yet
+	outage   time.Time              // start of the logged loss of the majority; zero: none
+	fragile  fragility
+	refused  time.Time // when the disk last refused a write; zero: it works
 }
 
 // memberState is what the log has said about a member.
@@ -48,7 +44,7 @@ func (l *eventLog) run(ctx context.Context) error {
 			MarkLeft(l.config.Dir)
 			break
 		}
-		self, _ := l.gossip.Member(l.self)
+		self, _ := l.gossip.Member(l.id)
 		if !self.Leaving && !errors.Is(l.node.Decisive(), node.ErrClosed) {
 			l.checkDisk(ctx, self)
 			l.checkMembers(ctx)
@@ -60,9 +56,9 @@ func (l *eventLog) run(ctx context.Context) error {
 	return nil
 }
 
-// log writes a sentence for people. The key "event" is for scripts.
-func (l *eventLog) log(ctx context.Context, level slog.Level, event, text string, args ...any) {
-	l.config.Log.With("event", event).Log(ctx, level, text, args...) //nolint:sloglint // see above
+// report writes a sentence for people. The key "event" is for scripts.
+func (l *eventLog) report(ctx context.Context, level slog.Level, event, text string, args ...any) {
+	l.log.With("event", event).Log(ctx, level, text, args...) //nolint:sloglint // see above
 }
 
 // checkDisk also gossips the disk's condition. The store's watchdog logs a stall itself.
@@ -71,13 +67,13 @@ func (l *eventLog) checkDisk(ctx context.Context, self gossip.Member) {
 	switch {
 	case err != nil:
 		if l.refused.IsZero() {
-			l.log(ctx, slog.LevelError, "disk-failed", diskFault(err)+": this peer takes no part in decisions, media goes on",
-				"err", err, "do", l.condition.diskRemedy())
+			l.report(ctx, slog.LevelError, "disk-failed", diskFault(err)+": this peer takes no part in decisions, media goes on",
+				"err", err, "do", l.diskRemedy())
 		}
 		l.refused = time.Now()
 	case !l.refused.IsZero() && time.Since(l.refused) > diskSettling:
 		l.refused = time.Time{}
-		l.log(ctx, slog.LevelInfo, "disk-ok", "disk takes writes again")
+		l.report(ctx, slog.LevelInfo, "disk-ok", "disk takes writes again")
 	}
 	if failed := !l.refused.IsZero() || l.node.Status().Fenced; failed != self.DiskFailed {
 		_ = l.gossip.UpdateMeta(func(m *gossip.Meta) { m.DiskFailed = failed }) // a flag always fits
@@ -85,10 +81,10 @@ func (l *eventLog) checkDisk(ctx context.Context, self gossip.Member) {
 }
 
 func (l *eventLog) checkMembers(ctx context.Context) {
-	if !l.condition.isMember() {
+	if !l.isMember() {
 		return // the log that it receives contains past configurations
 	}
-	voters := l.roster.census()
+	voters := l.census()
 	servers := l.node.Servers()
 	listed := make(map[string]bool, len(servers))
 	for _, s := range servers {
@@ -101,18 +97,18 @@ func (l *eventLog) checkMembers(ctx context.Context) {
 		delete(l.members, id)
 		event := "peer-left"
 		text := fmt.Sprintf("%s left the cluster; %s alive", was.name, voters)
-		if slices.ContainsFunc(l.roster.others(), func(m gossip.Member) bool { return m.Name == was.name && m.ID != id }) {
+		if slices.ContainsFunc(l.Alive(), func(m gossip.Member) bool { return m.Name == was.name && m.ID != id }) {
 			event = "peer-replaced"
 			text = was.name + " is replaced by an empty peer of the same name"
 		}
-		l.log(ctx, slog.LevelInfo, event, text, "peer", was.name)
+		l.report(ctx, slog.LevelInfo, event, text, "peer", was.name)
 	}
 	for _, s := range servers {
 		l.checkMember(ctx, s, voters)
 	}
-	if l.joined.IsZero() && l.condition.joined.Load() {
-		l.joined = time.Now()
-		l.log(ctx, slog.LevelInfo, "joined", fmt.Sprintf("joined the cluster as a %s; %s alive", l.members[l.self].role(), voters))
+	if l.joinedAt.IsZero() && l.joined.Load() {
+		l.joinedAt = time.Now()
+		l.report(ctx, slog.LevelInfo, "joined", fmt.Sprintf("joined the cluster as a %s; %s alive", l.members[l.id].role(), voters))
 	}
 }
 
@@ -128,7 +124,7 @@ func (l *eventLog) checkMember(ctx context.Context, s node.Server, voters census
 	was, known := l.members[s.ID]
 	now := memberState{
 		name: cmp.Or(m.Name, was.name, s.Addr), listed: cmp.Or(was.listed, time.Now()), met: was.met || m.State == gossip.Alive,
-		epoch: m.Epoch, voter: s.Voter, diskFailed: m.DiskFailed && s.ID != l.self,
+		epoch: m.Epoch, voter: s.Voter, diskFailed: m.DiskFailed && s.ID != l.id,
 	}
 	expected := now.met || time.Since(now.listed) > meetAllowance
 	now.failed = expected && m.State != gossip.Alive
@@ -137,7 +133,7 @@ func (l *eventLog) checkMember(ctx context.Context, s node.Server, voters census
 	}
 	l.members[s.ID] = now
 	report := func(level slog.Level, event, format string) {
-		l.log(ctx, level, event, fmt.Sprintf(format, now.name, voters), "peer", now.name)
+		l.report(ctx, level, event, fmt.Sprintf(format, now.name, voters), "peer", now.name)
 	}
 	switch {
 	case now.failed && !was.failed:
@@ -148,8 +144,8 @@ func (l *eventLog) checkMember(ctx context.Context, s node.Server, voters census
 		report(slog.LevelWarn, "peer-disk-failed", "%s cannot write to its disk; %s left")
 	case was.diskFailed && !now.diskFailed:
 		report(slog.LevelInfo, "peer-disk-ok", "%s writes to its disk again; %s alive")
-	case l.joined.IsZero(): // the members that this peer finds are no news
-	case now.met && !was.met && now.listed.After(l.joined):
+	case l.joinedAt.IsZero(): // the members that this peer finds are no news
+	case now.met && !was.met && now.listed.After(l.joinedAt):
 		report(slog.LevelInfo, "peer-joined", "%s joined as a "+now.role()+"; %s alive")
 	case was.met && now.epoch > was.epoch:
 		report(slog.LevelInfo, "peer-restarted", "%s restarted; %s alive")
@@ -159,18 +155,18 @@ func (l *eventLog) checkMember(ctx context.Context, s node.Server, voters census
 }
 
 func (l *eventLog) checkMajority(ctx context.Context) {
-	why := l.condition.decisive()
+	why := l.decisive()
 	since := cmp.Or(l.node.Status().LeaderlessSince, time.Now())
 	leaderless := errors.Is(why, node.ErrNoLeader) && time.Since(since) > l.config.scale(electionAllowance)
 	lost := leaderless || errors.Is(why, errNoWriters)
 	switch {
 	case why == nil && !l.outage.IsZero():
-		l.log(ctx, slog.LevelInfo, "majority-restored", "majority restored: new streams are accepted",
+		l.report(ctx, slog.LevelInfo, "majority-restored", "majority restored: new streams are accepted",
 			"after", time.Since(l.outage).Round(time.Second))
 		l.outage = time.Time{}
-	case lost && l.outage.IsZero() && l.condition.isMember():
+	case lost && l.outage.IsZero() && l.isMember():
 		l.outage = since
-		l.log(ctx, slog.LevelError, "majority-lost", "majority lost: new streams are refused",
+		l.report(ctx, slog.LevelError, "majority-lost", "majority lost: new streams are refused",
 			"do", "srsx doctor names the missing voters; placed streams continue")
 	}
 }
@@ -188,10 +184,10 @@ func (l *eventLog) checkFragility(ctx context.Context) {
 	var voters []string
 	for _, s := range servers {
 		if s.Voter {
-			voters = append(voters, cmp.Or(l.roster.nameOf(s.ID), s.Addr))
+			voters = append(voters, cmp.Or(l.NameOf(s.ID), s.Addr))
 		}
 	}
-	if l.joined.IsZero() || len(servers) < 2 || len(voters) >= enoughVoters {
+	if l.joinedAt.IsZero() || len(servers) < 2 || len(voters) >= enoughVoters {
 		l.fragile = fragility{}
 		return
 	}
@@ -201,6 +197,6 @@ func (l *eventLog) checkFragility(ctx context.Context) {
 	}
 	l.fragile.logged = true
 	slices.Sort(voters)
-	l.log(ctx, slog.LevelWarn, "too-few-voters", "one failure stops new streams: the cluster cannot lose "+strings.Join(voters, " or "),
+	l.report(ctx, slog.LevelWarn, "too-few-voters", "one failure stops new streams: the cluster cannot lose "+strings.Join(voters, " or "),
 		"do", "add a peer, so that three can vote; it needs no clients")
 }

@@ -3,38 +3,33 @@ package peer
 import (
 	"context"
 	"fmt"
-	"log/slog"
 
 	"srsx/cluster/internal/async"
 	"srsx/cluster/membership/founding"
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/membership/quorum"
 	"srsx/cluster/node"
-	"srsx/cluster/transport/port"
 )
 
 // founder brings a newcomer into a cluster: it joins the seeds, or founds a cluster with other newcomers.
 type founder struct {
-	self        string
-	config      Config
-	log         *slog.Logger
-	port        *port.Port
-	members     *roster
+	*roster
+
 	participant *founding.Participant
 }
 
 // newFounder runs before gossip is open, because gossip delivers the participant's messages.
-func newFounder(config Config, clusterPort *port.Port, members *roster) *founder {
-	f := &founder{self: members.self, config: config, log: config.Log, port: clusterPort, members: members}
+func newFounder(r *roster) *founder {
+	f := &founder{roster: r}
 	f.participant = founding.NewParticipant(founding.Config{
-		Self: founding.Peer{ID: f.self, Name: config.Name, Expect: config.Expect, NonVoter: config.NonVoter},
-		File: config.Dir.Path(foundingFile),
+		Self: founding.Peer{ID: f.id, Name: r.config.Name, Expect: r.config.Expect, NonVoter: r.config.NonVoter},
+		File: r.config.Dir.Path(foundingFile),
 		View: f.foundingView,
 		Send: func(ctx context.Context, to string, message []byte) error {
-			return members.gossip.Send(ctx, to, message)
+			return r.gossip.Send(ctx, to, message)
 		},
 		Found: f.bootstrap,
-		Log:   config.Log,
+		Log:   r.config.Log,
 	})
 	return f
 }
@@ -53,7 +48,7 @@ func (f *founder) joinOrFound(ctx context.Context) error {
 	if f.config.Expect == 1 && !member {
 		async.Sleep(ctx, f.config.scale(callerWait))
 		select {
-		case <-f.members.gossip.Tried():
+		case <-f.gossip.Tried():
 		case <-ctx.Done():
 			return nil
 		}
@@ -67,7 +62,7 @@ func (f *founder) joinFirst(ctx context.Context) error {
 	}
 	limited, cancel := context.WithTimeout(ctx, f.config.JoinTimeout)
 	defer cancel()
-	if err := f.members.gossip.Join(limited, f.config.Join...); err != nil && ctx.Err() == nil {
+	if err := f.gossip.Join(limited, f.config.Join...); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("-join: %w", err)
 	}
 	return nil
@@ -75,24 +70,24 @@ func (f *founder) joinFirst(ctx context.Context) error {
 
 // mayHaveLog reports whether this peer is or may have been a member. If so, it must not found.
 func (f *founder) mayHaveLog() bool {
-	has, err := f.members.node.HasState()
-	return has || err != nil || f.members.inCluster()
+	has, err := f.node.HasState()
+	return has || err != nil || f.inCluster()
 }
 
 func (f *founder) foundingView() founding.View {
 	v := founding.View{Member: f.mayHaveLog()}
 	// These two show a running cluster before gossip lets this peer in.
-	if m, ok := f.members.gossip.Namesake(); ok && m.Cluster != "" {
+	if m, ok := f.gossip.Namesake(); ok && m.Cluster != "" {
 		v.Peers = append(v.Peers, founding.Peer{ID: m.ID, Name: m.Name, Cluster: m.Cluster})
 	} else if name, id, ok := f.port.Caller(); ok {
 		v.Peers = append(v.Peers, founding.Peer{ID: name, Name: name, Cluster: id})
 	}
-	members := f.members.gossip.Members()
+	members := f.gossip.Members()
 	for _, m := range members {
 		if superseded(m, members) {
 			m.Cluster = "" // if that holds for all members, their cluster is gone
 		}
-		if m.ID != f.self {
+		if m.ID != f.id {
 			v.Peers = append(v.Peers, founding.Peer{
 				ID: m.ID, Name: m.Name, Present: m.State == gossip.Alive, Gone: m.State == gossip.Left,
 				Cluster: m.Cluster, Expect: int(m.Expect), NonVoter: m.NonVoter,
@@ -106,11 +101,11 @@ func (f *founder) foundingView() founding.View {
 func (f *founder) bootstrap(ctx context.Context, proposal founding.Proposal) error {
 	var servers []node.Server
 	for i, id := range proposal.Peers {
-		addr := f.members.resolve(id)
+		addr := f.resolve(id)
 		if addr == "" {
 			return fmt.Errorf("peer %s of the proposal is no longer known", id)
 		}
 		servers = append(servers, node.Server{ID: id, Addr: addr, Voter: i < quorum.InitialVoters(len(proposal.Peers))})
 	}
-	return f.members.node.Bootstrap(ctx, servers)
+	return f.node.Bootstrap(ctx, servers)
 }

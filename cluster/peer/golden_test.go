@@ -69,7 +69,7 @@ func writeGolden(t *testing.T, file string) {
 		c.Expect = 1
 		c.Dir = dataDir(t, from)
 	})
-	waittest.Eventually(t, "it has a name", func() bool { return p.members.clusterID() != "" })
+	waittest.Eventually(t, "it has a name", func() bool { return p.clusterID() != "" })
 	for _, name := range []string{"in the snapshot", "released", "moved", "forgotten"} {
 		place(t, p, name)
 	}

@@ -24,7 +24,7 @@ func TestCommandVersionIsNegotiated(t *testing.T) {
 	}))
 	waittest.Eventually(t, "a is a cluster", a.votes("a"))
 	b := start(t, "b", reads(2, seededBy(a)))
-	waittest.Eventually(t, "b is a member", func() bool { return a.members.isServer(b.id) && b.members.isServer(b.id) })
+	waittest.Eventually(t, "b is a member", func() bool { return a.isServer(b.id) && b.isServer(b.id) })
 	if inUse := b.versions.batchVersion(); inUse != 1 {
 		t.Errorf("version %d in use; want 1, which is all that a reads", inUse)
 	}
@@ -40,7 +40,7 @@ func TestCommandVersionIsNegotiated(t *testing.T) {
 	waittest.Eventually(t, "the old one says that it needs a newer release", old.logged("ERROR", "commands up to version 1", "the cluster uses 2"))
 	leads, _ := leader(t, a, b)
 	waittest.Eventually(t, "the leader says so, too", leads.logged("peer is left as it is", "old understands commands up to version 1"))
-	if a.members.isServer(old.id) || old.members.inCluster() {
+	if a.isServer(old.id) || old.inCluster() {
 		t.Error("the old one was let in")
 	}
 	place(t, b, "s")

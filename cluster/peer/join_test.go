@@ -62,7 +62,7 @@ func TestWrongKeyOrClusterNameIsRefused(t *testing.T) {
 	}
 	for name, outsider := range outsiders {
 		waittest.Eventually(t, "it says why it waits: "+name, outsider.logged("not in a cluster yet"))
-		if outsider.members.inCluster() || !member.votes("a")() || !member.replicas()() {
+		if outsider.inCluster() || !member.votes("a")() || !member.replicas()() {
 			t.Errorf("%s: it knows %v, the member %v; want it out", name, outsider.Servers(), member.Servers())
 		}
 		outsider.kill(t)
@@ -71,7 +71,7 @@ func TestWrongKeyOrClusterNameIsRefused(t *testing.T) {
 		seededBy(member)(c)
 		c.Key = key
 	})
-	waittest.Eventually(t, "one with the key is let in", func() bool { return friend.members.clusterID() != "" })
+	waittest.Eventually(t, "one with the key is let in", func() bool { return friend.clusterID() != "" })
 }
 
 // The state survives a restart on other ports, and a stopped peer leaks nothing.

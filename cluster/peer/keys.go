@@ -5,14 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"sync"
 
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/transport/keyring"
 	"srsx/cluster/transport/port"
-	"srsx/cluster/transport/rpc"
 )
 
 // ringChange is one change of the keyring. The zero value only lists the keys.
@@ -43,12 +41,9 @@ var ErrKeysDiffer = errors.New("the previous step has not reached every peer")
 
 // keys changes the keyrings of all live peers.
 type keys struct {
-	self   string
-	log    *slog.Logger
-	ring   *keyring.Ring
-	gossip *gossip.Gossip
-	calls  *rpc.Exchange
+	*roster
 
+	ring     *keyring.Ring
 	rekeying sync.Mutex // keeps the ring and gossip in step
 }
 
@@ -57,19 +52,19 @@ func encryptionOf(ring *keyring.Ring) gossip.Encryption {
 	return gossip.Encryption{Keyring: ring.Gossip(), SendPlain: sends, AcceptPlain: accepts}
 }
 
-// encrypted implements [Peer.Encrypted].
-func (k *keys) encrypted() bool { return !k.ring.Has(keyring.None) }
+// Encrypted reports whether this peer refuses all cluster traffic that no key protects.
+func (k *keys) Encrypted() bool { return !k.ring.Has(keyring.None) }
 
 func (k *keys) changeOwnRing(ctx context.Context, change ringChange) error {
 	k.rekeying.Lock()
 	defer k.rekeying.Unlock()
-	was := k.encrypted()
+	was := k.Encrypted()
 	ringErr := change.apply(k.ring)
 	gossipErr := k.gossip.SetEncryption(ctx, encryptionOf(k.ring))
 	if err := errors.Join(ringErr, gossipErr); err != nil {
 		return err
 	}
-	if !was && k.encrypted() {
+	if !was && k.Encrypted() {
 		k.log.InfoContext(ctx, "encryption is on: peers without the key are refused", "event", "encrypted")
 	}
 	return nil
@@ -78,7 +73,7 @@ func (k *keys) changeOwnRing(ctx context.Context, change ringChange) error {
 // checkRings fails if this peer's ring is ready for a change and another live peer's is not. The
 // change itself reports this peer's error, and the peers that do not answer.
 func (k *keys) checkRings(ctx context.Context, step string, ready func([]keyring.Fingerprint) bool) error {
-	rings, _ := k.list(ctx)
+	rings, _ := k.Keys(ctx)
 	for name, ring := range rings {
 		if !ready(ring) && ready(k.ring.List()) {
 			return fmt.Errorf("%w: repeat srsx keyring %s for %s", ErrKeysDiffer, step, name)
@@ -107,7 +102,7 @@ func (k *keys) changeRings(ctx context.Context, change ringChange) (map[string][
 }
 
 func (k *keys) changeRing(ctx context.Context, m gossip.Member, change ringChange) ([]keyring.Fingerprint, error) {
-	if m.ID == k.self {
+	if m.ID == k.id {
 		err := k.changeOwnRing(ctx, change)
 		return k.ring.List(), err
 	}
@@ -154,19 +149,19 @@ func (k *keys) answerRing(ctx context.Context, _ port.Peer, request []byte) ([]b
 	return json.Marshal(k.ring.List())
 }
 
-// list implements [Peer.Keys].
-func (k *keys) list(ctx context.Context) (map[string][]keyring.Fingerprint, error) {
+// Keys returns the fingerprints at each live peer, by peer name.
+func (k *keys) Keys(ctx context.Context) (map[string][]keyring.Fingerprint, error) {
 	return k.changeRings(ctx, ringChange{})
 }
 
-// install implements [Peer.InstallKey].
-func (k *keys) install(ctx context.Context, key string) error {
+// InstallKey adds a base64 key at each live peer.
+func (k *keys) InstallKey(ctx context.Context, key string) error {
 	_, err := k.changeRings(ctx, ringChange{Install: key})
 	return err
 }
 
-// use implements [Peer.UseKey].
-func (k *keys) use(ctx context.Context, name keyring.Fingerprint) error {
+// UseKey makes an installed key the primary at each live peer.
+func (k *keys) UseKey(ctx context.Context, name keyring.Fingerprint) error {
 	installed := func(ring []keyring.Fingerprint) bool { return slices.Contains(ring, name) }
 	if err := k.checkRings(ctx, "install", installed); err != nil {
 		return err
@@ -175,8 +170,8 @@ func (k *keys) use(ctx context.Context, name keyring.Fingerprint) error {
 	return err
 }
 
-// remove implements [Peer.RemoveKey].
-func (k *keys) remove(ctx context.Context, name keyring.Fingerprint) error {
+// RemoveKey deletes an unused key at each live peer.
+func (k *keys) RemoveKey(ctx context.Context, name keyring.Fingerprint) error {
 	unused := func(ring []keyring.Fingerprint) bool {
 		if len(ring) == 0 {
 			return name != keyring.None

@@ -25,7 +25,7 @@ func TestClusterPortNeedsTheKeyOnceEncryptionIsOn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = a.keys.changeOwnRing(ctx, ringChange{Install: key.Encode()})
+	err = a.changeOwnRing(ctx, ringChange{Install: key.Encode()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,8 +12,10 @@ import (
 // ErrLeaving means that a Leave is already in progress.
 var ErrLeaving = errors.New("this peer is about to leave already")
 
-// leave implements [Peer.Leave].
-func (rm *remover) leave(ctx context.Context) error {
+// Leave removes this peer from the cluster permanently and closes Left. On ErrLeaving,
+// node.ErrNoLeader or a [*quorum.NeededError] it stays a member. The last member may leave too;
+// it keeps its data and resumes the cluster if restarted.
+func (rm *remover) Leave(ctx context.Context) error {
 	if !rm.leaving.TryLock() {
 		return ErrLeaving
 	}
@@ -21,7 +23,7 @@ func (rm *remover) leave(ctx context.Context) error {
 	if err := rm.leaveRaft(ctx); err != nil {
 		return fmt.Errorf("leave: %w", err)
 	}
-	MarkLeft(rm.dir)
+	MarkLeft(rm.config.Dir)
 	rm.announceLeave(ctx)
 	return nil
 }
@@ -30,7 +32,7 @@ func (rm *remover) leave(ctx context.Context) error {
 // it again.
 func (rm *remover) leaveRaft(ctx context.Context) error {
 	servers := rm.node.Servers()
-	alone := len(servers) == 1 && servers[0].ID == rm.self
+	alone := len(servers) == 1 && servers[0].ID == rm.id
 	if len(servers) == 0 || alone {
 		return nil
 	}
@@ -39,7 +41,7 @@ func (rm *remover) leaveRaft(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
-	err := rm.remove(ctx, removal{ID: rm.self})
+	err := rm.remove(ctx, removal{ID: rm.id})
 	if err == nil {
 		return nil
 	}

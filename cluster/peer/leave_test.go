@@ -60,10 +60,10 @@ func TestLeaveSucceedsAfterTheLeaderHasRemovedThePeer(t *testing.T) {
 	leads, _ := leader(t, startCluster(t)...)
 	d := start(t, "d", func(c *Config) { c.Join = []string{leads.gossip.Addr().String()} })
 	waittest.Eventually(t, "d is a replica", d.replicas("d"))
-	if err := d.remover.setLeaving(true); err != nil {
+	if err := d.setLeaving(true); err != nil {
 		t.Fatal(err)
 	}
-	waittest.Eventually(t, "d is out and knows no leader", func() bool { return !leads.members.isServer(d.id) && d.Status().Leader == "" })
+	waittest.Eventually(t, "d is out and knows no leader", func() bool { return !leads.isServer(d.id) && d.Status().Leader == "" })
 	if err := d.Leave(t.Context()); err != nil {
 		t.Errorf("Leave = %v", err)
 	}

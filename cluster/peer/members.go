@@ -2,27 +2,35 @@ package peer
 
 import (
 	"cmp"
+	"log/slog"
 	"net/netip"
 	"slices"
 
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/node"
+	"srsx/cluster/transport/port"
+	"srsx/cluster/transport/rpc"
 	"srsx/fsm"
 )
 
-// roster is what this peer knows about the others, from gossip and from the Raft configuration. The
-// port and the node need it before they are open, so Open sets gossip and node as it goes.
+// roster is what this peer knows about the others, from gossip and from the Raft configuration, and how it reaches
+// them. All parts use it. The port and the node need it before they are open, so Open fills it as it goes.
 type roster struct {
-	self   string
+	id     string // of this peer
+	config Config
+	log    *slog.Logger
+	port   *port.Port
+	calls  *rpc.Exchange
 	gossip *gossip.Gossip
 	node   *node.Node
 	opened chan struct{} // closed when node is set
 }
 
-// known implements [Peer.Known].
-func (r *roster) known() []gossip.Member {
+// Known returns the holder of each name that gossip knows, ordered by name, without calling them.
+// A name passes to a replacement when the former holder has left.
+func (r *roster) Known() []gossip.Member {
 	rank := func(m gossip.Member) int {
-		return slices.Index([]bool{m.ID == r.self, r.isServer(m.ID), m.State == gossip.Failed, m.State == gossip.Alive, true}, true)
+		return slices.Index([]bool{m.ID == r.id, r.isServer(m.ID), m.State == gossip.Failed, m.State == gossip.Alive, true}, true)
 	}
 	members := r.gossip.Members()
 	slices.SortStableFunc(members, func(a, b gossip.Member) int {
@@ -34,13 +42,13 @@ func (r *roster) known() []gossip.Member {
 	return slices.CompactFunc(members, func(a, b gossip.Member) bool { return a.Name == b.Name })
 }
 
-// others implements [Peer.Alive].
-func (r *roster) others() []gossip.Member {
-	return slices.DeleteFunc(r.gossip.Members(), func(m gossip.Member) bool { return m.ID == r.self || m.State != gossip.Alive })
+// Alive returns the other live peers according to gossip.
+func (r *roster) Alive() []gossip.Member {
+	return slices.DeleteFunc(r.gossip.Members(), func(m gossip.Member) bool { return m.ID == r.id || m.State != gossip.Alive })
 }
 
-// nameOf implements [Peer.NameOf].
-func (r *roster) nameOf(id string) string {
+// NameOf returns the name of the member with an id, or "".
+func (r *roster) NameOf(id string) string {
 	m, _ := r.gossip.Member(id)
 	return m.Name
 }
@@ -52,7 +60,7 @@ func (r *roster) isAlive(id string) bool {
 
 // lookUp finds a peer by name or id, in gossip or else in the Raft configuration.
 func (r *roster) lookUp(name string) (gossip.Member, error) {
-	for _, m := range r.known() {
+	for _, m := range r.Known() {
 		if m.Name == name {
 			return m, nil
 		}
@@ -69,7 +77,7 @@ func (r *roster) lookUp(name string) (gossip.Member, error) {
 // find is lookUp for a peer other than this one.
 func (r *roster) find(name string) (gossip.Member, error) {
 	m, err := r.lookUp(name)
-	if err == nil && m.ID == r.self {
+	if err == nil && m.ID == r.id {
 		err = ErrSelf
 	}
 	return m, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"srsx/cluster/internal/async"
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/node"
 	"srsx/cluster/store"
@@ -23,10 +24,11 @@ import (
 // Shutdown or Close.
 func Open(ctx context.Context, config Config) (*Peer, error) {
 	config = config.withDefaults()
-	p := &Peer{
-		config: config, log: config.Log,
-		founded: make(chan string, 1), leadership: make(chan node.Leadership, 1),
-	}
+	r := &roster{config: config, log: config.Log, opened: make(chan struct{})}
+	p := &Peer{roster: r, keys: keys{roster: r}, versions: versions{roster: r}, founded: make(chan string, 1)}
+	p.leading = leading{roster: r, versions: &p.versions, leadership: make(chan node.Leadership, 1)}
+	p.remover = remover{roster: r, leading: &p.leading, left: make(chan struct{})}
+	p.events = eventLog{condition: &p.condition, members: make(map[string]memberState)}
 	if err := p.open(ctx); err != nil {
 		return nil, errors.Join(err, p.closeParts())
 	}
@@ -47,54 +49,29 @@ func (p *Peer) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	p.members = &roster{self: p.id, opened: make(chan struct{})}
-	p.versions = &versions{newest: p.config.maxVersion, members: p.members}
 	err = p.openPort(ctx, clusterID)
 	if err != nil {
 		return err
 	}
-	p.founder = newFounder(p.config, p.port, p.members)
+	p.founder = newFounder(p.roster)
+	p.leading.founding = p.founder.participant
 	err = p.openGossip(ctx, clusterID)
 	if err != nil {
 		return err
 	}
-	p.members.gossip = p.gossip
 	err = p.openNode(ctx, stalled)
 	if err != nil {
 		return err
 	}
-	p.members.node = p.Node
-	close(p.members.opened)
-	p.assemble()
-	return nil
-}
-
-// assemble makes the parts that need the node, and lets them answer the other peers.
-func (p *Peer) assemble() {
-	c := p.config
-	p.condition = &condition{
-		self: p.id, config: c, node: p.Node, gossip: p.gossip, members: p.members, founder: p.founder,
-		wasMember: p.members.isServer(p.id),
-	}
-	p.leading = &leading{
-		self: p.id, scale: c.scale, log: p.log, jobs: c.Jobs, node: p.Node, gossip: p.gossip, port: p.port,
-		members: p.members, versions: p.versions, founding: p.founder.participant, leadership: p.leadership,
-	}
-	p.remover = &remover{
-		self: p.id, dir: c.Dir, scale: c.scale, log: p.log, node: p.Node, gossip: p.gossip, calls: p.calls,
-		members: p.members, leading: p.leading, left: make(chan struct{}),
-	}
-	p.clones = &cloneWatch{self: p.id, dir: c.Dir, node: p.Node, gossip: p.gossip, port: p.port, condition: p.condition}
-	p.keys = &keys{self: p.id, log: p.log, ring: p.ring, gossip: p.gossip, calls: p.calls}
-	p.events = &eventLog{
-		self: p.id, config: c, node: p.Node, gossip: p.gossip, roster: p.members, condition: p.condition,
-		members: make(map[string]memberState), onPoll: p.releaseDeparted,
-	}
+	p.node = p.Node
+	close(p.opened)
+	p.condition = condition{roster: p.roster, founder: p.founder, wasMember: p.isServer(p.id)}
 
 	p.calls.Handle(kindVitals, p.answerVitals)
-	p.calls.Handle(kindRing, p.keys.answerRing)
-	p.calls.Handle(kindRemove, p.remover.answerRemove)
+	p.calls.Handle(kindRing, p.answerRing)
+	p.calls.Handle(kindRemove, p.answerRemove)
 	p.calls.Handle(kindMedia, p.answerPeer)
+	return nil
 }
 
 func (p *Peer) openRing() (*keyring.Ring, error) {
@@ -115,23 +92,14 @@ func (p *Peer) openDisk(stalled chan bool) (*store.Store, error) {
 		OnStall: func(s store.Stall) {
 			p.log.Error("disk stalled: this peer takes no part in decisions, media goes on",
 				"event", "disk-failed", "doing", s.Operation, "for", s.Duration)
-			replaceIn(stalled, true)
+			async.SendLatest(stalled, true)
 		},
 		OnRecover: func(s store.Stall) {
 			p.log.Info("disk answers again", "event", "disk-ok", "was", s.Operation, "for", s.Duration)
-			replaceIn(stalled, false)
+			async.SendLatest(stalled, false)
 		},
 		Logger: node.NewRaftLogger(p.log),
 	})
-}
-
-// replaceIn replaces the value in a channel of size 1. It allows one sender at a time.
-func replaceIn[T any](c chan T, v T) {
-	select {
-	case <-c:
-	default:
-	}
-	c <- v
 }
 
 func (p *Peer) openPort(ctx context.Context, clusterID string) (err error) {
@@ -143,7 +111,7 @@ func (p *Peer) openPort(ctx context.Context, clusterID string) (err error) {
 	}
 	config := port.Config{
 		NodeID: p.id, NodeName: p.config.Name, ClusterName: p.config.ClusterName, ClusterID: clusterID,
-		Keys: p.ring, Certs: p.certs, Resolve: p.members.resolve, Log: p.log,
+		Keys: p.ring, Certs: p.certs, Resolve: p.resolve, Log: p.log,
 	}
 	err = checkNotClone(ctx, p.config.Dir, config)
 	if err != nil {
@@ -202,7 +170,7 @@ func (p *Peer) openNode(ctx context.Context, stalled <-chan bool) (err error) {
 		Stream: stream, ServerAddressProvider: stream, MaxPool: 3, Timeout: raftTimeout,
 		MsgpackUseNewTimeFormat: true, Logger: node.NewRaftLogger(p.log),
 	})
-	p.releaseDeparted = func() { stream.ReleaseDeparted(transport, p.hasLeft) }
+	p.events.onPoll = func() { stream.ReleaseDeparted(transport, p.hasLeft) }
 
 	p.Node, err = node.Open(ctx, node.Config{
 		ID: p.id, RecoveryDir: p.config.Dir.Path("."),
@@ -211,7 +179,7 @@ func (p *Peer) openNode(ctx context.Context, stalled <-chan bool) (err error) {
 		Answer:   p.config.Answer, Poll: p.config.Poll, OnLeadership: p.onLeadership,
 		CommonVersion: p.versions.batchVersion, Stalled: stalled,
 		Fence: stream.SetFenced, Processes: processes{p.port},
-		Multiplier: p.config.Multiplier, NameOf: p.members.nameOf, Alive: p.members.isAlive, Log: p.log,
+		Multiplier: p.config.Multiplier, NameOf: p.NameOf, Alive: p.isAlive, Log: p.log,
 	})
 	if err != nil {
 		_ = transport.Close()
@@ -221,10 +189,10 @@ func (p *Peer) openNode(ctx context.Context, stalled <-chan bool) (err error) {
 
 // hasLeft is false while a removed peer is alive, because the leader may still be sending it the removal.
 func (p *Peer) hasLeft(id string) bool {
-	return !p.members.isAlive(id) && !p.members.isServer(id)
+	return !p.isAlive(id) && !p.isServer(id)
 }
 
 func (p *Peer) onLeadership(l node.Leadership) {
-	replaceIn(p.leadership, l)
+	async.SendLatest(p.leading.leadership, l)
 	p.config.OnLeadership(l)
 }

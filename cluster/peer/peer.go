@@ -15,9 +15,7 @@ import (
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/node"
 	"srsx/cluster/store"
-	"srsx/cluster/transport/keyring"
 	"srsx/cluster/transport/port"
-	"srsx/cluster/transport/rpc"
 	"srsx/fsm"
 )
 
@@ -89,35 +87,23 @@ func (c Config) withDefaults() Config {
 func (c Config) scale(d time.Duration) time.Duration { return d * time.Duration(max(c.Multiplier, 1)) }
 
 // Peer is a member, or a newcomer waiting to become one. It overrides the membership methods of
-// [node.Node] to accept names and protect the majority. It opens and closes its parts, and api.go
-// passes the calls on to them. It is safe for concurrent use.
+// [node.Node] to accept names and protect the majority. It opens and closes its parts. It is safe for
+// concurrent use.
 type Peer struct {
 	*node.Node
+	*roster
+	condition
+	remover
+	keys
 
-	config Config
-	log    *slog.Logger
-	id     string
-	ring   *keyring.Ring
-	disk   *store.Store
-	certs  *port.Certificates // nil without mutual TLS
-	port   *port.Port
-	calls  *rpc.Exchange
-	gossip *gossip.Gossip
+	disk    *store.Store
+	certs   *port.Certificates // nil without mutual TLS
+	founded chan string        // the cluster UUID, from the observer
 
-	founded    chan string          // the cluster UUID, from the observer
-	leadership chan node.Leadership // the newest, from the node
-
-	members   *roster
-	versions  *versions
-	founder   *founder
-	condition *condition
-	leading   *leading
-	remover   *remover
-	clones    *cloneWatch
-	keys      *keys
-	events    *eventLog
-
-	releaseDeparted func() // frees the Raft connections to former members
+	versions versions
+	founder  *founder
+	leading  leading
+	events   eventLog
 }
 
 // Serve runs until ctx ends or a component fails.
@@ -125,7 +111,7 @@ func (p *Peer) Serve(ctx context.Context) error {
 	working, ctx := errgroup.WithContext(ctx)
 	for _, part := range []func(context.Context) error{
 		p.port.Serve, p.gossip.Serve, p.founder.joinOrFound, p.followClusterID, p.leading.reconcile,
-		p.founder.explainWaiting, p.condition.awaitJoined, p.events.run, p.clones.run,
+		p.founder.explainWaiting, p.awaitJoined, p.events.run, p.watchClones,
 	} {
 		working.Go(func() error { return part(ctx) })
 	}

@@ -10,8 +10,9 @@ import (
 	"srsx/cluster/membership/quorum"
 )
 
-// ready implements [Peer.Ready].
-func (c *condition) ready() error {
+// Ready returns nil once this peer has joined, so that a rolling replacement may take the next
+// one, and an error again if it is removed. It ignores later outages; see [Peer.Decisive].
+func (c *condition) Ready() error {
 	switch {
 	case c.gossip.Removed():
 		return errRemoved
@@ -26,9 +27,9 @@ func (c *condition) ready() error {
 // OthersDecide reports whether this peer's disk has failed, while a majority of the voters is alive and can write.
 // A peer that only lacks a leader cannot tell whether the others have one.
 func (p *Peer) OthersDecide() bool {
-	self, _ := p.condition.gossip.Member(p.id)
+	self, _ := p.gossip.Member(p.id)
 
-	return self.DiskFailed && p.condition.members.census().hasMajority()
+	return self.DiskFailed && p.census().hasMajority()
 }
 
 // startedAlone reports whether too few voters run. A former member then serves what it knows, and
@@ -36,7 +37,7 @@ func (p *Peer) OthersDecide() bool {
 func (c *condition) startedAlone() bool {
 	select {
 	case <-c.gossip.Tried():
-		return c.node.Status().Leader == "" && !c.members.census().hasMajority()
+		return c.node.Status().Leader == "" && !c.census().hasMajority()
 	default:
 		return false
 	}
@@ -45,7 +46,7 @@ func (c *condition) startedAlone() bool {
 // awaitJoined sets joined when this peer has its role and all committed entries.
 func (c *condition) awaitJoined(ctx context.Context) error {
 	for async.Sleep(ctx, joinedInterval) {
-		self, _ := c.gossip.Member(c.self)
+		self, _ := c.gossip.Member(c.id)
 		if self.Cluster == "" || c.node.Decisive() != nil || !c.hasRole(ctx) {
 			continue
 		}
@@ -60,8 +61,8 @@ func (c *condition) awaitJoined(ctx context.Context) error {
 
 // hasRole reports whether this peer is a voter, or a replica that the cluster does not need as one.
 func (c *condition) hasRole(ctx context.Context) bool {
-	member := c.members.isServer(c.self)
-	if !member || c.config.NonVoter || c.members.isVoter(c.self) {
+	member := c.isServer(c.id)
+	if !member || c.config.NonVoter || c.isVoter(c.id) {
 		return member
 	}
 	voters := 0

@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"log/slog"
 	"maps"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
@@ -18,25 +16,17 @@ import (
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/membership/quorum"
 	"srsx/cluster/node"
-	"srsx/cluster/transport/port"
 	"srsx/fsm"
 )
 
 // leading is the work of this peer while it leads: it initializes a new cluster, and keeps the Raft
 // configuration in line with gossip.
 type leading struct {
-	self       string
-	scale      func(time.Duration) time.Duration
-	log        *slog.Logger
-	jobs       async.Tracker
-	node       *node.Node
-	gossip     *gossip.Gossip
-	port       *port.Port
-	members    *roster
+	*roster
+
 	versions   *versions
 	founding   *founding.Participant
-	leadership <-chan node.Leadership // the newest
-
+	leadership chan node.Leadership              // the newest, from the node
 	reconciler atomic.Pointer[quorum.Reconciler] // nil unless this peer leads
 }
 
@@ -72,9 +62,9 @@ func (l *leading) lead(ctx context.Context) {
 		}
 	}
 	reconciler := quorum.NewReconciler(quorum.Config{
-		Self: raft.ServerID(l.self), Raft: l.node.Raft(), Await: l.node.AwaitFuture,
-		Cluster: l.members.clusterID, Commands: l.versions.requiredVersion,
-		Peers: l.quorumPeers, Contacts: l.contacts, Changed: l.gossip.Changed(), Log: l.log, Jobs: l.jobs,
+		Self: raft.ServerID(l.id), Raft: l.node.Raft(), Await: l.node.AwaitFuture,
+		Cluster: l.clusterID, Commands: l.versions.requiredVersion,
+		Peers: l.quorumPeers, Contacts: l.contacts, Changed: l.gossip.Changed(), Log: l.log, Jobs: l.config.Jobs,
 	})
 	l.reconciler.Store(reconciler)
 	defer l.reconciler.Store(nil)
@@ -86,7 +76,7 @@ func (l *leading) lead(ctx context.Context) {
 
 // initCluster commits a new cluster's UUID and secret. The first leader need not be the founder.
 func (l *leading) initCluster(ctx context.Context) error {
-	if l.members.clusterID() != "" {
+	if l.clusterID() != "" {
 		return nil
 	}
 	found := fsm.Found{ID: cmp.Or(l.founding.Status().Proposed, uuid.NewString())}
@@ -103,7 +93,7 @@ func (l *leading) quorumPeers() []quorum.Peer {
 		namesakes[m.Name] = append(namesakes[m.Name], m)
 	}
 	for _, m := range members {
-		if l.members.awaitsName(m, namesakes[m.Name]) {
+		if l.awaitsName(m, namesakes[m.Name]) {
 			continue
 		}
 		peers = append(peers, quorum.Peer{
@@ -126,7 +116,7 @@ func (l *leading) contacts(ctx context.Context, c raft.Configuration) map[raft.S
 	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
 	return maps.Collect(async.FanOut(c.Servers, func(s raft.Server) (raft.ServerID, quorum.Contact) {
-		if string(s.ID) == l.self {
+		if string(s.ID) == l.id {
 			return s.ID, quorum.Contact{}
 		}
 		position, err := l.node.Position(ctx, string(s.ID))

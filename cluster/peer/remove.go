@@ -5,10 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -28,29 +26,24 @@ var (
 
 // remover takes this peer or another out of the cluster, by asking the leader.
 type remover struct {
-	self    string
-	dir     *node.DataDir
-	scale   func(time.Duration) time.Duration
-	log     *slog.Logger
-	node    *node.Node
-	gossip  *gossip.Gossip
-	calls   *rpc.Exchange
-	members *roster
-	leading *leading
+	*roster
 
-	leaving sync.Mutex    // held by leave
+	leading *leading
+	leaving sync.Mutex    // held by Leave
 	left    chan struct{} // see Peer.Left
 }
 
-// forceLeave implements [Peer.ForceLeave].
-func (rm *remover) forceLeave(ctx context.Context, name string) error {
-	other, err := rm.members.find(name)
-	if err == nil && rm.members.isServer(other.ID) {
+// ForceLeave removes another peer, by name or id, from gossip and Raft. That peer can rejoin only
+// after a restart. Errors match node.ErrUnknownMember, ErrSelf, ErrNotMember or
+// [*quorum.NeededError].
+func (rm *remover) ForceLeave(ctx context.Context, name string) error {
+	other, err := rm.find(name)
+	if err == nil && rm.isServer(other.ID) {
 		return rm.forceRemove(ctx, name, other.ID)
 	}
 	switch {
 	case err != nil:
-	case other.Cluster != "" && !rm.members.inCluster():
+	case other.Cluster != "" && !rm.inCluster():
 		err = ErrNotMember
 	default:
 		err = rm.gossip.ForceLeave(ctx, other.ID)
@@ -61,10 +54,10 @@ func (rm *remover) forceLeave(ctx context.Context, name string) error {
 	return nil
 }
 
-// removeServer implements [Peer.Remove].
-func (rm *remover) removeServer(ctx context.Context, name string) error {
-	other, err := rm.members.find(name)
-	if err == nil && !rm.members.isServer(other.ID) {
+// Remove is like ForceLeave, but the peer must be in the Raft configuration.
+func (rm *remover) Remove(ctx context.Context, name string) error {
+	other, err := rm.find(name)
+	if err == nil && !rm.isServer(other.ID) {
 		err = node.ErrUnknownMember
 	}
 	if err != nil {
@@ -102,7 +95,7 @@ func (rm *remover) removeOnce(ctx context.Context, r removal) error {
 	switch leader {
 	case "":
 		return rm.askVotersToRemove(ctx, r)
-	case rm.self:
+	case rm.id:
 		return rm.removeAsLeader(ctx, r)
 	default:
 		return rm.askToRemove(ctx, leader, r)
@@ -112,12 +105,12 @@ func (rm *remover) removeOnce(ctx context.Context, r removal) error {
 // askVotersToRemove reaches a leader that this peer does not know. The leader removes a peer as soon
 // as gossip shows it leaving, and sends it no more heartbeats. That may be before the peer has asked.
 func (rm *remover) askVotersToRemove(ctx context.Context, r removal) error {
-	if r.ID != rm.self {
+	if r.ID != rm.id {
 		return node.ErrNoLeader
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*rm.scale(contactTimeout)) // the leader polls the others first
+	ctx, cancel := context.WithTimeout(ctx, 2*rm.config.scale(contactTimeout)) // the leader polls the others first
 	defer cancel()
-	voters := slices.DeleteFunc(rm.node.Servers(), func(s node.Server) bool { return !s.Voter || s.ID == rm.self })
+	voters := slices.DeleteFunc(rm.node.Servers(), func(s node.Server) bool { return !s.Voter || s.ID == rm.id })
 	ask := func(s node.Server) (string, error) { return s.ID, rm.askToRemove(ctx, s.ID, r) }
 	for _, err := range async.FanOut(voters, ask) {
 		if err == nil {
@@ -136,7 +129,7 @@ func (rm *remover) removeAsLeader(ctx context.Context, r removal) error {
 	}
 	id := raft.ServerID(r.ID)
 	switch {
-	case r.ID == rm.self:
+	case r.ID == rm.id:
 		if err := reconciler.MayLeave(ctx, id); err != nil {
 			return err
 		}

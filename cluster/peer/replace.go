@@ -39,7 +39,7 @@ func (l *leading) confirmDead(ctx context.Context, m gossip.Member) bool {
 	if errors.Is(err, port.ErrProcessDied) || errors.Is(err, port.ErrWrongNode) {
 		return true
 	}
-	return err != nil && !errors.Is(err, port.ErrUntrusted) && time.Since(m.Since) > l.scale(replaceSilentAfter)
+	return err != nil && !errors.Is(err, port.ErrUntrusted) && time.Since(m.Since) > l.config.scale(replaceSilentAfter)
 }
 
 // declareGone marks a peer as departed in gossip, so that the leader does not add it again.

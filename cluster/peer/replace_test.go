@@ -48,7 +48,7 @@ func TestPeerWithoutItsLogNeitherVotesAsBeforeNorFounds(t *testing.T) {
 		c.Dir = dataDir(t, old.dir.Path("."))
 	})
 	waittest.Within(t, slowTimeout, "it is ready", empty.ready)
-	if empty.id == old.id || empty.members.clusterID() != leads.members.clusterID() || !leads.members.isVoter(empty.id) || leads.members.isServer(old.id) {
+	if empty.id == old.id || empty.clusterID() != leads.clusterID() || !leads.isVoter(empty.id) || leads.isServer(old.id) {
 		t.Fatalf("%s replaced %s in %v; want it to vote under a new id", empty.id, old.id, leads.Servers())
 	}
 	waittest.Eventually(t, "the log says so", leads.logged(name+" is replaced"))
@@ -75,7 +75,7 @@ func TestLivingPeerIsNotReplaced(t *testing.T) {
 		return superseded(m, leads.gossip.Members())
 	})
 	time.Sleep(4 * pollInterval)
-	if !leads.members.isVoter(holder.id) || leads.members.isServer(twin.id) || twin.ready() {
+	if !leads.isVoter(holder.id) || leads.isServer(twin.id) || twin.ready() {
 		t.Errorf("servers = %v; want %s and not %s", leads.Servers(), holder.id, twin.id)
 	}
 }

@@ -13,14 +13,14 @@ func (p *Peer) TransferLeadership(ctx context.Context, name string) error {
 	if name == "" {
 		return p.Node.TransferLeadership(ctx, "")
 	}
-	other, err := p.members.lookUp(name)
+	other, err := p.lookUp(name)
 	switch {
 	case err != nil:
 	case other.ID == p.Status().Leader:
 		return nil
-	case p.members.isServer(other.ID) && !p.members.isVoter(other.ID):
+	case p.isServer(other.ID) && !p.isVoter(other.ID):
 		err = fmt.Errorf("%w: it is a replica, and only a voter can lead", node.ErrNotFresh)
-	case other.State == gossip.Failed && p.members.isServer(other.ID):
+	case other.State == gossip.Failed && p.isServer(other.ID):
 		err = fmt.Errorf("%w: it has failed", node.ErrNotFresh)
 	}
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"srsx/cluster/membership/quorum"
 	"srsx/fsm"
 )
 
@@ -19,25 +18,23 @@ type cachedVersion struct {
 
 // versions finds the versions of commands that the cluster may use.
 type versions struct {
-	newest  uint16 // that this peer supports
-	members *roster
-	cached  atomic.Pointer[cachedVersion]
+	*roster
+
+	cached atomic.Pointer[cachedVersion]
 }
 
-// commandVersion returns the newest command version that all Raft members support.
+// commandVersion returns the newest command version that all Raft members support. An absent one counts with
+// its last known version, an unknown one with oldestCommands.
 func (v *versions) commandVersion() uint16 {
 	now := time.Now()
 	if l := v.cached.Load(); l != nil && now.Sub(l.at) < versionTTL {
 		return l.inUse
 	}
-	members := v.members.node.Raft().GetConfiguration().Configuration()
-	known := make([]quorum.Peer, 0, len(members.Servers))
-	for _, s := range members.Servers {
-		if m, ok := v.members.gossip.Member(string(s.ID)); ok {
-			known = append(known, quorum.Peer{ID: s.ID, Commands: m.Commands})
-		}
+	inUse := v.config.maxVersion
+	for _, s := range v.node.Servers() {
+		m, _ := v.gossip.Member(s.ID)
+		inUse = min(inUse, max(m.Commands, oldestCommands))
 	}
-	inUse := quorum.CommandVersion(members, known, v.newest, oldestCommands)
 	v.cached.Store(&cachedVersion{now, inUse})
 	return inUse
 }
@@ -48,6 +45,6 @@ func (v *versions) batchVersion() uint8 { return uint8(min(v.commandVersion(), m
 // requiredVersion returns the command version that a new member must support. A release without
 // copies may join until the cluster has used one of their commands.
 func (v *versions) requiredVersion() (version uint16) {
-	v.members.node.View(func(s *fsm.State) { version = uint16(s.Version()) })
+	v.node.View(func(s *fsm.State) { version = uint16(s.Version()) })
 	return max(version, min(v.commandVersion(), fsm.RunsVersion))
 }

@@ -29,10 +29,10 @@ func (f *founder) explainWaiting(ctx context.Context) error {
 // waiting explains why this peer is not in a cluster, or returns "". misconfigured means that an
 // operator has to act.
 func (f *founder) waiting() (reason string, misconfigured bool) {
-	if f.members.inCluster() {
+	if f.inCluster() {
 		return "", false
 	}
-	if m, ok := f.members.gossip.Namesake(); ok {
+	if m, ok := f.gossip.Namesake(); ok {
 		taken := f.nameTaken(m)
 		return taken.Error() + "; " + taken.Remedy(), false
 	}
@@ -51,14 +51,14 @@ func (f *founder) waiting() (reason string, misconfigured bool) {
 		reasons = append(reasons, old)
 		misconfigured = true
 	}
-	if apart := f.members.gossip.Why(); apart != "" {
+	if apart := f.gossip.Why(); apart != "" {
 		reasons = append(reasons, apart)
 	}
 	return strings.Join(reasons, "; "), misconfigured
 }
 
 func (f *founder) nameTaken(holder gossip.Member) *conditionError {
-	if holder.Gossip == f.members.gossip.Addr() {
+	if holder.Gossip == f.gossip.Addr() {
 		return &conditionError{
 			fmt.Errorf("the cluster still lists the previous %s at this address", holder.Name),
 			"wait a few seconds: this peer replaces it",
@@ -73,8 +73,8 @@ func (f *founder) nameTaken(holder gossip.Member) *conditionError {
 // outdated returns a message if the cluster uses commands too new for this release.
 func (f *founder) outdated() string {
 	inUse := uint16(math.MaxUint16)
-	for _, m := range f.members.gossip.Members() {
-		if m.ID != f.self && m.Cluster != "" && m.State != gossip.Left {
+	for _, m := range f.gossip.Members() {
+		if m.ID != f.id && m.Cluster != "" && m.State != gossip.Left {
 			inUse = min(inUse, m.Commands)
 		}
 	}

@@ -90,21 +90,3 @@ func (p *planner) add() *Step {
 	}
 	return nil
 }
-
-// CommandVersion returns the newest command version, up to own, that all servers support. An absent
-// server counts with its last known version, an unknown one with inUse.
-func CommandVersion(config raft.Configuration, peers []Peer, own, inUse uint16) uint16 {
-	understood := make(map[raft.ServerID]uint16)
-	for _, p := range peers {
-		understood[p.ID] = p.Commands
-	}
-	version := own
-	for _, s := range config.Servers {
-		v, known := understood[s.ID]
-		if !known {
-			v = inUse
-		}
-		version = min(version, v)
-	}
-	return version
-}

@@ -234,33 +234,6 @@ func TestInitialVoters(t *testing.T) {
 	}
 }
 
-func TestCommandVersionIsWhatAllUnderstand(t *testing.T) {
-	for _, c := range []struct {
-		name  string
-		said  [3]uint16 // per server; 0 means unknown
-		inUse uint16
-		want  uint16
-	}{
-		{"all new", [3]uint16{3, 3, 3}, 1, 3},
-		{"one that is away last said 2", [3]uint16{3, 2, 3}, 1, 2},
-		{"one is newer than this release", [3]uint16{3, 3, 4}, 1, 3},
-		{"one was never heard of", [3]uint16{3, 3, 0}, 1, 1},
-		{"one was never heard of, and 2 are in use", [3]uint16{3, 3, 0}, 2, 2},
-	} {
-		s := scene("aV", "bV-", "cR")
-		var known []quorum.Peer
-		for i, said := range c.said {
-			s.Peers[i].Commands = said
-			if said != 0 {
-				known = append(known, s.Peers[i])
-			}
-		}
-		if got := quorum.CommandVersion(s.Config, known, 3, c.inUse); got != c.want {
-			t.Errorf("%s: CommandVersion = %d; want %d", c.name, got, c.want)
-		}
-	}
-}
-
 // apply changes the configuration as Raft does.
 func apply(t fataler, s *quorum.Situation, step quorum.Step) {
 	t.Helper()
