@@ -6,7 +6,9 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
+	"time"
 
 	"srsx/cluster/internal/durable"
 	"srsx/fsm"
@@ -25,7 +27,8 @@ const (
 // Disk is the file of a peer's items and those beside it. It implements shared.Disk.
 type Disk struct {
 	path    string
-	writer  *Writer
+	owner   string // names the cluster that the items belong to
+	room    int    // bytes that may be appended before the next rewrite
 	address string // to save with the next write; empty: it is saved
 
 	file   *os.File // open from Preload to Load, so that no other file can get its inode
@@ -150,24 +153,44 @@ func (d *Disk) resumePending() error {
 
 // Label sets the owner and the address for the following writes.
 func (d *Disk) Label(owner, address string) {
-	d.writer = NewWriter(d.path, owner)
+	d.owner = owner
+	d.room = 0
 	d.address = address
 }
 
-// Append makes the changed items durable. all includes them.
+// Append makes the changed items durable. It replaces the file by all items, which include them: the first time,
+// after an error, and when the file has doubled.
 func (d *Disk) Append(changed []fsm.Item, all fsm.Tables) error {
-	if err := d.writer.Save(changed, all); err != nil {
-		return err
+	frames := appendItems(nil, changed)
+	if len(frames) > d.room || d.appendFrames(frames) != nil {
+		return d.Rewrite(all)
 	}
+	d.room -= len(frames)
 
 	return d.saveAddress()
 }
 
-// Rewrite replaces the saved items.
-func (d *Disk) Rewrite(all fsm.Tables) error {
-	if err := d.writer.Rewrite(all); err != nil {
+func (d *Disk) appendFrames(frames []byte) error {
+	file, err := os.OpenFile(d.path, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
 		return err
 	}
+	_, err = file.Write(frames)
+	return errors.Join(err, file.Sync(), file.Close())
+}
+
+// Rewrite replaces the saved items, atomically.
+func (d *Disk) Rewrite(all fsm.Tables) error {
+	d.room = 0
+	content := appendFrame(nil, []byte(d.owner))
+	content = appendItems(content, slices.Collect(all.All()))
+	// A crash can only tear an appended frame. This empty one makes sure that damage to the items
+	// before it is never taken for that.
+	content = appendFrame(content, fsm.AppendBatch(nil, fsm.TablesVersion, time.Time{}, nil))
+	if err := durable.WriteFile(d.path, content); err != nil {
+		return fmt.Errorf("save %s: %w", d.path, err)
+	}
+	d.room = len(content) + slack
 
 	return d.saveAddress()
 }

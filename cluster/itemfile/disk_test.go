@@ -8,7 +8,7 @@ import (
 
 func TestLoadHasWhatWasWrittenAfterPreload(t *testing.T) {
 	for name, meanwhile := range map[string]func(f fixture, whole []byte) error{
-		"the rest of a frame": func(f fixture, whole []byte) error { return f.append(whole[len(whole)-3:]) },
+		"the rest of a frame": func(f fixture, whole []byte) error { return f.appendFrames(whole[len(whole)-3:]) },
 		"a new file": func(f fixture, _ []byte) error {
 			first, _ := f.tables.Get("t", "a")
 			f.tables.Remove(first)

@@ -16,12 +16,9 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io/fs"
-	"os"
 	"slices"
 	"time"
 
-	"srsx/cluster/internal/durable"
 	"srsx/fsm"
 )
 
@@ -34,24 +31,18 @@ const (
 
 var errTorn = errors.New("the last write did not finish")
 
-// Read returns the items at path, and the owner that was given to [NewWriter]. Without a file, both
+// Read returns the items at path, and the owner that was given to [Disk.Label]. Without a file, both
 // are empty. It ignores a last frame that a crash has cut off. Other damage is an error that
 // matches fsm.ErrCorrupt.
 func Read(path string) (tables fsm.Tables, owner string, err error) {
-	parsed := contents{tables: fsm.NewTables()}
+	d := NewDisk(path)
+	defer d.Close()
 
-	content, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return parsed.tables, "", nil
-	}
-	if err == nil {
-		err = parsed.decode(content)
-	}
-	if err != nil {
+	if err := d.readOn(); err != nil {
 		return fsm.NewTables(), "", fmt.Errorf("read %s: %w", path, err)
 	}
 
-	return parsed.tables, parsed.owner, nil
+	return d.parsed.tables, d.parsed.owner, nil
 }
 
 // contents is the part of a file that has been parsed.
@@ -146,50 +137,4 @@ func appendItems(b []byte, items []fsm.Item) []byte {
 		b = appendFrame(b, fsm.AppendBatch(nil, fsm.TablesVersion, time.Time{}, commands))
 	}
 	return b
-}
-
-// Writer saves items. It is not safe for concurrent use, and keeps no file open.
-type Writer struct {
-	path  string
-	owner string
-	room  int // bytes that may be appended before the next rewrite
-}
-
-// NewWriter returns a writer for the file at path. owner names the cluster that the items belong to.
-func NewWriter(path, owner string) *Writer { return &Writer{path: path, owner: owner} }
-
-// Save makes the changed items durable. It appends them, or replaces the file by all items: the
-// first time, after an error, and when the file has doubled.
-func (w *Writer) Save(changed []fsm.Item, all fsm.Tables) error {
-	frames := appendItems(nil, changed)
-	if len(frames) <= w.room && w.append(frames) == nil {
-		w.room -= len(frames)
-		return nil
-	}
-
-	return w.Rewrite(all)
-}
-
-// Rewrite replaces the file, atomically.
-func (w *Writer) Rewrite(all fsm.Tables) error {
-	w.room = 0
-	content := appendFrame(nil, []byte(w.owner))
-	content = appendItems(content, slices.Collect(all.All()))
-	// A crash can only tear an appended frame. This empty one makes sure that damage to the items
-	// before it is never taken for that.
-	content = appendFrame(content, fsm.AppendBatch(nil, fsm.TablesVersion, time.Time{}, nil))
-	if err := durable.WriteFile(w.path, content); err != nil {
-		return fmt.Errorf("save %s: %w", w.path, err)
-	}
-	w.room = len(content) + slack
-	return nil
-}
-
-func (w *Writer) append(frames []byte) error {
-	file, err := os.OpenFile(w.path, os.O_WRONLY|os.O_APPEND, 0)
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(frames)
-	return errors.Join(err, file.Sync(), file.Close())
 }

@@ -12,13 +12,15 @@ import (
 )
 
 type fixture struct {
-	*Writer
+	*Disk
 	tables fsm.Tables
 }
 
 func newFixture(tb testing.TB) fixture {
 	tb.Helper()
-	return fixture{NewWriter(filepath.Join(tb.TempDir(), "tables"), "redis srsx"), fsm.NewTables()}
+	disk := NewDisk(filepath.Join(tb.TempDir(), "tables"))
+	disk.Label("redis srsx", "")
+	return fixture{disk, fsm.NewTables()}
 }
 
 func decode(content []byte, into fsm.Tables) error { return (&contents{tables: into}).decode(content) }
@@ -28,7 +30,7 @@ func (f fixture) save(tb testing.TB, key, value string) []byte {
 	tb.Helper()
 	item := fsm.Item{Table: "t", Key: key, Value: value, Revision: f.tables.LastRevision("t", key) + 1}
 	f.tables.Merge(item)
-	if err := f.Save([]fsm.Item{item}, f.tables); err != nil {
+	if err := f.Append([]fsm.Item{item}, f.tables); err != nil {
 		tb.Fatal(err)
 	}
 	content, err := os.ReadFile(f.path)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"srsx/cluster/internal/durable"
@@ -40,22 +41,12 @@ type roster struct {
 	merged  time.Time
 	saved   map[string]rosterEntry
 
-	mu      sync.Mutex
-	entries map[string]rosterEntry // by name; replaced and never changed
+	entries atomic.Value // a map[string]rosterEntry by name; replaced and never changed
 }
 
 func (r *roster) get() map[string]rosterEntry {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
-	return r.entries
-}
-
-func (r *roster) set(entries map[string]rosterEntry) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
-	r.entries = entries
+	entries, _ := r.entries.Load().(map[string]rosterEntry)
+	return entries
 }
 
 // loadRoster ignores a file that is damaged or of another log. Redis and the other peers have copies.
@@ -64,7 +55,7 @@ func (n *Node) loadRoster() {
 	text, err := os.ReadFile(n.config.RosterFile)
 	if err == nil && json.Unmarshal(text, &file) == nil && file.Log == n.config.Server.Locate(n.config.Fleet) {
 		n.roster.saved = file.Peers
-		n.roster.set(file.Peers)
+		n.roster.entries.Store(file.Peers)
 	}
 }
 
@@ -174,7 +165,7 @@ func (n *Node) mergeRoster(ctx context.Context, leaving ...string) error {
 	}
 	maps.DeleteFunc(entries, func(_ string, entry rosterEntry) bool { return now.Sub(entry.At) > RosterTTL })
 
-	n.roster.set(entries)
+	n.roster.entries.Store(entries)
 	err = n.writeRoster(ctx, stored, entries)
 	if err == nil {
 		n.roster.merged = time.Now()

@@ -155,7 +155,9 @@ func (p *peer) downgrade() {
 
 	items, owner, err := itemfile.Read(p.disk.Path())
 	must(p.t, err)
-	must(p.t, itemfile.NewWriter(p.disk.Path(), owner).Rewrite(withoutIdentity(items)))
+	disk := itemfile.NewDisk(p.disk.Path())
+	disk.Label(owner, "")
+	must(p.t, disk.Rewrite(withoutIdentity(items)))
 	must(p.t, os.Remove(p.disk.Path()+".address"))
 }
 
