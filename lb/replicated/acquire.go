@@ -13,9 +13,8 @@ import (
 
 // broker gives sessions their origins, and tells the other parts when sessions come and go.
 type broker struct {
-	self       fsm.Holder
-	log        *sharedLog
-	replica    *replica
+	*core
+
 	reconciler *reconciler
 	batcher    *batcher
 	mover      *mover

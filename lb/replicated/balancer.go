@@ -40,8 +40,13 @@ type Config struct {
 	Group *group.Group
 }
 
-// settings is the part of the [Config] that a reload can replace.
-type settings struct {
+// core is what most parts of a [Balancer] use.
+type core struct {
+	self    fsm.Holder
+	log     *sharedLog
+	replica *replica
+
+	// A reload can replace these.
 	policy atomic.Pointer[fsm.Policy]
 	limits atomic.Pointer[lb.Limits]
 }
@@ -51,6 +56,7 @@ type settings struct {
 // It only builds its parts, runs them, and passes the log's entries on. Each embedded part implements
 // some of lb.Balancer, and gets the parts that it uses from New.
 type Balancer struct {
+	*core
 	*sharedLog   // writes the state
 	*replica     // reads the state, and counts the local sessions
 	*leadership  // has the [leader] while this peer leads
@@ -67,7 +73,6 @@ type Balancer struct {
 	*operator    // carries out commands
 
 	config     Config
-	settings   *settings
 	reconciler *reconciler
 	batcher    *batcher
 	originLog  *originLog
@@ -83,40 +88,30 @@ var _ lb.Balancer = (*Balancer)(nil)
 // New returns a balancer with an empty state.
 func New(config Config) *Balancer {
 	config.setDefaults()
-	self := config.Holder
 	lifetime, cancel := context.WithCancel(context.Background())
-	log := &sharedLog{group: config.Group, lifetime: lifetime}
+	c := &core{self: config.Holder, log: &sharedLog{group: config.Group, lifetime: lifetime}, replica: newReplica()}
+	c.policy.Store(&config.Policy)
+	c.limits.Store(&config.Limits)
 
-	b := &Balancer{sharedLog: log, replica: newReplica(), config: config, settings: &settings{}, cancel: cancel}
-	b.firstTurn = crc32.ChecksumIEEE([]byte(self.Peer))
-	b.settings.policy.Store(&config.Policy)
-	b.settings.limits.Store(&config.Limits)
-
-	b.leadership = newLeadership(log, b.replica)
-	b.holderIndex = &holderIndex{self: self, log: log, replica: b.replica}
-	b.archive = &archive{log: log, replica: b.replica, store: config.Store}
-	b.suspects = suspect.NewRegister(b.settings.policy.Load)
+	b := &Balancer{core: c, sharedLog: c.log, replica: c.replica, planner: &planner{c}, config: config, cancel: cancel}
+	b.firstTurn = crc32.ChecksumIEEE([]byte(c.self.Peer))
+	b.leadership = &leadership{core: c, elected: make(chan bool, 1)}
+	b.holderIndex = &holderIndex{core: c}
+	b.archive = &archive{core: c, store: config.Store}
+	b.suspects = suspect.NewRegister(c.policy.Load)
+	b.operator = &operator{core: c, suspects: b.suspects}
 	b.originLog = newOriginLog(config.Log, b.replica)
 
-	b.meter = newMeter(self, log, b.replica, b.leadership)
-	b.seating = newSeating(self, log, b.replica, b.settings)
-	b.reporter = &reporter{self: self, log: log, replica: b.replica, meter: b.meter, heartbeats: newHeartbeats()}
-	b.prober = &prober{
-		dial: config.Probe, ttl: config.TTL, log: log, replica: b.replica, settings: b.settings,
-		reporter: b.reporter, whyDown: b.originLog.whyDown, stillDown: b.originLog.stillDown,
-	}
+	b.meter = newMeter(c, b.leadership)
+	b.seating = newSeating(c)
+	b.reporter = &reporter{core: c, meter: b.meter, heartbeats: newHeartbeats()}
+	b.prober = &prober{core: c, dial: config.Probe, ttl: config.TTL, reporter: b.reporter, originLog: b.originLog}
 
-	b.reconciler = newReconciler(self, log, b.replica)
-	b.batcher = newBatcher(self, config.Group, b.leadership)
-	b.mover = newMover(self, log, b.replica, b.settings)
-	b.broker = &broker{self: self, log: log, replica: b.replica, reconciler: b.reconciler, batcher: b.batcher, mover: b.mover, meter: b.meter}
-
-	b.registry = &registry{
-		log: log, replica: b.replica, reconciler: b.reconciler, heartbeats: b.reporter.heartbeats,
-		whyDown: b.originLog.whyDown, roundTrip: b.meter.roundTrip,
-	}
-	b.planner = &planner{self: self, log: log, replica: b.replica, settings: b.settings}
-	b.operator = &operator{self: self, log: log, replica: b.replica, settings: b.settings, suspects: b.suspects}
+	b.reconciler = newReconciler(c)
+	b.batcher = newBatcher(c.self, config.Group, b.leadership)
+	b.mover = newMover(c)
+	b.broker = &broker{core: c, reconciler: b.reconciler, batcher: b.batcher, mover: b.mover, meter: b.meter}
+	b.registry = &registry{core: c, reconciler: b.reconciler, heartbeats: b.reporter.heartbeats, originLog: b.originLog, meter: b.meter}
 
 	b.handleCalls()
 	callProbe.Handle(config.Group, b.confirm)
@@ -148,7 +143,7 @@ func (c *Config) setDefaults() {
 
 // newLeader builds the parts for one term, which ends with ctx.
 func (b *Balancer) newLeader(ctx context.Context, node Node) *leader {
-	d := newDecider(b.settings.policy.Load, b.settings.limits.Load)
+	d := newDecider(b.policy.Load, b.limits.Load)
 	d.kindOf = b.kindOf
 	d.sources = b.meter
 	d.suspects = b.suspects
@@ -156,15 +151,14 @@ func (b *Balancer) newLeader(ctx context.Context, node Node) *leader {
 		d.seats.completeAt = time.Now().Add(claimTime)
 	}
 
-	l := &leader{node: node, group: b.group, replica: b.replica, standalone: b.standalone, decider: d}
+	l := &leader{node: node, group: b.group, replica: b.replica, standalone: b.standalone, decider: d, archive: b.archive}
 	l.leases = newLeases(b.config.LeaseTTL)
 	l.audit = newPublisherAudit()
 	l.pacer = newPacer(node, d)
 	l.rebalancer = newRebalancer(node, b.snapshot.Load, d, &b.rests, b.config.Log)
 
-	l.detector = newDetector(ctx, node, b.sharedLog, b.replica, b.prober)
-	l.registrar = &registrar{node: node, replica: b.replica, decider: d, tracker: l.detector.tracker, archive: b.archive}
-	l.janitor = &janitor{node: node, replica: b.replica, ttl: b.config.TTL, tracker: l.detector.tracker, archive: b.archive}
+	l.detector = newDetector(ctx, node, b.prober)
+	l.janitor = &janitor{leader: l, ttl: b.config.TTL}
 
 	return l
 }
@@ -221,13 +215,13 @@ func (b *Balancer) Store() *shared.Store { return b.config.Store }
 
 // SetPolicy replaces the policy that this peer uses while it leads, and for its publishers' copies.
 func (b *Balancer) SetPolicy(p fsm.Policy) {
-	b.settings.policy.Store(&p)
+	b.policy.Store(&p)
 	b.reviewMoves()
 	b.wakeWaiters()
 }
 
 // SetLimits replaces the limits that this peer enforces while it leads. What exceeds them stays.
-func (b *Balancer) SetLimits(l lb.Limits) { b.settings.limits.Store(&l) }
+func (b *Balancer) SetLimits(l lb.Limits) { b.limits.Store(&l) }
 
 // Applied must be called after each log entry, in order and with exclusive access to s.
 func (b *Balancer) Applied(s *fsm.State, at time.Time, results []fsm.Result) {

@@ -34,53 +34,31 @@ func (ls *leadership) handleCalls() {
 		return placeReply{appliedIndex(l.node), results}, err
 	})
 
-	handleAsLeader(ls, callExplain, func(_ context.Context, l *leader, r explainRequest) (lb.Explanation, error) {
-		return l.explain(r), nil
+	workAsLeader(ls, callRegister, (*leader).handleRegister)
+	workAsLeader(ls, callMoves, func(l *leader, ctx context.Context, r moveRequest) uint64 { return l.pacer.handleMoves(ctx, r) })
+	workAsLeader(ls, callUsage, (*leader).handleUsage)
+	workAsLeader(ls, callFixed, (*leader).handleFixed)
+	workAsLeader(ls, callRebalance, func(l *leader, ctx context.Context, r rebalanceRequest) lb.RebalancePlan {
+		return l.rebalancer.handleRebalance(ctx, r)
 	})
 
-	handleAsLeader(ls, callRegister, func(ctx context.Context, l *leader, r lb.Registration) (registerReply, error) {
-		return l.registrar.handleRegister(ctx, r), nil
-	})
+	serveAsLeader(ls, callExplain, (*leader).explain)
+	serveAsLeader(ls, callReport, (*leader).handleReport)
+	serveAsLeader(ls, callSeats, (*leader).handleSeats)
+	serveAsLeader(ls, callProgress, func(l *leader, r progressRequest) lb.Rebalance { return l.rebalancer.handleProgress(r) })
+	serveAsLeader(ls, callPlanDrain, func(l *leader, r planRequest) []lb.Shift { return l.decider.planDrain(l.node, r) })
+	serveAsLeader(ls, callEndings, func(l *leader, _ *group.Nothing) []lb.Event { return l.replica.Endings() })
+	serveAsLeader(ls, callCapacity, func(l *leader, _ *group.Nothing) lb.Capacity { return l.capacity() })
+}
 
-	handleAsLeader(ls, callReport, func(_ context.Context, l *leader, r report) (reportReply, error) {
-		return l.handleReport(r), nil
-	})
+// workAsLeader is handleAsLeader for an answer that cannot fail.
+func workAsLeader[Q, A any](ls *leadership, call group.Call[Q, A], answer func(*leader, context.Context, Q) A) {
+	handleAsLeader(ls, call, func(ctx context.Context, l *leader, q Q) (A, error) { return answer(l, ctx, q), nil })
+}
 
-	handleAsLeader(ls, callPlanDrain, func(_ context.Context, l *leader, r planRequest) ([]lb.Shift, error) {
-		return l.decider.planDrain(l.node, r), nil
-	})
-
-	handleAsLeader(ls, callEndings, func(_ context.Context, l *leader, _ *group.Nothing) ([]lb.Event, error) {
-		return l.replica.Endings(), nil
-	})
-
-	handleAsLeader(ls, callMoves, func(ctx context.Context, l *leader, r moveRequest) (uint64, error) {
-		return l.pacer.handleMoves(ctx, r), nil
-	})
-
-	handleAsLeader(ls, callUsage, func(ctx context.Context, l *leader, r load.Report) (usageReply, error) {
-		return l.handleUsage(ctx, r), nil
-	})
-
-	handleAsLeader(ls, callSeats, func(_ context.Context, l *leader, c seatClaim) (seatReply, error) {
-		return l.handleSeats(c), nil
-	})
-
-	handleAsLeader(ls, callFixed, func(ctx context.Context, l *leader, r fixedReport) (group.Nothing, error) {
-		return l.handleFixed(ctx, r), nil
-	})
-
-	handleAsLeader(ls, callCapacity, func(_ context.Context, l *leader, _ *group.Nothing) (lb.Capacity, error) {
-		return l.capacity(), nil
-	})
-
-	handleAsLeader(ls, callRebalance, func(ctx context.Context, l *leader, r rebalanceRequest) (lb.RebalancePlan, error) {
-		return l.rebalancer.handleRebalance(ctx, r), nil
-	})
-
-	handleAsLeader(ls, callProgress, func(_ context.Context, l *leader, r progressRequest) (lb.Rebalance, error) {
-		return l.rebalancer.handleProgress(r), nil
-	})
+// serveAsLeader is the same for one that needs no waiting either.
+func serveAsLeader[Q, A any](ls *leadership, call group.Call[Q, A], answer func(*leader, Q) A) {
+	handleAsLeader(ls, call, func(_ context.Context, l *leader, q Q) (A, error) { return answer(l, q), nil })
 }
 
 // handleAsLeader answers with group.ErrNotMine unless this peer leads. It waits briefly, because a call can

@@ -29,11 +29,9 @@ var errSeenDead = errors.New("a majority of the voters does not reach it")
 
 // detector takes origins down and brings them up during a term, when a majority of the voters agrees.
 type detector struct {
-	term    context.Context //nolint:containedctx // polls and probes outlive their callers, but not the term
-	node    Node
-	log     *sharedLog
-	replica *replica
-	prober  *prober
+	term   context.Context //nolint:containedctx // polls and probes outlive their callers, but not the term
+	node   Node
+	prober *prober
 
 	tracker     *liveness.Tracker
 	silentPorts *workQueue[lb.OriginID, lb.Protocol] // as peers have reported them
@@ -41,11 +39,11 @@ type detector struct {
 	polls       singleflight.Group
 }
 
-func newDetector(term context.Context, node Node, log *sharedLog, replica *replica, prober *prober) *detector {
-	d := &detector{term: term, node: node, log: log, replica: replica, prober: prober, silentPorts: newWorkQueue[lb.OriginID, lb.Protocol]()}
+func newDetector(term context.Context, node Node, prober *prober) *detector {
+	d := &detector{term: term, node: node, prober: prober, silentPorts: newWorkQueue[lb.OriginID, lb.Protocol]()}
 
 	config := liveness.Config{TTL: prober.ttl, Probe: prober.probe}
-	if !log.standalone {
+	if !prober.log.standalone {
 		config.Poll = d.poll
 	}
 
@@ -89,7 +87,7 @@ func (d *detector) askVoters(q probeRequest) error {
 	ctx, cancel := context.WithTimeout(d.term, pollTimeout)
 	defer cancel()
 
-	return callProbe.AskVoters(ctx, d.log.group, q)
+	return callProbe.AskVoters(ctx, d.prober.log.group, q)
 }
 
 // proposeTransitions takes origins down or brings them up, in one entry. Heartbeats say nothing about a silent
@@ -97,7 +95,7 @@ func (d *detector) askVoters(q probeRequest) error {
 func (d *detector) proposeTransitions(transitions ...fsm.SetUp) {
 	var commands []fsm.Command
 	for _, c := range transitions {
-		o, _ := d.replica.snapshot.Load().Origin(c.ID)
+		o, _ := d.prober.replica.snapshot.Load().Origin(c.ID)
 		if _, silent := d.prober.downForSilence(o); silent && c.Reason == liveness.ReasonHeartbeat {
 			continue
 		}
@@ -117,7 +115,7 @@ func (d *detector) proposeTransitions(transitions ...fsm.SetUp) {
 func (d *detector) checkSilentPorts(ctx context.Context) {
 	reports, _ := d.silentPorts.take()
 
-	for _, o := range d.replica.snapshot.Load().Origins() {
+	for _, o := range d.prober.replica.snapshot.Load().Origins() {
 		port, reported := reports[o.ID]
 		answers := func(other lb.Origin) bool { return d.prober.dial.Check(ctx, lb.OnlyPort(other, port)) == nil }
 		if !reported || o.State == lb.Down || !slices.ContainsFunc(d.prober.substitutes(o), answers) {
@@ -132,7 +130,7 @@ func (d *detector) checkSilentPorts(ctx context.Context) {
 }
 
 func (d *detector) confirmSilence(ctx context.Context, o lb.Origin, port lb.Protocol) bool {
-	if d.log.standalone {
+	if d.prober.log.standalone {
 		return d.prober.isSilent(ctx, o, port)
 	}
 

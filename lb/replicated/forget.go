@@ -15,9 +15,9 @@ const keptTable = "forgotten-origins"
 
 // archive keeps what an operator has set for an origin while that origin is not in the state.
 type archive struct {
-	log     *sharedLog
-	replica *replica
-	store   *shared.Store
+	*core
+
+	store *shared.Store
 }
 
 // Tables describes the balancer's own tables.

@@ -17,7 +17,7 @@ func (op *operator) Adopt(ctx context.Context, id lb.OriginID, streams ...lb.Str
 	}
 
 	var commands []fsm.Command
-	limits := newDecider(op.settings.policy.Load, op.settings.limits.Load)
+	limits := newDecider(op.policy.Load, op.limits.Load)
 	version := node.CommonVersion()
 	node.View(func(s *fsm.State) {
 		o, known := s.Origin(id)

@@ -16,10 +16,9 @@ const maxFormerStreams = 1 << 18 // in each of two generations; about 20 MB
 
 // holderIndex tells which peers have, or had, sessions on a stream.
 type holderIndex struct {
-	self    fsm.Holder
-	log     *sharedLog
-	replica *replica
-	former  formerHolders
+	*core
+
+	former formerHolders
 }
 
 // formerHolders remembers the peers that have stopped holding a stream, for at least formerTTL. It

@@ -8,7 +8,6 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/liveness"
 )
 
 const (
@@ -21,11 +20,9 @@ const (
 
 // janitor forgets the origins that are gone. Each leader counts their time from its own election.
 type janitor struct {
-	node    Node
-	replica *replica
-	tracker *liveness.Tracker
-	archive *archive
-	ttl     time.Duration // see [Config.TTL]
+	*leader
+
+	ttl time.Duration // see [Config.TTL]
 
 	downSince map[lb.OriginID]time.Time
 }
@@ -76,7 +73,7 @@ func (j *janitor) observe(state *fsm.Snapshot, now time.Time) (down []*lb.Origin
 		}
 
 		// An origin that is down for a silent port still sends heartbeats, and would only register again.
-		for _, signOfLife := range []time.Time{o.UpSince, j.tracker.LastBeat(o.ID)} {
+		for _, signOfLife := range []time.Time{o.UpSince, j.detector.tracker.LastBeat(o.ID)} {
 			if signOfLife.After(since) && !signOfLife.After(now) {
 				since = signOfLife
 			}

@@ -31,7 +31,7 @@ type leader struct {
 	pacer      *pacer
 	rebalancer *rebalancer
 	detector   *detector
-	registrar  *registrar
+	archive    *archive
 	janitor    *janitor
 
 	pools atomic.Pointer[[]lb.Pool] // for the replies to reports of usage

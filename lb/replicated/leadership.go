@@ -12,15 +12,10 @@ import (
 
 // leadership has the [leader] during each term of this peer, and passes it the peers' requests.
 type leadership struct {
-	log     *sharedLog
-	replica *replica
+	*core
 
 	term    atomic.Pointer[leader] // nil unless this peer leads
 	elected chan bool              // the latest argument of SetLeader
-}
-
-func newLeadership(log *sharedLog, replica *replica) *leadership {
-	return &leadership{log: log, replica: replica, elected: make(chan bool, 1)}
 }
 
 // Leads implements lb.Balancer.

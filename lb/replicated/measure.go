@@ -16,9 +16,8 @@ import (
 
 // meter is this peer's side of the load: what it has measured, and what the leader has made of it.
 type meter struct {
-	self       fsm.Holder
-	log        *sharedLog
-	replica    *replica
+	*core
+
 	leadership *leadership
 
 	meters       atomic.Pointer[lb.Meters]    // nil until Measure
@@ -35,12 +34,12 @@ type fixedReport struct {
 	Streams []lb.Stream
 }
 
-func newMeter(self fsm.Holder, log *sharedLog, replica *replica, leadership *leadership) *meter {
+func newMeter(c *core, leadership *leadership) *meter {
 	m := &meter{
-		self: self, log: log, replica: replica, leadership: leadership,
+		core: c, leadership: leadership,
 		originCameUp: make(chan struct{}, 1), urgent: newWorkQueue[lb.Stream, struct{}](),
 	}
-	m.usage = newUsageReporter(log.group, m.read)
+	m.usage = newUsageReporter(c.log.group, m.read)
 
 	return m
 }

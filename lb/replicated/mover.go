@@ -16,18 +16,15 @@ import (
 // mover gets this peer's publishers their copies and moves. Only this peer knows whether they are movable,
 // so the log need not record that.
 type mover struct {
-	self     fsm.Holder
-	log      *sharedLog
-	replica  *replica
-	settings *settings
+	*core
 
 	queue *workQueue[lb.Stream, struct{}]
 	feeds *workQueue[feed, fsm.Command] // the latest report of each feed, until it is in the log
 }
 
-func newMover(self fsm.Holder, log *sharedLog, replica *replica, settings *settings) *mover {
+func newMover(c *core) *mover {
 	return &mover{
-		self: self, log: log, replica: replica, settings: settings,
+		core:  c,
 		queue: newWorkQueue[lb.Stream, struct{}](), feeds: newWorkQueue[feed, fsm.Command](),
 	}
 }
@@ -38,7 +35,7 @@ func (m *mover) reviewMoves() { m.queue.markAll() }
 // noteSession queues the stream of a new session, if it may need a copy or a move.
 func (m *mover) noteSession(l *lb.Lease) {
 	p := &l.Placement
-	publisherHasWork := l.Publish && (len(p.Copies) > 0 || p.Found() || m.settings.policy.Load().Copies(p.Stream) > 1)
+	publisherHasWork := l.Publish && (len(p.Copies) > 0 || p.Found() || m.policy.Load().Copies(p.Stream) > 1)
 	if l.Origin.Evacuating || publisherHasWork {
 		m.queue.mark(p.Stream)
 	}
@@ -56,7 +53,7 @@ func (m *mover) observe(change fsm.Change) {
 			m.queue.mark(change.Stream)
 		}
 	case fsm.Published: // perhaps a placement that this peer has reclaimed
-		if m.settings.policy.Load().Copies(change.Stream) > 1 {
+		if m.policy.Load().Copies(change.Stream) > 1 {
 			m.queue.mark(change.Stream)
 		}
 	default:
@@ -165,7 +162,7 @@ func (m *mover) planMove(pass *movePass, s lb.Stream) (settled bool) {
 // match the policy.
 func (m *mover) planOrigins(pass *movePass, p *lb.Placement, local *sessions, evacuating lb.OriginID) (settled bool) {
 	live := liveOrigins(p)
-	wanted := m.settings.policy.Load().Copies(p.Stream)
+	wanted := m.policy.Load().Copies(p.Stream)
 	movable := local.feeders > 0
 	stays := evacuating == ""
 	if stays && (len(live) == wanted || !movable) {

@@ -14,10 +14,8 @@ import (
 
 // operator changes origins and placements on command.
 type operator struct {
-	self     fsm.Holder
-	log      *sharedLog
-	replica  *replica
-	settings *settings
+	*core
+
 	suspects *suspect.Register
 }
 

@@ -12,12 +12,7 @@ import (
 )
 
 // planner asks the leader for what needs the loads: choices, plans and rebalances.
-type planner struct {
-	self     fsm.Holder
-	log      *sharedLog
-	replica  *replica
-	settings *settings
-}
+type planner struct{ *core }
 
 type explainRequest struct {
 	lb.Want
@@ -41,7 +36,7 @@ func (pl *planner) explain(ctx context.Context, request explainRequest) (e lb.Ex
 
 	e, err = askLeader(ctx, pl.log, callExplain, request)
 	if err != nil {
-		e = newDecider(pl.settings.policy.Load, noLimits).explain(node, request)
+		e = newDecider(pl.policy.Load, noLimits).explain(node, request)
 	}
 
 	return e, nil
@@ -92,7 +87,7 @@ func (pl *planner) PlanDrain(ctx context.Context, id lb.OriginID, limit int) (sh
 	request := planRequest{id, limit}
 	shifts, err = askLeader(ctx, pl.log, callPlanDrain, request)
 	if err != nil {
-		shifts = newDecider(pl.settings.policy.Load, noLimits).planDrain(node, request)
+		shifts = newDecider(pl.policy.Load, noLimits).planDrain(node, request)
 	}
 
 	return shifts, nil

@@ -13,15 +13,13 @@ import (
 
 // prober checks from this peer whether an origin is alive.
 type prober struct {
+	*core
+
 	dial liveness.Prober // [Config.Probe]
 	ttl  time.Duration   // [Config.TTL]
 
-	log       *sharedLog
-	replica   *replica
-	settings  *settings
 	reporter  *reporter
-	whyDown   func(lb.Origin) string
-	stillDown func(lb.Origin, error)
+	originLog *originLog
 }
 
 // confirm probes an origin for the leader and reports whether it confirms the claim.
@@ -74,7 +72,7 @@ func (p *prober) probe(ctx context.Context, o lb.Origin) error {
 	}
 
 	if err != nil {
-		p.stillDown(o, err)
+		p.originLog.stillDown(o, err)
 		return err
 	}
 
@@ -141,13 +139,13 @@ func (p *prober) sendsHeartbeats(ctx context.Context, id lb.OriginID) bool {
 
 // downForSilence returns the port that took an origin down, if it was that alone.
 func (p *prober) downForSilence(o lb.Origin) (lb.Protocol, bool) {
-	return lb.SilentPort(p.whyDown(o))
+	return lb.SilentPort(p.originLog.whyDown(o))
 }
 
 // substitutes returns the origins that are up and could take each stream of o. Without one, an
 // origin stays in use while any of its ports works.
 func (p *prober) substitutes(o lb.Origin) (found []lb.Origin) {
-	rules := p.settings.policy.Load().Rules
+	rules := p.policy.Load().Rules
 	for other := range p.replica.snapshot.Load().EachOrigin() {
 		if other.ID == o.ID || !other.TakesStreams() {
 			continue

@@ -18,9 +18,7 @@ const reconcileBatch = 256 // commands per proposal
 
 // reconciler makes this peer's holds in the replicated state match its sessions.
 type reconciler struct {
-	self    fsm.Holder
-	log     *sharedLog
-	replica *replica
+	*core
 
 	// The value of a stream is a generation that this peer has published, and perhaps no longer does, or 0.
 	// A pass cannot infer that, because the state does not record which peer publishes.
@@ -34,11 +32,9 @@ type reconciler struct {
 	blocked map[lb.OriginID]map[lb.Stream]bool // reclaims that have not succeeded yet
 }
 
-func newReconciler(self fsm.Holder, log *sharedLog, replica *replica) *reconciler {
+func newReconciler(c *core) *reconciler {
 	return &reconciler{
-		self:    self,
-		log:     log,
-		replica: replica,
+		core:    c,
 		queue:   newWorkQueue[lb.Stream, uint64](),
 		pinned:  make(map[lb.Stream]int),
 		claims:  make(map[lb.Stream]uint64),

@@ -16,12 +16,12 @@ import (
 
 // registry takes the heartbeats that origins send to this peer, and lists the origins.
 type registry struct {
-	log        *sharedLog
-	replica    *replica
+	*core
+
 	reconciler *reconciler
 	heartbeats *heartbeats
-	whyDown    func(lb.Origin) string
-	roundTrip  func(lb.Origin) time.Duration
+	originLog  *originLog
+	meter      *meter
 	counts     sync.Pool // of *streamCount
 }
 
@@ -102,7 +102,7 @@ func (g *registry) Origins() []lb.OriginStatus {
 
 func (g *registry) originStatus(o lb.Origin) lb.OriginStatus {
 	last := g.heartbeats.of(o.ID)
-	status := lb.OriginStatus{Origin: o, WhyDown: g.whyDown(o), LastSeen: last.at, Load: cmp.Or(last.load, last.polled), RoundTrip: g.roundTrip(o)}
+	status := lb.OriginStatus{Origin: o, WhyDown: g.originLog.whyDown(o), LastSeen: last.at, Load: cmp.Or(last.load, last.polled), RoundTrip: g.meter.roundTrip(o)}
 	if o.Static { // the leader has only asked it for its load
 		status.LastSeen = time.Time{}
 	}

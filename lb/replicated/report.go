@@ -39,9 +39,8 @@ type beat struct {
 
 // reporter sends this peer's reports, and mirrors the heartbeats in the replies.
 type reporter struct {
-	self       fsm.Holder
-	log        *sharedLog
-	replica    *replica
+	*core
+
 	meter      *meter
 	heartbeats *heartbeats
 

@@ -17,11 +17,9 @@ var errTooEarly = errors.New("the leader is still waiting for the claims of othe
 // seating counts this peer's players at each origin. Where a limit is stated, it claims their seats from the
 // leader, so that a crowd at many peers cannot exceed the limit either.
 type seating struct {
-	self     fsm.Holder
-	log      *sharedLog
-	replica  *replica
-	settings *settings
-	wake     chan struct{}
+	*core
+
+	wake chan struct{}
 
 	mu       sync.Mutex // guards what follows
 	taken    map[lb.OriginID]int
@@ -32,9 +30,9 @@ type seating struct {
 	answered chan struct{}             // closed after the claim that has not started yet
 }
 
-func newSeating(self fsm.Holder, log *sharedLog, replica *replica, settings *settings) *seating {
+func newSeating(c *core) *seating {
 	return &seating{
-		self: self, log: log, replica: replica, settings: settings, wake: make(chan struct{}, 1),
+		core: c, wake: make(chan struct{}, 1),
 		taken: make(map[lb.OriginID]int), waiting: make(map[lb.OriginID]int), answered: make(chan struct{}),
 	}
 }
@@ -52,7 +50,7 @@ func (st *seating) AddSeats(id lb.OriginID, n int) {
 
 // TakeSeat implements lb.Balancer.
 func (st *seating) TakeSeat(ctx context.Context, o lb.Origin) error {
-	if !st.settings.policy.Load().Limits.AreStated(&o) || st.log.isClosed() {
+	if !st.policy.Load().Limits.AreStated(&o) || st.log.isClosed() {
 		st.AddSeats(o.ID, 1)
 		return nil
 	}
@@ -104,7 +102,7 @@ func (st *seating) allowedLocked(o *lb.Origin) int {
 		return grant.Alone
 	}
 
-	empty := st.settings.policy.Load().Gauge(o, 0, fsm.Load{}, fsm.Scale{})
+	empty := st.policy.Load().Gauge(o, 0, fsm.Load{}, fsm.Scale{})
 
 	return max(empty.Room()/10, 1) // other peers may use the origin too
 }
@@ -153,7 +151,7 @@ func (st *seating) noteLeader() {
 }
 
 func (st *seating) startClaim() (claim seatClaim, answered chan struct{}, isNeeded bool) {
-	limits := &st.settings.policy.Load().Limits
+	limits := &st.policy.Load().Limits
 	state := st.replica.snapshot.Load()
 	isSmall := st.isSmallAndLimited(state, limits)
 

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"srsx/lb/jobs"
 	"srsx/proxy/transport/rtmpwire"
 )
 
@@ -62,10 +63,7 @@ func (c *healthConn) read() {
 			return
 		}
 		n += kept
-		select {
-		case c.heard <- struct{}{}:
-		default:
-		}
+		jobs.Signal(c.heard)
 		if bytes.Contains(buf[:n], []byte(pingResponse)) {
 			c.answers.Store(true)
 		}

@@ -13,11 +13,14 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/lru"
 	"srsx/proxy/origin/kind"
 )
 
 // timeout is short, because SRS's timer loop blocks until the response arrives.
 const timeout = time.Second
+
+const maxCallers = 1 << 16 // far more than a fleet has origins
 
 var errClaimed = errors.New("its id has come from another address")
 
@@ -37,12 +40,12 @@ type Registrar struct {
 	rules    atomic.Pointer[Rules]
 	ttl      time.Duration
 	started  time.Time
-	callers  callers
+	callers  lru.Cache[lb.OriginID, netip.Addr] // each origin's source address, which differs from its IP behind NAT
 }
 
 // NewRegistrar returns a registrar. An origin that has sent no heartbeat for ttl may be replaced.
 func NewRegistrar(balancer lb.Balancer, rules Rules, ttl time.Duration) *Registrar {
-	r := &Registrar{balancer: balancer, ttl: ttl, started: time.Now()}
+	r := &Registrar{balancer: balancer, ttl: ttl, started: time.Now(), callers: lru.New[lb.OriginID, netip.Addr](maxCallers)}
 	r.SetRules(rules)
 	return r
 }
@@ -87,7 +90,7 @@ func (r *Registrar) Register(ctx context.Context, beat Heartbeat, from Caller) (
 		return lb.Origin{}, false, fmt.Errorf("register %s: %w", beat.Server, err)
 	}
 	if !unchanged && isOwner {
-		r.callers.remember(origin.ID, from.Addr, r.knows)
+		r.callers.Add(origin.ID, from.Addr)
 	}
 	return origin, !unchanged, nil
 }
@@ -103,7 +106,7 @@ func (r *Registrar) mayChange(claimed lb.Origin, caller netip.Addr) (unchanged b
 		return false, fmt.Errorf("%w: %s is a static origin of the configuration", lb.ErrDuplicateOrigin, claimed.ID)
 	case known.Incarnation == claimed.Incarnation && sameAddresses(known.Origin, claimed):
 		return true, nil
-	case known.State == lb.Down, known.IP == caller.String(), r.callers.of(claimed.ID) == caller:
+	case known.State == lb.Down, known.IP == caller.String(), r.callerOf(claimed.ID) == caller:
 		return false, nil
 	default:
 		return false, fmt.Errorf("%w: %s is registered from another address", lb.ErrDuplicateOrigin, claimed.ID)
@@ -125,9 +128,9 @@ func (r *Registrar) isBack(ctx context.Context, claimed lb.Origin) bool {
 	return ok && !known.Static && sameAddresses(known.Origin, claimed) && time.Since(lastSeen) > r.ttl
 }
 
-func (r *Registrar) knows(id lb.OriginID) bool {
-	_, ok := r.balancer.Origin(id)
-	return ok
+func (r *Registrar) callerOf(id lb.OriginID) netip.Addr {
+	addr, _ := r.callers.Get(id)
+	return addr
 }
 
 func sameAddresses(a, b lb.Origin) bool {

@@ -41,11 +41,11 @@ func (s *Senders) SpeaksFor(ctx context.Context, from Caller, id lb.OriginID) bo
 // asks the static origins at the caller's address. If none confirms the id, it takes the only one that
 // gave no other id, or returns "".
 func (s *Senders) WithServerID(ctx context.Context, from Caller, server string) lb.OriginID {
-	if s.registrar.knows(lb.OriginID(server)) {
+	if s.knows(lb.OriginID(server)) {
 		return lb.OriginID(server)
 	}
 	key := senderKey{from.Addr, Printable(server)}
-	if id, _ := s.serverIDs.Get(key); s.registrar.knows(id) {
+	if id, _ := s.serverIDs.Get(key); s.knows(id) {
 		return id
 	}
 	byServer := s.serverIDsAt(ctx, from)
@@ -83,7 +83,7 @@ func (s *Senders) serverIDsAt(ctx context.Context, from Caller) map[string][]lb.
 
 // isCaller reports whether a request comes from an origin's address, or from the one that registered it.
 func (s *Senders) isCaller(ctx context.Context, from Caller, o lb.Origin) bool {
-	if s.registrar.callers.of(o.ID) == from.Addr {
+	if s.registrar.callerOf(o.ID) == from.Addr {
 		return true
 	}
 	hosts := []string{o.IP}
@@ -97,4 +97,9 @@ func (s *Senders) isCaller(ctx context.Context, from Caller, o lb.Origin) bool {
 			return addr.Unmap() == from.Addr || bothOnThisHost
 		})
 	})
+}
+
+func (s *Senders) knows(id lb.OriginID) bool {
+	_, ok := s.registrar.balancer.Origin(id)
+	return ok
 }

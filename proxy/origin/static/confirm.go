@@ -25,7 +25,8 @@ func (k *Keeper) Confirm(ctx context.Context, o lb.Origin) (changed bool) {
 	defer cancel()
 
 	select {
-	case k.urgent <- cancel:
+	case k.turn <- struct{}{}:
+		go k.refreshUrgently(context.WithoutCancel(ctx), cancel)
 		<-ctx.Done()
 	case <-ctx.Done():
 	}
@@ -47,9 +48,10 @@ func (k *Keeper) hasNewAddress(ctx context.Context, host string) bool {
 	return slices.ContainsFunc(found, func(addr netip.Addr) bool { return !slices.Contains((*all)[host], addr.Unmap()) })
 }
 
-// refreshUrgently calls done afterwards.
+// refreshUrgently has the turn, and calls done afterwards.
 func (k *Keeper) refreshUrgently(ctx context.Context, done func()) {
 	defer done()
+	defer func() { <-k.turn }()
 
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()

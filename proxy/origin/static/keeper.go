@@ -73,7 +73,10 @@ type Keeper struct {
 	overruled atomic.Pointer[[]lb.OriginID] // of the last refresh; read without mu
 
 	followed atomic.Pointer[map[string][]netip.Addr] // by name, as of the last refresh
-	urgent   chan func()                             // see Confirm
+
+	// turn is full during a step, so that none spends its timeout waiting for mu. Such a wait would also stop the
+	// clock of a simulation.
+	turn chan struct{}
 
 	mu      sync.Mutex
 	entries map[lb.OriginID]*entry // guarded by mu, with their fields
@@ -94,7 +97,7 @@ func New(config Config) *Keeper {
 	}
 	config.Group = cmp.Or(config.Group, group.New("", ""))
 
-	k := &Keeper{config: config, urgent: make(chan func()), entries: make(map[lb.OriginID]*entry)}
+	k := &Keeper{config: config, turn: make(chan struct{}, 1), entries: make(map[lb.OriginID]*entry)}
 	callClaims.Handle(config.Group, k.answerClaims)
 
 	return k
@@ -226,34 +229,13 @@ func (k *Keeper) publishClaims() {
 // Run follows DNS and, while this peer leads, removes the origins that no peer wants. It returns when
 // ctx ends.
 func (k *Keeper) Run(ctx context.Context) error {
-	// One step runs at a time, so that none spends its timeout waiting for mu. Such a wait would also stop
-	// the clock of a simulation.
-	turn := make(chan struct{}, 1)
-
-	stop := jobs.Start(ctx, k.job(turn))
-	defer stop()
-
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case done := <-k.urgent:
-			turn <- struct{}{}
-			k.refreshUrgently(ctx, done)
-			<-turn
-		}
-	}
-}
-
-// job is the periodic part of Run.
-func (k *Keeper) job(turn chan struct{}) jobs.Job {
 	strays := newSweeper(k)
 	decisive := time.Now()
 	round := 0
 
 	keep := func(ctx context.Context) {
-		turn <- struct{}{}
-		defer func() { <-turn }()
+		k.turn <- struct{}{}
+		defer func() { <-k.turn }()
 
 		isLookupDue := round%lookupEvery == 0
 		round++
@@ -276,7 +258,9 @@ func (k *Keeper) job(turn chan struct{}) jobs.Job {
 		decisive = time.Now()
 	}
 
-	return jobs.Job{Name: "origins.static", Every: tick, Do: jobs.Func(keep)}
+	jobs.Run(ctx, jobs.Job{Name: "origins.static", Every: tick, Do: jobs.Func(keep)})
+
+	return nil
 }
 
 func (k *Keeper) forgetRegistrations() {
