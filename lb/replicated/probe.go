@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"srsx/fsm"
@@ -56,13 +57,19 @@ func (p *prober) checkClaim(ctx context.Context, o lb.Origin, q probeRequest) bo
 // probe is the liveness.Prober of the leader and the voters. It adds to Config.Probe what the state
 // knows: which port has failed before, and which other origin has the same address.
 func (p *prober) probe(ctx context.Context, o lb.Origin) error {
-	if port, silent := p.downForSilence(o); silent && len(p.substitutes(o)) > 0 {
+	port, silent := p.downForSilence(o)
+	asksPort := silent && len(p.substitutes(o)) > 0
+	if asksPort {
 		if err := p.dial(ctx, lb.OnlyPort(o, port)); err != nil {
 			return err
 		}
 	}
 
 	err := p.dial(ctx, o)
+	if asksPort && port == lb.RTMP && err != nil && isNoAnswer(err.Error()) && p.sendsHeartbeats(ctx, o.ID) {
+		return nil // a firewall may hide its API
+	}
+
 	if other, ok := errors.AsType[lb.OtherOriginError](err); ok {
 		// A script may register a server under an id that the server itself does not know.
 		_, registered := p.replica.snapshot.Load().Origin(lb.OriginID(other.Server))
@@ -137,9 +144,21 @@ func (p *prober) sendsHeartbeats(ctx context.Context, id lb.OriginID) bool {
 	return isRecent()
 }
 
-// downForSilence returns the port that took an origin down, if it was that alone.
+// downForSilence returns the port that must answer before an origin is up again. An SRS that accepts no more clients
+// looks like one that hangs, but its heartbeats go on.
 func (p *prober) downForSilence(o lb.Origin) (lb.Protocol, bool) {
-	return lb.SilentPort(p.originLog.whyDown(o))
+	reason := p.originLog.whyDown(o)
+	if isNoAnswer(reason) && len(o.Endpoints.RTMP) > 0 && len(p.substitutes(o)) > 0 {
+		return lb.RTMP, true
+	}
+
+	return lb.SilentPort(reason)
+}
+
+func isNoAnswer(reason string) bool {
+	cause := rootCause(reason)
+
+	return reason != "" && (strings.HasPrefix(cause, "no answer") || cause == lb.ErrSilentPort.Error())
 }
 
 // substitutes returns the origins that are up and could take each stream of o. Without one, an
