@@ -87,6 +87,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 	cfg := httpstream.Config{
 		Opener:        a.router,
 		Finder:        currentBalancer{a.balancer, a.router},
+		Seats:         a.balancer,
 		VHosts:        a.vhosts,
 		Trusted:       c.Trusted,
 		NodeID:        a.dir.NodeID(),

@@ -36,6 +36,7 @@ import (
 type Config struct {
 	Opener  proxy.Opener
 	Finder  hls.Finder
+	Seats   http1.Seats // optional
 	VHosts  identify.VHosts
 	Trusted inet.Networks // proxies that may name the client
 	NodeID  string        // of this peer, for the hop mark
@@ -130,6 +131,7 @@ func newClient(c Config) *http1.Client {
 		NodeID:  c.NodeID,
 		Trusted: c.Trusted,
 		Origins: c.Finder,
+		Seats:   c.Seats,
 		Uplink:  c.Uplink,
 		Guarded: c.Guarded,
 

@@ -1,6 +1,7 @@
 package http1
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,6 +54,7 @@ type Client struct {
 	NodeID  string         // of this peer, for the hop mark
 	Trusted inet.Networks  // proxies whose X-Forwarded-For is passed on
 	Origins Origins        // their addresses are removed from redirects
+	Seats   Seats          // optional
 	Timeout time.Duration  // default of [OriginRequest.Timeout]
 	Uplink  *uplink.Dialer // does TLS to origins; optional
 	// HidesClients keeps the address of a client from the origin.
@@ -64,6 +66,7 @@ type Client struct {
 
 	readers sync.Pool          // *bufio.Reader, of detached connections
 	checks  singleflight.Group // by address
+	first   sync.Map           // the addresses with a connection that has no seat
 
 	mu   sync.Mutex
 	idle map[string][]*originConn // guarded by mu; by address, most recently used last
@@ -73,29 +76,45 @@ type Client struct {
 var ErrDial = errors.New("connect to origin")
 
 // Do sends a request on a pooled or a new connection. A dial shows in the trace of session,
-// which may be nil. The caller must close the response.
+// which may be nil. At a full origin it waits for a connection. The caller must close the response.
 func (c *Client) Do(ctx context.Context, session proxy.Session, addr string, r *OriginRequest) (*Response, error) {
 	if err := r.encode(addr); err != nil {
 		return nil, err
 	}
-	// An origin may close an idle connection at any time, so most failures on one are retried.
-	for conn := c.takeIdle(addr); conn != nil; conn = c.takeIdle(addr) {
-		response, err := conn.roundTrip(ctx, r)
-		if err == nil || errors.Is(err, ErrTimeout) || ctx.Err() != nil {
-			return response, err
+
+	for waited := time.Duration(0); ; waited += seatWait {
+		// An origin may close an idle connection at any time, so most failures on one are retried.
+		for conn := c.takeIdle(addr); conn != nil; conn = c.takeIdle(addr) {
+			response, err := conn.roundTrip(ctx, r)
+			if err == nil || errors.Is(err, ErrTimeout) || ctx.Err() != nil {
+				return response, err
+			}
+		}
+
+		if leave := c.takeSeat(ctx, addr, r.Origin); leave != nil {
+			return c.dial(ctx, session, addr, r, leave)
+		}
+		if waited >= r.Timeout || ctx.Err() != nil {
+			return nil, cmp.Or(ctx.Err(), lb.ErrNoRoom)
 		}
 	}
+}
 
+// dial is Do on a new connection, at whose end it calls leave.
+func (c *Client) dial(ctx context.Context, session proxy.Session, addr string, r *OriginRequest, leave func()) (*Response, error) {
 	traced := ctx
 	if session != nil {
 		traced = tracing.WithSession(ctx, session)
 	}
 	conn, err := c.Uplink.Dial(traced, addr)
 	if err != nil {
+		leave()
 		return nil, fmt.Errorf("%w: %w", ErrDial, err)
 	}
 	_ = conn.SetReadDeadline(time.Now().Add(checkInterval)) // the read fails too
-	return newOriginConn(c, conn, addr).roundTrip(ctx, r)
+	pooled := newOriginConn(c, conn, addr)
+	pooled.leave = leave
+	return pooled.roundTrip(ctx, r)
 }
 
 // Stream requests an endless body from the session's origin, on a connection of its own that

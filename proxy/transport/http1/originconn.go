@@ -35,6 +35,7 @@ type originConn struct {
 	reused  bool
 	endless bool        // reads and writes have no timeout
 	unwatch func() bool // stops closing with a context; may be nil
+	leave   func()      // frees its seat; may be nil
 
 	ctx      context.Context //nolint:containedctx // of the current request
 	timeLeft time.Duration   // only reading uses it up: the client may be the slow side
@@ -65,6 +66,10 @@ func (c *originConn) close() {
 		c.unwatch()
 	}
 	_ = c.Close()
+	if c.leave != nil {
+		c.leave()
+		c.leave = nil
+	}
 }
 
 // roundTrip sends a request and reads the response's head. On failure it closes the connection.
