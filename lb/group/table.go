@@ -67,6 +67,9 @@ const (
 	EdgeLocate Name = "edge-locate"  // the best edges for a viewer
 	EdgeSync   Name = "edge-sync"    // the edge lives; what is guarded, and which grants have ended?
 
+	// proxy/origin/health.
+	Refusal Name = "refusal" // an origin has refused an encoder, or has accepted one after refusals
+
 	// proxy/origin/static.
 	Claims Name = "claims" // the static origins of this peer's configuration
 

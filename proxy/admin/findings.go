@@ -148,17 +148,15 @@ func verdictOn(id lb.OriginID, verdicts []health.Verdict) health.Verdict {
 	return health.Verdict{}
 }
 
-// refusalFindings names the origins that have refused encoders of this peer, and never accepted one. A few wrong keys
-// look the same, so that is only advice until several streams are refused and no origin accepts any.
+// refusalFindings names the origins that have refused encoders, and accepted none. Wrong keys look the same, so that
+// is only advice.
 func (s *Server) refusalFindings() (findings []doctor.Finding) {
-	const several = 3
-
-	refused, accepting := s.config.Sessions.Health().Refusals()
+	refused := s.config.Sessions.Health().Refusals()
 	for _, o := range s.config.Balancer.Origins() {
-		if count := refused[o.ID]; count > 0 && !accepting[o.ID] && o.Streams <= count { // further streams are another peer's
-			what := fmt.Sprintf("%s has accepted no encoder from %s so far; streams refused: %d", o.Name(), s.config.Node, count)
+		if count := refused[o.ID]; count > 0 && o.Streams <= count { // further streams are another peer's
+			what := fmt.Sprintf("%s is not known to have accepted an encoder; streams refused: %d", o.Name(), count)
 			f := doctor.Warning("refusals by "+o.Name(), what, "unless their keys are wrong, "+checkGuards)
-			f.Past = count < several || len(accepting) > 0
+			f.Past = true
 			findings = append(findings, f)
 		}
 	}

@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/singleflight"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/lb/jobs"
 	"srsx/proxy"
 )
@@ -30,10 +33,12 @@ type Monitor struct {
 
 	Checker Checker
 	Fleet   Fleet
+	Group   *group.Group
 	Log     *slog.Logger
 	Timeout time.Duration // see [DefaultTimeout]
 
 	sweeps singleflight.Group
+	told   atomic.Int32 // news since the last review
 
 	pingMu  sync.Mutex
 	pingers map[Key]*pinger // guarded by pingMu
@@ -60,6 +65,8 @@ func (m *Monitor) Avoid(stream lb.Stream, protocol lb.Protocol) (unreached, all 
 		refusers = nil
 	}
 
+	refusers = append(refusers, m.unproven(stream)...)
+
 	for _, wider := range [][]lb.OriginID{slices.Concat(unreached, all, refusers), slices.Concat(unreached, all)} {
 		isLeft := func(o lb.OriginStatus) bool { return o.TakesStreams() && !slices.Contains(wider, o.ID) }
 		if len(wider) > len(unreached) && slices.ContainsFunc(m.Fleet.Balancer().Origins(), isLeft) {
@@ -68,6 +75,21 @@ func (m *Monitor) Avoid(stream lb.Stream, protocol lb.Protocol) (unreached, all 
 	}
 
 	return unreached, unreached
+}
+
+// unproven returns the origins that have accepted no encoder since they were [Refusing]. Only a new stream tries
+// them again: one that fails over would lose its clients there.
+func (m *Monitor) unproven(stream lb.Stream) (ids []lb.OriginID) {
+	for key, r := range m.each {
+		if r.overruled >= maxOverruled {
+			ids = append(ids, key.Origin)
+		}
+	}
+
+	return slices.DeleteFunc(ids, func(lb.OriginID) bool {
+		_, _, isPlaced := m.Fleet.Balancer().Lookup(stream)
+		return !isPlaced
+	})
 }
 
 // Ejected lists the origins that this peer avoids for at least one protocol.
@@ -109,14 +131,6 @@ func (m *Monitor) noteAll(ctx context.Context, e Event, isMeant func(Key) bool) 
 	}
 }
 
-func (m *Monitor) keys() (keys []Key) {
-	for key := range m.each {
-		keys = append(keys, key)
-	}
-
-	return keys
-}
-
 // Forget ends the troubles of an origin that is up again.
 func (m *Monitor) Forget(ctx context.Context, id lb.OriginID) {
 	m.noteAll(ctx, Event{Kind: Returned}, func(key Key) bool { return key.Origin == id })
@@ -124,12 +138,9 @@ func (m *Monitor) Forget(ctx context.Context, id lb.OriginID) {
 
 // Review is due every second. It drops the records of ports that are gone.
 func (m *Monitor) Review(ctx context.Context, traffic map[Key]Traffic) {
-	keys := m.keys()
-	for key := range traffic {
-		keys = append(keys, key)
-	}
+	m.told.Store(0)
 
-	for _, key := range keys {
+	for _, key := range slices.AppendSeq(m.keys(), maps.Keys(traffic)) {
 		o, _ := m.Fleet.Balancer().Origin(key.Origin)
 
 		switch {
@@ -199,6 +210,9 @@ func (m *Monitor) ask(ctx context.Context, o *lb.Origin, port lb.Protocol) {
 	err := m.checkOnly(ctx, o, port)
 	if err == nil {
 		m.Note(ctx, o, port, Event{Kind: Asked})
+	}
+	if err == nil && port == lb.HTTP && MainPort(o).Port == lb.RTMP { // its handshake also shows whether large packets pass
+		m.Note(ctx, o, lb.RTMP, Event{Kind: Review, Traffic: Traffic{Stalls: true}})
 	}
 	if errors.Is(err, lb.ErrSilentPort) && ctx.Err() == nil && m.Wait(o) < m.Timeout/2 {
 		m.Note(ctx, o, port, Event{Kind: Asked, Err: silence})

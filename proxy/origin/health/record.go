@@ -193,6 +193,9 @@ func (r *Record) noteSession(now time.Time, e Event) {
 		r.overruled = 0
 		r.until[Refusing] = time.Time{}
 		delete(r.refused, stream)
+		for other, past := range r.refused { // a hook that all origins share may have failed for a moment
+			r.refused[other] = refusal{until: past.until}
+		}
 	default:
 		r.overrule(now, e.Encoder)
 	}

@@ -2,6 +2,7 @@ package health
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -112,20 +113,29 @@ func (t *Records) Verdicts(stream lb.Stream) (verdicts []Verdict) {
 	return verdicts
 }
 
-// Refusals returns how many streams each origin has just refused, and the origins that have ever accepted a client.
-func (t *Records) Refusals() (refused map[lb.OriginID]int, accepting map[lb.OriginID]bool) {
-	refused = make(map[lb.OriginID]int)
-	accepting = make(map[lb.OriginID]bool)
-
+// Refusals returns how many streams each origin has just refused, unless it is known to have accepted an encoder.
+func (t *Records) Refusals() map[lb.OriginID]int {
+	refused := make(map[lb.OriginID]int)
+	accepting := make(map[lb.OriginID]bool)
 	for key, r := range t.each {
 		refused[key.Origin] += len(r.refused)
-		if r.hasAccepted {
-			accepting[key.Origin] = true
-		}
+		accepting[key.Origin] = accepting[key.Origin] || r.hasAccepted
 	}
 
-	return refused, accepting
+	maps.DeleteFunc(refused, func(id lb.OriginID, _ int) bool { return accepting[id] })
+
+	return refused
 }
+
+func (t *Records) hasRefusals() (found bool) {
+	for _, r := range t.each {
+		found = found || len(r.refused) > 0 || r.overruled > 0
+	}
+
+	return found
+}
+
+func (t *Records) keys() []Key { return slices.Collect(maps.Keys(maps.Collect(t.each))) }
 
 // Status reports whether the last ping of an origin has failed, and when its last recent failure was.
 func (t *Records) Status(o *lb.Origin) (isFailing bool, failedAt time.Time) {

@@ -23,7 +23,7 @@ const (
 	stepTimeout = time.Second
 	dialTimeout = 3 * stepTimeout / 2 // outlasts one lost SYN
 	// announcementTTL is short, because SRS forgets a stream without clients within seconds. Until
-	// then the first viewer keeps the stream for the others.
+	// then the first viewer keeps the stream for the others. An SRS that restarts within that time misses the name.
 	announcementTTL = time.Second
 	maxRemembered   = 16 << 10 // streams
 )

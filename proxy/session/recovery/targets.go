@@ -53,9 +53,10 @@ func (s *Snapshot) Targets() proxy.Targets {
 // isLost needs both the balancer and this peer's own check, so that bookkeeping never cuts media.
 func (s *Snapshot) isLost(o *Origin) bool {
 	isStalled := s.Bytes == s.Memory.bytes && s.since(s.Memory.mediaAt) >= stallTime
-	needsConnection := !s.Request.Publish && s.Request.Movable && (isStalled || s.Request.Kind == "hls")
+	isAffected := (o.HasMutePort && isStalled) || (o.IsMute && s.Request.Kind == "hls")
+	mustLeave := isAffected && !s.Request.Publish && s.Request.Movable
 
-	return (o.IsFailing && o.IsDown) || (o.hasRestarted() && s.hasFailed(o)) || o.IsReplaced || (o.IsMute && needsConnection)
+	return (o.IsFailing && o.IsDown) || (o.hasRestarted() && s.hasFailed(o)) || o.IsReplaced || mustLeave
 }
 
 // isSuperseded reports whether the session must follow a placement on another origin. Players go

@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy"
 	"srsx/proxy/inet/fence"
 	"srsx/proxy/origin/health"
@@ -34,6 +35,7 @@ type Config struct {
 	Upstream  Upstream              // checks them first at an edge with a token
 	Outcomes  *outcome.Ledger       // hears how each attempt ends; default: a new one
 	Shows     *show.Register        // default: shows have no identity
+	Group     *group.Group          // default: this peer is alone
 	Limits    ratelimit.Limits
 	ViewerID  viewerid.Parameter // default: viewers have no id
 	// Hold makes clients wait while this peer does not know which rules apply; default: it always does.
@@ -96,6 +98,7 @@ func (c Config) withDefaults() Config {
 		c.Channels = noChannels{}
 	}
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
+	c.Group = cmp.Or(c.Group, group.New("", ""))
 	c.Outcomes = cmp.Or(c.Outcomes, outcome.NewLedger())
 	if c.Metrics == nil {
 		c.Metrics = prometheus.NewRegistry()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -127,9 +128,10 @@ func (s *session) Joined(origin lb.Origin, err error) {
 	}
 
 	cause := errors.New(proxy.ReasonText(err)) // operators see the text, which must not have the client's parameters
+	_, avoided := s.connector.health.Avoid(s.Request.Stream, s.Request.Protocol)
 	if errors.Is(err, lb.ErrPassphrase) {
 		cause = lb.ErrPassphrase
-	} else if errors.Is(err, proxy.ErrRefused) {
+	} else if errors.Is(err, proxy.ErrRefused) && !slices.Contains(avoided, origin.ID) { // otherwise the next try may go elsewhere
 		cause = lb.ErrRefused
 	}
 	s.warnNotTaken(origin, cause)

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/origin/health"
 )
@@ -53,7 +54,8 @@ func (s *session) noteFailure(origin lb.Origin, cause error) {
 // noteEncoder notes [health.Refused] or [health.Accepted]. An origin rightly refuses a second publisher.
 func (s *session) noteEncoder(origin lb.Origin, kind health.Kind) {
 	if s.Request.Publish && (kind == health.Accepted || !s.contested) {
-		s.note(origin, health.Event{Kind: kind, Encoder: health.Encoder{Stream: s.Request.Stream, Credentials: string(s.Credentials)}})
+		encoder := health.Encoder{Stream: s.Request.Stream, Credentials: string(s.Credentials)}
+		s.connector.health.NoteEncoder(s.ctx, &origin, s.Request.Protocol, health.Event{Kind: kind, Encoder: encoder})
 	}
 }
 
@@ -107,8 +109,12 @@ func (s *session) sample(now time.Time, traffic map[health.Key]health.Traffic) {
 
 	origin := s.Origin()
 	age := now.Sub(s.Started)
-	if s.Request.Publish && bytes > 0 && idle == 0 && age >= acceptTime && !s.isAccepted {
-		s.isAccepted = true
+	if s.sampledAt != origin.ID {
+		s.sampledAt = origin.ID
+		s.acceptAge = age + acceptTime
+	}
+	if s.Request.Publish && bytes > 0 && idle == 0 && age >= s.acceptAge {
+		s.acceptAge = jobs.Never
 		s.noteEncoder(origin, health.Accepted)
 	}
 
@@ -116,10 +122,21 @@ func (s *session) sample(now time.Time, traffic map[health.Key]health.Traffic) {
 		key := health.KeyOf(&origin, s.Request.Protocol)
 		t := traffic[key]
 		t.Flows = t.Flows || idle == 0
-		t.Stalls = t.Stalls || (bytes > 0 && idle > 0 && s.Request.Kind != "hls") // HLS pauses between requests
+		t.Stalls = t.Stalls || (bytes > 0 && s.stalls(idle))
 		t.Waits = t.Waits || (bytes == 0 && age > startAllowance)
 		traffic[key] = t
 	}
+}
+
+// stalls allows a viewer of HLS the longest pause that it has made between two requests.
+func (s *session) stalls(idle time.Duration) bool {
+	isUnusual := idle > s.longestPause && idle >= startAllowance
+	if idle == 0 {
+		s.longestPause = max(s.longestPause, s.pause)
+	}
+	s.pause = idle
+
+	return isUnusual || (idle > 0 && s.Request.Kind != "hls")
 }
 
 // reachesOrigins is false for a player at an edge that may have no route to them.

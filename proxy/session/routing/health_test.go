@@ -74,6 +74,27 @@ func TestSilentPortTakesTheStreamElsewhere(t *testing.T) {
 	})
 }
 
+func TestViewerOfHLSShowsASilentPort(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
+		origin := f.publisher().Origin()
+		viewer := f.open(proxy.Request{Kind: "hls", Movable: true})
+		for range 5 {
+			time.Sleep(3 * time.Second)
+			viewer.Count(0, 1)
+		}
+		if f.stateOf(origin.ID) != lb.Up {
+			t.Fatal("a pause between two requests has taken the origin down")
+		}
+
+		f.inflict(wedge, origin.ID)
+		time.Sleep(8 * time.Second)
+		if f.stateOf(origin.ID) != lb.Down {
+			t.Error("the origin is up, although its port answers no viewer")
+		}
+	})
+}
+
 func TestLastOriginStaysWithASilentPort(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		t.Helper()
@@ -168,6 +189,14 @@ func TestRefusalsCountOnlyIfAnotherOriginTakesTheSameKey(t *testing.T) {
 			}
 			if ejected := f.router.Ejected(); len(ejected) != wantEjected {
 				t.Errorf("with %s, ejected = %v; want %d", nextKey, ejected, wantEjected)
+			}
+
+			time.Sleep(time.Minute)
+			for name, want := range map[string]int{"one": wantEjected, "new": 0} {
+				_, avoided := f.router.Health().Avoid(lb.Stream{VHost: stream.VHost, App: stream.App, Name: name}, lb.RTMP)
+				if len(avoided) != want {
+					t.Errorf("with %s, a minute later the stream %s avoids %v; want %d origins", nextKey, name, avoided, want)
+				}
 			}
 		})
 	}

@@ -46,7 +46,8 @@ func New(balancer lb.Balancer, config Config) *Router {
 	}
 	r.SetBalancer(balancer)
 	r.line.Checker = health.Checker{Dial: config.Dial, ProbeSRT: config.ProbeSRT, Uplink: config.Uplink}
-	r.health = health.Monitor{Checker: r.line.Checker, Fleet: r, Log: config.Log, Timeout: config.CheckTimeout}
+	r.health = health.Monitor{Checker: r.line.Checker, Fleet: r, Group: config.Group, Log: config.Log, Timeout: config.CheckTimeout}
+	r.health.Listen()
 	r.gate = gate{
 		sessions: config.Limits.ForSessions(), placements: config.Limits.ForPlacements(),
 		rules: config.Access, admission: config.Admission, hold: config.Hold, channels: config.Channels, balancer: r.Balancer,

@@ -31,7 +31,11 @@ type session struct {
 	counted    atomic.Bool // Count has been called
 	leaseMu    longLock    // held to change the lease: a session may have several connections
 	dialled    atomic.Bool // the session connects to origins itself
-	isAccepted bool        // see sample
+
+	// Only the monitor uses these; see sample.
+	sampledAt           lb.OriginID
+	acceptAge           time.Duration // at which that origin has accepted a publisher
+	pause, longestPause time.Duration // without media
 
 	reclaiming atomic.Bool // see startReclaim
 
