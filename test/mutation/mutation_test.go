@@ -86,9 +86,27 @@ func mutations() map[string]mutation {
 			"proxy/origin/health/monitor.go", "const maxRefusers = 3", "const maxRefusers = 0",
 			during("refuses every encoder"), "keep returning",
 		},
+		"peers tell each other of refusals": {
+			"proxy/origin/health/news.go", "maxNews = 100", "maxNews = 0",
+			during("refuses every encoder"), "keep returning",
+		},
+		"a heartbeat does not bring back an origin that answers nothing": {
+			"lb/replicated/probe.go", "if isNoAnswer(reason) &&", "if false &&",
+			during("only sends heartbeats"), "has brought it up",
+		},
 		"running sessions show a silent port": {
 			"proxy/origin/health/record.go", "(e.Traffic.Stalls && !e.Traffic.Flows)", "false",
 			during("law 5: a port goes silent"), "pause",
+		},
+		"an announcement uses its viewer's seat": {
+			"proxy/session/routing/session.go", "return config.BeforeDial(ctx, origin, s.Request)",
+			"go config.BeforeDial(s.ctx, origin, s.Request)\n\treturn nil",
+			during("before their encoders"), "beyond its limit",
+		},
+		"a viewer waits for a slow announcement": {
+			"proxy/origin/srs/naming.go", "_ = a.send(ctx, tcp)",
+			"_ = jobs.Attempt(ctx, stepTimeout, func(ctx context.Context) error { return a.send(ctx, tcp) })",
+			during("busy origins"), "under a wrong name",
 		},
 		"a leader whose entries do not pass gives way": {
 			"cluster/node/fitness.go", "n.transport.abandonedTerm.Store(term)", "",

@@ -27,12 +27,14 @@ func TestLaws(t *testing.T) {
 	}
 
 	for day := *first; day < *first+*days; day++ {
-		if s := playDay(t, day, uselessOperations()...); len(s.violations) > 0 {
+		if s := playDay(t, day, furtherOperations()...); len(s.violations) > 0 {
 			t.Errorf("%s\nAgain: go test ./test/simulation -run TestLaws -v -operation=%q -seed %d", s.violations[0], *only, day)
 			t.Log(strings.Join(s.trace, "\n")) // the order of goroutines may differ in a replay
 		}
 	}
 }
+
+func furtherOperations() []operation { return append(uselessOperations(), laterOperations()...) }
 
 // These seeds have an origin that returns first, with its stalled connections or with a new id.
 func TestFirstOriginToReturnStaysWithinItsLimit(t *testing.T) { repeatDays(t, 3, 9928, 8558) }
@@ -80,9 +82,9 @@ func playDay(t *testing.T, seed uint64, further ...operation) (s *site) {
 func replayDay(t *testing.T) {
 	t.Helper()
 
-	s := playDay(t, *seed, uselessOperations()...)
+	s := playDay(t, *seed, furtherOperations()...)
 	for run := 1; run < replays && len(s.violations) == 0; run++ {
-		s = playDay(t, *seed, uselessOperations()...)
+		s = playDay(t, *seed, furtherOperations()...)
 	}
 
 	t.Logf("%d peers, limit %d\n%s", len(s.peers), s.limit, strings.Join(s.trace, "\n"))

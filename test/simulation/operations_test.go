@@ -16,7 +16,7 @@ import (
 type operation struct {
 	name           string
 	do             func(*site, *rand.Rand) promise
-	changesOrigins bool // it starts or stops servers
+	changesOrigins bool // it starts or stops servers, or needs them to stay
 }
 
 // The pauses of promises.md.

@@ -52,8 +52,8 @@ func (p *sitePeer) start() {
 	r.node = ordered.Node
 	r.router = routing.New(r.balancer, routing.Config{
 		Dial: line.dial, CheckInterval: time.Second, PublisherGrace: 5 * time.Second, PublishedElsewhere: p.publishedElsewhere,
-		BeforeDial: srs.NewNamer(line, line).BeforeDial,
-		Limits:     ratelimit.Limits{PlacementRatePerClient: -1, SessionRatePerClient: -1},
+		BeforeDial: srs.NewNamer(line, line).BeforeDial, Group: calls,
+		Limits: ratelimit.Limits{PlacementRatePerClient: -1, SessionRatePerClient: -1},
 	})
 
 	ctx, stop := context.WithCancel(context.Background())

@@ -19,6 +19,7 @@ type server struct {
 
 	isDead     bool
 	isStalled  bool   // the kernel accepts connections, and nothing else happens
+	isWedged   bool   // its heartbeats go on during a stall
 	isMute     bool   // it passes its checks, and answers no request for a stream
 	isRefusing bool   // it cannot reach its hook, and turns every encoder away
 	silentPort string // nothing passes there, while its other ports work
@@ -65,7 +66,7 @@ func (s *site) sendHeartbeats(o *server) {
 
 	for wait := between(r, 20*time.Millisecond, 100*time.Millisecond); pause(s.life, wait); wait = heartbeatInterval {
 		var isDead, isStalled bool
-		s.locked(func() { isDead, isStalled = o.isDead, o.isStalled })
+		s.locked(func() { isDead, isStalled = o.isDead, o.isStalled && !o.isWedged })
 		if isDead {
 			return
 		}

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"srsx/lb"
 )
 
 // uselessOperations leave origins and leaders alive, but useless.
@@ -18,6 +20,71 @@ func uselessOperations() []operation {
 		{"law 5: a peer loses large packets", (*site).narrowPeer, false},
 		{"law 1: all peers are slow", (*site).slowAllPeers, false},
 	}
+}
+
+// laterOperations are apart, so that a seed of uselessOperations keeps its meaning.
+func laterOperations() []operation {
+	return []operation{
+		{"law 5: an origin only sends heartbeats", (*site).wedgeOrigin, true},
+		{"law 2: FLV viewers come before their encoders", (*site).sendEarlyViewers, true},
+		{"busy origins take over", (*site).failOverToBusyOrigins, true},
+	}
+}
+
+// wedgeOrigin is an SRS that has passed max_connections at each port.
+func (s *site) wedgeOrigin(r *rand.Rand) promise {
+	o := pick(r, s.running()...)
+	s.locked(func() { o.isWedged = true })
+	defer s.locked(func() { o.isWedged = false })
+
+	s.background.Go(func() { s.stall([]*server{o}, 40*time.Second) })
+	wasDown := false
+	isBack := s.await(39*time.Second, func() bool {
+		at := s.anyPeer(r)
+		if at == nil {
+			return false
+		}
+
+		status, _ := at.balancer.Origin(o.ID)
+		defer func() { wasDown = wasDown || status.State == lb.Down }()
+
+		return wasDown && status.State == lb.Up
+	})
+	if isBack {
+		s.broken("law 5: %s answers nothing, and its heartbeat has brought it up", o.ID)
+	}
+	time.Sleep(2 * time.Second)
+
+	return promise{pause: hangPause}
+}
+
+// sendEarlyViewers fills the origins with viewers that each need an announcement. No server may restart meanwhile:
+// one that is back within a second of an announcement has not heard it.
+func (s *site) sendEarlyViewers(*rand.Rand) promise {
+	var viewers []*user
+	for i := range min(s.limit, 20) * len(s.running()) {
+		viewers = append(viewers, s.newUser(flvViewer, 300+i, 0))
+	}
+
+	defer s.startUsers(viewers...)()
+	time.Sleep(4 * time.Second)
+
+	return promise{pause: noPause}
+}
+
+// failOverToBusyOrigins lets an origin crash while the others do not run, for less time than a check allows them.
+func (s *site) failOverToBusyOrigins(r *rand.Rand) promise {
+	all := s.running()
+	lost := pick(r, all...)
+	busy := between(r, 1100*time.Millisecond, 1600*time.Millisecond)
+
+	s.background.Go(func() { s.stall(slices.DeleteFunc(all, func(o *server) bool { return o == lost }), busy) })
+	time.Sleep(time.Millisecond)
+	s.stopServer(lost)
+	time.Sleep(busy + 3*time.Second)
+	s.startServer(lost.host, lost.ID)
+
+	return promise{pause: busy + crashPause}
 }
 
 // startUsers runs some further users until leave is called.
@@ -37,7 +104,7 @@ func (s *site) awaitOnAir(limit time.Duration, users ...*user) bool {
 	})
 }
 
-// refuseEncoders adds an empty origin, which attracts new streams. An encoder may need one attempt at each peer.
+// refuseEncoders adds an empty origin, which attracts new streams. An encoder is refused once, whichever peer it asks.
 func (s *site) refuseEncoders(r *rand.Rand) promise {
 	s.startServer("", "")
 	all := s.running()
@@ -50,7 +117,7 @@ func (s *site) refuseEncoders(r *rand.Rand) promise {
 	newcomers := []*user{s.newUser(encoder, 90, 0), s.newUser(encoder, 91, 0), s.newUser(flvViewer, 90, 0)}
 	defer s.startUsers(newcomers...)()
 
-	if !s.awaitOnAir(20*time.Second, newcomers...) {
+	if !s.awaitOnAir(7*time.Second, newcomers...) {
 		s.broken("law 5: new encoders keep returning to %s, which refuses them", broken.ID)
 	}
 
