@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"syscall"
 	"time"
 
 	"golang.org/x/sync/singleflight"
@@ -78,6 +79,9 @@ func (n *Namer) BeforeDial(ctx context.Context, o lb.Origin, r proxy.Request) er
 		}
 
 		_, err, _ := n.sending.Do(fmt.Sprint(a), func() (any, error) { return nil, n.announce(ctx, a, o.Endpoints.RTMP[0]) })
+		if errors.Is(err, syscall.ECONNREFUSED) { // as without a proxy; the next attempt may meet a new process
+			return nil
+		}
 		if err != nil {
 			return fmt.Errorf("dial origin %s: %w: %w", o.Name(), proxy.ErrUnreachable, err)
 		}
@@ -86,7 +90,7 @@ func (n *Namer) BeforeDial(ctx context.Context, o lb.Origin, r proxy.Request) er
 	return fmt.Errorf("announce the stream at %s: %w", o.Name(), context.Cause(ctx))
 }
 
-// announce fails only if the origin's host does not answer. After a refusal, the viewer goes ahead as without a proxy.
+// announce fails only if the origin's host does not answer, or its port is closed.
 func (n *Namer) announce(ctx context.Context, a announcement, endpoint string) error {
 	var tcp net.Conn
 	err := jobs.Attempt(ctx, dialTimeout, func(ctx context.Context) (err error) { // the kernel answers for a busy SRS too
@@ -101,7 +105,8 @@ func (n *Namer) announce(ctx context.Context, a announcement, endpoint string) e
 		return nil //nolint:nilerr // this viewer has left, and another one tries again
 	}
 
-	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
+	timeout, ok := errors.AsType[net.Error](err)
+	if (ok && timeout.Timeout()) || errors.Is(err, syscall.ECONNREFUSED) {
 		return err
 	}
 
