@@ -45,6 +45,8 @@ func (l line) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
 	}
 
+	s.deliverDelayed() // what was sent before an outage ended arrives before a later connection
+
 	c := &socket{line: l, server: o, port: port, readable: make(chan struct{}, 1)}
 	s.accept(c)
 
