@@ -10,7 +10,7 @@ import (
 	"srsx/test/origintest"
 )
 
-// showOrigin writes the HLS files of live/room as SRS and nginx do: they stay after the publisher has left, and the
+// showOrigin writes the HLS and DASH files of live/room as SRS does: they stay after the publisher has left, and the
 // next show uses their names. The body of each segment and key names its show.
 type showOrigin struct {
 	*origintest.Origin
@@ -21,12 +21,18 @@ type showOrigin struct {
 	files   map[string]int // the show of each
 	listed  []string       // the lines of each segment
 	writing int            // a show, or 0
-	first   string         // the name of its first segment
+	first   int            // the number of its first segment
+	last    int            // the show that the manifest is of
 	refusal int            // the status for all viewers, or 0
 }
 
 // outsider is the address that the origin's own guard refuses, with 404.
 const outsider = "192.0.2.99"
+
+// manifest takes a show, its first segment and the number of further ones. The origin's clock is far ahead.
+const manifest = `<MPD type="dynamic" availabilityStartTime="2100-01-01T00:00:%02dZ"><Period><AdaptationSet>
+<SegmentTemplate media="room/video-$Number$.m4s" startNumber="%d"><SegmentTimeline><S d="1" r="%d"/></SegmentTimeline></SegmentTemplate>
+</AdaptationSet></Period></MPD>`
 
 func (o *showOrigin) answer(w http.ResponseWriter, r *http.Request) bool {
 	if !strings.HasPrefix(r.URL.Path, "/live/") {
@@ -37,7 +43,8 @@ func (o *showOrigin) answer(w http.ResponseWriter, r *http.Request) bool {
 	defer o.mu.Unlock()
 
 	show, isFile := o.files[path.Base(r.URL.Path)]
-	isPlaylist := r.URL.Path == "/live/room.m3u8" && len(o.listed) > 0
+	isManifest := r.URL.Path == "/live/room.mpd"
+	isPlaylist := (isManifest || r.URL.Path == "/live/room.m3u8") && len(o.listed) > 0
 
 	switch {
 	case o.refusal != 0:
@@ -46,6 +53,8 @@ func (o *showOrigin) answer(w http.ResponseWriter, r *http.Request) bool {
 		w.WriteHeader(http.StatusNotFound)
 	case isFile:
 		_, _ = fmt.Fprintf(w, "show %d", show)
+	case isManifest:
+		_, _ = fmt.Fprintf(w, manifest, o.last, o.first, len(o.listed)-o.first-1)
 	case o.hasContexts && !r.URL.Query().Has("hls_ctx"):
 		_, _ = fmt.Fprintf(w, "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\n/live/room.m3u8?hls_ctx=c&%s\n", r.URL.RawQuery)
 	default:
@@ -69,7 +78,8 @@ func (o *showOrigin) write(show int, startsAgain bool) { //nolint:revive // the 
 		key := fmt.Sprintf("room-%d.key", len(o.listed))
 		o.files[key] = show
 		o.writing = show
-		o.first = fmt.Sprintf("room-%d.ts", len(o.listed))
+		o.last = show
+		o.first = len(o.listed)
 		tags = "#EXT-X-DISCONTINUITY\n#EXT-X-KEY:METHOD=AES-128,URI=\"" + key + "\"\n"
 	}
 
@@ -79,6 +89,7 @@ func (o *showOrigin) write(show int, startsAgain bool) { //nolint:revive // the 
 func (o *showOrigin) addSegment(tags string) {
 	name := fmt.Sprintf("room-%d.ts", len(o.listed))
 	o.files[name] = o.writing
+	o.files[fmt.Sprintf("video-%d.m4s", len(o.listed))] = o.writing
 	o.listed = append(o.listed, tags+name+"\n")
 }
 
@@ -112,5 +123,5 @@ func (o *showOrigin) firstSegment() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
-	return o.first
+	return fmt.Sprintf("room-%d.ts", o.first)
 }

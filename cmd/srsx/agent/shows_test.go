@@ -467,6 +467,54 @@ func (r *room) get(address, link string) (status int, body string) {
 	return response.StatusCode, string(text)
 }
 
+// The origin goes on counting in the second show, and starts again in the third, which is shorter.
+func TestDASHViewerGetsNoEarlierShow(t *testing.T) {
+	t.Parallel()
+
+	for _, seed := range []int{0, 1, 2} { // a proxy, a cache with a hook, and an edge
+		t.Run(strconv.Itoa(seed), func(t *testing.T) {
+			t.Parallel()
+			r := openRoom(t, seed)
+
+			for r.show = 1; r.show <= 3; r.show++ {
+				if r.encoder == nil {
+					r.encoder = r.proxy.Publish(t, "room")
+				}
+
+				o := r.primary()
+				g := r.invite()
+				g.address = "192.0.2.1"
+				r.playDASH(g) // the origin still has the last manifest
+
+				o.write(r.show, r.show == 3)
+				waittest.Eventually(t, "the guest gets the show", func() bool { return r.playDASH(g) })
+
+				o.stop()
+				r.encoder.Stop()
+				r.encoder = nil
+				waittest.Eventually(t, "the show's end", func() bool { return !r.placement().Publishing })
+
+				late := r.invite()
+				late.address = "192.0.2.2"
+				r.playDASH(late)
+			}
+		})
+	}
+}
+
+// playDASH loads the manifest, and then tries all names. It reports whether the guest got the present show.
+func (r *room) playDASH(g *guest) (hasPresentShow bool) {
+	r.get(g.address, "/live/room.mpd?key="+g.key)
+
+	for n := range 6 {
+		for _, query := range []string{"", "?key=" + g.key} {
+			hasPresentShow = r.follow(g, fmt.Sprintf("/live/room/video-%d.m4s%s", n, query)) || hasPresentShow
+		}
+	}
+
+	return hasPresentShow
+}
+
 func TestGuardedChannelWithAnotherSourceIsANewShow(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})

@@ -73,6 +73,9 @@ func (c *Config) setDefaults() {
 	if c.Audience == nil {
 		c.Audience = func(lb.Stream) access.Audience { return access.Admitted }
 	}
+	if c.Visit == nil {
+		c.Visit = func(lb.Stream, lb.Origin) channelview.Visit { return channelview.Visit{} }
+	}
 	if c.Upstream == nil {
 		c.Upstream = c.Opener
 	}

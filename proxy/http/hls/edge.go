@@ -152,7 +152,11 @@ func (r *request) mustBypass(found lookup) bool {
 		return false
 	case found.err != nil:
 		return errors.Is(found.err, errUncacheable) || errors.Is(found.err, store.ErrTooLong)
-	case found.status != http.StatusOK, r.Header.Get("Range") == "":
+	case found.status != http.StatusOK:
+		return false
+	case r.resource.guess && r.IsGuarded() && !r.HasPlaylistOf(found.show): // it may be from just before the viewer's show
+		return true
+	case r.Field("Range") == "":
 		return false
 	default: // only upstream can resolve a range of a growing body
 		size := found.item.Size()

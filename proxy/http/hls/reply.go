@@ -10,6 +10,7 @@ import (
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/m3u8"
+	"srsx/proxy/media/mpd"
 	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
@@ -44,7 +45,7 @@ func (s *Server) newReply(in link.Input, response *http1.Response, from *lb.Orig
 	if sections != nil {
 		if of.IsOver {
 			media := parseSections(sections)
-			a.isOver = media.Target > 0 && !media.Ended
+			a.isOver = (media.Target > 0 && !media.Ended) || mpd.IsLive(sections[0].Text)
 		}
 
 		return a
@@ -89,7 +90,10 @@ func (s *Server) newPollReply(in link.Input, p *fetch.Poll) reply {
 func (r *request) checkReply(w *http1.Writer, a *reply) error {
 	err := r.checkShow(w, a.show)
 	if err == nil && a.isOver {
-		return r.CheckOnAir(a.show)
+		err = r.CheckOnAir(a.show)
+	}
+	if err == nil && link.IsManifest(r.URL.Path) && a.sections != nil && mpd.IsManifest(a.sections[0].Text) {
+		r.NoteUnlinked()
 	}
 
 	return err

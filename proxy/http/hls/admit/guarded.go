@@ -2,8 +2,6 @@ package admit
 
 import (
 	"net/url"
-	"path"
-	"strings"
 	"time"
 
 	"srsx/lb"
@@ -70,9 +68,6 @@ func (r *Viewer) mayUseSession() bool {
 func (r *Viewer) noteAdmitted() {
 	if !r.Session.Admitted.Load() && (r.IsPlaylist || !r.IsGuarded()) {
 		r.Session.Admitted.Store(true)
-	}
-	if strings.EqualFold(path.Ext(r.URL.Path), ".mpd") {
-		r.NoteUnlinked()
 	}
 }
 

@@ -39,7 +39,6 @@ type Session struct {
 	recovered atomic.Bool // the router has just chosen its origin
 
 	Substituted atomic.Bool // it has had a substitute for a playlist
-	HasManifest atomic.Bool // it has had one of DASH
 
 	// Viewers only.
 	LastContext atomic.Pointer[string] // the last hls_ctx that was removed from its segments' URIs

@@ -87,6 +87,11 @@ func (r *Viewer) checkNamedSegment(of show.Show) error {
 	return r.CheckOnAir(of)
 }
 
+// HasPlaylistOf reports whether a viewer in this session has got a playlist of a show.
+func (r *Viewer) HasPlaylistOf(of show.Show) bool {
+	return r.Session.Grants.Has(Grant{Show: of.ID, Kind: ToShow})
+}
+
 // CheckOnAir refuses the live playlist of a show that was over when the viewer came.
 func (r *Viewer) CheckOnAir(of show.Show) error {
 	if of.IsOver && r.IsGuarded() && (!r.isViewerOf(of) || r.isOlderEdge()) {

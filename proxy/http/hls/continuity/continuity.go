@@ -9,10 +9,8 @@ package continuity
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -337,8 +335,8 @@ func (t *Tracker) Missing(ctx context.Context, r Request, origin fingerprint.Ful
 		return nil
 	}
 	if v.Context && r.Context == "" {
-		// SRS answers a new viewer with a master that leads to a context, and takes any context.
-		uri := r.Path + "?" + link.JoinQuery(r.Query, link.ContextParam+"="+strings.ToLower(rand.Text()[:8]))
+		// SRS answers a new viewer with a master that leads to a context.
+		uri := r.Path + "?" + link.JoinQuery(r.Query, link.ContextParam+"="+link.NewContext())
 		text := "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1,AVERAGE-BANDWIDTH=1\n" + uri + "\n"
 		return []link.Section{{Text: []byte(text), Origin: origin}}
 	}

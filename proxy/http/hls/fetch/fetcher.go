@@ -28,7 +28,7 @@ import (
 	"srsx/proxy/transport/http1"
 )
 
-// Config configures a [Fetcher]. Streams, Client, Playlists and Store are required.
+// Config configures a [Fetcher]. Streams, Client, Playlists, Store and Visit are required.
 type Config struct {
 	Streams   *route.Streams
 	Client    *http1.Client
@@ -51,6 +51,7 @@ type Fetcher struct {
 
 	secrets     lru.Cache[Key, string]       // see originsession.go
 	leftovers   lru.Cache[Key, boundary]     // by playlist, origin and show or visit
+	manifests   lru.Cache[Key, manifests]    // by stream and origin
 	substitutes lru.Cache[Key, playlistLink] // see substituteKey
 
 	challenges  lru.Cache[Key, challenge] // by playlist
@@ -70,6 +71,7 @@ func New(config Config) *Fetcher {
 		Config: config, playlistLocator: newLocator(), fileLocator: newLocator(),
 		secrets: lru.New[Key, string](maxOriginSessions), substitutes: lru.New[Key, playlistLink](maxOriginSessions),
 		leftovers: lru.New[Key, boundary](maxLeftovers), challenges: lru.New[Key, challenge](maxChallenges),
+		manifests:     lru.New[Key, manifests](maxLeftovers),
 		longMemory:    semaphore.NewWeighted(maxLongMemory),
 		handoffMemory: semaphore.NewWeighted(min(maxHandoffMemory, debug.SetMemoryLimit(-1)/4)),
 	}

@@ -3,7 +3,6 @@ package fetch
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -19,11 +18,11 @@ import (
 	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/proxy/channel/channelview"
-	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/m3u8"
+	"srsx/proxy/media/mpd"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/srs"
 	"srsx/proxy/session/show"
@@ -98,18 +97,21 @@ func (b boundary) advance(media *m3u8.Media) boundary {
 	return boundary{playlistEnd: endAt(media, start), isFound: true}
 }
 
-// period is a show or a visit.
-type period interface {
-	// findStart returns more about its start, if a playlist tells.
-	findStart(ctx context.Context, media *m3u8.Media, known boundary) boundary
+// period is a show or a visit, in the playlist at one address.
+type period struct {
+	show.Show
+
+	visit   channelview.Visit // counts in place of the show, unless it is zero
+	fetcher *Fetcher
+	stream  lb.Stream
+	file    *url.URL
+	host    string
+	origin  lb.Origin // zero for this peer's own folder
 }
 
-// visitTime is how long an origin has had a visit at least.
-type visitTime time.Duration
-
-// findStart takes all segments for old ones, except the newest that fit into the time on air. They are no secret.
-func (onAir visitTime) findStart(_ context.Context, media *m3u8.Media, _ boundary) boundary {
-	listed := time.Duration(onAir) - 2*media.Target // the rest may be in the segment that is still open
+// startOfVisit takes all segments for old ones, except the newest that fit into the time on air. They are no secret.
+func (s *period) startOfVisit(media *m3u8.Media) boundary {
+	listed := s.visit.OnAir - 2*media.Target // the rest may be in the segment that is still open
 
 	for _, segment := range slices.Backward(media.Segments) {
 		listed -= segment.Duration()
@@ -121,24 +123,24 @@ func (onAir visitTime) findStart(_ context.Context, media *m3u8.Media, _ boundar
 	return boundary{isFound: true}
 }
 
-// showAt is a show in the playlist at one address.
-type showAt struct {
-	show.Show
-
-	fetcher *Fetcher
-	stream  lb.Stream
-	file    *url.URL
-	host    string
-	origin  lb.Origin // zero for this peer's own folder
+// isOwn is false for a file that only has a similar name or the same master, such as a recording or an advert.
+func (s *period) isOwn() bool {
+	return link.IsNamedAfter(s.stream, s.file.Path) && s.fetcher.Streams.Shows.Latest(s.stream).ID == s.ID
 }
 
-func (s showAt) findStart(ctx context.Context, media *m3u8.Media, known boundary) boundary {
-	isOwn := link.IsNamedAfter(s.stream, s.file.Path) && s.fetcher.Streams.Shows.Latest(s.stream).ID == s.ID
-	if media.Ended && !isOwn { // a recording or an advert, which only has a similar name or the same master
+// findStart returns more about the start, if a playlist tells.
+func (s *period) findStart(ctx context.Context, media *m3u8.Media, known boundary) boundary {
+	if s.visit.ID != 0 {
+		return s.startOfVisit(media)
+	}
+	if media.Ended && !s.isOwn() {
 		return boundary{isFound: true}
 	}
 
-	if before, isNoted := s.notedEnd(ctx); isOwn && isNoted {
+	var before playlistEnd
+
+	_, err := fmt.Sscan(s.note(ctx), &before.next, &before.last)
+	if err == nil {
 		isShorter := media.First == 0 && media.Next.Segment < before.next
 		if isShorter && time.Since(s.Began) > notingTime { // so the origin has started again
 			return boundary{isFound: true}
@@ -161,24 +163,29 @@ func (s showAt) findStart(ctx context.Context, media *m3u8.Media, known boundary
 	return known.advance(media)
 }
 
-// notedEnd returns where the playlist ended before the show, if the encoder's peer has seen that.
-func (s showAt) notedEnd(ctx context.Context) (end playlistEnd, isNoted bool) {
-	f := s.fetcher
-	_, err := fmt.Sscan(f.Streams.Shows.EndBefore(s.ID, s.origin.ID), &end.next, &end.last)
-	if err != nil || s.file.Path != namedPlaylist(s.stream).Path {
-		return end, false
+// note returns what the encoder's peer has seen at the address before the show, or "".
+func (s *period) note(ctx context.Context) string {
+	ext := path.Ext(s.file.Path)
+	if !s.isOwn() || s.file.Path != s.usualAddress(ext).Path {
+		return ""
 	}
 
-	// A guard at another kind of origin may answer 404 to this peer, and then does so now too.
-	_, isSRS := f.Streams.ProfileOf(s.origin).Kind.(srs.Kind)
+	ofHLS, ofDASH, _ := strings.Cut(s.fetcher.Streams.Shows.EndBefore(s.ID, s.origin.ID), ";")
+	note := map[string]string{link.NamedPlaylist: ofHLS, link.NamedManifest: ofDASH}[ext]
 
-	return end, end.next > 0 || isSRS || cmp.Or(f.PlaylistEnd(ctx, s.origin, s.stream, s.host), noPlaylist) != noPlaylist
+	// A guard at another kind of origin may answer 404 to this peer, and then does so now too.
+	_, isSRS := s.fetcher.Streams.ProfileOf(s.origin).Kind.(srs.Kind)
+	if note == noPlaylist && !isSRS && cmp.Or(s.look(ctx, ext), noPlaylist) == noPlaylist {
+		return ""
+	}
+
+	return note
 }
 
 const noPlaylist = "0 0"
 
-func namedPlaylist(stream lb.Stream) *url.URL {
-	file, _ := link.ParseURI("/" + stream.App + "/" + stream.Name + link.NamedPlaylist)
+func (s *period) usualAddress(ext string) *url.URL {
+	file, _ := link.ParseURI("/" + s.stream.App + "/" + s.stream.Name + ext)
 
 	return cmp.Or(file, &url.URL{})
 }
@@ -192,16 +199,26 @@ func (f *Fetcher) PlaylistEnd(ctx context.Context, origin lb.Origin, stream lb.S
 	ctx, cancel := context.WithTimeout(ctx, arrivalTimeout)
 	defer cancel()
 
-	stream.VHost = cmp.Or(f.Streams.VHosts.Unlisted(host, ""), stream.VHost)
-	out := f.Client.Pull(stream, namedPlaylist(stream), link.ContextParam+"="+strings.ToLower(rand.Text()[:8]), "")
+	next := period{fetcher: f, stream: stream, host: host, origin: origin}
 
-	text, err := f.readerLike(out, origin).readPlaylist(ctx, arrivalTimeout)
-	if errors.Is(err, http1.StatusError(http.StatusNotFound)) {
-		return noPlaylist
-	}
+	return strings.TrimSuffix(next.look(ctx, link.NamedPlaylist)+";"+next.look(ctx, link.NamedManifest), ";")
+}
 
+// look returns a note of the playlist or the manifest at the usual address, or "" if the origin does not tell.
+func (s *period) look(ctx context.Context, ext string) string {
+	f := s.fetcher
+	vhost := lb.Stream{VHost: cmp.Or(f.Streams.VHosts.Unlisted(s.host, ""), s.stream.VHost)}
+	out := f.Client.Pull(vhost, s.usualAddress(ext), link.ContextParam+"="+link.NewContext(), "")
+
+	text, err := f.readerLike(out, s.origin).readPlaylist(ctx, arrivalTimeout)
 	media := m3u8.Parse(string(text))
-	if err != nil || len(media.Segments) == 0 || media.Target == 0 {
+
+	switch {
+	case errors.Is(err, http1.StatusError(http.StatusNotFound)):
+		return noPlaylist
+	case err == nil && mpd.IsManifest(text):
+		return publicationOf(mpd.Parse(text))
+	case err != nil || len(media.Segments) == 0 || media.Target == 0:
 		return ""
 	}
 
@@ -210,41 +227,43 @@ func (f *Fetcher) PlaylistEnd(ctx context.Context, origin lb.Origin, stream lb.S
 	return fmt.Sprint(end.next, end.last)
 }
 
-// hasLeftovers reports whether this peer has to look for earlier shows. An upstream peer that names the show has done so.
-func (s showAt) hasLeftovers() bool {
-	if s.Began.IsZero() || s.fetcher.Streams.ProfileOf(s.origin).DropsPlaylists {
+// hasLeftovers reports whether this peer has to look for old segments. An upstream peer that names the show has done so.
+func (s *period) hasLeftovers() bool {
+	if (s.Began.IsZero() && s.visit.ID == 0) || s.fetcher.Streams.ProfileOf(s.origin).DropsPlaylists {
 		return false
 	}
 
-	return s.fetcher.mayHaveLeftovers(s.key())
-}
-
-func (s showAt) key() Key {
-	return Digest(string(s.ID), string(s.origin.ID), s.fetcher.Streams.VHosts.Unlisted(s.host, ""), s.file.Path)
-}
-
-func (f *Fetcher) mayHaveLeftovers(key Key) bool {
-	known, _ := f.leftovers.Get(key)
+	known, _ := s.fetcher.leftovers.Get(s.key())
 
 	return known != boundary{isFound: true}
 }
 
-// cutLeftovers returns a playlist without its old segments, or nil if it has no others.
-func (f *Fetcher) cutLeftovers(ctx context.Context, text []byte, key Key, of period) []byte {
+func (s *period) key() Key {
+	vhost := s.fetcher.Streams.VHosts.Unlisted(s.host, "")
+
+	return Digest(string(s.ID), strconv.FormatInt(s.visit.ID, 10), string(s.origin.ID), vhost, s.file.Path)
+}
+
+// cut returns a playlist without its old segments, or nil if it has no others.
+func (s *period) cut(ctx context.Context, text []byte) []byte {
+	if !s.hasLeftovers() {
+		return text
+	}
+
 	media := m3u8.Parse(string(text))
 	if len(media.Segments) == 0 || media.Target == 0 { // such as a master playlist
 		return text
 	}
 
-	known, _ := f.leftovers.Get(key)
+	known, _ := s.fetcher.leftovers.Get(s.key())
 	if !known.isFound {
-		known = of.findStart(ctx, &media, known)
+		known = s.findStart(ctx, &media, known)
 	}
 	if known.isFound && known.isBehind(&media) {
 		known = boundary{isFound: true}
 	}
 
-	f.leftovers.Add(key, known)
+	s.fetcher.leftovers.Add(s.key(), known)
 
 	switch {
 	case !known.isFound:
@@ -258,17 +277,14 @@ func (f *Fetcher) cutLeftovers(ctx context.Context, text []byte, key Key, of per
 
 // withinShow returns the part of the playlist at an address that is of the reader's show, or nil.
 func (r *reader) withinShow(ctx context.Context, text []byte, file *url.URL) []byte {
-	of := showAt{Show: r.fetcher.Streams.Shows.Find(r.Tracked.Show), fetcher: r.fetcher, stream: r.Tracked.Stream, file: file, host: r.Host, origin: r.origin}
-	if !of.hasLeftovers() {
-		return text
-	}
+	of := period{Show: r.fetcher.Streams.Shows.Find(r.Tracked.Show), fetcher: r.fetcher, stream: r.Tracked.Stream, file: file, host: r.Host, origin: r.origin}
 
-	return r.fetcher.cutLeftovers(ctx, text, of.key(), of)
+	return of.cut(ctx, text)
 }
 
 // ReadStatic returns that part of a playlist in this peer's own folder. It waits for a segment as a poll does.
 func (f *Fetcher) ReadStatic(ctx context.Context, files fs.FS, name string, stream lb.Stream, of show.Show) ([]byte, error) {
-	own := reader{Source: admit.Source{Tracked: continuity.Request{Stream: stream, Show: of.ID}}, fetcher: f}
+	own := period{Show: of, fetcher: f, stream: stream, file: &url.URL{Path: "/" + name}}
 
 	for began := time.Now(); ; {
 		whole, err := fs.ReadFile(files, name)
@@ -276,7 +292,7 @@ func (f *Fetcher) ReadStatic(ctx context.Context, files fs.FS, name string, stre
 			return nil, route.ErrNoSegment
 		}
 
-		if text := own.withinShow(ctx, whole, &url.URL{Path: "/" + name}); text != nil {
+		if text := own.cut(ctx, whole); text != nil {
 			return text, nil
 		}
 
@@ -291,34 +307,24 @@ func patienceFor(playlist []byte) time.Duration {
 	return min(max(3*m3u8.Parse(string(playlist)).Target, minFirstSegmentWait), maxFirstSegmentWait)
 }
 
-// visitAt returns the visit of the poll's stream, which is zero for any but a channel on demand.
-func (p *Poll) visitAt(origin lb.Origin) channelview.Visit {
-	if p.Fetcher.Visit == nil {
-		return channelview.Visit{}
-	}
-
-	return p.Fetcher.Visit(p.Via.Key.Stream, origin)
-}
-
 // hideLeftovers cuts earlier visits and shows from the response. A playlist that has nothing else becomes a 404, and
 // patience is how long to wait for more. A substitute has no earlier shows any more.
 func (p *Poll) hideLeftovers(ctx context.Context, isSubstitute bool) (patience time.Duration, err error) {
-	f := p.Fetcher
 	response := p.Response
-	of := showAt{Show: p.Show, fetcher: f, stream: p.Tracked.Stream, file: p.File, host: p.out.Host, origin: p.Origin}
-	hasShows := !isSubstitute && of.hasLeftovers()
 
-	var visitKey Key
-	visit := p.visitAt(p.Origin)
-	if visit.ID != 0 {
-		visitKey = Digest(p.Tracked.Playlist, strconv.FormatInt(visit.ID, 10), string(p.Origin.ID))
+	of := period{fetcher: p.Fetcher, stream: p.Tracked.Stream, file: p.File, host: p.out.Host, origin: p.Origin}
+	if !isSubstitute {
+		of.Show = p.Show
 	}
-	if visit.ID != 0 && response.Status == http.StatusNotFound {
-		f.leftovers.ContainsOrAdd(visitKey, boundary{isFound: true})
+	if visit := p.Fetcher.Visit(of.stream, p.Origin); of.ID == "" || (of.IsOver && visit.OnAir == 0) { // else it is that show
+		of.visit = visit
+	}
+	if of.visit.ID != 0 && response.Status == http.StatusNotFound {
+		p.Fetcher.leftovers.ContainsOrAdd(of.key(), boundary{isFound: true})
 	}
 
-	hasVisits := visit.ID != 0 && f.mayHaveLeftovers(visitKey)
-	if response.Status != http.StatusOK || p.out.Method == http.MethodHead || (!hasShows && !hasVisits) {
+	isManifest := p.isGuardedManifest()
+	if response.Status != http.StatusOK || p.out.Method == http.MethodHead || (!isManifest && !of.hasLeftovers()) {
 		return 0, nil
 	}
 
@@ -327,15 +333,12 @@ func (p *Poll) hideLeftovers(ctx context.Context, isSubstitute bool) (patience t
 		return 0, err
 	}
 
-	text := whole
-	if hasShows {
-		text = f.cutLeftovers(ctx, text, of.key(), of)
-	}
-	if text == nil {
+	text := of.cut(ctx, whole)
+	if isManifest && !of.takeManifest(ctx, whole) {
+		text = nil
+		patience = maxFirstSegmentWait
+	} else if text == nil && of.visit.ID == 0 {
 		patience = patienceFor(whole)
-	}
-	if hasVisits {
-		text = f.cutLeftovers(ctx, text, visitKey, visitTime(visit.OnAir))
 	}
 
 	response.SetBody(text)

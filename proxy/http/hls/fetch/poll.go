@@ -7,8 +7,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"path"
-	"strings"
 	"time"
 
 	"srsx/lb"
@@ -142,7 +140,7 @@ func (p *Poll) send(ctx context.Context) (isSubstitute bool, err error) {
 	if p.Fetcher.hasFallback(&p.Tracked, p.Via) {
 		p.out.Timeout = firstPlaylistTimeout
 	}
-	if p.visitAt(p.Via.Origin()).ID != 0 { // the viewer's own copy may be from an earlier visit
+	if p.isGuardedManifest() || p.Fetcher.Visit(p.Tracked.Stream, p.Via.Origin()).ID != 0 { // the viewer's own copy may be a leftover
 		p.out.Header.Del("If-Modified-Since", "If-None-Match")
 	}
 
@@ -253,9 +251,7 @@ func (p *Poll) finish(ctx context.Context, text []byte) {
 
 	own := link.Section{Text: text, Origin: route.FingerprintOf(p.Origin)}
 	if p.Rest != nil || !m3u8.IsPlaylist(text) {
-		p.Via.HasManifest.CompareAndSwap(false, strings.EqualFold(path.Ext(p.File.Path), ".mpd"))
 		p.Sections = []link.Section{own}
-
 		return
 	}
 

@@ -18,6 +18,7 @@ import (
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
+	"srsx/proxy/media/mpd"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/session/identify"
@@ -90,14 +91,19 @@ func (r *Request) checkSegment(status int, asked lb.Origin) error {
 		return nil
 	}
 
-	// Without its own link, a file of a show needs a playlist that lists it. The manifests of DASH list no names.
-	latest := r.Fetcher.Streams.LatestShow(r.ShowRef)
-	isOfDASH := r.Via.HasManifest.Load() && link.KindOf(r.File.Path) == link.Segment && path.Ext(r.File.Path) != ".key"
+	// Without its own link, a file of a show needs a playlist or a manifest that lists it.
+	f := r.Fetcher
+	latest := f.Streams.LatestShow(r.ShowRef)
+	name := path.Base(identify.RawPath(r.File))
+	isInManifest := func(m *mpd.Manifest) bool {
+		return m.Lists(name, latest.Began) || m.Lists(path.Base(r.File.Path), latest.Began)
+	}
 	isListed := func(in admit.Source) bool {
-		return in.Tracked.Show == latest.ID && r.Fetcher.Playlists.Lists(in.Tracked, route.FingerprintOf(asked), path.Base(identify.RawPath(r.File)))
+		return in.Tracked.Show == latest.ID && f.Playlists.Lists(in.Tracked, route.FingerprintOf(asked), name)
 	}
 
-	if latest == (show.Show{}) || isOfDASH || slices.ContainsFunc(r.Via.Sources.All(), isListed) {
+	if latest == (show.Show{}) || slices.ContainsFunc(r.Via.Sources.All(), isListed) ||
+		slices.ContainsFunc(f.manifestsOf(r.Via.Key.Stream, asked, latest.ID), isInManifest) {
 		return nil
 	}
 

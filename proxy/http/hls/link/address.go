@@ -15,6 +15,7 @@ import (
 // its own name, and shares the cache with those that came there directly.
 const (
 	NamedPlaylist  = ".m3u8"
+	NamedManifest  = ".mpd"
 	FolderPlaylist = "/" + mediamtx.EntryPlaylist
 
 	// OtherAddressField marks a response whose playlist is at the other address. An edge gets it from

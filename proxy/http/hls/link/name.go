@@ -37,6 +37,9 @@ func KindOf(file string) Kind {
 	}
 }
 
+// IsManifest reports whether a file is a playlist of DASH.
+func IsManifest(file string) bool { return strings.EqualFold(path.Ext(file), NamedManifest) }
+
 // MayBeRecording reports whether a file is of a format that origins record in.
 func MayBeRecording(file string) bool {
 	ext := path.Ext(file)

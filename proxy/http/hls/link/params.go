@@ -1,6 +1,7 @@
 package link
 
 import (
+	"crypto/rand"
 	"net/url"
 	"slices"
 	"strconv"
@@ -110,6 +111,9 @@ func WithReload(query string, at *m3u8.Position) string {
 	}
 	return query
 }
+
+// NewContext returns a value for [ContextParam]. SRS takes any.
+func NewContext() string { return strings.ToLower(rand.Text()[:8]) }
 
 // HasHint reports whether a query has a hint, valid or not.
 func HasHint(query string) bool { return strings.Contains("&"+query, "&"+HintParam+"=") }

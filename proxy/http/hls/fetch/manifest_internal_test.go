@@ -1,0 +1,84 @@
+package fetch
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/http/hls/route"
+	"srsx/proxy/media/mpd"
+	"srsx/proxy/session/show"
+)
+
+// manifestOf returns a manifest that starts with the fake clock.
+func manifestOf(set string) []byte {
+	return []byte(`<MPD type="dynamic" availabilityStartTime="2000-01-01T00:00:00Z"><Period start="PT0S"><AdaptationSet>` +
+		set + `</AdaptationSet></Period></MPD>`)
+}
+
+func TestManifestListsOnlyItsOwnFiles(t *testing.T) {
+	for name, c := range map[string]struct{ set, listed, unlisted string }{
+		"SRS": {
+			`<Representation id="video"><SegmentTemplate initialization="$RepresentationID$-init.mp4" startNumber="7"
+			media="$RepresentationID$-$Number$.m4s"><SegmentTimeline><S t="14" d="2"/><S d="2"/></SegmentTimeline></SegmentTemplate></Representation>`,
+			"video-init.mp4 video-7.m4s video-8.m4s", "video-6.m4s video-9.m4s audio-7.m4s video-7.ts video-.m4s",
+		},
+		"nginx": {
+			`<Representation><SegmentTemplate media="cam-$Time$.m4v?token=a/b" timescale="1000">
+			<SegmentTimeline><S t="4000" d="2000" r="1"/><S d="1500"/></SegmentTimeline></SegmentTemplate></Representation>`,
+			"cam-4000.m4v cam-6000.m4v cam-8000.m4v", "cam-2000.m4v cam-5000.m4v cam-9500.m4v",
+		},
+		"by the clock, for a show from 10 s on": {
+			`<SegmentTemplate media="chunk$RepresentationID$-$Number%05d$.m4s" duration="2"/><Representation id="0"/>`,
+			"chunk0-00006.m4s chunk0-00011.m4s", "chunk0-00005.m4s chunk0-00012.m4s chunk0-9223372036854775807.m4s",
+		},
+		"a list": {
+			`<Representation><SegmentList><Initialization sourceURL="a/i.mp4"/><SegmentURL media="a/b.m4s"/></SegmentList></Representation>`,
+			"i.mp4 b.m4s", "c.m4s",
+		},
+		"malformed": {`<BaseURL>a.m4s</BaseURL><Representation>`, "", "a.m4s"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now().Add(10 * time.Second)
+			time.Sleep(21 * time.Second)
+
+			m := mpd.Parse(manifestOf(c.set))
+			for _, file := range strings.Fields(c.listed + " " + c.unlisted) {
+				if got := m.Lists(file, began); got != strings.Contains(c.listed, file) {
+					t.Errorf("%s: %s is listed: %v", name, file, got)
+				}
+			}
+		})
+	}
+}
+
+func TestManifestWithoutANoteMustChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := New(Config{Streams: &route.Streams{}})
+		defer f.Close()
+
+		of := period{Show: show.Show{ID: "a.1", Began: time.Now()}, fetcher: f, stream: lb.Stream{App: "live", Name: "s"}, file: &url.URL{Path: "/dash/s.mpd"}}
+		look := func(segments int) bool {
+			const set = `<SegmentTemplate media="$Number$.m4s"><SegmentTimeline><S d="2" r="%d"/></SegmentTimeline></SegmentTemplate>`
+
+			return of.takeManifest(t.Context(), manifestOf(fmt.Sprintf(set, segments-1)))
+		}
+
+		if look(1) || look(2) {
+			t.Error("the closing segment of the last show starts this one")
+		}
+
+		time.Sleep(2 * closingTime)
+
+		if look(2) || look(2) {
+			t.Error("a manifest that stands still is of this show")
+		}
+		if !look(3) || !look(3) {
+			t.Error("a manifest that has grown is of an earlier show")
+		}
+	})
+}
