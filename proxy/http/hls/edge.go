@@ -213,7 +213,7 @@ func (r *request) needsOwnLink(found lookup) bool {
 		return false
 	}
 
-	return link.Query(found.input.Query).Has(link.ContextParam) && link.IsOwnFile(r.Stream, r.URL.Path) && !r.Params.Has(link.HintParam) &&
+	return link.Params(found.input.Query).Has(link.ContextParam) && link.IsOwnFile(r.Stream, r.URL.Path) && !r.Params.Has(link.HintParam) &&
 		r.Field(hop.Header) == ""
 }
 

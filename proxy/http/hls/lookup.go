@@ -133,7 +133,7 @@ func (r *request) getShared() lookup {
 	return r.get(res.key+link.Separator+res.viewerQuery+link.Separator+r.Client.Addr().String(), res.fill)
 }
 
-func (r *request) get(key string, fill store.Fetch[any]) lookup {
+func (r *request) get(key string, fill store.Fetch) lookup {
 	item, hit := r.server.store.Cache.Get(r.Context(), key, fill)
 	meta, err := item.Wait(r.Context())
 

@@ -40,30 +40,23 @@ func (r *request) relayOrKeptSegment(w *http1.Writer) error {
 		return r.sendWithoutSession(w, kept, err)
 	}
 
-	query := r.withContext(link.QueryForOrigin(r.URL.RawQuery))
-	if kept != nil && (r.replacesOrigin(kept) || r.hasDownloaded(kept, query)) {
+	if kept != nil && ((kept.IsOrphan() && kept.MayStandIn(r)) || kept.Answers(r.Request)) {
 		err = r.sendKept(w, kept, errNotStored)
 		if !errors.Is(err, errNotStored) {
 			return err
 		}
 	}
 
-	own := r.ownRequest(query)
+	own := r.ownRequest(r.withContext(link.QueryForOrigin(r.URL.RawQuery)))
 
 	return r.relaySegment(w, &own, kept)
 }
 
 var errNotStored = errors.New("the store has no body for the file")
 
-func (r *request) replacesOrigin(kept *store.File) bool { return kept.IsOrphan() && kept.MayStandIn(r) }
-
 // isGone reports whether the store may answer a request that the origin has failed. kept may be nil.
 func (r *request) isGone(kept *store.File) bool {
 	return kept != nil && kept.MayStandIn(r) && kept.IsGone(r.Context())
-}
-
-func (r *request) hasDownloaded(kept *store.File, query string) bool {
-	return !kept.IsTaken() && kept.Answers(r.Context(), r.server.config.Client.Forward(r.Request, query))
 }
 
 // relaySegment asks the origin for this viewer alone. kept may be nil.

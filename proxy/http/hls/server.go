@@ -94,9 +94,6 @@ func (s *Server) Close() {
 	s.store.Close()
 }
 
-// Playlists returns the tracker that renumbers playlists when their streams move.
-func (s *Server) Playlists() *continuity.Tracker { return s.playlists }
-
 // Origins returns the reader of the origins' playlists.
 func (s *Server) Origins() show.Origins { return s.fetcher }
 
@@ -110,7 +107,7 @@ func (s *Server) Pulls() []edge.PullInfo {
 		return nil
 	}
 
-	sizes := store.Costs(s.store.Cache, streamOf)
+	sizes := s.store.Cache.Costs(streamOf)
 	for i, pull := range pulls {
 		pulls[i].Buffer = sizes[pull.Stream]
 	}

@@ -5,7 +5,6 @@ package admit
 import (
 	"context"
 	"errors"
-	"hash/maphash"
 	"time"
 
 	"srsx/lb"
@@ -35,7 +34,6 @@ type Gate struct {
 	// Set by Start.
 	Viewers *Table
 	Pulls   *Table // one for each stream: at an edge, and for renditions at a proxy
-	seed    maphash.Seed
 }
 
 // Handoffs joins the segments of two origins.
@@ -48,7 +46,6 @@ type Handoffs interface {
 func (g *Gate) Start(hold time.Duration) {
 	g.Viewers = newTable(hold)
 	g.Pulls = newTable(hold)
-	g.seed = maphash.MakeSeed()
 
 	g.watch(g.Pulls)
 	if !g.Streams.IsEdge { // the viewers of an edge have no origin
@@ -83,14 +80,6 @@ func (g *Gate) RequestOf(file route.File) proxy.Request {
 	play := viewer.PlayRequest(file.Stream)
 	play.Admitted = file.Hint.Fresh && !file.IsPlaylist
 	return play
-}
-
-// Mark hashes a text for [Marks]. The empty text gives zero.
-func (g *Gate) Mark(text string) uint64 {
-	if text == "" {
-		return 0
-	}
-	return maphash.String(g.seed, text)
 }
 
 // HasViewers reports whether any viewer has a session.

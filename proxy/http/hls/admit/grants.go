@@ -33,10 +33,11 @@ const (
 	ByOrigin                    // the origin has sent a playlist to this user agent
 )
 
+var seed = maphash.MakeSeed() //nolint:gochecknoglobals // a constant
+
 // GrantSet holds the hashes of a session's grants. It is safe for concurrent use.
 type GrantSet struct {
-	mu    sync.Mutex // guards the rest
-	seed  maphash.Seed
+	mu    sync.Mutex       // guards the rest
 	known map[uint64]int64 // when each was last added, in Unix milliseconds
 }
 
@@ -48,11 +49,7 @@ func (g *GrantSet) addedAt(key Grant) time.Time {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	if g.known == nil {
-		return time.Time{}
-	}
-
-	at, ok := g.known[maphash.Comparable(g.seed, key)]
+	at, ok := g.known[maphash.Comparable(seed, key)]
 	if !ok {
 		return time.Time{}
 	}
@@ -66,8 +63,7 @@ func (g *GrantSet) Add(key Grant) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.known == nil || len(g.known) >= maxGrants {
-		g.seed = maphash.MakeSeed()
 		g.known = make(map[uint64]int64)
 	}
-	g.known[maphash.Comparable(g.seed, key)] = time.Now().UnixMilli()
+	g.known[maphash.Comparable(seed, key)] = time.Now().UnixMilli()
 }

@@ -69,11 +69,9 @@ func (v Visitor) likeness(s *Session) int {
 
 // choose returns the session in a list that fits best, the earlier of equals. nil means that the visitor
 // needs a new one.
-func (v Visitor) choose(first *Session) (best *Session) {
+func (v Visitor) choose(list []*Session) (best *Session) {
 	bestFit := 0
-	count := 0
-	for s := first; s != nil; s = s.next {
-		count++
+	for _, s := range list {
 		fit := v.fit(s)
 		if fit > bestFit {
 			best = s
@@ -81,8 +79,8 @@ func (v Visitor) choose(first *Session) (best *Session) {
 		}
 	}
 
-	if best == nil && count >= maxViewersPerAddress {
-		return Visitor{Marks: v.Marks}.choose(first)
+	if best == nil && len(list) >= maxViewersPerAddress {
+		return Visitor{Marks: v.Marks}.choose(list)
 	}
 	return best
 }

@@ -34,7 +34,7 @@ func (g *Gate) SourceOf(listedBy lb.Stream, file *url.URL) lb.Stream {
 	if g.Streams.IsPublished(own) {
 		return own
 	}
-	if pull := g.Pulls.find(own); pull != nil && pull.Published.Load() {
+	if pull := g.Pulls.find(SessionKey{Stream: own}); pull != nil && pull.Published.Load() {
 		return own // its encoder may be about to return
 	}
 	return listedBy
@@ -43,7 +43,7 @@ func (g *Gate) SourceOf(listedBy lb.Stream, file *url.URL) lb.Stream {
 // EnterPull joins or opens the shared upstream session of a stream. The limits of client apply if the
 // stream is new here. The caller must leave the session.
 func (g *Gate) EnterPull(ctx context.Context, stream lb.Stream, client netip.AddrPort) (*Session, error) {
-	return g.Pulls.enter(ctx, SessionKey{Stream: stream}, g.IsUsable, func(ctx context.Context) (proxy.Session, error) {
+	return g.Pulls.enter(ctx, SessionKey{Stream: stream}, Visitor{}, g.IsUsable, func(ctx context.Context, _ *proxy.Slot) (proxy.Session, error) {
 		return g.Upstream.Open(ctx, proxy.Request{
 			Stream: stream, Protocol: lb.HTTP, Kind: "pull", Client: client, Admitted: true, Movable: true, Primary: true,
 		})

@@ -57,7 +57,6 @@ type Session struct {
 	requests int           // running
 	lastUsed time.Duration // since started
 	marks    Marks
-	next     *Session // at the same address
 }
 
 // idleLocked returns the time since the last request ended. The caller holds Table.mu.

@@ -1,9 +1,12 @@
 package admit
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -27,7 +30,7 @@ type Table struct {
 	onOpen  func(*Session) // may be nil
 
 	mu   sync.Mutex
-	open map[SessionKey]*Session // guarded by mu; the one that has loaded a playlist last
+	open map[SessionKey][]*Session // guarded by mu; first the one that has loaded a playlist last
 }
 
 // SessionKey names the sessions of one address and stream.
@@ -37,27 +40,20 @@ type SessionKey struct {
 }
 
 func newTable(minHold time.Duration) *Table {
-	return &Table{minHold: minHold, open: make(map[SessionKey]*Session)}
-}
-
-// enter is EnterAs for a request that takes any session of its key.
-func (t *Table) enter(ctx context.Context, key SessionKey, usable func(*Session) bool,
-	open func(context.Context) (proxy.Session, error),
-) (*Session, error) {
-	return t.EnterAs(ctx, key, Visitor{}, usable, func(ctx context.Context, _ *proxy.Slot) (proxy.Session, error) { return open(ctx) })
+	return &Table{minHold: minHold, open: make(map[SessionKey][]*Session)}
 }
 
 // Opener opens a session that takes slot within the limits.
 type Opener func(ctx context.Context, slot *proxy.Slot) (proxy.Session, error)
 
-// EnterAs starts a request; the caller must leave unless it fails. It opens a session if there is
+// enter starts a request; the caller must leave unless it fails. It opens a session if there is
 // no usable one, and concurrent requests share the result. The session outlives ctx.
-func (t *Table) EnterAs(ctx context.Context, key SessionKey, v Visitor, usable func(*Session) bool, open Opener) (*Session, error) {
+func (t *Table) enter(ctx context.Context, key SessionKey, v Visitor, usable func(*Session) bool, open Opener) (*Session, error) {
 	for {
 		s, isNew := t.join(key, v)
 		if isNew {
 			err := t.start(ctx, s, open)
-			if v.MayOpen && errors.Is(err, proxy.ErrShutdown) && t.has(key) {
+			if v.MayOpen && errors.Is(err, proxy.ErrShutdown) && t.find(key) != nil {
 				v.MayOpen = false // it may be a current viewer, which a peer serves while it shuts down
 				continue
 			}
@@ -90,16 +86,14 @@ func (t *Table) join(key SessionKey, v Visitor) (s *Session, isNew bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	first := t.open[key]
-	s = v.choose(first)
+	list := t.open[key]
+	s = v.choose(list)
 	isNew = s == nil
-	switch {
-	case isNew:
-		s = t.newSession(key, v.Marks, first)
-		t.linkLocked(s)
-	case v.IsPlaylist && s != first:
-		t.unlinkLocked(s)
-		t.linkLocked(s)
+	if isNew {
+		s = t.newSession(key, v.Marks, list)
+	}
+	if isNew || (v.IsPlaylist && s != list[0]) {
+		t.open[key] = slices.Insert(without(list, s), 0, s)
 	}
 
 	if v.MayOpen && s.marks.Playback == 0 {
@@ -110,58 +104,37 @@ func (t *Table) join(key SessionKey, v Visitor) (s *Session, isNew bool) {
 	return s, isNew
 }
 
-// newSession returns a session that is not opened yet. neighbor is one with the same key, or nil.
-func (t *Table) newSession(key SessionKey, m Marks, neighbor *Session) *Session {
-	s := &Session{Key: key, marks: m, opened: make(chan struct{}), started: time.Now()}
+// newSession returns a session that is not opened yet. neighbors have the same key.
+func (t *Table) newSession(key SessionKey, m Marks, neighbors []*Session) *Session {
+	s := &Session{Key: key, marks: m, opened: make(chan struct{}), started: time.Now(), slot: new(proxy.Slot)}
 	s.hold.Store(int64(t.minHold))
 	if !key.Client.IsValid() {
 		s.WrongGuesses = rate.NewLimiter(maxWrongGuesses, maxWrongGuesses)
 	}
-	if neighbor == nil {
-		s.slot = new(proxy.Slot)
-		return s
-	}
 
-	s.slot = neighbor.slot
-	// Else the new session would look for its playlist at the origin that the stream has left.
-	s.Former.Store(neighbor.Former.Load())
-	s.Published.Store(neighbor.Published.Load())
+	if len(neighbors) > 0 {
+		s.slot = neighbors[0].slot
+		// Else the new session would look for its playlist at the origin that the stream has left.
+		s.Former.Store(neighbors[0].Former.Load())
+		s.Published.Store(neighbors[0].Published.Load())
+	}
 	return s
 }
 
-// linkLocked makes a session the first of its list.
-func (t *Table) linkLocked(s *Session) {
-	s.next = t.open[s.Key]
-	t.open[s.Key] = s
+func without(list []*Session, s *Session) []*Session {
+	return slices.DeleteFunc(list, func(other *Session) bool { return other == s })
 }
 
-// unlinkLocked takes a session out of its list, and reports whether it was there.
-func (t *Table) unlinkLocked(s *Session) (found bool) {
-	var previous *Session
-	for at := t.open[s.Key]; at != s; at = at.next {
-		if at == nil {
-			return false
-		}
-		previous = at
-	}
+// removeLocked takes a session out of its list, and reports whether it was there.
+func (t *Table) removeLocked(s *Session) (found bool) {
+	list := t.open[s.Key]
+	t.open[s.Key] = without(list, s)
+	found = len(t.open[s.Key]) < len(list)
 
-	switch {
-	case previous != nil:
-		previous.next = s.next
-	case s.next != nil:
-		t.open[s.Key] = s.next
-	default:
+	if len(t.open[s.Key]) == 0 {
 		delete(t.open, s.Key)
 	}
-
-	s.next = nil
-	return true
-}
-
-func (t *Table) has(key SessionKey) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.open[key] != nil
+	return found
 }
 
 // GrantedAt returns when any session of a key has last got a grant, or zero.
@@ -169,7 +142,7 @@ func (t *Table) GrantedAt(key SessionKey, g Grant) (last time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	for s := t.open[key]; s != nil; s = s.next {
+	for _, s := range t.open[key] {
 		at := s.Grants.addedAt(g)
 		if !s.hasEnded() && at.After(last) {
 			last = at
@@ -214,15 +187,10 @@ func (t *Table) CountViewer(viewer *Session) {
 		return
 	}
 
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	pull := t.open[SessionKey{Stream: viewer.Key.Stream}]
-	if pull == nil || viewer.counted.Load() {
-		return
+	pull := t.find(SessionKey{Stream: viewer.Key.Stream})
+	if pull != nil && !viewer.counted.Swap(true) {
+		pull.joined.Add(1)
 	}
-
-	viewer.counted.Store(true)
-	pull.joined.Add(1)
 }
 
 // End ends a session early. Only the first reason counts.
@@ -236,15 +204,15 @@ func (t *Table) End(s *Session, reason error) {
 func (t *Table) remove(s *Session) (removed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.unlinkLocked(s)
+	return t.removeLocked(s)
 }
 
 // sweep finishes the sessions that have expired, or that the router has ended.
 func (t *Table) sweep(now time.Time) {
 	var over []*Session
 	t.mu.Lock()
-	for _, first := range t.open {
-		for s := first; s != nil; s = s.next {
+	for _, list := range t.open {
+		for _, s := range list {
 			hasExpired := s.idleLocked(now) > time.Duration(s.hold.Load())
 			if hasExpired || s.hasEnded() {
 				over = append(over, s)
@@ -253,7 +221,7 @@ func (t *Table) sweep(now time.Time) {
 	}
 
 	for _, s := range over {
-		t.unlinkLocked(s)
+		t.removeLocked(s)
 	}
 
 	t.mu.Unlock()
@@ -262,23 +230,17 @@ func (t *Table) sweep(now time.Time) {
 	}
 }
 
-// find returns the pull of a stream, or nil.
-func (t *Table) find(stream lb.Stream) *Session {
+// find returns the first session of a key, or nil.
+func (t *Table) find(key SessionKey) *Session {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.open[SessionKey{Stream: stream}]
+	return cmp.Or(t.open[key]...)
 }
 
 func (t *Table) all() []*Session {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	all := make([]*Session, 0, len(t.open))
-	for _, first := range t.open {
-		for s := first; s != nil; s = s.next {
-			all = append(all, s)
-		}
-	}
-	return all
+	return slices.Concat(slices.Collect(maps.Values(t.open))...)
 }
 
 // close ends all sessions. No request may be running.

@@ -47,7 +47,7 @@ type fakeOpener struct {
 	slow time.Duration
 }
 
-func (o *fakeOpener) open(ctx context.Context) (proxy.Session, error) {
+func (o *fakeOpener) open(ctx context.Context, _ *proxy.Slot) (proxy.Session, error) {
 	time.Sleep(o.slow)
 	if o.err != nil {
 		return nil, o.err
@@ -83,7 +83,7 @@ func newSweptTable(t *testing.T) (*Table, *fakeOpener) {
 // visit makes one request of some duration.
 func visit(t *testing.T, v *Table, o *fakeOpener, takes time.Duration) {
 	t.Helper()
-	w, err := v.enter(t.Context(), anyKey, alwaysUsable, o.open)
+	w, err := v.enter(t.Context(), anyKey, Visitor{}, alwaysUsable, o.open)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +99,7 @@ func TestSessionLastsForItsHoldTimeAfterTheLastRequest(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			v, o := newSweptTable(t)
-			w, err := v.enter(t.Context(), anyKey, alwaysUsable, o.open)
+			w, err := v.enter(t.Context(), anyKey, Visitor{}, alwaysUsable, o.open)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -162,7 +162,7 @@ func TestRefusedOpeningIsSharedAndForgotten(t *testing.T) {
 		var requests sync.WaitGroup
 		for range 10 {
 			requests.Go(func() {
-				if _, err := v.enter(t.Context(), anyKey, alwaysUsable, o.open); !errors.Is(err, lb.ErrNoOrigin) {
+				if _, err := v.enter(t.Context(), anyKey, Visitor{}, alwaysUsable, o.open); !errors.Is(err, lb.ErrNoOrigin) {
 					t.Errorf("enter = %v; want ErrNoOrigin", err)
 				}
 			})
@@ -184,7 +184,7 @@ func TestOpeningOutlivesItsRequest(t *testing.T) {
 		ctx, leave := context.WithCancel(t.Context())
 		var first sync.WaitGroup
 		first.Go(func() {
-			if w, err := v.enter(ctx, anyKey, alwaysUsable, o.open); err == nil {
+			if w, err := v.enter(ctx, anyKey, Visitor{}, alwaysUsable, o.open); err == nil {
 				v.Leave(w)
 			}
 		})
@@ -202,7 +202,7 @@ func TestSessionOfAMovedStreamIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v, o := newSweptTable(t)
 		visit(t, v, o, 0)
-		w, err := v.enter(t.Context(), anyKey, func(*Session) bool { return false }, o.open)
+		w, err := v.enter(t.Context(), anyKey, Visitor{}, func(*Session) bool { return false }, o.open)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -216,7 +216,7 @@ func TestSessionOfAMovedStreamIsReplaced(t *testing.T) {
 func TestDroppedSessionSaysWhy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v, o := newSweptTable(t)
-		w, err := v.enter(t.Context(), anyKey, alwaysUsable, o.open)
+		w, err := v.enter(t.Context(), anyKey, Visitor{}, alwaysUsable, o.open)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -246,9 +246,8 @@ func TestViewersBeyondTheLimitShareSessions(t *testing.T) {
 	v := newTable(time.Hour)
 	defer v.close()
 	o := &fakeOpener{}
-	open := func(ctx context.Context, _ *proxy.Slot) (proxy.Session, error) { return o.open(ctx) }
 	for id := range uint64(maxViewersPerAddress + 10) {
-		_, err := v.EnterAs(t.Context(), anyKey, Visitor{Marks: Marks{ID: id}, MayOpen: true}, alwaysUsable, open)
+		_, err := v.enter(t.Context(), anyKey, Visitor{Marks: Marks{ID: id}, MayOpen: true}, alwaysUsable, o.open)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -82,7 +82,7 @@ func (r *Viewer) Admit(w *http1.Writer) error {
 	g := r.gate
 	shared := g.Streams.IsEdge
 	isGranted := false
-	viewer, err := g.Viewers.EnterAs(r.Context(), r.sessionKey(), r.visitor(),
+	viewer, err := g.Viewers.enter(r.Context(), r.sessionKey(), r.visitor(),
 		func(open *Session) bool { return shared || g.IsUsable(open) },
 		func(ctx context.Context, slot *proxy.Slot) (proxy.Session, error) {
 			var play proxy.Request

@@ -2,6 +2,7 @@ package admit
 
 import (
 	"cmp"
+	"hash/maphash"
 	"net/url"
 	"strings"
 
@@ -24,8 +25,6 @@ func (r *Viewer) findViewerID() string {
 
 // visitor describes the request for the table of viewers.
 func (r *Viewer) visitor() Visitor {
-	hash := r.gate.Mark
-
 	// Without a fresh link, only a playlist's own address has the token that a new session needs.
 	isEntry := r.IsPlaylist && !r.Hinted
 	canBeAdmitted := isEntry || r.Hint.Fresh || !r.gate.Streams.Guarded()
@@ -43,6 +42,14 @@ func (r *Viewer) visitor() Visitor {
 		IsPlaylist:  r.IsPlaylist,
 		FollowsLink: !isEntry,
 	}
+}
+
+// hash returns a text's value in [Marks]. The empty text gives zero.
+func hash(text string) uint64 {
+	if text == "" {
+		return 0
+	}
+	return maphash.String(seed, text)
 }
 
 // playback returns the id that the player, an edge or the origin has given to this playback, or "".

@@ -171,7 +171,7 @@ func TestPlaylistGoesOn(t *testing.T) {
 			p.get(a, playlist("a", 7, 10))
 			departure := p.Leave(first, a)
 			p.require(b, playlist("b", 0, 1), "7 a7 a8 a9")
-			p.Extend(context.Background(), first, a, []byte(playlist("a", 8, 11)))
+			p.Extend(context.Background(), first, a, playlist("a", 8, 11), 10, 2*time.Second)
 			departure.End()
 			p.dead = a
 			p.require(b, playlist("b", 0, 1), "9 a9 a10 | b0")
@@ -180,7 +180,7 @@ func TestPlaylistGoesOn(t *testing.T) {
 		},
 		"with the segment that a handoff has found": func(p *peer) {
 			departure := p.Leave(p.request, a)
-			departure.Arrive(continuity.Arrival{Origin: b, Sequence: 1, Duration: time.Second / 2})
+			departure.Arrival = continuity.Arrival{Origin: b, Sequence: 1, Duration: time.Second / 2}
 			departure.End()
 			p.require(b, playlist("b", 0, 1), "7 a7 a8 a9")
 			p.require(b, playlist("b", 0, 2), "7 a7 a8 a9 | b1", "#EXTINF:0.500,\nb1.ts")

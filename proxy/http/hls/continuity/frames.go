@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/bluenviron/mediacommon/v2/pkg/codecs/mpeg4audio"
+
 	"srsx/proxy/media/splice"
 	"srsx/proxy/media/ts"
 )
@@ -88,35 +90,25 @@ func startStamp(frames []frame, duration time.Duration) time.Duration {
 	return slices.MinFunc(frames, func(a, b frame) int { return cmp.Compare(a.stamp, b.stamp) }).stamp
 }
 
-// appendSoundFrames appends the frames of a PES packet. Only AAC is split.
+// appendSoundFrames appends the frames of a PES packet. Only AAC is split (ISO 14496-3, section 1.A.2.2).
 func appendSoundFrames(frames []frame, f frame, data []byte) []frame {
-	for {
-		size, duration := adtsFrame(data)
-		f.data = data[:size]
+	const headerSize = 7
+
+	var packets mpeg4audio.ADTSPackets
+
+	err := packets.Unmarshal(data)
+	if err != nil {
+		f.data = data
+		return append(frames, f)
+	}
+
+	for _, packet := range packets {
+		f.data = data[:headerSize+len(packet.AU)]
+		data = data[len(f.data):]
 		frames = append(frames, f)
-		data = data[size:]
-		if len(data) == 0 {
-			return frames
-		}
 
 		f.startsPacket = false
-		f.stamp += duration
+		f.stamp += mpeg4audio.SamplesPerAccessUnit * time.Second / time.Duration(packet.SampleRate)
 	}
-}
-
-// adtsFrame measures the AAC frame that data starts with (ISO 14496-3, section 1.A.2.2). It takes
-// any other data for one frame.
-func adtsFrame(data []byte) (size int, duration time.Duration) {
-	const headerSize, samples = 7, 1024
-	rates := [...]time.Duration{96000, 88200, 64000, 48000, 44100, 32000, 24000, 22050, 16000, 12000, 11025, 8000, 7350}
-	if len(data) < headerSize || data[0] != 0xff || data[1]&0xf6 != 0xf0 {
-		return len(data), 0
-	}
-
-	rate := int(data[2] >> 2 & 0x0f)
-	size = int(data[3]&3)<<11 | int(data[4])<<3 | int(data[5]>>5)
-	if rate >= len(rates) || size < headerSize || size > len(data) {
-		return len(data), 0
-	}
-	return size, samples * time.Second / rates[rate]
+	return frames
 }

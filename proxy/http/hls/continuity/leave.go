@@ -18,6 +18,10 @@ type Departure struct {
 	Next int       // the origin's number of the first segment that no player has seen
 	Edge time.Time // when the segment before it ended, roughly
 
+	// The results, which End applies.
+	Arrival  Arrival // the start of the next run, unless another peer has begun that
+	IsUndone bool    // the stream stays at its origin, which it may leave later
+
 	playlist *playlist
 }
 
@@ -53,29 +57,19 @@ func (t *Tracker) Leave(r Request, origin fingerprint.Full) *Departure {
 	return &Departure{Run: p.Run, Next: p.Next - p.Offset, Edge: cmp.Or(p.edge, time.Now()), playlist: p}
 }
 
-// Arrive sets the start of the next run, unless another peer has begun that.
-func (d *Departure) Arrive(a Arrival) {
-	p := d.playlist
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.Run == d.Run {
-		p.arrival = a
-	}
-}
-
-// Cancel records that the stream stays at its origin, which it may leave later.
-func (d *Departure) Cancel() {
-	p := d.playlist
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.leftRuns = d.Run
-}
-
 // End lets the playlist go on.
 func (d *Departure) End() {
 	p := d.playlist
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
+	if p.Run == d.Run {
+		p.arrival = d.Arrival
+	}
+	if d.IsUndone {
+		p.leftRuns = d.Run
+	}
+
 	close(p.leaving)
 	p.leaving = nil
 }
@@ -100,14 +94,21 @@ func (p *playlist) awaitDeparture(ctx context.Context, r Request) *window {
 	return last
 }
 
-// Extend records a playlist of the origin that is being left. Each audience gets it whose segments
-// have the same URIs, since those hold no token of another viewer.
-func (t *Tracker) Extend(ctx context.Context, r Request, origin fingerprint.Full, text []byte) {
+// Extend records a playlist of the origin that is being left, up to the segment with the number last, which gets a
+// duration. Each audience gets it whose segments have the same URIs, since those hold no token of another viewer.
+func (t *Tracker) Extend(ctx context.Context, r Request, origin fingerprint.Full, text string, last int, duration time.Duration) {
 	p := t.find(r.Playlist)
-	fresh := parse(string(text), origin)
-	if p == nil || fresh == nil {
+	fresh := parse(text, origin)
+	if p == nil || fresh == nil || len(fresh.between(last, last+1)) == 0 {
 		return
 	}
+
+	fresh.Segments = fresh.between(0, last+1)
+	fresh.Trailer = ""
+	if s := &fresh.Segments[len(fresh.Segments)-1]; s.Duration() != duration {
+		s.SetDuration(duration)
+	}
+
 	t.consult(ctx, p, r, func() bool { return true })
 	p.mu.Lock()
 	defer p.mu.Unlock()

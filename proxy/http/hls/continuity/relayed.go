@@ -1,7 +1,6 @@
 package continuity
 
 import (
-	"encoding/base64"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +11,7 @@ import (
 
 // The parameters that a peer adds to each URI. An edge reads them in the playlists of its upstream.
 const (
-	hintParameter = link.HintParam + "=" // a key id of one byte, the origin's fingerprint and more, in base64
+	hintParameter = link.HintParam + "=" // starts with a key id and the origin's fingerprint, in base64
 	runParameter  = link.RunParam + "="  // only once the peer has changed the numbers
 )
 
@@ -21,14 +20,12 @@ func (v *view) isRelayed() bool { return strings.Contains(v.last().URI, hintPara
 
 func (s segment) isRenumbered() bool { return strings.Contains(s.URI, runParameter) }
 
-// writer returns the origin in the hint of a relayed segment, or the zero value.
-func (s segment) writer() (origin fingerprint.Full) {
+// writer returns the part of a relayed segment's hint that names its origin.
+func (s segment) writer() string {
+	const size = (1 + len(fingerprint.Full{})) * 4 / 3
+
 	_, hint, _ := strings.Cut(s.URI, hintParameter)
-	head, _ := base64.RawURLEncoding.DecodeString(hint) // it stops at the next parameter
-	if len(head) > len(origin) {
-		copy(origin[:], head[1:])
-	}
-	return origin
+	return hint[:min(len(hint), size)]
 }
 
 // hasForgottenRun reports whether an upstream peer had changed the numbers of before, which may be nil, but

@@ -20,11 +20,6 @@ const (
 	challengeTTL = 30 * time.Second
 )
 
-type challenge struct {
-	asksForLogin bool
-	at           time.Time
-}
-
 // AsksForLogin reports whether the origin of a placed stream answers a playlist with 401. It is false for a viewer
 // with parameters for the origin, which may be a token in place of the password.
 func (f *Fetcher) AsksForLogin(from *http1.Request, stream lb.Stream) bool {
@@ -34,20 +29,9 @@ func (f *Fetcher) AsksForLogin(from *http1.Request, stream lb.Stream) bool {
 		return false
 	}
 
-	key := Digest(stream.String(), from.URL.Path)
-	last, isKnown := f.challenges.Get(key)
-	if isKnown && time.Since(last.at) < challengeTTL {
-		return last.asksForLogin
-	}
-
-	asks, _, _ := f.challenging.Do(string(key[:]), func() (any, error) {
-		asksForLogin := f.isChallenged(context.WithoutCancel(from.Context()), origin, f.Client.Forward(from, ""))
-		f.challenges.Add(key, challenge{asksForLogin, time.Now()})
-
-		return asksForLogin, nil
+	return f.challenges.Get(Digest(stream.String(), from.URL.Path), func() (asksForLogin, answered bool) {
+		return f.isChallenged(context.WithoutCancel(from.Context()), origin, f.Client.Forward(from, "")), true
 	})
-
-	return asks == true
 }
 
 func (f *Fetcher) isChallenged(ctx context.Context, origin lb.Origin, out *http1.OriginRequest) bool {

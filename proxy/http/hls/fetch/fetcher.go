@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
-	"golang.org/x/sync/singleflight"
 
 	"srsx/lb"
 	"srsx/proxy/channel/channelview"
@@ -25,6 +24,7 @@ import (
 	"srsx/proxy/http/hls/store"
 	"srsx/proxy/lru"
 	"srsx/proxy/origin/advice"
+	"srsx/proxy/transport/cors"
 	"srsx/proxy/transport/http1"
 )
 
@@ -53,9 +53,7 @@ type Fetcher struct {
 	leftovers   lru.Cache[Key, boundary]     // by playlist, origin and show or visit
 	manifests   lru.Cache[Key, manifests]    // by stream and origin
 	substitutes lru.Cache[Key, playlistLink] // see substituteKey
-
-	challenges  lru.Cache[Key, challenge] // by playlist
-	challenging singleflight.Group
+	challenges  *cors.Cache[Key, bool]       // by playlist; see challenge.go
 
 	buffers       sync.Pool           // of *bufio.Reader
 	longMemory    *semaphore.Weighted // see maxLongMemory
@@ -70,8 +68,8 @@ func New(config Config) *Fetcher {
 	f := &Fetcher{
 		Config: config, playlistLocator: newLocator(), fileLocator: newLocator(),
 		secrets: lru.New[Key, string](maxOriginSessions), substitutes: lru.New[Key, playlistLink](maxOriginSessions),
-		leftovers: lru.New[Key, boundary](maxLeftovers), challenges: lru.New[Key, challenge](maxChallenges),
-		manifests:     lru.New[Key, manifests](maxLeftovers),
+		leftovers: lru.New[Key, boundary](maxLeftovers), manifests: lru.New[Key, manifests](maxLeftovers),
+		challenges:    cors.NewCache[Key, bool](cors.Config{Size: maxChallenges, TTL: challengeTTL, Retry: challengeTTL}),
 		longMemory:    semaphore.NewWeighted(maxLongMemory),
 		handoffMemory: semaphore.NewWeighted(min(maxHandoffMemory, debug.SetMemoryLimit(-1)/4)),
 	}

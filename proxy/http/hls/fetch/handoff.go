@@ -113,7 +113,7 @@ func (f *Fetcher) runHandoff(h *handoff, from lb.Origin, withheld int) {
 func (h *handoff) begin(ctx context.Context, l *listing, withheld int) {
 	last := max(l.Next.Segment-withheld, h.departure.Next) - 1
 	last = min(max(last, l.Segments[0].Sequence), l.Next.Segment-1)
-	h.old.add(ctx, l, last)
+	h.old.add(l, last)
 	age := time.Since(h.departure.Edge)
 	for _, s := range l.Segments {
 		if s.Sequence >= h.departure.Next {
@@ -133,7 +133,7 @@ func (h *handoff) follow(ctx context.Context) {
 	for {
 		_, primary, placed := h.fetcher.Streams.Finder.Lookup(h.Tracked.Stream)
 		if !placed || primary.ID == h.old.reader.origin.ID {
-			h.departure.Cancel()
+			h.departure.IsUndone = true
 			return
 		}
 
@@ -167,18 +167,18 @@ func (h *handoff) join(ctx context.Context, to lb.Origin) (done bool) {
 	for {
 		select {
 		case change := <-oldChanges:
-			h.old.update(ctx, change, 0)
+			h.old.update(change, 0)
 			h.oldHasStopped = change.listing == nil
 			stopped.Reset(silence)
 		case <-stopped.C:
 			h.oldHasStopped = true
 		case change := <-nextChanges:
-			next.update(polling, change, time.Since(h.old.endOf(h.listed)))
+			next.update(change, time.Since(h.old.endOf(h.listed)))
 			continue
-		case file := <-h.old.pending():
-			h.old.take(ctx, file)
-		case file := <-next.pending():
-			next.take(polling, file)
+		case <-h.old.pending():
+			h.old.take(ctx)
+		case <-next.pending():
+			next.take(polling)
 		case <-check:
 			check = time.After(pollInterval)
 			if placement, _, _ := h.fetcher.Streams.Finder.Lookup(h.Tracked.Stream); placement.Origin != to.ID {
@@ -225,12 +225,11 @@ func (h *handoff) finish(ctx context.Context, next *recording, found continuity.
 		return
 	}
 
-	arrival := continuity.Arrival{Origin: route.FingerprintOf(next.reader.origin), Sequence: next.first + found.Skipped}
+	h.departure.Arrival = continuity.Arrival{Origin: route.FingerprintOf(next.reader.origin), Sequence: next.first + found.Skipped}
 	isCut := len(found.Next) > 0 && next.save(found.Skipped, found.Next[0].Body)
 	if isCut {
-		arrival.Duration = found.Next[0].Duration
+		h.departure.Arrival.Duration = found.Next[0].Duration
 	}
-	h.departure.Arrive(arrival)
 }
 
 // list saves the first segments of the old origin's recording, and gives them to the tracker.
@@ -249,9 +248,8 @@ func (h *handoff) list(ctx context.Context, segments []continuity.Recorded) {
 // announce gives the tracker the old origin's playlist, up to the first count segments of the recording.
 func (h *handoff) announce(ctx context.Context, count int, lastDuration time.Duration) {
 	h.listed = count
-	text := h.old.listing.endWith(h.old.first+count-1, lastDuration)
 
 	r := h.Tracked
 	r.Sent = time.Now()
-	h.fetcher.Playlists.Extend(ctx, r, route.FingerprintOf(h.old.reader.origin), text)
+	h.fetcher.Playlists.Extend(ctx, r, route.FingerprintOf(h.old.reader.origin), h.old.listing.text, h.old.first+count-1, lastDuration)
 }

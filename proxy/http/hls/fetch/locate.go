@@ -18,6 +18,7 @@ import (
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/lru"
 	"srsx/proxy/panics"
+	"srsx/proxy/ratelimit"
 	"srsx/proxy/transport/http1"
 )
 
@@ -29,7 +30,7 @@ import (
 // request reaches one origin.
 const (
 	missesPerClient = 1 // searches a second
-	clientBurst     = 5
+	clientBurst     = 5 * time.Second
 	missedRequests  = 100 // to origins, a second and for all clients
 	missedBurst     = 500
 
@@ -43,7 +44,7 @@ type locator struct {
 	locations lru.Cache[Key, location]
 	searches  *semaphore.Weighted
 	all       *rate.Limiter
-	byClient  lru.Cache[netip.Addr, *rate.Limiter]
+	byClient  *ratelimit.Buckets
 }
 
 type location struct {
@@ -52,24 +53,19 @@ type location struct {
 }
 
 func newLocator() *locator {
-	l := &locator{searches: semaphore.NewWeighted(maxSearches), all: rate.NewLimiter(missedRequests, missedBurst)}
-	l.locations = lru.New[Key, location](maxLocations)
-	l.byClient = lru.New[netip.Addr, *rate.Limiter](maxLocations)
-	return l
+	return &locator{
+		locations: lru.New[Key, location](maxLocations), searches: semaphore.NewWeighted(maxSearches),
+		all: rate.NewLimiter(missedRequests, missedBurst), byClient: ratelimit.NewBuckets(missesPerClient, clientBurst, maxLocations),
+	}
 }
 
 func (l *locator) mayMiss(client netip.Addr) bool {
-	own, known := l.byClient.Get(client)
-	return l.all.Tokens() >= 1 && (!known || own.Tokens() >= 1)
+	return l.all.Tokens() >= 1 && l.byClient.Of(client).Tokens() >= 1
 }
 
 // chargeMiss may leave a debt, so that a search of many origins delays the next one for longer.
 func (l *locator) chargeMiss(client netip.Addr, requests int) {
-	own := rate.NewLimiter(missesPerClient, clientBurst)
-	if earlier, known, _ := l.byClient.PeekOrAdd(client, own); known {
-		own = earlier
-	}
-	own.Reserve()
+	l.byClient.Of(client).Reserve()
 	l.all.ReserveN(time.Now(), min(requests, missedBurst))
 }
 
@@ -280,8 +276,7 @@ func (f *search) probeAll(ctx context.Context, origins []lb.Origin) (lb.Origin, 
 // probe reports whether an origin has a file, with the header of another request. It uses GET,
 // because MediaMTX knows no HEAD.
 func (f *Fetcher) probe(ctx context.Context, o lb.Origin, like *http1.OriginRequest, file url.URL) bool {
-	from := f.readerLike(like, o)
-	response, err := from.do(ctx, from.Request(file, o, probeTimeout, "bytes=0-0"))
+	response, err := f.readerLike(like, o).do(ctx, file, probeTimeout, "bytes=0-0")
 	if err != nil {
 		return false
 	}

@@ -100,7 +100,7 @@ func (p *Poll) originQuery() string {
 		return query
 	}
 
-	at := link.ReloadPosition(link.Query(query))
+	at := link.ReloadPosition(link.Params(query))
 	query = link.WithoutParams(query, link.DirectivePrefix)
 	if known && at != nil && at.Segment >= offset {
 		at.Segment -= offset

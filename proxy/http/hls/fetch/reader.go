@@ -80,7 +80,7 @@ func (r *reader) readPlaylist(ctx context.Context, timeout time.Duration) ([]byt
 
 // get returns the origin's response if that is 200. The caller must close it.
 func (r *reader) get(ctx context.Context, file url.URL, timeout time.Duration) (*http1.Response, error) {
-	response, err := r.do(ctx, r.Request(file, r.origin, timeout, ""))
+	response, err := r.do(ctx, file, timeout, "")
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +93,7 @@ func (r *reader) get(ctx context.Context, file url.URL, timeout time.Duration) (
 
 // open returns any response, after it has passed MediaMTX's check for cookies. The caller must close it.
 func (r *reader) open(ctx context.Context, file url.URL, timeout time.Duration) (*http1.Response, error) {
-	response, err := r.do(ctx, r.Request(file, r.origin, timeout, ""))
+	response, err := r.do(ctx, file, timeout, "")
 	if err != nil || !isCookieCheck(response) {
 		return response, err
 	}
@@ -101,13 +101,13 @@ func (r *reader) open(ctx context.Context, file url.URL, timeout time.Duration) 
 	response.Close()
 	file.RawQuery = link.JoinQuery(file.RawQuery, mediamtx.CookieCheck)
 
-	return r.do(ctx, r.Request(file, r.origin, timeout, ""))
+	return r.do(ctx, file, timeout, "")
 }
 
-func (r *reader) do(ctx context.Context, out *http1.OriginRequest) (*http1.Response, error) {
+func (r *reader) do(ctx context.Context, file url.URL, timeout time.Duration, byteRange string) (*http1.Response, error) {
 	if len(r.origin.Endpoints.HTTP) == 0 {
 		return nil, proxy.ErrNotServed
 	}
 
-	return r.fetcher.Client.Do(ctx, nil, r.origin.Endpoints.HTTP[0], out)
+	return r.fetcher.Client.Do(ctx, nil, r.origin.Endpoints.HTTP[0], r.Request(file, r.origin, timeout, byteRange))
 }

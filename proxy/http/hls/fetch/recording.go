@@ -6,15 +6,12 @@ import (
 	"time"
 
 	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/http/hls/store"
 	"srsx/proxy/media/m3u8"
 )
 
-// maxDownloads bounds the segments that a recording fetches at once. On a long link, one connection is
-// hardly faster than the stream, so it would never catch up.
-const maxDownloads = 3
-
 // recording holds the consecutive segments that a [handoff] has read from one origin. They download in the
-// background, so that one origin does not hold up the other.
+// background and side by side: on a long link, one connection is hardly faster than the stream.
 type recording struct {
 	reader *reader
 
@@ -27,15 +24,13 @@ type recording struct {
 }
 
 type recordedFile struct {
-	download
-
-	listed   m3u8.Segment
+	file     *store.File
+	body     []byte // a copy; nil: it is private, has found no room, or has broken off
 	duration time.Duration
-	result   <-chan download // nil until the download starts
 }
 
 // update takes an origin's new segments. An empty recording starts with those of the last period.
-func (r *recording) update(ctx context.Context, change playlistChange, period time.Duration) {
+func (r *recording) update(change playlistChange, period time.Duration) {
 	l := change.listing
 	if l == nil {
 		return
@@ -49,7 +44,7 @@ func (r *recording) update(ctx context.Context, change playlistChange, period ti
 		return
 	}
 
-	r.add(ctx, l, from)
+	r.add(l, from)
 	if !r.timed || change.seen.Before(r.end) { // a poll is never early
 		r.end = change.seen
 	}
@@ -57,40 +52,45 @@ func (r *recording) update(ctx context.Context, change playlistChange, period ti
 }
 
 // add starts to download the segments of a playlist from a number on.
-func (r *recording) add(ctx context.Context, l *listing, from int) {
+func (r *recording) add(l *listing, from int) {
 	r.listing = l
 	if len(r.files) == 0 {
 		r.first = from
 	}
 	for _, s := range l.Segments[from-l.Segments[0].Sequence:] {
-		r.files = append(r.files, recordedFile{listed: s, duration: s.Duration()})
+		r.files = append(r.files, recordedFile{file: r.reader.keep(&s), duration: s.Duration()})
 		r.end = r.end.Add(s.Duration())
 	}
-
-	r.startDownloads(ctx)
 }
 
-func (r *recording) startDownloads(ctx context.Context) {
-	for i := r.loaded; i < min(len(r.files), r.loaded+maxDownloads); i++ {
-		if file := &r.files[i]; file.result == nil {
-			file.result = r.reader.startDownload(ctx, &file.listed)
-		}
-	}
-}
-
-// pending returns the channel of the next file to pass to take, or nil if all are loaded.
-func (r *recording) pending() <-chan download {
+// pending returns a channel that is closed when take can have the next file, or nil if all are loaded.
+func (r *recording) pending() <-chan struct{} {
 	if r.loaded == len(r.files) {
 		return nil
 	}
 
-	return r.files[r.loaded].result
+	return r.files[r.loaded].file.Start()
 }
 
-func (r *recording) take(ctx context.Context, file download) {
-	r.files[r.loaded].download = file
+// take copies the body of that file. Its memory counts until ctx ends.
+func (r *recording) take(ctx context.Context) {
+	next := &r.files[r.loaded]
 	r.loaded++
-	r.startDownloads(ctx)
+
+	item := next.file.Open(ctx)
+	if item == nil {
+		return
+	}
+	defer item.Release()
+
+	memory := r.reader.fetcher.handoffMemory
+	size := item.Size()
+
+	fits := memory.TryAcquire(size)
+	if fits {
+		context.AfterFunc(ctx, func() { memory.Release(size) })
+		next.body = store.ReadAll(ctx, item)
+	}
 }
 
 // skipPending leaves the pending files without a body. Players then get them from their origin.
@@ -141,26 +141,6 @@ func parseListing(text string) *listing {
 		return nil
 	}
 	return &listing{Media: m, text: text}
-}
-
-// endWith returns the playlist up to a segment, which gets a duration. It returns nil if that
-// segment is not listed.
-func (l *listing) endWith(sequence int, duration time.Duration) []byte {
-	i := sequence - l.Segments[0].Sequence
-	if i < 0 || i >= len(l.Segments) {
-		return nil
-	}
-
-	start := 0
-	if i > 0 {
-		start = l.Segments[i-1].End
-	}
-
-	last := l.Segments[i]
-	if duration != last.Duration() {
-		last.SetDuration(duration)
-	}
-	return []byte(l.text[:start] + last.Tags + last.URI + "\n")
 }
 
 // startOfLast returns the number of the first segment that ends within the last period. It does not

@@ -224,7 +224,7 @@ func (f *Fetcher) isRefusal(ctx context.Context, via *admit.Session, asked lb.Or
 		return false
 	}
 
-	isFirst := !link.Query(out.URL.RawQuery).Has(link.ContextParam)
+	isFirst := !link.Params(out.URL.RawQuery).Has(link.ContextParam)
 
 	return isFirst && asked.ID == via.Origin().ID && f.Client.IsHealthy(ctx, via.Session)
 }

@@ -57,50 +57,9 @@ func (r *reader) watch(ctx context.Context, last *listing) <-chan playlistChange
 	return changes
 }
 
-// keep makes the store download a segment. The result may be nil.
+// keep makes the store download a segment.
 func (r *reader) keep(segment *m3u8.Segment) *store.File {
 	section := link.Section{Origin: route.FingerprintOf(r.origin), Run: r.run}
 
 	return r.fetcher.Store.Fetch(&store.Listing{Source: r.Source, Origin: r.origin, Section: section}, segment)
-}
-
-// download is a segment in the store, with a copy of its body.
-type download struct {
-	file *store.File
-	body []byte // nil: it is private, has found no room, or has broken off
-}
-
-// startDownload fetches a segment in the background. Its memory counts until ctx ends.
-func (r *reader) startDownload(ctx context.Context, segment *m3u8.Segment) <-chan download {
-	file := r.keep(segment) //nolint:contextcheck // a download outlives the handoff
-	result := make(chan download, 1)
-
-	go func() {
-		defer panics.Recover(nil)
-		defer close(result)
-
-		if file != nil {
-			result <- download{file, r.fetcher.readKept(ctx, file)}
-		}
-	}()
-
-	return result
-}
-
-func (f *Fetcher) readKept(ctx context.Context, file *store.File) []byte {
-	item := file.Open(ctx)
-	if item == nil {
-		return nil
-	}
-	defer item.Release()
-
-	size := item.Size()
-	fits := f.handoffMemory.TryAcquire(size)
-	if !fits {
-		return nil
-	}
-
-	context.AfterFunc(ctx, func() { f.handoffMemory.Release(size) })
-
-	return store.ReadAll(ctx, item)
 }

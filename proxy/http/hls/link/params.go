@@ -83,7 +83,7 @@ func WithRun(query string, run int) string {
 }
 
 // ReloadPosition returns the position that a blocking reload waits for, or nil.
-func ReloadPosition(params Query) *m3u8.Position {
+func ReloadPosition(params url.Values) *m3u8.Position {
 	if !params.Has(SegmentParam) {
 		return nil
 	}
@@ -118,41 +118,10 @@ func NewContext() string { return strings.ToLower(rand.Text()[:8]) }
 // HasHint reports whether a query has a hint, valid or not.
 func HasHint(query string) bool { return strings.Contains("&"+query, "&"+HintParam+"=") }
 
-// Query is the query of a request. It reads parameters as [url.ParseQuery] does, but builds no map.
-type Query string
-
-// Get returns the first value of a name, or "".
-func (q Query) Get(name string) string {
-	value, _, _ := q.Cut(name)
-	return value
-}
-
-// Has reports whether the query has a parameter.
-func (q Query) Has(name string) bool {
-	_, _, found := q.Cut(name)
-	return found
-}
-
-// Cut returns the first value of a name, and the parameters after it. The name must have no space.
-func (q Query) Cut(name string) (value string, after Query, found bool) {
-	rest := string(q)
-	if !strings.Contains(rest, name) && !strings.Contains(rest, "%") {
-		return "", "", false
+// Params returns the well-formed parameters of a query. Do not change them.
+func Params(query string) (params url.Values) {
+	if query != "" { // most viewers of an edge have none
+		params, _ = url.ParseQuery(query)
 	}
-
-	for rest != "" {
-		var param string
-		param, rest, _ = strings.Cut(rest, "&")
-		key, escaped, _ := strings.Cut(param, "=")
-		key, _ = url.QueryUnescape(key) // empty if it is malformed
-		if key != name || strings.Contains(param, ";") {
-			continue
-		}
-
-		decoded, err := url.QueryUnescape(escaped)
-		if err == nil {
-			return decoded, Query(rest), true
-		}
-	}
-	return "", "", false
+	return params
 }

@@ -23,7 +23,7 @@ type File struct {
 	*http1.Request
 
 	Key        link.Key
-	Params     link.Query
+	Params     url.Values
 	Hint       link.Hint
 	Stream     lb.Stream // that the viewer's session and permission are for
 	IsPlaylist bool
@@ -43,7 +43,7 @@ type File struct {
 }
 
 func (s *Streams) newFile(from *http1.Request) File {
-	return File{Request: from, streams: s, Key: s.HintKey(), Params: link.Query(from.URL.RawQuery)}
+	return File{Request: from, streams: s, Key: s.HintKey(), Params: link.Params(from.URL.RawQuery)}
 }
 
 // Route identifies a request. The error is [ErrNotHLS], [ErrNoSegment] or that of a malformed address. The

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"srsx/lb"
 )
 
 // Errors of an item, besides those of its fetch.
@@ -32,9 +34,9 @@ type Space struct {
 // Cache is a size-bounded LRU cache that coalesces fetches. The first request for a key starts a fetch, and all
 // requests read the body while it arrives. Items without readers are evicted first. It knows nothing of HTTP.
 //
-// It holds items with metadata of type M. If M has a method Size() int, those bytes count towards
+// If the metadata of an item has a method Size() int, those bytes count towards
 // the cache's size. It is safe for concurrent use. Call Close at the end.
-type Cache[M any] struct {
+type Cache struct {
 	size     int64
 	dir      string
 	fetching sync.WaitGroup
@@ -42,62 +44,55 @@ type Cache[M any] struct {
 	// mu guards the rest. Lock it before a body's mutex.
 	mu     sync.Mutex
 	closed bool
-	items  map[string]*CacheItem[M]
-	lru    list.List // of *CacheItem[M], most recently used first
+	items  map[string]*Item
+	lru    list.List // of *Item, most recently used first
 	used   int64     // bytes
 	aside  int64     // bytes; see SetAside
 }
 
 // NewCache returns an empty cache.
-func NewCache[M any](config Space) *Cache[M] {
-	return &Cache[M]{size: config.Size, dir: config.Dir, items: make(map[string]*CacheItem[M])}
+func NewCache(config Space) *Cache {
+	return &Cache{size: config.Size, dir: config.Dir, items: make(map[string]*Item)}
 }
 
 // MaxItemSize returns the limit for one body, in bytes.
-func (c *Cache[M]) MaxItemSize() int64 { return c.size / itemShare }
+func (c *Cache) MaxItemSize() int64 { return c.size / itemShare }
 
 // Used returns the size of all items, in bytes.
-func (c *Cache[M]) Used() int64 {
+func (c *Cache) Used() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.used
 }
 
-// SetAside keeps a part of the size free for memory outside the cache, and evicts items without readers for that.
-func (c *Cache[M]) SetAside(bytes int64) {
+// SetAside keeps a part of the size free for memory outside the cache, and evicts items for that.
+func (c *Cache) SetAside(bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	c.aside = bytes
-	for c.used+c.aside > c.size {
-		victim := c.victim(nil)
-		if victim == nil || victim.readers > 0 {
-			return
-		}
-
-		c.remove(victim)
-	}
+	c.evict(nil)
 }
 
-// Costs sums the items' sizes by group.
-func Costs[M any, K comparable](c *Cache[M], groupOf func(M) K) map[K]int64 {
+// Costs sums the items' sizes by the stream of their metadata.
+func (c *Cache) Costs(streamOf func(meta any) lb.Stream) map[lb.Stream]int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	costs := make(map[K]int64)
+	costs := make(map[lb.Stream]int64)
 	for _, item := range c.items {
 		if item.hasBegun() && item.err == nil {
-			costs[groupOf(item.meta)] += item.cost
+			costs[streamOf(item.meta)] += item.cost
 		}
 	}
 	return costs
 }
 
 // Fetch fills an item: it calls Begin and then writes the body. Its context ends when the item has
-// no readers left. previous is the metadata of the expired item with that key, or zero.
-type Fetch[M any] func(ctx context.Context, item *CacheItem[M], previous M) error
+// no readers left. previous is the metadata of the expired item with that key, or nil.
+type Fetch func(ctx context.Context, item *Item, previous any) error
 
 // Get returns a fresh or arriving item, or else starts a fetch. The caller must Release the item.
-func (c *Cache[M]) Get(ctx context.Context, key string, fetch Fetch[M]) (item *CacheItem[M], found bool) {
+func (c *Cache) Get(ctx context.Context, key string, fetch Fetch) (item *Item, found bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -108,7 +103,7 @@ func (c *Cache[M]) Get(ctx context.Context, key string, fetch Fetch[M]) (item *C
 		return old, true
 	}
 
-	var previous M
+	var previous any
 	if old != nil {
 		previous = old.meta
 		c.remove(old)
@@ -124,7 +119,7 @@ func (c *Cache[M]) Get(ctx context.Context, key string, fetch Fetch[M]) (item *C
 }
 
 // Find returns a complete item, even an expired one. The caller must Release it.
-func (c *Cache[M]) Find(key string) (item *CacheItem[M], found bool) {
+func (c *Cache) Find(key string) (item *Item, found bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	item = c.items[key]
@@ -137,7 +132,7 @@ func (c *Cache[M]) Find(key string) (item *CacheItem[M], found bool) {
 }
 
 // Put runs a fetch for Find, under a key that is not in use, and returns its error. An empty body is not kept.
-func (c *Cache[M]) Put(ctx context.Context, key string, fetch Fetch[M]) error {
+func (c *Cache) Put(ctx context.Context, key string, fetch Fetch) error {
 	c.mu.Lock()
 	item := c.add(key, func() {})
 	c.mu.Unlock()
@@ -148,11 +143,11 @@ func (c *Cache[M]) Put(ctx context.Context, key string, fetch Fetch[M]) error {
 		return item.err
 	}
 
-	return item.fill(ctx, fetch, item.meta)
+	return item.fill(ctx, fetch, nil)
 }
 
 // Remove takes an item out of the cache, if it is there. Its readers may go on.
-func (c *Cache[M]) Remove(key string) {
+func (c *Cache) Remove(key string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -162,10 +157,10 @@ func (c *Cache[M]) Remove(key string) {
 }
 
 // add returns a new item with one reader, which has failed if the cache is closed. c.mu is held.
-func (c *Cache[M]) add(key string, stop context.CancelFunc) *CacheItem[M] {
-	item := &CacheItem[M]{
+func (c *Cache) add(key string, stop context.CancelFunc) *Item {
+	item := &Item{
 		cache: c, key: key, readers: 1, fetching: true, stop: stop,
-		begun: make(chan struct{}), body: body{dir: c.dir, total: -1},
+		begun: make(chan struct{}), body: body{dir: c.dir, content: content{total: -1}, more: make(chan struct{})},
 	}
 	if c.closed {
 		stop()
@@ -183,23 +178,28 @@ func (c *Cache[M]) add(key string, stop context.CancelFunc) *CacheItem[M] {
 }
 
 // charge adds bytes to an item's cost and evicts items to make room. c.mu is held.
-func (c *Cache[M]) charge(item *CacheItem[M], bytes int64) {
+func (c *Cache) charge(item *Item, bytes int64) {
 	item.cost += bytes
 	c.used += bytes
+	c.evict(item)
+}
+
+// evict removes items until the rest fit. growing may be nil. c.mu is held.
+func (c *Cache) evict(growing *Item) {
 	for c.used > 0 && c.used+c.aside > c.size {
-		victim := c.victim(item)
+		victim := c.victim(growing)
 		victim.stop()
-		victim.body.evict()
+		victim.body.end(ErrEvicted)
 		c.remove(victim)
 	}
 }
 
 // victim returns the least recently used item, preferably one without readers. It returns the
 // growing item only if there is no other. c.mu is held.
-func (c *Cache[M]) victim(growing *CacheItem[M]) *CacheItem[M] {
+func (c *Cache) victim(growing *Item) *Item {
 	oldest := growing
 	for element := c.lru.Back(); element != nil; element = element.Prev() {
-		item := element.Value.(*CacheItem[M]) //nolint:errcheck // the list holds nothing else
+		item := element.Value.(*Item) //nolint:errcheck // the list holds nothing else
 		if item.readers == 0 {
 			return item
 		}
@@ -213,7 +213,7 @@ func (c *Cache[M]) victim(growing *CacheItem[M]) *CacheItem[M] {
 
 // remove takes an item out of the cache, if it is there. Its readers may go on. c.mu is
 // held.
-func (c *Cache[M]) remove(item *CacheItem[M]) {
+func (c *Cache) remove(item *Item) {
 	if item.element == nil {
 		return
 	}
@@ -231,7 +231,7 @@ func (c *Cache[M]) remove(item *CacheItem[M]) {
 }
 
 // Close ends all fetches and frees all items. They must have no readers.
-func (c *Cache[M]) Close() {
+func (c *Cache) Close() {
 	c.mu.Lock()
 	c.closed = true
 	for _, item := range c.items {

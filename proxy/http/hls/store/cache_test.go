@@ -20,22 +20,22 @@ import (
 )
 
 type (
-	items = store.Cache[string]
-	item  = store.CacheItem[string]
+	items = store.Cache
+	item  = store.Item
 )
 
 const roomy = 256 << 20 // bytes
 
 func open(t *testing.T, config store.Space) *items {
 	t.Helper()
-	c := store.NewCache[string](config)
+	c := store.NewCache(config)
 	t.Cleanup(c.Close)
 	return c
 }
 
 // fixed returns a fetch of a constant body.
-func fixed(text string, fresh time.Duration) store.Fetch[string] {
-	return func(_ context.Context, i *item, _ string) error {
+func fixed(text string, fresh time.Duration) store.Fetch {
+	return func(_ context.Context, i *item, _ any) error {
 		if err := i.Begin(text, int64(len(text)), fresh); err != nil {
 			return err
 		}
@@ -45,7 +45,7 @@ func fixed(text string, fresh time.Duration) store.Fetch[string] {
 }
 
 // read gets an item and reads all of it.
-func read(t *testing.T, c *items, name string, fetch store.Fetch[string]) (text string, found bool, err error) {
+func read(t *testing.T, c *items, name string, fetch store.Fetch) (text string, found bool, err error) {
 	t.Helper()
 	i, found := c.Get(t.Context(), name, fetch)
 	defer i.Release()
@@ -66,7 +66,7 @@ func TestOneFetchServesAll(t *testing.T) {
 			_, _ = rand.NewChaCha8([32]byte{}).Read(content)
 			var fetches atomic.Int32
 			half := make(chan struct{})
-			fetch := func(_ context.Context, i *item, _ string) error {
+			fetch := func(_ context.Context, i *item, _ any) error {
 				fetches.Add(1)
 				if err := i.Begin("what", -1, time.Hour); err != nil {
 					return err
@@ -113,13 +113,13 @@ func TestOneFetchServesAll(t *testing.T) {
 
 func TestOnlyExpiredItemsAreFetchedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := store.NewCache[string](store.Space{Size: roomy})
+		c := store.NewCache(store.Space{Size: roomy})
 		defer c.Close()
 		n := 0
-		fetch := func(ctx context.Context, i *item, was string) error {
+		fetch := func(ctx context.Context, i *item, was any) error {
 			n++
-			text := strconv.Itoa(n)
-			text = was + text
+			text, _ := was.(string)
+			text += strconv.Itoa(n)
 			return fixed(text, time.Second)(ctx, i, was)
 		}
 		for _, want := range []struct {
@@ -136,11 +136,11 @@ func TestOnlyExpiredItemsAreFetchedAgain(t *testing.T) {
 
 func TestErrorsAreCachedForASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := store.NewCache[string](store.Space{Size: roomy})
+		c := store.NewCache(store.Space{Size: roomy})
 		defer c.Close()
 		errFetch := errors.New("no luck")
 		fetches := 0
-		fetch := func(context.Context, *item, string) error { fetches++; return errFetch }
+		fetch := func(context.Context, *item, any) error { fetches++; return errFetch }
 		for range 100 {
 			if _, _, err := read(t, c, "a", fetch); !errors.Is(err, errFetch) {
 				t.Fatalf("err = %v; want that of the fetch", err)
@@ -181,13 +181,13 @@ func TestItemReleasesTheFirstContext(t *testing.T) {
 func TestBrokenBodiesAreNotCached(t *testing.T) {
 	c := open(t, store.Space{Size: roomy})
 	errCut := errors.New("cut")
-	for name, broken := range map[string]store.Fetch[string]{
-		"the fetch fails": func(_ context.Context, i *item, _ string) error {
+	for name, broken := range map[string]store.Fetch{
+		"the fetch fails": func(_ context.Context, i *item, _ any) error {
 			_ = i.Begin("", -1, time.Hour)
 			_, _ = io.WriteString(i, "ha")
 			return errCut
 		},
-		"it is shorter than it was to be": func(_ context.Context, i *item, _ string) error {
+		"it is shorter than it was to be": func(_ context.Context, i *item, _ any) error {
 			_ = i.Begin("", 4, time.Hour)
 			_, err := io.WriteString(i, "ha")
 			return err
@@ -212,7 +212,7 @@ func TestBrokenBodiesAreNotCached(t *testing.T) {
 func TestFetchEndsWithItsLastReader(t *testing.T) {
 	c := open(t, store.Space{Size: roomy})
 	ended := make(chan struct{})
-	endless := func(ctx context.Context, i *item, _ string) error {
+	endless := func(ctx context.Context, i *item, _ any) error {
 		defer close(ended)
 		_ = i.Begin("", -1, time.Hour)
 		<-ctx.Done()
@@ -244,7 +244,7 @@ func TestSizeIsBounded(t *testing.T) {
 	text := string(make([]byte, one))
 	countCached := func() (count int) {
 		for n := range 100 {
-			if i, found := c.Get(t.Context(), strconv.Itoa(n), func(context.Context, *item, string) error { return io.EOF }); found {
+			if i, found := c.Get(t.Context(), strconv.Itoa(n), func(context.Context, *item, any) error { return io.EOF }); found {
 				if _, err := i.Wait(t.Context()); err == nil {
 					count++
 				}
@@ -299,10 +299,10 @@ func TestReadersCannotFillTheCache(t *testing.T) {
 
 func TestTooLongIsRefused(t *testing.T) {
 	c := open(t, store.Space{Size: 1 << 20})
-	if _, _, err := read(t, c, "told", func(_ context.Context, i *item, _ string) error { return i.Begin("", c.MaxItemSize()+1, time.Hour) }); !errors.Is(err, store.ErrTooLong) {
+	if _, _, err := read(t, c, "told", func(_ context.Context, i *item, _ any) error { return i.Begin("", c.MaxItemSize()+1, time.Hour) }); !errors.Is(err, store.ErrTooLong) {
 		t.Errorf("announced as too long: %v; want ErrTooLong", err)
 	}
-	text, _, err := read(t, c, "endless", func(_ context.Context, i *item, _ string) error {
+	text, _, err := read(t, c, "endless", func(_ context.Context, i *item, _ any) error {
 		if err := i.Begin("", -1, time.Hour); err != nil {
 			return err
 		}
@@ -343,7 +343,7 @@ func TestReaderSeeks(t *testing.T) {
 func TestCompleteItemIsFoundAtOnce(t *testing.T) {
 	c := open(t, store.Space{Size: roomy})
 	returns := make(chan struct{})
-	i, _ := c.Get(t.Context(), "part", func(ctx context.Context, i *item, was string) error {
+	i, _ := c.Get(t.Context(), "part", func(ctx context.Context, i *item, was any) error {
 		err := fixed("text", time.Hour)(ctx, i, was)
 		<-returns
 		return errors.Join(err, ctx.Err())
@@ -369,7 +369,7 @@ func TestRenameReplacesAnItem(t *testing.T) {
 	if _, _, err := read(t, c, "newest", fixed("1", time.Hour)); err != nil {
 		t.Fatal(err)
 	}
-	second := func(ctx context.Context, i *item, was string) error {
+	second := func(ctx context.Context, i *item, was any) error {
 		defer i.Rename("newest")
 		return fixed("2", time.Hour)(ctx, i, was)
 	}
@@ -400,7 +400,7 @@ func TestRenameReplacesACompleteItemDuringItsFetch(t *testing.T) {
 	c := open(t, store.Space{Size: roomy})
 	returns := make(chan struct{})
 	defer close(returns)
-	refused, _ := c.Get(t.Context(), "newest", func(_ context.Context, i *item, _ string) error {
+	refused, _ := c.Get(t.Context(), "newest", func(_ context.Context, i *item, _ any) error {
 		err := i.Begin("refused", 0, time.Hour)
 		<-returns
 		return err
@@ -409,7 +409,7 @@ func TestRenameReplacesACompleteItemDuringItsFetch(t *testing.T) {
 	if _, err := refused.Wait(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := read(t, c, "second", func(ctx context.Context, i *item, was string) error {
+	if _, _, err := read(t, c, "second", func(ctx context.Context, i *item, was any) error {
 		defer i.Rename("newest")
 		return fixed("2", time.Hour)(ctx, i, was)
 	}); err != nil {

@@ -15,9 +15,6 @@ import (
 	"srsx/proxy/transport/http1"
 )
 
-// Item is a body in the store.
-type Item = CacheItem[any]
-
 // File is a listed segment, map or key that its origin gives to a viewer without a cookie or a login.
 type File struct {
 	Stream  lb.Stream
@@ -72,14 +69,19 @@ func (f *File) Open(ctx context.Context) *Item {
 	return item
 }
 
-func (f *File) await(ctx context.Context) (isDone bool) {
+// Start starts the download out of turn. The channel is closed at its end.
+func (f *File) Start() <-chan struct{} {
 	select {
 	case f.wanted <- struct{}{}:
 	default:
 	}
 
+	return f.done
+}
+
+func (f *File) await(ctx context.Context) (isDone bool) {
 	select {
-	case <-f.done:
+	case <-f.Start():
 		return true
 	case <-ctx.Done():
 		return false
@@ -89,17 +91,15 @@ func (f *File) await(ctx context.Context) (isDone bool) {
 // Take reports whether this is the first use of the download.
 func (f *File) Take() bool { return !f.isTaken.Swap(true) }
 
-// IsTaken reports whether Take was called.
-func (f *File) IsTaken() bool { return f.isTaken.Load() }
-
 // Answers reports whether the download was made in the name of a request's viewer, and stands for that request.
 // It does so once. So the origin sees each request of each viewer, and sends no segment twice for a single one.
-func (f *File) Answers(ctx context.Context, out *http1.OriginRequest) bool {
-	hasSecret := out.Header.Get("Cookie") != "" || out.Header.Get("Authorization") != ""
-	if f.reader == nil || hasSecret || out.Method != http.MethodGet {
+func (f *File) Answers(r *http1.Request) bool {
+	hasSecret := r.Field("Cookie") != "" || r.Field("Authorization") != ""
+	if f.isTaken.Load() || f.reader == nil || hasSecret || r.Method != http.MethodGet {
 		return false
 	}
 
+	out := f.store.Client.Forward(r, "")
 	for _, field := range slices.Concat(out.Header, f.reader.Header) {
 		if describesClient(field.Name) && out.Header.Get(field.Name) != f.reader.Header.Get(field.Name) {
 			return false
@@ -108,7 +108,7 @@ func (f *File) Answers(ctx context.Context, out *http1.OriginRequest) bool {
 
 	mayHaveChanged := f.sequence == unnumbered && time.Since(f.Created) > time.Second
 
-	return !mayHaveChanged && f.Take() && f.await(ctx) && !f.setsCookie
+	return !mayHaveChanged && f.Take() && f.await(r.Context()) && !f.setsCookie
 }
 
 // IsOrphan reports whether it is known that no origin can answer for the file.
@@ -192,8 +192,6 @@ func (s *Store) put(key fileKey, stream lb.Stream, contentType string, body []by
 	s.mu.Lock()
 	s.add(f)
 	s.mu.Unlock()
-
-	defer close(f.done)
 
 	f.Header.Add("Content-Type", contentType)
 	f.finish(s.Cache.Put(s.ctx, f.item, func(_ context.Context, item *Item, _ any) error {

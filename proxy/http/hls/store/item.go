@@ -1,23 +1,26 @@
 package store
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"math"
 	"time"
 
 	"srsx/proxy/panics"
 )
 
-// CacheItem is a body with metadata. It may still be arriving.
-type CacheItem[M any] struct {
-	cache *Cache[M]
+// Item is a body with metadata. It may still be arriving.
+type Item struct {
+	cache *Cache
 	key   string
 	body  body
 
 	begun chan struct{} // closed once meta or err is set
-	meta  M
+	meta  any
 	err   error
 	stays bool // see Keep
 
@@ -33,9 +36,9 @@ type CacheItem[M any] struct {
 
 // Begin publishes the metadata and wakes the readers. size is that of the body, or -1 if unknown.
 // Only the item's fetch may call it, once.
-func (i *CacheItem[M]) Begin(meta M, size int64, ttl time.Duration) error {
+func (i *Item) Begin(meta any, size int64, ttl time.Duration) error {
 	var metaSize int64
-	if sized, ok := any(meta).(interface{ Size() int }); ok {
+	if sized, ok := meta.(interface{ Size() int }); ok {
 		metaSize = int64(sized.Size())
 	}
 
@@ -60,14 +63,14 @@ func (i *CacheItem[M]) Begin(meta M, size int64, ttl time.Duration) error {
 }
 
 // Keep is Begin for an item whose metadata is all that it has. Unlike other empty items, it stays after its expiry.
-func (i *CacheItem[M]) Keep(meta M, ttl time.Duration) error {
+func (i *Item) Keep(meta any, ttl time.Duration) error {
 	i.stays = true
 
 	return i.Begin(meta, 0, ttl)
 }
 
 // Write implements io.Writer for the item's fetch.
-func (i *CacheItem[M]) Write(b []byte) (int, error) {
+func (i *Item) Write(b []byte) (int, error) {
 	c := i.cache
 	c.mu.Lock()
 	switch {
@@ -87,7 +90,7 @@ func (i *CacheItem[M]) Write(b []byte) (int, error) {
 var errNothing = errors.New("nothing was fetched")
 
 // fill runs the item's fetch, and returns its error.
-func (i *CacheItem[M]) fill(ctx context.Context, fetch Fetch[M], previous M) error {
+func (i *Item) fill(ctx context.Context, fetch Fetch, previous any) error {
 	err := panics.Call(func() error { return fetch(ctx, i, previous) })
 	i.end(err)
 
@@ -95,7 +98,7 @@ func (i *CacheItem[M]) fill(ctx context.Context, fetch Fetch[M], previous M) err
 }
 
 // end records the result of the fetch.
-func (i *CacheItem[M]) end(err error) {
+func (i *Item) end(err error) {
 	c := i.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -104,20 +107,16 @@ func (i *CacheItem[M]) end(err error) {
 	i.stop = func() {} // release the first request's context and its values
 	i.fetching = false
 	if !i.hasBegun() {
-		if err == nil {
-			err = errNothing
-		}
-
-		i.err = err
+		i.err = cmp.Or(err, errNothing)
 		i.expires = time.Now().Add(errorTTL)
 		close(i.begun)
 		i.removeOnExpiry()
 		return
 	}
 
-	broken := i.body.end(err)
+	isComplete := i.body.end(err)
 	switch {
-	case broken != nil:
+	case !isComplete:
 		c.remove(i) // the next request retries
 	case i.Size() == 0 && !i.stays:
 		i.removeOnExpiry()
@@ -125,7 +124,7 @@ func (i *CacheItem[M]) end(err error) {
 }
 
 // removeOnExpiry keeps errors and empty items from piling up. cache.mu is held.
-func (i *CacheItem[M]) removeOnExpiry() {
+func (i *Item) removeOnExpiry() {
 	if i.element == nil {
 		return
 	}
@@ -138,12 +137,12 @@ func (i *CacheItem[M]) removeOnExpiry() {
 
 // isArriving is false once the body is complete, even if the fetch has yet to return. cache.mu is
 // held.
-func (i *CacheItem[M]) isArriving() bool { return i.fetching && i.Written() != i.Size() }
+func (i *Item) isArriving() bool { return i.fetching && i.Written() != i.Size() }
 
 // isCurrent reports whether the item is being fetched or has not expired. cache.mu is held.
-func (i *CacheItem[M]) isCurrent() bool { return i.fetching || time.Until(i.expires) > 0 }
+func (i *Item) isCurrent() bool { return i.fetching || time.Until(i.expires) > 0 }
 
-func (i *CacheItem[M]) hasBegun() bool {
+func (i *Item) hasBegun() bool {
 	select {
 	case <-i.begun:
 		return true
@@ -154,7 +153,7 @@ func (i *CacheItem[M]) hasBegun() bool {
 
 // Rename moves the item to another key, unless an item is arriving there. Only the item's fetch may
 // call it, at its end.
-func (i *CacheItem[M]) Rename(key string) {
+func (i *Item) Rename(key string) {
 	c := i.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -174,14 +173,14 @@ func (i *CacheItem[M]) Rename(key string) {
 }
 
 // Expire makes the next Get fetch the item again.
-func (i *CacheItem[M]) Expire() {
+func (i *Item) Expire() {
 	i.cache.mu.Lock()
 	defer i.cache.mu.Unlock()
 	i.expires = time.Time{}
 }
 
 // Wait returns the metadata once the fetch has called Begin, or the error of the fetch or of ctx.
-func (i *CacheItem[M]) Wait(ctx context.Context) (meta M, err error) {
+func (i *Item) Wait(ctx context.Context) (meta any, err error) {
 	if i.hasBegun() {
 		return i.meta, i.err
 	}
@@ -194,24 +193,25 @@ func (i *CacheItem[M]) Wait(ctx context.Context) (meta M, err error) {
 }
 
 // Size is the length of the body in bytes, -1 if it is not known yet.
-func (i *CacheItem[M]) Size() int64 {
-	_, total := i.body.sizes()
-	return total
+func (i *Item) Size() int64 {
+	written, _ := i.body.now()
+	return written.total
 }
 
 // Written is the length of the body so far, in bytes.
-func (i *CacheItem[M]) Written() int64 {
-	size, _ := i.body.sizes()
-	return size
+func (i *Item) Written() int64 {
+	written, _ := i.body.now()
+	return written.size
 }
 
-// NewReader returns a reader of the body. It works until the item is released or ctx ends.
-func (i *CacheItem[M]) NewReader(ctx context.Context) *BodyReader {
-	return &BodyReader{ctx: ctx, body: &i.body}
+// NewReader returns a reader of the body. It works until the item is released or ctx ends. Seeking from the end needs
+// a known length.
+func (i *Item) NewReader(ctx context.Context) *io.SectionReader {
+	return io.NewSectionReader(bodyReader{ctx, &i.body}, 0, i.Size()&math.MaxInt64) // -1 becomes the greatest size
 }
 
 // Release ends the use of an item.
-func (i *CacheItem[M]) Release() {
+func (i *Item) Release() {
 	c := i.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -12,9 +12,9 @@ import (
 )
 
 func TestPanicInAFetchWakesItsReaders(t *testing.T) {
-	for name, fetch := range map[string]store.Fetch[string]{
-		"before the body": func(context.Context, *item, string) error { panic("test") },
-		"in the body": func(_ context.Context, i *item, _ string) error {
+	for name, fetch := range map[string]store.Fetch{
+		"before the body": func(context.Context, *item, any) error { panic("test") },
+		"in the body": func(_ context.Context, i *item, _ any) error {
 			_ = i.Begin("", 10, time.Hour)
 			panic("test")
 		},

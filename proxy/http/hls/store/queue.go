@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -9,8 +10,8 @@ import (
 	"time"
 
 	"srsx/proxy/http/hls/admit"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/media/m3u8"
-	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/http1"
@@ -39,8 +40,6 @@ const unnumbered = -1
 type queue struct {
 	store  *Store
 	reader *Listing
-	origin fingerprint.Full
-	run    int
 	shelf  *shelf // nil in a handoff
 	last   *File
 	isFull bool // a file has found no room to wait
@@ -48,10 +47,10 @@ type queue struct {
 
 // newQueue asks in the name of the playlist's viewer, but without its cookies, login or other secrets.
 func (s *Store) newQueue(l *Listing, sh *shelf) *queue {
-	reader := &Listing{Source: l.Source, Origin: l.Origin}
+	reader := &Listing{Source: l.Source, Origin: l.Origin, Section: link.Section{Origin: l.Section.Origin, Run: l.Section.Run}}
 	reader.Header = l.Header.Without(func(name string) bool { return !describesClient(name) })
 
-	return &queue{store: s, reader: reader, origin: l.Section.Origin, run: l.Section.Run, shelf: sh}
+	return &queue{store: s, reader: reader, shelf: sh}
 }
 
 func describesClient(field string) bool {
@@ -60,13 +59,16 @@ func describesClient(field string) bool {
 	return slices.Contains(names, field) || strings.HasPrefix(field, "X-Forwarded-")
 }
 
-// Fetch returns a listed segment, and starts its download if the store lacks it. It returns nil for one at
-// another host.
+// Fetch returns a listed segment, and starts its download if the store lacks it. One that is private or at
+// another host has no body.
 func (s *Store) Fetch(l *Listing, segment *m3u8.Segment) *File {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	return s.newQueue(l, nil).addSegment(segment)
+	missing := &File{store: s, done: make(chan struct{})}
+	close(missing.done)
+
+	return cmp.Or(s.newQueue(l, nil).addSegment(segment), missing)
 }
 
 // addSegment also adds the map and the keys that a segment needs.
@@ -88,7 +90,7 @@ func (q *queue) addSegment(segment *m3u8.Segment) *File {
 
 func (q *queue) add(uri string, sequence int) *File {
 	s := q.store
-	key, address := s.resolve(q.reader.Tracked, q.origin, q.run, uri)
+	key, address := s.resolve(q.reader.Tracked, q.reader.Section.Origin, q.reader.Section.Run, uri)
 	if address == nil || mediamtx.HasSession(address.RawQuery) { // the files of a session are private
 		return nil
 	}
@@ -138,8 +140,6 @@ func (s *Store) addWaiting(bytes int64) {
 
 // downloadAfter waits for the file before, which may be nil.
 func (f *File) downloadAfter(before *File) {
-	defer close(f.done)
-
 	if before != nil {
 		select {
 		case <-before.done:
@@ -208,6 +208,7 @@ func (f *File) finish(err error) {
 	s := f.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	defer close(f.done)
 
 	s.addWaiting(-f.held)
 

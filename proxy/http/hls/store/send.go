@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"io"
 	"net/http"
 	"strings"
@@ -10,19 +11,19 @@ import (
 
 // Send answers a request with a body, or with a range of it. w has the header already.
 func Send(w *http1.Writer, r *http1.Request, item *Item) error {
-	body := item.NewReader(r.Context())
+	body := bodyReader{r.Context(), &item.body}
 	size := item.Size()
 	switch {
 	case size < 0 && w.HasBody():
-		return w.Copy(body)
+		return w.Copy(item.NewReader(r.Context()))
 	case size < 0, !isConditional(r.Header):
 		w.Length = size
-		return SendBody(w, body, size)
+		return body.send(w, 0, size)
 	}
 
 	modified, _ := http.ParseTime(w.Header.Get("Last-Modified"))
-	out := &rangeWriter{ResponseWriter: w.Standard(), to: w, body: body}
-	http.ServeContent(out, r.Request, "", modified, body)
+	out := &rangeWriter{ResponseWriter: w.Standard(), to: w, body: body, section: item.NewReader(r.Context())}
+	http.ServeContent(out, r.Request, "", modified, out.section)
 	return out.err
 }
 
@@ -36,43 +37,45 @@ func isConditional(h http.Header) bool {
 	return false
 }
 
-// rangeWriter lets [http.ServeContent] use SendBody. FFmpeg requests each segment as a range.
+// rangeWriter lets [http.ServeContent] use [bodyReader.send]. FFmpeg requests each segment as a range.
 type rangeWriter struct {
 	http.ResponseWriter
 
-	to   *http1.Writer
-	body *BodyReader
-	err  error // ServeContent drops it
+	to      *http1.Writer
+	body    bodyReader
+	section *io.SectionReader // of body
+	err     error             // ServeContent drops it
 }
 
 func (w *rangeWriter) ReadFrom(from io.Reader) (int64, error) {
-	if part, ok := from.(*io.LimitedReader); ok && part.R == w.body {
-		w.err = SendBody(w.to, w.body, part.N)
+	if part, ok := from.(*io.LimitedReader); ok && part.R == w.section {
+		start, _ := w.section.Seek(0, io.SeekCurrent) // cannot fail
+		w.err = w.body.send(w.to, start, start+part.N)
 		return part.N, w.err
 	}
 	return io.Copy(w.ResponseWriter, from)
 }
 
-// SendBody sends size bytes of a cached body, which may still be arriving.
-func SendBody(w *http1.Writer, body *BodyReader, size int64) error {
-	for size > 0 && w.HasBody() {
-		piece, err := body.Next(size)
+// send sends the bytes from start up to end, which may still be arriving.
+func (r bodyReader) send(w *http1.Writer, start, end int64) error {
+	for start < end && w.HasBody() {
+		written, err := r.await(start)
 		if err != nil {
 			return err
 		}
 
-		size -= piece.Size
-		if piece.File != nil {
-			err = w.SendFile(piece.File, piece.Offset, piece.Size)
+		next := min(written.size, end)
+		if written.file != nil {
+			err = w.SendFile(written.file, start, next-start)
 		} else {
-			_, err = w.Write(piece.Bytes)
-			if err == nil && size > 0 {
-				err = w.Flush()
-			}
+			_, err = w.Write(written.heap[start:next])
+			err = cmp.Or(err, w.Flush())
 		}
 		if err != nil {
 			return err
 		}
+
+		start = next
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ type Store struct {
 	Config
 
 	// Cache has the bodies. An item's metadata is a *File, or whatever an edge stores.
-	Cache *Cache[any]
+	Cache *Cache
 
 	ctx    context.Context //nolint:containedctx // downloads outlive requests and sessions
 	cancel context.CancelFunc
@@ -69,7 +69,7 @@ type fileKey struct {
 func New(config Config) *Store {
 	config.Space.Size = cmp.Or(config.Space.Size, min(DefaultSize, debug.SetMemoryLimit(-1)/4))
 
-	s := &Store{Config: config, Cache: NewCache[any](config.Space), files: make(map[fileKey]*File), shelves: make(map[shelfKey]*shelf)}
+	s := &Store{Config: config, Cache: NewCache(config.Space), files: make(map[fileKey]*File), shelves: make(map[shelfKey]*shelf)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 
 	return s
