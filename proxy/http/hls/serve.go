@@ -155,6 +155,6 @@ func (r *request) input() link.Input {
 
 	return link.Input{
 		Path: r.URL.Path, Hosts: append(make([]string, 0, 4), r.Host), Stream: r.Stream, Key: r.Key,
-		IsGuarded: r.IsGuarded(), IsStrict: r.server.streams.Guarded(),
+		IsGuarded: r.IsGuarded(), IsStrict: r.HasGuard,
 	}
 }

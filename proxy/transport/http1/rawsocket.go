@@ -7,8 +7,9 @@ import (
 
 // rawSocket reads and writes a client's socket without waiting. It returns [syscall.EAGAIN] instead.
 type rawSocket struct {
-	fd      uintptr
-	drained bool // a short read has emptied it, so the next needs no system call
+	fd        uintptr
+	drained   bool // a short read has emptied it, so the next needs no system call
+	sendsMore bool // at once after the next write
 }
 
 func (s *rawSocket) Read(b []byte) (int, error) {
@@ -29,7 +30,12 @@ func (s *rawSocket) Read(b []byte) (int, error) {
 }
 
 func (s *rawSocket) Write(b []byte) (int, error) {
-	n, err := writeNow(s.fd, b)
+	write := writeNow
+	if s.sendsMore {
+		write = writeStart
+	}
+
+	n, err := write(s.fd, b)
 	if err == nil && n < len(b) {
 		err = syscall.EAGAIN
 	}

@@ -25,6 +25,11 @@ const (
 func readNow(fd uintptr, b []byte) (int, error)  { return withError(netloop.Read(int32(fd), b)) }
 func writeNow(fd uintptr, b []byte) (int, error) { return withError(netloop.Write(int32(fd), b)) }
 
+// writeStart is writeNow for bytes that can wait for the next ones, and share their packet.
+func writeStart(fd uintptr, b []byte) (int, error) {
+	return unix.SendmsgN(int(fd), b, nil, nil, unix.MSG_MORE|unix.MSG_NOSIGNAL)
+}
+
 func withError(n int, errno unix.Errno) (int, error) {
 	if errno != 0 {
 		return 0, errno
@@ -37,9 +42,14 @@ func (w *Writer) SendFile(file *os.File, offset, size int64) error {
 	if !w.conn.plain || w.Length < 0 || !w.HasBody() || w.Editor != nil {
 		return w.Copy(io.NewSectionReader(file, offset, size))
 	}
-	if err := w.Flush(); err != nil {
+
+	w.conn.raw.sendsMore = size > 0
+	err := w.Flush()
+	w.conn.raw.sendsMore = false
+	if err != nil {
 		return err
 	}
+
 	return w.sendDirect(int(size), func(fd, size int) (int, error) {
 		return unix.Sendfile(fd, int(file.Fd()), &offset, size)
 	})

@@ -52,7 +52,7 @@ const PrivateCache = "private, no-cache"
 // peer refuses. The link of a segment is itself the permission, so a cache may store the segment under it,
 // unless the viewer's network counts too.
 func (r *Viewer) isPrivate() bool {
-	if !r.gate.Streams.Guarded() {
+	if !r.HasGuard {
 		return false
 	}
 

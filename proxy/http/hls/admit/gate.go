@@ -62,7 +62,7 @@ func (g *Gate) Viewer(file route.File) Viewer {
 
 // Refuse returns the handler for a file that step 1 has refused.
 func (g *Gate) Refuse(file route.File, err error) http1.Handler {
-	if !errors.Is(err, route.ErrNoSegment) || !g.Streams.Guarded() {
+	if !errors.Is(err, route.ErrNoSegment) || !file.HasGuard {
 		return http1.Refuse(err)
 	}
 

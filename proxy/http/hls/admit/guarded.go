@@ -13,21 +13,19 @@ import (
 // The links of a guarded stream are the same for all viewers, so that caches share them, and cannot be
 // revoked. Each therefore opens one file, and a session that a link has opened gives nothing more.
 
-// Guards reports whether a file needs permission, as one of its stream or of a rendition.
+// Guards reports whether a file needs permission, as one of its stream or of a rendition. It counts only if
+// [route.File.HasGuard] is true.
 func (g *Gate) Guards(stream lb.Stream, file *url.URL) bool {
-	if !g.Streams.Guarded() {
-		return false
-	}
 	return g.Audience(stream) != access.Everyone || g.Audience(g.SourceOf(stream, file)) != access.Everyone
 }
 
 // IsGuarded reports whether the file needs permission.
-func (r *Viewer) IsGuarded() bool { return r.gate.Guards(r.Stream, r.URL) }
+func (r *Viewer) IsGuarded() bool { return r.HasGuard && r.gate.Guards(r.Stream, r.URL) }
 
 // isLocked reports whether stream keys guard the file.
 func (r *Viewer) isLocked() bool {
 	rules := r.gate.Rules
-	if rules == nil || !r.gate.Streams.Guarded() {
+	if rules == nil || !r.HasGuard {
 		return false
 	}
 	return rules.NeedsStreamKey(r.Stream) || rules.NeedsStreamKey(r.gate.SourceOf(r.Stream, r.URL))

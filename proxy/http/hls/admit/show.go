@@ -163,7 +163,7 @@ func (r *Viewer) admitTo(of show.Show) error {
 // ShowOfPlaylist returns the show of a playlist that this one links to, as far as this peer knows.
 func (r *Viewer) ShowOfPlaylist(file string) show.Show {
 	linked := &url.URL{Path: file}
-	if !r.gate.Guards(r.Stream, linked) {
+	if !r.HasGuard || !r.gate.Guards(r.Stream, linked) {
 		return show.Show{}
 	}
 

@@ -27,7 +27,7 @@ func (r *Viewer) findViewerID() string {
 func (r *Viewer) visitor() Visitor {
 	// Without a fresh link, only a playlist's own address has the token that a new session needs.
 	isEntry := r.IsPlaylist && !r.Hinted
-	canBeAdmitted := isEntry || r.Hint.Fresh || !r.gate.Streams.Guarded()
+	canBeAdmitted := isEntry || r.Hint.Fresh || !r.HasGuard
 	if r.IsFromPeer() { // one session for its pull, which no viewer on its host shares
 		return Visitor{Marks: Marks{Agent: uint32(hash(hop.Header))}, MayOpen: r.IsPlaylist && canBeAdmitted}
 	}

@@ -28,6 +28,7 @@ type File struct {
 	Stream     lb.Stream // that the viewer's session and permission are for
 	IsPlaylist bool
 	Hinted     bool // it has a valid hint
+	HasGuard   bool // viewers of some streams need permission; see [Streams.Guarded]
 
 	// See unlisted.go.
 	IsRecording bool // by a name that no segment has
@@ -35,15 +36,14 @@ type File struct {
 	isStatic    bool // it is in this peer's own folder
 
 	// Set by Named.
-	hasTarget bool
-	target    identify.Target
+	target    *identify.Target // most requests need none
 	targetErr error
 
 	streams *Streams
 }
 
 func (s *Streams) newFile(from *http1.Request) File {
-	return File{Request: from, streams: s, Key: s.HintKey(), Params: link.Params(from.URL.RawQuery)}
+	return File{Request: from, streams: s, Key: s.HintKey(), HasGuard: s.Guarded(), Params: link.Params(from.URL.RawQuery)}
 }
 
 // Route identifies a request. The error is [ErrNotHLS], [ErrNoSegment] or that of a malformed address. The
@@ -177,11 +177,11 @@ func (r *File) identifyPlaylist() error {
 
 // Named reads the request's URL as the address of a stream, once. Do not change the result's slices.
 func (r *File) Named() (identify.Target, error) {
-	if !r.hasTarget {
-		r.target, r.targetErr = r.streams.VHosts.Identify(identify.HTTP{Host: r.Host, URL: r.URL})
-		r.hasTarget = true
+	if r.target == nil {
+		r.target = new(identify.Target)
+		*r.target, r.targetErr = r.streams.VHosts.Identify(identify.HTTP{Host: r.Host, URL: r.URL})
 	}
-	return r.target, r.targetErr
+	return *r.target, r.targetErr
 }
 
 // readHint verifies the request's hint, in either form.

@@ -63,7 +63,7 @@ func (r *File) cannotBeLive(named identify.Target) bool {
 
 	// Between two shows a stream may have no placement, and its origin would send an old segment as a live stream.
 	s := r.streams
-	if !s.Guarded() || s.IsPublished(named.Stream) {
+	if !r.HasGuard || s.IsPublished(named.Stream) {
 		return false
 	}
 
