@@ -113,7 +113,7 @@ func (f *Fetcher) runHandoff(h *handoff, from lb.Origin, withheld int) {
 func (h *handoff) begin(ctx context.Context, l *listing, withheld int) {
 	last := max(l.Next.Segment-withheld, h.departure.Next) - 1
 	last = min(max(last, l.Segments[0].Sequence), l.Next.Segment-1)
-	h.old.add(l, last)
+	h.old.add(l, last) //nolint:contextcheck // a download outlives the handoff
 	age := time.Since(h.departure.Edge)
 	for _, s := range l.Segments {
 		if s.Sequence >= h.departure.Next {
@@ -167,13 +167,13 @@ func (h *handoff) join(ctx context.Context, to lb.Origin) (done bool) {
 	for {
 		select {
 		case change := <-oldChanges:
-			h.old.update(change, 0)
+			h.old.update(change, 0) //nolint:contextcheck // a download outlives the handoff
 			h.oldHasStopped = change.listing == nil
 			stopped.Reset(silence)
 		case <-stopped.C:
 			h.oldHasStopped = true
 		case change := <-nextChanges:
-			next.update(change, time.Since(h.old.endOf(h.listed)))
+			next.update(change, time.Since(h.old.endOf(h.listed))) //nolint:contextcheck // a download outlives the handoff
 			continue
 		case <-h.old.pending():
 			h.old.take(ctx)

@@ -309,11 +309,11 @@ func patienceFor(playlist []byte) time.Duration {
 
 // hideLeftovers cuts earlier visits and shows from the response. A playlist that has nothing else becomes a 404, and
 // patience is how long to wait for more. A substitute has no earlier shows any more.
-func (p *Poll) hideLeftovers(ctx context.Context, isSubstitute bool) (patience time.Duration, err error) {
+func (p *Poll) hideLeftovers(ctx context.Context) (patience time.Duration, err error) {
 	response := p.Response
 
 	of := period{fetcher: p.Fetcher, stream: p.Tracked.Stream, file: p.File, host: p.out.Host, origin: p.Origin}
-	if !isSubstitute {
+	if !p.isSubstitute {
 		of.Show = p.Show
 	}
 	if visit := p.Fetcher.Visit(of.stream, p.Origin); of.ID == "" || (of.IsOver && visit.OnAir == 0) { // else it is that show

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"srsx/lb"
@@ -29,7 +30,7 @@ func (p *Poll) isGuardedManifest() bool {
 // publicationOf returns a word that stays the same while an origin has one publisher, and afterwards.
 func publicationOf(m *mpd.Manifest) string {
 	if m.Start == "" {
-		return fmt.Sprint(m.Sum)
+		return strconv.FormatUint(uint64(m.Sum), 10)
 	}
 
 	return fmt.Sprintf("%x", Digest(m.Start))

@@ -47,7 +47,7 @@ func TestManifestListsOnlyItsOwnFiles(t *testing.T) {
 			time.Sleep(21 * time.Second)
 
 			m := mpd.Parse(manifestOf(c.set))
-			for _, file := range strings.Fields(c.listed + " " + c.unlisted) {
+			for file := range strings.FieldsSeq(c.listed + " " + c.unlisted) {
 				if got := m.Lists(file, began); got != strings.Contains(c.listed, file) {
 					t.Errorf("%s: %s is listed: %v", name, file, got)
 				}
@@ -74,11 +74,10 @@ func TestManifestWithoutANoteMustChange(t *testing.T) {
 
 		time.Sleep(2 * closingTime)
 
-		if look(2) || look(2) {
-			t.Error("a manifest that stands still is of this show")
-		}
-		if !look(3) || !look(3) {
-			t.Error("a manifest that has grown is of an earlier show")
+		for i, segments := range []int{2, 2, 3, 3} {
+			if got := look(segments); got != (segments == 3) {
+				t.Errorf("look %d at %d segments: the manifest is of this show: %v", i, segments, got)
+			}
 		}
 	})
 }

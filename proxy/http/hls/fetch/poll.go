@@ -40,9 +40,10 @@ type Poll struct {
 	Rest     *bufio.Reader  // for a viewer: all of a body that is not read yet. Sections has its start.
 	RestSize int64          // at most, in bytes
 
-	source   admit.Source
-	buffer   *bufio.Reader // may hold the text of Sections
-	reserved int64         // bytes of longMemory
+	source       admit.Source
+	buffer       *bufio.Reader // may hold the text of Sections
+	reserved     int64         // bytes of longMemory
+	isSubstitute bool          // Response is not the origin's own
 }
 
 // IsStandIn reports whether Sections has the last playlist.
@@ -98,7 +99,7 @@ func (p *Poll) await(ctx context.Context) ([]byte, error) {
 		p.LookUpShow()
 		before := p.Show
 
-		isSubstitute, err := p.send(ctx)
+		err := p.send(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -111,7 +112,7 @@ func (p *Poll) await(ctx context.Context) ([]byte, error) {
 			continue
 		}
 
-		patience, err := p.hideLeftovers(ctx, isSubstitute)
+		patience, err := p.hideLeftovers(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -134,7 +135,7 @@ func (p *Poll) await(ctx context.Context) ([]byte, error) {
 }
 
 // send sets the response: the origin's own, or a substitute.
-func (p *Poll) send(ctx context.Context) (isSubstitute bool, err error) {
+func (p *Poll) send(ctx context.Context) error {
 	query := p.originQuery()
 	p.prepare(query)
 	if p.Fetcher.hasFallback(&p.Tracked, p.Via) {
@@ -151,25 +152,27 @@ func (p *Poll) send(ctx context.Context) (isSubstitute bool, err error) {
 		p.Origin = p.Via.Origin()
 		p.Response = p.reader(p.Origin).reopenSubstitute(ctx, firstPlaylistTimeout)
 		if p.Response != nil {
-			return true, nil
+			p.isSubstitute = true
+			return nil
 		}
 	}
 
 	response, origin, err := p.sendInSession(ctx, query)
 	if err != nil {
-		return false, err
+		return err
 	}
 
 	p.Origin = origin
 	p.Response, err = p.replace(ctx, response, origin)
-	if p.Response != response {
+	p.isSubstitute = p.Response != response
+	if p.isSubstitute {
 		response.Close()
 	}
 	if err == nil && p.Response.Status == http.StatusNotFound {
 		p.noteWaiting(origin)
 	}
 
-	return p.Response != response, err
+	return err
 }
 
 // read returns the text of a 200, or only its start if it sets Rest.
