@@ -15,6 +15,12 @@ import (
 	"time"
 )
 
+const (
+	// maxEntries bounds the tags of a manifest, and its series. Each Representation may inherit a whole timeline.
+	maxEntries = 50_000
+	maxName    = 255 // bytes, as in a file system
+)
+
 // IsManifest reports whether a text, or its start, is that of a manifest.
 func IsManifest(text []byte) bool { return bytes.Contains(text, []byte("<MPD")) }
 
@@ -82,8 +88,12 @@ type run struct {
 	Repeats  int64  `xml:"r,attr"` // negative: without an end
 }
 
-// Parse reads a manifest. One that is malformed lists nothing.
+// Parse reads a manifest. One that is malformed or has too many tags lists nothing. Further series are left out.
 func Parse(text []byte) *Manifest {
+	if bytes.Count(text, []byte("<")) > maxEntries {
+		return &Manifest{}
+	}
+
 	var root level
 
 	err := xml.Unmarshal(text, &root)
@@ -130,15 +140,15 @@ func (m *Manifest) addLevel(l *level, above template, start time.Time) {
 	}
 
 	if len(below) == 0 {
-		fill := strings.NewReplacer("$RepresentationID$", l.ID, "$Bandwidth$", l.Bandwidth)
+		fill := strings.NewReplacer("$RepresentationID$", nameOf(l.ID), "$Bandwidth$", nameOf(l.Bandwidth))
 		m.names = append(m.names, nameOf(fill.Replace(own.Init)))
 		m.addSeries(nameOf(fill.Replace(own.Media)), own, start)
 	}
 }
 
 func (t template) inherit(above template) template {
-	t.Init = cmp.Or(t.Init, above.Init)
-	t.Media = cmp.Or(t.Media, above.Media)
+	t.Init = cmp.Or(nameOf(t.Init), above.Init)
+	t.Media = cmp.Or(nameOf(t.Media), above.Media)
 	t.StartNumber = cmp.Or(t.StartNumber, above.StartNumber, new(int64(1)))
 	t.Timescale = cmp.Or(t.Timescale, above.Timescale, 1)
 	t.Duration = cmp.Or(t.Duration, above.Duration)
@@ -156,6 +166,7 @@ var variable = regexp.MustCompile(`^(.*)\$(Number|Time)(?:%0\d+d)?\$(.*)$`)
 func (m *Manifest) addSeries(name string, t template, start time.Time) {
 	parts := variable.FindStringSubmatch(name)
 	if parts == nil {
+		m.names = append(m.names, name)
 		return
 	}
 
@@ -170,7 +181,7 @@ func (m *Manifest) addSeries(name string, t template, start time.Time) {
 	number := *t.StartNumber
 	var at int64
 
-	for _, r := range t.Timeline {
+	for _, r := range t.Timeline[:min(len(t.Timeline), maxEntries-len(m.series))] {
 		at = *cmp.Or(r.Time, &at)
 
 		s := series{prefix: parts[1], suffix: parts[3], first: number, step: 1, count: r.Repeats + 1, duration: toDuration(r.Duration)}
@@ -191,10 +202,16 @@ func (m *Manifest) addSeries(name string, t template, start time.Time) {
 	}
 }
 
+// nameOf returns a copy of the file's name in a URI, or "" if that is too long.
 func nameOf(uri string) string {
-	name, _, _ := strings.Cut(strings.TrimSpace(uri), "?")
+	file, _, _ := strings.Cut(strings.TrimSpace(uri), "?")
 
-	return path.Base(name)
+	_, name := path.Split(file)
+	if len(name) > maxName {
+		return ""
+	}
+
+	return strings.Clone(name)
 }
 
 // GoesByClock reports whether the manifest leaves it to the clock which segments exist. It then need not change.

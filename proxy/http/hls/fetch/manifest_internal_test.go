@@ -3,6 +3,7 @@ package fetch
 import (
 	"fmt"
 	"net/url"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -54,6 +55,41 @@ func TestManifestListsOnlyItsOwnFiles(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestHostileManifestTakesLittleMemory(t *testing.T) {
+	representations := strings.Repeat("<Representation/>", 2000)
+
+	for name, set := range map[string]string{
+		"an inherited timeline": `<SegmentTemplate media="$Time$"><SegmentTimeline>` + strings.Repeat("<S/>", 2000) +
+			"</SegmentTimeline></SegmentTemplate>" + representations,
+		"a long name":   `<SegmentTemplate initialization="$Bandwidth$` + strings.Repeat("a", 100_000) + `"/>` + representations,
+		"too many tags": strings.Repeat(representations, 100),
+	} {
+		var before, after runtime.MemStats
+
+		runtime.ReadMemStats(&before)
+		mpd.Parse(manifestOf(set))
+		runtime.ReadMemStats(&after)
+
+		if used := after.TotalAlloc - before.TotalAlloc; used > 64<<20 {
+			t.Errorf("%s takes %d MB", name, used>>20)
+		}
+	}
+}
+
+func FuzzManifest(f *testing.F) {
+	f.Add(`<SegmentTemplate media="a-$Time$" timescale="-1"><SegmentTimeline><S t="4" d="0" r="-1"/></SegmentTimeline></SegmentTemplate>`, "a-4")
+	f.Add(`<SegmentTemplate media="$RepresentationID$$Number%03d$" duration="2"/><Representation id="v/"/><BaseURL>b?c</BaseURL>`, "001")
+
+	f.Fuzz(func(t *testing.T, set, name string) {
+		m := mpd.Parse(manifestOf(set))
+		m.Lists(name, time.Time{})
+
+		if m.Lists("/"+name, time.Time{}) || m.Sum != mpd.Parse(manifestOf(set)).Sum {
+			t.Errorf("%q lists a folder, or its checksum changes", set)
+		}
+	})
 }
 
 func TestManifestWithoutANoteMustChange(t *testing.T) {
