@@ -22,7 +22,7 @@ import (
 func (r *request) serveFromCache(w *http1.Writer) error {
 	r.resource = newResource(r)
 
-	if r.server.streams.Guarded() { // a refused viewer causes no fetch, and does not learn what exists
+	if r.HasGuard { // a refused viewer causes no fetch, and does not learn what exists
 		err := r.Admit(w)
 		if err != nil {
 			return err
@@ -152,7 +152,11 @@ func (r *request) mustBypass(found lookup) bool {
 		return false
 	case found.err != nil:
 		return errors.Is(found.err, errUncacheable) || errors.Is(found.err, store.ErrTooLong)
-	case found.status != http.StatusOK, r.Header.Get("Range") == "":
+	case found.status != http.StatusOK:
+		return false
+	case r.resource.guess && r.IsGuarded() && !r.HasPlaylistOf(found.show): // it may be from just before the viewer's show
+		return true
+	case r.Field("Range") == "":
 		return false
 	default: // only upstream can resolve a range of a growing body
 		size := found.item.Size()
@@ -209,7 +213,7 @@ func (r *request) needsOwnLink(found lookup) bool {
 		return false
 	}
 
-	return link.Query(found.input.Query).Has(link.ContextParam) && link.IsOwnFile(r.Stream, r.URL.Path) && !r.Params.Has(link.HintParam) &&
+	return link.Params(found.input.Query).Has(link.ContextParam) && link.IsOwnFile(r.Stream, r.URL.Path) && !r.Params.Has(link.HintParam) &&
 		r.Field(hop.Header) == ""
 }
 

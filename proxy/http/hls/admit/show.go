@@ -87,6 +87,11 @@ func (r *Viewer) checkNamedSegment(of show.Show) error {
 	return r.CheckOnAir(of)
 }
 
+// HasPlaylistOf reports whether a viewer in this session has got a playlist of a show.
+func (r *Viewer) HasPlaylistOf(of show.Show) bool {
+	return r.Session.Grants.Has(Grant{Show: of.ID, Kind: ToShow})
+}
+
 // CheckOnAir refuses the live playlist of a show that was over when the viewer came.
 func (r *Viewer) CheckOnAir(of show.Show) error {
 	if of.IsOver && r.IsGuarded() && (!r.isViewerOf(of) || r.isOlderEdge()) {
@@ -158,7 +163,7 @@ func (r *Viewer) admitTo(of show.Show) error {
 // ShowOfPlaylist returns the show of a playlist that this one links to, as far as this peer knows.
 func (r *Viewer) ShowOfPlaylist(file string) show.Show {
 	linked := &url.URL{Path: file}
-	if !r.gate.Guards(r.Stream, linked) {
+	if !r.HasGuard || !r.gate.Guards(r.Stream, linked) {
 		return show.Show{}
 	}
 

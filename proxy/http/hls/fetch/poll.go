@@ -7,8 +7,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"path"
-	"strings"
 	"time"
 
 	"srsx/lb"
@@ -42,9 +40,10 @@ type Poll struct {
 	Rest     *bufio.Reader  // for a viewer: all of a body that is not read yet. Sections has its start.
 	RestSize int64          // at most, in bytes
 
-	source   admit.Source
-	buffer   *bufio.Reader // may hold the text of Sections
-	reserved int64         // bytes of longMemory
+	source       admit.Source
+	buffer       *bufio.Reader // may hold the text of Sections
+	reserved     int64         // bytes of longMemory
+	isSubstitute bool          // Response is not the origin's own
 }
 
 // IsStandIn reports whether Sections has the last playlist.
@@ -100,7 +99,7 @@ func (p *Poll) await(ctx context.Context) ([]byte, error) {
 		p.LookUpShow()
 		before := p.Show
 
-		isSubstitute, err := p.send(ctx)
+		err := p.send(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -113,7 +112,7 @@ func (p *Poll) await(ctx context.Context) ([]byte, error) {
 			continue
 		}
 
-		patience, err := p.hideLeftovers(ctx, isSubstitute)
+		patience, err := p.hideLeftovers(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -136,13 +135,13 @@ func (p *Poll) await(ctx context.Context) ([]byte, error) {
 }
 
 // send sets the response: the origin's own, or a substitute.
-func (p *Poll) send(ctx context.Context) (isSubstitute bool, err error) {
+func (p *Poll) send(ctx context.Context) error {
 	query := p.originQuery()
 	p.prepare(query)
 	if p.Fetcher.hasFallback(&p.Tracked, p.Via) {
 		p.out.Timeout = firstPlaylistTimeout
 	}
-	if p.visitAt(p.Via.Origin()).ID != 0 { // the viewer's own copy may be from an earlier visit
+	if p.isGuardedManifest() || p.Fetcher.Visit(p.Tracked.Stream, p.Via.Origin()).ID != 0 { // the viewer's own copy may be a leftover
 		p.out.Header.Del("If-Modified-Since", "If-None-Match")
 	}
 
@@ -153,25 +152,27 @@ func (p *Poll) send(ctx context.Context) (isSubstitute bool, err error) {
 		p.Origin = p.Via.Origin()
 		p.Response = p.reader(p.Origin).reopenSubstitute(ctx, firstPlaylistTimeout)
 		if p.Response != nil {
-			return true, nil
+			p.isSubstitute = true
+			return nil
 		}
 	}
 
 	response, origin, err := p.sendInSession(ctx, query)
 	if err != nil {
-		return false, err
+		return err
 	}
 
 	p.Origin = origin
 	p.Response, err = p.replace(ctx, response, origin)
-	if p.Response != response {
+	p.isSubstitute = p.Response != response
+	if p.isSubstitute {
 		response.Close()
 	}
 	if err == nil && p.Response.Status == http.StatusNotFound {
 		p.noteWaiting(origin)
 	}
 
-	return p.Response != response, err
+	return err
 }
 
 // read returns the text of a 200, or only its start if it sets Rest.
@@ -253,9 +254,7 @@ func (p *Poll) finish(ctx context.Context, text []byte) {
 
 	own := link.Section{Text: text, Origin: route.FingerprintOf(p.Origin)}
 	if p.Rest != nil || !m3u8.IsPlaylist(text) {
-		p.Via.HasManifest.CompareAndSwap(false, strings.EqualFold(path.Ext(p.File.Path), ".mpd"))
 		p.Sections = []link.Section{own}
-
 		return
 	}
 
