@@ -89,7 +89,8 @@ type feedBackoff struct {
 }
 
 // noteFailure delays the next attempt. That avoids an origin that failed. It does not avoid one that
-// refused, or the publisher would be offered to every origin until one accepts it.
+// refused, or the publisher would be offered to every origin until one accepts it. A wrong passphrase is the
+// origin's fault, because the last origin has accepted the publisher's.
 func (r *replica) noteFailure(f feed, cause error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -108,7 +109,10 @@ func (r *replica) noteFailure(f feed, cause error) {
 	isRefusal := errors.Is(cause, lb.ErrRefused)
 	if isRefusal {
 		next.delays.Min = refusalBackoff
-	} else if !slices.Contains(next.avoid, f.origin) {
+	}
+
+	isOriginsFault := !isRefusal || errors.Is(cause, lb.ErrPassphrase)
+	if isOriginsFault && !slices.Contains(next.avoid, f.origin) {
 		next.avoid = slices.Concat(next.avoid, []lb.OriginID{f.origin})
 	}
 

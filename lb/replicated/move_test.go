@@ -161,6 +161,17 @@ func TestRefusedPublisherIsNotOfferedAround(t *testing.T) {
 	})
 }
 
+func TestDrainGoesPastAnOriginWithAnotherPassphrase(t *testing.T) {
+	withPublisher(t, publisher("s"), func(f moveFixture) {
+		f.evacuate()
+		f.expectAfter(time.Second, "x y:joining")
+		registerOrigins(f.T, f.all[0].Balancer, "z")
+
+		f.all[1].FeedEnded(f.lease, "y", lb.ErrPassphrase)
+		f.expectAfter(12*time.Second, "x z:joining")
+	})
+}
+
 func TestCopiesSurviveASecondPublisherAndARestore(t *testing.T) {
 	withPublisher(t, publisher("s"), func(f moveFixture) {
 		var backup bytes.Buffer

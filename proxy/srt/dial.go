@@ -265,7 +265,7 @@ func (l *leg) establish(p []byte, h wire.Handshake) (missed []byte, err error) {
 			return nil, err
 		}
 	case h.Encrypted() != f.hello.Encrypted() || (h.Encrypted() && wire.FirstKeyOf(p) == nil):
-		return nil, errPassphrase
+		return nil, rejectedError{wire.Unsecure} // libsrt with enforcedencryption=0 would drop the media
 	case !wire.CanMove(p) || !wire.CanMove(f.reply) || h.MTU != agreed.MTU:
 		return nil, errMismatch
 	case f.playsEncrypted() && wire.Distance(f.next, l.next) < 0:

@@ -161,6 +161,7 @@ type testCaller struct {
 	first uint32 // sequence number
 	peer  uint32 // the id of the origin's socket, once connected
 	plain bool   // it sends no unknown extension, so its flow can move
+	waits bool   // it has tlpktdrop=0
 	key   []byte // its wrapped key; nil without a passphrase
 }
 
@@ -230,6 +231,9 @@ func (c *testCaller) induce() uint32 {
 func (c *testCaller) conclusion(cookie uint32, streamID string) []byte {
 	h := c.hello(wire.Conclusion, cookie)
 	p := append(h.Append(nil), 0, 1, 0, 3, 0, 1, 5, 1, 0, 0, 0, 0xbf, 0, 120, 0, 120)
+	if c.waits {
+		p[wire.HandshakeSize+11] &^= 0x08
+	}
 	if c.key != nil {
 		h.Extension |= 2
 		p = slices.Concat(h.Append(nil), p[wire.HandshakeSize:], []byte{0, 3, 0, byte(len(c.key) / 4)}, c.key)

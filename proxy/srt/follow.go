@@ -39,11 +39,12 @@ func (f *flow) Open(ctx context.Context, origin lb.Origin, u follow.Upstream) (f
 	ctx, cancel := context.WithTimeout(ctx, f.server.config.HandshakeTimeout)
 	defer cancel()
 	l, err := f.dialOrigin(ctx, origin, &u)
+	f.doubtsPassphrase.Store(!f.request.Publish && f.mayLackPassphrase(err))
 	switch {
 	case f.mayBeEarly(err):
 		return nil, fmt.Errorf("%w: %w", err, lb.ErrNotFound)
-	case f.mayLackPassphrase(err):
-		return nil, fmt.Errorf("%w: %w", errPassphrase, err)
+	case f.request.Publish && f.mayLackPassphrase(err):
+		return nil, fmt.Errorf("%w: %w", lb.ErrPassphrase, err)
 	case err != nil:
 		return nil, err
 	default:
@@ -55,6 +56,9 @@ func (f *flow) Open(ctx context.Context, origin lb.Origin, u follow.Upstream) (f
 func (f *flow) End(err error) {
 	if late, ok := errors.AsType[lateRefusalError](err); ok {
 		err = late.error // the session has published, so the hooks must hear of its end
+	}
+	if f.doubtsPassphrase.Load() {
+		err = fmt.Errorf("%w; the origin has another SRT passphrase, or no publisher", err)
 	}
 	f.end(err, toClient|toOrigin)
 }

@@ -142,7 +142,8 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Path, at time
 	if h.Encrypted() { // only the origin can check the passphrase
 		request.Login = "passphrase from " + from.Remote.Addr().String()
 	}
-	request.Movable = !request.Shared && wire.CanMove(p)
+	waitsForSkipped := h.Encrypted() && !request.Publish && !wire.DropsLatePackets(p) // see playsEncrypted
+	request.Movable = !request.Shared && wire.CanMove(p) && !waitsForSkipped
 	return &flow{
 		server: s, caller: caller{from.Remote, h.SocketID}, client: from,
 		hello: h, conclusion: conclusion, arrived: at, keys: keyHistory{}.with(wire.FirstKeyOf(p)),

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -229,6 +230,53 @@ func TestOriginWithAnotherPassphraseFailsTheMove(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestFailoverGoesPastAnOriginWithAnotherPassphrase(t *testing.T) {
+	t.Parallel()
+	key := wrapped(wire.EvenKey, 0)
+	m := startEncrypted(t, script{}, srttest.Publish("live/cam"), key)
+
+	last := startOrigin(t, script{})
+	addLast := sync.OnceFunc(func() { _ = m.Balancer.Register(t.Context(), lb.Registration{Origin: last.origin()}) })
+	m.next.setScript(script{reject: wire.BadSecret.Kind(), onConclusion: addLast})
+
+	m.old.kill()
+	m.publisher.send(data(m.publisher.peer, 5000, 'x'))
+
+	m.next.conclusion()
+	last.helloWithKey(key)
+	waittest.Eventually(t, "the log names the cause", func() bool { return strings.Contains(m.Log.String(), "SRT passphrase") })
+}
+
+func TestPlayerThatIsRefusedForItsPassphraseEndsWithThatReason(t *testing.T) {
+	t.Parallel()
+	m := startEncrypted(t, script{reject: wire.BadSecret.Kind()}, "live/cam", wrapped(wire.EvenKey, 0))
+	player := m.publisher
+
+	m.old.kill()
+	player.send(wire.Ack(0, player.peer, player.first, 1))
+
+	player.awaitPacket(isShutdown)
+	waittest.Eventually(t, "the log names the cause", func() bool { return strings.Contains(m.Log.String(), "SRT passphrase") })
+}
+
+// It would wait for ever for the numbers that a move skips.
+func TestEncryptedPlayerThatDropsNothingMustReconnect(t *testing.T) {
+	t.Parallel()
+	m := startMoving(t, script{}, time.Millisecond)
+	player := call(t, m.addr, 2)
+	player.plain = true
+	player.waits = true
+	player.key = wrapped(wire.EvenKey, 0)
+	player.connect("live/cam")
+
+	err := m.Balancer.Move(t.Context(), cam, m.next.id())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	player.requireShutdown()
 }
 
 // Ciphertext has no pictures. A plain stream without them is left after a second.

@@ -3,7 +3,6 @@ package srt
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"syscall"
 	"time"
@@ -18,10 +17,6 @@ import (
 var errOldVersion = proxy.Refusal{
 	Status: http.StatusHTTPVersionNotSupported, Reason: "caller speaks only version 4 of the handshake, which has no stream id",
 }
-
-// errPassphrase is for a further origin that has not taken the client's key. libsrt with enforcedencryption=0
-// accepts such a call, and then drops its media.
-var errPassphrase = fmt.Errorf("%w: %w", proxy.ErrRefused, lb.ErrPassphrase)
 
 // reasonOf returns the rejection code for an error. An origin's own code passes through.
 func reasonOf(err error) wire.Reason {

@@ -49,6 +49,8 @@ type flow struct {
 	up       atomic.Bool
 	originID uint32 // that the client knows; constant once the flow is up
 
+	doubtsPassphrase atomic.Bool // a player's last call may have failed for it
+
 	// mu guards the rest. Do not send to an origin under it: a closed port calls back.
 	mu                       sync.Mutex
 	reply                    []byte // the first origin's conclusion, as sent to the client

@@ -157,7 +157,7 @@ func whichComeBack(r *proxy.Request) string {
 	case r.Protocol == lb.RTC:
 		return "; the pages of srsx and MediaMTX come back, SRS's page does not"
 	case r.Protocol == lb.SRT:
-		return " with AES-GCM, FEC, a group or file mode; srt-live-transmit comes back, ffmpeg does not"
+		return " with its SRT options, such as FEC or AES-GCM; srt-live-transmit comes back, ffmpeg does not"
 	default:
 		return ""
 	}

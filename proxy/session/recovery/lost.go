@@ -16,7 +16,7 @@ func (m *Machine) lost(s *Snapshot, checkErr error) {
 	isWanted := role == proxy.Live || role == proxy.Joining
 
 	switch {
-	case s.hasFailed(&s.From), isWanted && isFailure(m.Cause):
+	case s.hasFailed(&s.From), isWanted && (isFailure(m.Cause) || m.lacksPassphrase(s)):
 		m.startSearch(s, CountFailover)
 	case isWanted && m.Step == entering:
 		m.begin(checkingOrigin, Action{Kind: Check})
@@ -27,6 +27,11 @@ func (m *Machine) lost(s *Snapshot, checkErr error) {
 	default:
 		m.enter(Closed)
 	}
+}
+
+// lacksPassphrase reports whether an origin has refused a running publisher's SRT passphrase, which another may have.
+func (m *Machine) lacksPassphrase(s *Snapshot) bool {
+	return s.Request.Publish && errors.Is(m.Cause, lb.ErrPassphrase)
 }
 
 // isFailure reports whether an origin cannot have meant this end of a connection.

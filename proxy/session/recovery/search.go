@@ -35,6 +35,8 @@ func (m *Machine) startSearch(s *Snapshot, count Kind) {
 	if isUnanswered && isExtended {
 		m.do(CountFailure)
 		m.displace(s)
+	} else if m.lacksPassphrase(s) {
+		m.displace(s)
 	}
 
 	if s.Request.Publish && s.Held && !m.isTimeUp(s) {

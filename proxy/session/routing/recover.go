@@ -29,6 +29,11 @@ func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) erro
 		s.note(from, health.Event{Kind: health.Review, Traffic: health.Traffic{Waits: true}})
 	}
 
+	if errors.Is(cause, lb.ErrPassphrase) && s.troubleAt(from) != health.RefusedStream {
+		s.noteEncoder(from, health.Refused)
+		s.warnNotTaken(from, lb.ErrPassphrase)
+	}
+
 	r := &recoverer{session: s, from: from, machine: recovery.Machine{State: recovery.Lost, Cause: cause}}
 	err := follow.Drive(ctx, r)
 	if r.machine.State == recovery.Closed {

@@ -174,7 +174,7 @@ func (e *Entry) whyCut(cause error) (from lb.OriginID, reason string) {
 		return from, "it cannot follow its stream to another origin"
 	case errors.Is(cause, proxy.ErrDrained):
 		return from, "the deadline of the drain has passed"
-	case hasLeft && errors.Is(cause, proxy.ErrRefused):
+	case hasLeft && errors.Is(cause, proxy.ErrRefused) && e.Request.Protocol != lb.SRT: // SRT gives a reason
 		return from, "the next origin, " + next + ", refused it"
 	case hasLeft && !isNormalEnd:
 		return from, "the next origin, " + next + ", did not serve it (" + proxy.ReasonText(cause) + ")"

@@ -25,6 +25,7 @@ const maxStreamID = 512
 const (
 	liveVersion = 0x010401 // or later
 	liveFlags   = 0x3b     // TSBPDSND, TSBPDRCV, TLPKTDROP, PERIODICNAK, REXMITFLG
+	dropFlags   = 0x0a     // TSBPDRCV, TLPKTDROP
 	cryptFlag   = 0x04     // always set
 	streamFlag  = 0x40     // bytes instead of messages
 	optionsSize = 12       // bytes of a request or response
@@ -116,6 +117,15 @@ func HasLiveDefaults(p []byte) (live bool) {
 		}
 	}
 	return live
+}
+
+// DropsLatePackets reports whether a caller goes on without a packet that does not arrive in time.
+func DropsLatePackets(p []byte) bool {
+	_, list, _ := extensionsOf(p) // a malformed packet has none
+
+	return slices.ContainsFunc(list, func(e extension) bool {
+		return e.kind == extensionRequest && len(e.content) >= optionsSize && binary.BigEndian.Uint32(e.content[4:])&dropFlags == dropFlags
+	})
 }
 
 // LiveConclusion returns the conclusion of a caller that receives in live mode. The listener keeps each
