@@ -246,3 +246,15 @@ func TestOnlyAKickIsAnnouncedToAllPeers(t *testing.T) {
 		b.requireAsked(t, `{"ended":"`+ticket.ID+`"}`, about...)
 	}
 }
+
+// A page may ask any peer before it publishes again.
+func TestOtherPeersLearnThatAPublisherWasKicked(t *testing.T) {
+	other := newFixture(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
+	b.setPeers(other.Answer)
+	ticket := b.ticket(true)
+
+	b.expect(t, ticket).cancel(proxy.ErrKicked)
+
+	waittest.Eventually(t, "the other peer knows", func() bool { return other.WasKicked(ticket.ID) })
+}
