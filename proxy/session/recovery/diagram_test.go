@@ -81,6 +81,10 @@ func arrowsOfALoss() []arrow {
 		on{recovery.Check: fails(always, recovery.ErrPending), recovery.Displace: then(atB)},
 		"Lost, Searching, end the feed, suspect, acquire, Holding, check, Searching, suspect, displace, acquire, count a failover, GoesOn",
 	}, {
+		"Closed --> Searching: the origin was about to stop", nil,
+		on{recovery.FindPublisher: then(failing), recovery.Acquire: then(atB)},
+		"Lost, check, Closed, find the publisher, Searching, suspect, acquire, count a failover, GoesOn",
+	}, {
 		"Closed --> GoesOn: a player's publisher was lost", nil,
 		on{recovery.FindPublisher: fails(1, recovery.ErrNoPublisher)},
 		"Lost, check, Closed, find the publisher, GoesOn",

@@ -22,6 +22,8 @@ func (m *Machine) closed(s *Snapshot, findErr error) {
 		m.finish(m.Cause)
 	case s.Request.Publish, s.Bytes == 0:
 		m.finish(m.Cause)
+	case s.From.IsFailing, s.From.IsKnown && s.From.IsDown: // MediaMTX closes its players a moment before its ports
+		m.startSearch(s, CountFailover)
 	case findErr != nil || m.Step == awaitingChannel: // also if a peer is silent, which may have been the publisher's
 		m.awaitChannel(s, findErr)
 	case m.isTimeUp(s):
