@@ -41,6 +41,9 @@ func IsShutdownPage(status int, body []byte) bool {
 // ErrOriginSilent is for an origin that has taken a connection and ignores the request.
 var ErrOriginSilent = Refusal{Status: http.StatusBadGateway, Retryable: true, Reason: "origin does not answer"}
 
+// ErrClientSilent is wrapped by a timeout for which no origin is to blame.
+var ErrClientSilent = errors.New("client is silent")
+
 // ErrOriginClosed is how SRS refuses a client of RTMP.
 var ErrOriginClosed = Refusal{Status: http.StatusBadGateway, Retryable: true, Reason: "origin closed the connection without a word"}
 

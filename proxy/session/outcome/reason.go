@@ -63,7 +63,7 @@ func knownReason(err error) (reason Reason, isKnown bool) {
 	switch {
 	case err == nil, isLimit && limit.PerClient:
 		return noFault, true
-	case isAny(err, context.Canceled, proxy.ErrPublisherLost, proxy.ErrSlow, proxy.ErrKicked, proxy.ErrForgotten, proxy.ErrShutdown):
+	case isAny(err, context.Canceled, proxy.ErrPublisherLost, proxy.ErrClientSilent, proxy.ErrSlow, proxy.ErrKicked, proxy.ErrForgotten, proxy.ErrShutdown):
 		return noFault, true
 	case isAny(err, proxy.ErrNoDecision):
 		return NoDecision, true

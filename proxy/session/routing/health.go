@@ -78,7 +78,7 @@ func isNoAnswer(err error) bool {
 		return errors.Is(refusal, proxy.ErrOriginSilent) || refusal.Status == http.StatusGatewayTimeout
 	}
 
-	return proxy.ReasonClass(err) == "timeout"
+	return proxy.ReasonClass(err) == "timeout" && !errors.Is(err, proxy.ErrClientSilent)
 }
 
 // shouldLeave reports whether a new publisher is spared the origin that has its placement. One that this peer only
