@@ -26,6 +26,8 @@ type Request struct {
 	// Movable means that the protocol uses the session's [Follower]. Other sessions are canceled
 	// when their stream leaves their origin.
 	Movable bool
+	// WhyRelayed says why this peer does not terminate a WebRTC encoder, which therefore is not Movable.
+	WhyRelayed string
 	// Primary keeps a player off the stream's further copies, as HLS needs.
 	Primary bool
 	// Indirect means that the player will connect through another peer; see [lb.Want].

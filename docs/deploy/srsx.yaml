@@ -11,6 +11,10 @@
 #rtc: 18000         # WebRTC media, UDP and TCP
 #srt: 20080         # UDP
 
+# WHIP encoders stay connected when their origin is drained or dies.
+# Turn this off if a load balancer may send an encoder's UDP to another peer than its HTTP.
+whip-terminate: true
+
 # Console, metrics and heartbeats. Keep this port off the internet.
 #system-api: 12025
 

@@ -27,16 +27,14 @@ const layerParameter = "layer"
 
 // Edge terminates WebRTC for viewers, so that they share one upstream session per stream.
 type Edge struct {
-	opener   proxy.Opener
-	api      *pion.API
-	identity *fanout.Identity
+	opener proxy.Opener
+	api    *pion.API
 }
 
 // NewEdge returns an edge for a [Config]. opener finds upstream.
 func NewEdge(opener proxy.Opener) (*Edge, error) {
-	api, apiErr := newPlayerAPI()
-	identity, err := fanout.NewIdentity()
-	return &Edge{opener: opener, api: api, identity: identity}, errors.Join(apiErr, err)
+	api, err := newPlayerAPI()
+	return &Edge{opener: opener, api: api}, err
 }
 
 func (s *Server) newPulls() *edge.Pulls[*source] {
@@ -70,10 +68,13 @@ func (v viewer) Close() {
 // canShare reports whether a pull can serve the client. An edge always encrypts and never starts
 // DTLS, and a WHEP query cannot name every stream.
 func (o *offer) canShare() bool {
+	return !o.publish && !o.asksForPlainMedia() && !bytes.Contains(o.sdp, []byte("a=setup:passive")) && o.fitsQuery()
+}
+
+// asksForPlainMedia reports whether the query turns off SRS's encryption.
+func (o *offer) asksForPlainMedia() bool {
 	query := urltext.SRSQuery(o.request.URL.RawQuery)
-	return !o.publish && query["encrypt"] != "false" && query["dtls"] != "false" &&
-		!bytes.Contains(o.sdp, []byte("a=setup:passive")) &&
-		o.fitsQuery()
+	return query["encrypt"] == "false" || query["dtls"] == "false"
 }
 
 // fitsQuery reports whether SRS finds the stream's name in a query. Each of = , ; and & ends a value.
@@ -114,13 +115,17 @@ func (o *offer) pullRequest() edge.Request {
 // answerFromEdge joins the viewer to the stream's pull and answers its offer locally.
 func (s *Server) answerFromEdge(w http.ResponseWriter, o *offer, session proxy.Session) error {
 	r := o.request
+	identity, err := s.identity()
+	if err != nil {
+		return err
+	}
 	share, err := s.pulls.Join(r.Context(), o.pullRequest(), func(*source) (leave func(), err error) { return func() {}, nil })
 	if err != nil {
 		return err
 	}
 	defer panics.Unwind(func(error) { share.Leave() })
 	credentials := sdp.NewCredentials()
-	v, text, err := share.Stream().Join(o.sdp, r.URL.Query().Get(layerParameter), s.config.Edge.identity, credentials)
+	v, text, err := share.Stream().Join(o.sdp, r.URL.Query().Get(layerParameter), identity, credentials)
 	if err != nil {
 		share.Leave()
 		return err
@@ -132,16 +137,11 @@ func (s *Server) answerFromEdge(w http.ResponseWriter, o *offer, session proxy.S
 	}
 	answer := sdp.WithCandidates([]byte(text), o.candidates)
 	if o.jsonAPI {
-		reply := envelope{"code": []byte("0")}
-		reply.set("server", s.config.NodeID)
-		reply.set("sessionid", t.ID)
 		w.Header().Set("Content-Type", "application/json")
-		writeBody(w, http.StatusOK, reply.withSDP(answer))
+		writeBody(w, http.StatusOK, s.ownEnvelope(t.ID, answer))
 		return nil
 	}
-	client, _ := sdp.CredentialsOf(o.sdp)
-	target := "/rtc/v1/whep/?session=" + t.ID + ":" + client.Ufrag + "&" + homeParameter + "=" + s.config.NodeID
-	s.setOwnLocation(w.Header(), o, resource{id: t.ID, stream: t.Stream}, target)
+	s.setEndpointLocation(w.Header(), o, t)
 	w.Header().Set("Content-Type", "application/sdp")
 	writeBody(w, http.StatusCreated, answer)
 	return nil

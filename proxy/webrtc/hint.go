@@ -29,21 +29,21 @@ const (
 
 // resource is the session behind a Location.
 type resource struct {
-	origin  fingerprint.Full // zero: an edge's viewer
+	origin  fingerprint.Full // zero: an edge's viewer, or an encoder that the peer terminates
 	id      string           // see relay.Ticket
 	stream  lb.Stream
 	publish bool
 	ownICE  bool // the peers handle PATCH, not the origin; see [Server.setOwnLocation]
 }
 
-func (r resource) atEdge() bool { return r.origin == fingerprint.Full{} }
+func (r resource) endsAtPeer() bool { return r.origin == fingerprint.Full{} }
 
-// homeParameter names the edge that has a viewer. Earlier releases neither set nor read it.
+// homeParameter names the peer at which a session ends. Earlier releases neither set nor read it.
 const homeParameter = "peer"
 
 // home returns the peers that can have the session.
 func (r resource) home(target string) relay.Home {
-	if !r.atEdge() {
+	if !r.endsAtPeer() {
 		return relay.Home{Stream: r.stream}
 	}
 	_, query, _ := strings.Cut(target, "?")

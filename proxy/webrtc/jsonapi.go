@@ -41,6 +41,15 @@ func (e envelope) withSDP(description []byte) []byte {
 	return body
 }
 
+// ownEnvelope returns the reply for a session that ends at this peer.
+func (s *Server) ownEnvelope(id string, answer []byte) []byte {
+	reply := envelope{"code": []byte("0")}
+	reply.set("server", s.config.NodeID)
+	reply.set("sessionid", id)
+
+	return reply.withSDP(answer)
+}
+
 // acceptJSON hands a session to the relay and rewrites the answer. This API has no resource URL.
 func (s *Server) acceptJSON(o *offer, session proxy.Session, resp *response) error {
 	var reply envelope

@@ -16,7 +16,7 @@ import (
 	"srsx/proxy/webrtc/sdp"
 )
 
-// This file implements PATCH (RFC 9725 section 4.3) for an edge's viewers and for sessions at SRS,
+// This file implements PATCH (RFC 9725 section 4.3) for sessions that end at a peer, and for those at SRS,
 // which has none. Both are ICE-lite, so trickled candidates are acknowledged and discarded.
 
 const fragmentType = "application/trickle-ice-sdpfrag"
@@ -41,6 +41,13 @@ func (s *Server) setOwnLocation(h http.Header, o *offer, res resource, target st
 	h.Set("Location", o.base+s.location(res, target))
 	h.Set("ETag", `"`+entityTag(res.id, firstUfrag(target))+`"`)
 	h.Set("Accept-Patch", fragmentType)
+}
+
+// setEndpointLocation announces a session that ends at this peer.
+func (s *Server) setEndpointLocation(h http.Header, o *offer, t relay.Ticket) {
+	client, _ := sdp.CredentialsOf(o.sdp)
+	target := "/rtc/v1/" + t.Kind + "/?session=" + t.ID + ":" + client.Ufrag + "&" + homeParameter + "=" + s.config.NodeID
+	s.setOwnLocation(h, o, resource{id: t.ID, stream: t.Stream, publish: t.Publish}, target)
 }
 
 // firstUfrag returns the client's half of session=SERVER:CLIENT in a resource URL, or "".
@@ -93,7 +100,7 @@ func (s *Server) servePatch(w http.ResponseWriter, r *http.Request, res resource
 		return errStaleTag
 	case changed && tags != "":
 		return s.restartICE(w, r, res, firstUfrag(target), fragment)
-	case tags == "" && (!hasCandidates(fragment) || (changed && res.atEdge())):
+	case tags == "" && (!hasCandidates(fragment) || (changed && res.endsAtPeer())):
 		return errNoTag
 	default:
 		// Discarding candidates needs no precondition, and clients such as whep.js send none. At SRS

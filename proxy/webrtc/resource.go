@@ -36,14 +36,14 @@ func (s *Server) serveResource(w http.ResponseWriter, r *http.Request) error {
 	patches := r.Method == http.MethodPatch
 	mayBeOffer := func() bool { return bytes.Contains(body, []byte("rtpmap")) && (!res.ownICE || sdp.Check(body) == nil) }
 	switch {
-	case !known && !res.atEdge():
+	case !known && !res.endsAtPeer():
 		s.End(res.id, res.home(target)) // its origin is gone
 		return errNoResource
 	case patches && isAtSRS(target) && mayBeOffer():
 		return errPatchOffer // SRS would answer it with a new player that we never admitted
 	case patches && res.ownICE:
 		return s.servePatch(w, r, res, target, body)
-	case !res.atEdge() && !isTranslated(target):
+	case !res.endsAtPeer() && !isTranslated(target):
 		return s.forwardResource(w, r, res, origin, body)
 	case patches:
 		return serveTrickleOnly(w, body)

@@ -1,6 +1,6 @@
 // Package webrtc proxies WebRTC signalling: WHIP (RFC 9725), WHEP and SRS's JSON API. It forwards
 // an offer to the stream's origin and rewrites the answer, so that media passes through this peer's
-// relay. An edge answers its viewers itself.
+// relay. An edge answers its viewers itself, and so does a peer that terminates WHIP for its encoders.
 package webrtc
 
 import (
@@ -32,6 +32,7 @@ import (
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/uplink"
 	"srsx/proxy/webrtc/relay"
+	"srsx/proxy/webrtc/secure"
 )
 
 var (
@@ -83,8 +84,9 @@ type Config struct {
 	// Credentials returns those of an origin's API. A token also ends sessions there. Default: none.
 	Credentials func(lb.Origin) kind.Credentials
 	// PathsOf returns the paths that are configured for an origin. Default: those of its dialect.
-	PathsOf func(lb.Origin) Paths
-	Group   *group.Group // default: this peer is alone
+	PathsOf     func(lb.Origin) Paths
+	Group       *group.Group // default: this peer is alone
+	Predecessor group.Sender // see [relay.Config]
 
 	AnswerTimeout time.Duration // for an origin's answer; default 15 s
 	BodyTimeout   time.Duration // for a client to send its offer; default 10 s
@@ -103,8 +105,9 @@ type Config struct {
 
 	Uplink *uplink.Dialer // does TLS to origins; optional
 
-	StrictCORS   bool // allow only the sites that an origin allows
-	HidesClients bool // keep the address of a client from the origin
+	TerminatesWHIP bool // publish to the origin by a session of this peer, so that an encoder can change origins
+	StrictCORS     bool // allow only the sites that an origin allows
+	HidesClients   bool // keep the address of a client from the origin
 }
 
 // Server is the signalling handler together with its media relay.
@@ -117,6 +120,7 @@ type Server struct {
 	origins    fingerprint.Index
 	policies   *policyCache
 	refusals   *ratelimit.RefusalLog
+	identity   func() (*secure.Identity, error) // made at its first use
 
 	pulls *edge.Pulls[*source] // nil unless this is an edge
 }
@@ -142,9 +146,10 @@ func NewServer(config Config) *Server {
 		candidates: newCandidates(config.Candidates, config.Port),
 		policies:   newPolicyCache(),
 		refusals:   ratelimit.NewRefusalLog(config.Log, "webrtc"),
+		identity:   sync.OnceValues(secure.NewIdentity),
 	}
 	s.Relay = relay.New(relay.Config{
-		Opener: config.Opener, Finder: config.Finder, Key: s.routeKey, Group: config.Group,
+		Opener: config.Opener, Finder: config.Finder, Key: s.routeKey, Group: config.Group, Predecessor: config.Predecessor,
 		Keys: config.Keys, Recheck: config.Recheck, Ended: s.endAtOrigin, Log: config.Log,
 	})
 	if config.Edge != nil {

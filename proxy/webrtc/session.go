@@ -17,6 +17,7 @@ import (
 	"srsx/proxy/panics"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/hop"
+	"srsx/proxy/webrtc/ingest"
 	"srsx/proxy/webrtc/relay"
 	"srsx/proxy/webrtc/sdp"
 )
@@ -34,6 +35,10 @@ type offer struct {
 	sdp        []byte
 	envelope   envelope        // JSON API only
 	candidates []sdp.Candidate // ours, for the answer
+
+	// Of a publisher. One of them is set.
+	terminable *ingest.Offer
+	whyRelayed string
 }
 
 // serveOffer admits a client and answers its offer. On success the relay owns the session.
@@ -48,6 +53,9 @@ func (s *Server) serveOffer(w http.ResponseWriter, r *http.Request, c call) erro
 		return err
 	}
 	shared := s.pulls != nil && o.canShare()
+	if c.publish {
+		o.terminable, o.whyRelayed = s.terminable(o)
+	}
 	request := o.target.Request()
 	request.Protocol = lb.RTC
 	request.Kind = relay.SessionKind(c.publish)
@@ -55,6 +63,8 @@ func (s *Server) serveOffer(w http.ResponseWriter, r *http.Request, c call) erro
 	request.Client = o.client
 	request.Connected = arrived
 	request.Shared = shared
+	request.Movable = o.terminable != nil
+	request.WhyRelayed = o.whyRelayed
 	request.Page = r.Referer()
 	request.UserAgent = proxy.NewUserAgent(r.UserAgent())
 	request.Viewer = o.viewer
@@ -74,6 +84,8 @@ func (s *Server) serveOffer(w http.ResponseWriter, r *http.Request, c call) erro
 	answer := s.answerFromOrigin
 	if shared {
 		answer = s.answerFromEdge
+	} else if o.terminable != nil {
+		answer = s.answerAsOrigin
 	}
 	err = answer(w, o, session)
 	if err != nil {
@@ -127,9 +139,7 @@ func (o *offer) isFromPeer() bool { return o.request.Header.Get(hop.Header) != "
 
 // answerFromOrigin forwards the offer, and returns the origin's answer with our candidates.
 func (s *Server) answerFromOrigin(w http.ResponseWriter, o *offer, session proxy.Session) error {
-	resp, err := s.sendOffer(o.request, session, s.originBody(o), func(origin lb.Origin, d kind.Dialect) (endpoint, error) {
-		return s.originTarget(o, origin, d)
-	})
+	resp, err := s.askOrigin(o, session, sdp.WithoutAddresses(o.sdp))
 	if !o.publish {
 		err = s.advise(o.request.Context(), session.Origin(), o.target.Stream, resp, err)
 	}
@@ -150,8 +160,14 @@ func (s *Server) answerFromOrigin(w http.ResponseWriter, o *offer, session proxy
 	return err
 }
 
-func (s *Server) originBody(o *offer) []byte {
-	body := sdp.WithoutAddresses(o.sdp)
+// askOrigin sends the client's request to the session's origin, with another description.
+func (s *Server) askOrigin(o *offer, session proxy.Session, description []byte) (*response, error) {
+	return s.sendOffer(o.request, session, s.originBody(o, description), func(origin lb.Origin, d kind.Dialect) (endpoint, error) {
+		return s.originTarget(o, origin, d)
+	})
+}
+
+func (s *Server) originBody(o *offer, body []byte) []byte {
 	if !o.jsonAPI {
 		return body
 	}
@@ -229,5 +245,6 @@ func (o *offer) ticket(credentials sdp.Credentials, origin lb.Origin) relay.Tick
 	t.UserAgent = proxy.NewUserAgent(o.request.UserAgent())
 	t.Viewer = o.viewer
 	t.FromPeer = o.isFromPeer()
+	t.WhyRelayed = o.whyRelayed
 	return t
 }

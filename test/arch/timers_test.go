@@ -26,6 +26,7 @@ var ownTimers = map[string]string{
 	"proxy/rtmp/publisher.go":        "the keepalive of one connection",
 	"proxy/srt/call.go":              "the retransmission of one handshake",
 	"proxy/srt/pullconn.go":          "the acknowledgements of one connection",
+	"proxy/webrtc/ingest/link.go":    "the ICE checks of one connection",
 	"proxy/webrtc/source.go":         "watches the tracks of one pull",
 }
 

@@ -201,6 +201,7 @@ func (p *plan) listenRTC(udp address) {
 	}
 
 	p.listen("rtc", udp)
+	p.settings.add("whip-terminate", "true")
 }
 
 // noteRTCOverTCP says that the peer has one port for both transports.

@@ -53,6 +53,7 @@ type Config struct {
 	Node          string   `flag:"node" env:"PROXY_NODE" as:"name" help:"unique name of this peer, saved in -data-dir (default: host name)"`
 	Advertise     string   `flag:"advertise" env:"PROXY_ADVERTISE" as:"host" help:"address at which others reach this peer (default: the IP of -cluster, else the one that routes to the other peers)"`
 	RTCCandidates []string `flag:"rtc-candidate" env:"PROXY_RTC_CANDIDATE" as:"candidates" help:"comma-separated host[:port] at which WebRTC clients reach -rtc (default: -advertise, else the address the client used and this host's addresses)"`
+	WHIPTerminate bool     `flag:"whip-terminate" env:"PROXY_WHIP_TERMINATE" default:"false" help:"end the WebRTC of encoders at this peer, so that they outlive their origin; their UDP must then reach the peer that answered them"`
 	DataDir       string   `flag:"data-dir" env:"PROXY_DATA_DIR" default:"./srsx-data" help:"directory for the peer's identity, keys and Raft log"`
 
 	OriginAllow inet.Networks `flag:"origin-allow" env:"PROXY_ORIGIN_ALLOW" default:"127.0.0.0/8,::1,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7" as:"networks" help:"networks allowed for the addresses that origins register, and that the shared configuration gives them"`

@@ -233,7 +233,7 @@ func (b builder) sessionCommand() *cli.Command {
 		field("id"), streamName(), field("kind"), renamed("publishes", yesNo("publish")), field("client"), field("peer"),
 		originNames{}.column("origin"), timeAgo("started", "started"),
 		number("received", "bytes_in", "%.1f MB", 1e-6), number("sent", "bytes_out", "%.1f MB", 1e-6),
-		renamed("admitted by", field("admitted_by")), renamed("key", field("key_id")),
+		renamed("admitted by", field("admitted_by")), renamed("key", field("key_id")), renamed("why relayed", field("why_relayed")),
 	}}
 
 	return &cli.Command{Name: "session", Usage: "list and disconnect publishers and viewers", Subcommands: []*cli.Command{

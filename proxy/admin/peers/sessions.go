@@ -45,15 +45,16 @@ type Session struct {
 	BytesOut   int64          `json:"bytes_out"`
 
 	AdmittedBy proxy.Basis `json:"admitted_by,omitempty"`
-	KeyID      string      `json:"key_id,omitempty"`    // of its stream key
-	FromPeer   bool        `json:"from_peer,omitempty"` // another peer or a channel, and so no viewer
+	KeyID      string      `json:"key_id,omitempty"`      // of its stream key
+	FromPeer   bool        `json:"from_peer,omitempty"`   // another peer or a channel, and so no viewer
+	WhyRelayed string      `json:"why_relayed,omitempty"` // of a WebRTC encoder that cannot change origins
 }
 
 func viewSession(i sessions.Info) Session {
 	return Session{
 		ID: strconv.FormatUint(i.ID, 10), Stream: i.Stream.String(), Origin: i.Origin, Kind: i.Kind, Publish: i.Publish,
 		Client: i.Client, Started: i.Started, BytesIn: i.BytesIn, BytesOut: i.BytesOut,
-		AdmittedBy: i.Grant.By, KeyID: i.Grant.KeyID, FromPeer: i.FromPeer,
+		AdmittedBy: i.Grant.By, KeyID: i.Grant.KeyID, FromPeer: i.FromPeer, WhyRelayed: i.WhyRelayed,
 	}
 }
 

@@ -62,6 +62,7 @@ func (r *Router) Mirror(s Running, forward func(lb.Event)) (*Mirror, error) {
 	req := proxy.Request{Stream: s.Stream, Kind: s.Kind, Publish: s.Publish, Client: s.Client, Shared: !held, Movable: s.Movable}
 	req.Protocol = s.Protocol
 	req.FromPeer = s.FromPeer
+	req.WhyRelayed = s.WhyRelayed
 
 	ctx, cancel := context.WithCancelCause(context.Background())
 	m := &Mirror{

@@ -26,6 +26,8 @@ type Info struct {
 	Grant    proxy.Grant `json:",omitzero"`
 	FromPeer bool        `json:",omitempty"` // see [proxy.Request]
 	Indirect bool        `json:"-"`          // likewise
+
+	WhyRelayed string `json:",omitempty"`
 }
 
 // Entry is an open session. Its exported fields must not change after [Table.Add].
@@ -120,5 +122,6 @@ func (e *Entry) Info() Info {
 		ID: e.ID, Stream: e.Request.Stream, Origin: e.Origin().ID,
 		Kind: e.Request.Kind, Publish: e.Request.Publish, Client: e.Request.Client,
 		Started: e.Started, BytesIn: e.in.Load(), BytesOut: e.out.Load(), Grant: e.Grant, FromPeer: e.Request.FromPeer, Indirect: e.Request.Indirect,
+		WhyRelayed: e.Request.WhyRelayed,
 	}
 }

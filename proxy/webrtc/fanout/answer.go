@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 
 	pionsdp "github.com/pion/sdp/v3"
@@ -34,8 +33,8 @@ type media struct {
 
 	mid     string
 	kind    Kind
-	chosen  []format // empty: rejected
-	formats []format
+	chosen  []sdp.Format // empty: rejected
+	formats []sdp.Format
 }
 
 // accept answers an offer with the source's codecs. The answer has no candidates yet.
@@ -47,7 +46,7 @@ func accept(offer []byte, codecs []Codec, local sdp.Credentials, fingerprint str
 	var a negotiation
 	var sections []media
 	var bundle []string
-	a.fingerprint, _ = o.Attribute("fingerprint")
+	a.fingerprint = sdp.Attribute(offer, "fingerprint")
 	for _, description := range o.MediaDescriptions {
 		m := readMedia(description)
 		if m.kind != kinds && a.payloads[m.kind] == nil && m.receives() {
@@ -57,9 +56,6 @@ func accept(offer []byte, codecs []Codec, local sdp.Credentials, fingerprint str
 				a.payloads[m.kind] = &types
 				bundle = append(bundle, m.mid)
 			}
-		}
-		if own, ok := description.Attribute("fingerprint"); ok && a.fingerprint == "" {
-			a.fingerprint = own
 		}
 		sections = append(sections, m)
 	}
@@ -86,34 +82,10 @@ func ofKind(codecs []Codec, k Kind) []Codec {
 }
 
 func readMedia(d *pionsdp.MediaDescription) media {
-	m := media{MediaDescription: d, kind: kinds}
+	m := media{MediaDescription: d, kind: kinds, formats: sdp.FormatsOf(d)}
 	m.mid, _ = d.Attribute("mid")
 	if at := slices.Index([]string{"audio", "video"}, d.MediaName.Media); at >= 0 {
 		m.kind = Kind(at)
-	}
-	for _, text := range d.MediaName.Formats {
-		payload, err := strconv.ParseUint(text, 10, 7)
-		if err != nil {
-			continue
-		}
-		f := format{payload: uint8(payload)}
-		for _, a := range d.Attributes {
-			of, value, _ := strings.Cut(a.Value, " ")
-			if of != text && of != "*" {
-				continue
-			}
-			value = strings.TrimSpace(value) // pion 3 writes "nack " with a space
-			switch a.Key {
-			case "rtpmap":
-				f.rtpmap = value
-			case "fmtp":
-				f.fmtp = value
-			case "rtcp-fb":
-				f.feedback = append(f.feedback, value)
-			default:
-			}
-		}
-		m.formats = append(m.formats, f)
 	}
 	return m
 }
@@ -136,37 +108,24 @@ func writeAnswer(sections []media, bundle []string, local sdp.Credentials, finge
 			fmt.Fprintf(&b, "m=%s 0 %s %s\r\nc=IN IP4 0.0.0.0\r\na=mid:%s\r\na=inactive\r\n",
 				m.MediaName.Media, protocols, strings.Join(m.MediaName.Formats, " "), m.mid)
 			for _, f := range m.formats {
-				if f.rtpmap != "" { // pion refuses a payload type without one, even here
-					f.write(&b)
+				if f.Map != "" { // pion refuses a payload type without one, even here
+					f.Write(&b)
 				}
 			}
 			continue
 		}
 		fmt.Fprintf(&b, "m=%s 9 %s", m.MediaName.Media, protocols)
 		for _, f := range m.chosen {
-			fmt.Fprintf(&b, " %d", f.payload)
+			fmt.Fprintf(&b, " %d", f.Payload)
 		}
-		fmt.Fprintf(&b, "\r\nc=IN IP4 0.0.0.0\r\na=ice-ufrag:%s\r\na=ice-pwd:%s\r\na=fingerprint:sha-256 %s\r\n"+
+		fmt.Fprintf(&b, "\r\nc=IN IP4 0.0.0.0\r\na=ice-ufrag:%s\r\na=ice-pwd:%s\r\na=fingerprint:%s\r\n"+
 			"a=setup:passive\r\na=mid:%s\r\na=sendonly\r\na=rtcp-mux\r\na=rtcp-rsize\r\n", local.Ufrag, local.Password, fingerprint, m.mid)
 		for _, f := range m.chosen {
-			f.write(&b)
+			f.Write(&b, "nack", "nack pli", "ccm fir")
 		}
 		fmt.Fprintf(&b, "a=msid:srsx %[1]s\r\na=ssrc:%[2]d cname:srsx\r\na=ssrc:%[2]d msid:srsx %[1]s\r\n", m.kind, m.kind.ssrc())
 	}
 	return b.String()
-}
-
-// write describes a payload type, with only the RTCP feedback that we handle.
-func (f format) write(b *strings.Builder) {
-	fmt.Fprintf(b, "a=rtpmap:%d %s\r\n", f.payload, f.rtpmap)
-	if f.fmtp != "" {
-		fmt.Fprintf(b, "a=fmtp:%d %s\r\n", f.payload, f.fmtp)
-	}
-	for _, feedback := range []string{"nack", "nack pli", "ccm fir"} {
-		if slices.Contains(f.feedback, feedback) {
-			fmt.Fprintf(b, "a=rtcp-fb:%d %s\r\n", f.payload, feedback)
-		}
-	}
 }
 
 // NegotiatedCodecs returns the codecs that upstream may send after an offer and its answer.
@@ -175,10 +134,10 @@ func NegotiatedCodecs(offer, answer []byte) ([]Codec, error) {
 	if err := errors.Join(o.Unmarshal(offer), a.Unmarshal(answer)); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrAnswer, err)
 	}
-	formats := make(map[uint8]format)
+	formats := make(map[uint8]sdp.Format)
 	for _, description := range o.MediaDescriptions {
 		for _, f := range readMedia(description).formats {
-			formats[f.payload] = f
+			formats[f.Payload] = f
 		}
 	}
 	var codecs []Codec
@@ -188,8 +147,8 @@ func NegotiatedCodecs(offer, answer []byte) ([]Codec, error) {
 			continue
 		}
 		for _, f := range m.formats {
-			offered, ok := formats[f.payload]
-			codec := Codec{Kind: m.kind, Payload: f.payload, Map: cmp.Or(f.rtpmap, offered.rtpmap), Format: cmp.Or(f.fmtp, offered.fmtp)}
+			offered, ok := formats[f.Payload]
+			codec := Codec{Kind: m.kind, Payload: f.Payload, Map: cmp.Or(f.Map, offered.Map), Format: cmp.Or(f.Parameters, offered.Parameters)}
 			if ok && codec.isMedia() {
 				codecs = append(codecs, codec)
 			}

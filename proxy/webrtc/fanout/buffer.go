@@ -6,12 +6,10 @@ import (
 	"github.com/pion/rtp"
 
 	"srsx/proxy/transport/datagram"
+	"srsx/proxy/webrtc/secure"
 )
 
-const (
-	sendBufferSize = 128 << 10 // bytes: two batched sends of maximum size
-	overhead       = 32        // bytes that encryption may add
-)
+const sendBufferSize = 128 << 10 // bytes: two batched sends of maximum size
 
 // sendBuffer is one goroutine's scratch space. Adjacent packets for one viewer leave in one send.
 type sendBuffer struct {
@@ -25,7 +23,7 @@ var sendBuffers = sync.Pool{New: func() any { return new(sendBuffer) }} //nolint
 
 // reserve returns space for a packet. Committed packets stay valid until flush.
 func (buf *sendBuffer) reserve(size int) []byte {
-	if buf.used+size+overhead > len(buf.data) {
+	if buf.used+size+secure.Overhead > len(buf.data) {
 		buf.flush()
 	}
 	return buf.data[buf.used : buf.used+size]

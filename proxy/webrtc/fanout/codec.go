@@ -3,8 +3,9 @@ package fanout
 import (
 	"cmp"
 	"slices"
-	"strconv"
 	"strings"
+
+	"srsx/proxy/webrtc/sdp"
 )
 
 // Kind is audio or video.
@@ -31,34 +32,20 @@ type Codec struct {
 	Format  string // as in a=fmtp; may be empty
 }
 
-func (c Codec) name() string {
-	name, _, _ := strings.Cut(c.Map, "/")
-	return strings.ToUpper(name)
-}
+func (c Codec) name() string { return sdp.Format{Map: c.Map}.Name() }
 
 // isMedia is false for repair and auxiliary formats.
 func (c Codec) isMedia() bool {
 	return !slices.Contains([]string{"", "RTX", "RED", "ULPFEC", "FLEXFEC-03", "CN", "TELEPHONE-EVENT"}, c.name())
 }
 
-// clock returns the RTP clock rate in Hz.
-func (c Codec) clock() uint32 {
-	_, rest, _ := strings.Cut(c.Map, "/")
-	rate, _, _ := strings.Cut(rest, "/")
-	n, err := strconv.ParseUint(rate, 10, 32)
-	if err != nil {
-		return 90_000 // the rate of all video codecs
-	}
-	return uint32(n)
-}
-
 // score rates how well an offered format suits the codec. 0 means incompatible.
-func (c Codec) score(offered format) int {
-	if !strings.EqualFold(c.Map, offered.rtpmap) && !strings.EqualFold(c.Map, offered.rtpmap+"/1") {
+func (c Codec) score(offered sdp.Format) int {
+	if !strings.EqualFold(c.Map, offered.Map) && !strings.EqualFold(c.Map, offered.Map+"/1") {
 		return 0
 	}
 	ours := parameters(c.Format)
-	theirs := parameters(offered.fmtp)
+	theirs := parameters(offered.Parameters)
 	switch c.name() {
 	case "H264":
 		// The packetization mode matters most: the default, 0, has no fragments (RFC 6184 section
@@ -101,14 +88,6 @@ func parameters(text string) map[string]string {
 	return all
 }
 
-// format is one payload type of an offer.
-type format struct {
-	payload  uint8
-	rtpmap   string
-	fmtp     string
-	feedback []string
-}
-
 // payloadMap maps the source's payload types to a viewer's. Valid entries have mappedBit set.
 type payloadMap [128]uint8
 
@@ -116,7 +95,7 @@ const mappedBit = 0x80
 
 // match picks the best offered format for each codec. chosen is in source order, without
 // duplicates.
-func match(codecs []Codec, offered []format) (types payloadMap, chosen []format) {
+func match(codecs []Codec, offered []sdp.Format) (types payloadMap, chosen []sdp.Format) {
 	for _, codec := range codecs {
 		best := -1
 		bestScore := 0
@@ -130,8 +109,8 @@ func match(codecs []Codec, offered []format) (types payloadMap, chosen []format)
 			continue
 		}
 		f := offered[best]
-		types[codec.Payload&127] = f.payload | mappedBit
-		if !slices.ContainsFunc(chosen, func(c format) bool { return c.payload == f.payload }) {
+		types[codec.Payload&127] = f.Payload | mappedBit
+		if !slices.ContainsFunc(chosen, func(c sdp.Format) bool { return c.Payload == f.Payload }) {
 			chosen = append(chosen, f)
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/pion/srtp/v3"
 
 	"srsx/proxy/transport/datagram"
+	"srsx/proxy/webrtc/packet"
+	"srsx/proxy/webrtc/sdp"
 	"srsx/test/proxytest"
 )
 
@@ -105,10 +107,10 @@ func watch(t *testing.T, s *Stream) *testViewer {
 		return c
 	}
 	a := &testViewer{Viewer: &Viewer{stream: s, end: func(err error) { t.Errorf("viewer ended: %v", err) }}, open: context(1, srtp.SRTPNoReplayProtection()), back: context(2), seen: make(map[uint64]string), t: t}
-	a.out = context(1)
-	a.in = context(2)
+	a.keys.Out = context(1)
+	a.keys.In = context(2)
 	for k := range kinds {
-		types, _ := match(ofKind(s.codecs, k), []format{{payload: 100, rtpmap: "VP8/90000"}, {payload: 101, rtpmap: "opus/48000/2"}})
+		types, _ := match(ofKind(s.codecs, k), []sdp.Format{{Payload: 100, Map: "VP8/90000"}, {Payload: 101, Map: "opus/48000/2"}})
 		a.outputs[k].types = &types
 	}
 	a.send = a.take
@@ -134,7 +136,7 @@ func (a *testViewer) take(b []byte, _ *datagram.Sender) {
 	if a.last == 0 {
 		a.last = ringStart + uint64(p.SequenceNumber)
 	}
-	index := extend(a.last, p.SequenceNumber)
+	index := packet.Extend(a.last, p.SequenceNumber)
 	a.last = max(a.last, index)
 	if previous, again := a.seen[index]; again && previous != string(plain) {
 		a.t.Errorf("number %d was used for two packets", p.SequenceNumber)

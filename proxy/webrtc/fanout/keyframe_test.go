@@ -1,6 +1,10 @@
 package fanout
 
-import "testing"
+import (
+	"testing"
+
+	"srsx/proxy/webrtc/packet"
+)
 
 func TestKeyFrameDetection(t *testing.T) {
 	for what, c := range map[string]struct {
@@ -30,7 +34,7 @@ func TestKeyFrameDetection(t *testing.T) {
 		"AV1 frame":                        {"AV1", []byte{0x10, 1}, false},
 		"unknown codec":                    {"X", []byte{0, 0}, true},
 	} {
-		if got := startsKeyFrame(c.codec, c.b); got != c.want {
+		if got := packet.StartsKeyFrame(c.codec, c.b); got != c.want {
 			t.Errorf("%s: %t; want %t", what, got, c.want)
 		}
 	}

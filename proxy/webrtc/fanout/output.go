@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"math"
 	"math/rand/v2"
+
+	"srsx/proxy/webrtc/packet"
 )
 
 // catchUpSpeed is how much faster than real time a new viewer plays from the last key frame.
@@ -97,6 +99,6 @@ func (o *output) find(sequence uint16) (index uint64, ok bool) {
 		return 0, false
 	}
 	end := o.next - o.shift
-	number := extend(end-1, sequence)
+	number := packet.Extend(end-1, sequence)
 	return number + o.shift, number >= o.first && number < end
 }

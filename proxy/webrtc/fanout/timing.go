@@ -2,12 +2,6 @@ package fanout
 
 import "time"
 
-// The DTLS handshake.
-const (
-	handshakeTimeout = 15 * time.Second
-	flightInterval   = 250 * time.Millisecond
-)
-
 // The choice of a simulcast layer.
 const (
 	layerTimeout = 2 * time.Second // without packets

@@ -1,12 +1,14 @@
 package fanout
 
 import (
-	"encoding/binary"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/pion/rtp"
+
+	"srsx/proxy/webrtc/packet"
+	"srsx/proxy/webrtc/sdp"
 )
 
 const (
@@ -20,8 +22,6 @@ const (
 	ringStart = 1 << 32 // first index; high enough that late packets cannot underflow
 
 	maxBatch = 64 // packets
-
-	headerSize = 12 // fixed RTP header
 )
 
 // track stores recent packets under a 64-bit index that continues across sources.
@@ -57,17 +57,17 @@ type track struct {
 	lapStart time.Time
 
 	mu   sync.RWMutex // guards ring against readers other than the writer
-	ring []packet
+	ring []entry
 }
 
-// packet is an RTP packet before the per-viewer rewrite.
-type packet struct {
+// entry is an RTP packet before the per-viewer rewrite.
+type entry struct {
 	index uint64
 	data  []byte
 }
 
 func newTrack(k Kind) *track {
-	return &track{kind: k, next: ringStart, sent: ringStart, ring: make([]packet, minRing), lap: ringStart}
+	return &track{kind: k, next: ringStart, sent: ringStart, ring: make([]entry, minRing), lap: ringStart}
 }
 
 func (t *track) size() uint64 { return uint64(len(t.ring)) }
@@ -90,7 +90,7 @@ func (t *track) fitRing(now time.Time) {
 	defer t.mu.Unlock()
 
 	old := t.ring
-	t.ring = make([]packet, 2*len(old))
+	t.ring = make([]entry, 2*len(old))
 	for _, p := range old {
 		if p.data != nil {
 			t.ring[p.index%t.size()] = p
@@ -106,7 +106,7 @@ func (t *track) begin(codecs []Codec) {
 	t.names = make(map[uint8]string)
 	for _, c := range codecs {
 		t.names[c.Payload] = c.name()
-		t.clock = c.clock()
+		t.clock = sdp.Format{Map: c.Map}.Clock()
 	}
 }
 
@@ -117,14 +117,10 @@ func (t *track) mapTimestamp(stamp uint32) (mapped uint32, ok bool) {
 	return stamp + t.shift, !t.newSource
 }
 
-// extend returns the index closest to near whose low 16 bits are sequence.
-func extend(near uint64, sequence uint16) uint64 {
-	return near + uint64(int64(int16(sequence-uint16(near))))
-}
-
 // write stores a packet. It reports whether the batch is ready, or the index of a late packet.
 func (t *track) write(b []byte, now time.Time) (ready bool, late uint64) {
-	head, payload, ok := parse(b)
+	var head rtp.Header
+	payload, ok := packet.Parse(b, &head)
 	if !ok {
 		return false, 0
 	}
@@ -135,13 +131,13 @@ func (t *track) write(b []byte, now time.Time) (ready bool, late uint64) {
 	if index+t.size() <= t.next || slot.index == index {
 		return false, 0 // too old, or a duplicate
 	}
+	stored := head
+	stored.SequenceNumber = uint16(index)
+	stored.Timestamp += t.shift
+	stored.SSRC = t.kind.ssrc()
 	t.mu.Lock()
 	slot.index = index
-	slot.data = append(slot.data[:0], 2<<6, b[1]) // version; marker and type
-	slot.data = binary.BigEndian.AppendUint16(slot.data, uint16(index))
-	slot.data = binary.BigEndian.AppendUint32(slot.data, head.Timestamp+t.shift)
-	slot.data = binary.BigEndian.AppendUint32(slot.data, t.kind.ssrc())
-	slot.data = append(slot.data, payload...)
+	slot.data = packet.Append(slot.data[:0], &stored, payload)
 	t.mu.Unlock()
 	if index < t.sent {
 		return false, index
@@ -150,26 +146,9 @@ func (t *track) write(b []byte, now time.Time) (ready bool, late uint64) {
 	return t.kind == Audio || head.Marker || t.next-t.sent >= maxBatch || now.Sub(t.batchStart) >= batchDelay, 0
 }
 
-// parse splits an RTP packet. The payload may be empty: publishers probe bandwidth with padding.
-// Unlike rtp.Packet it accepts a padding length of 0.
-func parse(b []byte) (head rtp.Header, payload []byte, ok bool) {
-	size, err := head.Unmarshal(b)
-	if err != nil {
-		return head, nil, false
-	}
-	payload = b[size:]
-	if head.Padding {
-		if len(payload) == 0 || int(payload[len(payload)-1]) > len(payload) {
-			return head, nil, false
-		}
-		payload = payload[:len(payload)-int(payload[len(payload)-1])]
-	}
-	return head, payload, true
-}
-
 // number returns a packet's index. A large jump in sequence or time counts as a new source.
 func (t *track) number(head *rtp.Header, now time.Time) uint64 {
-	index := extend(t.next-1, head.SequenceNumber+t.sequence)
+	index := packet.Extend(t.next-1, head.SequenceNumber+t.sequence)
 	jump := int64(index - t.next)
 	timeJump := int32(head.Timestamp + t.shift - t.stamp)
 	far := int64(t.clock) * int64(maxLag/time.Second)
@@ -200,7 +179,7 @@ func (t *track) advance(index uint64, head *rtp.Header, payload []byte, now time
 		t.lastWrite = now
 	}
 	isNewFrame := t.key == 0 || stamp != t.keyStamp
-	if t.kind == Video && isNewFrame && startsKeyFrame(t.names[head.PayloadType], payload) {
+	if t.kind == Video && isNewFrame && packet.StartsKeyFrame(t.names[head.PayloadType], payload) {
 		t.key = index
 		t.keyStamp = stamp
 	}

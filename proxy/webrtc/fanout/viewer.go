@@ -3,49 +3,46 @@ package fanout
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/pion/rtcp"
-	"github.com/pion/srtp/v3"
 
 	"srsx/proxy/panics"
 	"srsx/proxy/transport/datagram"
+	"srsx/proxy/webrtc/packet"
 	"srsx/proxy/webrtc/sdp"
+	"srsx/proxy/webrtc/secure"
 )
 
 // Viewer is one client of a stream. It implements relay.Endpoint.
 type Viewer struct {
-	stream      *Stream
-	fingerprint string // of the client's certificate
-	identity    *Identity
-	handshake   chan []byte // incoming DTLS datagrams
-	send        func(b []byte, out *datagram.Sender)
-	ctx         context.Context //nolint:containedctx // ends with Close, which may come before Run
-	end         context.CancelCauseFunc
+	stream *Stream
+	dtls   *secure.Conn
+	send   func(b []byte, out *datagram.Sender)
+	ctx    context.Context //nolint:containedctx // ends with Close, which may come before Run
+	end    context.CancelCauseFunc
 
 	mu       sync.Mutex // guards the fields below
 	outputs  [kinds]output
 	selector layerSelector
 	feedback feedback
-	in, out  *srtp.Context // nil until the handshake completes
+	keys     secure.Keys // zero until the handshake completes
 }
 
 // Join answers an offer, without candidates. layer selects a simulcast layer; empty means automatic.
 // Errors are [ErrOffer] and [ErrCodec].
-func (s *Stream) Join(offer []byte, layer string, local *Identity, credentials sdp.Credentials) (v *Viewer, answer string, err error) {
+func (s *Stream) Join(offer []byte, layer string, local *secure.Identity, credentials sdp.Credentials) (v *Viewer, answer string, err error) {
 	s.mu.RLock()
 	codecs := s.codecs
 	s.mu.RUnlock()
-	a, err := accept(offer, codecs, credentials, local.fingerprint)
+	a, err := accept(offer, codecs, credentials, local.Fingerprint)
 	if err != nil {
 		return nil, "", err
 	}
-	v = &Viewer{
-		stream: s, fingerprint: a.fingerprint, identity: local,
-		handshake: make(chan []byte, maxHandshake), selector: layerSelector{requested: layer},
-	}
+	v = &Viewer{stream: s, dtls: secure.NewConn(local, secure.Partner{Fingerprint: a.fingerprint}), selector: layerSelector{requested: layer}}
 	v.ctx, v.end = context.WithCancelCause(context.Background())
 	for k := range kinds {
 		v.outputs[k].types = a.payloads[k]
@@ -65,6 +62,30 @@ func (v *Viewer) supports(codecs []Codec) bool {
 	return true
 }
 
+// Run completes the DTLS handshake, then serves the stream until either side closes.
+func (v *Viewer) Run(send func(b []byte, out *datagram.Sender)) error {
+	v.send = send
+	keys, err := v.dtls.Handshake(v.ctx, func(b []byte) { send(b, nil) })
+	if err != nil {
+		return err
+	}
+
+	v.mu.Lock()
+	v.keys = keys
+	v.mu.Unlock()
+
+	v.stream.join(v)
+	defer v.stream.leave(v)
+	defer context.AfterFunc(v.ctx, v.dtls.Close)()
+	v.dtls.Wait()
+
+	if cause := context.Cause(v.ctx); !errors.Is(cause, context.Canceled) {
+		return cause
+	}
+
+	return nil
+}
+
 // Close ends the viewer.
 func (v *Viewer) Close() { v.end(nil) }
 
@@ -74,7 +95,7 @@ func (v *Viewer) follow(buf *sendBuffer, t *track) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	o := &v.outputs[t.kind]
-	if o.types == nil || v.out == nil {
+	if o.types == nil || v.keys.Out == nil {
 		return
 	}
 	if o.track != t || o.source != t.source {
@@ -122,7 +143,7 @@ func (v *Viewer) sendLate(buf *sendBuffer, t *track, index uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	o := &v.outputs[t.kind]
-	if o.types != nil && v.out != nil && o.track == t && o.source == t.source && index < o.next && index-o.shift >= o.first {
+	if o.types != nil && v.keys.Out != nil && o.track == t && o.source == t.source && index < o.next && index-o.shift >= o.first {
 		v.sendLocked(buf, o, t.get(index), index)
 	}
 }
@@ -133,7 +154,7 @@ func (v *Viewer) sendLocked(buf *sendBuffer, o *output, data []byte, index uint6
 	if !o.rewriteHeader(b, index) {
 		return
 	}
-	sealed, err := v.out.EncryptRTP(b, b, &buf.header)
+	sealed, err := v.keys.Out.EncryptRTP(b, b, &buf.header)
 	if err != nil {
 		return // the key is used up, after 2^48 packets
 	}
@@ -142,7 +163,7 @@ func (v *Viewer) sendLocked(buf *sendBuffer, o *output, data []byte, index uint6
 	o.newest = binary.BigEndian.Uint32(sealed[4:])
 	o.credit = min(o.credit+1, o.maxCredit())
 	o.packets++
-	o.bytes += uint32(len(data) - headerSize)
+	o.bytes += uint32(len(data) - packet.HeaderSize)
 }
 
 // report sends a sender report.
@@ -151,14 +172,11 @@ func (v *Viewer) report(t *track, ntp uint64, stamp uint32) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	o := &v.outputs[t.kind]
-	if v.out == nil || o.track != t {
+	if v.keys.Out == nil || o.track != t {
 		return
 	}
-	b, err := (&rtcp.SenderReport{SSRC: t.kind.ssrc(), NTPTime: ntp, RTPTime: stamp + o.lead, PacketCount: o.packets, OctetCount: o.bytes}).Marshal()
-	if err == nil {
-		b, err = v.out.EncryptRTCP(nil, b, nil)
-	}
-	if err == nil {
+	b := v.keys.EncryptRTCP(&rtcp.SenderReport{SSRC: t.kind.ssrc(), NTPTime: ntp, RTPTime: stamp + o.lead, PacketCount: o.packets, OctetCount: o.bytes})
+	if b != nil {
 		v.feedback.noteSenderReport(ntp)
 		v.send(b, nil)
 	}
@@ -166,29 +184,14 @@ func (v *Viewer) report(t *track, ntp uint64, stamp uint32) {
 
 // Receive handles DTLS and SRTCP from the client.
 func (v *Viewer) Receive(b []byte, out *datagram.Sender) {
-	const firstDTLS, afterDTLS = 20, 64 // RFC 7983 section 7
-	if len(b) > 0 && b[0] >= firstDTLS && b[0] < afterDTLS {
-		select {
-		case v.handshake <- append([]byte(nil), b...):
-		default: // the client will retransmit
-		}
+	if secure.IsDTLS(b) {
+		v.dtls.Receive(b)
 		return
 	}
 	layers := v.stream.layers() // before v.mu, for the lock order
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.in == nil {
-		return
-	}
-	plain, err := v.in.DecryptRTCP(nil, b, nil)
-	if err != nil {
-		return
-	}
-	packets, err := rtcp.Unmarshal(plain)
-	if err != nil {
-		return
-	}
-	for _, p := range packets {
+	for _, p := range v.keys.DecryptRTCP(b) {
 		switch p := p.(type) {
 		case *rtcp.TransportLayerNack:
 			v.repairLocked(p, out)
@@ -233,7 +236,7 @@ func (v *Viewer) resendLocked(o *output, b []byte, index uint64, out *datagram.S
 	}
 
 	v.feedback.requested++ // a packet that the pull lacks too says nothing of the viewer's link
-	if sealed, err := v.out.EncryptRTP(nil, b, nil); err == nil {
+	if sealed, err := v.keys.Out.EncryptRTP(nil, b, nil); err == nil {
 		v.send(sealed, out)
 	}
 }

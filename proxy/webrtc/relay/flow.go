@@ -244,10 +244,10 @@ func (f *flow) adopt(session proxy.Session) bool {
 func (f *flow) report(session proxy.Session) {
 	from := f.bytesIn.Swap(0)
 	to := f.bytesOut.Swap(0)
-	if f.currentTicket().Publish {
-		session.Count(from, 0)
-	} else {
+	if !f.currentTicket().Publish {
 		session.Count(0, to)
+	} else if !f.local { // an endpoint counts only what an origin takes
+		session.Count(from, 0)
 	}
 }
 
@@ -262,7 +262,7 @@ func (f *flow) request() (proxy.Request, bool) {
 	}
 	return proxy.Request{
 		Stream: t.Stream, Protocol: lb.RTC, Kind: t.Kind, Publish: t.Publish, Client: client, Origin: t.Origin, Resumes: new(t.grant()),
-		UserAgent: t.UserAgent, Viewer: t.Viewer, FromPeer: t.FromPeer,
+		UserAgent: t.UserAgent, Viewer: t.Viewer, FromPeer: t.FromPeer, WhyRelayed: t.WhyRelayed,
 		Admitted: true, // it got its password from a peer that admitted it
 	}, !t.Stream.IsZero()
 }

@@ -107,6 +107,7 @@ func (f *flow) completeTicket(t Ticket) {
 	f.ticket.UserAgent = full.UserAgent
 	f.ticket.Viewer = full.Viewer
 	f.ticket.FromPeer = full.FromPeer
+	f.ticket.WhyRelayed = full.WhyRelayed
 }
 
 // streamKey is as much of a placement as fits into a ufrag.

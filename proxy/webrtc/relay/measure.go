@@ -17,7 +17,7 @@ import (
 // startMeasuring reports the flow to its session's meter. f.mu is held.
 func (f *flow) startMeasuring(session proxy.Session) {
 	if local, ok := f.upstream.(localUpstream); ok {
-		probe, _ := local.Endpoint.(meter.ViewerProbe)
+		probe, _ := local.Endpoint.(meter.ViewerProbe) // a publisher measures itself
 		session.Meter().MeasureViewer(probe)
 		return
 	}

@@ -43,6 +43,8 @@ func (timeoutError) Timeout() bool { return true }
 
 func (timeoutError) Temporary() bool { return false }
 
+func (timeoutError) Unwrap() error { return proxy.ErrClientSilent }
+
 // Finder is the part of the balancer that the relay reads.
 type Finder interface {
 	fingerprint.Origins
@@ -57,6 +59,8 @@ type Config struct {
 	Key    func() Key   // required; may change when the peer joins its cluster
 
 	Group *group.Group // default: this peer is alone
+	// Predecessor reaches the old process after a hot restart, which keeps its sessions. Optional.
+	Predecessor group.Sender
 
 	// Ended is called for a session that this peer ended, to notify the origin. Required.
 	Ended func(t Ticket)

@@ -36,9 +36,10 @@ type Ticket struct {
 	Formats describe.Formats `json:"formats,omitempty"`
 
 	// See [proxy.Request].
-	UserAgent proxy.UserAgent `json:"user_agent,omitzero"`
-	Viewer    string          `json:"viewer,omitempty"`
-	FromPeer  bool            `json:"from_peer,omitempty"`
+	UserAgent  proxy.UserAgent `json:"user_agent,omitzero"`
+	Viewer     string          `json:"viewer,omitempty"`
+	FromPeer   bool            `json:"from_peer,omitempty"`
+	WhyRelayed string          `json:"why_relayed,omitempty"`
 }
 
 // NewTicket returns the ticket of a session at an origin, without stream, client and resource.

@@ -122,7 +122,7 @@ func (r *Relay) dialAsync(t Ticket, network, addr string) {
 	}
 	r.dialling[t.ID] = true
 	r.work.Go(func() {
-		conn, err := r.dial(network, addr)
+		conn, err := dialOrigin(r.ctx, network, addr, nil)
 		if err != nil {
 			r.config.Log.Info("origin not reached", "kind", t.Kind, "origin", t.Origin, "err", err)
 		} else {
@@ -134,15 +134,16 @@ func (r *Relay) dialAsync(t Ticket, network, addr string) {
 	})
 }
 
-func (r *Relay) dial(network, addr string) (upstream, error) {
-	ctx, cancel := context.WithTimeout(r.ctx, dialTimeout)
+// dialOrigin returns a udpUpstream or a tcpUpstream. See [datagram.Dial] for refused.
+func dialOrigin(ctx context.Context, network, addr string, refused func(error)) (upstream, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	conn, err := (&net.Dialer{Control: fence.Check}).DialContext(ctx, network, addr)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", proxy.ErrUnreachable, err)
 	}
 	if udp, ok := conn.(*net.UDPConn); ok {
-		socket, err := datagram.New(udp, nil)
+		socket, err := datagram.New(udp, refused)
 		return udpUpstream{socket}, err
 	}
 	return tcpUpstream{newFramedConn(conn)}, nil

@@ -1,10 +1,10 @@
-package fanout
+package packet
 
 import "github.com/pion/rtp/codecs"
 
-// startsKeyFrame reports whether an RTP payload begins a key frame or its parameter sets. With an
+// StartsKeyFrame reports whether an RTP payload begins a key frame or its parameter sets. With an
 // unknown codec, any packet may.
-func startsKeyFrame(codec string, b []byte) bool {
+func StartsKeyFrame(codec string, b []byte) bool {
 	if len(b) < 2 {
 		return false
 	}
