@@ -17,6 +17,7 @@ func onLinux() []part {
 		{"fan", inEdge, fanOut},
 		{"join", unpublished, fanJoins},
 		{"whep", inWebRTC, whepAtEdge},
+		{"whip", inWHIP, whipAtPeer},
 		{"channels", inChannels, channels},
 		{"cameras", inChannels, cameras},
 		{"tls-live", inTLS, tlsLive},

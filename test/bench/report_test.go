@@ -86,6 +86,7 @@ const (
 	inTLS       section = "tls"
 	inHLS       section = "hls"
 	inWebRTC    section = "webrtc"
+	inWHIP      section = "whip"
 	inChannels  section = "channels"
 	inHTTP2     section = "http2"
 	inDatagrams section = "datagrams"

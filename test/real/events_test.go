@@ -70,7 +70,7 @@ func (p *performance) trigger(e event) {
 		p.triggerAtPeer(e.action, p.stage.peers[e.peer])
 	case drain, move, killOrigin, hangOrigin, restartOrigin:
 		p.triggerAtOrigin(e.action, p.currentOrigin())
-		if p.show.encoder == webRTC { // it cannot change origins
+		if p.show.encoder == webRTC && !p.terminates { // it cannot change origins
 			p.encoderIsCut(encoderRow)
 		}
 	}

@@ -53,11 +53,11 @@ func knownFailures() []knownFailure {
 		},
 	}, {
 		id: "lossy-webrtc", origin: "srs", example: lossyWebRTC, sign: lacksPictures,
-		name: "With a WebRTC encoder on a line with loss, SRS and MediaMTX drop pictures or whole GOPs at random, also without srsx.",
+		name: "With a relayed WebRTC encoder on a line with loss, SRS and MediaMTX drop pictures or whole GOPs at random, also without srsx.",
 		covers: func(s *show, f fault) bool {
 			// By chance, the origin alone may have dropped one GOP less.
 			isLikeOrigin := f.got-f.limit <= originTolerance*(f.alone+s.gop().Seconds())
-			return s.encoder == webRTC && s.encodersWay().loss > 0 && f.measure == lost && isLikeOrigin
+			return s.encoder == webRTC && !s.terminates && s.encodersWay().loss > 0 && f.measure == lost && isLikeOrigin
 		},
 	}, {
 		id: "stuck-srt", origin: "srs", example: stuckSRT,

@@ -95,6 +95,13 @@ func (p promises) to(v *viewer, s *show) (sum limits) {
 		changesOrigins := slices.Contains([]string{moveRow, crashRow, hangRow}, row)
 		staysAtEdge := isFannedOut && changesOrigins
 		sum.reconnects = sum.reconnects || (parts[3] != "" && !staysAtEdge)
+		if s.terminates && (changesOrigins || row == onlyHangRow) {
+			sum.loss += gop
+			sum.pause += gop
+		}
+		if s.terminates && row == onlyHangRow && s.is(realorigin.SRS) { // the shows set stun_timeout 5
+			sum.loss += 500 * time.Millisecond
+		}
 		if getsNewTS && changesOrigins {
 			sum.loss += gop
 			sum.pause += gop
@@ -107,7 +114,7 @@ func (p promises) to(v *viewer, s *show) (sum limits) {
 		if s.uses(realorigin.MediaMTX) && slices.Contains([]string{crashRow, hangRow, encoderRow, udpEncoderRow}, row) {
 			sum.loss += analysisTime
 			sum.pause += analysisTime
-			sum.reconnects = sum.reconnects || (v.protocol == srt && s.encoder == webRTC)
+			sum.reconnects = sum.reconnects || (v.protocol == srt && s.encoder == webRTC && !(s.terminates && changesOrigins))
 		}
 		movesAfterReturn := row == moveRow && i > 0 && rows[i-1] == encoderRow
 		if s.is(realorigin.MediaMTX) && v.protocol == hls && movesAfterReturn {

@@ -104,6 +104,11 @@ func run(t *testing.T, s show, flags string) (*performance, map[string]bool) {
 		t.Fail()
 	}
 
+	if s.terminates && !s.has(stopPeer, killPeer, outage) && len(p.encoder.cuts) > 0 {
+		p.note("BROKEN PROMISE: the encoder had to reconnect")
+		t.Fail()
+	}
+
 	known := make(map[string]bool)
 	summary.Lock()
 	defer summary.Unlock()
@@ -162,6 +167,7 @@ func TestFixedShows(t *testing.T) {
 				deployment: onePeer, clip: "plain", encoder: srt, passphrase: testPassphrase, only: []protocol{flv, hls, srt},
 				events: []event{{action: drain}},
 			},
+			"whip": {deployment: onePeer, terminates: true, clip: "plain", encoder: webRTC, only: []protocol{flv}, events: []event{{action: killOrigin}}},
 		},
 	}
 	for _, origin := range origins(t) {
@@ -264,7 +270,7 @@ func TestEveryChoiceIsDrawn(t *testing.T) {
 		fmt.Fprintln(&drawn, &s, s.viewers())
 	}
 	for _, choice := range []any{
-		onePeer, raft, redis, "an edge", "early viewers", "hevc", "resized", "by RTMP", "by SRT", "a passphrase", "by WebRTC", flv, ts, hls,
+		onePeer, raft, redis, "an edge", "early viewers", "hevc", "resized", "by RTMP", "by SRT", "a passphrase", "by WebRTC", "-whip-terminate", flv, ts, hls,
 		drain, move, killOrigin, hangOrigin, restartOrigin, "stop peer1", "kill peer2", "hot restart edge", encoderReturns,
 		"25 Mbit/s", "GOP 4s", "300ms", "3 %", "times the bit rate", "for 1s", "for 15s", "of " + edgesLine, "also nginx", "Chromium",
 	} {

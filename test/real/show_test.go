@@ -80,6 +80,7 @@ type show struct {
 	deployment deployment
 	edge       bool // outside the cluster, in front of all peers
 	bothRoles  bool // the peers run with -role both
+	terminates bool // and with -whip-terminate
 	clip       string
 	encoder    protocol
 	passphrase string        // of all SRT clients and origins; optional
@@ -137,6 +138,7 @@ func draw(seed uint64, origin realorigin.Program) show {
 	if s.encoder == srt && r.IntN(2) == 0 {
 		s.passphrase = testPassphrase
 	}
+	s.terminates = s.encoder == webRTC && r.IntN(2) == 0
 	return s
 }
 
@@ -224,6 +226,9 @@ func (s *show) String() string {
 	}
 	if s.bothRoles {
 		parts = append(parts, "-role both")
+	}
+	if s.terminates {
+		parts = append(parts, "-whip-terminate")
 	}
 	parts = append(parts, fmt.Sprintf("%s by %s", s.clip, s.encoder))
 	if s.passphrase != "" {

@@ -89,6 +89,9 @@ func (s *show) startProxies(t *testing.T, st *stage, config string) {
 	if s.bothRoles {
 		cluster.Flags = []string{"-role", "both"}
 	}
+	if s.terminates {
+		cluster.Flags = append(cluster.Flags, "-whip-terminate")
+	}
 	if s.deployment == redis {
 		cluster.Redis = st.startRedis(t)
 	}
