@@ -54,7 +54,7 @@ func TestViewerGetsTheFormatThatSuitsTheSource(t *testing.T) {
 }
 
 func TestAnswerListsSupportedMedia(t *testing.T) {
-	a, err := accept(offerOf(audioSection, videoSection, data), sourceCodecs(), local, "FF:EE")
+	a, err := accept(offerOf(audioSection, videoSection, data), sourceCodecs(), local, "sha-256 FF:EE")
 	if err != nil {
 		t.Fatal(err)
 	}
