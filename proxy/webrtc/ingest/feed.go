@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pion/rtcp"
+	"github.com/pion/rtp"
 
 	"srsx/proxy/session/failover"
 	"srsx/proxy/transport/datagram"
@@ -44,9 +45,10 @@ type output struct {
 	shift uint64 // the origin's sequence number is index - shift
 	first uint64 // the lowest number with this shift; an earlier one was another packet
 
-	awaitsKey bool
-	reportAt  time.Duration // of the sender report that the origin has
-	credit    int           // packets that the origin may ask for again
+	isIntroduced bool
+	awaitsKey    bool
+	reportAt     time.Duration // of the sender report that the origin has
+	credit       int           // packets that the origin may ask for again
 }
 
 // skipTo continues at an index. It leaves out one sequence number, so that the origin sees the gap.
@@ -141,37 +143,55 @@ func (l *link) feed(now, horizon time.Duration, out *datagram.Sender) {
 
 	l.position = max(l.position, min(l.position+step, horizon))
 
+	for t, o := l.due(); t != nil; t, o = l.due() {
+		o.awaitsKey = o.awaitsKey && !t.slot(o.next).startsKey && now-l.beganAt < failover.KeyFrameWait
+		l.sendNext(t, o, out)
+		o.next++
+	}
+}
+
+// due returns the track whose next packet came first, or nil if none is due. In any other order, the tracks could
+// drift apart by more than maxSkew while the link catches up.
+func (l *link) due() (first *track, its *output) {
+	until := l.position
+
 	for i, t := range l.publisher.tracks {
 		o := &l.outputs[i]
 		if o.next < t.first {
 			o.skipTo(t.first)
 		}
 
-		for ; o.next < t.ready && t.slot(o.next).at <= l.position; o.next++ {
-			o.awaitsKey = o.awaitsKey && !t.slot(o.next).startsKey && now-l.beganAt < failover.KeyFrameWait
-			l.sendNext(t, o, out)
+		if o.next < t.ready && t.slot(o.next).at <= until {
+			first, its = t, o
+			until = t.slot(o.next).at - 1
 		}
 	}
+
+	return first, its
 }
 
-// introduce sends the first packet of each track alone, and reports whether the others must still wait. MediaMTX
-// numbers the tracks in the order in which it sees them. It then takes the packets that it has as simultaneous.
+// introduce sends an empty packet for each track, and reports whether the media must still wait. MediaMTX takes the
+// tracks that it sees within 2 s, although a picture may pause for longer. It numbers them in that order. It then
+// takes their first media as simultaneous.
 func (l *link) introduce(now time.Duration, out *datagram.Sender) bool {
 	age := now - l.beganAt
-	if !l.needsTracksAtOnce || age > warmUp {
+	if !l.needsTracksAtOnce {
 		return false
 	}
 
 	for i, t := range l.publisher.tracks {
 		o := &l.outputs[i]
-		hasSentNothing := o.next-o.shift == o.first
-		if hasSentNothing && age >= time.Duration(i)*warmUp/3 && o.next >= t.first && o.next < t.ready {
-			l.sendNext(t, o, out)
-			o.next++
+		if o.isIntroduced || t.first == 0 || age < time.Duration(i)*warmUp/3 {
+			continue
 		}
+
+		o.isIntroduced = true
+		o.skipTo(max(o.next, t.first)) // which frees a number
+		empty := rtp.Header{PayloadType: t.formats[0].Payload, SSRC: t.ssrc(), Timestamp: t.stamp}
+		l.send(packet.Append(nil, &empty, nil), o.first-1, out)
 	}
 
-	return true
+	return age <= warmUp
 }
 
 func (l *link) sendNext(t *track, o *output, out *datagram.Sender) {
@@ -250,12 +270,22 @@ func (l *link) repeat(lost *rtcp.TransportLayerNack) {
 	}
 }
 
-// sendBuffer holds encrypted packets while they are queued. Only the reader of the media port has a queue, and
-// adjacent packets leave in one send.
+// sendBuffer holds encrypted packets while they are queued, so that adjacent ones leave in one send.
 type sendBuffer struct {
+	owner  *datagram.Sender // no other queue points into the buffer
 	queued [32 << 10]byte
 	used   int
 	single [4 << 10]byte // for a packet that leaves at once
+}
+
+// queueOf returns a reader's queue, or nil if it is not the first reader. A second port or a hot restart brings another.
+func (b *sendBuffer) queueOf(out *datagram.Sender) *datagram.Sender {
+	b.owner = cmp.Or(b.owner, out)
+	if out != b.owner {
+		return nil
+	}
+
+	return out
 }
 
 // reserve returns an empty slice with room for some bytes.

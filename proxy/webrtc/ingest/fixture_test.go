@@ -181,6 +181,7 @@ type origin struct {
 	t         *testing.T
 	theirKeys secure.Keys
 	got       []rtp.Packet
+	empty     []uint8 // the payload types of packets without media
 	reports   []rtcp.Packet
 	plain     map[[2]uint32]string // by SSRC and sequence number
 
@@ -229,6 +230,11 @@ func (o *origin) Send(b []byte, _ *datagram.Sender) {
 		o.t.Fatalf("number %d was used for two packets", p.SequenceNumber)
 	}
 	o.plain[number] = string(plain)
+
+	if len(p.Payload) == 0 {
+		o.empty = append(o.empty, p.PayloadType)
+		return
+	}
 	o.got = append(o.got, p)
 }
 

@@ -226,7 +226,7 @@ func (p *Publisher) Receive(b []byte, out *datagram.Sender) {
 	defer p.mu.Unlock()
 
 	if p.send != nil {
-		p.receive(b, out)
+		p.receive(b, p.buffer.queueOf(out))
 	} else if len(p.early) < maxEarly {
 		p.early = append(p.early, slices.Clone(b))
 	}

@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -9,6 +10,7 @@ import (
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
 
+	"srsx/proxy/transport/datagram"
 	"srsx/proxy/webrtc/secure"
 )
 
@@ -179,6 +181,23 @@ func TestFurtherOriginWithFullICEGetsItsTracksAtOnce(t *testing.T) {
 	})
 }
 
+func TestFurtherOriginWithFullICELearnsOfAPictureThatPauses(t *testing.T) {
+	show(t, func(t *testing.T, e *encoder, _ *origin) {
+		e.play(time.Second)
+		e.lose = func(p *rtp.Packet) bool { return p.SSRC == videoSSRC }
+		e.play(2 * keepTime)
+
+		next := e.connect()
+		next.needsTracksAtOnce = true
+		next.Prepare()
+		e.play(2 * time.Second)
+
+		if !slices.Equal(next.empty, []uint8{vp8, opus}) || len(next.track(opus)) == 0 {
+			t.Errorf("empty packets of the types %v, and %d of sound; want both tracks", next.empty, len(next.track(opus)))
+		}
+	})
+}
+
 func TestOriginAfterACrashRepeatsNothing(t *testing.T) {
 	for _, needsTracksAtOnce := range []bool{false, true} {
 		show(t, func(t *testing.T, e *encoder, _ *origin) {
@@ -192,8 +211,8 @@ func TestOriginAfterACrashRepeatsNothing(t *testing.T) {
 			next.Switch()
 			for _, want := range []int{1, 2, 2} {
 				e.play(140 * time.Millisecond)
-				if needsTracksAtOnce && (len(next.got) != want || next.got[0].PayloadType != vp8) {
-					t.Errorf("%d packets at first; want %d, of which the first is a picture's", len(next.got), want)
+				if needsTracksAtOnce && (len(next.got) > 0 || len(next.empty) != want) {
+					t.Errorf("%d packets of media at first, and %d empty ones; want 0 and %d", len(next.got), len(next.empty), want)
 				}
 			}
 
@@ -243,8 +262,12 @@ func TestMediaWaitsForAnOriginThatHangs(t *testing.T) {
 		}
 
 		o.Answered()
+		time.Sleep(checkInterval) // so that much is due at once
 		e.play(5 * time.Second)
 		o.requireAll(e, 0)
+		if !slices.IsSortedFunc(o.got, func(a, b rtp.Packet) int { return cmp.Compare(tickOf(a), tickOf(b)) }) {
+			t.Error("one track has caught up before the other")
+		}
 
 		for range lastChecks {
 			o.check(false)
@@ -327,6 +350,15 @@ func TestOriginsFeedbackIsServed(t *testing.T) {
 			t.Errorf("%d requests for a key frame, and %d packets after %d; want 1, and at most twice as many", requests, len(o.got), sent)
 		}
 	})
+}
+
+func TestOnlyOneReaderQueuesPackets(t *testing.T) {
+	var buffer sendBuffer
+	first, second := new(datagram.Sender), new(datagram.Sender)
+
+	if buffer.queueOf(nil) != nil || buffer.queueOf(first) != first || buffer.queueOf(second) != nil || buffer.queueOf(first) != first {
+		t.Error("the buffer does not belong to the first reader alone")
+	}
 }
 
 func TestStoreIsBounded(t *testing.T) {

@@ -141,8 +141,9 @@ func (c *Conn) Wait() {
 	conn := c.established.Load()
 	defer conn.Close() //nolint:errcheck // a Close during the handshake has not seen conn
 
+	// Any other result uses up a record, such as a damaged one. pion reports a fatal alert and a closed socket as EOF.
 	for {
-		_, err := conn.Read(make([]byte, 1)) // no data is expected, and a damaged record ends nothing
+		_, err := conn.Read(make([]byte, 1))
 		if errors.Is(err, io.EOF) {
 			return
 		}
