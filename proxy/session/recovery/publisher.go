@@ -53,7 +53,7 @@ func (m *Machine) askWhetherKicked(s *Snapshot) {
 		m.finish(m.Cause)
 	default:
 		m.questions++
-		m.begin(askingForPublisher, Action{Kind: FindPublisher, Time: m.began.Add(-min(time.Second, m.began.Sub(s.connected())))})
+		m.begin(askingForPublisher, Action{Kind: FindPublisher, Time: m.began.Add(-min(takeoverTime, m.began.Sub(s.connected())))})
 	}
 }
 

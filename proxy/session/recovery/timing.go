@@ -27,6 +27,9 @@ const (
 	channelWait   = 500 * time.Millisecond
 	keyFrameWait  = 10 * time.Second       // x264's default interval at 25 frames a second
 	evictionPoll  = 200 * time.Millisecond // asks other peers; also lets the origin free the name
+	// takeoverTime is how old a publisher's session may be when the origin closes the players of the one before.
+	// WebRTC needs handshakes first, and MediaMTX then waits up to 2 s for the tracks.
+	takeoverTime = 3 * time.Second
 	// unpublishDelay is the most time between a clean unpublish in the shared state and the last media.
 	// It includes one second for the sampling of media.
 	unpublishDelay = 1500 * time.Millisecond

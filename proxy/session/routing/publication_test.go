@@ -92,6 +92,25 @@ func TestPlayersWaitForAPublisherThatCannotFailOver(t *testing.T) {
 	})
 }
 
+// MediaMTX closes the players when the tracks of a second encoder have come.
+func TestTakeoverByASlowEncoderIsNoKick(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
+		first := f.publisher()
+		player := f.player()
+		time.Sleep(5 * time.Second)
+
+		f.publisher()
+		time.Sleep(2 * time.Second)
+		first.End(proxy.ErrOriginEnded)
+		requireErr(t, "player at the takeover", player.closedByOrigin(), nil)
+
+		time.Sleep(5 * time.Second)
+		player.Count(0, 1)
+		requireErr(t, "kick", player.closedByOrigin(), io.EOF)
+	})
+}
+
 func TestCrashDoesNotUnpublishAPublisherThatCannotFailOver(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		t.Helper()
