@@ -8,12 +8,15 @@ import (
 	"maps"
 	"net/http"
 	"strings"
+	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/webrtc/ingest"
+	"srsx/proxy/webrtc/relay"
 	"srsx/proxy/webrtc/sdp"
 )
 
@@ -78,8 +81,19 @@ func (s *Server) answerAsOrigin(w http.ResponseWriter, o *offer, session proxy.S
 		resp.header.Del(name)
 	}
 	resp.write(w)
+	go s.warnIfSilent(session.Context(), publisher, t)
 
 	return nil
+}
+
+// warnIfSilent names the cause if an encoder's UDP goes astray. The encoder itself sees only a timeout.
+func (s *Server) warnIfSilent(ctx context.Context, publisher *ingest.Publisher, t relay.Ticket) {
+	const patience = 5 * time.Second
+
+	if jobs.Sleep(ctx, patience) && !publisher.HasMedia() {
+		s.config.Log.WarnContext(ctx, "no media from a WHIP encoder", "stream", t.Stream.String(), "client", t.Client.String(),
+			"hint", "with -whip-terminate, its UDP must reach the peer that got its offer: check the firewall and -rtc-candidate")
+	}
 }
 
 // originCaller repeats an encoder's request at origins, with its query, its token and its address. It implements

@@ -87,7 +87,7 @@ func (l *link) Switch() {
 // begin starts all tracks at one moment, and reports whether that has come.
 func (l *link) begin(now time.Duration) bool {
 	p := l.publisher
-	if l.role == unused || !p.hasPackets() {
+	if l.role == unused || !p.HasMedia() {
 		return false
 	}
 

@@ -31,7 +31,7 @@ func (p *Publisher) Links() (encoder, origin meter.Link) {
 		t.reception.hasGivenUp = false
 	}
 
-	origin.Absent = p.hasPackets()
+	origin.Absent = p.HasMedia()
 	for _, l := range p.links {
 		unanswered := time.Duration(max(l.unanswered-1, 0)) * checkInterval
 		if origin.Absent || unanswered < origin.Unanswered {

@@ -271,7 +271,7 @@ func (p *Publisher) receiveMedia(b []byte, now time.Duration) {
 		return
 	}
 
-	if !p.hasPackets() {
+	if !p.HasMedia() {
 		close(p.hasMedia)
 	}
 	t.add(head, payload, now)
@@ -282,8 +282,14 @@ func (p *Publisher) receiveMedia(b []byte, now time.Duration) {
 	}
 }
 
-func (p *Publisher) hasPackets() bool {
-	return slices.ContainsFunc(p.tracks, func(t *track) bool { return t.first != 0 })
+// HasMedia reports whether a packet of any track has come.
+func (p *Publisher) HasMedia() bool {
+	select {
+	case <-p.hasMedia:
+		return true
+	default:
+		return false
+	}
 }
 
 func (p *Publisher) receiveReports(reports []rtcp.Packet, now time.Duration) {
