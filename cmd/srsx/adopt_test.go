@@ -143,6 +143,7 @@ func TestAdoptPrintsTheConfigurationAloneAndReplacesNoFile(t *testing.T) {
 	file := agenttest.WriteFile(t, "paths: {cam: }\n")
 	_, peer, report := runLine(t.Context(), nil, "adopt", file)
 	requireValidArgs(t, "the printed file", []string{"agent", "-config", agenttest.WriteFile(t, peer)}, nil)
+	requireTexts(t, "the printed file", peer, []string{"\nwhip-terminate: true\n"})
 	requireTexts(t, "the report", report, []string{"+rtmpAddress: 127.0.0.1:21935", "srsx has no RTSP port", "srsx doctor", "second origin", "Go back"})
 
 	var answer struct {

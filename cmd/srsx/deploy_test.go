@@ -116,6 +116,8 @@ func withoutComments(text string) string { return regexp.MustCompile(`#.*`).Repl
 func TestSampleConfigurationIsValid(t *testing.T) {
 	t.Parallel()
 	sample := readDoc(t, "deploy/srsx.yaml")
+	requireTexts(t, "the sample", sample, []string{"\nwhip-terminate: true\n"})
+
 	dir := t.TempDir()
 	requireValidArgs(t, "srsx.yaml", []string{"agent", "-config", agenttest.WriteFile(t, sample)}, nil)
 

@@ -225,9 +225,13 @@ func TestKickAtTheOriginEndsATerminatedEncoder(t *testing.T) {
 
 func TestTerminatedEncoderIsEndedAtAnyPeer(t *testing.T) {
 	t.Parallel()
+	endTerminatedEncoders(t, peertest.Binary())
+}
 
+// endTerminatedEncoders ends them in each way, from a peer that runs the given program.
+func endTerminatedEncoders(t *testing.T, otherBinary string) {
 	home := peertest.Start(t, peertest.Options{Flags: []string{whipTerminate, "-bootstrap-expect", "1"}, Env: []string{"PROXY_GRACE_QUIT_TIMEOUT=100ms"}})
-	other := peertest.Start(t, peertest.Options{Node: "peer2", Flags: []string{"-non-voter", "-retry-join", home.Gossip}})
+	other := peertest.Start(t, peertest.Options{Node: "peer2", Binary: otherBinary, Flags: []string{"-non-voter", "-retry-join", home.Gossip}})
 	origin := rtctest.Start(t, rtctest.Config{Register: home.Register()})
 	other.AwaitOrigins(t, 1)
 
@@ -321,6 +325,20 @@ func TestSessionInspectSaysWhyAnEncoderIsRelayed(t *testing.T) {
 	}
 }
 
+func TestWHIPIsRelayedByDefault(t *testing.T) {
+	t.Parallel()
+
+	p := peertest.Start(t, peertest.Options{})
+	origin := rtctest.Start(t, rtctest.Config{Register: p.Register()})
+	p.AwaitOrigins(t, 1)
+	rtctest.Publish(t, rtctest.Dial{URL: "http://" + p.API + whip})
+	requireUnbroken(t, playAt(t, origin), 20)
+
+	if out := mustRun(t, p, "session", "inspect", encoderID(t, p), "-format", "short"); !strings.Contains(out, "-whip-terminate is off") {
+		t.Errorf("session inspect:\n%s", out)
+	}
+}
+
 // A load balancer may send an encoder's UDP to another peer.
 func TestEncodersThatNeverConnectEjectNoOrigin(t *testing.T) {
 	t.Parallel()
@@ -337,5 +355,8 @@ func TestEncodersThatNeverConnectEjectNoOrigin(t *testing.T) {
 	waittest.Within(t, time.Minute, "the sessions end", func() bool { return p.Metric(t, "srsx_sessions", "whip") == 0 && origin.Sessions() == 0 })
 	if regexp.MustCompile(`origin ejected.*no media came`).MatchString(p.Output()) {
 		t.Errorf("the origin is blamed:\n%s", p.Output())
+	}
+	if !strings.Contains(p.Output(), "its UDP must reach the peer that got its offer") {
+		t.Errorf("the log does not name the cause:\n%s", p.Output())
 	}
 }

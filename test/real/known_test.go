@@ -4,6 +4,7 @@ package real
 
 import (
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -43,6 +44,9 @@ func knownFailures() []knownFailure {
 	stuckSRT.deployment = raft
 	stuckSRT.only = []protocol{rtmp, flv}
 
+	slowHandshake := far(originsLine, line{roundTrip: 300 * time.Millisecond}, 0, webRTC, flv, event{action: move})
+	slowHandshake.terminates = true
+
 	return []knownFailure{{
 		id: "far-srs", origin: "srs", example: farSRS,
 		name: "An edge pulls HTTP-FLV by RTMP, so its FLV viewers also fall behind if SRS is too far from the proxy for RTMP.",
@@ -68,7 +72,25 @@ func knownFailures() []knownFailure {
 			isStuck := strings.Contains(f.originLog, "srt source publish : bridge on publish") && strings.Contains(f.originLog, "SrtStreamBusy")
 			return isStuck && (f.measure == pause || f.measure == still)
 		},
+	}, {
+		id: "forgotten-whip", origin: "srs-7.0.18", example: slowHandshake,
+		name: "SRS before 7.0.127 forgets a stream if its cleanup, which runs every 3 s, falls into the handshake of WHIP. With `-whip-terminate`, each\n" +
+			"  change of origins has one. The stream then has only WebRTC and its HLS files at that origin, until you move it.",
+		covers: func(s *show, f fault) bool { return s.terminates && forgetsDuringHandshake(f.originLog) },
 	}}
+}
+
+// forgetsDuringHandshake reports whether SRS has cleaned up a stream between a WHIP offer and that session's DTLS.
+func forgetsDuringHandshake(log string) bool {
+	for _, offer := range regexp.MustCompile(`\[\w+\] RTC whip publish`).FindAllStringIndex(log, -1) {
+		session, _, _ := strings.Cut(log[offer[0]:], " ")
+		during, _, isDone := strings.Cut(log[offer[1]:], session+" RTC: DTLS handshake done")
+		if isDone && strings.Contains(during, "Live: cleanup die source") {
+			return true
+		}
+	}
+
+	return false
 }
 
 func lacksPictures(r judge.Report) bool { return r.Picture.Lost+r.Picture.Undecodable > 0 }

@@ -159,6 +159,7 @@ func TestFixedShows(t *testing.T) {
 		realorigin.MediaMTX: {
 			"hot-restart": {deployment: onePeer, edge: true, clip: "plain", encoder: srt, events: []event{{action: hotRestart, peer: encodersPeer}}},
 			"peer-dies":   {deployment: raft, clip: "plain", encoder: webRTC, events: []event{{action: killPeer, peer: viewersPeer}}},
+			"whip":        {deployment: onePeer, terminates: true, clip: "plain", encoder: webRTC, only: []protocol{rtmp}, events: []event{{action: drain}}},
 		},
 		realorigin.SRS: {
 			"drain": {deployment: raft, edge: true, clip: "plain", encoder: rtmp, events: []event{{action: drain}}},
@@ -167,7 +168,6 @@ func TestFixedShows(t *testing.T) {
 				deployment: onePeer, clip: "plain", encoder: srt, passphrase: testPassphrase, only: []protocol{flv, hls, srt},
 				events: []event{{action: drain}},
 			},
-			"whip": {deployment: onePeer, terminates: true, clip: "plain", encoder: webRTC, only: []protocol{flv}, events: []event{{action: killOrigin}}},
 		},
 	}
 	for _, origin := range origins(t) {
