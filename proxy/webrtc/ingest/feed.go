@@ -170,15 +170,14 @@ func (l *link) due() (first *track, its *output) {
 	return first, its
 }
 
-// introduce sends an empty packet for each track, and reports whether the media must still wait. MediaMTX takes the
-// tracks that it sees within 2 s, although a picture may pause for longer. It numbers them in that order. It then
-// takes their first media as simultaneous.
+// introduce sends the first packet of each track alone, and reports whether the others must still wait. MediaMTX takes
+// the tracks that it sees within 2 s, and numbers them in that order. It then takes the packets that it has as simultaneous.
 func (l *link) introduce(now time.Duration, out *datagram.Sender) bool {
-	age := now - l.beganAt
 	if !l.needsTracksAtOnce {
 		return false
 	}
 
+	age := now - l.beganAt
 	for i, t := range l.publisher.tracks {
 		o := &l.outputs[i]
 		if o.isIntroduced || t.first == 0 || age < time.Duration(i)*warmUp/3 {
@@ -187,8 +186,14 @@ func (l *link) introduce(now time.Duration, out *datagram.Sender) bool {
 
 		o.isIntroduced = true
 		o.skipTo(max(o.next, t.first)) // which frees a number
-		empty := rtp.Header{PayloadType: t.formats[0].Payload, SSRC: t.ssrc(), Timestamp: t.stamp}
-		l.send(packet.Append(nil, &empty, nil), o.first-1, out)
+
+		if o.next < t.ready {
+			l.sendNext(t, o, out)
+			o.next++
+		} else { // the picture pauses
+			empty := rtp.Header{PayloadType: t.formats[0].Payload, SSRC: t.ssrc(), Timestamp: t.stamp}
+			l.send(packet.Append(nil, &empty, nil), o.first-1, out)
+		}
 	}
 
 	return age <= warmUp

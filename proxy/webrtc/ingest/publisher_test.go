@@ -192,8 +192,8 @@ func TestFurtherOriginWithFullICELearnsOfAPictureThatPauses(t *testing.T) {
 		next.Prepare()
 		e.play(2 * time.Second)
 
-		if !slices.Equal(next.empty, []uint8{vp8, opus}) || len(next.track(opus)) == 0 {
-			t.Errorf("empty packets of the types %v, and %d of sound; want both tracks", next.empty, len(next.track(opus)))
+		if !slices.Equal(next.empty, []uint8{vp8}) || len(next.track(opus)) == 0 {
+			t.Errorf("empty packets of the types %v, and %d of sound; want both tracks announced", next.empty, len(next.track(opus)))
 		}
 	})
 }
@@ -211,8 +211,8 @@ func TestOriginAfterACrashRepeatsNothing(t *testing.T) {
 			next.Switch()
 			for _, want := range []int{1, 2, 2} {
 				e.play(140 * time.Millisecond)
-				if needsTracksAtOnce && (len(next.got) > 0 || len(next.empty) != want) {
-					t.Errorf("%d packets of media at first, and %d empty ones; want 0 and %d", len(next.got), len(next.empty), want)
+				if needsTracksAtOnce && (len(next.got) != want || next.got[0].PayloadType != vp8) {
+					t.Errorf("%d packets at first; want %d, of which the first is a picture's", len(next.got), want)
 				}
 			}
 
