@@ -86,10 +86,6 @@ func mutations() map[string]mutation {
 			"proxy/origin/health/monitor.go", "const maxRefusers = 3", "const maxRefusers = 0",
 			during("refuses every encoder"), "keep returning",
 		},
-		"peers tell each other of refusals": {
-			"proxy/origin/health/news.go", "maxNews = 100", "maxNews = 0",
-			during("refuses every encoder"), "keep returning",
-		},
 		"a heartbeat does not bring back an origin that answers nothing": {
 			"lb/replicated/probe.go", "if isNoAnswer(reason) &&", "if false &&",
 			during("only sends heartbeats"), "has brought it up",

@@ -78,6 +78,9 @@ func (s *site) failOverToBusyOrigins(r *rand.Rand) promise {
 	lost := pick(r, all...)
 	busy := between(r, 1100*time.Millisecond, 1600*time.Millisecond)
 
+	defer s.startUsers(s.newUser(flvViewer, 400, 0), s.newUser(flvViewer, 401, 0))() // they come before an encoder
+	time.Sleep(time.Second)
+
 	s.background.Go(func() { s.stall(slices.DeleteFunc(all, func(o *server) bool { return o == lost }), busy) })
 	time.Sleep(time.Millisecond)
 	s.stopServer(lost)
