@@ -116,7 +116,7 @@ func TestDoctorNamesOriginsThatDoNotServe(t *testing.T) {
 	a.balancer.Suspect("a", lb.SilentPortError{Port: lb.RTMP})
 	waittest.Eventually(t, "a is down", func() bool { return strings.Contains(a.states(), "down") })
 	_, body := a.call("GET", "/api/v1/doctor", "", "127.0.0.1")
-	for _, want := range []string{"a is down: its rtmp port accepts connections", "b does not serve: 3 sessions", "b has accepted no", "0 of 2 take"} {
+	for _, want := range []string{"a is down: its rtmp port accepts connections", "b does not serve: 3 sessions", "b is not known to have accepted", "0 of 2 take"} {
 		if !strings.Contains(fmt.Sprint(body), want) {
 			t.Errorf("doctor = %v; want %q", body, want)
 		}
