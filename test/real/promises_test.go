@@ -114,7 +114,8 @@ func (p promises) to(v *viewer, s *show) (sum limits) {
 		if s.uses(realorigin.MediaMTX) && slices.Contains([]string{crashRow, hangRow, encoderRow, udpEncoderRow}, row) {
 			sum.loss += analysisTime
 			sum.pause += analysisTime
-			sum.reconnects = sum.reconnects || (v.protocol == srt && s.encoder == webRTC && !(s.terminates && changesOrigins))
+			keepsTracks := s.terminates && changesOrigins
+			sum.reconnects = sum.reconnects || (v.protocol == srt && s.encoder == webRTC && !keepsTracks)
 		}
 		movesAfterReturn := row == moveRow && i > 0 && rows[i-1] == encoderRow
 		if s.is(realorigin.MediaMTX) && v.protocol == hls && movesAfterReturn {

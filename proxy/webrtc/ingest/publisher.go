@@ -141,6 +141,8 @@ func (p *Publisher) chooseTracks(answer []byte) {
 }
 
 // Open implements [follow.Protocol].
+//
+//nolint:contextcheck // the link's context is a child of ctx
 func (p *Publisher) Open(ctx context.Context, origin lb.Origin, u follow.Upstream) (follow.Conn, error) {
 	answer, err := p.signaller.Publish(ctx, origin, p.Offer())
 	if err != nil {

@@ -14,14 +14,13 @@ import (
 	"srsx/proxy/webrtc/secure"
 )
 
-// show runs a test with an encoder and its first origin.
-func show(t *testing.T, test func(t *testing.T, e *encoder, o *origin)) {
+// startShow returns an encoder and its first origin. Call it in a synctest bubble.
+func startShow(t *testing.T) (*encoder, *origin) {
 	t.Helper()
 
-	synctest.Test(t, func(t *testing.T) {
-		e := newEncoder(t)
-		test(t, e, e.connectFirst())
-	})
+	e := newEncoder(t)
+
+	return e, e.connectFirst()
 }
 
 func TestFirstOriginGetsWhatCameBeforeItsHandshake(t *testing.T) {
@@ -42,7 +41,8 @@ func TestFirstOriginGetsWhatCameBeforeItsHandshake(t *testing.T) {
 func TestLossIsRepairedBeforeTheOrigin(t *testing.T) {
 	for name, repeat := range map[string]func(*encoder, *rtp.Packet){"as it was": (*encoder).deliver, "by RTX": (*encoder).repeatByRTX} {
 		t.Run(name, func(t *testing.T) {
-			show(t, func(t *testing.T, e *encoder, o *origin) {
+			synctest.Test(t, func(t *testing.T) {
+				e, o := startShow(t)
 				e.play(time.Second)
 				e.loseOne(videoSSRC)
 				e.play(700 * time.Millisecond)
@@ -68,7 +68,8 @@ func TestLossIsRepairedBeforeTheOrigin(t *testing.T) {
 }
 
 func TestLostPictureIsGivenUpForAKeyFrame(t *testing.T) {
-	show(t, func(t *testing.T, e *encoder, o *origin) {
+	synctest.Test(t, func(t *testing.T) {
+		e, o := startShow(t)
 		e.play(time.Second)
 		e.loseOne(videoSSRC)
 		e.play(repairTime + 500*time.Millisecond)
@@ -87,7 +88,8 @@ func TestLostPictureIsGivenUpForAKeyFrame(t *testing.T) {
 
 // Browsers repeat no sound. OBS does, although its offer does not say so.
 func TestSoundWaitsOnlyForAnEncoderThatRepeatsIt(t *testing.T) {
-	show(t, func(t *testing.T, e *encoder, o *origin) {
+	synctest.Test(t, func(t *testing.T) {
+		e, o := startShow(t)
 		e.play(time.Second)
 		e.loseOne(soundSSRC)
 		e.play(100 * time.Millisecond)
@@ -107,7 +109,8 @@ func TestSoundWaitsOnlyForAnEncoderThatRepeatsIt(t *testing.T) {
 }
 
 func TestEncoderGetsFeedbackOnCongestion(t *testing.T) {
-	show(t, func(t *testing.T, e *encoder, _ *origin) {
+	synctest.Test(t, func(t *testing.T) {
+		e, _ := startShow(t)
 		e.lose = func(p *rtp.Packet) bool { return p.SSRC == videoSSRC && p.SequenceNumber%4 == 1 }
 		e.play(500 * time.Millisecond)
 		e.Receive(e.theirKeys.EncryptRTCP(&rtcp.SenderReport{SSRC: videoSSRC, NTPTime: 7 << 16}), nil)
@@ -130,7 +133,8 @@ func TestEncoderGetsFeedbackOnCongestion(t *testing.T) {
 }
 
 func TestFurtherOriginStartsWithAKeyFrame(t *testing.T) {
-	show(t, func(t *testing.T, e *encoder, first *origin) {
+	synctest.Test(t, func(t *testing.T) {
+		e, first := startShow(t)
 		e.play(time.Second)
 		next := e.connect()
 		next.Prepare()
@@ -162,7 +166,8 @@ func TestFurtherOriginStartsWithAKeyFrame(t *testing.T) {
 
 // MediaMTX waits 2 s for the tracks, and the next key frame may come later.
 func TestFurtherOriginWithFullICEGetsItsTracksAtOnce(t *testing.T) {
-	show(t, func(t *testing.T, e *encoder, _ *origin) {
+	synctest.Test(t, func(t *testing.T) {
+		e, _ := startShow(t)
 		e.play(time.Second)
 		next := e.connect()
 		next.needsTracksAtOnce = true
@@ -182,7 +187,8 @@ func TestFurtherOriginWithFullICEGetsItsTracksAtOnce(t *testing.T) {
 }
 
 func TestFurtherOriginWithFullICELearnsOfAPictureThatPauses(t *testing.T) {
-	show(t, func(t *testing.T, e *encoder, _ *origin) {
+	synctest.Test(t, func(t *testing.T) {
+		e, _ := startShow(t)
 		e.play(time.Second)
 		e.lose = func(p *rtp.Packet) bool { return p.SSRC == videoSSRC }
 		e.play(2 * keepTime)
@@ -200,7 +206,8 @@ func TestFurtherOriginWithFullICELearnsOfAPictureThatPauses(t *testing.T) {
 
 func TestOriginAfterACrashRepeatsNothing(t *testing.T) {
 	for _, needsTracksAtOnce := range []bool{false, true} {
-		show(t, func(t *testing.T, e *encoder, _ *origin) {
+		synctest.Test(t, func(t *testing.T) {
+			e, _ := startShow(t)
 			e.play(time.Second)
 			e.links = nil
 			lostAt := e.ticks
@@ -234,7 +241,8 @@ func TestOriginAfterACrashRepeatsNothing(t *testing.T) {
 }
 
 func TestKeyFrameBetweenTwoOriginsIsKept(t *testing.T) {
-	show(t, func(_ *testing.T, e *encoder, _ *origin) {
+	synctest.Test(t, func(t *testing.T) {
+		e, _ := startShow(t)
 		e.play(time.Second)
 		e.links = nil
 		e.play(200 * time.Millisecond)
@@ -250,7 +258,8 @@ func TestKeyFrameBetweenTwoOriginsIsKept(t *testing.T) {
 }
 
 func TestMediaWaitsForAnOriginThatHangs(t *testing.T) {
-	show(t, func(t *testing.T, e *encoder, o *origin) {
+	synctest.Test(t, func(t *testing.T) {
+		e, o := startShow(t)
 		for i := range 12 * time.Second / checkInterval {
 			e.play(checkInterval)
 			if !o.check(i > 6) {
@@ -280,7 +289,8 @@ func TestMediaWaitsForAnOriginThatHangs(t *testing.T) {
 
 // SRS may have dropped the session when it comes back.
 func TestNextLinkContinuesWhereAnOriginHasStoppedReading(t *testing.T) {
-	show(t, func(_ *testing.T, e *encoder, o *origin) {
+	synctest.Test(t, func(t *testing.T) {
+		e, o := startShow(t)
 		e.play(time.Second)
 		o.check(true)
 		e.play(200 * time.Millisecond)
@@ -302,7 +312,8 @@ func TestNextLinkContinuesWhereAnOriginHasStoppedReading(t *testing.T) {
 }
 
 func TestOriginGetsTheEncodersClock(t *testing.T) {
-	show(t, func(t *testing.T, e *encoder, _ *origin) {
+	synctest.Test(t, func(t *testing.T) {
+		e, _ := startShow(t)
 		const start = 1000 << 32 // the time of timestamp 0
 		time.Sleep(tickTime)
 		e.Receive(e.theirKeys.EncryptRTCP(&rtcp.SenderReport{SSRC: soundSSRC, NTPTime: start}), nil)
@@ -331,7 +342,8 @@ func TestOriginGetsTheEncodersClock(t *testing.T) {
 }
 
 func TestOriginsFeedbackIsServed(t *testing.T) {
-	show(t, func(t *testing.T, e *encoder, o *origin) {
+	synctest.Test(t, func(t *testing.T) {
+		e, o := startShow(t)
 		e.play(time.Second)
 		wanted := o.track(vp8)[10]
 		sent := len(o.got)
@@ -362,7 +374,8 @@ func TestOnlyOneReaderQueuesPackets(t *testing.T) {
 }
 
 func TestStoreIsBounded(t *testing.T) {
-	show(t, func(t *testing.T, e *encoder, o *origin) {
+	synctest.Test(t, func(t *testing.T) {
+		e, o := startShow(t)
 		e.play(10 * time.Second)
 		if kept := time.Duration(len(e.tracks[1].slots)) * tickTime; kept > keepTime+2*tickTime { // both ends count, and it trims one packet later
 			t.Errorf("%v of sound are kept at rest", kept)
@@ -395,7 +408,8 @@ func FuzzPackets(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, plain []byte, isFirst bool) {
-		show(t, func(_ *testing.T, e *encoder, o *origin) {
+		synctest.Test(t, func(t *testing.T) {
+			e, o := startShow(t)
 			if !isFirst {
 				e.play(4 * tickTime)
 			}

@@ -116,9 +116,10 @@ func (l *Line) receive(b []byte, out *datagram.Sender) {
 		return
 	}
 
-	if m.Type == stun.BindingSuccess {
+	switch m.Type {
+	case stun.BindingSuccess:
 		l.user.Answered()
-	} else if m.Type == stun.BindingError {
+	case stun.BindingError:
 		l.user.Fail(proxy.ErrOriginEnded)
 	}
 }

@@ -182,14 +182,14 @@ func (r *Relay) endLocal(id string) group.Nothing {
 	r.removePending(nil, func(e *pendingSession) bool { return e.ticket.ID == id })
 
 	if f == nil && r.config.Predecessor != nil {
-		r.spawn(func() { r.endAtPredecessor(id) })
+		r.spawn(func() { r.endAtPredecessor(r.ctx, id) })
 	}
 
 	return group.Nothing{}
 }
 
-func (r *Relay) endAtPredecessor(id string) {
-	ctx, cancel := context.WithTimeout(r.ctx, peerTimeout)
+func (r *Relay) endAtPredecessor(ctx context.Context, id string) {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 
 	_, _ = callEnd.AskVia(ctx, r.config.Predecessor, id) // it may have exited
