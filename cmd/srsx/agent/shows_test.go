@@ -484,6 +484,11 @@ func TestDASHViewerGetsNoEarlierShow(t *testing.T) {
 				o := r.primary()
 				g := r.invite()
 				g.address = "192.0.2.1"
+				if r.edges == 0 { // an edge hears of the show only with an answer
+					r.playDASH(&guest{address: g.address, key: "none"}) // it joins the last guest's session
+				} else {
+					g.address = fmt.Sprint("192.0.2.1", r.show)
+				}
 				r.playDASH(g) // the origin still has the last manifest
 
 				o.write(r.show, r.show == 3)

@@ -146,6 +146,12 @@ func (r *request) admitToPull(w *http1.Writer) error {
 	return nil
 }
 
+// mayBeOfEarlierShow reports whether a cached file may be from just before the viewer's show. The session does not tell
+// that by itself: a request without a link may join that of an earlier guest at the same address.
+func (r *request) mayBeOfEarlierShow(e *entry) bool {
+	return !r.HasPlaylistOf(e.show) || e.knownShow != r.server.streams.LatestShow(r.showRef)
+}
+
 func (r *request) mustBypass(found lookup) bool {
 	switch {
 	case r.IsPlaylist:
@@ -154,7 +160,7 @@ func (r *request) mustBypass(found lookup) bool {
 		return errors.Is(found.err, errUncacheable) || errors.Is(found.err, store.ErrTooLong)
 	case found.status != http.StatusOK:
 		return false
-	case r.resource.guess && r.IsGuarded() && !r.HasPlaylistOf(found.show): // it may be from just before the viewer's show
+	case r.resource.guess && r.IsGuarded() && r.mayBeOfEarlierShow(found.entry):
 		return true
 	case r.Field("Range") == "":
 		return false
