@@ -63,7 +63,7 @@ func TestChannelIsSwitchedAndChangedWhileItRuns(t *testing.T) {
 	viewer := p.Play(t, "show")
 	awaitFrameOf(t, viewer, "main")
 
-	p.MustRun(t, "channel", "switch", "live/show", "live/backup")
+	runWithNotes(t, p, "channel", "switch", "live/show", "live/backup")
 	awaitFrameOf(t, viewer, "backup")
 	waittest.Eventually(t, "the event", events.Printed("channel-switched", "live/show", "to live/backup"))
 	requireTexts(t, "list", p.MustRun(t, "channel", "list", "-format", "short"), "live/show", "on-air", "PINNED", "peer1")
@@ -147,7 +147,7 @@ func TestChannelMovesToAnotherPeerWithItsPin(t *testing.T) {
 	events := a.Watch(t)
 	viewer := a.Play(t, "show")
 	awaitFrameOf(t, viewer, "main")
-	a.MustRun(t, "channel", "switch", "live/show", "2")
+	runWithNotes(t, a, "channel", "switch", "live/show", "2") // after a stall, it warns that the input is not healthy
 	awaitFrameOf(t, viewer, "backup")
 	waittest.Eventually(t, "the event of another peer", events.Printed("channel-switched", first))
 
@@ -158,7 +158,7 @@ func TestChannelMovesToAnotherPeerWithItsPin(t *testing.T) {
 		t.Errorf("after the hand-over: %+v", next)
 	}
 	waittest.Eventually(t, "the event", events.Printed("channel-assigned", first+" stops"))
-	a.MustRun(t, "channel", "switch", "live/show", "live/main")
+	runWithNotes(t, a, "channel", "switch", "live/show", "live/main")
 	awaitFrameOf(t, viewer, "main")
 }
 
