@@ -191,17 +191,20 @@ func (s *period) usualAddress(ext string) *url.URL {
 }
 
 // PlaylistEnd implements [show.Origins].
-func (f *Fetcher) PlaylistEnd(ctx context.Context, origin lb.Origin, stream lb.Stream, host string) string {
+func (f *Fetcher) PlaylistEnd(ctx context.Context, origin lb.Origin, stream lb.Stream, host string) (end string) {
 	if profile := f.Streams.ProfileOf(origin); profile.DropsPlaylists || profile.Playlists != kind.ByName {
 		return ""
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, arrivalTimeout)
-	defer cancel()
-
 	next := period{fetcher: f, stream: stream, host: host, origin: origin}
 
-	return strings.TrimSuffix(next.look(ctx, link.NamedPlaylist)+";"+next.look(ctx, link.NamedManifest), ";")
+	_ = jobs.Attempt(ctx, arrivalTimeout, func(ctx context.Context) error {
+		end = next.look(ctx, link.NamedPlaylist) + ";" + next.look(ctx, link.NamedManifest)
+
+		return ctx.Err()
+	})
+
+	return strings.TrimSuffix(end, ";")
 }
 
 // look returns a note of the playlist or the manifest at the usual address, or "" if the origin does not tell.
