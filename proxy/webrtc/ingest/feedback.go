@@ -25,7 +25,6 @@ type feedback struct {
 type reception struct {
 	expected, lost                 uint32 // packets, before any repair
 	expectedAtReport, lostAtReport uint32
-	hasGivenUp                     bool // on a packet, since the meter was read
 }
 
 // senderReport ties a track's timestamps to the encoder's clock, and so keeps sound and picture together.

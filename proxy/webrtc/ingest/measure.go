@@ -27,8 +27,6 @@ func (p *Publisher) Links() (encoder, origin meter.Link) {
 	for _, t := range p.tracks {
 		encoder.Packets += t.reception.expected
 		encoder.Lost += t.reception.lost
-		encoder.Unrepaired = encoder.Unrepaired || t.reception.hasGivenUp
-		t.reception.hasGivenUp = false
 	}
 
 	origin.Absent = p.HasMedia()

@@ -74,7 +74,7 @@ func TestLostPictureIsGivenUpForAKeyFrame(t *testing.T) {
 		e.loseOne(videoSSRC)
 		e.play(repairTime + 500*time.Millisecond)
 
-		if encoder, _ := e.Links(); o.gaps(vp8) != 1 || tickOf(o.got[len(o.got)-1]) != e.ticks-1 || !encoder.Unrepaired || encoder.Lost != 1 {
+		if encoder, _ := e.Links(); o.gaps(vp8) != 1 || tickOf(o.got[len(o.got)-1]) != e.ticks-1 || encoder.Lost != 1 {
 			t.Errorf("%d gaps, and the link is %+v; want one that the origin and the meter see, and live media", o.gaps(vp8), encoder)
 		}
 

@@ -165,7 +165,6 @@ func (t *track) release(now time.Duration) (hasKeyFrame bool) {
 			break
 		}
 
-		t.reception.hasGivenUp = true
 		t.needsKey = true
 		t.repeats = false // a packet that was only late may have set it
 	}
