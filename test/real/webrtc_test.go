@@ -140,11 +140,15 @@ func publishWHIP(ctx context.Context, to server) (sender, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// A clock that is behind makes the round trip look longer, and pion repeats a packet only once in each.
+	setUp := time.Since(capture.start)
+
 	return func(f clips.Frame) error {
 		if len(s.ended) > 0 {
 			return <-s.ended
 		}
-		capture.position.Store(int64(f.DTS))
+		capture.position.Store(int64(setUp + f.DTS))
 		if f.Track == clips.Sound {
 			return sound.WriteSample(media.Sample{Data: f.Units[0], Duration: 20 * time.Millisecond})
 		}
