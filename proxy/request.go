@@ -11,27 +11,27 @@ import (
 // ChannelKind is the [Request.Kind] of a channel's own sessions.
 const ChannelKind = "channel"
 
-// Request asks to publish or play a stream.
+// Request asks to publish or play a stream. Each session keeps one, so its small fields stand together.
 type Request struct {
 	Spelling
 
 	Stream   lb.Stream
-	Protocol lb.Protocol // the origin must serve it
-	Kind     string      // for logs and metrics: rtmp, flv, ts, mp3, aac, hls, whip, whep, srt, pull
-	Publish  bool
+	Kind     string         // for logs and metrics: rtmp, flv, ts, mp3, aac, hls, whip, whep, srt, pull
 	Client   netip.AddrPort // the real client, behind PROXY protocol or a trusted header
+	Protocol lb.Protocol    // the origin must serve it
+	Publish  bool
 	// Shared means that another session of this peer fetches the stream and holds its placement.
 	// This session has no origin.
 	Shared bool
 	// Movable means that the protocol uses the session's [Follower]. Other sessions are canceled
 	// when their stream leaves their origin.
 	Movable bool
-	// WhyRelayed says why this peer does not terminate a WebRTC encoder, which therefore is not Movable.
-	WhyRelayed string
 	// Primary keeps a player off the stream's further copies, as HLS needs.
 	Primary bool
 	// Indirect means that the player will connect through another peer; see [lb.Want].
 	Indirect bool
+	// WhyRelayed says why this peer does not terminate a WebRTC encoder, which therefore is not Movable.
+	WhyRelayed string
 	// Origin, if not empty, is the copy that the client is connected to already.
 	Origin lb.OriginID
 	// MaxWait, if not 0, shortens the place timeout for clients that give up sooner.
@@ -59,11 +59,11 @@ type Request struct {
 	KeyID string
 	// Login is what a publisher shows the origin besides Query, such as a password. Never log it.
 	Login string
+	// Resumes is the grant of an admitted client whose session began at another peer or before a restart.
+	Resumes *Grant
 	// Admitted skips [Admission] for Stream: the client has proved that a peer admitted it, or the
 	// session is a pull whose viewers are checked separately.
 	Admitted bool
-	// Resumes is the grant of an admitted client whose session began at another peer or before a restart.
-	Resumes *Grant
 	// NeverPublished tells [Admission.Left] that the origin refused this publisher, so no stream ends.
 	NeverPublished bool
 	// Continues tells [Admission.Admit] that the client was admitted in an earlier session, so only

@@ -29,8 +29,8 @@ type session struct {
 	contested  bool // a publisher that found its stream published
 	end        sync.Once
 	counted    atomic.Bool // Count has been called
-	leaseMu    longLock    // held to change the lease: a session may have several connections
 	dialled    atomic.Bool // the session connects to origins itself
+	leaseMu    longLock    // held to change the lease: a session may have several connections
 
 	// Only the monitor uses these; see sample.
 	sampledAt           lb.OriginID
