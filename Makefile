@@ -176,7 +176,7 @@ bench: ## measure, and write the figures of performance.md, scale.md and the REA
 	mkdir -p test/artifacts
 	set -o pipefail; $(BENCH) -bench Figures -publish | tee test/artifacts/figures.txt
 
-bench-details: ## print the figures that are not published
+bench-details: ## print all figures, also those that the manual leaves out
 	$(BENCH) -bench Details
 
 MICRO := test/artifacts/bench.txt

@@ -175,9 +175,9 @@ func TestSecurityDocCitesExistingTests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, table, found := strings.Cut(readDoc(t, "internals/security-tests.md"), "| what holds | tests |\n|---|---|\n")
+	_, table, found := strings.Cut(readDoc(t, "../test/security.md"), "| what holds | tests |\n|---|---|\n")
 	if !found {
-		t.Fatal("security-tests.md has no table of what holds")
+		t.Fatal("test/security.md has no table of what holds")
 	}
 	for line := range strings.Lines(table) {
 		named := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(line, -1)

@@ -30,9 +30,10 @@ var units = map[string]float64{
 
 // Each row names one source for each of its figures, as FOLDER.NAME. A NAME alone is in the previous folder.
 func TestDocumentedLimitsAreThoseOfTheCode(t *testing.T) {
-	rows := limitRow.FindAllStringSubmatch(readFile(t, filepath.Join(checkout, "docs/reference/limits.md")), -1)
-	if len(rows) < 100 {
-		t.Fatalf("%d limits found; want all rows of the page", len(rows))
+	page := readFile(t, filepath.Join(checkout, "docs/reference/limits.md"))
+	rows := limitRow.FindAllStringSubmatch(page, -1)
+	if marked := strings.Count(page, "--> |"); marked == 0 || len(rows) < marked {
+		t.Fatalf("%d limits found; want all %d rows that name a source", len(rows), marked)
 	}
 
 	code := make(map[string]string) // by folder

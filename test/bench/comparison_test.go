@@ -86,7 +86,7 @@ func (c *relayTable) table() table.Writer {
 	}
 	t.AppendHeader(append(header, "wanted", ""))
 	for _, row := range c.rows {
-		cells := table.Row{row.what + ", " + row.unit, row.own()}
+		cells := table.Row{row.label(), row.own()}
 		for _, relay := range c.relays {
 			cells = append(cells, row.beside(relay))
 		}

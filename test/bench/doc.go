@@ -1,7 +1,15 @@
 // Package bench measures a cluster of three local peer processes with durable logs against a
 // plain Raft design. It also compares one peer's media costs with those of other relays.
 // `make bench` writes the tables of docs/reference/performance.md, and from them those of scale.md and the README.
-// `make bench-details` prints the figures that are not published.
+// It waits for an idle machine, and changes no page if a part fails. `make bench-details` prints all rows,
+// also those that the manual leaves out. These commands print one part, and compare this build with another:
+//
+//	go test -tags full -run '^$' -bench Figures/http2 ./test/bench
+//	go test -tags full -run '^$' -bench Against ./test/bench -against COMMIT
+//
+// `make bench-micro BEFORE=FILE` compares the micro-benchmarks with an earlier run. In test/e2e, with the tags
+// full and long, `-run AudienceOutlives -timed` measures the pauses of 200 players while an SRS is drained or
+// killed, and `-run ThousandCameras` those of cameras on demand while the leader is killed.
 //
 // `go test -tags full` checks limits on system calls, allocations and memory, which do not depend
 // on the machine.

@@ -33,7 +33,7 @@ func (c *relayTable) markdown() string {
 
 	var rows [][]string
 	for _, row := range c.rows {
-		cells := []string{row.what + ", " + row.unit}
+		cells := []string{row.label()}
 		for _, relay := range columns {
 			cells = append(cells, row.cell(relay))
 		}

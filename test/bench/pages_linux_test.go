@@ -40,6 +40,10 @@ func TestOneRunWritesAllPages(t *testing.T) {
 			}
 		}
 
+		if strings.Contains(pages[page], "many") {
+			t.Errorf("%s has a row that is not for the manual:\n%s", page, pages[page])
+		}
+
 		if strings.Contains(pages[page], "stale") {
 			t.Errorf("%s keeps text of the earlier run:\n%s", page, pages[page])
 		}
@@ -52,6 +56,7 @@ func TestAnIncompleteRunWritesNoPage(t *testing.T) {
 		"a table is empty":      func(e *exampleRun) { e.table("empty") },
 		"srsx loses media":      func(e *exampleRun) { e.tables[0].rows[0].loses = map[string]bool{relaySrsx: true} },
 		"a round has no number": func(e *exampleRun) { e.tables[0].rows[0].record(relaySrsx, math.NaN()) },
+		"a row is missing":      func(e *exampleRun) { e.shown = []string{"renamed"} },
 		"a marker is missing":   func(e *exampleRun) { e.files[performancePage] = examplePage("run") },
 		"a block has no part":   func(e *exampleRun) { e.files[performancePage] = examplePage("run", "relays", "tls") },
 	} {
@@ -82,7 +87,7 @@ type exampleRun struct {
 
 func newExampleRun() *exampleRun {
 	e := &exampleRun{
-		report: report{complete: []string{"play"}, machine: "a small machine"},
+		report: report{complete: []string{"play"}, shown: []string{"few, " + unitPerGigabyte}, machine: "a small machine"},
 		files:  fstest.MapFS{readmePage: examplePage("headline"), scalePage: examplePage("capacity"), performancePage: examplePage("run", "relays")},
 	}
 

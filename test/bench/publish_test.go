@@ -92,7 +92,7 @@ func (r *report) publish(root string, parts []part, commit string) error {
 
 // checkComplete returns an error for each part or row that lacks a valid result.
 func (r *report) checkComplete(parts []part) error {
-	var errs []error
+	errs := r.missingRows()
 	for _, p := range parts {
 		if !slices.Contains(r.complete, p.name) {
 			errs = append(errs, fmt.Errorf("the part %s has failed, was skipped or has no table", p.name))
@@ -143,8 +143,9 @@ func (r *report) blocks(parts []part, commit string) []pageBlock {
 	for _, s := range slices.Compact(sections) {
 		var tables []string
 		for _, c := range r.tables {
-			if c.section == s {
-				tables = append(tables, c.markdown())
+			shown := c.only(r.shown)
+			if c.section == s && len(shown.rows) > 0 {
+				tables = append(tables, shown.markdown())
 			}
 		}
 		blocks = append(blocks, pageBlock{performancePage, string(s), strings.Join(tables, "\n\n")})

@@ -29,6 +29,7 @@ type report struct {
 	tables  []*relayTable
 
 	complete []string // the parts that have added a table, and have neither failed nor been skipped
+	shown    []string // the labels of the rows that performance.md gets
 	machine  string
 }
 
@@ -131,16 +132,14 @@ func BenchmarkFigures(b *testing.B) {
 	measureParts(b, publishedParts())
 }
 
-// BenchmarkDetails measures the figures that are not published, or those named by -bench Details/NAME.
-func BenchmarkDetails(b *testing.B) {
-	measureParts(b, slices.DeleteFunc(allParts(), part.isPublished))
-}
+// BenchmarkDetails prints every row of all parts, or of those named by -bench Details/NAME.
+func BenchmarkDetails(b *testing.B) { measureParts(b, allParts()) }
 
 // measureParts runs the parts in order, and prints their results.
 func measureParts(b *testing.B, parts []part) *report {
 	load := loadAverage()
 
-	var r report
+	r := report{shown: manualRows()}
 	for _, p := range parts {
 		earlier := len(r.tables)
 		began := time.Now()
