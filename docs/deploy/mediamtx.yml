@@ -13,7 +13,7 @@ authInternalUsers:
     pass: "SET A PASSWORD"
     permissions: [{action: api}]
 
-# With SRS or nginx-rtmp in the same fleet, HLS players need this to follow a stream between them.
+# With this, HLS does not pause in a drain, and follows a stream to SRS or nginx-rtmp. It turns off low-latency HLS.
 #hlsVariant: mpegts
 
 paths:
