@@ -141,6 +141,10 @@ type schemas struct {
 }
 
 func (s schemas) operation(o operation, path string, row documented) object {
+	if details := routeDetails[o.id]; details != "" {
+		row.text += " " + details
+	}
+
 	described := object{"operationId": o.id, "summary": summaryOf(o.id), "tags": []string{row.section}, "description": row.text}
 	switch row.access {
 	case "public":
