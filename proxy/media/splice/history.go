@@ -7,6 +7,8 @@ type mark struct {
 	before frameCount // frames delivered before it
 }
 
+func (m mark) shownAt() uint32 { return m.at + uint32(m.delay) }
+
 // frameCount counts pictures and other frames. It wraps.
 type frameCount struct{ pictures, others uint16 }
 

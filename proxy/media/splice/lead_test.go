@@ -177,3 +177,31 @@ func TestUnmarkedHEVCKeyFramesAreFound(t *testing.T) {
 		}
 	}
 }
+
+// MediaMTX works out the decode times for each player. That of the first key frame is its presentation time.
+func TestMoveKeepsTheSoundIfAnOriginDecodesTheKeyFrameLater(t *testing.T) {
+	const (
+		delay     = 80 // ms from decoding a picture to showing it
+		delayByte = 4  // of an FLV tag's body
+		connect   = 4500
+		end       = connect + 8000
+	)
+
+	s := show{picture: changing, sound: changing, gop: 2000}
+	old := origin{batch: 1}.feed(t, s, 0, end)
+	next := origin{batch: 1}.feed(t, s, connect, end)
+	for _, a := range slices.Concat(track(old, Video), track(next, Video)) {
+		a.Data[delayByte] = delay
+	}
+
+	key := &next[slices.IndexFunc(next, func(a arrival) bool { return a.frame.key })]
+	key.Timestamp += delay
+	key.Data[delayByte] = 0
+
+	var p player
+	p.move(old, next, 0)
+
+	p.wantEachOnce(t, next, Video, Audio)
+	p.wantSteps(t, Audio, soundTime)
+	p.wantSteps(t, Video, pictureTime)
+}

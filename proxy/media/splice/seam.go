@@ -94,7 +94,7 @@ func (t *Timeline) align(m Message, role Kind) {
 	t.joining = false
 	t.startOverlap()
 	if found {
-		t.match(m, known)
+		t.match(m, first, known)
 	} else {
 		t.resume(m)
 	}
@@ -105,10 +105,11 @@ func (t *Timeline) startOverlap() {
 	t.overlapEnd = t.latest + maxSkew
 }
 
-// match shifts the feed so that m falls on a frame that the player has.
-func (t *Timeline) match(m Message, known mark) {
+// match shifts the feed so that m is shown when its twin was, which the player has. Their decode times may differ,
+// because MediaMTX works those out for each player.
+func (t *Timeline) match(m Message, own signature, known mark) {
 	t.matched = true
-	t.shift = known.at - m.Timestamp
+	t.shift = known.shownAt() - m.Timestamp - uint32(own.delay)
 	t.repeats.others = t.frames.others - known.before.others
 	if !t.seeking {
 		t.repeats.pictures = t.frames.pictures - known.before.pictures
@@ -130,7 +131,7 @@ func (t *Timeline) checkGuess(m Message) {
 		t.repeats = frameCount{}
 		return
 	}
-	t.shift += known.at - guess.at
+	t.shift += known.shownAt() - guess.shownAt()
 	t.repeats.pictures += guess.before.pictures - known.before.pictures
 	t.repeats.others += guess.before.others - known.before.others
 }
@@ -147,7 +148,7 @@ func (t *Timeline) alignPicture(m Message, role Kind) {
 	known, found := t.history.around(first, at, tolerance)
 	if found && t.matched {
 		t.startOverlap()
-		t.match(m, known)
+		t.match(m, first, known)
 		return
 	}
 	// Sound may run ahead of its pictures, which would put this one before the last of the old feed.

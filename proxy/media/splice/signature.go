@@ -2,6 +2,7 @@ package splice
 
 import (
 	"encoding/binary"
+	"math"
 
 	"srsx/proxy/media/codec"
 	"srsx/proxy/media/tag"
@@ -15,6 +16,7 @@ type signature struct {
 	sum   uint32
 	sound uint16 // of the sound that follows a key frame, which tells identical ones apart; 0: unknown
 	class class
+	delay uint8 // ms from decoding a key frame to showing it, up to 255; it may differ in another feed
 }
 
 // class separates key frames from other frames.
@@ -30,6 +32,7 @@ func signatureOf(m Message, role Kind) signature {
 	s := signature{class: otherClass}
 	if role == KeyFrame {
 		s.class = keyClass
+		s.delay = uint8(min(compositionTime(m), math.MaxUint8))
 	}
 	switch {
 	case IsTS(m):
