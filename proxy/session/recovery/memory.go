@@ -25,7 +25,7 @@ type outage struct {
 	origin      lb.OriginID
 	bytes       int64 // of the session at the start
 	deadline    time.Time
-	unpublished bool // the stream has ended since
+	unpublished bool // the stream has come back since, and has then ended
 	givenUp     bool // a further search gets the whole timeout
 	extended    bool // since the last media, at any origin
 }
@@ -86,8 +86,10 @@ func (s *Snapshot) observePublication() {
 	seen.isOnAir = false
 	seen.endedAt = s.Now
 
-	if s.Memory.outage != nil && p.Generation == seen.generation { // a new placement only waits for its publisher
-		s.Memory.outage.unpublished = true
+	// A new placement only waits for its publisher. And before media flows again, the publisher may be on its way too.
+	o := s.Memory.outage
+	if o != nil && o.bytes != s.Bytes && p.Generation == seen.generation {
+		o.unpublished = true
 	}
 }
 

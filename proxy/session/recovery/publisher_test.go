@@ -1,0 +1,44 @@
+package recovery_test
+
+import (
+	"testing"
+	"time"
+
+	"srsx/proxy/session/recovery"
+)
+
+// An encoder that reconnects during a failover leaves its stream unpublished for a moment.
+func TestUnpublishEndsTheWaitOnlyAfterTheFailoverHasBroughtMedia(t *testing.T) {
+	for newBytes, want := range map[int64]time.Duration{0: 10 * time.Second, 1: 0} {
+		w := newWorld(recovery.Lost)
+		failing(w)
+		w.machine.Next(&w.Snapshot, nil)
+
+		placedOnB(w)
+		atB(w)
+		w.Observe()
+
+		w.Bytes += newBytes
+		unpublished(w)
+		w.Observe()
+
+		if waited := w.awaitPublisher().Round(time.Second); waited != want {
+			t.Errorf("with %d new bytes, the player waited %s; want %s", newBytes, waited, want)
+		}
+	}
+}
+
+// awaitPublisher returns how long the player waits before it asks the peers, or ends.
+func (w *world) awaitPublisher() time.Duration {
+	began := w.Now
+	w.machine = recovery.Machine{State: recovery.Awaiting}
+
+	for {
+		action := w.machine.Next(&w.Snapshot, nil)[0]
+		if action.Kind != recovery.Wait {
+			return w.Now.Sub(began)
+		}
+
+		w.Now = action.Until
+	}
+}
