@@ -54,6 +54,7 @@ type member struct {
 	base        *raft.SnapshotMeta // the latest snapshot
 	matched     map[string]uint64  // while leading: each peer's match index
 	knownCommit map[string]uint64  // while leading: the commit index that each peer knows
+	inFlight    map[string]bool    // while leading: the requests of the last resendAfter, each with its peer
 	waiting     map[uint64]*future // by index: entries that were proposed here
 	notices     []bool             // for led
 	restore     bool               // base came from a leader and is not in the machine yet
@@ -238,12 +239,19 @@ func (p *member) replicate(to string) {
 		out.snapshot, out.image = p.readSnapshot()
 	}
 	message := fmt.Sprint("entries ", out.term, out.prevIndex, len(out.entries), out.commit, out.snapshot != nil)
+	if p.inFlight[to+message] { // replies and timers both lead here, so on a slow line the requests would multiply
+		return
+	}
+
+	p.inFlight[to+message] = true
 	if p.host.net.fits(p.host.id, to, out.size()) {
 		p.host.send(to, message, func(at *host) { p.group.deliver(at, out) })
 	}
 	time.AfterFunc(resendAfter, func() {
 		p.group.mu.Lock()
 		defer p.group.mu.Unlock()
+
+		delete(p.inFlight, to+message)
 		if p.term == out.term && p.host.alive() && (p.matched[to] <= out.prevIndex || p.knownCommit[to] < out.commit) {
 			p.replicate(to)
 		}

@@ -128,6 +128,7 @@ func (g *group) vote(next *member) {
 	next.leader = next.host.id
 	next.matched = make(map[string]uint64)
 	next.knownCommit = make(map[string]uint64)
+	next.inFlight = make(map[string]bool)
 	next.notify(true)
 	next.append(raft.LogNoop, nil)
 }
