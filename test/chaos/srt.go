@@ -74,7 +74,7 @@ func (s *srtClients) rotate(ctx context.Context, at int, stay time.Duration, str
 	for ; ctx.Err() == nil; at++ {
 		var conn gosrt.Conn
 		err := s.fleet.clientHost.At(func() (err error) {
-			conn, err = srttest.Call(s.fleet.peer(at%fleetSize).SRT, streamID, "")
+			conn, err = srttest.CallBriefly(s.fleet.peer(at%fleetSize).SRT, streamID, "")
 			return err
 		})
 		if err != nil { // no publisher yet

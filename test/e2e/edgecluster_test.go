@@ -208,7 +208,7 @@ func TestEdgeOfAClusterFetchesDatagramsFromItsProxies(t *testing.T) {
 // listen plays a path over SRT until the test ends and counts the messages.
 func listen(t *testing.T, peer *peertest.Peer, path string) *atomic.Int64 {
 	t.Helper()
-	conn, err := srttest.Call(peer.SRT, srttest.Request(path), "")
+	conn, err := srttest.CallBriefly(peer.SRT, srttest.Request(path), "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -124,7 +124,7 @@ func viewerKinds(t *testing.T, edge *peertest.Peer) map[string]viewerKind {
 			return err
 		}, "403"},
 		"SRT": {"live/film", func(query string) error {
-			conn, err := srttest.Call(edge.SRT, srttest.Request("live/film")+","+strings.ReplaceAll(query, "&", ","), "")
+			conn, err := srttest.CallBriefly(edge.SRT, srttest.Request("live/film")+","+strings.ReplaceAll(query, "&", ","), "")
 			if err == nil {
 				_ = conn.Close()
 			}

@@ -69,7 +69,7 @@ func TestEdgePassesOnARefusalBySRT(t *testing.T) {
 // requireRejected checks that a peer rejects a caller; reason is libsrt's name.
 func requireRejected(t *testing.T, peer *peertest.Peer, streamID, reason string) {
 	t.Helper()
-	if conn, err := srttest.Call(peer.SRT, streamID, ""); err == nil {
+	if conn, err := srttest.CallBriefly(peer.SRT, streamID, ""); err == nil {
 		_ = conn.Close()
 		t.Errorf("%s: %s is connected", peer.Node, streamID)
 		return

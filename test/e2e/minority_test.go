@@ -37,7 +37,7 @@ func TestSRTAndWebRTCInAMinority(t *testing.T) {
 	f.peers[1].Kill()
 	f.peers[2].Kill()
 
-	if conn, err := srttest.Call(alone.SRT, srttest.Publish("live/new"), ""); err == nil {
+	if conn, err := srttest.CallBriefly(alone.SRT, srttest.Publish("live/new"), ""); err == nil {
 		_ = conn.Close()
 		t.Error("a new stream over SRT was taken")
 	}

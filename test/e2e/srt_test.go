@@ -196,13 +196,13 @@ func TestOriginHangsWhileSRTFlows(t *testing.T) {
 	peer := peertest.Start(t, peertest.Options{Config: config})
 	peer.AwaitOrigins(t, 2)
 	publishers, players := startSRTFlows(t, peer, peer, udpStreams)
-	victim, err := srttest.Call(peer.SRT, srttest.Publish("hung/cam"), "")
+	victim, err := srttest.CallBriefly(peer.SRT, srttest.Publish("hung/cam"), "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer victim.Close() //nolint:errcheck // it ends either way
 	hung.Signal(t, syscall.SIGSTOP)
-	if conn, err := srttest.Call(peer.SRT, srttest.Publish("hung/late"), ""); err == nil {
+	if conn, err := srttest.CallBriefly(peer.SRT, srttest.Publish("hung/late"), ""); err == nil {
 		_ = conn.Close()
 		t.Error("a caller was connected to an origin that hangs")
 	}

@@ -11,6 +11,8 @@ import (
 
 	gosrt "github.com/datarhei/gosrt"
 	"go.uber.org/goleak"
+
+	"srsx/test/waittest"
 )
 
 // LeftBehind ignores a goroutine that gosrt 0.11 sometimes leaks in Close. A connection that was
@@ -24,15 +26,22 @@ const Latency = time.Second
 
 // Call connects to addr; passphrase may be empty.
 func Call(addr, streamID, passphrase string) (gosrt.Conn, error) {
-	return call(addr, streamID, passphrase, Latency)
+	return call(addr, streamID, passphrase, Latency, waittest.Timeout)
 }
 
-func call(addr, streamID, passphrase string, latency time.Duration) (gosrt.Conn, error) {
+// CallBriefly gives up after 3 s, as libsrt does. It is for tests of that limit, and for a peer that may be gone.
+func CallBriefly(addr, streamID, passphrase string) (gosrt.Conn, error) {
+	return call(addr, streamID, passphrase, Latency, 3*time.Second)
+}
+
+func call(addr, streamID, passphrase string, latency, timeout time.Duration) (gosrt.Conn, error) {
 	config := gosrt.DefaultConfig()
 	config.StreamId = streamID
 	config.Passphrase = passphrase
 	config.ReceiverLatency = latency
 	config.PeerLatency = latency
+	config.ConnectionTimeout = timeout
+
 	conn, err := gosrt.Dial("srt", addr, config)
 	if err != nil {
 		return nil, fmt.Errorf("call %s: %w", streamID, err)
@@ -62,7 +71,7 @@ func StartPublisher(tb testing.TB, addr, path string) *Publisher {
 // StartPublisherWith is [StartPublisher] with another latency.
 func StartPublisherWith(tb testing.TB, addr, path string, latency time.Duration) *Publisher {
 	tb.Helper()
-	conn, err := call(addr, Publish(path), "", latency)
+	conn, err := call(addr, Publish(path), "", latency, waittest.Timeout)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -129,7 +138,7 @@ func StartPlayer(tb testing.TB, addr, path string) *Player {
 // StartPlayerWith is [StartPlayer] with another latency.
 func StartPlayerWith(tb testing.TB, addr, path string, latency time.Duration) *Player {
 	tb.Helper()
-	conn, err := call(addr, Request(path), "", latency)
+	conn, err := call(addr, Request(path), "", latency, waittest.Timeout)
 	if err != nil {
 		tb.Fatal(err)
 	}
