@@ -74,14 +74,31 @@ func TestPeerThatIsNeededStays(t *testing.T) {
 	leads, others := leader(t, startCluster(t)...)
 	others[0].kill(t)
 	for _, p := range []*testPeer{leads, others[1]} {
-		ctx, cancel := context.WithTimeout(t.Context(), 2*waittest.Short) // it waits for a replacement until then
-		requireNeeded(t, "Leave of "+p.config.Name, p.Leave(ctx))
-		cancel()
+		requireNeeded(t, "Leave of "+p.config.Name, leadersAnswer(t, p.Leave))
 		waittest.Eventually(t, "gossip has taken back that it leaves", func() bool { return !leavingAt(leads, p.id) })
 	}
-	requireNeeded(t, "ForceLeave of one that lives", leads.ForceLeave(t.Context(), others[1].config.Name))
-	requireNeeded(t, "ForceLeave at a follower", others[1].ForceLeave(t.Context(), leads.config.Name))
+
+	for at, other := range map[*testPeer]*testPeer{leads: others[1], others[1]: leads} {
+		forceLeave := func(ctx context.Context) error { return at.ForceLeave(ctx, other.config.Name) }
+		requireNeeded(t, "ForceLeave of one that lives, at "+at.config.Name, leadersAnswer(t, forceLeave))
+	}
 	place(t, others[1], "s")
+}
+
+// leadersAnswer asks again if a command has met an election. With a bare majority, a few stalls can start one.
+func leadersAnswer(t *testing.T, command func(context.Context) error) (err error) {
+	t.Helper()
+
+	waittest.Eventually(t, "a leader answers", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*waittest.Short) // Leave waits for a replacement until then
+		defer cancel()
+
+		err = command(ctx)
+
+		return err == nil || errors.As(err, new(*quorum.NeededError))
+	})
+
+	return err
 }
 
 func leavingAt(p *testPeer, id string) bool {
