@@ -193,7 +193,10 @@ func (m *Monitor) dial(ctx context.Context, key Key, timeout time.Duration) erro
 // ask finds out whether a port is silent. That counts only while the origin answers pings, because origins that
 // hang as a whole may do so together, and must get one verdict (law 2).
 func (m *Monitor) ask(ctx context.Context, o *lb.Origin, port lb.Protocol) {
-	if !m.answersNextPing(ctx, o) { // after an outage, waiting probes would all connect at once
+	done := m.awaitTurn(ctx, o)
+	defer done()
+
+	if isFailing, _ := m.Status(o); isFailing || ctx.Err() != nil {
 		return
 	}
 

@@ -22,6 +22,8 @@ type pinger struct {
 	rounds  int           // waiting or running
 	watched bool          // keep conn between rounds
 
+	asking chan struct{} // full while a port of this origin is asked; see Monitor.ask
+
 	running  chan struct{} // full during a round; guards the fields below
 	conn     *healthConn
 	maxAge   time.Duration // of conn, if the origin drops idle clients; else 0
@@ -40,18 +42,21 @@ func (m *Monitor) Ping(ctx context.Context, o *lb.Origin) <-chan struct{} {
 	return p.next
 }
 
-// answersNextPing waits for a round, and reports whether it has passed.
-func (m *Monitor) answersNextPing(ctx context.Context, o *lb.Origin) bool {
+// awaitTurn waits for a round, and for the probes of the origin's other ports. After an outage,
+// they would otherwise all connect at once, and take a full origin past its limit.
+func (m *Monitor) awaitTurn(ctx context.Context, o *lb.Origin) (done func()) {
 	m.pingMu.Lock()
-	round := m.scheduleLocked(ctx, o).next
+	p := m.scheduleLocked(ctx, o)
+	round := p.next
 	m.pingMu.Unlock()
 
+	<-round
+
 	select {
-	case <-round:
-		isFailing, _ := m.Status(o)
-		return !isFailing
-	case <-ctx.Done():
-		return false
+	case p.asking <- struct{}{}:
+		return func() { <-p.asking }
+	case <-time.After(m.Timeout / 2): // a silent port must not hold up the verdict on another
+		return func() {}
 	}
 }
 
@@ -89,7 +94,7 @@ func (m *Monitor) scheduleLocked(ctx context.Context, o *lb.Origin) *pinger {
 		m.pingers = make(map[Key]*pinger)
 	}
 	if m.pingers[key] == nil {
-		m.pingers[key] = &pinger{running: make(chan struct{}, 1)}
+		m.pingers[key] = &pinger{asking: make(chan struct{}, 1), running: make(chan struct{}, 1)}
 	}
 
 	p := m.pingers[key]
