@@ -25,77 +25,43 @@ type trial struct {
 	reached int           // voters that have answered, with itself
 	took    time.Duration // until a majority had written; 0: none has
 
-	losesEntries bool // a voter that answers its heartbeats does not catch up
-}
-
-func (t trial) beats(other trial) bool {
-	isFaster := other.took >= slowCommit && 2*t.took <= other.took
-
-	return t.reached > other.reached || (t.reached == other.reached && isFaster)
+	isOnlyWrite bool // 0.5.0 tells only the time of its last writes
 }
 
 // watchFitness also repeats the trials after this peer has given way, until it is fit again.
 func (n *Node) watchFitness(ctx context.Context) {
-	voters := make(map[string]progress)
 	warnings := throttle.New(lagWarningPause)
 	pause := async.Backoff{Min: fitnessInterval, Max: maxTrialPause}
 
 	for async.Sleep(ctx, async.UntilNext(fitnessInterval)) {
-		n.followVoters(ctx, voters)
-		if names := n.lagging(voters, 3*maxLag); names != "" && warnings.Allow(names) {
+		if names := n.lagging(maxLag / 2); names != "" && warnings.Allow(names) {
 			n.log.WarnContext(ctx, "a voter cannot catch up with the leader", "event", "peer-lags", "peer", names,
-				"next", "check its disk, and that large packets pass between the peers (MTU)")
+				"next", "check its disk, and that large packets pass between the peers (firewall, MTU)")
 		}
 
 		wasSlow := n.wasSlow.Swap(false) && n.leaders.isLeader()
-		losesEntries := n.lagging(voters, maxLag) != "" || n.transport.isUnfit.Load()
-		if !wasSlow && !losesEntries {
+		if !wasSlow && !n.transport.isUnfit.Load() && n.lagging(maxLag) == "" {
 			pause.Reset()
 			continue
 		}
 
-		n.giveWayIfUnfit(ctx, losesEntries)
+		n.giveWayIfUnfit(ctx)
 		async.Sleep(ctx, pause.Next())
 	}
 }
 
-// progress is what a leader knows of a voter's log.
-type progress struct {
-	last   uint64    // its last entry
-	target uint64    // the leader's last entry at the time since
-	since  time.Time // when it last reached its target, or could not be reached at all
-}
-
-func (n *Node) followVoters(ctx context.Context, voters map[string]progress) {
-	if !n.leaders.isLeader() {
-		clear(voters)
-		return
-	}
-
-	last := n.raft.LastIndex()
-	for _, voter := range votersOf(n.raft) {
-		p := voters[voter.ID]
-		if p.last < last {
-			asking, cancel := context.WithTimeout(ctx, n.config.scale(heartbeatTimeout))
-			position, _ := n.Position(asking, voter.ID) // one that is silent does not catch up
-			cancel()
-			p.last = position.Last
-		}
-
-		// A voter behind a firewall gets no heartbeats either. That says nothing about the leader.
-		if p.last >= p.target || !n.config.Alive(voter.ID) || !n.transport.hears(voter.ID) {
-			p.target = last
-			p.since = time.Now()
-		}
-		voters[voter.ID] = p
-	}
-}
-
-// lagging names the voters that have been behind for longer than a time.
-func (n *Node) lagging(voters map[string]progress, limit time.Duration) string {
+// lagging names the voters that have not caught up for longer than a time. Only the time counts in which they run
+// and this peer leads, so it needs regular calls.
+func (n *Node) lagging(limit time.Duration) string {
 	var names []string
 	for _, voter := range votersOf(n.raft) {
-		if p := voters[voter.ID]; p.last < p.target && time.Since(p.since) > limit {
+		if voter.ID == n.self || !n.leaders.isLeader() || !n.config.Alive(voter.ID) {
+			n.transport.caughtUp.Delete(voter.ID)
+			continue
+		}
+
+		stored, _ := n.transport.caughtUp.LoadOrStore(voter.ID, time.Now())
+		if at, _ := stored.(time.Time); time.Since(at) > limit {
 			names = append(names, n.config.name(voter.ID))
 		}
 	}
@@ -103,16 +69,25 @@ func (n *Node) lagging(voters map[string]progress, limit time.Duration) string {
 	return strings.Join(names, ", ")
 }
 
-func (n *Node) giveWayIfUnfit(ctx context.Context, losesEntries bool) {
+// losesEntries reports whether a voter lags for longer than a time. A peer that has given way must assume so.
+func (n *Node) losesEntries(limit time.Duration) bool {
+	return n.lagging(limit) != "" || (n.transport.isUnfit.Load() && !n.leaders.isLeader())
+}
+
+func (n *Node) giveWayIfUnfit(ctx context.Context) {
 	term := n.raft.CurrentTerm()
 	voters := votersOf(n.raft)
 	others := slices.DeleteFunc(slices.Clone(voters), func(s Server) bool { return s.ID == n.self || !n.config.Alive(s.ID) })
 
 	own, write := n.runTrial(ctx)
-	own.losesEntries = losesEntries
-	isCutOff := own.reached <= len(voters)/2 && len(others) > len(voters)/2
-	better := n.findBetter(ctx, own, others)
-	n.transport.isUnfit.Store(isCutOff || better != "")
+	hasMajority := own.reached > len(voters)/2
+	isCutOff := !hasMajority && len(others) > len(voters)/2 && n.losesEntries(maxTrialWrite)
+
+	better := -1
+	if hasMajority && (own.reached <= len(others) || own.took >= slowCommit) {
+		better = slices.IndexFunc(others, func(s Server) bool { return n.isBeatenBy(ctx, s.ID) })
+	}
+	n.transport.isUnfit.Store(isCutOff || better >= 0)
 
 	if !n.transport.isUnfit.Load() || !n.transport.replicatesTo(raft.ServerID(n.self), term) || ctx.Err() != nil {
 		return
@@ -127,10 +102,10 @@ func (n *Node) giveWayIfUnfit(ctx context.Context, losesEntries bool) {
 		return
 	}
 
-	name := n.config.name(better)
+	name := n.config.name(others[better].ID)
 	reason := fmt.Sprintf("a commit took it %s, with %d of %d voters, and %s does better",
 		own.took.Round(time.Millisecond), own.reached, len(voters), name)
-	err := n.transferAsLeader(ctx, better, reason)
+	err := n.transferAsLeader(ctx, others[better].ID, reason)
 	if err != nil {
 		return
 	}
@@ -148,38 +123,46 @@ func (n *Node) warnUnfit(ctx context.Context, reason string) {
 		"next", "check its load, and that large packets pass between it and the other peers (MTU)")
 }
 
-// findBetter returns a voter that beats this peer, or "". It must do so twice, so that one slow write decides nothing.
-// To reach more voters counts only if this peer loses entries: one firewall must not move the lead.
-func (n *Node) findBetter(ctx context.Context, own trial, others []Server) string {
-	total := len(votersOf(n.raft))
-	if own.reached <= total/2 || !(trial{reached: total}).beats(own) {
-		return ""
-	}
+// isBeatenBy compares this peer with a voter. To reach more voters counts only if this peer loses entries: a short
+// outage must not move the lead. Load comes in bursts, so both run their trials at the same time, and the voter's
+// slowest of several must be twice as fast as this peer's fastest.
+func (n *Node) isBeatenBy(ctx context.Context, id string) bool {
+	var ownTimes, theirTimes []time.Duration
 
-	for _, voter := range others {
-		asking, cancel := context.WithTimeout(ctx, 2*n.trialTimeout())
-		reply, err := n.rpc.Call(asking, voter.ID, kindTrial, []byte{opTrial})
-		cancel()
+	for range trialRounds {
+		answer := make(chan trial, 1)
+		go func() { answer <- n.askForTrial(ctx, id) }()
+		own, _ := n.runTrial(ctx)
+		theirs := <-answer
 
-		d := &wire.Reader{Rest: reply}
-		theirs := trial{took: time.Duration(d.Uint()), reached: own.reached}
-		if len(d.Rest) > 0 { // 0.5.0 tells only the time of its last writes
-			theirs.reached = int(d.Uint())
-		}
-		if !own.losesEntries {
-			theirs.reached = min(theirs.reached, own.reached)
-		}
-		if err != nil || d.End() != nil || !theirs.beats(own) {
-			continue
+		if theirs.reached > own.reached && n.losesEntries(maxLag) {
+			return true
 		}
 
-		again, _ := n.runTrial(ctx)
-		if theirs.beats(again) {
-			return voter.ID
+		ownTimes = append(ownTimes, own.took)
+		theirTimes = append(theirTimes, theirs.took)
+		isSlower := slices.Min(ownTimes) >= max(slowCommit, 2*slices.Max(theirTimes))
+		reachesMore := theirs.reached < own.reached && !theirs.isOnlyWrite
+		if !isSlower || reachesMore {
+			return false
 		}
 	}
 
-	return ""
+	return true
+}
+
+// askForTrial returns the zero value if the voter does not answer.
+func (n *Node) askForTrial(ctx context.Context, id string) trial {
+	ctx, cancel := context.WithTimeout(ctx, 2*n.trialTimeout())
+	defer cancel()
+
+	reply, _ := n.rpc.Call(ctx, id, kindTrial, []byte{opTrial})
+	d := &wire.Reader{Rest: reply}
+	t := trial{took: time.Duration(d.Uint())}
+	t.isOnlyWrite = d.End() == nil
+	t.reached = int(d.Uint())
+
+	return t
 }
 
 func (n *Node) trialTimeout() time.Duration {
@@ -220,12 +203,14 @@ func (n *Node) timeWrite(ctx context.Context) time.Duration {
 	defer cancel()
 
 	began := time.Now()
-	write := func() error { return n.config.Stable.SetUint64([]byte("SrsxTrial"), uint64(began.UnixNano())) }
+	write := func() (any, error) {
+		return nil, n.config.Stable.SetUint64([]byte("SrsxTrial"), uint64(began.UnixNano()))
+	}
 	if n.unavailable() != nil || n.WriteError() != nil {
 		return maxTrialWrite
 	}
 
-	err := n.futures.Do(ctx, write)
+	err := n.futures.Do(ctx, func() error { return (<-n.trialWrites.DoChan("", write)).Err })
 	if err != nil {
 		return maxTrialWrite
 	}

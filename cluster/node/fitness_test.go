@@ -1,14 +1,23 @@
 package node_test
 
 import (
+	"context"
+	"log/slog"
+	"math/rand/v2"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"srsx/cluster/clustertest"
+	"srsx/cluster/node"
 )
+
+const kindTrial = 14
 
 func TestSlowLeaderHandsOverOnlyToAFasterVoter(t *testing.T) {
 	t.Parallel()
@@ -76,8 +85,6 @@ func TestLeaderBehindASmallMTUGivesWay(t *testing.T) {
 func TestSlowLeaderStaysAmongVotersThatKnowNoTrial(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const kindTrial = 14
-
 		c := start(t, clustertest.Config{Voters: 3})
 		for _, p := range c.Followers() {
 			p.Unlearn(kindTrial)
@@ -90,6 +97,139 @@ func TestSlowLeaderStaysAmongVotersThatKnowNoTrial(t *testing.T) {
 
 		if c.Leader() != leader {
 			t.Error("the leader has taken the answers of older voters for silence")
+		}
+	})
+}
+
+// lagLog keeps the last warning that names a lagging voter.
+type lagLog struct{ last atomic.Value }
+
+func (l *lagLog) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), "peer-lags") {
+		l.last.Store(string(line))
+	}
+
+	return len(line), nil
+}
+
+func TestVoterThatCannotCatchUpIsNamed(t *testing.T) {
+	t.Parallel()
+
+	for name, hinder := range map[string]func(*clustertest.Cluster, *clustertest.Peer){
+		"small MTU":    (*clustertest.Cluster).Narrow,
+		"stalled disk": (*clustertest.Cluster).Mute,
+		"full disk":    func(_ *clustertest.Cluster, p *clustertest.Peer) { p.Disk().Fail(syscall.ENOSPC) },
+		"firewall":     func(c *clustertest.Cluster, p *clustertest.Peer) { c.Partition(p) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var log lagLog
+			c := start(t, clustertest.Config{
+				Voters: 3, Tune: func(_ *clustertest.Peer, c *node.Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) },
+			})
+			leader, behind := c.Leader(), c.Followers()[0]
+			propose(t, leader, putOrigin())
+
+			time.Sleep(15 * time.Second)
+			if line := log.last.Load(); line != nil {
+				t.Errorf("an idle cluster warns: %s", line)
+			}
+
+			hinder(c, behind)
+			propose(t, leader, place(strings.Repeat("s", 200), "peer"))
+			time.Sleep(time.Minute)
+
+			if line, _ := log.last.Load().(string); !strings.Contains(line, "peer="+behind.ID+" ") {
+				t.Errorf("%s: the warning is %q; want it to name %s", name, line, behind.ID)
+			}
+			if c.Leader() != leader {
+				t.Errorf("%s: the leader has changed, although no other does better", name)
+			}
+		})
+	}
+}
+
+func TestLeaderGivesWayToAVoterThatReachesAll(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
+		leader, unheard, witness := c.Leader(), c.Followers()[0], c.Followers()[1]
+		c.Cut(unheard, leader)
+
+		time.Sleep(15 * time.Second)
+		if c.Leader() != leader {
+			t.Fatal("a short outage of one link has moved the lead")
+		}
+
+		for range 2 {
+			time.Sleep(45 * time.Second)
+			if c.Leader() != witness {
+				t.Fatal("the voter that reaches both others does not lead")
+			}
+		}
+
+		propose(t, unheard, putOrigin())
+	})
+}
+
+// Shared load comes in bursts, so at any moment some voter may be faster than the leader.
+func TestLeaderStaysUnderLoadThatAllShare(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
+		leader := c.Leader()
+		term := leader.Node.Status().Term
+		random := rand.New(rand.NewPCG(1, 1))
+
+		var proposing sync.WaitGroup
+		defer proposing.Wait()
+
+		for step := range 1200 {
+			load := time.Duration(random.IntN(2)) * 400 * time.Millisecond
+			for _, p := range c.Peers() {
+				p.Disk().Slow(load + time.Duration(random.IntN(100))*time.Millisecond)
+			}
+
+			if step%10 == 0 {
+				proposing.Go(func() { _, _ = leader.Node.Propose(t.Context(), putOrigin()) })
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+
+		if elections := leader.Node.Status().Term - term; elections > 0 {
+			t.Errorf("%d elections: %s", elections, leader.Node.LastChange().Reason)
+		}
+
+		for _, p := range c.Peers() {
+			p.Disk().Slow(0)
+		}
+	})
+}
+
+// crowdedRPC has no room for trials.
+type crowdedRPC struct{ node.RPC }
+
+func (r crowdedRPC) Call(ctx context.Context, to string, kind byte, request []byte) ([]byte, error) {
+	if kind == kindTrial {
+		<-ctx.Done()
+	}
+
+	return r.RPC.Call(ctx, to, kind, request)
+}
+
+func TestLeaderWhoseEntriesPassStaysAfterALateTrial(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3, Tune: func(_ *clustertest.Peer, c *node.Config) { c.RPC = crowdedRPC{c.RPC} }})
+		leader := c.Leader()
+		for _, p := range c.Peers() {
+			p.Disk().Slow(time.Second / 4)
+		}
+
+		propose(t, leader, putOrigin())
+		time.Sleep(20 * time.Second)
+
+		if c.Leader() != leader {
+			t.Error("the leader has given way, although all voters have its entries")
 		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/sync/singleflight"
 
 	"srsx/cluster/internal/async"
 )
@@ -28,6 +29,8 @@ type Node struct {
 	failover failover
 	tree     treeFollower
 	stable   *retryingStableStore
+
+	trialWrites singleflight.Group // trials at the same time share a write, so that none waits for another
 
 	down     chan struct{} // closed after the call of raft.Shutdown
 	stop     context.CancelFunc

@@ -51,7 +51,8 @@ const (
 const (
 	fitnessInterval = time.Second
 	slowCommit      = 250 * time.Millisecond // starts a trial, as does maxLag
-	maxLag          = 5 * time.Second        // of a voter that runs; the log names it after three times as long
+	maxLag          = 20 * time.Second       // of a voter that runs; the log names it after half of that
+	trialRounds     = 5                      // that a faster voter must win
 	lagWarningPause = 30 * time.Second       // status shows a warning for a minute
 	maxTrialWrite   = 2 * time.Second
 	maxTrialPause   = 8 * time.Second

@@ -23,7 +23,7 @@ type retryingTransport struct {
 	// See Node.giveWayIfUnfit.
 	abandonedTerm atomic.Uint64 // nothing is sent in it, so the lease ends
 	isUnfit       atomic.Bool   // this peer stands only if the others have elected no leader for a while
-	lastAnswers   sync.Map      // for each follower's ID, the time.Time at which it last answered a heartbeat
+	caughtUp      sync.Map      // for each follower's ID, the time.Time at which it last had all committed entries
 }
 
 var errUnfit = errors.New("this peer is unfit to lead")
@@ -40,7 +40,8 @@ func (t *retryingTransport) AppendEntries(
 
 	reached := t.suspensions.wait(string(id), req.Term, t.closing)
 	if req.PrevLogEntry == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0 {
-		return t.sendHeartbeat(id, addr, req, resp)
+		t.alignHeartbeat()
+		return t.Transport.AppendEntries(id, addr, req, resp)
 	}
 	if reached > req.PrevLogEntry+uint64(len(req.Entries)) {
 		skipTo(reached, req, resp)
@@ -52,6 +53,9 @@ func (t *retryingTransport) AppendEntries(
 		time.Sleep(t.heartbeatInterval())
 		err = t.Transport.AppendEntries(id, addr, req, resp)
 	}
+	if err == nil && resp.Success && req.PrevLogEntry+uint64(len(req.Entries)) >= req.LeaderCommitIndex {
+		t.caughtUp.Store(string(id), time.Now()) // an idle leader gets here after each CommitTimeout
+	}
 	if err != nil || !resp.Success || len(req.Entries) == 0 {
 		return err
 	}
@@ -62,27 +66,6 @@ func (t *retryingTransport) AppendEntries(
 		})
 	}
 	return nil
-}
-
-func (t *retryingTransport) sendHeartbeat(
-	id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
-) error {
-	t.alignHeartbeat()
-
-	err := t.Transport.AppendEntries(id, addr, req, resp)
-	if err == nil {
-		t.lastAnswers.Store(string(id), time.Now())
-	}
-
-	return err
-}
-
-// hears reports whether a follower has answered a heartbeat within two election timeouts.
-func (t *retryingTransport) hears(id string) bool {
-	at, _ := t.lastAnswers.Load(id)
-	last, _ := at.(time.Time)
-
-	return time.Since(last) < 2*t.electionTimeout
 }
 
 // skipTo makes raft continue after an index that a replica has fetched. Raft offers no call for

@@ -73,6 +73,11 @@ func (g *group) announce(leader *member) {
 			delete(leader.knownCommit, id)
 			leader.replicate(id)
 		}
+
+		if id := p.host.id; leader.matched[id] == leader.last { // the node sees by this who has caught up
+			empty := &raft.AppendEntriesRequest{Term: leader.term, PrevLogEntry: leader.last}
+			_ = leader.transport.AppendEntries(raft.ServerID(id), "", empty, &raft.AppendEntriesResponse{})
+		}
 	}
 }
 
