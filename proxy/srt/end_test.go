@@ -306,3 +306,16 @@ func TestProbeUsesHandshake(t *testing.T) {
 		}
 	}
 }
+
+func TestProbeOutlastsALostPacket(t *testing.T) {
+	t.Parallel()
+	o := startOrigin(t, script{silent: true})
+	time.AfterFunc(quiet, func() { o.setScript(script{}) })
+
+	ctx, cancel := context.WithTimeout(t.Context(), soon)
+	defer cancel()
+
+	if err := srt.Probe(ctx, o.addr().String()); err != nil {
+		t.Error(err)
+	}
+}

@@ -124,8 +124,6 @@ func (l *leg) reportFailure() {
 	case err == nil:
 	case errors.Is(err, errOriginEnded) && isNew && l.flow.request.Publish:
 		l.upstream.Ended(lateRefusalError{err})
-	case errors.Is(err, errOriginGone), errors.Is(err, errOriginSilent):
-		l.upstream.Ended(fmt.Errorf("%w: %w", proxy.ErrOriginLost, err))
 	default:
 		l.upstream.Ended(err)
 	}

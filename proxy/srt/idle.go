@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"srsx/lb/jobs"
+	"srsx/proxy/session/follow"
 	"srsx/proxy/srt/wire"
 )
 
@@ -43,7 +44,11 @@ func (f *flow) tick(interval time.Duration) {
 	if f.request.Movable && lacksOrigin {
 		f.sustain()
 	}
+	lacksAcks := f.request.Publish && len(f.legs) > 0 && f.legs[0].idle > keepaliveInterval
 	f.mu.Unlock()
+	if lacksAcks {
+		follow.DoubtOrigin(f.session)
+	}
 	if clientSilent {
 		f.end(errClientSilent, toClient|toOrigin)
 	}

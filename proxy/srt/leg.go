@@ -206,6 +206,10 @@ func (l *leg) accept(p []byte) bool {
 
 // fail reports a broken leg to the follower, or ends a flow that cannot move.
 func (l *leg) fail(err error) {
+	if !errors.Is(err, errOriginEnded) {
+		err = fmt.Errorf("%w: %w", proxy.ErrOriginLost, err)
+	}
+
 	f := l.flow
 	if !l.close(!errors.Is(err, errOriginEnded) && !errors.Is(err, errOriginGone), err) {
 		return

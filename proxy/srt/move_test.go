@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/session/outcome"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
@@ -107,6 +108,53 @@ func TestPublisherOutlivesItsOrigin(t *testing.T) {
 	}
 	if open := m.Router.Sessions(); len(open) != 1 || open[0].ID != session {
 		t.Errorf("sessions = %+v; want the same one", open)
+	}
+}
+
+func TestPublisherLeavesAnOriginWhoseOtherPortsWork(t *testing.T) {
+	t.Parallel()
+
+	for name, fail := range map[string]func(*testOrigin){
+		"silent": func(o *testOrigin) { o.setScript(script{silent: true}) },
+		"closed": func(o *testOrigin) { _ = o.conn.Close() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			old, next := startOrigin(t, script{}), startOrigin(t, script{})
+			s := serve(t, "", routing.Config{ProbeSRT: srt.Probe, PlaceTimeout: 10 * time.Second}, srt.Config{}, old)
+			c := s.callPlain(t, 1, srttest.Publish("live/cam"))
+			if err := s.Balancer.Register(t.Context(), lb.Registration{Origin: next.origin()}); err != nil {
+				t.Fatal(err)
+			}
+
+			fail(old)
+			waittest.Eventually(t, "the next origin gets media", func() bool {
+				c.send(data(c.peer, 5000, 'x'))
+				return len(next.packets) > 0 || s.Sessions() == 0
+			})
+
+			if s.Sessions() == 0 {
+				t.Error("the encoder was cut")
+			}
+		})
+	}
+}
+
+func TestCallerThatCannotMoveCountsAsCut(t *testing.T) {
+	t.Parallel()
+	o := startOrigin(t, script{})
+	ledger := outcome.NewLedger()
+	s := serve(t, "", routing.Config{Outcomes: ledger}, srt.Config{}, o)
+	c := call(t, s.addr, 1).connect(srttest.Publish("live/cam"))
+	requirePasses(t, c, o)
+
+	_ = o.conn.Close()
+	c.send(data(c.peer, 2, 'x'))
+	waittest.Eventually(t, "its session ends", func() bool { return s.Sessions() == 0 })
+
+	cuts, _ := s.Router.Cuts(o.id(), time.Hour)
+	if clients := outcome.Sum(0, ledger.Failures()); len(cuts) != 1 || clients.Cut != 1 {
+		t.Errorf("cuts = %+v, and status has %+v; want the encoder in both", cuts, clients)
 	}
 }
 

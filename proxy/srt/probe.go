@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
+	"time"
 
+	"srsx/lb/jobs"
 	"srsx/proxy/inet/fence"
 	"srsx/proxy/srt/wire"
 )
@@ -35,12 +38,18 @@ func probe(ctx context.Context, addr netip.AddrPort) error {
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	const anyID, mtu, window = 1, 1500, 8192
 	induction := wire.Handshake{SocketID: anyID, MTU: mtu, Window: window}.InductionRequest()
-	_, err = conn.Write(induction.Append(nil))
-	if err != nil {
-		return err
-	}
+
 	b := make([]byte, wire.MaxHandshake)
-	n, err := conn.Read(b)
+	var n int
+	err = jobs.Retry(ctx, jobs.Backoff{}, func() (retry bool, err error) { // one lost packet is no silent port
+		_ = conn.SetReadDeadline(time.Now().Add(resendInterval))
+		_, err = conn.Write(induction.Append(nil))
+		if err == nil {
+			n, err = conn.Read(b)
+		}
+
+		return errors.Is(err, os.ErrDeadlineExceeded), err
+	})
 	if err != nil {
 		return fmt.Errorf("probe: %w", errors.Join(err, ctx.Err()))
 	}

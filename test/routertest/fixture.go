@@ -28,7 +28,7 @@ type Fixture struct {
 // New runs a router over origins until the test ends.
 func New(tb testing.TB, config routing.Config, origins ...lb.Origin) *Fixture {
 	tb.Helper()
-	f := &Fixture{Log: &proxytest.Log{}, Balancer: local.New(local.Config{Peer: "p", Probe: health.Checker{}.Check})}
+	f := &Fixture{Log: &proxytest.Log{}, Balancer: local.New(local.Config{Peer: "p", Probe: health.Checker{ProbeSRT: config.ProbeSRT}.Check})}
 	f.Logger = slog.New(slog.NewTextHandler(f.Log, nil))
 	for _, o := range origins {
 		if err := f.Balancer.Register(context.Background(), lb.Registration{Origin: o}); err != nil {

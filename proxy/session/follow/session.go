@@ -26,6 +26,14 @@ func (p *pinned) Dial(ctx context.Context) (net.Conn, error) { return p.DialOrig
 
 func (*pinned) Unreachable(_ context.Context, cause error) error { return cause }
 
+// DoubtOrigin has the port of a session probed, and does not block. It is for a publisher by UDP, whose bytes
+// also flow to an origin that is silent.
+func DoubtOrigin(session proxy.Session) {
+	if doubter, ok := session.(interface{ DoubtOrigin() }); ok {
+		doubter.DoubtOrigin()
+	}
+}
+
 // OpenFirst makes a player's first request, before there is a [Follower]. The origin may keep that
 // request waiting for a publisher. If the origin is lost meanwhile, OpenFirst cancels the request
 // and repeats it at the next origin. After a success, stop cancels the request's context.

@@ -29,6 +29,11 @@ func (s *session) note(origin lb.Origin, e health.Event) {
 	s.connector.health.Note(s.ctx, &origin, s.Request.Protocol, e)
 }
 
+// DoubtOrigin carries out follow.DoubtOrigin.
+func (s *session) DoubtOrigin() {
+	s.note(s.Origin(), health.Event{Kind: health.Review, Traffic: health.Traffic{Waits: true}})
+}
+
 // noteUnreached ejects and reports an origin. If its host may have vanished, it returns the channel of a sweep.
 func (s *session) noteUnreached(origin lb.Origin, cause error) (swept <-chan singleflight.Result) {
 	s.note(origin, health.Event{Kind: health.Unreached, Err: cause})

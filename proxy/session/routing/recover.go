@@ -25,8 +25,8 @@ func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) erro
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
 
-	if s.Request.Protocol == lb.SRT && errors.Is(cause, proxy.ErrOriginLost) { // an encoder's bytes do not show that silence
-		s.note(from, health.Event{Kind: health.Review, Traffic: health.Traffic{Waits: true}})
+	if s.Request.Protocol == lb.SRT && errors.Is(cause, proxy.ErrUnreachable) { // it does not dial through the session
+		s.note(from, health.Event{Kind: health.Unreached, Err: cause})
 	}
 
 	if errors.Is(cause, lb.ErrPassphrase) && s.troubleAt(from) != health.RefusedStream {
@@ -182,7 +182,7 @@ func (r *recoverer) check(ctx context.Context) error {
 		r.checked = nil
 	}
 
-	if failing, _ := r.connector.health.Status(&r.from); failing {
+	if r.describe(r.from).IsFailing {
 		return recovery.ErrFailing
 	}
 

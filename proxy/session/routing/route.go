@@ -7,6 +7,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/health"
 	"srsx/proxy/session/recovery"
 	"srsx/proxy/session/sessions"
 )
@@ -66,6 +67,11 @@ func (r *route) describe(origin lb.Origin) recovery.Origin {
 		Current: now.Incarnation, RoundTrip: now.RoundTrip,
 	}
 	o.IsFailing, o.FailedAt = r.connector.health.Status(&origin)
+
+	// A TCP port that takes no new client may still serve the old ones. One of SRT fails them all, as a hang does.
+	if r.Request.Protocol == lb.SRT && r.connector.health.Trouble(health.KeyOf(&origin, lb.SRT), lb.Stream{}) >= health.Silent {
+		o.IsFailing = true
+	}
 
 	if now.WhyDown != "" {
 		port, isSilent := lb.SilentPort(now.WhyDown)
