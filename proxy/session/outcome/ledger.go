@@ -152,9 +152,12 @@ func (l *Ledger) note(key client, f failure) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	_, isKnown := l.failures[key]
+	last, isKnown := l.failures[key]
 	if isKnown {
 		f.clients = max(f.clients, 1)
+	}
+	if last.outcome == Cut && f.outcome == Refused { // it is still not back
+		f.outcome = Cut
 	}
 
 	if isKnown || len(l.failures) < maxFailures {

@@ -109,3 +109,13 @@ func TestEncoderThatItsOriginEndsCountsFromTheSecondTime(t *testing.T) {
 		}
 	}
 }
+
+func TestCutClientStaysCutWhileItIsRefused(t *testing.T) {
+	l := outcome.NewLedger()
+	l.NoteEnd(attempt("rtmp playing encoder", proxy.ErrOriginLost))
+	l.NoteRefusal(attempt("rtmp new encoder", lb.ErrNoOrigin))
+
+	if got := outcome.Sum(0, l.Failures()); got.Cut != 1 || got.Refused != 0 || got.Reason != outcome.NoOrigin {
+		t.Errorf("%+v; want one cut, with the reason that keeps it out", got)
+	}
+}

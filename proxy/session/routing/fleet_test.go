@@ -21,6 +21,7 @@ import (
 	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/origin/health"
+	"srsx/proxy/session/outcome"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/proxytest"
@@ -34,6 +35,7 @@ type fleet struct {
 	router   *routing.Router
 	log      proxytest.Log
 	metrics  *prometheus.Registry
+	outcomes *outcome.Ledger
 
 	mu     sync.Mutex // guards the fields below
 	faults map[lb.OriginID]fault
@@ -73,9 +75,10 @@ func withFleet(t *testing.T, copies int, test func(*testing.T, *fleet)) {
 				t.Fatal(err)
 			}
 		}
+		f.outcomes = outcome.NewLedger()
 		f.router = routing.New(f.balancer, routing.Config{
 			Dial: f.dial, CheckInterval: time.Second, PublisherGrace: grace, IsEdge: true, PlaceTimeout: placeTimeout,
-			Admission: f, Metrics: f.metrics, Log: slog.New(slog.NewTextHandler(&f.log, nil)),
+			Admission: f, Outcomes: f.outcomes, Metrics: f.metrics, Log: slog.New(slog.NewTextHandler(&f.log, nil)),
 		})
 		go func() { _ = f.router.Run(t.Context()) }()
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // for the last checks

@@ -11,6 +11,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/origin/health"
+	"srsx/proxy/session/outcome"
 	"srsx/test/routertest"
 )
 
@@ -331,4 +332,35 @@ func TestEncoderAtACutOffPeerMovesItsStream(t *testing.T) {
 			}
 		})
 	})
+}
+
+func TestEncoderThatTheNextOriginRefusesCountsAsCut(t *testing.T) {
+	for name, c := range map[string]struct {
+		sent  int64
+		lasts time.Duration
+		end   error
+		want  int
+	}{
+		"refused at once":   {0, 0, proxy.ErrRefused, 1},
+		"after its hook":    {1, time.Second, proxy.ErrOriginEnded, 1},
+		"kicked much later": {1, 20 * time.Second, proxy.ErrOriginEnded, 0},
+		"its show ends":     {1, time.Second, nil, 0},
+	} {
+		withFleet(t, 1, func(t *testing.T, f *fleet) {
+			t.Helper()
+			encoder := f.publisher()
+			lost := encoder.Origin().ID
+			f.inflict(kill, lost)
+			requireErr(t, "Recover", encoder.closedByOrigin(), nil)
+
+			encoder.Count(c.sent, 0)
+			time.Sleep(c.lasts)
+			encoder.End(c.end)
+
+			cuts, _ := f.router.Cuts(lost, time.Hour)
+			if clients := outcome.Sum(0, f.outcomes.Failures()); len(cuts) != c.want || clients.Cut != c.want {
+				t.Errorf("%s: %d cuts of the origin, and %d in status; want %d", name, len(cuts), clients.Cut, c.want)
+			}
+		})
+	}
 }

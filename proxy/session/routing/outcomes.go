@@ -2,6 +2,7 @@ package routing
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"srsx/lb"
@@ -18,9 +19,14 @@ func (r *Router) noteRefusal(req proxy.Request, err error) {
 
 // noteOutcome records the end of a session, for srsx status and for the report of a drain.
 func (r *Router) noteOutcome(e *sessions.Entry, used proxy.Usage, err error) {
+	cause := err
+	if e.IsTurnedAway(err) { // unlike a new client, it has no wrong key
+		cause = fmt.Errorf("%w, and at the next one: %w", proxy.ErrOriginLost, err)
+	}
+
 	isPublished := r.gate.isPublished(e.Request.Stream)
 	isFailure := r.config.Outcomes.NoteEnd(outcome.Attempt{
-		Request: &e.Request, Err: err, IsPublished: isPublished, HadMedia: e.Bytes() > 0, Lasted: used.Duration,
+		Request: &e.Request, Err: cause, IsPublished: isPublished, HadMedia: e.Bytes() > 0, Lasted: used.Duration,
 	})
 
 	lease, _ := e.Lease()

@@ -19,6 +19,8 @@ const (
 	// departureMemory is how long a change of origins counts as the reason for a session's end. A paused
 	// player may go without media for much longer.
 	departureMemory = time.Minute
+	// refusalTime is how long an origin may take media before it refuses the encoder.
+	refusalTime = 6 * time.Second
 )
 
 // departure is a change of origins of a session that has had media.
@@ -154,9 +156,26 @@ func (t *Table) LoadCuts(text []byte) {
 	t.cuts.cuts = append(earlier, t.cuts.cuts...)
 }
 
+// IsTurnedAway reports whether the session ends because the origin that it has just changed to refuses it.
+func (e *Entry) IsTurnedAway(cause error) bool {
+	_, hasLeft := e.lastSource()
+	if !e.Request.Publish {
+		return hasLeft && errors.Is(cause, proxy.ErrRefused)
+	}
+
+	isNew := hasLeft || time.Since(e.lastDeparture().at) < refusalTime
+
+	return isNew && (errors.Is(cause, proxy.ErrRefused) || errors.Is(cause, proxy.ErrOriginEnded))
+}
+
 // whyCut returns the origin that the session has lost. reason is empty if it ended for another cause.
 func (e *Entry) whyCut(cause error) (from lb.OriginID, reason string) {
 	from, hasLeft := e.lastSource()
+	if e.IsTurnedAway(cause) {
+		from = e.lastDeparture().from
+		hasLeft = true
+	}
+
 	next := e.Origin().Name()
 	// SRS refuses a client by closing its connection, so the cause seldom names a refusal.
 	noMedia := "no media at the next origin, " + next + ", which may have refused it"
