@@ -35,6 +35,10 @@ func (f *flow) tick(interval time.Duration) {
 	}
 	var silent []*leg
 	for _, l := range f.legs {
+		if f.request.Publish && f.clientIdle == interval && wire.Distance(l.acked, f.next) > 0 {
+			l.unacked += interval
+		}
+
 		l.idle += interval
 		if l.idle > timeout {
 			silent = append(silent, l)
@@ -44,7 +48,7 @@ func (f *flow) tick(interval time.Duration) {
 	if f.request.Movable && lacksOrigin {
 		f.sustain()
 	}
-	lacksAcks := f.request.Publish && len(f.legs) > 0 && f.legs[0].idle > keepaliveInterval
+	lacksAcks := len(f.legs) > 0 && f.legs[0].unacked > keepaliveInterval
 	f.mu.Unlock()
 	if lacksAcks {
 		follow.DoubtOrigin(f.session)

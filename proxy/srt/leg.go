@@ -37,6 +37,7 @@ type leg struct {
 	state       legState
 	prepared    bool          // it waits to take over
 	idle        time.Duration // since the last packet, in whole ticks
+	unacked     time.Duration // for which a publisher has sent while acked stood still, in whole ticks
 	err         error         // why it has failed
 	established time.Time
 	upstream    follow.Upstream // set if followed is
@@ -150,7 +151,7 @@ func (l *leg) fromOrigin(p []byte, out *datagram.Sender) {
 		l.handleReply(p)
 	case wire.IsA(p, wire.ControlShutdown):
 		out.Flush() // the client may get a shutdown too, after the last media
-		l.fail(errOriginEnded)
+		l.fail(l.whyShutDown())
 	case passes:
 		if !wire.IsControl(p) {
 			f.session.Count(0, int64(len(p)-wire.HeaderSize))
@@ -159,6 +160,18 @@ func (l *leg) fromOrigin(p []byte, out *datagram.Sender) {
 	}
 
 	l.repeatKeys(p)
+}
+
+// whyShutDown tells a kick from the timeout of an origin that hears nothing. Behind a firewall, it still sends.
+func (l *leg) whyShutDown() error {
+	l.flow.mu.Lock()
+	defer l.flow.mu.Unlock()
+
+	if l.unacked > 2*keepaliveInterval {
+		return errOriginSilent
+	}
+
+	return errOriginEnded
 }
 
 func (l *leg) noteFromOrigin(p []byte) (state legState, passes bool) {

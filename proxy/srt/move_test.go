@@ -140,6 +140,35 @@ func TestPublisherLeavesAnOriginWhoseOtherPortsWork(t *testing.T) {
 	}
 }
 
+// A firewall drops only what goes to the origin, which repeats its last ACK until it gives up.
+func TestPublisherLeavesAnOriginThatHearsNothing(t *testing.T) {
+	t.Parallel()
+	old, next := startOrigin(t, script{}), startOrigin(t, script{})
+	s := serve(t, "", routing.Config{ProbeSRT: srt.Probe, PlaceTimeout: 10 * time.Second}, srt.Config{}, old)
+	c := s.callPlain(t, 1, srttest.Publish("live/cam"))
+	if err := s.Balancer.Register(t.Context(), lb.Registration{Origin: next.origin()}); err != nil {
+		t.Fatal(err)
+	}
+
+	from := old.conclusion().from
+	old.setScript(script{silent: true})
+	for range 50 {
+		c.send(data(c.peer, c.first+10, 'x'))
+		old.send(wire.Ack(0, c.id, c.first, 1), from)
+		time.Sleep(100 * time.Millisecond)
+	}
+
+	old.send(wire.AppendShutdown(nil, c.id), from)
+	waittest.Eventually(t, "the next origin gets media", func() bool {
+		c.send(data(c.peer, c.first+11, 'x'))
+		return len(next.packets) > 0 || s.Sessions() == 0
+	})
+
+	if s.Sessions() == 0 {
+		t.Error("the encoder was cut")
+	}
+}
+
 func TestCallerThatCannotMoveCountsAsCut(t *testing.T) {
 	t.Parallel()
 	o := startOrigin(t, script{})

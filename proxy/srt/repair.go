@@ -24,6 +24,7 @@ func (l *leg) holdBackAck(p []byte) {
 
 	if wire.Distance(l.acked, ack.Next) > 0 {
 		l.acked = ack.Next
+		l.unacked = 0
 	}
 
 	lowest := ack.Next
