@@ -215,7 +215,7 @@ func (x *exchange) finish(err error) {
 	case errors.Is(err, errOriginClosed) && x.start.publish && !x.answered: // how SRS refuses a second publisher
 		err = fmt.Errorf("%w: %w", err, proxy.ErrRefused)
 	case errors.Is(err, proxy.ErrRefused) && x.answered: // by a later origin, so the hooks must hear of an end
-		err = errors.New(err.Error())
+		err = fmt.Errorf("%w: %s", errOriginEnded, err.Error())
 	}
 	x.session.End(err)
 	x.slot.Release()

@@ -15,6 +15,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/rtmp"
+	"srsx/proxy/session/outcome"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/rtmpwire"
@@ -66,7 +67,8 @@ func TestMoveInTheMiddleOfAFrameLosesNothing(t *testing.T) {
 
 func TestRefusalByTheNextOrigin(t *testing.T) {
 	t.Parallel()
-	s := newShow(t, variant{}, routing.Config{})
+	ledger := outcome.NewLedger()
+	s := newShow(t, variant{}, routing.Config{Outcomes: ledger})
 	own, other := s.placed()
 	s.origins[other].Behave(origintest.Script{RefusePublish: &origintest.Status{Code: "NetStream.Publish.Denied"}})
 	if err := s.move(other); err == nil {
@@ -78,6 +80,11 @@ func TestRefusalByTheNextOrigin(t *testing.T) {
 	if code := receiveStatus(t, s.encoder); code != "NetStream.Publish.Denied" {
 		t.Errorf("the encoder got %s; want the origin's refusal", code)
 	}
+
+	_ = s.encoder.Close()
+	waittest.Eventually(t, "status counts the encoder as cut", func() bool {
+		return slices.ContainsFunc(ledger.Failures(), func(g outcome.Group) bool { return g.Publish && g.Outcome == outcome.Cut })
+	})
 }
 
 func TestClientsAreToldWhenNoOriginIsLeft(t *testing.T) {

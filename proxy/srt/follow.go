@@ -55,7 +55,10 @@ func (f *flow) Open(ctx context.Context, origin lb.Origin, u follow.Upstream) (f
 // End implements [follow.Protocol].
 func (f *flow) End(err error) {
 	if late, ok := errors.AsType[lateRefusalError](err); ok {
-		err = fmt.Errorf("%w: %w", proxy.ErrOriginEnded, late.error) // the session has published, so the hooks must hear of its end
+		err = late.error // the session has published, so the hooks must hear of its end
+	}
+	if f.request.Publish && errors.Is(err, errOriginEnded) {
+		err = fmt.Errorf("%w: %w", proxy.ErrOriginEnded, err)
 	}
 	if f.doubtsPassphrase.Load() {
 		err = fmt.Errorf("%w; the origin has another SRT passphrase, or no publisher", err)
