@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
@@ -17,7 +16,6 @@ import (
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/node"
 	"srsx/cluster/textfile"
-	"srsx/fsm"
 )
 
 const (
@@ -85,47 +83,22 @@ func IsMemberDir(dir *node.DataDir) bool {
 // MarkLeft makes IsMemberDir false until the next Open. A failure only costs a warning at the next start.
 func MarkLeft(dir *node.DataDir) { _ = durable.WriteFile(dir.Path(leftFile), nil) }
 
-// observer watches the state for the cluster UUID. It runs under the state's lock and must not block.
-type observer struct {
-	next    node.Observer // may be nil
-	founded chan string
-	id      string // last sent on founded
-}
-
-func (o *observer) Applied(s *fsm.State, at time.Time, results []fsm.Result) {
-	o.checkID(s)
-	if o.next != nil {
-		o.next.Applied(s, at, results)
-	}
-}
-
-func (o *observer) Restored(s *fsm.State) {
-	o.checkID(s)
-	if o.next != nil {
-		o.next.Restored(s)
-	}
-}
-
-func (o *observer) checkID(s *fsm.State) {
-	if c, ok := s.Cluster(); ok && c.ID != o.id {
-		o.id = c.ID
-		async.SendLatest(o.founded, c.ID)
-	}
-}
-
-// followClusterID adopts the cluster UUID when it appears in the state.
+// followClusterID adopts the cluster UUID when it appears in the state. It never changes after that.
 func (p *Peer) followClusterID(ctx context.Context) error {
-	for {
-		select {
-		case <-ctx.Done():
+	for p.clusterID() == "" {
+		if !async.Sleep(ctx, gossipPause) {
 			return nil
-		case id := <-p.founded:
-			if err := p.setClusterID(id); err != nil {
-				return fmt.Errorf("adopt cluster id %s: %w", id, err)
-			}
-			p.log.InfoContext(ctx, "belongs to cluster", "cluster", id)
 		}
 	}
+
+	id := p.clusterID()
+	if err := p.setClusterID(id); err != nil {
+		return fmt.Errorf("adopt cluster id %s: %w", id, err)
+	}
+
+	p.log.InfoContext(ctx, "belongs to cluster", "cluster", id)
+
+	return nil
 }
 
 // setClusterID passes id to the port and gossip. It also saves it, so that after a restart this

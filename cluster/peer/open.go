@@ -25,7 +25,7 @@ import (
 func Open(ctx context.Context, config Config) (*Peer, error) {
 	config = config.withDefaults()
 	r := &roster{config: config, log: config.Log, opened: make(chan struct{})}
-	p := &Peer{roster: r, keys: keys{roster: r}, versions: versions{roster: r}, founded: make(chan string, 1)}
+	p := &Peer{roster: r, keys: keys{roster: r}, versions: versions{roster: r}}
 	p.leading = leading{roster: r, versions: &p.versions, leadership: make(chan node.Leadership, 1)}
 	p.remover = remover{roster: r, leading: &p.leading, left: make(chan struct{})}
 	p.events = eventLog{condition: &p.condition, members: make(map[string]memberState)}
@@ -175,7 +175,7 @@ func (p *Peer) openNode(ctx context.Context, stalled <-chan bool) (err error) {
 	p.Node, err = node.Open(ctx, node.Config{
 		ID: p.id, RecoveryDir: p.config.Dir.Path("."),
 		Logs: p.disk, Stable: p.disk, Snapshots: p.disk.Snapshots(), Transport: transport, RPC: nodeCalls{p.calls},
-		Observer: &observer{next: p.config.Observer, founded: p.founded},
+		Observer: p.config.Observer,
 		Answer:   p.config.Answer, Poll: p.config.Poll, OnLeadership: p.onLeadership,
 		CommonVersion: p.versions.batchVersion, Stalled: stalled,
 		Fence: stream.SetFenced, Processes: processes{p.port},

@@ -96,9 +96,8 @@ type Peer struct {
 	remover
 	keys
 
-	disk    *store.Store
-	certs   *port.Certificates // nil without mutual TLS
-	founded chan string        // the cluster UUID, from the observer
+	disk  *store.Store
+	certs *port.Certificates // nil without mutual TLS
 
 	versions versions
 	founder  *founder

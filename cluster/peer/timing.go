@@ -17,7 +17,7 @@ const (
 	commandTimeout = 10 * time.Second       // for an operator's command
 	declareTimeout = 2 * time.Second        // for broadcasting a forced leave
 	removePause    = 100 * time.Millisecond // between retries
-	gossipPause    = 10 * time.Millisecond  // between polls of awaitLeaving
+	gossipPause    = 10 * time.Millisecond  // between polls of awaitLeaving and followClusterID
 	// leaveTimeout allows a restarting voter to return, or a replica to be promoted.
 	leaveTimeout    = commandTimeout
 	announceTimeout = 5 * time.Second // for broadcasting a leave
