@@ -95,7 +95,7 @@ func (f *Finder) Run(ctx context.Context) {
 	defer polls.Wait()
 
 	jobs.Run(ctx,
-		jobs.Job{Name: "discovery.hooks", Wake: f.hooked, Backoff: jobs.Backoff{Min: tick}, Do: f.applyHooks},
+		jobs.Job{Name: "discovery.hooks", Wake: f.hooked, Do: jobs.Func(f.applyHooks)},
 		jobs.Job{Name: "discovery.poll", Every: tick, Do: jobs.Func(func(ctx context.Context) { f.startPolls(ctx, &polls) })},
 	)
 }

@@ -37,23 +37,18 @@ func (f *Finder) Notify(id lb.OriginID, c Callback) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.queueLocked(hook{id, stream}, c.Action == "on_publish")
-}
 
-func (f *Finder) queueLocked(h hook, published bool) error {
+	h := hook{id, stream}
 	if _, replaces := f.pending[h]; !replaces && len(f.pending) >= maxPending {
 		return errors.New("too many hooks are waiting")
 	}
-	f.pending[h] = published
-	select {
-	case f.hooked <- struct{}{}:
-	default:
-	}
+	f.pending[h] = c.Action == "on_publish"
+	jobs.Signal(f.hooked)
 	return nil
 }
 
 // applyHooks applies the last callback of each stream, as one batch.
-func (f *Finder) applyHooks(ctx context.Context) error {
+func (f *Finder) applyHooks(ctx context.Context) {
 	jobs.Sleep(ctx, hookDelay)
 
 	f.mu.Lock()
@@ -61,12 +56,9 @@ func (f *Finder) applyHooks(ctx context.Context) error {
 	f.pending = make(map[hook]bool)
 	f.mu.Unlock()
 
-	if !f.applyBatch(ctx, batch) {
-		f.requeue(batch)
-		return lb.ErrUndecided
+	for !f.applyBatch(ctx, batch) && ctx.Err() == nil {
+		jobs.Sleep(ctx, tick)
 	}
-
-	return nil
 }
 
 // applyBatch returns false if a retry is needed, as during an election. Ends come first, since they
@@ -108,15 +100,4 @@ func (f *Finder) withoutOurs(ctx context.Context, id lb.OriginID, streams []lb.S
 	dialect := f.config.Profile(origin.Origin).Dialect
 	claimed := claims(dialect, streams, append(f.config.Relayed(ctx, slices.Concat(streams, ours)), ours...))
 	return slices.DeleteFunc(streams, func(s lb.Stream) bool { return claimed[keyAt(dialect, s)] })
-}
-
-// requeue keeps newer callbacks.
-func (f *Finder) requeue(batch map[hook]bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for h, published := range batch {
-		if _, newer := f.pending[h]; !newer {
-			_ = f.queueLocked(h, published) // polling finds what does not fit
-		}
-	}
 }
