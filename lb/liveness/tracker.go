@@ -3,6 +3,7 @@
 package liveness
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,11 +71,18 @@ type Tracker struct {
 	sweptAt time.Time              // guarded by mu; see suspectTheRest
 }
 
+// Signs are what a tracker has noticed of an origin. The zero value is for one that it does not watch.
+type Signs struct {
+	Seen   time.Time      // last heartbeat, successful probe or transition, or else the start of the watch
+	Beat   time.Time      // last heartbeat; zero: never
+	Former lb.Incarnation // the run before this one; may be zero
+}
+
 // watch is the liveness state of one origin. Guarded by Tracker.mu.
 type watch struct {
+	Signs
+
 	origin   lb.Origin
-	seen     time.Time // last heartbeat or successful probe
-	beat     time.Time // last heartbeat; zero: never
 	down     bool
 	changed  time.Time // when down last changed
 	isHeld   bool      // its verdict waits for others
@@ -112,7 +120,8 @@ func (t *Tracker) Watch(o lb.Origin) {
 
 	w := t.watched[o.ID]
 	if w == nil || w.origin.Incarnation != o.Incarnation {
-		w = &watch{seen: time.Now(), backoff: jobs.Backoff{Min: 2 * minBackoff, Max: maxBackoff}}
+		former := cmp.Or(w, &watch{}).origin.Incarnation
+		w = &watch{Signs: Signs{Seen: time.Now(), Former: former}, backoff: jobs.Backoff{Min: 2 * minBackoff, Max: maxBackoff}}
 		t.watched[o.ID] = w
 	}
 
@@ -122,7 +131,7 @@ func (t *Tracker) Watch(o lb.Origin) {
 		w.isUrgent = false
 		w.backoff.Reset()
 		w.nextTry = time.Now().Add(minBackoff)
-		w.seen = time.Now()
+		w.Seen = time.Now()
 	}
 
 	w.origin = o
@@ -147,13 +156,13 @@ func (t *Tracker) Beat(id lb.OriginID, at time.Time) {
 		return
 	}
 
-	if at.After(w.beat) {
-		w.beat = at
+	if at.After(w.Beat) {
+		w.Beat = at
 	}
 
-	newer := at.After(w.seen)
+	newer := at.After(w.Seen)
 	if newer {
-		w.seen = at
+		w.Seen = at
 	}
 
 	back := w.down && newer
@@ -165,16 +174,16 @@ func (t *Tracker) Beat(id lb.OriginID, at time.Time) {
 	}
 }
 
-// LastBeat returns when an origin last sent a heartbeat; zero: never.
-func (t *Tracker) LastBeat(id lb.OriginID) time.Time {
+// Of returns the signs of an origin.
+func (t *Tracker) Of(id lb.OriginID) Signs {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	if w := t.watched[id]; w != nil {
-		return w.beat
+		return w.Signs
 	}
 
-	return time.Time{}
+	return Signs{}
 }
 
 // Suspect schedules an immediate probe.
@@ -278,9 +287,9 @@ func (w *watch) due(now time.Time, ttl time.Duration) string {
 		return "down"
 	case w.suspect != "":
 		return w.suspect
-	case w.origin.Static && now.Sub(w.seen) > ttl/3:
+	case w.origin.Static && now.Sub(w.Seen) > ttl/3:
 		return "probe" // static origins send no heartbeats
-	case now.Sub(w.seen) > ttl:
+	case now.Sub(w.Seen) > ttl:
 		return fmt.Sprintf("silent for %s", ttl)
 	default:
 		return ""
@@ -343,7 +352,7 @@ func (t *Tracker) recordResult(task probeTask, err error) bool {
 	now := time.Now()
 	switch {
 	case err == nil:
-		w.seen = now
+		w.Seen = now
 		w.backoff.Reset()
 		return w.down
 	case w.down && w.isUrgent:

@@ -176,7 +176,7 @@ func TestBeatingOriginIsNotProbed(t *testing.T) {
 		if n := w.probed("a"); n != 0 {
 			w.Errorf("probed %d times; want not at all", n)
 		}
-		if last := w.tracker.LastBeat("a"); time.Since(last) != 10*time.Second {
+		if last := w.tracker.Of("a").Beat; time.Since(last) != 10*time.Second {
 			w.Errorf("last beat %s ago; want 10s", time.Since(last))
 		}
 	})
@@ -350,7 +350,7 @@ func TestForgottenOriginIsNotProbed(t *testing.T) {
 		if n := w.probed("a"); n != 1 {
 			w.Errorf("probed %d times; want once, before it was forgotten", n)
 		}
-		if !w.tracker.LastBeat("a").IsZero() {
+		if !w.tracker.Of("a").Beat.IsZero() {
 			w.Error("a forgotten origin has a last beat")
 		}
 	})

@@ -104,11 +104,11 @@ func New(config Config) *Balancer {
 
 	b.meter = newMeter(c, b.leadership)
 	b.seating = newSeating(c)
-	b.reporter = &reporter{core: c, meter: b.meter, heartbeats: newHeartbeats()}
+	b.reporter = &reporter{core: c, meter: b.meter, heartbeats: newHeartbeats(), suspects: newWorkQueue[lb.OriginID, string]()}
 	b.prober = &prober{core: c, dial: config.Probe, ttl: config.TTL, reporter: b.reporter, originLog: b.originLog}
 
 	b.reconciler = newReconciler(c)
-	b.batcher = newBatcher(c.self, config.Group, b.leadership)
+	b.batcher = newBatcher(c, b.leadership)
 	b.mover = newMover(c)
 	b.broker = &broker{core: c, reconciler: b.reconciler, batcher: b.batcher, mover: b.mover, meter: b.meter}
 	b.registry = &registry{core: c, reconciler: b.reconciler, heartbeats: b.reporter.heartbeats, originLog: b.originLog, meter: b.meter}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync"
 
-	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/lb/jobs"
@@ -18,22 +17,19 @@ const (
 
 // batcher collects the wants that arrive while earlier requests are in flight.
 type batcher struct {
-	self       fsm.Holder
-	group      *group.Group
-	leadership *leadership
-	wake       chan struct{}
-	placing    sync.Mutex // held by placeNow, so that each choice sees the previous placement
+	*core
 
-	mu    sync.Mutex
-	queue []*batch // oldest first; new wants join the last
-	err   error    // set when the batcher has stopped
+	leadership *leadership
+	queue      chan *queuedWant
+	wake       chan struct{}
+	stopped    chan struct{} // closed when run has ended
+	placing    sync.Mutex    // held by placeNow, so that each choice sees the previous placement
 }
 
-type batch struct {
-	wants   []lb.Want
-	results []placeResult // one per want
-	err     error         // of the whole request
-	done    chan struct{}
+type queuedWant struct {
+	lb.Want
+
+	result chan placeResult // capacity 1
 }
 
 // placeResult is the leader's reply to one want.
@@ -43,102 +39,64 @@ type placeResult struct {
 	err        error
 }
 
-func newBatcher(self fsm.Holder, g *group.Group, leadership *leadership) *batcher {
-	return &batcher{self: self, group: g, leadership: leadership, wake: make(chan struct{}, 1)}
+func newBatcher(c *core, leadership *leadership) *batcher {
+	return &batcher{
+		core: c, leadership: leadership,
+		queue: make(chan *queuedWant, maxBatch), wake: make(chan struct{}, 1), stopped: make(chan struct{}),
+	}
 }
 
 // submit returns the leader's reply once this peer has applied the placement.
 func (q *batcher) submit(ctx context.Context, w lb.Want) placeResult {
-	joined, position, err := q.enqueue(w)
-	if err != nil {
-		return placeResult{err: undecided(err)}
+	own := &queuedWant{w, make(chan placeResult, 1)}
+
+	for queue := q.queue; ; queue = nil {
+		select {
+		case queue <- own:
+			jobs.Signal(q.wake)
+		case reply := <-own.result:
+			return reply
+		case <-q.stopped:
+			return placeResult{err: undecided(context.Canceled)}
+		case <-ctx.Done():
+			return placeResult{err: undecided(context.Cause(ctx))}
+		}
 	}
-
-	select {
-	case <-joined.done:
-	case <-ctx.Done():
-		return placeResult{err: undecided(context.Cause(ctx))}
-	}
-
-	if joined.err != nil {
-		return placeResult{err: undecided(joined.err)}
-	}
-
-	return joined.results[position]
-}
-
-func (q *batcher) enqueue(w lb.Want) (last *batch, position int, err error) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-
-	if q.err != nil {
-		return nil, 0, q.err
-	}
-
-	if len(q.queue) == 0 || len(q.queue[len(q.queue)-1].wants) == maxBatch {
-		q.queue = append(q.queue, &batch{done: make(chan struct{})})
-		jobs.Signal(q.wake)
-	}
-
-	last = q.queue[len(q.queue)-1]
-	last.wants = append(last.wants, w)
-	return last, len(last.wants) - 1, nil
-}
-
-// dequeue returns the oldest batch, or nil.
-func (q *batcher) dequeue() *batch {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-
-	if len(q.queue) == 0 {
-		return nil
-	}
-
-	first := q.queue[0]
-	q.queue = slices.Delete(q.queue, 0, 1)
-	if len(q.queue) > 0 {
-		jobs.Signal(q.wake)
-	}
-
-	return first
-}
-
-// stop fails all queued and future wants.
-func (q *batcher) stop(err error) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-
-	for _, queued := range q.queue {
-		queued.err = err
-		close(queued.done)
-	}
-
-	q.queue = nil
-	q.err = err
 }
 
 // run sends the batches until ctx ends, and then fails the rest.
 func (q *batcher) run(ctx context.Context, node Node) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
+	defer close(q.stopped)
 
 	inFlight := make(chan struct{}, maxInFlight)
 	sendNext := func(ctx context.Context) {
-		inFlight <- struct{}{} // before dequeue, so that the batch keeps growing
-		next := q.dequeue()
-		if next == nil {
-			<-inFlight
+		if len(q.queue) == 0 {
 			return
 		}
 
+		inFlight <- struct{}{} // first, so that the batch keeps growing
+		batch := make([]*queuedWant, len(q.queue))
+		wants := make([]lb.Want, len(batch))
+		for i := range batch {
+			batch[i] = <-q.queue
+			wants[i] = batch[i].Want
+		}
+
 		requests.Go(func() {
-			next.results, next.err = q.sendBatch(ctx, node, next.wants, func() { <-inFlight })
-			close(next.done)
+			results, err := q.sendBatch(ctx, node, wants, func() { <-inFlight })
+			if err != nil {
+				results = slices.Repeat([]placeResult{{err: undecided(err)}}, len(batch))
+			}
+
+			for i, queued := range batch {
+				queued.result <- results[i]
+			}
 		})
 	}
 
 	jobs.Run(ctx, jobs.Job{Name: "balancer.place", Wake: q.wake, Do: jobs.Func(sendNext)})
-	q.stop(context.Cause(ctx))
 }
 
 // sendBatch returns the leader's results once this peer has applied them. It calls
@@ -153,7 +111,7 @@ func (q *batcher) sendBatch(ctx context.Context, node Node, wants []lb.Want, rep
 		return l.place(ctx, q.self, wants)
 	}
 
-	reply, err := callPlace.AskLeader(ctx, q.group, placeRequest{q.self, wants})
+	reply, err := callPlace.AskLeader(ctx, q.log.group, placeRequest{q.self, wants})
 	replied()
 	if err != nil {
 		return nil, err

@@ -27,14 +27,11 @@ type decider struct {
 	mu             sync.Mutex
 	loads          map[lb.OriginID]*lb.Load
 	ledger         *load.Ledger
-	idle           idlePlacements
+	idle           tally[lb.Stream, lb.OriginID]
 	dropped        droppedPlacements
 	seats          seatBook
-	retired        map[lb.OriginID]lb.Incarnation // the previous incarnation
-	pending        map[feed]bool                  // origins that were chosen for streams
-	pendingOn      map[lb.OriginID]int            // pending per origin
-	pendingIn      map[string]int                 // pendingStreams per vhost
-	pendingStreams map[lb.Stream]bool
+	pending        tally[feed, lb.OriginID] // origins that were chosen for streams
+	pendingStreams tally[lb.Stream, string] // new ones, by vhost
 	pendingOrigins map[lb.OriginID]bool
 	pendingMoves   map[lb.Stream]lb.OriginID // of drains, with their targets
 	drains         map[lb.OriginID]*drainPlan
@@ -44,8 +41,8 @@ func newDecider(policy func() *fsm.Policy, limits func() *lb.Limits) *decider {
 	d := &decider{
 		policy: policy, limits: limits, ledger: load.NewLedger(), seats: newSeatBook(), suspects: suspect.NewRegister(policy),
 		kindOf: func(lb.Origin) lb.Kind { return lb.Kind{} }, drains: make(map[lb.OriginID]*drainPlan),
-		idle: newIdlePlacements(), dropped: make(droppedPlacements),
-		loads: make(map[lb.OriginID]*lb.Load), retired: make(map[lb.OriginID]lb.Incarnation),
+		idle: newTally[lb.Stream, lb.OriginID](), dropped: make(droppedPlacements),
+		loads: make(map[lb.OriginID]*lb.Load),
 	}
 
 	d.resetPending()
@@ -56,10 +53,8 @@ func (d *decider) resetPending() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	d.pending = make(map[feed]bool)
-	d.pendingOn = make(map[lb.OriginID]int)
-	d.pendingIn = make(map[string]int)
-	d.pendingStreams = make(map[lb.Stream]bool)
+	d.pending = newTally[feed, lb.OriginID]()
+	d.pendingStreams = newTally[lb.Stream, string]()
 	d.pendingMoves = make(map[lb.Stream]lb.OriginID)
 	d.pendingOrigins = make(map[lb.OriginID]bool)
 }
@@ -184,27 +179,20 @@ func firstHolder(p *lb.Placement) string {
 
 func (d *decider) loadLocked(id lb.OriginID) fsm.Load {
 	known := d.ledger.Of(id)
-	known.Pending = d.pendingOn[id]
+	known.Pending = d.pending.sizes[id]
 	known.Seats = d.seats.byOrigin[id] + d.dropped.count(id)
-	known.Idle = d.idle.byOrigin[id]
+	known.Idle = d.idle.sizes[id]
 	return known
 }
 
 func (d *decider) reserveLocked(stream lb.Stream, id lb.OriginID) {
-	if !d.pending[feed{stream, id}] { // all its sessions may ask at once
-		d.pending[feed{stream, id}] = true
-		d.pendingOn[id]++
-	}
-
+	d.pending.put(feed{stream, id}, id)
 	d.suspects.Expect(stream, id)
 	d.ledger.Reserve(stream, id)
 }
 
 func (d *decider) releaseLocked(stream lb.Stream, id lb.OriginID) {
-	if d.pending[feed{stream, id}] {
-		delete(d.pending, feed{stream, id})
-		decrement(d.pendingOn, id)
-	}
+	d.pending.remove(feed{stream, id})
 
 	if d.pendingMoves[stream] == id {
 		delete(d.pendingMoves, stream)
@@ -229,7 +217,7 @@ func (d *decider) finish(commands ...fsm.Command) {
 	for _, c := range commands {
 		switch c := c.(type) {
 		case fsm.Place:
-			d.finishStreamLocked(c.Stream)
+			d.pendingStreams.remove(c.Stream)
 			d.releaseLocked(c.Stream, c.Origin)
 		case fsm.AddCopy:
 			d.releaseLocked(c.Stream, c.To)
@@ -252,13 +240,12 @@ func (d *decider) observe(s *fsm.State, change fsm.Change) {
 	d.ledger.Observe(s, change, d.clock.now())
 	switch change.Kind {
 	case fsm.Placed, fsm.Replaced, fsm.Moved:
-		d.finishStreamLocked(change.Stream)
+		d.pendingStreams.remove(change.Stream)
 		d.releaseLocked(change.Stream, change.Origin)
 	case fsm.OriginCameUp:
 		delete(d.pendingOrigins, change.Origin)
 	case fsm.OriginRemoved:
 		delete(d.loads, change.Origin)
-		delete(d.retired, change.Origin)
 	default:
 	}
 }
@@ -278,20 +265,6 @@ func (d *decider) load(id lb.OriginID) *lb.Load {
 	defer d.mu.Unlock()
 
 	return d.loads[id]
-}
-
-func (d *decider) retire(o lb.Origin) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-
-	d.retired[o.ID] = o.Incarnation
-}
-
-func (d *decider) isRetired(o lb.Origin) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-
-	return d.retired[o.ID] == o.Incarnation
 }
 
 func (d *decider) explain(node Node, r explainRequest) (e lb.Explanation) {

@@ -37,9 +37,8 @@ var eventKinds = map[fsm.ChangeKind]lb.EventKind{ //nolint:gochecknoglobals // a
 
 // journal stores recent events and delivers new ones. Guarded by replica.mu.
 type journal struct {
-	ring        []lb.Event
-	oldest      int        // position in ring
-	endings     []lb.Event // separate, because a busy cluster overwrites the ring quickly
+	recent      []lb.Event // the oldest first
+	endings     []lb.Event // separate, because a busy cluster displaces recent events quickly
 	subscribers map[chan lb.Event]bool
 	closed      bool
 }
@@ -60,8 +59,7 @@ func (j *journal) add(c fsm.Change, at time.Time) {
 // undoesFailover reports whether a move returns a stream to an origin from which it has failed over without
 // its publisher. The command that all releases can read has no reason of its own.
 func (j *journal) undoesFailover(move fsm.Change) bool {
-	for age := range len(j.ring) {
-		e := &j.ring[(j.oldest+len(j.ring)-1-age)%len(j.ring)]
+	for _, e := range slices.Backward(j.recent) {
 		if e.Stream != move.Stream {
 			continue
 		}
@@ -79,13 +77,11 @@ func (j *journal) undoesFailover(move fsm.Change) bool {
 }
 
 func (j *journal) addEvent(e lb.Event) {
-	if len(j.ring) < journalLength {
-		j.ring = append(j.ring, e)
-	} else {
-		j.ring[j.oldest] = e
-		j.oldest = (j.oldest + 1) % journalLength
+	if len(j.recent) >= journalLength {
+		j.recent = j.recent[1:]
 	}
 
+	j.recent = append(j.recent, e)
 	j.addEnding(e)
 	for events := range j.subscribers {
 		select {
@@ -157,9 +153,8 @@ func (r *replica) History(s lb.Stream) (events []lb.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	j := &r.journal
-	for i := range j.ring {
-		if e := j.ring[(j.oldest+i)%len(j.ring)]; e.Stream == s {
+	for _, e := range r.journal.recent {
+		if e.Stream == s {
 			events = append(events, e)
 		}
 	}

@@ -5,38 +5,14 @@ import (
 	"srsx/lb"
 )
 
-// idlePlacements are those without a publisher, which take no connection of their origin. Any request for a name
-// makes one. decider.mu guards them.
-type idlePlacements struct {
-	byStream map[lb.Stream]lb.OriginID
-	byOrigin map[lb.OriginID]int
-}
-
-func newIdlePlacements() idlePlacements {
-	return idlePlacements{byStream: make(map[lb.Stream]lb.OriginID), byOrigin: make(map[lb.OriginID]int)}
-}
-
-func (i idlePlacements) add(p *lb.Placement) {
-	i.byStream[p.Stream] = p.Origin
-	i.byOrigin[p.Origin]++
-}
-
-func (i idlePlacements) remove(stream lb.Stream) (wasIdle bool) {
-	id, wasIdle := i.byStream[stream]
-	if wasIdle {
-		delete(i.byStream, stream)
-		decrement(i.byOrigin, id)
-	}
-
-	return wasIdle
-}
+// A placement without a publisher is idle, and takes no connection of its origin. Any request for a name makes one.
 
 func (d *decider) restoreIdleLocked(s *fsm.State) {
-	d.idle = newIdlePlacements()
+	d.idle = newTally[lb.Stream, lb.OriginID]()
 
 	for p := range s.Placements() {
 		if !p.Publishing {
-			d.idle.add(&p)
+			d.idle.put(p.Stream, p.Origin)
 		}
 	}
 }
@@ -59,6 +35,6 @@ func (d *decider) observeIdleLocked(s *fsm.State, change fsm.Change) {
 	}
 
 	if isIdle && placed && !p.Publishing {
-		d.idle.add(&p)
+		d.idle.put(p.Stream, p.Origin)
 	}
 }

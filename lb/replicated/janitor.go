@@ -23,15 +23,16 @@ type janitor struct {
 	*leader
 
 	ttl time.Duration // see [Config.TTL]
-
-	downSince map[lb.OriginID]time.Time
 }
 
 // sweep makes one pass. The next one repeats the steps that have failed.
 func (j *janitor) sweep(ctx context.Context) error {
-	now := time.Now()
+	// An origin that is down for a silent port still sends heartbeats, and would only register again.
+	seen := func(o *lb.Origin) time.Time { return j.detector.tracker.Of(o.ID).Seen }
+
 	state := j.replica.snapshot.Load()
-	down := j.observe(state, now)
+	down := slices.DeleteFunc(slices.Collect(state.EachOrigin()), func(o *lb.Origin) bool { return o.State != lb.Down || o.Static })
+	slices.SortStableFunc(down, func(a, b *lb.Origin) int { return seen(a).Compare(seen(b)) })
 
 	forgotten := 0
 	for i, o := range down {
@@ -39,7 +40,7 @@ func (j *janitor) sweep(ctx context.Context) error {
 			break
 		}
 
-		overdue := now.Sub(j.downSince[o.ID]) > forgetAfterTTLs*j.ttl
+		overdue := time.Since(seen(o)) > forgetAfterTTLs*j.ttl
 		tooMany := len(down)-i > maxDown
 		if !overdue && !tooMany && !isReplaced(state, o) {
 			continue
@@ -56,35 +57,6 @@ func (j *janitor) sweep(ctx context.Context) error {
 	}
 
 	return nil
-}
-
-// observe returns the registered origins that are down, the longest first.
-func (j *janitor) observe(state *fsm.Snapshot, now time.Time) (down []*lb.Origin) {
-	before := j.downSince
-	j.downSince = make(map[lb.OriginID]time.Time)
-	for o := range state.EachOrigin() {
-		if o.State != lb.Down || o.Static {
-			continue
-		}
-
-		since, seen := before[o.ID]
-		if !seen {
-			since = now
-		}
-
-		// An origin that is down for a silent port still sends heartbeats, and would only register again.
-		for _, signOfLife := range []time.Time{o.UpSince, j.detector.tracker.LastBeat(o.ID)} {
-			if signOfLife.After(since) && !signOfLife.After(now) {
-				since = signOfLife
-			}
-		}
-
-		j.downSince[o.ID] = since
-		down = append(down, o)
-	}
-
-	slices.SortStableFunc(down, func(a, b *lb.Origin) int { return j.downSince[a.ID].Compare(j.downSince[b.ID]) })
-	return down
 }
 
 var errInUse = errors.New("the origin is in use")

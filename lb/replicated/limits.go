@@ -7,38 +7,25 @@ import (
 	"srsx/lb"
 )
 
-// maxPending exceeds the number of placements that are ever in flight. Further
-// from a limit than this, pending streams need not be tracked.
-const maxPending = 1 << 17
-
 func noLimits() *lb.Limits { return &lb.Limits{} }
-
-func nearLimit(limit, placed int) bool { return limit > 0 && limit-placed <= maxPending }
 
 // admitStreamLocked reserves capacity for a new stream, or returns [fsm.ErrFull].
 func (d *decider) admitStreamLocked(s *fsm.State, stream lb.Stream) error {
 	total := d.limits().Placements
 	perVHost := d.limits().PlacementsPerVHost
 	inVHost := s.LenIn(stream.VHost)
+	_, isPending := d.pendingStreams.groupOf[stream]
 	switch {
-	case !nearLimit(total, s.Len()) && !nearLimit(perVHost, inVHost), d.pendingStreams[stream]:
+	case isPending:
 		return nil
-	case total > 0 && s.Len()+len(d.pendingStreams) >= total:
+	case total > 0 && s.Len()+len(d.pendingStreams.groupOf) >= total:
 		return fmt.Errorf("%w: %d placements", fsm.ErrFull, total)
-	case perVHost > 0 && inVHost+d.pendingIn[stream.VHost] >= perVHost:
+	case perVHost > 0 && inVHost+d.pendingStreams.sizes[stream.VHost] >= perVHost:
 		return fmt.Errorf("%w: %d placements in vhost %s", fsm.ErrFull, perVHost, stream.VHost)
 	}
 
-	d.pendingStreams[stream] = true
-	d.pendingIn[stream.VHost]++
+	d.pendingStreams.put(stream, stream.VHost)
 	return nil
-}
-
-func (d *decider) finishStreamLocked(stream lb.Stream) {
-	if d.pendingStreams[stream] {
-		delete(d.pendingStreams, stream)
-		decrement(d.pendingIn, stream.VHost)
-	}
 }
 
 // admitOrigin reserves capacity for an origin if it is new, or returns

@@ -37,7 +37,7 @@ func (p *loadPoller) start(ctx context.Context, running *sync.WaitGroup, l *lead
 
 		p.due[o.ID] = before[o.ID]
 		last := l.decider.load(o.ID)
-		sendsLoad := last != nil && !last.Polled && time.Since(l.detector.tracker.LastBeat(o.ID)) < liveness.DefaultTTL
+		sendsLoad := last != nil && !last.Polled && time.Since(l.detector.tracker.Of(o.ID).Beat) < liveness.DefaultTTL
 		if sendsLoad || quota == 0 || time.Now().Before(before[o.ID]) {
 			continue
 		}

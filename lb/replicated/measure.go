@@ -108,8 +108,7 @@ func (m *meter) Measure(ctx context.Context, meters lb.Meters) {
 	ctx, stop := m.log.untilClosed(ctx)
 	defer stop()
 
-	hasNewDistance := make(chan struct{}, 1)
-	distances := lb.NewDistances(meters.RoundTrip, func() { jobs.Signal(hasNewDistance) })
+	distances := lb.NewDistances(meters.RoundTrip, m.urgent.markAll)
 	m.distances.Store(distances)
 	m.meters.Store(&meters)
 
@@ -119,7 +118,7 @@ func (m *meter) Measure(ctx context.Context, meters lb.Meters) {
 		}
 	}
 
-	// One job sends both kinds of message, so that they stay in order.
+	// One job sends both kinds of message, so that they stay in order. Its pause lets a crowd of news share one.
 	poller := &loadPoller{ask: meters.Load}
 	send := func(ctx context.Context) error {
 		fixed, isUrgent := m.urgent.take()
@@ -141,16 +140,9 @@ func (m *meter) Measure(ctx context.Context, meters lb.Meters) {
 	}
 
 	jobs.Run(ctx,
-		jobs.Job{Name: "balancer.report-load", AtStart: true, Every: reportInterval, Wake: m.urgent.wake, Do: send},
+		jobs.Job{Name: "balancer.report-load", AtStart: true, Every: reportInterval, Wake: m.urgent.wake, Pause: urgentPause, Do: send},
 		jobs.Job{Name: "balancer.measure-distances", Wake: m.originCameUp, Pause: urgentPause, Do: jobs.Func(track)},
-		jobs.Job{Name: "balancer.report-distances", Wake: hasNewDistance, Do: jobs.Func(m.reportSoon)},
 	)
-}
-
-// reportSoon waits first, so that the round trips of one round share a report.
-func (m *meter) reportSoon(ctx context.Context) {
-	jobs.Sleep(ctx, urgentPause)
-	m.urgent.markAll()
 }
 
 func (m *meter) endpointsToMeasure() (endpoints []string) {
@@ -180,7 +172,6 @@ func (m *meter) read() load.Report {
 	return r
 }
 
-// sendFixed pauses after a message, so that a crowd of sessions shares the next one.
 func (m *meter) sendFixed(ctx context.Context, streams map[lb.Stream]struct{}) {
 	if len(streams) == 0 {
 		return
@@ -191,6 +182,4 @@ func (m *meter) sendFixed(ctx context.Context, streams map[lb.Stream]struct{}) {
 
 	fixed := fixedReport{m.self.Peer, slices.SortedFunc(maps.Keys(streams), lb.Stream.Compare)}
 	_, _ = askLeader(asking, m.log, callFixed, fixed) // the next report has them too
-
-	jobs.Sleep(ctx, urgentPause)
 }

@@ -62,12 +62,16 @@ func (q *workQueue[K, V]) take() (pending map[K]V, all bool) {
 
 // putBack queues the work of a failed pass again. Values that were queued since then are newer.
 func (q *workQueue[K, V]) putBack(taken map[K]V) {
+	q.keep(taken)
+	jobs.Signal(q.wake)
+}
+
+// keep is putBack without a wake-up.
+func (q *workQueue[K, V]) keep(taken map[K]V) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
 	for key, value := range taken {
 		q.pending[key] = cmp.Or(q.pending[key], value)
 	}
-
-	jobs.Signal(q.wake)
 }

@@ -28,8 +28,8 @@ type reconciler struct {
 
 	mu      sync.Mutex // guards all below
 	pinned  map[lb.Stream]int
-	claims  map[lb.Stream]uint64               // by noteClaim, until a pass has checked them
-	blocked map[lb.OriginID]map[lb.Stream]bool // reclaims that have not succeeded yet
+	claims  map[lb.Stream]uint64      // by noteClaim, until a pass has checked them
+	blocked map[lb.Stream]lb.OriginID // reclaims that have not succeeded yet
 }
 
 func newReconciler(c *core) *reconciler {
@@ -38,7 +38,7 @@ func newReconciler(c *core) *reconciler {
 		queue:   newWorkQueue[lb.Stream, uint64](),
 		pinned:  make(map[lb.Stream]int),
 		claims:  make(map[lb.Stream]uint64),
-		blocked: make(map[lb.OriginID]map[lb.Stream]bool),
+		blocked: make(map[lb.Stream]lb.OriginID),
 	}
 }
 
@@ -104,49 +104,32 @@ func (r *reconciler) takeClaim(s lb.Stream) uint64 {
 	return generation
 }
 
-// block records a reclaim that its origin may refuse, for retryAll and retryOne.
+// block records a reclaim that its origin may refuse, for retry.
 func (r *reconciler) block(s lb.Stream, origin lb.OriginID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	if r.blocked[origin] == nil {
-		r.blocked[origin] = make(map[lb.Stream]bool)
-	}
-
-	r.blocked[origin][s] = true
+	r.blocked[s] = origin
 }
 
 func (r *reconciler) unblock(s lb.Stream) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	for _, streams := range r.blocked {
-		delete(streams, s)
-	}
+	delete(r.blocked, s)
 }
 
-func (r *reconciler) retryAll() {
+// retry queues up to limit of the streams that an origin has blocked.
+func (r *reconciler) retry(origin lb.OriginID, limit int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	for _, streams := range r.blocked {
-		for s := range streams {
+	for s, blocker := range r.blocked {
+		if blocker == origin && limit > 0 {
+			limit--
+			delete(r.blocked, s)
 			r.queue.mark(s)
 		}
-	}
-
-	clear(r.blocked)
-}
-
-// retryOne queues one blocked stream after a slot on its origin was freed.
-func (r *reconciler) retryOne(origin lb.OriginID) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
-	for s := range r.blocked[origin] {
-		delete(r.blocked[origin], s)
-		r.queue.mark(s)
-		return
 	}
 }
 
@@ -154,11 +137,11 @@ func (r *reconciler) retryOne(origin lb.OriginID) {
 func (r *reconciler) observe(s *fsm.State, result *fsm.Result, change fsm.Change) {
 	switch change.Kind {
 	case fsm.OriginCameUp, fsm.OriginChanged: // its cap may have changed
-		r.retryAll()
-	case fsm.Released, fsm.Forgotten, fsm.CopyDropped:
-		r.retryOne(change.Origin)
-	case fsm.Moved:
-		r.retryOne(change.From)
+		r.retry(change.Origin, fsm.Unlimited)
+	case fsm.Released, fsm.Forgotten, fsm.CopyDropped, fsm.Moved:
+		if left, _ := s.Origin(cmp.Or(change.From, change.Origin)); left.MaxStreams > 0 {
+			r.retry(left.ID, 1)
+		}
 	case fsm.Published:
 		if result.Holder == r.self {
 			r.noteClaim(change.Stream, change.Generation)

@@ -46,10 +46,6 @@ func (l *leader) register(ctx context.Context, r lb.Registration) error {
 		}
 	}
 
-	if restarted {
-		l.decider.retire(old)
-	}
-
 	l.decider.setLoad(r.Origin.ID, r.Load)
 	if !r.Origin.Static {
 		l.detector.tracker.Beat(r.Origin.ID, time.Now())
@@ -64,7 +60,7 @@ func (l *leader) checkTakeover(ctx context.Context, old lb.Origin, r lb.Registra
 		return nil
 	}
 
-	if l.decider.isRetired(r.Origin) { // two origins with one id are alternating
+	if l.detector.tracker.Of(old.ID).Former == r.Origin.Incarnation { // two origins with one id are alternating
 		return fmt.Errorf("%w: %s was taken over by another run; give each origin its own", lb.ErrDuplicateOrigin, old.ID)
 	}
 

@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/group"
 	"srsx/lb/jobs"
 )
 
@@ -43,16 +44,15 @@ type reporter struct {
 
 	meter      *meter
 	heartbeats *heartbeats
+	suspects   *workQueue[lb.OriginID, string] // to the reason
+	syncs      singleflight.Group
 
-	// Only the job uses these.
-	audited bool          // the leader runs a [publisherAudit]
-	synced  chan struct{} // of heartbeats.takeSync, for the report in flight
+	audited bool // the leader runs a [publisherAudit]; only the job uses this
 }
 
-// SyncHeartbeats implements lb.Balancer. Concurrent callers share one report.
+// SyncHeartbeats implements lb.Balancer. Concurrent callers share one empty report.
 func (rp *reporter) SyncHeartbeats(ctx context.Context) error {
-	synced := rp.heartbeats.requestSync()
-	if synced == nil {
+	if rp.heartbeats.isFresh() {
 		return nil
 	}
 
@@ -60,56 +60,56 @@ func (rp *reporter) SyncHeartbeats(ctx context.Context) error {
 		return err
 	}
 
-	rp.log.wait(ctx, synced)
-	if !rp.heartbeats.isFresh() {
+	select {
+	case result := <-rp.syncs.DoChan("", func() (any, error) { return rp.exchange(context.WithoutCancel(ctx), report{Holder: rp.self}) }):
+		return result.Err
+	case <-ctx.Done():
 		return fmt.Errorf("%w: the leader has not sent the heartbeats of the origins", lb.ErrUndecided)
+	}
+}
+
+// Suspect implements lb.Balancer. The leader does the probing.
+func (rp *reporter) Suspect(id lb.OriginID, reason error) { rp.suspects.put(id, reason.Error()) }
+
+func (rp *reporter) reportJob() jobs.Job {
+	return jobs.Job{Name: "balancer.report", AtStart: true, Every: reportInterval, Wake: rp.suspects.wake, Do: rp.sendReport}
+}
+
+func (rp *reporter) sendReport(ctx context.Context) error {
+	suspects, _ := rp.suspects.take()
+	r := rp.heartbeats.takeReport(rp.self, suspects)
+	r.Measures = rp.meter.isRunning()
+	r.Brief = rp.replica.snapshot.Load().OriginCount() > maxMirrored
+	if rp.audited {
+		r.Publishing = rp.replica.published()
+	}
+
+	reply, err := rp.exchange(ctx, r)
+	if err != nil {
+		rp.heartbeats.requeue(r)
+		rp.suspects.keep(suspects)
+		return err
+	}
+
+	_, rp.audited = reply[auditKey]
+	if _, lacksUsage := reply[usageKey]; lacksUsage {
+		rp.meter.reportWhole()
 	}
 
 	return nil
 }
 
-// Suspect implements lb.Balancer. The leader does the probing.
-func (rp *reporter) Suspect(id lb.OriginID, reason error) { rp.heartbeats.suspect(id, reason.Error()) }
+// exchange sends a report, and mirrors the heartbeats of the reply.
+func (rp *reporter) exchange(ctx context.Context, r report) (reportReply, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
 
-func (rp *reporter) reportJob() jobs.Job {
-	reports := &group.Reporter[report, reportReply]{
-		Group: rp.log.group, Call: callReport, Timeout: requestTimeout, Make: rp.makeReport, Done: rp.finishReport,
+	reply, err := askLeader(ctx, rp.log, callReport, r)
+	if err == nil && !r.Brief {
+		rp.heartbeats.merge(reply)
 	}
 
-	return jobs.Job{Name: "balancer.report", AtStart: true, Every: reportInterval, Wake: rp.heartbeats.urgent, Do: reports.Send}
-}
-
-func (rp *reporter) makeReport(bool) (report, bool) {
-	r := rp.heartbeats.takeReport(rp.self)
-	r.Measures = rp.meter.isRunning()
-	if rp.audited {
-		r.Publishing = rp.replica.published()
-	}
-
-	rp.synced = rp.heartbeats.takeSync()
-	r.Brief = rp.synced == nil && rp.replica.snapshot.Load().OriginCount() > maxMirrored
-
-	return r, true
-}
-
-func (rp *reporter) finishReport(_ context.Context, o group.Outcome[report, reportReply]) {
-	if rp.synced != nil {
-		defer close(rp.synced)
-	}
-
-	if o.Err != nil {
-		rp.heartbeats.requeue(o.Report)
-		return
-	}
-
-	_, rp.audited = o.Answer[auditKey]
-	if _, lacksUsage := o.Answer[usageKey]; lacksUsage {
-		rp.meter.reportWhole()
-	}
-
-	if !o.Report.Brief {
-		rp.heartbeats.merge(o.Answer)
-	}
+	return reply, err
 }
 
 // handleReport returns the last heartbeat of every origin, unless the report is brief.
@@ -140,7 +140,7 @@ func (l *leader) handleReport(r report) reportReply {
 	l.node.View(func(s *fsm.State) {
 		for _, o := range s.Origins() {
 			reported := l.decider.load(o.ID)
-			if at := l.detector.tracker.LastBeat(o.ID); !at.IsZero() {
+			if at := l.detector.tracker.Of(o.ID).Beat; !at.IsZero() {
 				beats[o.ID] = beat{time.Since(at), reported}
 			} else if o.Static && reported != nil {
 				beats[o.ID] = beat{time.Since(reported.At), reported}

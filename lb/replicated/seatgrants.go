@@ -132,7 +132,7 @@ func (d *decider) checkRoomKnownLocked(s *fsm.State, id, from lb.OriginID) error
 		return undecided(errTwoIDs)
 	}
 
-	if d.roomLocked(s, &o) <= s.StreamsOn(id)+d.pendingOn[id] && d.isFleetReturning(s) {
+	if d.roomLocked(s, &o) <= s.StreamsOn(id)+d.pending.sizes[id] && d.isFleetReturning(s) {
 		return fmt.Errorf("%w: %s keeps room for viewers, while other origins may return", fsm.ErrNoRoom, o.Name())
 	}
 
