@@ -34,13 +34,14 @@ func (n *Node) watchFitness(ctx context.Context) {
 	pause := async.Backoff{Min: fitnessInterval, Max: maxTrialPause}
 
 	for async.Sleep(ctx, async.UntilNext(fitnessInterval)) {
+		lacksAnswer := n.leaders.isLeader() && !n.callVoters(ctx)
 		if names := n.lagging(maxLag / 2); names != "" && warnings.Allow(names) {
 			n.log.WarnContext(ctx, "a voter cannot catch up with the leader", "event", "peer-lags", "peer", names,
 				"next", "check its disk, and that large packets pass between the peers (firewall, MTU)")
 		}
 
 		wasSlow := n.wasSlow.Swap(false) && n.leaders.isLeader()
-		if !wasSlow && !n.transport.isUnfit.Load() && n.lagging(maxLag) == "" {
+		if !wasSlow && !lacksAnswer && !n.transport.isUnfit.Load() && n.lagging(maxLag) == "" {
 			pause.Reset()
 			continue
 		}
@@ -50,18 +51,48 @@ func (n *Node) watchFitness(ctx context.Context) {
 	}
 }
 
-// lagging names the voters that have not caught up for longer than a time. Only the time counts in which they run
+// callVoters reports whether all voters that run answer calls. One lost packet may block the connection by which
+// their requests come, and the log then stands still. A new connection passes small calls, so only a trial ends the doubt.
+func (n *Node) callVoters(ctx context.Context) (allAnswer bool) {
+	ctx, cancel := context.WithTimeout(ctx, maxTrialWrite)
+	defer cancel()
+
+	running := slices.DeleteFunc(votersOf(n.raft), func(s Server) bool { return !n.config.Alive(s.ID) })
+	call := func(voter Server) (string, error) {
+		_, err := n.Position(ctx, voter.ID)
+		return voter.ID, err
+	}
+
+	allAnswer = true
+	for id, err := range async.FanOut(running, call) {
+		if err != nil {
+			n.unanswered.LoadOrStore(id, time.Now())
+		}
+
+		_, isInDoubt := n.unanswered.Load(id)
+		allAnswer = allAnswer && !isInDoubt
+	}
+
+	return allAnswer
+}
+
+// lagging names the voters that have not caught up or answered for longer than a time. Only the time counts in which they run
 // and this peer leads, so it needs regular calls.
 func (n *Node) lagging(limit time.Duration) string {
+	isOld := func(stored any, _ bool) bool {
+		at, isSet := stored.(time.Time)
+		return isSet && time.Since(at) > limit
+	}
+
 	var names []string
 	for _, voter := range votersOf(n.raft) {
 		if voter.ID == n.self || !n.leaders.isLeader() || !n.config.Alive(voter.ID) {
 			n.transport.caughtUp.Delete(voter.ID)
+			n.unanswered.Delete(voter.ID)
 			continue
 		}
 
-		stored, _ := n.transport.caughtUp.LoadOrStore(voter.ID, time.Now())
-		if at, _ := stored.(time.Time); time.Since(at) > limit {
+		if isOld(n.transport.caughtUp.LoadOrStore(voter.ID, time.Now())) || isOld(n.unanswered.Load(voter.ID)) {
 			names = append(names, n.config.name(voter.ID))
 		}
 	}
@@ -178,7 +209,7 @@ func (n *Node) runTrial(ctx context.Context) (t trial, write time.Duration) {
 	defer cancel()
 
 	voters := votersOf(n.raft)
-	for _, err := range async.FanOut(voters, func(voter Server) (_ string, err error) {
+	for id, err := range async.FanOut(voters, func(voter Server) (_ string, err error) {
 		if voter.ID != n.self {
 			_, err = n.rpc.Call(ctx, voter.ID, kindTrial, make([]byte, defaultEntrySize))
 		}
@@ -188,6 +219,7 @@ func (n *Node) runTrial(ctx context.Context) (t trial, write time.Duration) {
 			continue
 		}
 
+		n.unanswered.Delete(id)
 		t.reached++
 		if t.reached == len(voters)/2+1 {
 			t.took = write + time.Since(began)

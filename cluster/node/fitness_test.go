@@ -233,3 +233,37 @@ func TestLeaderWhoseEntriesPassStaysAfterALateTrial(t *testing.T) {
 		}
 	})
 }
+
+// blockedRPC passes no call from or to one peer, as when a large packet is lost again and again.
+type blockedRPC struct {
+	node.RPC
+
+	self    string
+	blocked *atomic.Value
+}
+
+func (r blockedRPC) Call(ctx context.Context, to string, kind byte, request []byte) ([]byte, error) {
+	if id := r.blocked.Load(); id == r.self || id == to {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+
+	return r.RPC.Call(ctx, to, kind, request)
+}
+
+func TestLeaderThatGetsNoRequestsGivesWay(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var blocked atomic.Value
+		c := start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *node.Config) { c.RPC = blockedRPC{c.RPC, p.ID, &blocked} }})
+		unfit := c.Leader()
+		time.Sleep(5 * time.Second)
+
+		blocked.Store(unfit.ID)
+		time.Sleep(15 * time.Second)
+
+		if c.Leader() == unfit {
+			t.Error("the leader stays, because its idle log is everywhere")
+		}
+	})
+}

@@ -31,6 +31,7 @@ type Node struct {
 	stable   *retryingStableStore
 
 	trialWrites singleflight.Group // trials at the same time share a write, so that none waits for another
+	unanswered  sync.Map           // by voter ID, the time.Time of the first failed call since a trial reached it
 
 	down     chan struct{} // closed after the call of raft.Shutdown
 	stop     context.CancelFunc
