@@ -63,6 +63,7 @@ func repeatDays(t *testing.T, times int, seeds ...uint64) {
 	for _, day := range slices.Repeat(seeds, times) {
 		if s := playDay(t, day); len(s.violations) > 0 {
 			t.Errorf("seed %d: %s", day, s.violations[0])
+			t.Log(strings.Join(s.trace, "\n"))
 		}
 	}
 }
