@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/sync/singleflight"
 
 	"srsx/cluster/internal/async"
 )
@@ -28,6 +29,9 @@ type Node struct {
 	failover failover
 	tree     treeFollower
 	stable   *retryingStableStore
+
+	trialWrites singleflight.Group // trials at the same time share a write, so that none waits for another
+	unanswered  sync.Map           // by voter ID, the time.Time of the first failed call since a trial reached it
 
 	down     chan struct{} // closed after the call of raft.Shutdown
 	stop     context.CancelFunc

@@ -57,6 +57,9 @@ func (f *flow) End(err error) {
 	if late, ok := errors.AsType[lateRefusalError](err); ok {
 		err = late.error // the session has published, so the hooks must hear of its end
 	}
+	if f.request.Publish && errors.Is(err, errOriginEnded) {
+		err = fmt.Errorf("%w: %w", proxy.ErrOriginEnded, err)
+	}
 	if f.doubtsPassphrase.Load() {
 		err = fmt.Errorf("%w; the origin has another SRT passphrase, or no publisher", err)
 	}
@@ -124,8 +127,6 @@ func (l *leg) reportFailure() {
 	case err == nil:
 	case errors.Is(err, errOriginEnded) && isNew && l.flow.request.Publish:
 		l.upstream.Ended(lateRefusalError{err})
-	case errors.Is(err, errOriginGone), errors.Is(err, errOriginSilent):
-		l.upstream.Ended(fmt.Errorf("%w: %w", proxy.ErrOriginLost, err))
 	default:
 		l.upstream.Ended(err)
 	}

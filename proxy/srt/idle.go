@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"srsx/lb/jobs"
+	"srsx/proxy/session/follow"
 	"srsx/proxy/srt/wire"
 )
 
@@ -34,6 +35,10 @@ func (f *flow) tick(interval time.Duration) {
 	}
 	var silent []*leg
 	for _, l := range f.legs {
+		if f.request.Publish && f.clientIdle == interval && wire.Distance(l.acked, f.next) > 0 {
+			l.unacked += interval
+		}
+
 		l.idle += interval
 		if l.idle > timeout {
 			silent = append(silent, l)
@@ -43,7 +48,11 @@ func (f *flow) tick(interval time.Duration) {
 	if f.request.Movable && lacksOrigin {
 		f.sustain()
 	}
+	lacksAcks := len(f.legs) > 0 && f.legs[0].unacked > keepaliveInterval
 	f.mu.Unlock()
+	if lacksAcks {
+		follow.DoubtOrigin(f.session)
+	}
 	if clientSilent {
 		f.end(errClientSilent, toClient|toOrigin)
 	}
