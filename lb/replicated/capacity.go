@@ -47,15 +47,18 @@ func (l *leader) handleFixed(ctx context.Context, r fixedReport) group.Nothing {
 	return group.Nothing{}
 }
 
-// refreshLoads keeps the ledger and the pools up to date, and drives the rebalancer.
-func (l *leader) refreshLoads(ctx context.Context) {
+// refreshLedger must run before the first seat is granted, because the number of peers sets the room for their checks.
+func (l *leader) refreshLedger(context.Context) {
 	alive := l.group.Size()
 
 	l.decider.mu.Lock()
 	l.decider.seats.expire()
 	l.decider.ledger.Refresh(l.replica.snapshot.Load(), l.decider.clock.now(), alive)
 	l.decider.mu.Unlock()
+}
 
+// refreshLoads keeps the pools up to date, and drives the rebalancer.
+func (l *leader) refreshLoads(ctx context.Context) {
 	l.pools.Store(new(l.capacity().Pools))
 	l.rebalancer.tick(ctx)
 }

@@ -47,6 +47,7 @@ func (l *leader) jobs() []jobs.Job {
 		{Name: "balancer.expire", Every: interval, Do: l.expire},
 		{Name: "balancer.forget-origins", AtStart: true, Every: forgetEvery, Do: l.janitor.sweep},
 		{Name: "balancer.silent-ports", Wake: l.detector.silentPorts.wake, Do: jobs.Func(l.detector.checkSilentPorts)},
+		{Name: "balancer.ledger", AtStart: true, Every: reportInterval, Do: jobs.Func(l.refreshLedger)},
 		{Name: "balancer.loads", Every: reportInterval, Do: jobs.Func(l.refreshLoads)},
 	}
 }
