@@ -12,6 +12,7 @@ import (
 
 	"srsx/cluster/internal/async"
 	"srsx/fsm/wire"
+	"srsx/lb/jobs"
 )
 
 // Fast failover. When a leader's process dies, its kernel closes and refuses connections at once,
@@ -143,7 +144,7 @@ func (f *failover) campaign(ctx context.Context, dead Leadership) {
 			f.startElection(ctx, dead)
 			return
 		}
-		if !async.Sleep(ctx, failoverRetry) {
+		if !jobs.Sleep(ctx, failoverRetry) {
 			return
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"srsx/cluster/internal/async"
 	"srsx/cluster/internal/throttle"
 	"srsx/fsm/wire"
+	"srsx/lb/jobs"
 )
 
 // Raft keeps a leader for as long as its heartbeats pass. So a leader also watches its own work. If a commit is slow,
@@ -31,9 +32,9 @@ type trial struct {
 // watchFitness also repeats the trials after this peer has given way, until it is fit again.
 func (n *Node) watchFitness(ctx context.Context) {
 	warnings := throttle.New(lagWarningPause)
-	pause := async.Backoff{Min: fitnessInterval, Max: maxTrialPause}
+	pause := jobs.Backoff{Min: fitnessInterval, Max: maxTrialPause}
 
-	for async.Sleep(ctx, async.UntilNext(fitnessInterval)) {
+	for jobs.Sleep(ctx, async.UntilNext(fitnessInterval)) {
 		lacksAnswer := n.leaders.isLeader() && !n.callVoters(ctx)
 		if names := n.lagging(maxLag / 2); names != "" && warnings.Allow(names) {
 			n.log.WarnContext(ctx, "a voter cannot catch up with the leader", "event", "peer-lags", "peer", names,
@@ -47,7 +48,7 @@ func (n *Node) watchFitness(ctx context.Context) {
 		}
 
 		n.giveWayIfUnfit(ctx)
-		async.Sleep(ctx, pause.Next())
+		jobs.Sleep(ctx, pause.Next())
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"srsx/cluster/internal/async"
+	"srsx/lb/jobs"
 )
 
 // Leadership is this peer's view of the leader.
@@ -130,7 +130,7 @@ func (l *leaderTracker) establish(ctx context.Context) {
 			l.refresh(term)
 			return
 		}
-		if !async.Sleep(ctx, retryPause) {
+		if !jobs.Sleep(ctx, retryPause) {
 			return
 		}
 	}
@@ -144,7 +144,7 @@ func (l *leaderTracker) withLeader(ctx context.Context, do func(ctx context.Cont
 	retrying, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
-	backoff := async.Backoff{Min: retryPause, Max: maxRetryPause}
+	backoff := jobs.Backoff{Min: retryPause, Max: maxRetryPause}
 	for {
 		leader, changed, err := l.await(retrying, hasLeader)
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"srsx/cluster/internal/async"
+	"srsx/lb/jobs"
 )
 
 // logStore is the log that raft uses. It hides the stored commit index from raft.
@@ -57,7 +58,7 @@ func (s *logStore) saveCommitIndex(ctx context.Context, m *machine, futures *asy
 	saved, _ := m.position()
 	for {
 		_ = m.await(ctx, saved+1) // an idle peer sleeps here, a halted one polls
-		if !async.Sleep(ctx, saveCommitInterval) {
+		if !jobs.Sleep(ctx, saveCommitInterval) {
 			return
 		}
 		applied, _ := m.position()

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"srsx/cluster/internal/async"
+	"srsx/lb/jobs"
 )
 
 // Node is one peer's part in consensus. It proposes commands to the leader, applies committed
@@ -77,7 +78,7 @@ func (c *core) unavailable() error {
 // maintain does the periodic work.
 func (n *Node) maintain(ctx context.Context) {
 	var repeated uint64 // the last term in which this peer repeated the configuration
-	for async.Sleep(ctx, snapshotInterval) {
+	for jobs.Sleep(ctx, snapshotInterval) {
 		n.clock.now() // fsm.LogClock needs regular samples
 		n.snapshotIfLarge(ctx)
 		n.stepDownIfHalted(ctx)

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"srsx/cluster/internal/async"
+	"srsx/lb/jobs"
 )
 
 // The replica tree. Raft's leader sends every entry and heartbeat to every member. In a large
@@ -62,7 +63,7 @@ func (t *treeFollower) parents() []string {
 
 // run fetches the log from a random parent whenever this peer has one, until ctx ends.
 func (t *treeFollower) run(ctx context.Context) {
-	for async.Sleep(ctx, async.UntilNext(t.config.scale(renewInterval))) {
+	for jobs.Sleep(ctx, async.UntilNext(t.config.scale(renewInterval))) {
 		parents := t.parents()
 		if len(parents) == 0 {
 			continue
@@ -92,7 +93,7 @@ func (t *treeFollower) followParent(ctx context.Context, leader Leadership, pare
 	var parts sync.WaitGroup
 	parts.Go(func() { stop(t.fetchLoop(following, leader, parent)) })
 	parts.Go(func() { stop(t.heartbeatLoop(following, leader)) })
-	for async.Sleep(following, async.UntilNext(t.config.scale(renewInterval))) {
+	for jobs.Sleep(following, async.UntilNext(t.config.scale(renewInterval))) {
 		if !slices.Contains(t.parents(), parent) {
 			stop(errOtherLevel)
 		} else if err := t.renewSuspension(following, leader); err != nil {
@@ -111,7 +112,7 @@ func (t *treeFollower) heartbeatLoop(ctx context.Context, leader Leadership) err
 		if err := t.appendLocally(ctx, leader, &raft.AppendEntriesRequest{}); err != nil {
 			return err
 		}
-		if !async.Sleep(ctx, async.UntilNext(interval)) {
+		if !jobs.Sleep(ctx, async.UntilNext(interval)) {
 			return context.Cause(ctx)
 		}
 	}

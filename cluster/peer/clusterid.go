@@ -11,11 +11,11 @@ import (
 	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
-	"srsx/cluster/internal/async"
 	"srsx/cluster/internal/durable"
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/node"
 	"srsx/cluster/textfile"
+	"srsx/lb/jobs"
 )
 
 const (
@@ -86,7 +86,7 @@ func MarkLeft(dir *node.DataDir) { _ = durable.WriteFile(dir.Path(leftFile), nil
 // followClusterID adopts the cluster UUID when it appears in the state. It never changes after that.
 func (p *Peer) followClusterID(ctx context.Context) error {
 	for p.clusterID() == "" {
-		if !async.Sleep(ctx, gossipPause) {
+		if !jobs.Sleep(ctx, gossipPause) {
 			return nil
 		}
 	}

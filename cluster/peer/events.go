@@ -13,6 +13,7 @@ import (
 	"srsx/cluster/internal/async"
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/node"
+	"srsx/lb/jobs"
 )
 
 // eventLog logs each change of the members, the majority and the disk once, and its end. It
@@ -39,7 +40,7 @@ type memberState struct {
 }
 
 func (l *eventLog) run(ctx context.Context) error {
-	for async.Sleep(ctx, async.UntilNext(pollInterval)) {
+	for jobs.Sleep(ctx, async.UntilNext(pollInterval)) {
 		if l.gossip.Removed() { // gossip has logged it
 			MarkLeft(l.config.Dir)
 			break

@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 
-	"srsx/cluster/internal/async"
 	"srsx/cluster/membership/founding"
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/membership/quorum"
 	"srsx/cluster/node"
+	"srsx/lb/jobs"
 )
 
 // founder brings a newcomer into a cluster: it joins the seeds, or founds a cluster with other newcomers.
@@ -46,7 +46,7 @@ func (f *founder) joinOrFound(ctx context.Context) error {
 		f.log.WarnContext(ctx, "no seed answers yet", "err", err)
 	}
 	if f.config.Expect == 1 && !member {
-		async.Sleep(ctx, f.config.scale(callerWait))
+		jobs.Sleep(ctx, f.config.scale(callerWait))
 		select {
 		case <-f.gossip.Tried():
 		case <-ctx.Done():

@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 
-	"srsx/cluster/internal/async"
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/membership/quorum"
+	"srsx/lb/jobs"
 )
 
 // Ready returns nil once this peer has joined, so that a rolling replacement may take the next
@@ -45,7 +45,7 @@ func (c *condition) startedAlone() bool {
 
 // awaitJoined sets joined when this peer has its role and all committed entries.
 func (c *condition) awaitJoined(ctx context.Context) error {
-	for async.Sleep(ctx, joinedInterval) {
+	for jobs.Sleep(ctx, joinedInterval) {
 		self, _ := c.gossip.Member(c.id)
 		if self.Cluster == "" || c.node.Decisive() != nil || !c.hasRole(ctx) {
 			continue

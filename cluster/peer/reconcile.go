@@ -17,6 +17,7 @@ import (
 	"srsx/cluster/membership/quorum"
 	"srsx/cluster/node"
 	"srsx/fsm"
+	"srsx/lb/jobs"
 )
 
 // leading is the work of this peer while it leads: it initializes a new cluster, and keeps the Raft
@@ -57,7 +58,7 @@ func (l *leading) lead(ctx context.Context) {
 			break
 		}
 		l.log.WarnContext(ctx, "cannot commit the cluster id", "err", err, "next", "srsx members shows missing peers")
-		if !async.Sleep(ctx, initPause) {
+		if !jobs.Sleep(ctx, initPause) {
 			return
 		}
 	}

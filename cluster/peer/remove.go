@@ -16,6 +16,7 @@ import (
 	"srsx/cluster/node"
 	"srsx/cluster/transport/port"
 	"srsx/cluster/transport/rpc"
+	"srsx/lb/jobs"
 )
 
 // Errors of ForceLeave and Remove.
@@ -84,7 +85,7 @@ type removal struct {
 // remove asks the leader until ctx ends. If the majority needs the peer, a forced removal fails
 // at once, while a voluntary one waits for a replacement.
 func (rm *remover) remove(ctx context.Context, r removal) error {
-	return async.Retry(ctx, removePause, func() (bool, error) {
+	return jobs.Retry(ctx, jobs.Backoff{Min: removePause}, func() (bool, error) {
 		err := rm.removeOnce(ctx, r)
 		return !r.Gone || !errors.As(err, new(*quorum.NeededError)), err
 	})
@@ -153,7 +154,7 @@ func (rm *remover) awaitLeaving(ctx context.Context, id string) error {
 		if m, _ := rm.gossip.Member(id); m.Leaving || m.State == gossip.Left {
 			return nil
 		}
-		if !async.Sleep(ctx, gossipPause) {
+		if !jobs.Sleep(ctx, gossipPause) {
 			return fmt.Errorf("%w: gossip does not show the peer as leaving yet", ctx.Err())
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"srsx/cluster/internal/async"
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/transport/port"
+	"srsx/lb/jobs"
 )
 
 // A peer that lost its disk returns with its name and a new id. It never inherits the old id, and
@@ -23,7 +24,7 @@ func superseded(m gossip.Member, members []gossip.Member) bool {
 // replaceDead declares superseded members gone, until ctx ends. It runs on the leader, whose
 // reconciler then removes them.
 func (l *leading) replaceDead(ctx context.Context) {
-	for async.Sleep(ctx, async.UntilNext(pollInterval)) {
+	for jobs.Sleep(ctx, async.UntilNext(pollInterval)) {
 		members := l.gossip.Members()
 		for _, m := range members {
 			if superseded(m, members) && l.confirmDead(ctx, m) && ctx.Err() == nil {

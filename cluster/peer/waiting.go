@@ -7,13 +7,13 @@ import (
 	"math"
 	"strings"
 
-	"srsx/cluster/internal/async"
 	"srsx/cluster/membership/gossip"
+	"srsx/lb/jobs"
 )
 
 // explainWaiting periodically logs why this peer is not in a cluster.
 func (f *founder) explainWaiting(ctx context.Context) error {
-	for pause := waitingDelay + f.config.scale(callerWait); async.Sleep(ctx, pause); pause = waitingInterval {
+	for pause := waitingDelay + f.config.scale(callerWait); jobs.Sleep(ctx, pause); pause = waitingInterval {
 		reason, misconfigured := f.waiting()
 		level := slog.LevelWarn
 		if misconfigured {

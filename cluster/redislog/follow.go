@@ -9,6 +9,7 @@ import (
 
 	"srsx/cluster/internal/async"
 	"srsx/fsm"
+	"srsx/lb/jobs"
 )
 
 const (
@@ -64,7 +65,7 @@ func (l *Log) follow(ctx context.Context) {
 	defer ticker.Stop()
 
 	record := l.config.Jobs.Track(ctx, "redis.follow")
-	backoff := async.Backoff{Min: minPause, Max: maxPause, Jitter: true}
+	backoff := jobs.Backoff{Min: minPause, Max: maxPause, Jitter: 0.5}
 
 	for {
 		batch := l.nextBatch(ctx, ticker.C)
@@ -96,7 +97,7 @@ func (l *Log) follow(ctx context.Context) {
 			l.config.Log.WarnContext(ctx, "Redis is out of reach: new streams wait, placed ones continue", "err", err)
 		}
 		l.emptySince = time.Time{}
-		async.Sleep(ctx, backoff.Next())
+		jobs.Sleep(ctx, backoff.Next())
 	}
 }
 

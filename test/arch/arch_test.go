@@ -57,7 +57,7 @@ func denies(targets ...string) func(file, string) bool {
 func rules() []rule {
 	return []rule{
 		{from: "fsm", deny: impure, why: "fsm is pure: it imports nothing of ours and nothing that does I/O"},
-		{from: "cluster", deny: denies("srsx/lb", "srsx/proxy"), why: "cluster knows only fsm"},
+		{from: "cluster", deny: isAboveCluster, why: "cluster knows only fsm, and the jobs"},
 		{from: "lb", deny: denies("srsx/cluster", "srsx/proxy"), why: "lb knows only fsm"},
 		{from: "proxy", deny: denies("srsx/cluster", "srsx/fsm"), why: "the proxy knows only lb"},
 		{from: "proxy", deny: isBackend, why: "the proxy knows the Balancer, its group and its jobs, not a backend"},
@@ -92,6 +92,10 @@ func doesIO(f file, imported string) bool {
 
 func outsideMedia(_ file, imported string) bool {
 	return within(imported, module) && !within(imported, "srsx/proxy/media")
+}
+
+func isAboveCluster(f file, imported string) bool {
+	return imported != "srsx/lb/jobs" && denies("srsx/lb", "srsx/proxy")(f, imported)
 }
 
 func isBackend(f file, imported string) bool {

@@ -14,7 +14,6 @@ var ownTimers = map[string]string{
 	"lb/jobs/jobs.go": "the runner",
 	"lb/jobs/wait.go": "the sleep",
 
-	"cluster/internal/async/async.go":            "the sleep of cluster, which cannot import lb",
 	"cluster/membership/founding/participant.go": "the clock of a state machine",
 	"cluster/membership/quorum/reconciler.go":    "listed through jobs.Track",
 	"cluster/redislog/follow.go":                 "listed through jobs.Track",
@@ -68,7 +67,7 @@ func TestPeriodicWorkUsesTheRunner(t *testing.T) {
 		for _, timer := range timers(parse(t, positions, f.name, nil)) {
 			hasTimer[f.name] = true
 			if ownTimers[f.name] == "" {
-				t.Errorf("%s:%d: use jobs.Run or jobs.Sleep; in cluster, async.Sleep", f.name, positions.Position(timer.Pos()).Line)
+				t.Errorf("%s:%d: use jobs.Run or jobs.Sleep", f.name, positions.Position(timer.Pos()).Line)
 			}
 		}
 	}

@@ -4,47 +4,14 @@ package async
 import (
 	"context"
 	"iter"
-	"math/rand/v2"
 	"time"
 )
-
-// Sleep waits for d. It returns false if ctx ends first.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
 
 // UntilNext returns the time until the next multiple of an interval, at which other periodic work wakes
 // the process too.
 func UntilNext(interval time.Duration) time.Duration {
 	return interval - time.Duration(time.Now().UnixNano())%interval
 }
-
-// Backoff yields the pauses between attempts, which double from Min to Max.
-type Backoff struct {
-	Min, Max time.Duration
-	// Jitter takes up to half off each pause. The next one doubles what is left.
-	Jitter bool
-
-	last time.Duration
-}
-
-// Next counts a failed attempt, and returns the pause until the next one.
-func (b *Backoff) Next() time.Duration {
-	b.last = min(max(2*b.last, b.Min), b.Max)
-	if b.Jitter {
-		b.last -= rand.N(b.last / 2)
-	}
-
-	return b.last
-}
-
-// Reset starts again at Min.
-func (b *Backoff) Reset() { b.last = 0 }
 
 // Tracker lists a loop among the peer's jobs until ctx ends. The loop passes each run to record, which
 // returns its error.
@@ -74,24 +41,6 @@ func SendLatest[T any](c chan T, v T) {
 	default:
 	}
 	c <- v
-}
-
-// Retry calls try until it succeeds, declines a retry or ctx ends. If ctx interrupts an attempt,
-// Retry returns the previous error, which says more than the cancellation.
-func Retry(ctx context.Context, pause time.Duration, try func() (retry bool, err error)) error {
-	var last error
-	for {
-		retry, err := try()
-		if err == nil || !retry {
-			return err
-		}
-		if last == nil || ctx.Err() == nil {
-			last = err
-		}
-		if !Sleep(ctx, pause) {
-			return last
-		}
-	}
 }
 
 // FanOut calls f for all items concurrently and yields the results as they arrive. If the caller

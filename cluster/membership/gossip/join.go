@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"srsx/cluster/internal/async"
+	"srsx/lb/jobs"
 )
 
 const (
@@ -34,7 +35,7 @@ type refusedError struct{ error }
 // last failure of each seed. Until Join returns, [Gossip.Why] has that line.
 func (g *Gossip) Join(ctx context.Context, seeds ...string) error {
 	defer g.seedError.Store(nil)
-	err := async.Retry(ctx, joinPause, func() (bool, error) {
+	err := jobs.Retry(ctx, jobs.Backoff{Min: joinPause}, func() (bool, error) {
 		addrs, lookupErr := resolve(ctx, g.cfg.lookup, seeds, g.Addr().Port())
 		reached, joinErr := g.joinAll(ctx, addrs)
 		if reached > 0 {
@@ -54,14 +55,14 @@ func (g *Gossip) Join(ctx context.Context, seeds ...string) error {
 // rejoinLoop runs until ctx ends. It is needed because memberlist forgets failed peers, so gossip
 // alone cannot heal a long partition or a restart of the whole cluster.
 func (g *Gossip) rejoinLoop(ctx context.Context) {
-	backoff := async.Backoff{Min: joinPause, Max: max(joinPause, g.cfg.Rejoin)}
+	backoff := jobs.Backoff{Min: joinPause, Max: max(joinPause, g.cfg.Rejoin)}
 	tried := sync.OnceFunc(func() { close(g.tried) })
 	for {
 		if err := g.rejoin(ctx); ctx.Err() == nil && !errors.As(err, new(refusedError)) {
 			tried()
 		}
 		// Every peer hears of every failure, so in a large cluster a failure must not start a round at once.
-		if !async.Sleep(ctx, settlePause*time.Duration(len(g.live())/settlePeers)) {
+		if !jobs.Sleep(ctx, settlePause*time.Duration(len(g.live())/settlePeers)) {
 			return
 		}
 		pause := jittered(g.cfg.Rejoin)

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"srsx/cluster/internal/async"
 	"srsx/cluster/internal/durable"
+	"srsx/lb/jobs"
 )
 
 // savePeers more peers add another saveInterval, because each write has all of them.
@@ -42,7 +42,7 @@ func (g *Gossip) loadMembers() {
 // maintainRoster prunes and saves the roster until ctx ends.
 func (g *Gossip) maintainRoster(ctx context.Context) {
 	defer g.saveMembers()
-	for async.Sleep(ctx, saveInterval*time.Duration(1+g.roster.size()/savePeers)) {
+	for jobs.Sleep(ctx, saveInterval*time.Duration(1+g.roster.size()/savePeers)) {
 		g.roster.prune(time.Now())
 		g.saveMembers()
 	}

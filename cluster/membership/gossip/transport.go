@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"srsx/cluster/internal/async"
+	"srsx/lb/jobs"
 )
 
 const (
@@ -174,7 +174,7 @@ func (t *transport) acceptStreams() {
 	for t.ctx.Err() == nil {
 		conn, err := t.streams.AcceptTCP()
 		if err != nil {
-			async.Sleep(t.ctx, acceptPause) // probably out of descriptors
+			jobs.Sleep(t.ctx, acceptPause) // probably out of descriptors
 			continue
 		}
 		host := conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap() //nolint:errcheck // the peer of a TCP connection

@@ -5,7 +5,7 @@ import (
 	"crypto/x509"
 	"time"
 
-	"srsx/cluster/internal/async"
+	"srsx/lb/jobs"
 )
 
 const renewalShare = 3 // see renewalNotice
@@ -20,7 +20,7 @@ type certMonitor struct {
 
 func (m *certMonitor) run(ctx context.Context) {
 	m.check(ctx, time.Now())
-	for async.Sleep(ctx, certificateCheckInterval) {
+	for jobs.Sleep(ctx, certificateCheckInterval) {
 		m.check(ctx, time.Now())
 	}
 }

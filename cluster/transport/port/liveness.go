@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"srsx/cluster/internal/async"
+	"srsx/lb/jobs"
 )
 
 // ErrProcessDied means that the peer's host is up but refuses connections. A firewall that sends
@@ -29,7 +29,7 @@ func serveLiveness(ctx context.Context, c *Conn) {
 // election timeout. Any other failure, including a refused first dial, is inconclusive and
 // retried. The only other results are the cause of ctx and, after Close, net.ErrClosed.
 func (p *Port) WatchProcess(ctx context.Context, to Target) error {
-	backoff := async.Backoff{Min: minRewatchPause, Max: maxRewatchPause}
+	backoff := jobs.Backoff{Min: minRewatchPause, Max: maxRewatchPause}
 	for {
 		conn, err := p.Dial(ctx, KindLiveness, to)
 		for err == nil {
@@ -82,7 +82,7 @@ func (p *Port) confirm(ctx context.Context, to Target) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.config.ProbeTimeout)
 	defer cancel()
 
-	backoff := async.Backoff{Min: time.Millisecond, Max: confirmTimeout}
+	backoff := jobs.Backoff{Min: time.Millisecond, Max: confirmTimeout}
 	for {
 		conn, err := p.Dial(ctx, KindLiveness, to)
 		switch {
@@ -90,7 +90,7 @@ func (p *Port) confirm(ctx context.Context, to Target) (*Conn, error) {
 			return conn, nil
 		case errors.Is(err, syscall.ECONNREFUSED):
 			return nil, fmt.Errorf("%w: %w", ErrProcessDied, err)
-		case !endedByPeer(err) || !async.Sleep(ctx, backoff.Next()):
+		case !endedByPeer(err) || !jobs.Sleep(ctx, backoff.Next()):
 			return nil, err
 		}
 	}

@@ -16,9 +16,9 @@ import (
 
 	"github.com/google/uuid"
 
-	"srsx/cluster/internal/async"
 	"srsx/cluster/internal/throttle"
 	"srsx/cluster/transport/keyring"
+	"srsx/lb/jobs"
 )
 
 // Kind is the first byte of a connection and selects its service.
@@ -229,7 +229,7 @@ func (p *Port) Serve(ctx context.Context) error {
 		handlers.Go(func() { (&certMonitor{port: p}).run(ctx) })
 	}
 
-	backoff := async.Backoff{Min: 5 * time.Millisecond, Max: maxAcceptPause}
+	backoff := jobs.Backoff{Min: 5 * time.Millisecond, Max: maxAcceptPause}
 	for {
 		conn, err := p.listener.Accept()
 		if errors.Is(err, net.ErrClosed) {
@@ -239,7 +239,7 @@ func (p *Port) Serve(ctx context.Context) error {
 			pause := backoff.Next()
 			p.config.Log.WarnContext(ctx, "accept failed", "listener", "cluster", "err", err, "pause", pause,
 				"next", "raise the limit of open files, and restart the peer")
-			async.Sleep(ctx, pause)
+			jobs.Sleep(ctx, pause)
 			continue
 		}
 
