@@ -118,11 +118,19 @@ func (s Server) client() redis.UniversalClient {
 	o.WriteTimeout = callTimeout
 	o.MaxRetries = -1 // only the caller knows what is safe to retry; for Redis Cluster see append.lua
 	o.ContextTimeoutEnabled = true
+	o.PipelinePoolSize = -1 // no second pool: hosted services limit connections, and pipelines are rare here
 
 	// Some hosted services lack the command CLIENT, which these features would send.
 	o.DisableIdentity = true
 	o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
-	return redis.NewUniversalClient(&o)
+	if !o.IsClusterMode {
+		return redis.NewUniversalClient(&o)
+	}
+
+	cluster := o.Cluster()
+	cluster.ClusterStateReloadInterval = slotsMaxAge
+
+	return redis.NewClusterClient(cluster)
 }
 
 func (l *Log) client() redis.UniversalClient { return *l.redis.Load() }

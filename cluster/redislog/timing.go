@@ -7,6 +7,8 @@ const (
 	dialTimeout = 2 * time.Second
 	// callTimeout allows for a large base: a million placements take 45 MB.
 	callTimeout = 5 * time.Second
+	// slotsMaxAge is how long a peer may keep calling a master of a Redis Cluster that hangs, and so sends no redirect.
+	slotsMaxAge = 10 * time.Second
 
 	// Bounds of the retry backoff.
 	minPause = 50 * time.Millisecond

@@ -94,11 +94,18 @@ func TestAnotherImplementationOnBothSides(t *testing.T) {
 				_ = conn.Close() // a probe
 				continue
 			}
-			if err := server.Accept(); err != nil {
+
+			err = server.AcceptConn()
+			if err == nil {
+				err = server.AcceptAction()
+			}
+
+			switch {
+			case err != nil:
 				t.Errorf("origin: accept: %v", err)
-			} else if server.Publish {
+			case server.Publish:
 				readMedia(t, server.Read, sent)
-			} else {
+			default:
 				writeMedia(t, server.Write, sent)
 			}
 			hangUp(conn)
