@@ -91,6 +91,25 @@ func TestFileFormsMeanTheSame(t *testing.T) {
 	}
 }
 
+// Released peers read these forms, and stricter libraries do not. A peer with such a file must still start after an upgrade.
+func TestLenientFormsStillLoad(t *testing.T) {
+	t.Parallel()
+
+	for form, clean := range map[string]string{
+		"limits: {sessions:1000}":       "limits: {sessions: 1000}",
+		"x-t: &t abc\n---\ntoken: *t":   "token: abc",
+		"token: 'abc'# comment":         "token: abc",
+		"token: abc # one\u2028comment": "token: abc",
+		"token: ,abc":                   "token: ',abc'",
+		"vhosts:\n[a, b]":               "vhosts: [a, b]",
+		`{"data-dir": "\ud83d\ude00"}`:  "data-dir: \U0001F600",
+	} {
+		if meaning(load(t, form, nil)) != meaning(load(t, clean, nil)) {
+			t.Errorf("%q does not mean %q", form, clean)
+		}
+	}
+}
+
 func TestTextThatLooksLikeANumberStays(t *testing.T) {
 	t.Parallel()
 	for text := range strings.FieldsSeq("00712345 2024.10 1e5 0x1F 1_000 +12 True .inf 123456789012345678901234567890 2024-01-02") {

@@ -26,7 +26,8 @@ func tokenize(text string) (token.Tokens, error) {
 }
 
 // repair works around two faults of the library. It ignores the rest of a file after an empty
-// document, and within braces it splits the address in [host:port] at the colon.
+// document, and within braces it splits the address in [host:port] at the colon. go.yaml.in/yaml has
+// neither fault, but refuses files that releases have read; see TestLenientFormsStillLoad.
 func repair(tokens token.Tokens) (repaired token.Tokens) {
 	var open []token.Type // brackets and braces
 	last := new(token.Token)
