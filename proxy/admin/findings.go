@@ -18,7 +18,6 @@ import (
 	"srsx/proxy/origin/discovery"
 	"srsx/proxy/origin/health"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/transport/uplink"
 )
 
 // doctorAPI serves the findings of srsx doctor.
@@ -53,12 +52,13 @@ func (a *doctorAPI) examine(r *http.Request) (object, error) {
 	if err != nil {
 		cause, do := causeOf(err)
 		for i, f := range findings {
-			if f.Check == "quorum" && f.Level == doctor.Bad && do != "" { // that check sees only the symptom
+			if f.Code == doctor.NoQuorum && do != "" { // that check sees only the symptom
 				findings[i].Do = do
 			}
 		}
 		findings = append(findings, doctor.Finding{
-			Check: "new streams", Level: doctor.Bad, What: cause, Do: cmp.Or(do, "srsx members shows missing peers; placed streams continue"),
+			Check: "new streams", Code: doctor.NewStreams, Level: doctor.Bad, What: cause,
+			Do: cmp.Or(do, "srsx members shows missing peers; placed streams continue"),
 		})
 	}
 	origins := a.balancer.Origins()
@@ -90,25 +90,25 @@ func causeOf(err error) (cause, do string) {
 func (a *doctorAPI) originFindings(origins []lb.OriginStatus) (findings []doctor.Finding) {
 	if len(origins) == 0 {
 		oneLine := strings.Join(strings.Fields(a.heartbeatBlock()), " ")
-		return []doctor.Finding{{Check: "origins", Level: doctor.Warn, What: noOrigin, Do: "add to srs.conf: " + oneLine}}
+		return []doctor.Finding{{Check: "origins", Code: doctor.Origins, Level: doctor.Warn, What: noOrigin, Do: "add to srs.conf: " + oneLine}}
 	}
 	ejected := a.router.Ejected()
 	verdicts := a.router.Health().Verdicts(lb.Stream{})
 	for _, o := range origins {
-		f := doctor.Finding{Check: "origin " + string(o.ID), Level: doctor.Warn}
+		f := doctor.Finding{Check: "origin " + string(o.ID), Code: doctor.Origin, Level: doctor.Warn}
 		f.What, f.Do = obstacleOf(o, a.names)
 		if o.WhyDown != "" {
 			f.What += ": " + o.WhyDown
 		}
 
-		_, silent := lb.SilentPort(o.WhyDown)
+		failure := DownCodeOf(o.WhyDown)
 		isEjected := slices.Contains(ejected, o.ID)
 		verdict := verdictOn(o.ID, verdicts)
 		switch {
-		case silent:
+		case failure == DownForSilence:
 			f.Level = doctor.Bad
 			f.Do = restartOrigin
-		case uplink.IsTLSFailure(o.WhyDown):
+		case failure == DownForTLS:
 			f.Level = doctor.Bad
 			f.Do = "compare its certificate and its TLS ports with -upstream, -upstream-ca and the section origins"
 		case o.State == lb.Down && isEjected:
@@ -131,7 +131,7 @@ func (a *doctorAPI) originFindings(origins []lb.OriginStatus) (findings []doctor
 		}
 	}
 	usable := len(origins) - len(findings)
-	all := doctor.Finding{Check: "origins", Level: doctor.OK, What: fmt.Sprintf("%d of %d take new streams", usable, len(origins))}
+	all := doctor.Finding{Check: "origins", Code: doctor.Origins, Level: doctor.OK, What: fmt.Sprintf("%d of %d take new streams", usable, len(origins))}
 	if usable == 0 {
 		all.Level = doctor.Warn
 		all.Do = "srsx origin list"

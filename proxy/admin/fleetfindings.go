@@ -16,7 +16,7 @@ func (s *Server) diagnose(ctx context.Context) []doctor.Finding {
 
 	health := s.Monitor().List(ctx, quality.Filter{Trouble: true})
 	if clients := health.Clients; clients.Reason != "" {
-		findings = append(findings, doctor.Warning("clients", clients.Text, clients.Do))
+		findings = append(findings, doctor.Warning("clients", clients.Text, clients.Do).WithCode(doctor.Clients))
 	}
 
 	var troubled []string
@@ -24,7 +24,7 @@ func (s *Server) diagnose(ctx context.Context) []doctor.Finding {
 		troubled = append(troubled, fmt.Sprintf("%s (%s)", stream.Display, stream.Verdict))
 	}
 	if len(troubled) > 0 {
-		findings = append(findings, doctor.Warning("streams", "in trouble: "+firstFew(troubled), "srsx stream health -trouble"))
+		findings = append(findings, doctor.Warning("streams", "in trouble: "+firstFew(troubled), "srsx stream health -trouble").WithCode(doctor.Streams))
 	}
 
 	for _, pool := range s.config.Balancer.Pools() {

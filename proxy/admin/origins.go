@@ -11,6 +11,7 @@ import (
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/origin/discovery"
 	"srsx/proxy/origin/kind"
+	"srsx/proxy/transport/uplink"
 )
 
 // originsAPI lists and changes origins.
@@ -58,6 +59,7 @@ type originView struct {
 	Version     string       `json:"version"` // empty if the origin does not tell
 	State       string       `json:"state"`
 	WhyDown     string       `json:"why_down,omitempty"`
+	DownCode    string       `json:"down_code,omitempty"`
 	Weight      uint32       `json:"weight"`
 	MaxStreams  uint32       `json:"max_streams,omitempty"`
 	Labels      []string     `json:"labels,omitempty"`
@@ -74,12 +76,31 @@ type originView struct {
 	Freshness   *Freshness   `json:"freshness,omitempty"` // omitted in lists
 }
 
+// The values of an origin's down_code. Other failures have none.
+const (
+	DownForTLS     = "tls"
+	DownForSilence = "silent_port"
+)
+
+// DownCodeOf returns the code for an origin's why_down. It must read the text, because the log, which older peers
+// share, has no other field for a reason.
+func DownCodeOf(whyDown string) string {
+	if _, isSilent := lb.SilentPort(whyDown); isSilent {
+		return DownForSilence
+	}
+	if uplink.IsTLSFailure(whyDown) {
+		return DownForTLS
+	}
+
+	return ""
+}
+
 func (a *originsAPI) view(o lb.OriginStatus) originView {
 	v := originView{
 		Name: o.Name(), ID: o.ID, DeviceID: o.DeviceID, IP: o.IP, Server: o.Incarnation.Server, Service: o.Incarnation.Service,
 		PID: o.Incarnation.PID, State: o.State.String(), Weight: o.Weight, MaxStreams: o.MaxStreams, Labels: o.Labels,
 		Static: o.Static, Streams: o.Streams, Endpoints: o.Endpoints, UpSince: o.UpSince, Load: o.Load, Moving: o.Evacuating,
-		OnlyMovable: movesOnlyMovable(o.Origin), WhyDown: o.WhyDown,
+		OnlyMovable: movesOnlyMovable(o.Origin), WhyDown: o.WhyDown, DownCode: DownCodeOf(o.WhyDown),
 	}
 	if profile := a.profile(o.Origin); profile.Known {
 		v.Kind = profile.Kind.Name()

@@ -34,8 +34,9 @@ func runDoctor(ctx context.Context, c call) error {
 	}
 	err := c.api.Get(ctx, doctorPath, &response)
 	if err == nil {
+		doctor.AddCodes(response.Findings)
 		if command.WantsShort(c.Context) { // the other formats have it in a finding
-			i := slices.IndexFunc(response.Findings, func(f doctor.Finding) bool { return f.Check == "origins" })
+			i := slices.IndexFunc(response.Findings, func(f doctor.Finding) bool { return f.Code == doctor.Origins })
 			if i >= 0 && response.Heartbeat != "" {
 				response.Findings[i].Do = ""
 			}
@@ -115,7 +116,7 @@ func printForPeople(c call, findings []doctor.Finding) {
 }
 
 func describeFinding(f doctor.Finding) string {
-	if strings.HasPrefix(f.Check, "origin ") { // What has its name
+	if f.Code == doctor.Origin { // What has its name
 		return "origin: " + f.What
 	}
 

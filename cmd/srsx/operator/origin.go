@@ -15,7 +15,6 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/lb"
 	"srsx/proxy/admin"
-	"srsx/proxy/transport/uplink"
 )
 
 func (b builder) originCommand() *cli.Command {
@@ -81,7 +80,9 @@ func listOrigins(ctx context.Context, c call) error {
 	wide := []string{"id", "device_id", "ip", "state", "weight", "streams", "drain_until", "last_seen"}
 	err = c.printListing(origins, "origins", layout{wide, originColumns()})
 	for _, o := range origins.rows {
-		if why := o.text("why_down"); uplink.IsTLSFailure(why) {
+		why := o.text("why_down")
+		code := cmp.Or(o.text("down_code"), admin.DownCodeOf(why)) // 0.5.0 sends no code
+		if code == admin.DownForTLS {
 			c.note("%s is down: %s", nameOfOrigin(o), why)
 		}
 	}

@@ -133,6 +133,8 @@ func fetchStatus(ctx context.Context, api *admin.Client) (*statusSources, error)
 		return nil, ctx.Err()
 	}
 
+	doctor.AddCodes(s.doctor.data.Findings)
+
 	return &s, s.members.err
 }
 

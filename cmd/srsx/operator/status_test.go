@@ -173,6 +173,23 @@ func TestStatusFitsOneScreenAndNamesTheNextStep(t *testing.T) {
 			"warn",
 			[]string{"1 problem.", "no answer from b"},
 		},
+		"codes decide, whatever the texts": {
+			answers{
+				"status/leader": `{"undecided":"no majority"}`, "health/streams": `{"silent":["b"]}`,
+				"doctor": `{"findings":[{"check":"votes","code":"no_quorum","level":"bad"},{"check":"swap","code":"setup","level":"warn"},` +
+					`{"check":"way to b","code":"port_closed","peer":"b","level":"bad"},{"check":"peers","level":"warn","what":"another matter"}]}`,
+			},
+			"bad",
+			[]string{"3 problems.", "another matter", "advice on: swap", "!votes", "!way to b"},
+		},
+		"no majority at a release without codes": {
+			answers{
+				"status/leader": `{"undecided":"no majority"}`,
+				"doctor":        `{"findings":[{"check":"quorum","level":"bad"},{"check":"new streams","level":"bad"}]}`,
+			},
+			"bad",
+			[]string{"1 problem."},
+		},
 		"few viewers fail": {
 			answers{"health/streams": `{"clients":{"served":900,"cut":2,"reason":"moved","text":"why","do":"how"}}`},
 			"warn",
@@ -227,4 +244,14 @@ func TestStatusFitsOneScreenAndNamesTheNextStep(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOriginListNamesAFailureOfTLS(t *testing.T) {
+	t.Parallel()
+
+	addr := fleetWith(t, answers{"origins": `{"origins":[{"id":"new","why_down":"any text","down_code":"tls"},` +
+		`{"id":"old","why_down":"dial tls 127.0.0.1:1: expired"},{"id":"off","why_down":"connection refused"}]}`})
+
+	_, _, errs := agenttest.Run("origin", "list", "-addr", addr)
+	requireTexts(t, errs, "new is down: any text", "old is down: dial tls", "!off is down")
 }

@@ -18,7 +18,7 @@ func (src *statusSources) findProblems(s *status) (problems, advice []doctor.Fin
 	advice = []doctor.Finding{}
 
 	for _, f := range src.doctor.data.Findings {
-		if f.Level == doctor.OK || f.Level == doctor.Unknown || src.repeats(f, own, s.Peers.Silent) {
+		if f.Level == doctor.OK || f.Level == doctor.Unknown || repeats(f, own, s.Peers.Silent) {
 			continue
 		}
 
@@ -37,27 +37,21 @@ func (src *statusSources) findProblems(s *status) (problems, advice []doctor.Fin
 }
 
 // repeats reports whether a finding of doctor only says again what status has found itself.
-func (src *statusSources) repeats(f doctor.Finding, own []doctor.Finding, silent []string) bool {
-	if peer, isOfPorts := strings.CutPrefix(f.Check, "ports of "); isOfPorts {
-		// For doctor, a closed port is bad until gossip has noticed that the peer is gone.
-		isAlive := func(m admin.Member) bool { return m.Name == peer && m.State == "alive" }
-		isClosed := f.Level == doctor.Warn || slices.ContainsFunc(src.members.data.Members, isAlive)
-
-		return isClosed && slices.Contains(silent, peer)
+func repeats(f doctor.Finding, own []doctor.Finding, silent []string) bool {
+	if f.Code == doctor.PortClosed {
+		return slices.Contains(silent, f.Peer)
 	}
 
-	if f.Check == "quorum" && f.Level == doctor.Bad {
-		f.Check = "new streams"
+	if f.Code == doctor.NoQuorum {
+		f.Code = doctor.NewStreams
 	}
 
-	return slices.ContainsFunc(own, func(o doctor.Finding) bool { return o.Check == f.Check })
+	return f.Code != "" && slices.ContainsFunc(own, func(o doctor.Finding) bool { return o.Code == f.Code })
 }
 
 // isAdvice reports whether a finding is about the setup of a host. It stays for months, and would hide what is new.
 func isAdvice(f doctor.Finding) bool {
-	isOfSetup := slices.Contains([]string{"descriptors", "clock", "security"}, f.Check) || strings.HasPrefix(f.Check, "net.core.")
-
-	return isOfSetup && f.Level == doctor.Warn
+	return f.Code == doctor.Setup && f.Level == doctor.Warn
 }
 
 // clientProblems judges by what clients get. The other problems explain that, or warn before a client comes.
@@ -66,7 +60,7 @@ func clientProblems(s *status) []doctor.Finding {
 		return nil
 	}
 
-	problem := doctor.Warning("clients", s.Clients.Text, s.Clients.Do)
+	problem := doctor.Warning("clients", s.Clients.Text, s.Clients.Do).WithCode(doctor.Clients)
 	if s.Clients.Bad {
 		problem.Level = doctor.Bad
 	}
@@ -77,7 +71,8 @@ func clientProblems(s *status) []doctor.Finding {
 func (src *statusSources) peerProblems(s *status) (problems []doctor.Finding) {
 	if leader := src.leader.data; leader.Undecided != "" {
 		problems = append(problems, doctor.Finding{
-			Check: "new streams", Level: doctor.Bad, What: "none can start: " + leader.Undecided, Do: cmp.Or(leader.Do, "srsx doctor"),
+			Check: "new streams", Code: doctor.NewStreams, Level: doctor.Bad,
+			What: "none can start: " + leader.Undecided, Do: cmp.Or(leader.Do, "srsx doctor"),
 		})
 	}
 
@@ -90,7 +85,7 @@ func (src *statusSources) peerProblems(s *status) (problems []doctor.Finding) {
 
 	if outdated := src.health.data.Outdated; len(outdated) > 0 {
 		what := "an older release runs at " + nameFew(outdated) + ", whose clients are not counted"
-		problems = append(problems, doctor.Warning("versions", what, "finish the upgrade; srsx members shows the versions"))
+		problems = append(problems, doctor.Warning("versions", what, "finish the upgrade; srsx members shows the versions").WithCode(doctor.Versions))
 	}
 
 	return problems
@@ -102,11 +97,11 @@ func originProblems(s *status) []doctor.Finding {
 	}
 
 	if s.Origins.Total == 0 {
-		return []doctor.Finding{doctor.Warning("origins", "no origin is registered", "srsx origin list prints the lines to add to srs.conf")}
+		return []doctor.Finding{doctor.Warning("origins", "no origin is registered", "srsx origin list prints the lines to add to srs.conf").WithCode(doctor.Origins)}
 	}
 
 	if s.Origins.States["up"] == 0 {
-		return []doctor.Finding{{Check: "origins", Level: doctor.Bad, What: "none is up, so no new stream can start", Do: "srsx origin list"}}
+		return []doctor.Finding{{Check: "origins", Code: doctor.Origins, Level: doctor.Bad, What: "none is up, so no new stream can start", Do: "srsx origin list"}}
 	}
 
 	return nil
@@ -120,11 +115,13 @@ func (src *statusSources) streamProblems(s *status) []doctor.Finding {
 
 	first := src.health.data.Streams[0]
 	what := fmt.Sprintf("%s is in trouble (%s)", first.Display, first.Verdict)
-	if s.Streams.Trouble == 1 {
-		return []doctor.Finding{doctor.Warning("streams", what, "srsx stream inspect "+admin.ShellWord(first.Display))}
+	do := "srsx stream inspect " + admin.ShellWord(first.Display)
+	if s.Streams.Trouble > 1 {
+		what += fmt.Sprintf(", and %d more", s.Streams.Trouble-1)
+		do = "srsx stream health -trouble"
 	}
 
-	return []doctor.Finding{doctor.Warning("streams", fmt.Sprintf("%s, and %d more", what, s.Streams.Trouble-1), "srsx stream health -trouble")}
+	return []doctor.Finding{doctor.Warning("streams", what, do).WithCode(doctor.Streams)}
 }
 
 // channelProblems makes one problem of all channels that have lost their first input. Doctor reports those off air.

@@ -19,6 +19,9 @@ type Finding struct {
 	What  string `json:"what"`
 	Do    string `json:"do,omitempty"` // the suggested fix
 
+	Code Code   `json:"code,omitempty"`
+	Peer string `json:"peer,omitempty"` // with the code PortClosed
+
 	// Past marks an event that has not recurred for a minute. For srsx status, it is no problem any more.
 	Past bool `json:"past,omitempty"`
 }

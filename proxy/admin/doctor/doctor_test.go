@@ -52,6 +52,9 @@ func TestQuorumCheck(t *testing.T) {
 		if f.Level != c.level || !strings.Contains(f.Do, c.do) || (c.do == "" && f.Do != "") {
 			t.Errorf("%s: %+v; want %s and %q", name, f, c.level, c.do)
 		}
+		if (f.Code == doctor.NoQuorum) != (c.level == doctor.Bad) {
+			t.Errorf("%s: has the code %q", name, f.Code)
+		}
 	}
 }
 

@@ -17,6 +17,11 @@ func Host(needs Needs) []Finding {
 			findings = append(findings, checkBuffer(name, needs.Buffer))
 		}
 	}
+
+	for i := range findings {
+		findings[i].Code = Setup
+	}
+
 	return findings
 }
 

@@ -37,7 +37,7 @@ func Peers(ctx context.Context, peers []Peer) []Finding {
 	}
 	for _, p := range peers {
 		if p.Unexplained {
-			findings = append(findings, Warning("security", p.Name+" lacks -register-token or -encrypt", "look for INSECURE in its log"))
+			findings = append(findings, Warning("security", p.Name+" lacks -register-token or -encrypt", "look for INSECURE in its log").WithCode(Setup))
 		}
 	}
 
@@ -78,7 +78,7 @@ func checkVersions(peers []Peer) Finding {
 		all = append(all, version+" at "+strings.Join(names, ", "))
 	}
 	slices.Sort(all)
-	f := Finding{Check: "versions", Level: OK, What: strings.Join(all, "; ")}
+	f := Finding{Check: "versions", Code: Versions, Level: OK, What: strings.Join(all, "; ")}
 	if len(by) > 1 {
 		f.Level = Warn
 		f.Do = "finish the upgrade: until then the cluster uses the format of its oldest peer"
@@ -110,10 +110,12 @@ func checkQuorum(peers []Peer) Finding {
 	f := Finding{Check: "quorum", Level: OK, What: fmt.Sprintf("%d of %d voters are alive, %d are needed; %s leads", alive, voters, needed, leader)}
 	switch {
 	case alive < needed:
+		f.Code = NoQuorum
 		f.Level = Bad
 		f.What = fmt.Sprintf("%d of %d voters are alive, %d are needed: new streams cannot be placed", alive, voters, needed)
 		f.Do = "start " + strings.Join(missing, ", ") + "; if they are lost for good, see docs/reference/cluster.md, \"A majority is lost for good\""
 	case leader == "":
+		f.Code = NoQuorum
 		f.Level = Bad
 		f.What = "there is no leader"
 		f.Do = "look for \"leadership changed\" in the logs; the cluster port has to be open between all peers"
@@ -137,7 +139,7 @@ func checkPorts(ctx context.Context, p Peer) Finding {
 			level = Warn
 		}
 		return Finding{
-			Check: check, Level: level, What: "-cluster is not reached from here: " + err.Error(),
+			Check: check, Code: PortClosed, Peer: p.Name, Level: level, What: "-cluster is not reached from here: " + err.Error(),
 			Do: fmt.Sprintf("start %s, or open %s (TCP) between all peers", p.Name, p.Cluster),
 		}
 	}

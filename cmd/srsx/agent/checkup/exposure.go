@@ -23,7 +23,7 @@ type Exposure struct {
 func (e Exposure) Warnings() (warnings []doctor.Finding) {
 	anyHostRegisters := e.OpenRegistration && !e.Settings.Access().LocalRegistration
 	if ln := e.SystemAPI; ln != nil && anyHostRegisters && !inet.AddrPortOf(ln.Addr()).Addr().IsLoopback() {
-		warnings = append(warnings, doctor.Warning("security",
+		warnings = append(warnings, securityWarning(
 			"the system API listens beyond this host and -register-token is not set: "+
 				"any host that reaches it may register an origin in -origin-allow and get streams",
 			"set -register-token, and append /TOKEN to heartbeat.url in each srs.conf"))
@@ -31,7 +31,7 @@ func (e Exposure) Warnings() (warnings []doctor.Finding) {
 
 	isPlain := func(r lb.Registration) bool { return !lb.IsEncrypted(r.Origin) }
 	if e.Settings.IsEdgeWithToken() && slices.ContainsFunc(e.Settings.StaticOrigins, isPlain) {
-		warnings = append(warnings, doctor.Warning("security",
+		warnings = append(warnings, securityWarning(
 			"an upstream has no TLS: -upstream-token and the clients' keys travel in clear",
 			"write -upstream tls://HOST, or tls: true in its entry of origins"))
 	}
@@ -45,11 +45,15 @@ func (e Exposure) Warnings() (warnings []doctor.Finding) {
 		risk = "certificates do not protect -gossip, and any host that reaches it may list and remove peers"
 	}
 
-	return append(warnings, doctor.Warning("security", "-encrypt is not set: "+risk, "make a key with srsx keygen, and restart all peers with it in -encrypt"))
+	return append(warnings, securityWarning("-encrypt is not set: "+risk, "make a key with srsx keygen, and restart all peers with it in -encrypt"))
 }
 
 // lacksClusterKey reports whether other hosts can use the cluster ports without a key.
 func (e Exposure) lacksClusterKey() bool {
 	isReachable := !listeners.IsLoopback(e.Settings.Gossip) || !listeners.IsLoopback(e.Settings.Cluster)
 	return e.PlainCluster && isReachable
+}
+
+func securityWarning(what, do string) doctor.Finding {
+	return doctor.Warning("security", what, do).WithCode(doctor.Setup)
 }
