@@ -3,9 +3,11 @@ package webrtc
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -13,7 +15,8 @@ import (
 )
 
 // advise notes how an origin has answered a player's offer. If a setting is the likely cause of a
-// refusal without a reason, it returns an error that names the setting. Otherwise it returns err.
+// refusal without a reason, it returns an error that names the setting. Otherwise it returns err,
+// and may add a cause to resp.
 func (s *Server) advise(ctx context.Context, o lb.Origin, stream lb.Stream, resp *response, err error) error {
 	adviser := s.config.Adviser
 	refusal := proxy.RefusalOf(err)
@@ -30,6 +33,7 @@ func (s *Server) advise(ctx context.Context, o lb.Origin, stream lb.Stream, resp
 	case resp.status == http.StatusInternalServerError:
 		refusal = resp.refusal()
 	default:
+		resp.addCause()
 		return nil
 	}
 	reason := adviser.Refused(ctx, o, stream, kind.WebRTC)
@@ -38,4 +42,18 @@ func (s *Server) advise(ctx context.Context, o lb.Origin, stream lb.Stream, resp
 	}
 	refusal.Reason += "; " + reason
 	return fmt.Errorf("%w: %w", refusal, proxy.ErrRefused)
+}
+
+var codecRefusal = regexp.MustCompile(`codecs not supported|any supported codec`)
+
+// addCause adds "cause": "codec" to MediaMTX's refusal of an offer's codecs, for the player page. MediaMTX tells
+// that only in words, and has status 400 for other faults too.
+func (resp *response) addCause() {
+	refusal, err := parseEnvelope(resp.body)
+	if err != nil || resp.status != http.StatusBadRequest || !codecRefusal.MatchString(refusal.text("error")) {
+		return
+	}
+
+	refusal.set("cause", "codec")
+	resp.body, _ = json.Marshal(refusal) // every value is valid JSON
 }

@@ -130,6 +130,23 @@ func TestBadOriginsGetOneClearError(t *testing.T) {
 	}
 }
 
+func TestOnlyARefusalOfCodecsGetsThatCause(t *testing.T) {
+	t.Parallel()
+
+	for text, isOfCodec := range map[string]bool{"codecs not supported by client": true, "path 'live/codec' is not configured": false} {
+		o := startOrigin(t, "o")
+		o.setScript(func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, `{"error":"`+text+`"}`, http.StatusBadRequest)
+		})
+
+		got := serve(t, nil, o).call(t, http.MethodPost, whep, offer)
+		hasCause := strings.Contains(got.body, `"cause":"codec"`)
+		if got.status != http.StatusBadRequest || !strings.Contains(got.body, text) || hasCause != isOfCodec {
+			t.Errorf("%q becomes %d %s", text, got.status, got.body)
+		}
+	}
+}
+
 func TestRelayLoopIsRefused(t *testing.T) {
 	o := startOrigin(t, "o")
 	s := serve(t, nil, o)

@@ -61,6 +61,32 @@ func TestPlayerListsStreamsAndPlaysOnRequest(t *testing.T) {
 	b.look("player-visitor")
 }
 
+func TestPlayerBlamesTheBrowserOnlyForACodec(t *testing.T) {
+	t.Parallel()
+	heavy(t)
+
+	peer := peertest.Start(t, peertest.Options{})
+	rtctest.Start(t, rtctest.Config{Register: peer.Register()})
+	peer.AwaitOrigins(t, 1)
+	b := newTab(t)
+
+	for response, want := range map[string]string{
+		`{error: "a setting or the offer's codecs are the cause"}, {status: 502}`: "The origin refused WHEP",
+		`{error: "any text", cause: "codec"}, {status: 400}`:                      "This browser cannot decode",
+	} {
+		b.open("http://" + peer.HTTP)
+		b.sees("#live", "No stream is live")
+		read(t, b.ctx, `window.fetch = new Proxy(fetch, {
+			apply: async (send, _, [url, init]) => init?.method === 'POST' ? Response.json(`+response+`) : send(url, init),
+		})`)
+
+		b.fill("[name=stream]", "live/cam")
+		b.fill("[name=via]", "whep")
+		b.click("#play")
+		b.sees("#status", want)
+	}
+}
+
 func TestPlayerPublishesTheCamera(t *testing.T) {
 	t.Parallel()
 	heavy(t)

@@ -69,8 +69,8 @@ function playHLS(video, url, report, memory) {
 function playWHEP(video, url, { failed, undecodable }) {
   const connection = new RTCPeerConnection();
   video.srcObject = new MediaStream(['video', 'audio'].map((kind) => connection.addTransceiver(kind, { direction: 'recvonly' }).receiver.track));
-  const { end } = connect(connection, url, (text, status) => {
-    if (status === 406 || /\bcodecs?\b/.test(text)) undecodable(cannotDecode()); // as an edge and MediaMTX refuse the offer
+  const { end } = connect(connection, url, (text, status, cause) => {
+    if (status === 406 || cause === 'codec') undecodable(cannotDecode()); // as an edge and MediaMTX refuse the offer
     failed(text, status);
   });
   let received = 0; // bytes

@@ -2,7 +2,7 @@
 
 export const lost = 'The connection was lost.';
 
-// connect negotiates a connection at a URL. It calls failed with a sentence, and with the HTTP status if the peer refused.
+// connect negotiates a connection at a URL. It calls failed with a sentence, and with the HTTP status and any cause if the peer refused.
 /** @type {(connection: RTCPeerConnection, url: string, failed: Failed) => Resource} */
 export function connect(connection, url, failed) {
   /** @type {URL | undefined} */
@@ -22,7 +22,7 @@ export function connect(connection, url, failed) {
     if (connection.connectionState === 'connected') failure = lost;
     if (connection.connectionState === 'failed') failed(failure);
   });
-  negotiate().catch((/** @type {Error & {status?: number}} */ error) => { if (!closed()) failed(error.message, error.status); });
+  negotiate().catch((/** @type {Error & {status?: number, cause?: string}} */ error) => { if (!closed()) failed(error.message, error.status, error.cause); });
   return {
     end() {
       connection.close();
@@ -41,9 +41,9 @@ async function post(url, sdp) {
     throw new Error(`${new URL(url).origin} does not answer. Open the port of -api, or let your reverse proxy forward /rtc/ to it.`);
   });
   if (response.ok) return response;
-  /** @type {{error?: string}} */
-  const { error = response.statusText } = await response.json().catch(() => ({}));
-  throw Object.assign(new Error(`The peer answered ${response.status}: ${error}.`), { status: response.status });
+  /** @type {{error?: string, cause?: string}} */
+  const { error = response.statusText, cause } = await response.json().catch(() => ({}));
+  throw Object.assign(new Error(`The peer answered ${response.status}: ${error}.`), { status: response.status, cause });
 }
 
 // watchPath returns a function that takes each new report of a connection, and says whether its path is lost: nothing has

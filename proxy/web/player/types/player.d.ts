@@ -85,7 +85,7 @@ interface Bases {
 type Addresses = Record<string, string>;
 
 /** Reports a fatal error with a sentence and, if known, the HTTP status. */
-type Failed = (text: string, status?: number) => void;
+type Failed = (text: string, status?: number, cause?: string) => void;
 
 /** A session of WHIP or WHEP. end may be repeated. wasKicked asks the peer whether an operator has ended it. */
 interface Resource {
