@@ -36,13 +36,7 @@ type AccessDecision struct {
 	Hook     bool        `json:"hook"` // a hook must still consent; it has not been called
 }
 
-func (a *keysAPI) explain(r *http.Request) (object, error) {
-	var question AccessQuestion
-	err := jsonapi.Decode(r, &question)
-	if err != nil {
-		return nil, err
-	}
-
+func (a *keysAPI) explain(_ *http.Request, question AccessQuestion) (object, error) {
 	if strings.TrimSpace(question.URL) == "" {
 		return nil, jsonapi.BadField("url", "is missing; it is the address that the client uses, or app/name")
 	}

@@ -6,7 +6,7 @@ import (
 	"srsx/proxy/session/sessions"
 )
 
-// Types for the bodies that handlers build as maps. TestResponsesMatchTheOpenAPIFile holds them against real ones.
+// Small requests, and the responses that handlers build as maps. TestResponsesMatchTheOpenAPIFile holds them against real ones.
 type (
 	none      struct{}
 	freshness struct {

@@ -23,7 +23,7 @@ func (a *capacityAPI) operations() []operation {
 	return []operation{
 		{route: "GET /api/v1/capacity", do: a.get, id: "getCapacity", data: lb.Capacity{}},
 		{route: "GET /api/v1/rebalance/plan", do: a.planRebalance, id: "planRebalance", query: "max_moves:integer", data: lb.RebalancePlan{}},
-		{route: "POST /api/v1/rebalance", do: a.startRebalance, id: "startRebalance", body: rebalanceRequest{}, data: lb.RebalancePlan{}},
+		{route: "POST /api/v1/rebalance", do: withBody(a.startRebalance), id: "startRebalance", body: rebalanceRequest{}, data: lb.RebalancePlan{}},
 		{route: "GET /api/v1/rebalance", do: a.getRebalance, id: "getRebalance", data: lb.Rebalance{}},
 		{route: "DELETE /api/v1/rebalance", do: a.cancelRebalance, id: "cancelRebalance", data: lb.Rebalance{}},
 	}
@@ -47,13 +47,7 @@ func (a *capacityAPI) planRebalance(r *http.Request) (object, error) {
 	return a.answerPlan(r, a.loads.PlanRebalance, maxMoves)
 }
 
-func (a *capacityAPI) startRebalance(r *http.Request) (object, error) {
-	var body struct {
-		MaxMoves int `json:"max_moves"`
-	}
-	if err := jsonapi.Decode(r, &body); err != nil {
-		return nil, err
-	}
+func (a *capacityAPI) startRebalance(r *http.Request, body rebalanceRequest) (object, error) {
 	return a.answerPlan(r, a.loads.StartRebalance, body.MaxMoves)
 }
 

@@ -60,10 +60,10 @@ func (a channelsAPI) operations() []operation {
 	return []operation{
 		{route: "GET /api/v1/channels", do: a.list, id: "listChannels", query: "start:integer count:integer", data: channelList{}},
 		{route: "GET /api/v1/channels/{vhost}/{app}/{name}", do: a.get, id: "getChannel", data: Channel{}},
-		{route: "PUT /api/v1/channels/{vhost}/{app}/{name}", do: a.add, id: "addChannel", body: ChannelRequest{}, data: AddedChannel{}},
+		{route: "PUT /api/v1/channels/{vhost}/{app}/{name}", do: withBody(a.add), id: "addChannel", body: ChannelRequest{}, data: AddedChannel{}},
 		{route: "DELETE /api/v1/channels/{vhost}/{app}/{name}", do: a.remove, id: "removeChannel"},
 		{
-			route: "PUT /api/v1/channels/{vhost}/{app}/{name}/input", do: a.switchInput,
+			route: "PUT /api/v1/channels/{vhost}/{app}/{name}/input", do: withBody(a.switchInput),
 			id: "switchChannel", body: SwitchRequest{}, data: Channel{},
 		},
 	}
@@ -92,13 +92,7 @@ func (a channelsAPI) get(r *http.Request) (object, error) {
 	return jsonapi.WithData(channels[0]), nil
 }
 
-func (a channelsAPI) add(r *http.Request) (object, error) {
-	var request ChannelRequest
-	err := jsonapi.Decode(r, &request)
-	if err != nil {
-		return nil, err
-	}
-
+func (a channelsAPI) add(r *http.Request, request ChannelRequest) (object, error) {
 	name, err := lb.ParseStream(streamOf(r).String())
 	if err != nil {
 		return nil, err
@@ -128,12 +122,7 @@ func (a channelsAPI) remove(r *http.Request) (object, error) {
 	return nil, a.config.RemoveChannel(r.Context(), streamOf(r))
 }
 
-func (a channelsAPI) switchInput(r *http.Request) (object, error) {
-	var request SwitchRequest
-	err := jsonapi.Decode(r, &request)
-	if err != nil {
-		return nil, err
-	}
+func (a channelsAPI) switchInput(r *http.Request, request SwitchRequest) (object, error) {
 	if strings.TrimSpace(request.Input) == "" {
 		return nil, jsonapi.BadField("input", "is missing; it is the name or the number of an input, or "+AutoInput)
 	}

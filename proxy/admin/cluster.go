@@ -40,14 +40,14 @@ func (a *clusterAPI) operations() []operation {
 	return []operation{
 		{route: "GET /api/v1/members", do: a.listMembers, id: "listMembers", data: memberList{}},
 		{route: "GET /api/v1/status/leader", do: a.getLeader, id: "getLeader", data: leaderStatus{}},
-		{route: "POST /api/v1/cluster/join", do: a.needsRaft(a.join), id: "joinCluster", body: joinRequest{}},
+		{route: "POST /api/v1/cluster/join", do: a.needsRaft(withBody(a.join)), id: "joinCluster", body: joinRequest{}},
 		{route: "POST /api/v1/cluster/leave", do: a.needsRaft(a.leave), id: "leaveCluster", body: none{}},
 		{route: "POST /api/v1/cluster/force-leave", do: a.forceLeave, id: "forceLeave", body: nodeRequest{}},
 		{route: "GET /api/v1/raft/peers", do: a.needsRaft(a.raftPeers), id: "listRaftPeers", data: raftPeerList{}},
 		{route: "DELETE /api/v1/raft/peers/{name}", do: a.needsRaft(a.removePeer), id: "removeRaftPeer"},
 		{route: "POST /api/v1/raft/transfer-leader", do: a.needsRaft(a.transferLeader), id: "transferLeader", body: nodeRequest{}},
 		{route: "GET /api/v1/keyring", do: a.needsRaft(a.keys), id: "listClusterKeys", data: clusterKeyList{}},
-		{route: "POST /api/v1/keyring", do: a.needsRaft(a.installKey), id: "installClusterKey", body: clusterKeyRequest{}},
+		{route: "POST /api/v1/keyring", do: a.needsRaft(withBody(a.installKey)), id: "installClusterKey", body: clusterKeyRequest{}},
 		{route: "PUT /api/v1/keyring/{fingerprint}", do: a.needsRaft(a.useKey), id: "useClusterKey", body: none{}},
 		{route: "DELETE /api/v1/keyring/{fingerprint}", do: a.needsRaft(a.removeKey), id: "removeClusterKey"},
 	}
@@ -66,13 +66,7 @@ func (a *clusterAPI) needsRaft(do jsonapi.Action) jsonapi.Action {
 	}
 }
 
-func (a *clusterAPI) join(r *http.Request) (object, error) {
-	var body struct {
-		Addrs []string `json:"addrs"`
-	}
-	if err := jsonapi.Decode(r, &body); err != nil {
-		return nil, err
-	}
+func (a *clusterAPI) join(r *http.Request, body joinRequest) (object, error) {
 	if len(body.Addrs) == 0 {
 		return nil, jsonapi.BadField("addrs", "is missing")
 	}
@@ -100,9 +94,7 @@ func (a *clusterAPI) forceLeave(r *http.Request) (object, error) {
 }
 
 func nodeField(r *http.Request) (string, error) {
-	var body struct {
-		Node string `json:"node"`
-	}
+	var body nodeRequest
 	err := jsonapi.Decode(r, &body)
 	jsonapi.AuditDetail(r, "node", body.Node)
 	return body.Node, err
@@ -129,13 +121,7 @@ func (a *clusterAPI) keys(r *http.Request) (object, error) {
 	return jsonapi.WithData(object{"keys": keys}), err
 }
 
-func (a *clusterAPI) installKey(r *http.Request) (object, error) {
-	var body struct {
-		Key string `json:"key"`
-	}
-	if err := jsonapi.Decode(r, &body); err != nil {
-		return nil, err
-	}
+func (a *clusterAPI) installKey(r *http.Request, body clusterKeyRequest) (object, error) {
 	return nil, a.cluster.InstallKey(r.Context(), body.Key)
 }
 

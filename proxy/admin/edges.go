@@ -76,9 +76,9 @@ func OfferUpstream(peers *group.Group, own func() Upstream) {
 func (a edgesAPI) operations() []operation {
 	return []operation{
 		{route: "GET /api/v1/capacity/edges", do: a.list, id: "getEdgeCapacity", data: edgeLoads{}},
-		{route: "POST /api/v1/edges", do: a.upToDate(a.add), id: "addEdge", body: EdgeRequest{}, data: AddedEdge{}},
+		{route: "POST /api/v1/edges", do: a.upToDate(withBody(a.add)), id: "addEdge", body: EdgeRequest{}, data: AddedEdge{}},
 		{route: "DELETE /api/v1/edges/{name}", do: a.upToDate(a.remove), id: "removeEdge"},
-		{route: "PUT /api/v1/edges/{name}/drain", do: a.upToDate(a.drain), id: "drainEdge", body: edgeDrainRequest{}},
+		{route: "PUT /api/v1/edges/{name}/drain", do: a.upToDate(withBody(a.drain)), id: "drainEdge", body: edgeDrainRequest{}},
 		{route: "DELETE /api/v1/edges/{name}/drain", do: a.upToDate(a.ready), id: "readyEdge"},
 	}
 }
@@ -127,13 +127,7 @@ func (a edgesAPI) isInFile(name string) bool {
 	return slices.ContainsFunc(a.guard.rules.Load().EdgeTokens(), func(t access.EdgeToken) bool { return t.Name == name })
 }
 
-func (a edgesAPI) add(r *http.Request) (object, error) {
-	var request EdgeRequest
-	err := jsonapi.Decode(r, &request)
-	if err != nil {
-		return nil, err
-	}
-
+func (a edgesAPI) add(r *http.Request, request EdgeRequest) (object, error) {
 	name := request.Name
 	if !edgeName.MatchString(name) {
 		return nil, jsonapi.BadField("name", "is not a word of up to 63 letters, digits, dots, - and _")
@@ -214,13 +208,7 @@ func (a edgesAPI) find(r *http.Request) (string, error) {
 	return name, nil
 }
 
-func (a edgesAPI) drain(r *http.Request) (object, error) {
-	var request edgeDrainRequest
-	err := jsonapi.Decode(r, &request)
-	if err != nil {
-		return nil, err
-	}
-
+func (a edgesAPI) drain(r *http.Request, request edgeDrainRequest) (object, error) {
 	deadline, err := drainRequest{Deadline: request.Deadline}.until()
 	if err != nil {
 		return nil, err

@@ -62,17 +62,17 @@ type keysAPI struct {
 
 func (a *keysAPI) operations() []operation {
 	return []operation{
-		{route: "POST /api/v1/keys", do: a.create, id: "createKey", body: KeyRequest{}, data: CreatedKey{}},
+		{route: "POST /api/v1/keys", do: withBody(a.create), id: "createKey", body: KeyRequest{}, data: CreatedKey{}},
 		{
 			route: "GET /api/v1/keys", do: a.state.orConsistent(a.list),
 			id: "listKeys", query: "stream prefix note start:integer count:integer consistent:boolean", data: streamKeyList{},
 		},
 		{route: "GET /api/v1/keys/{id}", do: a.get, id: "getKey", data: StreamKey{}},
 		{route: "DELETE /api/v1/keys/{id}", do: a.revoke, id: "revokeKey"},
-		{route: "POST /api/v1/locks/open", do: a.open, id: "openStream", body: OpenRequest{}},
-		{route: "POST /api/v1/locks/open-unused", do: a.openUnused, id: "openUnusedLocks", body: UnusedLocksRequest{}, data: UnusedLocks{}},
-		{route: "POST /api/v1/preview", do: a.preview, id: "previewStream", body: PreviewRequest{}, data: Preview{}},
-		{route: "POST /api/v1/access/explain", do: a.explain, id: "explainAccess", body: AccessQuestion{}, data: AccessDecision{}},
+		{route: "POST /api/v1/locks/open", do: withBody(a.open), id: "openStream", body: OpenRequest{}},
+		{route: "POST /api/v1/locks/open-unused", do: withBody(a.openUnused), id: "openUnusedLocks", body: UnusedLocksRequest{}, data: UnusedLocks{}},
+		{route: "POST /api/v1/preview", do: withBody(a.preview), id: "previewStream", body: PreviewRequest{}, data: Preview{}},
+		{route: "POST /api/v1/access/explain", do: withBody(a.explain), id: "explainAccess", body: AccessQuestion{}, data: AccessDecision{}},
 	}
 }
 
@@ -83,16 +83,11 @@ func viewKey(k streamkey.Key) StreamKey {
 	}
 }
 
-func (a *keysAPI) create(r *http.Request) (object, error) {
-	var request KeyRequest
-	err := jsonapi.Decode(r, &request)
-	if err != nil {
-		return nil, err
-	}
+func (a *keysAPI) create(r *http.Request, request KeyRequest) (object, error) {
 	if len(jsonapi.Warnings(r)) > 0 { // a mistyped "play" or "for" would give more than was meant
 		return nil, jsonapi.Refuse(http.StatusBadRequest, "no key was created, because the request has a field that would be ignored")
 	}
-	err = checkHostField(request.Host)
+	err := checkHostField(request.Host)
 	if err != nil {
 		return nil, err
 	}
@@ -305,12 +300,7 @@ type Preview struct {
 	Expires time.Time `json:"expires"`
 }
 
-func (a *keysAPI) preview(r *http.Request) (object, error) {
-	var request PreviewRequest
-	err := jsonapi.Decode(r, &request)
-	if err != nil {
-		return nil, err
-	}
+func (a *keysAPI) preview(r *http.Request, request PreviewRequest) (object, error) {
 	stream, err := lb.ParseStream(request.Stream)
 	if err != nil {
 		return nil, jsonapi.BadField("stream", "is not app/name or vhost/app/name")

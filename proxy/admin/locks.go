@@ -30,12 +30,7 @@ type UnusedLocks struct {
 }
 
 // open lets the rules alone decide again on a stream whose keys are all revoked.
-func (a *keysAPI) open(r *http.Request) (object, error) {
-	var request OpenRequest
-	err := jsonapi.Decode(r, &request)
-	if err != nil {
-		return nil, err
-	}
+func (a *keysAPI) open(r *http.Request, request OpenRequest) (object, error) {
 	if len(jsonapi.Warnings(r)) > 0 { // a mistyped "play" would open the stream to publishers
 		return nil, jsonapi.Refuse(http.StatusBadRequest, "nothing was opened, because the request has a field that would be ignored")
 	}
@@ -62,12 +57,7 @@ func (a *keysAPI) open(r *http.Request) (object, error) {
 }
 
 // openUnused ends the locks without keys, but only where this peer's rules refuse the same clients.
-func (a *keysAPI) openUnused(r *http.Request) (object, error) {
-	var request UnusedLocksRequest
-	err := jsonapi.Decode(r, &request)
-	if err != nil {
-		return nil, err
-	}
+func (a *keysAPI) openUnused(r *http.Request, request UnusedLocksRequest) (object, error) {
 	if len(jsonapi.Warnings(r)) > 0 {
 		return nil, jsonapi.Refuse(http.StatusBadRequest, "no lock was ended, because the request has a field that would be ignored")
 	}
@@ -76,7 +66,7 @@ func (a *keysAPI) openUnused(r *http.Request) (object, error) {
 	publish := !request.Play
 	jsonapi.AuditDetail(r, "prefix", streamkey.Hide(prefix))
 	jsonapi.AuditDetail(r, "publish", publish)
-	err = checkScope(r, prefix)
+	err := checkScope(r, prefix)
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"fmt"
-	"math"
 	"net/http"
 	"time"
 
@@ -28,7 +27,7 @@ type originsAPI struct {
 func (a *originsAPI) operations() []operation {
 	return []operation{
 		{
-			route: "GET /api/v1/origins", do: a.state.orConsistent(a.list),
+			route: "GET /api/v1/origins", do: a.state.orConsistent(withPage(a.list)),
 			id: "listOrigins", query: "start:integer count:integer consistent:boolean", data: originList{},
 		},
 		{
@@ -122,11 +121,7 @@ func (a *originsAPI) syncHeartbeats(ctx context.Context) {
 	_ = a.balancer.SyncHeartbeats(ctx) // a read needs no leader
 }
 
-func (a *originsAPI) list(r *http.Request) (object, error) {
-	part, err := jsonapi.PageOf(r, math.MaxInt32)
-	if err != nil {
-		return nil, err
-	}
+func (a *originsAPI) list(r *http.Request, part jsonapi.Page) (object, error) {
 	a.syncHeartbeats(r.Context())
 	all := a.balancer.Origins()
 	views := make([]originView, 0, len(all))

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"math"
 	"net/http"
 
 	"srsx/lb"
@@ -24,7 +23,7 @@ const placementRoute = "/api/v1/placements/{vhost}/{app}/{name}"
 func (a *placementsAPI) operations() []operation {
 	return []operation{
 		{
-			route: "GET /api/v1/placements", do: a.state.orConsistent(a.list),
+			route: "GET /api/v1/placements", do: a.state.orConsistent(withPage(a.list)),
 			id: "listPlacements", query: "prefix origin start:integer count:integer consistent:boolean", data: placementList{},
 		},
 		{
@@ -32,16 +31,12 @@ func (a *placementsAPI) operations() []operation {
 			id: "getPlacement", query: "consistent:boolean", data: placementView{},
 		},
 		{route: "GET " + placementRoute + "/history", do: a.history, id: "getPlacementHistory", data: streamHistory{}},
-		{route: "PUT " + placementRoute, do: a.move, id: "movePlacement", body: moveRequest{}},
+		{route: "PUT " + placementRoute, do: withBody(a.move), id: "movePlacement", body: moveRequest{}},
 		{route: "DELETE " + placementRoute, do: a.forget, id: "forgetPlacement"},
 	}
 }
 
-func (a *placementsAPI) list(r *http.Request) (object, error) {
-	part, err := jsonapi.PageOf(r, math.MaxInt32)
-	if err != nil {
-		return nil, err
-	}
+func (a *placementsAPI) list(r *http.Request, part jsonapi.Page) (object, error) {
 	origin, err := a.names.resolve(r.URL.Query().Get("origin"))
 	if err != nil {
 		return nil, err
@@ -99,13 +94,7 @@ func (a *placementsAPI) forget(r *http.Request) (object, error) {
 	return nil, jsonapi.Wrap(err, "placement of %s", streamOf(r).Short())
 }
 
-func (a *placementsAPI) move(r *http.Request) (object, error) {
-	var body struct {
-		Origin string `json:"origin"`
-	}
-	if err := jsonapi.Decode(r, &body); err != nil {
-		return nil, err
-	}
+func (a *placementsAPI) move(r *http.Request, body moveRequest) (object, error) {
 	if body.Origin == "" {
 		return nil, jsonapi.BadField("origin", "is missing")
 	}

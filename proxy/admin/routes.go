@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"math"
 	"net/http"
 	"slices"
 
@@ -29,6 +30,31 @@ type operation struct {
 
 // media is the type of a body that is not described by a Go type.
 type media string
+
+// withBody calls do with the JSON body of a request, or refuses one that [jsonapi.Decode] cannot read.
+func withBody[T any](do func(*http.Request, T) (object, error)) jsonapi.Action {
+	return func(r *http.Request) (object, error) {
+		var body T
+		err := jsonapi.Decode(r, &body)
+		if err != nil {
+			return nil, err
+		}
+
+		return do(r, body)
+	}
+}
+
+// withPage calls do with the part of a list that a request selects. The default is the whole list.
+func withPage(do func(*http.Request, jsonapi.Page) (object, error)) jsonapi.Action {
+	return func(r *http.Request) (object, error) {
+		part, err := jsonapi.PageOf(r, math.MaxInt32)
+		if err != nil {
+			return nil, err
+		}
+
+		return do(r, part)
+	}
+}
 
 // mount gives each route to its handler. It panics if a route is declared twice.
 func (s *Server) mount(operations []operation) {
@@ -77,7 +103,7 @@ func (s *Server) operations() []operation {
 	edges := newEdgesAPI(c, keys, s.guard)
 	cluster := newClusterAPI(c, state, s.peers)
 	doctor := &doctorAPI{s.diagnose, c.Balancer, c.Sessions, s.peers, s.names, s.register.heartbeatBlock, c.Channels}
-	debugCalls := map[string]jsonapi.Action{"members.json": cluster.listMembers, "origins.json": origins.list, "doctor.json": doctor.examine}
+	debugCalls := map[string]jsonapi.Action{"members.json": cluster.listMembers, "origins.json": withPage(origins.list), "doctor.json": doctor.examine}
 	debug := &debugAPI{c.Balancer, state, c.Gatherer, debugCalls, c.DebugFiles}
 
 	return slices.Concat(

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"math"
 	"net/http"
 	"slices"
 	"strconv"
@@ -25,11 +24,11 @@ type sessionsAPI struct {
 
 func (a *sessionsAPI) operations() []operation {
 	return []operation{
-		{route: "GET /api/v1/sessions", do: a.list, id: "listSessions", query: "stream start:integer count:integer", data: sessionList{}},
+		{route: "GET /api/v1/sessions", do: withPage(a.list), id: "listSessions", query: "stream start:integer count:integer", data: sessionList{}},
 		{route: "DELETE /api/v1/sessions/{id}", do: a.kick, id: "kickSession", query: "peer"},
-		{route: "GET /api/v1/traffic", do: a.traffic, id: "getTraffic", query: "start:integer count:integer", data: trafficList{}},
+		{route: "GET /api/v1/traffic", do: withPage(a.traffic), id: "getTraffic", query: "start:integer count:integer", data: trafficList{}},
 		{route: "GET /api/v1/traffic/history", do: a.trafficHistory, id: "getTrafficHistory", data: trafficHistory{}},
-		{route: "GET /api/v1/pulls", do: a.listPulls, id: "listPulls", query: "start:integer count:integer", data: pullList{}},
+		{route: "GET /api/v1/pulls", do: withPage(a.listPulls), id: "listPulls", query: "start:integer count:integer", data: pullList{}},
 	}
 }
 
@@ -42,12 +41,7 @@ type trafficView struct {
 }
 
 // traffic returns the current rates by peer and by stream.
-func (a *sessionsAPI) traffic(r *http.Request) (object, error) {
-	part, err := jsonapi.PageOf(r, math.MaxInt32)
-	if err != nil {
-		return nil, err
-	}
-
+func (a *sessionsAPI) traffic(r *http.Request, part jsonapi.Page) (object, error) {
 	const margin = 1000 // a stream of the page may rank lower at some peers
 	replies, silent := a.peers.Traffic(r.Context(), part.Start+part.Count+margin)
 
@@ -88,14 +82,10 @@ func (a *sessionsAPI) trafficHistory(r *http.Request) (object, error) {
 }
 
 // list lists the sessions of all peers, optionally filtered by ?stream=.
-func (a *sessionsAPI) list(r *http.Request) (object, error) {
-	part, err := jsonapi.PageOf(r, math.MaxInt32)
-	if err != nil {
-		return nil, err
-	}
-
+func (a *sessionsAPI) list(r *http.Request, part jsonapi.Page) (object, error) {
 	var stream lb.Stream
 	if wanted := r.URL.Query().Get("stream"); wanted != "" {
+		var err error
 		stream, err = lb.ParseStream(wanted)
 		if err != nil {
 			return nil, jsonapi.BadField("stream", err.Error())
@@ -137,11 +127,7 @@ type pullView struct {
 	FromName string `json:"from_name"`
 }
 
-func (a *sessionsAPI) listPulls(r *http.Request) (object, error) {
-	part, err := jsonapi.PageOf(r, math.MaxInt32)
-	if err != nil {
-		return nil, err
-	}
+func (a *sessionsAPI) listPulls(_ *http.Request, part jsonapi.Page) (object, error) {
 	pulls := a.pulls()
 	views := []pullView{}
 	nameOf := a.names.cached()

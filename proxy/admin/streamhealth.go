@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"math"
 	"net/http"
 	"time"
 
@@ -17,7 +16,7 @@ type streamHealthAPI struct{ monitor *quality.Monitor }
 func (a streamHealthAPI) operations() []operation {
 	return []operation{
 		{
-			route: "GET /api/v1/health/streams", do: a.list,
+			route: "GET /api/v1/health/streams", do: withPage(a.list),
 			id: "listStreamHealth", query: "trouble:boolean prefix start:integer count:integer", data: HealthList{},
 		},
 		{route: "GET /api/v1/health/streams/{vhost}/{app}/{name}", do: a.inspect, id: "inspectStream", data: HealthReport{}},
@@ -53,11 +52,7 @@ func healthEvent(c quality.Change) eventView {
 	}
 }
 
-func (a streamHealthAPI) list(r *http.Request) (object, error) {
-	part, err := jsonapi.PageOf(r, math.MaxInt32)
-	if err != nil {
-		return nil, err
-	}
+func (a streamHealthAPI) list(r *http.Request, part jsonapi.Page) (object, error) {
 	query := r.URL.Query()
 	onlyTrouble := query.Has("trouble") && query.Get("trouble") != "false" && query.Get("trouble") != "0"
 	list := a.monitor.List(r.Context(), quality.Filter{Prefix: lb.EscapePrefix(query.Get("prefix")), Trouble: onlyTrouble})
