@@ -69,7 +69,5 @@ func (c call) printCloses(lines []string) {
 		return
 	}
 
-	for _, line := range lines {
-		_ = c.printLine(line)
-	}
+	_ = c.printLines(lines)
 }

@@ -144,9 +144,7 @@ func switchChannel(ctx context.Context, c call) error {
 	if err != nil {
 		return err
 	}
-	for _, warning := range warnings {
-		c.note("srsx: warning: %s", warning)
-	}
+	c.warnOf(warnings)
 	if channel.State == admin.ChannelUnknown || channel.State == admin.ChannelUnassigned {
 		c.note("srsx: warning: the switch is stored, but not in force yet: %s", cmp.Or(channel.Reason, channel.State))
 		return nil

@@ -41,9 +41,7 @@ func addChannel(ctx context.Context, c call) error {
 	if err != nil {
 		return explainOldPeer(err)
 	}
-	for _, warning := range warnings {
-		c.note("srsx: warning: %s", warning)
-	}
+	c.warnOf(warnings)
 
 	err = c.printAdded(added)
 	switch {
@@ -124,14 +122,7 @@ func (c call) printAdded(added admin.AddedChannel) error {
 	lines = append(lines, "", "To play it:")
 	lines = append(lines, describeAddresses(added.Addresses)...)
 
-	for _, line := range lines {
-		err := c.printLine(line)
-		if err != nil {
-			return err
-		}
-	}
-
-	return nil
+	return c.printLines(lines)
 }
 
 func describeTry(channel admin.Channel) (lines []string) {

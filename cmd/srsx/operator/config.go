@@ -34,9 +34,7 @@ func readConfigFile(c call) (*config.Shared, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, warning := range file.Warnings() {
-		c.note("srsx: warning: %s", warning)
-	}
+	c.warnOf(file.Warnings())
 	return file, nil
 }
 

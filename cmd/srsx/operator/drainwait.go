@@ -164,9 +164,7 @@ func (p *drainProgress) printCuts(cut *clientList) {
 	if cut == nil || p.wantsJSON() {
 		return
 	}
-	for _, line := range cut.lines("cut") {
-		_ = p.printLine(line)
-	}
+	_ = p.printLines(cut.lines("cut"))
 	if cut.Pending > 0 && p.left == 0 {
 		_ = p.printLine("without media from another origin so far: " + plural(cut.Pending, "client"))
 	}

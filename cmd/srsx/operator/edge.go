@@ -3,7 +3,6 @@ package operator
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -76,13 +75,8 @@ func addEdge(ctx context.Context, c call) error {
 		}
 	}
 
-	answer, err := c.api.Call(ctx, http.MethodPost, edgesPath, admin.EdgeRequest{Name: c.Args().First()})
-	if err != nil {
-		return err
-	}
-
 	var added admin.AddedEdge
-	err = json.Unmarshal(answer, &struct{ Data any }{&added})
+	answer, err := c.ask(ctx, http.MethodPost, edgesPath, admin.EdgeRequest{Name: c.Args().First()}, &added)
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package operator
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -27,16 +26,12 @@ func (b builder) healthCommand() *cli.Command {
 
 // getHealth decodes the data of a response about health, and prints it with -format json.
 func (c call) getHealth(ctx context.Context, path string, into any) error {
-	body, err := c.api.Call(ctx, http.MethodGet, path, nil)
+	body, err := c.ask(ctx, http.MethodGet, path, nil, into)
 	if refused, ok := errors.AsType[*admin.CallError](err); ok && refused.Text == "no such path" {
 		return errors.New("this peer runs an older release, which does not measure the health of streams")
 	}
 	if err != nil {
 		return err
-	}
-	err = json.Unmarshal(body, &struct{ Data any }{into})
-	if err != nil {
-		return fmt.Errorf("answer of the peer: %w", err)
 	}
 	if c.wantsJSON() {
 		return c.printJSON(body)

@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"math"
 	"net/http"
@@ -58,15 +57,12 @@ func createKey(ctx context.Context, c call) error {
 	if err != nil {
 		return err
 	}
-	for _, line := range describeKey(key) {
-		err = c.printLine(line)
-		if err != nil {
-			return err
-		}
+	err = c.printLines(describeKey(key))
+	if err != nil {
+		return err
 	}
-	for _, warning := range warnings {
-		c.note("srsx: warning: %s", warning)
-	}
+
+	c.warnOf(warnings)
 
 	return c.checkConfirmed(warnings)
 }
@@ -188,14 +184,13 @@ func openUnused(ctx context.Context, c call) error {
 		return c.send(ctx, http.MethodPost, path, request)
 	}
 
-	answer, err := c.api.Call(ctx, http.MethodPost, path, request)
+	var locks admin.UnusedLocks
+	answer, err := c.ask(ctx, http.MethodPost, path, request, &locks)
 	if err != nil {
 		return err
 	}
 
-	var locks struct{ Data admin.UnusedLocks }
-	_ = json.Unmarshal(answer, &locks) // the request has succeeded either way
-	err = c.printLine(fmt.Sprintf("locks without keys: %d ended, %d kept", locks.Data.Ended, locks.Data.Kept))
+	err = c.printLine(fmt.Sprintf("locks without keys: %d ended, %d kept", locks.Ended, locks.Kept))
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package operator
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -46,7 +45,7 @@ func migrate(ctx context.Context, c call) error {
 		return command.UsageErrorf("migrate needs -from redis -to raft, or -from raft -to redis")
 	}
 
-	raft := raftSide{c.api, c.mergePath()}
+	raft := raftSide{c}
 	if _, err := raft.state(ctx); err != nil {
 		return err
 	}
@@ -169,14 +168,11 @@ type side interface {
 }
 
 // raftSide reaches a Raft cluster through the system API of one of its peers.
-type raftSide struct {
-	api       *admin.Client
-	mergePath string
-}
+type raftSide struct{ call call }
 
 func (s raftSide) state(ctx context.Context) (*fsm.State, error) {
 	var snapshot bytes.Buffer
-	if err := s.api.Save(ctx, snapshotPath, &snapshot); err != nil {
+	if err := s.call.api.Save(ctx, snapshotPath, &snapshot); err != nil {
 		return nil, err
 	}
 	return fsm.Restore(&snapshot)
@@ -188,13 +184,7 @@ func (s raftSide) merge(ctx context.Context, other *fsm.State) (merged admin.Lea
 	if err != nil {
 		return merged, err
 	}
-	answer, err := s.api.Call(ctx, "POST", s.mergePath, &snapshot)
-	if err != nil {
-		return merged, err
-	}
-	err = json.Unmarshal(answer, &struct {
-		Data *admin.Learnt `json:"data"`
-	}{&merged})
+	_, err = s.call.ask(ctx, "POST", s.call.mergePath(), &snapshot, &merged)
 	return merged, err
 }
 

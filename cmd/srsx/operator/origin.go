@@ -3,7 +3,6 @@ package operator
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -139,14 +138,11 @@ func planDrain(ctx context.Context, c call) error {
 		Streams  []row
 		Fixed    clientList `json:"cannot_move"`
 	}
-	answer, err := c.api.Call(ctx, "GET", path, nil)
+	answer, err := c.ask(ctx, "GET", path, nil, &plan)
 	if err != nil {
 		return err
 	}
-	err = json.Unmarshal(answer, &struct{ Data any }{&plan})
-	if err != nil {
-		return fmt.Errorf("answer of the peer: %w", err)
-	}
+
 	c.noteWarnings(answer)
 	names := c.originNames(ctx)
 	var shares []string

@@ -23,6 +23,12 @@ func (c call) note(format string, args ...any) {
 	_, _ = fmt.Fprintln(c.process.Stderr, command.Printable(fmt.Sprintf(format, args...)))
 }
 
+func (c call) warnOf(warnings []string) {
+	for _, warning := range warnings {
+		c.note("srsx: warning: %s", warning)
+	}
+}
+
 // tell is note for a terminal alone. A script, such as a job of cron, takes silence for success.
 func (c call) tell(format string, args ...any) {
 	if command.IsTerminal(c.process.Stdout) && !c.wantsJSON() {
@@ -35,9 +41,38 @@ func (c call) printLine(line string) error {
 	return err
 }
 
+func (c call) printLines(lines []string) error {
+	for _, line := range lines {
+		err := c.printLine(line)
+		if err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
 func (c call) printJSON(encoded []byte) error {
 	_, err := io.WriteString(c.process.Stdout, command.PrintableJSON(encoded))
 	return err
+}
+
+// ask makes a request, and decodes the data of the response into a value. It also returns the whole response.
+// Untyped numbers become json.Number.
+func (c call) ask(ctx context.Context, method, path string, body, into any) (answer []byte, err error) {
+	answer, err = c.api.Call(ctx, method, path, body)
+	if err != nil {
+		return nil, err
+	}
+
+	decoder := json.NewDecoder(bytes.NewReader(answer))
+	decoder.UseNumber()
+	err = decoder.Decode(&struct{ Data any }{into})
+	if err != nil {
+		return nil, fmt.Errorf("answer of the peer: %w", err)
+	}
+
+	return answer, nil
 }
 
 // listing is a response that has a list.
@@ -49,16 +84,11 @@ type listing struct {
 
 // fetch gets a response whose list is under key.
 func (c call) fetch(ctx context.Context, path, key string) (l listing, err error) {
-	l.body, err = c.api.Call(ctx, "GET", path, nil)
+	l.body, err = c.ask(ctx, "GET", path, nil, &l.data)
 	if err != nil {
 		return l, err
 	}
-	decoder := json.NewDecoder(bytes.NewReader(l.body))
-	decoder.UseNumber()
-	err = decoder.Decode(&struct{ Data *row }{&l.data})
-	if err != nil {
-		return l, fmt.Errorf("answer of the peer: %w", err)
-	}
+
 	items, _ := l.data[key].([]any) // null means empty
 	l.rows = make([]row, len(items))
 	for i, item := range items {
@@ -197,9 +227,7 @@ func (c call) send(ctx context.Context, method, path string, body any) error {
 func (c call) noteWarnings(answer []byte) []string {
 	var response struct{ Warnings []string }
 	_ = json.Unmarshal(answer, &response) // the request has succeeded either way
-	for _, warning := range response.Warnings {
-		c.note("srsx: warning: %s", warning)
-	}
+	c.warnOf(response.Warnings)
 
 	return response.Warnings
 }

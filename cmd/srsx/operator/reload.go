@@ -31,9 +31,7 @@ func reload(ctx context.Context, c call) (err error) {
 		return err
 	}
 	c.printCloses(result.Closes)
-	for _, warning := range result.Warnings {
-		c.note("srsx: warning: %s", warning)
-	}
+	c.warnOf(result.Warnings)
 	if len(result.Restart) > 0 {
 		c.note("srsx: warning: changed settings wait for a restart: %s", strings.Join(result.Restart, ", "))
 	}

@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"time"
@@ -32,16 +31,14 @@ func sign(ctx context.Context, c call) error {
 	if c.wantsJSON() {
 		return c.send(ctx, http.MethodPost, path, request)
 	}
-	answer, err := c.api.Call(ctx, http.MethodPost, path, request)
+
+	var signed admin.Signed
+	_, err = c.ask(ctx, http.MethodPost, path, request, &signed)
 	if err != nil {
 		return err
 	}
-	var signed struct{ Data admin.Signed }
-	err = json.Unmarshal(answer, &signed)
-	if err != nil {
-		return fmt.Errorf("read signed addresses: %w", err)
-	}
-	for _, address := range signed.Data.Addresses {
+
+	for _, address := range signed.Addresses {
 		_, err = fmt.Fprintln(c.process.Stdout, address.URL)
 		if err != nil {
 			return err
