@@ -2,14 +2,15 @@ package devorigin
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/mpeg4audio"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts/codecs"
-	"golang.org/x/crypto/cryptobyte"
 
 	"srsx/proxy/edge"
-	"srsx/proxy/transport/rtmpwire"
+	"srsx/proxy/media/codec"
+	"srsx/proxy/media/tag"
 )
 
 // muxer converts FLV messages to MPEG-TS. The headers before the first frame decide its tracks.
@@ -24,22 +25,35 @@ type muxer struct {
 
 func (m *muxer) append(b []byte, message edge.Message) []byte {
 	m.out.Reset()
-	switch message.Type {
-	case rtmpwire.TypeVideo:
-		m.writeVideo(message)
-	case rtmpwire.TypeAudio:
-		m.writeAudio(message)
+
+	switch p := defaultTrack(message); p.Codec {
+	case codec.H264:
+		m.writeVideo(&p, int64(message.Timestamp))
+	case codec.AAC:
+		m.writeAudio(&p, int64(message.Timestamp))
 	}
+
 	return append(b, m.out.Bytes()...)
+}
+
+// defaultTrack returns the zero value for a message that is empty or starts with another track.
+func defaultTrack(message edge.Message) tag.Part {
+	p := tag.First(message.Type, message.Data)
+	if p.Track != 0 || len(p.Data) == 0 {
+		return tag.Part{}
+	}
+
+	return p
 }
 
 // isRandomAccess reports whether a message is a key frame, or audio in a stream without video.
 func (m *muxer) isRandomAccess(message edge.Message) bool {
-	d := message.Data
-	if message.Type == rtmpwire.TypeVideo {
-		return len(d) > 1 && d[0] == 0x17 && d[1] == 1
+	p := defaultTrack(message)
+	if p.Codec == codec.H264 {
+		return p.Kind == tag.KeyFrame
 	}
-	return message.Type == rtmpwire.TypeAudio && len(d) > 1 && d[0]>>4 == 10 && d[1] == 1 && m.params == nil
+
+	return p.Codec == codec.AAC && p.IsFrame() && m.params == nil
 }
 
 // tables returns PAT and PMT.
@@ -81,74 +95,34 @@ func (m *muxer) open() bool {
 // ticks converts milliseconds to the 90 kHz of MPEG-TS.
 func ticks(ms int64) int64 { return ms * 90 }
 
-// writeVideo converts an AVC tag (FLV 10.1, E.4.3.1).
-func (m *muxer) writeVideo(message edge.Message) {
-	const head = 5 // frame type and codec, packet type, 24-bit composition time
-	d := message.Data
-	if len(d) < head || d[0]&0x0f != 7 || d[0]&0x80 != 0 {
+// writeVideo converts a header or a picture of H.264. dts is in ms.
+func (m *muxer) writeVideo(p *tag.Part, dts int64) {
+	if p.Kind == tag.Header {
+		sets, _ := codec.ParameterSets(codec.H264, p.Data)
+		m.params = slices.DeleteFunc(sets, func(set []byte) bool { return len(set) == 0 }) // the writer panics on an empty unit
+	}
+	if !p.IsFrame() || !m.open() || m.video == nil {
 		return
 	}
-	if d[1] == 0 {
-		m.params = parameterSets(d[head:])
-		return
+
+	units := slices.Collect(codec.Units(p.Data))
+	if p.Kind == tag.KeyFrame {
+		units = slices.Concat(m.params, units)
 	}
-	if !m.open() || m.video == nil {
-		return
-	}
-	var unit [][]byte
-	if d[0]>>4 == 1 {
-		unit = append(unit, m.params...)
-	}
-	for rest := cryptobyte.String(d[head:]); ; {
-		var size uint32
-		var nal []byte
-		if !rest.ReadUint32(&size) || size == 0 || !rest.ReadBytes(&nal, int(size)) {
-			break
-		}
-		unit = append(unit, nal)
-	}
-	offset := int32(uint32(d[2])<<24|uint32(d[3])<<16|uint32(d[4])<<8) >> 8
-	dts := int64(message.Timestamp)
-	if len(unit) > 0 {
-		_ = m.writer.WriteH264(m.video, ticks(dts+int64(offset)), ticks(dts), unit) // into memory
+
+	if len(units) > 0 {
+		_ = m.writer.WriteH264(m.video, ticks(dts+int64(p.Delay)), ticks(dts), units) // into memory
 	}
 }
 
-// parameterSets reads SPS and PPS from an AVC configuration record (ISO 14496-15, 5.2.4.1).
-func parameterSets(record cryptobyte.String) (sets [][]byte) {
-	if !record.Skip(5) { // version, profile, compatibility, level, length size
-		return nil
+// writeAudio converts a header or a frame of AAC. dts is in ms.
+func (m *muxer) writeAudio(p *tag.Part, dts int64) {
+	var config mpeg4audio.AudioSpecificConfig
+	if p.Kind == tag.Header && config.Unmarshal(p.Data) == nil {
+		m.config = &config
 	}
-	for _, countMask := range []byte{0x1f, 0xff} {
-		var count byte
-		record.ReadUint8(&count)
-		for range count & countMask {
-			var set cryptobyte.String
-			if !record.ReadUint16LengthPrefixed(&set) {
-				return sets
-			}
-			if len(set) > 0 { // the writer panics on an empty unit
-				sets = append(sets, set)
-			}
-		}
-	}
-	return sets
-}
 
-// writeAudio converts an AAC tag (FLV 10.1, E.4.2.1).
-func (m *muxer) writeAudio(message edge.Message) {
-	d := message.Data
-	if len(d) < 3 || d[0]>>4 != 10 {
-		return
-	}
-	if d[1] == 0 {
-		var config mpeg4audio.AudioSpecificConfig
-		if config.Unmarshal(d[2:]) == nil {
-			m.config = &config
-		}
-		return
-	}
-	if m.open() && m.audio != nil {
-		_ = m.writer.WriteMPEG4Audio(m.audio, ticks(int64(message.Timestamp)), [][]byte{d[2:]}) // into memory
+	if p.IsFrame() && m.open() && m.audio != nil {
+		_ = m.writer.WriteMPEG4Audio(m.audio, ticks(dts), [][]byte{p.Data}) // into memory
 	}
 }
