@@ -1,6 +1,6 @@
 // Package mediafile plays an FLV or MP4 file as an endless feed of FLV tags.
 //
-// [Open] reads the place and time of every frame into an index, and chooses the part that can be
+// [New] reads the place and time of every frame into an index, and chooses the part that can be
 // repeated. A [Loop] then reads one frame at a time, so only the index stays in memory: 32 bytes for
 // each frame. The picture must be H.264 or HEVC, and the sound AAC. Either may be missing.
 package mediafile
@@ -24,26 +24,8 @@ type File struct {
 	index  *index
 }
 
-// Open opens and examines a file, and follows symbolic links. The content decides the format, not the
+// New examines an open file, and closes it after an error. The content decides the format, not the
 // name. An error names the path and the cause, and the ffmpeg command that repairs the file if one does.
-func Open(path string) (*File, error) {
-	// Opening a named pipe would block.
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, explain(path, err)
-	}
-	err = checkRegular(info)
-	if err != nil {
-		return nil, explain(path, err)
-	}
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, explain(path, err)
-	}
-	return New(file)
-}
-
-// New is [Open] for a file that the caller has opened. It closes the file after an error.
 func New(file *os.File) (*File, error) {
 	f := &File{file: file}
 	err := f.examine()

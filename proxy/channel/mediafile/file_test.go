@@ -56,7 +56,7 @@ func refusals(t *testing.T) map[string]refusal {
 func TestRefusalsNameTheCause(t *testing.T) {
 	for name, r := range refusals(t) {
 		path := write(t, r.data)
-		_, err := Open(path)
+		_, err := openPath(path)
 		if err == nil {
 			t.Errorf("%s is accepted", name)
 			continue
@@ -78,9 +78,9 @@ func TestWhatIsNoFile(t *testing.T) {
 		filepath.Join(dir, "gone.mp4"): "no such file",
 		os.DevNull:                     "it is not a regular file",
 	} {
-		_, err := Open(path)
+		_, err := openPath(path)
 		if err == nil || !strings.Contains(err.Error(), path+": "+cause) {
-			t.Errorf("Open(%q) = %v; want %q", path, err, cause)
+			t.Errorf("openPath(%q) = %v; want %q", path, err, cause)
 		}
 	}
 }
@@ -151,7 +151,7 @@ func TestHugeCountsAreRefusedAtOnce(t *testing.T) {
 		// Neither a run without flags nor a table of one size needs room for its entries.
 		binary.BigEndian.PutUint64(body, 1<<31)
 		binary.BigEndian.PutUint32(body[8:], 1<<31)
-		_, err := Open(write(t, data))
+		_, err := openPath(write(t, data))
 		if err == nil || !strings.Contains(err.Error(), "more than 1000000 frames") {
 			t.Errorf("%s: %v", kind, err)
 		}

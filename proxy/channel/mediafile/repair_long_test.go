@@ -26,7 +26,7 @@ func TestTheCommandsRepairTheFiles(t *testing.T) {
 	for name, data := range flawed {
 		t.Run(name, func(t *testing.T) {
 			path := write(t, data)
-			_, err := Open(path)
+			_, err := openPath(path)
 			var message string
 			if err != nil {
 				message = err.Error()

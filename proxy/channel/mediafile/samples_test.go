@@ -108,9 +108,18 @@ func write(tb testing.TB, data []byte) string {
 	return path
 }
 
+func openPath(path string) (*File, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+
+	return New(file)
+}
+
 func open(tb testing.TB, path string) *File {
 	tb.Helper()
-	f, err := Open(path)
+	f, err := openPath(path)
 	if err != nil {
 		tb.Fatal(err)
 	}
