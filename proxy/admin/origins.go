@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"fmt"
-	"math"
 	"net/http"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/origin/discovery"
 	"srsx/proxy/origin/kind"
+	"srsx/proxy/transport/uplink"
 )
 
 // originsAPI lists and changes origins.
@@ -27,7 +27,7 @@ type originsAPI struct {
 func (a *originsAPI) operations() []operation {
 	return []operation{
 		{
-			route: "GET /api/v1/origins", do: a.state.orConsistent(a.list),
+			route: "GET /api/v1/origins", do: a.state.orConsistent(withPage(a.list)),
 			id: "listOrigins", query: "start:integer count:integer consistent:boolean", data: originList{},
 		},
 		{
@@ -58,6 +58,7 @@ type originView struct {
 	Version     string       `json:"version"` // empty if the origin does not tell
 	State       string       `json:"state"`
 	WhyDown     string       `json:"why_down,omitempty"`
+	DownCode    string       `json:"down_code,omitempty"`
 	Weight      uint32       `json:"weight"`
 	MaxStreams  uint32       `json:"max_streams,omitempty"`
 	Labels      []string     `json:"labels,omitempty"`
@@ -74,12 +75,31 @@ type originView struct {
 	Freshness   *Freshness   `json:"freshness,omitempty"` // omitted in lists
 }
 
+// The values of an origin's down_code. Other failures have none.
+const (
+	DownForTLS     = "tls"
+	DownForSilence = "silent_port"
+)
+
+// DownCodeOf returns the code for an origin's why_down. It must read the text, because the log, which older peers
+// share, has no other field for a reason.
+func DownCodeOf(whyDown string) string {
+	if _, isSilent := lb.SilentPort(whyDown); isSilent {
+		return DownForSilence
+	}
+	if uplink.IsTLSFailure(whyDown) {
+		return DownForTLS
+	}
+
+	return ""
+}
+
 func (a *originsAPI) view(o lb.OriginStatus) originView {
 	v := originView{
 		Name: o.Name(), ID: o.ID, DeviceID: o.DeviceID, IP: o.IP, Server: o.Incarnation.Server, Service: o.Incarnation.Service,
 		PID: o.Incarnation.PID, State: o.State.String(), Weight: o.Weight, MaxStreams: o.MaxStreams, Labels: o.Labels,
 		Static: o.Static, Streams: o.Streams, Endpoints: o.Endpoints, UpSince: o.UpSince, Load: o.Load, Moving: o.Evacuating,
-		OnlyMovable: movesOnlyMovable(o.Origin), WhyDown: o.WhyDown,
+		OnlyMovable: movesOnlyMovable(o.Origin), WhyDown: o.WhyDown, DownCode: DownCodeOf(o.WhyDown),
 	}
 	if profile := a.profile(o.Origin); profile.Known {
 		v.Kind = profile.Kind.Name()
@@ -101,11 +121,7 @@ func (a *originsAPI) syncHeartbeats(ctx context.Context) {
 	_ = a.balancer.SyncHeartbeats(ctx) // a read needs no leader
 }
 
-func (a *originsAPI) list(r *http.Request) (object, error) {
-	part, err := jsonapi.PageOf(r, math.MaxInt32)
-	if err != nil {
-		return nil, err
-	}
+func (a *originsAPI) list(r *http.Request, part jsonapi.Page) (object, error) {
 	a.syncHeartbeats(r.Context())
 	all := a.balancer.Origins()
 	views := make([]originView, 0, len(all))

@@ -3,7 +3,6 @@ package operator
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,7 +14,6 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/lb"
 	"srsx/proxy/admin"
-	"srsx/proxy/transport/uplink"
 )
 
 func (b builder) originCommand() *cli.Command {
@@ -81,7 +79,9 @@ func listOrigins(ctx context.Context, c call) error {
 	wide := []string{"id", "device_id", "ip", "state", "weight", "streams", "drain_until", "last_seen"}
 	err = c.printListing(origins, "origins", layout{wide, originColumns()})
 	for _, o := range origins.rows {
-		if why := o.text("why_down"); uplink.IsTLSFailure(why) {
+		why := o.text("why_down")
+		code := cmp.Or(o.text("down_code"), admin.DownCodeOf(why)) // 0.5.0 sends no code
+		if code == admin.DownForTLS {
 			c.note("%s is down: %s", nameOfOrigin(o), why)
 		}
 	}
@@ -138,14 +138,11 @@ func planDrain(ctx context.Context, c call) error {
 		Streams  []row
 		Fixed    clientList `json:"cannot_move"`
 	}
-	answer, err := c.api.Call(ctx, "GET", path, nil)
+	answer, err := c.ask(ctx, "GET", path, nil, &plan)
 	if err != nil {
 		return err
 	}
-	err = json.Unmarshal(answer, &struct{ Data any }{&plan})
-	if err != nil {
-		return fmt.Errorf("answer of the peer: %w", err)
-	}
+
 	c.noteWarnings(answer)
 	names := c.originNames(ctx)
 	var shares []string
