@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"srsx/lb/jobs"
 )
 
 // The bubble also fails if the abandoned call never finishes.
@@ -12,7 +14,7 @@ func TestFanOutYieldsInOrderOfArrival(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got []time.Duration
 		for d := range FanOut([]time.Duration{3, 1, 2}, func(d time.Duration) (time.Duration, bool) {
-			return d, Sleep(t.Context(), d)
+			return d, jobs.Sleep(t.Context(), d)
 		}) {
 			got = append(got, d)
 			if len(got) == 2 {
