@@ -9,7 +9,7 @@ var routeDetails = map[string]string{
 	"followEvents":     "It ends if the caller's token is removed.",
 	"forgetPlacement":  "The next client places the stream again, as does a player that is following a move.",
 	"getDebugBundle":   "Its CPU profile lasts `?seconds=`, 5 by default.",
-	"getOrigin": "Only this route fills in `found`. " +
+	"getOrigin": "Only this route fills in `found`. `down_code` may be `tls` or `silent_port`. " +
 		"For a name with several addresses, it returns the first origin, with the `replicas` and the streams of all.",
 	"getVersions":     "`-api` and `-http` serve it too.",
 	"inspectStream":   "Unknown figures are left out.",
@@ -20,5 +20,6 @@ var routeDetails = map[string]string{
 	"openUnusedLocks": "A lock is needless if it has no keys, and a rule asks for a key anyway.",
 	"planDrain":       "The plan cannot know whether an origin's hooks will refuse a player.",
 	"reload":          "An invalid file gets 400.",
-	"runDoctor":       "While there is no origin, `heartbeat` has a section for srs.conf.",
+	"runDoctor": "While there is no origin, `heartbeat` has a section for srs.conf. " +
+		"A finding's `code` may be `clients`, `streams`, `new_streams`, `no_quorum`, `origins`, `origin`, `port_closed`, `versions` or `setup`.",
 }
