@@ -106,7 +106,7 @@ func (r *request) sendCached(w *http1.Writer, found lookup) error {
 
 	switch {
 	case found.delta != nil && found.delta.Text != "" && r.Params.Has(link.SkipParam):
-		return r.sendPlaylist(w, &reply{signed: found.delta})
+		return r.sendSigned(w, found.delta)
 	case found.gzip != nil && r.AcceptsGzip() && r.ViewerID == "":
 		r.notePlaylist(&found.signed.Summary)
 		w.Header.Add("Content-Encoding", "gzip")

@@ -50,7 +50,7 @@ func (r *request) relayPlaylist(w *http1.Writer) error {
 		w.Header.Add("Content-Type", playlistType)
 		w.Header.Add("Cache-Control", admit.PrivateCache)
 
-		return r.signAndSend(w, &a)
+		return r.sendPlaylist(w, &a)
 	}
 
 	return r.relayResponse(w, &poll, &a)
@@ -132,7 +132,7 @@ func (r *request) relayBody(w *http1.Writer, p *fetch.Poll, a *reply) error {
 		r.Session.NoteFailure(http1.OriginFailure(errors.New("the playlist is empty, as on a full disk")))
 		return nil
 	case p.Rest == nil:
-		return r.signAndSend(w, a)
+		return r.sendPlaylist(w, a)
 	case !m3u8.IsPlaylist(start):
 		w.Length = p.Response.Length
 		return w.Copy(p.Rest)
@@ -147,20 +147,6 @@ func (r *request) relayBody(w *http1.Writer, p *fetch.Poll, a *reply) error {
 	}
 
 	return err
-}
-
-// signAndSend shares the work on the links with the other viewers of a proxy.
-func (r *request) signAndSend(w *http1.Writer, a *reply) error {
-	if len(a.sections) > 1 || !m3u8.IsPlaylist(a.sections[0].Text) { // there are several only just after a move
-		return r.sendPlaylist(w, a)
-	}
-
-	signed, isShared := r.server.signed.Sign(&a.input, a.sections[0])
-	if !isShared {
-		return r.sendPlaylist(w, a)
-	}
-
-	return r.sendPlaylist(w, &reply{signed: &signed})
 }
 
 const playlistType = "application/vnd.apple.mpegurl"

@@ -124,8 +124,7 @@ func (r *request) sendRedirect(w *http1.Writer, a *reply) {
 // sendPlaylist sends the body of a reply. w has the header already.
 func (r *request) sendPlaylist(w *http1.Writer, a *reply) error {
 	if a.signed != nil {
-		r.notePlaylist(&a.signed.Summary)
-		return a.signed.Send(w, r.ViewerTag())
+		return r.sendSigned(w, a.signed)
 	}
 
 	if text := a.sections[0].Text; !m3u8.IsPlaylist(text) { // such as a DASH manifest
@@ -133,6 +132,12 @@ func (r *request) sendPlaylist(w *http1.Writer, a *reply) error {
 		_, err := w.Write(text)
 
 		return err
+	}
+
+	if !a.input.IsEdge && len(a.sections) == 1 { // there are several only just after a move
+		if signed := r.server.signed.Sign(&a.input, a.sections[0]); signed != nil {
+			return r.sendSigned(w, signed)
+		}
 	}
 
 	with := r.newRewriter(a)
@@ -148,6 +153,12 @@ func (r *request) sendPlaylist(w *http1.Writer, a *reply) error {
 	r.notePlaylist(&with.Summary)
 
 	return nil
+}
+
+func (r *request) sendSigned(w *http1.Writer, signed *link.Signed) error {
+	r.notePlaylist(&signed.Summary)
+
+	return signed.Send(w, r.ViewerTag())
 }
 
 // notePlaylist gives the sessions what a rewriter has read. A last playlist and a static one may have none.

@@ -86,5 +86,5 @@ func (r *request) sendStaticPlaylist(w *http1.Writer, files fs.FS, name string) 
 	w.Header.Add("Content-Type", playlistType)
 	w.Header.Add("Cache-Control", admit.PrivateCache)
 
-	return r.signAndSend(w, &a)
+	return r.sendPlaylist(w, &a)
 }

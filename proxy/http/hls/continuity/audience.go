@@ -20,7 +20,7 @@ func (p *playlist) noteTokens(r Request, fresh *view) {
 		return
 	}
 
-	for param := range strings.SplitSeq(link.Fill(query, fresh.own), "&") {
+	for param := range strings.SplitSeq(query, "&") {
 		name, _, _ := strings.Cut(param, "=")
 		isManagedByPeers := name == link.ContextParam || name == mediamtx.SessionParameter || strings.HasPrefix(name, link.HintParam)
 		if !isManagedByPeers && !strings.Contains(r.Query, param) {

@@ -7,13 +7,16 @@
 package continuity
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"net/netip"
+	"net/url"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"golang.org/x/time/rate"
 
@@ -67,9 +70,8 @@ type Request struct {
 type Tracker struct {
 	config    Config
 	questions *rate.Limiter
-	limit     int64                                  // bytes
-	used      atomic.Int64                           // bytes
-	parsed    link.Versions[fingerprint.Full, *view] // only window and text are set
+	limit     int64        // bytes
+	used      atomic.Int64 // bytes
 
 	mu        sync.Mutex           // taken before that of a playlist
 	playlists map[string]*playlist // guarded by mu
@@ -90,14 +92,15 @@ type playlist struct {
 	arrival     Arrival       // of the next run
 	views       map[string]*view
 	label       Label
-	used        time.Time // guarded by Tracker.mu: the last request
+	parsed      weak.Pointer[view] // the last version, with only its window and its text
+	used        time.Time          // guarded by Tracker.mu: the last request
 }
 
 // view is the last playlist of one audience.
 type view struct {
 	*window
 
-	text           string           // as the origin wrote it, but for window.own; empty: it came from another peer
+	text           string           // as the origin wrote it, but for the hls_ctx; empty: it came from another peer
 	seen, advanced time.Time        // when it last arrived, and last had a new segment
 	failed         bool             // an origin has failed since
 	failedAt       fingerprint.Full // the last that did
@@ -118,7 +121,7 @@ func New(config Config) *Tracker {
 // same.
 func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, origin fingerprint.Full, text []byte) []link.Section {
 	p := t.find(r.Playlist)
-	fresh := t.newView(origin, text)
+	fresh := t.newView(r, origin, text)
 	if fresh.window == nil {
 		if p != nil && hasNoSegmentYet(fresh.text) {
 			r.Listed = time.Now()
@@ -152,23 +155,30 @@ func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, o
 	return nil
 }
 
-// newView returns a view of an origin's playlist, whose window may be nil. It shares its text and its
-// segments with all other views of that version.
-func (t *Tracker) newView(origin fingerprint.Full, text []byte) *view {
-	common, own := t.parsed.Get(origin, text, func(text string) (*view, int) {
-		w := parse(text, origin)
-		if w == nil {
-			return &view{text: text}, 0
-		}
-		return &view{text: text, window: w}, w.size()
-	})
-
-	fresh := &view{text: common.text}
-	if common.window != nil {
-		fresh.window = new(*common.window)
-		fresh.own = own
+// newView returns a view of an origin's playlist, whose window may be nil. Viewers that get the same version share
+// its text and its segments.
+func (t *Tracker) newView(r Request, origin fingerprint.Full, text []byte) *view {
+	if r.Context != "" { // withContext puts it back
+		text = bytes.ReplaceAll(text, []byte("hls_ctx="+url.QueryEscape(r.Context)), []byte("hls_ctx=0"))
 	}
-	return fresh
+
+	p := t.lock(&r)
+	common := p.parsed.Value()
+	p.mu.Unlock()
+
+	if common == nil || common.text != string(text) || common.last().Origin != origin {
+		common = &view{text: string(text)}
+		common.window = parse(common.text, origin)
+		if common.window == nil {
+			return common
+		}
+
+		p.mu.Lock()
+		p.parsed = weak.Make(common)
+		p.mu.Unlock()
+	}
+
+	return &view{text: common.text, window: new(*common.window)}
 }
 
 func hasNoSegmentYet(text string) bool {
@@ -246,7 +256,7 @@ func (t *Tracker) isAvailable(p *playlist, r Request, v *view, s segment) bool {
 		return true
 	}
 
-	return t.config.Store != nil && t.config.Store.Has(r, s.Origin, s.Run, link.Fill(s.URI, v.own))
+	return t.config.Store != nil && t.config.Store.Has(r, s.Origin, s.Run, s.URI)
 }
 
 func (v *view) stored() *window {
@@ -341,7 +351,7 @@ func (t *Tracker) Missing(ctx context.Context, r Request, origin fingerprint.Ful
 		return []link.Section{{Text: []byte(text), Origin: origin}}
 	}
 	if last := v.last(); last.Run == 0 && v.skipped == 0 && v.text != "" {
-		return []link.Section{{Text: withContext(link.AppendFilled(nil, v.text, v.own), r.Context), Origin: last.Origin}}
+		return []link.Section{{Text: withContext([]byte(v.text), r.Context), Origin: last.Origin}}
 	}
 	return v.render(r.Context)
 }

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"time"
 
-	"srsx/proxy/http/hls/link"
 	"srsx/proxy/origin/fingerprint"
 )
 
@@ -133,11 +132,10 @@ func (t *Tracker) Extend(ctx context.Context, r Request, origin fingerprint.Full
 // continues reports whether w lists the last segment of before with the same URI and tags.
 func (w *window) continues(before *window) bool {
 	last := before.last()
-	last.fill(before.own)
 	lines := func(s segment) []byte {
 		s.Marked = false
 		return withContext(s.append(nil), "any")
 	}
 	same := w.between(last.Sequence, last.Sequence+1)
-	return len(same) > 0 && w.Head == link.Fill(before.Head, before.own) && bytes.Equal(lines(same[0]), lines(last))
+	return len(same) > 0 && w.Head == before.Head && bytes.Equal(lines(same[0]), lines(last))
 }

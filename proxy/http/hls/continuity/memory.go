@@ -88,8 +88,6 @@ func (t *Tracker) enterShow(p *playlist, id show.ID) {
 
 // Sweep forgets unused playlists. Calling it often is cheap.
 func (t *Tracker) Sweep(now time.Time) {
-	t.parsed.Sweep(now)
-
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if now.Sub(t.swept) < sweepInterval {

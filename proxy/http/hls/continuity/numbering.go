@@ -191,9 +191,6 @@ func (n *numbering) join(before, w *window, isAvailable func(segment) bool) {
 		w.Segments = slices.Concat(carried, w.Segments)
 		for i := range carried { // else each keeps the whole text of an earlier playlist in memory
 			s := &w.Segments[i]
-			if before.own != w.own {
-				s.fill(before.own)
-			}
 			s.Tags = strings.Clone(s.Tags)
 			s.URI = strings.Clone(s.URI)
 		}

@@ -117,7 +117,7 @@ func (p *playlist) record(audience string) record {
 		r.EdgeAge = time.Since(p.edge)
 	}
 	if v := p.views[audience]; v != nil && v.size() <= maxShared {
-		r.Window = v.filled()
+		r.Window = v.window
 		r.Age = time.Since(v.seen)
 	}
 	return r

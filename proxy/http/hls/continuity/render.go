@@ -26,7 +26,6 @@ func (w *window) render(context string) (sections []link.Section) {
 	}
 	text = append(text, w.Head...)
 	finish := func(last segment) {
-		text = link.AppendFilled(nil, string(text), w.own)
 		sections = append(sections, link.Section{Text: withContext(text, context), Origin: last.Origin, Run: last.Run})
 		text = nil
 	}

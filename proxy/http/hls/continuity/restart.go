@@ -38,7 +38,7 @@ func (t *Tracker) Save() []byte {
 		for audience, v := range p.views {
 			if size := v.size(); t.holds(v) && size <= min(room, maxShared) {
 				room -= size
-				saved.Views[audience] = savedView{v.filled(), time.Since(v.seen)}
+				saved.Views[audience] = savedView{v.window, time.Since(v.seen)}
 			}
 		}
 		p.mu.Unlock()

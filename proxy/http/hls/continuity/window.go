@@ -2,11 +2,9 @@ package continuity
 
 import (
 	"path"
-	"slices"
 	"strings"
 	"time"
 
-	"srsx/proxy/http/hls/link"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/fingerprint"
 )
@@ -22,9 +20,8 @@ type window struct {
 	Length   int       `json:"length"`   // segments that the former origin used to list
 	Context  bool      `json:"context"`  // it was fetched with SRS's hls_ctx
 
-	own     string // what the placeholders in its texts stand for; see [link.Fill]
-	skipped int    // EXT-X-SKIP: segments before the first that a delta update leaves out
-	padding int    // bytes of white space around the URIs, which stay in memory with them
+	skipped int // EXT-X-SKIP: segments before the first that a delta update leaves out
+	padding int // bytes of white space around the URIs, which stay in memory with them
 }
 
 type segment struct {
@@ -38,34 +35,6 @@ func (w *window) first() int    { return w.Segments[0].Sequence }
 func (w *window) last() segment { return w.Segments[len(w.Segments)-1] }
 func (w *window) next() int     { return w.last().Sequence + 1 }
 func (w *window) ended() bool   { return strings.Contains(w.Trailer, "#EXT-X-ENDLIST") }
-
-// filled returns the window without placeholders.
-func (w *window) filled() *window {
-	if w.own == "" {
-		return w
-	}
-
-	whole := *w
-	whole.own = ""
-	whole.Head = link.Fill(w.Head, w.own)
-	whole.Trailer = link.Fill(w.Trailer, w.own)
-	whole.Segments = slices.Clone(w.Segments)
-	for i := range whole.Segments {
-		whole.Segments[i].fill(w.own)
-	}
-	return &whole
-}
-
-func (s *segment) fill(own string) {
-	s.Tags = link.Fill(s.Tags, own)
-	s.URI = link.Fill(s.URI, own)
-	s.Key = link.Fill(s.Key, own)
-
-	s.Inherited = slices.Clone(s.Inherited)
-	for i, line := range s.Inherited {
-		s.Inherited[i] = link.Fill(line, own)
-	}
-}
 
 // between returns the segments with numbers from one up to another, which is left out.
 func (w *window) between(from, to int) []segment {
@@ -129,7 +98,7 @@ func (w *window) unused() int {
 // size estimates the memory that it takes, in bytes.
 func (w *window) size() int {
 	const perWindow, perSegment = 512, 256
-	n := perWindow + len(w.own)*len(w.Segments) + len(w.Head) + len(w.Trailer) + w.padding + perSegment*cap(w.Segments)
+	n := perWindow + len(w.Head) + len(w.Trailer) + w.padding + perSegment*cap(w.Segments)
 	for _, s := range w.Segments {
 		n += len(s.Tags) + len(s.URI) + len(s.Key) + len(s.Range)
 	}

@@ -1,52 +1,43 @@
 package link
 
 import (
-	"regexp"
+	"bytes"
+	"cmp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/fingerprint"
-	"srsx/proxy/transport/http1"
 )
 
-// Signed is a playlist with hints, for all viewers.
-type Signed struct {
-	Summary
+// All viewers of a playlist share the work on each version of it. An origin may write a viewer's session or token
+// into each URI, so no two viewers get the same text. [Shared] therefore puts a placeholder there. It finds a result
+// by the whole text that remains, so a viewer gets nothing that its own response from the origin did not have.
 
-	Text string
-	own  string // see [Fill]
-}
+const (
+	// maxVersion bounds a playlist that is shared, in bytes: four hours of two-second segments.
+	maxVersion = 256 << 10
 
-// Sign rewrites a playlist for all viewers. It returns nil if its links depend on the viewer's request, or if
-// the result exceeds limit bytes.
-func Sign(in Input, sections []Section, limit int) *Signed {
-	r := NewRewriter(in)
-
-	var text []byte
-	for _, section := range sections {
-		r.Begin(section)
-
-		var err error
-		text, err = r.appendUpTo(text, string(section.Text), limit)
-		if err != nil || r.isPersonal || m3u8.IsMaster(section.Text) {
-			return nil
-		}
-	}
-
-	return &Signed{Summary: r.Summary, Text: string(text)}
-}
+	maxVersionMemory = 8 << 20 // bytes
+	entryCost        = 512     // bytes, beside its text and its result
+	maxAge           = 10 * time.Second
+)
 
 // Shared signs each version of a playlist once, although each viewer of a proxy gets its own response from the
-// origin. The zero value is ready for concurrent use.
+// origin. Versions are soon outdated, so it drops all of them when it is full, and every ten seconds. The zero value
+// is ready for concurrent use.
 type Shared struct {
-	Versions[scope, *Signed] // nil: each viewer needs its own rewriter
+	mu      sync.RWMutex        // guards the rest
+	results map[version]*Signed // nil: each viewer needs its own rewriter
+	used    int                 // bytes
+	swept   time.Time
 }
 
-// scope is all that a proxy's hints depend on, beside the text.
-type scope struct {
-	names               string // a copy, which keeps no request in memory
+// version is all that a proxy's hints depend on.
+type version struct {
+	text, names         string // copies, which keep no request in memory
 	origin              fingerprint.Full
 	key                 Key
 	run                 int
@@ -54,65 +45,115 @@ type scope struct {
 	isGuarded, isStrict bool
 }
 
-// Sign is [Sign] for a playlist of one section. ok is false in place of nil, and beyond [MaxVersion].
-func (s *Shared) Sign(in *Input, section Section) (signed Signed, ok bool) {
-	if len(section.Text) > MaxVersion || m3u8.IsMaster(section.Text) {
-		return Signed{}, false
+// Sign is [Sign] for a proxy's playlist of one section, up to maxVersion. Concurrent requests may each sign it.
+func (s *Shared) Sign(in *Input, section Section) *Signed {
+	if len(section.Text) > maxVersion || m3u8.IsMaster(section.Text) {
+		return nil
 	}
 
+	common, own := split(make([]byte, 0, 1<<10), section.Text)
 	names := append(make([]string, 0, 8), in.Stream.VHost, in.Stream.App, in.Stream.Name, in.Path, string(in.Show), Separator)
-	of := scope{
-		names: strings.Join(append(names, in.Hosts...), Separator), origin: section.Origin, key: in.Key,
-		run: section.Run, period: PeriodOf(time.Now()), isGuarded: in.IsGuarded, isStrict: in.IsStrict,
+	of := version{
+		text: string(common), names: strings.Join(append(names, in.Hosts...), Separator), origin: section.Origin, key: in.Key,
+		run: section.Run, period: periodOf(time.Now()), isGuarded: in.IsGuarded, isStrict: in.IsStrict,
 	}
 
-	common, own := s.Get(of, section.Text, func(text string) (*Signed, int) {
-		result := Sign(*in, []Section{{Text: []byte(text), Origin: of.origin, Run: of.run}}, 4*MaxVersion)
-		if result == nil {
-			return nil, len(of.names)
-		}
+	s.mu.RLock()
+	result, isKnown := s.results[of]
+	s.mu.RUnlock()
 
-		return result, len(of.names) + len(result.Text)
-	})
-	if common == nil {
-		return Signed{}, false
+	if !isKnown {
+		section.Text = []byte(of.text)
+		result = Sign(*in, []Section{section}, 4*maxVersion)
+		s.add(of, result)
+	}
+	if result == nil || own == "" {
+		return result
 	}
 
-	signed = *common
+	signed := *result
 	signed.own = own
-	signed.Context = Fill(signed.Context, own)
+	signed.Context = fill(signed.Context, own)
 
-	return signed, true
+	return &signed
 }
 
-// Send writes the playlist with a viewer's tag, which may be empty.
-func (s *Signed) Send(w *http1.Writer, tag string) error {
-	if s.own == "" && tag == "" {
-		w.Length = int64(len(s.Text))
-		_, err := w.WriteString(s.Text)
+func (s *Shared) add(of version, result *Signed) {
+	size := entryCost + len(of.text) + len(of.names) + len(cmp.Or(result, &Signed{}).Text)
 
-		return err
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.results == nil || s.used+size > maxVersionMemory {
+		s.results = make(map[version]*Signed)
+		s.used = 0
 	}
 
-	for line := range strings.Lines(s.Text) { // a slow viewer must not hold a copy of the whole text
-		err := writeTagged(w, AppendFilled(w.AvailableBuffer(), line, s.own), tag)
-		if err != nil {
-			return err
+	s.results[of] = result
+	s.used += size
+}
+
+// Sweep frees the memory of old versions. Calling it often is cheap.
+func (s *Shared) Sweep(now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if now.Sub(s.swept) >= maxAge {
+		s.results = nil
+		s.swept = now
+	}
+}
+
+// placeholder stands for the viewer's own part of a URI. It never leaves the process.
+const placeholder = "~own!"
+
+// split returns a playlist with placeholders, for which it may use a buffer, and the text that they stand for. That
+// is the first query, wherever it is repeated: MediaMTX writes the viewer's query into each URI. Of SRS's
+// hls_ctx it is only the value, because later steps look for the name.
+func split(buffer, text []byte) (common []byte, own string) {
+	start := bytes.IndexByte(text, '?')
+	if start < 0 || bytes.Contains(text, []byte(placeholder)) {
+		return text, ""
+	}
+
+	query := text[start:]
+	if end := slices.IndexFunc(query, endsURI); end >= 0 {
+		query = query[:end]
+	}
+
+	value, isContext := bytes.CutPrefix(query[1:], []byte(ContextParam+"="))
+	if !isOpaque(value) || (isContext && slices.Contains(value, '&')) {
+		return text, ""
+	}
+
+	for {
+		at := bytes.Index(text, query)
+		if at < 0 {
+			return append(buffer, text...), string(value)
 		}
-	}
 
-	return nil
+		end := at + len(query)
+		buffer = append(buffer, text[:end]...)
+		if end == len(text) || endsURI(text[end]) {
+			buffer = append(buffer[:len(buffer)-len(value)], placeholder...)
+		}
+		text = text[end:]
+	}
 }
 
-// writeTagged writes a line of a playlist, with tag at the end of each query that has a hint.
-func writeTagged(w *http1.Writer, line []byte, tag string) error {
-	if tag != "" {
-		line = hintedQuery.ReplaceAllFunc(line, func(query []byte) []byte { return append(slices.Clip(query), tag...) })
-	}
+func endsURI(c byte) bool { return c == '\n' || c == '\r' || c == '"' }
 
-	_, err := w.Write(line)
-
-	return err
+// isOpaque reports whether a part of a query means nothing to the parser of playlists and to this proxy.
+func isOpaque(value []byte) bool {
+	isSpecial := func(c byte) bool { return c <= ' ' || c >= 0x7f || c == '#' || c == '?' || c == ',' || c == '{' }
+	hasKnownName := bytes.Contains(value, []byte(HintParam)) || bytes.Contains(value, []byte(ContextParam))
+	return len(value) > 0 && !hasKnownName && !slices.ContainsFunc(value, isSpecial)
 }
 
-var hintedQuery = regexp.MustCompile(`\?[^"#\s]*` + HintParam + `=[^"#\s]*`)
+// fill puts a viewer's own part, as split has returned it, back into a text.
+func fill(common, own string) string {
+	if own == "" {
+		return common
+	}
+	return strings.ReplaceAll(common, placeholder, own)
+}

@@ -18,20 +18,20 @@ func (wholeQuery) ShowOfPlaylist(string) show.Show { return show.Show{} }
 func (wholeQuery) AdmissionTo(show.Show) show.ID   { return "" }
 func (wholeQuery) IsFromPeer() bool                { return false }
 
-// version is a playlist with its input.
-type version struct {
+// example is a playlist with its input.
+type example struct {
 	Input
 
 	Section Section
 }
 
-func inputOf(text string) version {
+func inputOf(text string) example {
 	stream := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}
-	return version{Input{Path: "/live/s.m3u8", Stream: stream, Hosts: []string{"origin"}}, Section{Text: []byte(text)}}
+	return example{Input{Path: "/live/s.m3u8", Stream: stream, Hosts: []string{"origin"}}, Section{Text: []byte(text)}}
 }
 
 // requireOwn compares a shared playlist with that of the viewer's own rewriter.
-func requireOwn(t *testing.T, shared *Shared, in version, query string) (isShared bool) {
+func requireOwn(t *testing.T, shared *Shared, in example, query string) (isShared bool) {
 	t.Helper()
 
 	alone := NewRewriter(in.Input)
@@ -39,12 +39,16 @@ func requireOwn(t *testing.T, shared *Shared, in version, query string) (isShare
 	alone.Begin(in.Section)
 	want := string(alone.apply(in.Section.Text))
 
-	got, isShared := shared.Sign(&in.Input, in.Section)
-	isSame := Fill(got.Text, got.own) == want && got.Summary == alone.Summary
-	if isShared && !isSame {
+	got := shared.Sign(&in.Input, in.Section)
+	if got == nil {
+		return false
+	}
+
+	isSame := fill(got.Text, got.own) == want && got.Summary == alone.Summary
+	if !isSame {
 		t.Fatalf("got %+v\nwant %+v\n%s", got, alone.Summary, want)
 	}
-	return isShared
+	return true
 }
 
 func TestSharingChangesNoViewersPlaylist(t *testing.T) {

@@ -29,8 +29,8 @@ const (
 
 )
 
-// PeriodOf numbers the periods within which a file gets the same hint.
-func PeriodOf(now time.Time) int64 { return now.Unix() / int64(hintTTL/time.Second) }
+// periodOf numbers the periods within which a file gets the same hint.
+func periodOf(now time.Time) int64 { return now.Unix() / int64(hintTTL/time.Second) }
 
 // Shorten returns the short hint of a file, or "" if it can have none.
 func (k Key) Shorten(h Hint, file string, now time.Time) string {
@@ -44,7 +44,7 @@ func (k Key) Shorten(h Hint, file string, now time.Time) string {
 
 	fields := []string{h.Run[max(len(h.Run)-shortRun, 0):], WithoutParams(h.Query, ContextParam+"="), h.Stream.VHost}
 	text := []byte(strings.TrimRight(strings.Join(fields, Separator), Separator))
-	period := PeriodOf(now)
+	period := periodOf(now)
 	origin := h.Origin.Short()
 	head := append([]byte{byte(period), byte(size)}, origin[:]...)
 	head = append(head, k.shortMAC(head, text, file, period)...)
@@ -68,9 +68,9 @@ func (k Key) VerifyShort(encoded, file string, now time.Time) (h Hint, ok bool) 
 	head := b[:shortHead]
 	mac := b[shortHead:][:shortMAC]
 	text := b[shortHead+shortMAC:]
-	age := int64(int8(byte(PeriodOf(now)) - head[0])) // negative if the signer's clock is ahead
+	age := int64(int8(byte(periodOf(now)) - head[0])) // negative if the signer's clock is ahead
 	k.crypt(text, shortIV(b))
-	if !hmac.Equal(mac, k.shortMAC(head, text, file, PeriodOf(now)-age)) {
+	if !hmac.Equal(mac, k.shortMAC(head, text, file, periodOf(now)-age)) {
 		return Hint{}, false
 	}
 

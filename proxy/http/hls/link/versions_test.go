@@ -1,26 +1,26 @@
-package link_test
+package link
 
 import (
 	"strconv"
 	"strings"
 	"testing"
 	"time"
-
-	"srsx/proxy/http/hls/link"
 )
 
-// counter is a cache of the common texts themselves.
+// counter counts the versions that are signed.
 type counter struct {
-	link.Versions[int, string]
+	Shared
 
 	builds int
 }
 
 func (c *counter) get(text string) (common, own string) {
-	return c.Get(0, []byte(text), func(common string) (string, int) {
-		c.builds++
-		return common, 0
-	})
+	in := inputOf(text)
+	before := len(c.results)
+	signed := c.Sign(&in.Input, in.Section)
+	c.builds += len(c.results) - before
+
+	return signed.Text, signed.own
 }
 
 func TestViewersShareAVersionWithoutTheirQueries(t *testing.T) {
@@ -44,7 +44,7 @@ func TestOldVersionsAreDropped(t *testing.T) {
 		"by age": func(c *counter) { c.Sweep(time.Now()) },
 		"by size": func(c *counter) {
 			for i := range 100 {
-				c.get(strings.Repeat("a", 100<<10) + strconv.Itoa(i))
+				c.get(strings.Repeat("#comments\n", 10<<10) + strconv.Itoa(i))
 			}
 		},
 	} {
@@ -66,8 +66,8 @@ func FuzzFillRestoresTheText(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, text string) {
-		common, own := new(counter).get(text)
-		if link.Fill(common, own) != text || string(link.AppendFilled(nil, common, own)) != text {
+		common, own := split(nil, []byte(text))
+		if fill(string(common), own) != text {
 			t.Errorf("%q is split into %q and %q", text, common, own)
 		}
 	})
