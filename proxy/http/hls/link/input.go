@@ -79,28 +79,4 @@ func (r *Rewriter) Begin(section Section) {
 	r.origin = section.Origin
 	r.run = section.Run
 	r.long = IsLong(section.Text)
-	r.lastSeries = Series{}
-	r.lastShort.series = Series{}
-}
-
-// hintOf returns the content of a URI's hint.
-func (r *Rewriter) hintOf(l originURI) Hint {
-	h := Hint{Origin: r.origin, Stream: r.in.Stream, Show: r.in.Show}
-	if KindOf(l.file) == Playlist {
-		h.Show = l.admission
-	}
-
-	if !r.in.IsEdge {
-		h.Strict = r.in.IsStrict
-		h.Public = !r.in.IsGuarded
-
-		return h
-	}
-
-	h.Query = l.query
-	if !l.chosen {
-		h.Run = r.in.Run + l.mark
-	}
-
-	return h
 }

@@ -76,14 +76,6 @@ func SeriesOf(file string) Series {
 // Scope is the series as a MAC covers it.
 func (s Series) Scope() string { return s.Stem + "/" + s.ext + "/" + strconv.FormatBool(s.Numbered) }
 
-// Contains is a cheaper form of s == SeriesOf(file).
-func (s Series) Contains(file string) bool {
-	rest, hasStem := strings.CutPrefix(file, s.Stem)
-	number, hasExt := strings.CutSuffix(rest, s.ext)
-	isNumber := !strings.ContainsFunc(number, func(c rune) bool { return c < '0' || c > '9' })
-	return hasStem && hasExt && isNumber && s.Numbered == (number != "")
-}
-
 var (
 	// numberSuffix matches the one number that follows a stream's name in a segment's.
 	numberSuffix = regexp.MustCompile(`^[-_.](\d+|init)$`)

@@ -35,17 +35,13 @@ type Rewriter struct {
 	// The viewer's variables decide the file. An edge's own fill the query that it seals.
 	viewer, upstream variables
 
-	long      bool // see longPlaylist
-	lastShort struct {
-		series            Series
-		query, mark, hint string
-	}
+	long     bool   // see longPlaylist
+	isMedia  bool   // the playlist lists segments
+	isRanged bool   // the next segment is a byte range
+	mark     string // for the URIs of this line, at an edge
 
-	marker marker // at an edge
-	mark   string // for the URIs of this line
-
-	lastSeries Series // of the last plain file name
-	lastParams string // added to that name
+	lastSeries seriesKey
+	lastHint   string // of that series
 	isPersonal bool   // the viewer's query has a part in the result
 }
 
@@ -109,20 +105,17 @@ func (r *Rewriter) appendUpTo(to []byte, text string, limit int) ([]byte, error)
 // appendLine appends one line and keeps the white space around it.
 func (r *Rewriter) appendLine(to []byte, line m3u8.Line) []byte {
 	to = append(to, line.Raw[:line.Start]...)
-	if r.in.IsEdge {
-		r.mark = r.marker.next(line, r.Next)
-	}
+	r.mark = r.markOf(line)
 
 	switch {
 	case line.IsURI():
-		to = r.appendURI(to, line.Text)
+		to = append(to, r.resolve(line.Text)...)
 		r.Next++
-		if r.Next == longPlaylist {
-			r.lastSeries = Series{}
-		}
+		r.isRanged = false
 	case line.Tag == defineTag:
 		to = append(to, r.define(line)...)
 	case line.Tag == "#EXTINF":
+		r.isMedia = true
 		r.Longest = max(r.Longest, m3u8.SegmentDuration(line.Value))
 		to = append(to, line.Text...)
 	case strings.HasPrefix(line.Tag, "#EXT-X-"):
@@ -152,14 +145,14 @@ func (r *Rewriter) appendTag(to []byte, line m3u8.Line) []byte {
 		if line.Tag == "#EXT-X-RENDITION-REPORT" {
 			to = append(to, r.reported(a.Value)...)
 		} else {
-			to = r.appendURI(to, a.Value)
+			to = append(to, r.resolve(a.Value)...)
 		}
 		copied = a.Start + len(a.Value)
 	}
 	return append(to, line.Value[copied:]...)
 }
 
-// note reads a tag that applies to the whole playlist.
+// note reads a tag that applies to later lines.
 func (r *Rewriter) note(line m3u8.Line) {
 	switch line.Tag {
 	case "#EXT-X-TARGETDURATION":
@@ -167,11 +160,10 @@ func (r *Rewriter) note(line m3u8.Line) {
 	case "#EXT-X-MEDIA-SEQUENCE":
 		r.Next = m3u8.Number(line.Value)
 	case "#EXT-X-SKIP":
-		for a := range m3u8.Attributes(line.Value) {
-			if a.Name == "SKIPPED-SEGMENTS" {
-				r.Next += m3u8.Number(a.Value)
-			}
-		}
+		skipped, _ := line.Attribute("SKIPPED-SEGMENTS")
+		r.Next += m3u8.Number(skipped)
+	case "#EXT-X-BYTERANGE":
+		r.isRanged = true
 	case "#EXT-X-SERVER-CONTROL":
 		r.long = false // a delta update is short, and must have the same URIs
 	}
@@ -194,14 +186,8 @@ const (
 	sequenceMark = "."
 )
 
-// marker finds the mark for each URI of a playlist, line by line.
-type marker struct {
-	isMedia  bool // the playlist lists segments
-	isRanged bool // the next segment is a byte range
-}
-
-// next reads a line, and returns the mark for its URIs. sequence is the number of the next segment.
-func (m *marker) next(line m3u8.Line, sequence int) (mark string) {
+// markOf returns the mark for the URIs of a line.
+func (r *Rewriter) markOf(line m3u8.Line) string {
 	switch line.Tag {
 	case "#EXT-X-MAP", "#EXT-X-KEY", "#EXT-X-SESSION-KEY":
 		return ChangingMark
@@ -209,21 +195,14 @@ func (m *marker) next(line m3u8.Line, sequence int) (mark string) {
 		if _, isRanged := line.Attribute("BYTERANGE"); isRanged {
 			return GrowingMark
 		}
-	case "#EXTINF":
-		m.isMedia = true
-	case "#EXT-X-BYTERANGE":
-		m.isRanged = true
 	}
 
-	if !line.IsURI() || !m.isMedia {
+	if !line.IsURI() || !r.isMedia || !r.in.IsEdge {
 		return ""
 	}
-
-	mark = sequenceMark + strconv.FormatInt(int64(sequence), 36)
-	if m.isRanged {
-		mark = GrowingMark
+	if r.isRanged {
+		return GrowingMark
 	}
 
-	m.isRanged = false
-	return mark
+	return sequenceMark + strconv.FormatInt(int64(r.Next), 36)
 }

@@ -128,9 +128,9 @@ func FuzzPlaylist(f *testing.F) {
 	f.Add([]byte("seg-1.ts?a=b&c"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r := testRewriter()
-		r.appendURI(nil, "seg-0.ts")
-		if got, want := string(r.appendURI(nil, string(b))), r.resolve(string(b)); got != want {
-			t.Fatalf("%q became %q; resolved it is %q", b, got, want)
+		r.resolve("seg-0.ts")
+		if got, want := r.resolve(string(b)), testRewriter().resolve(string(b)); got != want {
+			t.Fatalf("%q became %q; alone it is %q", b, got, want)
 		}
 		out := testRewriter().apply(b)
 		if bytes.Count(out, []byte("\n")) != bytes.Count(b, []byte("\n")) {

@@ -2,7 +2,6 @@ package link
 
 import (
 	"net/url"
-	"path"
 	"strings"
 	"time"
 
@@ -21,38 +20,6 @@ func ParseURI(text string) (*url.URL, error) {
 	return url.Parse(name)
 }
 
-// appendURI appends a URI, with the hint if it leads to the origin. Most are plain file names of one
-// series, which need no resolving and share their hint.
-func (r *Rewriter) appendURI(to []byte, text string) []byte {
-	name, query, _ := strings.Cut(text, "?")
-	sameSeries := name != "" && r.lastSeries.Contains(name)
-	isPlainSegment := sameSeries || isPlainSegmentName(name)
-	if r.in.IsEdge || !isPlainSegment || !isPlainQuery(query) {
-		return append(to, r.resolve(text)...)
-	}
-
-	if !sameSeries || r.in.IsGuarded {
-		r.lastSeries = SeriesOf(name)
-		r.lastParams = r.signedParams(originURI{file: path.Join(path.Dir(r.base.Path), name)})
-	}
-
-	to = append(append(to, name...), '?')
-	query = r.cutContext(query)
-	if query != "" {
-		to = append(append(to, query...), '&')
-	}
-	return append(to, r.lastParams...)
-}
-
-func isPlainSegmentName(name string) bool {
-	return PlainName.MatchString(name) && KindOf(name) != Playlist
-}
-
-func isPlainQuery(query string) bool {
-	isSpecial := func(c rune) bool { return c <= ' ' || c >= 0x7f || c == '#' }
-	return !strings.ContainsFunc(query, isSpecial) && !strings.Contains(query, HintParam+"=")
-}
-
 // originURI is a URI that leads to the origin.
 type originURI struct {
 	text     string // for the viewer, without host and fragment
@@ -60,9 +27,6 @@ type originURI struct {
 	file     string // absolute and decoded
 	query    string // for the origin
 	chosen   bool   // a viewer can choose the file, so its hint must not say that it is listed
-	mark     string // see marker
-
-	admission show.ID // that the link to a playlist proves
 }
 
 // originURIOf reports whether a URI leads to the origin and needs a hint.
@@ -99,27 +63,40 @@ func (r *Rewriter) originURIOf(text string) (l originURI, ok bool) {
 	l.file = r.base.ResolveReference(&url.URL{Path: u.Path}).Path
 	l.query = u.RawQuery
 	l.chosen = chosen
-	l.mark = r.mark
 	return l, true
 }
 
 // resolve returns a URI with the hint, if it leads to the origin.
 func (r *Rewriter) resolve(text string) string {
 	l, ok := r.originURIOf(text)
-	name, query, _ := strings.Cut(l.text, "?")
-	switch {
-	case !ok:
-		name, _, _ = strings.Cut(text, "?")
+	if !ok {
+		name, _, _ := strings.Cut(text, "?")
 		r.IsUnlinked = r.IsUnlinked || KindOf(name) == Segment || KindOf(name) == LiveOrSegment
 
 		return text
-	case r.in.IsEdge:
-		return name + "?" + r.sealedParams(l) + l.fragment
-	case KindOf(l.file) != Playlist:
-		return name + "?" + JoinQuery(r.cutContext(query), r.signedParams(l)) + l.fragment
-	default:
-		return name + "?" + JoinQuery(query, r.signedParams(l)) + l.fragment
 	}
+
+	h := Hint{Origin: r.origin, Stream: r.in.Stream, Show: r.in.Show}
+	after := r.ViewerQuery
+	if KindOf(l.file) == Playlist {
+		var forEdge string
+		h.Show, forEdge = r.admissionTo(l)
+		after = JoinQuery(JoinQuery(after, forEdge), r.viewer.exports)
+	}
+
+	name, query, _ := strings.Cut(l.text, "?")
+	switch {
+	case r.in.IsEdge:
+		query = r.sealedParam(h, l)
+	case KindOf(l.file) == Playlist:
+		r.isPersonal = true
+		query = JoinQuery(query, r.signedParams(h, l))
+		after = JoinQuery(after, r.credentialsFor(l))
+	default:
+		query = JoinQuery(r.cutContext(query), r.signedParams(h, l))
+	}
+
+	return name + "?" + JoinQuery(query, after) + l.fragment
 }
 
 // reported returns the URI of a rendition report. Players do not fetch it, but look for a URI of the
@@ -133,31 +110,6 @@ func (r *Rewriter) reported(text string) string {
 		l.text, _, _ = strings.Cut(l.text, "?")
 	}
 	return l.text
-}
-
-func (r *Rewriter) signedParams(l originURI) string {
-	if KindOf(l.file) == Playlist {
-		r.isPersonal = true
-
-		var forEdge string
-		l.admission, forEdge = r.admissionTo(l)
-		added := JoinQuery(r.hintParams(l, r.signer.Sign(r.hintOf(l), l.file, time.Now())), forEdge)
-		return JoinQuery(JoinQuery(added, r.viewer.exports), r.credentialsFor(l))
-	}
-
-	hint := r.shortHint(originURI{file: l.file, chosen: l.chosen})
-	if hint == "" {
-		hint = r.signer.Sign(r.hintOf(l), l.file, time.Now())
-	}
-	return r.hintParams(l, hint)
-}
-
-func (r *Rewriter) hintParams(l originURI, hint string) string {
-	if l.chosen {
-		hint, _, _ = strings.Cut(hint, "&") // without the proof
-	}
-
-	return WithRun(HintParam+"="+hint, r.run)
 }
 
 // showPrefix starts a parameter that tells an edge the show of a linked playlist. Each rendition may have its own.
@@ -184,42 +136,67 @@ func (r *Rewriter) admissionTo(l originURI) (admission show.ID, forEdge string) 
 	return r.admitted.AdmissionTo(target), forEdge
 }
 
-func (r *Rewriter) sealedParams(l originURI) string {
-	own := r.ViewerQuery
-	l.query = WithRun(l.query, r.run)
-	if KindOf(l.file) == Playlist {
-		l.query = JoinQuery(WithoutParams(l.query, variablePrefix), r.upstream.exports)
+// signedParams returns what a proxy adds to the origin's query.
+func (r *Rewriter) signedParams(h Hint, l originURI) string {
+	h.Strict = r.in.IsStrict
+	h.Public = !r.in.IsGuarded
 
-		var forEdge string
-		l.admission, forEdge = r.admissionTo(l)
-		own = JoinQuery(JoinQuery(own, forEdge), r.viewer.exports)
-	}
-
-	hint := r.shortHint(l)
+	hint := r.hintOfSeries(h, l)
 	if hint == "" {
-		hint = r.in.Key.Seal(r.hintOf(l), l.file, time.Now())
+		hint = r.signer.Sign(h, l.file, time.Now())
 	}
-	return JoinQuery(HintParam+"="+hint, own)
+	if l.chosen {
+		hint, _, _ = strings.Cut(hint, "&") // without the proof
+	}
+
+	return WithRun(HintParam+"="+hint, r.run)
 }
 
-// shortHint returns "" unless the link gets a short hint.
-func (r *Rewriter) shortHint(l originURI) string {
-	isLate := r.long && r.Next >= longPlaylist
-	if !isLate || l.chosen || r.in.IsGuarded {
-		return ""
+// sealedParam returns what an edge writes in place of that query.
+func (r *Rewriter) sealedParam(h Hint, l originURI) string {
+	h.Query = WithRun(l.query, r.run)
+	if KindOf(l.file) == Playlist {
+		h.Query = JoinQuery(WithoutParams(h.Query, variablePrefix), r.upstream.exports)
 	}
-	if strings.HasPrefix(l.mark, sequenceMark) {
-		l.mark = "" // one short hint is for the whole series
+	if !l.chosen {
+		h.Run = r.in.Run + r.mark
 	}
 
-	last := &r.lastShort
-	if s := SeriesOf(l.file); s != last.series || l.query != last.query || l.mark != last.mark {
-		last.mark = l.mark
-		last.series = s
-		last.query = l.query
-		last.hint = r.signer.Shorten(r.hintOf(l), l.file, time.Now())
+	hint := r.hintOfSeries(h, l)
+	if hint == "" {
+		hint = r.in.Key.Seal(h, l.file, time.Now())
 	}
-	return last.hint
+
+	return HintParam + "=" + hint
+}
+
+// seriesKey is all that the hint of a series depends on.
+type seriesKey struct {
+	series  Series
+	hint    Hint
+	isShort bool
+}
+
+// hintOfSeries returns the short or public hint that consecutive segments share, or "" if each needs its own.
+func (r *Rewriter) hintOfSeries(h Hint, l originURI) string {
+	h.Run, _, _ = strings.Cut(h.Run, sequenceMark)
+	isLate := r.long && r.Next >= longPlaylist && KindOf(l.file) != Playlist
+
+	key := seriesKey{series: SeriesOf(l.file), hint: h, isShort: isLate && !l.chosen && !r.in.IsGuarded}
+	if key == r.lastSeries {
+		return r.lastHint
+	}
+
+	r.lastSeries = key
+	r.lastHint = ""
+	if key.isShort {
+		r.lastHint = r.signer.Shorten(h, l.file, time.Now())
+	}
+	if r.lastHint == "" && h.Public {
+		r.lastHint = r.signer.Sign(h, l.file, time.Now())
+	}
+
+	return r.lastHint
 }
 
 // credentialsFor returns the viewer's credentials, unless the origin has put them in the link.
@@ -238,9 +215,6 @@ func (r *Rewriter) credentialsFor(l originURI) string {
 
 // cutContext returns the query of a segment without its hls_ctx, which the rewriter keeps.
 func (r *Rewriter) cutContext(query string) string {
-	if r.Context != "" && query == r.Context {
-		return ""
-	}
 	for param := range strings.SplitSeq(query, "&") {
 		if strings.HasPrefix(param, ContextParam+"=") {
 			r.Context = param
