@@ -40,7 +40,7 @@ func (r *request) relayOrKeptSegment(w *http1.Writer) error {
 		return r.sendWithoutSession(w, kept, err)
 	}
 
-	if kept != nil && ((kept.IsOrphan() && kept.MayStandIn(r)) || kept.Answers(r.Request)) {
+	if kept != nil && ((kept.IsOrphan() && kept.MayStandIn(&r.Viewer)) || kept.Answers(r.Request)) {
 		err = r.sendKept(w, kept, errNotStored)
 		if !errors.Is(err, errNotStored) {
 			return err
@@ -56,7 +56,7 @@ var errNotStored = errors.New("the store has no body for the file")
 
 // isGone reports whether the store may answer a request that the origin has failed. kept may be nil.
 func (r *request) isGone(kept *store.File) bool {
-	return kept != nil && kept.MayStandIn(r) && kept.IsGone(r.Context())
+	return kept != nil && kept.MayStandIn(&r.Viewer) && kept.IsGone(r.Context())
 }
 
 // relaySegment asks the origin for this viewer alone. kept may be nil.

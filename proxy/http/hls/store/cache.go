@@ -14,7 +14,6 @@ import (
 var (
 	ErrTooLong = errors.New("item is too long for the cache")
 	ErrEvicted = errors.New("item was evicted from a full cache")
-	ErrClosed  = errors.New("cache closed")
 )
 
 const (
@@ -37,26 +36,25 @@ type Space struct {
 // If the metadata of an item has a method Size() int, those bytes count towards
 // the cache's size. It is safe for concurrent use. Call Close at the end.
 type Cache struct {
-	size     int64
-	dir      string
+	Space
+
 	fetching sync.WaitGroup
 
-	// mu guards the rest. Lock it before a body's mutex.
-	mu     sync.Mutex
-	closed bool
-	items  map[string]*Item
-	lru    list.List // of *Item, most recently used first
-	used   int64     // bytes
-	aside  int64     // bytes; see SetAside
+	// mu guards the rest, and all items.
+	mu    sync.Mutex
+	items map[string]*Item
+	lru   list.List // of *Item, most recently used first
+	used  int64     // bytes
+	aside int64     // bytes; see SetAside
 }
 
 // NewCache returns an empty cache.
 func NewCache(config Space) *Cache {
-	return &Cache{size: config.Size, dir: config.Dir, items: make(map[string]*Item)}
+	return &Cache{Space: config, items: make(map[string]*Item)}
 }
 
 // MaxItemSize returns the limit for one body, in bytes.
-func (c *Cache) MaxItemSize() int64 { return c.size / itemShare }
+func (c *Cache) MaxItemSize() int64 { return c.Size / itemShare }
 
 // Used returns the size of all items, in bytes.
 func (c *Cache) Used() int64 {
@@ -80,7 +78,7 @@ func (c *Cache) Costs(streamOf func(meta any) lb.Stream) map[lb.Stream]int64 {
 	defer c.mu.Unlock()
 	costs := make(map[lb.Stream]int64)
 	for _, item := range c.items {
-		if item.hasBegun() && item.err == nil {
+		if item.meta != nil {
 			costs[streamOf(item.meta)] += item.cost
 		}
 	}
@@ -111,9 +109,7 @@ func (c *Cache) Get(ctx context.Context, key string, fetch Fetch) (item *Item, f
 
 	fetching, stop := context.WithCancel(context.WithoutCancel(ctx)) // others may wait for it
 	added := c.add(key, stop)
-	if !c.closed {
-		c.fetching.Go(func() { _ = added.fill(fetching, fetch, previous) }) // the item has the error
-	}
+	c.fetching.Go(func() { _ = added.fill(fetching, fetch, previous) }) // the item has the error
 
 	return added, false
 }
@@ -123,7 +119,7 @@ func (c *Cache) Find(key string) (item *Item, found bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	item = c.items[key]
-	if item == nil || item.isArriving() || !item.hasBegun() || item.err != nil {
+	if item == nil || item.isArriving() || item.meta == nil {
 		return nil, false
 	}
 	item.readers++
@@ -139,10 +135,6 @@ func (c *Cache) Put(ctx context.Context, key string, fetch Fetch) error {
 
 	defer item.Release()
 
-	if item.err != nil {
-		return item.err
-	}
-
 	return item.fill(ctx, fetch, nil)
 }
 
@@ -156,19 +148,11 @@ func (c *Cache) Remove(key string) {
 	}
 }
 
-// add returns a new item with one reader, which has failed if the cache is closed. c.mu is held.
+// add returns a new item with one reader. c.mu is held.
 func (c *Cache) add(key string, stop context.CancelFunc) *Item {
-	item := &Item{
-		cache: c, key: key, readers: 1, fetching: true, stop: stop,
-		begun: make(chan struct{}), body: body{dir: c.dir, content: content{total: -1}, more: make(chan struct{})},
-	}
-	if c.closed {
-		stop()
-		item.fetching = false
-		item.err = ErrClosed
-		close(item.begun)
-		return item
-	}
+	item := &Item{cache: c, key: key, readers: 1, fetching: true, stop: stop}
+	item.total = -1
+	item.changed = make(chan struct{})
 
 	c.items[key] = item
 	item.element = c.lru.PushFront(item)
@@ -186,10 +170,11 @@ func (c *Cache) charge(item *Item, bytes int64) {
 
 // evict removes items until the rest fit. growing may be nil. c.mu is held.
 func (c *Cache) evict(growing *Item) {
-	for c.used > 0 && c.used+c.aside > c.size {
+	for c.used > 0 && c.used+c.aside > c.Size {
 		victim := c.victim(growing)
 		victim.stop()
-		victim.body.end(ErrEvicted)
+		victim.err = ErrEvicted
+		victim.wake()
 		c.remove(victim)
 	}
 }
@@ -214,6 +199,9 @@ func (c *Cache) victim(growing *Item) *Item {
 // remove takes an item out of the cache, if it is there. Its readers may go on. c.mu is
 // held.
 func (c *Cache) remove(item *Item) {
+	if item.readers == 0 {
+		_ = item.file.Close() // it may be nil, or closed
+	}
 	if item.element == nil {
 		return
 	}
@@ -225,25 +213,10 @@ func (c *Cache) remove(item *Item) {
 	item.element = nil
 	delete(c.items, item.key)
 	c.used -= item.cost
-	if item.readers == 0 {
-		item.body.close()
-	}
 }
 
 // Close ends all fetches and frees all items. They must have no readers.
 func (c *Cache) Close() {
-	c.mu.Lock()
-	c.closed = true
-	for _, item := range c.items {
-		item.stop()
-	}
-
-	c.mu.Unlock()
+	c.SetAside(c.Size)
 	c.fetching.Wait()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	for _, item := range c.items {
-		c.remove(item)
-	}
 }

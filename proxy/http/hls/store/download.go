@@ -49,12 +49,12 @@ func Download(ctx context.Context, item *Item, meta any, ttl time.Duration, resp
 			return copyErr
 		}
 
-		response, err = from.Get(ctx, fmt.Sprintf("bytes=%d-", item.Written()))
+		response, err = from.Get(ctx, fmt.Sprintf("bytes=%d-", item.now().size))
 		if err != nil {
 			return errors.Join(copyErr, err)
 		}
 
-		rest := fmt.Sprintf("bytes %d-%d/%d", item.Written(), size-1, size)
+		rest := fmt.Sprintf("bytes %d-%d/%d", item.now().size, size-1, size)
 		isRest := response.Status == http.StatusPartialContent && response.Header.Get("Content-Range") == rest
 		if !isRest || response.Header.Get("Etag") != tag { // RFC 9111 section 3.4
 			response.Close()

@@ -10,8 +10,9 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
+	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/route"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 
@@ -71,10 +72,7 @@ func (f *File) Open(ctx context.Context) *Item {
 
 // Start starts the download out of turn. The channel is closed at its end.
 func (f *File) Start() <-chan struct{} {
-	select {
-	case f.wanted <- struct{}{}:
-	default:
-	}
+	jobs.Signal(f.wanted)
 
 	return f.done
 }
@@ -132,15 +130,9 @@ func (f *File) isOfEarlierShow() bool {
 	return shows.HasSuccessor(f.key.Show)
 }
 
-// Viewer is a viewer of a proxy, which the origin may refuse.
-type Viewer interface {
-	// ListedAt returns when an origin last sent this viewer a playlist of a show, or zero.
-	ListedAt(playlist string, of show.ID) time.Time
-}
-
 // MayStandIn reports whether a viewer may get the file in place of its origin's answer. That answer may be a refusal.
 // So it stands, unless the origin is away, or has itself given this viewer the link.
-func (f *File) MayStandIn(viewer Viewer) bool {
+func (f *File) MayStandIn(viewer *admit.Viewer) bool {
 	if f.reader == nil || f.isDown() || f.wasDown.Load() { // without a reader, it is from a move or a hot restart
 		return true
 	}

@@ -5,7 +5,6 @@ import (
 	"container/list"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"math"
 	"time"
@@ -16,15 +15,11 @@ import (
 // Item is a body with metadata. It may still be arriving.
 type Item struct {
 	cache *Cache
-	key   string
-	body  body
-
-	begun chan struct{} // closed once meta or err is set
-	meta  any
-	err   error
 	stays bool // see Keep
 
 	// Guarded by cache.mu.
+	content
+	key      string
 	stop     context.CancelFunc // of its fetch
 	element  *list.Element      // nil: removed from the cache
 	readers  int
@@ -32,6 +27,15 @@ type Item struct {
 	expires  time.Time
 	removal  *time.Timer // see removeOnExpiry; may be nil
 	cost     int64       // bytes
+}
+
+// content is an item at one moment.
+type content struct {
+	body
+
+	meta    any           // nil before Begin
+	err     error         // io.EOF once it is complete, or why it will never be
+	changed chan struct{} // closed when there is newer content
 }
 
 // Begin publishes the metadata and wakes the readers. size is that of the body, or -1 if unknown.
@@ -46,18 +50,17 @@ func (i *Item) Begin(meta any, size int64, ttl time.Duration) error {
 		return ErrTooLong
 	}
 
-	i.body.expect(size)
-	i.meta = meta
-
 	i.cache.mu.Lock()
 	defer i.cache.mu.Unlock()
 
+	i.meta = meta
+	i.total = size
 	i.expires = time.Now().Add(ttl)
 	if beyond := int64(len(i.key)) + metaSize - itemCost; beyond > 0 && i.element != nil {
 		i.cache.charge(i, beyond)
 	}
 
-	close(i.begun)
+	i.wake()
 
 	return nil
 }
@@ -70,57 +73,66 @@ func (i *Item) Keep(meta any, ttl time.Duration) error {
 }
 
 // Write implements io.Writer for the item's fetch.
-func (i *Item) Write(b []byte) (int, error) {
+func (i *Item) Write(p []byte) (int, error) {
 	c := i.cache
-	c.mu.Lock()
-	switch {
-	case i.element == nil:
-		c.mu.Unlock()
-		return 0, ErrEvicted
-	case i.cost+int64(len(b)) > c.MaxItemSize()+itemCost:
-		c.mu.Unlock()
+	grown := i.now().body
+	if grown.size+int64(len(p)) > c.MaxItemSize() {
 		return 0, ErrTooLong
 	}
 
-	c.charge(i, int64(len(b)))
-	c.mu.Unlock()
-	return i.body.write(b)
-}
+	err := grown.append(p, c.Dir) // without the lock, because a disk may be slow
 
-var errNothing = errors.New("nothing was fetched")
-
-// fill runs the item's fetch, and returns its error.
-func (i *Item) fill(ctx context.Context, fetch Fetch, previous any) error {
-	err := panics.Call(func() error { return fetch(ctx, i, previous) })
-	i.end(err)
-
-	return err
-}
-
-// end records the result of the fetch.
-func (i *Item) end(err error) {
-	c := i.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
+	i.body = grown
+	if err != nil || i.element == nil {
+		return 0, cmp.Or(err, ErrEvicted)
+	}
+
+	c.charge(i, int64(len(p)))
+	i.wake()
+
+	return len(p), nil
+}
+
+// fill runs the item's fetch, and records and returns its error.
+func (i *Item) fill(ctx context.Context, fetch Fetch, previous any) error {
+	err := panics.Call(func() error { return fetch(ctx, i, previous) })
+
+	i.cache.mu.Lock()
+	defer i.cache.mu.Unlock()
 
 	i.stop()
 	i.stop = func() {} // release the first request's context and its values
 	i.fetching = false
-	if !i.hasBegun() {
-		i.err = cmp.Or(err, errNothing)
-		i.expires = time.Now().Add(errorTTL)
-		close(i.begun)
-		i.removeOnExpiry()
-		return
+
+	isWhole := i.meta != nil && (i.total < 0 || i.size == i.total)
+	if err == nil && isWhole {
+		i.total = i.size
+		i.err = cmp.Or(i.err, io.EOF)
 	}
 
-	isComplete := i.body.end(err)
+	i.err = cmp.Or(i.err, err, io.ErrUnexpectedEOF)
+	i.wake()
+
 	switch {
-	case !isComplete:
-		c.remove(i) // the next request retries
-	case i.Size() == 0 && !i.stays:
+	case i.meta == nil:
+		i.expires = time.Now().Add(errorTTL)
+		i.removeOnExpiry()
+	case err != nil || !isWhole:
+		i.cache.remove(i) // the next request retries
+	case i.size == 0 && !i.stays:
 		i.removeOnExpiry()
 	}
+
+	return err
+}
+
+// wake wakes the waiting readers. cache.mu is held.
+func (i *Item) wake() {
+	close(i.changed)
+	i.changed = make(chan struct{})
 }
 
 // removeOnExpiry keeps errors and empty items from piling up. cache.mu is held.
@@ -137,19 +149,10 @@ func (i *Item) removeOnExpiry() {
 
 // isArriving is false once the body is complete, even if the fetch has yet to return. cache.mu is
 // held.
-func (i *Item) isArriving() bool { return i.fetching && i.Written() != i.Size() }
+func (i *Item) isArriving() bool { return i.fetching && i.size != i.total }
 
 // isCurrent reports whether the item is being fetched or has not expired. cache.mu is held.
 func (i *Item) isCurrent() bool { return i.fetching || time.Until(i.expires) > 0 }
-
-func (i *Item) hasBegun() bool {
-	select {
-	case <-i.begun:
-		return true
-	default:
-		return false
-	}
-}
 
 // Rename moves the item to another key, unless an item is arriving there. Only the item's fetch may
 // call it, at its end.
@@ -181,33 +184,47 @@ func (i *Item) Expire() {
 
 // Wait returns the metadata once the fetch has called Begin, or the error of the fetch or of ctx.
 func (i *Item) Wait(ctx context.Context) (meta any, err error) {
-	if i.hasBegun() {
-		return i.meta, i.err
+	begun, err := i.await(ctx, -1)
+	if begun.meta == nil {
+		return nil, err
 	}
-	select {
-	case <-i.begun:
-		return i.meta, i.err
-	case <-ctx.Done():
-		return meta, fmt.Errorf("wait for fetch: %w", context.Cause(ctx))
+
+	return begun.meta, nil
+}
+
+// await returns the content as soon as that has bytes from an offset on, or io.EOF at the end.
+func (i *Item) await(ctx context.Context, offset int64) (content, error) {
+	for {
+		written := i.now()
+		if written.meta != nil && offset < written.size && !errors.Is(written.err, ErrEvicted) {
+			return written, nil
+		}
+		if written.err != nil {
+			return written, written.err
+		}
+
+		select {
+		case <-written.changed:
+		case <-ctx.Done():
+			return written, context.Cause(ctx)
+		}
 	}
+}
+
+func (i *Item) now() content {
+	i.cache.mu.Lock()
+	defer i.cache.mu.Unlock()
+
+	return i.content
 }
 
 // Size is the length of the body in bytes, -1 if it is not known yet.
-func (i *Item) Size() int64 {
-	written, _ := i.body.now()
-	return written.total
-}
-
-// Written is the length of the body so far, in bytes.
-func (i *Item) Written() int64 {
-	written, _ := i.body.now()
-	return written.size
-}
+func (i *Item) Size() int64 { return i.now().total }
 
 // NewReader returns a reader of the body. It works until the item is released or ctx ends. Seeking from the end needs
 // a known length.
 func (i *Item) NewReader(ctx context.Context) *io.SectionReader {
-	return io.NewSectionReader(bodyReader{ctx, &i.body}, 0, i.Size()&math.MaxInt64) // -1 becomes the greatest size
+	return io.NewSectionReader(bodyReader{ctx, i}, 0, i.Size()&math.MaxInt64) // -1 becomes the greatest size
 }
 
 // Release ends the use of an item.
@@ -217,15 +234,8 @@ func (i *Item) Release() {
 	defer c.mu.Unlock()
 
 	i.readers--
-	if i.readers > 0 {
-		return
-	}
-	if i.isArriving() {
+	if i.readers == 0 && (i.isArriving() || i.element == nil) {
 		i.stop()
 		c.remove(i)
-	}
-
-	if i.element == nil {
-		i.body.close()
 	}
 }

@@ -196,7 +196,7 @@ func (f *File) fill(ctx context.Context, item *Item, _ any) error {
 	f.setsCookie = response.Header.Get("Set-Cookie") != ""
 
 	err = Download(ctx, item, f, 0, response, f)
-	if errors.Is(err, ErrTooLong) || !f.store.reserve(f.shelf, item.Written()) { // MediaMTX announces no length
+	if errors.Is(err, ErrTooLong) || !f.store.reserve(f.shelf, item.now().size) { // MediaMTX announces no length
 		return errNotKept
 	}
 

@@ -11,7 +11,7 @@ import (
 
 // Send answers a request with a body, or with a range of it. w has the header already.
 func Send(w *http1.Writer, r *http1.Request, item *Item) error {
-	body := bodyReader{r.Context(), &item.body}
+	body := bodyReader{r.Context(), item}
 	size := item.Size()
 	switch {
 	case size < 0 && w.HasBody():
@@ -59,7 +59,7 @@ func (w *rangeWriter) ReadFrom(from io.Reader) (int64, error) {
 // send sends the bytes from start up to end, which may still be arriving.
 func (r bodyReader) send(w *http1.Writer, start, end int64) error {
 	for start < end && w.HasBody() {
-		written, err := r.await(start)
+		written, err := r.item.await(r.ctx, start)
 		if err != nil {
 			return err
 		}
