@@ -113,21 +113,6 @@ type Source struct {
 	ServedBy lb.OriginID // set by NoteSource
 }
 
-// NewSource describes the request for a playlist. It shares that request's header.
-func NewSource(tracked continuity.Request, out *http1.OriginRequest) Source {
-	return Source{Tracked: tracked, URL: *out.URL, Host: out.Host, Header: out.Header}
-}
-
-// Request returns one for a file at an origin, in the same name and without conditions. byteRange may be empty.
-func (s *Source) Request(file url.URL, at lb.Origin, timeout time.Duration, byteRange string) *http1.OriginRequest {
-	header := s.Header.Without(func(name string) bool { return strings.HasPrefix(name, "If-") })
-	if byteRange != "" {
-		header.Set("Range", byteRange)
-	}
-
-	return &http1.OriginRequest{URL: &file, Host: s.Host, Header: header, Timeout: timeout, Origin: at.ID}
-}
-
 func (s *Source) isOf(r continuity.Request) bool {
 	return s.Tracked.Playlist == r.Playlist && (s.Tracked.Context == "") == (r.Context == "")
 }

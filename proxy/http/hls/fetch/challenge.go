@@ -40,11 +40,7 @@ func (f *Fetcher) isChallenged(ctx context.Context, origin lb.Origin, out *http1
 		file = replaceSuffix(file, link.NamedPlaylist, link.FolderPlaylist)
 	}
 
-	response, err := f.readerLike(out, origin).open(ctx, file, probeTimeout)
-	if err != nil {
-		return false
-	}
-	defer response.Close()
+	status, _ := f.readerLike(out, origin).statusOf(ctx, file)
 
-	return response.Status == http.StatusUnauthorized
+	return status == http.StatusUnauthorized
 }

@@ -9,6 +9,7 @@ import (
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
+	"srsx/proxy/http/hls/store"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/panics"
@@ -86,7 +87,7 @@ func (f *Fetcher) runHandoff(h *handoff, from lb.Origin, withheld int) {
 	h.URL.RawQuery = link.WithoutParams(h.URL.RawQuery, link.DirectivePrefix)
 	h.fetcher = f
 	h.departure = departure
-	h.old = &recording{reader: &reader{Source: h.Source, fetcher: f, origin: from, run: departure.Run}}
+	h.old = &recording{reader: &reader{Listing: store.Listing{Source: h.Source, Origin: from, Run: departure.Run}, fetcher: f}}
 	go func() {
 		defer panics.Recover(nil) // the playlist continues as after a failover
 
@@ -95,14 +96,14 @@ func (f *Fetcher) runHandoff(h *handoff, from lb.Origin, withheld int) {
 
 		defer departure.End()
 
-		l, _ := h.old.reader.list(ctx, f.Client.Timeout)
+		l, _ := h.old.list(ctx, f.Client.Timeout)
 		if l == nil {
 			return
 		}
 
 		h.begin(ctx, l, withheld)
 		for _, segment := range l.Segments[max(len(l.Segments)-segmentsBehind, 0):] {
-			h.old.reader.keep(&segment) // even if the store has no room for the whole playlist
+			f.Store.Fetch(&h.old.Listing, &segment) // even if the store has no room for the whole playlist
 		}
 
 		h.follow(ctx)
@@ -132,7 +133,7 @@ func (h *handoff) follow(ctx context.Context) {
 
 	for {
 		_, primary, placed := h.fetcher.Streams.Finder.Lookup(h.Tracked.Stream)
-		if !placed || primary.ID == h.old.reader.origin.ID {
+		if !placed || primary.ID == h.old.Origin.ID {
 			h.departure.IsUndone = true
 			return
 		}
@@ -151,12 +152,12 @@ func (h *handoff) patience() time.Duration {
 
 // join reads both origins until it has the seam. It reports false if to stops being the primary.
 func (h *handoff) join(ctx context.Context, to lb.Origin) (done bool) {
-	next := &recording{reader: &reader{Source: h.Source, fetcher: h.fetcher, origin: to, run: h.departure.Run + 1}}
+	next := &recording{reader: &reader{Listing: store.Listing{Source: h.Source, Origin: to, Run: h.departure.Run + 1}, fetcher: h.fetcher}}
 
 	polling, stop := context.WithCancel(ctx)
 	defer stop()
-	oldChanges := h.old.reader.watch(polling, h.old.listing)
-	nextChanges := next.reader.watch(polling, nil)
+	oldChanges := h.old.watch(polling, h.old.listing)
+	nextChanges := next.watch(polling, nil)
 
 	check := time.After(pollInterval)
 	silence := h.old.listing.Target + originDelay
@@ -225,7 +226,7 @@ func (h *handoff) finish(ctx context.Context, next *recording, found continuity.
 		return
 	}
 
-	h.departure.Arrival = continuity.Arrival{Origin: route.FingerprintOf(next.reader.origin), Sequence: next.first + found.Skipped}
+	h.departure.Arrival = continuity.Arrival{Origin: route.FingerprintOf(next.Origin), Sequence: next.first + found.Skipped}
 	isCut := len(found.Next) > 0 && next.save(found.Skipped, found.Next[0].Body)
 	if isCut {
 		h.departure.Arrival.Duration = found.Next[0].Duration
@@ -251,5 +252,5 @@ func (h *handoff) announce(ctx context.Context, count int, lastDuration time.Dur
 
 	r := h.Tracked
 	r.Sent = time.Now()
-	h.fetcher.Playlists.Extend(ctx, r, route.FingerprintOf(h.old.reader.origin), h.old.listing.text, h.old.first+count-1, lastDuration)
+	h.fetcher.Playlists.Extend(ctx, r, route.FingerprintOf(h.old.Origin), h.old.listing.text, h.old.first+count-1, lastDuration)
 }

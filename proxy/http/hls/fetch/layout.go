@@ -95,12 +95,9 @@ func (f *Fetcher) hasOnePartPath(ctx context.Context, stream lb.Stream, o lb.Ori
 	}
 
 	file := url.URL{Path: "/" + stream.Name + link.FolderPlaylist, RawQuery: out.URL.RawQuery}
-	response, err := f.readerLike(out, o).get(ctx, file, probeTimeout)
-	if err != nil {
-		return errors.Is(err, http1.ErrTimeout) // MediaMTX holds the request until its first segment is complete
-	}
-	response.Close()
-	return true
+	status, err := f.readerLike(out, o).statusOf(ctx, file)
+
+	return status == http.StatusOK || errors.Is(err, http1.ErrTimeout) // MediaMTX holds it until its first segment is complete
 }
 
 func (f *Fetcher) probeOtherAddress(ctx context.Context, o lb.Origin, out *http1.OriginRequest) bool {

@@ -280,7 +280,7 @@ func (s *period) cut(ctx context.Context, text []byte) []byte {
 
 // withinShow returns the part of the playlist at an address that is of the reader's show, or nil.
 func (r *reader) withinShow(ctx context.Context, text []byte, file *url.URL) []byte {
-	of := period{Show: r.fetcher.Streams.Shows.Find(r.Tracked.Show), fetcher: r.fetcher, stream: r.Tracked.Stream, file: file, host: r.Host, origin: r.origin}
+	of := period{Show: r.fetcher.Streams.Shows.Find(r.Tracked.Show), fetcher: r.fetcher, stream: r.Tracked.Stream, file: file, host: r.Host, origin: r.Origin}
 
 	return of.cut(ctx, text)
 }

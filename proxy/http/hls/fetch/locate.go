@@ -276,7 +276,7 @@ func (f *search) probeAll(ctx context.Context, origins []lb.Origin) (lb.Origin, 
 // probe reports whether an origin has a file, with the header of another request. It uses GET,
 // because MediaMTX knows no HEAD.
 func (f *Fetcher) probe(ctx context.Context, o lb.Origin, like *http1.OriginRequest, file url.URL) bool {
-	response, err := f.readerLike(like, o).do(ctx, file, probeTimeout, "bytes=0-0")
+	response, err := f.readerLike(like, o).Get(ctx, f.Client, file, probeTimeout, "bytes=0-0")
 	if err != nil {
 		return false
 	}

@@ -3,7 +3,6 @@ package fetch
 import (
 	"context"
 	"net/http"
-	"net/url"
 	"path"
 
 	"srsx/lb"
@@ -31,23 +30,28 @@ const (
 // sendInSession sends r.out, and repeats it in a new session if the origin refuses the old one. The caller must close
 // the response.
 func (r *Request) sendInSession(ctx context.Context, query string) (*http1.Response, lb.Origin, error) {
-	if r.SessionKey == (Key{}) {
-		return r.locate(ctx)
-	}
-	if link.IsEntry(r.File.Path) {
-		return r.sendEntry(ctx, r.File, query)
+	response, origin, err := r.locate(ctx)
+	if err != nil || r.SessionKey == (Key{}) {
+		return response, origin, err
 	}
 
-	response, origin, err := r.locate(ctx)
-	if err != nil || !r.isRefused(response) {
-		return response, origin, err
+	isEntry := link.IsEntry(r.File.Path)
+	if isEntry && isCookieCheck(response) {
+		response.Close()
+		r.prepare(link.JoinQuery(query, mediamtx.CookieCheck))
+
+		return r.locate(ctx)
+	}
+	if isEntry || !r.isRefused(response) {
+		return response, origin, nil
 	}
 	response.Close()
 
 	entry := *r
-	entry.out = entry.build(link.EntryOf(r.File), r.EntryQuery)
+	entry.File = link.EntryOf(r.File)
+	entry.prepare(r.EntryQuery)
 
-	response, origin, err = entry.sendEntry(ctx, link.EntryOf(r.File), r.EntryQuery)
+	response, origin, err = entry.sendInSession(ctx, r.EntryQuery)
 	if err != nil || response.Status >= http.StatusBadRequest {
 		return response, origin, err // this refusal has the cause, and the challenge for a password
 	}
@@ -60,19 +64,6 @@ func (r *Request) sendInSession(ctx context.Context, query string) (*http1.Respo
 
 	r.keepSecret(text)
 	r.prepare(query)
-
-	return r.locate(ctx)
-}
-
-// sendEntry sends r.out, which asks for the playlist that opens a session.
-func (r *Request) sendEntry(ctx context.Context, file *url.URL, query string) (*http1.Response, lb.Origin, error) {
-	response, origin, err := r.locate(ctx)
-	if err != nil || !isCookieCheck(response) {
-		return response, origin, err
-	}
-
-	response.Close()
-	r.out = r.build(file, link.JoinQuery(query, mediamtx.CookieCheck))
 
 	return r.locate(ctx)
 }

@@ -145,7 +145,7 @@ func (p *Poll) send(ctx context.Context) error {
 		p.out.Header.Del("If-Modified-Since", "If-None-Match")
 	}
 
-	p.source = admit.NewSource(p.Tracked, p.out)
+	p.source = admit.Source{Tracked: p.Tracked, URL: *p.out.URL, Host: p.out.Host, Header: p.out.Header}
 	p.Fetcher.catchUp(&p.source) //nolint:contextcheck // a handoff outlives the request
 
 	if p.Via.Substituted.Load() {
@@ -273,8 +273,7 @@ func (p *Poll) finish(ctx context.Context, text []byte) {
 	}
 
 	if last := p.Sections[len(p.Sections)-1]; last.Origin == own.Origin { // else viewers do not get these segments yet
-		own.Run = last.Run
-		f.Store.Keep(&store.Listing{Source: p.source, Origin: p.Origin, Section: own}) //nolint:contextcheck // a download outlives the request
+		f.Store.Keep(&store.Listing{Source: p.source, Origin: p.Origin, Run: last.Run}, text) //nolint:contextcheck // a download outlives the request
 	}
 }
 

@@ -56,21 +56,15 @@ func contextQuery(text []byte, requested string) (query string) {
 		return ""
 	}
 
-	for line := range m3u8.Lines(string(text)) {
-		if !line.IsURI() {
-			continue
-		}
-
-		u, err := link.ParseURI(line.Text)
-		if err != nil || query != "" {
-			return ""
-		}
-
-		file := (&url.URL{Path: requested}).ResolveReference(u).Path
-		if file != requested || !u.Query().Has(link.ContextParam) {
-			return ""
-		}
-		query = u.RawQuery
+	variants := m3u8.Parse(string(text)).Segments
+	if len(variants) != 1 {
+		return ""
 	}
-	return query
+
+	u, err := link.ParseURI(variants[0].URI)
+	if err != nil || (&url.URL{Path: requested}).ResolveReference(u).Path != requested || !u.Query().Has(link.ContextParam) {
+		return ""
+	}
+
+	return u.RawQuery
 }

@@ -9,32 +9,33 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/lb/jobs"
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/link"
+	"srsx/proxy/http/hls/store"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/panics"
 	"srsx/proxy/transport/http1"
 )
 
 // reader fetches a playlist and its segments from one origin, as a viewer has done. It is safe for concurrent use.
 type reader struct {
-	admit.Source
+	store.Listing
 
 	fetcher *Fetcher
-	origin  lb.Origin
 	client  netip.Addr // zero unless it reads for one viewer
-	run     int        // in which players get the segments of a handoff; see [link.Section]
 }
 
 // readerLike returns a reader that asks with the header of another request.
 func (f *Fetcher) readerLike(out *http1.OriginRequest, at lb.Origin) *reader {
-	return &reader{Source: admit.Source{URL: *out.URL, Host: out.Host, Header: out.Header}, fetcher: f, origin: at}
+	return &reader{Listing: store.Listing{Source: admit.Source{URL: *out.URL, Host: out.Host, Header: out.Header}, Origin: at}, fetcher: f}
 }
 
-// mediaPlaylist returns the origin's media playlist, or its substitute. The timeout is for each request.
-func (r *reader) mediaPlaylist(ctx context.Context, timeout time.Duration) ([]byte, error) {
+// list returns the origin's media playlist or its substitute, or nil if a handoff can use neither.
+// The timeout is for each request.
+func (r *reader) list(ctx context.Context, timeout time.Duration) (*listing, error) {
 	substitute := r.reopenSubstitute(ctx, timeout)
 	if substitute == nil {
 		text, err := r.readPlaylist(ctx, timeout)
@@ -42,7 +43,7 @@ func (r *reader) mediaPlaylist(ctx context.Context, timeout time.Duration) ([]by
 			return nil, err
 		}
 		if err == nil && !m3u8.IsMaster(text) {
-			return r.withinShow(ctx, text, &r.URL), nil
+			return parseListing(string(r.withinShow(ctx, text, &r.URL))), nil
 		}
 
 		substitute, err = r.openSubstitute(ctx, nil, timeout)
@@ -52,20 +53,26 @@ func (r *reader) mediaPlaylist(ctx context.Context, timeout time.Duration) ([]by
 	}
 	defer substitute.Close()
 
-	return ReadPlaylist(substitute)
+	text, err := ReadPlaylist(substitute)
+
+	return parseListing(string(text)), err
 }
 
 // readPlaylist returns the text at the reader's address. SRS answers an hls_ctx that it does not know with a master
 // playlist, and knows it from then on.
 func (r *reader) readPlaylist(ctx context.Context, timeout time.Duration) ([]byte, error) {
-	if link.IsAddressOf(r.Tracked.Stream, &r.URL, link.NamedPlaylist) && r.fetcher.Streams.ProfileOf(r.origin).Playlists == kind.InFolder {
+	if link.IsAddressOf(r.Tracked.Stream, &r.URL, link.NamedPlaylist) && r.fetcher.Streams.ProfileOf(r.Origin).Playlists == kind.InFolder {
 		return nil, http1.StatusError(http.StatusNotFound) // it would be a file of another stream
 	}
 
 	for try := 1; ; try++ {
-		response, err := r.get(ctx, r.URL, timeout)
+		response, err := r.Get(ctx, r.fetcher.Client, r.URL, timeout, "")
 		if err != nil {
 			return nil, err
+		}
+		if response.Status != http.StatusOK {
+			response.Close()
+			return nil, http1.StatusError(response.Status)
 		}
 
 		text, err := ReadPlaylist(response)
@@ -78,22 +85,20 @@ func (r *reader) readPlaylist(ctx context.Context, timeout time.Duration) ([]byt
 	}
 }
 
-// get returns the origin's response if that is 200. The caller must close it.
-func (r *reader) get(ctx context.Context, file url.URL, timeout time.Duration) (*http1.Response, error) {
-	response, err := r.do(ctx, file, timeout, "")
+// statusOf returns the origin's status for a playlist.
+func (r *reader) statusOf(ctx context.Context, file url.URL) (int, error) {
+	response, err := r.open(ctx, file, probeTimeout)
 	if err != nil {
-		return nil, err
+		return 0, err
 	}
-	if response.Status != http.StatusOK {
-		response.Close()
-		return nil, http1.StatusError(response.Status)
-	}
-	return response, nil
+	defer response.Close()
+
+	return response.Status, nil
 }
 
 // open returns any response, after it has passed MediaMTX's check for cookies. The caller must close it.
 func (r *reader) open(ctx context.Context, file url.URL, timeout time.Duration) (*http1.Response, error) {
-	response, err := r.do(ctx, file, timeout, "")
+	response, err := r.Get(ctx, r.fetcher.Client, file, timeout, "")
 	if err != nil || !isCookieCheck(response) {
 		return response, err
 	}
@@ -101,13 +106,41 @@ func (r *reader) open(ctx context.Context, file url.URL, timeout time.Duration) 
 	response.Close()
 	file.RawQuery = link.JoinQuery(file.RawQuery, mediamtx.CookieCheck)
 
-	return r.do(ctx, file, timeout, "")
+	return r.Get(ctx, r.fetcher.Client, file, timeout, "")
 }
 
-func (r *reader) do(ctx context.Context, file url.URL, timeout time.Duration, byteRange string) (*http1.Response, error) {
-	if len(r.origin.Endpoints.HTTP) == 0 {
-		return nil, proxy.ErrNotServed
-	}
+// playlistChange is a new state of an origin's playlist.
+type playlistChange struct {
+	listing *listing // nil: the origin has dropped it
+	seen    time.Time
+}
 
-	return r.fetcher.Client.Do(ctx, nil, r.origin.Endpoints.HTTP[0], r.Request(file, r.origin, timeout, byteRange))
+// watch reports each change until ctx ends. If last is nil, the origin's first answer is no change:
+// nothing says when those segments were written.
+func (r *reader) watch(ctx context.Context, last *listing) <-chan playlistChange {
+	changes := make(chan playlistChange)
+	go func() {
+		defer panics.Recover(nil)
+		if last == nil {
+			last, _ = r.list(ctx, originDelay) // MediaMTX answers when its first segment is complete, which is a change
+		}
+
+		asked := time.Now()
+		for jobs.Sleep(ctx, pollInterval-time.Since(asked)) {
+			asked = time.Now()
+			l, err := r.list(ctx, r.fetcher.Client.Timeout)
+			if errors.Is(err, admit.ErrOtherFormat) {
+				return // each poll would open a session there
+			}
+			if errors.Is(err, http1.ErrTimeout) || l.next() == last.next() {
+				continue
+			}
+			last = l
+			select {
+			case changes <- playlistChange{l, time.Now()}:
+			case <-ctx.Done():
+			}
+		}
+	}()
+	return changes
 }

@@ -13,7 +13,7 @@ import (
 // recording holds the consecutive segments that a [handoff] has read from one origin. They download in the
 // background and side by side: on a long link, one connection is hardly faster than the stream.
 type recording struct {
-	reader *reader
+	*reader
 
 	listing *listing // the latest
 	first   int      // the origin's number of the first file
@@ -58,7 +58,7 @@ func (r *recording) add(l *listing, from int) {
 		r.first = from
 	}
 	for _, s := range l.Segments[from-l.Segments[0].Sequence:] {
-		r.files = append(r.files, recordedFile{file: r.reader.keep(&s), duration: s.Duration()})
+		r.files = append(r.files, recordedFile{file: r.fetcher.Store.Fetch(&r.Listing, &s), duration: s.Duration()})
 		r.end = r.end.Add(s.Duration())
 	}
 }
@@ -83,7 +83,7 @@ func (r *recording) take(ctx context.Context) {
 	}
 	defer item.Release()
 
-	memory := r.reader.fetcher.handoffMemory
+	memory := r.fetcher.handoffMemory
 	size := item.Size()
 
 	fits := memory.TryAcquire(size)

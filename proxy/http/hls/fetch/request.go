@@ -110,25 +110,21 @@ func (r *Request) checkSegment(status int, asked lb.Origin) error {
 	return admit.ErrNotListed
 }
 
-// prepare builds the request that is sent next.
-func (r *Request) prepare(query string) { r.out = r.build(r.File, r.withSecret(query)) }
+// prepare builds the request that is sent next. It allows for the time that an origin may hold a blocking reload or an
+// announced part.
+func (r *Request) prepare(query string) {
+	r.out = r.Asker.NewRequest(r.Via, r.File, r.withSecret(query))
 
-// build allows for the time that an origin may hold a blocking reload or an announced part.
-func (r *Request) build(file *url.URL, query string) *http1.OriginRequest {
-	out := r.Asker.NewRequest(r.Via, file, query)
-
-	isPlaylist := link.KindOf(file.Path) == link.Playlist
+	isPlaylist := link.KindOf(r.File.Path) == link.Playlist
 	if isPlaylist {
-		out.Header.Del("Range", "If-Range") // hints move the bytes
+		r.out.Header.Del("Range", "If-Range") // hints move the bytes
 	} else if r.byteRange != "" {
-		out.Header.Set("Range", r.byteRange)
+		r.out.Header.Set("Range", r.byteRange)
 	}
 
 	if !isPlaylist || strings.Contains(query, link.SegmentParam+"=") {
-		r.Via.AllowBlocking(out)
+		r.Via.AllowBlocking(r.out)
 	}
-
-	return out
 }
 
 // isStarting reports whether the file is of a channel that has just been started for its viewers.

@@ -16,6 +16,7 @@ import (
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
+	"srsx/proxy/http/hls/store"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/mediamtx"
@@ -37,7 +38,7 @@ func (p *Poll) noteWaiting(at lb.Origin) {
 }
 
 func (p *Poll) reader(at lb.Origin) *reader {
-	return &reader{Source: p.source, fetcher: p.Fetcher, origin: at, client: p.Tracked.Client}
+	return &reader{Listing: store.Listing{Source: p.source, Origin: at}, fetcher: p.Fetcher, client: p.Tracked.Client}
 }
 
 // replace returns what a player gets for an origin's response, which may be that response.
@@ -156,7 +157,7 @@ func suffixOf(stream lb.Stream, file *url.URL) string {
 
 // substituteKey keeps viewers apart, because each has its own session at the origin.
 func (r *reader) substituteKey() Key {
-	origin := route.FingerprintOf(r.origin)
+	origin := route.FingerprintOf(r.Origin)
 	return Digest(string(origin[:]), r.Tracked.Playlist, r.Tracked.Audience, r.Tracked.Context, r.client.String())
 }
 
@@ -195,7 +196,7 @@ func (r *reader) openSubstitute(ctx context.Context, last []byte, timeout time.D
 // entries returns the suffixes at which a new viewer may start.
 func (r *reader) entries() []string {
 	stream := r.Tracked.Stream
-	profile := r.fetcher.Streams.ProfileOf(r.origin)
+	profile := r.fetcher.Streams.ProfileOf(r.Origin)
 	if !profile.Known || profile.Playlists == kind.Either || suffixOf(stream, &r.URL) == "" {
 		return nil
 	}
@@ -268,7 +269,7 @@ func (r *reader) textOfSubstitute(response *http1.Response) ([]byte, error) {
 func (r *reader) hasTakenOver() bool {
 	placement, _, _ := r.fetcher.Streams.Finder.Lookup(r.Tracked.Stream)
 	isMoving := slices.ContainsFunc(placement.Copies, func(c lb.Copy) bool { return c.State == lb.Leaving })
-	return placement.Origin == r.origin.ID && !isMoving
+	return placement.Origin == r.Origin.ID && !isMoving
 }
 
 // onlyRendition returns the link in the master playlist that l leads to, at the path file. own is the

@@ -6,15 +6,41 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"srsx/lb"
 	"srsx/lb/jobs"
+	"srsx/proxy"
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/transport/http1"
 )
+
+// Listing is a playlist at one origin.
+type Listing struct {
+	admit.Source
+
+	Origin lb.Origin
+	Run    int // in which viewers get its segments; see [link.Section]
+}
+
+// Get asks that origin for a file, in the same name and without conditions. byteRange may be empty.
+func (l *Listing) Get(ctx context.Context, client *http1.Client, file url.URL, timeout time.Duration, byteRange string) (*http1.Response, error) {
+	if len(l.Origin.Endpoints.HTTP) == 0 {
+		return nil, proxy.ErrNotServed
+	}
+
+	header := l.Header.Without(func(name string) bool { return strings.HasPrefix(name, "If-") })
+	if byteRange != "" {
+		header.Set("Range", byteRange)
+	}
+
+	out := &http1.OriginRequest{URL: &file, Host: l.Host, Header: header, Timeout: timeout, Origin: l.Origin.ID}
+
+	return client.Do(ctx, nil, l.Origin.Endpoints.HTTP[0], out)
+}
 
 // File is a listed segment, map or key that its origin gives to a viewer without a cookie or a login.
 type File struct {
@@ -28,7 +54,7 @@ type File struct {
 	sequence int           // the origin's number
 	target   time.Duration // of its playlist; 0 in a handoff
 	shelf    *shelf        // may be nil
-	reader   *Listing      // without its text; it has the origin, and how that was asked
+	reader   *Listing      // it has the origin, and how that was asked
 	address  *url.URL
 	expires  time.Time // guarded by Store.mu
 	held     int64     // guarded by Store.mu: bytes; see hold
@@ -45,7 +71,7 @@ type File struct {
 
 // Get implements [Getter].
 func (f *File) Get(ctx context.Context, byteRange string) (*http1.Response, error) {
-	return f.store.Client.Do(ctx, nil, f.reader.Origin.Endpoints.HTTP[0], f.reader.Request(*f.address, f.reader.Origin, f.store.Client.Timeout, byteRange))
+	return f.reader.Get(ctx, f.store.Client, *f.address, f.store.Client.Timeout, byteRange)
 }
 
 // Size returns the bytes of the file's texts, which the cache counts.

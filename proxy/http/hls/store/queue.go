@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"srsx/proxy/http/hls/admit"
-	"srsx/proxy/http/hls/link"
+	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/transport/hop"
@@ -47,7 +47,7 @@ type queue struct {
 
 // newQueue asks in the name of the playlist's viewer, but without its cookies, login or other secrets.
 func (s *Store) newQueue(l *Listing, sh *shelf) *queue {
-	reader := &Listing{Source: l.Source, Origin: l.Origin, Section: link.Section{Origin: l.Section.Origin, Run: l.Section.Run}}
+	reader := new(*l)
 	reader.Header = l.Header.Without(func(name string) bool { return !describesClient(name) })
 
 	return &queue{store: s, reader: reader, shelf: sh}
@@ -90,7 +90,7 @@ func (q *queue) addSegment(segment *m3u8.Segment) *File {
 
 func (q *queue) add(uri string, sequence int) *File {
 	s := q.store
-	key, address := s.resolve(q.reader.Tracked, q.reader.Section.Origin, q.reader.Section.Run, uri)
+	key, address := s.resolve(q.reader.Tracked, route.FingerprintOf(q.reader.Origin), q.reader.Run, uri)
 	if address == nil || mediamtx.HasSession(address.RawQuery) { // the files of a session are private
 		return nil
 	}

@@ -7,9 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"srsx/lb"
-	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/link"
+	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/session/show"
 )
@@ -57,18 +56,9 @@ func (k shelfKey) share(limit int64) int64 {
 	return limit
 }
 
-// Listing is a media playlist that an origin has sent.
-type Listing struct {
-	admit.Source
-
-	Origin lb.Origin
-	// Section has the origin's text and fingerprint, and the run in which viewers get its segments.
-	Section link.Section
-}
-
 // Keep starts to download the new files of a published stream's playlist. It is cheap for a known version.
-func (s *Store) Keep(l *Listing) {
-	text := bytes.TrimSpace(l.Section.Text)
+func (s *Store) Keep(l *Listing, text []byte) {
+	text = bytes.TrimSpace(text)
 	last := text[bytes.LastIndexByte(text, '\n')+1:]
 	name, query, _ := bytes.Cut(last, []byte("?"))
 
@@ -105,12 +95,12 @@ func (s *Store) watch(key shelfKey, l *Listing, end uint32) *shelf {
 			return nil
 		}
 
-		sh = &shelf{key: key, run: l.Section.Run}
+		sh = &shelf{key: key, run: l.Run}
 		s.shelves[key] = sh
 	}
 
-	if l.Section.Run > sh.run {
-		s.startRun(sh, l.Section)
+	if l.Run > sh.run {
+		s.startRun(sh, l)
 	}
 
 	sh.watched = time.Now()
@@ -122,9 +112,9 @@ func (s *Store) watch(key shelfKey, l *Listing, end uint32) *shelf {
 }
 
 // startRun leaves a shelf's files to expire. An origin that starts again writes other media under their names.
-func (s *Store) startRun(sh *shelf, next link.Section) {
+func (s *Store) startRun(sh *shelf, next *Listing) {
 	for _, f := range s.files {
-		if f.shelf == sh && f.key.Origin == next.Origin {
+		if f.shelf == sh && f.key.Origin == route.FingerprintOf(next.Origin) {
 			f.isOnlyHere.Store(true)
 		}
 	}
@@ -137,7 +127,7 @@ func (s *Store) fill(sh *shelf, l *Listing, media *m3u8.Media, end uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if sh.run != l.Section.Run { // a late response
+	if sh.run != l.Run { // a late response
 		return
 	}
 
@@ -147,6 +137,7 @@ func (s *Store) fill(sh *shelf, l *Listing, media *m3u8.Media, end uint32) {
 		return
 	}
 
+	sh.end = end
 	q := s.newQueue(l, sh)
 	var length time.Duration
 	for _, segment := range slices.Backward(media.Segments[max(len(media.Segments)-maxKept, 0):]) {
@@ -156,14 +147,12 @@ func (s *Store) fill(sh *shelf, l *Listing, media *m3u8.Media, end uint32) {
 
 		q.addSegment(&segment)
 		if q.isFull { // the next version tries the others again
-			sh.end = end
 			return
 		}
 
 		length += segment.Duration()
 	}
 
-	sh.end = end
 	sh.next = media.Next.Segment
 }
 
