@@ -28,7 +28,7 @@ func (r *resource) fillSegment(ctx context.Context, item *store.Item) error {
 	if err != nil {
 		return err
 	}
-	defer r.server.gate.Pulls.Leave(pull)
+	defer r.server.gate.Leave(pull)
 
 	if r.guess && pull.WrongGuesses.Tokens() < 1 {
 		return errTooManyGuesses
@@ -45,7 +45,7 @@ func (r *resource) fillSegment(ctx context.Context, item *store.Item) error {
 	defer response.Close()
 
 	if r.guess || response.Status < http.StatusBadRequest {
-		r.server.gate.NotePulled(pull, response.Status)
+		r.server.gate.NoteStatus(pull, response.Status)
 	}
 
 	e := r.newEntry(new(r.server.newReply(r.input(), response, &origin, of, nil)), response)

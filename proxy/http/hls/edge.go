@@ -122,7 +122,7 @@ func (r *request) sendCached(w *http1.Writer, found lookup) error {
 // sendRefusal passes on upstream's error status.
 func (r *request) sendRefusal(w *http1.Writer, found lookup) {
 	if r.Session != nil && r.IsPlaylist && found.status != http.StatusUnauthorized {
-		r.server.gate.Viewers.End(r.Session, http1.StatusError(found.status)) // there is no stream to watch
+		r.server.gate.End(r.Session, http1.StatusError(found.status)) // there is no stream to watch
 	}
 	if r.Hinted && !r.IsPlaylist {
 		_ = r.Admit(w) // only so that its session counts the miss
@@ -141,7 +141,6 @@ func (r *request) admitToPull(w *http1.Writer) error {
 	if err != nil {
 		return err
 	}
-	r.server.gate.Pulls.CountViewer(r.Session)
 	w.CORS = r.server.config.CORS.For(r.Request, r.Stream, r.resource.query)
 	return nil
 }
@@ -191,7 +190,7 @@ func (r *request) bypassCache(w *http1.Writer) error {
 
 // noteBypass counts and marks upstream's response to bypassCache.
 func (r *request) noteBypass(response *http1.Response) {
-	r.server.gate.NotePulled(r.via, response.Status)
+	r.server.gate.NoteStatus(r.via, response.Status)
 	r.server.config.Metrics.bypasses.Inc()
 
 	response.Header.Set("X-Cache", "BYPASS")

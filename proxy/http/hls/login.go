@@ -95,7 +95,7 @@ func (r *resource) askUpstream(ctx context.Context) (*entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer r.server.gate.Pulls.Leave(pull)
+	defer r.server.gate.Leave(pull)
 
 	poll := r.newPoll(nil)
 	defer poll.Close()

@@ -104,7 +104,7 @@ func (r *request) relayResponse(w *http1.Writer, p *fetch.Poll, a *reply) error 
 	case a.status == http.StatusUnauthorized && r.Session.Served.Load(): // the player will answer the challenge
 		w.RelayError(response)
 	case a.status >= http.StatusBadRequest:
-		r.server.gate.Viewers.End(r.Session, http1.StatusError(a.status)) // there is no stream to hold
+		r.server.gate.End(r.Session, http1.StatusError(a.status)) // there is no stream to hold
 		w.RelayError(response)
 	case fetch.IsRedirect(a.status):
 		w.Header = response.AppendHeader(w.Header)

@@ -86,13 +86,13 @@ func (r *resource) runPoll(ctx context.Context, p *fetch.Poll) error {
 	if err != nil {
 		return err
 	}
-	defer gate.Pulls.Leave(pull)
+	defer gate.Leave(pull)
 
 	p.Via = pull
 	err = p.Run(ctx)
 	if err != nil {
 		if ctx.Err() == nil && !gate.Outlasts(pull, err) { // ctx ends when all viewers have left
-			gate.Pulls.End(pull, err)
+			gate.End(pull, err)
 		}
 
 		return err
@@ -100,7 +100,7 @@ func (r *resource) runPoll(ctx context.Context, p *fetch.Poll) error {
 
 	status := p.Response.Status
 	if status == http.StatusOK {
-		pull.NoteServed()
+		pull.Served.Store(true)
 		return nil
 	}
 
@@ -111,7 +111,7 @@ func (r *resource) runPoll(ctx context.Context, p *fetch.Poll) error {
 	lacksLogin := status == http.StatusUnauthorized && pull.Served.Load() // other viewers have one
 	leadsOn := fetch.IsRedirect(status) || p.Response.Header.Get(link.OtherAddressField) != ""
 	if p.Sections == nil && !lacksLogin && !leadsOn {
-		gate.Pulls.End(pull, http1.StatusError(status))
+		gate.End(pull, http1.StatusError(status))
 	}
 
 	return nil
@@ -132,7 +132,7 @@ func (r *resource) completePlaylist(p *fetch.Poll, previous, e *entry) {
 
 	isLocated := false // a search has found it, away from the origin of the pull
 	if p.Response != nil {
-		r.server.gate.Pulls.SetTarget(p.Via, media.Target)
+		r.server.gate.SetTarget(p.Via, media.Target)
 		isLocated = p.Origin.ID != p.Via.Origin().ID && !link.HasHint(p.Query) && !r.server.streams.IsPublished(r.source)
 	}
 

@@ -170,11 +170,11 @@ func (r *request) notePlaylist(read *link.Summary) {
 		return
 	}
 
-	r.server.gate.Viewers.SetTarget(r.Session, read.Target)
+	r.server.gate.SetTarget(r.Session, read.Target)
 	r.Session.NotePlaylist(cmp.Or(read.Longest, read.Target), read.Next)
 	r.Session.NoteContext(read.Context)
 
 	if r.via != nil {
-		r.server.gate.Viewers.SetTarget(r.via, read.Target)
+		r.server.gate.SetTarget(r.via, read.Target)
 	}
 }

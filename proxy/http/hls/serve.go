@@ -90,7 +90,7 @@ func (r *request) enterOrigin(w *http1.Writer) (err error) {
 
 func (r *request) leave() {
 	if r.via != nil && r.via != r.Session {
-		r.server.gate.Pulls.Leave(r.via)
+		r.server.gate.Leave(r.via)
 	}
 
 	r.Leave()

@@ -102,17 +102,11 @@ func (s *Server) HasViewers() bool { return s.gate.HasViewers() }
 
 // Pulls lists the streams that fill the cache.
 func (s *Server) Pulls() []edge.PullInfo {
-	pulls := s.gate.ListPulls()
-	if !s.streams.IsEdge || len(pulls) == 0 {
+	if !s.streams.IsEdge {
 		return nil
 	}
 
-	sizes := s.store.Cache.Costs(streamOf)
-	for i, pull := range pulls {
-		pulls[i].Buffer = sizes[pull.Stream]
-	}
-
-	return pulls
+	return s.gate.ListPulls(s.store.Cache.Costs(streamOf))
 }
 
 func streamOf(meta any) lb.Stream {

@@ -33,11 +33,20 @@ func (r *Viewer) wasRedirected() bool {
 	return r.Session != nil && r.Session.Grants.Has(r.grantFor(r.Stream, ByRedirect))
 }
 
-// EndIfMissing ends a session that a made-up name has opened, so that it holds no placement.
+// NoteStatus ends a session that has never brought a file, so that a made-up name holds no placement.
+func (g *Gate) NoteStatus(s *Session, status int) {
+	switch {
+	case status < http.StatusBadRequest:
+		s.Served.Store(true)
+	case !s.Served.Load() && !g.Streams.IsPublished(s.Key.Stream):
+		g.End(s, http1.StatusError(status))
+	}
+}
+
+// EndIfMissing is NoteStatus for an error that the viewer gets without a link.
 func (r *Viewer) EndIfMissing(status int) {
-	isNew := r.Session != nil && !r.Session.Served.Load()
-	if isNew && !r.Hinted && !r.gate.Streams.IsPublished(r.Stream) {
-		r.gate.Viewers.End(r.Session, http1.StatusError(status))
+	if r.Session != nil && !r.Hinted {
+		r.gate.NoteStatus(r.Session, status)
 	}
 }
 

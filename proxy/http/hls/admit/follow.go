@@ -16,15 +16,15 @@ import (
 )
 
 // watch makes a session follow its stream between requests too, so that it holds up no drain.
-func (g *Gate) watch(table *Table) {
-	table.onOpen = func(open *Session) {
-		open.follower = follow.Lease(onPrimary{open.Session, g, open}, failover.Config{}, func(err error) { table.End(open, err) })
+func (g *Gate) watch(open *Session) {
+	if open.Key.IsPull || !g.Streams.IsEdge { // the viewers of an edge have no origin
+		open.follower = follow.Lease(onPrimary{open.Session, g, open}, failover.Config{}, func(err error) { g.End(open, err) })
 	}
 }
 
-// IsUsable reports whether a session is at its stream's primary origin, or could go there.
-func (g *Gate) IsUsable(open *Session) bool {
-	if g.isCurrent(open) {
+// isUsable reports whether a session is at its stream's primary origin, could go there, or needs none.
+func (g *Gate) isUsable(open *Session) bool {
+	if open.follower == nil || g.isCurrent(open) {
 		return true
 	}
 	open.recovered.Store(false)

@@ -5,6 +5,7 @@ package admit
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"srsx/lb"
@@ -31,9 +32,7 @@ type Gate struct {
 	Audience func(lb.Stream) access.Audience
 	ViewerID viewerid.Parameter // default: viewers have no id
 
-	// Set by Start.
-	Viewers *Table
-	Pulls   *Table // one for each stream: at an edge, and for renditions at a proxy
+	*Table // set by Start
 }
 
 // Handoffs joins the segments of two origins.
@@ -42,15 +41,10 @@ type Handoffs interface {
 	StartHandoff(of Source, from lb.Origin)
 }
 
-// Start makes the tables. hold is the least life of a session after its last request.
+// Start makes the table. hold is the least life of a session after its last request.
 func (g *Gate) Start(hold time.Duration) {
-	g.Viewers = newTable(hold)
-	g.Pulls = newTable(hold)
-
-	g.watch(g.Pulls)
-	if !g.Streams.IsEdge { // the viewers of an edge have no origin
-		g.watch(g.Viewers)
-	}
+	g.Table = newTable(hold)
+	g.onOpen = g.watch
 }
 
 // Viewer returns the viewer of a file, which is not admitted yet.
@@ -83,16 +77,6 @@ func (g *Gate) RequestOf(file route.File) proxy.Request {
 }
 
 // HasViewers reports whether any viewer has a session.
-func (g *Gate) HasViewers() bool { return len(g.Viewers.all()) > 0 }
-
-// Sweep ends the sessions that have expired.
-func (g *Gate) Sweep(now time.Time) {
-	g.Viewers.sweep(now)
-	g.Pulls.sweep(now)
-}
-
-// Close ends all sessions. No request may be running.
-func (g *Gate) Close() {
-	g.Viewers.close()
-	g.Pulls.close()
+func (g *Gate) HasViewers() bool {
+	return slices.ContainsFunc(g.all(), func(s *Session) bool { return !s.Key.IsPull })
 }

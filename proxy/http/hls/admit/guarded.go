@@ -62,13 +62,6 @@ func (r *Viewer) mayUseSession() bool {
 	return r.Session != nil && r.Session.Admitted.Load() && !r.isLocked()
 }
 
-// noteAdmitted records what an allowed request shows about its session.
-func (r *Viewer) noteAdmitted() {
-	if !r.Session.Admitted.Load() && (r.IsPlaylist || !r.IsGuarded()) {
-		r.Session.Admitted.Store(true)
-	}
-}
-
 // NoteUnlinked records that the viewer's playlist has no links of this peer: it is a DASH manifest, or its
 // segments have another host name or the links of an upstream peer.
 func (r *Viewer) NoteUnlinked() {

@@ -34,7 +34,7 @@ func (g *Gate) SourceOf(listedBy lb.Stream, file *url.URL) lb.Stream {
 	if g.Streams.IsPublished(own) {
 		return own
 	}
-	if pull := g.Pulls.find(SessionKey{Stream: own}); pull != nil && pull.Published.Load() {
+	if pull := g.find(SessionKey{Stream: own, IsPull: true}); pull != nil && pull.Published.Load() {
 		return own // its encoder may be about to return
 	}
 	return listedBy
@@ -43,40 +43,33 @@ func (g *Gate) SourceOf(listedBy lb.Stream, file *url.URL) lb.Stream {
 // EnterPull joins or opens the shared upstream session of a stream. The limits of client apply if the
 // stream is new here. The caller must leave the session.
 func (g *Gate) EnterPull(ctx context.Context, stream lb.Stream, client netip.AddrPort) (*Session, error) {
-	return g.Pulls.enter(ctx, SessionKey{Stream: stream}, Visitor{}, g.IsUsable, func(ctx context.Context, _ *proxy.Slot) (proxy.Session, error) {
+	key := SessionKey{Stream: stream, IsPull: true}
+
+	return g.enter(ctx, key, Visitor{}, g.isUsable, func(ctx context.Context, _ *proxy.Slot) (proxy.Session, error) {
 		return g.Upstream.Open(ctx, proxy.Request{
 			Stream: stream, Protocol: lb.HTTP, Kind: "pull", Client: client, Admitted: true, Movable: true, Primary: true,
 		})
 	})
 }
 
-// ListPulls describes the pulls, without the size of their buffers.
-func (g *Gate) ListPulls() (infos []edge.PullInfo) {
-	pulls := g.Pulls.all()
-	if len(pulls) == 0 {
-		return nil
-	}
+// ListPulls describes the pulls. buffers has the bytes that each stream takes in the cache.
+func (g *Gate) ListPulls(buffers map[lb.Stream]int64) (infos []edge.PullInfo) {
+	var pulls []*Session
 	viewers := make(map[lb.Stream]int)
-	for _, viewer := range g.Viewers.all() {
-		viewers[viewer.Key.Stream]++
+	for _, s := range g.all() {
+		if s.Key.IsPull {
+			pulls = append(pulls, s)
+		} else {
+			viewers[s.Key.Stream]++
+		}
 	}
 
 	for _, pull := range pulls {
 		stream := pull.Key.Stream
 		infos = append(infos, edge.PullInfo{
-			Stream: stream, Kind: "hls", Started: pull.started,
-			Viewers: viewers[stream], Joined: max(int(pull.joined.Load()), viewers[stream], 1),
+			Stream: stream, Kind: "hls", Started: pull.started, Buffer: buffers[stream],
+			Viewers: viewers[stream], Joined: max(int(pull.left.Load())+viewers[stream], 1),
 		})
 	}
 	return infos
-}
-
-// NotePulled ends a pull that has never brought a file, so that a made-up name holds no placement.
-func (g *Gate) NotePulled(pull *Session, status int) {
-	switch {
-	case status < http.StatusBadRequest:
-		pull.NoteServed()
-	case !pull.Served.Load() && !g.Streams.IsPublished(pull.Key.Stream):
-		g.Pulls.End(pull, http1.StatusError(status))
-	}
 }

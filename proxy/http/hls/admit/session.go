@@ -46,11 +46,10 @@ type Session struct {
 	Admitted    atomic.Bool // by more than the link of a segment
 	Unlinked    atomic.Bool // it has loaded a playlist whose segments have no links
 	downloads   downloads
-	counted     atomic.Bool // in a pull's joined
 	slot        *proxy.Slot // of its list
 
 	// Pulls only.
-	joined       atomic.Int64 // viewers so far
+	left         atomic.Int64 // viewers that have gone
 	WrongGuesses *rate.Limiter
 
 	// Guarded by Table.mu.
@@ -65,13 +64,6 @@ func (s *Session) idleLocked(now time.Time) time.Duration {
 		return 0
 	}
 	return now.Sub(s.started) - s.lastUsed
-}
-
-// NoteServed records that a file has come through the session.
-func (s *Session) NoteServed() {
-	if !s.Served.Load() { // a load is cheaper than a store that all cores must see
-		s.Served.Store(true)
-	}
 }
 
 func (s *Session) isOpened() bool {

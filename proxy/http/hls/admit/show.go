@@ -193,7 +193,7 @@ func (r *Viewer) NoteListed(playlist string, of show.ID) {
 
 // ListedAt returns when NoteListed was last called for this viewer, or zero. Until then the origin had accepted it.
 func (r *Viewer) ListedAt(playlist string, of show.ID) time.Time {
-	return r.gate.Viewers.GrantedAt(r.sessionKey(), r.listedGrant(playlist, of))
+	return r.gate.GrantedAt(r.sessionKey(), r.listedGrant(playlist, of))
 }
 
 func (r *Viewer) listedGrant(playlist string, of show.ID) Grant {

@@ -37,6 +37,7 @@ type Table struct {
 type SessionKey struct {
 	Stream lb.Stream
 	Client netip.Addr // zero for a pull
+	IsPull bool       // one for each stream: at an edge, and for renditions at a proxy
 }
 
 func newTable(minHold time.Duration) *Table {
@@ -108,7 +109,7 @@ func (t *Table) join(key SessionKey, v Visitor) (s *Session, isNew bool) {
 func (t *Table) newSession(key SessionKey, m Marks, neighbors []*Session) *Session {
 	s := &Session{Key: key, marks: m, opened: make(chan struct{}), started: time.Now(), slot: new(proxy.Slot)}
 	s.hold.Store(int64(t.minHold))
-	if !key.Client.IsValid() {
+	if key.IsPull {
 		s.WrongGuesses = rate.NewLimiter(maxWrongGuesses, maxWrongGuesses)
 	}
 
@@ -160,7 +161,9 @@ func (t *Table) start(ctx context.Context, s *Session, open Opener) error {
 		return err
 	})
 	if s.err != nil {
-		t.remove(s)
+		t.mu.Lock()
+		t.removeLocked(s)
+		t.mu.Unlock()
 		s.cancel()
 	} else if t.onOpen != nil {
 		t.onOpen(s)
@@ -181,34 +184,19 @@ func (t *Table) SetTarget(s *Session, target time.Duration) {
 	s.hold.Store(int64(max(t.minHold, min(3*target, maxHold))))
 }
 
-// CountViewer adds a viewer to the count of its stream's pull, once.
-func (t *Table) CountViewer(viewer *Session) {
-	if viewer.counted.Load() {
-		return
-	}
-
-	pull := t.find(SessionKey{Stream: viewer.Key.Stream})
-	if pull != nil && !viewer.counted.Swap(true) {
-		pull.joined.Add(1)
-	}
-}
-
-// End ends a session early. Only the first reason counts.
+// End ends a session. Only the first reason counts; nil means that its requests have stopped.
 func (t *Table) End(s *Session, reason error) {
-	removed := t.remove(s)
+	t.mu.Lock()
+	removed := t.removeLocked(s)
+	t.mu.Unlock()
+
 	if removed {
 		t.finish(s, reason)
 	}
 }
 
-func (t *Table) remove(s *Session) (removed bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.removeLocked(s)
-}
-
-// sweep finishes the sessions that have expired, or that the router has ended.
-func (t *Table) sweep(now time.Time) {
+// Sweep finishes the sessions that have expired, or that the router has ended.
+func (t *Table) Sweep(now time.Time) {
 	var over []*Session
 	t.mu.Lock()
 	for _, list := range t.open {
@@ -243,8 +231,8 @@ func (t *Table) all() []*Session {
 	return slices.Concat(slices.Collect(maps.Values(t.open))...)
 }
 
-// close ends all sessions. No request may be running.
-func (t *Table) close() {
+// Close ends all sessions. No request may be running.
+func (t *Table) Close() {
 	for _, s := range t.all() {
 		t.End(s, nil)
 	}
@@ -252,11 +240,14 @@ func (t *Table) close() {
 
 // finish ends a session that is no longer in the table.
 func (t *Table) finish(s *Session, reason error) {
-	if reason == nil {
-		t.mu.Lock()
-		reason = proxy.IdleError(s.idleLocked(time.Now()))
-		t.mu.Unlock()
+	t.mu.Lock()
+	idle := proxy.IdleError(s.idleLocked(time.Now()))
+	t.mu.Unlock()
+
+	if pull := t.find(SessionKey{Stream: s.Key.Stream, IsPull: true}); pull != nil && !s.Key.IsPull && s.Served.Load() {
+		pull.left.Add(1)
 	}
-	s.End(reason)
+
+	s.End(cmp.Or(reason, error(idle)))
 	s.cancel()
 }

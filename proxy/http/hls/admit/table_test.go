@@ -67,7 +67,7 @@ func (f *fakeSession) over() bool {
 	}
 }
 
-var anyKey = SessionKey{lb.Stream{VHost: "v", App: "a", Name: "n"}, netip.MustParseAddr("192.0.2.1")}
+var anyKey = SessionKey{Stream: lb.Stream{VHost: "v", App: "a", Name: "n"}, Client: netip.MustParseAddr("192.0.2.1")}
 
 func alwaysUsable(*Session) bool { return true }
 
@@ -75,8 +75,8 @@ func alwaysUsable(*Session) bool { return true }
 func newSweptTable(t *testing.T) (*Table, *fakeOpener) {
 	t.Helper()
 	v := newTable(30 * time.Second)
-	t.Cleanup(v.close)
-	t.Cleanup(http1.StartSweep(t.Context(), "sweep", v.sweep))
+	t.Cleanup(v.Close)
+	t.Cleanup(http1.StartSweep(t.Context(), "sweep", v.Sweep))
 	return v, &fakeOpener{}
 }
 
@@ -244,7 +244,7 @@ func TestIdleSessionSaysWhenItsViewerLeft(t *testing.T) {
 
 func TestViewersBeyondTheLimitShareSessions(t *testing.T) {
 	v := newTable(time.Hour)
-	defer v.close()
+	defer v.Close()
 	o := &fakeOpener{}
 	for id := range uint64(maxViewersPerAddress + 10) {
 		_, err := v.enter(t.Context(), anyKey, Visitor{Marks: Marks{ID: id}, MayOpen: true}, alwaysUsable, o.open)

@@ -45,7 +45,7 @@ func (r *Viewer) Finish(w *http1.Writer, err error) {
 	}
 
 	if w.Status < http.StatusBadRequest {
-		r.Session.NoteServed()
+		r.Session.Served.Store(true)
 	}
 	if r.IsPlaylist {
 		r.Session.downloads.noteReload()
@@ -66,7 +66,7 @@ func (r *Viewer) fail(w *http1.Writer, err error) {
 	isDropped := r.Context().Err() != nil
 	keepsSession := isDropped || r.gate.Outlasts(r.Session, err)
 	if !keepsSession || errors.Is(err, proxy.ErrSlow) {
-		r.gate.Viewers.End(r.Session, err)
+		r.gate.End(r.Session, err)
 	} else if !isDropped {
 		r.Session.NoteFailure(err)
 	}
@@ -80,10 +80,8 @@ func (r *Viewer) Admit(w *http1.Writer) error {
 	}
 
 	g := r.gate
-	shared := g.Streams.IsEdge
 	isGranted := false
-	viewer, err := g.Viewers.enter(r.Context(), r.sessionKey(), r.visitor(),
-		func(open *Session) bool { return shared || g.IsUsable(open) },
+	viewer, err := g.enter(r.Context(), r.sessionKey(), r.visitor(), g.isUsable,
 		func(ctx context.Context, slot *proxy.Slot) (proxy.Session, error) {
 			var play proxy.Request
 			play, isGranted = r.firstRequest()
@@ -104,7 +102,9 @@ func (r *Viewer) Admit(w *http1.Writer) error {
 		r.Leave() // the session stays: other viewers may share it
 		return err
 	}
-	r.noteAdmitted()
+	if r.IsPlaylist || !r.IsGuarded() {
+		viewer.Admitted.Store(true)
+	}
 
 	w.Session = viewer.Session
 	r.isTimed = !r.IsPlaylist && !r.IsRecording && !r.IsFile
@@ -125,7 +125,7 @@ func (r *Viewer) hasGrant(grant Grant) bool {
 		return true
 	}
 
-	return !r.gate.Viewers.GrantedAt(r.sessionKey(), grant).IsZero()
+	return !r.gate.GrantedAt(r.sessionKey(), grant).IsZero()
 }
 
 // open opens a viewer's session.
@@ -190,7 +190,7 @@ func (r *Viewer) Leave() {
 		r.isTimed = false
 	}
 	if r.Session != nil {
-		r.gate.Viewers.Leave(r.Session)
+		r.gate.Leave(r.Session)
 		r.Session = nil
 	}
 }
