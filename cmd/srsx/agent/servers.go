@@ -102,7 +102,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		AwaitKind:     a.kinds.AwaitFirst,
 		Cache:         a.cacheSize,
 		CacheDir:      c.EdgeCacheDir,
-		Metrics:       hls.NewMetrics(a.registry),
+		Metrics:       a.registry,
 		Upstream:      a.upstreamOpener(),
 		UpstreamQuery: c.UpstreamQuery,
 		Authorize:     a.router.AuthorizePlayer,

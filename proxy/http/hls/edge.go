@@ -86,7 +86,7 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 func (r *request) sendCached(w *http1.Writer, found lookup) error {
 	w.Header = append(w.Header, found.header...)
 	w.Header.Add("Age", strconv.Itoa(int(time.Since(found.created)/time.Second)))
-	w.Header.Add("X-Cache", r.server.config.Metrics.count(found))
+	w.Header.Add("X-Cache", r.server.metrics.count(found))
 	r.RestrictCaching(&w.Header)
 	if r.resource.login != "" {
 		admit.MakePrivate(&w.Header)
@@ -129,7 +129,7 @@ func (r *request) sendRefusal(w *http1.Writer, found lookup) {
 	}
 	r.EndIfMissing(found.status)
 
-	w.CORS = r.server.config.CORS.Known(r.Request, r.Stream)
+	w.CORS = r.server.gate.CORS.Known(r.Request, r.Stream)
 	w.Refuse(http1.OriginRefusal(found.status))
 	w.Header = append(w.Header, found.header...)
 	r.NameShow(w, found.show)
@@ -141,7 +141,7 @@ func (r *request) admitToPull(w *http1.Writer) error {
 	if err != nil {
 		return err
 	}
-	w.CORS = r.server.config.CORS.For(r.Request, r.Stream, r.resource.query)
+	w.CORS = r.server.gate.CORS.For(r.Request, r.Stream, r.resource.query)
 	return nil
 }
 
@@ -191,7 +191,7 @@ func (r *request) bypassCache(w *http1.Writer) error {
 // noteBypass counts and marks upstream's response to bypassCache.
 func (r *request) noteBypass(response *http1.Response) {
 	r.server.gate.NoteStatus(r.via, response.Status)
-	r.server.config.Metrics.bypasses.Inc()
+	r.server.metrics.bypasses.Inc()
 
 	response.Header.Set("X-Cache", "BYPASS")
 	if r.resource.login != "" && response.Status < http.StatusBadRequest {

@@ -46,7 +46,7 @@ func (r *request) relayPlaylist(w *http1.Writer) error {
 	}
 
 	if poll.IsStandIn() {
-		w.CORS = r.server.config.CORS.Known(r.Request, r.Stream)
+		w.CORS = r.server.gate.CORS.Known(r.Request, r.Stream)
 		w.Header.Add("Content-Type", playlistType)
 		w.Header.Add("Cache-Control", admit.PrivateCache)
 
@@ -92,7 +92,7 @@ func (r *request) resumeContext(p *fetch.Poll) {
 
 // relayResponse sends a reply with the origin's own header.
 func (r *request) relayResponse(w *http1.Writer, p *fetch.Poll, a *reply) error {
-	cors := r.server.config.CORS
+	cors := r.server.gate.CORS
 	response := p.Response
 	cors.Learn(r.Request, r.Stream, response)
 	r.RestrictCaching(&response.Header)

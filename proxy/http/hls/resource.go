@@ -128,7 +128,7 @@ func (r *resource) hasSession() bool { return new(r.request(nil)).HasSession() }
 
 // NewRequest implements [fetch.Asker].
 func (r *resource) NewRequest(pull *admit.Session, file *url.URL, query string) *http1.OriginRequest {
-	out := r.server.config.Client.Pull(lb.Stream{VHost: r.vhost}, file, access.PullQuery(pull, link.WithoutVariables(query)), r.hops)
+	out := r.server.fetcher.Client.Pull(lb.Stream{VHost: r.vhost}, file, access.PullQuery(pull, link.WithoutVariables(query)), r.hops)
 	for name, values := range r.header {
 		out.Header.Del(name)
 		for _, value := range values {

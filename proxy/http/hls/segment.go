@@ -124,7 +124,7 @@ func (r *request) sendKept(w *http1.Writer, kept *store.File, otherwise error) e
 	}
 	defer item.Release()
 
-	w.CORS = r.server.config.CORS.Known(r.Request, r.Stream)
+	w.CORS = r.server.gate.CORS.Known(r.Request, r.Stream)
 	w.Header = append(w.Header, kept.Header...)
 	r.RestrictCaching(&w.Header)
 	r.NameShow(w, show.Show{ID: r.Hint.Show})

@@ -113,7 +113,7 @@ func (r *request) ownRequest(query string) fetch.Request {
 
 // NewRequest implements [fetch.Asker], with the viewer's own header.
 func (r *request) NewRequest(via *admit.Session, file *url.URL, query string) *http1.OriginRequest {
-	client := r.server.config.Client
+	client := r.server.fetcher.Client
 	isOwnFile := file.Path == r.URL.Path // else it opens a session at MediaMTX
 
 	switch {

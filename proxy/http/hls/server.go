@@ -16,10 +16,14 @@
 package hls
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy/edge"
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/continuity"
@@ -31,6 +35,29 @@ import (
 	"srsx/proxy/session/show"
 )
 
+// defaultHoldTime is the least life of a session after its last request.
+const defaultHoldTime = 30 * time.Second
+
+// Config configures a [Server]. Streams, Gate and Fetch have the settings of each step, and NewServer connects them.
+type Config struct {
+	Streams *route.Streams
+	Gate    *admit.Gate
+	Fetch   fetch.Config
+	// Group has the other peers that fetch from origins; see [continuity.Config].
+	Group    *group.Group
+	HoldTime time.Duration // least life of a session after its last request; default 30 s
+
+	Cache         store.Space           // of size 0: each request goes to the origin
+	UpstreamQuery string                // sent by the sessions that fill the cache; default: the first viewer's query
+	Metrics       prometheus.Registerer // optional
+}
+
+// HintKey signs hints.
+type HintKey = link.Key
+
+// LoadHintKey reads the key from a file, or creates it.
+func LoadHintKey(file string) (HintKey, error) { return link.LoadKey(file) }
+
 // Server serves HLS. Call Sweep regularly, and Close at the end.
 type Server struct {
 	config    Config
@@ -39,6 +66,7 @@ type Server struct {
 	fetcher   *fetch.Fetcher
 	playlists *continuity.Tracker
 	store     *store.Store
+	metrics   metrics
 
 	signed link.Shared
 	locks  lru.Cache[fetch.Key, *resource] // by folder; see login.go
@@ -47,30 +75,19 @@ type Server struct {
 
 // NewServer returns a server.
 func NewServer(config Config) *Server {
-	config.setDefaults()
-
-	s := &Server{config: config, locks: lru.New[fetch.Key, *resource](maxLocked)}
-	s.streams = &route.Streams{
-		Finder: config.Finder, VHosts: config.VHosts, HintKey: config.HintKey, Guarded: config.Guarded, IsEdge: config.Cache > 0,
-		Shows: config.Shows,
+	config.HoldTime = cmp.Or(config.HoldTime, defaultHoldTime)
+	if config.UpstreamQuery == edge.ViewersQuery {
+		config.UpstreamQuery = ""
 	}
-	s.store = store.New(store.Config{
-		Streams: s.streams, Client: config.Client, Hold: config.HoldTime,
-		Space: store.Space{Size: config.Cache, Dir: config.CacheDir},
-	})
-	config.Metrics.store.Store(s.store)
+
+	s := &Server{config: config, streams: config.Streams, gate: config.Gate, locks: lru.New[fetch.Key, *resource](maxLocked)}
+	s.streams.IsEdge = config.Cache.Size > 0
+	s.store = store.New(store.Config{Streams: s.streams, Client: config.Fetch.Client, Hold: config.HoldTime, Space: config.Cache})
+	s.metrics = newMetrics(config.Metrics, s.store.Cache)
 
 	s.playlists = continuity.New(continuity.Config{Hold: config.HoldTime, IsUp: s.streams.IsUp, Store: s.store, Group: config.Group})
-	s.fetcher = fetch.New(fetch.Config{
-		Streams: s.streams, Client: config.Client, Playlists: s.playlists, Store: s.store,
-		Adviser: config.Adviser, AwaitKind: config.AwaitKind, IsStarting: config.IsStarting, Visit: config.Visit,
-	})
-
-	s.gate = &admit.Gate{
-		Streams: s.streams, Handoffs: s.fetcher, Opener: config.Opener, Upstream: config.Upstream, CORS: config.CORS,
-		Authorize: config.Authorize, Rules: config.Rules, Audience: config.Audience, ViewerID: config.ViewerID,
-	}
-	s.gate.Start(config.HoldTime)
+	s.fetcher = fetch.New(config.Fetch, s.streams, s.playlists, s.store)
+	s.gate.Start(s.streams, s.fetcher, config.HoldTime)
 
 	return s
 }

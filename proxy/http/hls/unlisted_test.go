@@ -13,7 +13,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/http/hls"
+	"srsx/proxy/http/hls/route"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/inet"
 	"srsx/proxy/session/access"
@@ -239,7 +239,7 @@ func TestSearchStaysInThePoolOfTheStream(t *testing.T) {
 }
 
 // pooled puts every stream into one pool.
-type pooled struct{ hls.Finder }
+type pooled struct{ route.Finder }
 
 func (pooled) Explain(context.Context, lb.Want) (lb.Explanation, error) {
 	return lb.Explanation{Pool: "ours"}, nil

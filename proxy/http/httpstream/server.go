@@ -11,12 +11,18 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/proxy"
 	"srsx/proxy/channel/channelview"
 	"srsx/proxy/edge"
 	"srsx/proxy/http/hls"
+	"srsx/proxy/http/hls/admit"
+	"srsx/proxy/http/hls/fetch"
+	"srsx/proxy/http/hls/route"
+	"srsx/proxy/http/hls/store"
 	"srsx/proxy/http/httpstream/pages"
 	"srsx/proxy/http/live"
 	"srsx/proxy/inet"
@@ -35,7 +41,7 @@ import (
 // Config configures a [Server]. Opener, Finder, HintKey and Log are required.
 type Config struct {
 	Opener  proxy.Opener
-	Finder  hls.Finder
+	Finder  route.Finder
 	Seats   http1.Seats // optional
 	VHosts  identify.VHosts
 	Trusted inet.Networks // proxies that may name the client
@@ -70,7 +76,7 @@ type Config struct {
 	// See [hls.Config].
 	HintKey       func() hls.HintKey
 	Authorize     func(context.Context, proxy.Request) error
-	Rules         hls.Rules
+	Rules         admit.Rules
 	ViewerID      viewerid.Parameter
 	Guarded       func() bool
 	Keys          streamkey.Keys
@@ -84,7 +90,7 @@ type Config struct {
 	CacheDir      string
 	Upstream      proxy.Opener
 	UpstreamQuery string
-	Metrics       *hls.Metrics
+	Metrics       prometheus.Registerer
 
 	Uplink *uplink.Dialer // does TLS to origins; optional
 }
@@ -105,6 +111,9 @@ func NewServer(c Config) *Server {
 	if c.Engine == nil {
 		c.Engine = relay.New(0)
 	}
+	if c.Guarded == nil {
+		c.Guarded = func() bool { return false }
+	}
 	c.VHosts = c.VHosts.With(c.Finder)
 	s := &Server{config: c, client: newClient(c)}
 	s.cors = http1.NewCORS(s.client, c.Finder)
@@ -113,11 +122,14 @@ func NewServer(c Config) *Server {
 		Engine: c.Engine, Edges: c.Edges, Adviser: c.Adviser, WriteTimeout: c.WriteTimeout,
 	}
 	s.HLS = hls.NewServer(hls.Config{
-		Opener: c.Opener, Finder: c.Finder, VHosts: c.VHosts, Client: s.client, CORS: s.cors,
-		HintKey: c.HintKey, Authorize: c.Authorize, Rules: c.Rules, Guarded: c.Guarded, Audience: c.Audience, IsStarting: c.IsStarting,
-		Visit: c.Visit, Shows: c.Shows, Adviser: c.Adviser, AwaitKind: c.AwaitKind,
-		Group: c.Group, HoldTime: c.HoldTime, ViewerID: c.ViewerID,
-		Cache: c.Cache, CacheDir: c.CacheDir, Upstream: c.Upstream, UpstreamQuery: c.UpstreamQuery, Metrics: c.Metrics,
+		Streams: &route.Streams{Finder: c.Finder, VHosts: c.VHosts, HintKey: c.HintKey, Guarded: c.Guarded, Shows: c.Shows},
+		Gate: &admit.Gate{
+			Opener: c.Opener, Upstream: c.Upstream, CORS: s.cors,
+			Authorize: c.Authorize, Rules: c.Rules, Audience: c.Audience, ViewerID: c.ViewerID,
+		},
+		Fetch: fetch.Config{Client: s.client, Adviser: c.Adviser, AwaitKind: c.AwaitKind, IsStarting: c.IsStarting, Visit: c.Visit},
+		Cache: store.Space{Size: c.Cache, Dir: c.CacheDir},
+		Group: c.Group, HoldTime: c.HoldTime, UpstreamQuery: c.UpstreamQuery, Metrics: c.Metrics,
 	})
 	s.live.RouteFile = s.HLS.RouteFile
 	return s

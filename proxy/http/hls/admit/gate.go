@@ -20,19 +20,20 @@ import (
 // Fields are required unless they say otherwise. Call Start first, Sweep regularly, and Close at the end. It is safe
 // for concurrent use.
 type Gate struct {
-	Streams  *route.Streams
-	Handoffs Handoffs
-	Upstream proxy.Opener // opens pulls
+	Upstream proxy.Opener // opens pulls; default: Opener
 	Opener   proxy.Opener
 	CORS     *http1.CORS
 	// Authorize decides on requests beyond what their session was admitted for; nil allows them.
 	Authorize func(context.Context, proxy.Request) error
 	Rules     Rules // may be nil
-	// Audience says which viewers may play a stream while viewers need permission.
+	// Audience says which viewers may play a stream while viewers need permission. Default: [access.Admitted].
 	Audience func(lb.Stream) access.Audience
 	ViewerID viewerid.Parameter // default: viewers have no id
 
-	*Table // set by Start
+	// Set by Start.
+	*Table
+	Streams  *route.Streams
+	Handoffs Handoffs
 }
 
 // Handoffs joins the segments of two origins.
@@ -42,7 +43,13 @@ type Handoffs interface {
 }
 
 // Start makes the table. hold is the least life of a session after its last request.
-func (g *Gate) Start(hold time.Duration) {
+func (g *Gate) Start(streams *route.Streams, handoffs Handoffs, hold time.Duration) {
+	if g.Audience == nil {
+		g.Audience = func(lb.Stream) access.Audience { return access.Admitted }
+	}
+
+	g.Streams = streams
+	g.Handoffs = handoffs
 	g.Table = newTable(hold)
 	g.onOpen = g.watch
 }

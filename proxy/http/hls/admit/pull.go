@@ -1,6 +1,7 @@
 package admit
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/netip"
@@ -46,7 +47,7 @@ func (g *Gate) EnterPull(ctx context.Context, stream lb.Stream, client netip.Add
 	key := SessionKey{Stream: stream, IsPull: true}
 
 	return g.enter(ctx, key, Visitor{}, g.isUsable, func(ctx context.Context, _ *proxy.Slot) (proxy.Session, error) {
-		return g.Upstream.Open(ctx, proxy.Request{
+		return cmp.Or(g.Upstream, g.Opener).Open(ctx, proxy.Request{
 			Stream: stream, Protocol: lb.HTTP, Kind: "pull", Client: client, Admitted: true, Movable: true, Primary: true,
 		})
 	})

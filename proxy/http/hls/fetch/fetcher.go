@@ -28,13 +28,10 @@ import (
 	"srsx/proxy/transport/http1"
 )
 
-// Config configures a [Fetcher]. Streams, Client, Playlists, Store and Visit are required.
+// Config configures a [Fetcher]. Client is required.
 type Config struct {
-	Streams   *route.Streams
-	Client    *http1.Client
-	Playlists *continuity.Tracker
-	Store     *store.Store
-	Adviser   *advice.Adviser
+	Client  *http1.Client
+	Adviser *advice.Adviser
 	// AwaitKind waits until a new origin has been asked for its kind.
 	AwaitKind func(context.Context, lb.Origin)
 	// IsStarting reports whether a stream has just been started for its viewers.
@@ -46,6 +43,10 @@ type Config struct {
 // Fetcher sends requests to origins. It is safe for concurrent use.
 type Fetcher struct {
 	Config
+
+	Streams   *route.Streams
+	Playlists *continuity.Tracker
+	Store     *store.Store
 
 	playlistLocator, fileLocator *locator
 
@@ -64,9 +65,13 @@ type Fetcher struct {
 }
 
 // New returns a fetcher. Call Close at the end.
-func New(config Config) *Fetcher {
+func New(config Config, streams *route.Streams, playlists *continuity.Tracker, files *store.Store) *Fetcher {
+	if config.Visit == nil {
+		config.Visit = func(lb.Stream, lb.Origin) channelview.Visit { return channelview.Visit{} }
+	}
+
 	f := &Fetcher{
-		Config: config, playlistLocator: newLocator(), fileLocator: newLocator(),
+		Config: config, Streams: streams, Playlists: playlists, Store: files, playlistLocator: newLocator(), fileLocator: newLocator(),
 		secrets: lru.New[Key, string](maxOriginSessions), substitutes: lru.New[Key, playlistLink](maxOriginSessions),
 		leftovers: lru.New[Key, boundary](maxLeftovers), manifests: lru.New[Key, manifests](maxLeftovers),
 		challenges:    cors.NewCache[Key, bool](cors.Config{Size: maxChallenges, TTL: challengeTTL, Retry: challengeTTL}),

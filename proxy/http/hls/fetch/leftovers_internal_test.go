@@ -72,7 +72,7 @@ func TestShowStartsAtAMarkThatIsSurelyItsOwn(t *testing.T) {
 
 func TestRecordingUnderAnotherNameIsNoEarlierShow(t *testing.T) {
 	of := period{
-		Show: show.Show{ID: "a.1", Began: time.Now()}, fetcher: &Fetcher{Config: Config{Streams: &route.Streams{}}},
+		Show: show.Show{ID: "a.1", Began: time.Now()}, fetcher: &Fetcher{Streams: &route.Streams{}},
 		stream: lb.Stream{App: "live", Name: "s"}, file: &url.URL{Path: "/vod/s.m3u8"},
 	}
 

@@ -94,7 +94,7 @@ func FuzzManifest(f *testing.F) {
 
 func TestManifestWithoutANoteMustChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := New(Config{Streams: &route.Streams{}})
+		f := New(Config{}, &route.Streams{}, nil, nil)
 		defer f.Close()
 
 		of := period{Show: show.Show{ID: "a.1", Began: time.Now()}, fetcher: f, stream: lb.Stream{App: "live", Name: "s"}, file: &url.URL{Path: "/dash/s.mpd"}}
