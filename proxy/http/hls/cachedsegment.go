@@ -68,7 +68,7 @@ func (r *resource) fillSegment(ctx context.Context, item *store.Item) error {
 	e.header.Add("Accept-Ranges", "bytes")
 	e.unsized = response.Length < 0
 
-	return store.Download(ctx, item, e, ttl, response, &from)
+	return store.Download(ctx, item, e, ttl, response, from.Resume)
 }
 
 // lifetime returns how long the edge keeps a segment, and the Cache-Control for downstream caches.

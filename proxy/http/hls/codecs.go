@@ -9,37 +9,28 @@ import (
 	"srsx/proxy/transport/http1"
 )
 
-// Segments are those of a playlist that an edge has sent to a viewer.
-type Segments struct {
-	server *Server
-	from   *http1.Request
-}
-
-// SegmentsOf returns the segments of a request's playlist.
-func (s *Server) SegmentsOf(from *http1.Request) Segments { return Segments{s, from} }
-
-// OnlyCodec returns a name by RFC 6381 if the newest segment is MPEG-TS with only H.264 or only AAC, and
-// otherwise "". The profile is one that all players accept. They read the true one from the media.
-func (s Segments) OnlyCodec(playlist []byte) string {
+// OnlyCodec returns a name by RFC 6381 if the newest segment of an edge's playlist is MPEG-TS with only H.264 or only
+// AAC, and otherwise "". The profile is one that all players accept. They read the true one from the media.
+func (s *Server) OnlyCodec(from *http1.Request, playlist []byte) string {
 	segments := m3u8.Parse(string(playlist)).Segments
-	if len(segments) == 0 || !s.server.streams.IsEdge {
+	if len(segments) == 0 || !s.streams.IsEdge {
 		return ""
 	}
 
-	address, err := s.from.URL.Parse(segments[len(segments)-1].URI)
+	address, err := from.URL.Parse(segments[len(segments)-1].URI)
 	if err != nil {
 		return ""
 	}
 
-	newest := &http1.Request{Request: s.from.WithContext(s.from.Context()), Client: s.from.Client}
+	newest := &http1.Request{Request: from.WithContext(from.Context()), Client: from.Client}
 	newest.URL = address
 
-	file, err := s.server.streams.Route(newest)
+	file, err := s.streams.Route(newest, false)
 	if err != nil || !file.Hinted {
 		return ""
 	}
 
-	r := s.server.newRequest(s.server.gate.Viewer(file)) // it admits no viewer, and leaves the segment in the cache
+	r := s.newRequest(s.gate.Viewer(file)) // it admits no viewer, and leaves the segment in the cache
 	r.resource = newResource(r)
 
 	found := r.lookUpVariant()

@@ -44,7 +44,8 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 	defer found.item.Release()
 
 	if errors.Is(found.err, admit.ErrOtherFormat) || (found.err == nil && found.status == admit.ErrOtherFormat.Status) {
-		r.expireMaster()
+		// The master would lead a player that starts again to the playlist that is gone.
+		r.server.store.Cache.Remove(r.resource.cacheKey("", link.EntryOf(r.resource.file), ""))
 	}
 
 	switch {
@@ -196,15 +197,6 @@ func (r *request) noteBypass(response *http1.Response) {
 	response.Header.Set("X-Cache", "BYPASS")
 	if r.resource.login != "" && response.Status < http.StatusBadRequest {
 		admit.MakePrivate(&response.Header)
-	}
-}
-
-// expireMaster keeps an edge from leading a player that starts again to the playlist that is gone.
-func (r *request) expireMaster() {
-	item, isCached := r.server.store.Cache.Find(r.resource.cacheKey("", link.EntryOf(r.resource.file), ""))
-	if isCached {
-		item.Expire()
-		item.Release()
 	}
 }
 

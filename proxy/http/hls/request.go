@@ -13,11 +13,13 @@ import (
 )
 
 // Route returns the handler of a request, or nil if the request is not for HLS.
-func (s *Server) Route(from *http1.Request) http1.Handler { return s.handler(s.streams.Route(from)) }
+func (s *Server) Route(from *http1.Request) http1.Handler {
+	return s.handler(s.streams.Route(from, false))
+}
 
 // RouteFile is Route for a request that looked like one for a live stream, until upstream sent a file.
 func (s *Server) RouteFile(from *http1.Request) http1.Handler {
-	return cmp.Or(s.handler(s.streams.RouteFile(from)), http1.Refuse(route.ErrNoSegment))
+	return cmp.Or(s.handler(s.streams.Route(from, true)), http1.Refuse(route.ErrNoSegment))
 }
 
 func (s *Server) handler(file route.File, err error) http1.Handler {
@@ -37,7 +39,7 @@ func (s *Server) StreamOf(from *http1.Request) lb.Stream { return s.streams.Stre
 // StartOf returns the stream that a request starts to play by HLS, HTTP-FLV or HTTP-TS. It is zero for a
 // recording, and for the later requests of an HLS viewer.
 func (s *Server) StartOf(from *http1.Request) lb.Stream {
-	file, err := s.streams.Route(from)
+	file, err := s.streams.Route(from, false)
 	named, nameErr := file.Named()
 
 	switch {
@@ -59,7 +61,7 @@ func (s *Server) AsksForLogin(from *http1.Request, stream lb.Stream) bool {
 
 // RequestOf returns what a viewer without a session must be admitted for, if it asks for an HLS file.
 func (s *Server) RequestOf(from *http1.Request) (play proxy.Request, isHLS bool) {
-	file, err := s.streams.Route(from)
+	file, err := s.streams.Route(from, false)
 	if err != nil {
 		return play, false
 	}

@@ -22,9 +22,9 @@ type request struct {
 	admit.Viewer
 
 	server  *Server
-	source  lb.Stream // whose origin has the file
-	showRef route.ShowRef
-	show    show.Show // of the response
+	source  lb.Stream     // whose origin has the file
+	showRef route.ShowRef // zero unless the file is guarded
+	show    show.Show     // of the response
 
 	via      *admit.Session // leads to the origin, if this viewer's own request goes there
 	resource *resource      // nil at a proxy
@@ -38,7 +38,9 @@ func (s *Server) newRequest(viewer admit.Viewer) *request {
 		r.source = s.gate.SourceOf(r.Stream, r.URL)
 	}
 
-	r.showRef = r.ShowRef(r.source)
+	if r.IsGuarded() {
+		r.showRef = r.ShowRefOf(r.source)
+	}
 
 	return r
 }

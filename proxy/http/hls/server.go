@@ -96,7 +96,7 @@ func NewServer(config Config) *Server {
 func (s *Server) Sweep(now time.Time) {
 	s.gate.Sweep(now)
 	s.playlists.Sweep(now)
-	s.signed.Sweep(now)
+	s.signed.Sweep()
 	s.store.Sweep(now)
 }
 

@@ -42,7 +42,8 @@ func (s *Server) withWayBack(r *http1.Request, mark wayback.Mark, local http1.Ha
 			w.Refuse(errLeave)
 		case mark.Base != "" || mark.HasReturned():
 			r.Header.Del("Accept-Encoding")
-			w.Editor = wayback.Editor{Request: r.Request, Mark: mark, Edge: s.ownBase(), Media: s.HLS.SegmentsOf(r)}
+			codecOf := func(playlist []byte) string { return s.HLS.OnlyCodec(r, playlist) }
+			w.Editor = wayback.Editor{Request: r.Request, Mark: mark, Edge: s.ownBase(), Media: codecOf}
 			local.Serve(w)
 		default:
 			local.Serve(w)

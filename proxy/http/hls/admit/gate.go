@@ -3,6 +3,7 @@
 package admit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/viewerid"
@@ -57,18 +59,22 @@ func (g *Gate) Start(streams *route.Streams, handoffs Handoffs, hold time.Durati
 // Viewer returns the viewer of a file, which is not admitted yet.
 func (g *Gate) Viewer(file route.File) Viewer {
 	viewer := Viewer{File: file, gate: g}
-	viewer.ViewerID = viewer.findViewerID()
+	if g.ViewerID.IsSet() && !viewer.IsFromPeer() { // the id is in its own parameters or in its link
+		viewer.ViewerID = cmp.Or(g.ViewerID.Find(file.URL.RawQuery), g.ViewerID.Clean(file.Params.Get(link.ViewerParam)))
+	}
+
 	return viewer
 }
 
-// Refuse returns the handler for a file that step 1 has refused.
+// Refuse returns the handler for a file that step 1 has refused. Only a viewer with permission learns that no stream
+// has a segment.
 func (g *Gate) Refuse(file route.File, err error) http1.Handler {
 	if !errors.Is(err, route.ErrNoSegment) || !file.HasGuard {
 		return http1.Refuse(err)
 	}
 
 	viewer := g.Viewer(file)
-	return http1.HandlerFunc(viewer.refuseMissing)
+	return http1.HandlerFunc(func(w *http1.Writer) { w.RefuseAndLog(cmp.Or(viewer.authorize(viewer.PlayByName()), err)) })
 }
 
 // RequestOf returns what a viewer without a session must be admitted for.

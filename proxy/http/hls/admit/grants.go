@@ -37,8 +37,8 @@ var seed = maphash.MakeSeed() //nolint:gochecknoglobals // a constant
 
 // GrantSet holds the hashes of a session's grants. It is safe for concurrent use.
 type GrantSet struct {
-	mu    sync.Mutex       // guards the rest
-	known map[uint64]int64 // when each was last added, in Unix milliseconds
+	mu    sync.Mutex           // guards the rest
+	known map[uint64]time.Time // when each was last added
 }
 
 // Has reports whether the set has a grant.
@@ -49,12 +49,7 @@ func (g *GrantSet) addedAt(key Grant) time.Time {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	at, ok := g.known[maphash.Comparable(seed, key)]
-	if !ok {
-		return time.Time{}
-	}
-
-	return time.UnixMilli(at)
+	return g.known[maphash.Comparable(seed, key)]
 }
 
 // Add adds a grant. A full set forgets all others.
@@ -63,7 +58,7 @@ func (g *GrantSet) Add(key Grant) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.known == nil || len(g.known) >= maxGrants {
-		g.known = make(map[uint64]int64)
+		g.known = make(map[uint64]time.Time)
 	}
-	g.known[maphash.Comparable(seed, key)] = time.Now().UnixMilli()
+	g.known[maphash.Comparable(seed, key)] = time.Now()
 }

@@ -5,7 +5,6 @@ import (
 	"net/url"
 	"time"
 
-	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
@@ -24,15 +23,6 @@ var errShowIsOver = notAdmittedError{proxy.Refusal{Status: http.StatusNotFound, 
 type notAdmittedError struct{ error }
 
 func (e notAdmittedError) Unwrap() error { return e.error }
-
-// ShowRef is [route.File.ShowRefOf] for a guarded file, and otherwise zero.
-func (r *Viewer) ShowRef(source lb.Stream) route.ShowRef {
-	if !r.IsGuarded() {
-		return route.ShowRef{}
-	}
-
-	return r.ShowRefOf(source)
-}
 
 // CheckShow returns nil if the viewer may get a response of a show. It asks the rules and hooks once for each show.
 // For a live media playlist, call CheckOnAir too.

@@ -1,7 +1,6 @@
 package admit
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -21,11 +20,6 @@ type Viewer struct {
 	gate     *Gate
 	isTimed  bool // the session's downloads count it
 	wasAsked bool // the rules and hooks have admitted this very request
-}
-
-// refuseMissing tells only a viewer with permission that no stream has a segment.
-func (r *Viewer) refuseMissing(w *http1.Writer) {
-	w.RefuseAndLog(cmp.Or(r.authorize(r.PlayByName()), error(route.ErrNoSegment)))
 }
 
 // Finish ends the response, or refuses the request if serving it has failed with err.

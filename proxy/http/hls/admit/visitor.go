@@ -14,15 +14,6 @@ import (
 // IsFromPeer reports whether the client is another peer, which counts its viewers itself.
 func (r *Viewer) IsFromPeer() bool { return r.Field(hop.Header) != "" }
 
-// findViewerID returns the id in the request's own parameters or in its link, or "".
-func (r *Viewer) findViewerID() string {
-	parameter := r.gate.ViewerID
-	if !parameter.IsSet() || r.IsFromPeer() {
-		return ""
-	}
-	return cmp.Or(parameter.Find(r.URL.RawQuery), parameter.Clean(r.Params.Get(link.ViewerParam)))
-}
-
 // visitor describes the request for the table of viewers.
 func (r *Viewer) visitor() Visitor {
 	// Without a fresh link, only a playlist's own address has the token that a new session needs.

@@ -266,8 +266,6 @@ func (v *view) stored() *window {
 	return v.window
 }
 
-func (v *view) isInterrupted() bool { return v.failed || v.dropped }
-
 func (w *window) targets(n int) time.Duration { return time.Duration(n*w.Target) * time.Second }
 
 func (p *playlist) hasMoved(fresh *view) bool {
@@ -379,21 +377,31 @@ func (t *Tracker) isRecent(v *view) bool {
 	return time.Since(v.seen) <= max(t.config.Hold, v.targets(3))
 }
 
-// Awaits reports whether the viewer's last playlist stands in for one that an origin has yet to write.
-func (t *Tracker) Awaits(r Request, origin fingerprint.Full) bool {
-	p := t.lock(&r)
-	defer p.mu.Unlock()
-	v := p.viewOf(r)
-	return v != nil && p.isOf(r) && !p.Relayed && t.holds(v) && !p.isWrittenBy(origin, v)
+// Status is the state of a viewer's playlist at one origin.
+type Status struct {
+	Offset       int              // our sequence numbers minus the origin's
+	IsRenumbered bool             // the stream has moved
+	IsKnown      bool             // the origin has written the present run, and the viewer's playlist since its last failure
+	IsAwaited    bool             // the viewer's last playlist stands in for one that the origin has yet to write
+	Writer       fingerprint.Full // of the present run; zero: that has no viewers
 }
 
-// isWrittenBy reports whether an origin has written the present run, and v since its last failure.
-// v may be nil.
-func (p *playlist) isWrittenBy(origin fingerprint.Full, v *view) bool {
-	if p.Origin != origin && !p.Relayed {
-		return false
+// Status takes a playlist that is not tracked for known.
+func (t *Tracker) Status(r Request, origin fingerprint.Full) Status {
+	p := t.lock(&r)
+	defer p.mu.Unlock()
+
+	v := p.viewOf(r)
+	isInterrupted := v != nil && (v.failed || v.dropped)
+	isWritten := (p.Origin == origin || p.Relayed) && !isInterrupted
+
+	status := Status{Offset: p.Offset, IsRenumbered: p.Run > 0, IsKnown: p.Next == 0 || isWritten}
+	status.IsAwaited = !isWritten && v != nil && p.isOf(r) && !p.Relayed && t.holds(v)
+	if time.Since(p.seen) <= t.config.Hold {
+		status.Writer = p.Origin
 	}
-	return v == nil || !v.isInterrupted()
+
+	return status
 }
 
 // Lists reports whether a viewer's last playlist names a file that an origin has written in the viewer's show.
@@ -407,12 +415,4 @@ func (t *Tracker) Lists(r Request, origin fingerprint.Full, name string) bool {
 	}
 
 	return slices.ContainsFunc(v.Segments, func(s segment) bool { return s.Origin == origin && s.names(name, v.Trailer) })
-}
-
-// Offset returns our sequence numbers minus an origin's. renumbered is true once the stream has
-// moved. known is false until that origin has written the viewer's playlist.
-func (t *Tracker) Offset(r Request, origin fingerprint.Full) (offset int, renumbered, known bool) {
-	p := t.lock(&r)
-	defer p.mu.Unlock()
-	return p.Offset, p.Run > 0, p.Next == 0 || p.isWrittenBy(origin, p.viewOf(r))
 }

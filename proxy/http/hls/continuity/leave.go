@@ -31,18 +31,6 @@ type Arrival struct {
 	Duration time.Duration // of that segment if it was cut, else 0
 }
 
-// OriginOf returns the origin of a playlist that has viewers, or zero.
-func (t *Tracker) OriginOf(r Request) (origin fingerprint.Full) {
-	p := t.lock(&r)
-	defer p.mu.Unlock()
-
-	if time.Since(p.seen) > t.config.Hold {
-		return origin
-	}
-
-	return p.Origin
-}
-
 // Leave starts a departure, which the caller must end. It returns nil if the playlist does not come
 // from that origin, or has left it before.
 func (t *Tracker) Leave(r Request, origin fingerprint.Full) *Departure {

@@ -30,17 +30,14 @@ func (f *Fetcher) AsksForLogin(from *http1.Request, stream lb.Stream) bool {
 	}
 
 	return f.challenges.Get(Digest(stream.String(), from.URL.Path), func() (asksForLogin, answered bool) {
-		return f.isChallenged(context.WithoutCancel(from.Context()), origin, f.Client.Forward(from, "")), true
+		asker := f.readerLike(f.Client.Forward(from, ""), origin)
+		file := asker.URL
+		if f.Streams.ProfileOf(origin).Playlists == kind.InFolder && !link.IsEntry(file.Path) {
+			file = replaceSuffix(file, link.NamedPlaylist, link.FolderPlaylist)
+		}
+
+		status, _ := asker.statusOf(context.WithoutCancel(from.Context()), file)
+
+		return status == http.StatusUnauthorized, true
 	})
-}
-
-func (f *Fetcher) isChallenged(ctx context.Context, origin lb.Origin, out *http1.OriginRequest) bool {
-	file := *out.URL
-	if f.Streams.ProfileOf(origin).Playlists == kind.InFolder && !link.IsEntry(file.Path) {
-		file = replaceSuffix(file, link.NamedPlaylist, link.FolderPlaylist)
-	}
-
-	status, _ := f.readerLike(out, origin).statusOf(ctx, file)
-
-	return status == http.StatusUnauthorized
 }

@@ -60,7 +60,7 @@ func (f *Fetcher) catchUp(of *admit.Source) {
 // followRendition starts the handoff of a stream that origins make themselves. No placement shows its move: it runs
 // at both origins while its source moves, and is found at the next one after it has ended at the old one.
 func (f *Fetcher) followRendition(via *admit.Session, of *admit.Source, at fingerprint.Full) {
-	last := f.Playlists.OriginOf(of.Tracked)
+	last := f.Playlists.Status(of.Tracked, at).Writer
 	if last == at || last == (fingerprint.Full{}) || !f.Streams.IsUp(last) {
 		return
 	}

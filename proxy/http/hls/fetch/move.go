@@ -40,12 +40,12 @@ func (p *Poll) StandIn(ctx context.Context, err error) error {
 	}
 
 	p.Tracked.Sent = time.Now()
-	tracked := p.withListed()
-	if _, primary, isPlaced := p.Fetcher.Streams.Finder.Lookup(tracked.Stream); isPlaced {
-		tracked.Asked = route.FingerprintOf(primary)
+	var asked fingerprint.Full
+	if _, primary, isPlaced := p.Fetcher.Streams.Finder.Lookup(p.Tracked.Stream); isPlaced {
+		asked = route.FingerprintOf(primary)
 	}
 
-	p.Sections = p.Fetcher.Playlists.Missing(ctx, tracked, fingerprint.Full{})
+	p.Sections = p.lastPlaylist(ctx, asked, http.StatusBadGateway)
 	if p.Sections == nil {
 		return err
 	}
@@ -54,10 +54,13 @@ func (p *Poll) StandIn(ctx context.Context, err error) error {
 }
 
 // lastPlaylist returns the last playlist if a move can explain an origin's status, else nil.
-func (p *Poll) lastPlaylist(ctx context.Context, status int) []link.Section {
+func (p *Poll) lastPlaylist(ctx context.Context, asked fingerprint.Full, status int) []link.Section {
 	playlists := p.Fetcher.Playlists
-	tracked := p.withListed()
-	tracked.Asked = route.FingerprintOf(p.Origin)
+	tracked := p.Tracked
+	tracked.Asked = asked
+	if p.Viewer != nil {
+		tracked.Listed = p.Viewer.ListedAt(tracked.Playlist, tracked.Show)
+	}
 
 	switch status {
 	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
@@ -73,19 +76,9 @@ func (p *Poll) lastPlaylist(ctx context.Context, status int) []link.Section {
 	}
 }
 
-// withListed returns the tracker's request, with the time until which the origin has accepted the viewer.
-func (p *Poll) withListed() continuity.Request {
-	tracked := p.Tracked
-	if p.Viewer != nil {
-		tracked.Listed = p.Viewer.ListedAt(tracked.Playlist, tracked.Show)
-	}
-
-	return tracked
-}
-
 // hasFallback reports whether the last playlist can stand in for one that a session's origin has yet to write.
 func (f *Fetcher) hasFallback(r *continuity.Request, via *admit.Session) bool {
-	return f.Playlists.Awaits(*r, route.FingerprintOf(via.Origin()))
+	return f.Playlists.Status(*r, route.FingerprintOf(via.Origin())).IsAwaited
 }
 
 // originQuery returns the poll's query, with its delivery directives in the sequence numbers of the origin.
@@ -95,15 +88,15 @@ func (p *Poll) originQuery() string {
 		return query
 	}
 
-	offset, renumbered, known := p.Fetcher.Playlists.Offset(p.Tracked, route.FingerprintOf(p.Via.Origin()))
-	if known && !renumbered {
+	status := p.Fetcher.Playlists.Status(p.Tracked, route.FingerprintOf(p.Via.Origin()))
+	if status.IsKnown && !status.IsRenumbered {
 		return query
 	}
 
 	at := link.ReloadPosition(link.Params(query))
 	query = link.WithoutParams(query, link.DirectivePrefix)
-	if known && at != nil && at.Segment >= offset {
-		at.Segment -= offset
+	if status.IsKnown && at != nil && at.Segment >= status.Offset {
+		at.Segment -= status.Offset
 		return link.WithReload(query, at)
 	}
 	return query

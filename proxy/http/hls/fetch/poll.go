@@ -223,8 +223,8 @@ func (p *Poll) mayHoldLong(start []byte) bool {
 		return false
 	}
 
-	_, renumbered, known := p.Fetcher.Playlists.Offset(p.Tracked, route.FingerprintOf(p.Origin))
-	if renumbered || !known || p.Show.IsOver {
+	status := p.Fetcher.Playlists.Status(p.Tracked, route.FingerprintOf(p.Origin))
+	if status.IsRenumbered || !status.IsKnown || p.Show.IsOver {
 		return true
 	}
 
@@ -244,7 +244,7 @@ func (p *Poll) finish(ctx context.Context, text []byte) {
 	}
 
 	if status != http.StatusOK {
-		p.Sections = p.lastPlaylist(ctx, status)
+		p.Sections = p.lastPlaylist(ctx, route.FingerprintOf(p.Origin), status)
 		return
 	}
 

@@ -74,8 +74,8 @@ func (r *Request) Segment(ctx context.Context) (*http1.Response, lb.Origin, show
 	return response, origin, of, nil
 }
 
-// Get implements [store.Getter].
-func (r *Request) Get(ctx context.Context, byteRange string) (*http1.Response, error) {
+// Resume is Segment for the rest of a broken download.
+func (r *Request) Resume(ctx context.Context, byteRange string) (*http1.Response, error) {
 	r.byteRange = byteRange
 	response, _, _, err := r.Segment(ctx)
 

@@ -51,7 +51,7 @@ func (p *Poll) replace(ctx context.Context, response *http1.Response, o lb.Origi
 		return response, nil
 	}
 
-	last := p.lastPlaylist(ctx, http.StatusNotFound)
+	last := p.lastPlaylist(ctx, route.FingerprintOf(o), http.StatusNotFound)
 	if last == nil {
 		return response, nil
 	}

@@ -22,17 +22,15 @@ const (
 
 	maxVersionMemory = 8 << 20 // bytes
 	entryCost        = 512     // bytes, beside its text and its result
-	maxAge           = 10 * time.Second
 )
 
 // Shared signs each version of a playlist once, although each viewer of a proxy gets its own response from the
-// origin. Versions are soon outdated, so it drops all of them when it is full, and every ten seconds. The zero value
+// origin. Versions are soon outdated, so it drops all of them when it is full, and at each Sweep. The zero value
 // is ready for concurrent use.
 type Shared struct {
 	mu      sync.RWMutex        // guards the rest
 	results map[version]*Signed // nil: each viewer needs its own rewriter
 	used    int                 // bytes
-	swept   time.Time
 }
 
 // version is all that a proxy's hints depend on.
@@ -93,15 +91,12 @@ func (s *Shared) add(of version, result *Signed) {
 	s.used += size
 }
 
-// Sweep frees the memory of old versions. Calling it often is cheap.
-func (s *Shared) Sweep(now time.Time) {
+// Sweep frees the memory of all versions.
+func (s *Shared) Sweep() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if now.Sub(s.swept) >= maxAge {
-		s.results = nil
-		s.swept = now
-	}
+	s.results = nil
 }
 
 // placeholder stands for the viewer's own part of a URI. It never leaves the process.

@@ -4,7 +4,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 )
 
 // counter counts the versions that are signed.
@@ -41,7 +40,7 @@ func TestViewersShareAVersionWithoutTheirQueries(t *testing.T) {
 
 func TestOldVersionsAreDropped(t *testing.T) {
 	for name, drop := range map[string]func(*counter){
-		"by age": func(c *counter) { c.Sweep(time.Now()) },
+		"by age": func(c *counter) { c.Sweep() },
 		"by size": func(c *counter) {
 			for i := range 100 {
 				c.get(strings.Repeat("#comments\n", 10<<10) + strconv.Itoa(i))

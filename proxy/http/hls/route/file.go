@@ -46,20 +46,13 @@ func (s *Streams) newFile(from *http1.Request) File {
 	return File{Request: from, streams: s, Key: s.HintKey(), HasGuard: s.Guarded(), Params: link.Params(from.URL.RawQuery)}
 }
 
-// Route identifies a request. The error is [ErrNotHLS], [ErrNoSegment] or that of a malformed address. The
-// file can be read by its name even then.
-func (s *Streams) Route(from *http1.Request) (File, error) { return s.newFile(from).route() }
+// Route identifies a request. isFile is [File.IsFile]. The error is [ErrNotHLS], [ErrNoSegment] or that of a malformed
+// address. The file can be read by its name even then.
+func (s *Streams) Route(from *http1.Request, isFile bool) (r File, err error) {
+	r = s.newFile(from)
+	r.IsFile = isFile
 
-// RouteFile is Route for a request that looked like one for a live stream, until upstream sent a file.
-func (s *Streams) RouteFile(from *http1.Request) (File, error) {
-	file := s.newFile(from)
-	file.IsFile = true
-
-	return file.route()
-}
-
-func (r File) route() (File, error) {
-	err := r.identify()
+	err = r.identify()
 	if !r.Hinted && !r.IsPlaylist && link.KindOf(r.URL.Path) != link.UnknownKind {
 		err = r.identifyUnlisted(err)
 	}

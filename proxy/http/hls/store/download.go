@@ -16,19 +16,13 @@ import (
 	"srsx/proxy/transport/http1"
 )
 
-// Getter sends the request of a download.
-type Getter interface {
-	// Get returns the response, which the caller must close. byteRange is the value of the header Range, or "".
-	Get(ctx context.Context, byteRange string) (*http1.Response, error)
-}
-
 type copyBuffer [64 << 10]byte
 
 var copyBuffers = sync.Pool{New: func() any { return new(copyBuffer) }} //nolint:gochecknoglobals // it holds no state
 
 // Download copies a response into an item, which its readers get while it arrives. It resumes a broken transfer by
-// a range request, unnoticed by them.
-func Download(ctx context.Context, item *Item, meta any, ttl time.Duration, response *http1.Response, from Getter) error {
+// a range request, unnoticed by them. get sends that, with a value for the header Range.
+func Download(ctx context.Context, item *Item, meta any, ttl time.Duration, response *http1.Response, get func(context.Context, string) (*http1.Response, error)) error {
 	const maxTries = 3
 
 	size := response.Length
@@ -49,7 +43,7 @@ func Download(ctx context.Context, item *Item, meta any, ttl time.Duration, resp
 			return copyErr
 		}
 
-		response, err = from.Get(ctx, fmt.Sprintf("bytes=%d-", item.now().size))
+		response, err = get(ctx, fmt.Sprintf("bytes=%d-", item.now().size))
 		if err != nil {
 			return errors.Join(copyErr, err)
 		}

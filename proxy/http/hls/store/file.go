@@ -69,8 +69,8 @@ type File struct {
 	isTaken    atomic.Bool
 }
 
-// Get implements [Getter].
-func (f *File) Get(ctx context.Context, byteRange string) (*http1.Response, error) {
+// get repeats the request that has brought the file.
+func (f *File) get(ctx context.Context, byteRange string) (*http1.Response, error) {
 	return f.reader.Get(ctx, f.store.Client, *f.address, f.store.Client.Timeout, byteRange)
 }
 
@@ -185,7 +185,7 @@ func (f *File) IsGone(ctx context.Context) bool {
 	asking, cancel := context.WithTimeout(ctx, goneTimeout)
 	defer cancel()
 
-	response, err := f.Get(asking, "")
+	response, err := f.get(asking, "")
 	if err != nil {
 		return ctx.Err() == nil
 	}

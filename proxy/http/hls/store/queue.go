@@ -173,7 +173,7 @@ func (f *File) download() error {
 
 // fill implements [Fetch].
 func (f *File) fill(ctx context.Context, item *Item, _ any) error {
-	response, err := f.Get(ctx, "")
+	response, err := f.get(ctx, "")
 	if err != nil {
 		return err
 	}
@@ -195,7 +195,7 @@ func (f *File) fill(ctx context.Context, item *Item, _ any) error {
 	f.Header = SharedHeader(response)
 	f.setsCookie = response.Header.Get("Set-Cookie") != ""
 
-	err = Download(ctx, item, f, 0, response, f)
+	err = Download(ctx, item, f, 0, response, f.get)
 	if errors.Is(err, ErrTooLong) || !f.store.reserve(f.shelf, item.now().size) { // MediaMTX announces no length
 		return errNotKept
 	}

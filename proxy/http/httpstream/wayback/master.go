@@ -25,11 +25,8 @@ type link struct {
 	mark Mark
 }
 
-// Media describes the segments of a media playlist.
-type Media interface {
-	// OnlyCodec returns a value for CODECS if they lack sound or pictures, and otherwise "".
-	OnlyCodec(playlist []byte) string
-}
+// Media returns a value for CODECS if the segments of a playlist lack sound or pictures, and otherwise "".
+type Media func(playlist []byte) string
 
 // Editor is the [http1.Editor] of a playlist whose address has a mark.
 type Editor struct {
@@ -102,7 +99,7 @@ func (e Editor) codecs(playlist []byte) string {
 		return ""
 	}
 
-	codec := e.Media.OnlyCodec(playlist)
+	codec := e.Media(playlist)
 	if codec == "" {
 		return ""
 	}

@@ -91,9 +91,7 @@ func TestFullEdgeSendsItsViewerBackToStay(t *testing.T) {
 	}
 }
 
-type silentMedia struct{}
-
-func (silentMedia) OnlyCodec([]byte) string { return "avc1" }
+func silentMedia([]byte) string { return "avc1" }
 
 func TestScriptsLearnThatAStreamHasNoSound(t *testing.T) {
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/live/cam.m3u8", http.NoBody)
@@ -101,7 +99,7 @@ func TestScriptsLearnThatAStreamHasNoSound(t *testing.T) {
 	w := &http1.Writer{}
 	w.Status = http.StatusOK
 
-	editor := wayback.Editor{Request: r, Mark: wayback.Mark{Step: wayback.Sent, Base: "http://one"}, Media: silentMedia{}}
+	editor := wayback.Editor{Request: r, Mark: wayback.Mark{Step: wayback.Sent, Base: "http://one"}, Media: silentMedia}
 	got := editor.Edit(w, []byte("#EXTM3U\n#EXTINF:2,\n1.ts\n"))
 	if strings.Count(string(got), `BANDWIDTH=1,CODECS="avc1"`) != 3 {
 		t.Errorf("a script gets\n%s", got)
