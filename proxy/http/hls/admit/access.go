@@ -71,8 +71,9 @@ func (r *Viewer) isListed() bool {
 	if r.Hint.Run != "" || r.Hint.Short {
 		return true // it is for one file or series
 	}
-	hints := r.Params[link.HintParam] // the second is the proof
-	return r.Hinted && len(hints) > 1 && hmac.Equal([]byte(hints[1]), []byte(r.Key.Prove(hints[0], r.URL.Path)))
+	hint, rest, _ := r.Params.Cut(link.HintParam)
+	proof := rest.Get(link.HintParam)
+	return r.Hinted && proof != "" && hmac.Equal([]byte(proof), []byte(r.Key.Prove(hint, r.URL.Path)))
 }
 
 // isCoveredBySession reports whether a segment needs no link and no token, because it is named after the

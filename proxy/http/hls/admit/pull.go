@@ -21,8 +21,8 @@ import (
 
 // SourceOf returns the stream whose origin has a file that a playlist of another stream links to.
 func (g *Gate) SourceOf(listedBy lb.Stream, file *url.URL) lb.Stream {
-	isOwnSegment := link.KindOf(file.Path) != link.Playlist && link.IsNamedAfter(listedBy, file.Path)
-	if isOwnSegment || link.IsOwnFile(listedBy, file.Path) {
+	isSegment := link.KindOf(file.Path) != link.Playlist
+	if link.IsOwnFile(listedBy, file.Path) || (isSegment && link.IsNamedAfter(listedBy, file.Path)) {
 		return listedBy
 	}
 

@@ -76,13 +76,9 @@ func SeriesOf(file string) Series {
 // Scope is the series as a MAC covers it.
 func (s Series) Scope() string { return s.Stem + "/" + s.ext + "/" + strconv.FormatBool(s.Numbered) }
 
-var (
-	// numberSuffix matches the one number that follows a stream's name in a segment's.
-	numberSuffix = regexp.MustCompile(`^[-_.](\d+|init)$`)
-	// SegmentSuffix also matches a Unix time before or after that number. Such a name may as well be
-	// that of another stream's segment.
-	SegmentSuffix = regexp.MustCompile(`([-_.]\d{10,})?[-_.](\d+|init)([-_.]\d{10,})?$`)
-)
+// SegmentSuffix matches the number that follows a stream's name in a segment's, and a Unix time before or after it.
+// A name with a time may as well be that of another stream's segment.
+var SegmentSuffix = regexp.MustCompile(`([-_.]\d{10,})?[-_.](\d+|init)([-_.]\d{10,})?$`)
 
 // afterName returns what follows /app/name in a path, without the extension.
 func afterName(stream lb.Stream, file string) (rest string, ok bool) {
@@ -98,7 +94,9 @@ func IsOwnFile(stream lb.Stream, file string) bool {
 	}
 	isWholeMP4 := strings.EqualFold(path.Ext(file), ".mp4") && !strings.HasSuffix(rest, "init")
 	isRecording := KindOf(file) == Live || isWholeMP4
-	return KindOf(file) != Playlist && !isRecording && numberSuffix.MatchString(rest)
+	number := rest[1:]
+	isNumber := number == "init" || (number != "" && strings.TrimLeft(number, "0123456789") == "")
+	return KindOf(file) != Playlist && !isRecording && isNumber && strings.Contains("-_.", rest[:1])
 }
 
 // IsInFolder reports whether a path is in the folder app/name.

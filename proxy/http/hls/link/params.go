@@ -83,7 +83,7 @@ func WithRun(query string, run int) string {
 }
 
 // ReloadPosition returns the position that a blocking reload waits for, or nil.
-func ReloadPosition(params url.Values) *m3u8.Position {
+func ReloadPosition(params Params) *m3u8.Position {
 	if !params.Has(SegmentParam) {
 		return nil
 	}
@@ -116,12 +116,34 @@ func WithReload(query string, at *m3u8.Position) string {
 func NewContext() string { return strings.ToLower(rand.Text()[:8]) }
 
 // HasHint reports whether a query has a hint, valid or not.
-func HasHint(query string) bool { return strings.Contains("&"+query, "&"+HintParam+"=") }
+func HasHint(query string) bool { return Params(query).Has(HintParam) }
 
-// Params returns the well-formed parameters of a query. Do not change them.
-func Params(query string) (params url.Values) {
-	if query != "" { // most viewers of an edge have none
-		params, _ = url.ParseQuery(query)
+// Params is a query as it is written. A request needs few of its parameters, so a map would cost more.
+type Params string
+
+// Cut returns the first value of a name, decoded, and the parameters that follow it.
+func (p Params) Cut(name string) (value string, rest Params, found bool) {
+	for p != "" {
+		param, after, _ := strings.Cut(string(p), "&")
+		p = Params(after)
+
+		if written, isNamed := strings.CutPrefix(param, name+"="); isNamed {
+			value, _ = url.QueryUnescape(written)
+			return value, p, true
+		}
 	}
-	return params
+
+	return "", "", false
+}
+
+// Get returns the first value of a name, or "" if that is missing or malformed.
+func (p Params) Get(name string) string {
+	value, _, _ := p.Cut(name)
+	return value
+}
+
+// Has reports whether there is a parameter of a name.
+func (p Params) Has(name string) bool {
+	_, _, found := p.Cut(name)
+	return found
 }

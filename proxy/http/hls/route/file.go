@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"srsx/lb"
@@ -23,7 +24,7 @@ type File struct {
 	*http1.Request
 
 	Key        link.Key
-	Params     url.Values
+	Params     link.Params
 	Hint       link.Hint
 	Stream     lb.Stream // that the viewer's session and permission are for
 	IsPlaylist bool
@@ -123,17 +124,36 @@ func (r *File) identify() error {
 	return nil
 }
 
-// addressTTL is how long the stream at a playlist's plain address counts as known. A crowd asks for the same few,
-// and admission reads the address again for each new viewer.
+// addressTTL is how long a verified hint, or the stream at a playlist's plain address, counts as known. A crowd asks
+// for the same few, and admission reads the address again for each new viewer.
 const addressTTL = 50 * time.Millisecond
 
 var addressSeed = maphash.MakeSeed() //nolint:gochecknoglobals // a constant
 
-// address is the address of a playlist, with its stream. It is immutable.
+// address is the path of a file, with either its host or its encoded hint.
 type address struct {
-	host, path string
-	stream     lb.Stream
-	expires    time.Time
+	path, host, hint string
+	key              link.Key // of that hint
+}
+
+// reading is what an address has meant a moment ago. It is immutable.
+type reading struct {
+	address
+	link.Hint // only its stream, if the address has no hint
+
+	expires time.Time
+}
+
+// recall returns the recent reading of an address or nil, and the place for a new one.
+func (s *Streams) recall(at address) (last *reading, slot *atomic.Pointer[reading]) {
+	slot = &s.readings[maphash.String(addressSeed, at.path)%uint64(len(s.readings))]
+
+	last = slot.Load()
+	if last == nil || last.address != at || time.Until(last.expires) <= 0 {
+		return nil, slot
+	}
+
+	return last, slot
 }
 
 // identifyPlaylist sets the stream of PlayByName.
@@ -144,9 +164,10 @@ func (r *File) identifyPlaylist() error {
 	query := r.URL.RawQuery
 	isPlain := r.URL.RawPath == "" && len(query) < maxPlainQuery && !strings.Contains(query, "vhost") && !strings.Contains(query, "domain")
 
-	slot := &s.addresses[maphash.String(addressSeed, r.URL.Path)%uint64(len(s.addresses))]
-	if last := slot.Load(); isPlain && last != nil && last.host == r.Host && last.path == r.URL.Path && time.Until(last.expires) > 0 {
-		r.Stream = last.stream
+	at := address{path: r.URL.Path, host: r.Host}
+	last, slot := s.recall(at)
+	if isPlain && last != nil {
+		r.Stream = last.Stream
 		return nil
 	}
 
@@ -162,7 +183,7 @@ func (r *File) identifyPlaylist() error {
 
 	isOfHost := r.Stream == named.Stream && r.Stream.VHost == s.VHosts.Of(r.Host) // so no query has had a part in it
 	if isPlain && isOfHost && s.IsPlaced(r.Stream) {
-		slot.Store(&address{host: r.Host, path: r.URL.Path, stream: r.Stream, expires: time.Now().Add(addressTTL)})
+		slot.Store(&reading{address: at, Hint: link.Hint{Stream: r.Stream}, expires: time.Now().Add(addressTTL)})
 	}
 
 	return nil
@@ -184,9 +205,16 @@ func (r *File) readHint() (link.Hint, bool) {
 		return link.Hint{}, false
 	}
 
+	at := address{path: r.URL.Path, hint: encoded, key: r.Key}
+	last, slot := r.streams.recall(at)
+	if last != nil {
+		return last.Hint, true
+	}
+
 	now := time.Now()
 	h, ok := r.Key.Verify(encoded, r.URL.Path, now)
 	if ok {
+		slot.Store(&reading{address: at, Hint: h, expires: now.Add(addressTTL)})
 		return h, true
 	}
 

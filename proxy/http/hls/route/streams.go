@@ -24,9 +24,9 @@ type Streams struct {
 	Shows   *show.Register
 	IsEdge  bool // the peer has a cache, and knows only the streams that it has been asked for
 
-	origins   fingerprint.Index
-	apps      atomic.Pointer[appList]
-	addresses [256]atomic.Pointer[address] // by a hash of the path
+	origins  fingerprint.Index
+	apps     atomic.Pointer[appList]
+	readings [256]atomic.Pointer[reading] // by a hash of the path
 }
 
 // Finder looks up placements and origins without placing a stream.
