@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"io"
-	"os"
 	"runtime"
 	"sync"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -27,7 +27,9 @@ func writeNow(fd uintptr, b []byte) (int, error) { return withError(netloop.Writ
 
 // writeStart is writeNow for bytes that can wait for the next ones, and share their packet.
 func writeStart(fd uintptr, b []byte) (int, error) {
-	return unix.SendmsgN(int(fd), b, nil, nil, unix.MSG_MORE|unix.MSG_NOSIGNAL)
+	n, _, errno := unix.RawSyscall6(unix.SYS_SENDTO, fd, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), unix.MSG_MORE|unix.MSG_NOSIGNAL, 0, 0)
+
+	return withError(int(n), errno)
 }
 
 func withError(n int, errno unix.Errno) (int, error) {
@@ -38,7 +40,7 @@ func withError(n int, errno unix.Errno) (int, error) {
 }
 
 // SendFile sends a part of a file as the next bytes of the body, without a copy if possible.
-func (w *Writer) SendFile(file *os.File, offset, size int64) error {
+func (w *Writer) SendFile(file File, offset, size int64) error {
 	if !w.conn.plain || w.Length < 0 || !w.HasBody() || w.Editor != nil {
 		return w.Copy(io.NewSectionReader(file, offset, size))
 	}
@@ -51,7 +53,13 @@ func (w *Writer) SendFile(file *os.File, offset, size int64) error {
 	}
 
 	return w.sendDirect(int(size), func(fd, size int) (int, error) {
-		return unix.Sendfile(fd, int(file.Fd()), &offset, size)
+		if !file.IsInMemory {
+			return unix.Sendfile(fd, int(file.Fd()), &offset, size)
+		}
+
+		n, _, errno := unix.RawSyscall6(unix.SYS_SENDFILE, uintptr(fd), file.Fd(), uintptr(unsafe.Pointer(&offset)), uintptr(size), 0, 0)
+
+		return withError(int(n), errno)
 	})
 }
 
@@ -91,8 +99,16 @@ func (w *Writer) spliceOnce(r *Response, p *pipe) error {
 // moveFunc is a system call that moves at most size bytes from or to a socket.
 type moveFunc func(fd, size int) (int, error)
 
-// sendDirect calls move until size bytes have gone to the client.
+// sendDirect calls move until size bytes have gone to the client. As in send, the first try needs no deadline.
 func (w *Writer) sendDirect(size int, move moveFunc) error {
+	if w.conn.direct != nil && w.conn.ctx.Err() == nil {
+		n, err := move(int(w.conn.raw.fd), size)
+		if err == nil { // an error shows again below
+			size -= n
+			w.count(n)
+		}
+	}
+
 	for size > 0 {
 		w.conn.extendWriteDeadline()
 		n, err := whenReady(w.conn.socket.Write, size, move)
@@ -145,14 +161,14 @@ func getPipe() (*pipe, error) {
 	return p, nil
 }
 
-func (p pipeEnds) fillFrom(fd, size int) (int, error) {
-	n, err := unix.Splice(fd, nil, p.write, nil, size, spliceFlags)
-	return int(n), err
-}
+func (p pipeEnds) fillFrom(fd, size int) (int, error) { return spliceNow(fd, p.write, size) }
+func (p pipeEnds) drainTo(fd, size int) (int, error)  { return spliceNow(p.read, fd, size) }
 
-func (p pipeEnds) drainTo(fd, size int) (int, error) {
-	n, err := unix.Splice(p.read, nil, fd, nil, size, spliceFlags)
-	return int(n), err
+// spliceNow never blocks, and bypasses the scheduler.
+func spliceNow(from, to, size int) (int, error) {
+	n, _, errno := unix.RawSyscall6(unix.SYS_SPLICE, uintptr(from), 0, uintptr(to), 0, uintptr(size), spliceFlags)
+
+	return withError(int(n), errno)
 }
 
 func (p pipeEnds) close() {

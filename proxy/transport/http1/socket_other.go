@@ -4,7 +4,6 @@ package http1
 
 import (
 	"io"
-	"os"
 
 	"golang.org/x/sys/unix"
 )
@@ -17,7 +16,7 @@ func writeNow(fd uintptr, b []byte) (int, error) { return unix.Write(int(fd), b)
 func writeStart(fd uintptr, b []byte) (int, error) { return writeNow(fd, b) }
 
 // SendFile sends a part of a file as the next bytes of the body.
-func (w *Writer) SendFile(file *os.File, offset, size int64) error {
+func (w *Writer) SendFile(file File, offset, size int64) error {
 	return w.Copy(io.NewSectionReader(file, offset, size))
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strconv"
 	"time"
@@ -52,6 +53,13 @@ type exchange struct {
 	last    bool // the connection closes after this response
 
 	incomplete bool // the client must not take the body for whole
+}
+
+// File holds a body for [Writer.SendFile].
+type File struct {
+	*os.File
+
+	IsInMemory bool // so reading it never blocks, and the scheduler need not hand the processor to another thread
 }
 
 // Editor changes a response before it is sent.

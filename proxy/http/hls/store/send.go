@@ -66,7 +66,7 @@ func (r bodyReader) send(w *http1.Writer, start, end int64) error {
 
 		next := min(written.size, end)
 		if written.file != nil {
-			err = w.SendFile(written.file, start, next-start)
+			err = w.SendFile(http1.File{File: written.file, IsInMemory: r.item.cache.Dir == ""}, start, next-start)
 		} else {
 			_, err = w.Write(written.heap[start:next])
 			err = cmp.Or(err, w.Flush())
