@@ -22,10 +22,7 @@ func (s *Server) OnlyCodec(from *http1.Request, playlist []byte) string {
 		return ""
 	}
 
-	newest := &http1.Request{Request: from.WithContext(from.Context()), Client: from.Client}
-	newest.URL = address
-
-	file, err := s.streams.Route(newest, false)
+	file, err := s.streams.Route(from.For(address), false)
 	if err != nil || !file.Hinted {
 		return ""
 	}

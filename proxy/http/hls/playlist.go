@@ -67,7 +67,7 @@ func (r *request) newPoll() fetch.Poll {
 	tracked.Client = r.Client.Addr()
 	tracked.UserAgent = r.Field("User-Agent")
 
-	return fetch.Poll{Request: r.ownRequest(link.QueryForOrigin(r.URL.RawQuery)), Tracked: tracked, Viewer: &r.Viewer}
+	return fetch.Poll{Request: r.ownRequest(link.QueryForOrigin(r.URL.RawQuery)), Source: admit.Source{Tracked: tracked}, Viewer: &r.Viewer}
 }
 
 // resumeContext keeps the hls_ctx of a viewer that has come back from an edge. Without one, SRS would open

@@ -17,6 +17,7 @@ import (
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/store"
 	"srsx/proxy/media/m3u8"
+	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/transport/http1"
 )
 
@@ -74,7 +75,7 @@ func (r *resource) newPoll(reload *m3u8.Position) fetch.Poll {
 	tracked := fetch.TrackedRequest(r.source, r.file, r.server.streams.VHosts.Unlisted(r.vhost, ""), link.QueryOfResource(r.hint.Query)+r.variant)
 	tracked.Host = r.vhost
 
-	return fetch.Poll{Request: r.request(nil), Tracked: tracked, Reload: reload}
+	return fetch.Poll{Request: r.request(nil), Source: admit.Source{Tracked: tracked}, Reload: reload}
 }
 
 // runPoll runs a poll through the stream's pull, and ends that if there is no stream to hold.
@@ -104,7 +105,7 @@ func (r *resource) runPoll(ctx context.Context, p *fetch.Poll) error {
 		return nil
 	}
 
-	label := r.server.playlists.Label(p.Tracked)
+	label := r.server.playlists.Status(p.Tracked, fingerprint.Full{}).Label
 	label.Show = p.Show
 	r.server.playlists.SetLabel(p.Tracked, label)
 
@@ -196,7 +197,7 @@ func (r *resource) nameRun(p *fetch.Poll, previous, e *entry) string {
 
 	last := continuity.Label{Run: previous.input.Run, Media: previous.media, At: previous.created}
 	if last.Media.Target == 0 {
-		last = r.server.playlists.Label(p.Tracked)
+		last = r.server.playlists.Status(p.Tracked, fingerprint.Full{}).Label
 	}
 
 	regrowth := time.Duration(min(now.Next.Segment, math.MaxInt16)) * now.Longest // of a stream that starts again at 0

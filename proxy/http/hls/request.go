@@ -65,8 +65,13 @@ func (s *Server) RequestOf(from *http1.Request) (play proxy.Request, isHLS bool)
 	if err != nil {
 		return play, false
 	}
-	return s.gate.RequestOf(file), true
-}
 
-// OriginQuery removes the parameters that a peer has added to a playlist's URIs.
-func OriginQuery(query string) string { return link.QueryForOrigin(query) }
+	viewer := s.gate.Viewer(file)
+	if !viewer.IsLinked() {
+		return viewer.PlayByName(), true
+	}
+
+	play = viewer.PlayRequest(file.Stream)
+	play.Admitted = file.Hint.Fresh && !file.IsPlaylist
+	return play, true
+}

@@ -2,7 +2,6 @@ package hls
 
 import (
 	"cmp"
-	"net/http"
 	"net/url"
 	"path"
 
@@ -122,12 +121,7 @@ func (r *request) NewRequest(via *admit.Session, file *url.URL, query string) *h
 	case r.resource == nil && isOwnFile:
 		return client.Forward(r.Request, query)
 	case r.resource == nil:
-		entry := *r.Request
-		entry.Request = r.WithContext(r.Context())
-		entry.Method = http.MethodGet
-		entry.URL = file
-
-		return client.Forward(&entry, query)
+		return client.Forward(r.For(file), query)
 	case !isOwnFile:
 		return r.resource.NewRequest(via, file, query)
 	}

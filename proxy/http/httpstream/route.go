@@ -7,7 +7,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/http/hls"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/httpstream/wayback"
 	"srsx/proxy/transport/cors"
 	"srsx/proxy/transport/hop"
@@ -78,7 +78,7 @@ func (s *Server) routeStream(r *http1.Request) http1.Handler {
 	}
 	switch strings.ToLower(path.Ext(r.URL.Path)) {
 	case ".flv", ".ts", ".aac", ".mp3":
-		return http1.HandlerFunc(func(w *http1.Writer) { s.live.Serve(w, r, hls.OriginQuery(r.URL.RawQuery)) })
+		return http1.HandlerFunc(func(w *http1.Writer) { s.live.Serve(w, r, link.QueryForOrigin(r.URL.RawQuery)) })
 	default:
 		return nil
 	}

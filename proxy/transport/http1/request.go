@@ -43,6 +43,16 @@ func (r *Request) Field(name string) string {
 	return ""
 }
 
+// For returns the client's GET for another address. It shares the header.
+func (r *Request) For(address *url.URL) *Request {
+	other := *r
+	other.Request = r.WithContext(r.Context())
+	other.Method = http.MethodGet
+	other.URL = address
+
+	return &other
+}
+
 // AcceptsGzip reports whether the client takes gzip without reservation.
 func (r *Request) AcceptsGzip() bool { return hasToken(r.Header.Get("Accept-Encoding"), "gzip") }
 

@@ -99,7 +99,7 @@ func (p onPrimary) arrive() {
 // NoteSource records that a session has got a media playlist from an origin.
 func (s *Session) NoteSource(from Source, origin lb.OriginID) {
 	from.ServedBy = origin
-	s.Sources.add(from)
+	s.Sources.Set(from.Tracked.Playlist, &from)
 	if left := s.Former.Load(); left != nil && left.ID != origin {
 		s.NoteChangeover(proxy.ChangedOver)
 	}

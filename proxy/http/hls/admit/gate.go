@@ -77,18 +77,6 @@ func (g *Gate) Refuse(file route.File, err error) http1.Handler {
 	return http1.HandlerFunc(func(w *http1.Writer) { w.RefuseAndLog(cmp.Or(viewer.authorize(viewer.PlayByName()), err)) })
 }
 
-// RequestOf returns what a viewer without a session must be admitted for.
-func (g *Gate) RequestOf(file route.File) proxy.Request {
-	viewer := g.Viewer(file)
-	if !viewer.IsLinked() {
-		return viewer.PlayByName()
-	}
-
-	play := viewer.PlayRequest(file.Stream)
-	play.Admitted = file.Hint.Fresh && !file.IsPlaylist
-	return play
-}
-
 // HasViewers reports whether any viewer has a session.
 func (g *Gate) HasViewers() bool {
 	return slices.ContainsFunc(g.all(), func(s *Session) bool { return !s.Key.IsPull })

@@ -105,22 +105,19 @@ type Source struct {
 	ServedBy lb.OriginID // set by NoteSource
 }
 
-func (s *Source) isOf(r continuity.Request) bool {
-	return s.Tracked.Playlist == r.Playlist && (s.Tracked.Context == "") == (r.Context == "")
-}
-
 // SourceSet holds a session's sources. It is safe for concurrent use.
 type SourceSet struct {
 	mu   sync.Mutex
 	list []Source // guarded by mu
 }
 
-func (s *SourceSet) add(from Source) {
+// Set replaces the source of a playlist, or forgets it if from is nil.
+func (s *SourceSet) Set(playlist string, from *Source) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.list = slices.DeleteFunc(s.list, func(old Source) bool { return old.Tracked.Playlist == from.Tracked.Playlist })
-	if len(s.list) < maxSources {
-		s.list = append(s.list, from)
+	s.list = slices.DeleteFunc(s.list, func(old Source) bool { return old.Tracked.Playlist == playlist })
+	if from != nil && len(s.list) < maxSources {
+		s.list = append(s.list, *from)
 	}
 }
 
@@ -134,19 +131,9 @@ func (s *SourceSet) All() []Source {
 // Find returns the source of a playlist. At SRS, a request without an hls_ctx is a new viewer's.
 func (s *SourceSet) Find(r continuity.Request) (Source, bool) {
 	for _, known := range s.All() {
-		if known.isOf(r) {
+		if known.Tracked.Playlist == r.Playlist && (known.Tracked.Context == "") == (r.Context == "") {
 			return known, true
 		}
 	}
 	return Source{}, false
-}
-
-// Remove forgets what Find returns, and reports whether there was such a source.
-func (s *SourceSet) Remove(r continuity.Request) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	before := len(s.list)
-	s.list = slices.DeleteFunc(s.list, func(known Source) bool { return known.isOf(r) })
-	return len(s.list) < before
 }

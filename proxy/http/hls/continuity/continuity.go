@@ -384,6 +384,7 @@ type Status struct {
 	IsKnown      bool             // the origin has written the present run, and the viewer's playlist since its last failure
 	IsAwaited    bool             // the viewer's last playlist stands in for one that the origin has yet to write
 	Writer       fingerprint.Full // of the present run; zero: that has no viewers
+	Label        Label            // the last of SetLabel, at any origin
 }
 
 // Status takes a playlist that is not tracked for known.
@@ -395,7 +396,7 @@ func (t *Tracker) Status(r Request, origin fingerprint.Full) Status {
 	isInterrupted := v != nil && (v.failed || v.dropped)
 	isWritten := (p.Origin == origin || p.Relayed) && !isInterrupted
 
-	status := Status{Offset: p.Offset, IsRenumbered: p.Run > 0, IsKnown: p.Next == 0 || isWritten}
+	status := Status{Offset: p.Offset, IsRenumbered: p.Run > 0, IsKnown: p.Next == 0 || isWritten, Label: p.label}
 	status.IsAwaited = !isWritten && v != nil && p.isOf(r) && !p.Relayed && t.holds(v)
 	if time.Since(p.seen) <= t.config.Hold {
 		status.Writer = p.Origin

@@ -77,14 +77,6 @@ type Label struct {
 	Show  show.Show    `json:"show,omitzero"`
 }
 
-// Label returns the last value of SetLabel, or zero.
-func (t *Tracker) Label(r Request) Label {
-	p := t.lock(&r)
-	defer p.mu.Unlock()
-
-	return p.label
-}
-
 // SetLabel does nothing for a playlist that is not tracked.
 func (t *Tracker) SetLabel(r Request, label Label) {
 	p := t.lock(&r)

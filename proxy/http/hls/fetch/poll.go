@@ -12,11 +12,11 @@ import (
 	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/proxy/http/hls/admit"
-	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/http/hls/store"
 	"srsx/proxy/media/m3u8"
+	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
@@ -27,10 +27,10 @@ const maxLongMemory = 6 << 20
 // Poll is a request for a playlist. A proxy makes one for each viewer, and an edge one for all. Call Close at the end.
 type Poll struct {
 	Request
+	admit.Source // the caller sets only Tracked
 
-	Tracked continuity.Request
-	Viewer  *admit.Viewer  // nil at an edge
-	Reload  *m3u8.Position // for which an edge waits; a viewer has it in its query
+	Viewer *admit.Viewer  // nil at an edge
+	Reload *m3u8.Position // for which an edge waits; a viewer has it in its query
 
 	// The results.
 	Response *http1.Response // nil after StandIn
@@ -40,7 +40,6 @@ type Poll struct {
 	Rest     *bufio.Reader  // for a viewer: all of a body that is not read yet. Sections has its start.
 	RestSize int64          // at most, in bytes
 
-	source       admit.Source
 	buffer       *bufio.Reader // may hold the text of Sections
 	reserved     int64         // bytes of longMemory
 	isSubstitute bool          // Response is not the origin's own
@@ -56,7 +55,7 @@ func (p *Poll) IsStandIn() bool {
 func (p *Poll) LookUpShow() {
 	p.Show = p.Fetcher.Streams.LatestShow(p.ShowRef)
 	if p.Viewer == nil && p.Show == (show.Show{}) {
-		p.Show = p.Fetcher.Playlists.Label(p.Tracked).Show
+		p.Show = p.Fetcher.Playlists.Status(p.Tracked, fingerprint.Full{}).Label.Show
 		p.Show.IsOver = p.Show.IsOver || p.Show.ID != ""
 	}
 
@@ -145,8 +144,8 @@ func (p *Poll) send(ctx context.Context) error {
 		p.out.Header.Del("If-Modified-Since", "If-None-Match")
 	}
 
-	p.source = admit.Source{Tracked: p.Tracked, URL: *p.out.URL, Host: p.out.Host, Header: p.out.Header}
-	p.Fetcher.catchUp(&p.source) //nolint:contextcheck // a handoff outlives the request
+	p.Source = admit.Source{Tracked: p.Tracked, URL: *p.out.URL, Host: p.out.Host, Header: p.out.Header}
+	p.Fetcher.catchUp(&p.Source) //nolint:contextcheck // a handoff outlives the request
 
 	if p.Via.Substituted.Load() {
 		p.Origin = p.Via.Origin()
@@ -259,10 +258,9 @@ func (p *Poll) finish(ctx context.Context, text []byte) {
 	}
 
 	f := p.Fetcher
-	p.source.Tracked = p.Tracked
 	if !m3u8.IsMaster(text) {
-		p.Via.NoteSource(p.source, p.Origin.ID)
-		f.followRendition(p.Via, &p.source, own.Origin) //nolint:contextcheck // a handoff outlives the request
+		p.Via.NoteSource(p.Source, p.Origin.ID)
+		f.followRendition(p.Via, &p.Source, own.Origin) //nolint:contextcheck // a handoff outlives the request
 	}
 
 	p.Sections = f.Playlists.Continue(ctx, p.Tracked, p.Origin.ID, own.Origin, text)
@@ -273,7 +271,7 @@ func (p *Poll) finish(ctx context.Context, text []byte) {
 	}
 
 	if last := p.Sections[len(p.Sections)-1]; last.Origin == own.Origin { // else viewers do not get these segments yet
-		f.Store.Keep(&store.Listing{Source: p.source, Origin: p.Origin, Run: last.Run}, text) //nolint:contextcheck // a download outlives the request
+		f.Store.Keep(&store.Listing{Source: p.Source, Origin: p.Origin, Run: last.Run}, text) //nolint:contextcheck // a download outlives the request
 	}
 }
 

@@ -38,7 +38,7 @@ func (p *Poll) noteWaiting(at lb.Origin) {
 }
 
 func (p *Poll) reader(at lb.Origin) *reader {
-	return &reader{Listing: store.Listing{Source: p.source, Origin: at}, fetcher: p.Fetcher, client: p.Tracked.Client}
+	return &reader{Listing: store.Listing{Source: p.Source, Origin: at}, fetcher: p.Fetcher, client: p.Tracked.Client}
 }
 
 // replace returns what a player gets for an origin's response, which may be that response.
@@ -66,7 +66,8 @@ func (p *Poll) replace(ctx context.Context, response *http1.Response, o lb.Origi
 
 	substitute, err := p.reader(o).openSubstitute(ctx, text, firstPlaylistTimeout)
 	if errors.Is(err, admit.ErrOtherFormat) {
-		if p.Via.Sources.Remove(p.Tracked) {
+		if _, hasPlayed := p.Via.Sources.Find(p.Tracked); hasPlayed {
+			p.Via.Sources.Set(p.Tracked.Playlist, nil)
 			p.Via.NoteChangeover(proxy.Stranded)
 		}
 		return p.startAgain(response)

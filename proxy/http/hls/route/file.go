@@ -64,11 +64,7 @@ func (s *Streams) Route(from *http1.Request, isFile bool) (r File, err error) {
 // RouteStatic identifies a request for a file in this peer's own folder. Its name decides, and not the way in
 // which the viewer has written the path.
 func (s *Streams) RouteStatic(from *http1.Request, name string) File {
-	asFile := *from
-	asFile.Request = from.WithContext(from.Context())
-	asFile.URL = &url.URL{Path: "/" + name, RawQuery: from.URL.RawQuery}
-
-	file := s.newFile(&asFile)
+	file := s.newFile(from.For(&url.URL{Path: "/" + name, RawQuery: from.URL.RawQuery}))
 	file.isStatic = true
 	file.IsPlaylist = link.KindOf(name) == link.Playlist
 	file.Hint, file.Hinted = file.readHint()
