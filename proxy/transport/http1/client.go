@@ -72,12 +72,21 @@ type Client struct {
 	idle map[string][]*originConn // guarded by mu; by address, most recently used last
 }
 
+var heads = sync.Pool{New: func() any { return new([originBuffer]byte) }} //nolint:gochecknoglobals // a free list
+
 // ErrDial wraps the errors of [Client.Do] that come from connecting.
 var ErrDial = errors.New("connect to origin")
 
 // Do sends a request on a pooled or a new connection. A dial shows in the trace of session,
 // which may be nil. At a full origin it waits for a connection. The caller must close the response.
 func (c *Client) Do(ctx context.Context, session proxy.Session, addr string, r *OriginRequest) (*Response, error) {
+	head := heads.Get().(*[originBuffer]byte) //nolint:errcheck // the pool holds nothing else
+	r.wire = head[:0]
+	defer func() {
+		r.wire = nil
+		heads.Put(head)
+	}()
+
 	if err := r.encode(addr); err != nil {
 		return nil, err
 	}

@@ -116,12 +116,12 @@ func confine(query, file string) string {
 // encode writes the head for an endpoint (RFC 9112 sections 3 and 5), unless it has done so before.
 func (r *OriginRequest) encode(endpoint string) error {
 	addr := uplink.Authority(endpoint)
-	if r.wire != nil && (r.URL == nil || r.URL.Host == addr) {
+	if len(r.wire) > 0 && (r.URL == nil || r.URL.Host == addr) {
 		return nil
 	}
 
 	r.URL.Host = addr
-	r.wire = nil
+	r.wire = r.wire[:0]
 
 	host, err := hostField(cmp.Or(r.Host, addr))
 	if err != nil {
@@ -134,7 +134,7 @@ func (r *OriginRequest) encode(endpoint string) error {
 		return errUnsafeRequest
 	}
 
-	wire := append(make([]byte, 0, 512), cmp.Or(r.Method, http.MethodGet)...)
+	wire := append(slices.Grow(r.wire, 512), cmp.Or(r.Method, http.MethodGet)...)
 	wire = append(append(append(wire, ' '), target...), " HTTP/1.1"...)
 	wire = appendField(wire, "Host", host)
 	if r.Close {
@@ -173,7 +173,7 @@ func (r *OriginRequest) SetHost(host string) {
 	r.wire = nil
 }
 
-// Encoded returns the request as it was last sent, which takes far less memory.
+// Encoded returns the request as [Client.Stream] has last sent it, which takes far less memory.
 func (r *OriginRequest) Encoded() string { return string(r.wire) }
 
 // Repeat returns a GET request from [OriginRequest.Encoded], for [Client.Stream] at any origin.

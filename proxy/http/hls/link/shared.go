@@ -35,7 +35,12 @@ type Shared struct {
 
 // version is all that a proxy's hints depend on.
 type version struct {
-	text, names         string // copies, which keep no request in memory
+	scope scope
+	text  string
+}
+
+type scope struct {
+	names               string // a copy, which keeps no request in memory
 	origin              fingerprint.Full
 	key                 Key
 	run                 int
@@ -51,19 +56,19 @@ func (s *Shared) Sign(in *Input, section Section) *Signed {
 
 	common, own := split(make([]byte, 0, 1<<10), section.Text)
 	names := append(make([]string, 0, 8), in.Stream.VHost, in.Stream.App, in.Stream.Name, in.Path, string(in.Show), Separator)
-	of := version{
-		text: string(common), names: strings.Join(append(names, in.Hosts...), Separator), origin: section.Origin, key: in.Key,
+	of := scope{
+		names: strings.Join(append(names, in.Hosts...), Separator), origin: section.Origin, key: in.Key,
 		run: section.Run, period: periodOf(time.Now()), isGuarded: in.IsGuarded, isStrict: in.IsStrict,
 	}
 
 	s.mu.RLock()
-	result, isKnown := s.results[of]
+	result, isKnown := s.results[version{of, string(common)}]
 	s.mu.RUnlock()
 
 	if !isKnown {
-		section.Text = []byte(of.text)
+		section.Text = bytes.Clone(common)
 		result = Sign(*in, []Section{section}, 4*maxVersion)
-		s.add(of, result)
+		s.add(version{of, string(common)}, result)
 	}
 	if result == nil || own == "" {
 		return result
@@ -77,7 +82,7 @@ func (s *Shared) Sign(in *Input, section Section) *Signed {
 }
 
 func (s *Shared) add(of version, result *Signed) {
-	size := entryCost + len(of.text) + len(of.names) + len(cmp.Or(result, &Signed{}).Text)
+	size := entryCost + len(of.text) + len(of.scope.names) + len(cmp.Or(result, &Signed{}).Text)
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
