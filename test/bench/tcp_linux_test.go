@@ -197,7 +197,7 @@ func (l *tcpLane) profile(b *testing.B, w tcpRow) {
 	b.Helper()
 	stop := l.Start(w.load)
 	defer stop()
-	l.peer.Profile(b, filepath.Join(*profiles, strings.ReplaceAll(w.name, " ", "-")+".prof"), tcpProfile)
+	l.peer.Profile(b, filepath.Join(*profiles, strings.ReplaceAll(b.Name(), "/", "-")+".prof"), tcpProfile)
 }
 
 // compare takes the median round of each relay.

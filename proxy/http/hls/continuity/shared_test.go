@@ -39,3 +39,14 @@ func TestAudiencesOfOneVersionKeepTheirOwnQueries(t *testing.T) {
 		}
 	})
 }
+
+func TestViewersOfOneVersionKeepTheirOwnContexts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := cluster(t, 1)[0]
+		p.request.Context = "one\n#EXTINF:2,\na6.ts?hls_ctx=one" // it must take no lines from the others
+		p.get(a, strings.ReplaceAll(playlist("a", 5, 7), ".ts", ".ts?hls_ctx=one"))
+
+		p.request.Context = "two"
+		p.require(b, "", "5 a5.ts?hls_ctx=two a6.ts?hls_ctx=two")
+	})
+}
