@@ -79,4 +79,5 @@ func (r *Rewriter) Begin(section Section) {
 	r.origin = section.Origin
 	r.run = section.Run
 	r.long = IsLong(section.Text)
+	r.lastQuery = ""
 }

@@ -41,7 +41,7 @@ type Rewriter struct {
 	mark     string // for the URIs of this line, at an edge
 
 	lastSeries seriesKey
-	lastHint   string // of that series
+	lastQuery  string // that it has got, with the question mark; empty: none
 	isPersonal bool   // the viewer's query has a part in the result
 }
 
@@ -109,7 +109,7 @@ func (r *Rewriter) appendLine(to []byte, line m3u8.Line) []byte {
 
 	switch {
 	case line.IsURI():
-		to = append(to, r.resolve(line.Text)...)
+		to = r.appendURI(to, line.Text)
 		r.Next++
 		r.isRanged = false
 	case line.Tag == defineTag:
@@ -145,7 +145,7 @@ func (r *Rewriter) appendTag(to []byte, line m3u8.Line) []byte {
 		if line.Tag == "#EXT-X-RENDITION-REPORT" {
 			to = append(to, r.reported(a.Value)...)
 		} else {
-			to = append(to, r.resolve(a.Value)...)
+			to = r.appendURI(to, a.Value)
 		}
 		copied = a.Start + len(a.Value)
 	}

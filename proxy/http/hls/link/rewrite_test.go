@@ -128,8 +128,8 @@ func FuzzPlaylist(f *testing.F) {
 	f.Add([]byte("seg-1.ts?a=b&c"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r := testRewriter()
-		r.resolve("seg-0.ts")
-		if got, want := r.resolve(string(b)), testRewriter().resolve(string(b)); got != want {
+		r.appendURI(nil, "seg-0.ts")
+		if got, want := string(r.appendURI(nil, string(b))), string(testRewriter().appendURI(nil, string(b))); got != want {
 			t.Fatalf("%q became %q; alone it is %q", b, got, want)
 		}
 		out := testRewriter().apply(b)

@@ -42,6 +42,7 @@ func (k Key) Shorten(h Hint, file string, now time.Time) string {
 		h.Stream.VHost = ""
 	}
 
+	h.Run, _, _ = strings.Cut(h.Run, sequenceMark) // one short hint is for the whole series
 	fields := []string{h.Run[max(len(h.Run)-shortRun, 0):], WithoutParams(h.Query, ContextParam+"="), h.Stream.VHost}
 	text := []byte(strings.TrimRight(strings.Join(fields, Separator), Separator))
 	period := periodOf(now)

@@ -66,37 +66,105 @@ func (r *Rewriter) originURIOf(text string) (l originURI, ok bool) {
 	return l, true
 }
 
-// resolve returns a URI with the hint, if it leads to the origin.
-func (r *Rewriter) resolve(text string) string {
+// seriesKey is the same for the URIs of a section that can share a short or public hint.
+type seriesKey struct {
+	series      Series
+	query, mark string
+	isLate      bool
+}
+
+// appendURI appends the result of resolve. The next segment of a series mostly gets the same query as the last.
+func (r *Rewriter) appendURI(to []byte, text string) []byte {
+	name, query, _ := strings.Cut(text, "?")
+	mark, _, _ := strings.Cut(r.mark, sequenceMark)
+
+	key := seriesKey{series: SeriesOf(name), query: query, mark: mark, isLate: r.isLate()}
+	if r.lastQuery != "" && key == r.lastSeries {
+		return append(append(to, name...), r.lastQuery...)
+	}
+
+	uri, isForSeries := r.resolve(text)
+	isLiteral := strings.HasPrefix(uri, name+"?") && !strings.ContainsAny(name, "%{")
+	if isForSeries && isLiteral {
+		r.lastSeries = key
+		r.lastQuery = uri[len(name):]
+	}
+
+	return append(to, uri...)
+}
+
+func (r *Rewriter) isLate() bool { return r.long && r.Next >= longPlaylist }
+
+// resolve returns a URI with the hint, if it leads to the origin. isForSeries says that the hint is for all its numbers.
+func (r *Rewriter) resolve(text string) (uri string, isForSeries bool) {
 	l, ok := r.originURIOf(text)
 	if !ok {
 		name, _, _ := strings.Cut(text, "?")
 		r.IsUnlinked = r.IsUnlinked || KindOf(name) == Segment || KindOf(name) == LiveOrSegment
 
-		return text
+		return text, false
 	}
 
-	h := Hint{Origin: r.origin, Stream: r.in.Stream, Show: r.in.Show}
+	isPlaylist := KindOf(l.file) == Playlist
+	h := r.hintOf(l)
 	after := r.ViewerQuery
-	if KindOf(l.file) == Playlist {
+	if isPlaylist {
 		var forEdge string
 		h.Show, forEdge = r.admissionTo(l)
 		after = JoinQuery(JoinQuery(after, forEdge), r.viewer.exports)
 	}
 
+	hint, isForSeries := r.encode(h, l)
 	name, query, _ := strings.Cut(l.text, "?")
 	switch {
 	case r.in.IsEdge:
-		query = r.sealedParam(h, l)
-	case KindOf(l.file) == Playlist:
+		query = HintParam + "=" + hint
+	case isPlaylist:
 		r.isPersonal = true
-		query = JoinQuery(query, r.signedParams(h, l))
+		query = JoinQuery(query, WithRun(HintParam+"="+hint, r.run))
 		after = JoinQuery(after, r.credentialsFor(l))
 	default:
-		query = JoinQuery(r.cutContext(query), r.signedParams(h, l))
+		query = JoinQuery(r.cutContext(query), WithRun(HintParam+"="+hint, r.run))
 	}
 
-	return name + "?" + JoinQuery(query, after) + l.fragment
+	return name + "?" + JoinQuery(query, after) + l.fragment, isForSeries && !isPlaylist
+}
+
+// hintOf returns the content of a URI's hint, with the show of the segments.
+func (r *Rewriter) hintOf(l originURI) Hint {
+	if !r.in.IsEdge {
+		return Hint{Origin: r.origin, Stream: r.in.Stream, Show: r.in.Show, Strict: r.in.IsStrict, Public: !r.in.IsGuarded}
+	}
+
+	h := Hint{Origin: r.origin, Stream: r.in.Stream, Show: r.in.Show, Query: WithRun(l.query, r.run)}
+	if KindOf(l.file) == Playlist {
+		h.Query = JoinQuery(WithoutParams(h.Query, variablePrefix), r.upstream.exports)
+	}
+	if !l.chosen {
+		h.Run = r.in.Run + r.mark
+	}
+
+	return h
+}
+
+// encode chooses the form of a hint.
+func (r *Rewriter) encode(h Hint, l originURI) (hint string, isForSeries bool) {
+	if r.isLate() && !l.chosen && !r.in.IsGuarded && KindOf(l.file) != Playlist {
+		hint = r.signer.Shorten(h, l.file, time.Now())
+	}
+	if hint != "" {
+		return hint, true
+	}
+	if r.in.IsEdge {
+		return r.in.Key.Seal(h, l.file, time.Now()), false
+	}
+
+	hint = r.signer.Sign(h, l.file, time.Now())
+	if l.chosen {
+		hint, _, _ = strings.Cut(hint, "&") // without the proof
+	}
+
+	return hint, h.Public
 }
 
 // reported returns the URI of a rendition report. Players do not fetch it, but look for a URI of the
@@ -136,69 +204,6 @@ func (r *Rewriter) admissionTo(l originURI) (admission show.ID, forEdge string) 
 	return r.admitted.AdmissionTo(target), forEdge
 }
 
-// signedParams returns what a proxy adds to the origin's query.
-func (r *Rewriter) signedParams(h Hint, l originURI) string {
-	h.Strict = r.in.IsStrict
-	h.Public = !r.in.IsGuarded
-
-	hint := r.hintOfSeries(h, l)
-	if hint == "" {
-		hint = r.signer.Sign(h, l.file, time.Now())
-	}
-	if l.chosen {
-		hint, _, _ = strings.Cut(hint, "&") // without the proof
-	}
-
-	return WithRun(HintParam+"="+hint, r.run)
-}
-
-// sealedParam returns what an edge writes in place of that query.
-func (r *Rewriter) sealedParam(h Hint, l originURI) string {
-	h.Query = WithRun(l.query, r.run)
-	if KindOf(l.file) == Playlist {
-		h.Query = JoinQuery(WithoutParams(h.Query, variablePrefix), r.upstream.exports)
-	}
-	if !l.chosen {
-		h.Run = r.in.Run + r.mark
-	}
-
-	hint := r.hintOfSeries(h, l)
-	if hint == "" {
-		hint = r.in.Key.Seal(h, l.file, time.Now())
-	}
-
-	return HintParam + "=" + hint
-}
-
-// seriesKey is all that the hint of a series depends on.
-type seriesKey struct {
-	series  Series
-	hint    Hint
-	isShort bool
-}
-
-// hintOfSeries returns the short or public hint that consecutive segments share, or "" if each needs its own.
-func (r *Rewriter) hintOfSeries(h Hint, l originURI) string {
-	h.Run, _, _ = strings.Cut(h.Run, sequenceMark)
-	isLate := r.long && r.Next >= longPlaylist && KindOf(l.file) != Playlist
-
-	key := seriesKey{series: SeriesOf(l.file), hint: h, isShort: isLate && !l.chosen && !r.in.IsGuarded}
-	if key == r.lastSeries {
-		return r.lastHint
-	}
-
-	r.lastSeries = key
-	r.lastHint = ""
-	if key.isShort {
-		r.lastHint = r.signer.Shorten(h, l.file, time.Now())
-	}
-	if r.lastHint == "" && h.Public {
-		r.lastHint = r.signer.Sign(h, l.file, time.Now())
-	}
-
-	return r.lastHint
-}
-
 // credentialsFor returns the viewer's credentials, unless the origin has put them in the link.
 func (r *Rewriter) credentialsFor(l originURI) string {
 	if r.admitted == nil {
@@ -233,5 +238,5 @@ func (r *Rewriter) Redirect(location string, isOfOtherStream func(file, query st
 	if !ok || KindOf(l.file) == UnknownKind || isOfOtherStream(l.file, l.query) {
 		return location
 	}
-	return r.resolve(location)
+	return string(r.appendURI(nil, location))
 }
