@@ -82,7 +82,7 @@ func (r *resource) unlistedQuery() string {
 	return cmp.Or(r.server.config.UpstreamQuery, r.viewerQuery)
 }
 
-// fill implements [cache.Fetch].
+// fill implements [store.Fetch].
 func (r *resource) fill(ctx context.Context, item *store.Item, previous any) error {
 	if link.KindOf(r.file.Path) == link.Playlist {
 		return r.fillPlaylist(ctx, item, entryOf(previous), nil)

@@ -1,6 +1,7 @@
 package hls
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 
@@ -37,7 +38,12 @@ func (r *request) relayOrKeptSegment(w *http1.Writer) error {
 			return err
 		}
 
-		return r.sendWithoutSession(w, kept, err)
+		refusal := r.CheckFile() // the stream has no origin at the moment, so the viewer has no session
+		if refusal != nil || !r.isGone(kept) {
+			return cmp.Or(refusal, err)
+		}
+
+		return r.sendKept(w, kept, err)
 	}
 
 	if kept != nil && ((kept.IsOrphan() && kept.MayStandIn(&r.Viewer)) || kept.Answers(r.Request)) {
@@ -100,20 +106,6 @@ func (r *request) relaySegment(w *http1.Writer, own *fetch.Request, kept *store.
 	}
 
 	return nil
-}
-
-// sendWithoutSession serves a viewer whose stream has no origin at the moment.
-func (r *request) sendWithoutSession(w *http1.Writer, kept *store.File, outage error) error {
-	err := r.CheckFile()
-	if err != nil {
-		return err
-	}
-
-	if !r.isGone(kept) {
-		return outage
-	}
-
-	return r.sendKept(w, kept, outage)
 }
 
 // sendKept sends a file from the store. If that has no body for it, it sends nothing and returns otherwise.

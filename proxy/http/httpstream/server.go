@@ -73,7 +73,7 @@ type Config struct {
 	// AwaitKind waits until a new origin has been asked for its kind; may be nil.
 	AwaitKind func(context.Context, lb.Origin)
 
-	// See [hls.Config].
+	// See [hls.Config] and its parts.
 	HintKey       func() hls.HintKey
 	Authorize     func(context.Context, proxy.Request) error
 	Rules         admit.Rules

@@ -2,7 +2,6 @@ package link
 
 import (
 	"fmt"
-	"net/url"
 	"time"
 
 	"srsx/lb"
@@ -64,7 +63,7 @@ type signer interface {
 
 // NewRewriter returns a rewriter for all viewers.
 func NewRewriter(in Input) *Rewriter {
-	return &Rewriter{in: in, signer: in.Key, base: &url.URL{Path: in.Path}, upstream: variables{query: in.Query}}
+	return &Rewriter{in: in, signer: in.Key, upstream: variables{query: in.Query}}
 }
 
 // SetViewer sets the viewer, the query that has its variables, and the tag for its links, which may be empty.
@@ -76,8 +75,7 @@ func (r *Rewriter) SetViewer(viewer Viewer, query, tag string) {
 
 // Begin starts a section.
 func (r *Rewriter) Begin(section Section) {
-	r.origin = section.Origin
-	r.run = section.Run
+	r.section = section
 	r.long = IsLong(section.Text)
 	r.lastQuery = ""
 }

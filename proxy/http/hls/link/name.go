@@ -94,6 +94,7 @@ func IsOwnFile(stream lb.Stream, file string) bool {
 	}
 	isWholeMP4 := strings.EqualFold(path.Ext(file), ".mp4") && !strings.HasSuffix(rest, "init")
 	isRecording := KindOf(file) == Live || isWholeMP4
+
 	number := rest[1:]
 	isNumber := number == "init" || (number != "" && strings.TrimLeft(number, "0123456789") == "")
 	return KindOf(file) != Playlist && !isRecording && isNumber && strings.Contains("-_.", rest[:1])

@@ -4,13 +4,11 @@ import (
 	"bufio"
 	"errors"
 	"io"
-	"net/url"
 	"strconv"
 	"strings"
 	"time"
 
 	"srsx/proxy/media/m3u8"
-	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/transport/http1"
 )
 
@@ -21,13 +19,9 @@ type Rewriter struct {
 
 	ViewerQuery string // follows the hints of an edge
 
-	in     Input
-	signer signer
-	base   *url.URL // the playlist's path
-
-	// Of the section.
-	origin fingerprint.Full
-	run    int
+	in      Input
+	signer  signer
+	section Section // that is being read
 
 	viewerTag string // see writeTagged; may be empty
 	admitted  Viewer // nil: the result is for all viewers

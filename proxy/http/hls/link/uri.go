@@ -60,7 +60,7 @@ func (r *Rewriter) originURIOf(text string) (l originURI, ok bool) {
 	}
 
 	l.text = text
-	l.file = r.base.ResolveReference(&url.URL{Path: u.Path}).Path
+	l.file = (&url.URL{Path: r.in.Path}).ResolveReference(&url.URL{Path: u.Path}).Path
 	l.query = u.RawQuery
 	l.chosen = chosen
 	return l, true
@@ -121,10 +121,10 @@ func (r *Rewriter) resolve(text string) (uri string, isForSeries bool) {
 		query = HintParam + "=" + hint
 	case isPlaylist:
 		r.isPersonal = true
-		query = JoinQuery(query, WithRun(HintParam+"="+hint, r.run))
+		query = JoinQuery(query, WithRun(HintParam+"="+hint, r.section.Run))
 		after = JoinQuery(after, r.credentialsFor(l))
 	default:
-		query = JoinQuery(r.cutContext(query), WithRun(HintParam+"="+hint, r.run))
+		query = JoinQuery(r.cutContext(query), WithRun(HintParam+"="+hint, r.section.Run))
 	}
 
 	return name + "?" + JoinQuery(query, after) + l.fragment, isForSeries && !isPlaylist
@@ -133,10 +133,10 @@ func (r *Rewriter) resolve(text string) (uri string, isForSeries bool) {
 // hintOf returns the content of a URI's hint, with the show of the segments.
 func (r *Rewriter) hintOf(l originURI) Hint {
 	if !r.in.IsEdge {
-		return Hint{Origin: r.origin, Stream: r.in.Stream, Show: r.in.Show, Strict: r.in.IsStrict, Public: !r.in.IsGuarded}
+		return Hint{Origin: r.section.Origin, Stream: r.in.Stream, Show: r.in.Show, Strict: r.in.IsStrict, Public: !r.in.IsGuarded}
 	}
 
-	h := Hint{Origin: r.origin, Stream: r.in.Stream, Show: r.in.Show, Query: WithRun(l.query, r.run)}
+	h := Hint{Origin: r.section.Origin, Stream: r.in.Stream, Show: r.in.Show, Query: WithRun(l.query, r.section.Run)}
 	if KindOf(l.file) == Playlist {
 		h.Query = JoinQuery(WithoutParams(h.Query, variablePrefix), r.upstream.exports)
 	}
