@@ -38,6 +38,8 @@ func BenchmarkAgainst(b *testing.B) {
 		{"playlists", "proxy", overHLS, playlistRow("", "token", nil, tcpFigure{}), perAnswer},
 		{"segments", "proxy", overHLS, segmentRow("", nil, tcpFigure{}), perGigabyte},
 		{"hls-viewers", "proxy", overHLS, viewerRow("", "token", 2, nil, quote{}), perGigabyte},
+		{"lone-viewers", "proxy", overHLS, loneViewerRow(), perGigabyte},
+		{"cached-viewers", "edge", fromCache, viewerRow("", "", 2, nil, quote{}), perGigabyte},
 		{"cached-playlists", "edge", fromCache, playlistRow("", "", nil, tcpFigure{}), perAnswer},
 		{"cached-segments", "edge", fromCache, segmentRow("", nil, tcpFigure{}), perGigabyte},
 	} {

@@ -97,7 +97,7 @@ func IsOwnFile(stream lb.Stream, file string) bool {
 
 	number := rest[1:]
 	isNumber := number == "init" || (number != "" && strings.TrimLeft(number, "0123456789") == "")
-	return KindOf(file) != Playlist && !isRecording && isNumber && strings.Contains("-_.", rest[:1])
+	return KindOf(file) != Playlist && !isRecording && isNumber && strings.ContainsAny(rest[:1], "-_.")
 }
 
 // IsInFolder reports whether a path is in the folder app/name.

@@ -25,6 +25,7 @@ func Sign(in Input, sections []Section, limit int) *Signed {
 	var text []byte
 	for _, section := range sections {
 		r.Begin(section)
+		text = slices.Grow(text, min(4*len(section.Text), MaxLine)) // hints take most of it
 
 		var err error
 		text, err = r.appendUpTo(text, string(section.Text), limit)
