@@ -44,7 +44,8 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 	defer found.item.Release()
 
 	if errors.Is(found.err, admit.ErrOtherFormat) || (found.err == nil && found.status == admit.ErrOtherFormat.Status) {
-		r.expireMaster()
+		// The master would lead a player that starts again to the playlist that is gone.
+		r.server.store.Cache.Remove(r.resource.cacheKey("", link.EntryOf(r.resource.file), ""))
 	}
 
 	switch {
@@ -86,7 +87,7 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 func (r *request) sendCached(w *http1.Writer, found lookup) error {
 	w.Header = append(w.Header, found.header...)
 	w.Header.Add("Age", strconv.Itoa(int(time.Since(found.created)/time.Second)))
-	w.Header.Add("X-Cache", r.server.config.Metrics.count(found))
+	w.Header.Add("X-Cache", r.server.metrics.count(found))
 	r.RestrictCaching(&w.Header)
 	if r.resource.login != "" {
 		admit.MakePrivate(&w.Header)
@@ -106,7 +107,7 @@ func (r *request) sendCached(w *http1.Writer, found lookup) error {
 
 	switch {
 	case found.delta != nil && found.delta.Text != "" && r.Params.Has(link.SkipParam):
-		return r.sendPlaylist(w, &reply{signed: found.delta})
+		return r.sendSigned(w, found.delta)
 	case found.gzip != nil && r.AcceptsGzip() && r.ViewerID == "":
 		r.notePlaylist(&found.signed.Summary)
 		w.Header.Add("Content-Encoding", "gzip")
@@ -122,14 +123,14 @@ func (r *request) sendCached(w *http1.Writer, found lookup) error {
 // sendRefusal passes on upstream's error status.
 func (r *request) sendRefusal(w *http1.Writer, found lookup) {
 	if r.Session != nil && r.IsPlaylist && found.status != http.StatusUnauthorized {
-		r.server.gate.Viewers.End(r.Session, http1.StatusError(found.status)) // there is no stream to watch
+		r.server.gate.End(r.Session, http1.StatusError(found.status)) // there is no stream to watch
 	}
 	if r.Hinted && !r.IsPlaylist {
 		_ = r.Admit(w) // only so that its session counts the miss
 	}
 	r.EndIfMissing(found.status)
 
-	w.CORS = r.server.config.CORS.Known(r.Request, r.Stream)
+	w.CORS = r.server.gate.CORS.Known(r.Request, r.Stream)
 	w.Refuse(http1.OriginRefusal(found.status))
 	w.Header = append(w.Header, found.header...)
 	r.NameShow(w, found.show)
@@ -141,8 +142,7 @@ func (r *request) admitToPull(w *http1.Writer) error {
 	if err != nil {
 		return err
 	}
-	r.server.gate.Pulls.CountViewer(r.Session)
-	w.CORS = r.server.config.CORS.For(r.Request, r.Stream, r.resource.query)
+	w.CORS = r.server.gate.CORS.For(r.Request, r.Stream, r.resource.query)
 	return nil
 }
 
@@ -191,21 +191,12 @@ func (r *request) bypassCache(w *http1.Writer) error {
 
 // noteBypass counts and marks upstream's response to bypassCache.
 func (r *request) noteBypass(response *http1.Response) {
-	r.server.gate.NotePulled(r.via, response.Status)
-	r.server.config.Metrics.bypasses.Inc()
+	r.server.gate.NoteStatus(r.via, response.Status)
+	r.server.metrics.bypasses.Inc()
 
 	response.Header.Set("X-Cache", "BYPASS")
 	if r.resource.login != "" && response.Status < http.StatusBadRequest {
 		admit.MakePrivate(&response.Header)
-	}
-}
-
-// expireMaster keeps an edge from leading a player that starts again to the playlist that is gone.
-func (r *request) expireMaster() {
-	item, isCached := r.server.store.Cache.Find(r.resource.cacheKey("", link.EntryOf(r.resource.file), ""))
-	if isCached {
-		item.Expire()
-		item.Release()
 	}
 }
 

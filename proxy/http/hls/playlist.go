@@ -46,11 +46,11 @@ func (r *request) relayPlaylist(w *http1.Writer) error {
 	}
 
 	if poll.IsStandIn() {
-		w.CORS = r.server.config.CORS.Known(r.Request, r.Stream)
+		w.CORS = r.server.gate.CORS.Known(r.Request, r.Stream)
 		w.Header.Add("Content-Type", playlistType)
 		w.Header.Add("Cache-Control", admit.PrivateCache)
 
-		return r.signAndSend(w, &a)
+		return r.sendPlaylist(w, &a)
 	}
 
 	return r.relayResponse(w, &poll, &a)
@@ -67,7 +67,7 @@ func (r *request) newPoll() fetch.Poll {
 	tracked.Client = r.Client.Addr()
 	tracked.UserAgent = r.Field("User-Agent")
 
-	return fetch.Poll{Request: r.ownRequest(link.QueryForOrigin(r.URL.RawQuery)), Tracked: tracked, Viewer: &r.Viewer}
+	return fetch.Poll{Request: r.ownRequest(link.QueryForOrigin(r.URL.RawQuery)), Source: admit.Source{Tracked: tracked}, Viewer: &r.Viewer}
 }
 
 // resumeContext keeps the hls_ctx of a viewer that has come back from an edge. Without one, SRS would open
@@ -92,7 +92,7 @@ func (r *request) resumeContext(p *fetch.Poll) {
 
 // relayResponse sends a reply with the origin's own header.
 func (r *request) relayResponse(w *http1.Writer, p *fetch.Poll, a *reply) error {
-	cors := r.server.config.CORS
+	cors := r.server.gate.CORS
 	response := p.Response
 	cors.Learn(r.Request, r.Stream, response)
 	r.RestrictCaching(&response.Header)
@@ -104,7 +104,7 @@ func (r *request) relayResponse(w *http1.Writer, p *fetch.Poll, a *reply) error 
 	case a.status == http.StatusUnauthorized && r.Session.Served.Load(): // the player will answer the challenge
 		w.RelayError(response)
 	case a.status >= http.StatusBadRequest:
-		r.server.gate.Viewers.End(r.Session, http1.StatusError(a.status)) // there is no stream to hold
+		r.server.gate.End(r.Session, http1.StatusError(a.status)) // there is no stream to hold
 		w.RelayError(response)
 	case fetch.IsRedirect(a.status):
 		w.Header = response.AppendHeader(w.Header)
@@ -132,7 +132,7 @@ func (r *request) relayBody(w *http1.Writer, p *fetch.Poll, a *reply) error {
 		r.Session.NoteFailure(http1.OriginFailure(errors.New("the playlist is empty, as on a full disk")))
 		return nil
 	case p.Rest == nil:
-		return r.signAndSend(w, a)
+		return r.sendPlaylist(w, a)
 	case !m3u8.IsPlaylist(start):
 		w.Length = p.Response.Length
 		return w.Copy(p.Rest)
@@ -147,20 +147,6 @@ func (r *request) relayBody(w *http1.Writer, p *fetch.Poll, a *reply) error {
 	}
 
 	return err
-}
-
-// signAndSend shares the work on the links with the other viewers of a proxy.
-func (r *request) signAndSend(w *http1.Writer, a *reply) error {
-	if len(a.sections) > 1 || !m3u8.IsPlaylist(a.sections[0].Text) { // there are several only just after a move
-		return r.sendPlaylist(w, a)
-	}
-
-	signed, isShared := r.server.signed.Sign(&a.input, a.sections[0])
-	if !isShared {
-		return r.sendPlaylist(w, a)
-	}
-
-	return r.sendPlaylist(w, &reply{signed: &signed})
 }
 
 const playlistType = "application/vnd.apple.mpegurl"

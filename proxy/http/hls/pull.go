@@ -17,6 +17,7 @@ import (
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/store"
 	"srsx/proxy/media/m3u8"
+	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/transport/http1"
 )
 
@@ -74,7 +75,7 @@ func (r *resource) newPoll(reload *m3u8.Position) fetch.Poll {
 	tracked := fetch.TrackedRequest(r.source, r.file, r.server.streams.VHosts.Unlisted(r.vhost, ""), link.QueryOfResource(r.hint.Query)+r.variant)
 	tracked.Host = r.vhost
 
-	return fetch.Poll{Request: r.request(nil), Tracked: tracked, Reload: reload}
+	return fetch.Poll{Request: r.request(nil), Source: admit.Source{Tracked: tracked}, Reload: reload}
 }
 
 // runPoll runs a poll through the stream's pull, and ends that if there is no stream to hold.
@@ -86,13 +87,13 @@ func (r *resource) runPoll(ctx context.Context, p *fetch.Poll) error {
 	if err != nil {
 		return err
 	}
-	defer gate.Pulls.Leave(pull)
+	defer gate.Leave(pull)
 
 	p.Via = pull
 	err = p.Run(ctx)
 	if err != nil {
 		if ctx.Err() == nil && !gate.Outlasts(pull, err) { // ctx ends when all viewers have left
-			gate.Pulls.End(pull, err)
+			gate.End(pull, err)
 		}
 
 		return err
@@ -100,18 +101,18 @@ func (r *resource) runPoll(ctx context.Context, p *fetch.Poll) error {
 
 	status := p.Response.Status
 	if status == http.StatusOK {
-		pull.NoteServed()
+		pull.Served.Store(true)
 		return nil
 	}
 
-	label := r.server.playlists.Label(p.Tracked)
+	label := r.server.playlists.Status(p.Tracked, fingerprint.Full{}).Label
 	label.Show = p.Show
 	r.server.playlists.SetLabel(p.Tracked, label)
 
 	lacksLogin := status == http.StatusUnauthorized && pull.Served.Load() // other viewers have one
 	leadsOn := fetch.IsRedirect(status) || p.Response.Header.Get(link.OtherAddressField) != ""
 	if p.Sections == nil && !lacksLogin && !leadsOn {
-		gate.Pulls.End(pull, http1.StatusError(status))
+		gate.End(pull, http1.StatusError(status))
 	}
 
 	return nil
@@ -132,7 +133,7 @@ func (r *resource) completePlaylist(p *fetch.Poll, previous, e *entry) {
 
 	isLocated := false // a search has found it, away from the origin of the pull
 	if p.Response != nil {
-		r.server.gate.Pulls.SetTarget(p.Via, media.Target)
+		r.server.gate.SetTarget(p.Via, media.Target)
 		isLocated = p.Origin.ID != p.Via.Origin().ID && !link.HasHint(p.Query) && !r.server.streams.IsPublished(r.source)
 	}
 
@@ -196,7 +197,7 @@ func (r *resource) nameRun(p *fetch.Poll, previous, e *entry) string {
 
 	last := continuity.Label{Run: previous.input.Run, Media: previous.media, At: previous.created}
 	if last.Media.Target == 0 {
-		last = r.server.playlists.Label(p.Tracked)
+		last = r.server.playlists.Status(p.Tracked, fingerprint.Full{}).Label
 	}
 
 	regrowth := time.Duration(min(now.Next.Segment, math.MaxInt16)) * now.Longest // of a stream that starts again at 0

@@ -124,8 +124,7 @@ func (r *request) sendRedirect(w *http1.Writer, a *reply) {
 // sendPlaylist sends the body of a reply. w has the header already.
 func (r *request) sendPlaylist(w *http1.Writer, a *reply) error {
 	if a.signed != nil {
-		r.notePlaylist(&a.signed.Summary)
-		return a.signed.Send(w, r.ViewerTag())
+		return r.sendSigned(w, a.signed)
 	}
 
 	if text := a.sections[0].Text; !m3u8.IsPlaylist(text) { // such as a DASH manifest
@@ -133,6 +132,12 @@ func (r *request) sendPlaylist(w *http1.Writer, a *reply) error {
 		_, err := w.Write(text)
 
 		return err
+	}
+
+	if !a.input.IsEdge && len(a.sections) == 1 { // there are several only just after a move
+		if signed := r.server.signed.Sign(&a.input, a.sections[0]); signed != nil {
+			return r.sendSigned(w, signed)
+		}
 	}
 
 	with := r.newRewriter(a)
@@ -150,6 +155,12 @@ func (r *request) sendPlaylist(w *http1.Writer, a *reply) error {
 	return nil
 }
 
+func (r *request) sendSigned(w *http1.Writer, signed *link.Signed) error {
+	r.notePlaylist(&signed.Summary)
+
+	return signed.Send(w, r.ViewerTag())
+}
+
 // notePlaylist gives the sessions what a rewriter has read. A last playlist and a static one may have none.
 func (r *request) notePlaylist(read *link.Summary) {
 	if read.IsUnlinked {
@@ -159,11 +170,11 @@ func (r *request) notePlaylist(read *link.Summary) {
 		return
 	}
 
-	r.server.gate.Viewers.SetTarget(r.Session, read.Target)
+	r.server.gate.SetTarget(r.Session, read.Target)
 	r.Session.NotePlaylist(cmp.Or(read.Longest, read.Target), read.Next)
 	r.Session.NoteContext(read.Context)
 
 	if r.via != nil {
-		r.server.gate.Viewers.SetTarget(r.via, read.Target)
+		r.server.gate.SetTarget(r.via, read.Target)
 	}
 }

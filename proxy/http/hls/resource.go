@@ -82,7 +82,7 @@ func (r *resource) unlistedQuery() string {
 	return cmp.Or(r.server.config.UpstreamQuery, r.viewerQuery)
 }
 
-// fill implements [cache.Fetch].
+// fill implements [store.Fetch].
 func (r *resource) fill(ctx context.Context, item *store.Item, previous any) error {
 	if link.KindOf(r.file.Path) == link.Playlist {
 		return r.fillPlaylist(ctx, item, entryOf(previous), nil)
@@ -128,7 +128,7 @@ func (r *resource) hasSession() bool { return new(r.request(nil)).HasSession() }
 
 // NewRequest implements [fetch.Asker].
 func (r *resource) NewRequest(pull *admit.Session, file *url.URL, query string) *http1.OriginRequest {
-	out := r.server.config.Client.Pull(lb.Stream{VHost: r.vhost}, file, access.PullQuery(pull, link.WithoutVariables(query)), r.hops)
+	out := r.server.fetcher.Client.Pull(lb.Stream{VHost: r.vhost}, file, access.PullQuery(pull, link.WithoutVariables(query)), r.hops)
 	for name, values := range r.header {
 		out.Header.Del(name)
 		for _, value := range values {

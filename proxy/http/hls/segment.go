@@ -1,6 +1,7 @@
 package hls
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 
@@ -37,10 +38,15 @@ func (r *request) relayOrKeptSegment(w *http1.Writer) error {
 			return err
 		}
 
-		return r.sendWithoutSession(w, kept, err)
+		refusal := r.CheckFile() // the stream has no origin at the moment, so the viewer has no session
+		if refusal != nil || !r.isGone(kept) {
+			return cmp.Or(refusal, err)
+		}
+
+		return r.sendKept(w, kept, err)
 	}
 
-	if kept != nil && ((kept.IsOrphan() && kept.MayStandIn(r)) || kept.Answers(r.Request)) {
+	if kept != nil && ((kept.IsOrphan() && kept.MayStandIn(&r.Viewer)) || kept.Answers(r.Request)) {
 		err = r.sendKept(w, kept, errNotStored)
 		if !errors.Is(err, errNotStored) {
 			return err
@@ -56,7 +62,7 @@ var errNotStored = errors.New("the store has no body for the file")
 
 // isGone reports whether the store may answer a request that the origin has failed. kept may be nil.
 func (r *request) isGone(kept *store.File) bool {
-	return kept != nil && kept.MayStandIn(r) && kept.IsGone(r.Context())
+	return kept != nil && kept.MayStandIn(&r.Viewer) && kept.IsGone(r.Context())
 }
 
 // relaySegment asks the origin for this viewer alone. kept may be nil.
@@ -102,20 +108,6 @@ func (r *request) relaySegment(w *http1.Writer, own *fetch.Request, kept *store.
 	return nil
 }
 
-// sendWithoutSession serves a viewer whose stream has no origin at the moment.
-func (r *request) sendWithoutSession(w *http1.Writer, kept *store.File, outage error) error {
-	err := r.CheckFile()
-	if err != nil {
-		return err
-	}
-
-	if !r.isGone(kept) {
-		return outage
-	}
-
-	return r.sendKept(w, kept, outage)
-}
-
 // sendKept sends a file from the store. If that has no body for it, it sends nothing and returns otherwise.
 func (r *request) sendKept(w *http1.Writer, kept *store.File, otherwise error) error {
 	item := kept.Open(r.Context())
@@ -124,7 +116,7 @@ func (r *request) sendKept(w *http1.Writer, kept *store.File, otherwise error) e
 	}
 	defer item.Release()
 
-	w.CORS = r.server.config.CORS.Known(r.Request, r.Stream)
+	w.CORS = r.server.gate.CORS.Known(r.Request, r.Stream)
 	w.Header = append(w.Header, kept.Header...)
 	r.RestrictCaching(&w.Header)
 	r.NameShow(w, show.Show{ID: r.Hint.Show})

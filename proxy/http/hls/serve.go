@@ -2,7 +2,6 @@ package hls
 
 import (
 	"cmp"
-	"net/http"
 	"net/url"
 	"path"
 
@@ -22,9 +21,9 @@ type request struct {
 	admit.Viewer
 
 	server  *Server
-	source  lb.Stream // whose origin has the file
-	showRef route.ShowRef
-	show    show.Show // of the response
+	source  lb.Stream     // whose origin has the file
+	showRef route.ShowRef // zero unless the file is guarded
+	show    show.Show     // of the response
 
 	via      *admit.Session // leads to the origin, if this viewer's own request goes there
 	resource *resource      // nil at a proxy
@@ -38,7 +37,9 @@ func (s *Server) newRequest(viewer admit.Viewer) *request {
 		r.source = s.gate.SourceOf(r.Stream, r.URL)
 	}
 
-	r.showRef = r.ShowRef(r.source)
+	if r.IsGuarded() {
+		r.showRef = r.ShowRefOf(r.source)
+	}
 
 	return r
 }
@@ -90,7 +91,7 @@ func (r *request) enterOrigin(w *http1.Writer) (err error) {
 
 func (r *request) leave() {
 	if r.via != nil && r.via != r.Session {
-		r.server.gate.Pulls.Leave(r.via)
+		r.server.gate.Leave(r.via)
 	}
 
 	r.Leave()
@@ -113,19 +114,14 @@ func (r *request) ownRequest(query string) fetch.Request {
 
 // NewRequest implements [fetch.Asker], with the viewer's own header.
 func (r *request) NewRequest(via *admit.Session, file *url.URL, query string) *http1.OriginRequest {
-	client := r.server.config.Client
+	client := r.server.fetcher.Client
 	isOwnFile := file.Path == r.URL.Path // else it opens a session at MediaMTX
 
 	switch {
 	case r.resource == nil && isOwnFile:
 		return client.Forward(r.Request, query)
 	case r.resource == nil:
-		entry := *r.Request
-		entry.Request = r.WithContext(r.Context())
-		entry.Method = http.MethodGet
-		entry.URL = file
-
-		return client.Forward(&entry, query)
+		return client.Forward(r.For(file), query)
 	case !isOwnFile:
 		return r.resource.NewRequest(via, file, query)
 	}

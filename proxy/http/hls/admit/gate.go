@@ -3,12 +3,15 @@
 package admit
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/viewerid"
@@ -19,21 +22,20 @@ import (
 // Fields are required unless they say otherwise. Call Start first, Sweep regularly, and Close at the end. It is safe
 // for concurrent use.
 type Gate struct {
-	Streams  *route.Streams
-	Handoffs Handoffs
-	Upstream proxy.Opener // opens pulls
+	Upstream proxy.Opener // opens pulls; default: Opener
 	Opener   proxy.Opener
 	CORS     *http1.CORS
 	// Authorize decides on requests beyond what their session was admitted for; nil allows them.
 	Authorize func(context.Context, proxy.Request) error
 	Rules     Rules // may be nil
-	// Audience says which viewers may play a stream while viewers need permission.
+	// Audience says which viewers may play a stream while viewers need permission. Default: [access.Admitted].
 	Audience func(lb.Stream) access.Audience
 	ViewerID viewerid.Parameter // default: viewers have no id
 
 	// Set by Start.
-	Viewers *Table
-	Pulls   *Table // one for each stream: at an edge, and for renditions at a proxy
+	*Table
+	Streams  *route.Streams
+	Handoffs Handoffs
 }
 
 // Handoffs joins the segments of two origins.
@@ -42,57 +44,40 @@ type Handoffs interface {
 	StartHandoff(of Source, from lb.Origin)
 }
 
-// Start makes the tables. hold is the least life of a session after its last request.
-func (g *Gate) Start(hold time.Duration) {
-	g.Viewers = newTable(hold)
-	g.Pulls = newTable(hold)
-
-	g.watch(g.Pulls)
-	if !g.Streams.IsEdge { // the viewers of an edge have no origin
-		g.watch(g.Viewers)
+// Start makes the table. hold is the least life of a session after its last request.
+func (g *Gate) Start(streams *route.Streams, handoffs Handoffs, hold time.Duration) {
+	if g.Audience == nil {
+		g.Audience = func(lb.Stream) access.Audience { return access.Admitted }
 	}
+
+	g.Streams = streams
+	g.Handoffs = handoffs
+	g.Table = newTable(hold)
+	g.onOpen = g.watch
 }
 
 // Viewer returns the viewer of a file, which is not admitted yet.
 func (g *Gate) Viewer(file route.File) Viewer {
 	viewer := Viewer{File: file, gate: g}
-	viewer.ViewerID = viewer.findViewerID()
+	if g.ViewerID.IsSet() && !viewer.IsFromPeer() { // the id is in its own parameters or in its link
+		viewer.ViewerID = cmp.Or(g.ViewerID.Find(file.URL.RawQuery), g.ViewerID.Clean(file.Params.Get(link.ViewerParam)))
+	}
+
 	return viewer
 }
 
-// Refuse returns the handler for a file that step 1 has refused.
+// Refuse returns the handler for a file that step 1 has refused. Only a viewer with permission learns that no stream
+// has a segment.
 func (g *Gate) Refuse(file route.File, err error) http1.Handler {
 	if !errors.Is(err, route.ErrNoSegment) || !file.HasGuard {
 		return http1.Refuse(err)
 	}
 
 	viewer := g.Viewer(file)
-	return http1.HandlerFunc(viewer.refuseMissing)
-}
-
-// RequestOf returns what a viewer without a session must be admitted for.
-func (g *Gate) RequestOf(file route.File) proxy.Request {
-	viewer := g.Viewer(file)
-	if !viewer.IsLinked() {
-		return viewer.PlayByName()
-	}
-
-	play := viewer.PlayRequest(file.Stream)
-	play.Admitted = file.Hint.Fresh && !file.IsPlaylist
-	return play
+	return http1.HandlerFunc(func(w *http1.Writer) { w.RefuseAndLog(cmp.Or(viewer.authorize(viewer.PlayByName()), err)) })
 }
 
 // HasViewers reports whether any viewer has a session.
-func (g *Gate) HasViewers() bool { return len(g.Viewers.all()) > 0 }
-
-// Sweep ends the sessions that have expired.
-func (g *Gate) Sweep(now time.Time) {
-	g.Viewers.sweep(now)
-	g.Pulls.sweep(now)
-}
-
-// Close ends all sessions. No request may be running.
-func (g *Gate) Close() {
-	g.Viewers.close()
-	g.Pulls.close()
+func (g *Gate) HasViewers() bool {
+	return slices.ContainsFunc(g.all(), func(s *Session) bool { return !s.Key.IsPull })
 }

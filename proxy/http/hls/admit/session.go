@@ -46,11 +46,10 @@ type Session struct {
 	Admitted    atomic.Bool // by more than the link of a segment
 	Unlinked    atomic.Bool // it has loaded a playlist whose segments have no links
 	downloads   downloads
-	counted     atomic.Bool // in a pull's joined
 	slot        *proxy.Slot // of its list
 
 	// Pulls only.
-	joined       atomic.Int64 // viewers so far
+	left         atomic.Int64 // viewers that have gone
 	WrongGuesses *rate.Limiter
 
 	// Guarded by Table.mu.
@@ -65,13 +64,6 @@ func (s *Session) idleLocked(now time.Time) time.Duration {
 		return 0
 	}
 	return now.Sub(s.started) - s.lastUsed
-}
-
-// NoteServed records that a file has come through the session.
-func (s *Session) NoteServed() {
-	if !s.Served.Load() { // a load is cheaper than a store that all cores must see
-		s.Served.Store(true)
-	}
 }
 
 func (s *Session) isOpened() bool {
@@ -113,37 +105,19 @@ type Source struct {
 	ServedBy lb.OriginID // set by NoteSource
 }
 
-// NewSource describes the request for a playlist. It shares that request's header.
-func NewSource(tracked continuity.Request, out *http1.OriginRequest) Source {
-	return Source{Tracked: tracked, URL: *out.URL, Host: out.Host, Header: out.Header}
-}
-
-// Request returns one for a file at an origin, in the same name and without conditions. byteRange may be empty.
-func (s *Source) Request(file url.URL, at lb.Origin, timeout time.Duration, byteRange string) *http1.OriginRequest {
-	header := s.Header.Without(func(name string) bool { return strings.HasPrefix(name, "If-") })
-	if byteRange != "" {
-		header.Set("Range", byteRange)
-	}
-
-	return &http1.OriginRequest{URL: &file, Host: s.Host, Header: header, Timeout: timeout, Origin: at.ID}
-}
-
-func (s *Source) isOf(r continuity.Request) bool {
-	return s.Tracked.Playlist == r.Playlist && (s.Tracked.Context == "") == (r.Context == "")
-}
-
 // SourceSet holds a session's sources. It is safe for concurrent use.
 type SourceSet struct {
 	mu   sync.Mutex
 	list []Source // guarded by mu
 }
 
-func (s *SourceSet) add(from Source) {
+// Set replaces the source of a playlist, or forgets it if from is nil.
+func (s *SourceSet) Set(playlist string, from *Source) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.list = slices.DeleteFunc(s.list, func(old Source) bool { return old.Tracked.Playlist == from.Tracked.Playlist })
-	if len(s.list) < maxSources {
-		s.list = append(s.list, from)
+	s.list = slices.DeleteFunc(s.list, func(old Source) bool { return old.Tracked.Playlist == playlist })
+	if from != nil && len(s.list) < maxSources {
+		s.list = append(s.list, *from)
 	}
 }
 
@@ -157,19 +131,9 @@ func (s *SourceSet) All() []Source {
 // Find returns the source of a playlist. At SRS, a request without an hls_ctx is a new viewer's.
 func (s *SourceSet) Find(r continuity.Request) (Source, bool) {
 	for _, known := range s.All() {
-		if known.isOf(r) {
+		if known.Tracked.Playlist == r.Playlist && (known.Tracked.Context == "") == (r.Context == "") {
 			return known, true
 		}
 	}
 	return Source{}, false
-}
-
-// Remove forgets what Find returns, and reports whether there was such a source.
-func (s *SourceSet) Remove(r continuity.Request) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	before := len(s.list)
-	s.list = slices.DeleteFunc(s.list, func(known Source) bool { return known.isOf(r) })
-	return len(s.list) < before
 }

@@ -7,13 +7,16 @@
 package continuity
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"net/netip"
+	"net/url"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"golang.org/x/time/rate"
 
@@ -67,9 +70,8 @@ type Request struct {
 type Tracker struct {
 	config    Config
 	questions *rate.Limiter
-	limit     int64                                  // bytes
-	used      atomic.Int64                           // bytes
-	parsed    link.Versions[fingerprint.Full, *view] // only window and text are set
+	limit     int64        // bytes
+	used      atomic.Int64 // bytes
 
 	mu        sync.Mutex           // taken before that of a playlist
 	playlists map[string]*playlist // guarded by mu
@@ -90,14 +92,15 @@ type playlist struct {
 	arrival     Arrival       // of the next run
 	views       map[string]*view
 	label       Label
-	used        time.Time // guarded by Tracker.mu: the last request
+	parsed      weak.Pointer[view] // the last version, with only its window and its text
+	used        time.Time          // guarded by Tracker.mu: the last request
 }
 
 // view is the last playlist of one audience.
 type view struct {
 	*window
 
-	text           string           // as the origin wrote it, but for window.own; empty: it came from another peer
+	text           string           // as the origin wrote it, but for the hls_ctx; empty: it came from another peer
 	seen, advanced time.Time        // when it last arrived, and last had a new segment
 	failed         bool             // an origin has failed since
 	failedAt       fingerprint.Full // the last that did
@@ -118,7 +121,7 @@ func New(config Config) *Tracker {
 // same.
 func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, origin fingerprint.Full, text []byte) []link.Section {
 	p := t.find(r.Playlist)
-	fresh := t.newView(origin, text)
+	fresh := t.newView(r, origin, text)
 	if fresh.window == nil {
 		if p != nil && hasNoSegmentYet(fresh.text) {
 			r.Listed = time.Now()
@@ -152,23 +155,30 @@ func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, o
 	return nil
 }
 
-// newView returns a view of an origin's playlist, whose window may be nil. It shares its text and its
-// segments with all other views of that version.
-func (t *Tracker) newView(origin fingerprint.Full, text []byte) *view {
-	common, own := t.parsed.Get(origin, text, func(text string) (*view, int) {
-		w := parse(text, origin)
-		if w == nil {
-			return &view{text: text}, 0
-		}
-		return &view{text: text, window: w}, w.size()
-	})
-
-	fresh := &view{text: common.text}
-	if common.window != nil {
-		fresh.window = new(*common.window)
-		fresh.own = own
+// newView returns a view of an origin's playlist, whose window may be nil. Viewers that get the same version share
+// its text and its segments.
+func (t *Tracker) newView(r Request, origin fingerprint.Full, text []byte) *view {
+	if r.Context != "" { // withContext puts it back
+		text = bytes.ReplaceAll(text, []byte("hls_ctx="+url.QueryEscape(r.Context)), []byte("hls_ctx=0"))
 	}
-	return fresh
+
+	p := t.lock(&r)
+	common := p.parsed.Value()
+	p.mu.Unlock()
+
+	if common == nil || common.text != string(text) || common.last().Origin != origin {
+		common = &view{text: string(text)}
+		common.window = parse(common.text, origin)
+		if common.window == nil {
+			return common
+		}
+
+		p.mu.Lock()
+		p.parsed = weak.Make(common)
+		p.mu.Unlock()
+	}
+
+	return &view{text: common.text, window: new(*common.window)}
 }
 
 func hasNoSegmentYet(text string) bool {
@@ -246,7 +256,7 @@ func (t *Tracker) isAvailable(p *playlist, r Request, v *view, s segment) bool {
 		return true
 	}
 
-	return t.config.Store != nil && t.config.Store.Has(r, s.Origin, s.Run, link.Fill(s.URI, v.own))
+	return t.config.Store != nil && t.config.Store.Has(r, s.Origin, s.Run, s.URI)
 }
 
 func (v *view) stored() *window {
@@ -255,8 +265,6 @@ func (v *view) stored() *window {
 	}
 	return v.window
 }
-
-func (v *view) isInterrupted() bool { return v.failed || v.dropped }
 
 func (w *window) targets(n int) time.Duration { return time.Duration(n*w.Target) * time.Second }
 
@@ -341,7 +349,7 @@ func (t *Tracker) Missing(ctx context.Context, r Request, origin fingerprint.Ful
 		return []link.Section{{Text: []byte(text), Origin: origin}}
 	}
 	if last := v.last(); last.Run == 0 && v.skipped == 0 && v.text != "" {
-		return []link.Section{{Text: withContext(link.AppendFilled(nil, v.text, v.own), r.Context), Origin: last.Origin}}
+		return []link.Section{{Text: withContext([]byte(v.text), r.Context), Origin: last.Origin}}
 	}
 	return v.render(r.Context)
 }
@@ -369,21 +377,32 @@ func (t *Tracker) isRecent(v *view) bool {
 	return time.Since(v.seen) <= max(t.config.Hold, v.targets(3))
 }
 
-// Awaits reports whether the viewer's last playlist stands in for one that an origin has yet to write.
-func (t *Tracker) Awaits(r Request, origin fingerprint.Full) bool {
-	p := t.lock(&r)
-	defer p.mu.Unlock()
-	v := p.viewOf(r)
-	return v != nil && p.isOf(r) && !p.Relayed && t.holds(v) && !p.isWrittenBy(origin, v)
+// Status is the state of a viewer's playlist at one origin.
+type Status struct {
+	Offset       int              // our sequence numbers minus the origin's
+	IsRenumbered bool             // the stream has moved
+	IsKnown      bool             // the origin has written the present run, and the viewer's playlist since its last failure
+	IsAwaited    bool             // the viewer's last playlist stands in for one that the origin has yet to write
+	Writer       fingerprint.Full // of the present run; zero: that has no viewers
+	Label        Label            // the last of SetLabel, at any origin
 }
 
-// isWrittenBy reports whether an origin has written the present run, and v since its last failure.
-// v may be nil.
-func (p *playlist) isWrittenBy(origin fingerprint.Full, v *view) bool {
-	if p.Origin != origin && !p.Relayed {
-		return false
+// Status takes a playlist that is not tracked for known.
+func (t *Tracker) Status(r Request, origin fingerprint.Full) Status {
+	p := t.lock(&r)
+	defer p.mu.Unlock()
+
+	v := p.viewOf(r)
+	isInterrupted := v != nil && (v.failed || v.dropped)
+	isWritten := (p.Origin == origin || p.Relayed) && !isInterrupted
+
+	status := Status{Offset: p.Offset, IsRenumbered: p.Run > 0, IsKnown: p.Next == 0 || isWritten, Label: p.label}
+	status.IsAwaited = !isWritten && v != nil && p.isOf(r) && !p.Relayed && t.holds(v)
+	if time.Since(p.seen) <= t.config.Hold {
+		status.Writer = p.Origin
 	}
-	return v == nil || !v.isInterrupted()
+
+	return status
 }
 
 // Lists reports whether a viewer's last playlist names a file that an origin has written in the viewer's show.
@@ -397,12 +416,4 @@ func (t *Tracker) Lists(r Request, origin fingerprint.Full, name string) bool {
 	}
 
 	return slices.ContainsFunc(v.Segments, func(s segment) bool { return s.Origin == origin && s.names(name, v.Trailer) })
-}
-
-// Offset returns our sequence numbers minus an origin's. renumbered is true once the stream has
-// moved. known is false until that origin has written the viewer's playlist.
-func (t *Tracker) Offset(r Request, origin fingerprint.Full) (offset int, renumbered, known bool) {
-	p := t.lock(&r)
-	defer p.mu.Unlock()
-	return p.Offset, p.Run > 0, p.Next == 0 || p.isWrittenBy(origin, p.viewOf(r))
 }

@@ -38,7 +38,7 @@ func (t *Tracker) Save() []byte {
 		for audience, v := range p.views {
 			if size := v.size(); t.holds(v) && size <= min(room, maxShared) {
 				room -= size
-				saved.Views[audience] = savedView{v.filled(), time.Since(v.seen)}
+				saved.Views[audience] = savedView{v.window, time.Since(v.seen)}
 			}
 		}
 		p.mu.Unlock()
@@ -75,14 +75,6 @@ type Label struct {
 	Media m3u8.Summary `json:"media"`
 	At    time.Time    `json:"at"`
 	Show  show.Show    `json:"show,omitzero"`
-}
-
-// Label returns the last value of SetLabel, or zero.
-func (t *Tracker) Label(r Request) Label {
-	p := t.lock(&r)
-	defer p.mu.Unlock()
-
-	return p.label
 }
 
 // SetLabel does nothing for a playlist that is not tracked.

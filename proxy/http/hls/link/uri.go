@@ -2,7 +2,6 @@ package link
 
 import (
 	"net/url"
-	"path"
 	"strings"
 	"time"
 
@@ -21,38 +20,6 @@ func ParseURI(text string) (*url.URL, error) {
 	return url.Parse(name)
 }
 
-// appendURI appends a URI, with the hint if it leads to the origin. Most are plain file names of one
-// series, which need no resolving and share their hint.
-func (r *Rewriter) appendURI(to []byte, text string) []byte {
-	name, query, _ := strings.Cut(text, "?")
-	sameSeries := name != "" && r.lastSeries.Contains(name)
-	isPlainSegment := sameSeries || isPlainSegmentName(name)
-	if r.in.IsEdge || !isPlainSegment || !isPlainQuery(query) {
-		return append(to, r.resolve(text)...)
-	}
-
-	if !sameSeries || r.in.IsGuarded {
-		r.lastSeries = SeriesOf(name)
-		r.lastParams = r.signedParams(originURI{file: path.Join(path.Dir(r.base.Path), name)})
-	}
-
-	to = append(append(to, name...), '?')
-	query = r.cutContext(query)
-	if query != "" {
-		to = append(append(to, query...), '&')
-	}
-	return append(to, r.lastParams...)
-}
-
-func isPlainSegmentName(name string) bool {
-	return PlainName.MatchString(name) && KindOf(name) != Playlist
-}
-
-func isPlainQuery(query string) bool {
-	isSpecial := func(c rune) bool { return c <= ' ' || c >= 0x7f || c == '#' }
-	return !strings.ContainsFunc(query, isSpecial) && !strings.Contains(query, HintParam+"=")
-}
-
 // originURI is a URI that leads to the origin.
 type originURI struct {
 	text     string // for the viewer, without host and fragment
@@ -60,9 +27,6 @@ type originURI struct {
 	file     string // absolute and decoded
 	query    string // for the origin
 	chosen   bool   // a viewer can choose the file, so its hint must not say that it is listed
-	mark     string // see marker
-
-	admission show.ID // that the link to a playlist proves
 }
 
 // originURIOf reports whether a URI leads to the origin and needs a hint.
@@ -96,30 +60,111 @@ func (r *Rewriter) originURIOf(text string) (l originURI, ok bool) {
 	}
 
 	l.text = text
-	l.file = r.base.ResolveReference(&url.URL{Path: u.Path}).Path
+	l.file = (&url.URL{Path: r.in.Path}).ResolveReference(&url.URL{Path: u.Path}).Path
 	l.query = u.RawQuery
 	l.chosen = chosen
-	l.mark = r.mark
 	return l, true
 }
 
-// resolve returns a URI with the hint, if it leads to the origin.
-func (r *Rewriter) resolve(text string) string {
+// seriesKey is the same for the URIs of a section that can share a short or public hint.
+type seriesKey struct {
+	series      Series
+	query, mark string
+	isLate      bool
+}
+
+// appendURI appends the result of resolve. The next segment of a series mostly gets the same query as the last.
+func (r *Rewriter) appendURI(to []byte, text string) []byte {
+	name, query, _ := strings.Cut(text, "?")
+	mark, _, _ := strings.Cut(r.mark, sequenceMark)
+
+	key := seriesKey{series: SeriesOf(name), query: query, mark: mark, isLate: r.isLate()}
+	if r.lastQuery != "" && key == r.lastSeries {
+		return append(append(to, name...), r.lastQuery...)
+	}
+
+	uri, isForSeries := r.resolve(text)
+	isLiteral := strings.HasPrefix(uri, name+"?") && !strings.ContainsAny(name, "%{")
+	if isForSeries && isLiteral {
+		r.lastSeries = key
+		r.lastQuery = uri[len(name):]
+	}
+
+	return append(to, uri...)
+}
+
+func (r *Rewriter) isLate() bool { return r.long && r.Next >= longPlaylist }
+
+// resolve returns a URI with the hint, if it leads to the origin. isForSeries says that the hint is for all its numbers.
+func (r *Rewriter) resolve(text string) (uri string, isForSeries bool) {
 	l, ok := r.originURIOf(text)
-	name, query, _ := strings.Cut(l.text, "?")
-	switch {
-	case !ok:
-		name, _, _ = strings.Cut(text, "?")
+	if !ok {
+		name, _, _ := strings.Cut(text, "?")
 		r.IsUnlinked = r.IsUnlinked || KindOf(name) == Segment || KindOf(name) == LiveOrSegment
 
-		return text
-	case r.in.IsEdge:
-		return name + "?" + r.sealedParams(l) + l.fragment
-	case KindOf(l.file) != Playlist:
-		return name + "?" + JoinQuery(r.cutContext(query), r.signedParams(l)) + l.fragment
-	default:
-		return name + "?" + JoinQuery(query, r.signedParams(l)) + l.fragment
+		return text, false
 	}
+
+	isPlaylist := KindOf(l.file) == Playlist
+	h := r.hintOf(l)
+	after := r.ViewerQuery
+	if isPlaylist {
+		var forEdge string
+		h.Show, forEdge = r.admissionTo(l)
+		after = JoinQuery(JoinQuery(after, forEdge), r.viewer.exports)
+	}
+
+	hint, isForSeries := r.encode(h, l)
+	name, query, _ := strings.Cut(l.text, "?")
+	switch {
+	case r.in.IsEdge:
+		query = HintParam + "=" + hint
+	case isPlaylist:
+		r.isPersonal = true
+		query = JoinQuery(query, WithRun(HintParam+"="+hint, r.section.Run))
+		after = JoinQuery(after, r.credentialsFor(l))
+	default:
+		query = JoinQuery(r.cutContext(query), WithRun(HintParam+"="+hint, r.section.Run))
+	}
+
+	return name + "?" + JoinQuery(query, after) + l.fragment, isForSeries && !isPlaylist
+}
+
+// hintOf returns the content of a URI's hint, with the show of the segments.
+func (r *Rewriter) hintOf(l originURI) Hint {
+	if !r.in.IsEdge {
+		return Hint{Origin: r.section.Origin, Stream: r.in.Stream, Show: r.in.Show, Strict: r.in.IsStrict, Public: !r.in.IsGuarded}
+	}
+
+	h := Hint{Origin: r.section.Origin, Stream: r.in.Stream, Show: r.in.Show, Query: WithRun(l.query, r.section.Run)}
+	if KindOf(l.file) == Playlist {
+		h.Query = JoinQuery(WithoutParams(h.Query, variablePrefix), r.upstream.exports)
+	}
+	if !l.chosen {
+		h.Run = r.in.Run + r.mark
+	}
+
+	return h
+}
+
+// encode chooses the form of a hint.
+func (r *Rewriter) encode(h Hint, l originURI) (hint string, isForSeries bool) {
+	if r.isLate() && !l.chosen && !r.in.IsGuarded && KindOf(l.file) != Playlist {
+		hint = r.signer.Shorten(h, l.file, time.Now())
+	}
+	if hint != "" {
+		return hint, true
+	}
+	if r.in.IsEdge {
+		return r.in.Key.Seal(h, l.file, time.Now()), false
+	}
+
+	hint = r.signer.Sign(h, l.file, time.Now())
+	if l.chosen {
+		hint, _, _ = strings.Cut(hint, "&") // without the proof
+	}
+
+	return hint, h.Public
 }
 
 // reported returns the URI of a rendition report. Players do not fetch it, but look for a URI of the
@@ -133,31 +178,6 @@ func (r *Rewriter) reported(text string) string {
 		l.text, _, _ = strings.Cut(l.text, "?")
 	}
 	return l.text
-}
-
-func (r *Rewriter) signedParams(l originURI) string {
-	if KindOf(l.file) == Playlist {
-		r.isPersonal = true
-
-		var forEdge string
-		l.admission, forEdge = r.admissionTo(l)
-		added := JoinQuery(r.hintParams(l, r.signer.Sign(r.hintOf(l), l.file, time.Now())), forEdge)
-		return JoinQuery(JoinQuery(added, r.viewer.exports), r.credentialsFor(l))
-	}
-
-	hint := r.shortHint(originURI{file: l.file, chosen: l.chosen})
-	if hint == "" {
-		hint = r.signer.Sign(r.hintOf(l), l.file, time.Now())
-	}
-	return r.hintParams(l, hint)
-}
-
-func (r *Rewriter) hintParams(l originURI, hint string) string {
-	if l.chosen {
-		hint, _, _ = strings.Cut(hint, "&") // without the proof
-	}
-
-	return WithRun(HintParam+"="+hint, r.run)
 }
 
 // showPrefix starts a parameter that tells an edge the show of a linked playlist. Each rendition may have its own.
@@ -184,44 +204,6 @@ func (r *Rewriter) admissionTo(l originURI) (admission show.ID, forEdge string) 
 	return r.admitted.AdmissionTo(target), forEdge
 }
 
-func (r *Rewriter) sealedParams(l originURI) string {
-	own := r.ViewerQuery
-	l.query = WithRun(l.query, r.run)
-	if KindOf(l.file) == Playlist {
-		l.query = JoinQuery(WithoutParams(l.query, variablePrefix), r.upstream.exports)
-
-		var forEdge string
-		l.admission, forEdge = r.admissionTo(l)
-		own = JoinQuery(JoinQuery(own, forEdge), r.viewer.exports)
-	}
-
-	hint := r.shortHint(l)
-	if hint == "" {
-		hint = r.in.Key.Seal(r.hintOf(l), l.file, time.Now())
-	}
-	return JoinQuery(HintParam+"="+hint, own)
-}
-
-// shortHint returns "" unless the link gets a short hint.
-func (r *Rewriter) shortHint(l originURI) string {
-	isLate := r.long && r.Next >= longPlaylist
-	if !isLate || l.chosen || r.in.IsGuarded {
-		return ""
-	}
-	if strings.HasPrefix(l.mark, sequenceMark) {
-		l.mark = "" // one short hint is for the whole series
-	}
-
-	last := &r.lastShort
-	if s := SeriesOf(l.file); s != last.series || l.query != last.query || l.mark != last.mark {
-		last.mark = l.mark
-		last.series = s
-		last.query = l.query
-		last.hint = r.signer.Shorten(r.hintOf(l), l.file, time.Now())
-	}
-	return last.hint
-}
-
 // credentialsFor returns the viewer's credentials, unless the origin has put them in the link.
 func (r *Rewriter) credentialsFor(l originURI) string {
 	if r.admitted == nil {
@@ -238,9 +220,6 @@ func (r *Rewriter) credentialsFor(l originURI) string {
 
 // cutContext returns the query of a segment without its hls_ctx, which the rewriter keeps.
 func (r *Rewriter) cutContext(query string) string {
-	if r.Context != "" && query == r.Context {
-		return ""
-	}
 	for param := range strings.SplitSeq(query, "&") {
 		if strings.HasPrefix(param, ContextParam+"=") {
 			r.Context = param
@@ -259,5 +238,5 @@ func (r *Rewriter) Redirect(location string, isOfOtherStream func(file, query st
 	if !ok || KindOf(l.file) == UnknownKind || isOfOtherStream(l.file, l.query) {
 		return location
 	}
-	return r.resolve(location)
+	return string(r.appendURI(nil, location))
 }

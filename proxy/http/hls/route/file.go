@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"srsx/lb"
@@ -23,7 +24,7 @@ type File struct {
 	*http1.Request
 
 	Key        link.Key
-	Params     url.Values
+	Params     link.Params
 	Hint       link.Hint
 	Stream     lb.Stream // that the viewer's session and permission are for
 	IsPlaylist bool
@@ -46,20 +47,13 @@ func (s *Streams) newFile(from *http1.Request) File {
 	return File{Request: from, streams: s, Key: s.HintKey(), HasGuard: s.Guarded(), Params: link.Params(from.URL.RawQuery)}
 }
 
-// Route identifies a request. The error is [ErrNotHLS], [ErrNoSegment] or that of a malformed address. The
-// file can be read by its name even then.
-func (s *Streams) Route(from *http1.Request) (File, error) { return s.newFile(from).route() }
+// Route identifies a request. isFile is [File.IsFile]. The error is [ErrNotHLS], [ErrNoSegment] or that of a malformed
+// address. The file can be read by its name even then.
+func (s *Streams) Route(from *http1.Request, isFile bool) (r File, err error) {
+	r = s.newFile(from)
+	r.IsFile = isFile
 
-// RouteFile is Route for a request that looked like one for a live stream, until upstream sent a file.
-func (s *Streams) RouteFile(from *http1.Request) (File, error) {
-	file := s.newFile(from)
-	file.IsFile = true
-
-	return file.route()
-}
-
-func (r File) route() (File, error) {
-	err := r.identify()
+	err = r.identify()
 	if !r.Hinted && !r.IsPlaylist && link.KindOf(r.URL.Path) != link.UnknownKind {
 		err = r.identifyUnlisted(err)
 	}
@@ -70,11 +64,7 @@ func (r File) route() (File, error) {
 // RouteStatic identifies a request for a file in this peer's own folder. Its name decides, and not the way in
 // which the viewer has written the path.
 func (s *Streams) RouteStatic(from *http1.Request, name string) File {
-	asFile := *from
-	asFile.Request = from.WithContext(from.Context())
-	asFile.URL = &url.URL{Path: "/" + name, RawQuery: from.URL.RawQuery}
-
-	file := s.newFile(&asFile)
+	file := s.newFile(from.For(&url.URL{Path: "/" + name, RawQuery: from.URL.RawQuery}))
 	file.isStatic = true
 	file.IsPlaylist = link.KindOf(name) == link.Playlist
 	file.Hint, file.Hinted = file.readHint()
@@ -130,17 +120,36 @@ func (r *File) identify() error {
 	return nil
 }
 
-// addressTTL is how long the stream at a playlist's plain address counts as known. A crowd asks for the same few,
-// and admission reads the address again for each new viewer.
+// addressTTL is how long a verified hint, or the stream at a playlist's plain address, counts as known. A crowd asks
+// for the same few, and admission reads the address again for each new viewer.
 const addressTTL = 50 * time.Millisecond
 
 var addressSeed = maphash.MakeSeed() //nolint:gochecknoglobals // a constant
 
-// address is the address of a playlist, with its stream. It is immutable.
+// address is the path of a file, with either its host or its encoded hint.
 type address struct {
-	host, path string
-	stream     lb.Stream
-	expires    time.Time
+	path, host, hint string
+	key              link.Key // of that hint
+}
+
+// reading is what an address has meant a moment ago. It is immutable.
+type reading struct {
+	address
+	link.Hint // only its stream, if the address has no hint
+
+	expires time.Time
+}
+
+// recall returns the recent reading of an address or nil, and the place for a new one.
+func (s *Streams) recall(at address) (last *reading, slot *atomic.Pointer[reading]) {
+	slot = &s.readings[maphash.String(addressSeed, at.path)%uint64(len(s.readings))]
+
+	last = slot.Load()
+	if last == nil || last.address != at || time.Until(last.expires) <= 0 {
+		return nil, slot
+	}
+
+	return last, slot
 }
 
 // identifyPlaylist sets the stream of PlayByName.
@@ -151,9 +160,10 @@ func (r *File) identifyPlaylist() error {
 	query := r.URL.RawQuery
 	isPlain := r.URL.RawPath == "" && len(query) < maxPlainQuery && !strings.Contains(query, "vhost") && !strings.Contains(query, "domain")
 
-	slot := &s.addresses[maphash.String(addressSeed, r.URL.Path)%uint64(len(s.addresses))]
-	if last := slot.Load(); isPlain && last != nil && last.host == r.Host && last.path == r.URL.Path && time.Until(last.expires) > 0 {
-		r.Stream = last.stream
+	at := address{path: r.URL.Path, host: r.Host}
+	last, slot := s.recall(at)
+	if isPlain && last != nil {
+		r.Stream = last.Stream
 		return nil
 	}
 
@@ -169,7 +179,7 @@ func (r *File) identifyPlaylist() error {
 
 	isOfHost := r.Stream == named.Stream && r.Stream.VHost == s.VHosts.Of(r.Host) // so no query has had a part in it
 	if isPlain && isOfHost && s.IsPlaced(r.Stream) {
-		slot.Store(&address{host: r.Host, path: r.URL.Path, stream: r.Stream, expires: time.Now().Add(addressTTL)})
+		slot.Store(&reading{address: at, Hint: link.Hint{Stream: r.Stream}, expires: time.Now().Add(addressTTL)})
 	}
 
 	return nil
@@ -191,9 +201,16 @@ func (r *File) readHint() (link.Hint, bool) {
 		return link.Hint{}, false
 	}
 
+	at := address{path: r.URL.Path, hint: encoded, key: r.Key}
+	last, slot := r.streams.recall(at)
+	if last != nil {
+		return last.Hint, true
+	}
+
 	now := time.Now()
 	h, ok := r.Key.Verify(encoded, r.URL.Path, now)
 	if ok {
+		slot.Store(&reading{address: at, Hint: h, expires: now.Add(addressTTL)})
 		return h, true
 	}
 

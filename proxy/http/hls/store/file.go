@@ -6,14 +6,41 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
+	"srsx/proxy"
+	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/route"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
+
+// Listing is a playlist at one origin.
+type Listing struct {
+	admit.Source
+
+	Origin lb.Origin
+	Run    int // in which viewers get its segments; see [link.Section]
+}
+
+// Get asks that origin for a file, in the same name and without conditions. byteRange may be empty.
+func (l *Listing) Get(ctx context.Context, client *http1.Client, file url.URL, timeout time.Duration, byteRange string) (*http1.Response, error) {
+	if len(l.Origin.Endpoints.HTTP) == 0 {
+		return nil, proxy.ErrNotServed
+	}
+
+	header := l.Header.Without(func(name string) bool { return strings.HasPrefix(name, "If-") })
+	if byteRange != "" {
+		header.Set("Range", byteRange)
+	}
+
+	out := &http1.OriginRequest{URL: &file, Host: l.Host, Header: header, Timeout: timeout, Origin: l.Origin.ID}
+
+	return client.Do(ctx, nil, l.Origin.Endpoints.HTTP[0], out)
+}
 
 // File is a listed segment, map or key that its origin gives to a viewer without a cookie or a login.
 type File struct {
@@ -27,7 +54,7 @@ type File struct {
 	sequence int           // the origin's number
 	target   time.Duration // of its playlist; 0 in a handoff
 	shelf    *shelf        // may be nil
-	reader   *Listing      // without its text; it has the origin, and how that was asked
+	reader   *Listing      // it has the origin, and how that was asked
 	address  *url.URL
 	expires  time.Time // guarded by Store.mu
 	held     int64     // guarded by Store.mu: bytes; see hold
@@ -42,9 +69,9 @@ type File struct {
 	isTaken    atomic.Bool
 }
 
-// Get implements [Getter].
-func (f *File) Get(ctx context.Context, byteRange string) (*http1.Response, error) {
-	return f.store.Client.Do(ctx, nil, f.reader.Origin.Endpoints.HTTP[0], f.reader.Request(*f.address, f.reader.Origin, f.store.Client.Timeout, byteRange))
+// get repeats the request that has brought the file.
+func (f *File) get(ctx context.Context, byteRange string) (*http1.Response, error) {
+	return f.reader.Get(ctx, f.store.Client, *f.address, f.store.Client.Timeout, byteRange)
 }
 
 // Size returns the bytes of the file's texts, which the cache counts.
@@ -71,10 +98,7 @@ func (f *File) Open(ctx context.Context) *Item {
 
 // Start starts the download out of turn. The channel is closed at its end.
 func (f *File) Start() <-chan struct{} {
-	select {
-	case f.wanted <- struct{}{}:
-	default:
-	}
+	jobs.Signal(f.wanted)
 
 	return f.done
 }
@@ -132,15 +156,9 @@ func (f *File) isOfEarlierShow() bool {
 	return shows.HasSuccessor(f.key.Show)
 }
 
-// Viewer is a viewer of a proxy, which the origin may refuse.
-type Viewer interface {
-	// ListedAt returns when an origin last sent this viewer a playlist of a show, or zero.
-	ListedAt(playlist string, of show.ID) time.Time
-}
-
 // MayStandIn reports whether a viewer may get the file in place of its origin's answer. That answer may be a refusal.
 // So it stands, unless the origin is away, or has itself given this viewer the link.
-func (f *File) MayStandIn(viewer Viewer) bool {
+func (f *File) MayStandIn(viewer *admit.Viewer) bool {
 	if f.reader == nil || f.isDown() || f.wasDown.Load() { // without a reader, it is from a move or a hot restart
 		return true
 	}
@@ -167,7 +185,7 @@ func (f *File) IsGone(ctx context.Context) bool {
 	asking, cancel := context.WithTimeout(ctx, goneTimeout)
 	defer cancel()
 
-	response, err := f.Get(asking, "")
+	response, err := f.get(asking, "")
 	if err != nil {
 		return ctx.Err() == nil
 	}
