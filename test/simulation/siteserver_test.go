@@ -141,13 +141,18 @@ func (s *site) latency(o *server) time.Duration {
 }
 
 // accept counts a new connection. Those that a peer has given up before their request count no longer, because it
-// has reset them.
+// has reset them. Nor do those of a process that has exited while the server hangs: its kernel has closed them, and
+// no peer can learn that the server has yet to notice.
 func (s *site) accept(c *socket) {
 	o := c.server
 	o.sockets = append(o.sockets, c)
 
 	var open []string
 	for _, other := range o.sockets {
+		if o.isStalled && !other.from.alive() {
+			continue
+		}
+
 		if other.link != nil && (other.link.isAdmitted || other.err == nil) {
 			open = append(open, other.link.String())
 		} else if other.err == nil && other.from.alive() {
