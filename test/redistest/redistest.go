@@ -113,7 +113,7 @@ func (s *Server) Resume(tb testing.TB) { tb.Helper(); s.run.Signal(tb, syscall.S
 func (s *Server) Follow(tb testing.TB, master *Server, addr string) {
 	tb.Helper()
 	host, port, _ := net.SplitHostPort(addr)
-	if err := s.SlaveOf(context.Background(), host, port).Err(); err != nil {
+	if err := s.ReplicaOf(context.Background(), host, port).Err(); err != nil {
 		tb.Fatal(err)
 	}
 	s.AwaitSync(tb, master)
@@ -135,7 +135,7 @@ func (s *Server) AwaitSync(tb testing.TB, master *Server) {
 // Promote turns a replica into a master.
 func (s *Server) Promote(tb testing.TB) {
 	tb.Helper()
-	if err := s.SlaveOf(context.Background(), "NO", "ONE").Err(); err != nil {
+	if err := s.ReplicaOf(context.Background(), "NO", "ONE").Err(); err != nil {
 		tb.Fatal(err)
 	}
 }
