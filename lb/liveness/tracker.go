@@ -166,6 +166,7 @@ func (t *Tracker) Beat(id lb.OriginID, at time.Time) {
 	}
 
 	back := w.down && newer
+	w.isUrgent = w.isUrgent || back // the leader may want a probe before it believes the heartbeat
 	inc := w.origin.Incarnation
 	t.mu.Unlock()
 

@@ -57,16 +57,13 @@ func (p *prober) checkClaim(ctx context.Context, o lb.Origin, q probeRequest) bo
 // probe is the liveness.Prober of the leader and the voters. It adds to Config.Probe what the state
 // knows: which port has failed before, and which other origin has the same address.
 func (p *prober) probe(ctx context.Context, o lb.Origin) error {
-	port, silent := p.downForSilence(o)
-	asksPort := silent && len(p.substitutes(o)) > 0
-	if asksPort {
-		if err := p.dial(ctx, lb.OnlyPort(o, port)); err != nil {
-			return err
-		}
+	hasRTMP, err := p.askSilentPort(ctx, o)
+	if err != nil {
+		return err
 	}
 
-	err := p.dial(ctx, o)
-	if asksPort && port == lb.RTMP && err != nil && isNoAnswer(err.Error()) && p.sendsHeartbeats(ctx, o.ID) {
+	err = p.dial(ctx, o)
+	if hasRTMP && err != nil && isNoAnswer(err.Error()) && p.sendsHeartbeats(ctx, o.ID) {
 		return nil // a firewall may hide its API
 	}
 
@@ -84,6 +81,24 @@ func (p *prober) probe(ctx context.Context, o lb.Origin) error {
 	}
 
 	return p.checkNotReplaced(ctx, o)
+}
+
+// askSilentPort asks the port for whose silence an origin is down, and reports whether that is RTMP and answers. The
+// last origin of its kind may come up without that port (law 1), so it keeps half of the time for the usual probe.
+func (p *prober) askSilentPort(ctx context.Context, o lb.Origin) (hasRTMP bool, _ error) {
+	port, silent := p.downForSilence(o)
+	if !silent {
+		return false, nil
+	}
+
+	if len(p.substitutes(o)) > 0 {
+		return port == lb.RTMP, p.dial(ctx, lb.OnlyPort(o, port))
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, liveness.ProbeTimeout/2)
+	defer cancel()
+
+	return port == lb.RTMP && !o.Static && p.dial(ctx, lb.OnlyPort(o, port)) == nil, nil
 }
 
 // checkNotReplaced tells identities apart by heartbeats, for servers that do not tell theirs.
@@ -148,7 +163,7 @@ func (p *prober) sendsHeartbeats(ctx context.Context, id lb.OriginID) bool {
 // looks like one that hangs, but its heartbeats go on.
 func (p *prober) downForSilence(o lb.Origin) (lb.Protocol, bool) {
 	reason := p.originLog.whyDown(o)
-	if isNoAnswer(reason) && len(o.Endpoints.RTMP) > 0 && len(p.substitutes(o)) > 0 {
+	if isNoAnswer(reason) && len(o.Endpoints.RTMP) > 0 {
 		return lb.RTMP, true
 	}
 

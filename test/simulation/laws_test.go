@@ -48,6 +48,17 @@ func TestRoomIsKeptForTheChecksOfEveryPeer(t *testing.T) {
 	}
 }
 
+// In this seed, all origins stall while one only sends heartbeats. The order of goroutines varies.
+func TestHeartbeatsDoNotMakeAWedgedOriginTheLastOne(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // see play
+
+	for range 8 {
+		if s := playDay(t, 2823, furtherOperations()...); len(s.violations) > 0 {
+			t.Fatal(s.violations[0])
+		}
+	}
+}
+
 // In 5546, a rebalance has two moves to an origin with room for both encoders, but only for one of their viewers.
 // In 5643, a peer cannot reach most origins, and moves all their streams at once.
 func TestMovesKeepRoomForClientsOnTheirWay(t *testing.T) { repeatDays(t, 12, 5546, 5643) }
