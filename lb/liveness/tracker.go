@@ -51,10 +51,9 @@ type Config struct {
 	// returns nil if they agree that the origin is alive, [ErrInconclusive] if they disagree, and
 	// another error if it is dead. If Poll is nil, the local probe decides.
 	Poll Prober
+	// NeedsProbe reports whether a heartbeat is not enough to bring an origin up, and only starts a probe. Optional.
+	NeedsProbe func(lb.OriginID) bool
 }
-
-// ReasonHeartbeat is the reason of a transition that no probe has confirmed.
-const ReasonHeartbeat = "heartbeat"
 
 // ErrInconclusive means that an origin keeps its current state.
 var ErrInconclusive = errors.New("peers do not agree whether it is alive")
@@ -148,6 +147,8 @@ func (t *Tracker) Forget(id lb.OriginID) {
 // Beat records a heartbeat that arrived at the given time. It brings a down origin up, unless it is
 // older than the failure.
 func (t *Tracker) Beat(id lb.OriginID, at time.Time) {
+	needsProbe := t.config.NeedsProbe != nil && t.config.NeedsProbe(id)
+
 	t.mu.Lock()
 	w := t.watched[id]
 	if w == nil {
@@ -166,12 +167,16 @@ func (t *Tracker) Beat(id lb.OriginID, at time.Time) {
 	}
 
 	back := w.down && newer
-	w.isUrgent = w.isUrgent || back // the leader may want a probe before it believes the heartbeat
+	if back && needsProbe {
+		w.isUrgent = true
+		t.wake()
+	}
+
 	inc := w.origin.Incarnation
 	t.mu.Unlock()
 
-	if back {
-		t.decide(fsm.SetUp{ID: id, Incarnation: inc, Up: true, Reason: ReasonHeartbeat})
+	if back && !needsProbe {
+		t.decide(fsm.SetUp{ID: id, Incarnation: inc, Up: true, Reason: "heartbeat"})
 	}
 }
 

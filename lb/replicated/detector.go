@@ -42,7 +42,7 @@ type detector struct {
 func newDetector(term context.Context, node Node, prober *prober) *detector {
 	d := &detector{term: term, node: node, prober: prober, silentPorts: newWorkQueue[lb.OriginID, lb.Protocol]()}
 
-	config := liveness.Config{TTL: prober.ttl, Probe: prober.probe}
+	config := liveness.Config{TTL: prober.ttl, Probe: prober.probe, NeedsProbe: d.isDownForSilence}
 	if !prober.log.standalone {
 		config.Poll = d.poll
 	}
@@ -90,16 +90,18 @@ func (d *detector) askVoters(q probeRequest) error {
 	return callProbe.AskVoters(ctx, d.prober.log.group, q)
 }
 
-// proposeTransitions takes origins down or brings them up, in one entry. Heartbeats say nothing about a silent
-// port, so only a probe ends that failure.
+// isDownForSilence implements liveness.Config.NeedsProbe. Heartbeats say nothing about a silent port.
+func (d *detector) isDownForSilence(id lb.OriginID) bool {
+	o, _ := d.prober.replica.snapshot.Load().Origin(id)
+	_, isSilent := d.prober.downForSilence(o)
+
+	return isSilent
+}
+
+// proposeTransitions takes origins down or brings them up, in one entry.
 func (d *detector) proposeTransitions(transitions ...fsm.SetUp) {
 	var commands []fsm.Command
 	for _, c := range transitions {
-		o, _ := d.prober.replica.snapshot.Load().Origin(c.ID)
-		if _, silent := d.prober.downForSilence(o); silent && c.Reason == liveness.ReasonHeartbeat {
-			continue
-		}
-
 		if !c.Up && d.arrivals.wasGone(c.ID, c.Incarnation) {
 			c.Reason = suspect.AlreadyGone + c.Reason
 		}
