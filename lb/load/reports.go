@@ -116,8 +116,8 @@ func (o *origin) forgetReport() {
 }
 
 // Refresh drops the reports that are too old, and renews the [Ledger.Scale]. Call it every few seconds.
-// alive is the number of peers that run. They all check the origins, also one whose reports do not arrive.
-func (l *Ledger) Refresh(state State, now time.Time, alive int) {
+// peers is the number of members. They all check the origins, also one whose reports do not arrive.
+func (l *Ledger) Refresh(state State, now time.Time, peers int) {
 	for _, p := range l.peers.Forget(now, 0) {
 		l.replaceUses(state, p, nil, now)
 	}
@@ -139,7 +139,7 @@ func (l *Ledger) Refresh(state State, now time.Time, alive int) {
 	}
 
 	l.scale = fsm.Scale{Typical: l.medianConnections(), Bitrate: total.Bandwidth / max(total.Connections, 1), CPUCost: cpu / max(demand, 1)}
-	l.scale.Peers = max(l.peers.Len(), alive)
+	l.scale.Peers = max(l.peers.Len(), peers)
 }
 
 // medianConnections takes a sample of the streams that have their audience.

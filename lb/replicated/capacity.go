@@ -49,11 +49,11 @@ func (l *leader) handleFixed(ctx context.Context, r fixedReport) group.Nothing {
 
 // refreshLedger must run before the first seat is granted, because the number of peers sets the room for their checks.
 func (l *leader) refreshLedger(context.Context) {
-	alive := l.group.Size()
+	peers := len(l.group.Names()) // one that restarts checks the origins again
 
 	l.decider.mu.Lock()
 	l.decider.seats.expire()
-	l.decider.ledger.Refresh(l.replica.snapshot.Load(), l.decider.clock.now(), alive)
+	l.decider.ledger.Refresh(l.replica.snapshot.Load(), l.decider.clock.now(), peers)
 	l.decider.mu.Unlock()
 }
 

@@ -136,7 +136,18 @@ func (g *group) openNode(h *host, d disk, calls *peergroup.Group, b *replicated.
 
 		return others
 	}
-	calls.Connect(peergroup.Backend{AskLeader: ordered.Ask, AskVoters: ordered.Majority, Live: live})
+	known := func() (all []peergroup.Member) {
+		for _, id := range g.ids {
+			m := peergroup.Member{ID: id, Name: id, State: peergroup.Alive}
+			if g.net.host(id) == nil {
+				m.State = peergroup.Failed
+			}
+			all = append(all, m)
+		}
+
+		return all
+	}
+	calls.Connect(peergroup.Backend{AskLeader: ordered.Ask, AskVoters: ordered.Majority, Live: live, Known: known})
 
 	return ordered, nil
 }
