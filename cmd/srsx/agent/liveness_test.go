@@ -46,7 +46,7 @@ func openPort(t *testing.T, addr string) *port {
 
 func TestASilentOriginIsProbedBeforeItIsDown(t *testing.T) {
 	t.Parallel()
-	const ttl = 300 * time.Millisecond
+	const ttl = waittest.Short // the origin is forgotten after 20 times that
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-origin-ttl", ttl.String()}})
 	events := p.Watch(t)
 	media := openPort(t, "127.0.0.1:"+peertest.FreePort(t))
@@ -59,7 +59,7 @@ func TestASilentOriginIsProbedBeforeItIsDown(t *testing.T) {
 	}
 	_ = media.Close()
 	waittest.Eventually(t, "the origin is down", func() bool { return p.State(t, "o1") == "down" })
-	waittest.Eventually(t, "the event says why", events.Printed("origin-down", "o1", "silent for 300ms", "connection refused"))
+	waittest.Eventually(t, "the event says why", events.Printed("origin-down", "o1", "silent for "+ttl.String(), "connection refused"))
 	openPort(t, media.Addr().String())
 	waittest.Eventually(t, "a probe brings it back", func() bool { return p.State(t, "o1") == "up" })
 	waittest.Eventually(t, "the event says why", events.Printed("origin-up", "o1", "probe answered"))
@@ -67,7 +67,7 @@ func TestASilentOriginIsProbedBeforeItIsDown(t *testing.T) {
 
 func TestAHeartbeatBringsAnOriginBack(t *testing.T) {
 	t.Parallel()
-	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-origin-ttl", "300ms"}})
+	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-origin-ttl", waittest.Short.String()}}) // it is forgotten after 20 times that
 	o := p.StartOrigin(t, origintest.Config{Server: "o1"})
 	o.Kill()
 	waittest.Eventually(t, "the origin is down", func() bool { return p.State(t, "o1") == "down" })

@@ -139,7 +139,7 @@ func TestStreamOfDeadOriginIsPlacedAgain(t *testing.T) {
 // Sessions continue while their origin is marked down.
 func TestBookkeepingCutsNoSession(t *testing.T) {
 	t.Parallel()
-	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-origin-ttl", "300ms"}})
+	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-origin-ttl", waittest.Short.String()}})
 	o := origintest.Start(t, origintest.Config{})
 	media := o.RTMP()
 	// Probes go to a separate API server, which the test stops.
