@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"srsx/test/agenttest"
 	"srsx/test/origintest"
