@@ -3,6 +3,7 @@ package health_test
 import (
 	"context"
 	"io"
+	"log/slog"
 	"net"
 	"slices"
 	"testing"
@@ -67,4 +68,48 @@ func TestCloseDuringAPingIsARestartIfSessionsEndToo(t *testing.T) {
 			})
 		})
 	}
+}
+
+// deafFleet ignores reports.
+type deafFleet struct{}
+
+type deafBalancer struct{ lb.Balancer }
+
+func (deafFleet) Balancer() lb.Balancer { return deafBalancer{} }
+
+func (deafBalancer) Suspect(lb.OriginID, error) {}
+
+// After a pause of the origin or of this peer, the answer of the API may overtake that of the ping.
+func TestPortThatAnswersJustAfterTheAPIIsNotSilent(t *testing.T) {
+	for lag, want := range map[time.Duration]health.Trouble{50 * time.Millisecond: health.None, 900 * time.Millisecond: health.Silent} {
+		synctest.Test(t, func(t *testing.T) {
+			origin := lb.Origin{ID: "o", Endpoints: lb.Endpoints{RTMP: []string{"127.0.0.1:1935"}, API: []string{"127.0.0.1:1985"}}}
+			dial := func(_ context.Context, _, addr string) (net.Conn, error) {
+				client, server := net.Pipe()
+				t.Cleanup(func() { _ = server.Close() })
+
+				if addr == origin.Endpoints.API[0] {
+					go serveAPI(server)
+				} else {
+					time.AfterFunc(health.DefaultTimeout/2+lag, func() { servePings(server) })
+				}
+
+				return client, nil
+			}
+
+			monitor := health.Monitor{
+				Checker: health.Checker{Dial: dial}, Timeout: health.DefaultTimeout, Fleet: deafFleet{}, Log: slog.New(slog.DiscardHandler),
+			}
+			<-monitor.Ping(t.Context(), &origin)
+
+			if got := monitor.Trouble(health.MainPort(&origin), lb.Stream{}); got != want {
+				t.Errorf("%s after the API: trouble %d; want %d", lag, got, want)
+			}
+		})
+	}
+}
+
+func serveAPI(conn net.Conn) {
+	_, _ = conn.Read(make([]byte, 1<<10))
+	_, _ = io.WriteString(conn, "HTTP/1.1 204 No Content\r\n\r\n")
 }

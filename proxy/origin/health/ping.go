@@ -205,7 +205,10 @@ func (m *Monitor) reportSilence(ctx context.Context, o *lb.Origin) {
 	key := MainPort(o)
 
 	go func() {
-		if m.checkOnly(ctx, o, lb.API) == nil && m.Wait(o) > 0 {
+		err := m.checkOnly(ctx, o, lb.API)
+		jobs.Sleep(ctx, m.Timeout/16) // after a pause of either side, the two answers come in any order
+
+		if err == nil && m.Wait(o) > 0 && ctx.Err() == nil {
 			m.Note(ctx, o, key.Port, Event{Kind: Asked, Err: lb.SilentPortError{Port: key.Port}})
 		}
 	}()
