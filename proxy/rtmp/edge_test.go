@@ -3,6 +3,7 @@ package rtmp_test
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
@@ -24,7 +25,7 @@ import (
 func asEdge(t *testing.T) func(*rtmp.Config) {
 	t.Helper()
 	return func(c *rtmp.Config) {
-		c.NodeID = fmt.Sprintf("edge%p", c)
+		c.NodeID = "edge" + rand.Text()
 		e := edge.NewEdge(edge.Config{Opener: c.Opener, Source: rtmp.NewSource(*c), Protocol: lb.RTMP, Query: edge.ViewersQuery})
 		var running sync.WaitGroup
 		running.Go(func() { _ = e.Run(t.Context()) })
