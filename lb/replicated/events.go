@@ -37,8 +37,9 @@ var eventKinds = map[fsm.ChangeKind]lb.EventKind{ //nolint:gochecknoglobals // a
 
 // journal stores recent events and delivers new ones. Guarded by replica.mu.
 type journal struct {
-	recent      []lb.Event // the oldest first
-	endings     []lb.Event // separate, because a busy cluster displaces recent events quickly
+	ring        []lb.Event
+	oldest      int        // position in ring
+	endings     []lb.Event // separate, because a busy cluster overwrites the ring quickly
 	subscribers map[chan lb.Event]bool
 	closed      bool
 }
@@ -59,7 +60,8 @@ func (j *journal) add(c fsm.Change, at time.Time) {
 // undoesFailover reports whether a move returns a stream to an origin from which it has failed over without
 // its publisher. The command that all releases can read has no reason of its own.
 func (j *journal) undoesFailover(move fsm.Change) bool {
-	for _, e := range slices.Backward(j.recent) {
+	for age := range len(j.ring) {
+		e := &j.ring[(j.oldest+len(j.ring)-1-age)%len(j.ring)]
 		if e.Stream != move.Stream {
 			continue
 		}
@@ -77,11 +79,13 @@ func (j *journal) undoesFailover(move fsm.Change) bool {
 }
 
 func (j *journal) addEvent(e lb.Event) {
-	if len(j.recent) >= journalLength {
-		j.recent = j.recent[1:]
+	if len(j.ring) < journalLength {
+		j.ring = append(j.ring, e)
+	} else {
+		j.ring[j.oldest] = e
+		j.oldest = (j.oldest + 1) % journalLength
 	}
 
-	j.recent = append(j.recent, e)
 	j.addEnding(e)
 	for events := range j.subscribers {
 		select {
@@ -153,8 +157,9 @@ func (r *replica) History(s lb.Stream) (events []lb.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	for _, e := range r.journal.recent {
-		if e.Stream == s {
+	j := &r.journal
+	for i := range j.ring {
+		if e := j.ring[(j.oldest+i)%len(j.ring)]; e.Stream == s {
 			events = append(events, e)
 		}
 	}
