@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strconv"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,7 +13,10 @@ import (
 	"srsx/lb"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
+	"srsx/proxy/http/httpstream"
 	"srsx/proxy/transport/http1"
+	"srsx/test/origintest"
+	"srsx/test/playtest"
 )
 
 func TestRememberedHintOpensNothingElse(t *testing.T) {
@@ -39,4 +44,25 @@ func TestRememberedHintOpensNothingElse(t *testing.T) {
 			t.Error("the hint outlives its key")
 		}
 	})
+}
+
+// A peer that has just started learns the key of its fleet while its first requests wait.
+func TestPlaylistIsSignedWithTheKeyOfItsResponse(t *testing.T) {
+	t.Parallel()
+
+	var fleetKey atomic.Uint32
+	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+		fleetKey.Store(1)
+		_, _ = w.Write([]byte("#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\ns-0.ts\n"))
+	})})
+	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) {
+		c.HintKey = func() link.Key { return link.Key{byte(fleetKey.Load())} }
+	}})
+
+	_, playlist := p.Do(t, http.MethodGet, "/live/s.m3u8")
+	_, hint, _ := strings.Cut(playtest.LastLine(playlist), "?srsx=")
+
+	if _, isValid := (link.Key{1}).Verify(hint, "/live/s-0.ts", time.Now()); !isValid {
+		t.Errorf("the fleet's key has not signed %q", playlist)
+	}
 }

@@ -150,7 +150,8 @@ func (r *request) input() link.Input {
 	}
 
 	return link.Input{
-		Path: r.URL.Path, Hosts: append(make([]string, 0, 4), r.Host), Stream: r.Stream, Key: r.Key,
+		Path: r.URL.Path, Hosts: append(make([]string, 0, 4), r.Host), Stream: r.Stream,
 		IsGuarded: r.IsGuarded(), IsStrict: r.HasGuard,
+		Key: r.server.streams.HintKey(), // a peer that starts may have learned it since the request came
 	}
 }
