@@ -65,7 +65,7 @@ run: build ## a cluster on this machine, with test clips and failures to try
 # Many tests wait for sockets and timers, so more packages run at once than there are cores, and test/e2e starts first.
 # make lint runs vet.
 FIRST_TIER := go test -vet=off -p 6
-test: ## the tests that need only Go; on two cores 7 minutes at first, then 3
+test: ## the tests that need only Go; on two cores 7 to 10 minutes at first, then 3
 	$(FIRST_TIER) ./test/e2e ./...
 	@echo "make test-all adds linters, the race detector, slow tests, Redis, real origins, decoders and a browser. It needs Debian and root."
 
