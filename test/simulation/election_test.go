@@ -74,7 +74,7 @@ func (g *group) announce(leader *member) {
 			leader.replicate(id)
 		}
 
-		if id := p.host.id; leader.matched[id] == leader.last { // the node sees by this who has caught up
+		if id := p.host.id; leader.matched[id] == leader.last { // this tells the node that the peer has caught up
 			empty := &raft.AppendEntriesRequest{Term: leader.term, PrevLogEntry: leader.last}
 			_ = leader.transport.AppendEntries(raft.ServerID(id), "", empty, &raft.AppendEntriesResponse{})
 		}
