@@ -68,3 +68,15 @@ func (a *agent) startConfigs(ctx context.Context, background func(task func() er
 
 	return nil
 }
+
+// awaitRules waits until startConfigs admits clients, for -place-timeout at most.
+func (a *agent) awaitRules(ctx context.Context) error {
+	if a.configs.Held() == nil {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, a.config.PlaceTimeout)
+	defer cancel()
+
+	return a.configs.AwaitCaughtUp(ctx)
+}

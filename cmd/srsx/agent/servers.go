@@ -100,6 +100,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		Engine:        engine,
 		Adviser:       a.adviser,
 		AwaitKind:     a.kinds.AwaitFirst,
+		AwaitRules:    a.awaitRules,
 		Cache:         a.cacheSize,
 		CacheDir:      c.EdgeCacheDir,
 		Metrics:       a.registry,

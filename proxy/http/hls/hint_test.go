@@ -1,6 +1,7 @@
 package hls_test
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -64,5 +65,30 @@ func TestPlaylistIsSignedWithTheKeyOfItsResponse(t *testing.T) {
 
 	if _, isValid := (link.Key{1}).Verify(hint, "/live/s-0.ts", time.Now()); !isValid {
 		t.Errorf("the fleet's key has not signed %q", playlist)
+	}
+}
+
+// Until a peer has read the rules, it takes all streams for guarded.
+func TestFirstPlaylistAfterAStartHasTheLinksOfTheNext(t *testing.T) {
+	t.Parallel()
+
+	var hasRules atomic.Bool
+	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+		hasRules.Store(true)
+		_, _ = w.Write([]byte("#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\ns-0.ts\n"))
+	})})
+	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) {
+		c.Guarded = func() bool { return !hasRules.Load() }
+		c.AwaitRules = func(context.Context) error {
+			hasRules.Store(true)
+			return nil
+		}
+	}})
+
+	_, first := p.Do(t, http.MethodGet, "/live/s.m3u8")
+	_, next := p.Do(t, http.MethodGet, "/live/s.m3u8")
+
+	if first != next || !strings.Contains(first, "s-0.ts?srsx=") {
+		t.Errorf("the first playlist is %q, and the next one %q", first, next)
 	}
 }

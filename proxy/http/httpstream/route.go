@@ -50,6 +50,12 @@ func (s *Server) route(r *http1.Request) http1.Handler {
 	case strings.HasPrefix(r.URL.Path, "/.well-known/acme-challenge/") && s.config.Challenges != nil:
 		return standard(r, s.config.Challenges.ServeHTTP)
 	}
+
+	err := s.awaitRules(r)
+	if err != nil {
+		return http1.Refuse(err)
+	}
+
 	handler := s.routeStream(r)
 	if handler == nil || s.isFile(r.URL.Path) || s.isOriginsClip(r) { // a file wins over a stream
 		return s.routeFile(r)
@@ -68,6 +74,18 @@ func (s *Server) route(r *http1.Request) http1.Handler {
 	}
 
 	return s.orRedirect(r, mark, handler)
+}
+
+// awaitRules holds an HLS request at a peer that has just started. The rules and the fleet's key decide what its
+// link means, and whether its show is checked, so a wait at its admission would come too late.
+func (s *Server) awaitRules(r *http1.Request) error {
+	kind := link.KindOf(r.URL.Path)
+	isPage := kind == link.UnknownKind && !link.HasHint(r.URL.RawQuery)
+	if isPage || kind == link.Live || s.config.AwaitRules == nil {
+		return nil
+	}
+
+	return s.config.AwaitRules(r.Context())
 }
 
 // routeStream returns nil if the request is for no stream. HLS goes first, because segments

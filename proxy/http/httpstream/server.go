@@ -72,6 +72,8 @@ type Config struct {
 	Adviser *advice.Adviser
 	// AwaitKind waits until a new origin has been asked for its kind; may be nil.
 	AwaitKind func(context.Context, lb.Origin)
+	// AwaitRules waits until this peer has read the fleet's rules. It must have a timeout, and may be nil.
+	AwaitRules func(context.Context) error
 
 	// See [hls.Config] and its parts.
 	HintKey       func() hls.HintKey
