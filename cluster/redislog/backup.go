@@ -70,7 +70,7 @@ func (l *Log) replace(ctx context.Context, last position, by *fsm.State) error {
 		return err
 	}
 	nonce := rand.Uint64()
-	known, err := redis.NewScript(replaceScript).Run(ctx, l.client(), []string{l.keys.log, l.keys.base},
+	known, err := redis.NewScript(replaceScript).Run(ctx, clientOf(l), []string{l.keys.log, l.keys.base},
 		last.String(), base, nonce, keyTTL.Milliseconds(), l.Now().UnixMicro()).Bool()
 	if err == nil && !known {
 		err = errMoved

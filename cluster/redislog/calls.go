@@ -80,7 +80,7 @@ func (n *Node) send(ctx context.Context, to string, m message) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return redis.NewScript(publishScript).Run(ctx, n.client(), []string{n.keys.peer + to}, b).Int64()
+	return redis.NewScript(publishScript).Run(ctx, clientOf(n.Log), []string{n.keys.peer + to}, b).Int64()
 }
 
 // Ask sends a request to the leader's [Handler].
@@ -128,8 +128,8 @@ func (n *Node) AskPeer(ctx context.Context, id string, question []byte) ([]byte,
 }
 
 // subscribe waits for the subscription or a timeout. The client resubscribes on reconnect.
-func (n *Node) subscribe(ctx context.Context) *redis.PubSub {
-	subscription := n.client().Subscribe(ctx, n.keys.peer+n.config.ID, n.keys.news)
+func subscribe(ctx context.Context, n *Node) *redis.PubSub {
+	subscription := clientOf(n.Log).Subscribe(ctx, n.keys.peer+n.config.ID, n.keys.news)
 	_, err := subscription.ReceiveTimeout(ctx, dialTimeout)
 	n.denials.note(err)
 	return subscription
@@ -137,13 +137,13 @@ func (n *Node) subscribe(ctx context.Context) *redis.PubSub {
 
 // listen dispatches requests, replies and append notifications until ctx ends. In Redis Cluster our
 // keys can move while the old node stays up, so the subscription must follow them.
-func (n *Node) listen(ctx context.Context, subscription *redis.PubSub) {
+func listen(ctx context.Context, n *Node, subscription *redis.PubSub) {
 	defer func() { _ = subscription.Close() }()
 	var answering sync.WaitGroup
 	defer answering.Wait()
 	messages := subscription.Channel()
 	resubscribe := func() {
-		next := n.subscribe(ctx)
+		next := subscribe(ctx, n)
 		_ = subscription.Close()
 		subscription = next
 		messages = next.Channel()

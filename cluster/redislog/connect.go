@@ -2,6 +2,7 @@ package redislog
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/url"
@@ -11,16 +12,24 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"srsx/fsm"
 )
 
 // Server holds the address and credentials of a Redis.
 type Server struct {
-	options   *redis.UniversalOptions
+	addrs     []string
+	db        int
+	login     login
+	tls       *tls.Config // nil: none
+	isCluster bool
 	keyPrefix string // with its colon
+
+	master        string // if set, addrs are those of Sentinels
+	sentinelLogin login
 }
+
+type login struct{ user, password string }
 
 // WithKeyPrefix puts a prefix and a colon before all keys and channels, as the proxy of SRS does. An
 // empty prefix changes nothing.
@@ -33,25 +42,25 @@ func (s Server) WithKeyPrefix(prefix string) Server {
 
 // String hides the password from logs and errors.
 func (s Server) String() string {
-	if s.options == nil {
+	if s.addrs == nil {
 		return "none"
 	}
-	return strings.Join(s.options.Addrs, ",")
+	return strings.Join(s.addrs, ",")
 }
 
 // Locate names the place of a fleet's log, without secrets.
 func (s Server) Locate(fleet string) string {
-	hosts := strings.Join(slices.Sorted(slices.Values(s.options.Addrs)), ",")
-	if s.options.MasterName != "" {
-		hosts += "/" + s.options.MasterName
+	hosts := strings.Join(slices.Sorted(slices.Values(s.addrs)), ",")
+	if s.master != "" {
+		hosts += "/" + s.master
 	}
 
-	return fmt.Sprintf("redis %s/%d %ssrsx:{%s}", hosts, s.options.DB, s.keyPrefix, fleet)
+	return fmt.Sprintf("redis %s/%d %ssrsx:{%s}", hosts, s.db, s.keyPrefix, fleet)
 }
 
 // At is a single Redis at host:port.
 func At(addr, password string, db int) Server {
-	return Server{options: &redis.UniversalOptions{Addrs: []string{addr}, Password: password, DB: db}}
+	return Server{addrs: []string{addr}, db: db, login: login{password: password}}
 }
 
 var errURL = errors.New("is not redis://[user:password@]host[:port][/db]; write special characters in a password as %XX")
@@ -80,8 +89,7 @@ func ParseURL(text string) (Server, error) {
 	more := take("addr")
 	master := one("master")
 	cluster := one("cluster")
-	sentinelUser := one("sentinel_user")
-	sentinelPassword := one("sentinel_password")
+	sentinelLogin := login{user: one("sentinel_user"), password: one("sentinel_password")}
 	for name := range query {
 		if name != "skip_verify" {
 			return Server{}, errors.New("has an unknown option; allowed: addr, cluster, master, sentinel_user, sentinel_password, skip_verify")
@@ -101,47 +109,10 @@ func ParseURL(text string) (Server, error) {
 	case len(more) > 0 && master == "" && cluster == "":
 		return Server{}, errors.New("several addresses need master=NAME or cluster=true")
 	}
-	return Server{options: &redis.UniversalOptions{
-		Addrs: append([]string{o.Addr}, more...), Username: o.Username, Password: o.Password, DB: o.DB, TLSConfig: o.TLSConfig,
-		MasterName: master, SentinelUsername: sentinelUser, SentinelPassword: sentinelPassword, IsClusterMode: cluster != "",
-	}}, nil
-}
-
-func (s Server) client() redis.UniversalClient {
-	o := *s.options
-	if o.TLSConfig != nil {
-		o.TLSConfig = o.TLSConfig.Clone()
-		o.TLSConfig.ServerName = "" // verify each server by its own name
-	}
-	o.DialTimeout = dialTimeout
-	o.ReadTimeout = callTimeout
-	o.WriteTimeout = callTimeout
-	o.MaxRetries = -1 // only the caller knows what is safe to retry; for Redis Cluster see append.lua
-	o.ContextTimeoutEnabled = true
-	o.PipelinePoolSize = -1 // no second pool: hosted services limit connections, and pipelines are rare here
-
-	// Some hosted services lack the command CLIENT, which these features would send.
-	o.DisableIdentity = true
-	o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
-	if !o.IsClusterMode {
-		return redis.NewUniversalClient(&o)
-	}
-
-	cluster := o.Cluster()
-	cluster.ClusterStateReloadInterval = slotsMaxAge
-
-	return redis.NewClusterClient(cluster)
-}
-
-func (l *Log) client() redis.UniversalClient { return *l.redis.Load() }
-
-// reconnect replaces all connections. Calls in flight fail.
-func (l *Log) reconnect() {
-	next := l.config.Server.client()
-	next.AddHook(&l.denials)
-	if old := l.redis.Swap(&next); old != nil {
-		_ = (*old).Close()
-	}
+	return Server{
+		addrs: append([]string{o.Addr}, more...), db: o.DB, login: login{user: o.Username, password: o.Password}, tls: o.TLSConfig,
+		isCluster: cluster != "", master: master, sentinelLogin: sentinelLogin,
+	}, nil
 }
 
 // checkAccess fails on permanent errors, such as a wrong password.

@@ -15,7 +15,7 @@ func TestClusterClientAsksForTheSlotsSoon(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	client := server.client() // it dials only for a command
+	client := newClient(server) // it dials only for a command
 	t.Cleanup(func() { _ = client.Close() })
 
 	cluster, isCluster := client.(*redis.ClusterClient)

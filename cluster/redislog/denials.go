@@ -10,7 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// denials is a [redis.Hook] that remembers the last command that Redis did not allow. The heartbeat may still
+// denials remembers the last command that Redis did not allow. The heartbeat may still
 // work then, so the peer would otherwise look healthy.
 type denials struct{ last atomic.Pointer[denial] }
 
@@ -25,7 +25,10 @@ func (d *denials) note(err error) {
 	}
 }
 
-func (d *denials) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+// denialHook is the [redis.Hook] that feeds denials.
+type denialHook struct{ *denials }
+
+func (d denialHook) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	return func(ctx context.Context, command redis.Cmder) error {
 		err := next(ctx, command)
 		if command.Name() != "hello" { // the client falls back to AUTH
@@ -35,9 +38,9 @@ func (d *denials) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	}
 }
 
-func (*denials) DialHook(next redis.DialHook) redis.DialHook { return next }
+func (denialHook) DialHook(next redis.DialHook) redis.DialHook { return next }
 
-func (*denials) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+func (denialHook) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
 	return next
 }
 

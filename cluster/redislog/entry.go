@@ -56,7 +56,7 @@ type appendReply struct {
 
 // append runs append.lua; b may be empty. Within one exchange, Redis appends b at most once.
 func (l *Log) append(ctx context.Context, last position, nonce uint64, b []byte) (a appendReply, err error) {
-	reply, err := redis.NewScript(appendScript).Run(ctx, l.client(), []string{l.keys.log, l.keys.base, l.keys.receipt},
+	reply, err := redis.NewScript(appendScript).Run(ctx, clientOf(l), []string{l.keys.log, l.keys.base, l.keys.receipt},
 		last.String(), nonce, b, keyTTL.Milliseconds(), l.keys.news, maxEntries, l.exchanges.Load(), l.Now().UnixMicro()).Slice()
 	if err != nil {
 		return a, l.explain(err)

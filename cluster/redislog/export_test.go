@@ -6,4 +6,4 @@ import "github.com/redis/go-redis/v9"
 func (l *Log) Rebase() { l.needsBase.Store(true) }
 
 // Hook intercepts the log's Redis commands. Call it before Run: the client reads its hooks without a lock.
-func (l *Log) Hook(h redis.Hook) { l.client().AddHook(h) }
+func (l *Log) Hook(h redis.Hook) { clientOf(l).AddHook(h) }

@@ -110,7 +110,7 @@ func (n *Node) heartbeat(ctx context.Context, deadLeader string) (leader string,
 	mayLead := !errors.Is(n.contact.err(), fsm.ErrVersion) // a peer that cannot read the log must not lead
 	ctx, cancel := context.WithTimeout(ctx, lease)
 	defer cancel()
-	reply, err := redis.NewScript(heartbeatScript).Run(ctx, n.client(), []string{
+	reply, err := redis.NewScript(heartbeatScript).Run(ctx, clientOf(n.Log), []string{
 		n.keys.peers, n.keys.leader, n.keys.log, n.keys.base, n.keys.peer + n.config.ID,
 	}, n.config.ID, info, lease.Milliseconds(), keyTTL.Milliseconds(), deadLeader, n.runID, mayLead).Slice()
 	if err != nil {
@@ -141,7 +141,7 @@ func (n *Node) heartbeat(ctx context.Context, deadLeader string) (leader string,
 func (n *Node) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	_ = n.client().HDel(ctx, n.keys.peers, n.config.ID).Err() // on failure the lease expires
+	_ = clientOf(n.Log).HDel(ctx, n.keys.peers, n.config.ID).Err() // on failure the lease expires
 }
 
 // noteWrite uses the heartbeat's result to track whether Redis accepts writes.

@@ -12,8 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"srsx/cluster/internal/async"
 	"srsx/fsm"
 )
@@ -46,7 +44,7 @@ type LogConfig struct {
 // Log is a fleet's log in Redis and the state built from it. It is safe for concurrent use.
 type Log struct {
 	config LogConfig
-	redis  atomic.Pointer[redis.UniversalClient] // see reconnect
+	client atomic.Value // see clientOf
 	keys   keys
 
 	proposals  chan *proposal
@@ -106,7 +104,7 @@ func (l *Log) Run(ctx context.Context) {
 	l.follow(ctx)
 }
 
-func (l *Log) close() { _ = l.client().Close() }
+func (l *Log) close() { _ = clientOf(l).Close() }
 
 // Conflicts counts this peer's streams that were placed elsewhere after a data loss.
 func (l *Log) Conflicts() int64 { return l.conflicts.Load() }

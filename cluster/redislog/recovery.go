@@ -78,7 +78,7 @@ func (l *Log) rebase(ctx context.Context, newest position) (stored bool, err err
 		return false, err
 	}
 	const slack = 4096 // entries retained for slow peers
-	stored, err = redis.NewScript(rebaseScript).Run(ctx, l.client(), []string{l.keys.log, l.keys.base},
+	stored, err = redis.NewScript(rebaseScript).Run(ctx, clientOf(l), []string{l.keys.log, l.keys.base},
 		l.position.String(), base, newest.String(), slack, keyTTL.Milliseconds()).Bool()
 	return stored, l.explain(err)
 }
@@ -170,7 +170,7 @@ type contents struct {
 
 // load reads the log from its base on.
 func (l *Log) load(ctx context.Context) (found contents, err error) {
-	base, err := l.client().HMGet(ctx, l.keys.base, "id", "state").Result()
+	base, err := clientOf(l).HMGet(ctx, l.keys.base, "id", "state").Result()
 	if err != nil {
 		return found, l.explain(err)
 	}

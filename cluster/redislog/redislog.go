@@ -84,7 +84,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 // Run runs the node until ctx ends, then leaves the peer list.
 func (n *Node) Run(ctx context.Context) {
 	// Subscribe first: a peer without a subscription counts as dead.
-	subscription := n.subscribe(ctx)
+	subscription := subscribe(ctx, n)
 	var running sync.WaitGroup
 	defer n.close()
 	defer n.leave(context.WithoutCancel(ctx))
@@ -92,5 +92,5 @@ func (n *Node) Run(ctx context.Context) {
 	running.Go(func() { n.follow(ctx) })
 	running.Go(func() { n.heartbeatLoop(ctx) })
 	running.Go(func() { n.rosterLoop(ctx) })
-	n.listen(ctx, subscription)
+	listen(ctx, n, subscription)
 }

@@ -198,7 +198,7 @@ func (l *Log) Roster(ctx context.Context) (members, removed map[string]time.Time
 }
 
 func (l *Log) readRoster(ctx context.Context) (entries map[string]rosterEntry, now time.Time, err error) {
-	fields, err := l.client().HGetAll(ctx, l.keys.members).Result()
+	fields, err := clientOf(l).HGetAll(ctx, l.keys.members).Result()
 	if err != nil {
 		return nil, now, err
 	}
@@ -210,13 +210,13 @@ func (l *Log) readRoster(ctx context.Context) (entries map[string]rosterEntry, n
 		entries[name] = entry
 	}
 
-	now, err = l.client().Time(ctx).Result()
+	now, err = clientOf(l).Time(ctx).Result()
 
 	return entries, now.UTC(), err
 }
 
 func (n *Node) writeRoster(ctx context.Context, stored, entries map[string]rosterEntry) error {
-	pipeline := n.client().Pipeline()
+	pipeline := clientOf(n.Log).Pipeline()
 	for name, entry := range entries {
 		if !entry.At.Equal(stored[name].At) {
 			text, _ := json.Marshal(entry) // cannot fail

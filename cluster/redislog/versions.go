@@ -47,7 +47,7 @@ func olderPeers(before map[string]olderPeer, peers []Peer, now time.Time) map[st
 // PeersBefore returns the names of the listed peers that cannot read a batch version. It is for a client
 // that is no peer itself.
 func (l *Log) PeersBefore(ctx context.Context, version uint8) (names []string, err error) {
-	entries, err := l.client().HVals(ctx, l.keys.peers).Result()
+	entries, err := clientOf(l).HVals(ctx, l.keys.peers).Result()
 	if err != nil {
 		return nil, l.explain(err)
 	}

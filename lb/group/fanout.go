@@ -1,11 +1,11 @@
 package group
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"iter"
 	"slices"
+	"sort"
 	"time"
 )
 
@@ -100,7 +100,9 @@ func (c Call[Q, A]) Collect(ctx context.Context, to Peers, question Q) (replies 
 	if len(replies) > 0 && replies[0].Peer == to.group.self.Name {
 		others = replies[1:]
 	}
-	slices.SortFunc(others, func(a, b Reply[A]) int { return cmp.Compare(a.Peer, b.Peer) })
+
+	// The generic sort would be compiled again for each type of answer.
+	sort.Slice(others, func(a, b int) bool { return others[a].Peer < others[b].Peer })
 	slices.Sort(gaps.Silent)
 	slices.Sort(gaps.TooOld)
 

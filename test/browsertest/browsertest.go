@@ -1,3 +1,5 @@
+//go:build full
+
 // Package browsertest starts Chromium for tests.
 package browsertest
 

@@ -1,3 +1,5 @@
+//go:build full
+
 // Package playertest runs VLC, GStreamer and Shaka Player with their default buffers, and notes when they
 // show a new picture. `make deps` installs them.
 package playertest

@@ -1,3 +1,5 @@
+//go:build full
+
 // Package redistest runs a real redis-server for tests and injects faults into it.
 package redistest
 
