@@ -107,7 +107,8 @@ func (t *Tracker) takeHeld() (due []fsm.SetUp) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	if slices.ContainsFunc(t.held, heldVerdict.isAwaiting) && time.Since(t.held[0].since) < maxHold {
+	isSweeping := time.Since(t.sweptAt) < ProbeTimeout+tick // its probes may have begun long after the first one
+	if slices.ContainsFunc(t.held, heldVerdict.isAwaiting) && (isSweeping || time.Since(t.held[0].since) < maxHold) {
 		return nil
 	}
 

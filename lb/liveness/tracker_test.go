@@ -376,3 +376,25 @@ func TestRunEndsWithItsProbes(t *testing.T) {
 		w.expect() // a canceled probe is inconclusive
 	})
 }
+
+func TestVerdictWaitsForTheProbesOfAllOrigins(t *testing.T) {
+	withTracker(t, func(w *fixture) {
+		w.slow = time.Hour
+		for _, id := range []string{"a", "b", "c"} {
+			w.watch(id, "1", false)
+		}
+
+		w.after(time.Second)
+		w.tracker.Suspect("a", "hangs")
+		w.after(liveness.ProbeTimeout * 9 / 10)
+		w.tracker.Suspect("b", "hangs")
+
+		w.after(liveness.ProbeTimeout - time.Millisecond)
+		w.expect()
+
+		w.after(time.Millisecond)
+		if len(w.transitions) != 3 {
+			w.Errorf("got %q; want three verdicts", w.transitions)
+		}
+	})
+}
