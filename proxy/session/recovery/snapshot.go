@@ -48,6 +48,7 @@ type Origin struct {
 	IsDown      bool           // declared down, or not known
 	IsUp        bool           // neither down nor draining
 	Current     lb.Incarnation // the run that the balancer knows now
+	HasMoved    bool           // that run has another address
 	IsReplaced  bool           // it is down, and its address has another id now
 	HasMutePort bool           // it is down because one port never answers
 	IsMute      bool           // that is the session's port

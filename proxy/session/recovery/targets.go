@@ -56,7 +56,10 @@ func (s *Snapshot) isLost(o *Origin) bool {
 	isAffected := (o.HasMutePort && isStalled) || (o.IsMute && s.Request.Kind == "hls")
 	mustLeave := isAffected && !s.Request.Publish && s.Request.Movable
 
-	return (o.IsFailing && o.IsDown) || (o.hasRestarted() && s.hasFailed(o)) || o.IsReplaced || mustLeave
+	// The session may be at the new run already. While that one hangs, a second connection would only add to its load.
+	hasBetterRun := o.hasRestarted() && s.hasFailed(o) && (o.HasMoved || !o.IsFailing)
+
+	return (o.IsFailing && o.IsDown) || hasBetterRun || o.IsReplaced || mustLeave
 }
 
 // isSuperseded reports whether the session must follow a placement on another origin. Players go

@@ -65,6 +65,7 @@ func (r *route) describe(origin lb.Origin) recovery.Origin {
 	o := recovery.Origin{
 		Origin: origin, IsKnown: known, IsDown: !known || now.State == lb.Down, IsUp: known && now.State == lb.Up,
 		Current: now.Incarnation, RoundTrip: now.RoundTrip,
+		HasMoved: !slices.Equal(now.Endpoints.Of(r.Request.Protocol), origin.Endpoints.Of(r.Request.Protocol)),
 	}
 	o.IsFailing, o.FailedAt = r.connector.health.Status(&origin)
 
