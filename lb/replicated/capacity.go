@@ -51,10 +51,25 @@ func (l *leader) handleFixed(ctx context.Context, r fixedReport) group.Nothing {
 func (l *leader) refreshLedger(context.Context) {
 	peers := len(l.group.Names()) // one that restarts checks the origins again
 
-	l.decider.mu.Lock()
-	l.decider.seats.expire()
-	l.decider.ledger.Refresh(l.replica.snapshot.Load(), l.decider.clock.now(), peers)
-	l.decider.mu.Unlock()
+	d := l.decider
+	state := l.replica.snapshot.Load()
+
+	d.mu.Lock()
+	d.seats.expire()
+	d.ledger.Refresh(state, d.clock.now(), peers)
+	d.mu.Unlock()
+
+	var claimants []group.Member
+	if isSmallAndLimited(l.group, state, &d.policy().Limits) {
+		claimants = l.group.Others().Members
+	}
+
+	l.node.View(func(s *fsm.State) {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+
+		d.noteUnheardLocked(s, claimants)
+	})
 }
 
 // refreshLoads keeps the pools up to date, and drives the rebalancer.

@@ -180,7 +180,7 @@ func firstHolder(p *lb.Placement) string {
 func (d *decider) loadLocked(id lb.OriginID) fsm.Load {
 	known := d.ledger.Of(id)
 	known.Pending = d.pending.sizes[id]
-	known.Seats = d.seats.byOrigin[id] + d.dropped.count(id)
+	known.Seats = d.seats.taken(id) + d.dropped.count(id)
 	known.Idle = d.idle.sizes[id]
 	return known
 }

@@ -42,12 +42,18 @@ type seatBook struct {
 	byOrigin map[lb.OriginID]int
 	// completeAt is when all peers have had the time to claim their seats from this leader.
 	completeAt time.Time
+
+	// A peer that is alive and unheard still serves its players, so it keeps an even share of their seats.
+	unheard map[string]bool // by node ID
+	shares  map[lb.OriginID]int
 }
 
 func newSeatBook() seatBook {
 	return seatBook{
 		byPeer:   group.NewReports[map[lb.OriginID]seatGrant](time.Time{}),
 		byOrigin: make(map[lb.OriginID]int),
+		unheard:  make(map[string]bool),
+		shares:   make(map[lb.OriginID]int),
 	}
 }
 
@@ -69,6 +75,39 @@ func (b *seatBook) expire() {
 	}
 }
 
+// taken returns the seats of all peers at an origin.
+func (b *seatBook) taken(id lb.OriginID) int {
+	if !b.isComplete() {
+		return b.byOrigin[id]
+	}
+
+	return b.byOrigin[id] + len(b.unheard)*b.shares[id]
+}
+
+// noteUnheardLocked takes the other peers that should claim seats. A share stays as it is while one is unheard.
+func (d *decider) noteUnheardLocked(s *fsm.State, others []group.Member) {
+	book := &d.seats
+
+	clear(book.unheard)
+	for _, peer := range others {
+		if book.byPeer.Of(peer.ID) == nil {
+			book.unheard[peer.ID] = true
+		}
+	}
+
+	if len(book.unheard) == 0 {
+		clear(book.shares)
+		return
+	}
+
+	for o := range s.EachOrigin() {
+		if book.shares[o.ID] == 0 && d.policy().Limits.AreStated(o) {
+			seats := max(d.roomLocked(s, o)+book.byOrigin[o.ID], 0)
+			book.shares[o.ID] = (seats + len(others)) / (len(others) + 1)
+		}
+	}
+}
+
 func (l *leader) handleSeats(claim seatClaim) (reply seatReply) {
 	l.node.View(func(s *fsm.State) { reply = l.decider.grantSeats(s, claim) })
 	return reply
@@ -83,6 +122,7 @@ func (d *decider) grantSeats(s *fsm.State, claim seatClaim) seatReply {
 	reply := seatReply{Grants: make(map[lb.OriginID]seatGrant), TooEarly: !book.isComplete()}
 	book.add(book.byPeer.Of(claim.Peer), -1)
 	book.byPeer.Hear(claim.Peer, reply.Grants, time.Now().Add(claimTTL))
+	delete(book.unheard, claim.Peer)
 
 	peers := book.byPeer.Len()
 	for id, need := range claim.Origins {

@@ -153,7 +153,7 @@ func (st *seating) noteLeader() {
 func (st *seating) startClaim() (claim seatClaim, answered chan struct{}, isNeeded bool) {
 	limits := &st.policy.Load().Limits
 	state := st.replica.snapshot.Load()
-	isSmall := st.isSmallAndLimited(state, limits)
+	isSmall := isSmallAndLimited(st.log.group, state, limits)
 
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -177,12 +177,12 @@ func (st *seating) startClaim() (claim seatClaim, answered chan struct{}, isNeed
 	return claim, answered, len(claim.Origins) > 0 || len(st.grants) > 0 || st.failure != nil
 }
 
-// isSmallAndLimited reports whether this peer also claims at the origins that it does not use. It then knows its
+// isSmallAndLimited reports whether each peer also claims at the origins that it does not use. It then knows its
 // share of each when the leader is lost. In a large fleet, the leader's work would be peers times origins.
-func (st *seating) isSmallAndLimited(state *fsm.Snapshot, limits *fsm.Limits) bool {
+func isSmallAndLimited(peers *group.Group, state *fsm.Snapshot, limits *fsm.Limits) bool {
 	isLimited := limits.Default != fsm.Usage{} || len(limits.ByOrigin) > 0
 
-	return isLimited && state.OriginCount() <= maxMirrored && len(st.log.group.Names()) <= maxMirrored
+	return isLimited && state.OriginCount() <= maxMirrored && len(peers.Names()) <= maxMirrored
 }
 
 func (st *seating) ask(ctx context.Context, claim seatClaim) (seatReply, error) {

@@ -15,6 +15,7 @@ import (
 var (
 	days = flag.Uint64("days", 40*effort, "how many seeds TestLaws plays")
 	only = flag.String("operation", "", "TestLaws draws only operations with this in their name")
+	pair = flag.String("pair", "", "TestLaws runs only two operations at once: A+B, each a part of a name")
 )
 
 // TestLaws checks the five laws of architecture.md, and that viewers end up where their encoder is.
@@ -37,42 +38,36 @@ func TestLaws(t *testing.T) {
 func furtherOperations() []operation { return append(uselessOperations(), laterOperations()...) }
 
 // These seeds have an origin that returns first, with its stalled connections or with a new id.
-func TestFirstOriginToReturnStaysWithinItsLimit(t *testing.T) { repeatDays(t, 3, 9928, 8558) }
+func TestFirstOriginToReturnStaysWithinItsLimit(t *testing.T) { repeatDays(t, nil, 3, 9928, 8558) }
 
 // In this seed, the leader gets no reports from a peer that still checks the origins.
-func TestRoomIsKeptForTheChecksOfEveryPeer(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // see play
-
-	if s := playDay(t, 84, uselessOperations()...); len(s.violations) > 0 {
-		t.Error(s.violations[0])
-	}
-}
+func TestRoomIsKeptForTheChecksOfEveryPeer(t *testing.T) { repeatDays(t, uselessOperations(), 1, 84) }
 
 // In this seed, all origins stall while one only sends heartbeats. The order of goroutines varies.
 func TestHeartbeatsDoNotMakeAWedgedOriginTheLastOne(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // see play
+	repeatDays(t, furtherOperations(), 8, 2823)
+}
 
-	for range 8 {
-		if s := playDay(t, 2823, furtherOperations()...); len(s.violations) > 0 {
-			t.Fatal(s.violations[0])
-		}
-	}
+// In 2360, encoders are back at a restarted origin before its heartbeat, and it then hangs. In 1679 and 2601, a crowd
+// comes while a new leader cannot hear the old one.
+func TestUnseenClientsCountTowardsTheLimit(t *testing.T) {
+	repeatDays(t, furtherOperations(), 5, 2360, 1679, 2601)
 }
 
 // In 5546, a rebalance has two moves to an origin with room for both encoders, but only for one of their viewers.
 // In 5643, a peer cannot reach most origins, and moves all their streams at once.
-func TestMovesKeepRoomForClientsOnTheirWay(t *testing.T) { repeatDays(t, 12, 5546, 5643) }
+func TestMovesKeepRoomForClientsOnTheirWay(t *testing.T) { repeatDays(t, nil, 12, 5546, 5643) }
 
 // In this seed, an origin restarts under all streams, and fails under two of them 8 s later.
-func TestCrashCountsOnlyAgainstStreamsOfThatProcess(t *testing.T) { repeatDays(t, 20, 4399) }
+func TestCrashCountsOnlyAgainstStreamsOfThatProcess(t *testing.T) { repeatDays(t, nil, 20, 4399) }
 
-// repeatDays plays each seed several times, because the order of goroutines varies. Further operations would change what a seed draws.
-func repeatDays(t *testing.T, times int, seeds ...uint64) {
+// repeatDays plays each seed several times, because the order of goroutines varies. The further operations change what a seed draws.
+func repeatDays(t *testing.T, further []operation, times int, seeds ...uint64) {
 	t.Helper()
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // see play
 
 	for _, day := range slices.Repeat(seeds, times) {
-		if s := playDay(t, day); len(s.violations) > 0 {
+		if s := playDay(t, day, further...); len(s.violations) > 0 {
 			t.Errorf("seed %d: %s", day, s.violations[0])
 			t.Log(strings.Join(s.trace, "\n"))
 		}
@@ -108,11 +103,16 @@ func replayDay(t *testing.T) {
 // operate carries out one operation, which must keep its own promise. Half of the days go on with two
 // operations at once. Those may cut clients, but must keep the limits and leave no harm behind.
 func (s *site) operate(r *rand.Rand) {
-	all := slices.DeleteFunc(slices.Clone(s.operations), func(o operation) bool { return !strings.Contains(o.name, *only) })
+	all := s.named(*only)
 	alone := all[r.IntN(len(all))]
 
 	time.Sleep(between(r, 2*time.Second, 4*time.Second))
 	s.resetUsers()
+
+	if first, second, isSet := strings.Cut(*pair, "+"); isSet {
+		s.operateAtOnce(s.named(first)[0], s.named(second)[0])
+		return
+	}
 
 	s.logf("== %s", alone.name)
 	promised := alone.do(s, r)
@@ -123,10 +123,17 @@ func (s *site) operate(r *rand.Rand) {
 		return
 	}
 
-	s.isChaotic = true
 	ofOrigins := slices.DeleteFunc(slices.Clone(all), func(o operation) bool { return !o.changesOrigins })
 	others := slices.DeleteFunc(all, func(o operation) bool { return o.changesOrigins })
-	pair := []operation{ofOrigins[r.IntN(len(ofOrigins))], others[r.IntN(len(others))]}
+	s.operateAtOnce(pick(r, ofOrigins...), pick(r, others...))
+}
+
+func (s *site) named(part string) []operation {
+	return slices.DeleteFunc(slices.Clone(s.operations), func(o operation) bool { return !strings.Contains(o.name, part) })
+}
+
+func (s *site) operateAtOnce(pair ...operation) {
+	s.isChaotic = true
 
 	var both sync.WaitGroup
 	for _, o := range pair {
