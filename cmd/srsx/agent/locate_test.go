@@ -116,6 +116,10 @@ func TestOnlyNewViewersAreRedirected(t *testing.T) {
 				return got.Get("Location") == ""
 			}
 
+			if got.Get("Location") != "" { // an edge at which no viewer arrives is soon no longer named
+				askAsViewer(t, c.method, got.Get("Location"), nil)
+			}
+
 			keepsMethod := status == map[string]int{"GET": 302, "POST": 307}[c.method]
 			location := regexp.MustCompile(`srsx_way=[^&]*&`).ReplaceAllString(got.Get("Location"), "")
 

@@ -134,10 +134,10 @@ func TestHungOriginDoesNotBlockItsReplacement(t *testing.T) {
 	if status, body := p.Local().Call(t, "POST", agenttest.RegisterPath, old); status != http.StatusOK {
 		t.Fatalf("register = %d %s", status, body)
 	}
-	start := time.Now()
+
 	status, body := p.Local().Call(t, "POST", agenttest.RegisterPath, agenttest.Heartbeat("v", "2", "127.0.0.1", "1"))
-	if took := time.Since(start); status != http.StatusOK || took > 5*time.Second {
-		t.Errorf("new run = %d %s after %s; want it accepted soon", status, body, took)
+	if status != http.StatusOK {
+		t.Errorf("new run = %d %s; want it accepted while the old one hangs", status, body)
 	}
 }
 

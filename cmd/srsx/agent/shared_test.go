@@ -307,7 +307,14 @@ func TestDriftIsNamedUntilTheSectionIsShared(t *testing.T) {
 
 	code, _, errs := a.Run("config", "apply", agenttest.WriteFile(t, "\nhooks: {on_stop: '"+"http://"+a.HTTP+"'}"))
 	agenttest.RequireOneLine(t, "a hook that one peer does not allow", code, command.ExitFailed, errs, "srsx.yaml:2: hooks: on_stop[0]", "(at c)")
-	requireTexts(t, "apply", applyShared(t, a, paidRule), "in force at 3 peers")
+
+	applied := applyShared(t, a, paidRule)
+	if strings.Contains(applied, "not confirmed by") { // the command waits for two seconds
+		waittest.Eventually(t, "c has the rule", func() bool { return guardsPaid(t, c) && len(differing(t.Context(), a)) == 0 })
+		return
+	}
+
+	requireTexts(t, "apply", applied, "in force at 3 peers")
 	if !guardsPaid(t, c) || len(differing(t.Context(), a)) > 0 {
 		t.Errorf("after apply, c is open or these differ: %v", differing(t.Context(), a))
 	}

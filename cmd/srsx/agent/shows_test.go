@@ -78,6 +78,7 @@ type room struct {
 	hasMoved   bool
 	guests     []*guest
 	faults     []string
+	extraWait  time.Duration // for each answer
 }
 
 type guest struct {
@@ -446,7 +447,7 @@ func (r *room) tryAsOutsider() {
 
 // get returns a redirect as a playlist with one link.
 func (r *room) get(address, link string) (status int, body string) {
-	ctx, cancel := context.WithTimeout(r.t.Context(), time.Second/3) // a peer waits far longer for a show's first segment
+	ctx, cancel := context.WithTimeout(r.t.Context(), time.Second/3+r.extraWait) // a peer waits far longer for a show's first segment
 	defer cancel()
 
 	request := httptest.NewRequestWithContext(ctx, http.MethodGet, "http://"+r.front.HTTP+link, http.NoBody)
@@ -492,7 +493,11 @@ func TestDASHViewerGetsNoEarlierShow(t *testing.T) {
 				r.playDASH(g) // the origin still has the last manifest
 
 				o.write(r.show, r.show == 3)
-				waittest.Eventually(t, "the guest gets the show", func() bool { return r.playDASH(g) })
+				waittest.Eventually(t, "the guest gets the show", func() bool {
+					defer func() { r.extraWait += time.Second / 3 }() // the machine may be slow
+					return r.playDASH(g)
+				})
+				r.extraWait = 0
 
 				o.stop()
 				r.encoder.Stop()

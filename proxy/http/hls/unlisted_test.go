@@ -169,7 +169,10 @@ func TestEdgeServesSegmentsThatAnotherHasListed(t *testing.T) {
 	with := playtest.Setup{Origins: []*origintest.Origin{origin.Origin}}
 	with.Upstream = playtest.StartWith(t, with)
 	publishAt(t, with.Upstream, "cam", origin)
-	with.Change = playtest.AsEdge
+	with.Change = func(c *httpstream.Config) {
+		playtest.AsEdge(c)
+		c.HoldTime = time.Hour
+	}
 	listed := "/live/" + playtest.LastLine(playtest.StartWith(t, with).Read(t, "/live/cam.m3u8"))
 	for file, want := range map[string]string{listed: "media", "/live/cam/video-7.m4s": "dash"} {
 		cold := playtest.StartWith(t, with)
