@@ -279,3 +279,12 @@ func TestHelpIsGroupedAndComplete(t *testing.T) {
 		}
 	}
 }
+
+// kubectl and Helm do not indent lists, and a template without a value leaves an empty item.
+func TestEmptyItemDoesNotSwallowTheNextKey(t *testing.T) {
+	t.Parallel()
+
+	if c := load(t, "x-hosts:\n- a\n-\ntoken: abc", nil); c.Token != "abc" {
+		t.Errorf("the token is %q", c.Token)
+	}
+}

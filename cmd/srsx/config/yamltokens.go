@@ -25,9 +25,9 @@ func tokenize(text string) (token.Tokens, error) {
 	return tokens, checkShape(tokens)
 }
 
-// repair works around two faults of the library. It ignores the rest of a file after an empty
-// document, and within braces it splits the address in [host:port] at the colon. go.yaml.in/yaml has
-// neither fault, but refuses files that releases have read; see TestLenientFormsStillLoad.
+// repair works around three faults of the library. It ignores the rest of a file after an empty document. Within
+// braces it splits the address in [host:port] at the colon. And it takes the key after an empty item for that item.
+// go.yaml.in/yaml is no way out, because it refuses files that releases have read; see TestLenientFormsStillLoad.
 func repair(tokens token.Tokens) (repaired token.Tokens) {
 	var open []token.Type // brackets and braces
 	last := new(token.Token)
@@ -37,6 +37,8 @@ func repair(tokens token.Tokens) (repaired token.Tokens) {
 			continue
 		case t.Type == token.SequenceStartType, t.Type == token.MappingStartType:
 			open = append(open, t.Type)
+		case last.Type == token.SequenceEntryType && t.Position.Column == last.Position.Column && t.NextType() == token.MappingValueType:
+			repaired.Add(token.New("null", " null", &token.Position{Line: last.Position.Line, Column: last.Position.Column + 2}))
 		case len(open) == 0:
 		case t.Type == token.SequenceEndType, t.Type == token.MappingEndType:
 			open = open[:len(open)-1]
