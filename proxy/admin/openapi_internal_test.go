@@ -19,7 +19,7 @@ import (
 	"srsx/proxy/session/routing"
 )
 
-var update = flag.Bool("update", false, "write openapi.json and the page of fields")
+var update = flag.Bool("update", false, "write openapi.json")
 
 // TestOpenAPIFileIsCurrent also requires that docs/reference/api.md has exactly the routes that are served.
 func TestOpenAPIFileIsCurrent(t *testing.T) {
