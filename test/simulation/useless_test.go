@@ -58,8 +58,7 @@ func (s *site) wedgeOrigin(r *rand.Rand) promise {
 	return promise{pause: hangPause}
 }
 
-// sendEarlyViewers fills the origins with viewers that each need an announcement. No server may restart meanwhile:
-// one that is back within a second of an announcement has not heard it.
+// sendEarlyViewers fills the origins with viewers that each need an announcement.
 func (s *site) sendEarlyViewers(*rand.Rand) promise {
 	var viewers []*user
 	for i := range min(s.limit, 20) * len(s.running()) {

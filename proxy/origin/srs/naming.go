@@ -15,7 +15,6 @@ import (
 	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/inet/urltext"
-	"srsx/proxy/lru"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/transport/rtmpwire"
 )
@@ -23,10 +22,6 @@ import (
 const (
 	stepTimeout = time.Second
 	dialTimeout = 3 * stepTimeout / 2 // outlasts one lost SYN
-	// announcementTTL is short, because SRS forgets a stream without clients within seconds. Until
-	// then the first viewer keeps the stream for the others. An SRS that restarts within that time misses the name.
-	announcementTTL = time.Second
-	maxRemembered   = 16 << 10 // streams
 )
 
 // Namer makes SRS name a stream's files correctly.
@@ -36,11 +31,12 @@ const (
 // cam.flv.m3u8 for as long as the stream lasts. So a Namer announces the plain name by RTMP first.
 // That publishes nothing and calls neither on_publish nor on_play. Holding the viewer until an encoder comes
 // would not do: its request may be what starts the stream, by on_play or at an SRS in edge mode.
+//
+// Viewers that come together share an announcement. None is remembered, because the origin may restart at any moment.
 type Namer struct {
-	profiles  kind.Profiles
-	dialer    Dialer
-	sending   singleflight.Group
-	announced lru.Cache[announcement, time.Time]
+	profiles kind.Profiles
+	dialer   Dialer
+	sending  singleflight.Group
 }
 
 // Dialer connects to origins, as uplink.Dialer does.
@@ -56,7 +52,7 @@ type announcement struct {
 
 // NewNamer returns a namer. It is safe for concurrent use.
 func NewNamer(profiles kind.Profiles, dialer Dialer) *Namer {
-	return &Namer{profiles: profiles, dialer: dialer, announced: lru.New[announcement, time.Time](maxRemembered)}
+	return &Namer{profiles: profiles, dialer: dialer}
 }
 
 // BeforeDial holds a viewer until the origin has heard the name, or fails when ctx ends or the dial times out.
@@ -74,15 +70,11 @@ func (n *Namer) BeforeDial(ctx context.Context, o lb.Origin, r proxy.Request) er
 	a := announcement{o.ID, o.Incarnation, host, r.Stream.App, r.Stream.Name}
 
 	for ctx.Err() == nil { // the viewer that sends it may leave before the others
-		if at, _ := n.announced.Get(a); time.Since(at) < announcementTTL {
-			return nil
-		}
-
 		_, err, _ := n.sending.Do(fmt.Sprint(a), func() (any, error) { return nil, n.announce(ctx, a, o.Endpoints.RTMP[0]) })
-		if errors.Is(err, syscall.ECONNREFUSED) { // as without a proxy; the next attempt may meet a new process
+		if err == nil || errors.Is(err, syscall.ECONNREFUSED) { // with a closed port, the viewer fares as without a proxy
 			return nil
 		}
-		if err != nil {
+		if !errors.Is(err, context.Canceled) {
 			return fmt.Errorf("dial origin %s: %w: %w", o.Name(), proxy.ErrUnreachable, err)
 		}
 	}
@@ -90,7 +82,7 @@ func (n *Namer) BeforeDial(ctx context.Context, o lb.Origin, r proxy.Request) er
 	return fmt.Errorf("announce the stream at %s: %w", o.Name(), context.Cause(ctx))
 }
 
-// announce fails only if the origin's host does not answer, or its port is closed.
+// announce fails only if the origin's host does not answer, its port is closed, or ctx ends.
 func (n *Namer) announce(ctx context.Context, a announcement, endpoint string) error {
 	var tcp net.Conn
 	err := jobs.Attempt(ctx, dialTimeout, func(ctx context.Context) (err error) { // the kernel answers for a busy SRS too
@@ -102,15 +94,13 @@ func (n *Namer) announce(ctx context.Context, a announcement, endpoint string) e
 	}
 
 	if ctx.Err() != nil {
-		return nil //nolint:nilerr // this viewer has left, and another one tries again
+		return context.Canceled // this viewer has left, and another one tries again
 	}
 
 	timeout, ok := errors.AsType[net.Error](err)
 	if (ok && timeout.Timeout()) || errors.Is(err, syscall.ECONNREFUSED) {
 		return err
 	}
-
-	n.announced.Add(a, time.Now())
 
 	return nil
 }

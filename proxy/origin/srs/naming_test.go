@@ -109,3 +109,17 @@ func TestOnlyLiveBodiesNeedTheName(t *testing.T) {
 		t.Errorf("the origin heard %q; want nothing", got)
 	}
 }
+
+// The origin may have restarted between the two viewers.
+func TestLaterViewerAnnouncesAgain(t *testing.T) {
+	o := startOrigin(t, 7, 18)
+	namer := newNamer()
+
+	for range 2 {
+		_ = namer.BeforeDial(t.Context(), o.Origin, viewer)
+	}
+
+	if got := o.commands(); len(got) != 6 {
+		t.Errorf("the origin heard %q; want two announcements", got)
+	}
+}
