@@ -127,8 +127,12 @@ func (d *decider) grantSeats(s *fsm.State, claim seatClaim) seatReply {
 	peers := book.byPeer.Len()
 	for id, need := range claim.Origins {
 		o, _ := s.Origin(id)
-		free := max(d.roomLocked(s, &o)-need.Taken, 0)
-		if reply.TooEarly {
+		free := d.roomLocked(s, &o) - need.Taken
+		for _, old := range d.oldIDs(s, &o) {
+			free -= s.StreamsOn(old) + book.byOrigin[old] + claim.Origins[old].Taken
+		}
+
+		if reply.TooEarly || free < 0 {
 			free = 0
 		}
 
@@ -168,7 +172,8 @@ func (d *decider) checkRoomKnownLocked(s *fsm.State, id, from lb.OriginID) error
 		return nil
 	}
 
-	if d.clock.now().Sub(o.UpSince) < liveness.ProbeTimeout && hasStreamsUnderOldID(s, &o) {
+	hasStreams := func(old lb.OriginID) bool { return s.StreamsOn(old) > 0 }
+	if slices.ContainsFunc(d.oldIDs(s, &o), hasStreams) {
 		return undecided(errTwoIDs)
 	}
 
@@ -196,13 +201,18 @@ func (d *decider) isFleetReturning(s *fsm.State) (isAnyMissing bool) {
 	return isAnyMissing
 }
 
-// hasStreamsUnderOldID is true from a server's restart until its streams have followed it to its new id.
-func hasStreamsUnderOldID(s *fsm.State, o *lb.Origin) bool {
+// oldIDs returns the earlier ids of a server that has just started. Sessions that were quicker than its
+// heartbeat are connected to it, and still count under those.
+func (d *decider) oldIDs(s *fsm.State, o *lb.Origin) (ids []lb.OriginID) {
+	if d.clock.now().Sub(o.UpSince) >= liveness.ProbeTimeout {
+		return nil
+	}
+
 	for other := range s.EachOrigin() {
-		if other.UpSince.Before(o.UpSince) && o.IsSameServer(other) && s.StreamsOn(other.ID) > 0 {
-			return true
+		if other.UpSince.Before(o.UpSince) && o.IsSameServer(other) {
+			ids = append(ids, other.ID)
 		}
 	}
 
-	return false
+	return ids
 }

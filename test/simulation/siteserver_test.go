@@ -15,7 +15,8 @@ import (
 type server struct {
 	lb.Origin
 
-	host string
+	host      string
+	startedAt time.Time
 
 	isDead     bool
 	isStalled  bool   // the kernel accepts connections, and nothing else happens
@@ -56,6 +57,7 @@ func (s *site) startServer(host string, id lb.OriginID) {
 		Endpoints: lb.Endpoints{RTMP: []string{host + ":" + rtmpPort}, HTTP: []string{host + ":" + httpPort}, API: []string{host + ":" + apiPort}},
 	}}
 
+	started.startedAt = time.Now()
 	s.logf("%s starts", id)
 	s.servers = append(slices.DeleteFunc(s.servers, func(old *server) bool { return old.host == host }), started)
 	s.background.Go(func() { s.sendHeartbeats(started) })
@@ -170,8 +172,11 @@ func (s *site) accept(c *socket) {
 func (s *site) admit(l *link) {
 	o := l.server
 
+	// Unlike a real server, this one can restart between the last packet of an announcement and its viewer's dial.
+	mayHaveMissedName := time.Since(o.startedAt) < 5*time.Millisecond
+
 	name := l.user.stream.Name
-	if l.user.role == flvViewer && !o.named[name] {
+	if l.user.role == flvViewer && !o.named[name] && !mayHaveMissedName {
 		s.violated("%s writes the HLS of %s under a wrong name", o.ID, name)
 	}
 	o.named[name] = true

@@ -62,7 +62,10 @@ func (u *user) run(ctx context.Context) {
 
 	for pause(ctx, between(r, time.Second, 2*time.Second)) {
 		at := u.site.anyPeer(r)
-		if at == nil || at.host.id == u.shuns {
+		for at != nil && at.host.id == u.shuns && pause(ctx, time.Millisecond) {
+			at = u.site.anyPeer(r)
+		}
+		if at == nil {
 			continue
 		}
 

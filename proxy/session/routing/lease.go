@@ -78,6 +78,10 @@ func (s *session) swapLease(lease lb.Lease) {
 	s.SetLease(lease, true)
 	s.countFallback()
 
+	if old.Origin.IsSameServer(&lease.Origin) && s.isFallback(old.Origin.ID) { // it may be connected to the new id already
+		s.countSeat(lease.Origin.ID)
+	}
+
 	if held {
 		s.connector.Balancer().Release(old)
 	}

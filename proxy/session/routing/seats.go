@@ -134,6 +134,13 @@ func (r *route) leaveSeatLocked(id lb.OriginID) {
 	}
 }
 
+func (r *route) isFallback(id lb.OriginID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	return r.fallback == id
+}
+
 func (r *route) hasSeat(id lb.OriginID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
