@@ -116,7 +116,8 @@ func (r *Register) observeOriginLocked(before *fsm.Snapshot, after *fsm.State, c
 	}
 
 	wentDown := change.Kind == fsm.OriginWentDown && !strings.HasPrefix(change.Reason, AlreadyGone)
-	crashed := known && was.State == lb.Up && (wentDown || restarted)
+	isNewFailure := wentDown || (restarted && !r.hasFailedLocked(&was))
+	crashed := known && was.State == lb.Up && isNewFailure
 	if !crashed {
 		return
 	}
@@ -178,6 +179,18 @@ func (r *Register) hasCountedLocked(stream lb.Stream, o *lb.Origin) bool {
 	s := r.currentLocked(stream)
 
 	return s != nil && !o.Static && slices.ContainsFunc(s.crashed, o.IsSameProcess)
+}
+
+// hasFailedLocked reports whether a process has failed under any stream. A probe may have taken its successor for
+// it, and the streams that have come since then have seen no failure.
+func (r *Register) hasFailedLocked(o *lb.Origin) bool {
+	for stream := range r.series {
+		if r.hasCountedLocked(stream, o) {
+			return true
+		}
+	}
+
+	return false
 }
 
 // blameLocked counts a failure against a stream. A new series allows one failure beyond the stream's copies,
