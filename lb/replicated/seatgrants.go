@@ -204,7 +204,7 @@ func (d *decider) isFleetReturning(s *fsm.State) (isAnyMissing bool) {
 // oldIDs returns the earlier ids of a server that has just started. Sessions that were quicker than its
 // heartbeat are connected to it, and still count under those.
 func (d *decider) oldIDs(s *fsm.State, o *lb.Origin) (ids []lb.OriginID) {
-	if d.clock.now().Sub(o.UpSince) >= liveness.ProbeTimeout {
+	if d.clock.now().Sub(o.UpSince) >= 2*liveness.ProbeTimeout { // the verdict on the old id may take a whole probe
 		return nil
 	}
 

@@ -143,15 +143,16 @@ func (s *site) latency(o *server) time.Duration {
 }
 
 // accept counts a new connection. Those that a peer has given up before their request count no longer, because it
-// has reset them. Nor do those of a process that has exited while the server hangs: its kernel has closed them, and
-// no peer can learn that the server has yet to notice.
+// has reset them. Nor do those of a process or a client that has left while the server hangs: they are closed, and
+// no peer can learn when the server notices that.
 func (s *site) accept(c *socket) {
 	o := c.server
 	o.sockets = append(o.sockets, c)
 
 	var open []string
 	for _, other := range o.sockets {
-		if o.isStalled && !other.from.alive() {
+		hasLeft := other.link != nil && other.link.session.Context().Err() != nil
+		if o.isStalled && (hasLeft || !other.from.alive()) {
 			continue
 		}
 

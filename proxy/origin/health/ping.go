@@ -205,6 +205,8 @@ func (m *Monitor) reportSilence(ctx context.Context, o *lb.Origin) {
 	key := MainPort(o)
 
 	go func() {
+		jobs.Sleep(ctx, m.Timeout/32) // the dial below is over by then, and a full origin has room for only one
+
 		err := m.checkOnly(ctx, o, lb.API)
 		jobs.Sleep(ctx, m.Timeout/16) // after a pause of either side, the two answers come in any order
 
