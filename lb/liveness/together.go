@@ -107,7 +107,7 @@ func (t *Tracker) takeHeld() (due []fsm.SetUp) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	isSweeping := time.Since(t.sweptAt) < ProbeTimeout+tick // its probes may have begun long after the first one
+	isSweeping := time.Since(t.sweptAt) < 2*ProbeTimeout+tick // its probes may have begun late, and a poll may follow each
 	if slices.ContainsFunc(t.held, heldVerdict.isAwaiting) && (isSweeping || time.Since(t.held[0].since) < maxHold) {
 		return nil
 	}
