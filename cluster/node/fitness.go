@@ -80,9 +80,13 @@ func (n *Node) callVoters(ctx context.Context) (allAnswer bool) {
 // lagging names the voters that have not caught up or answered for longer than a time. Only the time counts in which they run
 // and this peer leads, so it needs regular calls.
 func (n *Node) lagging(limit time.Duration) string {
-	isOld := func(stored any, _ bool) bool {
+	age := func(stored any) time.Duration {
 		at, isSet := stored.(time.Time)
-		return isSet && time.Since(at) > limit
+		if !isSet {
+			return 0
+		}
+
+		return time.Since(at)
 	}
 
 	var names []string
@@ -93,7 +97,14 @@ func (n *Node) lagging(limit time.Duration) string {
 			continue
 		}
 
-		if isOld(n.transport.caughtUp.LoadOrStore(voter.ID, time.Now())) || isOld(n.unanswered.Load(voter.ID)) {
+		caughtUp, _ := n.transport.caughtUp.LoadOrStore(voter.ID, time.Now())
+		unanswered, isInDoubt := n.unanswered.Load(voter.ID)
+		if isInDoubt && age(caughtUp) > maxTrialWrite { // Raft sees the end of this outage, which the trials may miss
+			n.unanswered.CompareAndSwap(voter.ID, unanswered, time.Now())
+			unanswered = nil
+		}
+
+		if max(age(caughtUp), age(unanswered)) > limit {
 			names = append(names, n.config.name(voter.ID))
 		}
 	}
@@ -160,6 +171,7 @@ func (n *Node) warnUnfit(ctx context.Context, reason string) {
 // slowest of several must be twice as fast as this peer's fastest.
 func (n *Node) isBeatenBy(ctx context.Context, id string) bool {
 	var ownTimes, theirTimes []time.Duration
+	hasReachedLess := false
 
 	for range trialRounds {
 		answer := make(chan trial, 1)
@@ -168,7 +180,12 @@ func (n *Node) isBeatenBy(ctx context.Context, id string) bool {
 		theirs := <-answer
 
 		if theirs.reached > own.reached && n.losesEntries(maxLag) {
-			return true
+			if hasReachedLess { // once is not enough, because the outage may have ended during that trial
+				return true
+			}
+
+			hasReachedLess = true
+			continue
 		}
 
 		ownTimes = append(ownTimes, own.took)

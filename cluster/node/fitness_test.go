@@ -267,3 +267,23 @@ func TestLeaderThatGetsNoRequestsGivesWay(t *testing.T) {
 		}
 	})
 }
+
+func TestShortOutagesOfALinkDoNotAddUp(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
+		leader, unheard := c.Leader(), c.Followers()[0]
+
+		for range 10 {
+			c.Reset(leader, unheard)
+			c.Mute(unheard) // also the connections that are open
+			time.Sleep(12 * time.Second)
+			c.Heal()
+			time.Sleep(time.Second)
+
+			if c.Leader() != leader {
+				t.Fatal("the lead has moved")
+			}
+		}
+	})
+}
