@@ -65,7 +65,9 @@ func TestCrashCountsOnlyAgainstStreamsOfThatProcess(t *testing.T) { repeatDays(t
 func TestOneCrashCountsOnce(t *testing.T) { repeatDays(t, furtherOperations(), 3, 4870) }
 
 // In 6263, the verdict on an old id takes a whole probe. In the others, all origins hang, and one verdict is late.
-func TestSlowVerdictsKeepTheLimit(t *testing.T) { repeatDays(t, furtherOperations(), 3, 6263, 6978, 8864) }
+func TestSlowVerdictsKeepTheLimit(t *testing.T) {
+	repeatDays(t, furtherOperations(), 3, 6263, 6978, 8864)
+}
 
 // repeatDays plays each seed several times, because the order of goroutines varies. The further operations change what a seed draws.
 func repeatDays(t *testing.T, further []operation, times int, seeds ...uint64) {
