@@ -111,6 +111,9 @@ func TestPublisherOutlivesItsOrigin(t *testing.T) {
 	}
 }
 
+// redialWait outlasts a stall. If the verdict is late, a session first calls its silent origin again.
+const redialWait = 3 * time.Second
+
 func TestPublisherLeavesAnOriginWhoseOtherPortsWork(t *testing.T) {
 	t.Parallel()
 
@@ -121,7 +124,7 @@ func TestPublisherLeavesAnOriginWhoseOtherPortsWork(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			old, next := startOrigin(t, script{}), startOrigin(t, script{})
-			s := serve(t, "", routing.Config{ProbeSRT: srt.Probe, PlaceTimeout: 10 * time.Second}, srt.Config{}, old)
+			s := serve(t, "", routing.Config{ProbeSRT: srt.Probe, PlaceTimeout: 10 * time.Second}, srt.Config{OriginTimeout: redialWait}, old)
 			c := s.callPlain(t, 1, srttest.Publish("live/cam"))
 			if err := s.Balancer.Register(t.Context(), lb.Registration{Origin: next.origin()}); err != nil {
 				t.Fatal(err)
@@ -144,7 +147,7 @@ func TestPublisherLeavesAnOriginWhoseOtherPortsWork(t *testing.T) {
 func TestPublisherLeavesAnOriginThatHearsNothing(t *testing.T) {
 	t.Parallel()
 	old, next := startOrigin(t, script{}), startOrigin(t, script{})
-	s := serve(t, "", routing.Config{ProbeSRT: srt.Probe, PlaceTimeout: 10 * time.Second}, srt.Config{}, old)
+	s := serve(t, "", routing.Config{ProbeSRT: srt.Probe, PlaceTimeout: 10 * time.Second}, srt.Config{OriginTimeout: redialWait}, old)
 	c := s.callPlain(t, 1, srttest.Publish("live/cam"))
 	if err := s.Balancer.Register(t.Context(), lb.Registration{Origin: next.origin()}); err != nil {
 		t.Fatal(err)

@@ -119,18 +119,10 @@ func TestStalledViewersAreDisconnected(t *testing.T) {
 	if err := good.Play("s"); err != nil {
 		t.Fatal(err)
 	}
-	baseline := proxytest.Measure(t)
-	lazy := r.dial(t, "live")
-	if err := lazy.Play("s"); err != nil {
-		t.Fatal(err)
-	}
-	web := r.raw(t, r.http)
-	if _, err := io.WriteString(web, "GET /live/s.flv HTTP/1.1\r\nHost: h\r\n\r\n"); err != nil {
-		t.Fatal(err)
-	}
+
 	kinds := []byte{0x17, 0x27}
 	frames := 0
-	waittest.Eventually(t, "both are cut", func() bool {
+	passFrame := func() {
 		tag := mediatest.Tag{Type: mediatest.TypeVideo, Timestamp: uint32(frames * 40), Data: append([]byte{kinds[frames%2], 1}, make([]byte, 100<<10)...)}
 		if err := pub.WriteTag(tag); err != nil {
 			t.Fatalf("the publisher failed: %v", err)
@@ -148,6 +140,21 @@ func TestStalledViewersAreDisconnected(t *testing.T) {
 				break
 			}
 		}
+	}
+
+	passFrame() // the first viewer starts an event loop, which belongs to the baseline
+	baseline := proxytest.Measure(t)
+	lazy := r.dial(t, "live")
+	if err := lazy.Play("s"); err != nil {
+		t.Fatal(err)
+	}
+	web := r.raw(t, r.http)
+	if _, err := io.WriteString(web, "GET /live/s.flv HTTP/1.1\r\nHost: h\r\n\r\n"); err != nil {
+		t.Fatal(err)
+	}
+
+	waittest.Eventually(t, "both are cut", func() bool {
+		passFrame()
 		return runtime.NumGoroutine() <= baseline.Goroutines
 	})
 	lazy.Close()
