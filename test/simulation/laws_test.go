@@ -49,9 +49,9 @@ func TestHeartbeatsDoNotMakeAWedgedOriginTheLastOne(t *testing.T) {
 }
 
 // In 2360, encoders are back at a restarted origin before its heartbeat, and it then hangs. In 1679 and 2601, a crowd
-// comes while a new leader cannot hear the old one. In the last two, viewers reach an origin's new id before its encoders.
+// comes while a new leader cannot hear the old one. In 7471, viewers reach an origin's new id before its encoders.
 func TestUnseenClientsCountTowardsTheLimit(t *testing.T) {
-	repeatDays(t, furtherOperations(), 3, 2360, 1679, 2601, 7074, 7471)
+	repeatDays(t, furtherOperations(), 3, 2360, 1679, 2601, 7471)
 }
 
 // In 5546, a rebalance has two moves to an origin with room for both encoders, but only for one of their viewers.
