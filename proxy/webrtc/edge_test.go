@@ -109,9 +109,9 @@ func requireUnbroken(t *testing.T, player *rtctest.Client, n int) {
 	}
 }
 
-// lossy starts a UDP forwarder that drops every nth media packet to the client, and returns its
+// lossy starts a UDP forwarder that drops every nth media packet to the client while isBad, and returns its
 // address.
-func lossy(t *testing.T, to string, nth int) string {
+func lossy(t *testing.T, to string, nth int, isBad func() bool) string {
 	t.Helper()
 	front, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
@@ -143,7 +143,7 @@ func lossy(t *testing.T, to string, nth int) string {
 			}
 			if b[0]>>6 == 2 && n > 1000 {
 				media++
-				if media%nth == 0 {
+				if media%nth == 0 && isBad() {
 					continue
 				}
 			}
@@ -163,7 +163,8 @@ func TestEdgeRetransmitsLostPackets(t *testing.T) {
 	origin := rtctest.Start(t, rtctest.Config{})
 	peer := serveEdge(t, origin)
 	rtctest.Publish(t, rtctest.Dial{URL: peer.url + whip})
-	viewer := rtctest.Play(t, rtctest.Dial{URL: peer.url + whep, Answer: rtctest.MediaAt(peer.rtc, lossy(t, peer.rtc, 10))})
+	path := lossy(t, peer.rtc, 10, func() bool { return true })
+	viewer := rtctest.Play(t, rtctest.Dial{URL: peer.url + whep, Answer: rtctest.MediaAt(peer.rtc, path)})
 	const enough = 300
 	seen := make(map[uint64]bool)
 	waittest.Eventually(t, "every packet", func() bool {
@@ -297,10 +298,14 @@ func TestViewerBehindABadPathGetsASmallerLayer(t *testing.T) {
 	origin := rtctest.Start(t, rtctest.Config{Full: true, Layers: []string{"q", "f"}})
 	peer := serveEdge(t, origin)
 	rtctest.Publish(t, rtctest.Dial{URL: peer.url + whip})
-	viewer := rtctest.Play(t, rtctest.Dial{URL: peer.url + whep, Answer: rtctest.MediaAt(peer.rtc, lossy(t, peer.rtc, 3))})
+
+	var isBad atomic.Bool // not at first: a viewer that loses packets of the smaller layer rightly stays there
+	viewer := rtctest.Play(t, rtctest.Dial{URL: peer.url + whep, Answer: rtctest.MediaAt(peer.rtc, lossy(t, peer.rtc, 3, isBad.Load))})
 	waittest.Eventually(t, "the larger layer", func() bool {
 		return slices.ContainsFunc(viewer.Received(), func(p rtctest.Received) bool { return p.Layer == 2 })
 	})
+
+	isBad.Store(true)
 	waittest.Eventually(t, "the smaller one after it", func() bool {
 		all := viewer.Received()
 		return all[len(all)-1].Layer == 1
