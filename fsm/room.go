@@ -43,11 +43,12 @@ func (g *Gauge) Room() int {
 func (g *Gauge) Seat(players int) { g.load.Seats += players }
 
 // reserve is the part of a limit that stays free for short connections, such as the requests of HLS. It is at
-// least enough for a health check and a probe of each voter, and one request to the API.
+// least enough for a health check and a probe of each voter, and one request to the API. Each can come twice,
+// because an origin that has just restarted is checked under its old and its new id.
 func reserve(limit float64, peers int) float64 {
-	const share, perPeer, maxVoters = 0.05, 3, 5
+	const share, perPeer, maxVoters = 0.05, 4, 5
 
-	forChecks := float64(1 + perPeer*min(max(peers, 1), maxVoters))
+	forChecks := float64(2 + perPeer*min(max(peers, 1), maxVoters))
 
 	return min(max(limit*share, forChecks), limit/2)
 }

@@ -73,7 +73,6 @@ func (d *decider) choose(s *fsm.State, w lb.Want, holder fsm.Holder) (fsm.Place,
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	d.dropped.remove(w.Stream) // that room was kept for it
 	q := d.queryLocked(s, w, holder.Peer)
 	q.Avoid = slices.Concat(w.Avoid, d.unsuitedLocked(s, &p), d.idlePullers(s, w))
 	chosen, err := d.chooseApart(s, q)
@@ -153,9 +152,18 @@ func checkProtocol(o *lb.Origin, p lb.Protocol) error {
 func (d *decider) queryLocked(s *fsm.State, w lb.Want, peer string) fsm.Query {
 	pullers, _ := d.pullers(s, w)
 
+	loadOf := func(id lb.OriginID) fsm.Load {
+		known := d.loadLocked(id)
+		if d.dropped.at(id)[w.Stream] {
+			known.Seats-- // that room was kept for it
+		}
+
+		return known
+	}
+
 	return fsm.Query{
 		Stream: w.Stream, Protocol: w.Protocol, Avoid: w.Avoid, Barred: d.suspects.Barred(s, w.Stream), Now: d.clock.now(),
-		Load: d.loadLocked, Scale: d.ledger.Scale(), Running: d.ledger.Running, RoundTrips: d.roundTripsLocked(w, peer), Pullers: pullers,
+		Load: loadOf, Scale: d.ledger.Scale(), Running: d.ledger.Running, RoundTrips: d.roundTripsLocked(w, peer), Pullers: pullers,
 	}
 }
 
@@ -180,13 +188,14 @@ func firstHolder(p *lb.Placement) string {
 func (d *decider) loadLocked(id lb.OriginID) fsm.Load {
 	known := d.ledger.Of(id)
 	known.Pending = d.pending.sizes[id]
-	known.Seats = d.seats.taken(id) + d.dropped.count(id)
+	known.Seats = d.seats.taken(id) + len(d.dropped.at(id))
 	known.Idle = d.idle.sizes[id]
 	return known
 }
 
 func (d *decider) reserveLocked(stream lb.Stream, id lb.OriginID) {
 	d.pending.put(feed{stream, id}, id)
+	d.dropped.remove(stream, id)
 	d.suspects.Expect(stream, id)
 	d.ledger.Reserve(stream, id)
 }

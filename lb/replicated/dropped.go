@@ -18,14 +18,16 @@ type droppedAt struct {
 
 func (d droppedPlacements) observe(change fsm.Change) {
 	if change.Kind == fsm.Placed {
-		d.remove(change.Stream)
+		for id := range d {
+			d.remove(change.Stream, id)
+		}
 	}
 
 	if change.Kind != fsm.Released || change.Reason != fsm.ReasonRestarted {
 		return
 	}
 
-	if d.count(change.Origin) == 0 {
+	if len(d.at(change.Origin)) == 0 {
 		d[change.Origin] = &droppedAt{streams: make(map[lb.Stream]bool)}
 	}
 
@@ -33,21 +35,20 @@ func (d droppedPlacements) observe(change fsm.Change) {
 	d[change.Origin].until = time.Now().Add(returnTime)
 }
 
-func (d droppedPlacements) remove(stream lb.Stream) {
-	for id, at := range d {
-		delete(at.streams, stream)
+func (d droppedPlacements) remove(stream lb.Stream, id lb.OriginID) {
+	delete(d.at(id), stream)
 
-		if d.count(id) == 0 {
-			delete(d, id)
-		}
+	if len(d.at(id)) == 0 {
+		delete(d, id)
 	}
 }
 
-func (d droppedPlacements) count(id lb.OriginID) int {
+// at returns the streams for which an origin still keeps room.
+func (d droppedPlacements) at(id lb.OriginID) map[lb.Stream]bool {
 	at := d[id]
 	if at == nil || time.Now().After(at.until) {
-		return 0
+		return nil
 	}
 
-	return len(at.streams)
+	return at.streams
 }

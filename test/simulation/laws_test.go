@@ -50,8 +50,9 @@ func TestHeartbeatsDoNotMakeAWedgedOriginTheLastOne(t *testing.T) {
 
 // In 2360, encoders are back at a restarted origin before its heartbeat, and it then hangs. In 1679 and 2601, a crowd
 // comes while a new leader cannot hear the old one. In 7471, viewers reach an origin's new id before its encoders.
+// In 7074, peers reclaim streams that the leader has just refused. In 3424, an origin is checked under two ids.
 func TestUnseenClientsCountTowardsTheLimit(t *testing.T) {
-	repeatDays(t, furtherOperations(), 3, 2360, 1679, 2601, 7471)
+	repeatDays(t, furtherOperations(), 3, 2360, 1679, 2601, 7471, 7074, 3424)
 }
 
 // In 5546, a rebalance has two moves to an origin with room for both encoders, but only for one of their viewers.

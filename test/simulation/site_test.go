@@ -65,7 +65,7 @@ func newSite(seed uint64) *site {
 	s.limit = 1000
 	s.isStated = chance(r, 70)
 	if s.isStated {
-		forChecks := 1 + 3*len(s.peers)
+		forChecks := 2 + 4*len(s.peers)
 		s.limit = max(len(s.residents)/(origins-1)+4, forChecks) + forChecks
 	}
 
