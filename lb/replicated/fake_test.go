@@ -37,13 +37,14 @@ type entry struct {
 type peer struct {
 	*replicated.Balancer
 
-	group   *group.Group
-	log     *log
-	mu      sync.Mutex // guards state
-	state   *fsm.State
-	cut     bool         // partitioned; guarded by log.mu
-	mute    atomic.Bool  // its requests hang
-	refused atomic.Int64 // failed requests for endings
+	group     *group.Group
+	log       *log
+	mu        sync.Mutex // guards state
+	state     *fsm.State
+	cut       bool         // partitioned; guarded by log.mu
+	mute      atomic.Bool  // its requests hang
+	losesNext atomic.Bool  // its next proposal fails, as in an election
+	refused   atomic.Int64 // failed requests for endings
 }
 
 var errCut = errors.New("no leader in reach")
@@ -87,7 +88,8 @@ func (p *peer) awaitReady(t *testing.T) {
 func (p *peer) Propose(_ context.Context, commands ...fsm.Command) ([]fsm.Result, error) {
 	p.log.mu.Lock()
 	defer p.log.mu.Unlock()
-	if p.cut {
+	isLost := p.losesNext.Swap(false)
+	if p.cut || isLost {
 		return nil, errCut
 	}
 	p.log.entries = append(p.log.entries, entry{time.Now(), commands})

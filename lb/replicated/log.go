@@ -2,6 +2,7 @@ package replicated
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -91,6 +92,25 @@ func (s *sharedLog) propose(ctx context.Context, commands ...fsm.Command) error 
 	}
 
 	return translate(results[0].Err)
+}
+
+// proposeSetting is propose for a command whose repetition gives the same answer. It tries once more if the leader
+// is lost meanwhile. If that fails too, the first error tells whether the command may have been applied.
+func (s *sharedLog) proposeSetting(ctx context.Context, command fsm.Command) error {
+	hadLeader := s.Decisive() == nil
+	began := time.Now()
+
+	first := s.propose(ctx, command)
+	if !errors.Is(first, lb.ErrUndecided) || !hadLeader || time.Since(began) > requestTimeout {
+		return first
+	}
+
+	err := s.propose(ctx, command)
+	if errors.Is(err, lb.ErrUndecided) {
+		return first
+	}
+
+	return err
 }
 
 // untilClosed returns a context that also ends with Close.

@@ -22,7 +22,7 @@ func (op *operator) Evacuate(ctx context.Context, id lb.OriginID, deadline time.
 		return err
 	}
 
-	return op.log.propose(ctx, fsm.Evacuate{ID: id, Until: until})
+	return op.log.proposeSetting(ctx, fsm.Evacuate{ID: id, Until: until})
 }
 
 // Move implements lb.Balancer. A lagging peer may base its command on outdated state. It

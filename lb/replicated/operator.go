@@ -38,12 +38,12 @@ func (op *operator) Drain(ctx context.Context, id lb.OriginID, deadline time.Tim
 		return err
 	}
 
-	return op.log.propose(ctx, fsm.Drain{ID: id, Until: until})
+	return op.log.proposeSetting(ctx, fsm.Drain{ID: id, Until: until})
 }
 
 // Ready implements lb.Balancer.
 func (op *operator) Ready(ctx context.Context, id lb.OriginID) error {
-	return op.log.propose(ctx, fsm.Ready{ID: id})
+	return op.log.proposeSetting(ctx, fsm.Ready{ID: id})
 }
 
 // Remove implements lb.Balancer.
@@ -53,7 +53,7 @@ func (op *operator) Remove(ctx context.Context, id lb.OriginID) error {
 
 // SetWeight implements lb.Balancer.
 func (op *operator) SetWeight(ctx context.Context, id lb.OriginID, weight uint32) error {
-	return op.log.propose(ctx, fsm.Weigh{ID: id, Weight: weight})
+	return op.log.proposeSetting(ctx, fsm.Weigh{ID: id, Weight: weight})
 }
 
 // Forget implements lb.Balancer.

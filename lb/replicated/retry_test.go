@@ -81,3 +81,23 @@ func TestAcquireTimeoutReturnsLastRefusal(t *testing.T) {
 		}
 	})
 }
+
+func TestSettingsOfAnOriginOutliveAnElection(t *testing.T) {
+	withProbes(t, 3, func(w *probeFixture) {
+		asked := w.peers[1]
+
+		for name, set := range map[string]func() error{
+			"Drain":     func() error { return asked.Drain(w.Context(), "x", time.Time{}) },
+			"Evacuate":  func() error { return asked.Evacuate(w.Context(), "x", time.Time{}) },
+			"Ready":     func() error { return asked.Ready(w.Context(), "x") },
+			"SetWeight": func() error { return asked.SetWeight(w.Context(), "x", 5) },
+		} {
+			asked.losesNext.Store(true)
+
+			err := set()
+			if err != nil {
+				w.Errorf("%s = %v; want it repeated", name, err)
+			}
+		}
+	})
+}
