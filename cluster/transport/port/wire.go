@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/google/uuid"
+
+	"srsx/fsm/wire"
 )
 
 // The handshake, in full; D dials, A accepts. Integers are big endian.
@@ -112,19 +114,20 @@ func parseHello(b []byte) (hello, error) {
 	if h.node == uuid.Nil {
 		return hello{}, errors.New("hello has no node id")
 	}
-	b = b[fixed:]
+
+	r := wire.Reader{Rest: b[fixed:]}
 	for _, name := range []*string{&h.clusterName, &h.nodeName} {
-		if len(b) == 0 || len(b) < 1+int(b[0]) {
+		*name = string(r.Take(int(r.Byte())))
+		if r.Failed {
 			return hello{}, errors.New("hello ends within a name")
 		}
-		*name = string(b[1 : 1+b[0]])
-		b = b[1+int(b[0]):]
 		if err := checkName(*name); err != nil {
 			return hello{}, err
 		}
 	}
-	if len(b) != 0 {
-		return hello{}, fmt.Errorf("hello has %d bytes too many", len(b))
+
+	if len(r.Rest) != 0 {
+		return hello{}, fmt.Errorf("hello has %d bytes too many", len(r.Rest))
 	}
 	return h, nil
 }

@@ -75,6 +75,7 @@ func TestBadHellosAreRefused(t *testing.T) {
 		"not UTF-8":      append(bytes.Clone(good[:64]), 1, 0xff, 1, 'n'),
 		"name too long":  append(append(bytes.Clone(good[:64]), 129), []byte(strings.Repeat("c", 129)+"\x01n")...),
 		"length at most": append(bytes.Clone(good[:64]), 255),
+		"name of 255":    hello{node: uuid.New(), clusterName: strings.Repeat("c", 255), nodeName: "n"}.encode(),
 	} {
 		if h, err := parseHello(b); err == nil {
 			t.Errorf("parseHello of %s = %+v; want an error", name, h)
