@@ -153,13 +153,10 @@ func TestReplayedProofIsRefused(t *testing.T) {
 	if err := genuine.dial(t.Context()); err != nil {
 		t.Fatalf("genuine handshake = %v; want it to pass", err)
 	}
-	recorded, err := genuine.proof(roleDialer, genuine.keys[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	recorded := genuine.proof(roleDialer, genuine.keys[0])
 
 	replay := connect(t, acceptor.Addr())
-	_, err = replay.Write(genuine.prelude.encode())
+	_, err := replay.Write(genuine.prelude.encode())
 	if err != nil {
 		t.Fatal(err)
 	}

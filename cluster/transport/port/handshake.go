@@ -8,7 +8,6 @@ import (
 	"crypto/tls"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 
@@ -29,6 +28,7 @@ type handshake struct {
 	self     hello
 	peer     hello
 	tls      tls.ConnectionState // zero without authentication
+	channel  []byte              // keying material of tls, which binds the proofs to this connection
 	proved   bool                // the dialer has sent its last message
 }
 
@@ -190,11 +190,7 @@ const (
 // proveFirst sends the dialer's proof, made with its primary key, and checks the reply.
 func (h *handshake) proveFirst() error {
 	key := h.keys[0]
-	proof, err := h.proof(roleDialer, key)
-	if err != nil {
-		return err
-	}
-	err = writeMessage(h.conn, codeOK, proof)
+	err := writeMessage(h.conn, codeOK, h.proof(roleDialer, key))
 	if err != nil {
 		return err
 	}
@@ -203,10 +199,7 @@ func (h *handshake) proveFirst() error {
 	if err != nil {
 		return err
 	}
-	expected, err := h.proof(roleAcceptor, key)
-	if err != nil {
-		return err
-	}
+	expected := h.proof(roleAcceptor, key)
 	if !hmac.Equal(answer, expected) {
 		return refuse(ErrUntrusted, "node %q did not prove that it has key %s", h.peer.nodeName, key.From)
 	}
@@ -230,20 +223,13 @@ func (h *handshake) proveSecond() error {
 	if err != nil {
 		return err
 	}
-	proof, err := h.proof(roleAcceptor, key)
-	if err != nil {
-		return err
-	}
-	return writeMessage(h.conn, codeOK, proof)
+	return writeMessage(h.conn, codeOK, h.proof(roleAcceptor, key))
 }
 
 // keyOf finds the key that produced the dialer's proof.
 func (h *handshake) keyOf(offered []byte) (keyring.Derived, error) {
 	for _, key := range h.keys {
-		expected, err := h.proof(roleDialer, key)
-		if err != nil {
-			return keyring.Derived{}, err
-		}
+		expected := h.proof(roleDialer, key)
 		if hmac.Equal(offered, expected) {
 			return key, nil
 		}
@@ -252,14 +238,11 @@ func (h *handshake) keyOf(offered []byte) (keyring.Derived, error) {
 }
 
 // proof computes a role's proof. It is empty if no cluster key is set.
-func (h *handshake) proof(role string, key keyring.Derived) ([]byte, error) {
+func (h *handshake) proof(role string, key keyring.Derived) []byte {
 	if h.prelude.auth&authKey == 0 {
-		return nil, nil
+		return nil
 	}
-	channel, err := h.tls.ExportKeyingMaterial(exporterLabel, nil, sha256.Size)
-	if err != nil {
-		return nil, fmt.Errorf("TLS: %w", err)
-	}
+
 	dialer := h.self
 	acceptor := h.peer
 	if h.role == roleAcceptor {
@@ -268,11 +251,11 @@ func (h *handshake) proof(role string, key keyring.Derived) ([]byte, error) {
 	}
 	mac := hmac.New(sha256.New, key.Secret)
 	for _, part := range [][]byte{
-		[]byte(proofLabel), []byte(role), channel, h.prelude.encode(), dialer.encode(), acceptor.encode(),
+		[]byte(proofLabel), []byte(role), h.channel, h.prelude.encode(), dialer.encode(), acceptor.encode(),
 	} {
 		// Length prefixes make the transcript unambiguous.
 		_ = binary.Write(mac, binary.BigEndian, uint32(len(part)))
 		_, _ = mac.Write(part) // never fails
 	}
-	return mac.Sum(nil), nil
+	return mac.Sum(nil)
 }

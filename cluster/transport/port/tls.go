@@ -5,6 +5,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -47,11 +48,17 @@ func (h *handshake) startTLS(ctx context.Context, side func(net.Conn, *tls.Confi
 	}
 	config.Certificates = []tls.Certificate{own}
 	conn := side(h.conn.tcp, config)
-	if err := conn.HandshakeContext(ctx); err != nil {
+	err := conn.HandshakeContext(ctx)
+	if err != nil {
 		return fmt.Errorf("TLS: %w", err)
 	}
 	h.conn.Conn = conn
 	h.tls = conn.ConnectionState()
+
+	h.channel, err = h.tls.ExportKeyingMaterial(exporterLabel, nil, sha256.Size)
+	if err != nil {
+		return fmt.Errorf("TLS: %w", err)
+	}
 	return nil
 }
 
