@@ -2,30 +2,25 @@ package port
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"math/big"
 	"net"
 	"time"
+
+	"srsx/cluster/transport/pki"
 )
 
 // throwawayCertificate satisfies TLS. It is never verified: the proofs bind to the channel.
 func throwawayCertificate() (tls.Certificate, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	const days = 100 * 365
+
+	issued, err := pki.NewCA(pki.Domain, time.Now(), days)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().AddDate(100, 0, 0)}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
+	return tls.Certificate{Certificate: [][]byte{issued.Cert.Raw}, PrivateKey: issued.Key}, nil
 }
 
 // startTLS upgrades the connection, unless there is no authentication. side is tls.Client or
