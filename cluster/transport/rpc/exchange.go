@@ -34,9 +34,8 @@ type Exchange struct {
 	work  sync.WaitGroup // conns
 	dials singleflight.Group
 
-	mu     sync.Mutex
-	peers  map[string]*remote // by node id; guarded by mu
-	closed bool               // guarded by mu
+	mu    sync.Mutex
+	peers map[string]*remote // by node id; guarded by mu
 }
 
 // New creates the exchange of a port. Call it before the port serves.
@@ -93,7 +92,6 @@ func (x *Exchange) Close() error {
 	x.port.Handle(port.KindRPC, nil)
 	x.stop(errClosed)
 	x.mu.Lock()
-	x.closed = true
 	for _, peer := range x.peers {
 		for _, m := range peer.conns {
 			m.end(errClosed)

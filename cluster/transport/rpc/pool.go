@@ -67,7 +67,7 @@ func (x *Exchange) dial(to port.Target) (*muxConn, error) {
 func (x *Exchange) register(conn *port.Conn) *muxConn {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.closed {
+	if x.life.Err() != nil {
 		_ = conn.Close()
 		return nil
 	}
