@@ -46,9 +46,6 @@ type Store struct {
 
 	settingMu sync.Mutex // serializes Set; readers must not wait for the disk
 	settings  atomic.Pointer[settings]
-
-	closeOnce sync.Once
-	closeErr  error
 }
 
 var (
@@ -177,11 +174,10 @@ func (s *Store) Snapshots() raft.SnapshotStore { return s.snapshots }
 
 // Close waits for all writes, even stalled ones, and unlocks the directory. It is idempotent.
 func (s *Store) Close() error {
-	s.closeOnce.Do(func() {
-		if s.disk != nil {
-			s.closeErr = s.disk.Close()
-		}
-		s.closeErr = errors.Join(s.closeErr, s.lock.Close())
-	})
-	return s.closeErr
+	defer s.lock.Close() //nolint:errcheck // read-only
+
+	if s.disk == nil {
+		return nil
+	}
+	return s.disk.Close()
 }
