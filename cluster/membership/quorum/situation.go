@@ -141,13 +141,8 @@ func (p *planner) lost(id raft.ServerID) bool {
 
 // survivesFailure reports whether a majority remains if a healthy voter fails.
 func (p *planner) survivesFailure() bool {
-	healthy := 0
-	for _, v := range p.voters {
-		if p.healthy(v.ID) {
-			healthy++
-		}
-	}
-	return healthy-1 > len(p.voters)/2
+	healthy, voters := p.countVotersWithout("")
+	return healthy-1 > voters/2
 }
 
 func (p *planner) departing(id raft.ServerID) bool { return p.peers[id].Left || p.peers[id].Leaving }
@@ -167,8 +162,11 @@ func (p *planner) eligible(id raft.ServerID) bool { return !p.peers[id].NonVoter
 
 // majorityWithout reports whether most voters other than id, which may be empty, are healthy.
 func (p *planner) majorityWithout(id raft.ServerID) bool {
-	voters := 0
-	healthy := 0
+	healthy, voters := p.countVotersWithout(id)
+	return healthy > voters/2
+}
+
+func (p *planner) countVotersWithout(id raft.ServerID) (healthy, voters int) {
 	for _, v := range p.voters {
 		if v.ID == id {
 			continue
@@ -178,7 +176,7 @@ func (p *planner) majorityWithout(id raft.ServerID) bool {
 			healthy++
 		}
 	}
-	return healthy > voters/2
+	return healthy, voters
 }
 
 func (p *planner) note(id raft.ServerID, text string) {
