@@ -57,12 +57,15 @@ func listen(address, label string, advertise netip.Addr) (*transport, error) {
 		return nil, err
 	}
 	port := streams.Addr().(*net.TCPAddr).AddrPort().Port() //nolint:errcheck // the address of a TCP listener
+
+	prefix, _ := memberlist.AddLabelHeaderToPacket(nil, label) // Open has checked its length
+
 	ctx, cancel := context.WithCancel(context.Background())
 	t := &transport{
 		packets:   packets,
 		streams:   streams,
 		advertise: netip.AddrPortFrom(advertise, port),
-		prefix:    packetPrefix(label),
+		prefix:    string(prefix),
 		packetCh:  make(chan *memberlist.Packet),
 		streamCh:  make(chan net.Conn),
 		ctx:       ctx,
@@ -97,12 +100,6 @@ func listenBoth(address string) (*net.TCPListener, *net.UDPConn, error) {
 			return nil, nil, err
 		}
 	}
-}
-
-// packetPrefix returns memberlist's label header: type, length, label.
-func packetPrefix(label string) string {
-	const labelled = 244
-	return string([]byte{labelled, byte(len(label))}) + label
 }
 
 func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
