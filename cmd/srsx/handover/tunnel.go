@@ -166,8 +166,10 @@ func parseFrame(frame []byte) (b []byte, from datagram.Path, err error) {
 		if len(frame) == 0 || len(frame) <= int(frame[0]) {
 			return nil, from, errors.New("truncated frame")
 		}
-		err = errors.Join(err, part.UnmarshalBinary(frame[1:1+frame[0]]))
-		frame = frame[1+frame[0]:]
+
+		end := 1 + int(frame[0])
+		err = errors.Join(err, part.UnmarshalBinary(frame[1:end]))
+		frame = frame[end:]
 	}
 	return frame, from, err
 }
