@@ -11,7 +11,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"srsx/cluster/internal/async"
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/node"
 	"srsx/cluster/store"
@@ -63,8 +62,6 @@ type Config struct {
 
 	maxVersion uint16 // newest command version supported; tests override it
 
-	// Jobs lists the reconciler of the voters while this peer leads; optional.
-	Jobs async.Tracker
 }
 
 func (c Config) withDefaults() Config {

@@ -65,7 +65,7 @@ func (l *leading) lead(ctx context.Context) {
 	reconciler := quorum.NewReconciler(quorum.Config{
 		Self: raft.ServerID(l.id), Raft: l.node.Raft(), Await: l.node.AwaitFuture,
 		Cluster: l.clusterID, Commands: l.versions.requiredVersion,
-		Peers: l.quorumPeers, Contacts: l.contacts, Changed: l.gossip.Changed(), Log: l.log, Jobs: l.config.Jobs,
+		Peers: l.quorumPeers, Contacts: l.contacts, Changed: l.gossip.Changed(), Log: l.log,
 	})
 	l.reconciler.Store(reconciler)
 	defer l.reconciler.Store(nil)

@@ -64,7 +64,7 @@ func (l *Log) follow(ctx context.Context) {
 	ticker := time.NewTicker(l.config.PollInterval)
 	defer ticker.Stop()
 
-	record := l.config.Jobs.Track(ctx, "redis.follow")
+	record := jobs.Track(ctx, "redis.follow")
 	backoff := jobs.Backoff{Min: minPause, Max: maxPause, Jitter: 0.5}
 
 	for {

@@ -13,6 +13,7 @@ import (
 
 	"srsx/cluster/internal/async"
 	"srsx/fsm"
+	"srsx/lb/jobs"
 )
 
 // LeaseFree is why the leader changes.
@@ -48,7 +49,7 @@ func (n *Node) heartbeatLoop(ctx context.Context) {
 	ticker := time.NewTicker(heartbeatInterval)
 	defer ticker.Stop()
 
-	record := n.config.Jobs.Track(ctx, "redis.heartbeat")
+	record := jobs.Track(ctx, "redis.heartbeat")
 	var renewed time.Time
 	leads := false
 	deadLeader := ""

@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"srsx/cluster/internal/async"
 	"srsx/fsm"
 )
 
@@ -37,8 +36,6 @@ type LogConfig struct {
 	RecoveryWait time.Duration
 	// PollInterval covers lost pub/sub notifications; default 1 s.
 	PollInterval time.Duration
-	// Jobs lists the loops that talk to Redis; optional.
-	Jobs async.Tracker
 }
 
 // Log is a fleet's log in Redis and the state built from it. It is safe for concurrent use.

@@ -81,7 +81,7 @@ func (r *Registry) List() []Status {
 }
 
 // Track lists a loop that keeps its own time, until ctx ends. The loop passes each run to record, which
-// returns its error. It is for the packages of cluster, which lie below this one and get it as a function.
+// returns its error.
 func Track(ctx context.Context, name string) (record func(run func() error) error) {
 	listed, unlist := register(ctx, &Job{Name: name})
 	context.AfterFunc(ctx, unlist)

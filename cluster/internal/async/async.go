@@ -2,7 +2,6 @@
 package async
 
 import (
-	"context"
 	"iter"
 	"time"
 )
@@ -11,19 +10,6 @@ import (
 // the process too.
 func UntilNext(interval time.Duration) time.Duration {
 	return interval - time.Duration(time.Now().UnixNano())%interval
-}
-
-// Tracker lists a loop among the peer's jobs until ctx ends. The loop passes each run to record, which
-// returns its error.
-type Tracker func(ctx context.Context, name string) (record func(run func() error) error)
-
-// Track calls t. A nil Tracker lists nothing.
-func (t Tracker) Track(ctx context.Context, name string) (record func(run func() error) error) {
-	if t == nil {
-		return func(run func() error) error { return run() }
-	}
-
-	return t(ctx, name)
 }
 
 // TrySend sends v unless that would block.

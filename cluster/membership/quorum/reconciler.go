@@ -10,8 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"srsx/cluster/internal/async"
 	"srsx/cluster/internal/throttle"
+	"srsx/lb/jobs"
 )
 
 // Raft is the part of [*raft.Raft] that a Reconciler uses.
@@ -41,8 +41,7 @@ type Config struct {
 	// Changed signals that Peers has changed.
 	Changed <-chan struct{}
 
-	Log  *slog.Logger
-	Jobs async.Tracker // optional
+	Log *slog.Logger
 }
 
 // Reconciler keeps the Raft configuration in line with gossip while this peer leads. It serializes
@@ -66,7 +65,7 @@ func (r *Reconciler) Run(ctx context.Context) {
 	ticks := time.NewTicker(reconcileInterval)
 	defer ticks.Stop()
 
-	record := r.cfg.Jobs.Track(ctx, "raft.voters")
+	record := jobs.Track(ctx, "raft.voters")
 	for ctx.Err() == nil {
 		var changed bool
 		err := record(func() (err error) {

@@ -12,7 +12,6 @@ import (
 	clusterpeer "srsx/cluster/peer"
 	"srsx/lb"
 	"srsx/lb/group"
-	"srsx/lb/jobs"
 	"srsx/lb/replicated"
 	"srsx/proxy/admin"
 )
@@ -32,7 +31,7 @@ func (b *Backend) openRaft(ctx context.Context) error {
 	balancer := b.newReplicated(epoch)
 
 	opened, err := clusterpeer.Open(ctx, clusterpeer.Config{
-		Dir: b.config.Dir, Name: b.config.Node, ClusterName: c.ClusterName, Version: b.config.Version, Epoch: epoch, Jobs: jobs.Track,
+		Dir: b.config.Dir, Name: b.config.Node, ClusterName: c.ClusterName, Version: b.config.Version, Epoch: epoch,
 		Listen: c.Cluster, GossipListen: c.Gossip, Advertise: addresses.AdvertisedHost(c.Cluster), GossipAdvertise: addresses.AdvertisedHost(c.Gossip),
 		SystemAddr: addresses.SystemAddress(), MediaPorts: addresses.MediaPorts(), MediaHosts: addresses.MediaHosts(),
 		Join: c.Join, RetryJoin: c.RetryJoin, Expect: c.BootstrapExpect, NonVoter: c.NonVoter,

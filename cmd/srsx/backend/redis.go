@@ -16,7 +16,6 @@ import (
 	"srsx/cluster/redislog"
 	"srsx/fsm"
 	"srsx/lb/group"
-	"srsx/lb/jobs"
 	"srsx/lb/replicated"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
@@ -44,7 +43,7 @@ func (b *Backend) openRedis(ctx context.Context) error {
 	balancer := b.newReplicated(b.newEpoch())
 	node, err := redislog.Open(ctx, redislog.Config{
 		LogConfig: redislog.LogConfig{
-			Server: c.RedisServer, Fleet: c.ClusterName, ID: b.config.Dir.NodeID(), Log: b.config.Log, Jobs: jobs.Track,
+			Server: c.RedisServer, Fleet: c.ClusterName, ID: b.config.Dir.NodeID(), Log: b.config.Log,
 		},
 		Handler: redisHandler{balancer, b.config.Peers}, Self: b.redisPeer, Media: b.config.Answer, RosterFile: b.config.Dir.Path("redis-members"),
 	})
