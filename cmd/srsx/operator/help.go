@@ -2,7 +2,6 @@ package operator
 
 import (
 	"cmp"
-	"maps"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -35,15 +34,6 @@ const (
 		"It may refuse a viewer whose token has expired. The plan does not show this."
 )
 
-func allHelpTexts() helpTexts {
-	all := make(helpTexts)
-	for _, part := range []helpTexts{everydayHelp(), streamHelp(), originHelp(), accessHelp(), configHelp(), clusterHelp()} {
-		maps.Copy(all, part)
-	}
-
-	return all
-}
-
 // addTo puts the texts into the commands below parent, unless they have their own.
 func (texts helpTexts) addTo(parent string, commands []*cli.Command) {
 	for _, c := range commands {
@@ -54,7 +44,7 @@ func (texts helpTexts) addTo(parent string, commands []*cli.Command) {
 	}
 }
 
-func everydayHelp() helpTexts {
+func allHelpTexts() helpTexts {
 	return helpTexts{
 		"status": {
 			about: "It sums up `srsx doctor`, `srsx capacity` and `srsx stream health` on one screen, for the whole cluster. " +
@@ -73,11 +63,8 @@ func everydayHelp() helpTexts {
 			examples: "srsx monitor -interval 5s",
 		},
 		"debug": {examples: "srsx debug -output srsx-debug.tar.gz"},
-	}
-}
 
-func streamHelp() helpTexts {
-	return helpTexts{
+		// Streams and viewers.
 		"stream":        {about: whichList},
 		"stream health": {about: whichList, examples: "srsx stream health\nsrsx stream health -trouble -prefix live/"},
 		"stream inspect": {
@@ -126,11 +113,8 @@ func streamHelp() helpTexts {
 		"placement forget":  {about: "The next client places the stream again.", examples: "srsx placement forget live/cam"},
 		"placement history": {examples: "srsx placement history live/cam"},
 		"placement watch":   {about: "It prints each new event, until you stop it with Ctrl-C."},
-	}
-}
 
-func originHelp() helpTexts {
-	return helpTexts{
+		// Origins and edges.
 		"origin": {
 			about: "An origin is a media server behind srsx. " +
 				"ID is its name (the `device_id` in srs.conf) or its id; `srsx origin list` shows both.",
@@ -179,11 +163,8 @@ func originHelp() helpTexts {
 				"Pools, distances, limits and large streams can also keep the load uneven. `srsx plan rebalance` shows the moves first.",
 			examples: "srsx rebalance\nsrsx rebalance -max-moves 10 -wait=false",
 		},
-	}
-}
 
-func accessHelp() helpTexts {
-	return helpTexts{
+		// Keys and access rules.
 		"key": {about: whichKey},
 		"key create": {
 			about: "The first key for publishing locks the stream: every publisher then needs a key or a signed address. " +
@@ -209,11 +190,8 @@ func accessHelp() helpTexts {
 		"access explain": {
 			examples: "srsx access explain http://example.com/live/cam.flv\nsrsx access explain rtmp://example.com/live/cam -publish -from 203.0.113.7",
 		},
-	}
-}
 
-func configHelp() helpTexts {
-	return helpTexts{
+		// Configuration and backups.
 		"config": {
 			about: "`srsx config apply` changes all peers at once. After you edit one peer's own file, use `srsx reload` instead.",
 		},
@@ -237,11 +215,8 @@ func configHelp() helpTexts {
 		"snapshot restore": {examples: "srsx snapshot restore backup.snap"},
 		"snapshot list":    {examples: "srsx snapshot list\nsrsx snapshot list backups"},
 		"snapshot inspect": {examples: "srsx snapshot inspect backup.snap"},
-	}
-}
 
-func clusterHelp() helpTexts {
-	return helpTexts{
+		// The cluster.
 		"members": {
 			about:    "A peer is one srsx process. Without a COMMAND, this lists them. The role `outside` marks an edge with a token.",
 			examples: "srsx members\nsrsx members inspect peer2",
