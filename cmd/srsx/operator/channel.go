@@ -20,10 +20,10 @@ const channelsPath = "/api/v1/channels"
 func (b builder) channelCommand() *cli.Command {
 	return &cli.Command{Name: "channel", Usage: "add cameras, and switch streams that have a backup encoder", Subcommands: []*cli.Command{
 		b.command("list", "list the channels, and what each has on air", listChannels, startFlag(), countFlag()),
-		b.command("inspect CHANNEL", "show what is on air and why, and each input and output", inspectChannel),
-		b.command("switch CHANNEL INPUT", "put one input on air by hand", switchChannel),
+		b.command("inspect CHANNEL", "show what is on air and why, and each input and output", onPath(channelPath, inspectChannel)),
+		b.command("switch CHANNEL INPUT", "put one input on air by hand", onPath(channelPath, switchChannel)),
 		b.addChannelCommand(),
-		b.destructive("remove CHANNEL", "remove a channel that was added, and end its stream", saying("the channel is removed", removeChannel)),
+		b.destructive("remove CHANNEL", "remove a channel that was added, and end its stream", saying("the channel is removed", onPath(channelPath, removeChannel))),
 	}}
 }
 
@@ -68,7 +68,7 @@ func rowsOf(list any) (rows []row) {
 	return rows
 }
 
-func (c call) channelPath() (string, error) {
+func channelPath(c call) (string, error) {
 	name, err := lb.ParseStream(c.Args().First())
 	if err != nil || strings.Contains(c.Args().First(), "://") { // an address may have a password
 		return "", command.UsageErrorf("CHANNEL is not app/name or vhost/app/name; see srsx channel list")
@@ -76,11 +76,7 @@ func (c call) channelPath() (string, error) {
 	return channelsPath + "/" + name.String(), nil
 }
 
-func inspectChannel(ctx context.Context, c call) error {
-	path, err := c.channelPath()
-	if err != nil {
-		return err
-	}
+func inspectChannel(ctx context.Context, c call, path string) error {
 	if c.wantsJSON() || !command.WantsShort(c.Context) {
 		return c.printObject(ctx, path, nil)
 	}
@@ -131,11 +127,7 @@ func (c call) printChannelParts(header string, rows []row, details ...column) {
 	c.printShort(append(columns, field("reason")), rows)
 }
 
-func switchChannel(ctx context.Context, c call) error {
-	path, err := c.channelPath()
-	if err != nil {
-		return err
-	}
+func switchChannel(ctx context.Context, c call, path string) error {
 	input := c.Args().Get(1)
 	if c.wantsJSON() {
 		return c.send(ctx, http.MethodPut, path+"/input", admin.SwitchRequest{Input: input})

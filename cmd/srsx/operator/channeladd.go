@@ -17,22 +17,17 @@ import (
 )
 
 func (b builder) addChannelCommand() *cli.Command {
-	return b.command("add CHANNEL ADDRESS [BACKUP]", "add a camera or another source, and print where to play it", addChannel,
+	return b.command("add CHANNEL ADDRESS [BACKUP]", "add a camera or another source, and print where to play it", onPath(channelPath, addChannel),
 		&cli.BoolFlag{Name: "on-demand", Usage: "pull it only while it has viewers"},
 		&cli.BoolFlag{Name: "no-try", Usage: "only store it, and do not wait for the source's answer"})
 }
 
-func addChannel(ctx context.Context, c call) error {
-	_, err := c.channelPath()
-	if err != nil {
-		return err
-	}
-
+func addChannel(ctx context.Context, c call, _ string) error {
 	request := admin.ChannelRequest{OnDemand: c.Bool("on-demand"), Try: !c.Bool("no-try")}
 	for _, argument := range c.Args().Tail() {
-		address, unread := c.readAddress(ctx, argument)
-		if unread != nil {
-			return unread
+		address, err := c.readAddress(ctx, argument)
+		if err != nil {
+			return err
 		}
 		request.Inputs = append(request.Inputs, address)
 	}
@@ -151,12 +146,7 @@ func describeTry(channel admin.Channel) (lines []string) {
 	return lines
 }
 
-func removeChannel(ctx context.Context, c call) error {
-	path, err := c.channelPath()
-	if err != nil {
-		return err
-	}
-
+func removeChannel(ctx context.Context, c call, path string) error {
 	return explainOldPeer(c.send(ctx, http.MethodDelete, path, nil))
 }
 

@@ -33,8 +33,8 @@ func (b builder) keyCommand() *cli.Command {
 			&cli.StringFlag{Name: "prefix", Usage: "only keys of streams with this prefix"},
 			&cli.StringFlag{Name: "note", Usage: "only keys with exactly this note"},
 			&cli.BoolFlag{Name: "consistent", Usage: "include every committed change; needs a majority"}, startFlag(), countFlag()),
-		b.command("inspect ID", "show one key, by its ID or its secret", inspectKey),
-		b.destructive("revoke ID", "revoke a key, by its ID or its secret, and end its sessions", saying("the key is revoked", revokeKey), strictFlag()),
+		b.command("inspect ID", "show one key, by its ID or its secret", onPath(streamKeyPath, inspectKey)),
+		b.destructive("revoke ID", "revoke a key, by its ID or its secret, and end its sessions", saying("the key is revoked", onPath(streamKeyPath, deletePath)), strictFlag()),
 		b.destructive("open STREAM", "unlock a stream, so that it needs no stream key", openStream,
 			&cli.BoolFlag{Name: "play", Usage: "open it to players instead of publishers"},
 			&cli.BoolFlag{Name: "unused", Usage: "remove the needless locks of all streams that start with STREAM"}, strictFlag()),
@@ -132,7 +132,7 @@ func keyColumns() []column {
 }
 
 // streamKeyPath returns the API path of the key in the first argument.
-func (c call) streamKeyPath() (string, error) {
+func streamKeyPath(c call) (string, error) {
 	id := strings.TrimSpace(c.Args().First())
 	if id == "" {
 		return "", command.UsageErrorf("key %s needs ID", c.Command.Name)
@@ -145,22 +145,8 @@ func (c call) streamKeyPath() (string, error) {
 	return keysPath + "/" + url.PathEscape(id), nil
 }
 
-func inspectKey(ctx context.Context, c call) error {
-	path, err := c.streamKeyPath()
-	if err != nil {
-		return err
-	}
-
+func inspectKey(ctx context.Context, c call, path string) error {
 	return c.printObject(ctx, path, keyColumns())
-}
-
-func revokeKey(ctx context.Context, c call) error {
-	path, err := c.streamKeyPath()
-	if err != nil {
-		return err
-	}
-
-	return c.send(ctx, http.MethodDelete, path, nil)
 }
 
 func openStream(ctx context.Context, c call) error {

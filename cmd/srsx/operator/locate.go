@@ -13,7 +13,7 @@ import (
 const edgeLoadsPath = "/api/v1/capacity/edges"
 
 func (b builder) locateCommand() *cli.Command {
-	return b.command("locate STREAM", "show to which edge a viewer is sent, and why", onPlacement(explainEdges),
+	return b.command("locate STREAM", "show to which edge a viewer is sent, and why", onPath(placementPath, explainEdges),
 		&cli.StringFlag{Name: "client", Usage: "IP address of the viewer, for its region"},
 		&cli.BoolFlag{Name: "https", Usage: "the viewer asks by HTTPS"})
 }

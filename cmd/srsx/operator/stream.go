@@ -22,29 +22,41 @@ func (b builder) placementCommand() *cli.Command {
 		b.command("list", "list the origin of each stream", listPlacements, consistent,
 			&cli.StringFlag{Name: "origin", Usage: "only streams on this origin"},
 			&cli.StringFlag{Name: "prefix", Usage: "only streams with this prefix, with or without the vhost"}, startFlag(), countFlag()),
-		alias("get", b.command("inspect STREAM", "show which origin has a stream", onPlacement(getPlacement), consistent)),
-		b.command("explain STREAM", "show how an origin is chosen for a stream", onPlacement(explain),
+		alias("get", b.command("inspect STREAM", "show which origin has a stream", onPath(placementPath, getPlacement), consistent)),
+		b.command("explain STREAM", "show how an origin is chosen for a stream", onPath(placementPath, explain),
 			&cli.StringFlag{Name: "protocol", Value: "rtmp", Usage: "rtmp, http, api, srt or rtc"}),
-		b.command("move STREAM", "place a stream on another origin while it plays", onPlacement(move),
+		b.command("move STREAM", "place a stream on another origin while it plays", onPath(placementPath, move),
 			&cli.StringFlag{Name: "to", Usage: "device_id or id of the origin"}, yesFlag()),
 		b.destructive("forget STREAM", "remove a placement and end its sessions",
-			saying("the placement is removed", onPlacement(func(ctx context.Context, c call, path string) error {
-				return c.send(ctx, "DELETE", path, nil)
-			}))),
-		b.command("history STREAM", "list the events of a stream", onPlacement(history)),
+			saying("the placement is removed", onPath(placementPath, deletePath))),
+		b.command("history STREAM", "list the events of a stream", onPath(placementPath, history)),
 		b.command("watch", "follow the events of streams and origins", watch),
 	}}
 }
 
-// onPlacement calls do with the API path of the stream in the first argument.
-func onPlacement(do func(ctx context.Context, c call, path string) error) action {
+// onPath calls do with the API path of what the first argument names.
+func onPath(pathOf func(call) (string, error), do func(ctx context.Context, c call, path string) error) action {
 	return func(ctx context.Context, c call) error {
-		stream, err := lb.ParseStream(c.Args().First())
+		path, err := pathOf(c)
 		if err != nil {
-			return command.UsageErrorf("%v", err)
+			return err
 		}
-		return do(ctx, c, admin.PlacementPath(stream))
+
+		return do(ctx, c, path)
 	}
+}
+
+func deletePath(ctx context.Context, c call, path string) error {
+	return c.send(ctx, "DELETE", path, nil)
+}
+
+func placementPath(c call) (string, error) {
+	stream, err := lb.ParseStream(c.Args().First())
+	if err != nil {
+		return "", command.UsageErrorf("%v", err)
+	}
+
+	return admin.PlacementPath(stream), nil
 }
 
 const (
