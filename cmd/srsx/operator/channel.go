@@ -84,25 +84,15 @@ func inspectChannel(ctx context.Context, c call, path string) error {
 	if err != nil {
 		return err
 	}
-	peer := l.data.text("peer")
 	if reason := l.data.text("peer_reason"); reason != "" {
-		peer += " (" + reason + ")"
+		l.data["peer"] = l.data.text("peer") + " (" + reason + ")"
 	}
-	for _, line := range [][2]string{
-		{"channel", l.data.text("display")},
-		{"state", l.data.text("state")},
-		{"input", l.data.text("input")},
-		{"reason", l.data.text("reason")},
-		{"since", timeAgo("", "since").value(l.data)},
-		{"pinned", l.data.text("pinned")},
-		{"switches", l.data.text("switches")},
-		{"peer", peer},
-		{"on demand", yesNo("on_demand").value(l.data)},
-	} {
-		if line[1] != "" {
-			c.printLabelled(fmt.Sprintf("%-13s", line[0]), line[1])
-		}
-	}
+
+	_ = c.printFields(l, []column{ // the short form reports no error
+		renamed("channel", field("display")), field("state"), field("input"), field("reason"), timeAgo("since", "since"),
+		field("pinned"), field("switches"), field("peer"), renamed("on demand", yesNo("on_demand")),
+	})
+
 	c.printChannelParts("input", rowsOf(l.data["inputs"]), optional(field("codecs")))
 	c.printChannelParts("output", rowsOf(l.data["outputs"]), optional(number("sent", "bytes", "%.1f MB", 1e-6)), number("failures", "failures", "%.0f", 1))
 
