@@ -66,8 +66,7 @@ func orOlderRelease(err error) error {
 }
 
 func poolLayout() layout {
-	canLose := yesNo("can_lose_origin")
-	canLose.header = "can lose an origin"
+	canLose := renamed("can lose an origin", yesNo("can_lose_origin"))
 	return layout{
 		[]string{"name", "origins", "streams", "fullness", "tightest", "can_lose_origin", "fullness_after_loss"},
 		[]column{

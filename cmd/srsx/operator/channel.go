@@ -28,8 +28,7 @@ func (b builder) channelCommand() *cli.Command {
 }
 
 func listChannels(ctx context.Context, c call) error {
-	name := streamName()
-	name.header = "channel"
+	name := renamed("channel", streamName())
 	return c.printList(ctx, c.withQuery(channelsPath, "start", "count"), "channels", layout{
 		wide: []string{"stream", "state", "input", "pinned", "peer", "on_demand", "switches", "reason"},
 		short: []column{
@@ -110,8 +109,7 @@ func (c call) printChannelParts(header string, rows []row, details ...column) {
 	if len(rows) == 0 {
 		return
 	}
-	name := field("name")
-	name.header = header
+	name := renamed(header, field("name"))
 	columns := append([]column{field("#"), name, field("state"), optional(timeAgo("since", "since"))}, details...)
 	_ = c.printLine("") // the table reports no error either
 	c.printShort(append(columns, field("reason")), rows)

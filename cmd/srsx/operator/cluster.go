@@ -152,10 +152,7 @@ func keygen(c *cli.Context) error {
 }
 
 func (b builder) keyringCommand() *cli.Command {
-	table := layout{
-		[]string{"fingerprint", "primary", "peers", "total"},
-		[]column{field("fingerprint"), field("primary"), field("peers"), field("total")},
-	}
+	table := plainLayout("fingerprint", "primary", "peers", "total")
 	item := listItem{noun: "cluster key", path: keyringPath, key: "keys", names: []string{"fingerprint"}, fields: table.short}
 
 	return &cli.Command{Name: "keyring", Usage: "replace the cluster key while the cluster runs", Subcommands: []*cli.Command{

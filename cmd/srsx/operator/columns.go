@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strconv"
 	"time"
 
 	"srsx/cmd/srsx/command"
@@ -37,7 +36,7 @@ func yesNo(key string) column {
 // number shows a field multiplied by scale, and nothing for zero.
 func number(header, key, format string, scale float64) column {
 	return column{header: header, value: func(r row) string {
-		n, _ := strconv.ParseFloat(r.text(key), 64)
+		n := r.float(key)
 		if n == 0 {
 			return ""
 		}

@@ -222,12 +222,7 @@ func configHistory(ctx context.Context, c call) error {
 	for _, r := range l.rows {
 		r["sections"] = cmp.Or(strings.ReplaceAll(strings.Trim(r.text("sections"), "[]"), " ", ","), "-")
 	}
-	keys := []string{"version", "applied", "by", "sections", "note"}
-	table := layout{wide: keys}
-	for _, key := range keys {
-		table.short = append(table.short, field(key))
-	}
-	return c.printListing(l, "versions", table)
+	return c.printListing(l, "versions", plainLayout("version", "applied", "by", "sections", "note"))
 }
 
 func printableLines(text string) string {

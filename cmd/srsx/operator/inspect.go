@@ -142,11 +142,8 @@ func (c call) printLegs(r *quality.Report) {
 		return
 	}
 	_ = c.printLine("")
-	var columns []column
-	for _, key := range []string{"leg", "name", "pauses", "speed", "lag", "rtt", "loss", "backlog"} {
-		columns = append(columns, field(key))
-	}
-	c.printShortWithin(columns, rows, c.reportWidth())
+	table := plainLayout("leg", "name", "pauses", "speed", "lag", "rtt", "loss", "backlog")
+	c.printShortWithin(table.short, rows, c.reportWidth())
 }
 
 // reportWidth is unlimited for a pipe, whose reader cannot join wrapped cells.

@@ -31,7 +31,7 @@ func (b builder) snapshotCommand() *cli.Command {
 				return command.Print(c.Context, "", row{"file": c.Args().First()})
 			})),
 		b.destructive("restore FILE", "restore a snapshot on all peers", saying("the snapshot is restored", restoreSnapshot), foreignFlag(), strictFlag()),
-		b.listFiles("snapshots", snapshotLayout(), describeSnapshot),
+		b.listFiles("snapshots", plainLayout("written", "origins", "placements", "config"), describeSnapshot),
 		{Name: "inspect", Usage: "verify and summarize a snapshot file", ArgsUsage: "FILE", Action: command.WithArgs(inspectSnapshot)},
 	}}
 }
@@ -124,13 +124,6 @@ func describeSnapshot(path string) ([]row, error) {
 	}
 
 	return []row{summary}, nil
-}
-
-func snapshotLayout() layout {
-	return layout{
-		[]string{"written", "origins", "placements", "config"},
-		[]column{field("written"), field("origins"), field("placements"), field("config")},
-	}
 }
 
 func inspectSnapshot(c *cli.Context) error {

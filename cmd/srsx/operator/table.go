@@ -31,6 +31,16 @@ type layout struct {
 	short []column
 }
 
+// plainLayout shows the same fields in both forms.
+func plainLayout(keys ...string) layout {
+	l := layout{wide: keys}
+	for _, key := range keys {
+		l.short = append(l.short, field(key))
+	}
+
+	return l
+}
+
 func (c call) printTable(l layout, rows []row) {
 	if command.WantsShort(c.Context) {
 		c.printShort(l.short, rows)
