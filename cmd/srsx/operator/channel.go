@@ -55,15 +55,16 @@ func outputCount() column {
 	}}
 }
 
-// rowsOf returns the objects of a list, each with its number from 1.
-func rowsOf(list any) (rows []row) {
+// rowsOf returns the objects of a list. Null means empty.
+func rowsOf(list any) []row {
 	items, _ := list.([]any)
-	for i, item := range items {
+	rows := make([]row, 0, len(items))
+	for _, item := range items {
 		if r, isObject := item.(map[string]any); isObject {
-			r["#"] = strconv.Itoa(i + 1)
 			rows = append(rows, r)
 		}
 	}
+
 	return rows
 }
 
@@ -109,6 +110,10 @@ func (c call) printChannelParts(header string, rows []row, details ...column) {
 	if len(rows) == 0 {
 		return
 	}
+	for i, r := range rows {
+		r["#"] = strconv.Itoa(i + 1)
+	}
+
 	name := renamed(header, field("name"))
 	columns := append([]column{field("#"), name, field("state"), optional(timeAgo("since", "since"))}, details...)
 	_ = c.printLine("") // the table reports no error either

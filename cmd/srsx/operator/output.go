@@ -89,11 +89,7 @@ func (c call) fetch(ctx context.Context, path, key string) (l listing, err error
 		return l, err
 	}
 
-	items, _ := l.data[key].([]any) // null means empty
-	l.rows = make([]row, len(items))
-	for i, item := range items {
-		l.rows[i], _ = item.(map[string]any)
-	}
+	l.rows = rowsOf(l.data[key])
 	return l, nil
 }
 

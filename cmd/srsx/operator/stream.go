@@ -79,9 +79,7 @@ func placementColumns(names originNames) []column {
 
 // copiesOf names the further origins of a placement. It adds a state other than live in the given format.
 func copiesOf(placement row, origin column, stateFormat string) (names []string) {
-	copies, _ := placement["copies"].([]any)
-	for _, item := range copies {
-		c, _ := item.(map[string]any)
+	for _, c := range rowsOf(placement["copies"]) {
 		name := origin.value(c)
 		if c["state"] != "live" {
 			name += fmt.Sprintf(stateFormat, c["state"])
