@@ -8,8 +8,6 @@ import (
 	"strconv"
 
 	"github.com/urfave/cli/v2"
-
-	"srsx/proxy/admin"
 )
 
 const (
@@ -58,8 +56,7 @@ func showCapacity(ctx context.Context, c call) error {
 
 // orOlderRelease explains why a peer does not know a path.
 func orOlderRelease(err error) error {
-	refused, ok := errors.AsType[*admin.CallError](err)
-	if ok && refused.Status == http.StatusNotFound {
+	if hasStatus(err, http.StatusNotFound) {
 		return errors.New("the peer runs an older release, which does not measure loads")
 	}
 	return err

@@ -152,8 +152,7 @@ func removeChannel(ctx context.Context, c call, path string) error {
 
 // explainOldPeer replaces the refusal of a release that can only show a channel. err may be nil.
 func explainOldPeer(err error) error {
-	refused, isRefused := errors.AsType[*admin.CallError](err)
-	if !isRefused || refused.Status != http.StatusMethodNotAllowed {
+	if !hasStatus(err, http.StatusMethodNotAllowed) {
 		return err
 	}
 

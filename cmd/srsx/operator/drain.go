@@ -11,7 +11,6 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/lb/jobs"
-	"srsx/proxy/admin"
 )
 
 func (b builder) drainCommand() *cli.Command {
@@ -173,12 +172,11 @@ func awaitOrigin(ctx context.Context, c call) (hasWaited bool, _ error) {
 		var check originCheck
 		err := c.api.Get(ctx, c.originPath()+"/check", &check)
 
-		refused, isRefused := errors.AsType[*admin.CallError](err)
-		if isRefused && refused.Status == http.StatusMethodNotAllowed {
+		if hasStatus(err, http.StatusMethodNotAllowed) {
 			return "", errors.New("the peer runs an older release, which does not support -wait")
 		}
-		if isRefused && refused.Status == http.StatusConflict && time.Since(began) < replacementTime {
-			return refused.Text, nil
+		if hasStatus(err, http.StatusConflict) && time.Since(began) < replacementTime {
+			return err.Error(), nil
 		}
 
 		if check.Problem != "" && check.Problem != told {

@@ -9,7 +9,6 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/lb/jobs"
-	"srsx/proxy/admin"
 )
 
 // drainProgress prints each change of the number of streams, why some stay, and at the end the
@@ -133,7 +132,7 @@ func (p *drainProgress) awaitCuts(ctx context.Context) *clientList {
 	giveUp := time.Now().Add(settleTime)
 	for {
 		cut, err := p.fetchCuts(ctx)
-		if refused, ok := errors.AsType[*admin.CallError](err); ok && refused.Status == http.StatusMethodNotAllowed {
+		if hasStatus(err, http.StatusMethodNotAllowed) {
 			err = errors.New("the peer runs an older release")
 		}
 		if err != nil {

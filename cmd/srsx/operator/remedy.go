@@ -31,6 +31,13 @@ func withRemedy(c *cli.Context, err error) error {
 	return fmt.Errorf("%w; %s", err, remedy)
 }
 
+// hasStatus reports whether the peer has refused a request with an HTTP status.
+func hasStatus(err error, status int) bool {
+	refused, ok := errors.AsType[*admin.CallError](err)
+
+	return ok && refused.Status == status
+}
+
 func remedyForRefusal(c *cli.Context, refused *admin.CallError) string {
 	if refused.Status == http.StatusUnauthorized {
 		return "give the value of the peer's -token with -token or SRSX_TOKEN; if it has none, run this on its host"

@@ -84,7 +84,7 @@ type response[T any] struct {
 
 func (r *response[T]) get(ctx context.Context, api *admin.Client, path string) {
 	r.err = api.Get(ctx, path, &r.data)
-	if refused, ok := errors.AsType[*admin.CallError](r.err); ok && refused.Status == http.StatusNotFound {
+	if hasStatus(r.err, http.StatusNotFound) {
 		r.err = errOlderRelease
 	}
 }
