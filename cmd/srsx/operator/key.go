@@ -50,21 +50,8 @@ func createKey(ctx context.Context, c call) error {
 		}
 		request.For = valid.String()
 	}
-	if c.wantsJSON() {
-		return c.send(ctx, http.MethodPost, keysPath, request)
-	}
-	key, warnings, err := c.api.CreateKey(ctx, request)
-	if err != nil {
-		return err
-	}
-	err = c.printLines(describeKey(key))
-	if err != nil {
-		return err
-	}
 
-	c.warnOf(warnings)
-
-	return c.checkConfirmed(warnings)
+	return postAndDescribe(ctx, c, keysPath, request, describeKey)
 }
 
 // describeKey returns the lines that a user needs to put a new key to use.
@@ -163,20 +150,26 @@ func openStream(ctx context.Context, c call) error {
 }
 
 func openUnused(ctx context.Context, c call) error {
-	const path = "/api/v1/locks/open-unused"
-
 	request := admin.UnusedLocksRequest{Prefix: c.Args().First(), Play: c.Bool("play")}
+
+	return postAndDescribe(ctx, c, "/api/v1/locks/open-unused", request, func(locks admin.UnusedLocks) []string {
+		return []string{fmt.Sprintf("locks without keys: %d ended, %d kept", locks.Ended, locks.Kept)}
+	})
+}
+
+// postAndDescribe is [call.send] for a response whose data also has a text form.
+func postAndDescribe[T any](ctx context.Context, c call, path string, body any, describe func(T) []string) error {
 	if c.wantsJSON() {
-		return c.send(ctx, http.MethodPost, path, request)
+		return c.send(ctx, http.MethodPost, path, body)
 	}
 
-	var locks admin.UnusedLocks
-	answer, err := c.ask(ctx, http.MethodPost, path, request, &locks)
+	var data T
+	answer, err := c.ask(ctx, http.MethodPost, path, body, &data)
 	if err != nil {
 		return err
 	}
 
-	err = c.printLine(fmt.Sprintf("locks without keys: %d ended, %d kept", locks.Ended, locks.Kept))
+	err = c.printLines(describe(data))
 	if err != nil {
 		return err
 	}
