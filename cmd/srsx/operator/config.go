@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -141,15 +142,11 @@ func (c call) showChange(change admin.ConfigChange, file *config.Shared) {
 // noteNew prints the peer's warnings, except those that were shown. Those about the text have the
 // lines of its stored form, and readConfigFile has printed them with the lines of the file.
 func (c call) noteNew(warnings, shown []string, file *config.Shared) {
-	skip := make(map[string]bool)
 	if file != nil {
 		shown = append(file.Warnings(), shown...)
 	}
-	for _, warning := range shown {
-		skip[warning] = true
-	}
 	for _, warning := range warnings {
-		if !skip[warning] && !strings.HasPrefix(warning, "text:") {
+		if !slices.Contains(shown, warning) && !strings.HasPrefix(warning, "text:") {
 			c.note("srsx: warning: %s", warning)
 		}
 	}
