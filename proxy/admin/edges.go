@@ -64,10 +64,6 @@ type edgesAPI struct {
 	group   *group.Group
 }
 
-func newEdgesAPI(c Config, keys *keysAPI, g *guard) edgesAPI {
-	return edgesAPI{c.Locator, c.EdgeDrains, keys, g, c.Group}
-}
-
 // OfferUpstream lets a peer tell the others how new edges reach it.
 func OfferUpstream(peers *group.Group, own func() Upstream) {
 	callAsUpstream.Serve(peers, func(group.Nothing) Upstream { return own() })
@@ -76,6 +72,7 @@ func OfferUpstream(peers *group.Group, own func() Upstream) {
 func (a edgesAPI) operations() []operation {
 	return []operation{
 		{route: "GET /api/v1/capacity/edges", do: a.list, id: "getEdgeCapacity", data: edgeLoads{}},
+		{route: "GET " + placementRoute + "/edges", do: a.explain, id: "explainEdges", query: "client https:boolean", data: lb.EdgeChoice{}},
 		{route: "POST /api/v1/edges", do: a.upToDate(withBody(a.add)), id: "addEdge", body: EdgeRequest{}, data: AddedEdge{}},
 		{route: "DELETE /api/v1/edges/{name}", do: a.upToDate(a.remove), id: "removeEdge"},
 		{route: "PUT /api/v1/edges/{name}/drain", do: a.upToDate(withBody(a.drain)), id: "drainEdge", body: edgeDrainRequest{}},

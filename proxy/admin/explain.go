@@ -10,25 +10,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
-	"srsx/proxy/admin/peers"
 	"srsx/proxy/origin/health"
 )
-
-// explainAPI says why a stream is on its origin, or where it would go.
-type explainAPI struct {
-	balancer lb.Balancer
-	router   Router
-	limits   func() *lb.Limits
-	peers    *peers.Group
-	names    *originNames
-	views    *views
-}
-
-func (a *explainAPI) operations() []operation {
-	return []operation{
-		{route: "GET " + placementRoute + "/explain", do: a.explain, id: "explainPlacement", query: "protocol", data: explanation{}},
-	}
-}
 
 type candidateView struct {
 	lb.Candidate
@@ -37,8 +20,8 @@ type candidateView struct {
 	Drawback   string `json:"drawback,omitempty"`
 }
 
-// explain takes this peer's view: it skips ejected origins.
-func (a *explainAPI) explain(r *http.Request) (object, error) {
+// explain says why a stream is on its origin, or where it would go. It takes this peer's view: it skips ejected origins.
+func (a *placementsAPI) explain(r *http.Request) (object, error) {
 	protocols := map[string]lb.Protocol{"rtmp": lb.RTMP, "http": lb.HTTP, "api": lb.API, "srt": lb.SRT, "rtc": lb.RTC}
 	protocol, ok := protocols[cmp.Or(r.URL.Query().Get("protocol"), "rtmp")]
 	if !ok {
@@ -75,7 +58,7 @@ func (a *explainAPI) explain(r *http.Request) (object, error) {
 }
 
 // why returns the rest of a sentence about the stream, and the next step if a session would fail.
-func (a *explainAPI) why(e lb.Explanation, want lb.Want) (why, do string) {
+func (a *placementsAPI) why(e lb.Explanation, want lb.Want) (why, do string) {
 	if e.Placed == nil {
 		return a.whyNext(e, want.Protocol)
 	}
@@ -105,7 +88,7 @@ func (a *explainAPI) why(e lb.Explanation, want lb.Want) (why, do string) {
 
 // whyPlaced reads the cause from the stream's history, which may no longer have it. The scores
 // of that time are not stored.
-func (a *explainAPI) whyPlaced(e lb.Explanation, o lb.Origin) string {
+func (a *placementsAPI) whyPlaced(e lb.Explanation, o lb.Origin) string {
 	history := a.balancer.History(e.Stream)
 	var cause lb.Event
 	if i := slices.IndexFunc(history, func(past lb.Event) bool { return past.Generation == e.Placed.Generation }); i >= 0 {
@@ -142,7 +125,7 @@ func (a *explainAPI) whyPlaced(e lb.Explanation, o lb.Origin) string {
 }
 
 // whyNext describes what a new placement would do.
-func (a *explainAPI) whyNext(e lb.Explanation, protocol lb.Protocol) (why, do string) {
+func (a *placementsAPI) whyNext(e lb.Explanation, protocol lb.Protocol) (why, do string) {
 	if err := a.router.Decisive(); err != nil {
 		why, do = causeOf(err)
 		return "cannot be placed: " + why, cmp.Or(do, "srsx doctor")
@@ -165,7 +148,7 @@ func (a *explainAPI) whyNext(e lb.Explanation, protocol lb.Protocol) (why, do st
 
 // reachedLimit returns the setting that allows no further placement, or "". It assumes that the
 // leader has the same limits as this peer.
-func (a *explainAPI) reachedLimit(stream lb.Stream) string {
+func (a *placementsAPI) reachedLimit(stream lb.Stream) string {
 	count := func(prefix string) int {
 		_, total := a.balancer.List(lb.ListQuery{Prefix: prefix})
 		return total
@@ -183,7 +166,7 @@ func (a *explainAPI) reachedLimit(stream lb.Stream) string {
 }
 
 // whyNoOrigin names the first requirement that no origin meets.
-func (a *explainAPI) whyNoOrigin(e lb.Explanation, protocol lb.Protocol) (why, do string) {
+func (a *placementsAPI) whyNoOrigin(e lb.Explanation, protocol lb.Protocol) (why, do string) {
 	left := a.balancer.Origins()
 	none := func(meets func(lb.OriginStatus) bool) bool {
 		left = slices.DeleteFunc(left, func(o lb.OriginStatus) bool { return !meets(o) })
@@ -216,7 +199,7 @@ func inPool(pool string) string {
 
 // howToServe returns the next step for a protocol that an origin lacks. It suggests a move only if that would
 // help. placed is nil for a stream without an origin.
-func (a *explainAPI) howToServe(placed *lb.Placement, protocol lb.Protocol) string {
+func (a *placementsAPI) howToServe(placed *lb.Placement, protocol lb.Protocol) string {
 	origins := a.balancer.Origins()
 	if len(origins) == 1 && origins[0].Static && origins[0].ID == "dev" {
 		return "the origin of -dev serves only RTMP, HTTP-FLV and HLS; add a real one, as docs/reference/origins.md shows"

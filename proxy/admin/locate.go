@@ -23,16 +23,8 @@ func (noLocator) Explain(_ context.Context, q lb.EdgeQuestion) lb.EdgeChoice {
 	return lb.EdgeChoice{Stream: q.Stream, Edges: []lb.RankedEdge{}}
 }
 
-// locateAPI gives this peer's view of the edges. It needs no leader.
-type locateAPI struct{ locator Locator }
-
-func (a locateAPI) operations() []operation {
-	return []operation{
-		{route: "GET " + placementRoute + "/edges", do: a.explain, id: "explainEdges", query: "client https:boolean", data: lb.EdgeChoice{}},
-	}
-}
-
-func (a locateAPI) explain(r *http.Request) (object, error) {
+// explain gives this peer's view of the edges. It needs no leader.
+func (a edgesAPI) explain(r *http.Request) (object, error) {
 	text := r.URL.Query().Get("client")
 	client, err := netip.ParseAddr(text)
 	if err != nil && text != "" {

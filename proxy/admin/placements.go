@@ -9,13 +9,15 @@ import (
 	"srsx/proxy/admin/peers"
 )
 
-// placementsAPI lists, moves and forgets the placements of streams.
+// placementsAPI lists, explains, moves and forgets the placements of streams.
 type placementsAPI struct {
 	balancer lb.Balancer
 	state    sharedState
 	peers    *peers.Group
 	names    *originNames
 	views    *views
+	router   Router
+	limits   func() *lb.Limits
 }
 
 const placementRoute = "/api/v1/placements/{vhost}/{app}/{name}"
@@ -31,6 +33,7 @@ func (a *placementsAPI) operations() []operation {
 			id: "getPlacement", query: "consistent:boolean", data: placementView{},
 		},
 		{route: "GET " + placementRoute + "/history", do: a.history, id: "getPlacementHistory", data: streamHistory{}},
+		{route: "GET " + placementRoute + "/explain", do: a.explain, id: "explainPlacement", query: "protocol", data: explanation{}},
 		{route: "PUT " + placementRoute, do: withBody(a.move), id: "movePlacement", body: moveRequest{}},
 		{route: "DELETE " + placementRoute, do: a.forget, id: "forgetPlacement"},
 	}

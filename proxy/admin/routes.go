@@ -94,13 +94,12 @@ func (s *Server) operations() []operation {
 	}
 	drains := &drainsAPI{c.Balancer, s.peers, s.names, s.views, s.finder, c.Kinds.Of}
 	origins := &originsAPI{c.Balancer, state, s.names, drains, s.finder, c.Kinds.Of, c.Probe}
-	placements := &placementsAPI{c.Balancer, state, s.peers, s.names, s.views}
-	explainer := &explainAPI{c.Balancer, c.Sessions, s.limits.Load, s.peers, s.names, s.views}
+	placements := &placementsAPI{c.Balancer, state, s.peers, s.names, s.views, c.Sessions, s.limits.Load}
 	capacity := &capacityAPI{c.Balancer, s.names}
 	sessions := &sessionsAPI{s.peers, s.names, c.Pulls}
 	streamHealth := streamHealthAPI{s.monitor}
 	keys := &keysAPI{streamkey.NewIssuer(c.Store), c.SiteAt, c.ClientRules, state, s.peers, c.Balancer}
-	edges := newEdgesAPI(c, keys, s.guard)
+	edges := edgesAPI{locator: c.Locator, drains: c.EdgeDrains, keys: keys, guard: s.guard, group: c.Group}
 	cluster := newClusterAPI(c, state, s.peers)
 	doctor := &doctorAPI{s.diagnose, c.Balancer, c.Sessions, s.peers, s.names, s.register.heartbeatBlock, c.Channels}
 	debugCalls := map[string]jsonapi.Action{"members.json": cluster.listMembers, "origins.json": withPage(origins.list), "doctor.json": doctor.examine}
@@ -109,7 +108,7 @@ func (s *Server) operations() []operation {
 	return slices.Concat(
 		s.ownOperations(), s.health.operations(), doctor.operations(), debug.operations(), s.events.operations(c.ClientRules),
 		s.register.operations(), hooks.operations(), origins.operations(), drains.operations(), capacity.operations(),
-		placements.operations(), explainer.operations(), locateAPI{c.Locator}.operations(), streamHealth.operations(), sessions.operations(),
+		placements.operations(), streamHealth.operations(), sessions.operations(),
 		keys.operations(), edges.operations(), channels.operations(), configs.operations(), cluster.operations(), state.operations(),
 	)
 }
