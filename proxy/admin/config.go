@@ -97,7 +97,7 @@ type Config struct {
 	Members  func() []Member // required
 	Edges    peers.Edges     // default: none
 	HasEdges func() bool     // whether a token has the role Edge; optional
-	Pulls    func() []Pull   // default: none
+	Pulls    func() []Pull   // required for its route
 	Leader   func() string   // the leader's name, or ""; required
 	// LastChange is Leader for the events, with why the one before has gone. Default: there is no reason.
 	LastChange func() (leader, reason string)
@@ -105,7 +105,7 @@ type Config struct {
 	URL        string              // at which origins reach this API, such as http://10.0.0.1:12025
 	Group      *group.Group        // default: this peer is alone
 	Shared     Shared              // nil: this peer is alone
-	Backups    Backups             // nil: no snapshots
+	Backups    Backups             // required for snapshots
 	Cluster    Cluster             // nil: no Raft cluster
 	Gatherer   prometheus.Gatherer // behind /metrics; required
 	Console    http.Handler        // nil: no web console
@@ -125,7 +125,7 @@ type Config struct {
 	OwnFindings func() []doctor.Finding
 
 	Configuration Configuration // required for its routes
-	Locator       Locator       // default: there are no edges
+	Locator       Locator       // required for the routes of edges
 	EdgeDrains    EdgeDrains    // required for the routes that change edges
 	Channels      Channels      // default: there are none
 
@@ -167,9 +167,6 @@ type Config struct {
 
 func (c Config) withDefaults() Config {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
-	if c.Pulls == nil {
-		c.Pulls = func() []Pull { return nil }
-	}
 	if c.LastChange == nil {
 		c.LastChange = func() (string, string) { return c.Leader(), "" }
 	}
@@ -182,9 +179,6 @@ func (c Config) withDefaults() Config {
 	c.Group = cmp.Or(c.Group, group.New(c.Node, c.Node))
 	if c.Kinds == nil {
 		c.Kinds = detect.None{}
-	}
-	if c.Locator == nil {
-		c.Locator = noLocator{}
 	}
 	if c.Channels == nil {
 		c.Channels = noChannels{}

@@ -15,14 +15,6 @@ type Locator interface {
 	Explain(ctx context.Context, question lb.EdgeQuestion) lb.EdgeChoice
 }
 
-type noLocator struct{}
-
-func (noLocator) Loads(context.Context) []lb.EdgeLoad { return []lb.EdgeLoad{} }
-
-func (noLocator) Explain(_ context.Context, q lb.EdgeQuestion) lb.EdgeChoice {
-	return lb.EdgeChoice{Stream: q.Stream, Edges: []lb.RankedEdge{}}
-}
-
 // explain gives this peer's view of the edges. It needs no leader.
 func (a edgesAPI) explain(r *http.Request) (object, error) {
 	text := r.URL.Query().Get("client")

@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/locate"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
 )
@@ -36,6 +39,11 @@ func TestReferenceMatchesAccessRules(t *testing.T) {
 		c.Access = admin.Access{Tokens: []admin.Token{{Name: "r", Role: admin.Read, Secret: "r"}, {Name: "k", Role: admin.Keys, Secret: "k"}}}
 		c.Diagnose = func(context.Context) []doctor.Finding { return nil }
 		c.Configuration = emptyConfiguration{}
+		c.Pulls = func() []admin.Pull { return nil }
+		c.Locator = locate.New(locate.Config{
+			Group: group.New("p", "p"), Regions: func() *locate.Regions { return new(locate.Regions) }, IsGuarded: func(lb.Stream) bool { return false },
+		})
+
 		c.DebugFiles = func() map[string][]byte { return nil }
 	})
 	ask := func(route, token string) int {

@@ -25,13 +25,13 @@ type sharedState struct {
 
 func (s sharedState) operations() []operation {
 	return []operation{
-		{route: "GET /api/v1/snapshot", serve: s.transfer(s.saveSnapshot), id: "saveSnapshot", data: media(snapshotType)},
+		{route: "GET /api/v1/snapshot", serve: transfer(s.saveSnapshot), id: "saveSnapshot", data: media(snapshotType)},
 		{
-			route: "PUT /api/v1/snapshot", serve: s.transfer(s.restoreSnapshot),
+			route: "PUT /api/v1/snapshot", serve: transfer(s.restoreSnapshot),
 			id: "restoreSnapshot", query: "foreign:boolean", body: media(snapshotType),
 		},
 		{
-			route: "POST /api/v1/snapshot", serve: s.transfer(s.learn),
+			route: "POST /api/v1/snapshot", serve: transfer(s.learn),
 			id: "mergeSnapshot", query: "foreign:boolean", body: media(snapshotType), data: Learnt{},
 		},
 	}
@@ -66,12 +66,8 @@ func (s sharedState) orConsistent(do jsonapi.Action) jsonapi.Action {
 }
 
 // transfer prepares the transfer of a snapshot, which may take long.
-func (s sharedState) transfer(handle http.HandlerFunc) http.HandlerFunc {
+func transfer(handle http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if s.backups == nil {
-			jsonapi.Reply(w, nil, errAlone)
-			return
-		}
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(snapshotTimeout))
 		handle(w, r)
 	}
