@@ -42,24 +42,14 @@ func (a *eventsAPI) record(ctx context.Context) {
 			a.timeline.dropAll() // the subscribers have missed events too
 		}
 
-		a.recordUntilLost(ctx, events)
-		cancel()
-		jobs.Sleep(ctx, pollInterval)
-	}
-}
-
-// recordUntilLost returns when ctx ends, the balancer closes, or this reader has been too slow.
-func (a *eventsAPI) recordUntilLost(ctx context.Context, events <-chan lb.Event) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case e, ok := <-events:
-			if !ok {
-				return
-			}
+		stop := context.AfterFunc(ctx, cancel)
+		for e := range events { // until ctx ends, the balancer closes, or this reader has been too slow
 			a.timeline.add(a.views.liveEvent(e))
 		}
+
+		stop()
+		cancel()
+		jobs.Sleep(ctx, pollInterval)
 	}
 }
 
