@@ -55,6 +55,6 @@ func (a *keysAPI) explain(_ *http.Request, question AccessQuestion) (object, err
 
 // ExplainAccess says whether the peer would admit a client, and why. It opens no session and calls no hook.
 func (c *Client) ExplainAccess(ctx context.Context, question AccessQuestion) (decision AccessDecision, err error) {
-	_, err = c.change(ctx, http.MethodPost, explainPath, question, &decision)
+	_, err = c.exchange(ctx, http.MethodPost, explainPath, question, &decision)
 	return decision, err
 }

@@ -42,7 +42,7 @@ func (c *Client) PlanRebalance(ctx context.Context, maxMoves int) (plan Rebalanc
 // StartRebalance makes a plan and returns it. The leader carries it out in the background, instead of any
 // earlier plan. It is over when [Client.Rebalance] has no pending moves, or has another ID than the plan.
 func (c *Client) StartRebalance(ctx context.Context, maxMoves int) (plan RebalancePlan, err error) {
-	_, err = c.change(ctx, http.MethodPost, rebalancePath, map[string]int{"max_moves": maxMoves}, &plan)
+	_, err = c.exchange(ctx, http.MethodPost, rebalancePath, map[string]int{"max_moves": maxMoves}, &plan)
 	return plan, err
 }
 
@@ -54,6 +54,6 @@ func (c *Client) Rebalance(ctx context.Context) (progress Rebalance, err error) 
 
 // CancelRebalance drops the moves that have not started, and returns the progress.
 func (c *Client) CancelRebalance(ctx context.Context) (progress Rebalance, err error) {
-	_, err = c.change(ctx, http.MethodDelete, rebalancePath, nil, &progress)
+	_, err = c.exchange(ctx, http.MethodDelete, rebalancePath, nil, &progress)
 	return progress, err
 }

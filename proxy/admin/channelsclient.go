@@ -72,7 +72,7 @@ func (c *Client) AddChannel(ctx context.Context, name string, r ChannelRequest) 
 		return added, nil, err
 	}
 
-	warnings, err = c.change(ctx, http.MethodPut, channelsPath+"/"+stream.String(), r, &added)
+	warnings, err = c.exchange(ctx, http.MethodPut, channelsPath+"/"+stream.String(), r, &added)
 	return added, warnings, err
 }
 
@@ -94,10 +94,7 @@ func (c *Client) ListChannels(ctx context.Context, start, count int) (channels [
 	if count > 0 {
 		path += "&count=" + strconv.Itoa(count)
 	}
-	var page struct {
-		Channels []Channel
-		Total    int
-	}
+	var page channelList
 	err = c.Get(ctx, path, &page)
 	return page.Channels, page.Total, err
 }
@@ -119,6 +116,6 @@ func (c *Client) SwitchChannel(ctx context.Context, name, input string) (channel
 	if err != nil {
 		return channel, nil, err
 	}
-	warnings, err = c.change(ctx, http.MethodPut, channelsPath+"/"+stream.String()+"/input", SwitchRequest{input}, &channel)
+	warnings, err = c.exchange(ctx, http.MethodPut, channelsPath+"/"+stream.String()+"/input", SwitchRequest{input}, &channel)
 	return channel, warnings, err
 }

@@ -83,20 +83,13 @@ func (c *Client) Call(ctx context.Context, method, path string, body any) ([]byt
 
 // Get decodes the "data" of the response into a value. Untyped numbers become json.Number.
 func (c *Client) Get(ctx context.Context, path string, into any) error {
-	answer, err := c.Call(ctx, http.MethodGet, path, nil)
-	if err != nil {
-		return err
-	}
-	decoder := json.NewDecoder(bytes.NewReader(answer))
-	decoder.UseNumber()
-	if err := decoder.Decode(&struct{ Data any }{into}); err != nil {
-		return fmt.Errorf("answer of %s: %w", c.base, err)
-	}
-	return nil
+	_, err := c.exchange(ctx, http.MethodGet, path, nil, into)
+
+	return err
 }
 
-// change sends a write. It decodes the "data" of the response into a value, unless that is nil.
-func (c *Client) change(ctx context.Context, method, path string, body, into any) (warnings []string, err error) {
+// exchange sends a request. It decodes the "data" of the response into a value, unless that is nil.
+func (c *Client) exchange(ctx context.Context, method, path string, body, into any) (warnings []string, err error) {
 	answer, err := c.Call(ctx, method, path, body)
 	if err != nil {
 		return nil, err
@@ -105,7 +98,10 @@ func (c *Client) change(ctx context.Context, method, path string, body, into any
 		Data     any
 		Warnings []string
 	}{Data: into}
-	err = json.Unmarshal(answer, &response)
+
+	decoder := json.NewDecoder(bytes.NewReader(answer))
+	decoder.UseNumber()
+	err = decoder.Decode(&response)
 	if err != nil {
 		return nil, fmt.Errorf("answer of %s: %w", c.base, err)
 	}

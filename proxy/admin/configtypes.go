@@ -115,19 +115,19 @@ func (c *Client) ConfigPeers(ctx context.Context) ([]PeerConfig, error) {
 
 // DiffConfig validates a request at all peers and returns its effect. It changes nothing.
 func (c *Client) DiffConfig(ctx context.Context, r ConfigRequest) (change ConfigChange, err error) {
-	_, err = c.change(ctx, http.MethodPost, configPath+"/diff", r, &change)
+	_, err = c.exchange(ctx, http.MethodPost, configPath+"/diff", r, &change)
 	return change, err
 }
 
 // ApplyConfig commits a new version of the shared configuration, unless it equals the current one.
 // It waits up to two seconds for the peers to confirm it.
 func (c *Client) ApplyConfig(ctx context.Context, r ConfigRequest) (change ConfigChange, err error) {
-	_, err = c.change(ctx, http.MethodPut, configPath, r, &change)
+	_, err = c.exchange(ctx, http.MethodPut, configPath, r, &change)
 	return change, err
 }
 
 // Reload makes the peer read its own configuration again, as SIGHUP does.
 func (c *Client) Reload(ctx context.Context) (result Reloaded, err error) {
-	_, err = c.change(ctx, http.MethodPost, "/api/v1/reload", struct{}{}, &result)
+	_, err = c.exchange(ctx, http.MethodPost, "/api/v1/reload", struct{}{}, &result)
 	return result, err
 }

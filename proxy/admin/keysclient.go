@@ -61,7 +61,7 @@ var ErrNoteIgnored = errors.New("this peer's release cannot list keys by their n
 // CreateKey creates a stream key. The warnings name peers that do not have it yet, and rules that
 // would refuse its holder.
 func (c *Client) CreateKey(ctx context.Context, request KeyRequest) (key CreatedKey, warnings []string, err error) {
-	warnings, err = c.change(ctx, http.MethodPost, keysPath, request, &key)
+	warnings, err = c.exchange(ctx, http.MethodPost, keysPath, request, &key)
 	return key, warnings, err
 }
 
@@ -77,10 +77,7 @@ func (c *Client) ListKeys(ctx context.Context, q KeyQuery) (keys []StreamKey, to
 		query.Set("count", strconv.Itoa(q.Count))
 	}
 
-	var page struct {
-		Keys  []StreamKey
-		Total int
-	}
+	var page streamKeyList
 	err = c.Get(ctx, keysPath+"?"+query.Encode(), &page)
 	if q.Note != "" && slices.ContainsFunc(page.Keys, func(k StreamKey) bool { return k.Note != q.Note }) {
 		return nil, 0, ErrNoteIgnored
@@ -91,5 +88,5 @@ func (c *Client) ListKeys(ctx context.Context, q KeyQuery) (keys []StreamKey, to
 
 // RevokeKey revokes a stream key and ends its sessions. The warnings name peers that still accept it.
 func (c *Client) RevokeKey(ctx context.Context, id string) (warnings []string, err error) {
-	return c.change(ctx, http.MethodDelete, keysPath+"/"+url.PathEscape(id), nil, nil)
+	return c.exchange(ctx, http.MethodDelete, keysPath+"/"+url.PathEscape(id), nil, nil)
 }
