@@ -14,6 +14,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/session/sessions"
+	"srsx/proxy/transport/cors"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/uplink"
 )
@@ -50,23 +51,18 @@ type Config struct {
 
 // API serves SRS's HTTP API and web console, at /api/ and /console/.
 type API struct {
-	role      string
-	sessions  Sessions
-	checkAddr func(http.ResponseWriter, *http.Request) bool
-	origins   *originClient
-	local     *localSessions
-	cors      *apiCORS
-	versions  http.Handler
-	guarded   http.Handler
+	config   Config
+	origins  *originClient
+	policies *cors.Cache[corsQuestion, http.Header]
+	versions http.Handler
+	guarded  http.Handler
 }
 
 // New returns the API.
 func New(config Config) *API {
-	redactor := &redactor{config.Redact, config.StreamBeforeToken}
-	origins := newOriginClient(config, redactor)
 	a := &API{
-		role: config.Role, sessions: config.Sessions, checkAddr: config.CheckAddr, origins: origins,
-		local: &localSessions{config.Sessions, redactor}, cors: newAPICORS(origins), versions: Versions(config.Version, config.Features),
+		config: config, origins: newOriginClient(config), versions: Versions(config.Version, config.Features),
+		policies: cors.NewCache[corsQuestion, http.Header](cors.Config{Size: 256, TTL: 10 * time.Second, Rate: 10, Burst: 20}),
 	}
 	a.guarded = withJSONP(a.routes(config.Guard))
 	return a
@@ -100,14 +96,14 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if r.URL.Path == versionsPath {
-		a.cors.add(w, r)
+		a.addCORS(w, r)
 		a.versions.ServeHTTP(w, r)
 		return
 	}
-	if !a.checkAddr(w, r) {
+	if !a.config.CheckAddr(w, r) {
 		return
 	}
-	a.cors.add(w, r)
+	a.addCORS(w, r)
 	if r.Method != http.MethodOptions {
 		a.guarded.ServeHTTP(w, r)
 	}
@@ -162,7 +158,7 @@ func (a *API) kickClient(r *http.Request) (object, error) {
 	id := r.PathValue("id")
 	own, err := strconv.ParseUint(id, 10, 64)
 	isSessionID := err == nil && strconv.FormatUint(own, 10) == id
-	if isSessionID && a.sessions.Kick(own) {
+	if isSessionID && a.config.Sessions.Kick(own) {
 		return identity(object{}), nil
 	}
 	for _, answer := range a.origins.askAll(r, http.MethodDelete, "/api/v1/clients/"+url.PathEscape(id)) {

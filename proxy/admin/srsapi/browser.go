@@ -7,19 +7,11 @@ import (
 	"maps"
 	"net/http"
 	"regexp"
-	"time"
 
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/transport/cors"
 	"srsx/proxy/transport/hop"
 )
-
-// apiCORS repeats the CORS headers that an origin sends to a page. Anonymous clients cause its
-// requests, so it caches the answers and limits their rate.
-type apiCORS struct {
-	origins  *originClient
-	policies *cors.Cache[corsQuestion, http.Header]
-}
 
 type corsQuestion struct {
 	method, site, requestedMethod, requestedHeaders string
@@ -27,12 +19,9 @@ type corsQuestion struct {
 	hops string // a question that returns through a loop of edges must not wait for itself
 }
 
-func newAPICORS(origins *originClient) *apiCORS {
-	config := cors.Config{Size: 256, TTL: 10 * time.Second, Rate: 10, Burst: 20}
-	return &apiCORS{origins: origins, policies: cors.NewCache[corsQuestion, http.Header](config)}
-}
-
-func (c *apiCORS) add(w http.ResponseWriter, r *http.Request) {
+// addCORS repeats the CORS headers that an origin sends to a page. Anonymous clients cause its
+// requests, so it caches the answers and limits their rate.
+func (a *API) addCORS(w http.ResponseWriter, r *http.Request) {
 	w.Header().Add("Vary", "Origin")
 	if r.Header.Get("Origin") == "" {
 		return
@@ -49,8 +38,8 @@ func (c *apiCORS) add(w http.ResponseWriter, r *http.Request) {
 		hops:             r.Header.Get(hop.Header),
 	}
 	shared := r.WithContext(context.WithoutCancel(r.Context())) // other requests wait for the answer
-	policy := c.policies.GetAnonymous(question, func() (http.Header, bool) {
-		response, err := c.origins.fetchAny(shared, method, versionsPath)
+	policy := a.policies.GetAnonymous(question, func() (http.Header, bool) {
+		response, err := a.origins.fetchAny(shared, method, versionsPath)
 		maps.DeleteFunc(response.header, func(name string, _ []string) bool { return !cors.IsHeader(name) })
 		return response.header, err == nil
 	})

@@ -45,7 +45,7 @@ func (a *API) list(r *http.Request, name string) (object, error) {
 
 // entries returns at least the first count entries of a list.
 func (a *API) entries(r *http.Request, name string, count int) ([]object, []originAnswer) {
-	switch a.role {
+	switch a.config.Role {
 	case "edge":
 		return a.edgeEntries(r, name), nil
 	case "both":
@@ -96,11 +96,11 @@ func (a *API) entry(r *http.Request, list string) (object, error) {
 	id := r.PathValue("id")
 	name := strings.TrimSuffix(list, "s")
 	var entries []object
-	if a.role == "edge" || a.role == "both" {
+	if a.config.Role == "edge" || a.config.Role == "both" {
 		entries, _ = a.entries(r, list, allEntries)
 	}
 	if list == "clients" { // hooks name a client by its session
-		entries = append(entries, a.local.clients(func(e *sessions.Entry) bool { return strconv.FormatUint(e.ID, 10) == id })...)
+		entries = append(entries, a.localClients(func(e *sessions.Entry) bool { return strconv.FormatUint(e.ID, 10) == id })...)
 	}
 	entry := indexBy(entries, "id")[id]
 	if entry == nil {
@@ -135,9 +135,9 @@ const allEntries = 1_000_000 // a count that selects a whole list
 // edgeEntries returns a list of role edge: this peer's sessions alone, as at an edge of SRS.
 func (a *API) edgeEntries(r *http.Request, name string) []object {
 	if name == "clients" {
-		return a.local.clients(func(e *sessions.Entry) bool { return !isPull(e) })
+		return a.localClients(func(e *sessions.Entry) bool { return !isPull(e) })
 	}
-	vhosts, streams := a.local.streams()
+	vhosts, streams := a.localStreams()
 	if name == "vhosts" {
 		return vhosts
 	}
@@ -165,7 +165,7 @@ func (a *API) entriesWithViewers(r *http.Request, name string) ([]object, []orig
 		keyOf = func(s lb.Stream) string { return s.VHost }
 	}
 	index := indexBy(entries, field)
-	for _, e := range a.sessions.All() {
+	for _, e := range a.config.Sessions.All() {
 		sum := index[keyOf(e.Request.Stream)]
 		switch {
 		case sum == nil:
@@ -181,7 +181,7 @@ func (a *API) entriesWithViewers(r *http.Request, name string) ([]object, []orig
 // replacePulls recognizes a pull among the origins' players by its stream and its age.
 func (a *API) replacePulls(clients []object) []object {
 	const tolerance = 2 // seconds
-	viewers := a.local.clients(func(e *sessions.Entry) bool { return e.Request.Shared })
+	viewers := a.localClients(func(e *sessions.Entry) bool { return e.Request.Shared })
 	known := indexBy(clients, "url")
 	for _, viewer := range viewers {
 		if other := known[fmt.Sprint(viewer["url"])]; other != nil {
@@ -189,7 +189,7 @@ func (a *API) replacePulls(clients []object) []object {
 		}
 	}
 	ages := make(map[string][]float64)
-	for _, pull := range a.local.list(isPull) {
+	for _, pull := range a.localSessions(isPull) {
 		streamURL := srs.StreamURL(pull.Request.Stream)
 		ages[streamURL] = append(ages[streamURL], time.Since(pull.Started).Seconds())
 	}

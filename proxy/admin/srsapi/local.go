@@ -15,26 +15,22 @@ import (
 	"srsx/proxy/session/sessions"
 )
 
-// localSessions describes this peer's sessions in SRS's format, because origins do not see the viewers
+// This file describes this peer's sessions in SRS's format, because origins do not see the viewers
 // of an edge. Numbers are float64, as in the origins' decoded lists. Rates are averages since a session
 // started.
-type localSessions struct {
-	table    Sessions
-	redactor *redactor
-}
 
 func isPull(e *sessions.Entry) bool { return e.Request.Kind == "pull" }
 
-// list returns some of this peer's sessions, the oldest first.
-func (l *localSessions) list(keep func(*sessions.Entry) bool) []*sessions.Entry {
-	list := slices.DeleteFunc(l.table.All(), func(e *sessions.Entry) bool { return !keep(e) })
+// localSessions returns some of this peer's sessions, the oldest first.
+func (a *API) localSessions(keep func(*sessions.Entry) bool) []*sessions.Entry {
+	list := slices.DeleteFunc(a.config.Sessions.All(), func(e *sessions.Entry) bool { return !keep(e) })
 	slices.SortFunc(list, func(a, b *sessions.Entry) int { return cmp.Or(a.Started.Compare(b.Started), cmp.Compare(a.ID, b.ID)) })
 	return list
 }
 
-func (l *localSessions) clients(keep func(*sessions.Entry) bool) []object {
+func (a *API) localClients(keep func(*sessions.Entry) bool) []object {
 	list := []object{}
-	for _, e := range l.list(keep) {
+	for _, e := range a.localSessions(keep) {
 		r := e.Request
 		client := trafficOf(e)
 		maps.Copy(client, object{
@@ -43,7 +39,7 @@ func (l *localSessions) clients(keep func(*sessions.Entry) bool) []object {
 			"url": srs.StreamURL(r.Stream), "name": r.Stream.Name, "type": clientType(r), "publish": r.Publish,
 			"alive": float64(time.Since(e.Started).Milliseconds()) / 1000,
 		})
-		l.redactor.redact(client)
+		a.config.redact(client)
 		list = append(list, client)
 	}
 	return list
@@ -74,20 +70,20 @@ func trafficOf(e *sessions.Entry) object {
 	}
 }
 
-// streams sums up this peer's sessions.
-func (l *localSessions) streams() (vhosts, streams []object) {
+// localStreams sums up this peer's sessions.
+func (a *API) localStreams() (vhosts, streams []object) {
 	vhosts = []object{}
 	streams = []object{}
 	byName := make(map[string]object)
 	byStream := make(map[lb.Stream]object)
-	for _, e := range l.list(func(*sessions.Entry) bool { return true }) {
+	for _, e := range a.localSessions(func(*sessions.Entry) bool { return true }) {
 		key := e.Request.Stream
 		if byName[key.VHost] == nil {
 			byName[key.VHost] = object{"id": srsID(key.VHost), "name": key.VHost, "enabled": true, "clients": 0.0, "hls": object{"enabled": false}}
 			vhosts = append(vhosts, byName[key.VHost])
 		}
 		if byStream[key] == nil {
-			byStream[key] = l.newStreamEntry(e.Request)
+			byStream[key] = a.newStreamEntry(e.Request)
 			streams = append(streams, byStream[key])
 			addUp(byName[key.VHost], object{"streams": 1.0}, 1)
 		}
@@ -106,12 +102,12 @@ func (l *localSessions) streams() (vhosts, streams []object) {
 	return vhosts, streams
 }
 
-func (l *localSessions) newStreamEntry(r proxy.Request) object {
+func (a *API) newStreamEntry(r proxy.Request) object {
 	entry := object{
 		"id": srsID(r.Stream.String()), "name": r.Stream.Name, "vhost": srsID(r.Stream.VHost), "app": r.Stream.App,
 		"tcUrl": srs.TcURL(r), "url": srs.StreamURL(r.Stream), "live_ms": time.Now().UnixMilli(),
 		"clients": 0.0, "frames": 0.0, "publish": object{"active": false}, "video": nil, "audio": nil,
 	}
-	l.redactor.redact(entry)
+	a.config.redact(entry)
 	return entry
 }

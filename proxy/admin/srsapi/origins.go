@@ -22,7 +22,7 @@ const (
 	maxOriginAnswer   = 32 << 20 // bytes of a body
 	maxVersionsAnswer = 64 << 10 // bytes of a body that anonymous clients cause
 	maxTimedOut       = 4096     // origins
-	maxOriginHeader   = 16 << 10 // bytes; apiCORS stores headers
+	maxOriginHeader   = 16 << 10 // bytes; addCORS stores headers
 	// timeoutBackoff is how long an origin is skipped after a timeout, so that only one request
 	// waits.
 	timeoutBackoff = 10 * time.Second
@@ -30,16 +30,14 @@ const (
 
 // originClient calls the APIs of the origins.
 type originClient struct {
-	origins     func() []lb.OriginStatus
-	credentials func(lb.Origin, *http.Request) string
-	redactor    *redactor
-	http        http.Client                       // uses no proxy and follows no redirect
-	timedOut    lru.Cache[lb.OriginID, time.Time] // when an origin's API last did
+	config   Config
+	http     http.Client                       // uses no proxy and follows no redirect
+	timedOut lru.Cache[lb.OriginID, time.Time] // when an origin's API last did
 }
 
-func newOriginClient(config Config, redactor *redactor) *originClient {
+func newOriginClient(config Config) *originClient {
 	return &originClient{
-		origins: config.Origins, credentials: config.Credentials, redactor: redactor, timedOut: lru.New[lb.OriginID, time.Time](maxTimedOut),
+		config: config, timedOut: lru.New[lb.OriginID, time.Time](maxTimedOut),
 		http: http.Client{
 			Transport:     uplink.NewTransport(config.Uplink.Dial, &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxOriginHeader}),
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -62,7 +60,7 @@ var (
 
 // askAll sends a request to all origins concurrently. The answers are ordered by origin id.
 func (c *originClient) askAll(r *http.Request, method, path string) []originAnswer {
-	origins := c.origins()
+	origins := c.config.Origins()
 	answers := make([]originAnswer, len(origins))
 	var wg sync.WaitGroup
 	for i, o := range origins {
@@ -124,13 +122,13 @@ func (c *originClient) decode(response originResponse) (body object, err error) 
 	if err != nil || body == nil {
 		return nil, fmt.Errorf("answered %d without JSON", response.status)
 	}
-	c.redactor.redact(body)
+	c.config.redact(body)
 	return body, nil
 }
 
 // fetchAny returns the response of the first origin that can be reached.
 func (c *originClient) fetchAny(r *http.Request, method, path string) (originResponse, error) {
-	for _, o := range c.origins() {
+	for _, o := range c.config.Origins() {
 		if c.whyNotAsk(o) != nil {
 			continue
 		}
@@ -175,8 +173,8 @@ func (c *originClient) fetch(r *http.Request, origin lb.Origin, method, path str
 
 func (c *originClient) originHeader(r *http.Request, origin lb.Origin, path string) http.Header {
 	header := http.Header{hop.Header: {hop.Append(r.Header.Get(hop.Header), "api")}}
-	kind.Credentials(c.credentials(origin, r)).Authorize(header)
-	const maxValue = 1024 // bytes; an origin may repeat them, and apiCORS stores its answer
+	kind.Credentials(c.config.Credentials(origin, r)).Authorize(header)
+	const maxValue = 1024 // bytes; an origin may repeat them, and addCORS stores its answer
 	for _, name := range []string{"Origin", "Access-Control-Request-Method", "Access-Control-Request-Headers"} {
 		if value := r.Header.Get(name); path == versionsPath && value != "" && len(value) <= maxValue {
 			header.Set(name, value)

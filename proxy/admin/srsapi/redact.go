@@ -1,38 +1,31 @@
 package srsapi
 
 import (
-	"srsx/lb"
 	"srsx/proxy/origin/srs"
 )
 
-// redactor keeps clients' credentials out of responses.
-type redactor struct {
-	redactURL         func(string) string // may be nil
-	streamBeforeToken func(url string) (stream lb.Stream, isSplit bool)
-}
-
 // redact removes clients' credentials from the URLs in a JSON value.
-func (r *redactor) redact(value any) {
+func (c *Config) redact(value any) {
 	switch value := value.(type) {
 	case []any:
 		for _, entry := range value {
-			r.redact(entry)
+			c.redact(entry)
 		}
 	case object:
-		r.redactSplitName(value)
+		c.redactSplitName(value)
 		for name, field := range value {
 			if text, ok := field.(string); ok {
-				value[name] = r.redactField(name, text)
+				value[name] = c.redactField(name, text)
 			}
-			r.redact(field)
+			c.redact(field)
 		}
 	}
 }
 
 // redactSplitName gives a stream or client its real name where SRS has taken the end of a token for it.
-func (r *redactor) redactSplitName(entry object) {
+func (c *Config) redactSplitName(entry object) {
 	url, _ := entry["url"].(string)
-	stream, isSplit := r.streamBeforeToken(url)
+	stream, isSplit := c.StreamBeforeToken(url)
 	if !isSplit {
 		return
 	}
@@ -45,13 +38,13 @@ func (r *redactor) redactSplitName(entry object) {
 
 // redactField cuts the query off a name, where SRS leaves it by mistake. A tcUrl keeps its parameters,
 // as at SRS, except for the credentials of access rules.
-func (r *redactor) redactField(name, text string) string {
+func (c *Config) redactField(name, text string) string {
 	switch name {
 	case "app", "name", "stream", "url":
 		text = srs.WithoutQuery(text)
 	}
-	if r.redactURL == nil {
+	if c.Redact == nil {
 		return text
 	}
-	return r.redactURL(text)
+	return c.Redact(text)
 }
