@@ -164,7 +164,7 @@ func (s schemas) operation(o operation, path string, row documented) object {
 		name, kind, _ := strings.Cut(declared, ":")
 		parameter := object{"name": name, "in": "query", "schema": object{"type": cmp.Or(kind, "string")}}
 		if kind == "boolean" && name != "foreign" {
-			parameter["description"] = "Any value turns it on, so omit it for false."
+			parameter["description"] = "Send true, or omit it for false."
 		}
 		parameters = append(parameters, parameter)
 	}
