@@ -22,17 +22,9 @@ type remoteBalancer struct {
 // successor.
 func (b remoteBalancer) Acquire(ctx context.Context, w lb.Want) (lb.Lease, error) {
 	s := b.successor
-	reply := make(chan acquireReply, 1)
-	s.mu.Lock()
-	s.lastID++
-	id := s.lastID
-	s.pending[id] = reply
-	s.mu.Unlock()
-	defer func() {
-		s.mu.Lock()
-		delete(s.pending, id)
-		s.mu.Unlock()
-	}()
+	id, reply := s.calls.begin()
+	defer s.calls.forget(id)
+
 	wait := time.Minute
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = time.Until(deadline)

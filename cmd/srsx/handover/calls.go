@@ -15,18 +15,26 @@ type call struct {
 	Body []byte `json:"body,omitempty"`
 }
 
-// calls matches responses to questions.
-type calls struct {
-	began, ended chan struct{} // closed after the handshake, and when the predecessor is gone
-	lastID       atomic.Uint64
-	pending      sync.Map // chan []byte by ID
+// calls matches responses to requests. The zero value is ready for use.
+type calls[T any] struct {
+	lastID  atomic.Uint64
+	pending sync.Map // chan T by ID
 }
 
-func newCalls() *calls { return &calls{began: make(chan struct{}), ended: make(chan struct{})} }
+// begin returns the ID for a request, and the channel of its response. The caller must forget the ID.
+func (c *calls[T]) begin() (uint64, <-chan T) {
+	id := c.lastID.Add(1)
+	response := make(chan T, 1)
+	c.pending.Store(id, response)
 
-func (c *calls) deliver(response *call) {
-	if waiting, ok := c.pending.LoadAndDelete(response.ID); ok {
-		waiting.(chan []byte) <- response.Body //nolint:errcheck // stored by Ask, with room
+	return id, response
+}
+
+func (c *calls[T]) forget(id uint64) { c.pending.Delete(id) }
+
+func (c *calls[T]) deliver(id uint64, response T) {
+	if waiting, ok := c.pending.LoadAndDelete(id); ok {
+		waiting.(chan T) <- response //nolint:errcheck // stored by begin, with room
 	}
 }
 
@@ -34,15 +42,13 @@ func (c *calls) deliver(response *call) {
 // if ctx ends first. An older release never responds.
 func (p *Predecessor) Ask(ctx context.Context, question []byte) ([]byte, error) {
 	select {
-	case <-p.calls.began:
+	case <-p.began:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 
-	id := p.calls.lastID.Add(1)
-	response := make(chan []byte, 1)
-	p.calls.pending.Store(id, response)
-	defer p.calls.pending.Delete(id)
+	id, response := p.calls.begin()
+	defer p.calls.forget(id)
 
 	if err := p.send(message{Question: &call{id, question}}); err != nil {
 		return nil, err
@@ -51,7 +57,7 @@ func (p *Predecessor) Ask(ctx context.Context, question []byte) ([]byte, error) 
 	select {
 	case body := <-response:
 		return body, nil
-	case <-p.calls.ended:
+	case <-p.ended:
 	case <-ctx.Done():
 	}
 	select {

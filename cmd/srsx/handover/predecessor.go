@@ -24,7 +24,9 @@ type Predecessor struct {
 	udp     map[string]*sharedSocket
 	mirrors map[uint64]*routing.Mirror // by session id
 	changes *outbox[change]
-	calls   *calls
+	calls   calls[[]byte]
+
+	began, ended chan struct{} // closed after the handshake, and when the predecessor is gone
 }
 
 // AwaitPredecessor reports that this process is ready, and waits for the predecessor's state. From
@@ -46,7 +48,8 @@ func (p *Ports) AwaitPredecessor(ctx context.Context) (*Predecessor, State, erro
 		udp:         p.udp,
 		mirrors:     make(map[uint64]*routing.Mirror),
 		changes:     newOutbox[change](),
-		calls:       newCalls(),
+		began:       make(chan struct{}),
+		ended:       make(chan struct{}),
 	}
 	m, err := old.exchange(ctx, message{Ready: true}, func(m message) bool { return m.State != nil })
 	if err != nil {
@@ -84,7 +87,7 @@ func (p *Predecessor) TakeOver(ctx context.Context) error {
 // date until the predecessor exits or ctx ends.
 func (p *Predecessor) Run(ctx context.Context, router *routing.Router) {
 	defer p.conn.Close()
-	defer close(p.calls.ended)
+	defer close(p.ended)
 	for _, s := range p.udp {
 		select {
 		case <-s.Started():
@@ -92,7 +95,7 @@ func (p *Predecessor) Run(ctx context.Context, router *routing.Router) {
 		}
 	}
 	_ = p.send(message{Reading: true}) // if the predecessor is gone, receive fails too
-	close(p.calls.began)
+	close(p.began)
 
 	ctx, cancel := context.WithCancel(ctx)
 	var requests sync.WaitGroup
@@ -112,7 +115,7 @@ func (p *Predecessor) Run(ctx context.Context, router *routing.Router) {
 		case m.Update != nil:
 			p.apply(router, m.Update) //nolint:contextcheck // a mirror lives as long as its session
 		case m.Response != nil:
-			p.calls.deliver(m.Response)
+			p.calls.deliver(m.Response.ID, m.Response.Body)
 		case m.Readings != nil && p.OnReadings != nil:
 			p.OnReadings(*m.Readings)
 		case m.Acquire != nil:

@@ -27,14 +27,13 @@ type Successor struct {
 
 	tunnels map[*sharedSocket]net.Conn
 	reports *outbox[report]
+	calls   calls[acquireReply]
 	done    chan struct{} // closed when Run returns
 
 	updating sync.Mutex          // held while an update is made and sent
 	reported map[uint64]progress // of each session, as last sent
 
-	mu         sync.Mutex // guards the fields below
-	pending    map[uint64]chan acquireReply
-	lastID     uint64
+	mu         sync.Mutex                 // guards the fields below
 	placements map[lb.Stream]lb.Placement // as the successor has sent them
 	origins    map[lb.OriginID]lb.Origin
 }
@@ -81,7 +80,7 @@ func (p *Ports) newSuccessor(start func([]*os.File) error) (*Successor, error) {
 	}
 	s := &Successor{
 		controlConn: newControlConn(conn), tunnels: make(map[*sharedSocket]net.Conn),
-		done: make(chan struct{}), pending: make(map[uint64]chan acquireReply), reports: newOutbox[report](),
+		done: make(chan struct{}), reports: newOutbox[report](),
 		placements: make(map[lb.Stream]lb.Placement), origins: make(map[lb.OriginID]lb.Origin),
 	}
 	files, err := p.export(s.tunnels)
@@ -152,10 +151,8 @@ func (s *Successor) Run(ctx context.Context, router *routing.Router) {
 				s.placements[l.Placement.Stream] = l.Placement
 				s.origins[l.Origin.ID] = l.Origin
 			}
-			if reply := s.pending[m.Reply.ID]; reply != nil {
-				reply <- *m.Reply // buffered
-			}
 			s.mu.Unlock()
+			s.calls.deliver(m.Reply.ID, *m.Reply)
 		}
 	}
 }
