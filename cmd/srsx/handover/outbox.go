@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"sync"
+
+	"srsx/lb/jobs"
 )
 
 // maxQueued bounds an outbox while the other process hangs or is gone.
@@ -25,10 +27,7 @@ func (o *outbox[T]) add(item T) {
 	if len(o.queued) < maxQueued {
 		o.queued = append(o.queued, item)
 	}
-	select {
-	case o.wake <- struct{}{}:
-	default:
-	}
+	jobs.Signal(o.wake)
 }
 
 // run calls send with small batches until ctx ends, and then once more with what is left. A process

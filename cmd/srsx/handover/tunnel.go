@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"srsx/lb/jobs"
 	"srsx/proxy/transport/datagram"
 )
 
@@ -128,10 +129,7 @@ func (t *tunnel) send(b []byte, from datagram.Path) bool {
 	}
 	t.frames = append(t.frames, b...)
 	binary.BigEndian.PutUint32(t.frames[start:], uint32(len(t.frames)-start-4))
-	select {
-	case t.wake <- struct{}{}:
-	default:
-	}
+	jobs.Signal(t.wake)
 	return true
 }
 
