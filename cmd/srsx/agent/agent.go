@@ -220,7 +220,7 @@ func (a *agent) run(ctx context.Context) (err error) {
 	a.configs = a.newConfigs()
 	a.backendOpen.Store(true)
 
-	a.traces, err = otlp.Open(ctx, a.process.Version, a.config.OTelEnv)
+	a.traces, err = otlp.Open(ctx, a.process.Version, a.process.Env)
 	if err != nil {
 		return err
 	}

@@ -39,7 +39,7 @@ func Command(p command.Process) *cli.Command {
 				p.JSON = command.WantsJSON(args)
 				return withNextStep(newAgent(p, source, c).run(args.Context))
 			}
-			err = dryrun.Check(args.Context, p.Stderr, c)
+			err = dryrun.Check(args.Context, p.Stderr, c, p.Env)
 			if err != nil {
 				return err
 			}

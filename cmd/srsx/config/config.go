@@ -1,5 +1,5 @@
 // Package config reads and validates the settings from flags, the environment, .env and the
-// configuration file. No other package looks up environment variables by itself.
+// configuration file. Package otlp reads OpenTelemetry's variables.
 package config
 
 import (
@@ -174,7 +174,6 @@ type Config struct {
 	Inherited      string // see handover.EnvInherited
 	NotifySocket   string // see sd_notify(3)
 	StateDirectory string // see systemd.exec(5)
-	OTelEnv        Env    // for OpenTelemetry's OTEL_*
 
 	HasContent bool     // its file has more than comments
 	Warnings   []string // about input that has no effect, each with its FILE:LINE

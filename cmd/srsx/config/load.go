@@ -36,7 +36,7 @@ func (g given) wrap(err error) error {
 
 // Load reads and validates the configuration of a peer.
 func (src Source) Load() (*Config, error) {
-	c := &Config{OTelEnv: src.otelEnv, places: make(places)}
+	c := &Config{places: make(places)}
 	c.Inherited, _ = src.Env(handover.EnvInherited)
 	c.NotifySocket, _ = src.Env("NOTIFY_SOCKET")
 	c.StateDirectory, _ = src.Env("STATE_DIRECTORY")
@@ -87,15 +87,6 @@ func CheckText(name, text string) error {
 
 // IsSet reports whether any source sets a flag.
 func (c *Config) IsSet(flag string) bool { return c.values[flag].name != "" }
-
-// otelEnv reads OpenTelemetry's variables, whose specification has booleans and choices in any case.
-func (src Source) otelEnv(name string) (string, bool) {
-	value, ok := src.Env(name)
-	if slices.Contains([]string{"DISABLED", "EXPORTER", "PROTOCOL"}, name[strings.LastIndex(name, "_")+1:]) {
-		value = strings.ToLower(value)
-	}
-	return strings.TrimSpace(value), ok
-}
 
 // fill parses every setting into its field, and returns the unparsed values by name.
 func fill[T Config | Client](into *T, src Source, dotenv, file map[string]given) (map[string]given, error) {

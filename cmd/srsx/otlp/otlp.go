@@ -31,8 +31,8 @@ type Traces struct {
 // Open configures tracing from the standard OTEL_ variables, and returns nil if they name no
 // collector. The SDK itself reads the variables for service, sampler and batching.
 func Open(ctx context.Context, version string, env func(string) (string, bool)) (*Traces, error) {
-	get := func(name string) string { value, _ := env(name); return value }
-	is := func(name, value string) bool { return strings.EqualFold(strings.TrimSpace(get(name)), value) }
+	get := func(name string) string { value, _ := env(name); return strings.TrimSpace(value) }
+	is := func(name, value string) bool { return strings.EqualFold(get(name), value) }
 	endpoint := get("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT")
 	if base := get("OTEL_EXPORTER_OTLP_ENDPOINT"); endpoint == "" && base != "" {
 		endpoint = strings.TrimRight(base, "/") + "/v1/traces"

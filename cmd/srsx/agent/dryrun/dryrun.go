@@ -27,7 +27,7 @@ import (
 
 // Check finds what a start on this host would refuse. It leaves no file
 // and calls no other host. The peer may be running, so a port or directory in use is no error.
-func Check(ctx context.Context, stderr io.Writer, c *config.Config) error {
+func Check(ctx context.Context, stderr io.Writer, c *config.Config, env config.Env) error {
 	for _, warning := range c.Warnings {
 		_, _ = fmt.Fprintln(stderr, "srsx: warning:", warning)
 	}
@@ -41,7 +41,7 @@ func Check(ctx context.Context, stderr io.Writer, c *config.Config) error {
 	host, _ := os.Hostname()
 	errs := []error{
 		checkBindable(ctx, c), checkDataDir(c), checkCertificates(c), checkClusterCertificates(c),
-		c.CheckStaticOrigins(c.Node, c.Advertise, host), checkTraces(ctx, c),
+		c.CheckStaticOrigins(c.Node, c.Advertise, host), checkTraces(ctx, env),
 	}
 
 	warnings, fileErrs := c.ExamineChannelFiles()
@@ -140,8 +140,8 @@ func checkWritable(dir string) error {
 	return errors.Join(probe.Close(), os.Remove(probe.Name()))
 }
 
-func checkTraces(ctx context.Context, c *config.Config) error {
-	traces, err := otlp.Open(ctx, "", c.OTelEnv)
+func checkTraces(ctx context.Context, env config.Env) error {
+	traces, err := otlp.Open(ctx, "", env)
 	if traces == nil {
 		return err
 	}
