@@ -40,7 +40,7 @@ func settingsTable() string {
 	for _, topic := range config.Topics() {
 		fmt.Fprintf(&b, "\n### %s\n\n| flag | environment | default | meaning |\n|---|---|---|---|\n", topic.Title)
 		for _, s := range topic.Settings {
-			if s.Reloads() {
+			if s.Reloads {
 				s.Help += " ↻"
 			}
 			name := s.Flag

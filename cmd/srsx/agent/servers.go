@@ -65,9 +65,13 @@ func (a *agent) startRTMP(ctx context.Context, engine *relay.Engine) *edge.Edge 
 	return cfg.Edge
 }
 
-func (a *agent) sendsClientHeader(o lb.Origin) bool { return a.current().SendsClientHeader(o) }
-func (a *agent) sendsProxy(o lb.Origin) bool        { return a.current().SendsProxy(o) }
-func (a *agent) whipPaths(o lb.Origin) webrtc.Paths { return a.current().WHIPPaths(o) }
+func (a *agent) sendsClientHeader(o lb.Origin) bool { return a.current().EntryOf(o).ClientHeader }
+func (a *agent) sendsProxy(o lb.Origin) bool        { return a.current().EntryOf(o).SendProxy }
+
+func (a *agent) whipPaths(o lb.Origin) webrtc.Paths {
+	entry := a.current().EntryOf(o)
+	return webrtc.Paths{WHIP: entry.WHIP, WHEP: entry.WHEP}
+}
 
 // originAt finds the origin with an RTMP address.
 func (a *agent) originAt(addr string) (lb.Origin, bool) {

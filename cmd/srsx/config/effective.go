@@ -44,7 +44,7 @@ func (c *Config) EffectiveSettings(started *Config) (settings []admin.ConfigSett
 
 // inForce returns the configuration whose value of a setting is in force.
 func (c *Config) inForce(s Setting, started *Config) *Config {
-	if s.reload {
+	if s.Reloads {
 		return c
 	}
 	return started

@@ -55,9 +55,6 @@ func Topics() []Topic {
 	return topics
 }
 
-// Reloads reports whether SIGHUP applies a change of the setting.
-func (s Setting) Reloads() bool { return s.reload }
-
 // WhichCertificate tells apart two flags with similar names.
 const WhichCertificate = "The agent takes two kinds of certificate:\n" +
 	"- `-cert` or `-acme`: HTTPS and RTMPS for viewers and encoders.\n" +

@@ -10,7 +10,6 @@ import (
 	"srsx/proxy/admin"
 	"srsx/proxy/origin/detect"
 	"srsx/proxy/origin/registration"
-	"srsx/proxy/webrtc"
 )
 
 // defaultBackendID is the id of the origin that PROXY_DEFAULT_BACKEND_* describe.
@@ -75,26 +74,14 @@ func (c *Config) Overrides() map[string]registration.Override {
 	return overrides
 }
 
-// entryOf returns the entry for an origin, or the zero value.
-func (c *Config) entryOf(origin lb.Origin) Origin {
+// EntryOf returns the entry for an origin, or the zero value.
+func (c *Config) EntryOf(origin lb.Origin) Origin {
 	for _, o := range c.Origins {
 		if o.ID == string(origin.ID) || o.ID == origin.DeviceID {
 			return o
 		}
 	}
 	return Origin{}
-}
-
-// SendsClientHeader reports whether an origin has client_header set.
-func (c *Config) SendsClientHeader(origin lb.Origin) bool { return c.entryOf(origin).ClientHeader }
-
-// SendsProxy reports whether an origin has send_proxy set.
-func (c *Config) SendsProxy(origin lb.Origin) bool { return c.entryOf(origin).SendProxy }
-
-// WHIPPaths returns the WHIP and WHEP path templates of an origin.
-func (c *Config) WHIPPaths(origin lb.Origin) webrtc.Paths {
-	entry := c.entryOf(origin)
-	return webrtc.Paths{WHIP: entry.WHIP, WHEP: entry.WHEP}
 }
 
 // checkOrigins validates everything in the entries except their endpoints.

@@ -6,7 +6,7 @@ import "slices"
 // A reload applies all sections.
 func (c *Config) NeedsRestart(next *Config) (names []string) {
 	for _, s := range Settings[Config]() {
-		if !s.reload && c.values[s.name()].text != next.values[s.name()].text {
+		if !s.Reloads && c.values[s.name()].text != next.values[s.name()].text {
 			names = append(names, s.name())
 		}
 	}

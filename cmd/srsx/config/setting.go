@@ -17,7 +17,7 @@ type Setting struct {
 	Env     string // tag "env"
 	Default string // tag "default"
 	Help    string // tag "help"
-	reload  bool   // tag "reload": the agent applies a change on SIGHUP
+	Reloads bool   // tag "reload": the agent applies a change on SIGHUP
 	Hidden  bool   // tag "hidden": a switch without effect, which old command lines may still have
 	syntax         // tag "as", else the field's type; see syntaxOf
 
@@ -53,7 +53,7 @@ func readSettings(t reflect.Type) []Setting {
 		as := syntaxOf(cmp.Or(tag("as"), field.Type.String()))
 		settings = append(settings, Setting{
 			Flag: tag("flag"), Env: tag("env"), Default: tag("default"), Help: tag("help") + as.hint,
-			reload: tag("reload") == "true", Hidden: tag("hidden") == "true", syntax: as, field: field,
+			Reloads: tag("reload") == "true", Hidden: tag("hidden") == "true", syntax: as, field: field,
 		})
 	}
 	return settings
