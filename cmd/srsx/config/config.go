@@ -168,8 +168,6 @@ type Config struct {
 	regions        locate.Regions
 	countries      *maxminddb.Reader // nil without -geoip
 
-	registersLocally bool // see keepDemoLocal
-
 	// Variables that other programs define.
 	Inherited      string // see handover.EnvInherited
 	NotifySocket   string // see sd_notify(3)
@@ -241,7 +239,7 @@ func (c *Config) Access(hosts ...string) admin.Access {
 		Origins:       c.originAuth(),
 
 		SRSNeedsLogin:      c.APINeedsLogin,
-		LocalRegistration:  c.registersLocally,
+		LocalRegistration:  c.registersLocally(),
 		ClosedRegistration: c.IsEdgeWithToken(), // a host that registered would get pulls and publishers
 	}
 }

@@ -60,7 +60,6 @@ func (src Source) Load() (*Config, error) {
 	}
 	c.warnOfSessionTTL(src.Env)
 	c.useRedisLink(src.Env)
-	c.keepDemoLocal()
 	err = c.validate()
 	if err == nil {
 		c.digestSections()
