@@ -94,20 +94,11 @@ func (a *agent) serveHTTP(ctx context.Context, flag string, handler http.Handler
 }
 
 func (a *agent) newChecker() *checkup.Checker {
-	checker := &checkup.Checker{
+	return &checkup.Checker{
 		Node: a.node, Settings: a.config, Configs: a.configs, Listeners: a.listeners, Store: a.store, Hooks: a.hooks, Static: a.static,
-		Incidents: a.incidents, Members: a.backend.Members, Security: a.securityWarnings, Traces: a.traces, Certs: a.certs, ACME: a.acme,
-		Link: a.link, Hub: a.hub, Edges: a.site.Locator.Loads, Origins: a.balancer, Kinds: a.kinds,
+		Incidents: a.incidents, Backend: a.backend, Security: a.securityWarnings, Traces: a.traces, Certs: a.certs, ACME: a.acme,
+		Link: a.link, Hub: a.hub, Edges: a.site.Locator.Loads, Kinds: a.kinds.Detector,
 	}
-
-	switch g := a.backend.Fleet.(type) {
-	case *backend.Raft:
-		checker.Backend = checkup.Backend{Findings: g.MigrationFindings, Certificates: g.Certificates}
-	case *backend.Redis:
-		checker.Backend = checkup.Backend{Findings: g.Findings, RedisDenial: g.Denial}
-	}
-
-	return checker
 }
 
 // securityWarnings works as soon as the listeners are open, because the backend reports it to other peers.

@@ -19,6 +19,7 @@ import (
 	"srsx/lb/local"
 	"srsx/lb/replicated"
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/doctor"
 )
 
 // Backend is the open balancer of a peer, and the log behind it.
@@ -26,6 +27,7 @@ type Backend struct {
 	Balancer Balancer
 	Fleet    Fleet  // nil with -lb memory
 	Raft     *Raft  // nil without -lb raft
+	Redis    *Redis // nil without -lb redis
 	Epoch    uint64 // for the [Config] of a successor
 
 	config           Config
@@ -53,6 +55,7 @@ type Fleet interface {
 	Ready() error // nil while this peer is a member
 	Barrier(ctx context.Context) error
 	Freshness() admin.Freshness
+	Findings() []doctor.Finding
 	WriteSnapshot(w io.Writer) error
 	RestoreSnapshot(ctx context.Context, r io.Reader) error
 

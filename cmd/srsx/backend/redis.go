@@ -59,6 +59,7 @@ func (b *Backend) openRedis(ctx context.Context) error {
 	g.joined.Store(b.config.StartsReady)
 	b.Balancer = balancer
 	b.Fleet = g
+	b.Redis = g
 	connectPeers(b.config.Peers, group.Backend{AskPeer: node.AskPeer, AskLeader: node.Ask, AskVoters: node.Majority, Live: g.live, Known: g.known}, g, balancer)
 
 	return nil

@@ -78,8 +78,8 @@ func (g *Raft) ForceLeave(ctx context.Context, name string) error {
 	return g.store.WriteItems(ctx, lb.ItemWrite{Table: redisPeerTable, Key: name, Revision: row.Revision})
 }
 
-// MigrationFindings names the peers that were last seen on the Redis side of a migration.
-func (g *Raft) MigrationFindings() (findings []doctor.Finding) {
+// Findings names the peers that were last seen on the Redis side of a migration.
+func (g *Raft) Findings() (findings []doctor.Finding) {
 	for _, name := range g.redisPeers() {
 		findings = append(findings, doctor.Warning("members",
 			name+" was last seen in Redis, and gets this cluster's rules and keys only while srsx migrate runs",

@@ -3,18 +3,18 @@ package checkup
 
 import (
 	"context"
-	"crypto/x509"
 	"net"
 
 	"srsx/cmd/srsx/agent/listeners"
+	"srsx/cmd/srsx/backend"
 	"srsx/cmd/srsx/config"
 	"srsx/cmd/srsx/otlp"
 	"srsx/cmd/srsx/reconfig"
 	"srsx/lb"
 	"srsx/lb/shared"
-	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/edgelink"
+	"srsx/proxy/origin/detect"
 	"srsx/proxy/origin/static"
 	"srsx/proxy/session/hook"
 	"srsx/proxy/transport/certs"
@@ -31,24 +31,15 @@ type Checker struct {
 	Static    *static.Keeper
 	Hub       *edgelink.Hub
 	Incidents *Incidents
-	Members   func() []admin.Member
 	Security  func() []doctor.Finding // see [Exposure]
 	Edges     func(context.Context) []lb.EdgeLoad
-	Origins   Origins
-	Kinds     Kinds
-	Backend   Backend
+	Kinds     *detect.Detector
+	Backend   *backend.Backend
 
 	Traces *otlp.Traces     // nil without a collector
 	Certs  *certs.Store     // nil without TLS
 	ACME   *certs.ACME      // nil without -acme
 	Link   *edgelink.Client // nil without -upstream-token
-}
-
-// Backend is what Raft or Redis adds to the checks. Each field may be nil.
-type Backend struct {
-	Findings     func() []doctor.Finding
-	Certificates func() map[string]*x509.Certificate // of the cluster port, by file
-	RedisDenial  func() error                        // a command that Redis has refused in the last minute
 }
 
 // Diagnose runs the checks of "srsx doctor".
@@ -59,8 +50,8 @@ func (c *Checker) Diagnose(ctx context.Context) []doctor.Finding {
 	findings = append(findings, edgeFindings(c.Edges(ctx), c.Configs.Current())...)
 	findings = append(findings, c.namesakeFindings(ctx)...)
 	findings = append(findings, c.originFindings()...)
-	if c.Backend.Findings != nil {
-		findings = append(findings, c.Backend.Findings()...)
+	if c.Backend.Fleet != nil {
+		findings = append(findings, c.Backend.Fleet.Findings()...)
 	}
 
 	peers := c.doctorPeers()
@@ -77,7 +68,7 @@ func (c *Checker) Diagnose(ctx context.Context) []doctor.Finding {
 
 func (c *Checker) doctorPeers() []doctor.Peer {
 	var peers []doctor.Peer
-	for _, m := range c.Members() {
+	for _, m := range c.Backend.Members() {
 		peer := doctor.Peer{
 			Name:    m.Name,
 			System:  m.System,

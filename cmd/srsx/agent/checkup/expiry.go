@@ -19,8 +19,8 @@ func (c *Checker) certificates() map[string]*x509.Certificate {
 		maps.Copy(byPath, c.Certs.InUse())
 	}
 
-	if c.Backend.Certificates != nil {
-		maps.Copy(byPath, c.Backend.Certificates())
+	if c.Backend.Raft != nil {
+		maps.Copy(byPath, c.Backend.Raft.Certificates())
 	}
 
 	return byPath

@@ -59,8 +59,8 @@ func (c *Checker) serviceFindings() (findings []doctor.Finding) {
 		}
 	}
 
-	if c.Backend.RedisDenial != nil {
-		if err := c.Backend.RedisDenial(); err != nil {
+	if c.Backend.Redis != nil {
+		if err := c.Backend.Redis.Denial(); err != nil {
 			warn("Redis", "a command was refused in the last minute: "+err.Error(), redislog.Remedy(err))
 		}
 	}

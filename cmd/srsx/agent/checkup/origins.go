@@ -7,25 +7,14 @@ import (
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
 	"srsx/proxy/admin/doctor"
-	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/mediamtx"
 )
-
-// Origins lists the origins.
-type Origins interface {
-	Origins() []lb.OriginStatus
-}
-
-// Kinds tells what an origin has answered so far.
-type Kinds interface {
-	Of(o lb.Origin) kind.Profile
-}
 
 // originFindings says what origins can no longer do behind a peer. A peer cannot read their settings, so it cannot
 // tell whether that matters. The level is therefore unknown, which srsx status does not show.
 func (c *Checker) originFindings() (findings []doctor.Finding) {
 	settings := c.Configs.Current()
-	origins := c.Origins.Origins()
+	origins := c.Backend.Balancer.Origins()
 
 	note := func(what, do string) {
 		findings = append(findings, doctor.Finding{Check: "behind a peer", Level: doctor.Unknown, What: what, Do: do})
