@@ -113,11 +113,7 @@ func (set *Set) LocalURL(scheme, flag string) string {
 
 // IsLoopback reports whether only this host reaches a listener, given as host:port.
 func IsLoopback(listener string) bool {
-	host, _, _ := net.SplitHostPort(listener)
-	addr, err := netip.ParseAddr(host)
-	if err != nil {
-		return host == "localhost"
-	}
+	addr, _ := hostnet.Bound(listener)
 
 	return addr.IsLoopback()
 }
