@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"net"
 
 	"srsx/cmd/srsx/agent/origins"
 	"srsx/cmd/srsx/config"
@@ -13,7 +12,7 @@ import (
 
 func (a *agent) newConfigs() *reconfig.Manager {
 	c := reconfig.Config{
-		Node: a.node, Group: a.peers, Started: a.config, Load: a.source.Load, Store: a.store, Log: a.log, Resolver: net.DefaultResolver,
+		Node: a.node, Group: a.peers, Started: a.config, Load: a.source.Load, Store: a.store, Log: a.log,
 		Enforce: a.putInForce, EnforceChannels: a.configureChannels,
 		SyncOrigins:  func(ctx context.Context) error { return a.origins.Apply(ctx) },
 		CheckOrigins: func(next *config.Config) error { return origins.CheckStatic(next, a.originRules()) },

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -93,8 +92,6 @@ func (c *Config) hostsOf(o Origin) []string {
 type Resolver interface {
 	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
 }
-
-var _ Resolver = net.DefaultResolver
 
 // CheckSharedHosts returns an error if a shared hook, origin or channel has an address that this peer's
 // settings do not allow. A name that cannot be resolved before ctx ends is only a warning: its host may

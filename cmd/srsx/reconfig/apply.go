@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -282,7 +283,7 @@ func (m *Manager) check(ctx context.Context, text string) (found findings, err e
 	if err != nil {
 		return found, err
 	}
-	warnings, err := next.CheckSharedHosts(ctx, m.config.Resolver)
+	warnings, err := next.CheckSharedHosts(ctx, net.DefaultResolver)
 	if shared.Has("channels") {
 		warnings = slices.Concat(warnings, fileWarnings(next), next.HiddenChannels())
 	}

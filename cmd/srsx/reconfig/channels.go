@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	"srsx/cmd/srsx/config"
@@ -81,7 +82,7 @@ func (m *Manager) AddChannel(ctx context.Context, name lb.Stream, r admin.Channe
 	defer cancel()
 
 	before := m.Current()
-	next, warnings, err := before.Adding(resolving, d, m.config.Resolver)
+	next, warnings, err := before.Adding(resolving, d, net.DefaultResolver)
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,6 @@ import (
 
 	"srsx/cmd/srsx/config"
 	"srsx/proxy/session/access"
-	"srsx/proxy/session/sessions"
 	"srsx/proxy/session/streamkey"
 )
 
@@ -20,12 +19,7 @@ func (m *Manager) effectOf(before, after *config.Config) access.Effect {
 		return v
 	}
 
-	var open []sessions.Info
-	if m.config.Sessions != nil {
-		open = m.config.Sessions()
-	}
-
-	effect := access.Compare(view(before), view(after), open)
+	effect := access.Compare(view(before), view(after), m.config.Sessions())
 	effect.Unmatched = nil
 	return effect
 }

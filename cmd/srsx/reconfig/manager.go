@@ -7,7 +7,6 @@
 package reconfig
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,12 +44,10 @@ type Config struct {
 	SyncOrigins func(ctx context.Context) error
 	// CheckOrigins returns an error if SyncOrigins would refuse a configuration.
 	CheckOrigins func(next *config.Config) error
-	// Sessions returns the open sessions of this peer. Optional.
+	// Sessions returns the open sessions of this peer.
 	Sessions func() []sessions.Info
-	// Resolver looks up the hosts that a new version names.
-	Resolver config.Resolver
 
-	Group *group.Group // default: this peer is alone
+	Group *group.Group
 }
 
 // Manager is safe for concurrent use. It needs [Manager.Start] and [Manager.Run].
@@ -86,7 +83,6 @@ type state struct {
 
 // New returns a manager that holds all clients until [Manager.CaughtUp] is called.
 func New(c Config) *Manager {
-	c.Group = cmp.Or(c.Group, group.New(c.Node, c.Node))
 	m := &Manager{config: c, originsStale: make(chan struct{}, 1)}
 	m.state.Store(&state{own: c.Started, effective: c.Started, shared: noShared(), replaced: make(chan struct{})})
 

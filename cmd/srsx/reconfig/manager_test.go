@@ -14,6 +14,7 @@ import (
 	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/admin"
+	"srsx/proxy/session/sessions"
 )
 
 const closed = "access: {play: [{allow: none}]}"
@@ -39,6 +40,7 @@ func start(t *testing.T, store lb.Store, g *group.Group) *Manager {
 	m := New(Config{
 		Node: "new", Started: own, Store: store, Group: g, Log: slog.New(slog.DiscardHandler),
 		Enforce: func(_, _ *config.Config) {}, SyncOrigins: func(context.Context) error { return nil },
+		Sessions: func() []sessions.Info { return nil },
 	})
 	m.Start(t.Context())
 	m.CaughtUp(t.Context())
@@ -48,7 +50,7 @@ func start(t *testing.T, store lb.Store, g *group.Group) *Manager {
 func TestNothingIsWrittenBesideAnOlderPeer(t *testing.T) {
 	request := admin.ConfigRequest{Text: closed, Base: new(0)}
 	backup := newStore(t)
-	if _, err := start(t, backup, nil).Apply(t.Context(), request, "test"); err != nil {
+	if _, err := start(t, backup, group.New("new", "new")).Apply(t.Context(), request, "test"); err != nil {
 		t.Fatal(err)
 	}
 	cluster := besideOlderPeer{newStore(t)}
@@ -68,7 +70,7 @@ func TestVersionThatCannotBeEnforcedRefusesClients(t *testing.T) {
 	if err := store.WriteItems(t.Context(), writesOf(store.Tables(), version{}, later)...); err != nil {
 		t.Fatal(err)
 	}
-	m := start(t, store, nil)
+	m := start(t, store, group.New("new", "new"))
 	if err := m.Await(t.Context()); err == nil || proxy.RefusalOf(err).Reason != "peer has no configuration" {
 		t.Errorf("Await = %v; want a refusal without details", err)
 	}
