@@ -6,8 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/jedib0t/go-pretty/v6/text"
-
 	"srsx/cmd/srsx/command"
 )
 
@@ -20,10 +18,8 @@ func (r *report) heading(title string) { r.WriteString("== " + title + "\n\n") }
 func (r *report) paragraph(label, format string, args ...any) {
 	const width = 100 // columns
 
-	for line := range strings.Lines(text.WrapSoft(command.Printable(fmt.Sprintf(format, args...)), width-len(label))) {
-		r.WriteString(label + strings.TrimSpace(line) + "\n")
-		label = strings.Repeat(" ", len(label))
-	}
+	text := command.Printable(fmt.Sprintf(format, args...))
+	r.WriteString(command.Wrap(width, label, text))
 }
 
 // commands ends a paragraph with lines to type.

@@ -30,7 +30,7 @@ const helpWidth = 80 // columns
 //   - CustomHelpTemplate replaces the list of flags.
 func Help(c *cli.Command) string {
 	var b strings.Builder
-	b.WriteString(hanging("", c.HelpName+" - "+c.Usage))
+	b.WriteString(Wrap(helpWidth, "", c.HelpName+" - "+c.Usage))
 	fmt.Fprintf(&b, "\nUsage: %s\n", Synopsis(c))
 
 	heading := ""
@@ -40,14 +40,14 @@ func Help(c *cli.Command) string {
 			fmt.Fprintf(&b, "\n%s:\n", heading)
 		}
 
-		b.WriteString(hanging(fmt.Sprintf("  %-16s  ", strings.Join(sub.Names(), ", ")), sub.Usage))
+		b.WriteString(Wrap(helpWidth, fmt.Sprintf("  %-16s  ", strings.Join(sub.Names(), ", ")), sub.Usage))
 	}
 
 	for paragraph := range strings.Lines(c.Description) {
 		if item, isItem := strings.CutPrefix(paragraph, "- "); isItem {
-			b.WriteString(hanging("- ", item))
+			b.WriteString(Wrap(helpWidth, "- ", item))
 		} else {
-			b.WriteString("\n" + hanging("", paragraph))
+			b.WriteString("\n" + Wrap(helpWidth, "", paragraph))
 		}
 	}
 
@@ -151,13 +151,13 @@ func HelpEntry(name, help string) string {
 		return "  " + name + "\n" + HelpEntry("", help)
 	}
 
-	return hanging(fmt.Sprintf("  %-*s  ", nameWidth, name), help)
+	return Wrap(helpWidth, fmt.Sprintf("  %-*s  ", nameWidth, name), help)
 }
 
-// hanging wraps a paragraph beside its label.
-func hanging(label, paragraph string) string {
+// Wrap wraps a paragraph beside its label, within a width in columns.
+func Wrap(width int, label, paragraph string) string {
 	var b strings.Builder
-	for line := range strings.Lines(text.WrapSoft(strings.TrimSpace(paragraph), helpWidth-len(label))) {
+	for line := range strings.Lines(text.WrapSoft(strings.TrimSpace(paragraph), width-len(label))) {
 		b.WriteString(label + strings.TrimSpace(line) + "\n")
 		label = strings.Repeat(" ", len(label))
 	}
