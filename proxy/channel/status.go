@@ -5,11 +5,12 @@ import (
 	"slices"
 	"time"
 
+	"srsx/proxy/channel/channelview"
 	"srsx/proxy/channel/choice"
 )
 
 // State is the state of a channel, an input or an output.
-type State string
+type State = string
 
 // The states of a channel. An input may be OnAir too.
 const (
@@ -43,28 +44,10 @@ type Status struct {
 }
 
 // InputStatus is the state of one input, in the order of the [Spec].
-type InputStatus struct {
-	Name   string
-	State  State
-	Reason string // may be empty
-	Since  time.Time
-	Pinned bool
-	Codecs string // such as "H.264 and AAC"; empty while they are unknown
-	Format string // such as "H.264, AAC 48 kHz stereo"; the last known
-
-	// What viewers will notice when it is on air, and what to change. Both may be empty.
-	Warning, Advice string
-}
+type InputStatus = channelview.ChannelInput
 
 // OutputStatus is the state of one output, in the order of the [Spec].
-type OutputStatus struct {
-	Name     string
-	State    State
-	Reason   string // may be empty
-	Since    time.Time
-	Bytes    int64 // of media sent
-	Failures int   // attempts and connections that have failed
-}
+type OutputStatus = channelview.ChannelOutput
 
 // Cause is the class of a switch, for metrics.
 type Cause string

@@ -46,7 +46,7 @@ type ChannelInput struct {
 	Reason string    `json:"reason"`
 	Since  time.Time `json:"since,omitzero"`
 	Pinned bool      `json:"pinned"`
-	Codecs string    `json:"codecs"`           // empty while they are unknown
+	Codecs string    `json:"codecs"`           // such as "H.264 and AAC"; empty while they are unknown
 	Format string    `json:"format,omitempty"` // the last known, such as "H.264, AAC 48 kHz stereo"
 
 	// Warning says what viewers will notice when this input is on air, and Advice what to change.
@@ -61,7 +61,7 @@ type ChannelOutput struct {
 	State    string    `json:"state"`
 	Reason   string    `json:"reason"`
 	Since    time.Time `json:"since,omitzero"`
-	Bytes    int64     `json:"bytes"`
+	Bytes    int64     `json:"bytes"`    // of media sent
 	Failures int       `json:"failures"` // attempts and connections that have failed
 }
 

@@ -45,8 +45,8 @@ func (c *Controller) collect(metrics chan<- prometheus.Metric) {
 		}
 	}
 	channels := map[string]int{channelview.ChannelOnAir: 0, channelview.ChannelOffAir: 0}
-	inputs := map[string]int{string(channel.Down): 0}
-	outputs := map[string]int{string(channel.Down): 0}
+	inputs := map[string]int{channel.Down: 0}
+	outputs := map[string]int{channel.Down: 0}
 	for _, status := range c.ownStatus(own).Channels {
 		channels[status.State]++
 		for _, input := range status.Inputs {

@@ -111,26 +111,20 @@ func withStatus(view channelview.Channel, status channel.Status) channelview.Cha
 	default:
 		view.State = channelview.ChannelOffAir
 	}
+
 	view.Input = status.Input
 	view.Reason = status.Reason
 	view.Since = status.Since
 	view.Switches = status.Switches
+	view.Inputs = append(view.Inputs[:0], status.Inputs...)
+	view.Outputs = append(view.Outputs[:0], status.Outputs...)
+
 	view.Pinned = ""
-	view.Inputs = view.Inputs[:0]
 	for _, in := range status.Inputs {
-		view.Inputs = append(view.Inputs, channelview.ChannelInput{
-			Name: in.Name, State: string(in.State), Reason: in.Reason, Since: in.Since, Pinned: in.Pinned, Codecs: in.Codecs,
-			Format: in.Format, Warning: in.Warning, Advice: in.Advice,
-		})
 		if in.Pinned {
 			view.Pinned = in.Name
 		}
 	}
-	view.Outputs = view.Outputs[:0]
-	for _, out := range status.Outputs {
-		view.Outputs = append(view.Outputs, channelview.ChannelOutput{
-			Name: out.Name, State: string(out.State), Reason: out.Reason, Since: out.Since, Bytes: out.Bytes, Failures: out.Failures,
-		})
-	}
+
 	return view
 }

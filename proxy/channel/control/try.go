@@ -36,7 +36,7 @@ func (c *Controller) Try(ctx context.Context, name lb.Stream) {
 			return
 		}
 
-		isSlow := slices.ContainsFunc(described[0].Inputs, func(in channelview.ChannelInput) bool { return in.State == string(channel.Connecting) })
+		isSlow := slices.ContainsFunc(described[0].Inputs, func(in channelview.ChannelInput) bool { return in.State == channel.Connecting })
 		if !isSlow && time.Since(began) >= tryTimeout {
 			return
 		}
@@ -45,8 +45,8 @@ func (c *Controller) Try(ctx context.Context, name lb.Stream) {
 
 // hasResult reports whether a channel is on air from its present inputs, or all of them have failed.
 func hasResult(c channelview.Channel) bool {
-	isOnAir := func(in channelview.ChannelInput) bool { return in.State == string(channel.OnAir) }
-	mayCome := func(in channelview.ChannelInput) bool { return in.State != string(channel.Down) || in.Advice == "" }
+	isOnAir := func(in channelview.ChannelInput) bool { return in.State == channel.OnAir }
+	mayCome := func(in channelview.ChannelInput) bool { return in.State != channel.Down || in.Advice == "" }
 
 	return (c.State == channelview.ChannelOnAir && slices.ContainsFunc(c.Inputs, isOnAir)) || !slices.ContainsFunc(c.Inputs, mayCome)
 }
