@@ -12,7 +12,6 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -76,8 +75,6 @@ type Controller struct {
 	leader  *leader
 	viewers *viewers
 	events  *events
-
-	isLeaving atomic.Bool
 }
 
 // New returns a controller without channels.
@@ -94,7 +91,7 @@ func New(config Config) *Controller {
 	c := &Controller{config: config}
 	c.events = newEvents(&c.config)
 	c.catalog = newCatalog(&c.config, c.events)
-	c.reports = newReporter(&c.config, c.catalog, c.isLeaving.Load)
+	c.reports = newReporter(&c.config, c.catalog)
 	c.runs = newRuns(&c.config, c.catalog, c.reports)
 	c.leader = newLeader(&c.config, c.catalog)
 	c.viewers = newViewers(&c.config, c.catalog)

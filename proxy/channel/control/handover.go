@@ -189,9 +189,9 @@ func (r *runs) abortLost(ctx context.Context, next Runner, peer string, q releas
 // marks at once, which takes up to 0.2 s more. undo offers to run channels again.
 func (c *Controller) Leave(ctx context.Context) (undo func()) {
 	const poll = 50 * time.Millisecond
-	c.isLeaving.Store(true)
+	c.reports.isLeaving.Store(true)
 	jobs.Signal(c.reports.wake)
-	undo = func() { c.isLeaving.Store(false) }
+	undo = func() { c.reports.isLeaving.Store(false) }
 	if c.config.Group.Size() < 2 {
 		return undo
 	}

@@ -28,7 +28,7 @@ type leaderAnswer struct {
 type reporter struct {
 	config       *Config
 	catalog      *catalog
-	isLeaving    func() bool
+	isLeaving    atomic.Bool
 	wake         chan struct{}
 	last         atomic.Pointer[contact]
 	sender       group.Reporter[assign.Report, leaderAnswer]
@@ -56,8 +56,8 @@ type contact struct {
 	caughtUp bool      // since this process started, the tables have once been current
 }
 
-func newReporter(config *Config, c *catalog, isLeaving func() bool) *reporter {
-	r := &reporter{config: config, catalog: c, isLeaving: isLeaving, wake: c.watch(), started: time.Now()}
+func newReporter(config *Config, c *catalog) *reporter {
+	r := &reporter{config: config, catalog: c, wake: c.watch(), started: time.Now()}
 	r.last.Store(&contact{})
 	r.running.Store(new([]string))
 	r.sender = group.Reporter[assign.Report, leaderAnswer]{
@@ -81,7 +81,7 @@ func (r *reporter) reportIfDue(ctx context.Context) error {
 	s := r.catalog.now()
 	interval := r.intervalFor(s)
 
-	isUrgent := interval == reportInterval || r.isLeaving() || len(s.definitions) != r.defined
+	isUrgent := interval == reportInterval || r.isLeaving.Load() || len(s.definitions) != r.defined
 	if !isUrgent && time.Now().Before(r.due) {
 		return nil
 	}
@@ -125,7 +125,7 @@ func (r *reporter) makeReport(whole bool) (assign.Report, bool) { //nolint:reviv
 
 	self := r.config.Group.Self()
 	report := assign.Report{
-		Peer: self.ID, Name: self.Name, Next: r.intervalFor(s), Leaving: r.isLeaving(), Reserve: r.config.Reserve, Digest: r.digest,
+		Peer: self.ID, Name: self.Name, Next: r.intervalFor(s), Leaving: r.isLeaving.Load(), Reserve: r.config.Reserve, Digest: r.digest,
 		Running: *r.running.Load(), Process: r.started.UnixNano(), Inherits: r.inherits,
 	}
 	if r.isRestarting.Load() {
@@ -178,7 +178,7 @@ func (r *reporter) isInContact() bool {
 
 // mayStart reports whether the assignments are not merely those on the disk.
 func (r *reporter) mayStart() bool {
-	return !r.isLeaving() && (r.config.Group.IsSingle() || r.last.Load().caughtUp)
+	return !r.isLeaving.Load() && (r.config.Group.IsSingle() || r.last.Load().caughtUp)
 }
 
 // whyUnassigned explains to an operator why no peer runs a channel.
