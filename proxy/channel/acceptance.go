@@ -43,7 +43,7 @@ func (c *Channel) awaitSoleRunner(ctx context.Context, origin *output) {
 		case <-time.After(originWait):
 		}
 
-		if c.config.RunsOnlyHere != nil && c.config.RunsOnlyHere(ctx, c.name) {
+		if c.config.RunsOnlyHere(ctx, c.name) {
 			return
 		}
 	}

@@ -236,7 +236,5 @@ func (c *Channel) replaceCurrent(ctx context.Context, now time.Time, next *input
 		c.switches++
 	}
 	c.log.InfoContext(ctx, "channel switched", "from", s.From, "to", s.To, "reason", s.Reason)
-	if c.config.OnSwitch != nil {
-		c.config.OnSwitch(c.name, s)
-	}
+	c.config.OnSwitch(c.name, s)
 }

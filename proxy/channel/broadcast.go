@@ -46,7 +46,7 @@ func (c *Channel) startBroadcast(ctx context.Context, f format, at uint32) *broa
 	b.origin = &output{
 		hub: b.hub, retry: backoff(firstRetry, slowestLocalRetry), format: f,
 		awaitProof:   c.awaitPlayback,
-		answersEarly: func() bool { return c.config.AnswersEarly != nil && c.config.AnswersEarly(c.name) },
+		answersEarly: func() bool { return c.config.AnswersEarly(c.name) },
 		open:         func(ctx context.Context) (Sink, error) { return c.config.Publish(ctx, c.name) },
 		report: func(state State, reason string) {
 			if state == Down {

@@ -11,7 +11,6 @@
 package channel
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -82,7 +81,7 @@ func Start(ctx context.Context, config Config, spec Spec) *Channel {
 	now := time.Now()
 	c := &Channel{
 		config: config, name: spec.Name, startedAt: now, steppedAt: now, switchedAt: now,
-		log:      cmp.Or(config.Log, slog.New(slog.DiscardHandler)).With("channel", spec.Name.Short()),
+		log:      config.Log.With("channel", spec.Name.Short()),
 		commands: make(chan struct{}, 1), ended: make(chan struct{}), done: make(chan struct{}),
 	}
 	c.locked(func() { c.apply(ctx, now, spec) })

@@ -64,14 +64,14 @@ type Config struct {
 	Publish func(ctx context.Context, stream lb.Stream) (Sink, error)
 	Push    func(ctx context.Context, address Address) (Sink, error)
 
-	// AnswersEarly reports whether the origin of a stream answers a publisher before it has decided. Optional.
+	// AnswersEarly reports whether the origin of a stream answers a publisher before it has decided.
 	AnswersEarly func(stream lb.Stream) bool
-	// RunsOnlyHere reports whether it is certain that no other peer runs a channel. Optional.
+	// RunsOnlyHere reports whether it is certain that no other peer runs a channel.
 	RunsOnlyHere func(ctx context.Context, stream lb.Stream) bool
 
-	// OnSwitch must not block, or call the channel. Optional.
+	// OnSwitch must not block, or call the channel.
 	OnSwitch func(name lb.Stream, s Switch)
-	Log      *slog.Logger // default: none
+	Log      *slog.Logger
 }
 
 func (c *Config) open(ctx context.Context, in Input) (Source, error) {
