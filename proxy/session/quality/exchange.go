@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 // Peers say nothing to each other about a healthy stream. A peer at which viewers suffer alerts the
@@ -48,7 +49,7 @@ func (m *Monitor) noteConcern(name lb.Stream, s *stream, now time.Time) {
 		c.isDue = true
 	}
 	if s.concern != nil && s.concern.isDue {
-		m.wakeExchange()
+		jobs.Signal(m.wake)
 	}
 }
 
@@ -62,14 +63,7 @@ func (m *Monitor) alerted(s *stream, now time.Time) {
 	}
 	s.concern.isDue = true
 	if now.Sub(s.concern.askedAt) >= time.Second { // otherwise the next tick does it
-		m.wakeExchange()
-	}
-}
-
-func (m *Monitor) wakeExchange() {
-	select {
-	case m.wake <- struct{}{}:
-	default:
+		jobs.Signal(m.wake)
 	}
 }
 

@@ -252,7 +252,7 @@ func (m *Monitor) sample(at moment) (changes []Change, forward func()) {
 	if m.config.Ask != nil && len(changes) > 0 {
 		m.news.Changes = append(m.news.Changes, changes...)
 		m.news.Changes = m.news.Changes[:min(len(m.news.Changes), maxChanges)]
-		m.wakeExchange()
+		jobs.Signal(m.wake)
 	}
 	return changes, nil
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 )
 
 // manyReconnects in one series are trouble. A single one may be a change of the encoder's settings.
@@ -37,7 +38,7 @@ func (m *Monitor) noteEnd(s *source, now time.Time) {
 	isShort := now.Sub(s.entry.Started) < reconnectGap
 	if isShort && m.config.Ask != nil && len(m.news.Streams) < maxAsked {
 		m.news.Streams = append(m.news.Streams, name)
-		m.wakeExchange()
+		jobs.Signal(m.wake)
 	}
 }
 
