@@ -159,8 +159,7 @@ func (t *track) describe() Track {
 }
 
 // track finds or adds a track. It returns nil beyond [MaxTracks]. The next call may move the track.
-func (r *Reader) track(kind string, id uint32) *track {
-	isVideo := kind == Video
+func (r *Reader) track(isVideo bool, id uint32) *track { //nolint:revive // the flag is a part of the key
 	for i := range r.tracks {
 		if t := &r.tracks[i]; t.id == id && t.isVideo == isVideo {
 			return t

@@ -20,7 +20,7 @@ func (r *Reader) FLV(m splice.Message) {
 		if p.Kind == tag.Other || p.IsCut {
 			continue
 		}
-		if t := r.track(kindOf(m.Type == splice.Video), uint32(p.Track)); t != nil {
+		if t := r.track(m.Type == splice.Video, uint32(p.Track)); t != nil {
 			t.readPart(&p, m.Timestamp)
 		}
 	}

@@ -33,13 +33,12 @@ func FormatsOf(sdp []byte) Formats {
 
 // payloadFormat is one entry of [Formats].
 type payloadFormat struct {
-	kind, codec           string
+	codec                 string
 	clock                 uint32 // Hz
 	payloadType, channels uint8
 }
 
 func parseFormat(entry string) (f payloadFormat, ok bool) {
-	const videoClock = 90_000
 	number, encoding, _ := strings.Cut(entry, " ")
 	name, parameters, _ := strings.Cut(encoding, "/")
 	rate, count, _ := strings.Cut(parameters, "/")
@@ -48,10 +47,7 @@ func parseFormat(entry string) (f payloadFormat, ok bool) {
 	if typeErr != nil || clockErr != nil || clock == 0 {
 		return f, false
 	}
-	f = payloadFormat{kind: Audio, clock: uint32(clock), payloadType: uint8(payloadType)}
-	if clock == videoClock {
-		f.kind = Video
-	}
+	f = payloadFormat{clock: uint32(clock), payloadType: uint8(payloadType)}
 	switch strings.ToUpper(name) {
 	case "RTX", "ULPFEC", "FLEXFEC", "FLEXFEC-03", "CN", "TELEPHONE-EVENT":
 		return f, false
@@ -158,7 +154,7 @@ func (r *Reader) RTP(b []byte) (p RTPPacket) {
 	if s.clock == 0 {
 		return p
 	}
-	t := r.track(kindOf(s.isVideo), id)
+	t := r.track(s.isVideo, id)
 	if t == nil {
 		return p
 	}
@@ -184,13 +180,6 @@ func (s *rtpSource) continuesWith(gap int, timestamp uint32) bool {
 	}
 
 	return gap < maxDropout || (elapsed > 0 && elapsed < limit)
-}
-
-func kindOf(isVideo bool) string { //nolint:revive // the flag is the value to name
-	if isVideo {
-		return Video
-	}
-	return Audio
 }
 
 // source finds or adds the source of a packet, with its track. It returns nil beyond maxSources.
@@ -221,16 +210,20 @@ func (r *Reader) source(b []byte) (s *rtpSource, id uint32, isNew bool) {
 
 // setFormat looks up a source's payload type. A source keeps its codec while it sends repairs or tones.
 func (r *Reader) setFormat(s *rtpSource, id uint32) {
+	const videoClock = 90_000
+
 	format, ok := r.rtp.formats.find(s.payloadType)
 	if !ok {
 		return
 	}
-	t := r.track(format.kind, id)
+
+	isVideo := format.clock == videoClock
+	t := r.track(isVideo, id)
 	if t == nil {
 		return
 	}
 	s.clock = format.clock
-	s.isVideo = t.isVideo
+	s.isVideo = isVideo
 	t.setCodec(format.codec)
 	t.SampleRate = int32(format.clock)
 	t.Channels = format.channels

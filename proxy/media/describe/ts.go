@@ -185,7 +185,7 @@ func (r *Reader) readProgram(streams []byte) {
 }
 
 func (r *Reader) addStream(s ts.Stream) {
-	t := r.track(kindOf(s.IsVideo), uint32(s.PID))
+	t := r.track(s.IsVideo, uint32(s.PID))
 	if t == nil {
 		return
 	}
