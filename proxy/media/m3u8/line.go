@@ -16,9 +16,6 @@ import (
 const (
 	byteOrderMark = "\ufeff"
 	magic         = "#EXTM3U"
-
-	// MagicSize is the number of bytes that [IsPlaylist] looks at.
-	MagicSize = len(byteOrderMark + magic)
 )
 
 // IsPlaylist reports whether a text starts as a playlist does.
