@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/base64"
-	"encoding/binary"
 	"iter"
 	"slices"
 	"strings"
@@ -72,12 +71,8 @@ func (v *video) announce(unit []byte) {
 	v.sets.read(unit)
 
 	if earlier != nil && !bytes.Equal(earlier, v.sets.pps) && len(v.furtherSets) < codec.MaxHeader {
-		v.furtherSets = appendUnit(v.furtherSets, earlier)
+		v.furtherSets = codec.AppendUnit(v.furtherSets, earlier)
 	}
-}
-
-func appendUnit(picture, unit []byte) []byte {
-	return append(binary.BigEndian.AppendUint32(picture, uint32(len(unit))), unit...)
 }
 
 // decodeBase64 needs no padding, and returns what comes before a fault.
@@ -148,7 +143,7 @@ func (v *video) add(unit []byte, stamp uint32) {
 		v.hasBSlices = v.hasBSlices || v.isBSlice(unit)
 	}
 	p.isKey = p.isKey || role.IsKey()
-	p.data = appendUnit(p.data, unit)
+	p.data = codec.AppendUnit(p.data, unit)
 
 	if len(p.data) > maxPicture {
 		*p = picture{}

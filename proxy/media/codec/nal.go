@@ -93,6 +93,11 @@ func Units(b []byte) iter.Seq[[]byte] {
 	}
 }
 
+// AppendUnit appends a NAL unit with its length.
+func AppendUnit(picture, unit []byte) []byte {
+	return append(binary.BigEndian.AppendUint32(picture, uint32(len(unit))), unit...)
+}
+
 // DecisiveUnit returns the first decisive unit of a picture of H.264 or H.265, or OtherUnit.
 func DecisiveUnit(name string, picture []byte) Unit {
 	for unit := range Units(picture) {

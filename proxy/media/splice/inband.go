@@ -1,7 +1,6 @@
 package splice
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"srsx/proxy/media/codec"
@@ -25,8 +24,7 @@ func WithParameterSets(frame, header Message) []byte {
 
 	var inserted []byte
 	for _, set := range sets {
-		inserted = binary.BigEndian.AppendUint32(inserted, uint32(len(set)))
-		inserted = append(inserted, set...)
+		inserted = codec.AppendUnit(inserted, set)
 	}
 
 	for first := range codec.Units(picture.Data) {
