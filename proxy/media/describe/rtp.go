@@ -48,19 +48,17 @@ func parseFormat(entry string) (f payloadFormat, ok bool) {
 		return f, false
 	}
 	f = payloadFormat{clock: uint32(clock), payloadType: uint8(payloadType)}
-	switch strings.ToUpper(name) {
+
+	name = strings.ToUpper(name)
+	switch name {
 	case "RTX", "ULPFEC", "FLEXFEC", "FLEXFEC-03", "CN", "TELEPHONE-EVENT":
 		return f, false
 	case "H264":
 		f.codec = codec.H264
 	case "H265":
 		f.codec = codec.H265
-	case codec.AV1:
-		f.codec = codec.AV1
-	case codec.VP8:
-		f.codec = codec.VP8
-	case codec.VP9:
-		f.codec = codec.VP9
+	case codec.AV1, codec.VP8, codec.VP9:
+		f.codec = name
 	case "OPUS": // SDP always claims two channels for it (RFC 7587, section 7)
 		f.codec = codec.Opus
 		return f, true
