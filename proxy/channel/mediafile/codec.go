@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"srsx/proxy/media/codec"
+	"srsx/proxy/media/tag"
 )
 
 var errEncrypted = errors.New("it is encrypted")
@@ -26,22 +27,16 @@ func videoCodec(fourCC string) (string, error) {
 // codecName returns the common name for a fourCC.
 func codecName(fourCC string) string {
 	switch fourCC {
-	case "av01":
-		return "AV1"
-	case "vp09":
-		return "VP9"
+	case "av01", "vp09", ".mp3", "Opus":
+		return tag.CodecOf(fourCC)
 	case "mp4v":
 		return "MPEG-4 Visual"
 	case "apch", "apcn", "apcs", "apco", "ap4h":
 		return "ProRes"
 	case "sowt", "twos", "lpcm", "ipcm", "in24":
 		return "PCM"
-	case ".mp3":
-		return "MP3"
 	case "ac-3", "ec-3":
 		return "Dolby Digital"
-	case "Opus":
-		return fourCC
 	default:
 		return strconv.QuoteToASCII(fourCC)
 	}
