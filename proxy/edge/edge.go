@@ -47,6 +47,7 @@ type Edge struct {
 	source Source
 	hub    *Hub
 	pulls  *Pulls[*hubStream]
+	isSolo bool // it serves a [Solo]
 }
 
 // NewEdge returns an edge. The caller must run [Edge.Run].
@@ -56,7 +57,7 @@ func NewEdge(config Config) *Edge {
 	e.pulls = NewPulls(PullConfig{
 		Opener: config.Opener, Protocol: config.Protocol, Query: config.Query, Kind: config.Kind, Monitor: config.Monitor,
 		HasURLLogins: config.HasURLLogins, movable: true,
-	}, e.newPlayedStream)
+	}, e.newHubStream)
 	return e
 }
 

@@ -48,13 +48,11 @@ func (e *Edge) newHubStream(req Request) (*hubStream, error) {
 	if err == nil && req.surplus {
 		publisher.stream.maxGroup = 0 // it has no viewer yet
 	}
-	return &hubStream{source: e.source, req: req, publisher: publisher, silenceLimit: minSilence, isDraining: e.pulls.isDraining}, err
-}
 
-func (e *Edge) newPlayedStream(req Request) (*hubStream, error) {
-	s, err := e.newHubStream(req)
-	s.hasPlayers = true
-	return s, err
+	return &hubStream{
+		source: e.source, req: req, publisher: publisher, silenceLimit: minSilence,
+		isDraining: e.pulls.isDraining, hasPlayers: !e.isSolo,
+	}, err
 }
 
 // fetch is one session of a hubStream, and its [follow.Protocol].
