@@ -2,16 +2,29 @@ package edge
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
+
+	"srsx/proxy/session/recovery"
 )
 
-// pull shares one stream among its viewers, and lasts as long as they do.
+// pull shares one stream among its viewers, and lasts as long as they do. It runs the upstream sessions
+// as [recovery.Pull] decides, and implements [follow.Recovery].
 type pull[S Stream] struct {
-	*puller
+	pulls   *Pulls[S]
+	stream  S
+	req     Request // of the first viewer
+	started time.Time
+	cancel  context.CancelCauseFunc
 
-	pulls  *Pulls[S]
-	stream S
-	cancel context.CancelCauseFunc
+	hasMedia atomic.Bool   // media has arrived
+	answered chan struct{} // closed when upstream first accepts, or when the pull ends before that
+	flowing  chan struct{} // closed with hasMedia
+
+	// Used by one session at a time.
+	accepted bool
+	plan     recovery.Pull
+	last     recovery.Fetched
 
 	viewers int         // guarded by pulls.mu
 	joined  int         // guarded by pulls.mu; viewers so far
@@ -25,7 +38,10 @@ type pull[S Stream] struct {
 // start opens a pull for its first viewer. The caller holds p.mu.
 func (p *Pulls[S]) start(ctx context.Context, req Request, stream S) *pull[S] {
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx)) // the pull outlives that viewer
-	entry := &pull[S]{puller: p.newPuller(req, stream), pulls: p, stream: stream, cancel: cancel, done: ctx.Done()}
+	entry := &pull[S]{
+		pulls: p, stream: stream, req: req, started: time.Now(), cancel: cancel,
+		answered: make(chan struct{}), flowing: make(chan struct{}), done: ctx.Done(),
+	}
 
 	p.counts.opened++
 	p.open[req.pullKey()] = entry

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync/atomic"
 	"time"
 
 	"srsx/proxy"
@@ -21,43 +20,18 @@ var (
 	errFailoverTimeout = errors.New("stream did not come back after upstream was lost")
 )
 
-// puller runs the upstream sessions of one stream, as [recovery.Pull] decides. It implements [follow.Recovery].
-type puller struct {
-	config    *PullConfig
-	req       Request // of the first viewer
-	into      Stream
-	onRefused func(Request, error)
-	started   time.Time
-
-	hasMedia atomic.Bool   // media has arrived
-	answered chan struct{} // closed when upstream first accepts, or by a pull that ends before that
-	flowing  chan struct{} // closed with hasMedia
-
-	// Used by one session at a time.
-	accepted bool
-	plan     recovery.Pull
-	last     recovery.Fetched
-}
-
-func (p *Pulls[S]) newPuller(req Request, into Stream) *puller {
-	return &puller{
-		config: &p.config, req: req, into: into, onRefused: p.cacheRefusal, started: time.Now(),
-		answered: make(chan struct{}), flowing: make(chan struct{}),
-	}
-}
-
 // run fetches the stream, and returns why it has ended.
-func (p *puller) run(ctx context.Context) error {
+func (p *pull[S]) run(ctx context.Context) error {
 	err := panics.Call(func() error { return follow.Drive(ctx, p) })
 
 	if p.accepted && !p.hasMedia.Load() && errors.Is(err, proxy.ErrRefused) {
-		p.onRefused(p.req, err)
+		p.pulls.cacheRefusal(p.req, err)
 	}
 
 	return err
 }
 
-func (p *puller) Decide(_ context.Context, result error) []recovery.Action {
+func (p *pull[S]) Decide(_ context.Context, result error) []recovery.Action {
 	lost, _ := errors.AsType[lostError](result)
 
 	p.last.Now = time.Now()
@@ -70,7 +44,7 @@ func (p *puller) Decide(_ context.Context, result error) []recovery.Action {
 }
 
 // Do carries out [recovery.Fetch].
-func (p *puller) Do(ctx context.Context, a recovery.Action) error {
+func (p *pull[S]) Do(ctx context.Context, a recovery.Action) error {
 	p.last = recovery.Fetched{}
 
 	final, err := p.fetch(ctx, a.Time)
@@ -80,14 +54,14 @@ func (p *puller) Do(ctx context.Context, a recovery.Action) error {
 }
 
 // fetch runs one upstream session. final means that there is no point in a retry.
-func (p *puller) fetch(ctx context.Context, mediaDue time.Time) (final bool, err error) {
+func (p *pull[S]) fetch(ctx context.Context, mediaDue time.Time) (final bool, err error) {
 	if ctx.Err() != nil {
 		return true, context.Cause(ctx)
 	}
 
-	session, err := p.config.Opener.Open(ctx, proxy.Request{
-		Stream: p.req.Stream, Protocol: p.config.Protocol, Kind: "pull", Client: p.req.Client, Admitted: true,
-		Spelling: proxy.Spelling{Written: p.req.written()}, Movable: p.config.movable,
+	session, err := p.pulls.config.Opener.Open(ctx, proxy.Request{
+		Stream: p.req.Stream, Protocol: p.pulls.config.Protocol, Kind: "pull", Client: p.req.Client, Admitted: true,
+		Spelling: proxy.Spelling{Written: p.req.written()}, Movable: p.pulls.config.movable,
 	})
 	if err != nil {
 		return false, err
@@ -118,7 +92,7 @@ func hasMoved(end error) bool {
 }
 
 // receive runs [Stream.Fetch]. It cancels a failover that brings no media in time.
-func (p *puller) receive(ctx context.Context, cancel context.CancelCauseFunc, session proxy.Session, mediaDue time.Time) error {
+func (p *pull[S]) receive(ctx context.Context, cancel context.CancelCauseFunc, session proxy.Session, mediaDue time.Time) error {
 	stopTimer := func() bool { return true }
 	if !mediaDue.IsZero() {
 		stopTimer = time.AfterFunc(max(time.Until(mediaDue), minMediaWait), func() { cancel(errFailoverTimeout) }).Stop
@@ -127,7 +101,7 @@ func (p *puller) receive(ctx context.Context, cancel context.CancelCauseFunc, se
 
 	req := p.req
 	req.Query = access.PullQuery(session, req.Query)
-	err := p.into.Fetch(ctx, session, req, Progress{
+	err := p.stream.Fetch(ctx, session, req, Progress{
 		Accepted: func() {
 			if !p.accepted {
 				p.accepted = true
@@ -144,7 +118,7 @@ func (p *puller) receive(ctx context.Context, cancel context.CancelCauseFunc, se
 	})
 
 	if !p.accepted && ctx.Err() == nil {
-		p.onRefused(p.req, err)
+		p.pulls.cacheRefusal(p.req, err)
 	}
 	return err
 }
