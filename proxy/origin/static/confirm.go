@@ -35,8 +35,8 @@ func (k *Keeper) Confirm(ctx context.Context, o lb.Origin) (changed bool) {
 }
 
 func (k *Keeper) hasNewAddress(ctx context.Context, host string) bool {
-	all := k.followed.Load()
-	if all == nil || len((*all)[host]) == 0 {
+	known := k.last.Load().followed[host]
+	if len(known) == 0 {
 		return false
 	}
 
@@ -45,7 +45,7 @@ func (k *Keeper) hasNewAddress(ctx context.Context, host string) bool {
 
 	found, _ := k.config.Lookup(ctx, "ip", host) // the dial reports a failure
 
-	return slices.ContainsFunc(found, func(addr netip.Addr) bool { return !slices.Contains((*all)[host], addr.Unmap()) })
+	return slices.ContainsFunc(found, func(addr netip.Addr) bool { return !slices.Contains(known, addr.Unmap()) })
 }
 
 // refreshUrgently has the turn, and calls done afterwards.

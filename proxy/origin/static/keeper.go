@@ -67,12 +67,8 @@ type Config struct {
 
 // Keeper registers and removes static origins. It is safe for concurrent use.
 type Keeper struct {
-	config    Config
-	claims    atomic.Pointer[Claims]        // nil before the first Apply
-	failures  atomic.Pointer[[]string]      // of the last refresh; mu is held for as long as DNS takes
-	overruled atomic.Pointer[[]lb.OriginID] // of the last refresh; read without mu
-
-	followed atomic.Pointer[map[string][]netip.Addr] // by name, as of the last refresh
+	config Config
+	last   atomic.Pointer[snapshot] // read without mu, which is held for as long as DNS takes
 
 	// turn is full during a step, so that none spends its timeout waiting for mu. Such a wait would also stop the
 	// clock of a simulation.
@@ -80,6 +76,14 @@ type Keeper struct {
 
 	mu      sync.Mutex
 	entries map[lb.OriginID]*entry // guarded by mu, with their fields
+}
+
+// snapshot is the result of the last Apply or refresh. It is immutable.
+type snapshot struct {
+	claims    Claims                  // nil before the first Apply
+	followed  map[string][]netip.Addr // by name
+	failures  []string                // of the last refresh
+	overruled []lb.OriginID           // of the last refresh
 }
 
 // entry is a configured origin.
@@ -98,6 +102,7 @@ func New(config Config) *Keeper {
 	config.Group = cmp.Or(config.Group, group.New("", ""))
 
 	k := &Keeper{config: config, turn: make(chan struct{}, 1), entries: make(map[lb.OriginID]*entry)}
+	k.last.Store(&snapshot{})
 	callClaims.Handle(config.Group, k.answerClaims)
 
 	return k
@@ -113,12 +118,7 @@ func (k *Keeper) answerClaims(context.Context, group.Nothing) (Claims, error) {
 }
 
 // Claims returns nil until a call of Apply has succeeded.
-func (k *Keeper) Claims() Claims {
-	if claims := k.claims.Load(); claims != nil {
-		return *claims
-	}
-	return nil
-}
+func (k *Keeper) Claims() Claims { return k.last.Load().claims }
 
 // Apply replaces this peer's list. It registers new and changed entries, and removes the origins of
 // those that have left the list. An origin that an operator has removed stays away while its entry is
@@ -158,7 +158,7 @@ func (k *Keeper) Apply(ctx context.Context, list []lb.Registration) error {
 		}
 	}
 	maps.DeleteFunc(k.entries, func(id lb.OriginID, _ *entry) bool { return dropped[id] != nil })
-	k.publishClaims()
+	k.publish(*k.last.Load())
 	return nil
 }
 
@@ -214,16 +214,16 @@ func (k *Keeper) remove(ctx context.Context, origins []lb.OriginStatus) {
 	}
 }
 
-func (k *Keeper) publishClaims() {
-	claims := make(Claims, len(k.entries))
-	followed := make(map[string][]netip.Addr)
+// publish completes a snapshot with the current claims and addresses, and stores it.
+func (k *Keeper) publish(next snapshot) {
+	next.claims = make(Claims, len(k.entries))
+	next.followed = make(map[string][]netip.Addr)
 	for id, e := range k.entries {
-		claims[string(id)] = slices.Sorted(maps.Keys(e.registered))
-		followed[e.name.host] = slices.Concat(e.name.v4, e.name.v6)
+		next.claims[string(id)] = slices.Sorted(maps.Keys(e.registered))
+		next.followed[e.name.host] = slices.Concat(e.name.v4, e.name.v6)
 	}
 
-	k.followed.Store(&followed)
-	k.claims.Store(&claims)
+	k.last.Store(&next)
 }
 
 // Run follows DNS and, while this peer leads, removes the origins that no peer wants. It returns when
@@ -275,11 +275,9 @@ func (k *Keeper) forgetRegistrations() {
 func (k *Keeper) refresh(ctx context.Context) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	var failures []string
-	defer k.failures.Store(&failures)
-	var overruled []lb.OriginID
-	defer k.overruled.Store(&overruled)
+	var next snapshot
 	if len(k.entries) == 0 {
+		k.publish(next)
 		return
 	}
 
@@ -287,7 +285,7 @@ func (k *Keeper) refresh(ctx context.Context) {
 	origins := k.staticOrigins()
 	for id, e := range k.entries {
 		if k.keepsTLS(e, origins[id]) {
-			overruled = append(overruled, id)
+			next.overruled = append(next.overruled, id)
 		}
 
 		err := k.registerEntry(ctx, e, origins[id])
@@ -300,16 +298,11 @@ func (k *Keeper) refresh(ctx context.Context) {
 		}
 		e.failing = err != nil
 		if e.failing {
-			failures = append(failures, fmt.Sprintf("origin %s does not follow DNS: %v", id, err))
+			next.failures = append(next.failures, fmt.Sprintf("origin %s does not follow DNS: %v", id, err))
 		}
 	}
-	k.publishClaims()
+	k.publish(next)
 }
 
 // Failures describes the origins whose names could not be followed at the last attempt, sorted.
-func (k *Keeper) Failures() []string {
-	if last := k.failures.Load(); last != nil {
-		return slices.Sorted(slices.Values(*last))
-	}
-	return nil
-}
+func (k *Keeper) Failures() []string { return slices.Sorted(slices.Values(k.last.Load().failures)) }

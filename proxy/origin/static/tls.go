@@ -20,11 +20,7 @@ func dropsTLS(e *entry, members []lb.OriginStatus) bool {
 
 // Overruled returns the ids of this peer's entries without TLS whose origins keep it, sorted.
 func (k *Keeper) Overruled() []lb.OriginID {
-	if last := k.overruled.Load(); last != nil {
-		return slices.Sorted(slices.Values(*last))
-	}
-
-	return nil
+	return slices.Sorted(slices.Values(k.last.Load().overruled))
 }
 
 // registerEntry is [Keeper.register], but never turns an origin with TLS into a plain one.
