@@ -14,6 +14,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/lru"
+	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/streamkey"
 )
@@ -149,24 +150,19 @@ const (
 // signerSearch rations the searches for the key of a proof. It is safe for concurrent use.
 type signerSearch struct {
 	all      *rate.Limiter
-	byClient lru.Cache[netip.Addr, *rate.Limiter]
+	byClient *ratelimit.Buckets
 	signers  lru.Cache[string, struct{}]
 }
 
 func newSignerSearch() signerSearch {
 	s := signerSearch{all: rate.NewLimiter(searchesPerSecond, searchesPerSecond)}
-	s.byClient = lru.New[netip.Addr, *rate.Limiter](maxSearchingClients)
+	s.byClient = ratelimit.NewBuckets(1/searchInterval.Seconds(), searchBurst*searchInterval, maxSearchingClients)
 	s.signers = lru.New[string, struct{}](maxRememberedSigners)
 	return s
 }
 
 func (s signerSearch) allow(client netip.Addr) bool {
-	own, known := s.byClient.Get(client)
-	if !known {
-		own = rate.NewLimiter(rate.Every(searchInterval), searchBurst)
-		s.byClient.Add(client, own)
-	}
-	return own.Allow() && s.all.Allow()
+	return s.byClient.Of(client).Allow() && s.all.Allow()
 }
 
 // provesPullFor reports whether a key or secret of a rule has signed the client's proof.
