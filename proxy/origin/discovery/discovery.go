@@ -13,21 +13,20 @@ import (
 	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/origin/srs"
 	"srsx/proxy/panics"
 	"srsx/proxy/transport/uplink"
 )
 
 const spareStarts = 16 // polls in one tick beyond an even share
 
-// Config configures a [Finder]. All fields but Profile and Transport are required.
+// Config configures a [Finder]. All fields but Transport and Uplink are required.
 type Config struct {
 	Balancer lb.Balancer
 	// StreamOf returns the key that players of an origin's stream get. ok is false if they cannot name it.
 	StreamOf func(vhost, path string) (s lb.Stream, ok bool)
 	// Credentials returns the [kind.Credentials] of an origin.
 	Credentials func(lb.Origin) string
-	// Profile returns the kind of an origin; default: SRS.
+	// Profile returns the kind of an origin.
 	Profile func(lb.Origin) kind.Profile
 	// Relayed returns those of the streams that have a publisher at some peer, and the other names
 	// that an origin may give to them.
@@ -77,9 +76,6 @@ func New(config Config) *Finder {
 	if config.Transport == nil {
 		config.Transport = uplink.NewTransport(config.Uplink.DialForCheck,
 			&http.Transport{IdleConnTimeout: 2 * interval, MaxResponseHeaderBytes: 16 << 10, DisableCompression: true})
-	}
-	if config.Profile == nil {
-		config.Profile = func(lb.Origin) kind.Profile { return kind.Profile{Kind: srs.Kind{}} }
 	}
 	return &Finder{
 		config: config, decoding: make(chan struct{}, maxDecoding), hooked: make(chan struct{}, 1), pending: make(map[hook]bool),

@@ -323,3 +323,5 @@ func TestDrainGivesUpStreamsWithoutAPublisher(t *testing.T) {
 		}
 	})
 }
+
+func profileOfSRS(lb.Origin) kind.Profile { return kind.Profile{Kind: srs.Kind{}} }

@@ -27,6 +27,7 @@ func listOf(t *testing.T, body io.Reader) (listing discovery.Listing, err error)
 	run(t, func(f *fleet) { // the fake clock keeps a slow host from timing out
 		finder := discovery.New(discovery.Config{
 			Balancer: f, StreamOf: identify.VHosts{}.StreamOf, Transport: fixedAPI{body}, Credentials: func(lb.Origin) string { return "" },
+			Profile: profileOfSRS,
 		})
 		listing, err = finder.List(f.t.Context(), lb.Origin{ID: "a", Endpoints: lb.Endpoints{API: []string{"a"}}})
 	})

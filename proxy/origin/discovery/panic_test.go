@@ -17,7 +17,7 @@ func TestPanicFailsOnePoll(t *testing.T) {
 	run(t, func(f *fleet) {
 		recorded := proxytest.ExpectPanics(f.t)
 		var once sync.Once
-		finder := discovery.New(discovery.Config{Balancer: f, Transport: f, Credentials: func(o lb.Origin) string {
+		finder := discovery.New(discovery.Config{Balancer: f, Transport: f, Profile: profileOfSRS, Credentials: func(o lb.Origin) string {
 			if o.ID == "a" {
 				once.Do(func() { panic("test") })
 			}
