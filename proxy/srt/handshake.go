@@ -148,7 +148,6 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Path, at time
 		server: s, caller: caller{from.Remote, h.SocketID}, client: from,
 		hello: h, conclusion: conclusion, arrived: at, keys: keyHistory{}.with(wire.FirstKeyOf(p)),
 		next: h.FirstPacket, clientClock: clock{timestamp: h.Timestamp, at: at},
-		exempt:   s.config.Exempt != nil && s.config.Exempt(from.Remote.Addr()),
 		identity: id,
 	}, nil
 }

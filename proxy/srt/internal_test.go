@@ -8,8 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/inet"
@@ -88,7 +86,7 @@ func TestOutcomeCacheIsBounded(t *testing.T) {
 }
 
 func TestTableSeparatesFlowsWithOneID(t *testing.T) {
-	table := newTable(100, 100, prometheus.NewGauge(prometheus.GaugeOpts{}))
+	table := newTable(Config{HalfOpen: 4, HalfOpenPerClient: 1}.withDefaults())
 	flows := make([]*flow, 4)
 	for n := range flows {
 		flows[n] = &flow{caller: callerAt(uint32(n)), originID: 99}
@@ -109,8 +107,13 @@ func TestTableSeparatesFlowsWithOneID(t *testing.T) {
 		table.endHandshake(flows[n])
 		flows[n] = nil
 	}
-	if _, known := table.find(99, callerAt(0).addr); known || len(table.byID)+len(table.byCaller)+len(table.halfOpenBy)+table.halfOpen != 0 {
+	if _, known := table.find(99, callerAt(0).addr); known || len(table.byID)+len(table.byCaller) != 0 {
 		t.Errorf("left in the table: %+v", table)
+	}
+	for n := range uint32(len(flows)) {
+		if !table.beginHandshake(&flow{caller: callerAt(n)}) {
+			t.Errorf("the slot of flow %d is still taken", n)
+		}
 	}
 }
 

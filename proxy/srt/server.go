@@ -112,7 +112,7 @@ func NewServer(port *datagram.Socket, config Config) *Server {
 		port: port, config: config, metrics: config.Metrics,
 		refusals:    ratelimit.NewRefusalLog(config.Log, "srt"),
 		cookies:     newCookies(),
-		table:       newTable(config.HalfOpen, config.HalfOpenPerClient, config.Metrics.halfOpen),
+		table:       newTable(config),
 		origins:     newOriginSockets(config.Metrics),
 		lookupSlots: make(chan struct{}, maxLookups),
 		answer:      make([]byte, 0, wire.HandshakeSize),

@@ -39,7 +39,6 @@ type flow struct {
 	server  *Server
 	caller  caller
 	client  datagram.Path
-	exempt  bool          // from the per-client limit
 	session proxy.Session // set before dialling
 
 	hello      wire.Handshake // the client's conclusion

@@ -13,24 +13,25 @@ import (
 
 // table holds a port's flows. It limits half-open flows; the session limits bound the others.
 type table struct {
-	limit, limitPerClient int
-	gauge                 prometheus.Gauge // half-open flows
+	halfOpen *ratelimit.Limiter
+	gauge    prometheus.Gauge // half-open flows
 
 	// mu guards the fields below.
 	mu       sync.RWMutex
 	byCaller map[caller]*flow
 	// byID is keyed by the origin's socket ID. Different origins may choose the same one.
-	byID       map[uint32][]*flow
-	halfOpen   int
-	halfOpenBy map[netip.Prefix]int // half-open flows per client
-	outcomes   outcomeCache
+	byID     map[uint32][]*flow
+	outcomes outcomeCache
 }
 
-func newTable(limit, limitPerClient int, gauge prometheus.Gauge) *table {
-	return &table{
-		limit: limit, limitPerClient: limitPerClient, gauge: gauge,
-		byCaller: make(map[caller]*flow), byID: make(map[uint32][]*flow), halfOpenBy: make(map[netip.Prefix]int),
-	}
+func newTable(config Config) *table {
+	halfOpen := ratelimit.New(ratelimit.Config{
+		Open:          ratelimit.Limit[int]{Max: config.HalfOpen},
+		OpenPerClient: ratelimit.Limit[int]{Max: config.HalfOpenPerClient},
+		Exempt:        config.Exempt,
+	})
+
+	return &table{halfOpen: halfOpen, gauge: config.Metrics.halfOpen, byCaller: make(map[caller]*flow), byID: make(map[uint32][]*flow)}
 }
 
 // find returns a packet's flow. known is true if the ID is in use, even by another address.
@@ -60,30 +61,20 @@ func (t *table) lookup(client caller, at time.Time) (f *flow, result outcome, kn
 
 // beginHandshake adds a half-open flow if the limits allow. endHandshake must follow.
 func (t *table) beginHandshake(f *flow) bool {
-	from := ratelimit.ClientOf(f.caller.addr.Addr())
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	clientIsFull := !f.exempt && t.halfOpenBy[from] >= t.limitPerClient
-	if t.halfOpen >= t.limit || clientIsFull {
+	if t.halfOpen.Reserve(f.caller.addr.Addr()) != nil {
 		return false
 	}
-	t.halfOpen++
-	t.halfOpenBy[from]++
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	t.gauge.Inc()
 	t.byCaller[f.caller] = f
 	return true
 }
 
 func (t *table) endHandshake(f *flow) {
-	from := ratelimit.ClientOf(f.caller.addr.Addr())
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.halfOpen--
+	t.halfOpen.Release(f.caller.addr.Addr())
 	t.gauge.Dec()
-	t.halfOpenBy[from]--
-	if t.halfOpenBy[from] == 0 {
-		delete(t.halfOpenBy, from)
-	}
 }
 
 // join makes a flow visible to find. It fails if the client's address already uses the origin's ID.
