@@ -63,7 +63,7 @@ func (f *flow) End(err error) {
 	if f.doubtsPassphrase.Load() {
 		err = fmt.Errorf("%w; the origin has another SRT passphrase, or no publisher", err)
 	}
-	f.end(err, toClient|toOrigin)
+	f.end(err)
 }
 
 // KeepWaiting implements [follow.Waiter]. SRT cannot announce the end of a stream, so a player stays
@@ -74,7 +74,7 @@ func (*flow) KeepWaiting() bool { return true }
 func (*leg) Switch() {}
 
 // Close implements [follow.Conn].
-func (l *leg) Close() { l.close(true, nil) }
+func (l *leg) Close() { l.close(nil) }
 
 // noteKeyFrames tells the follower of a publisher's key frames while an overlap lasts. A stream
 // without pictures can be left anywhere. Encryption hides the key frames, so the overlap then lasts as

@@ -54,7 +54,7 @@ func (f *flow) tick(interval time.Duration) {
 		follow.DoubtOrigin(f.session)
 	}
 	if clientSilent {
-		f.end(errClientSilent, toClient|toOrigin)
+		f.end(errClientSilent)
 	}
 	for _, l := range silent {
 		l.fail(errOriginSilent)

@@ -79,7 +79,8 @@ func (f *flow) fromClient(p []byte, out *datagram.Sender) {
 	legs := f.noteFromClient(p)
 	if wire.IsA(p, wire.ControlShutdown) {
 		out.Flush() // end may close the socket
-		f.end(nil, toOrigin)
+		f.clientLeft.Store(true)
+		f.end(nil)
 	} else if len(legs) > 0 && (!f.request.Shared || isFeedback(p)) {
 		if !wire.IsControl(p) {
 			f.session.Count(int64(len(p)-wire.HeaderSize), 0)
@@ -223,22 +224,19 @@ func (l *leg) fail(err error) {
 		err = fmt.Errorf("%w: %w", proxy.ErrOriginLost, err)
 	}
 
-	f := l.flow
-	if !l.close(!errors.Is(err, errOriginEnded) && !errors.Is(err, errOriginGone), err) {
-		return
-	}
-	if !f.request.Movable {
-		f.end(err, toClient)
+	wasRelaying := l.close(err)
+	if wasRelaying && !l.flow.request.Movable {
+		l.flow.end(err)
 	}
 }
 
 // close ends a leg, and reports whether it was relaying. The follower hears of a failure.
-func (l *leg) close(tellOrigin bool, failure error) bool { //nolint:revive // callers compute tellOrigin
+func (l *leg) close(failure error) bool {
 	wasRelaying := l.remove(failure)
 	if !wasRelaying {
 		return false
 	}
-	if tellOrigin {
+	if !errors.Is(failure, errOriginEnded) && !errors.Is(failure, errOriginGone) {
 		l.socket.send(wire.AppendShutdown(nil, l.originID))
 	}
 	l.flow.server.origins.release(l)

@@ -145,7 +145,7 @@ func (s *Server) Serve(ctx context.Context) error {
 		err = fmt.Errorf("port %s: %w", s.port.Addr(), net.ErrClosed)
 	}
 	for _, f := range s.table.flows() {
-		f.end(proxy.ErrShutdown, toClient|toOrigin)
+		f.end(proxy.ErrShutdown)
 	}
 	return err
 }

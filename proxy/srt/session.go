@@ -23,14 +23,6 @@ var (
 	errOriginSilent = errors.New("origin is silent")
 )
 
-// sides selects which ends of a flow get a shutdown packet.
-type sides uint8
-
-const (
-	toClient sides = 1 << iota
-	toOrigin
-)
-
 // flow is a relayed connection. While it is half-open, the goroutine running open owns it. Once it
 // is up, the socket readers relay its packets, and any goroutine may end it.
 type flow struct {
@@ -49,6 +41,7 @@ type flow struct {
 	originID uint32 // that the client knows; constant once the flow is up
 
 	doubtsPassphrase atomic.Bool // a player's last call may have failed for it
+	clientLeft       atomic.Bool // it has sent a shutdown packet, and needs none
 
 	// mu guards the rest. Do not send to an origin under it: a closed port calls back.
 	mu                       sync.Mutex
@@ -69,7 +62,7 @@ type flow struct {
 }
 
 // end ends an established flow. Only the first call counts.
-func (f *flow) end(err error, notify sides) {
+func (f *flow) end(err error) {
 	f.mu.Lock()
 	ended := f.closed
 	legs := f.legs
@@ -85,9 +78,9 @@ func (f *flow) end(err error, notify sides) {
 	// Remove first, so that no packet follows the shutdown.
 	f.server.table.remove(f, outcome{}, time.Now())
 	for _, l := range legs {
-		l.close(notify&toOrigin != 0, nil)
+		l.Close()
 	}
-	if notify&toClient != 0 {
+	if !f.clientLeft.Load() {
 		f.server.send(wire.AppendShutdown(nil, f.caller.id), f.client)
 	}
 	f.session.End(err)
@@ -135,7 +128,7 @@ func (f *flow) open(ctx context.Context) {
 	if f.request.Movable {
 		f.startFollowing()
 	}
-	context.AfterFunc(session.Context(), func() { f.end(context.Cause(session.Context()), toClient|toOrigin) }) //nolint:contextcheck // the context has ended
+	context.AfterFunc(session.Context(), func() { f.end(context.Cause(session.Context())) }) //nolint:contextcheck // the context has ended
 }
 
 func (f *flow) refuse(err error) {
