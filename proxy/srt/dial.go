@@ -160,7 +160,7 @@ func newSocketID() uint32 {
 }
 
 func (f *flow) newLeg(u *follow.Upstream) *leg {
-	l := &leg{flow: f, callerID: f.caller.id, started: time.Now(), results: newStepResults()}
+	l := &leg{flow: f, upstream: u, callerID: f.caller.id, started: time.Now(), results: newStepResults()}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	l.later = f.up.Load()
@@ -168,10 +168,7 @@ func (f *flow) newLeg(u *follow.Upstream) *leg {
 		l.callerID = newSocketID()
 		l.clientBase = f.clientClock.now()
 	}
-	if u != nil {
-		l.upstream = *u
-		l.followed = true
-	} else {
+	if u == nil {
 		f.first = l
 	}
 	return l

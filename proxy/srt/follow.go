@@ -29,8 +29,7 @@ func (f *flow) startFollowing() {
 	}
 	config := failover.Config{Publish: f.request.Publish, MinOverlap: f.server.config.Overlap + f.latency(), StallLimit: follow.StallLimit}
 	f.follower = follow.Start(f.session, config, f, first)
-	first.upstream = f.follower.First()
-	first.followed = true
+	first.upstream = new(f.follower.First())
 	first.reportFailure()
 }
 
@@ -81,7 +80,7 @@ func (l *leg) Close() { l.close(nil) }
 // long as it may. f.mu is held.
 func (f *flow) noteKeyFrames(payload []byte) {
 	const pictureTimeout = time.Second // no longer than the follower ignores key frames
-	if len(f.legs) < 2 || f.hello.Encrypted() || !f.legs[0].followed || !f.legs[0].upstream.WatchesMedia() {
+	if len(f.legs) < 2 || f.hello.Encrypted() || f.legs[0].upstream == nil || !f.legs[0].upstream.WatchesMedia() {
 		return
 	}
 	hasPicture, hasKeyFrame := splice.PicturesIn(payload)

@@ -40,10 +40,9 @@ type leg struct {
 	unacked     time.Duration // for which a publisher has sent while acked stood still, in whole ticks
 	err         error         // why it has failed
 	established time.Time
-	upstream    follow.Upstream // set if followed is
+	upstream    *follow.Upstream // nil without a follower
 	video       splice.VideoFinder
 	searched    int // packets in which video has looked
-	followed    bool
 
 	confirmedKeys wire.KeyMaterial // the flow's newest, when the origin last had all
 	keysRepeated  time.Time
@@ -192,7 +191,7 @@ func (l *leg) accept(p []byte) bool {
 		l.renumber(p)
 		l.checkVideoPID(p)
 	}
-	if l.followed && (f.request.Publish || !wire.IsControl(p)) { // a publisher's origin only answers
+	if l.upstream != nil && (f.request.Publish || !wire.IsControl(p)) { // a publisher's origin only answers
 		l.upstream.Flowing()
 	}
 	if l == f.legs[0] && f.observer != nil {
@@ -256,7 +255,7 @@ func (l *leg) remove(failure error) (wasRelaying bool) {
 	wasFirst := l == f.legs[0]
 	f.legs = slices.DeleteFunc(slices.Clone(f.legs), func(other *leg) bool { return other == l })
 	f.endMeeting(wasFirst)
-	if l.followed {
+	if l.upstream != nil {
 		l.reportFailure()
 	}
 	return true
