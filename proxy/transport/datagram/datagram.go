@@ -58,6 +58,15 @@ func Dial(addr netip.AddrPort, refused func(error)) (*Socket, error) {
 	return New(conn, refused)
 }
 
+// Done is closed by Close.
+func (s *Socket) Done() <-chan struct{} { return s.done }
+
+func (s *Socket) reportRefused(err error) {
+	if errors.Is(err, syscall.ECONNREFUSED) && s.refused != nil {
+		s.refused(err)
+	}
+}
+
 // isTransient reports whether err comes from an ICMP message or a full buffer.
 func isTransient(err error) bool {
 	for _, transient := range []error{syscall.ECONNREFUSED, syscall.EHOSTUNREACH, syscall.ENETUNREACH, syscall.ENOBUFS, syscall.EMSGSIZE} {

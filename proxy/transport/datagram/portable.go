@@ -3,11 +3,9 @@
 package datagram
 
 import (
-	"errors"
 	"net"
 	"net/netip"
 	"sync"
-	"syscall"
 	"time"
 
 	"srsx/proxy/inet"
@@ -23,9 +21,9 @@ type Socket struct {
 	receiving sync.WaitGroup
 	end       sync.Once
 
-	serving sync.Mutex // held while the handler runs
-	handler Handler
-	shared  shared
+	serving  sync.Mutex // held while the handler runs
+	handler  Handler
+	fallback Fallback // guarded by serving
 }
 
 // New takes over a connection. See [Dial] for refused.
@@ -100,20 +98,11 @@ func (s *Socket) Close() error {
 	return s.conn.Close()
 }
 
-// Done is closed by Close.
-func (s *Socket) Done() <-chan struct{} { return s.done }
-
 // Send sends one datagram at once. The system picks the source address.
 func (s *Socket) Send(b []byte, to Path) error {
 	_, _, err := s.conn.WriteMsgUDPAddrPort(b, nil, to.Remote)
 	s.reportRefused(err)
 	return err
-}
-
-func (s *Socket) reportRefused(err error) {
-	if errors.Is(err, syscall.ECONNREFUSED) && s.refused != nil {
-		s.refused(err)
-	}
 }
 
 // Sender sends datagrams and drops those that cannot be sent.

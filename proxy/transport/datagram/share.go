@@ -8,20 +8,17 @@ import (
 // forwarded the datagram. It must not block or keep b.
 type Fallback func(b []byte, from Path) bool
 
-// shared is the state of a socket whose port other processes also use. Socket.serving guards it.
-type shared struct{ fallback Fallback }
-
 // SetFallback sets the function that Unknown calls.
 func (s *Socket) SetFallback(fallback Fallback) {
 	s.serving.Lock()
 	defer s.serving.Unlock()
-	s.shared.fallback = fallback
+	s.fallback = fallback
 }
 
 // Unknown offers a datagram to the fallback, and reports whether it was forwarded. Only the
 // socket's handler may call it.
 func (s *Socket) Unknown(b []byte, from Path) bool {
-	return s.shared.fallback != nil && s.shared.fallback(b, from)
+	return s.fallback != nil && s.fallback(b, from)
 }
 
 // Started is closed once Start has succeeded.
@@ -32,11 +29,11 @@ func (s *Socket) Started() <-chan struct{} { return s.started }
 func (s *Socket) Inject(datagrams iter.Seq2[[]byte, Path], out *Sender, fallback Fallback) {
 	s.serving.Lock()
 	defer s.serving.Unlock()
-	previous := s.shared.fallback
-	s.shared.fallback = fallback
+	previous := s.fallback
+	s.fallback = fallback
 	for b, from := range datagrams {
 		s.handler.call(b, from, out)
 	}
-	s.shared.fallback = previous
+	s.fallback = previous
 	out.Flush()
 }

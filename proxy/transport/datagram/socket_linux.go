@@ -1,7 +1,6 @@
 package datagram
 
 import (
-	"errors"
 	"net"
 	"net/netip"
 	"sync"
@@ -25,8 +24,8 @@ type Socket struct {
 	done       chan struct{}
 	started    chan struct{}
 
-	serving sync.Mutex // held while the handler runs
-	shared  shared
+	serving  sync.Mutex // held while the handler runs
+	fallback Fallback   // guarded by serving
 
 	// mu guards what follows. Hold it while using fd: after Close the number is reused.
 	mu      sync.RWMutex
@@ -159,9 +158,6 @@ func (s *Socket) Close() error {
 	return err
 }
 
-// Done is closed by Close.
-func (s *Socket) Done() <-chan struct{} { return s.done }
-
 // Send sends one datagram at once. It never blocks.
 func (s *Socket) Send(b []byte, to Path) error {
 	var sockaddr unix.Sockaddr
@@ -177,10 +173,4 @@ func (s *Socket) Send(b []byte, to Path) error {
 	s.mu.RUnlock()
 	s.reportRefused(err)
 	return err
-}
-
-func (s *Socket) reportRefused(err error) {
-	if errors.Is(err, unix.ECONNREFUSED) && s.refused != nil {
-		s.refused(err)
-	}
 }
