@@ -17,6 +17,7 @@ import (
 
 	"srsx/proxy/inet"
 	"srsx/proxy/inet/hostnet"
+	"srsx/proxy/lru"
 	"srsx/proxy/webrtc/sdp"
 )
 
@@ -29,10 +30,10 @@ type candidates struct {
 	hosts   []hostPort
 	port    uint16
 	resolve func(ctx context.Context, host string) ([]netip.Addr, error)
+	names   lru.Cache[string, resolved]
 
-	mu    sync.Mutex
-	names map[string]resolved // guarded by mu
-	own   resolved            // guarded by mu; the addresses of this host
+	mu  sync.Mutex
+	own resolved // guarded by mu; the addresses of this host
 }
 
 type hostPort struct {
@@ -81,7 +82,8 @@ func usable(addr netip.Addr) error {
 
 // newCandidates skips texts that ParseCandidate rejects.
 func newCandidates(texts []string, port uint16) *candidates {
-	c := &candidates{port: port, names: make(map[string]resolved), resolve: func(ctx context.Context, host string) ([]netip.Addr, error) {
+	const maxNames = 1024 // clients choose them
+	c := &candidates{port: port, names: lru.New[string, resolved](maxNames), resolve: func(ctx context.Context, host string) ([]netip.Addr, error) {
 		return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	}}
 	for _, text := range texts {
@@ -131,9 +133,7 @@ func (c *candidates) addrs(ctx context.Context, host string) ([]netip.Addr, erro
 	if addr, err := netip.ParseAddr(host); err == nil {
 		return []netip.Addr{addr}, nil
 	}
-	c.mu.Lock()
-	known := c.names[host]
-	c.mu.Unlock()
+	known, _ := c.names.Get(host)
 	now := time.Now()
 	if now.Before(known.until) {
 		return known.addrs, nil
@@ -147,13 +147,7 @@ func (c *candidates) addrs(ctx context.Context, host string) ([]netip.Addr, erro
 }
 
 func (c *candidates) remember(host string, addrs []netip.Addr) {
-	const maxNames = 1024 // clients choose them
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.names) >= maxNames {
-		clear(c.names)
-	}
-	c.names[host] = resolved{addrs, time.Now().Add(resolvedTTL)}
+	c.names.Add(host, resolved{addrs, time.Now().Add(resolvedTTL)})
 }
 
 // maxDiscovered bounds the addresses per name and per host, because a client checks every pair.

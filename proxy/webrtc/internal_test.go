@@ -37,9 +37,9 @@ func TestCandidateNamesAreResolvedAndCached(t *testing.T) {
 			}
 		}
 	}
-	known := c.names["peer.example.com"]
+	known, _ := c.names.Get("peer.example.com")
 	known.until = time.Time{}
-	c.names["peer.example.com"] = known
+	c.names.Add("peer.example.com", known)
 	fails = down
 	if list, err := c.list(t.Context()); err != nil || len(list) != 6 {
 		t.Errorf("after a DNS failure: %v, %v; want the cached addresses", list, err)
