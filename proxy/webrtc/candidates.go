@@ -48,14 +48,9 @@ type resolved struct {
 
 // ParseCandidate parses an IP address or host name with an optional port, which defaults to 0.
 func ParseCandidate(text string) (host string, port uint16, err error) {
-	if addr, err := netip.ParseAddr(text); err == nil {
-		return addr.String(), 0, usable(addr)
-	}
-	host = text
-	number := ""
-	if h, p, err := net.SplitHostPort(text); err == nil {
-		host = h
-		number = p
+	host, number, noPort := net.SplitHostPort(text)
+	if noPort != nil {
+		host = text
 	}
 	if number != "" {
 		n, err := strconv.ParseUint(number, 10, 16)
