@@ -50,19 +50,11 @@ func ownPath(d kind.Dialect, direction, vhost string, upstream lb.Stream) string
 // translatedPath is the resource of a session that was made by SRS's JSON API. The origin has none.
 const translatedPath = "/rtc/v1/whip/json"
 
-// isSRSOffer reports whether a path is one of SRS's for WHIP and WHEP, and in which direction.
-func isSRSOffer(path, query string) (publish, ok bool) {
-	c, ok := callOf(path)
-	if !ok || c.jsonAPI || c.streamPath != "" {
-		return false, false
-	}
-	return c.publish && publishesAtSRS(urltext.SRSQuery(query)), true
-}
-
 // forwardOffer forwards an offer. For an SRS without WHEP, it turns WHIP and WHEP into calls of the
 // JSON API, and the answer back.
 func (s *Server) forwardOffer(ctx context.Context, r *http.Request, o lb.Origin, d kind.Dialect, to endpoint, offer []byte) (*response, error) {
-	publish, isWHIP := isSRSOffer(to.path, to.query)
+	c, isOffer := callOf(to.path, to.query)
+	isWHIP := isOffer && !c.jsonAPI && c.streamPath == "" // or WHEP, in SRS's form
 	if !d.JSONOnly || !isWHIP || len(o.Endpoints.API) == 0 {
 		return s.forward(ctx, r, o, to.path, to.query, offer)
 	}
@@ -72,7 +64,7 @@ func (s *Server) forwardOffer(ctx context.Context, r *http.Request, o lb.Origin,
 		return nil, err
 	}
 	path := "/rtc/v1/play/"
-	if publish {
+	if c.publish {
 		path = "/rtc/v1/publish/"
 	}
 	message := envelope{}
@@ -86,7 +78,7 @@ func (s *Server) forwardOffer(ctx context.Context, r *http.Request, o lb.Origin,
 	if err != nil || !resp.ok() {
 		return resp, err
 	}
-	return resp, resp.translate(relay.SessionKind(publish), offer)
+	return resp, resp.translate(relay.SessionKind(c.publish), offer)
 }
 
 // streamURLOf returns the streamurl for the query of a WHIP request. It fails unless both name the

@@ -5,19 +5,15 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/inet/urltext"
 	"srsx/proxy/session/identify"
 )
 
 // RequestOf returns the request that an offer to a URL would make, if that is one of WHIP or WHEP. Of config
 // it needs only VHosts and Keys.
 func RequestOf(config Config, r *http.Request) (request proxy.Request, isWebRTC bool, err error) {
-	c, ok := callOf(identify.RawPath(r.URL))
+	c, ok := callOf(identify.RawPath(r.URL), r.URL.RawQuery)
 	if !ok || c.jsonAPI {
 		return request, false, nil
-	}
-	if c.publish && c.streamPath == "" {
-		c.publish = publishesAtSRS(urltext.SRSQuery(r.URL.RawQuery))
 	}
 
 	o := offer{request: r}

@@ -22,11 +22,11 @@ type call struct {
 }
 
 // callOf parses one of SRS's paths, or APP/STREAM/whip and /whep.
-func callOf(path string) (call, bool) {
+func callOf(path, query string) (call, bool) {
 	if own, ok := strings.CutPrefix(path, "/rtc/v1/"); ok {
 		switch strings.TrimSuffix(own, "/") {
 		case "whip":
-			return call{publish: true}, true
+			return call{publish: publishesAtSRS(urltext.SRSQuery(query))}, true
 		case "whep", "whip-play":
 			return call{}, true
 		case "publish":
@@ -54,7 +54,7 @@ func IsSignalling(r *http.Request) bool {
 		method = r.Header.Get("Access-Control-Request-Method")
 	}
 
-	_, isOffer := callOf(identify.RawPath(r.URL))
+	_, isOffer := callOf(identify.RawPath(r.URL), r.URL.RawQuery)
 
 	return isOffer || method == http.MethodPatch || method == http.MethodDelete
 }

@@ -97,7 +97,7 @@ func FuzzTarget(f *testing.F) {
 	f.Add("/%2e%2e/x/whep", "&&==&%zz")
 	f.Add("/live/cam/whip", "ice%2Dufrag=x&ice-pw%64=y")
 	f.Fuzz(func(t *testing.T, path, query string) {
-		c, ok := callOf(path)
+		c, ok := callOf(path, query)
 		if ok && !c.jsonAPI && c.streamPath != "" && strings.Trim(c.streamPath, "/") == "" {
 			t.Errorf("callOf(%q) = %+v; want a stream in it", path, c)
 		}

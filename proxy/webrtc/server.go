@@ -21,7 +21,6 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/inet"
-	"srsx/proxy/inet/urltext"
 	"srsx/proxy/origin/advice"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/origin/kind"
@@ -194,12 +193,11 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
 		return s.serveResource(w, r)
 	}
 
-	c, ok := callOf(identify.RawPath(r.URL))
-	c.base = s.baseOfLocation(r)
+	base := s.baseOfLocation(r)
 	stays := hop.TakeLocated(r)
-	if c.publish && !c.jsonAPI && c.streamPath == "" {
-		c.publish = publishesAtSRS(urltext.SRSQuery(r.URL.RawQuery))
-	}
+	c, ok := callOf(identify.RawPath(r.URL), r.URL.RawQuery)
+	c.base = base
+
 	switch {
 	case !ok:
 		return errNoResource
