@@ -212,10 +212,7 @@ func (s *source) readReports(track *pion.TrackRemote, receiver *pion.RTPReceiver
 
 // offerUpstream sends a WHEP offer. It returns the answer and the resource URL, which may be empty.
 func (s *Server) offerUpstream(ctx context.Context, session proxy.Session, ask edge.Request, offer []byte) (answer []byte, resource string, err error) {
-	r, err := requestOf(ctx, ask)
-	if err != nil {
-		return nil, "", err
-	}
+	r := requestOf(ask).WithContext(ctx)
 	own := join(ask.Variant, ask.Query)
 	if r.Host != "" && strings.Contains(own, "://") { // SRS then ignores Host
 		own = join("vhost="+r.Host, own)
@@ -245,11 +242,8 @@ func (s *Server) offerUpstream(ctx context.Context, session proxy.Session, ask e
 }
 
 // requestOf builds a request on behalf of the viewer that started the pull.
-func requestOf(ctx context.Context, ask edge.Request) (*http.Request, error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "/", http.NoBody)
-	if err != nil {
-		return nil, fmt.Errorf("build upstream request: %w", err)
-	}
+func requestOf(ask edge.Request) *http.Request {
+	r := &http.Request{Method: http.MethodPost, Header: http.Header{}}
 	if ask.Upstream.VHost != lb.DefaultVHost {
 		r.Host = ask.Upstream.VHost
 	}
@@ -260,7 +254,7 @@ func requestOf(ctx context.Context, ask edge.Request) (*http.Request, error) {
 			r.Header.Set(name, value)
 		}
 	}
-	return r, nil
+	return r
 }
 
 // reachable puts the origin's registered addresses into its answer. Its own candidates may work
