@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"srsx/lb/jobs"
 )
 
 // Stream connects one source at a time to its viewers. It is safe for concurrent use.
@@ -40,12 +42,7 @@ func New() *Stream {
 // KeyFrames signals that a viewer needs a key frame.
 func (s *Stream) KeyFrames() <-chan struct{} { return s.keyFrames }
 
-func (s *Stream) wantKeyFrame() {
-	select {
-	case s.keyFrames <- struct{}{}:
-	default: // already requested
-	}
-}
+func (s *Stream) wantKeyFrame() { jobs.Signal(s.keyFrames) }
 
 // Begin switches to a new source. Sequence numbers and timestamps continue. Viewers that lack its
 // codecs are ended, because WHEP cannot renegotiate.

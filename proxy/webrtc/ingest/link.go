@@ -206,10 +206,7 @@ func (l *link) check(isGone bool) bool {
 
 // Answered implements [relay.LineUser].
 func (l *link) Answered() {
-	select {
-	case l.answered <- struct{}{}:
-	default:
-	}
+	jobs.Signal(l.answered)
 
 	p := l.publisher
 	p.mu.Lock()
