@@ -95,19 +95,15 @@ func (f *flow) completeTicket(t Ticket) {
 		}
 		full = t
 	}
+
+	// The flow stays the session that was opened. Its ufrag and origin are equal already.
+	full.ID = t.ID
+	full.Password = t.Password
+	full.Incarnation = t.Incarnation
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.ticket.Stream = full.Stream
-	f.ticket.Kind = full.Kind
-	f.ticket.Publish = full.Publish
-	f.ticket.Client = full.Client
-	f.ticket.Resource = full.Resource
-	f.ticket.Grant = full.Grant
-	f.ticket.Formats = full.Formats
-	f.ticket.UserAgent = full.UserAgent
-	f.ticket.Viewer = full.Viewer
-	f.ticket.FromPeer = full.FromPeer
-	f.ticket.WhyRelayed = full.WhyRelayed
+	f.ticket = full
 }
 
 // streamKey is as much of a placement as fits into a ufrag.
