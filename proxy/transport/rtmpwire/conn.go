@@ -2,7 +2,6 @@ package rtmpwire
 
 import (
 	"bufio"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -27,8 +26,6 @@ type Conn struct {
 
 	// BeforeRead runs before each read from the network, after the flush. It may be nil.
 	BeforeRead func(net.Conn)
-
-	acks acks
 
 	deadline sync.Mutex // guards stop
 	stop     time.Time  // see StopReading
@@ -62,10 +59,10 @@ var bufferPool = sync.Pool{New: func() any { //nolint:gochecknoglobals // a pool
 
 func (c *Conn) releaseBuffers() {
 	c.reader.r.Reset(nil)
-	streams := c.reader.chunks.streams
+	streams := c.reader.decoder.chunks.streams
 	clear(streams)
 	*c.reader = *NewReader(c.reader.r)
-	c.reader.chunks.streams = streams[:0]
+	c.reader.decoder.chunks.streams = streams[:0]
 	c.out = c.out[:0]
 	bufferPool.Put(c.buffers)
 	c.buffers = nil
@@ -165,45 +162,22 @@ func (c *Conn) ReadMessage() (*Message, error) {
 		if err != nil {
 			return nil, err
 		}
-		if ack := c.acks.due(c.reader.total); ack != nil {
+		if ack := c.reader.decoder.acks.due(c.reader.decoder.total); ack != nil {
 			err = c.Send(ack)
 			if err != nil {
 				return nil, err
 			}
 		}
-		handled, err := c.handleControl(m)
-		if err != nil {
-			return nil, err
-		}
-		if !handled {
+
+		switch {
+		case m.IsEvent(EventPing):
+			err = c.Send(pongFor(m))
+			if err != nil {
+				return nil, err
+			}
+		case !m.isProtocolControl():
 			return m, nil
 		}
-	}
-}
-
-func (c *Conn) handleControl(m *Message) (handled bool, err error) {
-	if len(m.Body) < 4 {
-		return m.isControl() && m.Type != TypeUserControl, nil
-	}
-	value := binary.BigEndian.Uint32(m.Body)
-	switch m.Type {
-	case TypeSetChunkSize:
-		return true, c.reader.SetChunkSize(value)
-	case TypeAbort:
-		c.reader.Abort(value)
-		return true, nil
-	case TypeWindowAckSize:
-		c.acks.window = uint64(value)
-		return true, nil
-	case TypeAck, TypePeerBandwidth:
-		return true, nil
-	case TypeUserControl:
-		if pong := Pong(m); pong != nil {
-			return true, c.Send(pong)
-		}
-		return false, nil
-	default:
-		return false, nil
 	}
 }
 

@@ -30,7 +30,8 @@ type Decoder struct {
 func (c *Conn) Detach(limit int) (d Decoder, ahead []byte) {
 	defer c.releaseBuffers()
 	const media = 2 // chunk streams still to come: audio and video
-	d = Decoder{chunks: c.reader.chunks, limit: limit, partial: c.reader.partial, total: c.reader.total, acks: c.acks}
+	from := &c.reader.decoder
+	d = Decoder{chunks: from.chunks, limit: limit, partial: from.partial, total: from.total, acks: from.acks}
 	d.acks.window = cmp.Or(d.acks.window, windowSize)
 	d.chunks.streams = append(make([]chunkStream, 0, len(d.chunks.streams)+media), d.chunks.streams...)
 	for i := range d.chunks.streams {
@@ -127,6 +128,7 @@ func (d *Decoder) take(cs *chunkStream) *buffer {
 	d.partial -= cs.received
 	cs.received = 0
 	cs.buffer = nil
+	cs.message.Body = nil // of a Reader
 	return taken
 }
 
@@ -135,12 +137,22 @@ func (d *Decoder) handle(header Message, body []byte, replies *Encoder, deliver 
 	d.message.Body = body
 	switch m := &d.message; {
 	case m.IsEvent(EventPing):
-		replies.Queue(Pong(m))
-	case !m.isControl(), m.Type == TypeUserControl:
+		replies.Queue(pongFor(m))
+	case !m.isProtocolControl():
 		err = deliver(m)
+	default:
+		err = d.apply(m)
+	}
+	d.message.Body = nil
+	return err
+}
+
+// apply lets a protocol control message take effect (RTMP 1.0 section 5.4). It ignores any other.
+func (d *Decoder) apply(m *Message) error {
+	switch {
 	case len(m.Body) < 4:
 	case m.Type == TypeSetChunkSize:
-		err = d.chunks.setSize(binary.BigEndian.Uint32(m.Body))
+		return d.chunks.setSize(binary.BigEndian.Uint32(m.Body))
 	case m.Type == TypeWindowAckSize:
 		d.acks.window = uint64(binary.BigEndian.Uint32(m.Body))
 	case m.Type == TypeAbort:
@@ -148,6 +160,5 @@ func (d *Decoder) handle(header Message, body []byte, replies *Encoder, deliver 
 			d.take(cs).release()
 		}
 	}
-	d.message.Body = nil
-	return err
+	return nil
 }

@@ -20,7 +20,7 @@ type chunkStream struct {
 	buffer   *buffer // of a Decoder, in place of the body
 }
 
-// chunkParser parses the chunk headers of one direction, for both [Reader] and [Decoder].
+// chunkParser parses the chunk headers of one direction.
 type chunkParser struct {
 	size       int
 	streams    []chunkStream // few

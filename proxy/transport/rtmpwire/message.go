@@ -3,7 +3,6 @@
 package rtmpwire
 
 import (
-	"bytes"
 	"encoding/binary"
 
 	"srsx/proxy/media/flv"
@@ -90,8 +89,10 @@ func (m *Message) IsEvent(event uint16) bool {
 	return m.Type == TypeUserControl && len(m.Body) >= 2 && binary.BigEndian.Uint16(m.Body) == event
 }
 
-// isControl reports whether the message is a protocol control or user control message.
-func (m *Message) isControl() bool { return m.Type <= TypePeerBandwidth }
+// isProtocolControl reports whether the message is only for the chunk layer.
+func (m *Message) isProtocolControl() bool {
+	return m.Type <= TypePeerBandwidth && m.Type != TypeUserControl
+}
 
 func controlMessage(kind uint8, value uint32) *Message {
 	return &Message{Type: kind, CSID: CSIDControl, Body: binary.BigEndian.AppendUint32(nil, value)}
@@ -102,13 +103,9 @@ func Event(event uint16, value uint32) *Message {
 	return &Message{Type: TypeUserControl, CSID: CSIDControl, Body: binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16(nil, event), value)}
 }
 
-// Pong returns the reply to a user control message, or nil if that is not a ping.
-func Pong(m *Message) *Message {
-	data, ok := bytes.CutPrefix(m.Body, []byte{0, EventPing})
-	if !ok {
-		return nil
-	}
-	return &Message{Type: TypeUserControl, CSID: CSIDControl, Body: append([]byte{0, EventPong}, data...)}
+// pongFor returns the reply to a ping.
+func pongFor(ping *Message) *Message {
+	return &Message{Type: TypeUserControl, CSID: CSIDControl, Body: append([]byte{0, EventPong}, ping.Body[2:]...)}
 }
 
 // AppendChunks appends the message in chunks of size bytes. The first has a full header.

@@ -27,78 +27,68 @@ const (
 	extended         = 0xffffff
 )
 
-// Reader reads messages from chunks. It is not safe for concurrent use.
+// Reader is a [Decoder] for a goroutine: it waits for its input, and consumes one message at a time. It is not
+// safe for concurrent use.
 type Reader struct {
 	r       *bufio.Reader
-	chunks  chunkParser
-	limit   int     // bytes of a message
-	message Message // the last one returned
-	spare   []byte  // a body buffer to reuse
-	partial int     // bytes in incomplete messages
-	total   uint64  // bytes read, for acknowledgements
+	decoder Decoder
+	spare   []byte // a body buffer to reuse
 }
 
 // NewReader returns a reader with the protocol's initial chunk size.
 func NewReader(r *bufio.Reader) *Reader {
-	return &Reader{r: r, limit: MaxMessage, chunks: chunkParser{size: defaultChunkSize}}
+	return &Reader{r: r, decoder: Decoder{limit: MaxMessage, chunks: chunkParser{size: defaultChunkSize}}}
 }
 
 // SetLimit bounds the message size. A longer message fails at its header.
-func (r *Reader) SetLimit(n int) { r.limit = min(n, MaxMessage) }
+func (r *Reader) SetLimit(n int) { r.decoder.limit = min(n, MaxMessage) }
 
-// SetChunkSize applies a Set Chunk Size message.
-func (r *Reader) SetChunkSize(n uint32) error { return r.chunks.setSize(n) }
-
-// Abort drops the partial message of a chunk stream (RTMP 1.0 section 5.4.2).
-func (r *Reader) Abort(csid uint32) {
-	if cs := r.chunks.find(csid); cs != nil {
-		r.partial -= cs.received
-		cs.received = 0
-		cs.message.Body = nil
-	}
-}
-
-// Read returns the next message. The caller may change it; it is valid until the next call.
+// Read returns the next message. The caller may change it; it is valid until the next call. A protocol
+// control message has already taken effect.
 func (r *Reader) Read() (*Message, error) {
-	if n := cap(r.message.Body); n > cap(r.spare) && n <= maxSpare {
-		r.spare = r.message.Body[:0]
+	d := &r.decoder
+	if n := cap(d.message.Body); n > cap(r.spare) && n <= maxSpare {
+		r.spare = d.message.Body[:0]
 	}
-	r.message.Body = nil
+	d.message.Body = nil
+
 	for {
-		cs, err := r.header()
-		if err != nil {
+		if err := r.header(); err != nil {
 			return nil, err
 		}
-		if err := r.payload(cs); err != nil {
+		if err := r.payload(); err != nil {
 			return nil, err
 		}
-		if cs.received == cs.length {
-			r.partial -= cs.length
-			r.message = cs.message
-			cs.received = 0
-			cs.message.Body = nil
-			return &r.message, nil
+		if d.current.received == d.current.length {
+			break
 		}
 	}
+
+	d.message = d.current.message
+	d.take(d.current)
+
+	return &d.message, d.apply(&d.message)
 }
 
 // header reads a chunk header without waiting for any later byte.
-func (r *Reader) header() (*chunkStream, error) {
+func (r *Reader) header() error {
+	d := &r.decoder
 	for want := 1; ; {
 		b, err := r.r.Peek(max(want, min(r.r.Buffered(), maxHeader)))
-		isFinal := !errors.Is(err, io.EOF) || len(b) == 0 || r.chunks.atEOF
+		isFinal := !errors.Is(err, io.EOF) || len(b) == 0 || d.chunks.atEOF
 		if len(b) < want && isFinal {
-			return nil, unexpectedEOF(err, len(b))
+			return unexpectedEOF(err, len(b))
 		}
-		r.chunks.atEOF = len(b) < want
-		cs, n, err := r.chunks.header(b)
+
+		d.chunks.atEOF = len(b) < want
+		n, err := d.beginChunk(b)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if n <= len(b) {
 			_, _ = r.r.Discard(n) // it was peeked
-			r.total += uint64(n)
-			return cs, nil
+			d.total += uint64(n)
+			return nil
 		}
 		want = n
 	}
@@ -113,25 +103,28 @@ func unexpectedEOF(err error, read int) error {
 }
 
 // payload reads a chunk's data. Memory grows with the bytes received, not the claimed length.
-func (r *Reader) payload(cs *chunkStream) error {
-	n := r.chunks.payload(cs)
-	if cs.length > r.limit || r.partial+n > maxPartial {
+func (r *Reader) payload() error {
+	d := &r.decoder
+	cs := d.current
+	if d.partial+d.left > maxPartial {
 		return fmt.Errorf("%w: %d bytes", ErrMessageSize, cs.length)
 	}
-	if n > 0 && cs.message.Body == nil {
+	if d.left > 0 && cs.message.Body == nil {
 		cs.message.Body = r.spare
 		r.spare = nil
 	}
-	for n > 0 {
-		step := min(n, 64<<10)
+
+	for d.left > 0 {
+		step := min(d.left, 64<<10)
 		cs.message.Body = slices.Grow(cs.message.Body, step)[:cs.received+step]
 		if _, err := io.ReadFull(r.r, cs.message.Body[cs.received:]); err != nil {
 			return unexpectedEOF(err, 1)
 		}
-		r.total += uint64(step)
-		r.partial += step
+
 		cs.received += step
-		n -= step
+		d.total += uint64(step)
+		d.partial += step
+		d.left -= step
 	}
 	return nil
 }

@@ -78,14 +78,15 @@ func TestAbortDropsPartialMessage(t *testing.T) {
 	m := mediatest.Message{CSID: 4, Type: rtmpwire.TypeVideo, StreamID: 1, Body: make([]byte, 300)}
 	c.Start(0, 5, m)
 	c.Send(0, 0, mediatest.Message{CSID: 2, Type: rtmpwire.TypeAbort, Body: binary.BigEndian.AppendUint32(nil, 4)})
+	c.Send(0, 0, mediatest.Message{CSID: 2, Type: rtmpwire.TypeAbort, Body: binary.BigEndian.AppendUint32(nil, 99)}) // nothing came there
 	m.Body = []byte("whole")
 	c.Send(1, 5, m)
 	r := rtmpwire.NewReader(bufio.NewReader(&c))
-	if m, err := r.Read(); err != nil || m.Type != rtmpwire.TypeAbort {
-		t.Fatalf("read = %+v, %v; want the abort", m, err)
+	for range 2 {
+		if m, err := r.Read(); err != nil || m.Type != rtmpwire.TypeAbort {
+			t.Fatalf("read = %+v, %v; want the abort", m, err)
+		}
 	}
-	r.Abort(4)
-	r.Abort(99) // nothing came there
 	got, err := r.Read()
 	if err != nil || string(got.Body) != "whole" {
 		t.Errorf("read = %+v, %v; want the message after the abort", got, err)
@@ -120,15 +121,12 @@ func TestReaderKeepsOneBuffer(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	for read := 0; ; read++ {
-		m, err := r.Read()
+		_, err := r.Read()
 		if err != nil {
 			if read != 64 {
 				t.Fatalf("%d messages, then %v", read, err)
 			}
 			break
-		}
-		if m.Type == rtmpwire.TypeSetChunkSize {
-			_ = r.SetChunkSize(1 << 20)
 		}
 	}
 	runtime.GC()

@@ -28,16 +28,6 @@ func readAll(t *testing.T, b []byte) ([]rtmpwire.Message, error) {
 		if err != nil {
 			return all, err
 		}
-		if len(m.Body) >= 4 {
-			switch value := binary.BigEndian.Uint32(m.Body); m.Type {
-			case rtmpwire.TypeSetChunkSize:
-				if err := r.SetChunkSize(value); err != nil {
-					return all, err
-				}
-			case rtmpwire.TypeAbort:
-				r.Abort(value)
-			}
-		}
 		c := *m
 		c.Body = bytes.Clone(m.Body)
 		all = append(all, c)
