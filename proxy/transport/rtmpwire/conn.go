@@ -252,33 +252,29 @@ func (c *Conn) Send(messages ...*Message) error {
 
 // AnnounceClient queues a client's acknowledgement window.
 func (c *Conn) AnnounceClient() {
-	c.writing.Lock()
-	defer c.writing.Unlock()
-	c.queue(controlMessage(TypeWindowAckSize, windowSize))
+	c.Queue(controlMessage(TypeWindowAckSize, windowSize))
 }
 
 // AnnounceServer queues a server's window, bandwidth and a chunk size for the command phase.
 func (c *Conn) AnnounceServer() {
 	const dynamicLimit = 2
-	c.writing.Lock()
-	defer c.writing.Unlock()
-	c.queue(controlMessage(TypeWindowAckSize, windowSize))
+	c.Queue(controlMessage(TypeWindowAckSize, windowSize))
 	bandwidth := controlMessage(TypePeerBandwidth, windowSize)
 	bandwidth.Body = append(bandwidth.Body, dynamicLimit)
-	c.queue(bandwidth)
+	c.Queue(bandwidth)
 	c.growChunks(answerChunkSize)
 }
 
 // UseLargeChunks switches to [LargeChunkSize], for media. ffmpeg then sends that size too.
 func (c *Conn) UseLargeChunks() {
-	c.writing.Lock()
-	defer c.writing.Unlock()
 	c.growChunks(LargeChunkSize)
 }
 
 // growChunks queues Set Chunk Size (RTMP 1.0 section 5.4.1). The size never shrinks, because
-// nginx-rtmp then drops the bytes that it has read ahead. c.writing is held.
+// nginx-rtmp then drops the bytes that it has read ahead.
 func (c *Conn) growChunks(size int) {
+	c.writing.Lock()
+	defer c.writing.Unlock()
 	if size > c.chunkSize {
 		c.queue(controlMessage(TypeSetChunkSize, uint32(size)))
 		c.chunkSize = size
