@@ -7,13 +7,15 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/gobwas/ws"
+
 	"srsx/proxy/transport/http1"
 )
 
 // masked is a frame as clients send it.
-func masked(opcode byte, payload string) []byte {
+func masked(opcode ws.OpCode, payload string) []byte {
 	mask := [4]byte{1, 2, 3, 4}
-	b := append([]byte{0x80 | opcode, 0x80 | byte(len(payload))}, mask[:]...)
+	b := append([]byte{0x80 | byte(opcode), 0x80 | byte(len(payload))}, mask[:]...)
 	for i := range payload {
 		b = append(b, payload[i]^mask[i%4])
 	}
@@ -21,7 +23,7 @@ func masked(opcode byte, payload string) []byte {
 }
 
 func TestSplitPingsAreAnswered(t *testing.T) {
-	sent := slices.Concat(masked(opPing, "one"), masked(opPong, "unsolicited"), masked(opPing, ""), masked(1, "text"), masked(opPing, "two"))
+	sent := slices.Concat(masked(ws.OpPing, "one"), masked(ws.OpPong, "unsolicited"), masked(ws.OpPing, ""), masked(1, "text"), masked(ws.OpPing, "two"))
 	const want = "\x8a\x03one\x8a\x00\x8a\x03two"
 	for _, piece := range []int{1, 3, 7, len(sent)} {
 		var p frameReader
@@ -43,7 +45,7 @@ func TestMessagesOfAnySizeAreDiscarded(t *testing.T) {
 	sent := slices.Concat(
 		[]byte{0x82, 0xfe, 1, 0, 1, 2, 3, 4}, make([]byte, 256),
 		[]byte{0x02, 0xff, 0, 0, 0, 0, 0, 1, 0, 0, 1, 2, 3, 4}, make([]byte, 1<<16),
-		masked(opPing, "between fragments"), masked(opContinuation, "end"), masked(opPing, "after"),
+		masked(ws.OpPing, "between fragments"), masked(ws.OpContinuation, "end"), masked(ws.OpPing, "after"),
 	)
 	for _, piece := range []int{1, 5, 512, len(sent)} {
 		var r frameReader
@@ -66,12 +68,12 @@ func TestCloseFrameAnswersWhatTheClientSent(t *testing.T) {
 		sent []byte
 		code uint16
 	}{
-		"a close":                       {masked(opClose, "\x03\xe8bye"), 1000},
-		"a close without a code":        {masked(opClose, ""), 1000},
-		"a private code":                {masked(opClose, "\x0f\xa0"), 4000},
-		"half a code":                   {masked(opClose, "\x03"), 1002},
-		"a code that is never sent":     {masked(opClose, "\x03\xed"), 1002},
-		"a reason that is no text":      {masked(opClose, "\x03\xe8\xff"), 1007},
+		"a close":                       {masked(ws.OpClose, "\x03\xe8bye"), 1000},
+		"a close without a code":        {masked(ws.OpClose, ""), 1000},
+		"a private code":                {masked(ws.OpClose, "\x0f\xa0"), 4000},
+		"half a code":                   {masked(ws.OpClose, "\x03"), 1002},
+		"a code that is never sent":     {masked(ws.OpClose, "\x03\xed"), 1002},
+		"a reason that is no text":      {masked(ws.OpClose, "\x03\xe8\xff"), 1007},
 		"no mask":                       {[]byte{0x89, 0}, 1002},
 		"a reserved bit":                {[]byte{0xc1, 0x80}, 1002},
 		"an unknown data opcode":        {masked(3, ""), 1002},
@@ -79,8 +81,8 @@ func TestCloseFrameAnswersWhatTheClientSent(t *testing.T) {
 		"a fragmented ping":             {[]byte{0x09, 0x80}, 1002},
 		"a long ping":                   {[]byte{0x89, 0xfe}, 1002},
 		"a negative length":             {[]byte{0x82, 0xff, 0x80, 0, 0, 0, 0, 0, 0, 0, 1, 2, 3, 4}, 1002},
-		"a continuation of nothing":     {masked(opContinuation, ""), 1002},
-		"a message inside of a message": {append([]byte{0x01, 0x80, 1, 2, 3, 4}, masked(opText, "")...), 1002},
+		"a continuation of nothing":     {masked(ws.OpContinuation, ""), 1002},
+		"a message inside of a message": {append([]byte{0x01, 0x80, 1, 2, 3, 4}, masked(ws.OpText, "")...), 1002},
 	} {
 		_, err := new(frameReader).receive(c.sent)
 		if got := binary.BigEndian.Uint16(closeFrame(err)[2:]); got != c.code {
@@ -99,7 +101,7 @@ func TestCloseCodeSaysWhetherToRetry(t *testing.T) {
 
 // The result must not depend on how the bytes are split, and the reader keeps at most one control frame.
 func FuzzFrameReader(f *testing.F) {
-	f.Add(slices.Concat(masked(opPing, "a"), []byte{0x82, 0xfe, 0, 1, 1, 2, 3, 4, 5}, masked(opClose, "\x03\xe8")))
+	f.Add(slices.Concat(masked(ws.OpPing, "a"), []byte{0x82, 0xfe, 0, 1, 1, 2, 3, 4, 5}, masked(ws.OpClose, "\x03\xe8")))
 	f.Fuzz(func(t *testing.T, sent []byte) {
 		want, wantErr := new(frameReader).receive(sent)
 		var r frameReader
@@ -109,7 +111,7 @@ func FuzzFrameReader(f *testing.F) {
 			var answer []byte
 			answer, err = r.receive(sent[i : i+1])
 			got = append(got, answer...)
-			if len(r.partial) > 2+maskSize+125 {
+			if len(r.partial) > 2+4+125 {
 				t.Fatalf("keeps %d bytes", len(r.partial))
 			}
 		}
