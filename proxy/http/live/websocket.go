@@ -4,8 +4,9 @@ import (
 	"crypto/sha1"
 	"encoding/base64"
 	"net/http"
-	"regexp"
 	"strings"
+
+	"golang.org/x/net/http/httpguts"
 
 	"srsx/proxy"
 	"srsx/proxy/transport/http1"
@@ -18,18 +19,8 @@ var (
 	errWebSocketVersion = proxy.Refusal{Status: http.StatusUpgradeRequired, Reason: "only version 13 of WebSocket is served here"}
 )
 
-func isWebSocket(r *http.Request) bool { return hasToken(r.Header, "Upgrade", "websocket") }
-
-// hasToken reports whether a field lists a token, in any case.
-func hasToken(h http.Header, name, token string) bool {
-	for _, list := range h[name] {
-		for element := range strings.SplitSeq(list, ",") {
-			if strings.EqualFold(strings.TrimSpace(element), token) {
-				return true
-			}
-		}
-	}
-	return false
+func isWebSocket(r *http.Request) bool {
+	return httpguts.HeaderValuesContainsToken(r.Header["Upgrade"], "websocket")
 }
 
 // refuseBadHandshake answers a request that is no valid handshake (RFC 6455 sections 4.2.1 and 4.4),
@@ -39,7 +30,7 @@ func refuseBadHandshake(w *http1.Writer, r *http.Request) bool {
 	keys := r.Header.Values("Sec-WebSocket-Key")
 	key, err := base64.StdEncoding.DecodeString(strings.Join(keys, ","))
 	hasKey := err == nil && len(key) == keySize
-	isUpgrade := r.Method == http.MethodGet && r.ProtoAtLeast(1, 1) && hasToken(r.Header, "Connection", "upgrade")
+	isUpgrade := r.Method == http.MethodGet && r.ProtoAtLeast(1, 1) && httpguts.HeaderValuesContainsToken(r.Header["Connection"], "upgrade")
 	switch {
 	case !isUpgrade || !hasKey:
 		w.RefuseAndLog(errWebSocket)
@@ -66,15 +57,12 @@ func acceptWebSocket(r *http.Request) []byte {
 	return []byte(head + "\r\n")
 }
 
-// httpToken matches a token of HTTP (RFC 9110 section 5.6.2).
-var httpToken = regexp.MustCompile("^[\\w!#$%&'*+.^`|~-]+$")
-
 // subprotocolOf returns the first valid subprotocol that a player offers, or "". The media is the same
 // for all, but a browser closes the connection unless the response names one of its offers.
 func subprotocolOf(h http.Header) string {
 	offers := strings.Join(h.Values("Sec-WebSocket-Protocol"), ",")
 	for offer := range strings.SplitSeq(offers, ",") {
-		if name := strings.TrimSpace(offer); httpToken.MatchString(name) {
+		if name := strings.TrimSpace(offer); httpguts.ValidHeaderFieldName(name) { // both are tokens (RFC 9110 section 5.6.2)
 			return name
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"net/textproto"
 	"slices"
 	"strings"
+
+	"golang.org/x/net/http/httpguts"
 )
 
 // Bounds of the head (start line and header) of a request or response.
@@ -94,36 +96,11 @@ func cutLine(text string) (line, rest string) {
 	return strings.TrimSuffix(line, "\r"), rest
 }
 
-func isToken(text string) bool { return text != "" && isAlnumOr(text, "-!#$%&'*+.^_`|~") }
+func isToken(text string) bool { return httpguts.ValidHeaderFieldName(text) }
 
-// isAlnumOr reports whether text has only ASCII letters, digits and the given punctuation.
-func isAlnumOr(text, punctuation string) bool {
-	for _, c := range []byte(text) {
-		alnum := ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9')
-		if !alnum && strings.IndexByte(punctuation, c) < 0 {
-			return false
-		}
-	}
-	return true
-}
-
-func hasControl(text string) bool {
-	for _, c := range []byte(text) {
-		if (c < ' ' && c != '\t') || c == 0x7f {
-			return true
-		}
-	}
-	return false
-}
+func hasControl(text string) bool { return !httpguts.ValidHeaderFieldValue(text) }
 
 // hasToken reports whether a comma-separated list has a token, in any case.
 func hasToken(list, token string) bool {
-	for list != "" {
-		var element string
-		element, list, _ = strings.Cut(list, ",")
-		if strings.EqualFold(textproto.TrimString(element), token) {
-			return true
-		}
-	}
-	return false
+	return list != "" && httpguts.HeaderValuesContainsToken([]string{list}, token)
 }

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 
+	"golang.org/x/net/http/httpguts"
+
 	"srsx/proxy"
 	"srsx/proxy/inet/urltext"
 )
@@ -133,11 +135,11 @@ func parseRequest(ctx context.Context, head string) (*http.Request, error) {
 	delete(r.Header, "Host")
 	host := fields.Get("Host")
 	lacksHost := len(hosts) == 0 && r.ProtoAtLeast(1, 1)
-	if lacksHost || len(hosts) > 1 || !isAlnumOr(host, ".:-[]_!$%&'()*+,;=~") {
+	if lacksHost || len(hosts) > 1 || !httpguts.ValidHostHeader(host) {
 		return nil, errMalformed
 	}
 	r.Host = cmp.Or(r.URL.Host, host)
-	r.Close = slices.ContainsFunc(r.Header["Connection"], func(list string) bool { return hasToken(list, "close") })
+	r.Close = httpguts.HeaderValuesContainsToken(r.Header["Connection"], "close")
 	r.ContentLength, err = bodyLength(r)
 	if err != nil {
 		return nil, err
