@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"io"
 	"net"
 	"os"
 	"syscall"
@@ -164,17 +163,13 @@ func (s *socketCall) run(socket syscall.RawConn, into []byte) (int, error) {
 }
 
 func (s *socketCall) step(fd uintptr) (done bool) {
+	socket := rawSocket{fd: fd}
 	if s.request != nil {
-		s.n, s.err = writeNow(fd, s.request)
-		if s.err == nil && s.n < len(s.request) {
-			s.err = io.ErrShortWrite // an idle socket has room
-		}
+		_, s.err = socket.Write(s.request) // an idle socket has room
 		s.request = nil
 		return s.err != nil
 	}
-	s.n, s.err = readNow(fd, s.into)
-	if s.err == nil && s.n == 0 {
-		s.err = io.EOF
-	}
+
+	s.n, s.err = socket.Read(s.into)
 	return !errors.Is(s.err, syscall.EAGAIN)
 }

@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// rawSocket reads and writes a client's socket without waiting. It returns [syscall.EAGAIN] instead.
+// rawSocket reads and writes a socket without waiting. It returns [syscall.EAGAIN] instead.
 type rawSocket struct {
 	fd        uintptr
 	drained   bool // a short read has emptied it, so the next needs no system call
