@@ -25,11 +25,11 @@ func openStream(ctx context.Context, client *http1.Client, session proxy.Session
 func openAbortable(
 	ctx context.Context, abort context.CancelCauseFunc, client *http1.Client, session proxy.Session, request *http1.OriginRequest, b wanted,
 ) (*http1.Response, error) {
-	answered := make(chan struct{})
-	defer close(answered)
+	waiting, stopWaiting := context.WithCancel(ctx)
+	defer stopWaiting()
 	defer time.AfterFunc(client.Timeout/2, func() {
 		defer panics.Recover(abort)
-		if hangs(ctx, answered, client, session) {
+		if hangs(waiting, client, session) {
 			abort(http1.ErrTimeout)
 		}
 	}).Stop()
@@ -48,14 +48,8 @@ func openAbortable(
 	return response, err
 }
 
-// hangs checks the origin until it fails, answered is closed or ctx ends.
-func hangs(ctx context.Context, answered <-chan struct{}, client *http1.Client, session proxy.Session) bool {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	go func() {
-		<-answered
-		cancel()
-	}()
+// hangs checks the origin until it fails or ctx ends.
+func hangs(ctx context.Context, client *http1.Client, session proxy.Session) bool {
 	for healthy := true; healthy; {
 		asked := time.Now()
 		healthy = client.IsHealthy(ctx, session)
