@@ -55,32 +55,23 @@ func (s *Source) player(origin lb.Origin, ask edge.Request) (*client, start) {
 	if host == lb.DefaultVHost && len(origin.Endpoints.RTMP) > 0 {
 		host = uplink.Authority(origin.Endpoints.RTMP[0])
 	}
+
 	app, name := appAndName(ask)
-	connect := rtmpwire.Object{Props: []rtmpwire.Property{
-		{Name: "app", Value: app},
-		{Name: "flashVer", Value: "LNX 9,0,124,2"},
-		{Name: "tcUrl", Value: "rtmp://" + host + "/" + app},
-		{Name: "fpad", Value: false},
-		{Name: "capabilities", Value: 15.0},
-		{Name: "audioCodecs", Value: 4071.0},
-		{Name: "videoCodecs", Value: 252.0},
-		{Name: "videoFunction", Value: 1.0},
-		{Name: "fourCcList", Value: allCodecs()},
-	}}
+	player, play := location{tcURL: "rtmp://" + host + "/" + app, app: app, name: name}.player()
+	player.config = &s.config
+	player.addr = ask.Client
+	play.forEdge = true
+
+	connect := player.connectObject()
 	if ask.Page != "" {
 		connect.Set("pageUrl", ask.Page)
 	}
 	if ask.Hops != "" {
 		connect.Set(hop.Property, ask.Hops)
 	}
-	create := rtmpwire.Command{Name: "createStream", Transaction: 2}
-	play := rtmpwire.Command{Name: "play", Transaction: 3, StreamID: 1, Args: []any{name}}
-	player := &client{
-		config: &s.config, addr: ask.Client, maxTransaction: play.Transaction, app: app, tcURL: connect.Text("tcUrl"),
-		connect: rtmpwire.Command{Name: "connect", Transaction: 1, Object: connect},
-		prelude: []rawCommand{{create, create.Message(rtmpwire.CSIDCommand)}},
-	}
-	return player, start{rawCommand: rawCommand{play, play.Message(rtmpwire.CSIDStatus)}, forEdge: true}
+	player.connect.Object = connect
+
+	return player, play
 }
 
 // appAndName returns what a pull sends in connect and in play. A path of one part is an app without a name.
