@@ -126,21 +126,24 @@ func (x *exchange) forwardOne() error {
 	x.answered = x.answered || m.IsMedia() || isReply(name) || name == "onStatus"
 	err = client.Send(m)
 	if err != nil {
-		return x.originError(writeError{err})
+		return clientWriteError(err)
 	}
 	return nil
 }
 
-// writeError marks a failure of the destination.
-type writeError struct{ error }
-
-func (w writeError) Unwrap() error { return w.error }
+// clientWriteError classifies a failed write to the client.
+func clientWriteError(err error) error {
+	if isTimeout(err) {
+		return proxy.ErrSlow
+	}
+	return errClientLeft
+}
 
 // clientFailure classifies the end of the client's socket.
 func (x *exchange) clientFailure(end relay.End) error {
 	isStalledPlayer := !x.start.publish && isTimeout(end.Err) // a read may be the first to get the kernel's error
 	if end.Writing || isStalledPlayer {
-		return x.originError(writeError{end.Err})
+		return clientWriteError(end.Err)
 	}
 	return x.clientError(end.Err)
 }
@@ -148,17 +151,14 @@ func (x *exchange) clientFailure(end relay.End) error {
 // originFailure classifies the end of an origin's socket.
 func (x *exchange) originFailure(end relay.End) error {
 	if end.Writing {
-		return x.clientError(writeError{end.Err})
+		return fmt.Errorf("write to origin: %w", end.Err)
 	}
 	return x.originError(end.Err)
 }
 
-// clientError classifies an error of the client-to-origin direction.
+// clientError classifies an error of reading from the client.
 func (x *exchange) clientError(err error) error {
-	var w writeError
 	switch {
-	case errors.As(err, &w):
-		return fmt.Errorf("write to origin: %w", w.error)
 	case isGone(err):
 		return errClientLeft
 	case isTimeout(err) && x.start.publish:
@@ -168,14 +168,9 @@ func (x *exchange) clientError(err error) error {
 	}
 }
 
-// originError classifies an error of the origin-to-client direction.
+// originError classifies an error of reading from an origin.
 func (x *exchange) originError(err error) error {
-	var w writeError
 	switch {
-	case errors.As(err, &w) && isTimeout(err):
-		return proxy.ErrSlow
-	case errors.As(err, &w):
-		return errClientLeft
 	case isTimeout(err) && !x.answered:
 		return errOriginTimeout
 	case !isGone(err):
