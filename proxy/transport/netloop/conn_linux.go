@@ -145,15 +145,6 @@ func (c *Conn) WriteAll(pieces [][]byte) (int, error) {
 	return int(n), nil
 }
 
-// CloseWrite half-closes the connection. The next read reports a failure.
-func (c *Conn) CloseWrite() {
-	if c.tls != nil {
-		c.tls.CloseWrite(int(c.fd))
-	} else {
-		_ = unix.Shutdown(int(c.fd), unix.SHUT_WR)
-	}
-}
-
 // Close closes the connection, unless it has ended.
 func (c *Conn) Close() {
 	if c.fd < 0 {
