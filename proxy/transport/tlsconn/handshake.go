@@ -110,17 +110,9 @@ func (h *handshake) Write(b []byte) (int, error) {
 // awaitTurn returns false at the deadline.
 func (h *handshake) awaitTurn() bool {
 	select {
-	case h.turns <- struct{}{}: // needs no timer
-		h.hasTurn = true
-		return true
-	default:
-	}
-	timeout := time.NewTimer(time.Until(h.deadline))
-	defer timeout.Stop()
-	select {
 	case h.turns <- struct{}{}:
 		h.hasTurn = true
-	case <-timeout.C:
+	case <-time.After(time.Until(h.deadline)):
 	}
 	return h.hasTurn
 }
