@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -163,12 +164,12 @@ func (a *ACME) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error)
 }
 
 // inUse returns the certificates by the paths of their files.
-func (a *ACME) inUse() map[string]*tls.Certificate {
-	byPath := make(map[string]*tls.Certificate)
+func (a *ACME) inUse() map[string]*x509.Certificate {
+	byPath := make(map[string]*x509.Certificate)
 	for _, d := range a.domains {
 		for _, s := range d.slots {
 			if cert := s.cert.Load(); cert != nil {
-				byPath[a.folder.path(s.file)] = cert
+				byPath[a.folder.path(s.file)] = cert.Leaf
 			}
 		}
 	}

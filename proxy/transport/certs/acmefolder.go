@@ -3,9 +3,6 @@ package certs
 import (
 	"context"
 	"crypto"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -102,7 +99,7 @@ func (f folder) accountKey(ctx context.Context) (crypto.Signer, error) {
 }
 
 func (f folder) createAccountKey(ctx context.Context) (crypto.Signer, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	key, err := newECDSAKey()
 	if err != nil {
 		return nil, err
 	}

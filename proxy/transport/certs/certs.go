@@ -171,9 +171,7 @@ func (s *Store) InUse() map[string]*x509.Certificate {
 	s.Reload()
 	byPath := make(map[string]*x509.Certificate)
 	if s.acme != nil {
-		for path, cert := range s.acme.inUse() {
-			byPath[path] = cert.Leaf
-		}
+		byPath = s.acme.inUse()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
