@@ -95,8 +95,7 @@ type endRequest struct {
 func (e endRequest) reason() error {
 	for _, known := range []error{
 		proxy.ErrMoved, proxy.ErrForgotten, proxy.ErrDrained, proxy.ErrRemoved, proxy.ErrKicked, proxy.ErrRevoked, proxy.ErrTokenRemoved,
-		proxy.ErrLocked, proxy.ErrShutdown,
-		proxy.ErrOriginLost, proxy.ErrReplaced,
+		proxy.ErrEdgeRemoved, proxy.ErrLocked, proxy.ErrShutdown, proxy.ErrOriginLost, proxy.ErrReplaced,
 	} {
 		if known.Error() == e.Reason {
 			return known
