@@ -88,7 +88,7 @@ func (s *loadReport) UnmarshalJSON(b []byte) error {
 	}
 	if flat.CPUPercent != nil {
 		// SRS reports a fraction, despite the name.
-		s.load = &lb.Load{CPUPercent: *flat.CPUPercent * 100, Connections: flat.Connections, SendBytes: flat.SendBytes, At: time.Now()}
+		s.load = &lb.Load{CPUPercent: max(*flat.CPUPercent, 0) * 100, Connections: max(flat.Connections, 0), SendBytes: flat.SendBytes, At: time.Now()}
 	}
 	return nil
 }

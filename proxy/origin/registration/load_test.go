@@ -15,6 +15,7 @@ func TestLoadIsThatOfTheProcess(t *testing.T) {
 		},
 		`{"data":{"self":{"cpu_percent":-1},"system":{"cpu_percent":1e308,"conn_srs":-7}}}`: {HostCPUPercent: 100, DefaultMaxConnections: 1000},
 		`{"cpu_percent":0.5,"conn_srs":7}`:                                                  {CPUPercent: 50, Connections: 7},
+		`{"cpu_percent":-1,"conn_srs":-7}`:                                                  {},
 	} {
 		var report loadReport
 		if err := json.Unmarshal([]byte(summaries), &report); err != nil || report.load == nil {
