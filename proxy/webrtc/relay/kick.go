@@ -26,7 +26,12 @@ func (r *Relay) WasKicked(id string) bool {
 func (r *Relay) announceKick(id string) {
 	r.noteKick(id)
 
-	r.tell(func(ctx context.Context) { callKick.Tell(ctx, r.config.Group.Others(), id) })
+	r.spawn(func() {
+		ctx, cancel := context.WithTimeout(r.ctx, peerTimeout)
+		defer cancel()
+
+		callKick.Tell(ctx, r.config.Group.Others(), id)
+	})
 }
 
 func (r *Relay) noteKick(id string) group.Nothing {

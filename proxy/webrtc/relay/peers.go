@@ -153,17 +153,14 @@ const handoverGrace = 3 * time.Second
 // End ends a session here and at its home, and blocks new flows for it. It does not wait for peers.
 func (r *Relay) End(id string, home Home) {
 	r.endLocal(id)
-	r.tell(func(ctx context.Context) { callEnd.Tell(ctx, r.peersAt(home), id) })
+	r.spawn(func() { r.announceEnd(r.ctx, id, home) })
 }
 
-// tell runs a call to other processes in the background, for up to peerTimeout.
-func (r *Relay) tell(call func(context.Context)) {
-	r.spawn(func() {
-		ctx, cancel := context.WithTimeout(r.ctx, peerTimeout)
-		defer cancel()
+func (r *Relay) announceEnd(ctx context.Context, id string, home Home) {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
 
-		call(ctx)
-	})
+	callEnd.Tell(ctx, r.peersAt(home), id)
 }
 
 const (
@@ -185,8 +182,15 @@ func (r *Relay) endLocal(id string) group.Nothing {
 	r.removePending(nil, func(e *pendingSession) bool { return e.ticket.ID == id })
 
 	if f == nil && r.config.Predecessor != nil {
-		r.tell(func(ctx context.Context) { _, _ = callEnd.AskVia(ctx, r.config.Predecessor, id) }) // it may have exited
+		r.spawn(func() { r.endAtPredecessor(r.ctx, id) })
 	}
 
 	return group.Nothing{}
+}
+
+func (r *Relay) endAtPredecessor(ctx context.Context, id string) {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+
+	_, _ = callEnd.AskVia(ctx, r.config.Predecessor, id) // it may have exited
 }
