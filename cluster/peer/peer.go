@@ -61,7 +61,6 @@ type Config struct {
 	Log *slog.Logger // default: none
 
 	maxVersion uint16 // newest command version supported; tests override it
-
 }
 
 func (c Config) withDefaults() Config {

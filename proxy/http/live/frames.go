@@ -54,7 +54,7 @@ func (r *frameReader) receive(b []byte) (pongs []byte, err error) {
 		lacksPayload := h.OpCode.IsControl() && int64(input.Len()) < h.Length
 		if readErr != nil || lacksPayload {
 			r.partial = append([]byte(nil), frame...)
-			return pongs, nil
+			return pongs, nil //nolint:nilerr // the rest of the header is still to come
 		}
 
 		r.discard = h.Length
