@@ -33,8 +33,8 @@ type channelPeer struct {
 	running    sync.WaitGroup
 }
 
-// kindChannels is the kind of the calls between controllers.
-const kindChannels = 67
+// kindPeers is the kind of the calls from one peer to another.
+const kindPeers = 67
 
 func (s *studio) start(id string) {
 	p := &channelPeer{studio: s, id: id, host: s.net.start(id)}
@@ -48,7 +48,7 @@ func (s *studio) start(id string) {
 	})
 	p.publish = p.controller.Fence(p.connect, func(context.Context, lb.Stream) bool { return true })
 	p.controller.Configure(s.definitionsAt(id))
-	p.host.Handle(kindChannels, func(_ context.Context, _ string, question []byte) ([]byte, error) {
+	p.host.Handle(kindPeers, func(_ context.Context, _ string, question []byte) ([]byte, error) {
 		return g.Answer(question) //nolint:contextcheck // it has its own timeouts
 	})
 	d := s.disks[id]
@@ -87,7 +87,7 @@ func (s *studio) kill(id string) {
 func (p *channelPeer) backend() peergroup.Backend {
 	return peergroup.Backend{
 		AskPeer: func(ctx context.Context, id string, q []byte) ([]byte, error) {
-			return p.host.Call(ctx, id, kindChannels, q)
+			return p.host.Call(ctx, id, kindPeers, q)
 		},
 		AskLeader: func(ctx context.Context, q []byte) ([]byte, error) { return p.node.Ask(ctx, q) },
 		Barrier:   func(ctx context.Context) error { return p.node.Barrier(ctx) },

@@ -62,6 +62,9 @@ func TestMovesKeepRoomForClientsOnTheirWay(t *testing.T) { repeatDays(t, nil, 12
 // In this seed, an origin restarts under all streams, and fails under two of them 8 s later.
 func TestCrashCountsOnlyAgainstStreamsOfThatProcess(t *testing.T) { repeatDays(t, nil, 20, 4399) }
 
+// In this seed, a refused encoder asks each peer in turn.
+func TestPeersTellEachOtherOfRefusals(t *testing.T) { repeatDays(t, furtherOperations(), 3, 4809) }
+
 // In this seed, streams come to a restarted origin before its heartbeat.
 func TestOneCrashCountsOnce(t *testing.T) { repeatDays(t, furtherOperations(), 3, 4870) }
 

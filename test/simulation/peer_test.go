@@ -147,7 +147,10 @@ func (g *group) openNode(h *host, d disk, calls *peergroup.Group, b *replicated.
 
 		return all
 	}
-	calls.Connect(peergroup.Backend{AskLeader: ordered.Ask, AskVoters: ordered.Majority, Live: live, Known: known})
+
+	askPeer := func(ctx context.Context, id string, q []byte) ([]byte, error) { return h.Call(ctx, id, kindPeers, q) }
+	h.Handle(kindPeers, func(ctx context.Context, _ string, q []byte) ([]byte, error) { return calls.AnswerWithin(ctx, q) })
+	calls.Connect(peergroup.Backend{AskPeer: askPeer, AskLeader: ordered.Ask, AskVoters: ordered.Majority, Live: live, Known: known})
 
 	return ordered, nil
 }
