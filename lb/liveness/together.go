@@ -18,6 +18,9 @@ const (
 	sameOutage = 10 * time.Second
 )
 
+// FailsWithOthers is the reason for the probe of an origin that no peer has reported. It is stored in the log.
+const FailsWithOthers = "other origins fail too"
+
 // heldVerdict is a transition that waits for the probes of other origins.
 type heldVerdict struct {
 	fsm.SetUp
@@ -48,7 +51,7 @@ func (t *Tracker) suspectTheRest() {
 	t.sweptAt = time.Now()
 	for _, w := range t.watched {
 		if !w.down && !w.probing && !w.isHeld && w.suspect == "" {
-			w.suspect = "other origins fail too"
+			w.suspect = FailsWithOthers
 		}
 	}
 }

@@ -163,7 +163,8 @@ func (p *prober) sendsHeartbeats(ctx context.Context, id lb.OriginID) bool {
 // looks like one that hangs, but its heartbeats go on.
 func (p *prober) downForSilence(o lb.Origin) (lb.Protocol, bool) {
 	reason := p.originLog.whyDown(o)
-	if isNoAnswer(reason) && len(o.Endpoints.RTMP) > 0 {
+	mayHang := isNoAnswer(reason) || rootCause(reason) == liveness.FailsWithOthers // the voters do not say how it failed
+	if mayHang && len(o.Endpoints.RTMP) > 0 {
 		return lb.RTMP, true
 	}
 

@@ -28,7 +28,9 @@ func (r *rebalancer) relieve(ctx context.Context) bool {
 
 	for i := range f.Streams {
 		s := &f.Streams[i]
-		if !full[s.Origins[0]] || r.decider.suspects.IsSuspect(s.Name) {
+		p, _ := r.snapshot().Placement(s.Name)
+		isOnTrial := r.decider.suspects.IsSuspect(s.Name) && r.decider.clock.now().Sub(p.PlacedAt) < trialTime
+		if !full[s.Origins[0]] || isOnTrial {
 			s.Obstacle = skipResting
 		}
 	}

@@ -62,6 +62,14 @@ func TestMovesKeepRoomForClientsOnTheirWay(t *testing.T) { repeatDays(t, nil, 12
 // In this seed, an origin restarts under all streams, and fails under two of them 8 s later.
 func TestCrashCountsOnlyAgainstStreamsOfThatProcess(t *testing.T) { repeatDays(t, nil, 20, 4399) }
 
+// In this seed, the only origin that is left fills up with streams that are wrongly suspected.
+func TestFullOriginIsRelievedOfSuspects(t *testing.T) { repeatDays(t, furtherOperations(), 3, 4335) }
+
+// In this seed, an origin that only sends heartbeats goes down together with others.
+func TestOriginThatFailedWithOthersNeedsAProbe(t *testing.T) {
+	repeatDays(t, furtherOperations(), 3, 3338)
+}
+
 // In this seed, a refused encoder asks each peer in turn.
 func TestPeersTellEachOtherOfRefusals(t *testing.T) { repeatDays(t, furtherOperations(), 3, 4809) }
 
