@@ -22,15 +22,14 @@ func (r *rebalancer) relieve(ctx context.Context) bool {
 	}
 
 	f := r.fleet()
-	for id := range r.decider.suspects.Threats(lb.Stream{}) {
+	onTrial := r.decider.suspects.OnTrial()
+	for _, id := range onTrial {
 		f.Closed[id] = true
 	}
 
 	for i := range f.Streams {
 		s := &f.Streams[i]
-		p, _ := r.snapshot().Placement(s.Name)
-		isOnTrial := r.decider.suspects.IsSuspect(s.Name) && r.decider.clock.now().Sub(p.PlacedAt) < trialTime
-		if !full[s.Origins[0]] || isOnTrial {
+		if _, isOnTrial := onTrial[s.Name]; isOnTrial || !full[s.Origins[0]] {
 			s.Obstacle = skipResting
 		}
 	}

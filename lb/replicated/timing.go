@@ -98,8 +98,6 @@ const (
 	minFeedBackoff = time.Second
 	refusalBackoff = 10 * minFeedBackoff
 	maxFeedBackoff = 60 * minFeedBackoff
-	// trialTime is how long a suspect must run on a full origin before it may move. Its viewers wait a minute for room.
-	trialTime = 20 * time.Second
 	// restTime is how long an automatic rebalance leaves a stream alone after it was moved by choice.
 	restTime = 30 * time.Minute
 )

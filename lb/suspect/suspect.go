@@ -247,6 +247,22 @@ func (r *Register) Threats(stream lb.Stream) (threats map[lb.OriginID]int) {
 	return threats
 }
 
+// OnTrial returns the suspects whose last failure was within 30 s, with their origins. Only these hold up the
+// relief of a full origin, whose viewers wait no more than a minute for room.
+func (r *Register) OnTrial() map[lb.Stream]lb.OriginID {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	onTrial := make(map[lb.Stream]lb.OriginID)
+	for stream, s := range r.repeated {
+		if s.isSuspect() && r.ageLocked(s.crashedAt) < probation/2 {
+			onTrial[stream] = s.on
+		}
+	}
+
+	return onTrial
+}
+
 // Expect notes the origin that was chosen for a stream, so that the next choice in a batch sees it.
 func (r *Register) Expect(stream lb.Stream, id lb.OriginID) {
 	r.mu.Lock()
