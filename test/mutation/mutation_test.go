@@ -87,7 +87,7 @@ func mutations() map[string]mutation {
 			during("refuses every encoder"), "keep returning",
 		},
 		"a heartbeat does not bring back an origin that answers nothing": {
-			"lb/replicated/probe.go", "if isNoAnswer(reason) &&", "if false &&",
+			"lb/replicated/probe.go", "if mayHang &&", "if false && mayHang &&",
 			during("only sends heartbeats"), "has brought it up",
 		},
 		"running sessions show a silent port": {

@@ -56,7 +56,7 @@ func (f *feeder) publish(ctx context.Context, r *rand.Rand, at *run, l lb.Lease)
 			return
 		}
 		lbtest.Feed(at.balancer, l)
-		if now := lbtest.OriginsOf(at.balancer, f.stream); now != last || !f.world.healthy() || f.isPaused(at) || !canImprove(p, at.balancer.Origins()) {
+		if now := lbtest.OriginsOf(at.balancer, f.stream); now != last || !f.world.healthy() || f.isPaused() || !canImprove(p, at.balancer.Origins()) {
 			settled = time.Now()
 			last = now
 		} else if time.Since(settled) > settleTime {
@@ -67,8 +67,14 @@ func (f *feeder) publish(ctx context.Context, r *rand.Rand, at *run, l lb.Lease)
 }
 
 // isPaused reports whether so many origins have failed under the stream that it gets no further one for now.
-func (f *feeder) isPaused(at *run) bool {
-	return slices.ContainsFunc(at.balancer.SuspectStreams(), func(s lb.SuspectStream) bool { return s.Stream == f.stream && s.ReleasedIn > 0 })
+// It asks the leader, which decides. A peer that has caught up by a snapshot lacks the earlier failures.
+func (f *feeder) isPaused() bool {
+	pauses := func(s lb.SuspectStream) bool { return s.Stream == f.stream && s.ReleasedIn > 0 }
+
+	return slices.ContainsFunc(f.world.peers, func(p *peer) bool {
+		at := p.run()
+		return at != nil && at.balancer.Leads() && slices.ContainsFunc(at.balancer.SuspectStreams(), pauses)
+	})
 }
 
 // canImprove reports whether a placement needs an origin, and one is free.
