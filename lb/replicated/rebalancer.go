@@ -10,6 +10,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/lb/load"
 	"srsx/lb/rebalance"
 )
@@ -49,7 +50,7 @@ type rebalancer struct {
 	log      *slog.Logger
 
 	// step is held while a plan is made or moves are started, so that each sees the effects of the last.
-	step         sync.Mutex
+	step         jobs.LongLock
 	termStarted  time.Time
 	lastActivity time.Time // a move, or the last look of a round
 	lastLook     time.Time

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -18,29 +17,6 @@ var errContested = errors.New("the stream may have another publisher")
 
 // leaseChange is a request to the balancer that changes a session's lease or its placement.
 type leaseChange func(context.Context) error
-
-// longLock is a mutex that may be held during a request to the leader. A wait for a sync.Mutex would stop the
-// fake clock of the simulation. It has a channel only while it is held, which keeps sessions small.
-type longLock struct {
-	released atomic.Pointer[chan struct{}]
-}
-
-func (l *longLock) Lock() {
-	own := make(chan struct{})
-
-	for {
-		isTaken := l.released.CompareAndSwap(nil, &own)
-		if isTaken {
-			return
-		}
-
-		if other := l.released.Load(); other != nil {
-			<-*other
-		}
-	}
-}
-
-func (l *longLock) Unlock() { close(*l.released.Swap(nil)) }
 
 // changeLease makes one change at a time, because a session may have several connections.
 func (s *session) changeLease(ctx context.Context, change leaseChange) error {

@@ -12,6 +12,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/origin/health"
 	"srsx/proxy/session/follow"
@@ -28,9 +29,9 @@ type session struct {
 	isAdmitted bool // by the rules and hooks
 	contested  bool // a publisher that found its stream published
 	end        sync.Once
-	counted    atomic.Bool // Count has been called
-	dialled    atomic.Bool // the session connects to origins itself
-	leaseMu    longLock    // held to change the lease: a session may have several connections
+	counted    atomic.Bool   // Count has been called
+	dialled    atomic.Bool   // the session connects to origins itself
+	leaseMu    jobs.LongLock // held to change the lease: a session may have several connections
 
 	// Only the monitor uses these; see sample.
 	sampledAt           lb.OriginID
