@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"sync"
 	"testing"
 	"time"
 
@@ -35,16 +36,25 @@ func TestOriginsAreRelayedMessageForMessage(t *testing.T) {
 	for name, script := range originShapes() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			origin := record(t, func(conn net.Conn, _ string) {
-				_, _ = conn.Write(script)
-				_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // always TCP
-			})
-			straight := playAll(t, origin.Addr)
-			p := startPeer(t, nil, origin.origin())
+			straight := playAll(t, showOnce(t, script).Addr)
+			p := startPeer(t, nil, showOnce(t, script).origin())
 			requireSame(t, straight, playAll(t, p.addr))
 			p.awaitNoSessions(t)
 		})
 	}
+}
+
+// showOnce starts an origin that sends a script to its first player. A peer may ask again after the end, and
+// would take a repetition for the publisher's return.
+func showOnce(t *testing.T, script []byte) recorder {
+	t.Helper()
+
+	var once sync.Once
+
+	return record(t, func(conn net.Conn, _ string) {
+		once.Do(func() { _, _ = conn.Write(script) })
+		_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // always TCP
+	})
 }
 
 // playAll plays a stream and returns what came after the stream was created.
