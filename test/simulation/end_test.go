@@ -29,11 +29,12 @@ func (ck *checker) unheld() (found []string) {
 			continue
 		}
 		s := l.Placement.Stream
-		p, _, ok := l.at.balancer.Lookup(s)
+		p, placedOn, ok := l.at.balancer.Lookup(s)
 		// A peer that was cut off may know the server by a former id, so look it up by its address.
 		origin, _ := l.at.balancer.Origin(ck.world.origins.of(l.Origin.IP).ID)
 		switch {
 		case !ok && origin.State == fsm.Draining && l.mayLoseHold: // a draining origin refuses the reclaim
+		case ok && placedOn.State == fsm.Down && p.Origin != origin.ID && l.mayLoseHold: // a former id takes no hold
 		case !ok:
 			found = append(found, fmt.Sprintf("%s is not placed, though a session at %s is on it", s, l.at.peer.id))
 		case p.Origin != l.Origin.ID || !slices.Contains(p.Holders, l.at.holder):
