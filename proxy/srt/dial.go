@@ -112,17 +112,28 @@ func (f *flow) dialOrigin(ctx context.Context, origin lb.Origin, u *follow.Upstr
 	}
 	dialled := tracing.Step(f.session.Context(), "dial") //nolint:contextcheck // the session's context carries the trace
 	defer func() { dialled(err) }()
-	for _, addr := range addrs {
+
+	err = dialEach(ctx, addrs, func(addr netip.AddrPort) error {
 		l = f.newLeg(u)
-		err = f.dialAddr(ctx, addr, l)
-		if err == nil || !errors.Is(err, proxy.ErrUnreachable) || ctx.Err() != nil {
-			break
-		}
-	}
+		return f.dialAddr(ctx, addr, l)
+	})
 	if err != nil {
 		return nil, fmt.Errorf("origin %s: %w", origin.ID, explainRejection(ctx, origin, err))
 	}
+
 	return l, nil
+}
+
+// dialEach dials the addresses in turn until one answers, and returns the last result.
+func dialEach(ctx context.Context, addrs []netip.AddrPort, dial func(netip.AddrPort) error) (err error) {
+	for _, addr := range addrs {
+		err = dial(addr)
+		if !errors.Is(err, proxy.ErrUnreachable) || ctx.Err() != nil {
+			break
+		}
+	}
+
+	return err
 }
 
 // resolve returns the addresses of the first UDP endpoint.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"strings"
 
 	"srsx/lb"
@@ -48,7 +49,11 @@ func (s Source) dial(ctx context.Context, origin lb.Origin, ask edge.Request) (*
 		return nil, fmt.Errorf("origin %s: %w", origin.ID, err)
 	}
 
-	conn, err := dialPull(ctx, addrs[0], s.streamIDOf(ask))
+	var conn *pullConn
+	err = dialEach(ctx, addrs, func(addr netip.AddrPort) (err error) {
+		conn, err = dialPull(ctx, addr, s.streamIDOf(ask))
+		return err
+	})
 	if err != nil {
 		return nil, fmt.Errorf("origin %s: %w", origin.ID, explainRejection(ctx, origin, err))
 	}
