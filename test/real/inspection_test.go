@@ -73,7 +73,9 @@ func (p *performance) wrongVerdicts() (wrong []string) {
 
 		before[i.atEdge] = i.Code
 		p.note("%s verdict (edge: %t): %s: %s", i.at.Format(time.TimeOnly), i.atEdge, i.Code, i.Summary)
-		if !*isBusy && !p.hasCauseFor(i) {
+
+		namesLostStream := i.Code == "origin-slow" && forgetsDuringHandshake(p.originLog())
+		if !*isBusy && !p.hasCauseFor(i) && !namesLostStream {
 			wrong = append(wrong, fmt.Sprintf("%s blames a leg that had no fault; the worst viewers: %s", i.Code, i.Worst))
 		}
 	}

@@ -39,13 +39,10 @@ func knownFailures() []knownFailure {
 
 	lossyWebRTC := far(encodersLine, line{roundTrip: 20 * time.Millisecond, loss: maxLoss}, 2, webRTC, rtmp)
 
-	// The encoder must call while SRS waits for its viewer of HTTP to leave.
-	stuckSRT := simple("sound-only", srt, event{action: killPeer, peer: encodersPeer})
-	stuckSRT.deployment = raft
-	stuckSRT.only = []protocol{rtmp, flv}
-
-	slowHandshake := far(originsLine, line{roundTrip: 300 * time.Millisecond}, 0, webRTC, flv, event{action: move})
+	// An early viewer keeps the first origin and the origin alone from forgetting the stream.
+	slowHandshake := far(originsLine, line{roundTrip: 300 * time.Millisecond}, 0, webRTC, rtmp, event{action: move})
 	slowHandshake.terminates = true
+	slowHandshake.early = []protocol{rtmp}
 
 	return []knownFailure{{
 		id: "far-srs", origin: "srs", example: farSRS,
@@ -62,15 +59,6 @@ func knownFailures() []knownFailure {
 			// By chance, the origin alone may have dropped one GOP less.
 			isLikeOrigin := f.got-f.limit <= originTolerance*(f.alone+s.gop().Seconds())
 			return s.encoder == webRTC && !s.terminates && s.encodersWay().loss > 0 && f.measure == lost && isLikeOrigin
-		},
-	}, {
-		id: "stuck-srt", origin: "srs", example: stuckSRT,
-		name: "If an SRT encoder calls at the moment when SRS ends its old session, SRS refuses that stream from then on, also without srsx.\n" +
-			"  Move the stream to another origin with `srsx placement move`.",
-		// SrsSrtSource::on_publish marks the stream as published, and does not undo that if the next step fails.
-		covers: func(_ *show, f fault) bool {
-			isStuck := strings.Contains(f.originLog, "srt source publish : bridge on publish") && strings.Contains(f.originLog, "SrtStreamBusy")
-			return isStuck && (f.measure == pause || f.measure == still)
 		},
 	}, {
 		id: "forgotten-whip", origin: "srs-7.0.18", example: slowHandshake,

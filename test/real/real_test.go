@@ -254,6 +254,10 @@ func TestKnownFailuresStillFail(t *testing.T) {
 			isShown := false
 			for n := 1; n <= runs && !isShown; n++ {
 				t.Run(strconv.Itoa(n), func(t *testing.T) { isShown = k.isShown(t, flags) })
+
+				for e := range k.example.events {
+					k.example.events[e].after += 700 * time.Millisecond // to meet another phase of the origin's timers
+				}
 			}
 			if !isShown {
 				t.Errorf("passes now, so remove it from known_test.go and %s: %s", promisesPage, k.name)
