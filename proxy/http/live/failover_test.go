@@ -217,3 +217,17 @@ func TestLastChunkWaitsForThePublisher(t *testing.T) {
 		}
 	})
 }
+
+// A slate with one GOP looks like the origin's cache of what the player has.
+func TestPublisherThatReturnsMaySendEqualFrames(t *testing.T) {
+	t.Parallel()
+	eachFraming(t, func(s *show) {
+		if !s.chunked {
+			return // such an origin cannot announce an end
+		}
+
+		s.send(s.upstream, nil)
+		s.respond(append(flvBody(10, 15), tags(20, 25, 5*40)...))
+		s.expect(tags(10, 15, 15*40))
+	})
+}

@@ -33,6 +33,7 @@ type leg struct {
 	closed   bool
 	ahead    []byte // came with the response head, and is not read yet
 	lead     splice.Lead
+	origin   lb.OriginID
 }
 
 // Open implements [follow.Protocol]. It repeats the player's request.
@@ -50,7 +51,7 @@ func (v *viewer) Open(ctx context.Context, origin lb.Origin, u follow.Upstream) 
 	if !isEndless(response) {
 		return nil, refusalIn(response)
 	}
-	l := &leg{viewer: v, upstream: u, ahead: bytes.Clone(response.Buffered())}
+	l := &leg{viewer: v, origin: origin.ID, upstream: u, ahead: bytes.Clone(response.Buffered())}
 	l.begin(v.ext, response)
 	l.attach(response.Detach())
 	return l, nil
@@ -120,6 +121,11 @@ func (l *leg) Switch() {
 		if v.ended {
 			return
 		}
+
+		if v.ending != nil && v.ending.closedBy == l.origin { // the publisher is back, and repeats no frame
+			v.out.timeline.Forget()
+		}
+
 		v.current = l
 		v.next = nil
 		v.throttle()
@@ -193,6 +199,9 @@ func (l *leg) leave(cause error) {
 	v := l.viewer
 	if l == v.current && v.ending == nil {
 		v.ending = l.endingAfter(cause)
+		if errors.Is(cause, io.EOF) {
+			v.ending.closedBy = l.origin
+		}
 	}
 	cannotGoOn := l == v.current && l.isOpaque()
 	l.close()
@@ -215,8 +224,9 @@ func (l *leg) close() {
 
 // ending is how a session ends if no other body follows.
 type ending struct {
-	reason error
-	last   []byte // what the player gets then
+	reason   error
+	last     []byte      // what the player gets then
+	closedBy lb.OriginID // empty unless the origin itself has ended the body
 }
 
 func (l *leg) endingAfter(cause error) *ending {

@@ -87,6 +87,7 @@ func (v *viewer) start(client, origin net.Conn, bodyErr error, done func()) {
 		v.out.write = v.write
 		v.current = &v.first
 		v.first.viewer = v
+		v.first.origin = v.session.Origin().ID
 		v.first.attach(origin)
 		v.follower = follow.Start(v.session, failover.Config{StallLimit: follow.StallLimit}, v, &v.first)
 		v.first.upstream = v.follower.First()
