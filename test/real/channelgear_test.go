@@ -87,6 +87,7 @@ type gearShow struct {
 
 	browser *browser // may be nil
 	width   int      // of the picture that was on air last; -1 at the start
+	rate    int      // of the sound that was on air last, in Hz
 }
 
 // perform goes from the slate to the backup and the main encoder, and back.
@@ -197,8 +198,15 @@ func (g *gearShow) require(clip string, want gear) {
 		return
 	}
 
-	// A browser cannot add or drop a track. The manual says that it must reconnect then.
-	if g.width < 0 || (g.width == 0) != (want.width == 0) {
+	// mpegts.js decodes the last frame of sound with the next header. A frame of 32 kHz has too many bands for that.
+	leaves32kHz := false
+	if want.hertz > 0 {
+		leaves32kHz = g.rate == 32000 && want.sound.rate != g.rate
+		g.rate = want.sound.rate
+	}
+
+	// Nor can a browser add or drop a track. The manual says that it must reconnect in both cases.
+	if g.width < 0 || (g.width == 0) != (want.width == 0) || leaves32kHz {
 		// hls.js starts three target durations from the end. The longer segments of the last input count too.
 		g.pass(4 * max(want.targetDuration(), gear{width: g.width}.targetDuration()))
 		g.browser.load()
