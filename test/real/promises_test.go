@@ -117,6 +117,11 @@ func (p promises) to(v *viewer, s *show) (sum limits) {
 			keepsTracks := s.terminates && changesOrigins
 			sum.reconnects = sum.reconnects || (v.protocol == srt && s.encoder == webRTC && !keepsTracks)
 		}
+		if s.uses(realorigin.SRS) && s.encoder == webRTC && !s.terminates && v.protocol != webRTC && row == encoderRow {
+			const twoSenderReports = 2 * time.Second // SRS converts nothing before
+			sum.loss += twoSenderReports
+			sum.pause += twoSenderReports
+		}
 		movesAfterReturn := row == moveRow && i > 0 && rows[i-1] == encoderRow
 		if s.is(realorigin.MediaMTX) && v.protocol == hls && movesAfterReturn {
 			sum.loss += gop
