@@ -90,7 +90,7 @@ func (e *events) run(t *testing.T) {
 }
 
 // finish checks that the events have left no row in the agreed state, except for the last versions of the
-// configuration, the fleet's id and the list of vhosts.
+// configuration, the fleet's id, the list of vhosts, and the shows, which expire after a day.
 func (e *events) finish(tb testing.TB) {
 	tb.Helper()
 
@@ -103,7 +103,7 @@ func (e *events) finish(tb testing.TB) {
 
 		left = nil
 		for row := range e.fleet.fetchState(tb, 0).Tables().All() {
-			if !slices.Contains([]string{"config", "fleet", "key-vhost"}, row.Table) {
+			if !slices.Contains([]string{"config", "fleet", "key-vhost", "shows"}, row.Table) {
 				left = append(left, row.Table+": "+row.Key)
 			}
 		}
