@@ -33,13 +33,12 @@ func simple(clip string, encoder protocol, events ...event) show {
 }
 
 func knownFailures() []knownFailure {
-	// On a longer line, SRS 7.0.18 forgets the stream during the encoder's handshake, and the origin alone plays nothing.
 	farSRS := far(originsLine, line{roundTrip: 100 * time.Millisecond}, 15, rtmp, flv)
 	farSRS.edge = true
 
 	lossyWebRTC := far(encodersLine, line{roundTrip: 20 * time.Millisecond, loss: maxLoss}, 2, webRTC, rtmp)
 
-	// An early viewer keeps the first origin and the origin alone from forgetting the stream.
+	// An early viewer keeps the first origin from forgetting the stream.
 	slowHandshake := far(originsLine, line{roundTrip: 300 * time.Millisecond}, 0, webRTC, rtmp, event{action: move})
 	slowHandshake.terminates = true
 	slowHandshake.early = []protocol{rtmp}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"srsx/test/clips"
+	"srsx/test/realorigin"
 )
 
 // clipLength outlasts the longest show.
@@ -72,6 +73,9 @@ func perform(t *testing.T, s *show) *performance {
 	atEncoder := withSeat(ctx, p.hosts[encodersHost], s.encodersWay())
 	atViewers := withSeat(ctx, p.hosts[viewersHost], s.viewersWay())
 	clients.Go(func() { p.inspect(ctx, stream) })
+	if s.lines != nil && s.is(realorigin.SRS) {
+		clients.Go(func() { p.holdStreamAlone(ctx, clip.Kind) })
+	}
 
 	var late []*viewer
 	for _, v := range p.allViewers() {
@@ -125,6 +129,18 @@ func perform(t *testing.T, s *show) *performance {
 	}
 
 	return p
+}
+
+// holdStreamAlone plays from the origin alone while its encoder connects. Without a player, SRS before 7.0.127
+// can forget the stream during a slow handshake, and the show would have nothing to compare with.
+func (p *performance) holdStreamAlone(ctx context.Context, kind clips.Kind) {
+	const longestHandshake = 6 * time.Second
+
+	ctx, cancel := context.WithTimeout(ctx, longestHandshake)
+	defer cancel()
+
+	holder := viewer{client: client{servers: p.control.servers}, protocol: rtmp, place: atOrigin, kind: kind}
+	holder.run(withSeat(ctx, p.hosts[aloneHost], line{}))
 }
 
 // cast creates the clients.
