@@ -127,6 +127,12 @@ func drawOnLines(seed uint64, origin realorigin.Program, others []realorigin.Pro
 	s.only = watched[:min(len(watched), max(1, 12/s.mbit))]
 	s.browser = wantsBrowser && s.mbit <= 6 && s.fitsBrowser()
 
+	// A far SRS cannot send an RTMP player more, and what waits in its queue is lost in a crash.
+	isFarSRS := s.is(realorigin.SRS) && s.lines[originsLine].roundTrip >= 100*time.Millisecond
+	if isFarSRS && slices.Contains(s.only, rtmp) && s.has(killOrigin, hangOrigin, restartOrigin) {
+		s.mbit = min(s.mbit, 6)
+	}
+
 	// The phase of its own timer would decide whether a WebRTC client gives up.
 	usesWebRTC := s.encoder == webRTC || slices.Contains(s.only, webRTC)
 	if first := &s.events[0]; usesWebRTC && first.action == outage && first.length == iceTimeout {
