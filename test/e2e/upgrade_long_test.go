@@ -123,7 +123,8 @@ func upgradeLosesNoFrame(t *testing.T, release string) {
 	heavy(t)
 	for _, backend := range []string{"memory", "raft", "redis"} {
 		t.Run(backend, func(t *testing.T) {
-			f := startOldFleet(t, release, backend)
+			// As with the defaults, a client must outwait a split vote. These peers vote again only after 5 to 10 s.
+			f := startOldFleetWith(t, release, backend, "place-timeout: 15s\n")
 			register(t, f.fleet, "o1", "o2")
 			var encoders []*encoder
 			var viewers []*viewer
