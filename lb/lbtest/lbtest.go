@@ -7,6 +7,7 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -115,7 +116,14 @@ func Origin(t *testing.T, id string) (lb.Origin, func()) {
 			_ = conn.Close()
 		}
 	})
-	stop := func() { _ = ln.Close(); accepting.Wait() }
+
+	stop := func() {
+		syscall.ForkLock.RLock() // a forked child would keep the port open until it runs its program
+		_ = ln.Close()
+		syscall.ForkLock.RUnlock()
+
+		accepting.Wait()
+	}
 	t.Cleanup(stop)
 	return originAt(id, ln.Addr().String()), stop
 }
