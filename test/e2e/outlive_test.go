@@ -201,11 +201,16 @@ func TestRefusedPublisherIsNotCarriedAround(t *testing.T) {
 			waittest.Within(t, time.Minute, "the move is tried", func() bool { return asked() > 1 })
 			s.requireNoLoss(t, "after a refused move")
 
-			before := asked()
+			// If the checks notice the crash before the connection ends, the same origin is asked up to four times.
+			beforeAtA := len(a.Seen("publish"))
+			beforeAtB := len(b.Seen("publish"))
 			s.origins["origin-1"].kill()
 			waittest.Within(t, time.Minute, "the encoder is refused", func() bool { return s.cameras[0].ended.Load() != nil })
-			if n := asked() - before; n != 1 {
-				t.Errorf("%d attempts after the kill; want 1", n)
+
+			atA := len(a.Seen("publish")) - beforeAtA
+			atB := len(b.Seen("publish")) - beforeAtB
+			if min(atA, atB) > 0 || atA+atB < 1 || atA+atB > 4 {
+				t.Errorf("%d and %d attempts after the kill; want 1 to 4, all at one origin", atA, atB)
 			}
 		})
 	}
