@@ -16,6 +16,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/inet/urltext"
 	"srsx/proxy/origin/kind"
+	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/rtmpwire"
 )
 
@@ -112,6 +113,8 @@ func (a announcement) send(ctx context.Context, tcp net.Conn) error {
 	defer context.AfterFunc(ctx, func() { _ = tcp.Close() })()
 
 	conn := rtmpwire.NewConn(tcp, stepTimeout)
+	conn.BeforeRead = listen.QuickAck // SRS holds its replies until the first is acknowledged, which would take 40 ms
+
 	err := rtmpwire.Connect(conn)
 	if err != nil {
 		return err
