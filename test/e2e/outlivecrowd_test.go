@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -56,12 +57,38 @@ func TestAudienceOutlivesOneOfTwoCopiesInTime(t *testing.T) {
 		s.requireNoLoss(t, "while the command ran") // its pauses must not count
 		s.origins["origin-1"].kill()
 		_, pause := s.playOn(t, "after the kill")
-		requireTime(t, "pictures again", pause-frameTime, 100*time.Millisecond) // beyond the usual interval
+		alone := s.timeToStartPlayers(t, "origin-2")
+		requireTime(t, "pictures again", pause-frameTime, alone+100*time.Millisecond) // beyond the usual interval
 
 		s.addOrigins(t, start, 1, srsFLV+srsLowLatency)
 		s.awaitCopies(t, "origin-2", "origin-3")
 		s.requireNoLoss(t, "with new copies")
 	})
+}
+
+// timeToStartPlayers returns how long an origin alone takes to start one RTMP player for each camera, all at once.
+// No failover of as many players can be faster.
+func (s *show) timeToStartPlayers(t *testing.T, id string) time.Duration {
+	t.Helper()
+	began := time.Now()
+
+	var joining sync.WaitGroup
+	for _, c := range s.cameras {
+		joining.Go(func() {
+			player, err := mediatest.Dial(t.Context(), live(s.origins[id].rtmp))
+			if err == nil {
+				t.Cleanup(player.Close)
+				err = player.Play(c.name)
+			}
+
+			if err != nil {
+				t.Errorf("play %s at %s: %v", c.name, id, err)
+			}
+		})
+	}
+	joining.Wait()
+
+	return time.Since(began)
 }
 
 // awaitCopies waits until players can use both origins for every camera.
