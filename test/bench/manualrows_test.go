@@ -5,6 +5,7 @@ package bench
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // manualRows names the rows that performance.md shows: one for each thing that sizes a fleet, and the worst ones.
@@ -29,7 +30,7 @@ func manualRows() []string {
 		"viewers with TLS, playlists and segments of 2 Mbit/s, s of a core/GB",
 		"one viewer for each of 200 streams of 0.6 Mbit/s, s of a core/GB",
 		"cached playlist, us of a core each",
-		"50 viewers of 2 Mbit/s, veth without offloads, s of a core/GB",
+		"viewers of 2 Mbit/s, veth without offloads, s of a core/GB", // as many as the machine carries
 		"5 encoders of 6 Mbit/s to MediaMTX, s of a core/GB",
 		"CPU time, % of a core",
 		"memory, MB",
@@ -46,10 +47,12 @@ func manualRows() []string {
 // label is the text of a row's first cell.
 func (r comparison) label() string { return r.what + ", " + r.unit }
 
-// only returns the table with just the rows that have one of the labels.
+// only returns the table with just the rows whose label ends in one of the given ones.
 func (c *relayTable) only(labels []string) *relayTable {
 	shorter := *c
-	shorter.rows = slices.DeleteFunc(slices.Clone(c.rows), func(r comparison) bool { return !slices.Contains(labels, r.label()) })
+	shorter.rows = slices.DeleteFunc(slices.Clone(c.rows), func(r comparison) bool {
+		return !slices.ContainsFunc(labels, func(end string) bool { return strings.HasSuffix(r.label(), end) })
+	})
 
 	return &shorter
 }
