@@ -108,8 +108,10 @@ func (p promises) to(v *viewer, s *show) (sum limits) {
 			sum.rewinds++
 			sum.repeated += 250 * time.Millisecond
 		}
-		if v.protocol == srt && s.passphrase != "" && row == moveRow {
+		if v.protocol == srt && s.passphrase != "" && row == moveRow { // the peer cannot align what it cannot read
 			sum.loss += gop
+			sum.rewinds++
+			sum.repeated += 250 * time.Millisecond
 		}
 		if s.uses(realorigin.MediaMTX) && slices.Contains([]string{crashRow, hangRow, encoderRow, udpEncoderRow}, row) {
 			sum.loss += analysisTime
