@@ -4,6 +4,7 @@ package real
 
 import (
 	"context"
+	"io"
 	"net"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/pion/interceptor"
 	"github.com/pion/interceptor/pkg/nack"
 	"github.com/pion/interceptor/pkg/report"
+	"github.com/pion/transport/v5/packetio"
 	"github.com/pion/webrtc/v4"
 )
 
@@ -25,7 +27,7 @@ func newRTCAPI(ctx context.Context, reports ...report.SenderOption) (*webrtc.API
 		return nil, err
 	}
 
-	mux := webrtc.NewICEUDPMux(nil, socket)
+	mux := webrtc.NewICEUDPMux(nil, &pacedReader{PacketConn: socket})
 	context.AfterFunc(ctx, func() {
 		time.Sleep(time.Second) // the connection says goodbye first
 		_ = mux.Close()
@@ -38,6 +40,7 @@ func newRTCAPI(ctx context.Context, reports ...report.SenderOption) (*webrtc.API
 	settings.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4})
 	settings.SetICETimeouts(iceTimeout, time.Second, 500*time.Millisecond)
 	settings.SetSRTPReplayProtectionWindow(repairWindow)
+	settings.BufferFactory = newTrackQueue
 
 	var codecs webrtc.MediaEngine
 	err = codecs.RegisterDefaultCodecs()
@@ -56,6 +59,39 @@ func newRTCAPI(ctx context.Context, reports ...report.SenderOption) (*webrtc.API
 
 	return webrtc.NewAPI(webrtc.WithSettingEngine(settings), webrtc.WithMediaEngine(&codecs), webrtc.WithInterceptorRegistry(&interceptors)), nil
 }
+
+// pacedReader leaves a burst, such as the backlog after an outage, in the socket's buffer. Pion reads faster
+// than it decrypts, and drops what does not fit into its queues, which are fixed at 1 MB.
+type pacedReader struct {
+	net.PacketConn
+
+	reads int // by one goroutine
+}
+
+func (r *pacedReader) ReadFrom(b []byte) (int, net.Addr, error) {
+	const perMillisecond = 32 // packets: 300 Mbit/s
+
+	r.reads++
+	if r.reads%perMillisecond == 0 {
+		time.Sleep(time.Millisecond)
+	}
+
+	return r.PacketConn.ReadFrom(b)
+}
+
+// trackQueue holds up to 4 MB of a track's decrypted packets, where pion's default holds 1 MB.
+type trackQueue struct{ *packetio.Buffer }
+
+func newTrackQueue(packetio.BufferPacketType, uint32) io.ReadWriteCloser {
+	return trackQueue{packetio.NewBuffer()}
+}
+
+func (q trackQueue) Read(b []byte) (int, error) {
+	n, _, err := q.Buffer.Read(b, nil)
+	return n, err
+}
+
+func (q trackQueue) Write(b []byte) (int, error) { return q.Buffer.Write(b, nil) }
 
 // captureClock shows when an encoder's last frame was due, which is the time for its sender reports
 // (RFC 3550, section 6.4.1). Pion would use the time of sending. SRS takes its timestamps from the reports,
