@@ -175,6 +175,10 @@ func TestEachCauseIsNamedInTenSecondsAndStays(t *testing.T) {
 			noAnswer(at, r)
 			r.Origin.Blocked = at%(15*time.Second) > 7*time.Second
 		}), EncoderNetwork, "drops out"},
+		"outages, whose backlog makes the peer stop reading": {frozen.during(func(at time.Duration, r *SourceReading) {
+			noAnswer(at, r)
+			r.Encoder.Blocked = r.Flow.Gap > time.Second
+		}), EncoderNetwork, "drops out"},
 		"outages of SRT": {frozen.during(func(at time.Duration, r *SourceReading) {
 			datagrams(at, r)
 			if r.Flow.Gap > time.Second {
@@ -188,6 +192,9 @@ func TestEachCauseIsNamedInTenSecondsAndStays(t *testing.T) {
 		"origin that pushes back": {dead.during(func(_ time.Duration, r *SourceReading) {
 			r.Encoder.Blocked = true
 			r.Encoder.Backlog = 1 << 20
+		}), OriginSlow, "origin1"},
+		"origin that pushes back for short times": {camera().arriving(freezes(1500*ms, 4*time.Second)).during(func(_ time.Duration, r *SourceReading) {
+			r.Encoder.Blocked = r.Flow.Silence > 100*ms
 		}), OriginSlow, "origin1"},
 		"origin that does not answer": {camera().during(func(at time.Duration, r *SourceReading) { r.Origin.Unanswered = at }), OriginSlow, "not answered"},
 		"no origin":                   {camera().during(func(_ time.Duration, r *SourceReading) { r.Origin.Absent = true }), OriginSlow, "No origin"},

@@ -101,10 +101,17 @@ func (e *evidence) causeOf(p pause, during window) Verdict {
 	}
 	// Sequence numbers show an outage only when packets come again.
 	nothingLost := e.datagrams && !p.lasts && t.packets > 0
+
+	// The last sample of a pause that has ended was taken after it, when the backlog may fill the way to the origin.
+	beforeEnd := during
+	if !p.lasts {
+		beforeEnd = during[:len(during)-1]
+	}
+
 	switch {
 	case timerWasLate:
 		return PeerOverloaded
-	case t.signs&pushedBack != 0:
+	case beforeEnd.totals().signs&pushedBack != 0:
 		return OriginSlow
 	case t.signs&unanswered != 0, withinFrame && trickles:
 		return EncoderNetwork
