@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +20,8 @@ type Disk struct {
 	mu   sync.Mutex
 	hung chan struct{} // closed when writes resume; nil if they do not hang
 	fail error
+
+	failEntries error
 }
 
 // stallLimit is how long a write may hang before the peer is fenced.
@@ -55,12 +58,19 @@ func (d *Disk) Fail(err error) {
 	d.fail = err
 }
 
+// FailEntries is like Fail, on a disk that still has room for a term and a vote.
+func (d *Disk) FailEntries(err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.failEntries = err
+}
+
 // StoreLogs implements raft.LogStore.
 func (d *Disk) StoreLogs(entries []*raft.Log) error {
 	time.Sleep(time.Duration(d.delay.Load()))
 	d.mu.Lock()
 	hung := d.hung
-	fail := d.fail
+	fail := cmp.Or(d.fail, d.failEntries)
 	d.mu.Unlock()
 	if hung != nil {
 		d.hang(hung)

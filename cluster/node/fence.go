@@ -5,7 +5,7 @@ import (
 	"context"
 )
 
-// watchDisk fences this peer while its disk hangs or refuses to store a term or vote. Raft's main
+// watchDisk fences this peer while its disk hangs or refuses a write that must not fail. Raft's main
 // loop is then blocked, but its heartbeats continue, so a leader would stay in office and commit
 // nothing. Local reads continue while the peer is fenced.
 func (n *Node) watchDisk(ctx context.Context) {

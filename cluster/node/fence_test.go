@@ -179,3 +179,36 @@ func TestFollowerCatchesUpPromptlyAfterALongDiskOutage(t *testing.T) {
 		}
 	})
 }
+
+// A full disk still lets raft delete the entries that conflict with those of a new leader.
+func TestPeerCatchesUpIfItsDiskRefusesToReplaceEntries(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
+		propose(t, c.Leader(), putOrigin())
+
+		for i, repair := range []func(*clustertest.Peer){
+			func(p *clustertest.Peer) { p.Disk().FailEntries(nil) },
+			func(p *clustertest.Peer) {
+				p.Kill()
+				p.Start()
+			},
+		} {
+			old := c.WaitLeader()
+			others := c.Followers()
+			c.Partition(old)
+			_, _ = old.Node.Propose(testContext(t), place("lost", old.ID)) // stays in its log alone
+			placeMany(t, c.WaitLeader(others...), fmt.Sprint("elsewhere", i), 2)
+
+			old.Disk().FailEntries(syscall.ENOSPC)
+			c.Heal()
+			waittest.Eventually(t, "the disk refuses the new entries", func() bool { return old.Node.WriteError() != nil })
+
+			repair(old)
+			c.RequireSame()
+			if err := old.Node.WriteError(); err != nil {
+				t.Errorf("WriteError after the repair = %v", err)
+			}
+		}
+	})
+}

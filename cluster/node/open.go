@@ -72,7 +72,7 @@ func (n *Node) openRaft(leaderCh chan<- bool) error {
 	if err != nil {
 		return err
 	}
-	logs := &leaderLog{logStore: n.logs, leads: n.transport.leads, snapshots: snapshots}
+	logs := &tailGuard{leaderLog: &leaderLog{logStore: n.logs, leads: n.transport.leads, snapshots: snapshots}, retry: n.stable.retry}
 	n.raft, err = c.Start(settings, n.machine, logs, n.stable, snapshots, n.transport)
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
