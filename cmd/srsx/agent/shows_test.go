@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -79,6 +80,7 @@ type room struct {
 	guests     []*guest
 	faults     []string
 	extraWait  time.Duration // for each answer
+	extraFiles int           // that awaitDASH has written
 }
 
 type guest struct {
@@ -472,6 +474,13 @@ func (r *room) get(address, link string) (status int, body string) {
 func TestDASHViewerGetsNoEarlierShow(t *testing.T) {
 	t.Parallel()
 
+	var hasPromptShow atomic.Bool
+	t.Cleanup(func() {
+		if !hasPromptShow.Load() {
+			t.Error("no later show has opened with its first manifest")
+		}
+	})
+
 	for _, seed := range []int{0, 1, 2} { // a proxy, a cache with a hook, and an edge
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			t.Parallel()
@@ -493,13 +502,11 @@ func TestDASHViewerGetsNoEarlierShow(t *testing.T) {
 				r.playDASH(g) // the origin still has the last manifest
 
 				o.write(r.show, r.show == 3)
-				waittest.Eventually(t, "the guest gets the show", func() bool {
-					defer func() { r.extraWait += time.Second / 3 }() // the machine may be slow
-					return r.playDASH(g)
-				})
-				r.extraWait = 0
+				if r.awaitDASH(g) && r.show > 1 {
+					hasPromptShow.Store(true)
+				}
 
-				o.stop()
+				r.primary().stop()
 				r.encoder.Stop()
 				r.encoder = nil
 				waittest.Eventually(t, "the show's end", func() bool { return !r.placement().Publishing })
@@ -512,11 +519,36 @@ func TestDASHViewerGetsNoEarlierShow(t *testing.T) {
 	}
 }
 
+// awaitDASH plays until the guest gets the present show, and reports whether its first manifest was enough. On a
+// stalling machine, the peer may have missed the manifest from before the show. It then waits for one that grows.
+func (r *room) awaitDASH(g *guest) (isPrompt bool) {
+	const closingTime = 10 * time.Second // until then, a new segment may be the last one of the show before
+
+	defer func() { r.extraWait = 0 }()
+
+	getsShow := func() bool {
+		defer func() { r.extraWait += time.Second / 3 }() // the machine may be slow
+		return r.playDASH(g)
+	}
+	if waittest.Poll(closingTime, getsShow) {
+		return true
+	}
+
+	waittest.Eventually(r.t, "the guest gets the show", func() bool {
+		r.primary().write(r.show, false)
+		r.extraFiles++
+
+		return getsShow()
+	})
+
+	return false
+}
+
 // playDASH loads the manifest, and then tries all names. It reports whether the guest got the present show.
 func (r *room) playDASH(g *guest) (hasPresentShow bool) {
 	r.get(g.address, "/live/room.mpd?key="+g.key)
 
-	for n := range 6 {
+	for n := range 6 + r.extraFiles {
 		for _, query := range []string{"", "?key=" + g.key} {
 			hasPresentShow = r.follow(g, fmt.Sprintf("/live/room/video-%d.m4s%s", n, query)) || hasPresentShow
 		}
