@@ -110,6 +110,7 @@ func (p promises) to(v *viewer, s *show) (sum limits) {
 		}
 		if v.protocol == srt && s.passphrase != "" && row == moveRow { // the peer cannot align what it cannot read
 			sum.loss += gop
+			sum.pause += gop
 			sum.rewinds++
 			sum.repeated += 250 * time.Millisecond
 		}
