@@ -159,6 +159,8 @@ func listen(ctx context.Context, n *Node, subscription *redis.PubSub) {
 			switch {
 			case !open: // see reconnect
 				resubscribe()
+			case received.Payload == arrival:
+				async.TrySend(n.arrived, struct{}{})
 			case received.Channel == n.keys.news:
 				async.TrySend(n.grown, struct{}{})
 			case json.Unmarshal([]byte(received.Payload), &m) != nil: // any Redis client can publish here

@@ -63,6 +63,9 @@ func (n *Node) heartbeatLoop(ctx context.Context) {
 		})
 
 		n.noteWrite(ctx, err)
+		if err == nil && renewed.IsZero() {
+			n.announce(ctx)
+		}
 		if err == nil {
 			renewed = began
 			async.TrySend(n.heard, struct{}{})
@@ -85,14 +88,27 @@ func (n *Node) heartbeatLoop(ctx context.Context) {
 		if leads && length > compactAfter {
 			n.needsBase.Store(true)
 		}
+
+		deadLeader = ""
 		select {
 		case <-ctx.Done():
 			return
 		case deadLeader = <-n.deadLeader:
+		case <-n.arrived:
 		case <-ticker.C:
-			deadLeader = ""
 		}
 	}
+}
+
+// arrival is the news that a peer has got its first lease. Older releases take it for a new entry, which is harmless.
+const arrival = "arrival"
+
+// announce makes the others read the peer list now. A change of rules or keys waits only for the peers that are known.
+func (n *Node) announce(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, heartbeatInterval)
+	defer cancel()
+
+	_ = clientOf(n.Log).Publish(ctx, n.keys.news, arrival).Err() // on failure their next heartbeat finds this peer
 }
 
 //go:embed heartbeat.lua

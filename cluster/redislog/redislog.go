@@ -62,6 +62,7 @@ type Node struct {
 	deadLeader   chan string   // id of a leader that has no subscription
 	unsubscribed chan struct{} // signals that our own subscription is missing
 	heard        chan struct{} // signals a heartbeat that has succeeded
+	arrived      chan struct{} // signals a new peer
 	roster       roster
 }
 
@@ -75,6 +76,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	n := &Node{
 		Log: log, config: config, runID: rand.Uint64(),
 		deadLeader: make(chan string, 1), unsubscribed: make(chan struct{}, 1), heard: make(chan struct{}, 1),
+		arrived: make(chan struct{}, 1),
 	}
 	n.presence.Store(&presence{})
 	n.loadRoster()
