@@ -204,7 +204,8 @@ func (e *events) drain(tb testing.TB, id string) {
 	e.request(tb, http.MethodPut, "origins/"+id+"/drain", object{})
 	retry(tb, id+" is empty", func() error {
 		if o := e.home().Origins(tb)[id]; o.Streams > 0 {
-			return fmt.Errorf("it is %s with %d streams", o.State, o.Streams)
+			_, streams, _ := e.home().Try(tb.Context(), http.MethodGet, "/api/v1/placements?origin="+id, nil)
+			return fmt.Errorf("it is %s with %d streams: %s", o.State, o.Streams, streams)
 		}
 
 		return nil
