@@ -14,7 +14,9 @@ import (
 	"sync"
 	"time"
 
+	"srsx/test/clips"
 	"srsx/test/judge"
+	"srsx/test/realorigin"
 )
 
 const (
@@ -37,7 +39,7 @@ type playlistEntry struct {
 
 // playHLS starts at the newest segment and follows the media sequence. Like common players it skips
 // a segment that does not load, and gives up when the playlist does not.
-func playHLS(ctx context.Context, from server, to *judge.Recording) error {
+func playHLS(ctx context.Context, from server, kind clips.Kind, to *judge.Recording) error {
 	address, err := url.Parse(from.playlist())
 	if err != nil {
 		return err
@@ -61,7 +63,7 @@ func playHLS(ctx context.Context, from server, to *judge.Recording) error {
 			address = list.entries[0].url
 			list.entries = nil
 		case next < 0 && len(list.entries) > 0:
-			next = list.sequence + len(list.entries) - 1
+			next = max(list.sequence+len(list.entries)-1, firstPlayable(from, kind))
 		}
 
 		if !list.master {
@@ -91,6 +93,16 @@ func playHLS(ctx context.Context, from server, to *judge.Recording) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// firstPlayable returns the number of the first segment at which ffmpeg can start. If sound arrives first, SRS calls
+// HEVC "H.264" at the start of segment 0 (SrsHlsMuxer::segment_open), and ffmpeg then decodes no picture at all.
+func firstPlayable(from server, kind clips.Kind) int {
+	if kind.HEVC && from.kind == realorigin.SRS {
+		return 1
+	}
+
+	return 0
 }
 
 // probeBefore asks for the first byte of what a slower player would load when an entry is new: a segment in the

@@ -69,7 +69,7 @@ func (v *viewer) play(ctx context.Context, from server, to *judge.Recording) err
 	case ts:
 		return playTS(ctx, from, to)
 	case hls:
-		return playHLS(ctx, from, to)
+		return playHLS(ctx, from, v.kind, to)
 	case srt:
 		return playSRT(ctx, from, to)
 	default:
