@@ -173,6 +173,10 @@ var traffic = semaphore.NewWeighted(capacity)
 // runOnLines is run, once the machine has room for the show.
 func runOnLines(t *testing.T, s show, flags string) *performance {
 	weight := s.mbit * (1 + len(s.viewers()))
+	if s.passphrase != "" {
+		weight *= 2 // each packet is encrypted and decrypted
+	}
+
 	if s.uses(realorigin.SRS) {
 		weight += 6 // it transcodes the sound
 	}
@@ -192,8 +196,8 @@ func runOnLines(t *testing.T, s show, flags string) *performance {
 	return p
 }
 
-func TestDrawnLines(t *testing.T) {
-	t.Parallel()
+// Other tests wait meanwhile, because capacity does not count the shows without lines.
+func TestDrawnLines(t *testing.T) { //nolint:tparallel // see above
 	origins := origins(t)
 	others, _ := realorigin.Find(t)
 
