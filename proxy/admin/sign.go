@@ -13,7 +13,7 @@ import (
 // SignRequest is the body of POST /api/v1/sign.
 type SignRequest struct {
 	Stream  string `json:"stream"`
-	For     string `json:"for"` // a duration
+	For     string `json:"for"` // a duration, or days such as 7d
 	Publish bool   `json:"publish"`
 	Host    string `json:"host"` // for the addresses; optional
 }
@@ -46,8 +46,8 @@ func (sign Signer) serve(r *http.Request) (object, error) {
 	if err != nil {
 		return nil, jsonapi.BadField("stream", "is not app/name or vhost/app/name")
 	}
-	valid, err := time.ParseDuration(request.For)
-	if err != nil || valid < time.Second {
+	valid, ok := parseValidity(request.For)
+	if !ok {
 		return nil, jsonapi.BadField("for", "is not a duration of at least a second, such as 90s or 48h")
 	}
 	err = checkHostField(request.Host)
