@@ -40,6 +40,7 @@ type show struct {
 	gop            int
 	soundAhead     int  // by how much the encoder sends sound before the pictures of the same time
 	unmarked       bool // only recovery points show the key frames
+	filled         bool // key frames have the same size, start and end, as a countdown at a constant bit rate
 	cues           bool
 	ts             bool
 }
@@ -77,6 +78,11 @@ func (s show) frames(length int) []frame {
 // units returns the NAL units of a picture, or the bytes of another frame.
 func (s show) units(f frame) [][]byte {
 	slice := fmt.Appendf([]byte{0x41}, "frame %d", f.content)
+	if f.key && s.filled {
+		same := bytes.Repeat([]byte{0xff}, 500)
+		slice = fmt.Appendf([]byte{0x41}, "%s%08d%s", same, f.content, same)
+	}
+
 	switch {
 	case f.key && s.unmarked:
 		return [][]byte{{6, 6, 1, 0xc4, 0x80}, slice}

@@ -91,6 +91,31 @@ func TestCrashOfASlideLosesNoSoundOfTheNextFeed(t *testing.T) {
 	}
 }
 
+func TestKeyFramesThatDifferOnlyInTheMiddleAreToldApart(t *testing.T) {
+	for name, isTS := range map[string]bool{"FLV": false, "MPEG-TS": true} {
+		t.Run(name, func(t *testing.T) {
+			const crash = 5000
+
+			s := show{picture: changing, sound: absent, gop: 2000, filled: true, ts: isTS}
+
+			// With a cache, the next feed starts at a key frame that the player has. Without one, it starts at a new one.
+			for _, hasCache := range []bool{true, false} {
+				old := origin{batch: 1}.feed(t, s, 0, crash)
+				next := origin{batch: 1, cache: hasCache}.feed(t, s, crash, 2*crash)
+
+				var p player
+				p.note(old...)
+				p.switchTo(next, crash)
+
+				p.wantDecodable(t)
+				if hasCache {
+					p.wantEachOnce(t, next, Video)
+				}
+			}
+		})
+	}
+}
+
 func TestCuesAtTheSeamArriveOnce(t *testing.T) {
 	// A digit is a picture, of which 0 and 5 are key frames. A letter is a data message.
 	for name, test := range map[string]struct{ old, next, want string }{

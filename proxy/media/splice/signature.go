@@ -2,13 +2,16 @@ package splice
 
 import (
 	"encoding/binary"
+	"hash/crc32"
 	"math"
 
 	"srsx/proxy/media/codec"
 	"srsx/proxy/media/tag"
+	"srsx/proxy/media/ts"
 )
 
-// headSize is how many bytes of a frame identify it, together with its size.
+// headSize is how many bytes of a frame identify it, together with its size. Key frames are read to their end:
+// at a constant bit rate, those of a calm picture have the same size and filler, and may also start alike.
 const headSize = 128
 
 // signature recognizes a frame in another feed. Timestamps cannot: SRS rewrites them for each player.
@@ -34,9 +37,14 @@ func signatureOf(m Message, role Kind) signature {
 		s.class = keyClass
 		s.delay = uint8(min(compositionTime(m), math.MaxUint8))
 	}
+
 	switch {
+	case IsTS(m) && role == KeyFrame && ts.StartsVideo(m.Data):
+		s.sum = sumTS(m.Data) + sumAfterHead(m.Data)
 	case IsTS(m):
 		s.sum = sumTS(m.Data)
+	case m.Type == Video && role == KeyFrame:
+		s.sum = crc32.ChecksumIEEE(pictureOf(m))
 	case m.Type == Video && len(m.Data) > 0:
 		s.sum = sumHead(pictureOf(m))
 	default:

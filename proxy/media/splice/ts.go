@@ -2,6 +2,7 @@ package splice
 
 import (
 	"encoding/binary"
+	"hash/crc32"
 	"slices"
 
 	"srsx/proxy/media/ts"
@@ -95,6 +96,24 @@ func sumTS(b []byte) uint32 {
 		}
 	}
 	return checksum(tail[free:]) + uint32(size)
+}
+
+// sumAfterHead returns a checksum of a PES packet's frame without its first headSize bytes, where origins write
+// their own delimiters. It does not depend on how the frame is cut into packets.
+func sumAfterHead(b []byte) (sum uint32) {
+	head := headSize
+	for pid := ts.PID(b); len(b) >= ts.PacketSize; b = b[ts.PacketSize:] {
+		if ts.PID(b) != pid {
+			continue
+		}
+
+		part := ts.Elementary(b[:ts.PacketSize])
+		skipped := min(head, len(part))
+		head -= skipped
+		sum = crc32.Update(sum, crc32.IEEETable, part[skipped:])
+	}
+
+	return sum
 }
 
 // programOf returns the elementary streams of the PMT with which a message ends, or nil.
