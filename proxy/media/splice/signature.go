@@ -2,7 +2,6 @@ package splice
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 	"math"
 
 	"srsx/proxy/media/codec"
@@ -44,7 +43,7 @@ func signatureOf(m Message, role Kind) signature {
 	case IsTS(m):
 		s.sum = sumTS(m.Data)
 	case m.Type == Video && role == KeyFrame:
-		s.sum = crc32.ChecksumIEEE(pictureOf(m))
+		s.sum = checksum(pictureOf(m))
 	case m.Type == Video && len(m.Data) > 0:
 		s.sum = sumHead(pictureOf(m))
 	default:
