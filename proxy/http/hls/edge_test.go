@@ -308,6 +308,37 @@ func TestRestartedStreamGetsNoStaleSegments(t *testing.T) {
 	}
 }
 
+// While no viewer asks, a stream can restart and reach its old numbers. So the links change after such a pause.
+func TestUnseenRestartGetsNoStaleSegments(t *testing.T) {
+	t.Parallel()
+
+	var run atomic.Int32
+	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, ".m3u8") {
+			_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-TARGETDURATION:1\n#EXTINF:1,\ns.ts\n")
+			return
+		}
+
+		_, _ = fmt.Fprintf(w, "run %d", run.Load())
+	}))
+
+	_, before := p.Do(t, http.MethodGet, "/live/s.m3u8")
+	p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(before))
+
+	run.Store(1)
+	time.Sleep(3 * time.Second) // three target durations
+
+	_, after := p.Do(t, http.MethodGet, "/live/s.m3u8")
+	if after == before {
+		t.Errorf("the links are the same, so a CDN would serve the old media:\n%s", after)
+	}
+
+	_, body := p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(after))
+	if body != "run 1" {
+		t.Errorf("the segment is %q; want that of run 1", body)
+	}
+}
+
 // The requests of one connection do not affect each other.
 // Not parallel: the playlist must stay in the cache between the requests.
 func TestRepeatedRequestsHaveTheSameAnswer(t *testing.T) {
