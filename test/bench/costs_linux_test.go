@@ -118,15 +118,18 @@ func TestCosts(t *testing.T) {
 // TestSessionsAreSmall limits the memory that a session retains and that its setup
 // allocates. Garbage from setup fragments the heap. The limits leave room for the garbage of
 // measuring the open sessions each second, of which a slow machine sees more.
+//
+// A session grows by up to 1.5 KB in its first half minute, as the peer measures its health and its load.
+// The limits on retained memory are 0.4 KB above the final size, so a late reading passes too.
 func TestSessionsAreSmall(t *testing.T) {
 	const sessions = 2000 // enough to outweigh the measurement's overhead
 	for _, c := range []struct {
 		kind                loadtest.Kind
 		retained, allocated float64 // KB
 	}{
-		{loadtest.Publish, 11.5, 38},
-		{loadtest.Play, 11.5, 33},
-		{loadtest.FLV, 9.8, 31},
+		{loadtest.Publish, 12.2, 38},
+		{loadtest.Play, 12.2, 33},
+		{loadtest.FLV, 10.5, 31},
 	} {
 		t.Run(c.kind.String(), func(t *testing.T) {
 			d := loadtest.Start(t)
@@ -137,6 +140,11 @@ func TestSessionsAreSmall(t *testing.T) {
 			s := d.Open(t, loadtest.Clients{Kind: c.kind, Addr: protocolOf(c.kind).pick(p.RTMP, p.HTTP), Count: sessions, AtOnce: maxConnecting})
 			defer s.Close()
 			setup := (allocated() - begun) / sessions / 1000
+
+			waittest.Eventually(t, "the peer has judged every stream", func() bool {
+				return p.Metric(t, "srsx_streams_by_health", "") == sessions
+			})
+
 			retained := (liveHeap(t, p) - before) / sessions / 1000
 			t.Logf("a session retains %.1f KB of %.1f allocated in setup", retained, setup)
 			if retained > c.retained || setup > c.allocated {
