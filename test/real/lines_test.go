@@ -246,6 +246,7 @@ func TestHardLines(t *testing.T) {
 		for _, by := range []protocol{rtmp, flv, hls, srt, webRTC} {
 			s := far(name, worst.on(name), maxMbit, rtmp, by, event{action: drain})
 			s.keyInterval = 4 * time.Second
+			s.catchUp = 40 * time.Second
 			if by == srt {
 				s.encoder = srt
 			}

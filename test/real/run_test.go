@@ -93,6 +93,7 @@ func perform(t *testing.T, s *show) *performance {
 		clients.Go(func() { v.run(atViewers) })
 	}
 	time.Sleep(s.gop() + 3*time.Second + startTrips*max(s.encodersWay().roundTrip, s.viewersWay().roundTrip))
+	p.awaitFullSpeed()
 
 	if s.browser {
 		time.Sleep(s.gop()) // hls.js gives up without a playlist

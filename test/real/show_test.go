@@ -91,6 +91,7 @@ type show struct {
 	lines       map[leg]line       // nil: all is on loopback
 	mbit        int                // the bit rate of the picture; 0: as low as it comes
 	keyInterval time.Duration      // 0: that of the clip
+	catchUp     time.Duration      // how long the first event may wait for a viewer that is behind
 	otherOrigin realorigin.Program // optional; the kind of all origins but the first
 	only        []protocol         // optional; leaves out the other viewers
 	browser     bool               // Chromium watches too

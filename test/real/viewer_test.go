@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"sync/atomic"
 
 	"srsx/test/clips"
 	"srsx/test/judge"
@@ -26,7 +27,8 @@ type viewer struct {
 	connections []connection   // those that brought something
 	reports     []judge.Report // one for each of them, after the show
 	lastError   error
-	screen      *screen // optional
+	screen      *screen     // optional
+	isBehind    atomic.Bool // see followLag
 }
 
 // place tells where a viewer plays.
@@ -87,7 +89,7 @@ func (v *viewer) playRTMP(ctx context.Context, from server, to io.Writer) error 
 	if err != nil {
 		return err
 	}
-	return v.recordTags(c.NextTag, to)
+	return v.recordTags(v.followLag(c.NextTag), to)
 }
 
 func (v *viewer) playFLV(ctx context.Context, from server, to io.Writer) error {
@@ -100,7 +102,7 @@ func (v *viewer) playFLV(ctx context.Context, from server, to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return v.recordTags(reader.Next, to)
+	return v.recordTags(v.followLag(reader.Next), to)
 }
 
 func (v *viewer) recordTags(next func() (mediatest.Tag, error), to io.Writer) error {
