@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -129,7 +128,7 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	if err != nil {
 		return nil, err
 	}
-	return t.newStream(conn, func() {}), nil
+	return t.newStream(conn, 0, func() {}), nil
 }
 
 func (t *transport) DialAddressTimeout(addr memberlist.Address, timeout time.Duration) (net.Conn, error) {
@@ -155,7 +154,7 @@ func (t *transport) readPackets() {
 			continue
 		}
 		packet := &memberlist.Packet{
-			Buf:       slices.Clone(buf[:n]),
+			Buf:       safePacket(buf[:len(t.prefix)], buf[len(t.prefix):n]),
 			From:      net.UDPAddrFromAddrPort(netip.AddrPortFrom(from.Addr().Unmap(), from.Port())),
 			Timestamp: time.Now(),
 		}
@@ -180,7 +179,7 @@ func (t *transport) acceptStreams() {
 			continue
 		}
 		select {
-		case t.streamCh <- t.newStream(conn, func() { t.release(host) }):
+		case t.streamCh <- t.newStream(conn, len(t.prefix), func() { t.release(host) }):
 		case <-t.ctx.Done():
 		}
 	}
@@ -210,14 +209,15 @@ func (t *transport) release(host netip.Addr) {
 // stream is a connection that reads at most maxStream bytes and closes with the transport.
 type stream struct {
 	net.Conn
+	head    streamHead
 	left    int         // bytes; one reader at a time
 	stop    func() bool // detaches it from the transport; true only once
 	release func()
 }
 
-func (t *transport) newStream(conn net.Conn, release func()) *stream {
+func (t *transport) newStream(conn net.Conn, labelSize int, release func()) *stream {
 	stop := context.AfterFunc(t.ctx, func() { _ = conn.Close() })
-	return &stream{Conn: conn, left: maxStream, stop: stop, release: release}
+	return &stream{Conn: conn, head: streamHead{labelSize: labelSize}, left: maxStream, stop: stop, release: release}
 }
 
 var errStreamTooLong = errors.New("gossip stream is too long")
@@ -228,6 +228,11 @@ func (c *stream) Read(b []byte) (int, error) {
 	}
 	n, err := c.Conn.Read(b[:min(len(b), c.left)])
 	c.left -= n
+
+	if refusal := c.head.check(b[:n]); refusal != nil {
+		return 0, refusal
+	}
+
 	return n, err
 }
 
