@@ -62,8 +62,8 @@ func start(t *testing.T, name string, changes ...func(*port.Config)) *peer {
 	return p
 }
 
-func open(t *testing.T, name string, changes ...func(*port.Config)) *peer {
-	t.Helper()
+func open(tb testing.TB, name string, changes ...func(*port.Config)) *peer {
+	tb.Helper()
 	log := &logBuffer{}
 	config := port.Config{
 		NodeID: uuid.NewString(), NodeName: name, ClusterName: "test",
@@ -72,11 +72,11 @@ func open(t *testing.T, name string, changes ...func(*port.Config)) *peer {
 	for _, change := range changes {
 		change(&config)
 	}
-	p, err := port.Listen(t.Context(), "127.0.0.1:0", config)
+	p, err := port.Listen(tb.Context(), "127.0.0.1:0", config)
 	if err != nil {
-		t.Fatalf("Listen: %v", err)
+		tb.Fatalf("Listen: %v", err)
 	}
-	t.Cleanup(func() { _ = p.Close() })
+	tb.Cleanup(func() { _ = p.Close() })
 	p.Handle(port.KindRPC, func(_ context.Context, c *port.Conn) {
 		defer func() { _ = c.Close() }()
 		_, _ = io.Copy(c, c)
@@ -84,28 +84,28 @@ func open(t *testing.T, name string, changes ...func(*port.Config)) *peer {
 	return &peer{Port: p, id: config.NodeID, log: log}
 }
 
-func serve(t *testing.T, p *peer) {
-	t.Helper()
+func serve(tb testing.TB, p *peer) {
+	tb.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	served := make(chan error, 1)
 	go func() { served <- p.Serve(ctx) }()
-	t.Cleanup(func() {
+	tb.Cleanup(func() {
 		cancel()
 		if err := <-served; err != nil {
-			t.Errorf("Serve = %v; want nil", err)
+			tb.Errorf("Serve = %v; want nil", err)
 		}
 	})
 }
 
-func ring(t *testing.T, keys ...keyring.Key) *keyring.Ring {
-	t.Helper()
-	r, err := keyring.Open(filepath.Join(t.TempDir(), "keyring"), keys[0])
+func ring(tb testing.TB, keys ...keyring.Key) *keyring.Ring {
+	tb.Helper()
+	r, err := keyring.Open(filepath.Join(tb.TempDir(), "keyring"), keys[0])
 	if err != nil {
-		t.Fatal(err)
+		tb.Fatal(err)
 	}
 	for _, k := range keys[1:] {
 		if err := r.Install(k); err != nil {
-			t.Fatal(err)
+			tb.Fatal(err)
 		}
 	}
 	return r
