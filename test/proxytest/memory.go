@@ -34,3 +34,19 @@ func checkBytes(tb testing.TB, verb string, got, limit int64) {
 		tb.Errorf("%s more than %d KB", verb, limit>>10)
 	}
 }
+
+// AllocatesInProportion fails the test if do allocates more than 4 MB, and 200 bytes for each byte of its input.
+// That includes garbage: a list that grows by a string for every two bytes already takes 50. The test must not be parallel.
+func AllocatesInProportion(tb testing.TB, input int, do func()) {
+	tb.Helper()
+	AllocatesAtMost(tb, 4<<20+200*int64(input), do)
+}
+
+// IsSmallMultiple fails the test if a result has more than 4 KB, and factor bytes for each byte of its input.
+func IsSmallMultiple(tb testing.TB, result, factor, input int) {
+	tb.Helper()
+
+	if result > 4<<10+factor*input {
+		tb.Errorf("%d bytes became %d; want at most %d times as many", input, result, factor)
+	}
+}

@@ -2,12 +2,14 @@ package fanout
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
 	pionsdp "github.com/pion/sdp/v3"
 
 	"srsx/proxy/webrtc/sdp"
+	"srsx/test/proxytest"
 )
 
 var local = sdp.Credentials{Ufrag: "oooo", Password: "0123456789abcdef01234567"}
@@ -112,8 +114,20 @@ func TestCodecsAreThoseOfTheAnswer(t *testing.T) {
 func FuzzOffer(f *testing.F) {
 	f.Add(offerOf(audioSection, videoSection, data))
 	f.Add(offerOf("m=video 9 X 200 -1 98", "a=rtpmap:98 VP8/90000", "m=", "a=mid:\x00"))
+
+	allPayloads := []byte("m=video 9 RTP/AVP")
+	for payload := range 128 {
+		allPayloads = fmt.Appendf(allPayloads, " %d", payload)
+	}
+	f.Add(offerOf(audioSection, videoSection, string(allPayloads), "a=rtpmap:* H264/90000", "a=fmtp:* "+strings.Repeat("x", 10_000)))
+	f.Add(offerOf(audioSection, videoSection+strings.Repeat("\n"+string(allPayloads)+strings.Repeat("\na=rtcp-fb:*", 17), 200)))
+
 	f.Fuzz(func(t *testing.T, offer []byte) {
-		a, err := accept(offer, sourceCodecs(), local, "FF")
+		var a negotiation
+		var err error
+
+		proxytest.AllocatesInProportion(t, len(offer), func() { a, err = accept(offer, sourceCodecs(), local, "FF") })
+		proxytest.IsSmallMultiple(t, len(a.answer), 4, len(offer))
 		if err != nil {
 			return
 		}

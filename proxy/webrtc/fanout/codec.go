@@ -44,17 +44,16 @@ func (c Codec) score(offered sdp.Format) int {
 	if !strings.EqualFold(c.Map, offered.Map) && !strings.EqualFold(c.Map, offered.Map+"/1") {
 		return 0
 	}
-	ours := parameters(c.Format)
-	theirs := parameters(offered.Parameters)
+	ours := sdp.Format{Parameters: c.Format}
 	switch c.name() {
 	case "H264":
 		// The packetization mode matters most: the default, 0, has no fragments (RFC 6184 section
 		// 8.1). Levels may differ, and decoders accept more profiles than they offer.
 		score := 1
-		if ours["packetization-mode"] == theirs["packetization-mode"] {
+		if ours.Parameter("packetization-mode") == offered.Parameter("packetization-mode") {
 			score += 4
 		}
-		if a, b := ours["profile-level-id"], theirs["profile-level-id"]; len(a) == 6 && len(b) == 6 && strings.EqualFold(a[:2], b[:2]) {
+		if a, b := ours.Parameter("profile-level-id"), offered.Parameter("profile-level-id"); len(a) == 6 && len(b) == 6 && strings.EqualFold(a[:2], b[:2]) {
 			score += 2
 			if strings.EqualFold(a[2:4], b[2:4]) {
 				score++
@@ -62,9 +61,9 @@ func (c Codec) score(offered sdp.Format) int {
 		}
 		return score
 	case "VP9":
-		return scoreProfile(ours["profile-id"], theirs["profile-id"])
+		return scoreProfile(ours.Parameter("profile-id"), offered.Parameter("profile-id"))
 	case "AV1":
-		return scoreProfile(ours["profile"], theirs["profile"])
+		return scoreProfile(ours.Parameter("profile"), offered.Parameter("profile"))
 	default:
 		return 1
 	}
@@ -76,16 +75,6 @@ func scoreProfile(a, b string) int {
 		return 0
 	}
 	return 1
-}
-
-// parameters parses an a=fmtp value.
-func parameters(text string) map[string]string {
-	all := make(map[string]string)
-	for part := range strings.SplitSeq(text, ";") {
-		name, value, _ := strings.Cut(strings.TrimSpace(part), "=")
-		all[strings.ToLower(name)] = value
-	}
-	return all
 }
 
 // payloadMap maps the source's payload types to a viewer's. Valid entries have mappedBit set.

@@ -157,6 +157,11 @@ func accepted(sections []section, answer []byte) (taken []section) {
 func (s *section) narrow(list []sdp.Format) bool {
 	var formats, repairs []sdp.Format
 
+	repairOf := make(map[string]sdp.Format) // by payload type; the first one counts
+	for _, f := range slices.Backward(s.repairs) {
+		repairOf[f.Parameter("apt")] = f
+	}
+
 	for _, listed := range list {
 		at := slices.IndexFunc(s.formats, func(f sdp.Format) bool { return f.Payload == listed.Payload })
 		if at < 0 {
@@ -167,11 +172,8 @@ func (s *section) narrow(list []sdp.Format) bool {
 		kept.Parameters = cmp.Or(listed.Parameters, kept.Parameters) // an origin may ask for stereo
 		formats = append(formats, kept)
 
-		repairsIt := func(f sdp.Format) bool {
-			return slices.Contains(strings.Split(f.Parameters, ";"), fmt.Sprintf("apt=%d", kept.Payload))
-		}
-		if at := slices.IndexFunc(s.repairs, repairsIt); at >= 0 {
-			repairs = append(repairs, s.repairs[at])
+		if repair, ok := repairOf[strconv.Itoa(int(kept.Payload))]; ok {
+			repairs = append(repairs, repair)
 		}
 	}
 

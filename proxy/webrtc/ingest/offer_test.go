@@ -2,12 +2,14 @@ package ingest
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"srsx/proxy/webrtc/sdp"
+	"srsx/test/proxytest"
 )
 
 func TestOffersThatAreRelayed(t *testing.T) {
@@ -80,17 +82,35 @@ func FuzzDescriptions(f *testing.F) {
 	f.Add(sessionLines+audioLines+videoLines, sessionLines+videoLines+audioLines)
 	f.Add(sessionLines+videoLines+"a=extmap:999 x\r\na=rtpmap:96 VP8/0\r\n", sessionLines+"m=video 9 RTP/AVP 96 96 300\r\n")
 
-	f.Fuzz(func(t *testing.T, theirOffer, theirAnswer string) {
-		offer, err := ReadOffer([]byte(theirOffer))
-		if err != nil {
-			return
-		}
+	var payloads, codecs, repaired strings.Builder
+	for payload := range 127 {
+		fmt.Fprintf(&payloads, " %d", payload)
+		fmt.Fprintf(&codecs, "a=rtpmap:%d VP8/90000\r\n", payload)
+		fmt.Fprintf(&repaired, "apt=%d;", payload)
+	}
 
-		own := transport{credentials: sdp.NewCredentials()}
-		for _, description := range [][]byte{own.offer(offer.sections), own.answer(offer.sections, accepted(offer.sections, []byte(theirAnswer)))} {
-			if strings.Count(string(description), "\nm=") != len(offer.sections) {
-				t.Errorf("not %d sections:\n%s", len(offer.sections), description)
+	long := strings.Repeat(";", 10_000)
+	for _, forAll := range []string{"a=fmtp:* ", "a=rtpmap:* VP8/", "a=rtpmap:127 rtx/90000\r\na=fmtp:127 " + repaired.String()} {
+		text := sessionLines + "m=video 9 RTP/AVP 127" + payloads.String() + "\r\n" + codecs.String() + forAll + long + "\r\n"
+		f.Add(text, text)
+	}
+
+	f.Fuzz(func(t *testing.T, theirOffer, theirAnswer string) {
+		size := len(theirOffer) + len(theirAnswer)
+
+		proxytest.AllocatesInProportion(t, size, func() {
+			offer, err := ReadOffer([]byte(theirOffer))
+			if err != nil {
+				return
 			}
-		}
+
+			own := transport{credentials: sdp.NewCredentials()}
+			for _, description := range [][]byte{own.offer(offer.sections), own.answer(offer.sections, accepted(offer.sections, []byte(theirAnswer)))} {
+				proxytest.IsSmallMultiple(t, len(description), 4, size)
+				if strings.Count(string(description), "\nm=") != len(offer.sections) {
+					t.Errorf("not %d sections:\n%s", len(offer.sections), description)
+				}
+			}
+		})
 	})
 }

@@ -14,7 +14,7 @@ type Format struct {
 	Payload    uint8
 	Map        string   // as in a=rtpmap: H264/90000, opus/48000/2
 	Parameters string   // as in a=fmtp; may be empty
-	Feedback   []string // as in a=rtcp-fb
+	Feedback   []string // as in a=rtcp-fb; only the kinds that a peer handles
 }
 
 // FormatsOf returns the formats of a section in its order, each once.
@@ -28,7 +28,8 @@ func FormatsOf(section *pionsdp.MediaDescription) (formats []Format) {
 		f := Format{Payload: uint8(payload)}
 		for _, a := range section.Attributes {
 			of, value, _ := strings.Cut(a.Value, " ")
-			if of == text || of == "*" {
+			isForAll := of == "*" && a.Key == "rtcp-fb" // no other attribute has a wildcard (RFC 4585 section 4.2)
+			if of == text || isForAll {
 				f.set(a.Key, strings.TrimSpace(value)) // pion 3 writes "nack " with a space
 			}
 		}
@@ -45,14 +46,24 @@ func (f *Format) set(attribute, value string) {
 	case "fmtp":
 		f.Parameters = value
 	case "rtcp-fb":
-		if len(f.Feedback) < maxFeedback {
+		isKnown := slices.Contains([]string{"nack", "nack pli", "ccm fir", "transport-cc"}, value)
+		if isKnown && !slices.Contains(f.Feedback, value) {
 			f.Feedback = append(f.Feedback, value)
 		}
 	}
 }
 
-// maxFeedback bounds the kinds of feedback of a format. Browsers offer up to seven.
-const maxFeedback = 32
+// Parameter returns the first value of a name in Parameters, or "". The case of the name does not matter.
+func (f Format) Parameter(name string) string {
+	for part := range strings.SplitSeq(f.Parameters, ";") {
+		key, value, _ := strings.Cut(strings.TrimSpace(part), "=")
+		if strings.EqualFold(key, name) {
+			return value
+		}
+	}
+
+	return ""
+}
 
 // Name returns the codec's name in capitals.
 func (f Format) Name() string {

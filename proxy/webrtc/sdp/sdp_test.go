@@ -10,6 +10,7 @@ import (
 	pion "github.com/pion/sdp/v3"
 
 	"srsx/proxy/webrtc/sdp"
+	"srsx/test/proxytest"
 )
 
 // srsAnswer is like SRS's: candidates in each section, and SRS-specific lines.
@@ -153,6 +154,7 @@ func FuzzRewrite(f *testing.F) {
 	f.Add([]byte("v=0\nm=audio 9 X 0\nc=IN IP4 1.2.3.4\na=rtcp:9"))
 	f.Add([]byte("m=\r\na=candidate:\r\nm=video 0\na=candidate:x"))
 	f.Add([]byte("\n\r\n\r"))
+	f.Add(bytes.Repeat([]byte("m=\nc=\na=candidate:\n"), 300))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_ = sdp.Check(b)
 		_, _ = sdp.CredentialsOf(b)
@@ -169,6 +171,8 @@ func FuzzRewrite(f *testing.F) {
 			t.Fatalf("WithCandidates again = %q; want %q", again, answer)
 		}
 		offer := sdp.WithoutAddresses(b)
+		proxytest.IsSmallMultiple(t, len(offer), 6, len(b))
+		proxytest.IsSmallMultiple(t, len(answer), 6*len(ours), len(b))
 		for line := range bytes.Lines(offer) {
 			if bytes.HasPrefix(line, []byte("a=candidate:")) {
 				t.Fatalf("WithoutAddresses left %q", line)
