@@ -96,6 +96,7 @@ func FuzzDelta(f *testing.F) {
 		"#EXTINF:1,\na.ts\n#EXT-X-DATERANGE:ID=\"x\"\n#EXTINF:1,\nb.ts\n#EXTINF:1,\nc.ts\n#EXTINF:1,\nd.ts\n#EXT-X-PART:DURATION=0.2,URI=\"p\"\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		delta := string(m3u8.Delta(text))
+		proxytest.IsSmallMultiple(t, len(delta), 3, len(text))
 		if delta == "" {
 			return
 		}
@@ -115,7 +116,9 @@ func FuzzParse(f *testing.F) {
 	f.Add("#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\na.ts\n#EXT-X-MEDIA-SEQUENCE:7\nb.ts")
 	f.Add("#EXTM3U\n#EXT-X-SKIP:SKIPPED-SEGMENTS=3\n#EXT-X-KEY:METHOD=AES-128,URI=\"\n#EXT-X-BYTERANGE:1\n b\r\n#EXT-X-ENDLIST")
 	f.Fuzz(func(t *testing.T, text string) {
-		m := m3u8.Parse(text)
+		var m m3u8.Media
+		proxytest.AllocatesInProportion(t, len(text), func() { m = m3u8.Parse(text) })
+
 		start := 0
 		for i, s := range m.Segments {
 			uri, hasTags := strings.CutPrefix(text[start:s.End], s.Tags)

@@ -14,6 +14,16 @@ const (
 	maxInherited = 16 // key formats, and the map
 )
 
+// What is built from a playlist has at most baseBuilt bytes, and maxGrowth for each of its own. Hints make a playlist
+// about ten times longer. The rest is for a long token or key that is written once, and applies to each segment.
+const (
+	baseBuilt = 1 << 20
+	maxGrowth = 64
+)
+
+// MaxBuilt returns how many bytes may be built from size bytes of a playlist.
+func MaxBuilt(size int) int { return baseBuilt + maxGrowth*size }
+
 // Media is a media playlist (RFC 8216 section 4.3).
 type Media struct {
 	Summary

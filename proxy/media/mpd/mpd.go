@@ -7,6 +7,7 @@ import (
 	"encoding/xml"
 	"fmt"
 	"hash/crc32"
+	"iter"
 	"path"
 	"regexp"
 	"slices"
@@ -36,7 +37,17 @@ type Manifest struct {
 	Sum uint32
 
 	names  []string
-	series []series
+	tracks []track
+	runs   int // in all their timelines
+}
+
+// track is the numbered segments of a Representation. Many may share one timeline, so their series are not stored.
+type track struct {
+	template
+
+	prefix, suffix string
+	isByTime       bool
+	start          time.Time
 }
 
 // series is consecutive segments of one duration.
@@ -61,9 +72,9 @@ type level struct {
 	Segments []file   `xml:"SegmentList>SegmentURL"`
 	Template template `xml:"SegmentTemplate"`
 
-	Periods         []level `xml:"Period"`
-	Sets            []level `xml:"AdaptationSet"`
-	Representations []level `xml:"Representation"`
+	Periods         []*level `xml:"Period"`
+	Sets            []*level `xml:"AdaptationSet"`
+	Representations []*level `xml:"Representation"`
 }
 
 type file struct {
@@ -110,12 +121,12 @@ func Parse(text []byte) *Manifest {
 			offset = 0
 		}
 
-		m.addLevel(&period, template{}, start.Add(offset))
+		m.addLevel(period, template{}, start.Add(offset))
 	}
 
 	sum := crc32.NewIEEE()
 	_, _ = fmt.Fprint(sum, m.Start, m.names)
-	for _, s := range m.series {
+	for s := range m.allSeries() {
 		_, _ = fmt.Fprint(sum, s.prefix, s.first, s.count, s.duration)
 	}
 
@@ -136,14 +147,20 @@ func (m *Manifest) addLevel(l *level, above template, start time.Time) {
 
 	below := slices.Concat(l.Sets, l.Representations)
 	for _, child := range below {
-		m.addLevel(&child, own, start)
+		m.addLevel(child, own, start)
 	}
 
 	if len(below) == 0 {
-		fill := strings.NewReplacer("$RepresentationID$", nameOf(l.ID), "$Bandwidth$", nameOf(l.Bandwidth))
-		m.names = append(m.names, nameOf(fill.Replace(own.Init)))
-		m.addSeries(nameOf(fill.Replace(own.Media)), own, start)
+		m.names = append(m.names, l.fill(own.Init))
+		m.addTrack(l.fill(own.Media), own, start)
 	}
+}
+
+// fill returns the name that a template has in a Representation.
+func (l *level) fill(name string) string {
+	name = strings.ReplaceAll(name, "$Bandwidth$", nameOf(l.Bandwidth))
+
+	return nameOf(strings.ReplaceAll(nameOf(name), "$RepresentationID$", nameOf(l.ID)))
 }
 
 func (t template) inherit(above template) template {
@@ -163,7 +180,7 @@ func (t template) inherit(above template) template {
 
 var variable = regexp.MustCompile(`^(.*)\$(Number|Time)(?:%0\d+d)?\$(.*)$`)
 
-func (m *Manifest) addSeries(name string, t template, start time.Time) {
+func (m *Manifest) addTrack(name string, t template, start time.Time) {
 	parts := variable.FindStringSubmatch(name)
 	if parts == nil {
 		m.names = append(m.names, name)
@@ -174,6 +191,23 @@ func (m *Manifest) addSeries(name string, t template, start time.Time) {
 		t.Timeline = []run{{Time: &t.TimeOffset, Duration: t.Duration, Repeats: -1}}
 	}
 
+	t.Timeline = t.Timeline[:min(len(t.Timeline), maxEntries-m.runs)]
+	m.runs += len(t.Timeline)
+	m.tracks = append(m.tracks, track{template: t, prefix: parts[1], suffix: parts[3], isByTime: parts[2] == "Time", start: start})
+}
+
+func (m *Manifest) allSeries() iter.Seq[series] {
+	return func(yield func(series) bool) {
+		for i := range m.tracks {
+			if !m.tracks[i].yieldSeries(yield) {
+				return
+			}
+		}
+	}
+}
+
+// yieldSeries returns false as soon as yield does.
+func (t *track) yieldSeries(yield func(series) bool) bool {
 	toDuration := func(ticks int64) time.Duration {
 		return time.Duration(float64(ticks) / float64(t.Timescale) * float64(time.Second))
 	}
@@ -181,25 +215,30 @@ func (m *Manifest) addSeries(name string, t template, start time.Time) {
 	number := *t.StartNumber
 	var at int64
 
-	for _, r := range t.Timeline[:min(len(t.Timeline), maxEntries-len(m.series))] {
+	for _, r := range t.Timeline {
 		at = *cmp.Or(r.Time, &at)
 
-		s := series{prefix: parts[1], suffix: parts[3], first: number, step: 1, count: r.Repeats + 1, duration: toDuration(r.Duration)}
-		if parts[2] == "Time" {
+		s := series{prefix: t.prefix, suffix: t.suffix, first: number, step: 1, count: r.Repeats + 1, duration: toDuration(r.Duration)}
+		if t.isByTime {
 			s.first = at
 			s.step = max(r.Duration, 1)
 		}
 		if r.Repeats < 0 {
 			s.count = -1
 		}
-		if !start.IsZero() {
-			s.start = start.Add(toDuration(at - t.TimeOffset))
+		if !t.start.IsZero() {
+			s.start = t.start.Add(toDuration(at - t.TimeOffset))
 		}
 
-		m.series = append(m.series, s)
+		if !yield(s) {
+			return false
+		}
+
 		number += max(s.count, 0)
 		at += max(s.count, 0) * r.Duration
 	}
+
+	return true
 }
 
 // nameOf returns a copy of the file's name in a URI, or "" if that is too long.
@@ -216,12 +255,24 @@ func nameOf(uri string) string {
 
 // GoesByClock reports whether the manifest leaves it to the clock which segments exist. It then need not change.
 func (m *Manifest) GoesByClock() bool {
-	return len(m.series) > 0 && !slices.ContainsFunc(m.series, func(s series) bool { return s.count >= 0 || s.start.IsZero() })
+	for s := range m.allSeries() {
+		if s.count >= 0 || s.start.IsZero() {
+			return false
+		}
+	}
+
+	return m.runs > 0
 }
 
 // Lists reports whether the manifest has a file. A segment that only the clock lists must have begun between since and now.
 func (m *Manifest) Lists(name string, since time.Time) bool {
-	return slices.Contains(m.names, name) || slices.ContainsFunc(m.series, func(s series) bool { return s.lists(name, since) })
+	for s := range m.allSeries() {
+		if s.lists(name, since) {
+			return true
+		}
+	}
+
+	return slices.Contains(m.names, name)
 }
 
 func (s series) lists(name string, since time.Time) bool {

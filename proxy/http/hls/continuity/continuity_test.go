@@ -21,7 +21,9 @@ import (
 	"srsx/lb/group/grouptest"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/link"
+	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/fingerprint"
+	"srsx/test/proxytest"
 )
 
 var a, b = fingerprint.Full{'a'}, fingerprint.Full{'b'}
@@ -373,14 +375,35 @@ func TestPlaylistsAreForgotten(t *testing.T) {
 	})
 }
 
+// Peers exchange a playlist with the map in each segment.
+func TestLongMapIsNotMultipliedForAnotherPeer(t *testing.T) {
+	text := head + "#EXT-X-MAP:URI=" + strings.Repeat("x", 20_000) + strings.Repeat("\n#EXTINF:2,\nb.ts", 1000)
+
+	synctest.Test(t, func(t *testing.T) {
+		peers := cluster(t, 2)
+		proxytest.AllocatesInProportion(t, len(text), func() {
+			peers[0].get(a, text)
+			peers[1].get(b, playlist("b", 0, 2))
+		})
+	})
+}
+
 func FuzzContinue(f *testing.F) {
 	f.Add(playlist("a", 7, 10), playlist("b", 0, 2))
 	f.Add(head+"#EXT-X-KEY:METHOD=AES-128\n#EXT-X-BYTERANGE:1\na\n#EXT-X-PART:\n", head+"#EXT-X-SKIP:SKIPPED-SEGMENTS=3\nb\r\n#EXT-X-ENDLIST")
+
+	longKey := head + "#EXT-X-KEY:METHOD=AES-128,URI=" + strings.Repeat("x", 10_000)
+	f.Add(longKey+"\n#EXTINF:2,\nb.ts", longKey+strings.Repeat("\n#EXTINF:2,\nb.ts", 1000))
+
 	f.Fuzz(func(t *testing.T, one, two string) {
+		limit := m3u8.MaxBuilt(len(one)) + m3u8.MaxBuilt(len(two))
+
 		synctest.Test(t, func(t *testing.T) {
 			p := cluster(t, 1)[0]
 			for i, text := range []string{one, two, one, two, two, one} {
-				if got := p.get(fingerprint.Full{byte(1 + i/2%2)}, text); got != text && !strings.Contains(got, "#EXTM3U") {
+				got := p.get(fingerprint.Full{byte(1 + i/2%2)}, text)
+				proxytest.IsSmallMultiple(t, len(got), 1, limit)
+				if got != text && !strings.Contains(got, "#EXTM3U") {
 					t.Fatalf("%q became %q", text, got)
 				}
 			}

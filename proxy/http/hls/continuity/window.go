@@ -95,12 +95,15 @@ func (w *window) unused() int {
 	return w.next()
 }
 
-// size estimates the memory that it takes, in bytes.
+// size estimates the memory that it takes, in bytes. Keys and maps count for each segment, as another peer gets them.
 func (w *window) size() int {
 	const perWindow, perSegment = 512, 256
 	n := perWindow + len(w.Head) + len(w.Trailer) + w.padding + perSegment*cap(w.Segments)
 	for _, s := range w.Segments {
 		n += len(s.Tags) + len(s.URI) + len(s.Key) + len(s.Range)
+		for _, line := range s.Inherited {
+			n += len(line)
+		}
 	}
 	return n
 }
@@ -122,7 +125,7 @@ func parse(text string, origin fingerprint.Full) *window {
 		w.Segments[i] = segment{Segment: s, Origin: origin}
 		w.padding -= len(s.Tags) + len(s.URI)
 	}
-	if w.size() > maxWindow {
+	if w.size() > min(maxWindow, m3u8.MaxBuilt(len(text))) {
 		return nil
 	}
 	return w

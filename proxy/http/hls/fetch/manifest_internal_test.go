@@ -13,6 +13,7 @@ import (
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/mpd"
 	"srsx/proxy/session/show"
+	"srsx/test/proxytest"
 )
 
 // manifestOf returns a manifest that starts with the fake clock.
@@ -81,9 +82,14 @@ func TestHostileManifestTakesLittleMemory(t *testing.T) {
 func FuzzManifest(f *testing.F) {
 	f.Add(`<SegmentTemplate media="a-$Time$" timescale="-1"><SegmentTimeline><S t="4" d="0" r="-1"/></SegmentTimeline></SegmentTemplate>`, "a-4")
 	f.Add(`<SegmentTemplate media="$RepresentationID$$Number%03d$" duration="2"/><Representation id="v/"/><BaseURL>b?c</BaseURL>`, "001")
+	f.Add(`<SegmentTemplate media="$Time$"><SegmentTimeline>`+strings.Repeat("<S/>", 400)+"</SegmentTimeline></SegmentTemplate>"+
+		strings.Repeat("<Representation/>", 120), "0")
+	f.Add(`<SegmentTemplate media="`+strings.Repeat("a", 240)+`$Time$"/>`+strings.Repeat("<Representation/>", 2000), "")
+	f.Add(strings.Repeat("<Period/>", 10_000), "")
 
 	f.Fuzz(func(t *testing.T, set, name string) {
-		m := mpd.Parse(manifestOf(set))
+		var m *mpd.Manifest
+		proxytest.AllocatesInProportion(t, len(set), func() { m = mpd.Parse(manifestOf(set)) })
 		m.Lists(name, time.Time{})
 
 		if m.Lists("/"+name, time.Time{}) || m.Sum != mpd.Parse(manifestOf(set)).Sum {

@@ -37,6 +37,9 @@ type Rewriter struct {
 	lastSeries seriesKey
 	lastQuery  string // that it has got, with the question mark; empty: none
 	isPersonal bool   // the viewer's query has a part in the result
+
+	// Bytes so far: of the playlist, of the result, and of the URIs with their variables replaced.
+	read, written, expanded int
 }
 
 // Summary is what a rewriter has read so far.
@@ -52,11 +55,12 @@ type Summary struct {
 // Write sends rewritten lines one by one: hints make a hostile playlist many times longer.
 func (r *Rewriter) Write(w *http1.Writer, text []byte) error {
 	for line := range m3u8.Lines(string(text)) {
-		if len(line.Raw) > MaxLine {
-			return ErrTooLong
+		rewritten, err := r.appendBounded(w.AvailableBuffer(), line)
+		if err != nil {
+			return err
 		}
 
-		err := writeTagged(w, r.appendLine(w.AvailableBuffer(), line), r.viewerTag)
+		err = writeTagged(w, rewritten, r.viewerTag)
 		if err != nil {
 			return err
 		}
@@ -86,15 +90,34 @@ func (r *Rewriter) Stream(w *http1.Writer, in *bufio.Reader) error {
 }
 
 // appendUpTo appends rewritten lines, up to a limit in bytes.
-func (r *Rewriter) appendUpTo(to []byte, text string, limit int) ([]byte, error) {
+func (r *Rewriter) appendUpTo(to []byte, text string, limit int) (_ []byte, err error) {
 	for line := range m3u8.Lines(text) {
-		if len(line.Raw) > MaxLine || len(to) > limit {
+		to, err = r.appendBounded(to, line)
+		if err != nil || len(to) > limit {
 			return nil, ErrTooLong
 		}
-		to = r.appendLine(to, line)
 	}
 	return to, nil
 }
+
+// appendBounded is appendLine within [MaxLine] and [m3u8.MaxBuilt]. Beyond them it returns [ErrTooLong].
+func (r *Rewriter) appendBounded(to []byte, line m3u8.Line) ([]byte, error) {
+	if len(line.Raw) > MaxLine {
+		return nil, ErrTooLong
+	}
+
+	r.read += len(line.Raw)
+	result := r.appendLine(to, line)
+	r.written += len(result) - len(to)
+
+	if r.isOversized() {
+		return nil, ErrTooLong
+	}
+
+	return result, nil
+}
+
+func (r *Rewriter) isOversized() bool { return max(r.written, r.expanded) > m3u8.MaxBuilt(r.read) }
 
 // appendLine appends one line and keeps the white space around it.
 func (r *Rewriter) appendLine(to []byte, line m3u8.Line) []byte {
@@ -131,7 +154,7 @@ func (r *Rewriter) appendTag(to []byte, line m3u8.Line) []byte {
 	to = append(to, line.Text[:len(line.Text)-len(line.Value)]...)
 	copied := 0 // bytes of the attribute list
 	for a := range m3u8.Attributes(line.Value) {
-		if !a.Quoted || !isURI(a.Name) || len(to) >= limit {
+		if !a.Quoted || !isURI(a.Name) || len(to) >= limit || r.isOversized() {
 			continue
 		}
 

@@ -12,6 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/media/m3u8"
+	"srsx/test/proxytest"
 )
 
 // folderSigner writes hints that a test can read.
@@ -126,7 +127,17 @@ func TestRewrittenPlaylistReadsTheSame(t *testing.T) {
 func FuzzPlaylist(f *testing.F) {
 	f.Add([]byte("#EXTM3U\n#EXT-X-KEY:URI=\"a\"\na.ts?x\r\nhttp://h/a\n"))
 	f.Add([]byte("seg-1.ts?a=b&c"))
+
+	long := `#EXT-X-DEFINE:NAME="v",VALUE="a?` + strings.Repeat("x", 10_000) + "\"\n"
+	f.Add([]byte(long + strings.Repeat("{$v}\n", 500)))
+	f.Add([]byte(long + strings.Repeat("a.ts?{$v}\n", 500)))
+	f.Add([]byte(long + "#EXT-X-MAP:" + strings.Repeat(`URI="a?{$v}{$v}",URI="b?{$v}{$v}",`, 1500)))
+
 	f.Fuzz(func(t *testing.T, b []byte) {
+		if !checkGrowth(t, string(b)) {
+			return
+		}
+
 		r := testRewriter()
 		r.appendURI(nil, "seg-0.ts")
 		if got, want := string(r.appendURI(nil, string(b))), string(testRewriter().appendURI(nil, string(b))); got != want {
@@ -140,6 +151,33 @@ func FuzzPlaylist(f *testing.F) {
 			t.Fatalf("a second pass changed %q to %q", out, again)
 		}
 	})
+}
+
+// checkGrowth rewrites a playlist with real hints, at a proxy and at an edge. It reports whether both accept it.
+func checkGrowth(t *testing.T, text string) bool {
+	t.Helper()
+
+	const garbage = 24 // bytes that are allocated for each byte of a result
+
+	limit := m3u8.MaxBuilt(len(text))
+	isAccepted := true
+
+	for _, isEdge := range []bool{false, true} {
+		proxytest.AllocatesAtMost(t, int64(garbage*limit), func() {
+			out, err := NewRewriter(Input{Path: "/live/s.m3u8", IsEdge: isEdge}).appendUpTo(nil, text, 4*MaxPlaylist)
+			isAccepted = isAccepted && err == nil
+			proxytest.IsSmallMultiple(t, len(out), 1, limit)
+		})
+	}
+
+	return isAccepted
+}
+
+func TestEachSegmentMayUseALongToken(t *testing.T) {
+	token := `#EXT-X-DEFINE:NAME="token",VALUE="` + strings.Repeat("x", 1500) + "\"\n"
+	if !checkGrowth(t, token+strings.Repeat("#EXTINF:2.000,\ncam-100.ts?token={$token}\n", 2000)) {
+		t.Error("the playlist is refused")
+	}
 }
 
 // A day's recording of two second segments is the longest playlist in use.

@@ -39,6 +39,8 @@ func (r *Rewriter) originURIOf(text string) (l originURI, ok bool) {
 	written, _, _ := strings.Cut(text, "?")
 	name, chosen := r.viewer.expand(written)
 	query, _ := r.upstream.expand(text[len(written):])
+	r.expanded += len(name) + len(query)
+
 	u, err := ParseURI(name + query)
 	if err != nil || u.Path == "" || strings.HasPrefix(name, "{$") {
 		return l, false // an unknown variable may name another host
