@@ -207,22 +207,3 @@ func TestChangesAreLoggedAtAnyLevel(t *testing.T) {
 		}
 	}
 }
-
-func TestLogHasNoRegisterToken(t *testing.T) {
-	var log bytes.Buffer
-	a := start(t, func(c *admin.Config) {
-		c.Log = slog.New(slog.NewTextHandler(&log, nil))
-		c.Access = admin.Access{RegisterToken: "hidden", From: inet.Networks{netip.MustParsePrefix("10.0.0.0/8")}}
-	})
-	srs := api{a.Server, a.SRS(), a.balancer}
-	for _, path := range []string{"/hidden", "//hidden", "/hidden/"} {
-		for _, port := range []api{a, srs} {
-			if status, _ := port.call("POST", registerPath+path, heartbeat("v", "1", "10.0.0.5", "1935"), "9.9.9.9"); status != 403 {
-				t.Errorf("POST %s = %d; want 403", path, status)
-			}
-		}
-	}
-	if !strings.Contains(log.String(), "change refused by API") || strings.Contains(log.String(), "hidden") {
-		t.Errorf("log of refused registrations:\n%s", log.String())
-	}
-}

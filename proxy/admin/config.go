@@ -121,6 +121,8 @@ type Config struct {
 	// without secrets. Both are required.
 	Diagnose   func(ctx context.Context) []doctor.Finding
 	DebugFiles func() map[string][]byte
+	// HideSecrets removes the secrets from a text file of the debug bundle; default: none are removed.
+	HideSecrets func([]byte) []byte
 	// OwnFindings has what only this peer knows, such as an old certificate, for the doctor of every peer; default: none.
 	OwnFindings func() []doctor.Finding
 
@@ -169,6 +171,9 @@ func (c Config) withDefaults() Config {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	if c.LastChange == nil {
 		c.LastChange = func() (string, string) { return c.Leader(), "" }
+	}
+	if c.HideSecrets == nil {
+		c.HideSecrets = func(content []byte) []byte { return content }
 	}
 	if c.OwnFindings == nil {
 		c.OwnFindings = func() []doctor.Finding { return nil }

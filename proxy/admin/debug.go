@@ -12,6 +12,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"path"
 	"runtime/pprof"
 	"slices"
 	"time"
@@ -31,6 +32,7 @@ type debugAPI struct {
 	gatherer   prometheus.Gatherer
 	calls      map[string]jsonapi.Action // their responses go into the bundle, by file name
 	debugFiles func() map[string][]byte
+	hide       func([]byte) []byte
 }
 
 func (a *debugAPI) operations() []operation {
@@ -59,6 +61,13 @@ func (a *debugAPI) serve(w http.ResponseWriter, r *http.Request) {
 	files["heap.pprof"] = capture(func(w io.Writer) error { return pprof.Lookup("heap").WriteTo(w, 0) })
 	files["goroutines.txt"] = capture(func(w io.Writer) error { return pprof.Lookup("goroutine").WriteTo(w, 1) })
 	maps.Copy(files, a.debugFiles()) // last, so that the log covers the time of the profile
+
+	for name, content := range files {
+		if path.Ext(name) != ".pprof" { // a profile is binary, and has only the names of functions
+			files[name] = a.hide(content)
+		}
+	}
+
 	w.Header().Set("Content-Type", "application/gzip")
 	if writeArchive(w, files) != nil {
 		panic(http.ErrAbortHandler) // the client must see that the file is truncated

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"path"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -20,7 +19,6 @@ import (
 	"srsx/proxy/admin/srsapi"
 	"srsx/proxy/inet/urltext"
 	"srsx/proxy/origin/registration"
-	"srsx/proxy/session/streamkey"
 )
 
 // guard enforces the access rules, and writes the audit log.
@@ -78,7 +76,7 @@ func (g *guard) serveAudited(w http.ResponseWriter, r *http.Request, by string, 
 
 // audit logs a finished write. Refused writes are logged at a limited rate.
 func (g *guard) audit(r *http.Request, by string, refused bool, outcome *jsonapi.Recorder) {
-	attrs := append([]any{"method", r.Method, "path", withoutToken(r.URL.Path), "client", g.callerOf(r).String(), "by", by, "err", outcome.Err}, outcome.Details...)
+	attrs := append([]any{"method", r.Method, "path", r.URL.Path, "client", g.callerOf(r).String(), "by", by, "err", outcome.Err}, outcome.Details...)
 	switch {
 	case len(outcome.Warnings) > 0:
 		g.auditLog.WarnContext(r.Context(), "changed by API", append(attrs, "warnings", outcome.Warnings)...)
@@ -88,16 +86,6 @@ func (g *guard) audit(r *http.Request, by string, refused bool, outcome *jsonapi
 		g.auditLog.WarnContext(r.Context(), "change refused by API", attrs...)
 	default:
 	}
-}
-
-// withoutToken removes the register token and stream keys from a path, for the log.
-func withoutToken(urlPath string) string {
-	for _, prefix := range []string{registerPath + "/", hooksPath + "/"} {
-		if strings.HasPrefix(path.Clean(urlPath), prefix) {
-			return prefix + "..."
-		}
-	}
-	return streamkey.Hide(urlPath)
 }
 
 // checkAccess reports whether the caller may write.

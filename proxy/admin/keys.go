@@ -305,7 +305,7 @@ func (a *keysAPI) preview(r *http.Request, request PreviewRequest) (object, erro
 	if err != nil {
 		return nil, jsonapi.BadField("stream", "is not app/name or vhost/app/name")
 	}
-	jsonapi.AuditDetail(r, "stream", streamkey.Hide(stream.Short()))
+	jsonapi.AuditDetail(r, "stream", stream.Short())
 	until := time.Now().Add(previewTTL).Round(time.Second)
 	return jsonapi.WithData(Preview{Query: a.rules.SignPreview(stream, until, bearer(r)), Expires: until}), nil
 }

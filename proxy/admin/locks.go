@@ -8,7 +8,6 @@ import (
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/session/identify"
-	"srsx/proxy/session/streamkey"
 )
 
 // OpenRequest is the body of POST /api/v1/locks/open.
@@ -39,7 +38,7 @@ func (a *keysAPI) open(r *http.Request, request OpenRequest) (object, error) {
 		return nil, jsonapi.BadField("stream", "is not app/name or vhost/app/name")
 	}
 	stream = identify.Canonical(stream)
-	jsonapi.AuditDetail(r, "stream", streamkey.Hide(stream.Short()))
+	jsonapi.AuditDetail(r, "stream", stream.Short())
 	jsonapi.AuditDetail(r, "publish", !request.Play)
 	err = checkScope(r, stream.Short())
 	if err != nil {
@@ -64,7 +63,7 @@ func (a *keysAPI) openUnused(r *http.Request, request UnusedLocksRequest) (objec
 
 	prefix := readPrefix(r, request.Prefix)
 	publish := !request.Play
-	jsonapi.AuditDetail(r, "prefix", streamkey.Hide(prefix))
+	jsonapi.AuditDetail(r, "prefix", prefix)
 	jsonapi.AuditDetail(r, "publish", publish)
 	err := checkScope(r, prefix)
 	if err != nil {

@@ -103,7 +103,7 @@ func (s *Server) operations() []operation {
 	cluster := newClusterAPI(c, state, s.peers)
 	doctor := &doctorAPI{s.diagnose, c.Balancer, c.Sessions, s.peers, s.names, s.register.heartbeatBlock, c.Channels}
 	debugCalls := map[string]jsonapi.Action{"members.json": cluster.listMembers, "origins.json": withPage(origins.list), "doctor.json": doctor.examine}
-	debug := &debugAPI{c.Balancer, state, c.Gatherer, debugCalls, c.DebugFiles}
+	debug := &debugAPI{c.Balancer, state, c.Gatherer, debugCalls, c.DebugFiles, c.HideSecrets}
 
 	return slices.Concat(
 		s.ownOperations(), s.health.operations(), doctor.operations(), debug.operations(), s.events.operations(c.ClientRules),

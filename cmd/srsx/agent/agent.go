@@ -74,6 +74,7 @@ type agent struct {
 	log       *slog.Logger
 	level     slog.LevelVar
 	logTail   telemetry.LogTail
+	secrets   telemetry.Secrets
 	incidents *checkup.Incidents
 	traces    *otlp.Traces // nil without a collector
 	registry  *prometheus.Registry
@@ -146,7 +147,8 @@ func newAgent(p command.Process, source config.Source, c *config.Config) *agent 
 
 	a.level.Set(c.LogLevel)
 	a.incidents = checkup.NewIncidents()
-	a.log = slog.New(slog.NewMultiHandler(telemetry.NewLogger(p, &a.logTail, &a.level).Handler(), a.incidents.Handler()))
+	a.hideSecretsOf(c)
+	a.log = slog.New(a.secrets.Handler(slog.NewMultiHandler(telemetry.NewLogger(p, &a.logTail, &a.level).Handler(), a.incidents.Handler())))
 	panics.SetLog(a.log)
 
 	a.openRegistration.Store(c.Access().RegistrationIsOpen())
@@ -241,6 +243,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	a.hooks.IsPublished = a.isPublished
 	a.hooks.Configure(c.Hooks.Config())
 	a.guard = a.newGuard()
+	a.secrets.SetStreamKeys(a.guard.Keys())
 
 	a.adviser = advice.New(a.kinds, a.balancer)
 	a.static = a.newKeeper()

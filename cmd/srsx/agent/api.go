@@ -36,7 +36,7 @@ func (a *agent) newAdmin() *admin.Server {
 	a.registry.MustRegister(admin.NewCollector(a.balancer), admin.NewPoolCollector(a.balancer), &a.board, prometheus.CollectorFunc(checker.CollectExpiry))
 
 	cfg := admin.Config{
-		Node: a.node, Version: a.process.Version, Log: a.log, Gatherer: a.registry, Console: console,
+		Node: a.node, Version: a.process.Version, Log: a.log, Gatherer: a.registry, Console: console, HideSecrets: a.secrets.HideInFile,
 		Balancer: a.balancer, Sessions: a.router, Members: a.backend.Members, Pulls: a.site.Pulls, Diagnose: checker.Diagnose, DebugFiles: a.debugFiles,
 		Access: a.config.Access(a.config.Advertise, a.node), Origins: a.originRules(),
 		URL: a.listeners.SystemURL(), Limits: a.config.Limits.State(), OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,

@@ -13,7 +13,11 @@ import (
 func (a *agent) newConfigs() *reconfig.Manager {
 	c := reconfig.Config{
 		Node: a.node, Group: a.peers, Started: a.config, Load: a.source.Load, Store: a.store, Log: a.log,
-		Enforce: a.putInForce, EnforceChannels: a.configureChannels,
+		Enforce: a.putInForce,
+		EnforceChannels: func(next *config.Config) {
+			a.hideSecretsOf(next)
+			a.configureChannels(next)
+		},
 		SyncOrigins:  func(ctx context.Context) error { return a.origins.Apply(ctx) },
 		CheckOrigins: func(next *config.Config) error { return origins.CheckStatic(next, a.originRules()) },
 		Sessions:     a.admitted,
@@ -31,6 +35,7 @@ func (a *agent) current() *config.Config { return a.configs.Current() }
 // putInForce applies everything that can change while the peer runs, except the static origins. It serves
 // both a reload and a new version of the shared configuration. own is next without the shared sections.
 func (a *agent) putInForce(next, own *config.Config) {
+	a.hideSecretsOf(next)
 	a.policy.Configure(next)
 	a.balancer.SetPolicy(next.Policy())
 	a.setLimits(next.Limits, own.Limits)

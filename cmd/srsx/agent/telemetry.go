@@ -5,8 +5,15 @@ import (
 	"encoding/json"
 	"time"
 
+	"srsx/cmd/srsx/config"
 	"srsx/cmd/srsx/otlp"
 )
+
+// hideSecretsOf keeps the secrets of a configuration out of the log. Those of the start stay hidden, because
+// a reload does not change every setting.
+func (a *agent) hideSecretsOf(next *config.Config) {
+	a.secrets.Set(append(a.config.Secrets(), next.Secrets()...))
+}
 
 // debugFiles returns the agent's part of the debug bundle.
 func (a *agent) debugFiles() map[string][]byte {

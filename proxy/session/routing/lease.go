@@ -99,7 +99,7 @@ func (s *session) displace(ctx context.Context) error {
 		return err
 	}
 
-	log := s.connector.config.Log.With("stream", s.connector.config.Access.RedactStream(s.Request.Stream), "origin_name", lease.Origin.Name(), "origin", lease.Origin.ID)
+	log := s.connector.config.Log.With("stream", s.Request.Stream, "origin_name", lease.Origin.Name(), "origin", lease.Origin.ID)
 	if s.troubleAt(lease.Origin) == health.RefusedStream {
 		log.InfoContext(ctx, "stream moved: the origin has refused its encoder's last attempt")
 	} else {
@@ -172,7 +172,7 @@ func (s *session) reclaim(ctx context.Context) error {
 
 	s.swapLease(lease)
 	s.connector.config.Log.InfoContext(ctx, "failover called off: the encoder still feeds its origin",
-		"stream", s.connector.config.Access.RedactStream(s.Request.Stream), "origin_name", origin.Name(), "origin", origin.ID)
+		"stream", s.Request.Stream, "origin_name", origin.Name(), "origin", origin.ID)
 
 	return nil
 }

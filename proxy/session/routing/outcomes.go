@@ -56,7 +56,7 @@ func (s *session) warnNotTaken(origin lb.Origin, cause error) {
 		}
 
 		s.connector.config.Log.Warn("origin did not take a moved or copied stream",
-			"origin_name", origin.Name(), "origin", origin.ID, "stream", s.connector.config.Access.RedactStream(s.Request.Stream), "reason", cause,
+			"origin_name", origin.Name(), "origin", origin.ID, "stream", s.Request.Stream, "reason", cause,
 			"next", "read that origin's log: it must accept the encoder's password, token and codecs")
 	})
 }

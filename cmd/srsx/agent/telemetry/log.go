@@ -6,30 +6,26 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/lmittmann/tint"
 
 	"srsx/cmd/srsx/command"
-	"srsx/proxy/inet/urltext"
 )
 
 // NewLogger writes text to a terminal and JSON to anything else, with a copy to tail.
 func NewLogger(p command.Process, tail *LogTail, level slog.Leveler) *slog.Logger {
 	both := io.MultiWriter(p.Stderr, tail)
 	if command.IsTerminal(p.Stderr) && !p.JSON {
-		return slog.New(tint.NewTextHandler(both, &tint.Options{Level: level, TimeFormat: time.TimeOnly, ReplaceAttr: hideLogins}))
+		return slog.New(tint.NewTextHandler(both, &tint.Options{Level: level, TimeFormat: time.TimeOnly}))
 	}
 
 	return slog.New(slog.NewJSONHandler(both, &slog.HandlerOptions{Level: level, ReplaceAttr: stringifyAttr}))
 }
 
 // stringifyAttr makes the JSON handler use String methods, as the text handler does.
-func stringifyAttr(groups []string, a slog.Attr) slog.Attr {
-	a = hideLogins(groups, a)
-
+func stringifyAttr(_ []string, a slog.Attr) slog.Attr {
 	switch value := a.Value.Any().(type) {
 	case error, slog.Level, time.Time: // the handler formats these
 		return a
@@ -38,26 +34,6 @@ func stringifyAttr(groups []string, a slog.Attr) slog.Attr {
 	}
 
 	return a
-}
-
-// hideLogins covers the texts and errors that quote what an operator has typed.
-func hideLogins(_ []string, a slog.Attr) slog.Attr {
-	if a.Value.Kind() == slog.KindString {
-		return slog.String(a.Key, urltext.HideLogins(a.Value.String()))
-	}
-
-	switch value := a.Value.Any().(type) {
-	case error:
-		return slog.String(a.Key, urltext.HideLogins(fmt.Sprint(value)))
-	case []string:
-		hidden := slices.Clone(value)
-		for i, text := range value {
-			hidden[i] = urltext.HideLogins(text)
-		}
-		return slog.Any(a.Key, hidden)
-	default:
-		return a
-	}
 }
 
 const logTailLines = 2000

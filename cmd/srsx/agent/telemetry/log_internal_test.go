@@ -1,13 +1,8 @@
 package telemetry
 
 import (
-	"errors"
-	"io"
-	"log/slog"
 	"strings"
 	"testing"
-
-	"srsx/cmd/srsx/command"
 )
 
 func TestLogTailHoldsTheLastLines(t *testing.T) {
@@ -20,15 +15,5 @@ func TestLogTailHoldsTheLastLines(t *testing.T) {
 	lines := strings.SplitAfter(string(recent.Text()), "\n")
 	if len(lines)-1 != logTailLines || lines[0] != "xxx\n" || lines[logTailLines-1] != strings.Repeat("x", (logTailLines+2)%7)+"\n" {
 		t.Errorf("%d lines from %q to %q; want the last %d in order", len(lines)-1, lines[0], lines[logTailLines-1], logTailLines)
-	}
-}
-
-func TestLogHidesLogins(t *testing.T) {
-	const text = "unknown key rtsp://admin:secret@camera/a"
-
-	var tail LogTail
-	NewLogger(command.Process{Stderr: io.Discard}, &tail, slog.LevelInfo).Info("x", "why", text, "err", errors.New(text), "warnings", []string{text})
-	if line := string(tail.Text()); strings.Count(line, "rtsp://***@camera/***") != 3 {
-		t.Errorf("the log has %s", line)
 	}
 }
