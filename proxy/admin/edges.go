@@ -182,10 +182,12 @@ func (a edgesAPI) remove(r *http.Request) (object, error) {
 		return nil, jsonapi.Refuse(http.StatusBadRequest, "this removes a token with all its edges, so name only the token: "+name)
 	}
 
-	change, err := a.keys.issuer.RemoveEdge(r.Context(), name)
 	if a.isInFile(name) {
-		return nil, fmt.Errorf("%w: the token %s is in the configuration file; remove it there at each peer, and reload them", lb.ErrConflict, name)
+		return nil, fmt.Errorf("%w: the token %s is in the configuration file; remove it there at each peer, and reload them. "+
+			"If srsx edge add has also made a token with this name, repeat this command afterwards", lb.ErrConflict, name)
 	}
+
+	change, err := a.keys.issuer.RemoveEdge(r.Context(), name)
 	if err != nil {
 		return nil, err
 	}

@@ -262,3 +262,17 @@ func TestTokenForOneUseHoldsAtTheNextEdge(t *testing.T) {
 		t.Errorf("the way back leads to %q; want the next edge", host)
 	}
 }
+
+func TestRefusedRemovalKeepsTheToken(t *testing.T) {
+	t.Parallel()
+
+	p := agenttest.Start(t, agenttest.Options{Config: "tokens: []"})
+	runWithNotes(t, p, "edge", "add", "paris")
+	p.ReloadWith(t, "tokens: [{name: paris, role: edge, token: a-token-in-the-file}]", "configuration reloaded")
+
+	code, _, errs := p.Run("edge", "remove", "paris", "-yes")
+	agenttest.RequireOneLine(t, "edge remove", code, 1, errs, "is in the configuration file")
+
+	p.ReloadWith(t, "tokens: []", "configuration reloaded")
+	requireSaid(t, p, "edge list", "paris")
+}
