@@ -33,7 +33,7 @@ func TestEveryChangeSaysWhatItOpensAndCloses(t *testing.T) {
 	liveRules := strings.Replace(paidRules, "paid", "live", 1)
 	file := agenttest.WriteFile(t, liveRules)
 	backup := filepath.Join(t.TempDir(), "backup")
-	effect := []string{"opens paid/* to play", "closes live/* to play", "players that were admitted before stay (1)"}
+	effect := []string{"opens paid/* to play", "closes live/* to play", "players that were admitted before stay (1), but only until the show ends"}
 
 	requireSaid(t, p, "config diff "+file, effect...)
 	requireSaid(t, p, "config apply "+file, effect...)

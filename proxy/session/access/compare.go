@@ -250,7 +250,7 @@ func (c *comparison) stayingSessions(open []sessions.Info) (lines []string) {
 			counts[true], strings.Join(named[true], ", ")))
 	}
 	if counts[false] > 0 {
-		lines = append(lines, fmt.Sprintf("players that were admitted before stay (%d): %s; srsx session kick ID ends one. "+
+		lines = append(lines, fmt.Sprintf("players that were admitted before stay (%d), but only until the show ends: %s; srsx session kick ID ends one. "+
 			"An outside edge without a token serves new viewers until then", counts[false], strings.Join(named[false], ", ")))
 	}
 	return lines
