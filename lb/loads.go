@@ -132,6 +132,10 @@ type OriginLoad struct {
 	MaxConnections int64    `json:"max_connections"`
 	Bandwidth      int64    `json:"bandwidth"` // in and out, in bytes a second
 	MaxBandwidth   int64    `json:"max_bandwidth"`
+
+	// Full means that a stated limit allows no further stream. Fullness may then be below 1, because the peers
+	// keep some connections free for their checks.
+	Full bool `json:"full,omitempty"`
 }
 
 // MaxMoves bounds the moves of one rebalance.

@@ -58,6 +58,8 @@ func describe(o *Origin) lb.OriginLoad {
 		tightest = fsm.Streams
 	}
 	described.Fullness = round(fullness)
+	hasAllStreams := o.MaxStreams > 0 && o.Streams >= int(o.MaxStreams)
+	described.Full = o.TakesStreams() && (o.Room() <= 0 || hasAllStreams)
 	described.Tightest = string(tightest)
 	cpu, _ := o.Used(fsm.CPU)
 	described.CPUPercent = round(cpu)

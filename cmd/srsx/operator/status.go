@@ -39,7 +39,8 @@ type status struct {
 	// EdgeFullness is the mean of the edges that serve viewers and have a limit; 1 is full.
 	EdgeFullness *float64 `json:"edge_fullness"`
 
-	isLoneEdge bool // outside a cluster, so its origins are its upstreams
+	isLoneEdge  bool // outside a cluster, so its origins are its upstreams
+	fullOrigins int  // of those that take streams
 }
 
 type peerStatus struct {
@@ -171,6 +172,7 @@ func (src *statusSources) summarize() *status {
 	}
 	if isKnown("room", src.capacity.err) {
 		s.Room = src.capacity.data.Pools
+		s.fullOrigins = countFull(src.capacity.data.Origins)
 	}
 
 	s.Problems, s.Advice = src.findProblems(s)
@@ -213,11 +215,24 @@ func countStates(rows []row) *stateCounts {
 	return counts
 }
 
+func countFull(origins []lb.OriginLoad) (count int) {
+	for _, o := range origins {
+		if o.Full {
+			count++
+		}
+	}
+
+	return count
+}
+
 func meanFullness(edges []row) *float64 {
 	var sum, count float64
 	for _, e := range edges {
-		isServing := e["state"] == lb.EdgeUp || e["state"] == lb.EdgeFull
-		if isServing && e.text("tightest") != "" {
+		switch {
+		case e["state"] == lb.EdgeFull: // what it has left is too little for a viewer
+			sum += max(e.float("fullness"), 1)
+			count++
+		case e["state"] == lb.EdgeUp && e.text("tightest") != "":
 			sum += e.float("fullness")
 			count++
 		}

@@ -195,6 +195,17 @@ func TestStatusFitsOneScreenAndNamesTheNextStep(t *testing.T) {
 			"warn",
 			[]string{"900 served; in the last minute 0 refused, 2 cut", "clients: why next: how"},
 		},
+		"one full origin": {
+			answers{"capacity": `{"pools":[{"name":"*","origins":3,"fullness":0.38,"tightest":"connections"}],` +
+				`"origins":[{"state":"up","full":true},{"state":"up"},{"state":"up"}]}`},
+			"ok",
+			[]string{"62% left at the origins (connections), but none at 1 origin;"},
+		},
+		"edge without room for one more viewer": {
+			answers{"capacity/edges": `{"edges":[{"state":"full","fullness":0.38,"tightest":"bandwidth"}]}`},
+			"ok",
+			[]string{" 0% left at the edge", "!62%"},
+		},
 		"past event": {answers{"doctor": `{"findings":[{"check":"log","level":"warn","past":true}]}`}, "ok", []string{"advice on: log"}},
 		"backup on air": {
 			answers{"channels": `{"channels":[{"display":"live/show","state":"on-air","input":"slate.mp4","inputs":[{"name":"in/main"}]}]}`},
@@ -254,4 +265,21 @@ func TestOriginListNamesAFailureOfTLS(t *testing.T) {
 
 	_, _, errs := agenttest.Run("origin", "list", "-addr", addr)
 	requireTexts(t, errs, "new is down: any text", "old is down: dial tls", "!off is down")
+}
+
+// The peers keep half of such a small limit free, so the origin is full at 50 %.
+func TestStatusShowsNoRoomThatClientsCannotUse(t *testing.T) {
+	t.Parallel()
+
+	p := agenttest.Start(t, agenttest.Options{Config: "origin-max-connections: 6"})
+	p.StartOrigin(t, origintest.Config{})
+	p.Publish(t, "cam")
+
+	for _, want := range []string{"% left at the origins (connections); ", "none at the origins: each has reached a limit"} {
+		agenttest.RequireFrames(t, p.Play(t, "cam"), "cam")
+		waittest.Eventually(t, want, func() bool {
+			_, out, _ := p.Run("status", "-format", "short")
+			return strings.Contains(out, want)
+		})
+	}
 }

@@ -173,6 +173,9 @@ func (s *status) describeRoom() string {
 	if pool.Origins == 0 {
 		return "none " + where
 	}
+	if all := s.Room[0]; s.fullOrigins >= all.Origins {
+		return "none at the origins: each has reached a limit"
+	}
 	if pool.Tightest == "" {
 		return unknown + ": the origins have no known limit; see srsx capacity"
 	}
@@ -182,7 +185,12 @@ func (s *status) describeRoom() string {
 		spare = "enough to lose one origin"
 	}
 
-	return fmt.Sprintf("%s left %s (%s); %s", percentLeft(pool.Fullness), where, pool.Tightest, spare)
+	left := fmt.Sprintf("%s left %s (%s)", percentLeft(pool.Fullness), where, pool.Tightest)
+	if s.fullOrigins > 0 { // the viewers of its streams cannot use the room of the others
+		left += ", but none at " + plural(s.fullOrigins, "origin")
+	}
+
+	return left + "; " + spare
 }
 
 func (s *status) describeEdgeRoom() string {

@@ -37,7 +37,7 @@ func (r Reason) explain() (text, do string) {
 	case NoOrigin:
 		return "no origin takes the stream", "srsx placement explain STREAM gives the reason for each origin"
 	case NoRoom:
-		return "the origins are full", "add an origin, or raise its limits; srsx capacity -origins shows them"
+		return "no origin for their stream had room", "add an origin, or raise its limits; srsx capacity -origins shows them"
 	case Undecided:
 		return "no origin is chosen in time", "check the disk and the network of the leader, or Redis; run srsx doctor"
 	case Limit:
