@@ -29,6 +29,7 @@ type doctorAPI struct {
 	names          *originNames
 	heartbeatBlock func() string
 	channels       Channels
+	rules          ClientRules
 }
 
 func (a *doctorAPI) operations() []operation {
@@ -70,6 +71,7 @@ func (a *doctorAPI) examine(r *http.Request) (object, error) {
 	}
 	findings = append(findings, channelFindings(r.Context(), a.channels)...)
 	findings = append(findings, suspectFindings(a.balancer.SuspectStreams())...)
+	findings = append(findings, renditionFindings(a.rules, a.balancer)...)
 	body := object{"findings": append(findings, a.peerFindings(r.Context())...)}
 	if err == nil && len(origins) == 0 {
 		body["heartbeat"] = a.heartbeatBlock()

@@ -135,6 +135,7 @@ func (a *keysAPI) create(r *http.Request, request KeyRequest) (object, error) {
 	reach := lockReach{rules: a.rules, site: site, key: key, before: before, after: a.rules.View()}
 	reach.warnOfOtherLocks(r)
 	reach.warnOfClosedStreams(r, a.placed)
+	reach.warnOfOpenRenditions(r, a.placed)
 
 	return jsonapi.WithData(created), nil
 }

@@ -101,7 +101,7 @@ func (s *Server) operations() []operation {
 	keys := &keysAPI{streamkey.NewIssuer(c.Store), c.SiteAt, c.ClientRules, state, s.peers, c.Balancer}
 	edges := edgesAPI{locator: c.Locator, drains: c.EdgeDrains, keys: keys, guard: s.guard, group: c.Group}
 	cluster := newClusterAPI(c, state, s.peers)
-	doctor := &doctorAPI{s.diagnose, c.Balancer, c.Sessions, s.peers, s.names, s.register.heartbeatBlock, c.Channels}
+	doctor := &doctorAPI{s.diagnose, c.Balancer, c.Sessions, s.peers, s.names, s.register.heartbeatBlock, c.Channels, c.ClientRules}
 	debugCalls := map[string]jsonapi.Action{"members.json": cluster.listMembers, "origins.json": withPage(origins.list), "doctor.json": doctor.examine}
 	debug := &debugAPI{c.Balancer, state, c.Gatherer, debugCalls, c.DebugFiles, c.HideSecrets}
 
