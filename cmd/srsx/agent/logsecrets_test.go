@@ -59,8 +59,8 @@ func TestLogHasNoRegisterToken(t *testing.T) {
 	t.Parallel()
 
 	p := agenttest.Start(t, agenttest.Options{Env: map[string]string{"PROXY_REGISTER_TOKEN": "hush", "PROXY_SYSTEM_ALLOW": "127.0.0.0/8"}})
-	for _, path := range []string{"/hush", "//hush", "/hush/", "/hush-mistyped"} {
-		if status, _ := p.From("192.0.2.9").Call(t, http.MethodPost, agenttest.RegisterPath+path, "{}"); status != http.StatusForbidden {
+	for _, path := range []string{"register/hush", "register//hush", "register/hush/", "register/hush-mistyped", "hooks/hush", "hooks/hush-mistyped"} {
+		if status, _ := p.From("192.0.2.9").Call(t, http.MethodPost, "/api/v1/srs/"+path, "{}"); status != http.StatusForbidden {
 			t.Errorf("POST %s = %d; want 403", path, status)
 		}
 	}

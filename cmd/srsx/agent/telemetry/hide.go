@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"reflect"
 	"regexp"
 )
 
@@ -70,6 +71,10 @@ func (s *Secrets) hideInAny(value any) slog.Value {
 		return slog.Value{}
 	case error, fmt.Stringer, []byte:
 		return slog.StringValue(s.Hide(fmt.Sprintf("%s", value)))
+	}
+
+	if v := reflect.ValueOf(value); v.Kind() == reflect.String { // most lines have an ID, and JSON costs more
+		return slog.StringValue(s.Hide(v.String()))
 	}
 
 	encoded, err := json.Marshal(value)
