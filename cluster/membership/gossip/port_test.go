@@ -184,7 +184,10 @@ func (p *tappedPeer) receive(t *testing.T, m wireMessage, listener net.Listener)
 
 func sendAndDrain(conn net.Conn, data []byte) {
 	_, _ = conn.Write(data)
-	_ = conn.(*net.TCPConn).CloseWrite()
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		_ = tcp.CloseWrite()
+	}
+
 	_, _ = io.Copy(io.Discard, conn)
 	_ = conn.Close()
 }

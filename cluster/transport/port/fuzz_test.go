@@ -175,7 +175,10 @@ func replyTo(tb testing.TB, s *services, dialogue []byte) []byte {
 	defer func() { _ = conn.Close() }()
 
 	_, _ = conn.Write(dialogue)
-	_ = conn.(*net.TCPConn).CloseWrite()
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		_ = tcp.CloseWrite()
+	}
+
 	reply, _ := io.ReadAll(conn)
 
 	return reply
