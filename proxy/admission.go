@@ -54,17 +54,25 @@ const (
 	ByToken     Basis = "token"      // a caller of the system API
 	ByEdge      Basis = "edge"       // a pull whose edge checks its own viewers
 	ByLink      Basis = "link"       // from an HLS playlist
+	ByPublic    Basis = "public"     // the file is a part of a page, or the operator has declared its path public
 	ByChannel   Basis = "channel"    // the configuration has this input or output
 )
 
 // IsAuthenticated reports whether the client has proved more than its address.
-func (g Grant) IsAuthenticated() bool { return g.By != "" && g.By != ByDefault && g.By != ByRule }
+func (g Grant) IsAuthenticated() bool {
+	return g.By != "" && g.By != ByDefault && g.By != ByRule && g.By != ByPublic
+}
+
+// IsForAll reports whether every client gets this grant, so that a shared cache may keep what it opens.
+func (g Grant) IsForAll() bool { return g.By == ByDefault || g.By == ByPublic }
 
 // Describe completes the words "admitted by".
 func (g Grant) Describe() string {
 	switch {
 	case g.By == ByDefault:
 		return "default, since no rule or stream key guards the stream"
+	case g.By == ByPublic:
+		return "its path, which is public"
 	case g.By == ByStreamKey:
 		return "stream key " + g.KeyID
 	case g.By == ByRule:

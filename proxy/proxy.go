@@ -28,6 +28,8 @@ var (
 	ErrSlow         = errors.New("client reads too slowly")
 	ErrRevoked      = fmt.Errorf("%w: its stream key was revoked", ErrKicked)
 	ErrLocked       = fmt.Errorf("%w: it has no stream key, and the next show needs one", ErrKicked)
+	ErrNextShow     = fmt.Errorf("%w: it is not admitted to the next show", ErrKicked)
+	ErrShowEnded    = fmt.Errorf("%w: its show was ended", ErrKicked)
 	ErrEdgeRemoved  = fmt.Errorf("%w: the token of its edge was removed", ErrKicked)
 	ErrTokenRemoved = fmt.Errorf("%w: the token of its preview was removed", ErrKicked)
 )
@@ -42,13 +44,21 @@ type Opener interface {
 	Open(ctx context.Context, r Request) (Session, error)
 }
 
+// Gate admits requests that have no session of their own.
+type Gate interface {
+	// GuardsPlaying reports whether any viewer needs permission.
+	GuardsPlaying() bool
+	// AuthorizePlayer applies the rules, keys and hooks.
+	AuthorizePlayer(ctx context.Context, r Request) (*Permit, error)
+}
+
 // OpenError is the error of [Opener.Open]. ID is the session id that the hooks were given.
 type OpenError struct {
 	ID     uint64
 	Stream lb.Stream
 	Err    error
-	// Admitted means that the rules and hooks had allowed the client when a later step failed.
-	Admitted bool
+	// Permit is set if the gate had admitted the client when a later step failed.
+	Permit *Permit
 }
 
 func (e *OpenError) Error() string { return fmt.Sprintf("open %s: %v", e.Stream, e.Err) }
@@ -62,8 +72,8 @@ type Session interface {
 	// Context is canceled when the session must end. It derives from the context of Open.
 	Context() context.Context
 
-	// Granted returns why the client was admitted.
-	Granted() Grant
+	// Permit returns what the client is admitted to. The next show replaces it, or ends the session.
+	Permit() *Permit
 
 	// Origin returns the session's origin. Dial and Unreachable may change it until media flows,
 	// and again after Recover.

@@ -59,11 +59,14 @@ type Request struct {
 	KeyID string
 	// Login is what a publisher shows the origin besides Query, such as a password. Never log it.
 	Login string
-	// Resumes is the grant of an admitted client whose session began at another peer or before a restart.
-	Resumes *Grant
-	// Admitted skips [Admission] for Stream: the client has proved that a peer admitted it, or the
-	// session is a pull whose viewers are checked separately.
-	Admitted bool
+	// Permit is what the client holds for Stream already. nil: it is new, and the gate checks everything.
+	Permit *Permit
+	// File is the path of a picture, a recording or another file that no playlist has listed. The gate finds out whose it is.
+	File string
+	// Show is set for [Admission], which must not use its answer for another show.
+	Show string
+	// Repeats tells [Admission] that it has admitted this client before, and must not answer from memory.
+	Repeats bool
 	// NeverPublished tells [Admission.Left] that the origin refused this publisher, so no stream ends.
 	NeverPublished bool
 	// Continues tells [Admission.Admit] that the client was admitted in an earlier session, so only

@@ -51,6 +51,10 @@ const (
 	// proxy/session/show.
 	KnowsShows Name = "knows-shows" // hear of a show; any answer means that this peer's links name their show
 
+	// proxy/session/routing.
+	NextShow Name = "next-show" // check your viewers of a stream again; edges with a token answer it too
+	EndShow  Name = "end-show"  // disconnect the encoder of a stream
+
 	// proxy/admin, for a new edge.
 	AsUpstream Name = "as-upstream" // your entry in its -upstream
 

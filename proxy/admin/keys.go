@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
@@ -38,6 +39,8 @@ type ClientRules interface {
 	// Recheck returns why a grant has ended, or nil. TokensChanged is closed when that may have changed for a token.
 	Recheck(grant proxy.Grant, publish bool) error
 	TokensChanged() <-chan struct{}
+	// EndShow ends the show of a stream at all peers, and disconnects its encoder.
+	EndShow(ctx context.Context, stream lb.Stream) (hadEncoder bool, gaps group.Gaps, err error)
 	// View returns what decides on clients now.
 	View() access.View
 	// RequestOf and Explain fail only for a URL that names no stream.
@@ -72,6 +75,7 @@ func (a *keysAPI) operations() []operation {
 		{route: "POST /api/v1/locks/open", do: withBody(a.open), id: "openStream", body: OpenRequest{}},
 		{route: "POST /api/v1/locks/open-unused", do: withBody(a.openUnused), id: "openUnusedLocks", body: UnusedLocksRequest{}, data: UnusedLocks{}},
 		{route: "POST /api/v1/preview", do: withBody(a.preview), id: "previewStream", body: PreviewRequest{}, data: Preview{}},
+		{route: "POST /api/v1/shows/end", do: withBody(a.endShow), id: "endShow", body: EndShowRequest{}, data: EndedShow{}},
 		{route: "POST /api/v1/access/explain", do: withBody(a.explain), id: "explainAccess", body: AccessQuestion{}, data: AccessDecision{}},
 	}
 }

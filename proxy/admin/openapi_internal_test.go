@@ -44,7 +44,7 @@ func TestOpenAPIFileIsCurrent(t *testing.T) {
 var requiredFields = map[string][]string{
 	"KeyRequest": {"stream"}, "OpenRequest": {"stream"}, "PreviewRequest": {"stream"}, "SignRequest": {"stream"}, "MoveRequest": {"origin"},
 	"WeightRequest": {"weight"}, "JoinRequest": {"addrs"}, "ClusterKeyRequest": {"key"}, "Callback": {"action"},
-	"EdgeRequest": {"name"}, "SwitchRequest": {"input"}, "ChannelRequest": {"inputs"},
+	"EndShowRequest": {"stream"}, "EdgeRequest": {"name"}, "SwitchRequest": {"input"}, "ChannelRequest": {"inputs"},
 }
 
 // servedOperations returns what a server mounts.

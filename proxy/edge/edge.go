@@ -65,9 +65,10 @@ func NewEdge(config Config) *Edge {
 func (e *Edge) Run(ctx context.Context) error { return e.pulls.Run(ctx) }
 
 // Watch joins a viewer to the pull of its stream; see [Pulls.Join].
-func (e *Edge) Watch(ctx context.Context, req Request) (*Watcher, error) {
+func (e *Edge) Watch(ctx context.Context, permit *proxy.Permit, req Request) (*Watcher, error) {
 	w := &Watcher{}
-	subscription, err := e.pulls.Join(ctx, req, func(pulled *hubStream) (leave func(), err error) {
+	subscription, err := e.pulls.Join(ctx, permit, req, func(pulled *hubStream) (leave func(), err error) {
+		pulled.publisher.stream.enterShow(permit.Show())
 		w.Viewer = e.hub.Play(pulled.publisher.stream.name)
 		return w.Viewer.Close, nil
 	})

@@ -1,21 +1,25 @@
 package edge
 
-import "context"
+import (
+	"context"
+
+	"srsx/proxy"
+)
 
 // WatchEither is [Edge.Watch] for a URL with two readings. It waits until one of the streams has
 // media, and prefers the first. Both requests must have an Upstream.
-func (e *Edge) WatchEither(ctx context.Context, first, second Request) (*Watcher, error) {
+func (e *Edge) WatchEither(ctx context.Context, permit *proxy.Permit, first, second Request) (*Watcher, error) {
 	if e.pulls.hasMedia(second) && !e.pulls.hasMedia(first) {
-		return e.Watch(ctx, second)
+		return e.Watch(ctx, permit, second)
 	}
-	a, err := e.Watch(ctx, first)
+	a, err := e.Watch(ctx, permit, first)
 	if err != nil {
-		return e.Watch(ctx, second)
+		return e.Watch(ctx, permit, second)
 	}
 	if e.pulls.hasMedia(first) {
 		return a, nil
 	}
-	b, err := e.Watch(ctx, second)
+	b, err := e.Watch(ctx, permit, second)
 	if err != nil {
 		return a, nil //nolint:nilerr // the first reading remains
 	}

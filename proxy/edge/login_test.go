@@ -32,7 +32,7 @@ func watchAll(t *testing.T, up *upstream, from edge.Source, viewers ...edge.Requ
 	t.Cleanup(running.Wait)
 	for _, req := range viewers {
 		req.Stream = cam
-		w, err := e.Watch(t.Context(), req)
+		w, err := e.Watch(t.Context(), proxy.UnguardedPermit(), req)
 		if err == nil {
 			t.Cleanup(w.Close)
 		}

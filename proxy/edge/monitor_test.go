@@ -48,7 +48,7 @@ func TestMetricsCountPullsAndViewers(t *testing.T) {
 		up.refuse(errors.New("no such stream"))
 		other := edge.Request{Stream: lb.Stream{VHost: cam.VHost, App: cam.App, Name: "other"}}
 		for range 3 {
-			_, _ = e.Watch(t.Context(), other)
+			_, _ = e.Watch(t.Context(), proxy.UnguardedPermit(), other)
 		}
 		got := gatherMetrics(t, monitor)
 		for name, want := range map[string]float64{

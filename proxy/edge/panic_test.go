@@ -124,7 +124,7 @@ func TestPanicEndsOnePull(t *testing.T) {
 
 			victim := cam
 			victim.Name = routertest.Victim
-			w, err := e.Watch(t.Context(), edge.Request{Stream: victim})
+			w, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: victim})
 			if err == nil {
 				_, err = w.Next(t.Context())
 			}

@@ -38,7 +38,7 @@ func startListedEdge(t *testing.T) (*edge.Edge, *upstream, *edge.Monitor) {
 
 func watch(t *testing.T, e *edge.Edge) *edge.Watcher {
 	t.Helper()
-	w, err := e.Watch(t.Context(), edge.Request{Stream: cam})
+	w, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: cam})
 	if err != nil {
 		t.Fatalf("Watch: %v", err)
 	}
@@ -65,7 +65,7 @@ func TestConcurrentViewersShareOnePull(t *testing.T) {
 		all.Add(1000)
 		for range 1000 {
 			viewers.Go(func() {
-				w, err := e.Watch(t.Context(), edge.Request{Stream: cam})
+				w, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: cam})
 				if err != nil {
 					t.Error(err)
 				}
@@ -136,7 +136,7 @@ func TestRefusalIsCachedForASecond(t *testing.T) {
 		e, up := startEdge(t)
 		up.refuse(refusal)
 		for range 100 {
-			if _, err := e.Watch(t.Context(), edge.Request{Stream: cam}); !errors.Is(err, refusal) {
+			if _, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: cam}); !errors.Is(err, refusal) {
 				t.Fatalf("Watch = %v; want upstream's refusal", err)
 			}
 		}
@@ -155,11 +155,11 @@ func TestRefusalIsCachedPerQuery(t *testing.T) {
 		_, up := startEdge(t)
 		e := edge.NewEdge(edge.Config{Opener: up, Source: source{up}, Query: edge.ViewersQuery})
 		up.refuse(errors.New("bad token"))
-		if _, err := e.Watch(t.Context(), edge.Request{Stream: cam, Query: "token=bad"}); err == nil {
+		if _, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: cam, Query: "token=bad"}); err == nil {
 			t.Fatal("a bad token was let in")
 		}
 		up.refuse(nil)
-		w, err := e.Watch(t.Context(), edge.Request{Stream: cam, Query: "token=good"})
+		w, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: cam, Query: "token=good"})
 		if err != nil {
 			t.Fatalf("Watch with a good token = %v", err)
 		}
@@ -174,7 +174,7 @@ func TestCanceledViewerEndsPendingPull(t *testing.T) {
 		up.wait = true
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := e.Watch(ctx, edge.Request{Stream: cam}); !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := e.Watch(ctx, proxy.UnguardedPermit(), edge.Request{Stream: cam}); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("Watch = %v; want the viewer's own end", err)
 		}
 		synctest.Wait()
@@ -365,7 +365,7 @@ func TestShutdownEndsPullsAndViewers(t *testing.T) {
 		if _, err := w.Next(t.Context()); !errors.Is(err, proxy.ErrShutdown) {
 			t.Errorf("Next = %v; want ErrShutdown", err)
 		}
-		if _, err := e.Watch(t.Context(), edge.Request{Stream: cam}); !errors.Is(err, proxy.ErrShutdown) {
+		if _, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: cam}); !errors.Is(err, proxy.ErrShutdown) {
 			t.Errorf("Watch = %v; want ErrShutdown", err)
 		}
 	})

@@ -167,8 +167,11 @@ func (p *Pulls[S]) Run(ctx context.Context) error {
 // Join adds a viewer to a stream's pull, opening it if needed, and waits until upstream has
 // accepted. enter runs before the wait, so that the viewer cannot miss the end of the stream. Its
 // leave runs when the viewer leaves or Join fails. [proxy.RefusalOf] translates the errors.
-func (p *Pulls[S]) Join(ctx context.Context, req Request, enter func(S) (leave func(), err error)) (*Subscription[S], error) {
+func (p *Pulls[S]) Join(ctx context.Context, permit *proxy.Permit, req Request, enter func(S) (leave func(), err error)) (*Subscription[S], error) {
 	const maxPage = 1024
+
+	permit.RequireViewer()
+
 	req.Upstream = cmp.Or(req.Upstream, req.Stream)
 	req.Page, _, _ = strings.Cut(req.Page[:min(len(req.Page), maxPage)], "?") // parameters may hold tokens
 	s, err := p.joinAs(ctx, p.withLogin(req, ""), enter)

@@ -1,6 +1,10 @@
 package edge
 
-import "context"
+import (
+	"context"
+
+	"srsx/proxy"
+)
 
 // Solo is a pull for one reader. It does not linger, and it is not safe for concurrent use.
 type Solo struct {
@@ -12,11 +16,11 @@ type Solo struct {
 
 // OpenSolo requests a stream, and returns once upstream has accepted. ctx also bounds [Solo.Next]. The caller
 // must close the result.
-func OpenSolo(ctx context.Context, config Config, req Request) (*Solo, error) {
+func OpenSolo(ctx context.Context, permit *proxy.Permit, config Config, req Request) (*Solo, error) {
 	e := NewEdge(config)
 	e.isSolo = true
 
-	watcher, err := e.Watch(ctx, req)
+	watcher, err := e.Watch(ctx, permit, req)
 	if err != nil {
 		e.pulls.drain()
 		e.pulls.running.Wait()

@@ -42,7 +42,7 @@ type session struct {
 }
 
 func (s session) Context() context.Context { return s.ctx }
-func (session) Granted() proxy.Grant       { return proxy.Grant{} }
+func (session) Permit() *proxy.Permit      { return proxy.UnguardedPermit() }
 func (session) Meter() *meter.Session      { return &meter.Session{} }
 
 func (s session) Count(int64, int64) {}

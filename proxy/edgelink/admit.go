@@ -20,7 +20,7 @@ type sharedVerdict struct {
 
 // Admit asks upstream about a client. If the session starts, the caller must pass hooked to [Client.Left] at
 // its end. Without an answer, the error wraps [proxy.ErrNoDecision].
-func (c *Client) Admit(ctx context.Context, id uint64, r proxy.Request) (grant proxy.Grant, hooked []lb.Stream, err error) {
+func (c *Client) Admit(ctx context.Context, id uint64, r proxy.Request) (permit *proxy.Permit, hooked []lb.Stream, err error) {
 	q := admitQuestion{wholeAdmission, subjectOf(&r), visitorOf(&r)}
 	q.Visitor.ID = id
 	q.Visitor.Players = c.departures.playersOf(r.Stream)
@@ -30,14 +30,14 @@ func (c *Client) Admit(ctx context.Context, id uint64, r proxy.Request) (grant p
 
 	v, err := c.decide(ctx, &q)
 	if err != nil {
-		return grant, nil, err
+		return nil, nil, err
 	}
 
 	if len(v.Hooked) > 0 {
 		c.departures.expect(r.Stream)
 	}
 
-	return v.Grant, v.Hooked, nil
+	return proxy.IssuePermit(v.Grant, r.Publish, v.Show), v.Hooked, nil
 }
 
 // Explain returns the grant that upstream's rules would give a client. It calls no hook.

@@ -5,7 +5,7 @@
 //
 //   - The edge asks whether a client may come in, and reports when a viewer has left.
 //   - Twice a second it asks for the terms: what is guarded, and which grants have ended.
-//   - Any peer asks the edge about its sessions, through the peer that has the link.
+//   - Any peer asks the edge about its sessions, or has it check them for the next show, through the peer that has the link.
 package edgelink
 
 import (
@@ -49,6 +49,7 @@ type admitQuestion struct {
 type verdict struct {
 	Grant  proxy.Grant `json:"grant,omitzero"`
 	Hooked []lb.Stream `json:"hooked,omitempty"` // the hooks must hear of the viewer's end for these
+	Show   string      `json:"show,omitempty"`   // see [proxy.Permit.Show]
 	// SharedFor is how long the grant holds for every visitor with the same subject.
 	SharedFor time.Duration     `json:"shared_for,omitempty"`
 	Stream    access.Protection `json:"stream,omitzero"`
@@ -109,6 +110,7 @@ type terms struct {
 	AsksEach      bool          `json:"asks_each,omitempty"` // no verdict is shared
 	HearsEnds     bool          `json:"hears_ends,omitempty"`
 	Reconnect     time.Duration `json:"reconnect,omitempty"` // see [access.Config]
+	Public        []string      `json:"public,omitempty"`    // see [access.Config]
 	WayKey        []byte        `json:"way_key,omitempty"`   // see [HubConfig.WayKey]
 }
 

@@ -84,7 +84,7 @@ func (c *Client) serve(ctx context.Context, upstream lb.Origin, conn *duplex.Con
 		return err
 	}})
 
-	allowed := c.config.Group.Offering(group.Sessions, group.Kick, group.Traffic, group.Rates, group.Health)
+	allowed := c.config.Group.Offering(group.Sessions, group.Kick, group.Traffic, group.Rates, group.Health, group.NextShow)
 	err := conn.Run(linked, allowed.AnswerWithin)
 	stop()
 	if c.Err() != nil {

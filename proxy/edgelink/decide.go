@@ -44,12 +44,19 @@ func (l *link) decide(ctx context.Context, q *admitQuestion) (v verdict, err err
 	case q.Step == playlistLink:
 		v.Grant, err = c.Guard.GrantLink(r) //nolint:contextcheck // it waits a second at most
 	case q.Step == wholeAdmission && !r.Publish:
-		v.Grant, v.Hooked, err = c.Gate.AdmitAtEdge(ctx, q.Visitor.ID, r)
+		var permit *proxy.Permit
+		permit, v.Hooked, err = c.Gate.AdmitAtEdge(ctx, q.Visitor.ID, r)
+		if err != nil {
+			return v, err
+		}
+
+		v.Grant = permit.Grant()
+		v.Show = permit.Show()
 	default:
 		v.Grant, _, err = c.Gate.ExplainAccess(r)
 	}
 
-	if !r.Publish && !r.MayReverse() && !v.Grant.IsAuthenticated() && !l.hub.asksEach() {
+	if !r.Publish && !r.MayReverse() && !v.Grant.IsAuthenticated() && v.Show == "" && !l.hub.asksEach() {
 		v.SharedFor = sharedFor
 	}
 

@@ -3,9 +3,12 @@ package edgelink
 import (
 	"context"
 	"iter"
-	"time"
+	"net/netip"
+	"path"
+	"strings"
 
 	"srsx/lb/group"
+	"srsx/proxy/session/access"
 	"srsx/proxy/session/sessions"
 )
 
@@ -47,6 +50,24 @@ func (h *Hub) Edges(ctx context.Context) iter.Seq[Edge] {
 // EdgesHere is Edges for this peer alone.
 func (h *Hub) EdgesHere(ctx context.Context) iter.Seq[Edge] {
 	return h.edgesAt(ctx, h.config.Group.Only().AndSelf())
+}
+
+// LinksTo returns the ways to the edge that a pull comes from; see [access.EdgeMark]. Cloned hosts have the same mark,
+// so the pull's address chooses among them. Behind NAT it may fit none, and then all count.
+func (h *Hub) LinksTo(ctx context.Context, mark string, addr netip.Addr) (links []group.Sender) {
+	for e := range h.Edges(ctx) {
+		nodeID := path.Base(strings.TrimSuffix(e.ID, "@"+e.Addr))
+		if access.EdgeMark(nodeID) != mark {
+			continue
+		}
+		if e.Addr == addr.String() {
+			return []group.Sender{e.Send}
+		}
+
+		links = append(links, e.Send)
+	}
+
+	return links
 }
 
 func (h *Hub) edgesAt(ctx context.Context, peers group.Peers) iter.Seq[Edge] {
@@ -101,7 +122,7 @@ func (h *Hub) ownEdges(group.Nothing) edgeList {
 }
 
 func (h *Hub) relay(ctx context.Context, q relayQuestion) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
 
 	for _, l := range h.all() {

@@ -107,13 +107,13 @@ func (u *upstream) LeaveAtEdge(uint64, proxy.Request, []lb.Stream, proxy.Usage) 
 
 func (*upstream) KeylessCutoff(lb.Stream) time.Time { return time.Time{} }
 
-func (u *upstream) AdmitAtEdge(_ context.Context, _ uint64, r proxy.Request) (proxy.Grant, []lb.Stream, error) {
+func (u *upstream) AdmitAtEdge(_ context.Context, _ uint64, r proxy.Request) (*proxy.Permit, []lb.Stream, error) {
 	u.asked.Add(1)
 	u.peak.Store(max(u.peak.Load(), u.deciding.Add(1)))
 	defer u.deciding.Add(-1)
 	time.Sleep(10 * time.Millisecond)
 
-	return u.grant, []lb.Stream{r.Stream}, nil
+	return proxy.IssuePermit(u.grant, false, ""), []lb.Stream{r.Stream}, nil
 }
 
 // line loses what an edge sends while its upstream is silent.

@@ -27,7 +27,7 @@ import (
 // Gate decides on the clients of edges. The router implements it.
 type Gate interface {
 	Guards(publish bool) bool
-	AdmitAtEdge(ctx context.Context, id uint64, r proxy.Request) (grant proxy.Grant, hooked []lb.Stream, err error)
+	AdmitAtEdge(ctx context.Context, id uint64, r proxy.Request) (permit *proxy.Permit, hooked []lb.Stream, err error)
 	LeaveAtEdge(id uint64, r proxy.Request, hooked []lb.Stream, used proxy.Usage)
 	ExplainAccess(r proxy.Request) (grant proxy.Grant, hooksDecide bool, err error)
 	// KeylessCutoff returns the time before which a viewer must have shown a key to stay, or zero.
@@ -229,6 +229,7 @@ func (h *Hub) terms(token string) terms {
 	return terms{
 		Now: time.Now(), VHosts: c.VHosts.Names(), GuardsPlay: c.Gate.Guards(false), GuardsPublish: c.Gate.Guards(true),
 		AsksEach: h.asksEach(), HearsEnds: c.Hooks.HasOnStop(), Reconnect: c.Guard.Reconnect(), WayKey: wayKey[:],
+		Public: c.Guard.PublicPaths(),
 	}
 }
 

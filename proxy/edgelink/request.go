@@ -11,7 +11,7 @@ import (
 	"srsx/proxy"
 )
 
-// A [proxy.Request] travels in two parts. They have no field that would spare a client a check, such as the ID of
+// A [proxy.Request] travels in two parts. They have no field that would spare a publisher a check, such as the ID of
 // a stream key in place of its secret.
 
 // subject is what a client asks for.
@@ -27,6 +27,7 @@ type subject struct {
 	Kind     string      `json:"kind"`
 	Publish  bool        `json:"publish,omitempty"`
 	Linked   bool        `json:"linked,omitempty"` // from one of the edge's HLS playlists
+	File     string      `json:"file,omitempty"`
 }
 
 // visitor is the client, and what it shows.
@@ -44,6 +45,8 @@ type visitor struct {
 	Viewer    string `json:"viewer,omitempty"`
 	FromPeer  bool   `json:"from_peer,omitempty"`
 	Returns   bool   `json:"returns,omitempty"`
+	Repeats   bool   `json:"repeats,omitempty"`
+	Continues bool   `json:"continues,omitempty"`
 }
 
 var errTooLong = proxy.Refusal{Status: http.StatusRequestURITooLong, Reason: "the address is too long"}
@@ -51,7 +54,7 @@ var errTooLong = proxy.Refusal{Status: http.StatusRequestURITooLong, Reason: "th
 func subjectOf(r *proxy.Request) subject {
 	s := subject{
 		Stream: r.Stream, Written: r.Written, Aliases: r.Aliases, Forms: r.Forms, Unlisted: r.Unlisted,
-		Protocol: r.Protocol, Kind: r.Kind, Publish: r.Publish, Linked: r.Admitted,
+		Protocol: r.Protocol, Kind: r.Kind, Publish: r.Publish, Linked: r.Permit.IsLink(), File: r.File,
 	}
 	if r.Unclear != nil {
 		s.Unclear = r.Unclear.Error()
@@ -63,7 +66,7 @@ func subjectOf(r *proxy.Request) subject {
 func visitorOf(r *proxy.Request) visitor {
 	return visitor{
 		Addr: r.Client, Host: r.Host, Query: r.Query, Page: r.Page, TcURL: r.TcURL, Bearer: r.Bearer,
-		UserAgent: r.UserAgent.String(), Viewer: r.Viewer, FromPeer: r.FromPeer, Returns: r.Returns,
+		UserAgent: r.UserAgent.String(), Viewer: r.Viewer, FromPeer: r.FromPeer, Returns: r.Returns, Repeats: r.Repeats, Continues: r.Continues,
 	}
 }
 
@@ -74,15 +77,19 @@ func (v *visitor) isTooLong() bool {
 // requestOf checks and joins the parts that an edge has sent.
 func requestOf(s *subject, v *visitor) (proxy.Request, error) {
 	streams := slices.Concat([]lb.Stream{s.Stream, s.Written}, s.Aliases, s.Forms)
-	if v.isTooLong() || areTooMany(streams) || len(s.Unlisted) > maxReadings {
+	if v.isTooLong() || areTooMany(streams) || len(s.Unlisted) > maxReadings || len(s.File) > maxClientText {
 		return proxy.Request{}, errTooLong
 	}
 
 	r := proxy.Request{
 		Spelling: proxy.Spelling{Written: s.Written, Aliases: s.Aliases, Forms: s.Forms, Unlisted: s.Unlisted},
-		Stream:   s.Stream, Protocol: s.Protocol, Kind: printable(s.Kind, maxName), Publish: s.Publish, Admitted: s.Linked && s.Kind == "hls",
+		Stream:   s.Stream, Protocol: s.Protocol, Kind: printable(s.Kind, maxName), Publish: s.Publish, File: s.File,
 		Client: v.Addr, Host: v.Host, Query: v.Query, Page: v.Page, TcURL: v.TcURL, Bearer: v.Bearer,
 		UserAgent: proxy.NewUserAgent(v.UserAgent), Viewer: printable(v.Viewer, maxText), FromPeer: v.FromPeer, Returns: v.Returns,
+		Repeats: v.Repeats, Continues: v.Continues && !s.Publish,
+	}
+	if s.Linked && s.Kind == "hls" {
+		r.Permit = proxy.LinkPermit(s.Stream)
 	}
 	if s.Unclear != "" {
 		r.Unclear = proxy.Refusal{Status: http.StatusForbidden, Reason: printable(s.Unclear, maxText)}

@@ -42,6 +42,9 @@ func (c *Client) Protection(stream lb.Stream) access.Protection {
 	}
 }
 
+// PublicPaths implements [access.Upstream].
+func (c *Client) PublicPaths() []string { return c.known.Load().Public }
+
 // CheckLink implements [access.Upstream]. While upstream is away, a viewer keeps its last verdict.
 func (c *Client) CheckLink(r proxy.Request) error {
 	if !c.Guards(false) {

@@ -58,7 +58,7 @@ func (s *syncer) question() syncQuestion {
 	grants := make(map[revocable]bool)
 	watched := make(map[lb.Stream]bool)
 	for _, e := range open {
-		if r := revocableOf(e.Grant); r != (revocable{}) && !s.checked[r] {
+		if r := revocableOf(e.Grant()); r != (revocable{}) && !s.checked[r] {
 			grants[r] = true
 		}
 		if e.Request.Kind == "hls" || (e.IsPull() && e.Request.Protocol == lb.HTTP) {
@@ -81,7 +81,7 @@ func (s *syncer) question() syncQuestion {
 func signedAmong(open []*sessions.Entry) map[string][]netip.Addr {
 	signed := make(map[string][]netip.Addr)
 	for _, e := range open {
-		if e.Grant.By == proxy.BySignature && !e.Request.Publish {
+		if e.Grant().By == proxy.BySignature && !e.Request.Publish {
 			name := e.Request.Stream.String()
 			signed[name] = append(signed[name], e.Request.Client.Addr())
 		}
@@ -113,7 +113,7 @@ func (c *Client) endRevoked(revoked []revocable) {
 
 	table := c.config.Sessions()
 	for _, e := range table.All() {
-		if err := c.Recheck(e.Grant); err != nil {
+		if err := c.Recheck(e.Grant()); err != nil {
 			table.End(e.ID, err)
 		}
 	}

@@ -266,7 +266,7 @@ func (c *client) serve(ctx context.Context, session proxy.Session, s start) {
 			return
 		}
 		_ = up.Close()
-		up, err = c.followRedirects(ctx, err, s)
+		up, err = c.followRedirects(ctx, session.Permit(), err, s)
 	}
 	c.fail(session, s, cause(ctx, err))
 }

@@ -72,7 +72,7 @@ func (c *client) openUpstream(ctx context.Context, session proxy.Session, s star
 		var failed handshakeError
 		switch {
 		case isRedirect(err):
-			return c.followRedirects(ctx, err, s)
+			return c.followRedirects(ctx, session.Permit(), err, s)
 		case errors.As(err, &failed) && ctx.Err() == nil && tried < maxOrigins:
 			if unreachable := session.Unreachable(ctx, err); unreachable != nil {
 				return nil, unreachable

@@ -15,6 +15,7 @@ import (
 
 // attempt repeats a client's commands at a further origin.
 type attempt struct {
+	permit   *proxy.Permit
 	ctx      context.Context //nolint:containedctx // bounds a later redirect too
 	origin   lb.Origin
 	upstream follow.Upstream
@@ -27,7 +28,7 @@ type attempt struct {
 
 // Open implements [follow.Protocol].
 func (x *exchange) Open(ctx context.Context, origin lb.Origin, u follow.Upstream) (follow.Conn, error) {
-	a := &attempt{ctx: ctx, origin: origin, upstream: u, legHandle: legHandle{x: x}}
+	a := &attempt{permit: x.session.Permit(), ctx: ctx, origin: origin, upstream: u, legHandle: legHandle{x: x}}
 	err := errClientLeft
 	x.do(func() {
 		if !x.stopped && x.refusal == "" {
@@ -55,7 +56,7 @@ func (a *attempt) connect(session proxy.Session) (*originConn, error) {
 	}
 	conn, err := a.client.setUpOrigin(a.ctx, tcp, a.origin, a.start)
 	if isRedirect(err) {
-		conn, err = a.client.followRedirects(a.ctx, err, a.start)
+		conn, err = a.client.followRedirects(a.ctx, a.permit, err, a.start)
 	}
 	switch {
 	case errors.As(err, new(handshakeError)):
@@ -131,7 +132,7 @@ func (x *exchange) redirect(l *leg, status error) {
 	a := l.attempt
 	go func() {
 		defer panics.Recover(x.End)
-		conn, err := a.client.followRedirects(a.ctx, status, a.start)
+		conn, err := a.client.followRedirects(a.ctx, a.permit, status, a.start)
 		err = x.adopt(a, conn, err)
 		if err != nil {
 			a.upstream.Ended(err)

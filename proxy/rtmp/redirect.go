@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy"
 	"srsx/proxy/panics"
 	"srsx/proxy/transport/rtmpwire"
 )
@@ -38,14 +39,14 @@ func redirectOf(info rtmpwire.Object) string {
 
 // followRedirects repeats the client's commands at the origin that a redirect names. Only the address
 // is taken from it, so the stream stays the one that was admitted.
-func (c *client) followRedirects(ctx context.Context, err error, s start) (up *originConn, _ error) {
+func (c *client) followRedirects(ctx context.Context, permit *proxy.Permit, err error, s start) (up *originConn, _ error) {
 	for isRedirect(err) {
 		c.redirects++
 		if c.redirects > maxRedirects {
 			return nil, errRedirectLoop
 		}
 		refused, _ := errors.AsType[refusedError](err)
-		conn, origin, dialErr := c.dialRegistered(ctx, redirectOf(refused.info))
+		conn, origin, dialErr := c.dialRegistered(ctx, permit, redirectOf(refused.info))
 		if dialErr != nil {
 			return nil, dialErr
 		}
@@ -57,7 +58,9 @@ func (c *client) followRedirects(ctx context.Context, err error, s start) (up *o
 // dialRegistered dials registered origins only, so that an origin cannot point this peer at an
 // arbitrary address. A host name counts if it resolves to one: origins register by IP address, but
 // often know their coworkers by name.
-func (c *client) dialRegistered(ctx context.Context, addr string) (net.Conn, lb.Origin, error) {
+func (c *client) dialRegistered(ctx context.Context, permit *proxy.Permit, addr string) (net.Conn, lb.Origin, error) {
+	permit.Require()
+
 	origin, known := c.config.Registered(addr)
 	dialer := net.Dialer{Timeout: c.config.StepTimeout, FallbackDelay: -1} // one address at a time
 	if !known {

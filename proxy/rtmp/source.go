@@ -33,8 +33,10 @@ func (s *Source) Open(ctx context.Context, session proxy.Session, ask edge.Reque
 
 	f := &feed{
 		originConn: up, timeout: s.config.StepTimeout,
-		redirect: func(status error) (*originConn, error) { return player.followRedirects(ctx, status, play) },
-		attach:   func(conn *rtmpwire.Conn) *inbox { return startInbox(ctx, s.config.Engine, conn) },
+		redirect: func(status error) (*originConn, error) {
+			return player.followRedirects(ctx, session.Permit(), status, play)
+		},
+		attach: func(conn *rtmpwire.Conn) *inbox { return startInbox(ctx, s.config.Engine, conn) },
 	}
 	if err := f.start(); err != nil {
 		_ = f.Close()

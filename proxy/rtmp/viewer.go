@@ -16,7 +16,7 @@ import (
 // serveFromEdge hands a player to the edge, or refuses it.
 func (c *client) serveFromEdge(ctx context.Context, session proxy.Session, s start) {
 	page := c.connectObject().Text("pageUrl")
-	watcher, err := c.config.Edge.Watch(ctx, edge.Request{
+	watcher, err := c.config.Edge.Watch(ctx, session.Permit(), edge.Request{
 		Stream: s.target.Stream, Upstream: s.target.Upstream, Client: c.addr, Query: s.target.Query, Hops: c.hops(),
 		Page: page, Variant: siteOf(page),
 	})

@@ -187,7 +187,7 @@ func (f *flow) newLeg(u *follow.Upstream) *leg {
 
 // dialAddr handshakes with one address. On success the leg is relaying.
 func (f *flow) dialAddr(ctx context.Context, addr netip.AddrPort, l *leg) error {
-	if err := f.server.origins.acquire(addr, l); err != nil {
+	if err := f.server.origins.acquire(f.session.Permit(), addr, l); err != nil {
 		return fmt.Errorf("%w: %w", proxy.ErrUnreachable, err)
 	}
 	err := panics.Call(func() error { return l.handshake(ctx) })

@@ -74,7 +74,7 @@ func isFeedback(p []byte) bool {
 func (o *localOrigin) serveViewer(f *flow, request gosrt.ConnRequest) {
 	defer panics.Recover(f.abort)
 	ctx := f.session.Context()
-	watcher, err := o.server.config.Edge.Watch(ctx, f.pull)
+	watcher, err := o.server.config.Edge.Watch(ctx, f.session.Permit(), f.pull)
 	if err != nil {
 		request.Reject(gosrt.RejectionReason(reasonOf(err).Kind()))
 		return

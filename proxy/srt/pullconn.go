@@ -51,7 +51,9 @@ type pullConn struct {
 
 // dialPull connects to a listener. The connection ends with ctx. The error is a [rejectedError] if the
 // listener refuses, and [proxy.ErrUnreachable] if it does not answer.
-func dialPull(ctx context.Context, addr netip.AddrPort, streamID string) (*pullConn, error) {
+func dialPull(ctx context.Context, permit *proxy.Permit, addr netip.AddrPort, streamID string) (*pullConn, error) {
+	permit.Require()
+
 	hello := wire.Handshake{
 		SocketID: newSocketID(), FirstPacket: uint32(rand.Int32()),
 		MTU: defaultMTU, Window: receiveWindow, PeerIP: wire.EncodeIP(addr.Addr()),

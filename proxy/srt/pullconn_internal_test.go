@@ -14,6 +14,7 @@ import (
 
 	gosrt "github.com/datarhei/gosrt"
 
+	"srsx/proxy"
 	"srsx/proxy/inet"
 	"srsx/proxy/srt/wire"
 )
@@ -170,7 +171,7 @@ func TestPullRepeatsLostHandshakesAndRequestsLostMedia(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	pull, err := dialPull(ctx, startLossyLine(t, inet.AddrPortOf(listener.Addr())), "live/cam")
+	pull, err := dialPull(ctx, proxy.ProbePermit(), startLossyLine(t, inet.AddrPortOf(listener.Addr())), "live/cam")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"srsx/proxy"
 	"srsx/proxy/srt/wire"
 	"srsx/proxy/transport/datagram"
 )
@@ -38,7 +39,9 @@ func newOriginSockets(metrics *Metrics) *originSockets {
 }
 
 // acquire assigns the leg a socket to addr. release must follow.
-func (s *originSockets) acquire(addr netip.AddrPort, l *leg) error {
+func (s *originSockets) acquire(permit *proxy.Permit, addr netip.AddrPort, l *leg) error {
+	permit.Require()
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, u := range s.byAddr[addr] {

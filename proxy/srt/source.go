@@ -28,7 +28,7 @@ func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Reques
 		return nil, fmt.Errorf("%w: %w", wire.ErrStreamID, proxy.ErrAmbiguous)
 	}
 	for {
-		f, err := s.dial(ctx, session.Origin(), ask)
+		f, err := s.dial(ctx, session.Permit(), session.Origin(), ask)
 		switch {
 		case err == nil:
 			return f, nil
@@ -43,7 +43,7 @@ func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Reques
 	}
 }
 
-func (s Source) dial(ctx context.Context, origin lb.Origin, ask edge.Request) (*feed, error) {
+func (s Source) dial(ctx context.Context, permit *proxy.Permit, origin lb.Origin, ask edge.Request) (*feed, error) {
 	addrs, err := resolve(ctx, origin.Endpoints.SRT)
 	if err != nil {
 		return nil, fmt.Errorf("origin %s: %w", origin.ID, err)
@@ -51,7 +51,7 @@ func (s Source) dial(ctx context.Context, origin lb.Origin, ask edge.Request) (*
 
 	var conn *pullConn
 	err = dialEach(ctx, addrs, func(addr netip.AddrPort) (err error) {
-		conn, err = dialPull(ctx, addr, s.streamIDOf(ask))
+		conn, err = dialPull(ctx, permit, addr, s.streamIDOf(ask))
 		return err
 	})
 	if err != nil {

@@ -52,11 +52,11 @@ const translatedPath = "/rtc/v1/whip/json"
 
 // forwardOffer forwards an offer. For an SRS without WHEP, it turns WHIP and WHEP into calls of the
 // JSON API, and the answer back.
-func (s *Server) forwardOffer(ctx context.Context, r *http.Request, o lb.Origin, d kind.Dialect, to endpoint, offer []byte) (*response, error) {
+func (s *Server) forwardOffer(ctx context.Context, permit *proxy.Permit, r *http.Request, o lb.Origin, d kind.Dialect, to endpoint, offer []byte) (*response, error) {
 	c, isOffer := callOf(to.path, to.query)
 	isWHIP := isOffer && !c.jsonAPI && c.streamPath == "" // or WHEP, in SRS's form
 	if !d.JSONOnly || !isWHIP || len(o.Endpoints.API) == 0 {
-		return s.forward(ctx, r, o, to.path, to.query, offer)
+		return s.forward(ctx, permit, r, o, to.path, to.query, offer)
 	}
 	query := withoutReserved(to.query)
 	streamURL, err := streamURLOf(cmp.Or(r.Host, uplink.Authority(o.Endpoints.API[0])), query)
@@ -74,7 +74,7 @@ func (s *Server) forwardOffer(ctx context.Context, r *http.Request, o lb.Origin,
 	}
 	r = r.Clone(ctx)
 	r.Header.Set("Content-Type", "application/json")
-	resp, err := s.forward(ctx, r, o, path, query, message.withSDP(offer))
+	resp, err := s.forward(ctx, permit, r, o, path, query, message.withSDP(offer))
 	if err != nil || !resp.ok() {
 		return resp, err
 	}

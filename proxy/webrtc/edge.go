@@ -119,7 +119,7 @@ func (s *Server) answerFromEdge(w http.ResponseWriter, o *offer, session proxy.S
 	if err != nil {
 		return err
 	}
-	share, err := s.pulls.Join(r.Context(), o.pullRequest(), func(*source) (leave func(), err error) { return func() {}, nil })
+	share, err := s.pulls.Join(r.Context(), session.Permit(), o.pullRequest(), func(*source) (leave func(), err error) { return func() {}, nil })
 	if err != nil {
 		return err
 	}

@@ -83,7 +83,8 @@ func lacksMethod(resp *response, err error) bool {
 func (s *Server) forwardResource(w http.ResponseWriter, r *http.Request, res resource, origin lb.Origin, body []byte) error {
 	target, _ := splitHint(r.URL)
 	path, query, _ := strings.Cut(target, "?")
-	resp, err := s.forward(r.Context(), r, origin, path, query, sdp.WithoutAddresses(body))
+	permit := proxy.ResumedPermit(proxy.Grant{Stream: res.stream}, res.publish) // a peer has signed the address
+	resp, err := s.forward(r.Context(), permit, r, origin, path, query, sdp.WithoutAddresses(body))
 	switch {
 	case r.Method == http.MethodPatch && lacksMethod(resp, err):
 		return serveTrickleOnly(w, body)

@@ -79,7 +79,7 @@ func (s *Server) serveOffer(w http.ResponseWriter, r *http.Request, c call) erro
 		return err
 	}
 	defer panics.Unwind(session.End)
-	o.grant = session.Granted()
+	o.grant = session.Permit().Grant()
 
 	answer := s.answerFromOrigin
 	if shared {

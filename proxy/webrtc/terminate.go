@@ -148,6 +148,6 @@ func (c originCaller) Delete(origin lb.Origin, resource string) {
 		r := c.offer.request.Clone(context.Background())
 		r.Method = http.MethodDelete
 		path, query, _ := strings.Cut(resource, "?")
-		_, _ = c.server.forward(r.Context(), r, origin, path, query, nil) // close_notify has told it too
+		_, _ = c.server.forward(r.Context(), proxy.ProbePermit(), r, origin, path, query, nil) // close_notify has told it too
 	}()
 }

@@ -57,7 +57,7 @@ type response struct {
 func (resp *response) ok() bool { return resp.status >= 200 && resp.status < 300 }
 
 // forward sends a client's request to an origin, with another target and body.
-func (s *Server) forward(ctx context.Context, r *http.Request, o lb.Origin, path, query string, body []byte) (*response, error) {
+func (s *Server) forward(ctx context.Context, permit *proxy.Permit, r *http.Request, o lb.Origin, path, query string, body []byte) (*response, error) {
 	if len(o.Endpoints.API) == 0 {
 		return nil, proxy.ErrNotServed
 	}
@@ -95,10 +95,12 @@ func (s *Server) forward(ctx context.Context, r *http.Request, o lb.Origin, path
 	}
 	out.Header.Set("Accept-Encoding", "identity")
 	out.Header.Set(hop.Header, hop.AddPass(hop.Append(r.Header.Get(hop.Header), s.config.NodeID), hop.PassOf(ctx)))
-	return s.exchange(out)
+	return s.exchange(permit, out)
 }
 
-func (s *Server) exchange(out *http.Request) (*response, error) {
+func (s *Server) exchange(permit *proxy.Permit, out *http.Request) (*response, error) {
+	permit.Require()
+
 	resp, err := s.transport.RoundTrip(out)
 	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) { // SRS has no other way to refuse WHIP and WHEP
 		return nil, fmt.Errorf("%w: %w", errHungUp, proxy.ErrRefused)
@@ -140,7 +142,7 @@ func (s *Server) sendOffer(r *http.Request, session proxy.Session, body []byte, 
 		if err != nil {
 			return nil, err
 		}
-		resp, err := s.forwardOffer(ctx, r, origin, dialect, to, body)
+		resp, err := s.forwardOffer(ctx, session.Permit(), r, origin, dialect, to, body)
 		if cause := context.Cause(session.Context()); err != nil && cause != nil { //nolint:contextcheck // the session has its own context
 			return nil, cause
 		}
@@ -251,7 +253,7 @@ func (s *Server) deleteResource(at, authorization string, stream lb.Stream) {
 		if authorization != "" {
 			out.Header.Set("Authorization", authorization)
 		}
-		_, err = s.exchange(out)
+		_, err = s.exchange(proxy.ProbePermit(), out)
 	}
 	if err != nil {
 		s.config.Log.InfoContext(ctx, "deleting session at origin failed", "stream", stream, "err", err)

@@ -68,6 +68,7 @@ type Received struct {
 	Number   uint64 // by the publisher's own count
 	Layer    uint16 // simulcast layer, starting at 1
 	Took     time.Duration
+	Sent     time.Time
 }
 
 // A payload has a codec header, the packet's number and its send time.
@@ -233,7 +234,7 @@ func TryPlay(tb testing.TB, dial Dial) (*Client, error) {
 			sent := time.Unix(0, int64(binary.BigEndian.Uint64(p.Payload[atTime:])))
 			c.mu.Lock()
 			c.received = append(c.received, Received{
-				p.SequenceNumber, binary.BigEndian.Uint64(p.Payload[atNumber:]), binary.BigEndian.Uint16(p.Payload[atLayer:]), time.Since(sent),
+				p.SequenceNumber, binary.BigEndian.Uint64(p.Payload[atNumber:]), binary.BigEndian.Uint16(p.Payload[atLayer:]), time.Since(sent), sent,
 			})
 			c.mu.Unlock()
 		}

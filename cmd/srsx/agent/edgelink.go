@@ -2,8 +2,10 @@ package agent
 
 import (
 	"context"
+	"net/netip"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/edgelink"
@@ -54,7 +56,7 @@ func (a *agent) newHub() *edgelink.Hub {
 	admin.OfferUpstream(a.peers, func() admin.Upstream { return a.site.AsUpstream(a.address) })
 
 	return edgelink.NewHub(edgelink.HubConfig{
-		Gate: a.router, Guard: a.guard, Hooks: a.hooks, VHosts: a.vhosts, Audience: a.policy.Audience, Held: a.configs.Held,
+		Gate: a.router, Guard: a.guard, Hooks: a.hooks, VHosts: a.vhosts, Audience: a.router.Audience, Held: a.configs.Held,
 		Alert: func(ctx context.Context, streams []lb.Stream) { a.admin.Monitor().Alert(ctx, streams) },
 		Group: a.peers, Metrics: a.registry, Log: a.log, Locator: a.site.Locator, Trusted: a.config.Trusted,
 		WayKey: func(token string) [32]byte { return a.site.ClusterKey().ForEdge(token) },
@@ -69,4 +71,12 @@ func (a *agent) visitors() []sessions.Info {
 // admitted returns the sessions that this peer's rules have let in, here and at its edges.
 func (a *agent) admitted() []sessions.Info {
 	return append(a.router.Sessions(), peers.ViewersAt(context.Background(), a.hub.EdgesHere)...)
+}
+
+func (a *agent) linksTo(ctx context.Context, mark string, addr netip.Addr) []group.Sender {
+	if !a.isServing.Load() { // the hub may not exist yet
+		return nil
+	}
+
+	return a.hub.LinksTo(ctx, mark, addr)
 }

@@ -184,10 +184,10 @@ func TestStaticFilesOfStreamsAreGuarded(t *testing.T) {
 	}
 	p := startGuardedPeer(t, guardCam, "-static", folder)
 	listed := links(p.get(t, http.StatusOK, "/live/cam.m3u8?key=k"))
-	for _, target := range []string{"/live/" + listed[0], "/live/open-1.ts", "/live/cam.jpg", "/intro.mp4"} {
+	for _, target := range []string{"/live/" + listed[0], "/live/open-1.ts", "/live/cam.jpg?key=k"} {
 		p.get(t, http.StatusOK, target)
 	}
-	for _, target := range []string{"/live/cam.m3u8", "//live/cam.m3u8", "/live/%63am-1.ts", "/live/cam-2.ts.tmp", "/live/cam.1767225600000.flv"} {
+	for _, target := range []string{"/live/cam.jpg", "/intro.mp4", "/live/cam.m3u8", "//live/cam.m3u8", "/live/%63am-1.ts", "/live/cam-2.ts.tmp", "/live/cam.1767225600000.flv"} {
 		p.get(t, http.StatusForbidden, target)
 	}
 	if asked := p.asked("/live/"); len(asked) > 0 {

@@ -8,8 +8,6 @@ import (
 	"srsx/lb"
 	"srsx/proxy/edgelink"
 	"srsx/proxy/http/httpstream/pages"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/routing"
 	"srsx/proxy/webrtc"
 )
 
@@ -32,7 +30,7 @@ func (a *agent) newPublicAPI() *publicAPI {
 
 	if a.config.OriginPages {
 		api.pages = pages.New(pages.Config{
-			Origins: a.balancer, Profiles: a.kinds, Guard: pageGuard{Guard: a.guard, router: a.router}, VHosts: a.vhosts.With(a.balancer),
+			Origins: a.balancer, Profiles: a.kinds, Gate: a.router, Log: a.log, VHosts: a.vhosts.With(a.balancer),
 			Trusted: a.config.Trusted, Uplink: &a.uplink, WithoutSecrets: a.guard.Keys().Remove,
 		})
 	}
@@ -64,12 +62,3 @@ func (api *publicAPI) hasRoute(r *http.Request) bool {
 	_, pattern := api.routes.Handler(r)
 	return pattern != ""
 }
-
-// pageGuard implements [pages.Guard]. Only the router knows of hooks too.
-type pageGuard struct {
-	*access.Guard
-
-	router *routing.Router
-}
-
-func (g pageGuard) GuardsPlaying() bool { return g.router.GuardsPlaying() }

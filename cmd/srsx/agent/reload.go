@@ -37,6 +37,7 @@ func (a *agent) current() *config.Config { return a.configs.Current() }
 func (a *agent) putInForce(next, own *config.Config) {
 	a.hideSecretsOf(next)
 	a.policy.Configure(next)
+	a.shows.SetBreak(next.ShowBreak)
 	a.balancer.SetPolicy(next.Policy())
 	a.setLimits(next.Limits, own.Limits)
 

@@ -117,7 +117,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		Guarded:       a.router.GuardsPlaying,
 		IsStarting:    a.channels.IsStarting,
 		Visit:         a.channelMedia.Visit,
-		Audience:      a.policy.Audience,
+		Audience:      a.router.Audience,
 		Shows:         a.shows,
 		Uplink:        &a.uplink,
 		Pages:         api.pages,

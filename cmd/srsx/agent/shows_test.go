@@ -55,6 +55,26 @@ func (r *room) run() {
 		r.endShow()
 		r.drawEvents(2)
 	}
+
+	if !r.hasHook {
+		r.openToAll()
+	}
+}
+
+// openToAll lets a free show follow. A stranger gets that, and nothing of the private ones.
+func (r *room) openToAll() {
+	r.t.Logf("the room is opened")
+
+	for _, key := range r.keys {
+		r.proxy.Run("key", "revoke", key, "-yes") // some are revoked already
+	}
+	runWithNotes(r.t, r.proxy, "key", "open", "live/room", "-play", "-yes")
+
+	r.isOpen = true
+	r.guests = nil
+	r.play(r.invite())
+	r.guessNames()
+	r.beginShow()
 }
 
 // roomCache is 1MB, the -edge-cache of all peers that have one.
@@ -71,6 +91,8 @@ type room struct {
 	isRelay bool // the origin sees each guest
 
 	hasHook bool     // in place of stream keys
+	isOpen  bool     // to all, at the end
+	keys    []string // all stream keys
 	revoked sync.Map // the tokens that the hook refuses
 
 	encoder    *agenttest.Publisher // nil between shows
@@ -86,6 +108,7 @@ type room struct {
 type guest struct {
 	address, key string
 	isRevoked    bool
+	cameBefore   int      // the show that it has waited for, or 0
 	shows        []int    // to which it was admitted
 	links        []string // all that it has got
 }
@@ -317,8 +340,13 @@ func (r *room) failOriginsGuard() {
 // invite returns a new guest. Guests share two addresses.
 func (r *room) invite() *guest {
 	g := &guest{address: fmt.Sprintf("192.0.2.%d", 1+r.random.IntN(2)), key: fmt.Sprintf("token%d", len(r.guests))}
-	if !r.hasHook {
+	if !r.hasHook && !r.isOpen {
 		g.key = createKey(r.t, r.proxy, "live/room", "-play").Secret
+		r.keys = append(r.keys, g.key)
+	}
+
+	if r.encoder == nil {
+		g.cameBefore = r.show + 1
 	}
 
 	r.guests = append(r.guests, g)
@@ -413,6 +441,10 @@ func (r *room) follow(g *guest, link string) (hasPresentShow bool) {
 
 func (r *room) requireAdmitted(g *guest, show int, link string) {
 	if slices.Contains(g.shows, show) {
+		return
+	}
+
+	if r.hasHook && len(g.shows) == 0 && show == g.cameBefore { // the hook's only yes was for this show
 		return
 	}
 

@@ -215,7 +215,10 @@ func TestViewerWithoutAKeyStaysOnlyForTheShowThatItJoined(t *testing.T) {
 }
 
 func countLockedOut(p *agenttest.Peer) int {
-	hasOtherReason := func(line map[string]any) bool { return line["reason"] != proxy.ErrLocked.Error() }
+	hasOtherReason := func(line map[string]any) bool {
+		// An edge may hear of the next show before it hears of the last one's end.
+		return line["reason"] != proxy.ErrLocked.Error() && !strings.HasPrefix(fmt.Sprint(line["reason"]), proxy.ErrNextShow.Error())
+	}
 
 	return len(slices.DeleteFunc(p.Logged("session ended"), hasOtherReason))
 }

@@ -25,6 +25,7 @@ const (
 type AccessRules struct {
 	Publish   []AccessRule   `yaml:"publish"`
 	Play      []AccessRule   `yaml:"play"`
+	Public    []string       `yaml:"public"`
 	Reconnect *time.Duration `yaml:"reconnect"`
 }
 
@@ -48,6 +49,14 @@ func (c *Config) resolveAccess() (err error) {
 	if into.Reconnect != 0 && into.Reconnect < time.Second {
 		return errors.New("access: reconnect: want 0, or at least 1s")
 	}
+
+	into.Public = section.Public
+	for i, pattern := range section.Public {
+		if !strings.HasPrefix(pattern, "/") {
+			return fmt.Errorf("access: public[%d]: want a path that starts with a slash, such as /images/*", i)
+		}
+	}
+
 	into.Publish, err = readAccessRules("publish", section.Publish)
 	if err == nil {
 		into.Play, err = readAccessRules("play", section.Play)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
@@ -95,12 +96,17 @@ type endRequest struct {
 func (e endRequest) reason() error {
 	for _, known := range []error{
 		proxy.ErrMoved, proxy.ErrForgotten, proxy.ErrDrained, proxy.ErrRemoved, proxy.ErrKicked, proxy.ErrRevoked, proxy.ErrTokenRemoved,
-		proxy.ErrEdgeRemoved, proxy.ErrLocked, proxy.ErrShutdown, proxy.ErrOriginLost, proxy.ErrReplaced,
+		proxy.ErrEdgeRemoved, proxy.ErrLocked, proxy.ErrShowEnded, proxy.ErrShutdown, proxy.ErrOriginLost, proxy.ErrReplaced,
 	} {
 		if known.Error() == e.Reason {
 			return known
 		}
 	}
+
+	if detail, found := strings.CutPrefix(e.Reason, proxy.ErrNextShow.Error()); found {
+		return fmt.Errorf("%w%s", proxy.ErrNextShow, detail)
+	}
+
 	return errors.New(e.Reason)
 }
 

@@ -145,6 +145,9 @@ func openStream(ctx context.Context, c call) error {
 	if err == nil {
 		c.tell("the stream is unlocked")
 	}
+	if err == nil && c.Bool("play") {
+		c.tell("its pictures and earlier recordings stay closed, unless you add their path to the list public in the section access")
+	}
 
 	return err
 }

@@ -50,7 +50,7 @@ type admitOnce struct {
 }
 
 func (o *admitOnce) Open(ctx context.Context, r proxy.Request) (proxy.Session, error) {
-	isRefused := !r.Admitted && o.isSpent.Swap(true)
+	isRefused := r.Permit == nil && o.isSpent.Swap(true)
 	if isRefused {
 		return nil, proxy.ErrForbidden
 	}

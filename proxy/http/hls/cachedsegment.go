@@ -104,7 +104,7 @@ func (r *request) lookUpSegment() lookup {
 		found.item.Release()
 	}
 
-	item := kept.Open(r.Context())
+	item := kept.Open(r.Context(), r.Permit())
 	if item == nil {
 		return r.getShared()
 	}

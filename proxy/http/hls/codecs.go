@@ -27,7 +27,7 @@ func (s *Server) OnlyCodec(from *http1.Request, playlist []byte) string {
 		return ""
 	}
 
-	r := s.newRequest(s.gate.Viewer(file)) // it admits no viewer, and leaves the segment in the cache
+	r := s.newRequest(s.gate.OwnViewer(file)) // it admits no viewer, and leaves the segment in the cache
 	r.resource = newResource(r)
 
 	found := r.lookUpVariant()

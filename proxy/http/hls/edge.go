@@ -22,7 +22,7 @@ import (
 func (r *request) serveFromCache(w *http1.Writer) error {
 	r.resource = newResource(r)
 
-	if r.HasGuard { // a refused viewer causes no fetch, and does not learn what exists
+	if r.Permit() == nil { // a refused viewer causes no fetch, and does not learn what exists
 		err := r.Admit(w)
 		if err != nil {
 			return err

@@ -29,11 +29,11 @@ func files(playlists map[string]string) http.HandlerFunc {
 
 // onlyCam refuses requests beyond the stream cam.
 func onlyCam(c *httpstream.Config) {
-	c.Authorize = func(_ context.Context, r proxy.Request) error {
+	c.Authorize = func(_ context.Context, r proxy.Request) (*proxy.Permit, error) {
 		if r.Stream.Name != "cam" {
-			return proxy.ErrForbidden
+			return nil, proxy.ErrForbidden
 		}
-		return nil
+		return proxy.UnguardedPermit(), nil
 	}
 }
 

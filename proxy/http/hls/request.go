@@ -72,6 +72,9 @@ func (s *Server) RequestOf(from *http1.Request) (play proxy.Request, isHLS bool)
 	}
 
 	play = viewer.PlayRequest(file.Stream)
-	play.Admitted = file.Hint.Fresh && !file.IsPlaylist
+	if file.Hint.Fresh && !file.IsPlaylist {
+		play.Permit = proxy.LinkPermit(play.Stream)
+	}
+
 	return play, true
 }

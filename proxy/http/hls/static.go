@@ -7,36 +7,88 @@ import (
 	"strings"
 
 	"srsx/lb"
+	"srsx/proxy"
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/link"
+	"srsx/proxy/session/owner"
 	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 
-// GuardFile returns the handler for a static file, which serve sends as it is. The folder may be the
-// one that an origin writes to. So where viewers need permission, they need it for a media file as
-// for the stream of its name, and a playlist gets links.
-func (s *Server) GuardFile(from *http1.Request, files fs.FS, name string, serve http1.Handler) http1.Handler {
-	if !s.streams.Guarded() || !isMedia(name) {
-		return serve
-	}
-
-	r := s.newRequest(s.gate.Viewer(s.streams.RouteStatic(from, name)))
-	r.ViewerID = "" // it gets no session
-
+// GuardFile returns the handler for a file in this peer's own folder, which serve sends as it is. The folder may be the
+// one that an origin writes to. So the gate decides on each file, and a guarded playlist gets links.
+func (s *Server) GuardFile(from *http1.Request, files fs.FS, name string, serve func(*http1.Writer, *proxy.Permit)) http1.Handler {
 	return http1.HandlerFunc(func(w *http1.Writer) {
-		err := r.checkStatic(w)
-		if err == nil && strings.EqualFold(path.Ext(name), ".m3u8") {
-			err = r.sendStaticPlaylist(w, files, name)
-		} else if err == nil {
-			r.RestrictCaching(&w.Header)
-			serve.Serve(w)
+		viewer := s.gate.Viewer(s.streams.RouteStatic(from, name))
+		viewer.ViewerID = "" // it gets no session
+
+		var err error
+		if viewer.HasGuard && hasMediaExt(name) {
+			err = s.newRequest(viewer).serveStatic(w, files, name, serve)
+		} else {
+			err = s.serveOtherFile(w, viewer.Request, serve)
 		}
 
 		if err != nil {
 			w.RefuseAndLog(err)
 		}
 	})
+}
+
+// hasMediaExt reports whether a playlist may list a file. Another extension may follow, as in cam-7.ts.tmp.
+func hasMediaExt(name string) bool {
+	isOfMedia := func(ext string) bool { return link.KindOf("."+ext) != link.UnknownKind }
+
+	return owner.ClassOf(name) != owner.PagePart && slices.ContainsFunc(strings.Split(path.Base(name), ".")[1:], isOfMedia)
+}
+
+// serveOtherFile is for a file that belongs to no show.
+func (s *Server) serveOtherFile(w *http1.Writer, from *http1.Request, serve func(*http1.Writer, *proxy.Permit)) error {
+	permit, err := s.gate.Authorize(from.Context(), owner.RequestOf(s.streams.VHosts, from.Request, from.Client))
+	if err != nil {
+		return err
+	}
+
+	if !permit.Grant().IsForAll() {
+		admit.MakePrivate(&w.Header)
+	}
+
+	serve(w, permit)
+
+	return nil
+}
+
+// CheckFile decides on the viewer of a live stream whose origin has answered with a file, such as /dvr/cam.flv.
+func (s *Server) CheckFile(from *http1.Request, held *proxy.Permit) error {
+	stream := held.Grant().Stream
+	if !s.streams.Guarded() || s.streams.IsPublished(stream) {
+		return nil
+	}
+
+	play := owner.RequestOf(s.streams.VHosts, from.Request, from.Client)
+	play.Spelling = proxy.Spelling{} // its session has passed that
+	play.Stream = stream
+	play.Permit = proxy.LinkPermit(stream)
+
+	_, err := s.gate.Authorize(from.Context(), play)
+
+	return err
+}
+
+func (r *request) serveStatic(w *http1.Writer, files fs.FS, name string, serve func(*http1.Writer, *proxy.Permit)) error {
+	err := r.checkStatic(w)
+	if err != nil {
+		return err
+	}
+
+	if strings.EqualFold(path.Ext(name), ".m3u8") {
+		return r.sendStaticPlaylist(w, files, name)
+	}
+
+	r.RestrictCaching(&w.Header)
+	serve(w, r.Permit())
+
+	return nil
 }
 
 // checkStatic admits the viewer. The folder may have the segments of earlier shows, so each needs its link.
@@ -55,20 +107,9 @@ func (r *request) checkStatic(w *http1.Writer) error {
 	return r.checkShow(w, latest)
 }
 
-// isMedia reports whether a file may be a stream's. Another extension may follow, as in cam-7.ts.tmp.
-// A clip at the top of the folder belongs to the operator's own pages.
-func isMedia(name string) bool {
-	exts := strings.Split(path.Base(name), ".")[1:]
-	isClip := slices.Contains([]string{".mp4", ".m4a", ".mp3", ".vtt"}, path.Ext(name))
-	if isClip && !strings.Contains(name, "/") {
-		return false
-	}
-	return slices.ContainsFunc(exts, func(ext string) bool { return link.KindOf("."+ext) != link.UnknownKind })
-}
-
 // sendStaticPlaylist sends the part that is of the viewer's show, with hints that name no origin.
 func (r *request) sendStaticPlaylist(w *http1.Writer, files fs.FS, name string) error {
-	text, err := r.server.fetcher.ReadStatic(r.Context(), files, name, r.Stream, r.show)
+	text, err := r.server.fetcher.ReadStatic(r.Context(), r.Permit(), files, name, r.Stream, r.show)
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/inet"
 	"srsx/proxy/session/access"
+	"srsx/proxy/session/routing"
 	"srsx/proxy/transport/hop"
 	"srsx/test/origintest"
 	"srsx/test/playtest"
@@ -97,34 +98,35 @@ func TestGuessedRecordingsReachOneOrigin(t *testing.T) {
 	})
 }
 
-// ruled applies rules to the sessions that a peer opens, as its router does.
+// ruled has a router with rules decide on the sessions that a peer opens.
 type ruled struct {
 	proxy.Opener
 
-	guard *access.Guard
+	gate *routing.Router
 }
 
 func (r ruled) Open(ctx context.Context, req proxy.Request) (proxy.Session, error) {
-	err := r.check(ctx, req)
+	asked := req
+	asked.Slot = nil // that is for the limits of the peer's own router
+
+	_, err := r.gate.Authorize(ctx, asked)
 	if err != nil {
 		return nil, err
 	}
 	return r.Opener.Open(ctx, req)
 }
 
-func (r ruled) check(_ context.Context, req proxy.Request) error {
-	_, err := r.guard.Check(req) //nolint:contextcheck // it waits a second at most
-	return err
-}
-
 // guardedBy makes a peer apply play rules.
 func guardedBy(rules ...access.Rule) func(*httpstream.Config) {
 	return func(c *httpstream.Config) {
-		r := ruled{c.Opener, access.New(access.Config{Play: rules}, access.Peers{})}
-		c.Opener = r
-		c.Authorize = r.check
-		c.Rules = r.guard
-		c.Audience = r.guard.Audience
+		guard := access.New(access.Config{Play: rules}, access.Peers{})
+		balancer, _ := c.Finder.(lb.Balancer)
+		gate := routing.New(balancer, routing.Config{Access: guard})
+
+		c.Opener = ruled{c.Opener, gate}
+		c.Authorize = gate.Authorize
+		c.Rules = guard
+		c.Audience = gate.Audience
 		c.Guarded = func() bool { return true }
 	}
 }

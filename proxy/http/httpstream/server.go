@@ -77,7 +77,7 @@ type Config struct {
 
 	// See [hls.Config] and its parts.
 	HintKey       func() hls.HintKey
-	Authorize     func(context.Context, proxy.Request) error
+	Authorize     func(context.Context, proxy.Request) (*proxy.Permit, error)
 	Rules         admit.Rules
 	ViewerID      viewerid.Parameter
 	Guarded       func() bool
@@ -133,6 +133,7 @@ func NewServer(c Config) *Server {
 		Cache: store.Space{Size: c.Cache, Dir: c.CacheDir},
 		Group: c.Group, HoldTime: c.HoldTime, UpstreamQuery: c.UpstreamQuery, Metrics: c.Metrics,
 	})
+	s.live.CheckFile = s.HLS.CheckFile
 	s.live.RouteFile = s.HLS.RouteFile
 	return s
 }

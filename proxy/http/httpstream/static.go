@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"srsx/lb"
+	"srsx/proxy"
 	"srsx/proxy/http/httpstream/pages"
 	"srsx/proxy/transport/http1"
 )
@@ -52,11 +53,20 @@ func (s *Server) routeStatic(r *http1.Request) (handler http1.Handler, exists bo
 	if !fs.ValidPath(name) || !exists {
 		return standard(r, func(w http.ResponseWriter, _ *http.Request) { errNotFound.Write(w) }), false
 	}
-	serve := standard(r, http.FileServerFS(s.config.Static).ServeHTTP)
-	if !isFile {
-		return serve, true
+
+	files := standard(r, http.FileServerFS(s.config.Static).ServeHTTP)
+	if isBuiltIn := s.config.Player != nil; isBuiltIn {
+		return files, true
 	}
-	return s.HLS.GuardFile(r, s.config.Static, name, serve), true
+
+	if !isFile {
+		name = path.Join(name, "index.html")
+	}
+
+	return s.HLS.GuardFile(r, s.config.Static, name, func(w *http1.Writer, permit *proxy.Permit) {
+		permit.RequireViewer()
+		files.Serve(w)
+	}), true
 }
 
 // isFile reports whether a name is a regular static file. Opening a device or pipe could block.

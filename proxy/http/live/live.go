@@ -29,6 +29,8 @@ type Server struct {
 	Edges        map[string]*edge.Edge // by extension; other streams are relayed
 	WriteTimeout time.Duration
 	Adviser      *advice.Adviser // optional
+	// CheckFile decides on the viewer of a stream, if the origin answers with a file of that name.
+	CheckFile func(*http1.Request, *proxy.Permit) error
 	// RouteFile takes over a request for a shared stream that upstream answers with a file.
 	RouteFile func(*http1.Request) http1.Handler
 }

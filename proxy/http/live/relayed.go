@@ -38,6 +38,13 @@ func (s *Server) serveRelayed(w *http1.Writer, r *http1.Request, session proxy.S
 		origin := response.Detach()
 		w.Hijack(func(client net.Conn, done func()) { v.start(client, origin, bodyErr, done) })
 	default:
+		if response.Status < http.StatusMultipleChoices && !isEndless(response) {
+			err = s.CheckFile(r, session.Permit())
+			if err != nil {
+				return err
+			}
+		}
+
 		w.Session = session
 		err = w.Relay(response)
 		if err != nil {

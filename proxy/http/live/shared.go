@@ -18,7 +18,7 @@ import (
 
 // serveShared serves a viewer from the stream that the edge pulls for all.
 func (s *Server) serveShared(w *http1.Writer, r *http1.Request, session proxy.Session, target identify.Target) error {
-	watcher, err := s.watch(session.Context(), r, target)
+	watcher, err := s.watch(session.Context(), session.Permit(), r, target)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (s *Server) serveShared(w *http1.Writer, r *http1.Request, session proxy.Se
 	return nil
 }
 
-func (s *Server) watch(ctx context.Context, r *http1.Request, target identify.Target) (*edge.Watcher, error) {
+func (s *Server) watch(ctx context.Context, permit *proxy.Permit, r *http1.Request, target identify.Target) (*edge.Watcher, error) {
 	literal := edge.Request{
 		Stream: target.Stream, Upstream: target.Upstream, Client: r.Client, Query: target.Query,
 		Hops: r.Header.Get(hop.Header), Page: r.Referer(),
@@ -64,9 +64,9 @@ func (s *Server) watch(ctx context.Context, r *http1.Request, target identify.Ta
 		if name := decoded.Upstream; identify.Decoded(name) != name || strings.ContainsAny(name.App+name.Name, "?#") {
 			return nil, proxy.ErrAmbiguous // upstream could read a third name
 		}
-		return s.Edges[target.Ext].WatchEither(ctx, literal, decoded)
+		return s.Edges[target.Ext].WatchEither(ctx, permit, literal, decoded)
 	}
-	return s.Edges[target.Ext].Watch(ctx, literal)
+	return s.Edges[target.Ext].Watch(ctx, permit, literal)
 }
 
 func contentType(ext string) string {

@@ -25,6 +25,8 @@ type Config struct {
 	Publish, Play []Rule
 	// Reconnect is how long after its session a client may still use an expired address.
 	Reconnect time.Duration
+	// Public has patterns for the paths of files that all clients may get.
+	Public []string
 }
 
 // The directions, as signatures and errors name them.
@@ -37,11 +39,15 @@ const (
 type policy struct {
 	publish, play *ruleList
 	reconnect     time.Duration
+	public        []string
+	apps          []string        // that the rules for playing name
 	unmatched     func() []string // see [Config.Unmatched]
 }
 
 func newPolicy(config Config) *policy {
 	p := &policy{publish: newRuleList(publishing, config.Publish), play: newRuleList(playing, config.Play), reconnect: config.Reconnect}
+	p.public = config.Public
+	p.apps = appsOf(config.Play)
 	p.unmatched = sync.OnceValue(func() []string { return append(p.publish.unmatched(), p.play.unmatched()...) })
 	return p
 }
@@ -115,14 +121,11 @@ func (g *Guard) Keys() streamkey.Keys { return g.peers.StreamKeys }
 // The link of an HLS segment stands for credentials, so only its client's network counts. In a large
 // cluster, an expired address may take a second to check.
 func (g *Guard) Check(r proxy.Request) (proxy.Grant, error) {
-	switch {
-	case r.Resumes != nil:
-		return *r.Resumes, nil
-	case r.Admitted && r.Kind != "hls":
-		return proxy.Grant{By: proxy.ByEdge, Stream: r.Stream}, nil
-	default:
-		return g.decide(check{request: r})
+	if r.Permit.IsComplete() {
+		return r.Permit.Grant(), nil
 	}
+
+	return g.decide(check{request: r})
 }
 
 // Explain is [Guard.Check] for a client that does not connect, so it allows no later reconnect.
@@ -158,7 +161,7 @@ func (g *Guard) decide(c check) (proxy.Grant, error) {
 	}
 
 	c.grant = proxy.Grant{By: proxy.ByDefault, Stream: r.Stream}
-	if r.Admitted {
+	if r.Permit.IsLink() {
 		c.grant.By = proxy.ByLink
 	}
 	if r.AtEdge != nil {

@@ -43,7 +43,7 @@ func publishing(r *proxy.Request) { r.Publish = true }
 
 func hinted(r *proxy.Request) {
 	r.Kind = "hls"
-	r.Admitted = true
+	r.Permit = proxy.LinkPermit(r.Stream)
 }
 
 func at(addr string) func(*proxy.Request) {

@@ -17,8 +17,8 @@ func TestAudienceOfAStream(t *testing.T) {
 	}{
 		"no rules":                {nil, access.Everyone},
 		"beside a guarded stream": {[]access.Rule{other, {}}, access.Everyone},
-		"a key":                   {[]access.Rule{keyed, {}}, access.Admitted},
-		"a key, or the studio":    {[]access.Rule{studio, keyed}, access.Admitted},
+		"a key":                   {[]access.Rule{keyed, {}}, access.Guests},
+		"a key, or the studio":    {[]access.Rule{studio, keyed}, access.Guests},
 		"only the studio":         {[]access.Rule{studio}, access.SomeNetworks},
 		"all but one network":     {[]access.Rule{banned, {}}, access.SomeNetworks},
 	} {

@@ -106,7 +106,7 @@ func (c *check) allowOthers(list *ruleList, ownRule *rule) error {
 	}
 	for _, s := range streams {
 		forms := []lb.Stream{s}
-		if !r.Admitted { // they were checked when the viewer got its playlist
+		if !r.Permit.IsLink() { // they were checked when the viewer got its playlist
 			forms = append(forms, list.siblings(s)...)
 			for _, host := range r.Unlisted {
 				forms = append(forms, lb.Stream{VHost: host, App: s.App, Name: s.Name})
@@ -136,7 +136,7 @@ func (c *check) allow(list *ruleList, s lb.Stream) (*rule, error) {
 	if r == nil {
 		return nil, fmt.Errorf("access: no %s rule is for this stream and network", list.direction)
 	}
-	if c.request.Admitted && s == c.own && !r.Deny {
+	if c.request.Permit.IsLink() && s == c.own && !r.Deny {
 		return r, nil
 	}
 	return r, c.pass(list, r, s)

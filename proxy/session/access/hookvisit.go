@@ -26,9 +26,11 @@ func (g *Guard) HasConsent(r proxy.Request, to show.ID) bool {
 }
 
 func hookVisitOf(r proxy.Request, to show.ID) visit {
-	own := slices.DeleteFunc(strings.Split(r.Query, "&"), isAddedByPlaylist)
+	return visitOf(r, "hook"+string(to)+" "+ownQuery(r.Query))
+}
 
-	return visitOf(r, "hook"+string(to)+" "+strings.Join(own, "&"))
+func ownQuery(query string) string {
+	return strings.Join(slices.DeleteFunc(strings.Split(query, "&"), isAddedByPlaylist), "&")
 }
 
 func isAddedByPlaylist(pair string) bool {

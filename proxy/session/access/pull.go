@@ -107,7 +107,7 @@ func parseProof(text string) (p proof) {
 	if text == "" {
 		return p
 	}
-	parts := strings.SplitN(text, "-", 1+maxPullMACs)
+	parts := strings.SplitN(text, "-", 1+maxPullMACs+1) // the last part may be a PullMark
 	expires, err := strconv.ParseInt(parts[0], 10, 64)
 	if err != nil || time.Now().Unix() > expires {
 		return p

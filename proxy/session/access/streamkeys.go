@@ -87,7 +87,7 @@ func (c *check) useInTime(key streamkey.Key) bool {
 	}
 
 	late := time.Since(key.Expires)
-	if c.request.Kind == "hls" && !c.request.Admitted {
+	if c.request.Kind == "hls" && !c.request.Permit.IsLink() {
 		return c.useExpiring(key.ID, late)
 	}
 
@@ -141,7 +141,7 @@ func (c *check) applyLocks() error {
 // unlockOwn is unlock for the stream that the client wrote, for which a link or a preview is enough.
 func (c *check) unlockOwn(owner lb.Stream) error {
 	err := c.unlock(owner)
-	isLinked := c.request.Admitted && !errors.Is(err, streamkey.ErrRevoked)
+	isLinked := c.request.Permit.IsLink() && !errors.Is(err, streamkey.ErrRevoked)
 	if isLinked || c.isPreview() {
 		return nil
 	}

@@ -12,6 +12,8 @@ type Upstream interface {
 	// Guards reports whether the cluster checks publishers, or else players.
 	Guards(publish bool) bool
 	Protection(stream lb.Stream) Protection
+	// PublicPaths returns [Config.Public] of the cluster.
+	PublicPaths() []string
 	// CheckLink is [Guard.CheckLink] in the cluster.
 	CheckLink(r proxy.Request) error
 	// Recheck returns why the session of one of the cluster's grants must end, or nil.

@@ -54,10 +54,12 @@ type Hooks struct {
 
 // playKey is everything that a cached on_play decision depends on.
 type playKey struct {
-	stream lb.Stream
-	client netip.Addr
-	query  [sha256.Size]byte // a digest, because the client chooses its length
-	keyID  string
+	stream  lb.Stream
+	client  netip.Addr
+	query   [sha256.Size]byte // a digest, because the client chooses its length
+	keyID   string
+	show    string
+	repeats bool
 }
 
 type decision struct {
@@ -150,7 +152,7 @@ func (c *Config) decides(publish bool) bool { //nolint:revive // the direction, 
 
 // mayPlay calls on_play, unless the decision is cached.
 func (h *Hooks) mayPlay(ctx context.Context, config *Config, id uint64, r proxy.Request) error {
-	key := playKey{r.Stream, r.Client.Addr(), sha256.Sum256([]byte(r.Query)), r.KeyID}
+	key := playKey{r.Stream, r.Client.Addr(), sha256.Sum256([]byte(r.Query)), r.KeyID, r.Show, r.Repeats}
 	if cached, _ := h.decisions.Get(key); config.Cache > 0 && time.Now().Before(cached.until) {
 		return cached.err
 	}

@@ -77,7 +77,7 @@ func TestAdmissionComesBeforePlacement(t *testing.T) {
 		t.Errorf("log = %s; want the id %d that the admission was given", &log, a.id)
 	}
 	known := request()
-	known.Admitted = true
+	known.Permit = proxy.ResumedPermit(proxy.Grant{Stream: known.Stream}, known.Publish)
 	s, err := r.Open(t.Context(), known)
 	if err != nil {
 		t.Fatalf("a client that another peer admitted: %v", err)

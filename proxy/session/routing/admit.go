@@ -15,7 +15,7 @@ import (
 	"srsx/proxy/session/streamkey"
 )
 
-// gate admits clients by the limits, the access rules and the hooks.
+// gate admits clients by the limits, the access rules and the hooks, and issues their permits.
 type gate struct {
 	sessions, placements *ratelimit.Limiter
 	rules                *access.Guard
@@ -27,11 +27,16 @@ type gate struct {
 	balancer             func() lb.Balancer
 }
 
-// permit is the result of an admission.
-type permit struct {
+// verdict is the result of an admission.
+type verdict struct {
 	hookedStreams
 
 	grant proxy.Grant
+	show  show.Show // from before the checks, so that a show which begins meanwhile is not covered
+}
+
+func (v *verdict) permit(req *proxy.Request) *proxy.Permit {
+	return proxy.IssuePermit(v.grant, req.Publish, v.show.String())
 }
 
 // hookedStreams are those that the hooks have admitted a client to. The hooks also hear of its end.
@@ -41,17 +46,18 @@ type hookedStreams struct {
 }
 
 // admit checks a client for all that its request may mean. After success the caller must call leave.
-func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (p permit, err error) {
-	if isOfChannel(&req) {
+func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (p verdict, err error) {
+	if req.Permit.Grant().By == proxy.ByChannel {
 		return g.admitChannel(&req)
 	}
+
 	err = g.takeSlot(ctx, &req)
 	if err != nil {
 		return p, err
 	}
 	defer panics.Unwind(func(error) { g.releaseSlot(&req) })
 
-	p, err = g.decideWithUpstream(ctx, id, req)
+	p, err = g.decideWithConsent(ctx, id, req)
 	if err != nil {
 		g.releaseSlot(&req)
 	}
@@ -60,33 +66,69 @@ func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (p permi
 }
 
 // decide applies this peer's rules and hooks.
-func (g *gate) decide(ctx context.Context, id uint64, req proxy.Request) (p permit, err error) {
+func (g *gate) decide(ctx context.Context, id uint64, req proxy.Request) (p verdict, err error) {
 	err = g.hold.Await(ctx)
 	if err != nil {
 		return p, err
 	}
 
+	at := g.showOf(req.Stream)
+	req.Show = at.String()
+
+	req, grant, asksHooks, err := g.applyRules(req, g.rules.Check)
+	if err == nil && asksHooks {
+		if req.Permit == nil && g.rules.HasConsent(req, at.ID) { //nolint:contextcheck // it waits a second at most
+			req.Permit = proxy.LinkPermit(req.Stream)
+		}
+
+		p, err = g.askHooks(ctx, id, g.forHooks(req, grant))
+	}
+
+	if p.grant.By == proxy.ByHook && req.Permit == nil {
+		g.rules.NoteConsent(req, at.ID)
+	}
+	if p.grant.By == proxy.ByHook && !grant.IsAuthenticated() {
+		grant.By = proxy.ByHook
+	}
+
+	p.grant = grant
+	p.show = at
+
+	return p, withRemedy(&req, err)
+}
+
+// applyRules widens a request to all that it may mean, and checks that. asksHooks means that those come next.
+func (g *gate) applyRules(req proxy.Request, check func(proxy.Request) (proxy.Grant, error)) (_ proxy.Request, grant proxy.Grant, asksHooks bool, err error) {
+	if g.isPublic(req.File) {
+		return req, proxy.Grant{By: proxy.ByPublic, Stream: req.Stream}, false, nil
+	}
+
+	mayShowStream := true
 	if g.guards(req.Publish) {
+		req, mayShowStream, err = g.addOwners(req)
 		req = g.addStreamsInUse(req)
 	}
-	grant, err := g.rules.Check(req) //nolint:contextcheck // it waits a second at most
+
+	if err == nil {
+		grant, err = check(req)
+	}
 	if err == nil {
 		err = g.channels.CheckPublisher(req)
 	}
 
-	if err == nil && g.needsHooks(&req, grant) {
-		req.Admitted = req.Admitted || g.rules.HasConsent(req, g.shows.Latest(req.Stream).ID) //nolint:contextcheck // it waits a second at most
-		p, err = g.askHooks(ctx, id, g.forHooks(req, grant))
-	}
-	if p.grant.By == proxy.ByHook && !req.Admitted {
-		g.rules.NoteConsent(req, g.shows.Latest(req.Stream).ID)
+	return req, grant, mayShowStream && g.needsHooks(&req, grant), err
+}
+
+// showOf returns the show that a viewer is admitted to now. It is zero for a stream that is open to all.
+func (g *gate) showOf(stream lb.Stream) show.Show {
+	if !g.guards(false) || g.audience(stream) == access.Everyone {
+		return show.Show{}
 	}
 
-	if p.grant.By == proxy.ByHook && !grant.IsAuthenticated() {
-		grant.By = proxy.ByHook
-	}
-	p.grant = grant
-	return p, err
+	latest := g.shows.Latest(stream)
+	latest.IsOver = !g.isPublished(stream)
+
+	return latest
 }
 
 func (g *gate) needsHooks(req *proxy.Request, grant proxy.Grant) bool {
@@ -96,13 +138,17 @@ func (g *gate) needsHooks(req *proxy.Request, grant proxy.Grant) bool {
 	return g.admission != nil && !isOnlyPreview && !isEdgesPull
 }
 
-func (g *gate) leave(id uint64, req proxy.Request, p permit, used proxy.Usage) {
+func (g *gate) leave(id uint64, req proxy.Request, p verdict, used proxy.Usage) {
+	g.reportEnd(id, req, p, used)
+	g.releaseSlot(&req)
+}
+
+// reportEnd tells the hooks that have admitted a client, here and upstream.
+func (g *gate) reportEnd(id uint64, req proxy.Request, p verdict, used proxy.Usage) {
 	g.notifyHooks(id, g.forHooks(req, p.grant), p.hooked, used)
 	if g.upstream != nil {
 		g.upstream.Left(id, g.forHooks(req, p.grant), p.hookedUpstream, used)
 	}
-
-	g.releaseSlot(&req)
 }
 
 // takeSlot enforces the limits on sessions. After success the caller must call releaseSlot.
@@ -112,7 +158,7 @@ func (g *gate) takeSlot(ctx context.Context, req *proxy.Request) error {
 		isFirst = true
 		return g.sessions.Acquire(ctx, req.Client.Addr())
 	})
-	if err != nil || isFirst || req.Admitted || !g.guards(req.Publish) {
+	if err != nil || isFirst || req.Permit != nil || !g.guards(req.Publish) {
 		return err
 	}
 	err = g.sessions.Wait(ctx, req.Client.Addr()) // a shared slot is no way to try tokens faster
@@ -142,7 +188,9 @@ func (g *gate) forHooks(req proxy.Request, grant proxy.Grant) proxy.Request {
 func (g *gate) guards(publish bool) bool {
 	hooksDecide := g.admission != nil && g.admission.Decides(publish)
 	reservesNames := publish && g.channels.HasChannels()
-	return hooksDecide || reservesNames || g.rules.HasRules(publish) || g.hold.Held() != nil
+	hasPrivateMedia := !publish && (g.shows.HasShows() || g.rules.Keys().HasOpened()) // it outlasts its guard
+
+	return hooksDecide || reservesNames || hasPrivateMedia || g.rules.HasRules(publish) || g.hold.Held() != nil
 }
 
 // addStreamsInUse adds what the placements say about a request whose own stream is not published.
@@ -160,7 +208,7 @@ func (g *gate) addStreamsInUse(req proxy.Request) proxy.Request {
 			req.Aliases = append(req.Aliases, form)
 		}
 	}
-	if !req.Admitted {
+	if req.Permit == nil {
 		req.Forms = slices.Concat(req.Forms, g.publishedSiblings(own))
 	}
 	return req

@@ -40,12 +40,12 @@ func (s *session) logLevel() slog.Level {
 
 // admitChannel counts a session of a channel. The configuration has allowed it, so it needs no
 // permission, and no limit on clients takes it off the air.
-func (g *gate) admitChannel(req *proxy.Request) (permit, error) {
+func (g *gate) admitChannel(req *proxy.Request) (verdict, error) {
 	err := req.Slot.Enter(func() error {
 		g.sessions.Inherit(req.Client.Addr())
 		return nil
 	})
-	return permit{grant: proxy.Grant{By: proxy.ByChannel, Stream: req.Stream}}, err
+	return verdict{grant: req.Permit.Grant()}, err
 }
 
 // startChannel starts a channel on demand for a viewer that has been admitted, and reports whether the

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"net/netip"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -47,6 +48,9 @@ type Config struct {
 	PublishedElsewhere func(ctx context.Context, stream lb.Stream) sessions.Publishers
 	// EvictElsewhere is sessions.Table.EvictSilent at the other peers. nil: this peer is alone.
 	EvictElsewhere func(ctx context.Context, stream lb.Stream, credentials sessions.Credentials) time.Duration
+
+	// LinksTo returns the ways to the edge with a token that a pull comes from; see [access.EdgeMark]. Optional.
+	LinksTo func(ctx context.Context, mark string, addr netip.Addr) []group.Sender
 
 	// PublisherGrace is how long a stream stays published after its encoder was lost; default: not at all.
 	PublisherGrace time.Duration

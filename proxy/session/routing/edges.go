@@ -7,36 +7,39 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/show"
 )
 
 // Upstream admits the clients of an edge with a token. See package edgelink.
 type Upstream interface {
-	// Admit returns a grant, and what Left needs when the session ends. Left must not block.
-	Admit(ctx context.Context, id uint64, r proxy.Request) (grant proxy.Grant, hooked []lb.Stream, err error)
+	// Admit returns upstream's permit, and what Left needs when the session ends. Left must not block.
+	Admit(ctx context.Context, id uint64, r proxy.Request) (permit *proxy.Permit, hooked []lb.Stream, err error)
 	Left(id uint64, r proxy.Request, hooked []lb.Stream, used proxy.Usage)
 	// Explain is Admit without a session and without hooks.
 	Explain(r proxy.Request) (proxy.Grant, error)
 }
 
 // decideWithUpstream admits a client only if both upstream, if any, and this peer do.
-func (g *gate) decideWithUpstream(ctx context.Context, id uint64, req proxy.Request) (permit, error) {
-	isNoNewClient := req.Resumes != nil || (req.Admitted && req.Kind != "hls")
-	if g.upstream == nil || isNoNewClient {
+func (g *gate) decideWithUpstream(ctx context.Context, id uint64, req proxy.Request) (verdict, error) {
+	if g.upstream == nil || req.Permit.IsComplete() {
 		return g.decide(ctx, id, req)
 	}
 
-	grant, hooked, err := g.upstream.Admit(ctx, id, req)
+	permit, hooked, err := g.upstream.Admit(ctx, id, req)
 	if err != nil {
-		return permit{}, err
+		return verdict{}, err
 	}
+
+	grant := permit.Grant()
 
 	p, err := g.decide(ctx, id, req)
 	if err != nil {
 		g.upstream.Left(id, g.forHooks(req, grant), hooked, proxy.Usage{})
-		return permit{}, err
+		return verdict{}, err
 	}
 
 	p.hookedUpstream = hooked
+	p.show = show.Parse(permit.Show())
 	if grant.IsAuthenticated() || !p.grant.IsAuthenticated() {
 		p.grant = grant
 	}
@@ -46,7 +49,7 @@ func (g *gate) decideWithUpstream(ctx context.Context, id uint64, req proxy.Requ
 
 // AdmitAtEdge applies the rules and hooks to a viewer of an edge. It keeps nothing: the edge passes hooked to
 // [Router.LeaveAtEdge] of any peer. The error names no hook, because the edge gets it.
-func (r *Router) AdmitAtEdge(ctx context.Context, id uint64, req proxy.Request) (grant proxy.Grant, hooked []lb.Stream, err error) {
+func (r *Router) AdmitAtEdge(ctx context.Context, id uint64, req proxy.Request) (permit *proxy.Permit, hooked []lb.Stream, err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.config.PlaceTimeout)
 	defer cancel()
 
@@ -54,10 +57,13 @@ func (r *Router) AdmitAtEdge(ctx context.Context, id uint64, req proxy.Request) 
 
 	hasPassedRules := p.grant.By != ""
 	if err != nil && hasPassedRules {
-		err = fmt.Errorf("%w: the hooks have not agreed", proxy.RefusalOf(err))
+		err = withRemedy(&req, fmt.Errorf("%w: the hooks have not agreed", proxy.RefusalOf(err)))
+	}
+	if err != nil {
+		return nil, nil, err
 	}
 
-	return p.grant, p.hooked, err
+	return p.permit(&req), p.hooked, nil
 }
 
 // LeaveAtEdge tells the hooks that a viewer of an edge has left.

@@ -20,7 +20,7 @@ func credentialsOf(r proxy.Request) sessions.Credentials {
 	if !r.Publish {
 		return sessions.AnyCredentials
 	}
-	if r.Admitted { // WebRTC media whose offer went to another peer
+	if isResumed(&r) { // WebRTC media whose offer went to another peer
 		return "unknown"
 	}
 	parameters := slices.DeleteFunc(strings.Split(r.Query, "&"), func(pair string) bool {
@@ -44,7 +44,7 @@ func (r *Router) replaceEarlier(ctx context.Context, s *session) {
 // proof is what a new publisher must share with the one that it replaces. The origin has not seen it yet, and may
 // refuse it. So it needs the same credentials, unless this peer has authenticated it.
 func (s *session) proof() sessions.Credentials {
-	if s.Grant.IsAuthenticated() || s.Request.Admitted { // the origin has accepted an admitted one
+	if s.Grant().IsAuthenticated() || isResumed(&s.Request) { // the origin has accepted a resumed one
 		return sessions.AnyCredentials
 	}
 
@@ -60,3 +60,6 @@ func (s *session) evictSilent(ctx context.Context) time.Duration {
 
 	return silence
 }
+
+// isResumed reports whether another peer or process has admitted a publisher.
+func isResumed(r *proxy.Request) bool { return r.Permit != nil && !isOfChannel(r) }

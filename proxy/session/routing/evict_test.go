@@ -99,7 +99,7 @@ func TestRefusedPublisherDoesNotEndTheGrace(t *testing.T) {
 func TestUnknownCredentialsDoNotMatchAMissingToken(t *testing.T) {
 	withPeers(t, routing.Config{}, func(t *testing.T, r, _ *routing.Router) {
 		t.Helper()
-		silent, err := r.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Publish: true, Admitted: true})
+		silent, err := r.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Publish: true, Permit: proxy.ResumedPermit(proxy.Grant{Stream: stream}, true)})
 		if err != nil {
 			t.Fatal(err)
 		}

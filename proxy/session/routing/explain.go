@@ -14,21 +14,21 @@ func (r *Router) ExplainAccess(req proxy.Request) (grant proxy.Grant, hooksDecid
 		return grant, false, err
 	}
 
-	req = g.addStreamsInUse(identify.Resolve(req, r.Balancer()))
-	grant, err = g.rules.Explain(req)
-	if err == nil {
-		err = g.channels.CheckPublisher(req)
+	asked := identify.Resolve(req, r.Balancer())
+
+	req, grant, asksHooks, err := g.applyRules(asked, g.rules.Explain)
+	hooksDecide = asksHooks && req.Permit == nil && g.admission.Decides(req.Publish)
+	if err == nil && hooksDecide {
+		err = req.Unclear
 	}
+
+	err = withRemedy(&req, err)
 	if err == nil && g.upstream != nil {
-		grant, err = g.upstream.Explain(req)
+		grant, err = g.upstream.Explain(asked)
 	}
 	if err != nil {
 		return proxy.Grant{}, false, err
 	}
 
-	hooksDecide = g.needsHooks(&req, grant) && !req.Admitted && g.admission.Decides(req.Publish)
-	if hooksDecide && req.Unclear != nil {
-		return proxy.Grant{}, false, req.Unclear
-	}
 	return grant, hooksDecide, nil
 }

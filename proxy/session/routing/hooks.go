@@ -15,7 +15,7 @@ import (
 
 // question is one admission by the hooks, which know one stream at a time.
 type question struct {
-	permit
+	verdict
 
 	gate    *gate
 	id      uint64
@@ -23,9 +23,9 @@ type question struct {
 }
 
 // askHooks asks about all that a request may mean.
-func (g *gate) askHooks(ctx context.Context, id uint64, req proxy.Request) (_ permit, err error) {
-	if req.Admitted && !continuesViewer(&req) && len(req.Aliases)+len(req.Forms) == 0 && req.Unclear == nil {
-		return permit{}, nil
+func (g *gate) askHooks(ctx context.Context, id uint64, req proxy.Request) (_ verdict, err error) {
+	if req.Permit != nil && !continuesViewer(&req) && len(req.Aliases)+len(req.Forms) == 0 && req.Unclear == nil {
+		return verdict{}, nil
 	}
 	done := tracing.Step(ctx, "hooks")
 	defer func() { done(err) }()
@@ -34,15 +34,15 @@ func (g *gate) askHooks(ctx context.Context, id uint64, req proxy.Request) (_ pe
 	if err != nil {
 		req.NeverPublished = g.isPublished(req.Stream)
 		g.notifyHooks(id, req, q.hooked, proxy.Usage{})
-		return permit{}, err
+		return verdict{}, err
 	}
-	return q.permit, nil
+	return q.verdict, nil
 }
 
 // continuesViewer reports whether a viewer with an id goes on in a new session: at another peer, after a
 // hot restart or after a pause. The hooks have admitted it already, but must hear what it uses.
 func continuesViewer(req *proxy.Request) bool {
-	return req.Admitted && req.Viewer != "" && !req.Publish
+	return req.Permit != nil && req.Viewer != "" && !req.Publish
 }
 
 func (q *question) askAll(ctx context.Context) error {
@@ -55,7 +55,7 @@ func (q *question) askAll(ctx context.Context) error {
 			return fmt.Errorf("%w: %w", proxy.ErrForbidden, r.Unclear) // no hook can be asked about every stream
 		}
 	}
-	if !r.Admitted {
+	if r.Permit == nil {
 		err := q.ask(ctx, r.AsWritten())
 		if err != nil {
 			return err
@@ -73,7 +73,7 @@ func (q *question) askAll(ctx context.Context) error {
 		return nil
 	}
 	aliases := r.Aliases
-	if !r.Publish && !r.Admitted && q.gate.isPublished(r.Stream) {
+	if !r.Publish && r.Permit == nil && q.gate.isPublished(r.Stream) {
 		aliases = append([]lb.Stream{r.Stream}, aliases...) // the player gets this one
 	}
 	for _, alias := range aliases {
@@ -113,6 +113,7 @@ func (q *question) askForms(ctx context.Context) error {
 
 func (q *question) refusesMadeUpName(ctx context.Context) bool {
 	probe := q.request
+	probe.Continues = false
 	probe.Stream = probe.AsWritten()
 	probe.Stream.Name = "probe" + strings.ToLower(rand.Text()[:10]) + probe.Stream.Name
 	_, err := q.gate.admission.Admit(ctx, q.id, probe)
@@ -128,6 +129,7 @@ func (q *question) ask(ctx context.Context, stream lb.Stream) error {
 		return nil
 	}
 	r := q.request
+	r.Continues = r.Continues && (stream == r.Stream || stream == r.AsWritten())
 	r.Stream = stream
 	confirmed, err := q.gate.admission.Admit(ctx, q.id, r)
 	if err != nil {

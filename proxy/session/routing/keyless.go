@@ -1,30 +1,21 @@
 package routing
 
 import (
-	"context"
 	"time"
 
 	"srsx/lb"
-	"srsx/lb/jobs"
 	"srsx/proxy/session/identify"
 )
 
-// keylessJob keeps the viewers of an open show out of the private one that follows. SRS keeps its players connected
-// from one publication to the next.
-func (r *Router) keylessJob() jobs.Job {
-	end := func(context.Context) {
-		cutoffs := make(map[lb.Stream]time.Time)
-		for _, stream := range r.KeylessStreams() {
-			cutoffs[stream] = r.KeylessCutoff(stream)
-		}
-
-		r.EndKeyless(cutoffs)
+// endKeyless disconnects the viewers that came before a lock, as soon as their show is over. It needs no identity of
+// that show, so it also works beside earlier releases.
+func (r *Router) endKeyless() {
+	cutoffs := make(map[lb.Stream]time.Time)
+	for _, stream := range r.KeylessStreams() {
+		cutoffs[stream] = r.KeylessCutoff(stream)
 	}
 
-	return jobs.Job{
-		Name: "sessions.keyless", AtStart: true, Watch: r.config.Shows.Changed, Every: keylessInterval, Pause: revokeInterval,
-		Do: jobs.Func(end),
-	}
+	r.EndKeyless(cutoffs)
 }
 
 // KeylessCutoff returns the time before which a viewer must have shown a key to stay. It is zero unless playing is

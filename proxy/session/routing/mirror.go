@@ -3,6 +3,7 @@ package routing
 import (
 	"context"
 	"errors"
+	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -18,6 +19,9 @@ type Running struct {
 	Protocol    lb.Protocol          `json:",omitempty"`
 	Credentials sessions.Credentials `json:",omitempty"`
 	KeyIDs      []string             `json:",omitempty"` // all that earlier releases know of a grant
+
+	// To check a viewer again for the next show.
+	Show, Host, Query, Bearer, Page string `json:",omitempty"`
 }
 
 func (s *Running) grant() proxy.Grant {
@@ -35,9 +39,12 @@ func (r *Router) Running() []Running {
 	all := r.All()
 	running := make([]Running, len(all))
 	for i, e := range all {
-		running[i] = Running{Info: e.Info(), Movable: e.Request.Movable, Protocol: e.Request.Protocol, Credentials: e.Credentials}
-		if e.Grant.KeyID != "" {
-			running[i].KeyIDs = []string{e.Grant.KeyID}
+		running[i] = Running{
+			Info: e.Info(), Movable: e.Request.Movable, Protocol: e.Request.Protocol, Credentials: e.Credentials,
+			Show: e.Permit().Show(), Host: e.Request.Host, Query: e.Request.Query, Bearer: e.Request.Bearer, Page: e.Request.Page,
+		}
+		if e.Grant().KeyID != "" {
+			running[i].KeyIDs = []string{e.Grant().KeyID}
 		}
 		if lease, held := e.Lease(); held {
 			running[i].Placement = lease.Placement
@@ -53,6 +60,7 @@ type Mirror struct {
 	ctx     context.Context //nolint:containedctx // returned by Context
 	router  *Router
 	forward func(lb.Event)
+	created time.Time
 }
 
 // Mirror adds a mirror, which the caller must close, or returns [proxy.ErrShutdown]. The mirror
@@ -61,18 +69,23 @@ func (r *Router) Mirror(s Running, forward func(lb.Event)) (*Mirror, error) {
 	held := !s.Placement.Stream.IsZero()
 	req := proxy.Request{Stream: s.Stream, Kind: s.Kind, Publish: s.Publish, Client: s.Client, Shared: !held, Movable: s.Movable}
 	req.Protocol = s.Protocol
+	req.Host = s.Host
+	req.Query = s.Query
+	req.Bearer = s.Bearer
+	req.Page = s.Page
 	req.FromPeer = s.FromPeer
 	req.WhyRelayed = s.WhyRelayed
 
 	ctx, cancel := context.WithCancelCause(context.Background())
 	m := &Mirror{
 		route: route{
-			Entry:     sessions.Entry{ID: s.ID, Request: req, Credentials: s.Credentials, Grant: s.grant(), Started: s.Started, Cancel: cancel},
+			Entry:     sessions.Entry{ID: s.ID, Request: req, Credentials: s.Credentials, Started: s.Started, Cancel: cancel},
 			connector: &r.connector,
 		},
-		ctx: ctx, router: r, forward: forward,
+		ctx: ctx, router: r, forward: forward, created: time.Now(),
 	}
 	m.Owner = m
+	m.SetPermit(proxy.IssuePermit(s.grant(), s.Publish, s.Show))
 	m.Count(s.BytesIn, s.BytesOut)
 	m.Update(s)
 	if m.takesSlot() {

@@ -25,9 +25,12 @@ func TestPanicInAdmissionFreesTheClientsPlace(t *testing.T) {
 	recorded := proxytest.ExpectPanics(t)
 	f := routertest.New(t, routing.Config{Admission: panickingHooks{}, Limits: ratelimit.Limits{Sessions: 1}})
 	request := proxy.Request{Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}}
-	_ = panics.Call(func() error { return f.Router.Authorize(t.Context(), request) })
-	request.Admitted = true
-	if err := f.Router.Authorize(t.Context(), request); err != nil {
+	_ = panics.Call(func() error {
+		_, err := f.Router.Authorize(t.Context(), request)
+		return err
+	})
+	request.Permit = proxy.ResumedPermit(proxy.Grant{Stream: request.Stream}, request.Publish)
+	if _, err := f.Router.Authorize(t.Context(), request); err != nil {
 		t.Errorf("the next client: %v", err)
 	}
 	recorded.RequireOne(t, "panickingHooks")

@@ -28,7 +28,7 @@ func (r *Router) revokeJob() jobs.Job {
 // endIfRevoked must also follow each addition to the table, because the key may have been revoked
 // since the admission.
 func (r *Router) endIfRevoked(e *sessions.Entry) {
-	err := r.config.Access.Recheck(e.Grant, e.Request.Publish)
+	err := r.config.Access.Recheck(e.Grant(), e.Request.Publish)
 	if err != nil {
 		r.End(e.ID, err)
 	}

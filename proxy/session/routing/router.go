@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+	"golang.org/x/sync/singleflight"
 	"golang.org/x/time/rate"
 
 	"srsx/lb"
@@ -28,7 +29,8 @@ import (
 type Router struct {
 	*sessions.Table
 	connector
-	gate gate
+	gate     gate
+	renewals singleflight.Group // by session and show
 }
 
 // New returns a router that places streams with balancer.
@@ -53,6 +55,9 @@ func New(balancer lb.Balancer, config Config) *Router {
 		rules: config.Access, admission: config.Admission, hold: config.Hold, channels: config.Channels, balancer: r.Balancer,
 		upstream: config.Upstream, shows: config.Shows,
 	}
+	callNextShow.Handle(config.Group, r.answerNextShow)
+	callEndShow.Serve(config.Group, r.answerEndShow)
+
 	promauto.With(config.Metrics).NewGaugeFunc(
 		prometheus.GaugeOpts{Name: "srsx_ejected_origins", Help: "Origins that get no new stream from this peer."},
 		func() float64 { return float64(len(r.Ejected())) })
@@ -61,7 +66,7 @@ func New(balancer lb.Balancer, config Config) *Router {
 
 // Run follows the balancer's events and checks origins until ctx ends.
 func (r *Router) Run(ctx context.Context) error {
-	jobs.Run(ctx, r.eventJob(), r.monitorJob(), r.revokeJob(), r.keylessJob())
+	jobs.Run(ctx, r.eventJob(), r.monitorJob(), r.revokeJob(), r.showJob())
 
 	r.moves.flush(ctx, r.config.Log)
 	r.health.Watch(ctx, nil) // closes the connections
@@ -69,19 +74,38 @@ func (r *Router) Run(ctx context.Context) error {
 	return nil
 }
 
-// Authorize checks a request that is served within another session. To the limits and hooks it is
+// Authorize checks a request that is served within another session, or needs none. To the limits and hooks it is
 // a session that ends at once.
-func (r *Router) Authorize(ctx context.Context, req proxy.Request) error {
+func (r *Router) Authorize(ctx context.Context, req proxy.Request) (*proxy.Permit, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.config.PlaceTimeout)
 	defer cancel()
+
 	id := r.NewID()
-	req = r.config.describeClient(identify.Resolve(req, r.Balancer()))
+	req = r.resolve(req)
+	if r.gate.isPublic(req.File) { // a page has too many parts for the limits on sessions
+		return proxy.IssuePermit(proxy.Grant{By: proxy.ByPublic, Stream: req.Stream}, false, ""), nil
+	}
+
 	p, err := r.gate.admit(ctx, id, req)
 	if err != nil {
-		return r.refuse(id, req, err)
+		return nil, r.refuse(id, req, err)
 	}
+
 	r.gate.leave(id, req, p, proxy.Usage{})
-	return nil
+	if !p.show.IsOver {
+		r.gate.consentOf(&req).Use()
+	}
+
+	return p.permit(&req), nil
+}
+
+// resolve completes a request. A permit for another stream or direction counts for nothing.
+func (r *Router) resolve(req proxy.Request) proxy.Request {
+	if req.Permit != nil && !req.Permit.IsFor(req.Stream, req.Publish) {
+		req.Permit = nil
+	}
+
+	return r.config.describeClient(identify.Resolve(req, r.Balancer()))
 }
 
 // SetLimits replaces the limits. Open sessions stay.
@@ -92,10 +116,11 @@ func (r *Router) Guards(publish bool) bool { return r.gate.guards(publish) }
 
 // Open implements [proxy.Opener]. Admission and placement share one place timeout.
 func (r *Router) Open(ctx context.Context, req proxy.Request) (proxy.Session, error) {
-	req = r.config.describeClient(identify.Resolve(req, r.Balancer()))
+	req = r.resolve(req)
 	if req.Kind == "pull" {
 		stream := req.Stream
-		ctx = access.WithPullSigner(ctx, func(query string) string { return r.config.Access.SignPull(stream, query) })
+		isOfHLS := req.Primary
+		ctx = access.WithPullSigner(ctx, func(query string) string { return r.signPull(stream, isOfHLS, query) })
 	}
 	if err := r.config.Access.ApplyPass(&req); err != nil {
 		return nil, r.refuse(r.NewID(), req, err)
@@ -119,7 +144,7 @@ func (r *Router) Open(ctx context.Context, req proxy.Request) (proxy.Session, er
 		endRefusedTrace(ctx, r.config.Access.RedactStream(req.Stream), err)
 
 		refusal := r.refuse(s.ID, req, err)
-		refusal.Admitted = s.isAdmitted
+		refusal.Permit = s.Permit()
 		return nil, refusal
 	}
 	r.metrics.opened.WithLabelValues(req.Kind, req.Direction()).Inc()
@@ -142,19 +167,21 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	if err != nil {
 		return err
 	}
-	s.isAdmitted = true
-	s.Grant = admitted.grant
+	s.SetPermit(admitted.permit(&s.Request))
 	s.hooked = admitted.hookedStreams
 
-	hasWaited := r.startChannel(unbounded, &s.Request)
-	if hasWaited {
-		ctx, cancel = context.WithTimeout(unbounded, timeout)
-		defer cancel()
+	s.contested = s.Request.Publish && r.gate.isPublished(s.Request.Stream)
+	hasBegunShow := r.beginShow(unbounded, s)
+
+	hasStartedChannel := r.startChannel(unbounded, &s.Request)
+	if hasStartedChannel { // that show has begun for this very viewer
+		admitted.show = r.gate.showOf(s.Request.Stream)
+		s.SetPermit(admitted.permit(&s.Request))
 	}
 
-	s.contested = s.Request.Publish && r.gate.isPublished(s.Request.Stream)
-	if s.Request.Publish && !s.contested {
-		r.config.Shows.Begin(unbounded, s.Request.Stream)
+	if hasBegunShow || hasStartedChannel {
+		ctx, cancel = context.WithTimeout(unbounded, timeout)
+		defer cancel()
 	}
 
 	err = r.place(ctx, s)
@@ -175,6 +202,8 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	}
 	s.endIf((*recovery.Snapshot).ObeyEarlierMove)
 	r.endIfRevoked(&s.Entry) //nolint:contextcheck // it waits a second at most
+	r.renewNew(unbounded, s)
+
 	return nil
 }
 
@@ -231,7 +260,7 @@ func (r *Router) finish(s *session, used proxy.Usage, err error) {
 		"started", info.Started,
 		"seconds", float64(used.Duration.Milliseconds()) / 1000,
 	}
-	attrs = append(attrs, grantAttrs(s.Grant)...)
+	attrs = append(attrs, grantAttrs(s.Grant())...)
 	r.config.Log.Log(s.ctx, s.logLevel(), "session ended", append(attrs, clientAttrs(&s.Request)...)...)
 	endTrace(s.ctx, info, s.Origin().Name(), err)
 	r.noteOutcome(&s.Entry, used, err)

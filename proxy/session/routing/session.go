@@ -23,15 +23,14 @@ import (
 // session implements [proxy.Session].
 type session struct {
 	route
-	ctx        context.Context //nolint:containedctx // returned by Context
-	router     *Router
-	hooked     hookedStreams
-	isAdmitted bool // by the rules and hooks
-	contested  bool // a publisher that found its stream published
-	end        sync.Once
-	counted    atomic.Bool   // Count has been called
-	dialled    atomic.Bool   // the session connects to origins itself
-	leaseMu    jobs.LongLock // held to change the lease: a session may have several connections
+	ctx       context.Context //nolint:containedctx // returned by Context
+	router    *Router
+	hooked    hookedStreams
+	contested bool // a publisher that found its stream published
+	end       sync.Once
+	counted   atomic.Bool   // Count has been called
+	dialled   atomic.Bool   // the session connects to origins itself
+	leaseMu   jobs.LongLock // held to change the lease: a session may have several connections
 
 	// Only the monitor uses these; see sample.
 	sampledAt           lb.OriginID
@@ -47,8 +46,6 @@ type session struct {
 
 func (s *session) Context() context.Context { return s.ctx }
 
-func (s *session) Granted() proxy.Grant { return s.Grant }
-
 func (s *session) Count(in, out int64) {
 	if s.Bytes() == 0 {
 		s.noteFirstByte()
@@ -62,6 +59,7 @@ func (s *session) noteFirstByte() {
 		return
 	}
 	trace.SpanFromContext(s.ctx).AddEvent("first byte")
+	s.useConsent()
 	if !s.Request.Shared {
 		s.note(s.Origin(), health.Event{Kind: health.Served})
 	}

@@ -32,7 +32,7 @@ func TestShowsBeginWithoutAMajority(t *testing.T) {
 
 		var last show.ID
 		for _, encodersPeer := range registers {
-			encodersPeer.Begin(t.Context(), stream)
+			encodersPeer.Begin(t.Context(), stream, "")
 
 			begun := registers[0].Latest(stream).ID
 			if begun == "" || begun != registers[1].Latest(stream).ID || (last != "" && !last.Precedes(begun)) {

@@ -32,3 +32,11 @@ const (
 	// acceptTime is how long an origin may take media before it refuses the encoder. MediaMTX needs about 4 s.
 	acceptTime = 8 * time.Second
 )
+
+// The start of a guarded show.
+const (
+	// renewalTime is how long its encoder waits while connected viewers are checked again.
+	renewalTime = 3 * time.Second
+	// renewalMargin is the time for an answer to come back, and for a connection to close.
+	renewalMargin = 300 * time.Millisecond
+)

@@ -31,7 +31,9 @@ func (r *Router) notifyEnd(s *session, used proxy.Usage, cause error) {
 }
 
 func (r *Router) leave(s *session, used proxy.Usage, neverPublished bool) {
+	s.settleConsent()
+
 	req := s.Request
 	req.NeverPublished = neverPublished
-	r.gate.leave(s.ID, req, permit{hookedStreams: s.hooked, grant: s.Grant}, used)
+	r.gate.leave(s.ID, req, verdict{hookedStreams: s.hooked, grant: s.Grant()}, used)
 }

@@ -35,11 +35,11 @@ type Entry struct {
 	ID          uint64
 	Request     proxy.Request
 	Credentials Credentials // of a publisher
-	Grant       proxy.Grant
 	Started     time.Time
 	Cancel      context.CancelCauseFunc // asks the session's owner to end it
 	Owner       Owner
 
+	permit  atomic.Pointer[proxy.Permit]
 	in, out atomic.Int64
 	meter   meter.Session
 
@@ -62,6 +62,15 @@ type Owner interface {
 
 // pullKind is the kind of a session by which this peer fetches a stream for all its viewers.
 const pullKind = "pull"
+
+// Permit returns what the session is admitted to.
+func (e *Entry) Permit() *proxy.Permit { return e.permit.Load() }
+
+// SetPermit sets the result of Permit.
+func (e *Entry) SetPermit(p *proxy.Permit) { e.permit.Store(p) }
+
+// Grant returns why the client was admitted.
+func (e *Entry) Grant() proxy.Grant { return e.Permit().Grant() }
 
 // IsPull reports whether this peer fetches the stream by this session. Its bytes are no ingest.
 func (e *Entry) IsPull() bool { return e.Request.Kind == pullKind }
@@ -121,7 +130,7 @@ func (e *Entry) Info() Info {
 	return Info{
 		ID: e.ID, Stream: e.Request.Stream, Origin: e.Origin().ID,
 		Kind: e.Request.Kind, Publish: e.Request.Publish, Client: e.Request.Client,
-		Started: e.Started, BytesIn: e.in.Load(), BytesOut: e.out.Load(), Grant: e.Grant, FromPeer: e.Request.FromPeer, Indirect: e.Request.Indirect,
+		Started: e.Started, BytesIn: e.in.Load(), BytesOut: e.out.Load(), Grant: e.Grant(), FromPeer: e.Request.FromPeer, Indirect: e.Request.Indirect,
 		WhyRelayed: e.Request.WhyRelayed,
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 // isKeyless reports whether a viewer could not pass a lock on its stream. HLS checks each request instead.
 func (e *Entry) isKeyless() bool {
-	by := e.Grant.By
+	by := e.Grant().By
 	hasNoKey := by == proxy.ByDefault || by == proxy.ByRule || by == proxy.ByHook
 
 	return hasNoKey && !e.Request.Publish && !e.IsPull() && e.Request.Kind != "hls"

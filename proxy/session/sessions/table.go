@@ -211,9 +211,25 @@ func (t *Table) CloseAll(reason error) {
 
 // Wait blocks until no session is open or ctx ends. Call Close first.
 func (t *Table) Wait(ctx context.Context) error {
+	return t.await(ctx, func() int { return len(t.byID) })
+}
+
+// AwaitEnd blocks until a session has left the table or ctx ends.
+func (t *Table) AwaitEnd(ctx context.Context, id uint64) error {
+	return t.await(ctx, func() int {
+		if t.byID[id] == nil {
+			return 0
+		}
+
+		return 1
+	})
+}
+
+// await waits until countOpen, which runs under t.mu, returns 0.
+func (t *Table) await(ctx context.Context, countOpen func() int) error {
 	for {
 		t.mu.Lock()
-		open := len(t.byID)
+		open := countOpen()
 		removed := t.removed
 		t.mu.Unlock()
 		if open == 0 {

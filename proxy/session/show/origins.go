@@ -37,10 +37,7 @@ func (r *Register) Arrive(ctx context.Context, origin lb.Origin, stream lb.Strea
 		return
 	}
 
-	noted := row{Key: endKey(id, origin.ID), Value: string(id) + " " + end}
-	r.hear(noted)
-
-	go r.replace(context.WithoutCancel(ctx), noted) //nolint:errcheck // without the row, peers wait for a new segment
+	r.setLater(ctx, row{Key: endKey(id, origin.ID), Value: string(id) + " " + end})
 }
 
 // EndBefore returns what Arrive has noted for a show, or "".

@@ -17,10 +17,13 @@ import (
 
 const (
 	// table has a row for each stream, with the start of its latest show in Unix milliseconds. Further rows have the
-	// ends of playlists; see origins.go.
+	// ends of playlists (origins.go), and the state of the show (breaks.go).
 	table = "shows"
 	// unnamed is the value for a show without an identity: one that began under an older release, or unguarded.
 	unnamed = "0"
+
+	// width is added to the time in an ID, and keeps the number of its digits the same.
+	width = 1 << 48
 
 	// memory is how long a row is kept. The links of earlier shows have expired by then.
 	memory = 24 * time.Hour
@@ -45,12 +48,14 @@ type Guard interface {
 
 // Register knows the latest show of each guarded stream. A nil Register knows none. It is safe for concurrent use.
 type Register struct {
-	store   lb.Store
-	peers   *group.Group
-	guard   Guard
-	log     *slog.Logger
-	origins atomic.Pointer[Origins]
-	pending sync.Map // values by key; see rows.go
+	store        lb.Store
+	peers        *group.Group
+	guard        Guard
+	log          *slog.Logger
+	origins      atomic.Pointer[Origins]
+	pending      sync.Map     // values by key; see rows.go
+	longestBreak atomic.Int64 // a time.Duration
+	hasHeard     atomic.Bool  // pending has been used
 
 	mu            sync.Mutex // guards the rest
 	asked         time.Time
@@ -68,7 +73,7 @@ func NewRegister(store lb.Store, peers *group.Group, guard Guard, log *slog.Logg
 // Latest returns the latest show of a stream. IsOver is set for each show that is known, because only the caller has
 // the placement. It must clear that for a published stream.
 func (r *Register) Latest(stream lb.Stream) Show {
-	if r == nil {
+	if !r.HasShows() {
 		return Show{}
 	}
 
@@ -79,6 +84,30 @@ func (r *Register) Latest(stream lb.Stream) Show {
 	latest.IsOver = value != ""
 
 	return latest
+}
+
+// HasShows reports whether any show is known. It is cheap.
+func (r *Register) HasShows() bool {
+	if r == nil {
+		return false
+	}
+
+	tables := r.store.Tables()
+	if tables.Len() == 0 {
+		return r.hasHeard.Load()
+	}
+
+	_, found := tables.Seek(table, "")
+
+	return found || r.hasHeard.Load()
+}
+
+// Hear makes a show count at this peer before the log brings it.
+func (r *Register) Hear(id ID) {
+	start, err := strconv.ParseInt(id.Start(), 16, 64)
+	if r != nil && err == nil && start > width {
+		r.hear(row{Key: id.key(), Value: strconv.FormatInt(start-width, 10)})
+	}
 }
 
 // Find returns the latest show of the stream that had the show with an ID, which may be empty.
@@ -103,16 +132,17 @@ func (r *Register) Changed() <-chan struct{} {
 func (r *Register) HasSuccessor(id ID) bool { return id.Precedes(r.Find(id).ID) }
 
 func showOf(key, value string) Show {
-	const width = 1 << 48 // keeps the number of digits the same
-
 	if value == "" || value == unnamed {
 		return Show{}
 	}
 
 	began, _ := strconv.ParseInt(value, 10, 64)
 
-	return Show{ID: ID(key + "." + strconv.FormatInt(width+began, 16)), Began: time.UnixMilli(began)}
+	return Show{ID: ID(key + "." + StartAt(time.UnixMilli(began))), Began: time.UnixMilli(began)}
 }
+
+// StartAt returns [ID.Start] of a show that begins at a time.
+func StartAt(began time.Time) string { return strconv.FormatInt(width+began.UnixMilli(), 16) }
 
 func keyOf(stream lb.Stream) string { return digest(stream.String()) }
 
@@ -122,22 +152,32 @@ func digest(text string) string {
 	return hex.EncodeToString(sum[:10])
 }
 
-// Begin starts a new show. Call it before the origin gets any media. If the log does not take it within a second,
-// Begin tells the peers that it reaches.
-func (r *Register) Begin(ctx context.Context, stream lb.Stream) {
+// Begin starts a new show, unless the encoder returns from a break. encoder is a digest of its credentials. Call it
+// before the origin gets any media. If the log does not take it within a second, Begin tells the peers that it reaches.
+// It returns the ID of the new show, if there is one.
+//
+// The first free show after a private one gets an identity too, so that its playlists leave out the private end.
+func (r *Register) Begin(ctx context.Context, stream lb.Stream, encoder string) ID {
 	if r == nil {
-		return
+		return ""
 	}
 
 	next := row{Key: keyOf(stream)}
 	last := r.get(next.Key)
-	if last == "" && !r.guard.IsGuarded(stream) {
-		return
+	was := r.stateOf(next.Key)
+	isGuarded := r.guard.IsGuarded(stream)
+	if !isGuarded && (last == "" || was.phase == free) {
+		return ""
+	}
+
+	if isGuarded && was.awaits(encoder, time.Duration(r.longestBreak.Load())) {
+		r.set(ctx, was.next(onAir, encoder))
+		return ""
 	}
 
 	if last == "" && r.store.Tables().Len() >= maxRows {
 		r.log.WarnContext(ctx, "too many guarded streams: HLS cannot tell the shows of this one apart", "stream", stream)
-		return
+		return ""
 	}
 
 	lastBegan, _ := strconv.ParseInt(last, 10, 64) // another peer's clock may be ahead
@@ -148,6 +188,14 @@ func (r *Register) Begin(ctx context.Context, stream lb.Stream) {
 	}
 
 	r.set(ctx, next)
+
+	if !isGuarded {
+		r.setLater(ctx, r.stateOf(next.Key).next(free, encoder))
+	} else if r.longestBreak.Load() > 0 || was.phase != "" {
+		r.setLater(ctx, r.stateOf(next.Key).next(onAir, encoder))
+	}
+
+	return showOf(next.Key, next.Value).ID
 }
 
 // End notes that a stream has lost its publisher. So a show without an identity is over too, and a long one is
@@ -158,6 +206,8 @@ func (r *Register) End(ctx context.Context, stream lb.Stream) {
 	}
 
 	key := keyOf(stream)
+	r.noteBreak(ctx, key)
+
 	tables := r.store.Tables()
 	last, isKnown := tables.Get(table, key)
 	if (isKnown && time.Since(last.Written()) < time.Hour) || tables.Len() >= maxRows {

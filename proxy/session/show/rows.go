@@ -40,6 +40,7 @@ func (r *Register) get(key string) string {
 // hear makes a row count at this peer.
 func (r *Register) hear(news row) group.Nothing {
 	if news.Value > r.get(news.Key) {
+		r.hasHeard.Store(true)
 		r.pending.Store(news.Key, news.Value)
 	}
 
@@ -65,6 +66,13 @@ func (r *Register) set(ctx context.Context, next row) {
 	if retry {
 		go jobs.Retry(ctx, jobs.Backoff{Min: writeTimeout}, attempt) //nolint:errcheck // the row counts without it
 	}
+}
+
+// setLater makes a row count at this peer at once, and writes it in the background.
+func (r *Register) setLater(ctx context.Context, next row) {
+	r.hear(next)
+
+	go r.replace(context.WithoutCancel(ctx), next) //nolint:errcheck // without the row, other peers take the safe side
 }
 
 // replace writes a row, unless the table has a newer one.

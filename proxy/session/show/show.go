@@ -1,11 +1,12 @@
 // Package show gives each publication of a guarded stream an identity, which all peers share. See ADR 0062.
 //
 // A show begins when an encoder connects to a stream that is not published. So it lasts through moves, failovers
-// and an encoder's return within its grace. Origins use the same file names for the next show, so whatever HLS
-// stores or signs under such a name also names the show.
+// and an encoder's return within its grace, or within a break (breaks.go). Origins use the same file names for the
+// next show, so whatever HLS stores or signs under such a name also names the show.
 package show
 
 import (
+	"cmp"
 	"strings"
 	"time"
 )
@@ -17,6 +18,13 @@ type ID string
 // Precedes reports whether other is a later show of the same stream.
 func (id ID) Precedes(other ID) bool {
 	return id.key() == other.key() && id < other // times have a fixed width
+}
+
+// Start returns a text for the time at which the show began. That of a later show is greater, and that of no show is "0".
+func (id ID) Start() string {
+	_, start, _ := strings.Cut(string(id), ".")
+
+	return cmp.Or(start, "0")
 }
 
 func (id ID) key() string {

@@ -141,7 +141,7 @@ func (i *Issuer) Open(ctx context.Context, stream lb.Stream, publish bool) (Chan
 		case len(i.IDsOf(stream, publish, 1)) > 0:
 			return nil, fmt.Errorf("%w: %s still has keys to %s; revoke them first", lb.ErrConflict, stream.Short(), directionOf(publish))
 		default:
-			return []lb.ItemWrite{{Table: lockTable, Key: lock.Key, Revision: lock.Revision}}, nil
+			return i.withOpened(lb.ItemWrite{Table: lockTable, Key: lock.Key, Revision: lock.Revision}, stream, publish), nil
 		}
 	})
 

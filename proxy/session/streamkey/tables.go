@@ -30,6 +30,7 @@ func Tables() []lb.Table {
 		{Name: revokedTable, RestrictsAccess: true, Expiry: keyExpiry},
 		{Name: rangeTable, RestrictsAccess: true, Compact: compactRevoked},
 		{Name: vhostTable, RestrictsAccess: true, Exempts: true},
+		{Name: openedTable},
 		{Name: lockTable, RestrictsAccess: true, Expiry: lockExpiry, Describe: describeLock},
 	}
 }

@@ -104,7 +104,7 @@ func (i *Issuer) openInherited(ctx context.Context, stream lb.Stream, publish bo
 		if _, found := inheritedLock(i.store.Tables(), stream, publish); !found {
 			return nil, nil
 		}
-		return []lb.ItemWrite{{Table: vhostTable, Key: name, Value: "open"}}, nil
+		return i.withOpened(lb.ItemWrite{Table: vhostTable, Key: name, Value: "open"}, stream, publish), nil
 	})
 	return i.lastChange(vhostTable, name), err
 }

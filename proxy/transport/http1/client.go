@@ -79,7 +79,9 @@ var ErrDial = errors.New("connect to origin")
 
 // Do sends a request on a pooled or a new connection. A dial shows in the trace of session,
 // which may be nil. At a full origin it waits for a connection. The caller must close the response.
-func (c *Client) Do(ctx context.Context, session proxy.Session, addr string, r *OriginRequest) (*Response, error) {
+func (c *Client) Do(ctx context.Context, permit *proxy.Permit, session proxy.Session, addr string, r *OriginRequest) (*Response, error) {
+	permit.Require()
+
 	head := heads.Get().(*[originBuffer]byte) //nolint:errcheck // the pool holds nothing else
 	r.wire = head[:0]
 	defer func() {
@@ -157,7 +159,7 @@ func (c *Client) IsHealthy(ctx context.Context, session proxy.Session) bool {
 	_, err, _ := c.checks.Do(addrs[0], func() (any, error) {
 		request := c.Pull(lb.Stream{VHost: lb.DefaultVHost}, &url.URL{Path: "/api/v1/versions"}, "", "")
 		request.Timeout = c.Timeout / 2
-		response, err := c.Do(context.WithoutCancel(ctx), session, addrs[0], request)
+		response, err := c.Do(context.WithoutCancel(ctx), proxy.ProbePermit(), session, addrs[0], request)
 		if err != nil {
 			return nil, err
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy"
 	"srsx/proxy/transport/cors"
 )
 
@@ -118,7 +119,7 @@ func (c *CORS) ask(ctx context.Context, stream lb.Stream, out *OriginRequest) (h
 	defer cancel()
 	out.Timeout = policyTimeout // SRS sends a body after HEAD
 	out.Close = true
-	response, err := c.client.Do(ctx, nil, addr, out)
+	response, err := c.client.Do(ctx, proxy.ProbePermit(), nil, addr, out)
 	if err != nil {
 		return nil, false
 	}

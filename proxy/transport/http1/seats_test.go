@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy"
 )
 
 // oneSeat is an origin with room for one connection beside the first.
@@ -44,7 +45,7 @@ func TestCrowdSharesTheConnectionsThatAnOriginHasRoomFor(t *testing.T) {
 		crowd.Go(func() {
 			request := client.Pull(lb.Stream{VHost: lb.DefaultVHost}, &url.URL{Path: "/live/a.m3u8"}, "", "")
 			request.Origin = "a"
-			response, err := client.Do(t.Context(), nil, origin.Listener.Addr().String(), request)
+			response, err := client.Do(t.Context(), proxy.ProbePermit(), nil, origin.Listener.Addr().String(), request)
 			if err != nil {
 				t.Error(err)
 				return

@@ -124,7 +124,7 @@ func (l *link) serve(u follow.Upstream) error {
 		}
 	}
 
-	line, err := relay.Dial(l.ctx, l.origin, p.own.credentials, l.theirs, l)
+	line, err := relay.Dial(l.ctx, p.session.Permit(), l.origin, p.own.credentials, l.theirs, l)
 	if err != nil {
 		return err
 	}

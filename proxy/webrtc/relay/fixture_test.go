@@ -85,7 +85,7 @@ func (s *fakeSession) Context() context.Context               { return s.ctx }
 func (s *fakeSession) Origin() lb.Origin                      { return s.origin }
 func (*fakeSession) Dial(context.Context) (net.Conn, error)   { panic("no dial") }
 func (*fakeSession) Unreachable(context.Context, error) error { panic("no dial") }
-func (*fakeSession) Granted() proxy.Grant                     { return proxy.Grant{} }
+func (*fakeSession) Permit() *proxy.Permit                    { return proxy.UnguardedPermit() }
 func (*fakeSession) Meter() *meter.Session                    { return &meter.Session{} }
 func (*fakeSession) NoteFailure(error)                        {}
 

@@ -261,9 +261,8 @@ func (f *flow) request() (proxy.Request, bool) {
 		client = f.paths[0].way.Remote
 	}
 	return proxy.Request{
-		Stream: t.Stream, Protocol: lb.RTC, Kind: t.Kind, Publish: t.Publish, Client: client, Origin: t.Origin, Resumes: new(t.grant()),
+		Stream: t.Stream, Protocol: lb.RTC, Kind: t.Kind, Publish: t.Publish, Client: client, Origin: t.Origin, Permit: t.permit(),
 		UserAgent: t.UserAgent, Viewer: t.Viewer, FromPeer: t.FromPeer, WhyRelayed: t.WhyRelayed,
-		Admitted: true, // it got its password from a peer that admitted it
 	}, !t.Stream.IsZero()
 }
 

@@ -52,6 +52,9 @@ func (t *Ticket) grant() proxy.Grant {
 	return grant
 }
 
+// permit is for a client that has shown the ticket's password. It got that from a peer that admitted it.
+func (t *Ticket) permit() *proxy.Permit { return proxy.ResumedPermit(t.grant(), t.Publish) }
+
 // completeGrant asks for the grant of a session that an ICE restart has brought to this peer.
 func (f *flow) completeGrant() {
 	t := f.currentTicket()

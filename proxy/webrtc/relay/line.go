@@ -35,7 +35,7 @@ type LineUser interface {
 }
 
 // Dial opens a line. The origin learns its address from the first Check.
-func Dial(ctx context.Context, origin lb.Origin, own, theirs sdp.Credentials, user LineUser) (*Line, error) {
+func Dial(ctx context.Context, permit *proxy.Permit, origin lb.Origin, own, theirs sdp.Credentials, user LineUser) (*Line, error) {
 	network, addr, served := mediaEndpoint(origin)
 	if !served {
 		return nil, proxy.ErrNotServed
@@ -47,7 +47,7 @@ func Dial(ctx context.Context, origin lb.Origin, own, theirs sdp.Credentials, us
 	}
 
 	l := &Line{user: user, own: own, theirs: theirs, remote: remote}
-	up, err := dialOrigin(ctx, network, addr, l.lose)
+	up, err := dialOrigin(ctx, permit, network, addr, l.lose)
 	if err != nil {
 		return nil, err
 	}

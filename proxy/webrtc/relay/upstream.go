@@ -122,7 +122,7 @@ func (r *Relay) dialAsync(t Ticket, network, addr string) {
 	}
 	r.dialling[t.ID] = true
 	r.work.Go(func() {
-		conn, err := dialOrigin(r.ctx, network, addr, nil)
+		conn, err := dialOrigin(r.ctx, t.permit(), network, addr, nil)
 		if err != nil {
 			r.config.Log.Info("origin not reached", "kind", t.Kind, "origin", t.Origin, "err", err)
 		} else {
@@ -135,7 +135,9 @@ func (r *Relay) dialAsync(t Ticket, network, addr string) {
 }
 
 // dialOrigin returns a udpUpstream or a tcpUpstream. See [datagram.Dial] for refused.
-func dialOrigin(ctx context.Context, network, addr string, refused func(error)) (upstream, error) {
+func dialOrigin(ctx context.Context, permit *proxy.Permit, network, addr string, refused func(error)) (upstream, error) {
+	permit.Require()
+
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	conn, err := (&net.Dialer{Control: fence.Check}).DialContext(ctx, network, addr)

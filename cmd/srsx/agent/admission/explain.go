@@ -1,19 +1,24 @@
 package admission
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"net/netip"
 	"net/url"
+	"path"
 	"strings"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy"
 	"srsx/proxy/admin"
+	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/rtmp"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/owner"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/transport/http1"
@@ -32,6 +37,11 @@ type Explainer struct {
 	Placements identify.Placements
 	SRT        srt.Defaults
 	HTTP       func() *httpstream.Server // returns nil if -http is off
+}
+
+// EndShow is [routing.Router.EndShow].
+func (e Explainer) EndShow(ctx context.Context, stream lb.Stream) (bool, group.Gaps, error) {
+	return e.Router.EndShow(ctx, stream)
 }
 
 // View returns what decides on clients now.
@@ -121,6 +131,11 @@ func (e Explainer) requestOfHTTP(address string) (proxy.Request, error) {
 		if play, isHLS := server.HLS.RequestOf(&http1.Request{Request: r}); isHLS {
 			return play, nil
 		}
+	}
+
+	kind := link.KindOf(u.Path)
+	if isFile := path.Ext(u.Path) != "" && (kind == link.UnknownKind || path.Dir(u.Path) == "/"); isFile {
+		return owner.RequestOf(e.VHosts.With(e.Placements), r, netip.AddrPort{}), nil
 	}
 
 	target, err := e.VHosts.With(e.Placements).Identify(identify.HTTP{Host: u.Host, URL: u})

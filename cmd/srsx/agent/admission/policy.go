@@ -58,15 +58,7 @@ func (p *Policy) View() access.View {
 	return view
 }
 
-// Audience returns which viewers may play a stream, by the rules and the hooks.
-func (p *Policy) Audience(stream lb.Stream) access.Audience {
-	audience := p.guard.Audience(stream)
-	if p.hooks.Decides(false) {
-		return max(audience, access.Admitted)
-	}
-
-	return audience
-}
-
 // IsGuarded reports whether the viewers of a stream need permission.
-func (p *Policy) IsGuarded(stream lb.Stream) bool { return p.Audience(stream) != access.Everyone }
+func (p *Policy) IsGuarded(stream lb.Stream) bool {
+	return p.hooks.Decides(false) || p.guard.Audience(stream) != access.Everyone
+}

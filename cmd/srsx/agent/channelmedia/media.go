@@ -101,6 +101,7 @@ type channelOpener struct{ proxy.Opener }
 
 func (o channelOpener) Open(ctx context.Context, r proxy.Request) (proxy.Session, error) {
 	r.Kind = channel.Kind
+	r.Permit = proxy.ChannelPermit(r.Stream, r.Publish)
 	r.FromPeer = true
 	return o.Opener.Open(ctx, r)
 }

@@ -40,12 +40,12 @@ func (r *Viewer) checkAccess() error {
 func (r *Viewer) checkName() error {
 	play := r.PlayByName()
 	if r.IsPlaylist && play.Stream == r.Stream && r.wasRedirected() {
-		play.Admitted = true // its other readings are still checked
+		play.Permit = proxy.LinkPermit(r.Stream) // its other readings are still checked
 	}
 	if !r.IsPlaylist && play.Stream == r.Stream && r.isCoveredBySession() {
-		play.Admitted = true
+		play.Permit = proxy.LinkPermit(r.Stream)
 		play.Forms = route.WithoutName(play.Forms, r.URL.Path) // it changes with each segment; see CheckUnsized
-		if len(play.Aliases)+len(play.Forms) == 0 && play.Unclear == nil {
+		if len(play.Aliases)+len(play.Forms) == 0 && play.Unclear == nil && play.File == "" {
 			return nil
 		}
 	}
@@ -127,6 +127,10 @@ func (r *Viewer) mayMeanDefault(other lb.Stream) bool {
 
 // CheckUnsized authorizes a segment without a length: cam-2.ts may be the live stream cam-2.
 func (r *Viewer) CheckUnsized() error {
+	if r.isPublic && link.KindOf(r.URL.Path) == link.Live {
+		return proxy.ErrForbidden // the origin may have taken the name for a stream's
+	}
+
 	named, err := r.Named()
 	mayBeLive := err == nil && link.KindOf(named.Ext) == link.LiveOrSegment
 	isKnownSegment := r.Hinted && !r.gate.Streams.IsPlaced(named.Stream)
@@ -147,17 +151,14 @@ func (r *Viewer) grantFor(stream lb.Stream, kind GrantKind) Grant {
 
 // authorize asks the rules and hooks, once per session.
 func (r *Viewer) authorize(play proxy.Request) error {
-	ask := r.gate.Authorize
-	if ask == nil {
-		return nil
-	}
 	kind := ByName
-	if play.Admitted {
+	if play.Permit != nil && play.File == "" {
 		kind = BySession
 	}
 	return r.once(r.grantFor(play.Stream, kind), func() error {
-		err := ask(r.Context(), r.withClient(play))
-		r.wasAsked = r.wasAsked || (err == nil && !play.Admitted && play.Stream == r.Stream)
+		permit, err := r.gate.Authorize(r.Context(), r.withClient(play))
+		r.permit = permit
+		r.wasAsked = r.wasAsked || (err == nil && play.Permit == nil && play.Stream == r.Stream)
 		return err
 	})
 }
@@ -178,7 +179,7 @@ func (r *Viewer) once(key Grant, check func() error) error {
 func (r *Viewer) CheckFile() error {
 	if r.IsLinked() {
 		play := r.PlayRequest(r.Stream)
-		play.Admitted = true // the rules still check the viewer's network
+		play.Permit = proxy.LinkPermit(r.Stream) // the rules still check the viewer's network
 		err := r.authorize(play)
 		if err != nil {
 			return err

@@ -69,7 +69,7 @@ func (r *Viewer) isPrivate() bool {
 	case access.SomeNetworks:
 		return true
 	case access.Everyone:
-		return false
+		return r.IsStored() && r.URL.RawQuery != "" && !r.Hinted // the gate may have found another owner
 	default:
 		return r.IsPlaylist || r.Hint.Public || !r.IsLinked()
 	}

@@ -25,10 +25,10 @@ type Gate struct {
 	Upstream proxy.Opener // opens pulls; default: Opener
 	Opener   proxy.Opener
 	CORS     *http1.CORS
-	// Authorize decides on requests beyond what their session was admitted for; nil allows them.
-	Authorize func(context.Context, proxy.Request) error
+	// Authorize decides on requests beyond what their session was admitted for. Default: nothing is guarded.
+	Authorize func(context.Context, proxy.Request) (*proxy.Permit, error)
 	Rules     Rules // may be nil
-	// Audience says which viewers may play a stream while viewers need permission. Default: [access.Admitted].
+	// Audience says which viewers may play a stream while viewers need permission. Default: [access.Guests].
 	Audience func(lb.Stream) access.Audience
 	ViewerID viewerid.Parameter // default: viewers have no id
 
@@ -47,7 +47,11 @@ type Handoffs interface {
 // Start makes the table. hold is the least life of a session after its last request.
 func (g *Gate) Start(streams *route.Streams, handoffs Handoffs, hold time.Duration) {
 	if g.Audience == nil {
-		g.Audience = func(lb.Stream) access.Audience { return access.Admitted }
+		g.Audience = func(lb.Stream) access.Audience { return access.Guests }
+	}
+
+	if g.Authorize == nil {
+		g.Authorize = func(context.Context, proxy.Request) (*proxy.Permit, error) { return proxy.UnguardedPermit(), nil }
 	}
 
 	g.Streams = streams
@@ -63,7 +67,19 @@ func (g *Gate) Viewer(file route.File) Viewer {
 		viewer.ViewerID = cmp.Or(g.ViewerID.Find(file.URL.RawQuery), g.ViewerID.Clean(file.Params.Get(link.ViewerParam)))
 	}
 
+	if !file.HasGuard {
+		viewer.permit = proxy.UnguardedPermit()
+	} else if g.Rules != nil && !file.Hinted && file.IsStored() && g.Rules.IsPublic(file.URL.Path) {
+		viewer.isPublic = true
+		viewer.HasGuard = false
+	}
+
 	return viewer
+}
+
+// OwnViewer returns this peer itself as the viewer of a file that it has listed.
+func (g *Gate) OwnViewer(file route.File) Viewer {
+	return Viewer{File: file, gate: g, permit: proxy.PullPermit(file.Stream)}
 }
 
 // Refuse returns the handler for a file that step 1 has refused. Only a viewer with permission learns that no stream

@@ -49,7 +49,7 @@ func (r *Viewer) predatesRevocation() bool {
 	if rules == nil || r.IsPlaylist || !r.Hint.OfFolder || r.Hint.Public {
 		return false
 	}
-	if r.Session != nil && r.Session.Admitted.Load() {
+	if r.Session != nil && r.Session.IsGuest.Load() {
 		return false
 	}
 
@@ -59,7 +59,7 @@ func (r *Viewer) predatesRevocation() bool {
 // mayUseSession reports whether the session can stand for a link. Under a lock it cannot: a revoked viewer
 // may share its address with others.
 func (r *Viewer) mayUseSession() bool {
-	return r.Session != nil && r.Session.Admitted.Load() && !r.isLocked()
+	return r.Session != nil && r.Session.IsGuest.Load() && !r.isLocked()
 }
 
 // NoteUnlinked records that the viewer's playlist has no links of this peer: it is a DASH manifest, or its
@@ -78,6 +78,8 @@ type Rules interface {
 	// Revocable returns the credential in a viewer's query that can be revoked, or "".
 	Revocable(query string) string
 	CheckLink(proxy.Request) error
+	// IsPublic reports whether all clients may get the file at a path.
+	IsPublic(file string) bool
 	// NeedsStreamKey reports whether stream keys guard the viewers of a stream.
 	NeedsStreamKey(lb.Stream) bool
 	// RevokedWithin reports whether one of those keys was revoked that long ago or later.

@@ -43,7 +43,7 @@ type Session struct {
 	// Viewers only.
 	LastContext atomic.Pointer[string] // the last hls_ctx that was removed from its segments' URIs
 	Grants      GrantSet
-	Admitted    atomic.Bool // by more than the link of a segment
+	IsGuest     atomic.Bool // it has shown more than the link of a segment
 	Unlinked    atomic.Bool // it has loaded a playlist whose segments have no links
 	downloads   downloads
 	slot        *proxy.Slot // of its list
@@ -97,6 +97,7 @@ const maxSources = 8 // renditions of one session
 
 // Source says how a session has fetched a media playlist.
 type Source struct {
+	Permit  *proxy.Permit
 	Tracked continuity.Request
 	URL     url.URL
 	Host    string

@@ -133,14 +133,14 @@ func (r *Viewer) showGrant(of show.Show) Grant {
 
 // admitTo authorizes the viewer as a new one, unless that was done for the show. One without an ID may be any.
 func (r *Viewer) admitTo(of show.Show) error {
-	if of.ID == "" || r.gate.Authorize == nil || r.wasAsked || r.isViewerOf(of) || r.hasGrant(r.showGrant(of)) {
+	if of.ID == "" || r.wasAsked || r.isViewerOf(of) || r.hasGrant(r.showGrant(of)) {
 		return nil
 	}
 
 	play := r.PlayRequest(r.Stream)
 	play.Returns = false // that would stand for the hooks' earlier consent
 
-	err := r.gate.Authorize(r.Context(), r.withClient(play))
+	_, err := r.gate.Authorize(r.Context(), r.withClient(play))
 	if err != nil {
 		return notAdmittedError{err}
 	}

@@ -35,9 +35,10 @@ type Table struct {
 
 // SessionKey names the sessions of one address and stream.
 type SessionKey struct {
-	Stream lb.Stream
-	Client netip.Addr // zero for a pull
-	IsPull bool       // one for each stream: at an edge, and for renditions at a proxy
+	Stream   lb.Stream
+	Client   netip.Addr // zero for a pull
+	IsPublic bool       // its files need no permission, so it must give none
+	IsPull   bool       // one for each stream: at an edge, and for renditions at a proxy
 }
 
 func newTable(minHold time.Duration) *Table {

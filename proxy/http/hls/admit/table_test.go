@@ -29,7 +29,7 @@ func (f *fakeSession) Context() context.Context               { return f.ctx }
 func (*fakeSession) Origin() lb.Origin                        { return lb.Origin{ID: "o"} }
 func (*fakeSession) Dial(context.Context) (net.Conn, error)   { return nil, proxy.ErrUnreachable }
 func (*fakeSession) Unreachable(context.Context, error) error { return proxy.ErrUnreachable }
-func (*fakeSession) Granted() proxy.Grant                     { return proxy.Grant{} }
+func (*fakeSession) Permit() *proxy.Permit                    { return proxy.UnguardedPermit() }
 func (*fakeSession) Meter() *meter.Session                    { return &meter.Session{} }
 func (*fakeSession) NoteFailure(error)                        {}
 

@@ -18,9 +18,14 @@ type Viewer struct {
 	Session  *Session // from Admit to Leave
 
 	gate     *Gate
+	permit   *proxy.Permit
+	isPublic bool // the operator has declared its path public
 	isTimed  bool // the session's downloads count it
 	wasAsked bool // the rules and hooks have admitted this very request
 }
+
+// Permit returns nil until the request has passed Admit or CheckFile, unless nothing is guarded.
+func (r *Viewer) Permit() *proxy.Permit { return r.permit }
 
 // Finish ends the response, or refuses the request if serving it has failed with err.
 func (r *Viewer) Finish(w *http1.Writer, err error) {
@@ -88,7 +93,7 @@ func (r *Viewer) Admit(w *http1.Writer) error {
 	r.Session = viewer
 	if isGranted {
 		viewer.Grants.Add(r.grantFor(r.Stream, ByName))
-		viewer.Admitted.Store(true)
+		viewer.IsGuest.Store(true)
 	}
 
 	err = r.checkAccess()
@@ -97,9 +102,10 @@ func (r *Viewer) Admit(w *http1.Writer) error {
 		return err
 	}
 	if r.IsPlaylist || !r.IsGuarded() {
-		viewer.Admitted.Store(true)
+		viewer.IsGuest.Store(true)
 	}
 
+	r.permit = viewer.Permit()
 	w.Session = viewer.Session
 	r.isTimed = !r.IsPlaylist && !r.IsRecording && !r.IsFile
 	if r.isTimed {
@@ -110,7 +116,7 @@ func (r *Viewer) Admit(w *http1.Writer) error {
 }
 
 func (r *Viewer) sessionKey() SessionKey {
-	return SessionKey{Stream: r.Stream, Client: r.Client.Addr()}
+	return SessionKey{Stream: r.Stream, Client: r.Client.Addr(), IsPublic: r.isPublic}
 }
 
 // hasGrant reports whether any session at the viewer's address has a grant.
@@ -132,14 +138,14 @@ func (r *Viewer) open(ctx context.Context, play proxy.Request, slot *proxy.Slot)
 	opened, err := opener.Open(ctx, r.withClient(play))
 	isRefused := errors.Is(err, proxy.ErrForbidden) || errors.Is(err, proxy.ErrNoDecision)
 	if !isRefused || !r.hasGrant(r.grantFor(r.Stream, ByName)) {
-		r.wasAsked = !play.Admitted && (err == nil || HasPassedRules(err))
+		r.wasAsked = play.Permit == nil && (err == nil || HasPassedRules(err))
 		return opened, err
 	}
 
 	// The address was admitted with these very parameters, and a hook may accept a token only once.
 	// Safari, for one, loads a playlist and then hands it to a player with another user agent.
 	play.Spelling = proxy.Spelling{}
-	play.Admitted = true
+	play.Permit = proxy.LinkPermit(play.Stream)
 	return opener.Open(ctx, r.withClient(play))
 }
 
@@ -148,7 +154,7 @@ func (r *Viewer) open(ctx context.Context, play proxy.Request, slot *proxy.Slot)
 func HasPassedRules(err error) bool {
 	opening, isOfOpen := errors.AsType[*proxy.OpenError](err)
 
-	return isOfOpen && opening.Admitted
+	return isOfOpen && opening.Permit != nil
 }
 
 // withClient adds what the client says of itself.
@@ -165,7 +171,10 @@ func (r *Viewer) firstRequest() (play proxy.Request, coversFile bool) {
 	if r.Hinted {
 		// A fresh hint proves that a peer has admitted the viewer. Its URL may have no token.
 		play = r.PlayRequest(r.Stream)
-		play.Admitted = r.Hint.Fresh && !r.predatesGuard() && !r.predatesRevocation()
+		if r.Hint.Fresh && !r.predatesGuard() && !r.predatesRevocation() {
+			play.Permit = proxy.LinkPermit(r.Stream)
+		}
+
 		return play, false
 	}
 

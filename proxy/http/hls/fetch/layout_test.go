@@ -81,11 +81,11 @@ func TestPlaylistIsFoundAtItsOtherAddress(t *testing.T) {
 		var questions atomic.Int32 // beyond the one that opens the session
 		change := func(config *httpstream.Config) {
 			config.VHosts = config.VHosts.WithDialects(layouts(func(lb.Origin) kind.Layout { return c.layout }))
-			config.Authorize = func(_ context.Context, r proxy.Request) error {
-				if !r.Admitted {
+			config.Authorize = func(_ context.Context, r proxy.Request) (*proxy.Permit, error) {
+				if r.Permit == nil {
 					questions.Add(1)
 				}
-				return nil
+				return proxy.UnguardedPermit(), nil
 			}
 		}
 

@@ -17,6 +17,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/jobs"
+	"srsx/proxy"
 	"srsx/proxy/channel/channelview"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/link"
@@ -286,7 +287,9 @@ func (r *reader) withinShow(ctx context.Context, text []byte, file *url.URL) []b
 }
 
 // ReadStatic returns that part of a playlist in this peer's own folder. It waits for a segment as a poll does.
-func (f *Fetcher) ReadStatic(ctx context.Context, files fs.FS, name string, stream lb.Stream, of show.Show) ([]byte, error) {
+func (f *Fetcher) ReadStatic(ctx context.Context, permit *proxy.Permit, files fs.FS, name string, stream lb.Stream, of show.Show) ([]byte, error) {
+	permit.RequireViewer()
+
 	own := period{Show: of, fetcher: f, stream: stream, file: &url.URL{Path: "/" + name}}
 
 	for began := time.Now(); ; {

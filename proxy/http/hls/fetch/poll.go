@@ -144,7 +144,7 @@ func (p *Poll) send(ctx context.Context) error {
 		p.out.Header.Del("If-Modified-Since", "If-None-Match")
 	}
 
-	p.Source = admit.Source{Tracked: p.Tracked, URL: *p.out.URL, Host: p.out.Host, Header: p.out.Header}
+	p.Source = admit.Source{Permit: p.Via.Permit(), Tracked: p.Tracked, URL: *p.out.URL, Host: p.out.Host, Header: p.out.Header}
 	p.Fetcher.catchUp(&p.Source) //nolint:contextcheck // a handoff outlives the request
 
 	if p.Via.Substituted.Load() {

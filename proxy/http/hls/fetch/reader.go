@@ -10,6 +10,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/jobs"
+	"srsx/proxy"
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/store"
@@ -28,9 +29,9 @@ type reader struct {
 	client  netip.Addr // zero unless it reads for one viewer
 }
 
-// readerLike returns a reader that asks with the header of another request.
+// readerLike returns a reader that probes with the header of another request.
 func (f *Fetcher) readerLike(out *http1.OriginRequest, at lb.Origin) *reader {
-	return &reader{Listing: store.Listing{Source: admit.Source{URL: *out.URL, Host: out.Host, Header: out.Header}, Origin: at}, fetcher: f}
+	return &reader{Listing: store.Listing{Source: admit.Source{Permit: proxy.ProbePermit(), URL: *out.URL, Host: out.Host, Header: out.Header}, Origin: at}, fetcher: f}
 }
 
 // list returns the origin's media playlist or its substitute, or nil if a handoff can use neither.

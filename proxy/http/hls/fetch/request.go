@@ -184,7 +184,7 @@ func (r *Request) ask(ctx context.Context, h link.Hint) (*http1.Response, lb.Ori
 		}
 
 		out.Origin = origin.ID
-		response, err := f.Client.Do(ctx, via.Session, origin.Endpoints.HTTP[0], out)
+		response, err := f.Client.Do(ctx, via.Permit(), via.Session, origin.Endpoints.HTTP[0], out)
 		if err == nil && response.IsShutdownPage() {
 			response.Close()
 			response = nil

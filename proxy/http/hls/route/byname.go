@@ -9,6 +9,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/owner"
 )
 
 // PlayRequest returns the request to play a stream with the viewer's parameters.
@@ -22,6 +23,15 @@ func (r *File) PlayRequest(stream lb.Stream) proxy.Request {
 // PlayByName returns the request to play the stream that the file belongs to by its name, with all
 // others that it may belong to.
 func (r *File) PlayByName() proxy.Request {
+	play := r.readName()
+	if r.IsStored() {
+		play.File = r.URL.Path
+	}
+
+	return play
+}
+
+func (r *File) readName() proxy.Request {
 	named, err := r.Named()
 	if err != nil {
 		play := r.PlayRequest(r.Stream)
@@ -49,18 +59,18 @@ func (r *File) PlayByName() proxy.Request {
 	return play
 }
 
-// asFileOf returns the spelling of a request for a file of owner.
-func asFileOf(owner lb.Stream, named identify.Target) proxy.Spelling {
-	spelling := proxy.Spelling{Written: owner, Unlisted: named.Unlisted, Unclear: named.Unclear}
+// asFileOf returns the spelling of a request for a file of a stream.
+func asFileOf(stream lb.Stream, named identify.Target) proxy.Spelling {
+	spelling := proxy.Spelling{Written: stream, Unlisted: named.Unlisted, Unclear: named.Unclear}
 	for _, alias := range named.Aliases {
-		inVHost := owner
+		inVHost := stream
 		inVHost.VHost = alias.VHost
-		if inVHost != owner {
+		if inVHost != stream {
 			spelling.Aliases = append(spelling.Aliases, inVHost)
 		}
 	}
 
-	spelling.Forms = slices.DeleteFunc(slices.Clone(named.Forms), func(form lb.Stream) bool { return form == owner })
+	spelling.Forms = slices.DeleteFunc(slices.Clone(named.Forms), func(form lb.Stream) bool { return form == stream })
 	return spelling
 }
 
@@ -78,9 +88,9 @@ func (s *Streams) ownerOfSegment(named identify.Target) lb.Stream {
 		return stream
 	}
 	if file := named.Stream.Name + named.Ext; link.MayBeRecording(file) && (!placed || recordingName.MatchString(file)) {
-		owner, isTold := ownerOfRecording(named)
-		if isTold && owner.Name != stream.Name {
-			return owner
+		recorded, isTold := owner.OfRecording(named.Stream)
+		if isTold && recorded.Name != stream.Name {
+			return recorded
 		}
 	}
 

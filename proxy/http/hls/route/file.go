@@ -81,10 +81,6 @@ func (s *Streams) RouteStatic(from *http1.Request, name string) File {
 var (
 	ErrNotHLS    = errors.New("not an HLS request")
 	ErrNoSegment = proxy.Refusal{Status: http.StatusNotFound, Reason: "no stream has this segment"}
-
-	errUnknownOwner = proxy.Refusal{
-		Status: http.StatusForbidden, Reason: "ambiguous address: the name of this recording does not tell its stream",
-	}
 )
 
 // identify finds the request's stream. A hint names it, whatever the file is called. Without

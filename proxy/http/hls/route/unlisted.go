@@ -3,7 +3,6 @@ package route
 import (
 	"errors"
 	"regexp"
-	"slices"
 	"strings"
 
 	"srsx/lb"
@@ -19,8 +18,6 @@ var (
 	// recordingName matches the variables [timestamp] and [15].[04].[05].[999] of SRS's dvr_path. No live
 	// stream is expected to have such a name.
 	recordingName = regexp.MustCompile(`(\.\d{13}|\d\d\.\d\d\.\d\d\.\d{3})\.(flv|mp4)$`)
-	timestamped   = regexp.MustCompile(`^(.+)[-_.]\d{10,}$`)
-	dateOrTime    = regexp.MustCompile(`^[-_.\d]+$`)
 	// dashName matches the names that SRS and FFmpeg give to the files in a stream's folder.
 	dashName = regexp.MustCompile(`^(video|audio|init|chunk)[-_]`)
 )
@@ -72,42 +69,32 @@ func (r *File) cannotBeLive(named identify.Target) bool {
 	return owner != named.Stream && s.hasShow(owner) && !s.hasShow(named.Stream)
 }
 
-// ownerOfRecording returns the stream of app/name.mp4, app/name.1700000000000.mp4 or
-// app/name/2026/12/24/20.15.00.000.mp4. Other forms do not show where the stream's name begins and ends.
-func ownerOfRecording(named identify.Target) (owner lb.Stream, ok bool) {
-	owner = named.Stream
-	folders := strings.Split(owner.App, "/")
-	hasDatedFolder := slices.ContainsFunc(folders[1:], dateOrTime.MatchString)
-	if match := timestamped.FindStringSubmatch(owner.Name); match != nil && !hasDatedFolder {
-		owner.Name = match[1]
-		return owner, true
+// IsStored reports whether the gate must find the owner of the file, because it may outlast its stream.
+func (r *File) IsStored() bool {
+	if r.isStatic || r.IsFile {
+		return true
 	}
 
-	if !dateOrTime.MatchString(owner.Name) {
-		return owner, len(folders) == 1 && !link.SegmentSuffix.MatchString(owner.Name)
+	file := r.URL.Path
+	isNamedAsSegment := (link.SeriesOf(file).Numbered || link.IsInit(file)) && !link.MayBeRecording(file)
+	if r.IsPlaylist || isNamedAsSegment {
+		return false
 	}
 
-	for len(folders) > 0 && dateOrTime.MatchString(folders[len(folders)-1]) {
-		folders = folders[:len(folders)-1]
-	}
+	named, _ := r.Named()
 
-	owner.App = strings.Join(folders, "/")
-	return folderOf(owner)
+	return named.Folder.IsZero() // else it is a segment of MediaMTX
 }
 
-// guardRecording widens the request for a recording to all streams that may have made it.
+// guardRecording widens the request for a recording to the vhosts that may have made it.
 func (r *File) guardRecording(play proxy.Request, named identify.Target) proxy.Request {
 	s := r.streams
 	if !link.MayBeRecording(r.URL.Path) || !named.Folder.IsZero() || r.isStatic {
 		return play
 	}
 
-	_, isTold := ownerOfRecording(named)
 	_, isPlaced := s.guessStream(named)
 	mayBeSegment := isPlaced && !recordingName.MatchString(r.URL.Path)
-	if !isTold && !mayBeSegment {
-		play.Unclear = errUnknownOwner
-	}
 
 	namesVHost := strings.HasPrefix(r.URL.Path, "/"+play.Stream.VHost+"/")
 	if namesVHost || mayBeSegment || s.IsPublished(play.Stream) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy"
 )
 
 // Errors of an item, besides those of its fetch.
@@ -90,7 +91,9 @@ func (c *Cache) Costs(streamOf func(meta any) lb.Stream) map[lb.Stream]int64 {
 type Fetch func(ctx context.Context, item *Item, previous any) error
 
 // Get returns a fresh or arriving item, or else starts a fetch. The caller must Release the item.
-func (c *Cache) Get(ctx context.Context, key string, fetch Fetch) (item *Item, found bool) {
+func (c *Cache) Get(ctx context.Context, permit *proxy.Permit, key string, fetch Fetch) (item *Item, found bool) {
+	permit.RequireViewer()
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -115,7 +118,13 @@ func (c *Cache) Get(ctx context.Context, key string, fetch Fetch) (item *Item, f
 }
 
 // Find returns a complete item, even an expired one. The caller must Release it.
-func (c *Cache) Find(key string) (item *Item, found bool) {
+func (c *Cache) Find(permit *proxy.Permit, key string) (item *Item, found bool) {
+	permit.RequireViewer()
+
+	return c.find(key)
+}
+
+func (c *Cache) find(key string) (item *Item, found bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	item = c.items[key]

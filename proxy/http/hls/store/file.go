@@ -39,7 +39,7 @@ func (l *Listing) Get(ctx context.Context, client *http1.Client, file url.URL, t
 
 	out := &http1.OriginRequest{URL: &file, Host: l.Host, Header: header, Timeout: timeout, Origin: l.Origin.ID}
 
-	return client.Do(ctx, nil, l.Origin.Endpoints.HTTP[0], out)
+	return client.Do(ctx, l.Permit, nil, l.Origin.Endpoints.HTTP[0], out)
 }
 
 // File is a listed segment, map or key that its origin gives to a viewer without a cookie or a login.
@@ -86,12 +86,12 @@ func (f *File) Size() int {
 
 // Open waits for the body, which the caller must release. It returns nil if the download has failed, the store
 // has needed the room, or ctx ends.
-func (f *File) Open(ctx context.Context) *Item {
+func (f *File) Open(ctx context.Context, permit *proxy.Permit) *Item {
 	if !f.await(ctx) {
 		return nil
 	}
 
-	item, _ := f.store.Cache.Find(f.item)
+	item, _ := f.store.Cache.Find(permit, f.item)
 
 	return item
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"srsx/proxy"
 	"srsx/proxy/http/hls/store"
 	"srsx/test/proxytest"
 )
@@ -24,7 +25,7 @@ func TestKeysAndMetadataCountTowardsTheSize(t *testing.T) {
 			proxytest.RetainsAtMost(t, 4*size, c, func() {
 				for n := range 200 { // three times the limit
 					key := strconv.Itoa(n) + strings.Repeat("k", sizes.key)
-					i, _ := c.Get(t.Context(), key, func(_ context.Context, i *store.Item, _ any) error {
+					i, _ := c.Get(t.Context(), proxy.UnguardedPermit(), key, func(_ context.Context, i *store.Item, _ any) error {
 						return i.Begin(header(strings.Repeat("h", sizes.header)), 0, time.Hour)
 					})
 					if _, err := i.Wait(t.Context()); err != nil {

@@ -34,7 +34,7 @@ func (s *Store) Save() []byte {
 			continue
 		}
 
-		item, isComplete := s.Cache.Find(f.item)
+		item, isComplete := s.Cache.find(f.item)
 		if !isComplete {
 			continue
 		}

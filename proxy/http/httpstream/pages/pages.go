@@ -3,8 +3,8 @@ package pages
 
 import (
 	"context"
-	"errors"
 	"io"
+	"log/slog"
 	"maps"
 	"net/http"
 	"net/url"
@@ -22,7 +22,9 @@ import (
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/origin/srs"
+	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/owner"
 	"srsx/proxy/transport/uplink"
 )
 
@@ -41,17 +43,9 @@ var (
 	plainPath = regexp.MustCompile(`^(/[\pL\pN_@+~-][\pL\pN_@+~() .-]*)*/?$`)
 	// apiPath matches what an origin may serve on the same port for its operator.
 	apiPath = regexp.MustCompile(`(?i)^/(api|rtc|metrics|debug|v[123])(/|$)`)
-
-	// pagePart matches the extensions of files that hold no media.
-	pagePart = regexp.MustCompile(`(?i)^\.(html?|m?js|css|map|wasm|swf|ico|svg|woff2?|ttf|eot)$`)
-	// attachment matches the files that are no recording, but may show something of the stream in their name, such as a thumbnail.
-	attachment = regexp.MustCompile(`(?i)\.(png|jpe?g|gif|webp|avif|json|xml|txt|srt|webm|pdf|docx?|zip|gz|7z|rar|apk|exe|msi|dmg)$|^/[^/]+\.(mp4|m4a|mp3|vtt)$`)
 )
 
-var (
-	errMayBeMedia = proxy.Refusal{Status: http.StatusForbidden, Reason: "playing is guarded, and a file of this type may be a recording"}
-	errBusy       = proxy.Refusal{Status: http.StatusServiceUnavailable, Retryable: true, Reason: "too many requests for the origins' pages"}
-)
+var errBusy = proxy.Refusal{Status: http.StatusServiceUnavailable, Retryable: true, Reason: "too many requests for the origins' pages"}
 
 // Origins lists the origins, and finds that of a stream.
 type Origins interface {
@@ -59,19 +53,12 @@ type Origins interface {
 	Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool)
 }
 
-// Guard decides on players.
-type Guard interface {
-	// GuardsPlaying reports whether there are rules, keys or hooks for players.
-	GuardsPlaying() bool
-	// Explain applies the rules and keys. It calls no hook, and starts no session.
-	Explain(r proxy.Request) (proxy.Grant, error)
-}
-
 // Config configures a [Server]. All fields are required.
 type Config struct {
 	Origins  Origins
 	Profiles kind.Profiles
-	Guard    Guard
+	Gate     proxy.Gate
+	Log      *slog.Logger
 	VHosts   identify.VHosts
 	Trusted  inet.Networks // proxies that may name the client
 	Uplink   *uplink.Dialer
@@ -85,13 +72,14 @@ type Server struct {
 	config    Config
 	transport *uplink.Transport
 	turns     *semaphore.Weighted
+	refusals  *ratelimit.RefusalLog
 }
 
 // New returns a server. It keeps no connection open.
 func New(c Config) *Server {
 	settings := &http.Transport{DisableKeepAlives: true, DisableCompression: true, ResponseHeaderTimeout: timeout, MaxResponseHeaderBytes: 64 << 10}
 
-	return &Server{config: c, transport: uplink.NewTransport(c.Uplink.Dial, settings), turns: semaphore.NewWeighted(maxRequests)}
+	return &Server{config: c, transport: uplink.NewTransport(c.Uplink.Dial, settings), turns: semaphore.NewWeighted(maxRequests), refusals: ratelimit.NewRefusalLog(c.Log, "http")}
 }
 
 // Request is a GET or HEAD that names no stream.
@@ -115,7 +103,7 @@ func (s *Server) Serve(w http.ResponseWriter, r Request) bool {
 	defer cancel()
 	r.Request = r.WithContext(ctx)
 
-	target, err := s.admit(r)
+	play, permit, err := s.admit(r)
 	if err == nil {
 		err = s.awaitTurn(ctx)
 	}
@@ -127,8 +115,8 @@ func (s *Server) Serve(w http.ResponseWriter, r Request) bool {
 		return true
 	}
 
-	for _, origin := range s.candidates(target) {
-		if s.relay(w, r, origin) {
+	for _, origin := range s.candidates(permit.Grant().Stream, &play) {
+		if s.relay(w, permit, r, origin) {
 			return true
 		}
 	}
@@ -150,39 +138,24 @@ func (s *Server) awaitTurn(ctx context.Context) error {
 	return nil
 }
 
-// admit returns the stream that a file may belong to, if any. Where playing is guarded, a file that may
-// show a stream needs the permission of that stream, and a file of an unknown type is refused.
-func (s *Server) admit(r Request) (identify.Target, error) {
-	ext := path.Ext(r.URL.Path)
-	if ext == "" || pagePart.MatchString(ext) {
-		return identify.Target{}, nil
+// admit asks the gate. A path without an extension counts as a page, and isAnswer holds the origin to that.
+func (s *Server) admit(r Request) (proxy.Request, *proxy.Permit, error) {
+	play := owner.RequestOf(s.config.VHosts, r.Request, s.config.Trusted.ClientOf(r.Request))
+	if path.Ext(play.File) == "" {
+		play.File = path.Join(play.File, "index.html")
 	}
 
-	// Origins name a thumbnail as they name a segment. A name without a folder is in the app live.
-	segment := strings.TrimSuffix(r.URL.Path, ext) + ".ts"
-	if path.Dir(segment) == "/" {
-		segment = "/live" + segment
+	permit, err := s.config.Gate.AuthorizePlayer(r.Context(), play)
+	if err != nil && !r.HasFallback {
+		s.refusals.Log(play.Client, err)
 	}
 
-	target, err := s.config.VHosts.Identify(identify.HTTP{Host: r.Host, URL: &url.URL{Path: segment, RawQuery: r.URL.RawQuery}})
-	if !s.config.Guard.GuardsPlaying() {
-		return target, nil
-	}
-	if err != nil || !attachment.MatchString(r.URL.Path) {
-		return target, errors.Join(errMayBeMedia, err)
-	}
-
-	play := target.Request()
-	play.Protocol = lb.HTTP
-	play.Client = s.config.Trusted.ClientOf(r.Request)
-	_, err = s.config.Guard.Explain(play)
-
-	return target, err
+	return play, permit, err
 }
 
 // candidates returns the origins to ask. The stream's own comes first, because the others have at most old thumbnails.
-func (s *Server) candidates(target identify.Target) (origins []lb.Origin) {
-	for _, stream := range append([]lb.Stream{target.Stream}, target.Forms...) {
+func (s *Server) candidates(admittedTo lb.Stream, play *proxy.Request) (origins []lb.Origin) {
+	for _, stream := range append([]lb.Stream{admittedTo, play.Stream}, play.Forms...) {
 		if _, origin, isPlaced := s.config.Origins.Lookup(stream); isPlaced {
 			origins = append(origins, origin)
 			break
@@ -200,7 +173,9 @@ func (s *Server) candidates(target identify.Target) (origins []lb.Origin) {
 }
 
 // relay passes on the response of one origin, and reports whether there was one.
-func (s *Server) relay(w http.ResponseWriter, r Request, origin lb.Origin) bool {
+func (s *Server) relay(w http.ResponseWriter, permit *proxy.Permit, r Request, origin lb.Origin) bool {
+	permit.RequireViewer()
+
 	out, ok := s.requestTo(origin, r)
 	if !ok {
 		return false
@@ -218,7 +193,7 @@ func (s *Server) relay(w http.ResponseWriter, r Request, origin lb.Origin) bool 
 
 	inet.DropHopByHop(response.Header)
 	response.Header.Del("Server")
-	if s.config.Guard.GuardsPlaying() && attachment.MatchString(r.URL.Path) {
+	if s.config.Gate.GuardsPlaying() && permit.Grant().By != proxy.ByPublic {
 		response.Header.Set("Cache-Control", "private, no-cache")
 	}
 
@@ -275,7 +250,7 @@ func (s *Server) isAnswer(r Request, response *http.Response) bool {
 
 	switch {
 	case hasFile && path.Ext(r.URL.Path) == "":
-		return isHTML || !s.config.Guard.GuardsPlaying() // a recording may have no extension
+		return isHTML || !s.config.Gate.GuardsPlaying() // a recording may have no extension
 	case hasFile || status == http.StatusNotModified:
 		return true
 	default:

@@ -1,0 +1,104 @@
+package agent_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"srsx/test/waittest"
+)
+
+func TestGuestStaysThroughABreakOfItsEncoder(t *testing.T) {
+	t.Parallel()
+
+	for _, c := range []struct {
+		name, longestBreak      string
+		isOther, isEnded, stays bool
+	}{
+		{name: "the same encoder", longestBreak: "1h", stays: true},
+		{name: "another encoder", longestBreak: "1h", isOther: true},
+		{name: "after show end", longestBreak: "1h", isEnded: true},
+		{name: "too late", longestBreak: "1ns"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+
+			v := openVenue(t, 0, "proxy", byHook, "-show-break", c.longestBreak)
+			v.beginShow(v.encoderKey)
+			v.seatBriefly("rtmp")
+
+			if c.isEnded {
+				runWithNotes(t, v.proxy, "show", "end", "live/room", "-yes")
+				v.awaitPublishing(false)
+			}
+			v.endShow()
+
+			if c.isOther {
+				v.encoderKey = createKey(t, v.proxy, "live/room").Secret
+			}
+			if c.stays {
+				v.visitors[0].last++
+			}
+
+			v.beginShow(v.encoderKey)
+			v.seat("rtmp", v.pass(time.Hour), v.show, v.show)
+			v.judge()
+		})
+	}
+}
+
+func TestEarlyGuestKeepsItsOneTimeToken(t *testing.T) {
+	t.Parallel()
+
+	for _, role := range []string{"proxy", "edge"} {
+		t.Run(role, func(t *testing.T) {
+			t.Parallel()
+
+			v := openVenue(t, 0, role, byHook)
+			statusOf := func(token string) int { return v.front.HTTPStatus(t, "/live/room.m3u8?token="+token) }
+
+			v.tokens.Store("token=waits", true)
+			v.tokens.Store("token=retries", true)
+			v.tokens.Store("token=banned", false)
+			v.seat("rtmp", "token=waits", 1, 1)
+
+			for _, token := range []string{"retries", "retries", "banned", "banned"} {
+				if status := statusOf(token); status != http.StatusNotFound {
+					t.Fatalf("before the show, the token %q gets %d", token, status)
+				}
+			}
+
+			v.tokens.Delete("token=banned")
+			v.beginShow(v.encoderKey)
+			if status := statusOf("banned"); status != http.StatusForbidden {
+				t.Errorf("a token that the hook has accepted twice, and then withdrawn, gets %d", status)
+			}
+
+			waittest.Eventually(t, "the early guest plays", func() bool { return statusOf("retries") == http.StatusOK })
+			v.seat("rtmp", "token=retries", 0, 0) // it is used now
+			v.judge()
+
+			v.endShow()
+			v.beginShow(v.encoderKey)
+			v.seat("rtmp", v.pass(time.Hour), v.show, v.show)
+			v.judge()
+		})
+	}
+}
+
+func TestRefusedFileNamesTheRemedy(t *testing.T) {
+	t.Parallel()
+
+	const remedy = "to all clients, add it to the list public"
+
+	v := openVenue(t, 0, "proxy", byKeys)
+	if v.gets("/images/logo.png") {
+		t.Error("a picture without an owner is served")
+	}
+
+	_, explained, _ := v.proxy.Run("access", "explain", "http://peer/images/logo.png")
+	if !strings.Contains(explained, remedy) || len(v.proxy.Log.Lines("client refused", "/images/logo.png", remedy)) == 0 {
+		t.Errorf("the remedy is missing in the log, or in:\n%s", explained)
+	}
+}

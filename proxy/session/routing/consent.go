@@ -1,0 +1,91 @@
+package routing
+
+import (
+	"context"
+	"errors"
+
+	"srsx/proxy"
+	"srsx/proxy/session/access"
+	"srsx/proxy/session/sessions"
+	"srsx/proxy/session/show"
+)
+
+// A guest that gets no media must not spend a token that its hook accepts only once; see [access.Consent].
+
+// maxWaitingBytes is more than a viewer gets while it waits for a show: handshakes and master playlists.
+const maxWaitingBytes = 256 << 10
+
+// consentOf returns the zero consent, which keeps nothing, unless a hook may decide on a client.
+func (g *gate) consentOf(req *proxy.Request) access.Consent {
+	mayAskUpstream := g.upstream != nil && !req.IsRelayed() && g.rules.HasRules(false)
+	if !g.hooksGuardPlaying() && !mayAskUpstream {
+		return access.Consent{}
+	}
+
+	return g.rules.ConsentOf(req)
+}
+
+// decideWithConsent lets a yes of the hooks that the viewer has not used outweigh their no. The rules always apply.
+//
+//nolint:contextcheck // a consent waits a second at most
+func (g *gate) decideWithConsent(ctx context.Context, id uint64, req proxy.Request) (verdict, error) {
+	consent := g.consentOf(&req)
+	req.Repeats = consent.IsKeptHere()
+
+	p, refusal := g.decideWithUpstream(ctx, id, req)
+	if refusal == nil && req.Repeats {
+		consent.Use()
+	} else if refusal == nil && p.show.IsOver && req.Kind == "hls" { // its session may outlast the 404
+		consent.Keep(p.show)
+	}
+
+	if !errors.Is(refusal, proxy.ErrForbidden) || !consent.IsKept() {
+		return p, refusal
+	}
+
+	req.Continues = true
+	p, err := g.decideWithUpstream(ctx, id, req)
+	if err != nil {
+		return p, err
+	}
+
+	if !consent.HoldsFor(p.show.ID) {
+		g.reportEnd(id, req, p, proxy.Usage{})
+		return verdict{}, refusal
+	}
+
+	consent.Keep(p.show)
+
+	return p, nil
+}
+
+// hasPlayed reports whether a viewer has surely got media.
+func hasPlayed(e *sessions.Entry) bool {
+	cameEarly := show.Parse(e.Permit().Show()).IsOver
+
+	return e.Bytes() > maxWaitingBytes || (e.Bytes() > 0 && !cameEarly)
+}
+
+// useConsent is for the first byte that a viewer gets. After the end of its session, that is a refusal.
+func (s *session) useConsent() {
+	g := &s.router.gate
+	consent := g.consentOf(&s.Request)
+	if consent == (access.Consent{}) || s.ctx.Err() != nil {
+		return
+	}
+
+	if !show.Parse(s.Permit().Show()).IsOver || g.isPublished(s.Request.Stream) {
+		consent.Use()
+	}
+}
+
+// settleConsent is for the end of an admitted session. A viewer that the operator has kicked must not come back by it.
+func (s *session) settleConsent() {
+	consent := s.router.gate.consentOf(&s.Request)
+	if hasPlayed(&s.Entry) || errors.Is(s.endCause(), proxy.ErrKicked) {
+		consent.Use()
+		return
+	}
+
+	consent.Keep(show.Parse(s.Permit().Show()))
+}

@@ -1,0 +1,165 @@
+package routing
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/session/access"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/session/owner"
+	"srsx/proxy/session/show"
+	"srsx/proxy/session/streamkey"
+)
+
+var errWasPrivate = fmt.Errorf("%w: the file may be from the time when its stream was locked", proxy.ErrForbidden)
+
+// withRemedy tells the operator how to open a file that was refused.
+func withRemedy(req *proxy.Request, err error) error {
+	if err == nil || req.File == "" || proxy.RefusalOf(err).Status != http.StatusForbidden {
+		return err
+	}
+
+	return fmt.Errorf("%w; to give %.200q to all clients, add it to the list public in the section access", err, streamkey.Hide(req.File))
+}
+
+func (g *gate) isPublic(file string) bool {
+	return file != "" && (owner.ClassOf(file) == owner.PagePart || g.rules.IsPublic(file))
+}
+
+// addOwners widens the request for a file to the streams that it may show. mayShowStream is false for a document that
+// is named after none. Hooks know only streams, so they are not asked about that.
+func (g *gate) addOwners(req proxy.Request) (_ proxy.Request, mayShowStream bool, err error) {
+	if req.File == "" {
+		return g.addNamesakes(req), true, nil
+	}
+
+	if g.isCheckedElsewhere(&req) {
+		return req, true, nil
+	}
+
+	claims := owner.Find(knownStreams{g}, req.Stream.VHost, req.File)
+	if g.wasPrivate(req.File, &claims) {
+		return req, true, errWasPrivate
+	}
+
+	isDocument := owner.ClassOf(req.File) == owner.Document
+	if !claims.Owner.IsZero() {
+		req = g.asOwner(req, claims.Owner)
+	} else if !isDocument {
+		req.Unclear = owner.ErrUnknown
+	}
+
+	req.Aliases = slices.Concat(req.Aliases, claims.Others)
+	req.Forms = slices.Concat(req.Forms, claims.Possible)
+
+	return req, !isDocument || !claims.Owner.IsZero() || len(claims.Others) > 0, nil
+}
+
+// isCheckedElsewhere reports whether another peer finds the owner of a file: the upstream of this edge, or the one that
+// has admitted the viewer behind a pull.
+func (g *gate) isCheckedElsewhere(req *proxy.Request) bool {
+	if g.upstream != nil {
+		return true
+	}
+	if !strings.Contains(req.Query, access.PullParameter) {
+		return false
+	}
+
+	grant, _ := g.rules.Explain(*req) // zero after a refusal
+
+	return grant.By == proxy.ByEdge && !isSignedByRule(grant)
+}
+
+// asOwner puts the owner of a file in place of the name that the protocol has read from its path. If that name is a
+// stream too, the client gets a session of it, and so needs both permissions.
+func (g *gate) asOwner(req proxy.Request, stream lb.Stream) proxy.Request {
+	named := req.Stream
+	if identify.Canonical(named) == stream {
+		return req
+	}
+
+	req.Aliases = slices.Clone(req.Aliases)
+	for i, alias := range req.Aliases {
+		if alias.App == named.App && alias.Name == named.Name { // in another vhost
+			req.Aliases[i] = lb.Stream{VHost: alias.VHost, App: stream.App, Name: stream.Name}
+		}
+	}
+
+	if (knownStreams{g}).Standing(named).Exists {
+		req.Aliases = append(req.Aliases, stream)
+		return req
+	}
+
+	if g.rules.Audience(named) != access.Everyone {
+		req.Forms = append(slices.Clip(req.Forms), named)
+	}
+
+	req.Stream = stream
+	req.Written = stream
+	req.Permit = nil
+
+	return req
+}
+
+// wasPrivate reports whether a file may be from before the operator opened its stream to all.
+func (g *gate) wasPrivate(file string, claims *owner.Claims) bool {
+	return slices.ContainsFunc(slices.Concat(claims.Others, claims.Possible, []lb.Stream{claims.Owner}), func(s lb.Stream) bool {
+		return owner.StartOf(file).Before(g.rules.Keys().OpenedAt(s)) && g.rules.Audience(s) == access.Everyone
+	})
+}
+
+// addNamesakes is addOwners for a playlist or a segment.
+func (g *gate) addNamesakes(req proxy.Request) proxy.Request {
+	if req.Kind != "hls" {
+		return req
+	}
+
+	names := slices.Clip(req.Forms)
+	if req.Permit == nil {
+		names = append(names, req.Stream)
+	}
+
+	for _, name := range names {
+		for _, other := range g.namesakesOf(name) {
+			if other != req.Stream && !slices.Contains(req.Aliases, other) {
+				req.Aliases = append(slices.Clip(req.Aliases), other)
+			}
+		}
+	}
+
+	return req
+}
+
+func (g *gate) namesakesOf(stream lb.Stream) []lb.Stream {
+	if g.shows == nil || g.isPublished(stream) { // an edge outside the cluster does not know what is published
+		return nil
+	}
+
+	return owner.Namesakes(knownStreams{g}, identify.Canonical(stream))
+}
+
+// knownStreams implements [owner.Streams].
+type knownStreams struct{ *gate }
+
+func (k knownStreams) Standing(s lb.Stream) owner.Standing {
+	keys := k.rules.Keys()
+	lock, isLocked := keys.Lock(s, false)
+	hasLock := isLocked && lock.Name == s.Name
+	wasLocked := !strings.Contains(s.Name, ".") && !keys.OpenedAt(s).IsZero() // names with dots share the lock of their start
+	hasShow := k.shows.Latest(s) != show.Show{}
+	isPublished := k.isPublished(s)
+
+	return owner.Standing{
+		Exists:    hasLock || wasLocked || hasShow || isPublished,
+		IsPrivate: isLocked || wasLocked || hasShow || k.rules.SinglesOut(s) || (isPublished && (k.hooksGuardPlaying() || k.HasRule(s))),
+		HasLock:   hasLock,
+	}
+}
+
+func (k knownStreams) HasApp(vhost, app string) bool { return k.rules.HasApp(vhost, app) }
+func (k knownStreams) Apps() []string                { return k.rules.Apps() }
+func (k knownStreams) HasRule(s lb.Stream) bool      { return k.rules.Audience(s) != access.Everyone }

@@ -1,0 +1,171 @@
+package routing
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/jobs"
+	"srsx/proxy"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/session/sessions"
+	"srsx/proxy/session/show"
+)
+
+// A permit ends with its show, but origins and edges keep their viewers connected from one publisher to the next. So the
+// encoder of a new show waits until each peer has renewed the permits of its viewers, or has disconnected them:
+//
+//	encoder's peer --next-show--> each peer --next-show--> each edge with a token that pulls there
+//
+// A peer that misses the call finds the show in the log. HLS has no connection, and checks each response instead.
+
+const (
+	callNextShow = group.Call[nextShow, bool](group.NextShow)
+	callEndShow  = group.Call[lb.Stream, bool](group.EndShow)
+)
+
+// nextShow asks a peer or an edge to check its viewers. It answers true when none is left without a permit.
+type nextShow struct {
+	Stream lb.Stream     `json:"stream"`
+	Show   show.ID       `json:"show"`
+	Within time.Duration `json:"within"`
+}
+
+// beginShow starts a show for a publisher, unless it continues one. It reports whether it did.
+func (r *Router) beginShow(ctx context.Context, s *session) bool {
+	stream := s.Request.Stream
+	if !s.Request.Publish || (s.contested && !r.config.Shows.IsClosed(stream)) {
+		return false
+	}
+
+	encoder := string(s.Credentials) + s.Grant().KeyID
+	if isOfChannel(&s.Request) { // it may come back with another input
+		encoder = strconv.FormatUint(s.ID, 10)
+	}
+
+	next := nextShow{Stream: stream, Show: r.config.Shows.Begin(ctx, stream, encoder), Within: renewalTime}
+	if next.Show == "" {
+		return false
+	}
+	if s.Request.MaxWait > 0 {
+		next.Within = min(next.Within, s.Request.MaxWait/2)
+	}
+
+	r.announceShow(ctx, next)
+
+	return true
+}
+
+// announceShow waits for the peers that hold the stream. The others seldom have a viewer, and one of them may be dead.
+func (r *Router) announceShow(ctx context.Context, next nextShow) {
+	holders := r.config.Group.Holders(0, next.Stream)
+	others := r.config.Group.Others()
+	others.Members = slices.DeleteFunc(slices.Clone(others.Members), func(m group.Member) bool { return slices.Contains(holders.Members, m) })
+
+	tell := func(to group.Peers, wait time.Duration) {
+		ctx, cancel := context.WithTimeout(ctx, wait)
+		defer cancel()
+
+		callNextShow.Tell(ctx, to, next)
+	}
+
+	var telling sync.WaitGroup
+	telling.Go(func() { tell(others, renewalMargin) })
+	tell(holders.AndSelf(), next.Within+renewalMargin)
+	telling.Wait()
+}
+
+// answerNextShow also finds the viewers that wait under another spelling of the stream.
+func (r *Router) answerNextShow(ctx context.Context, next nextShow) (bool, error) {
+	r.config.Shows.Hear(next.Show)
+	r.EndKeyless(map[lb.Stream]time.Time{next.Stream: r.KeylessCutoff(next.Stream)})
+
+	stream := identify.Canonical(next.Stream)
+	isStream := func(s lb.Stream) bool { return identify.Canonical(s) == stream }
+
+	var due []renewal
+	for _, e := range r.All() {
+		req := &e.Request
+		maySpellIt := slices.ContainsFunc(req.Aliases, isStream) || slices.ContainsFunc(req.Forms, isStream)
+		mayGetIt := isStream(req.Stream) || (maySpellIt && !r.gate.isPublished(req.Stream))
+		if mayGetIt && r.needsRenewal(e, next.Show) {
+			due = append(due, renewal{e, next.Show})
+		}
+	}
+
+	r.renewAll(context.WithoutCancel(ctx), due, min(next.Within, renewalTime))
+
+	return true, nil
+}
+
+// showJob makes the sessions match the shows in the log, and the locks.
+func (r *Router) showJob() jobs.Job {
+	check := func(ctx context.Context) {
+		r.endKeyless()
+
+		if r.config.Shows.HasShows() {
+			r.renewAll(ctx, r.overdue(r.All()), renewalTime)
+		}
+	}
+
+	return jobs.Job{
+		Name: "sessions.keyless", AtStart: true, Watch: r.config.Shows.Changed, Every: keylessInterval, Pause: revokeInterval,
+		Do: jobs.Func(check),
+	}
+}
+
+// overdue returns the sessions whose stream has begun another show since their admission.
+func (r *Router) overdue(among []*sessions.Entry) (due []renewal) {
+	shows := make(map[lb.Stream]show.Show)
+
+	for _, e := range among {
+		latest, isKnown := shows[e.Request.Stream]
+		if !isKnown {
+			latest = r.config.Shows.Latest(e.Request.Stream)
+			shows[e.Request.Stream] = latest
+		}
+
+		mirror, isMirror := e.Owner.(*Mirror)
+		isOfEarlierRelease := isMirror && e.Permit().Show() == "" && latest.Began.Before(mirror.created)
+		if r.needsRenewal(e, latest.ID) && !isOfEarlierRelease {
+			due = append(due, renewal{e, latest.ID})
+		}
+	}
+
+	return due
+}
+
+// EndShow ends the show of a stream now, and disconnects its encoder. Whichever comes next begins a new show. The error
+// is that of the log; the peers that this one reaches have ended the show even then.
+func (r *Router) EndShow(ctx context.Context, stream lb.Stream) (hadEncoder bool, gaps group.Gaps, err error) {
+	if r.config.Shows.Latest(stream) == (show.Show{}) && !r.gate.isPublished(stream) { // a mistyped name must not look like a success
+		return false, gaps, fmt.Errorf("%w: this peer knows no show of %s", lb.ErrNotFound, r.config.Access.RedactStream(stream).Short())
+	}
+
+	err = r.config.Shows.Close(ctx, stream)
+
+	ctx, cancel := context.WithTimeout(ctx, renewalTime)
+	defer cancel()
+
+	replies, gaps := callEndShow.Collect(ctx, r.config.Group.All(), stream)
+
+	return slices.ContainsFunc(replies, func(reply group.Reply[bool]) bool { return reply.Answer }), gaps, err
+}
+
+func (r *Router) answerEndShow(stream lb.Stream) (hadEncoder bool) {
+	for _, e := range r.OfStream(stream) {
+		if e.Request.Publish {
+			hadEncoder = true
+			r.End(e.ID, proxy.ErrShowEnded)
+		}
+	}
+
+	r.endGrace(stream, func(*grace) bool { return true })
+
+	return hadEncoder
+}

@@ -1,0 +1,104 @@
+package show
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"srsx/lb"
+)
+
+// An encoder that stops may have a hiccup, or its show may be over. Only the operator can tell: by [Register.SetBreak],
+// and by [Register.Close]. A further row has the state that this needs. Without that row, the next encoder begins a
+// new show.
+
+// phase is what has last happened to a show.
+type phase string
+
+const (
+	onAir   phase = "on"
+	inBreak phase = "break"  // its encoder has left
+	closed  phase = "closed" // by the operator
+	free    phase = "free"   // it began while its stream was open to all
+)
+
+// state is that row. Its value is "TIME SHOW PHASE ENCODER", so the newer is the greater.
+type state struct {
+	key     string
+	since   int64  // Unix milliseconds
+	show    string // the value of the show's own row
+	phase   phase  // empty: unknown
+	encoder string
+}
+
+// SetBreak sets how long a show waits for its own encoder; default: not at all. A show that has begun while it was 0 never waits.
+func (r *Register) SetBreak(longest time.Duration) {
+	if r != nil {
+		r.longestBreak.Store(int64(longest))
+	}
+}
+
+// stateOf returns the state of the latest show with a key. An earlier release may have begun one, and left the row.
+func (r *Register) stateOf(key string) state {
+	s := state{key: key + "/state"}
+	if value := r.get(s.key); value != "" {
+		_, _ = fmt.Sscan(value, &s.since, &s.show, &s.phase, &s.encoder) // the encoder may be missing
+	}
+
+	if latest := r.get(key); latest != s.show {
+		return state{key: s.key, since: s.since, show: latest}
+	}
+
+	return s
+}
+
+func (s state) next(p phase, encoder string) row {
+	since := max(time.Now().UnixMilli(), s.since+1) // another peer's clock may be ahead
+
+	return row{Key: s.key, Value: fmt.Sprintf("%d %s %s %s", since, s.show, p, encoder)}
+}
+
+func (s state) age() time.Duration { return time.Since(time.UnixMilli(s.since)) }
+
+// awaits reports whether an encoder continues the show.
+func (s state) awaits(encoder string, longestBreak time.Duration) bool {
+	return s.phase == inBreak && s.encoder == encoder && longestBreak > 0 && s.age() < longestBreak
+}
+
+// noteBreak notes that a guarded stream has lost its publisher. Each peer calls it, and one of their writes succeeds.
+func (r *Register) noteBreak(ctx context.Context, key string) {
+	s := r.stateOf(key)
+	if s.phase != onAir && s.phase != free {
+		return
+	}
+
+	left := s.next(inBreak, s.encoder)
+	last, _ := r.store.Tables().Get(table, s.key)
+	r.hear(left)
+
+	go r.write(ctx, left, last.Revision) //nolint:errcheck // another peer has written it
+}
+
+// Close ends the latest show of a stream, so that any encoder begins a new one. It returns the error of the log.
+func (r *Register) Close(ctx context.Context, stream lb.Stream) error {
+	if r == nil || r.Latest(stream) == (Show{}) {
+		return nil
+	}
+
+	// A peer that hears of the encoder's end first writes a break. That must not be the newer row.
+	const clockError = 5 * time.Second
+
+	s := r.stateOf(keyOf(stream))
+	s.since = max(s.since, time.Now().Add(clockError).UnixMilli())
+	ended := s.next(closed, "")
+
+	r.hear(ended)
+	r.tellOthers(ctx, ended)
+
+	return r.replace(ctx, ended)
+}
+
+// IsClosed reports whether Close has ended the latest show of a stream.
+func (r *Register) IsClosed(stream lb.Stream) bool {
+	return r.HasShows() && r.stateOf(keyOf(stream)).phase == closed
+}
