@@ -26,7 +26,7 @@ var ErrUnknown = proxy.Refusal{Status: http.StatusForbidden, Reason: "playing is
 const (
 	defaultApp = "live"
 	// maxWords bounds the words of a path, because the names in it grow with their square. A longer one has no owner.
-	maxWords = 48
+	maxWords = 24
 	// maxApps bounds the other apps in which those names are looked up.
 	maxApps = 64
 )
@@ -41,7 +41,7 @@ type Standing struct {
 // Streams is what a peer knows of streams.
 type Streams interface {
 	Standing(s lb.Stream) Standing
-	// HasApp reports whether the operator has named an app in a rule or a lock. Apps lists those.
+	// HasApp reports whether the operator has named an app in a rule or a lock. Apps lists those, in a new slice.
 	HasApp(vhost, app string) bool
 	Apps() []string
 	// HasRule reports whether a rule guards a stream, be it one for all names.
@@ -97,7 +97,7 @@ func Namesakes(streams Streams, named lb.Stream) (found []lb.Stream) {
 		return nil
 	}
 
-	for _, app := range s.otherApps() {
+	for _, app := range append(s.Apps(), defaultApp) {
 		if other := s.stream(app, named.Name); s.Standing(other).IsPrivate {
 			found = append(found, other)
 		}
