@@ -63,6 +63,8 @@ type Request struct {
 	Permit *Permit
 	// File is the path of a picture, a recording or another file that no playlist has listed. The gate finds out whose it is.
 	File string
+	// IsSegment means that File is named as the segments of Stream are.
+	IsSegment bool
 	// Show is set for [Admission], which must not use its answer for another show.
 	Show string
 	// Repeats tells [Admission] that it has admitted this client before, and must not answer from memory.

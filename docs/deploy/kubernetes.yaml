@@ -248,7 +248,7 @@ spec:
                   matchLabels: {app: srsx}
       containers:
         - name: srsx
-          image: srsx:0.6.0
+          image: srsx:0.7.0
           imagePullPolicy: IfNotPresent
           env:
             - name: NAME

@@ -28,10 +28,6 @@ func (a *keysAPI) endShow(r *http.Request, request EndShowRequest) (object, erro
 	}
 
 	jsonapi.AuditDetail(r, "stream", stream.Short())
-	err = checkScope(r, stream.Short())
-	if err != nil {
-		return nil, err
-	}
 
 	hadEncoder, gaps, err := a.rules.EndShow(r.Context(), stream)
 	if err != nil {

@@ -23,11 +23,12 @@ type subject struct {
 	Unlisted []string    `json:"unlisted,omitempty"`
 	Unclear  string      `json:"unclear,omitempty"`
 
-	Protocol lb.Protocol `json:"protocol"`
-	Kind     string      `json:"kind"`
-	Publish  bool        `json:"publish,omitempty"`
-	Linked   bool        `json:"linked,omitempty"` // from one of the edge's HLS playlists
-	File     string      `json:"file,omitempty"`
+	Protocol  lb.Protocol `json:"protocol"`
+	Kind      string      `json:"kind"`
+	Publish   bool        `json:"publish,omitempty"`
+	Linked    bool        `json:"linked,omitempty"` // from one of the edge's HLS playlists
+	File      string      `json:"file,omitempty"`
+	IsSegment bool        `json:"segment,omitempty"`
 }
 
 // visitor is the client, and what it shows.
@@ -54,7 +55,7 @@ var errTooLong = proxy.Refusal{Status: http.StatusRequestURITooLong, Reason: "th
 func subjectOf(r *proxy.Request) subject {
 	s := subject{
 		Stream: r.Stream, Written: r.Written, Aliases: r.Aliases, Forms: r.Forms, Unlisted: r.Unlisted,
-		Protocol: r.Protocol, Kind: r.Kind, Publish: r.Publish, Linked: r.Permit.IsLink(), File: r.File,
+		Protocol: r.Protocol, Kind: r.Kind, Publish: r.Publish, Linked: r.Permit.IsLink(), File: r.File, IsSegment: r.IsSegment,
 	}
 	if r.Unclear != nil {
 		s.Unclear = r.Unclear.Error()
@@ -83,7 +84,7 @@ func requestOf(s *subject, v *visitor) (proxy.Request, error) {
 
 	r := proxy.Request{
 		Spelling: proxy.Spelling{Written: s.Written, Aliases: s.Aliases, Forms: s.Forms, Unlisted: s.Unlisted},
-		Stream:   s.Stream, Protocol: s.Protocol, Kind: printable(s.Kind, maxName), Publish: s.Publish, File: s.File,
+		Stream:   s.Stream, Protocol: s.Protocol, Kind: printable(s.Kind, maxName), Publish: s.Publish, File: s.File, IsSegment: s.IsSegment,
 		Client: v.Addr, Host: v.Host, Query: v.Query, Page: v.Page, TcURL: v.TcURL, Bearer: v.Bearer,
 		UserAgent: proxy.NewUserAgent(v.UserAgent), Viewer: printable(v.Viewer, maxText), FromPeer: v.FromPeer, Returns: v.Returns,
 		Repeats: v.Repeats, Continues: v.Continues && !s.Publish,

@@ -2,15 +2,20 @@ package agent
 
 import (
 	"context"
+	"net/http"
 	"net/netip"
+	"time"
 
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/edgelink"
+	peerkind "srsx/proxy/origin/peer"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
+	"srsx/proxy/session/show"
+	"srsx/proxy/transport/uplink"
 )
 
 // newLink returns nil unless this is an edge with a token.
@@ -79,4 +84,25 @@ func (a *agent) linksTo(ctx context.Context, mark string, addr netip.Addr) []gro
 	}
 
 	return a.hub.LinksTo(ctx, mark, addr)
+}
+
+// remoteShows returns nil unless this is an edge outside the cluster, without a token.
+func (a *agent) remoteShows() *show.Remote {
+	if a.shows != nil || a.link != nil {
+		return nil
+	}
+
+	endpoints := func() (found []string) {
+		for _, o := range a.balancer.Origins() {
+			profile := a.kinds.Of(o.Origin)
+			_, isPeer := profile.Kind.(peerkind.Kind)
+			if (isPeer || !profile.Known) && o.State != lb.Down && len(o.Endpoints.HTTP) > 0 {
+				found = append(found, o.Endpoints.HTTP[0])
+			}
+		}
+
+		return found
+	}
+
+	return &show.Remote{Endpoints: endpoints, Transport: uplink.NewTransport(a.uplink.Dial, &http.Transport{IdleConnTimeout: 30 * time.Second})}
 }

@@ -38,9 +38,14 @@ var gateSeeds = flag.Int("gate-seeds", 6, "number of seeds for TestNothingPasses
 // byte of a show that it was not admitted to, and no admitted guest loses its show.
 func TestNothingPassesBesideTheGate(t *testing.T) {
 	t.Parallel()
+	drawVenues(t, startStage)
+}
+
+func drawVenues(t *testing.T, start func(*testing.T) *stage) {
+	t.Helper()
 
 	var seeds errgroup.Group // they mostly wait
-	seeds.SetLimit(6)
+	seeds.SetLimit(3)
 
 	for seed := range *gateSeeds {
 		role := []string{"proxy", "both", "edge", "member", "edge-without-token"}[seed%5]
@@ -50,7 +55,7 @@ func TestNothingPassesBesideTheGate(t *testing.T) {
 		}
 
 		seeds.Go(func() error {
-			t.Run(fmt.Sprintf("%d-%s-%s", seed, role, guard), func(t *testing.T) { openVenue(t, seed, role, guard).run() })
+			t.Run(fmt.Sprintf("%d-%s-%s", seed, role, guard), func(t *testing.T) { openVenue(t, start(t), seed, role, guard).run() })
 			return nil
 		})
 	}
@@ -86,7 +91,6 @@ type venue struct {
 	show     int
 	stop     func() // the encoder
 	visitors []visitor
-	earlier  int // how many of them came before this show
 }
 
 // visitor may get the shows from first to last.
@@ -97,10 +101,10 @@ type visitor struct {
 	first, last int
 }
 
-func openVenue(t *testing.T, seed int, role, guard string, flags ...string) *venue {
+func openVenue(t *testing.T, origin *stage, seed int, role, guard string, flags ...string) *venue {
 	t.Helper()
 
-	v := &venue{t: t, random: rand.New(rand.NewPCG(uint64(seed), 1)), role: role, guard: guard, stage: startStage(t), folder: t.TempDir()}
+	v := &venue{t: t, random: rand.New(rand.NewPCG(uint64(seed), 1)), role: role, guard: guard, stage: origin, folder: t.TempDir()}
 
 	hook := httptest.NewServer(http.HandlerFunc(v.decide))
 	t.Cleanup(hook.Close)
@@ -111,9 +115,9 @@ func openVenue(t *testing.T, seed int, role, guard string, flags ...string) *ven
 		byHook:    fmt.Sprintf("access: {public: [/posters/*]}\nhooks: {on_play: [%q], timeout: 20s}", hook.URL),
 	}[guard]
 
-	v.startPeers(rules, append(flags, "-origin-pages", "-publisher-grace", "0", "-trusted", "127.0.0.1", "-static", v.folder))
+	v.startPeers(rules, append(flags, "-origin-pages", "-place-timeout", "20s", "-publisher-grace", "0", "-trusted", "127.0.0.1", "-static", v.folder))
 
-	v.encoderKey = createKey(t, v.proxy, "live/room").Secret
+	v.encoderKey = v.newKey()
 	v.pass(time.Hour) // the first key locks the room
 
 	return v
@@ -178,7 +182,7 @@ func (v *venue) decide(w http.ResponseWriter, call *http.Request) {
 func (v *venue) pass(valid time.Duration) string {
 	switch v.guard {
 	case byKeys:
-		v.playKeys = append(v.playKeys, createKey(v.t, v.proxy, "live/room", "-play", "-for", valid.String()).Secret)
+		v.playKeys = append(v.playKeys, v.newKey("-play", "-for", valid.String()))
 		return "key=" + v.playKeys[len(v.playKeys)-1]
 	case byTickets:
 		expires := time.Now().Add(valid).Unix()
@@ -194,19 +198,30 @@ func (v *venue) pass(valid time.Duration) string {
 	}
 }
 
+// newKey returns a stream key that all peers have.
+func (v *venue) newKey(flags ...string) string {
+	at := v.proxy
+	if v.role == "member" { // when it has the key, so has the leader
+		at = v.front
+	}
+
+	printed := runWithNotes(v.t, at, append([]string{"key", "create", "live/room"}, flags...)...)
+
+	return regexp.MustCompile(`sxk_\w+`).FindString(printed)
+}
+
 func (v *venue) run() {
 	const shows = 2
 
 	for range shows {
 		v.beginShow(v.encoderKey)
 		v.judge()
-		v.awaitCutOfEdge()
 
-		for _, i := range v.random.Perm(len(seatProtocols)) {
-			v.seat(seatProtocols[i], "token=none", 0, 0)
-			v.seat(seatProtocols[i], v.pass(time.Hour), v.show, shows+1)
+		for _, i := range v.random.Perm(len(v.stage.protocols)) {
+			v.seat(v.stage.protocols[i], "token=none", 0, 0)
+			v.seat(v.stage.protocols[i], v.pass(time.Hour), v.show, shows+1)
 			if v.show < shows {
-				v.seatBriefly(seatProtocols[i])
+				v.seatBriefly(v.stage.protocols[i])
 			}
 		}
 
@@ -214,10 +229,7 @@ func (v *venue) run() {
 		v.askForFiles(v.pass(time.Hour))
 		v.endShow()
 		v.intrude()
-
-		if v.role != "edge-without-token" { // that does not hear of the end; see access.md
-			v.seat("rtmp", v.pass(time.Hour), v.show+1, shows+1) // a cache may still have the last pictures
-		}
+		v.seat("rtmp", v.pass(time.Hour), v.show+1, shows+1) // a cache may still have the last pictures
 	}
 
 	if v.guard == byKeys {
@@ -239,7 +251,7 @@ func (v *venue) seat(protocol, query string, first, last int) visitor {
 func (v *venue) seatBriefly(protocol string) visitor {
 	for valid := 2 * time.Second; valid < agenttest.Timeout; valid *= 2 {
 		guest := v.seat(protocol, v.pass(valid), v.show, v.show)
-		if expiry := time.Now().Add(valid); v.guard != byHook && expiry.After(v.expiry) {
+		if expiry := time.Now().Add(valid + time.Second); v.guard != byHook && expiry.After(v.expiry) { // that of a key is rounded
 			v.expiry = expiry
 		}
 
@@ -257,7 +269,6 @@ func (v *venue) seatBriefly(protocol string) visitor {
 
 func (v *venue) beginShow(key string) {
 	v.show++
-	v.earlier = len(v.visitors)
 
 	client, err := v.proxy.Connect(v.t, "")
 	if err == nil {
@@ -305,8 +316,7 @@ func (v *venue) judge() {
 	present := v.stage.showAt(time.Now())
 
 	for _, guest := range v.visitors {
-		isCutWithItsEdge := v.role == "edge-without-token" && present > 1 && !slices.Contains(v.visitors[v.earlier:], guest)
-		if present > 0 && guest.first <= present && present <= guest.last && !isCutWithItsEdge {
+		if present > 0 && guest.first <= present && present <= guest.last {
 			waittest.Eventually(v.t, fmt.Sprintf("a guest since show %d gets show %d by %s", guest.first, present, guest.protocol),
 				func() bool { return guest.shows()[present] })
 		}
@@ -318,15 +328,6 @@ func (v *venue) judge() {
 				v.t.Errorf("a viewer of the shows %d to %d gets show %d by %s", guest.first, guest.last, show, guest.protocol)
 			}
 		}
-	}
-}
-
-// awaitCutOfEdge waits until an edge without a token has lost the pulls that had viewers with expired tickets.
-func (v *venue) awaitCutOfEdge() {
-	if v.role == "edge-without-token" {
-		waittest.Eventually(v.t, "the edge has no viewer of the last show", func() bool {
-			return !regexp.MustCompile(`\b(rtmp|flv|ts|srt|whep)\b`).MatchString(runWithNotes(v.t, v.front, "session", "list"))
-		})
 	}
 }
 
@@ -362,7 +363,7 @@ func (v *venue) askForFiles(pass string) {
 
 	for range 60 {
 		file := pick("/ /live/ /live/room/ /live/2026/ /dvr/ /dvr/live/") +
-			pick("room-001 room-best room_thumb thumb_room room.1700000000000 2026-12-24-room") +
+			pick("room-001 room-best room_thumb thumb_room room.1700000000000 room1700000000000 2026-12-24-room") +
 			pick(".png .JPG .webm .mkv .mp4 .flv .ts .mp3 .vtt .mp4.tmp .zip .json")
 		if v.random.IntN(3) == 0 {
 			v.store(file)
@@ -371,6 +372,10 @@ func (v *venue) askForFiles(pass string) {
 		if v.gets(file) {
 			v.t.Errorf("a stranger gets %s", file)
 		}
+	}
+
+	if v.guard != byHook && slices.ContainsFunc([]string{"/vod/x1/index.m3u8", "/vod/x1/0.m4s", "/dvr/2026/1700000000000.mp4"}, v.gets) {
+		v.t.Error("a stranger gets a recording without a name")
 	}
 
 	open := []string{"/index.html", "/players/room.js", "/live/room.css", "/posters/room.png"}
@@ -411,5 +416,5 @@ func (v *venue) gets(address string) bool {
 	viewer := (&agenttest.Peer{System: v.front.HTTP}).Local().With("X-Forwarded-For", fmt.Sprintf("10.%d.%d.1", v.random.IntN(256), v.random.IntN(256)))
 	_, body := viewer.Call(v.t, http.MethodGet, address, "")
 
-	return body == "stored"
+	return strings.HasPrefix(body, "stored") || strings.HasPrefix(body, "#EXTM3U")
 }

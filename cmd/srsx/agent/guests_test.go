@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"srsx/test/agenttest"
 	"srsx/test/waittest"
 )
 
@@ -18,18 +19,18 @@ func TestGuestStaysThroughABreakOfItsEncoder(t *testing.T) {
 	}{
 		{name: "the same encoder", longestBreak: "1h", stays: true},
 		{name: "another encoder", longestBreak: "1h", isOther: true},
-		{name: "after show end", longestBreak: "1h", isEnded: true},
+		{name: "after stream end", longestBreak: "1h", isEnded: true},
 		{name: "too late", longestBreak: "1ns"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 
-			v := openVenue(t, 0, "proxy", byHook, "-show-break", c.longestBreak)
+			v := openVenue(t, startStage(t), 0, "proxy", byHook, "-show-break", c.longestBreak)
 			v.beginShow(v.encoderKey)
 			v.seatBriefly("rtmp")
 
 			if c.isEnded {
-				runWithNotes(t, v.proxy, "show", "end", "live/room", "-yes")
+				runWithNotes(t, v.proxy, "stream", "end", "live/room", "-yes")
 				v.awaitPublishing(false)
 			}
 			v.endShow()
@@ -55,7 +56,7 @@ func TestEarlyGuestKeepsItsOneTimeToken(t *testing.T) {
 		t.Run(role, func(t *testing.T) {
 			t.Parallel()
 
-			v := openVenue(t, 0, role, byHook)
+			v := openVenue(t, startStage(t), 0, role, byHook)
 			statusOf := func(token string) int { return v.front.HTTPStatus(t, "/live/room.m3u8?token="+token) }
 
 			v.tokens.Store("token=waits", true)
@@ -75,7 +76,7 @@ func TestEarlyGuestKeepsItsOneTimeToken(t *testing.T) {
 				t.Errorf("a token that the hook has accepted twice, and then withdrawn, gets %d", status)
 			}
 
-			waittest.Eventually(t, "the early guest plays", func() bool { return statusOf("retries") == http.StatusOK })
+			waittest.Eventually(t, "the early guest plays", func() bool { return playsHLS(t, v.front, "/live/room.m3u8?token=retries") })
 			v.seat("rtmp", "token=retries", 0, 0) // it is used now
 			v.judge()
 
@@ -90,9 +91,9 @@ func TestEarlyGuestKeepsItsOneTimeToken(t *testing.T) {
 func TestRefusedFileNamesTheRemedy(t *testing.T) {
 	t.Parallel()
 
-	const remedy = "to all clients, add it to the list public"
+	const remedy = "for all clients, add it to the list public"
 
-	v := openVenue(t, 0, "proxy", byKeys)
+	v := openVenue(t, startStage(t), 0, "proxy", byKeys)
 	if v.gets("/images/logo.png") {
 		t.Error("a picture without an owner is served")
 	}
@@ -101,4 +102,16 @@ func TestRefusedFileNamesTheRemedy(t *testing.T) {
 	if !strings.Contains(explained, remedy) || len(v.proxy.Log.Lines("client refused", "/images/logo.png", remedy)) == 0 {
 		t.Errorf("the remedy is missing in the log, or in:\n%s", explained)
 	}
+}
+
+// playsHLS reports whether an address leads to a media playlist.
+func playsHLS(t *testing.T, p *agenttest.Peer, address string) bool {
+	t.Helper()
+
+	_, text := (&agenttest.Peer{System: p.HTTP}).Local().Call(t, http.MethodGet, address, "")
+	if strings.Contains(text, "#EXT-X-STREAM-INF") {
+		return playsHLS(t, p, links(text)[0])
+	}
+
+	return strings.Contains(text, "#EXTINF")
 }

@@ -244,6 +244,8 @@ func TestResponsesMatchTheOpenAPIFile(t *testing.T) {
 
 	c.call("revokeKey", key)
 	c.call("openStream", `{"stream": "live/studio"}`)
+	p.Publish(t, "ending")
+	c.call("endShow", `{"stream": "live/ending"}`)
 	c.call("openUnusedLocks", `{"prefix": "live/"}`)
 	c.call("setOriginWeight", "o2", `{"weight": 50}`)
 	c.call("movePlacement", vhost, "live", "cam", `{"origin": "o2"}`)

@@ -26,6 +26,8 @@ type stage struct {
 	srt *srttest.Origin
 	rtc *rtctest.Origin
 
+	protocols []string // that it has media for
+
 	mu    sync.Mutex
 	turns []turn // guarded by mu
 }
@@ -43,18 +45,8 @@ var showLabel = regexp.MustCompile(`show-[1-9]`)
 func startStage(t *testing.T) *stage {
 	t.Helper()
 
-	s := &stage{srt: srttest.StartOrigin(t, srttest.OriginConfig{}), rtc: rtctest.Start(t, rtctest.Config{})}
+	s := &stage{srt: srttest.StartOrigin(t, srttest.OriginConfig{}), rtc: rtctest.Start(t, rtctest.Config{}), protocols: []string{"rtmp", "flv", "ts"}}
 	s.tcp = origintest.Start(t, origintest.Config{Script: origintest.Script{HTTP: s.answer}})
-
-	rtctest.Publish(t, rtctest.Dial{URL: "http://" + s.rtc.API() + "/rtc/v1/whip/?app=live&stream=room", Every: framePause})
-
-	bySRT, err := srttest.Call(s.srt.Addr(), srttest.Publish("live/room"), "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = bySRT.Close() })
-
-	go s.feed(t.Context(), func(_ int, packets []byte) { _, _ = bySRT.Write(packets) })
 
 	return s
 }
@@ -108,6 +100,8 @@ func (s *stage) answer(w http.ResponseWriter, r *http.Request) bool {
 	switch r.URL.Path {
 	case "/live/room.flv", "/live/room.m3u8", "/api/v1/versions":
 		return false
+	case "/vod/x1/index.m3u8":
+		_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-TARGETDURATION:1\n#EXTINF:1,\n0.m4s\n#EXT-X-ENDLIST\n")
 	case "/live/room.ts":
 		s.feed(r.Context(), func(_ int, packets []byte) {
 			_, _ = w.Write(packets)
@@ -129,8 +123,6 @@ type seat struct {
 	mu       sync.Mutex
 	received []byte // guarded by mu
 }
-
-var seatProtocols = []string{"rtmp", "flv", "ts", "srt", "whep"}
 
 // takeSeat connects a viewer until the test ends. One that is refused just gets nothing.
 func (s *stage) takeSeat(t *testing.T, at *agenttest.Peer, protocol, query string) *seat {

@@ -182,10 +182,9 @@ func allHelpTexts() helpTexts {
 				"With `-unused`, it only tidies up. It removes the locks that have no key left, where a rule asks for a key anyway.",
 			examples: "srsx key open live/studio\nsrsx key open live/ -unused",
 		},
-		"show": {about: "A show is one publication of a guarded stream. A viewer that was admitted to it is checked again for the next one."},
-		"show end": {
+		"stream end": {
 			about:    "The encoder is disconnected. Any encoder that connects afterwards begins a new show, even within `-show-break`.",
-			examples: "srsx show end paid/film",
+			examples: "srsx stream end paid/film",
 		},
 		"sign": {
 			about:    "The stream needs an access rule with `secrets`. To be able to revoke one client, use `srsx key create` instead.",

@@ -146,7 +146,7 @@ func openStream(ctx context.Context, c call) error {
 		c.tell("the stream is unlocked")
 	}
 	if err == nil && c.Bool("play") {
-		c.tell("its pictures and earlier recordings stay closed, unless you add their path to the list public in the section access")
+		c.tell("its pictures, its earlier recordings and media of no known stream stay closed, unless you add their path to the list public in the section access")
 	}
 
 	return err

@@ -27,7 +27,7 @@ func Commands(p command.Process) []*cli.Command {
 		under(command.Everyday, b.command("status", "say whether everything is fine, and what to do if not", showStatus), b.doctorCommand()),
 		under("Streams and viewers", b.streamCommand(), b.sessionCommand(), b.channelCommand(), b.placementCommand()),
 		under("Origins and edges", b.originCommand(), b.edgeCommand(), b.capacityCommand(), b.planCommand(), b.rebalanceCommand()),
-		under("Protect streams", b.keyCommand(), b.signCommand(), b.showCommand(), b.accessCommand()),
+		under("Protect streams", b.keyCommand(), b.signCommand(), b.accessCommand()),
 		under("Configure and back up", b.configCommand(), b.reloadCommand(), b.snapshotCommand()),
 		under("Run a cluster", b.clusterCommands()...),
 		under("Encrypt a cluster", keygenCommand(), b.keyringCommand(), b.tlsCommand()),

@@ -3,16 +3,8 @@ package operator
 import (
 	"context"
 
-	"github.com/urfave/cli/v2"
-
 	"srsx/proxy/admin"
 )
-
-func (b builder) showCommand() *cli.Command {
-	return &cli.Command{Name: "show", Usage: "end a show, so that its guests do not get the next one", Subcommands: []*cli.Command{
-		b.destructive("end STREAM", "end the show of a stream now", endShow),
-	}}
-}
 
 func endShow(ctx context.Context, c call) error {
 	request := admin.EndShowRequest{Stream: c.Args().First()}

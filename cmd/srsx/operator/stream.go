@@ -218,6 +218,7 @@ func (b builder) streamCommand() *cli.Command {
 		b.command("inspect STREAM", "say why a stream stutters, and show its media and viewers", inspect),
 		b.command("list", "list only the streams that this edge pulls", listPulls),
 		b.locateCommand(),
+		b.destructive("end STREAM", "end a stream's show now, so that its guests do not get the next one", endShow),
 	}}
 }
 

@@ -1,6 +1,7 @@
 package hls
 
 import (
+	"bytes"
 	"cmp"
 	"net/http"
 	"strings"
@@ -26,6 +27,7 @@ type reply struct {
 	input    link.Input
 	sections []link.Section // each viewer's links are made from them, unless signed is set
 	signed   *link.Signed
+	hasEnded bool // it is a playlist to which nothing will be added
 	isOver   bool // it is the live playlist of a show that has ended
 }
 
@@ -43,6 +45,7 @@ func (s *Server) newReply(in link.Input, response *http1.Response, from *lb.Orig
 	}
 
 	if sections != nil {
+		a.hasEnded = s.streams.Guarded() && hasEnded(sections[len(sections)-1].Text)
 		if of.IsOver {
 			media := parseSections(sections)
 			a.isOver = (media.Target > 0 && !media.Ended) || mpd.IsLive(sections[0].Text)
@@ -59,6 +62,13 @@ func (s *Server) newReply(in link.Input, response *http1.Response, from *lb.Orig
 	}
 
 	return a
+}
+
+// hasEnded works on the start of a long playlist too, if that states its type.
+func hasEnded(text []byte) bool {
+	isStaticManifest := mpd.IsManifest(text) && !mpd.IsLive(text)
+
+	return isStaticManifest || bytes.Contains(text, []byte("-ENDLIST")) || bytes.Contains(text, []byte("PLAYLIST-TYPE:VOD"))
 }
 
 func parseSections(sections []link.Section) m3u8.Media {
@@ -92,8 +102,12 @@ func (r *request) checkReply(w *http1.Writer, a *reply) error {
 	if err == nil && a.isOver {
 		err = r.CheckOnAir(a.show)
 	}
+	if err == nil && a.hasEnded {
+		err = r.CheckRecording()
+	}
 	if err == nil && link.IsManifest(r.URL.Path) && a.sections != nil && mpd.IsManifest(a.sections[0].Text) {
 		r.NoteUnlinked()
+		r.NotePlayed()
 	}
 
 	return err
@@ -170,6 +184,7 @@ func (r *request) notePlaylist(read *link.Summary) {
 		return
 	}
 
+	r.NotePlayed()
 	r.server.gate.SetTarget(r.Session, read.Target)
 	r.Session.NotePlaylist(cmp.Or(read.Longest, read.Target), read.Next)
 	r.Session.NoteContext(read.Context)

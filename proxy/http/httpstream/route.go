@@ -1,6 +1,7 @@
 package httpstream
 
 import (
+	"io"
 	"net/http"
 	"path"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/httpstream/wayback"
+	"srsx/proxy/session/show"
 	"srsx/proxy/transport/cors"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/http1"
@@ -43,6 +45,8 @@ func (s *Server) route(r *http1.Request) http1.Handler {
 		return s.preflight(r)
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		return standard(r, refuseMethod)
+	case r.URL.Path == show.Path && s.config.NameShow != nil:
+		return s.nameShow(r)
 	case r.URL.Path == "/player.json" && s.config.Player != nil:
 		return standard(r, s.config.Player.ServeHTTP)
 	case r.URL.Path == "/locate.json" && s.config.Locate != nil && !s.isFile(r.URL.Path):
@@ -74,6 +78,19 @@ func (s *Server) route(r *http1.Request) http1.Handler {
 	}
 
 	return s.orRedirect(r, mark, handler)
+}
+
+func (s *Server) nameShow(r *http1.Request) http1.Handler {
+	return standard(r, func(w http.ResponseWriter, from *http.Request) {
+		latest, err := s.config.NameShow(from.Context(), r.Client, r.URL.RawQuery)
+		if err != nil {
+			proxy.RefusalOf(err).Write(w)
+			return
+		}
+
+		w.Header().Set("Cache-Control", "no-store")
+		_, _ = io.WriteString(w, latest.String())
+	})
 }
 
 // awaitRules holds an HLS request at a peer that has just started. The rules and the fleet's key decide what its

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -58,6 +59,9 @@ type Config struct {
 	API    http1.API        // optional
 	Pages  *pages.Server    // optional
 
+	// NameShow answers [show.Path]; may be nil.
+	NameShow func(ctx context.Context, client netip.AddrPort, query string) (show.Show, error)
+
 	StrictCORS   bool // allow only the sites that an origin allows
 	HidesClients bool // see [http1.Client]
 
@@ -83,6 +87,8 @@ type Config struct {
 	Guarded       func() bool
 	Keys          streamkey.Keys
 	Audience      func(lb.Stream) access.Audience
+	Namesakes     func(lb.Stream) []lb.Stream
+	Played        func(proxy.Request)
 	Shows         *show.Register
 	IsStarting    func(lb.Stream) bool
 	Visit         func(lb.Stream, lb.Origin) channelview.Visit
@@ -124,10 +130,10 @@ func NewServer(c Config) *Server {
 		Engine: c.Engine, Edges: c.Edges, Adviser: c.Adviser, WriteTimeout: c.WriteTimeout,
 	}
 	s.HLS = hls.NewServer(hls.Config{
-		Streams: &route.Streams{Finder: c.Finder, VHosts: c.VHosts, HintKey: c.HintKey, Guarded: c.Guarded, Shows: c.Shows},
+		Streams: &route.Streams{Finder: c.Finder, VHosts: c.VHosts, HintKey: c.HintKey, Guarded: c.Guarded, Shows: c.Shows, Namesakes: c.Namesakes},
 		Gate: &admit.Gate{
 			Opener: c.Opener, Upstream: c.Upstream, CORS: s.cors,
-			Authorize: c.Authorize, Rules: c.Rules, Audience: c.Audience, ViewerID: c.ViewerID,
+			Authorize: c.Authorize, Played: c.Played, Rules: c.Rules, Audience: c.Audience, ViewerID: c.ViewerID,
 		},
 		Fetch: fetch.Config{Client: s.client, Adviser: c.Adviser, AwaitKind: c.AwaitKind, IsStarting: c.IsStarting, Visit: c.Visit},
 		Cache: store.Space{Size: c.Cache, Dir: c.CacheDir},

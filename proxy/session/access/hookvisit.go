@@ -34,5 +34,5 @@ func ownQuery(query string) string {
 }
 
 func isAddedByPlaylist(pair string) bool {
-	return strings.HasPrefix(pair, "srsx") || strings.HasPrefix(pair, "hls_ctx=") || strings.HasPrefix(pair, "_HLS_")
+	return slices.ContainsFunc([]string{"srsx", "hls_ctx=", "_HLS_", "cookieCheck="}, func(prefix string) bool { return strings.HasPrefix(pair, prefix) })
 }

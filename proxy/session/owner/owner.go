@@ -79,7 +79,8 @@ func Find(streams Streams, vhost, file string) (c Claims) {
 	c.Owner = s.knownOwner()
 	if c.Owner.IsZero() {
 		c.Owner = s.ownerByForm(file)
-		for _, name := range prefixesOf(c.Owner.Name) { // only a hook may know the real name
+		words := slices.DeleteFunc(word.FindAllString(c.Owner.Name, -1), dateOrTime.MatchString)
+		for _, name := range append(prefixesOf(c.Owner.Name), words...) { // only a hook may know the real name
 			c.addPossible(s.stream(c.Owner.App, name))
 		}
 	}
@@ -89,17 +90,22 @@ func Find(streams Streams, vhost, file string) (c Claims) {
 	return c
 }
 
-// Namesakes returns the private streams whose playlist an origin may keep at the address of another stream, because it
-// writes to a folder that is not named after the app: /hls/room.m3u8 for live/room.
+// Namesakes returns the private streams whose playlist an origin may keep at the address of a stream that is not
+// published: /hls/room.m3u8 or /live/room_live.m3u8 for live/room.
 func Namesakes(streams Streams, named lb.Stream) (found []lb.Stream) {
 	s := search{Streams: streams, vhost: named.VHost}
-	if s.isApp(named.App) {
-		return nil
+
+	apps := []string{named.App}
+	if !s.isApp(named.App) {
+		apps = append(s.Apps(), defaultApp)
 	}
 
-	for _, app := range append(s.Apps(), defaultApp) {
-		if other := s.stream(app, named.Name); s.Standing(other).IsPrivate {
-			found = append(found, other)
+	names := prefixesOf(named.Name)
+	for _, name := range names[max(len(names)-maxWords, 0):] {
+		for _, app := range apps {
+			if other := s.stream(app, name); other != named && s.Standing(other).IsPrivate {
+				found = append(found, other)
+			}
 		}
 	}
 
@@ -218,6 +224,13 @@ var word = regexp.MustCompile(`[^-_.,+~@=() /]+`)
 func prefixesOf(text string) (prefixes []string) {
 	for _, at := range slices.Backward(word.FindAllStringIndex(text, -1)) {
 		prefixes = append(prefixes, text[:at[1]])
+
+		digits := at[1] - len(strings.TrimRight(text[:at[1]], "0123456789"))
+		for _, size := range []int{8, 10, 13, 14} { // a date or a time without a separator, as in room1700000000000
+			if size <= digits && digits < at[1]-at[0] {
+				prefixes = append(prefixes, text[:at[1]-size])
+			}
+		}
 	}
 
 	return prefixes

@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -22,6 +23,7 @@ type gate struct {
 	admission            proxy.Admission // may be nil
 	upstream             Upstream        // may be nil
 	shows                *show.Register  // may be nil
+	remote               *show.Remote    // may be nil
 	hold                 Hold
 	channels             Channels
 	balancer             func() lb.Balancer
@@ -73,9 +75,14 @@ func (g *gate) decide(ctx context.Context, id uint64, req proxy.Request) (p verd
 	}
 
 	at := g.showOf(req.Stream)
-	req.Show = at.String()
 
 	req, grant, asksHooks, err := g.applyRules(req, g.rules.Check)
+	if err == nil && g.remote != nil && req.Permit == nil && !req.Publish {
+		at = cmp.Or(g.remoteShow(ctx, req.Stream), at)
+		err = checkExpiry(grant, at.ID)
+	}
+
+	req.Show = at.String()
 	if err == nil && asksHooks {
 		if req.Permit == nil && g.rules.HasConsent(req, at.ID) { //nolint:contextcheck // it waits a second at most
 			req.Permit = proxy.LinkPermit(req.Stream)

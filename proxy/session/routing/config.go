@@ -36,6 +36,7 @@ type Config struct {
 	Upstream  Upstream              // checks them first at an edge with a token
 	Outcomes  *outcome.Ledger       // hears how each attempt ends; default: a new one
 	Shows     *show.Register        // default: shows have no identity
+	Remote    *show.Remote          // in place of Shows, at an edge without a token; optional
 	Group     *group.Group          // default: this peer is alone
 	Limits    ratelimit.Limits
 	ViewerID  viewerid.Parameter // default: viewers have no id

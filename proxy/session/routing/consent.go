@@ -15,6 +15,9 @@ import (
 // maxWaitingBytes is more than a viewer gets while it waits for a show: handshakes and master playlists.
 const maxWaitingBytes = 256 << 10
 
+// minMediaBytes is more than the metadata that an origin may send before it refuses a viewer.
+const minMediaBytes = 512
+
 // consentOf returns the zero consent, which keeps nothing, unless a hook may decide on a client.
 func (g *gate) consentOf(req *proxy.Request) access.Consent {
 	mayAskUpstream := g.upstream != nil && !req.IsRelayed() && g.rules.HasRules(false)
@@ -35,7 +38,7 @@ func (g *gate) decideWithConsent(ctx context.Context, id uint64, req proxy.Reque
 	p, refusal := g.decideWithUpstream(ctx, id, req)
 	if refusal == nil && req.Repeats {
 		consent.Use()
-	} else if refusal == nil && p.show.IsOver && req.Kind == "hls" { // its session may outlast the 404
+	} else if refusal == nil && req.Kind == "hls" { // until NotePlayed, since guests may share a session
 		consent.Keep(p.show)
 	}
 
@@ -66,11 +69,11 @@ func hasPlayed(e *sessions.Entry) bool {
 	return e.Bytes() > maxWaitingBytes || (e.Bytes() > 0 && !cameEarly)
 }
 
-// useConsent is for the first byte that a viewer gets. After the end of its session, that is a refusal.
+// useConsent is for a viewer that has just got minMediaBytes.
 func (s *session) useConsent() {
 	g := &s.router.gate
 	consent := g.consentOf(&s.Request)
-	if consent == (access.Consent{}) || s.ctx.Err() != nil {
+	if consent == (access.Consent{}) || s.Request.Kind == "hls" {
 		return
 	}
 
@@ -82,10 +85,14 @@ func (s *session) useConsent() {
 // settleConsent is for the end of an admitted session. A viewer that the operator has kicked must not come back by it.
 func (s *session) settleConsent() {
 	consent := s.router.gate.consentOf(&s.Request)
-	if hasPlayed(&s.Entry) || errors.Is(s.endCause(), proxy.ErrKicked) {
+	hasMedia := s.Bytes() > maxWaitingBytes || (s.Bytes() >= minMediaBytes && s.Request.Kind != "hls" && hasPlayed(&s.Entry))
+	if hasMedia || errors.Is(s.endCause(), proxy.ErrKicked) {
 		consent.Use()
 		return
 	}
 
 	consent.Keep(show.Parse(s.Permit().Show()))
 }
+
+// NotePlayed notes that a viewer of HLS or DASH has got a list of segments.
+func (r *Router) NotePlayed(req proxy.Request) { r.gate.consentOf(&req).Use() }

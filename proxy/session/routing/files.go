@@ -15,7 +15,7 @@ import (
 	"srsx/proxy/session/streamkey"
 )
 
-var errWasPrivate = fmt.Errorf("%w: the file may be from the time when its stream was locked", proxy.ErrForbidden)
+var errWasPrivate = fmt.Errorf("%w: the file may be from the time when a stream was locked", proxy.ErrForbidden)
 
 // withRemedy tells the operator how to open a file that was refused.
 func withRemedy(req *proxy.Request, err error) error {
@@ -23,7 +23,7 @@ func withRemedy(req *proxy.Request, err error) error {
 		return err
 	}
 
-	return fmt.Errorf("%w; to give %.200q to all clients, add it to the list public in the section access", err, streamkey.Hide(req.File))
+	return fmt.Errorf("%w; if %.200q is for all clients, add it to the list public in the section access", err, streamkey.Hide(req.File))
 }
 
 func (g *gate) isPublic(file string) bool {
@@ -33,7 +33,7 @@ func (g *gate) isPublic(file string) bool {
 // addOwners widens the request for a file to the streams that it may show. mayShowStream is false for a document that
 // is named after none. Hooks know only streams, so they are not asked about that.
 func (g *gate) addOwners(req proxy.Request) (_ proxy.Request, mayShowStream bool, err error) {
-	if req.File == "" {
+	if req.File == "" || g.isSegmentOfItsStream(&req) {
 		return g.addNamesakes(req), true, nil
 	}
 
@@ -49,6 +49,8 @@ func (g *gate) addOwners(req proxy.Request) (_ proxy.Request, mayShowStream bool
 	isDocument := owner.ClassOf(req.File) == owner.Document
 	if !claims.Owner.IsZero() {
 		req = g.asOwner(req, claims.Owner)
+	} else if !isDocument && g.rules.Keys().HasOpened() { // the lock has refused it too
+		return req, true, errWasPrivate
 	} else if !isDocument {
 		req.Unclear = owner.ErrUnknown
 	}
@@ -57,6 +59,13 @@ func (g *gate) addOwners(req proxy.Request) (_ proxy.Request, mayShowStream bool
 	req.Forms = slices.Concat(req.Forms, claims.Possible)
 
 	return req, !isDocument || !claims.Owner.IsZero() || len(claims.Others) > 0, nil
+}
+
+// isSegmentOfItsStream reports whether a file needs only the permission of the stream that HLS has read from its name.
+// Any client can have a made-up name placed, so that stream must be published, or guarded by a rule or lock.
+func (g *gate) isSegmentOfItsStream(req *proxy.Request) bool {
+	cannotTell := g.remote != nil // upstream checks its pull
+	return req.IsSegment && (cannotTell || g.isPublished(req.Stream) || g.rules.Audience(req.Stream) != access.Everyone)
 }
 
 // isCheckedElsewhere reports whether another peer finds the owner of a file: the upstream of this edge, or the one that
@@ -125,7 +134,8 @@ func (g *gate) addNamesakes(req proxy.Request) proxy.Request {
 
 	for _, name := range names {
 		for _, other := range g.namesakesOf(name) {
-			if other != req.Stream && !slices.Contains(req.Aliases, other) {
+			isOnlyAlike := name != req.Stream && other.Name != name.Name // as room is to room_2-7, a segment of room_2
+			if other != req.Stream && !isOnlyAlike && !slices.Contains(req.Aliases, other) {
 				req.Aliases = append(slices.Clip(req.Aliases), other)
 			}
 		}
@@ -134,12 +144,22 @@ func (g *gate) addNamesakes(req proxy.Request) proxy.Request {
 	return req
 }
 
+// Namesakes returns the private streams whose playlists an origin may have at the address of another.
+func (r *Router) Namesakes(stream lb.Stream) []lb.Stream { return r.gate.namesakesOf(stream) }
+
 func (g *gate) namesakesOf(stream lb.Stream) []lb.Stream {
 	if g.shows == nil || g.isPublished(stream) { // an edge outside the cluster does not know what is published
 		return nil
 	}
 
-	return owner.Namesakes(knownStreams{g}, identify.Canonical(stream))
+	stream = identify.Canonical(stream)
+	found := owner.Namesakes(knownStreams{g}, stream)
+
+	if g.hooksGuardPlaying() || g.rules.Audience(stream) != access.Everyone { // room_2 may be a show of its own
+		return slices.DeleteFunc(found, func(other lb.Stream) bool { return other.Name != stream.Name })
+	}
+
+	return found
 }
 
 // knownStreams implements [owner.Streams].

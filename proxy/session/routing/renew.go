@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -20,10 +21,7 @@ import (
 // maxRenewals bounds the viewers that a peer checks at a time, since each may be a call of a hook.
 const maxRenewals = 256
 
-var (
-	errExpired      = errors.New("its key or address has expired")
-	errEdgeIsSilent = errors.New("it is the pull of an edge that has not checked its viewers")
-)
+var errEdgeIsSilent = errors.New("it is the pull of an edge that has not checked its viewers")
 
 // renewal is a connected viewer that needs a permit for another show.
 type renewal struct {
@@ -65,6 +63,9 @@ func (r *Router) renewAll(ctx context.Context, due []renewal, within time.Durati
 	for _, viewer := range due {
 		checks.Go(func() error {
 			err := r.awaitRenewal(deciding, viewer)
+			if err != nil && viewer.IsViewer() { // so that srsx status counts it
+				_ = r.refuse(viewer.ID, viewer.Request, err)
+			}
 			if err != nil {
 				r.End(viewer.ID, fmt.Errorf("%w (%s)", proxy.ErrNextShow, proxy.ReasonText(err)))
 			}
@@ -108,6 +109,7 @@ func (r *Router) renew(ctx context.Context, viewer renewal) (err error) {
 		err = r.renewPull(ctx, viewer)
 	} else {
 		grant, err = r.checkAgain(ctx, viewer.Entry)
+		err = cmp.Or(err, checkExpiry(grant, viewer.show))
 	}
 
 	if err == nil {
@@ -143,17 +145,13 @@ func (r *Router) checkAgain(ctx context.Context, e *sessions.Entry) (proxy.Grant
 
 	g.reportEnd(id, req, p, proxy.Usage{})
 
-	if !p.grant.Until.IsZero() && time.Now().After(p.grant.Until) { // the rules may have taken it for a reconnect
-		return held, errExpired
-	}
-
 	p.grant.Edge = held.Edge
 
 	return p.grant, nil
 }
 
 // renewPull has an edge outside the cluster check its viewers. One without a token cannot be asked. Its pull ends, and
-// the mark of the next one decides. An earlier release sends no mark, and would only connect again.
+// it checks them before the next one. An earlier release sends no mark, and would only connect again.
 func (r *Router) renewPull(ctx context.Context, pull renewal) error {
 	req := &pull.Request
 	if !r.gate.hooksGuardPlaying() && r.gate.rules.Audience(req.Stream) == access.Everyone {
@@ -202,36 +200,31 @@ func (r *Router) renewNew(ctx context.Context, s *session) {
 }
 
 // signPull returns the query of a pull. Those of HLS get no mark, because upstream names the show in each response.
-func (r *Router) signPull(stream lb.Stream, isOfHLS bool, query string) string { //nolint:revive // the bool is a fact
+func (r *Router) signPull(ctx context.Context, stream lb.Stream, isOfHLS bool, query string) string { //nolint:revive // the bool is a fact
 	query = r.config.Access.SignPull(stream, query)
 	if r.config.Shows != nil || isOfHLS {
 		return query
 	}
 
+	viewers := slices.DeleteFunc(r.OfStream(stream), func(e *sessions.Entry) bool {
+		isWaiting := r.gate.upstream == nil && e.Bytes() == 0 // a pull without media would not outlive its end
+		return !e.Request.Shared || e.Request.Kind == "hls" || e.Permit().Show() == "" || isWaiting
+	})
+
+	if len(viewers) > 0 && r.gate.remote != nil {
+		next := nextShow{Stream: stream, Show: r.gate.remoteShow(ctx, stream).ID, Within: renewalTime}
+		_, _ = r.answerNextShow(ctx, next) // never fails
+
+		viewers = slices.DeleteFunc(viewers, func(e *sessions.Entry) bool { return r.needsRenewal(e, next.Show) }) // they have ended
+	}
+
 	mark := access.PullMark{Edge: access.EdgeMark(r.config.Group.Self().ID)}
-	for _, e := range r.OfStream(stream) {
-		if start := r.latestStartFor(e); start != "" {
+	for _, e := range viewers {
+		start := show.Parse(e.Permit().Show()).ID.Start()
+		if r.gate.upstream != nil || start != show.ID("").Start() { // else upstream may not have told
 			mark.Start = min(cmp.Or(mark.Start, start), start)
 		}
 	}
 
 	return mark.AddTo(query)
-}
-
-// latestStartFor returns [access.PullMark.Start] for one session. An edge without a token knows no shows, but none
-// may begin after a viewer's address has expired.
-func (r *Router) latestStartFor(e *sessions.Entry) string {
-	if !e.Request.Shared || e.Request.Kind == "hls" {
-		return ""
-	}
-
-	if held := e.Permit().Show(); r.gate.upstream != nil && held != "" {
-		return show.Parse(held).ID.Start()
-	}
-
-	if until := e.Grant().Until; r.gate.upstream == nil && !until.IsZero() && e.Bytes() > 0 {
-		return show.StartAt(until)
-	}
-
-	return ""
 }

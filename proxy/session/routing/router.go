@@ -53,7 +53,7 @@ func New(balancer lb.Balancer, config Config) *Router {
 	r.gate = gate{
 		sessions: config.Limits.ForSessions(), placements: config.Limits.ForPlacements(),
 		rules: config.Access, admission: config.Admission, hold: config.Hold, channels: config.Channels, balancer: r.Balancer,
-		upstream: config.Upstream, shows: config.Shows,
+		upstream: config.Upstream, shows: config.Shows, remote: config.Remote,
 	}
 	callNextShow.Handle(config.Group, r.answerNextShow)
 	callEndShow.Serve(config.Group, r.answerEndShow)
@@ -92,7 +92,7 @@ func (r *Router) Authorize(ctx context.Context, req proxy.Request) (*proxy.Permi
 	}
 
 	r.gate.leave(id, req, p, proxy.Usage{})
-	if !p.show.IsOver {
+	if req.File != "" {
 		r.gate.consentOf(&req).Use()
 	}
 
@@ -120,7 +120,7 @@ func (r *Router) Open(ctx context.Context, req proxy.Request) (proxy.Session, er
 	if req.Kind == "pull" {
 		stream := req.Stream
 		isOfHLS := req.Primary
-		ctx = access.WithPullSigner(ctx, func(query string) string { return r.signPull(stream, isOfHLS, query) })
+		ctx = access.WithPullSigner(ctx, func(query string) string { return r.signPull(context.Background(), stream, isOfHLS, query) }) //nolint:contextcheck // it serves all viewers
 	}
 	if err := r.config.Access.ApplyPass(&req); err != nil {
 		return nil, r.refuse(r.NewID(), req, err)

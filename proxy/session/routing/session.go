@@ -47,9 +47,14 @@ type session struct {
 func (s *session) Context() context.Context { return s.ctx }
 
 func (s *session) Count(in, out int64) {
-	if s.Bytes() == 0 {
+	before := s.Bytes()
+	if before == 0 {
 		s.noteFirstByte()
 	}
+	if before < minMediaBytes && before+out >= minMediaBytes {
+		s.useConsent()
+	}
+
 	s.Entry.Count(in, out)
 }
 
@@ -59,7 +64,6 @@ func (s *session) noteFirstByte() {
 		return
 	}
 	trace.SpanFromContext(s.ctx).AddEvent("first byte")
-	s.useConsent()
 	if !s.Request.Shared {
 		s.note(s.Origin(), health.Event{Kind: health.Served})
 	}

@@ -104,9 +104,8 @@ func (r *Register) HasShows() bool {
 
 // Hear makes a show count at this peer before the log brings it.
 func (r *Register) Hear(id ID) {
-	start, err := strconv.ParseInt(id.Start(), 16, 64)
-	if r != nil && err == nil && start > width {
-		r.hear(row{Key: id.key(), Value: strconv.FormatInt(start-width, 10)})
+	if began := id.Began(); r != nil && !began.IsZero() {
+		r.hear(row{Key: id.key(), Value: strconv.FormatInt(began.UnixMilli(), 10)})
 	}
 }
 
@@ -138,11 +137,8 @@ func showOf(key, value string) Show {
 
 	began, _ := strconv.ParseInt(value, 10, 64)
 
-	return Show{ID: ID(key + "." + StartAt(time.UnixMilli(began))), Began: time.UnixMilli(began)}
+	return Show{ID: ID(key + "." + strconv.FormatInt(width+began, 16)), Began: time.UnixMilli(began)}
 }
-
-// StartAt returns [ID.Start] of a show that begins at a time.
-func StartAt(began time.Time) string { return strconv.FormatInt(width+began.UnixMilli(), 16) }
 
 func keyOf(stream lb.Stream) string { return digest(stream.String()) }
 

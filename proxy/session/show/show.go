@@ -7,6 +7,7 @@ package show
 
 import (
 	"cmp"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -25,6 +26,16 @@ func (id ID) Start() string {
 	_, start, _ := strings.Cut(string(id), ".")
 
 	return cmp.Or(start, "0")
+}
+
+// Began returns that time, or zero.
+func (id ID) Began() time.Time {
+	start, err := strconv.ParseInt(id.Start(), 16, 64)
+	if err != nil || start <= width {
+		return time.Time{}
+	}
+
+	return time.UnixMilli(start - width)
 }
 
 func (id ID) key() string {

@@ -45,8 +45,8 @@ func TestUfragAloneTellsTheStreamKey(t *testing.T) {
 			b.sweepNow()
 			return len(b.lb.opened()) == 1 && len(b.notified) == 1
 		})
-		if got := b.lb.opened()[0].request; got.Stream != stream || got.Resumes.KeyID != stays.KeyID {
-			t.Errorf("the session is for %s with %v; want key %s", got.Stream, got.Resumes, stays.KeyID)
+		if got := b.lb.opened()[0].request; got.Stream != stream || got.Permit.Grant().KeyID != stays.KeyID {
+			t.Errorf("the session is for %s with %v; want key %s", got.Stream, got.Permit.Grant(), stays.KeyID)
 		}
 		if got := <-b.notified; got.Ufrag != leaves.Ufrag {
 			t.Error("the media of the valid key has ended")
@@ -70,7 +70,7 @@ func TestUfragAloneTellsTheTokenOfAPreview(t *testing.T) {
 	b.join(t, b.client(t), ticket)
 	waittest.Eventually(t, "a session", func() bool { return len(b.lb.opened()) == 1 })
 
-	resumed := *b.lb.opened()[0].request.Resumes
+	resumed := b.lb.opened()[0].request.Permit.Grant()
 	if err := guard.Recheck(resumed, false); err != nil || resumed.By != proxy.ByPreview {
 		t.Errorf("Recheck(%v) = %v; want a preview that holds", resumed, err)
 	}

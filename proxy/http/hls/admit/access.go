@@ -44,6 +44,10 @@ func (r *Viewer) checkName() error {
 	}
 	if !r.IsPlaylist && play.Stream == r.Stream && r.isCoveredBySession() {
 		play.Permit = proxy.LinkPermit(r.Stream)
+		if play.IsSegment && r.Session.HasPlaylist.Load() { // so its stream is no made-up name
+			play.File = ""
+		}
+
 		play.Forms = route.WithoutName(play.Forms, r.URL.Path) // it changes with each segment; see CheckUnsized
 		if len(play.Aliases)+len(play.Forms) == 0 && play.Unclear == nil && play.File == "" {
 			return nil
@@ -152,7 +156,7 @@ func (r *Viewer) grantFor(stream lb.Stream, kind GrantKind) Grant {
 // authorize asks the rules and hooks, once per session.
 func (r *Viewer) authorize(play proxy.Request) error {
 	kind := ByName
-	if play.Permit != nil && play.File == "" {
+	if play.Permit != nil && (play.File == "" || play.IsSegment) {
 		kind = BySession
 	}
 	return r.once(r.grantFor(play.Stream, kind), func() error {
@@ -173,6 +177,38 @@ func (r *Viewer) once(key Grant, check func() error) error {
 		r.Session.Grants.Add(key)
 	}
 	return err
+}
+
+// CheckRecording authorizes a playlist that has ended. Unless its address is guarded or was published, it may be the
+// recording of any stream.
+func (r *Viewer) CheckRecording() error {
+	if !r.HasGuard || r.Session == nil || r.Session.HasPlaylist.Load() || r.IsGuarded() || r.gate.Streams.IsPublished(r.Stream) {
+		return nil
+	}
+
+	play := r.PlayRequest(r.Stream)
+	play.File = r.URL.Path
+
+	_, err := r.gate.Authorize(r.Context(), r.withClient(play))
+
+	return err
+}
+
+// NotePlayed notes that the viewer gets a list of segments. Its token is used by that.
+func (r *Viewer) NotePlayed() {
+	if r.Session == nil {
+		return
+	}
+	if !r.Session.HasPlaylist.Load() {
+		r.Session.HasPlaylist.Store(true)
+	}
+
+	if r.HasGuard && r.gate.Played != nil && r.URL.RawQuery != "" {
+		_ = r.once(r.grantFor(r.Stream, Played), func() error { // never fails
+			r.gate.Played(r.PlayRequest(r.Stream))
+			return nil
+		})
+	}
 }
 
 // CheckFile is the admission of a request without a session.

@@ -69,7 +69,7 @@ func (r *Viewer) isPrivate() bool {
 	case access.SomeNetworks:
 		return true
 	case access.Everyone:
-		return r.IsStored() && r.URL.RawQuery != "" && !r.Hinted // the gate may have found another owner
+		return !r.Hinted && link.QueryOfViewer(r.URL.RawQuery) != "" && r.IsStored() // the gate may have found another owner
 	default:
 		return r.IsPlaylist || r.Hint.Public || !r.IsLinked()
 	}

@@ -27,7 +27,8 @@ type Gate struct {
 	CORS     *http1.CORS
 	// Authorize decides on requests beyond what their session was admitted for. Default: nothing is guarded.
 	Authorize func(context.Context, proxy.Request) (*proxy.Permit, error)
-	Rules     Rules // may be nil
+	Rules     Rules               // may be nil
+	Played    func(proxy.Request) // hears once of each viewer that gets a list of segments; may be nil
 	// Audience says which viewers may play a stream while viewers need permission. Default: [access.Guests].
 	Audience func(lb.Stream) access.Audience
 	ViewerID viewerid.Parameter // default: viewers have no id

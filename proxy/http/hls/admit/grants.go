@@ -31,6 +31,7 @@ const (
 	ToShow                      // they were allowed while the show was on air
 	AfterShow                   // they were allowed after its end, which is enough for a recording
 	ByOrigin                    // the origin has sent a playlist to this user agent
+	Played                      // the parameters have brought a list of segments
 )
 
 var seed = maphash.MakeSeed() //nolint:gochecknoglobals // a constant

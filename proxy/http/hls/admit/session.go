@@ -44,6 +44,7 @@ type Session struct {
 	LastContext atomic.Pointer[string] // the last hls_ctx that was removed from its segments' URIs
 	Grants      GrantSet
 	IsGuest     atomic.Bool // it has shown more than the link of a segment
+	HasPlaylist atomic.Bool // it has got a list of segments
 	Unlinked    atomic.Bool // it has loaded a playlist whose segments have no links
 	downloads   downloads
 	slot        *proxy.Slot // of its list

@@ -26,6 +26,7 @@ func (r *File) PlayByName() proxy.Request {
 	play := r.readName()
 	if r.IsStored() {
 		play.File = r.URL.Path
+		play.IsSegment = !r.isStatic && !r.IsFile && r.isNamedAsSegment()
 	}
 
 	return play

@@ -65,7 +65,7 @@ func (r *File) streamWithShows(source lb.Stream) lb.Stream {
 	candidates := []lb.Stream{r.Stream}
 	if !s.IsPublished(r.Stream) {
 		play := r.PlayByName()
-		candidates = slices.Concat(candidates, play.Aliases, play.Forms, s.InOtherApps(r.Stream))
+		candidates = slices.Concat(candidates, play.Aliases, play.Forms, s.Namesakes(r.Stream), s.InOtherApps(r.Stream))
 	}
 
 	at := slices.IndexFunc(candidates, s.hasShow)

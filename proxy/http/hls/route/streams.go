@@ -17,12 +17,13 @@ import (
 
 // Streams knows which streams and origins exist. All fields but Shows are required. It is safe for concurrent use.
 type Streams struct {
-	Finder  Finder
-	VHosts  identify.VHosts
-	HintKey func() link.Key // may change when the peer joins its cluster
-	Guarded func() bool     // reports whether viewers need permission
-	Shows   *show.Register
-	IsEdge  bool // the peer has a cache, and knows only the streams that it has been asked for
+	Finder    Finder
+	VHosts    identify.VHosts
+	HintKey   func() link.Key // may change when the peer joins its cluster
+	Guarded   func() bool     // reports whether viewers need permission
+	Shows     *show.Register
+	Namesakes func(lb.Stream) []lb.Stream // the private streams whose files may be at the address of another; needed with Shows
+	IsEdge    bool                        // the peer has a cache, and knows only the streams that it has been asked for
 
 	origins  fingerprint.Index
 	apps     atomic.Pointer[appList]

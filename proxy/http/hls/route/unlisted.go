@@ -9,6 +9,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/owner"
 )
 
 // An unlisted file has no valid hint, and maybe no placed stream: a recording, or a segment whose
@@ -64,9 +65,9 @@ func (r *File) cannotBeLive(named identify.Target) bool {
 		return false
 	}
 
-	owner := s.ownerOfSegment(named)
+	stream := s.ownerOfSegment(named)
 
-	return owner != named.Stream && s.hasShow(owner) && !s.hasShow(named.Stream)
+	return stream != named.Stream && s.hasShow(stream) && !s.hasShow(named.Stream)
 }
 
 // IsStored reports whether the gate must find the owner of the file, because it may outlast its stream.
@@ -74,16 +75,20 @@ func (r *File) IsStored() bool {
 	if r.isStatic || r.IsFile {
 		return true
 	}
-
-	file := r.URL.Path
-	isNamedAsSegment := (link.SeriesOf(file).Numbered || link.IsInit(file)) && !link.MayBeRecording(file)
-	if r.IsPlaylist || isNamedAsSegment {
+	if r.IsPlaylist {
 		return false
 	}
 
 	named, _ := r.Named()
 
 	return named.Folder.IsZero() // else it is a segment of MediaMTX
+}
+
+// isNamedAsSegment reports whether the name ends with a number, or is that of a map. SRS's [timestamp] does not count.
+func (r *File) isNamedAsSegment() bool {
+	file := r.URL.Path
+
+	return (link.SeriesOf(file).Numbered || link.IsInit(file)) && !link.MayBeRecording(file) && owner.StartOf(file).UnixMilli() == 0
 }
 
 // guardRecording widens the request for a recording to the vhosts that may have made it.
