@@ -90,7 +90,7 @@ func (f *failover) isDead(id string, term uint64) bool {
 }
 
 func (f *failover) candidacy() candidacy {
-	if f.transport.isUnfit.Load() {
+	if f.transport.standsLast() {
 		return candidacy{id: f.self} // every other voter beats that
 	}
 

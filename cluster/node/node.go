@@ -39,6 +39,8 @@ type Node struct {
 	running  sync.WaitGroup // goroutines that end on stop
 	watching sync.WaitGroup // goroutines that end on down
 	once     sync.Once
+
+	falseAlarms chan struct{} // capacity 1; see adaptTimeouts
 }
 
 // core is what all parts use. Each part keeps its own state, and none knows the node.

@@ -26,7 +26,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 		reader:   reader{core: c, waiting: make(chan chan readResult, maxReadRound)},
 		restorer: restorer{core: c, restoring: make(chan struct{}, 1)},
 		failover: failover{core: c, endorsements: endorsements{ttl: config.scale(endorsementTTL)}},
-		down:     make(chan struct{}),
+		down:     make(chan struct{}), falseAlarms: make(chan struct{}, 1),
 	}
 
 	leaderCh := make(chan bool, 1)
@@ -44,6 +44,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	n.running.Go(func() { n.runReadRounds(ctx) })
 	n.running.Go(func() { n.maintain(ctx) })
 	n.running.Go(func() { n.logChanges(ctx) })
+	n.running.Go(func() { n.adaptTimeouts(ctx) })
 	n.running.Go(func() { n.watchFitness(ctx) })
 	n.running.Go(func() { n.logs.saveCommitIndex(ctx, n.machine, &n.futures, n.log) })
 	n.running.Go(func() { n.watchDisk(ctx) })
@@ -60,7 +61,7 @@ func (n *Node) openRaft(leaderCh chan<- bool) error {
 	settings := c.raftConfig()
 	settings.NotifyCh = leaderCh
 	n.transport = &retryingTransport{
-		Transport: c.Transport, electionTimeout: settings.ElectionTimeout, machine: n.machine, closing: n.closing,
+		Transport: c.Transport, electionTimeout: settings.ElectionTimeout, machine: n.machine, closing: n.closing, logs: n.logs,
 		suspensions: &suspensions{ttl: c.scale(suspensionTTL), byID: make(map[string]*suspension)},
 	}
 	n.stable = &retryingStableStore{
@@ -91,6 +92,7 @@ func (n *Node) registerHandlers() {
 	n.rpc.Handle(kindPosition, n.handlePosition)
 	n.rpc.Handle(kindTrial, n.handleTrial)
 	n.rpc.Handle(kindWhyLeft, n.succession.handleWhyLeft)
+	n.rpc.Handle(kindFalseAlarm, n.handleFalseAlarm)
 	n.rpc.Handle(kindEndorse, n.failover.handleEndorse)
 	n.rpc.Handle(kindPoll, n.handlePoll)
 	n.rpc.Handle(kindRestore, n.handleRestore)

@@ -48,6 +48,7 @@ func (n *Node) LastChange() Change { return *n.succession.latest.Load() }
 // logChanges logs each change of the leader, with its reason.
 func (n *Node) logChanges(ctx context.Context) {
 	var last, former Leadership // former had a leader
+	var silentSince time.Time   // see watchOffice
 
 	for {
 		l, _, err := n.leaders.await(ctx, func(l Leadership) bool { return l != last })
@@ -59,6 +60,11 @@ func (n *Node) logChanges(ctx context.Context) {
 		level := slog.LevelDebug // the election is not over
 		change := Change{Leadership: l}
 		if l.Leader != "" && (l.Leader != n.self || l.Established) {
+			if time.Since(silentSince) < n.config.scale(falseAlarmTime) {
+				n.announceFalseAlarm(ctx)
+			}
+
+			silentSince = time.Time{}
 			level = slog.LevelInfo
 			change.Reason = n.whyLeft(ctx, former, l)
 			former = l
@@ -70,17 +76,15 @@ func (n *Node) logChanges(ctx context.Context) {
 		n.log.Log(ctx, level, "leadership changed",
 			"leader", n.config.name(l.Leader), "term", l.Term, "established", l.Established, "reason", change.Reason)
 		if l.Established {
-			n.watchOffice(ctx, l)
+			silentSince = n.watchOffice(ctx, l)
 		}
 	}
 }
 
 // watchOffice returns when this peer's term has ended, and notes why. It wakes up together with the heartbeats.
-func (n *Node) watchOffice(ctx context.Context, office Leadership) {
-	lease := n.config.scale(leaseTimeout)
-	reason := fmt.Sprintf("no majority answered it for %s", lease)
-
-	var pause time.Duration
+// If a timeout has ended the term, it returns when the silence began, and otherwise zero.
+func (n *Node) watchOffice(ctx context.Context, office Leadership) (silentSince time.Time) {
+	var lease, pause time.Duration
 	var pausedAt time.Time
 	for current := office; current == office && ctx.Err() == nil; {
 		began := time.Now()
@@ -88,21 +92,31 @@ func (n *Node) watchOffice(ctx context.Context, office Leadership) {
 		current, _, _ = n.leaders.await(waiting, func(l Leadership) bool { return l != office })
 		cancel()
 
+		lease = time.Duration(n.transport.lease.Load())
 		if took := time.Since(began); took > lease*3/4 {
 			pause = took
 			pausedAt = time.Now()
 		}
 	}
 
+	if n.succession.reasonOf(office.Term) != "" {
+		return time.Time{}
+	}
+
+	silentSince = time.Now().Add(-lease)
+	reason := fmt.Sprintf("no majority answered it for %s", lease)
 	if time.Since(pausedAt) < 4*lease {
+		silentSince = pausedAt.Add(-pause)
 		reason = fmt.Sprintf("its process did not run for %s, and its lease is %s", pause.Round(100*time.Millisecond), lease)
 	}
 	if n.fenced.Load() || n.WriteError() != nil {
+		silentSince = time.Time{}
 		reason = "its disk hangs or refuses writes"
 	}
-	if n.succession.reasonOf(office.Term) == "" {
-		n.succession.note(office.Term, reason)
-	}
+
+	n.succession.note(office.Term, reason)
+
+	return silentSince
 }
 
 func (n *Node) whyLeft(ctx context.Context, former, next Leadership) string {

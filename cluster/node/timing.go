@@ -8,6 +8,9 @@ const (
 	requestTimeout   = 10 * time.Second
 	heartbeatTimeout = 500 * time.Millisecond
 	leaseTimeout     = heartbeatTimeout / 2
+	// falseAlarmTime is how soon a leader must be back for its loss to count as a mistake: the longest timeout,
+	// and an election. Config.Multiplier scales it.
+	falseAlarmTime = 10 * heartbeatTimeout
 	// defaultCommitTimeout is how often an idle leader repeats its commit index. It can be long,
 	// because sendOnCommit sends each new one at once.
 	defaultCommitTimeout = heartbeatTimeout

@@ -16,6 +16,8 @@ type retryingTransport struct {
 
 	electionTimeout time.Duration
 	machine         *machine
+	logs            *logStore
+	lease           atomic.Int64 // the time.Duration in force; see Node.setTimeouts
 	suspensions     *suspensions
 	closing         <-chan struct{}
 	raft            atomic.Pointer[Consensus] // nil until raft has started
@@ -27,6 +29,11 @@ type retryingTransport struct {
 }
 
 var errUnfit = errors.New("this peer is unfit to lead")
+
+// standsLast reports whether the other voters should lead first. A full disk often still takes a term and a vote.
+func (t *retryingTransport) standsLast() bool {
+	return t.isUnfit.Load() || t.logs.refusal.Load() != nil
+}
 
 // AppendEntries retries at the heartbeat interval while the follower is unreachable or cannot store.
 // Raft's own backoff grows to ten seconds, and a follower that recovered would stay stale that long.
@@ -149,7 +156,8 @@ func (t *retryingTransport) RequestVote(
 func (t *retryingTransport) RequestPreVote(
 	id raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
 ) error {
-	if t.isUnfit.Load() && time.Since((*t.raft.Load()).LastContact()) < 6*t.electionTimeout {
+	othersNeed := 6 * max(t.electionTimeout, time.Duration(t.lease.Load()))
+	if r := t.raft.Load(); r != nil && t.standsLast() && time.Since((*r).LastContact()) < othersNeed {
 		return errUnfit
 	}
 

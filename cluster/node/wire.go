@@ -26,6 +26,8 @@ const (
 
 	kindTrial   byte = 14 // to each voter: how well could it lead?
 	kindWhyLeft byte = 15 // to a former leader: why has its term ended?
+
+	kindFalseAlarm byte = 16 // to each voter: the last election was needless
 )
 
 // ErrUnsent matches an [RPC] error if the peer cannot have seen the request.
