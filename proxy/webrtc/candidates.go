@@ -110,6 +110,24 @@ func (c *candidates) list(ctx context.Context) ([]sdp.Candidate, error) {
 	return byTransport(list), nil
 }
 
+// localAddr returns the address of this host at which a request has arrived, or zero.
+func localAddr(ctx context.Context) netip.Addr {
+	conn, _ := ctx.Value(http.LocalAddrContextKey).(net.Addr)
+
+	return inet.AddrPortOf(conn).Addr()
+}
+
+// reachedFirst moves the entry for the address that a client has reached to the front, if there is one. The others may
+// belong to hosts that are off, and ffmpeg tries only the first candidate. It does not change list.
+func reachedFirst[T any](list []T, isReached func(T) bool) []T {
+	at := slices.IndexFunc(list, isReached)
+	if at <= 0 {
+		return list
+	}
+
+	return slices.Concat(list[at:at+1], list[:at], list[at+1:])
+}
+
 // byTransport lists each address once for UDP, then once for TCP.
 func byTransport(addrs []netip.AddrPort) (list []sdp.Candidate) {
 	for i, addr := range addrs {
@@ -181,7 +199,7 @@ func (s *Server) candidatesFor(ctx context.Context, r *http.Request) ([]sdp.Cand
 func (s *Server) ownCandidates(ctx context.Context, r *http.Request) ([]sdp.Candidate, error) {
 	c := s.candidates
 	if len(c.hosts) > 0 {
-		return c.list(ctx)
+		return s.configured(ctx, r)
 	}
 	var list []netip.AddrPort
 	for _, addr := range s.discover(ctx, r) {
@@ -191,6 +209,18 @@ func (s *Server) ownCandidates(ctx context.Context, r *http.Request) ([]sdp.Cand
 		return nil, fmt.Errorf("%w: set -rtc-candidate", errCandidates)
 	}
 	return byTransport(list), nil
+}
+
+// configured returns the configured candidates. Behind NAT they keep their order, because the client has not
+// called the address at which its request arrives.
+func (s *Server) configured(ctx context.Context, r *http.Request) ([]sdp.Candidate, error) {
+	list, err := s.candidates.list(ctx)
+	local := localAddr(ctx)
+	client := s.config.Trusted.ClientOf(r).Addr()
+
+	return reachedFirst(list, func(c sdp.Candidate) bool {
+		return c.Addr.Addr() == local && !local.IsLoopback() && slices.Contains(s.candidates.ofHostHeader(ctx, r.Host, client), local)
+	}), err
 }
 
 // discover returns where a client may reach the media port, the most likely address first.
@@ -205,8 +235,7 @@ func (s *Server) discover(ctx context.Context, r *http.Request) []netip.Addr {
 	if bound.IsValid() { // an address that this host lacks may lead to it through NAT
 		return append([]netip.Addr{bound}, slices.DeleteFunc(addrs, hostnet.Has)...)
 	}
-	conn, _ := ctx.Value(http.LocalAddrContextKey).(net.Addr)
-	local := inet.AddrPortOf(conn).Addr()
+	local := localAddr(ctx)
 	bothAreLoopback := local.IsLoopback() && client.IsLoopback()
 	if local.IsGlobalUnicast() || bothAreLoopback {
 		addrs = append(addrs, local)
@@ -233,6 +262,8 @@ func (c *candidates) ofHostHeader(ctx context.Context, header string, client net
 	if err != nil {
 		c.remember(host, found) // cache the failure, so that later clients do not wait
 	}
+	local := localAddr(ctx)
+	found = reachedFirst(found, func(addr netip.Addr) bool { return addr.Unmap() == local })
 	for _, addr := range found[:min(len(found), maxDiscovered)] {
 		addr = addr.Unmap()
 		if usable(addr) == nil && (isPublic(addr) || !isPublic(client)) {

@@ -2,6 +2,7 @@ package webrtc
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"net/netip"
 	"strings"
@@ -41,6 +42,26 @@ func TestClientIsOfferedTheAddressThatItUsed(t *testing.T) {
 		}
 		if err != nil || strings.Join(got, " ") != c.want {
 			t.Errorf("%+v: offered %v, %v", c, got, err)
+		}
+	}
+}
+
+func TestAnswerStartsWithTheAddressThatWasReached(t *testing.T) {
+	const off, own = "203.0.113.1", "203.0.113.2"
+	ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.ParseIP(own), Port: 1985})
+
+	for _, c := range []struct{ configured, host, want string }{
+		{"", "live.example", own},
+		{"live.example", "live.example", own},
+		{off + " " + own, own, own},
+		{"198.51.100.9 " + own, "198.51.100.9", "198.51.100.9"}, // behind NAT
+	} {
+		s := &Server{candidates: newCandidates(strings.Fields(c.configured), 18000)}
+		s.candidates.remember("live.example", []netip.Addr{netip.MustParseAddr(off), netip.MustParseAddr(own)})
+
+		list, err := s.ownCandidates(ctx, &http.Request{Host: c.host, RemoteAddr: "198.51.100.7:4000"})
+		if err != nil || list[0].Addr.Addr().String() != c.want {
+			t.Errorf("%+v: offered %v, %v", c, list, err)
 		}
 	}
 }
