@@ -75,8 +75,9 @@ type Session interface {
 	Dial(ctx context.Context) (net.Conn, error)
 
 	// Unreachable is Dial's failover, for protocols that connect by themselves. It returns nil if
-	// the session now has another origin to try.
-	Unreachable(ctx context.Context, cause error) error
+	// the session now has another origin to try. dialed is the origin that has failed: another request
+	// may have taken the session elsewhere meanwhile.
+	Unreachable(ctx context.Context, dialed lb.Origin, cause error) error
 
 	// Count adds media bytes, in from a publisher and out to a player. It takes no lock.
 	Count(in, out int64)

@@ -140,7 +140,7 @@ func (d *viaSession) Dial(ctx context.Context) (net.Conn, error) {
 		if ctx.Err() != nil {
 			return nil, fmt.Errorf("%w: %w", proxy.ErrUnreachable, err)
 		}
-		_ = d.Unreachable(ctx, err) // never fails for a peer
+		_ = d.Unreachable(ctx, d.Origin(), err) // never fails for a peer
 	}
 }
 
@@ -167,10 +167,10 @@ func (d *viaSession) Joined(origin lb.Origin, err error) {
 }
 
 // Unreachable switches to another peer.
-func (d *viaSession) Unreachable(ctx context.Context, cause error) error {
+func (d *viaSession) Unreachable(ctx context.Context, dialed lb.Origin, cause error) error {
 	peer := d.peer.Load()
 	if peer == nil {
-		return d.Session.Unreachable(ctx, cause)
+		return d.Session.Unreachable(ctx, dialed, cause)
 	}
 	d.via.records.Handle(peer.key(), health.Event{Kind: health.Unreached, Err: cause})
 	next := d.via.choose(d.request)

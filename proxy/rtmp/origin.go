@@ -68,13 +68,14 @@ func (c *client) openUpstream(ctx context.Context, session proxy.Session, s star
 		if err != nil {
 			return nil, err
 		}
-		up, err := c.setUpOrigin(ctx, conn, session.Origin(), s)
+		origin := session.Origin()
+		up, err := c.setUpOrigin(ctx, conn, origin, s)
 		var failed handshakeError
 		switch {
 		case isRedirect(err):
 			return c.followRedirects(ctx, err, s)
 		case errors.As(err, &failed) && ctx.Err() == nil && tried < maxOrigins:
-			if unreachable := session.Unreachable(ctx, err); unreachable != nil {
+			if unreachable := session.Unreachable(ctx, origin, err); unreachable != nil {
 				return nil, unreachable
 			}
 		default:

@@ -62,10 +62,11 @@ func (f *flow) connectWithin(ctx context.Context, timeout time.Duration) error {
 	defer cancel()
 	for collisions := 0; ; {
 		var err error
+		origin := f.session.Origin()
 		if f.request.Shared {
 			err = f.dialAddr(ctx, f.server.local.addr, f.newLeg(nil))
 		} else {
-			_, err = f.dialOrigin(ctx, f.session.Origin(), nil)
+			_, err = f.dialOrigin(ctx, origin, nil)
 		}
 		switch {
 		case errors.Is(err, errCollision) && collisions < maxCollisions:
@@ -75,7 +76,7 @@ func (f *flow) connectWithin(ctx context.Context, timeout time.Duration) error {
 		case errors.Is(err, errSilent) && f.hasOnlyOrigin():
 			continue // it may only be slow
 		default:
-			if unreachable := f.session.Unreachable(ctx, err); unreachable != nil {
+			if unreachable := f.session.Unreachable(ctx, origin, err); unreachable != nil {
 				return unreachable
 			}
 		}

@@ -28,14 +28,15 @@ func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Reques
 		return nil, fmt.Errorf("%w: %w", wire.ErrStreamID, proxy.ErrAmbiguous)
 	}
 	for {
-		f, err := s.dial(ctx, session.Origin(), ask)
+		origin := session.Origin()
+		f, err := s.dial(ctx, origin, ask)
 		switch {
 		case err == nil:
 			return f, nil
 		case !errors.Is(err, proxy.ErrUnreachable) || ctx.Err() != nil:
 			return nil, err
 		default:
-			err = session.Unreachable(ctx, err)
+			err = session.Unreachable(ctx, origin, err)
 			if err != nil {
 				return nil, err
 			}

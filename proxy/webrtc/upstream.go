@@ -148,7 +148,7 @@ func (s *Server) sendOffer(r *http.Request, session proxy.Session, body []byte, 
 		if !isUnreachable || try == tries || r.Context().Err() != nil {
 			return resp, err
 		}
-		err = session.Unreachable(r.Context(), err)
+		err = session.Unreachable(r.Context(), origin, err)
 		if err != nil {
 			return nil, err
 		}

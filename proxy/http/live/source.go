@@ -38,7 +38,7 @@ func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Reques
 			return nil, err
 		}
 		// An origin that accepts connections and sends nothing usable counts as unreachable.
-		err = session.Unreachable(ctx, err)
+		err = session.Unreachable(ctx, session.Origin(), err)
 		if err != nil {
 			return nil, err
 		}

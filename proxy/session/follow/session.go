@@ -24,7 +24,7 @@ func (p *pinned) Origin() lb.Origin { return p.origin }
 
 func (p *pinned) Dial(ctx context.Context) (net.Conn, error) { return p.DialOrigin(ctx, p.origin) }
 
-func (*pinned) Unreachable(_ context.Context, cause error) error { return cause }
+func (*pinned) Unreachable(_ context.Context, _ lb.Origin, cause error) error { return cause }
 
 // DoubtOrigin has the port of a session probed, and does not block. It is for a publisher by UDP, whose bytes
 // also flow to an origin that is silent.

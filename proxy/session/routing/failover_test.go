@@ -85,17 +85,37 @@ func TestUnreachableFailsOverOnlyBeforeMedia(t *testing.T) {
 		f := newFake(deadOrigin("dead"), liveOrigin("live"))
 		r := run(t, f, routing.Config{})
 		s := open(t, r)
-		if err := s.Unreachable(t.Context(), errors.New("refused")); err != nil {
+		if err := s.Unreachable(t.Context(), s.Origin(), errors.New("refused")); err != nil {
 			t.Fatal(err)
 		}
 		if got := s.Origin().ID; got != "live" {
 			t.Errorf("origin = %s; want live", got)
 		}
 		s.Count(1, 0)
-		if err := s.Unreachable(t.Context(), errors.New("refused")); !errors.Is(err, proxy.ErrUnreachable) {
+		if err := s.Unreachable(t.Context(), s.Origin(), errors.New("refused")); !errors.Is(err, proxy.ErrUnreachable) {
 			t.Errorf("Unreachable after media = %v; want ErrUnreachable", err)
 		}
 		s.End(nil)
+	})
+}
+
+// Two requests of one HLS viewer may wait for the same silent host.
+func TestLateDialFailureSparesTheNextOrigin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := run(t, newFake(deadOrigin("dead"), liveOrigin("live")), routing.Config{})
+		s := open(t, r)
+		defer s.End(nil)
+
+		dialed := s.Origin()
+		for range 2 {
+			if err := s.Unreachable(t.Context(), dialed, errors.New("refused")); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		if got := r.Ejected(); len(got) != 1 || got[0] != "dead" {
+			t.Errorf("ejected = %v; want only dead", got)
+		}
 	})
 }
 
@@ -106,7 +126,7 @@ func TestEjectedOriginComesBackByProbe(t *testing.T) {
 		r := run(t, f, routing.Config{PlaceTimeout: 200 * time.Millisecond})
 		s := open(t, r)
 		// This ejects the only origin.
-		if err := s.Unreachable(t.Context(), errors.New("timeout")); err == nil {
+		if err := s.Unreachable(t.Context(), s.Origin(), errors.New("timeout")); err == nil {
 			t.Fatal("Unreachable found another origin; want none")
 		}
 		s.End(nil)
@@ -138,7 +158,7 @@ func TestSRTEjectionDoesNotAffectTCP(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.End(s.Unreachable(shortContext(t), errors.New("silent")))
+		s.End(s.Unreachable(shortContext(t), s.Origin(), errors.New("silent")))
 		if got := r.Ejected(); !slices.Equal(got, []lb.OriginID{"a"}) {
 			t.Errorf("Ejected = %v; want a", got)
 		}

@@ -164,14 +164,13 @@ func (s *session) bounded(ctx context.Context) (context.Context, context.CancelF
 	}
 }
 
-func (s *session) Unreachable(ctx context.Context, cause error) error {
+func (s *session) Unreachable(ctx context.Context, failed lb.Origin, cause error) error {
 	if lb.IsOwnFault(cause) {
 		return s.connector.outOfDescriptors(ctx, cause)
 	}
 
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
-	failed := s.Origin()
 	if op, ok := errors.AsType[*net.OpError](cause); !ok || op.Op != "dial" {
 		s.noteFailure(failed, cause)
 	}

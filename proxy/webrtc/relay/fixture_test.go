@@ -81,13 +81,13 @@ type fakeSession struct {
 	out   int64
 }
 
-func (s *fakeSession) Context() context.Context               { return s.ctx }
-func (s *fakeSession) Origin() lb.Origin                      { return s.origin }
-func (*fakeSession) Dial(context.Context) (net.Conn, error)   { panic("no dial") }
-func (*fakeSession) Unreachable(context.Context, error) error { panic("no dial") }
-func (*fakeSession) Granted() proxy.Grant                     { return proxy.Grant{} }
-func (*fakeSession) Meter() *meter.Session                    { return &meter.Session{} }
-func (*fakeSession) NoteFailure(error)                        {}
+func (s *fakeSession) Context() context.Context                          { return s.ctx }
+func (s *fakeSession) Origin() lb.Origin                                 { return s.origin }
+func (*fakeSession) Dial(context.Context) (net.Conn, error)              { panic("no dial") }
+func (*fakeSession) Unreachable(context.Context, lb.Origin, error) error { panic("no dial") }
+func (*fakeSession) Granted() proxy.Grant                                { return proxy.Grant{} }
+func (*fakeSession) Meter() *meter.Session                               { return &meter.Session{} }
+func (*fakeSession) NoteFailure(error)                                   {}
 
 func (s *fakeSession) Count(in, out int64) {
 	s.mu.Lock()
