@@ -74,6 +74,10 @@ func formerSettings(state *fsm.Snapshot, tables lb.Tables, o *lb.Origin) (settin
 		return settings, item
 	}
 
+	if old := movedFrom(state, o); old != nil {
+		return settingsOf(*old), lb.Item{}
+	}
+
 	if !hasOwnName(state, o) {
 		return keptSettings{}, lb.Item{}
 	}
@@ -92,12 +96,51 @@ func formerSettings(state *fsm.Snapshot, tables lb.Tables, o *lb.Origin) (settin
 	for item := range tables.Scan(keptTable, "") {
 		var kept keptSettings
 		readable := json.Unmarshal([]byte(item.Value), &kept) == nil
-		if readable && kept.Name == o.DeviceID && kept.Address != "" && kept.Address == addressOf(o) {
+		isNamesake := readable && kept.Name == o.DeviceID && kept.Address != ""
+		if isNamesake && (kept.Address == addressOf(o) || namesDiffer(state, o)) {
 			return kept, item
 		}
 	}
 
 	return keptSettings{}, lb.Item{}
+}
+
+// movedFrom returns the origin whose host was rebuilt as that of o, at any address: the only one with its name,
+// which is down. Otherwise it returns nil.
+func movedFrom(state *fsm.Snapshot, o *lb.Origin) (old *lb.Origin) {
+	if !namesDiffer(state, o) {
+		return nil
+	}
+
+	for other := range state.EachOrigin() {
+		if other.DeviceID != o.DeviceID {
+			continue
+		}
+
+		if old != nil || other.State != lb.Down || other.Static {
+			return nil
+		}
+
+		old = other
+	}
+
+	return old
+}
+
+// namesDiffer reports whether the operator tells registered origins apart by device ids: o has one, and another
+// origin has another. Without that sign, o may be the next replica of one file.
+func namesDiffer(state *fsm.Snapshot, o *lb.Origin) bool {
+	if o.DeviceID == "" || o.Static {
+		return false
+	}
+
+	for other := range state.EachOrigin() {
+		if other.DeviceID != "" && other.DeviceID != o.DeviceID {
+			return true
+		}
+	}
+
+	return false
 }
 
 // hasOwnName reports whether the device id of o tells it from the origins at other addresses. Replicas

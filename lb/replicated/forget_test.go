@@ -147,6 +147,27 @@ func TestGoneOriginIsForgottenAndReturnsWithItsSettings(t *testing.T) {
 	}
 }
 
+func TestRebuiltHostGetsItsSettingsAtANewAddress(t *testing.T) {
+	for _, away := range []time.Duration{time.Minute, 11 * time.Minute} {
+		for _, otherName := range []string{"two", "one"} {
+			withHosts(t, 0, func(h *hosts) {
+				h.must(h.run("a", "one", "h1"))
+				h.must(h.run("b", otherName, "h2"))
+				h.drainAndWeigh("a")
+				h.stop("h1")
+				h.pass(away)
+
+				h.must(h.run("rebuilt", "one", "h3"))
+				if otherName == "one" { // replicas of one file
+					h.require("rebuilt", "up")
+				} else {
+					h.requireDrainAndWeight("rebuilt")
+				}
+			})
+		}
+	}
+}
+
 func TestDownOriginsDoNotCountAgainstTheLimit(t *testing.T) {
 	withHosts(t, 1, func(h *hosts) {
 		h.must(h.run("a", "one", "h1"))
