@@ -11,6 +11,10 @@ import (
 // nothing on it. SRS 7.0.18 leaves a port like that once it has refused a client at max_connections.
 var ErrSilentPort = errors.New("it accepts, but answers nothing")
 
+// ErrStalled tells [Balancer.Suspect] that an origin's process hangs or is busy, while its host runs. Its text
+// travels between peers: do not change it.
+var ErrStalled = errors.New("no answer to a health check, although its host answers")
+
 // IsOwnFault reports whether a dial has failed because this peer is out of descriptors. That says nothing of the origin.
 func IsOwnFault(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)

@@ -111,7 +111,7 @@ func (t *Tracker) takeHeld() (due []fsm.SetUp) {
 	defer t.mu.Unlock()
 
 	isSweeping := time.Since(t.sweptAt) < 2*ProbeTimeout+tick // its probes may have begun late, and a poll may follow each
-	if slices.ContainsFunc(t.held, heldVerdict.isAwaiting) && (isSweeping || time.Since(t.held[0].since) < maxHold) {
+	if slices.ContainsFunc(t.held, heldVerdict.isAwaiting) && (isSweeping || time.Since(t.held[0].since) < maxHold || t.awaitsBusyOrigins()) {
 		return nil
 	}
 

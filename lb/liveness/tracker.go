@@ -68,6 +68,8 @@ type Tracker struct {
 	watched map[lb.OriginID]*watch // guarded by mu
 	held    []heldVerdict          // guarded by mu; oldest first
 	sweptAt time.Time              // guarded by mu; see suspectTheRest
+
+	stalledAt time.Time // guarded by mu; the last report of lb.ErrStalled
 }
 
 // Signs are what a tracker has noticed of an origin. The zero value is for one that it does not watch.
@@ -94,6 +96,10 @@ type watch struct {
 	reported  bool // since the last probe started
 	nextEarly time.Time
 	isAccused bool // the running probe follows a report
+
+	// See evaluatePatiently.
+	patience jobs.Patience
+	silentAt time.Time // when a probe last timed out while it was up
 }
 
 // New returns an empty tracker. It probes only while [Tracker.Run] runs, and calls propose for the
@@ -125,6 +131,10 @@ func (t *Tracker) Watch(o lb.Origin) {
 	}
 
 	if down := o.State == lb.Down; down != w.down {
+		if !down && time.Since(w.silentAt) < falseAlarmTime {
+			w.patience.Grow(time.Now())
+		}
+
 		w.down = down
 		w.changed = time.Now()
 		w.isUrgent = false
@@ -198,6 +208,10 @@ func (t *Tracker) Suspect(id lb.OriginID, reason string) {
 	defer t.mu.Unlock()
 
 	if w := t.watched[id]; w != nil && !w.down {
+		if reason == lb.ErrStalled.Error() {
+			t.stalledAt = time.Now()
+		}
+
 		w.suspect = reason
 		w.reported = true
 		t.wake()
@@ -304,7 +318,7 @@ func (w *watch) due(now time.Time, ttl time.Duration) string {
 
 // probe checks an origin and proposes the transition, if any.
 func (t *Tracker) probe(ctx context.Context, task probeTask) {
-	err := t.evaluate(ctx, task)
+	err := t.evaluatePatiently(ctx, task)
 	if ctx.Err() != nil {
 		return
 	}

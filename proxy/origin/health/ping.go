@@ -215,8 +215,12 @@ func (m *Monitor) reportSilence(ctx context.Context, o *lb.Origin) {
 		}
 	}()
 
-	_ = m.Checker.CheckPort(ctx, uplink.Address(key.endpoint))
-	m.Fleet.Balancer().Suspect(o.ID, errSilentOrigin)
+	reason := errSilentOrigin
+	if m.Checker.CheckPort(ctx, uplink.Address(key.endpoint)) == nil {
+		reason = lb.ErrStalled
+	}
+
+	m.Fleet.Balancer().Suspect(o.ID, reason)
 }
 
 // probe pings the open connection, or else connects again. lived is the age of a connection that it
