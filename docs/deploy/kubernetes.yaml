@@ -162,11 +162,20 @@ spec:
     matchLabels: {app: srs}
   template:
     metadata:
-      labels: {app: srs}
+      labels:
+        app: "srs"
       annotations:
         checksum/config: "6d3a182641be8136"
     spec:
       terminationGracePeriodSeconds: 120 # for the DNS cache to expire, and the streams to move
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {app: srs}
       containers:
         - name: srs
           image: ossrs/srs:6
@@ -225,11 +234,12 @@ spec:
     matchLabels: {app: srsx}
   template:
     metadata:
-      labels: {app: srsx}
+      labels:
+        app: "srsx"
       annotations:
-        prometheus.io/scrape: "true"
+        checksum/config: "00f30bda7ca642b5"
         prometheus.io/port: "12025"
-        checksum/config: "00f30bda7ca642b5" # a change restarts the peers in turn
+        prometheus.io/scrape: "true"
     spec:
       terminationGracePeriodSeconds: 40 # above PROXY_FORCE_QUIT_TIMEOUT
       securityContext:
@@ -250,10 +260,6 @@ spec:
         - name: srsx
           image: srsx:0.6.0
           imagePullPolicy: IfNotPresent
-          env:
-            - name: NAME
-              valueFrom:
-                fieldRef: {fieldPath: metadata.name}
           ports:
             - {name: rtmp, containerPort: 11935}
             - {name: http, containerPort: 18080}
@@ -277,6 +283,10 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
+          env:
+            - name: NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
           args:
             - agent
             - -node=$(NAME)

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	corev1 "k8s.io/api/core/v1"
 )
 
 var update = flag.Bool("update", false, "write kubernetes.yaml from the chart")
@@ -116,6 +118,44 @@ func TestChartWithEdgesAndExistingOrigins(t *testing.T) {
 
 	if args := m.peers.Spec.Template.Spec.Containers[0].Args; !slices.Contains(args, "-bootstrap-expect=4") {
 		t.Errorf("args = %v; want a majority of seven peers to form the cluster", args)
+	}
+}
+
+func TestChartTakesTheUsualValues(t *testing.T) {
+	const own = `{"replicas":3,"storageClass":"fast","tolerations":[{"key":"own"}],"extraEnv":[{"name":"OWN"}],` +
+		`"extraVolumes":[{"name":"own"}],"extraVolumeMounts":[{"name":"own"}]}`
+	m := decodeText(t, render(t, "tv", "--set-json", "image.tag=20270102,peers="+own+",edges="+own+",origins.srs="+own,
+		"--set-json", `tolerations=[{"key":"all"}],affinity={"nodeAffinity":{}},podLabels={"app":"other","team":7}`,
+		"--set", "apiToken=true,nodeSelector.pool=media,priorityClassName=high,podAnnotations.note=a,image.pullSecrets[0].name=login"))
+
+	for name, pod := range map[string]corev1.PodTemplateSpec{"tv": m.peers.Spec.Template, "tv-edge": m.edges.Spec.Template, "tv-srs": m.origins.Spec.Template} {
+		spec := pod.Spec
+		container := spec.Containers[0]
+		avoided := spec.Affinity.PodAntiAffinity.PreferredDuringSchedulingIgnoredDuringExecution[0].PodAffinityTerm.LabelSelector
+		hasToken := slices.Contains(container.Env, corev1.EnvVar{Name: "PROXY_TOKEN", Value: "@/etc/srsx/api.token"})
+
+		for value, isRight := range map[string]bool{
+			"affinity":          avoided.MatchLabels["app"] == name && spec.Affinity.NodeAffinity != nil,
+			"nodeSelector":      spec.NodeSelector["pool"] == "media",
+			"tolerations":       len(spec.Tolerations) == 1 && spec.Tolerations[0].Key == "own",
+			"priorityClassName": spec.PriorityClassName == "high",
+			"pullSecrets":       len(spec.ImagePullSecrets) == 1,
+			"podLabels":         pod.Labels["app"] == name && pod.Labels["team"] == "7",
+			"podAnnotations":    pod.Annotations["note"] == "a" && len(pod.Annotations) > 1,
+			"extraEnv":          slices.Contains(container.Env, corev1.EnvVar{Name: "OWN"}),
+			"extraVolumes":      slices.Contains(spec.Volumes, corev1.Volume{Name: "own"}),
+			"extraVolumeMounts": slices.Contains(container.VolumeMounts, corev1.VolumeMount{Name: "own"}),
+			"apiToken":          hasToken == (name == "tv"),
+			"tag":               name == "tv-srs" || container.Image == "srsx:20270102",
+		} {
+			if !isRight {
+				t.Errorf("%s has the wrong %s", name, value)
+			}
+		}
+	}
+
+	if class := m.peers.Spec.VolumeClaimTemplates[0].Spec.StorageClassName; class == nil || *class != "fast" {
+		t.Errorf("storage class = %v; want fast", class)
 	}
 }
 

@@ -1,11 +1,24 @@
 image:
   repository: srsx
-  tag: "" # default: the chart's appVersion
+  tag: "" # default: the chart's appVersion. Quote a tag such as 1.10, which YAML reads as 1.1.
   pullPolicy: IfNotPresent
   pullSecrets: []
 
 # The Secret with cluster.key and register.token, and with edge.token if there are edges. Default: the name of the release.
 secret: ""
+
+# true: that Secret also has api.token, with which commands and the console work from outside a peer's pod.
+apiToken: false
+
+# These apply to all pods. The same key under peers, edges or origins.srs replaces the value there.
+nodeSelector: {}
+tolerations: []
+affinity: {} # without a podAntiAffinity, pods of one kind prefer different nodes
+topologySpreadConstraints: []
+priorityClassName: ""
+serviceAccountName: ""
+podLabels: {}
+podAnnotations: {}
 
 # The Services of the peers and of the edges.
 service:
@@ -16,6 +29,11 @@ service:
 peers:
   replicas: 3
   storage: 2Gi
+  storageClass: "" # default: that of the cluster. Kubernetes refuses a change after the installation.
+  # edges and origins.srs take these three too.
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
   resources:
     requests: {cpu: 100m, memory: 128Mi} # for a trial; raise them with the load
     limits: {memory: 2Gi}

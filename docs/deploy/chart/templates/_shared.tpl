@@ -38,12 +38,57 @@ spec:
     - {name: rtc-tcp, port: 18000, targetPort: rtc-tcp}
 {{- end }}
 
+{{/* The next two take a list: the context, the values of one kind of pod, and its name. */}}
+
+{{/* Where pods run, and as what. Without a podAntiAffinity, those of one kind prefer different nodes. */}}
+{{- define "srsx.scheduling" -}}
+{{- $all := (first .).Values }}
+{{- $own := index . 1 -}}
+affinity:
+  {{- with $own.affinity | default $all.affinity }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+  {{- if not (hasKey ($own.affinity | default $all.affinity | default dict) "podAntiAffinity") }}
+  podAntiAffinity:
+    preferredDuringSchedulingIgnoredDuringExecution:
+      - weight: 100
+        podAffinityTerm:
+          topologyKey: kubernetes.io/hostname
+          labelSelector:
+            matchLabels: {app: {{ last . }}}
+  {{- end }}
+{{- range $key := list "nodeSelector" "tolerations" "topologySpreadConstraints" "priorityClassName" "serviceAccountName" }}
+{{- with get $own $key | default (get $all $key) }}
+{{ dict $key . | toYaml }}
+{{- end }}
+{{- end }}
+{{- with $all.image.pullSecrets | default $all.imagePullSecrets }}
+imagePullSecrets: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{/* The labels and annotations of pods. A fourth entry has the chart's own annotations. */}}
+{{- define "srsx.podMetadata" -}}
+{{- $all := (first .).Values }}
+{{- $own := index . 1 -}}
+labels:
+  {{- range $key, $value := merge (dict "app" (index . 2)) ($own.podLabels | default $all.podLabels | default dict) }}
+  {{ $key }}: {{ include "srsx.text" $value | quote }}
+  {{- end }}
+annotations:
+  {{- range $key, $value := mergeOverwrite (last .) ($own.podAnnotations | default $all.podAnnotations | default dict) }}
+  {{ $key }}: {{ include "srsx.text" $value | quote }}
+  {{- end }}
+{{- end }}
+
+{{/* A value as text. Helm would write the number 20270102 as 2.0270102e+07. */}}
+{{- define "srsx.text" -}}
+{{ ternary . (toJson .) (kindIs "string" .) }}
+{{- end }}
+
 {{/* What the pods of peers and of edges have in common. */}}
 {{- define "srsx.pod" -}}
 terminationGracePeriodSeconds: 40 # above PROXY_FORCE_QUIT_TIMEOUT
-{{- with .Values.image.pullSecrets }}
-imagePullSecrets: {{- toYaml . | nindent 2 }}
-{{- end }}
 securityContext:
   runAsNonRoot: true
   runAsUser: 65532
@@ -54,12 +99,8 @@ securityContext:
 
 {{- define "srsx.container" -}}
 name: srsx
-image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+image: {{ .Values.image.repository }}:{{ include "srsx.text" (.Values.image.tag | default .Chart.AppVersion) }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
-env:
-  - name: NAME
-    valueFrom:
-      fieldRef: {fieldPath: metadata.name}
 ports:
   - {name: rtmp, containerPort: 11935}
   - {name: http, containerPort: 18080}
@@ -83,6 +124,11 @@ securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
+{{- /* It comes last, so that the caller can add to it. */}}
+env:
+  - name: NAME
+    valueFrom:
+      fieldRef: {fieldPath: metadata.name}
 {{- end }}
 
 {{/* srsx.yaml of the peers. Each address of the name of the chart's SRS is an origin. */}}

@@ -13,14 +13,14 @@ spec:
     matchLabels: {app: {{ $name }}}
   template:
     metadata:
-      labels: {app: {{ $name }}}
-      annotations:
-        prometheus.io/scrape: "true"
-        prometheus.io/port: "12025"
+      {{- $annotations := dict "prometheus.io/scrape" "true" "prometheus.io/port" "12025" }}
+      {{- include "srsx.podMetadata" (list . .Values.edges $name $annotations) | nindent 6 }}
     spec:
       {{- include "srsx.pod" . | nindent 6 }}
+      {{- include "srsx.scheduling" (list . .Values.edges $name) | nindent 6 }}
       containers:
         - {{ include "srsx.container" . | indent 10 | trim }}
+            {{- with .Values.edges.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           args:
             - agent
             - -node=$(NAME)
@@ -32,6 +32,7 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: secrets, mountPath: /etc/srsx, readOnly: true}
+            {{- with .Values.edges.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - name: data
           emptyDir: {}
@@ -39,4 +40,5 @@ spec:
           secret:
             secretName: {{ .Values.secret | default .Release.Name }}
             items: [{key: edge.token, path: edge.token}] # an edge gets no other secret
+        {{- with .Values.edges.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
 {{- end }}

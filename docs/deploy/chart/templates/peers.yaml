@@ -1,3 +1,6 @@
+{{- if and .Values.apiToken (not (kindIs "bool" .Values.apiToken)) }}
+{{- fail "apiToken is true or false: put the token itself into the Secret, as api.token" }}
+{{- end }}
 {{- $name := .Release.Name -}}
 apiVersion: v1
 kind: Service
@@ -47,23 +50,20 @@ spec:
     matchLabels: {app: {{ $name }}}
   template:
     metadata:
-      labels: {app: {{ $name }}}
-      annotations:
-        prometheus.io/scrape: "true"
-        prometheus.io/port: "12025"
-        checksum/config: {{ include "srsx.config" . | sha256sum | trunc 16 | quote }} # a change restarts the peers in turn
+      {{- /* A change restarts the peers in turn. */}}
+      {{- $checksum := include "srsx.config" . | sha256sum | trunc 16 }}
+      {{- $annotations := dict "prometheus.io/scrape" "true" "prometheus.io/port" "12025" "checksum/config" $checksum }}
+      {{- include "srsx.podMetadata" (list . .Values.peers $name $annotations) | nindent 6 }}
     spec:
       {{- include "srsx.pod" . | nindent 6 }}
-      affinity:
-        podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels: {app: {{ $name }}}
+      {{- include "srsx.scheduling" (list . .Values.peers $name) | nindent 6 }}
       containers:
         - {{ include "srsx.container" . | indent 10 | trim }}
+            {{- if .Values.apiToken }}
+            - {name: PROXY_TOKEN, value: "@/etc/srsx/api.token"}
+            - {name: SRSX_TOKEN, value: "@/etc/srsx/api.token"} # for commands by kubectl exec
+            {{- end }}
+            {{- with .Values.peers.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           args:
             - agent
             - -node=$(NAME)
@@ -79,15 +79,20 @@ spec:
             - {name: data, mountPath: /data}
             - {name: secrets, mountPath: /etc/srsx, readOnly: true}
             - {name: config, mountPath: /etc/srsx-config, readOnly: true}
+            {{- with .Values.peers.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - name: config
           configMap: {name: {{ $name }}}
         - name: secrets
           secret: {secretName: {{ .Values.secret | default $name }}}
+        {{- with .Values.peers.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
+        {{- with .Values.peers.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
         resources:
           requests: {storage: {{ .Values.peers.storage }}}

@@ -43,14 +43,17 @@ spec:
     matchLabels: {app: {{ $name }}}
   template:
     metadata:
-      labels: {app: {{ $name }}}
-      annotations:
-        checksum/config: {{ sha256sum $conf | trunc 16 | quote }}
+      {{- $annotations := dict "checksum/config" (sha256sum $conf | trunc 16) }}
+      {{- include "srsx.podMetadata" (list . .Values.origins.srs $name $annotations) | nindent 6 }}
     spec:
       terminationGracePeriodSeconds: 120 # for the DNS cache to expire, and the streams to move
+      {{- include "srsx.scheduling" (list . .Values.origins.srs $name) | nindent 6 }}
       containers:
         - name: srs
           image: {{ .Values.origins.srs.image }}
+          {{- with .Values.origins.srs.extraEnv }}
+          env: {{- toYaml . | nindent 12 }}
+          {{- end }}
           command: [./objs/srs, -c, /etc/srs/srs.conf]
           ports:
             - {name: rtmp, containerPort: 1935}
@@ -84,7 +87,9 @@ spec:
           resources: {{- toYaml .Values.origins.srs.resources | nindent 12 }}
           volumeMounts:
             - {name: config, mountPath: /etc/srs, readOnly: true}
+            {{- with .Values.origins.srs.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - name: config
           configMap: {name: {{ $name }}}
+        {{- with .Values.origins.srs.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
 {{- end }}
