@@ -66,6 +66,7 @@ func ReadOffer(text []byte) (*Offer, error) {
 	}
 
 	o := &Offer{partner: secure.Partner{Fingerprint: sdp.Attribute(text, "fingerprint"), IsPassive: sdp.Attribute(text, "setup") == "passive"}}
+	o.partner.HangsAtAlert = description.Origin.Username == "FFmpeg"
 	if o.partner.Fingerprint == "" {
 		return nil, ErrPlain
 	}

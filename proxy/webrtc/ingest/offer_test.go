@@ -94,3 +94,12 @@ func FuzzDescriptions(f *testing.F) {
 		}
 	})
 }
+
+func TestOnlyFFmpegIsSparedTheAlert(t *testing.T) {
+	for origin, want := range map[string]bool{"o=FFmpeg": true, "o=rtc": false} {
+		offer, err := ReadOffer([]byte(strings.Replace(sessionLines, "o=-", origin, 1) + audioLines))
+		if err != nil || offer.partner.HangsAtAlert != want {
+			t.Errorf("%s: %+v, %v; want HangsAtAlert %t", origin, offer, err, want)
+		}
+	}
+}

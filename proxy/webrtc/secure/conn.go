@@ -34,6 +34,10 @@ var errFingerprint = errors.New("certificate does not match the fingerprint in t
 type Partner struct {
 	Fingerprint string // the value of a=fingerprint
 	IsPassive   bool   // it waits for this peer to start the handshake (RFC 8842 section 5)
+
+	// HangsAtAlert means that it must get no close_notify. After any DTLS record, ffmpeg 9 waits for the next
+	// datagram forever. Without one, it notices a closed port at once, and silence after 30 s.
+	HangsAtAlert bool
 }
 
 // Conn is one DTLS association. It is safe for concurrent use.
@@ -153,6 +157,7 @@ func (c *Conn) Wait() {
 // Close has sent close_notify when it returns, if the handshake was complete. It does not wait for the partner.
 func (c *Conn) Close() {
 	c.closing.Do(func() {
+		c.socket.isMuted.Store(c.partner.HangsAtAlert)
 		if conn := c.established.Load(); conn != nil {
 			_ = conn.Close()
 		}
@@ -164,6 +169,7 @@ func (c *Conn) Close() {
 type socket struct {
 	queue   chan []byte
 	send    func(b []byte)
+	isMuted atomic.Bool
 	closed  chan struct{}
 	closing sync.Once
 }
@@ -181,6 +187,10 @@ func (s *socket) ReadFrom(b []byte) (int, net.Addr, error) {
 }
 
 func (s *socket) WriteTo(b []byte, _ net.Addr) (n int, err error) {
+	if s.isMuted.Load() {
+		return len(b), nil
+	}
+
 	defer panics.Recover(func(reason error) { err = reason }) // as for verify
 
 	s.send(b)

@@ -155,3 +155,23 @@ func TestSourcesAreBounded(t *testing.T) {
 		}
 	})
 }
+
+func TestPartnerThatWouldHangGetsNoAlert(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		identity := newIdentity(t)
+		sent := 0
+		sides := shakeHands(t, identity, [2]string{identity.Fingerprint, identity.Fingerprint}, func(b []byte) []byte {
+			sent++
+			return b
+		})
+		synctest.Wait()
+
+		sent = 0
+		sides[0].partner.HangsAtAlert = true
+		sides[0].Close()
+		synctest.Wait()
+		if sent > 0 {
+			t.Errorf("Close sent %d datagrams; want none", sent)
+		}
+	})
+}
