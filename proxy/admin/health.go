@@ -14,6 +14,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/proxy/admin/jsonapi"
+	"srsx/proxy/inet/hostnet"
 )
 
 // healthAPI answers the checks of load balancers and orchestrators.
@@ -29,6 +30,8 @@ type healthAPI struct {
 	undecidedSince           atomic.Int64 // steadyNanos; 0 while streams can be placed
 	lastCheck, previousCheck atomic.Int64 // steadyNanos of the last two calls of /readyz
 	joinLogged               atomic.Int64 // steadyNanos; see noteJoin
+
+	sharedAddress atomic.Pointer[netip.Addr] // see noteSharedAddress; may be nil
 }
 
 func steadyNanos() int64 { return jobs.Steady(time.Now()).UnixNano() }
@@ -36,7 +39,7 @@ func steadyNanos() int64 { return jobs.Steady(time.Now()).UnixNano() }
 func (a *healthAPI) operations() []operation {
 	return []operation{
 		{route: "GET /livez", do: a.livez, public: true, id: "checkLive"},
-		{route: "GET /readyz", do: a.readyz, public: true, id: "checkReady", query: "degraded", top: readiness{}},
+		{route: "GET /readyz", do: a.readyz, public: true, id: "checkReady", query: "degraded shared-address", top: readiness{}},
 	}
 }
 
@@ -48,6 +51,9 @@ func (a *healthAPI) livez(r *http.Request) (object, error) {
 func (a *healthAPI) readyz(r *http.Request) (object, error) {
 	if a.draining.Load() > 0 {
 		return nil, jsonapi.Refuse(http.StatusServiceUnavailable, "peer is draining")
+	}
+	if err := a.noteSharedAddress(r); err != nil {
+		return nil, err
 	}
 	a.previousCheck.Store(a.lastCheck.Swap(steadyNanos()))
 	if a.joined != nil {
@@ -62,6 +68,31 @@ func (a *healthAPI) readyz(r *http.Request) (object, error) {
 		return object{"ready": true}, nil
 	}
 	return nil, notReady(err)
+}
+
+// noteSharedAddress remembers the address that keepalived takes from this host when the check fails.
+// Only a caller on this host can name it.
+func (a *healthAPI) noteSharedAddress(r *http.Request) error {
+	text := r.URL.Query().Get("shared-address")
+	if text == "" || !fromThisHost(r) {
+		return nil
+	}
+
+	addr, err := netip.ParseAddr(text)
+	if err != nil {
+		return jsonapi.Refuse(http.StatusBadRequest, "shared-address must be an IP address, such as 192.0.2.100")
+	}
+
+	a.sharedAddress.Store(&addr)
+
+	return nil
+}
+
+// HoldsSharedAddress reports whether this host has an address that it loses as soon as /readyz fails.
+func (s *Server) HoldsSharedAddress() bool {
+	addr := s.health.sharedAddress.Load()
+
+	return addr != nil && hostnet.Has(*addr)
 }
 
 // isLastResort reports whether the caller accepts a peer that serves only the placed streams, and no better

@@ -23,6 +23,10 @@ func TestUnitIsHardened(t *testing.T) {
 		t.Error("the documented folder for a shared -acme-dir is read-only")
 	}
 
+	if !strings.Contains(string(text), "\nStartLimitIntervalSec=0\n") || !strings.Contains(string(text), "\nAfter=keepalived.service\n") {
+		t.Error("the unit must never give up, and must stop before keepalived")
+	}
+
 	unit := filepath.Join(t.TempDir(), "srsx.service")
 	installed := strings.ReplaceAll(string(text), "/usr/bin/srsx", toolPath(t, "true")) // srsx is not installed here
 	err = os.WriteFile(unit, []byte(installed), 0o600)

@@ -46,6 +46,10 @@ func followEncoderRecipe(t *testing.T, heading string) *hosted {
 	nginx := realorigin.NginxConfig{RTMP: "listen 1935; application live { live on; drop_idle_publisher 5s; }"}
 	realorigin.StartAt(t, origin, realorigin.NginxProgram(), nginx.String())
 
+	if strings.HasPrefix(blocks[1], "sysctl") {
+		peertest.NewTerminal(t, h.crowd).Shell(t, blocks[1])
+	}
+
 	for _, host := range map[string][]*netns.Host{"keepalived": h.hosts, "HAProxy": {front}}[heading] {
 		desk := peertest.NewTerminal(t, host)
 		device := strings.Fields(desk.Shell(t, "ip -o addr show to 192.0.2.0/24"))[1]
@@ -109,7 +113,7 @@ func TestEncoderOutlivesItsPeerByEachRecipe(t *testing.T) {
 
 				_, loop := encoderRecipe(t, "The encoder")
 				desk := peertest.NewTerminal(t, h.crowd)
-				desk.Shell(t, "ffmpeg -v error -f lavfi -i testsrc2=d=2 -c:v libx264 -preset ultrafast -g 25 -b:v 2M clip.mp4")
+				desk.Shell(t, "ffmpeg -v error -f lavfi -i testsrc2=d=2:s=64x36 -c:v libx264 -preset ultrafast -g 25 -b:v 32k clip.mp4")
 				peertest.Run(t, peertest.Command{Path: "/bin/sh", Args: []string{"-c", loop[0]}, Dir: desk.Dir, Host: h.crowd})
 				first := h.awaitIngest(t, -1)
 
@@ -120,7 +124,11 @@ func TestEncoderOutlivesItsPeerByEachRecipe(t *testing.T) {
 
 				lostAt := time.Now()
 				h.awaitIngest(t, first)
-				t.Logf("it plays again after %s", time.Since(lostAt).Round(time.Second))
+				took := time.Since(lostAt).Round(time.Second)
+				t.Logf("it plays again after %s", took)
+				if took > 20*time.Second {
+					t.Error("want at most 20 s, with the 2 s that the check plays")
+				}
 			})
 		}
 	}

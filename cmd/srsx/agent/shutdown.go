@@ -21,6 +21,9 @@ var (
 const (
 	// closeTimeout limits each final step, such as sending clients the reason.
 	closeTimeout = time.Second
+	// closedPortTime lets an encoder's next datagram find the port closed, before a reboot stops keepalived too.
+	// That is the only goodbye that ffmpeg understands by WHIP.
+	closedPortTime = 250 * time.Millisecond
 	// forcedTimeout is how long a forced exit still waits for the tasks.
 	forcedTimeout = 500 * time.Millisecond
 )
@@ -115,12 +118,22 @@ func (a *agent) forceOnSignal(forced context.Context, force context.CancelCauseF
 
 // shutdown fails /readyz and keeps accepting clients for the delay. Then it refuses new sessions, and
 // ends the remaining ones after the grace period. The API listeners stay open for /readyz.
+//
+// A shared address goes when /readyz fails, and its clients would then hear nothing more. So its holder fails
+// /readyz last, and ends all sessions at once.
 func (a *agent) shutdown(ctx, forced context.Context, how stopRequest) error {
 	grace, stop := context.WithTimeout(ctx, a.config.GraceQuit)
 	defer stop()
 	defer context.AfterFunc(forced, stop)()
 
-	a.admin.Drain()
+	losesAddress := a.admin.HoldsSharedAddress()
+	if losesAddress {
+		a.log.InfoContext(ctx, "this host has the shared address, so its clients are told to reconnect now")
+		how.delay = 0
+	} else {
+		a.admin.Drain()
+	}
+
 	delayed := time.Now().Add(how.delay)
 	if how.delay > 0 {
 		a.log.InfoContext(ctx, "draining", "delay", min(how.delay, a.config.GraceQuit))
@@ -130,6 +143,7 @@ func (a *agent) shutdown(ctx, forced context.Context, how stopRequest) error {
 	a.site.Locator.Leave(grace)
 	a.channels.Leave(grace)
 	jobs.Sleep(grace, time.Until(delayed))
+	a.admin.Drain()
 
 	// The ports close first: a client that cannot connect tries another peer, and one that is refused may not.
 	a.closing.Store(true)
@@ -150,7 +164,7 @@ func (a *agent) shutdown(ctx, forced context.Context, how stopRequest) error {
 	total := len(a.clientSessions())
 	a.log.InfoContext(ctx, "stopping", "sessions", total, "grace", a.config.GraceQuit)
 	switch {
-	case how.ctrlC && a.config.Dev:
+	case losesAddress || (how.ctrlC && a.config.Dev):
 		a.router.CloseAll(proxy.ErrShutdown)
 	case how.ctrlC && total > 0:
 		a.logConnected(ctx)
@@ -200,6 +214,11 @@ func (a *agent) wait(ctx, forced context.Context) (err error) {
 		return cause
 	}
 
+	if a.admin.HoldsSharedAddress() {
+		a.listeners.CloseUDP()
+		jobs.Sleep(forced, closedPortTime)
+	}
+
 	if err == nil || errors.Is(err, backend.ErrStopped) {
 		a.log.InfoContext(context.WithoutCancel(ctx), "ended")
 		return nil
@@ -212,8 +231,12 @@ func (a *agent) wait(ctx, forced context.Context) (err error) {
 func (a *agent) leave(ctx context.Context) error {
 	const maxDelay = 15 * time.Second // the client gives up after 30 s
 
-	undo := a.admin.Drain()
-	delayed := time.Now().Add(min(a.drainDelay(), maxDelay))
+	undo := func() {}
+	delayed := time.Now()
+	if !a.admin.HoldsSharedAddress() { // see shutdown
+		undo = a.admin.Drain()
+		delayed = delayed.Add(min(a.drainDelay(), maxDelay))
+	}
 
 	offerEdge := a.site.Locator.Leave(ctx)
 

@@ -155,6 +155,26 @@ func TestClientsAreAcceptedDuringDrainDelay(t *testing.T) {
 	}
 }
 
+func TestOnlyTheHolderOfTheSharedAddressStopsAtOnce(t *testing.T) {
+	t.Parallel()
+
+	env := map[string]string{"PROXY_DRAIN_DELAY": "10m", "PROXY_GRACE_QUIT_TIMEOUT": "20m", "PROXY_FORCE_QUIT_TIMEOUT": "30m"}
+	for address, message := range map[string]string{"127.0.0.1": "ended", "192.0.2.100": "draining"} {
+		p, _ := withEncoder(t, agenttest.Options{Env: env})
+		for range 2 {
+			p.Local().Call(t, "GET", "/readyz?shared-address="+address, "")
+		}
+
+		p.Signals <- syscall.SIGTERM
+		waittest.Eventually(t, "the peer logs "+message, func() bool { return len(p.Logged(message)) == 1 })
+		if message == "draining" {
+			p.Signals <- syscall.SIGTERM
+		}
+
+		p.Wait(t)
+	}
+}
+
 func requireRunning(t *testing.T, p *agenttest.Peer) {
 	t.Helper()
 	select {
