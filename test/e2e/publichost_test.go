@@ -72,13 +72,3 @@ func TestRentedHostsNeedNoAddressConfigured(t *testing.T) {
 		return strings.Contains(answer, "stray") && strings.Contains(answer, "add 203.0.113.1 to -origin-allow")
 	})
 }
-
-func TestPeerWithoutAWayToItsSeedsNamesTheFlag(t *testing.T) {
-	t.Parallel()
-	host := publicHost(t, netns.New(t), 1)
-	host.Configure(t, "addr flush dev $DEV")
-	p := peertest.Start(t, peertest.Options{Host: host, Flags: []string{"-retry-join", "203.0.113.2"}, NotReady: true})
-	if code := p.Code(t, 30*time.Second); code == 0 || !strings.Contains(p.Output(), "set -advertise") {
-		t.Errorf("exit code %d; want a failure that names -advertise", code)
-	}
-}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"strconv"
+	"strings"
 )
 
 // api imitates the HTTP API of SRS.
@@ -17,6 +18,11 @@ func (o *Origin) api(w http.ResponseWriter, r *http.Request) {
 		target := *r.URL
 		target.Path += "/"
 		http.Redirect(w, r, target.RequestURI(), http.StatusFound)
+	case r.Method == http.MethodDelete && strings.HasPrefix(r.URL.Path, "/api/v1/clients/c"):
+		o.hub.unpublish(strings.TrimPrefix(r.URL.Path, "/api/v1/clients/c")) // SRS also closes the connection
+		o.answer(w, "data", nil)
+	case strings.HasPrefix(r.URL.Path, "/api/v1/clients/c"):
+		o.answer(w, "client", map[string]any{"type": "fmle-publish"})
 	default:
 		http.NotFound(w, r)
 	}

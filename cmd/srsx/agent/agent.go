@@ -7,6 +7,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"runtime"
 	"sync"
@@ -96,6 +97,7 @@ type agent struct {
 	router    *routing.Router
 	outcomes  *outcome.Ledger
 	kinds     *origins.Kinds
+	orphans   srs.Orphans
 	adviser   *advice.Adviser
 	static    *static.Keeper
 	origins   *origins.Static
@@ -168,6 +170,9 @@ func (a *agent) run(ctx context.Context) (err error) {
 	defer a.dir.Close() //nolint:errcheck // the lock is released on exit anyway
 
 	err = a.loadIdentity(ctx)
+	if errors.Is(err, backend.ErrStopped) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -265,6 +270,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(), IsEdge: a.config.Role == "edge",
 		Channels: a.channels, IsChannel: a.channels.IsChannel, Uplink: &a.uplink, Upstream: a.upstreamGate(),
 		EvictElsewhere: a.evictElsewhere, BeforeDial: srs.NewNamer(a.kinds, &a.uplink).BeforeDial, ConfirmAddress: a.static.Confirm,
+		DropOrphan: a.dropOrphan,
 	})
 
 	if a.predecessor != nil {

@@ -2,10 +2,16 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"syscall"
+	"time"
+
+	"golang.org/x/time/rate"
 
 	"srsx/cluster/node"
 	"srsx/cmd/srsx/agent/identity"
+	"srsx/cmd/srsx/backend"
 	"srsx/proxy/http/hls"
 )
 
@@ -30,7 +36,7 @@ func (a *agent) loadIdentity(ctx context.Context) (err error) {
 		return err
 	}
 
-	a.address, err = identity.ChooseAddress(ctx, a.config, a.dir, a.log)
+	a.address, err = a.awaitAddress(ctx)
 	if err != nil {
 		return err
 	}
@@ -41,4 +47,32 @@ func (a *agent) loadIdentity(ctx context.Context) (err error) {
 	}
 
 	return a.openTLS()
+}
+
+// awaitAddress waits for the network, because a host may boot before its switch or its DHCP server.
+// It returns backend.ErrStopped if a signal stops the peer meanwhile.
+func (a *agent) awaitAddress(ctx context.Context) (string, error) {
+	warnings := rate.Sometimes{Interval: time.Minute}
+
+	for {
+		address, err := identity.ChooseAddress(ctx, a.config, a.dir, a.log)
+		if !errors.Is(err, identity.ErrNoNetwork) {
+			return address, err
+		}
+
+		warnings.Do(func() {
+			a.log.WarnContext(ctx, "waiting for the network", "err", err,
+				"next", "check the link and DHCP, or set -advertise to the address at which other peers reach this one")
+		})
+
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return "", backend.ErrStopped
+		case s := <-a.process.Signals:
+			if s == syscall.SIGTERM || s == syscall.SIGINT {
+				return "", backend.ErrStopped
+			}
+		}
+	}
 }

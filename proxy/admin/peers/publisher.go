@@ -49,6 +49,34 @@ func (g *Group) Publishers(ctx context.Context, stream lb.Stream) (found session
 	return found
 }
 
+// MayBeOrphaned reports whether a stream's publisher may have died with its peer: a holder of the placement does not
+// answer, and no other has a publisher. It takes at most half a second.
+func (g *Group) MayBeOrphaned(ctx context.Context, p lb.Placement) bool {
+	holds := make(map[string]bool) // by node id
+	for _, h := range p.Holders {
+		if h.Peer != g.peers.Self().ID && h != lb.FoundHolder {
+			holds[h.Peer] = true
+		}
+	}
+
+	if len(holds) == 0 || g.peers.IsSingle() {
+		return false
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, timeout/2)
+	defer cancel()
+
+	holders := slices.DeleteFunc(g.peers.Others().Members, func(m group.Member) bool { return !holds[m.ID] })
+	replies, _ := callPublisher.Collect(ctx, g.peers.Only(holders...).AndSelf(), selection{Stream: p.Stream.String()})
+	for _, r := range replies {
+		if r.Answer.Publisher.Present || len(r.Answer.Listed) > 0 {
+			return false
+		}
+	}
+
+	return len(replies) < len(holds)+1
+}
+
 func (o Own) publisher(q selection) publisherAnswer {
 	own := sessions.PublishersAmong(q.sessionsIn(o.Table))
 	if !own.Any() {

@@ -2,6 +2,7 @@ package peers_test
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -91,5 +92,27 @@ func TestOlderReleasesAreAskedAndAnswered(t *testing.T) {
 	var read struct{ Listed []struct{ Publish bool } }
 	if json.Unmarshal(answer, &read) != nil || len(read.Listed) != 1 || !read.Listed[0].Publish {
 		t.Errorf("an older peer gets %s; want the list with the publisher", answer)
+	}
+}
+
+func TestOnlyASilentHolderLeavesAnOrphan(t *testing.T) {
+	others := map[string]grouptest.Peer{
+		"silent":  grouptest.Silent,
+		"viewer":  groupWith(t, &sessions.Entry{Started: time.Now()}).Answer,
+		"encoder": groupWith(t, &sessions.Entry{Started: time.Now(), Request: proxy.Request{Publish: true}}).Answer,
+	}
+	g := peers.New(grouptest.With("self", others), peers.Own{Table: sessions.NewTable(prometheus.NewRegistry())})
+
+	for holders, want := range map[string]bool{
+		"self": false, "self viewer": false, "silent encoder": false, "silent viewer": true, "self failed": true,
+	} {
+		p := lb.Placement{Stream: cam}
+		for peer := range strings.FieldsSeq(holders) {
+			p.Holders = append(p.Holders, lb.Holder{Peer: peer})
+		}
+
+		if got := g.MayBeOrphaned(t.Context(), p); got != want {
+			t.Errorf("holders %s: MayBeOrphaned = %t; want %t", holders, got, want)
+		}
 	}
 }

@@ -68,7 +68,7 @@ func (c Client) Greet(ctx context.Context) (Greeting, error) {
 	if len(c.Origin.Endpoints.API) == 0 {
 		c.Credentials = "" // they are not for a media port
 	}
-	response, err := c.send(ctx, endpoints[0], GreetingPath)
+	response, err := c.send(ctx, http.MethodGet, endpoints[0], GreetingPath)
 	if err != nil {
 		return Greeting{}, err
 	}
@@ -95,9 +95,24 @@ func (c Client) JSON(ctx context.Context, endpoint, path string, v any) error {
 	return nil
 }
 
+// Delete sends a DELETE, and fails unless the status is 200.
+func (c Client) Delete(ctx context.Context, endpoint, path string) error {
+	response, err := c.send(ctx, http.MethodDelete, endpoint, path)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("status %d", response.StatusCode)
+	}
+
+	return nil
+}
+
 // open returns the body of an answer with status 200.
 func (c Client) open(ctx context.Context, endpoint, path string) (io.ReadCloser, error) {
-	response, err := c.send(ctx, endpoint, path)
+	response, err := c.send(ctx, http.MethodGet, endpoint, path)
 	if err != nil {
 		return nil, err
 	}
@@ -117,8 +132,8 @@ func (c Client) open(ctx context.Context, endpoint, path string) (io.ReadCloser,
 	}
 }
 
-func (c Client) send(ctx context.Context, endpoint, path string) (*http.Response, error) {
-	request, err := uplink.NewRequest(ctx, http.MethodGet, endpoint, path, http.NoBody)
+func (c Client) send(ctx context.Context, method, endpoint, path string) (*http.Response, error) {
+	request, err := uplink.NewRequest(ctx, method, endpoint, path, http.NoBody)
 	if err != nil {
 		return nil, err
 	}

@@ -47,6 +47,8 @@ type Config struct {
 	PublishedElsewhere func(ctx context.Context, stream lb.Stream) sessions.Publishers
 	// EvictElsewhere is sessions.Table.EvictSilent at the other peers. nil: this peer is alone.
 	EvictElsewhere func(ctx context.Context, stream lb.Stream, credentials sessions.Credentials) time.Duration
+	// DropOrphan closes what a dead peer has left at the origin of a new publisher. Optional.
+	DropOrphan func(context.Context, lb.Lease)
 
 	// PublisherGrace is how long a stream stays published after its encoder was lost; default: not at all.
 	PublisherGrace time.Duration

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"srsx/proxy"
+	"srsx/proxy/panics"
 	"srsx/proxy/session/recovery"
 	"srsx/proxy/session/sessions"
 )
@@ -36,6 +38,20 @@ func credentialsOf(r proxy.Request) sessions.Credentials {
 func (r *Router) replaceEarlier(ctx context.Context, s *session) {
 	ctx, cancel := context.WithTimeout(ctx, sessions.MaxSilence+time.Second)
 	defer cancel()
+
+	var dropping sync.WaitGroup // at the same time, because both wait for a dead peer
+	defer dropping.Wait()
+
+	if lease, _ := s.Lease(); r.config.DropOrphan != nil && !lease.Created && !s.Request.Admitted {
+		dropping.Go(func() {
+			defer panics.Recover(nil)
+			r.config.DropOrphan(ctx, lease)
+		})
+	}
+
+	if !s.contested || r.config.graceOf(s.Request.Stream) <= 0 {
+		return
+	}
 
 	s.runState(ctx, recovery.Returning)
 	r.endGrace(s.Request.Stream, func(g *grace) bool { return s.proof().Match(g.credentials) })

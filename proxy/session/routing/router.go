@@ -158,7 +158,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	}
 
 	err = r.place(ctx, s)
-	if err == nil && s.contested && r.config.graceOf(s.Request.Stream) > 0 {
+	if err == nil && s.Request.Publish {
 		r.replaceEarlier(ctx, s)
 	}
 	if err == nil && s.Request.Protocol != lb.RTMP { // the others do not use Dial

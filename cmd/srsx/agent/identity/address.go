@@ -2,7 +2,7 @@ package identity
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"log/slog"
 	"net/netip"
 	"slices"
@@ -14,15 +14,23 @@ import (
 	"srsx/proxy/inet/hostnet"
 )
 
+// ErrNoNetwork means that this peer needs other hosts, and its own has no address yet.
+var ErrNoNetwork = errors.New("this host has no address that leads to other hosts")
+
 // ChooseAddress returns the host to advertise for listeners that are bound to all addresses. It
-// fails if this peer must join other hosts and has no route to them.
+// fails only with [ErrNoNetwork].
 func ChooseAddress(ctx context.Context, c *config.Config, dir *node.DataDir, log *slog.Logger) (string, error) {
 	if c.Advertise != "" {
 		return c.Advertise, nil
 	}
 
 	if !c.Clustered() {
-		return defaultAddress().String(), nil
+		guess := defaultAddress()
+		if guess.IsLoopback() && c.LB == "redis" && mayBeRemote(ctx, c.RedisHost) {
+			return "", ErrNoNetwork
+		}
+
+		return guess.String(), nil
 	}
 
 	for _, listener := range []string{c.Cluster, c.Gossip} {
@@ -32,8 +40,9 @@ func ChooseAddress(ctx context.Context, c *config.Config, dir *node.DataDir, log
 	}
 
 	// A member stays on its cluster's network, even if the seeds are on another.
-	for _, peer := range clusterpeer.SavedAddrs(dir) {
-		if source, ok := hostnet.SourceTo(peer); ok && !hostnet.Has(peer) && source.IsPrivate() == peer.IsPrivate() {
+	members := slices.DeleteFunc(clusterpeer.SavedAddrs(dir), hostnet.Has)
+	for _, peer := range members {
+		if source, ok := hostnet.SourceTo(peer); ok && source.IsPrivate() == peer.IsPrivate() {
 			return source.String(), nil
 		}
 	}
@@ -47,8 +56,9 @@ func ChooseAddress(ctx context.Context, c *config.Config, dir *node.DataDir, log
 	}
 
 	guess := defaultAddress()
-	if len(seeds) > 0 && guess.IsLoopback() {
-		return "", fmt.Errorf("no address of this host leads to %s: set -advertise to the address at which other peers reach this one", seeds[0])
+	needsOthers := len(members) > 0 || len(seeds) > 0 || lookupErr != nil // DNS needs the network too
+	if needsOthers && guess.IsLoopback() {
+		return "", ErrNoNetwork
 	}
 
 	if len(seeds) > 0 || lookupErr != nil || guess.IsLoopback() {
@@ -56,6 +66,13 @@ func ChooseAddress(ctx context.Context, c *config.Config, dir *node.DataDir, log
 	}
 
 	return guess.String(), nil
+}
+
+// mayBeRemote is false if host or host:port is known to be on loopback.
+func mayBeRemote(ctx context.Context, host string) bool {
+	addrs, _ := gossip.ResolveSeeds(ctx, []string{host}) // a failure leaves none
+
+	return !slices.ContainsFunc(addrs, netip.Addr.IsLoopback)
 }
 
 // defaultAddress returns this host's first private address, else its first public one, else
