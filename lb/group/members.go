@@ -58,6 +58,18 @@ func (g *Group) Names() (names []string) {
 	return slices.Compact(names)
 }
 
+// Addrs returns the known addresses of those peers, sorted.
+func (g *Group) Addrs() (addrs []netip.Addr) {
+	for _, m := range g.backend.Load().Known() {
+		if m.State != Left && m.Addr.IsValid() {
+			addrs = append(addrs, m.Addr)
+		}
+	}
+	slices.SortFunc(addrs, netip.Addr.Compare)
+
+	return slices.Compact(addrs)
+}
+
 // States returns the state of each peer that is not [Absent], by name.
 func (g *Group) States() map[string]State {
 	states := make(map[string]State)

@@ -194,7 +194,11 @@ func TestOriginAddressRules(t *testing.T) {
 		{"another port of this host", "y", "127.0.0.1", "1935", ""},
 	} {
 		body := fmt.Sprintf(`{"ip":%q,"server":%q,"service":"s","pid":"1","rtmp":[%q]}`, test.ip, test.server, test.rtmp)
-		status, text := a.register(body, "203.0.113.9")
+		caller := "203.0.113.9"
+		if addr, _ := netip.ParseAddr(test.ip); addr.IsLoopback() { // from another host, it would mean that host
+			caller = "127.0.0.1"
+		}
+		status, text := a.register(body, caller)
 		if (test.want == "" && status != 200) || (test.want != "" && (status < 400 || !strings.Contains(text, test.want))) {
 			t.Errorf("%s: %d %q; want %q", test.name, status, text, test.want)
 		}

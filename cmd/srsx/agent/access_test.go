@@ -166,8 +166,8 @@ func TestOriginAddressMustBeCallerOrAllowed(t *testing.T) {
 		{agenttest.RemoteIP, "1935", "203.0.113.10", 403},
 		{"10.1.2.3", "1935", agenttest.RemoteIP, 200},
 		{"192.168.1.1", "1935", agenttest.RemoteIP, 403}, // in the default, not here
-		{"127.0.0.1", rtmpPort, agenttest.RemoteIP, 403},
-		{"::ffff:127.0.0.1", rtmpPort, agenttest.RemoteIP, 403},
+		{"127.0.0.1", rtmpPort, "127.0.0.1", 403},
+		{"::ffff:127.0.0.1", rtmpPort, "127.0.0.1", 403},
 		{"10.1.2.3", p.System, agenttest.RemoteIP, 403},
 		{"169.254.0.1", "80", "169.254.0.1", 403}, // link-local
 	} {

@@ -54,7 +54,7 @@ func (a *agent) keepOrigins(ctx context.Context, running *sync.WaitGroup) {
 // originRules returns the rules for registration. The listeners must be open.
 func (a *agent) originRules() registration.Rules {
 	rules := registration.Rules{
-		Allow: a.config.OriginAllow, Overrides: a.current().Overrides(), OwnNames: []string{a.node, a.address},
+		Allow: a.config.OriginAllow, Overrides: a.current().Overrides(), OwnNames: []string{a.node, a.address}, Peers: a.peers,
 	}
 
 	if name, err := os.Hostname(); err == nil {

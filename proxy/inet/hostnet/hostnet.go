@@ -42,6 +42,35 @@ func Has(addr netip.Addr) bool {
 	return slices.Contains(parse(assigned), addr.Unmap())
 }
 
+// IsHostOnly reports whether addr leads to something else at each host: it is on loopback, or in a
+// network of Docker or Podman on this host.
+func IsHostOnly(addr netip.Addr) bool {
+	if addr.IsLoopback() {
+		return true
+	}
+
+	interfaces, _ := net.Interfaces() // a failure leaves none
+	for _, i := range interfaces {
+		if !unroutedBridge.MatchString(i.Name) {
+			continue
+		}
+
+		assigned, _ := i.Addrs() // the interface may be gone
+		for _, a := range assigned {
+			if prefix, err := netip.ParsePrefix(a.String()); err == nil && prefix.Contains(addr) {
+				return true
+			}
+		}
+	}
+
+	return false
+}
+
+var unroutedBridge = regexp.MustCompile(`^(docker|br-[0-9a-f]{12}$|podman)`)
+
+// IsRemote reports whether addr is that of another host.
+func IsRemote(addr netip.Addr) bool { return addr.IsGlobalUnicast() && !Has(addr) && !IsHostOnly(addr) }
+
 func parse(assigned []net.Addr) (addrs []netip.Addr) {
 	for _, a := range assigned {
 		if prefix, err := netip.ParsePrefix(a.String()); err == nil {

@@ -57,6 +57,9 @@ func (r *Registrar) SetRules(rules Rules) { r.rules.Store(&rules) }
 // repeats what is registered.
 func (r *Registrar) Register(ctx context.Context, beat Heartbeat, from Caller) (origin lb.Origin, changed bool, err error) {
 	rules := r.rules.Load()
+	if rules.overrideOf(beat).Address == "" {
+		beat.IP = rules.commonAddress(beat.IP, from)
+	}
 	if beat.lacksPorts() && r.Identify != nil {
 		if known, _ := r.balancer.Origin(lb.OriginID(beat.DeviceID)); known.Static {
 			return known.Origin, false, nil // its entry has the ports

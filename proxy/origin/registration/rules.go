@@ -18,11 +18,12 @@ import (
 
 // Rules restrict and complete the registrations of origins.
 type Rules struct {
-	Allow     inet.Networks       // allowed origin addresses
-	Own       []netip.AddrPort    // this peer's TCP listeners
-	OwnUDP    []netip.AddrPort    // and its UDP ports
-	OwnNames  []string            // this peer's names and addresses, besides localhost
-	Overrides map[string]Override // by server id or device id
+	Allow     inet.Networks                     // allowed origin addresses
+	Own       []netip.AddrPort                  // this peer's TCP listeners
+	OwnUDP    []netip.AddrPort                  // and its UDP ports
+	OwnNames  []string                          // this peer's names and addresses, besides localhost
+	Overrides map[string]Override               // by server id or device id
+	Peers     interface{ Addrs() []netip.Addr } // the fleet; optional
 }
 
 // Override holds configured values that replace or extend an origin's heartbeat.

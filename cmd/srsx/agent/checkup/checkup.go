@@ -12,6 +12,7 @@ import (
 	"srsx/cmd/srsx/reconfig"
 	"srsx/lb"
 	"srsx/lb/shared"
+	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/edgelink"
 	"srsx/proxy/origin/detect"
@@ -54,7 +55,10 @@ func (c *Checker) Diagnose(ctx context.Context) []doctor.Finding {
 		findings = append(findings, c.Backend.Fleet.Findings()...)
 	}
 
-	peers := c.doctorPeers()
+	members := c.Backend.Members()
+	findings = append(findings, hostOnlyOrigins(members, c.Backend.Balancer.Origins())...)
+
+	peers := c.doctorPeers(members)
 	for _, p := range peers {
 		if p.Self && p.Cluster != "" {
 			host, _, _ := net.SplitHostPort(c.Settings.Cluster) // the advertised host may not be local
@@ -66,9 +70,9 @@ func (c *Checker) Diagnose(ctx context.Context) []doctor.Finding {
 	return append(findings, doctor.Peers(ctx, peers)...)
 }
 
-func (c *Checker) doctorPeers() []doctor.Peer {
+func (c *Checker) doctorPeers(members []admin.Member) []doctor.Peer {
 	var peers []doctor.Peer
-	for _, m := range c.Backend.Members() {
+	for _, m := range members {
 		peer := doctor.Peer{
 			Name:    m.Name,
 			System:  m.System,

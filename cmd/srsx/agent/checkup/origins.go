@@ -1,12 +1,16 @@
 package checkup
 
 import (
+	"cmp"
+	"net/netip"
 	"slices"
 	"strings"
 
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
+	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
+	"srsx/proxy/inet/hostnet"
 	"srsx/proxy/origin/mediamtx"
 )
 
@@ -68,6 +72,37 @@ func awaitedOrigins(settings *config.Config, origins []lb.OriginStatus) (finding
 		}
 
 		findings = append(findings, finding)
+	}
+
+	return findings
+}
+
+// hostOnlyOrigins names the origins whose address leads to another server at each host, if proxies run on several.
+// The peers cannot correct an address that an operator has written, or the only one on which an origin listens.
+func hostOnlyOrigins(members []admin.Member, origins []lb.OriginStatus) (findings []doctor.Finding) {
+	hosts := make(map[netip.Addr]bool) // this one is the zero address
+	for _, m := range members {
+		addr, _ := hostnet.Bound(cmp.Or(m.Gossip, m.System))
+		if !hostnet.IsRemote(addr) {
+			addr = netip.Addr{}
+		}
+
+		if m.Serves == "proxy" || m.Serves == "both" {
+			hosts[addr] = true
+		}
+	}
+
+	for _, o := range origins {
+		if len(hosts) < 2 || len(o.Endpoints.RTMP) == 0 {
+			continue
+		}
+
+		endpoint := o.Endpoints.RTMP[0]
+		if addr, _ := hostnet.Bound(endpoint); hostnet.IsHostOnly(addr) {
+			findings = append(findings, doctor.Warning("address of "+o.Name(),
+				endpoint+" leads to another server at each host, so viewers may not find their stream",
+				"let the origin listen on an address that all peers reach, and set that under origins in the configuration file"))
+		}
 	}
 
 	return findings
