@@ -55,6 +55,13 @@ func (n *Node) logChanges(ctx context.Context) {
 		if err != nil {
 			return
 		}
+
+		// On very busy hosts, the lease ends before the first commit.
+		wasElected := last.Leader == n.self && last.Term > former.Term
+		if wasElected && l.Leader != n.self && !n.fenced.Load() && n.WriteError() == nil {
+			n.announceFalseAlarm(ctx)
+		}
+
 		last = l
 
 		level := slog.LevelDebug // the election is not over
