@@ -7,6 +7,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"runtime"
 	"sync"
@@ -97,6 +98,7 @@ type agent struct {
 	router    *routing.Router
 	outcomes  *outcome.Ledger
 	kinds     *origins.Kinds
+	orphans   srs.Orphans
 	adviser   *advice.Adviser
 	static    *static.Keeper
 	origins   *origins.Static
@@ -170,6 +172,9 @@ func (a *agent) run(ctx context.Context) (err error) {
 	defer a.dir.Close() //nolint:errcheck // the lock is released on exit anyway
 
 	err = a.loadIdentity(ctx)
+	if errors.Is(err, backend.ErrStopped) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -269,6 +274,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(), IsEdge: a.config.Role == "edge",
 		Channels: a.channels, IsChannel: a.channels.IsChannel, Uplink: &a.uplink, Upstream: a.upstreamGate(), LinksTo: a.linksTo, Remote: a.remoteShows(),
 		EvictElsewhere: a.evictElsewhere, BeforeDial: srs.NewNamer(a.kinds, &a.uplink).BeforeDial, ConfirmAddress: a.static.Confirm,
+		DropOrphan: a.dropOrphan,
 	})
 
 	if a.predecessor != nil {

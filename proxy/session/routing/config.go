@@ -49,6 +49,8 @@ type Config struct {
 	PublishedElsewhere func(ctx context.Context, stream lb.Stream) sessions.Publishers
 	// EvictElsewhere is sessions.Table.EvictSilent at the other peers. nil: this peer is alone.
 	EvictElsewhere func(ctx context.Context, stream lb.Stream, credentials sessions.Credentials) time.Duration
+	// DropOrphan closes what a dead peer has left at the origin of a new publisher. Optional.
+	DropOrphan func(context.Context, lb.Lease)
 
 	// LinksTo returns the ways to the edge with a token that a pull comes from; see [access.EdgeMark]. Optional.
 	LinksTo func(ctx context.Context, mark string, addr netip.Addr) []group.Sender
