@@ -25,10 +25,10 @@ func (n *Node) announceFalseAlarm(ctx context.Context) {
 		}
 
 		n.running.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+			calling, cancel := context.WithTimeout(ctx, requestTimeout)
 			defer cancel()
 
-			_, _ = n.rpc.Call(ctx, voter.ID, kindFalseAlarm, nil) // the next needless election repeats it
+			_, _ = n.rpc.Call(calling, voter.ID, kindFalseAlarm, nil) // the next needless election repeats it
 		})
 	}
 }

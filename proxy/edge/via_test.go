@@ -18,7 +18,8 @@ type directSession struct{ proxy.Session }
 
 var errDirect = errors.New("the origin itself was asked")
 
-func (directSession) Origin() lb.Origin                                           { return lb.Origin{ID: "o"} }
+func (directSession) Origin() lb.Origin { return lb.Origin{ID: "o"} }
+
 func (directSession) Dial(context.Context) (net.Conn, error)                      { return nil, errDirect }
 func (directSession) Unreachable(_ context.Context, _ lb.Origin, err error) error { return err }
 

@@ -76,7 +76,7 @@ func (g *gate) decide(ctx context.Context, id uint64, req proxy.Request) (p verd
 
 	at := g.showOf(req.Stream)
 
-	req, grant, asksHooks, err := g.applyRules(req, g.rules.Check)
+	req, grant, asksHooks, err := g.applyRules(req, g.rules.Check) //nolint:contextcheck // it waits a second at most
 	if err == nil && g.remote != nil && req.Permit == nil && !req.Publish {
 		at = cmp.Or(g.remoteShow(ctx, req.Stream), at)
 		err = checkExpiry(grant, at.ID)

@@ -47,11 +47,12 @@ func (g *gate) addOwners(req proxy.Request) (_ proxy.Request, mayShowStream bool
 	}
 
 	isDocument := owner.ClassOf(req.File) == owner.Document
-	if !claims.Owner.IsZero() {
+	switch {
+	case !claims.Owner.IsZero():
 		req = g.asOwner(req, claims.Owner)
-	} else if !isDocument && g.rules.Keys().HasOpened() { // the lock has refused it too
+	case !isDocument && g.rules.Keys().HasOpened(): // the lock has refused it too
 		return req, true, errWasPrivate
-	} else if !isDocument {
+	case !isDocument:
 		req.Unclear = owner.ErrUnknown
 	}
 

@@ -68,10 +68,10 @@ func (r *Router) announceShow(ctx context.Context, next nextShow) {
 	others.Members = slices.DeleteFunc(slices.Clone(others.Members), func(m group.Member) bool { return slices.Contains(holders.Members, m) })
 
 	tell := func(to group.Peers, wait time.Duration) {
-		ctx, cancel := context.WithTimeout(ctx, wait)
+		waiting, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
 
-		callNextShow.Tell(ctx, to, next)
+		callNextShow.Tell(waiting, to, next)
 	}
 
 	var telling sync.WaitGroup

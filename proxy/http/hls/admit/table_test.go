@@ -25,13 +25,16 @@ type fakeSession struct {
 	reason error
 }
 
-func (f *fakeSession) Context() context.Context                          { return f.ctx }
-func (*fakeSession) Origin() lb.Origin                                   { return lb.Origin{ID: "o"} }
-func (*fakeSession) Dial(context.Context) (net.Conn, error)              { return nil, proxy.ErrUnreachable }
+func (f *fakeSession) Context() context.Context { return f.ctx }
+func (*fakeSession) Origin() lb.Origin          { return lb.Origin{ID: "o"} }
+
+func (*fakeSession) Dial(context.Context) (net.Conn, error) { return nil, proxy.ErrUnreachable }
+
 func (*fakeSession) Unreachable(context.Context, lb.Origin, error) error { return proxy.ErrUnreachable }
-func (*fakeSession) Permit() *proxy.Permit                               { return proxy.UnguardedPermit() }
-func (*fakeSession) Meter() *meter.Session                               { return &meter.Session{} }
-func (*fakeSession) NoteFailure(error)                                   {}
+
+func (*fakeSession) Permit() *proxy.Permit { return proxy.UnguardedPermit() }
+func (*fakeSession) Meter() *meter.Session { return &meter.Session{} }
+func (*fakeSession) NoteFailure(error)     {}
 
 func (*fakeSession) Count(int64, int64) {}
 func (f *fakeSession) End(reason error) {
