@@ -45,6 +45,7 @@ func (v VHosts) Identify(a Address) (Target, error) {
 		v.addVHostOfFolder(&t)
 	}
 	v.addVHosts(&t)
+	v.addMounted(&t)
 	if v.fleet().Known.LooseQueries {
 		t.doubt(v.checkLoose(t))
 		t.addLooseForms()

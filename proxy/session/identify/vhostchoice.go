@@ -56,6 +56,35 @@ func (v VHosts) addVHosts(t *Target) {
 	}
 }
 
+// addMounted adds the streams of other vhosts that SRS may send for a live body. It finds one by Host and
+// path, whatever ?vhost= says. If that vhost has mounted nothing, it takes any stream with that path.
+func (v VHosts) addMounted(t *Target) {
+	isLiveBody := t.Ext == ".flv" || t.Ext == ".ts" || t.Ext == ".aac" || t.Ext == ".mp3"
+	if !isLiveBody || t.vhostInPath || v.placements == nil || len(v.current().byHost) == 0 {
+		return
+	}
+
+	isPublished := v.isPublished(t.Stream)
+	vhosts := []string{v.Of(t.Host)}
+	if !isPublished {
+		vhosts = append(v.Listed(), lb.DefaultVHost)
+	}
+
+	for _, vhost := range vhosts {
+		other := t.Stream
+		other.VHost = vhost
+		if _, _, isPlaced := v.placements.Lookup(other); !isPlaced || other == t.Stream {
+			continue
+		}
+
+		if isPublished {
+			t.addAlias(other)
+		} else {
+			t.add(other) // an alias would also send the viewer there
+		}
+	}
+}
+
 // addVHostOfFolder adds the stream whose files an app such as example.com/live would overwrite, if that
 // vhost has a folder of its name at the origin.
 func (v VHosts) addVHostOfFolder(t *Target) {
