@@ -70,6 +70,9 @@ type Ledger struct {
 	failures map[client]failure
 	gaveUp   map[client]time.Time
 
+	hasBeenOnAir bool // an origin has accepted an encoder
+	refusals     int  // of encoders by origins
+
 	inherited   []Group // from the process before a hot restart
 	inheritedAt time.Time
 }
@@ -103,6 +106,12 @@ func (l *Ledger) NoteEnd(a Attempt) (isFailure bool) {
 
 	reason := reasonOfEnd(&a)
 	wasOnAir := a.Publish && a.HadMedia && a.Lasted >= refusalTime
+	if wasOnAir {
+		l.NoteEncoder(a.Lasted)
+	} else if reason == noFault && a.Publish && isAny(a.Err, proxy.ErrRefused, proxy.ErrOriginClosed, proxy.ErrOriginEnded) {
+		l.noteRefusedEncoder(&a)
+	}
+
 	if reason == noFault && wasOnAir && errors.Is(a.Err, proxy.ErrOriginEnded) {
 		l.note(clientOf(&a), failure{outcome: Cut, reason: OriginFailed, err: a.Err}) // one such end may be a kick there
 		return false
@@ -126,6 +135,26 @@ func (l *Ledger) NoteEnd(a Attempt) (isFailure bool) {
 	l.note(clientOf(&a), f)
 
 	return reason != noFault
+}
+
+// NoteEncoder notes for how long an origin has taken the media of an encoder.
+func (l *Ledger) NoteEncoder(lasted time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	l.hasBeenOnAir = l.hasBeenOnAir || lasted >= refusalTime
+}
+
+func (l *Ledger) noteRefusedEncoder(a *Attempt) {
+	l.mu.Lock()
+	l.refusals++
+	mayCount := !l.hasBeenOnAir
+	last, isKnown := l.failures[clientOf(a)]
+	l.mu.Unlock()
+
+	if mayCount && (!isKnown || last.reason == AllRefused) {
+		l.note(clientOf(a), failure{outcome: Refused, reason: AllRefused, err: a.Err, clients: 1})
+	}
 }
 
 // NoteWaitingViewers notes viewers that get nothing of a stream, although its encoder sends. where names their peers.
@@ -153,7 +182,7 @@ func (l *Ledger) note(key client, f failure) {
 	defer l.mu.Unlock()
 
 	last, isKnown := l.failures[key]
-	if isKnown {
+	if isKnown && last.reason != AllRefused {
 		f.clients = max(f.clients, 1)
 	}
 	if last.outcome == Cut && f.outcome == Refused { // it is still not back
@@ -220,10 +249,12 @@ func (l *Ledger) Failures() (groups []Group) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
+	refusesAll := !l.hasBeenOnAir && l.refusals > 1 // a single refusal is most likely a wrong password
+
 	groups = slices.Clone(l.inherited)
 	latest := make(map[int]time.Time) // by group
 	for key, f := range l.failures {
-		if f.clients == 0 {
+		if f.clients == 0 || (f.reason == AllRefused && !refusesAll) {
 			continue
 		}
 

@@ -119,3 +119,24 @@ func TestCutClientStaysCutWhileItIsRefused(t *testing.T) {
 		t.Errorf("%+v; want one cut, with the reason that keeps it out", got)
 	}
 }
+
+func TestRefusalsByOriginsCountUntilAnEncoderIsOnAir(t *testing.T) {
+	for words, err := range map[string]error{"rtmp encoder": proxy.ErrRefused, "rtmp playing encoder": proxy.ErrOriginEnded} {
+		l := outcome.NewLedger()
+		refused := attempt(words, err)
+		refused.Lasted = time.Second
+
+		for i, step := range []struct {
+			onAir time.Duration
+			want  int
+		}{{0, 0}, {time.Second, 1}, {time.Minute, 0}, {0, 0}} {
+			l.NoteEnd(refused)
+			l.NoteEncoder(step.onAir)
+
+			got := outcome.Sum(0, l.Failures())
+			if got.Refused != step.want || strings.Contains(got.Do, "peer's address") != (step.want > 0) {
+				t.Errorf("%s, step %d: %+v", words, i, got)
+			}
+		}
+	}
+}

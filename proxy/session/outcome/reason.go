@@ -23,6 +23,7 @@ const (
 	Limit        Reason = "limit"
 	NoDecision   Reason = "no-decision"
 	OriginFailed Reason = "origin-failed"
+	AllRefused   Reason = "all-refused"
 	Moved        Reason = "moved"
 	NoMedia      Reason = "no-media"
 	Other        Reason = "other"
@@ -46,6 +47,9 @@ func (r Reason) explain() (text, do string) {
 		return "access cannot be checked", "check the server of the hooks, or the edge's upstream; run srsx doctor"
 	case OriginFailed:
 		return "an origin fails", "find it with srsx origin list and read its log; if SRS is full, raise its max_connections"
+	case AllRefused:
+		return "the origins have refused every encoder since the peer started",
+			"read the origin's log: the password may be wrong, or its rules or hooks may refuse the peer's address; srsx adopt moves those to the peer"
 	case Moved:
 		return "they cannot follow to another origin", "let them reconnect; srsx plan drain ORIGIN names such clients before a drain"
 	case NoMedia:

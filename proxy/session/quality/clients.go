@@ -43,6 +43,10 @@ func (m *Monitor) countClient(s *stream, e *sessions.Entry, now time.Time) {
 	} else if e.Bytes() > 0 {
 		m.served++
 	}
+
+	if e.Request.Publish && e.Bytes() > 0 {
+		m.config.Outcomes.NoteEncoder(now.Sub(e.Started))
+	}
 }
 
 // isWaiting is false for WebRTC, where a viewer that has left looks the same. An HLS viewer waits only while it asks.
