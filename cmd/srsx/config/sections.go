@@ -105,6 +105,8 @@ type Hooks struct {
 	Timeout     time.Duration `yaml:"timeout"`
 	Cache       time.Duration `yaml:"cache"`
 	Fail        string        `yaml:"fail"`
+	Format      string        `yaml:"format"`
+	Certificate string        `yaml:"certificate"`
 }
 
 func (h Hooks) urls() map[string][]string {
@@ -124,6 +126,12 @@ func (h Hooks) check() error {
 	if fail := strings.ToLower(h.Fail); fail != "" && fail != "open" && fail != "closed" {
 		return fmt.Errorf("fail: %q is neither open nor closed", h.Fail)
 	}
+	if !slices.Contains([]string{"", "srsx", "srs"}, strings.ToLower(h.Format)) {
+		return fmt.Errorf("format: %q is neither srsx nor srs", h.Format)
+	}
+	if !slices.Contains([]string{"", "valid", "any"}, strings.ToLower(h.Certificate)) {
+		return fmt.Errorf("certificate: %q is neither valid nor any", h.Certificate)
+	}
 	return nil
 }
 
@@ -132,6 +140,7 @@ func (h Hooks) Config() hook.Config {
 	return hook.Config{
 		OnPublish: h.OnPublish, OnPlay: h.OnPlay, OnUnpublish: h.OnUnpublish, OnStop: h.OnStop,
 		Timeout: h.Timeout, Cache: h.Cache, FailOpen: strings.EqualFold(h.Fail, "open"),
+		SRSFormat: strings.EqualFold(h.Format, "srs"), AnyCertificate: strings.EqualFold(h.Certificate, "any"),
 	}
 }
 

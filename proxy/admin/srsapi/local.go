@@ -2,8 +2,6 @@ package srsapi
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -34,7 +32,7 @@ func (a *API) localClients(keep func(*sessions.Entry) bool) []object {
 		r := e.Request
 		client := trafficOf(e)
 		maps.Copy(client, object{
-			"id": strconv.FormatUint(e.ID, 10), "vhost": srsID(r.Stream.VHost), "stream": srsID(r.Stream.String()),
+			"id": strconv.FormatUint(e.ID, 10), "vhost": srs.ID(r.Stream.VHost), "stream": srs.ID(r.Stream.String()),
 			"ip": r.Client.Addr().String(), "pageUrl": r.Page, "swfUrl": "", "tcUrl": srs.TcURL(r),
 			"url": srs.StreamURL(r.Stream), "name": r.Stream.Name, "type": clientType(r), "publish": r.Publish,
 			"alive": float64(time.Since(e.Started).Milliseconds()) / 1000,
@@ -44,8 +42,6 @@ func (a *API) localClients(keep func(*sessions.Entry) bool) []object {
 	}
 	return list
 }
-
-func srsID(name string) string { return fmt.Sprintf("vid-%.6x", sha256.Sum256([]byte(name))) }
 
 func clientType(r proxy.Request) string {
 	switch r.Kind {
@@ -79,7 +75,7 @@ func (a *API) localStreams() (vhosts, streams []object) {
 	for _, e := range a.localSessions(func(*sessions.Entry) bool { return true }) {
 		key := e.Request.Stream
 		if byName[key.VHost] == nil {
-			byName[key.VHost] = object{"id": srsID(key.VHost), "name": key.VHost, "enabled": true, "clients": 0.0, "hls": object{"enabled": false}}
+			byName[key.VHost] = object{"id": srs.ID(key.VHost), "name": key.VHost, "enabled": true, "clients": 0.0, "hls": object{"enabled": false}}
 			vhosts = append(vhosts, byName[key.VHost])
 		}
 		if byStream[key] == nil {
@@ -104,7 +100,7 @@ func (a *API) localStreams() (vhosts, streams []object) {
 
 func (a *API) newStreamEntry(r proxy.Request) object {
 	entry := object{
-		"id": srsID(r.Stream.String()), "name": r.Stream.Name, "vhost": srsID(r.Stream.VHost), "app": r.Stream.App,
+		"id": srs.ID(r.Stream.String()), "name": r.Stream.Name, "vhost": srs.ID(r.Stream.VHost), "app": r.Stream.App,
 		"tcUrl": srs.TcURL(r), "url": srs.StreamURL(r.Stream), "live_ms": time.Now().UnixMilli(),
 		"clients": 0.0, "frames": 0.0, "publish": object{"active": false}, "video": nil, "audio": nil,
 	}

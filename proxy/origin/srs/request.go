@@ -2,10 +2,15 @@ package srs
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"fmt"
 
 	"srsx/lb"
 	"srsx/proxy"
 )
+
+// ID returns an ID in the form of SRS's for a stream or a vhost. It is the same at all peers.
+func ID(name string) string { return fmt.Sprintf("vid-%.6x", sha256.Sum256([]byte(name))) }
 
 // StreamURL returns SRS's name of a stream: /app/name, after the vhost unless that is the default.
 func StreamURL(s lb.Stream) string {

@@ -3,6 +3,7 @@ package hook
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -33,8 +34,9 @@ type call struct {
 	App       string `json:"app"`
 	TcURL     string `json:"tcUrl"`
 	Stream    string `json:"stream"`
-	Param     string `json:"param"` // with its question mark
+	Param     string `json:"param"` // with its question mark, unless Config.SRSFormat omits it
 	StreamURL string `json:"stream_url"`
+	StreamID  string `json:"stream_id,omitempty"` // only with Config.SRSFormat
 	PageURL   string `json:"pageUrl"`
 	Clients   int    `json:"clients,omitempty"` // for a player, which it includes
 	KeyID     string `json:"key_id,omitempty"`  // of its stream key; SRS has no such field
@@ -63,23 +65,29 @@ func endingOf(r *proxy.Request, used proxy.Usage) *ending {
 // caller builds and sends the HTTP requests.
 type caller struct {
 	server, service string
-	client          http.Client
+	client          *http.Client
+	unverified      *http.Client // for Config.AnyCertificate
 	took            *prometheus.HistogramVec
 	outcomes        *outcomes
 }
 
 func newCaller(server string, registerer prometheus.Registerer, checkDial func(network, address string, c syscall.RawConn) error) caller {
 	const maxConns = 256 // to one hook server
-	return caller{
-		server: server, service: strconv.FormatInt(time.Now().UnixNano(), 36),
-		outcomes: &outcomes{last: make(map[endpoint]outcome)},
-		client: http.Client{
+	newClient := func(config *tls.Config) *http.Client {
+		return &http.Client{
 			Transport: &http.Transport{
-				DialContext: (&net.Dialer{Control: checkDial}).DialContext, ForceAttemptHTTP2: true,
+				DialContext: (&net.Dialer{Control: checkDial}).DialContext, ForceAttemptHTTP2: true, TLSClientConfig: config,
 				MaxConnsPerHost: maxConns, MaxIdleConnsPerHost: maxConns / 4, IdleConnTimeout: time.Minute,
 			},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		},
+		}
+	}
+
+	return caller{
+		server: server, service: strconv.FormatInt(time.Now().UnixNano(), 36),
+		outcomes:   &outcomes{last: make(map[endpoint]outcome)},
+		client:     newClient(nil),
+		unverified: newClient(&tls.Config{InsecureSkipVerify: true}),
 		took: promauto.With(registerer).NewHistogramVec(prometheus.HistogramOpts{
 			Name: "srsx_hook_seconds", Help: "Time that hooks took to answer, by action and result.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 3, 8), // 1 ms to 2 s
@@ -87,7 +95,12 @@ func newCaller(server string, registerer prometheus.Registerer, checkDial func(n
 	}
 }
 
-func (h *caller) callOf(action string, id uint64, r proxy.Request) call {
+func (h *caller) closeIdle() {
+	h.client.CloseIdleConnections()
+	h.unverified.CloseIdleConnections()
+}
+
+func (h *Hooks) callOf(action string, id uint64, r proxy.Request) call {
 	c := call{
 		Action: action, Type: srs.ClientType(r),
 		ServerID: h.server, ServiceID: h.service, ClientID: strconv.FormatUint(id, 10), IP: r.Client.Addr().String(),
@@ -100,6 +113,9 @@ func (h *caller) callOf(action string, id uint64, r proxy.Request) call {
 	if r.Query != "" {
 		c.Param = "?" + r.Query
 	}
+	if h.config.Load().SRSFormat {
+		c.writeAsSRS(&r)
+	}
 	return c
 }
 
@@ -107,11 +123,16 @@ const maxResponse = 64 << 10 // bytes
 
 // send posts one call. Errors wrap [proxy.ErrForbidden] or [proxy.ErrNoDecision], and never contain
 // the URL's query.
-func (h *caller) send(ctx context.Context, timeout time.Duration, to string, c call) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+func (h *caller) send(ctx context.Context, config *Config, to string, c call) error {
+	client := h.client
+	if config.AnyCertificate {
+		client = h.unverified
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, config.Timeout)
 	defer cancel()
 	started := time.Now()
-	err := h.post(ctx, to, c)
+	err := post(ctx, client, to, c)
 	result := "yes"
 	switch {
 	case errors.Is(err, proxy.ErrForbidden):
@@ -126,7 +147,7 @@ func (h *caller) send(ctx context.Context, timeout time.Duration, to string, c c
 	return err
 }
 
-func (h *caller) post(ctx context.Context, to string, c call) error {
+func post(ctx context.Context, client *http.Client, to string, c call) error {
 	body, _ := json.Marshal(c) // cannot fail
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, to, bytes.NewReader(body))
 	if err != nil {
@@ -134,7 +155,7 @@ func (h *caller) post(ctx context.Context, to string, c call) error {
 	}
 	request.Header.Set("Content-Type", "application/json")
 	name := request.URL.Host + request.URL.Path
-	response, err := h.client.Do(request)
+	response, err := client.Do(request)
 	if err != nil {
 		if urlErr, ok := errors.AsType[*url.Error](err); ok {
 			err = urlErr.Err

@@ -33,6 +33,10 @@ type Config struct {
 	Cache time.Duration
 	// FailOpen admits a client when a hook gives no decision.
 	FailOpen bool
+	// SRSFormat writes the fields as SRS does for each protocol. Otherwise they are alike for all protocols.
+	SRSFormat bool
+	// AnyCertificate accepts any certificate of an https URL, as SRS does.
+	AnyCertificate bool
 	// CheckAddr may refuse an address, after a name has been resolved; default: all are allowed.
 	CheckAddr func(netip.Addr) error
 }
@@ -93,7 +97,7 @@ func (h *Hooks) Configure(config Config) {
 	h.config.Store(&config)
 	h.decisions.Purge()
 	h.outcomes.keep(&config)
-	h.client.CloseIdleConnections() // CheckAddr may refuse them now
+	h.closeIdle() // CheckAddr may refuse them now
 }
 
 // checkDial is the Control of a net.Dialer.
@@ -167,7 +171,7 @@ func (h *Hooks) mayPlay(ctx context.Context, config *Config, id uint64, r proxy.
 // later hook may deny.
 func (h *Hooks) askAll(ctx context.Context, config *Config, urls []string, c call) (unanswered error) {
 	for _, url := range urls {
-		err := h.send(ctx, config.Timeout, url, c)
+		err := h.send(ctx, config, url, c)
 		missing := errors.Is(err, proxy.ErrNoDecision)
 		if missing && !errors.Is(ctx.Err(), context.Canceled) {
 			h.logFailure(c, err)
@@ -235,7 +239,7 @@ func (h *Hooks) Run(ctx context.Context) error {
 		})
 	}
 	wg.Wait()
-	h.client.CloseIdleConnections()
+	h.closeIdle()
 	return nil
 }
 
@@ -264,7 +268,7 @@ func (h *Hooks) next(ctx context.Context) (c call, ok bool) {
 
 func (h *Hooks) notify(ctx context.Context, c call) {
 	for _, url := range h.urlsOf(c.Action) {
-		if err := h.send(ctx, h.config.Load().Timeout, url, c); err != nil {
+		if err := h.send(ctx, h.config.Load(), url, c); err != nil {
 			h.logFailure(c, err)
 		}
 	}

@@ -333,3 +333,49 @@ func TestRefusedPublisherCausesNoUnpublish(t *testing.T) {
 		t.Errorf("calls = %v; want one, for client 2", calls)
 	}
 }
+
+func TestFormatOfSRSDependsOnTheProtocol(t *testing.T) {
+	for _, c := range []struct {
+		protocol          lb.Protocol
+		kind, tcURL, want string
+	}{
+		{lb.RTMP, "rtmp", "rtmp://a:1935/live", "rtmp://a:1935/live ?token=a&b=c"},
+		{lb.HTTP, "flv", "", "rtmp://__defaultVhost__/live ?token=a&b=c"},
+		{lb.HTTP, "hls", "", "http://cdn.example.com/live ?token=a&b=c"},
+		{lb.SRT, "srt", "", "srt://cdn.example.com/live b=c&vhost=cdn.example.com&token=a"},
+		{lb.RTC, "whep", "", " token=a&b=c"},
+		{lb.RTC, "whip", "webrtc://a/live", "webrtc://a/live ?token=a&b=c&upstream=rtc"},
+	} {
+		s := newServer(t, respond(200, "0"))
+		r := request(nil)
+		r.Protocol = c.protocol
+		r.Kind = c.kind
+		r.TcURL = c.tcURL
+		r.Publish = c.kind == "whip"
+
+		for _, asSRS := range []bool{true, false} {
+			_, _ = open(t, hook.Config{OnPlay: []string{s.URL}, OnPublish: []string{s.URL}, SRSFormat: asSRS}).Admit(t.Context(), 1, r)
+		}
+
+		calls := s.calls("on_" + r.Direction())
+		if got := calls[0]; got["tcUrl"]+" "+got["param"] != c.want || got["stream_id"] == "" {
+			t.Errorf("%s as SRS: %v; want %s", c.kind, got, c.want)
+		}
+		if got := calls[1]; got["param"] != "?token=a&b=c" || got["stream_id"] != "" {
+			t.Errorf("%s by default: %v", c.kind, got)
+		}
+	}
+}
+
+func TestOwnCertificateNeedsTheSetting(t *testing.T) {
+	s := httptest.NewTLSServer(respond(200, "0"))
+	defer s.Close()
+
+	h := open(t, hook.Config{})
+	for _, takesAny := range []bool{true, false} {
+		h.Configure(hook.Config{OnPlay: []string{s.URL}, AnyCertificate: takesAny, Timeout: proxytest.Timeout})
+		if _, err := h.Admit(t.Context(), 1, request(nil)); (err == nil) != takesAny {
+			t.Errorf("any certificate: %t; got %v", takesAny, err)
+		}
+	}
+}

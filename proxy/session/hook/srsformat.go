@@ -1,0 +1,63 @@
+package hook
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/inet/urltext"
+	"srsx/proxy/origin/srs"
+)
+
+// writeAsSRS changes the fields that SRS 7.0.18 writes in another way for each protocol.
+func (c *call) writeAsSRS(r *proxy.Request) {
+	c.StreamID = srs.ID(r.Stream.String())
+
+	switch {
+	case r.Protocol == lb.RTC:
+		c.writeWebRTC(r)
+	case r.Protocol == lb.SRT:
+		c.Param = srtParam(r)
+		c.TcURL = "srt://" + cmp.Or(r.Host, c.VHost) + "/" + c.App
+	case r.Kind == "hls":
+		query := urltext.SRSQuery(r.Query)
+		c.TcURL = "http://" + cmp.Or(query["vhost"], query["domain"], r.Host) + "/" + c.App
+	case r.Protocol == lb.HTTP:
+		c.TcURL = "rtmp://" + c.VHost + "/" + c.App
+	}
+}
+
+func (c *call) writeWebRTC(r *proxy.Request) {
+	c.TcURL = r.TcURL
+	c.PageURL = ""
+
+	isJSONAPI := r.TcURL != ""
+	if !isJSONAPI {
+		c.Param = r.Query
+	} else if r.Publish {
+		c.Param = strings.TrimPrefix(c.Param+"&upstream=rtc", "&")
+	}
+}
+
+// srtParam returns the keys of a stream ID in their alphabetical order. The key h is then renamed to vhost.
+func srtParam(r *proxy.Request) string {
+	pairs := strings.FieldsFunc(r.Query, func(c rune) bool { return c == '&' })
+	if r.Host != "" {
+		pairs = append(pairs, "h="+r.Host)
+	}
+
+	slices.SortStableFunc(pairs, func(a, b string) int {
+		a, _, _ = strings.Cut(a, "=")
+		b, _, _ = strings.Cut(b, "=")
+
+		return cmp.Compare(a, b)
+	})
+
+	if at := slices.Index(pairs, "h="+r.Host); at >= 0 {
+		pairs[at] = "vhost=" + r.Host
+	}
+
+	return strings.Join(pairs, "&")
+}
