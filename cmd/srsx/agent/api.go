@@ -97,7 +97,7 @@ func (a *agent) newChecker() *checkup.Checker {
 	return &checkup.Checker{
 		Node: a.node, Settings: a.config, Configs: a.configs, Listeners: a.listeners, Store: a.store, Hooks: a.hooks, Static: a.static,
 		Incidents: a.incidents, Backend: a.backend, Security: a.securityWarnings, Traces: a.traces, Certs: a.certs, ACME: a.acme,
-		Link: a.link, Hub: a.hub, Edges: a.site.Locator.Loads, Kinds: a.kinds.Detector,
+		Link: a.link, Hub: a.hub, Edges: a.site.Locator.Loads, Kinds: a.kinds.Detector, Guard: a.guard,
 	}
 }
 

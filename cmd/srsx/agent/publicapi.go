@@ -33,7 +33,7 @@ func (a *agent) newPublicAPI() *publicAPI {
 	if a.config.OriginPages {
 		api.pages = pages.New(pages.Config{
 			Origins: a.balancer, Profiles: a.kinds, Guard: pageGuard{Guard: a.guard, router: a.router}, VHosts: a.vhosts.With(a.balancer),
-			Trusted: a.config.Trusted, Uplink: &a.uplink, WithoutSecrets: a.guard.Keys().Remove,
+			Trusted: a.config.TrustedBy("http"), Uplink: &a.uplink, WithoutSecrets: a.guard.Keys().Remove,
 		})
 	}
 

@@ -46,7 +46,7 @@ func (a *agent) startServers(ctx context.Context) (err error) {
 // startRTMP returns the edge that RTMP and HTTP-FLV viewers share, or nil.
 func (a *agent) startRTMP(ctx context.Context, engine *relay.Engine) *edge.Edge {
 	cfg := rtmp.Config{
-		Opener: a.router, VHosts: a.vhosts.With(a.balancer), Trusted: a.config.Trusted, NodeID: a.dir.NodeID(), Log: a.log, Registered: a.originAt,
+		Opener: a.router, VHosts: a.vhosts.With(a.balancer), Trusted: a.config.TrustedBy("rtmp"), NodeID: a.dir.NodeID(), Log: a.log, Registered: a.originAt,
 		SendClientAddress: a.sendsClientHeader, SendProxy: a.sendsProxy, Engine: engine, Metrics: rtmp.NewMetrics(a.registry),
 		TcURLPort: a.kinds.TcURLPortOf,
 		Uplink:    &a.uplink,
@@ -93,7 +93,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		Finder:        currentBalancer{a.balancer, a.router},
 		Seats:         a.balancer,
 		VHosts:        a.vhosts,
-		Trusted:       c.Trusted,
+		Trusted:       c.TrustedBy("http"),
 		NodeID:        a.dir.NodeID(),
 		Log:           a.log,
 		HintKey:       backend.SigningKey(a.backend.Fleet, "hls hints", a.localKey),
@@ -184,7 +184,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 	secret := backend.SigningKey(a.backend.Fleet, purpose, webrtc.Secret(backend.DeriveKey(a.localKey, purpose)))
 	bound, _ := hostnet.Bound(a.config.RTC)
 	cfg := webrtc.Config{
-		Opener: a.router, Finder: a.balancer, Secret: secret, VHosts: a.vhosts, Trusted: a.config.Trusted, NodeID: a.dir.NodeID(),
+		Opener: a.router, Finder: a.balancer, Secret: secret, VHosts: a.vhosts, Trusted: a.config.TrustedBy("api"), NodeID: a.dir.NodeID(),
 		Candidates: a.config.Candidates(), Bound: bound, Port: a.listeners.Port("rtc"), ViewerID: a.viewerID(), Keys: a.guard.Keys(),
 		Recheck: a.guard.Recheck, Profiles: a.kinds, Adviser: a.adviser, Credentials: a.kinds.CredentialsOf, Uplink: &a.uplink,
 		PathsOf: a.whipPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery, Guarded: a.router.GuardsAny,

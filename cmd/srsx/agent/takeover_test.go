@@ -325,3 +325,39 @@ func TestDoctorSaysWhatAnOriginCanNoLongerDo(t *testing.T) {
 	code, _, errs := agenttest.Run("agent", "-check", "-config", agenttest.WriteFile(t, "origins: [{id: a, address: 10.0.0.5}]"))
 	agenttest.RequireOneLine(t, "-check", code, command.ExitOK, errs, "no ports", "rtmp: 1935")
 }
+
+func TestDoctorNamesPortsPastThePeerOnceAStreamIsGuarded(t *testing.T) {
+	t.Parallel()
+
+	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"rtsp": true, "rtspAddress": "127.0.0.1:8554", "moq": true, "moqQUICAddress": ":8893", "playbackAddress": ":9996"}`)
+	}))
+	t.Cleanup(api.Close)
+
+	p := agenttest.Start(t, agenttest.Options{Config: fmt.Sprintf("origins: [{id: a, kind: mediamtx, rtmp: %q, api: %[1]q}]", api.Listener.Addr())})
+	namesPort := func() bool {
+		var answer struct{ Findings []doctor.Finding }
+		p.Get(t, "/api/v1/doctor", &answer)
+
+		return strings.Contains(fmt.Sprint(answer), "serves Media over QUIC at :8893;")
+	}
+
+	p.Run("key", "create", "live/cam", "-play")
+	waittest.Eventually(t, "doctor names the port", namesPort)
+
+	p.Run("key", "open", "live/cam", "-play", "-yes")
+	waittest.Eventually(t, "doctor is silent without a guard", func() bool { return !namesPort() })
+}
+
+func TestOnlyTheChosenListenersBelieveAProxy(t *testing.T) {
+	t.Parallel()
+
+	for setting, isBelieved := range map[string]bool{"trusted: none": false, "trusted-at: [rtmp, api]": false, "trusted-at: http": true} {
+		p := agenttest.Start(t, agenttest.Options{Config: setting + "\nplace-timeout: 10ms\naccess: {play: [{from: 10.0.0.1}]}"})
+
+		got := answerTo(t, newClient(t, nil), http.MethodGet, "http://"+p.HTTP+"/live/cam.flv", "10.0.0.1")
+		if strings.HasPrefix(got, "403") == isBelieved {
+			t.Errorf("%s: %s", setting, got)
+		}
+	}
+}

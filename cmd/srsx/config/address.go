@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"srsx/cluster/membership/gossip"
+	"srsx/proxy/inet"
 	"srsx/proxy/inet/hostnet"
 )
 
@@ -63,6 +64,16 @@ func (c *Config) SharedPorts() (ports []uint16) {
 
 func (c *Config) isShared(addr string) bool {
 	return portOf(addr) != 0 && slices.Contains(c.HTTP, addr)
+}
+
+// TrustedBy returns the proxies that may name a client at the listener of a flag.
+func (c *Config) TrustedBy(flag string) inet.Networks {
+	isSelectable := flag == "rtmp" || flag == "http" || flag == "api"
+	if isSelectable && len(c.TrustedAt) > 0 && !slices.Contains(c.TrustedAt, flag) {
+		return nil
+	}
+
+	return c.Trusted
 }
 
 // portOf returns the port of a valid listener.
@@ -187,8 +198,10 @@ func (s Socket) overlaps(other Socket) bool {
 }
 
 func (c *Config) checkSockets() error {
-	if len(c.SharedPorts()) > 0 && slices.Contains(c.TLSOnly, "api") != slices.Contains(c.TLSOnly, "http") {
-		return errors.New("tls-only: api and http share a port, so name both or neither")
+	for setting, flags := range map[string][]string{"tls-only": c.TLSOnly, "trusted-at": c.TrustedAt, "ipv4-only": c.IPv4Only} {
+		if len(c.SharedPorts()) > 0 && slices.Contains(flags, "api") != slices.Contains(flags, "http") {
+			return errors.New(setting + ": api and http share a port, so name both or neither")
+		}
 	}
 
 	sockets := c.Sockets()

@@ -58,8 +58,11 @@ type Config struct {
 
 	OriginAllow inet.Networks `flag:"origin-allow" env:"PROXY_ORIGIN_ALLOW" default:"127.0.0.0/8,::1,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7" as:"networks" help:"networks allowed for the addresses that origins register, and that the shared configuration gives them"`
 	HookAllow   inet.Networks `flag:"hook-allow" env:"PROXY_HOOK_ALLOW" as:"networks" reload:"true" help:"networks allowed for the hooks of the shared configuration (default: all but link-local and multicast)"`
-	Trusted     inet.Networks `flag:"trusted" env:"PROXY_TRUSTED" default:"127.0.0.0/8,::1" as:"networks" help:"networks trusted to send PROXY protocol, X-Forwarded-For and F3 headers"`
+	Trusted     inet.Networks `flag:"trusted" env:"PROXY_TRUSTED" default:"127.0.0.0/8,::1" as:"proxies" help:"networks trusted to send PROXY protocol, X-Forwarded-For and F3 headers, or none"`
 	SystemAllow inet.Networks `flag:"system-allow" env:"PROXY_SYSTEM_ALLOW" as:"networks" reload:"true" help:"networks that may use the system API, besides this host (default: all)"`
+
+	TrustedAt []string `flag:"trusted-at" env:"PROXY_TRUSTED_AT" as:"subset rtmp http api" help:"which of the listeners rtmp, http and api believe -trusted (default: all)"`
+	IPv4Only  []string `flag:"ipv4-only" env:"PROXY_IPV4_ONLY" as:"subset rtmp http api srt" help:"listeners that open no IPv6 port: any of rtmp, http, api and srt"`
 
 	ChannelAllow Reach    `flag:"channel-allow" env:"PROXY_CHANNEL_ALLOW" default:"public" as:"reach" reload:"true" help:"networks allowed for the inputs and outputs of shared channels; public: the internet, without this host; none: no network"`
 	ChannelDirs  []string `flag:"channel-dirs" env:"PROXY_CHANNEL_DIRS" as:"files" reload:"true" help:"folders whose files shared channels may play (default: none)"`

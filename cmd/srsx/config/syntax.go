@@ -57,6 +57,7 @@ func syntaxOf(tag string) syntax {
 		"candidates": {parse: listOf(checkCandidate), allowEmpty: true},
 		"seeds":      {parse: listOf(checkSeed), allowEmpty: true, repeatable: true},
 		"networks":   {parse: parseNetworks},
+		"proxies":    {parse: parseProxies},
 		"reach":      {parse: anyCase(parseReach)},
 
 		"bool":          {parse: typed(parseBool)},
@@ -199,6 +200,15 @@ func checkCandidate(text string) error {
 }
 
 func parseNetworks(text string) (any, error) { return inet.ParseNetworks(splitList(text)...) }
+
+// parseProxies has a word for the empty list, because an empty value means the default.
+func parseProxies(text string) (any, error) {
+	if strings.EqualFold(text, "none") {
+		return inet.Networks{}, nil
+	}
+
+	return parseNetworks(text)
+}
 
 func inRange(bounds string) func(string) (any, error) {
 	return func(text string) (any, error) {

@@ -113,10 +113,24 @@ func SetLimits(ln net.Listener, config Config) {
 	}
 }
 
+// IPv4Only may follow the address for [OpenTCP] or [UDP]. Without it, even 0.0.0.0 takes IPv6 clients.
+const IPv4Only = " (IPv4)"
+
+func splitFamily(addr string) (bare, family string) {
+	bare, isIPv4 := strings.CutSuffix(addr, IPv4Only)
+	if isIPv4 {
+		return bare, "4"
+	}
+
+	return bare, ""
+}
+
 // OpenTCP opens a listening socket that detects dead clients.
 func OpenTCP(ctx context.Context, addr string) (net.Listener, error) {
 	config := listenConfig()
-	return config.Listen(ctx, "tcp", addr)
+	addr, family := splitFamily(addr)
+
+	return config.Listen(ctx, "tcp"+family, addr)
 }
 
 // TCP opens a listener for clients at host:port or a bare port. Accept retries temporary errors.
@@ -159,7 +173,8 @@ func UDP(ctx context.Context, addr, name string) (*net.UDPConn, error) {
 	if !strings.Contains(addr, ":") {
 		addr = ":" + addr
 	}
-	packets, err := (&net.ListenConfig{}).ListenPacket(ctx, "udp", addr)
+	addr, family := splitFamily(addr)
+	packets, err := (&net.ListenConfig{}).ListenPacket(ctx, "udp"+family, addr)
 	if err != nil {
 		return nil, fmt.Errorf("listen %s %s: %w", name, addr, bareError(err))
 	}

@@ -16,6 +16,7 @@ import (
 	"srsx/proxy/edgelink"
 	"srsx/proxy/origin/detect"
 	"srsx/proxy/origin/static"
+	"srsx/proxy/session/access"
 	"srsx/proxy/session/hook"
 	"srsx/proxy/transport/certs"
 )
@@ -27,6 +28,7 @@ type Checker struct {
 	Configs   *reconfig.Manager
 	Listeners *listeners.Set
 	Store     *shared.Store
+	Guard     *access.Guard
 	Hooks     *hook.Hooks
 	Static    *static.Keeper
 	Hub       *edgelink.Hub
@@ -50,6 +52,7 @@ func (c *Checker) Diagnose(ctx context.Context) []doctor.Finding {
 	findings = append(findings, edgeFindings(c.Edges(ctx), c.Configs.Current())...)
 	findings = append(findings, c.namesakeFindings(ctx)...)
 	findings = append(findings, c.originFindings()...)
+	findings = append(findings, c.sidePortFindings(ctx)...)
 	if c.Backend.Fleet != nil {
 		findings = append(findings, c.Backend.Fleet.Findings()...)
 	}

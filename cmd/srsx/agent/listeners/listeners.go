@@ -89,10 +89,11 @@ func (set *Set) listenTCP(ctx context.Context, flag string, addrs []string, metr
 
 	cfg := set.connectionLimits(set.config.Settings.Limits)
 	cfg.Name = flag
+	cfg.Trusted = set.config.Settings.TrustedBy(flag)
 	cfg.Log = set.config.Log
 	cfg.Metrics = metrics
 	cfg.Open = func(ctx context.Context, addr string) (net.Listener, error) {
-		socket, err := set.config.Ports.ListenTCP(ctx, flag, addr)
+		socket, err := set.config.Ports.ListenTCP(ctx, flag, set.inFamily(flag, addr))
 		if err == nil {
 			set.addrs[flag] = append(set.addrs[flag], socket.Addr())
 		}
@@ -127,13 +128,22 @@ func (set *Set) listenUDP(ctx context.Context, flag, addr string) error {
 		return nil
 	}
 
-	s, err := set.config.Ports.ListenUDP(ctx, flag, addr)
+	s, err := set.config.Ports.ListenUDP(ctx, flag, set.inFamily(flag, addr))
 	if err != nil {
 		return fmt.Errorf("-%s: %w", flag, err)
 	}
 
 	set.udp[flag] = s
 	return nil
+}
+
+// inFamily applies -ipv4-only to an address of a listener.
+func (set *Set) inFamily(flag, addr string) string {
+	if slices.Contains(set.config.Settings.IPv4Only, flag) {
+		return addr + listen.IPv4Only
+	}
+
+	return addr
 }
 
 // listenRTC opens UDP and TCP on the same port. For port 0 it retries, because the UDP port that

@@ -61,7 +61,7 @@ func (s *Site) ServeLocation(w http.ResponseWriter, r *http.Request) {
 func (s *Site) questionOf(r *http.Request, stream lb.Stream) lb.EdgeQuestion {
 	hasTLS := r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https" // a false claim only narrows the choice
 
-	return lb.EdgeQuestion{Stream: stream.Short(), Client: s.Settings.Trusted.ClientOf(r).Addr(), TLS: hasTLS}
+	return lb.EdgeQuestion{Stream: stream.Short(), Client: s.Settings.TrustedBy("http").ClientOf(r).Addr(), TLS: hasTLS}
 }
 
 func (s *Site) addressesAt(edge lb.EdgeSite, wanted address.Request) locatedEdge {

@@ -67,7 +67,7 @@ func (s *Site) PlayerPage() *player.Page {
 
 	return &player.Page{
 		Balancer: s.Balancer, Addresses: s.Book, Pulls: s.Pulls, Ports: ports, System: port("system-api"),
-		Dev: s.Settings.Dev, ListTo: s.Settings.PlayerList, Trusted: s.Settings.Trusted,
+		Dev: s.Settings.Dev, ListTo: s.Settings.PlayerList, Trusted: s.Settings.TrustedBy("http"),
 	}
 }
 
