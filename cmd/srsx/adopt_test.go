@@ -14,6 +14,11 @@ import (
 	"srsx/test/agenttest"
 )
 
+// drawnLogin matches the password that adopt draws for MediaMTX's API, and its hash.
+var drawnLogin = regexp.MustCompile(`(srsx:)\w{26}|(sha256:)[\w+/]{43}=`)
+
+func withoutLogin(text string) string { return drawnLogin.ReplaceAllString(text, "${1}${2}X") }
+
 // adoptCase is one run of srsx adopt. The texts that it wants may differ in their spaces. One that starts with "!" must be absent.
 type adoptCase struct {
 	name  string
@@ -44,7 +49,7 @@ func (c adoptCase) run(t *testing.T, name string) adopted {
 	}
 	read := func(name string) string {
 		text, _ := os.ReadFile(filepath.Join(dir, name))
-		return strings.ReplaceAll(string(text), dir, "DIR")
+		return withoutLogin(strings.ReplaceAll(string(text), dir, "DIR"))
 	}
 
 	write(name, c.text)
@@ -64,7 +69,7 @@ func (c adoptCase) run(t *testing.T, name string) adopted {
 		t.Error("the server's file has changed")
 	}
 
-	return adopted{code: code, peer: read("peer"), origin: read("origin"), report: strings.ReplaceAll(out.String(), dir, "DIR"), errors: errs.String()}
+	return adopted{code: code, peer: read("peer"), origin: read("origin"), report: strings.ReplaceAll(withoutLogin(out.String()), dir, "DIR"), errors: errs.String()}
 }
 
 func requireTexts(t *testing.T, what, text string, wants []string) {
@@ -144,13 +149,14 @@ func TestAdoptPrintsTheConfigurationAloneAndReplacesNoFile(t *testing.T) {
 	_, peer, report := runLine(t.Context(), nil, "adopt", file)
 	requireValidArgs(t, "the printed file", []string{"agent", "-config", agenttest.WriteFile(t, peer)}, nil)
 	requireTexts(t, "the printed file", peer, []string{"\nwhip-terminate: true\n"})
-	requireTexts(t, "the report", report, []string{"+rtmpAddress: 127.0.0.1:21935", "srsx has no RTSP port", "srsx doctor", "second origin", "Go back"})
+	requireTexts(t, "the report", report, []string{"+rtmpAddress: 127.0.0.1:21935", "RTSP clients stay", "srsx doctor", "second origin", "Go back"})
 
 	var answer struct {
 		Data struct{ Config, Changes string }
 	}
 	_, out, _ := runLine(t.Context(), nil, "adopt", file, "-format", "json")
-	if err := json.Unmarshal([]byte(out), &answer); err != nil || answer.Data.Config != peer || !strings.Contains(report, answer.Data.Changes) {
+	if err := json.Unmarshal([]byte(withoutLogin(out)), &answer); err != nil || answer.Data.Config != withoutLogin(peer) ||
+		!strings.Contains(withoutLogin(report), answer.Data.Changes) {
 		t.Errorf("JSON = %s, %v", out, err)
 	}
 

@@ -13,7 +13,7 @@ func TestAdoptKeepsTheAddressesOfMediaMTX(t *testing.T) {
 			name: "defaults", text: "---\n# mine\nnovelThing: 1\npaths:\n  all_others:\n...\n",
 			peer: []string{
 				"rtmp: 1935 http: 8888 api: 8889 rtc: 8189 srt: 8890", "origin-pages: true", "access: {}",
-				"kind: mediamtx, address: 127.0.0.1, rtmp: 21935, http: 28888, rtc: 28189, api: [28889, 29997], srt: 28890}",
+				"kind: mediamtx, address: 127.0.0.1, rtmp: 21935, http: 28888, rtc: 28189, api_auth: \"srsx:X\", api: [28889, 29997], srt: 28890}",
 			},
 			origin: []string{"api: true apiAddress: 127.0.0.1:29997", "webrtcLocalUDPAddress: 127.0.0.1:28189", "novelThing: 1 paths: all_others:"},
 			report: []string{"RTSP clients stay at MediaMTX, :8554"},
@@ -64,11 +64,11 @@ func TestAdoptMovesTheGuardsOfMediaMTX(t *testing.T) {
 
 	runAdoptCases(t, "mediamtx.yml", []adoptCase{
 		{
-			name: "logins stay", text: users("anna [] publish ~^a[0-9]$", "any [] read", "ops [] api"),
+			name: "logins stay", text: users("anna [] publish ~^a[0-9]$", "any [] read", "ops [] api") + "api: yes",
 			peer: []string{"access: {}", `api_auth: "ops:ops"`}, origin: []string{"- user: anna pass: 'anna'"},
 		},
 		{
-			name: "addresses move", text: users("anna [10.0.0.0/8] publish", "any [10.0.0.9] read", "any [192.168.0.0/16] read"),
+			name: "addresses move", text: users("anna [10.0.0.0/8] publish", "any [10.0.0.9] read", "any [192.168.0.0/16] read") + "api: yes",
 			peer: []string{"publish: - {from: 10.0.0.0/8, allow: all} - {allow: none} play: - {from: [10.0.0.9, 192.168.0.0/16], allow: all} - {allow: none}"},
 			origin: []string{
 				`{"user":"anna","pass":"anna","ips":["10.0.0.0/8"],`, `{"user":"anna","pass":"anna","ips":["127.0.0.1"],"permissions":[{"action":"publish"}]}`,
@@ -90,12 +90,11 @@ func TestAdoptMovesTheGuardsOfMediaMTX(t *testing.T) {
 		},
 		{name: "a password or an address", text: users("any [10.0.0.0/8] read", "anna [] read"), failure: `the user "any" has fewer ips`},
 		{name: "two users in two places", text: users("anna [10.0.0.1] read", "bob [10.0.0.2] read"), failure: "has fewer ips"},
-		{name: "a twin", text: users("any [] read cam", "any [10.0.0.0/8] read"), failure: "than for live/cam"},
+		{name: "a twin", text: users("any [] read cam", "any [10.0.0.0/8] read"), origin: []string{`paths: {"live/cam": {source: redirect,`}},
 		{name: "an expression", text: users("any [10.0.0.1] read ~^a[0-9]$"), failure: "cannot express"},
 		{name: "a bad address", text: users("any [here] read"), failure: `"here"`},
 		{name: "an unknown key of a user", text: "paths:\nauthInternalUsers: [{user: any, notFrom: [10.0.0.1]}]", failure: "notFrom"},
 		{name: "older rules", text: "paths: {cam: {readIPs: [10.0.0.1]}}", failure: "older form"},
-		{name: "users in variables", text: users(), env: map[string]string{"MTX_AUTHINTERNALUSERS_0_IPS": "10.0.0.1"}, failure: "MTX_AUTHINTERNALUSERS_0_IPS"},
 		{name: "a hook", text: "paths:\nauthMethod: http", failure: "-keep-hooks"},
 		{name: "an older hook", text: "paths:\nexternalAuthenticationURL: http://a/", failure: "-keep-hooks"},
 		{name: "a kept hook", text: "paths:\nauthMethod: http", flags: "-keep-hooks", origin: []string{"authMethod: http", "!api:"}},

@@ -29,7 +29,7 @@ func TestAdoptKeepsTheAddressesOfSRS(t *testing.T) {
 		{
 			name: "it opens no new port",
 			text: "listen 1935 '10.0.0.1:21935' [::]:1935; max_connections 50; http_server { enabled yes; } # http_api { enabled on; }",
-			peer: []string{`rtmp: [1935, "10.0.0.1:21935"] http: off api: off rtc: off srt: off`, "rtmp: 21936, api: 21985, max_connections: 50"},
+			peer: []string{`rtmp: [1935, "10.0.0.1:21935"] http: off api: off rtc: off srt: off`, "rtmp: 21936, max_connections: 50"},
 		},
 		{
 			name: "certificates and login", files: certificate,
@@ -56,8 +56,8 @@ func TestAdoptKeepsTheAddressesOfSRS(t *testing.T) {
 			report: []string{"SRS_LISTEN='127.0.0.1:21936'"},
 		},
 		{
-			name: "static folder", text: "listen 1935; work_dir site; http_server { enabled on; dir www; }", files: map[string]string{"site/www/a": ""},
-			peer: []string{"static: DIR/site/www"},
+			name: "pages stay at the origin", text: "listen 1935; work_dir site; http_server { enabled on; dir www; }", files: map[string]string{"site/www/a": ""},
+			peer: []string{"!static:", "origin-pages: true"},
 		},
 		{
 			name: "a folder with playlists stays at the origin", files: map[string]string{"www/a": ""},
@@ -74,16 +74,16 @@ func TestAdoptKeepsTheAddressesOfSRS(t *testing.T) {
 		},
 		{
 			name: "guarded files", text: "http_server { enabled on; }" + withVHost("http_hooks { enabled on; on_play http://a/1; }"),
-			report: []string{"The peer guards them"},
+			report: []string{"It guards other files"},
 		},
 		{name: "no other sites", text: "listen 1935; http_server { enabled on; crossdomain off; }", peer: []string{"strict-cors: true"}},
-		{name: "a space in the login", text: "listen 1935; http_api { auth { enabled on; password 'a b'; } }", failure: "srs.conf: http_api.auth"},
+		{name: "a space in the login", text: "listen 1935; http_api { enabled on; auth { enabled on; password 'a b'; } }", failure: "srs.conf: http_api.auth"},
 		{name: "no certificate", text: "listen 1935; http_server { https { enabled on; } }", failure: "-dir"},
-		{name: "origin cluster", text: withVHost("cluster { origin_cluster on; }"), failure: "srs.conf:3: the other members"},
+		{name: "origin cluster", text: withVHost("cluster { origin_cluster on; }"), failure: "srs.conf:3: cluster.origin_cluster: the other members"},
 		{name: "behind a proxy", text: "listen 1935; heartbeat { enabled on; url http://a/api/v1/srs/register; }", failure: "registers at a proxy"},
-		{name: "another program", text: "http { server { listen 80; } }", failure: "no listen"},
+		{name: "another program", text: "options { port 53; }", failure: "no listen"},
 		{name: "bad port", text: "listen 70000;", failure: `"70000" is not a port`},
-		{name: "no semicolon", text: withVHost("hls_fragment 2\nsecurity { enabled on; }"), failure: `srs.conf:3: "hls_fragment" lacks its semicolon`},
+		{name: "no semicolon before a brace", text: withVHost("chunk_size 2"), failure: `srs.conf:3: "chunk_size" lacks its semicolon`},
 		{name: "no brace", text: "listen 1935;\nvhost a {", failure: "srs.conf:2"},
 		{name: "extra brace", text: "listen 1935; }", failure: "closes no block"},
 		{name: "open quote", text: `listen "1935;`, failure: "closing quote"},

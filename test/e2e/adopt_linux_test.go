@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -91,6 +92,9 @@ type adoption struct {
 	server, second peertest.Terminal
 	ext            string // of the server's file
 	round          int    // each has its own names for publishers
+
+	mu    sync.Mutex
+	calls []map[string]any // of the hook; guarded by mu
 }
 
 func newAdoption(t *testing.T, program realorigin.Program, kind serverKind, clip string) *adoption {
@@ -138,11 +142,15 @@ func (a *adoption) serveHook() {
 	}
 
 	answer := func(w http.ResponseWriter, r *http.Request) {
-		var call struct{ IP, Param, Query string }
+		var call map[string]any
 		_ = json.NewDecoder(r.Body).Decode(&call)
 
-		isKnown := r.URL.Path == "/by-address" && call.IP == a.hosts["inside"].IP()
-		if !isKnown && !strings.Contains(call.Param+call.Query, "pass=yes") {
+		a.mu.Lock()
+		a.calls = append(a.calls, call)
+		a.mu.Unlock()
+
+		isKnown := r.URL.Path == "/by-address" && call["ip"] == a.hosts["inside"].IP()
+		if !isKnown && !strings.Contains(fmt.Sprint(call["param"], call["query"]), "pass=yes") {
 			w.WriteHeader(http.StatusForbidden)
 		}
 
@@ -197,7 +205,7 @@ func (a *adoption) startServer(desk peertest.Terminal, file string) *peertest.Pr
 		args = []string{"-c", file}
 	}
 
-	server := peertest.Run(a.t, peertest.Command{Host: desk.Host, Dir: desk.Dir, Path: a.program.Path, Args: args})
+	server := peertest.Run(a.t, peertest.Command{Host: desk.Host, Dir: desk.Dir, Path: a.program.Path, Args: args, Env: desk.Env})
 	lastStep := regexp.MustCompile(`\[SRT\] (listener opened|started)|signal installed`)
 	waittest.Within(a.t, stepTimeout, "the server runs", func() bool { return lastStep.MatchString(server.Output()) })
 

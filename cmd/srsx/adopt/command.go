@@ -2,7 +2,8 @@
 // peer takes over its addresses. It is a generator: the agent knows nothing of it.
 //
 // One rule decides every detail: a client that was refused must still be refused, also at the moved origin. A guard
-// moves to the peer, or stays where it still works, or ends the command with an error. Start reading at newPlan.
+// moves to the peer, or stays where it still works, or ends the command with an error. A table for each product
+// classifies its keys, and any other key is reported. Start reading at newPlan.
 package adopt
 
 import (
@@ -12,6 +13,8 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -23,7 +26,7 @@ import (
 
 const description = "It reads srs.conf or mediamtx.yml, and changes nothing. " +
 	"It prints a configuration with which a peer takes over the server's addresses, rules and hooks. " +
-	"On standard error, it prints the lines to change in the server's file, what it cannot carry over, and the next steps.\n" +
+	"On standard error, it prints what it cannot carry over, with the dangers first, the lines to change in the server's file, and the next steps.\n" +
 	"It fails if it cannot translate a guard. Run it with the server's `SRS_` or `MTX_` variables, if the server has any."
 
 const examples = `srsx adopt /usr/local/srs/conf/srs.conf
@@ -41,6 +44,7 @@ func Command(p command.Process) *cli.Command {
 			&cli.StringFlag{Name: "dir", Usage: "folder in which the server starts (default: that of FILE, or the one above conf)"},
 			&cli.StringFlag{Name: "origin-ip", Value: "127.0.0.1", Usage: "address to which the server moves; another one needs -peers"},
 			&cli.StringFlag{Name: "peers", Usage: "addresses or networks from which the peers reach -origin-ip, with commas"},
+			&cli.StringFlag{Name: "server-version", Usage: "version of the server, such as 5 or 1.17.1 (default: all that know the keys of FILE)"},
 			&cli.BoolFlag{Name: "keep-hooks", Usage: "leave a hook that cannot move at the server; only if it ignores the client's address"},
 		},
 		Action: command.WithArgs(func(args *cli.Context) error { return run(args, p) }),
@@ -52,14 +56,24 @@ type options struct {
 	path      string     // of the server's file
 	dir       string     // absolute; the server's working directory
 	env       config.Env // stands for the server's environment
-	environ   []string   // the same, as NAME=VALUE
+	environ   []string   // the same, as NAME=VALUE and sorted
 	originIP  netip.Addr
 	peers     inet.Networks // as the origin sees them; the first is 127.0.0.1
 	keepHooks bool
+
+	serverVersion string // one to three numbers, or empty
 }
 
+var versionFlag = regexp.MustCompile(`^(\d{1,3}(\.\d{1,3}){0,2})?$`)
+
 func readOptions(args *cli.Context, p command.Process) (o options, err error) {
-	o = options{path: args.Args().First(), dir: args.String("dir"), env: p.Env, environ: p.Environ, keepHooks: args.Bool("keep-hooks")}
+	o = options{path: args.Args().First(), dir: args.String("dir"), env: p.Env, keepHooks: args.Bool("keep-hooks")}
+	o.environ = slices.Sorted(slices.Values(p.Environ))
+
+	o.serverVersion = strings.TrimPrefix(args.String("server-version"), "v")
+	if !versionFlag.MatchString(o.serverVersion) {
+		return o, command.UsageErrorf("-server-version %q is not a version such as 5 or 1.17.1", o.serverVersion)
+	}
 
 	o.originIP, err = netip.ParseAddr(args.String("origin-ip"))
 	if err != nil || !o.originIP.Is4() || o.originIP.IsUnspecified() {
@@ -112,13 +126,17 @@ func run(args *cli.Context, process command.Process) error {
 	}
 
 	origin := output{path: args.String("copy"), text: p.file.whole(), mode: original.Mode().Perm()}
+	if p.hasNewSecrets {
+		origin.mode = peer.mode
+	}
+
 	err = create(peer, origin)
 	if err != nil {
 		return err
 	}
 
 	report := p.report(peer.path, origin.path)
-	data := map[string]any{"config": peer.text, "changes": p.file.diff(), "variables": p.variables, "notes": p.notes}
+	data := map[string]any{"config": peer.text, "changes": p.file.diff(), "variables": p.variables, "notes": p.notes, "assumed": p.assumed}
 	if peer.path != "" || command.WantsJSON(args) {
 		return command.Print(args, report, data)
 	}

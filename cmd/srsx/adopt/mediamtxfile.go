@@ -18,6 +18,12 @@ type mtxFile struct {
 	first   int               // offset of the first key
 	changes map[string]string // new values, in YAML
 	errs    []error           // of values that could not be read
+
+	document    map[string]any // as it is written
+	all         []given
+	users       []mtxUser // in force; nil with a hook or tokens
+	originUsers []mtxUser // for the copy; nil if it can have none
+	twins       []string  // paths that the copy closes
 }
 
 func readMediaMTX(p *plan) (*mtxFile, error) {
@@ -26,7 +32,7 @@ func readMediaMTX(p *plan) (*mtxFile, error) {
 		return nil, fmt.Errorf("%s: %w", p.path, err)
 	}
 
-	f := &mtxFile{plan: p, values: values, spans: make(map[string][2]int), changes: make(map[string]string)}
+	f := &mtxFile{plan: p, document: values, values: lowerKeys(values), spans: make(map[string][2]int), changes: make(map[string]string)}
 	f.findSpans()
 
 	return f, nil
@@ -39,7 +45,7 @@ func decodeYAML(text string) (map[string]any, error) {
 		return nil, errors.New(yaml.FormatError(err, false, false)) // without the source, which may have a password
 	}
 
-	return lowerKeys(values), nil
+	return values, nil
 }
 
 // lowerKeys returns nil for anything but a mapping.
@@ -93,7 +99,11 @@ func (f *mtxFile) variable(key string) (name, value string) {
 	return "", ""
 }
 
-func (f *mtxFile) text(key, fallback string) string {
+// text returns the value in force, or "" if the version lacks the key.
+func (f *mtxFile) text(key string) string {
+	if !f.mayHave(key) {
+		return ""
+	}
 	if name, value := f.variable(key); name != "" {
 		return value
 	}
@@ -101,11 +111,11 @@ func (f *mtxFile) text(key, fallback string) string {
 		return fmt.Sprint(value)
 	}
 
-	return fallback
+	return f.defaultOf(key)
 }
 
 func (f *mtxFile) list(key string) (items []string) {
-	if name, value := f.variable(key); name != "" {
+	if name, value := f.variable(key); name != "" && f.mayHave(key) {
 		return strings.Fields(strings.ReplaceAll(value, ",", " "))
 	}
 
@@ -117,10 +127,10 @@ func (f *mtxFile) list(key string) (items []string) {
 	return items
 }
 
-func (f *mtxFile) isOn(key, fallback string) bool {
-	value := strings.ToLower(f.text(key, fallback))
+func (f *mtxFile) isOn(key string) bool {
+	value := strings.ToLower(f.text(key))
 	isOn := value == "true" || value == "yes" || value == "on"
-	if !isOn && value != "false" && value != "no" && value != "off" {
+	if !isOn && f.mayHave(key) && value != "false" && value != "no" && value != "off" {
 		f.errs = append(f.errs, fmt.Errorf("%s: %s: %.64q is neither true nor false", f.place(key), key, value))
 	}
 
@@ -129,24 +139,24 @@ func (f *mtxFile) isOn(key, fallback string) bool {
 
 // serves reports whether a protocol is on. The older key, such as hlsDisable, wins.
 func (f *mtxFile) serves(protocol string) bool {
-	if f.text(protocol+"Disable", "") != "" {
-		return !f.isOn(protocol+"Disable", "")
+	if f.text(protocol+"Disable") != "" {
+		return !f.isOn(protocol + "Disable")
 	}
 
-	return f.isOn(protocol, "yes")
+	return f.isOn(protocol)
 }
 
 // keyInForce returns an older key if it is set, and else the current one.
 func (f *mtxFile) keyInForce(older, current string) string {
-	if f.text(older, "") != "" {
+	if f.text(older) != "" {
 		return older
 	}
 
 	return current
 }
 
-func (f *mtxFile) address(key, fallback string) address {
-	a, err := parseAddress(f.text(key, fallback))
+func (f *mtxFile) address(key string) address {
+	a, err := parseAddress(f.text(key))
 	if err != nil {
 		f.errs = append(f.errs, fmt.Errorf("%s: %s: %w", f.place(key), key, err))
 	}
@@ -187,6 +197,13 @@ func (f *mtxFile) check() error {
 	}
 
 	changed, err := decodeYAML(f.file.whole())
+	changed = lowerKeys(changed)
+	for _, twin := range f.twins {
+		if paths, _ := changed["paths"].(map[string]any); paths[twin] == nil {
+			return fmt.Errorf("%s: cannot add the path %s; write paths without an anchor", f.path, twin)
+		}
+	}
+
 	for key, value := range f.changes {
 		want, _ := decodeYAML("key: " + value)
 		if err != nil || fmt.Sprint(changed[strings.ToLower(key)]) != fmt.Sprint(want["key"]) {

@@ -2,7 +2,6 @@ package adopt
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"net/netip"
 	"regexp"
@@ -36,84 +35,82 @@ type mtxPermission struct {
 	Path   string `json:"path,omitempty"`
 }
 
-// moveGuards moves the users' addresses to the peer, and returns the users.
-func (f *mtxFile) moveGuards() (users []mtxUser, err error) {
-	method := f.text("authMethod", "internal")
-	if key := f.keyInForce("externalAuthenticationURL", "authMethod"); method == "http" || key != "authMethod" {
-		return nil, f.keepHook(f.place(key), "a peer cannot call MediaMTX's kind of hook")
-	}
-	if method == "jwt" { // the origin goes on checking tokens, and they name no address
-		return nil, nil
-	}
-	if method != "internal" {
-		return nil, fmt.Errorf("%s: authMethod %.64q is a guard that adopt does not know", f.place("authMethod"), method)
-	}
-
-	err = f.refuseOtherAddressRules()
-	if err != nil {
-		return nil, err
-	}
-
-	users, err = f.readUsers()
-	if err == nil {
-		f.publish, err = f.rulesFor(users, "publish")
-	}
-	if err == nil {
-		f.play, err = f.rulesFor(users, "read")
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %s: %w", f.place(usersKey), usersKey, err)
-	}
-
-	f.admitPeers(users)
-
-	return users, nil
+// without returns the user without the permissions for some actions, and only with those alone.
+func (u mtxUser) without(actions ...string) mtxUser {
+	u.Permissions = slices.DeleteFunc(slices.Clone(u.Permissions), func(p mtxPermission) bool { return slices.Contains(actions, p.Action) })
+	return u
 }
 
-// refuseOtherAddressRules finds the older form of address rules, and users in the environment.
-func (f *mtxFile) refuseOtherAddressRules() error {
-	for _, variable := range f.environ {
-		name, _, _ := strings.Cut(variable, "=")
-		if guardVariable.MatchString(name) {
-			return fmt.Errorf("%s may hold an address rule; write it into %s, under %s", name, f.path, usersKey)
-		}
+func (u mtxUser) only(actions ...string) mtxUser {
+	u.Permissions = slices.DeleteFunc(slices.Clone(u.Permissions), func(p mtxPermission) bool { return !slices.Contains(actions, p.Action) })
+	return u
+}
+
+// isLocal reports whether only the server's own host may use the user.
+func (u mtxUser) isLocal() bool {
+	return len(u.networks) > 0 && !slices.ContainsFunc(u.networks, func(n netip.Prefix) bool { return !n.Addr().IsLoopback() })
+}
+
+// moveGuards moves the users' addresses to the peer.
+func (f *mtxFile) moveGuards() (err error) {
+	method := cmp.Or(f.text("authMethod"), "internal")
+	if key := f.keyInForce("externalAuthenticationURL", "authMethod"); method == "http" || key != "authMethod" {
+		return f.keepHook(f.place(key), "a peer cannot call MediaMTX's kind of hook")
+	}
+	if method == "jwt" { // the origin goes on checking tokens, and they name no address
+		return nil
+	}
+	if method != "internal" {
+		return fmt.Errorf("%s: authMethod %.64q is a guard that adopt does not know", f.place("authMethod"), method)
 	}
 
-	paths, _ := f.values["paths"].(map[string]any)
-	all := []any{f.values["pathdefaults"]}
-	for _, path := range paths {
-		all = append(all, path)
+	f.users, err = f.readUsers()
+	if err == nil && f.mayHave(usersKey) {
+		err = f.moveUsers()
 	}
-
-	for _, path := range all {
-		for _, key := range []string{"publiships", "readips"} {
-			if ips := lowerKeys(path)[key]; ips != nil && fmt.Sprint(ips) != "[]" {
-				return fmt.Errorf("%s: publishIPs and readIPs are an older form of address rules; write them as %s", f.path, usersKey)
-			}
-		}
+	if err != nil {
+		return fmt.Errorf("%s: %s: %w", f.place(usersKey), usersKey, err)
 	}
 
 	return nil
 }
 
-var guardVariable = regexp.MustCompile(`^(MTX|RTSP)_(AUTHINTERNALUSERS.*|.*_(PUBLISH|READ)IPS)$`)
+func (f *mtxFile) moveUsers() (err error) {
+	// MediaMTX takes the older logins only beside its default users, and gives each the network 0.0.0.0/0.
+	hasOlderLogins := f.hasKey("path.publishUser", "path.publishPass", "path.publishIPs", "path.readUser", "path.readPass", "path.readIPs")
+	publishers, _ := grantsFor(f.users, "publish")
+	readers, _ := grantsFor(f.users, "read")
+	if hasOlderLogins && publishers == nil && readers == nil {
+		f.publish = []rule{{from: inet.Networks{netip.PrefixFrom(netip.IPv4Unspecified(), 0)}}, {deny: true}}
+		f.play = f.publish
+		f.note("From 1.6 on, MediaMTX refuses IPv6 clients if a path has a key such as readUser. So does the peer.", "To admit them, remove the peer's rules.")
 
-func (f *mtxFile) readUsers() (users []mtxUser, err error) {
-	encoded := []byte(`[{"user": "any", "ips": ["127.0.0.1"], "permissions": [{"action": "api"}]}]`) // what counts of the default
-	if value := f.values[strings.ToLower(usersKey)]; value != nil {
-		encoded, err = json.Marshal(value)
-	}
-	if err == nil {
-		decoder := json.NewDecoder(strings.NewReader(string(encoded)))
-		decoder.DisallowUnknownFields() // it may be a guard
-		err = decoder.Decode(&users)
-	}
-
-	for i := 0; err == nil && i < len(users); i++ {
-		users[i].networks, err = inet.ParseNetworks(users[i].IPs...)
+		return nil
 	}
 
-	return users, err
+	var kept []string // actions for which the local users do not pass the peer
+	rules := make(map[string][]rule)
+	for _, action := range []string{"publish", "read"} {
+		twins := f.twins
+		rules[action], err = f.rulesFor(f.users, action)
+		if err != nil {
+			f.twins = twins
+			kept = append(kept, action)
+			rules[action], err = f.rulesFor(slices.DeleteFunc(slices.Clone(f.users), mtxUser.isLocal), action)
+		}
+		if err != nil {
+			return err
+		}
+	}
+
+	f.publish = rules["publish"]
+	f.play = rules["read"]
+	f.admitPeers(kept)
+	if !f.survivesVariables(f.originUsers) {
+		return fmt.Errorf("variables give this host rights that all clients of the peer would get; write those users into %s", f.path)
+	}
+
+	return nil
 }
 
 // grant is one permission of a user. Its path is a name, or a prefix of names followed by a star.
@@ -130,6 +127,8 @@ func (g grant) covers(path string) bool {
 
 // prefixPattern matches the regular expressions for all paths, and for those in a folder.
 var prefixPattern = regexp.MustCompile(`^~(?:\^((?:[\w-]+/)*))?(?:\.[*+]\$?)?$`)
+
+var namePattern = regexp.MustCompile(`^~\^([\w/-]+)\$$`)
 
 // grantsFor returns the permissions for an action, or nil if none of them depends on an address.
 func grantsFor(users []mtxUser, action string) (grants []grant, err error) {
@@ -149,8 +148,10 @@ func grantsFor(users []mtxUser, action string) (grants []grant, err error) {
 		found := prefixPattern.FindStringSubmatch(strings.ReplaceAll(g.path, `\/`, "/"))
 		if found != nil {
 			grants[i].path = found[1] + "*"
+		} else if name := namePattern.FindStringSubmatch(g.path); name != nil {
+			grants[i].path = name[1]
 		} else if strings.HasPrefix(g.path, "~") {
-			return nil, fmt.Errorf("a peer's rules cannot express the path %.64q; use names, or a folder such as ~^site/", g.path)
+			return grants, fmt.Errorf("a peer's rules cannot express the path %.64q; use names, or a folder such as ~^site/", g.path)
 		}
 	}
 
@@ -160,7 +161,7 @@ func grantsFor(users []mtxUser, action string) (grants []grant, err error) {
 // rulesFor returns the rules that admit the addresses of the users with an action.
 func (f *mtxFile) rulesFor(users []mtxUser, action string) (rules []rule, err error) {
 	grants, err := grantsFor(users, action)
-	if grants == nil {
+	if grants == nil || err != nil {
 		return nil, err
 	}
 
@@ -279,6 +280,8 @@ func (f *mtxFile) audienceWithTwin(grants []grant, path string) (audience, error
 	switch {
 	case err != nil || twin.isEmpty(): // the origin refuses all clients of an empty one
 		return own, err
+	case !twin.contains(own) && f.canClose(twinPath, grants):
+		f.twins = appendNew(f.twins, twinPath)
 	case !twin.contains(own):
 		return own, fmt.Errorf("more addresses are allowed than for %s, but a peer takes NAME and live/NAME for one stream. "+
 			"Give both paths the same permissions", strings.Replace(twinPath, "*", "NAME", 1))
@@ -289,31 +292,56 @@ func (f *mtxFile) audienceWithTwin(grants []grant, path string) (audience, error
 	return own, nil
 }
 
-// admitPeers adds users that let the peers publish and play. The old ones stay, for RTSP and the API.
-func (f *mtxFile) admitPeers(users []mtxUser) {
-	all := slices.Clone(users)
-	for _, user := range users {
-		var own audience
+// admitPeers adds users that let the peers publish and play. The old ones stay in their places, for RTSP, the API
+// and the variables. For the kept actions, a local user must not fit a peer, or all its clients would be that user.
+func (f *mtxFile) admitPeers(kept []string) {
+	peers := f.peersOnly()
+	f.originUsers = slices.Clone(f.users)
+
+	for i, user := range f.users {
+		if user.isLocal() && len(user.only(kept...).Permissions) > 0 {
+			f.keepFromPeers(i, kept)
+			user = user.without(kept...)
+		}
+
+		own := audience{}
 		own.add(user)
 
-		user.IPs = networkTexts(f.peersOnly())
-		user.Permissions = slices.DeleteFunc(slices.Clone(user.Permissions), func(p mtxPermission) bool { return p.Action != "publish" && p.Action != "read" })
-		if len(user.Permissions) > 0 && !own.contains(audience{networks: f.peersOnly()}) {
-			all = append(all, user)
+		user = user.only("publish", "read")
+		user.IPs = networkTexts(peers)
+		if len(user.Permissions) > 0 && !own.contains(audience{networks: peers}) {
+			f.originUsers = append(f.originUsers, user)
+			f.notePeersHost()
 		}
 	}
+}
 
-	if len(all) == len(users) {
+func (f *mtxFile) notePeersHost() {
+	if f.originIP.IsLoopback() && f.serves("rtsp") {
+		f.danger("The origin must admit the peer's address, so this host can now use RTSP with the rights of the listed ips.",
+			"Make sure that no tunnel or proxy on this host leads to that port.")
+	}
+}
+
+// keepFromPeers leaves some actions of a local user only to the addresses that no peer has.
+func (f *mtxFile) keepFromPeers(i int, actions []string) {
+	user := f.users[i]
+	what := fmt.Sprintf("Programs on this host now need the same login as other hosts to %s", strings.Join(actions, " and "))
+
+	rest := slices.DeleteFunc(slices.Clone(user.networks), func(n netip.Prefix) bool { return slices.ContainsFunc(f.peersOnly(), n.Overlaps) })
+	if len(rest) == len(user.networks) {
+		f.note(what+" at the peer's ports.", "Give them that login, or let them use RTSP.")
 		return
 	}
 
-	var value strings.Builder
-	for _, user := range all {
-		line, _ := json.Marshal(user) // cannot fail
-		fmt.Fprintf(&value, "\n  - %s", line)
-	}
+	f.note(what+", also by RTSP at 127.0.0.1. The origin cannot tell them from the peer's clients.",
+		"Give them that login, also in commands such as runOnDemand. To keep RTSP as it is, name this host's private address in both -origin-ip and -peers.")
 
-	f.change(usersKey, value.String())
+	f.originUsers[i] = user.without(actions...)
+	if len(rest) > 0 {
+		user.IPs = networkTexts(rest)
+		f.originUsers = append(f.originUsers, user.only(actions...))
+	}
 }
 
 // peersOnly returns the peers' addresses without loopback, unless the origin is there.

@@ -17,15 +17,23 @@ import (
 // plan is all that the switch takes.
 type plan struct {
 	options
+	versions
 
 	product   string // SRS or MediaMTX
+	table     table
+	assumed   string // the versions, in words
 	file      *source
 	variables []string // changes of the server's environment, as NAME=VALUE or "unset NAME"
+	inherited []string // the names of the variables that it reads
 	notes     []note
 
+	hasNewSecrets bool // the copy has passwords that the file lacks
+
 	// The peer.
-	listeners     map[string][]string // by flag
-	hasPlainPort  map[string]bool     // by flag
+	listeners     map[string][]string  // by flag
+	taken         map[string][]address // the same, as the server had them
+	tlsPorts      map[string][]string  // those of them with TLS
+	hasPlainPort  map[string]bool      // by flag
 	certs, keys   []string
 	settings      fields
 	vhosts        []string
@@ -33,13 +41,8 @@ type plan struct {
 	hooks         fields
 	origin        fields // the server's entry, without id and address
 
-	usedPorts map[uint16]bool
-}
-
-// note is something that the peer does not take over.
-type note struct {
-	What string `json:"what"`
-	Do   string `json:"do"`
+	usedPorts   map[uint16]bool
+	originPorts []string // to which the server moves
 }
 
 // rule is an entry of the section access. Without from and deny, it admits all clients.
@@ -50,9 +53,9 @@ type rule struct {
 }
 
 var (
-	yamlLine = regexp.MustCompile(`(?m)^\s*\w+:(\s|$)`)
-	localURL = regexp.MustCompile(`(?m)^[^#\n]*\b(\w+://(?:127\.0\.0\.1|localhost)(?::\d+)?)/`)
-	number   = regexp.MustCompile(`\b\d{5}\b`)
+	yamlLine  = regexp.MustCompile(`(?m)^\s*\w+:(\s|$)`)
+	nginxText = regexp.MustCompile(`(?m)^\s*(worker_processes\s|(events|server|application\s+\S+|(rtmp|http)\s*\{\s*server)\s*\{)`)
+	number    = regexp.MustCompile(`\b\d{5}\b`)
 )
 
 func newPlan(o options) (*plan, error) {
@@ -61,9 +64,18 @@ func newPlan(o options) (*plan, error) {
 		return nil, err
 	}
 
-	p := &plan{
+	return planFor(o, file)
+}
+
+func planFor(o options, file *source) (p *plan, err error) {
+	if nginxText.MatchString(file.text) {
+		return nil, fmt.Errorf(`%s is a file of nginx, which adopt does not read. See "From nginx-rtmp" in guides/adopt.md of the manual for the steps by hand`, o.path)
+	}
+
+	p = &plan{
 		options: o, file: file, variables: []string{}, notes: []note{},
 		listeners: make(map[string][]string), hasPlainPort: make(map[string]bool), usedPorts: make(map[uint16]bool),
+		taken: make(map[string][]address), tlsPorts: make(map[string][]string),
 	}
 	p.reservePorts(file.text)
 
@@ -77,17 +89,9 @@ func newPlan(o options) (*plan, error) {
 		return nil, err
 	}
 
-	if found := localURL.FindStringSubmatch(file.whole()); found != nil && !o.originIP.IsLoopback() {
-		p.note("The origin's file has addresses such as "+found[1]+", which now mean the origin's own host.", "Change those that lead to your application.")
-	}
+	p.noteTheHost()
 
 	return p, nil
-}
-
-func (p *plan) note(what, do string) {
-	if !slices.ContainsFunc(p.notes, func(n note) bool { return n.Do == do }) { // the first of a kind is enough
-		p.notes = append(p.notes, note{What: what, Do: do})
-	}
 }
 
 // reservePorts keeps the origin away from every port that a text may name.
@@ -99,9 +103,17 @@ func (p *plan) reservePorts(text string) {
 	}
 }
 
-// movedPort returns an unused port that resembles an old one: 1935 becomes 21935. It starts below 32768, where
-// Linux's ephemeral ports begin.
+// movedPort returns the origin's new port for an old address.
 func (p *plan) movedPort(old address) string {
+	port := p.freePort(old)
+	p.originPorts = append(p.originPorts, port)
+
+	return port
+}
+
+// freePort returns an unused port that resembles an old one: 1935 becomes 21935. It starts below 32768, where
+// Linux's ephemeral ports begin.
+func (p *plan) freePort(old address) string {
 	port := 20000 + old.port%10000
 	if old.port < 12000 {
 		port = 20000 + old.port
@@ -120,8 +132,9 @@ func (p *plan) atOrigin(port string) string { return net.JoinHostPort(p.originIP
 
 // address is where a server listens.
 type address struct {
-	host string // empty: all addresses
-	port uint16
+	host   string // empty: all addresses
+	port   uint16
+	isIPv6 bool // as it was written
 }
 
 func parseAddress(text string) (address, error) {
@@ -136,11 +149,12 @@ func parseAddress(text string) (address, error) {
 		return address{}, fmt.Errorf("%.64q is not a port or ip:port", text)
 	}
 
-	if ip, _ := netip.ParseAddr(host); ip.IsUnspecified() {
+	ip, _ := netip.ParseAddr(host)
+	if ip.IsUnspecified() {
 		host = ""
 	}
 
-	return address{host: host, port: uint16(n)}, nil
+	return address{host: host, port: uint16(n), isIPv6: ip.Is6()}, nil
 }
 
 func (a address) String() string {
@@ -170,12 +184,15 @@ func (p *plan) listenTLS(flag, cert, key string, addresses ...address) error {
 		p.keys = append(p.keys, key)
 	}
 
-	p.note("The peer now reads the certificate and its key.", "Let the peer's user read both. The service cannot read /home or /root.")
+	for _, a := range addresses {
+		p.tlsPorts[flag] = appendNew(p.tlsPorts[flag], a.String())
+	}
 
 	return nil
 }
 
 func (p *plan) addListeners(flag string, addresses []address) {
+	p.taken[flag] = append(p.taken[flag], addresses...)
 	for _, a := range addresses {
 		p.usedPorts[a.port] = true
 		if a.port < 1024 {
@@ -193,7 +210,7 @@ func (p *plan) addListeners(flag string, addresses []address) {
 func (p *plan) listenRTC(udp address) {
 	for _, listener := range slices.Concat(p.listeners["rtmp"], p.listeners["http"], p.listeners["api"]) {
 		if taken, _ := parseAddress(listener); taken.port == udp.port {
-			udp, _ = parseAddress(p.movedPort(udp))
+			udp, _ = parseAddress(p.freePort(udp))
 			p.note("WebRTC media cannot share a port with another protocol at a peer.", fmt.Sprintf("Open port %s for UDP and TCP in your firewall.", udp))
 
 			break
@@ -227,7 +244,7 @@ func (p *plan) keepHook(place, why string) error {
 			"If the hook does not judge that address, add -keep-hooks", place, why)
 	}
 
-	p.note("Hooks stay at the origin, and get the peer's address in place of the client's.", "Make sure that they do not judge that address.")
+	p.danger("Hooks stay at the origin, and get the peer's address in place of the client's.", "Make sure that they do not judge that address.")
 
 	return nil
 }

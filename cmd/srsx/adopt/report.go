@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"srsx/cmd/srsx/command"
@@ -31,22 +32,38 @@ func (r *report) commands(lines ...string) {
 	r.WriteString("\n\n")
 }
 
+// notes lists those of one level, if there are any.
+func (r *report) notes(title string, of level, all []note) {
+	notes := slices.DeleteFunc(slices.Clone(all), func(n note) bool { return n.Level != of })
+	if len(notes) > 0 {
+		r.heading(title)
+	}
+
+	for _, n := range notes {
+		r.paragraph("- ", "%s", n.What)
+		r.paragraph("  next: ", "%s", n.Do)
+		r.WriteString("\n")
+	}
+}
+
 // report says what the operator has to do. The paths are those of the files that were written, or empty.
 func (p *plan) report(peerPath, copyPath string) string {
 	var r report
 	peerFile := command.ShellQuote(cmp.Or(peerPath, "srsx.yaml"))
 
+	if p.serverVersion == "" {
+		r.paragraph("", "Assumed: %s. -server-version names yours.", p.assumed)
+	} else {
+		r.paragraph("", "Assumed: %s, as -server-version says.", p.assumed)
+	}
+	r.WriteString("\n")
+
+	r.notes("Not carried over: dangers", mayOpen, p.notes)
+	r.notes("Not carried over: what may stop working", mayBreak, p.notes)
+	r.notes("Not carried over to a second origin", oneOrigin, p.notes)
+
 	r.heading("Change the server's file")
 	p.reportChanges(&r, copyPath)
-
-	if len(p.notes) > 0 {
-		r.heading("Not carried over")
-	}
-	for _, n := range p.notes {
-		r.paragraph("- ", "%s", n.What)
-		r.paragraph("  next: ", "%s", n.Do)
-		r.WriteString("\n")
-	}
 
 	if !p.originIP.IsLoopback() {
 		r.heading("Add this origin")
@@ -101,11 +118,14 @@ func (p *plan) reportChanges(r *report, copyPath string) {
 func (p *plan) reportSecondOrigin(r *report, peerFile string) {
 	second := "origin-2" + filepath.Ext(p.path)
 	again := "srsx adopt " + command.ShellQuote(p.path)
+	if p.serverVersion != "" {
+		again += " -server-version " + p.serverVersion
+	}
 	if p.keepHooks {
 		again += " -keep-hooks"
 	}
 
-	r.paragraph("", "Run adopt on the unchanged file again. ORIGIN is the private address of the new host, and PEER is that of the peer.")
+	r.paragraph("", "Run adopt on the unchanged file again, with the same variables. ORIGIN is the private address of the new host, and PEER is that of the peer.")
 	r.commands(again+" -origin-ip ORIGIN -peers PEER -copy "+command.ShellQuote(second)+" | tail -n 1 >>"+peerFile, "srsx reload")
 	r.paragraph("", "Start %s on that host with %s. Its firewall must let only the peer reach the ports in that file.", p.product, second)
 	r.WriteString("\n")

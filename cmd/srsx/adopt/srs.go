@@ -3,17 +3,19 @@ package adopt
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
+
+	"srsx/proxy/origin/kind"
 )
 
-// srsPlanner fills a plan from srs.conf. Names and defaults are those of srs_app_config.cpp.
+// srsPlanner fills a plan from srs.conf. Names and defaults are in srs.keys.
 type srsPlanner struct {
 	*plan
 
 	root     *directive
 	sites    []*directive // the vhosts that are not turned off
+	unended  []*directive // those that lack their semicolon
 	rtmpPort string       // at the moved origin
 
 	hasPlayHook bool // on_play has moved to the peer
@@ -21,6 +23,7 @@ type srsPlanner struct {
 
 func (p *plan) adoptSRS() error {
 	p.product = "SRS"
+	p.table = parseTable(srsKeys)
 
 	root, err := parseSRS(p)
 	if err != nil {
@@ -28,9 +31,17 @@ func (p *plan) adoptSRS() error {
 	}
 
 	s := &srsPlanner{plan: p, root: root}
-	p.dir = p.resolve(s.value("work_dir", ".")) // SRS changes to it after it has read the includes
+	err = s.judgeKeys()
+	if err != nil {
+		return err
+	}
 
-	steps := []func() error{s.readVHosts, s.checkRole, s.moveRTMP, s.moveHTTP, s.moveAPI, s.moveRTC, s.moveSRT, s.moveGuards}
+	p.dir = p.resolve(s.value("work_dir")) // SRS changes to it after it has read the includes
+
+	steps := []func() error{
+		s.readVHosts, s.checkRole, s.moveRTMP, s.moveHTTP, s.moveAPI, s.moveRTC, s.moveSRT, s.keepFamilies,
+		s.moveGuards, s.checkMounts, s.carryTrust,
+	}
 	for _, step := range steps {
 		err = step()
 		if err != nil {
@@ -38,7 +49,7 @@ func (p *plan) adoptSRS() error {
 		}
 	}
 
-	s.origin.add("max_connections", s.value("max_connections", "1000"))
+	s.origin.add("max_connections", s.value("max_connections"))
 	if s.refusesOtherSites() {
 		s.settings.add("strict-cors", "true")
 	}
@@ -50,6 +61,11 @@ func (p *plan) adoptSRS() error {
 
 // variable returns the name of the variable that overrides a path such as http_api.listen, and its words.
 func (s *srsPlanner) variable(path string) (name string, words []string) {
+	if !s.readsVariables() {
+		return "", nil
+	}
+
+	path = strings.TrimPrefix(path, "rtmp.") // that block has kept the older variables
 	name = "SRS_" + strings.ToUpper(strings.ReplaceAll(path, ".", "_"))
 	value, _ := s.env(name)
 
@@ -68,11 +84,11 @@ func (s *srsPlanner) values(block *directive, path string) []string {
 	return nil
 }
 
-func (s *srsPlanner) value(path, fallback string) string {
-	return cmp.Or(append(slices.Clone(s.values(s.root, path)), fallback)...)
+func (s *srsPlanner) value(path string) string {
+	return cmp.Or(append(slices.Clone(s.values(s.root, path)), s.defaultOf(path))...)
 }
 
-func (s *srsPlanner) isOn(path string) bool { return s.value(path+".enabled", "") == "on" }
+func (s *srsPlanner) isOn(path string) bool { return s.value(path+".enabled") == "on" }
 
 // isOnIn reports whether a vhost has a section enabled.
 func (s *srsPlanner) isOnIn(vhost *directive, section string) bool {
@@ -90,10 +106,13 @@ func (s *srsPlanner) anyVHostHas(sections ...string) bool {
 }
 
 // addresses returns those of a directive such as listen.
-func (s *srsPlanner) addresses(path, fallback string) (addresses []address, err error) {
+func (s *srsPlanner) addresses(path string) (addresses []address, err error) {
 	texts := s.values(s.root, path)
 	if len(texts) == 0 {
-		texts = []string{fallback}
+		texts = []string{s.defaultOf(path)}
+	}
+	if path != "listen" && !s.newest.Has(kind.Version{7, 0, 67}) { // it ignores further arguments
+		texts = texts[:1]
 	}
 
 	for _, text := range texts {
@@ -169,15 +188,8 @@ func (s *srsPlanner) checkRole() error {
 		return fmt.Errorf("%s has no listen for RTMP, so it is not the main file of SRS", s.path)
 	}
 
-	if s.isOn("heartbeat") && strings.Contains(s.value("heartbeat.url", ""), "/api/v1/srs/register") {
+	if s.isOn("heartbeat") && strings.Contains(s.value("heartbeat.url"), "/api/v1/srs/register") {
 		return fmt.Errorf("%s: this SRS registers at a proxy, so it needs no change: run srsx agent as that proxy. %s", s.path, guide)
-	}
-
-	for _, vhost := range s.sites {
-		if d := vhost.get("cluster.origin_cluster"); d.arg(0) == "on" {
-			return fmt.Errorf("%s: the other members of an origin cluster need this SRS at its ports. Adopt the file of an edge. "+
-				"If you have no edges, remove origin_cluster, because the peer does that job. %s", d.place(), guide)
-		}
 	}
 
 	return nil
@@ -185,11 +197,11 @@ func (s *srsPlanner) checkRole() error {
 
 func (s *srsPlanner) moveRTMP() error {
 	block := ""
-	if len(s.values(s.root, "rtmp.listen")) > 0 { // later versions of SRS 7
+	if s.root.get("rtmp.listen") != nil { // later versions of SRS 7
 		block = "rtmp"
 	}
 
-	addresses, err := s.addresses(strings.TrimPrefix(block+".listen", "."), "")
+	addresses, err := s.addresses(strings.TrimPrefix(block+".listen", "."))
 	if err != nil {
 		return err
 	}
@@ -214,17 +226,17 @@ func (s *srsPlanner) moveRTMP() error {
 
 	s.change("rtmps", "enabled off")
 
-	return s.takeTLS("rtmp", "rtmps", "1443")
+	return s.takeTLS("rtmp", "rtmps")
 }
 
 // takeTLS gives the peer the addresses and the certificate of a block.
-func (s *srsPlanner) takeTLS(flag, path, defaultPort string) error {
-	addresses, err := s.addresses(path+".listen", defaultPort)
+func (s *srsPlanner) takeTLS(flag, path string) error {
+	addresses, err := s.addresses(path + ".listen")
 	if err != nil {
 		return err
 	}
 
-	return s.listenTLS(flag, s.value(path+".cert", "conf/server.crt"), s.value(path+".key", "conf/server.key"), addresses...)
+	return s.listenTLS(flag, s.value(path+".cert"), s.value(path+".key"), addresses...)
 }
 
 // removeHTTPS removes the whole block. SRS compares the two ports for HTTPS even while they are off.
@@ -235,7 +247,7 @@ func (s *srsPlanner) removeHTTPS(path string) {
 }
 
 func (s *srsPlanner) moveHTTP() error {
-	addresses, err := s.addresses("http_server.listen", "8080")
+	addresses, err := s.addresses("http_server.listen")
 	if err != nil {
 		return err
 	}
@@ -244,7 +256,7 @@ func (s *srsPlanner) moveHTTP() error {
 		s.listen("http", addresses...)
 	}
 	if s.isOn("http_server.https") {
-		err = s.takeTLS("http", "http_server.https", "8088")
+		err = s.takeTLS("http", "http_server.https")
 	}
 
 	s.removeHTTPS("http_server")
@@ -258,7 +270,7 @@ func (s *srsPlanner) moveHTTP() error {
 }
 
 func (s *srsPlanner) moveAPI() error {
-	addresses, err := s.addresses("http_api.listen", "1985")
+	addresses, err := s.addresses("http_api.listen")
 	if err != nil {
 		return err
 	}
@@ -270,13 +282,13 @@ func (s *srsPlanner) moveAPI() error {
 	if sharesPorts {
 		s.listeners["api"] = s.listeners["http"]
 	} else if s.isOn("http_api.https") {
-		err = s.takeTLS("api", "http_api.https", "1990")
+		err = s.takeTLS("api", "http_api.https")
 	}
 
 	s.removeHTTPS("http_api")
 
-	// The peer finds the origin's own streams by the API. Only on loopback is it safe to turn that on.
-	if len(s.listeners["api"]) == 0 && !s.originIP.IsLoopback() {
+	// An API that was off stays off. SRS 4 has no login for it, and later ones have none for its WebRTC.
+	if len(s.listeners["api"]) == 0 {
 		return err
 	}
 
@@ -284,22 +296,21 @@ func (s *srsPlanner) moveAPI() error {
 	s.change("http_api", "enabled on", "listen "+s.atOrigin(port))
 	s.origin.add("api", port)
 
-	return cmp.Or(err, s.carryLogin())
+	return cmp.Or(err, s.carryLogin(port))
 }
 
-func (s *srsPlanner) carryLogin() error {
+func (s *srsPlanner) carryLogin(port string) error {
 	if !s.isOn("http_api.auth") {
-		if len(s.listeners["api"]) > 0 {
-			s.note("SRS's API had no login. At a peer, callers on other hosts need one. WebRTC clients do not.",
-				`If you have such callers, add origin-api-auth: "USER:PASSWORD" to the peer's file, and give them that login.`)
-		}
+		s.note("SRS's API had no login. At a peer, callers on other hosts need one, and so does an application or a reverse proxy that passes "+
+			"calls on with X-Forwarded-For. WebRTC clients do not.",
+			`For those, add origin-api-auth: "USER:PASSWORD" to the peer's file, and give them that login. Or let them call the origin at `+s.atOrigin(port)+".")
 
 		return nil
 	}
 
-	login := s.value("http_api.auth.username", "") + ":" + s.value("http_api.auth.password", "")
-	if s.value("http_api.auth.type", "") == "bearer" { // SRS 8
-		login = "bearer=" + s.value("http_api.auth.token", "")
+	login := s.value("http_api.auth.username") + ":" + s.value("http_api.auth.password")
+	if s.value("http_api.auth.type") == "bearer" { // SRS 8
+		login = "bearer=" + s.value("http_api.auth.token")
 	}
 
 	if login[0] == '@' || strings.ContainsFunc(login, func(r rune) bool { return r <= ' ' || r > '~' }) {
@@ -314,20 +325,23 @@ func (s *srsPlanner) carryLogin() error {
 
 // moveUDP gives the origin another port, and returns the old address. Before 7.0.67, SRS takes only a number
 // there, and listens at all its addresses.
-func (s *srsPlanner) moveUDP(path, defaultPort string) (old address, port string, err error) {
-	addresses, err := s.addresses(path+".listen", defaultPort)
+func (s *srsPlanner) moveUDP(path string) (old address, port string, err error) {
+	addresses, err := s.addresses(path + ".listen")
 	if err != nil {
 		return old, "", err
 	}
 
-	if len(slices.Compact(slices.Clone(addresses))) > 1 {
+	if slices.ContainsFunc(addresses, func(a address) bool { return a.String() != addresses[0].String() }) {
 		s.note(fmt.Sprintf("%s has several addresses, and the peer takes only %s.", path, addresses[0]), "Move the clients of the others to it.")
 	}
 
 	port = s.movedPort(addresses[0])
 	s.change(path, "listen "+port)
 
-	return addresses[0], port, nil
+	old = addresses[0]
+	old.isIPv6 = old.isIPv6 || slices.Contains(addresses, address{port: old.port, isIPv6: true})
+
+	return old, port, nil
 }
 
 func (s *srsPlanner) moveRTC() error {
@@ -335,7 +349,7 @@ func (s *srsPlanner) moveRTC() error {
 		return nil
 	}
 
-	old, port, err := s.moveUDP("rtc_server", "8000")
+	old, port, err := s.moveUDP("rtc_server")
 	if err != nil {
 		return err
 	}
@@ -347,7 +361,7 @@ func (s *srsPlanner) moveRTC() error {
 		return nil
 	}
 
-	tcp, err := s.addresses("rtc_server.tcp.listen", "8000")
+	tcp, err := s.addresses("rtc_server.tcp.listen")
 	if err != nil {
 		return err
 	}
@@ -360,7 +374,7 @@ func (s *srsPlanner) moveRTC() error {
 }
 
 func (s *srsPlanner) carryCandidates() {
-	candidate := s.value("rtc_server.candidate", "*")
+	candidate := s.value("rtc_server.candidate")
 	if name, isVariable := strings.CutPrefix(candidate, "$"); isVariable {
 		candidate, _ = s.env(strings.ToUpper(name))
 		if candidate == "" {
@@ -379,7 +393,7 @@ func (s *srsPlanner) moveSRT() error {
 		return nil
 	}
 
-	old, port, err := s.moveUDP("srt_server", "10080")
+	old, port, err := s.moveUDP("srt_server")
 	if err != nil {
 		return err
 	}
@@ -387,21 +401,23 @@ func (s *srsPlanner) moveSRT() error {
 	s.listen("srt", old)
 	s.origin.add("srt", port)
 	for _, name := range []string{"app", "mode", "streamid"} {
-		s.settings.add("srt-default-"+name, s.values(s.root, "srt_server.default_"+name)...)
+		if value := s.value("srt_server.default_" + name); value != "" {
+			s.settings.add("srt-default-"+name, value)
+		}
 	}
 
-	s.note("SRS opens its new SRT port at all addresses of its host, so a key that you add to the peer later does not protect it.",
+	s.danger("SRS opens its new SRT port at all addresses of its host, so a key that you add to the peer later does not protect it.",
 		"Keep UDP port "+port+" closed in your firewall.")
 
 	return nil
 }
 
 func (s *srsPlanner) refusesOtherSites() bool {
-	return s.value("http_server.crossdomain", "") == "off" || s.value("http_api.crossdomain", "") == "off"
+	return s.value("http_server.crossdomain") == "off" || s.value("http_api.crossdomain") == "off"
 }
 
-// carryPages keeps the files of the HTTP server at their addresses. A folder that gets media stays with
-// the origin: at the peer, its old playlists would win over a stream that has moved.
+// carryPages keeps the files of the HTTP server at their addresses. They stay with the origin, because the
+// peer runs as another user.
 func (s *srsPlanner) carryPages() {
 	if len(s.listeners["http"]) == 0 {
 		return
@@ -410,18 +426,12 @@ func (s *srsPlanner) carryPages() {
 	s.settings.add("origin-pages", "true")
 
 	if len(s.play) > 0 || s.hasPlayHook {
-		s.note("SRS served its files to all clients. The peer guards them as it guards streams: rules for play apply to all but pages and scripts, "+
-			"and on_play to films, DASH and all HLS, also with hls_ctx off. Files of unusual types are refused.",
-			`For a public folder, put a rule such as {match: "vod/*", allow: all} first, and let on_play admit that app. Or give it to a web server.`)
+		s.note("SRS served its files to all clients. The peer still serves pages, scripts and styles. It guards other files as it guards streams, "+
+			"also HLS with hls_ctx off, and refuses those whose stream it cannot tell.",
+			"List public films and pictures under public, in the section access of the peer's file.")
 	}
 
-	folder := s.resolve(s.value("http_server.dir", "objs/nginx/html"))
 	if !s.originIP.IsLoopback() {
-		s.note("Each origin serves its own files.", "Copy your pages and films in "+folder+" to that host.")
-	}
-
-	info, err := os.Stat(folder)
-	if err == nil && info.IsDir() && !s.refusesOtherSites() && !s.anyVHostHas("hls", "dash", "hds", "dvr", "transcode", "exec", "http_static", "http") {
-		s.settings.add("static", folder)
+		s.tie("Each origin serves its own files.", "Copy your pages and films in "+s.resolve(s.value("http_server.dir"))+" to that host.")
 	}
 }

@@ -14,6 +14,7 @@ type directive struct {
 	name     string
 	args     []string
 	children []*directive
+	strays   int // the last arguments, which are on later lines than the first
 
 	file       *source
 	start, end int // offsets in the file; end is after the semicolon or the closing brace
@@ -51,6 +52,9 @@ func (d *directive) arg(i int) string {
 
 	return d.args[i]
 }
+
+// ownArgs returns the arguments without those that a missing semicolon has added.
+func (d *directive) ownArgs() []string { return d.args[:len(d.args)-d.strays] }
 
 // isOn reports whether a block has "enabled on". To SRS, yes and true mean off.
 func (d *directive) isOn() bool { return d.get("enabled").arg(0) == "on" }
@@ -174,7 +178,7 @@ func (r *srsParser) readChildren(parent *directive, depth int) (last string, err
 		if err != nil || token == "" || token == "}" {
 			return token, err
 		}
-		if token == ";" || token == "{" {
+		if token == ";" || token == "{" || unquote(token) == "" {
 			return "", r.errorf(start, "want a name before %s", token)
 		}
 
@@ -216,13 +220,15 @@ func (r *srsParser) readRest(d *directive, depth int) error {
 			return r.readBlock(d, depth)
 		}
 
-		// SRS 7 refuses this. Earlier versions would take the next directive, which may be a guard, for arguments.
-		if strings.Contains(r.file.text[previous:offset], "\n") {
-			return r.errorf(d.start, "%.64q lacks its semicolon; a directive must be on one line", d.name)
+		if unquote(token) == "" {
+			continue
 		}
-		if arg := unquote(token); arg != "" {
-			d.args = append(d.args, arg)
+
+		// Before 6.0.135, SRS reads on after a line without a semicolon.
+		if d.strays > 0 || (len(d.args) > 0 && strings.Contains(r.file.text[previous:offset], "\n")) {
+			d.strays++
 		}
+		d.args = append(d.args, unquote(token))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/inet"
+	"srsx/proxy/origin/kind"
 )
 
 const defaultVHost = lb.DefaultVHost
@@ -32,9 +33,9 @@ func (s *srsPlanner) moveGuards() (err error) {
 		return err
 	}
 
-	if len(s.publish)+len(s.play) > 0 {
-		s.note("SRS believed any X-Forwarded-For. The peer believes it only from this host, and it also accepts IPv6 clients.",
-			"If a load balancer or CDN is in front, list it under trusted in the peer's file. Check that your deny rules need no IPv6 address.")
+	judgesAllProtocols := s.oldest.Has(kind.Version{5, 0, 202}, kind.Version{6, 0, 104})
+	if len(s.publish)+len(s.play) > 0 && len(s.listeners) > 1 && !judgesAllProtocols {
+		s.note("Before 5.0.202 and 6.0.104, SRS applied security only to RTMP. The peer applies it to all protocols.", "With such an SRS, check that the rules admit your other clients.")
 	}
 
 	if hasMovedGuard || len(s.publish)+len(s.play) > 0 {
@@ -115,7 +116,7 @@ func translateSecurity(security *directive, direction string) (rules []rule, err
 // ignores what it cannot read there, but such a line was meant as a guard.
 func readClients(lines []*directive, direction string) (networks inet.Networks, hasAll bool, err error) {
 	for _, d := range lines {
-		if len(d.args) != 2 || (d.arg(0) != "play" && d.arg(0) != "publish") {
+		if len(d.ownArgs()) != 2 || (d.arg(0) != "play" && d.arg(0) != "publish") {
 			return nil, false, fmt.Errorf("%s: want %s, then play or publish, then one address or all; SRS ignores anything else", d.place(), d.name)
 		}
 		if d.arg(0) != direction {
@@ -147,6 +148,8 @@ func (s *srsPlanner) refuseAppsNamedLikeVHosts() {
 	if !slices.ContainsFunc(slices.Concat(s.publish, s.play), func(r rule) bool { return r.match != "" }) {
 		return
 	}
+
+	s.note("A client that names two vhosts, or asks one for the stream of another, must pass the rules of both.", "Let HTTP clients name the stream's vhost as their host.")
 
 	if len(s.publish) == 0 {
 		s.publish = []rule{{}}
@@ -213,9 +216,17 @@ func (s *srsPlanner) moveHooks() (hasMovedGuard bool, err error) {
 	}
 
 	s.hasPlayHook = len(s.hookURLs(s.sites[0], "on_play")) > 0
+	if slices.ContainsFunc(s.hooks, func(line string) bool { return strings.Contains(line, `"https://`) }) {
+		s.hooks.add("certificate", "any")
+		s.note("SRS accepted any certificate of a hook, and so does the peer.", "If your hooks have valid certificates, remove certificate: any from the peer's file.")
+	}
+
+	s.hooks.add("format", "srs")
 	s.hooks.add("timeout", "4s") // SRS waits 30 s, and a client of the peer 5 s
-	s.note("The peer's hooks send no stream_id, and wait only 4 s. It does not call them for streams that SRS makes itself.",
-		"Check that your application needs none of this.")
+	s.note("The peer waits only 4 s for a hook, and sends IDs of its own, also as stream_id.", "Let your application find streams in the API by their names.")
+	if s.makesStreams() {
+		s.danger("The hooks are no longer asked about the streams of ingest, transcode, exec and stream_caster.", "Check that your application does not need those calls.")
+	}
 
 	return s.hasGuardingHook(), nil
 }
@@ -259,10 +270,5 @@ func (s *srsPlanner) admitOnlyPeers() {
 		} else {
 			vhost.add(block.String())
 		}
-	}
-
-	if !s.originIP.IsLoopback() {
-		s.note("SRS cannot guard its HTTP ports itself: it believes any X-Forwarded-For, and serves files to all clients.",
-			"Let only the peers reach this origin, by its firewall.")
 	}
 }

@@ -10,15 +10,26 @@ import (
 // noteTheRest names what stays at SRS, where the operator may not expect that.
 func (s *srsPlanner) noteTheRest() {
 	if s.isOn("rtsp_server") {
-		s.note("RTSP stays at SRS, because srsx has no RTSP port. If rules or hooks have moved, SRS now refuses those clients.",
-			"Move them to RTMP, SRT or WebRTC.")
+		s.noteSidePort("RTSP", s.value("rtsp_server.listen"))
+		s.note("If rules or hooks have moved to the peer, SRS refuses RTSP clients of other hosts.", "Move them to RTMP, SRT or WebRTC.")
 	}
 
-	if slices.ContainsFunc(s.root.all("stream_caster"), (*directive).isOn) {
-		s.note("Each stream_caster stays at its own port of SRS. Its encoders have no failover.", "Run it on one origin only.")
+	for _, caster := range s.root.all("stream_caster") {
+		ports := []string{caster.get("listen").arg(0)}
+		if caster.get("sip").isOn() {
+			ports = append(ports, cmp.Or(caster.get("sip.listen").arg(0), s.defaultOf("stream_caster.sip.listen")))
+		}
+
+		if caster.isOn() {
+			s.noteSidePort("stream_caster", ports...)
+		}
 	}
 
-	if s.value("http_api.raw_api.allow_reload", "") == "on" && s.isOn("http_api.raw_api") {
+	if s.isOn("exporter") {
+		s.tie("The exporter stays at SRS, "+s.value("exporter.listen")+".", "Scrape each origin.")
+	}
+
+	if s.value("http_api.raw_api.allow_reload") == "on" && s.isOn("http_api.raw_api") {
 		s.note("A peer refuses raw?rpc=reload.", "Send it to the origin's new API port.")
 	}
 
@@ -34,16 +45,12 @@ func (s *srsPlanner) noteVHost(vhost *directive) {
 		s.note("refer stays at SRS, and still refuses RTMP clients of other pages.", "Keep the role proxy: an edge of srsx would serve them.")
 	}
 
-	if slices.ContainsFunc(vhost.all("ingest"), (*directive).isOn) {
-		s.note("An ingest stays at SRS, and its stream has no failover.", "Remove it from a second origin, or replace it with srsx channel add.")
-	}
-
 	for _, path := range []string{"http_remux.mount", "hls.hls_m3u8_file"} {
 		section, _, _ := strings.Cut(path, ".")
 		pattern := cmp.Or(s.values(vhost, path)...)
 		if s.isOnIn(vhost, section) && pattern != "" && !strings.Contains(pattern, "[app]/[stream].") {
-			s.note(fmt.Sprintf("%s %s does not end in [app]/[stream], so the peer may take it for another stream.", path, pattern),
-				"Try these addresses again after you have added a second origin.")
+			s.danger(fmt.Sprintf("%s %s does not end in [app]/[stream], so the peer may take it for another stream.", path, pattern),
+				"Try these addresses with a client that must be refused, and again after you have added a second origin.")
 		}
 	}
 }
