@@ -9,9 +9,10 @@ func TestAdoptOpensNothingAtSRS(t *testing.T) {
 	t.Parallel()
 
 	const (
-		web = "http_server { enabled on; }"
-		flv = "http_remux { enabled on; } "
-		lan = "security { enabled on; allow publish all; allow play 10.0.0.0/8; }"
+		web     = "http_server { enabled on; }"
+		flv     = "http_remux { enabled on; } "
+		anyHost = "http_remux { enabled on; mount /[app]/[stream].flv; } "
+		lan     = "security { enabled on; allow publish all; allow play 10.0.0.0/8; }"
 	)
 	vhosts := func(first, second string) string { return web + withVHost(first) + "vhost a.test { " + second + " }" }
 	unended := withVHost("tcp_nodelay on\nsecurity { enabled on; }")
@@ -37,11 +38,11 @@ func TestAdoptOpensNothingAtSRS(t *testing.T) {
 		{name: "both families", text: "listen 1935 [::]:1935;" + web, peer: []string{"ipv4-only: http trusted: 127.0.0.1 trusted-at: [http, api]"}},
 		{name: "mixed families", text: "listen 1935 [::]:1936;", failure: "[::]:1935"},
 		{name: "casters", text: "listen 1935; stream_caster { enabled on; listen 9000; sip { enabled on; } }", report: []string{"SRS, 9000 and 5060"}},
-		{name: "FLV by an open vhost", text: vhosts(flv+lan, ""), failure: "Give a.test http_remux"},
-		{name: "FLV by a wider network", text: vhosts(flv+lan, strings.Replace(lan, "/8", "/7", 1)), failure: "wrong rules"},
-		{name: "FLV at any host", text: vhosts("", lan+"http_remux { enabled on; mount /[app]/[stream].flv; }"), failure: "wrong rules"},
-		{name: "FLV by a stricter vhost", text: vhosts(flv, lan), report: []string{"rules of both"}},
-		{name: "FLV at each vhost", text: vhosts(flv+lan, flv), peer: []string{"trusted: none"}},
+		{name: "FLV of the default vhost", text: vhosts(flv+lan, ""), peer: []string{"trusted: none"}, report: []string{"rules of both"}},
+		{name: "FLV of an unknown stream", text: vhosts(flv+lan+"ingest a { enabled on; }", ""), failure: "Turn on http_api"},
+		{name: "FLV by an open vhost", text: vhosts("", anyHost+lan), failure: "Start its mount with [vhost]"},
+		{name: "FLV by a wider network", text: vhosts(strings.Replace(lan, "/8", "/7", 1), anyHost+lan), failure: "wrong rules"},
+		{name: "FLV by a stricter vhost", text: vhosts(lan, anyHost), peer: []string{"trusted: 127.0.0.1"}},
 		{name: "a hook's certificate", text: withVHost("http_hooks { enabled on; on_play https://a/; }"), peer: []string{"certificate: any format: srs"}},
 		{name: "nginx", text: "worker_processes 1;\ninclude modules/*.conf;\nrtmp { }", failure: `does not read. See "From nginx-rtmp" in guides/adopt.md`},
 	})

@@ -28,7 +28,7 @@ const silenceTime = 8 * time.Second
 // try reports whether a client is served. The hook gets its number.
 func (d *differential) try(number int, c drawnClient) bool {
 	timeout := stepTimeout
-	if c.protocol == "flv" && (c.host != c.vhost || c.queryVHost != "") {
+	if c.protocol == "flv" {
 		timeout = silenceTime
 	}
 

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -85,9 +86,9 @@ func drawSRS(r *rand.Rand, seed int) drawnServer {
 		"allow publish all; allow play INSIDE; allow play 127.0.0.1;") + " }"
 
 	forms := [][2]string{
-		{flv + rules, flv},
-		{flv + hooks, flv + hooks},
 		{flv + rules, ""},
+		{flv + hooks, flv + hooks},
+		{flv + rules, flv},
 		{flv, flv + rules},
 		{"", "http_remux { enabled on; mount /[app]/[stream].flv; } " + rules},
 		{flv + rules, flv + rules},
@@ -136,6 +137,10 @@ func (c drawnClient) isHTTP() bool {
 	return c.protocol == "flv" || c.protocol == "hls" || c.protocol == "whep" || c.protocol == "api"
 }
 
+func (c drawnClient) asksAnotherVHost() bool {
+	return (c.protocol == "flv" || c.protocol == "hls") && strings.TrimPrefix(cmp.Or(c.queryVHost, c.host), "other.test") != c.vhost
+}
+
 // excuses returns the texts, any of which names another verdict for this very client.
 func (c drawnClient) excuses(wasServed bool) (words []string) {
 	add := func(applies bool, text string) {
@@ -152,8 +157,9 @@ func (c drawnClient) excuses(wasServed bool) (words []string) {
 	add(c.isHTTP() && c.header != "" && (wasServed || !isLocal), "SRS believed X-Forwarded-For from any host")
 
 	add(wasServed && isLocal && c.login != annasLogin, "Programs on this host now need the same login")
-	add(wasServed && c.protocol == "api" && (!isLocal || c.header != ""), "SRS's API had no login")
-	add(wasServed && (c.host != c.vhost || c.queryVHost != ""), "must pass the rules of both")
+	add(wasServed && c.protocol == "api" && (!isLocal || c.header+c.host != ""), "SRS's API had no login")
+	add(isLocal && c.isHTTP() && c.header == "X-Real-IP", "from there also X-Real-IP")
+	add(wasServed && c.asksAnotherVHost(), "must pass the rules of both")
 
 	return words
 }

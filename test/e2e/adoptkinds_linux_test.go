@@ -56,8 +56,8 @@ srt_server { enabled on; }
 vhost __defaultVhost__ {` + allOutputs + `
     include studio.conf;
 }
-vhost open.example { http_remux { enabled on; } }
-vhost pages.example { http_remux { enabled on; } refer { enabled on; all friend.example; } }`,
+vhost open.example { }
+vhost pages.example { refer { enabled on; all friend.example; } }`,
 		},
 		encoder: "rtmp://SERVER/live/cam",
 		clients: []string{

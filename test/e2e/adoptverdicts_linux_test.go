@@ -82,7 +82,8 @@ func (d *differential) run() {
 
 		return
 	}
-	d.report, _, _ = strings.Cut(d.report[strings.Index(d.report, "== Not carried over"):], "== Change")
+	_, d.report, _ = strings.Cut(d.report, "== Not carried over")
+	d.report, _, _ = strings.Cut(d.report, "== Change")
 
 	alone := d.startServer(d.server, "main"+d.ext)
 	encoders := d.startStreams()
@@ -128,11 +129,16 @@ func (d *differential) verdicts() []bool {
 
 	served := make([]bool, len(d.clients))
 
-	var clients sync.WaitGroup
-	for i, c := range d.clients {
-		clients.Go(func() { served[i] = d.try(i, c) })
+	// Players come first. When a publisher leaves SRS, that changes which vhost answers by HTTP-FLV.
+	for _, publishes := range []bool{false, true} {
+		var clients sync.WaitGroup
+		for i, c := range d.clients {
+			if (d.program.Kind == realorigin.SRS && strings.HasSuffix(c.protocol, "-publish")) == publishes {
+				clients.Go(func() { served[i] = d.try(i, c) })
+			}
+		}
+		clients.Wait()
 	}
-	clients.Wait()
 
 	return served
 }

@@ -302,7 +302,7 @@ func (s *srsPlanner) moveAPI() error {
 func (s *srsPlanner) carryLogin(port string) error {
 	if !s.isOn("http_api.auth") {
 		s.note("SRS's API had no login. At a peer, callers on other hosts need one, and so does an application or a reverse proxy that passes "+
-			"calls on with X-Forwarded-For. WebRTC clients do not.",
+			"calls on with X-Forwarded-For or its own Host. WebRTC clients do not.",
 			`For those, add origin-api-auth: "USER:PASSWORD" to the peer's file, and give them that login. Or let them call the origin at `+s.atOrigin(port)+".")
 
 		return nil

@@ -149,7 +149,10 @@ func (s *srsPlanner) refuseAppsNamedLikeVHosts() {
 		return
 	}
 
-	s.note("A client that names two vhosts, or asks one for the stream of another, must pass the rules of both.", "Let HTTP clients name the stream's vhost as their host.")
+	if s.anyVHostHas("http_remux", "hls") && len(s.play) > 0 {
+		s.note("A viewer by HTTP must pass the rules of both vhosts if SRS could send it the stream of another one with the same name.",
+			"Let viewers name the stream's own vhost, and give the streams of different vhosts different names.")
+	}
 
 	if len(s.publish) == 0 {
 		s.publish = []rule{{}}

@@ -47,7 +47,7 @@ func (s *srsPlanner) carryTrust() error {
 	})
 	hasHTTP := len(s.listeners["http"])+len(s.listeners["api"]) > 0
 
-	whom := "only from 127.0.0.1"
+	whom := "only from 127.0.0.1, and from there also X-Real-IP and Forwarded"
 	if refusesThisHost || !hasHTTP {
 		whom = "from no host"
 		s.settings.add("trusted", "none")
@@ -80,9 +80,9 @@ func (s *srsPlanner) mountOf(vhost *directive) string {
 func (s *srsPlanner) checkMounts() error {
 	mustWarn := s.hasPlayHook
 	for _, owner := range s.sites {
+		remedy := s.remedyForMount(owner)
 		for _, named := range s.sites {
-			remedy := s.remedyForMount(owner, named)
-			if remedy == "" {
+			if remedy == "" || named == owner {
 				continue
 			}
 
@@ -100,21 +100,16 @@ func (s *srsPlanner) checkMounts() error {
 	return nil
 }
 
-// remedyForMount returns "" if the peer can tell the streams of owner from those of named. It can if it
-// knows all streams of owner, and a stream of named hides that of owner with the same name.
-func (s *srsPlanner) remedyForMount(owner, named *directive) string {
-	const ownMount = "http_remux { enabled on; mount [vhost]/[app]/[stream].flv; }"
-
-	hasOwnMount := func(vhost *directive) bool { return strings.HasPrefix(s.mountOf(vhost), vhost.arg(0)+"/") }
-	isDefault := owner.arg(0) == defaultVHost
+// remedyForMount returns "" if the peer applies a vhost's rules to all viewers of its HTTP-FLV. For the default
+// vhost, it does so for each stream that it knows.
+func (s *srsPlanner) remedyForMount(vhost *directive) string {
+	mount := s.mountOf(vhost)
 
 	switch {
-	case owner == named || s.mountOf(owner) == "":
+	case mount == "" || strings.HasPrefix(mount, vhost.arg(0)+"/"):
 		return ""
-	case !isDefault && !hasOwnMount(owner):
-		return "Give " + owner.arg(0) + " " + ownMount
-	case isDefault && !hasOwnMount(named):
-		return "Give " + named.arg(0) + " " + ownMount
+	case vhost.arg(0) != defaultVHost:
+		return "Start its mount with [vhost]"
 	case s.makesStreams() && len(s.listeners["api"]) == 0:
 		return "Turn on http_api, by which the peer finds the streams that SRS makes"
 	default:

@@ -358,7 +358,7 @@ func TestFormatOfSRSDependsOnTheProtocol(t *testing.T) {
 		}
 
 		calls := s.calls("on_" + r.Direction())
-		if got := calls[0]; got["tcUrl"]+" "+got["param"] != c.want || got["stream_id"] == "" {
+		if got := calls[0]; got["tcUrl"]+" "+got["param"] != c.want || got["stream_id"] == "" || (got["stream"] == "cam.m3u8") != (c.kind == "hls") {
 			t.Errorf("%s as SRS: %v; want %s", c.kind, got, c.want)
 		}
 		if got := calls[1]; got["param"] != "?token=a&b=c" || got["stream_id"] != "" {

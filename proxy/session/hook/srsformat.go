@@ -23,7 +23,8 @@ func (c *call) writeAsSRS(r *proxy.Request) {
 		c.TcURL = "srt://" + cmp.Or(r.Host, c.VHost) + "/" + c.App
 	case r.Kind == "hls":
 		query := urltext.SRSQuery(r.Query)
-		c.TcURL = "http://" + cmp.Or(query["vhost"], query["domain"], r.Host) + "/" + c.App
+		c.TcURL = "http://" + cmp.Or(query["vhost"], query["domain"], urltext.BareHost(r.Host)) + "/" + c.App
+		c.Stream += ".m3u8"
 	case r.Protocol == lb.HTTP:
 		c.TcURL = "rtmp://" + c.VHost + "/" + c.App
 	}

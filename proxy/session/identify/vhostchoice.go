@@ -56,30 +56,28 @@ func (v VHosts) addVHosts(t *Target) {
 	}
 }
 
-// addMounted adds the streams of other vhosts that SRS may send for a live body. It finds one by Host and
-// path, whatever ?vhost= says. If that vhost has mounted nothing, it takes any stream with that path.
+// addMounted adds the streams of other vhosts that SRS may send for a live body. A mount without a vhost
+// answers any host. That of the default vhost is always one, and can win even over a published stream:
+// SRS forgets that a vhost has mounts whenever one of its streams ends.
 func (v VHosts) addMounted(t *Target) {
 	isLiveBody := t.Ext == ".flv" || t.Ext == ".ts" || t.Ext == ".aac" || t.Ext == ".mp3"
 	if !isLiveBody || t.vhostInPath || v.placements == nil || len(v.current().byHost) == 0 {
 		return
 	}
 
-	isPublished := v.isPublished(t.Stream)
-	vhosts := []string{v.Of(t.Host)}
-	if !isPublished {
-		vhosts = append(v.Listed(), lb.DefaultVHost)
-	}
-
-	for _, vhost := range vhosts {
-		other := t.Stream
-		other.VHost = vhost
-		if _, _, isPlaced := v.placements.Lookup(other); !isPlaced || other == t.Stream {
-			continue
+	other := t.Stream
+	if v.isPublished(t.Stream) {
+		other.VHost = lb.DefaultVHost
+		if other != t.Stream && v.isPublished(other) {
+			t.addAlias(other)
 		}
 
-		if isPublished {
-			t.addAlias(other)
-		} else {
+		return
+	}
+
+	for _, vhost := range append(v.Listed(), lb.DefaultVHost) {
+		other.VHost = vhost
+		if _, _, isPlaced := v.placements.Lookup(other); isPlaced && other != t.Stream {
 			t.add(other) // an alias would also send the viewer there
 		}
 	}
