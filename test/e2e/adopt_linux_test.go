@@ -335,7 +335,7 @@ func TestAdoptedEdgeOfAnOriginClusterRetires(t *testing.T) {
 	peer.Kill()
 	edge.Kill()
 
-	entries := regexp.MustCompile(`\{id: .*\}`).FindString(strings.Join(strings.Fields(report), " "))
+	entries := regexp.MustCompile(`\{id: [^=]*\}`).FindString(strings.Join(strings.Fields(report), " "))
 	a.server.Shell(t, "sed -i '$d' srsx.yaml; echo '  ["+entries+"]\nrole: both' >>srsx.yaml")
 	a.server.Agent(t, "peer", "srsx agent -config srsx.yaml")
 	a.requireClients("without the edge", a.kind.clients)

@@ -110,7 +110,7 @@ func (d *differential) trySRT(c drawnClient, addr, query string) bool {
 	if err != nil {
 		return false
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 
 	// SRS accepts each caller, and closes those that it refuses.
 	nullPacket := append([]byte{0x47, 0x1f, 0xff, 0x10}, make([]byte, 184)...)

@@ -104,8 +104,17 @@ func drawSRS(r *rand.Rand, seed int) drawnServer {
 	}
 
 	s.drawClients(r, []string{"", "staff.test"}, []drawnPort{
-		{"rtmp", 1935}, {"rtmp-publish", 1935}, {"flv", 8080}, {"flv", 8080}, {"hls", 8080}, {"whep", 1985}, {"whep", 1985},
-		{"srt-publish", 10080}, {"api", 1985}, {"rtmp", 21935}, {"api", 21985},
+		{"rtmp", 1935},
+		{"rtmp-publish", 1935},
+		{"flv", 8080},
+		{"flv", 8080},
+		{"hls", 8080},
+		{"whep", 1985},
+		{"whep", 1985},
+		{"srt-publish", 10080},
+		{"api", 1985},
+		{"rtmp", 21935},
+		{"api", 21985},
 	})
 
 	return s

@@ -326,7 +326,7 @@ func (f *mtxFile) notePeersHost() {
 // keepFromPeers leaves some actions of a local user only to the addresses that no peer has.
 func (f *mtxFile) keepFromPeers(i int, actions []string) {
 	user := f.users[i]
-	what := fmt.Sprintf("Programs on this host now need the same login as other hosts to %s", strings.Join(actions, " and "))
+	what := "Programs on this host now need the same login as other hosts to " + strings.Join(actions, " and ")
 
 	rest := slices.DeleteFunc(slices.Clone(user.networks), func(n netip.Prefix) bool { return slices.ContainsFunc(f.peersOnly(), n.Overlaps) })
 	if len(rest) == len(user.networks) {

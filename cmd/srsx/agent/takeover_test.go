@@ -342,11 +342,12 @@ func TestDoctorNamesPortsPastThePeerOnceAStreamIsGuarded(t *testing.T) {
 		return strings.Contains(fmt.Sprint(answer), "serves Media over QUIC at :8893;")
 	}
 
+	if namesPort() {
+		t.Error("doctor names the port without a guard")
+	}
+
 	p.Run("key", "create", "live/cam", "-play")
 	waittest.Eventually(t, "doctor names the port", namesPort)
-
-	p.Run("key", "open", "live/cam", "-play", "-yes")
-	waittest.Eventually(t, "doctor is silent without a guard", func() bool { return !namesPort() })
 }
 
 func TestOnlyTheChosenListenersBelieveAProxy(t *testing.T) {
