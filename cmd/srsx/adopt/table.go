@@ -66,7 +66,8 @@ func (t table) addLine(line string, section entry) {
 // find also knows the blocks that have known keys.
 func (t table) find(key string) (e entry, isKnown bool) {
 	key = fold(key)
-	if e, isKnown = t[key]; isKnown {
+	e, isKnown = t[key]
+	if isKnown {
 		return e, true
 	}
 
