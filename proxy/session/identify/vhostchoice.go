@@ -56,6 +56,33 @@ func (v VHosts) addVHosts(t *Target) {
 	}
 }
 
+// addMounted adds the streams of other vhosts that SRS may send for a live body. A mount without a vhost
+// answers any host. That of the default vhost is always one, and can win even over a published stream:
+// SRS forgets that a vhost has mounts whenever one of its streams ends.
+func (v VHosts) addMounted(t *Target) {
+	isLiveBody := t.Ext == ".flv" || t.Ext == ".ts" || t.Ext == ".aac" || t.Ext == ".mp3"
+	if !isLiveBody || t.vhostInPath || v.placements == nil || len(v.current().byHost) == 0 {
+		return
+	}
+
+	other := t.Stream
+	if v.isPublished(t.Stream) {
+		other.VHost = lb.DefaultVHost
+		if other != t.Stream && v.isPublished(other) {
+			t.addAlias(other)
+		}
+
+		return
+	}
+
+	for _, vhost := range append(v.Listed(), lb.DefaultVHost) {
+		other.VHost = vhost
+		if _, _, isPlaced := v.placements.Lookup(other); isPlaced && other != t.Stream {
+			t.add(other) // an alias would also send the viewer there
+		}
+	}
+}
+
 // addVHostOfFolder adds the stream whose files an app such as example.com/live would overwrite, if that
 // vhost has a folder of its name at the origin.
 func (v VHosts) addVHostOfFolder(t *Target) {
