@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/test/agenttest"
+	"srsx/test/origintest"
 	"srsx/test/waittest"
 )
 
@@ -114,4 +115,20 @@ func playsHLS(t *testing.T, p *agenttest.Peer, address string) bool {
 	}
 
 	return strings.Contains(text, "#EXTINF")
+}
+
+// As SRS may, the imitation serves a name to the viewers of any vhost.
+func TestWaitingViewerOfAnOpenVHostGetsNoGuardedShow(t *testing.T) {
+	t.Parallel()
+
+	p := agenttest.Start(t, agenttest.Options{Config: "vhosts: [open.test]\naccess: {play: [{match: [open.test/*]}, {keys: [k]}]}"})
+	p.StartOrigin(t, origintest.Config{Exact: true})
+
+	request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+p.HTTP+"/live/room.flv", http.NoBody)
+	request.Host = "open.test"
+	go new(seat).download(request)
+
+	waittest.Eventually(t, "the viewer waits", func() bool { return strings.Contains(runWithNotes(t, p, "session", "list"), "flv") })
+	p.Publish(t, "room")
+	waittest.Eventually(t, "the viewer is disconnected", func() bool { return len(p.Log.Lines("session ended", "next show")) == 1 })
 }

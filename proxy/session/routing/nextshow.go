@@ -93,14 +93,33 @@ func (r *Router) answerNextShow(ctx context.Context, next nextShow) (bool, error
 		req := &e.Request
 		maySpellIt := slices.ContainsFunc(req.Aliases, isStream) || slices.ContainsFunc(req.Forms, isStream)
 		mayGetIt := isStream(req.Stream) || (maySpellIt && !r.gate.isPublished(req.Stream))
+
+		viewer := renewal{Entry: e, show: next.Show}
+		if r.mayWaitAtMountOf(e, stream) {
+			viewer.aliases = []lb.Stream{stream}
+			mayGetIt = true
+		}
+
 		if mayGetIt && r.needsRenewal(e, next.Show) {
-			due = append(due, renewal{e, next.Show})
+			due = append(due, viewer)
 		}
 	}
 
 	r.renewAll(context.WithoutCancel(ctx), due, min(next.Within, renewalTime))
 
 	return true, nil
+}
+
+// mayWaitAtMountOf reports whether a viewer by HTTP has no media, and names a stream in another vhost. SRS may have
+// attached it to that stream, because a mount without a vhost answers any host.
+func (r *Router) mayWaitAtMountOf(e *sessions.Entry, stream lb.Stream) bool {
+	if e.Request.Protocol != lb.HTTP || e.Request.Stream.VHost == stream.VHost {
+		return false
+	}
+
+	own := identify.Canonical(e.Request.Stream)
+
+	return own.App == stream.App && own.Name == stream.Name && (e.Bytes() < minMediaBytes || !r.gate.isPublished(e.Request.Stream))
 }
 
 // showJob makes the sessions match the shows in the log, and the locks.
@@ -133,7 +152,7 @@ func (r *Router) overdue(among []*sessions.Entry) (due []renewal) {
 		mirror, isMirror := e.Owner.(*Mirror)
 		isOfEarlierRelease := isMirror && e.Permit().Show() == "" && latest.Began.Before(mirror.created)
 		if r.needsRenewal(e, latest.ID) && !isOfEarlierRelease {
-			due = append(due, renewal{e, latest.ID})
+			due = append(due, renewal{Entry: e, show: latest.ID})
 		}
 	}
 

@@ -27,7 +27,8 @@ var errEdgeIsSilent = errors.New("it is the pull of an edge that has not checked
 type renewal struct {
 	*sessions.Entry
 
-	show show.ID
+	show    show.ID
+	aliases []lb.Stream // that it has not named, but may get
 }
 
 // needsRenewal reports whether a session may not get a show by its permit. This peer's own pulls, and those of the
@@ -108,7 +109,7 @@ func (r *Router) renew(ctx context.Context, viewer renewal) (err error) {
 	if grant.By == proxy.ByEdge {
 		err = r.renewPull(ctx, viewer)
 	} else {
-		grant, err = r.checkAgain(ctx, viewer.Entry)
+		grant, err = r.checkAgain(ctx, viewer.Entry, viewer.aliases)
 		err = cmp.Or(err, checkExpiry(grant, viewer.show))
 	}
 
@@ -120,12 +121,13 @@ func (r *Router) renew(ctx context.Context, viewer renewal) (err error) {
 }
 
 // checkAgain decides on a connected client as on a new one, except that no limit applies.
-func (r *Router) checkAgain(ctx context.Context, e *sessions.Entry) (proxy.Grant, error) {
+func (r *Router) checkAgain(ctx context.Context, e *sessions.Entry, aliases []lb.Stream) (proxy.Grant, error) {
 	g := &r.gate
 	held := e.Grant()
 
 	req := e.Request
 	req.Permit = nil
+	req.Aliases = slices.Concat(req.Aliases, aliases)
 	req.KeyID = cmp.Or(req.KeyID, held.KeyID)
 
 	hasOnlyGrant := req.Query == "" && held.By == proxy.BySignature // another peer has seen its address
