@@ -121,7 +121,7 @@ func playsHLS(t *testing.T, p *agenttest.Peer, address string) bool {
 func TestWaitingViewerOfAnOpenVHostGetsNoGuardedShow(t *testing.T) {
 	t.Parallel()
 
-	p := agenttest.Start(t, agenttest.Options{Config: "vhosts: [open.test]\naccess: {play: [{match: [open.test/*]}, {keys: [k]}]}"})
+	p := agenttest.Start(t, agenttest.Options{Config: "vhosts: [open.test]\naccess: {play: [{match: [open.test/*], allow: all}, {keys: [k]}]}"})
 	p.StartOrigin(t, origintest.Config{Exact: true})
 
 	request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+p.HTTP+"/live/room.flv", http.NoBody)
