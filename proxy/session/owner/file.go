@@ -73,6 +73,7 @@ var (
 	numbered    = regexp.MustCompile(`[-_.](\d+|init)$`)
 	recording   = regexp.MustCompile(`(?i)\.(mp4|flv)$`)
 	streamFile  = regexp.MustCompile(`(?i)\.(mp4|flv|ts|aac|mp3|m4s|m3u8|mpd)$`) // origins name these after their stream
+	liveSuffix  = regexp.MustCompile(`(\.(m3u8|mpd)|-\d+\.(ts|m4s|key)|-init\.mp4)$`)
 	startTime   = regexp.MustCompile(`\.(\d{13})\.\w+$`)
 )
 

@@ -10,6 +10,7 @@
 package owner
 
 import (
+	"cmp"
 	"net/http"
 	"path"
 	"regexp"
@@ -76,7 +77,7 @@ func Find(streams Streams, vhost, file string) (c Claims) {
 
 	s := search{Streams: streams, vhost: vhost, folders: parts[:len(parts)-1], name: parts[len(parts)-1]}
 
-	c.Owner = s.knownOwner()
+	c.Owner = cmp.Or(s.knownOwner(), s.ownerOfLiveFile(file))
 	if c.Owner.IsZero() {
 		c.Owner = s.ownerByForm(file)
 		words := slices.DeleteFunc(word.FindAllString(c.Owner.Name, -1), dateOrTime.MatchString)
@@ -147,6 +148,17 @@ func (s *search) knownOwner() lb.Stream {
 	}
 
 	return lb.Stream{}
+}
+
+// ownerOfLiveFile returns the stream that has its playlist or a segment at exactly this path, in any app.
+func (s *search) ownerOfLiveFile(file string) lb.Stream {
+	name := liveSuffix.ReplaceAllString(path.Base(file), "")
+	named := s.stream(path.Join(s.folders...), name)
+	if name == path.Base(file) || !s.Standing(named).Exists {
+		return lb.Stream{}
+	}
+
+	return named
 }
 
 // ownerByForm is for a stream that has ended long ago. It needs a rule, or a known app and a format of streams.

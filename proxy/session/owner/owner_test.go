@@ -41,6 +41,8 @@ func TestClaimsToAFile(t *testing.T) {
 		"/room.1700000000000.mp4":                       none + " live/room",
 		"/live/snapshot.png":                            none,
 		"/live/2026/12/24.mp4":                          none,
+		"/dvr/film.m3u8":                                "dvr/film",
+		"/dvr/film-7.ts":                                "dvr/film",
 		"/dvr/film.1700000000000.mp4":                   none,
 		"/live/cam" + strings.Repeat("-a", 30) + ".png": none,
 		"/.png": none,
