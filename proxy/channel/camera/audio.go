@@ -151,20 +151,14 @@ func (a *audio) write(frames [][]byte, samples int, stamp uint32) {
 	if len(frames) == 0 {
 		return
 	}
-	if line.hasWrongSound() {
-		a.out.leftOut = errSoundClock
-	}
-	if a.out.leftOut == errSoundClock {
-		return
-	}
 
 	line.audio.rate = a.rate
 	stamp = a.repair(stamp, uint32(len(frames)*samples))
 
 	for i, frame := range frames {
 		line.observe(&line.audio, line.timeOf(&line.audio, stamp+uint32(i*samples), a.out.now), a.out.now)
-		at := line.audio.position()                   // after any set-back
-		if at < line.soundEnd || !line.hasPicture() { // with sound first, the channel would start without a picture
+		at := line.audio.position()                                         // after any set-back
+		if at < line.soundEnd || line.hasWrongSound || !line.hasPicture() { // with sound first, the channel would start without a picture
 			continue
 		}
 

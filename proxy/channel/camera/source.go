@@ -301,7 +301,13 @@ func (s *Source) Next() (splice.Message, error) {
 func (s *Source) AnnouncedSound() []byte { return s.sound }
 
 // LeftOut says why the camera's sound is left out, or returns the zero value.
-func (s *Source) LeftOut() Error { return s.out.leftOut }
+func (s *Source) LeftOut() Error {
+	if s.out.hasWrongSound {
+		return errSoundClock
+	}
+
+	return s.out.leftOut
+}
 
 // Close takes a second at most.
 func (s *Source) Close() error {

@@ -9,6 +9,9 @@ const (
 	// The track then goes by arrival. B-frames step back too, but not so often.
 	minStep      = 4 * time.Millisecond
 	maxTinySteps = 6
+	// The track goes by its clock again when that has kept pace with the arrival for trialTime, within maxTrialError.
+	trialTime     = 2 * time.Second
+	maxTrialError = trialTime / 10
 	// syncWindow is the time in which some frame of each track is expected to arrive without delay.
 	syncWindow = 5 * time.Second
 	// Tracks that are less than minSkew apart stay as they are. Beyond maxSkew, they meet in one step.
@@ -19,6 +22,8 @@ const (
 	// Sound that is more than maxLead ahead of the pictures is set back. It may need that maxSetBacks times in a window.
 	maxLead     = maxSkew / 2
 	maxSetBacks = 2
+	// Sound that needs more is left out, until it has needed none for soundTrialTime.
+	soundTrialTime = 2 * syncWindow
 )
 
 // timeline keeps sound and picture together. Each has a clock of its own in the camera, with a random start
@@ -34,6 +39,8 @@ type timeline struct {
 	soundEnd  time.Duration // of the last frame that was passed on; after a set-back, earlier ones are dropped
 	setBacks  int           // in this window; those of one burst count once
 	setBackAt time.Time
+
+	hasWrongSound bool // it has more samples than its rate allows, so no player could keep up with it
 }
 
 // clock converts the RTP timestamps of one track (RFC 3550, section 5.1).
@@ -44,7 +51,9 @@ type clock struct {
 	stamp   uint32
 	heardAt time.Time
 
-	tinySteps int // in a row; it stays at maxTinySteps
+	tinySteps  int       // in a row, up to maxTinySteps
+	trialStart time.Time // zero unless the track goes by arrival
+	trialStamp uint32    // at that time
 
 	lag    time.Duration // from a frame's time to its arrival; the lowest of this window
 	hasLag bool
@@ -66,17 +75,13 @@ func (l *timeline) timeOf(c *clock, stamp uint32, now time.Time) time.Duration {
 
 	step := int64(int32(stamp - c.stamp))
 	passed := now.Sub(c.heardAt)
-	if c.duration(step) >= minStep && c.tinySteps < maxTinySteps {
-		c.tinySteps = 0
-	} else {
-		c.tinySteps = min(c.tinySteps+1, maxTinySteps)
-	}
+	c.judge(stamp, now)
 
 	switch {
 	case c.heardAt.IsZero():
 		c.base = now.Sub(l.start) + maxJump // so that no time is negative
 		c.oldLag = -maxJump
-	case c.tinySteps == maxTinySteps:
+	case !c.trialStart.IsZero():
 		c.base += max(passed, now.Sub(l.start)+maxJump-c.position()) // the first time, it also makes up for those steps
 	case c.duration(step) < -maxJump, c.duration(step) > passed+maxJump:
 		c.base += passed
@@ -87,6 +92,29 @@ func (l *timeline) timeOf(c *clock, stamp uint32, now time.Time) time.Duration {
 	c.stamp = stamp
 	c.heardAt = now
 	return c.position()
+}
+
+// judge decides whether the track goes by its clock or by arrival.
+func (c *clock) judge(stamp uint32, now time.Time) {
+	c.tinySteps = min(c.tinySteps+1, maxTinySteps)
+	if c.duration(int64(int32(stamp-c.stamp))) >= minStep {
+		c.tinySteps = 0
+	}
+
+	isStuck := c.tinySteps == maxTinySteps
+	endsTrial := !c.trialStart.IsZero() && now.Sub(c.trialStart) >= trialTime
+	if !isStuck && !endsTrial {
+		return
+	}
+
+	counted := c.duration(int64(int32(stamp - c.trialStamp)))
+	if !isStuck && (counted-now.Sub(c.trialStart)).Abs() <= maxTrialError {
+		c.trialStart = time.Time{}
+		return
+	}
+
+	c.trialStart = now
+	c.trialStamp = stamp
 }
 
 func (c *clock) position() time.Duration { return c.base + c.duration(c.ticks) }
@@ -109,6 +137,7 @@ func (l *timeline) observe(c *clock, at time.Duration, now time.Time) {
 		l.skew -= step
 	} else {
 		l.setBackSound(now)
+		l.judgeSound(now)
 	}
 
 	if now.After(l.windowEnd) && l.video.hasLag && l.audio.hasLag {
@@ -119,7 +148,7 @@ func (l *timeline) observe(c *clock, at time.Duration, now time.Time) {
 
 // setBackSound keeps a fault of the sound's clock from making the pictures jump.
 func (l *timeline) setBackSound(now time.Time) {
-	lead := min(l.video.lag, l.video.oldLag) - l.audio.lag
+	lead := l.leadOfSound()
 	if lead <= maxLead || !l.hasPicture() {
 		return
 	}
@@ -131,9 +160,26 @@ func (l *timeline) setBackSound(now time.Time) {
 	}
 }
 
+func (l *timeline) leadOfSound() time.Duration { return min(l.video.lag, l.video.oldLag) - l.audio.lag }
+
+// judgeSound leaves wrong sound out. It returns level with the pictures, because SRS distorts the timestamps of tracks
+// that are 250 ms apart.
+func (l *timeline) judgeSound(now time.Time) {
+	if l.setBacks > maxSetBacks {
+		l.hasWrongSound = true
+	} else if l.hasWrongSound && now.Sub(l.setBackAt) >= soundTrialTime {
+		l.hasWrongSound = false
+		l.audio.move(-l.leadOfSound())
+	}
+}
+
 // compare ends a window. It moves no track back.
 func (l *timeline) compare() {
 	skew := l.video.lag - l.audio.lag
+	if l.hasWrongSound {
+		skew = 0
+	}
+
 	l.video.hasLag = false
 	l.audio.hasLag = false
 	l.skew = 0
@@ -158,9 +204,6 @@ func (c *clock) move(by time.Duration) {
 }
 
 func (l *timeline) hasPicture() bool { return !l.video.heardAt.IsZero() }
-
-// hasWrongSound reports whether the sound has more samples than its rate allows. No player could keep up with it.
-func (l *timeline) hasWrongSound() bool { return l.setBacks > maxSetBacks }
 
 // millis returns a timestamp of FLV, which wraps around after 49 days.
 func millis(at time.Duration) uint32 { return uint32(at.Milliseconds()) }

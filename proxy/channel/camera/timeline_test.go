@@ -45,3 +45,58 @@ func TestSoundAndPictureStayTogetherForADay(t *testing.T) {
 		}
 	}
 }
+
+func TestPicturesGoByTheirClockAgainAfterAStall(t *testing.T) {
+	const frame = 40 * time.Millisecond
+
+	for name, order := range map[string][]int{"in order": {0, 1, 2}, "B-frames": {2, 0, 1}} {
+		line := timeline{video: clock{rate: 1000}}
+		var offset time.Duration
+
+		for n := range 300 {
+			sent := time.Duration(n) * frame
+			stamp := time.Duration(n/3*3+order[n%3]) * frame
+			if n >= 50 && n < 60 {
+				sent = 60 * frame
+				stamp = sent + time.Duration(n-60)*time.Millisecond
+			}
+
+			jitter := time.Duration(n%4) * 9 * time.Millisecond
+			at := line.timeOf(&line.video, millis(stamp), time.Unix(1e9, 0).Add(sent+jitter))
+			if n > 150 && at-stamp != offset {
+				t.Fatalf("%s: picture %d is %s off its timestamp", name, n, at-stamp-offset)
+			}
+			offset = at - stamp
+		}
+	}
+}
+
+func TestSoundReturnsWhenItsRateIsRightAgain(t *testing.T) {
+	var s Source
+	out := &s.out
+	out.video.rate = 10
+	sound := newG711(out, "PCMA")
+	stamp := uint32(0)
+
+	for n := range 400 {
+		out.now = time.Unix(1e9, 0).Add(time.Duration(n) * time.Second / 10)
+		out.queue = nil
+		out.observe(&out.video, out.timeOf(&out.video, uint32(n), out.now), out.now)
+
+		samples := g711Rate / 10
+		if n < 200 {
+			samples *= 2
+		}
+		sound.read(packet{stamp: stamp, payload: make([]byte, samples)})
+		stamp += uint32(samples)
+
+		isLeftOut := s.LeftOut() == errSoundClock
+		hasSound := len(out.queue) > 0
+		if (n > 50 && n < 200 && (hasSound || !isLeftOut)) || (n > 310 && (!hasSound || isLeftOut)) {
+			t.Fatalf("picture %d has sound: %t; left out: %t", n, hasSound, isLeftOut)
+		}
+		if apart := out.soundEnd - out.video.position(); n > 310 && apart.Abs() > minSkew {
+			t.Fatalf("at picture %d, the tracks are %s apart", n, apart)
+		}
+	}
+}
