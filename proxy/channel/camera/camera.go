@@ -13,6 +13,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"srsx/proxy/origin/kind"
 )
 
 const (
@@ -32,6 +34,9 @@ type Dialer interface {
 // Client opens the cameras of a peer. It remembers refused logins, because a channel on demand starts
 // again for each viewer. It is safe for concurrent use.
 type Client struct {
+	// Origins, if set before the first Open, decides between the tracks of a camera.
+	Origins interface{ Fleet() kind.Fleet }
+
 	dialer Dialer
 
 	mu      sync.Mutex
@@ -50,7 +55,12 @@ func (c *Client) Open(ctx context.Context, address Address) (*Source, error) {
 		return nil, errLogin
 	}
 
-	source, err := open(ctx, c.dialer, address)
+	var origins kind.Dialect
+	if c.Origins != nil {
+		origins = c.Origins.Fleet().Possible // the stream has no origin yet, and may move to any
+	}
+
+	source, err := open(ctx, c.dialer, address, origins)
 	err = explain(err)
 	if errors.Is(err, errLogin) {
 		c.pause(address)

@@ -137,6 +137,19 @@ func (d *description) isBackChannel(track *offer) bool {
 	return !track.isVideo && track.isSendOnly && slices.ContainsFunc(d.tracks, isPlainSound)
 }
 
+// preferAAC lets the first track of AAC change places with the first track of sound.
+func (d *description) preferAAC() {
+	isSound := func(o *offer) bool { return !o.isVideo && !d.isBackChannel(o) }
+	first := slices.IndexFunc(d.tracks, isSound)
+
+	for i, o := range d.tracks {
+		if name, _, _ := o.formats[0].split(); name == "MPEG4-GENERIC" && isSound(o) {
+			d.tracks[first], d.tracks[i] = o, d.tracks[first]
+			return
+		}
+	}
+}
+
 // targetOf joins texts and parses none, so a camera gets back its own spelling of a track.
 func (d *description) targetOf(track *offer) string {
 	switch control := track.control; {

@@ -15,6 +15,7 @@ import (
 
 	"srsx/proxy/media/codec"
 	"srsx/proxy/media/tag"
+	"srsx/proxy/origin/kind"
 )
 
 // habit is how a camera differs from a plain one with H.264, AAC and Digest.
@@ -382,5 +383,36 @@ func TestWrongPasswordGoesOutOnce(t *testing.T) {
 		if !errors.Is(err, errLogin) || cam.refusals.Load() != 1 {
 			t.Errorf("%s: %v, after %d logins", name, err, cam.refusals.Load())
 		}
+	}
+}
+
+type fleetOf kind.Dialect
+
+func (d fleetOf) Fleet() kind.Fleet { return kind.Fleet{Possible: kind.Dialect(d)} }
+
+func TestOfTwoSoundsOneIsTakenThatTheOriginsCanUse(t *testing.T) {
+	for _, c := range []struct {
+		noG711       bool
+		second, want string
+	}{
+		{true, soundSDP, codec.AAC},
+		{false, soundSDP, codec.PCMA},
+		{true, soundSDP + "a=sendonly\r\n", codec.PCMA},
+		{true, soundSDP + "a=control:missing\r\n", codec.PCMA},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h := replacing(soundSDP, pcmaSDP+c.second)
+			client := NewClient(&oddCamera{habit: h, film: fakeFilm(h)})
+			client.Origins = fleetOf{NoG711: c.noG711}
+
+			source, err := play(t, client, h.addressAt("10.0.0.1"))
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			if got := tag.First(tag.Audio, source.AnnouncedSound()).Codec; got != c.want {
+				t.Errorf("%+v: the sound is %s", c, got)
+			}
+		})
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"srsx/proxy/media/codec"
 	"srsx/proxy/media/splice"
+	"srsx/proxy/origin/kind"
 )
 
 // Source is one connection to a camera. Only its caller's goroutine reads the camera's bytes, so the caller can
@@ -22,6 +23,8 @@ type Source struct {
 	ctx     context.Context //nolint:containedctx // bounds the source
 	end     context.CancelCauseFunc
 	session *session // nil until it has connected
+
+	prefersAAC bool
 
 	tracks []track
 	out    output
@@ -54,12 +57,12 @@ func (o *output) write(messageType uint8, at time.Duration, data []byte) {
 }
 
 // open returns with the first picture.
-func open(ctx context.Context, dialer Dialer, address Address) (_ *Source, err error) {
+func open(ctx context.Context, dialer Dialer, address Address, origins kind.Dialect) (_ *Source, err error) {
 	ctx, end := context.WithCancelCause(ctx)
 	timeout := time.AfterFunc(answerTimeout, func() { end(errNoAnswer) })
 	defer timeout.Stop()
 
-	s := &Source{ctx: ctx, end: end}
+	s := &Source{ctx: ctx, end: end, prefersAAC: origins.NoG711}
 	isOpen := false
 	defer func() {
 		if !isOpen { // also after a panic
@@ -102,7 +105,7 @@ func (s *Source) connect(dialer Dialer, first Address, timeout *time.Timer) (err
 		}
 
 		s.session.close()
-		*s = Source{ctx: s.ctx, end: s.end}
+		*s = Source{ctx: s.ctx, end: s.end, prefersAAC: s.prefersAAC}
 		address, err = address.redirectTo(refused.location)
 		if err != nil {
 			return err
@@ -129,11 +132,14 @@ func (s *Source) negotiate() error {
 
 	d := parseDescription(answer, target)
 	s.session.base = d.base
+	if s.prefersAAC {
+		d.preferAAC()
+	}
 
 	return s.setUpTracks(&d)
 }
 
-// setUpTracks asks for the first readable video and the first readable sound, in the camera's order.
+// setUpTracks asks for the first readable video and the first readable sound, in the description's order.
 func (s *Source) setUpTracks(d *description) error {
 	noVideo := errVideo("no")
 	hasVideo := false

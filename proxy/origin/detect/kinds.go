@@ -90,6 +90,7 @@ func union(a, b kind.Dialect) kind.Dialect {
 	all := kind.Dialect{OnePartPaths: a.OnePartPaths || b.OnePartPaths, EmptyNames: a.EmptyNames || b.EmptyNames, IsFolderFile: a.IsFolderFile}
 	all.LooseQueries = a.LooseQueries || b.LooseQueries
 	all.URLLogins = a.URLLogins || b.URLLogins
+	all.NoG711 = a.NoG711 || b.NoG711
 	if all.IsFolderFile == nil {
 		all.IsFolderFile = b.IsFolderFile // only one product has folders
 	}

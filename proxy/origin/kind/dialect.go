@@ -71,7 +71,7 @@ const (
 	WebRTC Format = "WebRTC"
 )
 
-// Fleet says which addresses the origins take together. Only the fields about names count.
+// Fleet says which addresses the origins take together. Only the fields about names count, and NoG711.
 type Fleet struct {
 	// Known has the addresses of the origins that have answered. It decides what a request is called.
 	Known Dialect

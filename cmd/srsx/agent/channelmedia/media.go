@@ -54,6 +54,7 @@ func (m *Media) Connect(cfg rtmp.Config) channel.Config {
 	dialer := &net.Dialer{KeepAliveConfig: listen.KeepAlive(), ControlContext: m.checkDial}
 	remote := rtmp.Remote{Dial: dialer.DialContext, Engine: inputs.Engine}
 	cameras := camera.NewClient(dialer)
+	cameras.Origins = m.Kinds
 
 	return channel.Config{
 		Log:          m.Log,
