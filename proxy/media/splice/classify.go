@@ -53,7 +53,10 @@ func Classify(m Message) (Kind, Track) {
 	case tsKeyFrame:
 		return KeyFrame, Track{Type: Video}
 	case tsOther:
-		return Frame, Track{Type: tsOther, id: uint8(ts.PID(m.Data))}
+		const firstUnusedType = 0x80 // a PID has more bits than an ID
+
+		pid := ts.PID(m.Data)
+		return Frame, Track{Type: firstUnusedType + uint8(pid>>8), id: uint8(pid)}
 	case tsVideo:
 		return Frame, Track{Type: Video}
 	}

@@ -1,5 +1,7 @@
 package splice
 
+import "srsx/proxy/media/ts"
+
 // cues remembers the last data messages that the player got, such as cue points and captions. They
 // are not counted like frames, because a GOP cache may leave them out.
 type cues struct {
@@ -46,7 +48,7 @@ func (c *cues) hasForgotten(at uint32) bool {
 // retimeData passes each data message once. Many encoders and SRS stamp them zero, so they never
 // move the clock.
 func (t *Timeline) retimeData(m Message) (Message, bool) {
-	sum := checksum(m.Data)
+	sum := sumData(m)
 	isRepeat := t.takeRepeatedCue(sum)
 	if isRepeat {
 		return m, false
@@ -59,6 +61,44 @@ func (t *Timeline) retimeData(m Message) (Message, bool) {
 	}
 	m.Timestamp = at
 	return m, true
+}
+
+// retimePassenger passes data of MPEG-TS once, with the shift of picture and sound. Until that is known, the data has
+// no place. It may stand within a picture, so it does not decide about the loose packets after it.
+func (t *Timeline) retimePassenger(m Message) (Message, bool) {
+	if t.joining {
+		return m, false
+	}
+
+	m, ok := t.retimeData(m)
+	if ok {
+		t.hasPassengers = true
+		m.Timestamp = t.latest
+		t.counters.rewrite(m.Data, t.shift)
+	}
+
+	return m, ok
+}
+
+// keepsGap reports whether a new feed goes on by the old clock, and the gap before its first frame must stay.
+// The player may have cues and subtitles for times after that gap.
+func (t *Timeline) keepsGap(m Message) bool {
+	_, tr := Classify(m)
+	at := m.Timestamp + t.shift
+
+	return t.hasPassengers && int32(at-t.track(tr).last) > 0 && !t.isDiscontinuity(tr, at)
+}
+
+// sumData recognizes a data message in another feed.
+func sumData(m Message) uint32 {
+	switch {
+	case !IsTS(m):
+		return checksum(m.Data)
+	case ts.CueSize(m.Data) > 0:
+		return checksum(ts.CueCommand(m.Data))
+	default:
+		return sumTS(m.Data)
+	}
 }
 
 // takeRepeatedCue reports whether the player has a data message already.

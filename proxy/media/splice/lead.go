@@ -47,7 +47,7 @@ func (l *Lead) Take() []Message {
 func (t *Timeline) Preview(l *Lead, m Message) {
 	m.Type = t.typeOf(m)
 	role, tr := Classify(m)
-	isFrame := role != Header && m.Type != Data && m.Type != tsLoose
+	isFrame := role != Header && !isData(m) && m.Type != tsLoose
 	switch {
 	case l.complete:
 	case l.begun:

@@ -95,7 +95,7 @@ func (t *Timeline) align(m Message, role Kind) {
 	t.startOverlap()
 	if found {
 		t.match(m, first, known)
-	} else {
+	} else if !t.keepsGap(m) {
 		t.resume(m)
 	}
 }

@@ -34,6 +34,8 @@ type Timeline struct {
 	codecChanged bool
 	isUnmarked   bool // the last key frame
 
+	hasPassengers bool // of MPEG-TS
+
 	tracks []trackState
 	usual  [3]trackState // backs tracks at first, which saves a cache miss for each frame
 
@@ -90,8 +92,8 @@ func (t *Timeline) Note(m Message) {
 	case m.Type == tsLoose:
 	case role == Header:
 		t.noteHeader(m, tr)
-	case m.Type == Data:
-		t.cues.add(checksum(m.Data), t.latest)
+	case isData(m):
+		t.cues.add(sumData(m), t.latest)
 	default:
 		t.noteFrame(m, role, tr)
 	}
@@ -195,6 +197,8 @@ func (t *Timeline) Retime(m Message) (retimed Message, ok bool) {
 		ok = !t.dropped && !t.joining
 	case role == Header:
 		m, ok = t.retimeHeader(m, tr)
+	case m.Type == tsData:
+		return t.retimePassenger(m)
 	case m.Type == Data:
 		m, ok = t.retimeData(m)
 	default:

@@ -13,12 +13,16 @@ const (
 	tsTables   = 0x40 + iota // PAT and PMT
 	tsKeyFrame               // random access point: a key frame, or any audio without video
 	tsVideo
-	tsOther
+	tsOther // sound, or further pictures
+	tsData  // a passenger, such as KLV, subtitles or SCTE-35: it never steers the clock
 	tsLoose // packets that start no unit, such as further tables; they go with the message before
 )
 
 // IsTS reports whether a message holds packets of MPEG-TS.
 func IsTS(m Message) bool { return m.Type >= tsTables && m.Type <= tsLoose }
+
+// isData reports whether a message is neither picture nor sound, nor a table of MPEG-TS.
+func isData(m Message) bool { return m.Type == Data || m.Type == tsData }
 
 // tsCounters holds the last continuity counter of each PID, across feeds.
 type tsCounters []tsCounter
@@ -26,40 +30,42 @@ type tsCounters []tsCounter
 type tsCounter struct {
 	pid  uint16
 	last byte
+	cues ts.CueShifter
 }
 
 // of returns the counter of a packet's PID. Beyond maxTracks, a PID keeps its own numbers.
-func (c *tsCounters) of(p []byte) *byte {
+func (c *tsCounters) of(p []byte) *tsCounter {
 	pid := uint16(ts.PID(p))
 	for i := range *c {
 		if (*c)[i].pid == pid {
-			return &(*c)[i].last
+			return &(*c)[i]
 		}
 	}
-	*c = append((*c)[:min(len(*c), maxTracks)], tsCounter{pid, (p[3] - 1) & 0x0f})
-	return &(*c)[len(*c)-1].last
+	*c = append((*c)[:min(len(*c), maxTracks)], tsCounter{pid: pid, last: (p[3] - 1) & 0x0f})
+	return &(*c)[len(*c)-1]
 }
 
 // note records the counters of packets that pass unchanged.
 func (c *tsCounters) note(b []byte) {
 	for ; len(b) >= ts.PacketSize; b = b[ts.PacketSize:] {
-		*c.of(b) = b[3] & 0x0f
+		c.of(b).last = b[3] & 0x0f
 	}
 }
 
-// rewrite renumbers packets and shifts their PCR, PTS and DTS by shift ms.
+// rewrite renumbers packets and shifts their PCR, PTS, DTS and SCTE-35 cues by shift ms.
 func (c *tsCounters) rewrite(b []byte, shift uint32) {
 	ticks := uint64(int64(int32(shift)) * ts.TicksPerMS)
 	for ; len(b) >= ts.PacketSize; b = b[ts.PacketSize:] {
 		p := b[:ts.PacketSize]
-		last := c.of(p)
+		counter := c.of(p)
 		if p[3]&0x10 != 0 { // there is a payload
-			*last = (*last + 1) & 0x0f
+			counter.last = (counter.last + 1) & 0x0f
 		}
-		p[3] = p[3]&0xf0 | *last
+		p[3] = p[3]&0xf0 | counter.last
 		if ticks == 0 {
 			continue
 		}
+		counter.cues.Shift(p, ticks)
 		hasPCR := p[3]&0x20 != 0 && p[4] >= 7 && p[5]&0x10 != 0
 		if hasPCR {
 			shiftPCR(p[6:12], ticks)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 
 	"srsx/proxy/media/codec"
 	"srsx/proxy/media/ts"
@@ -17,17 +18,19 @@ var (
 	errLongPES = errors.New("PES packet is too long")
 )
 
-// TSSplitter splits MPEG-TS into messages: one for each PAT, PMT and PES packet.
+// TSSplitter splits MPEG-TS into messages: one for each PAT, PMT, PES packet and SCTE-35 cue.
 type TSSplitter struct {
 	pmt   int    // its PID, -1: unknown
 	video int    // PID; -1: no video
 	codec string // of the video
-	ticks uint64 // unwrapped time of the last unit
+	media []int  // PIDs of picture and sound
+	ticks uint64 // unwrapped time of their last unit
 
 	// The current unit.
 	typ     uint8
-	size    int // bytes scanned
-	missing int // bytes of payload
+	at      uint64 // ticks
+	size    int    // bytes scanned
+	missing int    // bytes of payload
 	finder  codec.KeyFrameFinder
 }
 
@@ -61,13 +64,14 @@ func (t *TSSplitter) Split(b []byte) (m Message, size int, err error) {
 	}
 	size = t.size
 	t.size = 0
-	return Message{Type: t.typ, Timestamp: uint32(t.ticks / ts.TicksPerMS), Data: b[:size]}, size, nil
+	return Message{Type: t.typ, Timestamp: uint32(t.at / ts.TicksPerMS), Data: b[:size]}, size, nil
 }
 
 // begin reads the first packet of a unit.
 func (t *TSSplitter) begin(p []byte) {
 	const lengthEnd = 6 // in a PES header
 	t.missing = math.MaxInt
+	t.at = t.ticks
 	pid := ts.PID(p)
 	payload := ts.Payload(p)
 	switch {
@@ -80,16 +84,37 @@ func (t *TSSplitter) begin(p []byte) {
 		t.pmt = ts.FirstProgram(payload)
 	case pid == t.pmt:
 		t.typ = tsTables
-		t.video, t.codec = ts.FirstVideo(ts.StreamList(payload))
+		t.readProgram(ts.StreamList(payload))
 		if ts.Section(payload) != nil {
 			t.missing = 0
 		}
+	case ts.CueSize(p) > 0:
+		t.typ = tsData
+		t.missing = ts.CueSize(p)
 	default:
 		t.typ = t.kindOf(p, pid)
 		t.finder = codec.KeyFrameFinder{Codec: t.codec}
 		t.advance(payload)
 		if len(payload) >= lengthEnd && payload[4]|payload[5] != 0 {
 			t.missing = lengthEnd + int(binary.BigEndian.Uint16(payload[4:]))
+		}
+	}
+}
+
+// readProgram takes the streams of a PMT. If it knows none of their codecs, the first one has to steer the clock.
+func (t *TSSplitter) readProgram(list []byte) {
+	t.video, t.codec = ts.FirstVideo(list)
+
+	t.media = t.media[:0]
+	for s := range ts.Streams(list) {
+		if s.Codec != "" {
+			t.media = append(t.media, s.PID)
+		}
+	}
+
+	for s := range ts.Streams(list) {
+		if len(t.media) == 0 {
+			t.media = append(t.media, s.PID)
 		}
 	}
 }
@@ -105,21 +130,26 @@ func (t *TSSplitter) add(p []byte) {
 	}
 }
 
-// startsMessage reports whether a packet starts a message. Tables other than PAT and PMT have no timestamp
+// startsMessage reports whether a packet starts a message. Further tables have no timestamp
 // and stay in the current one.
 func (t *TSSplitter) startsMessage(p []byte) bool {
 	if !ts.StartsUnit(p) {
 		return false
 	}
 	pid := ts.PID(p)
-	return pid == 0 || pid == t.pmt || ts.StreamID(p) != 0
+	return pid == 0 || pid == t.pmt || ts.StreamID(p) != 0 || ts.CueSize(p) > 0
 }
 
 func (t *TSSplitter) kindOf(p []byte, pid int) uint8 {
 	randomAccess := ts.IsRandomAccess(p)
 	isBesideVideo := t.video >= 0 && pid != t.video
+	isFurtherSound := t.video < 0 && slices.Index(t.media, pid) > 0
+	isMedia := slices.Contains(t.media, pid) || ts.StartsVideo(p) || ts.StartsAudio(p)
+
 	switch {
-	case t.pmt < 0 || isBesideVideo:
+	case !isMedia:
+		return tsData
+	case t.pmt < 0 || isBesideVideo || isFurtherSound:
 		return tsOther
 	case randomAccess || t.video < 0:
 		return tsKeyFrame
@@ -138,8 +168,11 @@ func (t *TSSplitter) advance(pes []byte) {
 	if step >= ts.ClockWrap/2 { // backwards: audio may lag a little
 		step -= ts.ClockWrap
 	}
-	t.ticks += step
-	if int64(t.ticks) < 0 {
-		t.ticks += ts.ClockWrap
+	t.at = t.ticks + step
+	if int64(t.at) < 0 {
+		t.at += ts.ClockWrap
+	}
+	if t.typ != tsData {
+		t.ticks = t.at
 	}
 }

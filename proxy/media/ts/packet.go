@@ -1,4 +1,4 @@
-// Package ts reads the packets and tables of MPEG-TS (ISO 13818-1). It copies nothing, and keeps no state.
+// Package ts reads the packets and tables of MPEG-TS (ISO 13818-1). It copies nothing.
 // A function that takes a packet reads the first one of its argument, which must be whole.
 package ts
 
@@ -56,12 +56,18 @@ func Elementary(p []byte) []byte {
 	return payload
 }
 
+// PES packets with these IDs have data where others have flags and timestamps.
+const paddingStream, privateStream2 = 0xbe, 0xbf
+
 // StampSize is the size of a PTS or DTS, in bytes.
 const StampSize = 5
 
 // Stamps returns the PTS and DTS fields that a PES packet has (section 2.4.3.6).
 func Stamps(pes []byte) []byte {
 	if len(pes) < pesHeader || pes[0] != 0 || pes[1] != 0 || pes[2] != 1 {
+		return nil
+	}
+	if id := pes[3]; id == paddingStream || id == privateStream2 {
 		return nil
 	}
 	count := min(max(int(pes[7]>>6)-1, 0), (len(pes)-pesHeader)/StampSize)
