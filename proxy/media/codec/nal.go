@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"bytes"
 	"encoding/binary"
 	"iter"
 
@@ -115,6 +116,27 @@ func HasSPS(name string, picture []byte) bool {
 			return true
 		}
 	}
+	return false
+}
+
+// HasKeyUnit reports whether the first bytes of a picture of H.264 or H.265 show a key frame, or the parameter sets
+// before one. They are one NAL unit, or several with start codes. It stops at the first slice.
+func HasKeyUnit(name string, b []byte) bool {
+	const startCode = "\x00\x00\x01"
+
+	for ; len(b) >= 2; _, b, _ = bytes.Cut(b, []byte(startCode)) {
+		if b[0]|b[1] == 0 { // no unit comes before the first start code
+			continue
+		}
+
+		role := UnitOf(name, b)
+		isVPS := name == H265 && h265.NALUType(b[0]>>1&0x3f) == h265.NALUType_VPS_NUT
+		isRecoveryPoint := name == H264 && role == OpenGOP // of no use without the sets
+		if isVPS || role == SPS || (role.IsDecisive() && !isRecoveryPoint) {
+			return role != Slice
+		}
+	}
+
 	return false
 }
 
