@@ -148,7 +148,7 @@ func (s *source) play(ctx context.Context, pc *pion.PeerConnection, answer []byt
 	for {
 		select {
 		case <-ticker.C:
-			if s.tracks.tick() {
+			if pc.ConnectionState() == pion.PeerConnectionStateConnected && s.tracks.tick() {
 				return errTracksChanged
 			}
 		case <-firstTrack:

@@ -27,3 +27,18 @@ func TestPullOffersAgainWhenTracksMayHaveChanged(t *testing.T) {
 		}
 	}
 }
+
+func TestPullLeavesASessionThatStaysSilentAfterAFailover(t *testing.T) {
+	var w trackWatch
+	w.note(fanout.Video)
+	w.tick()
+
+	for session := range 2 {
+		w.begin()
+		for tick := 1; tick <= startTicks; tick++ {
+			if offers := w.tick(); offers != (tick == startTicks) {
+				t.Errorf("session %d, tick %d: a new offer: %t", session, tick, offers)
+			}
+		}
+	}
+}
