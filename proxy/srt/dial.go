@@ -115,6 +115,10 @@ func (f *flow) dialOrigin(ctx context.Context, origin lb.Origin, u *follow.Upstr
 
 	err = dialEach(ctx, addrs, func(addr netip.AddrPort) error {
 		l = f.newLeg(u)
+		if l.later && f.needsCleanStart(origin) {
+			l.start.Store(&cleanStart{})
+		}
+
 		return f.dialAddr(ctx, addr, l)
 	})
 	if err != nil {

@@ -70,7 +70,12 @@ func (f *flow) End(err error) {
 func (*flow) KeepWaiting() bool { return true }
 
 // Switch implements [follow.Conn]. The client hears the first leg, so closing the old one switches.
-func (*leg) Switch() {}
+func (l *leg) Switch() {
+	l.flow.mu.Lock()
+	defer l.flow.mu.Unlock()
+
+	l.prepared = false
+}
 
 // Close implements [follow.Conn].
 func (l *leg) Close() { l.close(nil) }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"srsx/proxy"
@@ -18,7 +19,8 @@ import (
 //
 // The first leg uses the caller's own handshake, so its packets pass unchanged. A later leg starts
 // at the flow's next sequence number, with new socket IDs and a clock at zero. Its packets get the
-// IDs and the time base that their receiver knows. Payloads, and so media timestamps, never change.
+// IDs and the time base that their receiver knows. Payloads change only in a [cleanStart], and media
+// timestamps never.
 type leg struct {
 	flow       *flow
 	socket     *originSocket
@@ -27,6 +29,7 @@ type leg struct {
 	started    time.Time
 	clientBase uint32 // the client's timestamp at the zero of this leg's clock
 	results    stepResults
+	start      atomic.Pointer[cleanStart] // nil when the origin gets everything; flow.mu guards its fields
 
 	// Guarded by flow.mu. The first two are constant once the leg is up.
 	originID    uint32
@@ -91,10 +94,10 @@ func (f *flow) fromClient(p []byte, out *datagram.Sender) {
 			case wire.IsA(p, wire.ControlAck): // the first leg may need the client's own number
 				l.socket.send(l.translate(slices.Clone(p), timestamp))
 			default:
-				l.socket.send(l.translate(p, timestamp))
+				l.socket.send(l.translate(l.withCleanStart(p), timestamp))
 			}
 		}
-		out.Queue(legs[0].socket.udp, legs[0].translate(p, timestamp), datagram.Path{})
+		out.Queue(legs[0].socket.udp, legs[0].translate(legs[0].withCleanStart(p), timestamp), datagram.Path{})
 	}
 }
 

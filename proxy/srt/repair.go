@@ -54,6 +54,9 @@ func (l *leg) Prepare() {
 	if !f.request.Publish { // the origin hears nothing from a player until then
 		wait = min(wait, max(f.server.config.JoinTime, failover.MeetingWait))
 	}
+	if l.start.Load() != nil { // the key frame shortens this
+		wait += keyFrameWait
+	}
 
 	l.upstream.Ready(wait)
 }

@@ -16,6 +16,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/streamkey"
@@ -54,6 +55,10 @@ type Config struct {
 	OriginTimeout time.Duration
 	// Origins, if set, lets the only origin have the whole HandshakeTimeout.
 	Origins interface{ Origins() []lb.OriginStatus }
+	// Profiles, if set, tells which origins need a publisher to start at a key frame.
+	Profiles interface {
+		Of(o lb.Origin) kind.Profile
+	}
 	// IdleTimeout ends a flow with a silent side. Default 30 s. SRT sends keepalives every second,
 	// and libsrt itself gives up after 5 s.
 	IdleTimeout time.Duration

@@ -44,3 +44,12 @@ const (
 	// maxLatency caps what a caller's latency adds to a move, so that the move ends within its time limits.
 	maxLatency = 8 * time.Second
 )
+
+// A clean start.
+const (
+	keyFrameWait = 10 * time.Second // the longest GOP of the promises
+	// urgentKeyFrameWait holds while viewers have no other origin. It covers the usual GOP.
+	urgentKeyFrameWait = 2500 * time.Millisecond
+	// soundWait is how long after the key frame its sound may come.
+	soundWait = time.Second
+)

@@ -164,6 +164,7 @@ func (a *agent) startSRT(ctx context.Context) {
 		Keys:     a.guard.Keys(),
 		Defaults: a.srtDefaults(),
 		Origins:  a.balancer,
+		Profiles: a.kinds,
 		Channels: a.channels,
 		Edge:     a.startEdge(ctx, lb.SRT, "srt", srt.Source{NodeID: a.dir.NodeID()}),
 	})

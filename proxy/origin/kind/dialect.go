@@ -34,6 +34,8 @@ type Dialect struct {
 	Multitrack bool
 	// NoG711 means that the origin drops G.711 from an RTMP publisher, or cuts that publisher.
 	NoG711 bool
+	// NeedsCleanStart means that a recording is out of sync unless picture and sound begin together.
+	NeedsCleanStart bool
 	// DropsPlaylists means that a stream's HLS playlist goes with its publisher.
 	DropsPlaylists bool
 

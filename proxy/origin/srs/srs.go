@@ -74,7 +74,7 @@ func runOf(ctx context.Context, c kind.Client) (service, pid string) {
 
 // Dialect implements [kind.Kind].
 func (Kind) Dialect(id kind.Identity) kind.Dialect {
-	d := kind.Dialect{TSHost: tsVHost, SettingFor: settingFor, NoG711: true}
+	d := kind.Dialect{TSHost: tsVHost, SettingFor: settingFor, NoG711: true, NeedsCleanStart: true}
 	v := id.Version
 	d.LocksStreams = !v.IsKnown() || v.Has(kind.Version{6, 0, 0})
 	if !v.IsKnown() {
