@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 
@@ -32,7 +33,7 @@ func (p *Peer) Join(ctx context.Context, addrs ...string) error {
 // Decisive returns nil if this peer can place streams. Otherwise the error gives the root cause,
 // and has a method Remedy() string if an operator can help.
 func (p *Peer) Decisive() error {
-	return p.decisive()
+	return cmp.Or(p.CheckFounding(), p.decisive())
 }
 
 // Left is closed after Leave succeeds.

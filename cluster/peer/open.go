@@ -29,6 +29,8 @@ func Open(ctx context.Context, config Config) (*Peer, error) {
 	p.leading = leading{roster: r, versions: &p.versions, leadership: make(chan node.Leadership, 1)}
 	p.remover = remover{roster: r, leading: &p.leading, left: make(chan struct{})}
 	p.events = eventLog{condition: &p.condition, members: make(map[string]memberState)}
+	p.second.known = make(chan struct{})
+	p.second.noteOlderCluster(readLine(config.Dir, olderClusterFile))
 	if err := p.open(ctx); err != nil {
 		return nil, errors.Join(err, p.closeParts())
 	}
@@ -141,7 +143,7 @@ func (p *Peer) openGossip(ctx context.Context, clusterID string) (err error) {
 		Label: p.config.ClusterName, Listen: p.config.GossipListen, Encryption: encryptionOf(p.ring),
 		Advertise: cmp.Or(p.config.GossipAdvertise, p.config.Advertise),
 		Seeds:     p.config.RetryJoin, PeersFile: p.config.Dir.Path(peersFile), OnMessage: p.founder.participant.Deliver,
-		OnClosedPort: p.config.OnClosedPort, Log: p.log,
+		OnClosedPort: p.config.OnClosedPort, OnOlderCluster: p.onOlderCluster, Log: p.log,
 	})
 	if err != nil {
 		return fmt.Errorf("-gossip: %w", err)

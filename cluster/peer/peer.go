@@ -99,6 +99,7 @@ type Peer struct {
 	founder  *founder
 	leading  leading
 	events   eventLog
+	second   secondCluster
 }
 
 // Serve runs until ctx ends or a component fails.
@@ -106,7 +107,7 @@ func (p *Peer) Serve(ctx context.Context) error {
 	working, ctx := errgroup.WithContext(ctx)
 	for _, part := range []func(context.Context) error{
 		p.port.Serve, p.gossip.Serve, p.founder.joinOrFound, p.followClusterID, p.leading.reconcile,
-		p.founder.explainWaiting, p.awaitJoined, p.events.run, p.watchClones,
+		p.founder.explainWaiting, p.awaitJoined, p.events.run, p.watchClones, p.watchFounding,
 	} {
 		working.Go(func() error { return part(ctx) })
 	}

@@ -98,6 +98,8 @@ func (d delegate) NotifyMsg(buf []byte) {
 			return // meant for an earlier peer at this address
 		}
 		d.g.cfg.OnMessage(from, slices.Clone(r.Rest))
+	case messageLostPeer:
+		d.g.hearOfLostPeer(buf[1:])
 	default: // sent by a later release
 	}
 }

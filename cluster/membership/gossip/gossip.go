@@ -36,6 +36,7 @@ var (
 const (
 	messageDepartures = iota + 1
 	messagePayload
+	messageLostPeer
 )
 
 // Config configures a [Gossip]. Zero values select the defaults.
@@ -61,6 +62,10 @@ type Config struct {
 
 	// OnClosedPort is called when an address refuses the connection of a newcomer. Joins wait for it.
 	OnClosedPort func(ctx context.Context, addr netip.AddrPort)
+
+	// OnOlderCluster gets the name of a member of another cluster, which has lost a peer with this one's name.
+	// It must not block.
+	OnOlderCluster func(member string)
 
 	// Rejoin is the interval between attempts to reach missing peers; default 30 s, plus jitter.
 	Rejoin time.Duration
@@ -131,6 +136,7 @@ func Open(ctx context.Context, cfg Config) (*Gossip, error) {
 func (g *Gossip) Serve(ctx context.Context) error {
 	var tasks sync.WaitGroup
 	tasks.Go(func() { g.rejoinLoop(ctx) })
+	tasks.Go(func() { g.searchLoop(ctx) })
 	g.maintainRoster(ctx)
 	tasks.Wait()
 	return nil

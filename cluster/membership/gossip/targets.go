@@ -11,20 +11,36 @@ import (
 // retriers is how many live peers, on average, retry a failed one in each round.
 const retriers = 8
 
-// rejoinTargets returns the seeds and the failed peers, in random order. A peer that sees more than
-// retriers live ones takes at most one failed peer, by chance. An overloaded cluster fails many peers
+// ownShareOf returns the failed peers that this one tries in a round. A peer that sees more than
+// retriers live ones takes at most one, by chance. An overloaded cluster fails many peers
 // by mistake, and an exchange with each would keep it overloaded.
+func (g *Gossip) ownShareOf(failed []Member) []Member {
+	if len(failed) == 0 {
+		return nil
+	}
+
+	peers := 1 + len(g.live())
+	if peers <= retriers {
+		return failed
+	}
+
+	if rand.IntN(peers) < retriers*len(failed) {
+		return []Member{failed[rand.IntN(len(failed))]}
+	}
+
+	return nil
+}
+
+// rejoinTargets returns the seeds and some failed peers, in random order.
 func (g *Gossip) rejoinTargets(seeds []netip.AddrPort) []netip.AddrPort {
-	var failed []netip.AddrPort
-	for _, m := range g.roster.others(isFailed) {
-		failed = append(failed, m.Gossip)
+	failed := g.roster.others(isFailed)
+	targets := slices.DeleteFunc(slices.Clone(seeds), func(a netip.AddrPort) bool {
+		return slices.ContainsFunc(failed, func(m Member) bool { return m.Gossip == a })
+	})
+	for _, m := range g.ownShareOf(failed) {
+		targets = append(targets, m.Gossip)
 	}
-	targets := slices.DeleteFunc(slices.Clone(seeds), func(a netip.AddrPort) bool { return slices.Contains(failed, a) })
-	if peers := 1 + len(g.live()); peers <= retriers {
-		targets = append(targets, failed...)
-	} else if rand.IntN(peers) < retriers*len(failed) {
-		targets = append(targets, failed[rand.IntN(len(failed))])
-	}
+
 	targets = slices.DeleteFunc(targets, func(a netip.AddrPort) bool { return !a.IsValid() })
 	rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
 	return targets

@@ -21,6 +21,8 @@ const (
 // Rejoining and the transport.
 const (
 	defaultRejoin = 30 * time.Second
+	// searchPause is half of the time for which a single founder listens.
+	searchPause = 500 * time.Millisecond
 	// broadcastTimeout bounds the wait for a broadcast to go out; gossip spreads it further.
 	broadcastTimeout = 2 * time.Second
 	acceptPause      = 50 * time.Millisecond

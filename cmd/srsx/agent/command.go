@@ -18,8 +18,8 @@ const description = "The keys of the configuration file are the flags' names. " 
 const examples = `srsx agent -dev                                     # with a built-in origin
 srsx agent -config srsx.yaml
 srsx agent -config srsx.yaml -check                 # validate and exit
-srsx agent -bootstrap-expect 1 -encrypt @key        # start a cluster
-srsx agent -join 10.0.0.1 -encrypt @key             # add a peer to it`
+srsx agent -bootstrap-expect 3 -retry-join a,b,c    # on each of three hosts
+srsx agent -join a,b,c                              # add a peer to them`
 
 // Command returns the command "srsx agent".
 func Command(p command.Process) *cli.Command {

@@ -17,6 +17,7 @@ func (a *agent) newConfigs() *reconfig.Manager {
 		SyncOrigins:  func(ctx context.Context) error { return a.origins.Apply(ctx) },
 		CheckOrigins: func(next *config.Config) error { return origins.CheckStatic(next, a.originRules()) },
 		Sessions:     a.admitted,
+		CheckStore:   a.checkFounding,
 	}
 
 	configs := reconfig.New(c)

@@ -46,6 +46,8 @@ type Config struct {
 	CheckOrigins func(next *config.Config) error
 	// Sessions returns the open sessions of this peer.
 	Sessions func() []sessions.Info
+	// CheckStore returns an error if Store has the rules of the wrong cluster. It must be fast. Optional.
+	CheckStore func() error
 
 	Group *group.Group
 }
@@ -291,7 +293,15 @@ func (heldError) Unwrap() error {
 var errRequired = errors.New("-require-config is set, and the cluster has no shared configuration; run srsx config apply FILE")
 
 // Held returns why this peer must not admit clients, or nil.
-func (m *Manager) Held() error { return m.state.Load().held() }
+func (m *Manager) Held() error {
+	if m.config.CheckStore != nil {
+		if err := m.config.CheckStore(); err != nil {
+			return heldError{err}
+		}
+	}
+
+	return m.state.Load().held()
+}
 
 func (s *state) held() error {
 	switch {
