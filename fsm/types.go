@@ -225,6 +225,8 @@ type Placement struct {
 	Holders     []Holder  // peers that keep it for their sessions, sorted; empty: idle
 	IdleSince   time.Time // when the last holder left; zero: held
 	Orphaned    bool      // the last holder was a peer that was lost
+	// Alone means that one peer has made it without the log. A [State] never has such a placement.
+	Alone bool `json:",omitempty"`
 }
 
 func (h Holder) compare(o Holder) int {

@@ -21,6 +21,9 @@ var (
 	// help.
 	ErrUndecided = errors.New("placement undecided")
 
+	// ErrAlone comes with ErrUndecided while the peer places the streams of its own encoders without the backend.
+	ErrAlone = errors.New("this peer works alone")
+
 	// ErrNotFound means that the named origin or stream is not known.
 	ErrNotFound = errors.New("not found")
 

@@ -36,6 +36,9 @@ func (p *Peer) Decisive() error {
 	return cmp.Or(p.CheckFounding(), p.decisive())
 }
 
+// IsRemoved reports whether an operator has declared this run of the peer gone.
+func (p *Peer) IsRemoved() bool { return p.gossip.Removed() }
+
 // Left is closed after Leave succeeds.
 func (p *Peer) Left() <-chan struct{} { return p.left }
 

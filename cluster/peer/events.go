@@ -167,7 +167,12 @@ func (l *eventLog) checkMajority(ctx context.Context) {
 		l.outage = time.Time{}
 	case lost && l.outage.IsZero() && l.isMember():
 		l.outage = since
-		l.report(ctx, slog.LevelError, "majority-lost", "majority lost: new streams are refused",
+		effect := "new streams are refused"
+		if l.config.ServesAlone {
+			effect = "changes are refused"
+		}
+
+		l.report(ctx, slog.LevelError, "majority-lost", "majority lost: "+effect,
 			"do", "srsx doctor names the missing voters; placed streams continue")
 	}
 }
@@ -188,7 +193,7 @@ func (l *eventLog) checkFragility(ctx context.Context) {
 			voters = append(voters, cmp.Or(l.NameOf(s.ID), s.Addr))
 		}
 	}
-	if l.joinedAt.IsZero() || len(servers) < 2 || len(voters) >= enoughVoters {
+	if l.joinedAt.IsZero() || len(servers) < 2 || len(voters) >= enoughVoters || l.config.ServesAlone {
 		l.fragile = fragility{}
 		return
 	}
@@ -199,5 +204,5 @@ func (l *eventLog) checkFragility(ctx context.Context) {
 	l.fragile.logged = true
 	slices.Sort(voters)
 	l.report(ctx, slog.LevelWarn, "too-few-voters", "one failure stops new streams: the cluster cannot lose "+strings.Join(voters, " or "),
-		"do", "add a peer, so that three can vote; it needs no clients")
+		"do", "add a peer, so that three can vote; it needs no clients; or set serve-alone on both peers")
 }

@@ -39,6 +39,8 @@ type Config struct {
 	RetryJoin   []string      // seeds that are retried forever
 	Expect      int           // number of peers that found a cluster; 0: never found
 	NonVoter    bool
+	// ServesAlone means that new streams do not depend on a majority. It changes only the log lines.
+	ServesAlone bool
 	// StartReady lets a former member pass [Peer.Ready] before it has caught up.
 	StartReady bool
 	// OnClosedPort reports a seed that refuses connections; see gossip.Config.

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"slices"
 	"strings"
@@ -38,6 +39,11 @@ func (s Server) WithKeyPrefix(prefix string) Server {
 		s.keyPrefix = prefix + ":"
 	}
 	return s
+}
+
+// IsOnlyAt reports whether Redis is a single server, at a host that is written in this way.
+func (s Server) IsOnlyAt(host string) bool {
+	return len(s.addrs) == 1 && s.master == "" && !s.isCluster && strings.HasPrefix(s.addrs[0], net.JoinHostPort(host, ""))
 }
 
 // String hides the password from logs and errors.

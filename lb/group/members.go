@@ -46,6 +46,11 @@ func (g *Group) Self() Member { return g.self }
 // Size returns the number of live peers, with this one.
 func (g *Group) Size() int { return len(g.backend.Load().Live()) + 1 }
 
+// Members returns all peers that may serve clients, with this one, whether it reaches them or not.
+func (g *Group) Members() []Member {
+	return slices.DeleteFunc(slices.Clone(g.backend.Load().Known()), func(m Member) bool { return m.State == Left })
+}
+
 // Names returns the sorted names of all peers that may serve clients, whether this one reaches them or not.
 func (g *Group) Names() (names []string) {
 	for _, m := range g.backend.Load().Known() {

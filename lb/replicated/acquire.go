@@ -19,6 +19,9 @@ type broker struct {
 	batcher    *batcher
 	mover      *mover
 	meter      *meter
+	seating    *seating
+
+	servesAlone bool
 }
 
 // Acquire implements lb.Balancer. A stream on a live origin is served immediately,
@@ -90,6 +93,16 @@ func (b *broker) tryAcquire(ctx context.Context, w lb.Want, l *lb.Lease) error {
 		return err
 	}
 
+	if own := b.replica.alone.Load(); own != nil {
+		return b.acquireAlone(own, w, l)
+	}
+
+	if b.servesAlone { // that begins sooner than a request would fail
+		if err := b.log.Decisive(); err != nil {
+			return err
+		}
+	}
+
 	err := b.acquireNew(ctx, w, l)
 	if err != nil {
 		b.reconciler.queue.mark(w.Stream) // the leader may have recorded a hold anyway
@@ -154,6 +167,8 @@ func (b *broker) Release(l lb.Lease) { b.release(b.log.lifetime, &l) }
 func (b *broker) release(ctx context.Context, l *lb.Lease) (generation uint64, last bool) {
 	remaining, counted := b.replica.removeSession(l)
 	switch {
+	case counted && remaining.isOwn: // the log lacks that generation
+		b.reconciler.queue.mark(l.Placement.Stream)
 	case counted && l.Publish && remaining.publishers == 0:
 		b.reconciler.queue.put(l.Placement.Stream, remaining.generation)
 	case counted && remaining.count == 0:
@@ -184,7 +199,7 @@ func (b *broker) Abandon(ctx context.Context, l lb.Lease) error {
 	defer b.reconciler.unpin(stream)
 
 	generation, last := b.release(ctx, &l)
-	if !last {
+	if !last || l.Placement.Alone {
 		return nil
 	}
 

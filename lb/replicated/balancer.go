@@ -38,6 +38,9 @@ type Config struct {
 	Store *shared.Store
 	// Group carries the calls between peers. Default: that of a single peer.
 	Group *group.Group
+	// ServeAlone reports whether this peer may work alone now, if it has lost the log. If it is set, the
+	// leader expects the same of silent members. Default: never.
+	ServeAlone func() bool
 }
 
 // core is what most parts of a [Balancer] use.
@@ -95,6 +98,7 @@ func New(config Config) *Balancer {
 
 	b := &Balancer{core: c, sharedLog: c.log, replica: c.replica, planner: &planner{c}, config: config, cancel: cancel}
 	b.firstTurn = crc32.ChecksumIEEE([]byte(c.self.Peer))
+	b.onlySelf = []lb.Holder{c.self}
 	b.leadership = &leadership{core: c, elected: make(chan bool, 1)}
 	b.holderIndex = &holderIndex{core: c}
 	b.archive = &archive{core: c, store: config.Store}
@@ -110,7 +114,7 @@ func New(config Config) *Balancer {
 	b.reconciler = newReconciler(c)
 	b.batcher = newBatcher(c, b.leadership)
 	b.mover = newMover(c)
-	b.broker = &broker{core: c, reconciler: b.reconciler, batcher: b.batcher, mover: b.mover, meter: b.meter}
+	b.broker = &broker{core: c, reconciler: b.reconciler, batcher: b.batcher, mover: b.mover, meter: b.meter, seating: b.seating, servesAlone: config.ServeAlone != nil}
 	b.registry = &registry{core: c, reconciler: b.reconciler, heartbeats: b.reporter.heartbeats, originLog: b.originLog, meter: b.meter}
 
 	b.handleCalls()
@@ -159,6 +163,9 @@ func (b *Balancer) newLeader(ctx context.Context, node Node) *leader {
 
 	l.detector = newDetector(ctx, node, b.prober)
 	l.janitor = &janitor{leader: l, ttl: b.config.TTL}
+	if b.config.ServeAlone != nil {
+		l.registry = b.registry
+	}
 
 	return l
 }
@@ -178,6 +185,10 @@ func (b *Balancer) Run(ctx context.Context, node Node) {
 
 	var running sync.WaitGroup
 	defer running.Wait()
+
+	if b.config.ServeAlone != nil {
+		background = append(background, b.aloneJob(node, &running))
+	}
 
 	running.Go(func() { jobs.Run(ctx, background...) })
 	running.Go(func() { b.batcher.run(ctx, node) })

@@ -60,7 +60,7 @@ func (l *leader) refreshLedger(context.Context) {
 	d.mu.Unlock()
 
 	var claimants []group.Member
-	if isSmallAndLimited(l.group, state, &d.policy().Limits) {
+	if l.registry == nil && isSmallAndLimited(l.group, state, &d.policy().Limits) { // otherwise keepShares does that
 		claimants = l.group.Others().Members
 	}
 

@@ -187,9 +187,9 @@ func firstHolder(p *lb.Placement) string {
 
 func (d *decider) loadLocked(id lb.OriginID) fsm.Load {
 	known := d.ledger.Of(id)
-	known.Pending = d.pending.sizes[id]
+	known.Pending = d.pending.sizes[id] + d.seats.kept[id].streams
 	known.Seats = d.seats.taken(id) + len(d.dropped.at(id))
-	known.Idle = d.idle.sizes[id]
+	known.Idle = d.idle.sizes[id] + d.seats.kept[id].streams // their connections are among the kept seats
 	return known
 }
 

@@ -34,6 +34,9 @@ type leader struct {
 	archive    *archive
 	janitor    *janitor
 
+	registry *registry          // nil unless members may work alone
+	shares   map[shareKey]share // only for keepShares
+
 	pools atomic.Pointer[[]lb.Pool] // for the replies to reports of usage
 }
 
@@ -43,13 +46,19 @@ func (l *leader) jobs() []jobs.Job {
 		interval /= 2
 	}
 
-	return []jobs.Job{
+	all := []jobs.Job{
 		{Name: "balancer.expire", Every: interval, Do: l.expire},
 		{Name: "balancer.forget-origins", AtStart: true, Every: forgetEvery, Do: l.janitor.sweep},
 		{Name: "balancer.silent-ports", Wake: l.detector.silentPorts.wake, Do: jobs.Func(l.detector.checkSilentPorts)},
 		{Name: "balancer.ledger", AtStart: true, Every: reportInterval, Do: jobs.Func(l.refreshLedger)},
 		{Name: "balancer.loads", Every: reportInterval, Do: jobs.Func(l.refreshLoads)},
 	}
+
+	if l.registry != nil {
+		all = append(all, jobs.Job{Name: "balancer.keep-shares", Every: moveInterval, Do: jobs.Func(l.keepShares)})
+	}
+
+	return all
 }
 
 func (l *leader) reset(s *fsm.State) {

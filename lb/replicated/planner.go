@@ -44,6 +44,10 @@ func (pl *planner) explain(ctx context.Context, request explainRequest) (e lb.Ex
 
 // Displace implements lb.Balancer.
 func (pl *planner) Displace(ctx context.Context, l lb.Lease, w lb.Want) error {
+	if pl.replica.alone.Load() != nil { // its own verdict on the origin comes soon
+		return undecided(lb.ErrAlone)
+	}
+
 	w.Avoid = slices.Concat(w.Avoid, []lb.OriginID{l.Origin.ID})
 	explanation, err := pl.explain(ctx, explainRequest{Want: w, Peer: pl.self.Peer, Reserve: true})
 	if err != nil {

@@ -189,6 +189,10 @@ func (r *reconciler) reconcile(ctx context.Context, node Node) error {
 	r.pass.Lock()
 	defer r.pass.Unlock()
 
+	if r.replica.alone.Load() != nil { // commands from an old state could arrive when the log is back
+		return nil
+	}
+
 	dirty, all := r.queue.take()
 	if all {
 		r.fetchEndings(ctx, node) // first, so that no forgotten stream is reclaimed
@@ -257,7 +261,7 @@ func (r *reconciler) corrections(s lb.Stream, published uint64) (commands []fsm.
 		r.unblock(s)
 	}
 
-	feeds := publishing && local.generation >= p.Generation
+	feeds := publishing && local.generation >= p.Generation && !local.isOwn
 	if p.Publishing && p.Generation == published && !feeds && !p.Found() {
 		commands = append(commands, fsm.Unpublish{Stream: s, Generation: p.Generation})
 	}
@@ -269,8 +273,8 @@ func (r *reconciler) corrections(s lb.Stream, published uint64) (commands []fsm.
 		o := r.reclaimOrigin(s, local.origin)
 		commands = append(commands, fsm.Place{Stream: s, Origin: o.ID, Incarnation: o.Incarnation, Holder: self, Publish: publishing})
 	case inUse && p.Generation < local.generation && unclaimed:
-		// A restored backup has the stream on a previous origin. Hold it only
-		// after the move, which fails while our origin drains.
+		// The log has the stream on a previous origin, after a restore or a time
+		// alone. Hold it only after the move, which fails while our origin drains.
 		o := r.reclaimOrigin(s, local.origin)
 		commands = append(commands, fsm.Move{Stream: s, To: o.ID, Incarnation: o.Incarnation})
 	case !inUse || p.Generation != local.generation:

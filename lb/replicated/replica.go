@@ -18,6 +18,9 @@ type replica struct {
 	// firstTurn differs between peers, so that their first players use different copies.
 	firstTurn uint32
 
+	alone    atomic.Pointer[ownOrigins] // nil unless this peer works alone
+	onlySelf []lb.Holder                // the holders of the placements that it then makes
+
 	mu       sync.Mutex
 	sessions map[lb.Stream]*sessions
 	journal  journal

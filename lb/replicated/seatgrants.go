@@ -34,6 +34,7 @@ type seatReply struct {
 type seatGrant struct {
 	Seats int
 	Alone int // while no leader answers; it includes an even share of the free seats
+	Whole int `json:",omitempty"` // if no other peer had players there
 }
 
 // seatBook is the leader's record of its grants. decider.mu guards it.
@@ -46,6 +47,8 @@ type seatBook struct {
 	// A peer that is alive and unheard still serves its players, so it keeps an even share of their seats.
 	unheard map[string]bool // by node ID
 	shares  map[lb.OriginID]int
+	// kept replaces those if members may work alone.
+	kept map[lb.OriginID]share
 }
 
 func newSeatBook() seatBook {
@@ -81,7 +84,7 @@ func (b *seatBook) taken(id lb.OriginID) int {
 		return b.byOrigin[id]
 	}
 
-	return b.byOrigin[id] + len(b.unheard)*b.shares[id]
+	return b.byOrigin[id] + len(b.unheard)*b.shares[id] + b.kept[id].seats
 }
 
 // noteUnheardLocked takes the other peers that should claim seats. A share stays as it is while one is unheard.
@@ -136,7 +139,9 @@ func (d *decider) grantSeats(s *fsm.State, claim seatClaim) seatReply {
 			free = 0
 		}
 
-		reply.Grants[id] = need.grant(free, peers)
+		grant := need.grant(free, peers)
+		grant.Whole = d.roomLocked(s, &o) + book.taken(id)
+		reply.Grants[id] = grant
 	}
 
 	book.add(reply.Grants, 1)

@@ -89,6 +89,10 @@ func (st *seating) awaitAnswerLocked(ctx context.Context, id lb.OriginID) {
 
 // allowedLocked returns how many players this peer may have at an origin.
 func (st *seating) allowedLocked(o *lb.Origin) int {
+	if own := st.replica.alone.Load(); own != nil {
+		return st.shareLocked(own, o) - st.replica.addedStreams()[o.ID]
+	}
+
 	grant, isKnown := st.grants[o.ID]
 	if st.failure == nil || (st.wasAlone && st.log.Decisive() == nil) {
 		return grant.Seats

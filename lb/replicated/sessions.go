@@ -16,6 +16,7 @@ type sessions struct {
 	origin     lb.OriginID // the primary, also for sessions on copies
 	generation uint64
 	earlier    []uint64 // other generations that open leases may carry
+	isOwn      bool     // see lb.Placement.Alone
 	count      int
 	publishers int
 	fixed      int          // sessions that are not movable
@@ -77,6 +78,7 @@ func (s *sessions) adopt(p *lb.Placement) {
 
 	s.origin = p.Origin
 	s.generation = p.Generation
+	s.isOwn = p.Alone
 }
 
 // errNotPlaced means that a stream has no placement on a live origin.
@@ -89,7 +91,7 @@ func (r *replica) addSession(w lb.Want, l *lb.Lease, roundTrip func(lb.Origin) t
 	defer r.mu.Unlock()
 
 	var placed bool
-	l.Placement, l.Origin, placed = r.Lookup(w.Stream)
+	l.Placement, l.Origin, placed = r.routeLocked(w.Stream)
 	if !placed || l.Origin.State == lb.Down {
 		return errNotPlaced
 	}
@@ -106,6 +108,7 @@ func (r *replica) addSession(w lb.Want, l *lb.Lease, roundTrip func(lb.Origin) t
 	case w.Publish && s.publishers == 1:
 		s.protocol = w.Protocol
 		s.since = time.Now()
+		r.announceAloneLocked(lb.StreamPublished, w.Stream, s)
 	case w.Spread && !w.Publish && len(l.Placement.Copies) > 0:
 		s.turn++
 		r.spread(w, l, r.firstTurn+s.turn, roundTrip)
@@ -147,7 +150,7 @@ func (r *replica) inheritSession(l *lb.Lease) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	current, _, _ := r.Lookup(l.Placement.Stream)
+	current, _, _ := r.routeLocked(l.Placement.Stream)
 	if s := r.sessions[l.Placement.Stream]; s == nil || s.belongTo(&l.Placement) || s.origin != current.Origin {
 		r.countLocked(l)
 	}
@@ -179,6 +182,10 @@ func (r *replica) removeSession(l *lb.Lease) (remaining sessions, counted bool) 
 	}
 
 	s.add(l, -1)
+	if l.Publish && s.publishers == 0 {
+		r.announceAloneLocked(lb.StreamUnpublish, l.Placement.Stream, s)
+	}
+
 	if s.count == 0 {
 		delete(r.sessions, l.Placement.Stream)
 	}

@@ -86,6 +86,15 @@ const (
 	claimTime = reportInterval * 5 / 4
 )
 
+// Working alone.
+const (
+	// aloneAfter is how long a peer must know of no leader. Most elections are over by then.
+	aloneAfter    = reportInterval / 2
+	aloneInterval = aloneAfter / 5
+	// silentAfter is the time since a member's last report after which the leader keeps its share free.
+	silentAfter = reportInterval + aloneAfter
+)
+
 // Copies and moves.
 const (
 	// reportTime is how long the peers get to report sessions that cannot move, after a drain or a term has started.

@@ -149,6 +149,7 @@ type (
 		Leader    string `json:"leader"`
 		Undecided string `json:"undecided,omitempty"`
 		Do        string `json:"do,omitempty"`
+		Alone     bool   `json:"alone,omitempty"`
 	}
 	joinRequest struct {
 		Addrs []string `json:"addrs"`

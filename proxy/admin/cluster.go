@@ -1,10 +1,12 @@
 package admin
 
 import (
+	"errors"
 	"net/http"
 	"slices"
 	"sync"
 
+	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
 )
@@ -155,6 +157,9 @@ func (a *clusterAPI) getLeader(*http.Request) (object, error) {
 	body := object{"leader": a.leader()}
 	if err := a.decisive(); err != nil {
 		body["undecided"], body["do"] = causeOf(err)
+		if errors.Is(err, lb.ErrAlone) {
+			body["alone"] = true
+		}
 	}
 	return jsonapi.WithData(body), nil
 }

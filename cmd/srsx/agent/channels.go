@@ -23,7 +23,7 @@ func (a *agent) newChannels() *control.Controller {
 		Reserve: a.config.Role == "edge", HasViewers: a.hasViewers, IsPublished: a.isPublished, IsGuarded: a.policy.IsGuarded,
 		OnReserved: func() { go a.endRivals() },
 		OnEvent:    func(e admin.ChannelEvent) { a.admin.AddChannelEvent(e) },
-		Metrics:    a.registry, Log: a.log,
+		Metrics:    a.registry, Log: a.log, ServeAlone: a.config.ServeAlone,
 	}
 
 	channels := control.New(c)

@@ -133,11 +133,22 @@ func (b *Backend) openLocal(ctx context.Context) error {
 // predecessor's epoch, so that the placements which the peer holds stay valid.
 func (b *Backend) newReplicated(epoch uint64) *replicated.Balancer {
 	b.Epoch = cmp.Or(b.Epoch, epoch)
+
+	var serveAlone func() bool
+	if b.config.Settings.ServeAlone {
+		serveAlone = b.mayServeAlone
+	}
+
 	return replicated.New(replicated.Config{
 		Holder: fsm.Holder{Peer: b.config.Dir.NodeID(), Epoch: b.Epoch},
 		Policy: b.config.Settings.Policy(), Limits: b.config.Settings.Limits.State(), TTL: b.config.Settings.OriginTTL, Log: b.config.Log,
-		Probe: b.config.Probe, Store: b.config.Store, Group: b.config.Peers,
+		Probe: b.config.Probe, Store: b.config.Store, Group: b.config.Peers, ServeAlone: serveAlone,
 	})
+}
+
+// mayServeAlone is false for a peer that an operator has removed, because it would never hear of a revocation again.
+func (b *Backend) mayServeAlone() bool {
+	return b.config.HasRules() && (b.Raft == nil || !b.Raft.IsRemoved())
 }
 
 func (b *Backend) newEpoch() uint64 { return b.config.Dir.NextEpoch(time.Now()) }

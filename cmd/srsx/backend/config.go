@@ -34,6 +34,8 @@ type Config struct {
 	Vitals func() clusterpeer.Vitals
 	// Answer answers the question of another peer.
 	Answer func(question []byte) ([]byte, error)
+	// HasRules reports whether this peer knows which clients it may admit. It is called only while the balancer runs.
+	HasRules func() bool
 	// StartsReady makes the peer ready before it has caught up with its fleet.
 	StartsReady bool
 

@@ -34,7 +34,7 @@ func (b *Backend) openRaft(ctx context.Context) error {
 		Dir: b.config.Dir, Name: b.config.Node, ClusterName: c.ClusterName, Version: b.config.Version, Epoch: epoch,
 		Listen: c.Cluster, GossipListen: c.Gossip, Advertise: addresses.AdvertisedHost(c.Cluster), GossipAdvertise: addresses.AdvertisedHost(c.Gossip),
 		SystemAddr: addresses.SystemAddress(), MediaPorts: addresses.MediaPorts(), MediaHosts: addresses.MediaHosts(),
-		Join: c.Join, RetryJoin: c.RetryJoin, Expect: c.BootstrapExpect, NonVoter: c.NonVoter,
+		Join: c.Join, RetryJoin: c.RetryJoin, Expect: c.BootstrapExpect, NonVoter: c.NonVoter, ServesAlone: c.ServeAlone,
 		Key: c.Encrypt, Certificates: c.ClusterCertificates(), Multiplier: c.RaftMultiplier,
 		Observer: balancer, Answer: b.config.Peers.AnswerAsLeader, Poll: b.config.Peers.AnswerAsVoter,
 		OnLeadership: func(l node.Leadership) { balancer.SetLeader(l.Established) },

@@ -2,6 +2,7 @@ package backend
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"net/netip"
@@ -15,6 +16,7 @@ import (
 
 	"srsx/cluster/redislog"
 	"srsx/fsm"
+	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/lb/replicated"
 	"srsx/proxy/admin"
@@ -82,8 +84,12 @@ func (g *Redis) Serve(ctx context.Context) error {
 	return nil
 }
 
-// Ready fails until this peer has read the state from Redis.
+// Ready fails until this peer has read the state from Redis, or works alone.
 func (g *Redis) Ready() error {
+	if errors.Is(g.balancer.Decisive(), lb.ErrAlone) {
+		return nil
+	}
+
 	if err := g.Decisive(); err != nil && !g.joined.Load() {
 		return err
 	}

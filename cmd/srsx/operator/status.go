@@ -47,6 +47,7 @@ type peerStatus struct {
 	Alive  int      `json:"alive"`
 	Leader string   `json:"leader"` // empty: none
 	Silent []string `json:"silent"`
+	Alone  bool     `json:"alone,omitempty"` // the peer that was asked works alone
 }
 
 type stateCounts struct {
@@ -68,13 +69,18 @@ type viewerStatus struct {
 // own, it also works at a peer of an older release.
 type statusSources struct {
 	members  response[struct{ Members []admin.Member }]
-	leader   response[struct{ Leader, Undecided, Do string }]
+	leader   response[leaderStatus]
 	doctor   response[struct{ Findings []doctor.Finding }]
 	origins  response[struct{ Origins []row }]
 	edges    response[struct{ Edges []row }]
 	health   response[quality.List]
 	capacity response[lb.Capacity]
 	channels response[struct{ Channels []admin.Channel }]
+}
+
+type leaderStatus struct {
+	Leader, Undecided, Do string
+	Alone                 bool
 }
 
 type response[T any] struct {
@@ -183,7 +189,7 @@ func (src *statusSources) summarize() *status {
 
 // countPeers leaves out the edges with a token, and the peers that have left on purpose.
 func (src *statusSources) countPeers() peerStatus {
-	peers := peerStatus{Leader: src.leader.data.Leader, Silent: []string{}}
+	peers := peerStatus{Leader: src.leader.data.Leader, Silent: []string{}, Alone: src.leader.data.Alone}
 	if src.leader.data.Undecided != "" { // the peer may still remember the last one
 		peers.Leader = ""
 	}

@@ -69,7 +69,10 @@ func clientProblems(s *status) []doctor.Finding {
 }
 
 func (src *statusSources) peerProblems(s *status) (problems []doctor.Finding) {
-	if leader := src.leader.data; leader.Undecided != "" {
+	if leader := src.leader.data; leader.Alone {
+		what := "only those of this peer's encoders start, and changes wait: " + leader.Undecided
+		problems = append(problems, doctor.Warning("new streams", what, cmp.Or(leader.Do, "srsx doctor")).WithCode(doctor.NewStreams))
+	} else if leader.Undecided != "" {
 		problems = append(problems, doctor.Finding{
 			Check: "new streams", Code: doctor.NewStreams, Level: doctor.Bad,
 			What: "none can start: " + leader.Undecided, Do: cmp.Or(leader.Do, "srsx doctor"),
@@ -92,7 +95,7 @@ func (src *statusSources) peerProblems(s *status) (problems []doctor.Finding) {
 }
 
 func originProblems(s *status) []doctor.Finding {
-	if s.Origins == nil || s.Peers.Leader == "" { // a peer outside its cluster may not know the origins
+	if s.Origins == nil || (s.Peers.Leader == "" && !s.Peers.Alone) { // a peer outside its cluster may not know the origins
 		return nil
 	}
 

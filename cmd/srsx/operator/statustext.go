@@ -105,6 +105,10 @@ func (s *status) facts() [][2]string {
 
 func (s *status) describePeers() string {
 	alive := fmt.Sprintf("%d of %d alive", s.Peers.Alive, s.Peers.Total)
+	if s.Peers.Alone {
+		return alive + "; this peer works alone"
+	}
+
 	if s.Peers.Leader == "" {
 		return alive + "; there is no leader"
 	}

@@ -25,6 +25,8 @@ type Peer struct {
 	Voter   bool
 	Leader  bool
 	Self    bool
+	// ServesAlone is -serve-alone. It is known only for this peer.
+	ServesAlone bool
 	// Unexplained means that it calls itself insecure, and runs a release that does not tell why.
 	Unexplained bool
 }
@@ -105,6 +107,12 @@ func checkQuorum(peers []Peer) Finding {
 			}
 		}
 	}
+	servesAlone := slices.ContainsFunc(peers, func(p Peer) bool { return p.ServesAlone })
+	effect := "new streams cannot be placed"
+	if servesAlone {
+		effect = "keys and settings cannot be changed"
+	}
+
 	needed := voters/2 + 1
 	alive := voters - len(missing)
 	f := Finding{Check: "quorum", Level: OK, What: fmt.Sprintf("%d of %d voters are alive, %d are needed; %s leads", alive, voters, needed, leader)}
@@ -112,7 +120,7 @@ func checkQuorum(peers []Peer) Finding {
 	case alive < needed:
 		f.Code = NoQuorum
 		f.Level = Bad
-		f.What = fmt.Sprintf("%d of %d voters are alive, %d are needed: new streams cannot be placed", alive, voters, needed)
+		f.What = fmt.Sprintf("%d of %d voters are alive, %d are needed: %s", alive, voters, needed, effect)
 		f.Do = "start " + strings.Join(missing, ", ") + "; if they are lost for good, see docs/reference/cluster.md, \"A majority is lost for good\""
 	case leader == "":
 		f.Code = NoQuorum
@@ -122,9 +130,9 @@ func checkQuorum(peers []Peer) Finding {
 	case len(missing) > 0:
 		f.Level = Warn
 		f.Do = "start " + strings.Join(missing, ", ") + ", or srsx force-leave it if it is lost for good"
-	case alive == needed && members > 1:
+	case alive == needed && members > 1 && !servesAlone:
 		f.Level = Warn
-		f.Do = "add a peer, so that three can vote: now one failure of a voter stops new streams"
+		f.Do = "add a peer, so that three can vote: now one failure of a voter stops new streams; with only two hosts, set serve-alone: true on both"
 	}
 	return f
 }

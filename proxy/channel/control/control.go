@@ -49,6 +49,8 @@ type Config struct {
 	Group   *group.Group  // a single peer runs all its channels
 	Timing  assign.Timing // default: assign.DefaultTiming(1)
 	Reserve bool          // see assign.Report
+	// ServeAlone leaves a silent member its channels, because it may still run them at another origin.
+	ServeAlone bool
 
 	// HasViewers reports whether this peer has a player of a stream.
 	HasViewers func(lb.Stream) bool

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/lb/jobs"
 	"srsx/proxy/channel/assign"
 )
@@ -88,7 +89,20 @@ func (l *leader) plan() ([]assign.Change, *snapshot) {
 	for name, a := range s.assignments {
 		current[name.String()] = a.Assignment
 	}
-	return l.plannerLocked().Plan(current, l.config.Group.Size(), time.Now()), s
+
+	changes := l.plannerLocked().Plan(current, l.config.Group.Size(), time.Now())
+	if l.config.ServeAlone {
+		changes = slices.DeleteFunc(changes, func(c assign.Change) bool { return c.Lost && l.isMember(current[c.Stream]) })
+	}
+
+	return changes, s
+}
+
+// isMember reports whether the peer of an assignment has neither left nor been replaced.
+func (l *leader) isMember(a assign.Assignment) bool {
+	return slices.ContainsFunc(l.config.Group.Members(), func(m group.Member) bool {
+		return m.ID == a.Peer || (m.ID == "" && m.Name == a.Name)
+	})
 }
 
 // commit writes changes unless the assignments have changed since the snapshot. After a failure the

@@ -72,9 +72,12 @@ func (s *Snapshot) isSuperseded() bool {
 	return s.isOvertaken() && (s.Placement.Publishing || s.wasMoved())
 }
 
-// isOvertaken reports whether the stream has a newer placement, which lacks the session's origin.
+// isOvertaken reports whether the stream has a newer placement, which lacks the session's origin. One that
+// this peer has made alone yields to any other.
 func (s *Snapshot) isOvertaken() bool {
-	return s.Placed && !s.IsCovered() && s.Placement.Generation > s.Lease.Placement.Generation
+	isNewer := s.Placement.Generation > s.Lease.Placement.Generation || s.Lease.Placement.Alone
+
+	return s.Placed && !s.IsCovered() && isNewer
 }
 
 func (s *Snapshot) wasMoved() bool {

@@ -61,7 +61,7 @@ func New(balancer lb.Balancer, config Config) *Router {
 
 // Run follows the balancer's events and checks origins until ctx ends.
 func (r *Router) Run(ctx context.Context) error {
-	jobs.Run(ctx, r.eventJob(), r.monitorJob(), r.revokeJob(), r.keylessJob())
+	jobs.Run(ctx, r.eventJob(), r.monitorJob(), r.revokeJob(), r.keylessJob(), r.rejoinJob())
 
 	r.moves.flush(ctx, r.config.Log)
 	r.health.Watch(ctx, nil) // closes the connections

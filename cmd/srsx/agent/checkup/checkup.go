@@ -54,6 +54,8 @@ func (c *Checker) Diagnose(ctx context.Context) []doctor.Finding {
 		findings = append(findings, c.Backend.Fleet.Findings()...)
 	}
 
+	findings = append(findings, c.redisHostFindings()...)
+
 	peers := c.doctorPeers()
 	for _, p := range peers {
 		if p.Self && p.Cluster != "" {
@@ -78,6 +80,7 @@ func (c *Checker) doctorPeers() []doctor.Peer {
 			Self:    m.Name == c.Node,
 
 			Unexplained: m.Insecure && m.Serves == "",
+			ServesAlone: m.Name == c.Node && c.Settings.ServeAlone,
 		}
 
 		if c.Settings.Clustered() {

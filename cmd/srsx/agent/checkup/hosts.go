@@ -1,8 +1,10 @@
 package checkup
 
 import (
+	"slices"
 	"strings"
 
+	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
 )
 
@@ -20,4 +22,22 @@ func (c *Checker) foundingFindings() []doctor.Finding {
 	return []doctor.Finding{doctor.Warning("founding",
 		"bootstrap-expect is 1, so a new host with these settings can found a second cluster, without any keys",
 		`add this line to its file, and restart it: join: ["`+strings.Join(seeds, `", "`)+`"]`).WithCode(doctor.Setup)}
+}
+
+// redisHostFindings warns if the loss of one peer's host would stop new streams at the others.
+func (c *Checker) redisHostFindings() []doctor.Finding {
+	if c.Backend.Redis == nil || c.Settings.ServeAlone {
+		return nil
+	}
+
+	members := c.Backend.Members()
+	for _, m := range members {
+		hasRedis := c.Settings.RedisServer.IsOnlyAt(m.Addr) || c.Settings.RedisServer.IsOnlyAt(m.Name)
+		if hasRedis && slices.ContainsFunc(members, func(other admin.Member) bool { return other.Addr != m.Addr }) {
+			return []doctor.Finding{doctor.Warning("Redis", "it runs on the host of "+m.Name+", whose failure stops new streams at all peers",
+				"set serve-alone: true on all peers, or use Redis with Sentinel")}
+		}
+	}
+
+	return nil
 }

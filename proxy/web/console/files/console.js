@@ -28,7 +28,7 @@ function problem(page) {
   const last = model.rates.at(-1);
   if (!model.connected) return say('This peer does not answer.', last && `The page shows the state at ${moment(last.at)}.`);
   if (model.undecided) {
-    return say('New streams are refused:', `${model.undecided}. Placed streams continue. `,
+    return say(model.alone ? 'Changes are refused:' : 'New streams are refused:', `${model.undecided}. Placed streams continue. `,
       link('peers', {}, 'See the peers'), model.remedy && h('small', null, `What to do: ${model.remedy}`));
   }
   if (model.origins.size && ![...model.origins.values()].some((o) => o.state === 'up')) {

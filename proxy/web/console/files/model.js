@@ -16,6 +16,7 @@ export const model = {
   config: null, // in force at this peer
   leader: '',
   undecided: '', // why no new stream is placed
+  alone: false, // the peer still places the streams of its own encoders
   remedy: '', // for undecided
   origins: new Map(), // by id, ordered by name
   pools: [], // empty without a leader
@@ -116,6 +117,7 @@ export async function refresh() {
   if (members.value) model.members = members.value.members;
   if (leader.value) {
     model.leader = leader.value.leader;
+    model.alone = leader.value.alone ?? false;
     model.undecided = leader.value.undecided ?? '';
     model.remedy = leader.value.do ?? '';
   }

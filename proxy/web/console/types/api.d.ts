@@ -11,7 +11,7 @@ declare namespace API {
     'origins': { origins: Origin[] };
     'placements': { placements: Placement[] };
     'registrations/refused': { refused: RefusedRegistration[]; heartbeat: string };
-    'status/leader': { leader: string; undecided?: string; do?: string };
+    'status/leader': { leader: string; undecided?: string; do?: string; alone?: boolean };
     'traffic': { peers: PeerTraffic[]; streams: StreamTraffic[]; silent: string[]; unlisted: number };
     'traffic/history': { step: number; rates: Rates[] };
     [path: `placements/${string}/explain`]: Explanation;

@@ -33,6 +33,7 @@ interface Model {
   config: API.Config | null;
   leader: string;
   undecided: string;
+  alone: boolean;
   remedy: string;
   origins: Map<string, API.Origin>;
   pools: API.Pool[];
