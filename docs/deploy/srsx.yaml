@@ -48,7 +48,7 @@ origin-max-connections: 1000
 #cert-key: /etc/srsx/privkey.pem
 
 # A cluster of three peers that start together: the same three lines on each. Make the key with "srsx keygen".
-# To grow a cluster from one peer instead, follow docs/guides/cluster.md.
+# For two hosts, and for one address in front of them, follow docs/guides/hosts.md.
 #bootstrap-expect: 3
 #retry-join: [peer1, peer2, peer3]
 #encrypt: "@/etc/srsx/cluster.key"

@@ -115,7 +115,6 @@ func (r *reader) formCluster() {
 
 	r.at("peer1").run(r.t, "srsx key create live/kept")
 	r.follow("## Start the cluster")
-	r.follow("## Join two peers")
 	r.follow("## Check it")
 	r.requireContentDoctor()
 	r.at("peer3").await(r.t, "srsx key list", "... live/kept ...")
