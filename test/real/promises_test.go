@@ -28,6 +28,8 @@ const (
 	udpEncoderRow  = "the peer of an SRT or WebRTC encoder dies"
 	upstreamRow    = "the proxy behind an edge ends"
 	ownPeerRow     = "the viewer's own peer ends"
+	powerRow       = "a host loses power"
+	rebootRow      = "a host reboots"
 )
 
 // analysisTime is how long MediaMTX reads a new publisher before it serves viewers.
@@ -66,7 +68,7 @@ func readPromises(t *testing.T) promises {
 			}
 		}
 	}
-	for _, row := range []string{undisturbedRow, moveRow, crashRow, hangRow, onlyHangRow, encoderRow, udpEncoderRow, upstreamRow, ownPeerRow} {
+	for _, row := range []string{undisturbedRow, moveRow, crashRow, hangRow, onlyHangRow, encoderRow, udpEncoderRow, upstreamRow, ownPeerRow, powerRow, rebootRow} {
 		for _, by := range []protocol{rtmp, flv, ts, hls, srt, webRTC} {
 			if !cell.MatchString(p[row][by]) {
 				t.Fatalf("%s: row %q has %q for %s; want a cell that matches %s", promisesPage, row, p[row][by], by, cell)

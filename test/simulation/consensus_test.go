@@ -21,7 +21,7 @@ import (
 type group struct {
 	net    *network
 	random seededRand
-	ids    []string // of all peers; all vote
+	ids    []string // of all peers
 
 	mu      sync.Mutex
 	members map[string]*member // the latest run of each peer, which may be over
@@ -352,7 +352,7 @@ func (p *member) install(in *appendRequest) {
 func (p *member) advance() {
 	stored := []uint64{p.last}
 	for _, id := range p.group.ids {
-		if id != p.host.id {
+		if id != p.host.id && p.group.votes(id) {
 			stored = append(stored, p.matched[id])
 		}
 	}

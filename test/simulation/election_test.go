@@ -32,7 +32,16 @@ func (g *group) reached(p *member) []*member {
 	return all
 }
 
-func (g *group) majority(of []*member) bool { return len(of) > len(g.ids)/2 }
+// votes is false for the second of two peers, as in a real cluster.
+func (g *group) votes(id string) bool { return len(g.ids) != 2 || id == g.ids[0] }
+
+func (g *group) majority(of []*member) bool {
+	if len(g.ids) == 2 {
+		return slices.ContainsFunc(of, func(p *member) bool { return g.votes(p.host.id) })
+	}
+
+	return len(of) > len(g.ids)/2
+}
 
 // review makes isolated members step down eventually, and elects a leader if there is none.
 func (g *group) review() {
@@ -83,13 +92,7 @@ func (g *group) announce(leader *member) {
 
 // superseded reports whether a leader has lost its majority to a later term.
 func (g *group) superseded(p *member) bool {
-	supporters := 0
-	for _, other := range g.reached(p) {
-		if other.term <= p.term {
-			supporters++
-		}
-	}
-	return supporters <= len(g.ids)/2
+	return !g.majority(slices.DeleteFunc(g.reached(p), func(other *member) bool { return other.term > p.term }))
 }
 
 // voters returns a majority that would vote for next, or nil. It includes a current leader only if
@@ -111,7 +114,7 @@ func (g *group) voters(next *member) []*member {
 func (g *group) elect() {
 	var fit []*member
 	for _, id := range g.ids {
-		if p := g.running(id); p != nil && g.voters(p) != nil && p.stands() {
+		if p := g.running(id); p != nil && g.votes(id) && g.voters(p) != nil && p.stands() {
 			fit = append(fit, p)
 		}
 	}

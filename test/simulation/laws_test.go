@@ -13,9 +13,10 @@ import (
 )
 
 var (
-	days = flag.Uint64("days", 40*effort, "how many seeds TestLaws plays")
-	only = flag.String("operation", "", "TestLaws draws only operations with this in their name")
-	pair = flag.String("pair", "", "TestLaws runs only two operations at once: A+B, each a part of a name")
+	days      = flag.Uint64("days", 40*effort, "how many seeds TestLaws plays")
+	only      = flag.String("operation", "", "TestLaws draws only operations with this in their name")
+	onlyHosts = flag.Bool("hosts", false, "TestLaws draws whole hosts on each day, and not on each fifth")
+	pair      = flag.String("pair", "", "TestLaws runs only two operations at once: A+B, each a part of a name")
 )
 
 // TestLaws checks the five laws of architecture.md, and that viewers end up where their encoder is.
@@ -27,7 +28,16 @@ func TestLaws(t *testing.T) {
 		return
 	}
 
+	var all []uint64
 	for day := *first; day < *first+*days; day++ {
+		if day%5 == 0 || *onlyHosts {
+			all = append(all, hostDays+day)
+		} else {
+			all = append(all, day)
+		}
+	}
+
+	for _, day := range all {
 		if s := playDay(t, day, furtherOperations()...); len(s.violations) > 0 {
 			t.Errorf("%s\nAgain: go test ./test/simulation -run TestLaws -v -operation=%q -seed %d", s.violations[0], *only, day)
 			t.Log(strings.Join(s.trace, "\n")) // the order of goroutines may differ in a replay
@@ -97,6 +107,10 @@ func repeatDays(t *testing.T, further []operation, times int, seeds ...uint64) {
 func playDay(t *testing.T, seed uint64, further ...operation) (s *site) {
 	t.Helper()
 
+	if seed >= hostDays {
+		return playHostDay(t, seed)
+	}
+
 	synctest.Test(t, func(*testing.T) {
 		s = newSite(seed)
 		s.operations = append(operations(), further...)
@@ -123,6 +137,11 @@ func replayDay(t *testing.T) {
 // operate carries out one operation, which must keep its own promise. Half of the days go on with two
 // operations at once. Those may cut clients, but must keep the limits and leave no harm behind.
 func (s *site) operate(r *rand.Rand) {
+	if s.front.Load() != nil {
+		s.operateHosts(r)
+		return
+	}
+
 	all := s.named(*only)
 	alone := all[r.IntN(len(all))]
 

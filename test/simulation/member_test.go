@@ -234,19 +234,20 @@ func (p *member) stands() bool { return p.transport.RequestPreVote("", "", nil, 
 // members is the configuration, which never changes here.
 type members struct {
 	*future
-	ids []string
+	group *group
 }
 
 func (m members) Configuration() raft.Configuration {
 	var c raft.Configuration
-	for _, id := range m.ids {
-		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
+	for _, id := range m.group.ids {
+		suffrage := map[bool]raft.ServerSuffrage{true: raft.Voter, false: raft.Nonvoter}[m.group.votes(id)]
+		c.Servers = append(c.Servers, raft.Server{Suffrage: suffrage, ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
 	}
 	return c
 }
 
 func (p *member) GetConfiguration() raft.ConfigurationFuture {
-	return members{failed(nil), p.group.ids}
+	return members{failed(nil), p.group}
 }
 
 // Shutdown stops the member and fails its pending futures.

@@ -138,7 +138,7 @@ func (g *group) openNode(h *host, d disk, calls *peergroup.Group, b *replicated.
 	}
 	known := func() (all []peergroup.Member) {
 		for _, id := range g.ids {
-			m := peergroup.Member{ID: id, Name: id, State: peergroup.Alive}
+			m := peergroup.Member{ID: id, Name: id, State: peergroup.Alive, Addr: addressOf(id)}
 			if g.net.host(id) == nil {
 				m.State = peergroup.Failed
 			}
@@ -150,7 +150,7 @@ func (g *group) openNode(h *host, d disk, calls *peergroup.Group, b *replicated.
 
 	askPeer := func(ctx context.Context, id string, q []byte) ([]byte, error) { return h.Call(ctx, id, kindPeers, q) }
 	h.Handle(kindPeers, func(ctx context.Context, _ string, q []byte) ([]byte, error) { return calls.AnswerWithin(ctx, q) })
-	calls.Connect(peergroup.Backend{AskPeer: askPeer, AskLeader: ordered.Ask, AskVoters: ordered.Majority, Live: live, Known: known})
+	calls.Connect(peergroup.Backend{AskPeer: askPeer, AskLeader: ordered.Ask, AskVoters: ordered.Majority, Live: live, Known: known, Barrier: opened.Barrier})
 
 	return ordered, nil
 }

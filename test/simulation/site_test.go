@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -23,6 +24,12 @@ type site struct {
 	limit     int  // of each server's connections
 	isStated  bool // the peers know the limit
 	isChaotic bool // several operations run at once
+
+	// For whole hosts; see playHostDay.
+	front                atomic.Pointer[sitePeer] // has the address; nil: clients go to any peer
+	servesAlone          bool
+	serversStayReachable atomic.Bool  // in a partition
+	guests               atomic.Int32 // so far
 
 	life       context.Context //nolint:containedctx // ends with the simulation
 	background sync.WaitGroup
@@ -128,6 +135,10 @@ func (s *site) locked(do func()) {
 
 // anyPeer returns a running peer, as a load balancer would, or nil.
 func (s *site) anyPeer(r *rand.Rand) *run {
+	if front := s.front.Load(); front != nil {
+		return front.run()
+	}
+
 	for _, i := range r.Perm(len(s.peers)) {
 		if at := s.peers[i].run(); at != nil {
 			return at

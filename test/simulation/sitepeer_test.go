@@ -13,8 +13,10 @@ import (
 	"srsx/proxy/origin/health"
 	"srsx/proxy/origin/srs"
 	"srsx/proxy/ratelimit"
+	"srsx/proxy/session/access"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
+	"srsx/proxy/session/streamkey"
 )
 
 // sitePeer is a peer of a [site], whether it runs or not.
@@ -42,7 +44,11 @@ func (p *sitePeer) start() {
 	line := line{s, r.host}
 	checker := health.Checker{Dial: line.dial, ServerID: line.serverID}
 	calls := peergroup.New(p.id, p.id)
-	r.balancer = replicated.New(replicated.Config{Holder: r.holder, Policy: placing, Group: calls, Probe: checker.Check})
+	config := replicated.Config{Holder: r.holder, Policy: placing, Group: calls, Probe: checker.Check}
+	if s.servesAlone {
+		config.ServeAlone = func() bool { return true }
+	}
+	r.balancer = replicated.New(config)
 
 	ordered, err := s.group.openNode(r.host, p.disk, calls, r.balancer, tracer{r.balancer, s})
 	if err != nil {
@@ -53,6 +59,7 @@ func (p *sitePeer) start() {
 	r.router = routing.New(r.balancer, routing.Config{
 		Dial: line.dial, CheckInterval: time.Second, PublisherGrace: 5 * time.Second, PublishedElsewhere: p.publishedElsewhere,
 		BeforeDial: srs.NewNamer(line, line).BeforeDial, Group: calls,
+		Access: access.New(access.Config{}, access.Peers{StreamKeys: streamkey.In(r.balancer.Store())}),
 		Limits: ratelimit.Limits{PlacementRatePerClient: -1, SessionRatePerClient: -1},
 	})
 

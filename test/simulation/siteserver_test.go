@@ -73,13 +73,13 @@ func (s *site) sendHeartbeats(o *server) {
 			return
 		}
 
-		at := s.anyPeer(r)
+		at, sent := s.registrarOf(r, o)
 		if at == nil || isStalled || !s.net.passes(o.host, at.host.id) {
 			continue
 		}
 
 		ctx, cancel := context.WithTimeout(s.life, callTimeout)
-		_ = at.balancer.Register(ctx, lb.Registration{Origin: o.Origin}) // the next heartbeat retries
+		_ = at.balancer.Register(ctx, lb.Registration{Origin: sent}) // the next heartbeat retries
 		cancel()
 	}
 }

@@ -56,7 +56,7 @@ func (l line) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 func (l line) reaches(host, port string) (isOpen bool) {
 	l.site.locked(func() { isOpen = l.site.serverAt(host).silentPort != port })
 
-	return isOpen && l.site.net.passes(l.from.id, host)
+	return isOpen && l.site.reachesServer(l.from.id, host)
 }
 
 // DialForCheck and Await give the namer an SRS 7.0.18.
@@ -227,7 +227,7 @@ func (c *socket) reset() {
 func (c *socket) carries() bool {
 	isHeld := c.server.isStalled || c.server.silentPort == c.port
 
-	return (c.server.isDead || !isHeld) && c.site.net.passes(c.from.id, c.server.host)
+	return (c.server.isDead || !isHeld) && c.site.reachesServer(c.from.id, c.server.host)
 }
 
 // delivery is something that waits in the buffers of a socket.

@@ -39,7 +39,9 @@ type user struct {
 	stream lb.Stream
 
 	hasWrongKey bool
-	shuns       string // a peer
+	shuns       string    // a peer
+	only        *sitePeer // may be nil
+	query       string
 
 	peer    string    // of its latest session
 	mediaAt time.Time // when media last passed between it and a server
@@ -65,6 +67,9 @@ func (u *user) run(ctx context.Context) {
 		for at != nil && at.host.id == u.shuns && pause(ctx, time.Millisecond) {
 			at = u.site.anyPeer(r)
 		}
+		if u.only != nil {
+			at = u.only.run()
+		}
 		if at == nil {
 			continue
 		}
@@ -85,7 +90,7 @@ func (u *user) connect(ctx context.Context, at *run) (err error) {
 	began := time.Now()
 	request := proxy.Request{
 		Stream: u.stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: u.role == encoder, Movable: true,
-		Client: netip.MustParseAddrPort("127.0.0.1:1"),
+		Client: netip.MustParseAddrPort("127.0.0.1:1"), Query: u.query,
 	}
 	if u.role == flvViewer {
 		request.Protocol = lb.HTTP
