@@ -42,7 +42,7 @@ func (s *studio) start(id string) {
 	p.balancer = replicated.New(replicated.Config{Group: g, Holder: fsm.Holder{Peer: id, Epoch: uint64(time.Now().UnixNano())}})
 	g.Connect(p.backend())
 	p.controller = control.New(control.Config{
-		Store: p.balancer.Store(), Group: g,
+		Store: p.balancer.Store(), Group: g, ServeAlone: s.servesAlone,
 		HasViewers:  func(lb.Stream) bool { return p.hasViewer.Load() },
 		IsPublished: func(stream lb.Stream) bool { return s.origin.publisherOf(stream) != nil },
 	})
@@ -94,7 +94,7 @@ func (p *channelPeer) backend() peergroup.Backend {
 		Leads:     func() bool { return p.balancer.Leads() && p.node.Decisive() == nil },
 		Live: func() (live []peergroup.Member) {
 			for _, id := range p.studio.group.ids {
-				if id != p.id {
+				if id != p.id && p.studio.removed.Load() != id {
 					live = append(live, peergroup.Member{ID: id, Name: id})
 				}
 			}

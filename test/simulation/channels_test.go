@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -34,6 +35,9 @@ type studio struct {
 	origin  channelOrigin
 	runners sync.Map // of *runner
 	pin     channel.Input
+
+	servesAlone bool
+	removed     atomic.Value // the id of a peer that is no member any more
 }
 
 func channelNamed(name string) lb.Stream {
@@ -68,10 +72,35 @@ func TestChannels(t *testing.T) {
 	}
 }
 
-func playChannels(t *testing.T, random seededRand) {
-	t.Helper()
-	r := random.forActor("studio")
-	s := &studio{t: t, random: random, net: newNetwork(random), disks: make(map[string]disk), peers: make(map[string]*channelPeer)}
+func TestChannelsNeverRunTwiceAmongPeersThatServeAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &studio{t: t, random: 1, servesAlone: true}
+		r := s.random.forActor("studio")
+		defer s.open(r)()
+
+		s.watchOnDemand(r)
+		lonely := s.settle()[channelNamed("two")][0].peer.id
+		s.net.partition(s.group.ids, []string{lonely}, 3)
+		time.Sleep(20 * time.Second)
+		if runners := s.active(s.group.ids)[channelNamed("two")]; len(runners) != 1 {
+			t.Fatalf("the channel has %d runners", len(runners))
+		}
+
+		s.kill(lonely)
+		s.removed.Store(lonely)
+		time.Sleep(takeoverLimit)
+		if runners := s.active(s.others(lonely))[channelNamed("two")]; len(runners) != 1 {
+			t.Fatalf("after force-leave, the channel has %d runners", len(runners))
+		}
+	})
+}
+
+// open draws and starts the peers.
+func (s *studio) open(r *rand.Rand) (closeAll func()) {
+	random := s.random
+	s.net = newNetwork(random)
+	s.disks = make(map[string]disk)
+	s.peers = make(map[string]*channelPeer)
 	s.origin = channelOrigin{dropsFirst: random%2 == 0, publishers: make(map[lb.Stream]*channelSink), changes: make(map[lb.Stream]int)}
 	s.group = &group{net: s.net, random: random, members: make(map[string]*member)}
 	for i := range 3 + 2*r.IntN(2) {
@@ -80,15 +109,23 @@ func playChannels(t *testing.T, random seededRand) {
 		s.disks[id] = newDisk()
 	}
 	s.startAll()
-	ctx, stop := context.WithCancel(t.Context())
+	ctx, stop := context.WithCancel(s.t.Context())
 	go s.group.runElections(ctx)
-	defer func() {
+
+	return func() {
 		stop()
 		for id := range s.peers {
 			s.kill(id)
 		}
 		time.Sleep(time.Minute) // for the calls on their way
-	}()
+	}
+}
+
+func playChannels(t *testing.T, random seededRand) {
+	t.Helper()
+	r := random.forActor("studio")
+	s := &studio{t: t, random: random}
+	defer s.open(r)()
 
 	s.watchOnDemand(r)
 	faults := []func(*rand.Rand){

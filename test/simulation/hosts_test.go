@@ -226,7 +226,7 @@ func (s *site) overloadBothSides(r *rand.Rand) promise {
 
 	s.net.partition(s.group.ids, []string{pick(r, s.peers...).id}, 3)
 	defer s.net.heal()
-	time.Sleep(between(r, 0, 8*time.Second))
+	time.Sleep(between(r, time.Second, 8*time.Second)) // the crowds take another second; see "limits" in cluster.md
 
 	for _, p := range s.peers {
 		for range s.limit {
