@@ -94,7 +94,11 @@ func TestPeerAloneServesOnlyItsOwnEncoders(t *testing.T) {
 		h.isXSilent.Store(true)
 		h.split()
 
-		for _, name := range []string{"cam", "unknown"} {
+		ended := acquire(t, h.replica, encoderOf("ended"))
+		acquire(t, h.replica, want("ended"))
+		h.replica.Release(ended)
+
+		for _, name := range []string{"cam", "unknown", "ended"} {
 			if err := tryAcquire(h.replica, want(name)); !errors.Is(err, lb.ErrAlone) {
 				t.Errorf("a viewer of %s gets %v; want %v", name, err, lb.ErrAlone)
 			}

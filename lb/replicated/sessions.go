@@ -92,7 +92,8 @@ func (r *replica) addSession(w lb.Want, l *lb.Lease, roundTrip func(lb.Origin) t
 
 	var placed bool
 	l.Placement, l.Origin, placed = r.routeLocked(w.Stream)
-	if !placed || l.Origin.State == lb.Down {
+	lacksOwnEncoder := l.Placement.Alone && !l.Placement.Publishing && !w.Publish
+	if !placed || l.Origin.State == lb.Down || lacksOwnEncoder {
 		return errNotPlaced
 	}
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -25,7 +26,10 @@ func TestWholeHostsFailInTurn(t *testing.T) {
 				r := newRack(t, size)
 
 				for _, h := range r.hosts {
-					r.showThrough(h, row, fail)
+					hadAddress := r.showThrough(h, "live/first-"+h.name, row, fail)
+					if hadAddress { // now its clients are at a peer that stays
+						r.showThrough(h, "live/second-"+h.name, row, fail)
+					}
 				}
 			})
 		}
@@ -33,10 +37,12 @@ func TestWholeHostsFailInTurn(t *testing.T) {
 }
 
 // showThrough judges a show during which a host goes and comes back.
-func (r *rack) showThrough(h *rackHost, row string, fail func(*rackHost)) {
+func (r *rack) showThrough(h *rackHost, path, row string, fail func(*rackHost)) (hadAddress bool) {
 	t := r.t
 	clip := clips.Make(t, clips.Plain(), clipLength)
-	front := []server{{Ports: peertest.PortsAt(sharedHost{}), name: sharedAddress, kind: realorigin.SRS, path: "live/" + h.name}}
+	front := []server{{Ports: peertest.PortsAt(sharedHost{}), name: sharedAddress, kind: realorigin.SRS, path: path}}
+	bySRT := &encoder{client: client{servers: slices.Clone(front)}, protocol: srt, clip: clip} // SRS plays by SRT only what comes by SRT
+	bySRT.servers[0].path += "-srt"
 	p := &performance{t: t, encoder: &encoder{client: client{servers: front}, protocol: rtmp, clip: clip}}
 
 	ctx, cancel := context.WithCancel(t.Context())
@@ -46,18 +52,25 @@ func (r *rack) showThrough(h *rackHost, row string, fail func(*rackHost)) {
 	defer clients.Wait()
 	defer cancel()
 
-	clients.Go(func() { p.encoder.run(withSeat(ctx, r.clients, line{})) })
-	h.await("{ srsx placement move live/$(hostname) -to $(hostname) -yes && echo done; }", "^done")
+	for _, e := range []*encoder{p.encoder, bySRT} {
+		clients.Go(func() { e.run(withSeat(ctx, r.clients, line{})) })
+		h.await("{ srsx placement move "+e.servers[0].path+" -to $(hostname) -yes && echo done; }", "^done")
+	}
 	time.Sleep(2 * clip.GOP)
 
 	for _, by := range []protocol{rtmp, flv, ts, hls, srt, webRTC} {
 		v := &viewer{client: client{servers: front}, protocol: by, place: atProxy, kind: clip.Kind}
+		if by == srt {
+			v.servers = bySRT.servers
+		}
+
 		p.viewers = append(p.viewers, v)
 		clients.Go(func() { v.run(ctx) })
 	}
 	time.Sleep(3 * clip.GOP)
 
-	t.Logf("%s %s goes; it has the address: %t; %s", clock(), h.name, h.hasAddress(), h.run("srsx status | grep ^peers"))
+	hadAddress = h.hasAddress()
+	t.Logf("%s %s goes; it has the address: %t; %s", clock(), h.name, hadAddress, h.run("srsx status | grep ^peers"))
 	p.began = time.Now()
 	fail(h)
 	time.Sleep(20 * time.Second) // longer than any promised pause
@@ -71,6 +84,8 @@ func (r *rack) showThrough(h *rackHost, row string, fail func(*rackHost)) {
 	cancel()
 	clients.Wait()
 	p.requireRow(row)
+
+	return hadAddress
 }
 
 func (p *performance) requireRow(row string) {
