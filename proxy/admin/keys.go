@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
@@ -38,6 +39,8 @@ type ClientRules interface {
 	// Recheck returns why a grant has ended, or nil. TokensChanged is closed when that may have changed for a token.
 	Recheck(grant proxy.Grant, publish bool) error
 	TokensChanged() <-chan struct{}
+	// EndShow ends the show of a stream at all peers, and disconnects its encoder.
+	EndShow(ctx context.Context, stream lb.Stream) (hadEncoder bool, gaps group.Gaps, err error)
 	// View returns what decides on clients now.
 	View() access.View
 	// RequestOf and Explain fail only for a URL that names no stream.
@@ -72,6 +75,7 @@ func (a *keysAPI) operations() []operation {
 		{route: "POST /api/v1/locks/open", do: withBody(a.open), id: "openStream", body: OpenRequest{}},
 		{route: "POST /api/v1/locks/open-unused", do: withBody(a.openUnused), id: "openUnusedLocks", body: UnusedLocksRequest{}, data: UnusedLocks{}},
 		{route: "POST /api/v1/preview", do: withBody(a.preview), id: "previewStream", body: PreviewRequest{}, data: Preview{}},
+		{route: "POST /api/v1/shows/end", do: withBody(a.endShow), id: "endShow", body: EndShowRequest{}, data: EndedShow{}},
 		{route: "POST /api/v1/access/explain", do: withBody(a.explain), id: "explainAccess", body: AccessQuestion{}, data: AccessDecision{}},
 	}
 }
@@ -135,6 +139,7 @@ func (a *keysAPI) create(r *http.Request, request KeyRequest) (object, error) {
 	reach := lockReach{rules: a.rules, site: site, key: key, before: before, after: a.rules.View()}
 	reach.warnOfOtherLocks(r)
 	reach.warnOfClosedStreams(r, a.placed)
+	reach.warnOfOpenRenditions(r, a.placed)
 
 	return jsonapi.WithData(created), nil
 }
@@ -305,7 +310,7 @@ func (a *keysAPI) preview(r *http.Request, request PreviewRequest) (object, erro
 	if err != nil {
 		return nil, jsonapi.BadField("stream", "is not app/name or vhost/app/name")
 	}
-	jsonapi.AuditDetail(r, "stream", streamkey.Hide(stream.Short()))
+	jsonapi.AuditDetail(r, "stream", stream.Short())
 	until := time.Now().Add(previewTTL).Round(time.Second)
 	return jsonapi.WithData(Preview{Query: a.rules.SignPreview(stream, until, bearer(r)), Expires: until}), nil
 }
