@@ -14,7 +14,7 @@ import (
 	"srsx/lb/jobs"
 )
 
-// With Config.ServeAlone, a peer that has lost the log works alone; see ADR 0064. It then judges the origins itself
+// With Config.ServeAlone, a peer that has lost the log works alone; see ADR 0065. It then judges the origins itself
 // (aloneorigins.go), keeps the placements of its own encoders with their sessions (aloneview.go), and stays within
 // its share of each limit (aloneshare.go). The methods in this file replace those of the balancer's parts.
 

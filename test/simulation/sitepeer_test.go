@@ -58,7 +58,7 @@ func (p *sitePeer) start() {
 	r.node = ordered.Node
 	r.router = routing.New(r.balancer, routing.Config{
 		Dial: line.dial, CheckInterval: time.Second, PublisherGrace: 5 * time.Second, PublishedElsewhere: p.publishedElsewhere,
-		BeforeDial: srs.NewNamer(line, line).BeforeDial, Group: calls,
+		BeforeDial: srs.NewNamer(line, line).BeforeDial, Group: calls, ServesAlone: s.servesAlone,
 		Access: access.New(access.Config{}, access.Peers{StreamKeys: streamkey.In(r.balancer.Store())}),
 		Limits: ratelimit.Limits{PlacementRatePerClient: -1, SessionRatePerClient: -1},
 	})

@@ -267,7 +267,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 		ProbeSRT: srt.Probe, CheckTimeout: a.process.CheckTimeout, Outcomes: a.outcomes, Shows: a.shows, Group: a.peers,
 		Tracer: tracer, Access: a.guard, ViewerID: a.viewerID(), PublishedElsewhere: a.publishedElsewhere,
 		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(), IsEdge: a.config.Role == "edge",
-		Channels: a.channels, IsChannel: a.channels.IsChannel, Uplink: &a.uplink, Upstream: a.upstreamGate(), LinksTo: a.linksTo,
+		Channels: a.channels, IsChannel: a.channels.IsChannel, Uplink: &a.uplink, Upstream: a.upstreamGate(), ServesAlone: c.ServeAlone, LinksTo: a.linksTo,
 		EvictElsewhere: a.evictElsewhere, BeforeDial: srs.NewNamer(a.kinds, &a.uplink).BeforeDial, ConfirmAddress: a.static.Confirm,
 	})
 

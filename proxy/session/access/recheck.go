@@ -36,3 +36,10 @@ func (g *Guard) hasNoKeyLeft(grant proxy.Grant, publish bool) bool { //nolint:re
 	rules := g.policy.Load().of(publish).reachable(owner)
 	return !slices.ContainsFunc(rules, func(r *rule) bool { return len(r.Keys)+len(r.Secrets) > 0 })
 }
+
+// WatchRules returns a function that reports whether the rules have been replaced since this call.
+func (g *Guard) WatchRules() (haveChanged func() bool) {
+	before := g.policy.Load()
+
+	return func() bool { return g.policy.Load() != before }
+}

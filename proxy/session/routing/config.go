@@ -61,6 +61,8 @@ type Config struct {
 	CheckInterval time.Duration
 	// CheckTimeout is how long an origin may take for a check; default 2 s. Tests raise it, so that no origin hangs by chance.
 	CheckTimeout time.Duration
+	// ServesAlone means that the balancer may report [lb.ErrAlone].
+	ServesAlone bool
 	// IsEdge makes pulls wait while no upstream answers; see recovery.CutOff.
 	IsEdge bool
 	// PullsViaPeers means that this edge may have no route to the origins. It checks only those that

@@ -39,7 +39,7 @@ type nextShow struct {
 // beginShow starts a show for a publisher, unless it continues one. It reports whether it did.
 func (r *Router) beginShow(ctx context.Context, s *session) bool {
 	stream := s.Request.Stream
-	if !s.Request.Publish || (s.contested && !r.config.Shows.IsClosed(stream)) {
+	if !s.Request.Publish || (s.contested && !r.config.Shows.IsClosed(stream) && !r.mayHaveMissedEnd(stream)) {
 		return false
 	}
 

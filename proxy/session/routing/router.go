@@ -4,6 +4,7 @@ package routing
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -31,6 +32,8 @@ type Router struct {
 	connector
 	gate     gate
 	renewals singleflight.Group // by session and show
+
+	aloneSince atomic.Pointer[time.Time] // see rejoinJob; usually nil
 }
 
 // New returns a router that places streams with balancer.
@@ -66,7 +69,12 @@ func New(balancer lb.Balancer, config Config) *Router {
 
 // Run follows the balancer's events and checks origins until ctx ends.
 func (r *Router) Run(ctx context.Context) error {
-	jobs.Run(ctx, r.eventJob(), r.monitorJob(), r.revokeJob(), r.showJob(), r.rejoinJob())
+	all := []jobs.Job{r.eventJob(), r.monitorJob(), r.revokeJob(), r.showJob()}
+	if r.config.ServesAlone {
+		all = append(all, r.rejoinJob())
+	}
+
+	jobs.Run(ctx, all...)
 
 	r.moves.flush(ctx, r.config.Log)
 	r.health.Watch(ctx, nil) // closes the connections
