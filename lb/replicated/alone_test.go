@@ -110,6 +110,7 @@ func TestPeerAloneServesOnlyItsOwnEncoders(t *testing.T) {
 			t.Errorf("placements = %v; want cam on y, at a peer that does not lead", page)
 		}
 
+		h.isXSilent.Store(false)
 		h.replica.reconnect()
 		time.Sleep(10 * time.Second)
 		here := acquire(t, h.replica, want("cam")).Origin.ID
