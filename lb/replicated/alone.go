@@ -30,7 +30,7 @@ func (b *Balancer) aloneJob(node Node, running *sync.WaitGroup) jobs.Job {
 			lastContact = time.Now()
 		}
 
-		own := b.replica.alone.Load()
+		own := b.alone.Load()
 		switch {
 		case own == nil:
 			if time.Since(lastContact) >= aloneAfter && b.config.ServeAlone() {
@@ -51,7 +51,7 @@ func (b *Balancer) aloneJob(node Node, running *sync.WaitGroup) jobs.Job {
 func (b *Balancer) beginAlone(ctx context.Context, running *sync.WaitGroup, cause error) {
 	b.logAlone(ctx, slog.LevelWarn, "this peer works alone: it serves its own encoders and their viewers", "event", "alone", "why", cause)
 
-	b.replica.alone.Store(b.startOwnOrigins(ctx, running))
+	b.alone.Store(b.startOwnOrigins(ctx, running))
 	b.wakeWaiters()
 }
 
@@ -66,7 +66,7 @@ func (b *Balancer) rejoin(ctx context.Context, own *ownOrigins) error {
 		return err
 	}
 
-	inUse := b.replica.addedStreams()
+	inUse := b.addedStreams()
 	for _, o := range own.judge.Origins() {
 		if o.State == lb.Down || inUse[o.ID] == 0 {
 			continue
@@ -84,7 +84,7 @@ func (b *Balancer) rejoin(ctx context.Context, own *ownOrigins) error {
 
 func (b *Balancer) awaitUp(ctx context.Context, id lb.OriginID) {
 	for {
-		changed := b.replica.changed()
+		changed := b.changed()
 		o, _ := b.snapshot.Load().Origin(id)
 		if o.State != lb.Down || !b.log.wait(ctx, changed) {
 			return
@@ -93,7 +93,7 @@ func (b *Balancer) awaitUp(ctx context.Context, id lb.OriginID) {
 }
 
 func (b *Balancer) endAlone(ctx context.Context, own *ownOrigins) {
-	b.replica.alone.Store(nil)
+	b.alone.Store(nil)
 	_ = own.judge.Close()
 
 	b.reconciler.queue.markAll()
@@ -110,7 +110,7 @@ func (b *Balancer) logAlone(ctx context.Context, level slog.Level, text string, 
 // Decisive implements lb.Balancer.
 func (b *Balancer) Decisive() error {
 	node, err := b.log.running()
-	if err != nil || b.replica.alone.Load() == nil {
+	if err != nil || b.alone.Load() == nil {
 		return b.log.Decisive()
 	}
 
@@ -124,7 +124,7 @@ func (b *Balancer) Decisive() error {
 
 // Register implements lb.Balancer.
 func (b *Balancer) Register(ctx context.Context, r lb.Registration) error {
-	own := b.replica.alone.Load()
+	own := b.alone.Load()
 	if own == nil {
 		return b.registry.Register(ctx, r)
 	}
@@ -148,13 +148,13 @@ func (b *Balancer) Origin(id lb.OriginID) (lb.OriginStatus, bool) {
 
 // Origins implements lb.Balancer.
 func (b *Balancer) Origins() []lb.OriginStatus {
-	own := b.replica.alone.Load()
+	own := b.alone.Load()
 	if own == nil {
 		return b.registry.Origins()
 	}
 
 	all := own.judge.Origins()
-	added := b.replica.addedStreams()
+	added := b.addedStreams()
 	for i, o := range all {
 		if o.State != lb.Down {
 			all[i].Streams = own.logged[o.ID] + added[o.ID]
@@ -166,7 +166,7 @@ func (b *Balancer) Origins() []lb.OriginStatus {
 
 // judge returns the balancer whose verdicts on origins count now.
 func (b *Balancer) judge() *Balancer {
-	if own := b.replica.alone.Load(); own != nil {
+	if own := b.alone.Load(); own != nil {
 		return own.judge
 	}
 

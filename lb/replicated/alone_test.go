@@ -89,7 +89,7 @@ func fill(take func(n int) error) (n int) {
 }
 
 func TestPeerAloneServesOnlyItsOwnEncoders(t *testing.T) {
-	withTwoHosts(t, 0, func(t *testing.T, h *twoHosts) {
+	withTwoHosts(t, 0, func(t *testing.T, h *twoHosts) { //nolint:thelper // it is the test
 		old := acquire(t, h.leader, encoderOf("cam", "y"))
 		h.isXSilent.Store(true)
 		h.split()
@@ -128,7 +128,7 @@ func TestPeerAloneServesOnlyItsOwnEncoders(t *testing.T) {
 }
 
 func TestPeerAloneWithdrawsItsOwnOldPublication(t *testing.T) {
-	withTwoHosts(t, 0, func(t *testing.T, h *twoHosts) {
+	withTwoHosts(t, 0, func(t *testing.T, h *twoHosts) { //nolint:thelper // it is the test
 		old := acquire(t, h.replica, encoderOf("cam", "y"))
 		acquire(t, h.leader, want("cam"))
 		h.isXSilent.Store(true)
@@ -147,7 +147,7 @@ func TestPeerAloneWithdrawsItsOwnOldPublication(t *testing.T) {
 }
 
 func TestPeerAloneSeesTheEndOfALoggedShow(t *testing.T) {
-	withTwoHosts(t, 0, func(t *testing.T, h *twoHosts) {
+	withTwoHosts(t, 0, func(t *testing.T, h *twoHosts) { //nolint:thelper // it is the test
 		own := acquire(t, h.replica, encoderOf("own"))
 		acquire(t, h.leader, want("own"))
 		acquire(t, h.leader, encoderOf("other"))
@@ -176,7 +176,7 @@ func TestPeersAloneShareTheLimits(t *testing.T) {
 		count      func(*peer) int
 		limit      int
 	}{"viewers": {0, seats, 100}, "encoders": {0, streams, 100}, "max_streams": {6, streams, 6}} {
-		withTwoHosts(t, test.maxStreams, func(t *testing.T, h *twoHosts) {
+		withTwoHosts(t, test.maxStreams, func(t *testing.T, h *twoHosts) { //nolint:thelper // it is the test
 			h.split()
 
 			a := test.count(h.leader)
@@ -186,7 +186,7 @@ func TestPeersAloneShareTheLimits(t *testing.T) {
 			}
 		})
 
-		withTwoHosts(t, test.maxStreams, func(t *testing.T, h *twoHosts) {
+		withTwoHosts(t, test.maxStreams, func(t *testing.T, h *twoHosts) { //nolint:thelper // it is the test
 			h.isXSilent.Store(true)
 			h.split()
 

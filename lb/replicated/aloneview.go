@@ -20,7 +20,7 @@ func (b *Balancer) Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool) {
 	b.replica.mu.Lock()
 	defer b.replica.mu.Unlock()
 
-	return b.replica.routeLocked(s)
+	return b.routeLocked(s)
 }
 
 // routeLocked returns the placement that this peer's clients follow.
@@ -147,7 +147,7 @@ func (r *replica) addedStreams() map[lb.OriginID]int {
 
 // List implements lb.Balancer.
 func (b *Balancer) List(q lb.ListQuery) (page []lb.Placement, total int) {
-	if b.replica.alone.Load() == nil {
+	if b.alone.Load() == nil {
 		return b.operator.List(q)
 	}
 

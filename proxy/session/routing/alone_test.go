@@ -51,7 +51,7 @@ func withLonePeer(t *testing.T, test func(*testing.T, *lonePeer)) {
 
 	synctest.Test(t, func(t *testing.T) {
 		p := &lonePeer{Balancer: local.New(local.Config{Peer: "p", TTL: time.Hour})}
-		defer p.Close()
+		defer func() { _ = p.Close() }()
 
 		for _, id := range []lb.OriginID{"x", "y"} {
 			if err := p.Register(t.Context(), lb.Registration{Origin: routertest.StaticOrigin(id, "127.0.0.1:1", "")}); err != nil {
@@ -87,7 +87,7 @@ func (p *lonePeer) connect(t *testing.T, req proxy.Request) proxy.Session {
 }
 
 func TestClientsAdmittedAloneMeetTheNewRules(t *testing.T) {
-	withLonePeer(t, func(t *testing.T, p *lonePeer) {
+	withLonePeer(t, func(t *testing.T, p *lonePeer) { //nolint:thelper // it is the test
 		encoder := p.connect(t, proxy.Request{Publish: true})
 		old := p.connect(t, proxy.Request{Query: "key=old"})
 		kept := p.connect(t, proxy.Request{Query: "key=kept"})
@@ -104,7 +104,7 @@ func TestClientsAdmittedAloneMeetTheNewRules(t *testing.T) {
 }
 
 func TestAddressThatExpiresAloneKeepsItsSession(t *testing.T) {
-	withLonePeer(t, func(t *testing.T, p *lonePeer) {
+	withLonePeer(t, func(t *testing.T, p *lonePeer) { //nolint:thelper // it is the test
 		query, _ := p.guard.Sign(stream, false, time.Now().Add(5*time.Second))
 		viewer := p.connect(t, proxy.Request{Query: query})
 
@@ -119,7 +119,7 @@ func TestAddressThatExpiresAloneKeepsItsSession(t *testing.T) {
 }
 
 func TestEncoderAloneContinuesOnlyAShowOfItsPeer(t *testing.T) {
-	withLonePeer(t, func(t *testing.T, p *lonePeer) {
+	withLonePeer(t, func(t *testing.T, p *lonePeer) { //nolint:thelper // it is the test
 		earlier := p.shows.Begin(t.Context(), stream, "")
 		if _, err := p.Acquire(t.Context(), lb.Want{Stream: stream, Protocol: lb.RTMP, Publish: true}); err != nil { // as a lost peer has
 			t.Fatal(err)
@@ -136,7 +136,7 @@ func TestEncoderAloneContinuesOnlyAShowOfItsPeer(t *testing.T) {
 }
 
 func TestGuestOfAShowAloneDoesNotFollowToAnother(t *testing.T) {
-	withLonePeer(t, func(t *testing.T, p *lonePeer) {
+	withLonePeer(t, func(t *testing.T, p *lonePeer) { //nolint:thelper // it is the test
 		encoder := p.connect(t, proxy.Request{Publish: true})
 		guest := p.connect(t, proxy.Request{Query: "key=kept"})
 		from := guest.Origin()
