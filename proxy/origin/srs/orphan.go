@@ -69,7 +69,9 @@ func (o *Orphans) Drop(ctx context.Context, c kind.Client, s kind.Stream) error 
 	var answer struct{ Client struct{ Type string } }
 	err = c.JSON(silent, api, publisher, &answer)
 	jobs.Sleep(silent, burstTime) // an origin that has stalled sends its frames after that answer
-	if err = cmp.Or(context.Cause(silent), err); err != nil {
+
+	err = cmp.Or(context.Cause(silent), err)
+	if err != nil {
 		return err
 	}
 
