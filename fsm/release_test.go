@@ -30,8 +30,9 @@ func TestApplyMatchesRelease(t *testing.T) {
 			t.Fatal(decodeErr)
 		}
 		results := fmt.Append(nil, releasedFields(s.Apply(s.Index()+1, at, commands...)))
-		results = bytes.ReplaceAll(results, []byte(" [] {"), []byte(" {"))  // the release has no Placement.Copies
-		results = bytes.ReplaceAll(results, []byte(" <nil>}"), []byte("}")) // nor Change.Item
+		results = bytes.ReplaceAll(results, []byte(" [] {"), []byte(" {"))    // the release has no Placement.Copies
+		results = bytes.ReplaceAll(results, []byte(" <nil>}"), []byte("}"))   // nor Change.Item
+		results = bytes.ReplaceAll(results, []byte(" false} "), []byte("} ")) // nor Placement.Alone
 		if crc32.ChecksumIEEE(results) != want {
 			t.Fatalf("entry %d: results differ from the release: %s", s.Index(), results)
 		}
