@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 
@@ -32,8 +33,11 @@ func (p *Peer) Join(ctx context.Context, addrs ...string) error {
 // Decisive returns nil if this peer can place streams. Otherwise the error gives the root cause,
 // and has a method Remedy() string if an operator can help.
 func (p *Peer) Decisive() error {
-	return p.decisive()
+	return cmp.Or(p.CheckFounding(), p.decisive())
 }
+
+// IsRemoved reports whether an operator has declared this run of the peer gone.
+func (p *Peer) IsRemoved() bool { return p.gossip.Removed() }
 
 // Left is closed after Leave succeeds.
 func (p *Peer) Left() <-chan struct{} { return p.left }

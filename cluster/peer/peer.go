@@ -39,6 +39,8 @@ type Config struct {
 	RetryJoin   []string      // seeds that are retried forever
 	Expect      int           // number of peers that found a cluster; 0: never found
 	NonVoter    bool
+	// ServesAlone means that new streams do not depend on a majority. It changes only the log lines.
+	ServesAlone bool
 	// StartReady lets a former member pass [Peer.Ready] before it has caught up.
 	StartReady bool
 	// OnClosedPort reports a seed that refuses connections; see gossip.Config.
@@ -99,6 +101,7 @@ type Peer struct {
 	founder  *founder
 	leading  leading
 	events   eventLog
+	second   secondCluster
 }
 
 // Serve runs until ctx ends or a component fails.
@@ -106,7 +109,7 @@ func (p *Peer) Serve(ctx context.Context) error {
 	working, ctx := errgroup.WithContext(ctx)
 	for _, part := range []func(context.Context) error{
 		p.port.Serve, p.gossip.Serve, p.founder.joinOrFound, p.followClusterID, p.leading.reconcile,
-		p.founder.explainWaiting, p.awaitJoined, p.events.run, p.watchClones,
+		p.founder.explainWaiting, p.awaitJoined, p.events.run, p.watchClones, p.watchFounding,
 	} {
 		working.Go(func() error { return part(ctx) })
 	}

@@ -274,7 +274,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(), IsEdge: a.config.Role == "edge",
 		Channels: a.channels, IsChannel: a.channels.IsChannel, Uplink: &a.uplink, Upstream: a.upstreamGate(), LinksTo: a.linksTo, Remote: a.remoteShows(),
 		EvictElsewhere: a.evictElsewhere, BeforeDial: srs.NewNamer(a.kinds, &a.uplink).BeforeDial, ConfirmAddress: a.static.Confirm,
-		DropOrphan: a.dropOrphan,
+		DropOrphan: a.dropOrphan, ServesAlone: c.ServeAlone,
 	})
 
 	if a.predecessor != nil {
@@ -318,6 +318,7 @@ func (a *agent) serve(ctx context.Context) error {
 	a.keepOrigins(exclusive, &running)
 
 	a.tasks.Go(func() error { return a.router.Run(ctx) })
+	a.tasks.Go(func() error { return a.watchFounding(ctx) })
 	a.tasks.Go(func() error { return a.kinds.Run(ctx) })
 	a.tasks.Go(func() error { return a.admin.Run(ctx) })
 	a.tasks.Go(func() error { return a.hooks.Run(ctx) })

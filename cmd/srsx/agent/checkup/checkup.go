@@ -60,6 +60,7 @@ func (c *Checker) Diagnose(ctx context.Context) []doctor.Finding {
 
 	members := c.Backend.Members()
 	findings = append(findings, hostOnlyOrigins(members, c.Backend.Balancer.Origins())...)
+	findings = append(findings, c.redisHostFindings()...)
 
 	peers := c.doctorPeers(members)
 	for _, p := range peers {
@@ -85,6 +86,7 @@ func (c *Checker) doctorPeers(members []admin.Member) []doctor.Peer {
 			Self:    m.Name == c.Node,
 
 			Unexplained: m.Insecure && m.Serves == "",
+			ServesAlone: m.Name == c.Node && c.Settings.ServeAlone,
 		}
 
 		if c.Settings.Clustered() {
