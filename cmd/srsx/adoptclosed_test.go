@@ -72,7 +72,11 @@ func TestAdoptOpensNothingAtMediaMTX(t *testing.T) {
 			report: []string{"MediaMTX, :8322.", ":9996", ":1234", "!QUIC", "1.19 or later"},
 		},
 		{name: "the table", text: "sip: yes\npaths: {a: {geo: x, runOnDemand: b}}", report: []string{"Not understood: sip, geo.", "You use runOnDemand."}},
-		{name: "one protocol trusts", text: "paths:\nhlsTrustedProxies: [10.0.0.1]", peer: []string{"trusted: 10.0.0.1 trusted-at: http"}},
+		{name: "one protocol trusts", text: "paths:\nhlsTrustedProxies: [10.0.0.1]", peer: []string{"trusted: 10.0.0.1 trusted-at: http"}, report: []string{"header Forwarded"}},
+		{
+			name: "an old variable beside users", text: "paths:", env: map[string]string{"MTX_PROTOCOLS": "tcp", first + "IPS": "10.0.0.1"},
+			report: []string{"1.6 to 1.20", "would undo the changes"}, origin: []string{"!webrtcICEUDPMuxAddress"},
+		},
 		{name: "two lists", text: "paths:\nhlsTrustedProxies: [10.0.0.1]\nwebrtcTrustedProxies: [10.0.0.2]", failure: "one list"},
 		{
 			name: "older logins", text: "paths:", env: map[string]string{"MTX_PATHDEFAULTS_READPASS": "hidden"},

@@ -132,7 +132,7 @@ func (f *mtxFile) moveWebRTC() []string {
 
 	udp := address{port: 8189}
 	if f.text(udpKey) == "" {
-		f.note("WebRTC had no fixed UDP port, and a peer needs one.", "Open port 8189 for UDP and TCP in your firewall.")
+		f.note("A peer needs a fixed UDP port for WebRTC, and the file names none.", "Open port 8189 for UDP and TCP in your firewall.")
 	} else {
 		udp = f.address(udpKey)
 	}
@@ -207,4 +207,9 @@ func (f *mtxFile) carryTrustedProxies() {
 
 	f.settings.add("trusted", trusted...)
 	f.settings.add("trusted-at", flags...)
+
+	if slices.Contains(flags, "http") || slices.Contains(flags, "api") {
+		f.danger("If a trusted web server sends no X-Forwarded-For, the peer believes the header Forwarded. MediaMTX ignored that one.",
+			"Let your web server set X-Forwarded-For.")
+	}
 }

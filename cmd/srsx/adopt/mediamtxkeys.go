@@ -45,6 +45,10 @@ func (f *mtxFile) judgeKeys() error {
 		first = "1.0"
 	}
 
+	if first == "1.0" && f.serverVersion == "" && f.hasKey("authInternalUsers") { // also as a variable, which the copy takes over
+		first = "1.6"
+	}
+
 	err := f.chooseVersions(f.all, first, "1.20")
 	if err != nil {
 		return err

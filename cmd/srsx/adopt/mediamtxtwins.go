@@ -44,6 +44,6 @@ func (f *mtxFile) closeTwins() {
 
 	for _, twin := range f.twins {
 		f.file.replace(at, at, fmt.Sprintf("%q: %s%s", twin, closedPath, separator))
-		f.note("A peer takes NAME and live/NAME for one stream, so the copy closes the path "+twin+".", "If you use that path, rename it.")
+		f.note("A peer takes NAME and live/NAME for one stream. Your file gives them different rights, so the copy closes the path "+twin+".", "If you use that path, rename it.")
 	}
 }

@@ -46,7 +46,10 @@ func (p *plan) noteTheHost() {
 		return slices.ContainsFunc(p.variables, func(change string) bool { return change == "unset "+name || strings.HasPrefix(change, name+"=") })
 	}
 	if kept := slices.DeleteFunc(p.inherited, isChanged); len(kept) > 0 {
-		p.danger("The copy lacks these variables: "+strings.Join(kept, ", ")+".", "Set them at every origin. An origin without a login or a passphrase admits all clients.")
+		p.danger("The copy lacks these variables: "+strings.Join(kept, ", ")+".", "Set them at every origin, or it runs with the defaults.")
+	}
+	if len(p.variables) > 0 {
+		p.note("Some variables of the server would undo the changes of its file.", "Change them before the switch. They are listed below, after those changes.")
 	}
 
 	for _, flag := range []string{"rtmp", "http", "api"} {

@@ -319,6 +319,7 @@ func (s *srsPlanner) carryLogin(port string) error {
 
 	s.settings.add("origin-api-auth", login)
 	s.settings.add("api-needs-login", "true")
+	s.note("The peer answers /api/v1/versions without the login. It tells only its own version there.", "If a program tests its login there, let it ask /api/v1/streams.")
 
 	return nil
 }
@@ -427,7 +428,7 @@ func (s *srsPlanner) carryPages() {
 
 	if len(s.play) > 0 || s.hasPlayHook {
 		s.note("SRS served its files to all clients. The peer still serves pages, scripts and styles. It guards other files as it guards streams, "+
-			"also HLS with hls_ctx off, and refuses those whose stream it cannot tell.",
+			"and refuses those whose stream it cannot tell.",
 			"List public films and pictures under public, in the section access of the peer's file.")
 	}
 

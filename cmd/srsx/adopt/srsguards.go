@@ -226,7 +226,8 @@ func (s *srsPlanner) moveHooks() (hasMovedGuard bool, err error) {
 
 	s.hooks.add("format", "srs")
 	s.hooks.add("timeout", "4s") // SRS waits 30 s, and a client of the peer 5 s
-	s.note("The peer waits only 4 s for a hook, and sends IDs of its own, also as stream_id.", "Let your application find streams in the API by their names.")
+	s.note("The peer waits only 4 s for a hook, and sends IDs of its own, also as stream_id.",
+		"Let your application answer within that time, and find streams in the API by their names.")
 	if s.makesStreams() {
 		s.danger("The hooks are no longer asked about the streams of ingest, transcode, exec and stream_caster.", "Check that your application does not need those calls.")
 	}

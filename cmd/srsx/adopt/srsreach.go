@@ -58,7 +58,7 @@ func (s *srsPlanner) carryTrust() error {
 
 	if hasHTTP && len(s.publish)+len(s.play)+len(s.hooks) > 0 {
 		s.danger("SRS believed X-Forwarded-For from any host, except in its rules for HTTP-FLV. The peer believes it "+whom+
-			". The clients of any other web server or CDN get the rights of its address.",
+			". Behind a web server or CDN that it does not believe, all clients are admitted or refused by that server's address.",
 			"If you have one in front, let it set that header, and list it under trusted in the peer's file.")
 	}
 

@@ -132,7 +132,7 @@ func (h *caller) send(ctx context.Context, config *Config, to string, c call) er
 	ctx, cancel := context.WithTimeout(ctx, config.Timeout)
 	defer cancel()
 	started := time.Now()
-	err := post(ctx, client, to, c)
+	err := config.post(ctx, client, to, c)
 	result := "yes"
 	switch {
 	case errors.Is(err, proxy.ErrForbidden):
@@ -147,8 +147,8 @@ func (h *caller) send(ctx context.Context, config *Config, to string, c call) er
 	return err
 }
 
-func post(ctx context.Context, client *http.Client, to string, c call) error {
-	body, _ := json.Marshal(c) // cannot fail
+func (c *Config) post(ctx context.Context, client *http.Client, to string, fields call) error {
+	body, _ := json.Marshal(fields) // cannot fail
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, to, bytes.NewReader(body))
 	if err != nil {
 		return errors.New("hook has no valid URL") // err would reveal the query
@@ -167,10 +167,16 @@ func post(ctx context.Context, client *http.Client, to string, c call) error {
 	if err != nil {
 		return fmt.Errorf("call %s: %w", name, err)
 	}
-	return parseResponse(name, response.StatusCode, answer)
+
+	err = parseResponse(name, response.StatusCode, answer)
+	if err == nil && c.SRSFormat && !isYesToSRS(answer) {
+		return fmt.Errorf("%w: %s answers %.20q, which SRS does not take for a yes", proxy.ErrForbidden, name, answer)
+	}
+
+	return err
 }
 
-// parseResponse reads a response as SRS does. Status 200 or 201 with 0 or {"code": 0} allows.
+// parseResponse reads a response. Status 200 or 201 with 0 or {"code": 0} allows.
 // Another code, or a 4xx status, denies. Anything else is no decision.
 func parseResponse(name string, status int, answer []byte) error {
 	if status >= http.StatusBadRequest && status < http.StatusInternalServerError {

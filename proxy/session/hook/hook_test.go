@@ -379,3 +379,16 @@ func TestOwnCertificateNeedsTheSetting(t *testing.T) {
 		}
 	}
 }
+
+func TestFormatOfSRSAdmitsOnlyOnItsYes(t *testing.T) {
+	for answer, isYes := range map[string]bool{"0": true, "{\"code\": 0}\n": true, "0\n": false, "\uFEFF0": false, `{"Code":0}`: false} {
+		s := newServer(t, respond(200, answer))
+
+		for _, asSRS := range []bool{true, false} {
+			_, err := open(t, hook.Config{OnPlay: []string{s.URL}, SRSFormat: asSRS}).Admit(t.Context(), 1, request(nil))
+			if (err == nil) != (isYes || !asSRS) {
+				t.Errorf("%q, as SRS %t: %v", answer, asSRS, err)
+			}
+		}
+	}
+}

@@ -1,7 +1,9 @@
 package hook
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/json"
 	"slices"
 	"strings"
 
@@ -40,6 +42,14 @@ func (c *call) writeWebRTC(r *proxy.Request) {
 	} else if r.Publish {
 		c.Param = strings.TrimPrefix(c.Param+"&upstream=rtc", "&")
 	}
+}
+
+// isYesToSRS is stricter than parseResponse. SRS wants exactly the text 0, or the key "code" in lower case.
+func isYesToSRS(answer []byte) bool {
+	var object map[string]json.RawMessage
+	_ = json.Unmarshal(bytes.TrimPrefix(answer, []byte("\uFEFF")), &object) // anything else has no code
+
+	return string(answer) == "0" || string(object["code"]) == "0"
 }
 
 // srtParam returns the keys of a stream ID in their alphabetical order. The key h is then renamed to vhost.

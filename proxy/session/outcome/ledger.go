@@ -21,8 +21,9 @@ const (
 	Memory = time.Minute
 	// maxFailures bounds the memory of a ledger. Further clients are not counted.
 	maxFailures = 10_000
-	// refusalTime is how long an origin may take media before it has checked the password. MediaMTX needs about 4 s.
-	refusalTime = 6 * time.Second
+	// refusalTime is how long an origin may take media before it has checked the password. MediaMTX reads 2 s of
+	// media, and then delays its refusal by up to 4 s.
+	refusalTime = 8 * time.Second
 
 	// A viewer has given up if it leaves after patience without any media. It then counts as waiting for
 	// giveUpMemory, in which the encoder's peer can ask for it.

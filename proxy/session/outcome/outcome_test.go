@@ -124,7 +124,7 @@ func TestRefusalsByOriginsCountUntilAnEncoderIsOnAir(t *testing.T) {
 	for words, err := range map[string]error{"rtmp encoder": proxy.ErrRefused, "rtmp playing encoder": proxy.ErrOriginEnded} {
 		l := outcome.NewLedger()
 		refused := attempt(words, err)
-		refused.Lasted = time.Second
+		refused.Lasted = 6100 * time.Millisecond // the slowest refusal of MediaMTX
 
 		for i, step := range []struct {
 			onAir time.Duration
