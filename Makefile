@@ -66,7 +66,7 @@ run: build ## a cluster on this machine, with test clips and failures to try
 # Many tests wait for sockets and timers, so more packages run at once than there are cores, and test/e2e starts first.
 # It builds the binary, so the packages of that are compiled before, and not twice. make lint runs vet.
 FIRST_TIER := GOGC=200 go test -vet=off -p 6
-test: ## the tests that need only Go; on two cores 8 minutes at first, then 3
+test: ## the tests that need only Go; on two cores 8 to 11 minutes at first, then 3 to 4
 	GOGC=200 go list -export ./cmd/srsx >/dev/null
 	$(FIRST_TIER) ./test/e2e ./...
 	@echo "make test-all adds linters, the race detector, slow tests, Redis, real origins, decoders and a browser. It needs Debian and root."
