@@ -52,10 +52,12 @@ func (r *rack) showThrough(h *rackHost, path, row string, fail func(*rackHost)) 
 	defer clients.Wait()
 	defer cancel()
 
+	h.runForOtherOrigins("drain -keep -yes")
 	for _, e := range []*encoder{p.encoder, bySRT} {
 		clients.Go(func() { e.run(withSeat(ctx, r.clients, line{})) })
-		h.await("{ srsx placement move "+e.servers[0].path+" -to $(hostname) -yes && echo done; }", "^done")
+		h.await("srsx placement list", e.servers[0].path+" +$(hostname) +yes")
 	}
+	h.runForOtherOrigins("ready")
 	time.Sleep(2 * clip.GOP)
 
 	for _, by := range []protocol{rtmp, flv, ts, hls, srt, webRTC} {
@@ -86,6 +88,14 @@ func (r *rack) showThrough(h *rackHost, path, row string, fail func(*rackHost)) 
 	p.requireRow(row)
 
 	return hadAddress
+}
+
+func (h *rackHost) runForOtherOrigins(command string) {
+	for _, other := range h.rack.hosts {
+		if other != h {
+			h.run("srsx origin " + command + " " + other.name)
+		}
+	}
 }
 
 func (p *performance) requireRow(row string) {

@@ -4,12 +4,15 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/recovery"
@@ -45,7 +48,11 @@ func (r *Router) replaceEarlier(ctx context.Context, s *session) {
 	if lease, _ := s.Lease(); r.config.DropOrphan != nil && !lease.Created && !isResumed(&s.Request) {
 		dropping.Go(func() {
 			defer panics.Recover(nil)
-			r.config.DropOrphan(ctx, lease)
+
+			limited, stop := s.untilOriginIsDown(ctx)
+			defer stop()
+
+			r.config.DropOrphan(limited, lease)
 		})
 	}
 
@@ -55,6 +62,34 @@ func (r *Router) replaceEarlier(ctx context.Context, s *session) {
 
 	s.runState(ctx, recovery.Returning)
 	r.endGrace(s.Request.Stream, func(g *grace) bool { return s.proof().Match(g.credentials) })
+}
+
+var errPeerSilent = errors.New("the peer of one of its publishers is silent")
+
+// untilOriginIsDown limits the wait for a silent peer. If the origin has gone with that peer's host, it has no
+// earlier publisher that could be in the way.
+func (s *session) untilOriginIsDown(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+
+	watch := time.AfterFunc(peerAnswerTime, func() {
+		defer cancel()
+
+		s.connector.Balancer().Suspect(s.Origin().ID, errPeerSilent)
+		for ctx.Err() == nil && !s.isOriginDown() {
+			jobs.Sleep(ctx, peerAnswerTime/5)
+		}
+	})
+
+	return ctx, func() {
+		watch.Stop()
+		cancel()
+	}
+}
+
+func (s *session) isOriginDown() bool {
+	o, isKnown := s.connector.Balancer().Origin(s.Origin().ID)
+
+	return isKnown && o.State == lb.Down
 }
 
 // proof is what a new publisher must share with the one that it replaces. The origin has not seen it yet, and may
@@ -71,7 +106,10 @@ func (s *session) proof() sessions.Credentials {
 func (s *session) evictSilent(ctx context.Context) time.Duration {
 	silence := s.router.EvictSilent(s.Request.Stream, s.proof())
 	if ask := s.connector.config.EvictElsewhere; silence == 0 && ask != nil {
-		return ask(ctx, s.Request.Stream, s.proof())
+		limited, stop := s.untilOriginIsDown(ctx)
+		defer stop()
+
+		return ask(limited, s.Request.Stream, s.proof())
 	}
 
 	return silence

@@ -109,3 +109,21 @@ func TestUnknownCredentialsDoNotMatchAMissingToken(t *testing.T) {
 		requireErr(t, "silent publisher", silent.Context().Err(), nil)
 	})
 }
+
+func TestEncoderDoesNotWaitForAHostThatHasTakenItsOrigin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake(liveOrigin("a"), liveOrigin("b"))
+		r := run(t, f, routing.Config{DropOrphan: func(ctx context.Context, _ lb.Lease) { <-ctx.Done() }})
+		viewer := open(t, r)
+		defer viewer.End(nil)
+
+		began := time.Now()
+		time.AfterFunc(time.Second, func() { f.setState("a", lb.Down) })
+		encoder := publishWith(t, r, "", "")
+		defer encoder.End(nil)
+
+		if got := encoder.Origin().ID; got != "b" || time.Since(began) > 1200*time.Millisecond {
+			t.Errorf("origin %s after %v; want b, as soon as a is down", got, time.Since(began))
+		}
+	})
+}

@@ -195,6 +195,10 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	err = r.place(ctx, s)
 	if err == nil && s.Request.Publish {
 		r.replaceEarlier(ctx, s)
+
+		if s.isOriginDown() {
+			_ = s.changeLease(ctx, s.reacquire) // otherwise the dial fails, and starts a recovery
+		}
 	}
 	if err == nil && s.Request.Protocol != lb.RTMP { // the others do not use Dial
 		s.arriveAt(ctx, s.Origin())

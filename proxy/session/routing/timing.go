@@ -8,6 +8,9 @@ const (
 	channelGrace = 10 * time.Second
 )
 
+// peerAnswerTime is how long a returning encoder waits for its former peer, before it doubts the origin too.
+const peerAnswerTime = 500 * time.Millisecond
+
 // borrowTime is how long a publisher has a seat, until the leader counts its placement instead.
 const borrowTime = time.Second
 
