@@ -55,7 +55,7 @@ func (r *rack) showThrough(h *rackHost, path, row string, fail func(*rackHost)) 
 	h.runForOtherOrigins("drain -keep -yes")
 	for _, e := range []*encoder{p.encoder, bySRT} {
 		clients.Go(func() { e.run(withSeat(ctx, r.clients, line{})) })
-		h.await("srsx placement list", e.servers[0].path+" +$(hostname) +yes")
+		h.await("srsx placement list -format short", e.servers[0].path+" +$(hostname) +yes")
 	}
 	h.runForOtherOrigins("ready")
 	time.Sleep(2 * clip.GOP)

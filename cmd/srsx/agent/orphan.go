@@ -2,6 +2,8 @@ package agent
 
 import (
 	"context"
+	"path"
+	"strings"
 
 	"srsx/lb"
 	"srsx/proxy/origin/kind"
@@ -25,6 +27,10 @@ func (a *agent) dropOrphan(ctx context.Context, lease lb.Lease) {
 	})
 	if err != nil || orphan.Publisher == "" {
 		return
+	}
+
+	if path.Ext(lease.Placement.Stream.Name) == "" { // SRS lists cam.flv if a viewer by HTTP came before the encoder
+		orphan.Path = strings.TrimSuffix(orphan.Path, path.Ext(orphan.Path))
 	}
 
 	log := a.log.With("stream", lease.Placement.Stream, "origin_name", lease.Origin.Name())
