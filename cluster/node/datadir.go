@@ -108,6 +108,11 @@ func (d *DataDir) NextEpoch(now time.Time) uint64 {
 // Path returns the path of a file in the directory.
 func (d *DataDir) Path(name string) string { return filepath.Join(d.path, name) }
 
+// WriteFile replaces a file in the directory, in a way that outlasts a power cut.
+func (d *DataDir) WriteFile(name string, content []byte) error {
+	return durable.WriteFile(d.Path(name), content)
+}
+
 // Close releases the lock.
 func (d *DataDir) Close() error { return d.lock.Close() }
 

@@ -52,8 +52,9 @@ const (
 	KnowsShows Name = "knows-shows" // hear of a show; any answer means that this peer's links name their show
 
 	// proxy/session/routing.
-	NextShow Name = "next-show" // check your viewers of a stream again; edges with a token answer it too
-	EndShow  Name = "end-show"  // disconnect the encoder of a stream
+	NextShow   Name = "next-show"    // check your viewers of a stream again; edges with a token answer it too
+	ShowsOnAir Name = "shows-on-air" // the shows of your encoders, and those that the log lacks
+	EndShow    Name = "end-show"     // disconnect the encoder of a stream
 
 	// proxy/admin, for a new edge.
 	AsUpstream Name = "as-upstream" // your entry in its -upstream

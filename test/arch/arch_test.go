@@ -1,4 +1,4 @@
-// Package arch checks the layout of the repository: imports, style, documentation links and wording.
+// Package arch checks the layout of the repository: imports, style and documentation links.
 //
 //	cmd -> proxy -> lb -> fsm
 //	cmd -> cluster -> fsm

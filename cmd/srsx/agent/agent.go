@@ -258,8 +258,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	a.vhosts = a.vhosts.WithDialects(a.kinds)
 	a.policy = admission.NewPolicy(a.guard, a.hooks, a.vhosts, a.configs)
 	if c.Role != "edge" || c.Clustered() {
-		a.shows = show.NewRegister(a.store, a.peers, a.policy, a.log)
-		a.shows.SetBreak(c.ShowBreak)
+		a.shows = a.newShows()
 	}
 
 	a.channels = a.newChannels()
@@ -274,7 +273,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(), IsEdge: a.config.Role == "edge",
 		Channels: a.channels, IsChannel: a.channels.IsChannel, Uplink: &a.uplink, Upstream: a.upstreamGate(), LinksTo: a.linksTo, Remote: a.remoteShows(),
 		EvictElsewhere: a.evictElsewhere, BeforeDial: srs.NewNamer(a.kinds, &a.uplink).BeforeDial, ConfirmAddress: a.static.Confirm,
-		DropOrphan: a.dropOrphan, ServesAlone: c.ServeAlone,
+		DropOrphan: a.dropOrphan, ServesAlone: c.ServeAlone, PublishersAt: a.publishersAt(), IsLogSilent: a.isLogSilent,
 	})
 
 	if a.predecessor != nil {

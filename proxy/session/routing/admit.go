@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -27,6 +28,7 @@ type gate struct {
 	hold                 Hold
 	channels             Channels
 	balancer             func() lb.Balancer
+	fence                atomic.Pointer[showFence] // usually nil
 }
 
 // verdict is the result of an admission.
@@ -75,8 +77,15 @@ func (g *gate) decide(ctx context.Context, id uint64, req proxy.Request) (p verd
 	}
 
 	at := g.showOf(req.Stream)
+	asked := req
 
 	req, grant, asksHooks, err := g.applyRules(req, g.rules.Check) //nolint:contextcheck // it waits a second at most
+	if err == nil && !req.Publish && g.isFenced(&req) {
+		err = g.awaitPassage(ctx, &req)
+		if err == nil { // it may be another show by now
+			return g.decide(ctx, id, asked)
+		}
+	}
 	if err == nil && g.remote != nil && req.Permit == nil && !req.Publish {
 		at = cmp.Or(g.remoteShow(ctx, req.Stream), at)
 		err = checkExpiry(grant, at.ID)

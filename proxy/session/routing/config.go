@@ -64,6 +64,10 @@ type Config struct {
 	CheckInterval time.Duration
 	// CheckTimeout is how long an origin may take for a check; default 2 s. Tests raise it, so that no origin hangs by chance.
 	CheckTimeout time.Duration
+	// PublishersAt is needed at a peer that can lose contact with others; see fence.go.
+	PublishersAt ListPublishers
+	// IsLogSilent, if set, tells of a lost log sooner than the balancer does.
+	IsLogSilent func() bool
 	// ServesAlone means that the balancer may report [lb.ErrAlone].
 	ServesAlone bool
 	// IsEdge makes pulls wait while no upstream answers; see recovery.CutOff.

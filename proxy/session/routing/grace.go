@@ -2,6 +2,8 @@ package routing
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -103,4 +105,11 @@ func (r *Router) findPublisher(ctx context.Context, stream lb.Stream, before tim
 	default:
 		return recovery.ErrNoPublisher
 	}
+}
+
+func (g *graces) streams() []lb.Stream {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	return slices.Collect(maps.Keys(g.byStream))
 }

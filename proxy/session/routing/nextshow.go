@@ -22,7 +22,8 @@ import (
 //
 //	encoder's peer --next-show--> each peer --next-show--> each edge with a token that pulls there
 //
-// A peer that misses the call finds the show in the log. HLS has no connection, and checks each response instead.
+// A peer that misses the call finds the show in the log, or has a fence.
+// HLS has no connection, and checks each response instead.
 
 const (
 	callNextShow = group.Call[nextShow, bool](group.NextShow)
@@ -36,12 +37,18 @@ type nextShow struct {
 	Within time.Duration `json:"within"`
 }
 
-// beginShow starts a show for a publisher, unless it continues one. It reports whether it did.
+// mayBeginShow reports whether a session is a publisher that finds no show running.
+func (r *Router) mayBeginShow(s *session) bool {
+	stream := s.Request.Stream
+
+	return s.Request.Publish && (!s.contested || r.config.Shows.IsClosed(stream) || r.mayHaveMissedEnd(stream) || r.gate.hasLostShow(stream, r.config.graceOf(stream)))
+}
+
+// beginShow starts a show, unless the publisher returns from a break. It reports whether it did.
 func (r *Router) beginShow(ctx context.Context, s *session) bool {
 	stream := s.Request.Stream
-	if !s.Request.Publish || (s.contested && !r.config.Shows.IsClosed(stream) && !r.mayHaveMissedEnd(stream)) {
-		return false
-	}
+	_, _, isPlaced := r.Balancer().Lookup(stream)
+	followsAnother := isPlaced && r.config.Shows.Latest(stream).ID != ""
 
 	encoder := string(s.Credentials) + s.Grant().KeyID
 	if isOfChannel(&s.Request) { // it may come back with another input
@@ -56,28 +63,36 @@ func (r *Router) beginShow(ctx context.Context, s *session) bool {
 		next.Within = min(next.Within, s.Request.MaxWait/2)
 	}
 
-	r.announceShow(ctx, next)
+	began := time.Now()
+	gaps := r.announceShow(ctx, next)
+	if followsAnother {
+		jobs.Sleep(ctx, r.timeForFences(gaps, next.Within)-time.Since(began))
+	}
 
 	return true
 }
 
 // announceShow waits for the peers that hold the stream. The others seldom have a viewer, and one of them may be dead.
-func (r *Router) announceShow(ctx context.Context, next nextShow) {
+func (r *Router) announceShow(ctx context.Context, next nextShow) group.Gaps {
 	holders := r.config.Group.Holders(0, next.Stream)
 	others := r.config.Group.Others()
 	others.Members = slices.DeleteFunc(slices.Clone(others.Members), func(m group.Member) bool { return slices.Contains(holders.Members, m) })
 
-	tell := func(to group.Peers, wait time.Duration) {
+	tell := func(to group.Peers, wait time.Duration) group.Gaps {
 		waiting, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
 
-		callNextShow.Tell(waiting, to, next)
+		_, gaps := callNextShow.Collect(waiting, to, next)
+
+		return gaps
 	}
 
 	var telling sync.WaitGroup
 	telling.Go(func() { tell(others, renewalMargin) })
-	tell(holders.AndSelf(), next.Within+renewalMargin)
+	gaps := tell(holders.AndSelf(), next.Within+renewalMargin)
 	telling.Wait()
+
+	return gaps
 }
 
 // answerNextShow also finds the viewers that wait under another spelling of the stream.

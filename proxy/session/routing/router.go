@@ -60,6 +60,10 @@ func New(balancer lb.Balancer, config Config) *Router {
 	}
 	callNextShow.Handle(config.Group, r.answerNextShow)
 	callEndShow.Serve(config.Group, r.answerEndShow)
+	callShowsOnAir.Serve(r.config.Group, r.answerShowsOnAir)
+	if config.PublishersAt != nil {
+		r.gate.fence.Store(&showFence{})
+	}
 
 	promauto.With(config.Metrics).NewGaugeFunc(
 		prometheus.GaugeOpts{Name: "srsx_ejected_origins", Help: "Origins that get no new stream from this peer."},
@@ -70,6 +74,9 @@ func New(balancer lb.Balancer, config Config) *Router {
 // Run follows the balancer's events and checks origins until ctx ends.
 func (r *Router) Run(ctx context.Context) error {
 	all := []jobs.Job{r.eventJob(), r.monitorJob(), r.revokeJob(), r.showJob()}
+	if r.config.PublishersAt != nil {
+		all = append(all, r.fenceJob(), r.config.Shows.LogJob())
+	}
 	if r.config.ServesAlone {
 		all = append(all, r.rejoinJob())
 	}
@@ -179,7 +186,16 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	s.hooked = admitted.hookedStreams
 
 	s.contested = s.Request.Publish && r.gate.isPublished(s.Request.Stream)
-	hasBegunShow := r.beginShow(unbounded, s)
+	mayBeginShow := r.mayBeginShow(s)
+	if mayBeginShow {
+		err = r.awaitMajority(ctx, s.Request.Stream)
+	}
+	if err != nil {
+		r.leave(s, proxy.Usage{}, s.contested)
+		return err
+	}
+
+	hasBegunShow := mayBeginShow && r.beginShow(unbounded, s)
 
 	hasStartedChannel := r.startChannel(unbounded, &s.Request)
 	if hasStartedChannel { // that show has begun for this very viewer

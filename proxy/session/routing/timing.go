@@ -43,3 +43,11 @@ const (
 	// renewalMargin is the time for an answer to come back, and for a connection to close.
 	renewalMargin = 300 * time.Millisecond
 )
+
+// The fence of a peer that is out of contact.
+const (
+	fenceInterval = 300 * time.Millisecond
+	fenceTimeout  = 700 * time.Millisecond // for the other peers and the origins
+	// fenceDelay is how long a peer or an origin may be silent. The encoder of the next show waits for longer.
+	fenceDelay = 2 * time.Second
+)

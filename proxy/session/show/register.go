@@ -57,6 +57,9 @@ type Register struct {
 	longestBreak atomic.Int64 // a time.Duration
 	hasHeard     atomic.Bool  // pending has been used
 
+	save   func(text string) error // see unlogged.go; may be nil
+	saving sync.Mutex
+
 	mu            sync.Mutex // guards the rest
 	asked         time.Time
 	hasOlderPeers bool
@@ -104,8 +107,8 @@ func (r *Register) HasShows() bool {
 
 // Hear makes a show count at this peer before the log brings it.
 func (r *Register) Hear(id ID) {
-	if began := id.Began(); r != nil && !began.IsZero() {
-		r.hear(row{Key: id.key(), Value: strconv.FormatInt(began.UnixMilli(), 10)})
+	if r != nil && !id.Began().IsZero() {
+		r.hear(id.row())
 	}
 }
 

@@ -61,6 +61,7 @@ func (r *Register) set(ctx context.Context, next row) {
 	}
 
 	r.hear(next)
+	r.saveUnlogged(ctx)
 	r.tellOthers(ctx, next)
 
 	if retry {

@@ -1,0 +1,254 @@
+package routing
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/jobs"
+	"srsx/proxy"
+	"srsx/proxy/session/sessions"
+	"srsx/proxy/session/show"
+)
+
+// In a partition, the next show may begin on the other side, at an origin that both sides reach. So a peer that is out
+// of contact puts up a fence. It then serves a guarded stream only while it sees that the show is still the same:
+//
+//   - a peer that it reaches has the encoder, or
+//   - the origin has the publisher that it had when the contact was lost; see witness.go.
+//
+// Only a majority begins shows, so only the other side needs a fence. With Config.ServesAlone, both do.
+
+const callShowsOnAir = group.Call[group.Nothing, showsOnAir](group.ShowsOnAir)
+
+var errFenced = fmt.Errorf("%w: this peer is cut off from others, and cannot tell which show is on air", lb.ErrUndecided)
+
+// showsOnAir is what a peer knows better than the log.
+type showsOnAir struct {
+	Fed      []show.ID `json:"fed,omitempty"`      // by its own encoders
+	Unlogged []show.ID `json:"unlogged,omitempty"` // begun without the log
+}
+
+// showFence lists what may pass. It does not change.
+type showFence struct {
+	shows map[show.ID]bool
+	feeds map[feed]bool
+
+	since  time.Time
+	seenAt map[show.ID]time.Time // when each could last pass
+}
+
+// fenceKeeper is the state of fenceJob.
+type fenceKeeper struct {
+	router       *Router
+	witness      witness
+	wasInContact bool
+	decidedAt    time.Time // when the log last worked
+	dueAt        time.Time // from then on, a lack of contact ends sessions
+}
+
+// fenceJob puts the fence up and takes it down. A peer starts with one, since it may have missed any show.
+func (r *Router) fenceJob() jobs.Job {
+	k := &fenceKeeper{router: r, decidedAt: time.Now(), dueAt: time.Now().Add(settleTime)}
+	k.witness.restart(func(s lb.Stream) bool { return len(r.OfStream(s)) > 0 }) // sessions from before a hot restart
+
+	return jobs.Job{Name: "sessions.fence", AtStart: true, Every: fenceInterval, Do: jobs.Func(k.review)}
+}
+
+func (k *fenceKeeper) review(ctx context.Context) {
+	r := k.router
+	next := &showFence{}
+
+	k.wasInContact = k.look(ctx, next)
+	if k.wasInContact {
+		r.gate.fence.Store(nil)
+		k.dueAt = time.Now().Add(fenceDelay)
+		k.witness.restart(func(lb.Stream) bool { return true })
+
+		return
+	}
+
+	isDue := time.Now().After(k.dueAt)
+	if isDue || r.gate.fence.Load() != nil {
+		r.gate.raise(next)
+	}
+	if isDue {
+		r.endFenced()
+	}
+}
+
+// look reports whether this peer would hear of the next show. If not, it fills in a fence.
+func (k *fenceKeeper) look(ctx context.Context, next *showFence) (isInContact bool) {
+	r := k.router
+
+	isDecisive := r.Decisive() == nil && (r.config.IsLogSilent == nil || !r.config.IsLogSilent())
+	if !r.config.Shows.HasShows() { // a peer that starts may not have read them yet
+		return isDecisive
+	}
+
+	hasLog := isDecisive && (r.gate.fence.Load() == nil || jobs.Attempt(ctx, fenceDelay, r.config.Group.Barrier) == nil)
+	if hasLog {
+		k.decidedAt = time.Now()
+	}
+	if hasLog && !r.config.ServesAlone {
+		return true
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
+	defer cancel()
+
+	var listing sync.WaitGroup
+	defer listing.Wait()
+
+	if !hasLog || !k.wasInContact {
+		listing.Go(func() { next.feeds = k.witness.look(ctx, r.Balancer().Origins(), r.config.PublishersAt, k.dueAt) })
+	}
+
+	reached := r.askForShows(ctx, next)
+	members := len(r.config.Group.Names())
+	isElecting := !r.config.ServesAlone && 2*reached > members && time.Since(k.decidedAt) < noticeTime
+	hasMissedNothing := hasLog || r.gate.fence.Load() == nil || members == 1
+
+	return hasMissedNothing && (reached >= members || isElecting)
+}
+
+// askForShows returns the number of peers that have answered, with this one.
+func (r *Router) askForShows(ctx context.Context, into *showFence) (reached int) {
+	replies, gaps := callShowsOnAir.Collect(ctx, r.config.Group.All(), group.Nothing{})
+
+	into.shows = make(map[show.ID]bool)
+	for _, reply := range replies {
+		for _, id := range slices.Concat(reply.Answer.Fed, reply.Answer.Unlogged) {
+			r.config.Shows.Hear(id)
+		}
+		for _, id := range reply.Answer.Fed {
+			into.shows[id] = true
+		}
+	}
+
+	return len(replies) + len(gaps.TooOld)
+}
+
+func (r *Router) answerShowsOnAir(group.Nothing) showsOnAir {
+	streams := r.graces.streams()
+	for _, e := range r.All() {
+		if e.Request.Publish && e.Bytes() > 0 { // otherwise the origin may yet refuse it
+			streams = append(streams, e.Request.Stream)
+		}
+	}
+
+	answer := showsOnAir{Unlogged: r.config.Shows.Unlogged()}
+	for _, stream := range streams {
+		if id := r.config.Shows.Latest(stream).ID; id != "" {
+			answer.Fed = append(answer.Fed, id)
+		}
+	}
+
+	return answer
+}
+
+func (r *Router) endFenced() {
+	for _, e := range r.All() {
+		if isViewerOrPull(e) && r.gate.isFenced(&e.Request) {
+			r.End(e.ID, errFenced)
+		}
+	}
+}
+
+func isViewerOrPull(e *sessions.Entry) bool { return !e.Request.Publish && !isOfChannel(&e.Request) }
+
+// isFenced reports whether a request may lead to a show that this peer does not know.
+func (g *gate) isFenced(req *proxy.Request) bool {
+	f := g.fence.Load()
+	if f == nil {
+		return false
+	}
+
+	isUnknown := func(stream lb.Stream) bool {
+		id := g.showOf(stream).ID
+		placement, _, _ := g.balancer().Lookup(stream)
+		awaitsViewer := g.channels.IsOnDemand(stream) && !placement.Publishing
+
+		return id != "" && !awaitsViewer && !f.shows[id] && !f.feeds[feed{placement.Origin, stream}]
+	}
+
+	return isUnknown(req.Stream) || slices.ContainsFunc(req.Aliases, isUnknown)
+}
+
+// raise replaces the fence.
+func (g *gate) raise(next *showFence) {
+	now := time.Now()
+	next.since = now
+	next.seenAt = make(map[show.ID]time.Time)
+
+	if last := g.fence.Load(); last != nil && !last.since.IsZero() {
+		next.since = last.since
+		maps.Copy(next.seenAt, last.seenAt)
+	}
+
+	for id := range next.shows {
+		next.seenAt[id] = now
+	}
+	for f, isSame := range next.feeds {
+		if isSame {
+			next.seenAt[g.shows.Latest(f.stream).ID] = now
+		}
+	}
+
+	g.fence.Store(next)
+}
+
+// hasLostShow reports whether a guarded stream has been fenced for some time. Its show is over then, whatever the log says.
+func (g *gate) hasLostShow(stream lb.Stream, atLeast time.Duration) bool {
+	f := g.fence.Load()
+	if f == nil || f.since.IsZero() || !g.isFenced(&proxy.Request{Stream: stream}) {
+		return false
+	}
+
+	return time.Since(cmp.Or(f.seenAt[g.shows.Latest(stream).ID], f.since)) > atLeast
+}
+
+// awaitPassage lets a viewer wait a little, because the encoder or the other peers may be about to come back.
+func (g *gate) awaitPassage(ctx context.Context, req *proxy.Request) error {
+	const step = 50 * time.Millisecond
+
+	for waited := time.Duration(0); g.isFenced(req); waited += step {
+		if waited >= renewalTime || !jobs.Sleep(ctx, step) {
+			return errFenced
+		}
+	}
+
+	return nil
+}
+
+// awaitMajority keeps a guarded show from beginning where the majority, which has no fence, would not hear of it.
+func (r *Router) awaitMajority(ctx context.Context, stream lb.Stream) error {
+	if r.config.ServesAlone || r.config.PublishersAt == nil || r.gate.showOf(stream).ID == "" {
+		return nil
+	}
+
+	for {
+		err := r.Decisive()
+		if err == nil || !jobs.Sleep(ctx, watchInterval) {
+			return err
+		}
+	}
+}
+
+// timeForFences returns how long the encoder of a new show waits, so that peers which are cut off see the end of the last.
+func (r *Router) timeForFences(gaps group.Gaps, wait time.Duration) time.Duration {
+	switch {
+	case len(gaps.Silent) > 0: // it has yet to notice that it is cut off
+		return 2 * wait
+	case r.config.Group.Size() < len(r.config.Group.Names()):
+		return wait
+	default:
+		return 0
+	}
+}

@@ -1,0 +1,165 @@
+package routing_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/local"
+	"srsx/lb/shared"
+	"srsx/proxy"
+	"srsx/proxy/session/access"
+	"srsx/proxy/session/routing"
+	"srsx/proxy/session/show"
+	"srsx/test/routertest"
+)
+
+func withFailedMember() []group.Member {
+	return []group.Member{{ID: "p", Name: "p", State: group.Alive}, {ID: "q", Name: "q", State: group.Failed}}
+}
+
+// cutOffPeer has the viewers of a guarded show, whose encoder is at another member.
+type cutOffPeer struct {
+	lb.Balancer
+
+	hasLostLog atomic.Bool
+	publisher  atomic.Pointer[string] // at the origin; nil: its API fails
+	router     *routing.Router
+}
+
+func (p *cutOffPeer) Decisive() error {
+	if p.hasLostLog.Load() {
+		return lb.ErrUndecided
+	}
+
+	return nil
+}
+
+func (p *cutOffPeer) list(context.Context, lb.Origin) (map[lb.Stream]string, error) {
+	if id := p.publisher.Load(); id != nil {
+		return map[lb.Stream]string{stream: *id}, nil
+	}
+
+	return nil, proxy.ErrUnreachable
+}
+
+func startCutOffPeer(t *testing.T, config routing.Config) *cutOffPeer {
+	t.Helper()
+
+	p := &cutOffPeer{Balancer: local.New(local.Config{Peer: "p", TTL: time.Hour, Probe: alwaysUp})}
+	t.Cleanup(func() { _ = p.Close() })
+	p.publisher.Store(new("first"))
+
+	_ = p.Register(t.Context(), lb.Registration{Origin: routertest.StaticOrigin("x", "127.0.0.1:1", "")})
+	if _, err := p.Acquire(t.Context(), lb.Want{Stream: stream, Protocol: lb.RTMP, Publish: true}); err != nil {
+		t.Fatal(err)
+	}
+
+	config.Group = group.New("p", "p")
+	config.Group.Connect(group.Backend{Known: withFailedMember})
+	config.Access = access.New(access.Config{Play: []access.Rule{{Keys: []string{"k"}}}}, access.Peers{})
+	config.Shows = show.NewRegister(shared.New(shared.Config{}), config.Group, allGuarded{}, slog.New(slog.DiscardHandler))
+	config.Shows.Begin(t.Context(), stream, "")
+	config.PublishersAt = p.list
+
+	p.router = routing.New(p, config)
+	go p.router.Run(t.Context()) //nolint:errcheck // it returns nil
+	time.Sleep(time.Minute)
+
+	return p
+}
+
+func (p *cutOffPeer) open(t *testing.T, publish bool) (proxy.Session, error) {
+	t.Helper()
+
+	client := netip.MustParseAddrPort("127.0.0.1:1")
+
+	return p.router.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Kind: "rtmp", Query: "key=k", Publish: publish, Client: client})
+}
+
+func TestCutOffPeerServesOnlyTheShowThatItKnows(t *testing.T) {
+	for name, next := range map[string]*string{"no publisher": new(""), "another": new("second"), "no answer": nil} {
+		synctest.Test(t, func(t *testing.T) {
+			p := startCutOffPeer(t, routing.Config{})
+			guest, _ := p.open(t, false)
+
+			p.hasLostLog.Store(true)
+			time.Sleep(time.Minute)
+			if _, err := p.open(t, false); err != nil || guest.Context().Err() != nil {
+				t.Fatalf("%s: during the same show, a new guest gets %v, and a connected one %v", name, err, context.Cause(guest.Context()))
+			}
+
+			p.publisher.Store(next)
+			time.Sleep(2500 * time.Millisecond)
+			if guest.Context().Err() == nil {
+				t.Errorf("%s: the guest is still connected", name)
+			}
+
+			for _, publish := range []bool{false, true} {
+				if _, err := p.open(t, publish); !errors.Is(err, lb.ErrUndecided) {
+					t.Errorf("%s: a client with publish=%t gets %v; want no decision", name, publish, err)
+				}
+			}
+
+			p.hasLostLog.Store(false)
+			if _, err := p.open(t, false); err != nil {
+				t.Errorf("%s: with the log back: %v", name, err)
+			}
+		})
+	}
+}
+
+func TestLeaderHasAFenceIfTheOtherMayWorkAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := startCutOffPeer(t, routing.Config{ServesAlone: true})
+		if _, err := p.open(t, false); !errors.Is(err, lb.ErrUndecided) {
+			t.Errorf("a viewer of an unknown publisher gets %v", err)
+		}
+
+		began := time.Now()
+		encoder, err := p.open(t, true)
+		if err != nil || time.Since(began) < 3*time.Second {
+			t.Fatalf("the next encoder gets %v after %v; want it to wait for the other fence", err, time.Since(began))
+		}
+
+		encoder.Count(1, 0)
+		if _, err := p.open(t, false); err != nil {
+			t.Errorf("a viewer of this peer's own encoder gets %v", err)
+		}
+	})
+}
+
+func TestShowWithoutTheLogOutlastsARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var file string
+		start := func(store lb.Store) *show.Register {
+			r := show.NewRegister(store, group.New("p", "p"), allGuarded{}, slog.New(slog.DiscardHandler))
+			r.Restore(file, func(text string) error {
+				file = text
+				return nil
+			})
+
+			return r
+		}
+
+		begun := start(undecidedStore{}).Begin(t.Context(), stream, "")
+
+		store := shared.New(shared.Config{})
+		log := local.New(local.Config{Peer: "p", Store: store})
+		defer func() { _ = log.Close() }()
+
+		_ = start(store).LogJob().Do(t.Context())
+		file = ""
+
+		if got := start(store).Latest(stream).ID; got != begun || got == "" {
+			t.Errorf("the log has the show %q; want %q", got, begun)
+		}
+	})
+}

@@ -1,0 +1,79 @@
+package show
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"srsx/lb/jobs"
+)
+
+// If a restart lost a show that the log has not taken, the links of the last show would open its files.
+
+// Unlogged returns the shows that count at this peer, although its tables lack them.
+func (r *Register) Unlogged() (ids []ID) {
+	if r == nil {
+		return nil
+	}
+
+	for pending := range r.pending.Range {
+		key, _ := pending.(string)
+		stored, _ := r.store.Tables().Get(table, key)
+
+		if value := r.get(key); len(key) == len(digest("")) && value > max(stored.Value, unnamed) {
+			ids = append(ids, showOf(key, value).ID)
+		}
+	}
+
+	return ids
+}
+
+// Restore takes the text that save got last before a restart. From now on, save gets a new one before such a show
+// begins. Call Restore before the first show.
+func (r *Register) Restore(saved string, save func(text string) error) {
+	r.save = save
+
+	for id := range strings.FieldsSeq(saved) {
+		if s := Parse(id).ID; time.Since(s.Began()) < memory {
+			r.Hear(s)
+		}
+	}
+}
+
+func (r *Register) saveUnlogged(ctx context.Context) {
+	if r.save == nil {
+		return
+	}
+
+	r.saving.Lock()
+	defer r.saving.Unlock()
+
+	var text strings.Builder
+	for _, id := range r.Unlogged() {
+		text.WriteString(string(id) + "\n")
+	}
+
+	err := r.save(text.String())
+	if err != nil {
+		r.log.ErrorContext(ctx, "a new show is not saved", "err", err, "next", "do not restart this peer before its cluster is back")
+	}
+}
+
+// LogJob brings those shows into the log, also after their encoders have left.
+func (r *Register) LogJob() jobs.Job {
+	write := func(ctx context.Context) {
+		for _, id := range r.Unlogged() {
+			err := r.replace(ctx, id.row())
+			if err != nil { // the next pass tries again
+				return
+			}
+		}
+	}
+
+	return jobs.Job{Name: "shows.log", Every: writeTimeout, Do: jobs.Func(write)}
+}
+
+func (id ID) row() row {
+	return row{Key: id.key(), Value: strconv.FormatInt(id.Began().UnixMilli(), 10)}
+}
