@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -142,7 +143,7 @@ func (c impatientConn) Read(p []byte) (int, error) {
 
 func TestWholeHostsAreReplacedWithTheirKeys(t *testing.T) {
 	for _, size := range []int{2, 3} {
-		t.Run(fmt.Sprint(size), func(t *testing.T) {
+		t.Run(strconv.Itoa(size), func(t *testing.T) {
 			r := newRack(t, size)
 			r.hosts[0].run("srsx key create live/studio -strict")
 

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -180,7 +181,7 @@ func (r *rack) awaitWhole() {
 	for _, h := range r.hosts {
 		h.await("curl -s 127.0.0.1:12025/readyz", `"ready": ?true`)
 		h.await("srsx status", fmt.Sprintf("%d of %[1]d alive; the leader", r.size))
-		h.await("srsx origin list | grep -cw up", fmt.Sprint(r.size))
+		h.await("srsx origin list | grep -cw up", strconv.Itoa(r.size))
 	}
 
 	waittest.Within(r.t, time.Minute, "a host has the address", func() bool { return slices.ContainsFunc(r.hosts, (*rackHost).hasAddress) })
