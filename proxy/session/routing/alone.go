@@ -90,10 +90,10 @@ func (r *Router) recheckSince(start time.Time, rulesChanged func() bool) {
 }
 
 // mayHaveMissedEnd reports whether only an old log says that a stream is published. Its next encoder begins a new show.
-func (r *Router) mayHaveMissedEnd(stream lb.Stream) bool {
+func (r *Router) mayHaveMissedEnd(stream lb.Stream, patience time.Duration) bool {
 	since := r.aloneSince.Load()
 
-	return since != nil && time.Since(*since) > r.config.graceOf(stream) && errors.Is(r.Decisive(), lb.ErrAlone) && !r.hasEncoder(stream)
+	return since != nil && time.Since(*since) > patience && errors.Is(r.Decisive(), lb.ErrAlone) && !r.hasEncoder(stream)
 }
 
 // hasEncoder reports whether the publisher of a stream is at this peer, or has its grace here.

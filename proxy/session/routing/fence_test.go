@@ -32,6 +32,7 @@ type cutOffPeer struct {
 	hasLostLog atomic.Bool
 	publisher  atomic.Pointer[string] // at the origin; nil: its API fails
 	router     *routing.Router
+	shows      *show.Register
 }
 
 func (p *cutOffPeer) Decisive() error {
@@ -69,6 +70,7 @@ func startCutOffPeer(t *testing.T, config routing.Config) *cutOffPeer {
 	config.Shows.Begin(t.Context(), stream, "")
 	config.PublishersAt = p.list
 
+	p.shows = config.Shows
 	p.router = routing.New(p, config)
 	go p.router.Run(t.Context()) //nolint:errcheck // it returns nil
 	time.Sleep(time.Minute)
@@ -134,6 +136,27 @@ func TestLeaderHasAFenceIfTheOtherMayWorkAlone(t *testing.T) {
 			t.Errorf("a viewer of this peer's own encoder gets %v", err)
 		}
 	})
+}
+
+func TestBreakHoldsBehindAFence(t *testing.T) {
+	for away, continues := range map[time.Duration]bool{30 * time.Second: true, 90 * time.Second: false} {
+		synctest.Test(t, func(t *testing.T) {
+			p := startCutOffPeer(t, routing.Config{ServesAlone: true})
+			p.shows.SetBreak(time.Minute)
+
+			encoder, _ := p.open(t, true)
+			encoder.Count(1, 0)
+			first := p.shows.Latest(stream).ID
+			time.Sleep(time.Second)
+			encoder.End(nil)
+
+			time.Sleep(away)
+			_, err := p.open(t, true)
+			if got := p.shows.Latest(stream).ID; err != nil || (got == first) != continues {
+				t.Errorf("after %v: %v, and the show %s follows %s", away, err, got, first)
+			}
+		})
+	}
 }
 
 func TestShowWithoutTheLogOutlastsARestart(t *testing.T) {

@@ -40,8 +40,22 @@ type nextShow struct {
 // mayBeginShow reports whether a session is a publisher that finds no show running.
 func (r *Router) mayBeginShow(s *session) bool {
 	stream := s.Request.Stream
+	if !s.Request.Publish || !s.contested {
+		return s.Request.Publish
+	}
 
-	return s.Request.Publish && (!s.contested || r.config.Shows.IsClosed(stream) || r.mayHaveMissedEnd(stream) || r.gate.hasLostShow(stream, r.config.graceOf(stream)))
+	patience := max(r.config.graceOf(stream), r.config.Shows.BreakFor(stream, s.encoder()))
+
+	return r.config.Shows.IsClosed(stream) || r.mayHaveMissedEnd(stream, patience) || r.gate.hasLostShow(stream, patience)
+}
+
+// encoder returns what a publisher must bring to return from a break.
+func (s *session) encoder() string {
+	if isOfChannel(&s.Request) { // it may come back with another input
+		return strconv.FormatUint(s.ID, 10)
+	}
+
+	return string(s.Credentials) + s.Grant().KeyID
 }
 
 // beginShow starts a show, unless the publisher returns from a break. It reports whether it did.
@@ -50,12 +64,7 @@ func (r *Router) beginShow(ctx context.Context, s *session) bool {
 	_, _, isPlaced := r.Balancer().Lookup(stream)
 	followsAnother := isPlaced && r.config.Shows.Latest(stream).ID != ""
 
-	encoder := string(s.Credentials) + s.Grant().KeyID
-	if isOfChannel(&s.Request) { // it may come back with another input
-		encoder = strconv.FormatUint(s.ID, 10)
-	}
-
-	next := nextShow{Stream: stream, Show: r.config.Shows.Begin(ctx, stream, encoder), Within: renewalTime}
+	next := nextShow{Stream: stream, Show: r.config.Shows.Begin(ctx, stream, s.encoder()), Within: renewalTime}
 	if next.Show == "" {
 		return false
 	}

@@ -65,6 +65,20 @@ func (s state) awaits(encoder string, longestBreak time.Duration) bool {
 	return s.phase == inBreak && s.encoder == encoder && longestBreak > 0 && s.age() < longestBreak
 }
 
+// BreakFor returns how long the show on air would wait for an encoder. It is for a peer that hears of no break from the log.
+func (r *Register) BreakFor(stream lb.Stream, encoder string) time.Duration {
+	if !r.HasShows() {
+		return 0
+	}
+
+	s := r.stateOf(keyOf(stream))
+	if s.phase != onAir || s.encoder != encoder {
+		return 0
+	}
+
+	return time.Duration(r.longestBreak.Load())
+}
+
 // noteBreak notes that a guarded stream has lost its publisher. Each peer calls it, and one of their writes succeeds.
 func (r *Register) noteBreak(ctx context.Context, key string) {
 	s := r.stateOf(key)
