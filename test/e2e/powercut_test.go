@@ -75,7 +75,7 @@ func TestEncoderReturnsAfterItsPeerHasLostPower(t *testing.T) {
 	t.Parallel()
 
 	h := startHosted(t, 3)
-	origintest.Start(t, origintest.Config{Register: h.peers[1].Register(), Interval: time.Second, Host: h.lan.Host(t), ListStreams: true})
+	origintest.Start(t, origintest.Config{Register: h.peers[1].Register(), Interval: time.Second, Host: h.lan.Host(t), ListStreams: true, ListedExt: ".flv"})
 	h.peers[0].AwaitOrigins(t, 1)
 
 	publishAt := func(peer int) error {

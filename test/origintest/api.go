@@ -48,7 +48,7 @@ func (o *Origin) pageOfStreams(r *http.Request) []map[string]any {
 			publish["cid"] = "c" + s.key
 		}
 		streams = append(streams, map[string]any{
-			"id": "vid-" + s.key, "name": s.name, "vhost": "vid-default", "app": s.app,
+			"id": "vid-" + s.key, "name": s.name + o.config.ListedExt, "vhost": "vid-default", "app": s.app,
 			"tcUrl": "rtmp://" + o.RTMP() + "/" + s.app, "url": "/" + s.key, "publish": publish,
 		})
 	}

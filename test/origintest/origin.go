@@ -49,6 +49,9 @@ type Config struct {
 	EndBodies   bool // abort live HTTP bodies at an unpublish, as SRS
 	NoGOPCache  bool // start players at the next frame, as SRS's gop_cache off
 
+	// ListedExt follows each name in that list. SRS lists cam.flv if a viewer by HTTP came before the encoder.
+	ListedExt string
+
 	// Exact turns on ListStreams, ZeroTime and EndBodies, and these quirks of SRS:
 	//   - An HTTP viewer waits for the publisher, instead of getting 404.
 	//   - The FLV header names only the tracks that the stream has, and MP3 has the type audio/mpeg.
