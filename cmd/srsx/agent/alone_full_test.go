@@ -26,7 +26,7 @@ func TestReplicaServesAlone(t *testing.T) {
 	t.Parallel()
 
 	a, seed := startMember(t, "a", "", "-bootstrap-expect", "1", "-serve-alone")
-	b, _ := startMember(t, "b", "", "-join", seed, "-serve-alone")
+	b, _ := startMember(t, "b", "", "-join", seed, "-serve-alone", "-place-timeout", "10s") // startMember leaves no time for a dial
 
 	requireServiceAlone(t, b, func() { stopPeer(t, a) })
 }

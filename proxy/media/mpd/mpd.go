@@ -178,10 +178,12 @@ func (t template) inherit(above template) template {
 	return t
 }
 
-var variable = regexp.MustCompile(`^(.*)\$(Number|Time)(?:%0\d+d)?\$(.*)$`)
+// variable is anchored at both ends, so a match needs no memory for backtracking.
+var variable = regexp.MustCompile(`^\$(Number|Time)(?:%0\d+d)?\$((?s).*)$`)
 
 func (m *Manifest) addTrack(name string, t template, start time.Time) {
-	parts := variable.FindStringSubmatch(name)
+	at := max(strings.LastIndex(name, "$Number"), strings.LastIndex(name, "$Time"), 0)
+	parts := variable.FindStringSubmatch(name[at:])
 	if parts == nil {
 		m.names = append(m.names, name)
 		return
@@ -193,7 +195,7 @@ func (m *Manifest) addTrack(name string, t template, start time.Time) {
 
 	t.Timeline = t.Timeline[:min(len(t.Timeline), maxEntries-m.runs)]
 	m.runs += len(t.Timeline)
-	m.tracks = append(m.tracks, track{template: t, prefix: parts[1], suffix: parts[3], isByTime: parts[2] == "Time", start: start})
+	m.tracks = append(m.tracks, track{template: t, prefix: name[:at], suffix: parts[2], isByTime: parts[1] == "Time", start: start})
 }
 
 func (m *Manifest) allSeries() iter.Seq[series] {
