@@ -118,6 +118,7 @@ func (r *reader) protectStreams() {
 	r.follow("## Rules")
 	r.follow("## Signed addresses")
 	signed := r.copyOut(`(rtmp://\S+)`)
+	r.follow("### Keep guests in when the encoder has a hiccup")
 
 	r.serveHook("banned")
 	r.follow("## Hooks")
