@@ -62,7 +62,7 @@ func knownFailures() []knownFailure {
 	}, {
 		id: "forgotten-whip", origin: "srs-7.0.18", example: slowHandshake,
 		name: "SRS before 7.0.127 forgets a stream if its cleanup, which runs every 3 s, falls into the handshake of WHIP. With `-whip-terminate`, each\n" +
-			"  change of origins has one. The stream then has only WebRTC and its HLS files at that origin, until you move it.",
+			"  change of origins needs such a handshake. The stream then has only WebRTC and its HLS files at that origin, until you move it.",
 		covers: func(s *show, f fault) bool { return s.terminates && forgetsDuringHandshake(f.originLog) },
 	}}
 }

@@ -102,6 +102,9 @@ func (r role) rules(d direction, guarded []stream) string {
 		return ""
 	}
 	var previews []string
+	if r.static { // the peer serves the folder of an app only if a rule names it
+		previews = append(previews, "org/hall/door")
+	}
 	names := []string{guardedApp + "/*"}
 	for _, s := range guarded {
 		if strings.HasPrefix(s.String(), cam.String()) {

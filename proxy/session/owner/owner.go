@@ -175,7 +175,7 @@ func (s *search) ownerByForm(file string) lb.Stream {
 		stream, hasForm = OfRecording(named)
 	}
 
-	if !hasForm && len(s.folders) == 1 && !dateOrTime.MatchString(s.name) {
+	if !hasForm && (len(s.folders) == 1 || (s.isApp(path.Base(named.App)) && liveSuffix.MatchString(file))) && !dateOrTime.MatchString(s.name) {
 		stream = named
 		hasForm = true
 	}

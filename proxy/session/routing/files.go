@@ -3,6 +3,7 @@ package routing
 import (
 	"fmt"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 
@@ -99,7 +100,8 @@ func (g *gate) asOwner(req proxy.Request, stream lb.Stream) proxy.Request {
 		}
 	}
 
-	if (knownStreams{g}).Standing(named).Exists {
+	onlyHookKnows := path.Ext(req.File) == ".ts" || req.IsSegment // room-1700000000-7.ts may be of a stream with that long name
+	if (knownStreams{g}).Standing(named).Exists || (onlyHookKnows && g.hooksGuardPlaying()) {
 		req.Aliases = append(req.Aliases, stream)
 		return req
 	}
